@@ -91,7 +91,8 @@ type Coordinator struct {
 }
 
 // New returns a coordinator. view returns the present snapshot of the cluster; nil, or one
-// without a ring, before there is a ring. It is called once per request.
+// without a ring, before there is a ring. A request calls view for its route, and again to see
+// whether the ring has changed.
 func New(cfg Config, view func() *View) *Coordinator {
 	return &Coordinator{
 		cfg: cfg.WithDefaults(), view: view, peers: newPeers(),

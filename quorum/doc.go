@@ -18,13 +18,13 @@
 // has failed when its owner and every fallback that was left have failed.
 //
 // Put: an owner's store mints the dot, and the object goes to the other owners while that
-// store syncs. For an owner that fails, is away (gossip believes it dead), or has been silent
+// store syncs. For an owner that fails, is away (gossip believes it down), or has been silent
 // for [Config].HintAfter the next fallback that is believed alive gets the object, and if
 // that fails the next one; this goes on after the answer. An owner that acknowledges after its
 // fallback makes the slot a primary's. If no fallback took the hint, [Config].Missed is told.
-// What gossip says is a hint whom to ask, never a fact: an owner that is away is asked all
+// Gossip may be wrong, so an owner that is away is asked all
 // the same when no fallback is left, or when PW needs it, but nobody waits for it. Without
-// Sloppy hints are kept just so, and count for nothing.
+// Sloppy, fallbacks still take hints, but a hint counts toward no level.
 //
 // A node that owns no replica, or whose store takes no writes, forwards the put to an owner
 // with the client's request id, and to the next one with the same id if the first is silent;
@@ -46,9 +46,19 @@
 // before its answer brings what it shows to both as well. A request begins with the ring that it has looked at, or looks
 // again, and [Coordinator.Drained] says when none of the ring before is left. Members that were given up are never asked.
 //
+// # Words
+//
+// To mint is to give a write its dot. A member that does not answer at once is one of these:
+//
+//	away     gossip believes that the member is down, and may be wrong (route.alive)
+//	dead     an operator has given the member up, and no request asks it (route.dead)
+//	silent   the member was asked, and has not answered in time (peer.silentAt)
+//	behind   the member is alive, and has too many calls to answer (route.behind)
+//
 // # Where to read
 //
-// What decides knows no lock, no clock and no network. Begin there:
+// The cores decide. They send nothing, and get the time as an argument. They do read how the peers have answered
+// lately, which other requests change meanwhile (peers.go, [circuit]). Begin with the cores:
 //
 //	tally.go, level.go       what votes mean: pending, won or lost
 //	putcore.go, putslot.go   a put that this node mints
@@ -80,7 +90,7 @@
 // # Concurrency
 //
 // Everything here runs on the goroutines of callers, of the replicas' answers, and of
-// timers; no request starts one. Each request has one lock, under which nothing is called: a core
+// timers; no request starts one. Each request has one lock, under which nothing is sent: a core
 // decides there, and its shell does the rest (request.go).
 // The answer and what follows it are apart: late answers still count, repair, and keep the
 // request open until [Coordinator.Close] has seen them or its time is up. Requests and

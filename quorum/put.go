@@ -72,9 +72,9 @@ func (c *Coordinator) put(ctx context.Context, p *put) (PutResult, error) {
 //
 //	check ─> probe, if need be ─> admit ─> start
 //
-//	this node may mint:    Local.Mint ─> mint ─> deliver ─> vote ... ─> answer
-//	its store refuses:     Local.Mint ─> stored ─> cannotMint ─> forward
-//	it may not mint:       cannotMint ─> forward
+//	this node may mint:    Local.Mint ─> minted ─> deliver ─> vote ... ─> answer
+//	its store refuses:     Local.Mint ─> stored ─> notMinted ─> passOn ─> forward
+//	it may not mint:       passOn ─> forward
 type put struct {
 	shell
 	request    PutRequest
@@ -126,10 +126,9 @@ func (p *put) admit() error {
 			core.without++
 		}
 	}
-	// More owners are behind than the levels can spare. The write would add to what they have to do,
-	// and the client would wait for a refusal.
+	// The levels need an owner that is behind. The write would add to that owner's load, and the client would
+	// wait for a refusal. So the client is told at once to come again later.
 	if core.without > 0 && core.without > p.spare() {
-		// The levels need an owner that is behind. The client comes again later, or it would add to the load.
 		p.c.stats.overloaded.Add(1)
 		return ErrOverloaded
 	}
@@ -203,7 +202,7 @@ func (p *put) start() {
 	core.peers = p.c.peers.of(core.route.view.Ring)
 	core.sloppy, core.timeout = p.request.Sloppy, p.request.Timeout
 	core.hintAfter, core.followUp = min(p.c.cfg.HintAfter, p.request.Timeout/2), p.c.cfg.FollowUpTimeout
-	now := core.deadline - p.request.Timeout // as it was just before
+	now := core.deadline - p.request.Timeout // the time that admit has read
 	p.mu.Lock()
 	wake := core.begin(now)
 	target := core.route.target

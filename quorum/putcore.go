@@ -6,7 +6,7 @@ import (
 )
 
 // putCore decides a put that this node mints: who gets the object, who gets a hint in the place of an owner, and when
-// the put has its answer. It has no lock, no clock and no goroutine. Each event (minted, voted, ticked) changes it and
+// the put has its answer. It has no lock, no clock and no goroutine. Each event (mint, vote, tick) changes it and
 // returns calls to make and a putStep, which [put] carries out.
 //
 // An example with W=2. The owners are n1, n2 and n3, this node is n1, and n4 is a fallback:
@@ -33,7 +33,7 @@ type putCore struct {
 	slots     []slot // of route.writeTo()
 	fallback  int    // route.fallbacks[:fallback] have been asked or passed over
 	minted    bool
-	early     bool          // the look for silent owners came before the object
+	early     bool          // the timer fired before the mint, so mint has to set it again
 	localDone bool          // this node's replica has answered: what it stored is there to be compared
 	untold    bool          // an owner lacks the write, and Config.Missed is told once localDone is set
 	out       int           // replica calls that have not come back
@@ -119,7 +119,7 @@ func (p *putCore) vote(room []delivery, d delivery, w WriteReply, now time.Durat
 	if needy {
 		p.causes = append(p.causes, w.Err)
 	}
-	// This node has answered. Owners that lack the write may be told of now, see askFallbacks.
+	// This node's store has answered. Now askFallbacks may tell Config.Missed of owners that lack the write.
 	if d.member == p.route.view.Self && !p.localDone {
 		p.localDone = true
 		needy = needy || p.untold

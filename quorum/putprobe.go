@@ -11,10 +11,14 @@ import (
 // maxProbe bounds how long a write waits for replicas that seem to be away, before it is refused.
 const maxProbe = time.Second
 
-// A write that nobody will acknowledge leaves a value on the node that took it. Its client stores it
-// elsewhere under the same id, somebody replaces it there, and when the nodes meet again the first one
-// is back. So a write that may be sent again is not begun by a node that seems to be cut off, and one that
-// was sent before by none, until enough replicas have answered a read.
+// A probe is a read before a write. The probe keeps a replaced value from coming back:
+//  1. n1 is cut off. It stores a write, and cannot meet the levels.
+//  2. The client repeats the write at n2, with the same id.
+//  3. Another client replaces the value at n2.
+//  4. The cut heals, and n1 brings the first value back.
+//
+// So enough replicas must answer a read first, if the client repeats a write, or if the write has an id and
+// this node seems to be cut off.
 
 // mustProbe reports whether the put has to ask first.
 //

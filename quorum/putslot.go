@@ -22,7 +22,7 @@ const (
 //
 //	unasked ──> asked ──> acked       unasked is an owner that is away: a fallback is asked first
 //	              └─────> refused
-//	refused ──> asked                 who is behind begins as refused, and recall may ask it
+//	refused ──> asked                 an owner that is behind begins as refused, and recall may ask it
 //
 // The fallbacks' side begins when the owner fails, is silent or is passed over. With n4 and n5 as
 // fallbacks:
@@ -225,7 +225,7 @@ func (p *putCore) askFallbacks(calls []delivery, now time.Duration) []delivery {
 }
 
 // recall adds the calls for owners that were spared and without which the put would miss a level: others have failed,
-// or are silent. Who is silent has been replaced by a fallback by now, if there is one.
+// or are silent. askFallbacks has replaced each silent member by now, if a fallback was left.
 func (p *putCore) recall(calls []delivery, now time.Duration) []delivery {
 	if p.answered || !p.spares() {
 		return calls

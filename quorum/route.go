@@ -46,8 +46,8 @@ func (c *Coordinator) route(key ring.Key, n int) (route, error) {
 	list := view.Ring.Preference(partition)
 	// A ring of two nodes has two owners for a key, whatever the n_val.
 	owners := min(view.Ring.EffectiveN(n), len(list))
-	// Last are those that may own nothing, and they do not stand in either. Who goes is to hand over what it has. Who joins may
-	// be sent away again, and a hint would be lost with it.
+	// The list ends with the members that may own nothing, and these are no fallbacks either. A leaving member has to hand
+	// over what it has. A joining member may be sent away again, and its hints would be lost.
 	r := route{
 		view: view, owners: list[:owners], fallbacks: list[owners:max(owners, view.Ring.EffectiveN(len(list)))],
 		target: Target{Name: name, Partition: partition, N: n, Ring: view.Ring.Version()},
@@ -70,7 +70,7 @@ func (r *route) writeTo() []int {
 // dead reports whether an operator has given the member up. It is asked for nothing, whatever gossip says.
 func (r *route) dead(member int) bool { return r.view.Ring.Members()[member].Dead }
 
-// alive reports whether a member is up, as gossip has it. Else it is away, which is a hint and no fact.
+// alive reports whether a member is up, as gossip has it. Else the member is away. Gossip may be wrong.
 func (r *route) alive(member int) bool {
 	return member == r.view.Self || r.view.Alive[member] && !r.dead(member)
 }
