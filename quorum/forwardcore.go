@@ -166,20 +166,20 @@ func (f *forwardCore) isFinal(err error) bool {
 	// answer for the client, who would take it that nothing was written.
 	//
 	// Not by errors.AsType: a refusal among the causes of an owner's shortfall is another thing.
-	if _, refused := err.(*RefusedError); refused && isClients(err) {
+	if _, refused := err.(*RefusedError); refused && refusedEverywhere(err) {
 		return !f.written && f.out == 0
 	}
-	return !passes(err)
+	return !mayTryNext(err)
 }
 
-// passes reports whether another node may still take a put that ended with err. One that
+// mayTryNext reports whether another node may still take a put that ended with err. One that
 // coordinated and missed a level ends it: its write is out.
-func passes(err error) bool {
+func mayTryNext(err error) bool {
 	if _, ok := errors.AsType[*UnsatisfiedError](err); ok {
 		return false
 	}
 	if _, ok := errors.AsType[*RefusedError](err); ok {
-		return !isClients(err)
+		return !refusedEverywhere(err)
 	}
 	return errors.Is(err, ErrOverloaded) || errors.Is(err, ErrNotReady) || errors.Is(err, ErrClosed)
 }

@@ -271,7 +271,7 @@ func (p *put) notMinted(err error, late bool) {
 		// The client has its answer already: the time was up.
 		p.c.stats.late(err)
 		p.c.end(&p.core.route)
-	case isClients(err):
+	case refusedEverywhere(err):
 		// An object that is too large here is too large everywhere: the client has to know.
 		p.giveUp(err)
 	default:
@@ -279,8 +279,8 @@ func (p *put) notMinted(err error, late bool) {
 	}
 }
 
-// isClients reports whether a refusal would be the same at every replica.
-func isClients(err error) bool {
+// refusedEverywhere reports whether a refusal would be the same at every replica.
+func refusedEverywhere(err error) bool {
 	e, ok := errors.AsType[*RefusedError](err)
 	return ok && (e.Reason == TooLarge || e.Reason == TooManySiblings || e.Reason == OtherWrite)
 }

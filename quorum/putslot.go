@@ -62,7 +62,7 @@ func (s *slot) answer(hint bool, w WriteReply) {
 		s.primary = refused
 	}
 	// What is too large for one replica is too large for all.
-	s.closed = s.closed || w.Err != nil && isClients(w.Err)
+	s.closed = s.closed || w.Err != nil && refusedEverywhere(w.Err)
 }
 
 // delivery is one call of a put, to be made once the lock is released: the object for the
