@@ -51,8 +51,8 @@ const (
 	// hangPatience is how many times longer a peer may answer no call while it shows that it is
 	// alive: its disk may be busy for seconds, or hang for ever.
 	hangPatience = 10
-	// maxBehind is how many calls may be unanswered before clients' writes are refused. It is half
-	// of what the transport accepts.
+	// maxBehind is how many unanswered calls make a peer count as behind. The coordinator then leaves the peer
+	// out of a put, or refuses the put if its levels need the peer. It is half of what the transport accepts.
 	maxBehind = 2048
 )
 

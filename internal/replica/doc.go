@@ -17,8 +17,8 @@
 //     forwarded put with its request id.
 //   - A merge is acknowledged only when the store has it, fsynced unless the node runs with another
 //     durability, which the answer says.
-//   - A request of another ring version, or for a key that this node neither owns nor may stand in for,
-//     is refused with [quorum.WrongRing].
+//   - A request is judged by the ring version that it names: the present one, or the one before. Any other
+//     version is refused with [quorum.WrongRing]. So is a key that this node neither owns nor may stand in for.
 //   - While this node may have lost data of a partition, reads of its own copies there are refused with
 //     [quorum.Unsure]. Writes and hints are not.
 //   - Every error is a [quorum.RefusedError], or for a forwarded put the coordinator's own error. After
