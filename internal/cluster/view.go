@@ -10,7 +10,7 @@ type View struct {
 	Before *ring.Ring // of the version before, nil if this node never had it: members change one after the other
 	Self   int        // this node, -1 if it is no member
 
-	Alive    []bool                // as gossip has it: a hint whom to ask, never a fact
+	Alive    []bool                // as gossip has it, and gossip may be wrong
 	Answers  func(member int) bool // whether calls to the member are worth a try now; nil: to all
 	Lives    []uint64              // another number once the member's process is another one; nil or 0: not known
 	Unmarked bool                  // some member keeps every mark of a clock for ever, as the first version does: writes add none
