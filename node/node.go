@@ -161,7 +161,7 @@ func (n *Node) openStore() error {
 
 // openPorts takes the ports of peers and clients. From then on the node knows its own addresses.
 func (n *Node) openPorts() (err error) {
-	// Open are the messages that form a cluster. All others are served only between members of one.
+	// Open are the messages that form or join a cluster. All others are served only between members of one.
 	n.transport, err = transport.New(transport.Config{
 		Network: n.cfg.Network, Listen: n.cfg.Peer, Node: n.dir.Node(), Handler: n.servePeer,
 		Open: []transport.Kind{transport.Kind(cluster.KindHello), transport.Kind(cluster.KindForm), transport.Kind(cluster.KindJoin)}, Logger: n.log,

@@ -12,8 +12,10 @@ import (
 // a disk or another node gets a goroutine, bounded by the transport's inbound limit.
 //
 //	the sender                     the request
-//	has a newer ring               waits until that is here, too
-//	is no member of the ring       is refused, unless it is about the ring
+//	has a newer ring               waits until this node has fetched that ring (catchUp)
+//	is no member of the ring       is refused
+//
+// Hellos, first rings, joins and requests for a document skip both checks: a node needs them to get a ring.
 func (n *Node) servePeer(from transport.Peer, req transport.Request, reply func(transport.Response)) {
 	v := n.view.Load()
 	switch kind := cluster.Kind(req.Kind); {
@@ -53,18 +55,18 @@ func (n *Node) serveMember(from transport.Peer, req transport.Request, reply fun
 	}
 }
 
-// serve dispatches a request.
+// serve hands a request to the part that serves its kind. serve must not block, as it may run on the connection's reader.
 func (n *Node) serve(from transport.Peer, req transport.Request, reply func(transport.Response)) {
 	switch kind := cluster.Kind(req.Kind); kind {
 	case cluster.KindRead, cluster.KindMerge:
-		// A replica is busy with the clients of other nodes, too.
+		// Clients of other nodes wait for this replica, so repair has to slow down for them, too.
 		began := time.Now()
 		n.server.Serve(req, func(resp transport.Response) {
 			n.repair.throttle.Foreground(time.Since(began))
 			reply(resp)
 		})
-	// The node that the client has asked counts how long the client waits.
-	case cluster.KindForward: // waits for others
+	// The throttle is not told: a forwarded put waits for other nodes, and its sender counts that time.
+	case cluster.KindForward:
 		n.server.Serve(req, reply)
 	case cluster.KindItems:
 		n.repair.receiver.Serve(req.Payload, func(payload []byte, err error) { answer(reply, payload, err) })
