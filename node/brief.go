@@ -69,14 +69,14 @@ func (b *brief) Handle(ctx context.Context, r slog.Record) error {
 		line = line*31 + maphash.String(lineSeed, a.String())
 		return true
 	})
-	if !b.take(name, line, r, b.Handler) {
+	if !b.shouldLog(name, line, r, b.Handler) {
 		return nil
 	}
 	return b.Handler.Handle(ctx, r)
 }
 
-// take reports whether the line is to be logged.
-func (s *said) take(name string, line uint64, r slog.Record, h slog.Handler) bool {
+// shouldLog reports whether the line is to be logged.
+func (s *said) shouldLog(name string, line uint64, r slog.Record, h slog.Handler) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t := s.topics[name]

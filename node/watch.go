@@ -112,7 +112,7 @@ func (n *Node) watch(ctx context.Context) {
 	for fenced := false; ; {
 		now := time.Now()
 		n.links.probe(ctx, n.view.Load())
-		n.look(now)
+		n.noteMembers(now)
 		if now.Sub(row) >= history.Every-100*time.Millisecond { // a tick may come a little early
 			row = now
 			n.api.Sample(now)
@@ -153,8 +153,8 @@ func (n *Node) measure(ctx context.Context) {
 // space has the free bytes of the disk, -1 if they are not known, and the floor below which the store takes no writes.
 type space struct{ free, floor int64 }
 
-// look notes the condition of all members.
-func (n *Node) look(now time.Time) {
+// noteMembers notes the condition of all members.
+func (n *Node) noteMembers(now time.Time) {
 	s := (*status)(n)
 	members := s.Status().Members
 	for _, m := range s.Ring().Members() {
