@@ -13,7 +13,8 @@
 // A bucket has the properties of its own document, else those of its type, else the defaults
 // (buckettypes.go). Bucket types are never removed: a node that was away could bring one back.
 //
-// A new property is a line in schema.go, and a field of [Properties] if requests need it.
+// A new property is a line in schema.go, and a field of [Properties] if requests need it. Function fold in
+// httpapi/objectoptions.go hands such fields to the coordinator. httpapi/openapi.yaml describes the property to clients.
 //
 // # Promises
 //

@@ -234,7 +234,7 @@ func (p *Properties) assign(name string, stored json.RawMessage) {
 	}
 	switch f := known.field(p).(type) {
 	case *bool:
-		*f = word == "true" || word == "before"
+		*f = word == "true" || word == "before" // read_repair is a word, and its field a bool
 	case *int:
 		if n, err := strconv.Atoi(word); err == nil {
 			*f = n
