@@ -17,7 +17,7 @@
 //	read.go, cache.go         the way of a read; scan.go, names.go: many records
 //	key.go, record.go         the format of keys and values in the database
 //	hints.go                  the space for hints; replaced.go: which retries are known
-//	fence.go, space.go        when writes stop; stall.go: when they have to wait
+//	fence.go, space.go        when writes stop; stall.go: when they are refused as busy
 //	damage.go, salvage.go     damaged records and files; inspect.go: Badger's formats
 //	badger.go, wal.go         how Badger is used, and how its log is synced
 //
