@@ -135,6 +135,7 @@ func (x *exchange) readLength(r io.Reader, n int) ([]byte, error) {
 		if err != nil || at == n {
 			return b[:at], err
 		}
+		// The buffer grows with the bytes that have come, so a false Content-Length takes little memory.
 		size := min(n, 4*at)
 		if err := x.take(size - len(b)); err != nil {
 			return nil, err

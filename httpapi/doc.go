@@ -5,7 +5,7 @@
 // # Where things are
 //
 // Files are named after the resource that they are about. Each group has one function that names its routes, and
-// [New] calls them all. A new route is a line there, a handler, and its description in openapi.yaml:
+// [New] calls them all. A new route is a line in the function of its group, a handler, and a description in openapi.yaml:
 //
 //	object*.go        objectRoutes    values: reading, writing, deleting; siblings, conditions, metadata
 //	list*.go          listRoutes      keys and buckets, and their counts
@@ -17,7 +17,8 @@
 //	page*.go          pageRoutes      the page under /ui/ and what it reads: the last minutes of all nodes
 //	service.go        serviceRoutes   health, statistics, metrics, the description of the interface (openapi.go)
 //
-// A handler answers through its exchange, or returns a failure. Around the handlers are:
+// A handler answers through its exchange (exchange.go), or returns a failure. An exchange here is one HTTP request with
+// its answer, and has nothing to do with the exchanges of antientropy. Around the handlers are:
 //
 //	api.go, routes.go, template.go       the way of a request to its handler
 //	path.go, query.go, negotiate.go      what all handlers read
@@ -29,7 +30,8 @@
 // # Model
 //
 // An [API] is an http.Handler over interfaces that it declares itself: a [Coordinator] for objects, [Properties] for
-// buckets, a [Node] for what is known of the cluster. It holds no state but counters, and never touches disk or peers.
+// buckets, a [Node] for what is known of the cluster. It reaches disk and peers only through these. Its own state is
+// counters, budgets of memory, and the last minutes that the page shows.
 //
 // A request for an object goes one way. Each step is a function that can be tested alone:
 //

@@ -100,7 +100,7 @@ func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		x.refuse(later(overloaded, httpserver.Crowded))
 		return
 	}
-	// A write is done once it was sent, so who closed his half of the connection is told how it went.
+	// A client may close its half of the connection after it has sent a write. The write goes on, and is answered.
 	httpserver.Finish(r, x.op == opPut || x.op == opDelete || x.op == opBatch)
 	if f := act.serve(x, r); f != nil {
 		x.refuseFor(x.op == opGet || x.op == opPut || x.op == opDelete, f)
