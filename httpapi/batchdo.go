@@ -81,7 +81,7 @@ func (b *batch) doPut(ctx context.Context, o *object, l *batchLine) batchAnswer 
 		put.RequestID = namedRequest(namesPut, o.key, o.name)
 	}
 	n := need{named: o.name != "", context: !b.blind && len(put.Context) == 0}
-	switch found, refusal, got := b.look(ctx, o, opPut, intent{n, put.RequestID, &put.Options}); found {
+	switch found, refusal, got := b.precheck(ctx, o, opPut, intent{n, put.RequestID, &put.Options}); found {
 	case answered:
 		return refusal
 	case overtaken:
@@ -113,8 +113,8 @@ func (a *API) readHeader(put *quorum.PutRequest, h http.Header, bind binding) (f
 	return f
 }
 
-// look is API.look for a line. If the write must not be done, refusal is the answer to the line.
-func (b *batch) look(ctx context.Context, o *object, as op, w intent) (found standing, refusal batchAnswer, got quorum.GetResult) {
+// precheck is API.precheck for a line. If the write must not be done, refusal is the answer to the line.
+func (b *batch) precheck(ctx context.Context, o *object, as op, w intent) (found standing, refusal batchAnswer, got quorum.GetResult) {
 	if w.need == (need{}) {
 		return unhindered, refusal, got
 	}
@@ -157,7 +157,7 @@ func (b *batch) doDelete(ctx context.Context, o *object, l *batchLine) batchAnsw
 	}
 	del.Attempt = b.attempt
 	answer := batchAnswer{Key: o.key.Key, Status: http.StatusNoContent}
-	found, refusal, got := b.look(ctx, o, opDelete, intent{n, del.RequestID, &del.Options})
+	found, refusal, got := b.precheck(ctx, o, opDelete, intent{n, del.RequestID, &del.Options})
 	switch found {
 	case answered:
 		return refusal

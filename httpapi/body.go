@@ -95,8 +95,8 @@ func readBody(x *exchange, r *http.Request, limit int64) (b []byte, err error) {
 
 var errNoRoom = errors.New("bodies take too much memory")
 
-// take counts n bytes of a body.
-func (x *exchange) take(n int) error {
+// reserve counts n bytes of a body.
+func (x *exchange) reserve(n int) error {
 	if !x.api.bodies.Take(int64(n)) {
 		return errNoRoom
 	}
@@ -104,7 +104,7 @@ func (x *exchange) take(n int) error {
 	return nil
 }
 
-// dropTaken gives back what take has taken.
+// dropTaken gives back what reserve has taken.
 func (x *exchange) dropTaken() {
 	if x.taken > 0 {
 		x.api.bodies.Give(x.taken)
@@ -120,7 +120,7 @@ type chunkedBody struct {
 
 func (b chunkedBody) Read(p []byte) (int, error) {
 	n, err := b.Reader.Read(p)
-	if full := b.x.take(n); full != nil {
+	if full := b.x.reserve(n); full != nil {
 		return n, full
 	}
 	return n, err
@@ -137,7 +137,7 @@ func (x *exchange) readLength(r io.Reader, n int) ([]byte, error) {
 		}
 		// The buffer grows with the bytes that have come, so a false Content-Length takes little memory.
 		size := min(n, 4*at)
-		if err := x.take(size - len(b)); err != nil {
+		if err := x.reserve(size - len(b)); err != nil {
 			return nil, err
 		}
 		more := make([]byte, size)

@@ -81,7 +81,7 @@
 //
 // # Conditions and retries
 //
-// A write that depends on the object as it is reads it first, once (objectlook.go). That is so for conditional headers, for
+// A write that depends on the object as it is reads it first, once (objectprecheck.go). That is so for conditional headers, for
 // the property require_context, and for a write that may have been done before.
 //
 // An Idempotency-Key becomes the write's request id, by a hash over key and name. So every node comes to the same id. A key

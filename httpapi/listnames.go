@@ -42,8 +42,8 @@ type page struct {
 	more bool   // there are names beyond the limit
 }
 
-// take returns those of names that belong to the page.
-func (p *page) take(names []string) []string {
+// clip returns those of names that belong to the page.
+func (p *page) clip(names []string) []string {
 	if p.l.limit == 0 {
 		return names
 	}
@@ -93,7 +93,7 @@ func (a *API) listWhole(ctx context.Context, x *exchange, l listRequest) *failur
 	first, sent := true, false
 	var gone error
 	err := a.names(ctx, l.query, func(names []string) error {
-		for _, name := range p.take(names) {
+		for _, name := range p.clip(names) {
 			if !first {
 				b = append(b, ',')
 			}

@@ -75,7 +75,7 @@ func (w *stream) tick() {
 func (w *stream) visit(names []string) error {
 	w.turn <- struct{}{}
 	defer func() { <-w.turn }()
-	for _, name := range w.page.take(names) {
+	for _, name := range w.page.clip(names) {
 		if w.some {
 			w.names = append(w.names, ',')
 		}

@@ -26,7 +26,7 @@ func (a *API) deleteObject(x *exchange, r *http.Request) *failure {
 	if f != nil {
 		return f
 	}
-	found, got, f := a.look(x, r, &o, intent{n, del.RequestID, &del.Options})
+	found, got, f := a.precheck(x, r, &o, intent{n, del.RequestID, &del.Options})
 	if f != nil || found == answered {
 		return f
 	}

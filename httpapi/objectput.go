@@ -16,7 +16,7 @@ import (
 // putObject answers PUT and POST to a key, and POST to the keys of a bucket:
 //
 //	prepare   reads path, parameters and headers, and folds in the bucket's properties
-//	look      reads the object, if the write depends on it: conditions, Idempotency-Key, require_context
+//	precheck  reads the object, if the write depends on it: conditions, Idempotency-Key, require_context
 //	body      reads the value
 //	Put       lets the coordinator write
 //	stored    answers
@@ -27,7 +27,7 @@ func (a *API) putObject(x *exchange, r *http.Request) *failure {
 	if f != nil {
 		return f
 	}
-	found, got, f := a.look(x, r, &o, intent{a.needs(r, &o, len(put.Context) == 0), put.RequestID, &put.Options})
+	found, got, f := a.precheck(x, r, &o, intent{a.needs(r, &o, len(put.Context) == 0), put.RequestID, &put.Options})
 	if f != nil || found == answered {
 		return f
 	}

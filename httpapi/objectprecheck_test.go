@@ -42,12 +42,12 @@ func TestLookOptions(t *testing.T) {
 		wanted.R, wanted.RepairBefore, wanted.Timeout = test.want, test.before, test.timeout
 		given := o
 		given.R = test.r
-		if got := lookOptions(given, test.need); got != wanted {
+		if got := precheckOptions(given, test.need); got != wanted {
 			t.Errorf("%+v, r=%v: got %+v", test.need, test.r, got)
 		}
 	}
 	o.Timeout = time.Second
-	if got := lookOptions(o, need{named: true}).Timeout; got != time.Second/2 {
+	if got := precheckOptions(o, need{named: true}).Timeout; got != time.Second/2 {
 		t.Errorf("half of the time is the write's, the look has %v", got)
 	}
 }

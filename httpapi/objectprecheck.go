@@ -46,9 +46,9 @@ const (
 	answered                   // the write must not be done, and the request has its answer
 )
 
-// nameLookTime bounds a read that only asks whether a write was done before. Without an answer the write goes on to an
+// retryCheckTime bounds a read that only asks whether a write was done before. Without an answer the write goes on to an
 // owner: a store that knows the write does not do it twice.
-const nameLookTime = time.Second
+const retryCheckTime = time.Second
 
 // readFirst reads the object that a write is for, and finds out whether the write was done before. It is a check and no
 // lock: two writers may both pass. The write gets only the time that the read has left. An error is returned only if the
@@ -58,7 +58,7 @@ const nameLookTime = time.Second
 // should be sent on all the same. The store that has it mints nothing, and sends the object to replicas that the first try
 // may have missed.
 func (a *API) readFirst(ctx context.Context, o *object, w intent) (standing, quorum.GetResult, error) {
-	q := quorum.GetRequest{Key: o.key, RequestID: w.id, Room: &a.bodies, Options: lookOptions(*w.options, w.need)}
+	q := quorum.GetRequest{Key: o.key, RequestID: w.id, Room: &a.bodies, Options: precheckOptions(*w.options, w.need)}
 	start := time.Now()
 	got, err := a.cfg.Coordinator.Get(ctx, q)
 	w.options.Timeout -= time.Since(start)
@@ -77,9 +77,9 @@ func (a *API) readFirst(ctx context.Context, o *object, w intent) (standing, quo
 	return unhindered, got, nil
 }
 
-// look reads the object if the write depends on it, and judges the write by what it has read. If the write must not be
-// done, look answers the request, or returns the failure.
-func (a *API) look(x *exchange, r *http.Request, o *object, w intent) (standing, quorum.GetResult, *failure) {
+// precheck reads the object if the write depends on it, and judges the write by what it has read. If the write must not be
+// done, precheck answers the request, or returns the failure.
+func (a *API) precheck(x *exchange, r *http.Request, o *object, w intent) (standing, quorum.GetResult, *failure) {
 	if w.need == (need{}) {
 		return unhindered, quorum.GetResult{}, nil
 	}
@@ -125,9 +125,9 @@ func (n need) against(v *view) int {
 	return 0
 }
 
-// lookOptions returns the options of the read before a write with options o. To find an earlier try, the read asks at
+// precheckOptions returns the options of the read before a write with options o. To find an earlier try, the read asks at
 // least a majority. It also brings the stores that it asks up to date, as one of them will most likely mint the write.
-func lookOptions(o quorum.Options, n need) quorum.Options {
+func precheckOptions(o quorum.Options, n need) quorum.Options {
 	if !n.named {
 		return o
 	}
@@ -136,7 +136,7 @@ func lookOptions(o quorum.Options, n need) quorum.Options {
 	}
 	o.RepairBefore = true
 	if n == (need{named: true}) {
-		o.Timeout = min(o.Timeout/2, nameLookTime)
+		o.Timeout = min(o.Timeout/2, retryCheckTime)
 	}
 	return o
 }
