@@ -45,9 +45,9 @@ func askAll(ctx context.Context, urls []string) (views []*client.Cluster, errs [
 	return views, errs
 }
 
-// look asks every target, which must serve, and then the other members at the addresses that they
+// surveyCluster asks every target, which must serve, and then the other members at the addresses that they
 // give to clients.
-func look(ctx context.Context, targets []string) (*survey, error) {
+func surveyCluster(ctx context.Context, targets []string) (*survey, error) {
 	views, errs := askAll(ctx, targets)
 	first := views[0]
 	for i, v := range views {

@@ -106,7 +106,7 @@ type series struct {
 // cells that were complete before; it is nil if there is none.
 func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 	began := time.Now()
-	found, err := look(ctx, r.cfg.Targets)
+	found, err := surveyCluster(ctx, r.cfg.Targets)
 	if err != nil {
 		return nil, err
 	}

@@ -86,8 +86,8 @@ func (l *ledger) slot(at time.Duration) int {
 	return int(math.Floor(float64(at-l.warmUp) / float64(l.interval)))
 }
 
-// take adds operations. The time line has them where they ended, also those that began in the warm-up.
-func (l *ledger) take(batch []record) {
+// addBatch adds operations. The time line has them where they ended, also those that began in the warm-up.
+func (l *ledger) addBatch(batch []record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	end := l.warmUp + l.length

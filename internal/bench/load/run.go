@@ -192,14 +192,14 @@ func (c *loader) work(ctx context.Context) {
 		end := r.now()
 		c.batch = append(c.batch, record{op.Kind, begin, end, fate(ctx, err)})
 		if len(c.batch) >= batchSize || end-c.handed > batchTime {
-			r.ledger.take(c.batch)
+			r.ledger.addBatch(c.batch)
 			c.batch, c.handed = c.batch[:0], end
 		}
 		if pause := c.pauses.after(err); pause > 0 && !c.wait(pause) {
 			break
 		}
 	}
-	r.ledger.take(c.batch)
+	r.ledger.addBatch(c.batch)
 	if r.Rate > 0 {
 		r.ledger.leave(c.schedule.before(r.WarmUp+r.For) - max(c.k, c.schedule.before(r.WarmUp)))
 	}

@@ -50,8 +50,8 @@ type round struct {
 	reader    int  // the replica of the read's coordinator, -1 for none
 }
 
-// place draws which nodes coordinate. The write's coordinator in the end has replica 0.
-func (d *round) place() {
+// drawCoordinators draws which nodes coordinate. The write's coordinator in the end has replica 0.
+func (d *round) drawCoordinators() {
 	m, local := d.m, d.m.Local != nil
 	members := max(m.Members, m.N)
 	writer, reader := d.rng.IntN(members), d.rng.IntN(max(members-1, 1))

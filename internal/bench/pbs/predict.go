@@ -17,7 +17,7 @@ func Predict(m Model, rounds int, seed uint64) *Prediction {
 	p := &Prediction{fresh: make([]float64, rounds), reads: make([]float64, rounds), writes: make([]float64, rounds)}
 	d := round{m: &m, rng: rand.New(rand.NewPCG(seed, 0))}
 	for i := range rounds {
-		d.place()
+		d.drawCoordinators()
 		d.write()
 		d.read()
 		committed, known, asked := d.commit(), d.relay(), d.client()

@@ -32,7 +32,7 @@ type chain struct {
 // that read weighs: as long as the time between two acknowledgements in which it falls, since
 // a moment chosen at random more often falls into a long one.
 func (c *chain) missed(most int) (versions int, weight float64) {
-	c.place()
+	c.drawCoordinators()
 	c.read()
 	// Time 0 is when the client knows of version 0; version 1 is the next.
 	sent := c.pause(c.rng) + c.client()

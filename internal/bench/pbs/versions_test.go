@@ -44,7 +44,7 @@ func TestVersionsAgainstTimeline(t *testing.T) {
 		rng := rand.New(rand.NewPCG(3, 3))
 		for range manyRounds / per {
 			d := round{m: &m, rng: rng}
-			d.place()
+			d.drawCoordinators()
 			var sent, acked [writes]float64
 			var visible [writes][maxReplicas]float64
 			now := 0.0

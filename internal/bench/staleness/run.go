@@ -56,11 +56,11 @@ func Run(ctx context.Context, c Config) (*result.Staleness, error) { return newR
 
 func (r *run) measure(ctx context.Context) (*result.Staleness, error) {
 	defer r.pages.CloseIdleConnections()
-	first := r.look(ctx)
+	first := r.fetchSamples(ctx)
 	times := r.times(ctx, r.For*3/5)
-	second := r.look(ctx)
+	second := r.fetchSamples(ctx)
 	missed := r.versions(ctx, r.For*2/5)
-	third := r.look(ctx)
+	third := r.fetchSamples(ctx)
 
 	during := between(first, second, r.N)
 	s := &result.Staleness{Writes: times.writes + missed.writes, Errors: maps.Clone(times.errors), Samples: during.count(),

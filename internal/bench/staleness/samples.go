@@ -29,9 +29,9 @@ type page struct {
 // maxPage bounds the answer: four times 1,024 numbers are some 30 KB.
 const maxPage = 4 << 20
 
-// look asks all targets. Of one that does not answer, or knows of no samples, there is an
+// fetchSamples asks all targets. Of one that does not answer, or knows of no samples, there is an
 // empty page: a prediction then rests on the others.
-func (r *run) look(ctx context.Context) []page {
+func (r *run) fetchSamples(ctx context.Context) []page {
 	pages := make([]page, len(r.Targets))
 	for i, target := range r.Targets {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+target+"/cluster/latencies", nil)
