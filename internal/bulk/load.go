@@ -191,7 +191,7 @@ func (l *Loader) nextChunk(ctx context.Context, in Source) (chunk []*item, err e
 		l.read(in, record.Place)
 		i := newItem(record)
 		if l.turns != nil {
-			i.turn = l.turns.take(i.key)
+			i.turn = l.turns.begin(i.key)
 		}
 		chunk = append(chunk, i)
 		size += i.size()
@@ -230,7 +230,7 @@ func (l *Loader) attempts(ctx context.Context, items []*item) (left []*item) {
 	}()
 	_, _ = backoff.Retry(ctx, func() (struct{}, error) { // each item has its own error
 		l.store(ctx, left)
-		if left = l.settle(left); len(left) == 0 {
+		if left = l.countAttempt(left); len(left) == 0 {
 			return struct{}{}, nil
 		}
 		last := left[0].err
@@ -252,8 +252,8 @@ func (l *Loader) attempts(ctx context.Context, items []*item) (left []*item) {
 	return left
 }
 
-// settle counts what an attempt has decided, and returns the items that failed for a passing reason.
-func (l *Loader) settle(items []*item) (left []*item) {
+// countAttempt counts what an attempt has decided, and returns the items that failed for a passing reason.
+func (l *Loader) countAttempt(items []*item) (left []*item) {
 	stored, beside := 0, []string(nil)
 	for _, i := range items {
 		switch {

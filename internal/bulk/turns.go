@@ -14,8 +14,8 @@ type turn struct{ before, done chan struct{} }
 
 func newTurns() *turns { return &turns{last: map[string]chan struct{}{}} }
 
-// take returns the next turn for a key. The caller must await it, and end it.
-func (t *turns) take(key string) turn {
+// begin returns the next turn for a key. The caller must await it, and end it.
+func (t *turns) begin(key string) turn {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	mine := turn{before: t.last[key], done: make(chan struct{})}
