@@ -82,8 +82,8 @@ func (c *conn) keepWatch() error {
 	return io.EOF
 }
 
-// look is what the timer does.
-func (c *conn) look() {
+// onTimer makes the watch due if the tick before has seen it too. Else onTimer sets the timer again.
+func (c *conn) onTimer() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	w := &c.watch
@@ -106,7 +106,7 @@ func (c *conn) tick() {
 	case w.ticking:
 		return
 	case w.timer == nil:
-		w.timer = time.AfterFunc(patience, c.look)
+		w.timer = time.AfterFunc(patience, c.onTimer)
 	default:
 		w.timer.Reset(patience)
 	}
