@@ -141,7 +141,7 @@ func (c *cluster) do(operation string, r control.Request) error {
 		return err
 	}
 	for _, s := range p.steps {
-		if err := c.take(s, p.node); err != nil {
+		if err := c.runStep(s, p.node); err != nil {
 			return err
 		}
 	}
@@ -167,14 +167,14 @@ func (c *cluster) of(name string) (member, *life) {
 	return c.members[i], c.lives[i]
 }
 
-// take takes one step of a plan.
-func (c *cluster) take(s step, name string) error {
+// runStep takes one step of a plan.
+func (c *cluster) runStep(s step, name string) error {
 	m, l := c.of(name)
 	switch s {
 	case kill:
-		return c.end(name, l, syscall.SIGKILL)
+		return c.endProcess(name, l, syscall.SIGKILL)
 	case stop:
-		return c.end(name, l, syscall.SIGTERM)
+		return c.endProcess(name, l, syscall.SIGTERM)
 	case start:
 		return c.start(m)
 	case wipe:
@@ -196,8 +196,8 @@ func (c *cluster) take(s step, name string) error {
 	return nil
 }
 
-// end ends a process by a signal.
-func (c *cluster) end(name string, l *life, signal os.Signal) error {
+// endProcess ends a process by a signal.
+func (c *cluster) endProcess(name string, l *life, signal os.Signal) error {
 	c.mu.Lock()
 	l.wanted = true
 	c.mu.Unlock()
