@@ -142,9 +142,9 @@ func (c *Cluster) running(i int) (*node.Node, int) {
 	return m.node, m.life
 }
 
-// end takes the node of machine i away from the clients; what it answers from now on counts
+// detachNode takes the node of machine i away from the clients; what it answers from now on counts
 // as no answer.
-func (c *Cluster) end(i int) (stop context.CancelFunc, done chan error, fenced bool) {
+func (c *Cluster) detachNode(i int) (stop context.CancelFunc, done chan error, fenced bool) {
 	m := c.machines[i]
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -163,7 +163,7 @@ func (c *Cluster) end(i int) (stop context.CancelFunc, done chan error, fenced b
 // halt stops the node of machine i in order.
 func (c *Cluster) halt(i int) {
 	m := c.machines[i]
-	if stop, done, fenced := c.end(i); stop != nil {
+	if stop, done, fenced := c.detachNode(i); stop != nil {
 		stop()
 		// A store that was fenced may say at its end what is wrong with the disk.
 		if err := <-done; err != nil && !fenced && !errors.Is(err, membership.ErrRemoved) {
@@ -176,7 +176,7 @@ func (c *Cluster) halt(i int) {
 // what had been synced is left. With durability=os that is a loss; calm as in [loss].
 func (c *Cluster) crash(h *History, i int, calm bool, rng *rand.Rand) {
 	m := c.machines[i]
-	stop, done, _ := c.end(i)
+	stop, done, _ := c.detachNode(i)
 	if stop == nil {
 		return
 	}

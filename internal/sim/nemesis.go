@@ -151,11 +151,11 @@ func (x *nemesis) fork() *rand.Rand { return rand.New(rand.NewPCG(x.rng.Uint64()
 // claim takes machine i, whose node runs, so that nothing else is done to it until release.
 func (x *nemesis) claim(i int) bool {
 	n, _ := x.c.running(i)
-	return n != nil && x.take(i)
+	return n != nil && x.claimMachine(i)
 }
 
-// take is claim whether a node runs or not.
-func (x *nemesis) take(i int) bool {
+// claimMachine is claim whether a node runs or not.
+func (x *nemesis) claimMachine(i int) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.claimed[i] {

@@ -35,7 +35,7 @@ func (x *nemesis) joinTwo() bool { return x.joinSome(2) }
 func (x *nemesis) joinSome(count int) bool {
 	var free []int
 	for _, i := range x.rng.Perm(len(x.c.machines)) {
-		if n, _ := x.c.running(i); n == nil && x.c.wanted(i) == away && x.take(i) {
+		if n, _ := x.c.running(i); n == nil && x.c.wanted(i) == away && x.claimMachine(i) {
 			free = append(free, i)
 		}
 	}
