@@ -140,12 +140,12 @@ func TestPlace(t *testing.T) {
 		{"a place under another name", joiner{Node: selfAt(4), Replace: "n3"}, nil},
 		{"a name in use, and another place", joiner{Node: cluster.Node{UUID: "new", Name: "n1", Weight: 1}, Replace: "n3"}, ErrNameTaken},
 	} {
-		if err := c.j.place(&doc); !errors.Is(err, c.want) {
+		if err := c.j.checkAdmission(&doc); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", c.name, err, c.want)
 		}
 	}
 	for _, j := range []joiner{{Node: selfAt(4), Replace: "n9"}, {Node: cluster.Node{UUID: "new", Name: "n4"}}} {
-		if err := j.place(&doc); err == nil {
+		if err := j.checkAdmission(&doc); err == nil {
 			t.Errorf("%+v may ask", j)
 		}
 	}

@@ -194,7 +194,7 @@ func serve[Q, A any](payload []byte, answer func(Q) A) ([]byte, error) {
 
 func (c *Changer) serveJoin(j joiner) joinAnswer {
 	doc := c.cfg.Chain.Document()
-	if err := j.place(doc); err != nil {
+	if err := j.checkAdmission(doc); err != nil {
 		return joinAnswer{Refused: err.Error()}
 	}
 	if member(doc, j.Node.UUID) {

@@ -166,7 +166,7 @@ func (f *forming) ringIn(h hello) (*ring.Document, error) {
 // stranger returns why this node is not in a ring, nil if it is. One of a member's name is mostly that member, whose
 // disk is not mounted or lost: the advice for new nodes would cost it the others' data as well.
 func (f *forming) stranger(doc *ring.Document) error {
-	if err := (joiner{Node: f.self.Self, Replace: f.replace}).place(doc); err != nil {
+	if err := (joiner{Node: f.self.Self, Replace: f.replace}).checkAdmission(doc); err != nil {
 		return err
 	}
 	if !member(doc, f.self.Self.UUID) {

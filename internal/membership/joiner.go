@@ -49,8 +49,8 @@ func (j joiner) member(doc *ring.Document) ring.Member {
 	return m
 }
 
-// place decides whether the node has, or can have, a place in the ring: nil if it is a member or may ask to be one.
-func (j joiner) place(doc *ring.Document) error {
+// checkAdmission decides whether the node has, or can have, a place in the ring: nil if it is a member or may ask to be one.
+func (j joiner) checkAdmission(doc *ring.Document) error {
 	switch {
 	case removed(doc, j.Node.UUID):
 		return ErrRemoved
@@ -127,7 +127,7 @@ func inOrder(all []joiner) []joiner {
 // somebody is left out.
 func admit(doc ring.Document, waiting []joiner, silent map[string]time.Duration) (c ring.Change, waits string) {
 	for _, j := range waiting {
-		if j.place(&doc) != nil || member(&doc, j.Node.UUID) {
+		if j.checkAdmission(&doc) != nil || member(&doc, j.Node.UUID) {
 			continue // it is told so when it asks again
 		}
 		m, more := j.member(&doc), c
