@@ -29,8 +29,8 @@ type draft struct {
 	guess string // content type by the form of the body; empty: there is none yet
 }
 
-// take sets the body. A second one is an error.
-func (d *draft) take(body []byte, guess string) error {
+// setBody sets the body. A second one is an error.
+func (d *draft) setBody(body []byte, guess string) error {
 	if d.guess != "" {
 		return errTwoValues
 	}
@@ -156,13 +156,13 @@ func (o *Options) sibling(text []byte) (client.Value, error) {
 func (o *Options) part(d *draft, name string, raw []byte) error {
 	if is(name, o.Value, "value") {
 		if raw[0] != '"' {
-			return d.take(compact(nil, raw), JSONType)
+			return d.setBody(compact(nil, raw), JSONType)
 		}
 		text, ok := unquote(raw)
 		if !ok {
 			return errPair
 		}
-		return d.take(text, TextType)
+		return d.setBody(text, TextType)
 	}
 	v := &d.value
 	switch strings.ToLower(name) {
@@ -171,7 +171,7 @@ func (o *Options) part(d *draft, name string, raw []byte) error {
 		if err := decodeBytes(name, raw, &body); err != nil || body == nil {
 			return err
 		}
-		return d.take(body, BinaryType)
+		return d.setBody(body, BinaryType)
 	case "content_type":
 		return decode(name, raw, &v.ContentType)
 	case "content_encoding":

@@ -228,13 +228,13 @@ func (d *draft) cell(kind column, name string, cell []byte) error {
 	}
 	switch kind {
 	case valueColumn:
-		return d.take(cell, TextType)
+		return d.setBody(cell, TextType)
 	case bytesColumn:
 		body, err := fromBase64(name, string(cell))
 		if err != nil {
 			return err
 		}
-		return d.take(body, BinaryType)
+		return d.setBody(body, BinaryType)
 	case typeColumn:
 		d.value.ContentType = string(cell)
 	case encodingColumn:
