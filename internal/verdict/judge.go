@@ -35,7 +35,7 @@ func Judge(c Cluster) Verdict {
 		j.add(Finding{State: Mending, Kind: Changing, What: "a change of the ring is under way", Do: "wait until it is done"})
 	}
 	slices.SortStableFunc(j.findings, func(a, b Finding) int {
-		return cmp.Or(cmp.Compare(rank(b.State), rank(a.State)), cmp.Compare(place(a.Kind), place(b.Kind)))
+		return cmp.Or(cmp.Compare(rank(b.State), rank(a.State)), cmp.Compare(kindOrder(a.Kind), kindOrder(b.Kind)))
 	})
 	if len(j.findings) == 0 {
 		return Verdict{Well, fmt.Sprintf("all is well: %s, nothing is left to repair", serving(len(j.Members))), j.findings}
@@ -56,7 +56,7 @@ func serving(members int) string {
 
 func rank(s State) int { return slices.Index([]State{Well, Mending, Trouble}, s) }
 
-func place(kind string) int {
+func kindOrder(kind string) int {
 	return slices.Index([]string{NotReady, Away, Silent, Link, Fenced, Disk, Clock, Defaults, Paused, Unsure, Behind, Strays,
 		Comparing, Changing}, kind)
 }
