@@ -84,7 +84,7 @@ func runMatch(d Document, zones []int, pairs []pair) [][]uint16 {
 	for _, mayOverflow := range []bool{false, true} {
 		for _, pr := range pairs {
 			if m.accepts(pr, mayOverflow) {
-				m.take(pr)
+				m.assign(pr)
 			}
 		}
 	}
@@ -139,7 +139,7 @@ func (m *match) accepts(pr pair, mayOverflow bool) bool {
 	return m.slots[p] > m.lacking[p] || !m.holdsZone(p, m.zones[c])
 }
 
-func (m *match) take(pr pair) {
+func (m *match) assign(pr pair) {
 	p, c := pr.partition, pr.member
 	if m.lacking[p] > 0 && !m.holdsZone(p, m.zones[c]) {
 		m.lacking[p]--
