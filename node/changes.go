@@ -21,7 +21,7 @@ func (c *changes) Begin(ctx context.Context, change ring.Change, force bool) err
 	}
 	if force && len(change.Dead) > 0 {
 		if err := changer.GoOnWithout(ctx, change.Dead); err != nil {
-			return err
+			return forClients(err)
 		}
 	}
 	return forClients(changer.Change(ctx, change))

@@ -160,3 +160,43 @@ func TestGoingAloneIsNotFinished(t *testing.T) {
 		}
 	})
 }
+
+// An operator breaks the command off. The questions end with it, and that makes no member silent.
+func TestBrokenOffCommandGivesNobodyUp(t *testing.T) {
+	inTown(t, func(t *testing.T, w *town) {
+		w.mu.Lock()
+		w.delay = 10 * time.Millisecond
+		w.mu.Unlock()
+		ctx, stop := context.WithCancel(t.Context())
+		stop()
+		c, others := w.at(1).changer, []string{w.at(2).uuid, w.at(3).uuid}
+		if err := c.Change(ctx, ring.Change{Dead: others}); err == nil || strings.Contains(err.Error(), "--force") {
+			t.Errorf("without force: %v", err)
+		}
+		time.Sleep(5 * time.Second)
+		if err := c.GoOnWithout(ctx, others); err == nil || c.cfg.Chain.Document().Version != 1 {
+			t.Errorf("n1 goes on without members that answer: %v", err)
+		}
+	})
+}
+
+// A command fails after a member has accepted its ring. The members finish the decision, and the operator is told that they may.
+func TestFailedCommandMayTakeEffect(t *testing.T) {
+	inTown(t, func(t *testing.T, w *town) {
+		ctx, stop := context.WithCancel(t.Context())
+		sent := 0
+		w.ballots = func(*formNode) {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			if sent++; sent == 3 { // the first one with the ring
+				w.delay = 10 * time.Millisecond
+				stop()
+			}
+		}
+		err := w.at(1).changer.Change(ctx, ring.Change{Leave: []string{w.at(3).uuid}})
+		if err == nil || !strings.Contains(err.Error(), "may still") {
+			t.Errorf("the operator is told: %v", err)
+		}
+		w.settled(2, time.Minute)
+	})
+}

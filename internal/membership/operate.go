@@ -70,10 +70,14 @@ func (c *Changer) decide(ctx context.Context, rule func(*polled) (next *ring.Doc
 	ctx, cancel := context.WithTimeout(ctx, decideWithin)
 	defer cancel()
 	var proposed []string // hashes: others may have finished what this node began
-	for {
+	last := "the members were not asked in time"
+	for ctx.Err() == nil {
 		p := c.poll(ctx, false)
 		if slices.Contains(proposed, p.doc.Hash()) || slices.Contains(proposed, p.doc.Parent) {
 			return nil
+		}
+		if ctx.Err() != nil {
+			break // the questions were broken off, so members that answer seem to be silent
 		}
 		next, waits, err := rule(&p)
 		if err != nil || next == nil && waits == "" {
@@ -91,8 +95,11 @@ func (c *Changer) decide(ctx context.Context, rule func(*polled) (next *ring.Doc
 			}
 			waits = cmp.Or(why, "another change came first")
 		}
-		if pause(ctx, pollEvery/4) != nil {
-			return fmt.Errorf("membership: the ring does not change now: %s", waits)
-		}
+		last = waits
+		_ = pause(ctx, pollEvery/4) // the loop ends with ctx
 	}
+	if len(proposed) > 0 {
+		return fmt.Errorf("membership: the change is proposed and may still be decided, see \"cartwheel cluster status\": %s", last)
+	}
+	return fmt.Errorf("membership: the ring does not change now: %s", last)
 }
