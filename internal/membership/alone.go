@@ -44,6 +44,13 @@ func electorate(doc, next ring.Document) (uuids []string, need int) {
 	return uuids, paxos.Majority(len(uuids))
 }
 
+// sameSurvivors reports whether the same members go on alone with an accepted ring and with next. Only then the two belong to
+// one decision. The ring of other survivors may give up a member that is back, and the operator has not named that one.
+func sameSurvivors(accepted []byte, next ring.Document) bool {
+	earlier, err := ring.DecodeDocument(accepted)
+	return err == nil && slices.Equal(others(earlier, ""), others(next, ""))
+}
+
 // foreign reports whether doc belongs to a part of the cluster that is not this node's, which has the ring own. Who goes on
 // alone takes the first ring of the new part; those who are lost do not, as they may be many and live.
 func foreign(own, doc ring.Document, self string) bool {

@@ -5,6 +5,7 @@ package membership
 import (
 	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -196,6 +197,36 @@ func TestFailedCommandMayTakeEffect(t *testing.T) {
 		err := w.at(1).changer.Change(ctx, ring.Change{Leave: []string{w.at(3).uuid}})
 		if err == nil || !strings.Contains(err.Error(), "may still") {
 			t.Errorf("the operator is told: %v", err)
+		}
+		w.settled(2, time.Minute)
+	})
+}
+
+// A first attempt to go on alone is not finished. By the second one n2 is lost and n3 is back: the second list counts.
+func TestGoingAloneWithOtherSurvivors(t *testing.T) {
+	inTown(t, func(t *testing.T, w *town) {
+		lost := fiveOf(t, w)
+		for i := 3; i <= 5; i++ {
+			w.crash(w.at(i))
+		}
+		var sent atomic.Int32
+		w.ballots = func(*formNode) {
+			if sent.Add(1) == 2 { // the one with the ring
+				w.crash(w.at(2))
+			}
+		}
+		c := w.at(1).changer
+		if err := c.GoOnWithout(t.Context(), lost); err == nil {
+			t.Fatal("it was finished")
+		}
+		back := w.begin(3, 3)
+		time.Sleep(10 * time.Second)
+		lost[0] = w.at(2).uuid
+		if err := c.GoOnWithout(t.Context(), lost); err != nil {
+			t.Error(err)
+		}
+		if removed(c.cfg.Chain.Document(), back.uuid) {
+			t.Fatal("n3 answers, was not named, and is given up")
 		}
 		w.settled(2, time.Minute)
 	})

@@ -26,6 +26,9 @@ func (c *Changer) propose(ctx context.Context, doc, next ring.Document) (decided
 	if why != "" {
 		return nil, why
 	}
+	if step.Alone {
+		promised = slices.DeleteFunc(promised, func(a paxos.Acceptor) bool { return !sameSurvivors(a.Value, next) })
+	}
 	step.Value = paxos.Choose(encodeRing(next), promised)
 	if _, why = c.ballot(ctx, all, need, step); why != "" {
 		return nil, why
