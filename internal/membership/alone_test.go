@@ -231,3 +231,35 @@ func TestGoingAloneWithOtherSurvivors(t *testing.T) {
 		w.settled(2, time.Minute)
 	})
 }
+
+// n1 has gone on alone, and n3 comes back. n3 serves nothing, with or without --join. It does not keep n1 from starting again.
+func TestLostMemberComesBack(t *testing.T) {
+	for _, seeds := range [][]string{nil, {selfAt(1).Peer}} {
+		inTown(t, func(t *testing.T, w *town) {
+			w.crash(w.at(2))
+			w.crash(w.at(3))
+			if err := w.at(1).changer.GoOnWithout(t.Context(), []string{w.at(2).uuid, w.at(3).uuid}); err != nil {
+				t.Fatal(err)
+			}
+			w.settled(1, time.Minute)
+			serves := func(n *formNode) bool {
+				time.Sleep(10 * time.Second)
+				w.mu.Lock()
+				defer w.mu.Unlock()
+				return n.changer != nil
+			}
+			back := w.begin(3, 3, func(cfg *FormConfig) { cfg.Seeds = seeds })
+			if serves(back) {
+				t.Errorf("--join %v: n3 serves", seeds)
+			}
+			w.crash(w.at(1))
+			if serves(back) {
+				t.Errorf("--join %v: n3 serves once n1 is away", seeds)
+			}
+			if n := w.begin(1, 3); !serves(n) {
+				_, err := w.outcome(n)
+				t.Errorf("n1 does not start again: %v", err)
+			}
+		})
+	}
+}

@@ -67,6 +67,14 @@ func (f *Former) greetAll(ctx context.Context) (lost bool, gates []string, err e
 		}
 		anyKin = anyKin || kin
 	}
+	// This outlasts the answer that showed it: the node must not begin to serve when the survivors restart.
+	if f.state.leftBehind {
+		why := "other members have gone on without this node, and are another cluster now; with an empty data directory it can join them"
+		if f.waits(why) {
+			f.cfg.Logger.Warn(why)
+		}
+		return !anyKin, nil, nil
+	}
 	if foreign == nil {
 		return false, gates, nil
 	}

@@ -29,6 +29,8 @@ type forming struct {
 	seeds   []string          // addresses that the operator named
 	own     map[string]bool   // addresses that have turned out to be this node's
 	moved   map[string]string // where members of the ring were last, by uuid
+
+	leftBehind bool // members of this node's ring have gone on alone without it
 }
 
 func newForming(self greeting, seeds []string, moved map[string]string) forming {
@@ -125,9 +127,16 @@ func (f *forming) answered(meant string, h hello, given int, now time.Time) (fou
 		return nil, nil
 	}
 	if own := f.agreed.document; own != nil {
-		// The ring may have changed while this node was away.
-		if doc, err := ring.DecodeDocument(h.Document); err == nil && doc.Cluster == own.Cluster && doc.Version > own.Version && !foreign(*own, doc, f.self.Self.UUID) {
-			return &doc, nil
+		if doc, err := ring.DecodeDocument(h.Document); err == nil && doc.Cluster == own.Cluster {
+			switch self, from := f.self.Self.UUID, h.From.Self.UUID; {
+			case doc.Version > own.Version && !foreign(*own, doc, self):
+				return &doc, nil // the ring has changed while this node was away
+			case removed(own, from):
+				return nil, nil // a lost member is back, and says nothing about this node's directory
+			case member(own, from) && goesAlone(*own, doc) && removed(&doc, self):
+				f.leftBehind = true
+				return nil, nil
+			}
 		}
 		// Only what the operator named is checked. Other addresses may have new tenants.
 		if meant != "" {
