@@ -322,3 +322,19 @@ func TestManyMembersAreAskedTheSameBytes(t *testing.T) {
 		}
 	})
 }
+
+// All machines name n1 in --join, n1 as well. Its successor finds nobody there, and must not serve an empty cluster of its own.
+func TestJoinerFoundsNoCluster(t *testing.T) {
+	inTown(t, func(t *testing.T, w *town) {
+		for i, flag := range []func(*FormConfig){
+			func(cfg *FormConfig) { cfg.Replace = "n1" },
+			func(cfg *FormConfig) { cfg.Staged = true },
+		} {
+			n := w.begin(4+i, 3, flag, func(cfg *FormConfig) { cfg.Seeds = []string{cfg.Self.Peer} })
+			time.Sleep(10 * time.Second)
+			if doc, why := n.former.chain.Document(), n.former.Waiting(); doc != nil || !strings.Contains(why, "--join") {
+				t.Errorf("%s has the ring %v, and waits: %s", n.uuid, doc, why)
+			}
+		}
+	})
+}

@@ -145,6 +145,11 @@ func (f *Former) Run(ctx context.Context) (ring.Document, error) {
 		case f.chain.Document() != nil:
 		case len(gates) > 0:
 			err = f.join(ctx, gates)
+		case f.cfg.Replace != "" || f.cfg.Staged:
+			// Such a node never makes a first ring, even if --join names only its own address.
+			if why := "no other member answers at a --join address"; f.waits(why) {
+				f.cfg.Logger.Info("joining", "why", why)
+			}
 		default:
 			err = f.propose(ctx)
 		}
