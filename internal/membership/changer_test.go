@@ -338,3 +338,24 @@ func TestJoinerFoundsNoCluster(t *testing.T) {
 		}
 	})
 }
+
+// n3 leaves because n4 comes. If n4 is lost, only an operator may decide that n3 leaves all the same.
+func TestNobodyLeavesForALostJoiner(t *testing.T) {
+	inTown(t, func(t *testing.T, w *town) {
+		n := w.begin(4, 3, func(cfg *FormConfig) { cfg.Staged = true })
+		time.Sleep(5 * time.Second)
+		w.crash(n)
+		c := w.at(1).changer
+		if err := c.Change(t.Context(), ring.Change{Join: c.Status().Joining, Leave: []string{w.at(3).uuid}}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3 * startWithin)
+		if waits := c.Status().Waits; !strings.Contains(waits, "n4 does not answer") {
+			t.Fatalf("the ring has %d members, and waits for %q", len(c.cfg.Chain.Document().Members), waits)
+		}
+		if err := c.Cancel(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		w.settled(3, time.Minute)
+	})
+}

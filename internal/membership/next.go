@@ -100,7 +100,11 @@ func (p *polled) replaced(waits string) (next *ring.Document, why string) {
 }
 
 // lost returns those who were invited, and are silent by now. They have nothing that anybody needs.
+// It returns nobody if a member leaves with the same change: the operator's plan counted on their disks and copies.
 func (p *polled) lost() (uuids []string) {
+	if slices.ContainsFunc(p.doc.Members, func(m ring.Member) bool { return m.Status == ring.StatusLeaving && !m.Dead }) {
+		return nil
+	}
 	for _, m := range p.doc.Members {
 		if m.Status == ring.StatusJoining && !m.Dead && p.silent[m.UUID] > startWithin {
 			uuids = append(uuids, m.UUID)
