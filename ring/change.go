@@ -83,6 +83,9 @@ func (d Document) Invites() bool {
 // Advance returns the document that follows d in an open change, and false if no change is open.
 func (d Document) Advance() (next Document, open bool) {
 	switch {
+	case d.Stage != StageNone && !d.lives(Member.stays):
+		// All next owners were given up. The present ones have got every write in both stages, so they stay.
+		return d.undone(), true
 	case d.Stage == StageCopying:
 		next = d.child()
 		next.Stage = StageSwitching
@@ -113,6 +116,9 @@ func (d Document) GiveUp(uuids ...string) (Document, error) {
 		}
 		m.Dead = true
 	}
+	if !next.lives(Member.owns) && !next.lives(Member.stays) {
+		return Document{}, fmt.Errorf("ring: all owners would be given up, nobody would own the data")
+	}
 	if d.Stage == StageCopying {
 		next.remove(func(m Member) bool { return m.Dead && m.Status == StatusJoining })
 	}
@@ -122,17 +128,27 @@ func (d Document) GiveUp(uuids ...string) (Document, error) {
 // Cancel returns the document that gives an open change up, and false if that is not possible: from switching on
 // reads rely on the next owners. Those who were joining may not come back with what they have copied.
 func (d Document) Cancel() (next Document, possible bool) {
-	if d.Stage != StageCopying && !d.Invites() {
+	if d.Stage != StageCopying && !d.Invites() || !d.lives(Member.owns) {
 		return Document{}, false
 	}
-	next = d.child()
+	return d.undone(), true
+}
+
+// undone returns the next document, with the owners from before the open change.
+func (d Document) undone() Document {
+	next := d.child()
 	next.Stage = StageNone
 	next.remove(func(m Member) bool { return m.Status == StatusJoining })
 	for i := range next.Members {
 		next.Members[i].Status, next.Members[i].Next = StatusMember, Place{}
 		// Who is dead stays so, and leaves with the next change.
 	}
-	return next, true
+	return next
+}
+
+// lives reports whether d has such a member that was not given up.
+func (d Document) lives(such func(Member) bool) bool {
+	return slices.ContainsFunc(d.Members, func(m Member) bool { return !m.Dead && such(m) })
 }
 
 // child returns a copy of d as the next version.

@@ -175,3 +175,19 @@ func TestInvite(t *testing.T) {
 		t.Errorf("cancelled: %+v, %v", before, possible)
 	}
 }
+
+// A ring without a living owner could never change again.
+func TestSomebodyStaysAlive(t *testing.T) {
+	d := Document{Cluster: "c", Version: 1, Partitions: 8, N: 3, Tokens: 4,
+		Members: []Member{{UUID: "a", Name: "a", Weight: 1, Status: StatusMember}}}
+	if _, err := d.GiveUp("a"); err == nil {
+		t.Error("the last member is given up")
+	}
+	d, err := d.Begin(Change{Join: []Member{{UUID: "b", Name: "b", Weight: 1}}})
+	if err == nil {
+		d, err = d.GiveUp("a")
+	}
+	if _, possible := d.Cancel(); possible || err != nil {
+		t.Errorf("a cancel removes the last living member: %v", err)
+	}
+}

@@ -46,12 +46,15 @@ func voters(doc ring.Document) []string {
 	return uuids
 }
 
-// living returns the uuids of the owners that are not dead, in order.
+// living returns the uuids of the owners that are not dead, in order. If all are dead, the members that join stand in.
 func living(doc ring.Document) (uuids []string) {
 	for _, m := range doc.Members {
 		if !m.Dead && (m.Status == ring.StatusMember || m.Status == ring.StatusLeaving) {
 			uuids = append(uuids, m.UUID)
 		}
+	}
+	if len(uuids) == 0 {
+		uuids = others(doc, "")
 	}
 	slices.Sort(uuids)
 	return uuids

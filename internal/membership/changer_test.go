@@ -359,3 +359,31 @@ func TestNobodyLeavesForALostJoiner(t *testing.T) {
 		w.settled(3, time.Minute)
 	})
 }
+
+// await waits until node i has a ring that is ok.
+func (w *town) await(i int, ok func(*ring.Document) bool) {
+	w.t.Helper()
+	for until := time.Now().Add(time.Minute); time.Now().Before(until); time.Sleep(10 * time.Millisecond) {
+		if doc := w.at(i).former.chain.Document(); doc != nil && ok(doc) {
+			return
+		}
+	}
+	w.t.Fatalf("n%d has %+v", i, w.at(i).former.chain.Document())
+}
+
+// All present owners are lost while reads ask a new member. That member ends the change.
+func TestOnlyTheJoinerSurvives(t *testing.T) {
+	inTown(t, func(t *testing.T, w *town) {
+		n := w.begin(4, 3)
+		w.await(4, func(d *ring.Document) bool { return d.Stage == ring.StageSwitching })
+		var lost []string
+		for i := 1; i <= 3; i++ {
+			w.crash(w.at(i))
+			lost = append(lost, w.at(i).uuid)
+		}
+		if err := n.changer.GoOnWithout(t.Context(), lost); err != nil {
+			t.Fatal(err)
+		}
+		w.settled(1, time.Minute)
+	})
+}
