@@ -29,7 +29,6 @@ func (n *Node) join(ctx context.Context, doc ring.Document) error {
 		return err
 	}
 	n.changer.Store(changer)
-	n.transport.SetCluster(doc.Part())
 	if err := n.fetchProps(ctx, doc); err != nil {
 		return err
 	}

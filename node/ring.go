@@ -41,9 +41,9 @@ func (n *Node) serveBy(doc ring.Document) error {
 	}
 	if old == nil || r.Version() > old.now.Version() {
 		n.rings.Store(next)
+		n.transport.SetCluster(doc.Part()) // another one if this node goes on with some members alone
 	}
 	n.viewing.Unlock()
-	n.transport.SetCluster(doc.Part()) // another one if this node goes on with some members alone
 	// Without gossip the node is just joining, and makes its first view soon.
 	if g := n.gossip.Load(); g != nil {
 		n.renewView()

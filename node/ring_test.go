@@ -3,7 +3,9 @@ package node
 // sleep-ok: all tests run in bubbles.
 
 import (
+	"errors"
 	"testing"
+	"time"
 
 	"cartwheel/ring"
 )
@@ -35,4 +37,19 @@ func (m *machine) vanish() {
 		m.p.t.Error(err)
 	}
 	m.stop()
+}
+
+// Two goroutines bring rings, and the older ring comes last. The node stays in the part of the newer one.
+func TestOlderRingComesLast(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(2)
+		old := nodes[0].View().Ring.Document()
+		alone := old
+		alone.Version, alone.Parent, alone.Label = 2, old.Hash(), "alone"
+		if err := errors.Join(nodes[0].changer.Load().Take(alone), nodes[1].changer.Load().Take(alone), nodes[0].serveBy(old)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+		nodes[0].put("k?w=all", "v")
+	})
 }
