@@ -231,10 +231,8 @@ var errLeft = errors.New("the node has left the cluster")
 
 // hasLeft reports whether this node had nothing left for others when it was removed.
 func (n *Node) hasLeft() bool {
-	before := n.rings.Load().before
-	if before == nil {
-		return false
-	}
-	i, member := before.Index(n.self.UUID)
-	return member && before.Members()[i].Status == ring.StatusLeft
+	// A node retires once it has handed everything over. The rings do not tell: it may be given up before, or miss a ring.
+	n.front.mu.RLock()
+	defer n.front.mu.RUnlock()
+	return !n.front.until.IsZero()
 }

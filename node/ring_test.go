@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/membership"
 	"cartwheel/ring"
 )
 
@@ -52,4 +53,40 @@ func TestOlderRingComesLast(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		nodes[0].put("k?w=all", "v")
 	})
+}
+
+// A member that has left ends in order only if it has handed everything over, whichever rings it has seen since.
+func TestEndOfAMemberThatLeft(t *testing.T) {
+	for _, givenUp := range []bool{true, false} {
+		inPlace(t, func(t *testing.T, p *place) {
+			nodes := p.cluster(2)
+			nodes[0].stop() // the test makes the rings
+			m := nodes[1]
+			take := func(doc ring.Document, err error) ring.Document {
+				if err := errors.Join(err, m.changer.Load().Take(doc)); err != nil {
+					t.Fatal(err)
+				}
+				return doc
+			}
+			doc := take(m.View().Ring.Document().Begin(ring.Change{Leave: []string{m.self.UUID}}))
+			for range 2 {
+				doc, _ = doc.Advance()
+				take(doc, nil)
+			}
+			var want error
+			if givenUp {
+				want = membership.ErrRemoved
+				take(doc.GiveUp(m.self.UUID))
+			} else {
+				p.await("it to be clean", func() bool { return m.progress(doc.Version, true).Clean })
+				missed, _ := doc.Advance()
+				take(missed.Begin(ring.Change{}))
+			}
+			<-m.ended
+			if !errors.Is(m.err, want) {
+				t.Errorf("given up: %v; it ends with %v", givenUp, m.err)
+			}
+			m.err = nil
+		})
+	}
 }
