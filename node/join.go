@@ -91,7 +91,8 @@ func (n *Node) checkMember(doc ring.Document) error {
 // It waits until a member gives them. One that was a member before has them, and gossip brings what is new.
 func (n *Node) fetchProps(ctx context.Context, doc ring.Document) error {
 	joins := func(m ring.Member) bool { return m.UUID == n.self.UUID && m.Status == ring.StatusJoining }
-	if !slices.ContainsFunc(doc.Members, joins) {
+	// Copying begins only after every invited node has got them.
+	if !doc.Invites() || !slices.ContainsFunc(doc.Members, joins) {
 		return nil
 	}
 	for {

@@ -4,6 +4,7 @@ package node
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -89,4 +90,22 @@ func TestEndOfAMemberThatLeft(t *testing.T) {
 			m.err = nil
 		})
 	}
+}
+
+// All nodes stop while one joins, and come back at other addresses. They know only the address of the one that joins.
+func TestAllMoveDuringAChange(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := append(p.cluster(2), p.join("n3", 3))
+		nodes[0].put("k", "v")
+		p.await("copying", func() bool { return nodes[2].View() != nil && nodes[2].View().Ring.Stage() == ring.StageCopying })
+		for _, m := range slices.Backward(nodes) {
+			m.vanish()
+		}
+		for i, m := range slices.Backward(nodes) {
+			nodes[i] = p.join(m.cfg.Name, 21+i, func(c *Config) { c.Join = []string{"10.0.0.23:7000"} })
+			time.Sleep(5 * time.Second)
+		}
+		p.settled(nodes...)
+		nodes[2].get("k", "v")
+	})
 }
