@@ -88,6 +88,12 @@ func absent(doc ring.Document, reports map[string]Report) string {
 
 // unready returns why not all members have done what the version after doc waits for, "" if they have.
 func unready(doc ring.Document, reports map[string]Report) string {
+	// A member that has not drained is named first: the others only wait for it.
+	if doc.Stage != ring.StageSwitching {
+		if why := undrained(doc, reports); why != "" {
+			return why
+		}
+	}
 	for _, m := range doc.Members {
 		r, answered := reports[m.UUID]
 		switch {
