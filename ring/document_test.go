@@ -200,3 +200,29 @@ func FuzzDecodeDocument(f *testing.F) {
 		}
 	})
 }
+
+// Each field of the second format has a fixed name, and alone makes a document one of that format.
+func TestSecondFormatIsFixed(t *testing.T) {
+	for want, set := range map[string]func(*Document){
+		`}],"stage":"copying"}`:              func(d *Document) { d.Stage = StageCopying },
+		`}],"stage":"switching"}`:            func(d *Document) { d.Stage = StageSwitching },
+		`}],"realm":"r"}`:                    func(d *Document) { d.Realm = "r" },
+		`}],"label":"l"}`:                    func(d *Document) { d.Label = "l" },
+		`"member","dead":true}]}`:            func(d *Document) { d.Members[1].Dead = true },
+		`"member","tokens":"t"}]}`:           func(d *Document) { d.Members[1].Tokens = "t" },
+		`,"next":{"weight":2,"zone":"z"}}]}`: func(d *Document) { d.Members[1].Next = Place{2, "z"} },
+		`"status":"left"}]}`:                 func(d *Document) { d.Members[1].Status = StatusLeft },
+	} {
+		d := Document{Cluster: "c", Version: 1, Partitions: 8, N: 3, Tokens: 4, Members: []Member{
+			{UUID: "a", Name: "a", Weight: 1, Status: StatusMember}, {UUID: "b", Name: "b", Weight: 1, Status: StatusMember},
+		}}
+		set(&d)
+		b, err := d.Encode()
+		if err != nil || !strings.HasPrefix(string(b), `{"format":2,`) || !strings.HasSuffix(string(b), want) {
+			t.Errorf("Encode = %s, %v; want format 2 and the end %s", b, err, want)
+		}
+		if got, err := DecodeDocument(b); err != nil || !reflect.DeepEqual(got, d) {
+			t.Errorf("%s is read as %+v, %v", b, got, err)
+		}
+	}
+}
