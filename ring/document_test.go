@@ -226,3 +226,15 @@ func TestSecondFormatIsFixed(t *testing.T) {
 		}
 	}
 }
+
+// Contexts outlive a part that goes on alone. Only a realm binds them otherwise.
+func TestRealm(t *testing.T) {
+	d := randomDocument(rand.New(rand.NewPCG(1, 1)))
+	d.Label = "l"
+	for realm, want := range map[string]string{"": d.Cluster, "r": "r"} {
+		d.Realm = realm
+		if got := mustNew(t, d).Realm(); got != want {
+			t.Errorf("realm %q: contexts are bound to %q, want %q", realm, got, want)
+		}
+	}
+}

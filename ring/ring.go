@@ -1,6 +1,7 @@
 package ring
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -70,6 +71,9 @@ func (r *Ring) Stage() Stage { return r.doc.Stage }
 
 // Cluster returns the uuid of the cluster.
 func (r *Ring) Cluster() string { return r.doc.Cluster }
+
+// Realm returns the uuid that contexts of clients are bound to: see [Hash].
+func (r *Ring) Realm() string { return cmp.Or(r.doc.Realm, r.doc.Cluster) }
 
 // N returns the cluster's number of replicas as configured; see EffectiveN.
 func (r *Ring) N() int { return r.doc.N }
