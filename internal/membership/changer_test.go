@@ -349,7 +349,9 @@ func TestNobodyLeavesForALostJoiner(t *testing.T) {
 		if err := c.Change(t.Context(), ring.Change{Join: c.Status().Joining, Leave: []string{w.at(3).uuid}}); err != nil {
 			t.Fatal(err)
 		}
+		successor := w.begin(5, 3, func(cfg *FormConfig) { cfg.Replace = "n4" }) // n4 has no place yet that it could take
 		time.Sleep(3 * startWithin)
+		w.crash(successor)
 		if waits := c.Status().Waits; !strings.Contains(waits, "n4 does not answer") {
 			t.Fatalf("the ring has %d members, and waits for %q", len(c.cfg.Chain.Document().Members), waits)
 		}

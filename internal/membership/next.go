@@ -82,7 +82,8 @@ func (p *polled) replaced(waits string) (next *ring.Document, why string) {
 	ready, _ := gathered(p.joiners)
 	var dead []string
 	for _, j := range ready {
-		if old := memberNamed(&p.doc, j.Replace); old != nil && !old.Dead && old.UUID != j.Node.UUID && p.silent[old.UUID] >= silentFor {
+		old := memberNamed(&p.doc, j.Replace)
+		if old != nil && !old.Dead && old.UUID != j.Node.UUID && p.silent[old.UUID] >= silentFor && !p.countsOn(*old) {
 			dead = append(dead, old.UUID)
 		}
 	}
@@ -100,17 +101,20 @@ func (p *polled) replaced(waits string) (next *ring.Document, why string) {
 }
 
 // lost returns those who were invited, and are silent by now. They have nothing that anybody needs.
-// It returns nobody if a member leaves with the same change: the operator's plan counted on their disks and copies.
 func (p *polled) lost() (uuids []string) {
-	if slices.ContainsFunc(p.doc.Members, func(m ring.Member) bool { return m.Status == ring.StatusLeaving && !m.Dead }) {
-		return nil
-	}
 	for _, m := range p.doc.Members {
-		if m.Status == ring.StatusJoining && !m.Dead && p.silent[m.UUID] > startWithin {
+		if m.Status == ring.StatusJoining && !m.Dead && p.silent[m.UUID] > startWithin && !p.countsOn(m) {
 			uuids = append(uuids, m.UUID)
 		}
 	}
 	return uuids
+}
+
+// countsOn reports whether m joins so that another member can leave. Only an operator may let that one leave without m: the
+// plan counted on m's disk and copies. From switching on, m keeps its place when it is given up.
+func (p *polled) countsOn(m ring.Member) bool {
+	leaves := func(m ring.Member) bool { return m.Status == ring.StatusLeaving && !m.Dead }
+	return m.Status == ring.StatusJoining && p.doc.Stage != ring.StageSwitching && slices.ContainsFunc(p.doc.Members, leaves)
 }
 
 // change returns the next ring on the way to a change, or what that waits for.
