@@ -14,6 +14,8 @@ import (
 const (
 	logSuffix = ".mem"
 	pageBytes = 4096
+	// folioPages is how many aligned pages may become dirty together, where the kernel has read ahead.
+	folioPages = 4
 	// copyTries bounds how often a copy begins again because tables came or went meanwhile.
 	copyTries = 100
 )
@@ -131,7 +133,7 @@ func cut(log []byte, dirty int, random *rand.Rand) []byte {
 	}
 	border := lastTxn
 	last := (end + entryHeadBytes - 1) / pageBytes // Badger clears the head of the next entry, maybe in another page
-	if pages := last - lastTxn/pageBytes + 1; pages < dirty {
+	if folios := last/folioPages - lastTxn/pageBytes/folioPages + 1; folios*folioPages < dirty {
 		border = max(logHeaderBytes, (last-dirty+1)*pageBytes)
 	}
 	for at := border; at < len(log) && at < end+pageBytes; {

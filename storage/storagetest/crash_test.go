@@ -26,7 +26,8 @@ func TestCutKeepsWhatWasSynced(t *testing.T) {
 		t.Fatalf("the log has %d and %d, want %d and %d", last, whole, synced, end)
 	}
 	for seed := range uint64(20) {
-		got := cut(bytes.Clone(log), 2, rand.New(rand.NewPCG(seed, seed)))
+		dirty := []int{2, 4}[seed%2] // its pages, or their whole folio
+		got := cut(bytes.Clone(log), dirty, rand.New(rand.NewPCG(seed, seed)))
 		if !bytes.Equal(got[:synced], log[:synced]) {
 			t.Fatal("a synced transaction was cut")
 		}
