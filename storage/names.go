@@ -35,7 +35,7 @@ func (s *Store) Names(settled bool, read func(*Names) error) error {
 		began = func() {}
 	}
 	at, err := s.snapshotFor(began)
-	if errors.Is(err, ErrFenced) || errors.Is(err, ErrBusy) {
+	if errors.Is(err, ErrFenced) {
 		// The store takes no writes, so there is none to wait for.
 		at, err = s.snapshotFor(nil)
 	}

@@ -174,8 +174,10 @@ func (q *queue) push(o *op) error {
 		return ErrClosed
 	case q.fenced != nil:
 		return q.fenced
-	// A mark writes nothing, so compactions that are behind do not concern it.
-	case q.refusing && o.kind != opMark, n >= q.maxOps, n > 0 && q.bytes+o.size > q.maxBytes:
+	case o.kind == opMark:
+		// A mark writes nothing, and its caller blocks, which bounds the marks. A refused caller could
+		// not wait for the writes in a full queue.
+	case q.refusing, n >= q.maxOps, n > 0 && q.bytes+o.size > q.maxBytes:
 		return ErrBusy
 	}
 	q.pending = append(q.pending, o)

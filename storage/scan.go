@@ -44,8 +44,8 @@ type Item struct {
 // Scan returns ErrClosed when Close begins meanwhile; Close waits only for the Visit under way. It
 // returns an error that wraps ErrCorrupt when damage keeps the scan from going on.
 //
-// With Began the scan waits in the queue of writes: it may also return ErrFenced (wrapped) and
-// ErrBusy, and a callback of the store must not call it, as it would wait for itself. Without Began
+// With Began the scan waits in the queue of writes: it may also return ErrFenced (wrapped),
+// and a callback of the store must not call it, as it would wait for itself. Without Began
 // it reads a fenced store, too.
 func (s *Store) Scan(r Scan) error {
 	if err := r.check(); err != nil {
