@@ -7,30 +7,43 @@ import (
 
 // runBatchWriter is the batch writer's goroutine. It ends when batches is closed.
 func (s *Store) runBatchWriter(batches <-chan *batch) {
-	for b := range batches {
-		began := time.Now()
-		s.committing.start(s.opened)
-		if b.err == nil {
-			b.err = s.write(b)
+	for {
+		select {
+		case b, open := <-batches:
+			if !open {
+				return
+			}
+			s.takeBatch(b)
+		case chore := <-s.chores:
+			chore()
 		}
-		if b.err != nil {
-			// Badger may have applied a part of the batch, or all of it. Nothing in this process
-			// can find out which, so nothing more is written on top of it.
-			s.fence(b.err, false)
-			// The store may have been fenced for another reason before. All operations get the same
-			// one.
-			b.err = s.queue.reason()
-		}
-		s.committing.stop()
-		// The writers are told first. Nobody waits for garbage, and while this goroutine rests the
-		// next batch grows.
-		s.queue.notify(writerEvents{done: true})
-		if err := s.deleteGarbage(); err != nil {
-			s.fence(err, false)
-		}
-		s.restAfter(began, len(b.ops))
-		s.queue.notify(writerEvents{rested: true})
 	}
+}
+
+// takeBatch writes a batch, tells the committer, and rests.
+func (s *Store) takeBatch(b *batch) {
+	began := time.Now()
+	s.committing.start(s.opened)
+	if b.err == nil {
+		b.err = s.write(b)
+	}
+	if b.err != nil {
+		// Badger may have applied a part of the batch, or all of it. Nothing in this process
+		// can find out which, so nothing more is written on top of it.
+		s.fence(b.err, false)
+		// The store may have been fenced for another reason before. All operations get the same
+		// one.
+		b.err = s.queue.reason()
+	}
+	s.committing.stop()
+	// The writers are told first. Nobody waits for garbage, and while this goroutine rests the
+	// next batch grows.
+	s.queue.notify(writerEvents{done: true})
+	if err := s.deleteGarbage(); err != nil {
+		s.fence(err, false)
+	}
+	s.restAfter(began, len(b.ops))
+	s.queue.notify(writerEvents{rested: true})
 }
 
 // A commit costs about 100 us of processor time, for one write as for twenty. So the batch writer
@@ -60,10 +73,17 @@ func (s *Store) write(b *batch) error {
 	}
 	w := writer{s: s}
 	defer w.discard()
+	var deleted int64
 	// A batch takes several transactions if it has large objects. A crash between them leaves some
 	// records new and others old, which is fine: no operation of the batch was answered.
 	for _, r := range b.dirty {
 		if err := w.writeRecord(r); err != nil {
+			return err
+		}
+		deleted += deletedBytes(r)
+	}
+	if deleted > 0 {
+		if err := w.countDeleted(deleted); err != nil {
 			return err
 		}
 	}

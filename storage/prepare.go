@@ -96,6 +96,10 @@ func (s *Store) prepareToCommit() (err error) {
 	}
 	txn := s.db.NewTransactionAt(s.last, false)
 	defer discard(txn)
+	// A damaged note only delays the return of some space.
+	if deleted, known, _ := readNote(txn, deletedNote); known {
+		s.deleted.Store(int64(deleted))
+	}
 	if s.trash, err = s.findGarbage(txn); err != nil {
 		return err
 	}

@@ -77,6 +77,16 @@ func (s *snapshots) publish(at uint64) (oldest uint64) {
 	return at
 }
 
+// span returns the oldest timestamp in use and the newest one.
+func (s *snapshots) span() (oldest, visible uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.open) > 0 {
+		return s.open[0].at, s.visible
+	}
+	return s.visible, s.visible
+}
+
 // closing reports whether readers should end.
 func (s *snapshots) closing() bool {
 	s.mu.Lock()

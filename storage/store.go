@@ -38,6 +38,9 @@ type Store struct {
 	trash []garbage // chunks that were replaced and are to be deleted
 	wals  *walWatch
 
+	chores  chan func()  // the batch writer runs these between two batches
+	deleted atomic.Int64 // bytes of deleted records that may still be on the disk (reclaim.go)
+
 	snapshots *snapshots
 	large     turns // bounds the large records that Get reads at once
 	cache     *cache
@@ -130,6 +133,7 @@ func newStore(cfg Config, h hooks) *Store {
 		replaced:  newReplaced(replacedPerGeneration),
 		cache:     newCache(cfg.CacheBytes),
 		large:     make(turns, largeReads),
+		chores:    make(chan func()),
 		failures:  make(chan error, 1),
 		done:      make(chan struct{}),
 		stopGuard: make(chan struct{}),
@@ -169,6 +173,7 @@ func (s *Store) repairFiles() error {
 //	batch writer    runBatchWriter   writes and syncs a batch at a time
 //	guard           watchCommits     fences the store when the disk hangs; uses no disk itself
 //	guard           watchSpace       measures the database, and fences the store when the disk fills up
+//	guard           watchDeleted     brings the space of deleted records back
 //
 // Badger has goroutines of its own, for flushes and compactions.
 func (s *Store) start() {
@@ -180,6 +185,7 @@ func (s *Store) start() {
 	s.adviseTables()
 	s.guards.Go(s.watchCommits)
 	s.guards.Go(s.watchSpace)
+	s.guards.Go(s.watchDeleted)
 }
 
 // drawRun returns a random run, which is never 0.

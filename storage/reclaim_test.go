@@ -1,0 +1,164 @@
+package storage
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cartwheel/vclock"
+
+	"github.com/dgraph-io/badger/v4"
+)
+
+// onDisk returns the space that the files of dir take. Logs are sparse.
+func onDisk(t *testing.T, dir string) (n int64) {
+	synctest.Wait()
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil {
+			n += info.Sys().(*syscall.Stat_t).Blocks * 512
+		}
+	}
+	return n
+}
+
+// stock is records in 250 partitions. Two of five partitions go.
+type stock struct {
+	t       *testing.T
+	records int
+	size    int
+}
+
+func (stock) key(i int) Key   { return Key{Partition: uint16(i % 250), Name: fmt.Sprint("key", i)} }
+func (stock) goes(i int) bool { return i%5 < 2 }
+
+// each runs an operation for each record, a hundred at once.
+func (c stock) each(do func(i int, done func(error))) {
+	var open sync.WaitGroup
+	for i := range c.records {
+		open.Add(1)
+		do(i, func(err error) {
+			if err != nil {
+				c.t.Error(err)
+			}
+			open.Done()
+		})
+		if i%100 == 99 {
+			time.Sleep(100 * time.Millisecond) // sleep-ok: in a bubble; the compactors have to keep up
+		}
+	}
+	open.Wait()
+}
+
+// fill returns the size of the directory.
+func (c stock) fill(s *Store) int64 {
+	w := blind(strings.Repeat("v", c.size))
+	c.each(func(i int, done func(error)) {
+		s.Put(Put{Key: c.key(i), Write: w, Done: func(_ vclock.Object, err error) { done(err) }})
+	})
+	time.Sleep(5 * time.Second) // sleep-ok: in a bubble
+	return onDisk(c.t, s.cfg.Dir)
+}
+
+func (c stock) remove(s *Store, tombstones bool) {
+	c.each(func(i int, done func(error)) {
+		switch k := c.key(i); {
+		case !c.goes(i):
+			done(nil)
+		case tombstones:
+			s.Put(Put{Key: k, Write: vclock.Write{Deleted: true, TakeLocal: true}, Done: func(_ vclock.Object, err error) { done(err) }})
+		default:
+			s.Drop(Drop{Key: k, Digest: mustGet(c.t, s, k).Digest(), Done: func(_ bool, err error) { done(err) }})
+		}
+	})
+}
+
+// shrinks checks that the directory shrinks while the store is idle, and that the right values are left.
+func (c stock) shrinks(s *Store, full int64) {
+	time.Sleep(time.Minute) // sleep-ok: in a bubble
+	now, live := onDisk(c.t, s.cfg.Dir), int64(c.records*c.size)*3/5
+	c.t.Logf("%s before, %s after, %s of values", megabytes(full), megabytes(now), megabytes(live))
+	if now > live*13/10 || s.deleted.Load() != 0 {
+		c.t.Errorf("the space has not come back; %d bytes count as deleted", s.deleted.Load())
+	}
+	mustClose(c.t, s)
+	s = mustOpen(c.t, small(s.cfg.Dir))
+	for i := range c.records {
+		if o := mustGet(c.t, s, c.key(i)); (o.Missing() || o.Siblings[0].Deleted) != c.goes(i) {
+			c.t.Fatalf("record %d has %d siblings", i, len(o.Siblings))
+		}
+	}
+}
+
+func TestSpaceComesBack(t *testing.T) {
+	if _, ok := any((*badger.DB)(nil)).(compactor); !ok {
+		t.Skip("this Badger makes no compactions on request (internal/mend)")
+	}
+	for _, name := range []string{"level 0", "several levels", "chunks", "tombstones", "restart", "old reader", "no room"} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := stock{t, 500, 16 << 10}
+				switch name {
+				case "several levels":
+					c.records = 3500
+				case "chunks":
+					c.records, c.size = 50, 160<<10
+				}
+				var free atomic.Int64
+				free.Store(1 << 40)
+				h := defaultHooks()
+				h.free = func(string) (int64, error) { return free.Load(), nil }
+				cfg := small(t.TempDir())
+				cfg.MinFreeBytes = 1 << 30
+				s := mustOpenHooked(t, cfg, h)
+				full := c.fill(s)
+				at, _ := s.snapshots.acquire()
+				c.remove(s, name == "tombstones")
+				if name == "old reader" {
+					time.Sleep(time.Minute)
+				}
+				s.snapshots.release(at)
+				switch name {
+				case "restart":
+					mustClose(t, s)
+					s = mustOpenHooked(t, cfg, h)
+				case "no room":
+					free.Store(cfg.MinFreeBytes + mib)
+					time.Sleep(time.Minute)
+					if now := onDisk(t, cfg.Dir); now < full*8/10 {
+						t.Errorf("tables were rewritten without room for them: %s", megabytes(now))
+					}
+					free.Store(1 << 40)
+				}
+				c.shrinks(s, full)
+			})
+		})
+	}
+}
+
+func TestReclaimDue(t *testing.T) {
+	for _, c := range []struct {
+		name                    string
+		deleted, before, tables int64
+		want                    bool
+	}{
+		{"less than a memtable", 7, 7, 10, false},
+		{"a small part", 100, 100, 1000, false},
+		{"a large part", 200, 200, 1000, true},
+		{"deletions go on", 200, 100, 1000, false},
+		{"deletions trickle", 200, 195, 1000, true},
+	} {
+		if got := reclaimDue(c.deleted, c.before, c.tables, 8); got != c.want {
+			t.Errorf("%s: %t", c.name, got)
+		}
+	}
+}
