@@ -45,6 +45,13 @@ func (s strayRecords) Scan(partition uint16, after string, visit func(strays.Rec
 	if after != "" {
 		r.After = storage.Key{Partition: partition, Name: after}
 	}
+	// A commit is visible before the trees have it, and equal trees would pass for a proof that the owners have it too.
+	// With Began the scan reads only what the trees have.
+	r.Began = func() {}
+	if err := s.store.Scan(r); !errors.Is(err, storage.ErrFenced) {
+		return err
+	}
+	r.Began = nil // a fenced store deletes nothing
 	return s.store.Scan(r)
 }
 
