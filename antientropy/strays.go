@@ -60,7 +60,7 @@ func isBusy(err error) bool {
 }
 
 // CompareStrays compares the keys that this node has of a partition and does not own with those of an owner. same
-// reports whether the owner has the same object under a name, durably. That holds for what was read here before the call
+// reports whether the owner has the same object under a name. That holds for what the trees here had before the call
 // and has not changed since.
 //
 // It costs a few hashes. When owners have changed, the former ones have nearly everything that the present ones have,
@@ -73,6 +73,10 @@ func (k *Keeper) CompareStrays(ctx context.Context, owner string, partition uint
 	x := &exchange{k: k, plan: p, peer: owner, version: p.view.Ring.Version()}
 	c := &comparison{pair: pair{partition, n}, part: part}
 	gen, _ := part.state()
+	// After a change of an n_val, keys are in the tree of the former one until they are scanned.
+	if counted := part.eachTree(func(*tree) {}); !counted {
+		return nil, fmt.Errorf("antientropy: partition %d waits for its scan", partition)
+	}
 	open, err := x.compareRoots(ctx, []*comparison{c})
 	for try := 1; try < busyTries && isBusy(err); try++ {
 		sleep(ctx, k.cfg.Pause)

@@ -148,3 +148,18 @@ func TestCompareStrays(t *testing.T) {
 		}
 	})
 }
+
+// A key stays in the tree of its former n_val until the next scan. The trees of the new one are equal without it.
+func TestCompareStraysWaitsForTheScan(t *testing.T) {
+	c := newCluster(t, 3, 4, 1, 2)
+	c.build()
+	name := nameOf("b2", 0)
+	partition := c.ring.Partition(name)
+	list := c.ring.Preference(partition)
+	owner, former := c.nodes[list[0]], c.nodes[list[2]]
+	former.store.put(name, "only here")
+	former.k().Rebuild() // the bucket has n=1 now
+	if same, err := former.k().CompareStrays(t.Context(), owner.uuid, partition, 1); err == nil && same(name) {
+		t.Error("the owner is said to have a key that it lacks")
+	}
+}
