@@ -36,7 +36,8 @@ func (k *Keeper) Copied(version uint64) (left int) {
 	defer k.mu.Unlock()
 	if c := &k.mu.copied; c.version != version {
 		k.mu.seq++
-		c.version, c.since = version, k.mu.seq
+		// All members know the same n_vals now. This node may have known fewer when it got the ring.
+		c.version, c.since, c.moving = version, k.mu.seq, p.moving
 		wake(k.jobSignal)
 	}
 	return k.copyingLocked(p).Partitions

@@ -196,3 +196,20 @@ func TestRestartWhileCopying(t *testing.T) {
 		}
 	})
 }
+
+// A member may hear of an n_val after it has got the ring. Here only the owners for that n_val change.
+func TestCopiedCountsByTheLatestNVals(t *testing.T) {
+	c := newCluster(t, 3, 16, 3)
+	gains := c.nodes[0]
+	next, err := c.ring.Document().Begin(ring.Change{Place: map[string]ring.Place{gains.uuid: {Weight: 4}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.take(next)
+	c.build()
+	c.levels = []int{1, 3}
+	c.alive(true)
+	if gains.k().Copied(next.Version) == 0 {
+		t.Error("it has heard nobody, and says that it has the keys with n=1")
+	}
+}
