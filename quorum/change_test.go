@@ -419,3 +419,22 @@ func TestHintsForDeadOwners(t *testing.T) {
 		}
 	})
 }
+
+// The sender still copies and knows the present owner alone. That one has switched already.
+func TestForwardToAnOwnerThatHasSwitched(t *testing.T) {
+	bubble(t, 3, 1, func(t *testing.T, c *testCluster) {
+		partition := c.ring.Partition(testKey.Name())
+		former := c.nodes[c.ring.Preference(partition)[0]]
+		doc := c.ring.Document()
+		doc.Stage, doc.Members[former.index].Status = ring.StageSwitching, ring.StatusLeaving
+		c.ringFor(doc)
+		if _, err := former.coordinator.Coordinate(t.Context(), putOf("v", defaults(1), nil), false); err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range c.ring.Owners(partition, 1) {
+			if values(c.nodes[m].object(testKey)) != "v" {
+				t.Errorf("member %d lacks the write", m)
+			}
+		}
+	})
+}

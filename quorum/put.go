@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/ring"
 	"cartwheel/vclock"
 )
 
@@ -165,7 +166,12 @@ func (p *put) minterSlot() int {
 	if self < 0 {
 		return -1
 	}
-	if i := slices.Index(route.owners, self); i >= 0 || !p.standIn || !p.mayStandIn() {
+	minters := route.owners
+	if !p.mayForward && route.view.Ring.Stage() == ring.StageSwitching {
+		// A sender with the ring before asks only the former owners. These still get every write.
+		minters = route.writeTo()
+	}
+	if i := slices.Index(minters, self); i >= 0 || !p.standIn || !p.mayStandIn() {
 		return i
 	}
 	// If all owners seem alive, none of them took the put when it was asked: any may be stood in
