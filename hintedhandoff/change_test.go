@@ -82,3 +82,27 @@ func TestHolderHasLeft(t *testing.T) {
 		w.drained(10 * time.Second)
 	})
 }
+
+// e is to replace a, the only owner. If the change is cancelled, e goes with all that it has.
+func TestHintsOutliveAJoiner(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.ring = ringOf(t, 1, 1, "self", "a")
+		w.hintsFor("a", 20, 10)
+		w.dead["a"] = true
+		h, stop := run(t, w.config())
+		defer stop()
+		e := ring.Member{UUID: "e", Name: "e", Weight: 1, Tokens: "a"}
+		doc, err := w.ring.Document().Begin(ring.Change{Dead: []string{"a"}, Join: []ring.Member{e}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.next(h, doc)
+		settle(time.Minute)
+		if w.pending() != 20 || len(w.copies["e"]) != 20 || w.calls != 1 {
+			t.Errorf("%d of 20 hints are left, and the joiner has %d after %d calls", w.pending(), len(w.copies["e"]), w.calls)
+		}
+		doc, _ = doc.Advance()
+		w.next(h, doc)
+		w.drained(time.Minute)
+	})
+}

@@ -68,8 +68,8 @@ func (p *pass) address(view *cluster.View, page []Hint) *delivery {
 		}
 		c.items[i] = cluster.Item{Partition: hint.Partition, N: n, Name: hint.Name, Object: hint.Object}
 		c.needed[i] = len(targets)
-		if len(targets) == 0 {
-			c.needed[i] = -1 // no valid ring has a key without owners: better keep the hint
+		if !safeWith(view, targets, p.o.uuid, hint.Partition, n) {
+			c.needed[i] = -1
 		}
 		for _, member := range targets {
 			// The others get the hint all the same. It stays until this member has it, too.

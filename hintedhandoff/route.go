@@ -23,6 +23,13 @@ func targets(v *cluster.View, owner string, partition uint16, n int) []int {
 	return slices.Clone(v.Ring.Holders(partition, n))
 }
 
+// safeWith reports whether a hint of owner may go once these members have it. If all owners were given up, there are none,
+// or only next owners. A cancelled change sends those away that were joining, with all that they have. A hint for a next
+// owner itself may go: its write has met its level among the present owners too.
+func safeWith(v *cluster.View, members []int, owner string, partition uint16, n int) bool {
+	return slices.ContainsFunc(members, func(m int) bool { return v.UUID(m) == owner || !v.Ring.Gains(m, partition, n) })
+}
+
 // usable reports whether a member can be reached now. It is false for a uuid that is no member.
 func usable(v *cluster.View, uuid string) bool {
 	i, ok := v.Ring.Index(uuid)
