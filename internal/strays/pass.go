@@ -18,6 +18,9 @@ const (
 	pageOverhead = 64
 	// readStep is how many records are read between two waits at Config.Read.
 	readStep = 256
+	// spareBytes bounds the memory for the names of strays that wait for their deletion. Beyond it they are deleted before
+	// the partition is done.
+	spareBytes = 32 << 20
 )
 
 // pass is one walk over the partitions with strays.
@@ -78,15 +81,43 @@ type delivery struct {
 	left    []int // owners that have not acknowledged it
 }
 
+// A spare is a stray that all owners have, or that cannot be read.
+type spare struct {
+	name   string
+	digest uint64 // 0 if it cannot be read
+	err    error
+}
+
+// spares returns the strays of the page that may go, and the memory that they take.
+func (c *delivery) spares() (list []spare, bytes int) {
+	for i, r := range c.records {
+		if c.left[i] != 0 {
+			continue
+		}
+		s := spare{name: r.Name, err: r.Err}
+		if r.Err == nil {
+			s.digest = r.Object.Digest()
+		}
+		list, bytes = append(list, s), bytes+pageOverhead+len(r.Name)
+	}
+	return list, bytes
+}
+
 // handOver sends the strays of one partition to their owners and deletes them if it may. It reports
 // whether all owners have all of them.
+//
+// The deletions come last. Each one makes a leaf of the tree differ from the owners', and the other keys of that leaf
+// would be sent.
 func (p *pass) handOver(ctx context.Context, partition uint16) (all bool) {
 	all = true
+	var spares []spare
+	size := 0
 	for after, more := "", true; more; {
 		var c *delivery
 		var err error
 		if c, after, more, err = p.readPage(ctx, partition, after); err != nil {
 			p.noteReason(fmt.Errorf("read partition %d: %w", partition, err))
+			p.deleteSpares(ctx, partition, spares)
 			return false
 		}
 		p.send(ctx, partition, c)
@@ -97,7 +128,12 @@ func (p *pass) handOver(ctx context.Context, partition uint16) (all bool) {
 			return false
 		}
 		if len(c.records) > 0 && p.mayDrop(ctx, partition) == nil {
-			p.deleteAcknowledged(ctx, partition, c)
+			list, bytes := c.spares()
+			spares, size = append(spares, list...), size+bytes
+		}
+		if !more || size > spareBytes {
+			p.deleteSpares(ctx, partition, spares)
+			spares, size = nil, 0
 		}
 	}
 	return all
@@ -207,9 +243,19 @@ func (p *pass) sendTo(ctx context.Context, member int, items []cluster.Item) []b
 	return acked[:min(len(acked), len(items))]
 }
 
-// deleteAcknowledged deletes the strays that all owners have, and waits for the store. A record
+// deleteSpares deletes page by page, at the pace of reading, for as long as it may.
+func (p *pass) deleteSpares(ctx context.Context, partition uint16, spares []spare) {
+	for page := range slices.Chunk(spares, pageRecords) {
+		if p.h.cfg.Read(ctx, len(page)) != nil || p.mayDrop(ctx, partition) != nil {
+			return
+		}
+		p.deletePage(ctx, partition, page)
+	}
+}
+
+// deletePage deletes strays that all owners have, and waits for the store. A record
 // that has changed since it was read stays: the store compares its digest.
-func (p *pass) deleteAcknowledged(ctx context.Context, partition uint16, c *delivery) {
+func (p *pass) deletePage(ctx context.Context, partition uint16, page []spare) {
 	// If other members are the owners now, all strays stay.
 	if now := p.h.cfg.View(); now == nil || !sameOwners(now, p.view) {
 		return
@@ -218,24 +264,16 @@ func (p *pass) deleteAcknowledged(ctx context.Context, partition uint16, c *deli
 		dropped bool
 		err     error
 	}
-	results := make(chan result, len(c.records)) // room for all: the callbacks never wait
-	begun := 0
-	for i, r := range c.records {
-		if c.left[i] != 0 {
-			continue
-		}
-		begun++
-		var digest uint64
-		if r.Err == nil {
-			digest = r.Object.Digest()
-		} else {
+	results := make(chan result, len(page)) // room for all: the callbacks never wait
+	for _, s := range page {
+		if s.err != nil {
 			p.h.cfg.Logger.Error("a record that this node does not own cannot be read, and is given up",
-				"partition", partition, "key", r.Name, "err", r.Err)
+				"partition", partition, "key", s.name, "err", s.err)
 		}
-		p.h.cfg.Store.Drop(partition, r.Name, digest,
+		p.h.cfg.Store.Drop(partition, s.name, s.digest,
 			func(dropped bool, err error) { results <- result{dropped, err} })
 	}
-	for range begun {
+	for range page {
 		select {
 		case r := <-results:
 			if r.err != nil {

@@ -44,7 +44,7 @@ type Config struct {
 	// acknowledged data.
 	Agree func(ctx context.Context, v *cluster.View) (doubted func(member int, partition uint16) bool, err error)
 	// Same, if not nil, compares the records that this node has of a partition with those of an owner (by uuid), which is
-	// far cheaper than sending them. same reports whether the owner has a record durably, if it was read before the call
+	// far cheaper than sending them. same reports whether the owner has a record, if it was read before the call
 	// and has not changed since.
 	Same   func(ctx context.Context, owner string, partition uint16, n int) (same func(name string) bool, err error)
 	Sender cluster.Sender
