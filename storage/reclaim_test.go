@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"cartwheel/vclock"
-
-	"github.com/dgraph-io/badger/v4"
 )
 
 // onDisk returns the space that the files of dir take. Logs are sparse.
@@ -100,7 +98,7 @@ func (c stock) shrinks(s *Store, full int64) {
 }
 
 func TestSpaceComesBack(t *testing.T) {
-	if _, ok := any((*badger.DB)(nil)).(compactor); !ok {
+	if !mended() {
 		t.Skip("this Badger makes no compactions on request (internal/mend)")
 	}
 	for _, name := range []string{"level 0", "several levels", "chunks", "tombstones", "restart", "old reader", "no room"} {

@@ -61,7 +61,7 @@ func (s *levelsController) rest(err error) {
 func tablesToString(`},
 
 	// The next log is made before the full memtable is given away: if that fails, reads go on.
-	{"db.go", "\tif !db.mt.isFull() {\n\t\treturn nil\n\t}\n", `	if !db.mt.isFull() {
+	{"db.go", "\tif !db.mt.isFull() {\n\t\treturn nil\n\t}\n", `	if !db.flushSoon.Swap(false) && !db.mt.isFull() {
 		return nil
 	}
 	next, err := db.newMemTable()
@@ -85,6 +85,46 @@ func tablesToString(`},
 					return
 				}
 `},
+
+	// The store asks for a flush and for compactions, so that the space of deleted records comes back
+	// (storage/reclaim.go). Badger's second compactor makes them when it has nothing else to do.
+	{"db.go", "type DB struct {\n", "type DB struct {\n\tflushSoon atomic.Bool\n\tcompactSoon atomic.Pointer[compactionPriority]\n\n"},
+	{"db.go", "func arenaSize(", `// FlushSoon lets the next commit begin a new memtable.
+func (db *DB) FlushSoon() { db.flushSoon.Store(true) }
+
+// Flushing reports whether a memtable is on its way to level 0.
+func (db *DB) Flushing() bool {
+	db.lock.RLock()
+	defer db.lock.RUnlock()
+	return len(db.imm) > 0
+}
+
+// CompactSoon asks for one compaction of a level that reads at most room bytes. It replaces a wish that still waits.
+func (db *DB) CompactSoon(level int, room int64) <-chan bool {
+	done := make(chan bool, 1)
+	db.compactSoon.Store(&compactionPriority{level: level, room: room, done: done})
+	return done
+}
+
+func arenaSize(`},
+	{"levels.go", "type compactionPriority struct {\n", "type compactionPriority struct {\n\troom int64\n\tdone chan<- bool\n"},
+	{"levels.go", "\t\t\t} else {\n\t\t\t\trunOnce()\n", `			} else if !runOnce() && id == 1 {
+				if p := s.kv.compactSoon.Swap(nil); p != nil {
+					p.done <- run(*p)
+				}
+`},
+	{"levels.go", "// Remove the ranges from compaction status.\n", `// Remove the ranges from compaction status.
+	if p.done != nil {
+		for _, t := range cd.allTables() {
+			if p.room -= t.Size(); p.room < 0 {
+				return errFillTables
+			}
+		}
+	}
+`},
+	// A table ends when it overlaps ten tables below, but Badger looks only at each 5000th key. So many markers of
+	// large values span gigabytes, and one compaction would have to rewrite them.
+	{"levels.go", "if rangeCheck%5000 == 0 {", "if rangeCheck%5000 == 0 || it.Value().Meta&bitDelete != 0 {"},
 
 	// A damaged block is reported and costs no more than itself. It was the end of the table for who reads it,
 	// or of the process.
