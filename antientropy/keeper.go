@@ -192,9 +192,14 @@ func (k *Keeper) followRing() *plan {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	switch old := k.mu.ring; {
+	case old == nil:
 	// Which replicas there are depends only on the ring and on the highest n_val.
-	if old := k.mu.ring; old != nil && old.view.Ring == p.view.Ring && old.top == p.top {
+	case old.view.Ring == p.view.Ring && old.top == p.top:
 		return p
+	// Another goroutine has followed a later ring while this one waited for the lock.
+	case old.view.Ring.Version() > p.view.Ring.Version():
+		return old
 	}
 	k.mu.ring = p
 	// The parts may have come from Load, before the ring was known.

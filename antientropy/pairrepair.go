@@ -196,7 +196,7 @@ func (m *pairRepair) send(ctx context.Context, items []cluster.Item) error {
 			}
 		}
 		switch {
-		case err != nil && k.Unsure(m.c.partition) && isRefusal(err):
+		case err != nil && k.needs(replica{m.x.peer, m.c.partition}) && isRefusal(err):
 			// The peer may be fenced, and stay so until somebody restarts it. This node needs the
 			// peer's objects all the same, so the exchange goes on in one direction.
 			m.x.refusing.Store(true)
@@ -206,6 +206,13 @@ func (m *pairRepair) send(ctx context.Context, items []cluster.Item) error {
 		items = items[n:]
 	}
 	return nil
+}
+
+// needs reports whether this node waits for the objects of a replica: to trust its own copy, or to be a next owner.
+func (k *Keeper) needs(at replica) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.Unsure(at.partition) || k.toHearLocked(at)
 }
 
 // isRefusal reports whether the member itself refused the objects.
