@@ -172,7 +172,7 @@ func (a *responder) keys(r *reader) ([]byte, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), serveTime)
 	defer cancel()
-	pg, err := a.k.page(ctx, span{pair: q.pair, leaves: &q.leaves, after: q.after, objects: q.objects})
+	pg, err := a.k.page(ctx, span{pair: q.pair, leaves: &q.leaves, after: q.after, objects: q.objects, sent: q.objects})
 	if errors.Is(err, context.DeadlineExceeded) {
 		// The throttle let nothing be read in time: the node is busy with its clients. That is no
 		// failure.
@@ -198,8 +198,8 @@ func (a *responder) fetch(r *reader) ([]byte, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), serveTime)
 	defer cancel()
-	// Reads for peers count toward the pace of repair, like scans.
-	if err := a.k.waitToRead(ctx, len(names)); err != nil {
+	// These objects go to a peer, so they have the full price: see pageReader.pay.
+	if err := a.k.cfg.Throttle.Wait(ctx, len(names)); err != nil {
 		return nil, errBusy
 	}
 	b := []byte{byte(answered)}

@@ -1,6 +1,8 @@
 package antientropy
 
 import (
+	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -54,5 +56,36 @@ func TestOlderPlanComesLast(t *testing.T) {
 	k.followRing()
 	if unsure := k.Status().Unsure; unsure != 0 {
 		t.Errorf("%d partitions refuse reads after they were copied", unsure)
+	}
+}
+
+// countingThrottle counts what a node pays.
+type countingThrottle struct {
+	testThrottle
+	paid atomic.Int64
+}
+
+func (c *countingThrottle) Wait(ctx context.Context, n int) error {
+	c.paid.Add(int64(n))
+	return ctx.Err()
+}
+
+func TestSendersPayForWhatIsPulled(t *testing.T) {
+	const keys = 1000
+	c := newCluster(t, 3, 4, 3)
+	k, throttle := c.nodes[0].k(), &countingThrottle{}
+	k.cfg.Throttle = throttle
+	for i := range keys {
+		c.nodes[0].store.put(nameOf("bucket", i), "v")
+	}
+	a := responder{k: k, plan: k.followRing(), from: c.nodes[1].uuid, member: 1}
+	for partition := range uint16(4) {
+		q := encodeKeys(0, keysRequest{pair: pair{partition, 3}, objects: true, leaves: allLeaves()})
+		if _, err := a.keys(read(q[len(request(0)):])); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if paid := throttle.paid.Load(); paid != keys {
+		t.Errorf("the sender of %d objects has paid for %d", keys, paid)
 	}
 }

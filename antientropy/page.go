@@ -24,6 +24,7 @@ type span struct {
 	leaves      *leafSet
 	after, upto string
 	objects     bool // with objects, not only digests
+	sent        bool // the objects go to a peer
 }
 
 // page reads one page of the own store. A page that ends early says how far it came. If ctx ends
@@ -41,8 +42,8 @@ func (k *Keeper) page(ctx context.Context, s span) (page, error) {
 	if err != nil {
 		return page{}, fmt.Errorf("scan partition %d: %w", s.pair.partition, err)
 	}
-	if rest := r.scanned % scanStep; rest > 0 && r.waitErr == nil {
-		r.waitErr = k.waitToRead(ctx, rest)
+	if rest := r.scanned - r.counted; rest > 0 && r.waitErr == nil {
+		r.waitErr = r.pay(ctx, rest)
 	}
 	// With one record or more the page is of use, although it is short.
 	if r.waitErr != nil && r.last == "" {
@@ -68,6 +69,8 @@ type pageReader struct {
 	page    page
 	size    int    // bytes in the page
 	scanned int    // records
+	counted int    // records that the throttle has counted as read
+	paid    int    // entries that the throttle has counted as moved
 	last    string // the last name that the page covers
 	stopped bool   // the page ends early
 	waitErr error  // why the throttle let no more records be read
@@ -106,8 +109,19 @@ func (r *pageReader) mayRead(ctx context.Context) bool {
 	if r.scanned == 0 || r.scanned%scanStep != 0 {
 		return true
 	}
-	r.waitErr = r.k.waitToRead(ctx, scanStep)
+	r.waitErr = r.pay(ctx, scanStep)
 	return r.waitErr == nil && !time.Now().After(r.deadline)
+}
+
+// pay waits at the throttle for records that were read. An object that goes to a peer has the full price: a new member has
+// no clients yet, so only the senders notice when copying slows requests down.
+func (r *pageReader) pay(ctx context.Context, records int) error {
+	r.counted += records
+	if r.span.sent {
+		records += (len(r.page.entries) - r.paid) * (readsPerMove - 1)
+		r.paid = len(r.page.entries)
+	}
+	return r.k.waitToRead(ctx, records)
 }
 
 // add puts a record into the page if the span wants it. It returns false if there is no room.

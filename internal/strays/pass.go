@@ -18,6 +18,8 @@ const (
 	pageOverhead = 64
 	// readStep is how many records are read between two waits at Config.Read.
 	readStep = 256
+	// readsPerDrop is the price of a deletion at Config.Read: it costs a read and a part of a commit.
+	readsPerDrop = 8
 	// spareBytes bounds the memory for the names of strays that wait for their deletion. Beyond it they are deleted before
 	// the partition is done.
 	spareBytes = 32 << 20
@@ -243,10 +245,10 @@ func (p *pass) sendTo(ctx context.Context, member int, items []cluster.Item) []b
 	return acked[:min(len(acked), len(items))]
 }
 
-// deleteSpares deletes page by page, at the pace of reading, for as long as it may.
+// deleteSpares deletes page by page, for as long as it may.
 func (p *pass) deleteSpares(ctx context.Context, partition uint16, spares []spare) {
 	for page := range slices.Chunk(spares, pageRecords) {
-		if p.h.cfg.Read(ctx, len(page)) != nil || p.mayDrop(ctx, partition) != nil {
+		if p.h.cfg.Read(ctx, len(page)*readsPerDrop) != nil || p.mayDrop(ctx, partition) != nil {
 			return
 		}
 		p.deletePage(ctx, partition, page)
