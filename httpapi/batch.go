@@ -100,7 +100,7 @@ func (a *API) batch(x *exchange, r *http.Request) (*batch, *failure) {
 		return nil, f
 	}
 	b := &batch{api: a, put: a.options(&o), delete: a.deleteOptions(&o), notes: x.notes,
-		cluster: a.cfg.Node.Ring().Cluster(), attempt: attempts(r.Header),
+		cluster: a.cfg.Node.Ring().Realm(), attempt: attempts(r.Header),
 		answers: make([]chan batchReply, batchWindow), last: map[string]chan struct{}{}, written: map[string]bool{}}
 	b.blind = !a.cfg.Properties.Set().Bucket(o.key.Type, o.key.Bucket).RequireContext
 	b.object = o

@@ -103,7 +103,7 @@ func (a *API) bindContexts(o *object) *failure {
 	if present == nil {
 		return notReady()
 	}
-	o.bind = binding{to: ring.Hash(present.Cluster(), o.key.Name()), plain: a.cfg.PlainContexts()}
+	o.bind = binding{to: ring.Hash(present.Realm(), o.key.Name()), plain: a.cfg.PlainContexts()}
 	return nil
 }
 

@@ -370,6 +370,23 @@ func TestContextsAreBound(t *testing.T) {
 	}
 }
 
+func TestContextsHoldInTheirRealm(t *testing.T) {
+	c := newCluster(t)
+	a := c.server(t)
+	put(t, a, at, "a")
+	context := do(a, "GET", at, "").Header.Get("X-Riak-Vclock")
+	doc := c.ring.Document()
+	doc.Cluster, doc.Realm = "00000000-0000-4000-8000-0000000000ff", doc.Cluster
+	var err error
+	if c.ring, err = ring.New(doc); err != nil {
+		t.Fatal(err)
+	}
+	put(t, a, at, "b", "X-Riak-Vclock", context)
+	if got := values(t, a, at); !slices.Equal(got, []string{"b"}) {
+		t.Errorf("got %q", got)
+	}
+}
+
 // FuzzContext: whatever a client sends as its context, it is taken whole or refused.
 func FuzzContext(f *testing.F) {
 	f.Add("zzzz")

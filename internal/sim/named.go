@@ -104,7 +104,7 @@ func (s *shopper) order(key ring.Key) {
 	if known := s.last[key]; known.context != nil && s.rng.IntN(6) > 0 {
 		if n, _ := s.c.running(s.c.up()[0]); n != nil && n.View() != nil {
 			seen = known.saw
-			o.context = vclock.EncodeContext(known.context, ring.Hash(n.View().Ring.Cluster(), key.Name()))
+			o.context = vclock.EncodeContext(known.context, ring.Hash(n.View().Ring.Realm(), key.Name()))
 		}
 	}
 	o.write = s.h.begin(write{id: nameID(o.name), key: key, seen: seen, start: time.Now(), what: "write " + o.name})
