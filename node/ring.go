@@ -159,17 +159,20 @@ func (n *Node) progress(version uint64, all bool) membership.Report {
 	r.Clean = all && unclean == ""
 	switch {
 	case lacks > 0:
-		r.Waits = n.copying(v)
+		r.Waits, r.Lacks = n.copying(v)
 	case !all:
 		r.Waits = "requests that began before the change are still under way elsewhere"
 	default:
 		r.Waits = unclean
 	}
+	if err := n.store.Fenced(); err != nil && (lacks > 0 || unclean != "") {
+		r.Waits += "; but it takes no writes until it is restarted: " + err.Error()
+	}
 	return r
 }
 
 // copying says what this node still has to get before it can be one of the next owners.
-func (n *Node) copying(v *quorum.View) string {
+func (n *Node) copying(v *quorum.View) (waits string, keys int64) {
 	c := n.repair.keeper.Copying()
 	var from []string
 	for _, m := range v.Ring.Members() {
@@ -177,7 +180,7 @@ func (n *Node) copying(v *quorum.View) string {
 			from = append(from, m.Name)
 		}
 	}
-	return fmt.Sprintf("it compares %d partitions with %s, and lacks about %d keys", c.Partitions, strings.Join(from, ", "), c.Keys)
+	return fmt.Sprintf("it compares %d partitions with %s, and lacks about %d keys", c.Partitions, strings.Join(from, ", "), c.Keys), c.Keys
 }
 
 var errUnderWay = errors.New("requests that began before the last change of the ring are still under way")

@@ -44,7 +44,11 @@ func (j joiner) member(doc *ring.Document) ring.Member {
 	n := j.Node
 	m := ring.Member{UUID: n.UUID, Name: n.Name, HTTP: n.HTTP, Peer: n.Peer, Zone: n.Zone, Weight: n.Weight, Status: ring.StatusMember}
 	if old := memberNamed(doc, j.Replace); old != nil {
-		m.Tokens = old.UUID
+		// In another zone or with another weight it would own other partitions. So it keeps both, unless it names its own.
+		m.Tokens, m.Zone = old.UUID, cmp.Or(m.Zone, old.Zone)
+		if m.Weight == 1 {
+			m.Weight = old.Weight
+		}
 	}
 	return m
 }
@@ -163,7 +167,7 @@ func gathered(all []joiner) (ready []joiner, waits string) {
 		}
 	}
 	if len(ready) > 0 && newest < gatherFor && longest < joinerTTL {
-		return nil, "others may join with those who ask"
+		return nil, "the members wait some seconds for more nodes, so that data moves once"
 	}
 	return ready, ""
 }

@@ -43,7 +43,7 @@ func TestNext(t *testing.T) {
 			delete(p.reports, selfAt(4).UUID)
 			p.silent[selfAt(4).UUID] = time.Minute
 		}, " 4"},
-		{"one has just asked", first, func(p *polled) { p.joiners = []joiner{{Node: selfAt(4)}} }, "others may join"},
+		{"one has just asked", first, func(p *polled) { p.joiners = []joiner{{Node: selfAt(4)}} }, "wait some seconds for more nodes"},
 		{"one waits for an operator", first, func(p *polled) { p.joiners = []joiner{{Node: selfAt(4), Staged: true}} }, ""},
 		{"one asks, and a member is silent", first, func(p *polled) { silent(p); p.joiners = []joiner{asks} }, "member n3 does not answer"},
 		{"one replaces a silent member", first, func(p *polled) { silent(p); p.joiners = []joiner{replaces} }, " 3"},
@@ -115,5 +115,27 @@ func TestJoinersAreBounded(t *testing.T) {
 	now = now.Add(joinerTTL + time.Second)
 	if err := js.note(joiner{Node: selfAt(maxJoiners)}, now); err != nil || len(js.lately(now)) != 1 {
 		t.Errorf("later: %v, %d joiners", err, len(js))
+	}
+}
+
+func TestReplacementKeepsZoneAndWeight(t *testing.T) {
+	doc := &ring.Document{Members: []ring.Member{{UUID: "lost", Name: "c", Zone: "z3", Weight: 4}}}
+	for own, want := range map[ring.Place]ring.Place{
+		{Weight: 1}:             {Zone: "z3", Weight: 4},
+		{Zone: "z1", Weight: 2}: {Zone: "z1", Weight: 2},
+	} {
+		j := joiner{Replace: "c"}
+		j.Node.Zone, j.Node.Weight = own.Zone, own.Weight
+		if m := j.member(doc); m.Zone != want.Zone || m.Weight != want.Weight {
+			t.Errorf("started with %+v it gets zone %q and weight %d, want %+v", own, m.Zone, m.Weight, want)
+		}
+	}
+}
+
+func TestWhoLacksMostIsNamed(t *testing.T) {
+	doc := ring.Document{Stage: ring.StageCopying, Members: []ring.Member{{UUID: "1", Name: "old"}, {UUID: "2", Name: "new"}}}
+	reports := map[string]Report{"1": {Drained: true, Waits: "it compares"}, "2": {Drained: true, Lacks: 900, Waits: "it copies"}}
+	if got := unready(doc, reports); got != "member new: it copies" {
+		t.Errorf("the change waits for %q", got)
 	}
 }

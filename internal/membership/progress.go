@@ -17,6 +17,7 @@ type Report struct {
 	Copied  bool   // since all had drained, it has got everything that each present owner of its next partitions has
 	Clean   bool   // it has no copies that others own, and if it has left, no hints either
 	NVals   uint64 // a hash of the n_vals that it knows: by these it decides what it has to get
+	Lacks   int64  // about how many keys it has still to copy
 	Waits   string // for what, in words for the operator; "" if for nothing
 
 	Disk *forecast.Disk `json:",omitempty"` // nil: not known
@@ -94,7 +95,9 @@ func unready(doc ring.Document, reports map[string]Report) string {
 			return why
 		}
 	}
-	for _, m := range doc.Members {
+	// The member with most to copy is the one that all wait for.
+	lacksMore := func(a, b ring.Member) int { return cmp.Compare(reports[b.UUID].Lacks, reports[a.UUID].Lacks) }
+	for _, m := range slices.SortedStableFunc(slices.Values(doc.Members), lacksMore) {
 		r, answered := reports[m.UUID]
 		switch {
 		case m.Dead:
