@@ -160,11 +160,16 @@ func (g *get) tick() {
 	now := g.c.peers.now()
 	var room [4]call
 	g.mu.Lock()
+	slow := g.core.awaited()
 	calls, s := g.core.tick(room[:0], now)
 	g.setTimerLocked(s.wake, now)
 	g.mu.Unlock()
 	if s.hedged {
 		g.c.stats.hedges.Add(1)
+		// A peer that hangs gives no samples, and would keep its good average until its call fails.
+		for _, c := range slow {
+			g.core.peers[c.member].answered(now-c.at, now)
+		}
 	}
 	g.do(calls, s)
 }

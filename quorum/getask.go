@@ -203,7 +203,6 @@ func (g *getCore) replaceSilent(calls []call) []call {
 	for i := range g.route.owners {
 		s := g.slot(i)
 		if s.waits && s.fallback == idle && g.now >= g.silentAt(i) && g.fallbackLeft() {
-			g.slow()
 			return g.askFallback(calls, i)
 		}
 	}
@@ -221,13 +220,12 @@ func (g *getCore) silentAt(i int) time.Duration {
 	return min(max(c.since, heard)+g.patience, c.since+max(g.patience, g.options.Timeout/2))
 }
 
-// slow tells the estimates of those awaited that they take at least this long.
-//
-// A peer that hangs gives no samples, and would keep its good average until its call fails.
-func (g *getCore) slow() {
-	for i := range g.copies {
-		if c := &g.copies[i]; c.state == reading {
-			g.peers[c.member].answered(g.now-c.since, g.now)
+// awaited returns the reads that have no answer yet.
+func (g *getCore) awaited() (calls []call) {
+	for _, c := range g.copies {
+		if c.state == reading {
+			calls = append(calls, call{member: c.member, at: c.since})
 		}
 	}
+	return calls
 }

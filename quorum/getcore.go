@@ -252,7 +252,6 @@ func (g *getCore) tick(room []call, now time.Duration) ([]call, getStep) {
 		return g.conclude(calls, s)
 	case g.asked < g.live:
 		// The next owner is asked because those before it take longer than usual.
-		g.slow()
 		g.asked++
 		kind := readDigest
 		if g.object.Missing() {
