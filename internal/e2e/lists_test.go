@@ -22,7 +22,8 @@ func TestListsOutliveAKill(t *testing.T) {
 	t.Parallel()
 	nodes := lab.Cluster(t, 3)
 	setProps(t, nodes[0].HTTP, "/buckets/lone/props", `{"props":{"n_val":1}}`)
-	want := fillLong(t, nodes[0], "lone", "whole")
+	// The part that n2 alone has must not fit into the sockets either, or the list may have it before the kill.
+	want, alone := fillLong(t, nodes[0], "whole", longKeys), fillLong(t, nodes[0], "lone", 4*longKeys)
 
 	lone, whole := openStream(t, nodes[0], "lone"), openStream(t, nodes[0], "whole")
 	sorted := openStream(t, nodes[0], "whole&sort=true")
@@ -33,8 +34,8 @@ func TestListsOutliveAKill(t *testing.T) {
 		}
 	}
 	names, failure, err := lone.rest()
-	if err != nil || !strings.Contains(failure, "no member can list partition") || !strings.Contains(failure, "n2") || len(names) >= len(want) {
-		t.Errorf("without the only owner of some keys: %d keys of %d, error %q, %v", len(names), len(want), failure, err)
+	if err != nil || !strings.Contains(failure, "no member can list partition") || !strings.Contains(failure, "n2") || len(names) >= len(alone) {
+		t.Errorf("without the only owner of some keys: %d keys of %d, error %q, %v", len(names), len(alone), failure, err)
 	}
 
 	cut := openStream(t, nodes[2], "whole")
@@ -42,7 +43,7 @@ func TestListsOutliveAKill(t *testing.T) {
 	if names, failure, err := cut.rest(); err == nil || errors.Is(err, io.EOF) && len(names) == len(want) {
 		t.Errorf("a stream of a killed node ends with %d keys of %d, error %q, in good order", len(names), len(want), failure)
 	}
-	t.Attr("lists_outlive_a_kill", fmt.Sprintf("%d keys each; the one without an owner ended after %d", len(want), len(names)))
+	t.Attr("lists_outlive_a_kill", fmt.Sprintf("the list without an owner ended after %d of %d keys", len(names), len(alone)))
 }
 
 // setProps changes properties.
@@ -68,35 +69,31 @@ const (
 	longName = 2500 // bytes: a list has 6 MB, more than pages and the sockets of a client with small buffers hold
 )
 
-// fillLong stores the same keys in each bucket and returns them, sorted.
-func fillLong(t *testing.T, n *Node, buckets ...string) (names []string) {
+// fillLong stores keys with long names and returns them, sorted.
+func fillLong(t *testing.T, n *Node, bucket string, keys int) (names []string) {
 	t.Helper()
-	for i := range longKeys {
+	for i := range keys {
 		names = append(names, fmt.Sprintf("%06d", i)+strings.Repeat("x", longName-6))
 	}
-	for _, bucket := range buckets {
-		for lines := range slices.Chunk(names, 1000) {
-			var body bytes.Buffer
-			for _, name := range lines {
-				fmt.Fprintf(&body, `{"op":"put","key":%q,"value":"v"}`+"\n", name)
-			}
-			resp, err := lab.HTTP.Post("http://"+n.HTTP+"/buckets/"+bucket+"/batch?w=1&dw=1", "application/x-ndjson", &body)
-			if err != nil {
-				t.Fatal(err)
-			}
-			answer, err := io.ReadAll(resp.Body)
-			resp.Body.Close()
-			if stored := bytes.Count(answer, []byte(`"status":204`)); err != nil || stored != len(lines) {
-				t.Fatalf("%d of %d were stored, %v: %.300s", stored, len(lines), err, answer)
-			}
+	for lines := range slices.Chunk(names, 1000) {
+		var body bytes.Buffer
+		for _, name := range lines {
+			fmt.Fprintf(&body, `{"op":"put","key":%q,"value":"v"}`+"\n", name)
+		}
+		resp, err := lab.HTTP.Post("http://"+n.HTTP+"/buckets/"+bucket+"/batch?w=1&dw=1", "application/x-ndjson", &body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer, err := io.ReadAll(resp.Body)
+		resp.Body.Close()
+		if stored := bytes.Count(answer, []byte(`"status":204`)); err != nil || stored != len(lines) {
+			t.Fatalf("%d of %d were stored, %v: %.300s", stored, len(lines), err, answer)
 		}
 	}
 	Until(t, inWhole, "everything is where it belongs", func() error {
-		for _, bucket := range buckets {
-			body, err := lab.Get("http://" + n.HTTP + "/buckets/" + bucket + "/keys?keys=count")
-			if err != nil || string(bytes.TrimSpace(body)) != fmt.Sprintf(`{"count":%d}`, longKeys) {
-				return fmt.Errorf("%s: %s, %v", bucket, body, err)
-			}
+		body, err := lab.Get("http://" + n.HTTP + "/buckets/" + bucket + "/keys?keys=count")
+		if err != nil || string(bytes.TrimSpace(body)) != fmt.Sprintf(`{"count":%d}`, keys) {
+			return fmt.Errorf("%s: %s, %v", bucket, body, err)
 		}
 		return nil
 	})
