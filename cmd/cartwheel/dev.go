@@ -31,8 +31,8 @@ Node i serves HTTP at PORT+10*(i-1); its peer port is one above.
 Without --data the nodes keep their data in a temporary directory that is removed at the
 end. With it they keep it in DIR/n1, DIR/n2, ... and a second start goes on with it.
 
-"cartwheel dev add" and "dev remove" change how many nodes there are while it runs. A second start needs --nodes with
-all that there were.
+"cartwheel dev add" and "dev remove" change how many nodes there are while it runs. After that, a second start
+with the same --data runs the present members, whatever --nodes says.
 
 With --chaos, "cartwheel chaos" kills, pauses and restarts the nodes and cuts the links
 between them; all of these talk to PORT+9, on 127.0.0.1 alone. For trying and testing.`,

@@ -50,6 +50,7 @@ type life struct {
 // cluster owns the processes of its members. Operations come one at a time, by whoever holds turn.
 type cluster struct {
 	place   func(i int) member // of a new node
+	gone    int                // places of earlier runs that no member has; new nodes come after them
 	breaks  bool               // faults may be made
 	launch  func(member) (*life, error)
 	restart func(member, *life) string // how a person starts a dead node again

@@ -20,10 +20,10 @@ func (c *cluster) resize(operation string, r control.Request) error {
 		return refuse(http.StatusBadRequest, `add takes {"weight"} alone, 1 to 100`)
 	}
 	now := c.state()
-	if len(now.Nodes) >= mostNodes {
+	if c.gone+len(now.Nodes) >= mostNodes {
 		return refuse(http.StatusConflict, "there were %d nodes, and there are no ports for more", mostNodes)
 	}
-	m := c.place(len(now.Nodes))
+	m := c.place(c.gone + len(now.Nodes))
 	m.weight = r.Weight
 	for _, n := range now.Nodes {
 		if n.State == control.Running {

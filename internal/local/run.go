@@ -23,7 +23,7 @@ import (
 type Config struct {
 	Program string   // the cartwheel binary
 	Flags   []string // of "serve", for every node, beside those that say who it is and where
-	Nodes   int      // at least 1
+	Nodes   int      // at least 1; not used once the members in Data have changed
 	Port    int      // node i serves HTTP at Port+10*(i-1); its peer port is one above
 	Data    string   // the nodes keep their data in Data/n1, Data/n2, ...; empty: in a temporary directory that is removed at the end
 	Chaos   bool     // let the control at Port+9 make faults, and not only add nodes
@@ -47,9 +47,6 @@ const (
 // Run starts the cluster and says on Out when it is ready. It returns after the last node has ended: when ctx ends,
 // if a node cannot be started, and when all have died unless the control of faults could start them again.
 func Run(ctx context.Context, cfg Config) error {
-	if err := cfg.portsFree(); err != nil {
-		return err
-	}
 	if cfg.Data == "" {
 		dir, err := os.MkdirTemp("", "cartwheel-dev-")
 		if err != nil {
@@ -62,6 +59,15 @@ func Run(ctx context.Context, cfg Config) error {
 	if cfg.Data, err = filepath.Abs(cfg.Data); err != nil { // the commands printed for restarts work anywhere
 		return fmt.Errorf("find the data directory: %w", err)
 	}
+	members, gone := cfg.stored()
+	if len(members) == 0 {
+		members, gone = cfg.members(), 0
+	} else if len(members) != cfg.Nodes {
+		fmt.Fprintf(cfg.Logs, "the members in %s have changed: dev starts the present ones, whatever --nodes says\n", cfg.Data)
+	}
+	if err := cfg.portsFree(members); err != nil {
+		return err
+	}
 	cfg.Out, cfg.Logs = &lockedWriter{w: cfg.Out}, &lockedWriter{w: cfg.Logs}
 	control, err := net.Listen("tcp", cfg.at(0, ControlOffset))
 	switch {
@@ -72,8 +78,8 @@ func Run(ctx context.Context, cfg Config) error {
 	default:
 		control = nil // somebody else has the port: this cluster only cannot grow
 	}
-	c := newCluster(cfg.members(), cfg.Out)
-	c.launch, c.place, c.breaks = cfg.launch, cfg.member, cfg.Chaos
+	c := newCluster(members, cfg.Out)
+	c.launch, c.place, c.breaks, c.gone = cfg.launch, cfg.member, cfg.Chaos, gone
 	c.restart = func(m member, l *life) string {
 		tie := func(arg string) bool { return arg == untilStdinCloses }
 		return cfg.Restart(m.name, slices.DeleteFunc(slices.Clone(l.cmd.Args), tie))
@@ -88,7 +94,7 @@ func Run(ctx context.Context, cfg Config) error {
 		page = control.Addr().String() // it outlives every node
 	}
 	fmt.Fprintf(cfg.Out, "page   http://%s/ui/\n", page)
-	fmt.Fprintf(cfg.Out, "ready: %d nodes, data in %s; try: curl http://%s/cluster\n", cfg.Nodes, cfg.Data, c.members[0].http)
+	fmt.Fprintf(cfg.Out, "ready: %d nodes, data in %s; try: curl http://%s/cluster\n", len(members), cfg.Data, c.members[0].http)
 	for i, l := range c.lives {
 		c.watch(c.members[i], l)
 	}
@@ -127,10 +133,10 @@ func (cfg Config) member(i int) member {
 }
 
 // portsFree finds a taken port before any node has to.
-func (cfg Config) portsFree() error {
+func (cfg Config) portsFree(members []member) error {
 	var addrs []string
-	for i := range cfg.Nodes {
-		addrs = append(addrs, cfg.at(i, 0), cfg.at(i, 1))
+	for _, m := range members {
+		addrs = append(addrs, m.http, m.peer)
 	}
 	if cfg.Chaos {
 		addrs = append(addrs, cfg.at(0, ControlOffset))
@@ -218,11 +224,15 @@ func (c *cluster) allReady(ctx context.Context) error {
 	web := &http.Client{Timeout: time.Second}
 	defer web.CloseIdleConnections()
 	for i, l := range c.lives {
+	waiting:
 		for !ready(ctx, web, c.members[i].http) {
 			select {
 			case <-ctx.Done():
 				return context.Cause(ctx)
 			case <-l.Done():
+				if len(c.members[i].joins) > 0 && l.ExitCode() == 0 {
+					break waiting // it was leaving when the cluster stopped, and has left now
+				}
 				return fmt.Errorf("node %s ended before it was ready (%s)", c.members[i].name, l.Ended())
 			case <-time.After(50 * time.Millisecond):
 			}
