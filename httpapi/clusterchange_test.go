@@ -270,7 +270,7 @@ func TestRefusedChanges(t *testing.T) {
 		{`{"remove":["n1","n3"]}`, `acknowledged writes in 16 partitions may be only on members that are given up: they are lost; \"force\": true`, 409},
 		{`{"remove":["n1","n3"],"plan":true}`, `"refused":["acknowledged`, 200},
 		{`{"remove":["n1","n3"],"force":true}`, `"refused":["acknowledged`, 202},
-		{`{"join":["n5"]}`, `n5 gets 0.0 MiB and has room for 0.0 MiB; \"force\"`, 409},
+		{`{"join":["n5"]}`, `n5 gets 0.0 MiB and has room for 0.0 MiB (it needs 0.0 MiB, with the room to compact); \"force\"`, 409},
 		{`{"join":["n5"],"force":true}`, `"refused":["n5 gets`, 202},
 	} {
 		c, a := newChanger(t)

@@ -46,7 +46,8 @@ type Member struct {
 	BytesOut int64   `json:"bytes_out"`
 	Peak     int64   `json:"peak_bytes"` // on its disk, before it gives up what others then have
 
-	room int64
+	room int64 // as Disk.Room
+	need int64 // of the room: the copies, and the reserve that they add
 }
 
 // Of returns what the change does to the cluster of the document. The error is that of [ring.Document.Begin].
@@ -166,5 +167,11 @@ func weigh(members []Member, known Known) {
 		}
 		m.BytesIn, m.BytesOut, m.room = int64(each*float64(m.In)), int64(each*float64(m.Out)), d.Room
 		m.Peak = d.Used + m.BytesIn
+		m.need = m.BytesIn + reserve(m.Peak) - reserve(d.Used)
 	}
 }
+
+// reserve estimates the free space that a store keeps to compact so many bytes of tables. With less the store takes no
+// writes. A small store needs its own size again, and a large one compacts in parts. The exact rule is compactionRoom in
+// package storage.
+func reserve(tables int64) int64 { return min(tables, 2<<30+tables/16) }

@@ -141,3 +141,25 @@ func TestGivingUpDuringChange(t *testing.T) {
 		t.Error("a stranger is given up")
 	}
 }
+
+// A disk that holds the copies and no more would fence its store before they have all come.
+func TestRoomToCompact(t *testing.T) {
+	d := ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 2, Tokens: 16, Members: []ring.Member{{UUID: "a", Name: "a", Weight: 1, Status: ring.StatusMember}}}
+	join := ring.Change{Join: []ring.Member{{UUID: "b", Name: "b", Weight: 1}}}
+	for _, tc := range []struct {
+		gets, room int64
+		refused    int
+	}{{100 << 20, 150 << 20, 1}, {100 << 20, 200 << 20, 0}, {100 << 30, 101 << 30, 1}, {100 << 30, 110 << 30, 0}} {
+		full, err := Overfull(d, join, Known{Disks: map[string]Disk{"a": {Used: tc.gets}, "b": {Room: tc.room}}})
+		if err != nil || len(full) != tc.refused {
+			t.Errorf("%+v: %q, %v", tc, full, err)
+		}
+	}
+}
+
+func TestTooFewPartitions(t *testing.T) {
+	f, err := Simulation{Nodes: 60, Zones: 1, Partitions: 16, N: 3}.Run()
+	if err != nil || len(f.Risks) != 1 || !strings.Contains(f.Risks[0], "will own nothing") {
+		t.Errorf("%q, %v", f.Risks, err)
+	}
+}

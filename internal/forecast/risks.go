@@ -50,6 +50,15 @@ func risks(r *ring.Ring, members []Member, next spreading) (list []string) {
 		}
 		say("each key will have %d %s in place of %d: there are no more members", n, copies, r.N())
 	}
+	idle := 0
+	for _, m := range members {
+		if m.Weight > 0 && m.After == 0 {
+			idle++
+		}
+	}
+	if idle > 0 {
+		say("%d of the members will own nothing: the ring has too few partitions for these members and weights", idle)
+	}
 	if narrow := r.Partitions() - next.zones[len(next.zones)-1]; narrow > 0 {
 		say("the replicas of %s will lie in fewer zones than they could", partitions(narrow))
 	}
@@ -66,8 +75,9 @@ func risks(r *ring.Ring, members []Member, next spreading) (list []string) {
 // overfull names the members whose disks have no room for what they get.
 func overfull(members []Member) (list []string) {
 	for _, m := range members {
-		if m.room >= 0 && m.BytesIn > m.room {
-			list = append(list, fmt.Sprintf("%s gets %s and has room for %s", m.Name, size(m.BytesIn), size(m.room)))
+		if m.room >= 0 && m.need > m.room {
+			list = append(list, fmt.Sprintf("%s gets %s and has room for %s (it needs %s, with the room to compact)",
+				m.Name, size(m.BytesIn), size(m.room), size(m.need)))
 		}
 	}
 	return list
