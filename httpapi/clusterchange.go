@@ -133,7 +133,7 @@ func (v *changeView) progress(all int, p Progress, now time.Time) {
 	}
 	left := min(p.Left, all)
 	v.Left = &left
-	if took := now.Sub(p.Since).Seconds(); !p.Since.IsZero() && took > 0 && left < all {
+	if took := now.Sub(p.Since).Seconds(); !p.Since.IsZero() && took > 0 && left < all && !p.Pace.Paused {
 		rate := float64(all-left) / took
 		seconds := math.Ceil(float64(left) / rate)
 		v.Rate, v.Seconds = &rate, &seconds
@@ -180,8 +180,9 @@ func (a *API) postChange(x *exchange, r *http.Request) *failure {
 		return refusal(http.StatusConflict, unavailable, ErrChangeOpen.Error())
 	}
 	if err != nil {
-		return bad(badBody, err.Error())
+		return bad(badBody, strings.TrimPrefix(err.Error(), "ring: ")) // an operator knows no packages
 	}
+	plan.Risks = append(plan.Risks, a.cautions(r.Context(), present, change, progress.Pace)...)
 	if wish.Plan {
 		x.json(http.StatusOK, plan)
 		return nil
@@ -245,6 +246,10 @@ func (a *API) known(ctx context.Context, present *ring.Ring, p Progress) forecas
 			known.Disks[present.Members()[i].UUID] = d
 		}
 	})
-	known.Rate = float64(p.ObjectBytes) * a.cfg.Node.Repair().Rate
+	rate := a.cfg.Node.Repair().Rate
+	if p.Pace.Rate > 0 {
+		rate = min(rate, p.Pace.Rate)
+	}
+	known.Rate = float64(p.ObjectBytes) * rate
 	return known
 }
