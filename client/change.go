@@ -26,9 +26,10 @@ type Change struct {
 	Limit   float64  `json:"limit"`  // objects per second that each member copies at most; 0: an operator has set none
 	Joining []string `json:"joining"`
 	Leaving []string `json:"leaving"`
-	Copies  int      `json:"copies"`       // of partitions that are compared or made, while the stage is copying
-	Left    *int     `json:"left"`         // of them; nil: not known
-	Seconds *float64 `json:"seconds_left"` // at the present rate; nil: not known
+	Copies  int      `json:"copies"`            // of partitions that are compared or made, while the stage is copying
+	Left    *int     `json:"left"`              // of them; nil: not known
+	Rate    *float64 `json:"copies_per_second"` // since the copying began; nil: not known
+	Seconds *float64 `json:"seconds_left"`      // at the present rate; nil: not known
 	Waiting []Waiter `json:"waiting"`
 
 	// Raw is the whole answer, with what this type does not have.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -26,6 +27,10 @@ func newClusterCmd(remote *remote) *cobra.Command {
 Before anything moves, the commands show what will happen and ask; --yes answers. They refuse to overfill a disk, and
 to give up members that may be the only ones with an acknowledged write; --force does it all the same.`,
 		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 && slices.Contains([]string{"join", "add", "replace"}, args[0]) { // as other stores have them
+				return usagef("there is no cluster command %q; start the new node with \"cartwheel serve --join\", "+
+					"and with --replace NAME if it takes the place of a dead member", args[0])
+			}
 			if len(args) > 0 {
 				return usagef("there is no cluster command %q; \"cartwheel cluster --help\" lists them", args[0])
 			}
@@ -80,11 +85,11 @@ wait for it.`,
 func newLeaveCmd(remote *remote) *cobra.Command {
 	m := &membersChange{remote: remote}
 	cmd := &cobra.Command{
-		Use:   "leave NODE",
+		Use:   "leave NODE...",
 		Short: "Let a member hand over what it has and go",
 		Long: `leave lets a member go that still runs. It serves until others have all that it has; let its process run until
 "cluster status" says that no change is open.`,
-		Args: arguments(1, 1),
+		Args: arguments(1, forecast.MostNodes),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m.change.Leave = args
 			return m.run(cmd)
@@ -176,7 +181,7 @@ func (m *membersChange) run(cmd *cobra.Command) error {
 	}
 	for name, text := range m.weight {
 		weight, err := strconv.Atoi(text)
-		if err != nil || weight < 1 {
+		if err != nil || weight < 1 || weight > 100 {
 			return usagef("--weight %s=%s: use a whole number from 1 to 100", name, text)
 		}
 		if m.change.Weight == nil {
@@ -253,6 +258,9 @@ func changeFailure(cmd *cobra.Command, err error) error {
 	}
 	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotImplemented {
 		return errors.New(e.Message)
+	}
+	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
+		return errors.New("the node runs a version that cannot change the members: upgrade all members first")
 	}
 	return err
 }

@@ -72,6 +72,10 @@ func TestClusterChanges(t *testing.T) {
 		"bad weight":        {"commit --yes --weight n1=x", 202, somePlan, exitUsage, "", "whole number from 1 to 100"},
 		"another is open":   {"leave n1 --yes", 409, `{"error":"another change is open"}`, exitFailed, `{"leave":["n1"]}`, "the node refused: another change is open"},
 		"an older cluster":  {"leave n1 --yes", 501, `{"error":"this node cannot"}`, exitFailed, `{"leave":["n1"]}`, "this node cannot"},
+		"leave several":     {"leave n1 n2 --yes", 202, somePlan, exitDone, `{"leave":["n1","n2"]}`, "begun"},
+		"too heavy":         {"plan --weight n1=101", 202, somePlan, exitUsage, "", "whole number from 1 to 100"},
+		"the first version": {"pause", 404, `{"error":"there is no such resource"}`, exitFailed, "/pause{}", "upgrade all members first"},
+		"as Riak has it":    {"replace n1", 202, "", exitUsage, "", "cartwheel serve --join"},
 		"no such command":   {"join", 202, "", exitUsage, "", "there is no cluster command"},
 		"without a command": {"", 202, "", exitUsage, "", "name what to do"},
 	} {
@@ -105,8 +109,8 @@ func TestClusterChanges(t *testing.T) {
 func TestClusterStatus(t *testing.T) {
 	for answer, want := range map[string]string{
 		`{"stage":"none","waiting":[{"name":"n4","replaces":"n2"}]}`: "no change is open\nn4 waits to join in the place of n2; see \"cartwheel cluster plan\"\n",
-		`{"open":true,"stage":"copying","joining":["n4"],"leaving":["n1","n2"],"copies":9,"left":4,"seconds_left":80,"waits":"member n4: it copies"}`: "copying: members get what they will own\njoining: n4\nleaving: n1, n2\n" +
-			"4 of 9 copies are left, about 1m20s at the present rate\nwaits: member n4: it copies\n",
+		`{"open":true,"stage":"copying","joining":["n4"],"leaving":["n1","n2"],"copies":9,"left":4,"copies_per_second":0.05,"seconds_left":80,"waits":"member n4: it copies"}`: "copying: members get what they will own\njoining: n4\nleaving: n1, n2\n" +
+			"4 of 9 copies are left to make or compare, about 1m20s at 180 per hour\nwaits: member n4: it copies\n",
 		`{"open":true,"stage":"later","paused":true,"limit":500}`: "later\neach member copies 500 objects per second at most\n" +
 			"copying is paused; \"cartwheel cluster resume\" lets it go on\n",
 	} {

@@ -101,9 +101,9 @@ func renderChange(s *client.Change) string {
 		}
 	}
 	if s.Left != nil {
-		fmt.Fprintf(&b, "%d of %d copies are left", *s.Left, s.Copies)
-		if s.Seconds != nil {
-			fmt.Fprintf(&b, ", about %s at the present rate", took(*s.Seconds))
+		fmt.Fprintf(&b, "%d of %d copies are left to make or compare", *s.Left, s.Copies)
+		if s.Seconds != nil && s.Rate != nil {
+			fmt.Fprintf(&b, ", about %s at %s", took(*s.Seconds), rateText(*s.Rate))
 		}
 		b.WriteByte('\n')
 	}
@@ -131,6 +131,14 @@ func stageText(stage string) string {
 		return text
 	}
 	return stage // of a newer node
+}
+
+// rateText takes a longer unit for slow copying: a large partition needs minutes.
+func rateText(perSecond float64) string {
+	if perSecond < 1 {
+		return fmt.Sprintf("%.0f per hour", perSecond*3600)
+	}
+	return fmt.Sprintf("%.0f per second", perSecond)
 }
 
 func took(seconds float64) string {
@@ -175,7 +183,11 @@ func renderForecast(f forecast.Forecast, p palette) string {
 	}
 	for i, n := range f.Zones {
 		if len(f.Zones) > 1 && n > 0 {
-			fmt.Fprintf(&b, "%s with replicas in %d zones\n", partitions(n), i+1)
+			zones := "zones"
+			if i == 0 {
+				zones = "zone"
+			}
+			fmt.Fprintf(&b, "%s with replicas in %d %s\n", partitions(n), i+1, zones)
 		}
 	}
 	for _, risk := range f.Refused {
@@ -215,7 +227,7 @@ func movement(f forecast.Forecast) string {
 		text += fmt.Sprintf("; %d MiB", f.Bytes>>20)
 	}
 	if f.Seconds > 0 {
-		text += ", about " + took(f.Seconds) + " at the present rate"
+		text += ", at least " + took(max(1, f.Seconds)) + " at the present rate"
 	}
 	return text + "\n"
 }
