@@ -14,6 +14,7 @@ import (
 	"cartwheel/internal/transport"
 	"cartwheel/internal/verdict"
 	"cartwheel/quorum"
+	"cartwheel/ring"
 	"cartwheel/storage"
 )
 
@@ -59,6 +60,7 @@ func (s *status) Verdict(ctx context.Context) verdict.Verdict {
 	for _, m := range r.Members() {
 		seen := n.watched.of(m.Name)
 		v := verdict.Member{Name: m.Name, Dead: m.Dead, Since: seen.since, Unseen: seen.unseen}
+		v.Joining, v.Leaving = m.Status == ring.StatusJoining, m.Status == ring.StatusLeaving || m.Status == ring.StatusLeft
 		is := st.Members[m.UUID]
 		v.Alive, v.Silent, v.StorageDown, v.AllowMult = is.Alive, is.Silent, is.StorageDown, is.AllowMult
 		if m.UUID == st.UUID {

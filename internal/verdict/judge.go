@@ -32,7 +32,7 @@ func Judge(c Cluster) Verdict {
 		j.add(Finding{State: Trouble, Kind: Paused, What: "copying is paused, and nothing is repaired", Do: `say "cartwheel cluster resume" when it may go on`})
 	}
 	if c.Changing {
-		j.add(Finding{State: Mending, Kind: Changing, What: "a change of the ring is under way", Do: "wait until it is done"})
+		j.changing(c.Members)
 	}
 	slices.SortStableFunc(j.findings, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(rank(b.State), rank(a.State)), cmp.Compare(kindOrder(a.Kind), kindOrder(b.Kind)))
@@ -57,8 +57,8 @@ func serving(members int) string {
 func rank(s State) int { return slices.Index([]State{Well, Mending, Trouble}, s) }
 
 func kindOrder(kind string) int {
-	return slices.Index([]string{NotReady, Away, Silent, Link, Fenced, Disk, Clock, Defaults, Paused, Unsure, Behind, Strays,
-		Comparing, Changing}, kind)
+	return slices.Index([]string{NotReady, Away, Silent, Link, Fenced, Disk, Clock, Defaults, Paused, Changing, Unsure, Behind, Strays,
+		Comparing}, kind)
 }
 
 // judge collects the findings about a cluster.
@@ -105,7 +105,7 @@ func (j *judge) member(m Member) {
 		j.add(Finding{State: Trouble, Kind: Disk, Member: m.Name, Do: "make room on its disk",
 			What: fmt.Sprintf("%s has %s of disk space left and takes no writes with less than %s", m.Name, size(r.FreeBytes), size(r.FloorBytes))})
 	}
-	if r.Unsure > 0 {
+	if r.Unsure > 0 && !m.Joining { // a new member has lost nothing
 		do := "wait: it compares itself with the other owners"
 		if gone := j.gone(); gone != "" {
 			do = "start " + gone + ": it has to hear every owner"
@@ -121,6 +121,29 @@ func (j *judge) member(m Member) {
 		j.add(Finding{State: Mending, Kind: Strays, Member: m.Name, Do: do,
 			What: fmt.Sprintf("%s has %s that other members own", m.Name, count(r.Strays, "record"))})
 	}
+}
+
+// changing says who comes and goes, and who holds the change up. all includes the members that were given up.
+func (j *judge) changing(all []Member) {
+	f := Finding{State: Mending, Kind: Changing, What: "a change of the ring is under way", Do: `wait: "cartwheel cluster status" says how far it is`}
+	var moves []string
+	for _, m := range all {
+		switch {
+		case m.Dead:
+			moves = append(moves, m.Name+" is given up")
+		case m.Joining:
+			moves = append(moves, m.Name+" joins")
+		case m.Leaving:
+			moves = append(moves, m.Name+" leaves")
+		}
+	}
+	if slices.Sort(moves); len(moves) > 0 {
+		f.What += ": " + strings.Join(moves, ", ")
+	}
+	if gone := j.gone(); gone != "" {
+		f.Do = "it waits for " + gone + `; "cartwheel cluster remove" gives up members that are dead for ever`
+	}
+	j.add(f)
 }
 
 // clocksApart is how far clocks may differ. Those that are set by a network differ by milliseconds.

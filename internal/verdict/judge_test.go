@@ -49,7 +49,13 @@ func TestJudge(t *testing.T) {
 			c.Changing, n3.Dead, n3.Alive = true, true, false
 			n1.Report.Uncompared, n1.Report.Lacking = map[string]int{"n3": 256}, map[string]int{"n3": 2}
 			n2.Report.Hints, n2.Report.Unsure = map[string]int64{"n3": 5}, 1
-		}, Mending, []string{"unsure: n2 may lack acknowledged writes in 1 partition and does not vote on reads of them; wait", "changing: a change"}},
+		}, Mending, []string{"changing: a change of the ring is under way: n3 is given up; wait",
+			"unsure: n2 may lack acknowledged writes in 1 partition and does not vote on reads of them; wait"}},
+		{"one comes and one goes", func(c *Cluster, _, n2, n3 *Member) {
+			c.Changing, n2.Leaving, n3.Joining, n3.Report.Unsure = true, true, true, 9
+		}, Mending, []string{"changing: a change of the ring is under way: n2 leaves, n3 joins; wait"}},
+		{"the new member has died", func(c *Cluster, _, _, n3 *Member) { c.Changing, n3.Joining, n3.Alive = true, true, false }, Trouble,
+			[]string{"away: n3", `changing: a change of the ring is under way: n3 joins; it waits for n3; "cartwheel cluster remove"`}},
 		{"silent", func(_ *Cluster, _, n2, _ *Member) { n2.Silent, n2.Since, n2.Report = true, ago(9*time.Second), nil }, Trouble,
 			[]string{"silent: n2 does not answer, for 9 s"}},
 		{"silent, and nothing can be compared or delivered", func(_ *Cluster, n1, n2, n3 *Member) {
@@ -95,8 +101,8 @@ func TestJudge(t *testing.T) {
 		{"strays, unsure, counting, changing", func(c *Cluster, n1, n2, n3 *Member) {
 			c.Changing = true
 			n1.Report.Counting, n2.Report.Strays, n2.Report.StraysWait, n3.Report.Unsure = 4, 9, "n4 is away", 1
-		}, Mending, []string{"unsure: n3 may lack acknowledged writes in 1 partition and does not vote", "strays: n2 has 9 records that other members own; they wait: n4 is away",
-			"comparing: 4 partitions are not compared yet", "changing:"}},
+		}, Mending, []string{"changing:", "unsure: n3 may lack acknowledged writes in 1 partition and does not vote", "strays: n2 has 9 records that other members own; they wait: n4 is away",
+			"comparing: 4 partitions are not compared yet"}},
 		{"unsure while another is away", func(_ *Cluster, _, n2, n3 *Member) { n2.Report.Unsure, n3.Alive = 5, false }, Trouble,
 			[]string{"away: n3", "unsure: n2 may lack acknowledged writes in 5 partitions and does not vote on reads of them; start n3"}},
 		{"paused", func(c *Cluster, _, n2, _ *Member) { c.Paused, n2.Report.Unsure = true, 1 }, Trouble,

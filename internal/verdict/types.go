@@ -40,11 +40,11 @@ const (
 	Clock     = "clock"     // the clocks of members differ
 	Defaults  = "defaults"  // members treat siblings in different ways
 	Paused    = "paused"    // an operator lets members copy nothing
+	Changing  = "changing"  // the ring changes, which explains most of the kinds below
 	Unsure    = "unsure"    // a member may lack acknowledged writes, and does not vote on reads
 	Behind    = "behind"    // a member lacks writes that others have or keep for it
 	Strays    = "strays"    // a member has records that others own
 	Comparing = "comparing" // replicas are not compared yet, so that nobody knows what they lack
-	Changing  = "changing"  // the ring changes
 )
 
 // Cluster is what is judged.
@@ -61,6 +61,8 @@ type Cluster struct {
 type Member struct {
 	Name        string
 	Dead        bool // it was given up: nobody waits for it
+	Joining     bool
+	Leaving     bool
 	Alive       bool
 	Silent      bool          // it does not answer, though it seems to be alive
 	StorageDown bool          // it takes no writes
