@@ -21,6 +21,7 @@ type node struct {
 	values map[string]*value
 	copies int // a property of bucket b, whose properties cannot be changed
 	dead   bool
+	leaves bool
 }
 
 type value struct {
@@ -76,6 +77,11 @@ func (n *node) cluster(w http.ResponseWriter, r *http.Request) {
 			"node": "n1", "partitions": 1024, "n": 1, "ring_version": 1, "members": []object{{"name": "n1", "alive": true, "partitions": 1024, "share": 1}},
 			"verdict": object{"state": "well", "findings": none}, "repair": object{"hints": none, "unsure": none, "dirty": none, "verified": none},
 		}
+		if n.leaves {
+			answer["settled"], answer["members"].([]object)[0]["status"] = false, "leaving"
+		}
+	case "/cluster/change":
+		answer = object{"open": true, "stage": "copying", "copies": 9, "left": 4, "seconds_left": 30}
 	case "/cluster/ring":
 		answer = object{"ring_version": 1, "n": 1, "members": []string{"n1"}, "owners": make([][1]int, 1024)}
 	case "/cluster/nodes":
@@ -209,4 +215,14 @@ func TestPointingDrawsLittle(t *testing.T) {
 	if least := slices.Min(moves); least < 10 || least > 60 { // some moves meet an answer of the node, and all is drawn
 		t.Errorf("elements made for each move: %v", moves)
 	}
+}
+
+// The page says who leaves, and how far the change is.
+func TestChangeIsShown(t *testing.T) {
+	s := httptest.NewServer(&node{leaves: true})
+	defer s.Close()
+	b := browsertest.Open(t)
+	b.Go(s.URL+"/ui/", "header nav")
+	b.Until("the member's state", `document.querySelector("[data-name=State]")?.textContent === "leaving"`, soon)
+	b.Until("the progress", `!!document.querySelector(".tasks")?.textContent.includes("4 of 9 copies left, about 30")`, soon)
 }

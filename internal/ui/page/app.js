@@ -10,7 +10,7 @@ import { labView } from "./lab.js";
 const EVERY = 2000, KEEP = 900; // ms between questions; seconds of history
 
 export const state = {
-  cluster: null, nodes: new Map(), ring: null, chaos: null,
+  cluster: null, nodes: new Map(), ring: null, change: null, chaos: null,
   series: {}, events: [], now: 0, lost: 0, round: 0, // of questions
   view: "cluster", place: "#/data", pick: null, part: null, cursor: null, marks: null, span: 300,
 };
@@ -56,6 +56,7 @@ export async function poll() {
   }
   if (cluster) state.chaos = chaos || (state.chaos ? state.chaos : false); // a control that never answered is not there
   if (cluster && state.ring?.ring_version !== cluster.ring_version) state.ring = await json("/cluster/ring");
+  if (cluster) state.change = cluster.settled === false ? await json("/cluster/change") : null;
   state.round++;
   render();
   if (!document.hidden) planned = setTimeout(poll, EVERY);

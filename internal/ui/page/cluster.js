@@ -47,7 +47,8 @@ function members(state) {
       h("thead", {}, h("tr", {}, ["Node", "State", "Share", "Disk free", "Memory", "p50 / p99", "Version", "Up for"].map((t, i) => h("th", { scope: "col", class: i > 1 && i < 6 && "num" }, t)))),
       h("tbody", {}, rows.map((m) => {
         const n = nodes.get(m.name) || {}, alive = up(m.name), last = series[m.name]?.at(-1), fresh = last && now - last[0] < 10;
-        const [word, level] = !alive ? ["away", "bad"] : n.fenced || m.storage === "down" ? ["no writes", "bad"] : m.calls === "open" || !heard(m.name) ? [`silent to ${c.node}`, "warn"] : ["answers", "good"];
+        const [word, level] = !alive ? ["away", "bad"] : n.fenced || m.storage === "down" ? ["no writes", "bad"] : m.calls === "open" || !heard(m.name) ? [`silent to ${c.node}`, "warn"]
+          : m.status === "joining" || m.status === "leaving" ? [m.status, "busy"] : ["answers", "good"];
         return h("tr", { class: alive ? "" : "gone" },
           h("th", { scope: "row" }, h("button", { type: "button", class: "who", "aria-pressed": String(pick === m.name), title: `${m.http}, show alone`, onclick: () => set({ pick: pick === m.name ? null : m.name }) },
             h("i", { class: `swatch ${colour(m.name)}${alive ? "" : " away"}` }), m.name, m.zone && h("small", {}, m.zone))),
@@ -63,10 +64,17 @@ function members(state) {
 
 const peaks = new Map(); // owner -> the most hints seen since it was last without any
 
+/** The open change of the members as a task, with the figures of "cartwheel cluster status". */
+function changeTask({ stage, paused, copies, left, seconds_left, waits }) {
+  const name = `Change of the members: ${paused ? "paused" : stage}`;
+  if (left == null || !copies) return { name, text: waits };
+  return { name, done: copies - left, all: copies, text: `${count(left)} of ${plural(copies, "copy", "copies")} left${seconds_left ? `, about ${ago(seconds_left)}` : ""}` };
+}
+
 /** What repair has in hand, as tasks with progress. */
 function repair(state) {
   const { cluster: c, nodes, now } = state;
-  const tasks = [], hints = hintsFor(state);
+  const tasks = state.change?.open ? [changeTask(state.change)] : [], hints = hintsFor(state);
   for (const owner of [...peaks.keys()]) if (!hints.has(owner)) peaks.delete(owner);
   for (const [owner, left] of hints) {
     const most = Math.max(left, peaks.get(owner)?.most || 0), first = peaks.get(owner);

@@ -13,7 +13,7 @@ export function copiesUp(ring, up) {
 
 /** The node's words as a sentence; a member's name keeps its letters. */
 const sentence = (text, names = []) => !text ? "" : (names.some((n) => text.startsWith(`${n} `)) ? text : text[0].toUpperCase() + text.slice(1)) + (/[.!?]$/.test(text) ? "" : ".");
-const SHORT = { not_ready: "not ready", away: "away", silent: "silent", link: "link cut", fenced: "takes no writes", disk: "disk nearly full", clock: "clocks differ", paused: "copying paused", unsure: "comparing", behind: "catching up", strays: "moving records" };
+const SHORT = { not_ready: "not ready", away: "away", silent: "silent", link: "link cut", fenced: "takes no writes", disk: "disk nearly full", clock: "clocks differ", paused: "copying paused", changing: "members change", unsure: "comparing", behind: "catching up", strays: "moving records" };
 
 /** {level: good | busy | warn | bad, title, short, reasons: [{text, act}]} */
 export function verdict(state, up) {
@@ -50,6 +50,7 @@ function title(first, who, few) {
     case "unsure": return `${names} ${who.length > 1 ? "compare" : "compares"} copies before voting again.`;
     case "behind": return `${names} ${are} catching up.`;
     case "strays": return `${names} ${who.length > 1 ? "hand" : "hands"} records to their owners.`;
+    case "changing": return "The members change. Reads and writes go on.";
     case "comparing": return "Copies are being compared.";
     default: return sentence(first.what);
   }
