@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/bench/load"
+	generator "cartwheel/internal/bench/load"
 	"cartwheel/internal/bench/workload"
 )
 
@@ -80,14 +80,14 @@ func movedBytes(t *testing.T, nodes []*Node) (sum float64) {
 func times(n int) func() bool { return func() bool { n--; return n >= 0 } }
 
 // steadyLoad is 32 clients with one request under way each: half reads, half writes of 100 bytes.
-type steadyLoad struct{ load.Config }
+type steadyLoad struct{ generator.Config }
 
 // turnLasts is the time over which one rate and one p99 are taken.
 const turnLasts = 5 * time.Second
 
 // newSteadyLoad fills the bucket of the load.
 func newSteadyLoad(t *testing.T, nodes []*Node, keys int64) *steadyLoad {
-	s := &steadyLoad{load.Config{Access: load.Access{Bucket: "steady", Timeout: soon}, Clients: 32, For: turnLasts, Interval: turnLasts}}
+	s := &steadyLoad{generator.Config{Access: generator.Access{Bucket: "steady", Timeout: soon}, Clients: 32, For: turnLasts, Interval: turnLasts}}
 	for _, n := range nodes {
 		s.Targets = append(s.Targets, n.HTTP)
 	}
@@ -101,7 +101,7 @@ func newSteadyLoad(t *testing.T, nodes []*Node, keys int64) *steadyLoad {
 	turnover{lab: lab}.command(t, nodes[0], "props", s.Bucket, "allow_mult=false")
 	filling := s.Config
 	filling.Clients = 256 // more writes share a sync
-	if err := load.Fill(t.Context(), filling, new(atomic.Int64)); err != nil {
+	if err := generator.Fill(t.Context(), filling, new(atomic.Int64)); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -114,7 +114,7 @@ type turns struct{ rates, p99s []float64 }
 func (s *steadyLoad) during(t *testing.T, holds func() bool) (all turns) {
 	t.Helper()
 	for began := time.Now(); holds(); s.Seed++ {
-		out, err := load.New(s.Config).Do(t.Context())
+		out, err := generator.New(s.Config).Do(t.Context())
 		if err != nil || time.Since(began) > 3*inWhole {
 			t.Fatalf("the load ends after %v: %v", time.Since(began), err)
 		}
