@@ -11,7 +11,8 @@ HOST := $(shell go env GOOS)/$(shell go env GOARCH)
 # The binary carries its own version, so the build works in a plain source tree too. It has no tables for debuggers, which
 # would be a quarter of it; panics and profiles name functions all the same. Nor has it HTTP/2, which nobody speaks without
 # TLS.
-GOBUILD = CGO_ENABLED=0 go build -trimpath -buildvcs=false -tags nethttpomithttp2 -ldflags '-s -w -X main.version=$(VERSION)'
+RELEASED := -trimpath -tags nethttpomithttp2
+GOBUILD = CGO_ENABLED=0 go build $(RELEASED) -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION)'
 
 # How long the simulated cluster runs new histories, and how long each fuzz target.
 CARTWHEEL_SIM_FOR ?= 90s
@@ -28,24 +29,27 @@ RACE := $(if $(shell command -v $(firstword $(CC))),-race)
 # Everything is compiled in two ways and no third, since compiling takes longer than the checks: what
 # is checked and tested with the race detector, and what only runs as the released binary does.
 CHECKED := CGO_ENABLED=$(if $(RACE),1,0)
-RUN := CGO_ENABLED=0 go run -trimpath
+RUN := CGO_ENABLED=0 go run $(RELEASED)
 REPORT = $(RUN) ./internal/repocheck/report
 
-# The packages that take longest come first, so that the others fill the other cores meanwhile. The simulation runs
-# beside them, without the race detector, with which less than half as many histories end. That watches the clusters in
-# ./node.
-PACKAGES = ./internal/e2e ./node $$(go list ./... | grep -v '/internal/sim$$')
-SIM_BUILD ?= CGO_ENABLED=0 go test -trimpath
-SIM = CARTWHEEL_SIM_FOR=$(CARTWHEEL_SIM_FOR) $(SIM_BUILD) -vet=off -count=1 -timeout $(TEST_TIMEOUT) -json ./internal/sim
+# Each test runs once, in one of the two ways. The race detector has nothing to watch in packages that start no goroutine
+# or only drive other processes. It watches the clusters of ./node in the place of the simulated ones.
+UNWATCHED := ./internal/e2e ./internal/sim ./internal/ui ./ring ./vclock ./paxos ./internal/forecast ./internal/records \
+	./internal/resolve ./internal/repocheck/... ./internal/bench/pbs ./internal/bench/report
+# The packages that take longest come first, so that the others fill the other cores meanwhile.
+WATCHED = ./node ./storage $$(go list ./... | grep -vxF "$$(go list $(UNWATCHED))")
+HEAVY = ^($(shell grep '^Test' .ci/heavy-tests | paste -sd '|' -))$$
+
 # Many tests wait for processes most of the time, hence more of them at once than there are cores.
+TESTING = -vet=off -shuffle=on -count=1 -parallel 4 -timeout $(TEST_TIMEOUT) -json
+PLAIN_TEST = CGO_ENABLED=0 go test $(RELEASED) $(TESTING)
+RACE_TEST = $(CHECKED) GOGC=400 GORACE=atexit_sleep_ms=0 go test $(RACE) $(TESTING)
 # Each benchmark has one round after the tests, so that none rots; its figures mean nothing. Said
-# with -bench, go test would run one package after the other. So the benchmark of lists fills small stores.
-GOTEST = $(CHECKED) CARTWHEEL_E2E_LONG=$(CARTWHEEL_E2E_LONG) CARTWHEEL_LIST_KEYS=2000 \
-	go test $(RACE) -vet=off -shuffle=on -count=1 -parallel 4 -timeout $(TEST_TIMEOUT) -json
+# with -bench, go test would run one package after the other.
 ONE_ROUND := -args -test.bench=. -test.benchtime=1x
 
-# One package of each call of go test, and the last one: if a call cannot even begin, the report misses them.
-WANTED := cartwheel/internal/e2e,cartwheel/vclock,cartwheel/internal/sim,cartwheel/internal/bench/peers
+# One package of each call of go test: if a call cannot even begin, the report misses it. Two calls have ./node.
+WANTED := cartwheel/internal/e2e,cartwheel/node,cartwheel/node,cartwheel/internal/bench/peers
 
 STEP := .ci/step
 
@@ -77,10 +81,10 @@ run: build ## build, then run a cluster of three nodes on this machine (ARGS='--
 test: ## every check and test; ends with go test's summary
 	@.ci/clean-tree $(MAKE) --no-print-directory check
 
-test-long: ## fuzz every target for FUZZ_FOR, then all tests, 30 minutes of simulation, a million keys
+test-long: ## fuzzing for FUZZ_FOR each, the race detector on all tests, a million keys, 2,000 simulated histories
 	@$(STEP) fuzz .ci/fuzz $(FUZZ_FOR)
-	@$(MAKE) --no-print-directory unit CARTWHEEL_SIM_FOR=30m CARTWHEEL_E2E_LONG=1 TEST_TIMEOUT=60m \
-		SIM_BUILD='$(CHECKED) go test $(RACE)'
+	@$(MAKE) --no-print-directory unit CARTWHEEL_SIM_FOR=10m CARTWHEEL_E2E_LONG=1 TEST_TIMEOUT=90m UNWATCHED=./internal/e2e HEAVY=NoTest
+	@$(MAKE) --no-print-directory sim HISTORIES=2000
 
 bench: build ## every R and W on three nodes of this machine, about 4 minutes (ARGS='--workload put')
 	@.ci/bench --workload mixed:0.5 --matrix all --for 15s --staleness $(ARGS)
@@ -91,9 +95,10 @@ bench-peers: build ## the same load on etcd and Redis, about 25 minutes (ARGS='-
 	$(PEERS) go build -o ../../../bin/peers .
 	bin/peers --cartwheel bin/cartwheel --json bench-results/peers.json --markdown bench-results/peers.md $(ARGS) | tee bench-results/peers.txt
 
-sim: ## replay one simulated history: make sim SEED=n
-	@[[ -n '$(SEED)' ]] || { echo 'make sim SEED=n: which seed?' >&2; exit 2; }
-	CARTWHEEL_SIM_SEED='$(SEED)' go test ./internal/sim -run TestHistories -count=1 -v
+sim: ## replay one simulated history (SEED=n), or run so many new ones (HISTORIES=n)
+	@[[ -n '$(SEED)$(HISTORIES)' ]] || { echo 'make sim SEED=n: which seed?' >&2; exit 2; }
+	CARTWHEEL_SIM_SEED='$(SEED)' CARTWHEEL_SIM_HISTORIES='$(HISTORIES)' \
+		CGO_ENABLED=0 go test $(RELEASED) ./internal/sim -run TestHistories -count=1 -timeout 0 -v
 
 # Cheap checks first. The tests come last, so that their summary ends the output.
 check:
@@ -118,10 +123,13 @@ unit:
 	@.ci/packages
 	@echo '== tests (unit, simulation for $(CARTWHEEL_SIM_FOR), end to end), each benchmark once'
 	@$(if $(RACE),,echo 'the race detector is off: no C compiler, "$(CC)" is not in the PATH';) \
-	crashed=$$(mktemp) sim=$$(mktemp); trap 'rm -f "$$crashed" "$$sim"' EXIT; \
-	{ $(SIM) >"$$sim" & $(GOTEST) $(PACKAGES) $(ONE_ROUND) || true; \
-	cd internal/bench/peers; GOFLAGS= $(GOTEST) ./... || true; \
-	wait; cat "$$sim"; } | $(REPORT) -crashed "$$crashed" -want '$(WANTED)'; \
+	export CARTWHEEL_SIM_FOR=$(CARTWHEEL_SIM_FOR) CARTWHEEL_E2E_LONG=$(CARTWHEEL_E2E_LONG) CARTWHEEL_LIST_KEYS=2000; \
+	crashed=$$(mktemp) beside=$$(mktemp); trap 'rm -f "$$crashed" "$$beside"' EXIT; \
+	{ $(PLAIN_TEST) $(UNWATCHED) $(ONE_ROUND) >"$$beside" & \
+	$(RACE_TEST) -skip '$(HEAVY)' $(WATCHED) || true; \
+	GOGC=400 $(PLAIN_TEST) -run '$(HEAVY)' $(WATCHED) $(ONE_ROUND) || true; \
+	cd internal/bench/peers; GOFLAGS= $(RACE_TEST) ./... || true; \
+	wait; cat "$$beside"; } | $(REPORT) -crashed "$$crashed" -want '$(WANTED)'; \
 	if [[ -s $$crashed ]]; then \
-		$(GOTEST) $$(cat "$$crashed") $(ONE_ROUND) | $(REPORT); \
+		$(RACE_TEST) -skip '$(HEAVY)' $$(cat "$$crashed") | $(REPORT); \
 	fi

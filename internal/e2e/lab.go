@@ -74,7 +74,9 @@ func NewLab(root string) (*Lab, error) {
 func (l *Lab) build(flags ...string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), inWhole)
 	defer cancel()
-	args := append([]string{"build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version=e2e", "-o", l.Binary}, flags...)
+	args := append([]string{
+		"build", "-trimpath", "-tags", "nethttpomithttp2", "-buildvcs=false", "-ldflags", "-s -w -X main.version=e2e", "-o", l.Binary,
+	}, flags...)
 	build := exec.CommandContext(ctx, "go", append(args, "./cmd/cartwheel")...)
 	build.Dir = l.Root
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")

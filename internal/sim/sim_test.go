@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -39,7 +40,7 @@ func TestRegressions(t *testing.T) {
 // minHistories is how many histories TestHistories runs where that is possible in twice its time.
 const minHistories = 50
 
-// TestHistories runs new seeds for CARTWHEEL_SIM_FOR (default 10 s), or the one of
+// TestHistories runs new seeds for CARTWHEEL_SIM_FOR (default 10 s), as many as CARTWHEEL_SIM_HISTORIES says, or the one of
 // CARTWHEEL_SIM_SEED. On a slow machine it takes up to twice as long, and says so if even that is
 // not enough for minHistories.
 func TestHistories(t *testing.T) {
@@ -69,6 +70,14 @@ func TestHistories(t *testing.T) {
 		took := time.Since(began)
 		return took > budget && (histories >= int64(least) || took > 2*budget)
 	}
+	if text := os.Getenv("CARTWHEEL_SIM_HISTORIES"); text != "" {
+		wanted, err := strconv.ParseInt(text, 10, 64)
+		if err != nil {
+			t.Fatalf("CARTWHEEL_SIM_HISTORIES=%s is no number", text)
+		}
+		enough = func(histories int64) bool { return histories >= wanted }
+	}
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // little lives, and every store that opens leaves megabytes behind
 	var next atomic.Int64
 	var mu sync.Mutex
 	var total Outcome // guarded by mu

@@ -30,7 +30,7 @@ import (
 
 func main() {
 	file := flag.String("crashed", "", "file for the names of packages that are to be tested again, one per line")
-	want := flag.String("want", "", "packages that must be among the tested ones, separated by commas")
+	want := flag.String("want", "", "packages that must be tested, as often as they are named; separated by commas")
 	flag.Parse()
 	ok, crashed, err := report(os.Stdin, os.Stdout, *file != "", strings.FieldsFunc(*want, func(r rune) bool { return r == ',' }))
 	if err == nil && *file != "" {
@@ -68,7 +68,7 @@ type run struct {
 // detector crashed are returned and are no failures. That a wanted package was not tested is an error, too.
 func report(in io.Reader, out io.Writer, forgive bool, want []string) (ok bool, crashed []string, err error) {
 	runs := map[string]*run{}
-	tested, failed := map[string]bool{}, false
+	tested, failed := map[string]int{}, false
 	w := bufio.NewWriter(out)
 	r := bufio.NewReader(in)
 	for {
@@ -76,7 +76,7 @@ func report(in io.Reader, out io.Writer, forgive bool, want []string) (ok bool, 
 		if line != "" {
 			ended, bad := step(w, runs, line)
 			if ended != nil {
-				tested[ended.name] = true
+				tested[ended.name]++
 			}
 			if bad && forgive && ended != nil && ended.detectorCrashed() {
 				crashed, bad = append(crashed, ended.name), false
@@ -97,7 +97,7 @@ func report(in io.Reader, out io.Writer, forgive bool, want []string) (ok bool, 
 	if len(tested) == 0 {
 		return false, nil, errors.New("no package was tested")
 	}
-	if want = slices.DeleteFunc(want, func(name string) bool { return tested[name] }); len(want) > 0 {
+	if want = slices.DeleteFunc(want, func(name string) bool { tested[name]--; return tested[name] >= 0 }); len(want) > 0 {
 		return false, crashed, fmt.Errorf("not tested: %s", strings.Join(want, ", "))
 	}
 	return !failed, crashed, nil
@@ -196,5 +196,6 @@ func (r *run) reason(test string) string {
 }
 
 func isPackageLine(s string) bool {
-	return strings.HasPrefix(s, "ok  \t") || strings.HasPrefix(s, "?   \t")
+	// A package without heavy tests has only benchmarks in its second call.
+	return strings.HasPrefix(s, "ok  \t") && !strings.Contains(s, "[no tests to run]") || strings.HasPrefix(s, "?   \t")
 }
