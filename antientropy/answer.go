@@ -181,7 +181,11 @@ func (a *responder) keys(r *reader) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return appendPage([]byte{byte(answered)}, pg, q.objects), nil
+	b := appendPage([]byte{byte(answered)}, pg, q.objects)
+	if q.objects {
+		a.k.stats.served.Add(uint64(len(b)))
+	}
+	return b, nil
 }
 
 // fetch answers objects by name, as many as fit into one answer.
@@ -226,6 +230,7 @@ func (a *responder) fetch(r *reader) ([]byte, error) {
 		}
 		b = appendFetched(b, f)
 	}
+	a.k.stats.served.Add(uint64(len(b)))
 	return b, nil
 }
 

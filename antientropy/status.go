@@ -114,6 +114,7 @@ type Stats struct {
 	RepairedThere uint64 // objects that peers have merged
 	BytesIn       uint64 // of messages from peers, in exchanges that either side began
 	BytesOut      uint64 // to peers; what the Sender sends counts by its size
+	Served        uint64 // of BytesOut, the answers with objects
 	Rebuilds      uint64 // partitions scanned
 	Drift         uint64 // times that trees were found wrong
 	Lost          uint64 // commits that replaced a corrupt record, each of which costs a scan
@@ -121,7 +122,7 @@ type Stats struct {
 }
 
 type counters struct {
-	exchanges, failed, here, there, bytesIn, bytesOut, rebuilds, drift, lost, corrupt atomic.Uint64
+	exchanges, failed, here, there, bytesIn, bytesOut, served, rebuilds, drift, lost, corrupt atomic.Uint64
 }
 
 // count counts an exchange by how its first message fared.
@@ -139,17 +140,25 @@ func (k *Keeper) Stats() Stats {
 	return Stats{
 		Exchanges: c.exchanges.Load(), Failed: c.failed.Load(),
 		RepairedHere: c.here.Load(), RepairedThere: c.there.Load(),
-		BytesIn: c.bytesIn.Load(), BytesOut: c.bytesOut.Load(),
+		BytesIn: c.bytesIn.Load(), BytesOut: c.bytesOut.Load(), Served: c.served.Load(),
 		Rebuilds: c.rebuilds.Load(), Drift: c.drift.Load(), Lost: c.lost.Load(), Corrupt: c.corrupt.Load(),
 	}
 }
 
-// Keys returns how many keys this node has, by its trees. Partitions that are being scanned are left out.
-func (k *Keeper) Keys() (n int64) {
-	if parts := k.parts.Load(); parts != nil {
-		for i := range *parts {
-			n += (*parts)[i].keys()
+// KeysPerPartition returns the mean number of keys in the partitions that this node owns, by its trees. Partitions that are
+// unsure or being scanned are left out. It is 0 if all are.
+func (k *Keeper) KeysPerPartition() float64 {
+	p := k.currentPlan()
+	var keys, counted int64
+	for _, partition := range p.ownedOrNone() {
+		// With one bucket of a high n_val a node owns a little of further partitions.
+		part := k.part(partition)
+		if part == nil || k.Unsure(partition) || !p.view.Ring.Owns(p.view.Self, partition, 0) {
+			continue
+		}
+		if _, ready := part.state(); ready {
+			keys, counted = keys+part.keys(), counted+1
 		}
 	}
-	return n
+	return float64(keys) / float64(max(1, counted))
 }

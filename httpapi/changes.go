@@ -15,6 +15,9 @@ import (
 type Changes interface {
 	// Progress returns what this node knows of an open change, and who asked it to join. It never blocks.
 	Progress() Progress
+	// Sizes returns the mean bytes of an object and of a partition, 0 if they are not known. It reads objects, for a second
+	// at most.
+	Sizes() (object, partition float64)
 	// Begin begins a change that [ring.Document.Begin] has accepted for the present document. While one is open it is
 	// asked to give members up, and nothing else. It returns nil when the members have agreed on it, and ErrChangeOpen if
 	// they agreed on another one first. Any other error says why the change cannot begin now, such as a member that does
@@ -36,19 +39,18 @@ var (
 
 // Progress is what one node knows of an open change. Whichever node is asked tells what all of them know together.
 type Progress struct {
-	Waits       string           `json:"waits"`          // for what the change, or the next one, waits: the sentence that the members act on; "" for nothing, or if another member acts
-	Left        int              `json:"left"`           // partitions that this node has yet to copy; -1: not known
-	Waiting     []ring.Member    `json:"waiting"`        // who asked this node to join and is no member yet; one with Tokens takes the place of that member
-	Room        map[string]int64 `json:"room,omitempty"` // bytes that the disks of Waiting have for data, by uuid, as far as that is known
-	Pace        Pace             `json:"-"`
-	Since       time.Time        `json:"-"` // when this node got the present document; zero: not known
-	ObjectBytes int64            `json:"-"` // what an object takes on this node's disk, as a mean; 0: not known. A plan needs it to say how long it takes
+	Waits   string           `json:"waits"`          // for what the change, or the next one, waits: the sentence that the members act on; "" for nothing, or if another member acts
+	Left    int              `json:"left"`           // partitions that this node has yet to copy; -1: not known
+	Waiting []ring.Member    `json:"waiting"`        // who asked this node to join and is no member yet; one with Tokens takes the place of that member
+	Room    map[string]int64 `json:"room,omitempty"` // bytes that the disks of Waiting have for data, by uuid, as far as that is known
+	Pace    Pace             `json:"-"`
+	Since   time.Time        `json:"-"` // when this node got the present document; zero: not known
 }
 
 // progress returns what the members know together.
 func (a *API) progress(ctx context.Context, present *ring.Ring) Progress {
 	own := a.cfg.Changes.Progress()
-	all := Progress{Room: map[string]int64{}, Pace: own.Pace, Since: own.Since, ObjectBytes: own.ObjectBytes}
+	all := Progress{Room: map[string]int64{}, Pace: own.Pace, Since: own.Since}
 	a.listen(ctx, present, func(members []*heard) {
 		for i, m := range members {
 			switch told := m.Change; {

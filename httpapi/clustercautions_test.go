@@ -30,7 +30,7 @@ func TestTimesFollowThePace(t *testing.T) {
 	c, a := newChanger(t)
 	c.c.repair.Rate = 1000
 	for limit, want := range map[float64]float64{0: 10000, 50: 500, 5000: 10000} {
-		if got := a.known(t.Context(), c.c.ring, Progress{ObjectBytes: 10, Pace: Pace{Rate: limit}}).Rate; got != want {
+		if got := a.known(t.Context(), c.c.ring, Progress{Pace: Pace{Rate: limit}}).Rate; got != want {
 			t.Errorf("limit %v: %v bytes per second, want %v", limit, got, want)
 		}
 	}

@@ -250,6 +250,7 @@ func (a *API) known(ctx context.Context, present *ring.Ring, p Progress) forecas
 	if p.Pace.Rate > 0 {
 		rate = min(rate, p.Pace.Rate)
 	}
-	known.Rate = float64(p.ObjectBytes) * rate
+	object, partition := a.cfg.Changes.Sizes()
+	known.Rate, known.PartitionBytes = object*rate, partition
 	return known
 }

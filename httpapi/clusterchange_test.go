@@ -35,6 +35,8 @@ func (c *changer) Begin(_ context.Context, change ring.Change, _ bool) error {
 
 func (c *changer) Cancel(context.Context) error { return c.err }
 
+func (c *changer) Sizes() (object, partition float64) { return 10, 0 }
+
 func (c *changer) Steer(_ context.Context, change func(*Pace)) error {
 	if c.err == nil {
 		change(&c.knows.Pace)
@@ -250,7 +252,7 @@ func TestPlanKnowsDisks(t *testing.T) {
 			return answer
 		}}
 	}
-	c.c.repair.Rate, c.knows.ObjectBytes = 1000, 1000
+	c.c.repair.Rate = 1000
 	var f forecast.Forecast
 	if err := json.Unmarshal([]byte(text(t, do(a, "POST", "/cluster/change", `{"join":["n5"],"plan":true}`))), &f); err != nil {
 		t.Fatal(err)

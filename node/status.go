@@ -117,7 +117,7 @@ func (s *status) Samples() []httpapi.Sample {
 		counter("strays_handed_over_total", "Records that were deleted here after all their owners had taken them.", float64(s.repair.strays.Status().Handed)),
 		gauge("repair_rate", "Objects per second that repair may move now.", now.Rate),
 		gauge("transfers_active", "Partitions that this node has still to get or compare for a change of the members.", float64(s.repair.keeper.Copying().Partitions)),
-		counter("transfer_bytes_total", "Bytes that exchanges sent from here while a change of the members was open.", float64(s.watched.moved.bytes.Load())),
+		counter("transfer_bytes_total", "Bytes of objects sent from here for changes of the members and for repair.", float64(sent.Bytes+ae.Served)),
 		counter("transfer_items_sent_total", "Objects that peers have taken from this node's repair.", float64(sent.Acked)),
 		counter("transfer_items_stored_total", "Objects taken from the repair of peers.", float64(got.Stored)),
 		counter("lists_total", "Lists of keys or buckets, and counts, begun here.", float64(listed.Started)),

@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"cartwheel/internal/history"
@@ -71,7 +70,6 @@ func (s seen) next(is condition, now time.Time) (seen, string) {
 type watched struct {
 	log     *slog.Logger
 	event   func(member, kind, text string) // for the page
-	moved   transferred
 	mu      sync.Mutex
 	members map[string]seen // by name
 }
@@ -105,22 +103,6 @@ func (w *watched) of(member string) seen {
 	return w.members[member]
 }
 
-// transferred counts the bytes that this node sends for changes of the members. Ordinary exchanges carry the data, so
-// it counts what they send while a change is open. One goroutine calls note, and any may read bytes.
-type transferred struct {
-	bytes    atomic.Uint64
-	changing bool // at the last note, as sent
-	sent     uint64
-}
-
-// note takes whether a change is open, and the bytes that all exchanges have sent so far.
-func (t *transferred) note(changing bool, sent uint64) {
-	if changing || t.changing {
-		t.bytes.Add(sent - t.sent)
-	}
-	t.changing, t.sent = changing, sent
-}
-
 // watch looks at the members once a second, until ctx ends. When the store is fenced, watch tells the others.
 func (n *Node) watch(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
@@ -131,7 +113,6 @@ func (n *Node) watch(ctx context.Context) {
 		now := time.Now()
 		n.links.probe(ctx, n.view.Load())
 		n.noteMembers(now)
-		n.watched.moved.note(!n.view.Load().Ring.Settled(), n.repair.keeper.Stats().BytesOut)
 		if now.Sub(row) >= history.Every-100*time.Millisecond { // a tick may come a little early
 			row = now
 			n.api.Sample(now)

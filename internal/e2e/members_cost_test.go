@@ -71,7 +71,7 @@ func TestGrowUnderLoad(t *testing.T) {
 // movedBytes returns the size of the objects that the nodes have got from each other, without the writes of clients.
 func movedBytes(t *testing.T, nodes []*Node) (sum float64) {
 	for _, n := range nodes {
-		sum += n.Metric(t, "cartwheel_antientropy_bytes_total") / 2
+		sum += n.Metric(t, "cartwheel_transfer_bytes_total")
 	}
 	return sum
 }

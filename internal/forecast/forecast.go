@@ -1,6 +1,7 @@
 package forecast
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -15,8 +16,9 @@ type Disk struct {
 
 // Known is what was measured. Without it a forecast speaks of partitions alone.
 type Known struct {
-	Disks map[string]Disk // by uuid
-	Rate  float64         // bytes per second that a member copies; 0: not known
+	Disks          map[string]Disk // by uuid
+	PartitionBytes float64         // of the objects in a partition, as a mean; 0: not known
+	Rate           float64         // bytes per second that a member copies; 0: not known
 }
 
 // A Forecast is what a change will do.
@@ -149,7 +151,8 @@ func uint16Range(partitions int) func(func(uint16) bool) {
 	}
 }
 
-// weigh turns partitions into bytes, by the mean of the members whose disks are known.
+// weigh turns partitions into bytes. A partition takes more on a disk than on its way: tables have indexes, and keep
+// replaced objects for a while. Each of the two sizes stands in for the other if that is not known.
 func weigh(members []Member, known Known) {
 	var bytes, partitions float64
 	for _, m := range members {
@@ -158,7 +161,8 @@ func weigh(members []Member, known Known) {
 			partitions += float64(m.Before)
 		}
 	}
-	each := bytes / max(1, partitions)
+	stored := max(bytes/max(1, partitions), known.PartitionBytes)
+	each := cmp.Or(known.PartitionBytes, stored)
 	for i := range members {
 		m := &members[i]
 		d, ok := known.Disks[m.UUID]
@@ -166,8 +170,9 @@ func weigh(members []Member, known Known) {
 			d.Room = -1
 		}
 		m.BytesIn, m.BytesOut, m.room = int64(each*float64(m.In)), int64(each*float64(m.Out)), d.Room
-		m.Peak = d.Used + m.BytesIn
-		m.need = m.BytesIn + reserve(m.Peak) - reserve(d.Used)
+		grows := int64(stored * float64(m.In))
+		m.Peak = max(d.Used, int64(known.PartitionBytes*float64(m.Before))) + grows
+		m.need = grows + reserve(m.Peak) - reserve(d.Used)
 	}
 }
 

@@ -36,6 +36,7 @@ type SenderConfig struct {
 type SenderStats struct {
 	Batches uint64 // that were answered, busy ones not counted
 	Acked   uint64 // items that the receivers stored
+	Bytes   uint64 // of those batches
 	Busy    uint64 // batches that were refused for now
 	Failed  uint64 // calls without a usable answer
 }
@@ -43,7 +44,7 @@ type SenderStats struct {
 // Sender sends items to members. It is safe for concurrent use.
 type Sender struct {
 	cfg   SenderConfig
-	stats struct{ batches, acked, busy, failed atomic.Uint64 }
+	stats struct{ batches, acked, bytes, busy, failed atomic.Uint64 }
 
 	open cluster.UnderWay // batches
 
@@ -145,6 +146,7 @@ func (s *Sender) sendBatch(ctx context.Context, member string, items []cluster.I
 			return answer{}, fmt.Errorf("%w: %d, %s", ErrRing, a.version, a.text)
 		case a.verdict == accepted:
 			s.stats.batches.Add(1)
+			s.stats.bytes.Add(uint64(len(payload)))
 			s.stats.acked.Add(a.count(stored))
 			return a, nil
 		case try == maxBusy:
@@ -217,7 +219,7 @@ func (s *Sender) awaitPause(ctx context.Context, member string) error {
 // Stats returns the counters.
 func (s *Sender) Stats() SenderStats {
 	return SenderStats{
-		Batches: s.stats.batches.Load(), Acked: s.stats.acked.Load(),
+		Batches: s.stats.batches.Load(), Acked: s.stats.acked.Load(), Bytes: s.stats.bytes.Load(),
 		Busy: s.stats.busy.Load(), Failed: s.stats.failed.Load(),
 	}
 }
