@@ -56,7 +56,10 @@ func stageOf(r *ring.Ring) string {
 // statusOf returns what /cluster calls a member's status. Who has left is leaving until it has handed over what it has:
 // whoever waits for its end must not stop it before.
 func statusOf(m ring.Member) string {
-	if m.Status == ring.StatusLeft {
+	switch {
+	case m.Dead:
+		return "removed"
+	case m.Status == ring.StatusLeft:
 		return string(ring.StatusLeaving)
 	}
 	return string(m.Status)

@@ -352,3 +352,11 @@ func TestStages(t *testing.T) {
 		}
 	}
 }
+
+func TestGivenUpMemberIsCalledRemoved(t *testing.T) {
+	for _, status := range []ring.Status{ring.StatusMember, ring.StatusLeaving, ring.StatusLeft} {
+		if got := statusOf(ring.Member{Status: status, Dead: true}); got != "removed" {
+			t.Errorf("%s, and given up: %q", status, got)
+		}
+	}
+}

@@ -198,7 +198,7 @@ func cause(err error) string {
 // packageNames matches the names of packages that begin the texts of errors. They help readers of the code, and not users.
 // It does not match the same words within a text, as in "another node: " or "/srv/node: ".
 var packageNames = regexp.MustCompile(`(^|\n|[:;,] |\()` +
-	`(?:(?:bench|check|client|datadir|gossip|node|props|quorum|replica|ring|storage|transport|vclock): )+`)
+	`(?:(?:bench|check|client|datadir|gossip|membership|node|props|quorum|replica|ring|storage|transport|vclock): )+`)
 
 // plain returns an error's text without the names of the packages it came from, on one line.
 func plain(err error) string {
