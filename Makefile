@@ -34,8 +34,8 @@ REPORT = $(RUN) ./internal/repocheck/report
 
 # Each test runs once, in one of the two ways. The race detector has nothing to watch in packages that start no goroutine
 # or only drive other processes. It watches the clusters of ./node in the place of the simulated ones.
-UNWATCHED := ./internal/e2e ./internal/sim ./internal/ui ./ring ./vclock ./paxos ./internal/forecast ./internal/records \
-	./internal/resolve ./internal/repocheck/... ./internal/bench/pbs ./internal/bench/report
+UNWATCHED := ./internal/e2e ./internal/sim ./ring ./paxos ./internal/forecast ./internal/records \
+	./internal/resolve ./internal/repocheck ./internal/bench/pbs ./internal/bench/report
 # The packages that take longest come first, so that the others fill the other cores meanwhile.
 WATCHED = ./node ./storage $$(go list ./... | grep -vxF "$$(go list $(UNWATCHED))")
 HEAVY = ^($(shell grep '^Test' .ci/heavy-tests | paste -sd '|' -))$$
