@@ -28,7 +28,7 @@ func TestSendStoresAndAcknowledges(t *testing.T) {
 			t.Fatalf("item %d did not arrive as it was", i)
 		}
 	}
-	if st := s.Stats(); st != (SenderStats{Batches: 3, Acked: 600}) {
+	if st := s.Stats(); st != (SenderStats{Batches: 3, Acked: 600, Bytes: st.Bytes}) || st.Bytes == 0 {
 		t.Errorf("%+v", st)
 	}
 	if acked, err := s.Send(t.Context(), "b", nil); err != nil || len(acked) != 0 {
