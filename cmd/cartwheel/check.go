@@ -52,6 +52,8 @@ violated, or could not be read in the end. With --judge a saved history is judge
 	f.DurationVar(&o.cfg.Timeout, "timeout", normal.Timeout, "of one operation")
 	f.IntVar(&o.cfg.Clients, "clients", normal.Clients, "clients at the same time")
 	f.Float64Var(&o.cfg.Rate, "rate", normal.Rate, "operations per second of each client")
+	f.IntVar(&o.cfg.Keys, "keys", normal.Keys, "keys that each workload uses at a time")
+	f.IntVar(&o.cfg.HotKeys, "hot-keys", normal.HotKeys, "how many of the keys get half of the operations")
 	f.Uint64Var(&o.cfg.Seed, "seed", 0, "of all choices of the clients and of the faults (default: a random one, which is printed)")
 	f.StringSliceVar(&o.cfg.Workloads, "workload", []string{allWorkloads}, "all, or some of sets, register, counter, "+
 		"session, lww, repeated or separated by commas")

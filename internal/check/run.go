@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -23,6 +24,8 @@ type Config struct {
 	Timeout   time.Duration // of one operation; 2 s
 	Clients   int           // 32
 	Rate      float64       // operations per second of each client; 50
+	Keys      int           // that each workload uses at a time; 16
+	HotKeys   int           // of them get half of the operations; 4
 	Seed      uint64        // of all choices; 0 is a seed like others
 	Workloads []string      // all
 	Prefix    string        // of the buckets' names; "check"
@@ -40,6 +43,7 @@ type Config struct {
 const (
 	MaxClients = 1024
 	MaxRate    = 10_000
+	MaxKeys    = 1_000_000
 )
 
 // WithDefaults returns the configuration with its zero fields filled in.
@@ -58,6 +62,7 @@ func (c Config) WithDefaults() Config {
 	if c.Clients == 0 {
 		c.Clients = 32
 	}
+	c.Keys, c.HotKeys = cmp.Or(c.Keys, 16), cmp.Or(c.HotKeys, 4)
 	if c.Rate == 0 {
 		c.Rate = 50
 	}
@@ -80,6 +85,9 @@ func (c Config) Validate() error {
 	}
 	if c.Clients < 1 || c.Clients > MaxClients {
 		errs = append(errs, fmt.Errorf("check: %d clients are not between 1 and %d", c.Clients, MaxClients))
+	}
+	if c.Keys < 1 || c.Keys > MaxKeys || c.HotKeys < 1 {
+		errs = append(errs, fmt.Errorf("check: %d keys and %d hot ones are not between 1 and %d", c.Keys, c.HotKeys, MaxKeys))
 	}
 	if !(c.Rate > 0 && c.Rate <= MaxRate) {
 		errs = append(errs, fmt.Errorf("check: the rate %v is not above 0 and up to %d", c.Rate, MaxRate))
@@ -139,7 +147,7 @@ func New(cfg Config) (*Run, error) {
 		w := lookup(name)
 		bucket := cfg.Prefix + "-" + r.info.Suffix + "-" + name
 		r.info.Buckets = append(r.info.Buckets, bucket)
-		r.loads = append(r.loads, &load{workload: w, bucket: bucket, keys: &keys{limit: w.keyWrites}})
+		r.loads = append(r.loads, &load{workload: w, bucket: bucket, keys: newKeys(cfg, w.keyWrites)})
 	}
 	for _, url := range cfg.Endpoints {
 		// One endpoint and one attempt each: which node said what is what a history is about.

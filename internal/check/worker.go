@@ -70,14 +70,14 @@ type worker struct {
 	seq    int
 	rng    *rand.Rand
 	next   time.Time // when the next operation may begin
-	views  map[*load][slotCount]*view
+	views  map[*load][remembered]*view
 	counts map[string]int // own count by key, as far as it was tried
 }
 
 func newWorker(r *Run, n int) *worker {
 	w := &worker{
 		run: r, client: n, rng: rand.New(rand.NewPCG(r.cfg.Seed, uint64(n))),
-		views: map[*load][slotCount]*view{}, counts: map[string]int{},
+		views: map[*load][remembered]*view{}, counts: map[string]int{},
 	}
 	// Clients that begin together would go on together.
 	w.next = time.Now().Add(time.Duration(w.rng.Float64() * float64(r.interval())))
@@ -146,15 +146,18 @@ func (w *worker) step(ctx context.Context) {
 	w.write(ctx, l, key, v)
 }
 
+// remembered is how many reads of a workload a client keeps. With more keys than that, a read takes the place of another.
+const remembered = 16
+
 func (w *worker) remember(l *load, slot int, v *view) {
 	views := w.views[l]
-	views[slot] = v
+	views[slot%remembered] = v
 	w.views[l] = views
 }
 
 // recall returns what the client read last of the key, nil if that was another key.
 func (w *worker) recall(l *load, slot int, key string) *view {
-	if v := w.views[l][slot]; v != nil && v.key == key {
+	if v := w.views[l][slot%remembered]; v != nil && v.key == key {
 		return v
 	}
 	return nil

@@ -66,7 +66,7 @@ func TestFailuresAreWrittenDown(t *testing.T) {
 // Keys are replaced when they are full, and stay readable.
 func TestKeys(t *testing.T) {
 	rng := newTestRand(1)
-	k := &keys{limit: 10}
+	k := newKeys(Config{}.WithDefaults(), 10)
 	writes := map[string]int{}
 	for range 5000 {
 		key, slot := k.pick(rng, true)
@@ -85,6 +85,21 @@ func TestKeys(t *testing.T) {
 	}
 	if old < 150 || old > 250 {
 		t.Errorf("%d of 1000 reads went to full keys, want about 200", old)
+	}
+}
+
+func TestHotKeysAmongMany(t *testing.T) {
+	rng, k := newTestRand(1), newKeys(Config{Keys: 10_010, HotKeys: 10}, 1000)
+	hot, others := 0, map[string]bool{}
+	for range 2000 {
+		if key, slot := k.pick(rng, true); slot < 10 {
+			hot++
+		} else {
+			others[key] = true
+		}
+	}
+	if hot < 900 || len(others) < 850 {
+		t.Errorf("of 2000 writes %d went to hot keys, and the rest to %d others", hot, len(others))
 	}
 }
 

@@ -147,26 +147,30 @@ func (w *workload) properties() map[string]any {
 	return map[string]any{"allow_mult": true, "last_write_wins": false}
 }
 
-const (
-	slotCount = 16 // keys in use at a time
-	hotSlots  = 4  // half of the operations go to these, so that clients meet
-	oldShare  = 5  // one read of so many goes to a key that is not written any more
-)
+const oldShare = 5 // one read of so many goes to a key that is not written any more
 
 // keys hands out the keys of one workload. It is safe for concurrent use.
 type keys struct {
 	mu    sync.Mutex
 	limit int
-	slots [slotCount]struct{ generation, writes int }
+	slots []keySlot
+	hot   int // half of the operations go to so many slots, so that clients meet
 	full  []string
+}
+
+// A keySlot has one key at a time.
+type keySlot struct{ generation, writes int }
+
+func newKeys(cfg Config, limit int) *keys {
+	return &keys{limit: limit, slots: make([]keySlot, cfg.Keys), hot: min(cfg.HotKeys, cfg.Keys)}
 }
 
 // pick returns a key, and its slot: -1 if it is one that is not written any more. A key that is
 // to be written is counted.
 func (k *keys) pick(r *rand.Rand, write bool) (key string, slot int) {
-	slot = r.IntN(slotCount)
+	slot = r.IntN(len(k.slots))
 	if r.IntN(2) == 0 {
-		slot = r.IntN(hotSlots)
+		slot = r.IntN(k.hot)
 	}
 	old := r.IntN(oldShare) == 0
 	choice := r.Float64()

@@ -27,5 +27,5 @@ func TestMembersChangeBehindCuts(t *testing.T) {
 			t.Errorf("%d cuts: %v", cuts, err)
 		}
 	}
-	turnover{lab: w.inside, nodes: nodes, keys: 10_000, load: 90 * time.Second, cut: cut}.run(t)
+	turnover{lab: w.inside, nodes: nodes, keys: 10_000, load: 3 * time.Minute, cut: cut}.run(t)
 }

@@ -30,8 +30,8 @@ func TestMembersChange(t *testing.T) {
 type turnover struct {
 	lab    *Lab          // as clients see it
 	nodes  []*Node       // the last two have not been started
-	keys   int           // beside the hot ones of "cartwheel check"
-	load   time.Duration // by "cartwheel check"; that two changes take, as far as that is known
+	keys   int           // that are only read; "cartwheel check" has as many beside its hot ones
+	load   time.Duration // by "cartwheel check"; about what the changes take
 	giveUp bool          // the operator says that the node is dead, so that nobody waits for a sign of it
 	cut    func()        // cuts links for some time, and heals them; nil: none are cut
 }
@@ -43,8 +43,10 @@ func (c turnover) run(t *testing.T) {
 	writeSmall(t, first, 0, c.keys)
 	deleted := c.write(t, first[0])
 
+	const hotKeys, workloads = 10, 5
 	history := filepath.Join(t.TempDir(), "history.ndjson")
 	load := c.lab.Start(t, Command{Args: []string{"check", "--for", c.load.String(), "--clients", "8", "--rate", "20",
+		"--keys", strconv.Itoa((hotKeys + c.keys) / workloads), "--hot-keys", strconv.Itoa(hotKeys / workloads),
 		"--endpoint", "http://" + first[0].HTTP + ",http://" + lost.HTTP, "--history", history}})
 	Until(t, soon, "the load begins", func() error { _, err := os.Stat(history); return err })
 	r := startReaders(t, []*Node{first[0], joining[1]}, c.keys, "?r=2", "?r=quorum")
@@ -79,6 +81,7 @@ func (c turnover) run(t *testing.T) {
 	if code := load.Wait(t, inWhole); code != 0 {
 		t.Errorf("check: exit code %d", code)
 	}
+	t.Logf("check for %v of %v:\n%s", c.load, (grown + shrunk).Round(time.Second), load.Stdout.String())
 	t.Attr("members_change", fmt.Sprintf("%d nodes and one replaced after %v, %d after another %v; %s",
 		len(c.nodes), grown.Round(time.Second), len(stay), shrunk.Round(time.Second), r.finish(t)))
 	for _, n := range stay {
