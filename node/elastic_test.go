@@ -41,7 +41,7 @@ func (p *place) settled(nodes ...*machine) {
 		}
 		for _, m := range nodes {
 			v := m.View()
-			if v == nil || v.Ring.Stage() != ring.StageNone || len(v.Ring.Members()) != len(nodes) || !m.Whole() {
+			if v == nil || !v.Ring.Settled() || len(v.Ring.Members()) != len(nodes) || !m.Whole() {
 				return false
 			}
 		}
