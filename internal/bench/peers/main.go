@@ -180,7 +180,8 @@ func (o *options) build(ctx context.Context) (err error) {
 	if o.cartwheel == "" {
 		to := filepath.Join(o.dir, "cartwheel")
 		fmt.Fprintln(o.log, "building cartwheel")
-		script := `cd "$(go list -m -f '{{.Dir}}' cartwheel)" && GOFLAGS=$(go run ./internal/mend) go build -trimpath -o "$0" ./cmd/cartwheel`
+		script := `cd "$(go list -m -f '{{.Dir}}' cartwheel)" && mended=$(go run ./internal/mend) &&
+			GOFLAGS=$mended CGO_ENABLED=0 go build -trimpath -tags nethttpomithttp2 -ldflags '-s -w' -o "$0" ./cmd/cartwheel`
 		out, err := exec.CommandContext(ctx, "sh", "-c", script, to).CombinedOutput()
 		if err != nil {
 			return fmt.Errorf("build cartwheel (or give a binary with --cartwheel): %w\n%s", err, out)
