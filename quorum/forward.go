@@ -128,6 +128,19 @@ func (f *forward) ask(member int, first bool) {
 	}
 	route.view.Replicas[member].Forward(Forward{
 		Request: r, Ring: route.target.Ring, StandIn: slices.Contains(route.fallbacks, member),
-		Budget: left + budgetSlack, Done: f.answer,
+		Budget: left + budgetSlack, Done: func(result PutResult, err error) { f.answer(result, f.unlessGivenUp(member, err)) },
 	})
+}
+
+// unlessGivenUp returns the error of a member. A member that was given up meanwhile misses every level, since nobody serves
+// it. That says nothing about the other owners, so it counts as if the member had not answered.
+func (f *forward) unlessGivenUp(member int, err error) error {
+	if _, missed := errors.AsType[*UnsatisfiedError](err); !missed {
+		return err
+	}
+	now := f.c.view().Ring
+	if i, known := now.Index(f.core.route.view.UUID(member)); known && !now.Members()[i].Dead {
+		return err
+	}
+	return &RefusedError{Reason: Unreachable, Text: "quorum: the owner that had the put was given up"}
 }

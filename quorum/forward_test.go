@@ -358,3 +358,27 @@ func TestFirstVersionIsForwardedNoMarks(t *testing.T) {
 		}
 	})
 }
+
+// The first owner is given up while a put is on its way to it. Nobody serves that owner any more, and the others can
+// take the put.
+func TestForwardToAnOwnerThatIsGivenUp(t *testing.T) {
+	bubble(t, 5, 3, func(t *testing.T, c *testCluster) {
+		n, owners := c.outside()
+		gone := owners[0]
+		for i, l := range gone.links {
+			l.cut = i != gone.index
+		}
+		n.links[gone.index].delay = 10 * time.Millisecond
+		without, began := newRing(t, 5, 3, gone.index), time.Now()
+		n.coordinator.view = func() *View {
+			v := n.view()
+			if time.Since(began) > 0 {
+				v.Ring = without
+			}
+			return v
+		}
+		if _, err := n.put("v", defaults(3)); err != nil || values(owners[1].object(testKey)) != "v" {
+			t.Errorf("the next owner has %q: %v", values(owners[1].object(testKey)), err)
+		}
+	})
+}
