@@ -38,7 +38,10 @@ UNWATCHED := ./internal/e2e ./internal/sim ./ring ./paxos ./internal/forecast ./
 	./internal/resolve ./internal/repocheck ./internal/bench/pbs ./internal/bench/report
 # The packages that take longest come first, so that the others fill the other cores meanwhile.
 WATCHED = ./node ./storage $$(go list ./... | grep -vxF "$$(go list $(UNWATCHED))")
-HEAVY = ^($(shell grep '^Test' .ci/heavy-tests | paste -sd '|' -))$$
+HEAVY_TESTS := $(shell grep '^Test' .ci/heavy-tests | paste -sd '|' -)
+HEAVY = ^($(HEAVY_TESTS))$$
+WITH_HEAVY = $$(go list $(WATCHED) | sed 's/^cartwheel/./' | while read -r dir; do \
+	grep -qsE '^func (Benchmark|($(HEAVY_TESTS))\()' "$$dir"/*_test.go && echo "$$dir"; done)
 
 # Many tests wait for processes most of the time, hence more of them at once than there are cores.
 TESTING = -vet=off -shuffle=on -count=1 -parallel 4 -timeout $(TEST_TIMEOUT) -json
@@ -83,7 +86,7 @@ test: ## every check and test; ends with go test's summary
 
 test-long: ## fuzzing for FUZZ_FOR each, the race detector on all tests, a million keys, 2,000 simulated histories
 	@$(STEP) fuzz .ci/fuzz $(FUZZ_FOR)
-	@$(MAKE) --no-print-directory unit CARTWHEEL_SIM_FOR=10m CARTWHEEL_E2E_LONG=1 TEST_TIMEOUT=90m UNWATCHED=./internal/e2e HEAVY=NoTest
+	@$(MAKE) --no-print-directory unit CARTWHEEL_SIM_FOR=10m CARTWHEEL_E2E_LONG=1 TEST_TIMEOUT=90m UNWATCHED=./internal/e2e HEAVY_TESTS=NoTest
 	@$(MAKE) --no-print-directory sim HISTORIES=2000
 
 bench: build ## every R and W on three nodes of this machine, about 4 minutes (ARGS='--workload put')
@@ -127,7 +130,7 @@ unit:
 	crashed=$$(mktemp) beside=$$(mktemp); trap 'rm -f "$$crashed" "$$beside"' EXIT; \
 	{ $(PLAIN_TEST) $(UNWATCHED) $(ONE_ROUND) >"$$beside" & \
 	$(RACE_TEST) -skip '$(HEAVY)' $(WATCHED) || true; \
-	GOGC=400 $(PLAIN_TEST) -run '$(HEAVY)' $(WATCHED) $(ONE_ROUND) || true; \
+	GOGC=400 $(PLAIN_TEST) -run '$(HEAVY)' $(WITH_HEAVY) $(ONE_ROUND) || true; \
 	cd internal/bench/peers; GOFLAGS= $(RACE_TEST) ./... || true; \
 	wait; cat "$$beside"; } | $(REPORT) -crashed "$$crashed" -want '$(WANTED)'; \
 	if [[ -s $$crashed ]]; then \

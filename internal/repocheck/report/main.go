@@ -196,6 +196,5 @@ func (r *run) reason(test string) string {
 }
 
 func isPackageLine(s string) bool {
-	// A package without heavy tests has only benchmarks in its second call.
-	return strings.HasPrefix(s, "ok  \t") && !strings.Contains(s, "[no tests to run]") || strings.HasPrefix(s, "?   \t")
+	return strings.HasPrefix(s, "ok  \t") || strings.HasPrefix(s, "?   \t")
 }
