@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// responder answers one message. This side must own every pair that the message names: a wrong answer could pass for a
-// proof that replicas are equal. Keys and objects go only to those who own them, too.
+// responder answers one message. Both sides must own every pair that the message names: a wrong answer could pass for a
+// proof that replicas are equal.
 //
 // The trees change while an exchange goes on, on both sides. No answer is wrong for that: each
 // tells what was true at one moment, and the peer proves nothing from a difference.
@@ -16,15 +16,6 @@ type responder struct {
 	plan   *plan
 	from   string
 	member int
-}
-
-// checkOwned refuses a pair that this node does not own. The peer may have the keys and not own them: it asks whether it
-// can give them up.
-func (a *responder) checkOwned(q pair) error {
-	if r := a.plan.view.Ring; !slices.Contains(a.plan.view.Levels, q.n) || !r.Owns(a.plan.view.Self, q.partition, q.n) {
-		return refuse("partition %d with n=%d is not of this member in ring version %d", q.partition, q.n, r.Version())
-	}
-	return nil
 }
 
 // check refuses a pair that one of the two sides does not own.
@@ -58,7 +49,7 @@ func (a *responder) roots(r *reader) ([]byte, error) {
 	}
 	b := []byte{byte(answered)}
 	for i, pr := range q.pairs {
-		if err := a.checkOwned(pr); err != nil {
+		if err := a.check(pr); err != nil {
 			return nil, err
 		}
 		// readTree does not call the function if there is no tree to trust. Then this answer stays.
@@ -85,7 +76,7 @@ func (a *responder) branches(r *reader) ([]byte, error) {
 	}
 	b := []byte{byte(answered)}
 	for _, q := range pairs {
-		if err := a.checkOwned(q); err != nil {
+		if err := a.check(q); err != nil {
 			return nil, err
 		}
 		// An answer has no pairs in it: the peer knows in which order it has asked.
@@ -105,7 +96,7 @@ func (a *responder) leaves(r *reader) ([]byte, error) {
 	groups := 0
 	b := []byte{byte(answered)}
 	for _, q := range list {
-		if err := a.checkOwned(q.pair); err != nil {
+		if err := a.check(q.pair); err != nil {
 			return nil, err
 		}
 		wanted := bitsOf(q.branches)

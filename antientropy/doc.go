@@ -42,8 +42,7 @@
 //   - An unsure partition, whose reads are refused, stays so until exchanges have brought here
 //     everything that each other owner has of it, however long an owner is away.
 //   - Two members compare a pair only if both own it in the same version of the ring and know the
-//     same n_vals. Otherwise there is no answer, never a wrong one. Only hashes are told to a member
-//     that no longer owns it, so that it knows what it can give up ([Keeper.CompareStrays]).
+//     same n_vals. Otherwise there is no answer, never a wrong one.
 //
 // Equality is that of 64-bit sums: a difference goes unseen with a chance of 2^-64. Peers are
 // trusted: somebody who chooses digests could hide one.

@@ -1,12 +1,6 @@
 package antientropy
 
-import (
-	"context"
-	"errors"
-	"fmt"
-
-	"cartwheel/ring"
-)
+import "cartwheel/ring"
 
 // Stray says that this node has records of a partition that other nodes own, by the ring and the
 // n_vals of their buckets.
@@ -49,51 +43,4 @@ func (k *Keeper) Strays() (list []Stray, all bool) {
 func (p *plan) isStray(q pair) bool {
 	r, self := p.view.Ring, p.view.Self
 	return !r.Owns(self, q.partition, q.n) && (len(r.Holders(q.partition, q.n)) > 0 || r.Members()[self].Status == ring.StatusLeft)
-}
-
-// busyTries is how often an owner that serves too many exchanges is asked. To send it everything would cost far more.
-const busyTries = 5
-
-func isBusy(err error) bool {
-	r, ok := errors.AsType[*refusal](err)
-	return ok && r.outcome == busy
-}
-
-// CompareStrays compares the keys that this node has of a partition and does not own with those of an owner. same
-// reports whether the owner has the same object under a name. That holds for what the trees here had before the call
-// and has not changed since.
-//
-// It costs a few hashes. When owners have changed, the former ones have nearly everything that the present ones have,
-// and need not send it to learn that.
-func (k *Keeper) CompareStrays(ctx context.Context, owner string, partition uint16, n int) (same func(name string) bool, err error) {
-	p, part := k.currentPlan(), k.part(partition)
-	if p == nil || part == nil {
-		return nil, errors.New("antientropy: there is no ring yet")
-	}
-	x := &exchange{k: k, plan: p, peer: owner, version: p.view.Ring.Version()}
-	c := &comparison{pair: pair{partition, n}, part: part}
-	gen, _ := part.state()
-	// After a change of an n_val, keys are in the tree of the former one until they are scanned.
-	if counted := part.eachTree(func(*tree) {}); !counted {
-		return nil, fmt.Errorf("antientropy: partition %d waits for its scan", partition)
-	}
-	open, err := x.compareRoots(ctx, []*comparison{c})
-	for try := 1; try < busyTries && isBusy(err); try++ {
-		sleep(ctx, k.cfg.Pause)
-		open, err = x.compareRoots(ctx, []*comparison{c})
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer x.sendEnd(ctx)
-	if open, err = x.compareBranches(ctx, open); err == nil {
-		_, err = x.compareMarkedLeaves(ctx, open)
-	}
-	if now, ready := part.state(); err == nil && (c.result == skipped || !ready || now != gen) {
-		err = fmt.Errorf("antientropy: partition %d is being scanned", partition)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return func(name string) bool { return !c.leaves.has(leafOfName(name)) }, nil
 }

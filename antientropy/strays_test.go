@@ -2,11 +2,7 @@ package antientropy
 
 import (
 	"slices"
-	"strings"
 	"testing"
-	"testing/synctest"
-
-	"cartwheel/ring"
 )
 
 // Records that a node does not own are known by partition: those that come, those that a scan finds,
@@ -78,88 +74,4 @@ func TestStrays(t *testing.T) {
 	}
 	clear(want)
 	check("dropped", n.k())
-}
-
-// After a change a former owner learns for little what the present owners lack.
-func TestCompareStrays(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 4, 4)
-		const partition, keys = 2, 1000
-		owners := c.ring.Owners(partition, 3)
-		former, owner := c.nodes[owners[0]], c.nodes[owners[1]]
-		var names []string
-		size := 0
-		for i := 0; len(names) < keys; i++ {
-			if name := nameOf("bucket", i); c.ring.Partition(name) == partition {
-				c.everywhere(name, strings.Repeat("v", 300))
-				o, _ := former.store.Get(partition, name)
-				size += len(name) + o.Size()
-				names = append(names, name)
-			}
-		}
-		doc := c.ring.Document()
-		doc.Members[former.index].Status = ring.StatusLeft
-		c.take(doc)
-		c.build()
-		compare := func() func(string) bool {
-			t.Helper()
-			same, err := former.k().CompareStrays(t.Context(), owner.uuid, partition, 3)
-			if err != nil {
-				t.Fatal(err)
-			}
-			return same
-		}
-		same := compare()
-		if i := slices.IndexFunc(names, func(name string) bool { return !same(name) }); i >= 0 {
-			t.Errorf("both have %s", names[i])
-		}
-		wire := 0
-		for _, bytes := range c.bytes {
-			wire += bytes
-		}
-		t.Logf("%d bytes are known to be there after %d bytes of messages", size, wire)
-		if wire > size/100 {
-			t.Error("that costs too much")
-		}
-		// A late hint is here alone. The owner has a later version of another key.
-		late, later := names[17], names[400]
-		former.store.put(late, "late")
-		owner.store.put(later, "later")
-		same = compare()
-		if same(late) || same(later) {
-			t.Error("objects that differ are taken for the same")
-		}
-		others := 0
-		for _, name := range names {
-			if !same(name) {
-				others++
-			}
-		}
-		if others > 20 {
-			t.Errorf("%d of %d keys are taken for different, as 2 are", others, keys)
-		}
-		owner.k().MarkUnsure(partition)
-		if _, err := former.k().CompareStrays(t.Context(), owner.uuid, partition, 3); err == nil {
-			t.Error("an owner without trees has said what it has")
-		}
-		// The former owner is told nothing but hashes.
-		if err := former.k().Exchange(t.Context(), owner.uuid); err == nil {
-			t.Error("an exchange with somebody who owns nothing")
-		}
-	})
-}
-
-// A key stays in the tree of its former n_val until the next scan. The trees of the new one are equal without it.
-func TestCompareStraysWaitsForTheScan(t *testing.T) {
-	c := newCluster(t, 3, 4, 1, 2)
-	c.build()
-	name := nameOf("b2", 0)
-	partition := c.ring.Partition(name)
-	list := c.ring.Preference(partition)
-	owner, former := c.nodes[list[0]], c.nodes[list[2]]
-	former.store.put(name, "only here")
-	former.k().Rebuild() // the bucket has n=1 now
-	if same, err := former.k().CompareStrays(t.Context(), owner.uuid, partition, 1); err == nil && same(name) {
-		t.Error("the owner is said to have a key that it lacks")
-	}
 }

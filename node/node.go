@@ -53,7 +53,6 @@ type Node struct {
 	gossip    atomic.Pointer[gossip.Gossip]      // nil before the ring is known
 	view      atomic.Pointer[quorum.View]        // nil before the ring is known
 	breakers  map[string]*replica.Breaker        // by uuid of the peer
-	renewing  atomic.Int32                       // new views of which the trees have not been told yet
 	viewing   sync.Mutex                         // held while the view is made anew; guards viewed and breakers
 	rings     atomic.Pointer[rings]              // that this node serves by; nil before the ring is known
 	catching  chan struct{}                      // has a token while a newer ring is fetched

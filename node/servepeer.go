@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/strays"
 	"cartwheel/internal/transport"
 )
 
@@ -99,6 +100,8 @@ func (n *Node) serveQuestion(from string, kind cluster.Kind, payload []byte) ([]
 		return n.buckets.serve(string(payload))
 	case cluster.KindBehind:
 		return n.serveBehind(payload)
+	case cluster.KindHas:
+		return strays.Answer(n.cluster(), &copies{n.store}, payload)
 	case cluster.KindOwners:
 		return n.serveOwners()
 	case cluster.KindReport:

@@ -19,19 +19,11 @@ const readsPerMove = 16
 func (n *Node) newStrays() *strays.Handover {
 	return strays.New(strays.Config{
 		View: n.cluster, Found: n.straysFound, Store: strayRecords{n.store}, Agree: n.agree, Sender: n.repair.sender, Logger: n.log,
-		Same: n.compareStrays,
+		Has: strays.Ask(n.askMember),
 		Read: func(ctx context.Context, records int) error {
 			return n.repair.throttle.Wait(ctx, (records+readsPerMove-1)/readsPerMove)
 		},
 	})
-}
-
-// compareStrays is [strays.Config].Same. Equal trees prove nothing while they may count keys under a former n_val.
-func (n *Node) compareStrays(ctx context.Context, owner string, partition uint16, nval int) (func(name string) bool, error) {
-	if n.renewing.Load() > 0 {
-		return nil, errors.New("the trees do not know the present view yet")
-	}
-	return n.repair.keeper.CompareStrays(ctx, owner, partition, nval)
 }
 
 // straysFound says which partitions have strays, as the trees count them.
@@ -53,13 +45,6 @@ func (s strayRecords) Scan(partition uint16, after string, visit func(strays.Rec
 	if after != "" {
 		r.After = storage.Key{Partition: partition, Name: after}
 	}
-	// A commit is visible before the trees have it, and equal trees would pass for a proof that the owners have it too.
-	// With Began the scan reads only what the trees have.
-	r.Began = func() {}
-	if err := s.store.Scan(r); !errors.Is(err, storage.ErrFenced) {
-		return err
-	}
-	r.Began = nil // a fenced store deletes nothing
 	return s.store.Scan(r)
 }
 

@@ -44,8 +44,6 @@ func (n *Node) propsChanged() {
 // renewView makes the present view of what the ring, gossip and the bucket properties say now, and tells the parts of the
 // repair.
 func (n *Node) renewView() {
-	n.renewing.Add(1)
-	defer n.renewing.Add(-1)
 	// These may change at once. The later view must have all of it.
 	n.viewing.Lock()
 	before, set := n.viewed, n.props.Set()

@@ -54,6 +54,7 @@ const (
 
 const (
 	KindItems Kind = 48 // a batch of objects, served by transfer
+	KindHas   Kind = 49 // which of these versions does an owner have? Served by strays
 	KindPage  Kind = 56 // a page of a list, served by listing
 )
 

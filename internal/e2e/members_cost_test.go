@@ -51,6 +51,7 @@ func TestGrowUnderLoad(t *testing.T) {
 	paused := clients.during(t, times(2))
 	operator("cluster", "resume")
 	copying := clients.during(t, func() bool { return stage() == "copying" })
+	t.Logf("copying has moved %.3f of the plan", (movedBytes(t, nodes)-before)/plan.Bytes)
 	dropping := clients.during(t, func() bool {
 		return slices.ContainsFunc(nodes, func(n *Node) bool { return !n.View(t).Settled || n.Metric(t, "cartwheel_strays") > 0 })
 	})

@@ -51,7 +51,7 @@ func nodeRules() []Rule {
 			Why: "it moves objects; which ones and why is decided by those who send through it"},
 		{Package: "hintedhandoff", Imports: []string{"internal/cluster", "vclock"},
 			Tests: []string{"internal/pace", "ring", "internal/transfer"}, Why: apart},
-		{Package: "internal/strays", Imports: []string{"internal/cluster", "vclock"}, Tests: []string{"ring"}, Why: apart},
+		{Package: "internal/strays", Imports: []string{"internal/cluster", "internal/wire", "vclock", "ring"}, Why: apart},
 		{Package: "antientropy", Imports: []string{"internal/cluster", "internal/wire", "vclock", "ring"}, Why: apart},
 		{Package: "internal/listing", Imports: []string{"internal/cluster", "internal/wire", "ring"},
 			Why: "it lists names; what an object is and whether it lives is told by the store; " + apart},

@@ -3,7 +3,7 @@
 // al., "Dynamo", SOSP 2007, §4.9).
 //
 // A [Handover] asks every few seconds which partitions have strays ([Config.Found]). It reads such a
-// partition page by page, compares it with each owner ([Config.Same]) and sends what the owner lacks.
+// partition page by page, compares it with each owner ([Config.Has]) and sends what the owner lacks.
 // A record that every owner has durably is deleted here.
 //
 // # Promises

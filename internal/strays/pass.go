@@ -18,11 +18,8 @@ const (
 	pageOverhead = 64
 	// readStep is how many records are read between two waits at Config.Read.
 	readStep = 256
-	// readsPerDrop is the price of a deletion at Config.Read: it costs a read and a part of a commit.
-	readsPerDrop = 8
-	// spareBytes bounds the memory for the names of strays that wait for their deletion. Beyond it they are deleted before
-	// the partition is done.
-	spareBytes = 32 << 20
+	// readsPerStray is the price of a stray at Config.Read: each owner reads its copy, and this node commits a deletion.
+	readsPerStray = 12
 )
 
 // pass is one walk over the partitions with strays.
@@ -83,44 +80,19 @@ type delivery struct {
 	left    []int // owners that have not acknowledged it
 }
 
-// A spare is a stray that all owners have, or that cannot be read.
-type spare struct {
-	name   string
-	digest uint64 // 0 if it cannot be read
-	err    error
-}
-
-// spares returns the strays of the page that may go, and the memory that they take.
-func (c *delivery) spares() (list []spare, bytes int) {
-	for i, r := range c.records {
-		if c.left[i] != 0 {
-			continue
-		}
-		s := spare{name: r.Name, err: r.Err}
-		if r.Err == nil {
-			s.digest = r.Object.Digest()
-		}
-		list, bytes = append(list, s), bytes+pageOverhead+len(r.Name)
-	}
-	return list, bytes
-}
-
 // handOver sends the strays of one partition to their owners and deletes them if it may. It reports
 // whether all owners have all of them.
-//
-// The deletions come last. Each one makes a leaf of the tree differ from the owners', and the other keys of that leaf
-// would be sent.
 func (p *pass) handOver(ctx context.Context, partition uint16) (all bool) {
 	all = true
-	var spares []spare
-	size := 0
 	for after, more := "", true; more; {
 		var c *delivery
 		var err error
 		if c, after, more, err = p.readPage(ctx, partition, after); err != nil {
 			p.noteReason(fmt.Errorf("read partition %d: %w", partition, err))
-			p.deleteSpares(ctx, partition, spares)
 			return false
+		}
+		if p.h.cfg.Read(ctx, len(c.records)*readsPerStray) != nil {
+			return false // ctx has ended
 		}
 		p.send(ctx, partition, c)
 		for _, n := range c.left {
@@ -130,12 +102,7 @@ func (p *pass) handOver(ctx context.Context, partition uint16) (all bool) {
 			return false
 		}
 		if len(c.records) > 0 && p.mayDrop(ctx, partition) == nil {
-			list, bytes := c.spares()
-			spares, size = append(spares, list...), size+bytes
-		}
-		if !more || size > spareBytes {
-			p.deleteSpares(ctx, partition, spares)
-			spares, size = nil, 0
+			p.deleteAcknowledged(ctx, partition, c)
 		}
 	}
 	return all
@@ -184,27 +151,26 @@ func (p *pass) readPage(
 func (p *pass) send(ctx context.Context, partition uint16, c *delivery) {
 	for _, member := range p.view.Ring.Preference(partition) {
 		var items []cluster.Item
-		var at []int                        // indices of the items in c
-		same := map[int]func(string) bool{} // by n_val
+		var at []int // indices of the items in c
 		for i, r := range c.records {
-			n := c.n[i]
-			if r.Err != nil || !slices.Contains(p.view.Ring.Holders(partition, n), member) {
-				continue
+			if r.Err == nil && slices.Contains(p.view.Ring.Holders(partition, c.n[i]), member) {
+				items = append(items, cluster.Item{Partition: partition, N: c.n[i], Name: r.Name, Object: r.Object})
+				at = append(at, i)
 			}
-			if same[n] == nil {
-				same[n] = p.compare(ctx, member, partition, n)
-			}
-			if same[n](r.Name) {
-				c.left[i]--
-				continue
-			}
-			items = append(items, cluster.Item{Partition: partition, N: n, Name: r.Name, Object: r.Object})
-			at = append(at, i)
 		}
-		if len(items) == 0 {
+		lacks := 0
+		for i, has := range p.compare(ctx, member, items) {
+			if has {
+				c.left[at[i]]--
+				continue
+			}
+			items[lacks], at[lacks] = items[i], at[i]
+			lacks++
+		}
+		if lacks == 0 {
 			continue
 		}
-		for i, ok := range p.sendTo(ctx, member, items) {
+		for i, ok := range p.sendTo(ctx, member, items[:lacks]) {
 			if ok {
 				c.left[at[i]]--
 			}
@@ -212,18 +178,15 @@ func (p *pass) send(ctx context.Context, partition uint16, c *delivery) {
 	}
 }
 
-// compare returns whether an owner has a record already. It is called for each page, after the page was read: a record that
-// came later may be in no comparison.
-func (p *pass) compare(ctx context.Context, member int, partition uint16, n int) (same func(name string) bool) {
-	unknown := func(string) bool { return false }
-	if p.h.cfg.Same == nil || !p.usable[member] || p.silent[member] != nil {
-		return unknown
+// compare returns for each item whether an owner has it already.
+func (p *pass) compare(ctx context.Context, member int, items []cluster.Item) []bool {
+	if len(items) > 0 && p.usable[member] && p.silent[member] == nil {
+		if has, err := p.h.cfg.Has(ctx, p.view.UUID(member), items); err == nil {
+			return has
+		}
 	}
-	same, err := p.h.cfg.Same(ctx, p.view.Ring.Members()[member].UUID, partition, n)
-	if err != nil {
-		return unknown // it is sent everything, and may be an older version that compares itself with owners only
-	}
-	return same
+	// An owner that does not say is sent everything: it may be of a version that does not know the question.
+	return make([]bool, len(items))
 }
 
 // sendTo sends items to an owner and returns which of them it has acknowledged as durable.
@@ -245,19 +208,9 @@ func (p *pass) sendTo(ctx context.Context, member int, items []cluster.Item) []b
 	return acked[:min(len(acked), len(items))]
 }
 
-// deleteSpares deletes page by page, for as long as it may.
-func (p *pass) deleteSpares(ctx context.Context, partition uint16, spares []spare) {
-	for page := range slices.Chunk(spares, pageRecords) {
-		if p.h.cfg.Read(ctx, len(page)*readsPerDrop) != nil || p.mayDrop(ctx, partition) != nil {
-			return
-		}
-		p.deletePage(ctx, partition, page)
-	}
-}
-
-// deletePage deletes strays that all owners have, and waits for the store. A record
+// deleteAcknowledged deletes the strays that all owners have, and waits for the store. A record
 // that has changed since it was read stays: the store compares its digest.
-func (p *pass) deletePage(ctx context.Context, partition uint16, page []spare) {
+func (p *pass) deleteAcknowledged(ctx context.Context, partition uint16, c *delivery) {
 	// If other members are the owners now, all strays stay.
 	if now := p.h.cfg.View(); now == nil || !sameOwners(now, p.view) {
 		return
@@ -266,16 +219,24 @@ func (p *pass) deletePage(ctx context.Context, partition uint16, page []spare) {
 		dropped bool
 		err     error
 	}
-	results := make(chan result, len(page)) // room for all: the callbacks never wait
-	for _, s := range page {
-		if s.err != nil {
-			p.h.cfg.Logger.Error("a record that this node does not own cannot be read, and is given up",
-				"partition", partition, "key", s.name, "err", s.err)
+	results := make(chan result, len(c.records)) // room for all: the callbacks never wait
+	begun := 0
+	for i, r := range c.records {
+		if c.left[i] != 0 {
+			continue
 		}
-		p.h.cfg.Store.Drop(partition, s.name, s.digest,
+		begun++
+		var digest uint64
+		if r.Err == nil {
+			digest = r.Object.Digest()
+		} else {
+			p.h.cfg.Logger.Error("a record that this node does not own cannot be read, and is given up",
+				"partition", partition, "key", r.Name, "err", r.Err)
+		}
+		p.h.cfg.Store.Drop(partition, r.Name, digest,
 			func(dropped bool, err error) { results <- result{dropped, err} })
 	}
-	for range page {
+	for range begun {
 		select {
 		case r := <-results:
 			if r.err != nil {

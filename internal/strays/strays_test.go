@@ -36,7 +36,7 @@ type world struct {
 	sending  func()                                      // called before a batch is taken
 	same     func(member int) (map[string]uint64, error) // digests of what the member has, if it can say that
 	last     map[string]uint64                           // digests of the records that were deleted last
-	steps    int                                         // calls of Scan, Same, Send and Drop
+	steps    int                                         // calls of Scan, Has, Send and Drop
 	at       func(step int)                              // called before each of them, if set
 	disagree error
 	doubted  int // member; -1 none
@@ -66,7 +66,7 @@ func newCluster(t *testing.T, strays ...string) *world {
 	for _, name := range append(strays, owned) {
 		c.put(name, "v")
 	}
-	c.h = New(Config{View: c.view, Found: c.found, Store: c, Agree: c.agree, Sender: c, Same: c.compare,
+	c.h = New(Config{View: c.view, Found: c.found, Store: c, Agree: c.agree, Sender: c, Has: c.compare,
 		Read: func(ctx context.Context, n int) error { return ctx.Err() }})
 	return c
 }
@@ -136,20 +136,20 @@ func (c *world) agree(context.Context, *cluster.View) (func(int, uint16) bool, e
 	return func(member int, _ uint16) bool { return member == doubted }, c.disagree
 }
 
-func (c *world) compare(_ context.Context, owner string, p uint16, n int) (func(string) bool, error) {
+func (c *world) compare(_ context.Context, owner string, items []cluster.Item) ([]bool, error) {
 	c.step()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	has := make([]bool, len(items))
 	if c.same == nil {
-		return func(string) bool { return false }, nil
+		return has, nil
 	}
 	m, _ := c.ring.Index(owner)
-	ours := map[string]uint64{}
-	for name, r := range c.records {
-		ours[name] = r.Object.Digest()
-	}
 	theirs, err := c.same(m)
-	return func(name string) bool { return theirs[name] == ours[name] && ours[name] != 0 }, err
+	for i, it := range items {
+		has[i] = theirs[it.Name] == it.Object.Digest()
+	}
+	return has, err
 }
 
 func (c *world) Scan(p uint16, after string, visit func(Record) bool) error {

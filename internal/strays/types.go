@@ -43,10 +43,8 @@ type Config struct {
 	// view, or did not answer. doubted reports whether a member's copy of a partition may lack
 	// acknowledged data.
 	Agree func(ctx context.Context, v *cluster.View) (doubted func(member int, partition uint16) bool, err error)
-	// Same, if not nil, compares the records that this node has of a partition with those of an owner (by uuid), which is
-	// far cheaper than sending them. same reports whether the owner has a record, if it was read before the call
-	// and has not changed since.
-	Same   func(ctx context.Context, owner string, partition uint16, n int) (same func(name string) bool, err error)
+	// Has reports for each item whether an owner (by uuid) has it durably, or a later version: see [Ask].
+	Has    func(ctx context.Context, owner string, items []cluster.Item) ([]bool, error)
 	Sender cluster.Sender
 	// Read waits until n more records may be read.
 	Read func(ctx context.Context, n int) error
