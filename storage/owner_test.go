@@ -4,6 +4,8 @@ import (
 	"errors"
 	"os"
 	"testing"
+
+	"cartwheel/storage/storagetest"
 )
 
 // A store that is not the one its node left must not open without an error: the node would answer
@@ -56,5 +58,24 @@ func TestLostOwnerIsNoEmptyStore(t *testing.T) {
 	cfg.MustExist = true
 	if o := mustGet(t, mustOpen(t, cfg), key("k")); o.Missing() {
 		t.Error("the record is gone")
+	}
+}
+
+// The node notes durably that it has a store as soon as Open returns. Without its owner after a power cut, the store would
+// look like a disk that is not mounted.
+func TestOwnerIsSyncedUnderOS(t *testing.T) {
+	cfg := small(t.TempDir())
+	cfg.Owner, cfg.Durability = "a", OS
+	s, err := Open(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer mustClose(t, s)
+	unsynced, err := storagetest.Unsynced(cfg.Dir)
+	if errors.Is(err, errors.ErrUnsupported) {
+		t.Skip(err)
+	}
+	if err != nil || unsynced > 0 {
+		t.Errorf("%d bytes are not synced, %v", unsynced, err)
 	}
 }

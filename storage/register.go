@@ -22,7 +22,11 @@ func (s *Store) register() error {
 	if err := s.registerRun(txn, &w); err != nil {
 		return err
 	}
-	return w.commit()
+	if err := w.commit(); err != nil {
+		return err
+	}
+	// Also with Durability OS: the node is about to note that this store exists, and refuses to start without it.
+	return s.syncAll()
 }
 
 // registerOwner adds the note of the owner, unless the database has it, and refuses another owner.
