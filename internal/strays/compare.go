@@ -18,6 +18,9 @@ import (
 //	question = count (shared name-rest clock)*      shared: bytes that the name has in common with the one before
 //	answer   = has*                                 one byte for each
 
+// maxAsked bounds the reads that one question costs an owner. A longer question is malformed.
+const maxAsked = 256
+
 var errMalformed = errors.New("strays: malformed message")
 
 // Ask returns the [Config].Has that asks owners with cluster.KindHas. [Answer] is the other side.
@@ -95,10 +98,10 @@ func encodeQuestion(items []cluster.Item) []byte {
 	return b
 }
 
-// decodeQuestion returns items that have a name and a clock, a page of them at most.
+// decodeQuestion returns items that have a name and a clock.
 func decodeQuestion(b []byte) (items []cluster.Item, err error) {
 	r, name := wire.Read(b, errMalformed), ""
-	for range r.Uint(pageRecords) {
+	for range r.Uint(maxAsked) {
 		name = name[:r.Uint(uint64(len(name)))] + r.Text()
 		if _, err := ring.ParseName(name); err != nil {
 			r.Fail("%v", err)

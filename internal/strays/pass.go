@@ -12,14 +12,14 @@ import (
 
 const (
 	// A page is sent as one batch. pageOverhead is more than what an item takes in the batch beside
-	// its name and object.
-	pageRecords  = 256
+	// its name and object. Writes of clients wait behind the deletions of a page, so it has few records.
+	pageRecords  = 64
 	pageBytes    = 256 << 10
 	pageOverhead = 64
 	// readStep is how many records are read between two waits at Config.Read.
 	readStep = 256
 	// readsPerStray is the price of a stray at Config.Read: each owner reads its copy, and this node commits a deletion.
-	readsPerStray = 12
+	readsPerStray = 16
 )
 
 // pass is one walk over the partitions with strays.
