@@ -16,7 +16,7 @@ import (
 )
 
 // TestGrowUnderLoad lets three nodes with 500,000 keys grow to five while 32 clients read and write. No request may fail, and
-// the plan has to say how much moves. What the change costs the clients, the figures say.
+// no more may move than the plan says. What the change costs the clients, the figures say.
 //
 // Five processes on one machine serve less than three, whatever they copy. So the figures have two more rows to compare
 // with: the change while copying is paused, and the five nodes afterwards.
@@ -33,7 +33,7 @@ func TestGrowUnderLoad(t *testing.T) {
 		nodes = append(nodes, n)
 	}
 	clients.during(t, times(1)) // the stores compact what has filled them
-	calm := clients.during(t, times(3))
+	calm := clients.during(t, times(5))
 
 	var plan struct{ Bytes float64 }
 	if err := json.Unmarshal([]byte(operator("cluster", "plan", "--json")), &plan); err != nil {
@@ -51,7 +51,6 @@ func TestGrowUnderLoad(t *testing.T) {
 	paused := clients.during(t, times(2))
 	operator("cluster", "resume")
 	copying := clients.during(t, func() bool { return stage() == "copying" })
-	t.Logf("copying has moved %.3f of the plan", (movedBytes(t, nodes)-before)/plan.Bytes)
 	dropping := clients.during(t, func() bool {
 		return slices.ContainsFunc(nodes, func(n *Node) bool { return !n.View(t).Settled || n.Metric(t, "cartwheel_strays") > 0 })
 	})
@@ -64,7 +63,9 @@ func TestGrowUnderLoad(t *testing.T) {
 	t.Attr("dropping", dropping.beside(calm))
 	t.Attr("five_nodes", after.beside(calm))
 	t.Attr("moved", fmt.Sprintf("%.1f MB, %.3f of the plan", moved/1e6, moved/plan.Bytes))
-	if ratio := moved / plan.Bytes; ratio < 0.95 || ratio > 1.05 {
+	// Less may move: a key that a client writes before its turn reaches the new owners with that write. Without clients
+	// the plan holds both ways, see TestPlanSaysWhatMoves in package node.
+	if moved == 0 || moved > 1.05*plan.Bytes {
 		t.Errorf("%.0f bytes have moved, and the plan said %.0f", moved, plan.Bytes)
 	}
 }
