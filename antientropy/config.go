@@ -22,7 +22,7 @@ type Store interface {
 	Scan(partition uint16, after string, began func(), visit func(name string, o vclock.Object, err error) bool) error
 	// Get returns an object, the zero one if it is missing. The object is the caller's.
 	Get(partition uint16, name string) (vclock.Object, error)
-	// Merge joins an object into the store and never mints. done is called once, with nil when the
+	// Merge joins an object into the store. done is called once, with nil when the
 	// object is durable and Update has been called. Merge does not block.
 	Merge(partition uint16, name string, o vclock.Object, done func(error))
 }

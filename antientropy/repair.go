@@ -223,7 +223,7 @@ func (e *entry) readable() bool { return e.digest != 0 && e.digest != corruptDig
 func (d *difference) repaired() (here, there vclock.Object) {
 	switch {
 	case d.local.readable() && d.remote.readable():
-		merged, _ := vclock.Merge(d.local.object, d.remote.object)
+		merged, _ := vclock.MergeOrLater(d.local.object, d.remote.object)
 		digest := digestOf(merged)
 		// The merge brings something new here. The store merges by itself, so it gets what the peer
 		// has.

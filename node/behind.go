@@ -175,7 +175,7 @@ func (n *Node) shown(typ, bucket string, versions []string) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		merged, _ = vclock.Merge(merged, o)
+		merged, _ = vclock.MergeOrLater(merged, o)
 	}
 	if n.props.Set().Bucket(typ, bucket).Lossy() {
 		last, ok := merged.Winner()

@@ -62,7 +62,7 @@ func (g *getCore) join(o vclock.Object, digest uint64) {
 	// Equal digests mean equal copies, and there is nothing to merge.
 	case digest != g.digest:
 		g.differed = true
-		merged, changed := vclock.Merge(g.object, o)
+		merged, changed := vclock.MergeOrLater(g.object, o)
 		// Else the object had all of it: the other copy is an older one.
 		if changed {
 			g.object, g.digest = merged, merged.Digest()

@@ -119,10 +119,10 @@ func (s *Store) known(object vclock.Object, o *op) bool {
 	return s.Did(o.key, o.write.RequestID, object)
 }
 
-// applyMerge joins a replicated object into the record. Nothing is minted.
+// applyMerge joins a replicated object into the record. It mints only to keep a value that the join would lose.
 func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 	s.stats.merges.Add(1)
-	record, changed := r.record.Merge(o.object)
+	record, changed := r.record, true
 	// The object may prove that this process was set back. Example: a virtual machine is returned
 	// to its snapshot of 10:00. What it minted until 10:05 is still at the other replicas, and the
 	// process would now use the same dots for other writes. known says that another key has shown
@@ -131,7 +131,9 @@ func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 		if !known {
 			s.renewRun()
 		}
-		record, changed = r.record.MergeAfterSetBack(o.object, s.actors), true
+		record = record.MergeAfterSetBack(o.object, s.actors)
+	} else {
+		record, changed = record.MergeOrMint(o.object, s.actors)
 	}
 	s.replaced.note(o.key, o.object.Siblings, record.Object) // siblings that arrived too late count as replaced
 	// An unchanged record needs no write. The merge is still answered with the batch: the write that

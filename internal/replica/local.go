@@ -155,7 +155,7 @@ func (l *Local) get(q quorum.Read) (o vclock.Object, did bool, err error) {
 		if err != nil {
 			return vclock.Object{}, false, err
 		}
-		o, _ = vclock.Merge(o, hint)
+		o, _ = vclock.MergeOrLater(o, hint)
 		did = did || l.did(q, k, hint)
 	}
 	return o, did, nil
