@@ -177,14 +177,5 @@ func (n *Node) shown(typ, bucket string, versions []string) (bool, error) {
 		}
 		merged, _ = vclock.MergeOrLater(merged, o)
 	}
-	if n.props.Set().Bucket(typ, bucket).Lossy() {
-		last, ok := merged.Winner()
-		return ok && !last.Deleted, nil
-	}
-	for i := range merged.Siblings {
-		if !merged.Siblings[i].Deleted {
-			return true, nil
-		}
-	}
-	return false, nil
+	return merged.Lives(time.Now(), n.props.Set().Bucket(typ, bucket).Lossy()), nil
 }

@@ -2,10 +2,7 @@ package quorum
 
 import (
 	"context"
-	"slices"
 	"time"
-
-	"cartwheel/vclock"
 )
 
 // Delete writes a tombstone. With a context it covers what the client had read, whatever
@@ -32,7 +29,7 @@ func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (DeleteResult
 			return DeleteResult{Receipt: read.Receipt}, err
 		}
 		// Also if all values have expired: there is nothing to delete that a reader would see.
-		if !live(read.Object, time.Now()) {
+		if !read.Object.Lives(time.Now(), false) {
 			return DeleteResult{NotFound: true, Object: read.Object, Receipt: read.Receipt}, nil
 		}
 		w.Context = read.Object.Context()
@@ -40,11 +37,4 @@ func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (DeleteResult
 	}
 	written, err := c.put(ctx, &put{request: w, mayForward: true})
 	return DeleteResult{Receipt: written.Receipt}, err
-}
-
-// live reports whether o has a value that is neither deleted nor expired.
-func live(o vclock.Object, now time.Time) bool {
-	return slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool {
-		return !s.Deleted && (s.Expiry == 0 || s.Expiry > now.UnixMilli())
-	})
 }

@@ -96,19 +96,25 @@ func (s *Store) applyPut(b *batch, r *batchRecord, o *op) {
 		o.tellMinted()
 		return
 	}
-	if o.err = s.admit(r.record.Object, &o.write); o.err != nil {
+	record := r.record
+	if o.err = s.admit(record.Object, &o.write); o.err != nil && record.Object.Expires() {
+		// Values that no reader sees must not keep a write out. Only then they go by this node's word: its clock may be ahead.
+		record.Object = record.Object.WithoutExpired(s.cfg.Now())
+		o.err = s.admit(record.Object, &o.write)
+	}
+	if o.err != nil {
 		s.stats.refused.Add(1)
 		return
 	}
 	if o.key.Hint != "" {
-		if o.err = s.admitHint(b, r, previewSize(r.record.Object, &o.write)); o.err != nil {
+		if o.err = s.admitHint(b, r, previewSize(record.Object, &o.write)); o.err != nil {
 			return
 		}
 	}
 	// In a bucket where the last write wins, the siblings' times decide. This write is the last one
 	// even if a sibling comes from a node whose clock runs ahead.
 	o.write.Time = s.clock.Now(r.record.Object.LatestTime())
-	s.setRecord(b, r, r.record.Put(o.write, s.actors))
+	s.setRecord(b, r, record.Put(o.write, s.actors))
 	o.result = r.record.Object
 	o.tellMinted()
 }

@@ -124,6 +124,9 @@ func (c Config) WithDefaults() Config {
 	c.MaxQueueOps = cmp.Or(c.MaxQueueOps, 16384)
 	c.MaxQueueBytes = cmp.Or(c.MaxQueueBytes, 32*mib)
 	c.CommitTimeout = cmp.Or(c.CommitTimeout, 30*time.Second)
+	if c.Now == nil {
+		c.Now = time.Now
+	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}

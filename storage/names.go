@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"time"
 
 	"cartwheel/vclock"
 
@@ -16,6 +17,7 @@ type Names struct {
 	s         *Store
 	txn       *badger.Txn
 	it        *badger.Iterator
+	now       time.Time // by which values have expired
 	partition uint16
 	key       []byte // of the present record, owned by the iterator; nil at the end
 	seek      []byte // buffer for Seek
@@ -45,7 +47,7 @@ func (s *Store) Names(settled bool, read func(*Names) error) error {
 	defer s.snapshots.release(at)
 	txn := s.db.NewTransactionAt(at, false)
 	defer discard(txn)
-	n := &Names{s: s, txn: txn}
+	n := &Names{s: s, txn: txn, now: s.cfg.Now()}
 	defer n.close()
 	return read(n)
 }
@@ -125,9 +127,8 @@ func (n *Names) guard(step func()) (err error) {
 	return nil
 }
 
-// Live reports whether readers see the object of the present record. They do if a sibling is no
-// tombstone. In a bucket where the last write wins, they do if the last sibling is no tombstone;
-// lossy reports whether the bucket of a name is such a one. lossy is called only for an object with
+// Live reports whether readers see the object of the present record: see [vclock.Object.Lives].
+// lossy reports whether the last write wins in the bucket of a name. lossy is called only for an object with
 // several siblings, and may be nil.
 //
 // Live reads no more than the first chunk of a large object, if that is enough. The error wraps
@@ -173,16 +174,7 @@ func (n *Names) live(lossy func([]byte) bool) (live bool, err error) {
 // liveIn is Live for an encoded record. If body is only the beginning of a record, an error may
 // mean that it is too short to tell.
 func (n *Names) liveIn(body []byte, lossy func([]byte) bool) (bool, error) {
-	live, alone, err := vclock.RecordLive(body)
-	// Example: a value and a later tombstone are siblings. In most buckets readers see the value.
-	// Where the last write wins, the key is deleted.
-	if err == nil && live && !alone && lossy != nil && lossy(n.Name()) {
-		var r vclock.Record
-		if r, err = vclock.DecodeRecord(body); err == nil {
-			last, _ := r.Object.Winner()
-			live = !last.Deleted
-		}
-	}
+	live, err := vclock.RecordLives(body, n.now, func() bool { return lossy != nil && lossy(n.Name()) })
 	if err != nil {
 		return false, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
