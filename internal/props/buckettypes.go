@@ -86,6 +86,7 @@ func (s *Set) TypeJSON(typ string) map[string]json.RawMessage {
 	shown["allow_mult"] = json.RawMessage("true")
 	if e := s.buckets[typeKey(typ)]; e != nil {
 		maps.Insert(shown, e.effective)
+		delete(shown, ttlInForce)
 	}
 	return shown
 }

@@ -96,14 +96,20 @@ func parseChange(key bucketKey, body []byte, form error) (Change, error) {
 	invalid := make(map[string]string)
 	for name, raw := range given {
 		k := schema[name].kind
-		if k == skipped {
+		if k == skipped || name == ttlInForce {
 			continue
+		}
+		if name == ttlName {
+			k = lifetime
 		}
 		stored, problem := normalizeRaw(k, raw)
 		if problem != "" {
 			invalid[name] = problem
 		}
 		c.values[name] = stored
+	}
+	if ttl, changed := c.values[ttlName]; changed {
+		c.values[ttlInForce] = ttl
 	}
 	if len(invalid) > 0 {
 		return Change{}, &InvalidError{Messages: invalid}

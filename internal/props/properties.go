@@ -3,6 +3,7 @@ package props
 import (
 	"slices"
 	"strconv"
+	"time"
 )
 
 // Quorum is how many replicas an operation needs: a number from 0, or a word that depends on the N
@@ -77,9 +78,10 @@ type Properties struct {
 	ReadRepairBefore bool // read repair ends before the answer
 	RequireContext   bool // a write without a context is refused where an object exists
 	Resolve          Resolve
-	R, W, DW, RW     Quorum // DW may be 0, the others not
-	PR, PW           Quorum // primaries; 0 for no requirement
-	NodeConfirms     Quorum // distinct nodes; 0 for no requirement
+	TTL              time.Duration // how long a value lives at most after its write; 0 for ever
+	R, W, DW, RW     Quorum        // DW may be 0, the others not
+	PR, PW           Quorum        // primaries; 0 for no requirement
+	NodeConfirms     Quorum        // distinct nodes; 0 for no requirement
 }
 
 // Lossy reports whether the bucket shows one value per key and drops concurrent ones.

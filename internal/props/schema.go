@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"time"
 )
 
 // kind says which values a property takes.
@@ -25,6 +26,7 @@ const (
 	noHooks                  // a list that must be empty
 	unsettable               // belongs to the bucket type
 	resolveWord              // how siblings become one value
+	lifetime                 // seconds, or a duration
 	function                 // any JSON value; an object of a module and a function has the module first
 	skipped                  // clients cannot set it; it is ignored in a body, as clients send back what they read
 )
@@ -58,6 +60,8 @@ var schema = map[string]property{
 	"node_confirms":   {quorumOrZero, "0", func(p *Properties) any { return &p.NodeConfirms }},
 	"require_context": {boolean, "false", func(p *Properties) any { return &p.RequireContext }},
 	"resolve":         {resolveWord, `"siblings"`, func(p *Properties) any { return &p.Resolve }},
+	ttlName:           {free, "0", nil}, // checked as a lifetime when it is set; see ttlInForce
+	ttlInForce:        {lifetime, "", func(p *Properties) any { return &p.TTL }},
 
 	"dvv_enabled":   {boolean, "true", nil}, // dots are always used
 	"sync_on_write": {syncWord, `"backend"`, nil},
@@ -84,6 +88,7 @@ const (
 	notSync      = "not_valid_sync_param"
 	notRepair    = "not_valid_read_repair"
 	notResolve   = "not_valid_resolve"
+	notTTL       = "not_seconds_or_duration"
 	notAvailable = "not_supported"
 	notSettable  = "cannot_be_set"
 	nestedTooFar = "nested_too_deep"
@@ -116,6 +121,8 @@ func normalize(k kind, v any) (stored json.RawMessage, problem string) {
 		return normalizeWord(v, notRepair, "before", "after")
 	case resolveWord:
 		return normalizeWord(v, notResolve, resolveWords[:]...)
+	case lifetime:
+		return normalizeTTL(v)
 	case noHooks:
 		if list, ok := v.([]any); ok && len(list) == 0 {
 			return json.RawMessage("[]"), ""
@@ -238,6 +245,10 @@ func (p *Properties) assign(name string, stored json.RawMessage) {
 	case *int:
 		if n, err := strconv.Atoi(word); err == nil {
 			*f = n
+		}
+	case *time.Duration:
+		if ttl, ok := ParseTTL(word); ok {
+			*f = ttl
 		}
 	case *Resolve:
 		if r, ok := ParseResolve(word); ok {

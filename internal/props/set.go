@@ -149,6 +149,7 @@ func (s *Set) JSON(typ, bucket string) map[string]json.RawMessage {
 	shown := s.TypeJSON(typ)
 	if e := s.buckets[newKey(typ, bucket)]; e != nil {
 		maps.Insert(shown, e.effective)
+		delete(shown, ttlInForce)
 	}
 	shown["name"] = marshal(bucket)
 	return shown
@@ -177,7 +178,8 @@ func (s *Set) Stats() Stats {
 // node wrote it, stays in the document and counts as the default.
 func (s state) effective(yield func(string, json.RawMessage) bool) {
 	for name, r := range s.props {
-		if r.value == nil {
+		// A node of an earlier version changes the shown ttl alone. Then none is in force.
+		if r.value == nil || name == ttlInForce && r.stamp != s.props[ttlName].stamp {
 			continue
 		}
 		value, problem := normalizeRaw(schema[name].kind, r.value)

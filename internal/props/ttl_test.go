@@ -1,0 +1,48 @@
+package props
+
+import (
+	"encoding/json"
+	"testing"
+	"time"
+)
+
+func TestParseTTL(t *testing.T) {
+	for text, want := range map[string]time.Duration{
+		"0": 0, "0s": 0, "90": 90 * time.Second, "7d": 7 * day, "1h30m": 90 * time.Minute, "1ms": time.Millisecond, "36500d": maxTTL,
+	} {
+		if got, ok := ParseTTL(text); !ok || got != want {
+			t.Errorf("%q is %v, %t; want %v", text, got, ok, want)
+		}
+	}
+	for _, text := range []string{"", "d", "-1", "-5m", "1.5", "1e3", "30 m", "1us", "36501d", "9223372036854775807", "soon"} {
+		if got, ok := ParseTTL(text); ok {
+			t.Errorf("%q is taken for %v", text, got)
+		}
+	}
+}
+
+func TestTTLOfAnEarlierVersionEndsNothing(t *testing.T) {
+	k := newKey("", "b")
+	apply := func(s *Set, c Change, at stamp) *Set {
+		s, _ = s.merge(map[bucketKey]state{k: c.stamped(at)})
+		return s
+	}
+	for _, note := range []string{`60`, `"a while"`} {
+		s := apply(newSet(Defaults{N: 3}), Change{key: k, values: map[string]json.RawMessage{ttlName: []byte(note)}}, stamp{1, "old"})
+		if ttl, shown := s.Bucket("", "b").TTL, s.JSON("", "b")[ttlName]; ttl != 0 || string(shown) != note {
+			t.Errorf("the note %s is shown as %s, and ends values after %v", note, shown, ttl)
+		}
+		c, err := ParseChange("", "b", []byte(`{"props":{"ttl":"30m"}}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s = apply(s, c, stamp{2, "new"})
+		if ttl, shown := s.Bucket("", "b").TTL, s.JSON("", "b"); ttl != 30*time.Minute || shown[ttlInForce] != nil {
+			t.Errorf("set anew, the ttl is %v, and clients see %s", ttl, shown)
+		}
+		s = apply(s, Change{key: k, values: map[string]json.RawMessage{ttlName: []byte("0")}}, stamp{3, "old"})
+		if ttl := s.Bucket("", "b").TTL; ttl != 0 {
+			t.Errorf("clients see a ttl of 0, and values end after %v", ttl)
+		}
+	}
+}
