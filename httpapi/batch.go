@@ -141,6 +141,9 @@ func batchName(h http.Header) (string, *failure) {
 			return "", bad(badHeader, "a batch takes no "+name+": it would hold for one object; lines have \"context\" and \"request_id\"")
 		}
 	}
+	if len(h[expiresHeader]) > 0 {
+		return "", bad(badHeader, "a batch takes no "+expiresHeader+`: lines have "expires"`)
+	}
 	return idempotencyKey(h)
 }
 

@@ -31,6 +31,7 @@ type batchAnswer struct {
 type batchValue struct {
 	VTag            string              `json:"vtag,omitempty"`          // none of a value that was made of siblings
 	LastModified    string              `json:"last_modified,omitempty"` // as in the header
+	Expires         string              `json:"expires,omitempty"`
 	ContentType     string              `json:"content_type,omitempty"`
 	ContentEncoding string              `json:"content_encoding,omitempty"`
 	Link            string              `json:"link,omitempty"`
@@ -85,7 +86,7 @@ func shownValue(v *view, notes string) batchAnswer {
 }
 
 func newBatchValue(s *vclock.Sibling) batchValue {
-	b := batchValue{VTag: s.Dot.Tag(), LastModified: httpDate(s.Time.Wall()), ContentType: typeOf(s)}
+	b := batchValue{VTag: s.Dot.Tag(), LastModified: httpDate(s.Time.Wall()), Expires: expiresText(s.Expiry), ContentType: typeOf(s)}
 	for _, p := range s.Meta {
 		name, user := strings.CutPrefix(p.Name, metaUser)
 		field, index := strings.CutPrefix(p.Name, metaIndex)

@@ -60,7 +60,7 @@ func (b *batch) doGet(ctx context.Context, o *object, _ *batchLine) batchAnswer 
 
 // show is the answer to a get, or to a put that returns its body. A large one holds its memory.
 func (b *batch) show(o *object, v *view) batchAnswer {
-	notes, held := b.notes+v.resolve(o.how), v.bytes()
+	notes, held := b.notes+v.expiredNote()+v.resolve(o.how), v.bytes()
 	if held <= firstBytes {
 		held = 0
 	} else if !b.api.answers.Take(held) {
@@ -74,14 +74,15 @@ func (b *batch) show(o *object, v *view) batchAnswer {
 func (b *batch) doPut(ctx context.Context, o *object, l *batchLine) batchAnswer {
 	put := quorum.PutRequest{Key: o.key, Attempt: b.attempt, ContentType: l.contentType, Value: l.value,
 		ReturnBody: o.params.returnBody, Options: b.options(b.put)}
-	if f := b.api.readHeader(&put, l.header, o.bind); f != nil {
+	if f := b.api.readHeader(&put, l.header, o); f != nil {
 		return b.refuse(o.key.Key, f)
 	}
 	if o.name != "" {
 		put.RequestID = namedRequest(namesPut, o.key, o.name)
 	}
 	n := need{named: o.name != "", context: !b.blind && len(put.Context) == 0}
-	switch found, refusal, got := b.precheck(ctx, o, opPut, intent{n, put.RequestID, &put.Options}); found {
+	found, refusal, got := b.precheck(ctx, o, opPut, intent{n, put.RequestID, &put.Options})
+	switch found {
 	case answered:
 		return refusal
 	case overtaken:
@@ -98,18 +99,23 @@ func (b *batch) doPut(ctx context.Context, o *object, l *batchLine) batchAnswer 
 	if err != nil {
 		return b.failed(o, opPut, err, done.Receipt, put.Timeout > 0)
 	}
-	return b.stored(o, &put, done)
+	answer := b.stored(o, &put, done)
+	answer.Receipt += expiresNote(&put, got.Object, done.Object)
+	return answer
 }
 
 // readHeader reads what the header of a line says of a put.
-func (a *API) readHeader(put *quorum.PutRequest, h http.Header, bind binding) (f *failure) {
+func (a *API) readHeader(put *quorum.PutRequest, h http.Header, o *object) (f *failure) {
 	if put.Meta, f = metadata(h, a.cfg.MaxMetadataBytes); f != nil {
 		return f
 	}
 	if put.RequestID, f = requestID(h); f != nil {
 		return f
 	}
-	put.Context, _, f = causalContext(h, bind)
+	if put.Expiry, f = expiry(h, o.ttl); f != nil {
+		return f
+	}
+	put.Context, _, f = causalContext(h, o.bind)
 	return f
 }
 

@@ -33,9 +33,9 @@ type batchLine struct {
 
 // batchFields are the fields of a line before they are judged. Those not given are nil.
 type batchFields struct {
-	op, key, value, base64, contentType, context, requestID, link, coding *string
-	meta                                                                  members[string]
-	indexes                                                               members[indexValues]
+	op, key, value, base64, contentType, context, requestID, link, coding, expires *string
+	meta                                                                           members[string]
+	indexes                                                                        members[indexValues]
 }
 
 // members are those of a JSON object whose names are header names: in lower case, each once. A
@@ -109,7 +109,8 @@ func parseBatchLine(b []byte) (batchLine, error) {
 
 // fill checks that the fields fit the operation and moves them to the line.
 func (f *batchFields) fill(l *batchLine) error {
-	plain := f.value == nil && f.base64 == nil && f.contentType == nil && f.link == nil && f.coding == nil && f.meta == nil && f.indexes == nil
+	plain := f.value == nil && f.base64 == nil && f.contentType == nil && f.link == nil && f.coding == nil &&
+		f.expires == nil && f.meta == nil && f.indexes == nil
 	var err error
 	switch l.op {
 	case batchGet:
@@ -170,7 +171,7 @@ func (f *batchFields) fillHeader(l *batchLine) error {
 		value       *string
 	}{
 		{"X-Riak-Vclock", "context", f.context}, {"X-Cartwheel-Request-Id", "request_id", f.requestID},
-		{"Link", "link", f.link}, {"Content-Encoding", "content_encoding", f.coding},
+		{"Link", "link", f.link}, {"Content-Encoding", "content_encoding", f.coding}, {expiresHeader, "expires", f.expires},
 	} {
 		if one.value != nil && *one.value != "" {
 			set(one.name, one.field, *one.value)
@@ -266,6 +267,8 @@ func (f *batchFields) decode(d *json.Decoder, name string) error {
 		to = &f.link
 	case "content_encoding":
 		to = &f.coding
+	case "expires":
+		to = &f.expires
 	case "meta":
 		kind, to = "an object of strings", &f.meta
 	case "indexes":

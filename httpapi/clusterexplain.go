@@ -76,7 +76,8 @@ type siblingView struct {
 	VTag        string    `json:"vtag"`
 	Dot         entryView `json:"dot"`
 	Time        time.Time `json:"time"`
-	Deleted     bool      `json:"deleted,omitempty"`
+	Deleted     bool      `json:"deleted,omitempty"` // a tombstone, or a value that has expired
+	Expires     string    `json:"expires,omitempty"`
 	ContentType string    `json:"content_type,omitempty"`
 	Bytes       int       `json:"bytes"`
 }
@@ -154,10 +155,9 @@ func owner(m ring.Member, alive bool, c quorum.Copy) ownerView {
 			v.Clock = append(v.Clock, entry(d))
 		}
 	}
-	for i := range c.Object.Siblings {
-		s := &c.Object.Siblings[i]
+	for _, s := range c.Object.At(time.Now()).Siblings {
 		v.Siblings = append(v.Siblings, siblingView{VTag: s.Dot.Tag(), Dot: entry(s.Dot), Time: s.Time.Wall(),
-			Deleted: s.Deleted, ContentType: s.ContentType, Bytes: len(s.Value)})
+			Deleted: s.Deleted, Expires: expiresText(s.Expiry), ContentType: s.ContentType, Bytes: len(s.Value)})
 	}
 	return v
 }

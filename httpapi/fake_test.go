@@ -153,7 +153,7 @@ func (c *cluster) Put(_ context.Context, r quorum.PutRequest) (quorum.PutResult,
 		if r.RequestID != (vclock.RequestID{}) {
 			c.did[r.Key.Name()] = append(c.did[r.Key.Name()], r.RequestID)
 		}
-		record = record.Put(vclock.Write{Context: r.Context, TakeLocal: r.Lossy, RequestID: r.RequestID,
+		record = record.Put(vclock.Write{Context: r.Context, TakeLocal: r.Lossy, RequestID: r.RequestID, Expiry: r.Expiry,
 			Time: c.clock.Now(record.Object.LatestTime()), Deleted: r.Deleted, ContentType: r.ContentType, Meta: r.Meta, Value: r.Value}, c.ids)
 		c.records[r.Key.Name()] = record
 	}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"cartwheel/internal/props"
 	"cartwheel/quorum"
@@ -29,6 +30,7 @@ type object struct {
 	name   string        // the Idempotency-Key of a write; "" without one
 	bind   binding       // of contexts
 	how    props.Resolve // how its siblings are shown
+	ttl    time.Duration // of its bucket
 }
 
 // binding ties contexts to a cluster and a key.
@@ -110,7 +112,7 @@ func (a *API) bindContexts(o *object) *failure {
 // options folds the bucket's properties into the request.
 func (a *API) options(o *object) quorum.Options {
 	p := a.cfg.Properties.Set().Bucket(o.key.Type, o.key.Bucket)
-	o.how = o.params.resolve.or(p.Resolve)
+	o.how, o.ttl = o.params.resolve.or(p.Resolve), p.TTL
 	return fold(&o.params, p, a.cfg.Timeout, a.cfg.MaxTimeout)
 }
 

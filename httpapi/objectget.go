@@ -28,6 +28,7 @@ func (a *API) getObject(x *exchange, r *http.Request) *failure {
 		return x.failed(err, got.Receipt, false)
 	}
 	v := newView(o.key, got.Object, options.Lossy, o.bind, got.Receipt)
+	x.notes += v.expiredNote()
 	if !v.exists() {
 		x.notFound(&v)
 		return nil

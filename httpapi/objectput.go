@@ -51,6 +51,7 @@ func (a *API) putObject(x *exchange, r *http.Request) *failure {
 	if err != nil {
 		return x.failed(err, done.Receipt, put.Timeout > 0)
 	}
+	x.notes += expiresNote(&put, got.Object, done.Object)
 	return a.stored(x, r, &o, &put, done)
 }
 
@@ -113,7 +114,8 @@ func (a *API) prepare(x *exchange, r *http.Request) (o object, put quorum.PutReq
 			strconv.Quote(given)+" is not a valid media type for the Content-type header.\n")
 	}
 	put.Key, put.ContentType, put.ReturnBody, put.Options = o.key, stored, o.params.returnBody, a.options(&o)
-	return o, put, nil
+	put.Expiry, f = expiry(r.Header, o.ttl)
+	return o, put, f
 }
 
 // stored answers a write that was acknowledged.
@@ -136,7 +138,7 @@ func (a *API) stored(x *exchange, r *http.Request, o *object, put *quorum.PutReq
 	v := newView(o.key, done.Object, put.Lossy, o.bind, done.Receipt)
 	x.notes += v.resolve(o.how)
 	switch {
-	case !v.exists(): // the value is stored, but the bucket shows one value, and a concurrent delete is it
+	case !v.exists(): // the value is stored, but has expired, or has lost against a concurrent delete
 		h := newHeaders(x)
 		h.receipt(v.receipt)
 		h.set("X-Riak-Vclock", v.context)

@@ -39,8 +39,11 @@ func (v *view) resolve(how props.Resolve) (note string) {
 	for i := range v.shown { // Last-Modified does not go back when the greatest value is an old one
 		one.Time = max(one.Time, v.shown[i].Time)
 	}
+	if how == props.ResolveUnion || how == props.ResolveJSONMerge {
+		one.Expiry = lastExpiry(v.shown) // a part of it lives until then
+	}
 	v.shown = []vclock.Sibling{one}
-	v.tag = resolvedTag(how, v.object.Digest())
+	v.tag = resolvedTag(how, v.digest())
 	return " resolved=" + how.String()
 }
 
@@ -54,7 +57,7 @@ func (v *view) resolvedTags() (tags []string) {
 	if len(v.shown) < 2 {
 		return nil
 	}
-	digest := v.object.Digest()
+	digest := v.digest()
 	for how := props.ResolveSiblings + 1; how <= props.ResolveJSONMerge; how++ {
 		tags = append(tags, resolvedTag(how, digest))
 	}

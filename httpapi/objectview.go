@@ -22,17 +22,21 @@ type view struct {
 	context string           // "" if the object is missing
 	tag     string           // of a value that was resolved, quoted; else ""
 	receipt quorum.Receipt
+	expired int         // values that are hidden, as they have ended
+	ended   vclock.Time // when the last of them did
 }
 
 // newView picks the siblings that are shown. bind ties the context to cluster and key.
 func newView(key ring.Key, o vclock.Object, lossy bool, bind binding, receipt quorum.Receipt) view {
-	v := view{key: key, object: o, shown: o.Siblings, receipt: receipt}
+	v := view{key: key, object: o, receipt: receipt}
 	if !o.Missing() {
 		v.context = bind.encode(o.Context())
 	}
+	o = v.hideExpired()
+	v.shown = o.Siblings
 	if lossy && len(o.Siblings) > 1 {
 		winner, _ := o.Winner()
-		v.shown = []vclock.Sibling{winner}
+		v.shown, v.ended = []vclock.Sibling{winner}, 0 // the end of a loser changes nothing
 	} else if !lossy {
 		v.shown = o.Shown()
 	}
@@ -51,14 +55,17 @@ func (v *view) etag() string {
 	case len(v.shown) == 1:
 		return quotedTag(&v.shown[0])
 	}
-	return `"set.` + strconv.FormatUint(v.object.Digest(), 16) + `"`
+	return `"set.` + strconv.FormatUint(v.digest(), 16) + `"`
 }
+
+// digest names the set of values. It changes when one of them ends, though the object does not.
+func (v *view) digest() uint64 { return v.object.Digest() + uint64(v.expired) }
 
 func quotedTag(s *vclock.Sibling) string { return `"` + s.Dot.Tag() + `"` }
 
-// modified is the time of the newest value, in whole seconds, as the header can say it.
+// modified is when a value was last written or ended, in whole seconds, as the header can say it.
 func (v *view) modified() time.Time {
-	var t vclock.Time
+	t := v.ended
 	for i := range v.shown {
 		t = max(t, v.shown[i].Time)
 	}
@@ -118,7 +125,10 @@ func (x *exchange) value(status int, v *view, s *vclock.Sibling, etag string) *f
 	h.receipt(v.receipt)
 	h.set("X-Riak-Vclock", v.context)
 	h.set("ETag", etag)
-	h.set("Last-Modified", httpDate(s.Time.Wall()))
+	h.set("Last-Modified", httpDate(max(s.Time, v.ended).Wall()))
+	if s.Expiry != 0 {
+		h.set(expiresHeader, expiresText(s.Expiry))
+	}
 	h.set("Content-Type", typeOf(s))
 	h.set("Vary", "Accept-Encoding")
 	h.set("Link", links(v.key.Bucket, s, x.old))
@@ -193,6 +203,9 @@ func parts(v *view, boundary string, old bool) [][]byte {
 		b = appendField(b, "Link", links(v.key.Bucket, s, old))
 		b = appendField(b, "Etag", s.Dot.Tag())
 		b = appendField(b, "Last-Modified", httpDate(s.Time.Wall()))
+		if s.Expiry != 0 {
+			b = appendField(b, expiresHeader, expiresText(s.Expiry))
+		}
 		if s.Deleted {
 			b = appendField(b, "X-Riak-Deleted", "true")
 		}

@@ -92,6 +92,7 @@ paths:
         - {$ref: "#/components/parameters/attempt"}
         - {$ref: "#/components/parameters/idempotencyKey"}
         - {$ref: "#/components/parameters/contentEncoding"}
+        - {$ref: "#/components/parameters/expires"}
         - {$ref: "#/components/parameters/contentMD5"}
         - {$ref: "#/components/parameters/link"}
         - {$ref: "#/components/parameters/ifMatch"}
@@ -257,6 +258,7 @@ paths:
         - {$ref: "#/components/parameters/attempt"}
         - {$ref: "#/components/parameters/idempotencyKey"}
         - {$ref: "#/components/parameters/contentEncoding"}
+        - {$ref: "#/components/parameters/expires"}
         - {$ref: "#/components/parameters/contentMD5"}
         - {$ref: "#/components/parameters/link"}
       requestBody: {$ref: "#/components/requestBodies/Value"}
@@ -675,6 +677,7 @@ components:
     requestId: {name: X-Cartwheel-Request-Id, in: header, description: Names the write; a repetition is not stored again., schema: {type: string, pattern: "^[0-9A-Fa-f]{32}$"}}
     attempt: {name: X-Cartwheel-Attempt, in: header, description: How often this write has been sent; 1 if nobody has sent it before., schema: {type: integer, minimum: 1}}
     idempotencyKey: {name: Idempotency-Key, in: header, description: "Names the write in the client's words; not beside `X-Cartwheel-Request-Id`.", schema: {type: string, minLength: 1, maxLength: 255}}
+    expires: {name: X-Cartwheel-Expires, in: header, description: "When the value ends: a time of RFC 3339, or a duration like +30m.", schema: {type: string}}
     contentEncoding: {name: Content-Encoding, in: header, description: Kept and returned; nothing is decoded., schema: {type: string}}
     contentMD5: {name: Content-MD5, in: header, description: Checked against the body., schema: {type: string}}
     link: {name: Link, in: header, description: '`</buckets/B/keys/K>; riaktag="TAG"`, kept and returned.', schema: {type: string}}
@@ -712,6 +715,7 @@ components:
     LastModified: {description: The time of the newest value., schema: {type: string}}
     Vary: {schema: {type: string}}
     Link: {description: 'The bucket as `rel="up"`, then the links of the value.', schema: {type: string}}
+    Expires: {description: "When the value ends, if it does.", schema: {type: string, format: date-time}}
     ContentEncoding: {description: "As stored, or `gzip` for a client that takes it.", schema: {type: string}}
     Location: {description: "The path of the new object, percent-encoded.", schema: {type: string}}
     Warning: {description: "A property that was stored and has no effect, and the one that was most likely meant.", schema: {type: string}}
@@ -728,6 +732,7 @@ components:
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
+        X-Cartwheel-Expires: {$ref: "#/components/headers/Expires"}
       content: {"*/*": {}}
     Siblings:
       description: More than one value; a list of vtags, or all values. The body of a multipart is the values as they are.
@@ -770,6 +775,7 @@ components:
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
+        X-Cartwheel-Expires: {$ref: "#/components/headers/Expires"}
         Location: {$ref: "#/components/headers/Location"}
     Created:
       description: Stored under the key in `Location`. The body is empty, with returnbody the value.
@@ -781,6 +787,7 @@ components:
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
+        X-Cartwheel-Expires: {$ref: "#/components/headers/Expires"}
         Location: {$ref: "#/components/headers/Location"}
       content: {"*/*": {}}
     Deleted:
@@ -876,6 +883,7 @@ components:
         basic_quorum: {$ref: "#/components/schemas/Bool"}
         sloppy_quorum: {$ref: "#/components/schemas/Bool"}
         read_repair: {type: string, enum: [before, after]}
+        ttl: {description: "How long a value lives at most after its write: seconds, or a duration like 30m. 0 is for ever.", anyOf: [{type: integer, minimum: 0}, {type: string}]}
         require_context: {$ref: "#/components/schemas/Bool"}
         resolve: {type: string, enum: [siblings, lww, union, max, json_merge]}
     PropertyLevel: {anyOf: [{type: integer, minimum: 0}, {type: string, enum: [one, quorum, all]}]}
@@ -909,6 +917,7 @@ components:
         base64: {type: string, contentEncoding: base64}
         content_type: {type: string, description: "Default text/plain; charset=utf-8, and application/octet-stream for `base64`."}
         content_encoding: {type: string}
+        expires: {type: string, description: As X-Cartwheel-Expires.}
         link: {type: string}
         meta: {type: object, additionalProperties: {type: string}}
         indexes:
@@ -933,6 +942,7 @@ components:
         last_modified: {$ref: "#/components/schemas/BatchValue/properties/last_modified"}
         content_type: {$ref: "#/components/schemas/BatchValue/properties/content_type"}
         content_encoding: {$ref: "#/components/schemas/BatchValue/properties/content_encoding"}
+        expires: {$ref: "#/components/schemas/BatchValue/properties/expires"}
         link: {$ref: "#/components/schemas/BatchValue/properties/link"}
         meta: {$ref: "#/components/schemas/BatchValue/properties/meta"}
         indexes: {$ref: "#/components/schemas/BatchValue/properties/indexes"}
@@ -947,6 +957,7 @@ components:
         last_modified: {type: string, description: As in the header.}
         content_type: {type: string}
         content_encoding: {type: string}
+        expires: {type: string, description: As X-Cartwheel-Expires.}
         link: {type: string}
         meta: {type: object, additionalProperties: {type: string}}
         indexes: {type: object, additionalProperties: {type: array, items: {type: string}}}
@@ -1106,7 +1117,8 @@ components:
                     vtag: {type: string}
                     dot: {$ref: "#/components/schemas/Dot"}
                     time: {type: string, format: date-time}
-                    deleted: {type: boolean}
+                    deleted: {type: boolean, description: "A tombstone, or a value that has expired."}
+                    expires: {type: string, format: date-time}
                     content_type: {type: string}
                     bytes: {type: integer}
     Outlook:

@@ -134,10 +134,10 @@ func (d *driver) objects(at, unknown string) {
 	name := strings.NewReplacer("/", "-").Replace(at)
 	k, two := at+"k"+name, at+"two"+name
 	md5sum := md5.Sum([]byte("v"))
-	d.send(204, "PUT", k, "v", with(asText, "X-Riak-Meta-Color", "blue", "X-Riak-Index-a_int", "1", "Content-Encoding", "identity",
+	d.send(204, "PUT", k, "v", with(asText, "X-Riak-Meta-Color", "blue", "X-Riak-Index-a_int", "1", "X-Cartwheel-Expires", "+7d", "Content-Encoding", "identity",
 		"Link", `</buckets/b/keys/j>; riaktag="t"`, "Content-MD5", base64.StdEncoding.EncodeToString(md5sum[:]))...)
 	context := d.send(200, "GET", k, "").header.Get("X-Riak-Vclock")
-	d.send(204, "PUT", k+"empty?returnbody=true", "", with(asText, "Content-Encoding", "identity")...)
+	d.send(204, "PUT", k+"empty?returnbody=true", "", with(asText, "X-Cartwheel-Expires", "+7d", "Content-Encoding", "identity")...)
 	d.send(204, "POST", k+"empty?returnbody=true", "", with(asText, "X-Riak-Vclock", d.send(200, "GET", k+"empty", "").header.Get("X-Riak-Vclock"))...)
 	for range 2 {
 		d.send(204, "PUT", two, "v", asText...)
@@ -216,7 +216,7 @@ func (d *driver) full(at, key string) (context string) {
 func (d *driver) chosenKeys(path, unknown string) {
 	d.t.Helper()
 	d.send(201, "POST", path, "v", asText...)
-	named := with(asText, "Idempotency-Key", path, "Content-Encoding", "identity")
+	named := with(asText, "Idempotency-Key", path, "X-Cartwheel-Expires", "+7d", "Content-Encoding", "identity")
 	at := d.send(201, "POST", path+"?returnbody=true", "v", named...).header.Get("Location")
 	d.send(204, "PUT", at, "beside", asText...)
 	d.send(300, "POST", path+"?returnbody=true", "v", named...)
