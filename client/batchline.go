@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 	"unicode/utf8"
 )
 
@@ -19,6 +20,7 @@ type batchLine struct {
 	Base64          []byte              `json:"base64,omitempty"`
 	ContentType     string              `json:"content_type,omitempty"`
 	ContentEncoding string              `json:"content_encoding,omitempty"`
+	Expires         string              `json:"expires,omitempty"`
 	Context         string              `json:"context,omitempty"`
 	RequestID       string              `json:"request_id,omitempty"`
 	Link            string              `json:"link,omitempty"`
@@ -43,6 +45,7 @@ type batchAnswer struct {
 type batchValue struct {
 	VTag            string              `json:"vtag"`
 	LastModified    string              `json:"last_modified"`
+	Expires         time.Time           `json:"expires"`
 	ContentType     string              `json:"content_type"`
 	ContentEncoding string              `json:"content_encoding"`
 	Link            string              `json:"link"`
@@ -94,6 +97,7 @@ func (l *batchLine) setValue(v Value) error {
 		return err
 	}
 	l.ContentType, l.ContentEncoding, l.Meta = header.Get("Content-Type"), v.ContentEncoding, v.Meta
+	l.Expires = header.Get(headerExpires)
 	for name, values := range header {
 		for _, value := range values {
 			if !utf8.ValidString(value) {
@@ -166,7 +170,7 @@ func (a *batchAnswer) result(rep *reply, key Key, kind BatchKind) (*Object, erro
 
 // value returns the value with its headers where Get has them.
 func (b *batchValue) value() Value {
-	v := Value{ContentType: b.ContentType, ContentEncoding: b.ContentEncoding, Meta: b.Meta, VTag: b.VTag, Body: b.Base64}
+	v := Value{ContentType: b.ContentType, ContentEncoding: b.ContentEncoding, Meta: b.Meta, VTag: b.VTag, Body: b.Base64, Expires: b.Expires}
 	if b.Value != nil {
 		v.Body = []byte(*b.Value)
 	} else if v.Body == nil {

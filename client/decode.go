@@ -9,6 +9,7 @@ import (
 	"mime/multipart"
 	"net/http"
 	"strings"
+	"time"
 )
 
 // object turns the answer to a read, or to a write that returns the body, into an object or an
@@ -91,6 +92,9 @@ func newValue(h http.Header, body []byte) Value {
 	}
 	if t, err := http.ParseTime(h.Get("Last-Modified")); err == nil {
 		v.LastModified = t
+	}
+	if t, err := time.Parse(time.RFC3339, h.Get(headerExpires)); err == nil {
+		v.Expires = t
 	}
 	for name, values := range h {
 		// A server may send names that are not canonical, so the prefix is matched without case.

@@ -112,6 +112,14 @@ func (v Value) requestHeader() (http.Header, error) {
 	if v.ContentEncoding != "" {
 		h.Set("Content-Encoding", v.ContentEncoding)
 	}
+	switch {
+	case v.TTL < 0:
+		return nil, fmt.Errorf("client: the TTL %v is negative: %w", v.TTL, ErrBadRequest)
+	case v.TTL > 0:
+		h.Set(headerExpires, "+"+millis(v.TTL)+"ms")
+	case !v.ExpireAt.IsZero():
+		h.Set(headerExpires, v.ExpireAt.UTC().Format(time.RFC3339Nano))
+	}
 	for name, value := range v.Meta {
 		if !isToken(name) {
 			return nil, fmt.Errorf("client: the metadata name %q may have letters, digits and -_.!#$%%&'*+^`|~ only: %w", name, ErrBadRequest)

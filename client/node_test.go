@@ -97,7 +97,7 @@ func TestRealNodes(t *testing.T) {
 			run  func(t *testing.T, c *client.Client)
 		}{
 			{"cluster", clusterOnNodes}, {"types and properties", typesOnNodes}, {"conditions", conditionsOnNodes}, {"create", createOnNodes},
-			{"updates", updatesOnNodes}, {"batches", batchesOnNodes}, {"lists", listsOnNodes},
+			{"updates", updatesOnNodes}, {"batches", batchesOnNodes}, {"lists", listsOnNodes}, {"expiry", expiryOnNodes},
 		} {
 			part.run(t, c)
 			if t.Failed() {
@@ -325,5 +325,30 @@ func listsOnNodes(t *testing.T, c *client.Client) {
 	}
 	if _, err := collect(c.Keys(ctx, client.Bucket{Type: "nope", Name: "b"}, client.ListOptions{})); err == nil {
 		t.Error("a type that is not there was listed")
+	}
+}
+
+func expiryOnNodes(t *testing.T, c *client.Client) {
+	ctx, bucket := t.Context(), client.Bucket{Name: "sessions"}
+	put, err := c.Put(ctx, bucket.Key("a"), client.Value{Body: []byte("v"), TTL: 2 * time.Second}, client.PutOptions{ReturnBody: true})
+	must(t, "put", err)
+	value := put.Values[0]
+	if left := time.Until(value.Expires); left < time.Second || left > 2*time.Second {
+		t.Fatalf("the value ends in %v", left)
+	}
+	put, err = c.Put(ctx, bucket.Key("a"), value, client.PutOptions{Context: put.Context, ReturnBody: true})
+	if must(t, "write back", err); !put.Values[0].Expires.IsZero() {
+		t.Error("a new write ends with the value that it replaces")
+	}
+	value.ExpireAt = value.Expires
+	ops := []client.BatchOp{{Kind: client.BatchPut, Key: "b", Value: value}, {Kind: client.BatchGet, Key: "b"}}
+	got, err := c.BatchDo(ctx, bucket, ops, client.BatchOptions{})
+	must(t, "batch", err)
+	if o := got[1].Object; o == nil || !o.Values[0].Expires.Equal(value.Expires) {
+		t.Errorf("written back it is %+v (%v), and should end at %v", o, got[1].Err, value.Expires)
+	}
+	time.Sleep(time.Until(value.Expires)) // in the bubble of withNodes
+	if _, err := c.Get(ctx, bucket.Key("b"), client.GetOptions{}); !errors.Is(err, client.ErrNotFound) {
+		t.Errorf("after its end: %v", err)
 	}
 }

@@ -83,9 +83,15 @@ type Value struct {
 	Extra           http.Header       // Link and X-Riak-Index-* headers; keep them when writing a value back
 	Body            []byte
 
+	// Of a value that is written; a read leaves both zero. Without them the value ends as the bucket's ttl says, or never.
+	// To keep the end of a value that was read, set ExpireAt to its Expires.
+	TTL      time.Duration // the value ends after this time, by the server's clock
+	ExpireAt time.Time     // the value ends then, if TTL is 0
+
 	// Of a value that was read; ignored in a Put.
 	VTag         string    // names this value among siblings
 	LastModified time.Time // in whole seconds, zero if unknown
+	Expires      time.Time // when the value ends; zero: never
 	Deleted      bool      // a tombstone: the key was deleted, Body is empty
 }
 

@@ -15,6 +15,7 @@ const (
 	headerContext     = "X-Riak-Vclock"
 	headerDeleted     = "X-Riak-Deleted"
 	headerRequestID   = "X-Cartwheel-Request-Id"
+	headerExpires     = "X-Cartwheel-Expires"
 	headerAttempt     = "X-Cartwheel-Attempt"
 	headerIdempotency = "Idempotency-Key"
 	metaPrefix        = "X-Riak-Meta-"

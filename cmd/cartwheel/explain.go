@@ -58,6 +58,7 @@ type siblingState struct {
 	Dot         clockEntry `json:"dot"`
 	Time        string     `json:"time"`
 	Deleted     bool       `json:"deleted"`
+	Expires     string     `json:"expires,omitempty"`
 	ContentType string     `json:"content_type"`
 	Bytes       int64      `json:"bytes"`
 }
@@ -168,8 +169,13 @@ func (c clockEntry) String() string {
 
 func (s siblingState) row() []cell {
 	what := dash(s.ContentType)
-	if s.Deleted {
+	switch {
+	case s.Deleted && s.Expires != "":
+		what = "expired " + s.Expires
+	case s.Deleted:
 		what = "deleted"
+	case s.Expires != "":
+		what += " until " + s.Expires
 	}
 	return cells("  "+s.VTag, what, fmt.Sprintf("%d bytes", s.Bytes), s.Time, "written as "+s.Dot.String())
 }

@@ -128,6 +128,9 @@ func printSiblings(w io.Writer, values []client.Value) error {
 		if !v.LastModified.IsZero() {
 			line += " last-modified=" + v.LastModified.UTC().Format(time.RFC3339)
 		}
+		if !v.Expires.IsZero() {
+			line += " expires=" + v.Expires.Format(time.RFC3339)
+		}
 		if v.Deleted {
 			line += " deleted"
 		}
@@ -159,6 +162,7 @@ type valueJSON struct {
 	ContentType     string            `json:"content_type"`
 	ContentEncoding string            `json:"content_encoding,omitempty"`
 	LastModified    *time.Time        `json:"last_modified,omitempty"`
+	Expires         time.Time         `json:"expires,omitzero"`
 	Deleted         bool              `json:"deleted"`
 	Meta            map[string]string `json:"meta,omitempty"`
 	Headers         http.Header       `json:"headers,omitempty"` // links and index entries
@@ -177,7 +181,7 @@ func printObjectJSON(w io.Writer, key client.Key, obj *client.Object, deleted bo
 	for _, v := range obj.Values {
 		j := valueJSON{
 			VTag: v.VTag, ContentType: v.ContentType, ContentEncoding: v.ContentEncoding,
-			Deleted: v.Deleted, Meta: v.Meta, Headers: v.Extra,
+			Expires: v.Expires, Deleted: v.Deleted, Meta: v.Meta, Headers: v.Extra,
 		}
 		if !v.LastModified.IsZero() {
 			j.LastModified = &v.LastModified

@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"cartwheel/client"
+	"cartwheel/internal/props"
 
 	"github.com/spf13/cobra"
 )
@@ -77,6 +79,14 @@ a dash.`,
 	f.StringVar(&value.ContentType, "content-type", "",
 		"media type (default: "+textType+" for a VALUE argument, "+binaryType+" for the standard input)")
 	f.StringVar(&value.ContentEncoding, "content-encoding", "", "encoding that the value already has, such as gzip")
+	f.Func("ttl", "the value ends after this `time`: seconds, or like 30m, 12h, 7d (default: never, or as the bucket's ttl says)",
+		func(text string) error {
+			var ok bool
+			if value.TTL, ok = props.ParseTTL(strings.TrimPrefix(text, "+")); !ok {
+				return errors.New("give seconds, or a time like 30m, 12h or 7d")
+			}
+			return nil
+		})
 	f.StringVar(&opts.Context, "context", "", "context of the read that this write replaces")
 	f.StringArrayVar(&meta, "meta", nil, "metadata as name=value, may be repeated")
 	f.BoolVarP(&verbose, "verbose", "v", false, "print the receipt: what the write really met")

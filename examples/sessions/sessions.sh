@@ -22,7 +22,8 @@ expect() {
 json='Content-Type: application/json'
 
 echo '1. Once: in this bucket, fields of a session that were written apart are put together again.'
-request 204 --request PUT --header "$json" --data '{"props":{"resolve":"json_merge"}}' "$endpoint/buckets/sessions/props"
+echo '   A session ends 30 minutes after its last write.'
+request 204 --request PUT --header "$json" --data '{"props":{"resolve":"json_merge","ttl":"30m"}}' "$endpoint/buckets/sessions/props"
 
 echo '2. Log in. The server chooses the key, 130 random bits, so it will do as the session id. Should'
 echo '   the answer get lost, sending the request again with the same Idempotency-Key makes no'
@@ -38,6 +39,8 @@ echo '3. Every page reads the session, through any node. "fast" takes the first 
 echo '   a session that is a moment old will do. Who keeps the ETag is told that nothing has changed.'
 request 200 "$there$path?consistency=fast&notfound_ok=false"
 expect '{"user":"anna"}'
+[[ -n $(header X-Cartwheel-Expires) ]] || fail 'the session has no end'
+printf '   it ends at %s\n' "$(header X-Cartwheel-Expires)"
 request 304 --header "If-None-Match: $(header ETag)" "$endpoint$path"
 
 echo '4. Two tabs change the session at the same time: both have read it, each writes what it has.'

@@ -40,6 +40,7 @@ func TestExportAndLoad(t *testing.T) {
 		Extra: http.Header{"Link": {`</buckets/b/keys/text>; riaktag="t"`}, "X-Riak-Index-Age_int": {"7", "8"}}})
 	put("siblings", client.Value{ContentType: "text/plain", Body: []byte("one")})
 	put("siblings", client.Value{ContentType: "text/plain", Body: []byte("two"), Meta: map[string]string{"a": "b"}})
+	turnover{lab: lab}.command(t, from, "put", "b", "ending", "x", "--ttl", "7d")
 	put("deleted", client.Value{Body: []byte("x")})
 	if _, err := c.Delete(t.Context(), client.Key{Bucket: "b", Key: "deleted"}, client.DeleteOptions{}); err != nil {
 		t.Fatal(err)
@@ -49,8 +50,8 @@ func TestExportAndLoad(t *testing.T) {
 	}
 
 	file, objects := export(t, from)
-	if len(objects) != 508 {
-		t.Fatalf("%d keys were exported", len(objects))
+	if ending := strings.Count(readFile(t, file), `"expires":`); len(objects) != 509 || ending != 1 {
+		t.Fatalf("%d keys were exported, %d with an end", len(objects), ending)
 	}
 	loadFile(t, to, file)
 	if _, loaded := export(t, to); !reflect.DeepEqual(loaded, objects) {

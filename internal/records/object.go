@@ -184,6 +184,13 @@ func (o *Options) part(d *draft, name string, raw []byte) error {
 	if o.Value != "" { // the caller chose, and leaves the others out
 		return nil
 	}
+	// Not beside --value: there "expires" is a field of somebody's own data, and must not end the value.
+	if strings.EqualFold(name, "expires") {
+		if err := json.Unmarshal(raw, &v.ExpireAt); err != nil {
+			return fmt.Errorf(`%q must be a time like "2030-01-31T12:00:00Z"`, name)
+		}
+		return nil
+	}
 	return fmt.Errorf("unknown field %q; --value %s stores it as the value, --columns all fields as one JSON object", name, word(name))
 }
 

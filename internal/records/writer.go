@@ -2,10 +2,12 @@ package records
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
+	"time"
 	"unicode/utf8"
 
 	"cartwheel/client"
@@ -35,6 +37,7 @@ type lineValue struct {
 	ValueBase64     *[]byte           `json:"value_base64,omitempty"`
 	ContentType     string            `json:"content_type,omitempty"`
 	ContentEncoding string            `json:"content_encoding,omitempty"`
+	Expires         time.Time         `json:"expires,omitzero"`
 	Meta            map[string]string `json:"meta,omitempty"`
 	Headers         http.Header       `json:"headers,omitempty"`
 }
@@ -70,6 +73,7 @@ func (w *Writer) Write(r Record) error {
 // newLineValue chooses the form that people can read best and that gives the same bytes.
 func newLineValue(v client.Value) (*lineValue, error) {
 	l := &lineValue{ContentType: v.ContentType, ContentEncoding: v.ContentEncoding, Meta: v.Meta, Headers: v.Extra}
+	l.Expires = cmp.Or(v.Expires, v.ExpireAt) // from a node, or from a file
 	for name, value := range v.Meta {
 		if !utf8.ValidString(value) {
 			return nil, fmt.Errorf("the metadata %q is not UTF-8, which JSON cannot have; write the object anew", name)

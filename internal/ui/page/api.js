@@ -76,7 +76,7 @@ export function met(r, verb) {
 export function values(r) {
   const type = r.headers.get("Content-Type") || "";
   const boundary = /^multipart\/mixed;.*boundary="?([^";]+)/.exec(type)?.[1];
-  if (!boundary) return [{ tag: (r.headers.get("ETag") || "").replaceAll('"', ""), type, time: Date.parse(r.headers.get("Last-Modified")), meta: meta(r.headers), data: r.data }];
+  if (!boundary) return [{ tag: (r.headers.get("ETag") || "").replaceAll('"', ""), type, time: Date.parse(r.headers.get("Last-Modified")), expires: r.headers.get("X-Cartwheel-Expires"), meta: meta(r.headers), data: r.data }];
   let raw = "";
   for (let i = 0; i < r.data.length; i += 8192) raw += String.fromCharCode(...r.data.subarray(i, i + 8192));
   const out = [], mark = `\r\n--${boundary}`;
@@ -88,7 +88,7 @@ export function values(r) {
       const colon = line.indexOf(":");
       if (colon > 0) headers.append(line.slice(0, colon), line.slice(colon + 1).trim());
     }
-    out.push({ tag: (headers.get("Etag") || "").replaceAll('"', ""), type: headers.get("Content-Type") || "", time: Date.parse(headers.get("Last-Modified")), meta: meta(headers), data: r.data.slice(body, end) });
+    out.push({ tag: (headers.get("Etag") || "").replaceAll('"', ""), type: headers.get("Content-Type") || "", time: Date.parse(headers.get("Last-Modified")), expires: headers.get("X-Cartwheel-Expires"), meta: meta(headers), data: r.data.slice(body, end) });
     at = end;
   }
   return out;

@@ -210,6 +210,7 @@ function cardOf(v, others, known, by) {
     v.type.startsWith("image/") && h("img", { src: `${here()}?vtag=${enc(v.tag)}`, alt: `Value ${known?.letter || ""} as a picture` }),
     h("pre", { tabindex: 0, dir: "auto", "aria-label": `Value ${known?.letter || ""}` }, r.text.split("\n").map((line, i) => [i ? "\n" : "", elsewhere.length && elsewhere.some((o) => !o.has(bare(line))) ? h("mark", {}, line) : line])),
     r.cut && h("small", {}, "The beginning."),
+    !!v.expires && h("dl", {}, h("dt", {}, "expires"), h("dd", {}, v.expires)),
     v.meta.length > 0 && h("dl", {}, v.meta.map(([k, x]) => [h("dt", {}, k.replace(/^x-riak-(meta|index)-/, "")), h("dd", {}, x)])),
     others.length > 0 && h("button", { type: "button", onclick: () => draft(text(v.data), v, `only ${known?.letter || "this one"}`) }, `Take ${known?.letter || "this one"}`));
 }
@@ -251,7 +252,9 @@ function draft(t, value, how) {
 /** The headers of a write. Metadata stay with the value that they belong to; a node keeps only what is sent. */
 function heads(w) {
   const context = d.read.headers.get("X-Riak-Vclock"), of = w.blind ? [] : w.of ? [w.of] : d.read.values;
-  return { "Content-Type": w.type, ...Object.fromEntries(of.flatMap((v) => v.meta)), ...(context && !w.blind && { "X-Riak-Vclock": context }) };
+  // What replaces values that end, ends with the last of them.
+  const expires = of.every((v) => v.expires) && of.map((v) => v.expires).sort((a, b) => Date.parse(b) - Date.parse(a))[0];
+  return { "Content-Type": w.type, ...(expires && { "X-Cartwheel-Expires": expires }), ...Object.fromEntries(of.flatMap((v) => v.meta)), ...(context && !w.blind && { "X-Riak-Vclock": context }) };
 }
 
 async function write(method) {
@@ -400,7 +403,7 @@ function object() {
   const { read: r, explain: e } = d, name = h("h1", {}, h("small", {}, h("bdi", {}, plain(d.bucket)), " / "), h("bdi", {}, plain(d.key)));
   if (step()) return h("section", {}, name, h("p", { class: "soft" }, "Browsers take one dot or two for a step in a path, so this page cannot ask for it. A terminal can:"), command(`cartwheel get ${d.bucket} ${d.key} --endpoint ${location.origin}`));
   if (!r) return h("section", {}, name, h("p", { class: "soft" }, "Reading…"));
-  const vs = r.values, what = vs.length > 1 ? `${vs.length} values stand side by side` : vs.length ? "One value" : r.status === 404 ? r.headers.get("X-Riak-Deleted") ? "Deleted" : "Nothing here yet" : `Not read: ${reason(r)}`;
+  const vs = r.values, what = vs.length > 1 ? `${vs.length} values stand side by side` : vs.length ? "One value" : r.status === 404 ? r.headers.get("X-Riak-Deleted") ? r.headers.get("X-Cartwheel-Receipt")?.includes("expired=") ? "Expired" : "Deleted" : "Nothing here yet" : `Not read: ${reason(r)}`;
   const now = e?.live.filter((x) => !x.deleted).map((x) => x.vtag), stale = now && r.status < 500 && (now.length !== vs.length || !vs.every((v) => now.some((t) => v.tag.startsWith(t))));
   return h("div", { class: "object" },
     h("section", {}, name,
