@@ -50,7 +50,7 @@ func TestExportAndLoad(t *testing.T) {
 	}
 
 	file, objects := export(t, from)
-	if ending := strings.Count(readFile(t, file), `"expires":`); len(objects) != 509 || ending != 1 {
+	if ending := strings.Count(fmt.Sprint(objects), "expires:"); len(objects) != 509 || ending != 1 {
 		t.Fatalf("%d keys were exported, %d with an end", len(objects), ending)
 	}
 	loadFile(t, to, file)
