@@ -168,9 +168,7 @@ func free(port int) bool {
 // happen within the limit.
 func Until(tb testing.TB, limit time.Duration, what string, check func() error) {
 	tb.Helper()
-	deadline := time.After(limit)
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
+	began, deadline := time.Now(), time.After(limit)
 	for {
 		err := check()
 		if err == nil {
@@ -179,7 +177,8 @@ func Until(tb testing.TB, limit time.Duration, what string, check func() error) 
 		select {
 		case <-deadline:
 			tb.Fatalf("%s: not within %v: %v", what, limit, err)
-		case <-tick.C:
+		// Some checks start a process, or let a node ask all others. A long wait must leave the cores to what it waits for.
+		case <-time.After(min(20*time.Millisecond+time.Since(began)/10, time.Second/2)):
 		}
 	}
 }
