@@ -148,7 +148,7 @@ func took(seconds float64) string {
 // renderForecast shows what a change does. Members for which nothing changes are counted once there are many.
 func renderForecast(f forecast.Forecast, p palette) string {
 	head := []string{"NAME", "ZONE", "WEIGHT", "REPLICAS", "AFTER", "GETS", "GIVES"}
-	if f.Bytes > 0 {
+	if worthSizes(f) {
 		head = append(head, "GETS MIB", "GIVES MIB", "PEAK MIB")
 	}
 	rows, still := [][]cell{headCells(p, head...)}, 0
@@ -162,7 +162,7 @@ func renderForecast(f forecast.Forecast, p palette) string {
 			weight = "goes"
 		}
 		row := []string{m.Name, dash(m.Zone), weight, strconv.Itoa(m.Before), strconv.Itoa(m.After), strconv.Itoa(m.In), strconv.Itoa(m.Out)}
-		if f.Bytes > 0 {
+		if worthSizes(f) {
 			for _, bytes := range []int64{m.BytesIn, m.BytesOut, m.Peak} {
 				row = append(row, strconv.FormatInt(bytes>>20, 10))
 			}
@@ -223,7 +223,7 @@ func movement(f forecast.Forecast) string {
 		all += m.After
 	}
 	text := fmt.Sprintf("copied: %d of %d replicas of partitions (%.1f%%); %d is the least for these shares", f.Copies, all, 100*float64(f.Copies)/float64(all), f.Least)
-	if f.Bytes > 0 {
+	if worthSizes(f) {
 		text += fmt.Sprintf("; %d MiB", f.Bytes>>20)
 	}
 	if f.Seconds > 0 {
@@ -231,3 +231,6 @@ func movement(f forecast.Forecast) string {
 	}
 	return text + "\n"
 }
+
+// worthSizes reports whether a plan moves enough to say it in MiB. With less, each size would be 0.
+func worthSizes(f forecast.Forecast) bool { return f.Bytes >= 1<<20 }
