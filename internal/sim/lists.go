@@ -139,18 +139,20 @@ func (p plan) listN(bucket string) int {
 	return p.nval
 }
 
-// anchored reports whether all anchors must be there: every owner has them, and not each of them lost its
-// power before it had synced what it took.
+// anchored reports whether all anchors must be there: every owner has them, and not each owner has lost them. An owner
+// loses them with its power before it has synced them, or with its disk. Disks are lost one at a time, so they count as one.
 func (h *History) anchored() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	unsynced := 0
+	unsynced, disks := 0, 0
 	for _, l := range h.losses {
 		if l.unsynced {
 			unsynced++
+		} else {
+			disks = 1
 		}
 	}
-	return unsynced < h.owners
+	return unsynced == 0 || unsynced+disks < h.owners
 }
 
 // judge returns what is wrong with a list that was said to be complete, "" if nothing is.
