@@ -93,7 +93,10 @@ func (w *town) live(ctx context.Context, n *formNode, chain *Chain) error {
 		Self: n.uuid, Chain: chain, Store: n.store, Taken: func(ring.Document) {},
 		Call: func(ctx context.Context, uuid string, kind cluster.Kind, payload []byte) ([]byte, error) {
 			if kind == cluster.KindBallot && w.ballots != nil {
-				w.ballots(n)
+				// The hook may break the command off. Then this ballot must not leave.
+				if w.ballots(n); ctx.Err() != nil {
+					return nil, ctx.Err()
+				}
 			}
 			return w.call(ctx, n, w.addr(uuid), kind, payload)
 		},
