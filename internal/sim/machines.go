@@ -76,6 +76,10 @@ func (x *nemesis) breakDisk() bool {
 		return false
 	}
 	m, length, how, rng := x.c.machines[i], time.Second+x.seconds(7), failure(x.rng.IntN(3)), x.fork()
+	// A store that ends on a full disk leaves Badger to the end of its process, and here no process ends.
+	if how == works && m.mayEnd() {
+		how = failsWrite
+	}
 	x.log("the disk of %s fails, kind %d, for %v", m.host, how, length)
 	if how == works {
 		m.disk.setFull(true)
@@ -90,6 +94,13 @@ func (x *nemesis) breakDisk() bool {
 		x.restartBroken(i, rng)
 	})
 	return true
+}
+
+// mayEnd reports whether the machine's node may end of itself: it leaves, was given up, or may be refused.
+func (m *machine) mayEnd() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.part != member || m.joining || m.expelled
 }
 
 // setClock lets a machine's wall clock jump, by up to a day in either direction.
