@@ -32,6 +32,9 @@ type NotFoundError struct {
 }
 
 func (e *NotFoundError) Error() string {
+	if e.Receipt.Expired > 0 {
+		return fmt.Sprintf("client: %v has expired", e.Key)
+	}
 	if e.Deleted {
 		return fmt.Sprintf("client: %v was deleted", e.Key)
 	}

@@ -348,7 +348,8 @@ func expiryOnNodes(t *testing.T, c *client.Client) {
 		t.Errorf("written back it is %+v (%v), and should end at %v", o, got[1].Err, value.Expires)
 	}
 	time.Sleep(time.Until(value.Expires)) // in the bubble of withNodes
-	if _, err := c.Get(ctx, bucket.Key("b"), client.GetOptions{}); !errors.Is(err, client.ErrNotFound) {
+	_, err = c.Get(ctx, bucket.Key("b"), client.GetOptions{})
+	if !errors.Is(err, client.ErrNotFound) || err.Error() != "client: sessions/b has expired" {
 		t.Errorf("after its end: %v", err)
 	}
 }

@@ -123,6 +123,7 @@ type Receipt struct {
 	// Resolved says how siblings became the one value that was shown: the bucket's property
 	// "resolve". Empty if there was nothing to resolve.
 	Resolved string
+	Expired  int               // values that a read has hidden, as they have ended
 	Extra    map[string]string // names this client does not know; nil if none
 	text     string
 }
@@ -150,6 +151,7 @@ func parseReceipt(s string) Receipt {
 func (r *Receipt) set(name, value string) bool {
 	number := map[string]*int{
 		"replicas": &r.Replicas, "primaries": &r.Primaries, "fallbacks": &r.Fallbacks, "durable": &r.Durable, "n": &r.N,
+		"expired": &r.Expired,
 	}
 	var err error
 	switch dst := number[name]; {

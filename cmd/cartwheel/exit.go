@@ -74,6 +74,9 @@ func report(w io.Writer, err error) int {
 // reasons for a missed quorum: those follow, each on a line of its own.
 func sentence(err error) string {
 	if e, ok := errors.AsType[*client.NotFoundError](err); ok {
+		if e.Receipt.Expired > 0 {
+			return e.Key.String() + " has expired"
+		}
 		if e.Deleted {
 			return e.Key.String() + " was deleted"
 		}
