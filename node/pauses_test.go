@@ -270,19 +270,24 @@ func TestNValChangesWhileOwnersChange(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 		}
 		t.Logf("%d buckets", buckets)
-		nodes = append(nodes, joins)
 		check := func() {
 			for b := range buckets {
 				for i := range 5 {
-					nodes[(b+i)%4].want(http.StatusOK, "GET", fmt.Sprintf("/buckets/s%d/keys/k%d", b, i), "")
+					nodes[(b+i)%len(nodes)].want(http.StatusOK, "GET", fmt.Sprintf("/buckets/s%d/keys/k%d", b, i), "")
 				}
 				var list struct{ Keys []string }
-				a := nodes[b%4].want(http.StatusOK, "GET", fmt.Sprintf("/buckets/s%d/keys?keys=true", b), "")
+				a := nodes[b%len(nodes)].want(http.StatusOK, "GET", fmt.Sprintf("/buckets/s%d/keys?keys=true", b), "")
 				if err := json.Unmarshal([]byte(a.body), &list); err != nil || len(list.Keys) != 5 {
 					t.Errorf("bucket s%d has %d keys: %v", b, len(list.Keys), err)
 				}
 			}
 		}
+		check()
+		// The new node may have missed a change while it started. Until it has fetched that one, it asks other owners.
+		p.await("the new node knowing all n_vals", func() bool {
+			return joins.View() != nil && joins.View().Placement == nodes[0].View().Placement
+		})
+		nodes = append(nodes, joins)
 		check()
 		p.settled(nodes...)
 		check()
