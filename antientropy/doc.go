@@ -16,7 +16,7 @@
 //	roots -> pause -> roots again -> branches -> leaves -> pause -> leaves again -> keys -> repair
 //
 // Only what differs both times goes on, since a write may be on its way to one of the sides. A key
-// that differs is merged on both sides; nothing is ever minted.
+// that differs is merged on both sides; an exchange makes no new write.
 //
 // # Where to read
 //

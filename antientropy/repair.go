@@ -219,7 +219,7 @@ func (e *entry) readable() bool { return e.digest != 0 && e.digest != corruptDig
 
 // repaired decides how to repair a difference, given both sides' objects: this node must merge
 // here, the peer must merge there. A missing object means nothing to do. Both are joins of existing
-// objects: nothing is ever minted.
+// objects: an exchange makes no new write.
 func (d *difference) repaired() (here, there vclock.Object) {
 	switch {
 	case d.local.readable() && d.remote.readable():
