@@ -28,7 +28,10 @@ func (n *Node) newLists() *lists {
 }
 
 func (n *Node) listingConfig() listing.Config {
-	return listing.Config{View: n.cluster, Ask: n.askPage, Standings: n.standings, Live: n.shown}
+	return listing.Config{
+		View: n.cluster, Ask: n.askPage, Standings: n.standings, Live: n.shown,
+		N: func(typ, bucket string) int { return n.props.Set().Bucket(typ, bucket).NVal },
+	}
 }
 
 // recordNames gives package listing the names of the node's own records.

@@ -9,10 +9,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
 	"cartwheel/internal/membership"
+	"cartwheel/internal/props"
 	"cartwheel/internal/transport"
 	"cartwheel/ring"
 )
@@ -283,13 +285,45 @@ func TestNValChangesWhileOwnersChange(t *testing.T) {
 			}
 		}
 		check()
-		// The new node may have missed a change while it started. Until it has fetched that one, it asks other owners.
-		p.await("the new node knowing all n_vals", func() bool {
-			return joins.View() != nil && joins.View().Placement == nodes[0].View().Placement
-		})
+		// The new node may have missed a change while it started. A list fetches it.
+		joins.want(http.StatusOK, "GET", "/buckets/s0/keys?keys=true", "")
 		nodes = append(nodes, joins)
 		check()
 		p.settled(nodes...)
 		check()
+	})
+}
+
+// The node that is asked has missed the change of an n_val, and gossip has not brought it yet.
+func TestListFetchesAnNValThatWasMissed(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3)
+		for i, list := range []string{"/buckets/b0/keys?keys=true", "/buckets?buckets=true"} {
+			bucket := fmt.Sprint("b", i)
+			change, err := props.ParseChange("", bucket, []byte(`{"props":{"n_val":1}}`))
+			must(t, err)
+			delta, err := nodes[0].props.table.Load().Apply(change)
+			must(t, err)
+			nodes[0].propsChanged()
+			must(t, nodes[1].props.Merge(delta))
+			want := []string{bucket}
+			for k := range 20 {
+				key := fmt.Sprint("k", k)
+				nodes[0].want(http.StatusNoContent, "PUT", "/buckets/"+bucket+"/keys/"+key, "v", "Content-Type", "text/plain")
+				want = append(want, key)
+			}
+			if nodes[2].View().Placement == nodes[0].View().Placement {
+				t.Fatal("the node has not missed the change")
+			}
+			got := nodes[2].want(http.StatusOK, "GET", list, "").body
+			for _, name := range [][]string{want[1:], want[:1]}[i] {
+				if !strings.Contains(got, `"`+name+`"`) {
+					t.Errorf("%s lacks %s: %s", list, name, got)
+				}
+			}
+			if nodes[2].View().Placement != nodes[0].View().Placement {
+				t.Errorf("%s has not fetched the n_val", list)
+			}
+		}
 	})
 }

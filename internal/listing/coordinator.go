@@ -25,6 +25,8 @@ type Config struct {
 	// Live reports whether a reader sees an object of the bucket, given the versions that several
 	// owners have of it (Walker.Versions). It is required with Standings.
 	Live func(typ, bucket string, versions []string) (bool, error)
+	// N returns the n_val of a bucket, which the node may learn only from Standings. If it is nil, Query.N holds.
+	N func(typ, bucket string) int
 
 	// PageTimeout is how long the list waits for a page, before it asks another owner: 5 s.
 	PageTimeout time.Duration

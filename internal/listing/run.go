@@ -101,7 +101,26 @@ func (c *Coordinator) runUnder(
 	r.covers, r.standing = c.survey(ctx, v, r.levels)
 	defer r.streams.Wait()
 	defer cancel()
+	if now := c.cfg.View(); now != nil && ctx.Err() == nil {
+		if n, learned := c.learnedN(q, v, now); learned {
+			q.N = n
+			return c.runUnder(ctx, now, q, m, at, follow)
+		}
+	}
 	return follow(r)
+}
+
+// learnedN reports whether the node has learned of n_vals by which other owners have to be asked, since it had the view
+// before. It returns the N for the query then.
+func (c *Coordinator) learnedN(q Query, before, now *cluster.View) (n int, learned bool) {
+	switch {
+	case q.Bucket != "" && c.cfg.N != nil:
+		n = c.cfg.N(q.Type, q.Bucket)
+		return n, n != q.N
+	case q.Bucket == "" && now.Placement != before.Placement:
+		return now.Levels[0], now.Levels[0] < q.N || !slices.Equal(now.Levels, before.Levels)
+	}
+	return q.N, false
 }
 
 // split returns the partitions that are not done: those of which one copy is enough, and those whose copies are merged.
