@@ -44,7 +44,8 @@ type Config struct {
 	Store    Store
 	Sender   cluster.Sender
 	Throttle Throttle
-	Call     cluster.Call // answered by Serve
+	Call     cluster.Call   // answered by Serve
+	Grace    *cluster.Grace // has a hold while a partition is repaired; may be nil
 	// Fenced returns why the store refuses writes, nil if it accepts them. It must not block. A nil
 	// Fenced never refuses.
 	Fenced func() error

@@ -78,6 +78,7 @@ func (x *exchange) repairPartition(ctx context.Context, group []*comparison) err
 		return nil
 	}
 	defer p.release()
+	defer x.k.cfg.Grace.Hold().Release()
 	for _, c := range group {
 		var err error
 		c.result, err = x.repairPair(ctx, c)

@@ -103,6 +103,7 @@ func (p *pass) log(complete bool) {
 // deliverPages sends page after page, up to Config.Pipeline at a time, and waits for them. It
 // returns where the next pass begins, and whether this one has reached the end of the hints.
 func (p *pass) deliverPages(ctx context.Context) (next position, atEnd bool) {
+	defer p.h.cfg.Grace.Hold().Release()
 	var pages sync.WaitGroup
 	defer pages.Wait()
 	places := make(chan struct{}, p.h.cfg.Pipeline)

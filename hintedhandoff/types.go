@@ -45,6 +45,8 @@ type Config struct {
 	// Merge merges an object into this node's own copy of the key. It must not block. done is
 	// called once, from any goroutine, with nil when the object is durable.
 	Merge func(partition uint16, name string, o vclock.Object, done func(error))
+	// Grace has a hold for each pass. It may be nil.
+	Grace *cluster.Grace
 	// N returns the number of replicas of the key's bucket; nil: the cluster's for all.
 	N func(name string) int
 	// Missed is called when a member lacks a write of a partition that no readable hint has. It

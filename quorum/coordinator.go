@@ -33,6 +33,8 @@ type Config struct {
 	// hint either. It is called from any goroutine, also before the answer and long after it,
 	// and must not block. Nil: nobody is told.
 	Missed func(owner string, partition uint16)
+	// Grace has a hold for each request, until its last call has come back. It may be nil.
+	Grace *cluster.Grace
 }
 
 // WithDefaults returns c with defaults in place of zero fields.
@@ -130,6 +132,7 @@ func (c *Coordinator) begin(at *route) error {
 	// open. So at least one of the two sees the other, and no request slips past a Close that has
 	// found nobody. It is the same with the ring and Drained.
 	c.open.Begin(at.target.Ring)
+	at.hold = c.cfg.Grace.Hold()
 	if c.closed.Load() {
 		c.end(at)
 		return ErrClosed
@@ -152,6 +155,7 @@ func (c *Coordinator) answered() { c.waiting.Add(-1) }
 
 // end says that the request has its answer and no replica call under way.
 func (c *Coordinator) end(at *route) {
+	at.hold.Release()
 	if c.open.End(at.target.Ring); c.closed.Load() && c.open.None() {
 		c.idleOnce.Do(func() { close(c.idle) })
 	}

@@ -115,6 +115,7 @@ func (f *forward) ask(member int, first bool) {
 	}
 	if member == route.view.Self {
 		f.c.open.Begin(route.target.Ring) // it has its own calls, and is not counted again among those waiting
+		route.hold.Again()
 		// This node stands in for an owner. It is a put like any other, whose answer goes to this
 		// forward and not to the client.
 		here := &put{request: r, standIn: true, to: f}

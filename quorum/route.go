@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/cluster"
 	"cartwheel/ring"
 )
 
@@ -17,7 +18,8 @@ type route struct {
 	fallbacks []int // who may stand in for an owner, nearest first; shared, read-only
 	other     *otherPlacement
 	target    Target
-	lossy     bool // the bucket shows one value and drops concurrent ones
+	lossy     bool         // the bucket shows one value and drops concurrent ones
+	hold      cluster.Hold // from the begin of the request to its end
 }
 
 // otherPlacement is what writes need beside the owners that reads ask. There is one only while owners change.

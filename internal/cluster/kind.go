@@ -58,6 +58,17 @@ const (
 	KindPage  Kind = 56 // a page of a list, served by listing
 )
 
+// Reaping, served by reap.
+const (
+	KindReapStep    Kind = 57 // a step of a round that all members take
+	KindReapBarrier Kind = 58 // comes after all earlier requests of its sender
+	KindReapVouch   Kind = 59 // does an owner have these very records?
+	KindReapDrop    Kind = 60 // they may go
+	KindReapNumbers Kind = 61 // the reap numbers of all partitions
+	KindReapWitness Kind = 62 // what does an owner know of these keys?
+	KindTombstones  Kind = 63 // how many are there?
+)
+
 // Call asks a member, named by its uuid, and waits for the answer until ctx ends. Neither side changes the payload
 // afterwards.
 type Call func(ctx context.Context, member string, kind Kind, payload []byte) ([]byte, error)

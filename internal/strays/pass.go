@@ -83,6 +83,7 @@ type delivery struct {
 // handOver sends the strays of one partition to their owners and deletes them if it may. It reports
 // whether all owners have all of them.
 func (p *pass) handOver(ctx context.Context, partition uint16) (all bool) {
+	defer p.h.cfg.Grace.Hold().Release()
 	all = true
 	for after, more := "", true; more; {
 		var c *delivery

@@ -39,6 +39,7 @@ type Config struct {
 	View  func() *cluster.View // nil before there is a ring, and while this node is no member
 	Found func() []Found       // the partitions with strays; it must be cheap
 	Store Store
+	Grace *cluster.Grace // has a hold while strays are in memory; may be nil
 	// Agree asks all members. The error says which member has another ring or other n_vals than the
 	// view, or did not answer. doubted reports whether a member's copy of a partition may lack
 	// acknowledged data.
