@@ -25,6 +25,16 @@ type Config struct {
 	// uuid. It runs on a connection's goroutine and must not block.
 	Duplicate func(addr string)
 
+	// Number is told to peers in each handshake. Heard gets that of a member before any request goes to it or comes from
+	// it; 0 from earlier versions. Both may be nil.
+	Number func() uint64
+	Heard  func(uint64)
+	// Withhold, if set, is asked when a request is about to go onto its connection. The call fails with its error and
+	// ErrBusy, and nothing is sent. It must not block.
+	Withhold func(Kind) error
+	// Barrier, if not 0, is the kind that no abandoned request of its sender can come after: see barrier.go.
+	Barrier Kind
+
 	// MaxFrameBytes bounds the payload of one frame. 256 KiB; at least 4 KiB.
 	MaxFrameBytes int64
 	// MaxMessageBytes bounds a payload. For each connection it also bounds the sum of large
@@ -68,6 +78,15 @@ const (
 
 // WithDefaults returns c with the default in each field that is zero.
 func (c Config) WithDefaults() Config {
+	if c.Number == nil {
+		c.Number = func() uint64 { return 0 }
+	}
+	if c.Heard == nil {
+		c.Heard = func(uint64) {}
+	}
+	if c.Withhold == nil {
+		c.Withhold = func(Kind) error { return nil }
+	}
 	if c.Network == nil {
 		c.Network = TCP()
 	}

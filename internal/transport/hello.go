@@ -24,7 +24,7 @@ const maxHelloBytes = 4 << 10
 //
 //	magic "CWR1", length u16 of the body, CRC-32C u32 of the body, body:
 //	versions min u16, max u16; run u64; largest frame u32; largest message u32;
-//	node, cluster, address: each a length u8 and as many bytes
+//	node, cluster, address: each a length u8 and as many bytes; number u64, left out if it is 0
 //
 // Bytes after these are ignored. Both sides send a hello before they know a common version, so a
 // later version may add fields.
@@ -44,6 +44,7 @@ type hello struct {
 	node       string
 	cluster    string
 	addr       string
+	number     uint64 // Config.Number
 }
 
 // append appends the hello, magic included, to dst.
@@ -59,6 +60,9 @@ func (h hello) append(dst []byte) []byte {
 	for _, s := range []string{h.node, h.cluster, h.addr} {
 		dst = append(dst, byte(len(s)))
 		dst = append(dst, s...)
+	}
+	if h.number != 0 {
+		dst = binary.BigEndian.AppendUint64(dst, h.number)
 	}
 	body := dst[start+6:]
 	binary.BigEndian.PutUint16(dst[start:], uint16(len(body)))
@@ -105,6 +109,9 @@ func decodeHello(b []byte) (hello, error) {
 		}
 		end := 1 + int(b[0])
 		*s, b = string(b[1:end]), b[end:]
+	}
+	if len(b) >= 8 {
+		h.number = binary.BigEndian.Uint64(b)
 	}
 	switch {
 	case h.node == "":

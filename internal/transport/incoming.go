@@ -34,6 +34,7 @@ func (t *Transport) serveCalls(nc net.Conn) {
 		t.reject(nc, fmt.Errorf("handshake: %w", err))
 		return
 	}
+	defer t.addCaller(other.node, nc)()
 	own := t.hello()
 	// The peer gets an answer even if it is refused, so that it learns why.
 	if _, err := nc.Write(own.append(nil)); err != nil {
@@ -49,6 +50,9 @@ func (t *Transport) serveCalls(nc net.Conn) {
 	if err := nc.SetDeadline(time.Time{}); err != nil {
 		t.reject(nc, err)
 		return
+	}
+	if who.Member {
+		t.cfg.Heard(other.number)
 	}
 	c := &incoming{link: t.newLink()}
 	c.setConn(handshake{conn: nc, own: own, other: other, peer: who})
@@ -155,6 +159,9 @@ func (c *incoming) dispatch(h header, payload []byte) {
 		c.t.count.busyAnswers.Add(1)
 		c.answer(h.id, Response{Status: StatusBusy})
 		return
+	}
+	if barrier := c.t.cfg.Barrier; barrier != 0 && Kind(h.kind) == barrier {
+		c.endEarlier()
 	}
 	c.t.count.inbound.Add(1)
 	r := &replier{c: c, id: h.id}

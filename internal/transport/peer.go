@@ -188,6 +188,9 @@ func (p *peer) handshake() (handshake, error) {
 		t.untrack(nc)
 		return handshake{}, err
 	}
+	if who.Member {
+		t.cfg.Heard(other.number)
+	}
 	return handshake{conn: nc, own: own, other: other, peer: who}, nil
 }
 

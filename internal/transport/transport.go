@@ -41,6 +41,7 @@ type Transport struct {
 		conns    map[net.Conn]struct{} // all that Close has to close
 		accepted int                   // connections being served or about to be
 		incoming map[*incoming]struct{}
+		callers  []*caller // oldest first
 	}
 }
 
@@ -286,6 +287,7 @@ func (t *Transport) hello() hello {
 		node:       t.cfg.Node,
 		cluster:    *t.cluster.Load(),
 		addr:       t.cfg.Advertise,
+		number:     t.cfg.Number(),
 	}
 }
 
