@@ -10,7 +10,8 @@ const recordOverheadBytes = 64
 func (s *Store) applyOp(b *batch, o *op) {
 	b.ops = append(b.ops, o)
 	b.sync = b.sync || o.sync
-	if b.err != nil {
+	b.reapNumber = max(b.reapNumber, o.number)
+	if b.err != nil || o.kind == opReapNumber {
 		return
 	}
 	r := b.records[o.key]
@@ -170,9 +171,7 @@ func (s *Store) renewRun() {
 	s.actors.Renew(drawRun())
 	s.log.Error("other nodes know writes of this process that it does not: " +
 		"it was set back to an earlier moment, and goes on as a new one")
-	if s.cfg.DamagedAll != nil {
-		s.cfg.DamagedAll()
-	}
+	s.doubtAll()
 }
 
 // applyDrop deletes the record if it still has the digest that the drop names. The actor goes with

@@ -39,6 +39,8 @@ type batch struct {
 	sync    bool           // an operation asks for a sync, also with Durability OS
 	err     error          // why the batch failed; then the outcome of all its operations is unknown
 
+	reapNumber uint64 // is stored after the records, if it is a higher one
+
 	previous      *batch // the previous batch, if it was not durable when this one was opened
 	hints         int64  // bytes of hints that this batch adds
 	previousHints int64  // bytes of hints that the previous batch adds, until they are counted in hintSpace

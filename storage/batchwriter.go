@@ -97,6 +97,9 @@ func (s *Store) write(b *batch) error {
 			return err
 		}
 	}
+	if err := s.writeReapNumber(&w, b.reapNumber); err != nil {
+		return err
+	}
 	s.stats.batches.Add(1)
 	// Before the answer: whoever sees a write acknowledged must find it in the digest trees, too.
 	s.reportChanges(b)

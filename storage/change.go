@@ -42,6 +42,9 @@ func (s *Store) reportChanges(b *batch) {
 		}
 		if c.Old != c.New || c.Lost { // else the batch made and dropped the record, or left it as it was
 			s.cfg.Changed(c)
+			if s.cfg.Replaced != nil {
+				s.cfg.Replaced(r.key.Partition, r.key.Name, r.before.record.Object, r.record.Object)
+			}
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
+
+	"cartwheel/vclock"
 )
 
 // Durability says when a write is acknowledged.
@@ -100,6 +102,11 @@ type Config struct {
 	// DamagedAll, if not nil, is called when any partition may lack values. Any goroutine may call
 	// it, also during Open. It must not call the store.
 	DamagedAll func()
+	// Reverted, if not nil, is called like DamagedAll when records that were replaced or dropped may show again: hints, and
+	// own records of some or all partitions. No reader has seen them yet.
+	Reverted func(partitions []uint16, all bool)
+	// Replaced, if not nil, is called after each call of Changed, with the objects. They are shared.
+	Replaced func(partition uint16, name string, before, after vclock.Object)
 
 	// Commit, FreeBytes and Now, if not nil, replace the machine in simulations. The batch writer
 	// calls Commit for each transaction; Commit makes the transaction durable by calling store, and

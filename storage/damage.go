@@ -80,6 +80,9 @@ func (s *Store) lostBlock(id blockID, from, to []byte, why error) {
 		s.doubtAll()
 		return
 	}
+	if s.cfg.Reverted != nil {
+		s.cfg.Reverted(partitions, false)
+	}
 	if s.cfg.Damaged != nil {
 		for _, p := range partitions {
 			// The name distinguishes this damage from others in the partition.
@@ -89,6 +92,9 @@ func (s *Store) lostBlock(id blockID, from, to []byte, why error) {
 }
 
 func (s *Store) doubtAll() {
+	if s.cfg.Reverted != nil {
+		s.cfg.Reverted(nil, true)
+	}
 	if s.cfg.DamagedAll != nil {
 		s.cfg.DamagedAll()
 	}

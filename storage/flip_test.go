@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 )
 
@@ -29,10 +30,12 @@ func (d *doubted) watch(cfg *Config) {
 		defer d.mu.Unlock()
 		d.partitions[k.Partition] = true
 	}
+	var reverted atomic.Bool
+	cfg.Reverted = func([]uint16, bool) { reverted.Store(true) }
 	cfg.DamagedAll = func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.all = true
+		d.all = reverted.Load() // older versions may show as well
 	}
 }
 

@@ -57,6 +57,7 @@ const (
 	opMerge
 	opDrop
 	opMark // takes a snapshot between two batches, for a Scan
+	opReapNumber
 )
 
 // op is one operation on its way through the committer. The fields below the callbacks belong to
@@ -68,6 +69,7 @@ type op struct {
 	write  vclock.Write  // of a put
 	object vclock.Object // of a merge
 	digest uint64        // of a drop
+	number uint64        // of a reap number
 	sync   bool          // of a merge
 
 	minted    func(vclock.Object)
@@ -98,7 +100,7 @@ func (o *op) succeed() {
 	switch o.kind {
 	case opPut:
 		o.donePut(o.result, nil)
-	case opMerge:
+	case opMerge, opReapNumber:
 		o.doneMerge(nil)
 	case opDrop:
 		o.doneDrop(o.dropped, nil)
@@ -112,7 +114,7 @@ func (o *op) fail(err error) {
 	switch o.kind {
 	case opPut:
 		o.donePut(vclock.Object{}, err)
-	case opMerge:
+	case opMerge, opReapNumber:
 		o.doneMerge(err)
 	case opDrop:
 		o.doneDrop(false, err)

@@ -22,6 +22,9 @@ func (s *Store) register() error {
 	if err := s.registerRun(txn, &w); err != nil {
 		return err
 	}
+	if err := s.readReapNumber(txn); err != nil {
+		return err
+	}
 	if err := w.commit(); err != nil {
 		return err
 	}

@@ -26,8 +26,9 @@ type replaced struct {
 	seed  maphash.Seed
 	limit int
 
-	mu             sync.Mutex
-	younger, older map[replacedID]vclock.Dot // the dot of the write
+	mu                     sync.Mutex
+	younger, older         map[replacedID]vclock.Dot // the dot of the write
+	youngerKeys, olderKeys map[uint64]bool           // the keys of these
 }
 
 type replacedID struct {
@@ -36,7 +37,7 @@ type replacedID struct {
 }
 
 func newReplaced(limit int) *replaced {
-	return &replaced{seed: maphash.MakeSeed(), limit: limit, younger: map[replacedID]vclock.Dot{}}
+	return &replaced{seed: maphash.MakeSeed(), limit: limit, younger: map[replacedID]vclock.Dot{}, youngerKeys: map[uint64]bool{}}
 }
 
 // entry hashes the key, so that an entry is small.
@@ -65,8 +66,9 @@ func (r *replaced) add(e replacedID, dot vclock.Dot) {
 	defer r.mu.Unlock()
 	if len(r.younger) >= r.limit {
 		r.older, r.younger = r.younger, make(map[replacedID]vclock.Dot, r.limit)
+		r.olderKeys, r.youngerKeys = r.youngerKeys, map[uint64]bool{}
 	}
-	r.younger[e] = dot
+	r.younger[e], r.youngerKeys[e.key] = dot, true
 }
 
 // covers reports whether a write is remembered and is part of o's history. A remembered write may
@@ -93,4 +95,14 @@ func (r *replaced) covers(k Key, id vclock.RequestID, o vclock.Object) bool {
 // opened. Did does not block.
 func (s *Store) Did(k Key, id vclock.RequestID, o vclock.Object) bool {
 	return o.HasRequest(id) || o.Replaced(id) || s.replaced.covers(k, id, o)
+}
+
+// Remembers reports whether the store remembers any replaced write of k with a lasting id. That is of use only as long as
+// the record is there. Remembers does not block.
+func (s *Store) Remembers(k Key) bool {
+	r := s.replaced
+	key := r.entry(k, vclock.RequestID{}).key
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.youngerKeys[key] || r.olderKeys[key]
 }

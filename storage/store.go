@@ -24,7 +24,8 @@ type Store struct {
 	queue  *queue
 	hooks  hooks
 
-	former uint64 // run of the life before this one
+	former     uint64 // run of the life before this one
+	reapNumber atomic.Uint64
 
 	// Only the committer's goroutine uses these once it runs.
 	actors *vclock.Actors
@@ -282,7 +283,7 @@ func (s *Store) submit(o *op) {
 
 // checkOp refuses operations that would store a record that nobody could read again.
 func checkOp(o *op) error {
-	if o.kind == opMark {
+	if o.kind == opMark || o.kind == opReapNumber {
 		return nil
 	}
 	if n := len(o.key.Name); n == 0 || n > maxNameBytes {

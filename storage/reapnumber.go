@@ -1,0 +1,49 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/dgraph-io/badger/v4"
+)
+
+// The reap number lies among the records, so that every copy of the database says how old it is.
+const reapNote = "reap"
+
+// ReapNumber returns the highest number given to RaiseReapNumber in this database. It is 0 if the note is damaged.
+func (s *Store) ReapNumber() uint64 { return s.reapNumber.Load() }
+
+// RaiseReapNumber waits until all operations that were queued before are durable, also with Durability OS, and then the
+// number. Its errors are those of a Merge.
+func (s *Store) RaiseReapNumber(number uint64) error {
+	done := make(chan error, 1)
+	s.submit(&op{kind: opReapNumber, number: number, sync: true, size: opOverheadBytes, doneMerge: func(err error) { done <- err }})
+	return <-done
+}
+
+func (s *Store) readReapNumber(txn *badger.Txn) error {
+	number, _, err := readNote(txn, reapNote)
+	if err != nil && !errors.Is(err, ErrCorrupt) {
+		return fmt.Errorf("read the reap number: %w", err)
+	}
+	s.reapNumber.Store(number)
+	return nil
+}
+
+// writeReapNumber runs on the batch writer's goroutine, after the batch was synced.
+func (s *Store) writeReapNumber(w *writer, number uint64) error {
+	if number <= s.ReapNumber() {
+		return nil
+	}
+	if err := addNote(w, reapNote, number); err != nil {
+		return err
+	}
+	if err := w.commit(); err != nil {
+		return err
+	}
+	if err := s.syncAll(); err != nil {
+		return err
+	}
+	s.reapNumber.Store(number)
+	return nil
+}
