@@ -96,7 +96,7 @@ func parseChange(key bucketKey, body []byte, form error) (Change, error) {
 	invalid := make(map[string]string)
 	for name, raw := range given {
 		k := schema[name].kind
-		if k == skipped || name == ttlInForce {
+		if k == skipped || isHidden(name) {
 			continue
 		}
 		if name == ttlName {

@@ -79,6 +79,7 @@ type Properties struct {
 	RequireContext   bool // a write without a context is refused where an object exists
 	Resolve          Resolve
 	TTL              time.Duration // how long a value lives at most after its write; 0 for ever
+	TTLEver          bool          // every value that the bucket has ever had was written under this TTL
 	R, W, DW, RW     Quorum        // DW may be 0, the others not
 	PR, PW           Quorum        // primaries; 0 for no requirement
 	NodeConfirms     Quorum        // distinct nodes; 0 for no requirement

@@ -62,6 +62,7 @@ var schema = map[string]property{
 	"resolve":         {resolveWord, `"siblings"`, func(p *Properties) any { return &p.Resolve }},
 	ttlName:           {free, "0", nil}, // checked as a lifetime when it is set; see ttlInForce
 	ttlInForce:        {lifetime, "", func(p *Properties) any { return &p.TTL }},
+	ttlEver:           {boolean, "", func(p *Properties) any { return &p.TTLEver }},
 
 	"dvv_enabled":   {boolean, "true", nil}, // dots are always used
 	"sync_on_write": {syncWord, `"backend"`, nil},

@@ -150,6 +150,7 @@ func (s *Set) JSON(typ, bucket string) map[string]json.RawMessage {
 	if e := s.buckets[newKey(typ, bucket)]; e != nil {
 		maps.Insert(shown, e.effective)
 		delete(shown, ttlInForce)
+		delete(shown, ttlEver)
 	}
 	shown["name"] = marshal(bucket)
 	return shown
@@ -179,7 +180,7 @@ func (s *Set) Stats() Stats {
 func (s state) effective(yield func(string, json.RawMessage) bool) {
 	for name, r := range s.props {
 		// A node of an earlier version changes the shown ttl alone. Then none is in force.
-		if r.value == nil || name == ttlInForce && r.stamp != s.props[ttlName].stamp {
+		if r.value == nil || isHidden(name) && r.stamp != s.props[ttlName].stamp {
 			continue
 		}
 		value, problem := normalizeRaw(schema[name].kind, r.value)

@@ -1,7 +1,9 @@
 package props
 
 import (
+	"bytes"
 	"encoding/json"
+	"maps"
 	"strconv"
 	"strings"
 	"time"
@@ -12,7 +14,40 @@ import (
 const (
 	ttlName    = "ttl"
 	ttlInForce = "cartwheel:ttl"
+	// ttlEver says that all members had the ttl while the bucket was empty. It holds until the ttl changes.
+	ttlEver = "cartwheel:ttl-ever"
 )
+
+// isHidden reports whether a register goes with ttlName: clients neither see nor set it, and it counts only with the same
+// stamp.
+func isHidden(name string) bool { return name == ttlInForce || name == ttlEver }
+
+// withoutEcho returns c without a ttl that only repeats the one in s. Programs send back the properties that they have
+// read, or set theirs at every start. That must neither put an old note in force nor end ttlEver.
+func (c Change) withoutEcho(s *Set) Change {
+	ttl := c.values[ttlName]
+	if ttl == nil || c.values[ttlEver] != nil || !bytes.Equal(ttl, s.JSON(c.key.typ, c.key.bucket)[ttlName]) {
+		return c
+	}
+	now, asked := s.Bucket(c.key.typ, c.key.bucket), Properties{}
+	if asked.assign(ttlInForce, ttl); now.TTLEver || now.TTL != asked.TTL {
+		c.values = maps.Clone(c.values)
+		delete(c.values, ttlName)
+		delete(c.values, ttlInForce)
+	}
+	return c
+}
+
+// TTLEver returns the change that sets [Properties].TTLEver, if c has given a bucket of s the ttl that it has. The caller
+// applies it once all members have that ttl, and the bucket is still empty.
+func (c Change) TTLEver(s *Set) (ever Change, typ, bucket string, ok bool) {
+	ttl, now := c.values[ttlName], s.Bucket(c.key.typ, c.key.bucket)
+	if c.key.bucket == "" || now.TTL == 0 || now.TTLEver || !bytes.Equal(ttl, s.JSON(c.key.typ, c.key.bucket)[ttlName]) {
+		return Change{}, "", "", false
+	}
+	values := map[string]json.RawMessage{ttlName: ttl, ttlInForce: ttl, ttlEver: json.RawMessage("true")}
+	return Change{key: c.key, values: values}, c.key.typ, c.key.bucket, true
+}
 
 // maxTTL keeps sums of times far from an overflow.
 const maxTTL = 100 * 365 * day

@@ -46,3 +46,20 @@ func TestTTLOfAnEarlierVersionEndsNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestSendingBackANoteLeavesItANote(t *testing.T) {
+	for _, k := range []bucketKey{newKey("t", "b"), typeKey("t")} {
+		note := Change{key: k, values: map[string]json.RawMessage{ttlName: []byte("60"), activeName: []byte("true")}}
+		s, _ := newSet(Defaults{N: 3}).merge(map[bucketKey]state{k: note.stamped(stamp{1, "old"})})
+		for ttl, want := range map[string]time.Duration{`60`: 0, `"60s"`: time.Minute} {
+			c, err := ParseChange("t", "b", []byte(`{"props":{"r":1,"ttl":`+ttl+`}}`))
+			if err != nil {
+				t.Fatal(err)
+			}
+			next, _ := s.merge(map[bucketKey]state{c.key: c.withoutEcho(s).stamped(stamp{2, "new"})})
+			if got := next.Bucket("t", "b"); got.TTL != want || got.R != 1 {
+				t.Errorf("after %s over the note of %v: %+v", ttl, k, got)
+			}
+		}
+	}
+}
