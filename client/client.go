@@ -223,6 +223,7 @@ func NewRequestID() string {
 	var id [16]byte
 	// crypto/rand.Read never fails: it ends the process if the system has no randomness.
 	_, _ = rand.Read(id[:])
+	id[0] |= 0x80 // nodes take an id that begins with "ik" for that of an Idempotency-Key, and remember it longer
 	return hex.EncodeToString(id[:])
 }
 

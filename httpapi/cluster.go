@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"runtime"
 
+	"cartwheel/internal/reap"
 	"cartwheel/internal/verdict"
 )
 
@@ -13,6 +14,7 @@ func (a *API) clusterRoutes(r *routes) {
 	r.add(http.MethodGet, "/cluster", opCluster, a.getCluster)
 	r.add(http.MethodGet, "/cluster/explain", opCluster, a.getExplain)
 	r.add(http.MethodGet, "/cluster/latencies", opCluster, a.getLatencies)
+	r.add(http.MethodGet, "/cluster/tombstones", opCluster, a.getTombstones)
 }
 
 // memberView is a member as /cluster shows it.
@@ -48,6 +50,7 @@ type clusterView struct {
 	N           int          `json:"n"`
 	Members     []memberView `json:"members"`
 	Repair      repairView   `json:"repair"`
+	Reaping     reap.Status  `json:"reaping,omitzero"` // of this node
 
 	Verdict verdict.Verdict `json:"verdict"`
 }
@@ -59,6 +62,9 @@ func (a *API) getCluster(x *exchange, r *http.Request) *failure {
 		Node: s.Name, Version: a.cfg.Version, Durability: a.cfg.Durability, Cores: runtime.GOMAXPROCS(0),
 		NotReady: s.NotReady, Fenced: s.Fenced, Members: []memberView{}, Repair: a.cfg.Node.Repair().view(present),
 		Verdict: a.cfg.Node.Verdict(r.Context()),
+	}
+	if a.cfg.Reaper != nil {
+		v.Reaping = a.cfg.Reaper.Status()
 	}
 	if present == nil {
 		x.json(http.StatusOK, v)

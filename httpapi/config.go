@@ -104,6 +104,7 @@ type Config struct {
 	Node        Node             // required
 	Lister      listing.Lister   // of keys and buckets; nil answers such requests 503
 	Changes     Changes          // of the members; nil answers such requests 501
+	Reaper      Reaper           // nil answers questions about tombstones 503
 	Guard       httpserver.Guard // against web pages
 	Logger      *slog.Logger
 	// PlainContexts reports whether contexts must be as the first version wrote them, because a member still is

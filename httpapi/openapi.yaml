@@ -559,6 +559,11 @@ paths:
   /cluster/latencies:
     get: {operationId: getLatencies, tags: [node], summary: How long replicas took to answer lately., responses: &latencies {"200": {$ref: "#/components/responses/Latencies"}}}
     head: {operationId: headLatencies, tags: [node], summary: The headers of the same., responses: *latencies}
+  /cluster/tombstones:
+    get: {operationId: getTombstones, tags: [node], summary: "How many deleted keys still have a record, and why.", responses: &tombstones {
+      "200": {description: What all members say., content: {application/json: {schema: {$ref: "#/components/schemas/Tombstones"}}}},
+      "503": {$ref: "#/components/responses/Error"}}}
+    head: {operationId: headTombstones, tags: [node], summary: The headers of the same., responses: *tombstones}
   /cluster/change:
     get: {operationId: getChange, tags: [node], summary: "How far a change of the members is, and who waits to join.", responses: &change {
       "200": {$ref: "#/components/responses/Change"}, "501": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}}
@@ -997,7 +1002,38 @@ components:
         n: {type: integer}
         members: {type: array, items: {$ref: "#/components/schemas/Member"}}
         repair: {$ref: "#/components/schemas/Repair"}
+        reaping: {$ref: "#/components/schemas/Reaping"}
         verdict: {$ref: "#/components/schemas/Verdict"}
+    Tombstones:
+      type: object
+      required: [tombstones, expiring, complete, waits, members]
+      additionalProperties: false
+      properties:
+        tombstones: {type: integer, description: Deleted keys that still have a record.}
+        expiring: {type: integer, description: "Keys with a value that has an end, be it past or not."}
+        oldest: {type: string, format: date-time, description: No tombstone is older.}
+        complete: {type: boolean, description: All members have answered and counted.}
+        waits: {type: array, items: {type: string}, description: Why records are not reaped yet.}
+        members: {type: array, items: {$ref: "#/components/schemas/Reaping"}}
+    Reaping:
+      type: object
+      description: The records of one node that end. A member that has not answered has only its name.
+      additionalProperties: false
+      properties:
+        name: {type: string}
+        counted: {type: boolean, description: "If false, there may be more than the numbers say."}
+        tombstones: {type: integer}
+        expiring: {type: integer}
+        leads:
+          type: object
+          description: The part of these in partitions whose first owner the node is.
+          additionalProperties: false
+          properties: {tombstones: {type: integer}, expiring: {type: integer}, oldest: {type: string, format: date-time}}
+        reaped: {type: integer, description: Records since the node's start.}
+        set_aside: {type: integer, description: Records since its start with values that may have been reaped elsewhere.}
+        reap_after_seconds: {type: number, description: "-1 stands for never."}
+        objection: {type: string, description: Why it lets nothing be reaped now.}
+        failure: {type: string, description: Why its own last attempt has failed.}
     Verdict:
       type: object
       description: How the whole cluster is, from what this node sees and what the other members say of themselves.

@@ -56,7 +56,7 @@ func (n *Node) sums(partitions, level int) []byte {
 		if s, ok := n.repair.keeper.Sum(at, level); ok {
 			sum = listing.Sum(s)
 		}
-		if n.repair.keeper.Unsure(at) { // asked last: a doubt that came meanwhile counts
+		if n.repair.doubtful(at) { // asked last: a doubt that came meanwhile counts
 			sum = listing.Doubtful
 		}
 		b = binary.BigEndian.AppendUint64(b, uint64(sum))

@@ -1,12 +1,17 @@
 package node
 
 import (
+	"sync/atomic"
+
 	"cartwheel/hintedhandoff"
 	"cartwheel/storage"
 )
 
 // hints gives hintedhandoff the hints in the node's store.
-type hints struct{ store *storage.Store }
+type hints struct {
+	store  *storage.Store
+	passed *atomic.Uint64 // counts drops
+}
 
 func (h hints) Hints() []hintedhandoff.Count {
 	var counts []hintedhandoff.Count
@@ -27,5 +32,6 @@ func (h hints) Scan(owner string, partition uint16, name string, visit func(hint
 }
 
 func (h hints) Drop(owner string, partition uint16, name string, digest uint64, done func(bool, error)) {
+	h.passed.Add(1)
 	h.store.Drop(storage.Drop{Key: storage.Key{Hint: owner, Partition: partition, Name: name}, Digest: digest, Done: done})
 }

@@ -22,7 +22,7 @@ func (n *Node) newLists() *lists {
 	return &lists{
 		Coordinator: listing.New(n.listingConfig()),
 		pages: listing.NewServer(listing.ServerConfig{
-			View: n.cluster, Unsure: n.repair.keeper.Unsure, Store: recordNames{n.store, n.props.Set},
+			View: n.cluster, Unsure: n.repair.doubtful, Store: recordNames{n.store, n.props.Set},
 		}),
 	}
 }

@@ -101,7 +101,7 @@ func New(cfg Config) (*Node, error) {
 	n.links.log, n.links.call, n.reports.call = n.log, n.askMember, n.askMember
 	// Each step uses what those before it have made. What comes in from outside waits for Run.
 	for _, open := range []func() error{
-		n.openDir, n.openKeeper, n.openStore, // the disk
+		n.openDir, n.openLedger, n.openKeeper, n.openStore, // the disk
 		n.openPorts, n.openFormer, // the others
 		n.openRoad, n.openRepair, n.openAPI, // the requests, and what keeps copies where they belong
 	} {
@@ -136,8 +136,9 @@ func (n *Node) openKeeper() (err error) {
 	}
 	r.throttle = pace.New(n.cfg.Pace)
 	r.sender = transfer.NewSender(transfer.SenderConfig{Call: n.askMember, Version: n.ringVersion, Wait: r.throttle.Move})
-	n.copies = new(copies)
+	n.copies = &copies{repair: r}
 	c := n.cfg.AntiEntropy
+	c.Grace = &r.grace
 	c.View, c.N, c.Run, c.Store, c.Fenced = n.cluster, n.props.replicas, n.run, n.copies, n.copies.fenced
 	c.Call, c.Sender, c.Throttle, c.UnsureChanged, c.Logger = n.askMember, r.sender, r.throttle, r.doubts.set, n.log
 	if r.keeper, err = antientropy.New(c); err != nil {
@@ -152,11 +153,12 @@ func (n *Node) openStore() error {
 	c := n.cfg.Storage
 	c.Dir, c.Durability, c.Run, c.Logger = filepath.Join(n.dir.Path(), "objects"), n.cfg.Durability, n.run, n.log
 	c.Changed, c.Damaged, c.DamagedAll = n.repair.changed, n.repair.damaged, n.repair.damagedAll
+	c.Replaced, c.Reverted = n.repair.census.Change, n.repair.reverted
 	if err := n.openObjects(c); err != nil {
 		return err
 	}
-	n.copies.store = n.store
-	return nil
+	n.copies.store, n.repair.reaper = n.store, n.newReaper()
+	return n.loadCensus()
 }
 
 // openPorts takes the ports of peers and clients. From then on the node knows its own addresses.
@@ -166,6 +168,8 @@ func (n *Node) openPorts() (err error) {
 		Network: n.cfg.Network, Listen: n.cfg.Peer, Node: n.dir.Node(), Handler: n.servePeer,
 		Open: []transport.Kind{transport.Kind(cluster.KindHello), transport.Kind(cluster.KindForm), transport.Kind(cluster.KindJoin)}, Logger: n.log,
 		Advertise: advertised(n.cfg.Advertise, n.cfg.Peer),
+		Number:    n.repair.ledger.Latest, Heard: n.repair.ledger.Hear, Withhold: n.repair.withhold,
+		Barrier: transport.Kind(cluster.KindReapBarrier),
 	})
 	if err != nil {
 		return err
@@ -195,9 +199,9 @@ func (n *Node) openFormer() (err error) {
 
 // openRoad makes what a request passes between the API and the stores of its replicas.
 func (n *Node) openRoad() error {
-	n.local = replica.NewLocal(n.store, n.cfg.Durability == storage.Fsync, n.repair.keeper.Unsure)
+	n.local = replica.NewLocal(current{n.store, n.repair.ledger}, n.cfg.Durability == storage.Fsync, n.repair.doubtful)
 	c := n.cfg.Quorum
-	c.Missed = n.repair.keeper.MarkDirty
+	c.Missed, c.Grace = n.repair.keeper.MarkDirty, &n.repair.grace
 	n.coord = quorum.New(c, n.view.Load)
 	n.server = replica.NewServer(n.local, n.coord, n.view.Load)
 	return nil
@@ -208,8 +212,8 @@ func (n *Node) openRepair() error {
 	r := &n.repair
 	r.receiver = transfer.NewReceiver(transfer.ReceiverConfig{View: n.cluster, Store: n.copies, Pause: r.throttle.Pause})
 	c := n.cfg.Handoff
-	c.View, c.N, c.Store, c.Sender, c.Merge = n.cluster, n.props.replicas, hints{n.store}, r.sender, n.copies.Merge
-	c.Missed, c.Logger = r.keeper.MarkDirty, n.log
+	c.View, c.N, c.Store, c.Sender, c.Merge = n.cluster, n.props.replicas, hints{n.store, &r.passed}, r.sender, n.copies.Merge
+	c.Missed, c.Grace, c.Logger = r.keeper.MarkDirty, &r.grace, n.log
 	r.handoff = hintedhandoff.New(c)
 	r.strays = n.newStrays()
 	return nil
@@ -222,6 +226,7 @@ func (n *Node) openAPI() (err error) {
 	n.api, err = httpapi.New(httpapi.Config{
 		Coordinator: timed{n.coord, n.repair.throttle}, Changes: (*changes)(n), Properties: n.clientProps(), Node: (*status)(n), Lister: n.lists, Guard: n.guard(), Logger: n.log,
 		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.plainContexts,
+		Reaper: n.repair.reaper,
 	})
 	if err != nil {
 		return err

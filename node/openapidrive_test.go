@@ -377,7 +377,7 @@ func (d *driver) pages() {
 		d.send(414, m, "/cluster/explain?bucket=b&key="+long, "")
 		d.sendTo(d.unready, 503, m, "/cluster/explain?bucket=b&key=k", "")
 		d.sendTo(d.unready, 503, m, "/cluster/change", "")
-		for _, path := range []string{"/cluster/ring", "/cluster/nodes", "/cluster/history"} {
+		for _, path := range []string{"/cluster/ring", "/cluster/nodes", "/cluster/history", "/cluster/tombstones"} {
 			d.send(200, m, path, "")
 			d.sendTo(d.unready, 503, m, path, "")
 		}

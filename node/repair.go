@@ -3,12 +3,15 @@ package node
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cartwheel/antientropy"
 	"cartwheel/hintedhandoff"
 	"cartwheel/httpapi"
+	"cartwheel/internal/cluster"
 	"cartwheel/internal/pace"
+	"cartwheel/internal/reap"
 	"cartwheel/internal/strays"
 	"cartwheel/internal/transfer"
 )
@@ -24,11 +27,17 @@ type repair struct {
 	strays   *strays.Handover
 	doubts   *doubts
 	running  sync.WaitGroup
+
+	reaper *reap.Reaper
+	census *reap.Census
+	ledger *reap.Ledger
+	grace  cluster.Grace // of all that keeps objects in memory
+	passed atomic.Uint64 // hints and strays whose deletion was begun
 }
 
 // run starts the parts that act by themselves; they end with ctx.
 func (r *repair) run(ctx context.Context, report func(error)) {
-	for _, part := range []func(context.Context) error{r.keeper.Run, r.handoff.Run, r.strays.Run} {
+	for _, part := range []func(context.Context) error{r.keeper.Run, r.handoff.Run, r.strays.Run, r.reaper.Run} {
 		r.running.Go(func() {
 			if err := part(ctx); err != nil && ctx.Err() == nil {
 				report(err)
@@ -86,7 +95,7 @@ func (n *Node) Repair() httpapi.Repair {
 func (n *Node) unsure() (list []uint16) {
 	if v := n.view.Load(); v != nil {
 		for p := range v.Ring.Partitions() {
-			if n.repair.keeper.Unsure(uint16(p)) {
+			if n.repair.doubtful(uint16(p)) {
 				list = append(list, uint16(p))
 			}
 		}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -24,7 +25,9 @@ func (n *Node) servePeer(from transport.Peer, req transport.Request, reply func(
 	case v == nil, kind == cluster.KindHello, kind == cluster.KindForm, kind == cluster.KindJoin, kind == cluster.KindDocument:
 		n.serve(from, req, reply)
 	case req.Ring > v.Ring.Version():
+		hold := n.repair.grace.Hold()
 		n.requests.Go(func() {
+			defer hold.Release()
 			if err := n.catchUp(from, req.Ring); err != nil {
 				answer(reply, nil, err)
 				return
@@ -68,7 +71,11 @@ func (n *Node) serve(from transport.Peer, req transport.Request, reply func(tran
 		})
 	// The throttle is not told: a forwarded put waits for other nodes, and its sender counts that time.
 	case cluster.KindForward:
-		n.server.Serve(req, reply)
+		hold := n.repair.grace.Hold() // the put has its own only later, on another goroutine
+		n.server.Serve(req, func(resp transport.Response) {
+			hold.Release()
+			reply(resp)
+		})
 	case cluster.KindItems:
 		n.repair.receiver.Serve(req.Payload, func(payload []byte, err error) { answer(reply, payload, err) })
 	case cluster.KindPage:
@@ -93,15 +100,19 @@ func (n *Node) serveQuestion(from string, kind cluster.Kind, payload []byte) ([]
 		return nil, errNoRing
 	case cluster.KindDocument, cluster.KindPush:
 		return n.serveGossip(kind, payload)
-	case cluster.KindRoots, cluster.KindBranches, cluster.KindLeaves, cluster.KindKeys,
-		cluster.KindFetch, cluster.KindRescan, cluster.KindDirty, cluster.KindEnd:
+	case cluster.KindRoots, cluster.KindBranches, cluster.KindLeaves, cluster.KindRescan, cluster.KindDirty, cluster.KindEnd:
 		return n.repair.keeper.Serve(from, kind, payload)
+	case cluster.KindKeys, cluster.KindFetch:
+		return n.repair.giveAway(func() ([]byte, error) { return n.repair.keeper.Serve(from, kind, payload) })
+	case cluster.KindReapStep, cluster.KindReapBarrier, cluster.KindReapVouch, cluster.KindReapDrop,
+		cluster.KindReapNumbers, cluster.KindReapWitness, cluster.KindTombstones:
+		return n.repair.reaper.Serve(context.Background(), kind, payload)
 	case cluster.KindBucketEmpty:
 		return n.buckets.serve(string(payload))
 	case cluster.KindBehind:
 		return n.serveBehind(payload)
 	case cluster.KindHas:
-		return strays.Answer(n.cluster(), &copies{n.store}, payload)
+		return n.repair.giveAway(func() ([]byte, error) { return strays.Answer(n.cluster(), n.copies, payload) })
 	case cluster.KindOwners:
 		return n.serveOwners()
 	case cluster.KindReport:

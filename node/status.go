@@ -69,6 +69,7 @@ func (s *status) Samples() []httpapi.Sample {
 	q, st, tr := s.coord.Stats(), s.store.Stats(), s.transport.Stats()
 	ae, sent, got, now := s.repair.keeper.Stats(), s.repair.sender.Stats(), s.repair.receiver.Stats(), s.Repair()
 	handed, listed, pages := s.repair.handoff.Stats(), s.lists.Stats(), s.lists.pages.Stats()
+	ended := s.repair.reaper.Status()
 	counter := func(name, help string, v float64) httpapi.Sample {
 		return httpapi.Sample{Name: name, Help: help, Value: v}
 	}
@@ -115,6 +116,10 @@ func (s *status) Samples() []httpapi.Sample {
 		gauge("partitions_rebuilding", "Partitions whose tree is being built.", float64(now.Rebuilding)),
 		gauge("strays", "Records here that other members own, and that are handed to them.", float64(now.Strays.Records)),
 		counter("strays_handed_over_total", "Records that were deleted here after all their owners had taken them.", float64(s.repair.strays.Status().Handed)),
+		gauge("tombstones", "Records of deleted keys here, as far as they are counted.", float64(ended.Tombstones)),
+		gauge("tombstones_oldest_seconds", "Age of the oldest one in the partitions that this node reaps; 0 if there is none.", age(ended.Leads.Oldest)),
+		counter("tombstones_reaped_total", "Records of deleted and expired keys that were removed here.", float64(ended.Reaped)),
+		counter("records_set_aside_total", "Records with values that may have been reaped elsewhere, and were moved to a file.", float64(ended.SetAside)),
 		gauge("repair_rate", "Objects per second that repair may move now.", now.Rate),
 		gauge("transfers_active", "Partitions that this node has still to get or compare for a change of the members.", float64(s.repair.keeper.Copying().Partitions)),
 		counter("transfer_bytes_total", "Bytes of objects sent from here for changes of the members and for repair.", float64(sent.Bytes+ae.Served)),
@@ -156,4 +161,12 @@ func dirty(r httpapi.Repair) (n int) {
 		n += len(d.Partitions)
 	}
 	return n
+}
+
+// age returns the seconds since t, 0 for the zero time.
+func age(t time.Time) float64 {
+	if t.IsZero() {
+		return 0
+	}
+	return max(0, time.Since(t).Seconds())
 }

@@ -62,6 +62,11 @@ func TestStopAnswersEverything(t *testing.T) {
 		if answered.Load() != 0 {
 			t.Fatal("the requests do not wait")
 		}
+		soon, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		if n.repair.grace.Wait(soon) == nil {
+			t.Error("reaping would not wait for the requests")
+		}
 		start := time.Now()
 		n.stop()
 		if took := time.Since(start); took > 15*time.Second {

@@ -91,5 +91,8 @@ func (n *Node) closeStore() error {
 	if err := n.dir.Save(treesFile, n.repair.keeper.Save()); err != nil {
 		return fmt.Errorf("keep the trees: %w", err)
 	}
-	return nil
+	if n.repair.reaper == nil {
+		return nil // the start has failed before the counts were read
+	}
+	return n.saveCensus()
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/strays"
@@ -18,8 +19,8 @@ const readsPerMove = 16
 // newStrays makes the part that hands records which this node does not own to their owners.
 func (n *Node) newStrays() *strays.Handover {
 	return strays.New(strays.Config{
-		View: n.cluster, Found: n.straysFound, Store: strayRecords{n.store}, Agree: n.agree, Sender: n.repair.sender, Logger: n.log,
-		Has: strays.Ask(n.askMember),
+		View: n.cluster, Found: n.straysFound, Store: strayRecords{n.store, &n.repair.passed}, Grace: &n.repair.grace,
+		Agree: n.agree, Has: strays.Ask(n.askMember), Sender: n.repair.sender, Logger: n.log,
 		Read: func(ctx context.Context, records int) error {
 			return n.repair.throttle.Wait(ctx, (records+readsPerMove-1)/readsPerMove)
 		},
@@ -36,7 +37,10 @@ func (n *Node) straysFound() (found []strays.Found) {
 }
 
 // strayRecords is the node's own records.
-type strayRecords struct{ store *storage.Store }
+type strayRecords struct {
+	store  *storage.Store
+	passed *atomic.Uint64 // counts drops
+}
 
 func (s strayRecords) Scan(partition uint16, after string, visit func(strays.Record) bool) error {
 	r := storage.Scan{Partition: partition, Visit: func(i storage.Item) bool {
@@ -49,6 +53,7 @@ func (s strayRecords) Scan(partition uint16, after string, visit func(strays.Rec
 }
 
 func (s strayRecords) Drop(partition uint16, name string, digest uint64, done func(bool, error)) {
+	s.passed.Add(1)
 	s.store.Drop(storage.Drop{Key: storage.Key{Partition: partition, Name: name}, Digest: digest, Done: done})
 }
 

@@ -88,6 +88,7 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 siblings, 5 quorum n
 		newTopCmd(remote),
 		newClusterCmd(remote),
 		newExplainCmd(remote),
+		newTombstonesCmd(remote),
 		newCheckCmd(remote),
 		newBenchCmd(remote),
 		newRingCmd(),

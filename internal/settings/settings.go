@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"cartwheel/internal/props"
 	"cartwheel/node"
 )
 
@@ -36,6 +37,7 @@ func AddFlags(f *pflag.FlagSet) {
 	f.Bool("accept-empty-store", false, "start although the objects are gone of a node that no other member has copies of")
 	f.String("drain", "", "how long a node that is told to stop serves on, while /readyz sends balancers elsewhere, "+
 		"such as 10s (default: 5s if something asks /readyz, else 0)")
+	f.String("reap-after", "5m", "how long the record of a deleted or expired key stays at least, such as 24h, or never")
 	f.String("log-level", "info", "debug, info, warn or error")
 	f.String("config", "", "YAML file with any of these flags as keys")
 	f.Bool("until-stdin-closes", false, "stop when standard input ends")
@@ -99,6 +101,9 @@ func nodeConfig(k values, logs io.Writer) (node.Config, error) {
 	if cfg.Drain, err = parseDrain(k.String("drain")); err != nil {
 		errs = append(errs, err)
 	}
+	if cfg.ReapAfter, err = parseReapAfter(k.String("reap-after")); err != nil {
+		errs = append(errs, err)
+	}
 	if err := cfg.WithDefaults().Validate(); err != nil {
 		errs = append(errs, err)
 	}
@@ -119,4 +124,15 @@ func parseDrain(text string) (time.Duration, error) {
 		return -1, nil
 	}
 	return d, nil
+}
+
+// parseReapAfter reads how long records stay after their end. The node's configuration has "never" as a negative time.
+func parseReapAfter(text string) (time.Duration, error) {
+	if text == "never" {
+		return -1, nil
+	}
+	if d, ok := props.ParseTTL(text); ok && d >= time.Second {
+		return d, nil
+	}
+	return 0, fmt.Errorf("reap-after %q: use a time of at least 1s, such as 5m, 24h or 7d, or never", text)
 }

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"cartwheel/client"
+
+	"github.com/spf13/cobra"
+)
+
+func newTombstonesCmd(remote *remote) *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "tombstones",
+		Short: "Count deleted keys that still take space, and say why",
+		Long: `A deleted key keeps a small record, its tombstone, until all members have proven that no older copy is left.
+tombstones prints how many there are, how old the oldest one is, and what they wait for.`,
+		Example: `  cartwheel tombstones
+  cartwheel tombstones --json`,
+		Args: arguments(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return remote.with(func(c *client.Client) error {
+				t, err := c.Tombstones(cmd.Context())
+				if err != nil {
+					return err
+				}
+				return told(cmd, asJSON, t.Raw, tombstonesText(t, time.Now()))
+			})
+		},
+	}
+	addJSONFlag(cmd, &asJSON)
+	return cmd
+}
+
+func tombstonesText(t *client.Tombstones, now time.Time) string {
+	var b strings.Builder
+	b.WriteString("tombstones: ")
+	if !t.Complete {
+		b.WriteString("at least ")
+	}
+	fmt.Fprint(&b, t.Keys)
+	if !t.Oldest.IsZero() {
+		fmt.Fprintf(&b, ", the oldest from %v ago", max(0, now.Sub(t.Oldest)).Round(time.Second))
+	}
+	b.WriteString("\n")
+	for _, why := range t.Waits {
+		fmt.Fprintf(&b, "not reaped yet: %s\n", printable(why))
+	}
+	rows := [][]cell{cells("MEMBER", "TOMBSTONES", "EXPIRING", "REAPED")}
+	for _, m := range t.Members {
+		row := cells(m.Name, fmt.Sprint(m.Records), fmt.Sprint(m.Expiring), fmt.Sprint(m.Reaped))
+		if !m.Counted {
+			row = cells(m.Name, "?", "?", "?")
+		}
+		if rows = append(rows, row); m.SetAside > 0 {
+			fmt.Fprintf(&b, "%s had values of %d keys that no other owner knows: they are in set-aside/ in its data directory\n", m.Name, m.SetAside)
+		}
+	}
+	appendTable(&b, rows)
+	return b.String()
+}

@@ -1,0 +1,41 @@
+// Package reap removes the records of keys that have ended: deleted ones, and those whose values have expired.
+//
+// A tombstone is what keeps an older copy of a value from coming back. So it goes only with proof that there is no such
+// copy: not at an owner, not in a hint or a stray, not in the memory of a request, not in a socket. No clock is part of
+// that proof. docs/decisions/0029 has the reasons.
+//
+// # A round
+//
+// The first owner of a partition leads its rounds. Any objection or silence ends a round, and a later one begins anew.
+//
+//	step      who           says or does
+//	roll      all members   their clocks; the leader then finds records that have ended by all of them
+//	vouch     the owners    "I have this very object"
+//	look      all members   "I keep no hint and no stray"
+//	drain     all members   wait for all that they had begun, and flush their connections
+//	promise   all members   "still none, and none has passed through"; store the round's number among their records
+//	note      all members   store which partitions are reaped under that number
+//	confirm   all members   "I am still the same process"
+//	drop      the owners    delete each record, unless it has changed
+//
+// An owner that misses the last step hands the tombstone back to the others, never a value.
+//
+// # Directories from the past
+//
+// The proof does not cover a copy of a data directory that is put back later. Nodes tell each other their latest reap
+// number when they connect. A store with a lower one is outdated: its node gives nothing away until it has sifted its
+// records. Damage that may uncover older versions of records counts alike.
+//
+// # Buckets with a ttl
+//
+// Where every value ever written expires, an older copy that comes back is hidden anyway. Each owner drops such records
+// alone, a day after all that they may have replaced has expired.
+//
+// # Where to read
+//
+//	rules.go              when a record has ended
+//	census.go, find.go    how many there are, and where
+//	round.go, serve.go    the two sides of a round; wire.go: its messages
+//	ledger.go, sift.go    reap numbers, and what an outdated node does
+//	reaper.go, status.go  the loop, and what operators are told
+package reap

@@ -1,0 +1,168 @@
+package reap
+
+import (
+	"encoding/json"
+	"errors"
+	"maps"
+	"sync"
+	"sync/atomic"
+)
+
+// ErrOutdated is why a node gives no object away.
+var ErrOutdated = errors.New("this node may have values that were deleted and reaped since; it compares them with the other owners first")
+
+// numbers has for each partition the number of the last round that reaped there. A number is higher than all before it. It
+// is also an instant: no value that was written after it has been reaped yet.
+type numbers map[uint16]uint64
+
+func (n numbers) latest() (number uint64) {
+	for _, each := range n {
+		number = max(number, each)
+	}
+	return number
+}
+
+// entries is the document of a Ledger.
+type entries struct {
+	Reaped numbers `json:"reaped"`
+	// Adopted says that the node has its numbers from others, and may still lack records that these have.
+	Adopted bool `json:"adopted,omitempty"`
+	// Damage counts the times that the store may have uncovered older records, since the node last sifted. That may have
+	// happened to the hints, and in the partitions Damaged.
+	Damage  int             `json:"damage,omitempty"`
+	Damaged map[uint16]bool `json:"damaged,omitempty"`
+}
+
+// Ledger keeps the reap numbers outside of the store, and knows whether the store is older than they. It is safe for
+// concurrent use.
+type Ledger struct {
+	save     func([]byte) error
+	outdated atomic.Bool
+	heard    atomic.Uint64 // the highest number that this node or a peer has
+	wake     chan struct{} // has a token when there may be something to sift
+
+	mu       sync.Mutex
+	entries  entries // immutable: a change replaces the maps
+	promised uint64  // the number in the store
+}
+
+// NewLedger returns the ledger of a document, which may be missing or damaged: the other members have the numbers, too.
+// save makes a document durable.
+func NewLedger(document []byte, save func([]byte) error) *Ledger {
+	l := &Ledger{save: save, wake: make(chan struct{}, 1)}
+	if json.Unmarshal(document, &l.entries) != nil {
+		l.entries = entries{}
+	}
+	l.judgeLocked()
+	return l
+}
+
+// Outdated returns ErrOutdated while the store may have values that were deleted and reaped. It is one atomic load.
+func (l *Ledger) Outdated() error {
+	if l.outdated.Load() {
+		return ErrOutdated
+	}
+	return nil
+}
+
+// Latest returns the highest reap number that this node has heard of.
+func (l *Ledger) Latest() uint64 { return l.heard.Load() }
+
+// Number returns the reap number of a partition. It rises on all members before a record of the partition is dropped.
+func (l *Ledger) Number(partition uint16) uint64 {
+	e, _ := l.read()
+	if latest := l.Latest(); latest > e.Reaped.latest() {
+		return latest // it is not known yet where that round has reaped
+	}
+	return e.Reaped[partition]
+}
+
+// Hear takes the Latest of a member, before anything is said to it.
+func (l *Ledger) Hear(latest uint64) {
+	if latest <= l.Latest() {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	// In this order: whoever finds the number heard already must find the verdict, too.
+	if latest > l.promised {
+		l.outdated.Store(true)
+	}
+	l.heard.Store(max(latest, l.Latest()))
+	l.judgeLocked()
+}
+
+// Promised takes the number in the store: when that was opened, and when the number has risen.
+func (l *Ledger) Promised(number uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.promised = max(l.promised, number)
+	l.judgeLocked()
+}
+
+// Reverted notes durably that hints, and the records of some or all partitions, may show older versions. After an error
+// that is known until the process ends.
+func (l *Ledger) Reverted(partitions []uint16, all bool) error {
+	if l.Latest() == 0 {
+		return nil // nothing was ever reaped
+	}
+	return l.change(func(e *entries) {
+		e.Damage++
+		for _, p := range partitions {
+			e.Damaged[p] = true
+		}
+		if all {
+			for p := range e.Reaped {
+				e.Damaged[p] = true
+			}
+		}
+	})
+}
+
+func (l *Ledger) read() (e entries, promised uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.entries, l.promised
+}
+
+// merge raises the numbers, durably.
+func (l *Ledger) merge(n numbers) error {
+	return l.change(func(e *entries) {
+		for p, number := range n {
+			e.Reaped[p] = max(e.Reaped[p], number)
+		}
+	})
+}
+
+// change changes the document and saves it. The change holds in memory also after an error.
+func (l *Ledger) change(f func(*entries)) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	next := l.entries
+	next.Reaped, next.Damaged = numbers{}, map[uint16]bool{}
+	maps.Copy(next.Reaped, l.entries.Reaped)
+	maps.Copy(next.Damaged, l.entries.Damaged)
+	f(&next)
+	l.entries = next
+	l.judgeLocked()
+	data, err := json.Marshal(next)
+	if err != nil {
+		return err
+	}
+	return l.save(append(data, '\n'))
+}
+
+// judgeLocked decides whether the store is outdated. Every member has promised a number before any notes it. So a store
+// with a lower one is from before that round.
+func (l *Ledger) judgeLocked() {
+	latest := max(l.Latest(), l.entries.Reaped.latest())
+	outdated := latest > l.promised || l.entries.Damage > 0
+	was := l.outdated.Swap(outdated)
+	if outdated && (!was || latest > l.entries.Reaped.latest()) {
+		select {
+		case l.wake <- struct{}{}:
+		default:
+		}
+	}
+	l.heard.Store(latest)
+}

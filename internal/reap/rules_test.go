@@ -1,0 +1,108 @@
+package reap
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"cartwheel/vclock"
+)
+
+// anyObject returns up to three siblings, written within a day: values, values with an end, and tombstones.
+func anyObject(rng *rand.Rand) vclock.Object {
+	var r vclock.Record
+	actors := vclock.NewActors(1)
+	for range rng.IntN(4) {
+		w := vclock.Write{Time: vclock.TimeOf(time.UnixMilli(rng.Int64N(day))), Deleted: rng.IntN(2) == 0}
+		if !w.Deleted && rng.IntN(2) == 0 {
+			w.Expiry = 1 + rng.Int64N(2*day)
+		}
+		r = r.Put(w, actors)
+	}
+	return r.Object
+}
+
+func TestRecordsEndWhenReadersSeeNothing(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 1))
+	for range 5000 {
+		o, b := anyObject(rng), Bucket{LastWins: rng.IntN(2) == 0, Bound: time.Hour}
+		end, lapse := b.end(o), b.lapse(o)
+		if lives := o.Lives(time.UnixMilli(min(end, 9*day)), b.LastWins); lives != (end == never) || !lives && !o.Missing() && !mayEnd(o) {
+			t.Fatalf("%+v ends at %d in %+v, and lives then: %t", o, end, b, lives)
+		}
+		if lapse != never && (o.Lives(time.UnixMilli(lapse-day), false) || lapse < o.LatestTime().Wall().UnixMilli()+hour+day || lapse%hour != 0) {
+			t.Fatalf("%+v lapses at %d", o, lapse)
+		}
+	}
+}
+
+// Records change while a scan counts them.
+func TestCensusEqualsACount(t *testing.T) {
+	rng := rand.New(rand.NewPCG(2, 2))
+	c := NewCensus(func(string) Bucket { return Bucket{} })
+	var store [50]vclock.Object
+	for i := range store {
+		store[i] = anyObject(rng)
+	}
+	change := func() {
+		i, next := rng.IntN(len(store)), anyObject(rng)
+		c.Change(7, "k", store[i], next)
+		store[i] = next
+	}
+	for range 20 {
+		c.BeginCount(7)
+		for _, o := range store { // of a copy of the array, as a snapshot is
+			c.Count(7, "k", o)
+			change()
+		}
+		c.EndCount(7)
+		change()
+		var want counts
+		for _, o := range store {
+			if want.add(o, 1); !o.Missing() && (Bucket{}).end(o) < c.of(7).First.Due {
+				t.Fatalf("%+v is due before %d", o, c.of(7).First.Due)
+			}
+		}
+		if got := c.of(7).Counts; got != want {
+			t.Fatalf("%+v, want %+v", got, want)
+		}
+	}
+}
+
+func TestLedgerKnowsAnOutdatedStore(t *testing.T) {
+	var saved []byte
+	open := func(promised uint64) *Ledger {
+		l := NewLedger(saved, func(b []byte) error { saved = b; return nil })
+		l.Promised(promised)
+		return l
+	}
+	want := func(when string, l *Ledger, outdated bool, err error) {
+		t.Helper()
+		if err != nil || (l.Outdated() != nil) != outdated {
+			t.Errorf("%s: %v, %v", when, l.Outdated(), err)
+		}
+	}
+	l := open(5)
+	want("damage before any reap", l, false, l.Reverted(nil, true))
+	want("its own round", l, false, l.merge(numbers{3: 5}))
+	l.Hear(6)
+	want("a round that it has missed", l, true, nil)
+	want("older objects", open(4), true, nil)
+	want("the same objects", open(5), false, nil)
+	err := open(5).Reverted([]uint16{3}, false)
+	want("a restart after damage", open(5), true, err)
+}
+
+func FuzzPage(f *testing.F) {
+	f.Add(page{owners{3, 4}, 5, 6, []record{{name: "k", digest: 1 << 63}}}.encode())
+	f.Fuzz(func(t *testing.T, b []byte) {
+		p, err := decodePage(b)
+		if err != nil {
+			return
+		}
+		if again, err := decodePage(p.encode()); err != nil || !bytes.Equal(again.encode(), p.encode()) {
+			t.Errorf("%+v comes back as %+v, %v", p, again, err)
+		}
+	})
+}

@@ -1,0 +1,79 @@
+package node
+
+import (
+	"fmt"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/reap"
+	"cartwheel/internal/transport"
+	"cartwheel/storage"
+	"cartwheel/vclock"
+)
+
+// A node whose store is outdated (see package reap) takes objects, and gives none away. These are all the ways out.
+
+// current is the store as requests see it. It asks the ledger after each read, since the read may find damage.
+type current struct {
+	*storage.Store
+	ledger *reap.Ledger
+}
+
+func (s current) Get(k storage.Key) (vclock.Object, error) {
+	if err := s.ledger.Outdated(); err != nil {
+		return vclock.Object{}, err
+	}
+	o, err := s.Store.Get(k)
+	if err == nil {
+		err = s.ledger.Outdated()
+	}
+	return o, err
+}
+
+func (s current) GetCached(k storage.Key) (vclock.Object, bool) {
+	if s.ledger.Outdated() != nil {
+		return vclock.Object{}, false
+	}
+	return s.Store.GetCached(k)
+}
+
+// Put refuses like a fenced store, so that another owner mints: the new value would travel with the old ones.
+func (s current) Put(p storage.Put) {
+	if err := s.ledger.Outdated(); err != nil {
+		p.Done(vclock.Object{}, fmt.Errorf("%w: %w", storage.ErrFenced, err))
+		return
+	}
+	s.Store.Put(p)
+}
+
+// doubtful reports whether the node's own records of a partition count for no read and no list.
+func (r *repair) doubtful(partition uint16) bool {
+	return r.ledger.Outdated() != nil || r.keeper.Unsure(partition)
+}
+
+// withhold returns why a request may not be sent.
+func (r *repair) withhold(kind transport.Kind) error {
+	if k := cluster.Kind(kind); k == cluster.KindMerge || k == cluster.KindItems {
+		return r.ledger.Outdated()
+	}
+	return nil
+}
+
+// giveAway returns an answer that has objects, or speaks for them.
+func (r *repair) giveAway(answer func() ([]byte, error)) ([]byte, error) {
+	defer r.grace.Hold().Release()
+	if err := r.ledger.Outdated(); err != nil {
+		return nil, err
+	}
+	payload, err := answer()
+	if err == nil {
+		err = r.ledger.Outdated()
+	}
+	return payload, err
+}
+
+// reverted takes the news that the store may show older versions of records. Among them may be reaped values.
+func (r *repair) reverted(partitions []uint16, all bool) {
+	if err := r.ledger.Reverted(partitions, all); err != nil {
+		r.doubts.log.Error("it could not be noted that records have to be sifted: a restart would forget it", "err", err)
+	}
+}

@@ -1,0 +1,115 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/datadir"
+	"cartwheel/internal/reap"
+	"cartwheel/ring"
+)
+
+const (
+	ledgerFile = "reaped.json"     // the reap numbers
+	censusFile = "tombstones.json" // their counts at the last orderly stop
+)
+
+// loadIfSound returns a small document that the node can do without: nothing if it is missing or damaged.
+func (n *Node) loadIfSound(name string) ([]byte, error) {
+	data, err := n.dir.Load(name)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, datadir.ErrDamaged) {
+		return nil, nil
+	}
+	return data, err
+}
+
+// openLedger makes the parts of reaping that the store tells of commits and damage, from its first moment on.
+func (n *Node) openLedger() error {
+	data, err := n.loadIfSound(ledgerFile)
+	if err != nil {
+		return fmt.Errorf("read the reap numbers: %w", err)
+	}
+	n.repair.ledger = reap.NewLedger(data, func(data []byte) error { return n.dir.Save(ledgerFile, data) })
+	n.repair.census = reap.NewCensus(n.props.ending)
+	return nil
+}
+
+// ending returns how the records of a key's bucket end.
+func (p *properties) ending(name string) (b reap.Bucket) {
+	if key, err := ring.ParseName(name); err == nil {
+		of := p.Set().Bucket(key.Type, key.Bucket)
+		if b.LastWins = of.Lossy(); of.TTLEver {
+			b.Bound = of.TTL
+		}
+	}
+	return b
+}
+
+// loadCensus reads the counts of the last orderly stop. Without them all partitions are read once.
+func (n *Node) loadCensus() error {
+	data, err := n.loadIfSound(censusFile)
+	if err != nil {
+		return fmt.Errorf("read the counts of tombstones: %w", err)
+	}
+	if !n.repair.census.Load(data, n.store.FormerRun()) {
+		n.repair.keeper.Rebuild()
+	}
+	return nil
+}
+
+func (n *Node) saveCensus() error {
+	data, err := n.repair.census.Save(n.run)
+	if err == nil {
+		err = n.dir.Save(censusFile, data)
+	}
+	if err != nil {
+		return fmt.Errorf("keep the counts of tombstones: %w", err)
+	}
+	return nil
+}
+
+func (n *Node) newReaper() *reap.Reaper {
+	r := &n.repair
+	return reap.New(reap.Config{
+		View: n.cluster, Call: n.askMember, Store: n.store, Census: r.census, Ledger: r.ledger, Grace: &r.grace,
+		Copies: misplaced{n}, Wait: r.throttle.Wait, SetAside: n.setAside,
+		After: n.cfg.ReapAfter, Now: n.cfg.Storage.Now, Logger: n.log,
+	})
+}
+
+// misplaced implements [reap.Copies].
+type misplaced struct{ n *Node }
+
+func (m misplaced) Elsewhere() (why string, passed uint64) {
+	var hints int64
+	for _, h := range m.n.store.Hints() {
+		hints += h.Count
+	}
+	switch strays, counted := m.n.repair.keeper.Strays(); {
+	case hints > 0:
+		why = fmt.Sprintf("keeps %d hints", hints)
+	case len(strays) > 0:
+		why = "has records that others own"
+	case !counted:
+		why = "counts its records"
+	}
+	return why, m.n.repair.passed.Load()
+}
+
+func (m misplaced) Unsure(partition uint16) bool { return m.n.repair.keeper.Unsure(partition) }
+
+func (m misplaced) Doubt(partition uint16, all bool) {
+	if all {
+		m.n.repair.damagedAll()
+		return
+	}
+	m.n.repair.keeper.MarkUnsure(partition)
+	m.n.repair.doubts.add(partition)
+}
+
+// Reaping returns what this node knows of its records that end.
+func (n *Node) Reaping() reap.Status { return n.repair.reaper.Status() }
+
+func (n *Node) setAside(items []cluster.Item) error { return nil }
