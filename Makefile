@@ -84,10 +84,10 @@ run: build ## build, then run a cluster of three nodes on this machine (ARGS='--
 test: ## every check and test; ends with go test's summary
 	@.ci/clean-tree $(MAKE) --no-print-directory check
 
-test-long: ## fuzzing for FUZZ_FOR each, the race detector on all unit tests, a million keys, 2,000 simulated histories
+test-long: ## fuzzing for FUZZ_FOR each, the race detector on all unit tests, a million keys, 4,000 simulated histories
 	@$(STEP) fuzz .ci/fuzz $(FUZZ_FOR)
 	@$(MAKE) --no-print-directory unit CARTWHEEL_SIM_FOR=10m CARTWHEEL_E2E_LONG=1 TEST_TIMEOUT=90m UNWATCHED=./internal/e2e HEAVY_TESTS=NoTest
-	@$(MAKE) --no-print-directory sim HISTORIES=2000
+	@$(MAKE) --no-print-directory sim HISTORIES=4000
 
 bench: build ## every R and W on three nodes of this machine, about 4 minutes (ARGS='--workload put')
 	@.ci/bench --workload mixed:0.5 --matrix all --for 15s --staleness $(ARGS)

@@ -31,7 +31,7 @@ func (h *History) Check(final map[ring.Key]vclock.Object) (bad []string, compare
 			bad = append(bad, h.emptied(key, ws, final[key])...)
 			continue
 		}
-		kept := accounted(ws, ids(final[key]), time.Time{})
+		kept := accounted(ws, h.orReaped(ws, ids(final[key])), time.Time{})
 		for _, w := range ws {
 			if !w.acked.IsZero() && !kept[w.id] && !h.excused(w) {
 				bad = append(bad, fmt.Sprintf("key %s: acknowledged and lost: %s", key.Key, w.story()))
@@ -47,7 +47,7 @@ func (h *History) Check(final map[ring.Key]vclock.Object) (bad []string, compare
 
 // missed returns what a read had to see and did not, and how many requests it was compared with.
 func (h *History) missed(writes []*write, reads []*read, r *read) (bad []string, compared int) {
-	found := accounted(writes, r.found, r.end)
+	found := accounted(writes, h.orReaped(writes, r.found), r.end)
 	for _, w := range writes {
 		if !w.meets(r) {
 			continue
@@ -74,8 +74,9 @@ func (h *History) missed(writes []*write, reads []*read, r *read) (bad []string,
 // emptied demands of a key where the last write wins what is left of the promise: something is there
 // if anything was acknowledged.
 func (h *History) emptied(key ring.Key, writes []*write, final vclock.Object) (bad []string) {
+	left := h.orReaped(writes, ids(final))
 	for _, w := range writes {
-		if len(final.Siblings) == 0 && !w.acked.IsZero() && !h.excused(w) {
+		if len(left) == 0 && !w.acked.IsZero() && !h.excused(w) {
 			bad = append(bad, fmt.Sprintf("key %s: nothing is there, and acknowledged was %s", key.Key, w.story()))
 		}
 	}

@@ -41,7 +41,10 @@ func keyOf(i int) ring.Key {
 func (s *session) run(until time.Time) {
 	for time.Now().Before(until) {
 		time.Sleep(time.Duration(s.rng.IntN(s.think)) * time.Millisecond)
-		s.ops++
+		if s.ops++; s.c.plan.reaps {
+			s.live()
+			continue
+		}
 		key := keyOf(s.rng.IntN(keys))
 		if s.rng.IntN(100) < 45 {
 			s.read(key)
@@ -121,26 +124,33 @@ func (s *session) write(key ring.Key) {
 	for i := range req.RequestID {
 		req.RequestID[i] = byte(s.rng.Uint32())
 	}
+	if req.RequestID.IsLasting() {
+		req.RequestID[0]++ // its record would stay for a day
+	}
 	kind := "blind write"
 	seen := map[vclock.RequestID]bool{}
 	if known := s.last[key]; known.context != nil && s.rng.IntN(5) > 0 {
 		kind = "write"
 		req.Context, seen = known.context, known.saw
-		if s.rng.IntN(6) == 0 {
+		if roll := s.rng.IntN(6); roll == 0 || s.c.plan.reaps && roll < 4 {
 			kind, req.Deleted = "delete", true
 		}
-	} else if s.rng.IntN(6) == 0 {
+	} else if !s.c.plan.reaps && s.rng.IntN(6) == 0 {
 		s.deleteAny(key, req.RequestID, o)
 		return
 	}
 	what := fmt.Sprintf("%s %x of %s (w=%d)", kind, req.RequestID[:4], s.name, o.W)
+	var life time.Duration
 	if !req.Deleted {
+		if life = s.lifetime(); life > 0 {
+			req.Expiry = time.Now().Add(life).UnixMilli()
+		}
 		req.Value = []byte(what)
 		if s.rng.IntN(60) == 0 {
 			req.Value = append(req.Value, make([]byte, 150<<10)...) // in chunks and, with siblings, in parts
 		}
 	}
-	w := s.h.begin(write{id: req.RequestID, key: key, seen: seen, start: time.Now(), what: what,
+	w := s.h.begin(write{id: req.RequestID, key: key, seen: seen, start: time.Now(), what: what, deleted: req.Deleted, life: life,
 		promise: promised(o, o.PW, o.W)})
 	s.insist(w, func(at int) bool {
 		var res quorum.PutResult
@@ -184,7 +194,7 @@ func (s *session) insist(w *write, put func(at int) bool) {
 	for range 1 + s.rng.IntN(3) {
 		at := s.rng.IntN(len(s.c.machines))
 		w.tries = append(w.tries, try{s.c.machines[at].name, time.Now()})
-		if put(at) {
+		if put(at) || s.c.plan.reaps {
 			return
 		}
 	}

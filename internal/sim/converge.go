@@ -16,6 +16,9 @@ import (
 // for a history.
 func configure(cfg *node.Config, p plan) {
 	cfg.Storage.MaxHintBytes = p.hintBytes
+	if cfg.ReapAfter = -1; p.reaps {
+		cfg.ReapAfter = reapAfter
+	}
 	cfg.AntiEntropy = antientropy.Config{Interval: 2 * time.Second, Pause: 300 * time.Millisecond, CallTimeout: 3 * time.Second}
 }
 
@@ -49,6 +52,6 @@ func unsure(n *node.Node) bool { return len(n.Repair().Unsure) > 0 }
 
 // work counts what a node did to bring copies together.
 func work(n *node.Node) Work {
-	s := n.Coordinator().Stats()
-	return Work{Hints: s.HintsSent, Repairs: s.ReadRepairs}
+	s, r := n.Coordinator().Stats(), n.Reaping()
+	return Work{Hints: s.HintsSent, Repairs: s.ReadRepairs, Reaped: r.Reaped, SetAside: r.SetAside}
 }

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cartwheel/quorum"
@@ -22,6 +23,8 @@ type write struct {
 	what    string    // for messages
 	tries   []try     // of its client, until it was acknowledged
 	again   time.Time // when its client last repeated it after that; zero: never
+	deleted bool
+	life    time.Duration // of its value; 0: for ever
 
 	// A delete without a context replaces whatever the node finds that does it.
 	any    bool
@@ -90,6 +93,8 @@ type dotKey struct {
 type History struct {
 	lossy  bool // the last write wins: siblings are dropped, and only they
 	owners int  // of each anchor
+	reaps  bool
+	aged   atomic.Bool // the clocks of all members were far ahead at once
 
 	mu        sync.Mutex
 	writes    map[vclock.RequestID]*write
@@ -101,7 +106,7 @@ type History struct {
 }
 
 func newHistory(p plan) *History {
-	return &History{lossy: p.lossy, owners: min(p.nodes, anchorCopies), writes: map[vclock.RequestID]*write{},
+	return &History{lossy: p.lossy, reaps: p.reaps, owners: min(p.nodes, anchorCopies), writes: map[vclock.RequestID]*write{},
 		dots: map[dotKey]vclock.RequestID{}}
 }
 

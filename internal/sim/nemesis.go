@@ -75,7 +75,9 @@ func (x *nemesis) run(until time.Time, split time.Duration) {
 	}
 	for time.Now().Before(until) {
 		time.Sleep(time.Duration(200+x.rng.IntN(3000)) * time.Millisecond)
-		x.strike()
+		if x.strike(); x.plan.reaps {
+			x.allowReaping()
+		}
 	}
 	x.mend()
 }

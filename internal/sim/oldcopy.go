@@ -21,6 +21,9 @@ func (x *nemesis) restoreCopy() bool {
 	x.lost = true
 	m, rng, between, down := x.c.machines[i], x.fork(), time.Second+x.seconds(8), x.seconds(3)
 	whole := rng.IntN(2) == 0
+	if x.plan.reaps {
+		whole, between = true, between+8*time.Second // time for some rounds
+	}
 	x.log("%s gets a copy of its directory of now in %v, with its objects: %v", m.host, between, whole)
 	x.wg.Go(func() {
 		defer x.release(i)

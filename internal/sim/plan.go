@@ -26,6 +26,7 @@ type plan struct {
 	nval      int           // of the bucket that clients write to
 	lossy     bool          // the last write wins there
 	tenants   bool          // buckets get other properties when they are first written to
+	reaps     bool          // records of keys that have ended go at once; else never
 	pageCache uint          // a bit for each machine: with durability=os, it acknowledges what a power cut takes
 }
 
@@ -57,8 +58,14 @@ func newPlan(seed uint64, rng *rand.Rand) plan {
 		// Machines die for good, unless the page cache of another one has the only other copy.
 		p.losses = p.pageCache == 0 && min(p.nodes, p.nval) > 1
 	}
+	if seed >= firstReapingSeed && seed%2 == 1 {
+		p.reaps, p.span, p.think = true, p.span+5*time.Second, 2*p.think+400
+	}
 	return p
 }
+
+// firstReapingSeed is above the seeds of the older regressions. From here on the odd seeds reap.
+const firstReapingSeed = 10_000
 
 // vary makes about half of the clusters unlike the usual one.
 func (p *plan) vary(rng *rand.Rand) {
@@ -120,7 +127,7 @@ func (p plan) copies(key ring.Key) int {
 
 // shows reports whether a reader is shown a value of the object.
 func (p plan) shows(o vclock.Object) bool {
-	if p.lossy {
+	if o = o.At(time.Now()); p.lossy {
 		winner, ok := o.Winner()
 		return ok && !winner.Deleted
 	}
@@ -151,6 +158,9 @@ func (p plan) String() string {
 	}
 	if p.nval != 3 {
 		text += fmt.Sprintf(", n_val %d", p.nval)
+	}
+	if p.reaps {
+		text += ", reaping"
 	}
 	if p.tenants {
 		text += ", new buckets change"

@@ -12,13 +12,16 @@ import (
 
 // Work counts what nodes did to bring copies together.
 type Work struct {
-	Hints   uint64 // sent to fallbacks for owners that were away
-	Repairs uint64 // objects sent to stale replicas by reads
+	Hints            uint64 // sent to fallbacks for owners that were away
+	Repairs          uint64 // objects sent to stale replicas by reads
+	Reaped, SetAside uint64 // records
 }
 
 func (w *Work) add(v Work) {
 	w.Hints += v.Hints
 	w.Repairs += v.Repairs
+	w.Reaped += v.Reaped
+	w.SetAside += v.SetAside
 }
 
 // sure reports whether every node votes in all its partitions.
@@ -33,7 +36,7 @@ func (c *Cluster) sure() bool {
 
 // allKeys returns the keys that clients write, and the anchors.
 func allKeys() (list []ring.Key) {
-	for i := range keys {
+	for i := range max(keys, mortalKeys) {
 		list = append(list, keyOf(i))
 	}
 	for i := range namedKeys {
@@ -112,6 +115,9 @@ func (c *Cluster) whole(h *History) (_ map[ring.Key]vclock.Object, why string) {
 				return nil, fmt.Sprintf("key %s: owners %d and %d differ:\n%+v\n%+v", key.Key, copies[0].Member, cp.Member,
 					copies[0].Object.Clock, cp.Object.Clock)
 			}
+		}
+		if why := c.plan.unreaped(key, copies[0].Object); why != "" {
+			return nil, fmt.Sprintf("%s: %+v", why, n.Reaping())
 		}
 		final[key] = seen(key, copies[0].Object)
 	}

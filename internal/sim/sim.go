@@ -58,9 +58,9 @@ func (o Outcome) String() string {
 		faults = append(faults, fmt.Sprintf("%s %d", name, o.Faults[name]))
 	}
 	return fmt.Sprintf("%d operations, %d acknowledged writes, %d pairs compared, %d lists (%d more failed), "+
-		"%d writes repeated (%d when replaced), %d hints, %d repairs, %d more rings; faults: %s",
+		"%d writes repeated (%d when replaced), %d hints, %d repairs, %d records reaped, %d set aside, %d more rings; faults: %s",
 		o.Operations, o.Acknowledged, o.Compared, o.Listed, o.NotListed, o.Repeated, o.Revivable, o.Work.Hints,
-		o.Work.Repairs, o.Rings, strings.Join(faults, ", "))
+		o.Work.Repairs, o.Work.Reaped, o.Work.SetAside, o.Rings, strings.Join(faults, ", "))
 }
 
 // Run runs one history inside the bubble of t and reports every violation as an error.
@@ -85,6 +85,11 @@ func Run(t *testing.T, seed uint64) Outcome {
 		ctx, stop := context.WithCancel(context.Background())
 		defer stop()
 		go c.tellRings(ctx, note)
+	}
+	if p.reaps {
+		stop := make(chan struct{})
+		defer close(stop)
+		go c.watchClocks(h, stop)
 	}
 	r := &run{c: c, h: h, note: note, out: Outcome{Faults: map[string]int{}}}
 	r.lister = &lister{c: c, h: r.h, rng: rand.New(rand.NewPCG(seed, 4))}
@@ -142,7 +147,9 @@ func (r *run) round(i int, rng *rand.Rand) bool {
 		wg.Go(func() { s.run(until) })
 		defer func() { r.out.Operations += s.ops - ops }()
 	}
-	wg.Go(func() { r.shopper.run(until) })
+	if !c.plan.reaps {
+		wg.Go(func() { r.shopper.run(until) })
+	}
 	wg.Go(func() { r.lister.run(until) })
 	if c.plan.spare > 0 {
 		wg.Go(func() { x.visit(until) })
@@ -150,6 +157,9 @@ func (r *run) round(i int, rng *rand.Rand) bool {
 	wg.Go(func() { r.tenants.run(until) })
 	wg.Go(func() { x.run(until, split) })
 	wg.Wait()
+	if c.plan.reaps {
+		c.setClocksRight()
+	}
 	r.note("all mended")
 	if c.plan.spare > 0 && !c.finish() {
 		return false

@@ -63,7 +63,10 @@ func TestHistories(t *testing.T) {
 	if testing.Short() {
 		t.Skip("simulated histories take their time; not with -short")
 	}
-	first := uint64(time.Now().UnixNano())
+	first, step := uint64(time.Now().UnixNano())&^1, uint64(1)
+	if os.Getenv("CARTWHEEL_SIM_REAPING") != "" {
+		first, step = first+1, 2 // only the histories that reap
+	}
 	t.Logf("first seed %d", first)
 	began := time.Now()
 	enough := func(histories int64) bool {
@@ -91,7 +94,7 @@ func TestHistories(t *testing.T) {
 						next.Add(-1)
 						return
 					}
-					out := history(t, first+uint64(i))
+					out := history(t, first+step*uint64(i))
 					mu.Lock()
 					total.add(out)
 					mu.Unlock()
@@ -105,7 +108,10 @@ func TestHistories(t *testing.T) {
 	}
 	t.Attr("histories", histories)
 	t.Logf("%s from seed %d: %v", histories, first, total)
-	if total.Acknowledged == 0 || total.Compared == 0 || total.Listed <= total.NotListed/10 || total.Repeated == 0 {
+	if total.Acknowledged == 0 || total.Compared == 0 || total.Listed <= total.NotListed/10 || total.Repeated == 0 && step == 1 {
 		t.Error("no write was acknowledged or repeated in any history, no read came after one, or hardly a list was complete: nothing was tried")
+	}
+	if next.Load() >= 10 && total.Work.Reaped == 0 {
+		t.Error("no record was reaped in any history")
 	}
 }
