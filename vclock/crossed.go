@@ -3,6 +3,7 @@ package vclock
 import (
 	"bytes"
 	"cmp"
+	"slices"
 )
 
 // Where the last write wins, a put replaces whatever its replica has. Two requests that are both minted twice can then
@@ -13,7 +14,7 @@ import (
 //	Merge of the two              nothing
 //
 // No lawful merge can keep a value here. So a replica that merges crossed copies mints the later value anew, and everybody
-// else hands on the copy that has this value.
+// else hands this value on under its old dot.
 
 // crossed reports whether both copies have siblings and their merge m has none.
 func crossed(a, b, m Object) bool {
@@ -21,23 +22,35 @@ func crossed(a, b, m Object) bool {
 }
 
 // wroteLater reports whether a has a later winner than b. The request decides before the dot, since a value keeps its
-// request when it is minted anew.
+// request when it is minted anew. Any winner is later than none.
 func wroteLater(a, b Object) bool {
 	s, _ := a.Winner()
 	t, _ := b.Winner()
 	return cmp.Or(cmp.Compare(s.Time, t.Time), bytes.Compare(s.RequestID[:], t.RequestID[:]), s.Dot.Compare(t.Dot)) > 0
 }
 
+// beyond returns o without the siblings whose dots c covers.
+func (o Object) beyond(c Clock) Object {
+	o.Siblings = slices.DeleteFunc(slices.Clone(o.Siblings), func(s Sibling) bool { return c.Covers(s.Dot) })
+	return o
+}
+
 // MergeOrLater is [Merge] for callers that cannot mint, such as a read. Of two copies whose values have replaced each other
-// it returns the one with the later write.
+// it keeps the later write. The clocks join all the same, so that a third copy brings nothing back.
 func MergeOrLater(a, b Object) (m Object, changed bool) {
-	switch m, changed = Merge(a, b); {
-	case !crossed(a, b, m):
+	if m, changed = Merge(a, b); !crossed(a, b, m) {
 		return m, changed
-	case wroteLater(a, b):
-		return a, false
 	}
-	return b, true
+	// A value that was replaced under its very dot is the last choice. If it has no request, it would escape under a new dot
+	// from whatever has replaced it.
+	x, y := a.beyond(b.Clock), b.beyond(a.Clock)
+	if len(x.Siblings)+len(y.Siblings) == 0 {
+		x, y = a, b
+	}
+	if m.Siblings = y.Siblings; wroteLater(x, y) {
+		m.Siblings = x.Siblings
+	}
+	return m, !m.Equal(a)
 }
 
 // MergeOrMint is [Record.Merge] for a replica. If the values of the two copies have replaced each other, the later one stays
