@@ -63,7 +63,6 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x.ResponseWriter, x.start, x.head = w, time.Now(), r.Method == http.MethodHead
 	x.unread = unwanted(r)
 	defer x.finish(r)
-	x.protect()
 	r, err := canonical(r)
 	if err != nil {
 		x.refuse(bad(badPath, err.Error()))

@@ -31,11 +31,19 @@ type exchange struct {
 	status  int       // 0 until the header is written
 	head    bool      // a HEAD request: headers alone
 	old     bool      // the path is an old one, and so are those of the answer
+	inert   bool      // the answer is a value that needs no policy
 	packing packing   // of the value
 	notes   string    // what the receipt says beside the levels, each with a space before it
 	unread  io.Reader // the body, if the rest of it is to be read and dropped before the answer
 	taken   int64     // bytes of api.bodies
 	held    int64     // bytes of api.answers
+	last    spelledReceipt
+}
+
+// spelledReceipt is a receipt with its text. It outlives its request, as the next one mostly has the same.
+type spelledReceipt struct {
+	of   quorum.Receipt
+	text string
 }
 
 // finish counts the request and gives x back. It logs a panic, and answers if nothing was sent yet. The process lives on:
@@ -61,28 +69,24 @@ func (x *exchange) finish(r *http.Request) {
 	x.release()
 }
 
-// release gives x back, empty but for its map.
+// release gives x back, empty but for its map and its last receipt.
 func (x *exchange) release() {
 	vars := x.match.Vars
 	clear(vars)
-	*x = exchange{api: x.api, match: mux.RouteMatch{Vars: vars}}
+	*x = exchange{api: x.api, match: mux.RouteMatch{Vars: vars}, last: x.last}
 	x.api.exchanges.Put(x)
 }
 
 // WriteHeader notes the first status and passes it on, once the request has come to its end.
 func (x *exchange) WriteHeader(status int) {
 	x.dropBody()
-	if x.status == 0 {
-		x.status = status
-	}
+	x.begin(status)
 	x.ResponseWriter.WriteHeader(status)
 }
 
 // Write notes that the answer has begun and passes b on.
 func (x *exchange) Write(b []byte) (int, error) {
-	if x.status == 0 {
-		x.status = http.StatusOK
-	}
+	x.begin(http.StatusOK)
 	return x.ResponseWriter.Write(b)
 }
 
@@ -198,28 +202,30 @@ func (a *API) failed(op op, err error, receipt quorum.Receipt, written bool) (*f
 
 // attest puts a receipt into the header of an answer that has few others.
 func (x *exchange) attest(r quorum.Receipt) {
-	h := headers{h: x.Header(), notes: x.notes}
+	h := headers{h: x.Header(), notes: x.notes, last: &x.last}
 	h.receipt(r)
 }
 
 const policyHeader = "Content-Security-Policy"
 
-// protection are headers of every answer. Values are whatever a writer sent: opened in a browser they are shown, but no
+// These protect every answer. Values are whatever a writer sent: opened in a browser they are shown, but no
 // script runs, nothing is loaded, and they are not of the node's origin. Nor is text taken for a page. Values of inert
 // types go without the first.
-var protection = [...]struct {
-	name  string
-	value []string
-}{
-	{policyHeader, []string{"default-src 'none'; style-src 'unsafe-inline'; sandbox"}},
-	{"X-Content-Type-Options", []string{"nosniff"}},
-}
+var (
+	sandbox = []string{"default-src 'none'; style-src 'unsafe-inline'; sandbox"}
+	nosniff = []string{"nosniff"}
+)
 
-// protect gives an answer its headers. It comes first, so that a page of the node's own can say something else.
-func (x *exchange) protect() {
+// begin notes the first status and protects the answer. A page of the node's own keeps the policy that it has set.
+func (x *exchange) begin(status int) {
+	if x.status != 0 {
+		return
+	}
+	x.status = status
 	h := x.Header()
-	for i := range protection {
-		h[protection[i].name] = protection[i].value
+	h["X-Content-Type-Options"] = nosniff
+	if !x.inert && len(h[policyHeader]) == 0 {
+		h[policyHeader] = sandbox
 	}
 }
 
@@ -239,10 +245,11 @@ type headers struct {
 	h      http.Header
 	values []string
 	notes  string // for the receipt
+	last   *spelledReceipt
 }
 
 func newHeaders(x *exchange) headers {
-	return headers{h: x.Header(), values: make([]string, 0, 10), notes: x.notes}
+	return headers{h: x.Header(), values: make([]string, 0, 8), notes: x.notes, last: &x.last}
 }
 
 func (s *headers) set(name, value string) {
@@ -253,9 +260,13 @@ func (s *headers) set(name, value string) {
 
 // receipt says what was met; nothing if the request did not get as far as its owners.
 func (s *headers) receipt(r quorum.Receipt) {
-	if r.N > 0 {
-		s.set("X-Cartwheel-Receipt", receiptText(r)+s.notes)
+	if r.N <= 0 {
+		return
 	}
+	if s.last.of != r {
+		*s.last = spelledReceipt{r, receiptText(r)}
+	}
+	s.set("X-Cartwheel-Receipt", s.last.text+s.notes)
 }
 
 func receiptText(r quorum.Receipt) string {

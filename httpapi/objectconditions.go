@@ -33,7 +33,7 @@ func conditional(method string, h http.Header) bool {
 
 // readStatus returns 412, 304, or 0 when nothing speaks against answering a read of an
 // object that exists.
-func readStatus(h http.Header, v validators, now time.Time) int {
+func readStatus(h http.Header, v validators, now func() time.Time) int {
 	if tags := header(h, "If-Match"); tags != "" {
 		if !listed(tags, v.etag) {
 			return http.StatusPreconditionFailed
@@ -48,7 +48,7 @@ func readStatus(h http.Header, v validators, now time.Time) int {
 		}
 		return 0 // RFC 9110: If-Modified-Since is not looked at beside it
 	}
-	if since, ok := httpTime(h, "If-Modified-Since"); ok && !since.After(now) && !v.modified.After(since) {
+	if since, ok := httpTime(h, "If-Modified-Since"); ok && !since.After(now()) && !v.modified.After(since) {
 		return http.StatusNotModified
 	}
 	return 0

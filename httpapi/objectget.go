@@ -67,7 +67,7 @@ func (x *exchange) show(r *http.Request, v *view, vtag optional[string]) *failur
 	if x.packing != unpacked {
 		validators.sent = gzipTag(etag)
 	}
-	switch status := readStatus(r.Header, validators, time.Now()); {
+	switch status := readStatus(r.Header, validators, time.Now); {
 	case status == http.StatusNotModified:
 		h := newHeaders(x)
 		h.receipt(v.receipt)

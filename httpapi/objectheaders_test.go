@@ -124,7 +124,7 @@ func TestConditions(t *testing.T) {
 			return r
 		}
 		got := []int{
-			readStatus(request("GET").Header, there, at.Add(time.Minute)),
+			readStatus(request("GET").Header, there, at.Add(time.Minute).UTC),
 			writeStatus(request("PUT"), there), writeStatus(request("PUT"), deleted), writeStatus(request("POST"), there),
 			writeStatus(request("DELETE"), there), writeStatus(request("DELETE"), validators{}),
 		}
@@ -142,7 +142,7 @@ func TestDateBesideTag(t *testing.T) {
 	for tags, want := range map[string]int{`"e"`: 0, `"x"`: 412} {
 		h := http.Header{"If-Match": {tags}, "If-Unmodified-Since": {httpDate(at.Add(-time.Hour))}}
 		r := &http.Request{Method: "PUT", Header: h}
-		if read, write := readStatus(h, there, at), writeStatus(r, there); read != want || write != want {
+		if read, write := readStatus(h, there, at.UTC), writeStatus(r, there); read != want || write != want {
 			t.Errorf("If-Match: %s beside an older date: %d, %d, want %d", tags, read, write, want)
 		}
 	}

@@ -105,7 +105,7 @@ func FuzzConditions(f *testing.F) {
 				for _, v := range []validators{there, zipped, {}} {
 					got := writeStatus(r, v)
 					if method == "GET" {
-						got = readStatus(h, v, at)
+						got = readStatus(h, v, at.UTC)
 					}
 					allowed := []int{0, 304, 412, 409, 404}
 					if name == "Other" || !conditional(method, r.Header) && method != "GET" {

@@ -80,9 +80,20 @@ func (v *view) validators() validators {
 	return validators{exists: true, etag: v.etag(), others: v.resolvedTags(), modified: v.modified(), context: v.context}
 }
 
+// httpDate is t.Format(http.TimeFormat), which would parse its layout for every answer.
 func httpDate(t time.Time) string {
-	var b [len(http.TimeFormat)]byte
-	return string(t.AppendFormat(b[:0], http.TimeFormat))
+	year, month, day := t.Date()
+	if year < 0 || year > 9999 {
+		return t.Format(http.TimeFormat)
+	}
+	hour, minute, second := t.Clock()
+	b := []byte(http.TimeFormat) // Mon, 02 Jan 2006 15:04:05 GMT
+	copy(b[0:3], t.Weekday().String())
+	copy(b[8:11], month.String())
+	for _, f := range [...]struct{ at, n int }{{5, day}, {12, year / 100}, {14, year % 100}, {17, hour}, {20, minute}, {23, second}} {
+		b[f.at], b[f.at+1] = byte('0'+f.n/10), byte('0'+f.n%10)
+	}
+	return string(b)
 }
 
 // meta returns the value of the first pair with that name, "" without one.
@@ -119,9 +130,7 @@ func (x *exchange) value(status int, v *view, s *vclock.Sibling, etag string) *f
 		}
 	}
 	h := newHeaders(x)
-	if isInert(typeOf(s)) {
-		delete(h.h, policyHeader)
-	}
+	x.inert = isInert(typeOf(s))
 	h.receipt(v.receipt)
 	h.set("X-Riak-Vclock", v.context)
 	h.set("ETag", etag)

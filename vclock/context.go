@@ -29,7 +29,8 @@ func EncodeContext(c Clock, bind uint64) string {
 	b = binary.BigEndian.AppendUint64(b, bind)
 	b = appendClock(b, c)
 	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
-	return base64.StdEncoding.EncodeToString(b)
+	var text [256]byte // most contexts fit, and then only the string is allocated
+	return string(base64.StdEncoding.AppendEncode(text[:0], b))
 }
 
 var (

@@ -17,7 +17,10 @@ type deadline struct {
 	set     func(time.Time) error // sets that of the socket
 }
 
-func (d *deadline) passed() bool { return !d.want.IsZero() && time.Until(d.want) <= 0 }
+// passed needs no clock for the first second of 1970, with which net/http ends the watch of every request.
+func (d *deadline) passed() bool {
+	return !d.want.IsZero() && (d.want.Unix() <= 1 || time.Until(d.want) <= 0)
+}
 
 // change makes t the deadline, also of reads or writes that wait already.
 func (d *deadline) change(t time.Time) error {
