@@ -1,0 +1,100 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestPlantedBugsOfDeletes leaves out one rule at a time, and wants the test of that rule to fail.
+func TestPlantedBugsOfDeletes(t *testing.T) {
+	if !Long() {
+		t.Skip("it builds the tests anew for each bug; make test-long runs it")
+	}
+	const round, serve = "internal/reap/round.go", "internal/reap/serve.go"
+	for _, bug := range []struct {
+		name, test string
+		edits      []Edit
+	}{
+		{"hints looked for once", "TestReapingLooksForHintsTwice", []Edit{{round, "after[i].Passed != before[i].Passed", "false"}}},
+		{"no grace period", "TestReapingWaitsForARequestThatStandsStill", []Edit{{serve, "r.cfg.Grace.Wait(ctx)", "ctx.Err()"}}},
+		{"without the word of one member", "TestReapingWaitsForAHintHolder", []Edit{{round, "		w := &words[i]\n", `		w := &words[i]
+			if k := "\x07default\x01bk"; !x.view.Ring.Owns(i, x.view.Ring.Partition(k), 0) {
+				w.Cutoff = x.cutoff()
+				return nil
+			}
+`}}},
+		{"reap number ignored", "TestOldDirectoryBringsNothingBack", []Edit{{"internal/reap/ledger.go", "if l.outdated.Load() {", "if false {"}}},
+		{"expiry judged by the leader only", "TestReapingWaitsForTheSlowestClock", []Edit{{round, "min(cutoff, w.Cutoff)", "max(cutoff, w.Cutoff)"}}},
+	} {
+		t.Run(bug.name, func(t *testing.T) {
+			overlay, err := lab.Overlay(bug.test, bug.edits...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			test := exec.CommandContext(t.Context(), "go", "test", "-trimpath", "-tags", "nethttpomithttp2", "-vet=off",
+				"-overlay", overlay, "-run", "^"+bug.test+"$", "./node")
+			test.Dir, test.Env = lab.Root, append(os.Environ(), "CGO_ENABLED=0")
+			out, err := test.CombinedOutput()
+			_, failure, failed := strings.Cut(string(out), "--- FAIL: "+bug.test)
+			if !failed {
+				t.Fatalf("%s does not find it: %v\n%s", bug.test, err, out)
+			}
+			t.Logf("%.300s", failure)
+		})
+	}
+}
+
+// TestReapUnderLoad drops a bucket of a million keys while 32 clients read and write another one. No request may fail, and
+// all tombstones have to go. How long that takes and what it costs the clients, the figures say.
+func TestReapUnderLoad(t *testing.T) {
+	if !Long() {
+		t.Skip("it measures, and needs the machine to itself; make test-long runs it")
+	}
+	const keys = 1_000_000
+	nodes, file := lab.Cluster(t, 3), filepath.Join(t.TempDir(), "doomed.csv")
+	rows := []byte("id,text\n")
+	for i := range keys {
+		rows = fmt.Appendf(rows, "k%d,%080d\n", i, i)
+	}
+	if err := os.WriteFile(file, rows, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	start := func(args ...string) *Process {
+		return lab.Start(t, Command{Args: append(args, "--endpoint", "http://"+nodes[0].HTTP)})
+	}
+	finish := func(p *Process) {
+		if code := p.Wait(t, 3*inWhole); code != 0 {
+			t.Fatalf("exit code %d: %s", code, p.Stderr.String())
+		}
+	}
+	finish(start("load", "doomed", file, "--key", "id"))
+	clients := newSteadyLoad(t, nodes, 50_000)
+	clients.during(t, times(2)) // the stores compact what has filled them
+	calm := clients.during(t, times(3))
+
+	drop := start("bucket", "drop", "doomed", "--yes")
+	deleting := clients.during(t, drop.Running)
+	finish(drop)
+	deleted := time.Now()
+	waiting := clients.during(t, func() bool { return nodes[0].Metric(t, "cartwheel_tombstones_reaped_total") == 0 })
+	reaping := clients.during(t, func() bool {
+		return slices.ContainsFunc(nodes, func(n *Node) bool { return n.Metric(t, "cartwheel_tombstones") > 0 })
+	})
+	t.Attr("reaped", fmt.Sprint(time.Since(deleted).Round(time.Second), " after the last delete"))
+	t.Attr("calm", calm.beside(calm))
+	t.Attr("deleting", deleting.beside(calm))
+	t.Attr("waiting", waiting.beside(calm))
+	t.Attr("reaping", reaping.beside(calm))
+	t.Attr("afterwards", clients.during(t, times(3)).beside(calm))
+	for _, n := range nodes {
+		if got := n.Metric(t, "cartwheel_tombstones_reaped_total"); got < keys {
+			t.Errorf("%s has reaped %.0f records", n.Name, got)
+		}
+	}
+}
