@@ -83,6 +83,7 @@ func TestLists(t *testing.T) {
 		everywhere(nodes...)
 		p.await("it to be sure", func() bool { return nodes[1].Whole() })
 
+		nodes[0].setProps(http.StatusNoContent, "narrow", `{"n_val":1}`)
 		nodes[2].stop()
 		everywhere(nodes[:2]...) // not seen to be gone yet
 		p.await("it to be seen gone", func() bool { return !nodes[0].View().Alive[nodes[2].View().Self] })
@@ -90,7 +91,7 @@ func TestLists(t *testing.T) {
 
 		// With one owner per partition, those of the two others cannot be listed.
 		nodes[1].repair.keeper.MarkAllUnsure()
-		q := listing.Query{Bucket: "b", N: 1}
+		q := listing.Query{Bucket: "narrow", N: 1}
 		_, err := nodes[0].list(q, nil)
 		var lack *listing.IncompleteError
 		if !errors.As(err, &lack) || len(lack.Partitions) == 0 || len(lack.Partitions) >= 16 || lack.Of != 16 {
