@@ -12,15 +12,17 @@ import (
 // For example, n3 alone has "milk", and n4 is to take the place of n3. The read has sent "milk" to n2. A read of n1 and n4
 // would miss it in the next version of the ring.
 func (c *Coordinator) confirm(ctx context.Context, r *GetRequest, g *get) (GetResult, error) {
-	// The read itself has ended. If the ring has changed since, others are to be asked, in the time that is left.
-	if err := c.begin(&g.core.route); err == errOtherRing {
+	// Calls of the read may still be under way, and the last one releases the hold in its route. So this request has a copy.
+	at := g.core.route
+	// The read has its answer. If the ring has changed since, others are to be asked, in the time that is left.
+	if err := c.begin(&at); err == errOtherRing {
 		again := *r
 		again.Timeout = g.core.deadline - c.peers.now()
 		return c.get(ctx, &again)
 	} else if err != nil {
 		return GetResult{}, err
 	}
-	err := c.storeInOther(ctx, g)
+	err := c.storeInOther(ctx, g, &at)
 	c.stats.count(err)
 	if err != nil {
 		return GetResult{Receipt: g.result.Receipt}, err
@@ -30,14 +32,14 @@ func (c *Coordinator) confirm(ctx context.Context, r *GetRequest, g *get) (GetRe
 
 // storeInOther brings what a read has found to the owners in the other placement, and returns nil when as many have it as
 // the levels of the read ask for. It ends the request that confirm has begun.
-func (c *Coordinator) storeInOther(ctx context.Context, g *get) error {
+func (c *Coordinator) storeInOther(ctx context.Context, g *get, at *route) error {
 	owners := len(g.core.route.other.owners)
 	// The request ends with its answer or with the last reply, whichever comes later.
 	var open atomic.Int64
 	open.Store(int64(owners) + 1)
 	end := func() {
 		if open.Add(-1) == 0 {
-			c.end(&g.core.route)
+			c.end(at)
 		}
 	}
 	defer end()
