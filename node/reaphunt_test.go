@@ -5,11 +5,14 @@ package node
 import (
 	"context"
 	"net/http"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"cartwheel/ring"
+	"cartwheel/storage"
+	"cartwheel/vclock"
 )
 
 // While owners change, such a read begins a second request. A call of the first one may still be under way.
@@ -42,5 +45,48 @@ func TestConfirmedReadLeavesNoHold(t *testing.T) {
 		}
 		nodes[0].want(http.StatusNoContent, "POST", "/cluster/change/resume", "")
 		work.Wait()
+	})
+}
+
+// neighbours returns other keys of the partition of key k.
+func (m *machine) neighbours(n int) []string {
+	return slices.DeleteFunc(keysOf("k", 5000), func(key string) bool { return m.keyOf(key).Partition != m.keyOf("k").Partition })[:n]
+}
+
+// uncover makes the store show an older object of key k, as a damaged block does.
+func (m *machine) uncover(older vclock.Object) {
+	defer m.repair.grace.Hold().Release()
+	k, done := m.keyOf("k"), make(chan error, 1)
+	m.repair.reverted([]uint16{k.Partition}, false)
+	m.store.Drop(storage.Drop{Key: k, Digest: m.copy("k").Digest(), Done: func(_ bool, err error) { done <- err }})
+	must(m.p.t, <-done)
+	m.receive("k", "", older)
+	m.repair.damaged(storage.Key{Partition: k.Partition, Name: "(a block)"})
+}
+
+// The witnesses still have the tombstone when they are asked, so the value is not set aside. Then they must keep it.
+func TestWitnessKeepsTheTombstoneThatItHasShown(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes, value := p.storedOnce()
+		// A page of five records waits for the throttle when it is dropped, and not before.
+		keys := nodes[0].neighbours(4)
+		for _, key := range keys {
+			nodes[0].put(key, "v")
+		}
+		var work sync.WaitGroup
+		for _, m := range nodes {
+			for range int(m.repair.throttle.Rate()) * 6 / 32 {
+				work.Go(func() { _ = m.repair.throttle.Wait(t.Context(), 32) })
+			}
+		}
+		nodes[0].delete(append(keys, "k")...)
+		p.await("the proof", func() bool { return nodes[0].repair.ledger.Latest() > 0 })
+		time.Sleep(200 * time.Millisecond)
+		nodes[0].wantRecord("k", "its throttle is busy")
+		nodes[1].uncover(value)
+		work.Wait()
+		time.Sleep(someRounds)
+		nodes[0].want(http.StatusNotFound, "GET", "/buckets/b/keys/k", "")
+		p.reaped(nodes, "k")
 	})
 }

@@ -140,7 +140,7 @@ func (r *Reaper) dropLapsed(ctx context.Context, v *cluster.View) error {
 			return err
 		}
 		for page := range slices.Chunk(f.records, pageRecords) {
-			if err := r.drop(ctx, f.partition, page); err != nil {
+			if err := r.drop(ctx, f.partition, page, never); err != nil {
 				return err
 			}
 		}
@@ -149,10 +149,16 @@ func (r *Reaper) dropLapsed(ctx context.Context, v *cluster.View) error {
 	return nil
 }
 
-// drop deletes own records that have not changed, and waits for the store.
-func (r *Reaper) drop(ctx context.Context, partition uint16, page []record) (err error) {
+// drop deletes own records that have not changed, and waits for the store. number is that of the round, or never for
+// records that need none.
+func (r *Reaper) drop(ctx context.Context, partition uint16, page []record, number uint64) (err error) {
 	if err := r.cfg.Wait(ctx, len(page)/dropsPerMove); err != nil {
 		return err
+	}
+	r.dropping.RLock()
+	defer r.dropping.RUnlock()
+	if number <= r.void {
+		return errors.New("a member has sifted its records or was restarted since the proof")
 	}
 	done := make(chan error, len(page))
 	for _, rec := range page {

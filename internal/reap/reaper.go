@@ -58,6 +58,9 @@ type Reaper struct {
 	reaped, setAside atomic.Uint64
 	tookPart         atomic.Bool // this process has promised a round
 
+	dropping sync.RWMutex // shared while a page of a round is dropped
+	void     uint64       // rounds up to this number drop nothing here any more
+
 	mu      sync.Mutex
 	failure string // of the last round or sifting; "" if that went well
 }
@@ -71,7 +74,7 @@ func New(cfg Config) *Reaper {
 		cfg.Now = time.Now
 	}
 	cfg.Ledger.Promised(cfg.Store.ReapNumber())
-	return &Reaper{cfg: cfg, rests: map[uint16]rest{}}
+	return &Reaper{cfg: cfg, rests: map[uint16]rest{}, void: cfg.Store.ReapNumber()}
 }
 
 // Run reaps and sifts until ctx ends. It is called once, when there is a ring, and returns nil.

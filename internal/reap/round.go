@@ -19,8 +19,9 @@ const answerWithin = 30 * time.Second
 // round is one attempt to prove that some records may go.
 type round struct {
 	*Reaper
-	view *cluster.View
-	roll []word // by member
+	view   *cluster.View
+	roll   []word // by member
+	number uint64 // from the promise on
 }
 
 // lead runs a round if records are due. more says that another round is worth while at once.
@@ -87,8 +88,8 @@ func (x *round) prove(ctx context.Context, partitions []uint16) error {
 	if _, err := x.take(ctx, step{Step: stepDrain}); err != nil {
 		return err
 	}
-	number := nextNumber(before)
-	after, err := x.take(ctx, step{Step: stepPromise, Number: number})
+	x.number = nextNumber(before)
+	after, err := x.take(ctx, step{Step: stepPromise, Number: x.number})
 	if err != nil {
 		return err
 	}
@@ -98,7 +99,7 @@ func (x *round) prove(ctx context.Context, partitions []uint16) error {
 			return fmt.Errorf("member %s has handed writes over meanwhile", x.view.Ring.Members()[i].Name)
 		}
 	}
-	if _, err := x.take(ctx, step{Step: stepNote, Number: number, Partitions: partitions}); err != nil {
+	if _, err := x.take(ctx, step{Step: stepNote, Number: x.number, Partitions: partitions}); err != nil {
 		return err
 	}
 	// A member that starts with an old directory after this hears the number from whomever it meets.
@@ -158,7 +159,7 @@ func (x *round) keepVouched(ctx context.Context, f *found, cutoff int64) error {
 // dropEverywhere has the owners drop page after page. They do it at the same time, or an exchange would hand it back.
 func (x *round) dropEverywhere(ctx context.Context, f *found) error {
 	for records := range x.pages(f.records) {
-		if _, err := x.askOwners(ctx, cluster.KindReapDrop, page{ownersOf(x.view), f.partition, 0, records}); err != nil {
+		if _, err := x.askOwners(ctx, cluster.KindReapDrop, page{ownersOf(x.view), f.partition, x.number, records}); err != nil {
 			return err
 		}
 	}

@@ -47,7 +47,7 @@ func (r *Reaper) Serve(ctx context.Context, kind cluster.Kind, question []byte) 
 	case kind == cluster.KindReapVouch:
 		return r.vouch(ctx, p)
 	case kind == cluster.KindReapDrop:
-		return nil, r.drop(ctx, p.partition, p.records)
+		return nil, r.drop(ctx, p.partition, p.records, p.since)
 	case kind == cluster.KindReapWitness:
 		return r.witness(ctx, p)
 	}
@@ -163,6 +163,10 @@ func (r *Reaper) witness(ctx context.Context, p page) ([]byte, error) {
 	if err := r.cfg.Wait(ctx, len(p.records)/readsPerMove); err != nil {
 		return nil, err
 	}
+	// The other node keeps a value that a tombstone here covers, until repair ends it. No earlier proof knows of that value.
+	r.dropping.Lock()
+	r.void = r.cfg.Store.ReapNumber()
+	r.dropping.Unlock()
 	current, sure := r.cfg.Ledger.Outdated() == nil, !r.cfg.Copies.Unsure(p.partition)
 	e, _ := r.cfg.Ledger.read()
 	var clocks []byte

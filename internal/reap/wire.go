@@ -52,7 +52,7 @@ func ownersOf(v *cluster.View) owners { return owners{v.Ring.Version(), v.Placem
 //
 //	kind             since                             answer
 //	KindReapVouch    the round's cutoff                one byte for each record: it may go
-//	KindReapDrop     -                                 empty
+//	KindReapDrop     the round's number                empty
 //	KindReapWitness  the number of the asking store    witness sure (clock)*; clocks only from a witness
 type page struct {
 	owners    owners
