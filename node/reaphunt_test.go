@@ -90,3 +90,21 @@ func TestWitnessKeepsTheTombstoneThatItHasShown(t *testing.T) {
 		p.reaped(nodes, "k")
 	})
 }
+
+func TestDamageElsewhereSilencesNoWitness(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(2, reapsSoon)
+		nodes[0].put("k", "old")
+		value := nodes[0].copy("k")
+		nodes[0].delete("k")
+		p.reaped(nodes, "k")
+		request := nodes[1].repair.grace.Hold()
+		nodes[1].repair.reverted([]uint16{nodes[1].keyOf("k").Partition ^ 1}, false)
+		nodes[0].uncover(value)
+		p.await("the sifting", func() bool { return nodes[0].repair.ledger.Outdated() == nil })
+		request.Release()
+		p.awaitWhole(nodes)
+		time.Sleep(time.Second)
+		nodes[0].want(http.StatusNotFound, "GET", "/buckets/b/keys/k", "")
+	})
+}

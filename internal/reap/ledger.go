@@ -65,6 +65,12 @@ func (l *Ledger) Outdated() error {
 	return nil
 }
 
+// current reports whether the own records of a partition have no reaped value. Damage in other partitions does not matter.
+func (l *Ledger) current(partition uint16) bool {
+	e, promised := l.read()
+	return l.Latest() <= promised && !e.Damaged[partition]
+}
+
 // Latest returns the highest reap number that this node has heard of.
 func (l *Ledger) Latest() uint64 { return l.heard.Load() }
 

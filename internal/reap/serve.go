@@ -167,7 +167,7 @@ func (r *Reaper) witness(ctx context.Context, p page) ([]byte, error) {
 	r.dropping.Lock()
 	r.void = r.cfg.Store.ReapNumber()
 	r.dropping.Unlock()
-	current, sure := r.cfg.Ledger.Outdated() == nil, !r.cfg.Copies.Unsure(p.partition)
+	current, sure := r.cfg.Ledger.current(p.partition), !r.cfg.Copies.Unsure(p.partition)
 	e, _ := r.cfg.Ledger.read()
 	var clocks []byte
 	for _, rec := range p.records {
@@ -178,7 +178,7 @@ func (r *Reaper) witness(ctx context.Context, p page) ([]byte, error) {
 		clocks = wire.AppendBytes(clocks, vclock.Object{Clock: o.Clock}.Append(nil))
 	}
 	// Asked again, as these reads may have found damage.
-	current, sure = current && r.cfg.Ledger.Outdated() == nil, sure && !r.cfg.Copies.Unsure(p.partition)
+	current, sure = current && r.cfg.Ledger.current(p.partition), sure && !r.cfg.Copies.Unsure(p.partition)
 	if !current || e.Reaped[p.partition] <= p.since || e.Adopted && !sure {
 		return []byte{0, 0}, nil
 	}
