@@ -45,6 +45,7 @@ func New(cfg Config) (*API, error) {
 		a.objectRoutes, // object*.go
 		a.batchRoutes,  // batch*.go
 		a.listRoutes,   // list*.go
+		a.dropRoutes,   // drop.go
 		a.propsRoutes,  // props*.go
 		a.oldRoutes,    // oldpaths.go
 		a.clusterRoutes,

@@ -103,6 +103,7 @@ type Config struct {
 	Properties  Properties       // required
 	Node        Node             // required
 	Lister      listing.Lister   // of keys and buckets; nil answers such requests 503
+	Background  *Background      // for drops of buckets; nil answers them 503
 	Changes     Changes          // of the members; nil answers such requests 501
 	Reaper      Reaper           // nil answers questions about tombstones 503
 	Guard       httpserver.Guard // against web pages

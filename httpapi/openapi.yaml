@@ -453,6 +453,41 @@ paths:
         "415": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
 
+  /buckets/{bucket}:
+    parameters:
+      - {$ref: "#/components/parameters/bucket"}
+    delete:
+      operationId: dropBucket
+      tags: [objects]
+      summary: Delete all keys of a bucket.
+      description: |
+        Keys that were written after `before` stay, and so do the properties. The drop stops when the client
+        hangs up. It is complete only if its last line has `done`. To go on, send `before` of any line to any node.
+      parameters: &drop
+        - {name: confirm, in: query, required: true, description: The name of the bucket once more., schema: {type: string}}
+        - {name: before, in: query, description: "Keys that were written after it stay. Default: now.", schema: {type: string, format: date-time}}
+      responses:
+        "200": {$ref: "#/components/responses/Drop"}
+        "400": {$ref: "#/components/responses/Error"}
+        "414": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
+  /types/{type}/buckets/{bucket}:
+    parameters:
+      - {$ref: "#/components/parameters/type"}
+      - {$ref: "#/components/parameters/bucket"}
+    delete:
+      operationId: dropBucketTyped
+      tags: [objects]
+      summary: Delete all keys of a bucket of a type.
+      parameters: *drop
+      responses:
+        "200": {$ref: "#/components/responses/Drop"}
+        "400": {$ref: "#/components/responses/Error"}
+        "404": {$ref: "#/components/responses/Error"}
+        "414": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+
   /buckets/{bucket}/props:
     parameters:
       - {$ref: "#/components/parameters/bucket"}
@@ -829,6 +864,21 @@ components:
     Batch:
       description: A line for each line of the request.
       content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
+    Drop:
+      description: A line at once, two each second, and one at the end.
+      content:
+        application/x-ndjson:
+          schema:
+            type: object
+            required: [before, total, dropped, kept]
+            additionalProperties: false
+            properties:
+              before: {type: string, format: date-time}
+              total: {type: integer, description: Keys at the beginning; 0 until they are counted.}
+              dropped: {type: integer}
+              kept: {type: integer, description: Keys that were written after `before`.}
+              done: {type: boolean}
+              error: {type: string}
     Properties:
       description: All properties.
       content: {application/json: {schema: {$ref: "#/components/schemas/Properties"}}}

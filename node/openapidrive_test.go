@@ -50,6 +50,7 @@ func TestOpenAPIIsTrue(t *testing.T) {
 		d.chosenKeys("/riak/b", "")
 		d.lists()
 		d.batches()
+		d.drops()
 		d.properties()
 		d.pages()
 		d.changes()

@@ -1,0 +1,34 @@
+package client_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+
+	"cartwheel/client"
+)
+
+func TestDropGoesOnWithItsInstant(t *testing.T) {
+	const before = "2026-01-31T12:00:00.123Z"
+	answers := []string{`"total":9,"dropped":4,"kept":1`, `"total":5,"dropped":1,"error":"stopping"`, `"total":4,"dropped":2,"kept":2,"done":true`}
+	var asked atomic.Int64
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		n := asked.Add(1)
+		if r.FormValue("confirm") != "a+b" || (r.FormValue("before") == before) != (n > 1) {
+			t.Errorf("request %d is %s", n, r.URL)
+		}
+		fmt.Fprintf(w, "{\"before\":%q,%s}\n", before, answers[n-1])
+	}))
+	defer srv.Close()
+	c, err := client.New(client.Config{Endpoints: []string{srv.URL}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	got, err := c.DropBucket(t.Context(), client.Bucket{Name: "a+b"}, client.DropOptions{})
+	if err != nil || got.Total != 9 || got.Dropped != 7 || got.Kept != 2 {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}

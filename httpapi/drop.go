@@ -1,0 +1,256 @@
+package httpapi
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cartwheel/internal/listing"
+	"cartwheel/quorum"
+	"cartwheel/ring"
+	"cartwheel/vclock"
+)
+
+const (
+	dropWorkers = 64                     // keys of one drop that are under way: enough to share a sync of the disk
+	dropTells   = 500 * time.Millisecond // between two lines of the answer
+	// A key gets dropTries, with dropPause between them. That outlasts the moment in which an owner dies.
+	dropTries = 3
+	dropPause = time.Second
+)
+
+// Background is for work that gives way to clients.
+type Background struct {
+	Coordinator Coordinator                            // whose requests do not count as those of clients
+	Wait        func(ctx context.Context, n int) error // blocks until n more keys have their turn
+}
+
+// dropRoutes are the drops of buckets. A drop counts as a list, and takes the place of one.
+func (a *API) dropRoutes(r *routes) {
+	r.addTyped(http.MethodDelete, "/buckets/{bucket}", opList, a.dropBucket)
+}
+
+// drop deletes the keys of a bucket that were not written after an instant. The instant is all its state: lists leave out
+// what is deleted, so any node that is told the instant goes on with the rest.
+type drop struct {
+	api                  *API
+	bucket               ring.Key
+	before               time.Time
+	options              quorum.Options
+	total, dropped, kept atomic.Int64
+}
+
+// dropLine is a line of the answer. The last one has Done or Error.
+type dropLine struct {
+	Before  time.Time `json:"before"`
+	Total   int64     `json:"total"`
+	Dropped int64     `json:"dropped"`
+	Kept    int64     `json:"kept"`
+	Done    bool      `json:"done,omitempty"`
+	Error   string    `json:"error,omitempty"`
+}
+
+// dropBucket answers DELETE of a bucket. The drop ends when its client goes away.
+func (a *API) dropBucket(x *exchange, r *http.Request) *failure {
+	d, f := a.drop(x, r)
+	if f != nil {
+		return f
+	}
+	select {
+	case a.lists <- struct{}{}:
+		defer func() { <-a.lists }()
+	default:
+		return later(overloaded, strconv.Itoa(maxLists)+" lists and drops are under way, as many as one node does at once; try again later")
+	}
+	x.Header()["Content-Type"] = []string{"application/x-ndjson"}
+	x.Header()["X-Accel-Buffering"] = []string{"no"}
+	x.WriteHeader(http.StatusOK)
+	// The client is told the instant before anything is deleted.
+	if d.line().send(x) != nil {
+		return nil
+	}
+	log := a.cfg.Logger.With("type", d.bucket.Type, "bucket", d.bucket.Bucket, "before", d.before)
+	log.Info("drop of a bucket begins", "client", r.RemoteAddr)
+	err := d.follow(r.Context(), x)
+	last := d.line()
+	if last.Done = err == nil; !last.Done {
+		last.Error = listFailure(err).text
+	}
+	log.Info("drop of a bucket ends", "dropped", last.Dropped, "kept", last.Kept, "err", err)
+	_ = last.send(x) // an error means that the client is gone
+	return nil
+}
+
+// drop reads the request.
+func (a *API) drop(x *exchange, r *http.Request) (*drop, *failure) {
+	bucket, f := pathKey(x)
+	if f != nil {
+		return nil, f
+	}
+	if f := a.checkType(bucket); f != nil {
+		return nil, f
+	}
+	var values [5]optional[string]
+	if !queryValues(r.URL.RawQuery, []string{"confirm", "before", "prefix", "start", "limit"}, values[:]) {
+		return nil, bad(badParameter, malformedQuery)
+	}
+	confirm, before, parts := values[0], values[1], values[2:]
+	if confirm.value != bucket.Bucket {
+		return nil, bad(badParameter, "this deletes all keys of the bucket: confirm query parameter must be its name")
+	}
+	// To ignore these would delete more than was meant.
+	if slices.ContainsFunc(parts, func(v optional[string]) bool { return v.set }) {
+		return nil, bad(badParameter, "a drop takes the whole bucket: it has no prefix, start or limit")
+	}
+	d := &drop{api: a, bucket: bucket, before: vclock.TimeOf(time.Now()).Wall()}
+	if before.set {
+		at, err := time.Parse(time.RFC3339, before.value)
+		if d.before = at.UTC(); err != nil || d.before.Year() < 1970 || d.before.Year() > 9999 {
+			return nil, bad(badParameter, "before query parameter must be a time like 2026-01-31T12:00:00Z")
+		}
+	}
+	if a.cfg.Lister == nil || a.cfg.Background == nil {
+		return nil, notReady()
+	}
+	if err := d.ready(); err != nil {
+		return nil, later(unavailable, err.Error())
+	}
+	// With the bucket's own levels a read could miss what the list has found.
+	d.options = a.deleteOptions(&object{key: bucket, params: params{consistency: strict}})
+	return d, nil
+}
+
+// ready returns why this node should leave the drop to another one, for example because it stops.
+func (d *drop) ready() error {
+	if why := d.api.cfg.Node.Status().NotReady; why != "" {
+		return errors.New("this node is not ready: " + why)
+	}
+	return nil
+}
+
+func (d *drop) line() dropLine {
+	return dropLine{Before: d.before, Total: d.total.Load(), Dropped: d.dropped.Load(), Kept: d.kept.Load()}
+}
+
+func (l dropLine) send(x *exchange) error {
+	text, err := json.Marshal(l)
+	if err != nil {
+		return err
+	}
+	return x.push(append(text, '\n'))
+}
+
+// follow runs the drop, and tells the client how far it is.
+func (d *drop) follow(ctx context.Context, x *exchange) error {
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		d.run(ctx, stop)
+	}()
+	tick := time.NewTicker(dropTells)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ended:
+			return context.Cause(ctx)
+		case <-tick.C:
+			if err := errors.Join(d.ready(), d.line().send(x)); err != nil {
+				stop(err)
+			}
+		}
+	}
+}
+
+// run deletes what the list has. It hands errors to stop, which ends ctx.
+func (d *drop) run(ctx context.Context, stop func(error)) {
+	keys := make(chan string)
+	var workers sync.WaitGroup
+	for range dropWorkers {
+		workers.Go(func() {
+			for key := range keys {
+				if err := d.insist(ctx, key); err != nil {
+					stop(fmt.Errorf("delete the key %q: %s", key, dropCause(err)))
+				}
+			}
+		})
+	}
+	if err := d.list(ctx, keys); err != nil {
+		stop(err)
+	}
+	close(keys)
+	workers.Wait()
+}
+
+// dropCause returns the first line of what a client would be told of an error of the coordinator.
+func dropCause(err error) string {
+	f, _ := classify(err)
+	line, _, _ := strings.Cut(strings.TrimPrefix(f.text, "Error:\n"), "\n")
+	return line
+}
+
+// list sends the keys at the pace of the node.
+func (d *drop) list(ctx context.Context, keys chan<- string) error {
+	q := listing.Query{Type: d.bucket.Type, Bucket: d.bucket.Bucket}
+	total, err := d.api.count(ctx, q)
+	if err != nil || total == 0 {
+		return err
+	}
+	d.total.Store(total)
+	return d.api.names(ctx, q, func(names []string) error {
+		for some := range slices.Chunk(names, dropWorkers) {
+			if err := d.api.cfg.Background.Wait(ctx, len(some)); err != nil {
+				return err
+			}
+			for _, key := range some {
+				keys <- key
+			}
+		}
+		return nil
+	})
+}
+
+// insist deletes a key, with several tries.
+func (d *drop) insist(ctx context.Context, name string) error {
+	key := d.bucket
+	key.Key = name
+	for try := 1; ; try++ {
+		err := d.delete(ctx, key, try > 1)
+		if err == nil || try == dropTries {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(dropPause):
+		}
+	}
+}
+
+// delete writes a tombstone over what it reads, unless some of that is newer than the drop. again says that an earlier
+// try may have left its tombstone on too few owners.
+func (d *drop) delete(ctx context.Context, key ring.Key, again bool) error {
+	c := d.api.cfg.Background.Coordinator
+	got, err := c.Get(ctx, quorum.GetRequest{Key: key, Room: &d.api.answers, Options: d.options})
+	if err != nil || got.Object.Missing() || !again && !got.Object.Lives(time.Now(), false) {
+		return err
+	}
+	if slices.ContainsFunc(got.Object.Siblings, func(s vclock.Sibling) bool { return !s.Deleted && s.Time.Wall().After(d.before) }) {
+		d.kept.Add(1)
+		return nil
+	}
+	_, err = c.Delete(ctx, quorum.DeleteRequest{Key: key, Context: got.Object.Context(), HasContext: true, Options: d.options})
+	if err == nil {
+		d.dropped.Add(1)
+	}
+	return err
+}
