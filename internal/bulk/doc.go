@@ -6,6 +6,9 @@
 // A [Loader] stores records, many in one request or each for itself; an [Exporter] writes all objects of a bucket as
 // records that a Loader reads. What a record is, and what a file looks like, is the matter of package records.
 //
+// An [Importer] stands behind "cartwheel import". It fetches the list of a bucket from [Riak] into a file, and then
+// compares and copies key by key. It holds some 16 MiB of keys, and one object of each side for each worker.
+//
 // # Promises
 //
 // Every record is stored or counted as failed, with its place in the file and the reason. A write that fails for a
