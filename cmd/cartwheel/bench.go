@@ -26,6 +26,7 @@ type benchOptions struct {
 	json   string // file, "-" for stdout
 	html   string // file
 	png    string // directory
+	keep   bool
 }
 
 // onStdout is the file name that means the standard output.
@@ -49,7 +50,8 @@ Workloads: put, get, mixed:SHARE of reads, and of YCSB ycsb-a, -b, -c, -d, -f. W
 is an open loop: latency counts from when an operation was due, so that a stall shows in all that it delays.
 
 The buckets are new ones, named PREFIX-RANDOM-nN, with allow_mult=false so that objects keep their size; they
-stay. Keys are written before the first cell if the workload reads or there are several cells.
+are dropped in the end, unless --keep is given. Keys are written before the first cell if the workload reads
+or there are several cells.
 
 Exit codes: 0 done, 1 no operation succeeded in some cell or the run could not be made, 2 wrong usage,
 5 the bucket could not be made for want of a quorum.`,
@@ -99,6 +101,7 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 	f.StringSliceVar(&o.cfg.During, "during", nil,
 		"`faults` of one node in each cell, one after the other, out of "+strings.Join(bench.Faults(), ", "))
 	f.StringVar(&o.cfg.Prefix, "bucket-prefix", normal.Prefix, "beginning of the buckets' names")
+	f.BoolVar(&o.keep, "keep", false, "do not drop the buckets in the end")
 	f.Uint64Var(&o.cfg.Seed, "seed", 0, "`number` from which all random choices follow (default: a random one, which the result has)")
 	f.StringVar(&o.json, "json", "", "`file` for the result as JSON; - is the standard output, without the table then")
 	f.StringVar(&o.html, "report", "", "`file` for the report, one HTML page with charts")
@@ -173,6 +176,9 @@ func runBench(cmd *cobra.Command, o benchOptions) error {
 	stop := showBenchProgress(stderr, run.Progress)
 	found, err := run.Do(cmd.Context())
 	stop()
+	if !o.keep {
+		defer cleanUp(cmd, o.cfg.Targets, run.Buckets()) // the result comes first
+	}
 	if found == nil {
 		if errors.Is(err, client.ErrUnreachable) && cmd.Flags().Changed("target") {
 			return fmt.Errorf("no answer (%s); start this node, or name only running ones with --target", cause(err))

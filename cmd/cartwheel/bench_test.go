@@ -32,6 +32,8 @@ func startBenched(t *testing.T, status int) *atomic.Int64 {
 			_, _ = io.WriteString(w, `{"props":{"allow_mult":false,"n_val":1}}`)
 		case strings.HasSuffix(r.URL.Path, "/props"):
 			w.WriteHeader(http.StatusNoContent)
+		case r.URL.Query().Has("confirm"):
+			_, _ = io.WriteString(w, `{"done":true}`)
 		case strings.HasPrefix(r.URL.Path, "/buckets/"):
 			objects.Add(1)
 			if status != 0 {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"cartwheel/internal/check"
 
@@ -18,6 +19,7 @@ type checkOptions struct {
 	cfg    check.Config
 	judge  string
 	asJSON bool
+	keep   bool
 }
 
 // allWorkloads is the word for every workload.
@@ -41,8 +43,9 @@ their answers agree, reads everything once more with r=all, and judges the histo
 Some reads and writes of all workloads need a quorum of owners (pr, pw, or sloppy_quorum=false): such a
 read must see every such write that was acknowledged before it began, and never answer "not found" to it.
 
-The buckets are new ones, named PREFIX-RANDOM-WORKLOAD; they stay. The exit code is 1 if anything was
-violated, or could not be read in the end. With --judge a saved history is judged again, without a cluster.`,
+The buckets are new ones, named PREFIX-RANDOM-WORKLOAD; a clean run drops them, unless --keep is given.
+After any other run they stay, as evidence. The exit code is 1 if anything was violated, or could not be
+read in the end. With --judge a saved history is judged again, without a cluster.`,
 		Args: arguments(0, 0),
 	}
 	f := cmd.Flags()
@@ -64,6 +67,7 @@ violated, or could not be read in the end. With --judge a saved history is judge
 	f.StringVar(&o.cfg.Chaos, "chaos", "", "URL that \"cartwheel dev --chaos\" prints: its nodes are killed, paused and cut off meanwhile")
 	f.BoolVar(&o.cfg.Wipe, "wipe", false, "with --chaos: nodes also lose their objects, one node at a time")
 	f.StringVar(&o.judge, "judge", "", "judge this history instead of making one")
+	f.BoolVar(&o.keep, "keep", false, "do not drop the buckets after a clean run")
 	addJSONFlag(cmd, &o.asJSON)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if o.judge != "" {
@@ -123,9 +127,16 @@ func runCheck(cmd *cobra.Command, o checkOptions) error {
 		if path != "" && !errors.Is(err, context.Canceled) {
 			warn(stderr, "the history until then is in %s", path)
 		}
-		return err
+	} else {
+		err = printReport(cmd, o, report, path)
 	}
-	return printReport(cmd, o, report, path)
+	switch {
+	case err == nil && !o.keep:
+		cleanUp(cmd, o.cfg.Endpoints, run.Buckets())
+	case !o.asJSON && (report != nil || path != ""):
+		warn(stderr, "the buckets stay; \"cartwheel bucket drop\" removes %s", strings.Join(run.Buckets(), ", "))
+	}
+	return err
 }
 
 // checkResult is the report as JSON.

@@ -26,6 +26,7 @@ type checkedNode struct {
 	props   map[string]string // bodies by path
 	loses   int               // one write of so many is acknowledged and not stored; 0: none
 	writes  int
+	dropped []string // buckets
 }
 
 type checkedValue struct {
@@ -58,6 +59,11 @@ func (n *checkedNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch path := r.URL.Path; {
 	case path == "/ping", path == "/readyz":
 		_, _ = io.WriteString(w, "OK")
+	case r.URL.Query().Has("confirm"):
+		n.dropped = append(n.dropped, r.URL.Query().Get("confirm"))
+		_, _ = io.WriteString(w, `{"done":true}`)
+	case r.Method == http.MethodDelete:
+		w.WriteHeader(http.StatusNoContent)
 	case strings.HasSuffix(path, "/props") && r.Method == http.MethodPut:
 		n.props[path] = string(body)
 		w.WriteHeader(http.StatusNoContent)
@@ -154,6 +160,9 @@ func TestCheckFindsLoss(t *testing.T) {
 	}
 	if got.code != exitFailed || got.stderr != "" || result.Clean || result.Kinds["lost"] == 0 || len(result.Violations) == 0 || len(result.Workloads) != 2 {
 		t.Errorf("got %+v", got)
+	}
+	if len(n.dropped) > 0 {
+		t.Errorf("the evidence in %v was dropped", n.dropped)
 	}
 	again := cartwheel(t, "", "check", "--judge", result.History)
 	if again.code != exitFailed || !strings.Contains(again.stdout, "\nlost: ") || !strings.Contains(again.stdout, "acknowledged 204 by http://127.0.0.1:") ||

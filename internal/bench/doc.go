@@ -27,7 +27,7 @@
 // # Bounds and concurrency
 //
 // A run has up to [MaxCells] cells and the memory of the load generator (see package load).
-// The buckets stay, as no API removes one. A Run is used once; Progress may be called by any
+// The caller drops the [Run.Buckets]. A Run is used once; Progress may be called by any
 // goroutine at any time.
 //
 //	run, err := bench.New(bench.Config{Targets: urls, Workload: "mixed:0.8", Matrix: "all"})

@@ -26,6 +26,7 @@ func (r *Run) prepare(ctx context.Context, s series) error {
 	if err := all.SetProperties(ctx, client.Bucket{Name: s.bucket}, s.props); err != nil {
 		return fmt.Errorf("bench: make the bucket %s: %w", s.bucket, err)
 	}
+	r.made = append(r.made, s.bucket)
 	for _, target := range r.cfg.Targets {
 		if err := awaitKnown(ctx, target, s); err != nil {
 			return err

@@ -24,6 +24,7 @@ type Run struct {
 	meter  *meter
 	faults *faults // nil: none
 
+	made   []string     // buckets
 	filled atomic.Int64 // keys written, of the bucket that is being prepared
 
 	mu      sync.Mutex
@@ -84,6 +85,9 @@ func (r *Run) Progress() Progress {
 	}
 	return p
 }
+
+// Buckets returns the names of the buckets that Do has made. Call it after Do.
+func (r *Run) Buckets() []string { return r.made }
 
 func micros(v float64) time.Duration { return time.Duration(v * float64(time.Microsecond)) }
 

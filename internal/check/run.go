@@ -162,6 +162,9 @@ func New(cfg Config) (*Run, error) {
 	return r, nil
 }
 
+// Buckets returns the names of the buckets that the run makes.
+func (r *Run) Buckets() []string { return slices.Clone(r.info.Buckets) }
+
 func (r *Run) closeClients() {
 	for _, c := range r.clients {
 		c.Close()

@@ -82,7 +82,7 @@ type benchUse struct {
 func bench(t *testing.T, endpoints []string, flags ...string) (benchRun, string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "run.json")
-	args := append([]string{"bench", "--endpoint", strings.Join(endpoints, ","), "--seed", "11", "--json", file}, flags...)
+	args := append([]string{"bench", "--keep", "--endpoint", strings.Join(endpoints, ","), "--seed", "11", "--json", file}, flags...)
 	p, code := lab.Run(t, inWhole, Command{Args: args})
 	if code != 0 {
 		t.Fatalf("exit code %d:\n%s%s", code, p.Stdout.String(), p.Stderr.String())

@@ -29,7 +29,7 @@ func TestCheckFindsNothing(t *testing.T) {
 	}
 	file := filepath.Join(t.TempDir(), "history.ndjson")
 	p, code := lab.Run(t, inWhole, Command{Args: []string{
-		"check", "--for", checkLoad, "--seed", "11", "--history", file, "--endpoint", strings.Join(endpoints, ","),
+		"check", "--keep", "--for", checkLoad, "--seed", "11", "--history", file, "--endpoint", strings.Join(endpoints, ","),
 	}})
 	out := p.Stdout.String()
 	if code != 0 || !strings.Contains(out, "\nclean: no violation in ") {

@@ -45,7 +45,7 @@ func (c turnover) run(t *testing.T) {
 
 	const hotKeys, workloads = 10, 5
 	history := filepath.Join(t.TempDir(), "history.ndjson")
-	load := c.lab.Start(t, Command{Args: []string{"check", "--for", c.load.String(), "--clients", "8", "--rate", "20",
+	load := c.lab.Start(t, Command{Args: []string{"check", "--keep", "--for", c.load.String(), "--clients", "8", "--rate", "20",
 		"--keys", strconv.Itoa((hotKeys + c.keys) / workloads), "--hot-keys", strconv.Itoa(hotKeys / workloads),
 		"--endpoint", "http://" + first[0].HTTP + ",http://" + lost.HTTP, "--history", history}})
 	Until(t, soon, "the load begins", func() error { _, err := os.Stat(history); return err })

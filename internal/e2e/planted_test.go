@@ -131,7 +131,7 @@ func (p plant) run(t *testing.T, of *Lab, seed int) (v verdict) {
 	d := startPlant(t, of, p.nodes)
 	history := filepath.Join(t.ArtifactDir(), fmt.Sprintf("history-%d.ndjson", seed))
 	args := []string{
-		"check", "--json", "--seed", strconv.Itoa(seed), "--history", history, "--endpoint", d.endpoints(p.endpoints),
+		"check", "--keep", "--json", "--seed", strconv.Itoa(seed), "--history", history, "--endpoint", d.endpoints(p.endpoints),
 		"--for", p.load, "--clients", "8", "--settle", "20s",
 	}
 	check := lab.Start(t, Command{Args: append(args, p.flags...)})

@@ -1,0 +1,75 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+)
+
+// loneNode is a cluster of one node, and the commands that talk to it.
+type loneNode struct {
+	t *testing.T
+	*dev
+}
+
+func startLone(t *testing.T) loneNode {
+	t.Helper()
+	d := startDev(t, "--nodes", "1", "--partitions", "16", "--durability", "os")
+	Until(t, soon, "dev is ready", func() error { return d.Stdout.Has("\nready") })
+	return loneNode{t, d}
+}
+
+// says runs a command that must end with the code and print all the texts. It returns the standard output.
+func (n loneNode) says(command string, code int, texts ...string) string {
+	n.t.Helper()
+	p, got := lab.Run(n.t, inWhole, Command{Args: append(strings.Fields(command), "--endpoint", "http://"+n.http(0))})
+	out := p.Stdout.String() + p.Stderr.String()
+	if got != code {
+		n.t.Errorf("%s: exit code %d, want %d:\n%s", command, got, code, out)
+	}
+	for _, text := range texts {
+		if !strings.Contains(out, text) {
+			n.t.Errorf("%s does not say %q:\n%s", command, text, out)
+		}
+	}
+	return p.Stdout.String()
+}
+
+// follows runs what docs/operations.md shows between a heading and the next one.
+func (n loneNode) follows(heading, prelude string) {
+	n.t.Helper()
+	needTools(n.t, "bash")
+	before, section, _ := strings.Cut(readFile(n.t, operationsDocument), heading)
+	section, _, _ = strings.Cut(section, "\n##")
+	s, err := ParseConsole(strings.Repeat("\n", strings.Count(before, "\n")) + section)
+	if err != nil {
+		n.t.Fatalf("%s, %s: %v", operationsDocument, heading, err)
+	}
+	for _, problem := range n.runSessionAfter(n.t, prelude, s, n.t.TempDir(), "http://"+n.http(0)) {
+		n.t.Errorf("%s, %s", operationsDocument, problem)
+	}
+}
+
+func TestDropAndCleanUp(t *testing.T) {
+	t.Parallel()
+	n := startLone(t)
+	n.follows("### Drop a bucket", "")
+	n.says("put mine k v", 0)
+	n.says("bucket drop mine", 2, "say --yes")
+	n.says("bucket drop mine --yes --before=", 2, "is not a time")
+	n.says("bucket drop mine --yes --type none", 1, "Unknown bucket type")
+	n.says("bucket drop mine --yes --before 2001-01-01T00:00:00Z", 0, "dropped 0 keys of mine; kept 1")
+	for _, run := range []string{
+		"bench --bucket-prefix mine --for 300ms --rate 100 --warm-up 0s --clients 1 --keys 5 --n 1",
+		"check --bucket-prefix mine --for 1s --rate 20 --clients 2 --workload sets",
+	} {
+		before := n.says("buckets", 0, "mine\n")
+		n.says(run, 0)
+		if after := n.says("buckets", 0); after != before {
+			t.Errorf("%s: the buckets were %q, and are %q", run, before, after)
+		}
+		n.says(run+" --keep", 0)
+		if n.says("buckets", 0) == before {
+			t.Errorf("%s --keep has kept nothing", run)
+		}
+	}
+}
