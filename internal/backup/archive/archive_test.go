@@ -1,0 +1,82 @@
+package archive
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"cartwheel/ring"
+	"cartwheel/vclock"
+)
+
+func written(t testing.TB, count int) (file []byte, entries []Entry) {
+	var b bytes.Buffer
+	w, err := NewWriter(&b, Header{Cluster: "c"})
+	ids := vclock.NewActors(1)
+	for i := 0; i < count && err == nil; i++ {
+		e := Entry{ring.Key{Bucket: "b", Key: fmt.Sprint(i)}.Name(), vclock.Record{}.Put(vclock.Write{Value: []byte("v")}, ids).Object}
+		entries, err = append(entries, e), w.Add(e.Name, e.Object)
+	}
+	if err != nil || w.Add("no name", entries[0].Object) == nil || w.Close() != nil {
+		t.Fatalf("the writer has failed, or taken a bad name: %v", err)
+	}
+	return b.Bytes(), entries
+}
+
+func (c *Codec) readAll(file []byte) (all []Entry, err error) {
+	r, err := NewReader(bytes.NewReader(file))
+	if err != nil {
+		return nil, err
+	}
+	err = r.Blocks(func(b Block) error {
+		entries, err := c.Unpack(b)
+		all = append(all, entries...)
+		return err
+	})
+	return all, err
+}
+
+func TestWhatIsWrittenIsRead(t *testing.T) {
+	file, want := written(t, 2*MaxEntries+1)
+	got, err := new(Codec).readAll(file)
+	if err != nil || !slices.EqualFunc(got, want, func(a, b Entry) bool { return a.Name == b.Name && a.Object.Equal(b.Object) }) {
+		t.Errorf("read %d of %d entries, or others: %v", len(got), len(want), err)
+	}
+}
+
+func TestAllDamageIsNoticed(t *testing.T) {
+	file, _ := written(t, 3)
+	var c Codec
+	for i := range file {
+		flipped := slices.Clone(file)
+		flipped[i] ^= 1 << (i % 8)
+		for what, b := range map[string][]byte{"a flipped bit": flipped, "a cut": file[:i], "a tail": slices.Concat(file, file[i:])} {
+			if _, err := c.readAll(b); err == nil {
+				t.Errorf("%s at byte %d is not noticed", what, i)
+			}
+		}
+	}
+	empty, _ := Encode(Header{Cluster: "c"})
+	const end = 9
+	if _, err := c.readAll(slices.Concat(file[:len(empty)-end], file[len(file)-end:])); err == nil {
+		t.Error("a missing block is not noticed")
+	}
+	if _, err := c.readAll([]byte(family + "2\n")); !strings.Contains(fmt.Sprint(err), "later version") {
+		t.Errorf("another format: %v", err)
+	}
+}
+
+func FuzzRead(f *testing.F) {
+	file, entries := written(f, 2)
+	f.Add(file)
+	f.Add((&Batch{Entries: entries}).Append(nil))
+	var c Codec
+	f.Fuzz(func(t *testing.T, b []byte) {
+		_, _ = c.readAll(b) // it must not panic
+		if entries, err := DecodeEntries(b); err == nil && !bytes.Equal((&Batch{Entries: entries}).Append(nil), b) {
+			t.Error("entries have two encodings")
+		}
+	})
+}

@@ -1,0 +1,29 @@
+// Package archive reads and writes the files of backups. Requests and answers of backup and restore have the same form, so
+// objects are compressed once and have a checksum all the way.
+//
+// # Format 1
+//
+// Every later version reads it. Numbers with a size are big endian, the others are unsigned varints.
+//
+//	archive = "cartwheel backup 1\n" frame('H') frame('B')* frame('E')
+//	frame   = kind[1] length[4] payload checksum[4]
+//
+//	'H'  the [Header] as JSON; readers ignore fields that they do not know
+//	'B'  reap-number count zstd(entry*)        a [Block] of 1 to 1,024 entries
+//	'E'  empty; nothing may follow
+//
+//	entry = length name length object          ring.Key.Name and vclock.Object.Append
+//
+// A checksum is the CRC-32C of kind, length and payload of this frame and of all before it. So a frame that is missing or
+// out of place is noticed too. Blocks and entries may have any order.
+//
+// A backup is one archive, or a directory. A directory has an archive for each partition, from 00000.cwb on, and
+// manifest.cwb. The manifest has no blocks. Its header has the properties, and the last checksum of each file. It is
+// written last; until then unfinished.cwb says which backup was begun.
+//
+// To put some objects into a file:
+//
+//	w, err := archive.NewWriter(file, archive.Header{Cluster: uuid, Time: now})
+//	err = w.Add(name, object)
+//	err = w.Close()
+package archive
