@@ -50,6 +50,7 @@ func New(cfg Config) (*API, error) {
 		a.oldRoutes,    // oldpaths.go
 		a.clusterRoutes,
 		a.changeRoutes,
+		a.backupRoutes,
 		a.pageRoutes,
 		a.serviceRoutes,
 	} {

@@ -106,6 +106,7 @@ type Config struct {
 	Background  *Background      // for drops of buckets; nil answers them 503
 	Changes     Changes          // of the members; nil answers such requests 501
 	Reaper      Reaper           // nil answers questions about tombstones 503
+	Backups     Backups          // nil answers such requests 501
 	Guard       httpserver.Guard // against web pages
 	Logger      *slog.Logger
 	// PlainContexts reports whether contexts must be as the first version wrote them, because a member still is

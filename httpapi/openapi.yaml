@@ -644,6 +644,54 @@ paths:
         "408": {$ref: "#/components/responses/Error"}
         "501": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
+  /backup:
+    get:
+      operationId: getBackup
+      tags: [node]
+      summary: The header of a backup, or a page of a partition's objects.
+      parameters: &backupParameters
+        - {name: partition, in: query, description: Without it the answer has the properties and no objects., schema: {type: integer}}
+        - {name: after, in: query, description: "The bytes of `next` in the page before.", schema: {type: string}}
+        - {name: unless, in: query, description: "If the partition still has this `digest`, the page has no objects.", schema: {type: string}}
+        - &onlyBucket {name: bucket, in: query, description: Only this bucket., schema: {type: string}}
+        - &onlyType {name: type, in: query, description: The type of that bucket., schema: {type: string}}
+      responses: &backup
+        "200": {description: An archive of one block at most., content: {application/octet-stream: {}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "501": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
+    head: {operationId: headBackup, tags: [node], summary: The headers of the same., parameters: *backupParameters, responses: *backup}
+  /restore:
+    post:
+      operationId: restore
+      tags: [node]
+      summary: Merge a page of a backup into the cluster.
+      parameters:
+        - {name: revive, in: query, description: Write keys anew that are deleted now., schema: {type: boolean}}
+        - {name: dry_run, in: query, description: Store nothing., schema: {type: boolean}}
+        - {name: fast, in: query, description: Do not keep to the pace of repair., schema: {type: boolean}}
+        - *onlyBucket
+        - *onlyType
+      requestBody: {required: true, description: An archive of one block at most., content: {application/octet-stream: {}}}
+      responses:
+        "200":
+          description: What became of the keys, by outcome.
+          content:
+            application/json:
+              schema:
+                type: object
+                additionalProperties: false
+                required: [other_cluster, counts]
+                properties:
+                  other_cluster: {type: boolean}
+                  counts: {type: object, additionalProperties: {type: integer}}
+                  keys: {type: object, additionalProperties: {type: array, items: {type: string}}}
+                  properties: {type: array, items: {type: string}}
+        "400": {$ref: "#/components/responses/Error"}
+        "408": {$ref: "#/components/responses/Error"}
+        "413": {$ref: "#/components/responses/Error"}
+        "501": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
   /cluster/ring:
     get: {operationId: getRing, tags: [node], summary: Who owns which partition., responses: &ring {"200": {$ref: "#/components/responses/Ring"}, "503": {$ref: "#/components/responses/Error"}}}
     head: {operationId: headRing, tags: [node], summary: The headers of the same., responses: *ring}

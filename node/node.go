@@ -71,6 +71,7 @@ type Node struct {
 	repair  repair
 	lists   *lists
 	buckets *buckets
+	backups *backups
 
 	// What is told of the members.
 	watched     watched
@@ -223,11 +224,13 @@ func (n *Node) openRepair() error {
 func (n *Node) openAPI() (err error) {
 	n.buckets = &buckets{store: n.store, view: n.cluster, ask: n.askMember}
 	n.lists = n.newLists()
+	n.backups = n.newBackups()
 	n.api, err = httpapi.New(httpapi.Config{
 		Background:  &httpapi.Background{Coordinator: n.coord, Wait: n.repair.throttle.Wait},
 		Coordinator: timed{n.coord, n.repair.throttle}, Changes: (*changes)(n), Properties: n.clientProps(), Node: (*status)(n), Lister: n.lists, Guard: n.guard(), Logger: n.log,
 		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.plainContexts,
-		Reaper: n.repair.reaper,
+		Reaper:  n.repair.reaper,
+		Backups: n.backups,
 	})
 	if err != nil {
 		return err

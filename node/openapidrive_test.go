@@ -51,6 +51,7 @@ func TestOpenAPIIsTrue(t *testing.T) {
 		d.lists()
 		d.batches()
 		d.drops()
+		d.backups()
 		d.properties()
 		d.pages()
 		d.changes()

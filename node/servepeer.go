@@ -78,6 +78,8 @@ func (n *Node) serve(from transport.Peer, req transport.Request, reply func(tran
 		})
 	case cluster.KindItems:
 		n.repair.receiver.Serve(req.Payload, func(payload []byte, err error) { answer(reply, payload, err) })
+	case cluster.KindBackupItems:
+		n.backups.unpaced.Serve(req.Payload, func(payload []byte, err error) { answer(reply, payload, err) })
 	case cluster.KindPage:
 		n.requests.Go(func() { n.servePage(req, reply) })
 	default:
@@ -109,6 +111,8 @@ func (n *Node) serveQuestion(from string, kind cluster.Kind, payload []byte) ([]
 		return n.repair.reaper.Serve(context.Background(), kind, payload)
 	case cluster.KindBucketEmpty:
 		return n.buckets.serve(string(payload))
+	case cluster.KindBackupStanding, cluster.KindBackupScan, cluster.KindBackupCopies:
+		return n.backups.Serve(kind, payload)
 	case cluster.KindBehind:
 		return n.serveBehind(payload)
 	case cluster.KindHas:

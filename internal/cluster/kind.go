@@ -69,6 +69,14 @@ const (
 	KindTombstones  Kind = 63 // how many are there?
 )
 
+// Backups and restores, served by backup.
+const (
+	KindBackupStanding Kind = 64 // how does your copy of a partition stand, and for whom do you keep hints of it?
+	KindBackupScan     Kind = 65 // the next objects of a partition
+	KindBackupCopies   Kind = 66 // objects by name
+	KindBackupItems    Kind = 67 // as KindItems, without a pace
+)
+
 // Call asks a member, named by its uuid, and waits for the answer until ctx ends. Neither side changes the payload
 // afterwards.
 type Call func(ctx context.Context, member string, kind Kind, payload []byte) ([]byte, error)

@@ -1,0 +1,110 @@
+package backup
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/vclock"
+)
+
+var now = time.UnixMilli(1000)
+
+// story makes the versions of a key.
+type story struct{ time vclock.Time }
+
+// put replaces o. An empty value is a delete, and "expired" has ended.
+func (s *story) put(o vclock.Object, value string) vclock.Object {
+	s.time += 10
+	w := vclock.Write{Context: o.Context(), RequestID: vclock.NewRequestID(), Time: s.time, Deleted: value == "", Value: []byte(value)}
+	if value == "expired" {
+		w.Expiry = 1
+	}
+	return vclock.Record{Object: o}.Put(w, vclock.NewActors(uint64(s.time))).Object
+}
+
+func merged(objects ...vclock.Object) (m vclock.Object) {
+	for _, o := range objects {
+		m, _ = vclock.Merge(m, o)
+	}
+	return m
+}
+
+// shown has "-" for a tombstone.
+func shown(o vclock.Object) string {
+	var values []string
+	for _, s := range o.At(now).Shown() {
+		values = append(values, max(string(s.Value), "-"))
+	}
+	slices.Sort(values)
+	return strings.Join(values, " ")
+}
+
+func TestDecide(t *testing.T) {
+	var s story
+	var none vclock.Object
+	a, other := s.put(none, "a"), s.put(none, "x")
+	b, tomb, expired := s.put(a, "b"), s.put(a, ""), s.put(none, "expired")
+	for _, c := range []struct {
+		name, flags    string
+		saved, present vclock.Object
+		outcome        Outcome
+		shown          string
+	}{
+		{"lost", "", a, none, Restored, "a"},
+		{"the same", "reaped revive", a, a, Unchanged, "a"},
+		{"replaced", "reaped revive", a, b, Unchanged, "b"},
+		{"concurrent", "", a, other, Restored, "a x"},
+		{"a lost tombstone", "", tomb, none, Restored, "-"},
+		{"a lost delete", "reaped revive", tomb, a, Restored, "-"},
+		{"a reaped tombstone", "reaped revive", tomb, none, Unchanged, ""},
+		{"deleted", "reaped", a, tomb, Deleted, "-"},
+		{"deleted", "revive", a, tomb, Revived, "a"},
+		{"reaped", "reaped", a, none, Reaped, ""},
+		{"made and deleted anew", "reaped", a, s.put(other, ""), Reaped, "-"},
+		{"made anew", "reaped revive", a, other, Rewritten, "x"},
+		{"siblings", "reaped revive", merged(a, other, expired), none, Revived, "a x"},
+		{"siblings", "reaped revive lossy", merged(a, other), none, Revived, "x"},
+		{"expired", "reaped revive", expired, none, Unchanged, ""},
+		{"new", "foreign reaped", a, none, Restored, "a"},
+		{"new", "foreign reaped revive", a, none, Revived, "a"},
+		{"deleted", "foreign reaped", a, tomb, Deleted, "-"},
+	} {
+		has := func(flag string) bool { return strings.Contains(c.flags, flag) }
+		j := judge{revive: has("revive"), foreign: has("foreign"), then: 1 << 40, reap: 1 << 40, now: now, run: rand.Uint64}
+		if has("reaped") {
+			j.reap++
+		}
+		o, outcome := j.decide(c.saved, c.present, has("lossy"))
+		after := merged(c.present, o)
+		if outcome != c.outcome || shown(after) != c.shown || !o.Missing() && !o.Equal(after) {
+			t.Errorf("%s (%s): %s %q, sent %v; want %s %q and the join", c.name, c.flags, outcome, shown(after), o, c.outcome, c.shown)
+		}
+		if again, _ := j.decide(c.saved, after, has("lossy")); !merged(after, again).Equal(after) {
+			t.Errorf("%s (%s): the second restore changes something", c.name, c.flags)
+		}
+	}
+}
+
+func TestRevivedValuesMeetOtherCopies(t *testing.T) {
+	var s story
+	a := s.put(vclock.Object{}, "a")
+	tomb := s.put(a, "")
+	for _, present := range []vclock.Object{tomb, {}} {
+		j := judge{revive: true, reap: 1, now: now, stamp: s.time, run: rand.Uint64}
+		one, _ := j.decide(a, present, true)
+		two, _ := j.decide(a, present, true)
+		if m := merged(one, two, tomb, a); shown(m) != "a" || !m.Lives(now, true) {
+			t.Errorf("two restores, the tombstone and the old value make %v", m)
+		}
+		if last, _ := merged(one, s.put(present, "new")).Winner(); string(last.Value) != "new" {
+			t.Errorf("a client's write has lost against %v", last)
+		}
+		j.reap++
+		if three, _ := j.decide(a, vclock.Object{}, false); shown(merged(three, s.put(one, ""))) != "a" {
+			t.Error("the tombstone of a revived value has replaced the next one")
+		}
+	}
+}

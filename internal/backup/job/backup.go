@@ -1,0 +1,239 @@
+package job
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"cartwheel/internal/backup/archive"
+)
+
+// fetchers is how many partitions are fetched at once.
+const fetchers = 4
+
+// page is an answer of GET /backup.
+type page struct {
+	archive.Header
+	blocks []archive.Block
+}
+
+// get asks for a page, which must be of the cluster if one is named.
+func (j *Job) get(ctx context.Context, cluster string, query url.Values) (p page, err error) {
+	err = j.do(ctx, request{method: http.MethodGet, path: "/backup", query: query, within: time.Minute, read: func(r io.Reader) (err error) {
+		if p.Header, p.blocks, err = archive.ReadPage(r); err == nil && cluster != "" && p.Cluster != cluster {
+			return errors.New("it is of another cluster than the answers before")
+		}
+		return err
+	}})
+	return p, err
+}
+
+func (j *Job) begin(ctx context.Context) (archive.Header, error) {
+	p, err := j.get(ctx, "", url.Values{})
+	if err == nil && (p.Partitions < 1 || p.Partitions > 1<<16) {
+		err = fmt.Errorf("the node says that there are %d partitions", p.Partitions)
+	}
+	j.update(func(now *Progress) { now.Total = int64(p.Partitions) })
+	return p.Header, err
+}
+
+func (j *Job) getPage(ctx context.Context, cluster string, partition int, after []byte, unless string) (page, error) {
+	return j.get(ctx, cluster, url.Values{"partition": {strconv.Itoa(partition)}, "after": {string(after)}, "unless": {unless}})
+}
+
+// copyPages writes the first page of a partition, and all that follow.
+func (j *Job) copyPages(ctx context.Context, partition int, p page, write func(...archive.Block) error) (err error) {
+	for err == nil {
+		for _, b := range p.blocks {
+			j.update(func(now *Progress) { now.Objects += int64(b.Count); now.Bytes += int64(len(b.Packed)) })
+		}
+		if err := write(p.blocks...); err != nil || len(p.Next) == 0 {
+			return err
+		}
+		p, err = j.getPage(ctx, p.Cluster, partition, p.Next, "")
+	}
+	return err
+}
+
+func (j *Job) eachPartition(ctx context.Context, count int, do func(context.Context, int) error) error {
+	return inParallel(ctx, fetchers, func(hand func(int) error) (err error) {
+		for p := 0; p < count && err == nil; p++ {
+			err = hand(p)
+		}
+		return err
+	}, func(ctx context.Context, p int) error {
+		err := do(ctx, p)
+		if err == nil {
+			j.update(func(now *Progress) { now.Done++ })
+		}
+		return err
+	})
+}
+
+// BackupStream writes a backup as one archive. After an error the archive has no end, so nobody takes it for a whole one.
+func (j *Job) BackupStream(ctx context.Context, out io.Writer) error {
+	h, err := j.begin(ctx)
+	if err != nil {
+		return err
+	}
+	w, err := archive.NewWriter(out, h)
+	if err != nil {
+		return err
+	}
+	var writing sync.Mutex
+	err = j.eachPartition(ctx, h.Partitions, func(ctx context.Context, p int) error {
+		first, err := j.getPage(ctx, h.Cluster, p, nil, "")
+		if err != nil {
+			return err
+		}
+		return j.copyPages(ctx, p, first, func(blocks ...archive.Block) error {
+			writing.Lock()
+			defer writing.Unlock()
+			return w.AddBlocks(blocks...)
+		})
+	})
+	if err != nil {
+		return err
+	}
+	return w.Close()
+}
+
+// Backup writes a backup into a directory, or finishes the one that was begun there. Partitions that are as in the directory
+// since, if one is named, are taken from there.
+func (j *Job) Backup(ctx context.Context, dir, since string) error {
+	h, err := j.begin(ctx)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	// Other errors are of file systems without locks, where a backup is still better than none.
+	if err := syscall.Flock(int(d.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
+		return fmt.Errorf("another backup is writing to %s", dir)
+	}
+	if err := j.claim(d, &h); err != nil {
+		return err
+	}
+	if since != "" {
+		if _, err := verify(filepath.Join(since, manifestFile)); err != nil {
+			j.Note(fmt.Sprintf("there is no earlier backup to use, so everything is fetched: %v", err))
+			since = ""
+		}
+	}
+	h.Files = make([]uint32, h.Partitions)
+	err = j.eachPartition(ctx, h.Partitions, func(ctx context.Context, p int) (err error) {
+		h.Files[p], err = j.savePartition(ctx, h.Cluster, p, dir, since)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	// No power cut may leave the manifest without the names of its files.
+	if err := d.Sync(); err != nil {
+		return err
+	}
+	if err := writeHeader(filepath.Join(dir, manifestFile), h); err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), os.Remove(filepath.Join(dir, unfinishedFile)))
+}
+
+// claim makes sure that a directory is empty, or has the beginning of the same backup. Then h gets the time of that.
+func (j *Job) claim(d *os.File, h *archive.Header) error {
+	names, err := d.Readdirnames(0)
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(d.Name(), unfinishedFile)
+	other := func(name string) bool {
+		return name != "lost+found" && name != unfinishedFile+partSuffix && !strings.HasPrefix(name, ".")
+	}
+	switch {
+	case slices.Contains(names, manifestFile):
+		return fmt.Errorf("%s has a complete backup already: name a new directory, and this one with --since", d.Name())
+	case !slices.ContainsFunc(names, other):
+		return writeHeader(path, *h)
+	case !slices.Contains(names, unfinishedFile):
+		return fmt.Errorf("%s has other files: name a new or empty directory", d.Name())
+	}
+	begun, err := verify(path)
+	if err != nil {
+		return err
+	}
+	if begun.Cluster != h.Cluster || !bytes.Equal(begun.Bucket, h.Bucket) {
+		return fmt.Errorf("%s has the beginning of a backup of another cluster or of other buckets", d.Name())
+	}
+	h.Time = begun.Time
+	j.Note("going on with the backup of " + h.Time.Format(time.RFC3339))
+	return nil
+}
+
+// savePartition sees to the file of a partition, and returns its checksum.
+func (j *Job) savePartition(ctx context.Context, cluster string, p int, dir, since string) (checksum uint32, err error) {
+	path, earlier := partitionFile(dir, p), partitionFile(since, p)
+	if checksum, ok := j.reuse(path); ok {
+		return checksum, nil
+	}
+	digest := ""
+	if since != "" {
+		j.noteUnusable(readFile(earlier, func(r *archive.Reader) error { digest = r.Header.Digest; return nil }))
+	}
+	first, err := j.getPage(ctx, cluster, p, nil, digest)
+	if err == nil && digest != "" && first.Digest == digest {
+		if checksum, ok := j.reuse(earlier); ok {
+			return checksum, linkFile(earlier, path)
+		}
+		first, err = j.getPage(ctx, cluster, p, nil, "")
+	}
+	if err != nil {
+		return 0, err
+	}
+	err = writeFile(path, func(f io.Writer) error {
+		// The digest is of a moment before all pages. If it is the same later, nothing was written between them.
+		w, err := archive.NewWriter(f, archive.Header{Cluster: cluster, Bucket: first.Bucket, Digest: first.Digest})
+		if err != nil {
+			return err
+		}
+		if err := j.copyPages(ctx, p, first, w.AddBlocks); err != nil {
+			return err
+		}
+		err = w.Close()
+		checksum = w.Checksum()
+		return err
+	})
+	return checksum, err
+}
+
+// reuse counts a file as a part of the backup, if it is whole.
+func (j *Job) reuse(path string) (checksum uint32, ok bool) {
+	c, err := verify(path)
+	if j.noteUnusable(err); err == nil {
+		j.update(func(p *Progress) { p.Reused++; p.Objects += c.objects; p.Bytes += c.bytes })
+	}
+	return c.checksum, err == nil
+}
+
+func (j *Job) noteUnusable(err error) {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		j.Note(fmt.Sprintf("%v; the partition is fetched anew", err))
+	}
+}

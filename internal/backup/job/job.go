@@ -1,0 +1,174 @@
+package job
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cartwheel/internal/backup"
+)
+
+// Job is one backup or restore.
+type Job struct {
+	HTTP         *http.Client
+	Endpoints    []string          // the next one is asked when one fails
+	RetryFor     time.Duration     // how long a page is tried that fails for a passing reason
+	Type, Bucket string            // without Bucket: all
+	Note         func(text string) // gets what an operator should know
+
+	// Of a restore: see [backup.Options]. Listed gets the keys of the reports, one at a time.
+	Revive, DryRun, Fast bool
+	Listed               func(outcome backup.Outcome, path string) error
+
+	endpoint atomic.Int64 // the last one that worked
+	reached  atomic.Bool  // some node has answered
+
+	mu       sync.Mutex
+	progress Progress
+}
+
+// Progress is how far a job has come.
+type Progress struct {
+	Done, Total    int64 // partitions of a backup, objects of a restore; Total is 0 while it is not known
+	Objects, Bytes int64 // in the backup; the bytes are compressed
+	Reused         int   // partitions that were not fetched
+	Counts         map[backup.Outcome]int64
+	Waiting        error // why the last request is repeated
+}
+
+// Progress returns how far the job is now.
+func (j *Job) Progress() Progress {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	p := j.progress
+	p.Counts = maps.Clone(p.Counts)
+	return p
+}
+
+func (j *Job) update(change func(*Progress)) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	change(&j.progress)
+}
+
+// request is one that may be repeated.
+type request struct {
+	method, path string
+	query        url.Values
+	body         []byte
+	within       time.Duration
+	read         func(io.Reader) error // the body of an answer with status 200
+}
+
+// refusal is an answer that would be the same again.
+type refusal struct{ error }
+
+// do tries the endpoints in turn until RetryFor has passed. If none has ever answered, it tries each once.
+func (j *Job) do(ctx context.Context, r request) error {
+	if j.Bucket != "" {
+		r.query.Set("type", j.Type)
+		r.query.Set("bucket", j.Bucket)
+	}
+	var failing time.Time
+	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
+		var err error
+		first := int(j.endpoint.Load())
+		for i := range j.Endpoints {
+			at := (first + i) % len(j.Endpoints)
+			err = j.try(ctx, j.Endpoints[at], r)
+			j.update(func(p *Progress) { p.Waiting = err })
+			if _, refused := errors.AsType[refusal](err); err == nil || refused {
+				j.endpoint.Store(int64(at))
+				return err
+			}
+		}
+		if failing.IsZero() {
+			failing = time.Now()
+		}
+		if !j.reached.Load() || time.Since(failing) >= j.RetryFor {
+			return err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (j *Job) try(ctx context.Context, endpoint string, r request) error {
+	ctx, cancel := context.WithTimeout(ctx, r.within)
+	defer cancel()
+	if endpoint = strings.TrimSpace(endpoint); !strings.Contains(endpoint, "://") {
+		endpoint = "http://" + endpoint
+	}
+	req, err := http.NewRequestWithContext(ctx, r.method, endpoint+r.path+"?"+r.query.Encode(), bytes.NewReader(r.body))
+	if err != nil {
+		return refusal{err}
+	}
+	req.Header.Set("Content-Type", "application/octet-stream")
+	resp, err := j.HTTP.Do(req)
+	if err != nil {
+		return fmt.Errorf("%s does not answer: %w", endpoint, errors.Unwrap(err)) // without the long URL
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode == http.StatusNotFound {
+		return fmt.Errorf("%s has no %s: it is no node of Cartwheel, or one of an earlier version", endpoint, r.path)
+	}
+	if resp.StatusCode == http.StatusOK {
+		if err := r.read(resp.Body); err != nil {
+			return fmt.Errorf("read the answer of %s: %w", endpoint, err)
+		}
+		j.reached.Store(true)
+		return nil
+	}
+	j.reached.Store(true)
+	said := struct{ Error string }{resp.Status}
+	_ = json.NewDecoder(io.LimitReader(resp.Body, 64<<10)).Decode(&said) // of a proxy's page the status is enough
+	if err = fmt.Errorf("%s: %s", endpoint, said.Error); resp.StatusCode < 500 && resp.StatusCode != http.StatusRequestTimeout {
+		return refusal{err}
+	}
+	return err
+}
+
+// inParallel lets some workers do what feed hands over, and returns the first error. Work that was handed over before feed
+// failed is finished.
+func inParallel[T any](ctx context.Context, workers int, feed func(hand func(T) error) error, do func(context.Context, T) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	work := make(chan T)
+	var working sync.WaitGroup
+	for range workers {
+		working.Go(func() {
+			for w := range work {
+				if err := do(ctx, w); err != nil {
+					cancel(err)
+					return
+				}
+			}
+		})
+	}
+	err := feed(func(w T) error {
+		select {
+		case work <- w:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	})
+	close(work)
+	if working.Wait(); ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}

@@ -1,0 +1,162 @@
+package job
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"cartwheel/internal/backup"
+	"cartwheel/internal/backup/archive"
+)
+
+// Restore restores a directory or a file. It reads all files first, and stores nothing if one is damaged. A pipe can be read
+// only once: see [Job.RestoreStream].
+func (j *Job) Restore(ctx context.Context, path string) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	if info.IsDir() {
+		path = filepath.Join(path, manifestFile)
+	} else if !info.Mode().IsRegular() {
+		return readFile(path, func(r *archive.Reader) error { return j.restoreOnce(ctx, r) })
+	}
+	h, files, err := j.verifyAll(ctx, path)
+	if err != nil {
+		return fmt.Errorf("nothing was restored: %w", err)
+	}
+	return j.restore(ctx, h, func(hand func(archive.Block) error) error {
+		for _, file := range files {
+			if err := readFile(file, func(r *archive.Reader) error { return r.Blocks(hand) }); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// maxNamed is how many damaged files an error names.
+const maxNamed = 10
+
+// verifyAll reads an archive, and the files that it lists if it is a manifest.
+func (j *Job) verifyAll(ctx context.Context, path string) (h archive.Header, files []string, err error) {
+	first, err := verify(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%s is missing, so this is no backup or an unfinished one", path)
+	}
+	if err != nil {
+		return h, nil, err
+	}
+	files, total := []string{path}, first.objects
+	var damaged []error
+	for p, checksum := range first.Files {
+		if ctx.Err() != nil {
+			return h, nil, ctx.Err()
+		}
+		file := partitionFile(filepath.Dir(path), p)
+		c, err := verify(file)
+		if err == nil && c.checksum != checksum {
+			err = fmt.Errorf("%s is not the file that this backup has written", file)
+		}
+		if err != nil {
+			damaged = append(damaged, err)
+		}
+		files, total = append(files, file), total+c.objects
+	}
+	if more := len(damaged) - maxNamed; more > 0 {
+		damaged = append(damaged[:maxNamed], fmt.Errorf("and %d more files", more))
+	}
+	j.update(func(p *Progress) { p.Total = total })
+	return first.Header, files, errors.Join(damaged...)
+}
+
+// RestoreStream restores an archive as it is read. If it is damaged, the whole blocks before the damage are restored.
+func (j *Job) RestoreStream(ctx context.Context, in io.Reader) error {
+	r, err := archive.NewReader(in)
+	if err != nil {
+		return fmt.Errorf("read the input: %w", err)
+	}
+	return j.restoreOnce(ctx, r)
+}
+
+func (j *Job) restoreOnce(ctx context.Context, r *archive.Reader) error {
+	if len(r.Header.Files) > 0 {
+		return errors.New("this is only the manifest of a backup: name its directory")
+	}
+	return j.restore(ctx, r.Header, r.Blocks)
+}
+
+func (j *Job) restore(ctx context.Context, h archive.Header, blocks func(hand func(archive.Block) error) error) error {
+	// Properties come first: an n_val can be set only while its bucket is empty.
+	first, err := j.post(ctx, h)
+	if err != nil {
+		return err
+	}
+	if !h.Time.IsZero() {
+		j.Note("the backup is of " + h.Time.Format(time.RFC3339))
+	}
+	if first.Foreign {
+		j.Note("the backup is of another cluster: keys that this one does not know are restored, also if it has deleted and reaped them")
+	}
+	for _, text := range first.Properties {
+		j.Note(text)
+	}
+	j.update(func(p *Progress) { p.Counts = map[backup.Outcome]int64{} })
+	workers := 4
+	if j.Fast {
+		workers = 8
+	}
+	err = inParallel(ctx, workers, blocks, func(ctx context.Context, b archive.Block) error {
+		report, err := j.post(ctx, archive.Header{Cluster: h.Cluster}, b)
+		if err != nil {
+			return err
+		}
+		return j.count(b, report)
+	})
+	if err == nil && j.Bucket != "" && j.Progress().Objects == 0 {
+		return fmt.Errorf("the backup has no object of the bucket %q", j.Bucket)
+	}
+	return err
+}
+
+func (j *Job) post(ctx context.Context, h archive.Header, blocks ...archive.Block) (report backup.Report, err error) {
+	body, err := archive.Encode(h, blocks...)
+	if err != nil {
+		return report, err
+	}
+	query := url.Values{"revive": {strconv.FormatBool(j.Revive)}, "dry_run": {strconv.FormatBool(j.DryRun)}, "fast": {strconv.FormatBool(j.Fast)}}
+	// The node gives up after five minutes, and says why.
+	err = j.do(ctx, request{method: http.MethodPost, path: "/restore", query: query, body: body, within: 6 * time.Minute, read: func(r io.Reader) error {
+		report = backup.Report{}
+		if err := json.NewDecoder(io.LimitReader(r, archive.MaxBytes)).Decode(&report); err != nil || report.Counts != nil {
+			return err
+		}
+		return errors.New("it is no report of a restore")
+	}})
+	return report, err
+}
+
+func (j *Job) count(b archive.Block, report backup.Report) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.progress.Done += int64(b.Count)
+	for outcome, n := range report.Counts {
+		j.progress.Objects += n
+		j.progress.Counts[outcome] += n
+		for _, path := range report.Keys[outcome] {
+			if err := j.Listed(outcome, path); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,196 @@
+package backup
+
+import (
+	"cmp"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"math"
+	"slices"
+	"strings"
+
+	"cartwheel/internal/backup/archive"
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/wire"
+	"cartwheel/ring"
+	"cartwheel/vclock"
+)
+
+var (
+	errMalformed = errors.New("malformed message about a backup")
+	errUnsure    = errors.New("it may lack acknowledged objects, until it has compared itself with the other owners")
+)
+
+// question is the payload of all three questions about a partition.
+type question struct {
+	ring, placement uint64 // as the sender has them
+	partition       uint16
+	bucket, after   string    // of KindBackupScan
+	versions        []version // of KindBackupCopies
+}
+
+// version names a copy that the sender has.
+type version struct {
+	name   string
+	digest uint64
+}
+
+func (q *question) encode() []byte {
+	b := binary.BigEndian.AppendUint64(wire.AppendUint(nil, q.ring), q.placement)
+	b = wire.AppendBytes(wire.AppendBytes(wire.AppendUint(b, q.partition), q.bucket), q.after)
+	b = wire.AppendUint(b, len(q.versions))
+	for _, v := range q.versions {
+		b = binary.BigEndian.AppendUint64(wire.AppendBytes(b, v.name), v.digest)
+	}
+	return b
+}
+
+func decodeQuestion(b []byte) (question, error) {
+	r := wire.Read(b, errMalformed)
+	q := question{ring: r.Uint(math.MaxUint64), placement: r.Uint64(), partition: uint16(r.Uint(math.MaxUint16)), bucket: r.Text(), after: r.Text()}
+	for range r.Uint(archive.MaxEntries) {
+		q.versions = append(q.versions, version{r.Text(), r.Uint64()})
+	}
+	return q, r.End()
+}
+
+// Serve answers a member's question. It waits for the disk.
+func (s *Service) Serve(kind cluster.Kind, payload []byte) (answer []byte, err error) {
+	q, err := decodeQuestion(payload)
+	if err != nil {
+		return nil, err
+	}
+	v := s.cfg.View()
+	if kind == cluster.KindBackupStanding {
+		return s.serveStanding(v, &q)
+	}
+	if err := s.unfit(v, &q); err != nil {
+		return nil, err
+	}
+	if kind == cluster.KindBackupScan {
+		answer, err = s.serveScan(v, v.At(q.ring), &q)
+	} else {
+		answer, err = s.serveCopies(&q)
+	}
+	// A doubt may have come meanwhile, and copies that others own by now may have gone.
+	return answer, cmp.Or(err, s.unfit(s.cfg.View(), &q))
+}
+
+// unfit returns why this node's copies are no answer to the question.
+func (s *Service) unfit(v *cluster.View, q *question) error {
+	switch {
+	case v == nil:
+		return errNoRing
+	case v.At(q.ring) == nil:
+		return errors.New("it has another version of the ring")
+	case int(q.partition) >= v.Ring.Partitions():
+		return errMalformed
+	case v.Placement != q.placement:
+		return errors.New("it has other n_vals")
+	case s.cfg.Unsure(q.partition):
+		return errUnsure
+	}
+	return nil
+}
+
+// standing is the answer to KindBackupStanding, as JSON.
+type standing struct {
+	Unfit  string         `json:"unfit,omitempty"`
+	Hinted []string       `json:"hinted,omitempty"` // members for which it keeps hints of the partition
+	Sums   map[int]uint64 `json:"sums,omitempty"`   // by n_val, where there is a tree
+}
+
+func (s *Service) serveStanding(v *cluster.View, q *question) ([]byte, error) {
+	hinted, err := s.cfg.Hinted(q.partition)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.unfit(v, q); err != nil {
+		return json.Marshal(standing{Unfit: err.Error(), Hinted: hinted})
+	}
+	sums := map[int]uint64{}
+	for _, n := range v.Levels {
+		if sum, ok := s.cfg.Sum(q.partition, n); ok {
+			sums[n] = sum
+		}
+	}
+	return json.Marshal(standing{Hinted: hinted, Sums: sums})
+}
+
+func decodeStanding(b []byte) (st standing, err error) {
+	err = json.Unmarshal(b, &st)
+	return st, err
+}
+
+// scanned is the answer to KindBackupScan.
+type scanned struct {
+	next    string // the last name that was looked at; "": there are no more
+	entries []archive.Entry
+}
+
+func (s *Service) serveScan(v *cluster.View, r *ring.Ring, q *question) ([]byte, error) {
+	var (
+		batch  archive.Batch
+		next   string
+		damage error
+		looked int
+	)
+	self := v.SelfIn(r)
+	err := s.cfg.Store.Scan(q.partition, max(q.after, q.bucket), nil, func(name string, o vclock.Object, err error) bool {
+		if name != "" && !strings.HasPrefix(name, q.bucket) { // a damaged record may have no name
+			return false
+		}
+		if damage = err; err != nil {
+			return false
+		}
+		// A stray misses writes and deletes.
+		if slices.Contains(readers(r, q.partition, v.N(name)), self) {
+			batch.Add(archive.Entry{Name: name, Object: o})
+		}
+		if looked++; batch.Full() || looked == archive.MaxEntries {
+			next = name
+		}
+		return next == ""
+	})
+	return batch.Append(wire.AppendBytes(nil, next)), cmp.Or(err, damage)
+}
+
+func decodeScanned(b []byte) (scanned, error) {
+	r := wire.Read(b, errMalformed)
+	next := r.Text()
+	entries, err := archive.DecodeEntries(r.Rest())
+	return scanned{next, entries}, cmp.Or(r.Err(), err)
+}
+
+// copiesBytes ends an answer to KindBackupCopies. The sender asks again for the rest.
+const copiesBytes = 2 << 20
+
+// serveCopies answers with a field for each of the first names: the copy, or nothing if the sender has the same.
+func (s *Service) serveCopies(q *question) (b []byte, err error) {
+	for _, v := range q.versions {
+		o, err := s.cfg.Store.Get(q.partition, v.name)
+		if err != nil {
+			return nil, err
+		}
+		if !o.Missing() && o.Digest() == v.digest {
+			b = wire.AppendBytes(b, "")
+		} else if b = o.Append(wire.AppendUint(b, o.Size())); len(b) >= copiesBytes {
+			break
+		}
+	}
+	return b, nil
+}
+
+// decodeCopies returns at least one copy, or an error.
+func decodeCopies(b []byte, asked []archive.Entry) (copies []vclock.Object, err error) {
+	r := wire.Read(b, errMalformed)
+	for _, e := range asked {
+		if field := r.Bytes(); len(field) > 0 {
+			e.Object = cluster.ReadObject(&r, field)
+		}
+		if copies = append(copies, e.Object); r.Len() == 0 {
+			break
+		}
+	}
+	return copies, r.End()
+}

@@ -1,0 +1,132 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"cartwheel/internal/backup"
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/transfer"
+	"cartwheel/ring"
+	"cartwheel/storage"
+)
+
+// backups makes and restores backups.
+type backups struct {
+	*backup.Service
+	unpaced *transfer.Receiver // of cluster.KindBackupItems
+}
+
+func (n *Node) newBackups() *backups {
+	return &backups{
+		Service: backup.New(n.backupConfig()),
+		unpaced: transfer.NewReceiver(transfer.ReceiverConfig{View: n.cluster, Store: n.copies, Pause: func(int) time.Duration { return 0 }}),
+	}
+}
+
+func (n *Node) backupConfig() backup.Config {
+	k := n.repair.keeper
+	return backup.Config{
+		View: n.cluster, Call: n.askForBackup, Store: n.copies, Properties: savedProps{n.clientProps()},
+		Sum: k.Sum, Unsure: k.Unsure, Hinted: n.hintedIn, Missed: k.MarkDirty, Wait: n.repair.throttle.Move,
+		Paced: n.restoreSender(cluster.KindItems), Fast: n.restoreSender(cluster.KindBackupItems),
+		ReapNumber: n.reapNumber, HoldReaping: n.holdReaping,
+	}
+}
+
+// restoreSender returns a sender that does not wait for the throttle: a restore does that between its steps.
+func (n *Node) restoreSender(kind cluster.Kind) *transfer.Sender {
+	return transfer.NewSender(transfer.SenderConfig{
+		Version: n.ringVersion,
+		Wait:    func(ctx context.Context, _ int) error { return ctx.Err() },
+		Call: func(ctx context.Context, member string, _ cluster.Kind, payload []byte) ([]byte, error) {
+			return n.askForBackup(ctx, member, kind, payload)
+		},
+	})
+}
+
+// askForBackup asks a member, or this node. As in askPage, this node's disk gets no more time than another one.
+func (n *Node) askForBackup(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
+	if member != n.self.UUID {
+		return n.askMember(ctx, member, kind, payload)
+	}
+	type result struct {
+		payload []byte
+		err     error
+	}
+	done := make(chan result, 1)
+	reply := func(payload []byte, err error) { done <- result{payload, err} }
+	switch kind {
+	case cluster.KindItems:
+		n.repair.receiver.Serve(payload, reply)
+	case cluster.KindBackupItems:
+		n.backups.unpaced.Serve(payload, reply)
+	default:
+		n.requests.Go(func() { reply(n.backups.Serve(kind, payload)) })
+	}
+	select {
+	case r := <-done:
+		return r.payload, r.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// hintedIn returns the members for which this node keeps hints of a partition.
+func (n *Node) hintedIn(partition uint16) (owners []string, err error) {
+	for _, h := range n.store.Hints() {
+		err := n.store.Scan(storage.Scan{Hint: h.Owner, Partition: partition, Visit: func(storage.Item) bool {
+			owners = append(owners, h.Owner)
+			return false
+		}})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return owners, nil
+}
+
+// savedProps implements backup.Properties.
+type savedProps struct{ clientProps }
+
+func (p savedProps) Lossy(name string) bool {
+	key, err := ring.ParseName(name)
+	return err == nil && p.Set().Bucket(key.Type, key.Bucket).Lossy()
+}
+
+func (p savedProps) Restore(ctx context.Context, document []byte, o backup.Options) (told []string, err error) {
+	var only ring.Key
+	if o.Bucket != "" {
+		if only, err = ring.ParseName(o.Bucket); err != nil {
+			return nil, fmt.Errorf("%w: %w", backup.ErrRequest, err)
+		}
+	}
+	changes, err := p.Set().Lacking(document, only.Type, only.Bucket, o.Revive)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", backup.ErrRequest, err)
+	}
+	for _, c := range changes {
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		typ, bucket, text := c.Target()
+		text += " gets the properties of the backup"
+		if n, changed := c.NVal(p.Set()); changed {
+			empty, err := p.BucketEmpty(ctx, typ, bucket)
+			if err != nil {
+				return nil, err
+			}
+			if !empty {
+				c, text = c.WithoutNVal(), fmt.Sprintf("%s, but not n_val %d: it is not empty", text, n)
+			}
+		}
+		if told = append(told, text); o.DryRun {
+			continue
+		}
+		if err := p.Apply(ctx, c); err != nil {
+			return nil, err
+		}
+	}
+	return told, nil
+}

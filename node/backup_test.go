@@ -1,0 +1,338 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"cartwheel/internal/backup"
+	"cartwheel/internal/backup/archive"
+	"cartwheel/internal/backup/job"
+	"cartwheel/internal/cluster"
+	"cartwheel/ring"
+	"cartwheel/storage"
+	"cartwheel/vclock"
+)
+
+func (m *machine) backupJob() *job.Job {
+	return &job.Job{
+		HTTP: m.p.http, Endpoints: []string{m.Self().HTTP}, RetryFor: 10 * time.Second,
+		Note: func(text string) { m.p.t.Log(text) }, Listed: func(backup.Outcome, string) error { return nil },
+	}
+}
+
+func (m *machine) backUp(name, since string) (dir string, _ job.Progress) {
+	m.p.t.Helper()
+	dir, j := filepath.Join(m.p.disks, name), m.backupJob()
+	if err := j.Backup(m.p.t.Context(), dir, since); err != nil {
+		m.p.t.Fatal(err)
+	}
+	return dir, j.Progress()
+}
+
+// restoreFrom restores, and compares the counts unless they are "".
+func (m *machine) restoreFrom(path string, o backup.Options, counts string) {
+	m.p.t.Helper()
+	j := m.backupJob()
+	j.Bucket, j.Revive, j.DryRun, j.Fast = o.Bucket, o.Revive, o.DryRun, o.Fast
+	err := j.Restore(m.p.t.Context(), path)
+	if got := fmt.Sprint(j.Progress().Counts); err != nil || counts != "" && got != "map["+counts+"]" {
+		m.p.t.Fatalf("restore with %+v: %s, %v; want %s", o, got, err, counts)
+	}
+}
+
+// joinedObjects returns the merge of what the nodes have.
+func joinedObjects(nodes ...*machine) map[string]vclock.Object {
+	all := map[string]vclock.Object{}
+	for _, m := range nodes {
+		for p := range m.View().Ring.Partitions() {
+			if err := m.copies.Scan(uint16(p), "", nil, func(name string, o vclock.Object, _ error) bool {
+				all[name], _ = vclock.Merge(all[name], o)
+				return true
+			}); err != nil {
+				m.p.t.Fatal(err)
+			}
+		}
+	}
+	return all
+}
+
+func wantSameObjects(t *testing.T, got, want map[string]vclock.Object) {
+	t.Helper()
+	if !maps.EqualFunc(got, want, vclock.Object.Equal) {
+		t.Errorf("%d objects differ from the %d that were saved", len(got), len(want))
+	}
+}
+
+func wantErrorWith(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Errorf("got %v, want an error with %q", err, text)
+	}
+}
+
+// putEachKind writes what the kept backups have.
+func (m *machine) putEachKind() {
+	m.want(204, "PUT", "/types/T/props", `{"props":{"n_val":2,"last_write_wins":true}}`, asProps...)
+	m.setProps(204, "narrow", `{"n_val":1,"ttl":86400}`)
+	m.want(204, "PUT", "/types/T/buckets/%FF/keys/%00%2F", "\x00\xff", asText...)
+	m.want(204, "PUT", "/buckets/narrow/keys/k", "ends", "Content-Type", "a/b", "X-Riak-Meta-Colour", "red")
+	m.put("plain", "value")
+	m.put("siblings", "first")
+	m.put("siblings", "second")
+	m.put("deleted", "x")
+	m.want(204, "DELETE", "/buckets/b/keys/deleted", "")
+}
+
+func (m *machine) wantEachKind() {
+	m.get("plain", "value")
+	for _, c := range []struct {
+		status     int
+		path, text string
+	}{
+		{200, "/types/T/props", `\"n_val\":2`}, {200, "/buckets/narrow/props", `\"n_val\":1`},
+		{200, "/types/T/buckets/%FF/keys/%00%2F", `"\x00\xff"`},
+		{200, "/buckets/narrow/keys/k", "Colour:[red]"}, {200, "/buckets/narrow/keys/k", "Expires:[2000-01-02"}, // a bubble begins a day before
+		{300, "/buckets/b/keys/siblings", "first"}, {300, "/buckets/b/keys/siblings", "second"},
+		{404, "/buckets/b/keys/deleted", "X-Riak-Vclock"},
+	} {
+		if a := m.want(c.status, "GET", c.path, "", "Accept", "multipart/mixed, */*"); !strings.Contains(a.String(), c.text) {
+			m.p.t.Errorf("%s lacks %s: %v", c.path, c.text, a)
+		}
+	}
+	if ttl := m.props.Set().Bucket("", "narrow").TTL; ttl != 24*time.Hour {
+		m.p.t.Errorf("the ttl in force is %v", ttl)
+	}
+}
+
+// The files are of the first version that made backups. Never make them anew: every version must restore them.
+func TestKeptBackupsRestore(t *testing.T) {
+	for _, name := range []string{"format1", "format1.cwb"} {
+		inPlace(t, func(t *testing.T, p *place) {
+			m := p.cluster(1)[0]
+			m.restoreFrom("../internal/backup/testdata/"+name, backup.Options{}, "restored:5")
+			m.wantEachKind()
+		})
+	}
+}
+
+func twoPartitions(c *Config) { c.Partitions = 2 }
+
+// Each owner lacks other keys, over several pages. The target has other partitions, and grows during the restore.
+func TestBackupMergesCopiesAndRestoresElsewhere(t *testing.T) {
+	var file bytes.Buffer
+	var want map[string]vclock.Object
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3, twoPartitions)
+		nodes[0].putEachKind()
+		nodes[0].want(204, "POST", "/cluster/change/pause", "")
+		var stored sync.WaitGroup
+		for i, m := range nodes {
+			for k := range 1100 {
+				name, value := ring.Key{Bucket: "many", Key: fmt.Sprint(k, "-", i)}.Name(), []byte("v")
+				if i == 1 && k%100 == 0 {
+					value = make([]byte, 400<<10) // its pages end earlier
+				}
+				stored.Add(1)
+				o := vclock.Record{}.Put(vclock.Write{Value: value}, vclock.NewActors(1)).Object
+				m.copies.Merge(m.View().Ring.Partition(name), name, o, func(error) { stored.Done() })
+			}
+		}
+		stored.Wait()
+		want = joinedObjects(nodes...)
+		if err := nodes[0].backupJob().BackupStream(t.Context(), &file); err != nil {
+			t.Fatal(err)
+		}
+	})
+	inPlace(t, func(t *testing.T, p *place) {
+		first := p.cluster(1)[0]
+		first.want(204, "POST", "/cluster/change/throttle", `{"objects_per_second":500}`)
+		second, j := p.join("n2", 2), first.backupJob()
+		if err := j.RestoreStream(t.Context(), &file); err != nil || j.Progress().Objects != 3305 {
+			t.Fatal(j.Progress(), err)
+		}
+		p.settled(first, second)
+		second.wantEachKind()
+		wantSameObjects(t, joinedObjects(first, second), want)
+		if n := len(joinedObjects(second)); n < len(want)-1 { // one has n_val 1
+			t.Errorf("the new owner has %d of %d objects", n, len(want))
+		}
+	})
+}
+
+func TestBackupIsCompleteOrFails(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3, func(c *Config) { c.Partitions = 64 }) // so many that each node is the first owner of some
+		m := nodes[0]
+		m.put("before", "v")
+		nodes[2].stop()
+		m.put("meanwhile", "v")
+		if _, got := m.backUp("two", ""); got.Objects != 2 {
+			t.Errorf("with one node away: %+v", got)
+		}
+		nodes[2] = p.start(nodes[2].cfg)
+		p.await("n3", func() bool { return together(nodes) })
+		m.setProps(204, "narrow", `{"n_val":1}`)
+		away := 2
+		if v := nodes[2].View(); v.Ring.Owns(v.Self, 0, 1) { // the first partition is to succeed
+			away = 1
+		}
+		nodes[away].stop()
+		dir := filepath.Join(p.disks, "resumed")
+		wantErrorWith(t, m.backupJob().Backup(t.Context(), dir, ""), "n_val 1: member "+nodes[away].cfg.Name)
+		wantErrorWith(t, m.backupJob().Restore(t.Context(), dir), "unfinished")
+		nodes[away] = p.start(nodes[away].cfg)
+		p.await("its return", func() bool { return together(nodes) })
+		if _, got := nodes[2].backUp("resumed", ""); got.Objects != 2 || got.Reused == 0 {
+			t.Errorf("resumed: %+v", got)
+		}
+		wantErrorWith(t, m.backupJob().Backup(t.Context(), dir, ""), "complete backup already")
+		wantErrorWith(t, m.backupJob().Backup(t.Context(), p.disks, ""), "other files")
+
+		// The only copy of a write is a hint.
+		m.want(204, "POST", "/cluster/change/pause", "")
+		name, v := ring.Key{Bucket: "narrow", Key: "k"}.Name(), m.View()
+		key := storage.Key{Partition: v.Ring.Partition(name), Name: name}
+		key.Hint = v.UUID(v.Ring.Preference(key.Partition)[0])
+		holder, done := m, make(chan error, 1)
+		if key.Hint == m.Self().UUID {
+			holder = nodes[1]
+		}
+		holder.store.Merge(storage.Merge{Key: key, Object: vclock.Record{}.Put(vclock.Write{}, vclock.NewActors(1)).Object, Done: func(err error) { done <- err }})
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+		wantErrorWith(t, m.backupJob().BackupStream(t.Context(), new(bytes.Buffer)), "others keep for it")
+	})
+}
+
+func TestIncrementalBackupAndDamagedFiles(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		m, target := p.cluster(1)[0], p.start(p.config("other", 9, 1))
+		m.putEachKind()
+		p.await("the trees", func() bool {
+			for i := range uint16(16) {
+				if _, ok := m.repair.keeper.Sum(i, 1); !ok {
+					return false
+				}
+			}
+			return true
+		})
+		first, _ := m.backUp("first", "")
+		m.put("later", "v")
+		changed := m.View().Ring.Partition(ring.Key{Bucket: "b", Key: "later"}.Name())
+		file := fmt.Sprintf("%05d.cwb", changed^1)
+		cut := func(dir string) {
+			info, err := os.Stat(filepath.Join(dir, file))
+			if err != nil || os.Truncate(filepath.Join(dir, file), info.Size()-1) != nil {
+				t.Fatal("cut a file:", err)
+			}
+		}
+		cut(first)
+		second, got := m.backUp("second", first)
+		if got.Reused != 14 || got.Objects != 6 {
+			t.Errorf("one partition has changed and one file is cut off: %+v", got)
+		}
+		wantErrorWith(t, target.backupJob().Restore(t.Context(), first), file+": the backup is damaged: it is cut off")
+		target.restoreFrom(second, backup.Options{DryRun: true}, "restored:6")
+		if len(joinedObjects(target)) > 0 || target.props.Set().HasType("T") {
+			t.Error("a damaged backup or a dry run has stored something")
+		}
+		if err := os.RemoveAll(first); err != nil {
+			t.Fatal(err)
+		}
+		target.want(204, "PUT", "/buckets/narrow/keys/own", "v", asText...)
+		target.restoreFrom(second, backup.Options{Bucket: "narrow"}, "restored:1")
+		if set := target.props.Set(); set.HasType("T") || set.Bucket("", "narrow").NVal != 3 {
+			t.Error("another bucket's type was made, or the n_val of a bucket with objects has changed")
+		}
+		target.restoreFrom(second, backup.Options{}, "restored:5 unchanged:1")
+		if err := os.Rename(filepath.Join(second, "00001.cwb"), filepath.Join(second, "00002.cwb")); err != nil {
+			t.Fatal(err)
+		}
+		wantErrorWith(t, target.backupJob().Restore(t.Context(), second), "00002.cwb is not the file")
+	})
+}
+
+// The reap number rises at the worst moments: just after a backup has read, and just before a restore has.
+func TestRestoreAfterReaping(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3, func(c *Config) { c.Partitions = 1 })
+		m := nodes[0]
+		var number, risesAt, held atomic.Int64
+		cfg := m.backupConfig()
+		cfg.ReapNumber = func(uint16) uint64 { return 1<<40 + uint64(number.Load()) }
+		cfg.HoldReaping = func() func() { held.Add(1); return func() { held.Add(-1) } }
+		cfg.Call = func(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
+			if risesAt.CompareAndSwap(int64(kind), 0) {
+				number.Add(1)
+			}
+			if kind == cluster.KindBackupCopies && held.Load() == 0 {
+				t.Error("copies are read while reaping goes on")
+			}
+			return m.askForBackup(ctx, member, kind, payload)
+		}
+		m.backups.Service = backup.New(cfg)
+		m.put("reaped", "r")
+		m.put("deleted", "d")
+		risesAt.Store(int64(cluster.KindBackupScan))
+		early, _ := m.backUp("early", "")
+		late, _ := m.backUp("late", "")
+		name := ring.Key{Bucket: "b", Key: "reaped"}.Name()
+		var aside bytes.Buffer
+		w, err := archive.NewWriter(&aside, archive.Header{Cluster: m.View().Ring.Cluster()})
+		if err != nil || w.Add(name+"-aside", joinedObjects(m)[name]) != nil || w.Close() != nil || os.WriteFile(late+".cwb", aside.Bytes(), 0o600) != nil {
+			t.Fatal("write a file:", err)
+		}
+		m.want(204, "DELETE", "/buckets/b/keys/reaped?w=3", "")
+		m.want(204, "DELETE", "/buckets/b/keys/deleted?w=3", "")
+		nodes[2].stop() // with its tombstones
+		for _, n := range nodes[:2] {
+			done := make(chan bool, 1)
+			n.store.Drop(storage.Drop{Key: storage.Key{Name: name}, Digest: joinedObjects(n)[name].Digest(), Done: func(ok bool, _ error) { done <- ok }})
+			if !<-done {
+				t.Fatal("the tombstone stays")
+			}
+		}
+		m.restoreFrom(early, backup.Options{}, "deleted:1 reaped:1")
+		risesAt.Store(int64(cluster.KindBackupCopies))
+		m.restoreFrom(late, backup.Options{}, "deleted:1 reaped:1")
+		m.restoreFrom(late+".cwb", backup.Options{DryRun: true}, "reaped:1")
+		m.restoreFrom(late+".cwb", backup.Options{Revive: true}, "revived:1")
+		m.restoreFrom(late, backup.Options{Revive: true, Fast: true}, "revived:2")
+		m.restoreFrom(late, backup.Options{Revive: true}, "unchanged:2")
+		nodes[2] = p.start(nodes[2].cfg)
+		p.await("repair", func() bool {
+			return together(nodes) && maps.EqualFunc(joinedObjects(nodes[2]), joinedObjects(m), vclock.Object.Equal)
+		})
+		nodes[2].get("reaped", "r")
+		nodes[2].get("reaped-aside", "r")
+		nodes[2].get("deleted", "d")
+		if held.Load() != 0 {
+			t.Error("reaping is still held")
+		}
+	})
+}
+
+// backups is a part of TestOpenAPIIsTrue.
+func (d *driver) backups() {
+	for _, method := range []string{"GET", "HEAD"} {
+		d.send(200, method, "/backup", "")
+		d.send(400, method, "/backup?partition=16", "")
+		d.sendTo(d.unready, 503, method, "/backup", "")
+	}
+	page := d.send(200, "GET", "/backup?partition=0", "").body
+	d.send(200, "POST", "/restore", page)
+	d.send(400, "POST", "/restore?dryrun=true", page)
+	d.send(400, "POST", "/restore", page[:len(page)-1])
+	d.announce(413, "POST", "/restore", "application/octet-stream", 2*archive.MaxBytes)
+	d.sendTo(d.unready, 503, "POST", "/restore", page)
+}
