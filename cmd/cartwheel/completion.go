@@ -34,7 +34,7 @@ func completeArguments(cmd *cobra.Command, remote *remote) {
 			} else if len(wanted) > 0 && strings.HasPrefix(wanted[len(wanted)-1], "NAME=") {
 				what = wanted[len(wanted)-1] // it may be repeated
 			}
-			if strings.HasPrefix(what, "FILE") {
+			if strings.HasPrefix(what, "FILE") || strings.HasPrefix(what, "DIR") {
 				return nil, cobra.ShellCompDirectiveDefault
 			}
 			directive := cobra.ShellCompDirectiveNoFileComp

@@ -80,6 +80,8 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 siblings, 5 quorum n
 		newImportCmd(remote),
 		newLoadCmd(remote),
 		newExportCmd(remote),
+		newBackupCmd(remote),
+		newRestoreCmd(remote),
 		newKeysCmd(remote),
 		newBucketsCmd(remote),
 		newBucketCmd(remote),
