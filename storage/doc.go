@@ -18,7 +18,7 @@
 //	key.go, record.go         the format of keys and values in the database
 //	hints.go                  the space for hints; replaced.go: which retries are known
 //	fence.go, space.go        when writes stop; stall.go: when they are refused as busy
-//	reclaim.go                how the space of deleted records comes back
+//	reclaim.go, compact.go    how space comes back; verify.go: tables are read from the disk again
 //	damage.go, salvage.go     damaged records and files; inspect.go: Badger's formats
 //	badger.go, wal.go         how Badger is used, and how its log is synced
 //

@@ -103,6 +103,12 @@ func (s *Store) prepareToCommit() (err error) {
 	if s.trash, err = s.findGarbage(txn); err != nil {
 		return err
 	}
+	for _, g := range s.trash {
+		// These chunks may be of a write that a crash cut off. No record has counted them.
+		if !s.commitAlone(func(w *writer) error { return w.countStale(int64(g.head.count) * int64(s.limits.inline)) }) {
+			return s.Fenced()
+		}
+	}
 	if err := s.deleteGarbage(); err != nil {
 		return err
 	}

@@ -1,42 +1,41 @@
 package storage
 
 import (
+	"context"
 	"slices"
 	"time"
 
 	"cartwheel/vclock"
+
+	"github.com/dgraph-io/badger/v4"
 )
 
-// A deletion only adds a small marker to Badger's memtable. The space comes back when compactions
-// have carried the marker down to the value. Badger compacts only levels that are full, and markers
-// fill none. So the store counts the bytes that it has deleted, and asks for these compactions
-// itself (docs/decisions/0027).
+// A write or a deletion only adds an entry to Badger's memtable. The space of the former record comes
+// back when compactions have carried that entry down to it. Badger compacts only levels that are full.
+// So the store counts the bytes that it has replaced, and asks for these compactions itself
+// (docs/decisions/0027).
+//
+//	count     has                                    begins a round
+//	stale     all that was overwritten or deleted    when the store is quiet: further writes fill levels
+//	deleted   the part of it that was deleted        also under load: markers fill no level
 const (
-	// reclaimInterval is how often the store looks at the count.
+	// reclaimInterval is how often the store looks at the counts.
 	reclaimInterval = 10 * time.Second
-	// A round may rewrite all tables. So it waits until this part of them is deleted.
-	reclaimPart = 8
-	// A round also waits while the count grows by more than this part between two looks.
+	// A round may rewrite all tables. So it waits until this part of them is deleted, or that part stale.
+	reclaimPart, stalePart = 8, 5
+	// A round also waits while the deleted bytes grow by more than this part between two looks.
 	reclaimGrowth = 16
-	// While the store is in use, a round rests this many times as long as its last compaction took.
-	reclaimRest = 4
-	// deletedNote keeps the count over a restart.
-	deletedNote = "deleted"
+	// The store is quiet after quietLooks looks that each found at most staleStep further stale bytes.
+	quietLooks = 6
+	// The note of the stale bytes is rounded up to staleStep, so that few commits have to change it.
+	staleStep = 256 << 10
+	// A table of the last level is rewritten if more than this part of it was kept for readers.
+	keptPart = 16
+	// These notes keep the counts over a restart.
+	deletedNote, staleNote = "deleted", "stale"
 )
 
-// compactor is what the mended Badger offers for this (internal/mend). No method blocks.
-type compactor interface {
-	// FlushSoon lets the next commit begin a new memtable.
-	FlushSoon()
-	// Flushing reports whether a memtable is on its way to level 0.
-	Flushing() bool
-	// CompactSoon asks for one compaction of the oldest tables of a level. The answer is false if
-	// another compaction has these tables, or if this one would read more than room bytes.
-	CompactSoon(level int, room int64) <-chan bool
-}
-
-// deletedBytes returns how many bytes the written record r has freed. Overwrites count nothing:
-// they fill the levels, so Badger compacts for them.
+// deletedBytes returns how many bytes the written record r has freed, if it has no value left.
 func deletedBytes(r *batchRecord) int64 {
 	switch o := r.record.Object; {
 	case r.before.size == 0, slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return !s.Deleted }):
@@ -52,73 +51,136 @@ func (w *writer) countDeleted(n int64) error {
 	return addNote(w, deletedNote, uint64(w.s.deleted.Add(n)))
 }
 
-// reclaimDue decides whether a round begins. before is the count at the last look.
+// staleBytes returns how many bytes are of no use once r is written: the former record, and a marker.
+func staleBytes(r *batchRecord) int64 {
+	if r.before.size == 0 {
+		return 0
+	}
+	entry := keyBytes(r.key) + entryOverheadBytes
+	if r.record.Object.Missing() {
+		entry *= 2
+	}
+	return int64(r.before.size + entry)
+}
+
+// countStale changes the count of stale bytes. The note is never below the count.
+func (w *writer) countStale(n int64) error {
+	roundUp := func(n int64) int64 { return (n + staleStep - 1) / staleStep * staleStep }
+	if now := w.s.stale.Add(n); roundUp(now) != roundUp(now-n) {
+		return addNote(w, staleNote, uint64(roundUp(now)))
+	}
+	return nil
+}
+
+// registerStale reads the count of stale bytes. If an earlier version kept none, or the note is
+// damaged, anything may be stale.
+func (s *Store) registerStale(txn *badger.Txn, w *writer) error {
+	stale, known, _ := readNote(txn, staleNote)
+	if known {
+		s.stale.Store(int64(stale))
+		return nil
+	}
+	s.stale.Store(s.tables.Load())
+	return addNote(w, staleNote, uint64(s.stale.Load()))
+}
+
+// reclaimDue decides whether deletions begin a round. before is the count at the last look.
 func reclaimDue(deleted, before, tables, memTable int64) bool {
 	return deleted >= max(memTable, tables/reclaimPart) && deleted-before <= deleted/reclaimGrowth
 }
 
-// watchDeleted is the guard's third goroutine: it brings the space of deleted records back.
+// watchDeleted is the guard's third goroutine: it brings the space of deleted and overwritten records back.
 func (s *Store) watchDeleted() {
 	db, ok := any(s.db).(compactor)
 	if !ok {
 		return
 	}
-	for before := s.deleted.Load(); s.pause(reclaimInterval); before = s.deleted.Load() {
-		deleted, tables := s.deleted.Load(), s.tables.Load()
-		if reclaimDue(deleted, before, tables, s.cfg.MemTableBytes) && s.reclaim(db) {
-			s.commitBetweenBatches(func(w *writer) error { return w.countDeleted(-deleted) })
-			s.log.Info("the space of deleted records is free again", "deleted", megabytes(deleted))
+	for quiet := 0; ; {
+		deletedBefore, staleBefore := s.deleted.Load(), s.stale.Load()
+		if !s.pause(reclaimInterval) {
+			return
+		}
+		deleted, stale, tables := s.deleted.Load(), s.stale.Load(), s.tables.Load()
+		if quiet++; stale-staleBefore > staleStep {
+			quiet = 0
+		}
+		if reclaimDue(deleted, deletedBefore, tables, s.cfg.MemTableBytes) ||
+			quiet >= quietLooks && stale >= max(2*mib, tables/stalePart) {
+			s.reclaim(db)
+			quiet = 0
 		}
 	}
 }
 
-// reclaim is one round: it carries all markers that exist now to the last level. It returns false
-// if the store is closed or fenced first.
-func (s *Store) reclaim(db compactor) bool {
-	// A compaction keeps what an older reader sees, and no later one looks into the last level.
+// reclaim is one round. The counts fall only at its end, so a restart before that repeats what is left.
+func (s *Store) reclaim(db compactor) {
+	s.reclaiming.Store(true)
+	defer s.reclaiming.Store(false)
+	var deleted, stale int64
+	// Between two batches all that is counted is committed.
+	begin := func(*writer) error {
+		deleted, stale = s.deleted.Load(), s.stale.Load()
+		return nil
+	}
+	end := func(w *writer) error {
+		if err := w.countStale(-stale); err != nil {
+			return err
+		}
+		return w.countDeleted(-deleted)
+	}
+	if s.commitBetweenBatches(begin) && s.carryDown(db) && s.rewriteKept(db) && s.commitBetweenBatches(end) {
+		s.stats.reclaims.Add(1)
+		s.log.Info("the space of deleted and overwritten records is free again", "records", megabytes(stale))
+	}
+}
+
+// carryDown carries all entries that exist now to the last level. It returns false if the store is
+// closed or fenced first.
+func (s *Store) carryDown(db compactor) bool {
+	// A compaction keeps what an older reader sees.
 	_, now := s.snapshots.span()
 	if !s.pauseWhile(func() bool { oldest, _ := s.snapshots.span(); return oldest < now }) {
 		return false
 	}
-	// This commit also tells Badger that those readers have ended.
-	flush := func(w *writer) error {
-		db.FlushSoon()
-		return w.countDeleted(0)
+	// If the flush filled level 0, Badger would compact it at full speed.
+	if s.db.Levels()[0].NumTables == level0Tables-1 {
+		s.compact(context.Background(), db, 0, 0)
 	}
-	if !s.commitBetweenBatches(flush) || !s.pauseWhile(db.Flushing) {
+	// The commit of the flush also tells Badger that those readers have ended.
+	if !s.flush(db) {
 		return false
 	}
+	_, flushed := s.snapshots.span()
+	early := func(t badger.TableInfo) bool { return t.Level == 0 && t.MaxVersion <= flushed }
 	for level := range len(s.db.Levels()) - 1 {
 		tables := func() int { return s.db.Levels()[level].NumTables }
 		// Tables that come later do not count, or a round under load would never end.
 		for left := tables(); left > 0; left = min(left, tables()) {
-			done, rest := s.compact(db, level)
-			if !s.pause(rest) {
-				return false
-			}
-			if done {
+			if s.compact(context.Background(), db, level, 0) {
 				left--
+				// One compaction takes many tables of level 0. Each further one would rewrite the level below.
+				if level == 0 && !slices.ContainsFunc(s.db.Tables(), early) {
+					break
+				}
+			} else if !s.pause(watchInterval) {
+				return false
 			}
 		}
 	}
 	return true
 }
 
-// compact waits for one compaction of a level, and returns how long to rest after it.
-func (s *Store) compact(db compactor, level int) (done bool, rest time.Duration) {
-	began, before := time.Now(), s.Stats()
-	select {
-	// The output exists beside the input for a while. That must not fence the store.
-	case done = <-db.CompactSoon(level, before.FreeBytes-before.FloorBytes):
-	case <-s.stopGuard:
+// rewriteKept frees the versions that reached the last level while a reader needed them. No entry
+// above leads a compaction to them. It returns false if the store is closed or fenced first.
+func (s *Store) rewriteKept(db compactor) bool {
+	last := len(s.db.Levels()) - 1
+	for _, t := range s.db.Tables() {
+		waits := func() bool { return s.hasTable(t.ID) && !s.compact(context.Background(), db, last, t.ID) }
+		if t.Level == last && t.StaleDataSize > t.OnDiskSize/keptPart && !s.pauseWhile(waits) {
+			return false
+		}
 	}
-	switch {
-	case !done:
-		return false, watchInterval
-	case s.stats.gets.Load() != before.Gets, s.stats.batches.Load() != before.Batches:
-		return true, reclaimRest * time.Since(began)
-	}
-	return true, 0
+	return true
 }
 
 // commitBetweenBatches has the batch writer commit what add adds, and reports whether it did.

@@ -25,6 +25,9 @@ func (s *Store) register() error {
 	if err := s.readReapNumber(txn); err != nil {
 		return err
 	}
+	if err := s.registerStale(txn, &w); err != nil {
+		return err
+	}
 	if err := w.commit(); err != nil {
 		return err
 	}

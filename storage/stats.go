@@ -27,12 +27,15 @@ type Stats struct {
 	FreeBytes  int64 // of the file system; -1 if it cannot be known
 	FloorBytes int64 // free space under which the store fences itself
 	Fenced     bool
+
+	Reclaims   int64 // rounds that brought space back
+	Reclaiming bool  // one is under way
 }
 
 type counters struct {
 	gets, puts, merges, drops                             atomic.Int64
 	replays, unchanged, refused, busy, corrupt, conflicts atomic.Int64
-	batches, transactions, hintsRefused                   atomic.Int64
+	batches, transactions, hintsRefused, reclaims         atomic.Int64
 }
 
 // Stats returns the counters; they are not one snapshot. It blocks only to ask the disk for its
@@ -51,6 +54,7 @@ func (s *Store) Stats() Stats {
 		st.HintCount += h.Count
 		st.HintBytes += h.Bytes
 	}
+	st.Reclaims, st.Reclaiming = s.stats.reclaims.Load(), s.reclaiming.Load()
 	st.QueueOps, st.QueueBytes = s.queue.load()
 	if free, err := s.hooks.free(s.cfg.Dir); err == nil {
 		st.FreeBytes = free

@@ -41,6 +41,10 @@ type Store struct {
 
 	chores  chan func()  // the batch writer runs these between two batches
 	deleted atomic.Int64 // bytes of deleted records that may still be on the disk (reclaim.go)
+	stale   atomic.Int64 // the same with overwritten records
+
+	reclaiming atomic.Bool // a round is under way
+	compacting turns       // Badger takes one wish for a compaction at a time
 
 	snapshots *snapshots
 	large     turns // bounds the large records that Get reads at once
@@ -138,6 +142,8 @@ func newStore(cfg Config, h hooks) *Store {
 		failures:  make(chan error, 1),
 		done:      make(chan struct{}),
 		stopGuard: make(chan struct{}),
+
+		compacting: make(turns, 1),
 	}
 }
 

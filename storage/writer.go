@@ -109,6 +109,10 @@ func (w *writer) discard() {
 
 // writeRecord adds the changes that bring the database from r.before to r.record.
 func (w *writer) writeRecord(r *batchRecord) error {
+	// The count goes first: a crash between two transactions must not leave it too low.
+	if err := w.countStale(staleBytes(r)); err != nil {
+		return err
+	}
 	if r.record.Object.Missing() {
 		return w.deleteRecord(r.key, r.before)
 	}

@@ -100,14 +100,16 @@ func (db *DB) Flushing() bool {
 }
 
 // CompactSoon asks for one compaction of a level that reads at most room bytes. It replaces a wish that still waits.
-func (db *DB) CompactSoon(level int, room int64) <-chan bool {
+// Below level 0 a table other than 0 is rewritten in its place. pace gets the size of each entry that is read.
+func (db *DB) CompactSoon(level int, table uint64, room int64, pace func(int)) <-chan bool {
 	done := make(chan bool, 1)
-	db.compactSoon.Store(&compactionPriority{level: level, room: room, done: done})
+	db.compactSoon.Store(&compactionPriority{level: level, table: table, room: room, pace: pace, done: done})
 	return done
 }
 
 func arenaSize(`},
-	{"levels.go", "type compactionPriority struct {\n", "type compactionPriority struct {\n\troom int64\n\tdone chan<- bool\n"},
+	{"levels.go", "type compactionPriority struct {\n",
+		"type compactionPriority struct {\n\ttable uint64\n\troom int64\n\tpace func(int)\n\tdone chan<- bool\n"},
 	{"levels.go", "\t\t\t} else {\n\t\t\t\trunOnce()\n", `			} else if !runOnce() && id == 1 {
 				if p := s.kv.compactSoon.Swap(nil); p != nil {
 					p.done <- run(*p)
@@ -122,6 +124,31 @@ func arenaSize(`},
 		}
 	}
 `},
+	// The table is the lower input, so that readers see it replaced in one step.
+	{"levels.go", "func (s *levelsController) fillTables(cd *compactDef) bool {\n", `func (s *levelsController) fillTables(cd *compactDef) bool {
+	if cd.p.table != 0 {
+		cd.thisLevel.RLock()
+		defer cd.thisLevel.RUnlock()
+		for _, t := range cd.thisLevel.tables {
+			if t.ID() == cd.p.table {
+				cd.nextLevel, cd.bot = cd.thisLevel, []*table.Table{t}
+				cd.thisRange, cd.nextRange = getKeyRange(t), getKeyRange(t)
+				return s.cstatus.compareAndAdd(thisAndNextLevelRLocked{}, *cd)
+			}
+		}
+		return false
+	}
+`},
+	// A compaction that the store asked for takes one goroutine instead of five, at the store's pace.
+	{"levels.go", "\tif thisLevel.level == nextLevel.level {\n", "\tif thisLevel.level == nextLevel.level || cd.p.pace != nil {\n"},
+	{"levels.go", "\t\tfor ; it.Valid(); it.Next() {\n", `		for ; it.Valid(); it.Next() {
+			if cd.p.pace != nil {
+				cd.p.pace(len(it.Key()) + len(it.Value().Value))
+			}
+`},
+	// A version that is only kept for a reader counts as stale, as markers do. So the store finds its table later.
+	{"levels.go", "\t\t\tif !y.SameKey(it.Key(), lastKey) {\n", "\t\t\tolder := y.SameKey(it.Key(), lastKey)\n\t\t\tif !older {\n"},
+	{"levels.go", "\t\t\tcase isExpired:\n", "\t\t\tcase isExpired, older:\n"},
 	// A table ends when it overlaps ten tables below, but Badger looks only at each 5000th key. So many markers of
 	// large values span gigabytes, and one compaction would have to rewrite them.
 	{"levels.go", "if rangeCheck%5000 == 0 {", "if rangeCheck%5000 == 0 || it.Value().Meta&bitDelete != 0 {"},

@@ -1,0 +1,180 @@
+package storage
+
+import (
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cartwheel/storage/storagetest"
+	"cartwheel/vclock"
+)
+
+func replacing(size int) vclock.Write {
+	return vclock.Write{Value: []byte(strings.Repeat("w", size)), TakeLocal: true}
+}
+
+// write replaces all values.
+func (c stock) write(s *Store) {
+	w := replacing(c.size)
+	c.each(func(i int, done func(error)) {
+		s.Put(Put{Key: c.key(i), Write: w, Done: func(_ vclock.Object, err error) { done(err) }})
+	})
+}
+
+func TestOverwrittenSpaceComesBack(t *testing.T) {
+	for _, name := range []string{"an hour", "chunks", "smaller", "reaped", "restart", "crash", "earlier version", "kept for a reader"} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, cfg, idle := stock{t, 300, 10 << 10}, small(t.TempDir()), 90*time.Second
+				if name == "chunks" {
+					c.records, c.size = 20, 160<<10
+				}
+				s := mustOpen(t, cfg)
+				c.write(s)
+				at, _ := s.snapshots.acquire()
+				if name == "smaller" {
+					c.size = 1 << 10
+				}
+				c.write(s)
+				if db := any(s.db).(compactor); name == "kept for a reader" && s.flush(db) {
+					for s.db.Levels()[0].NumTables > 0 {
+						s.compact(t.Context(), db, 0, 0)
+					}
+				}
+				s.snapshots.release(at)
+				switch name {
+				case "an hour":
+					idle = time.Hour
+				case "reaped":
+					c.each(func(i int, done func(error)) {
+						o := mustPut(t, s, c.key(i), vclock.Write{Deleted: true, TakeLocal: true})
+						s.Drop(Drop{Key: c.key(i), Digest: o.Digest(), Done: func(_ bool, err error) { done(err) }})
+					})
+					c.records = 0
+				case "earlier version":
+					s.commitBetweenBatches(func(w *writer) error { return w.add(entry{key: appendKey(nil, kindMeta, Key{Name: staleNote})}) })
+				case "crash":
+					synctest.Wait()
+					cfg.Dir = t.TempDir()
+					if err := storagetest.KillCopy(s.cfg.Dir, cfg.Dir); err != nil {
+						t.Fatal(err)
+					}
+				}
+				if name == "restart" || name == "crash" || name == "earlier version" {
+					mustClose(t, s)
+					s = mustOpen(t, cfg)
+				}
+				full := onDisk(t, cfg.Dir)
+				time.Sleep(idle)
+				now, live := onDisk(t, cfg.Dir), int64(c.records*c.size)
+				t.Logf("%s before, %s after, %s of values", megabytes(full), megabytes(now), megabytes(live))
+				if rounds := s.Stats().Reclaims; now > live*12/10+mib/4 || rounds != 1 {
+					t.Errorf("the space has not come back in one round: %d rounds", rounds)
+				}
+				mustClose(t, s)
+				if s = mustOpen(t, cfg); s.stale.Load() != 0 {
+					t.Errorf("%d bytes count as stale in the next life", s.stale.Load())
+				}
+				for i := range c.records {
+					if o := mustGet(t, s, c.key(i)); len(o.Siblings) != 1 || len(o.Siblings[0].Value) != c.size {
+						t.Fatalf("record %d has changed", i)
+					}
+				}
+			})
+		})
+	}
+}
+
+// Overwrites that go on begin no round. A round goes slowly while somebody reads, and a stop in its middle forgets nothing.
+func TestReclaimYields(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, cfg := stock{t, 40, 10 << 10}, small(t.TempDir())
+		s := mustOpen(t, cfg)
+		for range 20 {
+			c.write(s)
+			time.Sleep(5 * time.Second)
+		}
+		if s.Stats().Reclaims > 0 {
+			t.Fatal("a round under load")
+		}
+		for !s.reclaiming.Load() {
+			time.Sleep(10 * time.Millisecond)
+		}
+		mustClose(t, s)
+		s = mustOpen(t, cfg)
+		if time.Sleep(90 * time.Second); s.Stats().Reclaims != 1 {
+			t.Error("the round was forgotten")
+		}
+		pace := s.pacer()
+		for _, used := range []bool{false, true} {
+			began := time.Now()
+			if pace(mib); time.Since(began) > 0 != used {
+				t.Errorf("in use: %t, rested for %v", used, time.Since(began))
+			}
+			mustGet(t, s, c.key(0))
+		}
+	})
+}
+
+// TestLatencyWhileReclaiming prints what clients notice of a round. It takes some 40 s.
+func TestLatencyWhileReclaiming(t *testing.T) {
+	if os.Getenv("CARTWHEEL_E2E_LONG") == "" {
+		t.Skip("a measurement: set CARTWHEEL_E2E_LONG=1")
+	}
+	c, w := stock{t, 100_000, 1 << 10}, replacing(1<<10)
+	s := mustOpen(t, Config{Dir: t.TempDir()})
+	var open sync.WaitGroup
+	for first := range 500 {
+		open.Go(func() {
+			for i := first; i < c.records*125/100; i += 500 {
+				if _, err := put(s, c.key(i%c.records), w); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	open.Wait()
+	measure := func(what string, during func()) {
+		began, done := time.Now(), make(chan struct{})
+		go func() { defer close(done); during() }()
+		gets, puts := c.latencies(s, done)
+		t.Logf("%-10s %4.1f s  get p50 %8v p99 %8v  put p50 %8v p99 %8v  tables %s", what, time.Since(began).Seconds(),
+			gets[len(gets)/2], gets[len(gets)*99/100], puts[len(puts)/2], puts[len(puts)*99/100], megabytes(s.tables.Load()))
+	}
+	calm := func() { time.Sleep(8 * time.Second) } // sleep-ok: a measurement
+	measure("calm", calm)
+	measure("reclaiming", func() { s.reclaim(any(s.db).(compactor)) })
+	measure("calm again", calm)
+}
+
+// latencies makes 500 gets and 500 puts per second until done, and returns their sorted times. Each counts from the moment
+// when it was due, so that a stall counts for all that it holds up.
+func (c stock) latencies(s *Store, done <-chan struct{}) (gets, puts []time.Duration) {
+	var mu sync.Mutex
+	var open sync.WaitGroup
+	w := replacing(c.size)
+	for due := time.Now(); ; due = due.Add(2 * time.Millisecond) {
+		select {
+		case <-done:
+			open.Wait()
+			slices.Sort(gets)
+			slices.Sort(puts)
+			return gets, puts
+		case <-time.After(time.Until(due)):
+		}
+		note := func(times *[]time.Duration, err error) {
+			mu.Lock()
+			defer mu.Unlock()
+			if *times = append(*times, time.Since(due).Round(time.Microsecond)); err != nil {
+				c.t.Error(err)
+			}
+		}
+		open.Go(func() { _, err := s.Get(c.key(rand.N(c.records))); note(&gets, err) })
+		open.Go(func() { _, err := put(s, c.key(rand.N(c.records)), w); note(&puts, err) })
+	}
+}
