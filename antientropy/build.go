@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"cartwheel/ring"
@@ -19,17 +18,13 @@ const (
 )
 
 // buildTrees scans partitions, one at a time, until ctx ends: first those without trees, then those
-// that are to be scanned again. Besides, it scans every partition once in ScrubEvery, which finds
-// damage that no reader has met.
+// that are to be scanned again. In between it scans for the scrub.
 func (k *Keeper) buildTrees(ctx context.Context) {
 	// Partitions are scanned one after the other: each scan keeps old versions on the disk, and
 	// competes with clients for it.
-	at := 0                              // where the search for a wanted scan goes on
-	scrubbed := rand.IntN(maxPartitions) // the last scrubbed partition; any, or restarts would favour the first
-	lastScrub := time.Now()
+	at := 0 // where the search for a wanted scan goes on
 	for ctx.Err() == nil {
-		// What is wanted comes first. Only when nothing is, the next partition of the slow round
-		// has its turn.
+		// What is wanted comes first. Only when nothing is, the scrub has its turn.
 		p, found := k.nextScan(&at)
 		if found {
 			if err := k.scanPartition(ctx, p); err != nil && ctx.Err() == nil {
@@ -40,33 +35,13 @@ func (k *Keeper) buildTrees(ctx context.Context) {
 			continue
 		}
 		wake(k.jobSignal) // exchanges that waited for these trees can begin
-		parts := k.parts.Load()
-		if parts == nil {
-			k.awaitScan(ctx, time.Second)
-			continue
+		select {
+		case <-ctx.Done():
+		case <-k.scanSignal:
+			// A partition was marked, or a tree was found wrong.
+		case scan := <-k.scrubs:
+			scan()
 		}
-		// Example: with 256 partitions and 7 days, one partition is read every 39 minutes.
-		due := lastScrub.Add(k.cfg.ScrubEvery / time.Duration(len(*parts)))
-		if wait := time.Until(due); wait > 0 {
-			k.awaitScan(ctx, wait)
-			continue
-		}
-		// The next round of the loop finds this partition wanted, and scans it.
-		lastScrub = time.Now()
-		scrubbed = (scrubbed + 1) % len(*parts)
-		(*parts)[scrubbed].requestScan()
-	}
-}
-
-// awaitScan waits until there may be something to scan.
-func (k *Keeper) awaitScan(ctx context.Context, atMost time.Duration) {
-	timer := time.NewTimer(atMost)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-k.scanSignal:
-		// A partition was marked, or a tree was found wrong.
-	case <-timer.C:
 	}
 }
 
@@ -128,12 +103,20 @@ func (k *Keeper) waitToRead(ctx context.Context, n int) error {
 //	the store reports A -> B        minus A, plus B
 //	the scan comes to the key: A    minus A, plus B, plus A  =  B
 func (k *Keeper) scanPartition(ctx context.Context, partition uint16) error {
+	return k.scanEach(ctx, partition, func(vclock.Object, error) error { return nil })
+}
+
+// scanEach is scanPartition that also gives every record to each, whose error ends the scan.
+func (k *Keeper) scanEach(ctx context.Context, partition uint16, each func(vclock.Object, error) error) error {
 	p := k.part(partition)
 	found := make(map[string]bool)
 	damaged := 0
 	count := 0
 	var waited error
 	err := k.cfg.Store.Scan(partition, "", p.startScan, func(name string, o vclock.Object, err error) bool {
+		if waited = each(o, err); waited != nil {
+			return false
+		}
 		if count++; count%scanStep == 0 {
 			// The snapshot stays open meanwhile: it keeps old versions on disk, for one partition.
 			if waited = k.waitToRead(ctx, scanStep); waited != nil {

@@ -22,6 +22,7 @@
 //
 //	keeper.go, plan.go           the state of a Keeper; what follows from the ring
 //	tree.go, part.go, build.go   trees, and the scans that build them
+//	scrub.go                     the slow round that reads all records again
 //	schedule.go                  with which member to exchange next
 //	exchange.go, compare.go      an exchange: what differs; repair.go, pairrepair.go: its repair
 //	serve.go, answer.go          the other side of an exchange; page.go: keys on their way

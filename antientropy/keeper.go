@@ -27,6 +27,8 @@ type Keeper struct {
 	jobSignal  chan struct{} // for Run: something to exchange
 	scanSignal chan struct{} // for buildTrees: something to scan
 
+	scrubs chan func() // buildTrees runs these scans when no other one is wanted
+
 	serving sync.WaitGroup
 	telling sync.Mutex // held while Config.UnsureChanged runs; locked before mu
 
@@ -77,7 +79,7 @@ func New(cfg Config) (*Keeper, error) {
 	// Updates and marks may come before Run, as soon as the store is open.
 	k := &Keeper{
 		cfg: cfg, log: cfg.Logger,
-		jobSignal: make(chan struct{}, 1), scanSignal: make(chan struct{}, 1),
+		jobSignal: make(chan struct{}, 1), scanSignal: make(chan struct{}, 1), scrubs: make(chan func()),
 	}
 	k.mu.unsureSince = make(map[uint16]uint64)
 	k.mu.dirty = make(map[replica]dirtyMark)

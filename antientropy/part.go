@@ -33,6 +33,7 @@ type part struct {
 
 	scanWanted bool    // a scan is wanted
 	scanning   bool    // a scan is under way: changes go into scanTrees as well
+	needed     bool    // the scan under way was wanted; a scrub only checks trees that are right
 	incomplete bool    // the trees of this scan will be incomplete, and another scan must follow
 	scanTrees  []*tree // the trees of the scan
 
@@ -148,6 +149,7 @@ func (p *part) startScan() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.scanning, p.scanTrees = true, nil
+	p.needed = p.scanWanted
 	p.scanWanted, p.incomplete = false, false
 }
 
@@ -158,12 +160,12 @@ func (p *part) addScanned(n int, hash, digest uint64) {
 	treeOf(&p.scanTrees, n).change(hash, 0, digest) // update has subtracted this digest if it was replaced since
 }
 
-// abortScan drops the trees of the scan under way and asks for another one.
+// abortScan drops the trees of the scan under way and asks for another one, unless it was a scrub.
 func (p *part) abortScan() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.scanWanted = p.scanWanted || !p.ready || p.scanning && p.needed
 	p.scanning, p.scanTrees = false, nil
-	p.scanWanted = true
 }
 
 // scanResult is the outcome of a scan.
@@ -238,7 +240,7 @@ func (p *part) readTree(n int, f func(*tree)) bool {
 }
 
 // eachTree calls f with every tree. f must not keep a tree. There are none while the trees cannot
-// be trusted. counted is false if a scan is wanted or under way.
+// be trusted. counted is false if a scan is wanted or under way, except for a scrub.
 func (p *part) eachTree(f func(*tree)) (counted bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -247,7 +249,7 @@ func (p *part) eachTree(f func(*tree)) (counted bool) {
 	}
 	// A scan is wanted when the n_val of a bucket has changed, and then keys are in the wrong
 	// trees.
-	return p.ready && !p.scanWanted && !p.scanning
+	return p.ready && !p.scanWanted && (!p.scanning || !p.needed)
 }
 
 // keys returns how many keys the trees have, 0 while they cannot be trusted.

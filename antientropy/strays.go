@@ -12,7 +12,7 @@ type Stray struct {
 
 // Strays returns the partitions with strays, ascending. It reads the trees, not the store, and
 // takes a lock per partition. all is false while a partition is scanned or waits for its scan: then
-// it may have further strays.
+// it may have further strays. A scrub does not count as a scan.
 func (k *Keeper) Strays() (list []Stray, all bool) {
 	parts, p := k.parts.Load(), k.currentPlan()
 	if parts == nil || p == nil || len(*parts) != p.view.Ring.Partitions() {

@@ -657,18 +657,3 @@ func TestAlwaysOn(t *testing.T) {
 		}
 	})
 }
-
-// Every record is read again once in ScrubEvery.
-func TestScrub(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, 8)
-		c.config.ScrubEvery = time.Hour
-		c.nodes[0].renew()
-		c.start()
-		defer c.halt()
-		time.Sleep(time.Hour + time.Minute)
-		if got := c.nodes[0].k().Stats().Rebuilds; got != 16 {
-			t.Errorf("%d scans of 8 partitions after an hour, want 16 with the first ones", got)
-		}
-	})
-}

@@ -52,6 +52,7 @@ func New(cfg Config) (*API, error) {
 		a.changeRoutes,
 		a.backupRoutes,
 		a.pageRoutes,
+		a.scrubRoutes,
 		a.serviceRoutes,
 	} {
 		register(a.routes)

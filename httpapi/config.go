@@ -109,6 +109,9 @@ type Config struct {
 	Backups     Backups          // nil answers such requests 501
 	Guard       httpserver.Guard // against web pages
 	Logger      *slog.Logger
+	// Scrub asks all members about their scrubs, until ctx ends. With now each begins a round first. Nil answers such
+	// requests 501.
+	Scrub func(ctx context.Context, now bool) []MemberScrub
 	// PlainContexts reports whether contexts must be as the first version wrote them, because a member still is
 	// of it and takes no others. It is called for each request and never blocks. Nil: no.
 	PlainContexts func() bool

@@ -599,6 +599,11 @@ paths:
       "200": {description: What all members say., content: {application/json: {schema: {$ref: "#/components/schemas/Tombstones"}}}},
       "503": {$ref: "#/components/responses/Error"}}}
     head: {operationId: headTombstones, tags: [node], summary: The headers of the same., responses: *tombstones}
+  /cluster/scrub:
+    get: {operationId: getScrub, tags: [node], summary: "How far each member has read its disk again, and what it found.", responses: &scrub {
+      "200": {$ref: "#/components/responses/Scrub"}, "501": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}}
+    head: {operationId: headScrub, tags: [node], summary: The headers of the same., responses: *scrub}
+    post: {operationId: scrubNow, tags: [node], summary: Let each member that answers make a round now., responses: *scrub}
   /cluster/change:
     get: {operationId: getChange, tags: [node], summary: "How far a change of the members is, and who waits to join.", responses: &change {
       "200": {$ref: "#/components/responses/Change"}, "501": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}}
@@ -956,6 +961,7 @@ components:
     Change: {description: "The open change, if there is one.", content: {application/json: {schema: {$ref: "#/components/schemas/Change"}}}}
     Forecast: {description: What the change does. With 202 it has begun., content: {application/json: {schema: {$ref: "#/components/schemas/Forecast"}}}}
     Ring: {description: The owners., content: {application/json: {schema: {$ref: "#/components/schemas/Ring"}}}}
+    Scrub: {description: The scrubs of the members., content: {application/json: {schema: {$ref: "#/components/schemas/Scrub"}}}}
     Nodes: {description: The members., content: {application/json: {schema: {$ref: "#/components/schemas/Nodes"}}}}
     History: {description: Rows and events., content: {application/json: {schema: {$ref: "#/components/schemas/History"}}}}
     Page: {description: A file of the page., headers: {ETag: {schema: {type: string}}}, content: {text/html: {}, text/css: {}, text/javascript: {}, image/svg+xml: {}}}
@@ -1280,6 +1286,38 @@ components:
         members: {type: array, items: {type: string}}
         owners: {type: array, description: "Of each partition its owners, the first one first, by their place among the members.", items: {type: array, items: {type: integer}}}
     Figure: {type: [number, "null"]}
+    Scrub:
+      type: object
+      required: [members]
+      additionalProperties: false
+      properties:
+        members:
+          type: array
+          items:
+            type: object
+            required: [name, partitions, repairing, unrepaired]
+            additionalProperties: false
+            properties:
+              name: {type: string}
+              error: {type: string, description: "Why the member tells nothing, or why its round does not go on."}
+              partitions: {type: integer}
+              round: {$ref: "#/components/schemas/ScrubRound"}
+              last: {$ref: "#/components/schemas/ScrubRound"}
+              repairing: {type: integer, description: Partitions that wait for the copies of other members.}
+              unrepaired: {type: integer, description: Tables and records that are still damaged.}
+    ScrubRound:
+      type: object
+      required: [began, forced, done, records, damaged_records, damaged_tables, tables_left]
+      additionalProperties: false
+      properties:
+        began: {type: string, format: date-time}
+        ended: {type: string, format: date-time}
+        forced: {type: boolean}
+        done: {type: integer, description: Partitions.}
+        records: {type: integer}
+        damaged_records: {type: integer}
+        damaged_tables: {type: integer}
+        tables_left: {type: integer, description: Damaged tables that could not be replaced.}
     Nodes:
       type: object
       required: [now, nodes]

@@ -146,6 +146,7 @@ func (n *Node) openKeeper() (err error) {
 		return err
 	}
 	r.doubts.renew(r.keeper)
+	r.scrubber = antientropy.NewScrubber(r.keeper, (*scrubDisk)(n), n.loadScrub())
 	return nil
 }
 
@@ -231,6 +232,7 @@ func (n *Node) openAPI() (err error) {
 		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.plainContexts,
 		Reaper:  n.repair.reaper,
 		Backups: n.backups,
+		Scrub:   n.scrubOfAll,
 	})
 	if err != nil {
 		return err

@@ -80,6 +80,10 @@ func (d *driver) changes() {
 		d.send(http.StatusNoContent, "POST", path, "")
 		d.sendTo(d.unready, 503, "POST", path, "")
 	}
+	for _, method := range []string{"POST", "GET", "HEAD"} {
+		d.send(http.StatusOK, method, "/cluster/scrub", "")
+		d.sendTo(d.unready, 503, method, "/cluster/scrub", "")
+	}
 	const limit = `{"objects_per_second":0}`
 	d.send(http.StatusNoContent, "POST", "/cluster/change/throttle", limit, "Content-Type", "application/json")
 	d.send(http.StatusBadRequest, "POST", "/cluster/change/throttle", "{")

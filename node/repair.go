@@ -23,6 +23,7 @@ type repair struct {
 	sender   *transfer.Sender
 	receiver *transfer.Receiver
 	keeper   *antientropy.Keeper
+	scrubber *antientropy.Scrubber
 	handoff  *hintedhandoff.Handoff
 	strays   *strays.Handover
 	doubts   *doubts

@@ -117,6 +117,8 @@ func (n *Node) serveQuestion(from string, kind cluster.Kind, payload []byte) ([]
 		return n.serveBehind(payload)
 	case cluster.KindHas:
 		return n.repair.giveAway(func() ([]byte, error) { return strays.Answer(n.cluster(), n.copies, payload) })
+	case cluster.KindScrub, cluster.KindScrubNow:
+		return n.serveScrub(kind)
 	case cluster.KindOwners:
 		return n.serveOwners()
 	case cluster.KindReport:

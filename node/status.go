@@ -76,6 +76,7 @@ func (s *status) Samples() []httpapi.Sample {
 	gauge := func(name, help string, v float64) httpapi.Sample {
 		return httpapi.Sample{Name: name, Help: help, Value: v, Gauge: true}
 	}
+	scrub := s.repair.scrubber.Status()
 	return []httpapi.Sample{
 		gauge("client_connections", "Open connections of clients.", float64(s.listener.Open())),
 		counter("client_connections_refused_total", "Connections of clients turned away because too many were open.", float64(s.listener.Refused())),
@@ -129,6 +130,12 @@ func (s *status) Samples() []httpapi.Sample {
 		counter("lists_failed_total", "Lists that ran out of time or of owners that could answer.", float64(listed.Failed)),
 		counter("list_pages_total", "Pages made here, for lists of all nodes.", float64(pages.Pages)),
 		counter("list_pages_busy_total", "Pages not made, as too many were being made.", float64(pages.Busy)),
+		counter("scrub_damage_total", "Damaged tables and records that the scrub has met.", float64(scrub.Found)),
+		gauge("scrub_progress", "Part of the present round that is done, 0 to 1.", float64(scrub.Round.Done)/float64(max(1, scrub.Partitions))),
+		gauge("scrub_age_seconds", "Time since the last whole round ended, or since the first one began.", scrub.Age().Seconds()),
+		gauge("scrub_unrepaired", "Damaged tables and records that are known and not repaired.", float64(scrub.Unrepaired)),
+		counter("storage_reclaims_total", "Rounds that freed the space of deleted and overwritten records.", float64(st.Reclaims)),
+		gauge("storage_reclaiming", "1 while such a round is under way.", map[bool]float64{true: 1}[st.Reclaiming]),
 		gauge("storage_queue_operations", "Writes waiting or being committed.", float64(st.QueueOps)),
 		gauge("storage_table_bytes", "Size of the tables on disk.", float64(st.TableBytes)),
 		gauge("storage_free_bytes", "Free space of the file system; -1 if unknown.", float64(st.FreeBytes)),

@@ -93,6 +93,7 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 siblings, 5 quorum n
 		newClusterCmd(remote),
 		newExplainCmd(remote),
 		newTombstonesCmd(remote),
+		newScrubCmd(remote),
 		newCheckCmd(remote),
 		newBenchCmd(remote),
 		newRingCmd(),

@@ -77,6 +77,12 @@ const (
 	KindBackupItems    Kind = 67 // as KindItems, without a pace
 )
 
+// The scrub, served by node. Both are answered with its state.
+const (
+	KindScrub    Kind = 72 // how far are you?
+	KindScrubNow Kind = 73 // make a round now
+)
+
 // Call asks a member, named by its uuid, and waits for the answer until ctx ends. Neither side changes the payload
 // afterwards.
 type Call func(ctx context.Context, member string, kind Kind, payload []byte) ([]byte, error)

@@ -1,0 +1,145 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"cartwheel/client"
+
+	"github.com/spf13/cobra"
+)
+
+// scrubPoll is how often --wait asks.
+const scrubPoll = time.Second
+
+func newScrubCmd(remote *remote) *cobra.Command {
+	var now, wait, asJSON bool
+	cmd := &cobra.Command{
+		Use:   "scrub",
+		Short: "Show or force the search for damage on the disks",
+		Long: `Each member reads all that it stores once in 7 days, and repairs damage from the others. scrub shows how far each
+member is, and what it has found. It ends with 1 if a member does not answer, cannot go on, or has damage left.`,
+		Example: `  cartwheel scrub
+  cartwheel scrub --now --wait`,
+		Args: arguments(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return remote.with(func(c *client.Client) error {
+				ask := c.Scrub
+				if now {
+					ask = c.ScrubNow
+				}
+				s, err := ask(cmd.Context())
+				if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
+					return errors.New("the node runs a version that does not show its scrub: upgrade it first")
+				} else if err != nil {
+					return err
+				}
+				// A member that missed the request makes no round, although it may answer later.
+				missed, name := scrubFailed(s)
+				if wait {
+					if s, err = awaitScrub(cmd, c, s); err != nil {
+						return err
+					}
+				}
+				if err := told(cmd, asJSON, s.Raw, renderScrub(s, newPalette(cmd.OutOrStdout()))); err != nil {
+					return err
+				}
+				if now && missed {
+					return fmt.Errorf("%s has not confirmed the round; repeat the command when it answers", name)
+				}
+				return scrubOutcome(s)
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&now, "now", false, "let all members make a whole round now, as fast as their clients allow")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until forced rounds and repairs have ended")
+	addJSONFlag(cmd, &asJSON)
+	return cmd
+}
+
+// scrubFailed finds a member that tells nothing or cannot go on.
+func scrubFailed(s *client.Scrub) (failed bool, name string) {
+	if i := slices.IndexFunc(s.Members, func(m client.MemberScrub) bool { return m.Error != "" }); i >= 0 {
+		return true, printable(s.Members[i].Name)
+	}
+	return false, ""
+}
+
+func scrubOutcome(s *client.Scrub) error {
+	for _, m := range s.Members {
+		if m.Error != "" || m.Unrepaired > 0 {
+			return fmt.Errorf("%s: %s", printable(m.Name), printable(scrubState(m, palette{}).text))
+		}
+	}
+	return nil
+}
+
+// awaitScrub asks until there is nothing to wait for, and tells of the progress.
+func awaitScrub(cmd *cobra.Command, c *client.Client, s *client.Scrub) (_ *client.Scrub, err error) {
+	for said := ""; err == nil; s, err = c.Scrub(cmd.Context()) {
+		failed, _ := scrubFailed(s)
+		var open []string
+		for _, m := range s.Members {
+			if m.Round.Forced && m.Error == "" {
+				open = append(open, fmt.Sprintf("%s %d%%", m.Name, 100*m.Round.Done/max(1, m.Partitions)))
+			} else if m.Repairing > 0 && !failed { // a repair needs all owners
+				open = append(open, m.Name+" repairs")
+			}
+		}
+		if len(open) == 0 {
+			return s, nil
+		}
+		if line := strings.Join(open, ", "); line != said {
+			warn(cmd.ErrOrStderr(), "waiting: %s", printable(line))
+			said = line
+		}
+		select {
+		case <-cmd.Context().Done():
+			return nil, errors.New("stopped waiting; the members go on")
+		case <-time.After(scrubPoll):
+		}
+	}
+	return nil, err
+}
+
+func renderScrub(s *client.Scrub, p palette) string {
+	rows := [][]cell{headCells(p, "NAME", "LAST WHOLE ROUND", "RECORDS", "DAMAGE", "THIS ROUND", "DAMAGE", "STATE")}
+	for _, m := range s.Members {
+		last, this := cells("-", "-", "-"), cells("-", "-")
+		if r := m.Last; !r.Ended.IsZero() {
+			last = cells(r.Ended.UTC().Format("2006-01-02 15:04 UTC"), fmt.Sprint(r.Records), scrubDamage(r))
+		}
+		if r := m.Round; !r.Began.IsZero() {
+			this = cells(fmt.Sprintf("%d/%d", r.Done, m.Partitions), scrubDamage(r))
+		}
+		rows = append(rows, slices.Concat(cells(m.Name), last, this, []cell{scrubState(m, p)}))
+	}
+	var b strings.Builder
+	appendTable(&b, rows)
+	return b.String()
+}
+
+func scrubDamage(r client.ScrubRound) string {
+	if r.DamagedTables+r.DamagedRecords == 0 {
+		return "none"
+	}
+	return fmt.Sprintf("tables: %d, records: %d", r.DamagedTables, r.DamagedRecords)
+}
+
+func scrubState(m client.MemberScrub, p palette) cell {
+	switch {
+	case m.Error != "":
+		return cell{m.Error, p.bad}
+	case m.Repairing > 0:
+		return cell{"repairs " + partitions(m.Repairing), p.warn}
+	case m.Unrepaired > 0:
+		return cell{fmt.Sprintf("%d not repaired: see its log", m.Unrepaired), p.bad}
+	case m.Round.Forced:
+		return cell{"forced round", p.warn}
+	}
+	return cell{"ok", p.good}
+}

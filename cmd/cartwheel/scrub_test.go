@@ -1,0 +1,38 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestScrub(t *testing.T) {
+	const (
+		forced = `{"members":[{"name":"n1","partitions":8,"round":{"began":"2026-01-02T03:04:05Z","forced":true,"done":2}}]}`
+		ended  = `{"members":[{"name":"n1","last":{"ended":"2026-01-02T03:04:05Z","damaged_tables":1}}]}`
+		away   = `{"members":[{"name":"n1","repairing":1},{"name":"n2","error":"it does not answer"}]}`
+	)
+	for name, tc := range map[string]struct {
+		args        string
+		status      int
+		posted, got string
+		code        int
+		words       string
+	}{
+		"show":             {"", 200, "", ended, exitDone, "2026-01-02 03:04 UTC"},
+		"as JSON":          {"--json", 200, "", ended, exitDone, `"damaged_tables": 1`},
+		"force":            {"--now", 200, forced, ended, exitDone, "2/8"},
+		"wait":             {"--now --wait", 200, forced, ended, exitDone, "tables: 1, records: 0"},
+		"a member is away": {"--wait", 200, "", away, exitFailed, "n2: it does not answer"},
+		"it missed that":   {"--now", 200, away, ended, exitFailed, "n2 has not confirmed"},
+		"damage is left":   {"", 200, "", `{"members":[{"name":"n1","unrepaired":2}]}`, exitFailed, "n1: 2 not repaired"},
+		"an older node":    {"--now", 404, `{"error":"there is no such resource"}`, "", exitFailed, "upgrade it first"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			startChanging(t, tc.status, tc.posted, tc.got)
+			got := cartwheel(t, "", strings.Fields("scrub "+tc.args)...)
+			if got.code != tc.code || !strings.Contains(got.stdout+got.stderr, tc.words) {
+				t.Errorf("%+v", got)
+			}
+		})
+	}
+}

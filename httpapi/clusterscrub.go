@@ -1,0 +1,56 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"time"
+)
+
+// scrubWithin is how long a member has to tell of its scrub, and to save a forced round before that.
+const scrubWithin = 5 * time.Second
+
+// MemberScrub is what a member tells of its scrub. docs/http-api.md explains the fields.
+type MemberScrub struct {
+	Name       string     `json:"name"`
+	Error      string     `json:"error,omitempty"`
+	Partitions int        `json:"partitions"`
+	Round      ScrubRound `json:"round,omitzero"`
+	Last       ScrubRound `json:"last,omitzero"`
+	Repairing  int        `json:"repairing"`
+	Unrepaired int        `json:"unrepaired"`
+}
+
+// ScrubRound is one reading of all that a member stores.
+type ScrubRound struct {
+	Began          time.Time `json:"began"`
+	Ended          time.Time `json:"ended,omitzero"`
+	Forced         bool      `json:"forced"`
+	Done           int       `json:"done"`
+	Records        int64     `json:"records"`
+	DamagedRecords int       `json:"damaged_records"`
+	DamagedTables  int       `json:"damaged_tables"`
+	TablesLeft     int       `json:"tables_left"`
+}
+
+// scrubRoutes show the scrubs of the members, and force a round.
+func (a *API) scrubRoutes(r *routes) {
+	r.add(http.MethodGet, "/cluster/scrub", opCluster, a.scrub)
+	r.add(http.MethodPost, "/cluster/scrub", opCluster, a.scrub)
+}
+
+func (a *API) scrub(x *exchange, r *http.Request) *failure {
+	if a.cfg.Scrub == nil {
+		return &failure{status: http.StatusNotImplemented, text: "this node has no scrub\n"}
+	}
+	if a.cfg.Node.Ring() == nil {
+		return notReady()
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), scrubWithin)
+	defer cancel()
+	members := a.cfg.Scrub(ctx, r.Method == http.MethodPost)
+	slices.SortFunc(members, func(a, b MemberScrub) int { return cmp.Compare(a.Name, b.Name) })
+	x.json(http.StatusOK, map[string]any{"members": members})
+	return nil
+}

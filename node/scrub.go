@@ -1,0 +1,115 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"slices"
+	"sync"
+
+	"cartwheel/antientropy"
+	"cartwheel/httpapi"
+	"cartwheel/internal/cluster"
+	"cartwheel/ring"
+	"cartwheel/storage"
+	"cartwheel/vclock"
+)
+
+// scrubFile has the place of the scrub, and its last whole round.
+const scrubFile = "scrub.json"
+
+// loadScrub returns the saved state, or the zero one: a node starts without it.
+func (n *Node) loadScrub() (st antientropy.ScrubState) {
+	data, err := n.dir.Load(scrubFile)
+	if err == nil {
+		err = json.Unmarshal(data, &st)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		n.log.Warn("the place of the scrub cannot be read: a new round begins", "err", err)
+		return antientropy.ScrubState{}
+	}
+	return st
+}
+
+// scrubDisk implements antientropy.ScrubDisk.
+type scrubDisk Node
+
+func (d *scrubDisk) Save(st antientropy.ScrubState) error {
+	data, err := json.Marshal(st)
+	if err != nil {
+		return err
+	}
+	return d.dir.Save(scrubFile, append(data, '\n'))
+}
+
+func (d *scrubDisk) Tables(ctx context.Context, part, parts int, wait func(int) error) (damaged, left int, err error) {
+	// Without other copies a damaged table is all that somebody could still save records from.
+	copied := len(d.view.Load().Ring.Holders(uint16(part), 0)) > 1
+	return d.store.Verify(ctx, storage.Verify{Part: part, Parts: parts, Replace: copied, Wait: wait})
+}
+
+func (d *scrubDisk) Hints(partition uint16, visit func(string, vclock.Object, error) error) error {
+	for _, h := range d.store.Hints() {
+		var ended error
+		err := d.store.Scan(storage.Scan{Hint: h.Owner, Partition: partition, Visit: func(i storage.Item) bool {
+			ended = visit(h.Owner, i.Object, i.Err)
+			return ended == nil
+		}})
+		if err := errors.Join(err, ended); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// serveScrub answers with the state of this node's scrub.
+func (n *Node) serveScrub(kind cluster.Kind) ([]byte, error) {
+	if kind == cluster.KindScrubNow {
+		if err := n.repair.scrubber.Force(); err != nil {
+			return nil, err
+		}
+	}
+	st := n.repair.scrubber.Status()
+	m := httpapi.MemberScrub{
+		Partitions: st.Partitions, Round: httpapi.ScrubRound(st.Round), Last: httpapi.ScrubRound(st.Last),
+		Repairing: st.Repairing, Unrepaired: st.Unrepaired,
+	}
+	if st.Err != nil {
+		m.Error = st.Err.Error()
+	}
+	return json.Marshal(m)
+}
+
+// scrubOfAll is httpapi.Config.Scrub. The ring must be known.
+func (n *Node) scrubOfAll(ctx context.Context, now bool) []httpapi.MemberScrub {
+	kind := cluster.KindScrub
+	if now {
+		kind = cluster.KindScrubNow
+	}
+	members := slices.DeleteFunc(slices.Clone(n.view.Load().Ring.Members()), func(m ring.Member) bool { return m.Dead })
+	all := make([]httpapi.MemberScrub, len(members))
+	var asking sync.WaitGroup
+	for i, m := range members {
+		asking.Go(func() {
+			payload, err := n.askScrub(ctx, m.UUID, kind)
+			if err == nil {
+				err = json.Unmarshal(payload, &all[i])
+			}
+			if all[i].Name = m.Name; unanswered(err) {
+				all[i].Error = "it does not answer"
+			} else if err != nil {
+				all[i].Error = err.Error()
+			}
+		})
+	}
+	asking.Wait()
+	return all
+}
+
+func (n *Node) askScrub(ctx context.Context, member string, kind cluster.Kind) ([]byte, error) {
+	if member == n.self.UUID {
+		return n.serveScrub(kind)
+	}
+	return n.askMember(ctx, member, kind, nil)
+}

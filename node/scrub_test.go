@@ -1,0 +1,106 @@
+package node
+
+import (
+	"bytes"
+	"encoding/json"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"cartwheel/httpapi"
+	"cartwheel/ring"
+	"cartwheel/storage"
+	"cartwheel/vclock"
+)
+
+func (m *machine) scrubs(method string) []httpapi.MemberScrub {
+	var got struct{ Members []httpapi.MemberScrub }
+	if err := json.Unmarshal([]byte(m.want(http.StatusOK, method, "/cluster/scrub", "").body), &got); err != nil {
+		m.p.t.Fatal(err)
+	}
+	return got.Members
+}
+
+// scrubNow forces a round on all members and waits for it, and for its repairs.
+func (m *machine) scrubNow() (all []httpapi.MemberScrub) {
+	m.scrubs("POST")
+	m.p.await("the scrub", func() bool {
+		all = m.scrubs("GET")
+		return !slices.ContainsFunc(all, func(s httpapi.MemberScrub) bool { return s.Round.Forced || s.Repairing > 0 })
+	})
+	return all
+}
+
+// flipInTable flips a bit of a text in a table of the running node.
+func (m *machine) flipInTable(text string) {
+	tables, _ := filepath.Glob(filepath.Join(m.cfg.DataDir, "objects", "*.sst")) // the pattern is right
+	for _, path := range tables {
+		data, err := os.ReadFile(path)
+		if at := bytes.Index(data, []byte(text)); err == nil && at >= 0 {
+			f, err := os.OpenFile(path, os.O_WRONLY, 0)
+			if err != nil {
+				m.p.t.Fatal(err)
+			}
+			if _, err := f.WriteAt([]byte{data[at] ^ 1}, int64(at)); err != nil || f.Close() != nil {
+				m.p.t.Fatal(err)
+			}
+			return
+		}
+	}
+	m.p.t.Fatalf("no table has %q", text)
+}
+
+func TestScrubRepairsAFlippedBit(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3)
+		keys := []string{"cached", "chunked"}
+		nodes[0].put("cached", "value of cached")
+		nodes[0].put("chunked", strings.Repeat("v", 100<<10)+"value of chunked")
+		p.equal(nodes, keys)
+		for _, key := range keys {
+			nodes[0].scrubNow()
+			nodes[1].copy(key)
+			nodes[1].flipInTable("value of " + key)
+			all := nodes[0].scrubNow()
+			if all[0].Last.DamagedTables != 0 || all[1].Last.DamagedTables != 1 || all[1].Unrepaired != 0 {
+				t.Errorf("%s: %+v", key, all)
+			}
+		}
+		last := nodes[0].scrubNow()[1].Last
+		if last.DamagedTables+last.DamagedRecords != 0 || last.Records != 2 {
+			t.Errorf("the round after the repair: %+v", last)
+		}
+		nodes[1].stop()
+		p.restart(nodes, 1)
+		p.await("all to be back", func() bool { return together(nodes) })
+		p.equal(nodes, keys)
+		if got := nodes[1].scrubs("GET")[1].Last; !got.Ended.Equal(last.Ended) {
+			t.Errorf("after a restart: %+v, want %+v", got, last)
+		}
+	})
+}
+
+func TestScrubReadsHints(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3)
+		nodes[2].stop()
+		name, stored := ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"}.Name(), make(chan error, 1)
+		nodes[0].store.Put(storage.Put{
+			Key:   storage.Key{Hint: nodes[2].self.UUID, Partition: nodes[0].View().Ring.Partition(name), Name: name},
+			Write: vclock.Write{Value: []byte("value of a hint")}, Done: func(_ vclock.Object, err error) { stored <- err },
+		})
+		if err := <-stored; err != nil {
+			t.Fatal(err)
+		}
+		nodes[0].scrubNow()
+		nodes[0].flipInTable("value of a hint")
+		nodes[0].scrubs("POST")
+		p.await("the scrub", func() bool { return !nodes[0].scrubs("GET")[0].Round.Forced })
+		if all := nodes[0].scrubs("GET"); all[0].Last.DamagedRecords != 1 || all[2].Error == "" || dirty(nodes[0].Repair()) == 0 {
+			t.Errorf("%+v, %+v", all, nodes[0].Repair())
+		}
+	})
+}
