@@ -29,9 +29,9 @@ func (n *Node) backupConfig() backup.Config {
 	k := n.repair.keeper
 	return backup.Config{
 		View: n.cluster, Call: n.askForBackup, Store: n.copies, Properties: savedProps{n.clientProps()},
-		Sum: k.Sum, Unsure: k.Unsure, Hinted: n.hintedIn, Missed: k.MarkDirty, Wait: n.repair.throttle.Move,
+		Sum: k.Sum, Unsure: n.repair.doubtful, Hinted: n.hintedIn, Missed: k.MarkDirty, Wait: n.repair.throttle.Move,
 		Paced: n.restoreSender(cluster.KindItems), Fast: n.restoreSender(cluster.KindBackupItems),
-		ReapNumber: n.reapNumber, HoldReaping: n.holdReaping,
+		ReapNumber: n.repair.ledger.Number, HoldReaping: func() func() { return n.repair.grace.Hold().Release },
 	}
 }
 

@@ -230,9 +230,7 @@ func (n *Node) openAPI() (err error) {
 		Background:  &httpapi.Background{Coordinator: n.coord, Wait: n.repair.throttle.Wait},
 		Coordinator: timed{n.coord, n.repair.throttle}, Changes: (*changes)(n), Properties: n.clientProps(), Node: (*status)(n), Lister: n.lists, Guard: n.guard(), Logger: n.log,
 		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.plainContexts,
-		Reaper:  n.repair.reaper,
-		Backups: n.backups,
-		Scrub:   n.scrubOfAll,
+		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.scrubOfAll,
 	})
 	if err != nil {
 		return err

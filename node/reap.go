@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 
-	"cartwheel/internal/cluster"
 	"cartwheel/internal/datadir"
 	"cartwheel/internal/reap"
 	"cartwheel/ring"
@@ -74,7 +73,7 @@ func (n *Node) newReaper() *reap.Reaper {
 	r := &n.repair
 	return reap.New(reap.Config{
 		View: n.cluster, Call: n.askMember, Store: n.store, Census: r.census, Ledger: r.ledger, Grace: &r.grace,
-		Copies: misplaced{n}, Wait: r.throttle.Wait, SetAside: n.setAside,
+		Copies: misplaced{n}, Wait: r.throttle.Wait, SetAside: (&aside{n: n}).add,
 		After: n.cfg.ReapAfter, Now: n.cfg.Storage.Now, Logger: n.log,
 	})
 }
@@ -111,5 +110,3 @@ func (m misplaced) Doubt(partition uint16, all bool) {
 
 // Reaping returns what this node knows of its records that end.
 func (n *Node) Reaping() reap.Status { return n.repair.reaper.Status() }
-
-func (n *Node) setAside(items []cluster.Item) error { return nil }

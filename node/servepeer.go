@@ -112,6 +112,7 @@ func (n *Node) serveQuestion(from string, kind cluster.Kind, payload []byte) ([]
 	case cluster.KindBucketEmpty:
 		return n.buckets.serve(string(payload))
 	case cluster.KindBackupStanding, cluster.KindBackupScan, cluster.KindBackupCopies:
+		defer n.repair.grace.Hold().Release() // no sifting ends between its read and its last look for doubts
 		return n.backups.Serve(kind, payload)
 	case cluster.KindBehind:
 		return n.serveBehind(payload)

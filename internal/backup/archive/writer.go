@@ -99,6 +99,16 @@ func (w *Writer) Close() error {
 	return w.frame(kindEnd, nil, nil)
 }
 
+// Flush writes all that was added, and returns the bytes that would end the archive here. More may be added in their place.
+func (w *Writer) Flush() (end []byte, err error) {
+	if err := w.flush(); err != nil {
+		return nil, err
+	}
+	var b bytes.Buffer
+	err = (&Writer{w: &b, sum: w.sum}).Close()
+	return b.Bytes(), err
+}
+
 // Checksum returns that of the last frame.
 func (w *Writer) Checksum() uint32 { return w.sum }
 
