@@ -136,6 +136,7 @@ func (n *Node) openKeeper() (err error) {
 		return err
 	}
 	r.throttle = pace.New(n.cfg.Pace)
+	r.throttle.AbandonIf(r.ledger.Outdated) // sifting waits for the objects that they hold
 	r.sender = transfer.NewSender(transfer.SenderConfig{Call: n.askMember, Version: n.ringVersion, Wait: r.throttle.Move})
 	n.copies = &copies{repair: r}
 	c := n.cfg.AntiEntropy

@@ -1,10 +1,12 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/reap"
+	"cartwheel/internal/replica"
 	"cartwheel/internal/transport"
 	"cartwheel/storage"
 	"cartwheel/vclock"
@@ -18,19 +20,26 @@ type current struct {
 	ledger *reap.Ledger
 }
 
+func (s current) outdated(k storage.Key) error {
+	if k.Hint != "" {
+		return s.ledger.Outdated()
+	}
+	return s.ledger.OutdatedIn(k.Partition)
+}
+
 func (s current) Get(k storage.Key) (vclock.Object, error) {
-	if err := s.ledger.Outdated(); err != nil {
+	if err := s.outdated(k); err != nil {
 		return vclock.Object{}, err
 	}
 	o, err := s.Store.Get(k)
 	if err == nil {
-		err = s.ledger.Outdated()
+		err = s.outdated(k)
 	}
 	return o, err
 }
 
 func (s current) GetCached(k storage.Key) (vclock.Object, bool) {
-	if s.ledger.Outdated() != nil {
+	if s.outdated(k) != nil {
 		return vclock.Object{}, false
 	}
 	return s.Store.GetCached(k)
@@ -38,7 +47,7 @@ func (s current) GetCached(k storage.Key) (vclock.Object, bool) {
 
 // Put refuses like a fenced store, so that another owner mints: the new value would travel with the old ones.
 func (s current) Put(p storage.Put) {
-	if err := s.ledger.Outdated(); err != nil {
+	if err := s.outdated(p.Key); err != nil {
 		p.Done(vclock.Object{}, fmt.Errorf("%w: %w", storage.ErrFenced, err))
 		return
 	}
@@ -47,13 +56,18 @@ func (s current) Put(p storage.Put) {
 
 // doubtful reports whether the node's own records of a partition count for no read and no list.
 func (r *repair) doubtful(partition uint16) bool {
-	return r.ledger.Outdated() != nil || r.keeper.Unsure(partition)
+	return r.ledger.OutdatedIn(partition) != nil || r.keeper.Unsure(partition)
 }
 
 // withhold returns why a request may not be sent.
-func (r *repair) withhold(kind transport.Kind) error {
-	if k := cluster.Kind(kind); k == cluster.KindMerge || k == cluster.KindItems {
-		return r.ledger.Outdated()
+func (r *repair) withhold(req transport.Request) error {
+	switch kind, outdated := cluster.Kind(req.Kind), r.ledger.Outdated(); {
+	case outdated == nil:
+	case kind == cluster.KindItems, kind == cluster.KindBackupItems:
+		return outdated
+	case kind == cluster.KindMerge:
+		partition, err := replica.PartitionOf(req)
+		return cmp.Or(err, r.ledger.OutdatedIn(partition))
 	}
 	return nil
 }

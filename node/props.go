@@ -118,31 +118,27 @@ func (p clientProps) Apply(ctx context.Context, c props.Change) error {
 	if g == nil {
 		return errNoRing
 	}
-	reached, err := p.spread(ctx, g, c)
-	if err != nil {
-		return err
-	}
-	ever, typ, bucket, ok := c.TTLEver(p.Set())
-	// A member of the first version would write values without an end.
-	if v := p.view(); !ok || v == nil || v.Unmarked || reached < len(v.Ring.Members())-1 {
-		return nil
-	}
-	if empty, err := p.BucketEmpty(ctx, typ, bucket); err != nil || !empty {
-		return nil // the ttl holds all the same, and the records go with proof
-	}
-	_, err = p.spread(ctx, g, ever)
-	return err
-}
-
-// spread applies a change, and returns how many other members have taken it.
-func (p clientProps) spread(ctx context.Context, g *gossip.Gossip, c props.Change) (reached int, err error) {
 	delta, err := p.table.Load().Apply(c)
 	if err != nil || delta == nil {
-		return 0, err
+		return err
 	}
 	p.changed()
 	// The change is durable here: it spreads even if the client has gone.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), spreadWithin)
 	defer cancel()
-	return g.Broadcast(ctx, "props", delta), nil
+	ever := c.TTLEver(p.Set())
+	reached := g.Broadcast(ctx, "props", delta)
+	// A member of the first version would write values without an end.
+	if v := p.view(); ever == nil || v == nil || v.Unmarked || reached < len(v.Ring.Members())-1 {
+		return nil
+	}
+	typ, bucket, _ := c.Target()
+	if empty, err := p.BucketEmpty(ctx, typ, bucket); err != nil || !empty {
+		return nil // the ttl holds all the same, and the records go with proof
+	}
+	if err := p.Merge(ever); err != nil {
+		return err
+	}
+	g.Broadcast(ctx, "props", ever)
+	return nil
 }

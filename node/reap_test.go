@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/backup"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"
@@ -183,7 +184,8 @@ func TestReapingWaitsForTheSlowestClock(t *testing.T) {
 		clocks.set(24*time.Hour, nodes[:3]...)
 		time.Sleep(someRounds)
 		nodes[3].get("k", "v")
-		clocks.set(2*time.Hour, nodes[3])
+		nodes[3].wantWait("is 24h0m0s ahead of that of " + nodes[3].cfg.Name)
+		clocks.set(24*time.Hour, nodes[3])
 		p.reaped(nodes, "k")
 	})
 }
@@ -264,9 +266,13 @@ func TestOldDirectoryBringsNothingBack(t *testing.T) {
 					m.get("anew", "new")
 					m.get("apart", "new")
 				}
-				if got := nodes[2].repair.reaper.Status().SetAside; got != 3 {
-					t.Errorf("%d records were set aside, want 3", got)
+				files, err := filepath.Glob(filepath.Join(nodes[2].cfg.DataDir, asideDir, "*"))
+				if got := nodes[2].Reaping().SetAside; err != nil || got != 3 || len(files) != 1 {
+					t.Fatalf("%d records were set aside, in %q, %v; want 3 in one file", got, files, err)
 				}
+				nodes[0].restoreFrom(files[0], backup.Options{Revive: true}, "")
+				nodes[1].get("gone", "old")
+				nodes[1].get("anew", "new")
 			})
 		})
 	}
@@ -336,5 +342,65 @@ func TestNewMemberLearnsTheReapNumbers(t *testing.T) {
 		if got, want := nodes[3].repair.ledger.Number(at), nodes[0].repair.ledger.Number(at); got != want || want == 0 {
 			t.Errorf("it has the number %d, another member %d", got, want)
 		}
+	})
+}
+
+func TestDamageLeavesOtherPartitionsInService(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes, _ := p.storedOnce()
+		nodes[0].delete("k")
+		p.reaped(nodes, "k")
+		defer nodes[0].repair.grace.Hold().Release() // the sifting does not end
+		nodes[0].repair.reverted([]uint16{nodes[0].keyOf("k").Partition ^ 1}, false)
+		nodes[0].want(http.StatusNoContent, "PUT", "/buckets/b/keys/k?pw=all", "new", "Content-Type", "text/plain")
+		nodes[0].want(http.StatusOK, "GET", "/buckets/b/keys/k?pr=all", "")
+	})
+}
+
+func TestSiftingEndsWhileCopyingIsPaused(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes, value := p.storedOnce()
+		nodes[0].delete("k")
+		p.reaped(nodes, "k")
+		nodes[3].repair.throttle.Hold(true, 0)
+		nodes[3].receive("k", nodes[1].self.UUID, value)
+		time.Sleep(someRounds) // a delivery waits with the hint
+		nodes[3].repair.reverted(nil, false)
+		p.await("the sifting", func() bool { return nodes[3].repair.ledger.Outdated() == nil })
+		nodes[3].repair.throttle.Hold(false, 0)
+		time.Sleep(someRounds)
+		p.reaped(nodes, "k")
+	})
+}
+
+func TestDroppedAndReapedBucketIsRevived(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes, keys := p.cluster(3, reapsSoon), keysOf("k", 10)
+		for _, key := range keys {
+			nodes[0].put(key, "v")
+		}
+		saved, _ := nodes[0].backUp("saved", "")
+		nodes[1].want(http.StatusOK, "DELETE", "/buckets/b?confirm=b", "")
+		p.reaped(nodes, keys...)
+		nodes[2].restoreFrom(saved, backup.Options{}, "reaped:10")
+		nodes[2].restoreFrom(saved, backup.Options{Revive: true}, "revived:10")
+		nodes[2].restoreFrom(saved, backup.Options{Revive: true}, "unchanged:10")
+		nodes[0].get("k3", "v")
+	})
+}
+
+// Clients that have waited for the cluster repeat their requests when it is back.
+func TestNothingIsReapedRightAfterAStart(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(1)
+		nodes[0].put("k", "v")
+		nodes[0].delete("k")
+		nodes[0].stop()
+		time.Sleep(time.Hour)
+		p.restart(nodes, 0)
+		time.Sleep(4 * time.Minute)
+		nodes[0].wantRecord("k", "it has just started")
+		nodes[0].wantWait("was started less than 5m")
+		p.reaped(nodes, "k")
 	})
 }

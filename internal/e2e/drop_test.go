@@ -35,24 +35,24 @@ func (n loneNode) says(command string, code int, texts ...string) string {
 }
 
 // follows runs what docs/operations.md shows between a heading and the next one.
-func (n loneNode) follows(heading, prelude string) {
-	n.t.Helper()
-	needTools(n.t, "bash")
-	before, section, _ := strings.Cut(readFile(n.t, operationsDocument), heading)
+func (d *dev) follows(t *testing.T, heading, prelude string) {
+	t.Helper()
+	needTools(t, "bash")
+	before, section, _ := strings.Cut(readFile(t, operationsDocument), heading)
 	section, _, _ = strings.Cut(section, "\n##")
 	s, err := ParseConsole(strings.Repeat("\n", strings.Count(before, "\n")) + section)
-	if err != nil {
-		n.t.Fatalf("%s, %s: %v", operationsDocument, heading, err)
+	if err != nil || len(s) == 0 {
+		t.Fatalf("%s, %s: %v", operationsDocument, heading, err)
 	}
-	for _, problem := range n.runSessionAfter(n.t, prelude, s, n.t.TempDir(), "http://"+n.http(0)) {
-		n.t.Errorf("%s, %s", operationsDocument, problem)
+	for _, problem := range d.runSessionAfter(t, prelude, s, t.TempDir(), "http://"+d.http(0)) {
+		t.Errorf("%s, %s", operationsDocument, problem)
 	}
 }
 
 func TestDropAndCleanUp(t *testing.T) {
 	t.Parallel()
 	n := startLone(t)
-	n.follows("### Drop a bucket", "")
+	n.follows(t, "### Drop a bucket", "")
 	n.says("put mine k v", 0)
 	n.says("bucket drop mine", 2, "say --yes")
 	n.says("bucket drop mine --yes --before=", 2, "is not a time")

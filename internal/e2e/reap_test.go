@@ -30,7 +30,8 @@ func TestPlantedBugsOfDeletes(t *testing.T) {
 			}
 `}}},
 		{"reap number ignored", "TestOldDirectoryBringsNothingBack", []Edit{{"internal/reap/ledger.go", "if l.outdated.Load() {", "if false {"}}},
-		{"expiry judged by the leader only", "TestReapingWaitsForTheSlowestClock", []Edit{{round, "min(cutoff, w.Cutoff)", "max(cutoff, w.Cutoff)"}}},
+		{"tombstone dropped on restore", "TestKeptBackupsRestore", []Edit{{"internal/backup/decide.go", "case !lived && reaped &&", "case !lived || reaped &&"}}},
+		{"expiry judged by the leader only", "TestReapingWaitsForTheSlowestClock", []Edit{{round, "x.readClocks(x.roll)", "x.readClocks(x.roll[v.Self:][:1])"}}},
 	} {
 		t.Run(bug.name, func(t *testing.T) {
 			overlay, err := lab.Overlay(bug.test, bug.edits...)

@@ -26,6 +26,9 @@ func (t *Throttle) Hold(paused bool, most float64) {
 	}
 }
 
+// AbandonIf has those whom an operator holds up ask f every second, and give up with its error. It is called before any Move.
+func (t *Throttle) AbandonIf(f func() error) { t.abandon = f }
+
 // Move is [Throttle.Wait] for objects that are copied, which an operator may limit: see [Throttle.Hold].
 func (t *Throttle) Move(ctx context.Context, n int) error {
 	for left := n; left > 0; left -= burst {
@@ -35,7 +38,7 @@ func (t *Throttle) Move(ctx context.Context, n int) error {
 				break
 			}
 			var err error
-			if waits, err = h.wait(ctx, min(left, burst)); err != nil {
+			if waits, err = h.wait(ctx, min(left, burst), t.abandon); err != nil {
 				return err
 			}
 		}
@@ -44,7 +47,7 @@ func (t *Throttle) Move(ctx context.Context, n int) error {
 }
 
 // wait blocks until n objects may be moved. again says that something else was allowed meanwhile.
-func (h *hold) wait(ctx context.Context, n int) (again bool, err error) {
+func (h *hold) wait(ctx context.Context, n int, abandon func() error) (again bool, err error) {
 	var due <-chan time.Time // never, while paused
 	if !h.paused {
 		if h.limiter == nil {
@@ -58,12 +61,17 @@ func (h *hold) wait(ctx context.Context, n int) (again bool, err error) {
 		defer timer.Stop()
 		due = timer.C
 	}
-	select {
-	case <-due:
-		return false, nil
-	case <-h.ended:
-		return true, nil
-	case <-ctx.Done():
-		return false, ctx.Err()
+	for err == nil {
+		select {
+		case <-due:
+			return false, nil
+		case <-h.ended:
+			return true, nil
+		case <-ctx.Done():
+			err = ctx.Err()
+		case <-time.After(time.Second):
+			err = abandon()
+		}
 	}
+	return false, err
 }

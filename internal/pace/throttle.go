@@ -70,6 +70,7 @@ type Throttle struct {
 
 	sent, received *rate.Limiter
 	held           atomic.Pointer[hold] // nil until an operator says something
+	abandon        func() error
 }
 
 // countBits is the width of the count in gathered. That is enough for 16 million operations per
@@ -82,6 +83,7 @@ func New(cfg Config) *Throttle {
 	cfg = cfg.WithDefaults()
 	t := &Throttle{
 		started:  time.Now(),
+		abandon:  func() error { return nil },
 		sent:     rate.NewLimiter(rate.Limit(cfg.Floor), burst),
 		received: rate.NewLimiter(rate.Limit(cfg.Floor), burst),
 	}

@@ -57,6 +57,8 @@ type Change struct {
 	key    bucketKey
 	reset  bool
 	values map[string]json.RawMessage // a nil value resets the property
+	// outlived says that values are to be restored which may live longer than the ttl.
+	outlived bool
 }
 
 // ParseChange checks the body of a client's change of a bucket, whose name is not empty:

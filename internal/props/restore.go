@@ -34,6 +34,7 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 		if err != nil {
 			return nil, fmt.Errorf("%v: %w", k, err)
 		}
+		c.outlived = values[ttlEver] == nil
 		changes = append(changes, c)
 	}
 	return changes, nil

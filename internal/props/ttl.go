@@ -26,7 +26,7 @@ func isHidden(name string) bool { return name == ttlInForce || name == ttlEver }
 // read, or set theirs at every start. That must neither put an old note in force nor end ttlEver.
 func (c Change) withoutEcho(s *Set) Change {
 	ttl := c.values[ttlName]
-	if ttl == nil || c.values[ttlEver] != nil || !bytes.Equal(ttl, s.JSON(c.key.typ, c.key.bucket)[ttlName]) {
+	if ttl == nil || !bytes.Equal(ttl, s.JSON(c.key.typ, c.key.bucket)[ttlName]) {
 		return c
 	}
 	now, asked := s.Bucket(c.key.typ, c.key.bucket), Properties{}
@@ -38,15 +38,20 @@ func (c Change) withoutEcho(s *Set) Change {
 	return c
 }
 
-// TTLEver returns the change that sets [Properties].TTLEver, if c has given a bucket of s the ttl that it has. The caller
-// applies it once all members have that ttl, and the bucket is still empty.
-func (c Change) TTLEver(s *Set) (ever Change, typ, bucket string, ok bool) {
-	ttl, now := c.values[ttlName], s.Bucket(c.key.typ, c.key.bucket)
-	if c.key.bucket == "" || now.TTL == 0 || now.TTLEver || !bytes.Equal(ttl, s.JSON(c.key.typ, c.key.bucket)[ttlName]) {
-		return Change{}, "", "", false
+// TTLEver returns the delta that sets [Properties].TTLEver, if c has given a bucket of s the ttl that it has; else nil. The
+// caller merges it once all members have that ttl, and the bucket is still empty. The delta has the stamp of the ttl, so it
+// is void after any later change of that.
+func (c Change) TTLEver(s *Set) (delta []byte) {
+	e := s.buckets[c.key]
+	if c.key.bucket == "" || c.outlived || e == nil || e.parsed.TTLEver || e.parsed.TTL == 0 || c.values[ttlName] == nil {
+		return nil
 	}
-	values := map[string]json.RawMessage{ttlName: ttl, ttlInForce: ttl, ttlEver: json.RawMessage("true")}
-	return Change{key: c.key, values: values}, c.key.typ, c.key.bucket, true
+	ttl := e.props[ttlInForce]
+	if !bytes.Equal(ttl.value, c.values[ttlName]) {
+		return nil
+	}
+	ever := state{props: map[string]register{ttlEver: {ttl.stamp, json.RawMessage("true")}}}
+	return encodeDocument([][]byte{encodeBucket(c.key, ever)})
 }
 
 // maxTTL keeps sums of times far from an overflow.

@@ -42,6 +42,7 @@ type found struct {
 	records   []record // that may go
 	staying   earliest // of all others
 	read      int64
+	full      bool // there was no room for more
 }
 
 // rest says until when a partition is not scanned again, unless many of its records are tombstones.
@@ -96,6 +97,12 @@ func (r *Reaper) dropped(f *found) {
 	})
 }
 
+// restAfter returns the rest of a partition that was reaped.
+func restAfter(f *found, partitions int) rest {
+	vain := max(0, f.read-scansPerMove*int64(len(f.records))) * int64(partitions)
+	return rest{time.Now().Add(time.Duration(vain) * (time.Second / vainPerSecond)), f.read}
+}
+
 // duePartitions returns the partitions that this node leads and that are worth a search, by turns.
 func (r *Reaper) duePartitions(v *cluster.View, cutoff int64) (due []uint16) {
 	for i := range v.Ring.Partitions() {
@@ -118,11 +125,9 @@ func (r *Reaper) findDue(ctx context.Context, v *cluster.View, cutoff int64) (al
 			return nil, false, err
 		}
 		all, r.next = append(all, f), int(p)+1
-		if room <= 0 {
+		if f.full = room <= 0; f.full {
 			return all, true, nil
 		}
-		vain := max(0, f.read-scansPerMove*int64(len(f.records))) * int64(v.Ring.Partitions())
-		r.rests[p] = rest{time.Now().Add(time.Duration(vain) * (time.Second / vainPerSecond)), f.read}
 	}
 	return all, false, nil
 }
@@ -155,9 +160,9 @@ func (r *Reaper) drop(ctx context.Context, partition uint16, page []record, numb
 	if err := r.cfg.Wait(ctx, len(page)/dropsPerMove); err != nil {
 		return err
 	}
-	r.dropping.RLock()
-	defer r.dropping.RUnlock()
+	r.dropping.Lock()
 	if number <= r.void {
+		r.dropping.Unlock()
 		return errors.New("a member has sifted its records or was restarted since the proof")
 	}
 	done := make(chan error, len(page))
@@ -172,6 +177,7 @@ func (r *Reaper) drop(ctx context.Context, partition uint16, page []record, numb
 			},
 		})
 	}
+	r.dropping.Unlock()
 	for range page {
 		if e := <-done; e != nil {
 			err = fmt.Errorf("drop records of partition %d: %w", partition, e)

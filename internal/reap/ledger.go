@@ -65,10 +65,15 @@ func (l *Ledger) Outdated() error {
 	return nil
 }
 
-// current reports whether the own records of a partition have no reaped value. Damage in other partitions does not matter.
-func (l *Ledger) current(partition uint16) bool {
-	e, promised := l.read()
-	return l.Latest() <= promised && !e.Damaged[partition]
+// OutdatedIn is Outdated for the own records of one partition. Damage elsewhere does not matter to them.
+func (l *Ledger) OutdatedIn(partition uint16) error {
+	if l.Outdated() == nil {
+		return nil
+	}
+	if e, promised := l.read(); l.Latest() > promised || e.Damaged[partition] {
+		return ErrOutdated
+	}
+	return nil
 }
 
 // Latest returns the highest reap number that this node has heard of.

@@ -52,14 +52,15 @@ type Copies interface {
 // use.
 type Reaper struct {
 	cfg   Config
+ started time.Time
 	rests map[uint16]rest // Run's own
 	next  int             // Run's own: the partition at which the next search begins
 
 	reaped, setAside atomic.Uint64
 	tookPart         atomic.Bool // this process has promised a round
 
-	dropping sync.RWMutex // shared while a page of a round is dropped
-	void     uint64       // rounds up to this number drop nothing here any more
+	dropping sync.Mutex // held while the drops of a page are queued; guards void
+	void     uint64     // rounds up to this number drop nothing here any more
 
 	mu      sync.Mutex
 	failure string // of the last round or sifting; "" if that went well
@@ -74,7 +75,7 @@ func New(cfg Config) *Reaper {
 		cfg.Now = time.Now
 	}
 	cfg.Ledger.Promised(cfg.Store.ReapNumber())
-	return &Reaper{cfg: cfg, rests: map[uint16]rest{}, void: cfg.Store.ReapNumber()}
+	return &Reaper{cfg: cfg, started: time.Now(), rests: map[uint16]rest{}, void: cfg.Store.ReapNumber()}
 }
 
 // Run reaps and sifts until ctx ends. It is called once, when there is a ring, and returns nil.

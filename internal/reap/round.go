@@ -21,7 +21,7 @@ type round struct {
 	*Reaper
 	view   *cluster.View
 	roll   []word // by member
-	number uint64 // from the promise on
+	number uint64 // final from the promise on
 }
 
 // lead runs a round if records are due. more says that another round is worth while at once.
@@ -36,9 +36,9 @@ func (r *Reaper) lead(ctx context.Context, v *cluster.View) (more bool, err erro
 	if x.roll, err = x.take(ctx, step{Step: stepRoll}); err != nil {
 		return false, err
 	}
-	cutoff := r.cutoff()
-	for _, w := range x.roll {
-		cutoff = min(cutoff, w.Cutoff)
+	cutoff, err := x.readClocks(x.roll)
+	if err != nil {
+		return false, err
 	}
 	all, more, err := r.findDue(ctx, v, cutoff)
 	if err != nil {
@@ -88,7 +88,9 @@ func (x *round) prove(ctx context.Context, partitions []uint16) error {
 	if _, err := x.take(ctx, step{Step: stepDrain}); err != nil {
 		return err
 	}
-	x.number = nextNumber(before)
+	for _, w := range before {
+		x.number = max(x.number, w.Promised+1)
+	}
 	after, err := x.take(ctx, step{Step: stepPromise, Number: x.number})
 	if err != nil {
 		return err
@@ -107,13 +109,28 @@ func (x *round) prove(ctx context.Context, partitions []uint16) error {
 	return err
 }
 
-// nextNumber returns the number of a round. As an instant it lies halfway between the cutoff and now, by the clock that is
-// furthest ahead. So it parts reaped values from later ones also if clocks differ by minutes.
-func nextNumber(words []word) (number uint64) {
-	for _, w := range words {
-		number = max(number, w.Promised+1, uint64(max(0, w.Cutoff+w.Now)/2))
+// clockSlack allows for answers that take their time.
+const clockSlack = 5 * time.Second
+
+// readClocks returns the instant up to which records are due by all clocks. It gives the round a number halfway between that
+// and now, so that the number parts reaped values from later ones although clocks differ. A number in the future would put
+// later writes in question, and numbers never fall. So a clock that is far off ends the round.
+func (x *round) readClocks(words []word) (cutoff int64, err error) {
+	cutoff, slowest, fastest := never, 0, 0
+	for i, w := range words {
+		cutoff, x.number = min(cutoff, w.Cutoff), max(x.number, uint64(max(0, w.Cutoff+w.Now)/2))
+		if w.Now < words[slowest].Now {
+			slowest = i
+		}
+		if w.Now > words[fastest].Now {
+			fastest = i
+		}
 	}
-	return number
+	if int64(x.number) > words[slowest].Now+clockSlack.Milliseconds() {
+		members, apart := x.view.Ring.Members(), time.Duration(words[fastest].Now-words[slowest].Now)*time.Millisecond
+		return 0, fmt.Errorf("the clock of member %s is %v ahead of that of %s", members[fastest].Name, apart.Round(time.Second), members[slowest].Name)
+	}
+	return cutoff, nil
 }
 
 // take has every member take a step, and returns their words if the round may go on.
@@ -164,6 +181,9 @@ func (x *round) dropEverywhere(ctx context.Context, f *found) error {
 		}
 	}
 	x.dropped(f)
+	if !f.full || len(f.records) == 0 {
+		x.rests[f.partition] = restAfter(f, x.view.Ring.Partitions())
+	}
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+"time"
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/wire"
@@ -61,6 +62,10 @@ func (r *Reaper) serveStep(ctx context.Context, v *cluster.View, question []byte
 	}
 	// Also before the step: a promise would make an outdated store look current.
 	w := r.word()
+	if wait := min(r.cfg.After, DefaultAfter); time.Since(r.started) < wait {
+		// Clients that have waited for it repeat their requests now, however old these are.
+		w.Objection = fmt.Sprintf("was started less than %v ago", wait)
+	}
 	if w.Objection == "" {
 		if err := r.takeStep(ctx, v, s); err != nil {
 			return nil, err
@@ -127,13 +132,15 @@ func (r *Reaper) word() word {
 			unsure++
 		}
 	}
-	switch {
+	switch e, _ := r.cfg.Ledger.read(); {
 	case r.cfg.After < 0:
 		w.Objection = "was started with --reap-after never"
 	case r.cfg.Store.Fenced() != nil:
 		w.Objection = "takes no writes"
 	case r.cfg.Ledger.Outdated() != nil:
 		w.Objection = "may have values that were reaped, and sifts them"
+	case e.Reaped.latest() < r.cfg.Ledger.Latest():
+		w.Objection = "fetches reap numbers that it has missed"
 	case unsure > 0:
 		w.Objection = fmt.Sprintf("may lack writes of %d partitions", unsure)
 	}
@@ -167,7 +174,11 @@ func (r *Reaper) witness(ctx context.Context, p page) ([]byte, error) {
 	r.dropping.Lock()
 	r.void = r.cfg.Store.ReapNumber()
 	r.dropping.Unlock()
-	current, sure := r.cfg.Ledger.current(p.partition), !r.cfg.Copies.Unsure(p.partition)
+	// This waits for the drops that are queued already. A fenced store makes none.
+	if err := r.promise(0); err != nil && !errors.Is(err, storage.ErrFenced) {
+		return nil, err
+	}
+	current, sure := r.cfg.Ledger.OutdatedIn(p.partition) == nil, !r.cfg.Copies.Unsure(p.partition)
 	e, _ := r.cfg.Ledger.read()
 	var clocks []byte
 	for _, rec := range p.records {
@@ -178,7 +189,7 @@ func (r *Reaper) witness(ctx context.Context, p page) ([]byte, error) {
 		clocks = wire.AppendBytes(clocks, vclock.Object{Clock: o.Clock}.Append(nil))
 	}
 	// Asked again, as these reads may have found damage.
-	current, sure = current && r.cfg.Ledger.current(p.partition), sure && !r.cfg.Copies.Unsure(p.partition)
+	current, sure = current && r.cfg.Ledger.OutdatedIn(p.partition) == nil, sure && !r.cfg.Copies.Unsure(p.partition)
 	if !current || e.Reaped[p.partition] <= p.since || e.Adopted && !sure {
 		return []byte{0, 0}, nil
 	}

@@ -44,7 +44,7 @@ func (r *Reaper) keepCurrent(ctx context.Context) {
 			s = nil
 		}
 		if ctx.Err() == nil {
-			r.report(err, slog.LevelWarn, "this node serves none of its records until it has sifted them")
+			r.report(err, slog.LevelWarn, "records that may be outdated cannot be sifted yet, and are not served")
 		}
 	}
 }

@@ -120,10 +120,10 @@ func (s *Survey) sumUp(now time.Time) {
 		s.add(m.Leads)
 		after = max(after, time.Duration(m.AfterSeconds*float64(time.Second)))
 		if m.Objection != "" {
-			s.Waits = append(s.Waits, fmt.Sprintf("member %s %s", m.Name, m.Objection))
+			s.Waits = append(s.Waits, "member "+m.Name+" "+m.Objection)
 		}
 		if m.Failure != "" {
-			failures = append(failures, "the last round has failed: "+m.Failure)
+			failures = append(failures, m.Failure)
 		}
 	}
 	switch {

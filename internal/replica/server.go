@@ -105,6 +105,12 @@ func (s *Server) merge(view *quorum.View, req transport.Request, reply func(tran
 	return nil
 }
 
+// PartitionOf returns the partition that a request of [cluster.KindMerge] is for.
+func PartitionOf(merge transport.Request) (uint16, error) {
+	m, err := decodeMerge(merge.Payload, merge.Ring)
+	return m.Partition, err
+}
+
 // forward runs a put that another node could not coordinate. The coordinator checks that this node
 // may mint it.
 func (s *Server) forward(view *quorum.View, req transport.Request, reply func(transport.Response)) error {

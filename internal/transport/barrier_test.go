@@ -42,8 +42,8 @@ func TestNumberIsHeardBeforeAnyRequest(t *testing.T) {
 		w.node("b", func(c *Config) { c.Number = func() uint64 { return 7 } })
 		a := w.node("a", func(c *Config) {
 			c.Heard = heard.Store
-			c.Withhold = func(kind Kind) error {
-				if kind == deafKind && heard.Load() == 7 {
+			c.Withhold = func(req Request) error {
+				if req.Kind == deafKind && heard.Load() == 7 {
 					return behind
 				}
 				return nil

@@ -31,7 +31,7 @@ type Config struct {
 	Heard  func(uint64)
 	// Withhold, if set, is asked when a request is about to go onto its connection. The call fails with its error and
 	// ErrBusy, and nothing is sent. It must not block.
-	Withhold func(Kind) error
+	Withhold func(Request) error
 	// Barrier, if not 0, is the kind that no abandoned request of its sender can come after: see barrier.go.
 	Barrier Kind
 
@@ -85,7 +85,7 @@ func (c Config) WithDefaults() Config {
 		c.Heard = func(uint64) {}
 	}
 	if c.Withhold == nil {
-		c.Withhold = func(Kind) error { return nil }
+		c.Withhold = func(Request) error { return nil }
 	}
 	if c.Network == nil {
 		c.Network = TCP()

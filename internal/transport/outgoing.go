@@ -114,7 +114,7 @@ func (c *outgoing) sendLocked(k *call, budget time.Duration) error {
 	case int64(len(req.Payload)) > c.message:
 		return fmt.Errorf("%w: %d bytes, %s takes %d", ErrTooLarge, len(req.Payload), c.addr, c.message)
 	}
-	if err := c.t.cfg.Withhold(req.Kind); err != nil {
+	if err := c.t.cfg.Withhold(req); err != nil {
 		return fmt.Errorf("%w: %w", ErrBusy, err)
 	}
 	h := header{id: k.id, kind: uint8(req.Kind), ring: req.Ring, budget: milliseconds(budget)}
