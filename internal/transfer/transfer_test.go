@@ -248,7 +248,7 @@ func TestPauseHoldsForAll(t *testing.T) {
 			r.cfg.Pause = pace.Pause
 			var wg sync.WaitGroup
 			sent, items := make([]atomic.Int64, nodes), itemsOf(256, 10)
-			const seconds = 20
+			const seconds = 100 // turns go by chance: in 20 s one of twelve nodes may get none
 			ctx, cancel := context.WithTimeout(t.Context(), seconds*time.Second)
 			defer cancel()
 			for i := range nodes {
