@@ -28,7 +28,7 @@ func importAsDocumented(n loneNode, riak *riakStandIn, _ string) {
 	riak.set("", "users", "bert", riakText("Bert"))
 	riak.set("", "users", "carl", riakTombstone)
 	riak.set("shop", "carts", "ann", riakText("milk"), riakText("eggs"))
-	n.follows(t, "## Coming from Riak", "RIAK="+riak.url+"\n")
+	n.follows(n.t, "## Coming from Riak", "RIAK="+riak.url+"\n")
 }
 
 func importObjects(n loneNode, riak *riakStandIn, command string) {
