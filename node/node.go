@@ -215,7 +215,7 @@ func (n *Node) openRepair() error {
 	r := &n.repair
 	r.receiver = transfer.NewReceiver(transfer.ReceiverConfig{View: n.cluster, Store: n.copies, Pause: r.throttle.Pause})
 	c := n.cfg.Handoff
-	c.View, c.N, c.Store, c.Sender, c.Merge = n.cluster, n.props.replicas, hints{n.store, &r.passed}, r.sender, n.copies.Merge
+	c.View, c.N, c.Store, c.Sender, c.Merge = n.cluster, n.props.replicas, hints{n.store, &r.passed}, r.sender, n.mergeHint
 	c.Missed, c.Grace, c.Logger = r.keeper.MarkDirty, &r.grace, n.log
 	r.handoff = hintedhandoff.New(c)
 	r.strays = n.newStrays()

@@ -72,6 +72,16 @@ func (r *repair) withhold(req transport.Request) error {
 	return nil
 }
 
+// mergeHint delivers a hint to this node's own records. Damage puts all hints in question, but not all of these records: there
+// the value would be served, and never sifted.
+func (n *Node) mergeHint(partition uint16, name string, o vclock.Object, done func(error)) {
+	if err := n.repair.ledger.Outdated(); err != nil {
+		done(err)
+		return
+	}
+	n.copies.Merge(partition, name, o, done)
+}
+
 // giveAway returns an answer that has objects, or speaks for them.
 func (r *repair) giveAway(answer func() ([]byte, error)) ([]byte, error) {
 	defer r.grace.Hold().Release()
