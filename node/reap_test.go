@@ -270,7 +270,9 @@ func TestOldDirectoryBringsNothingBack(t *testing.T) {
 				if got := nodes[2].Reaping().SetAside; err != nil || got != 3 || len(files) != 1 {
 					t.Fatalf("%d records were set aside, in %q, %v; want 3 in one file", got, files, err)
 				}
+				nodes[0].put("apart", "beside")
 				nodes[0].restoreFrom(files[0], backup.Options{Revive: true}, "")
+				wantIn(t, nodes[1].want(http.StatusMultipleChoices, "GET", "/buckets/b/keys/apart?r=all", "", "Accept", "multipart/mixed"), "new")
 				nodes[1].get("gone", "old")
 				nodes[1].get("anew", "new")
 			})

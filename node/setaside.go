@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"cartwheel/internal/backup/archive"
 	"cartwheel/internal/cluster"
+	"cartwheel/vclock"
 )
 
 // asideDir has the values that sifting took out of the store, as backups that "cartwheel restore" reads.
@@ -59,7 +62,7 @@ func (a *aside) begin() (err error) {
 
 func (a *aside) write(items []cluster.Item) error {
 	for _, item := range items {
-		if err := a.archive.Add(item.Name, item.Object); err != nil {
+		if err := a.archive.Add(item.Name, unrelated(item.Object)); err != nil {
 			return err
 		}
 	}
@@ -75,6 +78,17 @@ func (a *aside) write(items []cluster.Item) error {
 	a.end += int64(a.pending.Len())
 	a.pending = bytes.Buffer{}
 	return errors.Join(err, file.Sync(), file.Close())
+}
+
+// unrelated returns the values under the dots of a new actor. The clock of their record also covers the siblings that stay in
+// the store, so a restore would take those for replaced.
+func unrelated(o vclock.Object) vclock.Object {
+	values, dot := slices.Clone(o.Siblings), vclock.Dot{Actor: vclock.Actor{Run: rand.Uint64() | 1, Epoch: 1}}
+	for i := range values {
+		dot.Counter++
+		values[i].Dot = dot
+	}
+	return vclock.Object{Clock: vclock.Clock{dot}, Siblings: values}
 }
 
 func syncDir(path string) error {
