@@ -38,7 +38,8 @@ func (j *judge) decide(saved, present vclock.Object, lossy bool) (vclock.Object,
 	joined, changed := vclock.MergeOrLater(present, saved)
 	lived, reaped := saved.Lives(j.now, lossy), !j.foreign && j.reap > j.then
 	unseen := func(s vclock.Sibling) bool { return !s.Deleted && !present.Clock.Replaces(&s) }
-	replaced := func(s vclock.Sibling) bool { return saved.Clock.Replaces(&s) }
+	// By dots alone: a request that was made again after the reaping is a later write.
+	replaced := func(s vclock.Sibling) bool { return saved.Clock.Covers(s.Dot) }
 	switch {
 	case lived && reaped && slices.ContainsFunc(saved.At(j.now).Siblings, unseen):
 		// Not even the clock is merged: it would replace a value that was only lost, and that a replica may still have.

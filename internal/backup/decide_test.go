@@ -47,6 +47,8 @@ func TestDecide(t *testing.T) {
 	var none vclock.Object
 	a, other := s.put(none, "a"), s.put(none, "x")
 	b, tomb, expired := s.put(a, "b"), s.put(a, ""), s.put(none, "expired")
+	repeated := s.put(none, "a")
+	repeated.Siblings[0].RequestID = a.Siblings[0].RequestID
 	for _, c := range []struct {
 		name, flags    string
 		saved, present vclock.Object
@@ -60,6 +62,7 @@ func TestDecide(t *testing.T) {
 		{"a lost tombstone", "", tomb, none, Restored, "-"},
 		{"a lost delete", "reaped revive", tomb, a, Restored, "-"},
 		{"a reaped tombstone", "reaped revive", tomb, none, Unchanged, ""},
+		{"the same request after the reaping", "reaped", tomb, repeated, Unchanged, "a"},
 		{"deleted", "reaped", a, tomb, Deleted, "-"},
 		{"deleted", "revive", a, tomb, Revived, "a"},
 		{"reaped", "reaped", a, none, Reaped, ""},
