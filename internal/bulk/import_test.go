@@ -2,8 +2,12 @@ package bulk
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"cartwheel/client"
 )
 
 func TestSpoolGivesEachKeyOnceInSmallParts(t *testing.T) {
@@ -50,5 +54,35 @@ func TestImportIsNotVerifiedWithTooFewKeys(t *testing.T) {
 		if got := (Imported{Copied: 2, Same: 1, Deleted: 5, Here: here}).Verified(); got != want {
 			t.Errorf("3 keys in Riak, %d here: verified is %t", here, got)
 		}
+	}
+}
+
+// After a drop a key can look unwritten while one owner still has the tombstone, which knows the earlier writes by name.
+func TestReplaceRepeatsNoEarlierWrite(t *testing.T) {
+	names := make(chan string, 3)
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet {
+			http.Error(w, "not found", http.StatusNotFound)
+			return
+		}
+		names <- r.Header.Get("X-Cartwheel-Request-Id")
+		w.WriteHeader(http.StatusNoContent)
+	}))
+	defer srv.Close()
+	to, err := client.New(client.Config{Endpoints: []string{srv.URL}, Retries: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer to.Close()
+	seen := map[string]bool{}
+	for _, replace := range []bool{false, true, true} {
+		c := keyCopy{to: &storer{client: to}, key: client.Key{Bucket: "b", Key: "k"}, replace: replace, values: []client.Value{{}}}
+		if err := c.try(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		seen[<-names] = true
+	}
+	if len(seen) != 3 {
+		t.Errorf("three imports have used the names %v", seen)
 	}
 }

@@ -28,6 +28,7 @@ type keyCopy struct {
 	replace bool
 
 	values []client.Value // Riak's; read once, so that all attempts write the same
+	salt   string         // for the names of writes without a context
 	wrote  bool
 }
 
@@ -86,12 +87,17 @@ func (c *keyCopy) write(ctx context.Context, want, have []string, read string) e
 			return err
 		}
 	}
+	// After a drop, one owner may still have a tombstone that the others have reaped. It would replace a write that has the
+	// name of an earlier one.
+	if c.replace && read == "" && c.salt == "" {
+		c.salt = client.NewRequestID()
+	}
 	c.wrote = true
 	for i, v := range c.values {
 		if slices.Contains(have, want[i]) {
 			continue
 		}
-		id := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", c.key, want[i], read))
+		id := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", c.key, want[i], cmp.Or(read, c.salt)))
 		id[0] = 0 // or by chance it looks like an Idempotency-Key, which owners remember even after the key is gone
 		opts := client.PutOptions{Quorum: owners(), Context: read, RequestID: hex.EncodeToString(id[:16])}
 		if _, err := c.to.client.Put(ctx, c.key, v, opts); err != nil {
