@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -98,21 +99,22 @@ func (a *API) drop(x *exchange, r *http.Request) (*drop, *failure) {
 	if f := a.checkType(bucket); f != nil {
 		return nil, f
 	}
-	var values [5]optional[string]
-	if !queryValues(r.URL.RawQuery, []string{"confirm", "before", "prefix", "start", "limit"}, values[:]) {
+	q, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
 		return nil, bad(badParameter, malformedQuery)
 	}
-	confirm, before, parts := values[0], values[1], values[2:]
-	if confirm.value != bucket.Bucket {
+	if q.Get("confirm") != bucket.Bucket {
 		return nil, bad(badParameter, "this deletes all keys of the bucket: confirm query parameter must be its name")
 	}
-	// To ignore these would delete more than was meant.
-	if slices.ContainsFunc(parts, func(v optional[string]) bool { return v.set }) {
-		return nil, bad(badParameter, "a drop takes the whole bucket: it has no prefix, start or limit")
+	// To ignore a prefix, a dry_run or a misspelled before would delete more than was meant.
+	for name := range q {
+		if name != "confirm" && name != "before" && name != "timeout" {
+			return nil, bad(badParameter, fmt.Sprintf("a drop takes the whole bucket: it has no parameter %.40q", name))
+		}
 	}
 	d := &drop{api: a, bucket: bucket, before: vclock.TimeOf(time.Now()).Wall()}
-	if before.set {
-		at, err := time.Parse(time.RFC3339, before.value)
+	if q.Has("before") {
+		at, err := time.Parse(time.RFC3339, q.Get("before"))
 		if d.before = at.UTC(); err != nil || d.before.Year() < 1970 || d.before.Year() > 9999 {
 			return nil, bad(badParameter, "before query parameter must be a time like 2026-01-31T12:00:00Z")
 		}

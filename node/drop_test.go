@@ -18,7 +18,8 @@ import (
 func (d *driver) drops() {
 	for _, root := range []string{"/buckets/gone", "/types/T/buckets/gone"} {
 		d.send(204, "PUT", root+"/keys/%FF%2F", "v", asText...)
-		for _, query := range []string{"", "confirm=true", "confirm=%zz", "confirm=gone&before=", "confirm=gone&prefix=a"} {
+		for _, query := range []string{"", "confirm=true", "confirm=%zz", "confirm=gone&before=", "confirm=gone&prefix=a",
+			"confirm=gone&dry_run=true", "confirm=gone&type=T"} {
 			d.send(400, "DELETE", root+"?"+query, "")
 		}
 		d.node.want(403, "DELETE", root+"?confirm=gone", "", "Origin", "http://page.example")
