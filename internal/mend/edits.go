@@ -282,4 +282,7 @@ func (itr *Iterator) pass() {
 `},
 	{"table/iterator.go", "\t} else {\n\t\titr.seekToLast()\n\t}\n", "\t} else {\n\t\titr.seekToLast()\n\t}\n\titr.pass()\n"},
 	{"table/iterator.go", "\t} else {\n\t\titr.seekForPrev(key)\n\t}\n", "\t} else {\n\t\titr.seekForPrev(key)\n\t}\n\titr.pass()\n"},
+
+	// A delete marker must outlive all older versions of its key. A compaction within level 0 leaves tables out.
+	{"levels.go", "\thasOverlap := s.checkOverlap(", "\thasOverlap := cd.nextLevel.level == 0 || s.checkOverlap("},
 }
