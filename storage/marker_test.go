@@ -1,9 +1,14 @@
 package storage
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/dgraph-io/badger/v4"
 )
 
 // markerStore is a store whose tables a test lays out. It runs in a bubble.
@@ -62,6 +67,28 @@ func TestMarkerOutlivesMergeInLevel0(t *testing.T) {
 		}
 		close(slow)
 		<-done
+		s.expect("k", false)
+	})
+}
+
+// A merge within level 0 gives old values a table with a high number.
+func TestMarkerDoesNotOvertakeValue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := small(t.TempDir())
+		s := openMarkerStore(t, cfg)
+		s.write("k")
+		s.FlushSoon()
+		s.remove("k")
+		s.FlushSoon()
+		s.write("z")
+		mustClose(t, s.Store)
+		if err := errors.Join(os.Rename(tablePath(cfg.Dir, 1), tablePath(cfg.Dir, 4)),
+			os.WriteFile(filepath.Join(cfg.Dir, badger.ManifestFilename), newManifest(map[uint64]uint8{2: 0, 3: 0, 4: 0}), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		s = openMarkerStore(t, cfg)
+		s.expect("k", false)
+		s.mustCompact(0, 0)
 		s.expect("k", false)
 	})
 }

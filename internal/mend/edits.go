@@ -285,4 +285,6 @@ func (itr *Iterator) pass() {
 
 	// A delete marker must outlive all older versions of its key. A compaction within level 0 leaves tables out.
 	{"levels.go", "\thasOverlap := s.checkOverlap(", "\thasOverlap := cd.nextLevel.level == 0 || s.checkOverlap("},
+	// After such a compaction, or a salvage, the first tables of level 0 are not the oldest. So all go down together.
+	{"levels.go", "\tif len(cd.dropPrefixes) > 0 {\n\t\t// Use all tables", "\tif true {\n\t\t// Use all tables"},
 }
