@@ -92,3 +92,35 @@ func TestMarkerDoesNotOvertakeValue(t *testing.T) {
 		s.expect("k", false)
 	})
 }
+
+// dropUnderReader leaves a value and its marker in the last level, and returns the directory as a crash leaves it
+// while a reader is open. The reader has begun in the memtable, or in a table.
+func dropUnderReader(t *testing.T, inTable bool) string {
+	s := openMarkerStore(t, small(t.TempDir()))
+	if s.write("k"); inTable {
+		s.flush(s)
+	}
+	at, _ := s.snapshots.acquire()
+	defer s.snapshots.release(at)
+	txn := s.db.NewTransactionAt(at, false)
+	defer txn.Discard()
+	defer txn.NewIterator(badger.IteratorOptions{}).Close()
+	s.flush(s)
+	s.remove("k")
+	s.flush(s)
+	s.mustCompact(0, 0)
+	return copyDir(t, s.cfg.Dir)
+}
+
+func staysDropped(t *testing.T, dir string) {
+	s := openMarkerStore(t, small(dir))
+	s.expect("k", false)
+	tables := s.db.Tables()
+	last := tables[len(tables)-1]
+	s.mustCompact(last.Level, last.ID)
+	s.expect("k", false)
+}
+
+func TestMarkerOutlivesOldLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { staysDropped(t, dropUnderReader(t, false)) })
+}
