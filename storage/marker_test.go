@@ -124,3 +124,15 @@ func staysDropped(t *testing.T, dir string) {
 func TestMarkerOutlivesOldLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { staysDropped(t, dropUnderReader(t, false)) })
 }
+
+func TestMarkerOutlivesTornManifest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := dropUnderReader(t, true)
+		path := filepath.Join(dir, badger.ManifestFilename)
+		data, err := os.ReadFile(path)
+		if err := errors.Join(err, os.WriteFile(path, append(data, 0, 0, 1), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		staysDropped(t, dir)
+	})
+}

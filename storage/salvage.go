@@ -202,7 +202,8 @@ func (v salvager) repairTables() error {
 //
 // A table that a trusted MANIFEST does not name is what a finished compaction has read. There is one
 // exception: if the table is newer than all that are named, the end of the MANIFEST may be lost, and
-// the table joins level 0.
+// the table joins level 0. The same holds for any MANIFEST whose tables are all there and sound. An older
+// table adds nothing to them, and in level 0 its values would outlive their delete markers.
 func (v salvager) chooseTables(
 	listed map[uint64]uint8, whole bool, found map[uint64]tableFile,
 ) (levels map[uint64]uint8, err error) {
@@ -217,6 +218,7 @@ func (v salvager) chooseTables(
 		}
 		newest = max(newest, t.newest)
 	}
+	incomplete := !trusted && len(levels) < len(listed)
 	if !trusted {
 		v.lost(badger.ManifestFilename, errors.New("it is missing, damaged, or older than the tables"))
 	}
@@ -228,7 +230,7 @@ func (v salvager) chooseTables(
 			if err := v.setAside(t.name); err != nil {
 				return nil, err
 			}
-		case t.err == nil && !isListed && (!trusted || t.newest > newest):
+		case t.err == nil && !isListed && (incomplete || t.newest > newest):
 			levels[id] = 0
 		}
 	}
