@@ -294,4 +294,9 @@ func (itr *Iterator) pass() {
 			}
 			mt.DecrRef() // Return memory.
 `},
+
+	// A level does not end with a table whose remaining blocks cannot be read.
+	{"table/iterator.go", "\t}\n\ts.cur.Rewind()\n", "\t}\n\ts.cur.Rewind()\n\ts.pass()\n"},
+	{"table/iterator.go", "\ts.cur.Seek(key)\n", "\ts.cur.Seek(key)\n\ts.pass()\n"},
+	{"table/iterator.go", "\ts.cur.Next()\n", "\ts.cur.Next()\n\ts.pass()\n}\n\nfunc (s *ConcatIterator) pass() {\n"},
 }

@@ -1,0 +1,40 @@
+package storage
+
+import (
+	"os"
+	"testing"
+	"testing/synctest"
+)
+
+// twoTables makes two tables of one block in the last level, with the records "a" and "m". It damages the first.
+func twoTables(t *testing.T, damage func(table []byte)) Config {
+	cfg := small(t.TempDir())
+	s := openMarkerStore(t, cfg)
+	s.write("a")
+	for _, name := range []string{"m", "z"} {
+		s.FlushSoon()
+		s.write(name)
+		s.mustCompact(0, 0)
+	}
+	path := tablePath(cfg.Dir, s.db.Tables()[0].ID)
+	mustClose(t, s.Store)
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	damage(data)
+	if err := os.WriteFile(path, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return cfg
+}
+
+func TestUnreadableTableCostsNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openMarkerStore(t, twoTables(t, func(table []byte) { clear(table[:32]) }))
+		s.write("zz")
+		s.flush(s)
+		s.mustCompact(0, 0)
+		s.expect("m", true)
+	})
+}
