@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bytes"
 	"os"
 	"testing"
 	"testing/synctest"
@@ -36,5 +37,18 @@ func TestUnreadableTableCostsNoOther(t *testing.T) {
 		s.flush(s)
 		s.mustCompact(0, 0)
 		s.expect("m", true)
+	})
+}
+
+func TestDamagedLastKeyCostsNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openMarkerStore(t, twoTables(t, func(table []byte) {
+			table[bytes.Index(table, appendKey(nil, kindRecord, key("a")))+1] ^= 1
+		}))
+		s.write("zz")
+		s.flush(s)
+		s.mustCompact(0, 0)
+		s.expect("m", true)
+		s.expect("zz", true)
 	})
 }

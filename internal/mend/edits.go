@@ -223,6 +223,7 @@ func (t *Table) inOrder(b *Block, from, to []byte) (err error) {
 		var v y.ValueStruct
 		v.Decode(it.val)
 		if len(it.key) <= 8 || y.ParseTs(it.key) > t.MaxVersion() || y.CompareKeys(it.key, from) < 0 ||
+			t.biggest != nil && y.CompareKeys(it.key, t.biggest) > 0 ||
 			last != nil && y.CompareKeys(it.key, last) <= 0 || to != nil && y.CompareKeys(it.key, to) >= 0 {
 			return errors.New("its entries are not in order")
 		}
@@ -299,4 +300,20 @@ func (itr *Iterator) pass() {
 	{"table/iterator.go", "\t}\n\ts.cur.Rewind()\n", "\t}\n\ts.cur.Rewind()\n\ts.pass()\n"},
 	{"table/iterator.go", "\ts.cur.Seek(key)\n", "\ts.cur.Seek(key)\n\ts.pass()\n"},
 	{"table/iterator.go", "\ts.cur.Next()\n", "\ts.cur.Next()\n\ts.pass()\n}\n\nfunc (s *ConcatIterator) pass() {\n"},
+	// A damaged last key may reach into the next table, and the database would not open.
+	{"util.go", "\t\tif y.CompareKeys(s.tables[j-1].Biggest(), ",
+		"\t\ts.tables[j-1].EndBefore(s.tables[j].Smallest())\n\t\tif y.CompareKeys(s.tables[j-1].Biggest(), "},
+	{"table/table.go", "// Biggest is its ", `// EndBefore gives up the last block if it is damaged and reaches key. Nobody may use the table yet.
+func (t *Table) EndBefore(key []byte) {
+	if y.CompareKeys(t.biggest, key) < 0 {
+		return
+	}
+	last := t.offsetsLength() - 1
+	if _, intact, _ := t.parseBlock(last, false); !intact {
+		from, _ := t.blockRange(last)
+		t.biggest = y.Copy(from)
+	}
+}
+
+// Biggest is its `},
 }
