@@ -3,8 +3,11 @@ package storage
 import (
 	"bytes"
 	"os"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 // twoTables makes two tables of one block in the last level, with the records "a" and "m". It damages the first.
@@ -51,4 +54,23 @@ func TestDamagedLastKeyCostsNoOther(t *testing.T) {
 		s.expect("m", true)
 		s.expect("zz", true)
 	})
+}
+
+func TestNoReaderPassesUnreportedBlock(t *testing.T) {
+	var reported atomic.Bool
+	cfg := small(t.TempDir())
+	cfg.Reverted = func([]uint16, bool) {
+		time.Sleep(50 * time.Millisecond) // sleep-ok: a bubble does not see who waits for a mutex
+		reported.Store(true)
+	}
+	s := mustOpen(t, cfg)
+	var readers sync.WaitGroup
+	for range 2 {
+		readers.Go(func() {
+			if s.lostBlock(blockID{1, 1}, nil, nil, ErrCorrupt); !reported.Load() {
+				t.Error("a reader goes on before the report")
+			}
+		})
+	}
+	readers.Wait()
 }

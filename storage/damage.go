@@ -43,10 +43,8 @@ type blockID struct {
 	block int
 }
 
-// add remembers a block and reports whether it is new.
+// add remembers a block and reports whether it is new. The caller holds mu.
 func (d *damagedBlocks) add(id blockID) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
 	if d.known[id] {
 		return false
 	}
@@ -66,6 +64,9 @@ func (d *damagedBlocks) add(id blockID) bool {
 // from from on and below to may be missing now, or show an older version. Badger may call this with
 // locks held.
 func (s *Store) lostBlock(id blockID, from, to []byte, why error) {
+	// A second reader of the block waits until the report is made.
+	s.blocks.mu.Lock()
+	defer s.blocks.mu.Unlock()
 	if !s.blocks.add(id) {
 		return
 	}
