@@ -2,12 +2,15 @@ package storage
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/dgraph-io/badger/v4"
 )
 
 // twoTables makes two tables of one block in the last level, with the records "a" and "m". It damages the first.
@@ -73,4 +76,29 @@ func TestNoReaderPassesUnreportedBlock(t *testing.T) {
 		})
 	}
 	readers.Wait()
+}
+
+func TestVerifyEndsWhenCommitHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var hangs, ended atomic.Bool
+		cfg, h, disk := small(t.TempDir()), defaultHooks(), make(chan struct{})
+		h.commit = func(txn *badger.Txn, at uint64) error {
+			if hangs.Load() {
+				<-disk
+			}
+			return txn.CommitAt(at, nil)
+		}
+		s := mustOpenHooked(t, cfg, h)
+		hangs.Store(true)
+		var verify sync.WaitGroup
+		verify.Go(func() {
+			_, _, err := s.Verify(t.Context(), Verify{Parts: 1, Wait: func(int) error { return nil }})
+			ended.Store(errors.Is(err, ErrFenced))
+		})
+		if time.Sleep(2 * s.cfg.CommitTimeout); !ended.Load() {
+			t.Error("Verify has not ended with the fence")
+		}
+		close(disk)
+		verify.Wait()
+	})
 }

@@ -186,17 +186,19 @@ func (s *Store) rewriteKept(db compactor) bool {
 // commitBetweenBatches has the batch writer commit what add adds, and reports whether it did.
 func (s *Store) commitBetweenBatches(add func(*writer) error) bool {
 	done := make(chan bool, 1)
-	select {
-	case s.chores <- func() { done <- s.commitAlone(add) }:
-	case <-s.stopGuard:
-		return false
+	// The disk may hang. Then the store is fenced.
+	for chores := s.chores; s.Fenced() == nil; {
+		select {
+		case chores <- func() { done <- s.commitAlone(add) }:
+			chores = nil
+		case ok := <-done:
+			return ok
+		case <-s.stopGuard:
+			return false
+		case <-time.After(watchInterval):
+		}
 	}
-	select {
-	case ok := <-done:
-		return ok
-	case <-s.stopGuard: // the disk may hang
-		return false
-	}
+	return false
 }
 
 // commitAlone runs on the batch writer's goroutine. A failure fences the store.
