@@ -60,7 +60,8 @@ func (h *History) comebacks(key ring.Key, writes []*write, reads []*read, final 
 	told := map[vclock.RequestID]bool{}
 	accuse := func(where string, found []back) {
 		for _, b := range found {
-			if !told[b.old.id] {
+			// An old directory may bring a reaped tombstone back. That shows nothing, and replaces nothing new.
+			if !told[b.old.id] && !(h.reaps && b.old.deleted) {
 				told[b.old.id] = true
 				bad = append(bad, fmt.Sprintf("key %s: %s is back: %s shows it, and it was replaced by %s", key.Key,
 					b.old.story(), where, b.by.story()))
