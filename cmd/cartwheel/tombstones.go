@@ -1,7 +1,9 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
@@ -16,13 +18,17 @@ func newTombstonesCmd(remote *remote) *cobra.Command {
 		Use:   "tombstones",
 		Short: "Count deleted keys that still take space, and say why",
 		Long: `A deleted key keeps a small record, its tombstone, until all members have proven that no older copy is left.
-tombstones prints how many there are, how old the oldest one is, and what they wait for.`,
+tombstones prints how many there are, how old the oldest one is, and what they wait for. REAPED counts since
+the start of each member.`,
 		Example: `  cartwheel tombstones
   cartwheel tombstones --json`,
 		Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return remote.with(func(c *client.Client) error {
 				t, err := c.Tombstones(cmd.Context())
+				if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
+					return fmt.Errorf("%s runs a version that keeps all tombstones: upgrade it", e.Endpoint)
+				}
 				if err != nil {
 					return err
 				}

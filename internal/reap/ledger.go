@@ -41,6 +41,7 @@ type Ledger struct {
 	heard    atomic.Uint64 // the highest number that this node or a peer has
 	wake     chan struct{} // has a token when there may be something to sift
 
+	saving   sync.Mutex // held from a change until it is on the disk; locked before mu
 	mu       sync.Mutex
 	entries  entries // immutable: a change replaces the maps
 	promised uint64  // the number in the store
@@ -147,8 +148,9 @@ func (l *Ledger) merge(n numbers) error {
 
 // change changes the document and saves it. The change holds in memory also after an error.
 func (l *Ledger) change(f func(*entries)) error {
+	l.saving.Lock()
+	defer l.saving.Unlock()
 	l.mu.Lock()
-	defer l.mu.Unlock()
 	next := l.entries
 	next.Reaped, next.Damaged = numbers{}, map[uint16]bool{}
 	maps.Copy(next.Reaped, l.entries.Reaped)
@@ -156,6 +158,7 @@ func (l *Ledger) change(f func(*entries)) error {
 	f(&next)
 	l.entries = next
 	l.judgeLocked()
+	l.mu.Unlock() // requests ask the ledger, and the disk may hang
 	data, err := json.Marshal(next)
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"cartwheel/internal/cluster"
@@ -97,7 +98,15 @@ func (r *Reaper) Survey(ctx context.Context) Survey {
 		if m.Name = v.Ring.Members()[i].Name; i != v.Self && !v.Alive[i] {
 			return fmt.Errorf("member %s is away", m.Name)
 		}
-		return r.askJSON(ctx, v, i, cluster.KindTombstones, nil, &m.Status)
+		switch err := r.askJSON(ctx, v, i, cluster.KindTombstones, nil, &m.Status); {
+		case err == nil:
+			return nil
+		case strings.Contains(err.Error(), "unknown request kind"):
+			return fmt.Errorf("member %s runs an earlier version", m.Name)
+		default:
+			r.cfg.Logger.Debug("a member said nothing of its tombstones", "err", err)
+			return fmt.Errorf("member %s does not answer", m.Name)
+		}
 	})
 	for _, err := range append(errs, obstacle(v)) {
 		if err != nil {
@@ -113,11 +122,13 @@ func (r *Reaper) Survey(ctx context.Context) Survey {
 func (s *Survey) sumUp(now time.Time) {
 	var after time.Duration
 	var failures []string
+	var most int64
 	for _, m := range s.Members {
 		if s.Complete = s.Complete && m.Status != nil && m.Counted; m.Status == nil {
 			continue
 		}
 		s.add(m.Leads)
+		most = max(most, m.Tombstones)
 		after = max(after, time.Duration(m.AfterSeconds*float64(time.Second)))
 		if m.Objection != "" {
 			s.Waits = append(s.Waits, "member "+m.Name+" "+m.Objection)
@@ -126,6 +137,7 @@ func (s *Survey) sumUp(now time.Time) {
 			failures = append(failures, m.Failure)
 		}
 	}
+	s.Tombstones = max(s.Tombstones, most) // the leader of a partition may be away, or lack some
 	switch {
 	case len(s.Waits) > 0:
 	case len(failures) > 0:

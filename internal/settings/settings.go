@@ -131,7 +131,7 @@ func parseReapAfter(text string) (time.Duration, error) {
 	if text == "never" {
 		return -1, nil
 	}
-	if d, ok := props.ParseTTL(text); ok && d >= time.Second {
+	if d, ok := props.ParseTTL(text); ok && d >= time.Second && strings.ContainsAny(text, "smhd") {
 		return d, nil
 	}
 	return 0, fmt.Errorf("reap-after %q: use a time of at least 1s, such as 5m, 24h or 7d, or never", text)
