@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"cartwheel/internal/backup"
@@ -102,7 +103,7 @@ func (p savedProps) Restore(ctx context.Context, document []byte, o backup.Optio
 			return nil, fmt.Errorf("%w: %w", backup.ErrRequest, err)
 		}
 	}
-	changes, err := p.Set().Lacking(document, only.Type, only.Bucket, o.Revive)
+	changes, told, err := p.Set().Lacking(document, only.Type, only.Bucket, o.Revive)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", backup.ErrRequest, err)
 	}
@@ -112,13 +113,13 @@ func (p savedProps) Restore(ctx context.Context, document []byte, o backup.Optio
 		}
 		typ, bucket, text := c.Target()
 		text += " gets the properties of the backup"
-		if n, changed := c.NVal(p.Set()); changed {
+		if harmless, left := c.Harmless(p.Set()); len(left) > 0 {
 			empty, err := p.BucketEmpty(ctx, typ, bucket)
 			if err != nil {
 				return nil, err
 			}
 			if !empty {
-				c, text = c.WithoutNVal(), fmt.Sprintf("%s, but not n_val %d: it is not empty", text, n)
+				c, text = harmless, fmt.Sprintf("%s, but not %s: it is not empty", text, strings.Join(left, ", "))
 			}
 		}
 		if told = append(told, text); o.DryRun {

@@ -194,7 +194,7 @@ func TestBackupIsCompleteOrFails(t *testing.T) {
 		if _, got := nodes[2].backUp("resumed", ""); got.Objects != 2 || got.Reused == 0 {
 			t.Errorf("resumed: %+v", got)
 		}
-		wantErrorWith(t, m.backupJob().Backup(t.Context(), dir, ""), "complete backup already")
+		wantErrorWith(t, m.backupJob().Backup(t.Context(), dir, ""), "finished backup already")
 		wantErrorWith(t, m.backupJob().Backup(t.Context(), p.disks, ""), "other files")
 
 		// The only copy of a write is a hint.
@@ -335,4 +335,28 @@ func (d *driver) backups() {
 	d.send(400, "POST", "/restore", page[:len(page)-1])
 	d.announce(413, "POST", "/restore", "application/octet-stream", 2*archive.MaxBytes)
 	d.sendTo(d.unready, 503, "POST", "/restore", page)
+}
+
+func TestRestoreSaysWhatItLeaves(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		m := p.cluster(1)[0]
+		m.setProps(204, "b", `{"allow_mult":false,"ttl":60,"r":1}`)
+		m.setProps(204, "own", `{"ttl":60}`)
+		m.put("k", "saved")
+		saved, _ := m.backUp("saved", "")
+		m.want(204, "DELETE", "/buckets/b/props", "")
+		m.setProps(204, "own", `{"ttl":0}`)
+		m.delete("k")
+		m.put("k", "later")
+		j, said := m.backupJob(), ""
+		j.Revive, j.Note = true, func(text string) { said += text + "\n" }
+		must(t, j.Restore(t.Context(), saved))
+		if b := m.props.Set().Bucket("", "b"); b.Lossy() || b.TTL != 0 || b.R != 1 || j.Progress().Counts[backup.Rewritten] != 1 ||
+			!strings.Contains(said, "but not allow_mult false, ttl 60") || !strings.Contains(said, "the backup has ttl 60") {
+			t.Errorf("the bucket in use has %+v; %v:\n%s", b, j.Progress().Counts, said)
+		}
+		j = m.backupJob()
+		j.Bucket = "mistyped"
+		wantErrorWith(t, j.Backup(t.Context(), saved+"2", ""), "has no object")
+	})
 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"fmt"
@@ -40,6 +41,9 @@ func (j *judge) decide(saved, present vclock.Object, lossy bool) (vclock.Object,
 	unseen := func(s vclock.Sibling) bool { return !s.Deleted && !present.Clock.Replaces(&s) }
 	// By dots alone: a request that was made again after the reaping is a later write.
 	replaced := func(s vclock.Sibling) bool { return saved.Clock.Covers(s.Dot) }
+	stillThere := func(s vclock.Sibling) bool {
+		return slices.ContainsFunc(joined.Siblings, func(t vclock.Sibling) bool { return !t.Deleted && bytes.Equal(t.Value, s.Value) })
+	}
 	switch {
 	case lived && reaped && slices.ContainsFunc(saved.At(j.now).Siblings, unseen):
 		// Not even the clock is merged: it would replace a value that was only lost, and that a replica may still have.
@@ -57,6 +61,8 @@ func (j *judge) decide(saved, present vclock.Object, lossy bool) (vclock.Object,
 		// An earlier restore may have brought the key, and an owner that is away may still have its tombstone.
 	case !lived && reaped && !slices.ContainsFunc(present.Siblings, replaced):
 		return vclock.Object{}, Unchanged // the tombstone has done its work
+	case lived && j.revive && !slices.ContainsFunc(saved.Shown(), stillThere):
+		return joined, Rewritten // it may have been deleted before it got its present value
 	case changed:
 		return joined, Restored
 	default:

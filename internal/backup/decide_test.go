@@ -57,7 +57,7 @@ func TestDecide(t *testing.T) {
 	}{
 		{"lost", "", a, none, Restored, "a"},
 		{"the same", "reaped revive", a, a, Unchanged, "a"},
-		{"replaced", "reaped revive", a, b, Unchanged, "b"},
+		{"replaced", "reaped revive", a, b, Rewritten, "b"},
 		{"concurrent", "", a, other, Restored, "a x"},
 		{"a lost tombstone", "", tomb, none, Restored, "-"},
 		{"a lost delete", "reaped revive", tomb, a, Restored, "-"},

@@ -1,22 +1,30 @@
 package props
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // Lacking returns the changes that give buckets and types the properties that they have in a saved document, where s has
 // none. Properties that were reset count as none only with reset. A type comes before its buckets. If a bucket is named, only it
 // and its type are looked at.
-func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes []Change, err error) {
+// kept has a sentence for each that keeps other properties.
+func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes []Change, kept []string, err error) {
 	saved, err := decodeDocument(document)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(saved), bucketKey.compare) {
-		e := s.buckets[k]
-		if e != nil && (e.own() > 0 || !reset) || saved[k].own() == 0 || bucket != "" && k != newKey(typ, bucket) && k != typeKey(typ) {
+		if saved[k].own() == 0 || bucket != "" && k != newKey(typ, bucket) && k != typeKey(typ) {
+			continue
+		}
+		if e := s.buckets[k]; e != nil && (e.own() > 0 || !reset) {
+			if list := s.differing(k, saved[k]); len(list) > 0 {
+				kept = append(kept, fmt.Sprintf("%v keeps its properties; the backup has %s", k, strings.Join(list, ", ")))
+			}
 			continue
 		}
 		values := maps.Collect(saved[k].effective)
@@ -32,20 +40,41 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 			c, err = ParseChange(k.typ, k.bucket, body)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%v: %w", k, err)
+			return nil, nil, fmt.Errorf("%v: %w", k, err)
 		}
 		c.outlived = values[ttlEver] == nil
 		changes = append(changes, c)
 	}
-	return changes, nil
+	return changes, kept, nil
 }
 
 // Target returns what the change is of, and words for it. The bucket is empty for a type.
 func (c Change) Target() (typ, bucket, words string) { return c.key.typ, c.key.bucket, c.key.String() }
 
-// WithoutNVal returns the change without its n_val.
-func (c Change) WithoutNVal() Change {
+// Harmless returns the change without what would move, hide or end objects that are there in s, and the names of that.
+func (c Change) Harmless(s *Set) (_ Change, left []string) {
 	c.values = maps.Clone(c.values)
-	delete(c.values, "n_val")
-	return c
+	now := s.JSON(c.key.typ, c.key.bucket)
+	for _, name := range []string{"n_val", "allow_mult", "last_write_wins", "resolve", ttlName} {
+		if value := c.values[name]; value != nil && !bytes.Equal(value, now[name]) {
+			left = append(left, name+" "+string(value))
+			delete(c.values, name)
+		}
+	}
+	if c.values[ttlName] == nil {
+		delete(c.values, ttlInForce)
+	}
+	return c, left
+}
+
+// differing returns the saved properties that s has otherwise.
+func (s *Set) differing(k bucketKey, saved state) (list []string) {
+	now := s.JSON(k.typ, k.bucket)
+	for name, value := range saved.effective {
+		if !isHidden(name) && !bytes.Equal(value, now[name]) {
+			list = append(list, fmt.Sprintf("%s %.40s", name, value))
+		}
+	}
+	slices.Sort(list)
+	return list
 }

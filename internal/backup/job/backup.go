@@ -69,7 +69,7 @@ func (j *Job) copyPages(ctx context.Context, partition int, p page, write func(.
 }
 
 func (j *Job) eachPartition(ctx context.Context, count int, do func(context.Context, int) error) error {
-	return inParallel(ctx, fetchers, func(hand func(int) error) (err error) {
+	err := inParallel(ctx, fetchers, func(hand func(int) error) (err error) {
 		for p := 0; p < count && err == nil; p++ {
 			err = hand(p)
 		}
@@ -81,6 +81,11 @@ func (j *Job) eachPartition(ctx context.Context, count int, do func(context.Cont
 		}
 		return err
 	})
+	// With a mistyped name, a job would save nothing every night.
+	if err == nil && j.Bucket != "" && j.Progress().Objects == 0 {
+		return fmt.Errorf("the bucket %q has no object: check its name and its type", j.Bucket)
+	}
+	return err
 }
 
 // BackupStream writes a backup as one archive. After an error the archive has no end, so nobody takes it for a whole one.
@@ -118,7 +123,8 @@ func (j *Job) Backup(ctx context.Context, dir, since string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	// A missing parent may be a disk that is not mounted.
+	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	d, err := os.Open(dir)
@@ -169,7 +175,7 @@ func (j *Job) claim(d *os.File, h *archive.Header) error {
 	}
 	switch {
 	case slices.Contains(names, manifestFile):
-		return fmt.Errorf("%s has a complete backup already: name a new directory, and this one with --since", d.Name())
+		return fmt.Errorf("%s has a finished backup already: name a new directory, and this one with --since", d.Name())
 	case !slices.ContainsFunc(names, other):
 		return writeHeader(path, *h)
 	case !slices.Contains(names, unfinishedFile):
