@@ -129,7 +129,7 @@ func workshopRules() []Rule {
 		{Package: "internal/memnet/networktest", ForTest: true, Imports: []string{"internal/transport"},
 			Why: "one suite for every network beneath the transport"},
 		{Package: "internal/sim",
-			Imports: []string{"vclock", "ring", "paxos", "internal/datadir", "storage", "internal/membership", "internal/transport", "internal/props", "quorum",
+			Imports: []string{"internal/cluster", "vclock", "ring", "paxos", "internal/datadir", "storage", "internal/membership", "internal/transport", "internal/props", "quorum",
 				"internal/replica", "gossip", "internal/pace", "internal/transfer", "hintedhandoff", "antientropy",
 				"internal/listing", "httpapi", "node", "client", "internal/memnet", "storage/storagetest"},
 			Why: "the simulated cluster drives whole nodes; commands and the load generator are for real processes"},

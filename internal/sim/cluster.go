@@ -82,9 +82,8 @@ func newCluster(t testing.TB, p plan, rng *rand.Rand, log *slog.Logger) *Cluster
 
 func peerAddr(m *machine) string { return m.host + ":7000" }
 
-// start boots the node of machine i on the disk that it has.
-func (c *Cluster) start(i int) {
-	m := c.machines[i]
+// config returns the configuration of node i on a machine.
+func (c *Cluster) config(i int, m *machine) node.Config {
 	cfg := node.Config{
 		Name: m.name, DataDir: m.dir, HTTP: m.host + ":80", Peer: peerAddr(m), Insecure: true,
 		Join: []string{peerAddr(c.machines[(i+1)%c.plan.nodes]), peerAddr(c.machines[0])}, Expect: c.plan.nodes,
@@ -106,7 +105,13 @@ func (c *Cluster) start(i int) {
 			}
 		}
 	}
-	n, err := node.New(cfg)
+	return cfg
+}
+
+// start boots the node of machine i on the disk that it has.
+func (c *Cluster) start(i int) {
+	m := c.machines[i]
+	n, err := node.New(c.config(i, m))
 	if err != nil {
 		c.t.Errorf("start %s: %v", m.name, err)
 		return

@@ -1,9 +1,15 @@
 package sim
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"time"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/node"
 )
 
 // restoreCopy puts an older copy of a machine's data directory in the place of the present one, as
@@ -37,6 +43,10 @@ func (x *nemesis) restoreCopy() bool {
 		}
 		x.c.start(i)
 		time.Sleep(between)
+		if x.plan.reaps && rng.IntN(3) == 0 {
+			x.runClone(i, backup, rng)
+			return
+		}
 		x.takeDown(i, rng.IntN(2) == 0, rng)
 		x.h.lose(loss{})
 		if err := x.c.replaceDir(m, backup, whole); err != nil {
@@ -47,6 +57,23 @@ func (x *nemesis) restoreCopy() bool {
 		x.c.start(i)
 	})
 	return true
+}
+
+// runClone starts the copy on another host, beside the original, until it notices or an operator does. What the others store
+// there meanwhile is lost.
+func (x *nemesis) runClone(i int, dir string, rng *rand.Rand) {
+	x.log("a clone of %s runs beside it", x.c.machines[i].host)
+	x.count("clone")
+	x.h.lose(loss{open: true})
+	ctx, stop := context.WithTimeout(context.Background(), 5*time.Second)
+	defer stop()
+	clone, err := node.New(x.c.config(i, &machine{name: x.c.machines[i].name, host: "10.0.8.1", dir: dir, disk: disk{rng: rng}}))
+	if err == nil {
+		err = clone.Run(ctx)
+	}
+	if err != nil && !errors.Is(err, cluster.ErrDuplicate) {
+		x.c.t.Errorf("the clone: %v", err)
+	}
 }
 
 // replaceDir gives a stopped machine another data directory.
