@@ -59,7 +59,7 @@ func TestReapUnderLoad(t *testing.T) {
 	}
 	const keys = 1_000_000
 	nodes, file := lab.Cluster(t, 3), filepath.Join(t.TempDir(), "doomed.csv")
-	rows := []byte("id,text\n")
+	rows := []byte("id,value\n")
 	for i := range keys {
 		rows = fmt.Appendf(rows, "k%d,%080d\n", i, i)
 	}
