@@ -23,6 +23,7 @@ import (
 const (
 	dropWorkers = 64                     // keys of one drop that are under way: enough to share a sync of the disk
 	dropTells   = 500 * time.Millisecond // between two lines of the answer
+	dropCost    = 3                      // a key is read and written at its owners, which is worth moving so many copies
 	// A key gets dropTries, with dropPause between them. That outlasts the moment in which an owner dies.
 	dropTries = 3
 	dropPause = time.Second
@@ -31,7 +32,7 @@ const (
 // Background is for work that gives way to clients.
 type Background struct {
 	Coordinator Coordinator                            // whose requests do not count as those of clients
-	Wait        func(ctx context.Context, n int) error // blocks until n more keys have their turn
+	Wait        func(ctx context.Context, n int) error // blocks until n more copies may be moved
 }
 
 // dropRoutes are the drops of buckets. A drop counts as a list, and takes the place of one.
@@ -210,7 +211,7 @@ func (d *drop) list(ctx context.Context, keys chan<- string) error {
 	d.total.Store(total)
 	return d.api.names(ctx, q, func(names []string) error {
 		for some := range slices.Chunk(names, dropWorkers) {
-			if err := d.api.cfg.Background.Wait(ctx, len(some)); err != nil {
+			if err := d.api.cfg.Background.Wait(ctx, dropCost*len(some)); err != nil {
 				return err
 			}
 			for _, key := range some {

@@ -34,7 +34,7 @@ func (d *driver) drops() {
 // A drop is called off, goes on, and loses its node. Through all that it spares what was written since it first began.
 func TestDropGoesOnAndSparesNewKeys(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(4, func(c *Config) { c.Pace = pace.Config{Floor: 20, Ceiling: 20} })
+		nodes := p.cluster(4, func(c *Config) { c.Pace = pace.Config{Floor: 60, Ceiling: 60} })
 		const keys = 500
 		var lines strings.Builder
 		for i := range keys {

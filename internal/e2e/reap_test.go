@@ -80,9 +80,10 @@ func TestReapUnderLoad(t *testing.T) {
 	calm := clients.during(t, times(3))
 
 	drop := start("bucket", "drop", "doomed", "--yes")
-	deleting := clients.during(t, drop.Running)
+	deleting := clients.during(t, times(5)) // then the clients pause: the faster the keys go, the more are due at once
 	finish(drop)
 	deleted := time.Now()
+	// Calm is measured again, as the tombstones have changed the stores.
 	waiting := clients.during(t, func() bool { return nodes[0].Metric(t, "cartwheel_tombstones_reaped_total") == 0 })
 	reaping := clients.during(t, func() bool {
 		return slices.ContainsFunc(nodes, func(n *Node) bool { return n.Metric(t, "cartwheel_tombstones") > 0 })
