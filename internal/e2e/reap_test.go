@@ -77,20 +77,32 @@ func TestReapUnderLoad(t *testing.T) {
 	finish(start("load", "doomed", file, "--key", "id"))
 	clients := newSteadyLoad(t, nodes, 50_000)
 	clients.during(t, times(2)) // the stores compact what has filled them
-	calm := clients.during(t, times(3))
+	calm := clients.during(t, times(4))
 
-	drop := start("bucket", "drop", "doomed", "--yes")
+	began, drop := time.Now(), start("bucket", "drop", "doomed", "--yes")
 	deleting := clients.during(t, times(5)) // then the clients pause: the faster the keys go, the more are due at once
 	finish(drop)
 	deleted := time.Now()
-	// Calm is measured again, as the tombstones have changed the stores.
-	waiting := clients.during(t, func() bool { return nodes[0].Metric(t, "cartwheel_tombstones_reaped_total") == 0 })
-	reaping := clients.during(t, func() bool {
-		return slices.ContainsFunc(nodes, func(n *Node) bool { return n.Metric(t, "cartwheel_tombstones") > 0 })
-	})
-	t.Attr("reaped", fmt.Sprint(time.Since(deleted).Round(time.Second), " after the last delete"))
+	anywhere := func(metric string) bool {
+		return slices.ContainsFunc(nodes, func(n *Node) bool { return n.Metric(t, metric) > 0 })
+	}
+	var waiting, reclaiming turns
+	for !anywhere("cartwheel_tombstones_reaped_total") {
+		kind, was := &waiting, anywhere("cartwheel_storage_reclaiming")
+		turn := clients.during(t, times(1))
+		if was || anywhere("cartwheel_storage_reclaiming") {
+			kind = &reclaiming
+		}
+		kind.rates, kind.p99s = append(kind.rates, turn.rates...), append(kind.p99s, turn.p99s...)
+		if time.Since(deleted) > inWhole {
+			t.Fatal("nothing is reaped")
+		}
+	}
+	reaping := clients.during(t, func() bool { return anywhere("cartwheel_tombstones") })
+	t.Attr("reaped", fmt.Sprint(time.Since(deleted).Round(time.Second), " after the last delete, ", time.Since(began).Round(time.Second), " after the first"))
 	t.Attr("calm", calm.beside(calm))
 	t.Attr("deleting", deleting.beside(calm))
+	t.Attr("reclaiming", reclaiming.beside(calm))
 	t.Attr("waiting", waiting.beside(calm))
 	t.Attr("reaping", reaping.beside(calm))
 	t.Attr("afterwards", clients.during(t, times(3)).beside(calm))
