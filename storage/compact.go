@@ -20,11 +20,13 @@ type compactor interface {
 	CompactSoon(level int, table uint64, room int64, pace func(int)) <-chan bool
 }
 
-// While the store is in use, a compaction that it asked for rests after each paceBytes: it reads 8 MiB
+// While the store is in use, a compaction that it asked for rests after each paceBytes: it reads 4 MiB
 // per second at most. Rests between whole compactions would not do, as one can take seconds.
 const (
-	paceBytes = 64 << 10
+	paceBytes = 32 << 10
 	paceRest  = 8 * time.Millisecond
+	// paceEntry is what an entry counts beside its bytes: small ones cost the processor nearly as much as large ones.
+	paceEntry = 128
 	// inUseFor is how long the store counts as in use after an operation.
 	inUseFor = time.Second
 	// With level0Hurry tables in level 0 there is no rest: they may wait for this compaction, and soon writes
@@ -68,7 +70,7 @@ func (s *Store) pacer() func(int) {
 	var used time.Time
 	read, seen := 0, operations()
 	return func(n int) {
-		if read += n + entryOverheadBytes; read < paceBytes {
+		if read += n + paceEntry; read < paceBytes {
 			return
 		}
 		if now := operations(); now != seen {

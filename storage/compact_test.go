@@ -121,7 +121,7 @@ func TestReclaimYields(t *testing.T) {
 	})
 }
 
-// TestLatencyWhileReclaiming prints what clients notice of a round. It takes some 40 s.
+// TestLatencyWhileReclaiming prints what clients notice of a round. It takes a minute.
 func TestLatencyWhileReclaiming(t *testing.T) {
 	if os.Getenv("CARTWHEEL_E2E_LONG") == "" {
 		t.Skip("a measurement: set CARTWHEEL_E2E_LONG=1")

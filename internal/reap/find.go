@@ -18,10 +18,10 @@ const (
 	// pageRecords is how many records are in one message. Writes of clients wait behind the deletions of a page.
 	pageRecords = 128
 
-	// So many records may be scanned, read by name, or dropped at the price of moving one.
+	// To vouch for a record, or to drop it, has the price of moving one: each reads the database by name. So many may be scanned
+	// at that price, or read for an outdated node, which serves nothing meanwhile.
 	scansPerMove = 16
 	readsPerMove = 8
-	dropsPerMove = 4
 	scanStep     = 256 // records between two waits
 
 	// vainPerSecond bounds the records that are scanned for the sake of a few among them, in the whole ring. With a million
@@ -157,7 +157,7 @@ func (r *Reaper) dropLapsed(ctx context.Context, v *cluster.View) error {
 // drop deletes own records that have not changed, and waits for the store. number is that of the round, or never for
 // records that need none.
 func (r *Reaper) drop(ctx context.Context, partition uint16, page []record, number uint64) (err error) {
-	if err := r.cfg.Wait(ctx, len(page)/dropsPerMove); err != nil {
+	if err := r.cfg.Wait(ctx, len(page)); err != nil {
 		return err
 	}
 	r.dropping.Lock()

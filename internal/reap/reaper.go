@@ -51,10 +51,10 @@ type Copies interface {
 // Reaper reaps the partitions that its node leads, and takes part in the rounds of the others. It is safe for concurrent
 // use.
 type Reaper struct {
-	cfg   Config
- started time.Time
-	rests map[uint16]rest // Run's own
-	next  int             // Run's own: the partition at which the next search begins
+	cfg     Config
+	started time.Time
+	rests   map[uint16]rest // Run's own
+	next    int             // Run's own: the partition at which the next search begins
 
 	reaped, setAside atomic.Uint64
 	tookPart         atomic.Bool // this process has promised a round
