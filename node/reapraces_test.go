@@ -5,9 +5,9 @@ package node
 import (
 	"context"
 	"net/http"
-	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cartwheel/ring"
@@ -48,11 +48,6 @@ func TestConfirmedReadLeavesNoHold(t *testing.T) {
 	})
 }
 
-// neighbours returns other keys of the partition of key k.
-func (m *machine) neighbours(n int) []string {
-	return slices.DeleteFunc(keysOf("k", 5000), func(key string) bool { return m.keyOf(key).Partition != m.keyOf("k").Partition })[:n]
-}
-
 // uncover makes the store show an older object of key k, as a damaged block does.
 func (m *machine) uncover(older vclock.Object) {
 	defer m.repair.grace.Hold().Release()
@@ -68,18 +63,18 @@ func (m *machine) uncover(older vclock.Object) {
 func TestWitnessKeepsTheTombstoneThatItHasShown(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes, value := p.storedOnce()
-		// A page of five records waits for the throttle when it is dropped, and not before.
-		keys := nodes[0].neighbours(4)
-		for _, key := range keys {
-			nodes[0].put(key, "v")
-		}
+		// The owners vouch, and the round waits for this request. Only then the throttles fill, so that they delay the drop.
+		request := nodes[0].repair.grace.Hold()
+		nodes[0].delete("k")
+		time.Sleep(someRounds)
 		var work sync.WaitGroup
 		for _, m := range nodes {
 			for range int(m.repair.throttle.Rate()) * 6 / 32 {
 				work.Go(func() { _ = m.repair.throttle.Wait(t.Context(), 32) })
 			}
 		}
-		nodes[0].delete(append(keys, "k")...)
+		synctest.Wait()
+		request.Release()
 		p.await("the proof", func() bool { return nodes[0].repair.ledger.Latest() > 0 })
 		time.Sleep(200 * time.Millisecond)
 		nodes[0].wantRecord("k", "its throttle is busy")
