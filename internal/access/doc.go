@@ -1,0 +1,6 @@
+// Package access decides who may do what.
+//
+// A [Token] has a name, a [Role], and perhaps patterns of buckets. Only its hash is kept, in a file that [Add] and
+// [Remove] edit. [Token.Allows] is the rule, a pure function. The package knows nothing of HTTP, nor of other nodes: the
+// node that a client reaches decides alone.
+package access
