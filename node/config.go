@@ -11,6 +11,7 @@ import (
 	"cartwheel/antientropy"
 	"cartwheel/gossip"
 	"cartwheel/hintedhandoff"
+	"cartwheel/internal/certs"
 	"cartwheel/internal/pace"
 	"cartwheel/internal/replica"
 	"cartwheel/internal/transport"
@@ -47,6 +48,10 @@ type Config struct {
 	Version           string             // of the program
 	Logger            *slog.Logger       // discards
 
+	Certs     string     // directory with ca.crt, node.crt and node.key; none
+	TLS       certs.Mode // of both ports; "require" with Certs, else "plain"
+	PeerNames string     // pattern of the host names of nodes, for certificates without cartwheel:// names; none
+
 	// For simulated clusters and tests.
 	Network transport.Network // sockets
 	Storage storage.Config    // sizes; its Dir, Durability, Run and Logger are the node's
@@ -70,6 +75,10 @@ func (c Config) WithDefaults() Config {
 	setDefault(&c.Partitions, ring.DefaultPartitions)
 	setDefault(&c.N, ring.DefaultN)
 	setDefault(&c.Version, "dev")
+	if c.Certs != "" {
+		setDefault(&c.TLS, certs.Require)
+	}
+	setDefault(&c.TLS, certs.Plain)
 	if c.Network == nil {
 		c.Network = transport.TCP()
 	}
@@ -124,6 +133,10 @@ func (c Config) Validate() error {
 	check(c.Partitions >= 1 && c.Partitions <= 1<<16 && c.Partitions&(c.Partitions-1) == 0, "partitions %d: use a power of two up to 65536", c.Partitions)
 	check(c.N >= 1 && c.N <= 64, "n %d: use 1 to 64 replicas", c.N)
 	errs = append(errs, c.checkListen("http", c.HTTP), c.checkListen("peer", c.Peer))
+	check(c.TLS == certs.Plain || c.TLS == certs.Prefer || c.TLS == certs.Require, "tls %q: use plain, prefer or require", c.TLS)
+	check(c.Certs != "" || c.TLS == certs.Plain, "tls %s: name the node's certificates with --certs DIR", c.TLS)
+	check(c.Certs != "" || c.PeerNames == "", "peer-names %q: name the node's certificates with --certs DIR", c.PeerNames)
+	errs = append(errs, certs.CheckPeerNames(c.PeerNames))
 	ip := net.ParseIP(c.Advertise)
 	check(c.Advertise != "" && (ip == nil || !ip.IsUnspecified()), "advertise: name the host that the other nodes reach this one at, peer listens on %q", c.Peer)
 	_, _, err := net.SplitHostPort(c.Advertise)

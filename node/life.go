@@ -34,6 +34,7 @@ func (n *Node) Run(ctx context.Context) error {
 		defer cancel()
 		n.drain(told, ctx)
 	})
+	serving.Go(func() { n.poll(ctx) })
 	// One after the other, so that a stop never meets a node that is just joining.
 	err := n.participate(ctx)
 	n.log.Info("node stops")

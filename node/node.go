@@ -16,6 +16,7 @@ import (
 	"cartwheel/gossip"
 	"cartwheel/hintedhandoff"
 	"cartwheel/httpapi"
+	"cartwheel/internal/certs"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/datadir"
 	"cartwheel/internal/httpserver"
@@ -45,6 +46,10 @@ type Node struct {
 	copies *copies
 	store  *storage.Store
 	disk   atomic.Pointer[space] // nil before it was measured
+
+	// Whom the node trusts.
+	certs   *certs.Store // nil without certificates
+	reloads reloads
 
 	// The others.
 	transport *transport.Transport
@@ -100,8 +105,10 @@ func New(cfg Config) (*Node, error) {
 	n.log = slog.New(n.brief).With("node", cfg.Name)
 	n.watched.log, n.watched.event = n.log, n.event
 	n.links.log, n.links.call, n.reports.call = n.log, n.askMember, n.askMember
+	n.reloads.cfg = cfg
 	// Each step uses what those before it have made. What comes in from outside waits for Run.
 	for _, open := range []func() error{
+		n.openCerts,                                        // first, so that wrong files leave no data directory
 		n.openDir, n.openLedger, n.openKeeper, n.openStore, // the disk
 		n.openPorts, n.openFormer, // the others
 		n.openRoad, n.openRepair, n.openAPI, // the requests, and what keeps copies where they belong

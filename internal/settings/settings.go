@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"cartwheel/internal/certs"
 	"cartwheel/internal/props"
 	"cartwheel/node"
 )
@@ -33,6 +34,9 @@ func AddFlags(f *pflag.FlagSet) {
 	f.Int("n", 3, "replicas of each key in a new ring")
 	f.String("durability", "fsync", "when a write counts: fsync (on the disk) or os (in the page cache)")
 	f.Bool("default-allow-mult", true, "keep siblings in buckets of the type default that do not say otherwise; false: last write wins")
+	f.String("certs", "", "directory with ca.crt, node.crt and node.key, as \"cartwheel certs init\" makes it")
+	f.String("tls", "", "on both ports: plain, prefer (takes both, to change over) or require (default: require with --certs, else plain)")
+	f.String("peer-names", "", "host names of the nodes in certificates of your own authority, such as db-*.shop.example")
 	f.Bool("insecure", false, "listen on addresses other than loopback although nothing authenticates clients and peers")
 	f.Bool("accept-empty-store", false, "start although the objects are gone of a node that no other member has copies of")
 	f.String("drain", "", "how long a node that is told to stop serves on, while /readyz sends balancers elsewhere, "+
@@ -86,6 +90,7 @@ func nodeConfig(k values, logs io.Writer) (node.Config, error) {
 		Advertise: k.String("advertise"), AllowHost: k.Strings("allow-host"), Join: k.Strings("join"), Expect: k.Int("expect"),
 		Zone: k.String("zone"), Weight: k.Int("weight"), Partitions: k.Int("partitions"), N: k.Int("n"),
 		NoDefaultSiblings: !k.Bool("default-allow-mult"), AcceptEmptyStore: k.Bool("accept-empty-store"), Insecure: k.Bool("insecure"),
+		Certs: k.String("certs"), PeerNames: k.String("peer-names"),
 		Replace: k.String("replace"), Staged: k.Bool("staged"),
 	}
 	var level slog.Level
@@ -96,6 +101,9 @@ func nodeConfig(k values, logs io.Writer) (node.Config, error) {
 	}
 	var err error
 	if cfg.Durability, err = node.ParseDurability(k.String("durability")); err != nil {
+		errs = append(errs, err)
+	}
+	if cfg.TLS, err = certs.ParseMode(k.String("tls")); err != nil {
 		errs = append(errs, err)
 	}
 	if cfg.Drain, err = parseDrain(k.String("drain")); err != nil {

@@ -1,0 +1,128 @@
+package certs
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+)
+
+// maxFile has room for all public authorities several times. A larger file is refused.
+const maxFile = 1 << 20
+
+func readFile(path string) ([]byte, error) {
+	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > maxFile) { // a pipe would block
+		return nil, fmt.Errorf("%s is no regular file of at most 1 MiB", path)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, maxFile))
+}
+
+// tidy undoes what editors do to a PEM file: indentation, byte order marks, UTF-16. PEM is ASCII, so other bytes can go.
+func tidy(data []byte) []byte {
+	var clean []byte
+	for _, b := range data {
+		indent := (b == ' ' || b == '\t') && (len(clean) == 0 || clean[len(clean)-1] == '\n')
+		if b != 0 && b < 0x80 && !indent {
+			clean = append(clean, b)
+		}
+	}
+	return clean
+}
+
+// readBlocks returns the blocks of a PEM file whose type ends in kind. Package pem passes over a damaged block, and
+// half a list of authorities would then look whole. So every marker must belong to a block.
+func readBlocks(path, kind string) ([]*pem.Block, error) {
+	data, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+	data = tidy(data)
+	var wanted []*pem.Block
+	whole, other := 0, ""
+	block, rest := pem.Decode(data)
+	for ; block != nil; block, rest = pem.Decode(rest) {
+		whole++
+		if other = block.Type; strings.HasSuffix(block.Type, kind) {
+			wanted = append(wanted, block)
+		}
+	}
+	switch {
+	case whole != bytes.Count(data, []byte("-----BEGIN")) || bytes.HasPrefix(bytes.TrimSpace(rest), []byte("-")):
+		return nil, fmt.Errorf("%s is cut off or damaged", path)
+	case len(bytes.TrimSpace(data)) == 0:
+		return nil, fmt.Errorf("%s is empty", path)
+	case whole == 0:
+		return nil, fmt.Errorf("%s is not in PEM format: it has no line -----BEGIN %s-----", path, kind)
+	case len(wanted) == 0:
+		return nil, fmt.Errorf("%s holds a %.40s and no %s", path, strings.ToLower(other), strings.ToLower(kind))
+	}
+	return wanted, nil
+}
+
+// ReadCertificates returns the certificates of a PEM file, at least one.
+func ReadCertificates(path string) ([]*x509.Certificate, error) {
+	blocks, err := readBlocks(path, "CERTIFICATE")
+	if err != nil {
+		return nil, err
+	}
+	list := make([]*x509.Certificate, len(blocks))
+	for i, block := range blocks {
+		if list[i], err = x509.ParseCertificate(block.Bytes); err != nil {
+			return nil, fmt.Errorf("%s is damaged: %w", path, err)
+		}
+	}
+	return list, nil
+}
+
+func readKey(path string) (crypto.Signer, error) {
+	blocks, err := readBlocks(path, "PRIVATE KEY")
+	if err != nil {
+		return nil, err
+	}
+	var key any
+	switch block := blocks[0]; {
+	case block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != "":
+		err = errors.New("it has a passphrase, which \"openssl pkey\" removes")
+	case block.Type == "RSA PRIVATE KEY":
+		key, err = x509.ParsePKCS1PrivateKey(block.Bytes)
+	case block.Type == "EC PRIVATE KEY":
+		key, err = x509.ParseECPrivateKey(block.Bytes)
+	default:
+		key, err = x509.ParsePKCS8PrivateKey(block.Bytes)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s cannot be used: %w", path, err)
+	}
+	signer, ok := key.(crypto.Signer)
+	if !ok {
+		return nil, fmt.Errorf("%s holds a kind of key that cannot sign", path)
+	}
+	return signer, nil
+}
+
+// PEM returns the content of a file with these certificates.
+func PEM(list ...*x509.Certificate) []byte {
+	var data []byte
+	for _, c := range list {
+		data = append(data, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})...)
+	}
+	return data
+}
+
+func writeKey(path string, key crypto.Signer) error {
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return fmt.Errorf("encode %s: %w", path, err)
+	}
+	return writeFile(path, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), secret)
+}

@@ -1,0 +1,140 @@
+package certs
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Config says where a node's certificates are, and whose they must be.
+type Config struct {
+	Dir       string
+	Name      string // of the node
+	Mode      Mode   // Require
+	PeerNames string // pattern of the host names of nodes whose certificates have no cartwheel:// name
+}
+
+// Store has the certificates that a node uses now. It is safe for concurrent use.
+type Store struct {
+	cfg      Config
+	changing sync.Mutex // held while the next state is made
+	now      atomic.Pointer[state]
+}
+
+// state never changes once a Store has it.
+type state struct {
+	Bundle
+	mode         Mode
+	self         Identity
+	cluster      string // of the first certificate or of the ring; no later file changes it
+	generation   uint64
+	vouchedUntil time.Time
+	pair         tls.Certificate
+	http         *tls.Config
+}
+
+// Open reads a node's directory. The error names the file and what is wrong with it.
+func Open(cfg Config) (*Store, error) {
+	s := &Store{cfg: cfg}
+	s.now.Store(&state{mode: cmp.Or(cfg.Mode, Require)})
+	if _, err := s.Reload(); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// Reload reads the directory again and reports whether the store took something new. After an error it is as before.
+func (s *Store) Reload() (changed bool, err error) {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	next := *s.now.Load()
+	b, err := ReadBundle(s.cfg.Dir, RoleNode)
+	if err != nil || b.equal(next.Bundle) {
+		return false, err
+	}
+	if err := next.take(b, s.cfg, time.Now()); err != nil {
+		return false, fmt.Errorf("%s: %w", filepath.Join(s.cfg.Dir, NodeFile), err)
+	}
+	s.now.Store(&next)
+	return true, nil
+}
+
+// take judges a bundle as the peers will, so that a node never locks itself out.
+func (st *state) take(b Bundle, cfg Config, now time.Time) (err error) {
+	if st.self, err = nodeOf(b.Chain[0], st.cluster, cfg.PeerNames); err != nil {
+		return err
+	}
+	if st.self.Name != cfg.Name {
+		return fmt.Errorf("the certificate is that of node %s, and this node is %s", st.self.Name, cfg.Name)
+	}
+	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
+		if st.vouchedUntil, err = b.vouchedUntil(now, use); err != nil {
+			return err
+		}
+	}
+	st.Bundle, st.pair, st.http = b, b.Certificate(), httpTLS(b)
+	st.cluster = cmp.Or(st.cluster, st.self.Cluster)
+	st.generation++
+	return nil
+}
+
+// SetCluster tells the store the uuid of the node's ring. It fails if the certificate is of another cluster.
+func (s *Store) SetCluster(uuid string) error {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	next := *s.now.Load()
+	if next.cluster != "" && next.cluster != uuid {
+		return fmt.Errorf("%s is for cluster %s, and this node's ring is of cluster %s: "+
+			"make certificates with \"cartwheel certs init --cluster %[3]s\"", filepath.Join(s.cfg.Dir, NodeFile), next.cluster, uuid)
+	}
+	next.cluster = uuid
+	s.now.Store(&next)
+	return nil
+}
+
+// SetMode changes the mode and reports whether it was another.
+func (s *Store) SetMode(m Mode) (changed bool) {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	next := *s.now.Load()
+	if next.mode == m {
+		return false
+	}
+	next.mode = m
+	next.generation++
+	s.now.Store(&next)
+	return true
+}
+
+// Mode returns the present mode. That of a nil store is Plain.
+func (s *Store) Mode() Mode {
+	if s == nil {
+		return Plain
+	}
+	return s.now.Load().mode
+}
+
+// Identity returns what the node's own certificate says. That of a nil store is empty.
+func (s *Store) Identity() Identity {
+	if s == nil {
+		return Identity{}
+	}
+	return s.now.Load().self
+}
+
+// Generation grows with every change of the certificate, the authorities or the mode.
+func (s *Store) Generation() uint64 { return s.now.Load().generation }
+
+// Own returns the node's certificate, and when the authority behind it expires.
+func (s *Store) Own() (c *x509.Certificate, authorityExpires time.Time) {
+	st := s.now.Load()
+	return st.Chain[0], st.vouchedUntil
+}
+
+// Authorities returns those that the node trusts. The caller must not change the list.
+func (s *Store) Authorities() []*x509.Certificate { return s.now.Load().Authorities }

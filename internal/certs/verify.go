@@ -1,0 +1,94 @@
+package certs
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Refusal is the error for a certificate that is not accepted. Its text has the name or date that is wrong.
+type Refusal struct {
+	Reason string // one of the constants below, fit for the label of a metric
+	text   string
+}
+
+// The reasons of a Refusal.
+const (
+	ReasonMissing   = "no_certificate"
+	ReasonDate      = "date"
+	ReasonAuthority = "authority"
+	ReasonRole      = "role"
+	ReasonCluster   = "cluster"
+)
+
+func (r *Refusal) Error() string { return r.text }
+
+func refuse(reason, format string, args ...any) error {
+	return &Refusal{reason, fmt.Sprintf(format, args...)}
+}
+
+// Date formats a time of a certificate for people.
+func Date(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
+
+func checkDates(c *x509.Certificate, now time.Time) error {
+	switch {
+	case now.After(c.NotAfter):
+		return refuse(ReasonDate, "the certificate of %s expired on %s, and the clock says %s", Holder(c), Date(c.NotAfter), Date(now))
+	case now.Before(c.NotBefore):
+		return refuse(ReasonDate, "the certificate of %s is not valid before %s, and the clock says %s", Holder(c), Date(c.NotBefore), Date(now))
+	}
+	return nil
+}
+
+func poolOf(list []*x509.Certificate) *x509.CertPool {
+	pool := x509.NewCertPool()
+	for _, c := range list {
+		pool.AddCert(c)
+	}
+	return pool
+}
+
+// verify returns the paths from the first certificate of a chain to the authorities.
+func verify(chain, authorities []*x509.Certificate, now time.Time, use x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
+	if len(chain) == 0 {
+		return nil, refuse(ReasonMissing, "no certificate was shown")
+	}
+	leaf := chain[0]
+	paths, err := leaf.Verify(x509.VerifyOptions{
+		Roots: poolOf(authorities), Intermediates: poolOf(chain[1:]), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{use},
+	})
+	if err == nil {
+		return paths, nil
+	}
+	invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err)
+	switch _, unknown := errors.AsType[x509.UnknownAuthorityError](err); {
+	case unknown:
+		return nil, refuse(ReasonAuthority, "the certificate of %s is signed by %.100q, which is not in %s",
+			Holder(leaf), leaf.Issuer.CommonName, AuthorityFile)
+	case isInvalid && checkDates(invalid.Cert, now) != nil:
+		return nil, checkDates(invalid.Cert, now)
+	case isInvalid && invalid.Reason == x509.IncompatibleUsage:
+		return nil, refuse(ReasonRole, "the certificate of %s lacks a key usage: nodes need serverAuth and clientAuth", Holder(leaf))
+	}
+	return nil, refuse(ReasonAuthority, "the certificate of %s is not valid: %.200q", Holder(leaf), err)
+}
+
+// nodeOf returns the node that a verified certificate names. An empty cluster accepts the nodes of any.
+func nodeOf(c *x509.Certificate, cluster, peerNames string) (Identity, error) {
+	id, ok := IdentityOf(c)
+	if !ok {
+		id, ok = nodeByHost(c.DNSNames, peerNames)
+	}
+	switch {
+	case !ok && peerNames == "":
+		return Identity{}, refuse(ReasonRole, "the certificate of %s has no cartwheel:// name, and --peer-names is not set", Holder(c))
+	case !ok:
+		return Identity{}, refuse(ReasonRole, "the certificate of %s has no host name that fits --peer-names %s", Holder(c), peerNames)
+	case id.Role != RoleNode:
+		return Identity{}, refuse(ReasonRole, "the certificate is that of %s, which is no node", Holder(c))
+	case id.Cluster != "" && cluster != "" && id.Cluster != cluster:
+		return Identity{}, refuse(ReasonCluster, "the certificate is that of %s, not of cluster %s", Holder(c), cluster)
+	}
+	return id, nil
+}

@@ -1,0 +1,68 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+
+	"cartwheel/internal/certs"
+)
+
+// openCerts reads the node's certificates, if it has any.
+func (n *Node) openCerts() (err error) {
+	if n.cfg.Certs == "" {
+		return nil
+	}
+	n.certs, err = certs.Open(certs.Config{Dir: n.cfg.Certs, Name: n.cfg.Name, Mode: n.cfg.TLS, PeerNames: n.cfg.PeerNames})
+	if err != nil {
+		return fmt.Errorf("the certificates cannot be used: %w", err)
+	}
+	return nil
+}
+
+// reloadCerts takes the mode of cfg, and the files if they are new and sound.
+func (n *Node) reloadCerts(cfg Config) error {
+	if n.certs == nil {
+		return nil
+	}
+	renewed, err := n.certs.Reload()
+	if n.reloads.files.note(err) {
+		n.log.Error("the new certificates are refused: the node keeps the old ones", "err", err)
+	}
+	if switched := n.certs.SetMode(cfg.TLS); switched || renewed {
+		n.certsChanged()
+	}
+	return err
+}
+
+// certsChanged is called after the certificate, the authorities or the mode have changed.
+func (n *Node) certsChanged() {
+	n.logCerts()
+}
+
+func (n *Node) logCerts() {
+	own, _ := n.certs.Own()
+	n.log.Info("certificates loaded", "tls", n.certs.Mode(), "serial", certs.Serial(own), "expires", certs.Date(own.NotAfter),
+		"authorities", len(n.certs.Authorities()))
+	if n.certs.Mode() == certs.Prefer {
+		n.log.Warn("--tls prefer keeps nobody out: set it to require when \"cartwheel status\" shows nobody who comes without TLS")
+	}
+}
+
+// failure is the error of the last attempt at something that is tried again and again. It is safe for concurrent use.
+type failure struct{ text atomic.Value }
+
+// note keeps the outcome of an attempt. It reports whether that is an error other than the last one.
+func (f *failure) note(err error) (news bool) {
+	text := ""
+	if err != nil {
+		text, _, _ = strings.Cut(err.Error(), ", and the clock says") // or each minute would be news
+	}
+	return f.text.Swap(text) != text && err != nil
+}
+
+// String returns the last error, "" after a success.
+func (f *failure) String() string {
+	text, _ := f.text.Load().(string)
+	return text
+}
