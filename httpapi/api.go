@@ -54,6 +54,7 @@ func New(cfg Config) (*API, error) {
 		a.pageRoutes,
 		a.scrubRoutes,
 		a.serviceRoutes,
+		a.profileRoutes,
 	} {
 		register(a.routes)
 	}

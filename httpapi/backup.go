@@ -22,8 +22,8 @@ type Backups interface {
 }
 
 func (a *API) backupRoutes(r *routes) {
-	r.add(http.MethodGet, "/backup", opCluster, a.getBackup)
-	r.add(http.MethodPost, "/restore", opCluster, a.restore)
+	r.add(http.MethodGet, "/backup", opCluster, adminCluster, a.getBackup)
+	r.add(http.MethodPost, "/restore", opCluster, adminCluster, a.restore)
 }
 
 // backupQuery reads the parameters. It refuses unknown ones, or a misspelled dry_run would restore.

@@ -35,7 +35,7 @@ const (
 
 // batchRoutes are the batches.
 func (a *API) batchRoutes(r *routes) {
-	r.addTyped(http.MethodPost, "/buckets/{bucket}/batch", opBatch, a.postBatch)
+	r.addTyped(http.MethodPost, "/buckets/{bucket}/batch", opBatch, readBucket, a.postBatch) // lines that write need more
 }
 
 // batch is a batch of operations on one bucket on its way.
@@ -57,6 +57,7 @@ type batch struct {
 	answers  []chan batchReply        // for the lines from the one that is answered next to started, at their index modulo batchWindow
 	last     map[string]chan struct{} // of each key, closed when the last line started for it is done
 	written  map[string]bool          // keys, under an Idempotency-Key
+	mayWrite func() *failure          // nil if the node checks nothing
 	wg       sync.WaitGroup
 }
 
@@ -73,6 +74,7 @@ func (a *API) postBatch(x *exchange, r *http.Request) *failure {
 	if f != nil {
 		return f
 	}
+	x.charge(len(b.lines) - 1)
 	b.run(x, r)
 	return nil
 }
@@ -104,6 +106,9 @@ func (a *API) batch(x *exchange, r *http.Request) (*batch, *failure) {
 		answers: make([]chan batchReply, batchWindow), last: map[string]chan struct{}{}, written: map[string]bool{}}
 	b.blind = !a.cfg.Properties.Set().Bucket(o.key.Type, o.key.Bucket).RequireContext
 	b.object = o
+	if x.caller.policy != nil {
+		b.mayWrite = func() *failure { return x.permit(writeBucket, r) }
+	}
 	if b.lines, f = batchLines(x, r); f != nil {
 		return nil, f
 	}
@@ -265,6 +270,11 @@ func (b *batch) parse(i int) (batchLine, *failure) {
 	line, err := parseBatchLine(raw)
 	if err != nil {
 		return line, bad(badBody, err.Error())
+	}
+	if line.op != batchGet && b.mayWrite != nil {
+		if f := b.mayWrite(); f != nil {
+			return line, f
+		}
 	}
 	if int64(len(line.value)) > a.cfg.MaxValueBytes {
 		return line, refusal(http.StatusRequestEntityTooLarge, valueTooLarge,

@@ -11,10 +11,10 @@ import (
 
 // clusterRoutes are what people and programs ask about the cluster.
 func (a *API) clusterRoutes(r *routes) {
-	r.add(http.MethodGet, "/cluster", opCluster, a.getCluster)
-	r.add(http.MethodGet, "/cluster/explain", opCluster, a.getExplain)
-	r.add(http.MethodGet, "/cluster/latencies", opCluster, a.getLatencies)
-	r.add(http.MethodGet, "/cluster/tombstones", opCluster, a.getTombstones)
+	r.add(http.MethodGet, "/cluster", opCluster, anyToken, a.getCluster)
+	r.add(http.MethodGet, "/cluster/explain", opCluster, readQueried, a.getExplain)
+	r.add(http.MethodGet, "/cluster/latencies", opCluster, anyToken, a.getLatencies)
+	r.add(http.MethodGet, "/cluster/tombstones", opCluster, anyToken, a.getTombstones)
 }
 
 // memberView is a member as /cluster shows it.

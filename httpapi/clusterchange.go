@@ -15,9 +15,9 @@ import (
 
 // changeRoutes are how operators change the members, and see how far that is.
 func (a *API) changeRoutes(r *routes) {
-	r.add(http.MethodGet, "/cluster/change", opCluster, a.getChange)
-	r.add(http.MethodPost, "/cluster/change", opCluster, a.postChange)
-	r.add(http.MethodPost, "/cluster/change/cancel", opCluster, a.cancelChange)
+	r.add(http.MethodGet, "/cluster/change", opCluster, anyToken, a.getChange)
+	r.add(http.MethodPost, "/cluster/change", opCluster, adminCluster, a.postChange)
+	r.add(http.MethodPost, "/cluster/change/cancel", opCluster, adminCluster, a.cancelChange)
 	a.paceRoutes(r)
 }
 

@@ -85,8 +85,8 @@ type siblingView struct {
 // getExplain shows where a key lives and what each of its owners holds. The key is in the
 // query: bucket, key and, optionally, type.
 func (a *API) getExplain(x *exchange, r *http.Request) *failure {
-	key, f := a.explained(r)
-	if f != nil {
+	key, f := queryKey(r)
+	if f = cmp.Or(f, a.checkType(key)); f != nil {
 		return f
 	}
 	present := a.cfg.Node.Ring()
@@ -127,17 +127,14 @@ func (a *API) getExplain(x *exchange, r *http.Request) *failure {
 	return nil
 }
 
-// explained reads the key from the query.
-func (a *API) explained(r *http.Request) (ring.Key, *failure) {
+// queryKey reads the key from the query.
+func queryKey(r *http.Request) (ring.Key, *failure) {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	key := ring.Key{Type: cmp.Or(q.Get("type"), ring.DefaultType), Bucket: q.Get("bucket"), Key: q.Get("key")}
 	if err != nil || key.Bucket == "" || key.Key == "" {
 		return key, bad(badParameter, "give the key as ?bucket=B&key=K")
 	}
-	if f := checkLength(key); f != nil {
-		return key, f
-	}
-	return key, a.checkType(key)
+	return key, checkLength(key)
 }
 
 func owner(m ring.Member, alive bool, c quorum.Copy) ownerView {

@@ -19,9 +19,9 @@ func (a *API) paceRoutes(r *routes) {
 			return a.steer(r.Context(), x, func(p *Pace) { p.Paused = paused })
 		}
 	}
-	r.add(http.MethodPost, "/cluster/change/pause", opCluster, pause(true))
-	r.add(http.MethodPost, "/cluster/change/resume", opCluster, pause(false))
-	r.add(http.MethodPost, "/cluster/change/throttle", opCluster, a.throttle)
+	r.add(http.MethodPost, "/cluster/change/pause", opCluster, adminCluster, pause(true))
+	r.add(http.MethodPost, "/cluster/change/resume", opCluster, adminCluster, pause(false))
+	r.add(http.MethodPost, "/cluster/change/throttle", opCluster, adminCluster, a.throttle)
 }
 
 // mostThrottle is far above what any disk takes.

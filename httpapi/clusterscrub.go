@@ -36,8 +36,8 @@ type ScrubRound struct {
 
 // scrubRoutes show the scrubs of the members, and force a round.
 func (a *API) scrubRoutes(r *routes) {
-	r.add(http.MethodGet, "/cluster/scrub", opCluster, a.scrub)
-	r.add(http.MethodPost, "/cluster/scrub", opCluster, a.scrub)
+	r.add(http.MethodGet, "/cluster/scrub", opCluster, anyToken, a.scrub)
+	r.add(http.MethodPost, "/cluster/scrub", opCluster, adminCluster, a.scrub)
 }
 
 func (a *API) scrub(x *exchange, r *http.Request) *failure {

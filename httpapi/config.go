@@ -3,11 +3,13 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
 	"time"
 
+	"cartwheel/internal/access"
 	"cartwheel/internal/httpserver"
 	"cartwheel/internal/listing"
 	"cartwheel/internal/props"
@@ -108,6 +110,7 @@ type Config struct {
 	Reaper      Reaper           // nil answers questions about tombstones 503
 	Backups     Backups          // nil answers such requests 501
 	Guard       httpserver.Guard // against web pages
+	Access      *access.Gate     // tokens, limits, audit log; nil lets everybody in
 	Logger      *slog.Logger
 	// Scrub asks all members about their scrubs, until ctx ends. With now each begins a round first. Nil answers such
 	// requests 501.
@@ -115,6 +118,8 @@ type Config struct {
 	// PlainContexts reports whether contexts must be as the first version wrote them, because a member still is
 	// of it and takes no others. It is called for each request and never blocks. Nil: no.
 	PlainContexts func() bool
+	// ClientName returns the name that a client has proved by its certificate, or "". Nil: none does.
+	ClientName func(*tls.ConnectionState) string
 
 	Version          string        // of this program; default "dev"
 	Durability       string        // when a write counts, "fsync" or "os"; for /cluster

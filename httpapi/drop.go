@@ -37,7 +37,7 @@ type Background struct {
 
 // dropRoutes are the drops of buckets. A drop counts as a list, and takes the place of one.
 func (a *API) dropRoutes(r *routes) {
-	r.addTyped(http.MethodDelete, "/buckets/{bucket}", opList, a.dropBucket)
+	r.addTyped(http.MethodDelete, "/buckets/{bucket}", opList, adminBucket, a.dropBucket)
 }
 
 // drop deletes the keys of a bucket that were not written after an instant. The instant is all its state: lists leave out

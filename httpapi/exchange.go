@@ -28,6 +28,7 @@ type exchange struct {
 	match   mux.RouteMatch // of the path; its Vars are never nil
 	start   time.Time
 	op      op
+	caller  caller
 	status  int       // 0 until the header is written
 	head    bool      // a HEAD request: headers alone
 	old     bool      // the path is an old one, and so are those of the answer

@@ -38,6 +38,9 @@ const (
 	foreign
 	overloaded
 	unavailable
+	unauthenticated
+	forbidden
+	tooFast
 	reasons
 )
 
@@ -46,7 +49,7 @@ var reasonNames = [reasons]string{
 	badProperties: "properties", unknownType: "type", nameTooLong: "name_too_long", valueTooLarge: "value_too_large",
 	metadataTooLarge: "metadata_too_large", tooManySiblings: "too_many_siblings",
 	contextRequired: "context_required", foreign: "foreign", overloaded: "overloaded",
-	unavailable: "unavailable",
+	unavailable: "unavailable", unauthenticated: "unauthenticated", forbidden: "forbidden", tooFast: "rate",
 }
 
 // statusClientGone counts requests whose client went away before the answer. Nobody sees it.

@@ -23,8 +23,8 @@ const (
 
 // listRoutes are the lists of keys and buckets, and their counts.
 func (a *API) listRoutes(r *routes) {
-	r.addTyped(http.MethodGet, "/buckets/{bucket}/keys", opList, a.getKeys)
-	r.addTyped(http.MethodGet, "/buckets", opList, a.getBuckets)
+	r.addTyped(http.MethodGet, "/buckets/{bucket}/keys", opList, readBucket, a.getKeys)
+	r.addTyped(http.MethodGet, "/buckets", opList, readType, a.getBuckets)
 }
 
 // listForm is how names are answered.
@@ -231,7 +231,7 @@ func (a *API) list(x *exchange, r *http.Request, l listRequest) *failure {
 }
 
 func (a *API) listCount(ctx context.Context, x *exchange, l listRequest) *failure {
-	n, err := a.count(ctx, l.query)
+	n, err := x.visibleCount(ctx, l.query)
 	if err != nil {
 		return x.failedList(err)
 	}

@@ -42,13 +42,18 @@ func (a *API) names(ctx context.Context, q listing.Query, visit func([]string) e
 	}
 }
 
-// count returns how many names there are.
-func (a *API) count(ctx context.Context, q listing.Query) (n int64, err error) {
+// count returns how many keys a bucket has.
+func (a *API) count(ctx context.Context, q listing.Query) (int64, error) {
+	q.N = a.cfg.Properties.Set().Bucket(q.Type, q.Bucket).NVal
+	return a.cfg.Lister.Count(ctx, q)
+}
+
+// visibleCount returns how many names the caller would get.
+func (x *exchange) visibleCount(ctx context.Context, q listing.Query) (n int64, err error) {
 	if q.Bucket != "" {
-		q.N = a.cfg.Properties.Set().Bucket(q.Type, q.Bucket).NVal
-		return a.cfg.Lister.Count(ctx, q)
+		return x.api.count(ctx, q)
 	}
-	err = a.names(ctx, q, func(names []string) error { n += int64(len(names)); return nil })
+	err = x.visibleNames(ctx, q, func(names []string) error { n += int64(len(names)); return nil })
 	return n, err
 }
 

@@ -92,7 +92,7 @@ func (a *API) listWhole(ctx context.Context, x *exchange, l listRequest) *failur
 	b = append(append(append(b, '"'), l.noun...), `":[`...)
 	first, sent := true, false
 	var gone error
-	err := a.names(ctx, l.query, func(names []string) error {
+	err := x.visibleNames(ctx, l.query, func(names []string) error {
 		for _, name := range p.clip(names) {
 			if !first {
 				b = append(b, ',')

@@ -31,7 +31,7 @@ func (a *API) listStream(ctx context.Context, x *exchange, l listRequest) *failu
 	x.Header()["X-Accel-Buffering"] = []string{"no"} // nginx would keep the names until they are many
 	w.open()
 	defer w.stop()
-	return w.end(a.names(ctx, l.query, w.visit))
+	return w.end(x.visibleNames(ctx, l.query, w.visit))
 }
 
 // stream is an answer that is sent piece by piece: by visit, and by a timer where the names

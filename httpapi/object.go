@@ -15,11 +15,11 @@ import (
 // objectRoutes are the objects. Their old paths are in oldRoutes.
 func (a *API) objectRoutes(r *routes) {
 	const path = "/buckets/{bucket}/keys/{key}"
-	r.addTyped(http.MethodGet, path, opGet, a.getObject)
-	r.addTyped(http.MethodPut, path, opPut, a.putObject)
-	r.addTyped(http.MethodPost, path, opPut, a.putObject)
-	r.addTyped(http.MethodDelete, path, opDelete, a.deleteObject)
-	r.addTyped(http.MethodPost, "/buckets/{bucket}/keys", opPut, a.putObject) // the node chooses the key
+	r.addTyped(http.MethodGet, path, opGet, readBucket, a.getObject)
+	r.addTyped(http.MethodPut, path, opPut, writeBucket, a.putObject)
+	r.addTyped(http.MethodPost, path, opPut, writeBucket, a.putObject)
+	r.addTyped(http.MethodDelete, path, opDelete, writeBucket, a.deleteObject)
+	r.addTyped(http.MethodPost, "/buckets/{bucket}/keys", opPut, writeBucket, a.putObject) // the node chooses the key
 }
 
 // object is what every request for an object has in common.

@@ -7,14 +7,14 @@ import "net/http"
 // others; what differs is the form of the paths in answers.
 func (a *API) oldRoutes(r *routes) {
 	const bucket, object = "/riak/{bucket}", "/riak/{bucket}/{key}"
-	r.add(http.MethodGet, object, opGet, oldForm(a.getObject))
-	r.add(http.MethodPut, object, opPut, oldForm(a.putObject))
-	r.add(http.MethodPost, object, opPut, oldForm(a.putObject))
-	r.add(http.MethodDelete, object, opDelete, oldForm(a.deleteObject))
-	r.add(http.MethodGet, bucket, opProps, a.getOldBucket)
-	r.add(http.MethodPut, bucket, opProps, a.putProps)
-	r.add(http.MethodPost, bucket, opPut, oldForm(a.putObject))
-	r.add(http.MethodGet, "/riak", opList, a.getBuckets)
+	r.add(http.MethodGet, object, opGet, readBucket, oldForm(a.getObject))
+	r.add(http.MethodPut, object, opPut, writeBucket, oldForm(a.putObject))
+	r.add(http.MethodPost, object, opPut, writeBucket, oldForm(a.putObject))
+	r.add(http.MethodDelete, object, opDelete, writeBucket, oldForm(a.deleteObject))
+	r.add(http.MethodGet, bucket, opProps, readBucket, a.getOldBucket)
+	r.add(http.MethodPut, bucket, opProps, adminBucket, a.putProps)
+	r.add(http.MethodPost, bucket, opPut, writeBucket, oldForm(a.putObject))
+	r.add(http.MethodGet, "/riak", opList, readType, a.getBuckets)
 }
 
 // oldForm makes an action answer with old paths.

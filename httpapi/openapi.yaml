@@ -14,6 +14,10 @@ info:
     web page of another host sends is 403, a name that the node does not know 421. Headers over 256 KiB are 431, an internal error is 500; a node that is overloaded, starting or
     stopping answers 503 with `Retry-After`. Of two faults in one request the one that is found first is answered.
 
+    A node that requires tokens answers 401 with `WWW-Authenticate` without a valid one, 403 if its role or its buckets do
+    not allow the request, and 426 if it came without TLS. Operations with an empty `security` need none. A client
+    beyond its rate gets 429 with `Retry-After`. docs/security.md says which role each operation needs.
+
     Metadata travels in headers whose names are the client's own: `X-Riak-Meta-NAME` (returned in lower case),
     `X-Riak-Index-NAME_bin` and `X-Riak-Index-NAME_int`. An answer to HEAD has the headers of GET.
   license: {name: Apache 2.0, identifier: Apache-2.0}
@@ -21,6 +25,9 @@ servers:
   - {url: "http://127.0.0.1:8098", description: The first node of `make run`.}
 security:
   - {}
+  - bearer: []
+  - basic: []
+  - certificate: []
 tags:
   - {name: objects, description: Values under keys.}
   - {name: lists, description: Names of keys and buckets.}
@@ -554,15 +561,15 @@ paths:
     get: {operationId: getDescription, tags: [node], summary: This document., responses: &description {"200": {$ref: "#/components/responses/Description"}}}
     head: {operationId: headDescription, tags: [node], summary: The headers of this document., responses: *description}
   /ping:
-    get: {operationId: ping, tags: [node], summary: "`OK`, as Riak's clients expect it.", responses: &ping {"200": {$ref: "#/components/responses/Pong"}}}
-    head: {operationId: headPing, tags: [node], summary: The headers of the same., responses: *ping}
+    get: {operationId: ping, security: [], tags: [node], summary: "`OK`, as Riak's clients expect it.", responses: &ping {"200": {$ref: "#/components/responses/Pong"}}}
+    head: {operationId: headPing, security: [], tags: [node], summary: The headers of the same., responses: *ping}
   /livez:
-    get: {operationId: live, tags: [node], summary: Whether the process answers., responses: &live {"200": {$ref: "#/components/responses/OK"}}}
-    head: {operationId: headLive, tags: [node], summary: The same., responses: *live}
+    get: {operationId: live, security: [], tags: [node], summary: Whether the process answers., responses: &live {"200": {$ref: "#/components/responses/OK"}}}
+    head: {operationId: headLive, security: [], tags: [node], summary: The same., responses: *live}
   /readyz:
-    get: {operationId: ready, tags: [node], summary: Whether the node can serve objects., responses: &ready {
+    get: {operationId: ready, security: [], tags: [node], summary: Whether the node can serve objects., responses: &ready {
       "200": {$ref: "#/components/responses/OK"}, "503": {$ref: "#/components/responses/Error"}}}
-    head: {operationId: headReady, tags: [node], summary: The same., responses: *ready}
+    head: {operationId: headReady, security: [], tags: [node], summary: The same., responses: *ready}
   /stats:
     get: {operationId: getStats, tags: [node], summary: "A few figures under Riak's names.", responses: &stats {"200": {$ref: "#/components/responses/Stats"}}}
     head: {operationId: headStats, tags: [node], summary: The headers of the same., responses: *stats}
@@ -713,18 +720,45 @@ paths:
       responses: &history {"200": {$ref: "#/components/responses/History"}, "400": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}
     head: {operationId: headHistory, tags: [node], summary: The headers of the same., parameters: *since, responses: *history}
   /ui:
-    get: {operationId: getPage, tags: [node], summary: "The page for people, at `/ui/`.", responses: &page {"308": {description: The page is at `/ui/`., headers: {Location: {$ref: "#/components/headers/Location"}}}}}
-    head: {operationId: headPage, tags: [node], summary: The headers of the same., responses: *page}
+    get: {operationId: getPage, security: [], tags: [node], summary: "The page for people, at `/ui/`.", responses: &page {"308": {description: The page is at `/ui/`., headers: {Location: {$ref: "#/components/headers/Location"}}}}}
+    head: {operationId: headPage, security: [], tags: [node], summary: The headers of the same., responses: *page}
   /ui/{file}:
     parameters: [{$ref: "#/components/parameters/file"}]
     get:
       operationId: getPageFile
+      security: []
       tags: [node]
       summary: A file of the page.
       responses: &pageFile {"200": {$ref: "#/components/responses/Page"}, "304": {description: The file that the client has., headers: {ETag: {schema: {type: string}}}}, "404": {$ref: "#/components/responses/Error"}}
-    head: {operationId: headPageFile, tags: [node], summary: The headers of the same., responses: *pageFile}
+    head: {operationId: headPageFile, security: [], tags: [node], summary: The headers of the same., responses: *pageFile}
+  /debug/pprof:
+    get:
+      operationId: listProfiles
+      tags: [node]
+      summary: The names of the profiles, one a line.
+      description: For admins. A node that requires no tokens answers only programs on its own machine.
+      responses: &profiles {"200": {description: The names., content: {text/plain: {}}}, "403": {$ref: "#/components/responses/Error"}}
+    head: {operationId: headProfiles, tags: [node], summary: The headers of the same., responses: *profiles}
+  /debug/pprof/{profile}:
+    parameters:
+      - {name: profile, in: path, required: true, schema: {type: string, enum: [allocs, goroutine, heap, profile, threadcreate, trace]}}
+    get:
+      operationId: getProfile
+      tags: [node]
+      summary: A profile of the node's process, for `go tool pprof`.
+      parameters:
+        - {name: seconds, in: query, description: For how long it is taken., schema: {type: integer, minimum: 1, maximum: 300}}
+        - {name: debug, in: query, description: Above 0 the answer is text., schema: {type: integer}}
+      responses: &profile
+        "200": {description: The profile., content: {application/octet-stream: {}, text/plain: {}}}
+        "403": {$ref: "#/components/responses/Error"}
+    head: {operationId: headProfile, tags: [node], summary: The headers of the same., responses: *profile}
 
 components:
+  securitySchemes:
+    bearer: {type: http, scheme: bearer, description: A token that `cartwheel token add` has made.}
+    basic: {type: http, scheme: basic, description: "The token's name as user, the token as password."}
+    certificate: {type: mutualTLS, description: A client's certificate counts as the token of its name.}
   parameters:
     type: {name: type, in: path, required: true, description: A bucket type; `default` is the untyped space., schema: {type: string}}
     bucket: {name: bucket, in: path, required: true, schema: {type: string}}

@@ -9,11 +9,11 @@ import (
 
 // pageRoutes are the page under /ui/, and what it reads every two seconds, beside /cluster.
 func (a *API) pageRoutes(r *routes) {
-	r.add(http.MethodGet, "/ui", opService, a.getPage)
-	r.add(http.MethodGet, "/ui/{file}", opService, a.getPage)
-	r.add(http.MethodGet, "/cluster/ring", opCluster, a.getRing)
-	r.add(http.MethodGet, "/cluster/nodes", opCluster, a.getNodes)
-	r.add(http.MethodGet, "/cluster/history", opCluster, a.getHistory)
+	r.add(http.MethodGet, "/ui", opService, anybody, a.getPage)
+	r.add(http.MethodGet, "/ui/{file}", opService, anybody, a.getPage)
+	r.add(http.MethodGet, "/cluster/ring", opCluster, anyToken, a.getRing)
+	r.add(http.MethodGet, "/cluster/nodes", opCluster, anyToken, a.getNodes)
+	r.add(http.MethodGet, "/cluster/history", opCluster, anyToken, a.getHistory)
 }
 
 // getPage serves the page under /ui/ and its files.

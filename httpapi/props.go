@@ -16,12 +16,12 @@ const maxPropsBytes = 128 << 10
 
 // propsRoutes are the properties of buckets and of bucket types.
 func (a *API) propsRoutes(r *routes) {
-	r.addTyped(http.MethodGet, "/buckets/{bucket}/props", opProps, a.getProps)
-	r.addTyped(http.MethodPut, "/buckets/{bucket}/props", opProps, a.putProps)
-	r.addTyped(http.MethodDelete, "/buckets/{bucket}/props", opProps, a.deleteProps)
-	r.add(http.MethodGet, "/types", opProps, a.getTypes)
-	r.add(http.MethodGet, "/types/{type}/props", opProps, a.getTypeProps)
-	r.add(http.MethodPut, "/types/{type}/props", opProps, a.putTypeProps)
+	r.addTyped(http.MethodGet, "/buckets/{bucket}/props", opProps, readBucket, a.getProps)
+	r.addTyped(http.MethodPut, "/buckets/{bucket}/props", opProps, adminBucket, a.putProps)
+	r.addTyped(http.MethodDelete, "/buckets/{bucket}/props", opProps, adminBucket, a.deleteProps)
+	r.add(http.MethodGet, "/types", opProps, anyToken, a.getTypes)
+	r.add(http.MethodGet, "/types/{type}/props", opProps, readType, a.getTypeProps)
+	r.add(http.MethodPut, "/types/{type}/props", opProps, adminCluster, a.putTypeProps)
 }
 
 // getProps answers GET and HEAD of a bucket's properties.

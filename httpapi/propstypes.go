@@ -9,9 +9,9 @@ import (
 	"cartwheel/ring"
 )
 
-// getTypes answers with the names of all bucket types that this node knows.
+// getTypes answers with the names of all bucket types that this node knows and the caller may see.
 func (a *API) getTypes(x *exchange, _ *http.Request) *failure {
-	x.json(http.StatusOK, map[string][]string{"types": a.cfg.Properties.Set().Types()})
+	x.json(http.StatusOK, map[string][]string{"types": x.visibleTypes()})
 	return nil
 }
 

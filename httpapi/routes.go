@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"github.com/gorilla/mux"
 
 	"cartwheel/internal/httpserver"
+	"cartwheel/ring"
 )
 
 // handler answers a request, or returns why it does not.
@@ -16,6 +18,7 @@ type handler func(*exchange, *http.Request) *failure
 // action is what a resource does for one method.
 type action struct {
 	op    op
+	need  right
 	serve handler
 }
 
@@ -45,7 +48,7 @@ func newRoutes(a *API) *routes {
 
 // add makes a path answer to a method; several groups may do so for one path. A segment in braces stands for
 // any one that is not empty: see pathKey. GET also answers HEAD.
-func (r *routes) add(method, path string, op op, serve handler) {
+func (r *routes) add(method, path string, op op, need right, serve handler) {
 	s := r.resources[path]
 	if s == nil {
 		s = &resource{api: r.api, actions: map[string]action{}}
@@ -56,7 +59,7 @@ func (r *routes) add(method, path string, op op, serve handler) {
 			r.router.Handle(path, s)
 		}
 	}
-	s.actions[method] = action{op, serve}
+	s.actions[method] = action{op, need, serve}
 	if method == http.MethodGet {
 		s.actions[http.MethodHead] = s.actions[method]
 	}
@@ -70,9 +73,9 @@ func (r *routes) add(method, path string, op op, serve handler) {
 }
 
 // addTyped is add for a path that is also there below each bucket type.
-func (r *routes) addTyped(method, path string, op op, serve handler) {
-	r.add(method, path, op, serve)
-	r.add(method, "/types/{type}"+path, op, serve)
+func (r *routes) addTyped(method, path string, op op, need right, serve handler) {
+	r.add(method, path, op, need, serve)
+	r.add(method, "/types/{type}"+path, op, need, serve)
 }
 
 // serve finds the resource of a request. The router's own ServeHTTP would copy the request twice to hand on
@@ -100,10 +103,18 @@ func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		x.refuse(later(overloaded, httpserver.Crowded))
 		return
 	}
+	object := x.op == opGet || x.op == opPut || x.op == opDelete
+	if f := x.admit(act.need, r); f != nil {
+		x.refuseFor(object, f)
+		return
+	}
+	if act.need.audited() && x.caller.policy != nil {
+		defer x.audit(r)
+	}
 	// A client may close its half of the connection after it has sent a write. The write goes on, and is answered.
 	httpserver.Finish(r, x.op == opPut || x.op == opDelete || x.op == opBatch)
 	if f := act.serve(x, r); f != nil {
-		x.refuseFor(x.op == opGet || x.op == opPut || x.op == opDelete, f)
+		x.refuseFor(object, f)
 	}
 }
 
@@ -113,9 +124,9 @@ func (s *resource) refuseMethod(x *exchange, r *http.Request) {
 		x.refuseFor(x.hasKey(), &failure{status: http.StatusNotImplemented, text: fmt.Sprintf("no resource knows the method %.32s\n", r.Method)})
 		return
 	}
-	// Below a bucket type that does not exist nothing does.
-	if key, f := pathKey(x); f == nil {
-		if f = s.api.checkType(key); f != nil {
+	// Below a bucket type that does not exist nothing does. Not everybody may learn which do.
+	if key, f := pathKey(x); f == nil && key.Type != ring.DefaultType {
+		if f = cmp.Or(x.admit(readType, r), s.api.checkType(key)); f != nil {
 			x.refuse(f)
 			return
 		}

@@ -11,13 +11,13 @@ import (
 
 // serviceRoutes are what supervisors, monitors and clients ask of the node itself.
 func (a *API) serviceRoutes(r *routes) {
-	r.add(http.MethodGet, "/", opService, a.getRoot)
-	r.add(http.MethodGet, "/ping", opService, a.getPing)
-	r.add(http.MethodGet, "/stats", opService, a.getStats)
-	r.add(http.MethodGet, "/livez", opService, a.getLive)
-	r.add(http.MethodGet, "/readyz", opService, a.getReady)
-	r.add(http.MethodGet, "/metrics", opService, a.getMetrics)
-	r.add(http.MethodGet, "/openapi.yaml", opService, a.getDescription)
+	r.add(http.MethodGet, "/", opService, anyToken, a.getRoot)
+	r.add(http.MethodGet, "/ping", opService, anybody, a.getPing)
+	r.add(http.MethodGet, "/stats", opService, anyToken, a.getStats)
+	r.add(http.MethodGet, "/livez", opService, anybody, a.getLive)
+	r.add(http.MethodGet, "/readyz", opService, anybody, a.getReady)
+	r.add(http.MethodGet, "/metrics", opService, anyToken, a.getMetrics)
+	r.add(http.MethodGet, "/openapi.yaml", opService, anyToken, a.getDescription)
 }
 
 // riakVersion is the version of Riak KV whose HTTP conventions are followed. Clients decide
@@ -97,6 +97,9 @@ func (a *API) notReady(s Status) string {
 // getReady tells load balancers whether to send requests here.
 func (a *API) getReady(x *exchange, _ *http.Request) *failure {
 	if why := a.notReady(a.cfg.Node.Status()); why != "" {
+		if x.caller.enforced() && x.caller.token == nil { // the reason may name members and files
+			why = "not ready; a request with a token is told why"
+		}
 		return &failure{status: http.StatusServiceUnavailable, text: why}
 	}
 	x.text(http.StatusOK, "OK\n")

@@ -65,6 +65,8 @@ func TestOpenAPIIsTrue(t *testing.T) {
 			"202": "a change of the members is tested by itself",
 			// These need a change that is open.
 			"POST /cluster/change 409": "-", "POST /cluster/change/cancel 204": "-",
+			// These need a token, or a client on the node's machine.
+			"GET /debug/pprof 200": "-", "GET /debug/pprof/{profile} 200": "-", "HEAD /debug/pprof 200": "-", "HEAD /debug/pprof/{profile} 200": "-",
 		})
 	})
 }
@@ -393,6 +395,8 @@ func (d *driver) pages() {
 		d.send(304, m, "/ui/app.js", "", "If-None-Match", file.header.Get("ETag"))
 		d.send(404, m, "/ui/none.js", "")
 		d.send(200, m, "/ui/", "")
+		d.send(403, m, "/debug/pprof", "")
+		d.send(403, m, "/debug/pprof/heap", "")
 	}
 	d.send(400, "POST", "/cluster/change", "{")
 	d.sendTo(d.unready, 503, "POST", "/cluster/change", `{"leave":["n1"]}`)

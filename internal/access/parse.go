@@ -44,7 +44,7 @@ func parse(data []byte) (*file, error) {
 			return nil, err
 		}
 		if line := max(seen[t.Name], seen[t.hash]); line > 0 {
-			return nil, at(entry, fmt.Errorf("the token %s has the name or the sha256 of that in line %d", t.Name, line))
+			return nil, at(entry, fmt.Errorf("the token has the name or the sha256 of that in line %d", line))
 		}
 		seen[t.Name], seen[t.hash] = entry.Line, entry.Line
 		f.tokens = append(f.tokens, t)

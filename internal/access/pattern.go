@@ -2,7 +2,7 @@ package access
 
 import (
 	"cmp"
-	"fmt"
+	"errors"
 	"strings"
 	"unicode/utf8"
 )
@@ -21,7 +21,8 @@ func ParsePattern(text string) (Pattern, error) {
 	}
 	for _, part := range [...]string{p.bucketType, p.bucket} {
 		if part == "" || !utf8.ValidString(part) || strings.Contains(strings.TrimSuffix(part, "*"), "*") {
-			return Pattern{}, fmt.Errorf("%q names no buckets: write BUCKET or TYPE/BUCKET; a * may only end either", Redact(text))
+			// Without the text: /cluster shows this error to tokens that may not know the bucket.
+			return Pattern{}, errors.New("write buckets as BUCKET or TYPE/BUCKET; a * may only stand at the end of either")
 		}
 	}
 	return p, nil

@@ -1,0 +1,133 @@
+package httpapi
+
+import (
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+
+	"cartwheel/internal/access"
+)
+
+// caller is who has sent a request. It is zero if the node checks nothing.
+type caller struct {
+	access.Client
+	policy *access.Policy
+	token  *access.Token // nil if the caller has proved nothing
+	denial *denial       // why it has not; nil also if the mode is off
+
+	observed bool // the request is counted as one that require would refuse
+}
+
+func (c *caller) enforced() bool { return c.policy != nil && c.policy.Mode == access.Require }
+
+// denial is why a request is not let in. Its texts never repeat what the client has sent, which may be a secret.
+type denial struct {
+	status int
+	reason reason
+	why    string // for the operator
+	text   string // for the client
+}
+
+var (
+	noToken = &denial{http.StatusUnauthorized, unauthenticated, "no token",
+		"this node requires a token: send Authorization: Bearer TOKEN, or its name and the token as user and password\n"}
+	unknownToken = &denial{http.StatusUnauthorized, unauthenticated, "unknown token",
+		"this node does not know the token: it is mistyped, was removed, or is not in this node's tokens file yet\n"}
+	wrongUser = &denial{http.StatusUnauthorized, unauthenticated, "wrong user",
+		"the user must be the name of the token\n"}
+	malformedToken = &denial{http.StatusUnauthorized, unauthenticated, "malformed Authorization",
+		"send one Authorization header: Bearer TOKEN, or Basic with the token's name and the token\n"}
+	unknownCertificate = &denial{http.StatusUnauthorized, unauthenticated, "certificate without a token",
+		"this node has no token with the name in the client's certificate: cartwheel token add gives a name its role\n"}
+	plainToken = &denial{http.StatusUpgradeRequired, unauthenticated, "token without TLS",
+		"credentials have crossed the network without TLS: use https, and replace the token if others could listen\n"}
+	notLocal = &denial{http.StatusForbidden, forbidden, "not from this machine",
+		"a node that does not require tokens gives profiles only to programs on its own machine\n"}
+)
+
+func (a *API) identify(p *access.Policy, r *http.Request) caller {
+	c := caller{policy: p}
+	c.Address = address(r)
+	if p.Mode == access.Off {
+		return c
+	}
+	if c.token, c.denial = a.credentials(p, r); c.token != nil {
+		c.Name = c.token.Name
+	}
+	if len(r.Header["Authorization"]) > 0 && !private(r) {
+		c.token, c.denial = nil, plainToken // the name stays: the operator must learn which token to replace
+	}
+	return c
+}
+
+// credentials finds the token of a request. The header wins over a certificate, which may be that of a proxy.
+func (a *API) credentials(p *access.Policy, r *http.Request) (*access.Token, *denial) {
+	values := r.Header["Authorization"]
+	switch {
+	case len(values) > 1:
+		return nil, malformedToken
+	case len(values) == 1:
+		return authorization(p, r, values[0])
+	case r.TLS != nil && a.cfg.ClientName != nil:
+		if name := a.cfg.ClientName(r.TLS); name != "" {
+			return tokenOr(p.ByName(name), unknownCertificate)
+		}
+	}
+	return nil, noToken
+}
+
+func authorization(p *access.Policy, r *http.Request, value string) (*access.Token, *denial) {
+	if scheme, secret, _ := strings.Cut(value, " "); strings.EqualFold(scheme, "Bearer") {
+		return tokenOr(p.BySecret(strings.TrimSpace(secret)), unknownToken)
+	}
+	user, secret, ok := r.BasicAuth()
+	if !ok {
+		return nil, malformedToken
+	}
+	t := p.BySecret(strings.TrimSpace(secret)) // "echo | base64" adds a newline
+	if t != nil && t.Name != user {
+		return nil, wrongUser
+	}
+	return tokenOr(t, unknownToken)
+}
+
+func tokenOr(t *access.Token, otherwise *denial) (*access.Token, *denial) {
+	if t == nil {
+		return nil, otherwise
+	}
+	return t, nil
+}
+
+// address is that of the connection. Anybody can write X-Forwarded-For.
+func address(r *http.Request) string {
+	if host, _, err := net.SplitHostPort(r.RemoteAddr); err == nil {
+		return host
+	}
+	return r.RemoteAddr
+}
+
+func loopback(r *http.Request) bool {
+	ip, err := netip.ParseAddr(address(r))
+	return err == nil && ip.IsLoopback()
+}
+
+// private reports whether a secret may come this way. The word of a proxy that has ended TLS is enough: a client that
+// forges it gains nothing but leave to expose its own token.
+func private(r *http.Request) bool {
+	if r.TLS != nil || loopback(r) {
+		return true
+	}
+	first, _, _ := strings.Cut(header(r.Header, "X-Forwarded-Proto"), ",")
+	return strings.EqualFold(strings.TrimSpace(first), "https")
+}
+
+// local reports whether a program on this machine has sent a request, and no proxy that shows itself. HTTP/1.0 is how nginx does.
+func local(r *http.Request) bool {
+	for _, name := range [...]string{"Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Proto", "X-Real-Ip"} {
+		if len(r.Header[name]) > 0 {
+			return false
+		}
+	}
+	return loopback(r) && r.ProtoAtLeast(1, 1)
+}

@@ -1,0 +1,121 @@
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"cartwheel/internal/access"
+	"cartwheel/internal/listing"
+	"cartwheel/ring"
+)
+
+// right is what a route needs of its caller. Every route names one.
+type right uint8
+
+const (
+	anybody      right = iota + 1
+	anyToken           // the answer names no bucket and no key
+	readType           // some bucket of the path's type; the handler leaves out the others
+	readBucket         // of the path
+	readQueried        // the bucket that the query names
+	writeBucket        // of the path
+	adminBucket        // of the path
+	adminCluster       // an admin of all buckets
+	adminProcess       // the same, and where no tokens are required, a caller on this machine
+)
+
+// aboutBuckets reports whether the request names a type or a bucket. Only such requests are limited.
+func (need right) aboutBuckets() bool { return readType <= need && need <= adminBucket }
+
+// audited reports whether the request is recorded even if it is allowed.
+func (need right) audited() bool { return need >= adminBucket }
+
+// subject returns the key that a request is about. The handlers call the same functions, so no spelling can name one
+// bucket to the check and another to them. They also refuse what is malformed.
+func (need right) subject(x *exchange, r *http.Request) (key ring.Key) {
+	if need == readQueried {
+		key, _ = queryKey(r)
+	} else if need.aboutBuckets() {
+		key, _ = pathKey(x)
+	}
+	return key
+}
+
+// heldBy is the rule.
+func (need right) heldBy(t *access.Token, key ring.Key) bool {
+	switch need {
+	case anybody, anyToken:
+		return true
+	case readType:
+		return t.Sees(key.Type)
+	case readBucket, readQueried:
+		return t.Allows(access.Read, key.Type, key.Bucket)
+	case writeBucket:
+		return t.Allows(access.Write, key.Type, key.Bucket)
+	case adminBucket:
+		return t.Allows(access.Admin, key.Type, key.Bucket)
+	case adminCluster, adminProcess:
+		return t.AllowsAll(access.Admin)
+	}
+	return false
+}
+
+// lackedBy tells a caller what its token has, and what it would need.
+func (need right) lackedBy(t *access.Token) string {
+	has, wanted := "all buckets", "admin in all buckets"
+	if len(t.Buckets) > 0 {
+		has = fmt.Sprint(t.Patterns())
+	}
+	switch need {
+	case readType:
+		wanted = "read in a bucket of this type"
+	case readBucket, readQueried:
+		wanted = "read in this bucket"
+	case writeBucket:
+		wanted = "write in this bucket"
+	case adminBucket:
+		wanted = "admin in this bucket"
+	}
+	return fmt.Sprintf("Permission denied: the token %s has the role %s in %s, and this needs %s\n", t.Name, t.Role, has, wanted)
+}
+
+// confined returns the caller's token if answers must leave out the names of buckets that it may not read, else nil.
+func (x *exchange) confined() *access.Token {
+	if !x.caller.enforced() || x.caller.token.AllowsAll(access.Read) {
+		return nil
+	}
+	return x.caller.token
+}
+
+// visibleNames lists what the caller may see. Limits, counts and continuations come after it, so they tell of nothing else.
+func (x *exchange) visibleNames(ctx context.Context, q listing.Query, visit func([]string) error) error {
+	t := x.confined()
+	if t == nil || q.Bucket != "" {
+		return x.api.names(ctx, q, visit)
+	}
+	q.Limit = 0 // hidden names would use it up; the visitor ends the list
+	return x.api.names(ctx, q, func(names []string) error {
+		var visible []string
+		for _, name := range names {
+			if t.Allows(access.Read, q.Type, name) {
+				visible = append(visible, name)
+			}
+		}
+		if len(visible) == 0 {
+			return nil
+		}
+		return visit(visible)
+	})
+}
+
+// visibleTypes returns the types in which the caller may read something.
+func (x *exchange) visibleTypes() []string {
+	t, visible := x.confined(), []string{}
+	for _, name := range x.api.cfg.Properties.Set().Types() {
+		if t == nil || t.Sees(name) {
+			visible = append(visible, name)
+		}
+	}
+	return visible
+}
