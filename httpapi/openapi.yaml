@@ -1180,6 +1180,7 @@ components:
       properties:
         state: {$ref: "#/components/schemas/State"}
         text: {type: string, description: The worst finding in a sentence.}
+        auth: {type: object, description: By member; absent if none looks at tokens., additionalProperties: {$ref: "#/components/schemas/Auth"}}
         findings:
           type: array
           description: What is not as it should be, the worst first.
@@ -1189,11 +1190,34 @@ components:
             additionalProperties: false
             properties:
               state: {$ref: "#/components/schemas/State"}
-              kind: {type: string, enum: [not_ready, away, silent, link, fenced, disk, clock, defaults, paused, unsure, behind, strays, comparing, changing]}
+              kind: {type: string, enum: [not_ready, away, silent, link, fenced, disk, clock, defaults, tokens, audit, paused, unsure, behind, strays, comparing, changing]}
               member: {type: string, description: That it is about.}
               since: {type: string, format: date-time, description: As far as the node knows.}
               what: {type: string}
               do: {type: string, description: What to do about it.}
+    Auth:
+      type: object
+      required: [mode, tokens]
+      additionalProperties: false
+      properties:
+        mode: {type: string, enum: ["off", observe, require], description: What the member enforces.}
+        tokens: {type: integer}
+        digest: {type: string, description: The same on members with the same tokens.}
+        error: {type: string, description: Why its tokens file does not hold.}
+        audit_error: {type: string, description: Why its audit log is not written.}
+        observed:
+          type: array
+          description: Clients of the last hour that it has served and would refuse if it required tokens.
+          items:
+            type: object
+            required: [address, why, requests, last]
+            additionalProperties: false
+            properties:
+              name: {type: string, description: Of the token.}
+              address: {type: string}
+              why: {type: string}
+              requests: {type: integer}
+              last: {type: string, format: date-time}
     State: {type: string, enum: [well, mending, trouble], description: "Mending: the cluster sees to it by itself. Trouble: somebody has to act."}
     Repair:
       type: object

@@ -11,6 +11,7 @@ import (
 	"cartwheel/antientropy"
 	"cartwheel/gossip"
 	"cartwheel/hintedhandoff"
+	"cartwheel/internal/access"
 	"cartwheel/internal/certs"
 	"cartwheel/internal/pace"
 	"cartwheel/internal/replica"
@@ -52,6 +53,11 @@ type Config struct {
 	TLS       certs.Mode // of both ports; "require" with Certs, else "plain"
 	PeerNames string     // pattern of the host names of nodes, for certificates without cartwheel:// names; none
 
+	Tokens     string      // file; tokens.yaml in Certs if it is there
+	Auth       access.Mode // "require" with Tokens, else as "off"
+	AuditLog   string      // file; the node's log
+	ClientRate int         // requests per second of one client; any number
+
 	// For simulated clusters and tests.
 	Network transport.Network // sockets
 	Storage storage.Config    // sizes; its Dir, Durability, Run and Logger are the node's
@@ -75,6 +81,7 @@ func (c Config) WithDefaults() Config {
 	setDefault(&c.Partitions, ring.DefaultPartitions)
 	setDefault(&c.N, ring.DefaultN)
 	setDefault(&c.Version, "dev")
+	c = c.withTokens()
 	if c.Certs != "" {
 		setDefault(&c.TLS, certs.Require)
 	}
@@ -137,6 +144,7 @@ func (c Config) Validate() error {
 	check(c.Certs != "" || c.TLS == certs.Plain, "tls %s: name the node's certificates with --certs DIR", c.TLS)
 	check(c.Certs != "" || c.PeerNames == "", "peer-names %q: name the node's certificates with --certs DIR", c.PeerNames)
 	errs = append(errs, certs.CheckPeerNames(c.PeerNames))
+	errs = append(errs, c.checkAccess())
 	ip := net.ParseIP(c.Advertise)
 	check(c.Advertise != "" && (ip == nil || !ip.IsUnspecified()), "advertise: name the host that the other nodes reach this one at, peer listens on %q", c.Peer)
 	_, _, err := net.SplitHostPort(c.Advertise)

@@ -155,6 +155,9 @@ func (n *Node) release() error {
 	}
 	// After this no handler runs, so nobody asks for a replica or a member any more.
 	n.conns.Wait()
+	if n.gate != nil {
+		errs = append(errs, n.gate.Close())
+	}
 	if g := n.gossip.Load(); g != nil {
 		errs = append(errs, g.Close())
 	}

@@ -16,6 +16,7 @@ import (
 	"cartwheel/gossip"
 	"cartwheel/hintedhandoff"
 	"cartwheel/httpapi"
+	"cartwheel/internal/access"
 	"cartwheel/internal/certs"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/datadir"
@@ -67,6 +68,7 @@ type Node struct {
 	listener *httpserver.Listener
 	http     *http.Server
 	front    front
+	gate     *access.Gate
 	api      *httpapi.API
 	coord    *quorum.Coordinator
 	local    *replica.Local
@@ -108,6 +110,7 @@ func New(cfg Config) (*Node, error) {
 	n.reloads.cfg = cfg
 	// Each step uses what those before it have made. What comes in from outside waits for Run.
 	for _, open := range []func() error{
+		n.openAccess,                                       // first: a typo should not wait for the store
 		n.openCerts,                                        // first, so that wrong files leave no data directory
 		n.openDir, n.openLedger, n.openKeeper, n.openStore, // the disk
 		n.openPorts, n.openFormer, // the others
@@ -239,6 +242,7 @@ func (n *Node) openAPI() (err error) {
 		Coordinator: timed{n.coord, n.repair.throttle}, Changes: (*changes)(n), Properties: n.clientProps(), Node: (*status)(n), Lister: n.lists, Guard: n.guard(), Logger: n.log,
 		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.plainContexts,
 		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.scrubOfAll,
+		Access: n.gate, ClientName: n.certs.ClientName,
 	})
 	if err != nil {
 		return err

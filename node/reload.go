@@ -46,10 +46,11 @@ func (n *Node) noteSettings(err error) {
 
 // reloaded returns c with those settings of given that can change while a node runs.
 func (c Config) reloaded(given Config) (Config, error) {
-	if given.Certs != c.Certs || given.PeerNames != c.PeerNames {
-		return c, errors.New("certs and peer-names change only with a restart")
+	if given.Certs != c.Certs || given.PeerNames != c.PeerNames || given.AuditLog != c.AuditLog {
+		return c, errors.New("audit-log, certs and peer-names change only with a restart")
 	}
 	c.TLS = given.TLS
+	c = c.withAccessOf(given)
 	return c, c.Validate() // with the addresses that the node really listens on
 }
 
@@ -57,6 +58,7 @@ func (c Config) reloaded(given Config) (Config, error) {
 func (n *Node) apply(cfg Config) error {
 	return errors.Join(
 		n.reloadCerts(cfg),
+		n.reloadAccess(cfg),
 	)
 }
 

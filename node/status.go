@@ -70,6 +70,7 @@ func (s *status) Samples() []httpapi.Sample {
 	ae, sent, got, now := s.repair.keeper.Stats(), s.repair.sender.Stats(), s.repair.receiver.Stats(), s.Repair()
 	handed, listed, pages := s.repair.handoff.Stats(), s.lists.Stats(), s.lists.pages.Stats()
 	ended := s.repair.reaper.Status()
+	gate := s.gate.Status()
 	counter := func(name, help string, v float64) httpapi.Sample {
 		return httpapi.Sample{Name: name, Help: help, Value: v}
 	}
@@ -80,6 +81,8 @@ func (s *status) Samples() []httpapi.Sample {
 	return []httpapi.Sample{
 		gauge("client_connections", "Open connections of clients.", float64(s.listener.Open())),
 		counter("client_connections_refused_total", "Connections of clients turned away because too many were open.", float64(s.listener.Refused())),
+		counter("requests_without_token_total", "Requests that auth observe has served and require would refuse.", float64(gate.Observed)),
+		gauge("tokens_reload_failing", "1 while the tokens file is wrong and the old tokens hold.", map[bool]float64{true: 1}[gate.TokensError != ""]),
 		counter("peer_connections_rejected_total", "Connections on the peer port turned away: too many, no handshake, foreign bytes, no common version.", float64(tr.Rejected)),
 		counter("peer_connections_malformed_total", "Connections on the peer port closed for a malformed or damaged frame.", float64(tr.Malformed)),
 		counter("peer_calls_total", "Requests sent to peers.", float64(tr.Calls)),

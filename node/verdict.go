@@ -159,6 +159,7 @@ func (n *Node) report(view *quorum.View) verdict.Report {
 		Hints: map[string]int64{}, Undelivered: map[string]string{}, Lacking: map[string]int{}, Uncompared: map[string]int{},
 	}
 	v.Heard, v.Unheard = n.hearing(view)
+	v.Auth = n.authReport()
 	if err := n.store.Fenced(); err != nil {
 		// The cause alone: the verdict says what follows from it.
 		v.Fenced, _, _ = strings.Cut(strings.TrimPrefix(err.Error(), storage.ErrFenced.Error()+": "), "; writes are refused")

@@ -31,6 +31,7 @@ type audit struct {
 	path                string
 	log                 *slog.Logger
 	unopened, unwritten trouble
+	opened              os.FileInfo // reopen's own
 
 	writing sync.Mutex // guards file
 	file    *os.File
@@ -53,7 +54,7 @@ func (g *Gate) Acted(e Event) {
 	}
 }
 
-// Refused records a client's first refusal at once. Further ones share a line at each poll, so nobody can fill the disk.
+// Refused records a client's first refusal at once. Further ones share a line at each Reload, so nobody can fill the disk.
 func (g *Gate) Refused(e Event) {
 	if e = e.cut(); g.audits() && g.audit.first(e) {
 		g.audit.write(e, 1)
@@ -133,7 +134,10 @@ func (a *audit) reopen() error {
 	if err != nil {
 		return fmt.Errorf("audit log: %w", err)
 	}
-	a.unwritten.set(nil)
+	if info, err := f.Stat(); err == nil && !os.SameFile(info, a.opened) {
+		a.opened = info
+		a.unwritten.set(nil) // that was the trouble of another file
+	}
 	return a.use(f)
 }
 

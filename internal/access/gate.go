@@ -2,16 +2,12 @@ package access
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 )
-
-// pollEvery is how often a gate reads its file and tidies its tables.
-const pollEvery = 10 * time.Second
 
 // Config is what a gate needs.
 type Config struct {
@@ -25,10 +21,10 @@ type Gate struct {
 	log    *slog.Logger
 	policy atomic.Pointer[Policy]
 
-	loading sync.Mutex // guards wanted and content
-	wanted  Settings   // differ from the policy's while their file is wrong
-	content []byte     // of the policy's file
-	failure trouble    // of the last reading
+	loading sync.Mutex // guards closed and content
+	closed  bool
+	content []byte  // of the policy's file
+	failure trouble // of the last reading
 
 	limits   limits
 	observed observed
@@ -37,11 +33,11 @@ type Gate struct {
 
 // Open reads the tokens and opens the audit log. If either fails there is no gate, and the node must not start.
 func Open(cfg Config) (*Gate, error) {
-	g := &Gate{log: cfg.Logger, wanted: cfg.Settings}
+	g := &Gate{log: cfg.Logger}
 	g.limits.clients, g.observed.clients, g.audit.refused = map[Client]*allowance{}, map[Client]*Sighting{}, map[Client]*refusals{}
 	g.audit.path, g.audit.log = cfg.AuditLog, cfg.Logger
 	g.policy.Store(newPolicy(Settings{Mode: Off}, nil))
-	if err := errors.Join(g.load(), g.audit.reopen()); err != nil {
+	if err := errors.Join(g.load(cfg.Settings), g.audit.reopen()); err != nil {
 		return nil, errors.Join(err, g.Close())
 	}
 	return g, nil
@@ -58,49 +54,26 @@ func (g *Gate) Policy() *Policy {
 	return nil
 }
 
-// Settings returns those that the gate was last given.
-func (g *Gate) Settings() Settings {
-	g.loading.Lock()
-	defer g.loading.Unlock()
-	return g.wanted
-}
-
-// Reload takes new settings, reads the tokens and opens the audit log anew. If the tokens file is wrong, the old policy
-// holds until the file is right. The error is logged already, and stands in the status.
+// Reload takes the settings, reads the tokens, opens the audit log anew and tidies the tables. The owner calls it every
+// few seconds. If the tokens file is wrong the old policy holds. The error is logged once, and stands in the status.
 func (g *Gate) Reload(s Settings) error {
 	g.loading.Lock()
-	g.wanted = s
-	g.loading.Unlock()
-	return errors.Join(g.poll(), g.audit.reopen())
-}
-
-// Run follows the tokens file until ctx ends.
-func (g *Gate) Run(ctx context.Context) {
-	for tick := time.Tick(pollEvery); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-tick:
-			_ = g.poll() // logged, and in the status
-			g.limits.forget(now)
-			g.observed.forget(now)
-			g.audit.flush()
-		}
+	defer g.loading.Unlock()
+	if g.closed {
+		return nil
 	}
-}
-
-func (g *Gate) poll() error {
-	err := g.load()
+	err := g.load(s)
 	if g.failure.set(err) {
 		g.log.Error("the tokens were not reloaded: access stays as it was", "err", err)
 	}
-	return err
+	g.limits.forget(time.Now())
+	g.observed.forget(time.Now())
+	g.audit.flush()
+	return errors.Join(err, g.audit.reopen())
 }
 
-func (g *Gate) load() (err error) {
-	g.loading.Lock()
-	defer g.loading.Unlock()
-	s, f := g.wanted, &file{}
+func (g *Gate) load(s Settings) (err error) {
+	f := &file{}
 	var content []byte
 	if s.Mode != Off {
 		if content, err = read(s.Tokens); err != nil {
@@ -127,6 +100,9 @@ func (g *Gate) load() (err error) {
 
 // Close writes the refusals that were only counted, and closes the audit log. It may be called twice.
 func (g *Gate) Close() error {
+	g.loading.Lock()
+	defer g.loading.Unlock()
+	g.closed = true
 	g.audit.flush()
 	return g.audit.use(nil)
 }

@@ -37,6 +37,7 @@ func Check(path string, data []byte) (missing, idle []string, err error) {
 var examples = map[string]string{
 	"name": "n1", "data": "/var/lib/cartwheel", "advertise": "n1.example.com", "join": "[10.0.0.2:8099, 10.0.0.3:8099]", "zone": "rack-1",
 	"allow-host": "[store.example.com]", "drain": "10s", "replace": "n2",
+	"tokens": "/etc/cartwheel/certs/tokens.yaml", "auth": "require", "audit-log": "/var/lib/cartwheel/audit.log",
 }
 
 // Example returns a configuration file with every setting, its default and what it does.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"cartwheel/internal/access"
 	"cartwheel/internal/certs"
 	"cartwheel/internal/props"
 	"cartwheel/node"
@@ -38,6 +39,10 @@ func AddFlags(f *pflag.FlagSet) {
 	f.String("tls", "", "on both ports: plain, prefer (takes both, to change over) or require (default: require with --certs, else plain)")
 	f.String("peer-names", "", "host names of the nodes in certificates of your own authority, such as db-*.shop.example")
 	f.Bool("insecure", false, "listen on addresses other than loopback although nothing authenticates clients and peers")
+	f.String("tokens", "", "file of the tokens that let clients in (default: tokens.yaml in --certs, if it is there)")
+	f.String("auth", "", "off; observe: serve all, and name those without a token; or require (default: require with tokens, else off)")
+	f.String("audit-log", "", "file for what admins do and who is refused (default: the node's log, unless auth is off)")
+	f.Int("client-rate", 0, "requests per second that this node serves one token, or one address without a token; 0: no limit")
 	f.Bool("accept-empty-store", false, "start although the objects are gone of a node that no other member has copies of")
 	f.String("drain", "", "how long a node that is told to stop serves on, while /readyz sends balancers elsewhere, "+
 		"such as 10s (default: 5s if something asks /readyz, else 0)")
@@ -92,6 +97,8 @@ func nodeConfig(k values, logs io.Writer) (node.Config, error) {
 		NoDefaultSiblings: !k.Bool("default-allow-mult"), AcceptEmptyStore: k.Bool("accept-empty-store"), Insecure: k.Bool("insecure"),
 		Certs: k.String("certs"), PeerNames: k.String("peer-names"),
 		Replace: k.String("replace"), Staged: k.Bool("staged"),
+		Tokens: k.String("tokens"), Auth: access.Mode(strings.ToLower(strings.TrimSpace(k.String("auth")))),
+		AuditLog: k.String("audit-log"), ClientRate: k.Int("client-rate"),
 	}
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(k.String("log-level"))); err != nil {

@@ -25,6 +25,7 @@ func Judge(c Cluster) Verdict {
 	}
 	j.clocks()
 	j.defaults()
+	j.tokens()
 	j.links()
 	j.behind()
 	j.comparing()
@@ -37,11 +38,12 @@ func Judge(c Cluster) Verdict {
 	slices.SortStableFunc(j.findings, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(rank(b.State), rank(a.State)), cmp.Compare(kindOrder(a.Kind), kindOrder(b.Kind)))
 	})
-	if len(j.findings) == 0 {
-		return Verdict{Well, fmt.Sprintf("all is well: %s, nothing is left to repair", serving(len(j.Members))), j.findings}
+	v := Verdict{State: Well, Text: fmt.Sprintf("all is well: %s, nothing is left to repair", serving(len(j.Members))), Findings: j.findings}
+	if len(j.findings) > 0 {
+		v.State, v.Text = j.findings[0].State, j.findings[0].String()
 	}
-	worst := j.findings[0]
-	return Verdict{worst.State, worst.String(), j.findings}
+	v.Auth = AuthOf(j.Members)
+	return v
 }
 
 // String is the finding in a sentence.
@@ -57,7 +59,7 @@ func serving(members int) string {
 func rank(s State) int { return slices.Index([]State{Well, Mending, Trouble}, s) }
 
 func kindOrder(kind string) int {
-	return slices.Index([]string{NotReady, Away, Silent, Link, Fenced, Disk, Clock, Defaults, Paused, Changing, Unsure, Behind, Strays,
+	return slices.Index([]string{NotReady, Away, Silent, Link, Fenced, Disk, Clock, Defaults, Tokens, Audit, Paused, Changing, Unsure, Behind, Strays,
 		Comparing}, kind)
 }
 

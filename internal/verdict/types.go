@@ -17,6 +17,8 @@ type Verdict struct {
 	State    State     `json:"state"`    // of the worst finding
 	Text     string    `json:"text"`     // the worst finding in a sentence; that all is well if there is none
 	Findings []Finding `json:"findings"` // the worst first; never nil
+
+	Auth map[string]Auth `json:"auth,omitempty"` // see [AuthOf]
 }
 
 // Finding is one thing that is not as it should be.
@@ -39,6 +41,8 @@ const (
 	Disk      = "disk"      // a member will soon take no more writes
 	Clock     = "clock"     // the clocks of members differ
 	Defaults  = "defaults"  // members treat siblings in different ways
+	Tokens    = "tokens"    // a member's tokens file is wrong, or not that of the others
+	Audit     = "audit"     // a member cannot write its audit log
 	Paused    = "paused"    // an operator lets members copy nothing
 	Changing  = "changing"  // the ring changes, which explains most of the kinds below
 	Unsure    = "unsure"    // a member may lack acknowledged writes, and does not vote on reads
@@ -89,4 +93,5 @@ type Report struct {
 	Unheard     []string          `json:"unheard,omitempty"`     // those that are alive and do not answer it
 	Lacking     map[string]int    `json:"lacking,omitempty"`     // partitions in which others lack writes
 	Uncompared  map[string]int    `json:"uncompared,omitempty"`  // partitions not compared with others since a member came or went
+	Auth        *Auth             `json:"auth,omitempty"`        // nil: it looks at no tokens
 }

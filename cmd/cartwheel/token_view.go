@@ -1,0 +1,45 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"cartwheel/internal/verdict"
+)
+
+// auth says which members require tokens, and whom the others would refuse if they did.
+func (s clusterStatus) auth(p palette) string {
+	var view struct {
+		Verdict struct{ Auth map[string]verdict.Auth }
+	}
+	if json.Unmarshal(s.Raw, &view) != nil || len(view.Verdict.Auth) == 0 {
+		return ""
+	}
+	modes := map[string][]string{}
+	var observed []string
+	for _, member := range slices.Sorted(maps.Keys(view.Verdict.Auth)) {
+		a := view.Verdict.Auth[member]
+		modes[a.Mode] = append(modes[a.Mode], printable(member))
+		for _, c := range a.Observed {
+			observed = append(observed, printable(fmt.Sprintf("%s would refuse %s at %s: %s (requests: %d, the last at %s)",
+				member, cmp.Or(c.Name, "a client"), c.Address, c.Why, c.Requests, c.Last.Local().Format(time.TimeOnly))))
+		}
+	}
+	parts := []string{fmt.Sprintf("tokens: required by %d of %d members", len(modes["require"]), len(s.Members))}
+	for _, mode := range [...]string{"observe", "off"} {
+		if names := modes[mode]; len(names) > 0 {
+			parts = append(parts, p.warn.Sprintf("auth is %s on %s, which protects nothing", mode, strings.Join(names, ", ")))
+		}
+	}
+	if more := len(observed) - maxFindings; more > 0 {
+		observed = append(observed[:maxFindings], fmt.Sprintf("and %d more, see --json", more))
+	} else if len(observed) == 0 && len(modes["observe"]) > 0 {
+		observed = []string{"no client was observed in the last hour that require would refuse"}
+	}
+	return strings.Join(append([]string{strings.Join(parts, "; ")}, observed...), "\n  ") + "\n"
+}
