@@ -26,6 +26,8 @@ type Cluster struct {
 	Repair      Repair   `json:"repair"`
 	Verdict     *Verdict `json:"verdict"` // nil: the node is of an older version
 
+	Versions *Versions `json:"versions"` // nil: the node is of an older version, or has no ring
+
 	// Raw is the whole answer, with what this type does not have.
 	Raw json.RawMessage `json:"-"`
 }

@@ -34,7 +34,7 @@ func New(cfg Config) (*API, error) {
 		return nil, err
 	}
 	cfg = cfg.WithDefaults()
-	a := &API{cfg: cfg, metrics: newMetrics(cfg.Node), lists: make(chan struct{}, maxLists), compressors: newCompressors()}
+	a := &API{cfg: cfg, metrics: newMetrics(cfg.Node, cfg.Version), lists: make(chan struct{}, maxLists), compressors: newCompressors()}
 	a.bodies.most, a.answers.most = maxBodies, maxAnswers
 	a.exposition = a.metrics.handler()
 	a.exchanges.New = func() any { return &exchange{api: a, match: mux.RouteMatch{Vars: map[string]string{}}} }

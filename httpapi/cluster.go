@@ -52,6 +52,9 @@ type clusterView struct {
 	Repair      repairView   `json:"repair"`
 	Reaping     reap.Status  `json:"reaping,omitzero"` // of this node
 
+	Versions *verdict.Versions `json:"versions,omitempty"`
+	Risks    []verdict.Finding `json:"risks,omitzero"`
+
 	Verdict verdict.Verdict `json:"verdict"`
 }
 
@@ -66,6 +69,7 @@ func (a *API) getCluster(x *exchange, r *http.Request) *failure {
 	if a.cfg.Reaper != nil {
 		v.Reaping = a.cfg.Reaper.Status()
 	}
+	v.Versions, v.Risks = v.Verdict.Versions, v.Verdict.Risks
 	if present == nil {
 		x.json(http.StatusOK, v)
 		return nil

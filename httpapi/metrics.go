@@ -42,7 +42,7 @@ type metrics struct {
 	rejected [reasons]prometheus.Counter
 }
 
-func newMetrics(node Node) *metrics {
+func newMetrics(node Node, version string) *metrics {
 	m := &metrics{
 		registry: prometheus.NewRegistry(),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -62,7 +62,10 @@ func newMetrics(node Node) *metrics {
 	for r := badPath; r < reasons; r++ {
 		m.rejected[r] = rejected.WithLabelValues(reasonNames[r])
 	}
-	m.registry.MustRegister(m.requests, seconds, m.siblings, rejected, nodeCollector{node},
+	build := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "cartwheel_build_info", Help: "Always 1; the label has the program's version.", ConstLabels: prometheus.Labels{"version": version}})
+	build.Set(1)
+	m.registry.MustRegister(build, m.requests, seconds, m.siblings, rejected, nodeCollector{node},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }

@@ -1141,6 +1141,8 @@ components:
         members: {type: array, items: {$ref: "#/components/schemas/Member"}}
         repair: {$ref: "#/components/schemas/Repair"}
         reaping: {$ref: "#/components/schemas/Reaping"}
+        versions: {$ref: "#/components/schemas/Versions"}
+        risks: {type: array, description: The biggest first., items: {$ref: "#/components/schemas/Risk"}}
         verdict: {$ref: "#/components/schemas/Verdict"}
     Tombstones:
       type: object
@@ -1153,6 +1155,42 @@ components:
         complete: {type: boolean, description: All members have answered and counted.}
         waits: {type: array, items: {type: string}, description: Why records are not reaped yet.}
         members: {type: array, items: {$ref: "#/components/schemas/Reaping"}}
+    Risk:
+      type: object
+      description: What works today, and will cost data or requests on a bad day.
+      required: [state, kind, what, do]
+      additionalProperties: false
+      properties:
+        state: {type: string, enum: [trouble, warning]}
+        kind: {type: string}
+        what: {type: string}
+        do: {type: string}
+    Versions:
+      type: object
+      required: [text, mixed, members, downgrade]
+      additionalProperties: false
+      properties:
+        text: {type: string}
+        mixed: {type: boolean}
+        members:
+          type: object
+          description: By name, without those that do not answer.
+          additionalProperties:
+            type: object
+            required: [version]
+            properties:
+              version: {type: string, description: '"older" if the member is too old to tell.'}
+              formats:
+                type: object
+                description: The newest that it knows.
+                properties: {protocol: {type: integer}, disk: {type: integer}, ring: {type: integer}}
+        downgrade:
+          type: object
+          required: [to, state, reasons]
+          properties:
+            to: {type: string}
+            state: {type: string, enum: [open, limited, closed]}
+            reasons: {type: array, items: {type: string}}
     Reaping:
       type: object
       description: The records of one node that end. A member that has not answered has only its name.

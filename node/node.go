@@ -84,6 +84,7 @@ type Node struct {
 	watched     watched
 	reports     reports
 	links       links
+	checked     atomic.Pointer[checkup]
 	disagreeing string // names of members with another --default-allow-mult; the gossip's goroutine's own
 
 	entering cluster.UnderWay // objects of peers on their way into the store's queue, by the ring that admitted them

@@ -98,6 +98,8 @@ func (s *status) Samples() []httpapi.Sample {
 		counter("storage_corrupt_records_total", "Times that a corrupt record was met.", float64(st.Corrupt)),
 		counter("storage_dot_conflicts_total", "Merges that met two values under one dot.", float64(st.Conflicts)),
 		counter("storage_batches_total", "Groups of writes that became durable together.", float64(st.Batches)),
+		counter("storage_commits_total", "Commits to the database; with durability fsync each one syncs.", float64(st.Transactions)),
+		counter("storage_commit_seconds_total", "Time that these commits took.", st.CommitTime.Seconds()),
 		counter("storage_writes_total", "Puts and merges that reached the store.", float64(st.Puts+st.Merges)),
 		gauge("hints_pending", "Writes kept here for owners that were away.", float64(st.HintCount)),
 		gauge("hints_bytes", "Space that they take.", float64(st.HintBytes)),

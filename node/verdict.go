@@ -38,6 +38,7 @@ type reports struct {
 type answered struct {
 	report *verdict.Report // nil without an answer, and from a member of an older version
 	silent bool
+	older  bool          // it does not know the question
 	ahead  time.Duration // of its clock, see [verdict.Member]
 }
 
@@ -50,9 +51,9 @@ func (s *status) Verdict(ctx context.Context) verdict.Verdict {
 	}
 	r := s.Ring()
 	if r == nil {
-		return verdict.Judge(c)
+		return verdict.Examine(c)
 	}
-	c.Changing = !st.Settled
+	c.Changing, c.N, c.Uses = !st.Settled, r.N(), n.uses(r)
 	if changer := n.changer.Load(); changer != nil {
 		c.Paused = changer.Status().Pace.Paused
 	}
@@ -63,6 +64,7 @@ func (s *status) Verdict(ctx context.Context) verdict.Verdict {
 		v.Joining, v.Leaving = m.Status == ring.StatusJoining, m.Status == ring.StatusLeaving || m.Status == ring.StatusLeft
 		is := st.Members[m.UUID]
 		v.Alive, v.Silent, v.StorageDown, v.AllowMult = is.Alive, is.Silent, is.StorageDown, is.AllowMult
+		v.Zone, v.Host, v.Older = m.Zone, hostOf(cmp.Or(is.Peer, m.Peer)), said[m.UUID].older
 		if m.UUID == st.UUID {
 			own := n.report(n.view.Load())
 			v.Alive, v.Report = true, &own
@@ -75,7 +77,7 @@ func (s *status) Verdict(ctx context.Context) verdict.Verdict {
 		}
 		c.Members = append(c.Members, v)
 	}
-	return verdict.Judge(c)
+	return verdict.Examine(c)
 }
 
 // ask returns the answers of the members that are alive, by uuid. own is how this node sees them.
@@ -112,7 +114,7 @@ func (a *reports) askOne(ctx context.Context, member string) answered {
 	payload, err := a.call(ctx, member, cluster.KindReport, nil)
 	heard := time.Now()
 	if err != nil { // a member of an older version answers that it does not know the question
-		return answered{silent: unanswered(err)}
+		return answered{silent: unanswered(err), older: strings.Contains(err.Error(), "unknown request kind")}
 	}
 	var r verdict.Report
 	if err := json.Unmarshal(payload, &r); err != nil {
@@ -164,6 +166,7 @@ func (n *Node) report(view *quorum.View) verdict.Report {
 		// The cause alone: the verdict says what follows from it.
 		v.Fenced, _, _ = strings.Cut(strings.TrimPrefix(err.Error(), storage.ErrFenced.Error()+": "), "; writes are refused")
 	}
+	v.Build, v.Setup = n.build(), n.setup()
 	for _, h := range repair.Hints {
 		v.Hints[name(h.Owner)] = h.Count
 		if h.Error != "" {

@@ -27,6 +27,9 @@ const (
 	changingFormat = 2 // with stages, and with members whose owners change
 )
 
+// NewestFormat is the highest format of documents that this package reads.
+const NewestFormat = changingFormat
+
 // Status is a member's place in its life in the ring.
 type Status string
 

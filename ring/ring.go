@@ -60,6 +60,9 @@ func (r *Ring) Document() Document { return r.doc.canonical() }
 // Version returns the version of the document.
 func (r *Ring) Version() uint64 { return r.doc.Version }
 
+// Format returns the format of the document. A program that knows only lower ones refuses it.
+func (r *Ring) Format() int { return r.doc.format() }
+
 // Settled reports whether no change of the members is open, and none follows of itself: one that was given up goes soon.
 func (r *Ring) Settled() bool {
 	return r.doc.Stage == StageNone &&

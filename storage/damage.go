@@ -11,8 +11,8 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// mended reports whether this program was built with the mended source of Badger (internal/mend).
-func mended() bool {
+// Mended reports whether this program was built with the mended source of Badger (internal/mend).
+func Mended() bool {
 	_, ok := any((*badger.DB)(nil)).(interface{ Mended() })
 	return ok
 }
@@ -142,7 +142,7 @@ func (b badgerEvents) DamagedBlock(table uint64, block int, from, to []byte, why
 
 // warnOfFaults logs what this program lacks if it was built without the mended source of Badger.
 func warnOfFaults(log *slog.Logger) {
-	if !mended() {
+	if !Mended() {
 		log.Warn("this program was built without the corrections of its database: " +
 			"a disk that fails, or damages a block, can lose objects without a word; build it with make")
 	}

@@ -98,7 +98,7 @@ func (c stock) shrinks(s *Store, full int64) {
 }
 
 func TestSpaceComesBack(t *testing.T) {
-	if !mended() {
+	if !Mended() {
 		t.Skip("this Badger makes no compactions on request (internal/mend)")
 	}
 	for _, name := range []string{"level 0", "several levels", "chunks", "tombstones", "restart", "old reader", "no room"} {

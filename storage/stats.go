@@ -1,6 +1,9 @@
 package storage
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+	"time"
+)
 
 // Stats are counters since Open and the present state.
 type Stats struct {
@@ -14,8 +17,9 @@ type Stats struct {
 	Conflicts       int64 // merges that met two values under one dot
 	HintsRefused    int64 // puts and merges of hints that there was no room for
 
-	Batches      int64 // groups of operations that became durable together
-	Transactions int64 // syncs, in effect
+	Batches      int64         // groups of operations that became durable together
+	Transactions int64         // syncs, in effect
+	CommitTime   time.Duration // that they took
 
 	HintCount int64 // hints stored for all owners
 	HintBytes int64 // what they take, see Config.MaxHintBytes
@@ -36,6 +40,7 @@ type counters struct {
 	gets, puts, merges, drops                             atomic.Int64
 	replays, unchanged, refused, busy, corrupt, conflicts atomic.Int64
 	batches, transactions, hintsRefused, reclaims         atomic.Int64
+	commitTime                                            atomic.Int64 // nanoseconds
 }
 
 // Stats returns the counters; they are not one snapshot. It blocks only to ask the disk for its
@@ -47,8 +52,8 @@ func (s *Store) Stats() Stats {
 		Replays: s.stats.replays.Load(), UnchangedMerges: s.stats.unchanged.Load(), Refused: s.stats.refused.Load(),
 		Busy: s.stats.busy.Load(), Corrupt: s.stats.corrupt.Load(), Conflicts: s.stats.conflicts.Load(),
 		Batches: s.stats.batches.Load(), Transactions: s.stats.transactions.Load(),
-		HintsRefused: s.stats.hintsRefused.Load(),
-		TableBytes:   s.tables.Load(), FreeBytes: -1, FloorBytes: s.floor(), Fenced: s.Fenced() != nil,
+		HintsRefused: s.stats.hintsRefused.Load(), CommitTime: time.Duration(s.stats.commitTime.Load()),
+		TableBytes: s.tables.Load(), FreeBytes: -1, FloorBytes: s.floor(), Fenced: s.Fenced() != nil,
 	}
 	for _, h := range s.Hints() {
 		st.HintCount += h.Count

@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 	"hash/crc32"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 )
@@ -80,7 +81,7 @@ func (w *writer) commit() error {
 	}
 	// Counted before the commit: a commit that fails may have taken the space as well.
 	w.s.unmeasured.Add(size)
-	at := w.s.last + 1
+	at, began := w.s.last+1, time.Now()
 	if err := w.s.hooks.commit(txn, at); err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
@@ -89,6 +90,7 @@ func (w *writer) commit() error {
 	if err := w.s.wals.sync(); err != nil {
 		return err
 	}
+	w.s.stats.commitTime.Add(int64(time.Since(began)))
 	if w.s.wals.syncs != logs { // a new log: the memtable of the old one is on its way to level 0
 		w.s.checkLevel0()
 	}

@@ -89,6 +89,7 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 siblings, 5 quorum n
 		newPropsCmd(remote),
 		newTypeCmd(remote),
 		newStatusCmd(remote),
+		newDoctorCmd(remote),
 		newTopCmd(remote),
 		newClusterCmd(remote),
 		newExplainCmd(remote),

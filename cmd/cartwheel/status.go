@@ -91,8 +91,10 @@ func (o statusOutput) print(w io.Writer, p palette, s clusterStatus) error {
 }
 
 // exit returns the error that ends "status --check".
-func (s clusterStatus) exit() error {
-	switch verdict.State(s.Verdict.State) {
+func (s clusterStatus) exit() error { return exitOf(verdict.State(s.Verdict.State)) }
+
+func exitOf(state verdict.State) error {
+	switch state {
 	case verdict.Well:
 		return nil
 	case verdict.Mending:

@@ -4,14 +4,10 @@ import (
 	"fmt"
 	"runtime"
 
-	"github.com/spf13/cobra"
-)
+	"cartwheel/internal/verdict"
+	"cartwheel/node"
 
-// The formats that this build writes. Each changes only together with the package that owns
-// it: the protocol between nodes, and the data directory.
-const (
-	protocolVersion = 1
-	diskFormat      = 1
+	"github.com/spf13/cobra"
 )
 
 func newVersionCmd() *cobra.Command {
@@ -21,15 +17,16 @@ func newVersionCmd() *cobra.Command {
 		Short: "Print the version of this program and of its formats",
 		Args:  arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			out := cmd.OutOrStdout()
+			out, formats := cmd.OutOrStdout(), node.Formats()
 			if asJSON {
 				return printJSON(out, map[string]any{
 					"version": version, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH,
-					"protocol": protocolVersion, "disk_format": diskFormat,
+					"protocol": formats.Protocol, "disk_format": formats.Disk, "ring_format": formats.Ring, "downgrade_to": verdict.FirstVersion,
 				})
 			}
-			_, err := fmt.Fprintf(out, "cartwheel %s\ngo: %s %s/%s\nprotocol between nodes: %d\ndisk format: %d\n",
-				version, runtime.Version(), runtime.GOOS, runtime.GOARCH, protocolVersion, diskFormat)
+			_, err := fmt.Fprintf(out, "cartwheel %s\ngo: %s %s/%s\nprotocol between nodes: %d\ndisk format: %d\nring format: up to %d\n"+
+				"downgrade: as far as %s while the ring has format 1; \"cartwheel status\" says what holds for a cluster\n",
+				version, runtime.Version(), runtime.GOOS, runtime.GOARCH, formats.Protocol, formats.Disk, formats.Ring, verdict.FirstVersion)
 			return err
 		},
 	}

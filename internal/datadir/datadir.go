@@ -16,9 +16,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// format is the version of the directory's layout that this program writes. It cannot read a higher
+// Format is the version of the directory's layout that this program writes. It cannot read a higher
 // one.
-const format = 1
+const Format = 1
 
 const (
 	identityFile = "cartwheel.json"
@@ -174,7 +174,7 @@ func (d *Dir) initialize() error {
 	if err != nil {
 		return fmt.Errorf("make identity of data directory %s: %w", d.path, err)
 	}
-	data, err := json.Marshal(identity{Format: format, Node: node.String()})
+	data, err := json.Marshal(identity{Format: Format, Node: node.String()})
 	if err != nil {
 		return fmt.Errorf("make identity of data directory %s: %w", d.path, err)
 	}
@@ -188,9 +188,9 @@ func (d *Dir) useIdentity(data []byte, sound bool) error {
 	if err := json.Unmarshal(data, &id); err != nil || id.Format < 1 {
 		return fmt.Errorf("data directory %s: %s is damaged; restore it from a backup", d.path, identityFile)
 	}
-	if id.Format > format {
+	if id.Format > Format {
 		return fmt.Errorf("data directory %s has format %d, written by a newer Cartwheel; "+
-			"this program knows formats up to %d", d.path, id.Format, format)
+			"this program knows formats up to %d", d.path, id.Format, Format)
 	}
 	node, err := uuid.Parse(id.Node)
 	if err != nil || !sound {

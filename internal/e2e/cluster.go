@@ -28,6 +28,12 @@ type Node struct {
 // flags are added to those of each node.
 func (l *Lab) Cluster(tb testing.TB, n int, flags ...string) []*Node {
 	tb.Helper()
+	return l.clusterOf(tb, l, n, flags...)
+}
+
+// clusterOf is Cluster with the program of another lab.
+func (l *Lab) clusterOf(tb testing.TB, program *Lab, n int, flags ...string) []*Node {
+	tb.Helper()
 	dir := tb.TempDir()
 	nodes := make([]*Node, n)
 	for i := range nodes {
@@ -37,6 +43,7 @@ func (l *Lab) Cluster(tb testing.TB, n int, flags ...string) []*Node {
 		}
 		name := "n" + strconv.Itoa(i+1)
 		nodes[i] = l.Node(tb, name, filepath.Join(dir, name), args...)
+		nodes[i].lab = program
 		nodes[i].Start(tb)
 	}
 	for _, node := range nodes {

@@ -51,6 +51,11 @@ var proxies = map[string]proxy{
 // start runs the proxy before a node, with the documented configuration after some change, and returns its address.
 func (p proxy) start(t *testing.T, n *Node, change func(string) string) string {
 	t.Helper()
+	return p.startBefore(t, [3]*Node{n, n, n}, change)
+}
+
+func (p proxy) startBefore(t *testing.T, nodes [3]*Node, change func(string) string) string {
+	t.Helper()
 	path, err := exec.LookPath(p.program)
 	if err != nil {
 		t.Skipf("%s is not installed", p.program)
@@ -60,7 +65,12 @@ func (p proxy) start(t *testing.T, n *Node, change func(string) string) string {
 	addr := Addr(lab.Port(t, 0))
 	config = change(config)
 	config, listens := replaceAll(config, regexp.MustCompile(regexp.QuoteMeta(p.listen)+`:?80\b`), p.listen+addr)
-	config, servers := replaceAll(config, regexp.MustCompile(`10\.0\.0\.[123]:8098`), n.HTTP)
+	servers := 0
+	for i, n := range nodes {
+		documented := fmt.Sprintf("10.0.0.%d:8098", i+1)
+		servers += strings.Count(config, documented)
+		config = strings.ReplaceAll(config, documented, n.HTTP)
+	}
 	if !found || !closed || listens != 1 || servers != 3 {
 		t.Fatalf("%s has no configuration of %s for three nodes and port 80:\n%s", operationsDocument, p.program, config)
 	}

@@ -54,6 +54,16 @@ func (c Change) TTLEver(s *Set) (delta []byte) {
 	return encodeDocument([][]byte{encodeBucket(c.key, ever)})
 }
 
+// HasTTL reports whether a ttl is in force for any bucket or type.
+func (s *Set) HasTTL() bool {
+	for _, e := range s.buckets {
+		if e.parsed.TTL > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // maxTTL keeps sums of times far from an overflow.
 const maxTTL = 100 * 365 * day
 

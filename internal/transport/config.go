@@ -97,7 +97,7 @@ func (c Config) WithDefaults() Config {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	if c.Versions == (VersionRange{}) {
-		c.Versions = VersionRange{Min: 1, Max: 1}
+		c.Versions = VersionRange{Min: 1, Max: Protocol}
 	}
 	c.MaxFrameBytes = cmp.Or(c.MaxFrameBytes, 256<<10)
 	c.MaxMessageBytes = cmp.Or(c.MaxMessageBytes, 128<<20)
@@ -143,3 +143,6 @@ func (c Config) Validate() error {
 	check(c.IdleTimeout > 0, "idle timeout %v", c.IdleTimeout)
 	return errors.Join(errs...)
 }
+
+// Protocol is the newest version of the protocol that this program speaks.
+const Protocol = 1

@@ -19,6 +19,10 @@ type Verdict struct {
 	Findings []Finding `json:"findings"` // the worst first; never nil
 
 	Auth map[string]Auth `json:"auth,omitempty"` // see [AuthOf]
+
+	// [Examine] adds these. /cluster shows them beside the verdict.
+	Risks    []Finding `json:"-"`
+	Versions *Versions `json:"-"` // nil without a ring
 }
 
 // Finding is one thing that is not as it should be.
@@ -58,12 +62,16 @@ type Cluster struct {
 	NotReady string // why it does not serve; empty: it does
 	Changing bool   // a change of the ring is under way
 	Paused   bool   // an operator lets members copy nothing, so that nothing is repaired
+	N        int    // copies of a key, unless its bucket says otherwise
+	Uses     Uses
 	Members  []Member
 }
 
 // Member is what the judging node sees of a member.
 type Member struct {
 	Name        string
+	Zone, Host  string
+	Older       bool // its version knows no reports
 	Dead        bool // it was given up: nobody waits for it
 	Joining     bool
 	Leaving     bool
@@ -79,7 +87,9 @@ type Member struct {
 
 // Report is what a member says of itself. Members have their names.
 type Report struct {
-	Clock       time.Time         `json:"clock,omitzero"`        // as it answers
+	Clock       time.Time         `json:"clock,omitzero"`  // as it answers
+	Build       *Build            `json:"build,omitempty"` // nil from older versions
+	Setup       Setup             `json:"setup,omitzero"`
 	Fenced      string            `json:"fenced,omitempty"`      // why its store takes no writes
 	FreeBytes   int64             `json:"free_bytes"`            // of its disk; negative: not known
 	FloorBytes  int64             `json:"floor_bytes"`           // with less it takes no writes

@@ -1,0 +1,105 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+
+	"cartwheel/client"
+	"cartwheel/internal/verdict"
+
+	"github.com/spf13/cobra"
+)
+
+func newDoctorCmd(remote *remote) *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "doctor",
+		Short: "Name the biggest risks of the cluster, and what to do about each",
+		Long: `doctor says what is wrong now, as "status" does, and what will cost data or requests on a bad day: open doors,
+too few machines, writes that are not synced, slow disks. The three biggest risks come first. It changes nothing.
+
+The exit code is 1 for trouble or if no node answers, 6 if the cluster is mending, and else 0. A "warning" is about
+something that you may have chosen, and does not count.`,
+		Example: `  cartwheel doctor
+  cartwheel doctor --json`,
+		Args: arguments(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return remote.with(func(c *client.Client) error {
+				view, err := c.Cluster(cmd.Context())
+				if err != nil {
+					return err
+				}
+				d, err := diagnose(view)
+				if err != nil {
+					return err
+				}
+				if out := cmd.OutOrStdout(); asJSON {
+					err = printJSON(out, d)
+				} else {
+					_, err = io.WriteString(out, d.render(newPalette(out)))
+				}
+				if err != nil {
+					return err
+				}
+				return exitOf(d.State)
+			})
+		},
+	}
+	addJSONFlag(cmd, &asJSON)
+	return cmd
+}
+
+// diagnosis is what "doctor" prints.
+type diagnosis struct {
+	State verdict.State     `json:"state"` // decides the exit code
+	Risks []verdict.Finding `json:"risks"` // the biggest first
+}
+
+func diagnose(view *client.Cluster) (diagnosis, error) {
+	var said struct {
+		Verdict verdict.Verdict
+		Risks   []verdict.Finding
+	}
+	if err := json.Unmarshal(view.Raw, &said); err != nil {
+		return diagnosis{}, fmt.Errorf("read the node's answer: %w", err)
+	}
+	if said.Risks == nil {
+		return diagnosis{}, fmt.Errorf("%s is of an older version, which names no risks; name another node with --endpoint", printable(view.Node))
+	}
+	d := diagnosis{said.Verdict.State, verdict.Ranked(said.Verdict.Findings, said.Risks)}
+	if len(d.Risks) > 0 && d.Risks[0].State == verdict.Trouble {
+		d.State = verdict.Trouble
+	}
+	return d, nil
+}
+
+// biggestRisks is how many risks stand out.
+const biggestRisks = 3
+
+func (d diagnosis) render(p palette) string {
+	if len(d.Risks) == 0 {
+		return p.good.Sprint("no risk found") + "\n"
+	}
+	var b strings.Builder
+	for i, r := range d.Risks {
+		paint := p.warn
+		if r.State == verdict.Trouble {
+			paint = p.bad
+		}
+		state := paint.Sprint(printable(string(r.State)))
+		if i == biggestRisks {
+			b.WriteString("\nbesides:\n")
+		}
+		switch {
+		case i < biggestRisks:
+			fmt.Fprintf(&b, "%d. %s: %s\n   to do: %s\n", i+1, state, printable(r.What), printable(r.Do))
+		case i < biggestRisks+maxFindings:
+			fmt.Fprintf(&b, "%s: %s\n", state, printable(r.String()))
+		default:
+			return b.String() + fmt.Sprintf("and %d more, see --json\n", len(d.Risks)-i)
+		}
+	}
+	return b.String()
+}

@@ -1,0 +1,187 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"cartwheel/client"
+)
+
+const firstVersion = "eaa17db"
+
+// buildFirst builds the first version from the history of the repository, as it was released.
+var buildFirst = sync.OnceValues(func() (*Lab, error) {
+	first := &Lab{Root: filepath.Join(lab.dir, firstVersion), Binary: lab.Binary + "-" + firstVersion, HTTP: lab.HTTP, dir: lab.dir}
+	archive := first.Root + ".tar"
+	for _, args := range [][]string{
+		{"git", "-C", lab.Root, "archive", "--prefix", firstVersion + "/", "-o", archive, firstVersion},
+		{"tar", "-xf", archive, "-C", lab.dir},
+	} {
+		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
+			return nil, fmt.Errorf("%v: %w\n%s", args, err, out)
+		}
+	}
+	return first, first.build("-overlay=", "-modfile=") // without the corrections that GOFLAGS names
+})
+
+// firstLab returns a lab that starts the first version.
+func firstLab(t *testing.T) *Lab {
+	t.Helper()
+	if !Long() {
+		t.Skip("building " + firstVersion + " takes a minute: make test-long does")
+	}
+	needTools(t, "git", "tar")
+	if err := exec.Command("git", "-C", lab.Root, "cat-file", "-e", firstVersion).Run(); err != nil {
+		t.Skipf("this copy of the repository lacks the commit %s: %v", firstVersion, err)
+	}
+	first, err := buildFirst()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return first
+}
+
+// restartAs stops a node in order, and starts it with the program of a lab.
+func (n *Node) restartAs(t *testing.T, l *Lab, flags ...string) {
+	t.Helper()
+	if code := n.Stop(t, syscall.SIGTERM); code != 0 {
+		t.Fatalf("%s ended with %d", n.Name, code)
+	}
+	n.lab = l
+	n.Start(t, flags...)
+}
+
+// tells waits until a command that asks the node ends with 0, and has printed the text.
+func (n *Node) tells(t *testing.T, text string, args ...string) {
+	t.Helper()
+	Until(t, soon, fmt.Sprintf("%v at %s", args, n.Name), func() error {
+		cmd := exec.CommandContext(t.Context(), lab.Binary, append(args, "--endpoint", "http://"+n.HTTP)...)
+		cmd.Env = lab.environment()
+		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), text) {
+			return errors.Join(err, fmt.Errorf("want %q in:\n%s", text, out))
+		}
+		return nil
+	})
+}
+
+// TestRollingUpgrade takes three nodes from the first version to this one and back, as the manual says, while clients write.
+func TestRollingUpgrade(t *testing.T) {
+	t.Parallel()
+	first := firstLab(t)
+	nodes := lab.clusterOf(t, first, 3)
+	endpoints := client.Config{Endpoints: []string{nodes[0].HTTP, nodes[1].HTTP, nodes[2].HTTP}, Cooldown: 100 * time.Millisecond}
+	w := startCounting(t, endpoints)
+	for i, says := range []string{
+		"versions differ: e2e on n1; older on n2, n3\n", "versions differ: e2e on n1, n2; older on n3\n",
+		"version: e2e on n1, n2, n3\ndowngrade to eaa17db: open\n",
+	} {
+		w.await(t)
+		nodes[i].restartAs(t, lab)
+		nodes[i].tells(t, "all is well", "status", "--check")
+		nodes[0].tells(t, says, "status")
+	}
+	w.await(t)
+	w.mayReread.Store(true)
+	for i, n := range nodes {
+		n.restartAs(t, first)
+		n.AwaitReady(t)
+		for _, other := range nodes {
+			other.AwaitAlive(t, len(nodes))
+		}
+		if i < 2 {
+			nodes[2].tells(t, "all is well", "status", "--check")
+		}
+		w.await(t)
+		w.mayReread.Store(false) // from now on all members give contexts of the first form
+	}
+	t.Attr("upgrade_and_back", w.finish(t))
+}
+
+// TestRollingRestartBehindProxy restarts each node behind HAProxy. Neither the proxy nor the client tries anything twice.
+func TestRollingRestartBehindProxy(t *testing.T) {
+	t.Parallel()
+	if !Long() {
+		t.Skip("three nodes drain for 5 s each: make test-long waits for them")
+	}
+	nodes := lab.Cluster(t, 3)
+	addr := proxies["haproxy"].startBefore(t, [3]*Node(nodes), strings.NewReplacer("option redispatch", "retries 0").Replace)
+	w := startCounting(t, client.Config{Endpoints: []string{addr}, Retries: -1})
+	for _, n := range nodes {
+		w.await(t)
+		n.restartAs(t, lab)
+		n.tells(t, "all is well", "status", "--check")
+		Until(t, soon, "the proxy uses "+n.Name+" again", func() error {
+			if n.Metric(t, `cartwheel_request_seconds_count{op="put"}`) == 0 {
+				return errors.New("it has had no write")
+			}
+			return nil
+		})
+	}
+	t.Attr("restart_behind_proxy", w.finish(t))
+}
+
+// TestDowngradeLimited shows with the first version that what "status" says of expiry and reaping is so.
+func TestDowngradeLimited(t *testing.T) {
+	t.Parallel()
+	first := firstLab(t)
+	n := lab.Cluster(t, 1)[0]
+	n.restartAs(t, lab, "--reap-after", "1s")
+	n.tells(t, "downgrade to eaa17db: open\n", "status")
+	n.tells(t, "", "put", "b", "deleted", "v")
+	n.tells(t, "", "delete", "b", "deleted")
+	n.tells(t, "limited\n  tombstones were reaped", "status")
+	n.restartAs(t, lab)
+	n.tells(t, "", "put", "b", "ended", "too late", "--ttl", "1ms")
+	n.tells(t, "limited\n  values expire", "status")
+	n.tells(t, "", "props", "sessions", "ttl=1ms")
+	is := func(key string, want int) {
+		t.Helper()
+		if a := through(t, "GET", n.HTTP, "/buckets/b/keys/"+key, "", "Host", n.HTTP); a.status != want {
+			t.Errorf("%s: %d, want %d", key, a.status, want)
+		}
+	}
+	is("ended", http.StatusNotFound)
+
+	n.restartAs(t, first)
+	n.AwaitReady(t)
+	is("ended", http.StatusOK)
+	is("deleted", http.StatusNotFound)
+	n.tells(t, "", "put", "sessions", "k", "for ever")
+
+	n.restartAs(t, lab)
+	n.tells(t, "for ever", "get", "sessions", "k")
+	is("ended", http.StatusNotFound)
+}
+
+// TestDowngradeClosed shows that the first version takes a ring after a join, and refuses it after a replacement.
+func TestDowngradeClosed(t *testing.T) {
+	t.Parallel()
+	first := firstLab(t)
+	n := lab.Cluster(t, 2)[0]
+	n.tells(t, "", "put", "b", "k", "kept")
+	joined := lab.Node(t, "n3", t.TempDir(), "--join", n.Peer)
+	joined.Start(t)
+	n.tells(t, "on n1, n2, n3\ndowngrade to eaa17db: open\n", "status")
+	n.restartAs(t, first)
+	n.tells(t, "kept", "get", "b", "k", "--r", "3")
+	n.restartAs(t, lab)
+
+	joined.Kill()
+	lab.Node(t, "n4", t.TempDir(), "--join", n.Peer, "--replace", "n3").Start(t)
+	n.tells(t, "closed\n  the ring has format 2", "status")
+	n.restartAs(t, first)
+	if code, err := n.Wait(t, soon), n.Stderr.Has("format 2, this program knows format 1"); code != 1 || err != nil {
+		t.Errorf("the first version ended with %d: %v", code, err)
+	}
+	n.lab = lab // the attempt has done no harm
+	n.Start(t)
+	n.tells(t, "kept", "get", "b", "k", "--r", "3")
+}
