@@ -44,6 +44,9 @@ type Member struct {
 	HTTP       string  `json:"http"`       // host:port
 	Partitions int     `json:"partitions"` // of which it has a replica
 	Share      float64 `json:"share"`      // of all replicas, 0 to 1
+
+	Scheme string     `json:"scheme"` // of HTTP: "http" or "https"; empty from older nodes
+	TLS    *MemberTLS `json:"tls"`    // nil if it has no certificates or does not answer
 }
 
 // Repair is what a node knows of copies that are not where they belong. Members have their names.

@@ -32,6 +32,9 @@ type memberView struct {
 	Partitions int     `json:"partitions"`                   // replicas of partitions owned
 	Share      float64 `json:"share"`                        // of all replicas, 0 to 1
 	AllowMult  *bool   `json:"default_allow_mult,omitempty"` // left out if it is not known
+
+	Scheme string       `json:"scheme"` // of HTTP
+	TLS    *verdict.TLS `json:"tls,omitempty"`
 }
 
 // clusterView is the answer of /cluster.
@@ -89,6 +92,7 @@ func (a *API) getCluster(x *exchange, r *http.Request) *failure {
 		v.Members = append(v.Members, memberView{
 			Name: m.Name, UUID: m.UUID, Status: statusOf(m), Alive: now.Alive, Storage: storage, Calls: calls, Zone: m.Zone, Weight: m.Weight,
 			HTTP: cmp.Or(now.HTTP, m.HTTP), Peer: cmp.Or(now.Peer, m.Peer), Partitions: owned, Share: float64(owned) / all, AllowMult: now.AllowMult,
+			TLS: v.Verdict.TLS[m.Name], Scheme: schemeOf(v.Verdict.TLS[m.Name], v.Verdict.TLS[s.Name], r.TLS != nil),
 		})
 	}
 	x.json(http.StatusOK, v)

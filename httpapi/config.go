@@ -97,6 +97,8 @@ type Sample struct {
 	Help  string
 	Value float64
 	Gauge bool // goes up and down; else a counter
+
+	Labels map[string]string // may be nil; a node has the same ones from its start on
 }
 
 // Config is what an API needs. A zero field means its default.

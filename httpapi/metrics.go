@@ -113,7 +113,7 @@ func (c nodeCollector) Describe(ch chan<- *prometheus.Desc) {
 }
 
 func (s Sample) desc() *prometheus.Desc {
-	return prometheus.NewDesc("cartwheel_"+s.Name, s.Help, nil, nil)
+	return prometheus.NewDesc("cartwheel_"+s.Name, s.Help, nil, s.Labels)
 }
 
 // Collect reads the node once.

@@ -1228,7 +1228,7 @@ components:
             additionalProperties: false
             properties:
               state: {$ref: "#/components/schemas/State"}
-              kind: {type: string, enum: [not_ready, away, silent, link, fenced, disk, clock, defaults, tokens, audit, paused, unsure, behind, strays, comparing, changing]}
+              kind: {type: string, enum: [not_ready, away, silent, link, fenced, disk, certificate, settings, clock, defaults, tokens, audit, paused, unsure, behind, strays, comparing, changing]}
               member: {type: string, description: That it is about.}
               since: {type: string, format: date-time, description: As far as the node knows.}
               what: {type: string}
@@ -1314,6 +1314,24 @@ components:
         partitions: {type: integer, description: Replicas of partitions owned.}
         share: {type: number, minimum: 0, maximum: 1}
         default_allow_mult: {type: boolean, description: What it was started with; absent if it has not said.}
+        scheme: {type: string, enum: [http, https], description: "Of its HTTP address. Where it takes both, that of this request."}
+        tls:
+          type: object
+          description: Absent if it has no certificates or does not answer.
+          required: [mode, serial, expires, issuer, authority_expires, trusts]
+          additionalProperties: false
+          properties:
+            mode: {type: string, enum: [plain, prefer, require]}
+            serial: {type: string}
+            expires: {type: string, format: date-time}
+            issuer: {type: string}
+            authority_expires: {type: string, format: date-time}
+            trusts: {type: array, items: {type: string}, description: Names of its first 8 authorities.}
+            reload_error: {type: string, description: Why it does not use the files that are there now.}
+            plain_clients:
+              type: object
+              description: Under prefer, up to 16 hosts that came without TLS in the last 10 minutes, each with the last time.
+              additionalProperties: {type: string, format: date-time}
     Explanation:
       type: object
       required: [type, bucket, key, partition, ring_version, n_val, n, preference, owners, read, write]

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"cartwheel/internal/certs"
 )
@@ -17,6 +18,7 @@ func (n *Node) openCerts() (err error) {
 	if err != nil {
 		return fmt.Errorf("the certificates cannot be used: %w", err)
 	}
+	n.logCerts()
 	return nil
 }
 
@@ -32,11 +34,15 @@ func (n *Node) reloadCerts(cfg Config) error {
 	if switched := n.certs.SetMode(cfg.TLS); switched || renewed {
 		n.certsChanged()
 	}
+	n.warnOfExpiry(time.Now())
 	return err
 }
 
 // certsChanged is called after the certificate, the authorities or the mode have changed.
 func (n *Node) certsChanged() {
+	if n.certs.Mode() == certs.Require {
+		n.listener.EndPlain()
+	}
 	n.logCerts()
 }
 

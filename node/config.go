@@ -167,11 +167,22 @@ func (c Config) checkListen(flag, addr string) error {
 		return fmt.Errorf("%s %q: use HOST:PORT", flag, addr)
 	}
 	ip := net.ParseIP(host)
-	if c.Insecure || host == "localhost" || ip != nil && ip.IsLoopback() {
+	if c.Insecure || c.Protected() || host == "localhost" || ip != nil && ip.IsLoopback() {
 		return nil
 	}
-	return fmt.Errorf("%s %q is not a loopback address and nothing authenticates clients and peers: listen on 127.0.0.1, or give --insecure if the network is trusted", flag, addr)
+	lack, remedy := "nothing authenticates clients and peers", `use --certs (see "cartwheel certs init --help")`
+	switch {
+	case c.TLS == certs.Require && c.Tokens == "":
+		lack, remedy = "there are no tokens", "put tokens.yaml beside the certificates"
+	case c.Certs != "" || c.Tokens != "":
+		lack, remedy = fmt.Sprintf("tls %s with auth %s lets strangers in", c.TLS, c.access().Mode), "set both to require"
+	}
+	return fmt.Errorf("%s %q is not a loopback address and %s: "+
+		"listen on 127.0.0.1, %s, or give --insecure if the network is trusted", flag, addr, lack, remedy)
 }
+
+// Protected reports whether c, whose defaults are filled in, keeps strangers out of both ports.
+func (c Config) Protected() bool { return c.TLS == certs.Require && c.Auth == access.Require }
 
 // stopWithin bounds each step of an orderly stop that waits for others.
 const stopWithin = 5 * time.Second

@@ -11,5 +11,8 @@ func (n *Node) guard() httpserver.Guard {
 	host, _, _ := net.SplitHostPort(n.listener.Addr().String())
 	own, _, _ := net.SplitHostPort(n.cfg.HTTP)
 	ip := net.ParseIP(host)
-	return httpserver.Guard{Loopback: ip != nil && ip.IsLoopback(), Names: []string{own, n.cfg.Advertise}, Allowed: n.cfg.AllowHost}
+	return httpserver.Guard{
+		Loopback: ip != nil && ip.IsLoopback(), Names: []string{own, n.cfg.Advertise}, Allowed: n.cfg.AllowHost,
+		Certified: n.certifiedFor,
+	}
 }

@@ -193,6 +193,7 @@ func (n *Node) openPorts() (err error) {
 		return fmt.Errorf("the HTTP address cannot be listened on: %w", err)
 	}
 	n.listener = httpserver.NewListener(ln, clientConns())
+	n.offerTLS()
 	n.self = cluster.Node{
 		UUID: n.dir.Node(), Name: n.cfg.Name, Zone: n.cfg.Zone, Weight: n.cfg.Weight,
 		HTTP: advertised(n.cfg.httpHost(), n.listener.Addr().String()),

@@ -13,10 +13,11 @@ const pollFiles = 10 * time.Second
 
 // reloads is what a node keeps between two reloads.
 type reloads struct {
-	mu       sync.Mutex // held during a reload; guards cfg
+	mu       sync.Mutex // held during a reload; guards cfg and warned
 	cfg      Config     // the last settings that were taken
 	settings failure
-	files    failure // of certificates
+	files    failure   // of certificates
+	warned   time.Time // of their expiry
 }
 
 // Reload applies those settings of cfg that can change while the node runs, and reads the files of certificates and tokens

@@ -66,6 +66,11 @@ func (s *status) Repair() httpapi.Repair { return (*Node)(s).Repair() }
 
 // Samples are the counters of the parts that /metrics has no other way to.
 func (s *status) Samples() []httpapi.Sample {
+	return slices.Concat(s.storeSamples(), (*Node)(s).tlsSamples())
+}
+
+// storeSamples are those of the road of a request, and of the repair.
+func (s *status) storeSamples() []httpapi.Sample {
 	q, st, tr := s.coord.Stats(), s.store.Stats(), s.transport.Stats()
 	ae, sent, got, now := s.repair.keeper.Stats(), s.repair.sender.Stats(), s.repair.receiver.Stats(), s.Repair()
 	handed, listed, pages := s.repair.handoff.Stats(), s.lists.Stats(), s.lists.pages.Stats()

@@ -167,6 +167,7 @@ func (n *Node) report(view *quorum.View) verdict.Report {
 		v.Fenced, _, _ = strings.Cut(strings.TrimPrefix(err.Error(), storage.ErrFenced.Error()+": "), "; writes are refused")
 	}
 	v.Build, v.Setup = n.build(), n.setup()
+	v.TLS, v.SettingsError = n.tlsReport(), n.reloads.settings.String()
 	for _, h := range repair.Hints {
 		v.Hints[name(h.Owner)] = h.Count
 		if h.Error != "" {

@@ -56,6 +56,7 @@ func (s clusterStatus) render(p palette) string {
 	fmt.Fprintf(&b, "ring version %d, %s; %d of %d members alive\n\n", s.RingVersion, paint.Sprint(settled), alive, len(s.Members))
 	b.WriteString(renderMembers(s.Members, p))
 	renderVersions(&b, s.Versions, p)
+	b.WriteString(renderTLS(s.Members, p))
 	renderRepair(&b, s.Repair, printable(s.Node), p)
 	if s.Fenced != "" && s.Verdict == nil {
 		fmt.Fprintf(&b, "\n%s\n", p.bad.Sprintf("%s takes no writes: %s", printable(s.Node), printable(s.Fenced)))

@@ -6,18 +6,22 @@ import (
 	"os/signal"
 	"sync"
 	"syscall"
+
+	"cartwheel/node"
 )
 
 // outliveTerminal lets a node go on when its terminal closes, when a service manager reloads it, and when the reader of its
-// log goes away. Without it the node would end at once, and not in order. The returned function undoes it.
-func outliveTerminal(log *slog.Logger) (end func()) {
+// log goes away. Without it the node would end at once, and not in order. Each SIGHUP calls reload. The returned
+// function undoes it.
+func outliveTerminal(log *slog.Logger, reload func()) (end func()) {
 	signal.Ignore(syscall.SIGPIPE) // the write fails, as to any other file
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	var listener sync.WaitGroup
 	listener.Go(func() {
 		for range hangups {
-			log.Info("SIGHUP: the node goes on as it is; settings are read at its start alone")
+			log.Info("SIGHUP: the node goes on, and reads certificates, tokens and the settings tls, auth and client-rate again")
+			reload()
 		}
 	})
 	return func() {
@@ -25,4 +29,15 @@ func outliveTerminal(log *slog.Logger) (end func()) {
 		close(hangups)
 		listener.Wait()
 	}
+}
+
+// reloadNode gives a node its settings anew. A file that is a pipe can be read only once, so the first settings stand then.
+func reloadNode(n *node.Node, cfg node.Config, file string, again func() (node.Config, error)) {
+	if info, err := os.Stat(file); err != nil || info.Mode().IsRegular() {
+		if cfg, err = again(); err != nil {
+			n.ReloadFailed(err)
+			return
+		}
+	}
+	_ = n.Reload(cfg) // the node logs it
 }

@@ -100,6 +100,7 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 siblings, 5 quorum n
 		newRingCmd(),
 		newServeCmd(),
 		newConfigCmd(),
+		newCertsCmd(),
 		newTokenCmd(),
 		newDevCmd(),
 		newChaosCmd(),

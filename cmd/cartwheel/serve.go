@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
@@ -28,6 +29,7 @@ any of them serve. A node that was a member before finds its cluster again by it
 	}
 	settings.AddFlags(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		again := settings.Again(cmd.Flags(), os.Environ())
 		cfg, err := settings.Read(cmd.Flags(), os.Environ(), cmd.ErrOrStderr())
 		if err != nil {
 			return usageError{err}
@@ -52,7 +54,12 @@ any of them serve. A node that was a member before finds its cluster again by it
 			defer switches.Close()
 			cfg.Network = switches.Network()
 		}
-		defer outliveTerminal(cfg.Logger)()
+		var running atomic.Pointer[node.Node]
+		defer outliveTerminal(cfg.Logger, func() {
+			if n := running.Load(); n != nil {
+				reloadNode(n, cfg, cmd.Flag("config").Value.String(), again)
+			}
+		})()
 		if cfg.AwaitAddresses(ctx) != nil {
 			return nil // told to stop meanwhile
 		}
@@ -60,10 +67,11 @@ any of them serve. A node that was a member before finds its cluster again by it
 		if err != nil {
 			return err
 		}
+		running.Store(n)
 		self := n.Self()
 		cfg.Logger.Info("node starts", "name", self.Name, "uuid", self.UUID, "http", self.HTTP, "peer", self.Peer,
 			"durability", cfg.Durability.String(), "version", version)
-		if cfg.Insecure {
+		if cfg.Insecure && !cfg.WithDefaults().Protected() {
 			cfg.Logger.Warn("--insecure: whoever reaches the ports can read and write everything")
 		}
 		return n.Run(ctx)

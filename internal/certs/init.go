@@ -41,7 +41,7 @@ var uuids = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 func Init(dir string, p Plan) (cluster string, err error) {
 	cluster = cmp.Or(strings.ToLower(strings.TrimSpace(p.Cluster)), newUUID())
 	if !uuids.MatchString(cluster) {
-		return "", fmt.Errorf("cluster %q: use the uuid that \"cartwheel status\" shows", p.Cluster)
+		return "", fmt.Errorf("cluster %q: use the uuid that \"cartwheel status --json\" shows as \"cluster\"", p.Cluster)
 	}
 	entries, err := p.entries(dir)
 	if err != nil {

@@ -25,6 +25,8 @@ type conn struct {
 	finish atomic.Bool // see Finish
 	gone   func()      // called once, when the connection is closed
 	until  time.Time   // if not zero, all reads end then, whatever their deadline; set before use
+	begun  atomic.Bool // the first byte has come
+	noTLS  func()      // if not nil, called when that begins a handshake; set before use
 }
 
 func newConn(nc net.Conn, gone func()) *conn {
@@ -34,14 +36,17 @@ func newConn(nc net.Conn, gone func()) *conn {
 }
 
 // Read is that of net.Conn.
-func (c *conn) Read(p []byte) (n int, err error) {
+func (c *conn) Read(p []byte) (int, error) { return c.watched(p, c.receive) }
+
+// watched calls read, but holds it back while it is a watch.
+func (c *conn) watched(p []byte, read func([]byte) (int, error)) (n int, err error) {
 	watched := false
 	if len(p) == 1 {
 		if watched, err = c.awaitWatch(); err != nil {
 			return 0, err
 		}
 	}
-	if n, err = c.receive(p); watched && err == io.EOF && c.finish.Load() {
+	if n, err = read(p); watched && err == io.EOF && c.finish.Load() {
 		return 0, c.keepWatch()
 	}
 	return n, err
@@ -55,6 +60,9 @@ func (c *conn) receive(p []byte) (n int, err error) {
 		if n, err = c.Conn.Read(p); err == nil || n > 0 || !c.outdated(&c.in, err) {
 			break
 		}
+	}
+	if n > 0 && c.noTLS != nil && !c.begun.Swap(true) && p[0] == handshakeByte {
+		c.noTLS()
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -126,14 +134,20 @@ const lateAnswer = "HTTP/1.1 408 Request Timeout\r\nConnection: close\r\nContent
 	"Content-Type: text/plain\r\n\r\nthe request did not come in time\n"
 
 // Close closes the connection and ends its watch. A client whose header did not come in time gets lateAnswer.
-func (c *conn) Close() error {
+func (c *conn) Close() error { return c.closeVia(c.Conn) }
+
+// closeVia is Close through what carries HTTP. With nil nothing is sent.
+func (c *conn) closeVia(via net.Conn) error {
 	first, tell := c.end()
+	if via == nil {
+		via, tell = c.Conn, false
+	}
 	if tell {
 		// Nothing was sent before, so the answer fits the socket's buffer.
-		_ = c.Conn.SetWriteDeadline(time.Now().Add(time.Second))
-		_, _ = c.Conn.Write([]byte(lateAnswer))
+		_ = via.SetWriteDeadline(time.Now().Add(time.Second))
+		_, _ = via.Write([]byte(lateAnswer))
 	}
-	err := c.Conn.Close()
+	err := via.Close()
 	if first {
 		c.gone() // only now its descriptor is free
 	}

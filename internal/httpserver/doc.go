@@ -1,6 +1,6 @@
 // Package httpserver lies between the network and an HTTP interface. It bounds how many connections there are and how
 // long each may take ([New], [Listener]). It also refuses requests that a foreign web page makes through somebody's
-// browser ([Guard]).
+// browser ([Guard]). One port takes connections with and without TLS (tls.go).
 //
 // # How connections save work
 //

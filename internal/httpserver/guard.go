@@ -22,6 +22,8 @@ type Guard struct {
 	Loopback bool     // the node listens on a loopback address
 	Names    []string // under which it is reached, beside localhost and all addresses
 	Allowed  []string // the same, said by the operator; and pages of these hosts may write
+
+	Certified func(host string) bool // reports the names of its present certificate; may be nil
 }
 
 // Check returns the status and the reason for refusing a request. The status is 0 if the request may pass.
@@ -56,7 +58,7 @@ func (g *Guard) answersTo(r *http.Request) bool {
 	switch {
 	case isAddress(host), host == "localhost", strings.HasSuffix(host, ".localhost"), hasName(g.Names, host), hasName(g.Allowed, host):
 		return true
-	case !r.ProtoAtLeast(1, 1):
+	case !r.ProtoAtLeast(1, 1), g.Certified != nil && g.Certified(host):
 		return true
 	}
 	// The public DNS has no such names: another name of this machine, a name that a proxy gives its servers,

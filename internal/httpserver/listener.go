@@ -2,6 +2,8 @@ package httpserver
 
 import (
 	"context"
+	"crypto/tls"
+	"errors"
 	"net"
 	"net/http"
 	"strconv"
@@ -18,8 +20,16 @@ import (
 // Its connections cost a server of net/http less than plain ones: see the package document.
 type Listener struct {
 	net.Listener
-	most          int64
-	open, refused atomic.Int64
+
+	// TLS returns the present configuration, nil for none, and whether plain requests are refused. HandshakeFailed hears of
+	// a failed handshake, at most once in tellEvery. Both may be nil, and are set before the first Accept.
+	TLS             func() (config *tls.Config, required bool)
+	HandshakeFailed func(client net.Addr, err error)
+
+	most                  int64
+	open, refused, failed atomic.Int64
+	told                  atomic.Int64 // when HandshakeFailed was called last, in Unix nanoseconds
+	plain                 plainConns
 }
 
 // NewListener returns a listener that takes its connections from l, and closes l when it is
@@ -34,6 +44,23 @@ func (l *Listener) Open() int64 { return l.open.Load() }
 // Refused returns how many connections were turned away since the start.
 func (l *Listener) Refused() int64 { return l.refused.Load() }
 
+// Failed returns how many TLS handshakes have failed since the start.
+func (l *Listener) Failed() int64 { return l.failed.Load() }
+
+// tellEvery keeps strangers from filling the log.
+const tellEvery = 10 * time.Second
+
+func (l *Listener) fail(c net.Conn, err error) {
+	if errors.Is(err, net.ErrClosed) {
+		return // the server stops
+	}
+	l.failed.Add(1)
+	last, now := l.told.Load(), time.Now().UnixNano()
+	if l.HandshakeFailed != nil && time.Duration(now-last).Abs() >= tellEvery && l.told.CompareAndSwap(last, now) {
+		l.HandshakeFailed(c.RemoteAddr(), err)
+	}
+}
+
 // Accept waits for the next connection that may stay.
 func (l *Listener) Accept() (net.Conn, error) {
 	for {
@@ -47,11 +74,15 @@ func (l *Listener) Accept() (net.Conn, error) {
 			if open > l.most && l.most > 0 {
 				c.until = time.Now().Add(spareTime)
 			}
+			if l.TLS != nil {
+				return &eitherConn{conn: c, listener: l}, nil
+			}
+			c.noTLS = func() { l.fail(c, errNoTLS) }
 			return c, nil
 		}
 		l.open.Add(-1)
 		l.refused.Add(1)
-		refuseConn(nc)
+		l.refuse(nc)
 	}
 }
 
@@ -65,8 +96,14 @@ const (
 // ownConn is the key under which a request's context has its connection.
 type ownConn struct{}
 
+// ownListener is the key of its listener, if that has TLS.
+type ownListener struct{}
+
 // connContext is that of http.Server.
 func connContext(ctx context.Context, nc net.Conn) context.Context {
+	if c, ok := nc.(*eitherConn); ok {
+		ctx, nc = context.WithValue(ctx, ownListener{}, c.listener), c.conn
+	}
 	if c, ok := nc.(*conn); ok {
 		return context.WithValue(ctx, ownConn{}, c)
 	}
@@ -94,11 +131,16 @@ const Crowded = "too many connections are open to this node; close idle ones, an
 var crowdedAnswer = []byte("HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: " + strconv.Itoa(len(Crowded)) +
 	"\r\nContent-Type: text/plain\r\nRetry-After: 1\r\n\r\n" + Crowded)
 
-// refuseConn answers that there are too many connections, and closes this one. It does not wait for the request. A client
+// refuse answers that there are too many connections, and closes this one. It does not wait for the request. A client
 // that has sent one by then may see only that the connection ends.
-func refuseConn(nc net.Conn) {
+func (l *Listener) refuse(nc net.Conn) {
+	defer nc.Close()
+	if l.TLS != nil {
+		if config, _ := l.TLS(); config != nil {
+			return // a client with TLS would take the answer for that of a plain port
+		}
+	}
 	// The answer fits the buffer of a new socket, so the write does not wait.
 	_ = nc.SetWriteDeadline(time.Now().Add(time.Second))
 	_, _ = nc.Write(crowdedAnswer)
-	_ = nc.Close()
 }

@@ -25,7 +25,7 @@ type Config struct {
 // longer than cfg says. The caller gives it a [Listener] and stops it.
 func New(handler http.Handler, cfg Config) *http.Server {
 	return &http.Server{
-		Handler:           handler,
+		Handler:           checkTLS(handler),
 		ReadHeaderTimeout: cmp.Or(cfg.HeaderTimeout, 10*time.Second),
 		ReadTimeout:       cmp.Or(cfg.ReadTimeout, time.Minute),
 		WriteTimeout:      cmp.Or(cfg.WriteTimeout, AnswerTime),

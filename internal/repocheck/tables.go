@@ -120,7 +120,7 @@ func workshopRules() []Rule {
 			Why: "whoever runs processes of nodes sees them from outside; what a node is made of is the business of its binary"},
 		{Package: "internal/settings", Imports: []string{"internal/certs", "internal/access", "internal/chaos", "internal/props", "node"},
 			Why: "what an operator may write is told by the configuration of a node, and by nothing that runs"},
-		{Package: "cmd/...", Imports: []string{"internal/access", "node", "client", "internal/backup", "internal/backup/job", "internal/bench", "internal/bench/report", "internal/bench/result", "internal/bench/workload", "internal/bulk", "internal/check", "internal/chaos", "internal/chaos/control", "internal/forecast", "internal/local", "internal/props", "internal/records", "ring", "internal/settings", "internal/verdict"},
+		{Package: "cmd/...", Imports: []string{"internal/access", "node", "client", "internal/backup", "internal/backup/job", "internal/bench", "internal/bench/report", "internal/bench/result", "internal/bench/workload", "internal/bulk", "internal/check", "internal/certs", "internal/chaos", "internal/chaos/control", "internal/forecast", "internal/local", "internal/props", "internal/records", "ring", "internal/settings", "internal/verdict"},
 			Why: "commands are flags and wiring; logic belongs to a package that can be tested without a process"},
 		{Package: "examples/...", Imports: []string{"client"},
 			Why: "examples are programs of users"},

@@ -38,7 +38,7 @@ func AddFlags(f *pflag.FlagSet) {
 	f.String("certs", "", "directory with ca.crt, node.crt and node.key, as \"cartwheel certs init\" makes it")
 	f.String("tls", "", "on both ports: plain, prefer (takes both, to change over) or require (default: require with --certs, else plain)")
 	f.String("peer-names", "", "host names of the nodes in certificates of your own authority, such as db-*.shop.example")
-	f.Bool("insecure", false, "listen on addresses other than loopback although nothing authenticates clients and peers")
+	f.Bool("insecure", false, "listen on addresses other than loopback although --tls and --auth are not both require")
 	f.String("tokens", "", "file of the tokens that let clients in (default: tokens.yaml in --certs, if it is there)")
 	f.String("auth", "", "off; observe: serve all, and name those without a token; or require (default: require with tokens, else off)")
 	f.String("audit-log", "", "file for what admins do and who is refused (default: the node's log, unless auth is off)")

@@ -42,7 +42,7 @@ func Judge(c Cluster) Verdict {
 	if len(j.findings) > 0 {
 		v.State, v.Text = j.findings[0].State, j.findings[0].String()
 	}
-	v.Auth = AuthOf(j.Members)
+	v.Auth, v.TLS = AuthOf(j.Members), j.tls()
 	return v
 }
 
@@ -59,7 +59,8 @@ func serving(members int) string {
 func rank(s State) int { return slices.Index([]State{Well, Mending, Trouble}, s) }
 
 func kindOrder(kind string) int {
-	return slices.Index([]string{NotReady, Away, Silent, Link, Fenced, Disk, Clock, Defaults, Tokens, Audit, Paused, Changing, Unsure, Behind, Strays,
+	return slices.Index([]string{NotReady, Away, Silent, Link, Fenced, Disk, Certificate, Settings,
+		Clock, Defaults, Tokens, Audit, Paused, Changing, Unsure, Behind, Strays,
 		Comparing}, kind)
 }
 
@@ -95,6 +96,7 @@ func (j *judge) member(m Member) {
 		return
 	}
 	r := cmp.Or(m.Report, &Report{FreeBytes: -1})
+	j.files(m.Name, r)
 	if m.StorageDown || r.Fenced != "" {
 		f.Kind, f.What = Fenced, m.Name+" takes no writes"+j.lasting(m)
 		if r.Fenced != "" {

@@ -18,6 +18,8 @@ type Verdict struct {
 	Text     string    `json:"text"`     // the worst finding in a sentence; that all is well if there is none
 	Findings []Finding `json:"findings"` // the worst first; never nil
 
+	TLS map[string]*TLS `json:"-"` // by member; it is shown with the members
+
 	Auth map[string]Auth `json:"auth,omitempty"` // see [AuthOf]
 
 	// [Examine] adds these. /cluster shows them beside the verdict.
@@ -87,9 +89,12 @@ type Member struct {
 
 // Report is what a member says of itself. Members have their names.
 type Report struct {
-	Clock       time.Time         `json:"clock,omitzero"`  // as it answers
-	Build       *Build            `json:"build,omitempty"` // nil from older versions
-	Setup       Setup             `json:"setup,omitzero"`
+	Clock         time.Time `json:"clock,omitzero"`  // as it answers
+	Build         *Build    `json:"build,omitempty"` // nil from older versions
+	Setup         Setup     `json:"setup,omitzero"`
+	TLS           *TLS      `json:"tls,omitempty"`            // nil without certificates
+	SettingsError string    `json:"settings_error,omitempty"` // why it has refused its new settings
+
 	Fenced      string            `json:"fenced,omitempty"`      // why its store takes no writes
 	FreeBytes   int64             `json:"free_bytes"`            // of its disk; negative: not known
 	FloorBytes  int64             `json:"floor_bytes"`           // with less it takes no writes

@@ -1,0 +1,73 @@
+package verdict
+
+import (
+	"fmt"
+	"time"
+)
+
+// Kinds of findings about what a member has read from its files.
+const (
+	Certificate = "certificate" // a member's certificate or authority ends soon, or its new files are refused
+	Settings    = "settings"    // a member has refused its new settings
+)
+
+// RenewWithin is how long before its end a certificate needs an operator.
+const RenewWithin = 30 * 24 * time.Hour
+
+// TLS is what a member with certificates says of them.
+type TLS struct {
+	Mode             string               `json:"mode"`
+	Serial           string               `json:"serial"`
+	Expires          time.Time            `json:"expires"`
+	Issuer           string               `json:"issuer"`
+	AuthorityExpires time.Time            `json:"authority_expires"`
+	Trusts           []string             `json:"trusts"`                  // names of its first authorities
+	ReloadError      string               `json:"reload_error,omitempty"`  // why it does not use the files that are there now
+	PlainClients     map[string]time.Time `json:"plain_clients,omitempty"` // when hosts last came without TLS
+}
+
+// Expiry returns the findings about a member's certificate and authority that have ended or end soon.
+func (t *TLS) Expiry(member string, now time.Time) (found []Finding) {
+	check := func(what string, end time.Time, do string) {
+		left := end.Sub(now)
+		if left > RenewWithin {
+			return
+		}
+		verb := "expires"
+		if left < 0 {
+			verb = "expired"
+		}
+		found = append(found, Finding{State: Trouble, Kind: Certificate, Member: member, Do: do,
+			What: fmt.Sprintf("the %s of %s %s on %s", what, member, verb, end.UTC().Format("2006-01-02 15:04 UTC"))})
+	}
+	check("certificate", t.Expires, `renew it, as by "cartwheel certs node `+member+` --renew", and copy it there`)
+	check("authority", t.AuthorityExpires, `change it: "cartwheel certs authority --help" says how`)
+	return found
+}
+
+// files judges what a member has made of its settings and certificates.
+func (j *judge) files(member string, r *Report) {
+	if r.SettingsError != "" {
+		j.add(Finding{State: Trouble, Kind: Settings, Member: member, Do: "correct them and send SIGHUP again",
+			What: member + " keeps its old settings: " + r.SettingsError})
+	}
+	if r.TLS == nil {
+		return
+	}
+	if r.TLS.ReloadError != "" {
+		j.add(Finding{State: Trouble, Kind: Certificate, Member: member, Do: "correct the files: it would not start with them",
+			What: member + " keeps its old certificates: " + r.TLS.ReloadError})
+	}
+	j.findings = append(j.findings, r.TLS.Expiry(member, j.Now)...)
+}
+
+// tls returns what the members say of their certificates, by name.
+func (c Cluster) tls() map[string]*TLS {
+	said := map[string]*TLS{}
+	for _, m := range c.Members {
+		if m.Report != nil && m.Report.TLS != nil {
+			said[m.Name] = m.Report.TLS
+		}
+	}
+	return said
+}
