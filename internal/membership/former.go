@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -34,7 +35,7 @@ const (
 	promiseFile = "forming.json"
 )
 
-// FormConfig says how the first ring comes about. All fields but Seeds, Moved, Replace, Staged, Logger and Every are
+// FormConfig says how the first ring comes about. All fields but Seeds, Moved, Replace, Staged, Cluster, Logger and Every are
 // required.
 type FormConfig struct {
 	Self   cluster.Node
@@ -47,7 +48,8 @@ type FormConfig struct {
 	Staged  bool                 // it joins when an operator says so
 	Disk    func() forecast.Disk // of this node; nil: not known
 
-	Partitions, N, Tokens int // of the first ring
+	Partitions, N, Tokens int    // of the first ring
+	Cluster               string // its uuid; "" draws one
 
 	Store Store
 	Call  cluster.CallAddr
@@ -126,7 +128,7 @@ func load[T any](s Store, name, what string, decode func([]byte) (T, error)) (*T
 
 // newRing returns the ring of a new cluster, without members.
 func (f *Former) newRing() ring.Document {
-	return ring.Document{Cluster: uuid.NewString(), Version: 1, Partitions: f.cfg.Partitions, N: f.cfg.N, Tokens: f.cfg.Tokens}
+	return ring.Document{Cluster: cmp.Or(f.cfg.Cluster, uuid.NewString()), Version: 1, Partitions: f.cfg.Partitions, N: f.cfg.N, Tokens: f.cfg.Tokens}
 }
 
 // Run returns the ring document, which is on disk by then. It blocks until the first ring is

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strings"
 	"time"
 )
 
@@ -53,19 +54,44 @@ func (t *Transport) serve(nc net.Conn) {
 		t.reject(nc, err)
 		return
 	}
+	t.route(nc, t.newSession(hostOf(nc.RemoteAddr())))
+}
+
+// route serves a connection as its first bytes say. Inside TLS these come once more.
+func (t *Transport) route(nc net.Conn, s *session) {
 	// Nothing is sent before these bytes have come: whoever connects by mistake gets no answer.
-	var magic [magicBytes]byte
-	if _, err := io.ReadFull(nc, magic[:]); err != nil {
+	first := make([]byte, magicBytes)
+	if _, err := io.ReadFull(nc, first); err != nil {
 		t.reject(nc, err)
 		return
 	}
-	switch string(magic[:]) {
-	case callMagic:
-		t.serveCalls(nc)
-	case gossipMagic:
+	switch magic := string(first); {
+	case magic == callMagic:
+		t.serveCalls(nc, s)
+	case s.refused():
+		t.reject(nc, s.refusal.Load())
+	case strings.HasPrefix(magic, tlsMagic) && !s.tls && t.cfg.Trust != nil:
+		t.serveTLS(nc, s, first)
+	case !s.tls && s.mode == Require:
+		t.reject(nc, s.report(plainRefusal()))
+	case magic == gossipMagic:
 		t.deliverStream(nc)
+	case magic == packetMagic && s.tls:
+		t.packets.receive(nc, s)
 	default:
-		t.reject(nc, malformed("connection that begins with %q", magic[:]))
+		t.reject(nc, malformed("connection that begins with %q", magic))
+	}
+}
+
+func (t *Transport) serveTLS(nc net.Conn, s *session, read []byte) {
+	inside, err := s.acceptTLS(nc, read)
+	if err != nil {
+		t.reject(nc, err)
+		return
+	}
+	t.release(nc)
+	if t.track(inside) {
+		t.route(inside, s)
 	}
 }
 
@@ -74,8 +100,8 @@ func (t *Transport) reject(nc net.Conn, err error) {
 	t.count.rejected.Add(1)
 	remote := nc.RemoteAddr()
 	t.untrack(nc)
-	switch {
-	case t.ctx.Err() != nil:
+	switch _, logged := errors.AsType[*Refusal](err); {
+	case logged, t.ctx.Err() != nil:
 	case errors.Is(err, io.EOF), errors.Is(err, ErrSelf):
 		// Health checks connect and say nothing; a node may try its own address.
 		t.log.Debug("turning a connection away", "from", remote, "err", err)

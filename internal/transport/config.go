@@ -35,6 +35,11 @@ type Config struct {
 	// Barrier, if not 0, is the kind that no abandoned request of its sender can come after: see barrier.go.
 	Barrier Kind
 
+	// Trust, if set, brings mutual TLS, above Network.
+	Trust Trust
+	// Farewell is the one kind that is served to a peer which Trust calls removed, so that the peer can learn it.
+	Farewell Kind
+
 	// MaxFrameBytes bounds the payload of one frame. 256 KiB; at least 4 KiB.
 	MaxFrameBytes int64
 	// MaxMessageBytes bounds a payload. For each connection it also bounds the sum of large

@@ -28,7 +28,11 @@
 //     connect has calls that wait for it.
 //   - A peer cannot make this node allocate more than the peer has really sent, save one frame.
 //
-// There is no encryption here; a [Network] may add it.
+// # TLS
+//
+// With a [Trust] (trust.go) all of this travels inside mutual TLS on the same port. dial.go finds out whether a peer speaks it,
+// introduce.go judges certificates, and renew.go replaces connections after a change. Packets then have TLS connections of
+// their own (packets.go, courier.go).
 //
 // # Concurrency
 //

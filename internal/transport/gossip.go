@@ -34,20 +34,12 @@ func (g *Gossip) Packets() net.PacketConn { return g.packets }
 func (g *Gossip) Dial(addr string, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(g.t.ctx, timeout)
 	defer cancel()
-	nc, err := g.t.cfg.Network.Dial(ctx, addr)
+	s := g.t.newSession(addr)
+	nc, err := s.dial(ctx)
 	if err != nil {
 		return nil, err
 	}
-	deadline, _ := ctx.Deadline()
-	err = nc.SetDeadline(deadline)
-	if err == nil {
-		_, err = nc.Write([]byte(gossipMagic))
-	}
-	if err == nil {
-		err = nc.SetDeadline(time.Time{})
-	}
-	if err != nil {
-		nc.Close()
+	if err := s.beginGossip(nc, gossipMagic); err != nil {
 		return nil, err
 	}
 	return nc, nil

@@ -14,6 +14,7 @@ import (
 const (
 	callMagic   = "CWR1"
 	gossipMagic = "CWG1"
+	packetMagic = "CWP1" // only inside TLS
 	magicBytes  = 4
 )
 
@@ -129,6 +130,7 @@ type handshake struct {
 	conn       net.Conn
 	own, other hello // what each side said
 	peer       Peer
+	session    *session
 }
 
 // agree decides whether a connection can be used, given the hellos of both sides, and returns the

@@ -28,10 +28,20 @@ type incoming struct {
 const showEvery = 50 * time.Millisecond
 
 // serveCalls finishes the handshake and serves calls until the connection is dead.
-func (t *Transport) serveCalls(nc net.Conn) {
+func (t *Transport) serveCalls(nc net.Conn, s *session) {
 	other, err := readHello(nc)
+	if err == nil {
+		err = s.vouchesFor(other)
+	}
 	if err != nil {
 		t.reject(nc, fmt.Errorf("handshake: %w", err))
+		return
+	}
+	if _, asks := other.mode(); !s.tls && (asks || s.mode == Require) {
+		if err := s.tellMode(nc, other); err != nil {
+			t.reject(nc, err)
+		}
+		t.untrack(nc)
 		return
 	}
 	defer t.addCaller(other.node, nc)()
@@ -51,11 +61,11 @@ func (t *Transport) serveCalls(nc net.Conn) {
 		t.reject(nc, err)
 		return
 	}
-	if who.Member {
+	if who.Member && !s.refused() {
 		t.cfg.Heard(other.number)
 	}
 	c := &incoming{link: t.newLink()}
-	c.setConn(handshake{conn: nc, own: own, other: other, peer: who})
+	c.setConn(handshake{conn: nc, own: own, other: other, peer: who, session: s})
 	if !t.register(c) {
 		// The cluster has changed since the hello. The peer connects again and gets a new one.
 		t.untrack(nc)
@@ -88,7 +98,7 @@ func (c *incoming) watch() {
 			retired := c.mu.retired
 			c.mu.Unlock()
 			// A retired connection that does not come to its end is killed after some time.
-			c.checkHeartbeat(retired)
+			c.checkHeartbeat(c.review() || retired)
 		}
 	}
 }
@@ -106,6 +116,11 @@ func (c *incoming) handleFrame(h header, payload []byte) error {
 	head, message, whole, err := c.parts.add(h, payload)
 	if err != nil {
 		return err
+	}
+	if r := c.session.forbids(Kind(h.kind)); r != nil && (whole || !h.has(flagPart)) {
+		c.parts.refuse(h.id)
+		c.answer(h.id, Response{Status: StatusError, Payload: []byte(r.Text)})
+		return nil
 	}
 	if !h.has(flagPart) && !c.member() && !c.t.open[Kind(h.kind)] {
 		// Refused at the first part, so that a stranger cannot fill the memory.

@@ -18,7 +18,7 @@ const (
 	// A connection without a byte for silentHeartbeats is dead. One lost or late heartbeat is
 	// common, four are not.
 	silentHeartbeats = 4
-	// A connection of another cluster may take retiredHeartbeats to finish its requests.
+	// A connection of another cluster, or of a peer that is no longer trusted, may take retiredHeartbeats to finish its requests.
 	retiredHeartbeats = 20
 )
 
@@ -35,6 +35,7 @@ type link struct {
 	nc      net.Conn
 	own     hello // what this side said in the handshake
 	peer    Peer
+	session *session
 	queue   *queue
 	parts   assembler
 	frame   int64 // largest payload of a frame to the peer
@@ -63,7 +64,7 @@ func (t *Transport) newLink() *link {
 
 // setConn sets the connection and its limits after the handshake.
 func (l *link) setConn(hs handshake) {
-	l.nc, l.own, l.peer = hs.conn, hs.own, hs.peer
+	l.nc, l.own, l.peer, l.session = hs.conn, hs.own, hs.peer, hs.session
 	l.frame = min(l.t.cfg.MaxFrameBytes, int64(hs.other.maxFrame))
 	l.message = min(l.t.cfg.MaxMessageBytes, int64(hs.other.maxMessage))
 	// The peer keeps to this limit of ours as this side keeps to that of the peer.

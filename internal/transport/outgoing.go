@@ -18,6 +18,7 @@ const maxBudget = (1<<32 - 1) * time.Millisecond
 // order: peer.mu, outgoing.mu, queue.mu.
 type outgoing struct {
 	*link
+	owner *peer
 	addr  string
 	begun bool          // peer.run has begun to connect it; guarded by peer.mu
 	gone  chan struct{} // closed when it takes no more calls
@@ -42,7 +43,7 @@ type outgoing struct {
 //	     │          │                   ▲
 //	     └──────────┴───────────────────┘  the connection failed, or is not needed any more
 //
-// Only SetCluster retires a connection. Then the next calls get a new one.
+// SetCluster and renew retire a connection. Then the next calls get a new one.
 type outState int
 
 const (
@@ -61,8 +62,8 @@ type call struct {
 	over     atomic.Bool // the call has its outcome
 }
 
-func (t *Transport) newOutgoing(addr string) *outgoing {
-	c := &outgoing{link: t.newLink(), addr: addr, gone: make(chan struct{}), sweep: time.NewTimer(time.Hour)}
+func (p *peer) newOutgoing() *outgoing {
+	c := &outgoing{link: p.t.newLink(), owner: p, addr: p.addr, gone: make(chan struct{}), sweep: time.NewTimer(time.Hour)}
 	c.sweep.Stop()
 	c.mu.calls = make(map[uint64]*call)
 	return c
@@ -74,7 +75,7 @@ func (c *outgoing) call(req Request, now time.Time, done func(Response, error)) 
 	defer c.mu.Unlock()
 	switch {
 	case c.mu.state == retired:
-		return unreachable(c.addr, errRetired)
+		return errReplaced
 	case c.mu.state == ended:
 		return c.mu.err
 	case len(c.mu.calls) >= c.t.cfg.MaxInFlight:
@@ -190,6 +191,9 @@ func (c *outgoing) watch() {
 				// A retired connection ends with its last call, whose budget bounds it.
 				c.checkHeartbeat(false)
 			}
+			if state == up && c.session.review() {
+				c.owner.renew(c)
+			}
 		}
 	}
 }
@@ -227,6 +231,10 @@ func (c *outgoing) handleFrame(h header, payload []byte) error {
 	if !h.has(flagAnswer) {
 		return malformed("request on a connection for answers")
 	}
+	if h.id == renewID {
+		c.owner.renew(c)
+		return nil
+	}
 	head, message, whole, err := c.parts.add(h, payload)
 	if err != nil {
 		return err
@@ -251,12 +259,11 @@ func (c *outgoing) handleFrame(h header, payload []byte) error {
 	return nil
 }
 
-// retire makes c accept no more calls, if it is up and was made under another cluster. It returns
-// whether it did.
-func (c *outgoing) retire(cluster string) bool {
+// retire makes c accept no more calls, if it is up. It returns whether it did.
+func (c *outgoing) retire() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.mu.state != up || c.own.cluster == cluster {
+	if c.mu.state != up {
 		return false
 	}
 	c.mu.state = retired

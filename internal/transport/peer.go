@@ -25,8 +25,9 @@ type peer struct {
 
 	mu struct {
 		sync.Mutex
-		cur     *outgoing // gets the calls; nil while the peer is unreachable
-		err     error     // why cur is nil
+		cur     *outgoing   // gets the calls; nil while the peer is unreachable
+		err     error       // why cur is nil
+		renewed []*outgoing // earlier connections that may still have calls
 		lastUse time.Time
 		stopped error // if not nil, run is ending, and calls fail with this error
 	}
@@ -36,19 +37,26 @@ func (t *Transport) newPeer(addr string) *peer {
 	h := fnv.New64a()
 	h.Write([]byte(addr))
 	p := &peer{t: t, addr: addr, kick: make(chan struct{}, 1), jitter: rand.New(rand.NewPCG(t.seed, h.Sum64()))}
-	p.mu.cur = t.newOutgoing(addr)
+	p.mu.cur = p.newOutgoing()
 	p.mu.lastUse = time.Now()
 	return p
 }
 
-// errForgotten makes Transport.Call look the address up again.
-var errForgotten = errors.New("address was forgotten")
+// These make Transport.Call look the address up again. Nothing was sent.
+var (
+	errForgotten = errors.New("address was forgotten")
+	errReplaced  = errors.New("connection was replaced")
+)
 
 // call makes a call, or returns at once why it cannot.
 func (p *peer) call(req Request, done func(Response, error)) error {
 	now := time.Now()
 	p.mu.Lock()
 	c, err := p.mu.cur, p.mu.err
+	// A barrier would close the earlier connections, and fail their calls.
+	if req.Kind != 0 && req.Kind == p.t.cfg.Barrier && len(p.drainingLocked()) > 0 {
+		c, err = nil, fmt.Errorf("%w: an earlier connection to %s still has calls", ErrBusy, p.addr)
+	}
 	if p.mu.stopped != nil {
 		c, err = nil, p.mu.stopped
 	}
@@ -112,7 +120,7 @@ func (p *peer) nextConn(failures int) *outgoing {
 	// The connection of a new peer is there already, with calls that wait for it. So is the one
 	// that retire has made.
 	if c == nil || c.begun {
-		c = p.t.newOutgoing(p.addr)
+		c = p.newOutgoing()
 		// Calls may wait for this attempt, as the last connection was a good one.
 		if failures == 0 {
 			p.mu.cur = c
@@ -169,7 +177,8 @@ func (p *peer) handshake() (handshake, error) {
 	t := p.t
 	ctx, cancel := context.WithTimeout(t.ctx, t.cfg.DialTimeout)
 	defer cancel()
-	nc, err := t.cfg.Network.Dial(ctx, p.addr)
+	s := t.newSession(p.addr)
+	nc, err := s.dial(ctx)
 	if err != nil {
 		return handshake{}, unreachable(p.addr, err)
 	}
@@ -178,6 +187,11 @@ func (p *peer) handshake() (handshake, error) {
 	}
 	own := t.hello()
 	other, err := shakeHands(ctx, nc, own)
+	if mode, _ := other.mode(); mode == Require {
+		err = s.report(tlsDemanded())
+	} else if err == nil {
+		err = s.vouchesFor(other)
+	}
 	if err != nil {
 		t.untrack(nc)
 		return handshake{}, unreachable(p.addr, fmt.Errorf("handshake: %w", err))
@@ -191,7 +205,7 @@ func (p *peer) handshake() (handshake, error) {
 	if who.Member {
 		t.cfg.Heard(other.number)
 	}
-	return handshake{conn: nc, own: own, other: other, peer: who}, nil
+	return handshake{conn: nc, own: own, other: other, peer: who, session: s}, nil
 }
 
 // setUnreachable makes calls fail at once until the next success. A nil err means that c was
@@ -290,8 +304,8 @@ func (p *peer) stop() {
 func (p *peer) retire(cluster string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c := p.mu.cur; c != nil && p.mu.stopped == nil && c.retire(cluster) {
-		p.mu.cur = p.t.newOutgoing(p.addr)
+	if c := p.mu.cur; c != nil && p.mu.stopped == nil && c.own.cluster != cluster && c.retire() {
+		p.mu.cur = p.newOutgoing()
 	}
 }
 

@@ -24,6 +24,10 @@ type Transport struct {
 	ln     net.Listener
 	gossip *Gossip
 	count  counters
+
+	packets  *packetPort // nil without a Trust
+	refusals refusals
+
 	// cluster is the value of the last SetCluster. It changes under mu only. A connection that is
 	// being made compares it with the value in its hello, while it holds the lock of the table
 	// (mu.incoming or peer.mu) that SetCluster goes through after the change. So either of them
@@ -52,7 +56,7 @@ func New(cfg Config) (*Transport, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	ln, packets, err := listen(cfg.Network, cfg.Listen)
+	ln, packets, err := listen(cfg.Network, cfg.Listen, cfg.Trust == nil || cfg.Trust.Mode() != Require)
 	if err != nil {
 		return nil, fmt.Errorf("transport: listen on %s: %w", cfg.Listen, err)
 	}
@@ -68,6 +72,11 @@ func New(cfg Config) (*Transport, error) {
 	for _, k := range cfg.Open {
 		t.open[k] = true
 	}
+	if cfg.Trust != nil {
+		t.packets = t.newPacketPort(packets)
+		packets = t.packets
+	}
+	t.refusals.counts = map[string]uint64{}
 	t.gossip = &Gossip{t: t, streams: make(chan net.Conn, maxWaitingStreams), packets: packets}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.cluster.Store(&cfg.Cluster)
@@ -77,17 +86,17 @@ func New(cfg Config) (*Transport, error) {
 	return t, nil
 }
 
-// listen opens a stream and a packet socket with the same port number. If port 0 leaves the choice
+// listen opens a stream and, if udp is set, a packet socket with the same port number. If port 0 leaves the choice
 // to the system, listen tries again when the number is taken for packets.
-func listen(n Network, addr string) (net.Listener, net.PacketConn, error) {
+func listen(n Network, addr string, udp bool) (net.Listener, net.PacketConn, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, nil, err
 	}
 	for attempt := 1; ; attempt++ {
 		ln, err := n.Listen(addr)
-		if err != nil {
-			return nil, nil, err
+		if err != nil || !udp {
+			return ln, nil, err
 		}
 		_, picked, err := net.SplitHostPort(ln.Addr().String())
 		if err == nil {
@@ -111,6 +120,9 @@ func (t *Transport) Start() {
 	if !t.mu.closed {
 		t.wg.Go(t.acceptLoop)
 		t.wg.Go(func() { t.clock.run(t.ctx) })
+		if t.packets != nil {
+			t.wg.Go(t.packets.run)
+		}
 	}
 }
 
@@ -223,7 +235,7 @@ func (t *Transport) call(addr string, req Request, done func(Response, error)) e
 		if err != nil {
 			return err
 		}
-		if err := p.call(req, done); err != errForgotten {
+		if err := p.call(req, done); err != errForgotten && err != errReplaced {
 			return err
 		}
 	}
