@@ -1218,6 +1218,7 @@ components:
       properties:
         state: {$ref: "#/components/schemas/State"}
         text: {type: string, description: The worst finding in a sentence.}
+        peers: {type: object, description: By member; absent without TLS., additionalProperties: {$ref: "#/components/schemas/Peers"}}
         auth: {type: object, description: By member; absent if none looks at tokens., additionalProperties: {$ref: "#/components/schemas/Auth"}}
         findings:
           type: array
@@ -1233,6 +1234,23 @@ components:
               since: {type: string, format: date-time, description: As far as the node knows.}
               what: {type: string}
               do: {type: string, description: What to do about it.}
+    Peers:
+      type: object
+      additionalProperties: false
+      properties:
+        plain: {type: array, items: {type: string}, description: Members with which it has a connection without TLS.}
+        refusals:
+          type: array
+          description: Connections between it and other nodes that were refused in the last minute.
+          items:
+            type: object
+            required: [peer, reason, why, last]
+            additionalProperties: false
+            properties:
+              peer: {type: string, description: An address.}
+              reason: {type: string, description: As in the metric; by_peer if the other node refused.}
+              why: {type: string}
+              last: {type: string, format: date-time}
     Auth:
       type: object
       required: [mode, tokens]

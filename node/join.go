@@ -14,6 +14,9 @@ import (
 
 // join makes doc this node's first ring.
 func (n *Node) join(ctx context.Context, doc ring.Document) error {
+	if err := n.checkCluster(); err != nil {
+		return err
+	}
 	if err := n.serveBy(doc); err != nil {
 		return err
 	}
@@ -37,6 +40,9 @@ func (n *Node) join(ctx context.Context, doc ring.Document) error {
 	cfg.RingVersion, cfg.Seeds, cfg.Settings = n.ringVersion, n.cfg.Join, n.cfg.said()
 	cfg.Wire, cfg.Store, cfg.Call, cfg.Logger = n.transport.Gossip(), n.dir, n.call, n.log
 	cfg.Documents = map[string]gossip.Document{"ring": ringDocument{n}, "props": n.props}
+	if n.keys != nil {
+		cfg.Documents["keys"] = n.keys
+	}
 	cfg.StorageDown = func() bool { return n.store.Fenced() != nil }
 	cfg.Changed = n.membersChanged
 	g, err := gossip.New(cfg)

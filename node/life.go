@@ -79,6 +79,7 @@ func (n *Node) participate(ctx context.Context) error {
 	defer cancel(nil)
 	n.repair.run(parts, cancel)
 	n.repair.running.Go(func() { n.measure(parts) })
+	n.repair.running.Go(func() { n.keepKeys(parts) })
 	n.repair.running.Go(func() { n.checkUp(parts) })
 	n.repair.running.Go(func() { n.repair.scrubber.Run(parts) })
 	n.repair.running.Go(func() {

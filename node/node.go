@@ -54,6 +54,7 @@ type Node struct {
 
 	// The others.
 	transport *transport.Transport
+	keys      *membership.Keys // nil without certificates
 	former    *membership.Former
 	changer   atomic.Pointer[membership.Changer] // nil before the ring is known
 	gossip    atomic.Pointer[gossip.Gossip]      // nil before the ring is known
@@ -114,7 +115,7 @@ func New(cfg Config) (*Node, error) {
 		n.openAccess,                                       // first: a typo should not wait for the store
 		n.openCerts,                                        // first, so that wrong files leave no data directory
 		n.openDir, n.openLedger, n.openKeeper, n.openStore, // the disk
-		n.openPorts, n.openFormer, // the others
+		n.openPorts, n.openFormer, n.openTrust, // the others
 		n.openRoad, n.openRepair, n.openAPI, // the requests, and what keeps copies where they belong
 	} {
 		if err := open(); err != nil {
@@ -184,6 +185,7 @@ func (n *Node) openPorts() (err error) {
 		Advertise: advertised(n.cfg.Advertise, n.cfg.Peer),
 		Number:    n.repair.ledger.Latest, Heard: n.repair.ledger.Hear, Withhold: n.repair.withhold,
 		Barrier: transport.Kind(cluster.KindReapBarrier),
+		Trust:   n.peerTrust(), Farewell: transport.Kind(cluster.KindHello),
 	})
 	if err != nil {
 		return err
@@ -207,7 +209,7 @@ func (n *Node) openFormer() (err error) {
 	n.former, err = membership.NewFormer(membership.FormConfig{
 		Self: n.self, Life: n.run, Seeds: n.cfg.Join, Moved: gossip.LastAddresses(n.dir), Expect: n.cfg.Expect,
 		Replace: n.cfg.Replace, Staged: n.cfg.Staged, Disk: n.room, Partitions: n.cfg.Partitions, N: n.cfg.N, Tokens: ring.DefaultTokens,
-		Store: n.dir, Call: n.call, Lookup: gossip.Resolve, Logger: n.log,
+		Cluster: n.certs.Identity().Cluster, Store: n.dir, Call: n.call, Lookup: gossip.Resolve, Logger: n.log,
 	})
 	return err
 }
@@ -290,7 +292,7 @@ func (n *Node) View() *quorum.View { return n.view.Load() }
 // Ready returns why the node cannot serve object requests now, nil if it can.
 func (n *Node) Ready() error {
 	if n.view.Load() == nil {
-		return fmt.Errorf("there is no ring yet: %s", n.former.Waiting())
+		return fmt.Errorf("there is no ring yet: %s%s", n.former.Waiting(), n.lastRefusal())
 	}
 	return n.store.Fenced()
 }

@@ -66,7 +66,7 @@ func (s *status) Repair() httpapi.Repair { return (*Node)(s).Repair() }
 
 // Samples are the counters of the parts that /metrics has no other way to.
 func (s *status) Samples() []httpapi.Sample {
-	return slices.Concat(s.storeSamples(), (*Node)(s).tlsSamples())
+	return slices.Concat(s.storeSamples(), (*Node)(s).tlsSamples(), (*Node)(s).peerSamples())
 }
 
 // storeSamples are those of the road of a request, and of the repair.

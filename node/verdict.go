@@ -160,6 +160,7 @@ func (n *Node) report(view *quorum.View) verdict.Report {
 		Strays: repair.Strays.Records, StraysWait: repair.Strays.Waiting,
 		Hints: map[string]int64{}, Undelivered: map[string]string{}, Lacking: map[string]int{}, Uncompared: map[string]int{},
 	}
+	v.Peers = n.peersReport(view)
 	v.Heard, v.Unheard = n.hearing(view)
 	v.Auth = n.authReport()
 	if err := n.store.Fenced(); err != nil {

@@ -94,7 +94,7 @@ type Document struct {
 	Removed    []string `json:"removed,omitempty"` // uuids that may never be members again
 	Stage      Stage    `json:"stage,omitempty"`
 	Realm      string   `json:"realm,omitempty"` // uuid that contexts of clients are bound to; "": Cluster
-	Label      string   `json:"label,omitempty"` // tells a part that went on alone from the rest of its cluster; "": Cluster
+	Label      string   `json:"label,omitempty"` // tells a part that formed or went on alone from the rest of its cluster; "": Cluster
 }
 
 // Part names the part of the cluster that has this ring: all of it, unless a part went on alone. Members of two parts are

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -128,7 +127,13 @@ func load[T any](s Store, name, what string, decode func([]byte) (T, error)) (*T
 
 // newRing returns the ring of a new cluster, without members.
 func (f *Former) newRing() ring.Document {
-	return ring.Document{Cluster: cmp.Or(f.cfg.Cluster, uuid.NewString()), Version: 1, Partitions: f.cfg.Partitions, N: f.cfg.N, Tokens: f.cfg.Tokens}
+	doc := ring.Document{Cluster: uuid.NewString(), Version: 1, Partitions: f.cfg.Partitions, N: f.cfg.N, Tokens: f.cfg.Tokens}
+	if f.cfg.Cluster != "" {
+		// One set of certificates can form two rings, as when a node starts without --join. The label keeps them strangers,
+		// and the realm keeps the contexts of their clients apart.
+		doc.Cluster, doc.Label, doc.Realm = f.cfg.Cluster, doc.Cluster, doc.Cluster
+	}
+	return doc
 }
 
 // Run returns the ring document, which is on disk by then. It blocks until the first ring is

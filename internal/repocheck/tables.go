@@ -27,7 +27,7 @@ func nodeRules() []Rule {
 			Why: "what a power cut leaves is told from the files and the kernel alone, or a store could hide its own faults"},
 		{Package: "internal/certs",
 			Why: "who holds a certificate is told by the standard library alone, whatever the connection carries"},
-		{Package: "internal/transport",
+		{Package: "internal/transport", Tests: []string{"internal/certs"},
 			Why: "the transport carries bytes, not meaning, so that the protocol above it can change without it"},
 		{Package: "internal/props", Imports: []string{"vclock"},
 			Why: "bucket properties converge by themselves; who spreads and who obeys them is decided by node"},

@@ -25,22 +25,25 @@ func BenchmarkCall(b *testing.B) {
 	for _, mode := range []string{"inline", "goroutine"} {
 		for _, callers := range []int{1, 64} {
 			b.Run(fmt.Sprintf("reply=%s/callers=%d", mode, callers), func(b *testing.B) {
-				benchmarkCall(b, mode == "inline", callers)
+				benchmarkCall(b, mode == "inline", callers, nil)
+			})
+			b.Run(fmt.Sprintf("reply=%s/callers=%d/tls", mode, callers), func(b *testing.B) {
+				benchmarkCall(b, mode == "inline", callers, newTrust(b, Require))
 			})
 		}
 	}
 }
 
-func benchmarkCall(b *testing.B, inline bool, callers int) {
+func benchmarkCall(b *testing.B, inline bool, callers int, trust Trust) {
 	answer := make([]byte, 16)
-	server := benchNode(b, "server", func(_ Peer, _ Request, reply func(Response)) {
+	server := benchNode(b, "server", trust, func(_ Peer, _ Request, reply func(Response)) {
 		if inline {
 			reply(Response{Payload: answer})
 		} else {
 			go reply(Response{Payload: answer})
 		}
 	})
-	client := benchNode(b, "client", nil)
+	client := benchNode(b, "client", trust, nil)
 	addr := server.Addr().String()
 	payload := make([]byte, 1100)
 	call := func(done chan error) error {
@@ -91,9 +94,9 @@ func benchmarkCall(b *testing.B, inline bool, callers int) {
 	}
 }
 
-func benchNode(b *testing.B, node string, h Handler) *Transport {
+func benchNode(b *testing.B, node string, trust Trust, h Handler) *Transport {
 	b.Helper()
-	t, err := New(Config{Listen: "127.0.0.1:0", Node: node, Cluster: "c", Handler: h})
+	t, err := New(Config{Listen: "127.0.0.1:0", Node: node, Cluster: "c", Handler: h, Trust: trust})
 	if err != nil {
 		b.Fatal(err)
 	}

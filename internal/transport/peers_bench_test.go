@@ -65,7 +65,7 @@ func servePeer() {
 // little as a read's digest. cpu-us/call is user and system time of both.
 func BenchmarkPeer(b *testing.B) {
 	addr := startPeer(b)
-	client := benchNode(b, "client", nil)
+	client := benchNode(b, "client", nil, nil)
 	for _, size := range []struct {
 		name            string
 		request, answer int

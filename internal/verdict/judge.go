@@ -43,6 +43,7 @@ func Judge(c Cluster) Verdict {
 		v.State, v.Text = j.findings[0].State, j.findings[0].String()
 	}
 	v.Auth, v.TLS = AuthOf(j.Members), j.tls()
+	v.Peers = peersOf(j.Members)
 	return v
 }
 

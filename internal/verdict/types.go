@@ -20,7 +20,8 @@ type Verdict struct {
 
 	TLS map[string]*TLS `json:"-"` // by member; it is shown with the members
 
-	Auth map[string]Auth `json:"auth,omitempty"` // see [AuthOf]
+	Auth  map[string]Auth  `json:"auth,omitempty"`  // see [AuthOf]
+	Peers map[string]Peers `json:"peers,omitempty"` // by member
 
 	// [Examine] adds these. /cluster shows them beside the verdict.
 	Risks    []Finding `json:"-"`
@@ -109,4 +110,5 @@ type Report struct {
 	Lacking     map[string]int    `json:"lacking,omitempty"`     // partitions in which others lack writes
 	Uncompared  map[string]int    `json:"uncompared,omitempty"`  // partitions not compared with others since a member came or went
 	Auth        *Auth             `json:"auth,omitempty"`        // nil: it looks at no tokens
+	Peers       *Peers            `json:"peers,omitempty"`       // nil: it has nothing to do with TLS
 }

@@ -1,0 +1,45 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"cartwheel/internal/verdict"
+)
+
+// peers says which members still talk to each other without TLS, and who was refused lately.
+func (s clusterStatus) peers(p palette) string {
+	var view struct {
+		Verdict struct{ Peers map[string]verdict.Peers }
+	}
+	if json.Unmarshal(s.Raw, &view) != nil || len(view.Verdict.Peers) == 0 {
+		return ""
+	}
+	var plain, refused []string
+	for _, member := range slices.Sorted(maps.Keys(view.Verdict.Peers)) {
+		said := view.Verdict.Peers[member]
+		if len(said.Plain) > 0 {
+			plain = append(plain, member+" talks without TLS to "+strings.Join(said.Plain, ", "))
+		}
+		for _, r := range said.Refusals {
+			verb := "refused"
+			if r.Reason == "by_peer" {
+				verb = "was refused by"
+			}
+			refused = append(refused, fmt.Sprintf("%s %s %s at %s: %s", member, verb, r.Peer, r.Last.Local().Format(time.TimeOnly), r.Why))
+		}
+	}
+	text := fmt.Sprintf("peers: %d of %d members have no plain connection to another\n", len(view.Verdict.Peers)-len(plain), len(s.Members))
+	lines := slices.Concat(plain, refused)
+	if more := len(lines) - maxFindings; more > 0 {
+		lines = append(lines[:maxFindings], fmt.Sprintf("and %d more, see --json", more))
+	}
+	for _, line := range lines {
+		text += "  " + p.warn.Sprint(printable(line)) + "\n"
+	}
+	return text
+}

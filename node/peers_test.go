@@ -1,0 +1,247 @@
+package node
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/internal/certs"
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/membership"
+	"cartwheel/internal/transport"
+	"cartwheel/ring"
+)
+
+const certifiedCluster = "11111111-2222-4333-8444-555555555555"
+
+// peerCA makes the certificates of a test.
+type peerCA struct {
+	*certs.Authority
+	p *place
+}
+
+func (p *place) peerCA(cluster string) peerCA {
+	a, err := certs.NewAuthority(cluster, certs.Days(100))
+	must(p.t, err)
+	return peerCA{a, p}
+}
+
+func (a peerCA) issue(role certs.Role, name string, v certs.Validity) certs.Bundle {
+	b, err := a.Issue(role, name, v)
+	must(a.p.t, err)
+	return b
+}
+
+// certify gives a node a new key and certificate.
+func (a peerCA) certify(c *Config) {
+	c.Certs = filepath.Join(a.p.disks, "certs-"+c.Name)
+	must(a.p.t, a.issue(certs.RoleNode, c.Name, certs.Days(90)).Write(c.Certs, certs.RoleNode))
+}
+
+// visitor is the Trust of a node that shows any certificate, and accepts any.
+type visitor certs.Bundle
+
+func (visitor) Mode() transport.Mode { return transport.Require }
+func (visitor) Generations() (uint64, uint64) { return 0, 0 }
+func (visitor) Check([]*x509.Certificate, string) *transport.Refusal { return nil }
+
+func (v visitor) TLS() *tls.Config {
+	cfg := &tls.Config{InsecureSkipVerify: true}
+	if v.Chain != nil {
+		cfg.Certificates = []tls.Certificate{certs.Bundle(v).Certificate()}
+	}
+	return cfg
+}
+
+// visit asks m for its bucket properties in the name of a node. It returns why that fails, or "".
+func (m *machine) visit(host, uuid string, trust transport.Trust) string {
+	tr, err := transport.New(transport.Config{
+		Network: m.p.net.Host(host), Listen: host + ":7000", Node: uuid, Cluster: m.former.Chain().Document().Part(), Trust: trust,
+	})
+	must(m.p.t, err)
+	defer tr.Close()
+	if _, err := (&Node{transport: tr}).call(context.Background(), m.self.Peer, cluster.KindDocument, []byte("props")); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+func TestPeersThatDoNotBelongAreRefused(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		ca := p.peerCA(certifiedCluster)
+		nodes := p.cluster(2, ca.certify)
+		n1, uuid := nodes[0], nodes[1].self.UUID
+		sister := *ca.Authority
+		sister.Cluster = "sister"
+		now, day := time.Now(), 24*time.Hour
+		node := func(a peerCA, name string, from time.Duration) visitor {
+			return visitor(a.issue(certs.RoleNode, name, certs.Validity{From: now.Add(from), Until: now.Add(from + day)}))
+		}
+		if why := n1.visit("10.0.8.99", uuid, node(ca, "n2", -time.Hour)); why != "" || n1.View().Ring.Cluster() != certifiedCluster {
+			t.Fatalf("a member: %s; cluster %s", why, n1.View().Ring.Cluster())
+		}
+		for i, tc := range []struct {
+			trust        transport.Trust
+			reason, says string
+		}{
+			{nil, "plain", "requires TLS"},
+			{visitor{}, "no_certificate", "no certificate"},
+			{node(p.peerCA(certifiedCluster), "n2", -time.Hour), "authority", "not in ca.crt"},
+			{visitor(ca.issue(certs.RoleClient, "n2", certs.Days(1))), "role", "is no node"},
+			{node(peerCA{&sister, p}, "n2", -time.Hour), "cluster", "of cluster sister"},
+			{node(ca, "n1", -time.Hour), "name", "that of member n2"},
+			{node(ca, "n2", -2*day), "date", "expired on 1999-12-31"},
+			{node(ca, "n2", day), "date", "not valid before 2000-01-02"},
+		} {
+			host := fmt.Sprint("10.0.8.", i+1)
+			told := n1.visit(host, uuid, tc.trust)
+			time.Sleep(15 * time.Second) // the log takes five lines of one message in a minute
+			last := (*status)(nodes[1].Node).Verdict(t.Context()).Peers["n1"].Refusals[0]
+			if last.Peer != host || last.Reason != tc.reason {
+				t.Errorf("%s: the status has %+v", tc.reason, last)
+			}
+			for where, text := range map[string]string{"the visitor": told, "the status": last.Why, "the log": p.logs.String()} {
+				if !strings.Contains(text, tc.says) {
+					t.Errorf("%s lacks %q: %.300s", where, tc.says, text)
+				}
+			}
+		}
+		var counted float64
+		for _, s := range (*status)(n1.Node).Samples() {
+			if s.Name == "peers_refused_total" {
+				counted += s.Value
+			}
+		}
+		if counted != 8 || !together(nodes) || p.net.Stats().Packets > 0 {
+			t.Errorf("%v refusals, together %v, %d packets by UDP", counted, together(nodes), p.net.Stats().Packets)
+		}
+	})
+}
+
+func TestPeerThatWasRemovedStaysOut(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		ca := p.peerCA(certifiedCluster)
+		nodes := p.cluster(3, ca.certify)
+		p.settled(nodes...)
+		gone := nodes[2]
+		old, err := certs.ReadBundle(gone.cfg.Certs, certs.RoleNode)
+		must(t, err)
+		time.Sleep(2 * time.Second)
+		p.net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
+		time.Sleep(30 * time.Second)
+		must(t, nodes[0].changer.Load().Change(t.Context(), ring.Change{Dead: []string{gone.self.UUID}}))
+		p.settled(nodes[:2]...)
+		p.net.HealAll()
+		learns := func(m *machine) {
+			select {
+			case <-m.ended:
+			case <-time.After(time.Minute):
+				t.Fatal("the removed node runs on")
+			}
+			if !errors.Is(m.err, membership.ErrRemoved) {
+				t.Errorf("the removed node ends with %v", m.err)
+			}
+			m.err = nil
+		}
+		learns(gone)
+		learns(p.start(gone.cfg))
+
+		nodes[0].stop()
+		nodes[1].stop()
+		nodes[0], nodes[1] = p.start(nodes[0].cfg), p.start(nodes[1].cfg)
+		fresh := p.join("n3", 3, func(c *Config) { c.DataDir, c.Certs = c.DataDir+"-fresh", gone.cfg.Certs })
+		time.Sleep(20 * time.Second)
+		if err := fresh.Ready(); err == nil || !strings.Contains(err.Error(), "key of a removed node") {
+			t.Fatalf("with a new directory and the old certificate: %v", err)
+		}
+		ca.certify(&Config{Name: "n3"})
+		p.settled(nodes[0], nodes[1], fresh)
+		time.Sleep(15 * time.Second)
+		// The new member has never met the old one.
+		for m, uuid := range map[*machine]string{nodes[0]: fresh.self.UUID, nodes[1]: gone.self.UUID, fresh: "new"} {
+			if why := m.visit("10.0.8.1", uuid, visitor(old)); !strings.Contains(why, "removed node") {
+				t.Errorf("%s says to the old certificate: %q", m.cfg.Name, why)
+			}
+		}
+
+		fresh.stop() // and has lost its disk, but not its key
+		heir := p.join("n3", 3, func(c *Config) { c.DataDir, c.Certs, c.Replace = c.DataDir+"-heir", gone.cfg.Certs, "n3" })
+		p.settled(nodes[0], nodes[1], heir)
+		must(t, nodes[0].changer.Load().Change(t.Context(), ring.Change{Leave: []string{heir.self.UUID}}))
+		p.settled(nodes[:2]...)
+		<-heir.ended
+	})
+}
+
+func TestPeersChangeOverWithoutAStop(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3)
+		ca := p.peerCA(nodes[0].View().Ring.Cluster())
+		plain := func() string { return strings.Join(nodes[0].peersReport(nodes[0].View()).Plain, " ") }
+		for i, want := range []string{"n2 n3", "n3", ""} {
+			nodes[i].stop()
+			cfg := nodes[i].cfg
+			cfg.TLS = certs.Prefer
+			ca.certify(&cfg)
+			nodes[i] = p.start(cfg)
+			if p.settled(nodes...); plain() != want {
+				t.Errorf("n1 talks without TLS to %q, want %q", plain(), want)
+			}
+		}
+		// each changes one node after the other, and all ask each other meanwhile.
+		each := func(change func(*Config)) {
+			for _, m := range nodes {
+				cfg := m.cfg
+				change(&cfg)
+				must(t, m.Reload(cfg))
+				for i := range 60 {
+					_, err := nodes[i%3].askMember(t.Context(), nodes[(i+1+i%2)%3].self.UUID, cluster.KindReport, nil)
+					must(t, err)
+					time.Sleep(50 * time.Millisecond)
+				}
+			}
+		}
+		next := p.peerCA(ca.Cluster)
+		signs := func(a peerCA, trusted ...*x509.Certificate) func(*Config) {
+			return func(c *Config) {
+				b := a.issue(certs.RoleNode, c.Name, certs.Days(90))
+				c.TLS, b.Authorities = certs.Require, trusted
+				must(t, b.Write(c.Certs, certs.RoleNode))
+			}
+		}
+		each(signs(ca, ca.Certificate, next.Certificate))
+		each(signs(next, ca.Certificate, next.Certificate))
+		each(signs(next, next.Certificate))
+		each(func(c *Config) { c.TLS = certs.Prefer })
+		each(func(c *Config) { c.TLS = certs.Plain })
+		nodes[0].want(http.StatusNoContent, "PUT", "/buckets/b/keys/k?pw=3", "v", "Content-Type", "text/plain")
+		if log := p.logs.String(); plain() != "n2 n3" || !together(nodes) || strings.Contains(log, "a peer is refused") {
+			t.Errorf("plain %q, together %v, or the log has a refusal", plain(), together(nodes))
+		}
+	})
+}
+
+func TestPeerCertificateAndDirectory(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		ca := p.peerCA(certifiedCluster)
+		first := p.cluster(1, ca.certify)[0]
+		second := p.join("n2", 2, ca.certify, func(c *Config) { c.Join = nil })
+		p.await("a second ring", func() bool { return second.Ready() == nil })
+		if _, err := second.call(t.Context(), first.self.Peer, cluster.KindDocument, []byte("ring")); !errors.Is(err, transport.ErrWrongCluster) {
+			t.Errorf("two rings of one authority are no strangers: %v", err)
+		}
+		first.stop()
+		cfg := first.cfg
+		p.peerCA("other").certify(&cfg)
+		if _, err := New(cfg); err == nil || !strings.Contains(err.Error(), "--cluster "+certifiedCluster) {
+			t.Errorf("a start with another cluster's certificate: %v", err)
+		}
+	})
+}
