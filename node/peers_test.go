@@ -48,8 +48,8 @@ func (a peerCA) certify(c *Config) {
 // visitor is the Trust of a node that shows any certificate, and accepts any.
 type visitor certs.Bundle
 
-func (visitor) Mode() transport.Mode { return transport.Require }
-func (visitor) Generations() (uint64, uint64) { return 0, 0 }
+func (visitor) Mode() transport.Mode                                 { return transport.Require }
+func (visitor) Generations() (uint64, uint64)                        { return 0, 0 }
 func (visitor) Check([]*x509.Certificate, string) *transport.Refusal { return nil }
 
 func (v visitor) TLS() *tls.Config {

@@ -56,7 +56,7 @@ func (a *aside) begin() (err error) {
 	a.path, a.end = file.Name(), 0
 	a.pending.Reset()
 	a.n.log.Warn("values that no other owner knows are set aside: most likely they were deleted and reaped", "file", a.path)
-	a.archive, err = archive.NewWriter(&a.pending, archive.Header{Cluster: a.n.cluster().Ring.Cluster(), Time: now})
+	a.archive, err = archive.NewWriter(&a.pending, archive.Header{Cluster: a.n.cluster().Ring.Realm(), Time: now})
 	return err
 }
 

@@ -93,7 +93,7 @@ type Document struct {
 	Members    []Member `json:"members"`
 	Removed    []string `json:"removed,omitempty"` // uuids that may never be members again
 	Stage      Stage    `json:"stage,omitempty"`
-	Realm      string   `json:"realm,omitempty"` // uuid that contexts of clients are bound to; "": Cluster
+	Realm      string   `json:"realm,omitempty"` // uuid that contexts of clients and backups are bound to; "": Cluster
 	Label      string   `json:"label,omitempty"` // tells a part that formed or went on alone from the rest of its cluster; "": Cluster
 }
 

@@ -33,7 +33,7 @@ func (s *Service) Begin(bucket string) ([]byte, error) {
 		return nil, err
 	}
 	return archive.Encode(archive.Header{
-		Cluster: v.Ring.Cluster(), Time: time.Now().UTC(), Partitions: v.Ring.Partitions(), Bucket: []byte(bucket), Properties: document,
+		Cluster: v.Ring.Realm(), Time: time.Now().UTC(), Partitions: v.Ring.Partitions(), Bucket: []byte(bucket), Properties: document,
 	})
 }
 
@@ -62,7 +62,7 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		h := archive.Header{Cluster: v.Ring.Cluster(), Bucket: []byte(q.Bucket)}
+		h := archive.Header{Cluster: v.Ring.Realm(), Bucket: []byte(q.Bucket)}
 		if len(sums) == len(levels) {
 			// With the reap number, since the sums are as before once a new key is deleted and reaped.
 			sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %q %d %v %v", h.Cluster, q.Partition, q.Bucket, reap, levels, sums))

@@ -79,7 +79,7 @@ func (s *Service) Restore(ctx context.Context, page []byte, o Options) (Report, 
 	if o.Bucket = cmp.Or(o.Bucket, string(h.Bucket)); len(h.Bucket) > 0 && o.Bucket != string(h.Bucket) {
 		return Report{}, fmt.Errorf("%w: the backup is of another bucket", ErrRequest)
 	}
-	r := restore{s, o, Report{Foreign: h.Cluster != v.Ring.Cluster(), Counts: map[Outcome]int64{}, Keys: map[Outcome][]string{}}}
+	r := restore{s, o, Report{Foreign: h.Cluster != v.Ring.Realm(), Counts: map[Outcome]int64{}, Keys: map[Outcome][]string{}}}
 	if len(h.Properties) > 0 {
 		if r.report.Properties, err = s.cfg.Properties.Restore(ctx, h.Properties, o); err != nil {
 			return Report{}, fmt.Errorf("restore properties: %w", err)

@@ -130,7 +130,7 @@ func (f *Former) newRing() ring.Document {
 	doc := ring.Document{Cluster: uuid.NewString(), Version: 1, Partitions: f.cfg.Partitions, N: f.cfg.N, Tokens: f.cfg.Tokens}
 	if f.cfg.Cluster != "" {
 		// One set of certificates can form two rings, as when a node starts without --join. The label keeps them strangers,
-		// and the realm keeps the contexts of their clients apart.
+		// and the realm keeps their contexts and backups apart.
 		doc.Cluster, doc.Label, doc.Realm = f.cfg.Cluster, doc.Cluster, doc.Cluster
 	}
 	return doc

@@ -127,7 +127,7 @@ func workshopRules() []Rule {
 		{Package: "internal/browsertest", ForTest: true,
 			Why: "a browser sees pages as people do, whoever serves them"},
 		{Package: "internal/e2e", ForTest: true, Imports: []string{"client", "internal/browsertest", "internal/local"},
-			Tests: []string{"internal/bench/load", "internal/bench/workload", "internal/backup/archive", "ring", "vclock"},
+			Tests: []string{"internal/certs", "internal/bench/load", "internal/bench/workload", "internal/backup/archive", "ring", "vclock"},
 			Why:   "end-to-end tests use the binary and the client as a user does"},
 		{Package: "internal/memnet", ForTest: true, Imports: []string{"internal/transport"},
 			Why: "the in-memory network stands in for the real one beneath the transport, and knows nothing of what runs above"},

@@ -41,11 +41,11 @@ func newTrust(tb testing.TB, m Mode) *testTrust {
 	return t
 }
 
-func (t *testTrust) use(c *Config) { c.Trust, c.Farewell = t, openKind }
-func (t *testTrust) set(m Mode) { t.mode.Store(m); t.own.Add(1) }
-func (t *testTrust) refuse(r *Refusal) { t.refusal.Store(r); t.rules.Add(1) }
-func (t *testTrust) Mode() Mode { return t.mode.Load().(Mode) }
-func (t *testTrust) Generations() (uint64, uint64) { return t.own.Load(), t.rules.Load() }
+func (t *testTrust) use(c *Config)                              { c.Trust, c.Farewell = t, openKind }
+func (t *testTrust) set(m Mode)                                 { t.mode.Store(m); t.own.Add(1) }
+func (t *testTrust) refuse(r *Refusal)                          { t.refusal.Store(r); t.rules.Add(1) }
+func (t *testTrust) Mode() Mode                                 { return t.mode.Load().(Mode) }
+func (t *testTrust) Generations() (uint64, uint64)              { return t.own.Load(), t.rules.Load() }
 func (t *testTrust) Check([]*x509.Certificate, string) *Refusal { return t.refusal.Load() }
 
 func (t *testTrust) TLS() *tls.Config {
