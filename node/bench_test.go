@@ -166,7 +166,7 @@ func inParallel(n int, do func(worker, i int) error) error {
 }
 
 // startBenchCluster returns three nodes that serve and their HTTP addresses.
-func startBenchCluster(b *testing.B) ([]*Node, []string) {
+func startBenchCluster(b *testing.B, change ...func(*Config)) ([]*Node, []string) {
 	dir := b.TempDir() // its removal is the last thing to happen
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -180,6 +180,9 @@ func startBenchCluster(b *testing.B) ([]*Node, []string) {
 		}
 		for _, other := range nodes {
 			cfg.Join = append(cfg.Join, other.Self().Peer)
+		}
+		for _, f := range change {
+			f(&cfg)
 		}
 		n, err := New(cfg)
 		if err != nil {

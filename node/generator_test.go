@@ -5,6 +5,7 @@ package node
 import (
 	"bufio"
 	"bytes"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -159,9 +160,13 @@ type order struct {
 func (l *load) obey(o *order, to string) error {
 	conns := l.conns[to]
 	for addrs := strings.Split(to, ","); len(conns) < benchConns; {
-		nc, err := net.Dial("tcp", addrs[len(conns)%len(addrs)])
+		addr, secure := strings.CutPrefix(addrs[len(conns)%len(addrs)], "https://")
+		nc, err := net.Dial("tcp", addr)
 		if err != nil {
 			return err
+		}
+		if secure {
+			nc = tls.Client(nc, &tls.Config{InsecureSkipVerify: true}) // the benchmark's own nodes
 		}
 		conns = append(conns, &rawConn{Conn: nc, r: bufio.NewReaderSize(nc, 8<<10), load: l})
 	}

@@ -50,7 +50,7 @@ func (c Config) reloaded(given Config) (Config, error) {
 	if given.Certs != c.Certs || given.PeerNames != c.PeerNames || given.AuditLog != c.AuditLog {
 		return c, errors.New("audit-log, certs and peer-names change only with a restart")
 	}
-	c.TLS = given.TLS
+	c.TLS, c.Insecure = given.TLS, given.Insecure
 	c = c.withAccessOf(given)
 	return c, c.Validate() // with the addresses that the node really listens on
 }

@@ -51,11 +51,15 @@ func (c *eitherConn) ConnectionState() tls.ConnectionState {
 		c.listener.fail(c, err)
 		return tls.ConnectionState{}
 	}
-	c.mu.Lock()
-	c.heard = false // the handshake is no part of a request
-	c.mu.Unlock()
+	c.setHeard(false) // the handshake is no part of a request
 	c.tls.Store(tc)
 	return tc.ConnectionState()
+}
+
+func (c *eitherConn) setHeard(heard bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.heard = heard
 }
 
 // carrier returns what carries HTTP, or nil if nothing does.
@@ -78,6 +82,7 @@ func (c *eitherConn) Read(p []byte) (int, error) {
 	return c.watched(p, func(p []byte) (int, error) {
 		n, err := via.Read(p)
 		if n > 0 {
+			c.setHeard(true) // the bytes may have come with the handshake
 			// TLS tells of the end with the last bytes, and net/http would cancel their request. The next read tells it again.
 			return n, nil
 		}

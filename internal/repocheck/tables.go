@@ -43,7 +43,7 @@ func nodeRules() []Rule {
 			Why: "the page reads what every program can read over HTTP, so it needs nothing of the parts of a node"},
 		{Package: "internal/access",
 			Why: "who may do what is decided on names alone; how a request names them is the business of httpapi"},
-		{Package: "internal/httpserver",
+		{Package: "internal/httpserver", Tests: []string{"internal/certs"},
 			Why: "connections are bounded and guarded whatever they carry, so the interface above need not think of them"},
 		{Package: "internal/httpserver/servertest", ForTest: true,
 			Why: "tests speak HTTP byte by byte with any server"},

@@ -1,0 +1,48 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/client"
+)
+
+func TestCertsRefusals(t *testing.T) {
+	dir := t.TempDir()
+	run := func(line string) result {
+		return cartwheel(t, "", append(strings.Fields("certs "+line), "--dir", dir)...)
+	}
+	for line, words := range map[string]string{
+		"init a": "NAME=ADDR", "init a=x --cluster=": "--cluster is empty", "init a=x --days 0": "--days 0", "node d": "name an address",
+	} {
+		run(line).expect(t, line, 2, "", words)
+	}
+	run("client x").expect(t, "no authority", 1, "", "certs init")
+	run("show").expect(t, "nothing to show", 1, "", "has no node.crt")
+	run("init a=x b=y")
+	if err := os.Rename(filepath.Join(dir, "b", "node.key"), filepath.Join(dir, "a", "node.key")); err != nil {
+		t.Fatal(err)
+	}
+	if r := run("show"); r.code != 1 || !strings.Contains(r.stdout, "is not the key of") || !strings.Contains(r.stdout, "no such file") {
+		t.Errorf("show: %+v", r)
+	}
+}
+
+func TestStatusShowsTLS(t *testing.T) {
+	day := time.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC)
+	got := renderTLS([]client.Member{
+		{Name: "a", TLS: &client.MemberTLS{Mode: "require", Expires: day.AddDate(1, 0, 0), Issuer: "old", Trusts: []string{"old", "new"}}},
+		{Name: "b", TLS: &client.MemberTLS{Mode: "prefer", Expires: day, Issuer: "old", Trusts: []string{"old"},
+			PlainClients: map[string]time.Time{"10.0.0.9": time.Now()}}},
+		{Name: "c"},
+	}, makePalette(false))
+	for _, want := range []string{"prefer on 1, require on 1 of 3 members", "that of b, on 2030-01-02", "without TLS: 10.0.0.9 (",
+		`"new" is trusted by 1 of 3 members, and has signed for 0`} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is not in %s", want, got)
+		}
+	}
+}

@@ -1,0 +1,88 @@
+package certs
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestInitLeavesNothingAfterAnError(t *testing.T) {
+	for words, plan := range map[string]Plan{
+		`name "../x"`:          {Nodes: []Node{{Name: "../x"}}},
+		`name ".."`:            {Nodes: []Node{{Name: ".."}}},
+		`"CA" is taken`:        {Nodes: []Node{{Name: "CA"}}},
+		"named twice":          {Nodes: []Node{{Name: "a"}, {Name: "a"}}},
+		`address "10.0.0.256"`: {Nodes: []Node{{Name: "a"}, {"b", []string{"10.0.0.256"}}}},
+		`address "0.0.0.0:1"`:  {Nodes: []Node{{"b", []string{"0.0.0.0:1"}}}},
+		`cluster "1111"`:       {Cluster: "1111"},
+	} {
+		dir := t.TempDir()
+		_, err := Init(dir, plan)
+		wantError(t, err, words)
+		if left := must(os.ReadDir(dir)); len(left) > 0 {
+			t.Errorf("%s: %v is left", words, left)
+		}
+	}
+}
+
+func TestKeysGoOnlyOnRequest(t *testing.T) {
+	dir := t.TempDir()
+	plan := Plan{Cluster: ours + "\r\n", Nodes: []Node{{"a", []string{"https://A.example:8098/", "10.0.0.1:8099", "[::1]"}}}, Tokens: []byte("x")}
+	must(Init(dir, plan))
+	first, tree := must(ReadBundle(filepath.Join(dir, "a"), RoleNode)), must(OpenTree(dir))
+	_, err := Init(dir, plan)
+	wantError(t, err, "nothing is replaced")
+	for words, o := range map[string]Order{
+		"--renew replaces it":       {Role: RoleNode, Name: "a"},
+		"not the directory of a cl": {Role: RoleClient, Name: "a"},
+		"to renew":                  {Role: RoleNode, Name: "b", Renew: true},
+	} {
+		_, err := tree.Issue(o)
+		wantError(t, err, words)
+	}
+	for _, newKey := range []bool{false, true} {
+		c := must(tree.Issue(Order{Role: RoleNode, Name: "a", Days: 1, Renew: true, NewKey: newKey}))
+		id, _ := IdentityOf(c)
+		if fits(first.Key, c) == newKey || id.Cluster != ours || strings.Join(Hosts(c), " ") != "a.example localhost 10.0.0.1 ::1 127.0.0.1" {
+			t.Errorf("new key %t: the old one fits: %t; %v for %v", newKey, fits(first.Key, c), id, Hosts(c))
+		}
+	}
+	must(tree.Issue(Order{Role: RoleNode, Name: "b", Days: 1}))
+	must(tree.ShareTokens("b"))
+	for _, file := range []string{"ca/ca.key", "a/node.key", "b/tokens.yaml", AdminTokenFile} {
+		if mode := must(os.Stat(filepath.Join(dir, file))).Mode(); mode != 0o600 {
+			t.Errorf("%s has the mode %v", file, mode)
+		}
+	}
+	edit(filepath.Join(dir, "b", TokensFile), func([]byte) []byte { return []byte("y") })
+	if must(tree.ShareTokens("c")) {
+		t.Error("one of two different tokens files was handed on")
+	}
+}
+
+// Two nodes accept each other at every moment of a change, also while only one of them has taken a step.
+func TestChangeOfAuthority(t *testing.T) {
+	dir := t.TempDir()
+	must(Init(dir, Plan{Nodes: []Node{{Name: "a"}, {Name: "b"}}}))
+	tree := func() *Tree { return must(OpenTree(dir)) }
+	a, b := must(Open(Config{Dir: filepath.Join(dir, "a"), Name: "a"})), must(Open(Config{Dir: filepath.Join(dir, "b"), Name: "b"}))
+	step := func(_ any, err error) {
+		check(err)
+		for _, s := range []*Store{a, b} {
+			must(s.Reload())
+			must(a.VerifyPeer(b.now.Load().Chain))
+			must(b.VerifyPeer(a.now.Load().Chain))
+		}
+	}
+	old := b.now.Load().Chain
+	wantError(t, tree().RetireAuthority(), "no old authority")
+	step(nil, tree().AddAuthority())
+	wantError(t, tree().AddAuthority(), "under way")
+	step(tree().Issue(Order{Role: RoleNode, Name: "a", Days: 1, Renew: true}))
+	wantError(t, tree().RetireAuthority(), "vouches for b:")
+	step(tree().Issue(Order{Role: RoleNode, Name: "b", Days: 1, Renew: true}))
+	step(nil, tree().RetireAuthority())
+	_, err := a.VerifyPeer(old)
+	wantError(t, err, "not in ca.crt")
+}

@@ -1,0 +1,20 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestCertificatesDocument runs the commands of the section on certificates, and compares what they print.
+func TestCertificatesDocument(t *testing.T) {
+	t.Parallel()
+	_, section, _ := strings.Cut(readFile(t, "docs/security.md"), "\n## Certificates\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	s, err := ParseConsole(section)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, problem := range runSession(t, s) {
+		t.Errorf("docs/security.md, below Certificates, %s", problem)
+	}
+}

@@ -1,0 +1,136 @@
+package node
+
+import (
+	"bufio"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/internal/access"
+	"cartwheel/internal/certs"
+)
+
+// A node passes all modes and several certificates without a restart, and tells of each.
+func TestHTTPSFollowsReloads(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		dir := filepath.Join(p.disks, "certs")
+		_, err := certs.Init(dir, certs.Plan{Days: 29, Nodes: []certs.Node{{Name: "n1", Hosts: []string{"10.0.0.1"}}}})
+		must(t, err)
+		m := p.cluster(1, func(c *Config) { c.Certs, c.TLS = filepath.Join(dir, "n1"), certs.Plain })[0]
+		first, err := certs.ReadBundle(m.cfg.Certs, certs.RoleNode)
+		must(t, err)
+		p.http.Transport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: first.Pool()}
+		says := func(scheme, path string, words ...string) {
+			t.Helper()
+			text := fetchText(p.http, scheme+"://10.0.0.1:80"+path)
+			for _, w := range words {
+				if !strings.Contains(text, w) {
+					t.Errorf("%s %s lacks %q: %.2000s", scheme, path, w, text)
+				}
+			}
+		}
+		says("https", "/ping", "HTTP response to HTTPS client")
+		says("http", "/cluster", `"scheme":"http"`, "the certificate of n1 expires on 2000-01-30")
+		open := idlePlainConn(t, p)
+
+		cfg := m.cfg
+		cfg.TLS = certs.Prefer
+		must(t, m.Reload(cfg))
+		says("http", "/cluster", `"scheme":"http"`)
+		says("https", "/cluster", `"scheme":"https"`, `"plain_clients":{"10.0.9.9"`)
+
+		cfg.TLS = certs.Require
+		must(t, m.Reload(cfg))
+		must(t, open.SetReadDeadline(time.Now().Add(time.Second)))
+		if _, err := io.ReadAll(open); errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Error("a plain connection stays open")
+		}
+		says("http", "/ping", "400 ", "use https://")
+
+		must(t, os.Truncate(filepath.Join(cfg.Certs, certs.NodeFile), 200))
+		time.Sleep(3 * pollFiles)
+		says("https", "/cluster", "served by "+certs.Serial(first.Chain[0]), "n1 keeps its old certificates", "node.crt is cut off")
+		says("https", "/metrics", "certificate_reload_failing 1\n", "plain_connections_total 2\n", "http_handshakes_failed_total 1\n",
+			fmt.Sprintf(`{kind="node"} %g`, float64(first.Chain[0].NotAfter.Unix())))
+
+		must(t, first.Write(cfg.Certs, certs.RoleNode))
+		tree, err := certs.OpenTree(dir)
+		must(t, err)
+		next, err := tree.Issue(certs.Order{Role: certs.RoleNode, Name: "n1", Days: 99, Renew: true, Hosts: []string{"10.0.0.1", "db.example"}})
+		must(t, err)
+		time.Sleep(pollFiles)
+		says("https", "/cluster", "served by "+certs.Serial(next), `"state":"well"`)
+		g := m.guard()
+		g.Loopback = true
+		for host, want := range map[string]int{"db.example:80": 0, "other.example": 421} {
+			if got, _ := g.Check(&http.Request{Method: "GET", Host: host, ProtoMajor: 1, ProtoMinor: 1}); got != want {
+				t.Errorf("the guard answers %d to %s", got, host)
+			}
+		}
+		m.ReloadFailed(errors.New("line 3 is wrong"))
+		says("https", "/cluster", "n1 keeps its old settings: line 3 is wrong")
+		for _, line := range []string{"the new certificates are refused", "n1 expires on", "has to use http://"} {
+			if n := strings.Count(p.logs.String(), line); n != 1 {
+				t.Errorf("the log has %q %d times", line, n)
+			}
+		}
+	})
+}
+
+// fetchText returns the error of a GET, or its status, the serial number of the server, and its body.
+func fetchText(c *http.Client, url string) string {
+	resp, err := c.Get(url)
+	if err != nil {
+		return err.Error()
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if compact, err := json.Marshal(json.RawMessage(body)); err == nil {
+		body = compact
+	}
+	if resp.TLS != nil {
+		resp.Status += " served by " + certs.Serial(resp.TLS.PeerCertificates[0])
+	}
+	return fmt.Sprintln(resp.Status, string(body), err)
+}
+
+func idlePlainConn(t *testing.T, p *place) net.Conn {
+	c, err := p.net.Host("10.0.9.9").Dial(t.Context(), "10.0.0.1:80")
+	must(t, err)
+	t.Cleanup(func() { c.Close() })
+	_, err = io.WriteString(c, "GET /ping HTTP/1.1\r\nHost: a\r\n\r\n")
+	must(t, err)
+	_, err = http.ReadResponse(bufio.NewReader(c), nil)
+	must(t, err)
+	return c
+}
+
+// Beyond loopback only require and require go without --insecure. A reload cannot get around that.
+func TestInsecureRule(t *testing.T) {
+	running := Config{Name: "a", DataDir: "d", HTTP: "10.0.0.1:1", Peer: "10.0.0.1:2", Certs: "c", Tokens: "t"}.WithDefaults()
+	for _, mode := range []certs.Mode{certs.Plain, certs.Prefer, certs.Require} {
+		for _, auth := range []access.Mode{access.Off, access.Observe, access.Require} {
+			c := running
+			c.TLS, c.Auth = mode, auth
+			atStart := c.Validate()
+			c.HTTP, c.Peer = "127.0.0.1:1", "127.0.0.1:2" // where the running node does not listen
+			_, atReload := running.reloaded(c)
+			if want := mode == certs.Require && auth == access.Require; (atStart == nil) != want || (atReload == nil) != want {
+				t.Errorf("tls %s, auth %s: at the start %v, at a reload %v", mode, auth, atStart, atReload)
+			}
+			c.Insecure = true
+			if _, err := running.reloaded(c); err != nil {
+				t.Errorf("tls %s, auth %s, insecure: %v", mode, auth, err)
+			}
+		}
+	}
+}
