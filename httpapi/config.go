@@ -13,6 +13,7 @@ import (
 	"cartwheel/internal/httpserver"
 	"cartwheel/internal/listing"
 	"cartwheel/internal/props"
+	"cartwheel/internal/tracing"
 	"cartwheel/internal/verdict"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -117,6 +118,8 @@ type Config struct {
 	// Scrub asks all members about their scrubs, until ctx ends. With now each begins a round first. Nil answers such
 	// requests 501.
 	Scrub func(ctx context.Context, now bool) []MemberScrub
+	// Tracer makes the spans of requests. Nil traces none.
+	Tracer *tracing.Tracer
 	// PlainContexts reports whether contexts must be as the first version wrote them, because a member still is
 	// of it and takes no others. It is called for each request and never blocks. Nil: no.
 	PlainContexts func() bool

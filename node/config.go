@@ -15,6 +15,7 @@ import (
 	"cartwheel/internal/certs"
 	"cartwheel/internal/pace"
 	"cartwheel/internal/replica"
+	"cartwheel/internal/tracing"
 	"cartwheel/internal/transport"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -57,6 +58,8 @@ type Config struct {
 	Auth       access.Mode // "require" with Tokens, else as "off"
 	AuditLog   string      // file; the node's log
 	ClientRate int         // requests per second of one client; any number
+
+	Traces tracing.Config // off without a URL; its Node, Version and Logger are the node's
 
 	// For simulated clusters and tests.
 	Network transport.Network // sockets
@@ -149,6 +152,7 @@ func (c Config) Validate() error {
 	check(c.Advertise != "" && (ip == nil || !ip.IsUnspecified()), "advertise: name the host that the other nodes reach this one at, peer listens on %q", c.Peer)
 	_, _, err := net.SplitHostPort(c.Advertise)
 	check(err != nil, "advertise %q: name a host without a port", c.Advertise)
+	errs = append(errs, c.Traces.Validate())
 	for _, host := range c.AllowHost {
 		check(hosts.MatchString(host), "allow-host %q: use the name alone, as shop.example, without http:// and port", host)
 	}

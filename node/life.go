@@ -188,5 +188,8 @@ func (n *Node) release() error {
 	if n.dir != nil {
 		errs = append(errs, n.dir.Close())
 	}
+	if n.tracer != nil {
+		n.tracer.Close() // last: all spans have ended, and the disk does not wait for a collector
+	}
 	return errors.Join(errs...)
 }

@@ -26,6 +26,7 @@ import (
 	"cartwheel/internal/pace"
 	"cartwheel/internal/props"
 	"cartwheel/internal/replica"
+	"cartwheel/internal/tracing"
 	"cartwheel/internal/transfer"
 	"cartwheel/internal/transport"
 	"cartwheel/quorum"
@@ -80,6 +81,7 @@ type Node struct {
 	lists   *lists
 	buckets *buckets
 	backups *backups
+	tracer  *tracing.Tracer // nil without a collector
 
 	// What is told of the members.
 	watched     watched
@@ -116,7 +118,7 @@ func New(cfg Config) (*Node, error) {
 		n.openCerts,                                        // first, so that wrong files leave no data directory
 		n.openDir, n.openLedger, n.openKeeper, n.openStore, // the disk
 		n.openPorts, n.openFormer, n.openTrust, // the others
-		n.openRoad, n.openRepair, n.openAPI, // the requests, and what keeps copies where they belong
+		n.openTraces, n.openRoad, n.openRepair, n.openAPI, // the requests, and what keeps copies where they belong
 	} {
 		if err := open(); err != nil {
 			return nil, errors.Join(err, n.Close())
@@ -218,7 +220,7 @@ func (n *Node) openFormer() (err error) {
 func (n *Node) openRoad() error {
 	n.local = replica.NewLocal(current{n.store, n.repair.ledger}, n.cfg.Durability == storage.Fsync, n.repair.doubtful)
 	c := n.cfg.Quorum
-	c.Missed, c.Grace = n.repair.keeper.MarkDirty, &n.repair.grace
+	c.Missed, c.Grace, c.Trace = n.repair.keeper.MarkDirty, &n.repair.grace, n.tracedView
 	n.coord = quorum.New(c, n.view.Load)
 	n.server = replica.NewServer(n.local, n.coord, n.view.Load)
 	return nil
@@ -245,7 +247,7 @@ func (n *Node) openAPI() (err error) {
 		Background:  &httpapi.Background{Coordinator: n.coord, Wait: n.repair.throttle.Wait},
 		Coordinator: timed{n.coord, n.repair.throttle}, Changes: (*changes)(n), Properties: n.clientProps(), Node: (*status)(n), Lister: n.lists, Guard: n.guard(), Logger: n.log,
 		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.plainContexts,
-		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.scrubOfAll,
+		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.scrubOfAll, Tracer: n.tracer,
 		Access: n.gate, ClientName: n.certs.ClientName,
 	})
 	if err != nil {

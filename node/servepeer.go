@@ -65,17 +65,19 @@ func (n *Node) serve(from transport.Peer, req transport.Request, reply func(tran
 	case cluster.KindRead, cluster.KindMerge:
 		// Clients of other nodes wait for this replica, so repair has to slow down for them, too.
 		began := time.Now()
-		n.server.Serve(req, func(resp transport.Response) {
+		n.serveReplica(from, req, func(resp transport.Response) {
 			n.repair.throttle.Foreground(time.Since(began))
 			reply(resp)
 		})
 	// The throttle is not told: a forwarded put waits for other nodes, and its sender counts that time.
 	case cluster.KindForward:
 		hold := n.repair.grace.Hold() // the put has its own only later, on another goroutine
-		n.server.Serve(req, func(resp transport.Response) {
+		n.serveReplica(from, req, func(resp transport.Response) {
 			hold.Release()
 			reply(resp)
 		})
+	case cluster.KindTrace:
+		answer(reply, nil, n.tracer.Hear(from.Node, req.Payload))
 	case cluster.KindItems:
 		n.repair.receiver.Serve(req.Payload, func(payload []byte, err error) { answer(reply, payload, err) })
 	case cluster.KindBackupItems:

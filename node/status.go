@@ -140,6 +140,8 @@ func (s *status) storeSamples() []httpapi.Sample {
 		counter("lists_failed_total", "Lists that ran out of time or of owners that could answer.", float64(listed.Failed)),
 		counter("list_pages_total", "Pages made here, for lists of all nodes.", float64(pages.Pages)),
 		counter("list_pages_busy_total", "Pages not made, as too many were being made.", float64(pages.Busy)),
+		counter("spans_sent_total", "Spans that the collector of traces has taken.", float64(s.tracer.Stats().Sent)),
+		counter("spans_dropped_total", "Spans lost to a full queue or a collector that failed.", float64(s.tracer.Stats().Dropped)),
 		counter("scrub_damage_total", "Damaged tables and records that the scrub has met.", float64(scrub.Found)),
 		gauge("scrub_progress", "Part of the present round that is done, 0 to 1.", float64(scrub.Round.Done)/float64(max(1, scrub.Partitions))),
 		gauge("scrub_age_seconds", "Time since the last whole round ended, or since the first one began.", scrub.Age().Seconds()),

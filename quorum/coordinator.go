@@ -35,6 +35,9 @@ type Config struct {
 	Missed func(owner string, partition uint16)
 	// Grace has a hold for each request, until its last call has come back. It may be nil.
 	Grace *cluster.Grace
+	// Trace returns the view through which a request calls its replicas: v, or a copy whose replicas record the calls.
+	// Nil: always v.
+	Trace func(ctx context.Context, v *View) *View
 }
 
 // WithDefaults returns c with defaults in place of zero fields.
@@ -44,6 +47,9 @@ func (c Config) WithDefaults() Config {
 	setDefault(&c.FollowUpTimeout, 10*time.Second)
 	setDefault(&c.DrainTimeout, 5*time.Second)
 	setDefault(&c.HintAfter, 250*time.Millisecond)
+	if c.Trace == nil {
+		c.Trace = func(_ context.Context, v *View) *View { return v }
+	}
 	if c.Missed == nil {
 		c.Missed = func(string, uint16) {}
 	}

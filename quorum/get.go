@@ -35,6 +35,7 @@ func (c *Coordinator) get(ctx context.Context, r *GetRequest) (GetResult, error)
 		c.stats.count(err)
 		return GetResult{Receipt: g.core.receipt()}, err
 	}
+	g.core.route.view = c.cfg.Trace(ctx, g.core.route.view)
 	g.start()
 	if err := c.await(ctx, g.done); err != nil {
 		return GetResult{}, err

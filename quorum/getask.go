@@ -50,7 +50,7 @@ func (g *getCore) order() {
 		case c.away:
 			rank += rankAway
 		default:
-			if r, ok := view.Replicas[c.member].(circuit); ok && !r.Usable() {
+			if r, ok := view.Replicas[c.member].(Circuit); ok && !r.Usable() {
 				rank += rankUnusable
 			}
 		}

@@ -60,6 +60,7 @@ func (c *Coordinator) put(ctx context.Context, p *put) (PutResult, error) {
 		c.stats.count(err)
 		return PutResult{Receipt: p.core.route.receipt(p.emptyTally().receipt())}, err
 	}
+	p.core.route.view = c.cfg.Trace(ctx, p.core.route.view)
 	p.start()
 	if err := c.await(ctx, p.client.done); err != nil {
 		return PutResult{}, err

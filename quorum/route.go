@@ -79,7 +79,7 @@ func (r *route) alive(member int) bool {
 
 // heard returns when something came from a member last, 0 if that is not known.
 func (r *route) heard(member int, now time.Duration) time.Duration {
-	if m, ok := r.view.Replicas[member].(circuit); ok {
+	if m, ok := r.view.Replicas[member].(Circuit); ok {
 		return max(0, now-m.Quiet())
 	}
 	return 0
@@ -87,7 +87,7 @@ func (r *route) heard(member int, now time.Duration) time.Duration {
 
 // behind reports whether a member is alive and has too much to do.
 func (r *route) behind(member int) bool {
-	m, ok := r.view.Replicas[member].(circuit)
+	m, ok := r.view.Replicas[member].(Circuit)
 	return ok && m.Behind() && !r.dead(member)
 }
 

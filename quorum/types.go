@@ -137,8 +137,8 @@ type Replica interface {
 	Forward(Forward)
 }
 
-// circuit is implemented by replicas that know how their peer has answered lately.
-type circuit interface {
+// Circuit is implemented by replicas that know how their peer has answered lately.
+type Circuit interface {
 	Usable() bool    // a call would be made now, rather than fail at once
 	Answering() bool // the peer has answered lately, as far as it was asked
 	// Quiet returns for how long nothing at all has come from the peer. One that is well and has
@@ -152,7 +152,7 @@ type circuit interface {
 // keepsWaiting is 0 for a replica that answers soon, as far as is known, 1 for one that has much to do, and 2
 // for one that has not answered lately.
 func keepsWaiting(r Replica) int {
-	switch r, ok := r.(circuit); {
+	switch r, ok := r.(Circuit); {
 	case ok && !r.Answering():
 		return 2
 	case ok && r.Behind():

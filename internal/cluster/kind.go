@@ -83,6 +83,9 @@ const (
 	KindScrubNow Kind = 73 // make a round now
 )
 
+// KindTrace says which span a request that follows belongs to. It is served by tracing.
+const KindTrace Kind = 80
+
 // Call asks a member, named by its uuid, and waits for the answer until ctx ends. Neither side changes the payload
 // afterwards.
 type Call func(ctx context.Context, member string, kind Kind, payload []byte) ([]byte, error)

@@ -98,7 +98,7 @@ func newSwarm(t *testing.T, size int) *swarm {
 			// The transport, too, notices a peer that says nothing at all. Here it must not.
 			Heartbeat: time.Hour,
 			Handler: func(_ transport.Peer, req transport.Request, reply func(transport.Response)) {
-				n.server.Serve(req, reply)
+				n.server.Serve(context.Background(), req, reply)
 			},
 		})
 		if err != nil {

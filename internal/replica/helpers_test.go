@@ -122,7 +122,7 @@ func newPair(t *testing.T, cfg pairConfig) *pair {
 	p.server = NewServer(p.local, cfg.coordinator, func() *quorum.View { return p.view })
 	if cfg.handler == nil {
 		cfg.handler = func(_ transport.Peer, req transport.Request, reply func(transport.Response)) {
-			p.server.Serve(req, reply)
+			p.server.Serve(context.Background(), req, reply)
 		}
 	}
 	start := func(host, addr, node string, handler transport.Handler,

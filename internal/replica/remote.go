@@ -34,6 +34,13 @@ func NewRemote(calls Caller, node, addr string, breaker *Breaker) *Remote {
 	return p
 }
 
+// Via returns the same replica, reached through another caller.
+func (p *Remote) Via(calls Caller) *Remote {
+	via := *p
+	via.calls = calls
+	return &via
+}
+
 // Usable reports whether a call would be made now. If not, it would fail at once.
 func (p *Remote) Usable() bool { return p.breaker.usable() }
 

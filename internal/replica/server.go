@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -35,8 +36,8 @@ func NewServer(local *Local, coordinator Coordinator, view func() *quorum.View) 
 // exactly once. It refuses a malformed request, one for a key that this node neither owns nor may stand in for, and one of
 // a ring that this node does not have. A request of the ring before the present one is judged by that.
 //
-// Each request takes the present view once, and is judged by it alone.
-func (s *Server) Serve(req transport.Request, reply func(transport.Response)) {
+// Each request takes the present view once, and is judged by it alone. A forwarded put runs in ctx.
+func (s *Server) Serve(ctx context.Context, req transport.Request, reply func(transport.Response)) {
 	view := s.view()
 	if view == nil {
 		refuse(reply, 0, &quorum.RefusedError{Reason: quorum.WrongRing, Text: "replica: this node has no ring yet"})
@@ -50,7 +51,7 @@ func (s *Server) Serve(req transport.Request, reply func(transport.Response)) {
 	case cluster.KindMerge:
 		err = s.merge(view, req, reply)
 	case cluster.KindForward:
-		err = s.forward(view, req, reply)
+		err = s.forward(ctx, view, req, reply)
 	default:
 		err = fmt.Errorf("replica: unknown request kind %d", req.Kind)
 	}
@@ -113,7 +114,7 @@ func PartitionOf(merge transport.Request) (uint16, error) {
 
 // forward runs a put that another node could not coordinate. The coordinator checks that this node
 // may mint it.
-func (s *Server) forward(view *quorum.View, req transport.Request, reply func(transport.Response)) error {
+func (s *Server) forward(ctx context.Context, view *quorum.View, req transport.Request, reply func(transport.Response)) error {
 	p, standIn, err := decodeForward(req.Payload, req.Budget)
 	if err == nil {
 		_, err = ringOf(view, req.Ring)
@@ -124,7 +125,7 @@ func (s *Server) forward(view *quorum.View, req transport.Request, reply func(tr
 	// A put waits for other nodes, and this is the goroutine that reads the connection.
 	s.forwards.Go(func() {
 		// The put ends with the sender's budget, which is in p.Timeout.
-		res, err := s.coordinator.Coordinate(context.Background(), p, standIn)
+		res, err := s.coordinator.Coordinate(ctx, p, standIn)
 		reply(transport.Response{Ring: req.Ring, Payload: encodeResult(res, err, p.ReturnBody)})
 	})
 	return nil
@@ -180,4 +181,16 @@ func refuse(reply func(transport.Response), version uint64, err error) {
 	reply(transport.Response{
 		Status: refused + transport.Status(reasonOf(err)), Ring: version, Payload: []byte(err.Error()),
 	})
+}
+
+// ErrorOf returns the error in an answer that [Server.Serve] gave to a request of this kind, nil if there is none.
+func ErrorOf(kind cluster.Kind, resp transport.Response) error {
+	if resp.Status != transport.StatusOK {
+		return &quorum.RefusedError{Reason: quorum.Reason(resp.Status - refused), Text: string(resp.Payload)}
+	}
+	if kind != cluster.KindForward {
+		return nil
+	}
+	_, err, malformed := decodeResult(resp.Payload)
+	return cmp.Or(malformed, err)
 }

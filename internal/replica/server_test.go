@@ -175,7 +175,7 @@ func FuzzServe(f *testing.F) {
 			return quorum.PutResult{Object: object("a")}, nil
 		}), func() *quorum.View { return view })
 		replies := make(chan transport.Response, 4)
-		server.Serve(transport.Request{Kind: transport.Kind(kind), Ring: version, Budget: time.Second,
+		server.Serve(context.Background(), transport.Request{Kind: transport.Kind(kind), Ring: version, Budget: time.Second,
 			Payload: payload},
 			func(resp transport.Response) { replies <- resp })
 		server.Close()
@@ -217,7 +217,7 @@ func BenchmarkServe(b *testing.B) {
 			b.ReportAllocs()
 			replies := make(chan transport.Status, 1)
 			for b.Loop() {
-				server.Serve(req, func(resp transport.Response) { replies <- resp.Status })
+				server.Serve(context.Background(), req, func(resp transport.Response) { replies <- resp.Status })
 				if status := <-replies; status != transport.StatusOK {
 					b.Fatal("status", status)
 				}

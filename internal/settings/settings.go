@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"strconv"
 	"strings"
 	"time"
 
@@ -47,6 +48,8 @@ func AddFlags(f *pflag.FlagSet) {
 	f.String("drain", "", "how long a node that is told to stop serves on, while /readyz sends balancers elsewhere, "+
 		"such as 10s (default: 5s if something asks /readyz, else 0)")
 	f.String("reap-after", "5m", "how long the record of a deleted or expired key stays at least, such as 24h, or never")
+	f.String("traces", "", "URL of an OpenTelemetry collector that takes traces by OTLP/HTTP (default: no traces)")
+	f.String("trace-share", "0.01", "with --traces: share of the requests without a traceparent header that are traced, 0 to 1")
 	f.String("log-level", "info", "debug, info, warn or error")
 	f.String("config", "", "YAML file with any of these flags as keys")
 	f.Bool("until-stdin-closes", false, "stop when standard input ends")
@@ -115,6 +118,10 @@ func nodeConfig(k values, logs io.Writer) (node.Config, error) {
 	}
 	if cfg.Drain, err = parseDrain(k.String("drain")); err != nil {
 		errs = append(errs, err)
+	}
+	cfg.Traces.URL = strings.TrimSpace(k.String("traces"))
+	if cfg.Traces.Share, err = strconv.ParseFloat(strings.TrimSpace(k.String("trace-share")), 64); err != nil {
+		errs = append(errs, fmt.Errorf("trace-share %q: use a number from 0 to 1, such as 0.01", k.String("trace-share")))
 	}
 	if cfg.ReapAfter, err = parseReapAfter(k.String("reap-after")); err != nil {
 		errs = append(errs, err)

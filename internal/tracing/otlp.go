@@ -1,0 +1,114 @@
+package tracing
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+)
+
+// maxAnswer is how many bytes of a collector's answer are read.
+const maxAnswer = 64 << 10
+
+// statusError is OTLP's code for a span that failed.
+const statusError = 2
+
+// OTLP's JSON has ids in hex, and numbers of 64 bits as strings.
+type (
+	encodedSpan struct {
+		Trace      string      `json:"traceId"`
+		ID         string      `json:"spanId"`
+		Parent     string      `json:"parentSpanId,omitempty"`
+		Name       string      `json:"name"`
+		Kind       int         `json:"kind"`
+		Start      int64       `json:"startTimeUnixNano,string"`
+		End        int64       `json:"endTimeUnixNano,string"`
+		Attributes []attribute `json:"attributes,omitempty"`
+		Status     struct {
+			Code int `json:"code"`
+		} `json:"status,omitzero"`
+	}
+	attribute struct {
+		Key   string `json:"key"`
+		Value value  `json:"value"`
+	}
+	value struct {
+		Text string `json:"stringValue,omitempty"`
+		Int  string `json:"intValue,omitempty"`
+	}
+)
+
+func encode(node, version string, batch []*Span) ([]byte, error) {
+	spans := make([]encodedSpan, len(batch))
+	for i, s := range batch {
+		spans[i] = encodedSpan{
+			Trace: s.trace.String(), ID: s.id.String(), Name: s.name, Kind: int(s.kind),
+			Start: s.start.UnixNano(), End: s.end.UnixNano(), Attributes: s.attributes,
+		}
+		if s.parent.IsValid() {
+			spans[i].Parent = s.parent.String()
+		}
+		if s.failed {
+			spans[i].Status.Code = statusError
+		}
+	}
+	type object = map[string]any
+	return json.Marshal(object{"resourceSpans": []object{{
+		"resource": object{"attributes": []attribute{
+			{"service.name", value{Text: "cartwheel"}},
+			{"service.instance.id", value{Text: node}},
+			{"service.version", value{Text: version}},
+		}},
+		"scopeSpans": []object{{"scope": object{"name": "cartwheel"}, "spans": spans}},
+	}}})
+}
+
+// post sends a batch, and returns how many spans the collector took. The error says why it did not take all.
+func (t *Tracer) post(ctx context.Context, batch []*Span) (taken int, err error) {
+	body, err := encode(t.cfg.Node, t.cfg.Version, batch)
+	if err != nil {
+		return 0, fmt.Errorf("encode spans: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, sendWithin)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, t.endpoint.String(), bytes.NewReader(body))
+	if err != nil {
+		return 0, err
+	}
+	req.Header.Set("Content-Type", "application/json")
+	if user := t.endpoint.User; user != nil {
+		password, _ := user.Password()
+		req.SetBasicAuth(user.Username(), password)
+	}
+	// An http.Client would follow redirects, and quote the URL in its errors.
+	resp, err := t.http.RoundTrip(req)
+	if err != nil {
+		return 0, err
+	}
+	defer resp.Body.Close()
+	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	if err != nil {
+		return 0, fmt.Errorf("read the answer: %w", err)
+	}
+	return takenOf(len(batch), resp.StatusCode, answer)
+}
+
+// takenOf reads a collector's answer to so many spans.
+func takenOf(spans, status int, answer []byte) (int, error) {
+	if status/100 != 2 {
+		return 0, fmt.Errorf("the collector answers %d %s", status, http.StatusText(status))
+	}
+	var a struct {
+		PartialSuccess struct{ RejectedSpans json.Number }
+	}
+	if len(bytes.TrimSpace(answer)) > 0 && json.Unmarshal(answer, &a) != nil {
+		return 0, errors.New("the answer is not that of an OTLP/HTTP collector")
+	}
+	if rejected, err := a.PartialSuccess.RejectedSpans.Int64(); err == nil && rejected > 0 {
+		return max(0, spans-int(rejected)), fmt.Errorf("the collector rejects %d of %d spans", rejected, spans)
+	}
+	return spans, nil
+}

@@ -1,0 +1,175 @@
+package tracing
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// start returns a tracer and its log. Its collector sends these bytes for each request, or is "down" or "silent".
+func start(t *testing.T, share float64, answer string) (*Tracer, *strings.Builder) {
+	serve := func(c net.Conn) {
+		defer c.Close()
+		r, err := http.ReadRequest(bufio.NewReader(c))
+		if err != nil {
+			return
+		}
+		if _, password, _ := r.BasicAuth(); password != "secret" || r.URL.Path != "/v1/traces" {
+			t.Errorf("the collector got %s with the password %q", r.URL, password)
+		}
+		io.Copy(io.Discard, r.Body)
+		if answer == "silent" {
+			io.Copy(io.Discard, c)
+		}
+		io.WriteString(c, answer)
+	}
+	log := new(strings.Builder)
+	tracer, err := New(Config{
+		URL: "HTTP://me:secret@collector.test/?key=secret", Share: share, Logger: slog.New(slog.NewTextHandler(log, nil)),
+		Dial: func(context.Context, string, string) (net.Conn, error) {
+			if answer == "down" {
+				return nil, errors.New("connection refused")
+			}
+			here, there := net.Pipe()
+			go serve(there)
+			return here, nil
+		},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(tracer.Close)
+	return tracer, log
+}
+
+func TestEachSpanIsSentOrCountedAsDropped(t *testing.T) {
+	const ok = "HTTP/1.0 200 OK\r\n\r\n"
+	for _, c := range []struct {
+		answer, logged string
+		sent           uint64
+	}{
+		{ok, "", 9},
+		{ok + `{"partialSuccess":{}}`, "", 9},
+		{ok + `{"partialSuccess":{"rejectedSpans":"1"}}`, "rejects 1 of 3", 6},
+		{ok + `{"partialSuccess":{"rejectedSpans":99}}`, "rejects 99", 0},
+		{ok + strings.Repeat("<p>", maxAnswer), "not that of an OTLP", 0},
+		{"HTTP/1.0 307 Go\r\nLocation: /elsewhere\r\n\r\n", "307", 0},
+		{"HTTP/1.0 503 No\r\n\r\n", "503", 0},
+		{"\x00\x00\x06\x04\n", "malformed", 0},
+		{"down", "refused", 0},
+		{"silent", "deadline", 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			tracer, log := start(t, 1, c.answer)
+			for range 3 { // Close sends the last three
+				time.Sleep(time.Minute + time.Millisecond)
+				for range 3 {
+					tracer.Request(nil).End("GET", false)
+				}
+			}
+			tracer.Close()
+			if got := tracer.Stats(); got != (Stats{Sent: c.sent, Dropped: 9 - c.sent}) {
+				t.Errorf("%.70q: %+v, want %d of 9 sent", c.answer, got, c.sent)
+			}
+			got := log.String()
+			if strings.Count(got, "\n") != min(1, len(c.logged)) || !strings.Contains(got, c.logged) || strings.Contains(got, "secret") {
+				t.Errorf("%.70q: log %q, want %q", c.answer, got, c.logged)
+			}
+		})
+	}
+}
+
+func TestSilentCollectorHoldsNeitherRequestsNorTheStop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tracer, _ := start(t, 1, "silent")
+		began := time.Now()
+		for range 2 * maxQueued {
+			tracer.Request(nil).End("GET", false)
+		}
+		if got := tracer.Stats(); got.Dropped < maxQueued-maxBatch || time.Since(began) != 0 {
+			t.Errorf("%+v after %v", got, time.Since(began))
+		}
+		tracer.Close()
+		if got := tracer.Stats(); got.Dropped != 2*maxQueued || time.Since(began) > flushWithin {
+			t.Errorf("closed with %+v after %v", got, time.Since(began))
+		}
+	})
+}
+
+func TestValidTraceparentDecidesElseTheShare(t *testing.T) {
+	const id = "0123456789abcdef0123456789abcdef"
+	never, _ := start(t, 0, "down")
+	always, _ := start(t, 1, "down")
+	header := func(text string) http.Header { return http.Header{"Traceparent": {text}} }
+	if s := never.Request(header("00-" + id + "-00000000000000aa-01")); s == nil || s.trace.String() != id || s.parent[7] != 0xaa {
+		t.Errorf("a sampled trace goes on as %+v", s)
+	}
+	if always.Request(header("00-"+id+"-00000000000000aa-00")) != nil {
+		t.Error("a trace that is not sampled has a span")
+	}
+	for _, bad := range []string{"", "\xff", "00-" + id, "00-" + id + "-0000000000000000-01"} {
+		if s := always.Request(header(bad)); never.Request(header(bad)) != nil || s == nil || s.parent.IsValid() || !s.trace.IsValid() {
+			t.Errorf("%q is not ignored", bad)
+		}
+	}
+}
+
+func TestAnnouncementIsForOneRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tracer, _ := start(t, 1, "down")
+		span, request := tracer.Request(nil), []byte("read k")
+		announcement, _ := span.Announce("n2", request)
+		if tracer.Hear("n1", announcement[:announceBytes-1]) == nil || tracer.Hear("n1", announcement) != nil {
+			t.Error("want an error for the short announcement alone")
+		}
+		if tracer.Serve("n3", request) != nil || tracer.Serve("n1", []byte("read l")) != nil {
+			t.Error("another request got the span")
+		}
+		if s := tracer.Serve("n1", request); s == nil || s.trace != span.trace || s.parent != span.id || tracer.Serve("n1", request) != nil {
+			t.Errorf("the request got %+v, or its repetition a span", s)
+		}
+		for i := range 2 * maxHeard {
+			tracer.Hear(fmt.Sprint(i%2), announcement)
+		}
+		time.Sleep(2 * heardFor)
+		if kept := len(tracer.heard.waiting); kept != maxHeard || tracer.Serve("1", request) != nil {
+			t.Errorf("%d announcements were kept, or an old one counts", kept)
+		}
+	})
+}
+
+func TestSilentMemberGetsFewAnnouncements(t *testing.T) {
+	tracer, _ := start(t, 1, "down")
+	span := tracer.Request(nil)
+	var ended func()
+	for range maxUnanswered {
+		_, ended = span.Announce("n2", nil)
+	}
+	over, _ := span.Announce("n2", nil)
+	other, _ := span.Announce("n3", nil)
+	ended()
+	if again, _ := span.Announce("n2", nil); over != nil || other == nil || again == nil {
+		t.Errorf("over the bound %x, to another member %x, after an answer %x", over, other, again)
+	}
+}
+
+func TestWrongSettings(t *testing.T) {
+	for _, c := range []Config{
+		{URL: "collector:4318"}, {URL: "grpc://me:secret@collector"}, {URL: "http://:4318"}, {URL: "http://me:secret@c:port"},
+		{Share: -1}, {Share: 10}, {Share: math.NaN()},
+	} {
+		if err := c.Validate(); err == nil || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%q, %v: %v", c.URL, c.Share, err)
+		}
+	}
+}
