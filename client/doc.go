@@ -36,7 +36,9 @@
 //     [Config].Retries further attempts;
 //   - the node answered 503: at the endpoints that were not tried yet, without a pause, because
 //     another node may see more replicas or have more room. With one endpoint, or when a node
-//     answers that the request's own time ran out, the answer is returned at once.
+//     answers that the request's own time ran out, the answer is returned at once;
+//   - the node answered 429: after the time that its Retry-After names, unless that outlasts the
+//     caller's deadline or [Config].Timeout.
 //
 // Any other answer is final.
 //
@@ -80,5 +82,6 @@
 // # Security
 //
 // [Config].TLS is for endpoints with https, [Config].Token is sent as a bearer token. A token
-// is never sent without TLS, except to this machine.
+// is never sent without TLS, except to this machine. A call whose TLS handshake is refused tries each
+// endpoint once. [Denied] tells such an error, and 401, 403 and 426, from those that may pass.
 package client

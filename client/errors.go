@@ -90,6 +90,8 @@ type StatusError struct {
 	Endpoint string
 	Status   int
 	Message  string // the server's text, one line or a few
+	// RetryAfter is how long the server asks to wait, as with 429; 0 if it does not say.
+	RetryAfter time.Duration
 }
 
 func (e *StatusError) Error() string {
@@ -109,6 +111,14 @@ func (e *StatusError) Is(target error) bool {
 		return target == ErrPrecondition
 	case http.StatusPreconditionRequired:
 		return target == ErrContextRequired
+	case http.StatusUnauthorized:
+		return target == ErrUnauthenticated
+	case http.StatusForbidden:
+		return target == ErrForbidden
+	case http.StatusUpgradeRequired:
+		return target == ErrTLSRequired
+	case http.StatusTooManyRequests:
+		return target == ErrRateLimited
 	}
 	return false
 }
@@ -150,7 +160,7 @@ func (r *reply) statusError() error {
 	if r.status == http.StatusServiceUnavailable {
 		return r.quorumError()
 	}
-	return &StatusError{Endpoint: r.endpoint, Status: r.status, Message: r.message()}
+	return &StatusError{Endpoint: r.endpoint, Status: r.status, Message: r.message(), RetryAfter: parseRetryAfter(r.header.Get("Retry-After"))}
 }
 
 // parseRetryAfter reads the seconds form of the header; the date form, which nodes do not send,

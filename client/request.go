@@ -99,6 +99,7 @@ func (c *Client) do(ctx context.Context, cl call) (*reply, error) {
 		lastErr  error
 		doubtful bool
 		round    int
+		onlyTLS  = true // every attempt ended in a refused handshake
 	)
 	if cl.timeout < 0 {
 		return nil, fmt.Errorf("client: the timeout %v is negative: %w", cl.timeout, ErrBadRequest)
@@ -106,7 +107,7 @@ func (c *Client) do(ctx context.Context, cl call) (*reply, error) {
 	for attempt := 0; attempt <= max(c.cfg.Retries, 0); attempt++ {
 		i, ok := c.endpoints.pick(time.Now(), tried)
 		if !ok {
-			if busy != nil {
+			if busy != nil || onlyTLS {
 				break
 			}
 			if err := pause(ctx, round); err != nil {
@@ -124,6 +125,7 @@ func (c *Client) do(ctx context.Context, cl call) (*reply, error) {
 		cl.stay = attempt >= c.cfg.Retries
 		out := c.attempt(ctx, cl, i, tried)
 		c.note(ctx, out)
+		onlyTLS = onlyTLS && out.err != nil && handshakeRefused(out.err)
 		if err := out.err; err != nil {
 			lastErr = err
 			doubtful = doubtful || cl.write && !neverSent(err)
@@ -134,6 +136,10 @@ func (c *Client) do(ctx context.Context, cl call) (*reply, error) {
 		}
 		rep := out.rep
 		rep.doubtful, rep.index = doubtful, out.endpoint
+		if rep.status == http.StatusTooManyRequests && attempt < c.cfg.Retries && c.awaitTurn(ctx, rep) {
+			tried[out.endpoint] = false
+			continue
+		}
 		if rep.status != http.StatusServiceUnavailable || rep.quorumError().timedOut() {
 			if doubtful && rep.disowns() {
 				return nil, cl.inDoubt(rep.statusError())
@@ -148,6 +154,9 @@ func (c *Client) do(ctx context.Context, cl call) (*reply, error) {
 	// A node that serves nobody cannot speak for one whose answer was lost.
 	if busy != nil && ctx.Err() == nil && !(doubtful && busy.notReady()) {
 		return busy, nil
+	}
+	if onlyTLS {
+		lastErr = fmt.Errorf("%w: %w", ErrTLS, lastErr)
 	}
 	return nil, giveUp(ctx, cl, lastErr, doubtful)
 }
@@ -351,5 +360,5 @@ func (e notSent) Unwrap() error { return e.error }
 func neverSent(err error) bool {
 	var unsent notSent
 	var op *net.OpError
-	return errors.As(err, &unsent) || errors.As(err, &op) && op.Op == "dial"
+	return errors.As(err, &unsent) || errors.As(err, &op) && op.Op == "dial" || handshakeRefused(err)
 }

@@ -112,11 +112,18 @@ func runBackupJob(cmd *cobra.Command, remote *remote, j *job.Job, text func(job.
 	if err := remote.with(func(*client.Client) error { return nil }); err != nil { // checks the endpoints
 		return err
 	}
+	cfg, err := remote.config()
+	if err != nil {
+		return err
+	}
 	stderr, began := cmd.ErrOrStderr(), time.Now()
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.MaxIdleConnsPerHost, transport.DisableCompression = 8, true
+	transport.MaxIdleConnsPerHost, transport.DisableCompression, transport.TLSClientConfig = 8, true, cfg.TLS.Clone()
 	defer transport.CloseIdleConnections()
-	j.HTTP, j.Endpoints = &http.Client{Transport: transport}, remote.endpoints
+	j.HTTP, j.Endpoints, j.Token = &http.Client{Transport: transport}, cfg.Endpoints, cfg.Token
+	if j.Token != "" { // a redirect could lead it away from TLS
+		j.HTTP.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	}
 	j.Note = func(text string) { warn(stderr, "%s", printable(text)) }
 	trouble := func(p job.Progress) string { return counts{Waiting: p.Waiting}.trouble() }
 	stop := follow(stderr, func(p job.Progress) { warn(stderr, "%s%s", text(p), trouble(p)) }, func() (func(job.Progress), func()) {
@@ -127,7 +134,7 @@ func runBackupJob(cmd *cobra.Command, remote *remote, j *job.Job, text func(job.
 			}
 		}, func() { _ = bar.Clear() }
 	}, j.Progress)
-	err := run()
+	err = run()
 	stop()
 	if p := j.Progress(); err == nil {
 		warn(stderr, "%s, in %v", text(p), time.Since(began).Round(10*time.Millisecond))

@@ -71,14 +71,14 @@ Exit codes: 0 done, 1 no operation succeeded in some cell or the run could not b
 			return err
 		}
 		o.cfg.Command = commandLine(cmd, o.cfg.Seed)
-		return runBench(cmd, o)
+		return runBench(cmd, remote.at(o.cfg.Targets), o)
 	}
 	return cmd
 }
 
 func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 	normal := bench.Config{}.WithDefaults()
-	f.StringSliceVar(&o.cfg.Targets, "target", nil, "`URLs` of the nodes to load, http://HOST:PORT, "+
+	f.StringSliceVar(&o.cfg.Targets, "target", nil, "`URLs` of the nodes to load, http[s]://HOST:PORT, "+
 		"repeated or separated by commas (default: those of --endpoint)")
 	workloads := strings.Join(workload.Names(), ", ")
 	f.StringVar(&o.cfg.Workload, "workload", normal.Workload,
@@ -110,9 +110,14 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 
 // complete fills in what flags alone do not say, and refuses what makes no sense.
 func (o *benchOptions) complete(f *pflag.FlagSet, remote *remote) error {
-	if len(o.cfg.Targets) == 0 {
-		o.cfg.Targets = remote.endpoints
+	if len(o.cfg.Targets) > 0 {
+		remote = remote.at(o.cfg.Targets)
 	}
+	to, err := remote.config()
+	if err != nil {
+		return err
+	}
+	o.cfg.Targets, o.cfg.TLS, o.cfg.Token = to.Endpoints, to.TLS, to.Token
 	if !f.Changed("seed") {
 		o.cfg.Seed = rand.Uint64()
 	}
@@ -167,7 +172,7 @@ func shellWord(s string) string {
 }
 
 // runBench makes a run, shows its progress, and writes the result, also that of a run that was interrupted.
-func runBench(cmd *cobra.Command, o benchOptions) error {
+func runBench(cmd *cobra.Command, remote *remote, o benchOptions) error {
 	run, err := bench.New(o.cfg)
 	if err != nil {
 		return usagef("%v", plain(err))
@@ -177,10 +182,10 @@ func runBench(cmd *cobra.Command, o benchOptions) error {
 	found, err := run.Do(cmd.Context())
 	stop()
 	if !o.keep {
-		defer cleanUp(cmd, o.cfg.Targets, run.Buckets()) // the result comes first
+		defer cleanUp(cmd, remote, run.Buckets()) // the result comes first
 	}
 	if found == nil {
-		if errors.Is(err, client.ErrUnreachable) && cmd.Flags().Changed("target") {
+		if errors.Is(err, client.ErrUnreachable) && !client.Denied(err) && cmd.Flags().Changed("target") {
 			return fmt.Errorf("no answer (%s); start this node, or name only running ones with --target", cause(err))
 		}
 		return err

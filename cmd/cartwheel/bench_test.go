@@ -130,7 +130,7 @@ func TestBenchUsage(t *testing.T) {
 		{"--for 0", "--for 0s: choose from 10ms to 24h for each cell"},
 		{"--clients 0", "0 clients: choose from 1"},
 		{"--keys 0", "0"},
-		{"--target https://h:1", "nodes speak no TLS; use http://HOST:PORT"},
+		{"--target https://h:1,http://h:2", "use https for all or for none"},
 		{"--staleness", "name at least two nodes"},
 		{"--staleness-for 1s", "--staleness-for has no meaning without --staleness"},
 		{"--target http://h:1,h:1", `the target "h:1" is named twice`},

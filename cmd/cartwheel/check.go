@@ -76,7 +76,11 @@ read in the end. With --judge a saved history is judged again, without a cluster
 		if !f.Changed("seed") {
 			o.cfg.Seed = rand.Uint64()
 		}
-		o.cfg.Endpoints = remote.endpoints
+		to, err := remote.config()
+		if err != nil {
+			return err
+		}
+		o.cfg.Endpoints, o.cfg.TLS, o.cfg.Token = to.Endpoints, to.TLS, to.Token
 		if slices.Contains(o.cfg.Workloads, allWorkloads) {
 			o.cfg.Workloads = check.Workloads()
 		}
@@ -87,7 +91,7 @@ read in the end. With --judge a saved history is judged again, without a cluster
 		if err := remote.reach(cmd.Context()); err != nil {
 			return err
 		}
-		return runCheck(cmd, o)
+		return runCheck(cmd, remote, o)
 	}
 	return cmd
 }
@@ -111,7 +115,7 @@ func judgeHistory(cmd *cobra.Command, o checkOptions) error {
 }
 
 // runCheck makes a run, showing progress, and prints its report.
-func runCheck(cmd *cobra.Command, o checkOptions) error {
+func runCheck(cmd *cobra.Command, remote *remote, o checkOptions) error {
 	run, err := check.New(o.cfg)
 	if err != nil {
 		return usagef("%v", plain(err))
@@ -132,7 +136,7 @@ func runCheck(cmd *cobra.Command, o checkOptions) error {
 	}
 	switch {
 	case err == nil && !o.keep:
-		cleanUp(cmd, o.cfg.Endpoints, run.Buckets())
+		cleanUp(cmd, remote, run.Buckets())
 	case !o.asJSON && (report != nil || path != ""):
 		warn(stderr, "the buckets stay; \"cartwheel bucket drop\" removes %s", strings.Join(run.Buckets(), ", "))
 	}

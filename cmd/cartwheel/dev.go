@@ -20,7 +20,7 @@ type devOptions struct {
 	allowMult     bool
 }
 
-func newDevCmd() *cobra.Command {
+func newDevCmd(remote *remote) *cobra.Command {
 	var o devOptions
 	cmd := &cobra.Command{
 		Use:   "dev",
@@ -49,7 +49,7 @@ between them; all of these talk to PORT+9, on 127.0.0.1 alone. For trying and te
 			return local.Run(cmd.Context(), o.Config)
 		},
 	}
-	cmd.AddCommand(newDevAddCmd(), newDevRemoveCmd())
+	cmd.AddCommand(newDevAddCmd(), newDevRemoveCmd(remote))
 	f := cmd.Flags()
 	f.IntVar(&o.Nodes, "nodes", 3, "how many nodes")
 	f.IntVar(&o.Port, "port", 8098, "HTTP port of the first node")

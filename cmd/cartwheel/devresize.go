@@ -37,7 +37,7 @@ func newDevAddCmd() *cobra.Command {
 					return err
 				}
 				n := s.Nodes[len(s.Nodes)-1]
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s  http://%s  pid=%d joins the cluster\n", n.Name, n.HTTP, n.PID)
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s  %s  pid=%d joins the cluster\n", n.Name, n.URL(), n.PID)
 				return err
 			})
 		},
@@ -47,18 +47,18 @@ func newDevAddCmd() *cobra.Command {
 	return cmd
 }
 
-func newDevRemoveCmd() *cobra.Command {
+func newDevRemoveCmd(remote *remote) *cobra.Command {
 	var port int
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Let a node of the running \"cartwheel dev\" leave the cluster",
 		Long: `remove lets a node hand over what it has; then its process ends. A node that does not run is given up, with what
-only it had. "cartwheel cluster status" says how far that is.`,
+only it had. "cartwheel cluster status" says how far that is. After "dev --secure" it needs --ca and the admin's token.`,
 		Example: `  cartwheel dev remove n2`,
 		Args:    arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return withDev(port, func(c *control.Client) error { return removeFromDev(cmd, c, args[0], force) })
+			return withDev(port, func(c *control.Client) error { return removeFromDev(cmd, remote, c, args[0], force) })
 		},
 	}
 	addDevPortFlag(cmd, &port)
@@ -92,7 +92,7 @@ func withDev(port int, do func(*control.Client) error) error {
 }
 
 // removeFromDev asks the other nodes to let one go, and tells its supervisor.
-func removeFromDev(cmd *cobra.Command, c *control.Client, name string, force bool) error {
+func removeFromDev(cmd *cobra.Command, remote *remote, c *control.Client, name string, force bool) error {
 	s, err := c.State(cmd.Context())
 	if err != nil {
 		return err
@@ -103,14 +103,14 @@ func removeFromDev(cmd *cobra.Command, c *control.Client, name string, force boo
 		case n.Name == name && n.State != control.Dead:
 			change = client.MemberChange{Leave: []string{name}}
 		case n.Name != name && n.State == control.Running:
-			others = append(others, "http://"+n.HTTP)
+			others = append(others, n.URL())
 		}
 	}
 	if len(others) == 0 {
 		return fmt.Errorf("no other node runs that could take over from %s", name)
 	}
 	change.Force = force
-	if err := changeAt(cmd.Context(), others, change); err != nil {
+	if err := changeAt(cmd.Context(), remote.at(others), change); err != nil {
 		return changeFailure(cmd, err)
 	}
 	if err := c.Do(cmd.Context(), "remove", control.Request{Node: name}); err != nil {
@@ -120,8 +120,12 @@ func removeFromDev(cmd *cobra.Command, c *control.Client, name string, force boo
 	return err
 }
 
-func changeAt(ctx context.Context, endpoints []string, change client.MemberChange) error {
-	c, err := client.New(client.Config{Endpoints: endpoints})
+func changeAt(ctx context.Context, remote *remote, change client.MemberChange) error {
+	cfg, err := remote.config()
+	if err != nil {
+		return err
+	}
+	c, err := client.New(cfg)
 	if err != nil {
 		return err
 	}

@@ -154,8 +154,8 @@ func followText(w io.Writer, text func() string) (stop func()) {
 
 // cleanUp drops the buckets that a run has made under random names. It names those that stay. The exit code remains
 // that of the run.
-func cleanUp(cmd *cobra.Command, endpoints, buckets []string) {
-	err := (&remote{endpoints: endpoints}).with(func(c *client.Client) error {
+func cleanUp(cmd *cobra.Command, remote *remote, buckets []string) {
+	err := remote.with(func(c *client.Client) error {
 		for ; len(buckets) > 0; buckets = buckets[1:] {
 			bucket := client.Bucket{Name: buckets[0]}
 			// Nothing is to be spared, whatever the nodes' clocks say.

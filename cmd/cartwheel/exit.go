@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+	"time"
 
 	"cartwheel/client"
 )
@@ -93,7 +94,7 @@ func sentence(err error) string {
 	if e, ok := errors.AsType[*client.QuorumError](err); ok {
 		return quorumSentence(e, err)
 	}
-	if e, ok := errors.AsType[*client.ListError](err); ok {
+	if e, ok := errors.AsType[*client.ListError](err); ok && (e.Names > 0 || !client.Denied(err)) {
 		return listSentence(e)
 	}
 	if e, ok := errors.AsType[*client.StatusError](err); ok {
@@ -107,8 +108,8 @@ func sentence(err error) string {
 			"name other nodes with --endpoint or %s",
 			strings.TrimPrefix(cause(err), plain(client.ErrUnreachable)+": "), endpointVariable)
 	}
-	if errors.Is(err, http.ErrSchemeMismatch) {
-		return "the node speaks plain HTTP: write http:// in place of https:// before its address"
+	if text := tlsSentence(err, time.Now()); text != "" {
+		return text
 	}
 	if errors.Is(err, client.ErrUnreachable) {
 		return fmt.Sprintf("no node answered (%s); start a cluster with \"cartwheel dev\", or name a running node with "+
@@ -177,6 +178,9 @@ func listSentence(e *client.ListError) string {
 
 func statusSentence(e *client.StatusError) string {
 	message := strings.ReplaceAll(strings.TrimPrefix(e.Message, "Error:\n"), "\n", "; ")
+	if text := deniedSentence(e, message); text != "" {
+		return text
+	}
 	switch {
 	case e.Status >= 500:
 		return fmt.Sprintf("%s failed with status %d: %s; its log says more", e.Endpoint, e.Status, message)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -51,7 +52,7 @@ Exit codes: 0 all keys are here as in Riak, 1 some are not or the import broke o
 				return usagef("--retry-for %v is negative", o.RetryFor)
 			case slices.Contains(o.buckets, ""):
 				return usagef("--bucket needs a name")
-			case slices.Contains(remote.endpoints, o.address):
+			case slices.Contains(remote.endpoints, o.address) || slices.Contains(remote.endpoints, strings.TrimPrefix(o.address, "http://")):
 				return usagef("%s is both source and target; name a node of Cartwheel with --endpoint", o.address)
 			}
 			if o.From, err = bulk.NewRiak(o.address); err != nil {

@@ -146,8 +146,12 @@ func openInput(cmd *cobra.Command, name string) (io.ReadCloser, int64, error) {
 // reach fails if no endpoint answers at all: the load would repeat its first lines in vain. Any answer will do, as the load
 // finds all other faults itself.
 func (r *remote) reach(ctx context.Context) error {
-	// One attempt more than there are endpoints, so that each gets one.
-	c, err := client.New(client.Config{Endpoints: r.endpoints, Retries: len(r.endpoints)})
+	cfg, err := r.config()
+	if err != nil {
+		return err
+	}
+	cfg.Retries = len(cfg.Endpoints) // so that each endpoint gets an attempt
+	c, err := client.New(cfg)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"io"
 	"os"
 	"strings"
-	"time"
+	"sync"
 
 	"cartwheel/client"
 	"cartwheel/internal/settings"
@@ -22,7 +22,8 @@ const endpointVariable = settings.EndpointVariable
 // newRootCmd builds the command line. Every command comes from a constructor of its own;
 // those that talk to a running cluster get remote, which is filled in when the flags are read.
 func newRootCmd() *cobra.Command {
-	remote := &remote{}
+	var files credentialFiles
+	remote := &remote{credentials: sync.OnceValues(files.read)}
 	root := &cobra.Command{
 		Use:   "cartwheel",
 		Short: "An always-writable, leaderless key-value store",
@@ -42,11 +43,12 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 siblings, 5 quorum n
 			}
 			return nil
 		},
-		PersistentPreRun: func(*cobra.Command, []string) {
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			for i, e := range remote.endpoints { // the address of the page, as a browser shows it
 				e, _, _ = strings.Cut(e, "/#")
 				remote.endpoints[i] = strings.TrimSuffix(strings.TrimSuffix(e, "/"), "/ui")
 			}
+			return files.refuseForNodes(cmd)
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := cmd.Help(); err != nil {
@@ -56,23 +58,12 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 siblings, 5 quorum n
 		},
 	}
 	remote.warned = func(text string) { warn(root.ErrOrStderr(), "cartwheel: %s", printable(text)) }
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
-			// One dash takes letters: -endpoint says -e first.
-			name := strings.TrimLeft(unknown.GetSpecifiedShortnames(), "-")
-			if name == "" {
-				name = unknown.GetSpecifiedName()
-			}
-			if near := settings.Nearest(cmd.Flags(), name); near != "" {
-				return usagef("%s; did you mean --%s? See %q", flagSentence(err), near, cmd.CommandPath()+" --help")
-			}
-		}
-		return usagef("%s; see %q", flagSentence(err), cmd.CommandPath()+" --help")
-	})
+	root.SetFlagErrorFunc(flagError)
 	root.PersistentFlags().StringSliceVar(&remote.endpoints, "endpoint", endpointDefault(),
 		"URLs of running nodes for the commands that talk to one, repeated or separated by commas (environment: "+endpointVariable+")")
 	// What the environment holds is no default of the program.
 	root.PersistentFlags().Lookup("endpoint").DefValue = client.DefaultEndpoint
+	files.addFlags(root.PersistentFlags())
 	root.AddCommand(
 		newGetCmd(remote),
 		newPutCmd(remote),
@@ -102,7 +93,7 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 siblings, 5 quorum n
 		newConfigCmd(),
 		newCertsCmd(),
 		newTokenCmd(),
-		newDevCmd(),
+		newDevCmd(remote),
 		newChaosCmd(),
 		newVersionCmd(),
 	)
@@ -141,36 +132,22 @@ func endpointDefault() []string {
 	if v := os.Getenv(endpointVariable); v != "" {
 		return strings.Split(v, ",")
 	}
-	return []string{client.DefaultEndpoint}
+	return []string{strings.TrimPrefix(client.DefaultEndpoint, "http://")} // remote.config chooses the scheme
 }
 
-// remote is the cluster that the global flags name.
-type remote struct {
-	endpoints []string
-	warned    func(text string)
-}
-
-// with calls do with a client of the cluster, and returns its error.
-func (r *remote) with(do func(*client.Client) error) error {
-	c, err := r.client()
-	if err != nil {
-		return err
+// flagError turns a mistake in a flag into a usage error, and says which flag may have been meant.
+func flagError(cmd *cobra.Command, err error) error {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		// One dash takes letters: -endpoint says -e first.
+		name := strings.TrimLeft(unknown.GetSpecifiedShortnames(), "-")
+		if name == "" {
+			name = unknown.GetSpecifiedName()
+		}
+		if near := settings.Nearest(cmd.Flags(), name); near != "" {
+			return usagef("%s; did you mean --%s? See %q", flagSentence(err), near, cmd.CommandPath()+" --help")
+		}
 	}
-	defer c.Close()
-	return do(c)
-}
-
-// hedgeAfter is how long a command waits for one node before it asks another one as well. People notice more, and
-// to read twice now and then costs little.
-const hedgeAfter = 300 * time.Millisecond
-
-// client returns a client of the cluster; the caller closes it.
-func (r *remote) client() (*client.Client, error) {
-	c, err := client.New(client.Config{Endpoints: r.endpoints, GiveUpSilent: true, HedgeAfter: hedgeAfter, Warned: r.warned})
-	if err != nil {
-		return nil, usagef("%v", plain(err))
-	}
-	return c, nil
+	return usagef("%s; see %q", flagSentence(err), cmd.CommandPath()+" --help")
 }
 
 // flagSentence says what is wrong with a flag in the words of the command line, not in those of Go's parsers.

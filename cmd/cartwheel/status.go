@@ -120,6 +120,9 @@ func (o statusOutput) follow(cmd *cobra.Command, c *client.Client) error {
 		if cmd.Context().Err() != nil {
 			return o.interrupted(cmd.Context())
 		}
+		if client.Denied(err) {
+			return err
+		}
 		var text strings.Builder
 		now := s.kinds()
 		if err != nil {

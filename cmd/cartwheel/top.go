@@ -32,7 +32,7 @@ the last 15 minutes.`,
 					switch {
 					case cmd.Context().Err() != nil:
 						return nil
-					case once && err != nil:
+					case once && err != nil, client.Denied(err):
 						return err
 					case err != nil:
 						text = sentence(err) + "\n"

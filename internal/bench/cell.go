@@ -27,7 +27,7 @@ func interval(length time.Duration) time.Duration {
 // cell measures one cell.
 func (r *Run) cell(ctx context.Context, bucket string, members int, levels result.Levels) (cell result.Cell, err error) {
 	cell = result.Cell{Name: Name(levels), Levels: levels, Seconds: r.cfg.For.Seconds()}
-	access := load.Access{Targets: r.plan.addresses, Bucket: bucket, Timeout: r.cfg.Timeout}
+	access := r.cfg.access(r.plan.addresses, bucket)
 	access.GetQuery, access.PutQuery = Queries(levels)
 	if err := r.apply(ctx, access, &cell); err != nil {
 		return cell, err
@@ -111,7 +111,7 @@ func (r *Run) awaitCalm(ctx context.Context) {
 	defer cancel()
 	for _, n := range r.meter.nodes {
 		for {
-			if v, err := ask(ctx, n.URL); err == nil && calm(v) {
+			if v, err := r.cfg.ask(ctx, n.URL); err == nil && calm(v) {
 				break
 			}
 			if sleep(ctx, preparePause) != nil {

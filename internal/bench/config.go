@@ -2,6 +2,7 @@ package bench
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -11,13 +12,16 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/bench/load"
 	"cartwheel/internal/bench/workload"
 	"cartwheel/internal/chaos/control"
 )
 
 // Config says what a run does. A zero field means the default that stands with it.
 type Config struct {
-	Targets      []string      // nodes' URLs, http://HOST:PORT; client.DefaultEndpoint
+	Targets      []string      // nodes' URLs, all http://HOST:PORT or all https://HOST:PORT; client.DefaultEndpoint
+	TLS          *tls.Config   // for https; the system's authorities
+	Token        string        // of an admin, as the run makes buckets; none
 	Workload     string        // as workload.Parse takes it; "put"
 	Keys         int64         // 10,000
 	Distribution string        // of the keys; the workload's own
@@ -99,6 +103,7 @@ func (c Config) plan() (p plan, err error) {
 		address, err := hostPort(target)
 		note(err)
 		complain(err == nil && slices.Contains(p.addresses, address), "the target %q is named twice", target)
+		complain(secure(target) != secure(c.Targets[0]), "the targets %q and %q: use https for all or for none", c.Targets[0], target)
 		p.addresses = append(p.addresses, address)
 	}
 	p.workload, err = workload.Parse(c.Workload)
@@ -177,23 +182,33 @@ func (c Config) checkFaults() (errs []error) {
 	return errs
 }
 
-// hostPort returns where the requests of a load go: they are plain HTTP.
+func secure(target string) bool { return strings.HasPrefix(strings.ToLower(target), "https://") }
+
+// access returns how a load gets to a bucket at these addresses.
+func (c Config) access(addresses []string, bucket string) load.Access {
+	a := load.Access{Targets: addresses, Bucket: bucket, Timeout: c.Timeout, Token: c.Token}
+	if slices.ContainsFunc(c.Targets, secure) {
+		a.TLS = cmp.Or(c.TLS, &tls.Config{})
+	}
+	return a
+}
+
+// clientOf returns a client that asks one node once. The caller closes it.
+func (c Config) clientOf(url string) (*client.Client, error) {
+	return client.New(client.Config{Endpoints: []string{url}, TLS: c.TLS, Token: c.Token, Retries: -1, Timeout: answerWithin})
+}
+
+// hostPort returns where the requests of a load go.
 func hostPort(target string) (string, error) {
 	full := target
 	if !strings.Contains(target, "://") {
 		full = "http://" + target
 	}
 	u, err := url.Parse(full)
-	if err == nil && u.Scheme == "https" {
-		return "", fmt.Errorf("the target %q: nodes speak no TLS; use http://HOST:PORT", target)
-	}
-	if err != nil || u.Scheme != "http" || u.Hostname() == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" ||
+	ports := map[string]string{"http": "80", "https": "443"}
+	if err != nil || ports[u.Scheme] == "" || u.Hostname() == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" ||
 		u.User != nil || u.Fragment != "" {
-		return "", fmt.Errorf("the target %q: use http://HOST:PORT", target)
+		return "", fmt.Errorf("the target %q: use http://HOST:PORT or https://HOST:PORT", target)
 	}
-	port := u.Port()
-	if port == "" {
-		port = "80"
-	}
-	return net.JoinHostPort(u.Hostname(), port), nil
+	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), ports[u.Scheme])), nil
 }

@@ -15,7 +15,7 @@ func TestConfigErrors(t *testing.T) {
 	}{
 		{"defaults", func(*Config) {}, ""},
 		{"no target", func(c *Config) { c.Targets = []string{} }, "0 targets"},
-		{"https", func(c *Config) { c.Targets = []string{"https://h:1"} }, `the target "https://h:1": nodes speak no TLS; use http://HOST:PORT`},
+		{"https", func(c *Config) { c.Targets = []string{"https://h:1", "h:2"} }, `use https for all or for none`},
 		{"twice", func(c *Config) { c.Targets = []string{"http://h:1", "http://i:1", "h:1/"} }, `the target "h:1/" is named twice`},
 		{"path", func(c *Config) { c.Targets = []string{"http://h:1/x"} }, "use http://HOST:PORT"},
 		{"user", func(c *Config) { c.Targets = []string{"http://u:p@h:1"} }, "use http://HOST:PORT"},

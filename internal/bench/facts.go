@@ -19,13 +19,13 @@ import (
 // answerWithin bounds a question to a node; one that is not asked for the load may be unreachable.
 const answerWithin = 5 * time.Second
 
-func ask(ctx context.Context, url string) (*client.Cluster, error) {
-	c, err := client.New(client.Config{Endpoints: []string{url}, Retries: -1, Timeout: answerWithin})
+func (c Config) ask(ctx context.Context, url string) (*client.Cluster, error) {
+	node, err := c.clientOf(url)
 	if err != nil {
 		return nil, err
 	}
-	defer c.Close()
-	return c.Cluster(ctx)
+	defer node.Close()
+	return node.Cluster(ctx)
 }
 
 // survey is what the nodes said before a run.
@@ -35,11 +35,11 @@ type survey struct {
 }
 
 // askAll asks several nodes at once.
-func askAll(ctx context.Context, urls []string) (views []*client.Cluster, errs []error) {
+func (c Config) askAll(ctx context.Context, urls []string) (views []*client.Cluster, errs []error) {
 	views, errs = make([]*client.Cluster, len(urls)), make([]error, len(urls))
 	var wg sync.WaitGroup
 	for i, url := range urls {
-		wg.Go(func() { views[i], errs[i] = ask(ctx, url) })
+		wg.Go(func() { views[i], errs[i] = c.ask(ctx, url) })
 	}
 	wg.Wait()
 	return views, errs
@@ -47,8 +47,9 @@ func askAll(ctx context.Context, urls []string) (views []*client.Cluster, errs [
 
 // surveyCluster asks every target, which must serve, and then the other members at the addresses that they
 // give to clients.
-func surveyCluster(ctx context.Context, targets []string) (*survey, error) {
-	views, errs := askAll(ctx, targets)
+func (c Config) surveyCluster(ctx context.Context) (*survey, error) {
+	targets := c.Targets
+	views, errs := c.askAll(ctx, targets)
 	first := views[0]
 	for i, v := range views {
 		switch {
@@ -71,10 +72,10 @@ func surveyCluster(ctx context.Context, targets []string) (*survey, error) {
 	var urls, names []string // of the members that no request goes to
 	for _, m := range first.Members {
 		if !s.has(m.Name) && m.HTTP != "" {
-			urls, names = append(urls, "http://"+m.HTTP), append(names, m.Name)
+			urls, names = append(urls, c.access(nil, "").URL(m.HTTP)), append(names, m.Name)
 		}
 	}
-	others, _ := askAll(ctx, urls)
+	others, _ := c.askAll(ctx, urls)
 	for i, v := range others {
 		// Addresses may mean something else from here, so only one that proves to be that member counts.
 		if v != nil && v.Node == names[i] && v.ID == first.ID {

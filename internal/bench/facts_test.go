@@ -24,7 +24,7 @@ func TestLook(t *testing.T) {
 	c.nodes[1].said["durability"] = "os"
 	c.nodes[2].said["version"], c.nodes[2].said["cores"] = "", 0
 	c.nodes[3].said["cluster"] = "another" // something else listens at n4's address
-	s, err := surveyCluster(t.Context(), []string{c.nodes[1].url, c.nodes[0].url, c.nodes[0].url})
+	s, err := Config{Targets: []string{c.nodes[1].url, c.nodes[0].url, c.nodes[0].url}}.surveyCluster(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func TestLookErrors(t *testing.T) {
 	c := startCluster(t, 3)
 	c.nodes[1].said["cluster"] = "another"
 	c.nodes[2].said["ready"], c.nodes[2].said["not_ready"] = false, "it waits for 2 more nodes"
-	_, err := surveyCluster(t.Context(), append(c.urls(), "http://127.0.0.1:1"))
+	_, err := Config{Targets: append(c.urls(), "http://127.0.0.1:1")}.surveyCluster(t.Context())
 	if err == nil {
 		t.Fatal("no error")
 	}
@@ -128,12 +128,12 @@ func TestMeter(t *testing.T) {
 	c := startCluster(t, 5)
 	c.nodes[1].metrics = "nothing 1\n"
 	c.nodes[2].metrics = metricCPU + " x\n"
-	s, err := surveyCluster(t.Context(), c.urls())
+	s, err := Config{Targets: c.urls()}.surveyCluster(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.watched[3].URL = "http://127.0.0.1:1"
-	m := newMeter(s.watched)
+	m := Config{}.newMeter(s.watched)
 	defer m.close()
 	before := m.read(t.Context())
 	c.nodes[0].cpu.Add(40)

@@ -18,7 +18,7 @@ const (
 // prepare makes the bucket, waits until every target knows it, and writes the keys.
 func (r *Run) prepare(ctx context.Context, s series) error {
 	r.phase("making the bucket " + s.bucket)
-	all, err := client.New(client.Config{Endpoints: r.cfg.Targets})
+	all, err := client.New(client.Config{Endpoints: r.cfg.Targets, TLS: r.cfg.TLS, Token: r.cfg.Token})
 	if err != nil {
 		return err
 	}
@@ -28,7 +28,7 @@ func (r *Run) prepare(ctx context.Context, s series) error {
 	}
 	r.made = append(r.made, s.bucket)
 	for _, target := range r.cfg.Targets {
-		if err := awaitKnown(ctx, target, s); err != nil {
+		if err := r.awaitKnown(ctx, target, s); err != nil {
 			return err
 		}
 	}
@@ -38,15 +38,15 @@ func (r *Run) prepare(ctx context.Context, s series) error {
 	r.filled.Store(0)
 	r.set(func() { r.now.Phase, r.now.Keys = "writing the keys", r.plan.keys.Len() })
 	defer r.set(func() { r.now.Keys = 0 })
-	if err := load.Fill(ctx, r.load(load.Access{Targets: r.plan.addresses, Bucket: s.bucket, Timeout: r.cfg.Timeout}), &r.filled); err != nil {
+	if err := load.Fill(ctx, r.load(r.cfg.access(r.plan.addresses, s.bucket)), &r.filled); err != nil {
 		return fmt.Errorf("bench: write the keys: %w", err)
 	}
 	return nil
 }
 
 // awaitKnown waits until a target has the properties of the bucket.
-func awaitKnown(ctx context.Context, target string, s series) error {
-	c, err := client.New(client.Config{Endpoints: []string{target}, Retries: -1, Timeout: answerWithin})
+func (r *Run) awaitKnown(ctx context.Context, target string, s series) error {
+	c, err := r.cfg.clientOf(target)
 	if err != nil {
 		return err
 	}

@@ -110,7 +110,7 @@ type series struct {
 // cells that were complete before; it is nil if there is none.
 func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 	began := time.Now()
-	found, err := surveyCluster(ctx, r.cfg.Targets)
+	found, err := r.cfg.surveyCluster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.meter = newMeter(found.watched)
+	r.meter = r.cfg.newMeter(found.watched)
 	defer r.meter.close()
 	if r.cfg.Chaos != "" {
 		if r.faults, err = newFaults(ctx, r.cfg.Chaos, r.cfg.During); err != nil {

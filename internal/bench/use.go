@@ -54,8 +54,9 @@ type meter struct {
 	http  *http.Client
 }
 
-func newMeter(nodes []result.Node) *meter {
-	return &meter{nodes: nodes, http: &http.Client{Timeout: answerWithin, Transport: &http.Transport{}}}
+func (c Config) newMeter(nodes []result.Node) *meter {
+	c.Timeout = answerWithin
+	return &meter{nodes: nodes, http: c.access(nil, "").Pages()}
 }
 
 func (m *meter) close() { m.http.CloseIdleConnections() }

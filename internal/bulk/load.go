@@ -243,9 +243,9 @@ func (l *Loader) attempts(ctx context.Context, items []*item) (left []*item) {
 			retrying = true
 			l.retry(1, last)
 		}
-		if q, ok := errors.AsType[*client.QuorumError](last); ok && q.RetryAfter > 0 {
+		if wait := retryAfter(last); wait > 0 {
 			// The server says how long to wait. Up to half a pause more keeps the workers from returning all at once.
-			return struct{}{}, &backoff.RetryAfterError{Duration: q.RetryAfter + pauses.NextBackOff()/2}
+			return struct{}{}, &backoff.RetryAfterError{Duration: wait + pauses.NextBackOff()/2}
 		}
 		return struct{}{}, last
 	}, backoff.WithBackOff(pauses), backoff.WithMaxElapsedTime(l.RetryFor))
@@ -288,8 +288,22 @@ func (l *Loader) retry(change int, err error) {
 	}
 }
 
+// retryAfter returns how long a node has asked to wait; 0 if it has not.
+func retryAfter(err error) time.Duration {
+	if q, ok := errors.AsType[*client.QuorumError](err); ok {
+		return q.RetryAfter
+	}
+	if s, ok := errors.AsType[*client.StatusError](err); ok {
+		return s.RetryAfter
+	}
+	return 0
+}
+
 // passing reports whether an attempt failed for a reason that may pass.
 func passing(err error) bool {
+	if client.Denied(err) {
+		return false
+	}
 	if _, ok := errors.AsType[*client.QuorumError](err); ok {
 		return true
 	}
@@ -297,7 +311,7 @@ func passing(err error) bool {
 		return true
 	}
 	if s, ok := errors.AsType[*client.StatusError](err); ok {
-		return s.Status >= 500
+		return s.Status >= 500 || errors.Is(s, client.ErrRateLimited)
 	}
 	return errors.Is(err, client.ErrUnreachable)
 }
@@ -308,6 +322,9 @@ func (l *Loader) failed(at records.Place, key string, err error) {
 	defer l.mu.Unlock()
 	l.loaded.Failed++
 	l.failures.add(at, key, l.Explain(err))
+	if client.Denied(err) { // so would every further record be
+		l.stopLocked("stopped at %v: %w", at, err)
+	}
 	if l.StopOnError {
 		l.stopLocked("stopped at %v, which could not be stored", at)
 	}

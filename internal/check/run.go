@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -19,6 +20,8 @@ import (
 // Config says what a run does. A zero field means the default that stands with it.
 type Config struct {
 	Endpoints []string      // nodes' URLs; client.DefaultEndpoint
+	TLS       *tls.Config   // for https; the system's authorities
+	Token     string        // of an admin, as the run makes buckets; none
 	For       time.Duration // of the load; 60 s
 	Settle    time.Duration // how long to wait in the end for equal and complete answers; 60 s
 	Timeout   time.Duration // of one operation; 2 s
@@ -151,7 +154,7 @@ func New(cfg Config) (*Run, error) {
 	}
 	for _, url := range cfg.Endpoints {
 		// One endpoint and one attempt each: which node said what is what a history is about.
-		c, err := client.New(client.Config{Endpoints: []string{url}, Retries: -1, Timeout: cfg.Timeout})
+		c, err := client.New(client.Config{Endpoints: []string{url}, TLS: cfg.TLS, Token: cfg.Token, Retries: -1, Timeout: cfg.Timeout})
 		if err != nil {
 			r.closeClients()
 			return nil, err
@@ -292,7 +295,7 @@ const (
 // prepare makes the buckets, and waits until every endpoint knows them.
 func (r *Run) prepare(ctx context.Context) error {
 	r.setProgress(func(p *Progress) { p.Phase = "making buckets" })
-	all, err := client.New(client.Config{Endpoints: r.cfg.Endpoints})
+	all, err := client.New(client.Config{Endpoints: r.cfg.Endpoints, TLS: r.cfg.TLS, Token: r.cfg.Token})
 	if err != nil {
 		return err
 	}
@@ -310,7 +313,7 @@ func (r *Run) prepare(ctx context.Context) error {
 			if err == nil {
 				break
 			}
-			if sleep(ctx, preparePause) != nil {
+			if client.Denied(err) || sleep(ctx, preparePause) != nil {
 				return fmt.Errorf("check: %s does not know the buckets: %w", r.endpoints[i].name, err)
 			}
 		}

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -52,6 +53,7 @@ type cluster struct {
 	place   func(i int) member // of a new node
 	gone    int                // places of earlier runs that no member has; new nodes come after them
 	breaks  bool               // faults may be made
+	trust   *tls.Config        // of the nodes' certificates; nil: they speak plain HTTP
 	launch  func(member) (*life, error)
 	restart func(member, *life) string // how a person starts a dead node again
 	out     io.Writer
@@ -69,11 +71,14 @@ func newCluster(members []member, out io.Writer) *cluster {
 	return &cluster{members: members, out: out, turn: make(chan struct{}, 1), cuts: []control.Cut{}}
 }
 
+// url returns where clients reach a member.
+func (c *cluster) url(m member) string { return control.Node{HTTP: m.http, TLS: c.trust != nil}.URL() }
+
 // spawn starts a process of a member and says where it is.
 func (c *cluster) spawn(m member) (*life, error) {
 	l, err := c.launch(m)
 	if err == nil {
-		fmt.Fprintf(c.out, "%s  http://%s  pid=%d\n", m.name, m.http, l.Pid())
+		fmt.Fprintf(c.out, "%s  %s  pid=%d\n", m.name, c.url(m), l.Pid())
 	}
 	return l, err
 }
@@ -123,7 +128,7 @@ func (c *cluster) state() control.State {
 	s := control.State{Cuts: slices.Clone(c.cuts)}
 	for i, l := range c.lives {
 		m := c.members[i]
-		n := control.Node{Name: m.name, State: control.Dead, HTTP: m.http, Peer: m.peer}
+		n := control.Node{Name: m.name, State: control.Dead, HTTP: m.http, Peer: m.peer, TLS: c.trust != nil}
 		if l.Running() {
 			n.State, n.PID = control.Running, l.Pid()
 			if l.paused {

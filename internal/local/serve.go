@@ -55,7 +55,7 @@ func (c *cluster) handler(addr string) http.Handler {
 	for _, m := range c.members {
 		addresses[m.name] = m.http
 	}
-	front := ui.NewFront(names(c.state()), addresses)
+	front := ui.NewFront(names(c.state()), addresses, c.trust)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		foreign := refuseForeign(r, hosts)
 		own := r.URL.Path == "/" || r.URL.Path == "/chaos" || strings.HasPrefix(r.URL.Path, "/chaos/")

@@ -94,7 +94,7 @@ func workshopRules() []Rule {
 			Why: "what a file holds is found out without a cluster; records share only the value with the client"},
 		{Package: "internal/bulk", Imports: []string{"client", "internal/records"},
 			Why: "whole buckets are written and read as every user of the client can do it"},
-		{Package: "internal/backup/job", Imports: []string{"internal/backup", "internal/backup/archive"},
+		{Package: "internal/backup/job", Imports: []string{"client", "internal/backup", "internal/backup/archive"},
 			Why: "the command moves pages between HTTP and files; what becomes of their objects is decided by nodes"},
 		{Package: "internal/bench/result",
 			Why: "what a run found is a file format, and depends on nothing that made it"},

@@ -17,9 +17,19 @@ const Prefix = "CARTWHEEL_"
 
 // Variables with the prefix that the commands read. They are no settings of a node.
 const (
-	EndpointVariable = Prefix + "ENDPOINT"
-	ChaosVariable    = Prefix + "CHAOS"
+	EndpointVariable  = Prefix + "ENDPOINT"
+	ChaosVariable     = Prefix + "CHAOS"
+	CAVariable        = Prefix + "CA"
+	TokenVariable     = Prefix + "TOKEN"
+	TokenFileVariable = Prefix + "TOKEN_FILE"
+	CertVariable      = Prefix + "CERT"
+	CertKeyVariable   = Prefix + "CERT_KEY"
 )
+
+// ofCommands are the variables that a node passes over in silence.
+var ofCommands = []string{
+	EndpointVariable, ChaosVariable, chaos.Variable, CAVariable, TokenVariable, TokenFileVariable, CertVariable, CertKeyVariable,
+}
 
 // setting is what the environment or the file gives to a flag.
 type setting struct {
@@ -101,7 +111,7 @@ func readEnvironment(environment []string) (given layer, idle []string, err erro
 	for _, variable := range environment {
 		name, value, _ := strings.Cut(variable, "=")
 		short, ours := strings.CutPrefix(name, Prefix)
-		if !ours || slices.Contains([]string{EndpointVariable, ChaosVariable, chaos.Variable}, name) {
+		if !ours || slices.Contains(ofCommands, name) {
 			continue
 		}
 		key := strings.ReplaceAll(strings.ToLower(short), "_", "-")

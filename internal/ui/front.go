@@ -2,6 +2,7 @@ package ui
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net/http"
@@ -32,13 +33,18 @@ type Front struct {
 }
 
 // NewFront returns a front for the nodes at these addresses, HOST:PORT by name. The names say in which order
-// they are tried.
-func NewFront(names []string, addresses map[string]string) *Front {
+// they are tried. With trust it speaks https to them. It has no token of its own: it passes on that of the page.
+func NewFront(names []string, addresses map[string]string, trust *tls.Config) *Front {
 	f := &Front{names: names, nodes: map[string]*url.URL{}}
+	scheme, transport := "http", http.DefaultTransport
+	if trust != nil {
+		scheme, transport = "https", &http.Transport{TLSClientConfig: trust.Clone(), IdleConnTimeout: time.Minute}
+	}
 	for name, address := range addresses {
-		f.nodes[name] = &url.URL{Scheme: "http", Host: address}
+		f.nodes[name] = &url.URL{Scheme: scheme, Host: address}
 	}
 	f.proxy = &httputil.ReverseProxy{
+		Transport: transport,
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(p.In.Context().Value(target{}).(*url.URL))
 			// Whether the page may ask was judged before; a node would take it for a foreign one.
@@ -105,7 +111,7 @@ func (f *Front) live(ctx context.Context) *url.URL {
 	}
 	f.node = nil
 	for _, node := range candidates {
-		if answers(ctx, node) == nil {
+		if f.answers(ctx, node) == nil {
 			f.node, f.since = node, time.Now()
 			break
 		}
@@ -113,14 +119,14 @@ func (f *Front) live(ctx context.Context) *url.URL {
 	return f.node
 }
 
-func answers(ctx context.Context, node *url.URL) error {
+func (f *Front) answers(ctx context.Context, node *url.URL) error {
 	ctx, cancel := context.WithTimeout(ctx, signWithin)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, node.JoinPath("readyz").String(), nil)
 	if err != nil {
 		return err
 	}
-	answer, err := http.DefaultClient.Do(r)
+	answer, err := f.proxy.Transport.RoundTrip(r)
 	if err != nil {
 		return err
 	}

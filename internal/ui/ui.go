@@ -22,8 +22,8 @@ import (
 var files embed.FS
 
 // policy lets the page load what is of its own origin, and run no text as markup or script.
-const policy = "default-src 'self'; object-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; " +
-	"require-trusted-types-for 'script'; trusted-types 'none'"
+const policy = "default-src 'self'; img-src 'self' data:; object-src 'none'; base-uri 'none'; form-action 'none'; " +
+	"frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
 // types are those of the page's files. What the machine's own tables say does not matter.
 var types = map[string]string{

@@ -117,7 +117,7 @@ func TestFront(t *testing.T) {
 		defer s.Close()
 		nodes[name], addresses[name] = s, s.Listener.Addr().String()
 	}
-	f := NewFront([]string{"n1", "n2"}, addresses)
+	f := NewFront([]string{"n1", "n2"}, addresses, nil)
 	ask := func(path, node, want string) {
 		t.Helper()
 		r := httptest.NewRequest("PUT", path, strings.NewReader("body"))

@@ -10,11 +10,13 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"cartwheel/client"
 	"cartwheel/internal/backup"
 )
 
@@ -22,6 +24,7 @@ import (
 type Job struct {
 	HTTP         *http.Client
 	Endpoints    []string          // the next one is asked when one fails
+	Token        string            // sent as a bearer token, if not empty
 	RetryFor     time.Duration     // how long a page is tried that fails for a passing reason
 	Type, Bucket string            // without Bucket: all
 	Note         func(text string) // gets what an operator should know
@@ -73,6 +76,8 @@ type request struct {
 // refusal is an answer that would be the same again.
 type refusal struct{ error }
 
+func (r refusal) Unwrap() error { return r.error }
+
 // do tries the endpoints in turn until RetryFor has passed. If none has ever answered, it tries each once.
 func (j *Job) do(ctx context.Context, r request) error {
 	if j.Bucket != "" {
@@ -98,8 +103,12 @@ func (j *Job) do(ctx context.Context, r request) error {
 		if !j.reached.Load() || time.Since(failing) >= j.RetryFor {
 			return err
 		}
+		wait := pause
+		if e, ok := errors.AsType[*client.StatusError](err); ok {
+			wait = max(pause, min(e.RetryAfter, j.RetryFor))
+		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(wait):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -117,6 +126,9 @@ func (j *Job) try(ctx context.Context, endpoint string, r request) error {
 		return refusal{err}
 	}
 	req.Header.Set("Content-Type", "application/octet-stream")
+	if j.Token != "" {
+		req.Header.Set("Authorization", "Bearer "+j.Token)
+	}
 	resp, err := j.HTTP.Do(req)
 	if err != nil {
 		return fmt.Errorf("%s does not answer: %w", endpoint, errors.Unwrap(err)) // without the long URL
@@ -133,9 +145,25 @@ func (j *Job) try(ctx context.Context, endpoint string, r request) error {
 		return nil
 	}
 	j.reached.Store(true)
+	return failure(endpoint, resp)
+}
+
+// failure returns the error of an answer that is no success.
+func failure(endpoint string, resp *http.Response) error {
 	said := struct{ Error string }{resp.Status}
-	_ = json.NewDecoder(io.LimitReader(resp.Body, 64<<10)).Decode(&said) // of a proxy's page the status is enough
-	if err = fmt.Errorf("%s: %s", endpoint, said.Error); resp.StatusCode < 500 && resp.StatusCode != http.StatusRequestTimeout {
+	_ = json.NewDecoder(io.LimitReader(resp.Body, 64<<10)).Decode(&said)    // of a proxy's page the status is enough
+	seconds, _ := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16) // 0 without one
+	status := &client.StatusError{
+		Endpoint: endpoint, Status: resp.StatusCode, Message: said.Error, RetryAfter: time.Duration(seconds) * time.Second,
+	}
+	switch {
+	case client.Denied(status):
+		return refusal{status}
+	case errors.Is(status, client.ErrRateLimited):
+		return status
+	}
+	err := fmt.Errorf("%s: %s", endpoint, said.Error)
+	if resp.StatusCode < 500 && resp.StatusCode != http.StatusRequestTimeout {
 		return refusal{err}
 	}
 	return err

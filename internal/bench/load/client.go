@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -59,6 +60,8 @@ type Access struct {
 	Bucket             string
 	GetQuery, PutQuery string        // as "r=2&pr=1", escaped, without "?"
 	Timeout            time.Duration // of one request, kept within a twentieth
+	TLS                *tls.Config   // nil: plain HTTP
+	Token              string        // sent as a bearer token, if not empty
 	// Dial connects otherwise than over TCP. It is for tests in a bubble of synctest, so that with it
 	// waits are those of the runtime, too.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -98,6 +101,9 @@ func (c *Client) Connect(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, min(c.access.Timeout, maxDialTime))
 	defer cancel()
 	conn, err := dial(limited, "tcp", c.access.Targets[c.at])
+	if err == nil && c.access.TLS != nil {
+		conn, err = c.access.handshake(ctx, conn, c.access.Targets[c.at])
+	}
 	if err != nil {
 		c.at = (c.at + 1) % len(c.access.Targets)
 		return err
@@ -149,6 +155,9 @@ func (c *Client) begin(method, key, query string) {
 		b = append(append(b, '?'), query...)
 	}
 	c.out = append(append(append(b, " HTTP/1.1\r\nHost: "...), c.access.Targets[c.at]...), "\r\n"...)
+	if c.access.Token != "" {
+		c.out = append(append(append(c.out, "Authorization: Bearer "...), c.access.Token...), "\r\n"...)
+	}
 }
 
 // exchange sends what is in out and reads the answer.

@@ -16,7 +16,7 @@ import (
 const patience = 30 * time.Second
 
 // Fill writes each key of a load once, as fast as the store takes them, and blocks until all are written. What fails
-// is tried again, with pauses; a status other than 503, or a key that cannot be written for half a minute, ends
+// is tried again, with pauses; a status other than 503 and 429, or a key that cannot be written for half a minute, ends
 // it with an error, and so does ctx. Done counts the keys written so far.
 func Fill(ctx context.Context, c Config, done *atomic.Int64) error {
 	ctx, fail := context.WithCancelCause(ctx)
@@ -52,7 +52,7 @@ func insist(ctx context.Context, operate Operate, op workload.Op) error {
 		err := operate(ctx, op)
 		status, answered := errors.AsType[Status](err)
 		switch {
-		case err == nil || answered && status != http.StatusServiceUnavailable:
+		case err == nil || answered && status != http.StatusServiceUnavailable && status != http.StatusTooManyRequests:
 			return err
 		case time.Since(begun) > patience:
 			return fmt.Errorf("gave up after %v: %w", patience, err)

@@ -46,8 +46,7 @@ type run struct {
 }
 
 func newRun(c Config) *run {
-	return &run{Config: c, delays: delays(), id: "staleness-" + strconv.FormatInt(time.Now().UnixNano(), 36),
-		pages: &http.Client{Timeout: c.Timeout, Transport: &http.Transport{DialContext: c.Dial, MaxIdleConnsPerHost: 1}}}
+	return &run{Config: c, delays: delays(), id: "staleness-" + strconv.FormatInt(time.Now().UnixNano(), 36), pages: c.Pages()}
 }
 
 // Run measures a cluster. It blocks for Config.For, or until ctx ends. The error says that no probe got an answer

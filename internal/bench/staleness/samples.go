@@ -34,7 +34,7 @@ const maxPage = 4 << 20
 func (r *run) fetchSamples(ctx context.Context) []page {
 	pages := make([]page, len(r.Targets))
 	for i, target := range r.Targets {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+target+"/cluster/latencies", nil)
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.URL(target)+"/cluster/latencies", nil)
 		if err != nil {
 			continue
 		}

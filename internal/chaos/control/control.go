@@ -68,6 +68,15 @@ type Node struct {
 	PID   int    `json:"pid,omitempty"` // absent if dead
 	HTTP  string `json:"http"`          // host:port
 	Peer  string `json:"peer"`          // host:port
+	TLS   bool   `json:"tls,omitempty"` // clients need https
+}
+
+// URL returns where clients reach the node.
+func (n Node) URL() string {
+	if n.TLS {
+		return "https://" + n.HTTP
+	}
+	return "http://" + n.HTTP
 }
 
 // Cut is one direction in which nothing passes.

@@ -1,5 +1,7 @@
 // What the page asks the node, and how the same is said with curl.
 
+import { credentials, rejected, session } from "./token.js";
+
 const quote = (t) => /^[\w@%+=:,./-]+$/.test(t) ? t : "'" + t.replaceAll("'", "'\\''") + "'";
 const segment = (t) => encodeURIComponent(t).replace(/^\.+$/, (dots) => dots.replaceAll(".", "%2E"));
 
@@ -17,7 +19,10 @@ const pastes = (t) => t.length < 4096 && !/[\0-\x08\x0b-\x1f\x7f-\x9f]/.test(t);
 export function curl(method, path, { headers = {}, body, at, show = "" } = {}) {
   const words = ["curl", show || (method === "GET" ? "-s" : "-si")];
   if (method !== "GET") words.push("-X", method);
-  words.push(quote((at ? `http://${at}` : location.origin) + path));
+  const base = at ? `${session.token ? "https:" : location.protocol}//${at}` : location.origin;
+  words.push(quote(base + path));
+  if (base.startsWith("https:")) words.push('--cacert "$CARTWHEEL_CA"');
+  if (session.token) words.push('-H "Authorization: Bearer $(cat "$CARTWHEEL_TOKEN_FILE")"');
   for (const [k, v] of Object.entries(headers)) words.push("-H", quote(`${k}: ${v}`));
   if (typeof body === "string" && pastes(body)) words.push(/^@|\n/.test(body) ? "--data-raw" : "-d", quote(body));
   else if (body) words.push("--data-binary", quote(`@${body.name || "FILE"}`));
@@ -26,9 +31,10 @@ export function curl(method, path, { headers = {}, body, at, show = "" } = {}) {
 
 /** Sends a request. via names the node that is to answer (only where /via exists). Never throws: status 0 is no answer. */
 export async function send(method, path, { headers = {}, body, via, timeout = 70000 } = {}) {
-  const began = performance.now();
+  const began = performance.now(), { token } = session;
   try {
-    const r = await fetch((via ? `/via/${encodeURIComponent(via)}` : "") + path, { method, headers, body, cache: "no-store", signal: AbortSignal.timeout(timeout) });
+    const r = await fetch((via ? `/via/${encodeURIComponent(via)}` : "") + path, { method, headers: { ...headers, ...credentials() }, body, cache: "no-store", signal: AbortSignal.timeout(timeout) });
+    if (r.status === 401) rejected(token);
     const data = new Uint8Array(await r.arrayBuffer());
     return { status: r.status, headers: r.headers, data, took: performance.now() - began, receipt: receipt(r.headers.get("X-Cartwheel-Receipt")) };
   } catch (e) {
@@ -39,14 +45,16 @@ export async function send(method, path, { headers = {}, body, via, timeout = 70
 export const text = (data) => new TextDecoder("utf-8", { ignoreBOM: true }).decode(data); // a byte-order mark stays
 
 /** JSON of a GET, or null. */
-export async function json(path, timeout = 5000) {
-  const r = await send("GET", path, { timeout });
+export const json = async (path, timeout = 5000) => parsed(await send("GET", path, { timeout }));
+
+/** JSON of an answer, or null. */
+export function parsed(r) {
   if (r.status !== 200) return null;
   try { return JSON.parse(text(r.data)); } catch { return null; }
 }
 
 /** What became of a write or another change that did not succeed. */
-export const refused = (r) => r.status ? `Refused with ${r.status}: ${reason(r)}` : `No answer, so it may have been done or not (${r.error}).`;
+export const refused = (r) => r.status === 403 ? `Not allowed: ${reason(r)}` : r.status ? `Refused with ${r.status}: ${reason(r)}` : `No answer, so it may have been done or not (${r.error}).`;
 
 /** Why a request failed, in the node's own words. */
 export function reason(r) {

@@ -1,7 +1,8 @@
 // State, polling and navigation. A view is a function from the state to elements.
 
 import { h, s, show, ago } from "./dom.js";
-import { json } from "./api.js";
+import { json, parsed, send } from "./api.js";
+import { session, signInView, signOut } from "./token.js";
 import { verdict } from "./verdict.js";
 import { clusterView } from "./cluster.js";
 import { dataView, openData } from "./data.js";
@@ -11,7 +12,7 @@ const EVERY = 2000, KEEP = 900; // ms between questions; seconds of history
 
 export const state = {
   cluster: null, nodes: new Map(), ring: null, change: null, chaos: null,
-  series: {}, events: [], now: 0, lost: 0, round: 0, // of questions
+  series: {}, events: [], now: 0, lost: 0, limited: false, round: 0, // of questions
   view: "cluster", place: "#/data", pick: null, part: null, cursor: null, marks: null, span: 300,
 };
 
@@ -38,12 +39,15 @@ let since = 0, planned = 0;
 
 export async function poll() {
   clearTimeout(planned);
+  if (session.wanted) return render(); // each refusal would go into the audit log
   // A node is not asked for /chaos, which it does not have: browsers note every 404.
   state.chaos ??= (await json("front.json"))?.chaos === false ? false : null;
-  const [cluster, nodes, history, chaos] = await Promise.all([
-    json("/cluster"), json("/cluster/nodes"), json(`/cluster/history?since=${since}`), state.chaos !== false ? json("/chaos") : false]);
+  const [answer, nodes, history, chaos] = await Promise.all([
+    send("GET", "/cluster", { timeout: 5000 }), json("/cluster/nodes"), json(`/cluster/history?since=${since}`), state.chaos !== false ? json("/chaos") : false]);
+  const cluster = parsed(answer);
   if (cluster) Object.assign(state, { cluster, lost: 0 });
-  else state.lost ||= Date.now();
+  else if (answer.status !== 401 && answer.status !== 429) state.lost ||= Date.now();
+  state.limited = answer.status === 429;
   if (nodes) state.nodes = new Map(nodes.nodes.map((n) => [n.name, n]));
   if (history) {
     state.now = history.now;
@@ -81,15 +85,16 @@ let said = "";
 
 function draw() {
   const v = verdict(state, up);
-  const tabs = [["cluster", "Cluster"], ["data", "Data"], ["lab", "Lab"]].filter(([id]) => id !== "lab" || state.chaos);
+  const tabs = [["cluster", "Cluster"], ["data", "Data"], ["lab", "Lab"]].filter(([id]) => !session.wanted && (id !== "lab" || state.chaos));
   show(document.getElementById("top"),
     h("a", { class: "brand", href: "#/" }, s("svg", { viewBox: "0 0 32 32", "aria-hidden": "true" }, [[0, 66], [72, 138], [144, 210], [216, 282], [288, 354]].map(([a, b], i) => s("path", { class: "m" + i, d: arc(a, b) }))), h("span", {}, "Cartwheel")),
     h("nav", { "aria-label": "Views" }, tabs.map(([id, name]) => h("a", { href: id === "data" && state.view !== id ? state.place : `#/${id === "cluster" ? "" : id}`, "aria-current": state.view === id && "page" }, name))),
-    state.view !== "cluster" && h("a", { class: `pill ${v.level}`, href: "#/" }, h("i", { class: "mark" }), v.short),
-    h("span", { class: "source" }, state.lost ? `no answer for ${ago((Date.now() - state.lost) / 1000)}` : state.cluster ? `answered by ${state.cluster.node}` : "asking…"),
+    state.view !== "cluster" && !session.wanted && h("a", { class: `pill ${v.level}`, href: "#/" }, h("i", { class: "mark" }), v.short),
+    h("span", { class: "source" }, session.wanted ? "" : state.limited ? "too many requests: waiting" : state.lost ? `no answer for ${ago((Date.now() - state.lost) / 1000)}` : state.cluster ? `answered by ${state.cluster.node}` : "asking…"),
+    !!session.token && h("button", { type: "button", class: "quiet", onclick: signOut }, "Sign out"),
     h("button", { type: "button", class: "quiet theme", onclick: theme, "aria-label": "Light or dark" }, s("svg", { viewBox: "0 0 16 16", "aria-hidden": "true" }, s("circle", { cx: 8, cy: 8, r: 6.5 }), s("path", { d: "M8 1.500a6.500 6.500 0 0 1 0 13z" })))); 
-  show(document.getElementById("main"), state.cluster || state.lost ? { cluster: clusterView, data: dataView, lab: labView }[state.view](state, v) : h("p", { class: "soft" }, "Asking the node…"));
-  document.title = v.level === "good" ? "Cartwheel" : `${v.short} – Cartwheel`;
+  show(document.getElementById("main"), session.wanted ? signInView(() => { route(); poll(); }) : state.cluster || state.lost ? { cluster: clusterView, data: dataView, lab: labView }[state.view](state, v) : h("p", { class: "soft" }, "Asking the node…"));
+  document.title = session.wanted || v.level === "good" ? "Cartwheel" : `${v.short} – Cartwheel`;
   if (said !== v.title) document.getElementById("spoken").textContent = said = v.title;
 }
 

@@ -3,6 +3,7 @@
 import { h, s, still, bytes, command, count, list, ms, plain, plural } from "./dom.js";
 import { colour, render, set, state, up } from "./app.js";
 import { bucketsPath, curl, json, keyPath, met, reason, refused, send, text, values } from "./api.js";
+import { session } from "./token.js";
 import { propsView } from "./props.js";
 import { replicas, wheel } from "./wheel.js";
 
@@ -46,12 +47,15 @@ export function openData(bucket = "", key = "", type = "default") {
   if (key && !d.read && !step()) load();
 }
 
+/** Whether an answer says what the key holds. */
+const answered = (r) => r.status > 0 && r.status < 500 && r.status !== 403 && r.status !== 429;
+
 /** Reads the key, and reports whether a node answered for it. What was read before stays if none does. */
 async function load(query = "") {
   const path = here();
   const [read] = await Promise.all([send("GET", path + query, { headers: { Accept: "multipart/mixed, */*;q=0.5" } }), explain()]);
-  if (path !== here()) return false;
-  const ok = read.status > 0 && read.status < 500;
+  if (path !== here() || read.status === 401) return false; // signing in reads it
+  const ok = answered(read);
   d.failed = ok ? "" : reason(read);
   if (ok || !d.read) {
     read.values = read.status === 200 || read.status === 300 ? values(read) : [];
@@ -203,11 +207,14 @@ function card(v, all) {
   return still([v, known?.letter, by, by && colour(by)], () => cardOf(v, all.filter((o) => o !== v), known, by));
 }
 
+/** A browser sends no token for an image. A data: URL has no origin; a blob: URL of an SVG could run script in ours. */
+const picture = (v) => session.token ? `data:${v.type.split(/[;,]/)[0]};base64,${btoa(Array.from(v.data, (b) => String.fromCharCode(b)).join(""))}` : `${here()}?vtag=${enc(v.tag)}`;
+
 function cardOf(v, others, known, by) {
   const r = readable(v), elsewhere = others.map((o) => readable(o).lines);
   return h("article", { class: `value ${by ? colour(by) : ""}` },
     h("header", {}, known && h("b", { class: "letter" }, known.letter), h("span", {}, by ? `taken by ${by}` : "taken by an earlier run", h("br"), h("small", {}, v.time ? `${new Date(v.time).toLocaleString("en-GB")}, ` : "", `${bytes(v.data.length)}, ${v.type}`))),
-    v.type.startsWith("image/") && h("img", { src: `${here()}?vtag=${enc(v.tag)}`, alt: `Value ${known?.letter || ""} as a picture` }),
+    v.type.startsWith("image/") && h("img", { src: picture(v), alt: `Value ${known?.letter || ""} as a picture` }),
     h("pre", { tabindex: 0, dir: "auto", "aria-label": `Value ${known?.letter || ""}` }, r.text.split("\n").map((line, i) => [i ? "\n" : "", elsewhere.length && elsewhere.some((o) => !o.has(bare(line))) ? h("mark", {}, line) : line])),
     r.cut && h("small", {}, "The beginning."),
     !!v.expires && h("dl", {}, h("dt", {}, "expires"), h("dd", {}, v.expires)),
@@ -408,7 +415,7 @@ function object() {
   return h("div", { class: "object" },
     h("section", {}, name,
       h("p", { class: "soft" }, `${what}. ${r.receipt ? `${met(r.receipt, "answered")}, ${ms(r.took)}.` : ""} `, h("button", { type: "button", class: "quiet", onclick: () => load() }, "Read again")),
-      d.failed && r.status > 0 && r.status < 500 && h("p", { class: "wrong", role: "alert" }, `Not read: ${d.failed}. What is below was read before.`),
+      d.failed && answered(r) && h("p", { class: "wrong", role: "alert" }, `Not read: ${d.failed}. What is below was read before.`),
       stale && h("p", { class: "notice", role: "status" }, "The copies hold something else by now. ", h("button", { type: "button", onclick: () => load() }, "Read again"))),
     vs.length > 0 && h("div", { class: "values" }, vs.map((v) => card(v, vs))),
     h("div", { class: "halves" }, h("div", { class: "stack" }, r.status && r.status < 500 && editor(vs), e && still([e, d.draft?.blind, state.nodes], () => graph(e, d.draft?.blind, r.receipt?.lossy))), e && place(e)));

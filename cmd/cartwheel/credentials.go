@@ -1,0 +1,140 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+
+	"cartwheel/internal/settings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// credentialFiles are the global flags for TLS and tokens. No flag takes a secret itself: all users see a command line.
+type credentialFiles struct{ ca, token, cert, key string }
+
+// credentials say whom a command trusts, and who it is.
+type credentials struct {
+	tls   *tls.Config // nil: neither an authority nor a certificate was named
+	token string
+}
+
+func (c *credentialFiles) addFlags(f *pflag.FlagSet) {
+	f.StringVar(&c.ca, "ca", "", "`file` with the certificate of the cluster's authority (environment: "+settings.CAVariable+")")
+	f.StringVar(&c.token, "token-file", "",
+		"`file` with your token (environment: "+settings.TokenFileVariable+", or the token itself in "+settings.TokenVariable+")")
+	f.StringVar(&c.cert, "cert", "", "`file` with your client certificate (environment: "+settings.CertVariable+")")
+	f.StringVar(&c.key, "cert-key", "", "`file` with the key of --cert (environment: "+settings.CertKeyVariable+")")
+}
+
+// refuseForNodes keeps "serve --cert ..." from starting a node that only seems to be protected.
+func (c credentialFiles) refuseForNodes(cmd *cobra.Command) error {
+	instead := map[string]string{"cartwheel serve": "--certs DIR and --tokens FILE", "cartwheel dev": "--secure"}[cmd.CommandPath()]
+	if instead == "" || c == (credentialFiles{}) {
+		return nil
+	}
+	return usagef("--ca, --cert, --cert-key and --token-file are for commands that talk to a node; %s takes %s", cmd.Name(), instead)
+}
+
+// read reads what the flags name, or else the environment.
+func (c *credentialFiles) read() (found credentials, err error) {
+	variable := func(name string) string { return strings.TrimSpace(os.Getenv(name)) }
+	if c.token == "" {
+		found.token = variable(settings.TokenVariable)
+	}
+	if file := cmp.Or(c.token, variable(settings.TokenFileVariable)); file != "" && found.token == "" {
+		if found.token, err = readToken(file); err != nil {
+			return credentials{}, err
+		}
+	}
+	found.tls, err = readTLS(cmp.Or(c.ca, variable(settings.CAVariable)),
+		cmp.Or(c.cert, variable(settings.CertVariable)), cmp.Or(c.key, variable(settings.CertKeyVariable)))
+	return found, err
+}
+
+func readToken(file string) (string, error) {
+	text, err := readCredential("token", file)
+	if err != nil {
+		return "", err
+	}
+	words := strings.Fields(string(text))
+	if len(words) != 1 {
+		return "", fmt.Errorf("%s must hold one token and nothing else, as \"cartwheel token add\" prints it", file)
+	}
+	return words[0], nil
+}
+
+func readTLS(ca, cert, key string) (*tls.Config, error) {
+	if ca == "" && cert == "" && key == "" {
+		return nil, nil
+	}
+	config := &tls.Config{}
+	if ca != "" {
+		text, err := readCredential("authority", ca)
+		if err != nil {
+			return nil, err
+		}
+		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(text) {
+			return nil, fmt.Errorf("%s holds no certificate in PEM form; --ca takes the cluster's ca.crt", ca)
+		}
+	}
+	if cert != "" || key != "" {
+		pair, err := readKeyPair(cert, key)
+		if err != nil {
+			return nil, err
+		}
+		// With Certificates, crypto/tls would silently hold back one of another authority.
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+	}
+	return config, nil
+}
+
+func readKeyPair(cert, key string) (tls.Certificate, error) {
+	if cert == "" || key == "" {
+		return tls.Certificate{}, errors.New("a client certificate needs both --cert and --cert-key")
+	}
+	certText, certErr := readCredential("certificate", cert)
+	keyText, keyErr := readCredential("key", key)
+	if err := errors.Join(certErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	pair, err := tls.X509KeyPair(certText, keyText)
+	if err != nil {
+		return pair, fmt.Errorf("%s and %s are not a certificate and its key: %w", cert, key, err)
+	}
+	return pair, nil
+}
+
+// maxCredentialBytes is several times a system's bundle of authorities. A longer file is refused.
+const maxCredentialBytes = 4 << 20
+
+// readCredential returns the ASCII characters of a file. Tokens and PEM have no others, so that undoes UTF-16 and
+// byte-order marks.
+func readCredential(what, file string) (text []byte, err error) {
+	f, err := os.Open(file)
+	if err == nil {
+		defer f.Close()
+		text, err = io.ReadAll(io.LimitReader(f, maxCredentialBytes+1))
+	}
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		name, _, _ := strings.Cut(file, "\n") // a key may stand in place of its file's name
+		return nil, fmt.Errorf("read the %s from the file %s: %w", what, name, e.Err)
+	}
+	if len(text) > maxCredentialBytes {
+		return nil, fmt.Errorf("%s has more than %d MiB, so it is no %s", file, maxCredentialBytes>>20, what)
+	}
+	return bytes.Map(func(r rune) rune {
+		if r == 0 || r > '~' {
+			return -1
+		}
+		return r
+	}, text), err
+}

@@ -1,0 +1,82 @@
+package main
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"cartwheel/client"
+	"cartwheel/internal/settings"
+)
+
+// tlsSentence says why a handshake failed, and what to do. It returns "" for other errors.
+func tlsSentence(err error, now time.Time) string {
+	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return printable("the certificate of " + askedHost(err) + " " + certificateFault(e.Err, now))
+	}
+	switch {
+	case errors.Is(err, http.ErrSchemeMismatch):
+		return "the node speaks plain HTTP: write http:// in place of https:// before its address"
+	case errors.Is(err, client.ErrTLS):
+		return fmt.Sprintf("the node refused the TLS connection (%s); --cert must be of the cluster's authority, and valid today", cause(err))
+	}
+	return ""
+}
+
+// certificateFault names the authority, the names or the dates that are wrong.
+func certificateFault(err error, now time.Time) string {
+	if e, ok := errors.AsType[x509.UnknownAuthorityError](err); ok && e.Cert != nil {
+		return fmt.Sprintf("is of an unknown authority (%s); name this cluster's ca.crt with --ca or %s", e.Cert.Issuer, settings.CAVariable)
+	}
+	if e, ok := errors.AsType[x509.HostnameError](err); ok {
+		names := slices.Clone(e.Certificate.DNSNames)
+		for _, ip := range e.Certificate.IPAddresses {
+			names = append(names, ip.String())
+		}
+		return fmt.Sprintf("is for [%s], not for %s; use one of its names, or make another with \"cartwheel certs node\"",
+			strings.Join(names, ", "), e.Host)
+	}
+	if e, ok := errors.AsType[x509.CertificateInvalidError](err); ok && e.Reason == x509.Expired {
+		date := func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
+		whose := ""
+		if e.Cert.IsCA {
+			whose = "is of an authority that "
+		}
+		if now.Before(e.Cert.NotBefore) {
+			return fmt.Sprintf("%sis not valid before %s, and it is %s here; check the clocks", whose, date(e.Cert.NotBefore), date(now))
+		}
+		return fmt.Sprintf("%sexpired on %s, and it is %s here; replace it", whose, date(e.Cert.NotAfter), date(now))
+	}
+	return fmt.Sprintf("cannot be trusted (%v); check --ca", err)
+}
+
+// askedHost returns the host and port of the request that failed.
+func askedHost(err error) string {
+	if u, ok := errors.AsType[*url.Error](err); ok {
+		if target, err := url.Parse(u.URL); err == nil {
+			return target.Host
+		}
+	}
+	return "the node"
+}
+
+// deniedSentence says why a node does not let this client in, and what to do. It returns "" for other answers.
+func deniedSentence(e *client.StatusError, message string) string {
+	switch {
+	case e.Status == http.StatusUnauthorized:
+		return fmt.Sprintf("%s wants a valid token (%s); give one with --token-file or %s", e.Endpoint, message, settings.TokenVariable)
+	case e.Status == http.StatusForbidden && message != http.StatusText(e.Status):
+		return "not allowed: " + message
+	case e.Status == http.StatusUpgradeRequired:
+		return e.Endpoint + " wants TLS: write https:// before its address, and name the cluster's ca.crt with --ca or " + settings.CAVariable
+	case e.Status == http.StatusTooManyRequests:
+		return fmt.Sprintf("%s limits this client (%s); try again in %v", e.Endpoint, message, max(e.RetryAfter, time.Second))
+	}
+	return ""
+}
