@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/certs"
 	"cartwheel/internal/settings"
 )
 
@@ -35,15 +35,11 @@ func certificateFault(err error, now time.Time) string {
 		return fmt.Sprintf("is of an unknown authority (%s); name this cluster's ca.crt with --ca or %s", e.Cert.Issuer, settings.CAVariable)
 	}
 	if e, ok := errors.AsType[x509.HostnameError](err); ok {
-		names := slices.Clone(e.Certificate.DNSNames)
-		for _, ip := range e.Certificate.IPAddresses {
-			names = append(names, ip.String())
-		}
 		return fmt.Sprintf("is for [%s], not for %s; use one of its names, or make another with \"cartwheel certs node\"",
-			strings.Join(names, ", "), e.Host)
+			strings.Join(certs.Hosts(e.Certificate), ", "), e.Host)
 	}
 	if e, ok := errors.AsType[x509.CertificateInvalidError](err); ok && e.Reason == x509.Expired {
-		date := func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
+		date := certs.Date
 		whose := ""
 		if e.Cert.IsCA {
 			whose = "is of an authority that "

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cartwheel/internal/local"
+	"cartwheel/internal/settings"
 	"cartwheel/node"
 )
 
@@ -34,6 +35,9 @@ end. With it they keep it in DIR/n1, DIR/n2, ... and a second start goes on with
 "cartwheel dev add" and "dev remove" change how many nodes there are while it runs. After that, a second start
 with the same --data runs the present members, whatever --nodes says.
 
+With --secure the nodes require TLS and tokens. dev keeps an authority and an admin's token
+in DIR/certs, and prints the "export" line with which the other commands get in.
+
 With --chaos, "cartwheel chaos" kills, pauses and restarts the nodes and cuts the links
 between them; all of these talk to PORT+9, on 127.0.0.1 alone. For trying and testing.`,
 		Args: arguments(0, 0),
@@ -44,7 +48,7 @@ between them; all of these talk to PORT+9, on 127.0.0.1 alone. For trying and te
 			if o.Program, err = os.Executable(); err != nil {
 				return fmt.Errorf("find this program's file: %w", err)
 			}
-			o.Flags, o.Restart = o.serveFlags(), o.restart
+			o.Flags, o.Restart, o.Export = o.serveFlags(), o.restart, exportLine
 			o.Out, o.Logs = cmd.OutOrStdout(), cmd.ErrOrStderr()
 			return local.Run(cmd.Context(), o.Config)
 		},
@@ -59,7 +63,14 @@ between them; all of these talk to PORT+9, on 127.0.0.1 alone. For trying and te
 	f.IntVar(&o.n, "n", 3, "replicas of each key in a new ring")
 	f.BoolVar(&o.allowMult, "default-allow-mult", true, "as \"serve --default-allow-mult\", for all nodes")
 	f.BoolVar(&o.Chaos, "chaos", false, "let \"cartwheel chaos\" break the nodes and the links between them")
+	f.BoolVar(&o.Secure, "secure", false, "require TLS, also between the nodes, and tokens")
 	return cmd
+}
+
+// exportLine returns the line after which the commands of a shell get into a secure cluster.
+func exportLine(url, ca, token string) string {
+	return fmt.Sprintf("export %s=%s %s=%s %s=%s",
+		endpointVariable, url, settings.CAVariable, shellWord(ca), settings.TokenFileVariable, shellWord(token))
 }
 
 // check refuses values before any process is started with them.

@@ -22,7 +22,7 @@ func TestDevNamesTheRestart(t *testing.T) {
 
 // The nodes are told of the cluster's default only if it is not the program's.
 func TestDevPassesOnAllowMult(t *testing.T) {
-	cmd := newDevCmd()
+	cmd := newDevCmd(nil)
 	if v := cmd.Flags().Lookup("default-allow-mult").DefValue; v != "true" {
 		t.Errorf("default-allow-mult is %s by default", v)
 	}

@@ -20,6 +20,9 @@ func TestMain(m *testing.M) {
 			os.Exit(1)
 		}
 	}
+	for _, name := range []string{"CA", "TOKEN", "TOKEN_FILE", "CERT", "CERT_KEY"} { // those of that cluster
+		_ = os.Unsetenv("CARTWHEEL_" + name) // the name is valid
+	}
 	os.Exit(m.Run())
 }
 

@@ -184,7 +184,7 @@ func (m *Importer) copyKeys(ctx context.Context, to *storer, keys []ranked) erro
 			for i := taken.Add(1); i <= int64(len(keys)) && ctx.Err() == nil; i = taken.Add(1) {
 				c := keyCopy{from: m.From, to: to, key: to.bucket.Key(keys[i-1].key), replace: m.Replace}
 				err := m.retry(ctx, func() error { return c.try(ctx) })
-				if mayPass(err) && stuck.Add(1) > maxStuck {
+				if client.Denied(err) || mayPass(err) && stuck.Add(1) > maxStuck {
 					stop(err)
 				}
 				if ctx.Err() == nil {
@@ -246,5 +246,5 @@ func mayPass(err error) bool {
 		err = e.cause
 	}
 	_, short := errors.AsType[*client.ListError](err)
-	return short || errors.Is(err, errShortList) || passing(err)
+	return short && !client.Denied(err) || errors.Is(err, errShortList) || passing(err)
 }

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"cartwheel/internal/certs"
 	"cartwheel/internal/chaos"
 )
 
@@ -27,12 +28,15 @@ type Config struct {
 	Port    int      // node i serves HTTP at Port+10*(i-1); its peer port is one above
 	Data    string   // the nodes keep their data in Data/n1, Data/n2, ...; empty: in a temporary directory that is removed at the end
 	Chaos   bool     // let the control at Port+9 make faults, and not only add nodes
+	Secure  bool     // require TLS and tokens; Data/certs has what that takes
 
 	Out  io.Writer // what the cluster is and does, for people and scripts
 	Logs io.Writer // what the nodes say, each line with the node's name before it
 	// Restart returns the words by which a person starts a dead node again. command is that of its process, without
 	// what ties it to this program.
 	Restart func(name string, command []string) string
+	// Export returns the line by which a shell gets to a Secure cluster, from a URL and the files of authority and token.
+	Export func(url, ca, token string) string
 }
 
 const (
@@ -80,6 +84,9 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 	c := newCluster(members, cfg.Out)
 	c.launch, c.place, c.breaks, c.gone = cfg.launch, cfg.member, cfg.Chaos, gone
+	if c.trust, err = cfg.secure(members); err != nil {
+		return fmt.Errorf("prepare certificates and tokens: %w", err)
+	}
 	c.restart = func(m member, l *life) string {
 		tie := func(arg string) bool { return arg == untilStdinCloses }
 		return cfg.Restart(m.name, slices.DeleteFunc(slices.Clone(l.cmd.Args), tie))
@@ -88,13 +95,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := c.open(ctx); err != nil {
 		return err
 	}
-	page := c.members[0].http
-	if cfg.Chaos {
-		fmt.Fprintf(c.out, "chaos  http://%s\n", control.Addr())
-		page = control.Addr().String() // it outlives every node
-	}
-	fmt.Fprintf(cfg.Out, "page   http://%s/ui/\n", page)
-	fmt.Fprintf(cfg.Out, "ready: %d nodes, data in %s; try: curl http://%s/cluster\n", len(members), cfg.Data, c.members[0].http)
+	cfg.announce(c.url(members[0]), len(members))
 	for i, l := range c.lives {
 		c.watch(c.members[i], l)
 	}
@@ -111,6 +112,22 @@ func Run(ctx context.Context, cfg Config) error {
 	err = c.outlive(ctx)
 	stop()
 	return errors.Join(err, <-served)
+}
+
+// announce says that the cluster is ready, and how to use it. first is the URL of a node.
+func (cfg Config) announce(first string, nodes int) {
+	page, use := first, "try: curl "+first+"/cluster"
+	if cfg.Chaos {
+		page = "http://" + cfg.at(0, ControlOffset) // it outlives every node
+		fmt.Fprintf(cfg.Out, "chaos  %s\n", page)
+	}
+	fmt.Fprintf(cfg.Out, "page   %s/ui/\n", page)
+	if cfg.Secure {
+		admin := cfg.certsPath(certs.AdminTokenFile)
+		fmt.Fprintln(cfg.Out, cfg.Export(first, cfg.caFile(), admin))
+		use = "ca=" + cfg.caFile() + " admin=" + admin
+	}
+	fmt.Fprintf(cfg.Out, "ready: %d nodes, data in %s; %s\n", nodes, cfg.Data, use)
 }
 
 // at returns the address of the i-th node's port that is so far above its first.
@@ -155,6 +172,9 @@ func (cfg Config) portsFree(members []member) error {
 // command returns the command line of a node.
 func (cfg Config) command(m member) []string {
 	args := []string{cfg.Program, "serve", "--name", m.name, "--data", m.dir, "--http", m.http, "--peer", m.peer}
+	if cfg.Secure {
+		args = append(args, "--certs", cfg.certsPath(m.name), "--tokens", cfg.certsPath(certs.TokensFile), "--tls=require", "--auth=require")
+	}
 	if len(m.joins) > 0 {
 		args = append(append(args, cfg.Flags...), untilStdinCloses, "--join", strings.Join(m.joins, ","))
 		if m.weight > 0 {
@@ -173,6 +193,9 @@ func (cfg Config) command(m member) []string {
 // launch starts a process of a node, with switches if its links are to be cut.
 func (cfg Config) launch(m member) (*life, error) {
 	failed := func(err error) (*life, error) { return nil, fmt.Errorf("start node %s: %w", m.name, err) }
+	if err := cfg.certify(m); err != nil {
+		return failed(err)
+	}
 	args := cfg.command(m)
 	cmd := exec.Command(args[0], args[1:]...)
 	// A group of its own: Ctrl-C reaches this program alone, which then stops the nodes in order.
@@ -221,11 +244,11 @@ func (c *cluster) open(ctx context.Context) error {
 func (c *cluster) allReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, readyWithin, fmt.Errorf("the nodes were not ready within %v", readyWithin))
 	defer cancel()
-	web := &http.Client{Timeout: time.Second}
+	web := &http.Client{Timeout: time.Second, Transport: &http.Transport{TLSClientConfig: c.trust.Clone()}}
 	defer web.CloseIdleConnections()
 	for i, l := range c.lives {
 	waiting:
-		for !ready(ctx, web, c.members[i].http) {
+		for !ready(ctx, web, c.url(c.members[i])) {
 			select {
 			case <-ctx.Done():
 				return context.Cause(ctx)
@@ -241,9 +264,9 @@ func (c *cluster) allReady(ctx context.Context) error {
 	return nil
 }
 
-// ready reports whether the node at the address serves.
-func ready(ctx context.Context, web *http.Client, addr string) bool {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/readyz", nil)
+// ready reports whether the node at the URL serves.
+func ready(ctx context.Context, web *http.Client, url string) bool {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/readyz", nil)
 	if err != nil {
 		return false
 	}

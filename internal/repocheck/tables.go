@@ -118,7 +118,7 @@ func workshopRules() []Rule {
 			Why: "cut links lie between the transport and the real network, and know nothing of what runs above"},
 		{Package: "internal/chaos/control",
 			Why: "whoever makes faults speaks to the control over HTTP, as a script would"},
-		{Package: "internal/local", Imports: []string{"internal/chaos", "internal/chaos/control", "internal/ui"},
+		{Package: "internal/local", Imports: []string{"internal/access", "internal/certs", "internal/chaos", "internal/chaos/control", "internal/ui"},
 			Why: "whoever runs processes of nodes sees them from outside; what a node is made of is the business of its binary"},
 		{Package: "internal/settings", Imports: []string{"internal/certs", "internal/access", "internal/chaos", "internal/props", "node"},
 			Why: "what an operator may write is told by the configuration of a node, and by nothing that runs"},

@@ -402,7 +402,7 @@ function place(e) {
 // ---- the view -------------------------------------------------------------------------------
 
 export function dataView() {
-  if (d.key && d.read && Date.now() - d.asked > 1900) explain();
+  if (d.key && d.read && d.read.status !== 403 && Date.now() - d.asked > 1900) explain();
   return h("div", { class: `data${d.key ? " open" : ""}` }, browser(), d.key ? object() : h("section", { class: "empty" }, h("h1", {}, plain(d.bucket) || "Data"), d.bucket ? [keysOf(), propsView(d.type, d.bucket)] : [h("p", { class: "soft" }, "Name a bucket and a key, or list what there is."), d.type !== "default" && propsView(d.type, "")]));
 }
 
@@ -410,13 +410,14 @@ function object() {
   const { read: r, explain: e } = d, name = h("h1", {}, h("small", {}, h("bdi", {}, plain(d.bucket)), " / "), h("bdi", {}, plain(d.key)));
   if (step()) return h("section", {}, name, h("p", { class: "soft" }, "Browsers take one dot or two for a step in a path, so this page cannot ask for it. A terminal can:"), command(`cartwheel get ${d.bucket} ${d.key} --endpoint ${location.origin}`));
   if (!r) return h("section", {}, name, h("p", { class: "soft" }, "Reading…"));
+  if (r.status === 403) return h("section", {}, name, h("p", { class: "wrong", role: "alert" }, refused(r)), h("p", { class: "soft" }, "Sign out to use another token."));
   const vs = r.values, what = vs.length > 1 ? `${vs.length} values stand side by side` : vs.length ? "One value" : r.status === 404 ? r.headers.get("X-Riak-Deleted") ? r.headers.get("X-Cartwheel-Receipt")?.includes("expired=") ? "Expired" : "Deleted" : "Nothing here yet" : `Not read: ${reason(r)}`;
-  const now = e?.live.filter((x) => !x.deleted).map((x) => x.vtag), stale = now && r.status < 500 && (now.length !== vs.length || !vs.every((v) => now.some((t) => v.tag.startsWith(t))));
+  const now = e?.live.filter((x) => !x.deleted).map((x) => x.vtag), stale = now && answered(r) && (now.length !== vs.length || !vs.every((v) => now.some((t) => v.tag.startsWith(t))));
   return h("div", { class: "object" },
     h("section", {}, name,
       h("p", { class: "soft" }, `${what}. ${r.receipt ? `${met(r.receipt, "answered")}, ${ms(r.took)}.` : ""} `, h("button", { type: "button", class: "quiet", onclick: () => load() }, "Read again")),
       d.failed && answered(r) && h("p", { class: "wrong", role: "alert" }, `Not read: ${d.failed}. What is below was read before.`),
       stale && h("p", { class: "notice", role: "status" }, "The copies hold something else by now. ", h("button", { type: "button", onclick: () => load() }, "Read again"))),
     vs.length > 0 && h("div", { class: "values" }, vs.map((v) => card(v, vs))),
-    h("div", { class: "halves" }, h("div", { class: "stack" }, r.status && r.status < 500 && editor(vs), e && still([e, d.draft?.blind, state.nodes], () => graph(e, d.draft?.blind, r.receipt?.lossy))), e && place(e)));
+    h("div", { class: "halves" }, h("div", { class: "stack" }, answered(r) && editor(vs), e && still([e, d.draft?.blind, state.nodes], () => graph(e, d.draft?.blind, r.receipt?.lossy))), e && place(e)));
 }
