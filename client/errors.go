@@ -102,7 +102,8 @@ func (e *StatusError) Error() string {
 func (e *StatusError) Is(target error) bool {
 	switch e.Status {
 	case http.StatusBadRequest, http.StatusUnsupportedMediaType:
-		return target == ErrBadRequest
+		// Nodes and other servers in Go answer so to plain HTTP on a port of TLS.
+		return target == ErrBadRequest || target == ErrTLSRequired && strings.Contains(e.Message, "an HTTPS server")
 	case http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong:
 		return target == ErrTooLarge
 	case http.StatusNotModified:

@@ -15,7 +15,7 @@ import (
 var (
 	ErrUnauthenticated = errors.New("client: no valid token")                  // 401
 	ErrForbidden       = errors.New("client: the token does not allow this")   // 403
-	ErrTLSRequired     = errors.New("client: the endpoint wants https")        // 426
+	ErrTLSRequired     = errors.New("client: the endpoint wants https")        // 426, or 400 from a port of TLS
 	ErrRateLimited     = errors.New("client: too many requests of one client") // 429, also after the retries
 	// ErrTLS says that no endpoint and the client agreed on TLS: one side refused the other's certificate, or the
 	// endpoint speaks plain HTTP. Such an error matches ErrUnreachable too, and wraps that of crypto/tls.

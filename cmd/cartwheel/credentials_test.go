@@ -72,7 +72,7 @@ func expectAllSay(t *testing.T, flags, want string) {
 }
 
 func TestRefusalsEndEveryCommand(t *testing.T) {
-	for status, want := range map[int]string{401: "give one with --token-file", 403: "not allowed: why", 426: "write https://"} {
+	for status, want := range map[int]string{401: "give a token with --token-file", 403: "not allowed: why", 426: "write https://"} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(status)

@@ -64,12 +64,14 @@ func askedHost(err error) string {
 
 // deniedSentence says why a node does not let this client in, and what to do. It returns "" for other answers.
 func deniedSentence(e *client.StatusError, message string) string {
+	message = strings.TrimSuffix(message, "; ")
 	switch {
 	case e.Status == http.StatusUnauthorized:
-		return fmt.Sprintf("%s wants a valid token (%s); give one with --token-file or %s", e.Endpoint, message, settings.TokenVariable)
+		message, _, _ = strings.Cut(message, ": send Authorization") // that advice is for programs
+		return fmt.Sprintf("not let in at %s: %s; give a token with --token-file or %s", e.Endpoint, message, settings.TokenVariable)
 	case e.Status == http.StatusForbidden && message != http.StatusText(e.Status):
 		return "not allowed: " + message
-	case e.Status == http.StatusUpgradeRequired:
+	case errors.Is(e, client.ErrTLSRequired):
 		return e.Endpoint + " wants TLS: write https:// before its address, and name the cluster's ca.crt with --ca or " + settings.CAVariable
 	case e.Status == http.StatusTooManyRequests:
 		return fmt.Sprintf("%s limits this client (%s); try again in %v", e.Endpoint, message, max(e.RetryAfter, time.Second))

@@ -60,7 +60,12 @@ func (cfg Config) certify(m member) error {
 	if !cfg.Secure || !missing(cfg.certsPath(m.name)) {
 		return nil
 	}
-	return ISSUE
+	tree, err := certs.OpenTree(cfg.certsPath())
+	if err != nil {
+		return err
+	}
+	_, err = tree.Issue(certs.Order{Role: certs.RoleNode, Name: m.name, Days: certs.HolderDays})
+	return err
 }
 
 func missing(path string) bool {

@@ -208,13 +208,13 @@ function card(v, all) {
 }
 
 /** A browser sends no token for an image. A data: URL has no origin; a blob: URL of an SVG could run script in ours. */
-const picture = (v) => session.token ? `data:${v.type.split(/[;,]/)[0]};base64,${btoa(Array.from(v.data, (b) => String.fromCharCode(b)).join(""))}` : `${here()}?vtag=${enc(v.tag)}`;
+const imageURL = (v) => session.token ? `data:${v.type.split(/[;,]/)[0]};base64,${btoa(Array.from(v.data, (b) => String.fromCharCode(b)).join(""))}` : `${here()}?vtag=${enc(v.tag)}`;
 
 function cardOf(v, others, known, by) {
   const r = readable(v), elsewhere = others.map((o) => readable(o).lines);
   return h("article", { class: `value ${by ? colour(by) : ""}` },
     h("header", {}, known && h("b", { class: "letter" }, known.letter), h("span", {}, by ? `taken by ${by}` : "taken by an earlier run", h("br"), h("small", {}, v.time ? `${new Date(v.time).toLocaleString("en-GB")}, ` : "", `${bytes(v.data.length)}, ${v.type}`))),
-    v.type.startsWith("image/") && h("img", { src: picture(v), alt: `Value ${known?.letter || ""} as a picture` }),
+    v.type.startsWith("image/") && h("img", { src: imageURL(v), alt: `Value ${known?.letter || ""} as a picture` }),
     h("pre", { tabindex: 0, dir: "auto", "aria-label": `Value ${known?.letter || ""}` }, r.text.split("\n").map((line, i) => [i ? "\n" : "", elsewhere.length && elsewhere.some((o) => !o.has(bare(line))) ? h("mark", {}, line) : line])),
     r.cut && h("small", {}, "The beginning."),
     !!v.expires && h("dl", {}, h("dt", {}, "expires"), h("dd", {}, v.expires)),
