@@ -44,7 +44,7 @@ func startDevAt(t *testing.T, port int, flags ...string) *dev {
 }
 
 // devLine is the line that dev prints for a node.
-var devLine = regexp.MustCompile(`(?m)^(n\d)\s+(http://127\.0\.0\.1:\d+)\s+pid=(\d+)$`)
+var devLine = regexp.MustCompile(`(?m)^(n\d)\s+(https?://127\.0\.0\.1:\d+)\s+pid=(\d+)$`)
 
 // awaitReady waits until dev says that all nodes serve, and returns how long that took.
 func (d *dev) awaitReady(t *testing.T) time.Duration {

@@ -54,6 +54,9 @@ func (s *riakStandIn) set(typ, bucket, key string, values ...riakValue) {
 func (s *riakStandIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if r.Header.Get("Authorization") != "" {
+		s.t.Errorf("Riak got a token with %s", r.URL)
+	}
 	var path []string
 	for segment := range strings.SplitSeq(r.URL.EscapedPath()[1:], "/") {
 		name, err := url.QueryUnescape(segment) // a plus is a space

@@ -151,7 +151,10 @@ func (j *Job) try(ctx context.Context, endpoint string, r request) error {
 // failure returns the error of an answer that is no success.
 func failure(endpoint string, resp *http.Response) error {
 	said := struct{ Error string }{resp.Status}
-	_ = json.NewDecoder(io.LimitReader(resp.Body, 64<<10)).Decode(&said)    // of a proxy's page the status is enough
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // without it the status is enough, as of a proxy's page
+	if json.Unmarshal(body, &said) != nil && len(body) > 0 && strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain") {
+		said.Error, _, _ = strings.Cut(string(body), "\n")
+	}
 	seconds, _ := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16) // 0 without one
 	status := &client.StatusError{
 		Endpoint: endpoint, Status: resp.StatusCode, Message: said.Error, RetryAfter: time.Duration(seconds) * time.Second,
