@@ -99,7 +99,7 @@ func startTraced(p *place) *tracedCluster {
 		c.Traces.URL = "http://10.0.8.8:4318"
 		c.Traces.Dial = func(ctx context.Context, _, addr string) (net.Conn, error) { return host.Dial(ctx, addr) }
 	})
-	time.Sleep(30 * time.Second) // no replica is in doubt any more
+	time.Sleep(30 * time.Second) // sleep-ok: in a bubble, until no replica is in doubt
 	var by []*machine
 	var roles []string
 	r := nodes[0].View().Ring
@@ -120,7 +120,7 @@ func (c *tracedCluster) send(to *machine, status int, method, path, body string)
 
 // last returns the tree of the last trace.
 func (c *tracedCluster) last() string {
-	time.Sleep(3 * time.Second)
+	time.Sleep(3 * time.Second) // sleep-ok: in a bubble
 	c.collector.mu.Lock()
 	defer c.collector.mu.Unlock()
 	return c.collector.tree(fmt.Sprintf("%032x", c.traces), clientSpan, "", c.roles)
@@ -174,9 +174,9 @@ func TestTraceWithOneOwnerAwayAndOneWithoutTraces(t *testing.T) {
 		cfg.Traces.URL = ""
 		c.b = p.start(cfg)
 		p.await("B to be back", func() bool { return together([]*machine{c.a, c.b, c.c, c.d}) })
-		time.Sleep(30 * time.Second)
+		time.Sleep(30 * time.Second) // sleep-ok: in a bubble
 		c.c.stop()
-		time.Sleep(30 * time.Second)
+		time.Sleep(30 * time.Second) // sleep-ok: in a bubble
 		c.send(c.d, 503, "PUT", secretPath+"?pw=3", "secret")
 		got := c.last()
 		c.send(c.a, 204, "PUT", secretPath+"?w=3", "secret")
