@@ -1,0 +1,138 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+
+	"cartwheel/internal/access"
+	"cartwheel/ring"
+	"cartwheel/vclock"
+)
+
+// served stands for the status that the same request has at a node without tokens.
+const served = 0
+
+// callers are the columns of whoMay. See newGuarded for their tokens.
+var callers = [...]string{"", "read", "write", "admin", "other", "owner"}
+
+// whoMay has every route. HEAD is as GET, and "/buckets" stands for the paths below a type too.
+var whoMay = map[[len(callers)]int][]string{
+	{served, served, served, served, served, served}: {"GET /ping", "GET /livez", "GET /readyz", "GET /ui", "GET /ui/{file}"},
+	{401, served, served, served, served, served}: {
+		"GET /", "GET /stats", "GET /metrics", "GET /openapi.yaml", "GET /types", "GET /cluster", "GET /cluster/latencies",
+		"GET /cluster/tombstones", "GET /cluster/scrub", "GET /cluster/change", "GET /cluster/ring", "GET /cluster/nodes",
+		"GET /cluster/history", "GET /buckets", "GET /riak", "GET /types/{type}/props",
+	},
+	{401, served, served, served, 403, served}: {
+		"GET /buckets/{bucket}/keys/{key}", "GET /buckets/{bucket}/keys", "GET /buckets/{bucket}/props", "POST /buckets/{bucket}/batch",
+		"GET /riak/{bucket}/{key}", "GET /riak/{bucket}", "GET /cluster/explain",
+	},
+	{401, 403, served, served, 403, served}: {
+		"PUT /buckets/{bucket}/keys/{key}", "POST /buckets/{bucket}/keys/{key}", "DELETE /buckets/{bucket}/keys/{key}",
+		"POST /buckets/{bucket}/keys",
+		"PUT /riak/{bucket}/{key}", "POST /riak/{bucket}/{key}", "DELETE /riak/{bucket}/{key}", "POST /riak/{bucket}",
+	},
+	{401, 403, 403, served, 403, served}: {
+		"PUT /buckets/{bucket}/props", "DELETE /buckets/{bucket}/props", "DELETE /buckets/{bucket}", "PUT /riak/{bucket}",
+	},
+	{401, 403, 403, served, 403, 403}: {
+		"PUT /types/{type}/props", "GET /backup", "POST /restore", "POST /cluster/scrub", "POST /cluster/change",
+		"POST /cluster/change/cancel", "POST /cluster/change/pause", "POST /cluster/change/resume", "POST /cluster/change/throttle",
+		"GET /debug/pprof", "GET /debug/pprof/{profile}",
+	},
+}
+
+func TestEveryRouteLetsInWhomTheTableSays(t *testing.T) {
+	g, open := newGuarded(t, access.Require, 0), newGuarded(t, access.Off, 0)
+	table := map[string][len(callers)]int{}
+	for row, routes := range whoMay {
+		for _, route := range routes {
+			table[route] = row
+		}
+	}
+	general := strings.NewReplacer("HEAD", "GET", "/types/{type}/buckets", "/buckets")
+	filled := strings.NewReplacer("{type}", "t", "{bucket}", "b", "{key}", "k", "{file}", "app.js", "{profile}", "threadcreate",
+		"explain", "explain?bucket=b&key=k")
+	for path, item := range describedAPI(t, open.api).Paths.Map() {
+		for method, op := range item.Operations() {
+			row, ok := table[general.Replace(method+" "+path)]
+			if !ok {
+				t.Errorf("%s %s is missing in whoMay", method, path)
+				continue
+			}
+			if public := op.Security != nil && len(*op.Security) == 0; public != (row[0] == served) {
+				t.Errorf("%s %s has another security in openapi.yaml", method, path)
+			}
+			status := func(at *guarded, who string) int {
+				return at.as(who, method, filled.Replace(path), `{"props":{}}`, "Content-Type", "application/json").StatusCode
+			}
+			for i, wanted := range row {
+				if wanted == served {
+					wanted = status(open, "")
+				}
+				if got := status(g, callers[i]); got != wanted {
+					t.Errorf("%s %s as %q: %d, want %d", method, path, callers[i], got, wanted)
+				}
+			}
+		}
+	}
+}
+
+func TestRightsGoByTheDecodedKey(t *testing.T) {
+	g := newGuarded(t, access.Require, 0)
+	for request, status := range map[string]int{
+		"GET /buckets/%62/props": 200, "GET //types/%64efault//buckets/b/props": 200, "GET /cluster/explain?bucket=%62&key=k": 200,
+		"GET /buckets/%2562/props": 403, "GET /buckets/b%2F..%2Fc/props": 403, "GET /riak/t%2Fb": 403, "GET /riak/c?bucket=b": 403,
+		"GET /cluster/explain?bucket=c&bucket=b&key=k": 403, "GET /cluster/explain?type=u&bucket=b&key=k": 403,
+		// The type u exists and v does not.
+		"GET /types/u/props": 403, "GET /types/v/props": 403, "POST /types/u/props": 403, "POST /types/v/props": 403,
+		"GET /types/u/buckets": 403, "POST /types/t/props": 405,
+	} {
+		method, target, _ := strings.Cut(request, " ")
+		if got := g.as("owner", method, target, "").StatusCode; got != status {
+			t.Errorf("%s: %d, want %d", request, got, status)
+		}
+	}
+	want(t, g.as("", "POST", "/types/v/props", ""), 401, "-")
+	want(t, g.as("owner", "GET", "/types", ""), 200, `{"types":["default","t"]}`+"\n")
+}
+
+func TestListsHideOtherBuckets(t *testing.T) {
+	g := newGuarded(t, access.Require, 0)
+	for _, bucket := range []string{"a1", "a2", "a3", "c1", "c2", "z"} {
+		g.stored(ring.Key{Bucket: bucket, Key: "k"}, vclock.Write{Value: []byte("v")})
+	}
+	next := ""
+	for _, name := range []string{"c1", "c2"} {
+		var page struct {
+			Buckets      []string
+			Continuation string
+		}
+		err := json.NewDecoder(g.as("other", "GET", "/buckets?buckets=true&limit=1"+next, "").Body).Decode(&page)
+		if err != nil || !slices.Equal(page.Buckets, []string{name}) || (page.Continuation == "") != (name == "c2") {
+			t.Fatalf("the page of %s: %+v, %v", name, page, err)
+		}
+		next = "&continuation=" + page.Continuation
+	}
+	want(t, g.as("other", "GET", "/riak?buckets=count", ""), 200, `{"count":2}`+"\n")
+	want(t, g.as("read", "GET", "/riak?buckets=count", ""), 200, `{"count":6}`+"\n")
+	if got := text(t, g.as("other", "GET", "/buckets?buckets=stream", "")); strings.ContainsAny(got, "az") || !strings.Contains(got, "c2") {
+		t.Errorf("the stream is %s", got)
+	}
+}
+
+const mixedBatch = `{"op":"get","key":"k"}
+{"op":"put","key":"k","value":"v","content_type":"text/plain"}
+{"op":"delete","key":"k"}`
+
+func TestEachLineOfABatchNeedsItsRight(t *testing.T) {
+	for who, refused := range map[string]int{"read": 2, "write": 0} {
+		g := newGuarded(t, access.Require, 0)
+		got := text(t, g.as(who, "POST", "/buckets/b/batch", mixedBatch, "Content-Type", "application/x-ndjson"))
+		if strings.Count(got, `"status":403`) != refused || len(g.puts) != 2-refused || len(g.gets) == 0 {
+			t.Errorf("%s made %d writes: %s", who, len(g.puts), got)
+		}
+	}
+}

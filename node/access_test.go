@@ -1,0 +1,96 @@
+package node
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/internal/access"
+)
+
+func TestTokensComeAndGoWithoutAStop(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		token, secret, err := access.NewToken("shop", access.Write)
+		must(t, err)
+		shop := []string{"Authorization", "Bearer " + secret, "X-Forwarded-Proto", "https", "Content-Type", "text/plain"}
+		nodes := p.cluster(2)
+		a, b := nodes[0], nodes[1]
+		doc := newDescribed(t, a.want(200, "GET", "/openapi.yaml", "").body)
+		file := func(m *machine) string { return filepath.Join(p.disks, m.cfg.Name+".yaml") }
+		set := func(mode access.Mode) {
+			for _, m := range nodes {
+				cfg := m.cfg
+				cfg.Tokens, cfg.Auth = file(m), mode
+				must(t, m.Reload(cfg))
+			}
+		}
+		says := func(words string) {
+			t.Helper()
+			time.Sleep(2*pollFiles + time.Second) // sleep-ok: inPlace is a bubble
+			got := a.want(200, "GET", "/cluster", "", shop...)
+			if doc.check("GET", "/cluster", got); !strings.Contains(got.body, words) {
+				t.Errorf("/cluster lacks %s: %s", words, got.body)
+			}
+		}
+		must(t, access.Add(file(a), token))
+		must(t, access.Add(file(b), token))
+		set(access.Observe)
+		b.put("k", "v")
+		says(`"address":"10.0.9.9","why":"no token","requests":1`)
+
+		set("")
+		b.want(401, "GET", "/stats", "")
+		b.want(204, "PUT", "/riak/hushed/hushed", "v", shop...)
+		b.want(204, "DELETE", "/riak/hushed/hushed", "", shop...)
+
+		must(t, os.WriteFile(file(b), []byte("- name: shop\n  role: wirte\n"), 0o600))
+		says("n2.yaml: line 2")
+		if n := strings.Count(p.logs.String(), "wirte"); n != 1 {
+			t.Errorf("the typo is logged %d times", n)
+		}
+		if !strings.Contains(b.want(200, "GET", "/metrics", "", shop...).body, "\ncartwheel_tokens_reload_failing 1") {
+			t.Error("the metrics lack the failure")
+		}
+
+		// The settings of a node whose default file is gone name no tokens.
+		must(t, os.Remove(file(b)))
+		if b.Reload(b.cfg) == nil {
+			t.Error("a file that is gone is no error")
+		}
+		b.want(401, "GET", "/stats", "")
+		b.want(200, "GET", "/stats", "", shop...)
+
+		must(t, os.WriteFile(file(b), []byte("[]"), 0o600))
+		says("the tokens differ between n1")
+		b.want(401, "GET", "/stats", "", shop...)
+
+		for _, path := range strings.Fields("/metrics /stats /cluster /cluster/nodes /cluster/history /cluster/tombstones /cluster/scrub") {
+			got := a.want(200, "GET", path, "", shop...).body
+			if strings.Contains(got, "hushed") || strings.Contains(got+p.logs.String(), secret) {
+				t.Errorf("%s or the log tells too much: %s", path, got)
+			}
+		}
+		set(access.Off)
+		b.get("k", "v")
+	})
+}
+
+func TestTokensThatCannotBeReadStopTheStart(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		must(t, os.Symlink("gone", filepath.Join(p.disks, access.FileName)))
+		for words, change := range map[string]func(*Config){
+			"tokens.yaml: no such file": func(c *Config) { c.Tokens = Config{Certs: p.disks}.WithDefaults().Tokens },
+			"--tokens FILE":             func(c *Config) { c.Auth = access.Require },
+			"off, observe or require":   func(c *Config) { c.Auth = "on" },
+			"audit log":                 func(c *Config) { c.AuditLog = p.disks },
+		} {
+			cfg := p.config("n1", 1, 1)
+			change(&cfg)
+			if _, err := New(cfg); err == nil || !strings.Contains(err.Error(), words) {
+				t.Errorf("%s: %v", words, err)
+			}
+		}
+	})
+}
