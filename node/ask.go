@@ -64,6 +64,8 @@ func (n *Node) ask(ctx context.Context, uuid, addr string, kind cluster.Kind, pa
 			return nil, fmt.Errorf("node at %s: %s", addr, r.resp.Payload)
 		case r.resp.Status == transport.StatusRefused:
 			return nil, fmt.Errorf("node at %s: %w", addr, cluster.ErrRefused)
+		case r.resp.Status >= transport.StatusHandler: // so the first version says that it does not know a kind
+			return nil, fmt.Errorf("node at %s: status %d, %.200q", addr, r.resp.Status, r.resp.Payload)
 		case r.resp.Status != transport.StatusOK:
 			return nil, fmt.Errorf("node at %s: status %d", addr, r.resp.Status)
 		}

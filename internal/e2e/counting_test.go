@@ -37,7 +37,7 @@ func startCounting(t *testing.T, cfg client.Config) *counting {
 	for i := range w.steps {
 		wg.Go(func() {
 			for ; ctx.Err() == nil; pause(ctx, 10*time.Millisecond) {
-				if err := w.step(t.Context(), i); err != nil {
+				if err := w.step(context.WithoutCancel(ctx), i); err != nil {
 					t.Errorf("client %d, step %d: %v", i, w.steps[i].Load(), err)
 					w.failed.Add(1)
 					return

@@ -87,8 +87,12 @@ func TestRollingUpgrade(t *testing.T) {
 		nodes[i].restartAs(t, lab)
 		nodes[i].tells(t, "all is well", "status", "--check")
 		nodes[0].tells(t, says, "status")
+		if i == 0 {
+			nodes[0].tells(t, "member n2 runs an earlier version", "tombstones", "--json")
+		}
 	}
 	w.await(t)
+	held := heldContext(t, w.client)
 	w.mayReread.Store(true)
 	for i, n := range nodes {
 		n.restartAs(t, first)
@@ -103,6 +107,29 @@ func TestRollingUpgrade(t *testing.T) {
 		w.mayReread.Store(false) // from now on all members give contexts of the first form
 	}
 	t.Attr("upgrade_and_back", w.finish(t))
+	if err := held(); !errors.Is(err, client.ErrBadRequest) {
+		t.Errorf("the manual says that the first version refuses contexts of the present form: %v", err)
+	}
+}
+
+// heldContext gets a context with a character that only the present form has. It returns a write with that context.
+func heldContext(t *testing.T, c *client.Client) func() error {
+	t.Helper()
+	key, value, opts := client.Key{Bucket: "b", Key: "held"}, client.Value{Body: []byte("v")}, client.PutOptions{ReturnBody: true}
+	put := func() error {
+		o, err := c.Put(t.Context(), key, value, opts)
+		if err == nil {
+			opts.Context = o.Context
+		}
+		return err
+	}
+	Until(t, soon, "a context of the present form", func() error {
+		if err := put(); err != nil || strings.ContainsAny(opts.Context, "+/=") {
+			return err
+		}
+		return errors.New(opts.Context)
+	})
+	return put
 }
 
 // TestRollingRestartBehindProxy restarts each node behind HAProxy. Neither the proxy nor the client tries anything twice.
@@ -119,7 +146,7 @@ func TestRollingRestartBehindProxy(t *testing.T) {
 		n.restartAs(t, lab)
 		n.tells(t, "all is well", "status", "--check")
 		Until(t, soon, "the proxy uses "+n.Name+" again", func() error {
-			if n.Metric(t, `cartwheel_request_seconds_count{op="put"}`) == 0 {
+			if n.Metric(t, `cartwheel_request_seconds_count{op="put"}`) == 0 && !t.Failed() {
 				return errors.New("it has had no write")
 			}
 			return nil
@@ -136,7 +163,7 @@ func TestDowngradeLimited(t *testing.T) {
 	n.restartAs(t, lab, "--reap-after", "1s")
 	n.tells(t, "downgrade to eaa17db: open\n", "status")
 	n.tells(t, "", "put", "b", "deleted", "v")
-	n.tells(t, "", "delete", "b", "deleted")
+	through(t, "DELETE", n.HTTP, "/buckets/b/keys/deleted", "", "Host", n.HTTP)
 	n.tells(t, "limited\n  tombstones were reaped", "status")
 	n.restartAs(t, lab)
 	n.tells(t, "", "put", "b", "ended", "too late", "--ttl", "1ms")

@@ -31,9 +31,15 @@ func TestRisks(t *testing.T) {
 		change      func(c *Cluster, r *Report) // r is that of member c
 		kinds, says string
 	}{
-		"none":        {func(*Cluster, *Report) {}, "", ""},
-		"no ring":     {func(c *Cluster, _ *Report) { *c = Cluster{} }, "", ""},
-		"exposed":     {func(_ *Cluster, r *Report) { r.Setup.Exposed = true }, "no_tls no_tokens", "on c:"},
+		"none":    {func(*Cluster, *Report) {}, "", ""},
+		"no ring": {func(c *Cluster, _ *Report) { *c = Cluster{} }, "", ""},
+		"exposed": {func(_ *Cluster, r *Report) { r.Setup.Exposed = true }, "no_tls no_tokens", "on c:"},
+		"half closed": {func(_ *Cluster, r *Report) {
+			r.Setup.Exposed, r.TLS, r.Auth = true, &TLS{Mode: "prefer"}, &Auth{Mode: "observe"}
+		}, "no_tls no_tokens", "on c:"},
+		"closed": {func(_ *Cluster, r *Report) {
+			r.Setup.Exposed, r.TLS, r.Auth = true, &TLS{Mode: "require"}, &Auth{Mode: "require"}
+		}, "", ""},
 		"damage":      {func(_ *Cluster, r *Report) { r.Setup.Damaged = true }, "damage", "on c"},
 		"uncorrected": {func(_ *Cluster, r *Report) { r.Build.Corrected = false }, "uncorrected", "on c "},
 		"slow":        {func(_ *Cluster, r *Report) { r.Setup.Commit += time.Millisecond }, "slow_disk", "50ms on c"},
@@ -83,6 +89,7 @@ func TestDowngrade(t *testing.T) {
 		"replaced":    {func(c *Cluster) { c.Uses = Uses{RingFormat: 2, TTL: true} }, DowngradeClosed, "format 2"},
 		"ttl":         {func(c *Cluster) { c.Uses.TTL = true }, DowngradeLimited, "expire"},
 		"expiring":    {func(c *Cluster) { c.Members[1].Report.Setup.Expiring = true }, DowngradeLimited, "expire"},
+		"TLS":         {func(c *Cluster) { c.Members[1].Report.TLS = &TLS{Mode: "require"} }, DowngradeLimited, "TLS"},
 		"reaped":      {func(c *Cluster) { c.Uses.Reaped = true }, DowngradeLimited, "reaped"},
 		"away":        {func(c *Cluster) { c.Members[1].Alive = false }, DowngradeLimited, "in use on b"},
 		"counting":    {func(c *Cluster) { c.Members[1].Report.Setup.Uncounted = true }, DowngradeLimited, "in use on b"},
