@@ -57,7 +57,7 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 		says("http", "/ping", "400 ", "use https://")
 
 		must(t, os.Truncate(filepath.Join(cfg.Certs, certs.NodeFile), 200))
-		time.Sleep(3 * pollFiles)
+		time.Sleep(3 * pollFiles) // sleep-ok: in the bubble of inPlace
 		says("https", "/cluster", "served by "+certs.Serial(first.Chain[0]), "n1 keeps its old certificates", "node.crt is cut off")
 		says("https", "/metrics", "certificate_reload_failing 1\n", "plain_connections_total 2\n", "http_handshakes_failed_total 1\n",
 			fmt.Sprintf(`{kind="node"} %g`, float64(first.Chain[0].NotAfter.Unix())))
@@ -67,7 +67,7 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 		must(t, err)
 		next, err := tree.Issue(certs.Order{Role: certs.RoleNode, Name: "n1", Days: 99, Renew: true, Hosts: []string{"10.0.0.1", "db.example"}})
 		must(t, err)
-		time.Sleep(pollFiles)
+		time.Sleep(pollFiles) // sleep-ok: in the bubble of inPlace
 		says("https", "/cluster", "served by "+certs.Serial(next), `"state":"well"`)
 		g := m.guard()
 		g.Loopback = true
