@@ -127,7 +127,7 @@ func (n *Node) peersReport(view *quorum.View) *verdict.Peers {
 	}
 	p, plain := &verdict.Peers{}, n.transport.PlainPeers()
 	for _, m := range view.Ring.Members() {
-		if plain[m.UUID] {
+		if plain[m.UUID] || n.certs.Mode() == certs.Plain && m.UUID != n.self.UUID && !m.Dead {
 			p.Plain = append(p.Plain, m.Name)
 		}
 	}

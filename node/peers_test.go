@@ -102,7 +102,7 @@ func TestPeersThatDoNotBelongAreRefused(t *testing.T) {
 		} {
 			host := fmt.Sprint("10.0.8.", i+1)
 			told := n1.visit(host, uuid, tc.trust)
-			time.Sleep(15 * time.Second) // the log takes five lines of one message in a minute
+			time.Sleep(15 * time.Second) // sleep-ok: in a bubble; the log takes five lines of one message in a minute
 			last := (*status)(nodes[1].Node).Verdict(t.Context()).Peers["n1"].Refusals[0]
 			if last.Peer != host || last.Reason != tc.reason {
 				t.Errorf("%s: the status has %+v", tc.reason, last)
@@ -133,9 +133,9 @@ func TestPeerThatWasRemovedStaysOut(t *testing.T) {
 		gone := nodes[2]
 		old, err := certs.ReadBundle(gone.cfg.Certs, certs.RoleNode)
 		must(t, err)
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * time.Second) // sleep-ok: in a bubble
 		p.net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
-		time.Sleep(30 * time.Second)
+		time.Sleep(30 * time.Second) // sleep-ok: in a bubble
 		must(t, nodes[0].changer.Load().Change(t.Context(), ring.Change{Dead: []string{gone.self.UUID}}))
 		p.settled(nodes[:2]...)
 		p.net.HealAll()
@@ -157,13 +157,13 @@ func TestPeerThatWasRemovedStaysOut(t *testing.T) {
 		nodes[1].stop()
 		nodes[0], nodes[1] = p.start(nodes[0].cfg), p.start(nodes[1].cfg)
 		fresh := p.join("n3", 3, func(c *Config) { c.DataDir, c.Certs = c.DataDir+"-fresh", gone.cfg.Certs })
-		time.Sleep(20 * time.Second)
+		time.Sleep(20 * time.Second) // sleep-ok: in a bubble
 		if err := fresh.Ready(); err == nil || !strings.Contains(err.Error(), "key of a removed node") {
 			t.Fatalf("with a new directory and the old certificate: %v", err)
 		}
 		ca.certify(&Config{Name: "n3"})
 		p.settled(nodes[0], nodes[1], fresh)
-		time.Sleep(15 * time.Second)
+		time.Sleep(15 * time.Second) // sleep-ok: in a bubble
 		// The new member has never met the old one.
 		for m, uuid := range map[*machine]string{nodes[0]: fresh.self.UUID, nodes[1]: gone.self.UUID, fresh: "new"} {
 			if why := m.visit("10.0.8.1", uuid, visitor(old)); !strings.Contains(why, "removed node") {
@@ -204,7 +204,7 @@ func TestPeersChangeOverWithoutAStop(t *testing.T) {
 				for i := range 60 {
 					_, err := nodes[i%3].askMember(t.Context(), nodes[(i+1+i%2)%3].self.UUID, cluster.KindReport, nil)
 					must(t, err)
-					time.Sleep(50 * time.Millisecond)
+					time.Sleep(50 * time.Millisecond) // sleep-ok: in a bubble
 				}
 			}
 		}

@@ -33,7 +33,7 @@ func (s clusterStatus) peers(p palette) string {
 			refused = append(refused, fmt.Sprintf("%s %s %s at %s: %s", member, verb, r.Peer, r.Last.Local().Format(time.TimeOnly), r.Why))
 		}
 	}
-	text := fmt.Sprintf("peers: %d of %d members have no plain connection to another\n", len(view.Verdict.Peers)-len(plain), len(s.Members))
+	text := fmt.Sprintf("peers: %d of %d members talk to the others over TLS only\n", len(view.Verdict.Peers)-len(plain), len(s.Members))
 	lines := slices.Concat(plain, refused)
 	if more := len(lines) - maxFindings; more > 0 {
 		lines = append(lines[:maxFindings], fmt.Sprintf("and %d more, see --json", more))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"io"
 	"net"
 	"strings"
 	"time"
@@ -107,7 +108,9 @@ func (s *session) tellMode(nc net.Conn, other hello) error {
 	_, err := nc.Write(s.modeHello().append(nil))
 	switch mode, asked := other.mode(); {
 	case !asked:
-		return s.report(plainRefusal())
+		err = s.report(plainRefusal())
+		// An older version names the mode in its errors only while it is connected. The handshake's deadline ends this.
+		_, _ = io.CopyN(io.Discard, nc, maxHelloBytes)
 	case mode == Require && s.mode == Plain:
 		return s.report(tlsDemanded())
 	}

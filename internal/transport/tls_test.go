@@ -146,7 +146,7 @@ func TestChangingOverFailsNoCall(t *testing.T) {
 				for range 300 {
 					calls = append(calls, start(a, "b:8099", Request{Kind: lateKind, Payload: []byte("700ms")}))
 					start(a, "b:8099", Request{Kind: openKind})
-					time.Sleep(7 * time.Millisecond)
+					time.Sleep(7 * time.Millisecond) // sleep-ok: in a bubble
 					if quiet := a.Quiet("b:8099"); quiet > 200*time.Millisecond {
 						w.Fatalf("%s: the peer seems silent for %v", mode, quiet)
 					}
@@ -196,7 +196,7 @@ func TestDistrustEndsOpenConnections(t *testing.T) {
 				}
 			}
 			trust.refuse(nil)
-			time.Sleep(6 * time.Second)
+			time.Sleep(6 * time.Second) // sleep-ok: in a bubble
 			w.mustEcho(a, "b:8099")
 		})
 	}
@@ -211,7 +211,7 @@ func TestPlainCallerThatStaysIsCutOff(t *testing.T) {
 		trust.set(Require)
 		for range 11 {
 			_, _ = c.Write(frame(header{flags: flagHeartbeat}, nil)) // the last one may fail
-			time.Sleep(time.Second)
+			time.Sleep(time.Second)                                  // sleep-ok: in a bubble
 		}
 		if s := b.Stats(); s.Incoming != 0 || s.Silent != 0 {
 			w.Errorf("%+v", s)
@@ -285,7 +285,7 @@ func TestPacketsPassQueuedCallsAndOutliveFaults(t *testing.T) {
 		if b, _ = w.secure("b", Require); !w.packetArrives(a, b) {
 			w.Error("the first packet after a restart is lost")
 		}
-		time.Sleep(6 * time.Minute)
+		time.Sleep(6 * time.Minute) // sleep-ok: in a bubble
 		if !w.packetArrives(a, b) {
 			w.Error("the first packet after a long pause is lost")
 		}

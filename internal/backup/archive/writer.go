@@ -22,7 +22,7 @@ const (
 
 // Header says what an archive is. Only Cluster is required.
 type Header struct {
-	Cluster    string          `json:"cluster"`              // uuid; reap numbers have a meaning only there
+	Cluster    string          `json:"cluster"`              // uuid of the ring's realm; reap numbers have a meaning only there
 	Time       time.Time       `json:"time,omitzero"`        // at which the backup began
 	Partitions int             `json:"partitions,omitempty"` // of the cluster
 	Bucket     []byte          `json:"bucket,omitempty"`     // the beginning of all names, if only one bucket was saved
