@@ -7,12 +7,13 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"cartwheel/internal/browsertest"
 )
 
-// guarded lets the token "reader" read bucket b, and refuses all else.
-func guarded(t *testing.T, n *node) http.HandlerFunc {
+// guarded lets the token "reader" read bucket b, and refuses all else. It tells of a 401 if refused has room.
+func guarded(t *testing.T, n *node, refused chan<- struct{}) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case Serve(w, r):
@@ -20,6 +21,10 @@ func guarded(t *testing.T, n *node) http.HandlerFunc {
 			t.Errorf("a browser would open its own dialog for %s", r.URL)
 		case r.Header.Get("Authorization") != "Bearer reader":
 			http.Error(w, "no token", http.StatusUnauthorized)
+			select {
+			case refused <- struct{}{}:
+			default:
+			}
 		case r.Method != http.MethodGet || strings.Contains(r.RequestURI, "other"):
 			http.Error(w, "reader may only read b", http.StatusForbidden)
 		case r.URL.Path == "/buckets/b/keys/picture":
@@ -32,7 +37,9 @@ func guarded(t *testing.T, n *node) http.HandlerFunc {
 }
 
 func TestSignInAndOut(t *testing.T) {
-	s := httptest.NewServer(guarded(t, &node{values: map[string]*value{"/buckets/b/keys/k": {body: "private"}, "/buckets/b/keys/picture": {}}}))
+	refused := make(chan struct{}, 1)
+	n := &node{values: map[string]*value{"/buckets/b/keys/k": {body: "private"}, "/buckets/b/keys/picture": {}}}
+	s := httptest.NewServer(guarded(t, n, refused))
 	defer s.Close()
 	b := browsertest.Open(t)
 	says := func(words string) { b.Until(words, fmt.Sprintf("document.body.innerText.includes(%q)", words), soon) }
@@ -59,6 +66,12 @@ func TestSignInAndOut(t *testing.T) {
 	b.Until("the refusal, and no editor",
 		`document.querySelector(".wrong")?.textContent.startsWith("Not allowed") && !document.querySelector("textarea")`, soon)
 
+	<-refused // of the wrong token
 	press(t, b, "Sign out")
+	select { // the test can run no script while the page loads anew
+	case <-refused:
+	case <-time.After(soon):
+		t.Fatal("the page does not ask without the token")
+	}
 	b.Until("the form", `document.querySelector(".sign-in") && !sessionStorage.length`, soon)
 }

@@ -1,0 +1,85 @@
+package e2e
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// noUDP returns nil if nobody has a UDP socket at the address.
+func noUDP(addr string) error {
+	conn, err := net.ListenPacket("udp", addr)
+	if err != nil {
+		return err
+	}
+	return conn.Close()
+}
+
+func awaitNoUDP(t *testing.T, addr string) {
+	t.Helper()
+	Until(t, soon, "no UDP socket", func() error { return noUDP(addr) })
+}
+
+func expectNoToken(t *testing.T, where, text, token string) {
+	t.Helper()
+	if strings.Contains(text, strings.TrimSpace(token)) {
+		t.Errorf("the token is in %s", where)
+	}
+}
+
+// secureReady finds the export line of "dev --secure", and the file of the admin's token.
+var secureReady = regexp.MustCompile(`(?m)^(export .*\n)ready.* ca=\S+ admin=(\S+)\n`)
+
+// runSecure waits for dev, and runs the console blocks of a text after dev's export line. It returns the admin's token.
+func (d *dev) runSecure(t *testing.T, dir, variables, text string) (token string) {
+	t.Helper()
+	Until(t, soon, "dev is ready", func() error {
+		if !d.Running() {
+			t.Fatal("dev has ended")
+		}
+		return d.Stdout.Has("admin.token\nready")
+	})
+	said := secureReady.FindStringSubmatch(d.Stdout.String())
+	s, err := ParseConsole(text)
+	if said == nil || err != nil {
+		t.Fatalf("dev said %q; %v", said, err)
+	}
+	prelude := fmt.Sprintf("%sPORT=%d %s\nexport CARTWHEEL_CHAOS=http://%s\n", said[1], d.port, variables, Addr(d.port+chaosOffset))
+	for _, problem := range d.runSessionAfter(t, prelude, s, dir, "https://"+d.http(0)) {
+		t.Error(problem)
+	}
+	return contentOf(t, said[2])
+}
+
+func TestSecureDev(t *testing.T) {
+	t.Parallel()
+	needTools(t, "bash", "curl")
+	port, dir, riak := lab.Port(t, 0, 1, chaosOffset, 10, 11, 20, 21, 30, 31), t.TempDir(), startRiak(t)
+	riak.set("", "moved", "k", riakText("from riak"))
+	flags := []string{"--secure", "--partitions=16", "--data", dir}
+	d := startDevAt(t, port, append(flags, "--chaos")...)
+	_, manual, _ := strings.Cut(readFile(t, "docs/security.md"), "## Commands and programs")
+	token := d.runSecure(t, dir, "", manual)
+	for i, pid := range d.pids() {
+		awaitNoUDP(t, Addr(port+10*i+1))
+		if line, err := os.ReadFile("/proc/" + pid + "/cmdline"); err == nil { // on Linux
+			expectNoToken(t, "a command line", string(line), token)
+		}
+	}
+	commands, resizing, _ := strings.Cut(readFile(t, "internal/e2e/testdata/secure.txt"), "Second start")
+	d.runSecure(t, dir, "RIAK="+riak.url, commands)
+	if code := d.Stop(t, syscall.SIGINT); code != 0 || len(d.pids()) < 3 {
+		t.Errorf("dev ended with %d, and had the processes %v", code, d.pids())
+	}
+	expectNoToken(t, "what dev and the nodes say", d.Stdout.String()+d.Stderr.String(), token)
+
+	d = startDevAt(t, port, flags...)
+	if d.runSecure(t, dir, "", resizing) != token {
+		t.Error("the second start has another token")
+	}
+	d.Stop(t, syscall.SIGINT)
+}
