@@ -27,8 +27,8 @@ func downgrade(c Cluster) Downgrade {
 	case c.Changing:
 		d.Reasons = []string{"the members are changing, which that version cannot do: ask again when the ring is settled"}
 	case c.Uses.RingFormat > 1:
-		d.Reasons = []string{"the ring has format 2, since a member was replaced or a part went on alone: " +
-			"only versions that can change members read it"}
+		d.Reasons = []string{"the ring has format 2, which that version refuses: " +
+			"the cluster was formed with certificates, replaced a member, or went on alone"}
 	default:
 		if d.State, d.Reasons = DowngradeOpen, downgradeLimits(c); len(d.Reasons) > 0 {
 			d.State = DowngradeLimited
