@@ -45,6 +45,13 @@ func (s current) GetCached(k storage.Key) (vclock.Object, bool) {
 	return s.Store.GetCached(k)
 }
 
+func (s current) CachedDigest(k storage.Key) (uint64, bool) {
+	if s.outdated(k) != nil {
+		return 0, false
+	}
+	return s.Store.CachedDigest(k)
+}
+
 // Put refuses like a fenced store, so that another owner mints: the new value would travel with the old ones.
 func (s current) Put(p storage.Put) {
 	if err := s.outdated(p.Key); err != nil {

@@ -27,6 +27,8 @@ type batchRecord struct {
 	before stored
 	// after is what the database has after this batch, if dirty. The batch writer sets it.
 	after stored
+	// digest is that of after, 0 if the object is missing.
+	digest uint64
 }
 
 // batch is a set of operations that become durable together, with the records that they changed.

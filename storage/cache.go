@@ -19,6 +19,8 @@ const (
 // Each shard has two generations. A value that is used in the older one moves to the younger one.
 // When the younger one is full it becomes the older one, whose values are forgotten.
 //
+// The cache also has the digests of many more records. Most replicas of a read are asked for nothing else.
+//
 // The cache never returns an older value than a new snapshot of the database would. For this, a
 // commit becomes visible and its values enter the cache under all locks at once (replace), and a
 // value that a reader found enters only if nothing was committed since the reader's snapshot
@@ -36,25 +38,37 @@ type cacheShard struct {
 	mu             sync.Mutex
 	younger, older map[string][]byte // by database key; nil when the cache is closed
 	bytes          int64             // of younger
-	_              [64]byte          // keeps the next shard out of this one's processor cache line
+	digests        digestTable
+	_              [64]byte // keeps the next shard out of this one's processor cache line
 }
 
-// newCache returns a cache of so many bytes: in each shard two generations share them.
-func newCache(bytes int64) *cache {
-	c := &cache{seed: maphash.MakeSeed(), limit: bytes / cacheShards / 2}
+// newCache returns a cache with so many bytes for values and for digests.
+func newCache(values, digests int64) *cache {
+	c := &cache{seed: maphash.MakeSeed(), limit: values / cacheShards / 2}
 	for i := range c.shards {
 		c.shards[i].younger = map[string][]byte{}
+		c.shards[i].digests.most = int(digests / cacheShards / digestSlotBytes)
 	}
 	return c
 }
 
-func (c *cache) shard(key []byte) *cacheShard {
-	return &c.shards[maphash.Bytes(c.seed, key)%cacheShards]
+// shard returns the shard of a database key, and the key's hash there, which is not 0.
+func (c *cache) shard(key []byte) (*cacheShard, uint64) {
+	hash := maphash.Bytes(c.seed, key)
+	return &c.shards[hash%cacheShards], hash | 1
+}
+
+// digest returns the digest of the object under a database key, 0 if the cache does not have it.
+func (c *cache) digest(key []byte) uint64 {
+	s, hash := c.shard(key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.digests.get(hash)
 }
 
 // get returns the value of a database key, nil if the cache does not have it.
 func (c *cache) get(key []byte) []byte {
-	s := c.shard(key)
+	s, _ := c.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if value, ok := s.younger[string(key)]; ok {
@@ -69,14 +83,15 @@ func (c *cache) get(key []byte) []byte {
 }
 
 // fill adds a value that a reader found at snapshot at.
-func (c *cache) fill(key, value []byte, at uint64) {
-	s := c.shard(key)
+func (c *cache) fill(e entry, at uint64) {
+	s, hash := c.shard(e.key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// Example: a reader finds v1 at snapshot 7. Before the reader comes here, commit 8 brings v2
 	// into the cache. v1 must not take its place.
 	if at >= c.last {
-		s.set(key, value, c.limit)
+		s.set(e.key, e.value, c.limit)
+		s.digests.set(hash, e.digest)
 	}
 }
 
@@ -91,17 +106,20 @@ func (c *cache) replace(changes []entry, at uint64, publish func()) {
 	publish()
 	c.last = at
 	for _, e := range changes {
-		c.shard(e.key).set(e.key, e.value, c.limit)
+		s, hash := c.shard(e.key)
+		s.set(e.key, e.value, c.limit)
+		s.digests.set(hash, e.digest)
 	}
 }
 
 // forget removes a key.
 func (c *cache) forget(key []byte) {
-	s := c.shard(key)
+	s, hash := c.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// A nil value is none to keep.
 	s.set(key, nil, c.limit)
+	s.digests.set(hash, 0)
 }
 
 // clear removes everything.
@@ -112,6 +130,7 @@ func (c *cache) clear() {
 		if s.younger != nil {
 			s.younger, s.older, s.bytes = map[string][]byte{}, nil, 0
 		}
+		s.digests.clear()
 		s.mu.Unlock()
 	}
 }
@@ -147,7 +166,7 @@ func (c *cache) close() {
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.Lock()
-		s.younger, s.older = nil, nil
+		s.younger, s.older, s.digests = nil, nil, digestTable{}
 		s.mu.Unlock()
 	}
 }

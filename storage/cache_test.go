@@ -38,14 +38,14 @@ func contents(t *testing.T, c *cache) map[string][]byte {
 
 func cacheEntry(k Key, form byte, body string) entry {
 	key := recordKey(k)
-	return entry{key, seal(key, append(newValue(form, len(body)), body...))}
+	return entry{key: key, value: seal(key, append(newValue(form, len(body)), body...))}
 }
 
 // Whatever the operations, the cache stays within its limit, and has the newest value of a key or
 // none.
 func TestCacheAgainstAMap(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	c := newCache(64 << 10)
+	c := newCache(64<<10, 0)
 	model := map[string][]byte{}
 	forms := []byte{formRecord, formRecord, formRecord, formHead}
 	c.last = 1
@@ -60,10 +60,10 @@ func TestCacheAgainstAMap(t *testing.T) {
 			}
 			c.replace([]entry{e}, at, func() { model[string(e.key)] = e.value })
 		case 1: // as of a snapshot that is too old
-			c.fill(e.key, e.value, c.last-1)
+			c.fill(e, c.last-1)
 		case 2: // what is there
 			if v := model[string(e.key)]; v != nil {
-				c.fill(e.key, v, c.last)
+				c.fill(entry{key: e.key, value: v}, c.last)
 			}
 		case 3:
 			if got := c.get(e.key); got != nil {
@@ -86,7 +86,7 @@ func TestCacheAgainstAMap(t *testing.T) {
 
 // Values that are used stay while many others come and go.
 func TestCacheKeepsWhatIsUsed(t *testing.T) {
-	c := newCache(64 << 10)
+	c := newCache(64<<10, 0)
 	used := cacheEntry(key("used"), formRecord, "value")
 	unused := cacheEntry(key("unused"), formRecord, "value")
 	c.replace([]entry{used, unused}, 1, func() {})
@@ -104,18 +104,18 @@ func TestCacheKeepsWhatIsUsed(t *testing.T) {
 
 // Hints, heads of large objects and values over the limit stay outside.
 func TestCacheRefuses(t *testing.T) {
-	c := newCache(64 << 10)
+	c := newCache(64<<10, 0)
 	hint := key("hint")
 	hint.Hint = "owner"
 	for name, e := range map[string]entry{
 		"hint":   cacheEntry(hint, formRecord, "value"),
 		"head":   cacheEntry(key("head"), formHead, "value"),
-		"short":  {recordKey(key("short")), []byte("1234")},
+		"short":  {key: recordKey(key("short")), value: []byte("1234")},
 		"large":  cacheEntry(key("large"), formRecord, strings.Repeat("v", 64<<10)),
-		"delete": {recordKey(key("delete")), nil},
+		"delete": {key: recordKey(key("delete"))},
 	} {
 		c.replace([]entry{e}, 1, func() {})
-		c.fill(e.key, e.value, 1)
+		c.fill(e, 1)
 		if c.get(e.key) != nil {
 			t.Errorf("%s is in the cache", name)
 		}
@@ -129,8 +129,8 @@ func TestCacheRefuses(t *testing.T) {
 // one, from the cache or from the database. No reader sees an older value than before.
 func TestCacheNeverGoesBack(t *testing.T) {
 	const keys, commits = 40, 8_000
-	c := newCache(8 << 10) // holds some of them
-	var mu sync.Mutex      // stands for the database and its snapshots
+	c := newCache(8<<10, 0) // holds some of them
+	var mu sync.Mutex       // stands for the database and its snapshots
 	type version struct{ at, number uint64 }
 	database, visible := map[string][]version{}, uint64(0)
 	snapshot := func() uint64 { mu.Lock(); defer mu.Unlock(); return visible }
@@ -171,7 +171,7 @@ func TestCacheNeverGoesBack(t *testing.T) {
 					at := snapshot()
 					got = read(string(recordKey(k)), at)
 					if e := body(k, got); got > 0 {
-						c.fill(e.key, e.value, at)
+						c.fill(e, at)
 					}
 				}
 				if got < least {
@@ -222,8 +222,11 @@ func TestCacheMakesNoDifference(t *testing.T) {
 		object := vclock.Record{Object: vclock.Object{}}.Put(w, foreign).Object
 		var digests [2]uint64
 		for n, s := range stores {
+			known, _ := s.CachedDigest(k)
 			o := mustGet(t, s, k)
-			digests[n] = digest(o)
+			if digests[n] = digest(o); known != digests[n] {
+				t.Fatalf("step %d: the digest in memory is %x, that of the object %x", i, known, digests[n])
+			}
 			switch {
 			case kind < 4:
 				mustPut(t, s, k, w)
@@ -292,7 +295,7 @@ func TestCacheOpensEmptyAndCloses(t *testing.T) {
 // No reader can use the cache while a commit becomes visible: it would find the new value in the
 // database and the old one in the cache, or the other way round.
 func TestCommitIsVisibleUnderAllLocks(t *testing.T) {
-	c := newCache(64 << 10)
+	c := newCache(64<<10, 0)
 	e := cacheEntry(key("k"), formRecord, "value")
 	c.replace([]entry{e}, 1, func() {
 		for i := range c.shards {
@@ -322,7 +325,7 @@ func TestCacheDoesNotHideDamage(t *testing.T) {
 	object := mustPut(t, s, key("k"), blind("value"))
 	good := bytes.Clone(rawValue(t, s, recordKey(key("k"))))
 	flipBit(t, s, recordKey(key("k")))
-	s.cache.fill(recordKey(key("k")), good, s.last)
+	s.cache.fill(entry{key: recordKey(key("k")), value: good}, s.last)
 	corrupt := func() (n int) {
 		err := s.Scan(Scan{Partition: key("k").Partition, Visit: func(i Item) bool {
 			if i.Err != nil {

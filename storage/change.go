@@ -38,7 +38,7 @@ func (s *Store) reportChanges(b *batch) {
 		}
 		c := Change{
 			Key: r.key, Lost: r.before.err != nil,
-			Old: digest(r.before.record.Object), New: digest(r.record.Object),
+			Old: digest(r.before.record.Object), New: r.digest,
 		}
 		if c.Old != c.New || c.Lost { // else the batch made and dropped the record, or left it as it was
 			s.cfg.Changed(c)

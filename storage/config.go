@@ -64,6 +64,8 @@ type Config struct {
 	MemTableBytes int64
 	// CacheBytes bounds the memory for records that were written or read last: 32 MiB by default.
 	CacheBytes int64
+	// DigestBytes bounds the memory for digests, of which each takes 19 to 24 bytes: 16 MiB by default.
+	DigestBytes int64
 	// MinFreeBytes raises the floor of free disk space at which the store fences itself. The floor
 	// is never lower than what Badger may still have to write, see Stats.FloorBytes.
 	MinFreeBytes int64
@@ -124,6 +126,7 @@ type Config struct {
 func (c Config) WithDefaults() Config {
 	c.MemTableBytes = cmp.Or(c.MemTableBytes, defaultMemTableBytes)
 	c.CacheBytes = cmp.Or(c.CacheBytes, 32*mib)
+	c.DigestBytes = cmp.Or(c.DigestBytes, 16*mib)
 	c.MaxValueBytes = cmp.Or(c.MaxValueBytes, 1*mib)
 	c.MaxObjectBytes = cmp.Or(c.MaxObjectBytes, 16*mib)
 	c.MaxSiblings = cmp.Or(c.MaxSiblings, 100)
@@ -153,6 +156,7 @@ func (c Config) Validate() error {
 	check(c.MemTableBytes >= minMemTableBytes && c.MemTableBytes <= maxMemTableBytes,
 		"memtable of %d bytes is not within %d and %d", c.MemTableBytes, minMemTableBytes, maxMemTableBytes)
 	check(c.CacheBytes > 0, "cache of %d bytes is not positive", c.CacheBytes)
+	check(c.DigestBytes > 0, "memory of %d bytes for digests is not positive", c.DigestBytes)
 	check(c.MinFreeBytes >= 0, "floor of %d free bytes is negative", c.MinFreeBytes)
 	check(c.MaxValueBytes > 0, "value limit %d is not positive", c.MaxValueBytes)
 	check(c.MaxObjectBytes > 0, "object limit %d is not positive", c.MaxObjectBytes)

@@ -14,7 +14,7 @@ import (
 func overwrite(t *testing.T, s *Store, key, value []byte) {
 	t.Helper()
 	w := writer{s: s}
-	if err := errors.Join(w.add(entry{key, value}), w.commit()); err != nil {
+	if err := errors.Join(w.add(entry{key: key, value: value}), w.commit()); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -147,7 +147,7 @@ func TestLostCopyDoesNotCoverSurvivors(t *testing.T) {
 	lose := map[string]func(t *testing.T, s *Store){
 		"record deleted": func(t *testing.T, s *Store) {
 			w := writer{s: s}
-			if err := errors.Join(w.add(entry{recordKey(key("k")), nil}), w.commit()); err != nil {
+			if err := errors.Join(w.add(entry{key: recordKey(key("k"))}), w.commit()); err != nil {
 				t.Fatal(err)
 			}
 		},

@@ -132,5 +132,5 @@ func readNote(txn *badger.Txn, name string) (n uint64, known bool, err error) {
 
 func addNote(w *writer, name string, n uint64) error {
 	key := appendKey(nil, kindMeta, Key{Name: name})
-	return w.add(entry{key, newNote(key, n)})
+	return w.add(entry{key: key, value: newNote(key, n)})
 }

@@ -136,7 +136,7 @@ func newStore(cfg Config, h hooks) *Store {
 		actors:    vclock.NewActors(cfg.Run),
 		clock:     vclock.HybridClock{Wall: cfg.Now},
 		replaced:  newReplaced(replacedPerGeneration),
-		cache:     newCache(cfg.CacheBytes),
+		cache:     newCache(cfg.CacheBytes, cfg.DigestBytes),
 		large:     make(turns, largeReads),
 		chores:    make(chan func()),
 		failures:  make(chan error, 1),
@@ -224,9 +224,9 @@ func (s *Store) Get(k Key) (vclock.Object, error) {
 	// A record in chunks is put together in memory, so it may have to wait for its turn.
 	st := readInTurn(txn, k, s.large)
 	s.noteDamage(k, st)
-	// A record in chunks has no sealed value, and is not worth keeping in memory.
-	if st.sealed != nil {
-		s.cache.fill(recordKey(k), st.sealed, at)
+	// A record in chunks has no sealed value: only its digest is worth keeping in memory.
+	if st.size > 0 && k.Hint == "" {
+		s.cache.fill(entry{recordKey(k), st.sealed, digest(st.record.Object)}, at)
 	}
 	return st.record.Object, st.err
 }
@@ -240,6 +240,16 @@ func (s *Store) GetCached(k Key) (o vclock.Object, ok bool) {
 	}
 	s.stats.gets.Add(1)
 	return st.record.Object, true
+}
+
+// CachedDigest returns the digest of an object if that is in memory. It never blocks. It does not meet damage on the disk:
+// Get, writes and scans do, and then the digest is forgotten.
+func (s *Store) CachedDigest(k Key) (digest uint64, ok bool) {
+	var buf [128]byte // most keys fit
+	if digest = s.cache.digest(appendKey(buf[:0], kindRecord, k)); digest != 0 {
+		s.stats.gets.Add(1)
+	}
+	return digest, digest != 0
 }
 
 // Put queues a client write and returns at once. The outcome goes to p.Done, on the committer's

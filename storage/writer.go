@@ -9,7 +9,10 @@ import (
 )
 
 // entry is one change of the database. A nil value deletes the key.
-type entry struct{ key, value []byte }
+type entry struct {
+	key, value []byte
+	digest     uint64 // of a record's object, for the cache
+}
 
 // writer collects changes into Badger transactions and commits them in order. Only the batch writer
 // uses it.
@@ -119,6 +122,7 @@ func (w *writer) writeRecord(r *batchRecord) error {
 		return w.deleteRecord(r.key, r.before)
 	}
 	r.after = stored{record: r.record, size: recordSize(r.record)}
+	r.digest = r.record.Object.Digest()
 	return w.saveRecord(r)
 }
 
@@ -129,7 +133,7 @@ func (w *writer) retire(k Key, old stored) []entry {
 	var changes []entry
 	if old.err != nil && old.raw != nil {
 		// Only the latest damaged bytes of a key are kept.
-		changes = append(changes, entry{appendKey(nil, kindQuarantine, k), old.raw})
+		changes = append(changes, entry{key: appendKey(nil, kindQuarantine, k), value: old.raw})
 	}
 	if old.err == nil && old.head.count > 0 {
 		// Chunks of a corrupt record stay, as its head is in quarantine.
@@ -145,7 +149,7 @@ func (w *writer) deleteRecord(k Key, old stored) error {
 	if old.err == nil && old.size == 0 {
 		return nil // the record was made and dropped in one batch
 	}
-	return w.add(append(w.retire(k, old), entry{recordKey(k), nil})...)
+	return w.add(append(w.retire(k, old), entry{key: recordKey(k)})...)
 }
 
 // saveRecord adds the changes that replace r.before by r.after. If the record is stored in chunks, it sets
@@ -156,7 +160,7 @@ func (w *writer) saveRecord(r *batchRecord) error {
 	head := w.retire(k, r.before)
 	if n+sealBytes <= w.s.limits.inline {
 		value := seal(key, r.record.Append(newValue(formRecord, n)))
-		return w.add(append(head, entry{key, value})...)
+		return w.add(append(head, entry{key, value, r.digest})...)
 	}
 	h, err := w.saveChunks(k, r.record.Append(make([]byte, 0, n)))
 	if err != nil {
@@ -165,7 +169,7 @@ func (w *writer) saveRecord(r *batchRecord) error {
 	r.after.head = h
 	value := seal(key, h.append(newValue(formHead, headBytes)))
 	// One transaction makes the new chunks the record, and the former chunks garbage.
-	head = append(head, entry{garbageKey(k, h.generation), nil}, entry{key, value})
+	head = append(head, entry{key: garbageKey(k, h.generation)}, entry{key, value, r.digest})
 	return w.add(head...)
 }
 
@@ -195,7 +199,7 @@ func (w *writer) saveChunks(k Key, b []byte) (head, error) {
 		part := b[:min(size, len(b))]
 		b = b[len(part):]
 		key := chunkKey(k, h.generation, i)
-		if err := w.add(entry{key, seal(key, append(newValue(formChunk, len(part)), part...))}); err != nil {
+		if err := w.add(entry{key: key, value: seal(key, append(newValue(formChunk, len(part)), part...))}); err != nil {
 			return head{}, err
 		}
 	}
@@ -216,7 +220,7 @@ type garbage struct {
 
 func (g garbage) entry() entry {
 	key := garbageKey(g.key, g.head.generation)
-	return entry{key, newNote(key, uint64(g.head.count))}
+	return entry{key: key, value: newNote(key, uint64(g.head.count))}
 }
 
 // remove adds the deletion of the chunks, and after the last of them that of the garbage entry.
@@ -225,11 +229,11 @@ func (g garbage) entry() entry {
 // next Open finds the entry, and deletes the rest.
 func (w *writer) remove(g garbage) error {
 	for i := range g.head.count {
-		if err := w.add(entry{chunkKey(g.key, g.head.generation, i), nil}); err != nil {
+		if err := w.add(entry{key: chunkKey(g.key, g.head.generation, i)}); err != nil {
 			return err
 		}
 	}
-	return w.add(entry{garbageKey(g.key, g.head.generation), nil})
+	return w.add(entry{key: garbageKey(g.key, g.head.generation)})
 }
 
 // findGarbage returns the chunks that a crash left behind. It only reads garbage entries: there is

@@ -27,6 +27,7 @@ type memStore struct {
 }
 
 // GetCached has nothing.
+func (s *memStore) CachedDigest(storage.Key) (uint64, bool)     { return 0, false }
 func (s *memStore) GetCached(storage.Key) (vclock.Object, bool) { return vclock.Object{}, false }
 
 // Did knows no write.

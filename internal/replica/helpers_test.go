@@ -20,12 +20,14 @@ import (
 type fakeStore struct {
 	get    func(storage.Key) (vclock.Object, error)
 	cached func(storage.Key) (vclock.Object, bool) // nil: nothing
+	digest uint64                                  // in memory, of every key
 	put    func(storage.Put)
 	merge  func(storage.Merge)
 	did    func(storage.Key, vclock.RequestID, vclock.Object) bool
 }
 
 func (s fakeStore) Get(k storage.Key) (vclock.Object, error) { return s.get(k) }
+func (s fakeStore) CachedDigest(storage.Key) (uint64, bool)  { return s.digest, s.digest != 0 }
 func (s fakeStore) GetCached(k storage.Key) (o vclock.Object, ok bool) {
 	if s.cached != nil {
 		return s.cached(k)

@@ -14,7 +14,8 @@ import (
 // Store is the node's store: see package storage.
 type Store interface {
 	Get(storage.Key) (vclock.Object, error)
-	GetCached(storage.Key) (o vclock.Object, ok bool) // Get for an object in memory; never blocks
+	GetCached(storage.Key) (o vclock.Object, ok bool)  // Get for an object in memory; never blocks
+	CachedDigest(storage.Key) (digest uint64, ok bool) // likewise
 	Put(storage.Put)
 	Merge(storage.Merge)
 	// Did reports whether the write is part of the object that was read under the key.
@@ -76,8 +77,8 @@ var errUnsure = errors.New("replica: this node may have lost data " +
 func (l *Local) Read(q quorum.Read) {
 	// Hints are never in the cache, and a partition in doubt is not read at all.
 	if q.For == "" && !l.closed.Load() && !l.unsure(q.Partition) {
-		if o, ok := l.store.GetCached(storeKey(q.Target)); ok {
-			q.Done(reply(q, o, l.did(q, storeKey(q.Target), o)))
+		if r, ok := l.fromMemory(q); ok {
+			q.Done(r)
 			return
 		}
 	}
@@ -90,6 +91,21 @@ func (l *Local) Read(q quorum.Read) {
 	default: // no goroutine is idle
 		l.startReader(q)
 	}
+}
+
+// fromMemory answers a read of an own copy if that needs no disk.
+func (l *Local) fromMemory(q quorum.Read) (quorum.ReadReply, bool) {
+	k := storeKey(q.Target)
+	if q.Digest && !asksDid(q) {
+		if digest, ok := l.store.CachedDigest(k); ok {
+			return quorum.ReadReply{Digest: digest}, true
+		}
+	}
+	o, ok := l.store.GetCached(k)
+	if !ok {
+		return quorum.ReadReply{}, false
+	}
+	return reply(q, o, l.did(q, k, o)), true
 }
 
 // startReader starts a goroutine for q and for later reads.

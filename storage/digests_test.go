@@ -1,0 +1,86 @@
+package storage
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"cartwheel/vclock"
+)
+
+// A table has the latest digest of a key or none. With room for all keys it has each.
+func TestDigestsAgainstAMap(t *testing.T) {
+	const keys = 1000
+	for _, most := range []int{0, 1, 2, 7, 64, 500, 2 * keys} {
+		random, table, model := rand.New(rand.NewPCG(1, uint64(most))), digestTable{most: most}, map[uint64]uint64{}
+		hashes := make([]uint64, keys)
+		for i := range hashes {
+			hashes[i] = random.Uint64() | 1
+		}
+		for step := range uint64(20_000) {
+			hash := hashes[random.IntN(keys)]
+			if got := table.get(hash); got != model[hash] && (got != 0 || most > keys) || len(table.slots) > most {
+				t.Fatalf("%d of %d slots, step %d: digest %d, want %d", len(table.slots), most, step, got, model[hash])
+			}
+			model[hash] = step * random.Uint64N(3)
+			table.set(hash, model[hash])
+		}
+	}
+}
+
+func TestDigestsTakeLittleMemory(t *testing.T) {
+	random, table := rand.New(rand.NewPCG(2, 2)), digestTable{most: 1 << 30}
+	for keys := 1; keys < 50_000; keys++ {
+		gone := random.Uint64() | 1
+		table.set(gone, 1)
+		table.set(gone, 0)
+		table.set(random.Uint64()|1, 1)
+		if bytes := len(table.slots) * digestSlotBytes; keys > minDigestSlots && bytes > 24*keys {
+			t.Fatalf("%d bytes for %d keys", bytes, keys)
+		}
+	}
+}
+
+func TestFullDigestsTakeNewKeys(t *testing.T) {
+	random, table, known := rand.New(rand.NewPCG(3, 3)), digestTable{most: 100}, uint64(0)
+	for range 10_000 {
+		hash := random.Uint64() | 1
+		table.set(hash, 1)
+		known += table.get(hash)
+	}
+	if known < 8000 {
+		t.Errorf("%d of 10000 new keys were taken", known)
+	}
+}
+
+func TestDigestFollowsTheRecord(t *testing.T) {
+	for _, size := range []int{10, 200_000} { // whole, and in chunks
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			cfg := small(t.TempDir())
+			cfg.CacheBytes = 1
+			s, k, w := mustOpen(t, cfg), key("k"), vclock.Write{Value: make([]byte, size)}
+			want := func(after string, o vclock.Object) {
+				t.Helper()
+				if got, ok := s.CachedDigest(k); got != digest(o) || ok == o.Missing() {
+					t.Errorf("after %s: %x, %v; want %x", after, got, ok, digest(o))
+				}
+			}
+			want("a put", mustPut(t, s, k, w))
+			o := mustPut(t, s, k, w)
+			want("a second put", o)
+			mustPut(t, s, Key{Partition: k.Partition, Name: k.Name, Hint: "other"}, w)
+			want("a hint", o)
+			s.lostBlock(blockID{}, nil, nil, ErrCorrupt)
+			want("a damaged block", vclock.Object{})
+			s.cache.fill(entry{key: recordKey(k), digest: 1}, s.last-1)
+			want("a late read", vclock.Object{})
+			want("a read", mustGet(t, s, k))
+			s.noteDamage(k, stored{err: ErrCorrupt})
+			want("a damaged record", vclock.Object{})
+			if ok, err := drop(s, k, mustGet(t, s, k).Digest()); !ok || err != nil {
+				t.Fatal(ok, err)
+			}
+			want("a drop", vclock.Object{})
+		})
+	}
+}
