@@ -43,6 +43,7 @@ type Config struct {
 
 	Durability        storage.Durability // Fsync
 	NoDefaultSiblings bool               // allow_mult is false unless a bucket says otherwise
+	NoLeanHTTP        bool               // net/http serves every request
 	AcceptEmptyStore  bool               // start although the objects are gone and no other member has copies
 	Drain             time.Duration      // how long a node that is told to stop serves on; 0: 5 s if something asks /readyz again and again, else not at all, like a negative one
 	ReapAfter         time.Duration      // how long the record of a deleted or expired key stays at least; 5 min; negative: for ever

@@ -156,7 +156,9 @@ func (n *Node) release() error {
 		n.lists.Close()
 	}
 	// After this no handler runs, so nobody asks for a replica or a member any more.
-	n.conns.Wait()
+	if n.http != nil {
+		n.http.Wait()
+	}
 	if n.gate != nil {
 		errs = append(errs, n.gate.Close())
 	}

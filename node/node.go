@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/http"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -68,7 +67,7 @@ type Node struct {
 
 	// The road of a request.
 	listener *httpserver.Listener
-	http     *http.Server
+	http     *httpserver.Server
 	front    front
 	gate     *access.Gate
 	api      *httpapi.API
@@ -92,7 +91,6 @@ type Node struct {
 
 	entering cluster.UnderWay // objects of peers on their way into the store's queue, by the ring that admitted them
 	flushed  atomic.Uint64    // the ring version for which the queue was emptied last
-	conns    sync.WaitGroup   // clients' connections
 	requests sync.WaitGroup   // peers' requests that may block
 
 	used     atomic.Bool // run or closed
@@ -253,20 +251,8 @@ func (n *Node) openAPI() (err error) {
 	if err != nil {
 		return err
 	}
-	n.http = httpserver.New(n.drainable(n.api), httpserver.Config{Logger: n.log})
-	n.http.ConnState = n.countConn
+	n.http = httpserver.New(n.drainable(n.api), httpserver.Config{NoLeanRoad: n.cfg.NoLeanHTTP, Logger: n.log})
 	return nil
-}
-
-// countConn lets Close wait for the handlers, which net/http does not: a handler that outlived
-// its connection would still use the store. A connection is new before Serve returns.
-func (n *Node) countConn(_ net.Conn, state http.ConnState) {
-	switch state {
-	case http.StateNew:
-		n.conns.Add(1)
-	case http.StateClosed, http.StateHijacked:
-		n.conns.Done()
-	}
 }
 
 // advertised returns a listening address with the host that others reach it at, or "" if it

@@ -10,18 +10,19 @@ import (
 	"time"
 )
 
-// conn is a connection of a Listener; the package document says how net/http uses it. Its methods may be called by
+// conn is a connection of a Listener. Its methods may be called by
 // several goroutines, as net.Conn says.
 type conn struct {
 	net.Conn // the socket
 
 	mu      sync.Mutex // guards the fields up to late
 	in, out deadline   // of reads and of writes
-	watch   watch
+	changed sync.Cond  // the deadline of reads, or closed
 	closed  bool
 	heard   bool // a part of a request has come since the last answer
 	late    bool // the rest of it did not come in time
 
+	unread []byte      // what the lean road has left for net/http; the reader's own
 	finish atomic.Bool // see Finish
 	gone   func()      // called once, when the connection is closed
 	until  time.Time   // if not zero, all reads end then, whatever their deadline; set before use
@@ -31,23 +32,21 @@ type conn struct {
 
 func newConn(nc net.Conn, gone func()) *conn {
 	c := &conn{Conn: nc, in: deadline{set: nc.SetReadDeadline}, out: deadline{set: nc.SetWriteDeadline}, gone: gone}
-	c.watch.stir.L = &c.mu
+	c.changed.L = &c.mu
 	return c
 }
 
 // Read is that of net.Conn.
-func (c *conn) Read(p []byte) (int, error) { return c.watched(p, c.receive) }
+func (c *conn) Read(p []byte) (int, error) { return c.readVia(p, c.receive) }
 
-// watched calls read, but holds it back while it is a watch.
-func (c *conn) watched(p []byte, read func([]byte) (int, error)) (n int, err error) {
-	watched := false
-	if len(p) == 1 {
-		if watched, err = c.awaitWatch(); err != nil {
-			return 0, err
-		}
+// readVia is Read through what carries HTTP.
+func (c *conn) readVia(p []byte, read func([]byte) (int, error)) (n int, err error) {
+	if n = copy(p, c.unread); n > 0 {
+		c.unread = c.unread[n:]
+		return n, nil
 	}
-	if n, err = read(p); watched && err == io.EOF && c.finish.Load() {
-		return 0, c.keepWatch()
+	if n, err = read(p); err == io.EOF && c.finish.Load() {
+		return n, c.holdEOF()
 	}
 	return n, err
 }
@@ -110,11 +109,8 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 	if !c.until.IsZero() && (t.IsZero() || t.After(c.until)) {
 		t = c.until
 	}
-	err := c.in.change(t)
-	if c.watch.on && c.in.passed() {
-		c.watch.stir.Signal()
-	}
-	return err
+	c.changed.Signal()
+	return c.in.change(t)
 }
 
 // SetWriteDeadline is that of net.Conn.
@@ -133,7 +129,7 @@ func (c *conn) SetDeadline(t time.Time) error {
 const lateAnswer = "HTTP/1.1 408 Request Timeout\r\nConnection: close\r\nContent-Length: 33\r\n" +
 	"Content-Type: text/plain\r\n\r\nthe request did not come in time\n"
 
-// Close closes the connection and ends its watch. A client whose header did not come in time gets lateAnswer.
+// Close closes the connection. A client whose header did not come in time gets lateAnswer.
 func (c *conn) Close() error { return c.closeVia(c.Conn) }
 
 // closeVia is Close through what carries HTTP. With nil nothing is sent.
@@ -160,7 +156,7 @@ func (c *conn) end() (first, tell bool) {
 	defer c.mu.Unlock()
 	first = !c.closed
 	c.closed = true
-	c.watch.end()
+	c.changed.Signal()
 	return first, first && c.heard && c.late
 }
 

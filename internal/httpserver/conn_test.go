@@ -17,6 +17,8 @@ import (
 	"cartwheel/internal/httpserver/servertest"
 )
 
+const patience = 50 * time.Millisecond // of package lean
+
 // serve runs a server in the present bubble until the test ends.
 func serve(t *testing.T, h http.Handler, cfg Config) *servertest.Listener {
 	t.Helper()
@@ -158,7 +160,7 @@ func (c counted) SetWriteDeadline(t time.Time) error {
 }
 
 // Requests that are over soon cost the connection below no watch and no deadline, but for the
-// first of each. Should a new net/http watch its clients in another way, this tells.
+// first of each.
 func TestFastRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var bytes, deadlines atomic.Int64

@@ -16,8 +16,6 @@ import (
 //
 // Beyond the bound a few connections are served for a moment, for supervisors and operators: see [Spare]. Any further one
 // gets a 503 before its request is read. The listener closes both kinds.
-//
-// Its connections cost a server of net/http less than plain ones: see the package document.
 type Listener struct {
 	net.Listener
 
@@ -99,12 +97,21 @@ type ownConn struct{}
 // ownListener is the key of its listener, if that has TLS.
 type ownListener struct{}
 
+// own returns the conn within a connection, nil if that is not of a Listener.
+func own(nc net.Conn) *conn {
+	if c, ok := nc.(*eitherConn); ok {
+		return c.conn
+	}
+	c, _ := nc.(*conn)
+	return c
+}
+
 // connContext is that of http.Server.
 func connContext(ctx context.Context, nc net.Conn) context.Context {
 	if c, ok := nc.(*eitherConn); ok {
-		ctx, nc = context.WithValue(ctx, ownListener{}, c.listener), c.conn
+		ctx = context.WithValue(ctx, ownListener{}, c.listener)
 	}
-	if c, ok := nc.(*conn); ok {
+	if c := own(nc); c != nil {
 		return context.WithValue(ctx, ownConn{}, c)
 	}
 	return ctx

@@ -2,9 +2,15 @@ package httpserver
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
+	"net"
 	"net/http"
+	"sync"
+	"sync/atomic"
 	"time"
+
+	"cartwheel/internal/httpserver/lean"
 )
 
 // AnswerTime is how long any answer may take, by default: the longest timeout of a request, a body that comes slowly,
@@ -18,13 +24,26 @@ type Config struct {
 	WriteTimeout   time.Duration // from the header until the answer is sent; default AnswerTime
 	IdleTimeout    time.Duration // between two requests of a connection; default 2 min
 	MaxHeaderBytes int           // of a request, its first line included; default 256 KiB, more is 431
+	NoLeanRoad     bool          // net/http serves every request
 	Logger         *slog.Logger
+}
+
+// Server serves plain requests on the lean road (see package lean), and all others with net/http.
+type Server struct {
+	http    *http.Server
+	lean    bool
+	road    atomic.Pointer[road]
+	ctx     context.Context // of the lean road; Close ends it
+	cancel  func()
+	running sync.WaitGroup // the connections of both roads
 }
 
 // New returns a server for handler that no slow or silent client can hold up for
 // longer than cfg says. The caller gives it a [Listener] and stops it.
-func New(handler http.Handler, cfg Config) *http.Server {
-	return &http.Server{
+func New(handler http.Handler, cfg Config) *Server {
+	s := &Server{lean: !cfg.NoLeanRoad}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.http = &http.Server{
 		Handler:           checkTLS(handler),
 		ReadHeaderTimeout: cmp.Or(cfg.HeaderTimeout, 10*time.Second),
 		ReadTimeout:       cmp.Or(cfg.ReadTimeout, time.Minute),
@@ -33,6 +52,53 @@ func New(handler http.Handler, cfg Config) *http.Server {
 		// Room for 64 KiB of metadata, a key of 4 KiB in percent-encoding, and a context of some thousand entries.
 		MaxHeaderBytes: cmp.Or(cfg.MaxHeaderBytes, 256<<10),
 		ConnContext:    connContext,
+		ConnState:      s.count,
 		ErrorLog:       slog.NewLogLogger(cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).Handler(), slog.LevelDebug),
 	}
+	return s
 }
+
+// count lets Wait know of the connections of net/http. Each is new before Serve returns.
+func (s *Server) count(_ net.Conn, state http.ConnState) {
+	switch state {
+	case http.StateNew:
+		s.running.Add(1)
+	case http.StateClosed, http.StateHijacked:
+		s.running.Done()
+	}
+}
+
+// Serve is that of http.Server, for one listener.
+func (s *Server) Serve(l net.Listener) error {
+	if !s.lean {
+		return s.http.Serve(l)
+	}
+	r := &road{Listener: l, server: s, arrived: make(chan arrival), closed: make(chan struct{}), conns: map[*lean.Conn]net.Conn{}}
+	s.road.Store(r)
+	var accepting sync.WaitGroup
+	defer accepting.Wait()
+	accepting.Go(r.run)
+	return s.http.Serve(r)
+}
+
+// Shutdown takes no more requests, and waits until those under way are answered or ctx ends.
+func (s *Server) Shutdown(ctx context.Context) error {
+	err := s.http.Shutdown(ctx)
+	for r := s.road.Load(); err == nil && r != nil && r.busy(); {
+		select {
+		case <-ctx.Done():
+			err = ctx.Err()
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+	return err
+}
+
+// Close closes the listener and all connections. It does not wait for handlers.
+func (s *Server) Close() error {
+	defer s.cancel()
+	return s.http.Close()
+}
+
+// Wait returns when no handler runs. It is called after Close.
+func (s *Server) Wait() { s.running.Wait() }

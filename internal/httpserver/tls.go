@@ -19,8 +19,8 @@ var errNoTLS = errors.New("the client speaks TLS and this node does not: it has 
 
 // eitherConn is a connection of a Listener with TLS. Its first byte decides whether it is encrypted.
 //
-// TLS lies between the two halves of conn. The watch stays above, where it sees the reads of net/http. The deadlines stay
-// below: they repeat a write that an old deadline has ended, which TLS would take as final.
+// TLS lies between the two halves of conn. The deadlines stay below: they repeat
+// a write that an old deadline has ended, which TLS would take as final.
 type eitherConn struct {
 	*conn
 	listener *Listener
@@ -29,8 +29,14 @@ type eitherConn struct {
 	plain    atomic.Bool              // set if there is none. With neither, nothing passes.
 }
 
-// ConnectionState makes the handshake. net/http calls it once, on the connection's own goroutine, before the first read.
+// ConnectionState makes the handshake. Both roads call it, on the connection's own goroutine, before the first read.
 func (c *eitherConn) ConnectionState() tls.ConnectionState {
+	if tc := c.tls.Load(); tc != nil {
+		return tc.ConnectionState()
+	}
+	if c.plain.Load() {
+		return tls.ConnectionState{}
+	}
 	_ = c.SetDeadline(time.Now().Add(handshakeTime)) // if it fails, so does the read
 	defer c.SetDeadline(time.Time{})
 	c.wire = wire{conn: c.conn, ahead: make([]byte, 1)}
@@ -79,7 +85,7 @@ func (c *eitherConn) Read(p []byte) (int, error) {
 	if via == nil {
 		return 0, net.ErrClosed
 	}
-	return c.watched(p, func(p []byte) (int, error) {
+	return c.readVia(p, func(p []byte) (int, error) {
 		n, err := via.Read(p)
 		if n > 0 {
 			c.setHeard(true) // the bytes may have come with the handshake
@@ -114,7 +120,7 @@ func (c *eitherConn) CloseWrite() error {
 	return c.conn.CloseWrite()
 }
 
-// wire is the lower half of a conn: the socket with its deadlines, and no watch.
+// wire is the lower half of a conn: the socket with its deadlines.
 type wire struct {
 	*conn
 	ahead []byte // the first byte, until it is read again

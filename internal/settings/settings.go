@@ -45,6 +45,7 @@ func AddFlags(f *pflag.FlagSet) {
 	f.String("audit-log", "", "file for what admins do and who is refused (default: the node's log, unless auth is off)")
 	f.Int("client-rate", 0, "requests per second that this node serves one token, or one address without a token; 0: no limit")
 	f.Bool("accept-empty-store", false, "start although the objects are gone of a node that no other member has copies of")
+	f.Bool("lean-http", true, "serve plain requests without Go's HTTP server, which is faster; the answers are the same")
 	f.String("drain", "", "how long a node that is told to stop serves on, while /readyz sends balancers elsewhere, "+
 		"such as 10s (default: 5s if something asks /readyz, else 0)")
 	f.String("reap-after", "5m", "how long the record of a deleted or expired key stays at least, such as 24h, or never")
@@ -99,7 +100,7 @@ func nodeConfig(k values, logs io.Writer) (node.Config, error) {
 		Zone: k.String("zone"), Weight: k.Int("weight"), Partitions: k.Int("partitions"), N: k.Int("n"),
 		NoDefaultSiblings: !k.Bool("default-allow-mult"), AcceptEmptyStore: k.Bool("accept-empty-store"), Insecure: k.Bool("insecure"),
 		Certs: k.String("certs"), PeerNames: k.String("peer-names"),
-		Replace: k.String("replace"), Staged: k.Bool("staged"),
+		Replace: k.String("replace"), Staged: k.Bool("staged"), NoLeanHTTP: !k.Bool("lean-http"),
 		Tokens: k.String("tokens"), Auth: access.Mode(strings.ToLower(strings.TrimSpace(k.String("auth")))),
 		AuditLog: k.String("audit-log"), ClientRate: k.Int("client-rate"),
 	}

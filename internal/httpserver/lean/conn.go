@@ -2,7 +2,9 @@ package lean
 
 import (
 	"bufio"
+	"bytes"
 	"context"
+	"crypto/tls"
 	"net"
 	"net/http"
 	"runtime/debug"
@@ -54,11 +56,10 @@ func (c *Conn) Serve(ctx context.Context) (unread []byte) {
 	defer gone()
 	c.watch.gone = gone
 	blank := (&http.Request{RemoteAddr: c.socket.RemoteAddr().String(), Body: http.NoBody}).WithContext(ctx)
-	for wait := c.server.ReadHeaderTimeout; ; wait = c.server.IdleTimeout {
-		_ = c.socket.SetReadDeadline(time.Now().Add(wait))
-		if _, err := c.in.Peek(1); err != nil || !c.state.CompareAndSwap(idle, busy) {
-			return nil
-		}
+	if secure, ok := c.socket.(interface{ ConnectionState() tls.ConnectionState }); ok {
+		blank.TLS = new(secure.ConnectionState())
+	}
+	for c.await() == nil && c.state.CompareAndSwap(idle, busy) {
 		data, _ := c.in.Peek(c.in.Buffered())
 		c.request = *blank
 		head := c.parser.parse(data, &c.request)
@@ -67,9 +68,25 @@ func (c *Conn) Serve(ctx context.Context) (unread []byte) {
 		}
 		_, _ = c.in.Discard(head)
 		if !c.exchange() || !c.state.CompareAndSwap(busy, idle) {
-			return nil
+			break
 		}
 	}
+	return nil
+}
+
+// await waits for the beginning of a request, as net/http does.
+func (c *Conn) await() error {
+	wait, least := c.server.IdleTimeout, 4
+	if c.request.Method == "" {
+		wait, least = c.server.ReadHeaderTimeout, 1
+	}
+	_ = c.socket.SetReadDeadline(time.Now().Add(wait))
+	first, err := c.in.Peek(least)
+	if err == nil && c.request.Method == http.MethodPost { // old clients end its body with an empty line
+		_, _ = c.in.Discard(least - len(bytes.TrimLeft(first, "\r\n")))
+		_, err = c.in.Peek(1)
+	}
+	return err
 }
 
 // Stop makes Serve take no further request. It reports whether none is under way: then the caller closes the socket.

@@ -51,8 +51,14 @@ func (l *Listener) Dial() net.Conn {
 // Give hands the server a connection that the test has made itself.
 func (l *Listener) Give(c net.Conn) { l.conns <- c }
 
+// Server is one of net/http, or like it.
+type Server interface {
+	Serve(net.Listener) error
+	Close() error
+}
+
 // Serve runs a server until the test, or its bubble, ends.
-func Serve(t *testing.T, s *http.Server, l net.Listener) {
+func Serve(t *testing.T, s Server, l net.Listener) {
 	t.Helper()
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(l) }()
