@@ -6,11 +6,11 @@ SHELL := bash
 
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
-HOST := $(shell go env GOOS)/$(shell go env GOARCH)
+HOST = $(shell go env GOOS)/$(shell go env GOARCH)
 
 # The binary carries its own version, so the build works in a plain source tree too. It has no tables for debuggers, which
-# would be a quarter of it; panics and profiles name functions all the same. Nor has it HTTP/2, which nobody speaks without
-# TLS.
+# would be a quarter of it; panics and profiles name functions all the same. Nor has it HTTP/2, which would carry requests past
+# the limit on connections.
 RELEASED := -trimpath -tags nethttpomithttp2
 GOBUILD = CGO_ENABLED=0 go build $(RELEASED) -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION)'
 
@@ -23,12 +23,12 @@ CARTWHEEL_E2E_LONG ?=
 TEST_TIMEOUT ?= 40m
 
 # The race detector needs a C compiler.
-CC := $(shell go env CC)
-RACE := $(if $(shell command -v $(firstword $(CC))),-race)
+GOCC = $(shell go env CC)
+RACE = $(if $(shell command -v $(firstword $(GOCC))),-race)
 
 # Everything is compiled in two ways and no third, since compiling takes longer than the checks: what
 # is checked and tested with the race detector, and what only runs as the released binary does.
-CHECKED := CGO_ENABLED=$(if $(RACE),1,0)
+CHECKED = CGO_ENABLED=$(if $(RACE),1,0)
 RUN := CGO_ENABLED=0 go run $(RELEASED)
 REPORT = $(RUN) ./internal/repocheck/report
 
@@ -63,16 +63,19 @@ PEERS := cd internal/bench/peers && GOFLAGS=
 # All that is built or tested here has the corrected Badger: see internal/mend. Makes within this one inherit it.
 # A workspace around this directory allows no flag for that.
 export GOWORK := off
+# Installing what is built needs no Go, which sudo does not find.
+ifneq ($(filter-out install uninstall,$(or $(MAKECMDGOALS),build)),)
 ifeq ($(findstring -modfile=,$(GOFLAGS)),)
 MENDED := $(shell GOWORK=off GOOS= GOARCH= go run ./internal/mend)
 $(if $(MENDED),,$(error Badger could not be corrected, see above))
 export GOFLAGS := $(strip $(GOFLAGS) $(MENDED))
 endif
+endif
 
 .PHONY: help build run test test-long bench bench-peers sim check fmt-check unit
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-10s %s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## build bin/cartwheel, static, with its version
 	@mkdir -p bin
@@ -88,6 +91,7 @@ test-long: ## fuzzing for FUZZ_FOR each, the race detector on all unit tests, a 
 	@$(STEP) fuzz .ci/fuzz $(FUZZ_FOR)
 	@$(MAKE) --no-print-directory unit CARTWHEEL_SIM_FOR=10m CARTWHEEL_E2E_LONG=1 TEST_TIMEOUT=90m UNWATCHED=./internal/e2e HEAVY_TESTS=NoTest
 	@$(MAKE) --no-print-directory sim HISTORIES=4000
+	@$(MAKE) --no-print-directory test-install
 
 bench: build ## every R and W on three nodes of this machine, about 4 minutes (ARGS='--workload put')
 	@.ci/bench --workload mixed:0.5 --matrix all --for 15s --staleness $(ARGS)
@@ -125,7 +129,7 @@ fmt-check:
 unit:
 	@.ci/packages
 	@echo '== tests (unit, simulation for $(CARTWHEEL_SIM_FOR), end to end), each benchmark once'
-	@$(if $(RACE),,echo 'the race detector is off: no C compiler, "$(CC)" is not in the PATH';) \
+	@$(if $(RACE),,echo 'the race detector is off: no C compiler, "$(GOCC)" is not in the PATH';) \
 	export CARTWHEEL_SIM_FOR=$(CARTWHEEL_SIM_FOR) CARTWHEEL_E2E_LONG=$(CARTWHEEL_E2E_LONG) CARTWHEEL_LIST_KEYS=2000; \
 	crashed=$$(mktemp) beside=$$(mktemp); trap 'rm -f "$$crashed" "$$beside"' EXIT; \
 	{ $(PLAIN_TEST) $(UNWATCHED) $(ONE_ROUND) >"$$beside" & \
@@ -136,3 +140,5 @@ unit:
 	if [[ -s $$crashed ]]; then \
 		$(RACE_TEST) -skip '$(HEAVY)' $$(cat "$$crashed") | $(REPORT); \
 	fi
+
+include deploy/install.mk

@@ -74,6 +74,7 @@ any of them serve. A node that was a member before finds its cluster again by it
 		if cfg.Insecure && !cfg.WithDefaults().Protected() {
 			cfg.Logger.Warn("--insecure: whoever reaches the ports can read and write everything")
 		}
+		defer notifyManager(ctx, os.Getenv("NOTIFY_SOCKET"), n.Ready, cfg.Logger)()
 		return n.Run(ctx)
 	}
 	return cmd

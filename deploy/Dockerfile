@@ -1,0 +1,10 @@
+# "make image" builds this from a directory with the static binary and an empty directory.
+FROM scratch
+COPY cartwheel /usr/bin/cartwheel
+# A new volume takes its owner from the image.
+COPY --chown=65532:65532 empty /data
+COPY --chown=65532:65532 empty /tmp
+USER 65532:65532
+EXPOSE 8098 8099
+ENTRYPOINT ["/usr/bin/cartwheel"]
+CMD ["--help"]

@@ -1,0 +1,40 @@
+# Three nodes with TLS and tokens on one machine. docs/operations.md, "Containers", makes the image and ./secrets.
+name: cartwheel
+
+x-node: &node
+  image: cartwheel:local
+  pull_policy: never
+  restart: unless-stopped
+  stop_grace_period: 90s
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  environment:
+    CARTWHEEL_DATA: /data/node
+    CARTWHEEL_CERTS: /certs
+    CARTWHEEL_HTTP: 0.0.0.0:8098
+    CARTWHEEL_EXPECT: "3"
+    CARTWHEEL_JOIN: a:8099,b:8099,c:8099
+
+services:
+  a:
+    <<: *node
+    command: [serve, --name=a, "--peer=a:8099"]
+    ports: ["127.0.0.1:8098:8098"]
+    volumes: ["data-a:/data", "./secrets/a:/certs:ro,z"]
+  b:
+    <<: *node
+    command: [serve, --name=b, "--peer=b:8099"]
+    ports: ["127.0.0.1:8108:8098"]
+    volumes: ["data-b:/data", "./secrets/b:/certs:ro,z"]
+  c:
+    <<: *node
+    command: [serve, --name=c, "--peer=c:8099"]
+    ports: ["127.0.0.1:8118:8098"]
+    volumes: ["data-c:/data", "./secrets/c:/certs:ro,z"]
+
+# Compose would take a name of one letter for a drive of Windows, and make a volume that does not last.
+volumes:
+  data-a:
+  data-b:
+  data-c:

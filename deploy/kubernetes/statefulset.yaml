@@ -1,0 +1,109 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: cartwheel
+spec:
+  replicas: 3
+  serviceName: cartwheel-peers
+  # Started in order, the first pod would wait for the second for ever. Updates still go one pod at a time.
+  podManagementPolicy: Parallel
+  # A restarted node gets its hints before the next one stops.
+  minReadySeconds: 30
+  selector:
+    matchLabels: {app.kubernetes.io/name: cartwheel}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: cartwheel}
+    spec:
+      # The links would be variables that begin with CARTWHEEL_, as settings do.
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 90
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: cartwheel}
+      containers:
+        - name: cartwheel
+          image: cartwheel
+          env:
+            - name: POD
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+          args:
+            - serve
+            - --name=$(POD)
+            - --data=/data/node
+            - --certs=/certs/$(POD)
+            - --http=0.0.0.0:8098
+            # The node waits until this name leads to its own pod, and no longer to the one before.
+            - --peer=$(POD).cartwheel-peers:8099
+            - --expect=3
+            - --join=cartwheel-0.cartwheel-peers:8099,cartwheel-1.cartwheel-peers:8099,cartwheel-2.cartwheel-peers:8099
+            # The node serves on while the service forgets it, so the pod needs no preStop hook.
+            - --drain=10s
+          ports:
+            - {name: https, containerPort: 8098}
+            - {name: peer, containerPort: 8099}
+          startupProbe:
+            httpGet: {path: /livez, port: https, scheme: HTTPS}
+            periodSeconds: 2
+            failureThreshold: 300
+          readinessProbe:
+            httpGet: {path: /readyz, port: https, scheme: HTTPS}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          livenessProbe:
+            httpGet: {path: /livez, port: https, scheme: HTTPS}
+            timeoutSeconds: 10
+            failureThreshold: 6
+          resources:
+            requests: {cpu: 250m, memory: 1Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            # A subPath would hide the other nodes' keys, but it never shows a renewed certificate or a new token.
+            - {name: certs, mountPath: /certs, readOnly: true}
+      volumes:
+        - name: certs
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret:
+                  name: cartwheel-0
+                  items:
+                    - {key: ca.crt, path: cartwheel-0/ca.crt}
+                    - {key: node.crt, path: cartwheel-0/node.crt}
+                    - {key: node.key, path: cartwheel-0/node.key}
+                    - {key: tokens.yaml, path: cartwheel-0/tokens.yaml}
+              - secret:
+                  name: cartwheel-1
+                  items:
+                    - {key: ca.crt, path: cartwheel-1/ca.crt}
+                    - {key: node.crt, path: cartwheel-1/node.crt}
+                    - {key: node.key, path: cartwheel-1/node.key}
+                    - {key: tokens.yaml, path: cartwheel-1/tokens.yaml}
+              - secret:
+                  name: cartwheel-2
+                  items:
+                    - {key: ca.crt, path: cartwheel-2/ca.crt}
+                    - {key: node.crt, path: cartwheel-2/node.crt}
+                    - {key: node.key, path: cartwheel-2/node.key}
+                    - {key: tokens.yaml, path: cartwheel-2/tokens.yaml}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 20Gi}

@@ -1,0 +1,51 @@
+# The life of a node that was started as the manual says. The test defines upgrade and remove.
+set -x
+show() { systemctl show --value -p "$1" cartwheel; }
+await() { SECONDS=0; until eval "$1"; do ((SECONDS < 120)); sleep 0.3; done; }
+export CARTWHEEL_ENDPOINT=https://10.0.0.1:8098
+
+systemd-analyze verify cartwheel.service 2>&1 | tee complaints
+[[ ! -s complaints ]]
+systemd-analyze security --offline=yes --threshold=20 "$(show FragmentPath)" >rating
+tail -n 1 rating
+
+: it serves with two others, as its own user
+for node in b:2 c:3; do
+	name=${node%:*} host=10.0.0.${node#*:}
+	bin/cartwheel serve --name $name --data $name.data --certs $name --http $host:8098 --peer $host:8099 \
+		--expect 3 --join 10.0.0.1:8099 2>$name.log &
+	others+=($!)
+done
+await '[[ $(show StatusText) == serving ]]'
+export CARTWHEEL_CA=ca/ca.crt CARTWHEEL_TOKEN_FILE=admin.token
+await 'cartwheel put carts anna milk --w 3 --request-id $(printf %032d 1)'
+pid=$(show MainPID)
+[[ $(stat -c %U /proc/$pid) == cartwheel ]]
+[[ $(stat -c '%U %G %a' /etc/cartwheel/certs/node.key) == 'root cartwheel 640' ]]
+[[ $(curl -so /dev/null -w '%{http_code}' --cacert ca/ca.crt $CARTWHEEL_ENDPOINT/buckets/carts/keys/anna) == 401 ]]
+
+: a reload takes a file that root has put there, and refuses a mistake
+cartwheel token add shop --role read --tokens a/tokens.yaml >shop.token
+install -m 600 a/tokens.yaml /etc/cartwheel/certs
+systemctl reload cartwheel
+await 'cartwheel get carts anna --token-file shop.token'
+cp /etc/cartwheel/cartwheel.yaml settings
+echo 'expct: 1' >>/etc/cartwheel/cartwheel.yaml
+if systemctl reload cartwheel; then exit 1; fi
+cp settings /etc/cartwheel/cartwheel.yaml
+
+: an upgrade changes the program and nothing else
+upgrade
+[[ $(show MainPID) == "$pid" && $(readlink /proc/$pid/exe) == *'(deleted)' && $(show UnitFileState) == enabled ]]
+cmp settings /etc/cartwheel/cartwheel.yaml
+
+: a removal stops the node and keeps its data
+kill -KILL "${others[@]}"
+remove
+[[ ! -e /proc/$pid && $(show Result) == success && -z $(find /usr{,/local}/{bin,lib,share} -maxdepth 3 -name 'cartwheel*') ]]
+upgrade
+cp settings /etc/cartwheel/cartwheel.yaml
+systemctl start cartwheel
+await '[[ $(show StatusText) == serving ]]'
+[[ $(cartwheel get carts anna --r 1) == milk ]]
+set +x

@@ -1,0 +1,57 @@
+// Command packaging makes the archive, the .deb and the .rpm of what "make install" has put below a directory. The same
+// files give the same bytes: every time in them is the commit's, and every owner is root.
+//
+// It is a module of its own, so that nobody needs nfpm to build Cartwheel. "make package" runs it in this directory.
+package main
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+// release is one version for one architecture.
+type release struct {
+	version string // as package managers order it
+	arch    string // as Go names it
+	time    time.Time
+	stage   string // has archive/usr/local and package/usr
+}
+
+func main() {
+	var r release
+	described := flag.String("version", "", `what "git describe" says`)
+	seconds := flag.Int64("time", 0, "time of the commit, in seconds since 1970")
+	out := flag.String("out", "", "directory for the files")
+	flag.StringVar(&r.arch, "arch", "", "GOARCH of the binary")
+	flag.StringVar(&r.stage, "stage", "", "directory with the installed files")
+	flag.Parse()
+	r.time = time.Unix(*seconds, 0).UTC()
+	r.version = packageVersion(*described, r.time)
+	if err := r.writeAll(*out); err != nil {
+		fmt.Fprintln(os.Stderr, "packaging:", err)
+		os.Exit(1)
+	}
+}
+
+// writeAll writes the three files and their checksums.
+func (r release) writeAll(dir string) error {
+	var sums []byte
+	for _, write := range []func(io.Writer) (name string, err error){r.writeArchive, r.writeDeb, r.writeRPM} {
+		var content bytes.Buffer
+		name, err := write(&content)
+		if err != nil {
+			return fmt.Errorf("make %s: %w", name, err)
+		}
+		if err := os.WriteFile(filepath.Join(dir, name), content.Bytes(), 0o644); err != nil {
+			return err
+		}
+		sums = fmt.Appendf(sums, "%x  %s\n", sha256.Sum256(content.Bytes()), name)
+	}
+	return os.WriteFile(filepath.Join(dir, "SHA256SUMS"), sums, 0o644)
+}

@@ -1,0 +1,22 @@
+package main
+
+import (
+	"testing"
+	"time"
+)
+
+func TestPackageVersion(t *testing.T) {
+	for described, want := range map[string]string{
+		"v1.2.3":                "1.2.3",
+		"1.2.3":                 "1.2.3",
+		"v1.2.3-rc.1":           "1.2.3~rc.1",
+		"v1.2.3-rc1-4-geaa17db": "1.2.3~rc1+20260102030405.4.geaa17db",
+		"v1.2.3-dirty":          "1.2.3+20260102030405.dirty",
+		"eaa17db":               "0.0.0+20260102030405.eaa17db",
+		"team/my_tag":           "0.0.0+20260102030405.team.my.tag",
+	} {
+		if got := packageVersion(described, time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)); got != want {
+			t.Errorf("%s: %s, want %s", described, got, want)
+		}
+	}
+}
