@@ -1178,15 +1178,18 @@ components:
           additionalProperties:
             type: object
             required: [version]
+            additionalProperties: false
             properties:
               version: {type: string, description: '"older" if the member is too old to tell.'}
               formats:
                 type: object
                 description: The newest that it knows.
+                additionalProperties: false
                 properties: {protocol: {type: integer}, disk: {type: integer}, ring: {type: integer}}
         downgrade:
           type: object
           required: [to, state, reasons]
+          additionalProperties: false
           properties:
             to: {type: string}
             state: {type: string, enum: [open, limited, closed]}
