@@ -18,8 +18,7 @@ const (
 	// pageRecords is how many records are in one message. Writes of clients wait behind the deletions of a page.
 	pageRecords = 128
 
-	// To vouch for a record, or to drop it, has the price of moving one: each reads the database by name. So many may be scanned
-	// at that price, or read for an outdated node, which serves nothing meanwhile.
+	// So many records may be scanned at the price of moving one, or read for an outdated node, which serves nothing meanwhile.
 	scansPerMove = 16
 	readsPerMove = 8
 	scanStep     = 256 // records between two waits
@@ -154,10 +153,13 @@ func (r *Reaper) dropLapsed(ctx context.Context, v *cluster.View) error {
 	return nil
 }
 
+// price returns as how many moved objects it counts to vouch for records, or to drop them. Each reads the database by name.
+func price(page []record) int { return len(page) - len(page)/5 }
+
 // drop deletes own records that have not changed, and waits for the store. number is that of the round, or never for
 // records that need none.
 func (r *Reaper) drop(ctx context.Context, partition uint16, page []record, number uint64) (err error) {
-	if err := r.cfg.Wait(ctx, len(page)); err != nil {
+	if err := r.cfg.Wait(ctx, price(page)); err != nil {
 		return err
 	}
 	r.dropping.Lock()

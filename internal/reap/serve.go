@@ -149,7 +149,7 @@ func (r *Reaper) word() word {
 
 // vouch says for each record whether this node has the same one, and finds it due.
 func (r *Reaper) vouch(ctx context.Context, p page) (answer []byte, err error) {
-	if err := r.cfg.Wait(ctx, len(p.records)); err != nil {
+	if err := r.cfg.Wait(ctx, price(p.records)); err != nil {
 		return nil, err
 	}
 	for _, rec := range p.records {
