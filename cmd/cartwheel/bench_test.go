@@ -133,7 +133,7 @@ func TestBenchUsage(t *testing.T) {
 		{"--target https://h:1,http://h:2", "use https for all or for none"},
 		{"--staleness", "name at least two nodes"},
 		{"--staleness-for 1s", "--staleness-for has no meaning without --staleness"},
-		{"--target http://h:1,h:1", `the target "h:1" is named twice`},
+		{"--target http://h:1,h:1", `the target "http://h:1" is named twice`},
 		{"--during kill", "faults need both --chaos, "},
 		{"--chaos http://127.0.0.1:1", "faults need both"},
 		{"--during kill --chaos http://127.0.0.1:1 --for 1s", "choose 1.5s or more"},
