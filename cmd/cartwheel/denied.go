@@ -74,7 +74,8 @@ func deniedSentence(e *client.StatusError, message string) string {
 	case errors.Is(e, client.ErrTLSRequired):
 		return e.Endpoint + " wants TLS: write https:// before its address, and name the cluster's ca.crt with --ca or " + settings.CAVariable
 	case e.Status == http.StatusTooManyRequests:
-		return fmt.Sprintf("%s limits this client (%s); try again in %v", e.Endpoint, message, max(e.RetryAfter, time.Second))
+		message, _, _ = strings.Cut(message, "; ") // its own advice
+		return fmt.Sprintf("%s limits this client: %s; try again in %v", e.Endpoint, message, max(e.RetryAfter, time.Second))
 	}
 	return ""
 }
