@@ -258,6 +258,7 @@ func TestSnapshot(t *testing.T) {
 func TestFill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
+		var hung sync.Map
 		stored := map[string]int{}
 		f := newFakes(func(seq int, r request) reply {
 			switch {
@@ -266,6 +267,9 @@ func TestFill(t *testing.T) {
 			case seq%11 == 7:
 				return reply{raw: drop}
 			case seq%110 == 9:
+				if _, again := hung.LoadOrStore(r.URL.Path, true); again { // three hangs would use up the key's time
+					return reply{raw: drop}
+				}
 				return reply{hang: true}
 			}
 			mu.Lock()
