@@ -23,6 +23,7 @@ type conn struct {
 	late    bool // the rest of it did not come in time
 
 	unread []byte      // what the lean road has left for net/http; the reader's own
+	grace  time.Time   // see graceTime; set while nobody reads
 	finish atomic.Bool // see Finish
 	gone   func()      // called once, when the connection is closed
 	until  time.Time   // if not zero, all reads end then, whatever their deadline; set before use
@@ -45,7 +46,7 @@ func (c *conn) readVia(p []byte, read func([]byte) (int, error)) (n int, err err
 		c.unread = c.unread[n:]
 		return n, nil
 	}
-	if n, err = read(p); err == io.EOF && c.finish.Load() {
+	if n, err = read(p); err == io.EOF {
 		return n, c.holdEOF()
 	}
 	return n, err

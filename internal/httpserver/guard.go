@@ -44,6 +44,17 @@ func (g *Guard) Check(r *http.Request) (status int, why string) {
 	return http.StatusForbidden, "this request comes from a web page of " + from + ", which may not write here; " + remedy + "\n"
 }
 
+// Embedded reports whether a foreign page loads the answer into itself, for example as a script. A link that somebody
+// follows does not.
+func (g *Guard) Embedded(r *http.Request) bool {
+	site := r.Header["Sec-Fetch-Site"]
+	if len(site) == 0 || site[0] == "same-origin" || site[0] == "none" || r.Header.Get("Sec-Fetch-Dest") == "document" {
+		return false
+	}
+	host := originHost(origin(r))
+	return host == "" || !hasName(g.Allowed, hostName(host))
+}
+
 // allow tells how to let a host in. Nodes of "cartwheel dev" take the setting from the environment.
 func allow(host string) string {
 	return fmt.Sprintf("start the node with --allow-host %.100s (CARTWHEEL_ALLOW_HOST in its environment)", host)

@@ -51,8 +51,13 @@ func (r *road) enter(nc net.Conn) {
 	c := lean.NewConn(r.server.http, nc)
 	r.conns[c] = nc
 	r.server.running.Go(func() {
-		defer context.AfterFunc(r.server.ctx, func() { _ = nc.Close() })()
-		if unread := c.Serve(connContext(r.server.ctx, nc)); unread != nil {
+		ctx, cancel := context.WithCancel(connContext(context.Background(), nc))
+		defer cancel()
+		defer context.AfterFunc(r.server.ctx, func() {
+			_ = nc.Close() // first, or a handler that gives up would still answer
+			cancel()
+		})()
+		if unread := c.Serve(ctx); unread != nil {
 			own(nc).unread = unread
 			r.handOver(arrival{conn: nc})
 		} else {

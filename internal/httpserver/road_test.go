@@ -177,3 +177,80 @@ func TestShutdownAnswersWhatIsUnderWay(t *testing.T) {
 		})
 	}
 }
+
+// Clients of a stream of keys take each chunk for one JSON object.
+func TestAFlushedWriteIsOneChunk(t *testing.T) {
+	for _, cfg := range []Config{{}, {NoLeanRoad: true}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { obey(w, r, io.Discard) }), cfg).Dial()
+			fmt.Fprint(c, "GET /?c&w4096&f&w4096&f HTTP/1.1\r\nHost: a\r\n\r\n")
+			if got, err := io.ReadAll(c); err != nil || bytes.Count(got, []byte("\r\n1000\r\n")) != 2 {
+				t.Errorf("%+v: %q, %v", cfg, bytes.ReplaceAll(got, []byte("v"), nil), err)
+			}
+		})
+	}
+}
+
+// A client such as "nc -N" closes its half with the request. The server may see that before the handler has begun.
+func TestAnEarlyHalfCloseEndsNoRequest(t *testing.T) {
+	for _, version := range []string{"1.0", "1.1"} {
+		synctest.Test(t, func(t *testing.T) {
+			near, far := net.Pipe()
+			c := &script{Conn: near, in: strings.NewReader("DELETE / HTTP/" + version + "\r\nHost: a\r\n\r\n")}
+			serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				time.Sleep(patience / 2)
+				fmt.Fprint(w, "quick: ", r.Context().Err())
+				Finish(r, true)
+				time.Sleep(time.Second)
+				fmt.Fprint(w, ", slow: ", r.Context().Err())
+			}), Config{}).Give(c)
+			_, _ = io.Copy(io.Discard, far) // until the server closes
+			if got := c.out.String(); !strings.HasSuffix(got, "quick: <nil>, slow: <nil>") {
+				t.Errorf("%q", got)
+			}
+		})
+	}
+}
+
+// slowToClose lets every other goroutine run before it closes.
+type slowToClose struct{ net.Conn }
+
+func (c slowToClose) Close() error {
+	time.Sleep(time.Millisecond)
+	return c.Conn.Close()
+}
+
+// A handler takes the end of its context for a client that is gone. What it says then is no answer.
+func TestCloseLetsNoAnswerOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, l := New(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }), Config{}), servertest.Listen()
+		servertest.Serve(t, s, NewListener(l, 0))
+		near, far := net.Pipe()
+		l.Give(slowToClose{far})
+		fmt.Fprint(near, usual[0])
+		synctest.Wait()
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := io.ReadAll(near); len(got) > 0 || err != nil {
+			t.Errorf("%q, %v", got, err)
+		}
+		s.Wait()
+	})
+}
+
+// TLS writes while it reads, when the client asks for new keys. If that write fails, so do all later ones.
+func TestTheDeadlineOfAnAnswerEndsWithIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		served := make(chan *conn, 1)
+		c := serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			served <- r.Context().Value(ownConn{}).(*conn)
+		}), Config{WriteTimeout: time.Second}).Dial()
+		servertest.Exchange(t, c, bufio.NewReader(c), usual[0])
+		go io.Copy(io.Discard, c)
+		time.Sleep(time.Minute)
+		if _, err := (<-served).Write([]byte("keys")); err != nil {
+			t.Error(err)
+		}
+	})
+}

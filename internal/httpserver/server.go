@@ -52,17 +52,21 @@ func New(handler http.Handler, cfg Config) *Server {
 		// Room for 64 KiB of metadata, a key of 4 KiB in percent-encoding, and a context of some thousand entries.
 		MaxHeaderBytes: cmp.Or(cfg.MaxHeaderBytes, 256<<10),
 		ConnContext:    connContext,
-		ConnState:      s.count,
+		ConnState:      s.follow,
 		ErrorLog:       slog.NewLogLogger(cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)).Handler(), slog.LevelDebug),
 	}
 	return s
 }
 
-// count lets Wait know of the connections of net/http. Each is new before Serve returns.
-func (s *Server) count(_ net.Conn, state http.ConnState) {
+// follow lets Wait know of the connections of net/http. Each is new before Serve returns.
+func (s *Server) follow(nc net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
 		s.running.Add(1)
+	case http.StateActive:
+		if c := own(nc); c != nil {
+			c.grace = time.Now().Add(graceTime)
+		}
 	case http.StateClosed, http.StateHijacked:
 		s.running.Done()
 	}

@@ -84,18 +84,21 @@ func (a *answer) Write(p []byte) (int, error) {
 		return 0, http.ErrContentLength
 	case a.began:
 		return a.send(p)
+	case len(a.held) == 0 && len(p) > heldBytes: // in one chunk: clients of a stream take each for an object
+		a.begin(p, false)
+		return a.send(p)
 	}
 	n := min(len(p), heldBytes-len(a.held))
 	if a.held = append(a.held, p[:n]...); n == len(p) {
 		return n, nil
 	}
-	a.begin(false)
+	a.begin(a.held, false)
 	more, err := a.send(p[n:])
 	return n + more, err
 }
 
-// begin ends the head, and sends what was held. whole says that no more will come.
-func (a *answer) begin(whole bool) {
+// begin ends the head, and sends what was held. first is how the body begins, and whole says that no more will come.
+func (a *answer) begin(first []byte, whole bool) {
 	if a.WriteHeader(http.StatusOK); a.began {
 		return
 	}
@@ -108,8 +111,8 @@ func (a *answer) begin(whole bool) {
 		a.length = int64(len(a.held))
 		b = append(strconv.AppendInt(append(b, "Content-Length: "...), a.length, 10), "\r\n"...)
 	}
-	if !a.typed && len(a.held) > 0 {
-		b = append(b, "Content-Type: "+http.DetectContentType(a.held)+"\r\n"...)
+	if !a.typed && len(first) > 0 {
+		b = append(b, "Content-Type: "+http.DetectContentType(first)+"\r\n"...)
 	}
 	// The next request begins after the body of this one.
 	if !a.closes && (a.c.state.Load() == stopping || a.c.body.drop() != nil) {
@@ -139,13 +142,13 @@ func (a *answer) send(p []byte) (n int, err error) {
 
 // FlushError serves http.ResponseController.
 func (a *answer) FlushError() error {
-	a.begin(false)
+	a.begin(a.held, false)
 	return a.c.check(a.c.out.Flush())
 }
 
 // finish sends the rest, and reports whether another answer may follow.
 func (a *answer) finish() bool {
-	if a.begin(true); a.chunked {
+	if a.begin(a.held, true); a.chunked {
 		_, _ = io.WriteString(a.c.out, "0\r\n\r\n")
 	}
 	return a.FlushError() == nil && !a.closes && (a.length < 0 || a.headOnly || a.written == a.length)

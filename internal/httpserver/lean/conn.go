@@ -80,7 +80,7 @@ func (c *Conn) await() error {
 	if c.request.Method == "" {
 		wait, least = c.server.ReadHeaderTimeout, 1
 	}
-	_ = c.socket.SetReadDeadline(time.Now().Add(wait))
+	_ = c.socket.SetDeadline(time.Now().Add(wait)) // of writes too: TLS answers a wish for new keys within a read
 	first, err := c.in.Peek(least)
 	if err == nil && c.request.Method == http.MethodPost { // old clients end its body with an empty line
 		_, _ = c.in.Discard(least - len(bytes.TrimLeft(first, "\r\n")))
