@@ -46,6 +46,20 @@ func TestLimits(t *testing.T) {
 	waits(Client{"a", "here"}, time.Second)
 }
 
+// Requests do not reach the limit in the order in which they have read the clock.
+func TestLateRequestsGainNothing(t *testing.T) {
+	g, _ := opened(t, Config{Settings: Settings{Mode: Off, Rate: 100}})
+	now, served := time.Now(), 0
+	for i := range time.Duration(1000) {
+		if g.Admit(Client{Name: "a"}, now.Add(-i%2*20*time.Millisecond)) == 0 {
+			served++
+		}
+	}
+	if served != 100 {
+		t.Errorf("%d requests are served", served)
+	}
+}
+
 func TestAuditLogIsBoundedAndRotates(t *testing.T) {
 	path, s := filepath.Join(t.TempDir(), "audit"), Settings{Mode: Off}
 	g, _ := opened(t, Config{Settings: s, AuditLog: path})

@@ -17,30 +17,36 @@ type limits struct {
 }
 
 // allowance fills at the rate, and holds the requests of one second.
-type allowance struct{ *rate.Limiter }
+type allowance struct {
+	*rate.Limiter
+	now time.Time // never goes back, or the limiter would fill twice for the same time
+}
 
 // Admit counts a request and returns 0, or returns how long the client must wait.
-func (g *Gate) Admit(c Client, now time.Time) time.Duration {
-	l := g.limiter(c)
-	if l == nil || l.AllowN(now, 1) {
-		return 0
-	}
-	return max(1, time.Duration((1-l.TokensAt(now))/float64(l.Limit())*float64(time.Second)))
+func (g *Gate) Admit(c Client, now time.Time) (wait time.Duration) {
+	g.spend(c, now, func(a *allowance) {
+		if !a.AllowN(a.now, 1) {
+			wait = max(1, time.Duration((1-a.TokensAt(a.now))/float64(a.Limit())*float64(time.Second)))
+		}
+	})
+	return wait
 }
 
 // Charge counts n more requests, which are served in any case: a batch may be larger than the rate. The client's next
 // requests wait for them.
 func (g *Gate) Charge(c Client, now time.Time, n int) {
-	for l := g.limiter(c); l != nil && n > 0; n -= l.Burst() {
-		l.ReserveN(now, min(n, l.Burst()))
-	}
+	g.spend(c, now, func(a *allowance) {
+		for ; n > 0; n -= a.Burst() {
+			a.ReserveN(a.now, min(n, a.Burst()))
+		}
+	})
 }
 
-// limiter returns nil if there is no limit. A token has one limiter for all its addresses.
-func (g *Gate) limiter(c Client) *rate.Limiter {
+// spend calls take with the client's allowance, if there is a limit. A token has one for all its addresses.
+func (g *Gate) spend(c Client, now time.Time, take func(*allowance)) {
 	perSecond := g.policy.Load().Rate
 	if perSecond == 0 {
-		return nil
+		return
 	}
 	if c.Name != "" {
 		c.Address = others
@@ -51,7 +57,10 @@ func (g *Gate) limiter(c Client) *rate.Limiter {
 	if a.Limiter == nil || a.Burst() != perSecond {
 		a.Limiter = rate.NewLimiter(rate.Limit(perSecond), perSecond)
 	}
-	return a.Limiter
+	if now.After(a.now) {
+		a.now = now
+	}
+	take(a)
 }
 
 // forget drops the allowances that are full: new ones would be the same.
