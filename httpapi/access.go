@@ -15,15 +15,11 @@ import (
 // admit is the one place where a request is let in. It comes before every handler, so a refusal tells nothing of what
 // exists.
 func (x *exchange) admit(need right, r *http.Request) *failure {
-	p := x.api.cfg.Access.Policy()
-	if p != nil {
-		x.caller = x.api.identify(p, r)
-	}
-	if need == adminProcess && !x.caller.enforced() && !local(r) {
+	if need == adminProcess && !x.caller.enforced() && (!local(r) || x.api.cfg.Guard.Embedded(r)) {
 		return x.deny(notLocal, r)
 	}
 	// A browser that asks for "/" is only led to the page, which asks for the token itself.
-	if p == nil || need == anybody || r.URL.Path == "/" && ui.Wanted(r) {
+	if x.caller.policy == nil || need == anybody || r.URL.Path == "/" && ui.Wanted(r) {
 		return nil
 	}
 	if f := x.permit(need, r); f != nil || !need.aboutBuckets() {

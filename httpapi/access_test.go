@@ -1,9 +1,11 @@
 package httpapi
 
 import (
+	"context"
 	"crypto/tls"
 	"encoding/base64"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -13,6 +15,7 @@ import (
 	"time"
 
 	"cartwheel/internal/access"
+	"cartwheel/internal/tracing"
 )
 
 // guarded is an API with tokens and the bucket types t and u, and a client's connection to it.
@@ -101,6 +104,43 @@ func TestFormsOfCredentials(t *testing.T) {
 	}
 }
 
+// A browser adds a password or a certificate by itself, also when a foreign page loads a value as a script or an image.
+func TestForeignPagesCannotBorrowCredentials(t *testing.T) {
+	g := newGuarded(t, access.Require, 0)
+	g.tls, g.api.cfg.Guard.Allowed = &tls.ConnectionState{ServerName: "read"}, []string{"shop.example"}
+	for _, c := range []struct {
+		site, dest, origin string
+		status             int
+	}{
+		{"cross-site", "script", "", 403}, {"same-site", "image", "", 403}, {"cross-site", "iframe", "", 403},
+		{"cross-site", "empty", "https://other.example", 403}, {"cross-site", "empty", "https://shop.example", 200},
+		{"cross-site", "document", "", 200}, {"same-origin", "empty", "", 200},
+	} {
+		page := []string{"Sec-Fetch-Site", c.site, "Sec-Fetch-Dest", c.dest, "Origin", c.origin}
+		want(t, g.as("", "GET", "/riak/b", "", page...), c.status, "-")
+		want(t, g.as("", "GET", "/riak/b", "", append(page, "Authorization", basic("read", g.secrets["read"]))...), c.status, "-")
+		want(t, g.as("read", "GET", "/riak/b", "", page...), 200, "-")
+	}
+}
+
+func TestStrangersCannotAskForTraces(t *testing.T) {
+	g := newGuarded(t, access.Require, 0)
+	for who, spans := range map[string]uint64{"": 0, "unknown": 0, "read": 3} {
+		tracer, err := tracing.New(tracing.Config{URL: "http://collector", Logger: slog.New(slog.DiscardHandler),
+			Dial: func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		g.api.cfg.Tracer = tracer
+		for _, path := range []string{"/ping", "/stats", "/nothing"} {
+			g.as(who, "GET", path, "", "Traceparent", "00-00000000000000000000000000000001-0000000000000001-01")
+		}
+		if tracer.Close(); tracer.Stats().Dropped != spans {
+			t.Errorf("%q has made %d spans, want %d", who, tracer.Stats().Dropped, spans)
+		}
+	}
+}
+
 func TestOnlyTokensLearnWhyANodeIsNotReady(t *testing.T) {
 	g := newGuarded(t, access.Require, 0)
 	g.status.NotReady = "n2 is missing"
@@ -131,6 +171,7 @@ func TestProfilesWithoutRequiredTokensAreLocal(t *testing.T) {
 		want(t, do(g, "GET", "/debug/pprof/cmdline", ""), 404, "-")
 		want(t, do(g, "GET", "/debug/pprof/profile?seconds=301", ""), 400, "-")
 		want(t, do(g, "GET", "/debug/pprof/heap", "", "X-Forwarded-For", "192.0.2.1"), 403, "-")
+		want(t, do(g, "GET", "/debug/pprof", "", "Sec-Fetch-Site", "cross-site", "Sec-Fetch-Dest", "image"), 403, "-")
 		g.from = "192.0.2.1:9"
 		want(t, do(g, "GET", "/debug/pprof/heap", ""), 403, "-")
 	}
@@ -177,6 +218,7 @@ func BenchmarkAdmit(b *testing.B) {
 			x.start, x.match.Vars = time.Now(), map[string]string{"bucket": "b", "key": "k"}
 			b.ReportAllocs()
 			for b.Loop() {
+				x.caller = g.api.identify(r)
 				if f := x.admit(readBucket, r); f != nil {
 					b.Fatal(f.text)
 				}

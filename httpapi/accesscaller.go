@@ -21,6 +21,9 @@ type caller struct {
 
 func (c *caller) enforced() bool { return c.policy != nil && c.policy.Mode == access.Require }
 
+// stranger reports whether the caller lacks a token where one is required.
+func (c *caller) stranger() bool { return c.enforced() && c.token == nil }
+
 // denial is why a request is not let in. Its texts never repeat what the client has sent, which may be a secret.
 type denial struct {
 	status int
@@ -42,11 +45,17 @@ var (
 		"this node has no token with the name in the client's certificate: cartwheel token add gives a name its role\n"}
 	plainToken = &denial{http.StatusUpgradeRequired, unauthenticated, "token without TLS",
 		"credentials have crossed the network without TLS: use https, and replace the token if others could listen\n"}
+	foreignPage = &denial{http.StatusForbidden, foreign, "foreign web page",
+		"a web page of another site may not use the password or the certificate that the browser has for this node\n"}
 	notLocal = &denial{http.StatusForbidden, forbidden, "not from this machine",
 		"a node that does not require tokens gives profiles only to programs on its own machine\n"}
 )
 
-func (a *API) identify(p *access.Policy, r *http.Request) caller {
+func (a *API) identify(r *http.Request) caller {
+	p := a.cfg.Access.Policy()
+	if p == nil {
+		return caller{}
+	}
 	c := caller{policy: p}
 	c.Address = address(r)
 	if p.Mode == access.Off {
@@ -67,6 +76,8 @@ func (a *API) credentials(p *access.Policy, r *http.Request) (*access.Token, *de
 	switch {
 	case len(values) > 1:
 		return nil, malformedToken
+	case a.cfg.Guard.Embedded(r) && !strings.HasPrefix(strings.ToLower(header(r.Header, "Authorization")), "bearer "):
+		return nil, foreignPage // a browser adds all other credentials by itself
 	case len(values) == 1:
 		return authorization(p, r, values[0])
 	case r.TLS != nil && a.cfg.ClientName != nil:

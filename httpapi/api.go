@@ -67,7 +67,8 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x.ResponseWriter, x.start, x.head = w, time.Now(), r.Method == http.MethodHead
 	x.unread = unwanted(r)
 	defer x.finish(r)
-	if span := a.cfg.Tracer.Request(r.Header); span != nil {
+	x.caller = a.identify(r)
+	if span := x.beginSpan(r); span != nil {
 		r = r.WithContext(span.Into(r.Context()))
 		defer x.endSpan(span, r.Method)
 	}

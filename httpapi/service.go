@@ -97,7 +97,7 @@ func (a *API) notReady(s Status) string {
 // getReady tells load balancers whether to send requests here.
 func (a *API) getReady(x *exchange, _ *http.Request) *failure {
 	if why := a.notReady(a.cfg.Node.Status()); why != "" {
-		if x.caller.enforced() && x.caller.token == nil { // the reason may name members and files
+		if x.caller.stranger() { // the reason may name members and files
 			why = "not ready; a request with a token is told why"
 		}
 		return &failure{status: http.StatusServiceUnavailable, text: why}

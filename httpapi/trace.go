@@ -7,6 +7,15 @@ import (
 	"cartwheel/internal/tracing"
 )
 
+// beginSpan returns nil if the request is not traced. A stranger's is not: it could crowd out the spans of others, or add
+// to their traces.
+func (x *exchange) beginSpan(r *http.Request) *tracing.Span {
+	if x.caller.stranger() {
+		return nil
+	}
+	return x.api.cfg.Tracer.Request(r.Header)
+}
+
 // endSpan ends the span of a request. The span gets the route and not the path, which has bucket and key.
 func (x *exchange) endSpan(span *tracing.Span, method string) {
 	name := method
