@@ -30,7 +30,7 @@ func (s *session) needsTLS(ctx context.Context) (bool, error) {
 	return mode != Plain, err
 }
 
-// connect opens a connection and lets begin use it. If begin fails, or ctx ends first, the connection is closed.
+// connect opens a connection and lets begin use it. The connection has the deadline of ctx, and is closed if begin fails.
 func (s *session) connect(ctx context.Context, begin func(net.Conn) error) (net.Conn, error) {
 	nc, err := s.t.cfg.Network.Dial(ctx, s.where)
 	if err != nil {

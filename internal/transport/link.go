@@ -43,7 +43,7 @@ type link struct {
 
 	reads, writes atomic.Uint64 // how many were completed, whatever their size
 	// heard is when the peer last answered or showed that it works on requests, by the Transport's clock.
-	heard  atomic.Int64
+	heard  *atomic.Int64
 	paused atomic.Bool // the reader waits for room in the queue
 	beats  beats
 
@@ -59,7 +59,7 @@ type beats struct {
 }
 
 func (t *Transport) newLink() *link {
-	return &link{t: t, queue: newQueue(), dead: make(chan struct{})}
+	return &link{t: t, queue: newQueue(), heard: new(atomic.Int64), dead: make(chan struct{})}
 }
 
 // setConn sets the connection and its limits after the handshake.

@@ -30,7 +30,7 @@ func (p *peer) renew(c *outgoing) {
 		return
 	}
 	p.mu.cur = p.newOutgoing()
-	p.mu.cur.heard.Store(c.heard.Load()) // the peer has not fallen silent
+	p.mu.cur.heard = c.heard // the peer is not silent while it speaks on either
 	p.mu.renewed = append(p.drainingLocked(), c)
 }
 

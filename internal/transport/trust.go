@@ -87,7 +87,8 @@ func (s *session) review() (outdated bool) {
 	}
 	r := s.check()
 	s.outdated = s.outdated || own != s.own || (r != nil) != s.refused()
-	if r != nil {
+	// Any other reason would give a removed peer its rights back: see forbids.
+	if r != nil && (!s.refused() || r.Reason == ReasonRemoved) {
 		s.refusal.Store(r)
 	}
 	s.own, s.rules, s.checked = own, rules, time.Now()
