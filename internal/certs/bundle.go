@@ -2,6 +2,8 @@ package certs
 
 import (
 	"crypto"
+	"crypto/ecdsa"
+	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -49,6 +51,9 @@ func ReadBundle(dir string, role Role) (b Bundle, err error) {
 	if !fits(b.Key, b.Chain[0]) {
 		return Bundle{}, fmt.Errorf("%s is not the key of %s, the certificate of %s", key, certificate, Holder(b.Chain[0]))
 	}
+	if !suitsTLS(b.Key) {
+		return Bundle{}, fmt.Errorf("%s holds a key that TLS 1.3 cannot use: take ECDSA P-256, or RSA of 2048 to 8192 bits", key)
+	}
 	if b.Authorities, err = ReadCertificates(filepath.Join(dir, AuthorityFile)); err != nil {
 		return Bundle{}, err
 	}
@@ -61,6 +66,17 @@ func ReadBundle(dir string, role Role) (b Bundle, err error) {
 func fits(key crypto.Signer, c *x509.Certificate) bool {
 	own, ok := key.Public().(interface{ Equal(crypto.PublicKey) bool })
 	return ok && own.Equal(c.PublicKey)
+}
+
+// suitsTLS has the limits of package tls. Beyond them a certificate is valid, and every handshake fails.
+func suitsTLS(key crypto.Signer) bool {
+	switch k := key.Public().(type) {
+	case *rsa.PublicKey:
+		return k.N.BitLen() >= 1024 && k.N.BitLen() <= 8192
+	case *ecdsa.PublicKey:
+		return k.Params().BitSize >= 256
+	}
+	return true
 }
 
 // Write makes dir the directory of a node or a client. It replaces the files that are there.

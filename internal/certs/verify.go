@@ -1,9 +1,11 @@
 package certs
 
 import (
+	"bytes"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -64,14 +66,22 @@ func verify(chain, authorities []*x509.Certificate, now time.Time, use x509.ExtK
 	invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err)
 	switch _, unknown := errors.AsType[x509.UnknownAuthorityError](err); {
 	case unknown:
-		return nil, refuse(ReasonAuthority, "the certificate of %s is signed by %.100q, which is not in %s",
-			Holder(leaf), leaf.Issuer.CommonName, AuthorityFile)
+		return nil, unknownSigner(chain, authorities)
 	case isInvalid && checkDates(invalid.Cert, now) != nil:
 		return nil, checkDates(invalid.Cert, now)
 	case isInvalid && invalid.Reason == x509.IncompatibleUsage:
 		return nil, refuse(ReasonRole, "the certificate of %s lacks a key usage: nodes need serverAuth and clientAuth", Holder(leaf))
 	}
 	return nil, refuse(ReasonAuthority, "the certificate of %s is not valid: %.200q", Holder(leaf), err)
+}
+
+// unknownSigner names the authority at the end of a chain, since that one belongs into the file.
+func unknownSigner(chain, authorities []*x509.Certificate) error {
+	last, lack := chain[len(chain)-1], "which is not in "+AuthorityFile
+	if slices.ContainsFunc(authorities, func(a *x509.Certificate) bool { return bytes.Equal(a.RawSubject, last.RawIssuer) }) {
+		lack = "but the authority of that name in " + AuthorityFile + " has another key, or the chain has a gap or uses SHA-1"
+	}
+	return refuse(ReasonAuthority, "the certificate of %s is signed by %.100q, %s", Holder(chain[0]), last.Issuer.CommonName, lack)
 }
 
 // nodeOf returns the node that a verified certificate names. An empty cluster accepts the nodes of any.
