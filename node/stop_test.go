@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/httpserver"
 	"cartwheel/quorum"
 )
 
@@ -111,7 +112,7 @@ func TestStopDoesNotWaitForStalledReaders(t *testing.T) {
 func TestCloseWaitsForWhatTheNodeBegan(t *testing.T) {
 	for name, begin := range map[string]func(m *machine, slow func()){
 		"a client's request": func(m *machine, slow func()) {
-			m.http.Handler = http.HandlerFunc(func(http.ResponseWriter, *http.Request) { slow() })
+			m.http = httpserver.New(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { slow() }), httpserver.Config{Logger: m.log})
 			time.AfterFunc(time.Second, func() { m.ask("GET", "/", "") })
 		},
 		"a member's request": func(m *machine, slow func()) { m.requests.Go(slow) },
