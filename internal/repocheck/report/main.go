@@ -10,7 +10,7 @@
 // With -crashed FILE, a package whose process died in the race detector's own runtime, without
 // any test having failed, is not a failure: its name goes to FILE, so that it can be tested again.
 // Go 1.26's detector does that in about one of a hundred processes that run several synctest
-// bubbles (a SIGSEGV in racegostart below internal/synctest.Run); without it they never die.
+// bubbles: by a SIGSEGV below internal/synctest.Run, or by a failed check of its own state. Without it they never die.
 //
 //	go test -json ./... | go run ./internal/repocheck/report -crashed FILE
 package main
@@ -149,6 +149,9 @@ func (r *run) detectorCrashed() bool {
 	}
 	signal, bubble := false, false
 	for _, e := range r.lines {
+		if strings.HasPrefix(e.Output, "ThreadSanitizer: CHECK failed") {
+			return true
+		}
 		signal = signal || strings.HasPrefix(e.Output, "SIGSEGV: segmentation violation")
 		bubble = bubble || strings.HasPrefix(e.Output, "internal/synctest.Run(")
 	}

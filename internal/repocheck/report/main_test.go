@@ -113,6 +113,7 @@ func TestCrashedDetector(t *testing.T) {
 	}{
 		{"the detector", died + end, true, true},
 		{"the detector, at the second time", died + end, false, false},
+		{"its own check", strings.Replace(died, "SIGSEGV", "ThreadSanitizer: CHECK failed", 1) + end, true, true},
 		{"a failed test before", `{"Action":"fail","Package":"m/a","Test":"TestB"}` + "\n" + died + end, true, false},
 		{"a panic in a bubble", strings.Replace(died, "SIGSEGV", "panic", 1) + end, true, false},
 		{"a crash outside a bubble", strings.Replace(died, "internal/synctest", "main", 1) + end, true, false},
