@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -39,9 +40,24 @@ type machine struct {
 	err    error // of Run, once ended is closed
 }
 
+// quickDir is t.TempDir, but in memory where there is room. Time stands still in a bubble while a disk syncs, so a real one
+// shows nothing more.
+func quickDir(t *testing.T) string {
+	var fs syscall.Statfs_t
+	if syscall.Statfs("/dev/shm", &fs) != nil || fs.Bavail*uint64(fs.Bsize) < 4<<30 {
+		return t.TempDir()
+	}
+	dir, err := os.MkdirTemp("/dev/shm", "cartwheel-")
+	if err != nil {
+		return t.TempDir()
+	}
+	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	return dir
+}
+
 // inPlace runs a test in a bubble and stops what still runs at its end.
 func inPlace(t *testing.T, test func(t *testing.T, p *place)) {
-	disks := t.TempDir() // outlives the bubble
+	disks := quickDir(t) // outlives the bubble
 	synctest.Test(t, func(t *testing.T) {
 		p := &place{t: t, disks: disks, logs: new(lines), net: memnet.New(memnet.Config{
 			Link: memnet.Link{Delay: 200 * time.Microsecond},
