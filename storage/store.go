@@ -222,11 +222,15 @@ func (s *Store) Get(k Key) (vclock.Object, error) {
 	defer txn.Discard()
 	s.stats.gets.Add(1)
 	// A record in chunks is put together in memory, so it may have to wait for its turn.
+	damages := s.stats.corrupt.Load()
 	st := readInTurn(txn, k, s.large)
 	s.noteDamage(k, st)
 	// A record in chunks has no sealed value: only its digest is worth keeping in memory.
 	if st.size > 0 && k.Hint == "" {
 		s.cache.fill(entry{recordKey(k), st.sealed, digest(st.record.Object)}, at)
+		if s.stats.corrupt.Load() != damages {
+			s.cache.forget(recordKey(k)) // the disk may have lost this very record meanwhile
+		}
 	}
 	return st.record.Object, st.err
 }
