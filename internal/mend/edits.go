@@ -316,4 +316,7 @@ func (t *Table) EndBefore(key []byte) {
 }
 
 // Biggest is its `},
+
+	// A block with a large value gets room for its trailer, too. It would double for those few bytes.
+	{"table/builder.go", "\t\t\tsz = bb.end + need\n", "\t\t\tsz = bb.end + need + padding\n"},
 }
