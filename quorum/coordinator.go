@@ -19,6 +19,9 @@ type Config struct {
 	// reads that found them needed; further ones are dropped and counted, since the next
 	// read finds them again. It bounds what repair takes from requests. Default 512.
 	MaxFollowUps int
+	// MaxFollowUpBytes bounds the large objects that reads keep after their answers, for repairs. Beyond it a read repairs
+	// nothing; one object may have any size. Default no bound.
+	MaxFollowUpBytes int64
 	// FollowUpTimeout is for how long what was sent may go on after the answer, so that a
 	// replica slower than its request still gets the write. Default 10 s.
 	FollowUpTimeout time.Duration
@@ -89,6 +92,7 @@ type Coordinator struct {
 
 	waiting   atomic.Int64     // requests without an answer
 	open      cluster.UnderWay // requests without an answer or with replica calls under way
+	kept      atomic.Int64     // bytes of MaxFollowUpBytes
 	followUps atomic.Int64     // repairs under way after their answer
 
 	closed   atomic.Bool
@@ -178,6 +182,15 @@ func (c *Coordinator) startFollowUp() bool {
 		// The stale copy stays. The next read that meets it, or an exchange, will repair it.
 		c.followUps.Add(-1)
 		c.stats.repairsDropped.Add(1)
+		return false
+	}
+	return true
+}
+
+// keep reports whether a read may keep so many more bytes after its answer. It gives them back when it ends.
+func (c *Coordinator) keep(bytes int64) bool {
+	if all, most := c.kept.Add(bytes), c.cfg.MaxFollowUpBytes; most > 0 && all > max(most, bytes) {
+		c.kept.Add(-bytes)
 		return false
 	}
 	return true

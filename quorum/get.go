@@ -38,12 +38,17 @@ func (c *Coordinator) get(ctx context.Context, r *GetRequest) (GetResult, error)
 	g.core.route.view = c.cfg.Trace(ctx, g.core.route.view)
 	g.start()
 	if err := c.await(ctx, g.done); err != nil {
+		g.mu.Lock()
+		g.core.gone = true
+		g.mu.Unlock()
 		return GetResult{}, err
 	}
 	if g.err == nil && r.RepairBefore && g.core.route.other != nil && !g.result.Object.Missing() {
 		g.result, g.err = c.confirm(ctx, r, g)
 	}
-	return g.result, g.err
+	result := g.result
+	g.result = GetResult{} // calls under way keep g in memory
+	return result, g.err
 }
 
 // get is one read under way.
@@ -194,6 +199,10 @@ func (g *get) do(calls []call, s getStep) {
 		g.send(c, s.object, s.encoded)
 	}
 	if s.ended {
+		if g.core.kept > 0 {
+			g.c.kept.Add(-g.core.kept)
+			g.flushTimer()
+		}
 		g.c.end(&g.core.route)
 	}
 }

@@ -75,6 +75,8 @@ type getCore struct {
 	object   vclock.Object
 	digest   uint64
 	held     int64  // bytes of memory that object takes
+	kept     int64  // likewise after the answer, of Config.MaxFollowUpBytes
+	gone     bool   // nobody waits for the answer
 	crowded  bool   // there was no room for the object: it was dropped, and nothing is mended
 	encoded  []byte // of object, made for the first repair; nil after object changed
 	out      int    // replica calls that have not come back
@@ -89,7 +91,10 @@ type getCore struct {
 }
 
 // repairBound says whether one more repair may be under way after the answers of reads.
-type repairBound interface{ startFollowUp() bool }
+type repairBound interface {
+	startFollowUp() bool
+	keep(bytes int64) bool
+}
 
 // getStep is what follows from an event.
 type getStep struct {
@@ -136,12 +141,15 @@ func (g *getCore) conclude(calls []call, s getStep) ([]call, getStep) {
 	if s.answered {
 		g.answered, s.wake = true, never
 		s.result.Receipt = g.receipt()
-		if s.err == nil {
+		if s.err == nil && !g.gone {
 			s.result.Object, s.result.Did = g.object, g.did
 		}
 		s.differ = g.differed || slices.ContainsFunc(g.copies, func(c replicaCopy) bool { return c.state != failed && g.stale(&c) })
 	}
 	if g.answered {
+		if len(calls) == 0 { // a repair among them needs the object
+			g.linger()
+		}
 		calls = g.followUp(calls)
 	}
 	g.out += len(calls)
@@ -209,7 +217,7 @@ func (g *getCore) answer(room []call, c call, r ReadReply, now time.Duration) ([
 	late := g.answered
 	// There is no memory for an object of this size. The read lets go of it, and fails.
 	if !late && !g.hold() {
-		g.object, g.digest, g.crowded = vclock.Object{}, 0, true
+		g.letGo()
 		return g.conclude(room, getStep{progress: progress{answered: true}, err: ErrNoRoom})
 	}
 	calls, s := g.advance(room)

@@ -83,10 +83,7 @@ func (g *getCore) hold() bool {
 	if g.memory == nil {
 		return true
 	}
-	size := int64(0)
-	for i := range g.object.Siblings {
-		size += int64(len(g.object.Siblings[i].Value))
-	}
+	size := g.object.ValueBytes()
 	// What was taken stays taken until the answer, also if a merge makes the object smaller.
 	if size <= max(uncounted, g.held) {
 		return true
@@ -97,6 +94,20 @@ func (g *getCore) hold() bool {
 	g.held = size
 	return true
 }
+
+// linger takes room for an object that stays after the answer, for late copies and repairs. Without room the read lets go of it.
+func (g *getCore) linger() {
+	switch size := g.object.ValueBytes(); {
+	case size <= max(uncounted, g.kept):
+	case g.repairs.keep(size - g.kept):
+		g.kept = size
+	default:
+		g.letGo()
+	}
+}
+
+// letGo drops the object. Nothing is mended then.
+func (g *getCore) letGo() { g.object, g.digest, g.encoded, g.crowded = vclock.Object{}, 0, nil, true }
 
 // stale reports whether an owner's copy lacks something of the object, as far as is known,
 // and has not been sent it. A fallback is not mended: what it lacks its owner gets anyway.

@@ -368,6 +368,9 @@ func (p *put) do(calls []delivery, s putStep, err error) {
 	}
 	p.deliver(calls)
 	if s.ended {
+		if p.object.ValueBytes() > uncounted {
+			p.flushTimer()
+		}
 		p.c.end(&p.core.route)
 	}
 }

@@ -45,6 +45,16 @@ func (s *shell) setTimerLocked(wake, now time.Duration) {
 	}
 }
 
+// flushTimer lets the timer of an ended request fire, which does nothing. The runtime may keep a stopped timer until it is due,
+// and with it the request's object.
+func (s *shell) flushTimer() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.timer != nil {
+		s.timer.Reset(0)
+	}
+}
+
 // putAnswers is whoever waits for a put.
 type putAnswers interface {
 	answer(PutResult, error)

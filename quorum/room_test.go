@@ -83,3 +83,21 @@ func TestRoomIsGivenBackOnce(t *testing.T) {
 		t.Errorf("%d reads found no room, %d were answered: too few", full, whole)
 	}
 }
+
+func TestRepairsAreBoundedInMemory(t *testing.T) {
+	for others, repairs := range map[int64]uint64{0: 2, 1: 0} {
+		bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
+			n, o := c.nodes[0], defaults(3)
+			n.plant(testKey, made(9, strings.Repeat("v", 2*uncounted)))
+			n.coordinator.cfg.MaxFollowUpBytes, o.R = uncounted, LevelAll
+			n.coordinator.kept.Store(others)
+			if got, err := n.coordinator.Get(t.Context(), GetRequest{Key: testKey, Options: o}); err != nil || got.Object.Missing() {
+				t.Fatalf("nothing was read: %v", err)
+			}
+			time.Sleep(time.Minute)
+			if sent, kept := n.coordinator.Stats().ReadRepairs, n.coordinator.kept.Load(); sent != repairs || kept != others {
+				t.Errorf("beside %d bytes: %d repairs, %d bytes kept", others, sent, kept)
+			}
+		})
+	}
+}

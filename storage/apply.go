@@ -26,6 +26,7 @@ func (s *Store) applyOp(b *batch, o *op) {
 	switch o.kind {
 	case opPut:
 		s.applyPut(b, r, o)
+		b.minted += o.result.ValueBytes()
 	case opMerge:
 		s.applyMerge(b, r, o)
 	case opDrop:

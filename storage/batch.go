@@ -38,6 +38,7 @@ type batch struct {
 	dirty   []*batchRecord // in the order of their first change
 	bytes   int64          // size of the dirty records
 	read    int64          // size of the records as they were read
+	minted  int64          // size of the objects that its puts have told of
 	sync    bool           // an operation asks for a sync, also with Durability OS
 	err     error          // why the batch failed; then the outcome of all its operations is unknown
 
@@ -62,12 +63,16 @@ func (s *Store) newBatch(previous *batch) *batch {
 	return b
 }
 
+// mintedPerTxn bounds the puts to one large object in a batch. The batch writes the object once, but the coordinator of each put
+// encodes a copy and holds it until the answer.
+const mintedPerTxn = 8
+
 // full reports whether the batch takes no more operations. A failed batch takes all: they only wait
 // for its error.
 func (b *batch) full(txnBytes int64) bool {
 	// The bytes have a bound as one transaction has: a batch that needs several costs several
 	// syncs.
-	return b.err == nil && (len(b.ops) >= maxBatchOps || b.bytes >= txnBytes || b.read >= txnBytes)
+	return b.err == nil && (len(b.ops) >= maxBatchOps || b.bytes >= txnBytes || b.read >= txnBytes || b.minted >= mintedPerTxn*txnBytes)
 }
 
 // fromPrevious returns the record of k as the previous batch leaves it, or nil if that batch does not

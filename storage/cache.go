@@ -10,6 +10,9 @@ const (
 	cacheShards = 16
 	// cacheEntryBytes is the memory of an entry besides key and value.
 	cacheEntryBytes = 96
+	// cachePresized bounds the map that a generation begins with, as a commit makes it under all locks. Go grows a larger map
+	// in small steps.
+	cachePresized = 1024
 )
 
 // cache has the sealed values of the own records that were written or read last. Badger would
@@ -153,7 +156,7 @@ func (s *cacheShard) set(key, value []byte, limit int64) {
 	if s.bytes+size > limit {
 		// The younger generation is full. What nobody has asked for since the last change of
 		// generations is forgotten here, with the map older.
-		s.older, s.younger, s.bytes = s.younger, make(map[string][]byte, len(s.younger)), 0
+		s.older, s.younger, s.bytes = s.younger, make(map[string][]byte, min(len(s.younger), cachePresized)), 0
 	}
 	s.bytes += size
 	s.younger[string(key)] = value

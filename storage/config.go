@@ -66,6 +66,8 @@ type Config struct {
 	CacheBytes int64
 	// DigestBytes bounds the memory for digests, of which each takes 19 to 24 bytes: 16 MiB by default.
 	DigestBytes int64
+	// LargeReads is how many records in chunks Get puts together at once: 8 by default. Further ones wait.
+	LargeReads int
 	// MinFreeBytes raises the floor of free disk space at which the store fences itself. The floor
 	// is never lower than what Badger may still have to write, see Stats.FloorBytes.
 	MinFreeBytes int64
@@ -127,6 +129,7 @@ func (c Config) WithDefaults() Config {
 	c.MemTableBytes = cmp.Or(c.MemTableBytes, defaultMemTableBytes)
 	c.CacheBytes = cmp.Or(c.CacheBytes, 32*mib)
 	c.DigestBytes = cmp.Or(c.DigestBytes, 16*mib)
+	c.LargeReads = cmp.Or(c.LargeReads, largeReads)
 	c.MaxValueBytes = cmp.Or(c.MaxValueBytes, 1*mib)
 	c.MaxObjectBytes = cmp.Or(c.MaxObjectBytes, 16*mib)
 	c.MaxSiblings = cmp.Or(c.MaxSiblings, 100)
@@ -157,6 +160,7 @@ func (c Config) Validate() error {
 		"memtable of %d bytes is not within %d and %d", c.MemTableBytes, minMemTableBytes, maxMemTableBytes)
 	check(c.CacheBytes > 0, "cache of %d bytes is not positive", c.CacheBytes)
 	check(c.DigestBytes > 0, "memory of %d bytes for digests is not positive", c.DigestBytes)
+	check(c.LargeReads > 0, "%d large reads at once are too few", c.LargeReads)
 	check(c.MinFreeBytes >= 0, "floor of %d free bytes is negative", c.MinFreeBytes)
 	check(c.MaxValueBytes > 0, "value limit %d is not positive", c.MaxValueBytes)
 	check(c.MaxObjectBytes > 0, "object limit %d is not positive", c.MaxObjectBytes)

@@ -63,8 +63,7 @@ func readRecord(txn *badger.Txn, k Key) stored { return readInTurn(txn, k, nil) 
 // bound.
 type turns chan struct{}
 
-// largeReads is how many large records Get puts together at once. The committer and scans need no
-// turn.
+// largeReads is the default of Config.LargeReads. The committer and scans need no turn.
 const largeReads = 8
 
 // readChunks waits for a turn and calls readChunks.

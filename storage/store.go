@@ -137,7 +137,7 @@ func newStore(cfg Config, h hooks) *Store {
 		clock:     vclock.HybridClock{Wall: cfg.Now},
 		replaced:  newReplaced(replacedPerGeneration),
 		cache:     newCache(cfg.CacheBytes, cfg.DigestBytes),
-		large:     make(turns, largeReads),
+		large:     make(turns, cfg.LargeReads),
 		chores:    make(chan func()),
 		failures:  make(chan error, 1),
 		done:      make(chan struct{}),

@@ -60,6 +60,9 @@ func (s *Server) Serve(ctx context.Context, req transport.Request, reply func(tr
 	}
 }
 
+// smallAnswer is up to which size a copy is sent however many others wait. The number of requests bounds those.
+const smallAnswer = 8 << 10
+
 // read, merge and forward begin a request and answer it later. If they return an error, they have
 // not begun it.
 func (s *Server) read(view *quorum.View, req transport.Request, reply func(transport.Response)) error {
@@ -80,7 +83,8 @@ func (s *Server) read(view *quorum.View, req transport.Request, reply func(trans
 			refuse(reply, version, a.Err)
 			return
 		}
-		reply(transport.Response{Ring: version, Payload: encodeReadReply(a, digest, did)})
+		payload := encodeReadReply(a, digest, did)
+		reply(transport.Response{Ring: version, Payload: payload, Optional: len(payload) > smallAnswer})
 	}
 	s.local.Read(q)
 	return nil

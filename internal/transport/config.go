@@ -50,6 +50,9 @@ type Config struct {
 	// calls fail with ErrBusy, and no further request is read until answers have left. 8 MiB; at
 	// least two frames.
 	MaxQueuedBytes int64
+	// MaxAnswerBytes bounds the answers that wait on one connection, also for requests that were read already. Beyond it an
+	// optional answer becomes StatusBusy. No bound.
+	MaxAnswerBytes int64
 	// MaxInFlight bounds the unanswered calls to one address. 4096.
 	MaxInFlight int
 	// MaxInbound bounds the requests of one connection that the handler has not answered. Further

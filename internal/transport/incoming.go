@@ -235,13 +235,17 @@ func (r *replier) reply(res Response) {
 	}
 }
 
-// answer queues an answer. Answers are never refused for lack of room: the requests that they
-// belong to are bounded instead.
+// answer queues an answer. Only optional ones are refused for lack of room: the requests of the others
+// are bounded instead.
 func (c *incoming) answer(id uint64, res Response) {
 	select {
 	case <-c.dead:
 		return
 	default:
+	}
+	if most := c.t.cfg.MaxAnswerBytes; res.Optional && most > 0 && c.queue.holdsMore(most, most) {
+		c.t.count.busyAnswers.Add(1)
+		res = Response{Status: StatusBusy, Ring: res.Ring}
 	}
 	// The request was carried out. Without this answer the caller would wait for its whole budget.
 	if int64(len(res.Payload)) > c.message {

@@ -69,7 +69,7 @@ func (l *link) setConn(hs handshake) {
 	l.message = min(l.t.cfg.MaxMessageBytes, int64(hs.other.maxMessage))
 	// The peer keeps to this limit of ours as this side keeps to that of the peer.
 	l.parts.max = l.t.cfg.MaxMessageBytes
-	l.queue.limit(l.frame, l.message)
+	l.queue.limit(l.frame, min(l.message, maxParallelBytes))
 }
 
 // kill ends the connection for the given reason; the first reason stays. It does not block: the

@@ -52,6 +52,8 @@ type Response struct {
 	// Payload must not be changed after it was given to reply. The caller who gets the answer owns
 	// its payload.
 	Payload []byte
+	// Optional says that the request has changed nothing, so StatusBusy may go instead: see Config.MaxAnswerBytes. It is not sent.
+	Optional bool
 }
 
 // Peer is the other side of a connection, as it described itself in the

@@ -9,6 +9,8 @@ const (
 	// maxParallelLarge bounds the large messages whose parts alternate on one connection. A small
 	// frame waits for one part of each: a few milliseconds at 1 Gbit/s.
 	maxParallelLarge = 4
+	// maxParallelBytes bounds their sum, which the peer holds. Two objects of 16 MiB go one after the other.
+	maxParallelBytes = 24 << 20
 	// maxSpareBytes bounds the write buffer that is kept for reuse.
 	maxSpareBytes = 256 << 10
 )
