@@ -35,7 +35,7 @@ func New(cfg Config) (*API, error) {
 	}
 	cfg = cfg.WithDefaults()
 	a := &API{cfg: cfg, metrics: newMetrics(cfg.Node, cfg.Version), lists: make(chan struct{}, maxLists), compressors: newCompressors()}
-	a.bodies.most, a.answers.most = maxBodies, maxAnswers
+	a.bodies.most, a.answers.most = cfg.MaxBodies, cfg.MaxAnswers
 	a.exposition = a.metrics.handler()
 	a.exchanges.New = func() any { return &exchange{api: a, match: mux.RouteMatch{Vars: map[string]string{}}} }
 	a.routes = newRoutes(a)

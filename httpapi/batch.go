@@ -28,7 +28,7 @@ const (
 	batchWindow = 64
 	batchRoom   = 4 << 20
 	firstAnswer = 1 << 20
-	// maxBatches is how many batches a node has under way; further ones are 503. With all
+	// maxBatches is how many batches a node has under way by default; further ones are 503. With all
 	// of them half of the places for requests are left to others, and the bodies take 256 MiB.
 	maxBatches = 32
 )
@@ -67,7 +67,7 @@ type batch struct {
 // the others.
 func (a *API) postBatch(x *exchange, r *http.Request) *failure {
 	defer a.batches.Add(-1)
-	if a.batches.Add(1) > maxBatches {
+	if a.batches.Add(1) > a.cfg.MaxBatches {
 		return later(overloaded, "too many batches are under way; try again later")
 	}
 	b, f := a.batch(x, r)
@@ -155,8 +155,9 @@ func batchName(h http.Header) (string, *failure) {
 // batchReply is the answer to a line.
 type batchReply struct {
 	text  []byte
-	held  int64 // bytes of API.answers, until it is sent
-	shows bool  // the line shows values
+	large *batchAnswer // in place of text: see pieceBytes
+	held  int64        // bytes of API.answers, until it is sent
+	shows bool         // the line shows values
 }
 
 // parsedLine is a line, or why it is not carried out.
@@ -198,7 +199,7 @@ func (b *batch) run(x *exchange, r *http.Request) {
 		}
 		if reply.shows {
 			b.showing--
-			b.size = max(len(reply.text), b.size-b.size/8)
+			b.size = max(reply.size(), b.size-b.size/8)
 		}
 	}
 	_ = out.Flush() // an error means that the client is gone
@@ -206,14 +207,28 @@ func (b *batch) run(x *exchange, r *http.Request) {
 
 // send writes the answer. For a large one the client has a time of its own.
 func (r *batchReply) send(x *exchange, out *bufio.Writer) error {
-	if len(r.text) <= firstBytes {
-		_, err := out.Write(r.text)
-		return err
+	if r.size() <= firstBytes {
+		return r.write(out)
 	}
-	x.sendWithin(timeToRead(int64(len(r.text))))
+	x.sendWithin(timeToRead(int64(r.size())))
 	defer x.sendWithin(httpserver.AnswerTime)
+	return errors.Join(r.write(out), out.Flush())
+}
+
+func (r *batchReply) write(out *bufio.Writer) error {
+	if r.large != nil {
+		return r.large.stream(out)
+	}
 	_, err := out.Write(r.text)
-	return errors.Join(err, out.Flush())
+	return err
+}
+
+// size returns about how long the answer is. Values count as in base64.
+func (r *batchReply) size() int {
+	if r.large != nil {
+		return int(r.large.bytes / 3 * 4)
+	}
+	return len(r.text)
 }
 
 // peek returns the next line to start.
@@ -254,7 +269,7 @@ func (b *batch) start(ctx context.Context) {
 		if before != nil {
 			<-before
 		}
-		reply.text, reply.held = b.do(ctx, &line.batchLine)
+		b.do(ctx, &line.batchLine, &reply)
 		answer <- reply
 	})
 }

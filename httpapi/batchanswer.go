@@ -23,7 +23,9 @@ type batchAnswer struct {
 	batchValue
 	Siblings []batchValue `json:"siblings,omitempty"` // of a 300
 
-	held int64 // bytes of API.answers
+	held   int64    // bytes of API.answers
+	bytes  int64    // of the object
+	values [][]byte // of a large object, in place of Value and Base64: see stream
 }
 
 // batchValue is one value: Value if it is UTF-8, else Base64. Metadata that is not UTF-8
@@ -42,11 +44,13 @@ type batchValue struct {
 }
 
 // encode returns the answer as one line.
-func (b *batchAnswer) encode() []byte {
+func (b *batchAnswer) encode() []byte { return jsonLine(b) }
+
+func jsonLine(v any) []byte {
 	var line bytes.Buffer
 	enc := json.NewEncoder(&line)
 	enc.SetEscapeHTML(false)
-	if err := enc.Encode(b); err != nil {
+	if err := enc.Encode(v); err != nil {
 		panic("httpapi: encode a line of a batch: " + err.Error())
 	}
 	return line.Bytes()
@@ -66,25 +70,40 @@ func (b *batchAnswer) attest(r quorum.Receipt, notes string) {
 
 // shownValue is the answer that shows an object.
 func shownValue(v *view, notes string) batchAnswer {
-	b := batchAnswer{Key: v.key.Key, Status: http.StatusOK, Context: v.context}
+	b := batchAnswer{Key: v.key.Key, Status: http.StatusOK, Context: v.context, bytes: v.bytes()}
 	b.attest(v.receipt, notes)
 	switch {
 	case !v.exists():
 		b.Status, b.Error, b.Deleted = http.StatusNotFound, "not found", v.context != ""
 	case len(v.shown) == 1:
-		b.ETag, b.batchValue = v.etag(), newBatchValue(&v.shown[0])
+		b.ETag, b.batchValue = v.etag(), b.value(&v.shown[0])
 		if v.tag != "" {
 			b.VTag = ""
 		}
 	default:
 		b.Status, b.ETag = http.StatusMultipleChoices, v.etag()
 		for i := range v.shown {
-			b.Siblings = append(b.Siblings, newBatchValue(&v.shown[i]))
+			b.Siblings = append(b.Siblings, b.value(&v.shown[i]))
 		}
 	}
 	return b
 }
 
+// value returns a sibling as the answer shows it. The values of a large object are put aside.
+func (b *batchAnswer) value(s *vclock.Sibling) batchValue {
+	v := newBatchValue(s)
+	switch {
+	case b.bytes > pieceBytes:
+		b.values = append(b.values, s.Value)
+	case utf8.Valid(s.Value):
+		v.Value = new(string(s.Value))
+	default:
+		v.Base64 = s.Value
+	}
+	return v
+}
+
+// newBatchValue returns all of a sibling but its value.
 func newBatchValue(s *vclock.Sibling) batchValue {
 	b := batchValue{VTag: s.Dot.Tag(), LastModified: httpDate(s.Time.Wall()), Expires: expiresText(s.Expiry), ContentType: typeOf(s)}
 	for _, p := range s.Meta {
@@ -109,12 +128,6 @@ func newBatchValue(s *vclock.Sibling) batchValue {
 			}
 			b.Indexes[field] = append(b.Indexes[field], p.Value)
 		}
-	}
-	if utf8.Valid(s.Value) {
-		text := string(s.Value)
-		b.Value = &text
-	} else {
-		b.Base64 = s.Value
 	}
 	return b
 }

@@ -11,9 +11,9 @@ import (
 	"cartwheel/ring"
 )
 
-// do carries out one line and returns its answer, and how many bytes of API.answers it holds. A
+// do carries out one line and puts its answer into reply. A
 // panic is a bug and ends no more than the line, as in exchange.finish.
-func (b *batch) do(ctx context.Context, l *batchLine) (answer []byte, held int64) {
+func (b *batch) do(ctx context.Context, l *batchLine, reply *batchReply) {
 	start := time.Now()
 	as, act := opGet, b.doGet
 	switch l.op {
@@ -27,7 +27,7 @@ func (b *batch) do(ctx context.Context, l *batchLine) (answer []byte, held int64
 		if v := recover(); v != nil {
 			b.api.cfg.Logger.Error("panic", "method", l.op, "key", l.key, "err", fmt.Sprint(v), "stack", string(debug.Stack()))
 			broken := refused(l.key, &failure{status: status, text: "Error:\ninternal error\n"})
-			answer = broken.encode()
+			reply.text = broken.encode()
 		}
 		b.api.metrics.count(as, status, time.Since(start))
 	}()
@@ -35,8 +35,12 @@ func (b *batch) do(ctx context.Context, l *batchLine) (answer []byte, held int64
 	o.key = b.key(l)
 	o.bind.to = ring.Hash(b.cluster, o.key.Name())
 	result := act(ctx, &o, l)
-	held, status = result.held, result.Status
-	return result.encode(), held
+	reply.held, status = result.held, result.Status
+	if result.values != nil {
+		reply.large = &result
+	} else {
+		reply.text = result.encode()
+	}
 }
 
 // options are those of a line that begins now: the batch has one timeout for all.
@@ -94,6 +98,12 @@ func (b *batch) doPut(ctx context.Context, o *object, l *batchLine) batchAnswer 
 			return b.failed(o, opPut, err, done.Receipt, false)
 		}
 		return b.stored(o, &put, done)
+	}
+	if n := keptBytes(got.Object); n > 0 {
+		if !b.api.bodies.Take(n) {
+			return b.refuse(o.key.Key, noRoom())
+		}
+		defer b.api.bodies.Give(n)
 	}
 	done, err := b.api.cfg.Coordinator.Put(ctx, put)
 	if err != nil {

@@ -42,8 +42,9 @@ type clusterView struct {
 	Cluster     string       `json:"cluster"`
 	Node        string       `json:"node"`
 	Version     string       `json:"version"`
-	Durability  string       `json:"durability"` // when a write of this node counts: "fsync" or "os"
-	Cores       int          `json:"cores"`      // processors that this node's process may use at once
+	Durability  string       `json:"durability"`             // when a write of this node counts: "fsync" or "os"
+	Cores       int          `json:"cores"`                  // processors that this node's process may use at once
+	MemoryLimit int64        `json:"memory_limit,omitempty"` // bytes that it may take
 	RingVersion uint64       `json:"ring_version"`
 	Settled     bool         `json:"settled"`
 	Ready       bool         `json:"ready"`
@@ -65,7 +66,7 @@ type clusterView struct {
 func (a *API) getCluster(x *exchange, r *http.Request) *failure {
 	s, present := a.cfg.Node.Status(), a.cfg.Node.Ring()
 	v := clusterView{
-		Node: s.Name, Version: a.cfg.Version, Durability: a.cfg.Durability, Cores: runtime.GOMAXPROCS(0),
+		Node: s.Name, Version: a.cfg.Version, Durability: a.cfg.Durability, Cores: runtime.GOMAXPROCS(0), MemoryLimit: a.cfg.Memory,
 		NotReady: s.NotReady, Fenced: s.Fenced, Members: []memberView{}, Repair: a.cfg.Node.Repair().view(present),
 		Verdict: a.cfg.Node.Verdict(r.Context()),
 	}

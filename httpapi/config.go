@@ -132,6 +132,11 @@ type Config struct {
 	MaxMetadataBytes int64         // of one value's metadata, names included; default 64 KiB, more is 431
 	Timeout          time.Duration // of a request that names none; default 60 s
 	MaxTimeout       time.Duration // upper bound of the timeout parameter; default 5 min
+
+	Memory     int64 // that the node may take, 0 if nobody has said; for /cluster
+	MaxBodies  int64 // bytes of large bodies under way; default 512 MiB, more is 503
+	MaxAnswers int64 // likewise of answers; default 256 MiB
+	MaxBatches int64 // under way; default 32, more is 503
 }
 
 // maxNameBytes bounds type, bucket and key together: they are part of every record and
@@ -147,6 +152,9 @@ func (c Config) WithDefaults() Config {
 	c.Version = cmp.Or(c.Version, "dev")
 	c.MaxValueBytes = cmp.Or(c.MaxValueBytes, 1<<20)
 	c.MaxMetadataBytes = cmp.Or(c.MaxMetadataBytes, 64<<10)
+	c.MaxBodies = cmp.Or(c.MaxBodies, maxBodies)
+	c.MaxAnswers = cmp.Or(c.MaxAnswers, maxAnswers)
+	c.MaxBatches = cmp.Or(c.MaxBatches, maxBatches)
 	c.Timeout = cmp.Or(c.Timeout, time.Minute)
 	c.MaxTimeout = cmp.Or(c.MaxTimeout, 5*time.Minute)
 	return c
@@ -163,6 +171,7 @@ func (c Config) Validate() error {
 		value int64
 	}{
 		{"MaxValueBytes", c.MaxValueBytes}, {"MaxMetadataBytes", c.MaxMetadataBytes},
+		{"MaxBodies", c.MaxBodies}, {"MaxAnswers", c.MaxAnswers}, {"MaxBatches", c.MaxBatches},
 		{"Timeout", int64(c.Timeout)}, {"MaxTimeout", int64(c.MaxTimeout)},
 	} {
 		if v.value < 0 {

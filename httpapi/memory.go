@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"cartwheel/internal/httpserver"
+	"cartwheel/vclock"
 )
 
 const (
-	// maxBodies bounds the memory of all bodies whose requests are not answered yet. A request whose body finds no room
+	// maxBodies by default bounds the memory of all bodies whose requests are not answered yet. A request whose body finds no room
 	// is 503.
 	maxBodies = 512 << 20
 	// maxAnswers bounds the memory of answers that are not sent yet. It is apart from maxBodies, so that slow readers do
@@ -18,6 +19,8 @@ const (
 	// firstBytes of each body and answer are not counted, as the number of connections bounds them. So small requests cost
 	// nothing here. A body gets more memory only when its first bytes have come.
 	firstBytes = 64 << 10
+	// Only merges make an object beyond oversized. It may have a budget to itself, however small, or nobody could read it.
+	oversized = 16 << 20
 
 	// A client has answerTime for a large answer, and a second more for each slowestReader bytes. Then it is cut off.
 	answerTime    = 10 * time.Second
@@ -32,7 +35,7 @@ type budget struct {
 
 // Take takes n bytes, or reports that they are not there.
 func (b *budget) Take(n int64) bool {
-	if b.used.Add(n) > b.most {
+	if used := b.used.Add(n); used > b.most && (used > n || n <= oversized) {
 		b.used.Add(-n)
 		return false
 	}
@@ -71,9 +74,13 @@ func (x *exchange) sendWithin(d time.Duration) {
 }
 
 // bytes returns the size of all values of v. Those that are not shown count as well: all lie in one piece of memory.
-func (v *view) bytes() (n int64) {
-	for i := range v.object.Siblings {
-		n += int64(len(v.object.Siblings[i].Value))
+func (v *view) bytes() int64 { return v.object.ValueBytes() }
+
+// keptBytes returns what a put takes of API.bodies for the object that was read before it. An oversized object leaves room for
+// the value that replaces it.
+func keptBytes(o vclock.Object) int64 {
+	if n := o.ValueBytes(); n > firstBytes {
+		return min(n, oversized)
 	}
-	return n
+	return 0
 }

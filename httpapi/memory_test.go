@@ -190,3 +190,10 @@ func TestReadsAreCounted(t *testing.T) {
 		t.Errorf("%v", r.Header)
 	}
 }
+
+func TestOversizedObjectPassesAlone(t *testing.T) {
+	b := budget{most: oversized}
+	if !b.Take(2*oversized) || b.Take(2*oversized) || b.Take(1) {
+		t.Errorf("%d bytes are taken", b.used.Load())
+	}
+}

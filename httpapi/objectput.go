@@ -34,6 +34,9 @@ func (a *API) putObject(x *exchange, r *http.Request) *failure {
 	if found == unhindered {
 		put.Context = writeContext(r.Method, r.Header, put.Context, got.Object.Context())
 	}
+	if n := keptBytes(got.Object); n > 0 && x.reserve(int(n)) != nil {
+		return noRoom()
+	}
 	if put.Value, f = a.body(x, r); f != nil {
 		return f
 	}

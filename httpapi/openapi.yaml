@@ -1131,6 +1131,7 @@ components:
         version: {type: string}
         durability: {type: string, enum: [fsync, os]}
         cores: {type: integer}
+        memory_limit: {type: integer, description: Bytes that the node may take.}
         ring_version: {type: integer}
         settled: {type: boolean, description: No change of the members is open.}
         ready: {type: boolean}

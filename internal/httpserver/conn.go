@@ -22,6 +22,7 @@ type conn struct {
 	heard   bool // a part of a request has come since the last answer
 	late    bool // the rest of it did not come in time
 
+	head   head        // of the request that net/http serves
 	unread []byte      // what the lean road has left for net/http; the reader's own
 	grace  time.Time   // see graceTime; set while nobody reads
 	finish atomic.Bool // see Finish
@@ -44,10 +45,11 @@ func (c *conn) Read(p []byte) (int, error) { return c.readVia(p, c.receive) }
 func (c *conn) readVia(p []byte, read func([]byte) (int, error)) (n int, err error) {
 	if n = copy(p, c.unread); n > 0 {
 		c.unread = c.unread[n:]
-		return n, nil
-	}
-	if n, err = read(p); err == io.EOF {
+	} else if n, err = read(p); err == io.EOF {
 		return n, c.holdEOF()
+	}
+	if !c.head.admit(p[:n]) {
+		return 0, net.ErrClosed
 	}
 	return n, err
 }

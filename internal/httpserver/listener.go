@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"strconv"
 	"sync/atomic"
 	"time"
 )
@@ -23,6 +22,9 @@ type Listener struct {
 	// a failed handshake, at most once in tellEvery. Both may be nil, and are set before the first Accept.
 	TLS             func() (config *tls.Config, required bool)
 	HandshakeFailed func(client net.Addr, err error)
+
+	// SocketBuffer, if not 0, bounds what the kernel keeps of each direction of a connection. It is set before the first Accept.
+	SocketBuffer int
 
 	most                  int64
 	open, refused, failed atomic.Int64
@@ -68,6 +70,9 @@ func (l *Listener) Accept() (net.Conn, error) {
 		}
 		open := l.open.Add(1)
 		if open <= l.most+spareConns || l.most == 0 {
+			if tcp, ok := nc.(*net.TCPConn); ok && l.SocketBuffer > 0 {
+				_, _ = tcp.SetReadBuffer(l.SocketBuffer), tcp.SetWriteBuffer(l.SocketBuffer) // if they fail, so does the first read
+			}
 			c := newConn(nc, func() { l.open.Add(-1) })
 			if open > l.most && l.most > 0 {
 				c.until = time.Now().Add(spareTime)
@@ -135,8 +140,7 @@ func Finish(r *http.Request, yes bool) {
 // Crowded is the answer, 503, to what is not served on a spare connection.
 const Crowded = "too many connections are open to this node; close idle ones, and try again later\n"
 
-var crowdedAnswer = []byte("HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: " + strconv.Itoa(len(Crowded)) +
-	"\r\nContent-Type: text/plain\r\nRetry-After: 1\r\n\r\n" + Crowded)
+var crowdedAnswer = unavailable(Crowded)
 
 // refuse answers that there are too many connections, and closes this one. It does not wait for the request. A client
 // that has sent one by then may see only that the connection ends.

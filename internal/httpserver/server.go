@@ -24,6 +24,7 @@ type Config struct {
 	WriteTimeout   time.Duration // from the header until the answer is sent; default AnswerTime
 	IdleTimeout    time.Duration // between two requests of a connection; default 2 min
 	MaxHeaderBytes int           // of a request, its first line included; default 256 KiB, more is 431
+	HeaderMemory   int64         // of all large headers under way; default no bound, more is 503
 	NoLeanRoad     bool          // net/http serves every request
 	Logger         *slog.Logger
 }
@@ -32,6 +33,7 @@ type Config struct {
 type Server struct {
 	http    *http.Server
 	lean    bool
+	heads   heads
 	road    atomic.Pointer[road]
 	ctx     context.Context // of the lean road; Close ends it
 	cancel  func()
@@ -41,10 +43,10 @@ type Server struct {
 // New returns a server for handler that no slow or silent client can hold up for
 // longer than cfg says. The caller gives it a [Listener] and stops it.
 func New(handler http.Handler, cfg Config) *Server {
-	s := &Server{lean: !cfg.NoLeanRoad}
+	s := &Server{lean: !cfg.NoLeanRoad, heads: heads{most: cfg.HeaderMemory}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.http = &http.Server{
-		Handler:           checkTLS(handler),
+		Handler:           endHead(checkTLS(handler)),
 		ReadHeaderTimeout: cmp.Or(cfg.HeaderTimeout, 10*time.Second),
 		ReadTimeout:       cmp.Or(cfg.ReadTimeout, time.Minute),
 		WriteTimeout:      cmp.Or(cfg.WriteTimeout, AnswerTime),
@@ -60,6 +62,7 @@ func New(handler http.Handler, cfg Config) *Server {
 
 // follow lets Wait know of the connections of net/http. Each is new before Serve returns.
 func (s *Server) follow(nc net.Conn, state http.ConnState) {
+	s.heads.follow(nc, state)
 	switch state {
 	case http.StateNew:
 		s.running.Add(1)
