@@ -28,6 +28,8 @@ type Cluster struct {
 
 	Versions *Versions `json:"versions"` // nil: the node is of an older version, or has no ring
 
+	MemoryLimit int64 `json:"memory_limit"` // bytes that the node may take
+
 	// Raw is the whole answer, with what this type does not have.
 	Raw json.RawMessage `json:"-"`
 }

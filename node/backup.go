@@ -22,7 +22,9 @@ type backups struct {
 func (n *Node) newBackups() *backups {
 	return &backups{
 		Service: backup.New(n.backupConfig()),
-		unpaced: transfer.NewReceiver(transfer.ReceiverConfig{View: n.cluster, Store: n.copies, Pause: func(int) time.Duration { return 0 }}),
+		unpaced: transfer.NewReceiver(transfer.ReceiverConfig{
+			View: n.cluster, Store: n.copies, Pause: func(int) time.Duration { return 0 }, MaxBytes: n.cfg.budgets().Transfers,
+		}),
 	}
 }
 

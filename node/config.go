@@ -42,6 +42,7 @@ type Config struct {
 	N          int // replicas per key of a new ring; 3
 
 	Durability        storage.Durability // Fsync
+	Memory            int64              // bytes from which the budgets of the parts follow; 0: each part has its own default
 	NoDefaultSiblings bool               // allow_mult is false unless a bucket says otherwise
 	NoLeanHTTP        bool               // net/http serves every request
 	AcceptEmptyStore  bool               // start although the objects are gone and no other member has copies
@@ -138,6 +139,7 @@ func (c Config) Validate() error {
 	check(c.Zone == "" || names.MatchString(c.Zone), "zone %q: use up to 64 letters, digits, dots, dashes or underscores", c.Zone)
 	check(c.Replace == "" || names.MatchString(c.Replace), "replace %q: use the name of a dead member", c.Replace)
 	check(c.Replace == "" && !c.Staged || len(c.Join) > 0, "join: name a member of the ring that this node is to join")
+	check(c.Memory >= 0, "memory %d: use a number of bytes", c.Memory)
 	check(c.DataDir != "", "data: name the data directory")
 	check(c.Expect >= 1 && c.Expect <= 1024, "expect %d: use 1 to 1024 nodes", c.Expect)
 	check(c.Weight >= 1 && c.Weight <= 100, "weight %d: use 1 to 100", c.Weight)

@@ -29,7 +29,8 @@ func (n *Node) newLists() *lists {
 
 func (n *Node) listingConfig() listing.Config {
 	return listing.Config{
-		View: n.cluster, Ask: n.askPage, Standings: n.standings, Live: n.shown,
+		BufferBytes: n.cfg.budgets().List,
+		View:        n.cluster, Ask: n.askPage, Standings: n.standings, Live: n.shown,
 		N: func(typ, bucket string) int { return n.props.Set().Bucket(typ, bucket).NVal },
 	}
 }

@@ -101,7 +101,7 @@ type Node struct {
 // New takes everything that the node needs and starts none of its traffic. The error is a
 // sentence for the operator; then nothing is held. A node that is not run must be closed.
 func New(cfg Config) (*Node, error) {
-	cfg = cfg.WithDefaults()
+	cfg = cfg.WithDefaults().withBudgets()
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -186,6 +186,8 @@ func (n *Node) openPorts() (err error) {
 		Number:    n.repair.ledger.Latest, Heard: n.repair.ledger.Hear, Withhold: n.repair.withhold,
 		Barrier: transport.Kind(cluster.KindReapBarrier),
 		Trust:   n.peerTrust(), Farewell: transport.Kind(cluster.KindHello),
+
+		MaxAnswerBytes: n.cfg.budgets().PeerAnswers,
 	})
 	if err != nil {
 		return err
@@ -194,7 +196,8 @@ func (n *Node) openPorts() (err error) {
 	if err != nil {
 		return fmt.Errorf("the HTTP address cannot be listened on: %w", err)
 	}
-	n.listener = httpserver.NewListener(ln, clientConns())
+	n.listener = httpserver.NewListener(ln, n.cfg.maxConns())
+	n.listener.SocketBuffer = n.cfg.budgets().SocketBuffer
 	n.offerTLS()
 	n.self = cluster.Node{
 		UUID: n.dir.Node(), Name: n.cfg.Name, Zone: n.cfg.Zone, Weight: n.cfg.Weight,
@@ -227,7 +230,9 @@ func (n *Node) openRoad() error {
 // openRepair makes the other parts that bring copies to where they belong.
 func (n *Node) openRepair() error {
 	r := &n.repair
-	r.receiver = transfer.NewReceiver(transfer.ReceiverConfig{View: n.cluster, Store: n.copies, Pause: r.throttle.Pause})
+	r.receiver = transfer.NewReceiver(transfer.ReceiverConfig{
+		View: n.cluster, Store: n.copies, Pause: r.throttle.Pause, MaxBytes: n.cfg.budgets().Transfers,
+	})
 	c := n.cfg.Handoff
 	c.View, c.N, c.Store, c.Sender, c.Merge = n.cluster, n.props.replicas, hints{n.store, &r.passed}, r.sender, n.mergeHint
 	c.Missed, c.Grace, c.Logger = r.keeper.MarkDirty, &r.grace, n.log
@@ -241,17 +246,19 @@ func (n *Node) openAPI() (err error) {
 	n.buckets = &buckets{store: n.store, view: n.cluster, ask: n.askMember}
 	n.lists = n.newLists()
 	n.backups = n.newBackups()
+	b := n.cfg.budgets()
 	n.api, err = httpapi.New(httpapi.Config{
 		Background:  &httpapi.Background{Coordinator: n.coord, Wait: n.repair.throttle.Wait},
 		Coordinator: timed{n.coord, n.repair.throttle}, Changes: (*changes)(n), Properties: n.clientProps(), Node: (*status)(n), Lister: n.lists, Guard: n.guard(), Logger: n.log,
 		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.plainContexts,
 		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.scrubOfAll, Tracer: n.tracer,
 		Access: n.gate, ClientName: n.certs.ClientName,
+		Memory: n.cfg.Memory, MaxBodies: b.Bodies, MaxAnswers: b.Answers, MaxBatches: int64(b.Batches),
 	})
 	if err != nil {
 		return err
 	}
-	n.http = httpserver.New(n.drainable(n.api), httpserver.Config{NoLeanRoad: n.cfg.NoLeanHTTP, Logger: n.log})
+	n.http = httpserver.New(n.drainable(n.api), httpserver.Config{NoLeanRoad: n.cfg.NoLeanHTTP, HeaderMemory: b.Headers, Logger: n.log})
 	return nil
 }
 

@@ -84,6 +84,7 @@ func (s *status) storeSamples() []httpapi.Sample {
 	}
 	scrub := s.repair.scrubber.Status()
 	return []httpapi.Sample{
+		gauge("memory_limit_bytes", "Memory that this node may take: --memory or its default.", float64(s.cfg.Memory)),
 		gauge("client_connections", "Open connections of clients.", float64(s.listener.Open())),
 		counter("client_connections_refused_total", "Connections of clients turned away because too many were open.", float64(s.listener.Refused())),
 		counter("requests_without_token_total", "Requests that auth observe has served and require would refuse.", float64(gate.Observed)),

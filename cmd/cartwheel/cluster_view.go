@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"cartwheel/client"
+	"cartwheel/internal/memory"
 	"cartwheel/internal/verdict"
 )
 
@@ -59,6 +60,9 @@ func (s clusterStatus) render(p palette) string {
 	renderVersions(&b, s.Versions, p)
 	b.WriteString(renderTLS(s.Members, p))
 	renderRepair(&b, s.Repair, printable(s.Node), p)
+	if s.MemoryLimit > 0 {
+		fmt.Fprintf(&b, "%s may take %s of memory\n", printable(s.Node), memory.Format(s.MemoryLimit))
+	}
 	if s.Fenced != "" && s.Verdict == nil {
 		fmt.Fprintf(&b, "\n%s\n", p.bad.Sprintf("%s takes no writes: %s", printable(s.Node), printable(s.Fenced)))
 	}

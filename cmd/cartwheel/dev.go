@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cartwheel/internal/local"
+	"cartwheel/internal/memory"
 	"cartwheel/internal/settings"
 	"cartwheel/node"
 )
@@ -35,6 +36,8 @@ end. With it they keep it in DIR/n1, DIR/n2, ... and a second start goes on with
 "cartwheel dev add" and "dev remove" change how many nodes there are while it runs. After that, a second start
 with the same --data runs the present members, whatever --nodes says.
 
+The nodes share the memory that one node would take. CARTWHEEL_MEMORY sets that of each instead.
+
 With --secure the nodes require TLS and tokens. dev keeps an authority and an admin's token
 in DIR/certs, and prints the "export" line with which the other commands get in.
 
@@ -49,6 +52,7 @@ between them; all of these talk to PORT+9, on 127.0.0.1 alone. For trying and te
 				return fmt.Errorf("find this program's file: %w", err)
 			}
 			o.Flags, o.Restart, o.Export = o.serveFlags(), o.restart, exportLine
+			o.Flags = append(sharedMemory(memory.Detect(), o.Nodes), o.Flags...)
 			o.Out, o.Logs = cmd.OutOrStdout(), cmd.ErrOrStderr()
 			return local.Run(cmd.Context(), o.Config)
 		},

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cartwheel/internal/chaos"
+	"cartwheel/internal/memory"
 	"cartwheel/internal/settings"
 	"cartwheel/node"
 )
@@ -54,6 +55,8 @@ any of them serve. A node that was a member before finds its cluster again by it
 			defer switches.Close()
 			cfg.Network = switches.Network()
 		}
+		cfg.Memory = fitMemory(cfg.Memory, memory.Detect(), cfg.Logger)
+		defer limitHeap(cfg.Memory)()
 		var running atomic.Pointer[node.Node]
 		defer outliveTerminal(cfg.Logger, func() {
 			if n := running.Load(); n != nil {
@@ -70,7 +73,7 @@ any of them serve. A node that was a member before finds its cluster again by it
 		running.Store(n)
 		self := n.Self()
 		cfg.Logger.Info("node starts", "name", self.Name, "uuid", self.UUID, "http", self.HTTP, "peer", self.Peer,
-			"durability", cfg.Durability.String(), "version", version)
+			"durability", cfg.Durability.String(), "version", version, "memory", memory.Format(cfg.Memory))
 		if cfg.Insecure && !cfg.WithDefaults().Protected() {
 			cfg.Logger.Warn("--insecure: whoever reaches the ports can read and write everything")
 		}

@@ -24,7 +24,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} has too many connections, and refuses new ones.'
-          description: Close idle connections, or raise the limit of open files.
+          description: Close idle connections, or raise the limit of open files and --memory.
 
   - name: cartwheel-members
     rules:

@@ -22,6 +22,8 @@ type Node struct {
 	lab       *Lab
 	args      []string
 	namespace string // in which it runs; "" for the test's own
+	cgroup    string // likewise
+	env       []string
 }
 
 // Cluster starts n nodes, named n1, n2, ..., that form a ring, and waits until all serve. The
@@ -44,6 +46,9 @@ func (l *Lab) clusterOf(tb testing.TB, program *Lab, n int, flags ...string) []*
 		name := "n" + strconv.Itoa(i+1)
 		nodes[i] = l.Node(tb, name, filepath.Join(dir, name), args...)
 		nodes[i].lab = program
+		if program == l { // a released program may not know the setting
+			nodes[i].env = []string{fmt.Sprintf("CARTWHEEL_MEMORY=%.1f%%", 50/float64(n))}
+		}
 		nodes[i].Start(tb)
 	}
 	for _, node := range nodes {
@@ -68,7 +73,9 @@ func (l *Lab) Node(tb testing.TB, name, dir string, flags ...string) *Node {
 // process alone.
 func (n *Node) Start(tb testing.TB, flags ...string) {
 	tb.Helper()
-	n.Process = n.lab.Start(tb, Command{Args: append(n.args[:len(n.args):len(n.args)], flags...), Namespace: n.namespace})
+	n.Process = n.lab.Start(tb, Command{
+		Args: append(n.args[:len(n.args):len(n.args)], flags...), Env: n.env, Namespace: n.namespace, Cgroup: n.cgroup,
+	})
 }
 
 // AwaitReady waits until the node serves.

@@ -21,6 +21,7 @@ type Command struct {
 	Dir  string   // working directory; the test's own
 
 	Namespace string // network namespace to run in, by its name; the lab's
+	Cgroup    string // directory of the cgroup to run in; the test's own
 }
 
 // Process is a running or ended process of the binary. Its methods may be called from several
@@ -42,6 +43,9 @@ func (l *Lab) Start(tb testing.TB, c Command) *Process {
 	cmd := exec.Command(l.Binary, c.Args...)
 	if namespace := cmp.Or(c.Namespace, l.namespace); namespace != "" { // ip becomes the binary, under the same process id
 		cmd = exec.Command("ip", append([]string{"netns", "exec", namespace, l.Binary}, c.Args...)...)
+	}
+	if c.Cgroup != "" { // so does the shell
+		cmd = exec.Command("sh", append([]string{"-c", `echo $$ > "$0/cgroup.procs" && exec "$@"`, c.Cgroup}, cmd.Args...)...)
 	}
 	cmd.Env = append(l.environment(), c.Env...)
 	cmd.Dir = c.Dir

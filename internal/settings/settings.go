@@ -13,6 +13,7 @@ import (
 
 	"cartwheel/internal/access"
 	"cartwheel/internal/certs"
+	"cartwheel/internal/memory"
 	"cartwheel/internal/props"
 	"cartwheel/node"
 )
@@ -35,6 +36,7 @@ func AddFlags(f *pflag.FlagSet) {
 	f.Int("partitions", 256, "partitions of a new ring, a power of two")
 	f.Int("n", 3, "replicas of each key in a new ring")
 	f.String("durability", "fsync", "when a write counts: fsync (on the disk) or os (in the page cache)")
+	f.String("memory", "", "what the node may take, such as 512MiB, 2G or 25% (default: half of the machine's, at most 90% of a container's)")
 	f.Bool("default-allow-mult", true, "keep siblings in buckets of the type default that do not say otherwise; false: last write wins")
 	f.String("certs", "", "directory with ca.crt, node.crt and node.key, as \"cartwheel certs init\" makes it")
 	f.String("tls", "", "on both ports: plain, prefer (takes both, to change over) or require (default: require with --certs, else plain)")
@@ -119,6 +121,11 @@ func nodeConfig(k values, logs io.Writer) (node.Config, error) {
 	}
 	if cfg.Drain, err = parseDrain(k.String("drain")); err != nil {
 		errs = append(errs, err)
+	}
+	if text := strings.TrimSpace(k.String("memory")); text != "" {
+		if cfg.Memory, err = memory.Parse(text, memory.Detect().Whole()); err != nil {
+			errs = append(errs, fmt.Errorf("memory %q: %w", text, err))
+		}
 	}
 	cfg.Traces.URL = strings.TrimSpace(k.String("traces"))
 	if cfg.Traces.Share, err = strconv.ParseFloat(strings.TrimSpace(k.String("trace-share")), 64); err != nil {

@@ -16,6 +16,7 @@ type Setup struct {
 	Unsynced       bool          `json:"unsynced,omitempty"` // durability os
 	Connections    int           `json:"connections,omitempty"`
 	MaxConnections int           `json:"max_connections,omitempty"` // of clients; follows from the limit of open files
+	ByMemory       bool          `json:"by_memory,omitempty"`       // it follows from --memory instead
 	Commit         time.Duration `json:"commit,omitempty"`          // the recent mean, with its sync; 0: not known
 	Unresolved     []string      `json:"unresolved,omitempty"`      // addresses of peers whose names it cannot look up
 	Damaged        bool          `json:"damaged,omitempty"`         // the scrub has met damage since the start
@@ -129,7 +130,8 @@ func neighbours(members []Member) (a, b Member, found bool) {
 
 func (d *doctor) machines() {
 	d.where(func(r *Report) bool { return 10*r.Setup.Connections > 9*r.Setup.MaxConnections }, Trouble, "connections",
-		"clients hold nearly all connections of %s: further ones are turned away", "close idle connections, or raise the limit of open files")
+		"clients hold nearly all connections of %s: further ones are turned away",
+		"close idle connections, or raise the limit of open files and --memory")
 	var unresolved []string
 	names := d.who(func(r *Report) bool {
 		unresolved = append(unresolved, r.Setup.Unresolved...)
@@ -141,6 +143,8 @@ func (d *doctor) machines() {
 	}
 	d.where(func(r *Report) bool { return r.Setup.Commit > slowCommit }, Warning, "slow_disk",
 		"commits take more than "+slowCommit.String()+" on %s, and writes wait for them", "move the data to a faster disk, or one of its own")
-	d.where(func(r *Report) bool { return r.Setup.MaxConnections > 0 && r.Setup.MaxConnections <= fewConnections }, Warning, "open_files",
+	d.where(func(r *Report) bool {
+		return r.Setup.MaxConnections > 0 && r.Setup.MaxConnections <= fewConnections && !r.Setup.ByMemory
+	}, Warning, "open_files",
 		"the limit of open files is 4096 or less on %s, and clients get half of it", "raise it to 65536: LimitNOFILE, or ulimit -n")
 }

@@ -41,7 +41,7 @@ func startCartwheel(ctx context.Context, c *cluster, durability string, goClient
 	for i := range web {
 		name := fmt.Sprintf("n%d", i+1)
 		args := []string{"serve", "--name", name, "--data", c.dir + "/" + name, "--http", web[i], "--peer", peers[i],
-			"--expect", "3", "--durability", durability}
+			"--expect", "3", "--durability", durability, "--memory", "17%"} // together what one node would take
 		if i > 0 {
 			args = append(args, "--join", peers[0])
 		}

@@ -1,0 +1,43 @@
+package main
+
+import (
+	"cmp"
+	"log/slog"
+	"os"
+	"strconv"
+
+	"cartwheel/internal/memory"
+	"cartwheel/internal/settings"
+)
+
+// fitMemory returns the memory of a node that was given so much, or 0 for nothing.
+func fitMemory(given int64, m memory.Machine, log *slog.Logger) int64 {
+	total := cmp.Or(given, m.Default())
+	if whole := m.Whole(); whole > 0 && total > whole {
+		log.Warn("--memory is more than there is: the node takes less", "given", memory.Format(total), "there", memory.Format(whole))
+		total = whole
+	}
+	switch {
+	case total == 0:
+		log.Warn("the memory of this machine is not known: set --memory")
+	case total < memory.Safe:
+		log.Warn("under heavy load the node may take more than its memory", "memory", memory.Format(total), "safe", memory.Format(memory.Safe))
+	}
+	return total
+}
+
+// limitHeap makes Go's collector keep to a node's memory, unless the operator has told it otherwise.
+func limitHeap(total int64) (stop func()) {
+	if total == 0 || os.Getenv("GOMEMLIMIT") != "" {
+		return func() {}
+	}
+	return memory.LimitHeap(memory.Divide(total).Heap)
+}
+
+// sharedMemory returns the flags by which the nodes of "dev" share what one node would take, unless the environment says more.
+func sharedMemory(m memory.Machine, nodes int) []string {
+	if m.Default() == 0 || os.Getenv(settings.Prefix+"MEMORY") != "" {
+		return nil
+	}
+	return []string{"--memory", strconv.FormatInt(max(memory.Least, m.Default()/int64(nodes))>>20, 10) + "MiB"}
+}
