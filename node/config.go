@@ -179,8 +179,10 @@ func (c Config) checkListen(flag, addr string) error {
 	}
 	lack, remedy := "nothing authenticates clients and peers", `use --certs (see "cartwheel certs init --help")`
 	switch {
-	case c.TLS == certs.Require && c.Tokens == "":
-		lack, remedy = "there are no tokens", "put tokens.yaml beside the certificates"
+	case c.Certs != "" && c.TLS == certs.Require && c.Tokens == "":
+		// The directory is most often missing or nested. Advice to give --insecure would then open a node that is meant to be closed.
+		return fmt.Errorf("%s %q is not a loopback address and there are no tokens: "+
+			"put the node's certificates and tokens.yaml directly into %s", flag, addr, c.Certs)
 	case c.Certs != "" || c.Tokens != "":
 		lack, remedy = fmt.Sprintf("tls %s with auth %s lets strangers in", c.TLS, c.access().Mode), "set both to require"
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +16,7 @@ func newCertsNodeCmd() *cobra.Command {
 		Use:   "node NAME [ADDR...]",
 		Short: "Make or renew the certificate of a node",
 		Long: `node makes the directory of a further node. With --renew it replaces the certificate of one that is there: the key
-stays, and so do the addresses unless you name some.`,
+stays, and so do the addresses unless you name some. To add one, name the old ones too.`,
 		Example: "  cartwheel certs node d 10.0.0.4\n  cartwheel certs node a --renew",
 		Args:    arguments(1, 1024),
 	})
@@ -76,16 +77,19 @@ func issue(out io.Writer, dir string, o certs.Order) error {
 			next += ", and add the tokens.yaml of a running node"
 		}
 	}
+	if o.Renew && len(o.Hosts) > 0 {
+		next = "it is now for these addresses only: " + strings.Join(certs.Hosts(c), ", ") + "\n" + next
+	}
 	_, err = fmt.Fprintf(out, "made the certificate of %s %s, good until %s\n%s\n", o.Role, o.Name, certs.Date(c.NotAfter), next)
 	return err
 }
 
 func newCertsAuthorityCmd() *cobra.Command {
-	cmd := certsGroup("authority", "Change the authority while the cluster runs",
+	cmd := certsGroup("authority", "Replace the authority while the cluster runs",
 		`A change has three steps. "cartwheel status" shows when all nodes have taken one: wait for that before the next.
 
   1. "certs authority new". Copy ca/ca.crt to all nodes and clients: they trust both authorities.
-  2. "certs node NAME --renew" and "certs client NAME --renew" for each. Copy the certificates.
+  2. "certs node NAME --renew" and "certs client NAME --renew" for each, with --new-key after a leak. Copy the files.
   3. "certs authority retire". Copy ca/ca.crt again: certificates of the old authority are refused.`)
 	step := func(name, short string, do func(*certs.Tree) error, done string) {
 		sub := &cobra.Command{Use: name, Short: short, Example: "  cartwheel certs authority " + name, Args: arguments(0, 0)}

@@ -31,6 +31,29 @@ func TestCertsRefusals(t *testing.T) {
 	}
 }
 
+func TestRenewalTellsTheAddresses(t *testing.T) {
+	dir := t.TempDir()
+	cartwheel(t, "", "certs", "init", "a=10.0.0.1", "--dir", dir)
+	r := cartwheel(t, "", "certs", "node", "a", "a.example", "--renew", "--dir", dir)
+	if !strings.Contains(r.stdout, "these addresses only: a.example, localhost, 127.0.0.1, ::1\n") {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestMissingCertificatesAreNamed(t *testing.T) {
+	dir := t.TempDir()
+	file, missing := filepath.Join(dir, "cartwheel.yaml"), filepath.Join(dir, "certs")
+	if err := os.WriteFile(file, []byte("name: a\ndata: a\nhttp: 10.0.0.1:8098\ncerts: "+missing), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, args := range [][]string{{"config", "check", file}, {"serve", "--config", file}} {
+		r := cartwheel(t, "", args...)
+		if said := r.stdout + r.stderr; !strings.Contains(said, missing) || strings.Contains(said, "--insecure") {
+			t.Errorf("%v: %+v", args, r)
+		}
+	}
+}
+
 func TestStatusShowsTLS(t *testing.T) {
 	day := time.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC)
 	got := renderTLS([]client.Member{

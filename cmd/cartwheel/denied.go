@@ -35,7 +35,7 @@ func certificateFault(err error, now time.Time) string {
 		return fmt.Sprintf("is of an unknown authority (%s); name this cluster's ca.crt with --ca or %s", e.Cert.Issuer, settings.CAVariable)
 	}
 	if e, ok := errors.AsType[x509.HostnameError](err); ok {
-		return fmt.Sprintf("is for [%s], not for %s; use one of its names, or make another with \"cartwheel certs node\"",
+		return fmt.Sprintf("is for [%s], not for %s; use one of its names, or name all with \"cartwheel certs node --renew\"",
 			strings.Join(certs.Hosts(e.Certificate), ", "), e.Host)
 	}
 	if e, ok := errors.AsType[x509.CertificateInvalidError](err); ok && e.Reason == x509.Expired {

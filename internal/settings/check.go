@@ -8,6 +8,9 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"cartwheel/internal/certs"
+	"cartwheel/node"
 )
 
 // Check finds all mistakes of a configuration file, which holds data; its error has a line for each. missing are the
@@ -22,15 +25,23 @@ func Check(path string, data []byte) (missing, idle []string, err error) {
 			_ = f.Set(name, "any") // a text
 		}
 	}
-	_, err = nodeConfig(values{f}, io.Discard)
+	cfg, err := nodeConfig(values{f}, io.Discard)
 	if err != nil && !f.Changed("insecure") {
 		_ = f.Set("insecure", "true")
 		_, trusted := nodeConfig(values{f}, io.Discard)
 		if trusted == nil || trusted.Error() != err.Error() {
-			missing, err = append(missing, "--insecure"), trusted
+			missing, err = append(missing, lackToListen(cfg)), trusted
 		}
 	}
 	return missing, idle, errors.Join(mistakes, mistyped, from.name(err))
+}
+
+// lackToListen names what a node lacks that may not listen beyond loopback. One that is meant to be secure lacks its tokens.
+func lackToListen(given node.Config) string {
+	if given.Certs != "" && given.Auth == "" && (given.TLS == "" || given.TLS == certs.Require) {
+		return "--tokens (there is no tokens.yaml in " + given.Certs + ")"
+	}
+	return "--insecure"
 }
 
 // examples are values for settings whose default is nothing. Those that a node needs are in force in the example.
