@@ -11,7 +11,8 @@ peer:
 # The peer addresses of the nodes, such as [10.0.0.1:8099, 10.0.0.2:8099, 10.0.0.3:8099].
 join:
 
-# Members of the first ring. Keep this line: without it a node on an empty disk may form a cluster of its own.
+# Members of the first ring. They keep this line: without it a node on an empty disk may form a cluster of its own.
+# Take it out on a node that joins a running cluster, or replaces a member.
 expect: 3
 
 # This node's directory from "cartwheel certs init". It turns on TLS and tokens.

@@ -24,6 +24,7 @@ type proxy struct {
 	listen  string                              // in the configuration, before the port
 	whole   func(documented, dir string) string // a configuration that runs in a directory
 	args    func(file, dir string) []string
+	ready   func(addr string) error // nil: plainReady
 }
 
 var proxies = map[string]proxy{
@@ -64,7 +65,7 @@ func (p proxy) startBefore(t *testing.T, nodes [3]*Node, change func(string) str
 	config, _, closed := strings.Cut(config, "```\n")
 	addr := Addr(lab.Port(t, 0))
 	config = change(config)
-	config, listens := replaceAll(config, regexp.MustCompile(regexp.QuoteMeta(p.listen)+`:?80\b`), p.listen+addr)
+	config, listens := replaceAll(config, regexp.MustCompile(regexp.QuoteMeta(p.listen)+`:?(80|443)\b`), p.listen+addr)
 	servers := 0
 	for i, n := range nodes {
 		documented := fmt.Sprintf("10.0.0.%d:8098", i+1)
@@ -99,13 +100,22 @@ func (p proxy) startBefore(t *testing.T, nodes [3]*Node, change func(string) str
 			t.Log(out.String())
 		}
 	})
+	ready := p.ready
+	if ready == nil {
+		ready = plainReady
+	}
 	Until(t, soon, p.program+" passes requests on", func() error {
-		if _, err := lab.Get("http://" + addr + "/readyz"); err != nil {
+		if err := ready(addr); err != nil {
 			return fmt.Errorf("%w\n%s", err, out.String())
 		}
 		return nil
 	})
 	return addr
+}
+
+func plainReady(addr string) error {
+	_, err := lab.Get("http://" + addr + "/readyz")
+	return err
 }
 
 func replaceAll(s string, what *regexp.Regexp, by string) (string, int) {

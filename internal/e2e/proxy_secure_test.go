@@ -1,0 +1,44 @@
+package e2e
+
+import (
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestSecureBehindProxy makes the documented replacements in each proxy's configuration, and runs it before a secure node.
+func TestSecureBehindProxy(t *testing.T) {
+	t.Parallel()
+	needTools(t, "bash")
+	for name, p := range proxies {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := &site{t: t, dir: t.TempDir(), env: map[string]string{"CARTWHEEL_CA": "own/ca/ca.crt"}}
+			s.take(Step{Commands: `cartwheel certs init a=10.0.0.1; cp ca/ca.crt .
+				cartwheel certs init --dir own proxy=carts.example; cat own/proxy/node.{crt,key} >carts.pem`})
+			n := lab.Node(t, "a", t.TempDir(), "--certs", filepath.Join(s.dir, "a"), "--partitions=16")
+			n.Start(t)
+			Until(t, soon, "the node serves", func() error { return n.Stderr.Has("the node serves clients") })
+			p.ready = func(addr string) error {
+				if out, err := s.shell("cartwheel put carts anna milk --token-file admin.token --endpoint " + addr); err != nil {
+					return fmt.Errorf("%w: %s", err, out)
+				}
+				return nil
+			}
+			if name == "haproxy" { // as documented: without the compression that other tests add
+				p.whole = func(documented, _ string) string { return documented }
+			}
+			rows := regexp.MustCompile("(?im)^[|] " + name + " [|] `(.+)` [|] `(.+)` [|]$")
+			s.env["CARTWHEEL_ENDPOINT"] = "https://" + p.start(t, n, func(config string) string {
+				for _, row := range rows.FindAllStringSubmatch(readFile(t, operationsDocument), -1) {
+					config = strings.Replace(config, row[1], row[2], 1)
+				}
+				return strings.ReplaceAll(config, "/etc/proxy", s.dir)
+			})
+			s.take(Step{Commands: "cartwheel get carts anna --token-file admin.token", Shows: []string{"milk"}})
+			s.take(Step{Commands: "cartwheel get carts anna", Shows: []string{"... requires a token..."}})
+		})
+	}
+}
