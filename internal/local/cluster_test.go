@@ -304,6 +304,18 @@ func TestSwitchesFail(t *testing.T) {
 	}
 }
 
+// fatalSwitches end their process when they are set.
+type fatalSwitches struct {
+	switches
+	process *Process
+}
+
+func (f fatalSwitches) Set([]string, time.Duration) error {
+	err := f.process.Signal(syscall.SIGTERM)
+	f.process.EndsWithin(time.Minute)
+	return errors.Join(err, errors.New("broken pipe"))
+}
+
 // A node that ends while its switches are set is said to have ended.
 func TestNodeEndsAtItsStart(t *testing.T) {
 	l := sleepers(t, 1)
@@ -312,8 +324,7 @@ func TestNodeEndsAtItsStart(t *testing.T) {
 	l.launch = func(m member) (*life, error) {
 		one, err := good(m)
 		if err == nil {
-			one.switches.(*fakeSwitches).fail(errors.New("broken pipe"))
-			err = one.Signal(syscall.SIGTERM)
+			one.switches = fatalSwitches{one.switches, one.Process}
 		}
 		return one, err
 	}
