@@ -81,7 +81,8 @@ func TestMalformedRequests(t *testing.T) {
 		{"checksum that is none", with("Content-MD5: ?\r\n"), 400, "body"},
 		{"metadata too large", with("X-Riak-Meta-A: " + long(70<<10) + "\r\n"), 431, "metadata_too_large"},
 		{"header too large", with("X-Other: " + long(300<<10) + "\r\n"), 431, ""},
-		{"value too large", "PUT " + object + " HTTP/1.1\r\nHost: n\r\n" + text + "Content-Length: 2000000\r\n\r\n", 413, "value_too_large"},
+		{"value too large", "PUT " + object + " HTTP/1.1\r\nHost: n\r\n" + text + "Expect: 100-continue\r\nContent-Length: 2000000\r\n\r\n",
+			413, "value_too_large"},
 		{"value too large in chunks", "PUT " + object + " HTTP/1.1\r\nHost: n\r\n" + text + "Transfer-Encoding: chunked\r\n\r\n100001\r\n" +
 			long(0x100001) + "\r\n0\r\n\r\n", 413, "value_too_large"},
 		{"chunk", "PUT " + object + " HTTP/1.1\r\nHost: n\r\n" + text + "Transfer-Encoding: chunked\r\n\r\nzz\r\nabc", 400, "body"},

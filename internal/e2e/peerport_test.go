@@ -68,7 +68,7 @@ func TestPeerPortGarbage(t *testing.T) {
 	bad := []byte(frame(1, 16, 0, random))
 	bad[len(bad)-1] ^= 1
 
-	for _, c := range []struct{ name, sent string }{
+	for i, c := range []struct{ name, sent string }{
 		{"HTTP", "GET / HTTP/1.1\r\nHost: n\r\n\r\n"},
 		{"random bytes", string(random)},
 		{"zeros", strings.Repeat("\x00", 4096)},
@@ -86,6 +86,12 @@ func TestPeerPortGarbage(t *testing.T) {
 		{"answer to nothing", helloOf(1, stranger, cluster) + frame(1, 0, 1, random)},
 		{"gossip stream of garbage", "CWG1" + string(random)},
 	} {
+		if i%5 == 4 { // a process logs five such lines in a minute
+			n.Stop(t, os.Kill)
+			n.Start(t)
+			n.AwaitReady(t)
+			n.AwaitAlive(t, 2)
+		}
 		t.Run(c.name, func(t *testing.T) {
 			lines := strings.Count(n.Stderr.String(), "\n")
 			conn := dial(t, n.Peer)
