@@ -39,8 +39,9 @@ func (c *eitherConn) ConnectionState() tls.ConnectionState {
 	}
 	_ = c.SetDeadline(time.Now().Add(handshakeTime)) // if it fails, so does the read
 	defer c.SetDeadline(time.Time{})
-	c.wire = wire{conn: c.conn, ahead: make([]byte, 1)}
-	if _, err := c.receive(c.wire.ahead); err != nil {
+	first := make([]byte, 4096) // the lean road needs a whole head from one read
+	n, _ := c.receive(first)
+	if c.wire = (wire{conn: c.conn, ahead: first[:n]}); n == 0 {
 		return tls.ConnectionState{} // as from a balancer that only connects
 	}
 	config, _ := c.listener.TLS()
@@ -123,7 +124,7 @@ func (c *eitherConn) CloseWrite() error {
 // wire is the lower half of a conn: the socket with its deadlines.
 type wire struct {
 	*conn
-	ahead []byte // the first byte, until it is read again
+	ahead []byte // the first bytes, until they are read again
 }
 
 func (w *wire) Read(p []byte) (int, error) {
@@ -131,7 +132,9 @@ func (w *wire) Read(p []byte) (int, error) {
 		return w.receive(p)
 	}
 	n := copy(p, w.ahead)
-	w.ahead = w.ahead[n:]
+	if w.ahead = w.ahead[n:]; len(w.ahead) == 0 {
+		w.ahead = nil
+	}
 	return n, nil
 }
 

@@ -49,6 +49,7 @@ func describe(w http.ResponseWriter, r *http.Request) {
 	Finish(r, r.URL.Path == "/finish")
 	time.Sleep(time.Second / 2)
 	fmt.Fprintf(w, "tls=%t spare=%t ended=%t", r.TLS != nil, Spare(r), r.Context().Err() != nil)
+	fmt.Fprintf(w, " lean=%t", r.Context().Value(http.ServerContextKey) == nil)
 }
 
 func (p *tlsPort) must(err error) {
@@ -81,8 +82,8 @@ func TestTLSOutlivesOldDeadlines(t *testing.T) {
 	withTLS(t, 0, func(t *testing.T, p *tlsPort) {
 		secure, plain := p.dialTLS(), p.dial(1)
 		for range 2 * AnswerTime / time.Minute {
-			p.ask(secure, getRoot, "tls=true spare=false ended=false")
-			p.ask(plain, getRoot, "tls=false spare=false ended=false")
+			p.ask(secure, getRoot, "tls=true spare=false ended=false lean=true")
+			p.ask(plain, getRoot, "tls=false spare=false ended=false lean=true")
 			time.Sleep(time.Minute)
 		}
 	})
