@@ -130,7 +130,7 @@ unit:
 	@.ci/packages
 	@echo '== tests (unit, simulation for $(CARTWHEEL_SIM_FOR), end to end), each benchmark once'
 	@$(if $(RACE),,echo 'the race detector is off: no C compiler, "$(GOCC)" is not in the PATH';) \
-	export CARTWHEEL_SIM_FOR=$(CARTWHEEL_SIM_FOR) CARTWHEEL_E2E_LONG=$(CARTWHEEL_E2E_LONG) CARTWHEEL_LIST_KEYS=2000; \
+	export CARTWHEEL_SIM_FOR=$(CARTWHEEL_SIM_FOR) CARTWHEEL_E2E_LONG=$(CARTWHEEL_E2E_LONG) CARTWHEEL_MANY_KEYS=2000; \
 	crashed=$$(mktemp) beside=$$(mktemp); trap 'rm -f "$$crashed" "$$beside"' EXIT; \
 	{ $(PLAIN_TEST) $(UNWATCHED) $(ONE_ROUND) >"$$beside" & \
 	$(RACE_TEST) -skip '$(HEAVY)' $(WATCHED) || true; \

@@ -167,16 +167,20 @@ func inParallel(n int, do func(worker, i int) error) error {
 
 // startBenchCluster returns three nodes that serve and their HTTP addresses.
 func startBenchCluster(b *testing.B, change ...func(*Config)) ([]*Node, []string) {
+	return startBenchNodes(b, 3, change...)
+}
+
+func startBenchNodes(b *testing.B, count int, change ...func(*Config)) ([]*Node, []string) {
 	dir := b.TempDir() // its removal is the last thing to happen
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	b.Cleanup(func() { cancel(); running.Wait() })
 	var nodes []*Node
 	var addrs []string
-	for i := range 3 {
+	for i := range count {
 		cfg := Config{
 			Name: fmt.Sprintf("n%d", i+1), DataDir: filepath.Join(dir, fmt.Sprint(i)),
-			HTTP: "127.0.0.1:0", Peer: "127.0.0.1:0", Expect: 3, Logger: slog.New(slog.DiscardHandler),
+			HTTP: "127.0.0.1:0", Peer: "127.0.0.1:0", Expect: count, Logger: slog.New(slog.DiscardHandler),
 		}
 		for _, other := range nodes {
 			cfg.Join = append(cfg.Join, other.Self().Peer)

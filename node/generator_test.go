@@ -5,10 +5,13 @@ package node
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -101,7 +104,11 @@ func (g *generator) run(op string, addrs []string, first, n int) error {
 // timed makes n requests for the span keys from first on, again and again, and returns how long they
 // took on average.
 func (g *generator) timed(op string, addrs []string, first, span, n int) (mean time.Duration, err error) {
-	if _, err := fmt.Fprintf(g.in, "%s %s %d %d %d\n", op, strings.Join(addrs, ","), first, span, n); err != nil {
+	return g.send(&order{Op: op, Addrs: addrs, First: first, Span: span, N: n})
+}
+
+func (g *generator) send(o *order) (mean time.Duration, err error) {
+	if err := json.NewEncoder(g.in).Encode(o); err != nil {
 		return 0, err
 	}
 	answer, err := g.out.ReadString('\n')
@@ -109,7 +116,7 @@ func (g *generator) timed(op string, addrs []string, first, span, n int) (mean t
 		return 0, fmt.Errorf("generator: %w", err)
 	}
 	if strings.Contains(answer, "503 Service Unavailable") {
-		return 0, fmt.Errorf("%w: %s %s", errBusy, op, strings.TrimSpace(answer))
+		return 0, fmt.Errorf("%w: %s %s", errBusy, o.Op, strings.TrimSpace(answer))
 	}
 	if _, err := fmt.Sscanf(answer, "ok %d", &mean); err != nil {
 		return 0, fmt.Errorf("generator: %s", strings.TrimSpace(answer))
@@ -132,16 +139,14 @@ func generate(in io.Reader, out io.Writer) error {
 			return lines.Err()
 		}
 		var o order
-		var op, to string
-		if _, err := fmt.Sscanf(lines.Text(), "%s %s %d %d %d", &op, &to, &o.first, &o.span, &o.n); err != nil {
+		if err := json.Unmarshal(lines.Bytes(), &o); err != nil {
 			return err
 		}
-		o.request = benchRequests[op]
 		answer := ""
-		if err := l.obey(&o, to); err != nil {
+		if err := l.obey(&o); err != nil {
 			answer = err.Error()
 		} else {
-			answer = fmt.Sprintf("ok %d", o.took.Load()/int64(max(1, o.n)))
+			answer = fmt.Sprintf("ok %d", o.took.Load()/int64(max(1, o.N)))
 		}
 		if _, err := fmt.Fprintln(out, answer); err != nil {
 			return err
@@ -151,16 +156,23 @@ func generate(in io.Reader, out io.Writer) error {
 
 // order is a number of requests that the connections share.
 type order struct {
-	request        benchRequest
-	first, span, n int
-	next           atomic.Int64
-	took           atomic.Int64 // nanoseconds of all requests together
+	Op             string // of benchRequests
+	Addrs          []string
+	First, Span, N int
+	Random         bool // keys are drawn from the span, not taken in turn
+	Buckets        int  // if not 0, keys are spread over so many numbered buckets
+	Conns          int  // if there are more than clients, they take turns
+	Clients        int  // requests under way; 0: benchConns
+
+	next atomic.Int64
+	took atomic.Int64 // nanoseconds of all requests together
 }
 
-func (l *load) obey(o *order, to string) error {
-	conns := l.conns[to]
-	for addrs := strings.Split(to, ","); len(conns) < benchConns; {
-		addr, secure := strings.CutPrefix(addrs[len(conns)%len(addrs)], "https://")
+func (l *load) obey(o *order) error {
+	to := strings.Join(o.Addrs, ",")
+	conns, clients := l.conns[to], cmp.Or(o.Clients, benchConns)
+	for len(conns) < max(clients, o.Conns) {
+		addr, secure := strings.CutPrefix(o.Addrs[len(conns)%len(o.Addrs)], "https://")
 		nc, err := net.Dial("tcp", addr)
 		if err != nil {
 			return err
@@ -171,12 +183,12 @@ func (l *load) obey(o *order, to string) error {
 		conns = append(conns, &rawConn{Conn: nc, r: bufio.NewReaderSize(nc, 8<<10), load: l})
 	}
 	l.conns[to] = conns
-	errs := make(chan error, len(conns))
-	for _, c := range conns {
-		go func() { errs <- c.requests(o) }()
+	errs := make(chan error, clients)
+	for i := range clients {
+		go func() { errs <- requests(o, conns[i*len(conns)/clients:(i+1)*len(conns)/clients]) }()
 	}
 	var failed error
-	for range conns {
+	for range clients {
 		if err := <-errs; failed == nil {
 			failed = err
 		}
@@ -193,6 +205,7 @@ func (l *load) obey(o *order, to string) error {
 // benchRequest is one kind of request.
 type benchRequest struct {
 	method, bucket, query, header string
+	size                          int // of a PUT's value; 0: benchBytes
 
 	want  string // status
 	least int    // bytes of the answer's body
@@ -213,6 +226,9 @@ var benchRequests = map[string]benchRequest{
 	"GET":  {method: "GET", bucket: "bench", want: "200", least: benchBytes, most: benchBytes},
 	"GET1": {method: "GET", bucket: "bench", query: "?r=1", want: "200", least: benchBytes, most: benchBytes},
 
+	"PUT100": {method: "PUT", bucket: "bench", size: 100, want: "204"},
+	"GET100": {method: "GET", bucket: "bench", want: "200", least: 100, most: 100},
+
 	"ADD":      {method: "PUT", bucket: "many", want: "204"},
 	"PLAIN":    {method: "GET", bucket: "many", query: "?r=2", header: accept, want: "200", least: benchBytes, most: benchBytes, learns: true},
 	"SIBLINGS": {method: "GET", bucket: "many", query: "?r=2", header: accept, want: "300", least: benchParts, most: benchParts + benchSiblings*partHeaders, learns: true},
@@ -221,13 +237,14 @@ var benchRequests = map[string]benchRequest{
 
 // append appends the request for a key.
 func (r benchRequest) append(b []byte, key int, context string) []byte {
-	b = fmt.Appendf(b, "%s /buckets/%s/keys/key-%06d%s HTTP/1.1\r\nHost: a\r\n%s", r.method, r.bucket, key, r.query, r.header)
+	b = fmt.Appendf(b, "%s /buckets/%s/keys/key-%09d%s HTTP/1.1\r\nHost: a\r\n%s", r.method, r.bucket, key, r.query, r.header)
 	if r.knows {
 		b = fmt.Appendf(b, "X-Riak-Vclock: %s\r\n", context)
 	}
 	if r.method == "PUT" {
-		b = fmt.Appendf(b, "Content-Type: application/octet-stream\r\nContent-Length: %d\r\n\r\n", benchBytes)
-		return append(b, benchBody...)
+		body := benchBody[:cmp.Or(r.size, benchBytes)]
+		b = fmt.Appendf(b, "Content-Type: application/octet-stream\r\nContent-Length: %d\r\n\r\n", len(body))
+		return append(b, body...)
 	}
 	return append(b, "\r\n"...)
 }
@@ -242,30 +259,37 @@ type rawConn struct {
 }
 
 // requests makes every request whose number it draws from the order.
-func (c *rawConn) requests(o *order) error {
+func requests(o *order, conns []*rawConn) error {
+	kind := benchRequests[o.Op]
 	var request []byte
-	for {
+	for turn := rand.IntN(len(conns)); ; turn++ {
 		i := int(o.next.Add(1)) - 1
-		if i >= o.n {
+		if i >= o.N {
 			return nil
 		}
-		key, context := o.first+i%o.span, ""
-		if o.request.knows {
+		if o.Random {
+			i = rand.IntN(o.Span)
+		}
+		c, key, context := conns[turn%len(conns)], o.First+i%o.Span, ""
+		if o.Buckets > 0 {
+			kind.bucket = "bench" + strconv.Itoa(key%o.Buckets)
+		}
+		if kind.knows {
 			if context = c.load.context(key, ""); context == "" {
 				return fmt.Errorf("key %d has no context: it was not read before", key)
 			}
 		}
-		request = o.request.append(request[:0], key, context)
+		request = kind.append(request[:0], key, context)
 		start := time.Now()
 		if _, err := c.Write(request); err != nil {
 			return err
 		}
-		learnt, err := c.answer(o.request)
+		learnt, err := c.answer(kind)
 		if err != nil {
 			return err
 		}
 		o.took.Add(int64(time.Since(start)))
-		if o.request.learns {
+		if kind.learns {
 			c.load.context(key, learnt)
 		}
 	}

@@ -19,18 +19,12 @@ import (
 )
 
 // BenchmarkList lists a bucket of three nodes of one process, N=3, over real sockets: 20,000 keys with
-// values of 100 bytes, or as many as CARTWHEEL_LIST_KEYS says. first-ms is until the first names
+// values of 100 bytes, or as many as CARTWHEEL_MANY_KEYS says. first-ms is until the first names
 // are there, heap-MiB how much more memory the heap had at most, all three nodes together, than before.
 func BenchmarkList(b *testing.B) {
-	keys := 20_000
-	if s := os.Getenv("CARTWHEEL_LIST_KEYS"); s != "" {
-		var err error
-		if keys, err = strconv.Atoi(s); err != nil {
-			b.Fatal(err)
-		}
-	}
+	keys := manyKeys(b)
 	nodes, _ := startBenchCluster(b)
-	fillStores(b, nodes, keys)
+	fillStores(b, nodes, "list", keys)
 	for _, c := range []struct {
 		name string
 		q    listing.Query
@@ -151,14 +145,14 @@ func heapBytes() uint64 {
 }
 
 // fillStores puts objects into the stores of all nodes, which own everything, as a merge would.
-func fillStores(b *testing.B, nodes []*Node, keys int) {
+func fillStores(b *testing.B, nodes []*Node, bucket string, keys int) {
 	value := make([]byte, 100)
 	ids := vclock.NewActors(12345)
 	errs := make(chan error, 1)
 	slots := make(chan struct{}, 1024)
 	var merging sync.WaitGroup
 	for i := range keys {
-		name := ring.Key{Bucket: "list", Key: fmt.Sprintf("key-%09d", i)}.Name()
+		name := ring.Key{Bucket: bucket, Key: fmt.Sprintf("key-%09d", i)}.Name()
 		o := vclock.Record{}.Put(vclock.Write{ContentType: "text/plain", Value: value}, ids).Object
 		for _, n := range nodes {
 			merging.Add(1)
@@ -184,4 +178,16 @@ func fillStores(b *testing.B, nodes []*Node, keys int) {
 		b.Fatal(err)
 	default:
 	}
+}
+
+// manyKeys is how many keys a benchmark of large stores has.
+func manyKeys(b *testing.B) int {
+	keys := 20_000
+	if s := os.Getenv("CARTWHEEL_MANY_KEYS"); s != "" {
+		var err error
+		if keys, err = strconv.Atoi(s); err != nil {
+			b.Fatal(err)
+		}
+	}
+	return keys
 }

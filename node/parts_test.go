@@ -138,7 +138,7 @@ func startBareStores(b *testing.B) *bareStores {
 func storageKey(i int) []byte {
 	i %= benchKeys
 	key := binary.BigEndian.AppendUint16([]byte{2}, uint16(i%256))
-	return append(key, ring.Key{Bucket: "bench", Key: fmt.Sprintf("key-%06d", i)}.Name()...)
+	return append(key, ring.Key{Bucket: "bench", Key: fmt.Sprintf("key-%09d", i)}.Name()...)
 }
 
 // put commits a write in all stores at once: no replica needs to wait for another one.
