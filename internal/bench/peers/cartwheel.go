@@ -8,19 +8,27 @@ import (
 	"cartwheel/internal/bench/load"
 )
 
-// cartwheel is Cartwheel, reached over a plain HTTP/1.1 connection for each client, or through its Go client, shared
-// by all.
-func cartwheel(name, durability string, goClient bool) *system {
+// sharedMemory lets three nodes take together what one would take alone.
+const sharedMemory = "17%"
+
+// nodes says how Cartwheel is run and reached.
+type nodes struct {
+	durability, memory string
+	goClient           bool // one Go client for all, instead of a plain HTTP/1.1 connection for each client
+}
+
+func cartwheel(name string, n nodes) *system {
 	clients := "one plain HTTP/1.1 connection per client"
-	if goClient {
+	if n.goClient {
 		clients = "its Go client, one for all clients"
 	}
 	acked := "fsynced by 2 of 3 replicas"
-	if durability != "fsync" {
+	if n.durability != "fsync" {
 		acked = "in the page cache of 2 of 3 replicas, so a power cut can lose it"
 	}
 	return &system{
-		name: name, tail: name == "cartwheel", setting: "3 nodes, N=3, durability=" + durability + ", bucket with allow_mult=false; " + clients,
+		name: name, tail: name == "cartwheel", grows: n.durability == "fsync" && !n.goClient,
+		setting: "3 nodes, N=3, durability=" + n.durability + ", memory=" + n.memory + ", bucket with allow_mult=false; " + clients,
 		ops: []op{
 			{put, "PUT W=2", acked + "; eventually consistent, not linearizable; of concurrent writes the last one wins " +
 				"(allow_mult=false); no leader, any node takes it"},
@@ -28,11 +36,11 @@ func cartwheel(name, durability string, goClient bool) *system {
 				"in for a replica; not linearizable"},
 			{getOne, "GET R=1", "one replica's copy: may be stale"},
 		},
-		start: func(ctx context.Context, c *cluster) error { return startCartwheel(ctx, c, durability, goClient) },
+		start: n.start,
 	}
 }
 
-func startCartwheel(ctx context.Context, c *cluster, durability string, goClient bool) error {
+func (n nodes) start(ctx context.Context, c *cluster) error {
 	ports, err := freePorts(6)
 	if err != nil {
 		return err
@@ -41,7 +49,7 @@ func startCartwheel(ctx context.Context, c *cluster, durability string, goClient
 	for i := range web {
 		name := fmt.Sprintf("n%d", i+1)
 		args := []string{"serve", "--name", name, "--data", c.dir + "/" + name, "--http", web[i], "--peer", peers[i],
-			"--expect", "3", "--durability", durability, "--memory", "17%"} // together what one node would take
+			"--expect", "3", "--durability", n.durability, "--memory", n.memory}
 		if i > 0 {
 			args = append(args, "--join", peers[0])
 		}
@@ -70,18 +78,21 @@ func startCartwheel(ctx context.Context, c *cluster, durability string, goClient
 			return err
 		}
 	}
-	if !goClient {
+	shared, err := client.New(client.Config{Endpoints: web, Retries: -1})
+	if err != nil {
+		return err
+	}
+	c.closers = append(c.closers, func() error { shared.Close(); return nil })
+	c.putMany = func(ctx context.Context, values map[string][]byte) error {
+		return putBatch(ctx, shared, bucket, values)
+	}
+	if !n.goClient {
 		c.connect = func(l *load.Config, op string) {
 			l.Access = load.Access{Targets: web, Bucket: bucket.Name, PutQuery: "w=2",
 				GetQuery: map[string]string{getQuorum: "r=2", getOne: "r=1"}[op]}
 		}
 		return nil
 	}
-	shared, err := client.New(client.Config{Endpoints: web, Retries: -1})
-	if err != nil {
-		return err
-	}
-	c.closers = append(c.closers, func() error { shared.Close(); return nil })
 	c.connect = func(l *load.Config, op string) {
 		read := client.GetOptions{Quorum: client.Quorum{R: map[string]string{getQuorum: "2", getOne: "1"}[op]}}
 		l.Connect = func(context.Context, int) (load.Operate, error) {
@@ -97,4 +108,19 @@ func startCartwheel(ctx context.Context, c *cluster, durability string, goClient
 		}
 	}
 	return nil
+}
+
+// putBatch waits for all replicas, so that a bulk load leaves no hints.
+func putBatch(ctx context.Context, to *client.Client, bucket client.Bucket, values map[string][]byte) error {
+	var ops []client.BatchOp
+	for key, value := range values {
+		ops = append(ops, client.BatchOp{Kind: client.BatchPut, Key: key, Value: client.Value{Body: value}})
+	}
+	results, err := to.BatchDo(ctx, bucket, ops, client.BatchOptions{Quorum: client.Quorum{W: "all"}})
+	for _, r := range results {
+		if r.Err != nil {
+			return r.Err
+		}
+	}
+	return err
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ type plan struct {
 	systems []*system
 	clients int
 	keys    int
+	larger  []int // further numbers of keys, ascending
 	bytes   int
 	warmUp  time.Duration
 	measure time.Duration
@@ -72,16 +74,35 @@ type step struct {
 	op
 	phase string
 	take  time.Duration
+	keys  int
+	round int // for which it counts, from 0
 }
 
-// steps are those of a system, in their order. The tail is asked of writes and of the freshest reads.
-func (p *plan) steps(s *system) (all []step) {
-	for _, o := range s.ops {
-		all = append(all, step{o, phaseMax, p.measure})
+// loadedOnce is the number of keys from which loading takes much longer than measuring. Such sizes are loaded in the
+// first round alone, and measured there once for each round.
+const loadedOnce = 100_000
+
+// steps are those of a system in a round, in their order. The tail and more keys are asked of writes and of the freshest reads.
+func (p *plan) steps(s *system, round int) (all []step) {
+	add := func(phase string, take time.Duration, keys, round int) {
+		for _, o := range s.ops {
+			if phase == phaseMax || o.name != getOne {
+				all = append(all, step{o, phase, take, keys, round})
+			}
+		}
 	}
-	for _, o := range s.ops {
-		if p.tailFor > 0 && s.tail && o.name != getOne {
-			all = append(all, step{o, phaseTail, p.tailFor})
+	add(phaseMax, p.measure, p.keys, round)
+	if p.tailFor > 0 && s.tail {
+		add(phaseTail, p.tailFor, p.keys, round)
+	}
+	for _, keys := range p.larger {
+		switch {
+		case s.grows && keys < loadedOnce:
+			add(phaseGrown, p.measure, keys, round)
+		case s.grows && round == 0:
+			for each := range p.rounds {
+				add(phaseGrown, p.measure, keys, each)
+			}
 		}
 	}
 	return all
@@ -90,34 +111,43 @@ func (p *plan) steps(s *system) (all []step) {
 // visitOverhead is about how long a system takes to start, to be filled and to stop.
 const visitOverhead = 6 * time.Second
 
+// growPerKey is about how long a bulk load takes.
+const growPerKey = 120 * time.Microsecond
+
 // takes is about how long a comparison takes.
 func (p *plan) takes() (all time.Duration) {
 	for _, s := range p.systems {
-		all += visitOverhead
-		for _, step := range p.steps(s) {
-			all += p.warmUp + step.take
+		if s.grows && len(p.larger) > 0 {
+			all += growPerKey * time.Duration(slices.Max(p.larger))
 		}
-	}
-	return all * time.Duration(p.rounds)
-}
-
-// skeleton lists the rows of the final table.
-func (p *plan) skeleton() (all []Row) {
-	for _, phase := range []string{phaseMax, phaseTail} {
-		for _, name := range []string{put, getQuorum, getOne} {
-			for _, s := range p.systems {
-				for _, o := range s.ops {
-					if o.name == name {
-						all = append(all, Row{System: s.name, Op: name, Label: o.label, Promises: o.promises, Phase: phase})
-					}
-				}
+		for round := range p.rounds {
+			all += visitOverhead
+			for _, step := range p.steps(s, round) {
+				all += p.warmUp + step.take
 			}
 		}
 	}
 	return all
 }
 
-// visit runs one system once: start, fill, each operation, the tails, stop, remove.
+// skeleton lists the rows of the final table.
+func (p *plan) skeleton() (all []Row) {
+	for _, s := range p.systems {
+		for _, step := range p.steps(s, 0) {
+			if step.round > 0 {
+				continue
+			}
+			all = append(all, Row{System: s.name, Op: step.name, Label: step.label, Promises: step.promises, Phase: step.phase, Keys: step.keys})
+		}
+	}
+	phases, ops := []string{phaseMax, phaseTail, phaseGrown}, []string{put, getQuorum, getOne}
+	slices.SortStableFunc(all, func(a, b Row) int {
+		return cmp.Or(slices.Index(phases, a.Phase)-slices.Index(phases, b.Phase), slices.Index(ops, a.Op)-slices.Index(ops, b.Op), a.Keys-b.Keys)
+	})
+	return all
+}
+
+// visit runs one system once: start, fill, each operation, the tails, more keys, stop, remove.
 func (p *plan) visit(ctx context.Context, round int, s *system) (samples []Sample, commands []string, err error) {
 	dir := filepath.Join(p.dir, fmt.Sprintf("round%d", round+1), s.name)
 	defer func() { err = errors.Join(err, os.RemoveAll(filepath.Dir(dir))) }()
@@ -127,15 +157,22 @@ func (p *plan) visit(ctx context.Context, round int, s *system) (samples []Sampl
 	if err != nil {
 		return nil, c.commands, fmt.Errorf("start %s: %w", s.name, err)
 	}
-	config, err := p.load(c, put)
+	config, err := p.load(c, put, p.keys)
 	if err != nil {
 		return nil, c.commands, err
 	}
 	if err := load.Fill(ctx, config, new(atomic.Int64)); err != nil {
 		return nil, c.commands, fmt.Errorf("fill %s: %w", s.name, err)
 	}
-	half := map[string]float64{}
-	for _, step := range p.steps(s) {
+	half, stored := map[string]float64{}, p.keys
+	for _, step := range p.steps(s, round) {
+		if step.keys > stored {
+			fmt.Fprintf(p.log, "  grows to %d keys\n", step.keys)
+			if err := p.grow(ctx, c, stored, step.keys); err != nil {
+				return samples, c.commands, fmt.Errorf("fill %s with %d keys: %w", s.name, step.keys, err)
+			}
+			stored = step.keys
+		}
 		sample, err := p.run(ctx, c, step, half[step.name])
 		if err == nil {
 			err = c.died()
@@ -143,7 +180,7 @@ func (p *plan) visit(ctx context.Context, round int, s *system) (samples []Sampl
 		if err != nil {
 			return samples, c.commands, fmt.Errorf("measure %s %s: %w", s.name, step.label, err)
 		}
-		sample.Round, sample.System = round+1, s.name
+		sample.Round, sample.System = step.round+1, s.name
 		if step.phase == phaseMax {
 			half[step.name] = sample.Rate / 2
 		}
@@ -154,7 +191,7 @@ func (p *plan) visit(ctx context.Context, round int, s *system) (samples []Sampl
 }
 
 // load returns that of an operation.
-func (p *plan) load(c *cluster, op string) (l load.Config, err error) {
+func (p *plan) load(c *cluster, op string, keys int) (l load.Config, err error) {
 	kind := "get"
 	if op == put {
 		kind = put
@@ -163,7 +200,7 @@ func (p *plan) load(c *cluster, op string) (l load.Config, err error) {
 		WarmUp: p.warmUp, Interval: time.Second}
 	l.Workload, err = workload.Parse(kind)
 	if err == nil {
-		l.Keys, err = workload.ParseKeys(workload.Uniform, int64(p.keys))
+		l.Keys, err = workload.ParseKeys(workload.Uniform, int64(keys))
 	}
 	c.connect(&l, op)
 	l.Timeout = answerWithin
@@ -172,7 +209,7 @@ func (p *plan) load(c *cluster, op string) (l load.Config, err error) {
 
 // run drives one operation. Half is the rate of the open loop.
 func (p *plan) run(ctx context.Context, c *cluster, s step, half float64) (Sample, error) {
-	l, err := p.load(c, s.name)
+	l, err := p.load(c, s.name, s.keys)
 	if err != nil {
 		return Sample{}, err
 	}
@@ -198,7 +235,7 @@ func (p *plan) run(ctx context.Context, c *cluster, s step, half float64) (Sampl
 	good := max(all.Count-wrong-unfinished, 0)
 	perOp := func(seconds float64) float64 { return seconds * 1e6 / float64(max(good, 1)) }
 	return Sample{
-		Op: s.name, Label: s.label, Phase: s.phase, Wanted: l.Rate, Rate: all.Rate, Count: good, Errors: wrong,
+		Op: s.name, Label: s.label, Phase: s.phase, Keys: s.keys, Wanted: l.Rate, Rate: all.Rate, Count: good, Errors: wrong,
 		Unfinished: late, Error: c.trouble(),
 		P50: all.Latency.P50, P99: all.Latency.P99, P999: all.Latency.P999,
 		ServerCPU: perOp(after.servers - before.servers), GeneratorCPU: perOp(after.generator - before.generator),
@@ -207,7 +244,7 @@ func (p *plan) run(ctx context.Context, c *cluster, s step, half float64) (Sampl
 
 // line is a sample while the comparison runs.
 func (s Sample) line() string {
-	text := fmt.Sprintf("%-22s %-4s %8.0f ops/s  p50 %s  p99 %s  p99.9 %s  CPU/op: servers %.0f us, generator %.0f us",
+	text := fmt.Sprintf("%-22s %-5s %8.0f ops/s  p50 %s  p99 %s  p99.9 %s  CPU/op: servers %.0f us, generator %.0f us",
 		s.Label, s.Phase, s.Rate, millis(s.P50), millis(s.P99), millis(s.P999), s.ServerCPU, s.GeneratorCPU)
 	if s.Errors+s.Unfinished > 0 {
 		text += fmt.Sprintf("  errors %d (%s), unfinished %d", s.Errors, strings.TrimSpace(s.Error), s.Unfinished)

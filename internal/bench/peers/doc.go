@@ -7,7 +7,7 @@
 // begins with another one. The generator (package load) is this process, so its processor time is
 // told apart from the servers'. Per operation there is a closed loop, and for
 // writes and the freshest reads an open loop at half of the rate that the same
-// system just reached.
+// system just reached. Then some systems are loaded with more and more keys, and measured again.
 //
 // Promises: figures are medians over the rounds, ratios compare within a round, and
 // the least and the most stand beside them. Beside the figures stands what each

@@ -18,7 +18,7 @@ func etcd(name string, shared bool) *system {
 		clients = "its Go client, one connection per member, shared by the clients"
 	}
 	return &system{
-		name: name, program: "etcd", debian: "etcd-server", tail: true, setting: "3 members; " + clients,
+		name: name, program: "etcd", debian: "etcd-server", tail: true, grows: !shared, setting: "3 members; " + clients,
 		ops: []op{
 			{put, "put", "fsynced in the raft log of 2 of 3 members and applied; linearizable, one order for all keys; needs a leader"},
 			{getQuorum, "get (linearizable)", "linearizable: a majority has confirmed that nothing newer is committed"},
@@ -43,7 +43,8 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 		if err := c.launch(name, "--name", name, "--data-dir", c.dir+"/"+name,
 			"--listen-client-urls", "http://"+web[i], "--advertise-client-urls", "http://"+web[i],
 			"--listen-peer-urls", "http://"+peers[i], "--initial-advertise-peer-urls", "http://"+peers[i],
-			"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", "new"); err != nil {
+			"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", "new",
+			"--quota-backend-bytes", fmt.Sprint(8<<30)); err != nil {
 			return err
 		}
 	}
@@ -70,6 +71,14 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 		if err := c.await(ctx, func(ctx context.Context) error { _, err := one.Get(ctx, "ready"); return err }); err != nil {
 			return err
 		}
+	}
+	c.putMany = func(ctx context.Context, values map[string][]byte) error {
+		var ops []clientv3.Op
+		for key, value := range values {
+			ops = append(ops, clientv3.OpPut(key, string(value)))
+		}
+		_, err := opened[0].Txn(ctx).Then(ops...).Commit()
+		return err
 	}
 	c.connect = func(l *load.Config, op string) {
 		clients := make([]*clientv3.Client, l.Clients)

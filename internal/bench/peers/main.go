@@ -13,6 +13,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -43,6 +44,7 @@ func parse(args []string, stderr io.Writer) (*options, error) {
 	f.StringVar(&o.cartwheel, "cartwheel", "", "Cartwheel's binary (default: build it from this source)")
 	f.IntVar(&o.clients, "clients", 64, "clients, each with one request outstanding")
 	f.IntVar(&o.keys, "keys", 10_000, "keys, drawn uniformly")
+	grow := f.String("grow", "60000,160000,1000000,1600000", "larger numbers of keys, at which cartwheel, cartwheel-512m and etcd are measured again")
 	f.IntVar(&o.bytes, "bytes", 1024, "size of a value")
 	f.DurationVar(&o.warmUp, "warm-up", 3*time.Second, "before each measurement")
 	f.DurationVar(&o.measure, "for", 10*time.Second, "each operation")
@@ -62,6 +64,16 @@ func parse(args []string, stderr io.Writer) (*options, error) {
 		o.measure <= 0 || o.warmUp < 0 || o.tailFor < 0 {
 		return nil, errors.New("use at least one client (at most 10000), key, byte (at most 1 MiB) and round, and times above 0")
 	}
+	for text := range strings.FieldsSeq(strings.ReplaceAll(*grow, ",", " ")) {
+		keys, err := strconv.Atoi(text)
+		if err != nil || keys < 0 {
+			return nil, fmt.Errorf("--grow %q: use numbers of keys, separated by commas", text)
+		}
+		if keys > o.keys && !slices.Contains(o.larger, keys) {
+			o.larger = append(o.larger, keys)
+		}
+	}
+	slices.Sort(o.larger)
 	return o, nil
 }
 

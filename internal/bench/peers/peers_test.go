@@ -45,7 +45,7 @@ func arguments(t *testing.T, more ...string) (dir string, args []string) {
 		t.Fatal(err)
 	}
 	dir = t.TempDir()
-	return dir, append([]string{"--cartwheel", cartwheel, "--rounds", "1", "--warm-up", "50ms", "--clients", "4", "--keys", "50", "--bytes", "100", "--dir", dir}, more...)
+	return dir, append([]string{"--cartwheel", cartwheel, "--rounds", "1", "--warm-up", "50ms", "--clients", "4", "--keys", "50", "--grow", "1000", "--bytes", "100", "--dir", dir}, more...)
 }
 
 // A short comparison with the real servers: every operation of every system has figures,
@@ -75,7 +75,7 @@ func TestComparison(t *testing.T) {
 		}
 	}
 	for _, s := range r.Systems {
-		want := map[string]int{"cartwheel": 5, "cartwheel-go": 3, "cartwheel-os": 3, "etcd": 5, "etcd-shared": 5, "redis": 4}[s.Name]
+		want := map[string]int{"cartwheel": 7, "cartwheel-go": 3, "cartwheel-os": 3, "etcd": 7, "etcd-shared": 5, "redis": 4}[s.Name]
 		if samples[s.Name] != want || len(s.Commands) != 3 || s.Version == "" {
 			t.Errorf("%+v has %d samples, want %d", s, samples[s.Name], want)
 		}
@@ -155,7 +155,7 @@ func TestServers(t *testing.T) {
 }
 
 func TestWrongUse(t *testing.T) {
-	for _, args := range []string{"--rounds 0", "--clients -1", "--for 0s", "--tail -1s", "extra", "--nonsense"} {
+	for _, args := range []string{"--rounds 0", "--clients -1", "--for 0s", "--tail -1s", "--grow many", "extra", "--nonsense"} {
 		if code := run(t.Context(), strings.Fields(args), &bytes.Buffer{}, &bytes.Buffer{}); code != 2 {
 			t.Errorf("%s: code %d", args, code)
 		}

@@ -50,8 +50,9 @@ type SystemReport struct {
 
 // Phases of a sample.
 const (
-	phaseMax  = "max"  // closed loop: as many as the clients can
-	phaseTail = "tail" // open loop at half of what the closed loop reached in the same round
+	phaseMax   = "max"   // closed loop: as many as the clients can
+	phaseTail  = "tail"  // open loop at half of what the closed loop reached in the same round
+	phaseGrown = "grown" // closed loop with more keys
 )
 
 // Sample is one operation of one system in one round.
@@ -61,6 +62,7 @@ type Sample struct {
 	Op           string  `json:"op"`
 	Label        string  `json:"label"`
 	Phase        string  `json:"phase"`
+	Keys         int     `json:"keys"`
 	Wanted       float64 `json:"wanted_rate,omitempty"` // of the open loop
 	Rate         float64 `json:"rate"`                  // successful operations per second
 	Count        int64   `json:"count"`
@@ -88,6 +90,7 @@ type Row struct {
 	Label        string `json:"label"`
 	Promises     string `json:"promises"`
 	Phase        string `json:"phase"`
+	Keys         int    `json:"keys"`
 	Rounds       int    `json:"rounds"`
 	Errors       int64  `json:"errors"`
 	Unfinished   int64  `json:"unfinished"`
@@ -142,7 +145,7 @@ func spread(values []float64) Spread {
 func rows(samples []Sample, order []Row) (all []Row) {
 	pick := func(system string, row Row) (found []Sample) {
 		for _, s := range samples {
-			if s.System == system && s.Op == row.Op && s.Phase == row.Phase {
+			if s.System == system && s.Op == row.Op && s.Phase == row.Phase && s.Keys == row.Keys {
 				found = append(found, s)
 			}
 		}

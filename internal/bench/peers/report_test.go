@@ -2,8 +2,10 @@ package main
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestSpread(t *testing.T) {
@@ -45,7 +47,7 @@ func sampled() *Report {
 		add(i+1, "cartwheel", getOne, phaseMax, 10*pace)
 	}
 	add(4, "cartwheel", put, phaseMax, 1) // a round in which only Cartwheel was measured counts for its own figures alone
-	p := plan{systems: systems()}
+	p := plan{systems: systems(), tailFor: time.Second}
 	r.Rows = rows(r.Samples, p.skeleton())
 	return r
 }
@@ -62,6 +64,34 @@ func TestRowsCompareWithinRounds(t *testing.T) {
 	}{{a.Rate, 3}, {a.P99, 1.0 / 3}, {a.ServerCPU, 1.0 / 3}} {
 		if math.Abs(c.got.Min-c.want) > 1e-3 || math.Abs(c.got.Max-c.want) > 1e-3 {
 			t.Errorf("%v, want %v in every round", c.got, c.want)
+		}
+	}
+}
+
+func TestRowsCompareEqualSizes(t *testing.T) {
+	p := plan{systems: systems(), larger: []int{10, 100}}
+	got := rows([]Sample{
+		{System: "cartwheel", Op: put, Phase: phaseGrown, Keys: 100, Rate: 6},
+		{System: "cartwheel", Op: put, Phase: phaseGrown, Keys: 10, Rate: 8},
+		{System: "etcd", Op: put, Phase: phaseGrown, Keys: 10, Rate: 4},
+		{System: "etcd", Op: put, Phase: phaseGrown, Keys: 100, Rate: 2},
+	}, p.skeleton())
+	if len(got) != 4 || got[0].Against[0].Rate != (Spread{2, 2, 2}) || got[2].Against[0].Rate != (Spread{3, 3, 3}) {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestLargeSizesAreLoadedOnce(t *testing.T) {
+	p := plan{rounds: 3, larger: []int{loadedOnce}}
+	for round, want := range [][]int{{0, 1, 2}, nil, nil} {
+		var got []int
+		for _, step := range p.steps(systems()[0], round) {
+			if step.keys == loadedOnce && step.name == put {
+				got = append(got, step.round)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("round %d measures for %v, want %v", round, got, want)
 		}
 	}
 }

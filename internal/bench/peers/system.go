@@ -42,13 +42,19 @@ type system struct {
 	debian  string // the package that has it; empty: Cartwheel's, which is built
 	version string // as its program says
 	tail    bool   // it also gets the tail phase
+	grows   bool   // it is also measured with more keys, and its start sets putMany
 	ops     []op
 	start   func(ctx context.Context, c *cluster) error // starts the servers, waits until they serve, and sets connect
 }
 
 func systems() []*system {
-	return []*system{cartwheel("cartwheel", "fsync", false), cartwheel("cartwheel-go", "fsync", true), cartwheel("cartwheel-os", "os", false),
-		etcd("etcd", false), etcd("etcd-shared", true), redisSystem()}
+	return []*system{
+		cartwheel("cartwheel", nodes{durability: "fsync", memory: sharedMemory}),
+		cartwheel("cartwheel-512m", nodes{durability: "fsync", memory: "512MiB"}),
+		cartwheel("cartwheel-go", nodes{durability: "fsync", memory: sharedMemory, goClient: true}),
+		cartwheel("cartwheel-os", nodes{durability: "os", memory: sharedMemory}),
+		etcd("etcd", false), etcd("etcd-shared", true), redisSystem(),
+	}
 }
 
 // cluster is a running system.
@@ -58,6 +64,7 @@ type cluster struct {
 	commands []string // of the servers; DIR: their directory
 	servers  []*server
 	connect  func(l *load.Config, op string) // sets how an operation reaches the servers
+	putMany  func(ctx context.Context, values map[string][]byte) error
 	closers  []func() error
 	first    atomic.Pointer[error] // of an operation
 }

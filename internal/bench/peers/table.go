@@ -29,6 +29,9 @@ func columns(phase string, measured []string) []column {
 		{"CPU us/op", func(r Row) string { return r.ServerCPU.text("%.0f") }},
 		{"generator us/op", func(r Row) string { return r.GeneratorCPU.text("%.0f") }},
 	}
+	if phase == phaseGrown {
+		all = slices.Insert(all, 1, column{"keys", func(r Row) string { return fmt.Sprint(r.Keys) }})
+	}
 	for _, base := range bases() {
 		if !slices.Contains(measured, base) {
 			continue
@@ -78,6 +81,7 @@ func (r *Report) table() []byte {
 	for _, phase := range []struct{ name, title string }{
 		{phaseMax, "Highest rate: closed loop, one request outstanding per client"},
 		{phaseTail, "Tail: open loop at half of each system's own highest rate, latency from the intended start"},
+		{phaseGrown, fmt.Sprintf("More data: closed loop; from %d keys on, loaded once and measured several times in a row", loadedOnce)},
 	} {
 		mine := r.phase(phase.name)
 		if len(mine) == 0 {

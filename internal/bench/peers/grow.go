@@ -1,0 +1,64 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"cartwheel/internal/bench/load"
+	"cartwheel/internal/bench/workload"
+)
+
+const (
+	// One request of a bulk load stays within what etcd allows a transaction.
+	bulkKeys    = 128
+	bulkBytes   = 1 << 20
+	bulkWriters = 6
+
+	// Servers are calm when together they take less than calmCores for a time of calmFor.
+	calmCores  = 0.2
+	calmFor    = 500 * time.Millisecond
+	calmWithin = time.Minute
+)
+
+// grow writes the keys from first up to end in bulk, and lets the servers finish the work that this leaves behind.
+func (p *plan) grow(ctx context.Context, c *cluster, first, end int) error {
+	values := workload.Sizes{Min: p.bytes, Max: p.bytes}.Values(p.seed)
+	each := min(bulkKeys, bulkBytes/p.bytes)
+	errs := make([]error, bulkWriters)
+	var writers sync.WaitGroup
+	for i := range bulkWriters {
+		writers.Go(func() {
+			random := workload.Rand(p.seed, i)
+			for at := first + i*each; at < end && errs[i] == nil; at += bulkWriters * each {
+				some := map[string][]byte{}
+				for key := at; key < min(at+each, end); key++ {
+					some[load.KeyName(int64(key))] = values.Next(random)
+				}
+				errs[i] = c.await(ctx, func(ctx context.Context) error { return c.putMany(ctx, some) })
+			}
+		})
+	}
+	writers.Wait()
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	return c.awaitCalm(ctx)
+}
+
+// awaitCalm gives up after calmWithin: what servers still do by then counts as the cost of their operations.
+func (c *cluster) awaitCalm(ctx context.Context) error {
+	for range calmWithin / calmFor {
+		before := c.cpu()
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(calmFor):
+		}
+		if c.cpu()-before < calmCores*calmFor.Seconds() {
+			break
+		}
+	}
+	return nil
+}
