@@ -14,7 +14,8 @@ import (
 
 // A node whose store is outdated (see package reap) takes objects, and gives none away. These are all the ways out.
 
-// current is the store as requests see it. It asks the ledger after each read, since the read may find damage.
+// current is the store as requests see it. It asks the ledger after each read, since the read may find damage. Reads from
+// memory need no guard here: replica.Local asks repair.doubtful before and after them.
 type current struct {
 	*storage.Store
 	ledger *reap.Ledger
@@ -36,20 +37,6 @@ func (s current) Get(k storage.Key) (vclock.Object, error) {
 		err = s.outdated(k)
 	}
 	return o, err
-}
-
-func (s current) GetCached(k storage.Key) (vclock.Object, bool) {
-	if s.outdated(k) != nil {
-		return vclock.Object{}, false
-	}
-	return s.Store.GetCached(k)
-}
-
-func (s current) CachedDigest(k storage.Key) (uint64, bool) {
-	if s.outdated(k) != nil {
-		return 0, false
-	}
-	return s.Store.CachedDigest(k)
 }
 
 // Put refuses like a fenced store, so that another owner mints: the new value would travel with the old ones.

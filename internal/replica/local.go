@@ -77,7 +77,8 @@ var errUnsure = errors.New("replica: this node may have lost data " +
 func (l *Local) Read(q quorum.Read) {
 	// Hints are never in the cache, and a partition in doubt is not read at all.
 	if q.For == "" && !l.closed.Load() && !l.unsure(q.Partition) {
-		if r, ok := l.fromMemory(q); ok {
+		// Asked again, as another read may have found damage meanwhile, and left an older version in memory.
+		if r, ok := l.fromMemory(q); ok && !l.unsure(q.Partition) {
 			q.Done(r)
 			return
 		}

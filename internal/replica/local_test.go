@@ -33,3 +33,25 @@ func TestDigestInMemorySparesTheDisk(t *testing.T) {
 		}
 	}
 }
+
+// Between the question whether the partition is in doubt and the look into the memory, another reader finds a damaged block.
+// That reader leaves an older version in the memory, perhaps one that was reaped.
+func TestMemoryIsNoVoteAfterDamage(t *testing.T) {
+	older := vclock.Record{}.Put(vclock.Write{Value: []byte("older")}, vclock.NewActors(1)).Object
+	for _, digest := range []bool{false, true} {
+		damaged := false
+		l := NewLocal(fakeStore{
+			digest: older.Digest(),
+			cached: func(storage.Key) (vclock.Object, bool) { return older, true },
+		}, true, func(uint16) bool {
+			defer func() { damaged = true }()
+			return damaged
+		})
+		var got quorum.ReadReply
+		l.Read(quorum.Read{Digest: digest, Done: func(r quorum.ReadReply) { got = r }})
+		l.Close()
+		if reasonOf(got.Err) != quorum.Unsure {
+			t.Errorf("digest %v: %+v", digest, got)
+		}
+	}
+}
