@@ -84,7 +84,7 @@ type Config struct {
 
 	// MaxQueueOps and MaxQueueBytes bound the operations that wait or are being committed, and
 	// their memory: 16384 and 32 MiB by default. Beyond, operations fail with ErrBusy. One
-	// operation is always accepted, however large.
+	// operation of more than half of MaxQueueBytes does not count, however large.
 	MaxQueueOps   int
 	MaxQueueBytes int64
 

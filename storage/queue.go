@@ -151,6 +151,7 @@ type queue struct {
 	pending  []*op        // accepted, oldest first
 	inflight []*op        // taken by the committer and not answered
 	bytes    int64        // size of pending and inflight
+	large    *op          // one of these that does not count against maxBytes; may be nil
 	news     writerEvents // that the committer does not know yet
 	fenced   error        // set once; no operation is accepted afterwards
 	closed   bool
@@ -179,7 +180,12 @@ func (q *queue) push(o *op) error {
 	case o.kind == opMark:
 		// A mark writes nothing, and its caller blocks, which bounds the marks. A refused caller could
 		// not wait for the writes in a full queue.
-	case q.refusing, n >= q.maxOps, n > 0 && q.bytes+o.size > q.maxBytes:
+	case q.refusing, n >= q.maxOps:
+		return ErrBusy
+	case q.large == nil && o.size > q.maxBytes/2:
+		// A busy queue would never have room for this one. And once inside, it would leave none for others.
+		q.large = o
+	case q.countedLocked()+o.size > q.maxBytes:
 		return ErrBusy
 	}
 	q.pending = append(q.pending, o)
@@ -190,6 +196,23 @@ func (q *queue) push(o *op) error {
 		q.filled.Signal()
 	}
 	return nil
+}
+
+// countedLocked returns the bytes that maxBytes bounds.
+func (q *queue) countedLocked() int64 {
+	if q.large == nil {
+		return q.bytes
+	}
+	return q.bytes - q.large.size
+}
+
+// uncountLocked gives back the room of operations that leave.
+func (q *queue) uncountLocked(ops []*op) {
+	for _, o := range ops {
+		if q.bytes -= o.size; o == q.large {
+			q.large = nil
+		}
+	}
 }
 
 // writerEvents tell the committer what the batch writer has done since it last asked.
@@ -253,9 +276,7 @@ func (q *queue) removeInflight(n int) bool {
 	if q.inflight == nil {
 		return false
 	}
-	for _, o := range q.inflight[:n] {
-		q.bytes -= o.size
-	}
+	q.uncountLocked(q.inflight[:n])
 	q.inflight = slices.Delete(q.inflight, 0, n)
 	return true
 }
@@ -275,9 +296,7 @@ func (q *queue) fence(err error, hung bool) (orphans []*op, reason error, first 
 	}
 	orphans = append(orphans[:len(orphans):len(orphans)], q.pending...)
 	q.pending = nil
-	for _, o := range orphans {
-		q.bytes -= o.size
-	}
+	q.uncountLocked(orphans)
 	return orphans, q.fenced, first
 }
 

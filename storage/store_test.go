@@ -570,21 +570,24 @@ func TestFullQueueIsBusyAtOnce(t *testing.T) {
 	}
 }
 
-func TestQueueBoundsBytesButTakesOneOfAnySize(t *testing.T) {
+// The queue of a busy node is never empty. A large operation must get in all the same, and keep no small one out.
+func TestQueueBoundsBytesBesideOneOfAnySize(t *testing.T) {
 	q := newQueue(10, 100)
-	if err := q.push(&op{size: 1000}); err != nil {
-		t.Errorf("a large one into an empty queue: %v", err)
+	push := func(size int64, want error) {
+		t.Helper()
+		if err := q.push(&op{size: size}); !errors.Is(err, want) {
+			t.Errorf("%d bytes beside %d: %v, want %v", size, q.bytes, err, want)
+		}
 	}
-	if err := q.push(&op{size: 1}); !errors.Is(err, ErrBusy) {
-		t.Errorf("one more: %v", err)
-	}
-	ops, _, _ := q.waitForWork(10, true)
-	if err := q.push(&op{size: 1}); !errors.Is(err, ErrBusy) {
-		t.Errorf("one more while the large one is in flight: %v", err)
-	}
-	q.removeInflight(len(ops))
-	if err := q.push(&op{size: 1}); err != nil {
-		t.Errorf("after it: %v", err)
+	for range 2 { // what leaves makes room again
+		push(1, nil)
+		push(1000, nil)
+		push(39, nil)
+		push(1000, ErrBusy)
+		push(60, nil)
+		ops := q.takeNow(10)
+		push(1, ErrBusy)
+		q.removeInflight(len(ops))
 	}
 }
 
