@@ -64,7 +64,11 @@ func (h *head) set(cost int64) bool {
 
 // admit counts bytes that have come. If there is no room for them, it answers the client and reports false.
 func (h *head) admit(p []byte) bool {
-	if !h.reading.Load() || h.set(h.cost+int64(headByteCost*len(p)+headLineCost*bytes.Count(p, []byte{'\n'}))) {
+	if !h.reading.Load() {
+		return true
+	}
+	p, _, _ = bytes.Cut(p, []byte("\n\r\n")) // the last read has the first lines of the body
+	if h.set(h.cost + int64(headByteCost*len(p)+headLineCost*bytes.Count(p, []byte{'\n'}))) {
 		return true
 	}
 	h.set(0)

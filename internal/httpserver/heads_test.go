@@ -36,6 +36,7 @@ func TestLargeHeadersShareMemory(t *testing.T) {
 		ask(large+"\r\n\r\n", 503)
 		ask(begin+strings.Repeat("a:\r\n", 2000)+"\r\n", 503)
 		ask(begin+"Content-Length: 500000\r\n\r\n"+strings.Repeat("v", 500_000), 200)
+		ask(begin+"Content-Length: 500000\r\n\r\n"+strings.Repeat("1\n", 250_000), 200) // its first lines come with the header
 		slow.Close()
 		synctest.Wait()
 		ask(large+"\r\n\r\n", 200)
