@@ -187,10 +187,10 @@ func (c *Coordinator) startFollowUp() bool {
 	return true
 }
 
-// keep reports whether a read may keep so many more bytes after its answer. It gives them back when it ends.
-func (c *Coordinator) keep(bytes int64) bool {
-	if all, most := c.kept.Add(bytes), c.cfg.MaxFollowUpBytes; most > 0 && all > max(most, bytes) {
-		c.kept.Add(-bytes)
+// keep reports whether a read may keep so many bytes after its answer, in place of those before. It gives them back when it ends.
+func (c *Coordinator) keep(before, bytes int64) bool {
+	if all, most := c.kept.Add(bytes-before), c.cfg.MaxFollowUpBytes; most > 0 && all > max(most, bytes) {
+		c.kept.Add(before - bytes)
 		return false
 	}
 	return true

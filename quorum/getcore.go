@@ -93,7 +93,7 @@ type getCore struct {
 // repairBound says whether one more repair may be under way after the answers of reads.
 type repairBound interface {
 	startFollowUp() bool
-	keep(bytes int64) bool
+	keep(before, bytes int64) bool
 }
 
 // getStep is what follows from an event.

@@ -88,7 +88,12 @@ func (g *getCore) hold() bool {
 	if size <= max(uncounted, g.held) {
 		return true
 	}
-	if !g.memory.Take(size - g.held) {
+	// The room is asked for the whole object: it may let one pass alone that is larger than itself.
+	if g.held > 0 {
+		g.memory.Give(g.held)
+		g.held = 0
+	}
+	if !g.memory.Take(size) {
 		return false
 	}
 	g.held = size
@@ -99,7 +104,7 @@ func (g *getCore) hold() bool {
 func (g *getCore) linger() {
 	switch size := g.object.ValueBytes(); {
 	case size <= max(uncounted, g.kept):
-	case g.repairs.keep(size - g.kept):
+	case g.repairs.keep(g.kept, size):
 		g.kept = size
 	default:
 		g.letGo()

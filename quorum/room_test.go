@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -97,6 +98,34 @@ func TestRepairsAreBoundedInMemory(t *testing.T) {
 			time.Sleep(time.Minute)
 			if sent, kept := n.coordinator.Stats().ReadRepairs, n.coordinator.kept.Load(); sent != repairs || kept != others {
 				t.Errorf("beside %d bytes: %d repairs, %d bytes kept", others, sent, kept)
+			}
+		})
+	}
+}
+
+// loneRoom has room for one taker, of any size.
+type loneRoom struct{ used atomic.Int64 }
+
+func (r *loneRoom) Take(n int64) bool { return r.used.CompareAndSwap(0, n) }
+func (r *loneRoom) Give(n int64)      { r.used.Add(-n) }
+
+// An object may be larger than its budget while it is alone there. It still is alone when a further copy makes it grow.
+func TestObjectThatGrowsIsStillAlone(t *testing.T) {
+	for _, r := range []Level{LevelAll, LevelQuorum} { // the last copy comes before the answer, or after it
+		bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
+			owners := c.owners(testKey)
+			n, o := owners[0], defaults(3)
+			for i, delay := range []time.Duration{0, 100 * time.Millisecond, 400 * time.Millisecond} {
+				owners[i].plant(testKey, made(uint64(9+i), strings.Repeat("v", 2*uncounted)))
+				n.links[owners[i].index].delay = delay
+			}
+			n.coordinator.cfg.MaxFollowUpBytes, o.R = uncounted, r
+			if _, err := n.coordinator.Get(t.Context(), GetRequest{Key: testKey, Room: new(loneRoom), Options: o}); err != nil {
+				t.Errorf("r=%d: %v", r, err)
+			}
+			time.Sleep(time.Minute)
+			if got, kept := len(n.object(testKey).Siblings), n.coordinator.kept.Load(); got != 3 || kept != 0 {
+				t.Errorf("r=%d: %d values after the repair, %d bytes kept", r, got, kept)
 			}
 		})
 	}
