@@ -167,7 +167,7 @@ func (b *batch) stored(o *object, put *quorum.PutRequest, done quorum.PutResult)
 }
 
 func (b *batch) doDelete(ctx context.Context, o *object, l *batchLine) batchAnswer {
-	del, n, f := deletion(o, l.header, b.options(b.delete))
+	del, n, f := b.api.deletion(o, l.header, b.options(b.delete))
 	if f != nil {
 		return b.refuse(o.key.Key, f)
 	}

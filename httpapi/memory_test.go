@@ -185,6 +185,11 @@ func TestReadsAreCounted(t *testing.T) {
 			t.Errorf("%d, and the reads %+v", r.StatusCode, c.gets)
 		}
 	}
+	do(a, "DELETE", path, "")
+	do(a, "POST", batchPath, `{"op":"delete","key":"k"}`, "Content-Type", "application/x-ndjson")
+	if len(c.deletes) != 2 || c.deletes[0].Room != &a.bodies || c.deletes[1].Room != &a.bodies {
+		t.Errorf("the deletes %+v", c.deletes)
+	}
 	c.get = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, quorum.ErrNoRoom }
 	if r := want(t, do(a, "GET", path, ""), 503, noRoom().text); r.Header.Get("Retry-After") != "1" {
 		t.Errorf("%v", r.Header)

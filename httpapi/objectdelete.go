@@ -22,7 +22,7 @@ func (a *API) deleteObject(x *exchange, r *http.Request) *failure {
 	if f := a.bindContexts(&o); f != nil {
 		return f
 	}
-	del, n, f := deletion(&o, r.Header, a.deleteOptions(&o))
+	del, n, f := a.deletion(&o, r.Header, a.deleteOptions(&o))
 	if f != nil {
 		return f
 	}
@@ -57,8 +57,8 @@ func (a *API) deleteObject(x *exchange, r *http.Request) *failure {
 // last write wins, it hides what it finds, and a repetition would find what was written since.
 // So a delete with a request id is then treated as one with an Idempotency-Key always is: the
 // owners remember it, also after the tombstone was replaced, and are asked first.
-func deletion(o *object, h http.Header, options quorum.Options) (del quorum.DeleteRequest, n need, f *failure) {
-	del = quorum.DeleteRequest{Key: o.key, Options: options}
+func (a *API) deletion(o *object, h http.Header, options quorum.Options) (del quorum.DeleteRequest, n need, f *failure) {
+	del = quorum.DeleteRequest{Key: o.key, Room: &a.bodies, Options: options}
 	if del.RequestID, f = requestID(h); f != nil {
 		return del, n, f
 	}

@@ -24,7 +24,7 @@ func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (DeleteResult
 			c.stats.count(err)
 			return DeleteResult{}, err
 		}
-		read, err := c.get(ctx, &GetRequest{Key: r.Key, Options: r.Options})
+		read, err := c.get(ctx, &GetRequest{Key: r.Key, Room: r.Room, Options: r.Options})
 		if err != nil {
 			return DeleteResult{Receipt: read.Receipt}, err
 		}

@@ -71,7 +71,7 @@ type get struct {
 // prepare checks the request and admits it.
 func (g *get) prepare(r *GetRequest) (err error) {
 	core := &g.core
-	core.options, core.memory, core.repairs = r.Options, r.Room, g.c
+	core.options, core.memory, core.votesOnly, core.repairs = r.Options, r.Room, r.votesOnly, g.c
 	if core.route, err = g.c.route(r.Key, r.N); err != nil {
 		return err
 	}

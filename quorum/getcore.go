@@ -65,6 +65,8 @@ type getCore struct {
 	memory   Room
 	repairs  repairBound
 
+	votesOnly bool // see GetRequest
+
 	now      time.Duration // when the event at hand came
 	copies   []replicaCopy // the owners, in the order of asking; then the fallbacks asked
 	asked    int           // copies[:asked] have been asked
@@ -212,6 +214,9 @@ func (g *getCore) answer(room []call, c call, r ReadReply, now time.Duration) ([
 		if one.full && !g.crowded {
 			g.join(r.Object, r.Digest)
 		}
+	}
+	if g.votesOnly && g.object.ValueBytes() > uncounted {
+		g.letGo()
 	}
 	g.did = g.did || r.Did
 	late := g.answered

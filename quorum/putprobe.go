@@ -53,7 +53,7 @@ func (p *put) answering(members []int) (n int) {
 // probe reads the key at the levels of the write. Replicas that refuse to read it take a write all the
 // same. Its time is taken off the write's.
 func (p *put) probe(ctx context.Context) error {
-	r := GetRequest{Key: p.request.Key, Options: p.request.Options}
+	r := GetRequest{Key: p.request.Key, Options: p.request.Options, votesOnly: true}
 	// Whoever answers a read is there to acknowledge the write.
 	r.R, r.PR, r.RepairBefore = Level(p.core.levels.w), Level(p.core.levels.pw), false
 	r.Timeout = min(r.Timeout/2, maxProbe)

@@ -3,12 +3,14 @@ package quorum
 import (
 	"context"
 	"math/rand/v2"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 )
 
 // sleep-ok: every test here runs in a bubble, by this package's own helper.
@@ -129,4 +131,44 @@ func TestObjectThatGrowsIsStillAlone(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestReadOfADeleteTakesRoom(t *testing.T) {
+	for size, want := range map[int64]error{uncounted: ErrNoRoom, 2 * uncounted: nil} {
+		bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
+			n, space := c.nodes[0], &strictRoom{left: size, size: size, t: t}
+			n.plant(testKey, made(9, strings.Repeat("v", 2*uncounted)))
+			_, err := n.coordinator.Delete(t.Context(), DeleteRequest{Key: testKey, Room: space, Options: defaults(3)})
+			if err != want || space.left != size {
+				t.Errorf("with %d bytes: %v, and %d are left", size, err, space.left)
+			}
+		})
+	}
+}
+
+// Clients repeat their puts when memory is short. The read before such a put needs votes, and no object.
+func TestProbeKeepsNoLargeObject(t *testing.T) {
+	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
+		n := c.nodes[0]
+		n.links[1].delay, n.links[2].delay = 100*time.Millisecond, 100*time.Millisecond
+		n.plant(testKey, made(9, strings.Repeat("v", 2*uncounted)))
+		c.nodes[1].plant(testKey, made(10, strings.Repeat("w", 2*uncounted)))
+		value := weak.Make(&n.object(testKey).Siblings[0].Value[0])
+		r, done := putOf("v", defaults(3), nil), make(chan error)
+		r.Attempt = 2
+		go func() {
+			_, err := n.coordinator.Put(t.Context(), r)
+			done <- err
+		}()
+		synctest.Wait()
+		n.store.mu.Lock()
+		clear(n.store.records)
+		n.store.mu.Unlock()
+		if runtime.GC(); value.Value() != nil {
+			t.Error("the object is in memory while the probe waits for the other replicas")
+		}
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
 }

@@ -43,6 +43,8 @@ type GetRequest struct {
 	RequestID vclock.RequestID // of a write that GetResult.Did is to tell of; zero: of none
 	Room      Room             // what the object takes from its first copy to the answer; nil: not counted
 	Options
+
+	votesOnly bool // the object is not wanted: a large one is neither kept nor repaired
 }
 
 // Room is memory that requests share. Its methods do not block.
@@ -86,7 +88,8 @@ type DeleteRequest struct {
 	Context    vclock.Clock
 	HasContext bool
 	RequestID  vclock.RequestID
-	Attempt    int // as in PutRequest
+	Attempt    int  // as in PutRequest
+	Room       Room // as in GetRequest, for the read
 	Options
 }
 
