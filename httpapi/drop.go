@@ -226,9 +226,12 @@ func (d *drop) list(ctx context.Context, keys chan<- string) error {
 func (d *drop) insist(ctx context.Context, name string) error {
 	key := d.bucket
 	key.Key = name
-	for try := 1; ; try++ {
-		err := d.delete(ctx, key, try > 1)
-		if err == nil || try == dropTries {
+	for failures := 0; ; {
+		err := d.delete(ctx, key, failures > 0)
+		if !errors.Is(err, quorum.ErrNoRoom) { // the other workers may have the room, and give it back
+			failures++
+		}
+		if err == nil || failures == dropTries {
 			return err
 		}
 		select {

@@ -202,3 +202,21 @@ func TestOversizedObjectPassesAlone(t *testing.T) {
 		t.Errorf("%d bytes are taken", b.used.Load())
 	}
 }
+
+// The workers of a drop can take all memory for answers by themselves. That must not end the drop.
+func TestDropWaitsForRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		a := c.server(t)
+		a.cfg.Background = &Background{Coordinator: c}
+		c.get = func(quorum.GetRequest) (quorum.GetResult, error) {
+			if len(c.gets) <= 2*dropTries {
+				return quorum.GetResult{}, quorum.ErrNoRoom
+			}
+			return quorum.GetResult{}, nil
+		}
+		if err := (&drop{api: a}).insist(t.Context(), "k"); err != nil {
+			t.Errorf("after %d reads: %v", len(c.gets), err)
+		}
+	})
+}
