@@ -158,7 +158,11 @@ func (b *batch) stored(o *object, put *quorum.PutRequest, done quorum.PutResult)
 	if put.ReturnBody {
 		v := newView(o.key, done.Object, put.Lossy, o.bind, done.Receipt)
 		if v.exists() { // else a concurrent delete won in a bucket that shows one value; stored it is all the same
-			return b.show(o, &v)
+			answer := b.show(o, &v)
+			if answer.Status == http.StatusServiceUnavailable {
+				answer.Error += "\n" + isStored
+			}
+			return answer
 		}
 	}
 	answer := batchAnswer{Key: o.key.Key, Status: http.StatusNoContent, Context: contextAfter(done.Object, put.RequestID, o.bind)}

@@ -44,6 +44,9 @@ func (b *budget) Take(n int64) bool {
 
 func (b *budget) Give(n int64) { b.used.Add(-n) }
 
+// isStored follows the refusal to show the object of a put.
+const isStored = "The write is stored."
+
 // hold reserves memory for an object that is about to be sent. exchange.finish gives it back.
 func (x *exchange) hold(v *view) *failure {
 	n := v.bytes()
@@ -53,7 +56,7 @@ func (x *exchange) hold(v *view) *failure {
 	if !x.api.answers.Take(n) {
 		f := noRoom()
 		if x.op == opPut {
-			f.text += "The write is stored.\n"
+			f.text += isStored + "\n"
 		}
 		return f
 	}

@@ -220,3 +220,18 @@ func TestDropWaitsForRoom(t *testing.T) {
 		}
 	})
 }
+
+// A client that took this 503 for a refusal would write again, and make a sibling.
+func TestAnswerWithoutRoomSaysThatTheWriteIsStored(t *testing.T) {
+	a := newCluster(t).server(t)
+	a.answers.most = 1
+	value := strings.Repeat("v", 2*firstBytes)
+	for _, r := range []*http.Response{
+		do(a, "PUT", "/buckets/b/keys/j?returnbody=true", value, "Content-Type", "text/plain"),
+		do(a, "POST", batchPath+"?returnbody=true", `{"op":"put","key":"k","value":"`+value+`"}`, "Content-Type", "application/x-ndjson"),
+	} {
+		if got := text(t, r); !strings.Contains(got, "The write is stored.") {
+			t.Errorf("%d %.200s", r.StatusCode, got)
+		}
+	}
+}
