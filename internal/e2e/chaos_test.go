@@ -25,7 +25,7 @@ type chaosDev struct{ *dev }
 
 func startChaos(t *testing.T) chaosDev {
 	t.Helper()
-	d := chaosDev{startDevAt(t, lab.Port(t, append([]int{chaosOffset}, devOffsets...)...), "--chaos")}
+	d := chaosDev{startDevAt(t, devPorts(t), "--chaos")}
 	d.awaitReady(t)
 	if err := d.Stdout.Has("\nchaos  " + d.control() + "\n"); err != nil {
 		t.Fatal(err)
@@ -198,7 +198,7 @@ func checkStopped(t *testing.T, pid int, want bool) {
 
 func TestChaosPortTaken(t *testing.T) {
 	t.Parallel()
-	port := lab.Port(t, append([]int{chaosOffset}, devOffsets...)...)
+	port := devPorts(t)
 	l, err := net.Listen("tcp", Addr(port+chaosOffset))
 	if err != nil {
 		t.Fatal(err)

@@ -27,9 +27,15 @@ type dev struct {
 // devOffsets are the ports of three nodes, relative to the first one's.
 var devOffsets = []int{0, 1, 10, 11, 20, 21}
 
+// devPorts reserves the ports of three nodes and that of the control, on which dev listens without --chaos too.
+func devPorts(t *testing.T) int {
+	t.Helper()
+	return lab.Port(t, append([]int{chaosOffset}, devOffsets...)...)
+}
+
 func startDev(t *testing.T, flags ...string) *dev {
 	t.Helper()
-	return startDevAt(t, lab.Port(t, devOffsets...), flags...)
+	return startDevAt(t, devPorts(t), flags...)
 }
 
 func startDevAt(t *testing.T, port int, flags ...string) *dev {
@@ -127,7 +133,7 @@ func hasProc() bool {
 func TestDev(t *testing.T) {
 	t.Parallel()
 	data := filepath.Join(t.TempDir(), "data")
-	port := lab.Port(t, devOffsets...)
+	port := devPorts(t)
 	d := startDevAt(t, port, "--data", data)
 	t.Attr("dev_ready_after", d.awaitReady(t).Round(10*time.Millisecond).String())
 	checkIdleMemory(t, d.pids())
@@ -157,7 +163,7 @@ func TestDev(t *testing.T) {
 func TestDevRefused(t *testing.T) {
 	t.Parallel()
 	for _, offset := range devOffsets {
-		port := lab.Port(t, devOffsets...)
+		port := devPorts(t)
 		l, err := net.Listen("tcp", Addr(port+offset))
 		if err != nil {
 			t.Fatal(err)

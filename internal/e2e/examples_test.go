@@ -56,10 +56,8 @@ func TestPackages(t *testing.T) {
 	t.Parallel()
 	d := startDev(t)
 	d.awaitReady(t)
-	dir := t.TempDir() // load.sh leaves its records beside itself
-	if err := os.CopyFS(dir, os.DirFS(filepath.Join(lab.Root, "examples"))); err != nil {
-		t.Fatal(err)
-	}
+	dir := filepath.Join(t.TempDir(), "examples") // load.sh leaves its records beside itself
+	copyPrograms(t, filepath.Join(lab.Root, "examples"), dir)
 	write(t, filepath.Join(dir, "index"), "Package: bash\nVersion: 5.2\nDescription: a shell\n\nPackage: g++\nVersion: 1\n\nPackage: g++\nVersion: 2\n")
 	s := Session{
 		{Commands: "packages/load.sh index\n", Expect: []string{"loading 3 records"}},

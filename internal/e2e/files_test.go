@@ -3,6 +3,7 @@ package e2e
 import (
 	"errors"
 	"os"
+	"os/exec"
 	"testing"
 )
 
@@ -20,4 +21,13 @@ func readDir(t *testing.T, dir string) (names []string) {
 		names = append(names, e.Name())
 	}
 	return names
+}
+
+// copyPrograms copies a file or a tree from which something is to be run. Another process writes the copy: a child that is
+// forked while the test has a file open for writing keeps it so for a while, and to run it fails with "text file busy".
+func copyPrograms(t *testing.T, from, to string) {
+	t.Helper()
+	if out, err := exec.CommandContext(t.Context(), "cp", "-RL", from, to).CombinedOutput(); err != nil {
+		t.Fatalf("copy %s: %v: %s", from, err, out)
+	}
 }

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -79,15 +78,9 @@ func (p proxy) startBefore(t *testing.T, nodes [3]*Node, change func(string) str
 	file := filepath.Join(dir, p.program+".conf")
 	write(t, file, p.whole(config, dir))
 	// A program of the lab, so that it ends with it.
-	program, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	path = filepath.Join(lab.dir, "bin", p.program+strconv.Itoa(len(config))+filepath.Base(filepath.Dir(dir)))
-	if err := os.WriteFile(path, program, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	run := exec.Command(path, p.args(file, dir)...)
+	program := filepath.Join(lab.dir, "bin", p.program+strconv.Itoa(len(config))+filepath.Base(filepath.Dir(dir)))
+	copyPrograms(t, path, program)
+	run := exec.Command(program, p.args(file, dir)...)
 	out := &Output{}
 	run.Stdout, run.Stderr = out, out
 	if err := run.Start(); err != nil {
