@@ -65,8 +65,13 @@ func TestClientGone(t *testing.T) {
 			} else {
 				send()
 			}
-			if now := n.Metric(t, "go_goroutines"); c.name == "half a body" && now < before+vanished/2 {
-				t.Errorf("with %d requests open there are %.0f goroutines, %.0f before: this test would see no leak", vanished, now, before)
+			if c.name == "half a body" { // the kernel takes it before the node has accepted the connection
+				Until(t, soon, "open requests show as goroutines, or this test would see no leak", func() error {
+					if now := n.Metric(t, "go_goroutines"); now < before+vanished/2 {
+						return fmt.Errorf("%.0f with %d requests, %.0f before", now, vanished, before)
+					}
+					return nil
+				})
 			}
 			hangUp(conns)
 			Until(t, soon, "the goroutines end", func() error {

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"strings"
 	"testing"
 )
@@ -37,6 +38,34 @@ func (n loneNode) says(command string, code int, texts ...string) string {
 // follows runs what docs/operations.md shows between a heading and the next one.
 func (d *dev) follows(t *testing.T, heading, prelude string) {
 	t.Helper()
+	d.takes(t, prelude, operationsSteps(t, heading))
+}
+
+func (d *dev) takes(t *testing.T, prelude string, s Session) {
+	t.Helper()
+	for _, problem := range d.runSessionAfter(t, prelude, s, t.TempDir(), "http://"+d.http(0)) {
+		t.Errorf("%s, %s", operationsDocument, problem)
+	}
+}
+
+// followsAndLooks is follows for a section whose last command only looks, and asks all members. That one is repeated until
+// it shows what it should: a member that is slow to answer is left out of what it prints.
+func (d *dev) followsAndLooks(t *testing.T, heading string) {
+	t.Helper()
+	s, dir := operationsSteps(t, heading), t.TempDir()
+	last := len(s) - 1
+	d.takes(t, "", s[:last])
+	Until(t, soon, operationsDocument, func() error {
+		if problems := d.runSessionAfter(t, "", s[last:], dir, "http://"+d.http(0)); len(problems) > 0 {
+			return errors.New(strings.Join(problems, "\n"))
+		}
+		return nil
+	})
+}
+
+// operationsSteps returns the commands of docs/operations.md between a heading and the next one.
+func operationsSteps(t *testing.T, heading string) Session {
+	t.Helper()
 	needTools(t, "bash")
 	before, section, _ := strings.Cut(readFile(t, operationsDocument), heading)
 	section, _, _ = strings.Cut(section, "\n##")
@@ -44,9 +73,7 @@ func (d *dev) follows(t *testing.T, heading, prelude string) {
 	if err != nil || len(s) == 0 {
 		t.Fatalf("%s, %s: %v", operationsDocument, heading, err)
 	}
-	for _, problem := range d.runSessionAfter(t, prelude, s, t.TempDir(), "http://"+d.http(0)) {
-		t.Errorf("%s, %s", operationsDocument, problem)
-	}
+	return s
 }
 
 func TestDropAndCleanUp(t *testing.T) {
@@ -58,9 +85,9 @@ func TestDropAndCleanUp(t *testing.T) {
 	n.says("bucket drop mine --yes --before=", 2, "is not a time")
 	n.says("bucket drop mine --yes --type none", 1, "Unknown bucket type")
 	n.says("bucket drop mine --yes --before 2001-01-01T00:00:00Z", 0, "dropped 0 keys of mine; kept 1")
-	for _, run := range []string{
-		"bench --bucket-prefix mine --for 300ms --rate 100 --warm-up 0s --clients 1 --keys 5 --n 1",
-		"check --bucket-prefix mine --for 1s --rate 20 --clients 2 --workload sets",
+	for _, run := range []string{ // each lasts longer than a busy machine lets a process stand still
+		"bench --bucket-prefix mine --for 3s --rate 10 --warm-up 0s --clients 1 --keys 5 --n 1",
+		"check --bucket-prefix mine --for 3s --rate 7 --clients 2 --workload sets",
 	} {
 		before := n.says("buckets", 0, "mine\n")
 		n.says(run, 0)

@@ -130,9 +130,13 @@ func (p plant) run(t *testing.T, of *Lab, seed int) (v verdict) {
 	t.Helper()
 	d := startPlant(t, of, p.nodes)
 	history := filepath.Join(t.ArtifactDir(), fmt.Sprintf("history-%d.ndjson", seed))
+	settle := 20 * time.Second // with a bug the answers may never agree
+	if of == lab {
+		settle = soon
+	}
 	args := []string{
 		"check", "--keep", "--json", "--seed", strconv.Itoa(seed), "--history", history, "--endpoint", d.endpoints(p.endpoints),
-		"--for", p.load, "--clients", "8", "--settle", "20s",
+		"--for", p.load, "--clients", "8", "--settle", settle.String(),
 	}
 	check := lab.Start(t, Command{Args: append(args, p.flags...)})
 	Until(t, soon, "the load begins", func() error {

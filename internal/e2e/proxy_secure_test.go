@@ -22,7 +22,9 @@ func TestSecureBehindProxy(t *testing.T) {
 			n.Start(t)
 			Until(t, soon, "the node serves", func() error { return n.Stderr.Has("the node serves clients") })
 			p.ready = func(addr string) error {
-				if out, err := s.shell("cartwheel put carts anna milk --token-file admin.token --endpoint " + addr); err != nil {
+				// Under one name, so that an attempt whose answer was lost leaves no sibling.
+				const put = "cartwheel put carts anna milk --request-id $(printf %032d 1) --token-file admin.token --endpoint "
+				if out, err := s.shell(put + addr); err != nil {
 					return fmt.Errorf("%w: %s", err, out)
 				}
 				return nil

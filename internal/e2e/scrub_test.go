@@ -8,5 +8,5 @@ func TestUpkeepDocument(t *testing.T) {
 	d := startDev(t)
 	d.awaitReady(t)
 	d.follows(t, "### Scrub", "")
-	d.follows(t, "## Data that ends", "")
+	d.followsAndLooks(t, "## Data that ends")
 }

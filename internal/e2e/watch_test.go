@@ -130,12 +130,12 @@ func TestWatchAndUpgradeDocument(t *testing.T) {
 	d.awaitReady(t)
 	n := &Node{Name: "n1", HTTP: d.http(0)}
 	n.tells(t, "downgrade to eaa17db: open", "status") // all have counted their records
-	d.follows(t, "\n## Upgrade\n", "")
+	d.followsAndLooks(t, "\n## Upgrade\n")
 	d.follows(t, "\n### Go back\n", "")
 	t.Run("doctor", func(t *testing.T) {
 		if cluster, err := lab.Get("http://" + n.HTTP + "/cluster"); err == nil && strings.Contains(string(cluster), `"uncorrected"`) {
 			t.Skip("the program lacks the corrections of Badger, which the doctor names first: use make")
 		}
-		d.follows(t, "\n### Ask the doctor\n", "")
+		d.followsAndLooks(t, "\n### Ask the doctor\n")
 	})
 }
