@@ -11,9 +11,6 @@ import (
 	"testing"
 )
 
-// checkLoad is how long the checker loads the cluster.
-const checkLoad = "10s"
-
 // checkLoss is what the checker says of the bucket where the last write wins.
 var checkLoss = regexp.MustCompile(`lww: where the last write wins, [1-9]\d* of [1-9]\d* acknowledged adds were lost \(\d+\.\d %\)`)
 
@@ -21,6 +18,10 @@ var checkLoss = regexp.MustCompile(`lww: where the last write wins, [1-9]\d* of 
 // last-write-wins bucket shown, a history in which every line is what the documents say, and
 // that can be judged again.
 func TestCheckFindsNothing(t *testing.T) {
+	length := "5s"
+	if Long() {
+		length = "10s"
+	}
 	d := startDev(t)
 	d.awaitReady(t)
 	var endpoints []string
@@ -29,7 +30,7 @@ func TestCheckFindsNothing(t *testing.T) {
 	}
 	file := filepath.Join(t.TempDir(), "history.ndjson")
 	p, code := lab.Run(t, inWhole, Command{Args: []string{
-		"check", "--keep", "--for", checkLoad, "--seed", "11", "--history", file, "--endpoint", strings.Join(endpoints, ","),
+		"check", "--keep", "--for", length, "--seed", "11", "--history", file, "--endpoint", strings.Join(endpoints, ","),
 	}})
 	out := p.Stdout.String()
 	if code != 0 || !strings.Contains(out, "\nclean: no violation in ") {

@@ -41,6 +41,9 @@ func startForeground(t *testing.T, nodes []*Node) *foreground {
 					continue
 				}
 				f.done.Add(1)
+				if !Long() { // only the long form measures
+					pause(ctx, 10*time.Millisecond)
+				}
 			}
 		})
 	}
@@ -66,8 +69,10 @@ func TestHintsDrain(t *testing.T) {
 	nodes := lab.Cluster(t, 5)
 	away, rest := nodes[4], nodes[:4]
 	f := startForeground(t, rest)
-	f.rate(t, time.Second) // connections, caches
-	healthy := f.rate(t, 3*time.Second)
+	healthy := f.rate(t, time.Second) // connections, caches
+	if Long() {
+		healthy = f.rate(t, 3*time.Second)
+	}
 
 	away.Kill()
 	// Three of five nodes own a key, so five records make some three hints.
@@ -94,7 +99,11 @@ func TestHintsDrain(t *testing.T) {
 	ratio := float64(f.done.Load()-before) / drain.Seconds() / healthy
 	f.stop()
 	f.wg.Wait()
-	t.Attr("hints_drain", fmt.Sprintf("%d hints of 1 KiB in %v, foreground at %.0f %% of %.0f requests/s", kept, drain.Round(100*time.Millisecond), 100*ratio, healthy))
+	figures := fmt.Sprintf("%d hints of 1 KiB in %v", kept, drain.Round(100*time.Millisecond))
+	if Long() {
+		figures += fmt.Sprintf(", foreground at %.0f %% of %.0f requests/s", 100*ratio, healthy)
+	}
+	t.Attr("hints_drain", figures)
 	if failed := f.failed.Load(); failed > 0 {
 		t.Errorf("%d requests of the foreground failed", failed)
 	}

@@ -35,6 +35,7 @@ func smallValue(dst []byte, i int) []byte {
 type readers struct {
 	keys    int
 	queries []string
+	rest    time.Duration // of a reader between two reads
 
 	found, refused, missing, wrong atomic.Int64
 
@@ -42,9 +43,9 @@ type readers struct {
 	wg   sync.WaitGroup
 }
 
-func startReaders(t *testing.T, nodes []*Node, keys int, queries ...string) *readers {
+func startReaders(t *testing.T, nodes []*Node, keys int, rest time.Duration, queries ...string) *readers {
 	ctx, stop := context.WithCancel(t.Context())
-	r := &readers{keys: keys, queries: queries, stop: stop}
+	r := &readers{keys: keys, queries: queries, rest: rest, stop: stop}
 	for i, n := range nodes {
 		r.wg.Go(func() { r.run(ctx, n, rand.New(rand.NewPCG(uint64(i), 0))) })
 	}
@@ -86,7 +87,7 @@ func (r *readers) run(ctx context.Context, n *Node, source *rand.Rand) {
 		default:
 			r.found.Add(1)
 		}
-		pause(ctx, time.Millisecond) // a watch, not a load: the cores are for the repair
+		pause(ctx, r.rest) // a watch, not a load: the cores are for the repair
 	}
 }
 
@@ -112,7 +113,7 @@ func TestWipedNode(t *testing.T) {
 	began := time.Now()
 	wiped.Start(t)
 	stale.Start(t)
-	r := startReaders(t, nodes, keys, "?r=2")
+	r := startReaders(t, nodes, keys, time.Millisecond, "?r=2")
 	wiped.AwaitReady(t)
 	stale.AwaitReady(t)
 	awaitWhole(t, nodes, keys)
@@ -154,7 +155,7 @@ func TestFreshDisks(t *testing.T) {
 		}
 		n.Wipe(t)
 	}
-	r := startReaders(t, nodes, keys, "?notfound_ok=false&r=quorum", "?r=quorum")
+	r := startReaders(t, nodes, keys, time.Millisecond, "?notfound_ok=false&r=quorum", "?r=quorum")
 	Restart(t, nodes, nodes[:2]...)
 	awaitWhole(t, nodes, keys)
 	t.Log(r.finish(t))

@@ -49,7 +49,11 @@ func (c turnover) run(t *testing.T) {
 		"--keys", strconv.Itoa((hotKeys + c.keys) / workloads), "--hot-keys", strconv.Itoa(hotKeys / workloads),
 		"--endpoint", "http://" + first[0].HTTP + ",http://" + lost.HTTP, "--history", history}})
 	Until(t, soon, "the load begins", func() error { _, err := os.Stat(history); return err })
-	r := startReaders(t, []*Node{first[0], joining[1]}, c.keys, "?r=2", "?r=quorum")
+	rest := 5 * time.Millisecond
+	if Long() {
+		rest = time.Millisecond
+	}
+	r := startReaders(t, []*Node{first[0], joining[1]}, c.keys, rest, "?r=2", "?r=quorum")
 	lost.Kill()
 	if err := os.RemoveAll(lost.Dir); err != nil {
 		t.Fatal(err)

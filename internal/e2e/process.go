@@ -74,7 +74,7 @@ func (l *Lab) environment() []string {
 			env = append(env, v)
 		}
 	}
-	return append(env, "CGO_ENABLED=0", "GOFLAGS=-trimpath")
+	return append(env, "CGO_ENABLED=0", "GOFLAGS=-trimpath -tags=nethttpomithttp2")
 }
 
 // Run runs a command to its end, which must come within the limit, and returns the process with

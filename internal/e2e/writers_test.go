@@ -22,12 +22,17 @@ type writers struct {
 	wg    sync.WaitGroup
 
 	count, refused atomic.Int64
+	wanted         atomic.Int64       // the count that was awaited last
 	acked          [writerCount][]int // records; each writer's own until wg is done
 }
 
 const (
 	writerCount = 8
 	perWriter   = 1_000_000 // numbers of records that one writer has
+
+	// So many writes beyond those that were awaited go at full speed, for the fault that follows. Then the short form slows
+	// down: each write is read from every node in the end.
+	writersLead = 500
 )
 
 func (w *writers) records(writer int) Records {
@@ -77,7 +82,9 @@ func (w *writers) run(ctx context.Context, writer int) {
 			continue
 		}
 		w.acked[writer] = append(w.acked[writer], record)
-		w.count.Add(1)
+		if w.count.Add(1) > w.wanted.Load()+writersLead && !Long() {
+			pause(ctx, 50*time.Millisecond)
+		}
 	}
 }
 
@@ -92,6 +99,7 @@ func pause(ctx context.Context, d time.Duration) {
 func (w *writers) await(t *testing.T, more int64) {
 	t.Helper()
 	want := w.count.Load() + more
+	w.wanted.Store(want)
 	Until(t, inWhole, fmt.Sprintf("%d acknowledged writes more", more), func() error {
 		if n := w.count.Load(); n < want {
 			return fmt.Errorf("%d to go", want-n)
