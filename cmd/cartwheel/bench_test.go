@@ -52,12 +52,21 @@ func startBenched(t *testing.T, status int) *atomic.Int64 {
 	return objects
 }
 
+// benchSome runs bench for so long that every cell has an operation, and returns that length, too.
+func benchSome(t *testing.T, args ...string) (r result, length string) {
+	t.Helper()
+	longEnough(100*time.Millisecond, func(l string) bool {
+		r, length = cartwheel(t, "", append([]string{"bench", "--for", l, "--warm-up", "0s"}, args...)...), l
+		return !strings.Contains(r.stderr, "no operation was made") && !strings.Contains(r.stderr, "(errors: unfinished ")
+	})
+	return r, length
+}
+
 func TestBenchOutputs(t *testing.T) {
 	objects := startBenched(t, 0)
 	dir := t.TempDir()
 	file, page, charts := filepath.Join(dir, "run.json"), filepath.Join(dir, "r.html"), filepath.Join(dir, "png", "s")
-	r := cartwheel(t, "", "bench", "--for", "100ms", "--warm-up", "0s", "--clients", "2", "--keys", "10", "--seed", "5",
-		"--json", file, "--report", page, "--png", charts)
+	r, length := benchSome(t, "--clients", "2", "--keys", "10", "--seed", "5", "--json", file, "--report", page, "--png", charts)
 	r.expect(t, "bench", exitDone, r.stdout, "wrote "+file, "wrote "+page, " charts in "+charts)
 	if !strings.Contains(r.stdout, "N=1 default") || objects.Load() == 0 {
 		t.Errorf("%d requests, table\n%s", objects.Load(), r.stdout)
@@ -73,7 +82,7 @@ func TestBenchOutputs(t *testing.T) {
 	if run.Schema != results.Schema || run.Cluster.Durability != "os" || run.Load.Seed != 5 || len(run.Cells) != 1 || run.Software.Version != version {
 		t.Errorf("%s", text)
 	}
-	want := fmt.Sprintf("cartwheel bench --clients=2 --for=100ms --json=%s --keys=10 --png=%s --report=%s --seed=5 --warm-up=0s", file, charts, page)
+	want := fmt.Sprintf("cartwheel bench --clients=2 --for=%s --json=%s --keys=10 --png=%s --report=%s --seed=5 --warm-up=0s", length, file, charts, page)
 	if run.Command != want {
 		t.Errorf("command %s, want %s", run.Command, want)
 	}
@@ -88,7 +97,7 @@ func TestBenchOutputs(t *testing.T) {
 // What is on the standard output is JSON and nothing else.
 func TestBenchJSON(t *testing.T) {
 	startBenched(t, 0)
-	r := cartwheel(t, "", "bench", "--for", "50ms", "--warm-up", "0s", "--clients", "1", "--keys", "5", "--workload", "get", "--matrix", "r=1", "--matrix", "w=1", "--json", "-")
+	r, _ := benchSome(t, "--clients", "1", "--keys", "5", "--workload", "get", "--matrix", "r=1", "--matrix", "w=1", "--json", "-")
 	var run results.Run
 	if err := json.Unmarshal([]byte(r.stdout), &run); err != nil || r.code != exitDone || len(run.Cells) != 2 {
 		t.Errorf("exit code %d, %v:\n%s%s", r.code, err, r.stdout, r.stderr)
@@ -101,7 +110,7 @@ func TestBenchJSON(t *testing.T) {
 // A cell in which nothing succeeded is no measurement.
 func TestBenchBarren(t *testing.T) {
 	startBenched(t, http.StatusServiceUnavailable)
-	r := cartwheel(t, "", "bench", "--for", "50ms", "--warm-up", "0s", "--clients", "1")
+	r, _ := benchSome(t, "--clients", "1")
 	r.expect(t, "barren", exitFailed, r.stdout, "cartwheel: no operation succeeded in the cell N=1 default (errors: 503 ", `); see "cartwheel status"`)
 	if !strings.Contains(r.stdout, "N=1 default") {
 		t.Errorf("no table:\n%s", r.stdout)

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,13 +21,14 @@ import (
 // checkedNode is a node in memory that keeps siblings, contexts, tags and metadata as check needs
 // them. A context is a number: it covers the writes up to it.
 type checkedNode struct {
-	mu      sync.Mutex
-	keys    map[string][]checkedValue // by path
-	counter int
-	props   map[string]string // bodies by path
-	loses   int               // one write of so many is acknowledged and not stored; 0: none
-	writes  int
-	dropped []string // buckets
+	mu       sync.Mutex
+	keys     map[string][]checkedValue // by path
+	counter  int
+	props    map[string]string // bodies by path
+	loses    int               // one write of so many is acknowledged and not stored; 0: none
+	writes   int
+	lostAdds int      // writes to sets that were not stored
+	dropped  []string // buckets
 }
 
 type checkedValue struct {
@@ -79,6 +81,9 @@ func (n *checkedNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (n *checkedNode) put(path string, r *http.Request, body []byte) {
 	if n.writes++; n.loses > 0 && n.writes%n.loses == 0 {
+		if strings.Contains(path, "-sets/") {
+			n.lostAdds++
+		}
 		return
 	}
 	covered, _ := strconv.Atoi(r.Header.Get("X-Riak-Vclock"))
@@ -122,10 +127,24 @@ func (n *checkedNode) get(w http.ResponseWriter, values []checkedValue) {
 	_, _ = io.WriteString(w, "\r\n--XyZ--\r\n")
 }
 
+// longEnough doubles the length of a load until enough has happened in it: a busy machine may do nothing in a short one.
+// After the longest it leaves the verdict to the test.
+func longEnough(length time.Duration, enough func(length string) bool) {
+	for !enough(length.String()) && length < 30*time.Second {
+		length *= 2
+	}
+}
+
 func TestCheckClean(t *testing.T) {
-	startChecked(t)
-	file := filepath.Join(t.TempDir(), "history.ndjson")
-	got := cartwheel(t, "", "check", "--for", "400ms", "--clients", "8", "--rate", "200", "--seed", "7", "--history", file)
+	var file string
+	var got result
+	onlyIdle := regexp.MustCompile(`not clean: \d+ unverified in `)
+	longEnough(400*time.Millisecond, func(length string) bool {
+		startChecked(t)
+		file = filepath.Join(t.TempDir(), "history.ndjson")
+		got = cartwheel(t, "", "check", "--for", length, "--timeout", "1m", "--clients", "8", "--rate", "200", "--seed", "7", "--history", file)
+		return !onlyIdle.MatchString(got.stdout) || !strings.Contains(got.stdout, "no write was acknowledged")
+	})
 	if got.code != exitDone || !strings.HasPrefix(got.stderr, "seed 7\n") {
 		t.Fatalf("got %+v", got)
 	}
@@ -145,9 +164,17 @@ func TestCheckClean(t *testing.T) {
 }
 
 func TestCheckFindsLoss(t *testing.T) {
-	n := startChecked(t)
-	n.loses = 5 // a busy machine writes little in that time
-	got := cartwheel(t, "", "check", "--for", "400ms", "--clients", "8", "--rate", "200", "--settle", "10ms", "--workload", "sets,register", "--json")
+	var n *checkedNode
+	var got result
+	longEnough(400*time.Millisecond, func(length string) bool {
+		n = startChecked(t)
+		n.loses = 5
+		got = cartwheel(t, "", "check", "--for", length, "--timeout", "1m", "--clients", "8", "--rate", "200", "--settle", "10ms",
+			"--workload", "sets,register", "--json")
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		return n.lostAdds >= 3 || got.stderr != ""
+	})
 	var result struct {
 		Clean      bool `json:"clean"`
 		Violations []check.Violation

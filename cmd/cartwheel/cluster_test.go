@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -24,6 +25,8 @@ type fakeCluster struct {
 	batches []int                  // how many lines each had
 	// forwards: the node asked owns no key, so its batches tell no contexts.
 	forwards bool
+	// ping is the status for /ping; 0: 200. A client asks for it whenever an answer is late, so fault does not see it.
+	ping int
 	// fault may answer a request in place of the node; it returns whether it did.
 	fault func(w http.ResponseWriter, r *http.Request, body []byte) bool
 }
@@ -55,6 +58,10 @@ func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if r.URL.Path == "/ping" {
+		w.WriteHeader(cmp.Or(f.ping, http.StatusOK))
+		return
+	}
 	if root, ok := strings.CutSuffix(r.URL.EscapedPath(), "/batch"); ok && r.Method == http.MethodPost {
 		f.batches = append(f.batches, bytes.Count(body, []byte("\n")))
 		for line := range bytes.Lines(body) {

@@ -66,12 +66,7 @@ func TestLoadNeedsOneNode(t *testing.T) {
 		t.Errorf("one node of six: %+v", got)
 	}
 	for _, status := range []int{http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusNotFound} {
-		f.fault = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
-			if r.URL.Path == "/ping" {
-				w.WriteHeader(status)
-			}
-			return r.URL.Path == "/ping"
-		}
+		f.ping = status
 		t.Setenv(endpointVariable, node)
 		if got := cartwheel(t, line, "load", "b", "-"); got.code != 0 {
 			t.Errorf("status %d of /ping: %+v", status, got)

@@ -44,9 +44,6 @@ func TestLoadRepeatsOnlyWhatFailed(t *testing.T) {
 	f := start(t)
 	tries, ids := map[string]int{}, map[string]string{}
 	f.fault = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
-		if r.URL.Path == "/ping" {
-			return false
-		}
 		tries[r.URL.Path]++
 		id := r.Header.Get("X-Cartwheel-Request-Id")
 		if before := ids[r.URL.Path]; before != "" && before != id {

@@ -220,10 +220,7 @@ func TestRefusedRepetition(t *testing.T) {
 func TestQuorumReasons(t *testing.T) {
 	f := start(t)
 	text := "R-value unsatisfied: 1/2\nBecause: transport: peer unreachable: 127.0.0.1:1\nBecause: the disk is full\n"
-	f.fault = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
-		if r.URL.Path == "/ping" {
-			return false
-		}
+	f.fault = func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		_, _ = io.WriteString(w, text)
 		return true

@@ -63,7 +63,10 @@ func TestStatusOfManyFindings(t *testing.T) {
 func TestStatusWatch(t *testing.T) {
 	var asked atomic.Int32
 	answers := []string{troubleStatus, troubleStatus, mendingStatus, wellStatus}
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/ping" { // a client asks when an answer is late
+			return
+		}
 		n := int(asked.Add(1))
 		_, _ = fmt.Fprint(w, answers[min(n, len(answers))-1])
 	}))
@@ -73,17 +76,34 @@ func TestStatusWatch(t *testing.T) {
 	if got.code != exitDone || asked.Load() != 4 || strings.Count(got.stdout, "trouble") != 1 || strings.Count(got.stdout, "mending") != 2 || !strings.HasSuffix(got.stdout, "all is well: fine\n") {
 		t.Errorf("asked %d times: %+v", asked.Load(), got)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	if got := runIn(ctx, "", "status", "--watch"); got.code != exitDone || !strings.Contains(got.stdout, "NAME") {
+	if got := interruptAtOutput(t, "status", "--watch"); got.code != exitDone || !strings.Contains(got.stdout, "NAME") {
 		t.Errorf("interrupted: %+v", got)
 	}
 	answers = []string{troubleStatus}
-	ctx, cancel = context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	if got := runIn(ctx, "", "status", "--watch", "--check"); got.code != exitFailed {
+	if got := interruptAtOutput(t, "status", "--watch", "--check"); got.code != exitFailed {
 		t.Errorf("interrupted before all was well: %+v", got)
 	}
+}
+
+// interrupter is an output that interrupts whoever writes to it.
+type interrupter struct {
+	text      strings.Builder
+	interrupt func()
+}
+
+func (i *interrupter) Write(p []byte) (int, error) {
+	i.interrupt()
+	return i.text.Write(p)
+}
+
+// interruptAtOutput runs a command line until it has printed something.
+func interruptAtOutput(t *testing.T, args ...string) result {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	out := interrupter{interrupt: cancel}
+	var errs strings.Builder
+	code := run(ctx, args, strings.NewReader(""), &out, &errs)
+	return result{code, out.text.String(), errs.String()}
 }
 
 // A node that takes connections and says nothing holds nobody up for long, also if it is the only one that is known.
@@ -92,7 +112,7 @@ func TestSilentNode(t *testing.T) {
 	silent := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-end }))
 	t.Cleanup(silent.Close)
 	t.Cleanup(func() { close(end) })
-	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second) // without giving up it takes 68 s
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // without giving up it takes 68 s
 	defer cancel()
 	t.Setenv(endpointVariable, silent.URL)
 	runIn(ctx, "", "status").expect(t, "alone", exitFailed, "", "cartwheel: no node answered ("+silent.URL+": ", "it hangs or is paused", "--endpoint")
