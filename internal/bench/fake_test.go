@@ -141,7 +141,8 @@ type fakeControl struct {
 	state    map[string]string // by node
 	cuts     []control.Cut
 	requests []string
-	broken   string // the operation that fails
+	broken   string             // the operation that fails
+	done     func(requests int) // is told, unless it is nil, of an operation that is carried out and not yet answered
 }
 
 func startControl(t *testing.T) *fakeControl {
@@ -176,6 +177,9 @@ func (c *fakeControl) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			c.cuts = append(c.cuts, control.Cut{From: q.From, To: q.To})
 		case "heal":
 			c.cuts = nil
+		}
+		if c.done != nil {
+			c.done(len(c.requests))
 		}
 	}
 	s := control.State{Cuts: c.cuts}

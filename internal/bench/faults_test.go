@@ -51,11 +51,13 @@ func TestFaultsLeaveNothingBehind(t *testing.T) {
 			}
 			defer f.close()
 			ctx, cancel := context.WithCancel(t.Context())
-			events, err := f.drive(ctx, 600*time.Millisecond, func(words string) {
-				if words != "" {
-					time.AfterFunc(50*time.Millisecond, cancel)
+			begin, _ := steps(kind, "n3", f.nodes)
+			c.done = func(requests int) {
+				if requests == len(begin) {
+					cancel()
 				}
-			})
+			}
+			events, err := f.drive(ctx, 600*time.Millisecond, func(string) {})
 			if err != nil || len(events) != 1 || events[0].End == 0 {
 				t.Errorf("%v, %v", events, err)
 			}
@@ -100,7 +102,7 @@ func TestFaultsLeaveNothingBehind(t *testing.T) {
 		defer f.close()
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
-		if events, err := f.drive(ctx, time.Minute, func(string) {}); err != nil || len(events) > 0 || len(c.asked()) > 0 {
+		if events, err := f.drive(ctx, 10*time.Minute, func(string) {}); err != nil || len(events) > 0 || len(c.asked()) > 0 {
 			t.Errorf("%v, %v, %q", events, err, c.asked())
 		}
 	})

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -29,6 +28,26 @@ func do(t *testing.T, cfg Config) (*result.Run, error) {
 	return newRun(t, cfg).Do(ctx)
 }
 
+// doEnough makes a short run on a new cluster, and doubles its cells until each has so many operations, all finished: a
+// busy machine may make none in a short one. After the longest it leaves the verdict to the test.
+func doEnough(t *testing.T, nodes int, ops int64, change func(*Config, *fakeCluster)) (*fakeCluster, *result.Run, time.Duration) {
+	t.Helper()
+	for factor := 1; ; factor *= 2 {
+		c := startCluster(t, nodes)
+		cfg := short(c)
+		cfg.For *= time.Duration(factor)
+		change(&cfg, c)
+		run, err := do(t, cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		few := func(cell result.Cell) bool { return cell.Ops[0].Count < ops || cell.Ops[0].Errors["unfinished"] > 0 }
+		if !slices.ContainsFunc(run.Cells, few) || cfg.For > 10*time.Second {
+			return c, run, cfg.For
+		}
+	}
+}
+
 // newRun may have cells that are too short for faults, as far as users go.
 func newRun(t *testing.T, cfg Config) *Run {
 	t.Helper()
@@ -45,18 +64,14 @@ func newRun(t *testing.T, cfg Config) *Run {
 }
 
 func TestRun(t *testing.T) {
-	c := startCluster(t, 3)
-	cfg := short(c)
-	cfg.N = []int{2, 3}
-	cfg.Matrix = "r=1,w=1 r=2,w=2,sloppy=false r=3,n=3"
-	run, err := do(t, cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	c, run, length := doEnough(t, 3, 30, func(cfg *Config, _ *fakeCluster) {
+		cfg.N = []int{2, 3}
+		cfg.Matrix = "r=1,w=1 r=2,w=2,sloppy=false r=3,n=3"
+	})
 	var cells []string
 	for _, cell := range run.Cells {
 		cells = append(cells, cell.Name)
-		checkCell(t, cell)
+		checkCell(t, cell, length)
 	}
 	want := []string{"N=2 R=1 W=1", "N=2 R=2 W=2 strict", "N=3 R=1 W=1", "N=3 R=2 W=2 strict", "N=3 R=3"}
 	if !slices.Equal(cells, want) {
@@ -65,7 +80,7 @@ func TestRun(t *testing.T) {
 	if err := Barren(run); err != nil {
 		t.Error(err)
 	}
-	checkDescription(t, run)
+	checkDescription(t, run, length)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, sent := range []string{
@@ -96,12 +111,12 @@ func TestRun(t *testing.T) {
 	}
 }
 
-func checkCell(t *testing.T, c result.Cell) {
+func checkCell(t *testing.T, c result.Cell, length time.Duration) {
 	t.Helper()
 	if len(c.Ops) != 3 || c.Ops[0].Kind != "all" || c.Ops[0].Count == 0 || c.Ops[0].Count != c.Ops[1].Count+c.Ops[2].Count || len(c.Ops[0].Errors) > 0 || c.Ops[0].NotFound > 0 {
 		t.Errorf("%s: %+v", c.Name, c.Ops)
 	}
-	if c.Seconds < .19 || c.Seconds > 2 || len(c.Timeline) == 0 || c.Staleness != nil || len(c.Events) > 0 {
+	if c.Seconds != length.Seconds() || len(c.Timeline) == 0 || c.Staleness != nil || len(c.Events) > 0 {
 		t.Errorf("%s: %v s, %v", c.Name, c.Seconds, c.Timeline)
 	}
 	if len(c.Nodes) != 3 || c.Nodes[2].Name != "n3" || c.Nodes[2].CPUSeconds != 1 || c.Nodes[2].RSSBytes != 1<<20 || c.Generator.CPUSeconds <= 0 {
@@ -109,7 +124,7 @@ func checkCell(t *testing.T, c result.Cell) {
 	}
 }
 
-func checkDescription(t *testing.T, run *result.Run) {
+func checkDescription(t *testing.T, run *result.Run, length time.Duration) {
 	t.Helper()
 	if run.Schema != result.Schema || run.Command != "the command" || run.Software.Version != "v9" || run.Seconds < 1 || time.Since(run.Began) < time.Second {
 		t.Errorf("%+v", run)
@@ -118,7 +133,7 @@ func checkDescription(t *testing.T, run *result.Run) {
 	l.Bucket = ""
 	want := result.Load{
 		Workload: "mixed:0.5", Mix: map[string]float64{"get": .5, "put": .5}, Properties: map[string]any{"allow_mult": false, "n_val": []int{2, 3}},
-		Keys: 50, Distribution: "uniform", ValueMin: 10, ValueMax: 20, Clients: 4, WarmUp: .02, For: .2, Seed: 7,
+		Keys: 50, Distribution: "uniform", ValueMin: 10, ValueMax: 20, Clients: 4, WarmUp: .02, For: length.Seconds(), Seed: 7,
 	}
 	if fmt.Sprint(l) != fmt.Sprint(want) {
 		t.Errorf("%+v, want %+v", l, want)
@@ -133,14 +148,9 @@ func checkDescription(t *testing.T, run *result.Run) {
 
 // A single load that only writes needs no keys before; without --n the bucket keeps the cluster's n.
 func TestRunPut(t *testing.T) {
-	c := startCluster(t, 2)
-	cfg := short(c)
-	cfg.Workload, cfg.Rate = "put", 100
-	run, err := do(t, cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if cell := run.Cells[0]; cell.Name != "N=2 default" || cell.Levels != (result.Levels{N: 2, Sloppy: true}) || cell.Ops[0].Count > 40 {
+	c, run, length := doEnough(t, 2, 1, func(cfg *Config, _ *fakeCluster) { cfg.Workload, cfg.Rate = "put", 100 })
+	most := int(100*length.Seconds()) + 20
+	if cell := run.Cells[0]; cell.Name != "N=2 default" || cell.Levels != (result.Levels{N: 2, Sloppy: true}) || cell.Ops[0].Count > int64(most) {
 		t.Errorf("%+v", cell)
 	}
 	c.mu.Lock()
@@ -150,7 +160,7 @@ func TestRunPut(t *testing.T) {
 			t.Errorf("%s: %s", path, body)
 		}
 	}
-	if len(c.objects) > 40 || len(c.queries) != 1 {
+	if len(c.objects) > most || len(c.queries) != 1 {
 		t.Errorf("%d objects, %v", len(c.objects), c.queries)
 	}
 }
@@ -198,18 +208,12 @@ func TestRunBrokenOff(t *testing.T) {
 	r := newRun(t, cfg)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for len(chaos.asked()) < 3 || r.Progress().Fault != "kill n3" { // the second cell's
-			if sleep(ctx, time.Millisecond) != nil {
-				return
-			}
+	chaos.done = func(requests int) {
+		if requests == 3 && r.Progress().Fault == "kill n3" { // the second cell's
+			cancel()
 		}
-		cancel()
-	})
+	}
 	run, err := r.Do(ctx)
-	cancel()
-	wg.Wait()
 	if err == nil || !strings.Contains(err.Error(), "canceled") || run == nil || len(run.Cells) != 1 || run.Seconds == 0 {
 		t.Errorf("%+v, %v", run, err)
 	}
@@ -261,23 +265,19 @@ func TestProgress(t *testing.T) {
 
 // Figures of a cell in which nothing succeeded are none.
 func TestBarren(t *testing.T) {
-	c := startCluster(t, 3)
-	c.refuse = func(method, query string) int {
-		if query == "r=3" {
-			return http.StatusServiceUnavailable
+	_, run, _ := doEnough(t, 3, 1, func(cfg *Config, c *fakeCluster) {
+		c.refuse = func(method, query string) int {
+			if query == "r=3" {
+				return http.StatusServiceUnavailable
+			}
+			return 0
 		}
-		return 0
-	}
-	cfg := short(c)
-	cfg.Workload, cfg.Matrix = "get", "r=1 r=3"
-	run, err := do(t, cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+		cfg.Workload, cfg.Matrix = "get", "r=1 r=3"
+	})
 	if all := run.Cells[0].Ops[0]; all.NotFound > 0 || all.Count == 0 {
 		t.Errorf("reads of keys that nobody has written: %+v", all)
 	}
-	err = Barren(run)
+	err := Barren(run)
 	if err == nil || !strings.HasPrefix(err.Error(), "no operation succeeded in the cell N=3 R=3 (errors: 503 ") {
 		t.Errorf("got %v", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -48,29 +49,47 @@ func arguments(t *testing.T, more ...string) (dir string, args []string) {
 	return dir, append([]string{"--cartwheel", cartwheel, "--rounds", "1", "--warm-up", "50ms", "--clients", "4", "--keys", "50", "--grow", "1000", "--bytes", "100", "--dir", dir}, more...)
 }
 
+// lacksFigures reports whether too little was done in a sample for a rate, or for a tick of the servers' processor time.
+func lacksFigures(s Sample) bool {
+	_, noProc := os.Stat("/proc/self/stat")
+	return s.Count == 0 || s.Rate <= 0 || noProc == nil && s.Phase == phaseMax && s.Op == put && s.ServerCPU <= 0
+}
+
 // A short comparison with the real servers: every operation of every system has figures,
 // without errors, and nothing is left behind.
 func TestComparison(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "peers.json")
-	dir, args := arguments(t, "--systems", "cartwheel,cartwheel-go,etcd,redis", "--for", "300ms", "--tail", "200ms", "--json", file, "--markdown", file+".md")
-	var stdout, stderr bytes.Buffer
-	code := run(t.Context(), args, &stdout, &stderr)
-	if code != 0 {
-		t.Fatalf("exit code %d\n%s%s", code, stdout.String(), stderr.String())
-	}
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	var dir string
+	var stdout bytes.Buffer
 	var r Report
-	if err := json.Unmarshal(text, &r); err != nil {
-		t.Fatal(err)
+	// On a busy machine a short phase may end before any of its operations does. Then all get more time.
+	for _, length := range []string{"300ms", "1500ms", "4s"} {
+		var args []string
+		dir, args = arguments(t, "--systems", "cartwheel,cartwheel-go,etcd,redis", "--for", length, "--tail", length, "--json", file, "--markdown", file+".md")
+		var stderr bytes.Buffer
+		stdout.Reset()
+		if code := run(t.Context(), args, &stdout, &stderr); code != 0 {
+			if length != "4s" && strings.Contains(stderr.String(), "its highest rate is 0") {
+				continue
+			}
+			t.Fatalf("exit code %d\n%s%s", code, stdout.String(), stderr.String())
+		}
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r = Report{}
+		if err := json.Unmarshal(text, &r); err != nil {
+			t.Fatal(err)
+		}
+		if slices.ContainsFunc(r.Samples, func(s Sample) bool { return s.Errors != 0 }) || !slices.ContainsFunc(r.Samples, lacksFigures) {
+			break
+		}
 	}
-	_, noProc := os.Stat("/proc/self/stat")
 	samples := map[string]int{}
 	for _, s := range r.Samples {
 		samples[s.System]++
-		if s.Count == 0 || s.Rate <= 0 || s.P50 <= 0 || s.P99 < s.P50 || s.Errors != 0 || noProc == nil && s.Phase == phaseMax && s.Op == put && s.ServerCPU <= 0 {
+		if lacksFigures(s) || s.P50 <= 0 || s.P99 < s.P50 || s.Errors != 0 {
 			t.Errorf("%+v", s)
 		}
 	}
