@@ -81,7 +81,7 @@ func TestControl(t *testing.T) {
 	defer cmd.Process.Kill()
 	answers := bufio.NewReader(stdout)
 	for _, peers := range [][]string{{"b:1"}, {"a:1", "c:1"}, nil, {"c:1"}} {
-		if err := c.Set(peers, 10*time.Second); err != nil {
+		if err := c.Set(peers, 2*time.Minute); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := stdin.Write([]byte("?\n")); err != nil {
@@ -95,7 +95,7 @@ func TestControl(t *testing.T) {
 	if err := cmd.Wait(); err != nil {
 		t.Errorf("the child: %v", err)
 	}
-	if err := c.Set(nil, 10*time.Second); err == nil {
+	if err := c.Set(nil, 2*time.Minute); err == nil {
 		t.Error("Set succeeds in a child that has ended")
 	}
 	if err := errors.Join(c.Close(), c.Close()); err != nil {
@@ -123,9 +123,19 @@ func pipes(t *testing.T) (c *Controller, states *bufio.Reader, receipts *os.File
 // later is not taken for the answer to something else.
 func TestControllerLateReceipt(t *testing.T) {
 	c, states, receipts := pipes(t)
-	if err := c.Set([]string{"a:1"}, time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("Set = %v, want a timeout", err)
+	unanswered := func(peer string) {
+		t.Helper()
+		for within := 10 * time.Millisecond; ; within *= 2 {
+			err := c.Set([]string{peer}, within)
+			if !errors.Is(err, os.ErrDeadlineExceeded) {
+				t.Fatalf("Set(%s) = %v, want a timeout", peer, err)
+			}
+			if !strings.HasPrefix(err.Error(), "send ") { // else the time was over before the state went out
+				return
+			}
+		}
 	}
+	unanswered("a:1")
 	answer := func(seq uint64, cut ...string) {
 		line, err := states.ReadBytes('\n')
 		var s state
@@ -134,14 +144,13 @@ func TestControllerLateReceipt(t *testing.T) {
 		}
 		fmt.Fprintf(receipts, `{"seq":%d}`+"\n", seq)
 	}
-	answer(1, "a:1")
-	if err := c.Set([]string{"b:1"}, 10*time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("the receipt of another state is taken: %v", err)
-	}
-	answer(2, "b:1")
+	answer(c.seq, "a:1")
+	unanswered("b:1") // the receipt of another state is not taken
+	answer(c.seq, "b:1")
+	next := c.seq + 1
 	got := make(chan error, 1)
-	go func() { got <- c.Set([]string{"c:1"}, 10*time.Second) }()
-	answer(3, "c:1")
+	go func() { got <- c.Set([]string{"c:1"}, 2*time.Minute) }()
+	answer(next, "c:1")
 	if err := <-got; err != nil {
 		t.Error(err)
 	}
@@ -150,19 +159,22 @@ func TestControllerLateReceipt(t *testing.T) {
 func TestControllerRefusal(t *testing.T) {
 	c, _, receipts := pipes(t)
 	fmt.Fprintln(receipts, `{"seq":0,"error":"no"}`)
-	if err := c.Set(nil, 10*time.Second); err == nil || !strings.Contains(err.Error(), "no") {
+	if err := c.Set(nil, 2*time.Minute); err == nil || !strings.Contains(err.Error(), "no") {
 		t.Errorf("Set = %v", err)
 	}
 	fmt.Fprintln(receipts, "gibberish")
-	if err := c.Set(nil, 10*time.Second); err == nil {
+	if err := c.Set(nil, 2*time.Minute); err == nil {
 		t.Error("gibberish is taken for a receipt")
 	}
 	fmt.Fprint(receipts, `{"seq":`)
-	if err := c.Set(nil, 10*time.Millisecond); err == nil {
-		t.Error("half a line is taken for a receipt")
+	// The time may be over before anything is read.
+	for within := 10 * time.Millisecond; c.broken == nil && within < time.Minute; within *= 2 {
+		if err := c.Set(nil, within); err == nil {
+			t.Error("half a line is taken for a receipt")
+		}
 	}
-	fmt.Fprint(receipts, "4}\n")
-	if err := c.Set(nil, 10*time.Second); err == nil {
+	fmt.Fprintf(receipts, "%d}\n", c.seq+1)
+	if err := c.Set(nil, 2*time.Minute); err == nil {
 		t.Error("half a line is forgotten")
 	}
 }

@@ -506,7 +506,7 @@ func TestSockets(t *testing.T) {
 	var heard string
 	for !strings.HasSuffix(heard, "3") {
 		b := make([]byte, 10)
-		packets[1].SetReadDeadline(time.Now().Add(5 * time.Second))
+		packets[1].SetReadDeadline(time.Now().Add(2 * time.Minute))
 		k, _, err := packets[1].ReadFrom(b)
 		if err != nil {
 			t.Fatal(err)
