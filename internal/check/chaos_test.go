@@ -25,7 +25,8 @@ type fakeControl struct {
 	down     map[string]bool // killed or stopped
 	paused   map[string]bool
 	cuts     int
-	broken   bool // answers 500 to a fault
+	broken   bool   // answers 500 to a fault
+	killed   func() // is called, unless it is nil, when a node has gone down
 }
 
 func (c *fakeControl) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -56,6 +57,9 @@ func (c *fakeControl) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch action {
 	case "kill", "stop":
 		c.down[body.Node] = true
+		if c.killed != nil {
+			c.killed()
+		}
 	case "start":
 		if !c.down[body.Node] {
 			w.WriteHeader(http.StatusConflict)
@@ -167,7 +171,7 @@ func TestChaosLeavesNothingBehind(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		time.AfterFunc(50*time.Millisecond, cancel)
+		c.killed = cancel
 		if err := driver.inflict(ctx, fault{name: "kill", nodes: []string{"n1"}, begin: []command{node("kill", "n1")}, lasts: time.Hour}); err != nil || !c.down["n1"] {
 			t.Errorf("%v, down %v", err, c.down)
 		}
@@ -183,7 +187,7 @@ func TestChaosLeavesNothingBehind(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.broken = true
-		if err := driver.drive(t.Context(), time.Now().Add(maxCalm+time.Second)); err == nil || !strings.Contains(err.Error(), "answered 500") {
+		if err := driver.drive(t.Context(), time.Now().Add(2*time.Minute)); err == nil || !strings.Contains(err.Error(), "answered 500") {
 			t.Errorf("got %v", err)
 		}
 		c.healthy(t)
