@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cartwheel/quorum"
@@ -274,30 +275,32 @@ func TestBatchAsAWholeIsRefused(t *testing.T) {
 }
 
 func TestBatchPassesParametersAndErrors(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
-	sendBatch(t, a, batchPath+"?r=1&w=3&rw=all&pw=2&timeout=5000&sloppy_quorum=false", `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k"}`, `{"op":"delete","key":"k"}`)
-	if o := c.puts[0].Options; o.W != 3 || o.PW != 2 || o.Sloppy || o.Timeout > 5*time.Second || o.Timeout < time.Second {
-		t.Errorf("put: %+v", o)
-	}
-	if o := c.gets[0].Options; o.R != 1 {
-		t.Errorf("get: %+v", o)
-	}
-	wantBatch(t, sendBatch(t, a, batchPath+"?w=4", `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k2"}`),
-		"400 k ! Specified w/dw/pw/node_confirms values invalid for bucket n value of 3", "404 k2 ! not found")
-	wantBatch(t, sendBatch(t, a, batchPath+"?timeout=0", `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k"}`), "503 k ! request timed out", "503 k ! request timed out")
-	c.put = func(quorum.PutRequest) (quorum.PutResult, error) {
-		return quorum.PutResult{}, &quorum.UnsatisfiedError{Level: "DW", Got: 1, Want: 2, Written: true, Receipt: quorum.Receipt{Replicas: 1, N: 3}}
-	}
-	got := sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"v"}`)
-	wantBatch(t, got, "503 k ! DW-value unsatisfied: 1/2\nThe write may have been stored on fewer replicas than asked for and may still become visible.")
-	if got[0].Receipt == "" {
-		t.Error("no receipt beside the error")
-	}
-	c.put = func(quorum.PutRequest) (quorum.PutResult, error) { return quorum.PutResult{}, quorum.ErrTimeout }
-	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"v"}`), "503 k ! request timed out\nThe write may still become visible.")
-	c.put = func(quorum.PutRequest) (quorum.PutResult, error) { return quorum.PutResult{}, errors.New("broken") }
-	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"v"}`), "500 k ! Error:\nbroken")
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		a := c.server(t)
+		sendBatch(t, a, batchPath+"?r=1&w=3&rw=all&pw=2&timeout=5000&sloppy_quorum=false", `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k"}`, `{"op":"delete","key":"k"}`)
+		if o := c.puts[0].Options; o.W != 3 || o.PW != 2 || o.Sloppy || o.Timeout > 5*time.Second || o.Timeout < time.Second {
+			t.Errorf("put: %+v", o)
+		}
+		if o := c.gets[0].Options; o.R != 1 {
+			t.Errorf("get: %+v", o)
+		}
+		wantBatch(t, sendBatch(t, a, batchPath+"?w=4", `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k2"}`),
+			"400 k ! Specified w/dw/pw/node_confirms values invalid for bucket n value of 3", "404 k2 ! not found")
+		wantBatch(t, sendBatch(t, a, batchPath+"?timeout=0", `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k"}`), "503 k ! request timed out", "503 k ! request timed out")
+		c.put = func(quorum.PutRequest) (quorum.PutResult, error) {
+			return quorum.PutResult{}, &quorum.UnsatisfiedError{Level: "DW", Got: 1, Want: 2, Written: true, Receipt: quorum.Receipt{Replicas: 1, N: 3}}
+		}
+		got := sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"v"}`)
+		wantBatch(t, got, "503 k ! DW-value unsatisfied: 1/2\nThe write may have been stored on fewer replicas than asked for and may still become visible.")
+		if got[0].Receipt == "" {
+			t.Error("no receipt beside the error")
+		}
+		c.put = func(quorum.PutRequest) (quorum.PutResult, error) { return quorum.PutResult{}, quorum.ErrTimeout }
+		wantBatch(t, sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"v"}`), "503 k ! request timed out\nThe write may still become visible.")
+		c.put = func(quorum.PutRequest) (quorum.PutResult, error) { return quorum.PutResult{}, errors.New("broken") }
+		wantBatch(t, sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"v"}`), "500 k ! Error:\nbroken")
+	})
 }
 
 func TestBatchHoldsToTheBucket(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"sort"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"cartwheel/internal/listing"
@@ -167,34 +168,36 @@ func TestListRefusals(t *testing.T) {
 
 // The query that reaches the lister.
 func TestListQuery(t *testing.T) {
-	c := newCluster(t)
-	var got listing.Query
-	var left time.Duration
-	c.list = func(ctx context.Context, q listing.Query, _ func([]string) error) error {
-		deadline, _ := ctx.Deadline()
-		got, left = q, time.Until(deadline).Round(time.Second)
-		return nil
-	}
-	a := c.server(t)
-	want(t, do(a, "PUT", "/buckets/one/props", `{"props":{"n_val":1}}`, "Content-Type", "application/json"), 204, "")
-	for _, test := range []struct {
-		path    string
-		query   listing.Query
-		timeout time.Duration
-	}{
-		{"/buckets/b/keys?keys=true", listing.Query{Type: "default", Bucket: "b", N: 3}, 8 * time.Minute},
-		{"/buckets/one/keys?keys=stream", listing.Query{Type: "default", Bucket: "one", N: 1}, 8 * time.Minute},
-		{"/buckets?buckets=true", listing.Query{Type: "default", N: 1}, 5 * time.Minute},
-		{"/buckets/a%2Fb/keys?keys=count&prefix=p+q&start=s%00&timeout=90000", listing.Query{Type: "default", Bucket: "a/b", Prefix: "p q", Start: "s\x00", N: 3}, 90 * time.Second},
-		{"/buckets/b/keys?keys=true&limit=10&timeout=99999999", listing.Query{Type: "default", Bucket: "b", Limit: 11, Sorted: true, N: 3}, time.Hour},
-		{"/riak/b?keys=stream&sort=true&sort=false&timeout=0", listing.Query{Type: "default", Bucket: "b", Sorted: true, N: 3}, 0},
-		{"/riak?buckets=true&sort=default", listing.Query{Type: "default", N: 1}, 5 * time.Minute},
-	} {
-		want(t, do(a, "GET", test.path, ""), 200, "-")
-		if got != test.query || left != test.timeout {
-			t.Errorf("%s: got %+v %v, want %+v %v", test.path, got, left, test.query, test.timeout)
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		var got listing.Query
+		var left time.Duration
+		c.list = func(ctx context.Context, q listing.Query, _ func([]string) error) error {
+			deadline, _ := ctx.Deadline()
+			got, left = q, time.Until(deadline).Round(time.Second)
+			return nil
 		}
-	}
+		a := c.server(t)
+		want(t, do(a, "PUT", "/buckets/one/props", `{"props":{"n_val":1}}`, "Content-Type", "application/json"), 204, "")
+		for _, test := range []struct {
+			path    string
+			query   listing.Query
+			timeout time.Duration
+		}{
+			{"/buckets/b/keys?keys=true", listing.Query{Type: "default", Bucket: "b", N: 3}, 8 * time.Minute},
+			{"/buckets/one/keys?keys=stream", listing.Query{Type: "default", Bucket: "one", N: 1}, 8 * time.Minute},
+			{"/buckets?buckets=true", listing.Query{Type: "default", N: 1}, 5 * time.Minute},
+			{"/buckets/a%2Fb/keys?keys=count&prefix=p+q&start=s%00&timeout=90000", listing.Query{Type: "default", Bucket: "a/b", Prefix: "p q", Start: "s\x00", N: 3}, 90 * time.Second},
+			{"/buckets/b/keys?keys=true&limit=10&timeout=99999999", listing.Query{Type: "default", Bucket: "b", Limit: 11, Sorted: true, N: 3}, time.Hour},
+			{"/riak/b?keys=stream&sort=true&sort=false&timeout=0", listing.Query{Type: "default", Bucket: "b", Sorted: true, N: 3}, 0},
+			{"/riak?buckets=true&sort=default", listing.Query{Type: "default", N: 1}, 5 * time.Minute},
+		} {
+			want(t, do(a, "GET", test.path, ""), 200, "-")
+			if got != test.query || left != test.timeout {
+				t.Errorf("%s: got %+v %v, want %+v %v", test.path, got, left, test.query, test.timeout)
+			}
+		}
+	})
 }
 
 // TestListFailures: before the first byte a failed list has a status.

@@ -91,6 +91,7 @@ func want300(t *testing.T, r *http.Response) *http.Response {
 }
 
 func TestStoreAndRead(t *testing.T) {
+	began := time.Now().Truncate(time.Second)
 	a := newCluster(t).server(t)
 	stored := put(t, a, at, "hello")
 	for name, v := range map[string]string{"Content-Type": "text/plain", "Vary": "Accept-Encoding", "ETag": "", "X-Riak-Vclock": "",
@@ -107,7 +108,7 @@ func TestStoreAndRead(t *testing.T) {
 			t.Errorf("GET: %s: %q does not match %s", name, v, pattern)
 		}
 	}
-	if d, err := http.ParseTime(got.Header.Get("Last-Modified")); err != nil || time.Since(d) > 5*time.Second {
+	if d, err := http.ParseTime(got.Header.Get("Last-Modified")); err != nil || d.Before(began) {
 		t.Errorf("Last-Modified: %v %v", d, err)
 	}
 	head := want(t, do(a, "HEAD", at, ""), 200, "")
