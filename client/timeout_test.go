@@ -56,7 +56,10 @@ func TestExtremeTimeouts(t *testing.T) {
 func TestTimeoutOfAHead(t *testing.T) {
 	var requests atomic.Int64
 	var endpoints []string
-	node := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	node := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/ping" { // a client asks when an answer is late
+			return
+		}
 		requests.Add(1)
 		w.Header().Set("X-Cartwheel-Receipt", "replicas=1 n=3")
 		w.WriteHeader(http.StatusServiceUnavailable)
