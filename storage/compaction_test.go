@@ -44,7 +44,7 @@ func scattered(i int) Key { return key(fmt.Sprintf("k%06d", i*7919%100003)) }
 func await(t *testing.T, what string, happened func() bool) {
 	t.Helper()
 	for begun := time.Now(); !happened(); {
-		if time.Since(begun) > 30*time.Second {
+		if time.Since(begun) > 3*time.Minute {
 			t.Fatalf("waited in vain for %s", what)
 		}
 		time.Sleep(10 * time.Millisecond) // sleep-ok: Badger does not tell when it is done

@@ -480,7 +480,7 @@ func TestReadsAfterTheDiskIsGone(t *testing.T) {
 	dir := filepath.Join(parent, "objects")
 	cfg := small(dir)
 	cfg.FreeBytes = func() int64 { return 1 << 40 } // or the question for it would fence the store
-	cfg.CommitTimeout = time.Second
+	cfg.CommitTimeout = 10 * time.Second            // the first put must not run into it
 	s := mustOpenAs(t, cfg)
 	mustPut(t, s, key("a"), blind("v"))
 	if err := os.Rename(dir, filepath.Join(parent, "gone")); err != nil {

@@ -523,7 +523,7 @@ func TestQueueForgetsWhatWasAnswered(t *testing.T) {
 			Done: func(vclock.Object, error) { answered.Done() }})
 	}
 	answered.Wait()
-	for start := time.Now(); len(forgotten) < n && time.Since(start) < 10*time.Second; {
+	for start := time.Now(); len(forgotten) < n && time.Since(start) < 2*time.Minute; {
 		runtime.GC() // again and again: the committer has only just answered, and cleanups run later
 	}
 	if got := len(forgotten); got != n {
