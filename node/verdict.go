@@ -64,7 +64,8 @@ func (s *status) Verdict(ctx context.Context) verdict.Verdict {
 		v.Joining, v.Leaving = m.Status == ring.StatusJoining, m.Status == ring.StatusLeaving || m.Status == ring.StatusLeft
 		is := st.Members[m.UUID]
 		v.Alive, v.Silent, v.StorageDown, v.AllowMult = is.Alive, is.Silent, is.StorageDown, is.AllowMult
-		v.Zone, v.Host, v.Older = m.Zone, hostOf(cmp.Or(is.Peer, m.Peer)), said[m.UUID].older
+		v.Peer = cmp.Or(is.Peer, m.Peer)
+		v.Zone, v.Host, v.Older = m.Zone, hostOf(v.Peer), said[m.UUID].older
 		if m.UUID == st.UUID {
 			own := n.report(n.view.Load())
 			v.Alive, v.Report = true, &own

@@ -84,7 +84,7 @@ func (j *judge) member(m Member) {
 		f.Kind, f.What = Away, m.Name+" is away"+j.lasting(m)
 		f.Do = "start it again, and it gets what it missed by itself"
 		j.waits[m.Name] = "when it is back"
-		j.add(f)
+		j.add(j.withRefusal(f, "", m.Name))
 		return
 	case m.Silent && j.unheardHere(m.Name) && j.heard(m.Name):
 		return // it is the link, which links names
@@ -93,7 +93,7 @@ func (j *judge) member(m Member) {
 		// A process that has just died is silent first, and away some seconds later.
 		f.Do = "look at its machine: the process has ended, hangs or is paused, or the network drops what it says"
 		j.waits[m.Name] = "when it is back"
-		j.add(f)
+		j.add(j.withRefusal(f, "", m.Name))
 		return
 	}
 	r := cmp.Or(m.Report, &Report{FreeBytes: -1})
@@ -228,9 +228,9 @@ func (j *judge) links() {
 				continue
 			}
 			told[pair] = true
-			j.add(Finding{State: Trouble, Kind: Link, Member: pair[0],
+			j.add(j.withRefusal(Finding{State: Trouble, Kind: Link, Member: pair[0],
 				What: pair[0] + " and " + pair[1] + " do not reach each other, and others reach both",
-				Do:   "look at the network between them"})
+				Do:   "look at the network between them"}, m.Name, other))
 		}
 	}
 }

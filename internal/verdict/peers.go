@@ -1,9 +1,13 @@
 package verdict
 
-import "time"
+import (
+	"fmt"
+	"slices"
+	"time"
+)
 
 // Peers is what a member says of TLS between nodes. None of it is a finding: any stranger can cause a refusal, and a member
-// that is refused is away.
+// that is refused is away: see withRefusal.
 type Peers struct {
 	Plain    []string  `json:"plain,omitempty"`    // members with which it has a connection without TLS
 	Refusals []Refusal `json:"refusals,omitempty"` // of the last minute, the latest first
@@ -29,4 +33,28 @@ func peersOf(members []Member) map[string]Peers {
 		return nil
 	}
 	return all
+}
+
+// withRefusal gives a finding about a member that is not reached its cause, if a call to it was refused lately.
+// caller may be "" for any member. Refusals of callers do not count: they have only a host, which strangers may share.
+func (j *judge) withRefusal(f Finding, caller, called string) Finding {
+	i := slices.IndexFunc(j.Members, func(m Member) bool { return m.Name == called })
+	for _, m := range j.Members {
+		if i < 0 || caller != "" && m.Name != caller || m.Report == nil || m.Report.Peers == nil {
+			continue
+		}
+		for _, r := range m.Report.Peers.Refusals {
+			if r.Peer != j.Members[i].Peer {
+				continue
+			}
+			refuses, refused := m.Name, called
+			if r.Reason == "by_peer" {
+				refuses, refused = called, m.Name
+			}
+			f.What += fmt.Sprintf(": %s refuses %s: %s", refuses, refused, r.Why)
+			f.Do = "correct the certificates, the clock or --tls; they connect again by themselves"
+			return f
+		}
+	}
+	return f
 }

@@ -74,8 +74,9 @@ type Cluster struct {
 type Member struct {
 	Name        string
 	Zone, Host  string
-	Older       bool // its version knows no reports
-	Dead        bool // it was given up: nobody waits for it
+	Peer        string // the address at which the others call it
+	Older       bool   // its version knows no reports
+	Dead        bool   // it was given up: nobody waits for it
 	Joining     bool
 	Leaving     bool
 	Alive       bool

@@ -1,0 +1,43 @@
+package node
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/internal/certs"
+	"cartwheel/internal/verdict"
+)
+
+// A member that runs and is refused needs neither a start nor a look at the network.
+func TestVerdictSaysWhyAMemberIsRefused(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		old, next := p.peerCA(certifiedCluster), p.peerCA(certifiedCluster)
+		nodes := p.cluster(3, old.certify)
+		give := func(m *machine, by peerCA, lasts time.Duration) {
+			b := by.issue(certs.RoleNode, m.cfg.Name, certs.Validity{From: time.Now(), Until: time.Now().Add(lasts)})
+			b.Authorities = append(b.Authorities, old.Certificate, next.Certificate)
+			must(t, b.Write(m.cfg.Certs, certs.RoleNode))
+			must(t, m.Reload(m.cfg))
+		}
+		says := func(m *machine, kind string, words ...string) {
+			t.Helper()
+			first := (*status)(m.Node).Verdict(t.Context()).Findings[0]
+			for _, w := range append(words, "; correct the certificates") {
+				if first.Kind != kind || !strings.Contains(first.String(), w) {
+					t.Errorf("%s finds %s: %s; want %s with %q", m.cfg.Name, first.Kind, first, kind, w)
+				}
+			}
+		}
+
+		give(nodes[1], old, 90*24*time.Hour)
+		give(nodes[2], next, 90*24*time.Hour) // before n1 knows that authority
+		time.Sleep(30 * time.Second)          // sleep-ok: in the bubble of inPlace
+		says(nodes[1], verdict.Link, "n1 refuses n3: ", "not in ca.crt")
+
+		give(nodes[2], old, 5*time.Second)
+		time.Sleep(45 * time.Second) // sleep-ok: in the bubble of inPlace
+		says(nodes[0], verdict.Away, "n3 is away", "refuses n3: ", "expired on 2000-01-01")
+		says(nodes[2], verdict.Away, "refuses n3: ", "expired on 2000-01-01")
+	})
+}
