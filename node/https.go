@@ -3,8 +3,10 @@ package node
 import (
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"math"
 	"net"
+	"strings"
 	"time"
 
 	"cartwheel/httpapi"
@@ -31,6 +33,12 @@ func (n *Node) handshakeFailed(client net.Addr, err error) {
 	args := []any{"client", client.String(), "err", err, "total", n.listener.Failed()}
 	if bad, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && len(bad.UnverifiedCertificates) > 0 {
 		args = append(args, "certificate", certs.Holder(bad.UnverifiedCertificates[0]))
+	}
+	// A client's alert does not say what it dislikes, so the line has all that it may have looked at.
+	if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" && strings.Contains(alert.Err.Error(), "certificate") {
+		own, _ := n.certs.Own()
+		args = append(args, "why", fmt.Sprintf("it refuses the certificate of this node, which is signed by %s, for [%s], from %s until %s",
+			own.Issuer.CommonName, strings.Join(certs.Hosts(own), ", "), certs.Date(own.NotBefore), certs.Date(own.NotAfter)))
 	}
 	n.log.Warn("the TLS handshake of a client failed", args...)
 }

@@ -76,6 +76,16 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 				t.Errorf("the guard answers %d to %s", got, host)
 			}
 		}
+		c, err := p.net.Host("10.0.9.9").Dial(t.Context(), "10.0.0.1:80")
+		must(t, err)
+		_ = tls.Client(c, &tls.Config{RootCAs: first.Pool(), ServerName: "other.example"}).Handshake()
+		time.Sleep(time.Second) // sleep-ok: in the bubble of inPlace
+		c.Close()
+		for _, want := range []string{"refuses the certificate of this node", "db.example, localhost", next.Issuer.CommonName, "until 2000-04-09"} {
+			if !strings.Contains(p.logs.String(), want) {
+				t.Errorf("after a client has refused the node, the log lacks %q", want)
+			}
+		}
 		m.ReloadFailed(errors.New("line 3 is wrong"))
 		says("https", "/cluster", "n1 keeps its old settings: line 3 is wrong")
 		for _, line := range []string{"the new certificates are refused", "n1 expires on", "has to use http://"} {
