@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"time"
 )
@@ -79,8 +80,19 @@ func (t *Transport) route(nc net.Conn, s *session) {
 	case magic == packetMagic && s.tls:
 		t.packets.receive(nc, s)
 	default:
-		t.reject(nc, malformed("connection that begins with %q", magic))
+		t.reject(nc, s.foreign(magic))
 	}
+}
+
+// foreign returns the error for first bytes that this port does not serve. It names the mistakes that people make.
+func (s *session) foreign(first string) error {
+	switch {
+	case strings.HasPrefix(first, tlsMagic) && !s.tls:
+		return malformed("the caller speaks TLS, and this node has no --certs")
+	case slices.Contains([]string{"GET ", "HEAD", "PUT ", "POST", "DELE"}, first):
+		return malformed("the caller speaks HTTP, and this is the peer port: clients use the address of --http")
+	}
+	return malformed("connection that begins with %q", first)
 }
 
 func (t *Transport) serveTLS(nc net.Conn, s *session, read []byte) {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -321,5 +322,25 @@ func TestRefusalsAreBounded(t *testing.T) {
 	}
 	if lines != maxRefusals || rs.counts[ReasonPlain] != 1000 || !rs.note("99", *plainRefusal(), now.Add(refusalsLast)) {
 		t.Errorf("%d lines, counts %v, latest %v", lines, rs.counts, rs.latest)
+	}
+}
+
+func TestCallersAtTheWrongPortAreNamed(t *testing.T) {
+	for first, want := range map[string]string{
+		tlsMagic + "\x01\x05": "speaks TLS, and this node has no --certs",
+		"GET ":                "speaks HTTP",
+		"POST":                "speaks HTTP",
+		"\x00abc":             `begins with \"\\x00abc`,
+	} {
+		inWorld(t, memnet.Config{}, func(w world) {
+			var log bytes.Buffer
+			b := w.node("b", func(c *Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+			_, err := io.WriteString(w.dialRaw("b:8099").Conn, first)
+			w.must(err)
+			time.Sleep(time.Second)
+			if b.Close(); !strings.Contains(log.String(), want) {
+				w.Errorf("after %q the log lacks %q: %s", first, want, &log)
+			}
+		})
 	}
 }
