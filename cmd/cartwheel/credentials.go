@@ -11,7 +11,10 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"sync"
+	"time"
 
+	"cartwheel/internal/certs"
 	"cartwheel/internal/settings"
 
 	"github.com/spf13/cobra"
@@ -60,6 +63,23 @@ func (c *credentialFiles) read() (found credentials, err error) {
 	return found, err
 }
 
+// warnOfOwn lets warn say, once, what a node will find wrong with the client's certificate: the node's alert has no name
+// and no date. The certificate is shown all the same, since the node's clock decides, and its log should name the holder.
+func (c credentials) warnOfOwn(warn func(text string)) {
+	if c.tls == nil || c.tls.GetClientCertificate == nil {
+		return
+	}
+	var once sync.Once
+	own := c.tls.GetClientCertificate
+	c.tls.GetClientCertificate = func(asked *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		pair, err := own(asked)
+		if fault := ownFault(pair, asked, time.Now()); fault != "" {
+			once.Do(func() { warn("the certificate of " + certs.Holder(pair.Leaf) + " " + fault) })
+		}
+		return pair, err
+	}
+}
+
 func readToken(file string) (string, error) {
 	text, err := readCredential("token", file)
 	if err != nil {
@@ -78,7 +98,7 @@ func readTLS(ca, cert, key string) (*tls.Config, error) {
 	}
 	config := &tls.Config{}
 	if ca != "" {
-		text, err := readCredential("authority", ca)
+		text, err := readPEM("authority", ca)
 		if err != nil {
 			return nil, err
 		}
@@ -101,8 +121,8 @@ func readKeyPair(cert, key string) (tls.Certificate, error) {
 	if cert == "" || key == "" {
 		return tls.Certificate{}, errors.New("a client certificate needs both --cert and --cert-key")
 	}
-	certText, certErr := readCredential("certificate", cert)
-	keyText, keyErr := readCredential("key", key)
+	certText, certErr := readPEM("certificate", cert)
+	keyText, keyErr := readPEM("key", key)
 	if err := errors.Join(certErr, keyErr); err != nil {
 		return tls.Certificate{}, err
 	}
@@ -111,6 +131,14 @@ func readKeyPair(cert, key string) (tls.Certificate, error) {
 		return pair, fmt.Errorf("%s and %s are not a certificate and its key: %w", cert, key, err)
 	}
 	return pair, nil
+}
+
+func readPEM(what, file string) ([]byte, error) {
+	text, err := readCredential(what, file)
+	if err != nil {
+		return nil, err
+	}
+	return text, certs.CheckWhole(file, text)
 }
 
 // maxCredentialBytes is several times a system's bundle of authorities. A longer file is refused.

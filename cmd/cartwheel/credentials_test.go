@@ -2,8 +2,10 @@ package main
 
 import (
 	"crypto/tls"
+	"errors"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -126,5 +128,79 @@ func TestWrongCertificatesAreNamed(t *testing.T) {
 	got := certificateFault(good.Certificate().Leaf.VerifyHostname("b.example"), now)
 	if !strings.Contains(got, "a.example") || !strings.Contains(got, "not for b.example") {
 		t.Errorf("of a wrong name: %s", got)
+	}
+}
+
+// The node's alert has no name and no date, and says "expired" also of a certificate that is not valid yet.
+func TestRefusedClientCertificateIsNamed(t *testing.T) {
+	now := time.Now()
+	issue := func(from, until int) (certs.Bundle, string) {
+		a, err := certs.NewAuthority("c", certs.Days(9))
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, err := a.Issue(certs.RoleClient, "shop", certs.Validity{From: now.AddDate(0, 0, from), Until: now.AddDate(0, 0, until)})
+		dir := t.TempDir()
+		if err := errors.Join(err, b.Write(dir, certs.RoleClient)); err != nil {
+			t.Fatal(err)
+		}
+		return b, " --cert " + filepath.Join(dir, "client.crt") + " --cert-key " + filepath.Join(dir, "client.key")
+	}
+	good, goodFlags := issue(-1, 1)
+	old, oldFlags := issue(-2, -1)
+	early, earlyFlags := issue(1, 2)
+	other, otherFlags := issue(-1, 1)
+	s := httptest.NewUnstartedServer(http.NotFoundHandler())
+	s.Config.ErrorLog = log.New(io.Discard, "", 0)
+	// With TLS 1.3 a client may notice the end of the connection before the alert.
+	s.TLS = &tls.Config{ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: good.Pool(), MaxVersion: tls.VersionTLS12}
+	s.TLS.ClientCAs.AddCert(old.Authorities[0])
+	s.TLS.ClientCAs.AddCert(early.Authorities[0])
+	s.StartTLS()
+	defer s.Close()
+	get := "get b k --endpoint " + s.URL + "," + s.URL + "/ --ca " + savedAs(t, string(certs.PEM(s.Certificate())))
+	for flags, want := range map[string]string{
+		oldFlags:   "client shop of cluster c expired on " + certs.Date(old.Chain[0].NotAfter),
+		earlyFlags: "client shop of cluster c is not valid before " + certs.Date(early.Chain[0].NotBefore),
+		otherFlags: `client shop of cluster c is signed by "` + other.Chain[0].Issuer.CommonName,
+	} {
+		if r := cartwheel(t, "", strings.Fields(get+flags)...); r.code != exitFailed || strings.Count(r.stderr, want) != 1 {
+			t.Errorf("exit code %d, want %q once in:\n%s", r.code, want, r.stderr)
+		}
+	}
+	if r := cartwheel(t, "", strings.Fields(get+goodFlags)...); strings.Contains(r.stderr, "certificate") {
+		t.Errorf("of a good certificate: %s", r.stderr)
+	}
+}
+
+// Half a file would work until the nodes have certificates of the authority that it lacks.
+func TestCredentialFilesThatAreCutOff(t *testing.T) {
+	a, err := certs.NewAuthority("c", certs.Days(9))
+	if err != nil {
+		t.Fatal(err)
+	}
+	whole := string(certs.PEM(a.Certificate))
+	half := savedAs(t, whole+whole[:300])
+	for _, files := range []credentialFiles{{ca: half}, {cert: half, key: savedAs(t, whole)}} {
+		if _, err := files.read(); err == nil || err.Error() != half+" is cut off or damaged" {
+			t.Errorf("%+v: %v", files, err)
+		}
+	}
+	if _, err := (&credentialFiles{ca: savedAs(t, "# a comment\r\n"+whole+"\r\n# another\r\n"+whole)}).read(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestPeerPortAsEndpoint(t *testing.T) {
+	for _, answer := range []string{"", "\x00\x20no HTTP at all\n"} { // a plain peer port resets, one with TLS sends its refusal
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			c, _, _ := http.NewResponseController(w).Hijack()
+			defer c.Close()
+			if _, _ = io.WriteString(c, answer); answer == "" {
+				_ = c.(*net.TCPConn).SetLinger(0)
+			}
+		}))
+		cartwheel(t, "", "status", "--endpoint", s.URL).expect(t, "status", exitFailed, "", "no node answered", "its --peer address")
+		s.Close()
 	}
 }

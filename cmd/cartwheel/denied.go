@@ -5,9 +5,11 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
+	"syscall"
 	"time"
 
 	"cartwheel/client"
@@ -24,7 +26,28 @@ func tlsSentence(err error, now time.Time) string {
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return "the node speaks plain HTTP: write http:// in place of https:// before its address"
 	case errors.Is(err, client.ErrTLS):
-		return fmt.Sprintf("the node refused the TLS connection (%s); --cert must be of the cluster's authority, and valid today", cause(err))
+		why := cause(err)
+		if alert, ok := errors.AsType[*net.OpError](err); ok { // without the inner words of net/http
+			why = askedHost(err) + ": " + alert.Error()
+		}
+		return fmt.Sprintf("the node refused the TLS connection (%s); --cert must be of the cluster's authority, and valid by the node's clock", why)
+	}
+	return ""
+}
+
+// speaksNoHTTP reports whether something took the connection and gave no HTTP answer, as the peer port of a node does.
+func speaksNoHTTP(err error) bool {
+	return errors.Is(err, syscall.ECONNRESET) || strings.Contains(err.Error(), "malformed HTTP")
+}
+
+// ownFault returns what is wrong with the client's own certificate for the node that asks for it, or "".
+func ownFault(pair *tls.Certificate, asked *tls.CertificateRequestInfo, now time.Time) string {
+	switch c := pair.Leaf; {
+	case c == nil: // GODEBUG may have it so
+	case now.Before(c.NotBefore) || now.After(c.NotAfter):
+		return certificateFault(x509.CertificateInvalidError{Cert: c, Reason: x509.Expired}, now)
+	case asked.SupportsCertificate(pair) != nil:
+		return fmt.Sprintf("is signed by %q, which is not in the node's ca.crt", c.Issuer.CommonName)
 	}
 	return ""
 }

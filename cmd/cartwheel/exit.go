@@ -111,6 +111,10 @@ func sentence(err error) string {
 	if text := tlsSentence(err, time.Now()); text != "" {
 		return text
 	}
+	if errors.Is(err, client.ErrUnreachable) && speaksNoHTTP(err) {
+		return fmt.Sprintf("no node answered (%s); name the --http address of a running node, not its --peer address, with "+
+			"--endpoint or %s", cause(err), endpointVariable)
+	}
 	if errors.Is(err, client.ErrUnreachable) {
 		return fmt.Sprintf("no node answered (%s); start a cluster with \"cartwheel dev\", or name a running node with "+
 			"--endpoint or %s", cause(err), endpointVariable)

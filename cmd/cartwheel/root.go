@@ -23,7 +23,12 @@ const endpointVariable = settings.EndpointVariable
 // those that talk to a running cluster get remote, which is filled in when the flags are read.
 func newRootCmd() *cobra.Command {
 	var files credentialFiles
-	remote := &remote{credentials: sync.OnceValues(files.read)}
+	remote := &remote{}
+	remote.credentials = sync.OnceValues(func() (credentials, error) {
+		found, err := files.read()
+		found.warnOfOwn(remote.warned)
+		return found, err
+	})
 	root := &cobra.Command{
 		Use:   "cartwheel",
 		Short: "An always-writable, leaderless key-value store",

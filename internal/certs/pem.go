@@ -39,26 +39,39 @@ func tidy(data []byte) []byte {
 	return clean
 }
 
-// readBlocks returns the blocks of a PEM file whose type ends in kind. Package pem passes over a damaged block, and
-// half a list of authorities would then look whole. So every marker must belong to a block.
+// CheckWhole returns an error if a marker in the content of a PEM file belongs to no block. Package pem passes over a
+// damaged block, and half a list of authorities would then look whole.
+func CheckWhole(path string, data []byte) error {
+	whole := 0
+	block, rest := pem.Decode(data)
+	for ; block != nil; block, rest = pem.Decode(rest) {
+		whole++
+	}
+	if whole != bytes.Count(data, []byte("-----BEGIN")) || bytes.HasPrefix(bytes.TrimSpace(rest), []byte("-")) {
+		return fmt.Errorf("%s is cut off or damaged", path)
+	}
+	return nil
+}
+
+// readBlocks returns the blocks of a PEM file whose type ends in kind.
 func readBlocks(path, kind string) ([]*pem.Block, error) {
 	data, err := readFile(path)
 	if err != nil {
 		return nil, err
 	}
 	data = tidy(data)
+	if err := CheckWhole(path, data); err != nil {
+		return nil, err
+	}
 	var wanted []*pem.Block
 	whole, other := 0, ""
-	block, rest := pem.Decode(data)
-	for ; block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		whole++
 		if other = block.Type; strings.HasSuffix(block.Type, kind) {
 			wanted = append(wanted, block)
 		}
 	}
 	switch {
-	case whole != bytes.Count(data, []byte("-----BEGIN")) || bytes.HasPrefix(bytes.TrimSpace(rest), []byte("-")):
-		return nil, fmt.Errorf("%s is cut off or damaged", path)
 	case len(bytes.TrimSpace(data)) == 0:
 		return nil, fmt.Errorf("%s is empty", path)
 	case whole == 0:
