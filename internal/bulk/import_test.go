@@ -86,3 +86,48 @@ func TestReplaceRepeatsNoEarlierWrite(t *testing.T) {
 		t.Errorf("three imports have used the names %v", seen)
 	}
 }
+
+// Riak sends the metadata of protocol buffers clients as headers without a prefix. A proxy adds its own to every answer.
+func TestImportKeepsMetadataWithoutAPrefix(t *testing.T) {
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := w.Header()
+		h.Set("X-Request-Id", r.URL.Path)
+		if strings.HasSuffix(r.URL.Path, "/props") {
+			fmt.Fprint(w, `{"props":{}}`)
+			return
+		}
+		h.Set("X-Riak-Vclock", "AA==")
+		if strings.HasSuffix(r.URL.Path, "/one") {
+			for _, name := range []string{"Colour", "X-Riak-Meta-Size", "X-Riak-Index-A_bin", "Etag", "Vary", "Server", "Last-Modified"} {
+				h.Set(name, "v")
+			}
+			return
+		}
+		h.Set("Content-Type", "multipart/mixed; boundary=B")
+		w.WriteHeader(http.StatusMultipleChoices)
+		fmt.Fprint(w, "\r\n--B\r\nContent-Type: a/b\r\nEtag: 1\r\nColour: red\r\n\r\n\r\n\r\n--B\r\nEtag: 2\r\nX-Riak-Deleted: true\r\n\r\n")
+		if !strings.HasSuffix(r.URL.Path, "/cut") {
+			fmt.Fprint(w, "\r\n--B--\r\n")
+		}
+	}))
+	defer srv.Close()
+	from, err := NewRiak(srv.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer from.Close()
+	bucket := client.Bucket{Name: "b"}
+	if _, err := (&Importer{From: from}).riakProperties(t.Context(), bucket); err != nil {
+		t.Fatal(err)
+	}
+	for key, want := range map[string]string{"one": `"" map[colour:v size:v]`, "two": `"\r\n" map[colour:red]`, "cut": ""} {
+		values, err := from.values(t.Context(), bucket.Key(key))
+		got := ""
+		for _, v := range values {
+			got += fmt.Sprintf("%q %v", v.Body, v.Meta)
+		}
+		if got != want || (err == nil) != (want != "") {
+			t.Errorf("%s: got %s, %v; want %s", key, got, err, want)
+		}
+	}
+}

@@ -20,6 +20,8 @@ const (
 	riakListFor = 6 * time.Hour
 	// maxListObject bounds one object of a list, in bytes.
 	maxListObject = 16 << 20
+	// riakIdle lets each worker keep its connection.
+	riakIdle = 256
 )
 
 // Riak reads from a node of Riak KV over HTTP. It sends nothing but GET.
@@ -31,7 +33,13 @@ type Riak struct {
 
 // NewRiak connects to nothing yet. The caller closes the result.
 func NewRiak(address string) (*Riak, error) {
-	c, err := client.New(client.Config{Endpoints: []string{address}, Retries: -1, Timeout: time.Minute})
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.MaxIdleConns, transport.MaxIdleConnsPerHost = 0, riakIdle
+	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	c, err := client.New(client.Config{
+		Endpoints: []string{address}, Retries: -1, Timeout: time.Minute,
+		HTTPClient: &http.Client{Transport: &metaPrefixer{next: transport}, CheckRedirect: stay},
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -39,8 +47,7 @@ func NewRiak(address string) (*Riak, error) {
 		address = "http://" + address
 	}
 	return &Riak{base: strings.TrimRight(address, "/"), objects: c, lists: &http.Client{
-		Timeout:       riakListFor + time.Minute,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Transport: transport, Timeout: riakListFor + time.Minute, CheckRedirect: stay,
 	}}, nil
 }
 
