@@ -213,6 +213,18 @@ func TestMetadata(t *testing.T) {
 	}
 }
 
+// Riak's integers have no limit, and an import must be able to store them.
+func TestIndexTakesIntegersOfAnySize(t *testing.T) {
+	for value, good := range map[string]bool{
+		"18446744073709551615": true, "-99999999999999999999": true, "+1": true,
+		"": false, "-": false, "--1": false, "1_0": false, "99999999999999999999x": false,
+	} {
+		if _, f := addIndex(nil, metaIndex+"id_int", []string{value}); (f == nil) != good {
+			t.Errorf("%q: got %+v", value, f)
+		}
+	}
+}
+
 // FuzzLinks: what is kept of a Link header is kept as it is when it comes back, beside the
 // link to the bucket that each answer adds.
 func FuzzLinks(f *testing.F) {

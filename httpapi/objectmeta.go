@@ -87,15 +87,21 @@ func addIndex(pairs []vclock.Pair, name string, lines []string) ([]vclock.Pair, 
 	for _, line := range lines {
 		for v := range strings.SplitSeq(line, ",") {
 			v = strings.TrimSpace(v)
-			if number {
-				if _, err := strconv.ParseInt(v, 10, 64); err != nil {
-					return nil, bad(badHeader, "Could not parse field '"+field+"', value '"+v+"'.")
-				}
+			if number && !isInteger(v) {
+				return nil, bad(badHeader, "Could not parse field '"+field+"', value '"+v+"'.")
 			}
 			pairs = append(pairs, vclock.Pair{Name: name, Value: v})
 		}
 	}
 	return pairs, nil
+}
+
+// isInteger takes any number of digits, as Riak does.
+func isInteger(s string) bool {
+	if strings.HasPrefix(s, "-") || strings.HasPrefix(s, "+") {
+		s = s[1:]
+	}
+	return s != "" && strings.Trim(s, "0123456789") == ""
 }
 
 // contentType brings a Content-Type into the form that is stored, "type/subtype" or
