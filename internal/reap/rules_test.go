@@ -3,6 +3,7 @@ package reap
 import (
 	"bytes"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -105,4 +106,15 @@ func FuzzPage(f *testing.F) {
 			t.Errorf("%+v comes back as %+v, %v", p, again, err)
 		}
 	})
+}
+
+func TestOldTombstonesAreExplained(t *testing.T) {
+	now := time.Now()
+	s := Survey{Members: []Member{{"n1", &Status{AfterSeconds: 300, Leads: Keys{Tombstones: 1, Oldest: now.Add(-time.Hour)}}}}}
+	s.sumUp(now)
+	for _, cause := range []string{"their turn", "Idempotency-Key", "cartwheel delete"} {
+		if len(s.Waits) != 1 || !strings.Contains(s.Waits[0], cause) {
+			t.Errorf("%q lacks %q", s.Waits, cause)
+		}
+	}
 }

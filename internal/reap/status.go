@@ -146,7 +146,8 @@ func (s *Survey) sumUp(now time.Time) {
 	case now.Sub(s.Oldest) < after:
 		s.Waits = []string{fmt.Sprintf("they are younger than %v (--reap-after)", after)}
 	default:
-		s.Waits = []string{"their partitions wait for their turn; keys that were written with an Idempotency-Key stay for a day"}
+		s.Waits = []string{"their partitions wait for their turn, or they stay for a day: " +
+			"after a write with an Idempotency-Key, or a delete with a request id (cartwheel delete, the Go client)"}
 	}
 	slices.Sort(s.Waits)
 	s.Waits = slices.Compact(s.Waits)
