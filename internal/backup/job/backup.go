@@ -24,6 +24,8 @@ import (
 // fetchers is how many partitions are fetched at once.
 const fetchers = 4
 
+var errNoObject = errors.New("has no object: check its name and its type")
+
 // page is an answer of GET /backup.
 type page struct {
 	archive.Header
@@ -83,7 +85,7 @@ func (j *Job) eachPartition(ctx context.Context, count int, do func(context.Cont
 	})
 	// With a mistyped name, a job would save nothing every night.
 	if err == nil && j.Bucket != "" && j.Progress().Objects == 0 {
-		return fmt.Errorf("the bucket %q has no object: check its name and its type", j.Bucket)
+		return fmt.Errorf("the bucket %q %w", j.Bucket, errNoObject)
 	}
 	return err
 }
@@ -150,6 +152,10 @@ func (j *Job) Backup(ctx context.Context, dir, since string) error {
 		h.Files[p], err = j.savePartition(ctx, h.Cluster, p, dir, since)
 		return err
 	})
+	if errors.Is(err, errNoObject) {
+		// The next try would go on with these empty files, or refuse them as those of another bucket.
+		return errors.Join(err, discard(dir, h.Partitions))
+	}
 	if err != nil {
 		return err
 	}

@@ -81,6 +81,16 @@ func writeHeader(path string, h archive.Header) error {
 	})
 }
 
+// discard removes an unfinished backup that has the files of all partitions.
+func discard(dir string, partitions int) error {
+	for p := range partitions {
+		if err := os.Remove(partitionFile(dir, p)); err != nil {
+			return err
+		}
+	}
+	return os.Remove(filepath.Join(dir, unfinishedFile))
+}
+
 // linkFile gives a file a second name, or copies it where that is not possible.
 func linkFile(from, to string) error {
 	if os.Link(from, to) == nil {

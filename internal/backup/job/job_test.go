@@ -1,0 +1,61 @@
+package job
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"sync"
+	"testing"
+
+	"cartwheel/internal/backup"
+	"cartwheel/internal/backup/archive"
+)
+
+// fakeNode is a cluster of three partitions. Each has one block with so many objects.
+type fakeNode struct {
+	objects int
+
+	mu       sync.Mutex
+	restored []string // the partitions of the blocks
+}
+
+func (n *fakeNode) RoundTrip(r *http.Request) (*http.Response, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	var blocks []archive.Block
+	if p := r.URL.Query().Get("partition"); p != "" && n.objects > 0 {
+		blocks = append(blocks, archive.Block{Count: n.objects, Packed: []byte(p)})
+	}
+	body, err := archive.Encode(archive.Header{Cluster: "c", Partitions: 3, Bucket: []byte(r.URL.Query().Get("bucket"))}, blocks...)
+	if r.Method == http.MethodPost {
+		_, blocks, err = archive.ReadPage(r.Body)
+		for _, b := range blocks {
+			n.restored = append(n.restored, string(b.Packed))
+		}
+		body = fmt.Appendf(nil, `{"counts":{"restored":%d}}`, len(blocks)*n.objects)
+	}
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(body))}, err
+}
+
+func newJob(to http.RoundTripper) *Job {
+	return &Job{
+		HTTP: &http.Client{Transport: to}, Endpoints: []string{"a"},
+		Note: func(string) {}, Listed: func(backup.Outcome, string) error { return nil },
+	}
+}
+
+func TestEmptyBucketLeavesNoBeginning(t *testing.T) {
+	for _, next := range []string{"mistyped", "right"} {
+		dir, j := t.TempDir(), newJob(&fakeNode{})
+		j.Bucket = "mistyped"
+		if err := j.Backup(t.Context(), dir, ""); err == nil {
+			t.Fatal("a backup of nothing has succeeded")
+		}
+		j = newJob(&fakeNode{objects: 1})
+		j.Bucket = next
+		if err := j.Backup(t.Context(), dir, ""); err != nil || j.Progress().Objects != 3 {
+			t.Errorf("then the bucket %s with objects: %+v, %v", next, j.Progress(), err)
+		}
+	}
+}
