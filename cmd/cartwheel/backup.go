@@ -61,7 +61,8 @@ and can be repeated. Buckets and types without properties get those of the backu
 
 Keys that were deleted since stay deleted, and are listed on the standard output. --revive writes them anew.
 
-Files are checked first: if one is damaged, nothing is stored. The standard input is restored up to the damage.`,
+Files are checked first: if one is damaged, nothing is stored without --skip-damaged. The standard input is restored
+up to the damage.`,
 		Example: `  cartwheel restore /backups/monday --dry-run
   cartwheel restore /backups/monday --bucket carts --revive
   cartwheel backup - | cartwheel restore - --fast --endpoint http://other:8098`,
@@ -88,6 +89,7 @@ Files are checked first: if one is damaged, nothing is stored. The standard inpu
 	f.BoolVar(&j.Revive, "revive", false, "write keys anew that are deleted now and have a value in the backup")
 	f.BoolVar(&j.DryRun, "dry-run", false, "check the backup and say what would be done, but store nothing")
 	f.BoolVar(&j.Fast, "fast", false, "do not keep to the pace of repair; clients may have to wait")
+	f.BoolVar(&j.SkipDamaged, "skip-damaged", false, "restore the whole files of a directory although others are damaged or missing, and then fail")
 	addBackupFlags(cmd, &j)
 	return cmd
 }

@@ -32,6 +32,7 @@ type Job struct {
 	// Of a restore: see [backup.Options]. Listed gets the keys of the reports, one at a time.
 	Revive, DryRun, Fast bool
 	Listed               func(outcome backup.Outcome, path string) error
+	SkipDamaged          bool // see [Job.Restore]
 
 	endpoint atomic.Int64 // the last one that worked
 	reached  atomic.Bool  // some node has answered

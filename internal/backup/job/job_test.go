@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 
@@ -58,4 +61,35 @@ func TestEmptyBucketLeavesNoBeginning(t *testing.T) {
 			t.Errorf("then the bucket %s with objects: %+v, %v", next, j.Progress(), err)
 		}
 	}
+}
+
+func TestSkipDamagedRestoresTheOtherFiles(t *testing.T) {
+	dir, node := t.TempDir(), &fakeNode{objects: 1}
+	if err := newJob(node).Backup(t.Context(), dir, ""); err != nil {
+		t.Fatal(err)
+	}
+	restore := func(skip bool, stored string, said ...string) {
+		t.Helper()
+		j, notes := newJob(node), ""
+		j.SkipDamaged, j.Note, node.restored = skip, func(text string) { notes += text }, nil
+		err := j.Restore(t.Context(), dir)
+		if got := strings.Join(node.restored, ""); got != stored || err == nil {
+			t.Errorf("skip %t: partitions %q are restored, %v; want %q and an error", skip, got, err, stored)
+		}
+		for _, text := range said {
+			if got := fmt.Sprint(notes, err); !strings.Contains(got, text) {
+				t.Errorf("skip %t: %q lacks %q", skip, got, text)
+			}
+		}
+	}
+	if os.Truncate(partitionFile(dir, 0), 30) != nil || os.Remove(partitionFile(dir, 2)) != nil {
+		t.Fatal("the files stay whole")
+	}
+	restore(false, "", "00000.cwb", "00002.cwb", "--skip-damaged")
+	restore(true, "1", "00000.cwb", "00002.cwb", "2 of 3")
+	// Without properties, objects could go to the wrong owners.
+	if err := os.Truncate(filepath.Join(dir, manifestFile), 30); err != nil {
+		t.Fatal(err)
+	}
+	restore(true, "", manifestFile)
 }

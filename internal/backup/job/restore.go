@@ -18,7 +18,8 @@ import (
 	"cartwheel/internal/backup/archive"
 )
 
-// Restore restores a directory or a file. It reads all files first, and stores nothing if one is damaged. A pipe can be read
+// Restore restores a directory or a file. It reads all files first, and stores nothing if one is damaged. With
+// SkipDamaged it restores the other files of a directory whose manifest is whole, and then returns an error. A pipe can be read
 // only once: see [Job.RestoreStream].
 func (j *Job) Restore(ctx context.Context, path string) error {
 	info, err := os.Stat(path)
@@ -30,11 +31,17 @@ func (j *Job) Restore(ctx context.Context, path string) error {
 	} else if !info.Mode().IsRegular() {
 		return readFile(path, func(r *archive.Reader) error { return j.restoreOnce(ctx, r) })
 	}
-	h, files, err := j.verifyAll(ctx, path)
+	h, files, damaged, err := j.verifyAll(ctx, path)
+	if err == nil && len(damaged) > 0 && !j.SkipDamaged {
+		err = fmt.Errorf("%w\n--skip-damaged restores the other files", firstOf(damaged))
+	}
 	if err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
-	return j.restore(ctx, h, func(hand func(archive.Block) error) error {
+	for _, err := range damaged {
+		j.Note(fmt.Sprintf("left out: %v", err))
+	}
+	err = j.restore(ctx, h, func(hand func(archive.Block) error) error {
 		for _, file := range files {
 			if err := readFile(file, func(r *archive.Reader) error { return r.Blocks(hand) }); err != nil {
 				return err
@@ -42,25 +49,35 @@ func (j *Job) Restore(ctx context.Context, path string) error {
 		}
 		return nil
 	})
+	if err == nil && len(damaged) > 0 {
+		return fmt.Errorf("the objects of %d of %d partitions were left out", len(damaged), len(h.Files))
+	}
+	return err
 }
 
-// maxNamed is how many damaged files an error names.
-const maxNamed = 10
+// firstOf joins as many errors as one can read.
+func firstOf(damaged []error) error {
+	const most = 10
+	if more := len(damaged) - most; more > 0 {
+		return fmt.Errorf("%w\nand %d more files", errors.Join(damaged[:most]...), more)
+	}
+	return errors.Join(damaged...)
+}
 
-// verifyAll reads an archive, and the files that it lists if it is a manifest.
-func (j *Job) verifyAll(ctx context.Context, path string) (h archive.Header, files []string, err error) {
+// verifyAll reads an archive, and the files that it lists if it is a manifest. It returns the whole ones, and what is wrong with
+// each other one.
+func (j *Job) verifyAll(ctx context.Context, path string) (h archive.Header, files []string, damaged []error, err error) {
 	first, err := verify(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("%s is missing, so this is no backup or an unfinished one", path)
 	}
 	if err != nil {
-		return h, nil, err
+		return h, nil, nil, err
 	}
 	files, total := []string{path}, first.objects
-	var damaged []error
 	for p, checksum := range first.Files {
 		if ctx.Err() != nil {
-			return h, nil, ctx.Err()
+			return h, nil, nil, ctx.Err()
 		}
 		file := partitionFile(filepath.Dir(path), p)
 		c, err := verify(file)
@@ -69,14 +86,12 @@ func (j *Job) verifyAll(ctx context.Context, path string) (h archive.Header, fil
 		}
 		if err != nil {
 			damaged = append(damaged, err)
+			continue
 		}
 		files, total = append(files, file), total+c.objects
 	}
-	if more := len(damaged) - maxNamed; more > 0 {
-		damaged = append(damaged[:maxNamed], fmt.Errorf("and %d more files", more))
-	}
 	j.update(func(p *Progress) { p.Total = total })
-	return first.Header, files, errors.Join(damaged...)
+	return first.Header, files, damaged, nil
 }
 
 // RestoreStream restores an archive as it is read. If it is damaged, the whole blocks before the damage are restored.
