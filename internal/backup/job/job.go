@@ -91,7 +91,7 @@ func (j *Job) do(ctx context.Context, r request) error {
 		first := int(j.endpoint.Load())
 		for i := range j.Endpoints {
 			at := (first + i) % len(j.Endpoints)
-			err = j.try(ctx, j.Endpoints[at], r)
+			err = j.tryWatched(ctx, j.Endpoints[at], r)
 			j.update(func(p *Progress) { p.Waiting = err })
 			if _, refused := errors.AsType[refusal](err); err == nil || refused {
 				j.endpoint.Store(int64(at))
@@ -116,12 +116,59 @@ func (j *Job) do(ctx context.Context, r request) error {
 	}
 }
 
-func (j *Job) try(ctx context.Context, endpoint string, r request) error {
-	ctx, cancel := context.WithTimeout(ctx, r.within)
-	defer cancel()
+// A page may take minutes under a throttle. So a ping tells a slow node from one that stands still.
+const (
+	pingAfter  = 5 * time.Second
+	pingWithin = 10 * time.Second
+)
+
+var errSilent = errors.New("it answers no ping")
+
+// tryWatched is try, but gives a silent node up if there is another one.
+func (j *Job) tryWatched(ctx context.Context, endpoint string, r request) error {
 	if endpoint = strings.TrimSpace(endpoint); !strings.Contains(endpoint, "://") {
 		endpoint = "http://" + endpoint
 	}
+	if len(j.Endpoints) == 1 {
+		return j.try(ctx, endpoint, r)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	defer cancel(nil)
+	watching.Go(func() {
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(pingAfter):
+			}
+			if j.silent(ctx, endpoint) {
+				cancel(errSilent)
+			}
+		}
+	})
+	return j.try(ctx, endpoint, r)
+}
+
+// silent reports whether a ping runs out of time. A refusal is no silence: a node that stops still finishes its requests.
+func (j *Job) silent(ctx context.Context, endpoint string) bool {
+	ctx, cancel := context.WithTimeout(ctx, pingWithin)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodHead, endpoint+"/ping", nil)
+	if err != nil {
+		return false
+	}
+	resp, err := j.HTTP.Do(req)
+	if err == nil {
+		_ = resp.Body.Close() // it is empty
+	}
+	return err != nil && ctx.Err() != nil
+}
+
+func (j *Job) try(ctx context.Context, endpoint string, r request) error {
+	ctx, cancel := context.WithTimeout(ctx, r.within)
+	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, r.method, endpoint+r.path+"?"+r.query.Encode(), bytes.NewReader(r.body))
 	if err != nil {
 		return refusal{err}

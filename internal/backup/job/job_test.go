@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"cartwheel/internal/backup"
 	"cartwheel/internal/backup/archive"
@@ -92,4 +94,34 @@ func TestSkipDamagedRestoresTheOtherFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	restore(true, "", manifestFile)
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// Node b takes a minute for each page, as under a throttle, and answers pings. Node a answers nothing.
+func TestSilentNodeIsLeftAndSlowOneIsNot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := &fakeNode{objects: 1}
+		j := newJob(roundTripper(func(r *http.Request) (*http.Response, error) {
+			wait := time.Minute
+			if r.URL.Host == "a" {
+				wait = time.Hour
+			} else if r.URL.Path == "/ping" {
+				wait = 0
+			}
+			select {
+			case <-time.After(wait):
+				return node.RoundTrip(r)
+			case <-r.Context().Done():
+				return nil, r.Context().Err()
+			}
+		}))
+		j.Endpoints = []string{"a", "b"}
+		began := time.Now()
+		if _, err := j.post(t.Context(), archive.Header{Cluster: "c"}); err != nil || time.Since(began) > 90*time.Second {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+	})
 }
