@@ -57,6 +57,10 @@ func parseSiblings(contentType string, body []byte) ([]Value, error) {
 	if err != nil || media != "multipart/mixed" || params["boundary"] == "" {
 		return nil, fmt.Errorf("the content type %q is not multipart/mixed with a boundary", contentType)
 	}
+	// The reader takes some early ends for the right one.
+	if !bytes.Contains(body, []byte("--"+params["boundary"]+"--")) {
+		return nil, errors.New("the body ends early")
+	}
 	parts := multipart.NewReader(bytes.NewReader(body), params["boundary"])
 	var values []Value
 	for {

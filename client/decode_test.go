@@ -60,3 +60,12 @@ func FuzzReplies(f *testing.F) {
 		}
 	})
 }
+
+func TestSiblingsThatEndEarlyAreAnError(t *testing.T) {
+	const body = "\r\n--x\r\nEtag: 1\r\n\r\na\r\n--x\r\nEtag: 2\r\n\r\nb\r\n--x--"
+	for n := range len(body) + 1 {
+		if got, err := parseSiblings("multipart/mixed; boundary=x", []byte(body[:n])); (err == nil) != (n == len(body)) {
+			t.Errorf("%q: %d values, %v", body[:n], len(got), err)
+		}
+	}
+}
