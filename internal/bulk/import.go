@@ -111,8 +111,12 @@ func (m *Importer) Run(ctx context.Context, name string) (Imported, error) {
 		return m.Progress(), err
 	}
 	p := m.Progress()
-	if garbled(name) && p.InRiak()+p.Deleted == 0 {
+	switch {
+	case p.InRiak()+p.Deleted > 0:
+	case garbled(name):
 		p.Refused = errGarbled
+	default:
+		p.Notes = append(p.Notes, "Riak lists no key in it: check its name and its type")
 	}
 	err = m.retry(ctx, func() (err error) {
 		p.Here, err = m.Client.Count(ctx, bucket, client.ListOptions{Timeout: listFor})

@@ -113,6 +113,7 @@ func importFailures(n loneNode, riak *riakStandIn, command string) {
 	n.says(command, 1, "5 keys in Riak, 1 here; 1 copied, 4 failed", "odd/large: ", "not UTF-8", "it is a counter", "keeps one value only",
 		"used: allow_mult is false in Riak and true here", "1 of 2 buckets are not as in Riak")
 	n.says(command+" --type maps", 1, "not imported: it holds the data type map")
+	n.says(command+" --bucket mistyped", 0, "Riak lists no key in it")
 	n.says(command+" --type none", 1, `has no bucket type "none"`)
 	riak.locked(func() { riak.shortLists = 1 })
 	n.says(command+" --bucket used --retry-for 0s", 1, `read from Riak: the list is not complete: "timeout"`)
