@@ -52,8 +52,8 @@
 // of the histories only links fail, so that this is so for all of its writes.
 //
 // Every other history reaps at full speed, and some of its values expire (reaping.go). A delete or an expired value may
-// then be gone with all that it replaced. All else holds as above, and in the end no record is left of a key that has
-// ended.
+// then be gone with all that it replaced. There nodes also stay away with their hints, and clones run beside their originals.
+// All else holds as above, and in the end no record is left of a key that has ended.
 //
 // The clock is the bubble's, so a minute of faults takes a second. The schedule is a
 // function of the seed; the interleaving of goroutines is not, so a seed that failed may

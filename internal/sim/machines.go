@@ -27,10 +27,12 @@ func (x *nemesis) bounceAll(power bool) (any bool) {
 
 // bounce takes machine i down, by a power cut or in order, and boots it again after a while.
 func (x *nemesis) bounce(i int, power bool) bool {
-	if !x.claim(i) {
-		return false
-	}
-	down, rng := x.seconds(8), x.fork()
+	return x.claim(i) && x.bounceClaimed(i, power, x.seconds(8))
+}
+
+// bounceClaimed is bounce for a machine that is claimed, and a given time.
+func (x *nemesis) bounceClaimed(i int, power bool, down time.Duration) bool {
+	rng := x.fork()
 	x.log("%s goes down for %v, power cut: %v", x.c.machines[i].host, down, power)
 	x.wg.Go(func() {
 		defer x.release(i)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
+	"slices"
 	"time"
 
 	"cartwheel/internal/cluster"
@@ -13,15 +15,16 @@ import (
 )
 
 // restoreCopy puts an older copy of a machine's data directory in the place of the present one, as
-// after a broken disk: all of it, or without the objects, as docs/operations.md advises. The node is
-// told nothing. All that it stored since is gone, so this is a loss of data like others: once per
-// round, and only the end counts.
+// after a broken disk: all of it, or without the objects, as docs/operations.md advises; while members
+// change, the objects alone. The node is told nothing. All that it stored since is gone, so this is a
+// loss of data like others: once per round, and only the end counts.
 func (x *nemesis) restoreCopy() bool {
-	if !x.plan.losses || x.lost || x.plan.spare > 0 { // a member that forgets its votes may keep the ring from changing
+	changing := x.plan.spare > 0
+	if !x.plan.losses || x.lost || changing && !x.plan.reaps {
 		return false
 	}
 	i := x.rng.IntN(len(x.c.machines))
-	if !x.claim(i) {
+	if changing && !slices.Contains(x.c.settled(), i) || !x.claim(i) {
 		return false
 	}
 	x.lost = true
@@ -43,13 +46,18 @@ func (x *nemesis) restoreCopy() bool {
 		}
 		x.c.start(i)
 		time.Sleep(between)
-		if x.plan.reaps && rng.IntN(3) == 0 {
+		if x.plan.reaps && !changing && rng.IntN(3) == 0 {
 			x.runClone(i, backup, rng)
 			return
 		}
 		x.takeDown(i, rng.IntN(2) == 0, rng)
 		x.h.lose(loss{})
-		if err := x.c.replaceDir(m, backup, whole); err != nil {
+		if changing { // a member that forgets its votes may keep the ring from changing
+			err = replaceObjects(m.dir, backup)
+		} else {
+			err = x.c.replaceDir(m, backup, whole)
+		}
+		if err != nil {
 			x.c.t.Errorf("put the copy of %s back: %v", m.name, err)
 		}
 		x.log("%s has its old directory", m.host)
@@ -74,6 +82,11 @@ func (x *nemesis) runClone(i int, dir string, rng *rand.Rand) {
 	if err != nil && !errors.Is(err, cluster.ErrDuplicate) {
 		x.c.t.Errorf("the clone: %v", err)
 	}
+}
+
+// replaceObjects gives the directory of a stopped node the objects of another one.
+func replaceObjects(dir, from string) error {
+	return errors.Join(wipe(dir), os.Rename(filepath.Join(from, objectsDir), filepath.Join(dir, objectsDir)))
 }
 
 // replaceDir gives a stopped machine another data directory.

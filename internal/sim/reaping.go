@@ -45,6 +45,26 @@ var againstReaping = []fault{
 	{"clock", 3, (*nemesis).setClock, machines},
 	{"standstill", 2, (*nemesis).freeze, machines},
 	{"isolate", 2, (*nemesis).isolate, links},
+	{"hint holder away", 4, (*nemesis).stopHintHolder, disks},
+}
+
+// stopHintHolder isolates a machine until another one keeps hints, and takes that one down. It stays away while the clients
+// delete what it holds, and for many rounds of reaping after that.
+func (x *nemesis) stopHintHolder() bool {
+	if len(x.c.up()) <= x.plan.nval { // nobody can stand in
+		return false
+	}
+	x.isolate()
+	defer x.heal()
+	for range 8 {
+		time.Sleep(500 * time.Millisecond)
+		for _, i := range x.c.up() {
+			if n, _ := x.c.running(i); n != nil && n.View() != nil && len(n.Repair().Hints) > 0 {
+				return x.claim(i) && x.bounceClaimed(i, x.rng.IntN(2) == 0, 10*time.Second+x.seconds(20))
+			}
+		}
+	}
+	return false
 }
 
 // allowReaping follows a fault. Often it mends everything for a while, or no round would ever end.
