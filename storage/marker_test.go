@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"reflect"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -134,5 +135,31 @@ func TestMarkerOutlivesTornManifest(t *testing.T) {
 			t.Fatal(err)
 		}
 		staysDropped(t, dir)
+	})
+}
+
+// Badger appends to the list of a compaction's tables, also when it gives the compaction up. If that is the list of level 0
+// itself, it overwrites the tables that were flushed meanwhile. No hook lies in that moment, so the test looks at the list.
+func TestCompactionLeavesTheListOfLevel0Alone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openMarkerStore(t, small(t.TempDir()))
+		s.write("k")
+		s.flush(s)
+		s.mustCompact(0, 0)
+		for range 3 {
+			s.write("k")
+			s.flush(s)
+			synctest.Wait()
+		}
+		if <-s.CompactSoon(0, 0, 0, func(int) {}) {
+			t.Fatal("a compaction without room has run")
+		}
+		list := reflect.ValueOf(s.db).Elem().FieldByName("lc").Elem().FieldByName("levels").Index(0).Elem().FieldByName("tables")
+		if list.Len() == list.Cap() {
+			t.Fatalf("the list of %d tables has no free place: nothing is tested", list.Len())
+		}
+		if !list.Slice(0, list.Cap()).Index(list.Len()).IsNil() {
+			t.Error("the place of the next flush was written to")
+		}
 	})
 }

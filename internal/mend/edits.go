@@ -288,6 +288,8 @@ func (itr *Iterator) pass() {
 	{"levels.go", "\thasOverlap := s.checkOverlap(", "\thasOverlap := cd.nextLevel.level == 0 || s.checkOverlap("},
 	// After such a compaction, or a salvage, the first tables of level 0 are not the oldest. So all go down together.
 	{"levels.go", "\tif len(cd.dropPrefixes) > 0 {\n\t\t// Use all tables", "\tif true {\n\t\t// Use all tables"},
+	// The compaction gets a list of its own. Badger appends to it, and would overwrite the tables that were flushed since.
+	{"levels.go", "\t\tout = top\n", "\t\tout = append(out, top...)\n"},
 	// A log goes with its flush, not with its last reader. A replay would put its values above newer markers.
 	{"db.go", "\t\t\tmt.DecrRef() // Return memory.\n", `			if deleteLog := mt.sl.OnClose; deleteLog != nil {
 				mt.sl.OnClose = nil
