@@ -107,15 +107,18 @@ func TestFullDisk(t *testing.T) {
 	mustClose(t, s)
 }
 
-// The test above can fail: without the floor the child process dies.
+// The test above can fail: without the floor the child process dies of its log, unless a table meets the full disk first.
 func TestFullDiskWithoutFloorKills(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("fills a file system")
 	}
 	_, fence, stderr, err := fillInChild(t, filepath.Join(mountSmallDisk(t), "objects"), "off")
-	if err == nil {
+	if err == nil && !strings.Contains(fence, "no space left") {
 		t.Errorf("without a floor the process ended in order, with fence %q", fence)
+	}
+	if strings.Contains(stderr, "Assert failed") {
+		t.Errorf("Badger has lost track of its tables:\n%s", stderr)
 	}
 	if !strings.Contains(stderr, "SIGBUS") {
 		t.Logf("the process ended without a SIGBUS: %v\n%s", err, stderr)

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Badger writes its logs and tables through sparse memory-mapped files. When the disk is full such
-// a write is no error but a SIGBUS, which ends the process. So the store stops taking writes while
+// Badger writes its logs through sparse memory-mapped files. When the disk is full such a write
+// is no error but a SIGBUS, which ends the process. So the store stops taking writes while
 // there is still room for everything that Badger may write on its own:
 //
 //   - the log pages of one transaction;

@@ -41,8 +41,28 @@ func (db *DB) damaged() func(id uint64, block int, from, to []byte, why error) {
 				default:
 				}
 `},
-	// A table that could not be synced is not left behind, mapped.
-	{"table/table.go", "\tif err := z.Msync(mf.Data); err != nil {\n", "\tif err := z.Msync(mf.Data); err != nil {\n\t\t_ = mf.Delete()\n"},
+	// A table is written through its descriptor: through its mapping each page is a fault, and a full disk ends the process.
+	// One that could not be written is not left behind, mapped.
+	{"table/table.go", "import (\n", "import (\n\t\"bufio\"\n"},
+	{"table/table.go", `	written := bd.Copy(mf.Data)
+	y.AssertTrue(written == len(mf.Data))
+	if err := z.Msync(mf.Data); err != nil {
+		return nil, y.Wrapf(err, "while calling msync on %s", fname)
+`, `	out := bufio.NewWriterSize(mf.Fd, 256<<10) // it keeps its first error for Flush
+	for _, b := range bd.blockList {
+		out.Write(b.data[:b.end])
+	}
+	for _, part := range [][]byte{bd.index, bd.checksum} {
+		out.Write(part)
+		out.Write(y.U32ToBytes(uint32(len(part))))
+	}
+	if err = out.Flush(); err == nil {
+		err = mf.Fd.Sync()
+	}
+	if err != nil {
+		_ = mf.Delete()
+		return nil, y.Wrapf(err, "while writing %s", fname)
+`},
 
 	// A compaction that failed would be tried again 20 times a second, and write all its tables each time. It
 	// reports an error instead, by which the store fences itself, and keeps its tables reserved.
