@@ -24,7 +24,7 @@ func (c *copies) Merge(partition uint16, name string, o vclock.Object, done func
 	if c.repair.reaper.Lapsed(name, o) {
 		o = vclock.Object{} // only the sync is left to do
 	}
-	c.store.Merge(storage.Merge{Key: storage.Key{Partition: partition, Name: name}, Object: o, Sync: true, Done: done})
+	c.store.Merge(storage.Merge{Key: storage.Key{Partition: partition, Name: name}, Object: o, Sync: true, Cold: true, Done: done})
 }
 
 // Scan reads own records. A scan that builds trees counts the tombstones as well.

@@ -23,6 +23,7 @@ func (s *Store) applyOp(b *batch, o *op) {
 	if b.err = s.queue.reason(); b.err != nil {
 		return
 	}
+	r.cold = o.cold
 	switch o.kind {
 	case opPut:
 		s.applyPut(b, r, o)

@@ -17,6 +17,7 @@ type batchRecord struct {
 	key    Key
 	record vclock.Record // the present state; zero if the object is missing
 	dirty  bool          // the batch changes the record
+	cold   bool          // its last operation was a cold merge
 	size   int64         // of record, if dirty
 	charge int64         // bytes that record takes of the space for hints; 0 for an own record
 

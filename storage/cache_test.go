@@ -353,3 +353,25 @@ func TestCacheDoesNotHideDamage(t *testing.T) {
 	}
 	mustClose(t, s)
 }
+
+// A cold merge takes no room among the records, leaves no older one there, and its digest is known.
+func TestColdMergeStaysOutOfTheCache(t *testing.T) {
+	s, k := mustOpen(t, small(t.TempDir())), key("k")
+	mustPut(t, s, k, blind("old"))
+	done := make(chan error, 1)
+	other := vclock.Record{}.Put(blind("new"), vclock.NewActors(1)).Object
+	s.Merge(Merge{Key: k, Object: other, Cold: true, Done: func(err error) { done <- err }})
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	if o, ok := s.GetCached(k); ok {
+		t.Errorf("the cache has %d values", len(o.Siblings))
+	}
+	digest, _ := s.CachedDigest(k)
+	if o := mustGet(t, s, k); len(o.Siblings) != 2 || o.Digest() != digest {
+		t.Errorf("%d values with the digest %x, and %x in memory", len(o.Siblings), o.Digest(), digest)
+	}
+	if _, ok := s.GetCached(k); !ok {
+		t.Error("a read has not brought the record into the cache")
+	}
+}

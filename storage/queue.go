@@ -32,6 +32,8 @@ type Merge struct {
 	Object vclock.Object
 	// Sync makes everything in Object durable with Durability OS, too.
 	Sync bool
+	// Cold keeps the record out of the cache: no client has asked for it, and it would push out what clients use.
+	Cold bool
 	// Done is called once, with nil when everything in Object is durable here.
 	Done func(error)
 }
@@ -71,6 +73,7 @@ type op struct {
 	digest uint64        // of a drop
 	number uint64        // of a reap number
 	sync   bool          // of a merge
+	cold   bool          // of a merge
 
 	minted    func(vclock.Object)
 	donePut   func(vclock.Object, error)

@@ -227,7 +227,7 @@ func (s *Store) Get(k Key) (vclock.Object, error) {
 	s.noteDamage(k, st)
 	// A record in chunks has no sealed value: only its digest is worth keeping in memory.
 	if st.size > 0 && k.Hint == "" {
-		s.cache.fill(entry{recordKey(k), st.sealed, digest(st.record.Object)}, at)
+		s.cache.fill(entry{key: recordKey(k), value: st.sealed, digest: digest(st.record.Object)}, at)
 		if s.stats.corrupt.Load() != damages {
 			s.cache.forget(recordKey(k)) // the disk may have lost this very record meanwhile
 		}
@@ -272,7 +272,7 @@ func (s *Store) Put(p Put) {
 // its size. A hint may find no room (ErrHintsFull).
 func (s *Store) Merge(m Merge) {
 	s.submit(&op{
-		kind: opMerge, key: m.Key, object: m.Object, sync: m.Sync, doneMerge: m.Done,
+		kind: opMerge, key: m.Key, object: m.Object, sync: m.Sync, cold: m.Cold, doneMerge: m.Done,
 		size: int64(m.Object.Size()+keyBytes(m.Key)) + opOverheadBytes,
 	})
 }

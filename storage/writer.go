@@ -12,6 +12,7 @@ import (
 type entry struct {
 	key, value []byte
 	digest     uint64 // of a record's object, for the cache
+	cold       bool   // the cache takes the digest, and forgets the record
 }
 
 // writer collects changes into Badger transactions and commits them in order. Only the batch writer
@@ -55,6 +56,9 @@ func (w *writer) add(entries ...entry) error {
 		}
 		// Hints, chunks and notes are of no use in the cache.
 		if e.key[0] == kindRecord {
+			if e.cold {
+				e.value = nil
+			}
 			w.own = append(w.own, e)
 		}
 	}
@@ -160,7 +164,7 @@ func (w *writer) saveRecord(r *batchRecord) error {
 	head := w.retire(k, r.before)
 	if n+sealBytes <= w.s.limits.inline {
 		value := seal(key, r.record.Append(newValue(formRecord, n)))
-		return w.add(append(head, entry{key, value, r.digest})...)
+		return w.add(append(head, entry{key, value, r.digest, r.cold})...)
 	}
 	h, err := w.saveChunks(k, r.record.Append(make([]byte, 0, n)))
 	if err != nil {
@@ -169,7 +173,7 @@ func (w *writer) saveRecord(r *batchRecord) error {
 	r.after.head = h
 	value := seal(key, h.append(newValue(formHead, headBytes)))
 	// One transaction makes the new chunks the record, and the former chunks garbage.
-	head = append(head, entry{key: garbageKey(k, h.generation)}, entry{key, value, r.digest})
+	head = append(head, entry{key: garbageKey(k, h.generation)}, entry{key, value, r.digest, r.cold})
 	return w.add(head...)
 }
 
