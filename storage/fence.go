@@ -133,14 +133,7 @@ func (s *Store) shutdown() error {
 	if err := s.roomToClose(); err != nil {
 		return errors.Join(err, s.wals.close())
 	}
-	err := s.db.Close()
-	select {
-	case failed := <-s.failures: // Badger reports a failed flush, but Close does not return the error
-		err = errors.Join(err,
-			fmt.Errorf("the last tables were not written, and it is left as after a crash: %w", failed))
-	default:
-	}
-	if err := errors.Join(err, s.wals.close()); err != nil {
+	if err := errors.Join(s.closeBadger(s.db), s.wals.close()); err != nil {
 		return fmt.Errorf("close database in %s: %w", s.cfg.Dir, err)
 	}
 	return nil

@@ -20,7 +20,10 @@ type markerStore struct {
 }
 
 func openMarkerStore(t *testing.T, cfg Config) markerStore {
-	s := mustOpen(t, cfg)
+	return markerStoreOf(t, mustOpen(t, cfg))
+}
+
+func markerStoreOf(t *testing.T, s *Store) markerStore {
 	return markerStore{s, any(s.db).(compactor), t}
 }
 

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -37,7 +38,7 @@ func (s *Store) replayOddLogs() error {
 	s.log.Info("replaying logs of a life with memtables of another size", "largest_log", largest)
 	db, err := s.openBadger(size)
 	if err == nil {
-		err = db.Close()
+		err = s.closeBadger(db) // a log that stays would not fit the next opening
 	}
 	if err != nil {
 		return fmt.Errorf("replay old logs in %s: %w", s.cfg.Dir, err)
@@ -80,4 +81,15 @@ func (s *Store) openBadger(memTable int64) (*badger.DB, error) {
 		return nil, fmt.Errorf("open database in %s: %w", s.cfg.Dir, err)
 	}
 	return db, nil
+}
+
+// closeBadger closes the database. Badger reports a flush that fails meanwhile, but does not return the error.
+func (s *Store) closeBadger(db *badger.DB) error {
+	err := db.Close()
+	select {
+	case failed := <-s.failures:
+		return errors.Join(err, fmt.Errorf("the last tables were not written, and it is left as after a crash: %w", failed))
+	default:
+		return err
+	}
 }

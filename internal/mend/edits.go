@@ -41,6 +41,10 @@ func (db *DB) damaged() func(id uint64, block int, from, to []byte, why error) {
 				default:
 				}
 `},
+	// A compaction that fails while its parts are still being started waits for those that run.
+	{"levels.go", "\tres := make(chan *table.Table, 3)\n", "\tres := make(chan *table.Table, 3)\n\tvar unstarted error\n"},
+	{"levels.go", "subcompaction: %+v\", err)\n\t\t\treturn nil, nil, err\n", "subcompaction: %+v\", err)\n\t\t\tunstarted = err\n\t\t\tbreak\n"},
+	{"levels.go", "\terr := inflightBuilders.Finish()\n", "\terr := errors.Join(unstarted, inflightBuilders.Finish())\n"},
 	// A table is written through its descriptor: through its mapping each page is a fault, and a full disk ends the process.
 	// One that could not be written is not left behind, mapped.
 	{"table/table.go", "import (\n", "import (\n\t\"bufio\"\n"},
@@ -75,10 +79,42 @@ func (db *DB) damaged() func(id uint64, block int, from, to []byte, why error) {
 	{"levels.go", "func tablesToString(", `// rest reports that a compaction has failed and waits until the database is closed.
 func (s *levelsController) rest(err error) {
 	s.kv.opt.Errorf("a compaction failed, and its tables stay as they were: %v", err)
+	s.levels[0].Lock()
+	s.resting = true
+	s.levels[0].Unlock()
+	s.levels[0].signalL0Drained()
 	<-s.kv.closers.compactors.HasBeenClosed()
 }
 
 func tablesToString(`},
+	// Level 0 will not shrink after that. A flush that waited for it would keep the database from closing.
+	{"levels.go", "type levelsController struct {\n", "type levelsController struct {\n\tresting bool // under the lock of level 0\n\n"},
+	{"levels.go", "\t\tif s.kv.IsClosed() || s.kv.flushStopped() {\n", "\t\tif s.resting || s.kv.IsClosed() || s.kv.flushStopped() {\n"},
+
+	// A change of the manifest that has failed may be in the file all the same. So no other follows it, and its table stays.
+	{"manifest.go", "type manifestFile struct {\n", "type manifestFile struct {\n\tfailed error // under appendLock\n\n"},
+	{"manifest.go", "func (mf *manifestFile) addChanges(changesParam []*pb.ManifestChange, opt Options) error {\n",
+		`func (mf *manifestFile) failure() error {
+	mf.appendLock.Lock()
+	defer mf.appendLock.Unlock()
+	return mf.failed
+}
+
+func (mf *manifestFile) addChanges(changesParam []*pb.ManifestChange, opt Options) (err error) {
+`},
+	{"manifest.go", "\tif err := applyChangeSet(&mf.manifest, &changes, opt); err != nil {\n", `	if mf.failed != nil {
+		return mf.failed
+	}
+	defer func() { mf.failed = err }()
+	if err := applyChangeSet(&mf.manifest, &changes, opt); err != nil {
+`},
+	{"levels.go", "\t\t}, s.kv.opt)\n\t\tif err != nil {\n", "\t\t}, s.kv.opt)\n\t\tif err != nil {\n\t\t\tt.IncrRef()\n"},
+	{"db.go", "func (db *DB) handleMemTableFlush(mt *memTable, dropPrefixes [][]byte) error {\n",
+		`func (db *DB) handleMemTableFlush(mt *memTable, dropPrefixes [][]byte) error {
+	if err := db.manifest.failure(); err != nil {
+		return err // each try would leave a table
+	}
+`},
 
 	// The next log is made before the full memtable is given away: if that fails, reads go on.
 	{"db.go", "\tif !db.mt.isFull() {\n\t\treturn nil\n\t}\n", `	if !db.flushSoon.Swap(false) && !db.mt.isFull() {
