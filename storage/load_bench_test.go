@@ -23,7 +23,7 @@ const loadBatch = 25
 // Beside it the parts alone: Badger, reading each key and writing it in batches, and what the
 // benchmark itself costs.
 func BenchmarkLoad(b *testing.B) {
-	for _, keys := range []int64{10_000, 200_000} {
+	for _, keys := range []int64{10_000, 1_000_000} {
 		b.Run(fmt.Sprintf("store/keys=%d", keys), func(b *testing.B) { benchmarkLoad(b, keys, false) })
 		b.Run(fmt.Sprintf("badger/keys=%d", keys), func(b *testing.B) { benchmarkBare(b, keys) })
 	}

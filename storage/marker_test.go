@@ -52,8 +52,8 @@ func (s markerStore) expect(name string, there bool) {
 	}
 }
 
-// While a slow compaction has the table with the value, Badger merges the rest of level 0.
-func TestMarkerOutlivesMergeInLevel0(t *testing.T) {
+// While a slow compaction has the table with the value, Badger would merge the rest of level 0, in memory.
+func TestLevel0IsNotMergedInItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(200 * 365 * 24 * time.Hour) // Badger merges only old files, and their times are real
 		s := openMarkerStore(t, small(t.TempDir()))
@@ -66,8 +66,8 @@ func TestMarkerOutlivesMergeInLevel0(t *testing.T) {
 		for range level0Tables {
 			s.flush(s)
 		}
-		if time.Sleep(time.Second); s.db.Levels()[0].NumTables >= level0Tables {
-			t.Error("level 0 was not merged")
+		if time.Sleep(time.Second); s.db.Levels()[0].NumTables <= level0Tables {
+			t.Error("level 0 was merged")
 		}
 		close(slow)
 		<-done
@@ -75,7 +75,7 @@ func TestMarkerOutlivesMergeInLevel0(t *testing.T) {
 	})
 }
 
-// A merge within level 0 gives old values a table with a high number.
+// An earlier version's merge within level 0 gives old values a table with a high number.
 func TestMarkerDoesNotOvertakeValue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := small(t.TempDir())

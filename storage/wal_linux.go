@@ -23,9 +23,8 @@ import (
 //
 // For tables larger than the memory it makes reads cheaper. A get reads one block, and the kernel
 // would read far more around it (128 KiB often, 8 MiB on some virtual machines) and push other
-// blocks out of memory. With two thirds of the tables in memory, gets were 20 times slower. In
-// return a compaction or scan, which reads a table from end to end, waits for each page that is not
-// in memory.
+// blocks out of memory. With two thirds of the tables in memory, gets were 20 times slower. A
+// compaction or scan asks for the pages ahead of it itself (internal/mend).
 //
 // Badger does not tell where its mappings are, so they are read from /proc. If one of them has gone
 // meanwhile and another has its place, that one is read ahead less; no content changes.
@@ -57,7 +56,7 @@ func adviseNoReadAhead(dir, suffix string) error {
 			continue
 		}
 		_, _, errno := unix.Syscall(unix.SYS_MADVISE, uintptr(begin), uintptr(end-begin), unix.MADV_RANDOM)
-		if errno != 0 {
+		if errno != 0 && errno != unix.ENOMEM { // the mapping has gone
 			return fmt.Errorf("advise on %s: %w", rest[at:], errno)
 		}
 	}

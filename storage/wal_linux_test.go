@@ -2,12 +2,17 @@ package storage
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dgraph-io/badger/v4"
+	"golang.org/x/sys/unix"
 )
 
 // TestLogsAreNotReadAhead: the kernel knows of every mapped log, the first and those that come with
@@ -96,4 +101,69 @@ func adviceOf(t *testing.T, dir, suffix string) map[string]bool {
 		}
 	}
 	return advice
+}
+
+// Who walks through a table that is not in memory waits for few of its pages.
+func TestScansAskForPagesAhead(t *testing.T) {
+	const values, valueBytes = 4000, 1 << 10
+	cfg := Config{Dir: t.TempDir(), Durability: OS}
+	s := mustOpen(t, cfg)
+	for i := range values {
+		mustPut(t, s, key(fmt.Sprint(i)), blind(strings.Repeat("v", valueBytes)))
+	}
+	mustClose(t, s)
+	s = mustOpen(t, cfg)
+	defer mustClose(t, s)
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	waits := func() int64 {
+		var used unix.Rusage
+		if err := unix.Getrusage(unix.RUSAGE_THREAD, &used); err != nil {
+			t.Fatal(err)
+		}
+		return used.Majflt
+	}
+	evict(t, tablePath(cfg.Dir, s.db.Tables()[0].ID))
+	txn := s.db.NewTransactionAt(math.MaxUint64, false)
+	defer txn.Discard()
+	entries := txn.NewIterator(badger.IteratorOptions{})
+	defer entries.Close()
+	before, seen := waits(), 0
+	for entries.Rewind(); entries.Valid(); entries.Next() {
+		seen++
+	}
+	switch waited, pages := waits()-before, int64(values*valueBytes/os.Getpagesize()); {
+	case seen < values:
+		t.Errorf("%d entries", seen)
+	case waited == 0:
+		t.Skip("this file system keeps its files in memory")
+	case waited > pages/4:
+		t.Errorf("waited for %d of %d pages", waited, pages)
+	default:
+		t.Logf("waited for %d of %d pages", waited, pages)
+	}
+}
+
+// evict takes a mapped file out of memory.
+func evict(t *testing.T, path string) {
+	maps, err := os.ReadFile("/proc/self/maps")
+	if err != nil {
+		t.Skip("the kernel does not show its mappings: ", err)
+	}
+	for line := range strings.Lines(string(maps)) {
+		var from, to uintptr
+		if _, err := fmt.Sscanf(line, "%x-%x", &from, &to); err == nil && strings.HasSuffix(line, path+"\n") {
+			if _, _, errno := unix.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_DONTNEED); errno != 0 {
+				t.Fatal(errno)
+			}
+		}
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if err := unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil {
+		t.Fatal(err)
+	}
 }

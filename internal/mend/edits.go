@@ -340,9 +340,10 @@ func (itr *Iterator) pass() {
 	{"table/iterator.go", "\t} else {\n\t\titr.seekToLast()\n\t}\n", "\t} else {\n\t\titr.seekToLast()\n\t}\n\titr.pass()\n"},
 	{"table/iterator.go", "\t} else {\n\t\titr.seekForPrev(key)\n\t}\n", "\t} else {\n\t\titr.seekForPrev(key)\n\t}\n\titr.pass()\n"},
 
-	// A delete marker must outlive all older versions of its key. A compaction within level 0 leaves tables out.
-	{"levels.go", "\thasOverlap := s.checkOverlap(", "\thasOverlap := cd.nextLevel.level == 0 || s.checkOverlap("},
-	// After such a compaction, or a salvage, the first tables of level 0 are not the oldest. So all go down together.
+	// There is no compaction within level 0. It drops markers whose values lie in tables that it leaves out, and it builds
+	// one table of any size in memory, beginning with 256 MiB.
+	{"levels.go", "\treturn s.fillTablesL0ToL0(cd)\n", "\treturn false\n"},
+	// After one by an earlier version, or a salvage, the first tables of level 0 are not the oldest. So all go down together.
 	{"levels.go", "\tif len(cd.dropPrefixes) > 0 {\n\t\t// Use all tables", "\tif true {\n\t\t// Use all tables"},
 	// The compaction gets a list of its own. Badger appends to it, and would overwrite the tables that were flushed since.
 	{"levels.go", "\t\tout = top\n", "\t\tout = append(out, top...)\n"},
@@ -377,4 +378,34 @@ func (t *Table) EndBefore(key []byte) {
 
 	// A block with a large value gets room for its trailer, too. It would double for those few bytes.
 	{"table/builder.go", "\t\t\tsz = bb.end + need\n", "\t\t\tsz = bb.end + need + padding\n"},
+	// Each table is built in memory, and each part of a compaction takes a processor from the requests. So a compaction has one
+	// part for four processors, or just one beside small memtables. One table more may wait for the disk, not eight.
+	{"levels.go", "\t\"sort\"\n", "\t\"runtime\"\n\t\"sort\"\n"},
+	{"levels.go", "\twidth := int(math.Ceil(float64(len(cd.bot)) / 5.0))\n", `	parts := min(5, runtime.GOMAXPROCS(0)/4)
+	if parts < 2 || s.kv.opt.MemTableSize < 8<<20 {
+		return
+	}
+	width := (len(cd.bot) + parts - 1) / parts
+`},
+	{"levels.go", "y.NewThrottle(8 + len(cd.splits))", "y.NewThrottle(1 + len(cd.splits))"},
+
+	// The store tells the kernel not to read ahead in tables. Who walks through one asks for the next pages instead of waiting
+	// for each of them.
+	{"table/iterator.go", "\t\"sort\"\n", "\t\"sort\"\n\n\t\"golang.org/x/sys/unix\"\n"},
+	{"table/iterator.go", "func (itr *Iterator) next() {\n", `// readAhead asks for the pieces of the table that follow those which a block begins.
+func (t *Table) readAhead(idx int) {
+	const piece = 128 << 10 // Linux may cut a longer wish short
+	var b fb.BlockOffset
+	if !t.offsets(&b, idx) {
+		return
+	}
+	from, to := int(b.Offset()), int(b.Offset()+b.Len())
+	for at := (from/piece + 2) * piece; at <= to+piece && at < len(t.Data); at += piece {
+		_ = unix.Madvise(t.Data[at:min(at+piece, len(t.Data))], unix.MADV_WILLNEED) // without it the pages come one by one
+	}
+}
+
+func (itr *Iterator) next() {
+`},
+	{"table/iterator.go", "\t\titr.bpos++\n\t\titr.bi.data = nil\n", "\t\titr.t.readAhead(itr.bpos)\n\t\titr.bpos++\n\t\titr.bi.data = nil\n"},
 }
