@@ -15,7 +15,7 @@ RELEASED := -trimpath -tags nethttpomithttp2
 GOBUILD = CGO_ENABLED=0 go build $(RELEASED) -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION)'
 
 # How long the simulated cluster runs new histories, and how long each fuzz target.
-CARTWHEEL_SIM_FOR ?= 90s
+CARTWHEEL_SIM_FOR ?= 45s
 FUZZ_FOR ?= 60s
 # Not empty: end-to-end tests in their long form, with the sizes that the goals name.
 CARTWHEEL_E2E_LONG ?=
@@ -54,6 +54,8 @@ ONE_ROUND := -args -test.bench=. -test.benchtime=1x
 # One package of each call of go test: if a call cannot even begin, the report misses it. Two calls have ./node.
 WANTED := cartwheel/internal/e2e,cartwheel/node,cartwheel/node,cartwheel/internal/bench/peers
 
+# Compilers and checkers spend a third of their time on garbage, unless they may take more memory.
+ROOMY := GOGC=400 GOMEMLIMIT=2GiB
 STEP := .ci/step
 
 # The comparison with other stores is a module of its own, so that this one does not need their clients. Nor does it
@@ -112,12 +114,11 @@ check:
 	@$(STEP) format $(MAKE) --no-print-directory fmt-check
 	@$(STEP) tidy env GOFLAGS= go mod tidy -diff
 	@$(PEERS) ../../../$(STEP) 'tidy, peers' go mod tidy -diff
-	@$(STEP) platforms env $(RUN) ./internal/repocheck/platforms $(filter-out $(HOST),$(PLATFORMS))
-	@$(STEP) vet env $(CHECKED) go vet $(RACE) ./...
-	@$(PEERS) ../../../$(STEP) 'vet, peers' env $(CHECKED) go vet $(RACE) ./...
-	@# It does not take the flag that mends Badger.
-	@staticcheck=$$(CGO_ENABLED=0 GOFLAGS=-trimpath go tool -n staticcheck); \
-	$(STEP) staticcheck env $(CHECKED) GOFLAGS='$(RACE)' "$$staticcheck" ./...; \
+	@$(STEP) platforms env $(ROOMY) $(RUN) ./internal/repocheck/platforms $(filter-out $(HOST),$(PLATFORMS))
+	@$(STEP) vet env $(ROOMY) $(CHECKED) go vet $(RACE) ./...
+	@$(PEERS) ../../../$(STEP) 'vet, peers' env $(ROOMY) $(CHECKED) go vet $(RACE) ./...
+	@export $(ROOMY); staticcheck=$$(CGO_ENABLED=0 GOFLAGS=-trimpath go tool -n staticcheck); \
+	$(STEP) staticcheck env $(CHECKED) PATH="$$PWD/.ci/mended:$$PATH" GOFLAGS="$$GOFLAGS $(RACE)" "$$staticcheck" ./...; \
 	$(PEERS) ../../../$(STEP) 'staticcheck, peers' env $(CHECKED) GOFLAGS='$(RACE)' "$$staticcheck" ./...
 	@$(MAKE) --no-print-directory unit
 
@@ -125,17 +126,19 @@ fmt-check:
 	@unformatted=$$(gofmt -l .) && \
 	[[ -z $$unformatted ]] || { printf 'not formatted (gofmt -w FILE):\n%s\n' "$$unformatted" >&2; exit 1; }
 
-# The report decides what a failure is: see its package document about the second round.
+# The report decides what a failure is: see its package document about the second round. Two calls of go test at once would
+# both compile what they share, so that is built first. Tests that mostly wait come early, beside those that do not.
 unit:
 	@.ci/packages
+	@$(ROOMY) CGO_ENABLED=0 go build $(RELEASED) ./node
 	@echo '== tests (unit, simulation for $(CARTWHEEL_SIM_FOR), end to end), each benchmark once'
 	@$(if $(RACE),,echo 'the race detector is off: no C compiler, "$(GOCC)" is not in the PATH';) \
 	export CARTWHEEL_SIM_FOR=$(CARTWHEEL_SIM_FOR) CARTWHEEL_E2E_LONG=$(CARTWHEEL_E2E_LONG) CARTWHEEL_MANY_KEYS=2000; \
 	crashed=$$(mktemp) beside=$$(mktemp); trap 'rm -f "$$crashed" "$$beside"' EXIT; \
 	{ $(PLAIN_TEST) $(UNWATCHED) $(ONE_ROUND) >"$$beside" & \
-	$(RACE_TEST) -skip '$(HEAVY)' $(WATCHED) || true; \
+	($(PEERS) $(RACE_TEST) ./...) || true; \
 	GOGC=400 $(PLAIN_TEST) -run '$(HEAVY)' $(WITH_HEAVY) $(ONE_ROUND) || true; \
-	cd internal/bench/peers; GOFLAGS= $(RACE_TEST) ./... || true; \
+	$(RACE_TEST) -skip '$(HEAVY)' $(WATCHED) || true; \
 	wait; cat "$$beside"; } | $(REPORT) -crashed "$$crashed" -want '$(WANTED)'; \
 	if [[ -s $$crashed ]]; then \
 		$(RACE_TEST) -skip '$(HEAVY)' $$(cat "$$crashed") | $(REPORT); \

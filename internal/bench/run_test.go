@@ -225,8 +225,20 @@ func TestRunBrokenOff(t *testing.T) {
 
 // The progress moves forward, and names what is under way.
 func TestProgress(t *testing.T) {
+	var phases map[string]bool
+	for factor := time.Duration(1); factor <= 64 && !phases["measuring"]; factor *= 4 { // a busy machine may miss short cells
+		phases = watchProgress(t, factor)
+	}
+	if !phases["measuring"] || !phases["asking the nodes"] {
+		t.Errorf("phases %v", phases)
+	}
+}
+
+// watchProgress checks the progress of a run whose cells are longer by a factor, and returns the phases that it has seen.
+func watchProgress(t *testing.T, factor time.Duration) map[string]bool {
 	c := startCluster(t, 3)
 	cfg := short(c)
+	cfg.For *= factor
 	cfg.Matrix = "r=1,w=1 r=2,w=2"
 	r, err := New(cfg)
 	if err != nil {
@@ -248,10 +260,7 @@ func TestProgress(t *testing.T) {
 			if p := r.Progress(); p.Cell != 2 || p.Cells != 2 || p.Share != 1 || p.Left != 0 {
 				t.Errorf("in the end %+v", p)
 			}
-			if !phases["measuring"] || !phases["asking the nodes"] {
-				t.Errorf("phases %v", phases)
-			}
-			return
+			return phases
 		case <-time.After(2 * time.Millisecond):
 		}
 		p := r.Progress()

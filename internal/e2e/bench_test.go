@@ -108,8 +108,15 @@ func TestBench(t *testing.T) {
 		endpoints = append(endpoints, "http://"+n.HTTP)
 	}
 	page := filepath.Join(t.TempDir(), "report.html")
-	run, table := bench(t, endpoints, "--matrix", "r=1,w=1 r=2,w=2", "--workload", "mixed:0.5", "--keys", "500", "--clients", "16",
-		"--for", "1s", "--warm-up", "200ms", "--staleness", "--staleness-for", "1s", "--report", page)
+	var run benchRun
+	var table string
+	for _, length := range []string{"1s", "4s", "16s"} { // a busy machine may stand still for the whole of a short cell
+		run, table = bench(t, endpoints, "--matrix", "r=1,w=1 r=2,w=2", "--workload", "mixed:0.5", "--keys", "500", "--clients", "16",
+			"--for", length, "--warm-up", "200ms", "--staleness", "--staleness-for", length, "--report", page)
+		if !slices.ContainsFunc(run.Cells, benchCell.tooShort) {
+			break
+		}
+	}
 	for _, want := range []string{"N=3 R=1 W=1", "N=3 R=2 W=2"} {
 		if !strings.Contains(table, want) {
 			t.Errorf("the table has no %s:\n%s", want, table)
@@ -143,6 +150,12 @@ func TestBench(t *testing.T) {
 		cell.checkStaleness(t, cell.Levels.R == "2")
 	}
 	t.Log("\n" + strings.TrimSpace(table))
+}
+
+// tooShort reports whether the cell ended before a kind of its operations had done so.
+func (c benchCell) tooShort() bool {
+	return c.Staleness == nil || c.Staleness.Writes == 0 ||
+		slices.ContainsFunc(c.Ops, func(o benchOp) bool { return o.Count == 0 || o.Errors["unfinished"] > 0 })
 }
 
 // check checks what is true of every cell in which anything succeeded.
