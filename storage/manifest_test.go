@@ -60,6 +60,9 @@ func TestNoCompactionFollowsAFailedManifest(t *testing.T) {
 			fail.Store(true)
 			time.Sleep(5 * time.Second)
 			closeFenced(t, s.Store)
+			if ids := tableIDs(t, cfg.Dir); len(ids) > 3 { // two flushes and one compaction
+				t.Errorf("the tables are %v", ids)
+			}
 			s = openMarkerStore(t, cfg)
 			s.expect("k", true)
 			s.expect("z", true)
@@ -90,24 +93,55 @@ func TestFailedManifestKeepsTheFlushedTable(t *testing.T) {
 	})
 }
 
-// Level 0 is full, all memtables wait for it, and the compaction that would make room fails.
+const stall = 4
+
+// stalled returns a store whose level 0 is full, and whose memtables all wait for it, until slow is closed.
+func stalled(t *testing.T, cfg Config) (s markerStore, slow chan struct{}) {
+	h := defaultHooks()
+	h.options = func(o *badger.Options) { o.NumLevelZeroTables, o.NumLevelZeroTablesStall = stall-1, stall }
+	s = markerStoreOf(t, mustOpenHooked(t, cfg, h))
+	s.write("k")
+	s.flush(s)
+	slow = make(chan struct{})
+	s.CompactSoon(0, 0, 1<<40, func(int) { <-slow })
+	time.Sleep(2 * time.Second)
+	for range stall + memTables {
+		s.FlushSoon()
+		s.write("k")
+		synctest.Wait()
+	}
+	return s, slow
+}
+
+// A crash has left more logs than may wait for their flush, and the first flush fails.
+func TestOpenAfterAStallDoesNotWaitForAFailedFlush(t *testing.T) {
+	fail := failingManifest(t)
+	var dir string
+	keep := t
+	synctest.Test(t, func(t *testing.T) {
+		s, slow := stalled(t, small(t.TempDir()))
+		dir = copyDir(keep, s.cfg.Dir)
+		close(slow)
+	})
+	fail.Store(true)
+	hangs := time.AfterFunc(2*time.Minute, func() { panic("Open waits for ever") })
+	defer hangs.Stop()
+	if s, err := Open(small(dir)); err == nil {
+		t.Fatalf("it has opened, and closes with %v", s.Close())
+	} else if !strings.Contains(err.Error(), "input/output error") {
+		t.Error(err)
+	}
+	if o := mustGet(t, mustOpen(t, small(dir)), key("k")); len(o.Siblings) != 1+stall+memTables {
+		t.Errorf("%d values", len(o.Siblings))
+	}
+}
+
+// The compaction that would end a stall fails.
 func TestCloseAfterAStallThatCannotEnd(t *testing.T) {
 	fail := failingManifest(t)
 	synctest.Test(t, func(t *testing.T) {
-		const stall = 4
-		cfg, h := small(t.TempDir()), defaultHooks()
-		h.options = func(o *badger.Options) { o.NumLevelZeroTables, o.NumLevelZeroTablesStall = stall-1, stall }
-		s := markerStoreOf(t, mustOpenHooked(t, cfg, h))
-		s.write("k")
-		s.flush(s)
-		slow := make(chan struct{})
-		s.CompactSoon(0, 0, 1<<40, func(int) { <-slow })
-		time.Sleep(2 * time.Second)
-		for range stall + memTables {
-			s.FlushSoon()
-			s.write("k")
-			synctest.Wait()
-		}
+		cfg := small(t.TempDir())
+		s, slow := stalled(t, cfg)
 		fail.Store(true)
 		close(slow)
 		time.Sleep(2 * time.Second)

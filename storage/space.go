@@ -28,7 +28,7 @@ func tableRoom(memTableBytes int64) int64 { return largestMemTable(memTableBytes
 // its own size. A large one is compacted in parts:
 //
 //   - level 0 into the base level: level 0 (which stalls at level0Stall tables) and as much again
-//     in the base level, twice if Badger merges level 0 into itself meanwhile;
+//     in the base level, which may hold twice its size by then;
 //   - one table of a level with the tables below that it overlaps. As levels are ten times larger
 //     and tables twice larger, these are five on average; 20 are assumed, for each compactor.
 //

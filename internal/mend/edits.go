@@ -6,6 +6,18 @@ type edit struct {
 	old, new string // old stands there exactly once
 }
 
+// collectTables is a text of levels.go that moves.
+const collectTables = `	var newTables []*table.Table
+	var wg sync.WaitGroup
+	wg.Add(1)
+	go func() {
+		defer wg.Done()
+		for t := range res {
+			newTables = append(newTables, t)
+		}
+	}()
+`
+
 // edits are all that is changed. docs/badger-faults.md describes the faults for Badger's maintainers; the
 // package document of storage says what the store makes of it.
 var edits = []edit{
@@ -41,8 +53,10 @@ func (db *DB) damaged() func(id uint64, block int, from, to []byte, why error) {
 				default:
 				}
 `},
-	// A compaction that fails while its parts are still being started waits for those that run.
-	{"levels.go", "\tres := make(chan *table.Table, 3)\n", "\tres := make(chan *table.Table, 3)\n\tvar unstarted error\n"},
+	// A compaction that fails while its parts are still being started waits for those that run. Their tables are collected
+	// from the beginning, or their writers would keep the places that the other parts wait for.
+	{"levels.go", collectTables, ""},
+	{"levels.go", "\tres := make(chan *table.Table, 3)\n", "\tres := make(chan *table.Table, 3)\n\tvar unstarted error\n" + collectTables},
 	{"levels.go", "subcompaction: %+v\", err)\n\t\t\treturn nil, nil, err\n", "subcompaction: %+v\", err)\n\t\t\tunstarted = err\n\t\t\tbreak\n"},
 	{"levels.go", "\terr := inflightBuilders.Finish()\n", "\terr := errors.Join(unstarted, inflightBuilders.Finish())\n"},
 	// A table is written through its descriptor: through its mapping each page is a fault, and a full disk ends the process.
@@ -115,6 +129,12 @@ func (mf *manifestFile) addChanges(changesParam []*pb.ManifestChange, opt Option
 		return err // each try would leave a table
 	}
 `},
+	{"levels.go", "func (s *levelsController) doCompact(id int, p compactionPriority) error {\n",
+		`func (s *levelsController) doCompact(id int, p compactionPriority) error {
+	if s.kv.manifest.failure() != nil {
+		return errFillTables // each try would leave its tables
+	}
+`},
 
 	// The next log is made before the full memtable is given away: if that fails, reads go on.
 	{"db.go", "\tif !db.mt.isFull() {\n\t\treturn nil\n\t}\n", `	if !db.flushSoon.Swap(false) && !db.mt.isFull() {
@@ -135,11 +155,24 @@ func (mf *manifestFile) addChanges(changesParam []*pb.ManifestChange, opt Option
 	// the logs stay, and have all of it.
 	{"db.go", "\t\t\t\tdb.opt.Errorf(\"error flushing memtable to disk: %v, retrying\", err)\n",
 		`				db.opt.Errorf("error flushing memtable to disk: %v, retrying", err)
+				select {
+				case db.flushFailed <- err:
+				default:
+				}
 				if db.IsClosed() || db.flushStopped() {
 					for range db.flushChan {
 					}
 					return
 				}
+`},
+	// Nor does Open wait, where a crash has left more logs than the queue of flushes takes.
+	{"db.go", "\tflushChan chan *memTable", "\tflushFailed chan error\n\tflushChan chan *memTable"},
+	{"db.go", "\tdb := &DB{\n", "\tdb := &DB{\n\t\tflushFailed: make(chan error, 1),\n"},
+	{"db.go", "\t\t\tdb.flushChan <- mt\n", `			select {
+			case db.flushChan <- mt:
+			case err = <-db.flushFailed:
+				return db, y.Wrapf(err, "while flushing the logs")
+			}
 `},
 
 	// The store asks for a flush and for compactions, so that the space of deleted records comes back
@@ -388,6 +421,19 @@ func (t *Table) EndBefore(key []byte) {
 	width := (len(cd.bot) + parts - 1) / parts
 `},
 	{"levels.go", "y.NewThrottle(8 + len(cd.splits))", "y.NewThrottle(1 + len(cd.splits))"},
+	// An allocator takes two to six times the size of its table, and keeps that in the pool. Large tables, and all beside small
+	// memtables, have none: their blocks are ordinary garbage.
+	{"table/builder.go", "\t\talloc: opts.AllocPool.Get(sz, \"TableBuilder\"),\n", ""},
+	{"table/builder.go", "\tb.alloc.Tag = \"Builder\"\n", `	if opts.AllocPool != nil && opts.TableSize <= 8<<20 {
+		b.alloc = opts.AllocPool.Get(sz, "Builder")
+	}
+`},
+	{"db.go", "\tdb.syncChan = opt.syncChan\n", `	db.syncChan = opt.syncChan
+	if opt.MemTableSize < 8<<20 {
+		db.allocPool.Release()
+		db.allocPool = nil
+	}
+`},
 
 	// The store tells the kernel not to read ahead in tables. Who walks through one asks for the next pages instead of waiting
 	// for each of them.
@@ -396,7 +442,7 @@ func (t *Table) EndBefore(key []byte) {
 func (t *Table) readAhead(idx int) {
 	const piece = 128 << 10 // Linux may cut a longer wish short
 	var b fb.BlockOffset
-	if !t.offsets(&b, idx) {
+	if idx >= t.offsetsLength() || !t.offsets(&b, idx) {
 		return
 	}
 	from, to := int(b.Offset()), int(b.Offset()+b.Len())
@@ -407,5 +453,5 @@ func (t *Table) readAhead(idx int) {
 
 func (itr *Iterator) next() {
 `},
-	{"table/iterator.go", "\t\titr.bpos++\n\t\titr.bi.data = nil\n", "\t\titr.t.readAhead(itr.bpos)\n\t\titr.bpos++\n\t\titr.bi.data = nil\n"},
+	{"table/iterator.go", "\t\titr.bpos++\n\t\titr.bi.data = nil\n", "\t\titr.bpos++\n\t\titr.bi.data = nil\n\t\titr.t.readAhead(itr.bpos)\n"},
 }
