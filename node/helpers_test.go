@@ -141,6 +141,7 @@ func together(nodes []*machine) bool {
 			}
 		}
 	}
+	time.Sleep(5 * time.Millisecond) // a node that has joined in this very moment ends its connections, and the others make new ones
 	return true
 }
 

@@ -6,7 +6,7 @@ type edit struct {
 	old, new string // old stands there exactly once
 }
 
-// collectTables is a text of levels.go that moves.
+// collectTables is a text of Badger's compaction that moves.
 const collectTables = `	var newTables []*table.Table
 	var wg sync.WaitGroup
 	wg.Add(1)
