@@ -89,14 +89,11 @@ func converse(t *testing.T, cfg Config, input string) (transcript string, lean i
 	})
 	// The roads may cut a body into other chunks.
 	in := bufio.NewReader(&c.out)
-	cutShort := strings.Contains(seen.String(), " "+io.ErrUnexpectedEOF.Error()+"\n")
-	for i, method := range methods {
+	for _, method := range methods {
 		r, err := http.ReadResponse(in, &http.Request{Method: method})
 		if err != nil {
 			break
 		}
-		// After a handler has read a body that its client cut short, both roads close. Only the lean one says so.
-		r.Close = r.Close || cutShort && i == len(methods)-1
 		body, err := io.ReadAll(r.Body)
 		fmt.Fprintln(&seen, r.Proto, r.Status, r.Header, r.TransferEncoding, r.Close, len(body), strings.Trim(string(body), "v"), err)
 	}

@@ -114,8 +114,8 @@ func (a *answer) begin(first []byte, whole bool) {
 	if !a.typed && len(first) > 0 {
 		b = append(b, "Content-Type: "+http.DetectContentType(first)+"\r\n"...)
 	}
-	// The next request begins after the body of this one.
-	if !a.closes && (a.c.state.Load() == stopping || a.c.body.drop() != nil) {
+	// The next request begins after the body of this one. Like net/http, say nothing if the handler has seen the client's end.
+	if !a.closes && (a.c.state.Load() == stopping || !a.c.body.cutShort() && a.c.body.drop() != nil) {
 		a.closes, b = true, append(b, "Connection: close\r\n"...)
 	}
 	if a.length < 0 && a.mayHaveBody() && !a.headOnly {

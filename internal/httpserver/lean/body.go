@@ -29,6 +29,9 @@ func (b *body) Read(p []byte) (n int, err error) {
 
 func (b *body) Close() error { return b.drop() }
 
+// cutShort reports whether a read has met the end of the connection.
+func (b *body) cutShort() bool { return b.err == io.ErrUnexpectedEOF }
+
 // drop reads what the handler has left.
 func (b *body) drop() (err error) {
 	if b.left > 0 {
