@@ -54,7 +54,7 @@ ONE_ROUND := -args -test.bench=. -test.benchtime=1x
 # One package of each call of go test: if a call cannot even begin, the report misses it. Two calls have ./node.
 WANTED := cartwheel/internal/e2e,cartwheel/node,cartwheel/node,cartwheel/internal/bench/peers
 
-# Compilers and checkers spend a third of their time on garbage, unless they may take more memory.
+# Compilers and checkers collect garbage less often if they may take more memory.
 ROOMY := GOGC=400 GOMEMLIMIT=2GiB
 STEP := .ci/step
 
