@@ -8,6 +8,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
+
+	"cartwheel/storage/internal/disk"
 )
 
 // The shape of the Badger database. Memory and the floor of free space follow from these.
@@ -97,8 +99,8 @@ func largestMemTable(memTableBytes int64) int64 { return memTableBytes + memTabl
 // badgerOptions sets every size of Badger.
 func badgerOptions(cfg Config, logger badger.Logger) badger.Options {
 	o := badger.DefaultOptions(cfg.Dir)
-	// Where ownSync holds, the walWatch syncs the log instead, at half the cost.
-	o.SyncWrites = cfg.Durability == Fsync && !ownSync
+	// Where disk.OwnSync holds, the disk.LogWatch syncs the log instead, at half the cost.
+	o.SyncWrites = cfg.Durability == Fsync && !disk.OwnSync
 	// Besides the newest version Badger keeps those that open snapshots need (SetDiscardTs).
 	o.NumVersionsToKeep = 1
 	o.DetectConflicts = false // there is one writer

@@ -9,13 +9,12 @@ import (
 )
 
 // TestBareIsSizedAlike checks that the bare Badger, to which benchmarks compare the store, has the
-// store's options. Only syncs differ, which the store makes itself.
+// store's options.
 func TestBareIsSizedAlike(t *testing.T) {
 	cfg := Config{Dir: "dir"}.WithDefaults()
 	want := badgerOptions(cfg, badgerLogger{slog.New(slog.DiscardHandler), nil})
 	got := storagetest.BareOptions("dir")
 	want.Logger, got.Logger = nil, nil
-	want.SyncWrites = true
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("a bare store has the options\n%+v\na store has\n%+v", got, want)
 	}

@@ -3,6 +3,8 @@ package storage
 import (
 	"fmt"
 	"time"
+
+	"cartwheel/storage/internal/disk"
 )
 
 // runBatchWriter is the batch writer's goroutine. It ends when batches is closed.
@@ -112,12 +114,12 @@ func (s *Store) syncAll() error {
 	if s.cfg.Durability == Fsync {
 		return nil
 	}
-	if !ownSync {
+	if !disk.OwnSync {
 		if err := s.db.Sync(); err != nil {
 			return fmt.Errorf("sync the logs: %w", err)
 		}
 	}
-	return s.wals.syncAll()
+	return s.wals.SyncAll()
 }
 
 // deleteGarbage deletes the chunks that the last batch replaced. After a fence it leaves them: the

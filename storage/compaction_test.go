@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/disk"
 )
 
 // fillLevel0 makes a database that has a compaction to do as soon as it is open, and returns how many records
@@ -76,12 +78,12 @@ func (l listener) Handle(_ context.Context, r slog.Record) error {
 // tableIDs returns the numbers of the tables in a directory, ascending.
 func tableIDs(t *testing.T, dir string) (ids []uint64) {
 	t.Helper()
-	paths, err := filepath.Glob(filepath.Join(dir, "*"+tableSuffix))
+	paths, err := filepath.Glob(filepath.Join(dir, "*"+disk.TableSuffix))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, path := range paths {
-		id, err := strconv.ParseUint(strings.TrimSuffix(filepath.Base(path), tableSuffix), 10, 64)
+		id, err := strconv.ParseUint(strings.TrimSuffix(filepath.Base(path), disk.TableSuffix), 10, 64)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -92,7 +94,7 @@ func tableIDs(t *testing.T, dir string) (ids []uint64) {
 }
 
 func tablePath(dir string, id uint64) string {
-	return filepath.Join(dir, fmt.Sprintf("%06d%s", id, tableSuffix))
+	return filepath.Join(dir, fmt.Sprintf("%06d%s", id, disk.TableSuffix))
 }
 
 // missing counts the records of fillLevel0 that are not there, without an error.

@@ -20,7 +20,7 @@
 //	fence.go, space.go        when writes stop; stall.go: when they are refused as busy
 //	reclaim.go, compact.go    how space comes back; verify.go: tables are read from the disk again
 //	damage.go, salvage.go     damaged records and files; inspect.go: Badger's formats
-//	badger.go, wal.go         how Badger is used, and how its log is synced
+//	badger.go, internal/disk         how Badger is used, and how its log is synced
 //
 // # Promises
 //

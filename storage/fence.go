@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"cartwheel/storage/internal/disk"
 )
 
 const (
@@ -94,10 +96,10 @@ func (s *Store) watchSpace() {
 	}
 }
 
-// adviseTables stops the kernel from reading ahead in tables (see adviseNoReadAhead). Without that
+// adviseTables stops the kernel from reading ahead in tables (see disk.NoReadAhead). Without that
 // all works, only slower.
 func (s *Store) adviseTables() {
-	if err := adviseNoReadAhead(s.cfg.Dir, tableSuffix); err != nil {
+	if err := disk.NoReadAhead(s.cfg.Dir, disk.TableSuffix); err != nil {
 		s.log.Warn("the kernel was not told to leave the tables alone; "+
 			"reads from the disk may be slower than they need", "err", err)
 	}
@@ -131,9 +133,9 @@ func (s *Store) shutdown() error {
 	s.snapshots.close()
 	// Badger's Close writes the last memtable, and on a full disk that ends the process.
 	if err := s.roomToClose(); err != nil {
-		return errors.Join(err, s.wals.close())
+		return errors.Join(err, s.wals.Close())
 	}
-	if err := errors.Join(s.closeBadger(s.db), s.wals.close()); err != nil {
+	if err := errors.Join(s.closeBadger(s.db), s.wals.Close()); err != nil {
 		return fmt.Errorf("close database in %s: %w", s.cfg.Dir, err)
 	}
 	return nil

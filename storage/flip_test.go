@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"cartwheel/storage/internal/disk"
 )
 
 // flips is how many copies of the directory TestFlippedBitIsNoticed makes. It flips one bit in
@@ -139,7 +141,7 @@ func flipAnywhere(t *testing.T, random *rand.Rand, dir string) string {
 		}
 		kinds[kind] = append(kinds[kind], e.Name())
 	}
-	for _, kind := range []string{tableSuffix, walSuffix, "MANIFEST"} { // what records depend on counts more
+	for _, kind := range []string{disk.TableSuffix, disk.LogSuffix, "MANIFEST"} { // what records depend on counts more
 		if kinds[kind] != nil {
 			order = append(order, kind, kind)
 		}

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/disk"
 )
 
 // prepareDir makes the database directory, or repairs the one of a former life as far as Badger
@@ -19,7 +21,7 @@ func prepareDir(dir string) error {
 		}
 		// A new directory can vanish in a power cut, with all that is in it, until its parent is
 		// synced.
-		if err := syncPath(filepath.Dir(dir)); err != nil {
+		if err := disk.Sync(filepath.Dir(dir)); err != nil {
 			return err
 		}
 	}
@@ -33,7 +35,7 @@ func prepareDir(dir string) error {
 		if err != nil {
 			return fmt.Errorf("read database directory: %w", err)
 		}
-		isLog := filepath.Ext(path) == walSuffix
+		isLog := filepath.Ext(path) == disk.LogSuffix
 		switch {
 		case isLog && info.Size() == 0, needless(e.Name()):
 			// A crash while Badger makes or removes a log leaves an empty file, and Badger refuses to
@@ -44,13 +46,13 @@ func prepareDir(dir string) error {
 			// would replay them, and a merge of the same object would be acknowledged without a write,
 			// although a power cut could still take the entries away. The list of tables is synced as
 			// Badger deletes every table that the list does not name.
-			err = syncPath(path)
+			err = disk.Sync(path)
 		}
 		if err != nil {
 			return fmt.Errorf("prepare %s: %w", e.Name(), err)
 		}
 	}
-	return syncPath(dir)
+	return disk.Sync(dir)
 }
 
 // needless reports whether a file holds nothing of the store. Badger makes these files anew, but
@@ -59,26 +61,10 @@ func prepareDir(dir string) error {
 // needless, too.
 func needless(name string) bool {
 	switch filepath.Ext(name) {
-	case valueLogSuffix, salvageSuffix:
+	case disk.ValueLogSuffix, salvageSuffix:
 		return true
 	}
 	return name == badger.KeyRegistryFileName || name == "DISCARD"
-}
-
-// syncPath makes a file's content or a directory's entries durable.
-func syncPath(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return fmt.Errorf("sync: %w", err)
-	}
-	err = f.Sync()
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
-		return fmt.Errorf("sync %s: %w", path, err)
-	}
-	return nil
 }
 
 // prepareToCommit brings an open database to the state from which the committer goes on.
@@ -87,7 +73,7 @@ func (s *Store) prepareToCommit() (err error) {
 	s.snapshots = newSnapshots(s.last)
 	// No reader of a former life is left, so compactions may drop all versions but the newest.
 	s.db.SetDiscardTs(s.last)
-	if s.wals, err = watchWALs(s.cfg.Dir, s.cfg.Durability, s.log); err != nil {
+	if s.wals, err = disk.WatchLogs(s.cfg.Dir, s.cfg.Durability == OS, s.log); err != nil {
 		return err
 	}
 	// The logs are watched now, so this write is synced like any other.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"cartwheel/storage/internal/disk"
 	"cartwheel/storage/storagetest"
 
 	"golang.org/x/sys/unix"
@@ -26,7 +27,7 @@ func TestLogsOfAKilledProcessAreSyncedBeforeReplay(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), walSuffix) {
+		if strings.HasSuffix(e.Name(), disk.LogSuffix) {
 			touch(t, filepath.Join(killed, e.Name()))
 		}
 	}

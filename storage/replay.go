@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/disk"
 )
 
 // logFactor is Badger's: the log of a memtable has twice the memtable's size.
@@ -54,7 +56,7 @@ func largestOddLog(dir string, usual int64) (int64, error) {
 	}
 	var largest int64
 	for _, e := range entries {
-		if filepath.Ext(e.Name()) != walSuffix {
+		if filepath.Ext(e.Name()) != disk.LogSuffix {
 			continue
 		}
 		var info fs.FileInfo

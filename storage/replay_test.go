@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"cartwheel/storage/internal/disk"
 	"cartwheel/vclock"
 )
 
@@ -54,7 +55,7 @@ func TestLogsOfLargerMemTables(t *testing.T) {
 // cutLogs cuts each log to its content, as Badger does once it has replayed it.
 func cutLogs(t *testing.T, dir string) {
 	t.Helper()
-	logs, err := filepath.Glob(filepath.Join(dir, "*"+walSuffix))
+	logs, err := filepath.Glob(filepath.Join(dir, "*"+disk.LogSuffix))
 	if err != nil || len(logs) == 0 {
 		t.Fatal("no logs: ", err)
 	}

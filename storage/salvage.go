@@ -14,6 +14,8 @@ import (
 	"syscall"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/disk"
 )
 
 // damagedDir is where damaged files are kept, in case somebody can still make use of them.
@@ -84,7 +86,7 @@ func (v salvager) replace(name string, damaged, data []byte) error {
 		err = os.WriteFile(temp, data, 0o600)
 	}
 	if err == nil {
-		err = syncPath(temp)
+		err = disk.Sync(temp)
 	}
 	if err == nil {
 		err = os.Rename(temp, filepath.Join(v.dir, name))
@@ -114,7 +116,7 @@ func (s *Store) salvage() error {
 		return fmt.Errorf("read database directory: %w", err)
 	}
 	for _, e := range entries {
-		if filepath.Ext(e.Name()) == walSuffix {
+		if filepath.Ext(e.Name()) == disk.LogSuffix {
 			if err := v.cutLog(e.Name()); err != nil {
 				return err
 			}
@@ -125,7 +127,7 @@ func (s *Store) salvage() error {
 	if err := v.repairTables(); err != nil {
 		return err
 	}
-	return syncPath(s.cfg.Dir)
+	return disk.Sync(s.cfg.Dir)
 }
 
 // cutLog removes the part of a log that Badger could not read.
@@ -248,7 +250,7 @@ func holdsRecords(dir string) (bool, error) {
 	}
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		suffix := filepath.Ext(e.Name())
-		return e.Name() == badger.ManifestFilename || suffix == tableSuffix || suffix == walSuffix
+		return e.Name() == badger.ManifestFilename || suffix == disk.TableSuffix || suffix == disk.LogSuffix
 	}), nil
 }
 
@@ -300,7 +302,7 @@ func (v salvager) inspectTables() (map[uint64]tableFile, error) {
 	}
 	found := map[uint64]tableFile{}
 	for _, e := range entries {
-		number, isTable := strings.CutSuffix(e.Name(), tableSuffix)
+		number, isTable := strings.CutSuffix(e.Name(), disk.TableSuffix)
 		id, err := strconv.ParseUint(number, 10, 64)
 		if !isTable || err != nil {
 			continue

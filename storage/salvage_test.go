@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"cartwheel/storage/internal/disk"
 )
 
 // A list of tables that is older than the tables costs nothing: neither those that it does not know yet, nor the
@@ -140,7 +142,7 @@ func TestTornLogIsNoDamage(t *testing.T) {
 	for i := range 5 {
 		mustPut(t, s, scattered(i), blind(strings.Repeat("v", 20_000)))
 	}
-	logs, err := filepath.Glob(filepath.Join(cfg.Dir, "*"+walSuffix))
+	logs, err := filepath.Glob(filepath.Join(cfg.Dir, "*"+disk.LogSuffix))
 	if err != nil || len(logs) != 1 {
 		t.Fatal(logs, err)
 	}

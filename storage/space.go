@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	"cartwheel/storage/internal/disk"
 )
 
 // Badger writes its logs through sparse memory-mapped files. When the disk is full such a write
@@ -127,7 +129,7 @@ func tableFiles(dir string) (int64, error) {
 	}
 	var n int64
 	for _, e := range entries {
-		if !strings.HasSuffix(e.Name(), tableSuffix) {
+		if !strings.HasSuffix(e.Name(), disk.TableSuffix) {
 			continue
 		}
 		info, err := e.Info()

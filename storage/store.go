@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cartwheel/storage/internal/disk"
 	"cartwheel/vclock"
 
 	"github.com/dgraph-io/badger/v4"
@@ -37,7 +38,7 @@ type Store struct {
 	// Only the batch writer's goroutine uses these once it runs.
 	last  uint64    // the newest commit's timestamp
 	trash []garbage // chunks that were replaced and are to be deleted
-	wals  *walWatch
+	wals  *disk.LogWatch
 
 	chores  chan func()  // the batch writer runs these between two batches
 	deleted atomic.Int64 // bytes of deleted records that may still be on the disk (reclaim.go)
@@ -120,7 +121,7 @@ func open(cfg Config, h hooks) (*Store, error) {
 		return nil, err
 	}
 	if err := s.prepareToCommit(); err != nil {
-		return nil, errors.Join(err, s.db.Close(), s.wals.close())
+		return nil, errors.Join(err, s.db.Close(), s.wals.Close())
 	}
 	s.start()
 	return s, nil

@@ -696,7 +696,7 @@ func TestInBubble(t *testing.T) {
 			mustPut(t, s, key(fmt.Sprint(i)), blind(strings.Repeat("v", 50_000)))
 			time.Sleep(time.Second)
 		}
-		if n := s.wals.syncs; n < 2 {
+		if n := s.wals.Switches(); n < 2 {
 			t.Errorf("%d directory syncs though the memtable was rotated", n)
 		}
 		if n := s.Stats().TableBytes; n == 0 {

@@ -70,7 +70,7 @@ func (w *writer) add(entries ...entry) error {
 // commit makes every added entry durable and visible.
 //
 //	hooks.commit    the log has the entries, but perhaps only in the page cache
-//	wals.sync       the log is on the disk
+//	wals.Sync       the log is on the disk
 //	cache.replace   readers see the commit
 //
 // In any other order a reader could see a value that a power cut then takes back.
@@ -93,12 +93,12 @@ func (w *writer) commit() error {
 		return fmt.Errorf("commit: %w", err)
 	}
 	w.s.last = at
-	logs := w.s.wals.syncs
-	if err := w.s.wals.sync(); err != nil {
+	logs := w.s.wals.Switches()
+	if err := w.s.wals.Sync(); err != nil {
 		return err
 	}
 	w.s.stats.commitTime.Add(int64(time.Since(began)))
-	if w.s.wals.syncs != logs { // a new log: the memtable of the old one is on its way to level 0
+	if w.s.wals.Switches() != logs { // a new log: the memtable of the old one is on its way to level 0
 		w.s.checkLevel0()
 	}
 	// publish returns the oldest snapshot in use. Compactions may drop what no reader from there on

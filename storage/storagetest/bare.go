@@ -3,12 +3,15 @@ package storagetest
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"runtime"
 	"sync"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
+
+	"cartwheel/storage/internal/disk"
 )
 
 // The bounds of a Bare. A batch of bareBatch values of some KiB fits into one transaction.
@@ -24,17 +27,17 @@ var (
 )
 
 // Bare is the least that a store on Badger can be: one goroutine commits the waiting writes in one
-// transaction with one sync, and reads each key before it writes it. Reads run beside it. It has no
+// transaction, and syncs the log as a store does. It reads no key before it writes it, and has no
 // objects, clocks, checksums, cache or limits, so what a store costs more than a Bare is the
 // store's own cost. It is for benchmarks, not for data. All methods are safe for concurrent use.
 type Bare struct {
-	db *badger.DB
+	db   *badger.DB
+	logs *disk.LogWatch
 
 	mu      sync.Mutex
 	filled  sync.Cond // signalled when waiting is not empty, or closed
 	waiting []bareWrite
 	closed  bool
-	limit   int // of a batch
 	batches int64
 	writes  int64
 
@@ -53,7 +56,11 @@ func OpenBare(dir string) (*Bare, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open bare store in %s: %w", dir, err)
 	}
-	b := &Bare{db: db, limit: bareBatch, done: make(chan struct{})}
+	logs, err := disk.WatchLogs(dir, false, slog.Default())
+	if err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	b := &Bare{db: db, logs: logs, done: make(chan struct{})}
 	b.filled.L = &b.mu
 	go func() {
 		defer close(b.done)
@@ -67,7 +74,7 @@ func OpenBare(dir string) (*Bare, error) {
 func BareOptions(dir string) badger.Options {
 	const mib = 1 << 20
 	o := badger.DefaultOptions(dir)
-	o.SyncWrites = true
+	o.SyncWrites = !disk.OwnSync
 	o.NumVersionsToKeep = 1
 	o.DetectConflicts = false
 	o.MetricsEnabled = false
@@ -131,7 +138,7 @@ func (b *Bare) waitForBatch(batch []bareWrite) []bareWrite {
 	for len(b.waiting) == 0 && !b.closed {
 		b.filled.Wait()
 	}
-	n := min(len(b.waiting), b.limit)
+	n := min(len(b.waiting), bareBatch)
 	batch = append(batch[:0], b.waiting[:n]...)
 	rest := copy(b.waiting, b.waiting[n:])
 	clear(b.waiting[rest:])
@@ -146,38 +153,32 @@ func (b *Bare) waitForBatch(batch []bareWrite) []bareWrite {
 // commitAll commits batches. Each has the writes that wait when the one before is answered.
 func (b *Bare) commitAll() {
 	var batch []bareWrite
-	var old []byte // a buffer for the values that are read
 	for at := b.db.MaxVersion() + 1; ; at++ {
 		runtime.Gosched() // as in a store: callers that were just answered may write again
 		if batch = b.waitForBatch(batch); len(batch) == 0 {
 			return
 		}
-		var err error
-		old, err = b.commit(batch, at, old)
+		err := b.commit(batch, at)
 		for _, w := range batch {
 			w.done(err)
 		}
 	}
 }
 
-// commit reads and writes the keys of a batch in one transaction. It returns the buffer old, grown.
-func (b *Bare) commit(batch []bareWrite, at uint64, old []byte) ([]byte, error) {
+// commit writes a batch in one transaction, and syncs it.
+func (b *Bare) commit(batch []bareWrite, at uint64) error {
 	txn := b.db.NewTransactionAt(at-1, true)
 	defer txn.Discard()
 	for _, w := range batch {
-		var err error
-		if old, err = read(txn, w.key, old); err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
-			return old, fmt.Errorf("read before a write: %w", err)
-		}
 		if err := txn.Set(w.key, w.value); err != nil {
-			return old, fmt.Errorf("add to transaction: %w", err)
+			return fmt.Errorf("add to transaction: %w", err)
 		}
 	}
 	if err := txn.CommitAt(at, nil); err != nil {
-		return old, fmt.Errorf("commit: %w", err)
+		return fmt.Errorf("commit: %w", err)
 	}
 	b.db.SetDiscardTs(at) // no reader looks for an older version: see Get
-	return old, nil
+	return b.logs.Sync()
 }
 
 // Get returns a copy of the newest value of a key, nil if it has none. It does not wait for writes;
@@ -185,32 +186,14 @@ func (b *Bare) commit(batch []bareWrite, at uint64, old []byte) ([]byte, error) 
 func (b *Bare) Get(key []byte) ([]byte, error) {
 	txn := b.db.NewTransactionAt(math.MaxUint64, false)
 	defer txn.Discard()
-	value, err := read(txn, key, nil)
+	item, err := txn.Get(key)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read %q: %w", key, err)
 	}
-	return value, nil
-}
-
-// read appends the value of a key to the empty into, which it also returns with an error.
-func read(txn *badger.Txn, key, into []byte) ([]byte, error) {
-	item, err := txn.Get(key)
-	if err != nil {
-		return into, err
-	}
-	return item.ValueCopy(into)
-}
-
-// Limit makes n, 1 to 1024, the largest batch from the next one on; it is 1024 at first. A store
-// has smaller batches, as its writers have more to do than to write, and these can be measured
-// here.
-func (b *Bare) Limit(n int) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.limit = max(1, min(n, bareBatch))
+	return item.ValueCopy(nil)
 }
 
 // Batches returns how many batches were begun so far, and the writes in all of them.
@@ -229,7 +212,7 @@ func (b *Bare) Close() (err error) {
 		b.filled.Broadcast()
 		b.mu.Unlock()
 		<-b.done
-		err = b.db.Close()
+		err = errors.Join(b.db.Close(), b.logs.Close())
 	})
 	return err
 }

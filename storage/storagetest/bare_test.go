@@ -17,8 +17,7 @@ func TestBare(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const writers, rounds, each, limit = 32, 5, 8, 5
-	b.Limit(limit) // so that some wait for the batch after the next one
+	const writers, rounds, each = 32, 5, 8
 	key := func(writer, k int) []byte { return fmt.Appendf(nil, "key-%d-%d", writer, k) }
 	value := func(writer, k, round int) []byte {
 		return bytes.Repeat(fmt.Appendf(nil, "%d,%d,%d;", writer, k, round), 100)
@@ -50,9 +49,8 @@ func TestBare(t *testing.T) {
 	}
 	running.Wait()
 	batches, writes := b.Batches()
-	if writes != writers*rounds*each || batches >= writes || batches*limit < writes {
-		t.Errorf("%d writes in %d batches, want %d writes, several but at most %d in a batch", writes, batches,
-			writers*rounds*each, limit)
+	if writes != writers*rounds*each || batches >= writes {
+		t.Errorf("%d writes in %d batches, want %d writes, several in a batch", writes, batches, writers*rounds*each)
 	}
 	if err := b.Close(); err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-package storage
+package disk
 
 import (
 	"bufio"
@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// adviseNoReadAhead tells the kernel not to read ahead in the mapped files of a directory whose
+// NoReadAhead tells the kernel not to read ahead in the mapped files of a directory whose
 // names end in suffix.
 //
 // For logs this makes syncs cheaper. Badger writes a log through a mapping of a sparse file, page
@@ -28,7 +28,7 @@ import (
 //
 // Badger does not tell where its mappings are, so they are read from /proc. If one of them has gone
 // meanwhile and another has its place, that one is read ahead less; no content changes.
-func adviseNoReadAhead(dir, suffix string) error {
+func NoReadAhead(dir, suffix string) error {
 	dir, err := filepath.EvalSymlinks(dir)
 	if err != nil {
 		return fmt.Errorf("find mapped files: %w", err)
@@ -66,9 +66,9 @@ func adviseNoReadAhead(dir, suffix string) error {
 	return nil
 }
 
-// ownSync says whether a sync through another descriptor of a file covers what was written through
+// OwnSync says whether a sync through another descriptor of a file covers what was written through
 // its mappings. On Linux it does.
-const ownSync = true
+const OwnSync = true
 
 // syncData makes the content of a file durable, and the part of its inode that is needed to read
 // it.

@@ -13,6 +13,8 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"golang.org/x/sys/unix"
+
+	"cartwheel/storage/internal/disk"
 )
 
 // TestLogsAreNotReadAhead: the kernel knows of every mapped log, the first and those that come with
@@ -20,11 +22,11 @@ import (
 func TestLogsAreNotReadAhead(t *testing.T) {
 	s := mustOpen(t, small(t.TempDir()))
 	defer mustClose(t, s)
-	first := adviceOf(t, s.cfg.Dir, walSuffix)
+	first := adviceOf(t, s.cfg.Dir, disk.LogSuffix)
 	for i := range 40 { // 2.5 MiB, more than two memtables
 		mustPut(t, s, key(fmt.Sprint(i)), blind(strings.Repeat("v", 64<<10)))
 	}
-	later := adviceOf(t, s.cfg.Dir, walSuffix)
+	later := adviceOf(t, s.cfg.Dir, disk.LogSuffix)
 	if len(first) == 0 || len(later) == 0 {
 		t.Fatalf("no mapped logs: %v, then %v", first, later)
 	}
@@ -57,7 +59,7 @@ func TestTablesAreNotReadAhead(t *testing.T) {
 	mustClose(t, s)
 	s = mustOpen(t, small(dir))
 	defer mustClose(t, s)
-	first := adviceOf(t, dir, tableSuffix)
+	first := adviceOf(t, dir, disk.TableSuffix)
 	for path, random := range first {
 		if !random {
 			t.Errorf("%s, found by Open, is read ahead", path)
@@ -65,7 +67,7 @@ func TestTablesAreNotReadAhead(t *testing.T) {
 	}
 	fill(s, 40)
 	for begun := time.Now(); ; <-time.After(20 * time.Millisecond) {
-		later := adviceOf(t, dir, tableSuffix)
+		later := adviceOf(t, dir, disk.TableSuffix)
 		random := 0
 		for _, r := range later {
 			if r {

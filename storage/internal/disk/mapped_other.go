@@ -1,0 +1,13 @@
+//go:build !linux
+
+package disk
+
+import "os"
+
+// OwnSync is false: Badger syncs its logs itself. POSIX promises a sync of mapped writes only
+// through the mapping.
+const OwnSync = false
+
+func syncData(f *os.File) error { return f.Sync() }
+
+func NoReadAhead(string, string) error { return nil }
