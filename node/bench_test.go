@@ -10,108 +10,93 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 )
 
-// BenchmarkCluster runs requests against three nodes of one process, N=3, R=W=2, fsync on,
-// over real sockets, and next to them, in the same run, the bare parts that such a request
-// cannot do without:
-//
-//	http     net/http with a gorilla/mux route that does nothing else
-//	calls    the transport's calls to the other replicas: two of a PUT, one of a GET
-//	storage  Badger alone: a PUT's batched commits in three databases, each with the read before
-//	         the write; the reads of a GET in two
-//
-// GET1 is a GET with r=1: no call, one read. cpu-us/op is user and system time of the servers; the
-// generator is another process. The cluster's line has the sum of the parts and how often the cluster
-// costs it; writes/batch is how many writes of a replica became durable together. A commit costs much
-// the same whatever is in it, and writers that do nothing else come in larger crowds: so part
-// storage-same-batch is Badger with batches as small as the cluster's were, and its x-of-parts is
-// what the cluster's would be with it.
+// BenchmarkCluster runs requests against three nodes of one process, N=3, R=W=2, fsync on, over real sockets, in turns with the
+// floor: three servers that do only what such a request cannot do without. GET1 is a GET with r=1. cpu-us/op is user and system
+// time of the servers; the generator is another process.
 func BenchmarkCluster(b *testing.B) {
-	g := startGenerator(b)
-	nodes, cluster := startBenchCluster(b)
-	if err := g.run("PUT", cluster, 0, benchKeys); err != nil {
-		failed(b, err)
-	}
-	bare := startBareHTTP(b)
-	peers := startBareCalls(b)
-	stores := startBareStores(b)
-	for _, op := range []struct {
-		name           string
-		calls, storage func(worker, i int) error
+	for _, c := range []struct {
+		name string
+		keys int
+		ops  []string
 	}{
-		{"PUT", peers.put, stores.put},
-		{"GET", peers.get, stores.get},
-		{"GET1", nil, stores.get1},
+		{"few", benchKeys, []string{"PUT", "GET", "GET1"}},
+		{"many", manyKeys(b), []string{"PUT"}},
 	} {
-		part := func(name string, p benchPart) benchPart {
-			b.Run(fmt.Sprintf("op=%s/part=%s", op.name, name), p.measure)
-			return p
-		}
-		web := part("http", benchPart{run: func(n int) error { return g.run(op.name, bare, 0, n) }, cost: new(benchCost)})
-		others := web.cost.cpu
-		if op.calls != nil {
-			calls := part("calls", benchPart{run: func(n int) error { return inParallel(n, op.calls) }, cost: new(benchCost)})
-			others += calls.cost.cpu
-		}
-		badger := benchPart{run: func(n int) error { return inParallel(n, op.storage) }, batches: stores.batches, cost: new(benchCost)}
-		part("storage", badger)
-		whole := part("cluster", benchPart{
-			run:     func(n int) error { return g.run(op.name, cluster, 0, n) },
-			batches: batchesOf(nodes), cost: new(benchCost),
-			parts: func(own time.Duration) (sum, all time.Duration) { return others + badger.cost.cpu, own },
+		b.Run("keys="+c.name, func(b *testing.B) {
+			g := startGenerator(b)
+			nodes, addrs := startBenchCluster(b, func(c *Config) { c.Memory = 4 << 30 })
+			cluster, floor := contender{addrs, batchesOf(nodes)}, startFloor(b)
+			for _, servers := range []contender{cluster, floor} {
+				servers.turn(b, g, &order{Op: "PUT", Span: c.keys, N: c.keys}, new(spent))
+			}
+			for _, op := range c.ops {
+				b.Run("op="+op, func(b *testing.B) {
+					const turns = 5
+					var whole, least spent
+					for left, each := b.N, b.N/turns+1; left > 0; left -= each {
+						cluster.turn(b, g, &order{Op: op, Span: c.keys, Random: true, N: min(left, each)}, &whole)
+						floor.turn(b, g, &order{Op: op, Span: c.keys, Random: true, N: min(left, each)}, &least)
+					}
+					whole.report(b, "")
+					least.report(b, "floor-")
+					b.ReportMetric(float64(least.cpu)/float64(max(whole.cpu, 1)), "floor-x-cpu")
+					b.ReportMetric(float64(whole.took)/float64(least.took), "floor-x-rate")
+				})
+			}
 		})
-		if batch := whole.cost.batch; batch > 0 {
-			stores.limit(int(batch + 0.5))
-			badger.cost = new(benchCost)
-			badger.parts = func(own time.Duration) (sum, all time.Duration) { return others + own, whole.cost.cpu }
-			part("storage-same-batch", badger)
-		}
 	}
 }
 
-// benchPart is the whole of a request or a part of it.
-type benchPart struct {
-	run     func(n int) error
-	batches func() (batches, writes int64) // so far; may be nil
-	// parts, if not nil, returns the sum of the parts and what it is compared with; own is what this
-	// part took.
-	parts func(own time.Duration) (sum, all time.Duration)
-	cost  *benchCost // of the last run
+// contender is three servers.
+type contender struct {
+	addrs   []string
+	batches func() (batches, writes int64) // so far
 }
 
-// benchCost is what one operation took.
-type benchCost struct {
-	cpu   time.Duration
-	batch float64 // writes in one, 0 without any
+// spent is what the turns of a contender have taken.
+type spent struct {
+	cpu, took       time.Duration
+	batches, writes int64
 }
 
-func (p benchPart) measure(b *testing.B) {
-	b.ReportAllocs()
-	batches := p.batches
-	if batches == nil {
-		batches = func() (int64, int64) { return 0, 0 }
-	}
-	batches0, writes0 := batches()
-	before, start := cpuTime(b), time.Now()
-	if err := p.run(b.N); err != nil {
+// turn has the servers carry out an order, and adds the cost to sum. Compactions that outlast the requests belong to it.
+func (c contender) turn(b *testing.B, g *generator, o *order, sum *spent) {
+	batches, writes := c.batches()
+	cpu, start := cpuTime(b), time.Now()
+	o.Addrs = c.addrs
+	if _, err := g.send(o); err != nil {
 		failed(b, err)
 	}
-	*p.cost = benchCost{cpu: (cpuTime(b) - before) / time.Duration(b.N)}
-	b.ReportMetric(float64(b.N)/time.Since(start).Seconds(), "ops/s")
-	b.ReportMetric(microseconds(p.cost.cpu), "cpu-us/op")
-	if n, writes := batches(); n > batches0 {
-		p.cost.batch = float64(writes-writes0) / float64(n-batches0)
-		b.ReportMetric(p.cost.batch, "writes/batch")
+	sum.took += time.Since(start)
+	awaitIdle(b)
+	sum.cpu += cpuTime(b) - cpu
+	batchesNow, writesNow := c.batches()
+	sum.batches, sum.writes = sum.batches+batchesNow-batches, sum.writes+writesNow-writes
+}
+
+func (s spent) report(b *testing.B, prefix string) {
+	b.ReportMetric(microseconds(s.cpu)/float64(b.N), prefix+"cpu-us/op")
+	b.ReportMetric(float64(b.N)/s.took.Seconds(), prefix+"ops/s")
+	if s.batches > 0 {
+		b.ReportMetric(float64(s.writes)/float64(s.batches), prefix+"writes/batch")
 	}
-	if p.parts != nil {
-		sum, all := p.parts(p.cost.cpu)
-		b.ReportMetric(microseconds(sum), "parts-us/op")
-		b.ReportMetric(float64(all)/float64(max(sum, 1)), "x-of-parts")
+}
+
+// awaitIdle waits until this process uses less than a fifth of a core, or for a minute.
+func awaitIdle(b *testing.B) {
+	const pause = 50 * time.Millisecond
+	tick := time.NewTicker(pause)
+	defer tick.Stop()
+	for range time.Minute / pause {
+		before := cpuTime(b)
+		if <-tick.C; cpuTime(b)-before < pause/5 {
+			return
+		}
 	}
 }
 
@@ -135,34 +120,6 @@ func cpuTime(b *testing.B) time.Duration {
 		b.Fatal(err)
 	}
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
-
-// inParallel shares n operations between as many workers as the generator has connections.
-func inParallel(n int, do func(worker, i int) error) error {
-	var next atomic.Int64
-	errs := make(chan error, benchConns)
-	for worker := range benchConns {
-		go func() {
-			for {
-				i := int(next.Add(1)) - 1
-				if i >= n {
-					errs <- nil
-					return
-				}
-				if err := do(worker, i); err != nil {
-					errs <- err
-					return
-				}
-			}
-		}()
-	}
-	var first error
-	for range benchConns {
-		if err := <-errs; first == nil {
-			first = err
-		}
-	}
-	return first
 }
 
 // startBenchCluster returns three nodes that serve and their HTTP addresses.

@@ -3,189 +3,176 @@
 package node
 
 import (
-	"encoding/binary"
+	"bufio"
+	"bytes"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"net"
-	"net/http"
+	"sync"
 	"testing"
 	"time"
 
-	"github.com/gorilla/mux"
-
 	"cartwheel/internal/transport"
-	"cartwheel/ring"
 	"cartwheel/storage/storagetest"
 )
 
-// startBareHTTP returns the address of a server that routes and does nothing else.
-func startBareHTTP(b *testing.B) []string {
-	value := benchValue()
-	r := mux.NewRouter().UseEncodedPath().SkipClean(true)
-	r.HandleFunc("/buckets/{bucket}/keys/{key}", func(w http.ResponseWriter, r *http.Request) {
-		if mux.Vars(r)["key"] == "" {
-			w.WriteHeader(http.StatusBadRequest)
-			return
-		}
-		if r.Method == http.MethodPut {
-			if _, err := io.ReadAll(r.Body); err != nil {
-				b.Error(err)
-			}
-			w.WriteHeader(http.StatusNoContent)
-			return
-		}
-		w.Header()["Content-Type"] = []string{"application/octet-stream"}
-		_, _ = w.Write(value) // the generator notices
-	})
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
-	s := &http.Server{Handler: r}
-	done := make(chan struct{})
-	go func() { defer close(done); s.Serve(ln) }()
-	b.Cleanup(func() { s.Close(); <-done })
-	return []string{ln.Addr().String()}
-}
-
-// bareCalls is three transports whose handlers answer at once.
-type bareCalls struct {
-	nodes [3]*transport.Transport
-	addrs [3]string
-	merge []byte
-	read  []byte
+// floorNode is the least that a node can be. It reads a request with one call of the kernel and answers with one. A PUT goes
+// to the two other nodes and into three bare Badgers, and is answered after two syncs. A GET answers a value from memory, and
+// with R=2 it first asks one other node for eight bytes. There are no objects, clocks, checksums, deadlines or limits.
+type floorNode struct {
+	b         *testing.B
+	store     *storagetest.Bare
+	transport *transport.Transport
+	peers     []string
 }
 
 const (
-	bareMerge = 1
-	bareRead  = 2
+	floorWrite transport.Kind = 1 // the payload is a key and a value
+	floorRead  transport.Kind = 2
+
+	floorKeyBytes = 2 + len("/buckets/bench/keys/key-000000000")
 )
 
-func startBareCalls(b *testing.B) *bareCalls {
-	c := &bareCalls{merge: make([]byte, 1024+120), read: make([]byte, 40)}
-	acked, digest := make([]byte, 1), make([]byte, 9)
-	for i := range c.nodes {
-		t, err := transport.New(transport.Config{
-			Listen: "127.0.0.1:0", Node: fmt.Sprint("node", i), Cluster: "c",
-			Handler: func(_ transport.Peer, req transport.Request, reply func(transport.Response)) {
-				if req.Kind == bareMerge {
-					reply(transport.Response{Payload: acked})
-				} else {
-					reply(transport.Response{Payload: digest})
-				}
-			},
-		})
-		if err != nil {
-			b.Fatal(err)
-		}
-		t.Start()
-		b.Cleanup(func() { t.Close() })
-		c.nodes[i], c.addrs[i] = t, t.Addr().String()
-	}
-	return c
-}
+var (
+	floorStored = []byte("HTTP/1.1 204 No Content\r\n\r\n")
+	floorValue  = fmt.Appendf(nil, "HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", benchBytes, benchBody)
+	floorDigest = make([]byte, 8)
+)
 
-func (c *bareCalls) call(from int, req transport.Request, to ...int) error {
-	done := make(chan error, len(to))
-	for _, t := range to {
-		c.nodes[from].Call(c.addrs[t%3], req, func(_ transport.Response, err error) { done <- err })
-	}
-	for range to {
-		if err := <-done; err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (c *bareCalls) put(worker, _ int) error {
-	at := worker % 3
-	return c.call(at, transport.Request{Kind: bareMerge, Budget: 5 * time.Second, Payload: c.merge}, at+1, at+2)
-}
-
-func (c *bareCalls) get(worker, i int) error {
-	at := worker % 3
-	return c.call(at, transport.Request{Kind: bareRead, Budget: 5 * time.Second, Payload: c.read}, at+1+i%2)
-}
-
-// bareStores is three databases with nothing around them, and every key is in all of them.
-type bareStores struct {
-	stores [3]*storagetest.Bare
-	value  []byte
-}
-
-func startBareStores(b *testing.B) *bareStores {
-	s := &bareStores{value: benchValue()}
-	for i := range s.stores {
-		st, err := storagetest.OpenBare(b.TempDir())
-		if err != nil {
+func startFloor(b *testing.B) contender {
+	var nodes [3]*floorNode
+	for i := range nodes {
+		n := &floorNode{b: b}
+		var err error
+		if n.store, err = storagetest.OpenBare(b.TempDir()); err != nil {
 			b.Fatal(err)
 		}
 		b.Cleanup(func() {
-			if err := st.Close(); err != nil {
+			if err := n.store.Close(); err != nil {
 				b.Error(err)
 			}
 		})
-		s.stores[i] = st
+		nodes[i] = n
 	}
-	if err := inParallel(benchKeys, s.put); err != nil {
-		b.Fatal(err)
+	for i, n := range nodes {
+		var err error
+		n.transport, err = transport.New(transport.Config{Listen: "127.0.0.1:0", Node: fmt.Sprint("n", i), Cluster: "floor", Handler: n.servePeer})
+		if err != nil {
+			b.Fatal(err)
+		}
+		n.transport.Start()
+		b.Cleanup(func() { n.transport.Close() })
 	}
-	return s
+	floor := contender{batches: func() (batches, writes int64) {
+		for _, n := range nodes {
+			b, w := n.store.Batches()
+			batches, writes = batches+b, writes+w
+		}
+		return batches, writes
+	}}
+	for i, n := range nodes {
+		n.peers = []string{nodes[(i+1)%3].transport.Addr().String(), nodes[(i+2)%3].transport.Addr().String()}
+		floor.addrs = append(floor.addrs, n.listen())
+	}
+	return floor
 }
 
-// storageKey is as long as the key that a node's store has for such an object.
-func storageKey(i int) []byte {
-	i %= benchKeys
-	key := binary.BigEndian.AppendUint16([]byte{2}, uint16(i%256))
-	return append(key, ring.Key{Bucket: "bench", Key: fmt.Sprintf("key-%09d", i)}.Name()...)
+func (n *floorNode) servePeer(_ transport.Peer, req transport.Request, reply func(transport.Response)) {
+	if req.Kind == floorRead {
+		reply(transport.Response{Payload: floorDigest})
+		return
+	}
+	n.store.Put(req.Payload[:floorKeyBytes], req.Payload[floorKeyBytes:], func(err error) {
+		if err != nil {
+			reply(transport.Response{Status: transport.StatusError, Payload: []byte(err.Error())})
+			return
+		}
+		reply(transport.Response{})
+	})
 }
 
-// put commits a write in all stores at once: no replica needs to wait for another one.
-func (s *bareStores) put(_, i int) error {
-	key := storageKey(i)
-	done := make(chan error, len(s.stores))
-	for _, st := range s.stores {
-		st.Put(key, s.value, func(err error) { done <- err })
+// listen serves clients until the benchmark ends, and returns the address.
+func (n *floorNode) listen() string {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		n.b.Fatal(err)
 	}
-	for range s.stores {
-		if err := <-done; err != nil {
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		for {
+			c, err := ln.Accept()
+			if err != nil {
+				return
+			}
+			defer c.Close()
+			serving.Go(func() {
+				defer c.Close()
+				for r := bufio.NewReader(c); n.serve(r, c) == nil; {
+				}
+			})
+		}
+	})
+	n.b.Cleanup(func() { ln.Close(); serving.Wait() })
+	return ln.Addr().String()
+}
+
+// serve answers one request of the generator. An error ends the connection, which the generator reports.
+func (n *floorNode) serve(r *bufio.Reader, w io.Writer) error {
+	line, err := r.ReadSlice('\n')
+	if err != nil {
+		return err
+	}
+	var record []byte
+	alone := bytes.Contains(line, []byte("?r=1"))
+	if path, ok := bytes.CutPrefix(line, []byte("PUT ")); ok {
+		// A store's keys begin with their partition, so new keys are spread over all tables.
+		record = make([]byte, floorKeyBytes+benchBytes)
+		copy(record[2:floorKeyBytes], path)
+		record[1] = byte(crc32.ChecksumIEEE(record[2:floorKeyBytes]))
+	}
+	for len(line) > 2 {
+		if line, err = r.ReadSlice('\n'); err != nil {
 			return err
 		}
 	}
-	return nil
-}
-
-func (s *bareStores) get(worker, i int) error {
-	if err := s.get1(worker, i); err != nil {
+	answer := floorValue
+	if record != nil {
+		answer, err = floorStored, n.put(r, record)
+	} else if !alone {
+		done := make(chan error, 1)
+		n.call(n.peers[0], floorRead, floorDigest, done)
+		err = <-done
+	}
+	if err != nil {
 		return err
 	}
-	return s.get1(worker+1, i)
+	_, err = w.Write(answer)
+	return err
 }
 
-func (s *bareStores) get1(worker, i int) error {
-	key := storageKey(i)
-	switch value, err := s.stores[worker%3].Get(key); {
-	case err != nil:
+// put reads the value into the record, behind its key, and stores it.
+func (n *floorNode) put(body io.Reader, record []byte) error {
+	key, value := record[:floorKeyBytes], record[floorKeyBytes:]
+	if _, err := io.ReadFull(body, value); err != nil {
 		return err
-	case len(value) != benchBytes:
-		return fmt.Errorf("key %q has %d bytes", key, len(value))
 	}
-	return nil
+	done := make(chan error, 3)
+	n.store.Put(key, value, func(err error) { done <- err })
+	for _, peer := range n.peers {
+		n.call(peer, floorWrite, record, done)
+	}
+	if err := <-done; err != nil {
+		return err
+	}
+	return <-done
 }
 
-// batches counts the batches of all stores, and the writes in them.
-func (s *bareStores) batches() (batches, writes int64) {
-	for _, st := range s.stores {
-		b, w := st.Batches()
-		batches, writes = batches+b, writes+w
-	}
-	return batches, writes
-}
-
-// limit makes n the largest batch of each store.
-func (s *bareStores) limit(n int) {
-	for _, st := range s.stores {
-		st.Limit(n)
-	}
+func (n *floorNode) call(peer string, kind transport.Kind, payload []byte, done chan<- error) {
+	n.transport.Call(peer, transport.Request{Kind: kind, Budget: time.Minute, Payload: payload}, func(res transport.Response, err error) {
+		if err == nil && res.Status != transport.StatusOK {
+			err = fmt.Errorf("%s: status %d: %s", peer, res.Status, res.Payload)
+		}
+		done <- err
+	})
 }

@@ -4,10 +4,14 @@ package node
 
 import (
 	"context"
+	"io"
 	"net"
+	"net/http"
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/gorilla/mux"
 
 	"cartwheel/httpapi"
 	"cartwheel/internal/httpserver"
@@ -48,6 +52,36 @@ func BenchmarkFront(b *testing.B) {
 			b.ReportMetric(float64(cost[1])/float64(max(cost[0], 1)), "x-of-bare")
 		})
 	}
+}
+
+// startBareHTTP returns the address of a server that routes and does nothing else.
+func startBareHTTP(b *testing.B) []string {
+	value := benchValue()
+	r := mux.NewRouter().UseEncodedPath().SkipClean(true)
+	r.HandleFunc("/buckets/{bucket}/keys/{key}", func(w http.ResponseWriter, r *http.Request) {
+		if mux.Vars(r)["key"] == "" {
+			w.WriteHeader(http.StatusBadRequest)
+			return
+		}
+		if r.Method == http.MethodPut {
+			if _, err := io.ReadAll(r.Body); err != nil {
+				b.Error(err)
+			}
+			w.WriteHeader(http.StatusNoContent)
+			return
+		}
+		w.Header()["Content-Type"] = []string{"application/octet-stream"}
+		_, _ = w.Write(value) // the generator notices
+	})
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		b.Fatal(err)
+	}
+	s := &http.Server{Handler: r}
+	done := make(chan struct{})
+	go func() { defer close(done); s.Serve(ln) }()
+	b.Cleanup(func() { s.Close(); <-done })
+	return []string{ln.Addr().String()}
 }
 
 // The parts of a node that the interface asks for an object; the methods that it does not
