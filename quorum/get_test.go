@@ -254,3 +254,20 @@ func TestGetIsBoundedInMemory(t *testing.T) {
 		}
 	})
 }
+
+// A replica tells of a write with its digest, and falls silent before it has sent its copy. The others answer the read,
+// and have not got the write: to call it done would acknowledge what is on one disk.
+func TestGetTellsOfNoWriteThatItLacks(t *testing.T) {
+	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
+		id, old := vclock.RequestID{1}, made(9, "old")
+		c.plantAll(old, after(old, 8, "new"), old)
+		c.nodes[1].store.did = id
+		links := c.nodes[0].links
+		links[1].delay, links[2].delay = 10*time.Millisecond, 30*time.Millisecond
+		time.AfterFunc(5*time.Millisecond, func() { c.mute(c.nodes[1]) })
+		res, err := c.nodes[0].coordinator.Get(t.Context(), GetRequest{Key: testKey, RequestID: id, Options: defaults(3)})
+		if err != nil || !res.Object.Equal(old) || res.Did {
+			t.Errorf("%+v, %v", res, err)
+		}
+	})
+}

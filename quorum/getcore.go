@@ -38,10 +38,15 @@ type replicaCopy struct {
 	away       bool          // an owner that is away: nobody waits for it
 	full       bool          // the answer that is awaited or was last given carries the object
 	broken     bool          // failed in a way that a repair mends
+	did        bool          // it has said that it knows the write of the request
 	digest     uint64        // of a value; 0 else
 	sent       uint64        // digest of the last repair sent to it
 	since      time.Duration // when it was asked, on the peers' clock
 }
+
+// vouches reports whether the copy knows the write of the request, and is part of a read that is won. One of which only
+// the digest has come is not: it may be the only one with the write.
+func (c replicaCopy) vouches() bool { return c.did && c.state != reading && c.state != failed }
 
 // getCore decides a read: whom to ask for a copy or a digest, when the read has its answer, and whose copy is mended.
 // Like [putCore] it has no lock, no clock and no goroutine. All decisions are made from copies: each event changes one
@@ -86,7 +91,7 @@ type getCore struct {
 	lost     bool   // a level is out of reach: the read answers at answerBy at the latest
 	answerBy time.Duration
 	answered bool
-	did      bool // some replica knows the write request
+	did      bool // a replica whose copy was merged knows the write of the request
 	causes   []error
 
 	room [3]replicaCopy // of copies for the usual N
@@ -144,7 +149,7 @@ func (g *getCore) conclude(calls []call, s getStep) ([]call, getStep) {
 		g.answered, s.wake = true, never
 		s.result.Receipt = g.receipt()
 		if s.err == nil && !g.gone {
-			s.result.Object, s.result.Did = g.object, g.did
+			s.result.Object, s.result.Did = g.object, g.did || slices.ContainsFunc(g.copies, replicaCopy.vouches)
 		}
 		s.differ = g.differed || slices.ContainsFunc(g.copies, func(c replicaCopy) bool { return c.state != failed && g.stale(&c) })
 	}
@@ -218,7 +223,7 @@ func (g *getCore) answer(room []call, c call, r ReadReply, now time.Duration) ([
 	if g.votesOnly && g.object.ValueBytes() > uncounted {
 		g.letGo()
 	}
-	g.did = g.did || r.Did
+	one.did, g.did = r.Did, g.did || r.Did && c.kind == readFull
 	late := g.answered
 	// There is no memory for an object of this size. The read lets go of it, and fails.
 	if !late && !g.hold() {

@@ -56,7 +56,7 @@ type Room interface {
 // GetResult answers a get. A missing object and a deleted one are answers, not errors.
 type GetResult struct {
 	Object  vclock.Object // merged from the replicas that answered; shared, read-only
-	Did     bool          // a replica that answered knows the write of the request: it holds its value, or remembers that it was replaced
+	Did     bool          // a replica whose copy is in Object knows the request's write: it holds its value, or remembers that it was replaced
 	Receipt Receipt
 }
 
