@@ -15,6 +15,8 @@ import (
 const (
 	maxBatchLines = 1000
 	maxBatchBytes = 8 << 20
+	// maxKeyWrites bounds the writes of one key in a request. A key knows its latest 16, those of other clients included.
+	maxKeyWrites = 8
 	// maxBatchRest bounds what may follow the last answer: nothing but the end.
 	maxBatchRest = 1 << 10
 )
@@ -111,12 +113,24 @@ type batch struct {
 }
 
 // fits returns the end of the operations that go into one request from i on, at least one.
+//
+// A repeated request does the writes that their key does not know, and skips those that it knows. So one that
+// the key may not know must not be followed by another write of the key, which it would undo. A key knows only its
+// latest writes, and no delete that has found nothing.
 func (b *batch) fits(i int) int {
-	bytes, end := 0, i
+	bytes, end, writes := 0, i, map[string]int{}
 	for end < len(b.lines) && end-i < maxBatchLines {
 		bytes += len(b.lines[end])
 		if bytes > maxBatchBytes && end > i {
 			break
+		}
+		if op := &b.ops[end]; op.Kind != BatchGet {
+			if writes[op.Key]++; writes[op.Key] > maxKeyWrites {
+				break
+			}
+			if op.Kind == BatchDelete && op.Context == "" {
+				writes[op.Key] = maxKeyWrites
+			}
 		}
 		end++
 	}

@@ -151,3 +151,30 @@ func TestClientDeletesOnce(t *testing.T) {
 		}
 	})
 }
+
+// The answer to a batch is lost, and the Go client sends it again. The last write of the key stays.
+func TestRepeatedBatchKeepsItsLastWrite(t *testing.T) {
+	put := func(value string) client.BatchOp {
+		return client.BatchOp{Kind: client.BatchPut, Key: "k", Value: client.Value{Body: []byte(value)}}
+	}
+	batches := map[string][]client.BatchOp{"many": {{Kind: client.BatchDelete, Key: "k"}}}
+	for i := range 20 {
+		batches["single"] = append(batches["single"], put(fmt.Sprint(i)))
+	}
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3)
+		nodes[0].setProps(http.StatusNoContent, "single", `{"allow_mult":false}`)
+		for bucket, ops := range batches {
+			lost := &losing{RoundTripper: p.http.Transport, then: func() {}}
+			c, err := client.New(client.Config{Endpoints: []string{"http://" + nodes[0].Self().HTTP}, HTTPClient: &http.Client{Transport: lost}})
+			must(t, err)
+			done, err := c.BatchDo(t.Context(), client.Bucket{Name: bucket}, append(ops, put("last")), client.BatchOptions{})
+			must(t, err)
+			must(t, done[len(ops)].Err)
+			if a := nodes[1].want(http.StatusOK, "GET", "/buckets/"+bucket+"/keys/k", ""); a.body != "last" {
+				t.Errorf("%s: %q", bucket, a.body)
+			}
+			c.Close()
+		}
+	})
+}
