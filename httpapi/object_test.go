@@ -475,6 +475,8 @@ func TestConditionalRequests(t *testing.T) {
 	put(t, a, at, "y", "If-Match", etag, "X-Riak-If-Not-Modified", context, "X-Riak-Vclock", context)
 	want(t, do(a, "PUT", at, "z", "Content-Type", "text/plain", "X-Riak-If-Not-Modified", context), 409, "-")
 	want(t, do(a, "DELETE", at, "", "If-Match", etag), 412, "-")
+	want(t, do(a, "DELETE", at, "", "If-Match", ""), 412, "-")
+	want(t, do(a, "PUT", at, "z", "Content-Type", "text/plain", "X-Riak-If-Not-Modified", ""), 409, "-")
 	want(t, do(a, "DELETE", at+"2", "", "If-Unmodified-Since", "Fri, 17 May 2024 12:00:00 GMT"), 404, "not found\n")
 	want(t, do(a, "GET", at, ""), 200, "y")
 	if len(c.puts) != 2 {

@@ -57,8 +57,9 @@ func readStatus(h http.Header, v validators, now func() time.Time) int {
 // writeStatus returns 412, 409, 404, or 0 when nothing speaks against a write.
 func writeStatus(r *http.Request, v validators) int {
 	h := r.Header
-	if tags := header(h, "If-Match"); tags != "" {
-		if !v.exists || !v.named(tags) {
+	// An empty guard, as an unset variable makes it, matches nothing.
+	if len(h["If-Match"]) > 0 {
+		if !v.exists || !v.named(header(h, "If-Match")) {
 			return http.StatusPreconditionFailed
 		}
 	} else if since, ok := httpTime(h, "If-Unmodified-Since"); ok {
@@ -75,8 +76,8 @@ func writeStatus(r *http.Request, v validators) int {
 	if r.Method != http.MethodPut {
 		return 0
 	}
-	if context := header(h, "X-Riak-If-Not-Modified"); context != "" &&
-		!(v.exists && vclock.PlainContext(context) == vclock.PlainContext(v.context)) {
+	if len(h["X-Riak-If-Not-Modified"]) > 0 &&
+		!(v.exists && vclock.PlainContext(header(h, "X-Riak-If-Not-Modified")) == vclock.PlainContext(v.context)) {
 		return http.StatusConflict
 	}
 	return 0
