@@ -116,7 +116,7 @@ type batch struct {
 //
 // A repeated request does the writes that their key does not know, and skips those that it knows. So one that
 // the key may not know must not be followed by another write of the key, which it would undo. A key knows only its
-// latest writes, and no delete that has found nothing.
+// latest writes.
 func (b *batch) fits(i int) int {
 	bytes, end, writes := 0, i, map[string]int{}
 	for end < len(b.lines) && end-i < maxBatchLines {
@@ -127,9 +127,6 @@ func (b *batch) fits(i int) int {
 		if op := &b.ops[end]; op.Kind != BatchGet {
 			if writes[op.Key]++; writes[op.Key] > maxKeyWrites {
 				break
-			}
-			if op.Kind == BatchDelete && op.Context == "" {
-				writes[op.Key] = maxKeyWrites
 			}
 		}
 		end++

@@ -189,11 +189,10 @@ func (b *batch) doDelete(ctx context.Context, o *object, l *batchLine) batchAnsw
 	}
 	del.HasContext = del.HasContext || n.target
 	done, err := b.api.cfg.Coordinator.Delete(ctx, del)
-	switch {
-	case err != nil:
+	if err != nil {
 		return b.failed(o, opDelete, err, done.Receipt, del.Timeout > 0)
-	case done.NotFound:
-		v := newView(o.key, done.Object, del.Lossy, o.bind, done.Receipt)
+	}
+	if v, ok := foundNothing(o, del.Lossy, n.target && found == unhindered, got, done); ok {
 		return b.show(o, &v)
 	}
 	answer.attest(done.Receipt, b.notes)

@@ -42,13 +42,27 @@ func (a *API) deleteObject(x *exchange, r *http.Request) *failure {
 	if err != nil {
 		return x.failed(err, done.Receipt, del.Timeout > 0)
 	}
-	if done.NotFound {
-		v := newView(o.key, done.Object, del.Lossy, o.bind, done.Receipt)
+	if v, ok := foundNothing(&o, del.Lossy, n.target && found == unhindered, got, done); ok {
 		x.notFound(&v)
 		return nil
 	}
 	x.deleted(done.Receipt)
 	return nil
+}
+
+// foundNothing returns the view of an object that had nothing to delete. looked says that got was read to find that out.
+//
+// A named delete has written a tombstone all the same. Without it nobody would know the name, and another try would delete what
+// was stored since.
+func foundNothing(o *object, lossy, looked bool, got quorum.GetResult, done quorum.DeleteResult) (view, bool) {
+	switch {
+	case done.NotFound:
+		return newView(o.key, done.Object, lossy, o.bind, done.Receipt), true
+	case looked:
+		v := newView(o.key, got.Object, lossy, o.bind, got.Receipt)
+		return v, !v.exists()
+	}
+	return view{}, false
 }
 
 // deletion reads what a delete says of itself, and what it needs to know.

@@ -134,11 +134,11 @@ func TestRetryOfDelete(t *testing.T) {
 				if r.Header.Get("X-Cartwheel-Receipt") == "" {
 					t.Error("no receipt")
 				}
-				want(t, do(second, "DELETE", at, "", "Idempotency-Key", "other"), 404, "not found\n")
 				want(t, do(second, "DELETE", at, ""), 404, "not found\n")
 				if c.dots("k") != dots {
 					t.Errorf("the retry minted: %s, %s", dots, c.dots("k"))
 				}
+				want(t, do(second, "DELETE", at, "", "Idempotency-Key", "other"), 404, "not found\n")
 			})
 		})
 	}

@@ -117,7 +117,7 @@ func (a *API) precheck(x *exchange, r *http.Request, o *object, w intent) (stand
 // conditional headers: lines of batches have none.
 func (n need) against(v *view) int {
 	switch {
-	case n.target && !v.exists():
+	case n.target && !n.named && !v.exists(): // a named delete is written all the same: see foundNothing
 		return http.StatusNotFound
 	case n.context && v.exists():
 		return http.StatusPreconditionRequired

@@ -71,6 +71,23 @@ func TestRepeatedDeleteDeletesNothingNewer(t *testing.T) {
 	})
 }
 
+// A delete that has found nothing is known as well: another try, which may have waited at a node that stood still, does not
+// delete what the client has stored since.
+func TestDeleteOfNothingIsNotDoneLater(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3)
+		nodes[0].setProps(http.StatusNoContent, "single", `{"allow_mult":false}`)
+		for _, path := range []string{"/buckets/many/keys/k", "/buckets/single/keys/k"} {
+			nodes[0].named(http.StatusNotFound, "DELETE", path, "", "d")
+			nodes[1].want(http.StatusNoContent, "PUT", path, "new", "Content-Type", "text/plain")
+			nodes[2].named(http.StatusNoContent, "DELETE", path, "", "d")
+			if a := nodes[0].want(http.StatusOK, "GET", path+"?r=all", ""); a.body != "new" {
+				t.Errorf("%s: %q", path, a.body)
+			}
+		}
+	})
+}
+
 // losing is a network that loses the answer to the first delete, after which something happens.
 type losing struct {
 	http.RoundTripper
