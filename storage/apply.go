@@ -100,9 +100,9 @@ func (s *Store) applyPut(b *batch, r *batchRecord, o *op) {
 		return
 	}
 	record := r.record
-	if o.err = s.admit(record.Object, &o.write); o.err != nil && record.Object.Expires() {
-		// Values that no reader sees must not keep a write out. Only then they go by this node's word: its clock may be ahead.
-		record.Object = record.Object.WithoutExpired(s.cfg.Now())
+	if o.err = s.admit(record.Object, &o.write); o.err != nil {
+		// What no reader sees must not keep a write out. Only then values expire by this node's word: its clock may be ahead.
+		record.Object = record.Object.WithoutHidden(s.cfg.Now())
 		o.err = s.admit(record.Object, &o.write)
 	}
 	if o.err != nil {
@@ -113,6 +113,11 @@ func (s *Store) applyPut(b *batch, r *batchRecord, o *op) {
 		if o.err = s.admitHint(b, r, previewSize(record.Object, &o.write)); o.err != nil {
 			return
 		}
+	}
+	// The client may have read what this process wrote before it was set back. Its context then covers dots that the process
+	// has used again since, for values that the client has not read.
+	if read := o.write.Context; s.setBack(record, vclock.Object{Clock: read}) {
+		record = record.MergeAfterSetBack(vclock.Object{Clock: read.Unmarked()}, s.actors)
 	}
 	// In a bucket where the last write wins, the siblings' times decide. This write is the last one
 	// even if a sibling comes from a node whose clock runs ahead.
@@ -125,26 +130,25 @@ func (s *Store) applyPut(b *batch, r *batchRecord, o *op) {
 // known reports whether a put was applied before: its value is a sibling now, or was replaced
 // since.
 func (s *Store) known(object vclock.Object, o *op) bool {
-	return s.Did(o.key, o.write.RequestID, object)
+	return s.Did(o.key, o.write.RequestID, object) || s.recent.has(o.key, &o.write, object)
+}
+
+// noteReplaced remembers the writes of those siblings that are no longer part of now.
+func (s *Store) noteReplaced(k Key, siblings []vclock.Sibling, now vclock.Object) {
+	s.replaced.note(k, siblings, now)
+	s.recent.note(k, siblings, now)
 }
 
 // applyMerge joins a replicated object into the record. It mints only to keep a value that the join would lose.
 func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 	s.stats.merges.Add(1)
 	record, changed := r.record, true
-	// The object may prove that this process was set back. Example: a virtual machine is returned
-	// to its snapshot of 10:00. What it minted until 10:05 is still at the other replicas, and the
-	// process would now use the same dots for other writes. known says that another key has shown
-	// this before, and the store mints under a new run since then.
-	if back, known := r.record.SetBack(o.object, s.actors); back {
-		if !known {
-			s.renewRun()
-		}
+	if s.setBack(record, o.object) {
 		record = record.MergeAfterSetBack(o.object, s.actors)
 	} else {
 		record, changed = record.MergeOrMint(o.object, s.actors)
 	}
-	s.replaced.note(o.key, o.object.Siblings, record.Object) // siblings that arrived too late count as replaced
+	s.noteReplaced(o.key, o.object.Siblings, record.Object) // siblings that arrived too late count as replaced
 	// An unchanged record needs no write. The merge is still answered with the batch: the write that
 	// brought the record to this state may be in this batch or in the previous one.
 	if !changed {
@@ -166,14 +170,20 @@ func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 	s.setRecord(b, r, record)
 }
 
-// renewRun lets the store mint under a run that nobody has seen. It is called when a peer knows
-// dots of this run that this store never minted: the process was set back, for example with its
-// virtual machine.
-func (s *Store) renewRun() {
-	s.actors.Renew(drawRun())
-	s.log.Error("other nodes know writes of this process that it does not: " +
-		"it was set back to an earlier moment, and goes on as a new one")
-	s.doubtAll()
+// setBack reports whether o proves that this process was set back. At the first proof the store goes on under a run that nobody
+// has seen.
+//
+// Example: a virtual machine is returned to its snapshot of 10:00. What it minted until 10:05 is still at the other replicas, and
+// the process would now use the same dots for other writes.
+func (s *Store) setBack(r vclock.Record, o vclock.Object) bool {
+	back, known := r.SetBack(o, s.actors)
+	if back && !known {
+		s.actors.Renew(drawRun())
+		s.log.Error("other nodes know writes of this process that it does not: " +
+			"it was set back to an earlier moment, and goes on as a new one")
+		s.doubtAll()
+	}
+	return back
 }
 
 // applyDrop deletes the record if it still has the digest that the drop names. The actor goes with
@@ -204,7 +214,7 @@ func (s *Store) applyDrop(b *batch, r *batchRecord, o *op) {
 // setRecord makes record the present state of r and adds r to the records that the batch writes. A
 // zero record deletes.
 func (s *Store) setRecord(b *batch, r *batchRecord, record vclock.Record) {
-	s.replaced.note(r.key, r.record.Object.Siblings, record.Object)
+	s.noteReplaced(r.key, r.record.Object.Siblings, record.Object)
 	var size, charge int64
 	if !record.Object.Missing() {
 		size = int64(record.Object.Size() + keyBytes(r.key) + recordOverheadBytes)

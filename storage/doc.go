@@ -16,11 +16,11 @@
 //	queue.go, committer.go    the way of a write: apply.go, batch.go, batchwriter.go, writer.go
 //	read.go, cache.go         the way of a read; scan.go, names.go: many records
 //	key.go, record.go         the format of keys and values in the database
-//	hints.go                  the space for hints; replaced.go: which retries are known
+//	hints.go                  the space for hints; replaced.go, recent.go: which retries are known
 //	fence.go, space.go        when writes stop; stall.go: when they are refused as busy
 //	reclaim.go, compact.go    how space comes back; verify.go: tables are read from the disk again
 //	damage.go, salvage.go     damaged records and files; inspect.go: Badger's formats
-//	badger.go, internal/disk         how Badger is used, and how its log is synced
+//	badger.go, internal/disk  how Badger is used, and how its log is synced
 //
 // # Promises
 //

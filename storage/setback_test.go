@@ -93,6 +93,27 @@ func TestProcessSetBackKeepsAllKeys(t *testing.T) {
 	}
 }
 
+// The proof may come in the context of a client that has read a write of the lost life at another node. The context covers the
+// dot of a value that its client has not read.
+func TestProcessSetBackIsProvedByAContext(t *testing.T) {
+	k, told := key("k"), 0
+	open := func() *Store {
+		cfg := small(t.TempDir())
+		cfg.Run, cfg.DamagedAll = 7, func() { told++ }
+		return mustOpen(t, cfg)
+	}
+	write := func(s *Store, read vclock.Object, value string) vclock.Object {
+		return mustPut(t, s, k, vclock.Write{Context: read.Context(), Value: []byte(value)})
+	}
+	first, again := open(), open()
+	three := write(first, write(first, write(first, vclock.Object{}, "one"), "two"), "three")
+	write(again, write(again, vclock.Object{}, "one"), "acknowledged")
+	everywhere, _ := vclock.Merge(three, write(again, three, "four"))
+	if got := slices.Sorted(slices.Values(siblings(everywhere))); !slices.Equal(got, []string{"acknowledged", "four"}) || told != 1 {
+		t.Errorf("%q, told %d times", got, told)
+	}
+}
+
 func siblings(o vclock.Object) (values []string) {
 	for _, s := range o.Siblings {
 		values = append(values, string(s.Value))

@@ -34,6 +34,7 @@ type Store struct {
 	hints  hintSpace // written by the committer, read by all
 
 	replaced *replaced
+	recent   *recent
 
 	// Only the batch writer's goroutine uses these once it runs.
 	last  uint64    // the newest commit's timestamp
@@ -137,6 +138,7 @@ func newStore(cfg Config, h hooks) *Store {
 		actors:    vclock.NewActors(cfg.Run),
 		clock:     vclock.HybridClock{Wall: cfg.Now},
 		replaced:  newReplaced(replacedPerGeneration),
+		recent:    newRecent(recentPerGeneration),
 		cache:     newCache(cfg.CacheBytes, cfg.DigestBytes),
 		large:     make(turns, cfg.LargeReads),
 		chores:    make(chan func()),

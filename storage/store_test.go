@@ -406,6 +406,11 @@ func TestLimitsOfPuts(t *testing.T) {
 		t.Errorf("resolved to %q", values(o))
 	}
 
+	// Tombstones, which no reader sees and none can resolve, keep no write out.
+	for range 6 {
+		mustPut(t, s, key("deleted"), vclock.Write{Deleted: true})
+	}
+
 	// Refusals mint nothing: the next dot follows the last one.
 	before := mustPut(t, s, key("dot"), blind("a")).Siblings[0].Dot
 	if _, err := put(s, key("dot"), blind(big)); err == nil {

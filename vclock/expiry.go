@@ -55,9 +55,9 @@ func (o Object) Lives(now time.Time, lastWins bool) bool {
 	return slices.ContainsFunc(o.Siblings, func(s Sibling) bool { return !s.Deleted })
 }
 
-// WithoutExpired returns the object without the values that have expired. A put on the result replaces them, as if its
-// client had read them.
-func (o Object) WithoutExpired(now time.Time) Object {
-	kept := slices.DeleteFunc(slices.Clone(o.Siblings), func(s Sibling) bool { return o.expired(&s, now.UnixMilli()) })
+// WithoutHidden returns the object without its tombstones and the values that have expired. A put on the result replaces them,
+// as if its client had read them.
+func (o Object) WithoutHidden(now time.Time) Object {
+	kept := slices.DeleteFunc(slices.Clone(o.Siblings), func(s Sibling) bool { return s.Deleted || o.expired(&s, now.UnixMilli()) })
 	return Object{Clock: o.Clock, Siblings: kept}
 }

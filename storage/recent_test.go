@@ -1,0 +1,45 @@
+package storage
+
+import (
+	"testing"
+	"time"
+
+	"cartwheel/vclock"
+)
+
+func TestRecentKnowsTheVeryWrite(t *testing.T) {
+	k, ids, start := key("k"), vclock.NewActors(1), time.Now()
+	first := vclock.Write{RequestID: vclock.RequestID{1}, Value: []byte("a"), Time: (&vclock.HybridClock{Wall: func() time.Time { return start }}).Now(0)}
+	before := vclock.Record{}.Put(first, ids)
+	replacedAfter := func(d time.Duration) vclock.Object {
+		clock := vclock.HybridClock{Wall: func() time.Time { return start.Add(d) }}
+		return before.Put(vclock.Write{TakeLocal: true, Time: clock.Now(0)}, ids).Object
+	}
+	now, r := replacedAfter(time.Second), newRecent(2)
+	r.note(k, before.Object.Siblings, before.Object)
+	r.note(k, before.Object.Siblings, replacedAfter(2*underWayAtMost))
+	if r.has(k, &first, now) {
+		t.Error("a write is remembered that is still there, or was old when it was replaced")
+	}
+	r.note(k, before.Object.Siblings, now)
+	if !r.has(k, &first, now) || r.has(key("other"), &first, now) || r.has(k, &first, vclock.Object{}) {
+		t.Error("the write must be known, of its key and record alone")
+	}
+	for what, change := range map[string]func(*vclock.Write){
+		"id":       func(w *vclock.Write) { w.RequestID[0]++ },
+		"value":    func(w *vclock.Write) { w.Value = []byte("b") },
+		"type":     func(w *vclock.Write) { w.ContentType = "text/plain" },
+		"metadata": func(w *vclock.Write) { w.Meta = []vclock.Pair{{Name: "a"}} },
+		"kind":     func(w *vclock.Write) { w.Deleted = true },
+	} {
+		other := first
+		if change(&other); r.has(k, &other, now) {
+			t.Errorf("a write with another %s passes for a retry", what)
+		}
+	}
+	for i, name := range []string{"a", "b", "c", "d"} {
+		if r.note(key(name), before.Object.Siblings, now); r.has(k, &first, now) != (i < 3) {
+			t.Errorf("after %d more writes in generations of 2 it is known: %v", i+1, i == 3)
+		}
+	}
+}
