@@ -38,6 +38,10 @@ func (x *exchange) dropBody() {
 
 // body reads the value. One that is too long is refused without taking memory for it.
 func (a *API) body(x *exchange, r *http.Request) ([]byte, *failure) {
+	// HTTP/1.0 has no chunks, and net/http takes whatever comes without a length for an empty body.
+	if !r.ProtoAtLeast(1, 1) && len(r.Header["Content-Length"]) == 0 {
+		return nil, bad(badBody, "a write by HTTP/1.0 needs a Content-Length")
+	}
 	value, err := readBody(x, r, a.cfg.MaxValueBytes)
 	if err != nil {
 		return nil, x.bodyFailure(err)

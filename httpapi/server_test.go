@@ -80,6 +80,25 @@ func TestValueLimit(t *testing.T) {
 	}
 }
 
+// The body of an HTTP/1.0 request without a length is not read. It must not be stored as an empty value.
+func TestOldRequestNeedsALength(t *testing.T) {
+	for rest, status := range map[string]int{
+		"\r\nabc": 400,
+		"Transfer-Encoding: chunked\r\n\r\n" + chunked("abc", 1): 400,
+		"Content-Length: 0\r\n\r\n":                              204,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cl := newCluster(t)
+			c := serve(t, cl.server(t)).Dial()
+			defer c.Close()
+			r, _ := exchangeRaw(t, c, bufio.NewReader(c), "PUT "+at+" HTTP/1.0\r\nContent-Type: a/b\r\n"+rest)
+			if r.StatusCode != status || len(cl.puts) > 0 != (status == 204) {
+				t.Errorf("%q: status %d, %d writes", rest, r.StatusCode, len(cl.puts))
+			}
+		})
+	}
+}
+
 // Slow and silent clients are cut off, each after its time.
 func TestTimeouts(t *testing.T) {
 	for name, test := range map[string]struct {
