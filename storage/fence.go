@@ -135,7 +135,7 @@ func (s *Store) shutdown() error {
 	if err := s.roomToClose(); err != nil {
 		return errors.Join(err, s.wals.Close())
 	}
-	if err := errors.Join(s.closeBadger(s.db), s.wals.Close()); err != nil {
+	if err := errors.Join(unmarkOpen(s.cfg.Dir), s.closeBadger(s.db), s.wals.Close()); err != nil {
 		return fmt.Errorf("close database in %s: %w", s.cfg.Dir, err)
 	}
 	return nil

@@ -99,5 +99,5 @@ func (s *Store) prepareToCommit() (err error) {
 		return err
 	}
 	s.countHints()
-	return nil
+	return markOpen(s.cfg.Dir)
 }

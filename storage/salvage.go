@@ -24,6 +24,26 @@ const damagedDir = "damaged"
 // salvageSuffix ends the names of files that are being written. After a crash they are deleted.
 const salvageSuffix = ".new"
 
+// openMark is an empty file that is there while the database is open, and so after a crash. An open
+// database always has a log, and a closed one has none: only the mark tells a lost log from an orderly stop.
+const openMark = "OPEN"
+
+// markOpen makes the mark. The first log must be durable by then.
+func markOpen(dir string) error {
+	if err := os.WriteFile(filepath.Join(dir, openMark), nil, 0o600); err != nil {
+		return fmt.Errorf("mark the database as open: %w", err)
+	}
+	return disk.Sync(dir)
+}
+
+// unmarkOpen removes the mark, if it is there. That must be durable before Badger deletes its last log.
+func unmarkOpen(dir string) error {
+	if err := os.Remove(filepath.Join(dir, openMark)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("mark the database as closed: %w", err)
+	}
+	return disk.Sync(dir)
+}
+
 // salvager repairs the files of a closed database as far as Badger needs it to start:
 //
 //   - A table whose index is damaged, and a log that is damaged before its end, are moved to
@@ -115,19 +135,25 @@ func (s *Store) salvage() error {
 	if err != nil {
 		return fmt.Errorf("read database directory: %w", err)
 	}
+	var wasOpen, hasLog bool
 	for _, e := range entries {
+		wasOpen = wasOpen || e.Name() == openMark
 		if filepath.Ext(e.Name()) == disk.LogSuffix {
+			hasLog = true
 			if err := v.cutLog(e.Name()); err != nil {
 				return err
 			}
 		}
+	}
+	if wasOpen && !hasLog {
+		v.lost("*"+disk.LogSuffix, errors.New("the database was not closed, and its log is missing or empty"))
 	}
 	// A table can only be judged when the list of tables is known, and the list only with all
 	// tables.
 	if err := v.repairTables(); err != nil {
 		return err
 	}
-	return disk.Sync(s.cfg.Dir)
+	return unmarkOpen(s.cfg.Dir) // syncs the repairs as well
 }
 
 // cutLog removes the part of a log that Badger could not read.
