@@ -22,6 +22,8 @@ const (
 	entryCommit = 1 << 7
 	// maxLogKeyBytes is the longest key that Badger accepts.
 	maxLogKeyBytes = 1 << 16
+	// sector is the least that a disk writes as a whole.
+	sector = 512
 )
 
 // commitKey is the key of an entry that ends a transaction.
@@ -39,6 +41,7 @@ var commitKey = []byte("!badger!txn")
 //	only zeros                          unused space
 //	a part of one commit                the process was killed, or the power cut, while it was written
 //	one commit with a blank sector      the power was cut before its sync had ended
+//	a part of one commit, and no zeros  damaged: a log has unused space until it is replayed, so the file was cut
 //	one whole commit, but a wrong sum   damaged: it was written, and has changed since
 //	several commits                     damaged: the first was synced before the second began, unless
 //	                                    Durability is OS, and then acknowledged writes are lost as well
@@ -55,7 +58,8 @@ func soundLog(log []byte) (end int, damaged bool) {
 			// a killed process an entry ends in the middle. After a power cut some sectors are blank.
 			commits := countCommits(log[at:])
 			whole := n > 0 && !blank(log[at+n-crc32.Size:at+n])
-			return end, commits > 1 || (commits == 1 || whole) && !hasHole(log, at)
+			short := !blank(log[max(end, len(log)-sector):])
+			return end, short || commits > 1 || (commits == 1 || whole) && !hasHole(log, at)
 		}
 		commits := log[at]&entryCommit != 0
 		// Entries without the one that commits them do not count.
@@ -113,7 +117,6 @@ func countCommits(log []byte) (n int) {
 
 // hasHole reports whether a whole sector is blank between from and the last used byte of a log.
 func hasHole(log []byte, from int) bool {
-	const sector = 512
 	// The unused rest of a log is blank, too, and is no hole.
 	used := len(bytes.TrimRight(log, "\x00"))
 	for at := from; ; {

@@ -218,3 +218,16 @@ func TestLostLogIsNoticed(t *testing.T) {
 		})
 	}
 }
+
+// A crash leaves a log its length. One that ends within a commit was cut by something else, as by a copy that broke off.
+func TestShortLogIsDamage(t *testing.T) {
+	cfg, log := killedWithLog(t)
+	if err := os.Truncate(log, 64<<10); err != nil {
+		t.Fatal(err)
+	}
+	var told doubted
+	told.watch(&cfg)
+	if n := missing(mustOpen(t, cfg), 5); n != 2 || !told.all {
+		t.Errorf("%d of 5 records are gone; told of damage: %t", n, told.all)
+	}
+}
