@@ -141,9 +141,10 @@ func ahead(clock, asked, heard time.Time) time.Duration {
 	return 0
 }
 
-// unanswered reports whether err means that a member gave no answer at all.
+// unanswered reports whether err means that a member gave no answer at all. What another node says at its address is none.
 func unanswered(err error) bool {
-	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, transport.ErrTimeout) || errors.Is(err, transport.ErrUnreachable)
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, transport.ErrTimeout) || errors.Is(err, transport.ErrUnreachable) ||
+		errors.Is(err, transport.ErrWrongNode) || errors.Is(err, transport.ErrWrongCluster)
 }
 
 // report returns this node's own report. Members stand in it by name.

@@ -124,3 +124,22 @@ func TestVerdictOfCluster(t *testing.T) {
 		said(`level=INFO msg="a member is well again" node=n1 member=n3`, 1)
 	})
 }
+
+// A machine comes back with an empty disk before the others have missed it. Its new node is not the member.
+func TestVerdictBesideAnotherNodeAtTheAddress(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3)
+		p.await("all to be well", func() bool { return nodes[0].verdict().State == verdict.Well })
+		p.net.Pause("10.0.0.3") // so that its farewell is not heard
+		nodes[2].transport.Close()
+		p.net.Resume("10.0.0.3")
+		nodes[2].stop()
+		p.join("n4", 3, func(c *Config) { c.Replace = "n3" })
+		for range 5 {
+			time.Sleep(reportsLast)
+			if v := nodes[0].verdict(); v.State != verdict.Trouble {
+				t.Fatalf("the verdict is %q", v.Text)
+			}
+		}
+	})
+}
