@@ -237,8 +237,12 @@ func (v salvager) chooseTables(
 ) (levels map[uint64]uint8, err error) {
 	newest, trusted := uint64(0), whole
 	levels = maps.Clone(listed)
+	why := errors.New("it is missing, damaged, or older than the tables")
 	for id := range listed {
 		t, ok := found[id]
+		if !ok && whole {
+			why = fmt.Errorf("it names %06d%s, which is missing: that table is lost, or the list is older than the tables", id, disk.TableSuffix)
+		}
 		if !ok || t.err != nil {
 			// A named table that is not there: this MANIFEST is older than the last compactions.
 			trusted = trusted && ok
@@ -248,7 +252,7 @@ func (v salvager) chooseTables(
 	}
 	incomplete := !trusted && len(levels) < len(listed)
 	if !trusted {
-		v.lost(badger.ManifestFilename, errors.New("it is missing, damaged, or older than the tables"))
+		v.lost(badger.ManifestFilename, why)
 	}
 	for id, t := range found {
 		_, isListed := listed[id]

@@ -231,3 +231,18 @@ func TestShortLogIsDamage(t *testing.T) {
 		t.Errorf("%d of 5 records are gone; told of damage: %t", n, told.all)
 	}
 }
+
+// The log names the table that is gone, and not only the list that has it.
+func TestMissingTableIsNamed(t *testing.T) {
+	cfg := small(t.TempDir())
+	mustClose(t, mustOpen(t, cfg))
+	path := tablePath(cfg.Dir, tableIDs(t, cfg.Dir)[0])
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	var said string
+	v := salvager{dir: cfg.Dir, lost: func(_ string, why error) { said += why.Error() }}
+	if err := v.repairTables(); err != nil || !strings.Contains(said, filepath.Base(path)) {
+		t.Errorf("said %q: %v", said, err)
+	}
+}
