@@ -141,7 +141,8 @@ func (a *API) mayChange(r *http.Request, key ring.Key, change props.Change) *fai
 	}
 	if !empty {
 		return refusal(http.StatusConflict, badProperties,
-			"n_val can change only while "+what+" is empty; copy the objects to a bucket that has the other n_val")
+			"n_val can change only while "+what+" is empty; deleted keys count until they are reaped, which can take a day; "+
+				"copy the objects to a bucket that has the other n_val")
 	}
 	return nil
 }

@@ -91,7 +91,8 @@ func TestNVal(t *testing.T) {
 	put(t, a, "/buckets/other/keys/k", "x")
 	change(t, a, `{"props":{"n_val":2}}`, 204, "")
 	put(t, a, at, "x")
-	change(t, a, `{"props":{"n_val":3}}`, 409, "-")
+	change(t, a, `{"props":{"n_val":3}}`, 409, `{"error":"n_val can change only while the bucket is empty; `+
+		`deleted keys count until they are reaped, which can take a day; copy the objects to a bucket that has the other n_val"}`+"\n")
 	change(t, a, `{"props":{"n_val":2,"r":"one"}}`, 204, "") // no change of it
 	want(t, do(a, "DELETE", bucketProps, ""), 409, "-")
 	if p := shownProps(t, a, bucketProps); p["n_val"] != 2.0 || p["r"] != "one" {
