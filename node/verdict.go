@@ -85,7 +85,16 @@ func (s *status) Verdict(ctx context.Context) verdict.Verdict {
 func (a *reports) ask(ctx context.Context, own httpapi.Status) map[string]answered {
 	a.asking.Lock()
 	defer a.asking.Unlock()
-	if !a.at.IsZero() && time.Since(a.at) < reportsLast {
+	var members []string
+	fresh := !a.at.IsZero() && time.Since(a.at) < reportsLast
+	for uuid, m := range own.Members {
+		if uuid != own.UUID && m.Alive && !m.Silent {
+			members = append(members, uuid)
+			_, asked := a.said[uuid]
+			fresh = fresh && asked // without a report, a member that has just come back would count as well
+		}
+	}
+	if fresh {
 		return a.said
 	}
 	// The answers are for other callers as well, so they do not end with this one's ctx.
@@ -94,10 +103,7 @@ func (a *reports) ask(ctx context.Context, own httpapi.Status) map[string]answer
 	said := map[string]answered{} // a new one: the last is in use
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for uuid, m := range own.Members {
-		if uuid == own.UUID || !m.Alive || m.Silent {
-			continue
-		}
+	for _, uuid := range members {
 		wg.Go(func() {
 			is := a.askOne(ctx, uuid)
 			mu.Lock()

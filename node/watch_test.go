@@ -143,3 +143,20 @@ func TestVerdictBesideAnotherNodeAtTheAddress(t *testing.T) {
 		}
 	})
 }
+
+// Reports are used again, but not without that of a member which has come back since: it would count as well.
+func TestReportOfAMemberThatIsBack(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(2)
+		st, other := (*status)(nodes[0].Node).Status(), nodes[1].self.UUID
+		a := reports{call: nodes[0].askMember}
+		for _, alive := range []bool{false, true} {
+			m := st.Members[other]
+			m.Alive = alive
+			st.Members[other] = m
+			if has := a.ask(t.Context(), st)[other].report != nil; has != alive {
+				t.Errorf("alive: %t, has reported: %t", alive, has)
+			}
+		}
+	})
+}
