@@ -34,8 +34,8 @@ const (
 // the other owners write the records anew, into other tables.
 type damagedBlocks struct {
 	mu    sync.Mutex
-	known map[blockID]bool
-	some  atomic.Bool // at least one block was damaged
+	known map[blockID]string // what was wrong when it was last met
+	some  atomic.Bool        // at least one block was damaged
 }
 
 type blockID struct {
@@ -43,19 +43,20 @@ type blockID struct {
 	block int
 }
 
-// add remembers a block and reports whether it is new. The caller holds mu.
-func (d *damagedBlocks) add(id blockID) bool {
-	if d.known[id] {
+// add remembers a block and reports whether its damage is new: a block that could still be used may
+// become unreadable. The caller holds mu.
+func (d *damagedBlocks) add(id blockID, why error) bool {
+	if d.known[id] == why.Error() {
 		return false
 	}
 	d.some.Store(true)
 	if d.known == nil {
-		d.known = map[blockID]bool{}
+		d.known = map[blockID]string{}
 	}
 	// A block beyond the bound counts as new each time. That costs a sync per report, and loses
 	// nothing.
 	if len(d.known) < maxKnownBlocks {
-		d.known[id] = true
+		d.known[id] = why.Error()
 	}
 	return true
 }
@@ -67,7 +68,7 @@ func (s *Store) lostBlock(id blockID, from, to []byte, why error) {
 	// A second reader of the block waits until the report is made.
 	s.blocks.mu.Lock()
 	defer s.blocks.mu.Unlock()
-	if !s.blocks.add(id) {
+	if !s.blocks.add(id, why) {
 		return
 	}
 	s.stats.corrupt.Add(1)

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"strings"
+	"sync/atomic"
 	"testing"
 )
 
@@ -52,5 +54,29 @@ func TestFalseValuePointerDoesNotFence(t *testing.T) {
 	mustClose(t, s)
 	if err := s.Fenced(); err != nil {
 		t.Error(err)
+	}
+}
+
+// A block is reported again when its damage grows. The first repair has left its sound records there.
+func TestWorseBlockIsToldAgain(t *testing.T) {
+	cfg := small(t.TempDir())
+	s := mustOpen(t, cfg)
+	const writes = 100
+	for i := range writes {
+		mustPut(t, s, scattered(i), blind(strings.Repeat("v", 100)))
+	}
+	mustClose(t, s)
+	var told atomic.Int64
+	cfg.Reverted = func([]uint16, bool) { told.Add(1) }
+	s = mustOpen(t, cfg)
+	path := tablePath(cfg.Dir, tableIDs(t, cfg.Dir)[0])
+	flipInPlace(t, path, findInFile(t, path, "vvvv"), 1)
+	if n := missing(s, writes); n != 0 || told.Load() != 1 {
+		t.Fatalf("%d records are gone; told %d times", n, told.Load())
+	}
+	flipInPlace(t, path, 3, 0x80) // the length of the first key
+	s.cache.clear()
+	if n := missing(s, writes); n == 0 || told.Load() != 2 {
+		t.Errorf("%d records are gone; told %d times", n, told.Load())
 	}
 }
