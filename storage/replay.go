@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -79,6 +80,12 @@ func (s *Store) openBadger(memTable int64) (*badger.DB, error) {
 		s.hooks.options(&o)
 	}
 	db, err := badger.OpenManaged(o)
+	// Badger has only a text for tables that overlap within a level.
+	if err != nil && strings.Contains(err.Error(), "Level validation") {
+		if err = s.salvager().flatten(); err == nil {
+			db, err = badger.OpenManaged(o)
+		}
+	}
 	if err != nil {
 		return nil, fmt.Errorf("open database in %s: %w", s.cfg.Dir, err)
 	}

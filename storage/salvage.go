@@ -123,14 +123,18 @@ func (s *Store) salvaged() bool {
 	return err == nil
 }
 
-// salvage repairs logs, then tables and their list.
-func (s *Store) salvage() error {
-	v := salvager{dir: s.cfg.Dir, lost: func(file string, why error) {
+func (s *Store) salvager() salvager {
+	return salvager{dir: s.cfg.Dir, lost: func(file string, why error) {
 		s.log.Error("a file of the database is damaged: what may be lost is fetched from the other members",
 			"file", filepath.Join(s.cfg.Dir, file), "err", why, "kept_in", damagedDir)
 		s.stats.corrupt.Add(1)
 		s.doubtAll()
 	}}
+}
+
+// salvage repairs logs, then tables and their list.
+func (s *Store) salvage() error {
+	v := s.salvager()
 	entries, err := os.ReadDir(s.cfg.Dir)
 	if err != nil {
 		return fmt.Errorf("read database directory: %w", err)
@@ -212,6 +216,27 @@ func (v salvager) repairTables() error {
 	if err != nil || whole && maps.Equal(levels, listed) {
 		return err
 	}
+	return v.replace(badger.ManifestFilename, data, newManifest(levels))
+}
+
+// flatten moves all tables to level 0, where they may overlap. Tables of another level overlap if one
+// was taken for shorter than it is, while its last block could not be read.
+func (v salvager) flatten() error {
+	data, err := os.ReadFile(filepath.Join(v.dir, badger.ManifestFilename))
+	if err != nil {
+		return fmt.Errorf("read the list of tables: %w", err)
+	}
+	levels, whole, err := v.readManifest(data)
+	if err != nil {
+		return err
+	}
+	if !whole {
+		return errors.New("the list of tables was damaged during the start; start again")
+	}
+	for id := range levels {
+		levels[id] = 0
+	}
+	v.lost(badger.ManifestFilename, errors.New("tables of one level overlap"))
 	return v.replace(badger.ManifestFilename, data, newManifest(levels))
 }
 
