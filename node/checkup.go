@@ -92,7 +92,7 @@ func (n *Node) setup() verdict.Setup {
 	s := verdict.Setup{
 		Exposed: exposed(n.cfg.HTTP) || exposed(n.cfg.Peer), Unsynced: n.cfg.Durability == storage.OS,
 		Connections: int(n.listener.Open()), MaxConnections: n.cfg.maxConns(), ByMemory: n.cfg.maxConns() < clientConns(),
-		Damaged: n.repair.scrubber.Status().Found > 0, Expiring: ends.Expiring > 0, Uncounted: !ends.Counted,
+		Damaged: n.repair.scrubber.Status().Found > 0 || n.store.Stats().Corrupt > 0, Expiring: ends.Expiring > 0, Uncounted: !ends.Counted,
 	}
 	if c := n.checked.Load(); c != nil {
 		s.Commit, s.Unresolved = c.commit, c.unresolved

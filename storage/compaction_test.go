@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -248,5 +249,43 @@ func TestCloseDoesNotWaitForFailingFlush(t *testing.T) {
 	cfg.Dir = kept
 	if n := missing(mustOpen(t, cfg), writes); n != 0 {
 		t.Errorf("%d of %d records are gone", n, writes)
+	}
+}
+
+// With many processors a compaction has several parts, each with its own range of keys. If one of them cannot write a table,
+// all input stays.
+func TestCompactionInParts(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(20))
+	cfg, h := Config{Dir: t.TempDir(), Durability: OS, Logger: slog.New(slog.DiscardHandler)}, defaultHooks()
+	smallTables := func(o *badger.Options) { o.BaseTableSize = 64 << 10 }
+	h.options = smallTables
+	const records = 1500
+	s := mustOpenHooked(t, cfg, h)
+	for i := range records {
+		if mustPut(t, s, scattered(i), blind(strings.Repeat("v", 1000))); i == records*2/3 {
+			mustCompact(t, s, 0)
+		}
+	}
+	mustClose(t, s)
+	last := slices.Max(tableIDs(t, cfg.Dir))
+	h.options = func(o *badger.Options) { smallTables(o); compactAll(o) }
+	for _, nth := range []uint64{1, 9, 20} {
+		again := cfg
+		again.Dir = copyDir(t, cfg.Dir)
+		failing := again
+		failing.Logger = whenBadgerSays("tables opened in", func() {
+			if err := os.WriteFile(tablePath(again.Dir, last+nth), nil, 0o600); err != nil {
+				t.Error(err)
+			}
+		})
+		s := mustOpenHooked(t, failing, h)
+		await(t, "the fence", func() bool { return s.Fenced() != nil })
+		_ = s.Close() // it may tell of the fence
+		s = mustOpenHooked(t, again, h)
+		await(t, "the compaction", func() bool { return s.db.Levels()[0].NumTables == 0 })
+		if n := missing(s, records); n > 0 {
+			t.Errorf("table %d could not be written: %d of %d records are gone", nth, n, records)
+		}
+		mustClose(t, s)
 	}
 }

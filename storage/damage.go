@@ -68,6 +68,10 @@ func (s *Store) lostBlock(id blockID, from, to []byte, why error) {
 	// A second reader of the block waits until the report is made.
 	s.blocks.mu.Lock()
 	defer s.blocks.mu.Unlock()
+	if why == nil { // the block is sound at present
+		delete(s.blocks.known, id)
+		return
+	}
 	if !s.blocks.add(id, why) {
 		return
 	}

@@ -2,11 +2,16 @@ package storage
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/dgraph-io/badger/v4"
 )
 
 // flipInPlace flips bits of one byte of a file. A store that has mapped the file sees it.
@@ -66,9 +71,7 @@ func TestWorseBlockIsToldAgain(t *testing.T) {
 		mustPut(t, s, scattered(i), blind(strings.Repeat("v", 100)))
 	}
 	mustClose(t, s)
-	var told atomic.Int64
-	cfg.Reverted = func([]uint16, bool) { told.Add(1) }
-	s = mustOpen(t, cfg)
+	s, told := damageCount(t, cfg)
 	path := tablePath(cfg.Dir, tableIDs(t, cfg.Dir)[0])
 	flipInPlace(t, path, findInFile(t, path, "vvvv"), 1)
 	if n := missing(s, writes); n != 0 || told.Load() != 1 {
@@ -78,5 +81,139 @@ func TestWorseBlockIsToldAgain(t *testing.T) {
 	s.cache.clear()
 	if n := missing(s, writes); n == 0 || told.Load() != 2 {
 		t.Errorf("%d records are gone; told %d times", n, told.Load())
+	}
+}
+
+// damageCount opens a store that counts its reports of damaged blocks.
+func damageCount(t *testing.T, cfg Config) (*Store, *atomic.Int64) {
+	told := new(atomic.Int64)
+	cfg.Reverted = func([]uint16, bool) { told.Add(1) }
+	return mustOpen(t, cfg), told
+}
+
+// mustCompact compacts a level.
+func mustCompact(t *testing.T, s *Store, level int) {
+	t.Helper()
+	db, mended := any(s.db).(compactor)
+	if !mended {
+		t.Skip("this build lacks the corrections of Badger")
+	}
+	if !s.flush(db) || !s.compact(t.Context(), db, level, 0) {
+		t.Fatal("no compaction: ", s.Fenced())
+	}
+}
+
+// A block cannot be read, then it can, so that repair finds nothing to do. Then a compaction cannot read it.
+func TestFlakyBlockIsToldAgain(t *testing.T) {
+	cfg := small(t.TempDir())
+	s := mustOpen(t, cfg)
+	const writes = 100
+	for i := range writes {
+		mustPut(t, s, scattered(i), blind(strings.Repeat("v", 100)))
+	}
+	mustClose(t, s)
+	s, told := damageCount(t, cfg)
+	path := tablePath(cfg.Dir, tableIDs(t, cfg.Dir)[0])
+	for _, readable := range []bool{false, true} {
+		flipInPlace(t, path, 3, 0x80) // the length of the first key
+		s.cache.clear()
+		if n := missing(s, writes); (n == 0) != readable || told.Load() != 1 {
+			t.Fatalf("%d records are gone; told %d times", n, told.Load())
+		}
+	}
+	flipInPlace(t, path, 3, 0x80)
+	if mustCompact(t, s, 0); told.Load() != 2 {
+		t.Errorf("told %d times", told.Load())
+	}
+}
+
+// The last block of a table cannot be read at the start, so the table is taken for shorter than it is. Later it can be read.
+// A compaction must not write it over the range of other tables.
+func TestFlakyLastBlockHidesNoOtherTable(t *testing.T) {
+	cfg := small(t.TempDir())
+	cfg.Durability = OS
+	const writes = 1200
+	large := blind(strings.Repeat("v", 8<<10))
+	s := mustOpen(t, cfg)
+	for i := range writes {
+		mustPut(t, s, scattered(i), large)
+	}
+	mustCompact(t, s, 0)
+	mustPut(t, s, key("a"), large)
+	mustPut(t, s, key("z"), large)
+	mustClose(t, s)
+	ids := tableIDs(t, cfg.Dir)
+	path := tablePath(cfg.Dir, ids[len(ids)-1])
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// A table ends with its index, the length of that, a checksum, and the length of that.
+	end := len(data)
+	for range 2 {
+		end -= 4 + int(binary.BigEndian.Uint32(data[end-4:]))
+	}
+	flipInPlace(t, path, end-4, 0x40) // the length of the last block's checksum
+	s, told := damageCount(t, cfg)
+	flipInPlace(t, path, end-4, 0x40)
+	mustPut(t, s, scattered(0), blind("w"))
+	mustPut(t, s, scattered(6), blind("w")) // in the middle of the range
+	mustCompact(t, s, 0)
+	s.cache.clear()
+	if n := missing(s, writes); n > 0 || told.Load() == 0 {
+		t.Errorf("%d of %d records of other tables are gone; told %d times", n, writes, told.Load())
+	}
+}
+
+// The list of tables is not to be trusted, and an old table that it does not name has a record that was dropped since.
+func TestSalvagedTableBringsNothingBack(t *testing.T) {
+	cfg, k := small(t.TempDir()), key("k")
+	s := mustOpen(t, cfg)
+	o := mustPut(t, s, k, blind("dropped"))
+	mustClose(t, s)
+	s = mustOpen(t, cfg)
+	if dropped, err := drop(s, k, o.Digest()); !dropped {
+		t.Fatal(err)
+	}
+	mustClose(t, s)
+	const gone = 99
+	list := newManifest(map[uint64]uint8{tableIDs(t, cfg.Dir)[1]: 5, gone: 6})
+	if err := os.WriteFile(filepath.Join(cfg.Dir, badger.ManifestFilename), list, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s = mustOpen(t, cfg)
+	for _, level := range slices.Backward(s.db.Levels()[:6]) {
+		if level.NumTables > 0 {
+			mustCompact(t, s, level.Level)
+		}
+	}
+	if o := mustGet(t, s, k); !o.Missing() {
+		t.Errorf("%q is back", values(o))
+	}
+}
+
+// The scrub goes on past a table whose file is gone, and doubts all records if an index is damaged.
+func TestVerifyAsksForARestart(t *testing.T) {
+	for _, removed := range []bool{false, true} {
+		cfg, doubted := small(t.TempDir()), false
+		s := mustOpen(t, cfg)
+		mustPut(t, s, key("k"), blind("v"))
+		mustClose(t, s)
+		cfg.DamagedAll = func() { doubted = true }
+		s = mustOpen(t, cfg)
+		id := tableIDs(t, cfg.Dir)[0]
+		info, err := os.Stat(tablePath(cfg.Dir, id))
+		if err == nil && removed {
+			err = os.Remove(tablePath(cfg.Dir, id))
+		} else if err == nil {
+			flipInPlace(t, tablePath(cfg.Dir, id), int(info.Size())-5, 1) // in the checksum of the index
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		damaged, left, err := s.Verify(t.Context(), Verify{Parts: 1, Replace: true, Wait: func(int) error { return nil }})
+		if damaged != 1 || left != 1 || err != nil || doubted == removed {
+			t.Errorf("removed %t: %d damaged, %d left, doubted %t, %v", removed, damaged, left, doubted, err)
+		}
 	}
 }

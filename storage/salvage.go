@@ -279,6 +279,7 @@ func (v salvager) chooseTables(
 	if !trusted {
 		v.lost(badger.ManifestFilename, why)
 	}
+	older := false
 	for id, t := range found {
 		_, isListed := listed[id]
 		switch {
@@ -288,6 +289,12 @@ func (v salvager) chooseTables(
 				return nil, err
 			}
 		case t.err == nil && !isListed && (incomplete || t.newest > newest):
+			levels[id], older = 0, older || t.newest <= newest
+		}
+	}
+	// A delete marker goes when no lower level has its key. So no table may lie below one that is older.
+	if older {
+		for id := range levels {
 			levels[id] = 0
 		}
 	}

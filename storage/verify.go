@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io/fs"
 	"os"
 	"syscall"
 
@@ -55,7 +56,12 @@ func (s *Store) Verify(ctx context.Context, v Verify) (damaged, left int, err er
 		if err == nil || !s.hasTable(t.ID) { // a compaction empties the files that it has replaced
 			continue
 		}
-		if !errors.Is(err, ErrCorrupt) {
+		switch {
+		case errors.Is(err, fs.ErrNotExist): // the mapping still has its content
+			err = fmt.Errorf("the file is gone: %w", errIndex)
+		case errors.Is(err, errIndex): // reads use the index unchecked, and may have missed records
+			s.doubtAll()
+		case !errors.Is(err, ErrCorrupt):
 			return damaged, left, fmt.Errorf("verify %s: %w", path, err)
 		}
 		damaged++

@@ -250,15 +250,19 @@ func arenaSize(`},
 
 	// Damaged, if not nil, is told of a block whose checksum is wrong, by the number of the table and that
 	// of the block. Its keys were at least from and below to, which is nil if that is not known.
+	// From then on it is also told of that table's sound blocks, with a nil why.
 	Damaged func(id uint64, block int, from, to []byte, why error)
 `},
 	{"options.go", "\t\tDataKey:              dk,\n", "\t\tDataKey:              dk,\n\t\tDamaged:              db.damaged(),\n"},
 	{"table/table.go", "func (t *Table) block(idx int, useCache bool) (*Block, error) {\n",
 		`func (t *Table) block(idx int, useCache bool) (*Block, error) {
 	b, intact, err := t.parseBlock(idx, useCache)
-	if intact {
+	if intact && !t.hurt.Load() {
 		return b, nil
 	}
+	// Damage may come and go. A block that is intact again must not reach beyond the biggest key that was
+	// found without it, and is told of as sound, so that its next damage is new.
+	t.hurt.Store(true)
 	from, to := t.blockRange(idx)
 	if err == nil {
 		if err = t.inOrder(b, from, to); err != nil {
@@ -267,7 +271,7 @@ func arenaSize(`},
 	}
 	if t.opt.Damaged != nil {
 		why := err
-		if why == nil {
+		if why == nil && !intact {
 			why = errors.New("the checksum is wrong, and the entries are in order")
 		}
 		t.opt.Damaged(t.id, idx, from, to, why)
@@ -345,6 +349,7 @@ func (t *Table) readBlock(idx int, useCache bool) (*Block, error) {
 `},
 	{"table/table.go", "\t\"fmt\"\n", "\t\"fmt\"\n\t\"hash/crc32\"\n"},
 	{"table/table.go", "\t\"path/filepath\"\n", "\t\"path/filepath\"\n\t\"runtime/debug\"\n"},
+	{"table/table.go", "type Table struct {\n", "type Table struct {\n\thurt atomic.Bool // a block was damaged\n\n"},
 	// A table may have no block that can be read.
 	{"table/table.go", "\tif !it2.Valid() {\n" +
 		"\t\treturn y.Wrapf(it2.err, \"failed to initialize biggest for table %s\", t.Filename())\n\t}\n\tt.biggest = y.Copy(it2.Key())\n",

@@ -19,7 +19,7 @@ type Setup struct {
 	ByMemory       bool          `json:"by_memory,omitempty"`       // it follows from --memory instead
 	Commit         time.Duration `json:"commit,omitempty"`          // the recent mean, with its sync; 0: not known
 	Unresolved     []string      `json:"unresolved,omitempty"`      // addresses of peers whose names it cannot look up
-	Damaged        bool          `json:"damaged,omitempty"`         // the scrub has met damage since the start
+	Damaged        bool          `json:"damaged,omitempty"`         // damage was met since the start
 	Expiring       bool          `json:"expiring,omitempty"`        // it has values with an end
 	Uncounted      bool          `json:"uncounted,omitempty"`       // it does not know that yet
 }
@@ -81,7 +81,7 @@ func (d *doctor) where(fits func(*Report) bool, state State, kind, what, do stri
 
 func (d *doctor) disks() {
 	d.where(func(r *Report) bool { return r.Setup.Damaged }, Trouble, "damage",
-		"the disk has damaged data on %s", `see "cartwheel scrub", and replace the disk`)
+		"the disk has damaged data on %s", `see its log and "cartwheel scrub", and replace the disk`)
 	d.where(func(r *Report) bool { return r.Build != nil && !r.Build.Corrected }, Trouble, "uncorrected",
 		"the program on %s lacks the corrections of Badger: a failing disk can lose objects unnoticed",
 		"install a package, or build it with make")
