@@ -29,7 +29,7 @@ type lag struct {
 	Hints []string            `json:"hints,omitempty"`  // members for which it keeps hints, in any partition, by uuid
 	Dirty map[string][]uint16 `json:"dirty,omitempty"`  // partitions marked for comparison, by the uuid of who lacks writes
 	Sums  map[int][]byte      `json:"sums,omitempty"`   // by n_val: a listing.Sum of 8 bytes for each partition
-	NVals uint64              `json:"n_vals,omitempty"` // a hash of all n_vals; 0 from earlier versions
+	NVals *uint64             `json:"n_vals,omitempty"` // a hash of all n_vals; nil from earlier versions
 }
 
 // behindHere returns what this node knows.
@@ -37,7 +37,7 @@ func (n *Node) behindHere(levels []int) (l lag) {
 	for _, h := range n.store.Hints() {
 		l.Hints = append(l.Hints, h.Owner)
 	}
-	l.Dirty, l.NVals = n.repair.keeper.Behind(), n.props.Set().Placement()
+	l.Dirty, l.NVals = n.repair.keeper.Behind(), new(n.props.Set().Placement())
 	if v := n.view.Load(); v != nil && len(levels) > 0 {
 		l.Sums = make(map[int][]byte, len(levels))
 		for _, level := range levels {
@@ -119,7 +119,7 @@ func (n *Node) behindAt(ctx context.Context, member string, levels []int) (l lag
 	if err := json.Unmarshal(payload, &l); err != nil {
 		return lag{}, fmt.Errorf("malformed answer of %d bytes: %w", len(payload), err)
 	}
-	if l.NVals == 0 || l.NVals == n.props.Set().Placement() {
+	if l.NVals == nil || *l.NVals == n.props.Set().Placement() {
 		return l, nil
 	}
 	// This node may have missed a change, for example while it started. Gossip would bring it too late for the list.

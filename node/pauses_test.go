@@ -327,3 +327,22 @@ func TestListFetchesAnNValThatWasMissed(t *testing.T) {
 		}
 	})
 }
+
+// The change that was missed is the reset of the only n_val that was not the cluster's.
+func TestListFetchesAResetThatWasMissed(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.owners(p.cluster(3, unrepaired), "b", "k")
+		nodes[1].setProps(http.StatusNoContent, "b", `{"n_val":1}`)
+		delta, err := nodes[1].props.table.Load().Apply(props.ResetChange("", "b"))
+		must(t, err)
+		nodes[1].propsChanged()
+		must(t, nodes[2].props.Merge(delta))
+		p.store(ring.Key{Bucket: "b", Key: "k"}, written(1, 10, false), nodes[1:]...)
+		if nodes[0].View().Placement == 0 {
+			t.Fatal("the node has not missed the change")
+		}
+		if got := nodes[0].want(http.StatusOK, "GET", "/buckets/b/keys?keys=true", "").body; !strings.Contains(got, `"k"`) {
+			t.Errorf("the list is %s", got)
+		}
+	})
+}
