@@ -16,17 +16,22 @@ import (
 // may have keys. To leave it out would be a short list, and to fail would make every list depend on every
 // member, for a bucket that is most likely not there or in the list anyway.
 func (a *API) names(ctx context.Context, q listing.Query, visit func([]string) error) error {
-	set := a.cfg.Properties.Set()
 	if q.Bucket != "" {
-		q.N = set.Bucket(q.Type, q.Bucket).NVal
+		q.N = a.cfg.Properties.Set().Bucket(q.Type, q.Bucket).NVal
 		return a.cfg.Lister.List(ctx, q, visit)
 	}
 	// Every owner at the smallest n_val has all keys of its partitions; with a larger one more members can be
 	// asked, who lack the buckets below it. Other buckets than these are not known by name.
-	narrow := set.Narrow(q.Type)
-	levels := append(slices.Compact(slices.Sorted(maps.Values(narrow))), set.Bucket(q.Type, "").NVal)
-	for {
-		q.N = levels[0]
+	var err error
+	for tried := 0; ; tried = q.N {
+		set := a.cfg.Properties.Set() // anew for each try: the one before may have fetched n_vals
+		narrow := set.Narrow(q.Type)
+		levels := append(slices.Sorted(maps.Values(narrow)), set.Bucket(q.Type, "").NVal)
+		next := slices.IndexFunc(levels, func(n int) bool { return n > tried })
+		if next < 0 {
+			return err
+		}
+		q.N = levels[next]
 		m := merged{q: q, visit: visit}
 		for name, n := range narrow {
 			if n < q.N && strings.HasPrefix(name, q.Prefix) && name >= q.Start {
@@ -34,11 +39,10 @@ func (a *API) names(ctx context.Context, q listing.Query, visit func([]string) e
 			}
 		}
 		slices.SortFunc(m.unseen, m.compare)
-		err := m.list(ctx, a.cfg.Lister)
-		if _, incomplete := errors.AsType[*listing.IncompleteError](err); !incomplete || m.visited || len(levels) == 1 {
+		err = m.list(ctx, a.cfg.Lister)
+		if _, incomplete := errors.AsType[*listing.IncompleteError](err); !incomplete || m.visited {
 			return err
 		}
-		levels = levels[1:]
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"cartwheel/internal/listing"
 	"cartwheel/internal/memnet"
+	"cartwheel/internal/props"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"
@@ -251,6 +252,29 @@ func TestBucketsAreListedWhileAMemberIsAway(t *testing.T) {
 				list(m, "/buckets", `{"buckets":["b","empty","solo"]}`)
 				list(m, "/types/other/buckets", `{"buckets":["o"]}`)
 			}
+		}
+	})
+}
+
+// The node learns of a bucket with n_val=1 as the list begins, and the member that has its key does not answer.
+func TestBucketsAreListedByAnNValThatWasMissed(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.owners(p.cluster(3), "solo", "k")
+		nodes[0].setProps(http.StatusNoContent, "empty", `{"n_val":1}`)
+		change, err := props.ParseChange("", "solo", []byte(`{"props":{"n_val":1}}`))
+		must(t, err)
+		delta, err := nodes[0].props.table.Load().Apply(change)
+		must(t, err)
+		nodes[0].propsChanged()
+		must(t, nodes[1].props.Merge(delta))
+		nodes[0].want(http.StatusNoContent, "PUT", "/buckets/solo/keys/k", "v", "Content-Type", "text/plain")
+		p.net.Pause(host(nodes[0]))
+		defer p.net.Resume(host(nodes[0]))
+		if nodes[2].View().Placement == nodes[1].View().Placement {
+			t.Fatal("the node has not missed the change")
+		}
+		if got := nodes[2].want(http.StatusOK, "GET", "/buckets?buckets=true", "").body; !strings.Contains(got, `"solo"`) {
+			t.Errorf("the list is %s", got)
 		}
 	})
 }
