@@ -26,7 +26,7 @@ type Status struct {
 	Never    int       // entries of Verified whose At is zero
 
 	Unsure     int      // partitions whose reads are refused
-	Rebuilding int      // partitions without trees, owned or not
+	Rebuilding int      // partitions without trees, or with some that wait for a scan; owned or not
 	Active     []string // members that this node is exchanging with, or handing marks to
 	Serving    int      // exchanges of other members that this node serves
 }
@@ -67,7 +67,8 @@ func (k *Keeper) countUnsure(p *plan) (n int) {
 	return n
 }
 
-// countRebuilding returns how many partitions have no trees that can be trusted.
+// countRebuilding returns how many partitions have no trees that can be trusted, or are to be scanned again: until then
+// they may have strays that nobody knows of.
 func (k *Keeper) countRebuilding(p *plan) (n int) {
 	parts := k.parts.Load()
 	if parts == nil && p != nil {
@@ -78,7 +79,7 @@ func (k *Keeper) countRebuilding(p *plan) (n int) {
 		return 0
 	}
 	for i := range *parts {
-		if _, ready := (*parts)[i].state(); !ready {
+		if counted := (*parts)[i].eachTree(func(*tree) {}); !counted {
 			n++
 		}
 	}

@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/pace"
 	"cartwheel/internal/props"
+	"cartwheel/internal/verdict"
 	"cartwheel/ring"
 )
 
@@ -123,5 +125,34 @@ func TestStraysOutliveARestart(t *testing.T) {
 				t.Errorf("%s: %v", m.cfg.Name, a)
 			}
 		}
+	})
+}
+
+// After an n_val has changed under a record, only a scan finds the stray. Until then nobody knows that nothing is left.
+func TestUncountedStraysAreNotWell(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		slow := func(c *Config) { c.Pace = pace.Config{Floor: 1, Ceiling: 1} }
+		nodes := p.owners(p.cluster(3, slow), "b", "k")
+		nodes[0].setProps(http.StatusNoContent, "other", `{"n_val":1}`)
+		p.awaitWhole(nodes)
+		// Each partition that is scanned has to wait for the throttle.
+		for _, key := range keysOf("k", 200) {
+			p.store(ring.Key{Bucket: "full", Key: key}, written(1, 10, false), nodes...)
+		}
+		p.store(ring.Key{Bucket: "b", Key: "k"}, written(1, 10, false), nodes[1:]...)
+		for _, m := range nodes[1:] {
+			must(t, m.repair.throttle.Wait(context.Background(), 256))
+		}
+		change, err := props.ParseChange(ring.DefaultType, "b", []byte(`{"props":{"n_val":1}}`))
+		must(t, err)
+		must(t, nodes[0].clientProps().Apply(context.Background(), change))
+		p.await("the owner to have the key", func() bool {
+			v := (*status)(nodes[1].Node).Verdict(context.Background())
+			lacks := p.lacking(nodes[0], []string{"k"}) > 0
+			if lacks && v.State == verdict.Well {
+				t.Fatalf("the owner lacks the key, and %s", v.Text)
+			}
+			return !lacks
+		})
 	})
 }
