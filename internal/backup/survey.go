@@ -56,8 +56,7 @@ func (s *survey) exclude(errs []error) (some bool) {
 }
 
 // able returns the owners that can be asked about buckets with an n_val, if together they have every acknowledged write.
-// The rule is that of lists: half of the owners meet every majority, and if hints wait for each of them, these may be the
-// only copies of a write.
+// Half of the owners meet every majority, and if hints wait for each of them, these may be the only copies of a write.
 func (s *survey) able(n int) (able []int, err error) {
 	owners := readers(s.v.Ring, s.partition, n)
 	var why []string

@@ -27,9 +27,10 @@ const (
 	Doubtful                      // objects may be missing: the member does not answer for the partition
 )
 
-// answers reports whether the member can be asked about a partition.
+// answers reports whether the member can answer for a partition. One for which hints are kept cannot:
+// a hint counts toward a write quorum in its place.
 func (s *Standing) answers(n int, partition uint16) bool {
-	return !s.Away && !s.Silent && s.sum(n, partition) != Doubtful
+	return !s.Away && !s.Silent && !s.Hints && s.sum(n, partition) != Doubtful
 }
 
 func (s *Standing) sum(n int, partition uint16) Sum {
@@ -53,12 +54,10 @@ type cover struct {
 // has every such write, and one is asked.
 //
 // Copies that are known to lack writes may differ: that is no reason to merge. Any other difference
-// means that one of the copies has a write that the others lack, so all are merged. If other
-// members keep hints for each owner that can answer, these hints may be the only copies of a write:
-// then the partition cannot be listed.
+// means that one of the copies has a write that the others lack, so all are merged.
 func coverOf(owners []int, standing []Standing, n int, partition uint16) cover {
 	enough := (len(owners) + 1) / 2
-	able, hinted, equal, differ := 0, 0, 0, false
+	able, equal, differ := 0, 0, false
 	same := Unsummed // the sum of the copies that are not known to lack anything
 	for _, m := range owners {
 		s := &standing[m]
@@ -66,20 +65,20 @@ func coverOf(owners []int, standing []Standing, n int, partition uint16) cover {
 			continue
 		}
 		able++
-		if s.Hints {
-			hinted++
-		}
-		if sum := s.sum(n, partition); !s.Hints && !s.Lacks[partition] && sum != Unsummed {
+		if sum := s.sum(n, partition); !s.Lacks[partition] && sum != Unsummed {
 			differ = differ || same != Unsummed && sum != same
 			same = sum
 		}
 	}
-	if able < enough || hinted == able {
+	if able < enough {
 		return cover{enough: enough}
+	}
+	differs := func(m int) bool {
+		return !standing[m].answers(n, partition) || standing[m].sum(n, partition) != same
 	}
 	if same != Unsummed && !differ {
 		for _, m := range owners {
-			if standing[m].sum(n, partition) == same {
+			if !differs(m) {
 				equal++
 			}
 		}
@@ -88,7 +87,6 @@ func coverOf(owners []int, standing []Standing, n int, partition uint16) cover {
 	case equal == len(owners): // the usual case, without an allocation
 		return cover{owners, false, 1}
 	case equal >= enough:
-		differs := func(m int) bool { return standing[m].sum(n, partition) != same }
 		return cover{slices.DeleteFunc(slices.Clone(owners), differs), false, 1}
 	}
 	silent := func(m int) bool { return !standing[m].answers(n, partition) }

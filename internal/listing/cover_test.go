@@ -48,6 +48,8 @@ func TestCover(t *testing.T) {
 		{"n=3, one left beside one in doubt", []Standing{at(1), at(Doubtful), away}, cover{enough: 2}},
 		{"n=3, what is missing may be with those who keep hints", []Standing{hinted(1), hinted(1), away},
 			cover{enough: 2}},
+		{"n=3, two fallbacks may have acknowledged a write", []Standing{hinted(1), hinted(1), at(1)}, cover{enough: 2}},
+		{"n=3, a fallback and the one that is away may have", []Standing{hinted(1), at(1), away}, cover{enough: 2}},
 		{"n=5, three equal", []Standing{at(1), away, at(1), away, at(1)}, anyOf(0, 2, 4)},
 		{"n=5, two left", []Standing{at(1), away, at(1), away, away}, cover{enough: 3}},
 	} {
