@@ -126,36 +126,36 @@ func (d *doubts) all() error {
 
 // add makes a partition unsure and returns when that is on disk. It is called before the request that found the damage is
 // answered. If the document cannot be saved, the doubt lasts only until the next restart.
-//
-// The partition is added even if all are unsure: set may be about to replace "all" by an older list without it.
 func (d *doubts) add(partition uint16) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	at, found := slices.BinarySearch(d.known.Partitions, partition)
-	if found {
+	if found || d.known.All {
 		return
 	}
-	next := doubtful{All: d.known.All, Partitions: slices.Insert(slices.Clone(d.known.Partitions), at, partition)}
+	next := doubtful{Partitions: slices.Insert(slices.Clone(d.known.Partitions), at, partition)}
 	if err := d.saveLocked(next); err != nil {
 		d.log.Error("an unsure partition could not be noted: a restart would forget it", "partition", partition, "err", err)
 	}
 }
+
+const possiblePartitions = 1 << 16
 
 // set replaces the unsure partitions by these. A partition that was added after they were counted stays.
 func (d *doubts) set(partitions []uint16) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	next := slices.Clone(partitions)
-	for _, p := range d.known.Partitions {
-		// For example, the keeper counted 3 and 5. Then damage was met in 9, and add has saved it.
+	for p := range possiblePartitions {
+		// For example, the keeper counted 3 and 5. Then damage was met in 9, and add or all has saved it.
 		// Without this 9 would be sure after a restart.
-		if d.unsure(p) {
-			next = append(next, p)
+		if d.unsure(uint16(p)) {
+			next = append(next, uint16(p))
 		}
 	}
 	slices.Sort(next)
 	next = slices.Compact(next)
-	if !d.known.All && slices.Equal(d.known.Partitions, next) {
+	if d.known.All && len(next) == possiblePartitions || !d.known.All && slices.Equal(d.known.Partitions, next) {
 		return
 	}
 	if err := d.saveLocked(doubtful{Partitions: next}); err != nil {

@@ -220,6 +220,12 @@ func TestDoubtOfOneAmongAll(t *testing.T) {
 	if d, err = loadDoubts(dir, d.log); err != nil || !d.known.All {
 		t.Fatalf("%+v, %v", d, err)
 	}
+	// The keeper had counted before all became unsure.
+	d.unsure = func(uint16) bool { return true }
+	d.set([]uint16{3})
+	if d, err = loadDoubts(dir, d.log); err != nil || !d.known.All {
+		t.Fatalf("%+v, %v", d, err)
+	}
 	unsure := map[uint16]bool{3: true, 7: true}
 	d.unsure = func(p uint16) bool { return unsure[p] }
 	d.set([]uint16{3})

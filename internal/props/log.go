@@ -31,15 +31,15 @@ func logLine(s *Set, changed []bucketKey) []byte {
 	return fmt.Appendf(nil, "%08x %s\n", crc32.Checksum(document, castagnoli), document)
 }
 
-// decodeLog returns all that a log has. The last line may be incomplete or damaged: the process or
-// the machine stopped while it was written, and its change was not acknowledged. Damage in any
-// other line is an error.
+// decodeLog returns all that a log has. The last line may lack its end or have blank parts: the process or
+// the machine stopped while it was written, and its change was not acknowledged. Any other damage
+// is an error.
 func decodeLog(data []byte) (map[bucketKey]state, error) {
 	all := make(map[bucketKey]state)
 	for number := 1; len(data) > 0; number++ {
 		line, rest, complete := bytes.Cut(data, []byte{'\n'})
 		states, err := decodeLine(line)
-		if len(rest) == 0 && (err != nil || !complete) {
+		if len(rest) == 0 && (!complete || bytes.IndexByte(line, 0) >= 0) {
 			return all, nil
 		}
 		if err != nil {

@@ -114,7 +114,7 @@ func TestChangesDoNotWriteEverything(t *testing.T) {
 	}
 }
 
-// The last line may be torn at any place. Damage before it is no accident of a power cut, and refused.
+// The last line may be torn at any place. Other damage is no accident of a power cut, and refused.
 func TestDamagedLog(t *testing.T) {
 	d := &disk{torn: -1}
 	table := d.open(t)
@@ -134,7 +134,7 @@ func TestDamagedLog(t *testing.T) {
 			}
 		}
 	}
-	for i := range first - 1 { // without its end, the first line is the last one
+	for i := range len(whole) - 1 { // without its end, the last line is torn
 		d.log = bytes.Clone(whole)
 		d.log[i] ^= 4
 		if _, err := NewTable(d.config("n1"), nil); !errors.Is(err, ErrDamaged) {
