@@ -17,6 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/cluster"
 	"cartwheel/internal/memnet"
 	"cartwheel/storage"
 )
@@ -141,7 +142,17 @@ func together(nodes []*machine) bool {
 			}
 		}
 	}
-	time.Sleep(5 * time.Millisecond) // a node that has joined in this very moment ends its connections, and the others make new ones
+	// A connection that was made before a node joined serves no member, until its caller has heard of the join.
+	for _, from := range nodes {
+		for _, to := range nodes {
+			if from == to {
+				continue
+			}
+			if _, err := from.call(context.Background(), to.Self().Peer, cluster.KindDocument, []byte("ring")); err != nil {
+				return false
+			}
+		}
+	}
 	return true
 }
 

@@ -262,6 +262,17 @@ func TestFormingACluster(t *testing.T) {
 	})
 }
 
+// A member has met a node before that one joined. Once the news has crossed the link, no call fails.
+func TestPeerJoinsTheCluster(t *testing.T) {
+	inWorld(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w world) {
+		n1, n2 := w.node("n1"), w.node("n2", func(c *Config) { c.Cluster = "" })
+		w.mustOpen(n1, "n2:8099", "")
+		n2.SetCluster("c")
+		time.Sleep(1500 * time.Microsecond)
+		w.mustEcho(n1, "n2:8099")
+	})
+}
+
 // A cluster that is named during a handshake is not missed.
 func TestSetClusterWhileConnecting(t *testing.T) {
 	inWorld(t, memnet.Config{Link: memnet.Link{Delay: 10 * time.Millisecond}}, func(w world) {

@@ -262,6 +262,8 @@ func (c *incoming) retire(cluster string) {
 	if c.own.cluster == cluster {
 		return
 	}
+	// Without this the caller would take the end for a failure, and fail its calls until it has connected again.
+	c.answer(renewID, Response{})
 	c.mu.Lock()
 	c.mu.retired = true
 	last := c.mu.inflight == 0
