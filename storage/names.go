@@ -214,8 +214,21 @@ func (n *Names) Object() (vclock.Object, error) {
 	return st.record.Object, st.err
 }
 
-// Bytes returns the size of the present record's entry, which is about what Live reads.
-func (n *Names) Bytes() int64 { return int64(len(n.key)) + n.it.Item().ValueSize() }
+// Bytes returns the size of the present record with its chunks, which is about what Object reads. Live may read less.
+func (n *Names) Bytes() int64 {
+	size := n.it.Item().ValueSize()
+	if size == sealBytes+headBytes {
+		// Damage is left to Live and Object, which tell of it.
+		_ = n.it.Item().Value(func(value []byte) error {
+			if form, body, err := unseal(n.key, value); err == nil && form == formHead {
+				h, _ := decodeHead(body)
+				size += int64(h.length)
+			}
+			return nil
+		})
+	}
+	return int64(len(n.key)) + size
+}
 
 func (n *Names) close() {
 	_ = n.guard(func() { // see discard

@@ -123,6 +123,25 @@ func TestNamesTellOfDamage(t *testing.T) {
 	}
 }
 
+// Lists bound their pages by Bytes, so it counts chunks, too.
+func TestNamesKnowTheSizeOfChunks(t *testing.T) {
+	const size = 100_000
+	s := mustOpen(t, small(t.TempDir()))
+	mustPut(t, s, key("a"), blind(large(size, "v")))
+	err := s.Names(false, func(n *Names) error {
+		if !n.Seek(7, "") {
+			t.Fatal("no record")
+		}
+		if got := n.Bytes(); got < size || got > size+1000 {
+			t.Errorf("%d bytes for a value of %d", got, size)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // Close lets a walk end at its next step and waits for it.
 func TestNamesEndWithClose(t *testing.T) {
 	s := mustOpen(t, small(t.TempDir()))

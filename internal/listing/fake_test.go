@@ -29,9 +29,11 @@ type fakeStore struct {
 	parts   map[uint16][]record
 	broken  map[uint16]bool // the walk over the partition ends with an error
 	blocked chan struct{}   // if not nil, walks wait for it
+	size    int64           // of each value
 
 	mu     sync.Mutex
 	looked int // records that walkers stood on
+	read   int // records that they read
 	seeks  int
 	settle []bool // what Names was called with
 }
@@ -82,9 +84,12 @@ func (w *fakeWalker) stand() bool {
 func (w *fakeWalker) record() record { return w.s.parts[w.part][w.at] }
 func (w *fakeWalker) Err() error     { return w.err }
 func (w *fakeWalker) Name() []byte   { return []byte(w.record().name) }
-func (w *fakeWalker) Bytes() int64   { return int64(len(w.record().name)) }
+func (w *fakeWalker) Bytes() int64   { return int64(len(w.record().name)) + w.s.size }
 
 func (w *fakeWalker) Live() (bool, error) {
+	w.s.mu.Lock()
+	w.s.read++
+	w.s.mu.Unlock()
 	if w.record().damaged {
 		return false, errors.New("damaged")
 	}

@@ -21,6 +21,7 @@ type merging struct {
 type walked struct {
 	at    int    // index of the partition in the request
 	reach string // every record below this bound was read
+	large bool   // the record at reach costs more than a walk may
 }
 
 // A ref is the place of an entry, and of its versions if the request wants them, in scratch.found.
@@ -49,7 +50,7 @@ func (p *page) merged() (answer, error) {
 	}
 	p.mem.found, p.mem.refs = p.mem.found[:0], p.mem.refs[:0]
 	for at := range p.q.partitions {
-		if err := m.walk(walked{at, max(p.q.from, p.space.first())}); err != nil {
+		if err := m.walk(walked{at: at, reach: max(p.q.from, p.space.first())}); err != nil {
 			return answer{}, err
 		}
 	}
@@ -59,8 +60,9 @@ func (p *page) merged() (answer, error) {
 			return m.emit("", true), nil
 		}
 		least := m.parts[i]
+		// Large records go on until the page has read enough: the seeks alone may have taken its time.
 		if len(m.mem.found) >= enough || p.q.names > 0 && len(m.mem.refs) >= 2*p.q.names ||
-			p.looked >= p.cost.records || p.read >= p.cost.read || !time.Now().Before(p.until) {
+			p.looked >= p.cost.records || p.read >= p.cost.read || !least.large && !time.Now().Before(p.until) {
 			return m.emit(least.reach, false), nil
 		}
 		m.parts = slices.Delete(m.parts, i, i+1)
@@ -98,7 +100,9 @@ func (m *merging) spent(records int, read int64, names, found int) bool {
 func (m *merging) walk(w walked) error {
 	looked, read, found, names := m.looked, m.read, len(m.mem.found), len(m.mem.refs)
 	for ok := m.seek(w.at, w.reach); ok; {
-		if m.spent(m.looked-looked, m.read-read, len(m.mem.refs)-names, len(m.mem.found)-found) {
+		// A large record waits until its partition is furthest behind. Then its name is sure to be on the page.
+		w.large = m.w.Bytes() > m.share.read && string(m.suffix()) > w.reach
+		if w.large || m.spent(m.looked-looked, m.read-read, len(m.mem.refs)-names, len(m.mem.found)-found) {
 			w.reach = string(m.suffix())
 			m.parts = append(m.parts, w)
 			return nil

@@ -21,11 +21,11 @@ type Walker interface {
 	// Versions returns what the object consists of, without values. That is enough to merge it with
 	// other copies.
 	Versions() ([]byte, error)
-	Bytes() int64 // about as much as Live reads
+	Bytes() int64 // about as much as Live and Versions read at most
 }
 
-// budget bounds the cost of a page. Each partition that is merged gets its share, and at least one
-// record, so that every page makes progress.
+// budget bounds the cost of a page. Each partition that is merged gets its share, and gets at least to
+// its next record, so that every page makes progress.
 type budget struct {
 	time    time.Duration
 	records int

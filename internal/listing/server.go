@@ -34,7 +34,7 @@ type ServerConfig struct {
 	Waiting int
 
 	// A page ends at the first of these bounds, so that a list over many tombstones also gets answers.
-	// Of each partition that is merged, at least one record is read.
+	// Of each partition that is merged, at least one record is read, unless it is large.
 	PageTime    time.Duration // 50 ms
 	PageRecords int           // records read: 50,000
 	PageRead    int64         // bytes read: 32 MiB

@@ -164,3 +164,22 @@ func TestPagesOverNothing(t *testing.T) {
 		}
 	}
 }
+
+// A page of many partitions keeps to its cost, and reads no large record that it would throw away.
+func TestPagesOverLargeRecords(t *testing.T) {
+	t.Parallel()
+	const keys = 1000
+	c := newCluster(t, 1, 256, 1)
+	for i := range keys {
+		c.put(ring.Key{Bucket: "b", Key: fmt.Sprintf("key-%05d", i)}, 0, true)
+	}
+	store := c.members[0].store
+	store.size = 1 << 20
+	got, err := list(c.serve(), queries["sorted"])
+	if err != nil || len(got) != keys {
+		t.Fatalf("%d names, %v", len(got), err)
+	}
+	if pages := c.asked(); store.read != keys || pages != (keys+31)/32 {
+		t.Errorf("%d records of 1 MiB were read for %d names, in %d pages of 32 MiB", store.read, keys, pages)
+	}
+}
