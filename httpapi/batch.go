@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"cartwheel/internal/httpserver"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 )
@@ -205,13 +204,14 @@ func (b *batch) run(x *exchange, r *http.Request) {
 	_ = out.Flush() // an error means that the client is gone
 }
 
-// send writes the answer. For a large one the client has a time of its own.
+// send writes the answer. The client has a time for each, as few batches may be under way.
 func (r *batchReply) send(x *exchange, out *bufio.Writer) error {
 	if r.size() <= firstBytes {
+		x.moreTime()
 		return r.write(out)
 	}
 	x.sendWithin(timeToRead(int64(r.size())))
-	defer x.sendWithin(httpserver.AnswerTime)
+	defer x.moreTime()
 	return errors.Join(r.write(out), out.Flush())
 }
 

@@ -14,7 +14,7 @@ const (
 	// wholeBytes of a list in one object are held back: as long as nothing was sent, a list
 	// that turns out to be incomplete is 503 and no broken answer.
 	wholeBytes = 256 << 10
-	// sendTimeout is how long a client may take for one piece of a list. The limit of the
+	// sendTimeout is how long a client may take for one piece of a list or a batch. The limit of the
 	// server is for whole answers, and lists may take longer.
 	sendTimeout = time.Minute
 )

@@ -135,6 +135,28 @@ func TestBatchGivesMemoryBack(t *testing.T) {
 	})
 }
 
+// A client that stops reading small answers keeps its place among the batches no longer than a list would.
+func TestBatchThatIsNotReadEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newCluster(t).server(t)
+		want(t, do(a, "PUT", "/buckets/b/keys/k", strings.Repeat("v", 1000), "Content-Type", "a/b"), 204, "")
+		lines := strings.Repeat(`{"op":"get","key":"k"}`+"\n", 200)
+		c := serve(t, a).Dial()
+		defer c.Close()
+		if _, err := io.WriteString(c, batchRequest("", len(lines))+lines); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(sendTimeout - time.Second)
+		if a.batches.Load() != 1 {
+			t.Error("a slow client lost its batch")
+		}
+		time.Sleep(2 * time.Second)
+		if a.batches.Load() != 0 {
+			t.Error("the batch still has its place")
+		}
+	})
+}
+
 // The time of a batch begins when it has come.
 func TestBatchMaySlowlyCome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
