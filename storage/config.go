@@ -83,7 +83,7 @@ type Config struct {
 	MaxHintBytes int64
 
 	// MaxQueueOps and MaxQueueBytes bound the operations that wait or are being committed, and
-	// their memory: 16384 and 32 MiB by default. Beyond, operations fail with ErrBusy. One
+	// their memory: 16384 and 32 MiB by default. Beyond, operations fail with ErrBusy; merges only beyond twice the bytes. One
 	// operation of more than half of MaxQueueBytes does not count, however large.
 	MaxQueueOps   int
 	MaxQueueBytes int64

@@ -188,7 +188,8 @@ func (q *queue) push(o *op) error {
 	case q.large == nil && o.size > q.maxBytes/2:
 		// A busy queue would never have room for this one. And once inside, it would leave none for others.
 		q.large = o
-	case q.countedLocked()+o.size > q.maxBytes:
+	case o.kind != opMerge && q.countedLocked()+o.size > q.maxBytes, q.countedLocked()+o.size > 2*q.maxBytes:
+		// A refused put is stored nowhere. A refused merge leaves its write half stored, so merges have more room.
 		return ErrBusy
 	}
 	q.pending = append(q.pending, o)

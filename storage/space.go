@@ -1,7 +1,9 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"strings"
 
@@ -133,6 +135,9 @@ func tableFiles(dir string) (int64, error) {
 			continue
 		}
 		info, err := e.Info()
+		if errors.Is(err, fs.ErrNotExist) { // a compaction has just deleted it
+			continue
+		}
 		if err != nil {
 			return 0, fmt.Errorf("read database directory: %w", err)
 		}

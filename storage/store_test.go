@@ -596,6 +596,19 @@ func TestQueueBoundsBytesBesideOneOfAnySize(t *testing.T) {
 	}
 }
 
+// Puts that fill the queues of all owners must leave room for their own copies.
+func TestQueueKeepsRoomForMerges(t *testing.T) {
+	q := newQueue(10, 100)
+	for i, step := range []struct {
+		kind opKind
+		want error
+	}{{opPut, nil}, {opPut, nil}, {opPut, ErrBusy}, {opMerge, nil}, {opMerge, nil}, {opMerge, ErrBusy}} {
+		if err := q.push(&op{kind: step.kind, size: 50}); !errors.Is(err, step.want) {
+			t.Errorf("operation %d: %v, want %v", i+1, err, step.want)
+		}
+	}
+}
+
 func TestCloseDrainsAndRefuses(t *testing.T) {
 	dir := t.TempDir()
 	h := defaultHooks()
