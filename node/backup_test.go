@@ -214,6 +214,23 @@ func TestBackupIsCompleteOrFails(t *testing.T) {
 	})
 }
 
+// Two fallbacks have acknowledged a write. No hint waits for the third owner, which lacks it all the same.
+func TestBackupWaitsForHints(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(5)
+		nodes[0].want(204, "POST", "/cluster/change/pause", "")
+		k := ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"}
+		list := preference(nodes, k)
+		o, done := vclock.Record{}.Put(vclock.Write{}, vclock.NewActors(1)).Object, make(chan error, 1)
+		for i, fallback := range list[3:] {
+			key := storage.Key{Partition: nodes[0].View().Ring.Partition(k.Name()), Name: k.Name(), Hint: nodes[list[i]].Self().UUID}
+			nodes[fallback].store.Merge(storage.Merge{Key: key, Object: o, Done: func(err error) { done <- err }})
+			must(t, <-done)
+		}
+		wantErrorWith(t, nodes[0].backupJob().BackupStream(t.Context(), new(bytes.Buffer)), "others keep for it")
+	})
+}
+
 func TestIncrementalBackupAndDamagedFiles(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		m, target := p.cluster(1)[0], p.start(p.config("other", 9, 1))

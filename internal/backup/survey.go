@@ -56,7 +56,7 @@ func (s *survey) exclude(errs []error) (some bool) {
 }
 
 // able returns the owners that can be asked about buckets with an n_val, if together they have every acknowledged write.
-// Half of the owners meet every majority, and if hints wait for each of them, these may be the only copies of a write.
+// The rule is that of lists: half of the owners meet every majority, and one for which hints are kept does not count.
 func (s *survey) able(n int) (able []int, err error) {
 	owners := readers(s.v.Ring, s.partition, n)
 	var why []string
@@ -66,12 +66,13 @@ func (s *survey) able(n int) (able []int, err error) {
 			why = append(why, fmt.Sprintf("member %s: %v", name, s.unfit[m]))
 			continue
 		}
-		able = append(able, m)
 		if slices.ContainsFunc(s.standing, func(st standing) bool { return slices.Contains(st.Hinted, s.v.UUID(m)) }) {
 			why = append(why, fmt.Sprintf("member %s lacks writes that others keep for it", name))
+			continue
 		}
+		able = append(able, m)
 	}
-	if len(able) < (len(owners)+1)/2 || len(why) == len(owners) {
+	if len(able) < (len(owners)+1)/2 {
 		return nil, fmt.Errorf("too few owners can answer for partition %d with n_val %d: %s", s.partition, n, strings.Join(why, "; "))
 	}
 	return able, nil
