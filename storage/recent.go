@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// recentPerGeneration bounds the memory of a generation: about 2 MiB.
-	recentPerGeneration = 64 << 10
+	// recentPerGeneration bounds the memory of a generation: about 2.5 MiB.
+	recentPerGeneration = 48 << 10
 	// underWayAtMost is for how long another try of a write is expected, after the first one was minted.
 	underWayAtMost = time.Minute
 )
@@ -22,11 +22,11 @@ const (
 type recent struct {
 	seed           maphash.Seed
 	limit          int
-	younger, older map[uint64]struct{}
+	younger, older map[uint64]vclock.Dot // the dot of the write
 }
 
 func newRecent(limit int) *recent {
-	return &recent{seed: maphash.MakeSeed(), limit: limit, younger: map[uint64]struct{}{}}
+	return &recent{seed: maphash.MakeSeed(), limit: limit, younger: map[uint64]vclock.Dot{}}
 }
 
 // note remembers the young siblings that are no longer part of now.
@@ -38,21 +38,23 @@ func (r *recent) note(k Key, siblings []vclock.Sibling, now vclock.Object) {
 			continue
 		}
 		if len(r.younger) >= r.limit {
-			r.older, r.younger = r.younger, make(map[uint64]struct{}, r.limit)
+			r.older, r.younger = r.younger, make(map[uint64]vclock.Dot, r.limit)
 		}
-		r.younger[r.entry(k, s)] = struct{}{}
+		r.younger[r.entry(k, s)] = s.Dot
 	}
 }
 
-// has reports whether the write was replaced in o, the object of k. A record that is corrupt or gone has replaced nothing.
+// has reports whether the write was replaced in o, the object of k. A record that was corrupt or reaped since has another history.
 func (r *recent) has(k Key, w *vclock.Write, o vclock.Object) bool {
-	if w.RequestID == (vclock.RequestID{}) || o.Missing() {
+	if w.RequestID == (vclock.RequestID{}) {
 		return false
 	}
 	e := r.entry(k, &vclock.Sibling{RequestID: w.RequestID, Deleted: w.Deleted, ContentType: w.ContentType, Meta: w.Meta, Value: w.Value})
-	_, younger := r.younger[e]
-	_, older := r.older[e]
-	return younger || older
+	dot, ok := r.younger[e]
+	if !ok {
+		dot, ok = r.older[e]
+	}
+	return ok && o.Clock.Covers(dot)
 }
 
 func (r *recent) entry(k Key, s *vclock.Sibling) uint64 {

@@ -22,7 +22,7 @@ func TestRecentKnowsTheVeryWrite(t *testing.T) {
 		t.Error("a write is remembered that is still there, or was old when it was replaced")
 	}
 	r.note(k, before.Object.Siblings, now)
-	if !r.has(k, &first, now) || r.has(key("other"), &first, now) || r.has(k, &first, vclock.Object{}) {
+	if !r.has(k, &first, now) || r.has(key("other"), &first, now) || r.has(k, &first, vclock.Record{}.Put(vclock.Write{}, ids).Object) {
 		t.Error("the write must be known, of its key and record alone")
 	}
 	for what, change := range map[string]func(*vclock.Write){
