@@ -200,3 +200,74 @@ func TestOverlappingTables(t *testing.T) {
 		t.Errorf("%d of %d records are gone; told of damage: %t", n, records, told.all)
 	}
 }
+
+// killedWithLog returns the configuration of a store that was killed with records in its only log, and the path of that log.
+func killedWithLog(t *testing.T) (cfg Config, log string) {
+	t.Helper()
+	cfg = small(t.TempDir())
+	s := mustOpen(t, cfg)
+	for i := range 5 {
+		mustPut(t, s, scattered(i), blind(strings.Repeat("v", 20_000)))
+	}
+	cfg.Dir = copyDir(t, cfg.Dir)
+	logs, err := filepath.Glob(filepath.Join(cfg.Dir, "*"+disk.LogSuffix))
+	if err != nil || len(logs) != 1 {
+		t.Fatal(logs, err)
+	}
+	return cfg, logs[0]
+}
+
+// A store that was killed has a log. If it has none, acknowledged writes went with it.
+func TestLostLogIsNoticed(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(log string) error
+		lost   bool
+	}{
+		"untouched": {func(string) error { return nil }, false},
+		"removed":   {os.Remove, true},
+		"emptied":   {func(log string) error { return os.Truncate(log, 0) }, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg, log := killedWithLog(t)
+			if err := c.change(log); err != nil {
+				t.Fatal(err)
+			}
+			for _, want := range []bool{c.lost, false} { // an orderly stop leaves no log, and loses nothing
+				var told doubted
+				told.watch(&cfg)
+				mustClose(t, mustOpen(t, cfg))
+				if told.all != want {
+					t.Errorf("told of damage: %t, want %t", told.all, want)
+				}
+			}
+		})
+	}
+}
+
+// A crash leaves a log its length. One that ends within a commit was cut by something else, as by a copy that broke off.
+func TestShortLogIsDamage(t *testing.T) {
+	cfg, log := killedWithLog(t)
+	if err := os.Truncate(log, 64<<10); err != nil {
+		t.Fatal(err)
+	}
+	var told doubted
+	told.watch(&cfg)
+	if n := missing(mustOpen(t, cfg), 5); n != 2 || !told.all {
+		t.Errorf("%d of 5 records are gone; told of damage: %t", n, told.all)
+	}
+}
+
+// The log names the table that is gone, and not only the list that has it.
+func TestMissingTableIsNamed(t *testing.T) {
+	cfg := small(t.TempDir())
+	mustClose(t, mustOpen(t, cfg))
+	path := tablePath(cfg.Dir, tableIDs(t, cfg.Dir)[0])
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	var said string
+	v := salvager{dir: cfg.Dir, lost: func(_ string, why error) { said += why.Error() }}
+	if err := v.repairTables(); err != nil || !strings.Contains(said, filepath.Base(path)) {
+		t.Errorf("said %q: %v", said, err)
+	}
+}

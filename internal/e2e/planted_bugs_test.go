@@ -20,8 +20,8 @@ var plants = []plant{
 `, New: `		actor = Actor{Run: ids.last.Run, Epoch: 1}
 `},
 			// A process that was set back would notice it by the same signs.
-			{File: "storage/apply.go", Old: `r.record.SetBack(o.object, s.actors); back {
-`, New: `r.record.SetBack(o.object, s.actors); back && !back {
+			{File: "storage/apply.go", Old: `r.SetBack(o, s.actors)
+`, New: `false, false
 `},
 		},
 		kinds: []string{"lost", "stale", "session", "tag", "vanished"},
