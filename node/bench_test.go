@@ -115,11 +115,16 @@ func microseconds(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1
 
 // cpuTime is the processor time that this process has used so far.
 func cpuTime(b *testing.B) time.Duration {
+	user, kernel := cpuTimes(b)
+	return user + kernel
+}
+
+func cpuTimes(b *testing.B) (user, kernel time.Duration) {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
 		b.Fatal(err)
 	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	return time.Duration(u.Utime.Nano()), time.Duration(u.Stime.Nano())
 }
 
 // startBenchCluster returns three nodes that serve and their HTTP addresses.

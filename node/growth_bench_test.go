@@ -4,6 +4,7 @@ package node
 
 import (
 	"fmt"
+	"runtime/metrics"
 	"testing"
 	"time"
 )
@@ -71,7 +72,7 @@ func startLoaded(b *testing.B, g *generator, count int, load *order) loaded {
 
 // usage is what requests have cost a cluster.
 type usage struct {
-	cpu                    time.Duration
+	cpu, kernel, collector time.Duration // the last two are parts of the first
 	commits, calls, writes int64
 }
 
@@ -86,7 +87,12 @@ func (l loaded) turn(b *testing.B, op string, n int, sum *usage) {
 }
 
 func (l loaded) count(b *testing.B, sign int64, sum *usage) {
-	sum.cpu += time.Duration(sign) * cpuTime(b)
+	user, kernel := cpuTimes(b)
+	collector := []metrics.Sample{{Name: "/cpu/classes/gc/total:cpu-seconds"}}
+	metrics.Read(collector)
+	sum.cpu += time.Duration(sign) * (user + kernel)
+	sum.kernel += time.Duration(sign) * kernel
+	sum.collector += time.Duration(float64(sign) * collector[0].Value.Float64() * float64(time.Second))
 	for _, n := range l.nodes {
 		sent := n.transport.Stats()
 		sum.commits += sign * n.store.Stats().Batches
@@ -96,7 +102,9 @@ func (l loaded) count(b *testing.B, sign int64, sum *usage) {
 }
 
 func (u usage) report(b *testing.B, name string) {
-	b.ReportMetric(microseconds(u.cpu)/float64(b.N), name+"-us/op")
+	for unit, d := range map[string]time.Duration{"-us/op": u.cpu, "-kernel-us/op": u.kernel, "-gc-us/op": u.collector} {
+		b.ReportMetric(microseconds(d)/float64(b.N), name+unit)
+	}
 	for unit, n := range map[string]int64{"-commits/op": u.commits, "-calls/op": u.calls, "-socket-writes/op": u.writes} {
 		b.ReportMetric(float64(n)/float64(b.N), name+unit)
 	}
