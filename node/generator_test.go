@@ -127,13 +127,14 @@ func (g *generator) send(o *order) (mean time.Duration, err error) {
 // load is the child's side.
 type load struct {
 	conns    map[string][]*rawConn // by the list of addresses
+	used     map[string]time.Time  // when these were used last
 	mu       sync.Mutex
 	contexts map[int]string // of objects that were read for it, by key
 }
 
 // generate obeys: one line with an order, one line with its outcome.
 func generate(in io.Reader, out io.Writer) error {
-	l := &load{conns: map[string][]*rawConn{}, contexts: map[int]string{}}
+	l := &load{conns: map[string][]*rawConn{}, used: map[string]time.Time{}, contexts: map[int]string{}}
 	for lines := bufio.NewScanner(in); ; {
 		if !lines.Scan() {
 			return lines.Err()
@@ -170,6 +171,10 @@ type order struct {
 
 func (l *load) obey(o *order) error {
 	to := strings.Join(o.Addrs, ",")
+	if time.Since(l.used[to]) > time.Minute { // a node closes idle connections
+		l.hangUp(to)
+	}
+	defer func() { l.used[to] = time.Now() }()
 	conns, clients := l.conns[to], cmp.Or(o.Clients, benchConns)
 	for len(conns) < max(clients, o.Conns) {
 		addr, secure := strings.CutPrefix(o.Addrs[len(conns)%len(o.Addrs)], "https://")
@@ -194,12 +199,16 @@ func (l *load) obey(o *order) error {
 		}
 	}
 	if failed != nil { // answers may be left in them
-		for _, c := range conns {
-			c.Close()
-		}
-		delete(l.conns, to)
+		l.hangUp(to)
 	}
 	return failed
+}
+
+func (l *load) hangUp(to string) {
+	for _, c := range l.conns[to] {
+		c.Close()
+	}
+	delete(l.conns, to)
 }
 
 // benchRequest is one kind of request.

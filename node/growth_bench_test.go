@@ -30,7 +30,7 @@ func BenchmarkGrowth(b *testing.B) {
 				c.nodes = 4 // a trial run
 			}
 			g := startGenerator(b)
-			small, large := startLoaded(b, g, 3, &order{Span: benchKeys}), startLoaded(b, g, c.nodes, c.load)
+			large, small := startLoaded(b, g, c.nodes, c.load), startLoaded(b, g, 3, &order{Span: benchKeys})
 			for _, op := range []string{"GET100", "PUT100"} {
 				b.Run("op="+op, func(b *testing.B) {
 					var base, grown usage
@@ -62,6 +62,7 @@ func startLoaded(b *testing.B, g *generator, count int, load *order) loaded {
 	}
 	if load.Span > benchKeys {
 		fillStores(b, l.nodes, "bench", load.Span)
+		awaitIdle(b)
 	} else {
 		// Every connection gets a request: a node closes those that never send one.
 		l.turn(b, "PUT100", max(load.Span, 5*load.Conns), new(usage))
