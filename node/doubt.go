@@ -139,6 +139,7 @@ func (d *doubts) add(partition uint16) {
 	}
 }
 
+// possiblePartitions is how many partitions the keeper marks when all are unsure, whatever the ring has.
 const possiblePartitions = 1 << 16
 
 // set replaces the unsure partitions by these. A partition that was added after they were counted stays.
