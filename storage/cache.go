@@ -8,8 +8,8 @@ import (
 const (
 	// cacheShards lets readers on several processors look things up at once.
 	cacheShards = 16
-	// cacheEntryBytes is the memory of an entry besides key and value.
-	cacheEntryBytes = 96
+	// cacheEntryBytes is the memory of an entry besides its value.
+	cacheEntryBytes = 80
 	// cachePresized bounds the map that a generation begins with, as a commit makes it under all locks. Go grows a larger map
 	// in small steps.
 	cachePresized = 1024
@@ -18,6 +18,9 @@ const (
 // cache has the sealed values of the own records that were written or read last. Badger would
 // search every level for them and copy them several times. The cache has only values that are
 // durable, and each is checked (unseal) every time it is used. Values are shared and never changed.
+//
+// The cache keeps only the hash of a key, so the collector has one pointer to follow for each value. Two keys with the same hash
+// share a place. The checksum covers the key, so the value of the other one fails the check and counts as absent.
 //
 // Each shard has two generations. A value that is used in the older one moves to the younger one.
 // When the younger one is full it becomes the older one, whose values are forgotten.
@@ -39,7 +42,7 @@ type cache struct {
 // A cacheShard has the values whose keys have the same hash, modulo cacheShards.
 type cacheShard struct {
 	mu             sync.Mutex
-	younger, older map[string][]byte // by database key; nil when the cache is closed
+	younger, older map[uint64][]byte // by hash; nil when the cache is closed
 	bytes          int64             // of younger
 	digests        digestTable
 	_              [64]byte // keeps the next shard out of this one's processor cache line
@@ -49,7 +52,7 @@ type cacheShard struct {
 func newCache(values, digests int64) *cache {
 	c := &cache{seed: maphash.MakeSeed(), limit: values / cacheShards / 2}
 	for i := range c.shards {
-		c.shards[i].younger = map[string][]byte{}
+		c.shards[i].younger = map[uint64][]byte{}
 		c.shards[i].digests.most = int(digests / cacheShards / digestSlotBytes)
 	}
 	return c
@@ -69,18 +72,18 @@ func (c *cache) digest(key []byte) uint64 {
 	return s.digests.get(hash)
 }
 
-// get returns the value of a database key, nil if the cache does not have it.
+// get returns the value of a database key, nil if the cache does not have it. The caller must unseal it.
 func (c *cache) get(key []byte) []byte {
-	s, _ := c.shard(key)
+	s, hash := c.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if value, ok := s.younger[string(key)]; ok {
+	if value, ok := s.younger[hash]; ok {
 		return value
 	}
-	value, ok := s.older[string(key)]
+	value, ok := s.older[hash]
 	if ok {
 		// The value is in use, so it goes into the next generation, too.
-		s.set(key, value, c.limit)
+		s.set(hash, value, c.limit)
 	}
 	return value
 }
@@ -93,7 +96,7 @@ func (c *cache) fill(e entry, at uint64) {
 	// Example: a reader finds v1 at snapshot 7. Before the reader comes here, commit 8 brings v2
 	// into the cache. v1 must not take its place.
 	if at >= c.last {
-		s.set(e.key, e.value, c.limit)
+		s.set(hash, e.cached(), c.limit)
 		s.digests.set(hash, e.digest)
 	}
 }
@@ -110,7 +113,7 @@ func (c *cache) replace(changes []entry, at uint64, publish func()) {
 	c.last = at
 	for _, e := range changes {
 		s, hash := c.shard(e.key)
-		s.set(e.key, e.value, c.limit)
+		s.set(hash, e.cached(), c.limit)
 		s.digests.set(hash, e.digest)
 	}
 }
@@ -120,8 +123,7 @@ func (c *cache) forget(key []byte) {
 	s, hash := c.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// A nil value is none to keep.
-	s.set(key, nil, c.limit)
+	s.set(hash, nil, c.limit)
 	s.digests.set(hash, 0)
 }
 
@@ -131,38 +133,45 @@ func (c *cache) clear() {
 		s := &c.shards[i]
 		s.mu.Lock()
 		if s.younger != nil {
-			s.younger, s.older, s.bytes = map[string][]byte{}, nil, 0
+			s.younger, s.older, s.bytes = map[uint64][]byte{}, nil, 0
 		}
 		s.digests.clear()
 		s.mu.Unlock()
 	}
 }
 
-// set stores value under key, or removes the key if the value is none to keep: hints leave soon,
-// and heads are of no use without their chunks. The caller holds the lock.
-func (s *cacheShard) set(key, value []byte, limit int64) {
+// cached returns the value of e, or nil if it is none to keep: hints leave soon, and heads are of no use without their chunks.
+func (e entry) cached() []byte {
+	if e.key[0] != kindRecord || len(e.value) < sealBytes || e.value[4] != formRecord {
+		return nil
+	}
+	return e.value
+}
+
+// set stores a value under a hash. A nil value, or one that is too large, removes the hash. The caller holds the lock.
+func (s *cacheShard) set(hash uint64, value []byte, limit int64) {
 	if s.younger == nil {
 		return
 	}
-	if old, ok := s.younger[string(key)]; ok {
-		s.bytes -= cacheCharge(key, old)
+	if old, ok := s.younger[hash]; ok {
+		s.bytes -= cacheCharge(old)
 	}
-	size := cacheCharge(key, value)
-	if key[0] != kindRecord || len(value) < sealBytes || value[4] != formRecord || size > limit {
-		delete(s.younger, string(key))
-		delete(s.older, string(key))
+	size := cacheCharge(value)
+	if value == nil || size > limit {
+		delete(s.younger, hash)
+		delete(s.older, hash)
 		return
 	}
 	if s.bytes+size > limit {
 		// The younger generation is full. What nobody has asked for since the last change of
 		// generations is forgotten here, with the map older.
-		s.older, s.younger, s.bytes = s.younger, make(map[string][]byte, min(len(s.younger), cachePresized)), 0
+		s.older, s.younger, s.bytes = s.younger, make(map[uint64][]byte, min(len(s.younger), cachePresized)), 0
 	}
 	s.bytes += size
-	s.younger[string(key)] = value
+	s.younger[hash] = value
 }
 
-func cacheCharge(key, value []byte) int64 { return int64(len(key) + len(value) + cacheEntryBytes) }
+func cacheCharge(value []byte) int64 { return int64(len(value) + cacheEntryBytes) }
 
 // close empties the cache for good.
 func (c *cache) close() {

@@ -15,18 +15,18 @@ import (
 )
 
 // contents returns what a cache holds, and checks each shard's sums.
-func contents(t *testing.T, c *cache) map[string][]byte {
+func contents(t *testing.T, c *cache) map[uint64][]byte {
 	t.Helper()
-	all := map[string][]byte{}
+	all := map[uint64][]byte{}
 	for i := range c.shards {
 		s := &c.shards[i]
 		var younger, older int64
 		for k, v := range s.older {
-			older += cacheCharge([]byte(k), v)
+			older += cacheCharge(v)
 			all[k] = v
 		}
 		for k, v := range s.younger {
-			younger += cacheCharge([]byte(k), v)
+			younger += cacheCharge(v)
 			all[k] = v
 		}
 		if younger != s.bytes || younger > c.limit || older > c.limit {
@@ -74,13 +74,32 @@ func TestCacheAgainstAMap(t *testing.T) {
 			}
 		}
 	}
-	for k := range contents(t, c) {
+	contents(t, c)
+	for k := range model {
 		if got := c.get([]byte(k)); got != nil && !bytes.Equal(got, model[k]) { // looking moves others out
 			t.Errorf("%q: the cache has %q, the database %q", k, got, model[k])
 		}
 	}
 	if hits < 1000 {
 		t.Errorf("%d hits: nothing was tested", hits)
+	}
+}
+
+// A key does not show the object of another key that has its hash.
+func TestKeysWithOneHashDoNotMix(t *testing.T) {
+	s := mustOpen(t, small(t.TempDir()))
+	mustPut(t, s, key("a"), blind("of a"))
+	mustPut(t, s, key("b"), blind("of b"))
+	shard, hash := s.cache.shard(recordKey(key("a")))
+	other := s.cache.get(recordKey(key("b")))
+	shard.mu.Lock()
+	shard.set(hash, other, s.cache.limit)
+	shard.mu.Unlock()
+	if o, ok := s.GetCached(key("a")); ok {
+		t.Errorf("a has %q", values(o))
+	}
+	if got := values(mustPut(t, s, key("a"), blind("second"))); !strings.Contains(got, "of a") || strings.Contains(got, "of b") {
+		t.Errorf("a has %q after a write", got)
 	}
 }
 
