@@ -33,6 +33,10 @@ const (
 	level0Stall  = 40
 	compactors   = 2 // the least that Badger accepts
 
+	// bloomSetting gives filters of 14 bits a key, which err once in 1,000 times. Badger takes the number of hash functions for
+	// that of bits: with its default of 0.01 they err once in 27 times, so most reads would search a wrong table of level 0.
+	bloomSetting = 0.0001
+
 	levelMultiplier = 10
 	tableMultiplier = 2
 	// The least size of tables and of the base level, for small memtables.
@@ -127,7 +131,7 @@ func badgerOptions(cfg Config, logger badger.Logger) badger.Options {
 	o.Compression = options.None
 	o.ChecksumVerificationMode = options.NoVerification
 	o.BlockSize = 4 << 10
-	o.BloomFalsePositive = 0.01
+	o.BloomFalsePositive = bloomSetting
 	o.BlockCacheSize = 0 // without compression blocks are read in place from the mapped file
 	o.IndexCacheSize = 0 // indices are read in place from the mapped tables
 

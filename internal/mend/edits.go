@@ -1,5 +1,7 @@
 package main
 
+import "slices"
+
 // edit replaces a text of a source file of Badger by another one.
 type edit struct {
 	file     string // below the module's root, with slashes
@@ -18,9 +20,12 @@ const collectTables = `	var newTables []*table.Table
 	}()
 `
 
-// edits are all that is changed. docs/badger-faults.md describes the faults for Badger's maintainers; the
+// edits are all that is changed.
+var edits = slices.Concat(corrections, speedups)
+
+// corrections mend faults. docs/badger-faults.md describes these for Badger's maintainers; the
 // package document of storage says what the store makes of it.
-var edits = []edit{
+var corrections = []edit{
 	// How the store knows that it runs on the mended source.
 	{"db.go", "// Open returns a new DB object.\n", `// Mended tells users of this copy that it is one.
 func (db *DB) Mended() {}
@@ -439,24 +444,4 @@ func (t *Table) EndBefore(key []byte) {
 		db.allocPool = nil
 	}
 `},
-
-	// The store tells the kernel not to read ahead in tables. Who walks through one asks for the next pages instead of waiting
-	// for each of them.
-	{"table/iterator.go", "\t\"sort\"\n", "\t\"sort\"\n\n\t\"golang.org/x/sys/unix\"\n"},
-	{"table/iterator.go", "func (itr *Iterator) next() {\n", `// readAhead asks for the pieces of the table that follow those which a block begins.
-func (t *Table) readAhead(idx int) {
-	const piece = 128 << 10 // Linux may cut a longer wish short
-	var b fb.BlockOffset
-	if idx >= t.offsetsLength() || !t.offsets(&b, idx) {
-		return
-	}
-	from, to := int(b.Offset()), int(b.Offset()+b.Len())
-	for at := (from/piece + 2) * piece; at <= to+piece && at < len(t.Data); at += piece {
-		_ = unix.Madvise(t.Data[at:min(at+piece, len(t.Data))], unix.MADV_WILLNEED) // without it the pages come one by one
-	}
-}
-
-func (itr *Iterator) next() {
-`},
-	{"table/iterator.go", "\t\titr.bpos++\n\t\titr.bi.data = nil\n", "\t\titr.bpos++\n\t\titr.bi.data = nil\n\t\titr.t.readAhead(itr.bpos)\n"},
 }

@@ -5,7 +5,7 @@
 //
 // The Makefile does so for everything that it builds and tests. What is wrong in Badger, and why it
 // is mended like this, stands in docs/decisions/0022 and docs/badger-faults.md; the changes
-// themselves are in edits.go. Each names a text that must stand in the source exactly once: a
+// themselves are in edits.go and speedups.go. Each names a text that must stand in the source exactly once: a
 // Badger that is another one than they were made for is an error, and nothing is printed.
 //
 // The copy lies in Go's build cache, under a name that follows from all that went into it, so that

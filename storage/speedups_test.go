@@ -1,0 +1,104 @@
+package storage
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/y"
+)
+
+// Gets pass over tables, and flushes leave versions out (internal/mend). Each open snapshot still shows what it showed first.
+func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openMarkerStore(t, small(t.TempDir()))
+		type view struct {
+			at     uint64
+			values [8]string
+		}
+		var now view
+		var open []view
+		check := func(step int, v view) {
+			txn := s.db.NewTransactionAt(v.at, false)
+			defer txn.Discard()
+			for i, want := range v.values {
+				if st := readRecord(txn, key(fmt.Sprint(i))); st.err != nil || values(st.record.Object) != want {
+					t.Fatalf("step %d: key %d has %q at %d, want %q: %v", step, i, values(st.record.Object), v.at, want, st.err)
+				}
+			}
+		}
+		random := rand.New(rand.NewPCG(1, 2))
+		for step := range 600 {
+			switch i, dice := random.IntN(len(now.values)), random.IntN(40); {
+			case dice < 4 && now.values[i] != "":
+				s.remove(fmt.Sprint(i))
+				now.values[i] = ""
+			case dice == 4, dice == 5:
+				now.at, _ = s.snapshots.acquire()
+				open = append(open, now)
+			case dice >= 6 && dice <= 8 && len(open) > 0:
+				s.snapshots.release(open[0].at)
+				open = open[1:]
+			case dice == 9, dice == 10:
+				s.flush(s)
+			case dice == 11 && s.db.Levels()[0].NumTables > 1:
+				s.mustCompact(0, 0)
+			default:
+				k := key(fmt.Sprint(i))
+				w := blind(fmt.Sprint("v", step))
+				w.Context = mustGet(t, s.Store, k).Clock
+				now.values[i] = values(mustPut(t, s.Store, k, w))
+			}
+			_, now.at = s.snapshots.span()
+			for _, v := range append(slices.Clone(open), now) {
+				check(step, v)
+			}
+		}
+		for _, v := range open {
+			s.snapshots.release(v.at)
+		}
+	})
+}
+
+// A key that is written again and again takes one entry of a table.
+func TestFlushLeavesOldVersionsOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openMarkerStore(t, small(t.TempDir()))
+		for range 50 {
+			s.write("k")
+		}
+		s.flush(s)
+		if tables := s.db.Tables(); len(tables) != 1 || tables[0].KeyCount > 10 { // the store has some notes
+			t.Errorf("tables: %+v", tables)
+		}
+	})
+}
+
+// With level 0 at its fullest, at most one read in ten searches a table in vain.
+func TestBloomFiltersSeldomErr(t *testing.T) {
+	const keys, others = 8000, 100_000
+	errs := func(o badger.Options) (n int) {
+		hash := func(i int) uint32 {
+			return y.Hash(recordKey(Key{Partition: uint16(i % 256), Name: fmt.Sprint("key-", i)}))
+		}
+		var hashes []uint32
+		for i := range keys {
+			hashes = append(hashes, hash(i))
+		}
+		filter := y.NewFilter(hashes, y.BloomBitsPerKey(keys, o.BloomFalsePositive))
+		for i := range others {
+			if filter.MayContain(hash(keys + i)) {
+				n++
+			}
+		}
+		return n
+	}
+	ours := errs(badgerOptions(small("").WithDefaults(), nil))
+	t.Logf("wrong for %d of %d keys; with Badger's default for %d", ours, others, errs(badger.DefaultOptions("")))
+	if ours*level0Stall > others/10 {
+		t.Error("the filters are too small")
+	}
+}
