@@ -15,76 +15,11 @@ import (
 	"time"
 )
 
-// BenchmarkCluster runs requests against three nodes of one process, N=3, R=W=2, fsync on, over real sockets, in turns with the
-// floor: three servers that do only what such a request cannot do without. GET1 is a GET with r=1. cpu-us/op is user and system
-// time of the servers; the generator is another process.
+// BenchmarkCluster runs requests against three nodes of one process, N=3, R=W=2, fsync on, over real sockets. GET1 is a GET with
+// r=1. The figure is user and system time of the servers; the generator is another process, so a profile shows only nodes.
 func BenchmarkCluster(b *testing.B) {
-	for _, c := range []struct {
-		name string
-		keys int
-		ops  []string
-	}{
-		{"few", benchKeys, []string{"PUT", "GET", "GET1"}},
-		{"many", manyKeys(b), []string{"PUT"}},
-	} {
-		b.Run("keys="+c.name, func(b *testing.B) {
-			g := startGenerator(b)
-			nodes, addrs := startBenchCluster(b, func(c *Config) { c.Memory = 4 << 30 })
-			cluster, floor := contender{addrs, batchesOf(nodes)}, startFloor(b)
-			for _, servers := range []contender{cluster, floor} {
-				servers.turn(b, g, &order{Op: "PUT", Span: c.keys, N: c.keys}, new(spent))
-			}
-			for _, op := range c.ops {
-				b.Run("op="+op, func(b *testing.B) {
-					const turns = 5
-					var whole, least spent
-					for left, each := b.N, b.N/turns+1; left > 0; left -= each {
-						cluster.turn(b, g, &order{Op: op, Span: c.keys, Random: true, N: min(left, each)}, &whole)
-						floor.turn(b, g, &order{Op: op, Span: c.keys, Random: true, N: min(left, each)}, &least)
-					}
-					whole.report(b, "")
-					least.report(b, "floor-")
-					b.ReportMetric(float64(least.cpu)/float64(max(whole.cpu, 1)), "floor-x-cpu")
-					b.ReportMetric(float64(whole.took)/float64(least.took), "floor-x-rate")
-				})
-			}
-		})
-	}
-}
-
-// contender is three servers.
-type contender struct {
-	addrs   []string
-	batches func() (batches, writes int64) // so far
-}
-
-// spent is what the turns of a contender have taken.
-type spent struct {
-	cpu, took       time.Duration
-	batches, writes int64
-}
-
-// turn has the servers carry out an order, and adds the cost to sum. Compactions that outlast the requests belong to it.
-func (c contender) turn(b *testing.B, g *generator, o *order, sum *spent) {
-	batches, writes := c.batches()
-	cpu, start := cpuTime(b), time.Now()
-	o.Addrs = c.addrs
-	if _, err := g.send(o); err != nil {
-		failed(b, err)
-	}
-	sum.took += time.Since(start)
-	awaitIdle(b)
-	sum.cpu += cpuTime(b) - cpu
-	batchesNow, writesNow := c.batches()
-	sum.batches, sum.writes = sum.batches+batchesNow-batches, sum.writes+writesNow-writes
-}
-
-func (s spent) report(b *testing.B, prefix string) {
-	b.ReportMetric(microseconds(s.cpu)/float64(b.N), prefix+"cpu-us/op")
-	b.ReportMetric(float64(b.N)/s.took.Seconds(), prefix+"ops/s")
-	if s.batches > 0 {
-		b.ReportMetric(float64(s.writes)/float64(s.batches), prefix+"writes/batch")
-	}
+	_, addrs := startBenchCluster(b, func(c *Config) { c.Memory = 4 << 30 })
+	inTurns(b, variant{"cpu", addrs})
 }
 
 // awaitIdle waits until this process uses less than a fifth of a core, or for a minute.
@@ -97,17 +32,6 @@ func awaitIdle(b *testing.B) {
 		if <-tick.C; cpuTime(b)-before < pause/5 {
 			return
 		}
-	}
-}
-
-// batchesOf returns a count of the batches of all nodes, and of the writes in them.
-func batchesOf(nodes []*Node) func() (batches, writes int64) {
-	return func() (batches, writes int64) {
-		for _, n := range nodes {
-			s := n.store.Stats()
-			batches, writes = batches+s.Batches, writes+s.Puts+s.Merges
-		}
-		return batches, writes
 	}
 }
 

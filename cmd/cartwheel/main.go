@@ -11,6 +11,8 @@ import (
 	"os/signal"
 	"runtime/debug"
 	"syscall"
+
+	"cartwheel/internal/timerslack"
 )
 
 // version is set when the binary is built, with -ldflags "-X main.version=...".
@@ -34,7 +36,7 @@ func main() {
 		version = builtVersion(info.Main)
 	}
 	if len(os.Args) > 1 && os.Args[1] == "serve" {
-		relaxTimers()
+		timerslack.Relax()
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// The first signal asks the command to end; the next one ends the process.

@@ -7,6 +7,7 @@ import (
 	"math"
 	"runtime"
 	"sync"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
@@ -14,9 +15,10 @@ import (
 	"cartwheel/storage/internal/disk"
 )
 
-// The bounds of a Bare. A batch of bareBatch values of some KiB fits into one transaction.
+// The bounds of a Bare. A batch fits into one transaction.
 const (
 	bareBatch   = 1024
+	bareBytes   = 900 << 10
 	bareWaiting = 16384
 )
 
@@ -38,8 +40,6 @@ type Bare struct {
 	filled  sync.Cond // signalled when waiting is not empty, or closed
 	waiting []bareWrite
 	closed  bool
-	batches int64
-	writes  int64
 
 	done    chan struct{} // closed when the committing goroutine has ended
 	closing sync.Once
@@ -50,9 +50,12 @@ type bareWrite struct {
 	done       func(error)
 }
 
-// OpenBare opens a bare store in a directory, with the sizes that a store has by default.
-func OpenBare(dir string) (*Bare, error) {
-	db, err := badger.OpenManaged(BareOptions(dir))
+// OpenBare opens a bare store in a directory, with the sizes that a store has by default. Its memtables have spread
+// bytes more, so that replicas need not flush at the same moment.
+func OpenBare(dir string, spread int64) (*Bare, error) {
+	o := BareOptions(dir)
+	o.MemTableSize += spread
+	db, err := badger.OpenManaged(o)
 	if err != nil {
 		return nil, fmt.Errorf("open bare store in %s: %w", dir, err)
 	}
@@ -96,7 +99,7 @@ func BareOptions(dir string) badger.Options {
 	o.Compression = options.None
 	o.ChecksumVerificationMode = options.NoVerification
 	o.BlockSize = 4 << 10
-	o.BloomFalsePositive = 0.01
+	o.BloomFalsePositive = 0.0001
 	o.BlockCacheSize = 0
 	o.IndexCacheSize = 0
 
@@ -138,15 +141,16 @@ func (b *Bare) waitForBatch(batch []bareWrite) []bareWrite {
 	for len(b.waiting) == 0 && !b.closed {
 		b.filled.Wait()
 	}
-	n := min(len(b.waiting), bareBatch)
+	n := 0
+	for bytes := 0; n < min(len(b.waiting), bareBatch); n++ {
+		if bytes += len(b.waiting[n].key) + len(b.waiting[n].value); n > 0 && bytes > bareBytes {
+			break
+		}
+	}
 	batch = append(batch[:0], b.waiting[:n]...)
 	rest := copy(b.waiting, b.waiting[n:])
 	clear(b.waiting[rest:])
 	b.waiting = b.waiting[:rest]
-	if n > 0 {
-		b.batches++
-		b.writes += int64(n)
-	}
 	return batch
 }
 
@@ -158,9 +162,13 @@ func (b *Bare) commitAll() {
 		if batch = b.waitForBatch(batch); len(batch) == 0 {
 			return
 		}
+		began := time.Now()
 		err := b.commit(batch, at)
 		for _, w := range batch {
 			w.done(err)
+		}
+		if n := time.Duration(len(batch)); n > 1 { // a store rests as long, so that batches grow
+			time.Sleep(min(n*100*time.Microsecond, 2*time.Millisecond) - time.Since(began))
 		}
 	}
 }
@@ -194,13 +202,6 @@ func (b *Bare) Get(key []byte) ([]byte, error) {
 		return nil, fmt.Errorf("read %q: %w", key, err)
 	}
 	return item.ValueCopy(nil)
-}
-
-// Batches returns how many batches were begun so far, and the writes in all of them.
-func (b *Bare) Batches() (batches, writes int64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.batches, b.writes
 }
 
 // Close waits for the writes that were accepted and closes the database. It may be called again, with

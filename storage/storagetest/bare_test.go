@@ -13,7 +13,7 @@ import (
 // opening, the last value of each key. A store that the others are measured by must not cheat.
 func TestBare(t *testing.T) {
 	dir := t.TempDir()
-	b, err := OpenBare(dir)
+	b, err := OpenBare(dir, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,14 +48,13 @@ func TestBare(t *testing.T) {
 		})
 	}
 	running.Wait()
-	batches, writes := b.Batches()
-	if writes != writers*rounds*each || batches >= writes {
-		t.Errorf("%d writes in %d batches, want %d writes, several in a batch", writes, batches, writers*rounds*each)
+	if batches := b.db.MaxVersion(); batches >= writers*rounds*each {
+		t.Errorf("%d writes in %d batches, want several in a batch", writers*rounds*each, batches)
 	}
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if b, err = OpenBare(dir); err != nil {
+	if b, err = OpenBare(dir, 0); err != nil {
 		t.Fatal(err)
 	}
 	defer b.Close()
@@ -74,7 +73,7 @@ func TestBare(t *testing.T) {
 // TestBareSyncs: when a write is answered, no page of the log is dirty. Without syncs it would be.
 func TestBareSyncs(t *testing.T) {
 	dir := t.TempDir()
-	b, err := OpenBare(dir)
+	b, err := OpenBare(dir, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +98,7 @@ func TestBareSyncs(t *testing.T) {
 
 // TestBareRefuses: after Close a write is answered with an error, once.
 func TestBareRefuses(t *testing.T) {
-	b, err := OpenBare(t.TempDir())
+	b, err := OpenBare(t.TempDir(), 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,8 @@ import (
 	"cartwheel/internal/bench/load"
 )
 
+const cartwheelSource = "./cmd/cartwheel"
+
 // sharedMemory lets three nodes take together what one would take alone.
 const sharedMemory = "17%"
 
@@ -27,7 +29,7 @@ func cartwheel(name string, n nodes) *system {
 		acked = "in the page cache of 2 of 3 replicas, so a power cut can lose it"
 	}
 	return &system{
-		name: name, tail: name == "cartwheel", grows: n.durability == "fsync" && !n.goClient,
+		name: name, source: cartwheelSource, tail: name == "cartwheel", grows: n.durability == "fsync" && !n.goClient,
 		setting: "3 nodes, N=3, durability=" + n.durability + ", memory=" + n.memory + ", bucket with allow_mult=false; " + clients,
 		ops: []op{
 			{put, "PUT W=2", acked + "; eventually consistent, not linearizable; of concurrent writes the last one wins " +

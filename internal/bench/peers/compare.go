@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"cartwheel/internal/bench/load"
@@ -86,7 +85,10 @@ const loadedOnce = 100_000
 func (p *plan) steps(s *system, round int) (all []step) {
 	add := func(phase string, take time.Duration, keys, round int) {
 		for _, o := range s.ops {
-			if phase == phaseMax || o.name != getOne {
+			switch {
+			case phase != phaseMax && o.name == getOne:
+			case phase == phaseGrown && o.name != put && s.storesOnly:
+			default:
 				all = append(all, step{o, phase, take, keys, round})
 			}
 		}
@@ -157,11 +159,7 @@ func (p *plan) visit(ctx context.Context, round int, s *system) (samples []Sampl
 	if err != nil {
 		return nil, c.commands, fmt.Errorf("start %s: %w", s.name, err)
 	}
-	config, err := p.load(c, put, p.keys)
-	if err != nil {
-		return nil, c.commands, err
-	}
-	if err := load.Fill(ctx, config, new(atomic.Int64)); err != nil {
+	if err := p.fill(ctx, c, 0, p.keys); err != nil {
 		return nil, c.commands, fmt.Errorf("fill %s: %w", s.name, err)
 	}
 	half, stored := map[string]float64{}, p.keys

@@ -1,4 +1,4 @@
-// Command peers compares Cartwheel with etcd and Redis: the same keys, values,
+// Command peers compares Cartwheel with etcd, Redis and the floor (internal/bench/floor): the same keys, values,
 // clients and counts, three server processes each, on this machine. It is a module of its own, so that nobody who
 // builds Cartwheel needs the clients of other stores.
 //

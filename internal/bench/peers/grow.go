@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cartwheel/internal/bench/load"
@@ -22,8 +23,28 @@ const (
 	calmWithin = time.Minute
 )
 
-// grow writes the keys from first up to end in bulk, and lets the servers finish the work that this leaves behind.
+// grow writes the keys from first up to end, and lets the servers finish the work that this leaves behind.
 func (p *plan) grow(ctx context.Context, c *cluster, first, end int) error {
+	fill := p.fillInBulk
+	if c.putMany == nil {
+		fill = p.fill
+	}
+	if err := fill(ctx, c, first, end); err != nil {
+		return err
+	}
+	return c.awaitCalm(ctx)
+}
+
+// fill writes each key with a request of its own.
+func (p *plan) fill(ctx context.Context, c *cluster, first, end int) error {
+	config, err := p.load(c, put, end)
+	if err != nil {
+		return err
+	}
+	return load.FillFrom(ctx, config, int64(first), new(atomic.Int64))
+}
+
+func (p *plan) fillInBulk(ctx context.Context, c *cluster, first, end int) error {
 	values := workload.Sizes{Min: p.bytes, Max: p.bytes}.Values(p.seed)
 	each := min(bulkKeys, bulkBytes/p.bytes)
 	errs := make([]error, bulkWriters)
@@ -41,10 +62,7 @@ func (p *plan) grow(ctx context.Context, c *cluster, first, end int) error {
 		})
 	}
 	writers.Wait()
-	if err := errors.Join(errs...); err != nil {
-		return err
-	}
-	return c.awaitCalm(ctx)
+	return errors.Join(errs...)
 }
 
 // awaitCalm gives up after calmWithin: what servers still do by then counts as the cost of their operations.

@@ -44,7 +44,7 @@ func parse(args []string, stderr io.Writer) (*options, error) {
 	f.StringVar(&o.cartwheel, "cartwheel", "", "Cartwheel's binary (default: build it from this source)")
 	f.IntVar(&o.clients, "clients", 64, "clients, each with one request outstanding")
 	f.IntVar(&o.keys, "keys", 10_000, "keys, drawn uniformly")
-	grow := f.String("grow", "60000,160000,1000000,1600000", "larger numbers of keys, at which cartwheel, cartwheel-512m and etcd are measured again")
+	grow := f.String("grow", "60000,160000,1000000,1600000", "larger numbers of keys, at which cartwheel, cartwheel-512m, etcd and floor are measured again")
 	f.IntVar(&o.bytes, "bytes", 1024, "size of a value")
 	f.DurationVar(&o.warmUp, "warm-up", 3*time.Second, "before each measurement")
 	f.DurationVar(&o.measure, "for", 10*time.Second, "each operation")
@@ -166,14 +166,13 @@ func (o *options) find(ctx context.Context) (missing []string, err error) {
 }
 
 // prepare finds the program of a system and asks it for its version.
-func (o *options) prepare(ctx context.Context, s *system) error {
+func (o *options) prepare(ctx context.Context, s *system) (err error) {
 	ask := "--version"
-	if s.debian == "" {
+	if s.source != "" {
 		ask = "version"
-		if err := o.build(ctx); err != nil {
+		if s.program, err = o.programOf(ctx, s.source); err != nil {
 			return err
 		}
-		s.program = o.cartwheel
 	}
 	if _, err := exec.LookPath(s.program); err != nil {
 		return fmt.Errorf("%s is not installed; on Debian: apt-get install %s", s.program, s.debian)
@@ -187,19 +186,30 @@ func (o *options) prepare(ctx context.Context, s *system) error {
 	return nil
 }
 
-// build sets the path of Cartwheel's binary, which it builds as the Makefile does unless one was given.
-func (o *options) build(ctx context.Context) (err error) {
-	if o.cartwheel == "" {
-		to := filepath.Join(o.dir, "cartwheel")
-		fmt.Fprintln(o.log, "building cartwheel")
-		script := `cd "$(go list -m -f '{{.Dir}}' cartwheel)" && mended=$(go run ./internal/mend) &&
-			GOFLAGS=$mended CGO_ENABLED=0 go build -trimpath -tags nethttpomithttp2 -ldflags '-s -w' -o "$0" ./cmd/cartwheel`
-		out, err := exec.CommandContext(ctx, "sh", "-c", script, to).CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("build cartwheel (or give a binary with --cartwheel): %w\n%s", err, out)
-		}
-		o.cartwheel = to
+// programOf returns the path of a program of this repository. Cartwheel's is built once, unless one was given.
+func (o *options) programOf(ctx context.Context, source string) (path string, err error) {
+	if source != cartwheelSource {
+		return o.build(ctx, source)
 	}
-	o.cartwheel, err = filepath.Abs(o.cartwheel) // servers run in directories of their own
-	return err
+	if o.cartwheel == "" {
+		if o.cartwheel, err = o.build(ctx, source); err != nil {
+			return "", err
+		}
+	}
+	return filepath.Abs(o.cartwheel) // servers run in directories of their own
+}
+
+// build builds a program as the Makefile does, and returns its path.
+func (o *options) build(ctx context.Context, source string) (string, error) {
+	to, err := filepath.Abs(filepath.Join(o.dir, filepath.Base(source)))
+	if err != nil {
+		return "", err
+	}
+	fmt.Fprintln(o.log, "building", source)
+	script := `export GOFLAGS= && cd "$(go list -m -f '{{.Dir}}' cartwheel)" && mended=$(go run ./internal/mend) &&
+		GOFLAGS=$mended CGO_ENABLED=0 go build -trimpath -tags nethttpomithttp2 -ldflags '-s -w' -o "$0" "$1"`
+	if out, err := exec.CommandContext(ctx, "sh", "-c", script, to, source).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build %s: %w\n%s", source, err, out)
+	}
+	return to, nil
 }

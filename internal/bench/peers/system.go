@@ -36,15 +36,17 @@ type op struct {
 
 // system is one store to compare.
 type system struct {
-	name    string
-	setting string // what is not a default, in a few words
-	program string // its server
-	debian  string // the package that has it; empty: Cartwheel's, which is built
-	version string // as its program says
-	tail    bool   // it also gets the tail phase
-	grows   bool   // it is also measured with more keys, and its start sets putMany
-	ops     []op
-	start   func(ctx context.Context, c *cluster) error // starts the servers, waits until they serve, and sets connect
+	name       string
+	setting    string // what is not a default, in a few words
+	program    string // its server
+	debian     string // the package that has it; empty if it is built here
+	source     string // the Go package of such a program
+	version    string // as its program says
+	tail       bool   // it also gets the tail phase
+	grows      bool   // it is also measured with more keys
+	storesOnly bool   // its reads do not depend on the keys, so with more of them only writes are measured
+	ops        []op
+	start      func(ctx context.Context, c *cluster) error // starts the servers, waits until they serve, and sets connect
 }
 
 func systems() []*system {
@@ -53,7 +55,7 @@ func systems() []*system {
 		cartwheel("cartwheel-512m", nodes{durability: "fsync", memory: "512MiB"}),
 		cartwheel("cartwheel-go", nodes{durability: "fsync", memory: sharedMemory, goClient: true}),
 		cartwheel("cartwheel-os", nodes{durability: "os", memory: sharedMemory}),
-		etcd("etcd", false), etcd("etcd-shared", true), redisSystem(),
+		etcd("etcd", false), etcd("etcd-shared", true), redisSystem(), floorSystem(),
 	}
 }
 
@@ -63,8 +65,8 @@ type cluster struct {
 	dir      string
 	commands []string // of the servers; DIR: their directory
 	servers  []*server
-	connect  func(l *load.Config, op string) // sets how an operation reaches the servers
-	putMany  func(ctx context.Context, values map[string][]byte) error
+	connect  func(l *load.Config, op string)                           // sets how an operation reaches the servers
+	putMany  func(ctx context.Context, values map[string][]byte) error // nil: there is no bulk load
 	closers  []func() error
 	first    atomic.Pointer[error] // of an operation
 }

@@ -1,4 +1,4 @@
-package main
+package timerslack
 
 import (
 	"os"
@@ -21,10 +21,10 @@ const (
 	slackMark = "CARTWHEEL_TIMER_SLACK=set"
 )
 
-// relaxTimers gives all threads of this process the slack. A thread inherits it from the thread that made it, and the
+// Relax gives all threads of this process the slack. A thread inherits it from the thread that made it, and the
 // scheduler's thread is older than main. So the process executes the program anew. Where that is not allowed, the node runs
 // without the slack, and slower.
-func relaxTimers() {
+func Relax() {
 	environ := os.Environ()
 	if i := slices.Index(environ, slackMark); i >= 0 {
 		_ = os.Unsetenv("CARTWHEEL_TIMER_SLACK") // the name is valid; not for children

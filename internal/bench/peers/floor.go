@@ -1,0 +1,51 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net"
+
+	"cartwheel/internal/bench/load"
+)
+
+// floorSystem is no store: it shows what sockets, syncs and Badger alone cost (internal/bench/floor).
+func floorSystem() *system {
+	return &system{
+		name: "floor", source: "./internal/bench/floor", grows: true, storesOnly: true,
+		setting: "3 servers; one plain HTTP/1.1 connection per client",
+		ops: []op{
+			{put, "PUT W=2", "fsynced by 2 of 3 bare Badgers; no versions, so the replicas may differ for ever"},
+			{getQuorum, "GET R=2", "nothing: a fixed answer after one call to a peer"},
+		},
+		start: startFloor,
+	}
+}
+
+func startFloor(ctx context.Context, c *cluster) error {
+	ports, err := freePorts(6)
+	if err != nil {
+		return err
+	}
+	web, peers := ports[:3], ports[3:]
+	for i := range web {
+		name := fmt.Sprintf("n%d", i+1)
+		if err := c.launch(name, c.dir+"/"+name, web[i], peers[i], peers[(i+1)%3], peers[(i+2)%3]); err != nil {
+			return err
+		}
+	}
+	for _, address := range web {
+		if err := c.await(ctx, func(ctx context.Context) error {
+			conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+			if err != nil {
+				return err
+			}
+			return conn.Close()
+		}); err != nil {
+			return err
+		}
+	}
+	c.connect = func(l *load.Config, _ string) {
+		l.Access = load.Access{Targets: web, Bucket: "peers", PutQuery: "w=2", GetQuery: "r=2"}
+	}
+	return nil
+}
