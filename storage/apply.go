@@ -1,6 +1,10 @@
 package storage
 
-import "cartwheel/vclock"
+import (
+	"time"
+
+	"cartwheel/vclock"
+)
 
 // recordOverheadBytes is more than what a record takes in memory besides its object and name.
 const recordOverheadBytes = 64
@@ -69,7 +73,10 @@ func (s *Store) readStored(k Key) *batchRecord {
 		defer s.snapshots.release(at)
 		txn := s.db.NewTransactionAt(at, false)
 		defer txn.Discard()
+		began := time.Now()
+		s.hooks.lookup(k)
 		r.before = readRecord(txn, k)
+		s.slowReads.note(time.Since(began), r.before.size)
 	}
 	r.record, r.charge = r.before.record, storedCharge(k, r.before)
 	if s.blocks.some.Load() {

@@ -13,7 +13,7 @@
 // # Where to read
 //
 //	store.go, config.go       the interface; register.go, prepare.go: what Open does
-//	queue.go, committer.go    the way of a write: apply.go, batch.go, batchwriter.go, writer.go
+//	queue.go, committer.go    the way of a write: apply.go, prefetch.go, batch.go, batchwriter.go, writer.go
 //	read.go, cache.go         the way of a read; scan.go, names.go: many records
 //	key.go, record.go         the format of keys and values in the database
 //	hints.go                  the space for hints; replaced.go, recent.go: which retries are known

@@ -84,6 +84,7 @@ type op struct {
 
 	result  vclock.Object // of a put
 	dropped bool
+	touched bool   // its record was prefetched
 	at      uint64 // of a mark: the snapshot that it holds; 0 if none
 	err     error
 }

@@ -29,9 +29,10 @@ type Store struct {
 	reapNumber atomic.Uint64
 
 	// Only the committer's goroutine uses these once it runs.
-	actors *vclock.Actors
-	clock  vclock.HybridClock
-	hints  hintSpace // written by the committer, read by all
+	actors    *vclock.Actors
+	clock     vclock.HybridClock
+	slowReads slowReads
+	hints     hintSpace // written by the committer, read by all
 
 	replaced *replaced
 	recent   *recent
@@ -73,6 +74,7 @@ type Store struct {
 type hooks struct {
 	commit func(txn *badger.Txn, at uint64) error // makes a transaction durable
 	synced func()                                 // a batch is durable and not yet answered
+	lookup func(Key)                              // a write is about to read the database
 	free   func(dir string) (int64, error)
 	// options, if not nil, changes Badger's options before the database is opened.
 	options func(*badger.Options)
@@ -82,6 +84,7 @@ func defaultHooks() hooks {
 	return hooks{
 		commit: func(txn *badger.Txn, at uint64) error { return txn.CommitAt(at, nil) },
 		synced: func() {},
+		lookup: func(Key) {},
 		free:   freeBytes,
 	}
 }
