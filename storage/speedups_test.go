@@ -21,6 +21,11 @@ func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
 		}
 		var now view
 		var open []view
+		defer func() { // Close waits for them, also after a failure
+			for _, v := range open {
+				s.snapshots.release(v.at)
+			}
+		}()
 		check := func(step int, v view) {
 			txn := s.db.NewTransactionAt(v.at, false)
 			defer txn.Discard()
@@ -56,9 +61,6 @@ func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
 			for _, v := range append(slices.Clone(open), now) {
 				check(step, v)
 			}
-		}
-		for _, v := range open {
-			s.snapshots.release(v.at)
 		}
 	})
 }
