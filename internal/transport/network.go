@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"net/netip"
+
+	"cartwheel/internal/socket"
 )
 
 // Network connects a [Transport] with others: through the operating system's sockets ([TCP]), or an
@@ -26,11 +28,23 @@ func TCP() Network { return sockets{} }
 
 type sockets struct{}
 
-func (sockets) Listen(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
+func (sockets) Listen(addr string) (net.Listener, error) {
+	l, err := net.Listen("tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	return listener{l}, nil
+}
+
+type listener struct{ net.Listener }
+
+func (l listener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	return socket.Direct(nc), err
+}
 
 func (sockets) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	var d net.Dialer
-	return d.DialContext(ctx, "tcp", addr)
+	return socket.Dial(ctx, "tcp", addr)
 }
 
 func (sockets) ListenPacket(addr string) (net.PacketConn, error) {

@@ -17,6 +17,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"cartwheel/internal/socket"
 )
 
 // Errors of a request, besides [Status] and those of the network.
@@ -96,7 +98,7 @@ func (c *Client) Connect(ctx context.Context) error {
 	}
 	dial := c.access.Dial
 	if dial == nil {
-		dial = (&net.Dialer{}).DialContext
+		dial = socket.Dial
 	}
 	limited, cancel := context.WithTimeout(ctx, min(c.access.Timeout, maxDialTime))
 	defer cancel()
