@@ -21,7 +21,7 @@ const collectTables = `	var newTables []*table.Table
 `
 
 // edits are all that is changed.
-var edits = slices.Concat(corrections, speedups)
+var edits = slices.Concat(corrections, speedups, indexChecks)
 
 // corrections mend faults. docs/badger-faults.md describes these for Badger's maintainers; the
 // package document of storage says what the store makes of it.
@@ -346,6 +346,9 @@ func (t *Table) parseBlock(idx int, useCache bool) (b *Block, intact bool, err e
 			b, intact, err = nil, false, errors.New("its parts cannot be told apart")
 		}
 	}()
+	if idx < t.offsetsLength() && !t.inPlace(idx) {
+		return nil, false, errors.New("the index does not say where it is")
+	}
 	b, err = t.readBlock(idx, useCache)
 	return b, err == nil && b.intact(), err
 }

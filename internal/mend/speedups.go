@@ -1,15 +1,18 @@
 package main
 
+// takeFromArena is a text that Badger has three times.
+const takeFromArena = `	n := s.n.Add(l)
+	y.AssertTruef(int(n) <= len(s.buf),
+		"Arena too small, toWrite:%d newTotal:%d limit:%d",
+		l, n, len(s.buf))
+`
+
 // speedups spare work and change no result. A store is as right without them.
 var speedups = []edit{
 	// A get passes over each table that has nothing newer than what it has found. It read every version that a key has had.
 	{"levels.go", "h.get(key) // Calls", "h.get(key, maxVs.Version) // Calls"},
 	{"level_handler.go", "levelHandler) get(key []byte) (", "levelHandler) get(key []byte, found uint64) ("},
 	{"level_handler.go", "\t\tif th.DoesNotHave(hash) {\n", "\t\tif th.MaxVersion() <= max(found, maxVs.Version) || th.DoesNotHave(hash) {\n"},
-	// A table remembers where its bloom filter lies. The way through the index is as dear as the filter.
-	{"table/table.go", "\thasBloomFilter bool\n", "\thasBloomFilter bool\n\tbloom []byte\n"},
-	{"table/table.go", "\tt.hasBloomFilter = ", "\tt.bloom = index.BloomFilterBytes()\n\tt.hasBloomFilter = "},
-	{"table/table.go", "\tindex := t.fetchIndex()\n\tbf := index.BloomFilterBytes()\n", "\tbf := t.bloom\n"},
 
 	// A value is copied twice instead of four times. What a get finds is a copy, or lies in a memtable and never changes.
 	{"txn.go", "\titem.vptr = y.SafeCopy(item.vptr, vs.Value)\n", "\titem.vptr = vs.Value\n"},
@@ -19,6 +22,42 @@ var speedups = []edit{
 		return y.SafeCopy(dst, item.vptr), nil
 	}
 `},
+
+	// A commit writes on its own goroutine, where its entries are in the processor's cache. It went through two others.
+	{"db.go", "\tdb.writeCh <- req // Handled in doWrites.\n", `	db.writing.Lock()
+	defer db.writing.Unlock()
+	if err := db.writeRequests([]*request{req}); err != nil {
+		db.opt.Errorf("writeRequests: %v", err)
+	}
+`},
+	{"db.go", "\twriteCh   chan *request\n", "\twriteCh chan *request\n\twriting sync.Mutex\n"},
+	{"db.go", "\tclosedCase:\n", "\tclosedCase:\n\t\tdb.writing.Lock() // Close waits for a commit, as it did\n\t\tdefer db.writing.Unlock()\n"},
+	// An entry of the log is encoded without four allocations.
+	{"memtable.go", "\thash := crc32.New(y.CastagnoliCrcTable)\n", `	if !lf.encryptionEnabled() {
+		buf.Grow(maxHeaderSize + len(e.Key) + len(e.Value) + crc32.Size)
+		b := buf.AvailableBuffer()
+		b = append(append(b[:h.Encode(b[:maxHeaderSize])], e.Key...), e.Value...)
+		return buf.Write(binary.BigEndian.AppendUint32(b, crc32.Checksum(b, y.CastagnoliCrcTable)))
+	}
+	hash := crc32.New(y.CastagnoliCrcTable)
+`},
+	// Values fill a memtable from its end, so that a search finds nodes and keys close together. The checks allocate nothing.
+	{"skl/arena.go", "\tn   atomic.Uint32\n", "\tn, values atomic.Uint32\n"},
+	{"skl/arena.go", "\treturn int64(s.n.Load())\n}\n", `	return int64(s.n.Load()) + int64(s.values.Load())
+}
+
+// take adds l bytes to one end of the arena, and returns how many that has now.
+func (s *Arena) take(end *atomic.Uint32, l uint32) uint32 {
+	n := end.Add(l)
+	if s.size() > int64(len(s.buf)) {
+		y.AssertTruef(false, "Arena too small, toWrite:%d newTotal:%d limit:%d", l, s.size(), len(s.buf))
+	}
+	return n
+}
+`},
+	{"skl/arena.go", "nodeAlign)\n" + takeFromArena, "nodeAlign)\n\tn := s.take(&s.n, l)\n"},
+	{"skl/arena.go", "len(key))\n" + takeFromArena, "len(key))\n\tn := s.take(&s.n, l)\n"},
+	{"skl/arena.go", "EncodedSize()\n" + takeFromArena + "\tm := n - l\n", "EncodedSize()\n\tm := uint32(len(s.buf)) - s.take(&s.values, l)\n"},
 
 	// A flush leaves out the versions that no reader can see, as a compaction does. Keys that are written often fill fewer tables.
 	{"db.go", "buildL0Table(itr, nil, bopts)", "buildL0Table(itr, nil, bopts, db.orc.discardAtOrBelow())"},
