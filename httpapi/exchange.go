@@ -39,6 +39,7 @@ type exchange struct {
 	taken   int64     // bytes of api.bodies
 	held    int64     // bytes of api.answers
 	last    spelledReceipt
+	query   parsedQuery
 }
 
 // spelledReceipt is a receipt with its text. It outlives its request, as the next one mostly has the same.
@@ -70,11 +71,11 @@ func (x *exchange) finish(r *http.Request) {
 	x.release()
 }
 
-// release gives x back, empty but for its map and its last receipt.
+// release gives x back, empty but for its map, its last receipt and its last query.
 func (x *exchange) release() {
 	vars := x.match.Vars
 	clear(vars)
-	*x = exchange{api: x.api, match: mux.RouteMatch{Vars: vars}, last: x.last}
+	*x = exchange{api: x.api, match: mux.RouteMatch{Vars: vars}, last: x.last, query: x.query}
 	x.api.exchanges.Put(x)
 }
 

@@ -90,7 +90,7 @@ func (a *API) object(x *exchange, r *http.Request) (object, *failure) {
 	if f != nil {
 		return object{}, f
 	}
-	params, problems := parseParams(r.URL.RawQuery)
+	params, problems := x.query.parse(r.URL.RawQuery)
 	if problems != nil {
 		return object{}, bad(badParameter, strings.Join(problems, "\n"))
 	}

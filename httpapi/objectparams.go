@@ -58,16 +58,34 @@ var objectParamNames = func() (names [len(parameters)]string) {
 	return names
 }()
 
+// parsedQuery is a good query with its parameters. It outlives its request, as the next one mostly has the same.
+type parsedQuery struct {
+	raw    string
+	params params
+}
+
+// maxKeptQuery bounds what a parsedQuery holds.
+const maxKeptQuery = 128
+
+// parse is parseParams.
+func (q *parsedQuery) parse(raw string) (params, []string) {
+	switch {
+	case raw == "":
+		return params{}, nil
+	case raw == q.raw:
+		return q.params, nil
+	}
+	raw = strings.Clone(raw) // it would keep the whole head of its request
+	p, problems := parseParams(raw)
+	if problems == nil && len(raw) <= maxKeptQuery {
+		*q = parsedQuery{raw, p}
+	}
+	return p, problems
+}
+
 // parseParams reads a raw query. problems has one sentence for each malformed parameter, in
 // a fixed order; it is nil if the query is good.
 func parseParams(raw string) (p params, problems []string) {
-	if raw == "" { // by far the most frequent, and what follows costs memory
-		return p, nil
-	}
-	return applyParams(raw)
-}
-
-func applyParams(raw string) (p params, problems []string) {
 	var values [len(parameters)]optional[string]
 	if !queryValues(raw, objectParamNames[:], values[:]) {
 		return p, []string{malformedQuery}

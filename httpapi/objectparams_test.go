@@ -140,3 +140,17 @@ func TestFold(t *testing.T) {
 		}
 	}
 }
+
+func TestARememberedQueryMakesNoDifference(t *testing.T) {
+	queries := []string{"", "r=2", "r=3", "r=x", "vtag=a&w=1", "%", "r=1&pad=" + strings.Repeat("x", maxKeptQuery)}
+	for _, first := range queries {
+		for _, second := range queries {
+			var q parsedQuery
+			q.parse(first)
+			got, problems := q.parse(second)
+			if want, wantProblems := parseParams(second); got != want || !slices.Equal(problems, wantProblems) || len(q.raw) > maxKeptQuery {
+				t.Errorf("%q after %q: %+v, %q", second, first, got, problems)
+			}
+		}
+	}
+}

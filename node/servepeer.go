@@ -8,6 +8,7 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/strays"
 	"cartwheel/internal/transport"
+	"cartwheel/ring"
 )
 
 // servePeer takes a peer's request. It runs on the connection's reader: what may wait for
@@ -42,20 +43,23 @@ func (n *Node) servePeer(from transport.Peer, req transport.Request, reply func(
 // serveMember serves a request if it is a member's. A member that was removed or given up may still run, and nobody counts
 // on what it has under way.
 func (n *Node) serveMember(from transport.Peer, req transport.Request, reply func(transport.Response)) {
+	r := n.enter()
+	defer n.entering.End(r.Version())
+	if i, member := r.Index(from.Node); !member || r.Members()[i].Dead {
+		answer(reply, nil, fmt.Errorf("node %s is no member of ring version %d", from.Node, r.Version()))
+		return
+	}
+	n.serve(from, req, reply)
+}
+
+// enter counts a request as entering under the present ring, and returns that.
+func (n *Node) enter() *ring.Ring {
 	for {
 		r := n.view.Load().Ring
-		n.entering.Begin(r.Version())
-		if now := n.view.Load().Ring; now != r { // see [cluster.UnderWay]
-			n.entering.End(r.Version())
-			continue
+		if n.entering.Begin(r.Version()); n.view.Load().Ring == r { // see [cluster.UnderWay]
+			return r
 		}
-		defer n.entering.End(r.Version())
-		if i, member := r.Index(from.Node); !member || r.Members()[i].Dead {
-			answer(reply, nil, fmt.Errorf("node %s is no member of ring version %d", from.Node, r.Version()))
-			return
-		}
-		n.serve(from, req, reply)
-		return
+		n.entering.End(r.Version())
 	}
 }
 

@@ -251,7 +251,7 @@ func (d *decoder) sibling(c Clock) Sibling {
 			d.Fail("bad expiry")
 		}
 	}
-	s.ContentType = d.Text()
+	s.ContentType = contentType(d.Bytes())
 	if n := d.Count(minPair); n > 0 {
 		s.Meta = make([]Pair, 0, n)
 		for range n {
@@ -263,4 +263,14 @@ func (d *decoder) sibling(c Clock) Sibling {
 		d.Fail("a tombstone with a value")
 	}
 	return s
+}
+
+// contentType is string(b), without an allocation for the commonest types.
+func contentType(b []byte) string {
+	for _, common := range [...]string{"application/json", "application/octet-stream", "text/plain"} {
+		if string(b) == common {
+			return common
+		}
+	}
+	return string(b)
 }

@@ -61,7 +61,7 @@ func (a *answer) WriteHeader(status int) {
 	_, a.dated = h["Date"]
 	_, a.typed = h["Content-Type"]
 	a.typed = a.typed || h.Get("Content-Encoding") != ""
-	a.closes = h.Get("Connection") == "close"
+	a.closes = len(h["Connection"]) > 0 && h["Connection"][0] == "close"
 
 	text := http.StatusText(status)
 	if text == "" {
@@ -69,7 +69,7 @@ func (a *answer) WriteHeader(status int) {
 	}
 	line := strconv.AppendInt(append(out.AvailableBuffer(), "HTTP/1.1 "...), int64(status), 10)
 	_, _ = out.Write(append(append(append(line, ' '), text...), "\r\n"...))
-	_ = h.Write(out)
+	a.c.fields.write(out, h)
 }
 
 func (a *answer) Write(p []byte) (int, error) {

@@ -37,6 +37,7 @@ type Conn struct {
 	body    body
 	answer  answer
 
+	fields   fields
 	second   int64 // of dateText
 	dateText []byte
 }

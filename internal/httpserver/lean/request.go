@@ -15,6 +15,7 @@ const maxBody = 256<<10 - 1
 type parser struct {
 	header http.Header
 	values []string
+	url    url.URL
 }
 
 // parse fills r from the beginning of data, and returns the length of the head. It returns 0 unless the whole head is there,
@@ -30,7 +31,7 @@ func (p *parser) parse(data []byte, r *http.Request) int {
 		return 0
 	}
 	line, rest, _ := strings.Cut(string(data[:end]), "\r\n")
-	if !parseFirstLine(line, r) {
+	if !p.parseFirstLine(line, r) {
 		return 0
 	}
 	clear(p.header)
@@ -46,17 +47,27 @@ func (p *parser) parse(data []byte, r *http.Request) int {
 	return end + 4
 }
 
-func parseFirstLine(line string, r *http.Request) bool {
+func (p *parser) parseFirstLine(line string, r *http.Request) bool {
 	r.Method, line, _ = strings.Cut(line, " ")
 	r.RequestURI, r.Proto, _ = strings.Cut(line, " ")
 	r.ProtoMajor, r.ProtoMinor = 1, 1
 	switch r.Method {
 	case http.MethodGet, http.MethodHead, http.MethodPut, http.MethodPost, http.MethodDelete:
 		var err error
-		r.URL, err = url.ParseRequestURI(r.RequestURI) // refuses control characters
+		r.URL, err = p.parseTarget(r.RequestURI)
 		return err == nil && r.RequestURI[0] == '/' && r.Proto == "HTTP/1.1"
 	}
 	return false
+}
+
+// parseTarget is url.ParseRequestURI, which refuses control characters. Most targets have nothing for it to do.
+func (p *parser) parseTarget(target string) (*url.URL, error) {
+	path, query, asks := strings.Cut(target, "?")
+	if !isWord(path, "/-_.") || asks && !isWord(query, "=&-_.") {
+		return url.ParseRequestURI(target)
+	}
+	p.url = url.URL{Path: path, RawQuery: query}
+	return &p.url, nil
 }
 
 func (p *parser) parseField(line string, r *http.Request) bool {
