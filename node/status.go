@@ -86,6 +86,7 @@ func (s *status) storeSamples() []httpapi.Sample {
 	return []httpapi.Sample{
 		gauge("memory_limit_bytes", "Memory that this node may take: --memory or its default.", float64(s.cfg.Memory)),
 		gauge("client_connections", "Open connections of clients.", float64(s.listener.Open())),
+		gauge("client_connections_lean", "Those of them that are on the lean road.", float64(s.http.Lean())),
 		counter("client_connections_refused_total", "Connections of clients turned away because too many were open.", float64(s.listener.Refused())),
 		counter("requests_without_token_total", "Requests that auth observe has served and require would refuse.", float64(gate.Observed)),
 		gauge("tokens_reload_failing", "1 while the tokens file is wrong and the old tokens hold.", map[bool]float64{true: 1}[gate.TokensError != ""]),
@@ -107,6 +108,9 @@ func (s *status) storeSamples() []httpapi.Sample {
 		counter("storage_commits_total", "Commits to the database; with durability fsync each one syncs.", float64(st.Transactions)),
 		counter("storage_commit_seconds_total", "Time that these commits took.", st.CommitTime.Seconds()),
 		counter("storage_writes_total", "Puts and merges that reached the store.", float64(st.Puts+st.Merges)),
+		counter("storage_reads_total", "Reads of records and digests that reached the store.", float64(st.Gets)),
+		counter("storage_lookups_total", "Reads and writes whose record was looked up in the database, as the cache did not have it.", float64(st.Lookups)),
+		counter("storage_lookup_seconds_total", "Time that these lookups took.", st.LookupTime.Seconds()),
 		gauge("hints_pending", "Writes kept here for owners that were away.", float64(st.HintCount)),
 		gauge("hints_bytes", "Space that they take.", float64(st.HintBytes)),
 		counter("hints_delivered_total", "Hints that their owners have taken.", float64(handed.Delivered)),

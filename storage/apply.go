@@ -76,7 +76,7 @@ func (s *Store) readStored(k Key) *batchRecord {
 		began := time.Now()
 		s.hooks.lookup(k)
 		r.before = readRecord(txn, k)
-		s.slowReads.note(time.Since(began), r.before.size)
+		s.slowReads.note(s.stats.lookedUp(began), r.before.size)
 	}
 	r.record, r.charge = r.before.record, storedCharge(k, r.before)
 	if s.blocks.some.Load() {

@@ -51,9 +51,11 @@ type batch struct {
 }
 
 // newBatch returns an empty batch that follows previous, nil if every batch before is durable. The
-// disk must have room before anything is minted; each transaction checks again.
-func (s *Store) newBatch(previous *batch) *batch {
-	b := &batch{records: map[Key]*batchRecord{}, previous: previous}
+// disk must have room before anything is minted; each transaction checks again. It has memory for like operations.
+func (s *Store) newBatch(previous *batch, like int) *batch {
+	b := &batch{
+		ops: make([]*op, 0, like), records: make(map[Key]*batchRecord, like), dirty: make([]*batchRecord, 0, like), previous: previous,
+	}
 	if previous != nil {
 		b.previousHints = previous.hints
 	}

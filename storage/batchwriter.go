@@ -73,7 +73,7 @@ func (s *Store) write(b *batch) error {
 	if err := s.queue.reason(); err != nil {
 		return err
 	}
-	w := writer{s: s}
+	w := writer{s: s, own: make([]entry, 0, len(b.dirty))}
 	defer w.discard()
 	var deleted int64
 	// A batch takes several transactions if it has large objects. A crash between them leaves some

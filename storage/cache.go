@@ -107,8 +107,12 @@ func (c *cache) replace(changes []entry, at uint64, publish func()) {
 	// here.
 	for i := range c.shards {
 		c.shards[i].mu.Lock()
-		defer c.shards[i].mu.Unlock()
 	}
+	defer func() {
+		for i := range c.shards {
+			c.shards[i].mu.Unlock()
+		}
+	}()
 	publish()
 	c.last = at
 	for _, e := range changes {

@@ -394,3 +394,22 @@ func TestColdMergeStaysOutOfTheCache(t *testing.T) {
 		t.Error("a read has not brought the record into the cache")
 	}
 }
+
+// An operator sees by the lookups whether the cache is large enough.
+func TestLookupsCountWhatMissesTheCache(t *testing.T) {
+	s := mustOpen(t, small(t.TempDir()))
+	for i, step := range []struct {
+		do      func()
+		lookups int64
+	}{
+		{func() { mustPut(t, s, key("k"), blind("a")) }, 1},
+		{func() { mustPut(t, s, key("k"), blind("b")); mustGet(t, s, key("k")) }, 1},
+		{func() { s.cache.clear(); mustGet(t, s, key("k")) }, 2},
+		{func() { mustGet(t, s, key("k")) }, 2},
+	} {
+		step.do()
+		if st := s.Stats(); st.Lookups != step.lookups || st.LookupTime <= 0 {
+			t.Errorf("step %d: %d lookups in %v, want %d", i, st.Lookups, st.LookupTime, step.lookups)
+		}
+	}
+}

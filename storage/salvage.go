@@ -125,7 +125,7 @@ func (s *Store) salvaged() bool {
 
 func (s *Store) salvager() salvager {
 	return salvager{dir: s.cfg.Dir, lost: func(file string, why error) {
-		s.log.Error("a file of the database is damaged: what may be lost is fetched from the other members",
+		s.log.Error("a file of the database is damaged: what may be lost is fetched from the other members, or else needs a backup",
 			"file", filepath.Join(s.cfg.Dir, file), "err", why, "kept_in", damagedDir)
 		s.stats.corrupt.Add(1)
 		s.doubtAll()

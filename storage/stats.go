@@ -17,6 +17,9 @@ type Stats struct {
 	Conflicts       int64 // merges that met two values under one dot
 	HintsRefused    int64 // puts and merges of hints that there was no room for
 
+	Lookups    int64         // records that a get or a write read from the database, as the cache did not have them
+	LookupTime time.Duration // that they took
+
 	Batches      int64         // groups of operations that became durable together
 	Transactions int64         // syncs, in effect
 	CommitTime   time.Duration // that they took
@@ -40,7 +43,16 @@ type counters struct {
 	gets, puts, merges, drops                             atomic.Int64
 	replays, unchanged, refused, busy, corrupt, conflicts atomic.Int64
 	batches, transactions, hintsRefused, reclaims         atomic.Int64
-	commitTime                                            atomic.Int64 // nanoseconds
+	lookups                                               atomic.Int64
+	commitTime, lookupTime                                atomic.Int64 // nanoseconds
+}
+
+// lookedUp counts a read of the database, and returns how long it took.
+func (c *counters) lookedUp(began time.Time) time.Duration {
+	took := time.Since(began)
+	c.lookups.Add(1)
+	c.lookupTime.Add(int64(took))
+	return took
 }
 
 // Stats returns the counters; they are not one snapshot. It blocks only to ask the disk for its
@@ -53,6 +65,7 @@ func (s *Store) Stats() Stats {
 		Busy: s.stats.busy.Load(), Corrupt: s.stats.corrupt.Load(), Conflicts: s.stats.conflicts.Load(),
 		Batches: s.stats.batches.Load(), Transactions: s.stats.transactions.Load(),
 		HintsRefused: s.stats.hintsRefused.Load(), CommitTime: time.Duration(s.stats.commitTime.Load()),
+		Lookups: s.stats.lookups.Load(), LookupTime: time.Duration(s.stats.lookupTime.Load()),
 		TableBytes: s.tables.Load(), FreeBytes: -1, FloorBytes: s.floor(), Fenced: s.Fenced() != nil,
 	}
 	for _, h := range s.Hints() {

@@ -228,8 +228,9 @@ func (s *Store) Get(k Key) (vclock.Object, error) {
 	defer txn.Discard()
 	s.stats.gets.Add(1)
 	// A record in chunks is put together in memory, so it may have to wait for its turn.
-	damages := s.stats.corrupt.Load()
+	damages, began := s.stats.corrupt.Load(), time.Now()
 	st := readInTurn(txn, k, s.large)
+	s.stats.lookedUp(began)
 	s.noteDamage(k, st)
 	// A record in chunks has no sealed value: only its digest is worth keeping in memory.
 	if st.size > 0 && k.Hint == "" {

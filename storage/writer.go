@@ -161,7 +161,8 @@ func (w *writer) deleteRecord(k Key, old stored) error {
 func (w *writer) saveRecord(r *batchRecord) error {
 	k, n := r.key, r.after.size
 	key := recordKey(k)
-	head := w.retire(k, r.before)
+	var room [2]entry
+	head := append(room[:0], w.retire(k, r.before)...)
 	if n+sealBytes <= w.s.limits.inline {
 		value := seal(key, r.record.Append(newValue(formRecord, n)))
 		return w.add(append(head, entry{key, value, r.digest, r.cold})...)

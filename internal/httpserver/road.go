@@ -106,8 +106,12 @@ func (r *road) Close() error {
 	return r.Listener.Close()
 }
 
-func (r *road) busy() bool {
+// count returns how many connections are on the road, which may be nil.
+func (r *road) count() int {
+	if r == nil {
+		return 0
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.conns) > 0
+	return len(r.conns)
 }

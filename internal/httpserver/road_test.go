@@ -29,7 +29,7 @@ var usual = []string{
 
 // obey takes the steps that the query names, and notes all that a handler can see.
 func obey(w http.ResponseWriter, r *http.Request, seen io.Writer) {
-	fmt.Fprintf(seen, "%s %q %#v %s %q %q %d %v\n", r.Method, r.RequestURI, r.URL.String(), r.Proto, r.Host, r.Header, r.ContentLength, r.Close)
+	fmt.Fprintf(seen, "%s %q %q %q %q %s %q %q %d %v\n", r.Method, r.RequestURI, r.URL, r.URL.Path, r.URL.RawPath, r.Proto, r.Host, r.Header, r.ContentLength, r.Close)
 	answers := false
 	for step := range strings.SplitSeq(r.URL.RawQuery, "&") {
 		kind := strings.TrimRight(step, "0123456789")
@@ -124,6 +124,7 @@ func someRequest(random *rand.Rand) string {
 	for range random.IntN(5) {
 		s += one("r", "r", "s204", "s304", "s499", "l0", "l5", "l5000", "t", "w0", "w5", "w2048", "w5000", "f", rarely("t", "c", "p")) + "&"
 	}
+	s = rarely(s, strings.TrimSuffix(s, "?"), s+"?", s+"a=%20#b")
 	s += rarely(" HTTP/1.1\r\n", " HTTP/1.0\r\n", " HTTP/1.1\n", " HTTP/1.1 \r\n") + rarely("Host: h\r\n", "", "Host:\r\n", "Host: a/b\r\n", "HOST:h \r\n")
 	s += one("", rarely("a-b:  c d \r\nA-B:\r\n", "Host: i\r\n", "Transfer-Encoding: chunked\r\n", "transfer-encoding : chunked\r\n", "Content-Length: 1\r\n",
 		"A: b\r\n c\r\n", "A: b\nContent-Length: 1\r\n", "A: \x00\r\n", "A:\tb\r\n", ": b\r\n", "Connection: close\r\n", "Expect: x\r\n", "Pragma: no-cache\r\n"))
@@ -251,6 +252,21 @@ func TestTheDeadlineOfAnAnswerEndsWithIt(t *testing.T) {
 		time.Sleep(time.Minute)
 		if _, err := (<-served).Write([]byte("keys")); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+func TestLeanCountsTheConnectionsOfTheRoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, l := New(http.NotFoundHandler(), Config{}), servertest.Listen()
+		servertest.Serve(t, s, NewListener(l, 0))
+		c := l.Dial()
+		in := bufio.NewReader(c)
+		for i, request := range []string{usual[0], "OPTIONS / HTTP/1.1\r\nHost: a\r\n\r\n"} {
+			servertest.Exchange(t, c, in, request)
+			if synctest.Wait(); s.Lean() != 1-i {
+				t.Errorf("%d after %q", s.Lean(), request)
+			}
 		}
 	})
 }

@@ -88,10 +88,18 @@ func (s *Server) Serve(l net.Listener) error {
 	return s.http.Serve(r)
 }
 
+// Lean returns how many connections are on the lean road. A nil Server has none.
+func (s *Server) Lean() int {
+	if s == nil {
+		return 0
+	}
+	return s.road.Load().count()
+}
+
 // Shutdown takes no more requests, and waits until those under way are answered or ctx ends.
 func (s *Server) Shutdown(ctx context.Context) error {
 	err := s.http.Shutdown(ctx)
-	for r := s.road.Load(); err == nil && r != nil && r.busy(); {
+	for err == nil && s.Lean() > 0 {
 		select {
 		case <-ctx.Done():
 			err = ctx.Err()
