@@ -142,10 +142,11 @@ groups:
         expr: >-
           increase(cartwheel_storage_corrupt_records_total[1h]) > 0 or increase(cartwheel_storage_dot_conflicts_total[1h]) > 0
           or increase(cartwheel_scrub_damage_total[1h]) > 0 or cartwheel_scrub_unrepaired > 0
+          or cartwheel_storage_corrupt_records_total > 0 and time() - process_start_time_seconds < 3600
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has met damaged data.'
-          description: The other replicas repair it. See "cartwheel scrub" and the log, and check the disk.
+          description: Other replicas repair it, if there are any. See the log, and check the disk.
       - alert: CartwheelScrubLate
         expr: cartwheel_scrub_age_seconds > 8 * 86400
         for: 1h

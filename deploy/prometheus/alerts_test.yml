@@ -164,6 +164,16 @@ tests:
       - expr: count by (job) (ALERTS{alertname="CartwheelDamage",alertstate="firing"})
         eval_time: 5m
         exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
+  - interval: 1m # damage that a node meets before anybody reads its metrics
+    input_series:
+      - {series: 'cartwheel_storage_corrupt_records_total{job="cartwheel",instance="a"}', values: 1x5}
+      - {series: 'process_start_time_seconds{job="cartwheel",instance="a"}', values: 0x5}
+      - {series: 'cartwheel_storage_corrupt_records_total{job="cartwheel-calm",instance="a"}', values: 1x5}
+      - {series: 'process_start_time_seconds{job="cartwheel-calm",instance="a"}', values: -7200x5}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="CartwheelDamage",alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
   - interval: 1m
     input_series:
       - {series: 'cartwheel_scrub_age_seconds{job="cartwheel",instance="a"}', values: 700000x70}

@@ -81,7 +81,7 @@ func (d *doctor) where(fits func(*Report) bool, state State, kind, what, do stri
 
 func (d *doctor) disks() {
 	d.where(func(r *Report) bool { return r.Setup.Damaged }, Trouble, "damage",
-		"the disk has damaged data on %s", `see its log and "cartwheel scrub", and replace the disk`)
+		"the disk has damaged data on %s", "see its log, and replace the disk; what no other member has comes back only from a backup")
 	d.where(func(r *Report) bool { return r.Build != nil && !r.Build.Corrected }, Trouble, "uncorrected",
 		"the program on %s lacks the corrections of Badger: a failing disk can lose objects unnoticed",
 		"install a package, or build it with make")
