@@ -1,11 +1,14 @@
-// Command floor is the least that a node can be on sockets and Badger. "make bench-peers" runs three of them beside the real
-// stores: what Cartwheel costs more is the price of its own work.
+// Command floor is the least that a node can be. "make bench-peers" runs three of them beside the real stores: what Cartwheel
+// costs more is the price of its own work. It is no store, and understands only the load generator.
 //
-// A PUT goes to the two other nodes and into three bare Badgers, and is answered after two syncs. Nobody reads the key first. Every
-// GET is answered with the first value that was written, after one other node was asked for eight bytes. There are
-// no versions, checksums, deadlines or limits. It is no store, and understands only the load generator.
+// The lower floor, "bare", has only sockets and Badger. A PUT goes to the two other nodes and into three Badgers, and is answered after two
+// syncs. Nobody reads the key first. Every GET is answered with the first value that was written, after one other node was asked for
+// eight bytes.
 //
-//	floor DIR HTTP-ADDRESS PEER-ADDRESS OTHER-PEER OTHER-PEER
+// The upper floor, "versions", adds what no store with this API can drop: an HTTP server with deadlines, the headers of the answers,
+// version vectors, digests and checksums. It still has no ring, routes, quorum rules, timeouts, hints, trees, limits or metrics.
+//
+//	floor bare|versions DIR HTTP-ADDRESS PEER-ADDRESS OTHER-PEER OTHER-PEER
 package main
 
 import (
@@ -15,14 +18,17 @@ import (
 	"net"
 	"os"
 
+	"cartwheel/internal/httpserver"
+	"cartwheel/internal/socket"
 	"cartwheel/internal/timerslack"
 	"cartwheel/internal/transport"
 	"cartwheel/storage/storagetest"
+	"cartwheel/vclock"
 )
 
 func main() {
 	if len(os.Args) == 2 && os.Args[1] == "version" {
-		fmt.Println("sockets and Badger")
+		fmt.Println("no store")
 		return
 	}
 	timerslack.Relax()
@@ -32,14 +38,20 @@ func main() {
 
 // run serves until the process is ended by a signal, which also ends all goroutines. Nobody reads the directory afterwards.
 func run(args []string) (err error) {
-	if len(args) != 5 {
-		return errors.New("usage: floor DIR HTTP-ADDRESS PEER-ADDRESS OTHER-PEER OTHER-PEER")
+	if len(args) != 6 || args[0] != "bare" && args[0] != "versions" {
+		return errors.New("usage: floor bare|versions DIR HTTP-ADDRESS PEER-ADDRESS OTHER-PEER OTHER-PEER")
 	}
+	bare, args := args[0] == "bare", args[1:]
 	n := &node{peers: args[3:]}
+	v := &versioned{node: n, actors: vclock.NewActors(rand.Uint64() | 1), records: map[string]kept{}}
+	servePeer := v.servePeer
+	if bare {
+		servePeer = n.servePeer
+	}
 	if n.store, err = storagetest.OpenBare(args[0], rand.Int64N(4<<20)); err != nil {
 		return err
 	}
-	n.transport, err = transport.New(transport.Config{Listen: args[2], Node: args[2], Cluster: "floor", Handler: n.servePeer})
+	n.transport, err = transport.New(transport.Config{Listen: args[2], Node: args[2], Cluster: "floor", Handler: servePeer})
 	if err != nil {
 		return err
 	}
@@ -48,11 +60,14 @@ func run(args []string) (err error) {
 	if err != nil {
 		return err
 	}
+	if !bare {
+		return httpserver.New(v, httpserver.Config{}).Serve(httpserver.NewListener(listener, 0))
+	}
 	for {
 		conn, err := listener.Accept()
 		if err != nil {
 			return err
 		}
-		go n.serveClient(conn)
+		go n.serveClient(socket.Direct(conn))
 	}
 }

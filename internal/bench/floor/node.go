@@ -16,6 +16,7 @@ import (
 	"cartwheel/storage/storagetest"
 )
 
+// node is the lower floor.
 type node struct {
 	store     *storagetest.Bare
 	transport *transport.Transport
@@ -81,18 +82,33 @@ func (n *node) serve(r *bufio.Reader) ([]byte, error) {
 
 // put returns when two nodes have synced the value.
 func (n *node) put(path []byte, body io.Reader, length int) error {
-	// A store's keys begin with their partition, so new keys are spread over all tables.
-	record := append(make([]byte, 0, 3+len(path)+length), byte(2+len(path)), 0, 0)
-	record = append(record, path...)
-	binary.BigEndian.PutUint16(record[1:], uint16(crc32.ChecksumIEEE(record[3:])%256))
+	record := appendKey(append(make([]byte, 0, 3+len(path)+length), byte(2+len(path))), path)
 	if _, err := io.ReadFull(body, record[len(record):cap(record)]); err != nil {
 		return err
 	}
 	record = record[:cap(record)]
 	done := make(chan error, 3)
 	n.write(record, func(err error) { done <- err })
+	return n.replicate(record, done)
+}
+
+// appendKey begins a key with its partition, as a store does. So new keys are spread over all tables.
+func appendKey(b, path []byte) []byte {
+	at := len(b)
+	b = append(append(b, 0, 0), path...)
+	binary.BigEndian.PutUint16(b[at:], uint16(crc32.ChecksumIEEE(b[at+2:])%256))
+	return b
+}
+
+// split returns the parts of the payload of a write.
+func split(payload []byte) (key, value []byte) {
+	return payload[1 : 1+payload[0]], payload[1+payload[0]:]
+}
+
+// replicate sends a write to both peers, and waits for two of three syncs. The own one comes on done.
+func (n *node) replicate(payload []byte, done chan error) error {
 	for _, peer := range n.peers {
-		n.call(peer, kindWrite, record, done)
+		n.call(peer, kindWrite, payload, done)
 	}
 	first, second := <-done, <-done
 	if (first == nil) != (second == nil) {
@@ -102,7 +118,7 @@ func (n *node) put(path []byte, body io.Reader, length int) error {
 }
 
 func (n *node) write(record []byte, done func(error)) {
-	key, value := record[1:1+record[0]], record[1+record[0]:]
+	key, value := split(record)
 	if n.found.Load() == nil {
 		n.found.Store(new(fmt.Appendf(nil, "HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", len(value), value)))
 	}
@@ -114,13 +130,18 @@ func (n *node) servePeer(_ transport.Peer, req transport.Request, reply func(tra
 		reply(transport.Response{Payload: digest})
 		return
 	}
-	n.write(req.Payload, func(err error) {
+	n.write(req.Payload, acknowledge(reply))
+}
+
+// acknowledge returns what answers a peer's write.
+func acknowledge(reply func(transport.Response)) func(error) {
+	return func(err error) {
 		if err != nil {
 			reply(transport.Response{Status: transport.StatusError, Payload: []byte(err.Error())})
 			return
 		}
 		reply(transport.Response{})
-	})
+	}
 }
 
 func (n *node) call(peer string, kind transport.Kind, payload []byte, done chan<- error) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,50 +15,15 @@ import (
 	"cartwheel/internal/bench/workload"
 )
 
-// plan is what a comparison does.
-type plan struct {
-	systems []*system
-	clients int
-	keys    int
-	larger  []int // further numbers of keys, ascending
-	bytes   int
-	warmUp  time.Duration
-	measure time.Duration
-	tailFor time.Duration // 0: no tail phase
-	rounds  int
-	dir     string // below which each system gets a directory
-	seed    uint64
-	log     io.Writer // one line per step
-}
-
-// order returns the systems' turn in a round, counted from 0: each round begins with the next.
-func (p *plan) order(round int) []*system {
-	first := round % len(p.systems)
-	return slices.Concat(p.systems[first:], p.systems[:first])
-}
-
-// compare runs all rounds. A system that fails has no further samples in that round; the others
-// go on. When ctx ends, it returns its cause. The report is complete in any case.
+// compare makes all visits. When ctx ends, it returns its cause. The report is complete in any case.
 func (p *plan) compare(ctx context.Context, report *Report) error {
-	commands := map[string][]string{}
-	for round := 0; round < p.rounds && len(p.systems) > 0; round++ {
-		for _, s := range p.order(round) {
-			if ctx.Err() != nil {
-				break
-			}
-			samples, used, err := p.visit(ctx, round, s)
-			report.Samples = append(report.Samples, samples...)
-			if len(used) > 0 {
-				commands[s.name] = used
-			}
-			if err != nil && ctx.Err() == nil {
-				report.Missing = append(report.Missing, fmt.Sprintf("round %d: %v", round+1, err))
-				fmt.Fprintln(p.log, err)
-			}
-		}
-	}
 	for _, s := range p.systems {
-		report.Systems = append(report.Systems, SystemReport{s.name, s.version, s.setting, commands[s.name]})
+		report.Systems = append(report.Systems, SystemReport{Name: s.name, Version: s.version, Setting: s.setting})
+	}
+	for _, v := range p.visits() {
+		if ctx.Err() == nil {
+			p.visit(ctx, v, report)
+		}
 	}
 	report.Rows = rows(report.Samples, p.skeleton())
 	if ctx.Err() != nil {
@@ -68,124 +32,57 @@ func (p *plan) compare(ctx context.Context, report *Report) error {
 	return context.Cause(ctx)
 }
 
-// step is one operation in one phase.
-type step struct {
-	op
-	phase string
-	take  time.Duration
-	keys  int
-	round int // for which it counts, from 0
-}
-
-// loadedOnce is the number of keys from which loading takes much longer than measuring. Such sizes are loaded in the
-// first round alone, and measured there once for each round.
-const loadedOnce = 100_000
-
-// steps are those of a system in a round, in their order. The tail and more keys are asked of writes and of the freshest reads.
-func (p *plan) steps(s *system, round int) (all []step) {
-	add := func(phase string, take time.Duration, keys, round int) {
-		for _, o := range s.ops {
-			switch {
-			case phase != phaseMax && o.name == getOne:
-			case phase == phaseGrown && o.name != put && s.storesOnly:
-			default:
-				all = append(all, step{o, phase, take, keys, round})
-			}
+// visit starts and fills the clusters, takes the steps, and removes all. A system that fails has no further samples in this
+// visit; the others go on.
+func (p *plan) visit(ctx context.Context, v visit, report *Report) {
+	failed := func(what string, err error) bool {
+		if err != nil && ctx.Err() == nil {
+			report.Missing = append(report.Missing, fmt.Sprintf("%s: %s: %v", v.name, what, err))
+			fmt.Fprintln(p.log, report.Missing[len(report.Missing)-1])
+		}
+		return err != nil
+	}
+	dir := filepath.Join(p.dir, v.name)
+	defer func() { failed("remove the data", os.RemoveAll(dir)) }()
+	sound := map[*system]*cluster{}
+	for _, s := range v.systems {
+		fmt.Fprintf(p.log, "%s: %s starts\n", v.name, s.name)
+		c, err := s.begin(ctx, filepath.Join(dir, s.name))
+		defer func() { failed("stop "+s.name, c.close()) }()
+		report.Systems[slices.Index(p.systems, s)].Commands = c.commands
+		if !failed("start "+s.name, err) && !failed("fill "+s.name, p.fill(ctx, c, 0, p.keys)) {
+			sound[s], c.stored = c, p.keys
 		}
 	}
-	add(phaseMax, p.measure, p.keys, round)
-	if p.tailFor > 0 && s.tail {
-		add(phaseTail, p.tailFor, p.keys, round)
-	}
-	for _, keys := range p.larger {
-		switch {
-		case s.grows && keys < loadedOnce:
-			add(phaseGrown, p.measure, keys, round)
-		case s.grows && round == 0:
-			for each := range p.rounds {
-				add(phaseGrown, p.measure, keys, each)
-			}
+	for _, s := range v.steps {
+		c := sound[s.system]
+		if c == nil {
+			continue
 		}
-	}
-	return all
-}
-
-// visitOverhead is about how long a system takes to start, to be filled and to stop.
-const visitOverhead = 6 * time.Second
-
-// growPerKey is about how long a bulk load takes.
-const growPerKey = 120 * time.Microsecond
-
-// takes is about how long a comparison takes.
-func (p *plan) takes() (all time.Duration) {
-	for _, s := range p.systems {
-		if s.grows && len(p.larger) > 0 {
-			all += growPerKey * time.Duration(slices.Max(p.larger))
+		sample, err := p.take(ctx, c, s)
+		if failed("measure "+c.name+" "+s.label, err) {
+			delete(sound, s.system)
+			continue
 		}
-		for round := range p.rounds {
-			all += visitOverhead
-			for _, step := range p.steps(s, round) {
-				all += p.warmUp + step.take
-			}
-		}
-	}
-	return all
-}
-
-// skeleton lists the rows of the final table.
-func (p *plan) skeleton() (all []Row) {
-	for _, s := range p.systems {
-		for _, step := range p.steps(s, 0) {
-			if step.round > 0 {
-				continue
-			}
-			all = append(all, Row{System: s.name, Op: step.name, Label: step.label, Promises: step.promises, Phase: step.phase, Keys: step.keys})
-		}
-	}
-	phases, ops := []string{phaseMax, phaseTail, phaseGrown}, []string{put, getQuorum, getOne}
-	slices.SortStableFunc(all, func(a, b Row) int {
-		return cmp.Or(slices.Index(phases, a.Phase)-slices.Index(phases, b.Phase), slices.Index(ops, a.Op)-slices.Index(ops, b.Op), a.Keys-b.Keys)
-	})
-	return all
-}
-
-// visit runs one system once: start, fill, each operation, the tails, more keys, stop, remove.
-func (p *plan) visit(ctx context.Context, round int, s *system) (samples []Sample, commands []string, err error) {
-	dir := filepath.Join(p.dir, fmt.Sprintf("round%d", round+1), s.name)
-	defer func() { err = errors.Join(err, os.RemoveAll(filepath.Dir(dir))) }()
-	fmt.Fprintf(p.log, "round %d of %d: %s starts\n", round+1, p.rounds, s.name)
-	c, err := s.begin(ctx, dir)
-	defer func() { err = errors.Join(err, c.close()) }()
-	if err != nil {
-		return nil, c.commands, fmt.Errorf("start %s: %w", s.name, err)
-	}
-	if err := p.fill(ctx, c, 0, p.keys); err != nil {
-		return nil, c.commands, fmt.Errorf("fill %s: %w", s.name, err)
-	}
-	half, stored := map[string]float64{}, p.keys
-	for _, step := range p.steps(s, round) {
-		if step.keys > stored {
-			fmt.Fprintf(p.log, "  grows to %d keys\n", step.keys)
-			if err := p.grow(ctx, c, stored, step.keys); err != nil {
-				return samples, c.commands, fmt.Errorf("fill %s with %d keys: %w", s.name, step.keys, err)
-			}
-			stored = step.keys
-		}
-		sample, err := p.run(ctx, c, step, half[step.name])
-		if err == nil {
-			err = c.died()
-		}
-		if err != nil {
-			return samples, c.commands, fmt.Errorf("measure %s %s: %w", s.name, step.label, err)
-		}
-		sample.Round, sample.System = step.round+1, s.name
-		if step.phase == phaseMax {
-			half[step.name] = sample.Rate / 2
-		}
-		samples = append(samples, sample)
+		report.Samples = append(report.Samples, sample)
 		fmt.Fprintln(p.log, "  "+sample.line())
 	}
-	return samples, c.commands, nil
+}
+
+// take gives a cluster the keys of a step, and measures.
+func (p *plan) take(ctx context.Context, c *cluster, s step) (Sample, error) {
+	if s.keys > c.stored {
+		fmt.Fprintf(p.log, "  grows to %d keys\n", s.keys)
+		if err := p.grow(ctx, c, c.stored, s.keys); err != nil {
+			return Sample{}, fmt.Errorf("fill with %d keys: %w", s.keys, err)
+		}
+		c.stored = s.keys
+	}
+	sample, err := p.run(ctx, c, s, spread(c.rates[s.name]).Median/2)
+	if s.phase == phaseMax {
+		c.rates[s.name] = append(c.rates[s.name], sample.Rate)
+	}
+	return sample, cmp.Or(err, c.died())
 }
 
 // load returns that of an operation.
@@ -211,7 +108,7 @@ func (p *plan) run(ctx context.Context, c *cluster, s step, half float64) (Sampl
 	if err != nil {
 		return Sample{}, err
 	}
-	l.For = s.take
+	l.For, l.Seed = s.take, p.seed+uint64(s.round*p.turns+s.turn) // or each turn would ask for the keys of the last one
 	if s.phase == phaseTail {
 		if half <= 0 {
 			return Sample{}, errors.New("its highest rate is 0: nothing to take half of")
@@ -233,6 +130,7 @@ func (p *plan) run(ctx context.Context, c *cluster, s step, half float64) (Sampl
 	good := max(all.Count-wrong-unfinished, 0)
 	perOp := func(seconds float64) float64 { return seconds * 1e6 / float64(max(good, 1)) }
 	return Sample{
+		Round: s.round + 1, Turn: s.turn + 1, System: c.name,
 		Op: s.name, Label: s.label, Phase: s.phase, Keys: s.keys, Wanted: l.Rate, Rate: all.Rate, Count: good, Errors: wrong,
 		Unfinished: late, Error: c.trouble(),
 		P50: all.Latency.P50, P99: all.Latency.P99, P999: all.Latency.P999,
@@ -242,8 +140,8 @@ func (p *plan) run(ctx context.Context, c *cluster, s step, half float64) (Sampl
 
 // line is a sample while the comparison runs.
 func (s Sample) line() string {
-	text := fmt.Sprintf("%-22s %-5s %8.0f ops/s  p50 %s  p99 %s  p99.9 %s  CPU/op: servers %.0f us, generator %.0f us",
-		s.Label, s.Phase, s.Rate, millis(s.P50), millis(s.P99), millis(s.P999), s.ServerCPU, s.GeneratorCPU)
+	text := fmt.Sprintf("%-14s %-22s %-5s %8.0f ops/s  p50 %s  p99 %s  p99.9 %s  CPU/op: servers %.0f us, generator %.0f us",
+		s.System, s.Label, s.Phase, s.Rate, millis(s.P50), millis(s.P99), millis(s.P999), s.ServerCPU, s.GeneratorCPU)
 	if s.Errors+s.Unfinished > 0 {
 		text += fmt.Sprintf("  errors %d (%s), unfinished %d", s.Errors, strings.TrimSpace(s.Error), s.Unfinished)
 	}

@@ -2,14 +2,13 @@
 // clients and counts, three server processes each, on this machine. It is a module of its own, so that nobody who
 // builds Cartwheel needs the clients of other stores.
 //
-// Model: each system in turn is started in an empty directory, filled, measured and
-// stopped; only one runs at a time. A round visits every system, and each round
-// begins with another one. The generator (package load) is this process, so its processor time is
+// Model: a round starts all systems in empty directories and fills them. Then they take short turns: one has the load, and the
+// others are idle. The generator (package load) is this process, so its processor time is
 // told apart from the servers'. Per operation there is a closed loop, and for
 // writes and the freshest reads an open loop at half of the rate that the same
-// system just reached. Then some systems are loaded with more and more keys, and measured again.
+// system just reached. At last some systems, each alone, are loaded with more and more keys, and measured again.
 //
-// Promises: figures are medians over the rounds, ratios compare within a round, and
+// Promises: figures are medians over the turns, ratios compare neighbouring turns, and
 // the least and the most stand beside them. Beside the figures stands what each
 // system promises at that setting: without that they cannot be compared. Servers run with
 // their programs' defaults except for what their command lines show, which are printed.

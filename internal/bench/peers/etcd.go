@@ -3,11 +3,14 @@ package main
 import (
 	"context"
 	"fmt"
+	"net"
 	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 
 	"cartwheel/internal/bench/load"
+	"cartwheel/internal/socket"
 )
 
 // etcd is etcd. Shared has all clients of a member share one Go client, which puts their requests on one
@@ -26,6 +29,11 @@ func etcd(name string, shared bool) *system {
 		},
 		start: func(ctx context.Context, c *cluster) error { return startEtcd(ctx, c, shared) },
 	}
+}
+
+// dial gives etcd's client the sockets that the generator has for Cartwheel.
+func dial(ctx context.Context, address string) (net.Conn, error) {
+	return socket.Dial(ctx, "tcp", address)
 }
 
 func startEtcd(ctx context.Context, c *cluster, shared bool) error {
@@ -54,7 +62,10 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 			i %= len(web)
 		}
 		for len(opened) <= i {
-			one, err := clientv3.New(clientv3.Config{Endpoints: []string{"http://" + web[len(opened)%len(web)]}, DialTimeout: answerWithin})
+			one, err := clientv3.New(clientv3.Config{
+				Endpoints: []string{"http://" + web[len(opened)%len(web)]}, DialTimeout: answerWithin,
+				DialOptions: []grpc.DialOption{grpc.WithContextDialer(dial)},
+			})
 			if err != nil {
 				return nil, err
 			}

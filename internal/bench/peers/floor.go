@@ -17,11 +17,23 @@ func floorSystem() *system {
 			{put, "PUT W=2", "fsynced by 2 of 3 bare Badgers; no versions, so the replicas may differ for ever"},
 			{getQuorum, "GET R=2", "nothing: a fixed answer after one call to a peer"},
 		},
-		start: startFloor,
+		start: func(ctx context.Context, c *cluster) error { return startFloor(ctx, c, "bare") },
 	}
 }
 
-func startFloor(ctx context.Context, c *cluster) error {
+// versionsFloor adds what no store with Cartwheel's API can drop. It holds all its keys in memory, so it gets no more of them.
+func versionsFloor() *system {
+	s := floorSystem()
+	s.name, s.grows = "floor-versions", false
+	s.ops = []op{
+		{put, "PUT W=2", "a new version, fsynced by 2 of 3 Badgers; nothing is retried, handed off or repaired"},
+		{getQuorum, "GET R=2", "one server's copy from memory, after a peer has sent its digest; nothing is compared"},
+	}
+	s.start = func(ctx context.Context, c *cluster) error { return startFloor(ctx, c, "versions") }
+	return s
+}
+
+func startFloor(ctx context.Context, c *cluster, kind string) error {
 	ports, err := freePorts(6)
 	if err != nil {
 		return err
@@ -29,7 +41,7 @@ func startFloor(ctx context.Context, c *cluster) error {
 	web, peers := ports[:3], ports[3:]
 	for i := range web {
 		name := fmt.Sprintf("n%d", i+1)
-		if err := c.launch(name, c.dir+"/"+name, web[i], peers[i], peers[(i+1)%3], peers[(i+2)%3]); err != nil {
+		if err := c.launch(name, kind, c.dir+"/"+name, web[i], peers[i], peers[(i+1)%3], peers[(i+2)%3]); err != nil {
 			return err
 		}
 	}

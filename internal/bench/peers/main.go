@@ -46,10 +46,11 @@ func parse(args []string, stderr io.Writer) (*options, error) {
 	f.IntVar(&o.keys, "keys", 10_000, "keys, drawn uniformly")
 	grow := f.String("grow", "60000,160000,1000000,1600000", "larger numbers of keys, at which cartwheel, cartwheel-512m, etcd and floor are measured again")
 	f.IntVar(&o.bytes, "bytes", 1024, "size of a value")
-	f.DurationVar(&o.warmUp, "warm-up", 3*time.Second, "before each measurement")
-	f.DurationVar(&o.measure, "for", 10*time.Second, "each operation")
-	f.DurationVar(&o.tailFor, "tail", 20*time.Second, "each tail; 0: none")
-	f.IntVar(&o.rounds, "rounds", 3, "how often each system has its turn")
+	f.DurationVar(&o.warmUp, "warm-up", 300*time.Millisecond, "before each turn")
+	f.DurationVar(&o.measure, "for", time.Second, "each turn")
+	f.DurationVar(&o.tailFor, "tail", 6*time.Second, "each tail; 0: none")
+	f.IntVar(&o.rounds, "rounds", 5, "how often the systems are started")
+	f.IntVar(&o.turns, "turns", 4, "of each operation of each system in a round")
 	f.StringVar(&o.dir, "dir", "", "where data directories are made (default: the system's temporary directory)")
 	f.Uint64Var(&o.seed, "seed", 1, "of the keys' order")
 	f.StringVar(&o.json, "json", "", "file for all figures")
@@ -60,9 +61,9 @@ func parse(args []string, stderr io.Writer) (*options, error) {
 	if f.NArg() > 0 {
 		return nil, fmt.Errorf("argument %q: only flags are known", f.Arg(0))
 	}
-	if o.clients < 1 || o.clients > 10_000 || o.keys < 1 || o.bytes < 1 || o.bytes > 1<<20 || o.rounds < 1 ||
+	if o.clients < 1 || o.clients > 10_000 || o.keys < 1 || o.bytes < 1 || o.bytes > 1<<20 || o.rounds < 1 || o.turns < 1 ||
 		o.measure <= 0 || o.warmUp < 0 || o.tailFor < 0 {
-		return nil, errors.New("use at least one client (at most 10000), key, byte (at most 1 MiB) and round, and times above 0")
+		return nil, errors.New("use at least one client (at most 10000), key, byte (at most 1 MiB), round and turn, and times above 0")
 	}
 	for text := range strings.FieldsSeq(strings.ReplaceAll(*grow, ",", " ")) {
 		keys, err := strconv.Atoi(text)
@@ -121,7 +122,7 @@ func (o *options) run(ctx context.Context, log io.Writer) (*Report, error) {
 	}
 	report := &Report{
 		Schema: reportSchema, Began: began, Machine: bench.Machine(), FileSystem: fileSystem(ctx, dir), FsyncMicros: fsync, Missing: missing,
-		Load: Settings{o.clients, o.keys, o.bytes, o.warmUp.Seconds(), o.measure.Seconds(), o.tailFor.Seconds(), o.rounds},
+		Load: Settings{o.clients, o.keys, o.bytes, o.warmUp.Seconds(), o.measure.Seconds(), o.tailFor.Seconds(), o.rounds, o.turns},
 	}
 	fmt.Fprintf(log, "%d systems, %d rounds: about %v\n", len(o.systems), o.rounds, o.takes().Round(time.Second))
 	err = o.compare(ctx, report)

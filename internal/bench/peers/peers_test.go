@@ -46,7 +46,7 @@ func arguments(t *testing.T, more ...string) (dir string, args []string) {
 		t.Fatal(err)
 	}
 	dir = t.TempDir()
-	return dir, append([]string{"--cartwheel", cartwheel, "--rounds", "1", "--warm-up", "50ms", "--clients", "4", "--keys", "50", "--grow", "1000", "--bytes", "100", "--dir", dir}, more...)
+	return dir, append([]string{"--cartwheel", cartwheel, "--rounds", "1", "--turns", "1", "--warm-up", "50ms", "--clients", "4", "--keys", "50", "--grow", "1000", "--bytes", "100", "--dir", dir}, more...)
 }
 
 // lacksFigures reports whether too little was done in a sample for a rate, or for a tick of the servers' processor time.
@@ -65,7 +65,7 @@ func TestComparison(t *testing.T) {
 	// On a busy machine a short phase may end before any of its operations does. Then all get more time.
 	for _, length := range []string{"300ms", "1500ms", "4s"} {
 		var args []string
-		dir, args = arguments(t, "--systems", "cartwheel,cartwheel-go,etcd,redis,floor", "--for", length, "--tail", length, "--json", file, "--markdown", file+".md")
+		dir, args = arguments(t, "--systems", "cartwheel,cartwheel-go,etcd,redis,floor,floor-versions", "--for", length, "--tail", length, "--json", file, "--markdown", file+".md")
 		var stderr bytes.Buffer
 		stdout.Reset()
 		if code := run(t.Context(), args, &stdout, &stderr); code != 0 {
@@ -94,7 +94,7 @@ func TestComparison(t *testing.T) {
 		}
 	}
 	for _, s := range r.Systems {
-		want := map[string]int{"cartwheel": 7, "cartwheel-go": 3, "cartwheel-os": 3, "etcd": 7, "etcd-shared": 5, "redis": 4, "floor": 3}[s.Name]
+		want := map[string]int{"cartwheel": 7, "cartwheel-go": 3, "cartwheel-os": 3, "etcd": 7, "etcd-shared": 5, "redis": 4, "floor": 3, "floor-versions": 2}[s.Name]
 		if samples[s.Name] != want || len(s.Commands) != 3 || s.Version == "" {
 			t.Errorf("%+v has %d samples, want %d", s, samples[s.Name], want)
 		}
@@ -174,7 +174,7 @@ func TestServers(t *testing.T) {
 }
 
 func TestWrongUse(t *testing.T) {
-	for _, args := range []string{"--rounds 0", "--clients -1", "--for 0s", "--tail -1s", "--grow many", "extra", "--nonsense"} {
+	for _, args := range []string{"--rounds 0", "--turns 0", "--clients -1", "--for 0s", "--tail -1s", "--grow many", "extra", "--nonsense"} {
 		if code := run(t.Context(), strings.Fields(args), &bytes.Buffer{}, &bytes.Buffer{}); code != 2 {
 			t.Errorf("%s: code %d", args, code)
 		}

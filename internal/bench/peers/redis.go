@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"cartwheel/internal/bench/load"
+	"cartwheel/internal/socket"
 )
 
 // waitFor is how long WAIT may take for the replicas' acknowledgement. On a disk that others keep busy one
@@ -58,7 +59,7 @@ func startRedis(ctx context.Context, c *cluster) error {
 		}
 	}
 	open := func(addr string) *redis.Client { // with one connection, which never repeats a request by itself
-		one := redis.NewClient(&redis.Options{Addr: addr, PoolSize: 1, MaxRetries: -1})
+		one := redis.NewClient(&redis.Options{Addr: addr, PoolSize: 1, MaxRetries: -1, Dialer: socket.Dial})
 		c.closers = append(c.closers, one.Close)
 		return one
 	}

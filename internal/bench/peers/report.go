@@ -38,6 +38,7 @@ type Settings struct {
 	For     float64 `json:"for_seconds"`
 	Tail    float64 `json:"tail_seconds"`
 	Rounds  int     `json:"rounds"`
+	Turns   int     `json:"turns"`
 }
 
 // SystemReport says what a system is and how it was run.
@@ -55,9 +56,10 @@ const (
 	phaseGrown = "grown" // closed loop with more keys
 )
 
-// Sample is one operation of one system in one round.
+// Sample is one operation of one system in one turn.
 type Sample struct {
 	Round        int     `json:"round"` // from 1
+	Turn         int     `json:"turn"`  // of the round, from 1
 	System       string  `json:"system"`
 	Op           string  `json:"op"`
 	Label        string  `json:"label"`
@@ -76,7 +78,7 @@ type Sample struct {
 	GeneratorCPU float64 `json:"generator_cpu_us"` // processor time per operation, the client side
 }
 
-// Spread is what the rounds found: the median, the least and the most.
+// Spread is what the turns found: the median, the least and the most.
 type Spread struct {
 	Median float64 `json:"median"`
 	Min    float64 `json:"min"`
@@ -104,8 +106,8 @@ type Row struct {
 	Against []Against `json:"against,omitempty"`
 }
 
-// Against is a row divided by the row of another system: round by round, since the machine's
-// other work changes between rounds, and then over the rounds.
+// Against is a row divided by the row of another system: turn by turn, since the machine's
+// other work changes, and then over the turns.
 type Against struct {
 	System    string `json:"system"`
 	Rate      Spread `json:"rate"`
@@ -163,8 +165,10 @@ func rows(samples []Sample, order []Row) (all []Row) {
 			}
 			return spread(values)
 		}
-		row.Rounds = len(mine)
 		for _, s := range mine {
+			if s.Turn <= 1 {
+				row.Rounds++
+			}
 			row.Errors, row.Unfinished = row.Errors+s.Errors, row.Unfinished+s.Unfinished
 		}
 		row.Rate, row.P50, row.P99, row.P999 = over(rate), over(func(s Sample) float64 { return s.P50 }), over(p99), over(p999)
@@ -185,12 +189,12 @@ func p99(s Sample) float64       { return s.P99 }
 func p999(s Sample) float64      { return s.P999 }
 func serverCPU(s Sample) float64 { return s.ServerCPU }
 
-// ratio compares within rounds; it is zero if no round has both.
+// ratio compares within turns; it is zero if no turn has both.
 func ratio(mine, against []Sample, value func(Sample) float64) Spread {
 	var ratios []float64
 	for _, m := range mine {
 		for _, a := range against {
-			if a.Round == m.Round && value(a) > 0 {
+			if a.Round == m.Round && a.Turn == m.Turn && value(a) > 0 {
 				ratios = append(ratios, value(m)/value(a))
 			}
 		}

@@ -19,13 +19,16 @@ func TestSpread(t *testing.T) {
 	}
 }
 
-// In as many rounds as there are systems, each is first once, second once, and so on.
+// In as many turns as there are systems, each is first once, second once, and so on.
 func TestOrderRotates(t *testing.T) {
-	p := plan{systems: systems()}
+	p := plan{systems: systems(), turns: len(systems())}
+	steps := p.roundSteps(1) // all systems write, and do so first
 	for place := range p.systems {
 		seen := map[string]bool{}
-		for round := range p.systems {
-			seen[p.order(round)[place].name] = true
+		for turn := range p.turns {
+			if s := steps[turn*len(p.systems)+place]; s.turn == turn && s.name == put {
+				seen[s.system.name] = true
+			}
 		}
 		if len(seen) != len(p.systems) {
 			t.Errorf("place %d was taken by %v only", place, seen)
@@ -47,7 +50,7 @@ func sampled() *Report {
 		add(i+1, "cartwheel", getOne, phaseMax, 10*pace)
 	}
 	add(4, "cartwheel", put, phaseMax, 1) // a round in which only Cartwheel was measured counts for its own figures alone
-	p := plan{systems: systems(), tailFor: time.Second}
+	p := plan{systems: systems(), rounds: 1, turns: 1, tailFor: time.Second}
 	r.Rows = rows(r.Samples, p.skeleton())
 	return r
 }
@@ -69,7 +72,7 @@ func TestRowsCompareWithinRounds(t *testing.T) {
 }
 
 func TestRowsCompareEqualSizes(t *testing.T) {
-	p := plan{systems: systems(), larger: []int{10, 100}}
+	p := plan{systems: systems(), rounds: 1, turns: 1, larger: []int{10, 100}}
 	got := rows([]Sample{
 		{System: "cartwheel", Op: put, Phase: phaseGrown, Keys: 100, Rate: 6},
 		{System: "cartwheel", Op: put, Phase: phaseGrown, Keys: 10, Rate: 8},
@@ -81,18 +84,29 @@ func TestRowsCompareEqualSizes(t *testing.T) {
 	}
 }
 
-func TestLargeSizesAreLoadedOnce(t *testing.T) {
-	p := plan{rounds: 3, larger: []int{loadedOnce}}
-	for round, want := range [][]int{{0, 1, 2}, nil, nil} {
-		var got []int
-		for _, step := range p.steps(systems()[0], round) {
-			if step.keys == loadedOnce && step.name == put {
-				got = append(got, step.round)
+func TestRowsCompareWithinTurns(t *testing.T) {
+	p := plan{systems: systems(), rounds: 1, turns: 2}
+	got := rows([]Sample{
+		{System: "cartwheel", Op: put, Phase: phaseMax, Turn: 1, Rate: 6}, {System: "etcd", Op: put, Phase: phaseMax, Turn: 1, Rate: 2},
+		{System: "cartwheel", Op: put, Phase: phaseMax, Turn: 2, Rate: 3}, {System: "etcd", Op: put, Phase: phaseMax, Turn: 2, Rate: 1},
+	}, p.skeleton())
+	if len(got) != 2 || got[0].Rounds != 1 || got[0].Against[0].Rate != (Spread{3, 3, 3}) {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestLargeSizesAreLoadedOnceAndAlone(t *testing.T) {
+	p := plan{systems: systems(), rounds: 3, turns: 2, larger: []int{100}}
+	got := map[string][]int{}
+	for _, v := range p.visits() {
+		for _, s := range v.steps {
+			if s.keys == 100 && s.name == put && len(v.systems) == 1 {
+				got[v.name+" "+s.system.name] = append(got[v.name+" "+s.system.name], s.round)
 			}
 		}
-		if !slices.Equal(got, want) {
-			t.Errorf("round %d measures for %v, want %v", round, got, want)
-		}
+	}
+	if len(got) != 4 || !slices.Equal(got["grown etcd"], []int{0, 1, 2}) {
+		t.Errorf("measured for the rounds %v", got)
 	}
 }
 

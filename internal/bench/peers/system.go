@@ -55,7 +55,7 @@ func systems() []*system {
 		cartwheel("cartwheel-512m", nodes{durability: "fsync", memory: "512MiB"}),
 		cartwheel("cartwheel-go", nodes{durability: "fsync", memory: sharedMemory, goClient: true}),
 		cartwheel("cartwheel-os", nodes{durability: "os", memory: sharedMemory}),
-		etcd("etcd", false), etcd("etcd-shared", true), redisSystem(), floorSystem(),
+		etcd("etcd", false), etcd("etcd-shared", true), redisSystem(), floorSystem(), versionsFloor(),
 	}
 }
 
@@ -68,6 +68,8 @@ type cluster struct {
 	connect  func(l *load.Config, op string)                           // sets how an operation reaches the servers
 	putMany  func(ctx context.Context, values map[string][]byte) error // nil: there is no bulk load
 	closers  []func() error
+	stored   int                   // keys
+	rates    map[string][]float64  // of the closed loops so far, by operation
 	first    atomic.Pointer[error] // of an operation
 }
 
@@ -84,7 +86,7 @@ const (
 // begin starts the system's servers with their files in dir, and returns when they serve. Also after an error what
 // it returns is to be closed.
 func (s *system) begin(ctx context.Context, dir string) (*cluster, error) {
-	c := &cluster{system: s, dir: dir}
+	c := &cluster{system: s, dir: dir, rates: map[string][]float64{}}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return c, err
 	}

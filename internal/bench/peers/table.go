@@ -69,8 +69,8 @@ func (s Spread) text(format string) string {
 	return median + " (" + low + "-" + high + ")"
 }
 
-const notes = "Figures are medians of the rounds, with the least and the most. x SYSTEM: this row divided by that system's " +
-	"for the same kind of operation, round by round, then the median: above 1 is better for rates, below 1 for latency and CPU. " +
+const notes = "Figures are medians of the turns, with the least and the most. x SYSTEM: this row divided by that system's " +
+	"for the same kind of operation, turn by turn, then the median: above 1 is better for rates, below 1 for latency and CPU. " +
 	"CPU: of all three servers; generator: of the client side, which runs on the same cores, so a costly client lowers its system's rate. " +
 	"Compare only beside what each promises."
 
@@ -81,7 +81,7 @@ func (r *Report) table() []byte {
 	for _, phase := range []struct{ name, title string }{
 		{phaseMax, "Highest rate: closed loop, one request outstanding per client"},
 		{phaseTail, "Tail: open loop at half of each system's own highest rate, latency from the intended start"},
-		{phaseGrown, fmt.Sprintf("More data: closed loop; from %d keys on, loaded once and measured several times in a row", loadedOnce)},
+		{phaseGrown, "More data: closed loop; one system after the other, loaded once and measured several times in a row"},
 	} {
 		mine := r.phase(phase.name)
 		if len(mine) == 0 {
