@@ -63,6 +63,12 @@ func (l *Listener) fail(c net.Conn, err error) {
 	}
 }
 
+// buffered is a TCP connection, of package net or socket.
+type buffered interface {
+	SetReadBuffer(bytes int) error
+	SetWriteBuffer(bytes int) error
+}
+
 // Accept waits for the next connection that may stay.
 func (l *Listener) Accept() (net.Conn, error) {
 	for {
@@ -72,7 +78,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 		}
 		open := l.open.Add(1)
 		if open <= l.most+spareConns || l.most == 0 {
-			if tcp, ok := nc.(*net.TCPConn); ok && l.SocketBuffer > 0 {
+			if tcp, ok := nc.(buffered); ok && l.SocketBuffer > 0 {
 				_, _ = tcp.SetReadBuffer(l.SocketBuffer), tcp.SetWriteBuffer(l.SocketBuffer) // if they fail, so does the first read
 			}
 			c := newConn(socket.Direct(nc), func() { l.open.Add(-1) })

@@ -14,7 +14,8 @@ import (
 // most is the most bytes of one call. The collector cannot stop a thread within it, and copying so much takes about 50 us.
 const most = 256 << 10
 
-// Direct returns a cheaper form of a TCP connection, and any other connection as it is.
+// Direct returns a cheaper form of a TCP connection, and any other connection as it is. The result has all methods of a
+// net.TCPConn, but is none.
 //
 // Go treats each system call as one that may block. It wakes a thread that watches the call, and that thread gives the processor
 // to a third one if the call takes 20 us. But Go's sockets never block: where one has to wait, so does the goroutine.
@@ -27,16 +28,15 @@ func Direct(nc net.Conn) net.Conn {
 	if err != nil {
 		return nc
 	}
-	c := &conn{Conn: tcp, tcp: tcp, raw: raw}
+	c := &conn{TCPConn: tcp, raw: raw}
 	c.in.try, c.out.try = c.in.read, c.out.write
 	return c
 }
 
 type conn struct {
-	net.Conn // and not the TCPConn, whose ReadFrom and WriteTo nobody needs
-	tcp      *net.TCPConn
-	raw      syscall.RawConn
-	in, out  transfer
+	*net.TCPConn
+	raw     syscall.RawConn
+	in, out transfer
 }
 
 // transfer is the Read, or the Write, that is under way. As a closure it would cost an allocation each time.
@@ -49,7 +49,7 @@ type transfer struct {
 
 func (c *conn) Read(p []byte) (int, error) {
 	if len(p) == 0 {
-		return c.tcp.Read(p)
+		return c.TCPConn.Read(p)
 	}
 	n, err := c.in.run(c.raw.Read, p)
 	if n == 0 && err == nil {
@@ -62,9 +62,6 @@ func (c *conn) Write(p []byte) (int, error) {
 	n, err := c.out.run(c.raw.Write, p)
 	return n, c.named("write", err)
 }
-
-// CloseWrite is that of net.TCPConn.
-func (c *conn) CloseWrite() error { return c.tcp.CloseWrite() }
 
 // named returns an error as package net has it.
 func (c *conn) named(op string, err error) error {
