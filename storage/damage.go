@@ -108,7 +108,7 @@ func (s *Store) doubtAll() {
 
 // partitionsBetween returns the partitions that may have own records between two database keys,
 // from included and to excluded; to is nil if it is not known. It returns false if there are more
-// than maxDoubted.
+// than maxDoubted, or if the keys make no sense.
 func partitionsBetween(from, to []byte) (partitions []uint16, known bool) {
 	// Records and chunks are two ranges of the database, each sorted by partition. The block may
 	// have the end of one and the beginning of the other. Hints are no loss to a partition.
@@ -125,7 +125,7 @@ func partitionsBetween(from, to []byte) (partitions []uint16, known bool) {
 		if len(to) >= 3 && to[0] == kind {
 			last = int(binary.BigEndian.Uint16(to[1:]))
 		}
-		if last-first >= maxDoubted {
+		if last-first >= maxDoubted || last < first {
 			return nil, false
 		}
 		for p := first; p <= last; p++ {

@@ -268,9 +268,16 @@ func arenaSize(`},
 	// Damage may come and go. A block that is intact again must not reach beyond the biggest key that was
 	// found without it, and is told of as sound, so that its next damage is new.
 	t.hurt.Store(true)
-	from, to := t.blockRange(idx)
+	var from, to []byte
+	if idx >= t.offsetsLength() || t.inPlace(idx) { // or else its keys in the index are as wrong as its place
+		from, to = t.blockRange(idx)
+	}
 	if err == nil {
-		if err = t.inOrder(b, from, to); err != nil {
+		least, below := from, to
+		if intact { // the index may be what is damaged
+			least, below = t.smallest, nil
+		}
+		if err = t.inOrder(b, least, below); err != nil {
 			b.decrRef()
 		}
 	}

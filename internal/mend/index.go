@@ -3,7 +3,7 @@ package main
 // indexChecks keep a table's index from hiding a key. Badger verifies an index once, but it is mapped, and may come from the disk
 // again and again. A get would then find an older version, and the store would mint a dot a second time.
 var indexChecks = []edit{
-	// Damage is a panic, which readers recover from. It was the end of the process.
+	// Damage is a panic, which reads recover from. It still ends the process in a compaction, before that drops anything.
 	{"table/table.go", "\treturn t.fetchIndex().Offsets(ko, i)\n", `	if !t.fetchIndex().Offsets(ko, i) {
 		panic("the index of a table has no blocks")
 	}

@@ -24,12 +24,11 @@ var speedups = []edit{
 `},
 
 	// A commit writes on its own goroutine, where its entries are in the processor's cache. It went through two others.
-	{"db.go", "\tdb.writeCh <- req // Handled in doWrites.\n", `	db.writing.Lock()
-	defer db.writing.Unlock()
-	if err := db.writeRequests([]*request{req}); err != nil {
+	{"db.go", "\tdb.writeCh <- req // Handled in doWrites.\n", `	if err := db.writeRequests([]*request{req}); err != nil {
 		db.opt.Errorf("writeRequests: %v", err)
 	}
 `},
+	{"db.go", "(entries []*Entry) (*request, error) {\n", "(entries []*Entry) (*request, error) {\n\tdb.writing.Lock()\n\tdefer db.writing.Unlock()\n"},
 	{"db.go", "\twriteCh   chan *request\n", "\twriteCh chan *request\n\twriting sync.Mutex\n"},
 	{"db.go", "\tclosedCase:\n", "\tclosedCase:\n\t\tdb.writing.Lock() // Close waits for a commit, as it did\n\t\tdefer db.writing.Unlock()\n"},
 	// An entry of the log is encoded without four allocations.
