@@ -28,20 +28,20 @@ type kept struct {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// These headers never change here.
+// The values of these headers never change here.
 var (
-	bothHeaders = http.Header{
-		"Content-Type": {"application/octet-stream"}, "Vary": {"Accept-Encoding"}, "X-Content-Type-Options": {"nosniff"},
-		"X-Cartwheel-Receipt": {"replicas=2 primaries=2 fallbacks=0 durable=2 n=3 ring=1"},
-	}
-	link   = []string{`</buckets/peers>; rel="up"`}
-	policy = []string{"default-src 'none'; style-src 'unsafe-inline'; sandbox"}
+	octets   = []string{"application/octet-stream"}
+	vary     = []string{"Accept-Encoding"}
+	nosniff  = []string{"nosniff"}
+	receipt  = []string{"replicas=2 primaries=2 fallbacks=0 durable=2 n=3 ring=1"}
+	link     = []string{`</buckets/peers>; rel="up"`}
+	modified = []string{"Thu, 01 Jan 2026 00:00:00 GMT"}
+	policy   = []string{"default-src 'none'; style-src 'unsafe-inline'; sandbox"}
 )
 
 func (v *versioned) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	for name, values := range bothHeaders {
-		w.Header()[name] = values
-	}
+	h := w.Header()
+	h["Content-Type"], h["Vary"], h["X-Content-Type-Options"], h["X-Cartwheel-Receipt"] = octets, vary, nosniff, receipt
 	serve := v.get
 	if r.Method == http.MethodPut {
 		serve = v.put
@@ -63,9 +63,9 @@ func (v *versioned) get(w http.ResponseWriter, r *http.Request) error {
 		w.WriteHeader(http.StatusNotFound)
 		return nil
 	}
-	texts := []string{vclock.EncodeContext(object.Context(), 0), `"` + s.Dot.Tag() + `"`, s.Time.Wall().UTC().Format(http.TimeFormat)}
+	texts := []string{vclock.EncodeContext(object.Context(), 0), `"` + s.Dot.Tag() + `"`}
 	h := w.Header()
-	h["X-Riak-Vclock"], h["ETag"], h["Last-Modified"], h["Link"] = texts[:1], texts[1:2], texts[2:], link
+	h["X-Riak-Vclock"], h["ETag"], h["Last-Modified"], h["Link"] = texts[:1], texts[1:], modified, link
 	_, err := w.Write(s.Value)
 	return err
 }

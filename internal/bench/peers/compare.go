@@ -46,6 +46,9 @@ func (p *plan) visit(ctx context.Context, v visit, report *Report) {
 	defer func() { failed("remove the data", os.RemoveAll(dir)) }()
 	sound := map[*system]*cluster{}
 	for _, s := range v.systems {
+		if ctx.Err() != nil {
+			return
+		}
 		fmt.Fprintf(p.log, "%s: %s starts\n", v.name, s.name)
 		c, err := s.begin(ctx, filepath.Join(dir, s.name))
 		defer func() { failed("stop "+s.name, c.close()) }()
@@ -122,6 +125,12 @@ func (p *plan) run(ctx context.Context, c *cluster, s step, half float64) (Sampl
 	out, err := load.New(l).Do(ctx)
 	if err != nil {
 		return Sample{}, err
+	}
+	// What servers do after their turn is their cost, and must not slow the next system. One that runs alone goes on at once.
+	if s.phase != phaseGrown {
+		if err := c.awaitCalm(ctx, calmAfterTurn); err != nil {
+			return Sample{}, err
+		}
 	}
 	before, after, all := <-begin, now(), out.Ops[0]
 	unfinished := all.Errors["unfinished"]

@@ -17,10 +17,11 @@ const (
 	bulkBytes   = 1 << 20
 	bulkWriters = 6
 
-	// Servers are calm when together they take less than calmCores for a time of calmFor.
-	calmCores  = 0.2
-	calmFor    = 500 * time.Millisecond
-	calmWithin = time.Minute
+	// Servers are calm when together they take less than calmCores for some time.
+	calmCores     = 0.2
+	calmAfterLoad = 500 * time.Millisecond
+	calmAfterTurn = 100 * time.Millisecond
+	calmWithin    = time.Minute
 )
 
 // grow writes the keys from first up to end, and lets the servers finish the work that this leaves behind.
@@ -32,7 +33,7 @@ func (p *plan) grow(ctx context.Context, c *cluster, first, end int) error {
 	if err := fill(ctx, c, first, end); err != nil {
 		return err
 	}
-	return c.awaitCalm(ctx)
+	return c.awaitCalm(ctx, calmAfterLoad)
 }
 
 // fill writes each key with a request of its own.
@@ -66,7 +67,7 @@ func (p *plan) fillInBulk(ctx context.Context, c *cluster, first, end int) error
 }
 
 // awaitCalm gives up after calmWithin: what servers still do by then counts as the cost of their operations.
-func (c *cluster) awaitCalm(ctx context.Context) error {
+func (c *cluster) awaitCalm(ctx context.Context, calmFor time.Duration) error {
 	for range calmWithin / calmFor {
 		before := c.cpu()
 		select {

@@ -52,7 +52,7 @@ func parse(args []string, stderr io.Writer) (*options, error) {
 	f.IntVar(&o.rounds, "rounds", 5, "how often the systems are started")
 	f.IntVar(&o.turns, "turns", 4, "of each operation of each system in a round")
 	f.StringVar(&o.dir, "dir", "", "where data directories are made (default: the system's temporary directory)")
-	f.Uint64Var(&o.seed, "seed", 1, "of the keys' order")
+	f.Uint64Var(&o.seed, "seed", 1, "of the order of keys and of systems")
 	f.StringVar(&o.json, "json", "", "file for all figures")
 	f.StringVar(&o.markdown, "markdown", "", "file for the table as markdown")
 	if err := f.Parse(args); err != nil {

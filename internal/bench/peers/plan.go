@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"slices"
 	"time"
 )
@@ -55,12 +56,13 @@ func (p *plan) visits() (all []visit) {
 	return all
 }
 
-// roundSteps lets the systems take short turns, as the speed of a machine changes within seconds. Each turn begins with the next
-// system. The tail is asked of writes and of the freshest reads.
+// roundSteps lets the systems take short turns, as the speed of a machine changes within seconds. Each turn has another
+// order. The tail is asked of writes and of the freshest reads.
 func (p *plan) roundSteps(round int) (all []step) {
+	random := rand.New(rand.NewPCG(p.seed, uint64(round)))
 	add := func(name, phase string, take time.Duration, turn int) {
-		for i := range p.systems {
-			s := p.systems[(round+turn+i)%len(p.systems)]
+		for _, i := range random.Perm(len(p.systems)) {
+			s := p.systems[i]
 			if at := slices.IndexFunc(s.ops, func(o op) bool { return o.name == name }); at >= 0 && (phase == phaseMax || s.tail) {
 				all = append(all, step{s.ops[at], s, phase, take, p.keys, round, turn})
 			}
@@ -98,7 +100,7 @@ func (p *plan) takes() (all time.Duration) {
 	for _, v := range p.visits() {
 		keys := 0
 		for _, s := range v.steps {
-			all, keys = all+p.warmUp+s.take, s.keys
+			all, keys = all+p.warmUp+s.take+calmAfterTurn, s.keys
 		}
 		all += time.Duration(len(v.systems)) * (perSystem + perKey*time.Duration(keys))
 	}
@@ -115,8 +117,10 @@ func (p *plan) skeleton() (all []Row) {
 		}
 	}
 	phases, ops := []string{phaseMax, phaseTail, phaseGrown}, []string{put, getQuorum, getOne}
-	slices.SortStableFunc(all, func(a, b Row) int {
-		return cmp.Or(slices.Index(phases, a.Phase)-slices.Index(phases, b.Phase), slices.Index(ops, a.Op)-slices.Index(ops, b.Op), a.Keys-b.Keys)
+	systems := names(p.systems)
+	slices.SortFunc(all, func(a, b Row) int {
+		return cmp.Or(slices.Index(phases, a.Phase)-slices.Index(phases, b.Phase), slices.Index(ops, a.Op)-slices.Index(ops, b.Op), a.Keys-b.Keys,
+			slices.Index(systems, a.System)-slices.Index(systems, b.System))
 	})
 	return all
 }

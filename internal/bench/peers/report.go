@@ -9,7 +9,7 @@ import (
 
 // reportSchema names the layout of the JSON. Within one schema, fields are added and never
 // renamed, removed or given another meaning.
-const reportSchema = "cartwheel-peers/1"
+const reportSchema = "cartwheel-peers/2"
 
 // Report is all of a comparison.
 type Report struct {

@@ -19,19 +19,20 @@ func TestSpread(t *testing.T) {
 	}
 }
 
-// In as many turns as there are systems, each is first once, second once, and so on.
-func TestOrderRotates(t *testing.T) {
-	p := plan{systems: systems(), turns: len(systems())}
-	steps := p.roundSteps(1) // all systems write, and do so first
-	for place := range p.systems {
-		seen := map[string]bool{}
-		for turn := range p.turns {
-			if s := steps[turn*len(p.systems)+place]; s.turn == turn && s.name == put {
-				seen[s.system.name] = true
-			}
+// Each system has each turn once, and no system always follows the same one.
+func TestOrderVaries(t *testing.T) {
+	p := plan{systems: systems(), turns: 10}
+	turns, before := map[string][]int{}, map[string][]*system{}
+	steps := p.roundSteps(0)
+	for i, s := range steps {
+		if s.name == put {
+			turns[s.system.name] = append(turns[s.system.name], s.turn)
+			before[s.system.name] = append(before[s.system.name], steps[max(i-1, 0)].system)
 		}
-		if len(seen) != len(p.systems) {
-			t.Errorf("place %d was taken by %v only", place, seen)
+	}
+	for _, name := range names(p.systems) {
+		if !slices.Equal(turns[name], []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}) || len(names(before[name])) < 3 {
+			t.Errorf("%s has the turns %v, after %v", name, turns[name], names(before[name]))
 		}
 	}
 }
