@@ -24,7 +24,7 @@ func floorSystem() *system {
 // versionsFloor adds what no store with Cartwheel's API can drop. It holds all its keys in memory, so it gets no more of them.
 func versionsFloor() *system {
 	s := floorSystem()
-	s.name, s.grows = "floor-versions", false
+	s.name, s.grows, s.tail = "floor-versions", false, true
 	s.ops = []op{
 		{put, "PUT W=2", "a new version, fsynced by 2 of 3 Badgers; nothing is retried, handed off or repaired"},
 		{getQuorum, "GET R=2", "one server's copy from memory, after a peer has sent its digest; nothing is compared"},

@@ -94,7 +94,7 @@ func TestComparison(t *testing.T) {
 		}
 	}
 	for _, s := range r.Systems {
-		want := map[string]int{"cartwheel": 7, "cartwheel-go": 3, "cartwheel-os": 3, "etcd": 7, "etcd-shared": 5, "redis": 4, "floor": 3, "floor-versions": 2}[s.Name]
+		want := map[string]int{"cartwheel": 7, "cartwheel-go": 3, "cartwheel-os": 3, "etcd": 7, "etcd-shared": 5, "redis": 4, "floor": 3, "floor-versions": 4}[s.Name]
 		if samples[s.Name] != want || len(s.Commands) != 3 || s.Version == "" {
 			t.Errorf("%+v has %d samples, want %d", s, samples[s.Name], want)
 		}

@@ -154,10 +154,10 @@ func (r *Report) head(w *bytes.Buffer) {
 	p("made by: %s", r.Command)
 	p("on %s UTC, in %.0f s", r.Began.UTC().Format("2006-01-02 15:04"), r.Seconds)
 	p("machine: %d cores (%s), %.1f GiB, data on %s, where one fsync takes %s; servers and generator on the same "+
-		"machine, one system at a time",
+		"machine, load on one system at a time",
 		r.Machine.Cores, r.Machine.CPU, float64(r.Machine.MemoryBytes)/(1<<30), r.FileSystem, millis(r.FsyncMicros))
-	p("load: %d clients, %d keys uniform, values of %d bytes, %g s after %g s warm-up per operation, %d rounds, order rotated",
-		r.Load.Clients, r.Load.Keys, r.Load.Bytes, r.Load.For, r.Load.WarmUp, r.Load.Rounds)
+	p("load: %d clients, %d keys uniform, values of %d bytes, %g s after %g s warm-up per turn, %d rounds of %d turns, order shuffled",
+		r.Load.Clients, r.Load.Keys, r.Load.Bytes, r.Load.For, r.Load.WarmUp, r.Load.Rounds, r.Load.Turns)
 	for _, s := range r.Systems {
 		p("%s: %s; %s", s.Name, s.Version, s.Setting)
 		for _, c := range s.Commands {
