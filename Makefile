@@ -98,7 +98,7 @@ test-long: ## fuzzing for FUZZ_FOR each, the race detector on all unit tests, a 
 bench: build ## every R and W on three nodes of this machine, about 4 minutes (ARGS='--workload put')
 	@.ci/bench --workload mixed:0.5 --matrix all --for 15s --staleness $(ARGS)
 
-bench-peers: build ## the same load on etcd and Redis, about 50 minutes (ARGS='--rounds 1')
+bench-peers: build ## the same load on etcd and Redis, about 45 minutes (ARGS='--rounds 1')
 	@.ci/packages etcd:etcd-server redis-server:redis-server
 	@mkdir -p bench-results
 	$(PEERS) CGO_ENABLED=0 go build $(RELEASED) -o ../../../bin/peers .
