@@ -8,8 +8,6 @@ import (
 	"net/http"
 	"sync/atomic"
 	"time"
-
-	"cartwheel/internal/socket"
 )
 
 // Listener bounds how many connections are open. Each takes a file descriptor, and the store needs some, too: if it cannot
@@ -81,7 +79,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 			if tcp, ok := nc.(buffered); ok && l.SocketBuffer > 0 {
 				_, _ = tcp.SetReadBuffer(l.SocketBuffer), tcp.SetWriteBuffer(l.SocketBuffer) // if they fail, so does the first read
 			}
-			c := newConn(socket.Direct(nc), func() { l.open.Add(-1) })
+			c := newConn(nc, func() { l.open.Add(-1) })
 			if open > l.most && l.most > 0 {
 				c.until = time.Now().Add(spareTime)
 			}

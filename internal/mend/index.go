@@ -53,6 +53,7 @@ func (f *checkedFilter) mayContain(hash uint32) bool {
 // readTableIndex reads `},
 
 	// The keys of the index only say where a search begins. It ends by the keys of the blocks, which have checksums.
+	// The return cuts off how Badger ended it, so that this edit need not quote all of that.
 	{"table/iterator.go", "\tif idx == 0 {\n\t\t// The smallest key", `	itr.seekHelper(max(idx-1, 0), key)
 	for itr.err == nil && itr.bpos > 0 && itr.bi.idx == 0 && y.CompareKeys(itr.bi.key, key) > 0 {
 		itr.seekHelper(itr.bpos-1, key)

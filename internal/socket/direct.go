@@ -11,7 +11,7 @@ import (
 	"unsafe"
 )
 
-// most is the most bytes of one call. The collector cannot stop a thread within it, and copying so much takes about 50 us.
+// most is the most bytes of one call. The collector cannot stop a thread within a call, and waits for it.
 const most = 256 << 10
 
 // Direct returns a cheaper form of a TCP connection, and any other connection as it is. The result has all methods of a

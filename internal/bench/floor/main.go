@@ -15,11 +15,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 
 	"cartwheel/internal/httpserver"
-	"cartwheel/internal/socket"
 	"cartwheel/internal/timerslack"
 	"cartwheel/internal/transport"
 	"cartwheel/storage/storagetest"
@@ -56,7 +54,7 @@ func run(args []string) (err error) {
 		return err
 	}
 	n.transport.Start()
-	listener, err := net.Listen("tcp", args[1])
+	listener, err := transport.TCP().Listen(args[1]) // as a node does
 	if err != nil {
 		return err
 	}
@@ -68,6 +66,6 @@ func run(args []string) (err error) {
 		if err != nil {
 			return err
 		}
-		go n.serveClient(socket.Direct(conn))
+		go n.serveClient(conn)
 	}
 }
