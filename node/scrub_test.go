@@ -54,6 +54,9 @@ func (m *machine) flipInTable(text string) {
 }
 
 func TestScrubRepairsAFlippedBit(t *testing.T) {
+	if !storage.Mended() {
+		t.Skip("replacing a corrupt table needs the Badger patches (internal/mend); make test runs this test with them")
+	}
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(3)
 		keys := []string{"cached", "chunked"}
@@ -94,6 +97,12 @@ func TestScrubReadsHints(t *testing.T) {
 		})
 		if err := <-stored; err != nil {
 			t.Fatal(err)
+		}
+		if !storage.Mended() {
+			// Without the Badger patches a scrub cannot flush the memtable, but a restart also writes the hint to a table.
+			nodes[0].stop()
+			p.restart(nodes, 0)
+			p.await("the restarted node to be ready", func() bool { return nodes[0].Ready() == nil })
 		}
 		nodes[0].scrubNow()
 		nodes[0].flipInTable("value of a hint")
