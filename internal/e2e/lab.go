@@ -4,17 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
-	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -33,8 +29,7 @@ type Lab struct {
 	namespace string
 	dial      func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	mu    sync.Mutex
-	taken map[int]bool // ports handed out; none is handed out twice
+	ports portAllocator
 }
 
 // Limits end what hangs, and nothing else: they are many times what a slow machine needs that is
@@ -55,7 +50,7 @@ func NewLab(root string) (*Lab, error) {
 		return nil, fmt.Errorf("make the lab's directory: %w", err)
 	}
 	l := &Lab{
-		Root: root, Binary: filepath.Join(dir, "bin", "cartwheel"), dir: dir, taken: map[int]bool{},
+		Root: root, Binary: filepath.Join(dir, "bin", "cartwheel"), dir: dir,
 		HTTP: &http.Client{Timeout: soon, Transport: &http.Transport{DisableCompression: true}},
 	}
 	if err := os.Mkdir(l.Temp(), 0o755); err != nil {
@@ -97,7 +92,7 @@ func (l *Lab) Close() error {
 			syscall.Kill(pid, syscall.SIGKILL))
 	}
 	l.HTTP.CloseIdleConnections()
-	return errors.Join(append(errs, l.sweeper.sweep())...)
+	return errors.Join(append(errs, l.sweeper.sweep(), l.ports.release())...)
 }
 
 // running returns the processes that run a program from below a directory, found by their executable.
@@ -120,56 +115,6 @@ func running(dir string) []int {
 
 // Temp is the directory in which processes of the lab make their temporary files.
 func (l *Lab) Temp() string { return filepath.Join(l.dir, "tmp") }
-
-// The ports that the lab hands out: above the privileged and the well-known ones, below those
-// that systems use for outgoing connections (32768 and up on Linux).
-const (
-	firstPort = 12000
-	lastPort  = 31000
-)
-
-// Port returns a port p such that p+offset is free on 127.0.0.1, for TCP and UDP, for each
-// offset.
-func (l *Lab) Port(tb testing.TB, offsets ...int) int {
-	tb.Helper()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for range 1000 {
-		base := firstPort + rand.IntN(lastPort-firstPort)
-		if slices.ContainsFunc(offsets, func(o int) bool { return l.taken[base+o] || !free(base+o) }) {
-			continue
-		}
-		for _, o := range offsets {
-			l.taken[base+o] = true
-		}
-		return base
-	}
-	tb.Fatal("no free ports found")
-	return 0
-}
-
-// Addr returns the loopback address with the port.
-func Addr(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
-
-func free(port int) bool {
-	// A process that another test starts meanwhile would hold the port until it has become its program. On other systems
-	// package net takes this lock itself.
-	if runtime.GOOS == "linux" {
-		syscall.ForkLock.RLock()
-		defer syscall.ForkLock.RUnlock()
-	}
-	tcp, err := net.Listen("tcp", Addr(port))
-	if err != nil {
-		return false
-	}
-	defer tcp.Close()
-	udp, err := net.ListenPacket("udp", Addr(port))
-	if err != nil {
-		return false
-	}
-	udp.Close()
-	return true
-}
 
 // Until waits until check returns nil, and ends the test with its last error if that does not
 // happen within the limit.

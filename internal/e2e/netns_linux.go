@@ -75,7 +75,7 @@ func NewNetwork(tb testing.TB, l *Lab, nodes int) *Network {
 			tb.Fatal(err)
 		}
 	}
-	w.inside = &Lab{Root: l.Root, Binary: l.Binary, dir: l.dir, taken: map[int]bool{}, HTTP: w.Client(), dial: w.dial, namespace: w.router}
+	w.inside = &Lab{Root: l.Root, Binary: l.Binary, dir: l.dir, HTTP: w.Client(), dial: w.dial, namespace: w.router}
 	tb.Cleanup(w.inside.HTTP.CloseIdleConnections)
 	return w
 }
