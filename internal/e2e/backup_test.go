@@ -17,23 +17,23 @@ import (
 // TestBackupDocument runs what docs/operations.md shows of backups, and the command of its cron line.
 func TestBackupDocument(t *testing.T) {
 	t.Parallel()
-	needTools(t, "bash", "pgrep")
+	NeedTools(t, "bash", "pgrep")
 	const heading = "\n## Backup and restore\n"
-	before, section, _ := strings.Cut(readFile(t, operationsDocument), heading)
+	before, section, _ := strings.Cut(lab.ReadFile(t, OperationsDocument), heading)
 	section, _, _ = strings.Cut(section, "\n## ")
 	s, err := ParseConsole(strings.Repeat("\n", strings.Count(before+heading, "\n")) + section)
 	_, cron, found := strings.Cut(section, " * * * ")
 	if err != nil || !found {
-		t.Fatalf("%s has no section %q with commands and a cron line: %v", operationsDocument, strings.TrimSpace(heading), err)
+		t.Fatalf("%s has no section %q with commands and a cron line: %v", OperationsDocument, strings.TrimSpace(heading), err)
 	}
 	cron, _, _ = strings.Cut(cron, "\n")
 	cron = strings.NewReplacer(`\%`, "%", "/backups", ".").Replace(cron)
 	s = append(s, Step{Commands: cron + "\ncartwheel restore latest --dry-run\n", Expect: []string{"2 unchanged"}})
-	d := startDev(t, "--partitions", "8")
+	d := lab.StartDev(t, "--partitions", "8")
 	spare := lab.Cluster(t, 1)[0]
-	d.awaitReady(t)
-	for _, problem := range d.runSessionAfter(t, "SPARE="+spare.HTTP+"\n", s, t.TempDir(), "http://"+d.http(0)) {
-		t.Errorf("%s, %s", operationsDocument, problem)
+	d.AwaitReady(t)
+	for _, problem := range d.RunSessionAfter(t, "SPARE="+spare.HTTP+"\n", s, t.TempDir(), "http://"+d.HTTP(0)) {
+		t.Errorf("%s, %s", OperationsDocument, problem)
 	}
 }
 
@@ -109,7 +109,7 @@ func measureBackupCommand(t *testing.T, n *Node, name string, keys int, args ...
 	t.Helper()
 	began, peakKiB := time.Now(), 0
 	p := lab.Start(t, Command{Args: append(args, "--endpoint", n.HTTP)})
-	for !p.EndsWithin(20*time.Millisecond) && time.Since(began) < 3*inWhole {
+	for !p.EndsWithin(20*time.Millisecond) && time.Since(began) < 3*LongTimeout {
 		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid())) // it may have ended just now
 		if _, rest, ok := strings.Cut(string(status), "VmHWM:"); ok {
 			if _, err := fmt.Sscan(rest, &peakKiB); err != nil {
@@ -117,7 +117,7 @@ func measureBackupCommand(t *testing.T, n *Node, name string, keys int, args ...
 			}
 		}
 	}
-	if code := p.Wait(t, soon); code != 0 || p.Stderr.Has(fmt.Sprintf("%d objects", keys)) != nil {
+	if code := p.Wait(t, ShortTimeout); code != 0 || p.Stderr.Has(fmt.Sprintf("%d objects", keys)) != nil {
 		t.Fatalf("%s: exit code %d: %s", name, code, p.Stderr.String())
 	}
 	if Long() {

@@ -83,7 +83,7 @@ func bench(t *testing.T, endpoints []string, flags ...string) (benchRun, string)
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "run.json")
 	args := append([]string{"bench", "--keep", "--endpoint", strings.Join(endpoints, ","), "--seed", "11", "--json", file}, flags...)
-	p, code := lab.Run(t, inWhole, Command{Args: args})
+	p, code := lab.Run(t, LongTimeout, Command{Args: args})
 	if code != 0 {
 		t.Fatalf("exit code %d:\n%s%s", code, p.Stdout.String(), p.Stderr.String())
 	}
@@ -143,7 +143,7 @@ func TestBench(t *testing.T) {
 			}
 		}
 		for _, u := range append(cell.Nodes, cell.Generator) {
-			if hasProc() && (u.CPU <= 0 || u.RSS < 1<<20) {
+			if HasProc() && (u.CPU <= 0 || u.RSS < 1<<20) {
 				t.Errorf("%s: %+v", cell.Name, u)
 			}
 		}
@@ -206,7 +206,7 @@ func TestBenchDuringKill(t *testing.T) {
 	d := startChaos(t)
 	var endpoints []string
 	for i := range 3 {
-		endpoints = append(endpoints, "http://"+d.http(i))
+		endpoints = append(endpoints, "http://"+d.HTTP(i))
 	}
 	run, table := bench(t, endpoints, "--workload", "mixed:0.5", "--keys", "200", "--clients", "12", "--warm-up", "0s", "--for", "3s",
 		"--chaos", d.control(), "--during", "kill")
@@ -222,7 +222,7 @@ func TestBenchDuringKill(t *testing.T) {
 	if e.Name != "kill" || !slices.Equal(e.Nodes, []string{"n3"}) || e.Begin < 1 || e.End <= e.Begin {
 		t.Errorf("the fault %+v", e)
 	}
-	if hasProc() && (cell.Nodes[2].Name != "n3" || cell.Nodes[2].CPU != 0 || cell.Nodes[0].CPU <= 0) {
+	if HasProc() && (cell.Nodes[2].Name != "n3" || cell.Nodes[2].CPU != 0 || cell.Nodes[0].CPU <= 0) {
 		t.Errorf("n3's processor time is not known, as its process ended: %+v", cell.Nodes)
 	}
 	for _, n := range d.nodes(t) {

@@ -18,7 +18,7 @@ func browse(t *testing.T, url string) string {
 	if err != nil {
 		t.Skip("nodes are not tried with a real browser: chromium is not installed")
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), soon)
+	ctx, cancel := context.WithTimeout(t.Context(), ShortTimeout)
 	defer cancel()
 	run := exec.CommandContext(ctx, path, "--headless", "--no-sandbox", "--disable-gpu", "--disable-background-networking", "--disable-component-update",
 		"--no-first-run", "--user-data-dir="+t.TempDir(), "--host-resolver-rules=MAP rebind.example 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",

@@ -8,13 +8,13 @@ import (
 // TestCertificatesDocument runs the commands of the section on certificates, and compares what they print.
 func TestCertificatesDocument(t *testing.T) {
 	t.Parallel()
-	_, section, _ := strings.Cut(readFile(t, "docs/security.md"), "\n## Certificates\n")
+	_, section, _ := strings.Cut(lab.ReadFile(t, "docs/security.md"), "\n## Certificates\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	s, err := ParseConsole(section)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, problem := range runSession(t, s) {
+	for _, problem := range lab.RunSession(t, s) {
 		t.Errorf("docs/security.md, below Certificates, %s", problem)
 	}
 }

@@ -17,29 +17,26 @@ import (
 	"cartwheel/client"
 )
 
-// chaosOffset is the control's port above the first node's.
-const chaosOffset = 9
-
 // chaosDev is a running "cartwheel dev --chaos" of three nodes.
-type chaosDev struct{ *dev }
+type chaosDev struct{ *Dev }
 
 func startChaos(t *testing.T) chaosDev {
 	t.Helper()
-	d := chaosDev{startDevAt(t, devPorts(t), "--chaos")}
-	d.awaitReady(t)
+	d := chaosDev{lab.StartDevAt(t, lab.DevPorts(t, 3), "--chaos")}
+	d.AwaitReady(t)
 	if err := d.Stdout.Has("\nchaos  " + d.control() + "\n"); err != nil {
 		t.Fatal(err)
 	}
 	return d
 }
 
-func (d chaosDev) control() string { return "http://" + Addr(d.port+chaosOffset) }
+func (d chaosDev) control() string { return "http://" + Addr(d.Port+ChaosOffset) }
 
 // do runs "cartwheel chaos" with the words, which must succeed.
 func (d chaosDev) do(t *testing.T, words string) {
 	t.Helper()
 	args := append([]string{"chaos", "--chaos-url", d.control()}, strings.Fields(words)...)
-	if p, code := lab.Run(t, soon, Command{Args: args}); code != 0 || p.Stdout.String() != "" {
+	if p, code := lab.Run(t, ShortTimeout, Command{Args: args}); code != 0 || p.Stdout.String() != "" {
 		t.Fatalf("chaos %s: exit code %d: %s%s", words, code, p.Stdout.String(), p.Stderr.String())
 	}
 }
@@ -66,8 +63,8 @@ func (d chaosDev) nodes(t *testing.T) []chaosNode {
 // awaitAlive waits until the i-th node sees exactly these members alive.
 func (d chaosDev) awaitAlive(t *testing.T, i int, want ...string) {
 	t.Helper()
-	Until(t, soon, fmt.Sprintf("n%d sees %v", i+1, want), func() error {
-		body, err := lab.Get("http://" + d.http(i) + "/cluster")
+	Until(t, ShortTimeout, fmt.Sprintf("n%d sees %v", i+1, want), func() error {
+		body, err := lab.Get("http://" + d.HTTP(i) + "/cluster")
 		if err != nil {
 			return err
 		}
@@ -95,7 +92,7 @@ func (d chaosDev) awaitAlive(t *testing.T, i int, want ...string) {
 
 // put writes a key at the i-th node; an error is a status other than success.
 func (d chaosDev) put(i int, key, query string) error {
-	req, err := http.NewRequest(http.MethodPut, "http://"+d.http(i)+"/buckets/b/keys/"+key+"?"+query, strings.NewReader(key))
+	req, err := http.NewRequest(http.MethodPut, "http://"+d.HTTP(i)+"/buckets/b/keys/"+key+"?"+query, strings.NewReader(key))
 	if err != nil {
 		return err
 	}
@@ -114,7 +111,7 @@ func (d chaosDev) put(i int, key, query string) error {
 // has returns nil if the i-th node finds the key in one replica, which is its own where it
 // reaches no other.
 func (d chaosDev) has(i int, key string) error {
-	_, err := lab.Get("http://" + d.http(i) + "/buckets/b/keys/" + key + "?r=1")
+	_, err := lab.Get("http://" + d.HTTP(i) + "/buckets/b/keys/" + key + "?r=1")
 	return err
 }
 
@@ -129,7 +126,7 @@ func (d chaosDev) putFails(t *testing.T, i int, key string) {
 // putWorks writes to all replicas, which succeeds once the nodes have found each other.
 func (d chaosDev) putWorks(t *testing.T, i int, key string) {
 	t.Helper()
-	Until(t, soon, fmt.Sprintf("w=all at n%d", i+1), func() error { return d.put(i, key, "w=all&timeout=1000") })
+	Until(t, ShortTimeout, fmt.Sprintf("w=all at n%d", i+1), func() error { return d.put(i, key, "w=all&timeout=1000") })
 }
 
 // TestChaosNodes kills, restarts, pauses and resumes nodes and looks at them from outside.
@@ -140,7 +137,7 @@ func TestChaosNodes(t *testing.T) {
 	d.putWorks(t, 0, "k")
 
 	d.do(t, "kill n2")
-	if runs(before[1].PID) {
+	if ProcessRuns(before[1].PID) {
 		t.Error("n2 runs after it was killed")
 	}
 	d.do(t, "pause n3")
@@ -167,7 +164,7 @@ func TestChaosNodes(t *testing.T) {
 
 	d.do(t, "restart n1")
 	after := d.nodes(t)
-	if after[0].PID == before[0].PID || after[1].PID == before[1].PID || runs(before[0].PID) {
+	if after[0].PID == before[0].PID || after[1].PID == before[1].PID || ProcessRuns(before[0].PID) {
 		t.Errorf("before %+v, after %+v", before, after)
 	}
 	d.do(t, "pause n2") // the end has to stop it all the same
@@ -175,7 +172,7 @@ func TestChaosNodes(t *testing.T) {
 		t.Errorf("exit code %d:\n%s", code, d.Stderr.String())
 	}
 	for _, n := range after {
-		if runs(n.PID) {
+		if ProcessRuns(n.PID) {
 			t.Errorf("%+v is left", n)
 		}
 	}
@@ -184,7 +181,7 @@ func TestChaosNodes(t *testing.T) {
 // checkStopped looks at the process itself, where the system shows it.
 func checkStopped(t *testing.T, pid int, want bool) {
 	t.Helper()
-	if !hasProc() {
+	if !HasProc() {
 		return
 	}
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
@@ -198,13 +195,13 @@ func checkStopped(t *testing.T, pid int, want bool) {
 
 func TestChaosPortTaken(t *testing.T) {
 	t.Parallel()
-	port := devPorts(t)
-	l, err := net.Listen("tcp", Addr(port+chaosOffset))
+	port := lab.DevPorts(t, 3)
+	l, err := net.Listen("tcp", Addr(port+ChaosOffset))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	refuses(t, Command{Args: []string{"dev", "--chaos", "--port", strconv.Itoa(port)}}, 1, strconv.Itoa(port+chaosOffset))
+	lab.ExpectRefusal(t, Command{Args: []string{"dev", "--chaos", "--port", strconv.Itoa(port)}}, 1, strconv.Itoa(port+ChaosOffset))
 }
 
 // oneWay leaves only the direction from n3 to n1, so that answers have no way back, and writes at n3
@@ -228,7 +225,7 @@ func (d chaosDev) oneWay(t *testing.T) {
 			if err = d.has(0, key); err == nil {
 				return
 			}
-			pause(t.Context(), 20*time.Millisecond)
+			Sleep(t.Context(), 20*time.Millisecond)
 		}
 	}
 	t.Fatalf("what n3 has sent is not at n1: %v", err)
@@ -260,7 +257,7 @@ func TestChaosLinks(t *testing.T) {
 		t.Errorf("what n1 has sent is at n3: %v", err)
 	}
 	d.do(t, "restart n2") // comes back behind its cuts
-	Until(t, soon, "n2 answers", func() error { _, err := lab.Get("http://" + d.http(1) + "/ping"); return err })
+	Until(t, ShortTimeout, "n2 answers", func() error { _, err := lab.Get("http://" + d.HTTP(1) + "/ping"); return err })
 	d.putFails(t, 0, "b")
 	d.awaitAlive(t, 0, "n1")
 	d.do(t, "heal")

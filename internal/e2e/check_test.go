@@ -22,14 +22,14 @@ func TestCheckFindsNothing(t *testing.T) {
 	if Long() {
 		length = "10s"
 	}
-	d := startDev(t)
-	d.awaitReady(t)
+	d := lab.StartDev(t)
+	d.AwaitReady(t)
 	var endpoints []string
 	for i := range 3 {
-		endpoints = append(endpoints, "http://"+d.http(i))
+		endpoints = append(endpoints, "http://"+d.HTTP(i))
 	}
 	file := filepath.Join(t.TempDir(), "history.ndjson")
-	p, code := lab.Run(t, inWhole, Command{Args: []string{
+	p, code := lab.Run(t, LongTimeout, Command{Args: []string{
 		"check", "--keep", "--for", length, "--seed", "11", "--history", file, "--endpoint", strings.Join(endpoints, ","),
 	}})
 	out := p.Stdout.String()
@@ -48,7 +48,7 @@ func TestCheckFindsNothing(t *testing.T) {
 			}
 		}
 	}
-	again, code := lab.Run(t, inWhole, Command{Args: []string{"check", "--judge", file}})
+	again, code := lab.Run(t, LongTimeout, Command{Args: []string{"check", "--judge", file}})
 	if code != 0 || again.Stdout.String() != out {
 		t.Errorf("judged again: exit code %d:\n%s", code, again.Stdout.String())
 	}

@@ -25,7 +25,7 @@ func TestClientGone(t *testing.T) {
 	nodes := lab.Cluster(t, 3)
 	n := nodes[0]
 	for i := range 50 { // whatever is started at the first use
-		put(t, n, fmt.Sprintf("/buckets/warm/keys/%d", i))
+		n.MustPut(t, fmt.Sprintf("/buckets/warm/keys/%d", i))
 	}
 	before := settledGoroutines(t, n)
 	head := func(key string, length int, query string) string {
@@ -66,7 +66,7 @@ func TestClientGone(t *testing.T) {
 				send()
 			}
 			if c.name == "half a body" { // the kernel takes it before the node has accepted the connection
-				Until(t, soon, "open requests show as goroutines, or this test would see no leak", func() error {
+				Until(t, ShortTimeout, "open requests show as goroutines, or this test would see no leak", func() error {
 					if now := n.Metric(t, "go_goroutines"); now < before+vanished/2 {
 						return fmt.Errorf("%.0f with %d requests, %.0f before", now, vanished, before)
 					}
@@ -74,7 +74,7 @@ func TestClientGone(t *testing.T) {
 				})
 			}
 			hangUp(conns)
-			Until(t, soon, "the goroutines end", func() error {
+			Until(t, ShortTimeout, "the goroutines end", func() error {
 				if now := n.Metric(t, "go_goroutines"); now > before+goroutineSlack {
 					return fmt.Errorf("%.0f, before %.0f", now, before)
 				}
@@ -86,7 +86,7 @@ func TestClientGone(t *testing.T) {
 	if status := get(t, n, "/buckets/gone/keys/k"); status != http.StatusNotFound {
 		t.Errorf("half a body was stored: %d", status)
 	}
-	Until(t, soon, "no request is under way", func() error {
+	Until(t, ShortTimeout, "no request is under way", func() error {
 		if inFlight := n.Metric(t, "cartwheel_requests_in_flight"); inFlight != 0 {
 			return fmt.Errorf("%.0f are", inFlight)
 		}
@@ -105,7 +105,7 @@ func hangUp(conns []net.Conn) {
 func sendToPaused(t *testing.T, n, paused *Node, send func()) {
 	t.Helper()
 	var sent time.Time
-	Until(t, soon, "the requests wait", func() error {
+	Until(t, ShortTimeout, "the requests wait", func() error {
 		if time.Since(sent) > 3*time.Second {
 			paused.Signal(syscall.SIGCONT)
 			if status := get(t, n, "/buckets/warm/keys/1?r=3"); status != http.StatusOK {
@@ -126,7 +126,7 @@ func sendToPaused(t *testing.T, n, paused *Node, send func()) {
 func settledGoroutines(t *testing.T, n *Node) float64 {
 	t.Helper()
 	last, same := -1.0, 0
-	Until(t, soon, "the goroutines settle", func() error {
+	Until(t, ShortTimeout, "the goroutines settle", func() error {
 		now := n.Metric(t, "go_goroutines")
 		if same++; now > last+1 || now < last-1 {
 			last, same = now, 0
@@ -141,33 +141,15 @@ func settledGoroutines(t *testing.T, n *Node) float64 {
 
 func dial(t *testing.T, addr string) net.Conn {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", addr, soon)
+	conn, err := net.DialTimeout("tcp", addr, ShortTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(soon)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(ShortTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	return conn
-}
-
-// put stores a small value.
-func put(t *testing.T, n *Node, path string) {
-	t.Helper()
-	req, err := http.NewRequest(http.MethodPut, "http://"+n.HTTP+path, strings.NewReader("v"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	req.Header.Set("Content-Type", "text/plain")
-	resp, err := lab.HTTP.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp.Body.Close()
-	if resp.StatusCode != http.StatusNoContent {
-		t.Fatalf("put %s: %d", path, resp.StatusCode)
-	}
 }
 
 // get returns the status of a read.

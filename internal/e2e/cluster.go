@@ -17,12 +17,12 @@ import (
 type Node struct {
 	*Process
 	Name, Dir  string
-	HTTP, Peer string // host:port
+	HTTP, Peer string   // host:port
+	Lab        *Lab     // the lab whose binary the next Start runs
+	Args       []string // the command line
+	Cgroup     string   // the directory of the cgroup to run in; "" for the test's own
 
-	lab       *Lab
-	args      []string
-	namespace string // in which it runs; "" for the test's own
-	cgroup    string // likewise
+	namespace string // the network namespace to run in; "" for the test's own
 	env       []string
 }
 
@@ -30,11 +30,11 @@ type Node struct {
 // flags are added to those of each node.
 func (l *Lab) Cluster(tb testing.TB, n int, flags ...string) []*Node {
 	tb.Helper()
-	return l.clusterOf(tb, l, n, flags...)
+	return l.ClusterOf(tb, l, n, flags...)
 }
 
-// clusterOf is Cluster with the program of another lab.
-func (l *Lab) clusterOf(tb testing.TB, program *Lab, n int, flags ...string) []*Node {
+// ClusterOf is Cluster with the program of another lab.
+func (l *Lab) ClusterOf(tb testing.TB, program *Lab, n int, flags ...string) []*Node {
 	tb.Helper()
 	dir := tb.TempDir()
 	nodes := make([]*Node, n)
@@ -45,7 +45,7 @@ func (l *Lab) clusterOf(tb testing.TB, program *Lab, n int, flags ...string) []*
 		}
 		name := "n" + strconv.Itoa(i+1)
 		nodes[i] = l.Node(tb, name, filepath.Join(dir, name), args...)
-		nodes[i].lab = program
+		nodes[i].Lab = program
 		if program == l { // a released program may not know the setting
 			nodes[i].env = []string{fmt.Sprintf("CARTWHEEL_MEMORY=%.1f%%", 50/float64(n))}
 		}
@@ -64,8 +64,8 @@ func (l *Lab) clusterOf(tb testing.TB, program *Lab, n int, flags ...string) []*
 func (l *Lab) Node(tb testing.TB, name, dir string, flags ...string) *Node {
 	tb.Helper()
 	port := l.Port(tb, 0, 1)
-	n := &Node{Name: name, Dir: dir, HTTP: Addr(port), Peer: Addr(port + 1), lab: l}
-	n.args = append([]string{"serve", "--name", name, "--data", dir, "--http", n.HTTP, "--peer", n.Peer}, flags...)
+	n := &Node{Name: name, Dir: dir, HTTP: Addr(port), Peer: Addr(port + 1), Lab: l}
+	n.Args = append([]string{"serve", "--name", name, "--data", dir, "--http", n.HTTP, "--peer", n.Peer}, flags...)
 	return n
 }
 
@@ -73,15 +73,15 @@ func (l *Lab) Node(tb testing.TB, name, dir string, flags ...string) *Node {
 // process alone.
 func (n *Node) Start(tb testing.TB, flags ...string) {
 	tb.Helper()
-	n.Process = n.lab.Start(tb, Command{
-		Args: append(n.args[:len(n.args):len(n.args)], flags...), Env: n.env, Namespace: n.namespace, Cgroup: n.cgroup,
+	n.Process = n.Lab.Start(tb, Command{
+		Args: append(n.Args[:len(n.Args):len(n.Args)], flags...), Env: n.env, Namespace: n.namespace, Cgroup: n.Cgroup,
 	})
 }
 
 // AwaitReady waits until the node serves.
 func (n *Node) AwaitReady(tb testing.TB) {
 	tb.Helper()
-	Until(tb, soon, n.Name+" is ready", func() error {
+	Until(tb, ShortTimeout, n.Name+" is ready", func() error {
 		if !n.Running() {
 			tb.Fatalf("%s has ended:\n%s", n.Name, n.Stderr.String())
 		}
@@ -91,7 +91,7 @@ func (n *Node) AwaitReady(tb testing.TB) {
 
 // Ready returns nil if the node serves.
 func (n *Node) Ready() error {
-	_, err := n.lab.Get("http://" + n.HTTP + "/readyz")
+	_, err := n.Lab.Get("http://" + n.HTTP + "/readyz")
 	return err
 }
 
@@ -115,7 +115,7 @@ func (n *Node) View(tb testing.TB) (v client.Cluster) {
 // AwaitAlive waits until the node sees that many members alive.
 func (n *Node) AwaitAlive(tb testing.TB, count int) {
 	tb.Helper()
-	Until(tb, soon, fmt.Sprintf("%s sees %d members", n.Name, count), func() error {
+	Until(tb, ShortTimeout, fmt.Sprintf("%s sees %d members", n.Name, count), func() error {
 		if v := n.View(tb); Alive(v.Members) != count {
 			return fmt.Errorf("it sees %+v", v)
 		}
@@ -126,7 +126,7 @@ func (n *Node) AwaitAlive(tb testing.TB, count int) {
 // JSON reads a resource of the node into v.
 func (n *Node) JSON(tb testing.TB, path string, v any) {
 	tb.Helper()
-	body, err := n.lab.Get("http://" + n.HTTP + path)
+	body, err := n.Lab.Get("http://" + n.HTTP + path)
 	if err == nil {
 		err = json.Unmarshal(body, v)
 	}
@@ -138,7 +138,7 @@ func (n *Node) JSON(tb testing.TB, path string, v any) {
 // Metric returns a sample of the node's metrics by its name, labels included.
 func (n *Node) Metric(tb testing.TB, name string) float64 {
 	tb.Helper()
-	body, err := n.lab.Get("http://" + n.HTTP + "/metrics")
+	body, err := n.Lab.Get("http://" + n.HTTP + "/metrics")
 	if err != nil {
 		tb.Fatalf("%s: %v", n.Name, err)
 	}
@@ -153,6 +153,24 @@ func (n *Node) Metric(tb testing.TB, name string) float64 {
 	}
 	tb.Fatalf("%s has no metric %s", n.Name, name)
 	return 0
+}
+
+// MustPut stores a small value at the path, and fails the test unless the write succeeds.
+func (n *Node) MustPut(tb testing.TB, path string) {
+	tb.Helper()
+	req, err := http.NewRequest(http.MethodPut, "http://"+n.HTTP+path, strings.NewReader("v"))
+	if err != nil {
+		tb.Fatal(err)
+	}
+	req.Header.Set("Content-Type", "text/plain")
+	resp, err := n.Lab.HTTP.Do(req)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	resp.Body.Close()
+	if resp.StatusCode != http.StatusNoContent {
+		tb.Fatalf("put %s: status %d", path, resp.StatusCode)
+	}
 }
 
 // Get returns the body of an answer with status 200; anything else is an error.

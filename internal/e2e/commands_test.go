@@ -38,7 +38,7 @@ type commands struct{ endpoint string }
 // run runs a command line.
 func (c commands) run(t *testing.T, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
-	p, code := lab.Run(t, soon, Command{Args: args, Env: []string{c.endpoint}})
+	p, code := lab.Run(t, ShortTimeout, Command{Args: args, Env: []string{c.endpoint}})
 	return p.Stdout.String(), p.Stderr.String(), code
 }
 
@@ -65,7 +65,7 @@ var withExamples = []string{
 // examples runs what the help of each command shows.
 func (c commands) examples(t *testing.T) {
 	t.Helper()
-	needTools(t, "bash")
+	NeedTools(t, "bash")
 	for _, name := range withExamples {
 		help, _, code := c.run(t, append(strings.Fields(name), "--help")...)
 		_, rest, found := strings.Cut(help, "\nExamples:\n")
@@ -78,9 +78,9 @@ func (c commands) examples(t *testing.T) {
 			if !strings.Contains(line, "cartwheel "+name) {
 				t.Errorf("%s --help: the example %q is of another command", name, line)
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), soon)
+			ctx, cancel := context.WithTimeout(t.Context(), ShortTimeout)
 			bash := exec.CommandContext(ctx, "bash", "-e", "-o", "pipefail", "-c", line)
-			bash.Env = append(lab.environment(), "PATH="+filepath.Dir(lab.Binary)+":"+os.Getenv("PATH"), c.endpoint)
+			bash.Env = append(lab.Environment(), "PATH="+filepath.Dir(lab.Binary)+":"+os.Getenv("PATH"), c.endpoint)
 			out, err := bash.CombinedOutput()
 			cancel()
 			if err != nil {

@@ -13,7 +13,7 @@ func TestSettingsPrecedence(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "node.yaml")
-	write(t, file, "name: from-file\nzone: from-file\nweight: 7\npartitions: 8\nexpect: 1\ndefault-allow-mult: false\n")
+	WriteFile(t, file, "name: from-file\nzone: from-file\nweight: 7\npartitions: 8\nexpect: 1\ndefault-allow-mult: false\n")
 	for _, c := range []struct {
 		name  string
 		flags []string
@@ -25,7 +25,7 @@ func TestSettingsPrecedence(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			n := lab.Node(t, "from-flag", filepath.Join(t.TempDir(), "n"), c.flags...)
 			env := append(c.env, "CARTWHEEL_NAME=from-environment", "CARTWHEEL_ZONE=from-environment", "CARTWHEEL_ENDPOINT=not-a-setting")
-			n.Process = lab.Start(t, Command{Args: n.args, Env: env})
+			n.Process = lab.Start(t, Command{Args: n.Args, Env: env})
 			n.AwaitReady(t)
 			var v struct {
 				Node       string
@@ -111,7 +111,7 @@ func TestSettingsRefused(t *testing.T) {
 			args := []string{"serve", "--name", "n1", "--data", data, "--http", Addr(port), "--peer", Addr(port + 1)}
 			if c.yaml != "" {
 				file := filepath.Join(dir, "settings.yaml")
-				write(t, file, c.yaml)
+				WriteFile(t, file, c.yaml)
 				args = append(args, "--config", file)
 			}
 			command := Command{Args: append(args, c.args...), Dir: dir}
@@ -119,7 +119,7 @@ func TestSettingsRefused(t *testing.T) {
 				command.Env = []string{c.env}
 			}
 			p := lab.Start(t, command)
-			Until(t, soon, "the node refuses to start", func() error {
+			Until(t, ShortTimeout, "the node refuses to start", func() error {
 				if p.Running() && p.Stderr.Has("node starts") == nil {
 					t.Fatalf("%v %s %q: the node starts", c.args, c.env, c.yaml)
 				}
@@ -129,7 +129,7 @@ func TestSettingsRefused(t *testing.T) {
 				return nil
 			})
 			sentence := p.Sentence(t)
-			if code := p.Wait(t, soon); code != 2 {
+			if code := p.Wait(t, ShortTimeout); code != 2 {
 				t.Errorf("exit code %d, want 2: %s", code, sentence)
 			}
 			for _, w := range c.words {
@@ -137,7 +137,7 @@ func TestSettingsRefused(t *testing.T) {
 					t.Errorf("the sentence has no %q: %s", w, sentence)
 				}
 			}
-			if slices.ContainsFunc(readDir(t, dir), func(name string) bool { return name == "data" }) {
+			if slices.ContainsFunc(ReadDir(t, dir), func(name string) bool { return name == "data" }) {
 				t.Error("a data directory was made")
 			}
 		})
@@ -158,6 +158,6 @@ func TestCommandsRefused(t *testing.T) {
 		{[]string{"dev", "--nodes", "0"}, "--nodes 0"},
 		{[]string{"dev", "--port", "65530"}, "--port 65530"},
 	} {
-		refuses(t, Command{Args: c.args}, 2, c.words)
+		lab.ExpectRefusal(t, Command{Args: c.args}, 2, c.words)
 	}
 }

@@ -26,7 +26,7 @@ func unpackImage(t *testing.T) unpackedImage {
 	t.Helper()
 	image := unpackedImage{root: t.TempDir()}
 	sources := map[string]string{"cartwheel": lab.Binary, "empty": t.TempDir()}
-	for line := range strings.Lines(readFile(t, "deploy/Dockerfile")) {
+	for line := range strings.Lines(lab.ReadFile(t, "deploy/Dockerfile")) {
 		switch instruction, rest, _ := strings.Cut(strings.TrimSpace(line), " "); instruction {
 		case "COPY":
 			rest, owned := strings.CutPrefix(rest, "--chown=")
@@ -66,11 +66,11 @@ func (u unpackedImage) start(t *testing.T, network *Network, dir string, contain
 	t.Helper()
 	hosts := ""
 	for i, c := range containers {
-		hosts += nodeAddr(i) + " " + c.host + "\n"
+		hosts += NodeAddr(i) + " " + c.host + "\n"
 	}
 	bashIn(t, u.root, `umask 022; mkdir -p etc proc; echo "$1" >etc/hosts`, hosts)
 	for i, c := range containers {
-		where := Command{Dir: dir, Env: c.env, Namespace: network.namespace(i)}
+		where := Command{Dir: dir, Env: c.env, Namespace: network.Namespace(i)}
 		args := slices.Concat([]string{enterImage, "bash", u.root, u.user, strings.Join(c.mounts, "\n")}, u.entrypoint, c.args)
 		running = append(running, startBash(t, where, `exec unshare --mount bash -ec "$@"`, args...))
 	}
@@ -82,14 +82,14 @@ func (u unpackedImage) start(t *testing.T, network *Network, dir string, contain
 func runContainers(t *testing.T, dir, host string, containers []container, probes ...string) {
 	t.Helper()
 	needPrivateRoot(t)
-	needTools(t, "chroot", "curl")
+	NeedTools(t, "chroot", "curl")
 	network, image := NewNetwork(t, lab, len(containers)), unpackImage(t)
 	answers := func(want string, args ...string) {
 		t.Helper()
-		Until(t, soon, "curl "+args[0], func() error {
-			p := startBash(t, Command{Dir: filepath.Join(dir, "secrets"), Namespace: network.namespace(0)},
-				`curl -sS -w ' [%{http_code}]' --cacert ca/ca.crt --connect-to "::`+nodeAddr(0)+`:" "$@" 2>&1`, args...)
-			p.Wait(t, soon)
+		Until(t, ShortTimeout, "curl "+args[0], func() error {
+			p := startBash(t, Command{Dir: filepath.Join(dir, "secrets"), Namespace: network.Namespace(0)},
+				`curl -sS -w ' [%{http_code}]' --cacert ca/ca.crt --connect-to "::`+NodeAddr(0)+`:" "$@" 2>&1`, args...)
+			p.Wait(t, ShortTimeout)
 			return p.Stdout.Has(want)
 		})
 	}

@@ -36,7 +36,7 @@ func startCounting(t *testing.T, cfg client.Config) *counting {
 	w := &counting{client: c, stop: func() { cancel(); wg.Wait() }}
 	for i := range w.steps {
 		wg.Go(func() {
-			for ; ctx.Err() == nil; pause(ctx, 10*time.Millisecond) {
+			for ; ctx.Err() == nil; Sleep(ctx, 10*time.Millisecond) {
 				if err := w.step(context.WithoutCancel(ctx), i); err != nil {
 					t.Errorf("client %d, step %d: %v", i, w.steps[i].Load(), err)
 					w.failed.Add(1)
@@ -94,7 +94,7 @@ func (w *counting) await(t *testing.T) {
 	t.Helper()
 	for i := range w.steps {
 		want := w.steps[i].Load() + 25
-		Until(t, soon, "the clients go on", func() error {
+		Until(t, ShortTimeout, "the clients go on", func() error {
 			if w.failed.Load() > 0 {
 				t.FailNow()
 			}

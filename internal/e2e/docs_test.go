@@ -2,13 +2,32 @@ package e2e
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
+
+// TestReadme runs what the README and the tutorial tell newcomers to paste, one after the other on one
+// cluster, as a newcomer would. The tutorial ends with a node killed.
+func TestReadme(t *testing.T) {
+	t.Parallel()
+	run, steps := lab.SessionRunner(t), 0
+	for _, document := range []string{"README.md", "docs/tutorial.md"} {
+		s, err := ParseSession(lab.ReadFile(t, document))
+		if err != nil {
+			t.Fatalf("%s: %v", document, err)
+		}
+		if !slices.ContainsFunc(s, func(step Step) bool { return len(step.Expect) > 0 }) {
+			t.Fatalf("%s says nowhere what its session prints", document)
+		}
+		for _, problem := range run(s) {
+			t.Errorf("%s, %s", document, problem)
+		}
+		steps += len(s)
+	}
+	t.Attr("readme_steps", fmt.Sprint(steps))
+}
 
 const apiDocument = "docs/http-api.md"
 
@@ -16,21 +35,21 @@ const apiDocument = "docs/http-api.md"
 // prints with what the document shows.
 func TestAPIDocument(t *testing.T) {
 	t.Parallel()
-	s, err := ParseConsole(readFile(t, apiDocument))
+	s, err := ParseConsole(lab.ReadFile(t, apiDocument))
 	if err != nil {
 		t.Fatalf("%s: %v", apiDocument, err)
 	}
-	needTools(t, "bash", "curl", "pgrep")
-	d := startDev(t)
-	d.awaitReady(t)
-	for _, problem := range d.runSession(t, s, t.TempDir(), "") {
+	NeedTools(t, "bash", "curl", "pgrep")
+	d := lab.StartDev(t)
+	d.AwaitReady(t)
+	for _, problem := range d.RunSession(t, s, t.TempDir(), "") {
 		t.Errorf("%s, %s", apiDocument, problem)
 	}
-	metrics, err := lab.Get("http://" + d.http(0) + "/metrics")
+	metrics, err := lab.Get("http://" + d.HTTP(0) + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
-	served, documented := names(servedMetric, string(metrics)), names(documentedMetric, readFile(t, apiDocument))
+	served, documented := Submatches(servedMetric, string(metrics)), Submatches(documentedMetric, lab.ReadFile(t, apiDocument))
 	for _, name := range slices.Concat(served, documented) {
 		if !slices.Contains(documented, name) || !slices.Contains(served, name) {
 			t.Errorf("the metric %s is documented: %t, is served: %t", name, slices.Contains(documented, name), slices.Contains(served, name))
@@ -44,26 +63,18 @@ var (
 	documentedMetric = regexp.MustCompile("`(cartwheel_[a-z_]+)[`{]")
 )
 
-// names returns what the expression's group finds in a text.
-func names(find *regexp.Regexp, text string) (found []string) {
-	for _, match := range find.FindAllStringSubmatch(text, -1) {
-		found = append(found, match[1])
-	}
-	return found
-}
-
 // TestRiakUser runs the script of somebody who knows Riak.
 func TestRiakUser(t *testing.T) {
 	t.Parallel()
 	const script = "internal/e2e/testdata/riakuser.sh"
-	s, err := ParseSession(sessionFence + "\n" + readFile(t, script) + "```\n")
+	s, err := ParseSession(SessionFence + "\n" + lab.ReadFile(t, script) + "```\n")
 	if err != nil {
 		t.Fatalf("%s: %v", script, err)
 	}
 	for i := range s {
 		s[i].Line-- // the fence
 	}
-	for _, problem := range runSession(t, s) {
+	for _, problem := range lab.RunSession(t, s) {
 		t.Errorf("%s, %s", script, problem)
 	}
 	t.Attr("riak_user_steps", fmt.Sprint(len(s)))
@@ -73,11 +84,11 @@ func TestRiakUser(t *testing.T) {
 // that line prints. TestAPIDocument runs them.
 func TestAPIDocumentComplete(t *testing.T) {
 	t.Parallel()
-	operations := operationsOf(readFile(t, "httpapi/openapi.yaml"))
+	operations := operationsOf(lab.ReadFile(t, "httpapi/openapi.yaml"))
 	if len(operations) < 25 {
 		t.Fatalf("openapi.yaml has only the operations %v", operations)
 	}
-	document, err := ParseConsole(readFile(t, apiDocument))
+	document, err := ParseConsole(lab.ReadFile(t, apiDocument))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,13 +158,4 @@ func without(operations []string, s Session) (missing []string) {
 		}
 	}
 	return missing
-}
-
-func readFile(t *testing.T, name string) string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(lab.Root, name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
 }

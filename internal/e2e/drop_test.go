@@ -9,20 +9,20 @@ import (
 // loneNode is a cluster of one node, and the commands that talk to it.
 type loneNode struct {
 	t *testing.T
-	*dev
+	*Dev
 }
 
 func startLone(t *testing.T) loneNode {
 	t.Helper()
-	d := startDev(t, "--nodes", "1", "--partitions", "16", "--durability", "os")
-	Until(t, soon, "dev is ready", func() error { return d.Stdout.Has("\nready") })
+	d := lab.StartDev(t, "--nodes", "1", "--partitions", "16", "--durability", "os")
+	Until(t, ShortTimeout, "dev is ready", func() error { return d.Stdout.Has("\nready") })
 	return loneNode{t, d}
 }
 
 // says runs a command that must end with the code and print all the texts. It returns the standard output.
 func (n loneNode) says(command string, code int, texts ...string) string {
 	n.t.Helper()
-	p, got := lab.Run(n.t, inWhole, Command{Args: append(strings.Fields(command), "--endpoint", "http://"+n.http(0))})
+	p, got := lab.Run(n.t, LongTimeout, Command{Args: append(strings.Fields(command), "--endpoint", "http://"+n.HTTP(0))})
 	out := p.Stdout.String() + p.Stderr.String()
 	if got != code {
 		n.t.Errorf("%s: exit code %d, want %d:\n%s", command, got, code, out)
@@ -36,27 +36,27 @@ func (n loneNode) says(command string, code int, texts ...string) string {
 }
 
 // follows runs what docs/operations.md shows between a heading and the next one.
-func (d *dev) follows(t *testing.T, heading, prelude string) {
+func follows(t *testing.T, d *Dev, heading, prelude string) {
 	t.Helper()
-	d.takes(t, prelude, operationsSteps(t, heading))
+	takes(t, d, prelude, operationsSteps(t, heading))
 }
 
-func (d *dev) takes(t *testing.T, prelude string, s Session) {
+func takes(t *testing.T, d *Dev, prelude string, s Session) {
 	t.Helper()
-	for _, problem := range d.runSessionAfter(t, prelude, s, t.TempDir(), "http://"+d.http(0)) {
-		t.Errorf("%s, %s", operationsDocument, problem)
+	for _, problem := range d.RunSessionAfter(t, prelude, s, t.TempDir(), "http://"+d.HTTP(0)) {
+		t.Errorf("%s, %s", OperationsDocument, problem)
 	}
 }
 
 // followsAndLooks is follows for a section whose last command only looks, and asks all members. That one is repeated until
 // it shows what it should: a member that is slow to answer is left out of what it prints.
-func (d *dev) followsAndLooks(t *testing.T, heading string) {
+func followsAndLooks(t *testing.T, d *Dev, heading string) {
 	t.Helper()
 	s, dir := operationsSteps(t, heading), t.TempDir()
 	last := len(s) - 1
-	d.takes(t, "", s[:last])
-	Until(t, soon, operationsDocument, func() error {
-		if problems := d.runSessionAfter(t, "", s[last:], dir, "http://"+d.http(0)); len(problems) > 0 {
+	takes(t, d, "", s[:last])
+	Until(t, ShortTimeout, OperationsDocument, func() error {
+		if problems := d.RunSessionAfter(t, "", s[last:], dir, "http://"+d.HTTP(0)); len(problems) > 0 {
 			return errors.New(strings.Join(problems, "\n"))
 		}
 		return nil
@@ -66,12 +66,12 @@ func (d *dev) followsAndLooks(t *testing.T, heading string) {
 // operationsSteps returns the commands of docs/operations.md between a heading and the next one.
 func operationsSteps(t *testing.T, heading string) Session {
 	t.Helper()
-	needTools(t, "bash")
-	before, section, _ := strings.Cut(readFile(t, operationsDocument), heading)
+	NeedTools(t, "bash")
+	before, section, _ := strings.Cut(lab.ReadFile(t, OperationsDocument), heading)
 	section, _, _ = strings.Cut(section, "\n##")
 	s, err := ParseConsole(strings.Repeat("\n", strings.Count(before, "\n")) + section)
 	if err != nil || len(s) == 0 {
-		t.Fatalf("%s, %s: %v", operationsDocument, heading, err)
+		t.Fatalf("%s, %s: %v", OperationsDocument, heading, err)
 	}
 	return s
 }
@@ -79,7 +79,7 @@ func operationsSteps(t *testing.T, heading string) Session {
 func TestDropAndCleanUp(t *testing.T) {
 	t.Parallel()
 	n := startLone(t)
-	n.follows(t, "### Drop a bucket", "")
+	follows(t, n.Dev, "### Drop a bucket", "")
 	n.says("put mine k v", 0)
 	n.says("bucket drop mine", 2, "say --yes")
 	n.says("bucket drop mine --yes --before=", 2, "is not a time")

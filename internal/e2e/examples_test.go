@@ -17,11 +17,11 @@ var exampleDirs = []string{"cart", "counter", "sessions"}
 // one cluster. Each must clean up: at the end no bucket has a key.
 func TestExamples(t *testing.T) {
 	t.Parallel()
-	needTools(t, "bash", "curl", "pgrep", "awk", "go")
+	NeedTools(t, "bash", "curl", "pgrep", "awk", "go")
 	checkExampleDirs(t)
-	d := startDev(t)
-	d.awaitReady(t)
-	endpoints := "http://" + strings.Join([]string{d.http(0), d.http(1), d.http(2)}, ",http://")
+	d := lab.StartDev(t)
+	d.AwaitReady(t)
+	endpoints := "http://" + strings.Join([]string{d.HTTP(0), d.HTTP(1), d.HTTP(2)}, ",http://")
 	for _, name := range exampleDirs {
 		t.Run(name, func(t *testing.T) {
 			document := "examples/" + name + "/README.md"
@@ -36,13 +36,13 @@ func TestExamples(t *testing.T) {
 			if slices.ContainsFunc(s, func(step Step) bool { return len(step.Expect) == 0 }) {
 				t.Errorf("%s does not say what its commands print", document)
 			}
-			for _, problem := range d.runSession(t, s, lab.Root, endpoints) {
+			for _, problem := range d.RunSession(t, s, lab.Root, endpoints) {
 				t.Errorf("%s, %s", document, problem)
 			}
 		})
 	}
-	Until(t, soon, "the examples have cleaned up", func() error { // the last replica may hear of it late
-		body, err := lab.Get("http://" + d.http(0) + "/buckets?buckets=true")
+	Until(t, ShortTimeout, "the examples have cleaned up", func() error { // the last replica may hear of it late
+		body, err := lab.Get("http://" + d.HTTP(0) + "/buckets?buckets=true")
 		if err == nil && strings.TrimSpace(string(body)) != `{"buckets":[]}` {
 			err = fmt.Errorf("they leave %s", body)
 		}
@@ -52,20 +52,20 @@ func TestExamples(t *testing.T) {
 
 // TestPackages loads a small package index and takes the tour.
 func TestPackages(t *testing.T) {
-	needTools(t, "bash", "curl", "pgrep", "awk", "python3")
+	NeedTools(t, "bash", "curl", "pgrep", "awk", "python3")
 	t.Parallel()
-	d := startDev(t)
-	d.awaitReady(t)
+	d := lab.StartDev(t)
+	d.AwaitReady(t)
 	dir := filepath.Join(t.TempDir(), "examples") // load.sh leaves its records beside itself
-	copyPrograms(t, filepath.Join(lab.Root, "examples"), dir)
-	write(t, filepath.Join(dir, "index"), "Package: bash\nVersion: 5.2\nDescription: a shell\n\nPackage: g++\nVersion: 1\n\nPackage: g++\nVersion: 2\n")
+	CopyPrograms(t, filepath.Join(lab.Root, "examples"), dir)
+	WriteFile(t, filepath.Join(dir, "index"), "Package: bash\nVersion: 5.2\nDescription: a shell\n\nPackage: g++\nVersion: 1\n\nPackage: g++\nVersion: 2\n")
 	s := Session{
 		{Commands: "packages/load.sh index\n", Expect: []string{"loading 3 records"}},
 		{Commands: "packages/tour.sh\n", Expect: []string{"Note: from Anna", "bash has one value again"}},
 		{Commands: "packages/tour.sh g++_2\n", Expect: []string{"Package: g++", "g++_2 has one value again"}},
 		{Commands: "! packages/tour.sh none\n", Expect: []string{"tour.sh: ", "answered 404, expected 200"}},
 	}
-	for _, problem := range d.runSession(t, s, dir, "http://"+d.http(1)+",http://"+d.http(0)) {
+	for _, problem := range d.RunSession(t, s, dir, "http://"+d.HTTP(1)+",http://"+d.HTTP(0)) {
 		t.Error(problem)
 	}
 }
@@ -73,7 +73,7 @@ func TestPackages(t *testing.T) {
 // checkExampleDirs fails if an example with a session is not run.
 func checkExampleDirs(t *testing.T) {
 	t.Helper()
-	for _, name := range readDir(t, filepath.Join(lab.Root, "examples")) {
+	for _, name := range ReadDir(t, filepath.Join(lab.Root, "examples")) {
 		if name == "http.sh" {
 			continue // what the scripts share
 		}
@@ -81,7 +81,7 @@ func checkExampleDirs(t *testing.T) {
 		if err != nil {
 			t.Errorf("examples/%s has no README.md: %v", name, err)
 		}
-		if has := strings.Contains(string(text), sessionFence); has != slices.Contains(exampleDirs, name) {
+		if has := strings.Contains(string(text), SessionFence); has != slices.Contains(exampleDirs, name) {
 			t.Errorf("examples/%s has a session: %t; the test runs %v", name, has, exampleDirs)
 		}
 	}
@@ -89,11 +89,11 @@ func checkExampleDirs(t *testing.T) {
 
 // TestExamplesNotice gives the examples a cluster that loses updates, and none at all.
 func TestExamplesNotice(t *testing.T) {
-	needTools(t, "bash", "curl", "pgrep", "awk", "go")
+	NeedTools(t, "bash", "curl", "pgrep", "awk", "go")
 	t.Parallel()
-	d := startDev(t, "--default-allow-mult=false")
-	d.awaitReady(t)
-	there := "http://" + d.http(0)
+	d := lab.StartDev(t, "--default-allow-mult=false")
+	d.AwaitReady(t)
+	there := "http://" + d.HTTP(0)
 	nowhere := "http://" + Addr(lab.Port(t, 0))
 	for _, c := range []struct{ command, endpoint, says string }{
 		{"examples/cart/cart.sh", there, "the read answered 200"},
@@ -105,7 +105,7 @@ func TestExamplesNotice(t *testing.T) {
 		{"go run ./examples/counter", nowhere, "no endpoint answered"},
 	} {
 		s := Session{{Line: 1, Commands: c.command + "\n"}}
-		problems := d.runSession(t, s, lab.Root, c.endpoint)
+		problems := d.RunSession(t, s, lab.Root, c.endpoint)
 		if len(problems) != 1 || !strings.Contains(problems[0], "it failed") || !strings.Contains(problems[0], c.says) {
 			t.Errorf("%s at %s does not say %q: %q", c.command, c.endpoint, c.says, problems)
 		}

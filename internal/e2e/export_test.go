@@ -40,7 +40,9 @@ func TestExportAndLoad(t *testing.T) {
 		Extra: http.Header{"Link": {`</buckets/b/keys/text>; riaktag="t"`}, "X-Riak-Index-Age_int": {"7", "8"}}})
 	put("siblings", client.Value{ContentType: "text/plain", Body: []byte("one")})
 	put("siblings", client.Value{ContentType: "text/plain", Body: []byte("two"), Meta: map[string]string{"a": "b"}})
-	turnover{lab: lab}.command(t, from, "put", "b", "ending", "x", "--ttl", "7d")
+	if _, code := lab.Run(t, ShortTimeout, Command{Args: []string{"put", "b", "ending", "x", "--ttl", "7d", "--endpoint", from.HTTP}}); code != 0 {
+		t.Fatalf("put with --ttl: exit code %d", code)
+	}
 	put("deleted", client.Value{Body: []byte("x")})
 	if _, err := c.Delete(t.Context(), client.Key{Bucket: "b", Key: "deleted"}, client.DeleteOptions{}); err != nil {
 		t.Fatal(err)
@@ -75,11 +77,11 @@ const filesDocument = "docs/files.md"
 // TestFilesDocument runs every command of the document about files, and compares what it prints.
 func TestFilesDocument(t *testing.T) {
 	t.Parallel()
-	s, err := ParseConsole(readFile(t, filesDocument))
+	s, err := ParseConsole(lab.ReadFile(t, filesDocument))
 	if err != nil {
 		t.Fatalf("%s: %v", filesDocument, err)
 	}
-	for _, problem := range runSession(t, s) {
+	for _, problem := range lab.RunSession(t, s) {
 		t.Errorf("%s, %s", filesDocument, problem)
 	}
 }
@@ -87,7 +89,7 @@ func TestFilesDocument(t *testing.T) {
 // export returns a file with the bucket and, by key, the values in it without their order.
 func export(t *testing.T, n *Node) (file string, objects map[string][]string) {
 	t.Helper()
-	p, code := lab.Run(t, inWhole, Command{Args: []string{"export", "b", "--endpoint", "http://" + n.HTTP}})
+	p, code := lab.Run(t, LongTimeout, Command{Args: []string{"export", "b", "--endpoint", "http://" + n.HTTP}})
 	if code != 0 {
 		t.Fatalf("export: exit code %d: %s", code, p.Stderr.String())
 	}
@@ -126,7 +128,7 @@ func export(t *testing.T, n *Node) (file string, objects map[string][]string) {
 
 func loadFile(t *testing.T, n *Node, file string) {
 	t.Helper()
-	p, code := lab.Run(t, inWhole, Command{Args: []string{"load", "b", file, "--endpoint", "http://" + n.HTTP}})
+	p, code := lab.Run(t, LongTimeout, Command{Args: []string{"load", "b", file, "--endpoint", "http://" + n.HTTP}})
 	if code != 0 {
 		t.Fatalf("load: exit code %d: %s", code, p.Stderr.String())
 	}

@@ -108,14 +108,14 @@ func (e Explanation) Equal() error {
 	return nil
 }
 
-// equalEverywhere compares the copies of up to 20,000 keys, evenly spread over those numbered
+// CheckReplicasEqual compares the copies of up to 20,000 keys, evenly spread over those numbered
 // from 0.
-func equalEverywhere(tb testing.TB, n *Node, bucket string, keys int, key func(i int) string) {
+func CheckReplicasEqual(tb testing.TB, n *Node, bucket string, keys int, key func(i int) string) {
 	tb.Helper()
 	const most = 20_000
 	step := max(1, keys/most)
 	var differ atomic.Int64
-	p := Pipeline{Addr: n.HTTP, Lanes: 8, Depth: 8, Limit: inWhole, Dial: n.lab.dial}
+	p := Pipeline{Addr: n.HTTP, Lanes: 8, Depth: 8, Limit: LongTimeout, Dial: n.Lab.Dial}
 	err := p.Each(keys/step,
 		func(dst []byte, i int) []byte { return AppendGet(dst, explainPath(bucket, key(i*step))) },
 		func(i int, a Answer) error {

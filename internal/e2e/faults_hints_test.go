@@ -25,7 +25,7 @@ func startForeground(t *testing.T, nodes []*Node) *foreground {
 	f := &foreground{stop: stop}
 	for c := range foregroundClients {
 		f.wg.Go(func() {
-			web := &http.Client{Timeout: soon, Transport: &http.Transport{}}
+			web := &http.Client{Timeout: ShortTimeout, Transport: &http.Transport{}}
 			defer web.CloseIdleConnections()
 			r := Records{Bucket: "foreground"}
 			for i := c * perWriter; ctx.Err() == nil; i++ {
@@ -37,12 +37,12 @@ func startForeground(t *testing.T, nodes []*Node) *foreground {
 				reply, err := o.Ask(nodes[i/2%len(nodes)], method, "", "", string(r.Value(nil, i/2)))
 				if err != nil || reply.Status != want {
 					f.failed.Add(1)
-					pause(ctx, 5*time.Millisecond)
+					Sleep(ctx, 5*time.Millisecond)
 					continue
 				}
 				f.done.Add(1)
 				if !Long() { // only the long form measures
-					pause(ctx, 10*time.Millisecond)
+					Sleep(ctx, 10*time.Millisecond)
 				}
 			}
 		})
@@ -54,7 +54,7 @@ func startForeground(t *testing.T, nodes []*Node) *foreground {
 // rate returns requests per second over the given time.
 func (f *foreground) rate(t *testing.T, d time.Duration) float64 {
 	before, began := f.done.Load(), time.Now()
-	pause(t.Context(), d)
+	Sleep(t.Context(), d)
 	return float64(f.done.Load()-before) / time.Since(began).Seconds()
 }
 
@@ -89,7 +89,7 @@ func TestHintsDrain(t *testing.T) {
 	away.Start(t)
 	away.AwaitReady(t)
 	before, began := f.done.Load(), time.Now()
-	Until(t, inWhole, "all hints are delivered", func() error {
+	Until(t, LongTimeout, "all hints are delivered", func() error {
 		if left := HintsPending(t, rest); left > 0 {
 			return fmt.Errorf("%d are left", left)
 		}
@@ -107,15 +107,15 @@ func TestHintsDrain(t *testing.T) {
 	if failed := f.failed.Load(); failed > 0 {
 		t.Errorf("%d requests of the foreground failed", failed)
 	}
-	Until(t, inWhole, "everything is where it belongs", func() error { return Settled(t, nodes) })
-	equalEverywhere(t, nodes[0], "hinted", written, Records{}.Key)
+	Until(t, LongTimeout, "everything is where it belongs", func() error { return Settled(t, nodes) })
+	CheckReplicasEqual(t, nodes[0], "hinted", written, Records{}.Key)
 }
 
 // writeRecords writes records from first to before end through one node; every write must be
 // acknowledged.
 func writeRecords(t *testing.T, n *Node, r Records, first, end int) {
 	t.Helper()
-	p := Pipeline{Addr: n.HTTP, Lanes: 8, Depth: 8, Limit: inWhole}
+	p := Pipeline{Addr: n.HTTP, Lanes: 8, Depth: 8, Limit: LongTimeout}
 	err := p.Each(end-first,
 		func(dst []byte, i int) []byte { return AppendPut(dst, r.Path(first+i), r.Value(nil, first+i)) },
 		func(i int, a Answer) error {

@@ -28,7 +28,7 @@ func TestKillAllWithHints(t *testing.T) {
 	Restart(t, nodes, nodes...)
 	w.await(t, 500)
 	w.stop()
-	Until(t, inWhole, "everything is where it belongs", func() error { return Settled(t, nodes) })
+	Until(t, LongTimeout, "everything is where it belongs", func() error { return Settled(t, nodes) })
 	w.finish(t)
 	t.Attr("killed_all_with_hints", fmt.Sprintf("%d writes acknowledged, %d hints kept at the kill", w.count.Load(), kept))
 }

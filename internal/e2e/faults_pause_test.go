@@ -38,7 +38,7 @@ func steady(t *testing.T, client *http.Client, nodes []*Node, bucket string, fir
 					return
 				}
 				due := began.Add(time.Duration(i) * time.Second / steadyRate)
-				pause(context.Background(), time.Until(due))
+				Sleep(context.Background(), time.Until(due))
 				if err := steadyRequest(client, nodes[i/2%len(nodes)], bucket, first+i); err != nil && failed.Add(1) <= 5 {
 					t.Error(err)
 				}
@@ -89,10 +89,10 @@ func TestPausedReplica(t *testing.T) {
 	const hedges = "cartwheel_read_hedges_total"
 	nodes := lab.Cluster(t, 3)
 	asked := nodes[:2]
-	client := &http.Client{Timeout: soon, Transport: &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: steadyWorkers}}
+	client := &http.Client{Timeout: ShortTimeout, Transport: &http.Transport{DisableCompression: true, MaxIdleConnsPerHost: steadyWorkers}}
 	defer client.CloseIdleConnections()
 	for i := range steadyKeys {
-		put(t, nodes[0], fmt.Sprintf("/buckets/steady/keys/%d?w=3", i))
+		nodes[0].MustPut(t, fmt.Sprintf("/buckets/steady/keys/%d?w=3", i))
 	}
 	sent := 0
 	p99 := func(d time.Duration) time.Duration {

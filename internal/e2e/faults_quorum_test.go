@@ -108,7 +108,7 @@ func TestTwoOwnersDown(t *testing.T) {
 		again(t, o, n, "?pw=quorum", unsatisfied("PW-value unsatisfied: 1/2"))
 	}
 	Restart(t, nodes, owners[:2]...)
-	Until(t, soon, "the copies are equal", func() error { return nodes[0].Explain(t, o.Bucket, o.Key).Equal() })
+	Until(t, ShortTimeout, "the copies are equal", func() error { return nodes[0].Explain(t, o.Bucket, o.Key).Equal() })
 }
 
 // TestSilentNodes pauses nodes, so that nobody knows that they do not answer, and asks for more
@@ -156,7 +156,7 @@ func TestMissedWrite(t *testing.T) {
 	check(t, o, nodes[0], http.MethodPut, "?w=1&dw=1", "", stored)
 	Restart(t, nodes, nodes[2])
 	check(t, o, nodes[1], http.MethodGet, "?r=all", "", found)
-	Until(t, soon, "every replica has the value", func() error {
+	Until(t, ShortTimeout, "every replica has the value", func() error {
 		return nodes[1].Explain(t, o.Bucket, o.Key).Equal()
 	})
 }

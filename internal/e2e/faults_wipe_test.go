@@ -68,7 +68,7 @@ func (r *readers) finish(t *testing.T) string {
 }
 
 func (r *readers) run(ctx context.Context, n *Node, source *rand.Rand) {
-	web := &http.Client{Timeout: soon, Transport: &http.Transport{DialContext: n.lab.dial}}
+	web := &http.Client{Timeout: ShortTimeout, Transport: &http.Transport{DialContext: n.Lab.Dial}}
 	defer web.CloseIdleConnections()
 	var value []byte
 	for ctx.Err() == nil {
@@ -79,7 +79,7 @@ func (r *readers) run(ctx context.Context, n *Node, source *rand.Rand) {
 		switch {
 		case err != nil || reply.Status == http.StatusServiceUnavailable:
 			r.refused.Add(1) // the node starts, or too few replicas are sure of what they have
-			pause(ctx, 5*time.Millisecond)
+			Sleep(ctx, 5*time.Millisecond)
 		case reply.Status == http.StatusNotFound:
 			r.missing.Add(1)
 		case reply.Status != http.StatusOK || reply.Body != string(value):
@@ -87,7 +87,7 @@ func (r *readers) run(ctx context.Context, n *Node, source *rand.Rand) {
 		default:
 			r.found.Add(1)
 		}
-		pause(ctx, r.rest) // a watch, not a load: the cores are for the repair
+		Sleep(ctx, r.rest) // a watch, not a load: the cores are for the repair
 	}
 }
 
@@ -119,14 +119,14 @@ func TestWipedNode(t *testing.T) {
 	awaitWhole(t, nodes, keys)
 	whole := time.Since(began)
 	t.Attr("wiped_node", fmt.Sprintf("%d keys of 100 bytes, whole after %v; %s", keys, whole.Round(100*time.Millisecond), r.finish(t)))
-	equalEverywhere(t, nodes[0], smallBucket, keys, strconv.Itoa)
+	CheckReplicasEqual(t, nodes[0], smallBucket, keys, strconv.Itoa)
 }
 
 // awaitWhole waits until the nodes have nothing left to repair and a sample of the keys is equal
 // everywhere.
 func awaitWhole(t *testing.T, nodes []*Node, keys int) {
 	t.Helper()
-	Until(t, inWhole, "the nodes are whole again", func() error {
+	Until(t, LongTimeout, "the nodes are whole again", func() error {
 		if err := Settled(t, nodes); err != nil {
 			return err
 		}
@@ -159,7 +159,7 @@ func TestFreshDisks(t *testing.T) {
 	Restart(t, nodes, nodes[:2]...)
 	awaitWhole(t, nodes, keys)
 	t.Log(r.finish(t))
-	equalEverywhere(t, nodes[0], smallBucket, keys, strconv.Itoa)
+	CheckReplicasEqual(t, nodes[0], smallBucket, keys, strconv.Itoa)
 }
 
 // writeSmall writes keys from first to before end, a part through each node.
@@ -170,7 +170,7 @@ func writeSmall(t *testing.T, nodes []*Node, first, end int) {
 	for k, n := range nodes {
 		from, to := first+k*(end-first)/len(nodes), first+(k+1)*(end-first)/len(nodes)
 		wg.Go(func() {
-			p := Pipeline{Addr: n.HTTP, Lanes: 8, Depth: 16, Limit: 3 * inWhole, Dial: n.lab.dial}
+			p := Pipeline{Addr: n.HTTP, Lanes: 8, Depth: 16, Limit: 3 * LongTimeout, Dial: n.Lab.Dial}
 			errs[k] = p.Each(to-from,
 				func(dst []byte, i int) []byte {
 					var room [128]byte

@@ -10,11 +10,11 @@ import (
 // TestFormDocument starts the three machines of "Form a cluster" in docs/operations.md, with ports in the place of addresses.
 func TestFormDocument(t *testing.T) {
 	t.Parallel()
-	_, section, _ := strings.Cut(readFile(t, operationsDocument), "\n## Form a cluster\n")
+	_, section, _ := strings.Cut(lab.ReadFile(t, OperationsDocument), "\n## Form a cluster\n")
 	section, _, _ = strings.Cut(strings.ReplaceAll(section, "\\\n", ""), "\n## ")
 	commands := regexp.MustCompile(`(?m)^(\w)\$ cartwheel (.*)$`).FindAllStringSubmatch(section, -1)
 	if len(commands) != 3 {
-		t.Fatalf("%s shows %d nodes", operationsDocument, len(commands))
+		t.Fatalf("%s shows %d nodes", OperationsDocument, len(commands))
 	}
 	var nodes []*Node
 	var places []string
@@ -28,10 +28,10 @@ func TestFormDocument(t *testing.T) {
 		if strings.Contains(line, "10.0.0.") || !strings.Contains(line, n.Dir) {
 			t.Fatalf("this is not for this machine: %s", line)
 		}
-		n.args = strings.Fields(line)
+		n.Args = strings.Fields(line)
 		n.Start(t)
 		if i == 0 {
-			Until(t, soon, "the first node says what it waits for", func() error { return n.Stderr.Has("1 of 3 nodes are here") })
+			Until(t, ShortTimeout, "the first node says what it waits for", func() error { return n.Stderr.Has("1 of 3 nodes are here") })
 			if n.Ready() == nil {
 				t.Error("the first node serves alone")
 			}

@@ -52,7 +52,7 @@ func ruined(rng *rand.Rand) string {
 // ruin sends such a request, waits for the end of the answer, but not for long, and goes. It
 // returns the status, 0 without an answer.
 func ruin(addr string, rng *rand.Rand) (int, error) {
-	conn, err := net.DialTimeout("tcp", addr, soon)
+	conn, err := net.DialTimeout("tcp", addr, ShortTimeout)
 	if err != nil {
 		return 0, err
 	}
@@ -88,7 +88,7 @@ func TestGarbageBesideClients(t *testing.T) {
 		var took []time.Duration
 		for i, end := 0, time.Now().Add(d); time.Now().Before(end); i++ {
 			start, path := time.Now(), fmt.Sprintf("/buckets/good/keys/%d", i%50)
-			put(t, n, path+"?w=2&pw=0")
+			n.MustPut(t, path+"?w=2&pw=0")
 			if status := get(t, n, path); status != http.StatusOK && status != http.StatusMultipleChoices {
 				t.Fatalf("GET %s: %d", path, status)
 			}
@@ -131,7 +131,7 @@ func TestGarbageBesideClients(t *testing.T) {
 		t.Error("something panicked")
 	}
 	lab.HTTP.CloseIdleConnections()
-	Until(t, soon, "nothing is left of the garbage", func() error {
+	Until(t, ShortTimeout, "nothing is left of the garbage", func() error {
 		// What comes and goes by itself: exchanges between nodes, waiting readers of the store.
 		if now := n.Metric(t, goroutines); now > before+25 {
 			return fmt.Errorf("%.0f goroutines, %.0f before", now, before)

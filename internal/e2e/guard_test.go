@@ -38,7 +38,7 @@ func (n *Node) asked(t *testing.T, method, host, origin string) (int, string) {
 func TestAllowHost(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "node.yaml")
-	write(t, file, "allow-host: [shop.example, carts.example]\n")
+	WriteFile(t, file, "allow-host: [shop.example, carts.example]\n")
 	for _, way := range []Command{
 		{Args: []string{"--allow-host", "shop.example", "--allow-host", "carts.example"}},
 		{Args: []string{"--allow-host", "shop.example,carts.example"}},
@@ -47,10 +47,10 @@ func TestAllowHost(t *testing.T) {
 	} {
 		t.Run(strings.Join(append(way.Args, way.Env...), " "), func(t *testing.T) {
 			n := lab.Node(t, "n1", filepath.Join(t.TempDir(), "n1"), way.Args...)
-			n.Process = lab.Start(t, Command{Args: n.args, Env: way.Env})
+			n.Process = lab.Start(t, Command{Args: n.Args, Env: way.Env})
 			n.AwaitReady(t)
 			n.Signal(syscall.SIGHUP)
-			Until(t, soon, "the node speaks of SIGHUP", func() error { return n.Stderr.Has("SIGHUP: the node goes on") })
+			Until(t, ShortTimeout, "the node speaks of SIGHUP", func() error { return n.Stderr.Has("SIGHUP: the node goes on") })
 			for _, c := range []struct {
 				host, origin string
 				status       int

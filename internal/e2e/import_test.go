@@ -18,7 +18,7 @@ func TestImportFromRiak(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			riak := startRiak(t)
-			test(loneNode{t, node.dev}, riak, "import --from-riak "+riak.url)
+			test(loneNode{t, node.Dev}, riak, "import --from-riak "+riak.url)
 		})
 	}
 }
@@ -28,13 +28,13 @@ func importAsDocumented(n loneNode, riak *riakStandIn, _ string) {
 	riak.set("", "users", "bert", riakText("Bert"))
 	riak.set("", "users", "carl", riakTombstone)
 	riak.set("shop", "carts", "ann", riakText("milk"), riakText("eggs"))
-	n.follows(n.t, "## Coming from Riak", "RIAK="+riak.url+"\n")
+	follows(n.t, n.Dev, "## Coming from Riak", "RIAK="+riak.url+"\n")
 }
 
 func importObjects(n loneNode, riak *riakStandIn, command string) {
 	t, bucket := n.t, client.Bucket{Type: "shop", Name: "a+b/%41"}
 	command += " --type shop"
-	c, err := client.New(client.Config{Endpoints: []string{n.http(0)}})
+	c, err := client.New(client.Config{Endpoints: []string{n.HTTP(0)}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,9 +118,9 @@ func importFailures(n loneNode, riak *riakStandIn, command string) {
 	riak.locked(func() { riak.shortLists = 1 })
 	n.says(command+" --bucket used --retry-for 0s", 1, `read from Riak: the list is not complete: "timeout"`)
 	n.says("import", 2, "--from-riak")
-	n.says("import --from-riak http://"+n.http(0), 2, "both source and target")
+	n.says("import --from-riak http://"+n.HTTP(0), 2, "both source and target")
 	// With the two addresses mixed up, nothing is written to Riak.
-	if p, code := lab.Run(n.t, inWhole, Command{Args: []string{"import", "--from-riak", n.http(0), "--endpoint", riak.url}}); code != 1 {
+	if p, code := lab.Run(n.t, LongTimeout, Command{Args: []string{"import", "--from-riak", n.HTTP(0), "--endpoint", riak.url}}); code != 1 {
 		n.t.Errorf("into Riak: exit code %d: %s", code, p.Stderr.String())
 	}
 }
@@ -136,7 +136,7 @@ func importGoesOn(n loneNode, riak *riakStandIn, command string) {
 	riak.locked(func() { riak.failsAfter, riak.reads = 100, 0 }) // the first thousand are not read again
 	n.says(command+" --replace", 1, "not of this import")
 	n.says(command, 0, "1100 keys in Riak, 1100 here")
-	if left := readDir(n.t, dir); len(left) > 0 {
+	if left := ReadDir(n.t, dir); len(left) > 0 {
 		n.t.Errorf("%v is left", left)
 	}
 }

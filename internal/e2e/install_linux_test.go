@@ -12,10 +12,10 @@ import (
 // installCommands returns what the manual's table says of one way to install.
 func installCommands(t *testing.T, way string) (install, remove string) {
 	t.Helper()
-	section, _ := shownUnder(t, operationsDocument, "Put the program on a machine")
+	section, _ := shownUnder(t, OperationsDocument, "Put the program on a machine")
 	row := regexp.MustCompile(`(?m)^\| ` + way + ".*? \\| `(.*)` \\| (.*) \\|$").FindStringSubmatch(section)
 	if row == nil {
-		t.Fatalf("%s does not say how to install from %s", operationsDocument, way)
+		t.Fatalf("%s does not say how to install from %s", OperationsDocument, way)
 	}
 	if other, ok := strings.CutPrefix(row[2], "as from "); ok {
 		_, row[2] = installCommands(t, other)
@@ -27,11 +27,11 @@ func installCommands(t *testing.T, way string) (install, remove string) {
 func liveAsService(t *testing.T, work, way string, last ...Step) {
 	t.Helper()
 	install, remove := installCommands(t, way)
-	_, byHand := shownUnder(t, operationsDocument, "Put the program on a machine")
+	_, byHand := shownUnder(t, OperationsDocument, "Put the program on a machine")
 	if way == "deb" || way == "rpm" {
 		byHand = nil
 	}
-	section, start := shownUnder(t, operationsDocument, "Start the service")
+	section, start := shownUnder(t, OperationsDocument, "Start the service")
 	_, settings, _ := strings.Cut(section, "```yaml\n")
 	settings, _, _ = strings.Cut(settings, "```")
 	s := slices.Concat(Session{{Commands: install + "\n"}}, byHand, Session{
@@ -40,7 +40,7 @@ func liveAsService(t *testing.T, work, way string, last ...Step) {
 		// Only the empty settings are filled in, so the others are the packaged ones.
 		{Commands: `while read -r key value; do sed -i "s|^$key$|& $value|" /etc/cartwheel/cartwheel.yaml; done <<<'` + settings + "'\n" +
 			"cat /etc/cartwheel/cartwheel.yaml\n", Shows: strings.Split(strings.TrimSpace(settings), "\n")},
-	}, start, Session{{Commands: readFile(t, "internal/e2e/testdata/install/service.sh")}}, last)
+	}, start, Session{{Commands: lab.ReadFile(t, "internal/e2e/testdata/install/service.sh")}}, last)
 	prelude := fmt.Sprintf("upgrade() { %s; }\nremove() { %s; }\n", strings.Replace(install, "dist/", "next/", 1), remove)
 	output := runOnMachine(t, work, prelude, s)
 	t.Attr("systemd", regexp.MustCompile(`exposure level.*: [\d.]+`).FindString(output))
@@ -66,7 +66,7 @@ func TestInstallPackages(t *testing.T) {
 	bashIn(t, second, "git tag v0.1.0; make package")
 	for way, tool := range map[string]string{"deb": "dpkg", "rpm": "rpm", "archive": "tar"} {
 		t.Run(way, func(t *testing.T) {
-			needTools(t, tool)
+			NeedTools(t, tool)
 			work := builtTree(t)
 			bashIn(t, work, `cp -R "$1/dist" dist; cp -R "$2/dist" next`, first, second)
 			last := Session{{Commands: "cartwheel version\n", Shows: []string{"cartwheel v0.1.0"}}}

@@ -13,13 +13,13 @@ import (
 // repository in $REPO.
 func bashIn(t *testing.T, dir, script string, args ...string) string {
 	t.Helper()
-	needTools(t, "bash")
-	ctx, cancel := context.WithTimeout(context.Background(), 3*inWhole) // some build all anew
+	NeedTools(t, "bash")
+	ctx, cancel := context.WithTimeout(context.Background(), 3*LongTimeout) // some build all anew
 	defer cancel()
 	var stderr Output
 	cmd := exec.CommandContext(ctx, "bash", append([]string{"-ec", script, "bash"}, args...)...)
-	cmd.Dir, cmd.Stderr, cmd.WaitDelay = dir, &stderr, outputAfterEnd
-	cmd.Env = append(lab.environment(), "MAKEFLAGS=", "REPO="+lab.Root, "PATH="+filepath.Dir(lab.Binary)+":"+os.Getenv("PATH"))
+	cmd.Dir, cmd.Stderr, cmd.WaitDelay = dir, &stderr, OutputWaitDelay
+	cmd.Env = append(lab.Environment(), "MAKEFLAGS=", "REPO="+lab.Root, "PATH="+filepath.Dir(lab.Binary)+":"+os.Getenv("PATH"))
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("%s\n%v\n%s%s", script, err, out, stderr.String())
@@ -30,7 +30,7 @@ func bashIn(t *testing.T, dir, script string, args ...string) string {
 // shownUnder returns the text between a heading and the next one, and its commands.
 func shownUnder(t *testing.T, document, heading string) (string, Session) {
 	t.Helper()
-	before, section, _ := strings.Cut(readFile(t, document), "# "+heading+"\n")
+	before, section, _ := strings.Cut(lab.ReadFile(t, document), "# "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n##")
 	s, err := ParseConsole(strings.Repeat("\n", strings.Count(before, "\n")+1) + section)
 	if err != nil {
@@ -42,7 +42,7 @@ func shownUnder(t *testing.T, document, heading string) (string, Session) {
 // builtTree returns a directory that is like a clone after "make build", without the Go source.
 func builtTree(t *testing.T) string {
 	t.Helper()
-	needTools(t, "make")
+	NeedTools(t, "make")
 	dir := t.TempDir()
 	bashIn(t, dir, `cp -R "$REPO"/{Makefile,.ci,deploy,docs,*.md,LICENSE} .; rm -rf deploy{,/kubernetes}/secrets
 		mkdir bin; cp "$1" bin`, lab.Binary)
@@ -52,7 +52,7 @@ func builtTree(t *testing.T) string {
 // committedTree returns a new git repository with these paths of the work tree. Equal files give the same commit.
 func committedTree(t *testing.T, paths ...string) string {
 	t.Helper()
-	needTools(t, "git", "tar")
+	NeedTools(t, "git", "tar")
 	dir := t.TempDir()
 	bashIn(t, dir, `tar -cf - -C "$REPO" --exclude .git --exclude ./bin --exclude ./dist --exclude secrets "$@" | tar -xf - --no-same-owner
 		export GIT_CONFIG_GLOBAL=/dev/null GIT_{AUTHOR,COMMITTER}_{NAME=test,EMAIL=test@example.com,DATE=2026-01-02T03:04:05Z}

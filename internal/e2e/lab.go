@@ -22,21 +22,22 @@ type Lab struct {
 	Binary string       // the built command
 	HTTP   *http.Client // for single requests, never over a proxy
 
-	dir     string   // everything that the lab and its processes make
-	sweeper *sweeper // nil for labs that share another one's directory
+	// Dial connects from the lab's network namespace. It is nil if that is the test's own namespace.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	// Where commands run and from where connections are made, if that is not where the test is.
-	namespace string
-	dial      func(ctx context.Context, network, addr string) (net.Conn, error)
-
-	ports portAllocator
+	dir       string   // everything that the lab and its processes make
+	sweeper   *sweeper // nil for labs that share another one's directory
+	namespace string   // the network namespace in which commands run; "" for the test's own
+	ports     *portAllocator
 }
 
-// Limits end what hangs, and nothing else: they are many times what a slow machine needs that is
-// busy with other things. How long something takes is not for a test to judge.
+// The timeouts only stop a test that hangs. They are many times what a slow and busy machine needs, because tests do not
+// judge speed.
 const (
-	soon    = 2 * time.Minute  // an answer, a start, an end, what the nodes do by themselves; more than a node gives any request
-	inWhole = 10 * time.Minute // a build, a load, a benchmark, a session
+	// ShortTimeout is for a response, a start, an exit or background work. It exceeds every request timeout of a node.
+	ShortTimeout = 2 * time.Minute
+	// LongTimeout is for a build, a bulk load, a benchmark or a shell session.
+	LongTimeout = 10 * time.Minute
 )
 
 // NewLab builds the binary of the repository at root, statically as "make build" does.
@@ -50,8 +51,8 @@ func NewLab(root string) (*Lab, error) {
 		return nil, fmt.Errorf("make the lab's directory: %w", err)
 	}
 	l := &Lab{
-		Root: root, Binary: filepath.Join(dir, "bin", "cartwheel"), dir: dir,
-		HTTP: &http.Client{Timeout: soon, Transport: &http.Transport{DisableCompression: true}},
+		Root: root, Binary: filepath.Join(dir, "bin", "cartwheel"), dir: dir, ports: new(portAllocator),
+		HTTP: &http.Client{Timeout: ShortTimeout, Transport: &http.Transport{DisableCompression: true}},
 	}
 	if err := os.Mkdir(l.Temp(), 0o755); err != nil {
 		return nil, errors.Join(fmt.Errorf("make the lab's directory: %w", err), os.RemoveAll(dir))
@@ -65,10 +66,32 @@ func NewLab(root string) (*Lab, error) {
 	return l, nil
 }
 
+// WithBinary returns a lab that starts another program. It shares the directory and the ports of l, so close only l.
+func (l *Lab) WithBinary(binary string) *Lab {
+	return &Lab{Root: l.Root, Binary: binary, HTTP: l.HTTP, dir: l.dir, ports: l.ports}
+}
+
+// BuildCommit builds an earlier commit from the git history, without the Badger patches that GOFLAGS may select. It returns
+// a lab for that binary, as [Lab.WithBinary] does.
+func (l *Lab) BuildCommit(commit string) (*Lab, error) {
+	old := l.WithBinary(l.Binary + "-" + commit)
+	old.Root = filepath.Join(l.dir, commit)
+	archive := old.Root + ".tar"
+	for _, args := range [][]string{
+		{"git", "-C", l.Root, "archive", "--prefix", commit + "/", "-o", archive, commit},
+		{"tar", "-xf", archive, "-C", l.dir},
+	} {
+		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
+			return nil, fmt.Errorf("%v: %w\n%s", args, err, out)
+		}
+	}
+	return old, old.build("-overlay=", "-modfile=")
+}
+
 // build makes the binary, with further flags of "go build". Like the released one it has no tables for debuggers, which
 // would take a third of the linker's time.
 func (l *Lab) build(flags ...string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), inWhole)
+	ctx, cancel := context.WithTimeout(context.Background(), LongTimeout)
 	defer cancel()
 	args := append([]string{
 		"build", "-trimpath", "-tags", "nethttpomithttp2", "-buildvcs=false", "-ldflags", "-s -w -X main.version=e2e", "-o", l.Binary,
@@ -94,6 +117,9 @@ func (l *Lab) Close() error {
 	l.HTTP.CloseIdleConnections()
 	return errors.Join(append(errs, l.sweeper.sweep(), l.ports.release())...)
 }
+
+// Running returns the process ids of the lab's binaries that are running, whichever test started them.
+func (l *Lab) Running() []int { return running(l.dir) }
 
 // running returns the processes that run a program from below a directory, found by their executable.
 // On systems without /proc it finds none.
@@ -132,5 +158,13 @@ func Until(tb testing.TB, limit time.Duration, what string, check func() error) 
 		// Some checks start a process, or let a node ask all others. A long wait must leave the cores to what it waits for.
 		case <-time.After(min(20*time.Millisecond+time.Since(began)/10, time.Second/2)):
 		}
+	}
+}
+
+// Sleep waits for the duration, or until the context is canceled.
+func Sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
 	}
 }

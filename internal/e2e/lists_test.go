@@ -90,7 +90,7 @@ func fillLong(t *testing.T, n *Node, bucket string, keys int) (names []string) {
 			t.Fatalf("%d of %d were stored, %v: %.300s", stored, len(lines), err, answer)
 		}
 	}
-	Until(t, inWhole, "everything is where it belongs", func() error {
+	Until(t, LongTimeout, "everything is where it belongs", func() error {
 		body, err := lab.Get("http://" + n.HTTP + "/buckets/" + bucket + "/keys?keys=count")
 		if err != nil || string(bytes.TrimSpace(body)) != fmt.Sprintf(`{"count":%d}`, keys) {
 			return fmt.Errorf("%s: %s, %v", bucket, body, err)

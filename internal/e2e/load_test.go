@@ -1,8 +1,6 @@
 package e2e
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"net/url"
 	"os"
@@ -118,7 +116,7 @@ func loadInBackground(t *testing.T, nodes []*Node, file string, flags ...string)
 // finishLoad waits for a load and checks that it has stored every line.
 func finishLoad(t *testing.T, p *Process, want int) {
 	t.Helper()
-	code := p.Wait(t, inWhole)
+	code := p.Wait(t, LongTimeout)
 	if code != 0 {
 		t.Fatalf("load: exit code %d:\n%s%s", code, p.Stdout.String(), p.Stderr.String())
 	}
@@ -136,7 +134,7 @@ func load(t *testing.T, nodes []*Node, file string, want int, flags ...string) {
 // awaitPuts waits until the nodes together have coordinated that many writes.
 func awaitPuts(t *testing.T, nodes []*Node, want int) {
 	t.Helper()
-	Until(t, inWhole, fmt.Sprintf("%d writes", want), func() error {
+	Until(t, LongTimeout, fmt.Sprintf("%d writes", want), func() error {
 		puts := 0
 		for _, n := range nodes {
 			var s struct {
@@ -195,7 +193,7 @@ func readAll(t *testing.T, n *Node, r Records, total int, query string) {
 func awaitRepairs(t *testing.T, nodes []*Node) {
 	t.Helper()
 	last, quiet := -1.0, 0
-	Until(t, inWhole, "the repairs end", func() error {
+	Until(t, LongTimeout, "the repairs end", func() error {
 		sum := 0.0
 		for _, n := range nodes {
 			sum += n.Metric(t, "cartwheel_read_repairs_total") + n.Metric(t, "cartwheel_requests_in_flight")
@@ -213,31 +211,5 @@ func awaitRepairs(t *testing.T, nodes []*Node) {
 	t.Logf("%.0f repairs", last)
 	if last == 0 {
 		t.Error("reads have repaired nothing")
-	}
-}
-
-// TestRecords holds the generator to what the tests rely on: lines that load reads, values
-// that differ from record to record and from version to version.
-func TestRecords(t *testing.T) {
-	t.Parallel()
-	var b bytes.Buffer
-	r := Records{"b", 1}
-	if err := r.WriteLines(&b, 7, 9); err != nil {
-		t.Fatal(err)
-	}
-	seen := map[string]bool{}
-	for i, line := range strings.Split(strings.TrimSpace(b.String()), "\n") {
-		var rec struct{ Key, Value string }
-		if err := json.Unmarshal([]byte(line), &rec); err != nil {
-			t.Fatal(err)
-		}
-		if rec.Key != r.Key(7+i) || rec.Value != string(r.Value(nil, 7+i)) || len(rec.Value) != valueBytes {
-			t.Errorf("line %d: %.80s", i, line)
-		}
-		seen[rec.Value] = true
-		seen[string(Records{"b", 2}.Value(nil, 7+i))] = true
-	}
-	if len(seen) != 4 {
-		t.Errorf("%d different values, want 4", len(seen))
 	}
 }

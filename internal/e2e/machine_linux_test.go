@@ -15,13 +15,13 @@ import (
 func startBash(t *testing.T, c Command, script string, args ...string) *Process {
 	t.Helper()
 	c.Args = append([]string{"-ec", script, "bash"}, args...)
-	return (&Lab{Binary: "bash", dir: lab.dir}).Start(t, c)
+	return lab.WithBinary("bash").Start(t, c)
 }
 
 // needPrivateRoot skips the test unless it can mount what nobody else sees.
 func needPrivateRoot(t *testing.T) {
 	t.Helper()
-	needTools(t, "bash", "unshare")
+	NeedTools(t, "bash", "unshare")
 	if out, err := exec.Command("unshare", "--mount", "--pid", "--net", "--fork", "--mount-proc", "true").CombinedOutput(); err != nil {
 		t.Skipf("a private root needs root and namespaces: %v: %s", err, out)
 	}
@@ -36,7 +36,7 @@ func controlGroup(t *testing.T) string {
 		t.Skipf("systemd needs a control group: %v", err)
 	}
 	t.Cleanup(func() {
-		Until(t, soon, "remove the control group", func() error {
+		Until(t, ShortTimeout, "remove the control group", func() error {
 			var dirs []string
 			err := filepath.WalkDir(group, func(path string, entry fs.DirEntry, err error) error {
 				if err == nil && entry.IsDir() {
@@ -57,18 +57,18 @@ func controlGroup(t *testing.T) string {
 func runOnMachine(t *testing.T, work, prelude string, s Session) string {
 	t.Helper()
 	needPrivateRoot(t)
-	needTools(t, "/lib/systemd/systemd", "systemd-analyze", "findmnt", "setpriv", "pivot_root", "ip", "curl")
+	NeedTools(t, "/lib/systemd/systemd", "systemd-analyze", "findmnt", "setpriv", "pivot_root", "ip", "curl")
 	bashIn(t, work, `printf %s "$1" >script; touch output journal`, s.Script("sudo() { \"$@\"; }\n"+prelude))
 	// The timeout ends a machine whose test was killed.
 	p := startBash(t, Command{}, `echo $$ >"$1/cgroup.procs"; shift
 		exec timeout -s KILL 15m setpriv --pdeathsig KILL unshare --mount --pid --net --uts --ipc --cgroup --kill-child bash "$@"`,
-		controlGroup(t), "testdata/install/machine.sh", t.TempDir(), work)
+		controlGroup(t), filepath.Join(lab.Root, "internal/e2e/testdata/install/machine.sh"), t.TempDir(), work)
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(bashIn(t, work, "tail -n 40 output journal"))
 		}
 	})
-	Until(t, inWhole, "the end of the session", func() error {
+	Until(t, LongTimeout, "the end of the session", func() error {
 		if p.EndsWithin(0) {
 			if p.ExitCode() == 77 {
 				t.Skipf("no private root can be mounted here: %s", strings.TrimSpace(p.Stderr.String()))
@@ -80,7 +80,7 @@ func runOnMachine(t *testing.T, work, prelude string, s Session) string {
 	})
 	output := bashIn(t, work, "cat output") + "\n"
 	for _, problem := range s.Check("\n" + output) {
-		t.Errorf("%s, %s", operationsDocument, problem)
+		t.Errorf("%s, %s", OperationsDocument, problem)
 	}
 	return output
 }

@@ -14,7 +14,7 @@ import (
 func TestMalformedRequests(t *testing.T) {
 	t.Parallel()
 	n := lab.Cluster(t, 1)[0]
-	put(t, n, "/buckets/good/keys/k")
+	n.MustPut(t, "/buckets/good/keys/k")
 	resp, err := lab.HTTP.Get("http://" + n.HTTP + "/buckets/good/keys/k")
 	if err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 
 func readManifest(t *testing.T, name string, into any) {
 	t.Helper()
-	if err := yaml.Unmarshal([]byte(readFile(t, "deploy/"+name)), into); err != nil {
+	if err := yaml.Unmarshal([]byte(lab.ReadFile(t, "deploy/"+name)), into); err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
 }
@@ -39,7 +39,7 @@ func TestInstallComposeWithoutEngine(t *testing.T) {
 		containers = append(containers, c)
 	}
 	dir := t.TempDir()
-	_, s := shownUnder(t, operationsDocument, "Containers")
+	_, s := shownUnder(t, OperationsDocument, "Containers")
 	bashIn(t, dir, s.Script("mkdir deploy; make() { :; }; docker() { :; }\n"))
 	runContainers(t, filepath.Join(dir, "deploy"), "127.0.0.1", containers)
 }
@@ -53,7 +53,7 @@ func TestInstallComposeByDocker(t *testing.T) {
 	dir, port := committedTree(t, "."), lab.Port(t, 0, 10, 20)
 	own := fmt.Sprintf("port=%d; export {COMPOSE_PROJECT_NAME,IMAGE}=cartwheel-e2e-$port\n", port)
 	t.Cleanup(func() { bashIn(t, dir, own+"cd deploy; docker compose down --volumes --rmi all") })
-	_, s := shownUnder(t, operationsDocument, "Containers")
+	_, s := shownUnder(t, OperationsDocument, "Containers")
 	bashIn(t, dir, s.Script(own+`sed -i "s/cartwheel:local/$IMAGE/" deploy/compose.yaml
 		for i in 0 10 20; do sed -i "s/:$((8098 + i)):/:$((port + i)):/" deploy/compose.yaml; done
 	`)+`export CARTWHEEL_ENDPOINT=https://127.0.0.1:$port CARTWHEEL_CA=secrets/ca/ca.crt CARTWHEEL_TOKEN_FILE=secrets/admin.token
@@ -119,7 +119,7 @@ func TestInstallPodsWithoutKubernetes(t *testing.T) {
 	}
 	readManifest(t, "kubernetes/statefulset.yaml", &set)
 	dir, spec := t.TempDir(), set.Spec.Template.Spec
-	_, s := shownUnder(t, operationsDocument, "Kubernetes")
+	_, s := shownUnder(t, OperationsDocument, "Kubernetes")
 	bashIn(t, dir, s.Script(`mkdir -p deploy/kubernetes; kubectl() { [[ $1 == apply ]] || cp -R "$6" "$4"; }`+"\n"))
 	dir = filepath.Join(dir, "deploy/kubernetes")
 	spec.project(t, dir)
@@ -140,7 +140,7 @@ func TestInstallPodsWithoutKubernetes(t *testing.T) {
 	}
 	var probes []string
 	for _, probe := range []podProbe{node.Startup, node.Readiness, node.Liveness} {
-		probes = append(probes, probe.Get.Scheme+"://"+nodeAddr(0)+":8098"+probe.Get.Path)
+		probes = append(probes, probe.Get.Scheme+"://"+NodeAddr(0)+":8098"+probe.Get.Path)
 	}
 	runContainers(t, dir, "cartwheel", containers, probes...)
 }

@@ -89,7 +89,7 @@ const turnLasts = 5 * time.Second
 
 // newSteadyLoad fills the bucket of the load.
 func newSteadyLoad(t *testing.T, nodes []*Node, keys int64) *steadyLoad {
-	s := &steadyLoad{generator.Config{Access: generator.Access{Bucket: "steady", Timeout: soon}, Clients: 32, For: turnLasts, Interval: turnLasts}}
+	s := &steadyLoad{generator.Config{Access: generator.Access{Bucket: "steady", Timeout: ShortTimeout}, Clients: 32, For: turnLasts, Interval: turnLasts}}
 	for _, n := range nodes {
 		s.Targets = append(s.Targets, n.HTTP)
 	}
@@ -117,7 +117,7 @@ func (s *steadyLoad) during(t *testing.T, holds func() bool) (all turns) {
 	t.Helper()
 	for began := time.Now(); holds(); s.Seed++ {
 		out, err := generator.New(s.Config).Do(t.Context())
-		if err != nil || time.Since(began) > 3*inWhole {
+		if err != nil || time.Since(began) > 3*LongTimeout {
 			t.Fatalf("the load ends after %v: %v", time.Since(began), err)
 		}
 		op := out.Ops[0]

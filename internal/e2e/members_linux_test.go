@@ -17,7 +17,7 @@ func TestMembersChangeBehindCuts(t *testing.T) {
 	w := NewNetwork(t, lab, 7)
 	nodes, dir := w.Cluster(t, 5), t.TempDir()
 	for _, i := range []int{5, 6} {
-		nodes = append(nodes, w.Node(i, dir, "--join", net.JoinHostPort(nodeAddr(0), namespacePeer)))
+		nodes = append(nodes, w.Node(i, dir, "--join", net.JoinHostPort(NodeAddr(0), NamespacePeerPort)))
 	}
 	cut := func() {
 		ctx, stop := context.WithTimeout(t.Context(), 20*time.Second)
@@ -27,5 +27,5 @@ func TestMembersChangeBehindCuts(t *testing.T) {
 			t.Errorf("%d cuts: %v", cuts, err)
 		}
 	}
-	turnover{lab: w.inside, nodes: nodes, keys: 10_000, load: 3 * time.Minute, cut: cut}.run(t)
+	turnover{lab: w.Inside, nodes: nodes, keys: 10_000, load: 3 * time.Minute, cut: cut}.run(t)
 }

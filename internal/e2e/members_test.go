@@ -48,7 +48,7 @@ func (c turnover) run(t *testing.T) {
 	load := c.lab.Start(t, Command{Args: []string{"check", "--keep", "--for", c.load.String(), "--clients", "8", "--rate", "20",
 		"--keys", strconv.Itoa((hotKeys + c.keys) / workloads), "--hot-keys", strconv.Itoa(hotKeys / workloads),
 		"--endpoint", "http://" + first[0].HTTP + ",http://" + lost.HTTP, "--history", history}})
-	Until(t, soon, "the load begins", func() error { _, err := os.Stat(history); return err })
+	Until(t, ShortTimeout, "the load begins", func() error { _, err := os.Stat(history); return err })
 	rest := 5 * time.Millisecond
 	if Long() {
 		rest = time.Millisecond
@@ -76,13 +76,13 @@ func (c turnover) run(t *testing.T) {
 	c.command(t, first[0], "cluster", "commit", "--leave", names, "--yes")
 	c.settles(t, stay)
 	for _, n := range leaving {
-		if code := n.Wait(t, soon); code != 0 {
+		if code := n.Wait(t, ShortTimeout); code != 0 {
 			t.Errorf("%s has left with exit code %d", n.Name, code)
 		}
 	}
 	shrunk := time.Since(began) - grown
 
-	if code := load.Wait(t, inWhole); code != 0 {
+	if code := load.Wait(t, LongTimeout); code != 0 {
 		t.Errorf("check: exit code %d", code)
 	}
 	t.Logf("check for %v of %v:\n%s", c.load, (grown + shrunk).Round(time.Second), load.Stdout.String())
@@ -93,7 +93,7 @@ func (c turnover) run(t *testing.T) {
 			check(t, o, n, http.MethodGet, "?r=2", "", wanted{status: http.StatusNotFound})
 		}
 	}
-	equalEverywhere(t, first[0], smallBucket, c.keys, strconv.Itoa)
+	CheckReplicasEqual(t, first[0], smallBucket, c.keys, strconv.Itoa)
 }
 
 // write writes some keys that are to be deleted.
@@ -117,7 +117,7 @@ func (c turnover) settles(t *testing.T, members []*Node) {
 		n.AwaitReady(t)
 	}
 	for _, n := range members {
-		Until(t, inWhole, fmt.Sprintf("%s knows a settled ring of %d", n.Name, len(members)), func() error {
+		Until(t, LongTimeout, fmt.Sprintf("%s knows a settled ring of %d", n.Name, len(members)), func() error {
 			v := n.View(t)
 			if len(v.Members) != len(members) || !v.Settled {
 				return errors.New(c.command(t, members[0], "cluster", "status"))
@@ -131,7 +131,7 @@ func (c turnover) settles(t *testing.T, members []*Node) {
 // command runs a command that has to succeed, and returns what it prints.
 func (c turnover) command(t *testing.T, n *Node, args ...string) string {
 	t.Helper()
-	p, code := c.lab.Run(t, inWhole, Command{Args: append(args, "--endpoint", "http://"+n.HTTP)})
+	p, code := c.lab.Run(t, LongTimeout, Command{Args: append(args, "--endpoint", "http://"+n.HTTP)})
 	if code != 0 {
 		t.Fatalf("%s: exit code %d: %s%s", strings.Join(args, " "), code, p.Stdout.String(), p.Stderr.String())
 	}
@@ -141,20 +141,16 @@ func (c turnover) command(t *testing.T, n *Node, args ...string) string {
 // TestMembersDocument runs what docs/operations.md shows of changes.
 func TestMembersDocument(t *testing.T) {
 	t.Parallel()
-	needTools(t, "bash", "pkill")
+	NeedTools(t, "bash", "pkill")
 	const heading = "\n### Try each change\n"
-	before, section, found := strings.Cut(readFile(t, operationsDocument), heading)
+	before, section, found := strings.Cut(lab.ReadFile(t, OperationsDocument), heading)
 	section, _, ended := strings.Cut(section, "\n## ")
 	s, err := ParseConsole(strings.Repeat("\n", strings.Count(before+heading, "\n")) + section)
 	if err != nil || !found || !ended {
-		t.Fatalf("%s has no section %q with commands: %v", operationsDocument, strings.TrimSpace(heading), err)
+		t.Fatalf("%s has no section %q with commands: %v", OperationsDocument, strings.TrimSpace(heading), err)
 	}
-	offsets := []int{chaosOffset}
-	for i := range 6 {
-		offsets = append(offsets, 10*i, 10*i+1)
-	}
-	d := startDevAt(t, lab.Port(t, offsets...), "--nodes", "1")
-	Until(t, soon, "dev is ready", func() error { return d.Stdout.Has("\nready") })
+	d := lab.StartDevAt(t, lab.DevPorts(t, 6), "--nodes", "1")
+	Until(t, ShortTimeout, "dev is ready", func() error { return d.Stdout.Has("\nready") })
 	// Only processes of this cluster can be killed, and what the session leaves in the background ends with it.
 	prelude := fmt.Sprintf(`pkill() { command pkill -P %d "$@"; }
 cartwheel() {
@@ -165,8 +161,8 @@ cartwheel() {
 	esac
 }
 trap 'kill $(jobs -p) 2>/dev/null || true; wait' EXIT
-`, d.Pid(), d.port)
-	for _, problem := range d.runSessionAfter(t, prelude, s, t.TempDir(), "http://"+d.http(0)) {
-		t.Errorf("%s, %s", operationsDocument, problem)
+`, d.Pid(), d.Port)
+	for _, problem := range d.RunSessionAfter(t, prelude, s, t.TempDir(), "http://"+d.HTTP(0)) {
+		t.Errorf("%s, %s", OperationsDocument, problem)
 	}
 }

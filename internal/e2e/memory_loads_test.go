@@ -100,11 +100,11 @@ func (c crowd) fill(t *testing.T) {
 
 // must repeats a request until it gets the status.
 func (c crowd) must(t *testing.T, r rawParts, want int) {
-	Until(t, soon, r.head, func() error {
+	Until(t, ShortTimeout, r.head, func() error {
 		if !c.node.Running() {
 			t.Fatalf("%s has died", c.node.Name)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), soon)
+		ctx, cancel := context.WithTimeout(t.Context(), ShortTimeout)
 		defer cancel()
 		got := 0
 		if err := c.repeat(ctx, r, false, func() {}, func(status int) { got = status; cancel() }); got != want {
@@ -116,7 +116,7 @@ func (c crowd) must(t *testing.T, r rawParts, want int) {
 
 // press connects all clients, runs the load for some seconds, and counts the answers by status. 0 is a client that was cut off.
 func (c crowd) press(ctx context.Context, l limitLoad) map[int]int {
-	ctx, cancel := context.WithTimeout(ctx, soon)
+	ctx, cancel := context.WithTimeout(ctx, ShortTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	statuses, served := map[int]int{}, make(chan struct{})
@@ -143,7 +143,7 @@ func (c crowd) press(ctx context.Context, l limitLoad) map[int]int {
 	case <-served:
 	case <-ctx.Done():
 	}
-	pause(ctx, 5*time.Second)
+	Sleep(ctx, 5*time.Second)
 	cancel()
 	clients.Wait()
 	return statuses
@@ -174,7 +174,7 @@ func (c crowd) repeat(ctx context.Context, r rawParts, slow bool, dialed func(),
 			return err
 		}
 		if answered(resp.StatusCode); resp.StatusCode == http.StatusServiceUnavailable {
-			pause(ctx, time.Second)
+			Sleep(ctx, time.Second)
 		}
 	}
 	return ctx.Err()

@@ -61,7 +61,7 @@ func newCgroup(t *testing.T) string {
 	if err != nil {
 		t.Skipf("needs the right to make a cgroup: %v", err)
 	}
-	t.Cleanup(func() { Until(t, soon, "the cgroup is removed", func() error { return os.Remove(dir) }) })
+	t.Cleanup(func() { Until(t, ShortTimeout, "the cgroup is removed", func() error { return os.Remove(dir) }) })
 	set := func(name string, value int) bool {
 		if _, err := os.Stat(filepath.Join(dir, name)); errors.Is(err, fs.ErrNotExist) {
 			return false
@@ -121,12 +121,12 @@ func besideContainer(t *testing.T, group string) (nodes []*Node, trust *tls.Conf
 	if err != nil {
 		t.Fatal(err)
 	}
-	nodes[0].cgroup = group
+	nodes[0].Cgroup = group
 	nodes[0].Start(t)
 	for _, n := range nodes[1:] {
 		n.Start(t, "--join", nodes[0].Peer, "--memory", "4GiB")
 	}
-	Until(t, soon, "the node has found its limit", func() error { return nodes[0].Stderr.Has(`memory="460 MiB"`) })
+	Until(t, ShortTimeout, "the node has found its limit", func() error { return nodes[0].Stderr.Has(`memory="460 MiB"`) })
 	return nodes, &tls.Config{RootCAs: bundle.Pool(), ServerName: "127.0.0.1", CurvePreferences: []tls.CurveID{tls.X25519}}
 }
 
@@ -136,7 +136,7 @@ func TestMemoryIsShown(t *testing.T) {
 	if n.JSON(t, "/cluster", &view); view.MemoryLimit != 512<<20 || n.Metric(t, "cartwheel_memory_limit_bytes") != 512<<20 {
 		t.Errorf("/cluster has %d bytes, or the metric differs", view.MemoryLimit)
 	}
-	status, _ := lab.Run(t, soon, Command{Args: []string{"status", "--endpoint", n.HTTP}})
+	status, _ := lab.Run(t, ShortTimeout, Command{Args: []string{"status", "--endpoint", n.HTTP}})
 	if err := errors.Join(status.Stdout.Has("n1 may take 512 MiB of memory"), n.Stderr.Has(`memory="512 MiB"`)); err != nil {
 		t.Error(err)
 	}

@@ -24,8 +24,9 @@ import (
 // one node sends to another, silently, as a broken link does; clients live on the router and
 // always reach every node.
 type Network struct {
+	Inside *Lab // the lab as seen from the router
+
 	router string
-	inside *Lab // the lab as seen from the router
 	cuts   []string
 }
 
@@ -34,12 +35,14 @@ const (
 	// what a killed one has left.
 	namespacePrefix = "cartwheel-e2e-"
 
-	namespaceHTTP, namespacePeer = "8098", "8099" // ports of every node; each has its own address
+	// NamespacePeerPort is the peer port of every node, since each node has its own address.
+	NamespacePeerPort = "8099"
+	namespaceHTTP     = "8098"
 )
 
-// nodeAddr is the address of a node, by its index, in its own namespace. The router is the
+// NodeAddr is the address of a node, by its index, in its own namespace. The router is the
 // other host of the same network of four addresses.
-func nodeAddr(i int) string { return fmt.Sprintf("10.77.%d.2", i+1) }
+func NodeAddr(i int) string { return fmt.Sprintf("10.77.%d.2", i+1) }
 
 func routerAddr(i int) string { return fmt.Sprintf("10.77.%d.1", i+1) }
 
@@ -75,18 +78,19 @@ func NewNetwork(tb testing.TB, l *Lab, nodes int) *Network {
 			tb.Fatal(err)
 		}
 	}
-	w.inside = &Lab{Root: l.Root, Binary: l.Binary, dir: l.dir, HTTP: w.Client(), dial: w.dial, namespace: w.router}
-	tb.Cleanup(w.inside.HTTP.CloseIdleConnections)
+	w.Inside = &Lab{Root: l.Root, Binary: l.Binary, dir: l.dir, ports: l.ports, HTTP: w.Client(), Dial: w.dial, namespace: w.router}
+	tb.Cleanup(w.Inside.HTTP.CloseIdleConnections)
 	return w
 }
 
-func (w *Network) namespace(i int) string {
+// Namespace returns the name of the network namespace of the node with that index.
+func (w *Network) Namespace(i int) string {
 	return strings.TrimSuffix(w.router, "router") + "n" + strconv.Itoa(i+1)
 }
 
 // attach makes a node's namespace and links it to the router.
 func (w *Network) attach(i int) error {
-	node, link := w.namespace(i), fmt.Sprintf("v%d", i+1)
+	node, link := w.Namespace(i), fmt.Sprintf("v%d", i+1)
 	if err := ip("", "netns add "+node); err != nil {
 		return err
 	}
@@ -98,7 +102,7 @@ func (w *Network) attach(i int) error {
 		return err
 	}
 	return ip(node, "link set lo up",
-		fmt.Sprintf("addr add %s/30 dev eth0", nodeAddr(i)),
+		fmt.Sprintf("addr add %s/30 dev eth0", NodeAddr(i)),
 		"link set eth0 up",
 		"route add default via "+routerAddr(i))
 }
@@ -124,7 +128,7 @@ func (w *Network) Cluster(tb testing.TB, n int) []*Node {
 	dir := tb.TempDir()
 	nodes := make([]*Node, n)
 	for i := range nodes {
-		node := w.Node(i, dir, "--expect", strconv.Itoa(n), "--join", net.JoinHostPort(nodeAddr(0), namespacePeer))
+		node := w.Node(i, dir, "--expect", strconv.Itoa(n), "--join", net.JoinHostPort(NodeAddr(0), NamespacePeerPort))
 		nodes[i] = node
 		node.Start(tb)
 	}
@@ -139,16 +143,16 @@ func (w *Network) Cluster(tb testing.TB, n int) []*Node {
 
 // Node returns the node of a namespace, with its data below dir, that is not started yet.
 func (w *Network) Node(i int, dir string, flags ...string) *Node {
-	n := &Node{Name: "n" + strconv.Itoa(i+1), lab: w.inside, namespace: w.namespace(i)}
+	n := &Node{Name: "n" + strconv.Itoa(i+1), Lab: w.Inside, namespace: w.Namespace(i)}
 	n.Dir = filepath.Join(dir, n.Name)
-	n.HTTP, n.Peer = net.JoinHostPort(nodeAddr(i), namespaceHTTP), net.JoinHostPort(nodeAddr(i), namespacePeer)
-	n.args = append([]string{"serve", "--insecure", "--name", n.Name, "--data", n.Dir, "--http", n.HTTP, "--peer", n.Peer}, flags...)
+	n.HTTP, n.Peer = net.JoinHostPort(NodeAddr(i), namespaceHTTP), net.JoinHostPort(NodeAddr(i), NamespacePeerPort)
+	n.Args = append([]string{"serve", "--insecure", "--name", n.Name, "--data", n.Dir, "--http", n.HTTP, "--peer", n.Peer}, flags...)
 	return n
 }
 
 // Client returns a client on the router, with connections of its own.
 func (w *Network) Client() *http.Client {
-	return &http.Client{Timeout: soon, Transport: &http.Transport{DisableCompression: true, DialContext: w.dial}}
+	return &http.Client{Timeout: ShortTimeout, Transport: &http.Transport{DisableCompression: true, DialContext: w.dial}}
 }
 
 // dial connects from the router. A connection stays in the namespace in which it was made.
@@ -202,7 +206,7 @@ func (w *Network) Cut(from, to []int) error {
 	var rules []string
 	for _, a := range from {
 		for _, b := range to {
-			rules = append(rules, fmt.Sprintf("from %s to %s blackhole", nodeAddr(a), nodeAddr(b)))
+			rules = append(rules, fmt.Sprintf("from %s to %s blackhole", NodeAddr(a), NodeAddr(b)))
 		}
 	}
 	return w.change("add", rules)

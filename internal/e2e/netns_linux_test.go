@@ -54,11 +54,11 @@ func partition(ctx context.Context, w *Network) (cuts int, err error) {
 		if err != nil {
 			return cuts, err
 		}
-		pause(ctx, length)
+		Sleep(ctx, length)
 		if err := w.Heal(); err != nil {
 			return cuts, err
 		}
-		pause(ctx, whole)
+		Sleep(ctx, whole)
 	}
 	return cuts, nil
 }
@@ -75,17 +75,17 @@ func setAdds(t *testing.T, w *Network, nodes []*Node) {
 		n.AwaitAlive(t, len(nodes))
 	}
 	healed := time.Now()
-	missing := siblings.missing(w.inside.HTTP, nodes)
-	for missing != nil && time.Since(healed) < soon {
-		pause(t.Context(), 50*time.Millisecond)
-		missing = siblings.missing(w.inside.HTTP, nodes)
+	missing := siblings.missing(w.Inside.HTTP, nodes)
+	for missing != nil && time.Since(healed) < ShortTimeout {
+		Sleep(t.Context(), 50*time.Millisecond)
+		missing = siblings.missing(w.Inside.HTTP, nodes)
 	}
 	settled := time.Since(healed)
-	lost, err := siblings.lost(w.inside.HTTP, nodes[0])
+	lost, err := siblings.lost(w.Inside.HTTP, nodes[0])
 	if err != nil {
 		t.Error(err)
 	}
-	forgotten, err := last.lost(w.inside.HTTP, nodes[0])
+	forgotten, err := last.lost(w.Inside.HTTP, nodes[0])
 	if err != nil {
 		t.Error(err)
 	}
@@ -93,12 +93,12 @@ func setAdds(t *testing.T, w *Network, nodes []*Node) {
 		cuts, took.Round(time.Second), siblings.count(), setElements, len(lost), settled.Round(100*time.Millisecond),
 		last.count(), setElements, len(forgotten), 100*len(forgotten)/max(1, last.count())))
 	if missing != nil {
-		t.Errorf("%v after the links are whole: %v", soon, missing)
+		t.Errorf("%v after the links are whole: %v", ShortTimeout, missing)
 	}
 	if cuts < 3 || siblings.count() < setElements/2 || len(forgotten) == 0 {
 		t.Error("too few cuts or acknowledged adds, or nothing lost by the last write: the test proves little")
 	}
-	Until(t, soon, "the copies are equal", func() error {
+	Until(t, ShortTimeout, "the copies are equal", func() error {
 		for k := range setKeys {
 			if err := nodes[0].Explain(t, siblings.bucket, setKey(k)).Equal(); err != nil {
 				return fmt.Errorf("%s: %w", setKey(k), err)
@@ -141,7 +141,7 @@ func keepLast(t *testing.T, w *Network, n *Node, bucket string) {
 		t.Fatal(err)
 	}
 	req.Header.Set("Content-Type", "application/json")
-	resp, err := w.inside.HTTP.Do(req)
+	resp, err := w.Inside.HTTP.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,7 +160,7 @@ func bothSides(t *testing.T, w *Network, nodes []*Node) {
 	contexts := map[string]string{}
 	for i := range keys {
 		for _, list := range []*[]Object{&both, &deleted} {
-			o := Object{Bucket: "sides", Key: fmt.Sprintf("k%d-%d", i, len(contexts)), Client: w.inside.HTTP}
+			o := Object{Bucket: "sides", Key: fmt.Sprintf("k%d-%d", i, len(contexts)), Client: w.Inside.HTTP}
 			check(t, o, left, http.MethodPut, "?w=all", "", stored)
 			contexts[o.Key] = check(t, o, left, http.MethodGet, "", "", found).Context()
 			*list = append(*list, o)
@@ -203,7 +203,7 @@ func bothSides(t *testing.T, w *Network, nodes []*Node) {
 		}
 		return nil
 	}
-	Until(t, soon, "both sides' values are there", func() error {
+	Until(t, ShortTimeout, "both sides' values are there", func() error {
 		for _, n := range nodes {
 			for i := range keys {
 				if err := shows(both[i], n, http.StatusMultipleChoices, "left", "right"); err != nil {

@@ -66,7 +66,7 @@ func (r *setRun) client(web *http.Client, n *Node, c int) {
 		if late := time.Since(next); late > 0 {
 			next = next.Add(late) // time lost in a cut is not made up for
 		}
-		pause(context.Background(), time.Until(next))
+		Sleep(context.Background(), time.Until(next))
 	}
 }
 

@@ -17,11 +17,11 @@ type page struct {
 	base string
 }
 
-func openPage(t *testing.T) (*page, *dev) {
+func openPage(t *testing.T) (*page, *Dev) {
 	t.Helper()
 	b := browsertest.Open(t) // first: without one no cluster is needed
-	d := startPlant(t, lab, 5)
-	p := &page{Browser: b, t: t, base: "http://" + Addr(d.port+chaosOffset)}
+	d := lab.StartChaosDev(t, 5)
+	p := &page{Browser: b, t: t, base: "http://" + Addr(d.Port+ChaosOffset)}
 	b.View(1280, 900, "light")
 	b.Go(p.base+"/", "header nav")
 	return p, d
@@ -31,14 +31,14 @@ func openPage(t *testing.T) (*page, *dev) {
 func (p *page) press(words string) {
 	p.t.Helper()
 	find := fmt.Sprintf(`[...document.querySelectorAll("button, a")].find((e) => e.textContent.trim() === %q && !e.disabled)`, words)
-	p.Until("a button "+words, find, soon)
+	p.Until("a button "+words, find, ShortTimeout)
 	browsertest.Eval[bool](p.Browser, "("+find+").click() || true")
 }
 
 // says waits until the page has these words.
 func (p *page) says(words string) {
 	p.t.Helper()
-	p.Until("the words "+words, fmt.Sprintf("document.body.innerText.includes(%q)", words), soon)
+	p.Until("the words "+words, fmt.Sprintf("document.body.innerText.includes(%q)", words), ShortTimeout)
 }
 
 // quiet fails if the browser has complained, or asked another host.
@@ -82,7 +82,7 @@ func TestPage(t *testing.T) {
 	p.says("Why two of three are enough")
 	for _, step := range []string{"Write “green”", "Read with R = 2", "Kill", "Write “black”", "Read with R = 2, then R = 3", "Start", "Write both", "Write “mint and chai”"} {
 		find := fmt.Sprintf(`[...document.querySelectorAll(".story li.present button.main")].find((e) => e.textContent.startsWith(%q) && !e.disabled)`, step)
-		p.Until("the step "+step, find, soon)
+		p.Until("the step "+step, find, ShortTimeout)
 		browsertest.Eval[bool](p.Browser, "("+find+").click() || true")
 	}
 	p.says("That was all.")
@@ -91,7 +91,7 @@ func TestPage(t *testing.T) {
 	p.quiet(notRead)
 
 	client := Object{Bucket: "carts", Key: "anna", Client: lab.HTTP}
-	node := &Node{HTTP: d.http(0)}
+	node := &Node{HTTP: d.HTTP(0)}
 	for _, value := range []string{"milk\n<script>bread</script>", "milk\neggs"} {
 		if r, err := client.Ask(node, "PUT", "", "", value); err != nil || r.Status != 204 {
 			t.Fatalf("%+v, %v", r, err)
@@ -111,11 +111,11 @@ func TestPage(t *testing.T) {
 
 	p.press("Cluster")
 	p.says("All is well.")
-	if err := d.tell("kill", "n1"); err != nil { // which has answered for the page so far
+	if err := d.Chaos("kill", "n1"); err != nil { // which has answered for the page so far
 		t.Fatal(err)
 	}
 	start := time.Now()
-	p.Until("the node to be named", `document.querySelector(".verdict h1").textContent.startsWith("n1 ")`, soon)
+	p.Until("the node to be named", `document.querySelector(".verdict h1").textContent.startsWith("n1 ")`, ShortTimeout)
 	t.Logf("the page named the dead node after %v", time.Since(start))
 	p.says("n1 is away")
 	p.Shoot("away")
@@ -126,10 +126,10 @@ func TestPage(t *testing.T) {
 }
 
 // pose gives the page something to show for its picture.
-func (p *page) pose(d *dev) {
+func (p *page) pose(d *Dev) {
 	for i := range 1500 {
 		o := Object{Bucket: "carts", Key: fmt.Sprint("user-", i%40), Client: lab.HTTP}
-		node := &Node{HTTP: d.http(i % 5)}
+		node := &Node{HTTP: d.HTTP(i % 5)}
 		for _, method := range []string{"PUT", "GET", "GET", "GET"}[i%2:] {
 			if _, err := o.Ask(node, method, "", "", "milk"); err != nil {
 				p.t.Fatal(err)

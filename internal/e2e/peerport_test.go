@@ -101,7 +101,7 @@ func TestPeerPortGarbage(t *testing.T) {
 			if _, err := io.Copy(io.Discard, conn); err != nil && !closed(err) {
 				t.Fatalf("the connection is not closed: %v", err)
 			}
-			Until(t, soon, "the log speaks of it", func() error {
+			Until(t, ShortTimeout, "the log speaks of it", func() error {
 				if strings.Count(n.Stderr.String(), "\n") == lines {
 					return errors.New("no line came")
 				}
@@ -166,13 +166,13 @@ func TestPeerPortGarbage(t *testing.T) {
 		if v := node.View(t); len(v.Members) != 2 || v.ID != cluster {
 			t.Errorf("%s: %+v", node.Name, v)
 		}
-		put(t, node, "/buckets/b/keys/after")
+		node.MustPut(t, "/buckets/b/keys/after")
 		if err := node.Stderr.Has("panic"); err == nil {
 			t.Errorf("%s: something panicked", node.Name)
 		}
 	}
 	if _, err := os.Stat("/proc"); err == nil {
-		checkIdleMemory(t, []string{fmt.Sprint(n.Pid())})
+		CheckIdleMemory(t, []string{fmt.Sprint(n.Pid())})
 	}
 	if status := get(t, n, "/buckets/b/keys/after"); status != http.StatusOK && status != http.StatusMultipleChoices {
 		t.Errorf("status %d", status)

@@ -39,9 +39,9 @@ func TestDeathUnderLoadOverTLS(t *testing.T) {
 		}
 		return nil
 	}
-	Until(t, soon, "the nodes see each other", func() error { return see(3, nodes) })
+	Until(t, ShortTimeout, "the nodes see each other", func() error { return see(3, nodes) })
 	puts := saturate(t, client, nodes[:2])
-	for end := time.Now().Add(length); time.Now().Before(end); pause(t.Context(), 200*time.Millisecond) {
+	for end := time.Now().Add(length); time.Now().Before(end); Sleep(t.Context(), 200*time.Millisecond) {
 		if err := see(3, nodes); err != nil {
 			t.Fatalf("a false death: %v", err)
 		}
@@ -49,7 +49,7 @@ func TestDeathUnderLoadOverTLS(t *testing.T) {
 	stored, paused := puts.Load(), time.Now()
 	nodes[2].Pause(t)
 	defer nodes[2].Signal(syscall.SIGCONT)
-	Until(t, soon, "both others notice the pause", func() error { return see(2, nodes[:2]) })
+	Until(t, ShortTimeout, "both others notice the pause", func() error { return see(2, nodes[:2]) })
 	t.Attr("death_over_tls", fmt.Sprintf("noticed after %.1f s; none false in %v with %d puts", time.Since(paused).Seconds(), length, stored))
 	if stored == 0 {
 		t.Error("there was no load")
@@ -73,7 +73,7 @@ func peersOverTLS(t *testing.T) (nodes []*Node, client *http.Client) {
 	for _, n := range nodes {
 		n.Start(t, "--join", nodes[0].Peer)
 	}
-	client = &http.Client{Timeout: soon, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: bundle.Pool()}, MaxIdleConnsPerHost: 64}}
+	client = &http.Client{Timeout: ShortTimeout, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: bundle.Pool()}, MaxIdleConnsPerHost: 64}}
 	t.Cleanup(client.CloseIdleConnections)
 	return nodes, client
 }

@@ -15,14 +15,14 @@ type Edit struct {
 }
 
 // Planted builds the binary from sources with a bug planted in them; the repository is not
-// touched. The lab that it returns starts that binary, and nothing else: ports are those of l,
-// and it ends with l. An edit that does not fit the source any more is an error.
+// touched. It returns a lab for that binary, as [Lab.WithBinary] does.
+// An edit that does not fit the source any more is an error.
 func (l *Lab) Planted(name string, edits ...Edit) (*Lab, error) {
 	overlay, err := l.Overlay(name, edits...)
 	if err != nil {
 		return nil, err
 	}
-	p := &Lab{Root: l.Root, Binary: l.Binary + "-" + name, HTTP: l.HTTP, dir: l.dir}
+	p := l.WithBinary(l.Binary + "-" + name)
 	if err := p.build("-overlay", overlay); err != nil {
 		return nil, fmt.Errorf("plant %s: %w", name, err)
 	}

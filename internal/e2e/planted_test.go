@@ -1,12 +1,9 @@
 package e2e
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -73,21 +70,6 @@ func (p plant) isFound(t *testing.T) {
 	t.Errorf("no violation of the kinds %v with %d seeds", p.kinds, plantSeeds)
 }
 
-// TestPlantedFits refuses edits that do not fit the sources: a bug that is planted nowhere would
-// be one that is never found, or worse, a test that says nothing.
-func TestPlantedFits(t *testing.T) {
-	t.Parallel()
-	for _, e := range []Edit{
-		{File: "vclock/record.go", Old: "text that does not stand there"},
-		{File: "vclock/record.go", Old: "func "}, // more than once
-		{File: "vclock/nowhere.go", Old: "func "},
-	} {
-		if _, err := lab.Planted("misfit", e); err == nil || !strings.Contains(err.Error(), e.File) {
-			t.Errorf("%+v: %v", e, err)
-		}
-	}
-}
-
 // verdict is what the checker says with --json, and its exit code.
 type verdict struct {
 	Clean      bool
@@ -128,18 +110,18 @@ func (v verdict) accusations() string {
 // which is always the right one, says of it. The history is an artifact of the test.
 func (p plant) run(t *testing.T, of *Lab, seed int) (v verdict) {
 	t.Helper()
-	d := startPlant(t, of, p.nodes)
+	d := of.StartChaosDev(t, p.nodes)
 	history := filepath.Join(t.ArtifactDir(), fmt.Sprintf("history-%d.ndjson", seed))
 	settle := 20 * time.Second // with a bug the answers may never agree
 	if of == lab {
-		settle = soon
+		settle = ShortTimeout
 	}
 	args := []string{
-		"check", "--keep", "--json", "--seed", strconv.Itoa(seed), "--history", history, "--endpoint", d.endpoints(p.endpoints),
+		"check", "--keep", "--json", "--seed", strconv.Itoa(seed), "--history", history, "--endpoint", endpointURLs(d, p.endpoints),
 		"--for", p.load, "--clients", "8", "--settle", settle.String(),
 	}
 	check := lab.Start(t, Command{Args: append(args, p.flags...)})
-	Until(t, soon, "the load begins", func() error {
+	Until(t, ShortTimeout, "the load begins", func() error {
 		if !check.Running() {
 			t.Fatalf("check has ended:\n%s", check.Stderr.String())
 		}
@@ -153,12 +135,12 @@ func (p plant) run(t *testing.T, of *Lab, seed int) (v verdict) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		pause(t.Context(), time.Until(began.Add(time.Duration(after*float64(time.Second)))))
-		if err := d.tell(words[1], words[2:]...); err != nil {
+		Sleep(t.Context(), time.Until(began.Add(time.Duration(after*float64(time.Second)))))
+		if err := d.Chaos(words[1], words[2:]...); err != nil {
 			t.Fatalf("%s: %v", strings.TrimSpace(line), err)
 		}
 	}
-	v.code = check.Wait(t, inWhole)
+	v.code = check.Wait(t, LongTimeout)
 	if err := json.Unmarshal([]byte(check.Stdout.String()), &v); err != nil {
 		t.Fatalf("check: exit code %d: %v\n%s", v.code, err, check.Stderr.String())
 	}
@@ -168,56 +150,11 @@ func (p plant) run(t *testing.T, of *Lab, seed int) (v verdict) {
 	return v
 }
 
-// startPlant starts "dev --chaos" with so many nodes and waits until they serve.
-func startPlant(t *testing.T, of *Lab, nodes int) *dev {
-	t.Helper()
-	offsets := []int{chaosOffset}
-	for i := range nodes {
-		offsets = append(offsets, 10*i, 10*i+1)
-	}
-	d := &dev{port: lab.Port(t, offsets...), temp: t.TempDir()}
-	t.Cleanup(func() { d.awaitGone(t) }) // after dev itself has ended or was killed
-	d.Process = of.Start(t, Command{
-		Args: []string{"dev", "--chaos", "--nodes", strconv.Itoa(nodes), "--port", strconv.Itoa(d.port)}, Env: []string{"TMPDIR=" + d.temp},
-	})
-	Until(t, soon, "dev is ready", func() error {
-		if !d.Running() {
-			t.Fatalf("dev has ended:\n%s", d.Stderr.String())
-		}
-		return d.Stdout.Has("\nready")
-	})
-	return d
-}
-
-// endpoints returns the URLs of the numbered nodes, as --endpoint takes them.
-func (d *dev) endpoints(nodes []int) string {
+// endpointURLs returns the URLs of the numbered nodes, as --endpoint takes them.
+func endpointURLs(d *Dev, nodes []int) string {
 	var urls []string
 	for _, n := range nodes {
-		urls = append(urls, "http://"+d.http(n-1))
+		urls = append(urls, "http://"+d.HTTP(n-1))
 	}
 	return strings.Join(urls, ",")
-}
-
-// tell has the control of "dev --chaos" do something to a node, or to the link from one to another.
-func (d *dev) tell(operation string, names ...string) error {
-	request := map[string]any{}
-	switch len(names) {
-	case 1:
-		request["node"] = names[0]
-	case 2:
-		request["from"], request["to"] = names[0], names[1]
-	}
-	body, err := json.Marshal(request)
-	if err != nil {
-		return err
-	}
-	resp, err := lab.HTTP.Post("http://"+Addr(d.port+chaosOffset)+"/chaos/"+operation, "application/json", bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if answer, err := io.ReadAll(resp.Body); err != nil || resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("status %d: %s (%v)", resp.StatusCode, bytes.TrimSpace(answer), err)
-	}
-	return nil
 }

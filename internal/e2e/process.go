@@ -33,8 +33,8 @@ type Process struct {
 	args []string
 }
 
-// outputAfterEnd bounds the wait for output that a child of an ended process holds open.
-const outputAfterEnd = 5 * time.Second
+// OutputWaitDelay bounds the wait for output that a child of an ended process holds open.
+const OutputWaitDelay = 5 * time.Second
 
 // Start starts a process, which is killed at the end of the test if it still runs.
 func (l *Lab) Start(tb testing.TB, c Command) *Process {
@@ -47,10 +47,10 @@ func (l *Lab) Start(tb testing.TB, c Command) *Process {
 	if c.Cgroup != "" { // so does the shell
 		cmd = exec.Command("sh", append([]string{"-c", `echo $$ > "$0/cgroup.procs" && exec "$@"`, c.Cgroup}, cmd.Args...)...)
 	}
-	cmd.Env = append(l.environment(), c.Env...)
+	cmd.Env = append(l.Environment(), c.Env...)
 	cmd.Dir = c.Dir
 	cmd.Stdout, cmd.Stderr = &p.Stdout, &p.Stderr
-	cmd.WaitDelay = outputAfterEnd
+	cmd.WaitDelay = OutputWaitDelay
 	var err error
 	if p.Process, err = local.Start(cmd); err != nil {
 		tb.Fatalf("start %v: %v", c.Args, err)
@@ -64,9 +64,9 @@ func (l *Lab) Start(tb testing.TB, c Command) *Process {
 	return p
 }
 
-// environment is the test's own without settings of the command and without proxies. What is built
+// Environment is the test's own without settings of the command and without proxies. What is built
 // in it is built as the binary is, so that packages are compiled once.
-func (l *Lab) environment() []string {
+func (l *Lab) Environment() []string {
 	env := []string{"NO_PROXY=*", "no_proxy=*", "TMPDIR=" + l.Temp()}
 	for _, v := range os.Environ() {
 		name, _, _ := strings.Cut(v, "=")
@@ -85,6 +85,21 @@ func (l *Lab) Run(tb testing.TB, limit time.Duration, c Command) (*Process, int)
 	return p, p.Wait(tb, limit)
 }
 
+// ExpectRefusal runs a command that must exit with the code and print a plain error message that contains all the words.
+func (l *Lab) ExpectRefusal(tb testing.TB, c Command, code int, words ...string) {
+	tb.Helper()
+	p, got := l.Run(tb, ShortTimeout, c)
+	message := p.Sentence(tb)
+	if got != code {
+		tb.Errorf("%v: exit code %d, want %d: %s", c.Args, got, code, message)
+	}
+	for _, w := range words {
+		if !strings.Contains(message, w) {
+			tb.Errorf("%v: the message does not contain %q: %s", c.Args, w, message)
+		}
+	}
+}
+
 // Signal sends a signal; that the process may have ended is not an error.
 func (p *Process) Signal(s os.Signal) { _ = p.Process.Signal(s) }
 
@@ -101,7 +116,7 @@ func (p *Process) Wait(tb testing.TB, limit time.Duration) int {
 func (p *Process) Stop(tb testing.TB, s os.Signal) int {
 	tb.Helper()
 	p.Signal(s)
-	return p.Wait(tb, soon)
+	return p.Wait(tb, ShortTimeout)
 }
 
 // Sentence returns what a command says to the person who called it: the last line of its

@@ -57,7 +57,7 @@ func (s scraped) lacks(q promQuery) (missing []string) {
 		}
 		missing = append(missing, unmatched(s[m[1]], m[2])...)
 	}
-	for _, list := range append(names(promGrouping, q.Expr), names(promTemplate, q.Text)...) {
+	for _, list := range append(Submatches(promGrouping, q.Expr), Submatches(promTemplate, q.Text)...) {
 		for label := range strings.SplitSeq(list, ", ") {
 			if !labels[label] {
 				missing = append(missing, label)

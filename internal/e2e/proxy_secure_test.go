@@ -11,7 +11,7 @@ import (
 // TestSecureBehindProxy makes the documented replacements in each proxy's configuration, and runs it before a secure node.
 func TestSecureBehindProxy(t *testing.T) {
 	t.Parallel()
-	needTools(t, "bash")
+	NeedTools(t, "bash")
 	for name, p := range proxies {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -20,7 +20,7 @@ func TestSecureBehindProxy(t *testing.T) {
 				cartwheel certs init --dir own proxy=carts.example; cat own/proxy/node.{crt,key} >carts.pem`})
 			n := lab.Node(t, "a", t.TempDir(), "--certs", filepath.Join(s.dir, "a"), "--partitions=16")
 			n.Start(t)
-			Until(t, soon, "the node serves", func() error { return n.Stderr.Has("the node serves clients") })
+			Until(t, ShortTimeout, "the node serves", func() error { return n.Stderr.Has("the node serves clients") })
 			p.ready = func(addr string) error {
 				// Under one name, so that an attempt whose answer was lost leaves no sibling.
 				const put = "cartwheel put carts anna milk --request-id $(printf %032d 1) --token-file admin.token --endpoint "
@@ -34,7 +34,7 @@ func TestSecureBehindProxy(t *testing.T) {
 			}
 			rows := regexp.MustCompile("(?im)^[|] " + name + " [|] `(.+)` [|] `(.+)` [|]$")
 			s.env["CARTWHEEL_ENDPOINT"] = "https://" + p.start(t, n, func(config string) string {
-				for _, row := range rows.FindAllStringSubmatch(readFile(t, operationsDocument), -1) {
+				for _, row := range rows.FindAllStringSubmatch(lab.ReadFile(t, OperationsDocument), -1) {
 					config = strings.Replace(config, row[1], row[2], 1)
 				}
 				return strings.ReplaceAll(config, "/etc/proxy", s.dir)

@@ -15,8 +15,6 @@ import (
 	"testing"
 )
 
-const operationsDocument = "docs/operations.md"
-
 // proxy is one kind of proxy, run as docs/operations.md says.
 type proxy struct {
 	program string
@@ -60,7 +58,7 @@ func (p proxy) startBefore(t *testing.T, nodes [3]*Node, change func(string) str
 	if err != nil {
 		t.Skipf("%s is not installed", p.program)
 	}
-	_, config, found := strings.Cut(readFile(t, operationsDocument), "\n```"+p.program+"\n")
+	_, config, found := strings.Cut(lab.ReadFile(t, OperationsDocument), "\n```"+p.program+"\n")
 	config, _, closed := strings.Cut(config, "```\n")
 	addr := Addr(lab.Port(t, 0))
 	config = change(config)
@@ -72,14 +70,14 @@ func (p proxy) startBefore(t *testing.T, nodes [3]*Node, change func(string) str
 		config = strings.ReplaceAll(config, documented, n.HTTP)
 	}
 	if !found || !closed || listens != 1 || servers != 3 {
-		t.Fatalf("%s has no configuration of %s for three nodes and port 80:\n%s", operationsDocument, p.program, config)
+		t.Fatalf("%s has no configuration of %s for three nodes and port 80:\n%s", OperationsDocument, p.program, config)
 	}
 	dir := t.TempDir()
 	file := filepath.Join(dir, p.program+".conf")
-	write(t, file, p.whole(config, dir))
+	WriteFile(t, file, p.whole(config, dir))
 	// A program of the lab, so that it ends with it.
-	program := filepath.Join(lab.dir, "bin", p.program+strconv.Itoa(len(config))+filepath.Base(filepath.Dir(dir)))
-	copyPrograms(t, path, program)
+	program := filepath.Join(filepath.Dir(lab.Binary), p.program+strconv.Itoa(len(config))+filepath.Base(filepath.Dir(dir)))
+	CopyPrograms(t, path, program)
 	run := exec.Command(program, p.args(file, dir)...)
 	out := &Output{}
 	run.Stdout, run.Stderr = out, out
@@ -97,7 +95,7 @@ func (p proxy) startBefore(t *testing.T, nodes [3]*Node, change func(string) str
 	if ready == nil {
 		ready = plainReady
 	}
-	Until(t, soon, p.program+" passes requests on", func() error {
+	Until(t, ShortTimeout, p.program+" passes requests on", func() error {
 		if err := ready(addr); err != nil {
 			return fmt.Errorf("%w\n%s", err, out.String())
 		}

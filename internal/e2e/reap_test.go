@@ -70,7 +70,7 @@ func TestReapUnderLoad(t *testing.T) {
 		return lab.Start(t, Command{Args: append(args, "--endpoint", "http://"+nodes[0].HTTP)})
 	}
 	finish := func(p *Process) {
-		if code := p.Wait(t, 3*inWhole); code != 0 {
+		if code := p.Wait(t, 3*LongTimeout); code != 0 {
 			t.Fatalf("exit code %d: %s", code, p.Stderr.String())
 		}
 	}
@@ -94,7 +94,7 @@ func TestReapUnderLoad(t *testing.T) {
 			kind = &reclaiming
 		}
 		kind.rates, kind.p99s = append(kind.rates, turn.rates...), append(kind.p99s, turn.p99s...)
-		if time.Since(deleted) > inWhole {
+		if time.Since(deleted) > LongTimeout {
 			t.Fatal("nothing is reaped")
 		}
 	}

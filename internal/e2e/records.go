@@ -14,8 +14,8 @@ type Records struct {
 	Version uint64
 }
 
-// valueBytes is the size of a generated value.
-const valueBytes = 1024
+// ValueBytes is the size of a generated value.
+const ValueBytes = 1024
 
 // Key returns the key of record i.
 func (r Records) Key(i int) string { return fmt.Sprintf("record-%06d", i) }
@@ -28,7 +28,7 @@ func (r Records) Value(dst []byte, i int) []byte {
 	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	const perWord = 10 // characters from one random word of 64 bits, 6 bits each
 	source := rand.NewPCG(uint64(i), r.Version)
-	for left := valueBytes; left > 0; {
+	for left := ValueBytes; left > 0; {
 		word := source.Uint64()
 		for range min(left, perWord) {
 			dst = append(dst, alphabet[word&63])

@@ -22,7 +22,7 @@ func TestReleasedData(t *testing.T) {
 	if err != nil || len(archives) == 0 {
 		t.Fatalf("no data of an earlier version: %v", err)
 	}
-	needTools(t, "python3", "tar", "xz")
+	NeedTools(t, "python3", "tar", "xz")
 	for _, archive := range archives {
 		version, name := filepath.Base(filepath.Dir(archive)), strings.TrimSuffix(filepath.Base(archive), ".tar.xz")
 		t.Run(version+" "+name, func(t *testing.T) {
@@ -31,11 +31,11 @@ func TestReleasedData(t *testing.T) {
 			if out, err := exec.Command("tar", "-xJf", archive, "-C", dir).CombinedOutput(); err != nil {
 				t.Fatalf("unpack %s: %v\n%s", archive, err, out)
 			}
-			d := startDev(t, "--data", filepath.Join(dir, "data"))
-			d.awaitReady(t)
-			ctx, cancel := context.WithTimeout(t.Context(), inWhole)
+			d := lab.StartDev(t, "--data", filepath.Join(dir, "data"))
+			d.AwaitReady(t)
+			ctx, cancel := context.WithTimeout(t.Context(), LongTimeout)
 			defer cancel()
-			verify := exec.CommandContext(ctx, "python3", filepath.Join(dir, "verify.py"), "http://"+d.http(0), "http://"+d.http(1), "http://"+d.http(2))
+			verify := exec.CommandContext(ctx, "python3", filepath.Join(dir, "verify.py"), "http://"+d.HTTP(0), "http://"+d.HTTP(1), "http://"+d.HTTP(2))
 			out, err := verify.CombinedOutput()
 			passed := everythingPassed.FindSubmatch(out)
 			if err != nil || passed == nil {

@@ -10,12 +10,12 @@ import (
 // TestRiakClient uses a cluster as Riak's Python client does.
 func TestRiakClient(t *testing.T) {
 	t.Parallel()
-	needTools(t, "python3")
-	d := startDev(t)
-	d.awaitReady(t)
-	ctx, cancel := context.WithTimeout(t.Context(), inWhole)
+	NeedTools(t, "python3")
+	d := lab.StartDev(t)
+	d.AwaitReady(t)
+	ctx, cancel := context.WithTimeout(t.Context(), LongTimeout)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, "python3", filepath.Join("testdata", "riakclient.py"), d.http(0)).CombinedOutput()
+	out, err := exec.CommandContext(ctx, "python3", filepath.Join("testdata", "riakclient.py"), d.HTTP(0)).CombinedOutput()
 	passed := everythingPassed.FindSubmatch(out)
 	if err != nil || passed == nil {
 		t.Fatalf("%v\n%s", err, out)

@@ -5,8 +5,8 @@ import "testing"
 // TestUpkeepDocument runs what docs/operations.md shows of the scrub and of tombstones.
 func TestUpkeepDocument(t *testing.T) {
 	t.Parallel()
-	d := startDev(t)
-	d.awaitReady(t)
-	d.follows(t, "### Scrub", "")
-	d.followsAndLooks(t, "## Data that ends")
+	d := lab.StartDev(t)
+	d.AwaitReady(t)
+	follows(t, d, "### Scrub", "")
+	followsAndLooks(t, d, "## Data that ends")
 }

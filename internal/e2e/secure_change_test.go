@@ -44,7 +44,7 @@ type application struct {
 var applicationBucket = client.Bucket{Name: "counted"}
 
 func (a *application) client(retries int) *client.Client {
-	cfg := client.Config{Endpoints: a.endpoints(), Retries: retries, Timeout: soon}
+	cfg := client.Config{Endpoints: a.endpoints(), Retries: retries, Timeout: ShortTimeout}
 	if ca := a.env["CARTWHEEL_CA"]; ca != "" {
 		cfg.TLS, cfg.Token = trusting(contentOf(a.t, ca)), strings.TrimSpace(contentOf(a.t, a.env["CARTWHEEL_TOKEN_FILE"]))
 	}
@@ -78,7 +78,7 @@ func (a *application) takeUnderLoad(step Step) {
 	ctx, stop := context.WithCancel(a.t.Context())
 	defer stop()
 	writing.Go(func() {
-		for ; ctx.Err() == nil; pause(ctx, 10*time.Millisecond) {
+		for ; ctx.Err() == nil; Sleep(ctx, 10*time.Millisecond) {
 			key := strconv.FormatInt(a.written.Add(1), 10)
 			if _, err := c.Put(a.t.Context(), applicationBucket.Key(key), client.Value{Body: []byte(key)}, client.PutOptions{}); err != nil {
 				a.failed.Add(1)
@@ -96,7 +96,7 @@ func (a *application) takeUnderLoad(step Step) {
 
 func (a *application) awaitWrites() {
 	goal := a.written.Load() + 10
-	Until(a.t, soon, "the application writes", func() error {
+	Until(a.t, ShortTimeout, "the application writes", func() error {
 		if n := a.written.Load(); n < goal {
 			return fmt.Errorf("%d of %d", n, goal)
 		}
@@ -110,14 +110,14 @@ func (a *application) startCheck() (await func()) {
 	p := lab.Start(a.t, Command{Env: a.environment(), Args: []string{
 		"check", "--for=15s", "--clients=4", "--rate=20", "--keep", "--history", history, "--endpoint", strings.Join(a.endpoints(), ","),
 	}})
-	Until(a.t, soon, "check loads", func() error {
+	Until(a.t, ShortTimeout, "check loads", func() error {
 		if info, err := os.Stat(history); err != nil || info.Size() < 2<<10 {
 			return errors.Join(errors.New("its history is short"), err)
 		}
 		return nil
 	})
 	return func() {
-		if code := p.Wait(a.t, inWhole); code != 0 {
+		if code := p.Wait(a.t, LongTimeout); code != 0 {
 			a.t.Errorf("check ended with %d", code)
 		}
 	}
@@ -163,7 +163,7 @@ func (s *site) expectPresentCertificates() {
 
 func TestSecureRunningCluster(t *testing.T) {
 	t.Parallel()
-	needTools(t, "jq")
+	NeedTools(t, "jq")
 	a := &application{site: newSite(t, "insecure: true")}
 	for _, n := range a.nodes {
 		a.systemctl("start", n.Name)

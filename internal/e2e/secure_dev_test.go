@@ -21,7 +21,7 @@ func noUDP(addr string) error {
 
 func awaitNoUDP(t *testing.T, addr string) {
 	t.Helper()
-	Until(t, soon, "no UDP socket", func() error { return noUDP(addr) })
+	Until(t, ShortTimeout, "no UDP socket", func() error { return noUDP(addr) })
 }
 
 func expectNoToken(t *testing.T, where, text, token string) {
@@ -35,9 +35,9 @@ func expectNoToken(t *testing.T, where, text, token string) {
 var secureReady = regexp.MustCompile(`(?m)^(export .*\n)ready.* ca=\S+ admin=(\S+)\n`)
 
 // runSecure waits for dev, and runs the console blocks of a text after dev's export line. It returns the admin's token.
-func (d *dev) runSecure(t *testing.T, dir, variables, text string) (token string) {
+func runSecure(t *testing.T, d *Dev, dir, variables, text string) (token string) {
 	t.Helper()
-	Until(t, soon, "dev is ready", func() error {
+	Until(t, ShortTimeout, "dev is ready", func() error {
 		if !d.Running() {
 			t.Fatal("dev has ended")
 		}
@@ -48,8 +48,8 @@ func (d *dev) runSecure(t *testing.T, dir, variables, text string) (token string
 	if said == nil || err != nil {
 		t.Fatalf("dev said %q; %v", said, err)
 	}
-	prelude := fmt.Sprintf("%sPORT=%d %s\nexport CARTWHEEL_CHAOS=http://%s\n", said[1], d.port, variables, Addr(d.port+chaosOffset))
-	for _, problem := range d.runSessionAfter(t, prelude, s, dir, "https://"+d.http(0)) {
+	prelude := fmt.Sprintf("%sPORT=%d %s\nexport CARTWHEEL_CHAOS=http://%s\n", said[1], d.Port, variables, Addr(d.Port+ChaosOffset))
+	for _, problem := range d.RunSessionAfter(t, prelude, s, dir, "https://"+d.HTTP(0)) {
 		t.Error(problem)
 	}
 	return contentOf(t, said[2])
@@ -57,28 +57,28 @@ func (d *dev) runSecure(t *testing.T, dir, variables, text string) (token string
 
 func TestSecureDev(t *testing.T) {
 	t.Parallel()
-	needTools(t, "bash", "curl")
-	port, dir, riak := lab.Port(t, 0, 1, chaosOffset, 10, 11, 20, 21, 30, 31), t.TempDir(), startRiak(t)
+	NeedTools(t, "bash", "curl")
+	port, dir, riak := lab.Port(t, 0, 1, ChaosOffset, 10, 11, 20, 21, 30, 31), t.TempDir(), startRiak(t)
 	riak.set("", "moved", "k", riakText("from riak"))
 	flags := []string{"--secure", "--partitions=16", "--data", dir}
-	d := startDevAt(t, port, append(flags, "--chaos")...)
-	_, manual, _ := strings.Cut(readFile(t, "docs/security.md"), "## Commands and programs")
-	token := d.runSecure(t, dir, "", manual)
-	for i, pid := range d.pids() {
+	d := lab.StartDevAt(t, port, append(flags, "--chaos")...)
+	_, manual, _ := strings.Cut(lab.ReadFile(t, "docs/security.md"), "## Commands and programs")
+	token := runSecure(t, d, dir, "", manual)
+	for i, pid := range d.PIDs() {
 		awaitNoUDP(t, Addr(port+10*i+1))
 		if line, err := os.ReadFile("/proc/" + pid + "/cmdline"); err == nil { // on Linux
 			expectNoToken(t, "a command line", string(line), token)
 		}
 	}
-	commands, resizing, _ := strings.Cut(readFile(t, "internal/e2e/testdata/secure.txt"), "Second start")
-	d.runSecure(t, dir, "RIAK="+riak.url, commands)
-	if code := d.Stop(t, syscall.SIGINT); code != 0 || len(d.pids()) < 3 {
-		t.Errorf("dev ended with %d, and had the processes %v", code, d.pids())
+	commands, resizing, _ := strings.Cut(lab.ReadFile(t, "internal/e2e/testdata/secure.txt"), "Second start")
+	runSecure(t, d, dir, "RIAK="+riak.url, commands)
+	if code := d.Stop(t, syscall.SIGINT); code != 0 || len(d.PIDs()) < 3 {
+		t.Errorf("dev ended with %d, and had the processes %v", code, d.PIDs())
 	}
 	expectNoToken(t, "what dev and the nodes say", d.Stdout.String()+d.Stderr.String(), token)
 
-	d = startDevAt(t, port, flags...)
-	if d.runSecure(t, dir, "", resizing) != token {
+	d = lab.StartDevAt(t, port, flags...)
+	if runSecure(t, d, dir, "", resizing) != token {
 		t.Error("the second start has another token")
 	}
 	d.Stop(t, syscall.SIGINT)

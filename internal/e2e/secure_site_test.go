@@ -30,14 +30,14 @@ systemctl() { echo "$1 $machine" >&3; read -r <&4; }
 `
 
 func newSite(t *testing.T, settings string) *site {
-	needTools(t, "bash", "sed")
+	NeedTools(t, "bash", "sed")
 	s := &site{t: t, dir: t.TempDir()}
 	for _, name := range []string{"a", "b", "c"} {
 		etc := filepath.Join(s.dir, "etc", name)
 		if err := os.MkdirAll(etc, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		write(t, filepath.Join(etc, "cartwheel.yaml"), settings)
+		WriteFile(t, filepath.Join(etc, "cartwheel.yaml"), settings)
 		flags := []string{"--expect=3", "--partitions=16", "--drain=0", "--log-level=debug", "--config", filepath.Join(etc, "cartwheel.yaml")}
 		if name != "a" {
 			flags = append(flags, "--join", s.nodes[0].Peer)
@@ -75,7 +75,7 @@ func (s *site) systemctl(verb, name string) {
 		for range 2 { // a node logs the second signal when it has dealt with the first
 			signals := strings.Count(n.Stderr.String(), "SIGHUP:")
 			n.Signal(syscall.SIGHUP)
-			Until(s.t, soon, name+" reloads", func() error {
+			Until(s.t, ShortTimeout, name+" reloads", func() error {
 				if strings.Count(n.Stderr.String(), "SIGHUP:") == signals {
 					return fmt.Errorf("it has logged %d signals", signals)
 				}
@@ -88,10 +88,10 @@ func (s *site) systemctl(verb, name string) {
 		}
 		fallthrough
 	case "start":
-		write(s.t, filepath.Join(etc, "cartwheel.yaml"), strings.ReplaceAll(s.read("etc", name, "cartwheel.yaml"), "/etc/cartwheel", etc))
+		WriteFile(s.t, filepath.Join(etc, "cartwheel.yaml"), strings.ReplaceAll(s.read("etc", name, "cartwheel.yaml"), "/etc/cartwheel", etc))
 		n.Start(s.t)
 		s.lives = append(s.lives, n.Process)
-		Until(s.t, soon, name+" listens", func() error { return n.Stderr.Has("node starts") })
+		Until(s.t, ShortTimeout, name+" listens", func() error { return n.Stderr.Has("node starts") })
 	default:
 		s.t.Fatalf("the test has no systemctl %s", verb)
 	}
@@ -99,12 +99,12 @@ func (s *site) systemctl(verb, name string) {
 
 // shell runs commands as the operator, and serves their calls of systemctl.
 func (s *site) shell(commands string) (string, error) {
-	ctx, cancel := context.WithTimeout(s.t.Context(), inWhole)
+	ctx, cancel := context.WithTimeout(s.t.Context(), LongTimeout)
 	defer cancel()
 	var out Output
 	bash := exec.CommandContext(ctx, "bash", "-ec", "exec 3>&1 4<&0 1>&2 </dev/null"+siteTools+commands)
-	bash.Dir, bash.Stderr, bash.WaitDelay = s.dir, &out, outputAfterEnd
-	bash.Env = append(append(lab.environment(), s.environment()...), "PATH="+filepath.Dir(lab.Binary)+":"+os.Getenv("PATH"))
+	bash.Dir, bash.Stderr, bash.WaitDelay = s.dir, &out, OutputWaitDelay
+	bash.Env = append(append(lab.Environment(), s.environment()...), "PATH="+filepath.Dir(lab.Binary)+":"+os.Getenv("PATH"))
 	done, err := bash.StdinPipe()
 	if err != nil {
 		return "", err
@@ -127,11 +127,11 @@ func (s *site) shell(commands string) (string, error) {
 
 // steps returns the commands below a heading of docs/operations.md.
 func (s *site) steps(heading string) Session {
-	_, section, _ := strings.Cut(readFile(s.t, operationsDocument), "\n### "+heading+"\n")
+	_, section, _ := strings.Cut(lab.ReadFile(s.t, OperationsDocument), "\n### "+heading+"\n")
 	section, _, _ = strings.Cut(strings.ReplaceAll(section, "10.0.0.1:8098", s.nodes[0].HTTP), "\n##")
 	steps, err := ParseConsole(section)
 	if err != nil || strings.Contains(section, "//10.") {
-		s.t.Fatalf("%s, %s: no commands, or some for another machine: %v", operationsDocument, heading, err)
+		s.t.Fatalf("%s, %s: no commands, or some for another machine: %v", OperationsDocument, heading, err)
 	}
 	return steps
 }
@@ -145,12 +145,12 @@ func (s *site) take(step Step) {
 		}
 		return
 	}
-	Until(s.t, soon, step.Commands, func() error {
+	Until(s.t, ShortTimeout, step.Commands, func() error {
 		out, err := s.shell(step.Commands)
 		if err != nil && step.Shows == nil {
 			s.t.Fatalf("%s%v\n%s", step.Commands, err, out)
 		}
-		if line, lacks := missing(out, step.Shows); lacks {
+		if line, lacks := MissingLine(out, step.Shows); lacks {
 			return fmt.Errorf("no line %q in:\n%s", line, out)
 		}
 		return nil

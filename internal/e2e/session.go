@@ -20,10 +20,10 @@ type Step struct {
 	Shows    []string // lines of the output in this order, others may be between; "..." is any text
 }
 
-const (
-	sessionFence = "```sh session"
-	expectation  = "# =>"
-)
+// SessionFence opens a block that belongs to the session of a document.
+const SessionFence = "```sh session"
+
+const expectation = "# =>"
 
 // ParseSession finds the session of a document. A document without one is an error, and so is
 // an expectation that nothing could fail.
@@ -36,7 +36,7 @@ func ParseSession(markdown string) (Session, error) {
 		text := strings.TrimSpace(line)
 		switch {
 		case !inside:
-			if inside = text == sessionFence; inside {
+			if inside = text == SessionFence; inside {
 				s = append(s, Step{})
 			}
 		case text == "```":
@@ -61,10 +61,10 @@ func ParseSession(markdown string) (Session, error) {
 		}
 	}
 	if inside {
-		return nil, fmt.Errorf("the last %q has no end", sessionFence)
+		return nil, fmt.Errorf("the last %q has no end", SessionFence)
 	}
 	if len(s) == 0 {
-		return nil, fmt.Errorf("no block is marked %q", sessionFence)
+		return nil, fmt.Errorf("no block is marked %q", SessionFence)
 	}
 	return s, nil
 }
@@ -160,7 +160,7 @@ func (s Session) Check(output string) (problems []string) {
 				problems = append(problems, fmt.Sprintf("line %d: the output has no %q:\n%s%s", step.Line, want, step.Commands, printed))
 			}
 		}
-		if line, ok := missing(printed, step.Shows); ok {
+		if line, ok := MissingLine(printed, step.Shows); ok {
 			problems = append(problems, fmt.Sprintf("line %d: the output has no line %q (or not in this order):\n%s%s",
 				step.Line, line, step.Commands, printed))
 		}
@@ -169,8 +169,8 @@ func (s Session) Check(output string) (problems []string) {
 	return problems
 }
 
-// missing returns the first of the lines that does not stand in the text after the ones before it.
-func missing(text string, lines []string) (string, bool) {
+// MissingLine returns the first of the lines that does not stand in the text after the ones before it.
+func MissingLine(text string, lines []string) (string, bool) {
 	printed := strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n")
 	for _, line := range lines {
 		parts := strings.Split(line, "...")

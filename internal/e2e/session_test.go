@@ -1,113 +1,9 @@
 package e2e
 
 import (
-	"context"
-	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 )
-
-// ownKill stands in for pkill within a session: it reaches the nodes of the session's own
-// cluster and nothing else that may run on this machine.
-const ownKill = `pkill() {
-	local signal=$1 pid found=1
-	shift
-	for pid in $(pgrep "$@"); do
-		case " $SESSION_PIDS " in *" $pid "*) kill "$signal" "$pid" && found=0 ;; esac
-	done
-	return $found
-}
-`
-
-// runSession runs a session against a cluster of its own and returns what differs.
-func runSession(t *testing.T, s Session) []string {
-	t.Helper()
-	return sessions(t)(s)
-}
-
-// sessions starts a cluster of "cartwheel dev" and returns what runs a session against it. A session is
-// in a directory that has the binary and the examples, and nothing else.
-func sessions(t *testing.T) func(Session) []string {
-	t.Helper()
-	needTools(t, "bash", "curl", "pgrep")
-	d := startDev(t)
-	d.awaitReady(t)
-	dir := t.TempDir()
-	for name, target := range map[string]string{"bin": filepath.Dir(lab.Binary), "examples": filepath.Join(lab.Root, "examples")} {
-		if err := os.Symlink(target, filepath.Join(dir, name)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return func(s Session) []string {
-		t.Helper()
-		return d.runSession(t, s, dir, "http://"+d.http(0))
-	}
-}
-
-// needTools skips the test if this machine lacks one of the programs.
-func needTools(t *testing.T, tools ...string) {
-	t.Helper()
-	for _, tool := range tools {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("the session needs %s: %v", tool, err)
-		}
-	}
-}
-
-// runSession runs a session in a directory, with these endpoints in its environment.
-func (d *dev) runSession(t *testing.T, s Session, dir, endpoints string) []string {
-	t.Helper()
-	return d.runSessionAfter(t, ownKill, s, dir, endpoints)
-}
-
-// runSessionAfter runs a session after a prelude of shell functions that keep it to its own cluster.
-func (d *dev) runSessionAfter(t *testing.T, prelude string, s Session, dir, endpoints string) []string {
-	t.Helper()
-	s = s.AtPort(d.port)
-	script := filepath.Join(t.TempDir(), "session.sh")
-	write(t, script, s.Script(prelude))
-	ctx, cancel := context.WithTimeout(t.Context(), inWhole)
-	defer cancel()
-	bash := exec.CommandContext(ctx, "bash", "-e", script)
-	bash.Dir = dir
-	bash.WaitDelay = outputAfterEnd
-	bash.Env = append(lab.environment(), "PATH="+filepath.Dir(lab.Binary)+":"+os.Getenv("PATH"),
-		"CARTWHEEL_ENDPOINT="+endpoints, "SESSION_PIDS="+strings.Join(d.pids(), " "))
-	out, err := bash.CombinedOutput()
-	if ctx.Err() != nil {
-		t.Fatalf("the session took longer than %v:\n%s", inWhole, out)
-	}
-	problems := s.Check(string(out))
-	if err != nil && len(problems) == 0 {
-		problems = append(problems, err.Error())
-	}
-	return problems
-}
-
-// TestReadme runs what the README and the tutorial tell newcomers to paste, one after the other on one
-// cluster, as a newcomer would. The tutorial ends with a node killed.
-func TestReadme(t *testing.T) {
-	t.Parallel()
-	run, steps := sessions(t), 0
-	for _, document := range []string{"README.md", "docs/tutorial.md"} {
-		s, err := ParseSession(readFile(t, document))
-		if err != nil {
-			t.Fatalf("%s: %v", document, err)
-		}
-		if !slices.ContainsFunc(s, func(step Step) bool { return len(step.Expect) > 0 }) {
-			t.Fatalf("%s says nowhere what its session prints", document)
-		}
-		for _, problem := range run(s) {
-			t.Errorf("%s, %s", document, problem)
-		}
-		steps += len(s)
-	}
-	t.Attr("readme_steps", fmt.Sprint(steps))
-}
 
 const fence = "```"
 
@@ -142,7 +38,7 @@ cartwheel get b missing
 	if moved := s.AtPort(20000)[1].Commands; !strings.Contains(moved, "127[.]0[.]0[.]1:20020 localhost:20011") {
 		t.Errorf("with other ports: %s", moved)
 	}
-	problems := runSession(t, s)
+	problems := lab.RunSession(t, s)
 	if len(problems) != 2 || !strings.Contains(problems[0], `line 6: the output has no "not that"`) ||
 		!strings.Contains(problems[1], "line 17: it failed") || !strings.Contains(problems[1], "not found") {
 		t.Errorf("problems: %q", problems)

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"net"
 	"os"
 	"os/exec"
@@ -11,25 +12,13 @@ import (
 	"testing"
 )
 
-// refuses runs a command that must end with the code and a plain sentence that has the words.
-func refuses(t *testing.T, c Command, code int, words ...string) {
-	t.Helper()
-	p, got := lab.Run(t, soon, c)
-	sentence := p.Sentence(t)
-	if got != code {
-		t.Errorf("%v: exit code %d, want %d: %s", c.Args, got, code, sentence)
-	}
-	for _, w := range words {
-		if !strings.Contains(sentence, w) {
-			t.Errorf("%v: the sentence has no %q: %s", c.Args, w, sentence)
-		}
-	}
-}
+// errStillRunning is the result of a check while a process that should exit has not done so.
+var errStillRunning = errors.New("it is still running")
 
 // refusesToStart runs a node that must fail at its start.
 func refusesToStart(t *testing.T, n *Node, words ...string) {
 	t.Helper()
-	refuses(t, Command{Args: n.args}, 1, words...)
+	lab.ExpectRefusal(t, Command{Args: n.Args}, 1, words...)
 }
 
 func TestPortTaken(t *testing.T) {
@@ -105,7 +94,7 @@ func TestDataDirectoryUnusable(t *testing.T) {
 			if c.identity == string(good) {
 				t.Fatal("the identity is as it was: the test proves nothing")
 			}
-			write(t, identity, c.identity)
+			WriteFile(t, identity, c.identity)
 			refusesToStart(t, n, dir, c.words)
 			if after, err := os.ReadFile(identity); err != nil || string(after) != c.identity {
 				t.Errorf("the refused directory was changed: %q, %v", after, err)
@@ -118,16 +107,16 @@ func TestDataDirectoryUnusable(t *testing.T) {
 		}
 		refusesToStart(t, n, dir, "no cartwheel.json")
 	})
-	write(t, identity, string(good))
+	WriteFile(t, identity, string(good))
 	t.Run("damaged ring", func(t *testing.T) {
 		path := filepath.Join(dir, "ring.json")
 		ring, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		write(t, path, "junk")
+		WriteFile(t, path, "junk")
 		refusesToStart(t, n, "ring document")
-		write(t, path, string(ring))
+		WriteFile(t, path, string(ring))
 	})
 	n.Start(t)
 	n.AwaitReady(t) // put back, it works
@@ -136,7 +125,7 @@ func TestDataDirectoryUnusable(t *testing.T) {
 func TestDataDirectoryNotWritable(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "file")
-	write(t, file, "")
+	WriteFile(t, file, "")
 	for _, c := range []struct{ name, dir, words string }{
 		{"a file", file, "not a directory"},
 		{"below a file", filepath.Join(file, "n1"), "not a directory"},
@@ -175,13 +164,6 @@ func readOnly(t *testing.T) string {
 	return dir
 }
 
-func write(t *testing.T, path, content string) {
-	t.Helper()
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // TestOtherCluster starts members of one cluster at the addresses of another. The clusters
 // must not mix, and the operator is told.
 func TestOtherCluster(t *testing.T) {
@@ -213,7 +195,7 @@ func TestOtherCluster(t *testing.T) {
 	}
 	t.Run("directory of another cluster", func(t *testing.T) {
 		n := lab.Node(t, "n2", filepath.Join(t.TempDir(), "n2"))
-		n.args, n.HTTP, n.Peer = ours[1].args, ours[1].HTTP, ours[1].Peer
+		n.Args, n.HTTP, n.Peer = ours[1].Args, ours[1].HTTP, ours[1].Peer
 		if err := os.CopyFS(n.Dir, os.DirFS(stranger.Dir)); err != nil {
 			t.Fatal(err)
 		}
@@ -233,7 +215,7 @@ func TestOtherCluster(t *testing.T) {
 func staysApart(t *testing.T, n *Node, flags []string, foreign string) {
 	t.Helper()
 	n.Start(t, flags...)
-	Until(t, soon, "the node ends, as its directory is of another cluster than the addresses to join", func() error {
+	Until(t, ShortTimeout, "the node ends, as its directory is of another cluster than the addresses to join", func() error {
 		if !n.Running() {
 			return nil
 		}
@@ -244,7 +226,7 @@ func staysApart(t *testing.T, n *Node, flags []string, foreign string) {
 		}
 		return errStillRunning
 	})
-	if code := n.Wait(t, soon); code != 1 {
+	if code := n.Wait(t, ShortTimeout); code != 1 {
 		t.Errorf("exit code %d, want 1", code)
 	}
 	if s := n.Sentence(t); !strings.Contains(s, "cluster") {
@@ -267,5 +249,5 @@ func TestClonedDataDirectory(t *testing.T) {
 	if err := n.Ready(); err != nil {
 		t.Errorf("the original: %v", err)
 	}
-	Until(t, soon, "the original speaks of the copy", func() error { return n.Stderr.Has("another process has the uuid") })
+	Until(t, ShortTimeout, "the original speaks of the copy", func() error { return n.Stderr.Has("another process has the uuid") })
 }

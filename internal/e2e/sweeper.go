@@ -55,7 +55,7 @@ func Sweep() {
 		return
 	}
 	_, _ = io.Copy(io.Discard, os.Stdin) // end or error: the tests have gone
-	for end := time.Now().Add(soon); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(ShortTimeout); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		pids := running(dir)
 		if len(pids) == 0 {
 			break

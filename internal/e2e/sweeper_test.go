@@ -14,7 +14,7 @@ import (
 // started goes on, not even what is paused, and nothing stays on disk.
 func TestSweeper(t *testing.T) {
 	t.Parallel()
-	if !hasProc() {
+	if !HasProc() {
 		t.Skip("without /proc the sweeper does not find the processes that are left")
 	}
 	dir := filepath.Join(lab.Temp(), "swept")
@@ -26,8 +26,8 @@ func TestSweeper(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dev := mine.Start(t, Command{Args: []string{"dev", "--port", strconv.Itoa(lab.Port(t, devOffsets...))}})
-	Until(t, soon, "dev is ready", func() error { return dev.Stdout.Has("\nready") })
+	dev := mine.Start(t, Command{Args: []string{"dev", "--port", strconv.Itoa(lab.Port(t, DevOffsets(3)...))}})
+	Until(t, ShortTimeout, "dev is ready", func() error { return dev.Stdout.Has("\nready") })
 	dev.Signal(syscall.SIGSTOP)
 	if n := len(running(dir)); n != 4 {
 		t.Errorf("%d processes run, want dev and three nodes", n)
@@ -35,7 +35,7 @@ func TestSweeper(t *testing.T) {
 	if err := s.sweep(); err != nil {
 		t.Error(err)
 	}
-	dev.Wait(t, soon)
+	dev.Wait(t, ShortTimeout)
 	if left := running(dir); len(left) > 0 {
 		t.Errorf("processes are left: %v", left)
 	}

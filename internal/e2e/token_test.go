@@ -7,13 +7,13 @@ import (
 
 func TestTokensDocument(t *testing.T) {
 	t.Parallel()
-	_, section, _ := strings.Cut(readFile(t, "docs/security.md"), "\n## Tokens and roles\n")
+	_, section, _ := strings.Cut(lab.ReadFile(t, "docs/security.md"), "\n## Tokens and roles\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	s, err := ParseConsole(section)
 	if err != nil || section == "" {
 		t.Fatalf("docs/security.md has no commands about tokens: %v", err)
 	}
-	for _, problem := range runSession(t, s) {
+	for _, problem := range lab.RunSession(t, s) {
 		t.Errorf("docs/security.md, below Tokens and roles, %s", problem)
 	}
 }

@@ -68,6 +68,6 @@ func TestTypesSurviveKills(t *testing.T) {
 	nodes[0].Kill()
 	nodes[2].Start(t)
 	nodes[2].AwaitReady(t)
-	Until(t, soon, "the node that was away has the change", func() error { return shows(nodes[2], bucket, `"pw":2`, `"r":1`) })
-	Until(t, soon, "it has the new type", func() error { return shows(nodes[2], "/types/late/buckets/b/props", `"active":true`) })
+	Until(t, ShortTimeout, "the node that was away has the change", func() error { return shows(nodes[2], bucket, `"pw":2`, `"r":1`) })
+	Until(t, ShortTimeout, "it has the new type", func() error { return shows(nodes[2], "/types/late/buckets/b/props", `"active":true`) })
 }

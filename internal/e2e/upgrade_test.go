@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -18,19 +17,7 @@ import (
 const firstVersion = "eaa17db"
 
 // buildFirst builds the first version from the history of the repository, as it was released.
-var buildFirst = sync.OnceValues(func() (*Lab, error) {
-	first := &Lab{Root: filepath.Join(lab.dir, firstVersion), Binary: lab.Binary + "-" + firstVersion, HTTP: lab.HTTP, dir: lab.dir}
-	archive := first.Root + ".tar"
-	for _, args := range [][]string{
-		{"git", "-C", lab.Root, "archive", "--prefix", firstVersion + "/", "-o", archive, firstVersion},
-		{"tar", "-xf", archive, "-C", lab.dir},
-	} {
-		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("%v: %w\n%s", args, err, out)
-		}
-	}
-	return first, first.build("-overlay=", "-modfile=") // without the corrections that GOFLAGS names
-})
+var buildFirst = sync.OnceValues(func() (*Lab, error) { return lab.BuildCommit(firstVersion) })
 
 // firstLab returns a lab that starts the first version.
 func firstLab(t *testing.T) *Lab {
@@ -38,7 +25,7 @@ func firstLab(t *testing.T) *Lab {
 	if !Long() {
 		t.Skip("building " + firstVersion + " takes a minute: make test-long does")
 	}
-	needTools(t, "git", "tar")
+	NeedTools(t, "git", "tar")
 	if err := exec.Command("git", "-C", lab.Root, "cat-file", "-e", firstVersion).Run(); err != nil {
 		t.Skipf("this copy of the repository lacks the commit %s: %v", firstVersion, err)
 	}
@@ -55,16 +42,16 @@ func (n *Node) restartAs(t *testing.T, l *Lab, flags ...string) {
 	if code := n.Stop(t, syscall.SIGTERM); code != 0 {
 		t.Fatalf("%s ended with %d", n.Name, code)
 	}
-	n.lab = l
+	n.Lab = l
 	n.Start(t, flags...)
 }
 
 // tells waits until a command that asks the node ends with 0, and has printed the text.
 func (n *Node) tells(t *testing.T, text string, args ...string) {
 	t.Helper()
-	Until(t, soon, fmt.Sprintf("%v at %s", args, n.Name), func() error {
+	Until(t, ShortTimeout, fmt.Sprintf("%v at %s", args, n.Name), func() error {
 		cmd := exec.CommandContext(t.Context(), lab.Binary, append(args, "--endpoint", "http://"+n.HTTP)...)
-		cmd.Env = lab.environment()
+		cmd.Env = lab.Environment()
 		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), text) {
 			return errors.Join(err, fmt.Errorf("want %q in:\n%s", text, out))
 		}
@@ -76,7 +63,7 @@ func (n *Node) tells(t *testing.T, text string, args ...string) {
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	first := firstLab(t)
-	nodes := lab.clusterOf(t, first, 3)
+	nodes := lab.ClusterOf(t, first, 3)
 	endpoints := client.Config{Endpoints: []string{nodes[0].HTTP, nodes[1].HTTP, nodes[2].HTTP}, Cooldown: 100 * time.Millisecond}
 	w := startCounting(t, endpoints)
 	for i, says := range []string{
@@ -123,7 +110,7 @@ func heldContext(t *testing.T, c *client.Client) func() error {
 		}
 		return err
 	}
-	Until(t, soon, "a context of the present form", func() error {
+	Until(t, ShortTimeout, "a context of the present form", func() error {
 		if err := put(); err != nil || strings.ContainsAny(opts.Context, "+/=") {
 			return err
 		}
@@ -145,7 +132,7 @@ func TestRollingRestartBehindProxy(t *testing.T) {
 		w.await(t)
 		n.restartAs(t, lab)
 		n.tells(t, "all is well", "status", "--check")
-		Until(t, soon, "the proxy uses "+n.Name+" again", func() error {
+		Until(t, ShortTimeout, "the proxy uses "+n.Name+" again", func() error {
 			if n.Metric(t, `cartwheel_request_seconds_count{op="put"}`) == 0 && !t.Failed() {
 				return errors.New("it has had no write")
 			}
@@ -205,10 +192,10 @@ func TestDowngradeClosed(t *testing.T) {
 	lab.Node(t, "n4", t.TempDir(), "--join", n.Peer, "--replace", "n3").Start(t)
 	n.tells(t, "closed\n  the ring has format 2", "status")
 	n.restartAs(t, first)
-	if code, err := n.Wait(t, soon), n.Stderr.Has("format 2, this program knows format 1"); code != 1 || err != nil {
+	if code, err := n.Wait(t, ShortTimeout), n.Stderr.Has("format 2, this program knows format 1"); code != 1 || err != nil {
 		t.Errorf("the first version ended with %d: %v", code, err)
 	}
-	n.lab = lab // the attempt has done no harm
+	n.Lab = lab // the attempt has done no harm
 	n.Start(t)
 	n.tells(t, "kept", "get", "b", "k", "--r", "3")
 }

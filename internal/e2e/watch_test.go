@@ -21,7 +21,7 @@ var alertRule = regexp.MustCompile(`(?s)- alert: (\w+)\n.*?expr: (.*?)\n +(?:for
 // alertQueries returns those of the rules. Each rule must have a unit test.
 func alertQueries(t *testing.T) (queries []promQuery) {
 	t.Helper()
-	rules, tests := readFile(t, alertsFile), readFile(t, alertsTests)
+	rules, tests := lab.ReadFile(t, alertsFile), lab.ReadFile(t, alertsTests)
 	for _, m := range alertRule.FindAllStringSubmatch(rules, -1) {
 		queries = append(queries, promQuery{m[2], m[3]})
 		if !strings.Contains(tests, `alertname="`+m[1]+`"`) {
@@ -37,7 +37,7 @@ func alertQueries(t *testing.T) (queries []promQuery) {
 // dashboardQueries returns those of the panels, with Grafana's interval filled in.
 func dashboardQueries(t *testing.T) (queries []promQuery) {
 	t.Helper()
-	text := strings.ReplaceAll(readFile(t, dashboardFile), "$__rate_interval", "1m")
+	text := strings.ReplaceAll(lab.ReadFile(t, dashboardFile), "$__rate_interval", "1m")
 	var dashboard struct {
 		Panels []struct{ Targets []promQuery }
 	}
@@ -67,7 +67,7 @@ func promtool(t *testing.T, input string, args ...string) {
 func liveScrape(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	if p, code := lab.Run(t, soon, Command{Args: []string{"certs", "init", "n1=127.0.0.1", "--dir", dir}}); code != 0 {
+	if p, code := lab.Run(t, ShortTimeout, Command{Args: []string{"certs", "init", "n1=127.0.0.1", "--dir", dir}}); code != 0 {
 		t.Fatal(p.Stderr.String())
 	}
 	n := lab.Cluster(t, 1, "--certs", filepath.Join(dir, "n1"), "--tls", "prefer", "--auth", "observe", "--durability", "os")[0]
@@ -101,7 +101,7 @@ func TestAlertsAndDashboard(t *testing.T) {
 	t.Attr("watched", fmt.Sprintf("%d alerts, %d expressions of the dashboard", len(alerts), len(panels)))
 
 	t.Run("promtool", func(t *testing.T) {
-		needTools(t, "promtool")
+		NeedTools(t, "promtool")
 		promtool(t, scrape, "check", "metrics")
 		promtool(t, "", "test", "rules", alertsTests)
 
@@ -109,14 +109,14 @@ func TestAlertsAndDashboard(t *testing.T) {
 		for i, q := range panels {
 			rules += fmt.Sprintf("  - {record: panel%d, expr: %q}\n", i, q.Expr)
 		}
-		_, config, found := strings.Cut(readFile(t, operationsDocument), "```yaml\nrule_files:")
+		_, config, found := strings.Cut(lab.ReadFile(t, OperationsDocument), "```yaml\nrule_files:")
 		if config, _, _ = strings.Cut(config, "```"); !found {
-			t.Fatalf("%s has no configuration of Prometheus", operationsDocument)
+			t.Fatalf("%s has no configuration of Prometheus", OperationsDocument)
 		}
 		for name, text := range map[string]string{
-			"dashboard.yml": rules, "prometheus.yml": "rule_files:" + config, "alerts.yml": readFile(t, alertsFile), "prometheus.token": "", "ca.crt": "",
+			"dashboard.yml": rules, "prometheus.yml": "rule_files:" + config, "alerts.yml": lab.ReadFile(t, alertsFile), "prometheus.token": "", "ca.crt": "",
 		} {
-			write(t, filepath.Join(dir, name), text)
+			WriteFile(t, filepath.Join(dir, name), text)
 		}
 		promtool(t, "", "check", "rules", alertsFile, filepath.Join(dir, "dashboard.yml"))
 		promtool(t, "", "check", "config", filepath.Join(dir, "prometheus.yml"))
@@ -126,16 +126,16 @@ func TestAlertsAndDashboard(t *testing.T) {
 // TestWatchAndUpgradeDocument runs the commands of these sections of the manual.
 func TestWatchAndUpgradeDocument(t *testing.T) {
 	t.Parallel()
-	d := startDev(t)
-	d.awaitReady(t)
-	n := &Node{Name: "n1", HTTP: d.http(0)}
+	d := lab.StartDev(t)
+	d.AwaitReady(t)
+	n := &Node{Name: "n1", HTTP: d.HTTP(0)}
 	n.tells(t, "downgrade to eaa17db: open", "status") // all have counted their records
-	d.followsAndLooks(t, "\n## Upgrade\n")
-	d.follows(t, "\n### Go back\n", "")
+	followsAndLooks(t, d, "\n## Upgrade\n")
+	follows(t, d, "\n### Go back\n", "")
 	t.Run("doctor", func(t *testing.T) {
 		if cluster, err := lab.Get("http://" + n.HTTP + "/cluster"); err == nil && strings.Contains(string(cluster), `"uncorrected"`) {
 			t.Skip("the program lacks the corrections of Badger, which the doctor names first: use make")
 		}
-		d.followsAndLooks(t, "\n### Ask the doctor\n")
+		followsAndLooks(t, d, "\n### Ask the doctor\n")
 	})
 }

@@ -60,7 +60,7 @@ func startWriters(t *testing.T, nodes []*Node) *writers {
 }
 
 func (w *writers) run(ctx context.Context, writer int) {
-	web := &http.Client{Timeout: soon, Transport: &http.Transport{}}
+	web := &http.Client{Timeout: ShortTimeout, Transport: &http.Transport{}}
 	defer web.CloseIdleConnections()
 	records := w.records(writer)
 	for k := 0; ctx.Err() == nil; k++ {
@@ -78,20 +78,13 @@ func (w *writers) run(ctx context.Context, writer int) {
 		}
 		if err != nil || resp.StatusCode != http.StatusNoContent {
 			w.refused.Add(1)
-			pause(ctx, 5*time.Millisecond) // a dead node refuses at once: leave the cores to the others
+			Sleep(ctx, 5*time.Millisecond) // a dead node refuses at once: leave the cores to the others
 			continue
 		}
 		w.acked[writer] = append(w.acked[writer], record)
 		if w.count.Add(1) > w.wanted.Load()+writersLead && !Long() {
-			pause(ctx, 50*time.Millisecond)
+			Sleep(ctx, 50*time.Millisecond)
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
 	}
 }
 
@@ -100,7 +93,7 @@ func (w *writers) await(t *testing.T, more int64) {
 	t.Helper()
 	want := w.count.Load() + more
 	w.wanted.Store(want)
-	Until(t, inWhole, fmt.Sprintf("%d acknowledged writes more", more), func() error {
+	Until(t, LongTimeout, fmt.Sprintf("%d acknowledged writes more", more), func() error {
 		if n := w.count.Load(); n < want {
 			return fmt.Errorf("%d to go", want-n)
 		}
@@ -141,11 +134,11 @@ func (w *writers) finish(t *testing.T) {
 func readRecords(t *testing.T, n *Node, r Records, list []int, query string) int64 {
 	t.Helper()
 	var wrong atomic.Int64
-	p := Pipeline{Addr: n.HTTP, Lanes: 8, Depth: 16, Limit: inWhole}
+	p := Pipeline{Addr: n.HTTP, Lanes: 8, Depth: 16, Limit: LongTimeout}
 	err := p.Each(len(list),
 		func(dst []byte, k int) []byte { return AppendGet(dst, r.Path(list[k])+query) },
 		func(k int, a Answer) error {
-			var room [valueBytes]byte
+			var room [ValueBytes]byte
 			if a.Status == http.StatusOK && bytes.Equal(a.Body, r.Value(room[:0], list[k])) {
 				return nil
 			}

@@ -1,0 +1,60 @@
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+)
+
+// OperationsDocument is the operator's manual, whose commands many tests run.
+const OperationsDocument = "docs/operations.md"
+
+// ReadFile returns the content of a file, whose name is relative to the root of the repository.
+func (l *Lab) ReadFile(tb testing.TB, name string) string {
+	tb.Helper()
+	text, err := os.ReadFile(filepath.Join(l.Root, name))
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return string(text)
+}
+
+// WriteFile writes a file that only its owner can read.
+func WriteFile(tb testing.TB, path, content string) {
+	tb.Helper()
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		tb.Fatal(err)
+	}
+}
+
+// ReadDir returns the sorted names in a directory.
+func ReadDir(tb testing.TB, dir string) (names []string) {
+	tb.Helper()
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	for _, e := range entries {
+		names = append(names, e.Name())
+	}
+	return names
+}
+
+// CopyPrograms copies a file or a tree that contains executables. It uses cp, because a child that is forked while the test
+// has a file open for writing inherits the descriptor, and running the file then fails with "text file busy".
+func CopyPrograms(tb testing.TB, from, to string) {
+	tb.Helper()
+	if out, err := exec.CommandContext(tb.Context(), "cp", "-RL", from, to).CombinedOutput(); err != nil {
+		tb.Fatalf("copy %s: %v: %s", from, err, out)
+	}
+}
+
+// Submatches returns the first group of each match in the text.
+func Submatches(find *regexp.Regexp, text string) (found []string) {
+	for _, match := range find.FindAllStringSubmatch(text, -1) {
+		found = append(found, match[1])
+	}
+	return found
+}

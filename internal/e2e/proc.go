@@ -1,0 +1,71 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// HasProc reports whether this system has a /proc file system.
+func HasProc() bool {
+	_, err := os.Stat("/proc/self/stat")
+	return err == nil
+}
+
+// ProcessRuns reports whether a process exists and is not a zombie.
+func ProcessRuns(pid int) bool {
+	if syscall.Kill(pid, 0) != nil {
+		return false
+	}
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return !os.IsNotExist(err) || !HasProc()
+	}
+	_, state, _ := strings.Cut(string(stat), ") ")
+	return !strings.HasPrefix(state, "Z")
+}
+
+// maxIdleBytes limits the resident memory of an idle node.
+const maxIdleBytes = 150 << 20
+
+// CheckIdleMemory checks the resident memory of idle nodes.
+func CheckIdleMemory(tb testing.TB, pids []string) {
+	tb.Helper()
+	if runtime.GOOS != "linux" {
+		tb.Log("the memory of another process is checked on Linux only")
+		return
+	}
+	largest := int64(0)
+	for _, pid := range pids {
+		size, err := resident(pid)
+		if err != nil {
+			tb.Fatal(err)
+		}
+		if largest = max(largest, size); size > maxIdleBytes {
+			tb.Errorf("the idle node with pid %s uses %d MiB of memory, want at most %d", pid, size>>20, maxIdleBytes>>20)
+		}
+	}
+	tb.Attr("idle_node_resident_mib", strconv.FormatInt(largest>>20, 10))
+}
+
+// resident returns the resident memory of a process in bytes.
+func resident(pid string) (int64, error) {
+	status, err := os.ReadFile("/proc/" + pid + "/status")
+	if err != nil {
+		return 0, err
+	}
+	for line := range strings.Lines(string(status)) {
+		if value, ok := strings.CutPrefix(line, "VmRSS:"); ok {
+			kib, err := strconv.ParseInt(strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(value), "kB")), 10, 64)
+			if err != nil {
+				return 0, fmt.Errorf("memory of process %s: %w", pid, err)
+			}
+			return kib << 10, nil
+		}
+	}
+	return 0, fmt.Errorf("the status of process %s has no VmRSS line: %s", pid, status)
+}

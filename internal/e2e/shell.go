@@ -1,0 +1,87 @@
+package e2e
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// ownKill replaces pkill within a session, so that a document's commands can signal only the nodes of the session's cluster.
+const ownKill = `pkill() {
+	local signal=$1 pid found=1
+	shift
+	for pid in $(pgrep "$@"); do
+		case " $SESSION_PIDS " in *" $pid "*) kill "$signal" "$pid" && found=0 ;; esac
+	done
+	return $found
+}
+`
+
+// NeedTools skips the test if one of the programs is not installed.
+func NeedTools(tb testing.TB, tools ...string) {
+	tb.Helper()
+	for _, tool := range tools {
+		if _, err := exec.LookPath(tool); err != nil {
+			tb.Skipf("this test needs %s: %v", tool, err)
+		}
+	}
+}
+
+// RunSession runs a session against a new cluster, and returns the differences from the expected output.
+func (l *Lab) RunSession(tb testing.TB, s Session) []string {
+	tb.Helper()
+	return l.SessionRunner(tb)(s)
+}
+
+// SessionRunner starts "cartwheel dev" and returns a function that runs sessions against it. The sessions share a working
+// directory that contains only the binary and the examples.
+func (l *Lab) SessionRunner(tb testing.TB) func(Session) []string {
+	tb.Helper()
+	NeedTools(tb, "bash", "curl", "pgrep")
+	d := l.StartDev(tb)
+	d.AwaitReady(tb)
+	dir := tb.TempDir()
+	for name, target := range map[string]string{"bin": filepath.Dir(l.Binary), "examples": filepath.Join(l.Root, "examples")} {
+		if err := os.Symlink(target, filepath.Join(dir, name)); err != nil {
+			tb.Fatal(err)
+		}
+	}
+	return func(s Session) []string {
+		tb.Helper()
+		return d.RunSession(tb, s, dir, "http://"+d.HTTP(0))
+	}
+}
+
+// RunSession runs a session in a directory, with the endpoints in CARTWHEEL_ENDPOINT. It returns the differences from the
+// expected output.
+func (d *Dev) RunSession(tb testing.TB, s Session, dir, endpoints string) []string {
+	tb.Helper()
+	return d.RunSessionAfter(tb, ownKill, s, dir, endpoints)
+}
+
+// RunSessionAfter is RunSession with the caller's prelude: shell code that confines the session to its own cluster.
+func (d *Dev) RunSessionAfter(tb testing.TB, prelude string, s Session, dir, endpoints string) []string {
+	tb.Helper()
+	s = s.AtPort(d.Port)
+	script := filepath.Join(tb.TempDir(), "session.sh")
+	WriteFile(tb, script, s.Script(prelude))
+	ctx, cancel := context.WithTimeout(tb.Context(), LongTimeout)
+	defer cancel()
+	bash := exec.CommandContext(ctx, "bash", "-e", script)
+	bash.Dir = dir
+	bash.WaitDelay = OutputWaitDelay
+	bash.Env = append(d.lab.Environment(), "PATH="+filepath.Dir(d.lab.Binary)+":"+os.Getenv("PATH"),
+		"CARTWHEEL_ENDPOINT="+endpoints, "SESSION_PIDS="+strings.Join(d.PIDs(), " "))
+	out, err := bash.CombinedOutput()
+	if ctx.Err() != nil {
+		tb.Fatalf("the session took longer than %v:\n%s", LongTimeout, out)
+	}
+	problems := s.Check(string(out))
+	if err != nil && len(problems) == 0 {
+		problems = append(problems, err.Error())
+	}
+	return problems
+}
