@@ -34,8 +34,8 @@ REPORT = $(RUN) ./internal/repocheck/report
 
 # Each test runs once, in one of the two ways. The race detector has nothing to watch in packages that start no goroutine
 # or only drive other processes. It watches the clusters of ./node in the place of the simulated ones.
-UNWATCHED := ./internal/e2e ./internal/sim ./ring ./paxos ./internal/forecast ./internal/records \
-	./internal/resolve ./internal/repocheck ./internal/bench/pbs ./internal/bench/report
+UNWATCHED := ./internal/e2e/faults ./internal/e2e/tools ./internal/e2e/... ./internal/sim ./ring ./paxos ./internal/forecast \
+	./internal/records ./internal/resolve ./internal/repocheck ./internal/bench/pbs ./internal/bench/report
 # The packages that take longest come first, so that the others fill the other cores meanwhile.
 WATCHED = ./node ./storage $$(go list ./... | grep -vxF "$$(go list $(UNWATCHED))")
 HEAVY_TESTS := $(shell grep '^Test' .ci/heavy-tests | paste -sd '|' -)
@@ -50,6 +50,9 @@ RACE_TEST = $(CHECKED) GOGC=400 GORACE=atexit_sleep_ms=0 go test $(RACE) $(TESTI
 # Each benchmark has one round after the tests, so that none rots; its figures mean nothing. Said
 # with -bench, go test would run one package after the other.
 ONE_ROUND := -args -test.bench=. -test.benchtime=1x
+
+# The long forms of the end-to-end tests measure throughput, so their packages must not run at the same time.
+ONE_BY_ONE = $(if $(CARTWHEEL_E2E_LONG),-p 1)
 
 # One package of each call of go test: if a call cannot even begin, the report misses it. Two calls have ./node.
 WANTED := cartwheel/internal/e2e,cartwheel/node,cartwheel/node,cartwheel/internal/bench/peers
@@ -91,7 +94,7 @@ test: ## every check and test; ends with go test's summary
 
 test-long: ## fuzzing for FUZZ_FOR each, the race detector on all unit tests, a million keys, 4,000 simulated histories
 	@$(STEP) fuzz .ci/fuzz $(FUZZ_FOR)
-	@$(MAKE) --no-print-directory unit CARTWHEEL_SIM_FOR=10m CARTWHEEL_E2E_LONG=1 TEST_TIMEOUT=90m UNWATCHED=./internal/e2e HEAVY_TESTS=NoTest
+	@$(MAKE) --no-print-directory unit CARTWHEEL_SIM_FOR=10m CARTWHEEL_E2E_LONG=1 TEST_TIMEOUT=90m UNWATCHED=./internal/e2e/... HEAVY_TESTS=NoTest
 	@$(MAKE) --no-print-directory sim HISTORIES=4000
 	@$(MAKE) --no-print-directory test-install
 
@@ -135,7 +138,7 @@ unit:
 	@$(if $(RACE),,echo 'the race detector is off: no C compiler, "$(GOCC)" is not in the PATH';) \
 	export CARTWHEEL_SIM_FOR=$(CARTWHEEL_SIM_FOR) CARTWHEEL_E2E_LONG=$(CARTWHEEL_E2E_LONG) CARTWHEEL_MANY_KEYS=2000; \
 	crashed=$$(mktemp) beside=$$(mktemp); trap 'rm -f "$$crashed" "$$beside"' EXIT; \
-	{ $(PLAIN_TEST) $(UNWATCHED) $(ONE_ROUND) >"$$beside" & \
+	{ $(PLAIN_TEST) $(ONE_BY_ONE) $(UNWATCHED) $(ONE_ROUND) >"$$beside" & \
 	($(PEERS) $(RACE_TEST) ./...) || true; \
 	GOGC=400 $(PLAIN_TEST) -run '$(HEAVY)' $(WITH_HEAVY) $(ONE_ROUND) || true; \
 	$(RACE_TEST) -skip '$(HEAVY)' $(WATCHED) || true; \

@@ -1,0 +1,163 @@
+package api
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"cartwheel/internal/e2e"
+)
+
+// TestReadme runs what the README and the tutorial tell newcomers to paste, one after the other on one
+// cluster, as a newcomer would. The tutorial ends with a node killed.
+func TestReadme(t *testing.T) {
+	t.Parallel()
+	run, steps := lab.SessionRunner(t), 0
+	for _, document := range []string{"README.md", "docs/tutorial.md"} {
+		s, err := e2e.ParseSession(lab.ReadFile(t, document))
+		if err != nil {
+			t.Fatalf("%s: %v", document, err)
+		}
+		if !slices.ContainsFunc(s, func(step e2e.Step) bool { return len(step.Expect) > 0 }) {
+			t.Fatalf("%s says nowhere what its session prints", document)
+		}
+		for _, problem := range run(s) {
+			t.Errorf("%s, %s", document, problem)
+		}
+		steps += len(s)
+	}
+	t.Attr("readme_steps", fmt.Sprint(steps))
+}
+
+const apiDocument = "docs/http-api.md"
+
+// TestAPIDocument runs every command of the document of the HTTP interface, and compares what it
+// prints with what the document shows.
+func TestAPIDocument(t *testing.T) {
+	t.Parallel()
+	s, err := e2e.ParseConsole(lab.ReadFile(t, apiDocument))
+	if err != nil {
+		t.Fatalf("%s: %v", apiDocument, err)
+	}
+	e2e.NeedTools(t, "bash", "curl", "pgrep")
+	d := lab.StartDev(t)
+	d.AwaitReady(t)
+	for _, problem := range d.RunSession(t, s, t.TempDir(), "") {
+		t.Errorf("%s, %s", apiDocument, problem)
+	}
+	metrics, err := lab.Get("http://" + d.HTTP(0) + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	served, documented := e2e.Submatches(servedMetric, string(metrics)), e2e.Submatches(documentedMetric, lab.ReadFile(t, apiDocument))
+	for _, name := range slices.Concat(served, documented) {
+		if !slices.Contains(documented, name) || !slices.Contains(served, name) {
+			t.Errorf("the metric %s is documented: %t, is served: %t", name, slices.Contains(documented, name), slices.Contains(served, name))
+		}
+	}
+	t.Attr("api_document_steps", fmt.Sprint(len(s)))
+}
+
+var (
+	servedMetric     = regexp.MustCompile(`(?m)^# TYPE (cartwheel_[a-z_]+) `)
+	documentedMetric = regexp.MustCompile("`(cartwheel_[a-z_]+)[`{]")
+)
+
+// TestRiakUser runs the script of somebody who knows Riak.
+func TestRiakUser(t *testing.T) {
+	t.Parallel()
+	const script = "internal/e2e/testdata/riakuser.sh"
+	s, err := e2e.ParseSession(e2e.SessionFence + "\n" + lab.ReadFile(t, script) + "```\n")
+	if err != nil {
+		t.Fatalf("%s: %v", script, err)
+	}
+	for i := range s {
+		s[i].Line-- // the fence
+	}
+	for _, problem := range lab.RunSession(t, s) {
+		t.Errorf("%s, %s", script, problem)
+	}
+	t.Attr("riak_user_steps", fmt.Sprint(len(s)))
+}
+
+// TestAPIDocumentComplete finds a curl line for each method of each path that openapi.yaml has, and what
+// that line prints. TestAPIDocument runs them.
+func TestAPIDocumentComplete(t *testing.T) {
+	t.Parallel()
+	operations := operationsOf(lab.ReadFile(t, "httpapi/openapi.yaml"))
+	if len(operations) < 25 {
+		t.Fatalf("openapi.yaml has only the operations %v", operations)
+	}
+	document, err := e2e.ParseConsole(lab.ReadFile(t, apiDocument))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, missing := range without(operations, document) {
+		t.Errorf("%s shows no curl line with its answer for %s", apiDocument, missing)
+	}
+}
+
+func TestAPIDocumentCompleteNotices(t *testing.T) {
+	t.Parallel()
+	operations := operationsOf("paths:\n  /b/{b}:\n    parameters:\n    get:\n    put:\n    head:\n  /b/{b}/p:\n    get:\n    delete:\n  /types/{t}/buckets/{b}:\n    get:\n")
+	shown := []string{"HTTP/1.1 200 OK"}
+	s := e2e.Session{
+		{Commands: "curl -sI 'http://127.0.0.1:8098/b/x?y=z'\n", Shows: shown},
+		{Commands: "curl -s http://127.0.0.1:8108/b/x/p -X DELETE\n", Shows: shown},
+		{Commands: "curl -s http://127.0.0.1:8108/b/x -X PUT\n"}, // whatever that answers
+	}
+	if got, want := without(operations, s), []string{"PUT /b/{b}", "GET /b/{b}/p"}; !slices.Equal(got, want) {
+		t.Errorf("missing %q, want %q", got, want)
+	}
+}
+
+// operationsOf returns "METHOD path" for each operation, HEAD excepted, which is wherever GET is.
+// What is below a type is the same as without.
+func operationsOf(openapi string) (operations []string) {
+	path := ""
+	for line := range strings.Lines(openapi) {
+		name, _, _ := strings.Cut(strings.TrimRight(line, "\n"), ":")
+		switch {
+		case strings.HasPrefix(name, "  /"):
+			path = strings.TrimSpace(name)
+		case strings.HasPrefix(path, "/types/{t") && strings.Contains(path, "/buckets"):
+		case slices.Contains([]string{"    get", "    put", "    post", "    delete"}, name) && path != "":
+			operations = append(operations, strings.ToUpper(strings.TrimSpace(name))+" "+path)
+		}
+	}
+	return operations
+}
+
+var (
+	curlTarget = regexp.MustCompile(`curl [^\n]*?http://127\.0\.0\.1:\d+(/[^'"?\s)]*)`)
+	curlMethod = regexp.MustCompile(` -X ([A-Z]+)`)
+	variable   = regexp.MustCompile(`\\\{[a-z]+\\\}`)
+)
+
+// without returns the operations that no curl line of the session has together with what it prints. A
+// curl line without a method reads, unless it sends a body.
+func without(operations []string, s e2e.Session) (missing []string) {
+	var seen []string
+	for _, step := range s {
+		target := curlTarget.FindStringSubmatch(step.Commands)
+		if target == nil || len(step.Shows) == 0 {
+			continue
+		}
+		method := "GET"
+		if named := curlMethod.FindStringSubmatch(step.Commands); named != nil {
+			method = named[1]
+		} else if strings.Contains(step.Commands, " -d ") || strings.Contains(step.Commands, " --data") {
+			method = "POST"
+		}
+		seen = append(seen, method+" "+target[1])
+	}
+	for _, operation := range operations {
+		fits := regexp.MustCompile("^" + variable.ReplaceAllString(regexp.QuoteMeta(operation), `[^/]+`) + "$")
+		if !slices.ContainsFunc(seen, fits.MatchString) {
+			missing = append(missing, operation)
+		}
+	}
+	return missing
+}

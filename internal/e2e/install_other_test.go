@@ -1,9 +1,0 @@
-//go:build !linux
-
-package e2e
-
-import "testing"
-
-func TestInstallService(t *testing.T) {
-	t.Skip("the service, the packages and the image run on Linux only")
-}

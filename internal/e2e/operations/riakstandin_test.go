@@ -1,0 +1,143 @@
+package operations
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+
+	"cartwheel/client"
+)
+
+// riakStandIn answers reads as Riak KV 3.2 does. It has the types default, shop and maps.
+type riakStandIn struct {
+	t   *testing.T
+	url string
+
+	mu         sync.Mutex
+	objects    map[client.Key][]riakValue
+	shortLists int // so many lists end with an error
+	reads      int // of objects
+	failsAfter int // reads; 0: never
+}
+
+// riakValue is a sibling. Each line of its header ends with a line feed.
+type riakValue struct{ header, body string }
+
+func riakText(body string) riakValue { return riakValue{"Content-Type: text/plain\n", body} }
+
+var riakTombstone = riakValue{header: "Content-Type: application/octet-stream\nX-Riak-Deleted: true\n"}
+
+func startRiak(t *testing.T) *riakStandIn {
+	s := &riakStandIn{t: t, objects: map[client.Key][]riakValue{}}
+	srv := httptest.NewServer(s)
+	t.Cleanup(srv.Close)
+	s.url = srv.URL
+	return s
+}
+
+func (s *riakStandIn) locked(do func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	do()
+}
+
+func (s *riakStandIn) set(typ, bucket, key string, values ...riakValue) {
+	s.locked(func() { s.objects[client.Key{Type: typ, Bucket: bucket, Key: key}] = values })
+}
+
+func (s *riakStandIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r.Header.Get("Authorization") != "" {
+		s.t.Errorf("Riak got a token with %s", r.URL)
+	}
+	var path []string
+	for segment := range strings.SplitSeq(r.URL.EscapedPath()[1:], "/") {
+		name, err := url.QueryUnescape(segment) // a plus is a space
+		if err != nil || r.Method != http.MethodGet {
+			s.t.Errorf("Riak got %s %s", r.Method, r.URL)
+		}
+		path = append(path, name)
+	}
+	typ := ""
+	if len(path) > 2 && path[0] == "types" {
+		typ, path = path[1], path[2:]
+	}
+	props, known := map[string]string{
+		"": `"allow_mult":false`, "shop": `"allow_mult":true,"pw":2,"precommit":[{"mod":"m","fun":"f"}]`, "maps": `"datatype":"map"`,
+	}[typ]
+	switch {
+	case known && len(path) == 4:
+		s.object(w, r, client.Key{Type: typ, Bucket: path[1], Key: path[3]})
+	case known && path[len(path)-1] == "props":
+		fmt.Fprintf(w, `{"props":{%s,"last_write_wins":false,"n_val":3,"r":"quorum","postcommit":[]}}`, props)
+	case known && r.FormValue("buckets") == "stream":
+		s.list(w, "buckets", func(k client.Key) (string, bool) { return k.Bucket, k.Type == typ })
+	case known && r.FormValue("keys") == "stream":
+		s.list(w, "keys", func(k client.Key) (string, bool) { return k.Key, k.Type == typ && k.Bucket == path[1] })
+	default:
+		w.WriteHeader(http.StatusNotFound)
+		fmt.Fprint(w, "<html>Not Found</html>")
+	}
+}
+
+// list sends each name twice, in any order, with empty objects between them.
+func (s *riakStandIn) list(w http.ResponseWriter, noun string, pick func(client.Key) (string, bool)) {
+	fmt.Fprintf(w, `{%q:[]}`, noun)
+	if s.shortLists > 0 {
+		s.shortLists--
+		fmt.Fprint(w, `{"error":"timeout"}`)
+		return
+	}
+	for range 2 {
+		for key := range s.objects {
+			if name, ok := pick(key); ok {
+				text, _ := json.Marshal(name) // a string never fails
+				fmt.Fprintf(w, `{%q:[%s]}{%[1]q:[]}`, noun, text)
+			}
+		}
+	}
+}
+
+func (s *riakStandIn) object(w http.ResponseWriter, r *http.Request, key client.Key) {
+	values, h := s.objects[key], w.Header()
+	up := "</buckets/" + url.QueryEscape(key.Bucket) + `>; rel="up"`
+	if len(values) > 0 {
+		h.Set("X-Riak-Vclock", "a85hYGBgzGDKBVIcypz/fgaUHjmTwZTImMfKsMKK7RRfFgA=")
+	}
+	switch s.reads++; {
+	case s.failsAfter > 0 && s.reads > s.failsAfter:
+		http.Error(w, "request timed out", http.StatusServiceUnavailable)
+	case len(values) == 0:
+		http.Error(w, "not found", http.StatusNotFound)
+	case len(values) == 1 && values[0] == riakTombstone:
+		h.Set("X-Riak-Deleted", "true")
+		http.Error(w, "not found", http.StatusNotFound)
+	case len(values) == 1:
+		for line := range strings.Lines(values[0].header + "Link: " + up) {
+			name, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
+			h[name] = []string{strings.Join(append(h[name], value), ", ")}
+		}
+		accepted := cmp.Or(r.Header.Get("Accept-Encoding"), "*")
+		if !strings.Contains(accepted, "*") && !strings.Contains(accepted, h.Get("Content-Encoding")) {
+			w.WriteHeader(http.StatusNotAcceptable)
+			return
+		}
+		fmt.Fprint(w, values[0].body)
+	case !strings.HasPrefix(r.Header.Get("Accept"), "multipart/mixed"):
+		http.Error(w, "Siblings:\nv0\nv1", http.StatusMultipleChoices)
+	default:
+		h.Set("Content-Type", "multipart/mixed; boundary=YinLMzyUR9feB17okMytgKsylvh")
+		w.WriteHeader(http.StatusMultipleChoices)
+		for i, v := range values {
+			fmt.Fprintf(w, "\r\n--YinLMzyUR9feB17okMytgKsylvh\r\n%sLink: %s\r\nEtag: v%d\r\n\r\n%s", strings.ReplaceAll(v.header, "\n", "\r\n"), up, i, v.body)
+		}
+		fmt.Fprint(w, "\r\n--YinLMzyUR9feB17okMytgKsylvh--\r\n")
+	}
+}

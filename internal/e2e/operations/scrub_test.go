@@ -1,0 +1,12 @@
+package operations
+
+import "testing"
+
+// TestUpkeepDocument runs what docs/operations.md shows of the scrub and of tombstones.
+func TestUpkeepDocument(t *testing.T) {
+	t.Parallel()
+	d := lab.StartDev(t)
+	d.AwaitReady(t)
+	follows(t, d, "### Scrub", "")
+	followsAndLooks(t, d, "## Data that ends")
+}
