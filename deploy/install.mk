@@ -57,4 +57,4 @@ vuln: ## look for known vulnerabilities in the program (VULNDB=URL of another da
 test-install: ## make the packages twice; install, run and remove each in a private root; decode the manifests
 	@.ci/packages rpm:rpm systemctl:systemd ip:iproute2 curl:curl
 	$(PACKAGING) go mod tidy -diff && go test $(RELEASED) -vet=off -count=1 .
-	CARTWHEEL_E2E_PACKAGES=1 CGO_ENABLED=0 go test $(RELEASED) -vet=off -count=1 -timeout $(TEST_TIMEOUT) -v -run '^TestInstall' ./internal/e2e
+	CARTWHEEL_E2E_PACKAGES=1 CGO_ENABLED=0 go test $(RELEASED) -vet=off -count=1 -timeout $(TEST_TIMEOUT) -v -run '^TestInstall' ./internal/e2e/install
