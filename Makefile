@@ -21,6 +21,8 @@ FUZZ_FOR ?= 60s
 CARTWHEEL_E2E_LONG ?=
 # A package that takes longer hangs, also on a slow machine that is busy with other things.
 TEST_TIMEOUT ?= 40m
+# Half of the default timeout of go test, so that a plain "go test ./..." also passes on a machine that is half as fast.
+PLAIN_TIMEOUT ?= 5m
 
 # The race detector needs a C compiler.
 GOCC = $(shell go env CC)
@@ -77,7 +79,7 @@ export GOFLAGS := $(strip $(GOFLAGS) $(MENDED))
 endif
 endif
 
-.PHONY: help build run test test-long bench bench-peers sim check fmt-check unit
+.PHONY: help build run test test-long test-plain bench bench-peers sim check fmt-check unit
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -92,11 +94,16 @@ run: build ## build, then run a cluster of three nodes on this machine (ARGS='--
 test: ## every check and test; ends with go test's summary
 	@.ci/clean-tree $(MAKE) --no-print-directory check
 
-test-long: ## fuzzing for FUZZ_FOR each, the race detector on all unit tests, a million keys, 4,000 simulated histories
+test-long: ## test-plain, fuzzing for FUZZ_FOR each, the race detector on all unit tests, a million keys, 4,000 simulated histories
+	@$(MAKE) --no-print-directory test-plain
 	@$(STEP) fuzz .ci/fuzz $(FUZZ_FOR)
 	@$(MAKE) --no-print-directory unit CARTWHEEL_SIM_FOR=10m CARTWHEEL_E2E_LONG=1 TEST_TIMEOUT=90m UNWATCHED=./internal/e2e/... HEAVY_TESTS=NoTest
 	@$(MAKE) --no-print-directory sim HISTORIES=4000
 	@$(MAKE) --no-print-directory test-install
+
+test-plain: ## a plain "go test ./...", without the Badger patches, with at most PLAIN_TIMEOUT for each package
+	@.ci/packages
+	@$(STEP) 'plain go test' env -u CARTWHEEL_E2E_LONG -u CARTWHEEL_SIM_FOR GOFLAGS= go test -count=1 -timeout $(PLAIN_TIMEOUT) ./...
 
 bench: build ## every R and W on three nodes of this machine, about 4 minutes (ARGS='--workload put')
 	@.ci/bench --workload mixed:0.5 --matrix all --for 15s --staleness $(ARGS)
