@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -19,6 +20,8 @@ type Command struct {
 	Args []string
 	Env  []string // NAME=value, in addition to an environment without settings of ours
 	Dir  string   // working directory; the test's own
+
+	Stdin io.Reader // nil for an empty standard input
 
 	Namespace string // network namespace to run in, by its name; the lab's
 	Cgroup    string // directory of the cgroup to run in; the test's own
@@ -48,7 +51,7 @@ func (l *Lab) Start(tb testing.TB, c Command) *Process {
 		cmd = exec.Command("sh", append([]string{"-c", `echo $$ > "$0/cgroup.procs" && exec "$@"`, c.Cgroup}, cmd.Args...)...)
 	}
 	cmd.Env = append(l.Environment(), c.Env...)
-	cmd.Dir = c.Dir
+	cmd.Dir, cmd.Stdin = c.Dir, c.Stdin
 	cmd.Stdout, cmd.Stderr = &p.Stdout, &p.Stderr
 	cmd.WaitDelay = OutputWaitDelay
 	var err error

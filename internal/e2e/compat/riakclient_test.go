@@ -1,8 +1,6 @@
 package compat
 
 import (
-	"context"
-	"os/exec"
 	"testing"
 
 	"cartwheel/internal/e2e"
@@ -14,12 +12,5 @@ func TestRiakClient(t *testing.T) {
 	e2e.NeedTools(t, "python3")
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
-	ctx, cancel := context.WithTimeout(t.Context(), e2e.LongTimeout)
-	defer cancel()
-	out, err := exec.CommandContext(ctx, "python3", "../testdata/riakclient.py", d.HTTP(0)).CombinedOutput()
-	passed := everythingPassed.FindSubmatch(out)
-	if err != nil || passed == nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	t.Attr("riak_client_checks", string(passed[1]))
+	t.Attr("riak_client_checks", runChecks(t, nil, "../testdata/riakclient.py", d.HTTP(0)))
 }
