@@ -57,7 +57,7 @@ ONE_ROUND := -args -test.bench=. -test.benchtime=1x
 ONE_BY_ONE = $(if $(CARTWHEEL_E2E_LONG),-p 1)
 
 # One package of each call of go test: if a call cannot even begin, the report misses it. Two calls have ./node.
-WANTED := cartwheel/internal/e2e,cartwheel/node,cartwheel/node,cartwheel/internal/bench/peers
+WANTED := cartwheel/internal/e2e,cartwheel/node,cartwheel/node,cartwheel/internal/bench/peers,cartwheel/internal/repocheck/apicompat
 
 # Compilers and checkers collect garbage less often if they may take more memory.
 ROOMY := GOGC=400 GOMEMLIMIT=2GiB
@@ -66,6 +66,8 @@ STEP := .ci/step
 # The comparison with other stores is a module of its own, so that this one does not need their clients. Nor does it
 # need Badger, so nothing is mended there.
 PEERS := cd internal/bench/peers && GOFLAGS=
+# The check of the Go API is also a module of its own, so that this module does not require apidiff.
+APICOMPAT := cd internal/repocheck/apicompat && GOFLAGS=
 
 # All that is built or tested here has the corrected Badger: see internal/mend. Makes within this one inherit it.
 # A workspace around this directory allows no flag for that.
@@ -124,12 +126,15 @@ check:
 	@$(STEP) format $(MAKE) --no-print-directory fmt-check
 	@$(STEP) tidy env GOFLAGS= go mod tidy -diff
 	@$(PEERS) ../../../$(STEP) 'tidy, peers' go mod tidy -diff
+	@$(APICOMPAT) ../../../$(STEP) 'tidy, apicompat' go mod tidy -diff
 	@$(STEP) platforms env $(ROOMY) $(RUN) ./internal/repocheck/platforms $(filter-out $(HOST),$(PLATFORMS))
 	@$(STEP) vet env $(ROOMY) $(CHECKED) go vet $(RACE) ./...
 	@$(PEERS) ../../../$(STEP) 'vet, peers' env $(ROOMY) $(CHECKED) go vet $(RACE) ./...
+	@$(APICOMPAT) ../../../$(STEP) 'vet, apicompat' env $(ROOMY) $(CHECKED) go vet $(RACE) ./...
 	@export $(ROOMY); staticcheck=$$(CGO_ENABLED=0 GOFLAGS=-trimpath go tool -n staticcheck); \
 	$(STEP) staticcheck env $(CHECKED) PATH="$$PWD/.ci/mended:$$PATH" GOFLAGS="$$GOFLAGS $(RACE)" "$$staticcheck" ./...; \
-	$(PEERS) ../../../$(STEP) 'staticcheck, peers' env $(CHECKED) GOFLAGS='$(RACE)' "$$staticcheck" ./...
+	($(PEERS) ../../../$(STEP) 'staticcheck, peers' env $(CHECKED) GOFLAGS='$(RACE)' "$$staticcheck" ./...); \
+	$(APICOMPAT) ../../../$(STEP) 'staticcheck, apicompat' env $(CHECKED) GOFLAGS='$(RACE)' "$$staticcheck" ./...
 	@$(MAKE) --no-print-directory unit
 
 fmt-check:
@@ -147,6 +152,7 @@ unit:
 	crashed=$$(mktemp) beside=$$(mktemp); trap 'rm -f "$$crashed" "$$beside"' EXIT; \
 	{ $(PLAIN_TEST) $(ONE_BY_ONE) $(UNWATCHED) $(ONE_ROUND) >"$$beside" & \
 	($(PEERS) $(RACE_TEST) ./...) || true; \
+	($(APICOMPAT) $(PLAIN_TEST) ./...) || true; \
 	GOGC=400 $(PLAIN_TEST) -run '$(HEAVY)' $(WITH_HEAVY) $(ONE_ROUND) || true; \
 	$(RACE_TEST) -skip '$(HEAVY)' $(WATCHED) || true; \
 	wait; cat "$$beside"; } | $(REPORT) -crashed "$$crashed" -want '$(WANTED)'; \
