@@ -37,10 +37,8 @@ type judge struct {
 // decide returns what the owners of a key are to merge: nothing, or an object that knows all that the present one does.
 func (j *judge) decide(saved, present vclock.Object, lossy bool) (vclock.Object, Outcome) {
 	joined, changed := vclock.MergeOrLater(present, saved)
-	lived, reaped := saved.Lives(j.now, lossy), !j.foreign && j.reap > j.then
+	lived, reaped := saved.Lives(j.now, lossy), j.mayHaveReaped(saved, present)
 	unseen := func(s vclock.Sibling) bool { return !s.Deleted && !present.Clock.Replaces(&s) }
-	// By dots alone: a request that was made again after the reaping is a later write.
-	replaced := func(s vclock.Sibling) bool { return saved.Clock.Covers(s.Dot) }
 	stillThere := func(s vclock.Sibling) bool {
 		return slices.ContainsFunc(joined.Siblings, func(t vclock.Sibling) bool { return !t.Deleted && bytes.Equal(t.Value, s.Value) })
 	}
@@ -59,7 +57,7 @@ func (j *judge) decide(saved, present vclock.Object, lossy bool) (vclock.Object,
 		}
 	case lived && j.revive && j.foreign && j.reap > 0 && present.Missing():
 		// An earlier restore may have brought the key, and an owner that is away may still have its tombstone.
-	case !lived && reaped && !slices.ContainsFunc(present.Siblings, replaced):
+	case !lived && reaped:
 		return vclock.Object{}, Unchanged // the tombstone has done its work
 	case lived && j.revive && !slices.ContainsFunc(saved.Shown(), stillThere):
 		return joined, Rewritten // it may have been deleted before it got its present value
@@ -69,6 +67,17 @@ func (j *judge) decide(saved, present vclock.Object, lossy bool) (vclock.Object,
 		return joined, Unchanged
 	}
 	return j.anew(saved, present, lossy), Revived
+}
+
+// mayHaveReaped reports whether the key may have been deleted and reaped since the backup.
+//
+// Reaping removes the whole record. If the present record still has a sibling that the backup has
+// seen, the record has therefore not been reaped, whatever happened to other keys of the partition.
+// Only siblings prove this. A client can put an old clock into a new record by sending an old
+// context, and a request that is repeated after the reaping is a new write with a new dot.
+func (j *judge) mayHaveReaped(saved, present vclock.Object) bool {
+	predatesBackup := func(s vclock.Sibling) bool { return saved.Clock.Covers(s.Dot) }
+	return !j.foreign && j.reap > j.then && !slices.ContainsFunc(present.Siblings, predatesBackup)
 }
 
 // anew returns the values of saved under the dots of a new actor, which no tombstone covers. They replace their old selves and
