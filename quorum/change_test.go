@@ -230,7 +230,7 @@ func TestDrained(t *testing.T) {
 	})
 }
 
-// Those who stand in own nothing in either placement, and have not left.
+// A fallback is not one of the owners that reads ask, and has not left.
 func TestFallbacksWhileOwnersChange(t *testing.T) {
 	bubble(t, 5, 3, func(t *testing.T, c *testCluster) {
 		changing(t, c)
@@ -239,8 +239,8 @@ func TestFallbacksWhileOwnersChange(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, m := range at.fallbacks {
-			if slices.Contains(at.writeTo(), m) {
-				t.Errorf("%d stands in, and is one of %v", m, at.writeTo())
+			if slices.Contains(at.owners, m) {
+				t.Errorf("%d is a fallback, and one of the owners %v", m, at.owners)
 			}
 		}
 		doc := c.ring.Document()
@@ -261,7 +261,7 @@ func TestNobodyStandsInWhoMaySoonBeGone(t *testing.T) {
 	}{
 		"invited":   {ring.StageNone, ring.StatusMember, ring.StatusJoining, func(m int) bool { return m != 4 }},
 		"copying":   {ring.StageCopying, ring.StatusLeaving, ring.StatusJoining, func(m int) bool { return m != 4 }},
-		"switching": {ring.StageSwitching, ring.StatusLeaving, ring.StatusJoining, func(m int) bool { return m != 0 }},
+		"switching": {ring.StageSwitching, ring.StatusLeaving, ring.StatusJoining, func(m int) bool { return m != 0 && m != 4 }},
 		"left":      {ring.StageNone, ring.StatusLeft, ring.StatusMember, func(m int) bool { return m != 0 }},
 	} {
 		bubble(t, 5, 2, func(t *testing.T, c *testCluster) {
@@ -274,7 +274,11 @@ func TestNobodyStandsInWhoMaySoonBeGone(t *testing.T) {
 					t.Fatal(err)
 				}
 				for m := range 5 {
-					want := at.mayStandIn(m) && !slices.Contains(route.writeTo(), m)
+					owners := route.writeTo()
+					if at.stage == ring.StageCopying {
+						owners = route.owners
+					}
+					want := at.mayStandIn(m) && !slices.Contains(owners, m)
 					if slices.Contains(route.fallbacks, m) != want {
 						t.Fatalf("%s: member %d stands in: %v, of %v", name, m, !want, route.fallbacks)
 					}

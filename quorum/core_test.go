@@ -119,17 +119,19 @@ func otherOwners(asked, other []int, o Options) *otherPlacement {
 
 func coreOf(t *testing.T, line string) timed {
 	words := strings.Fields(line)
-	members, self, lists := 0, 0, map[string][]int{}
+	members, self, owners, lists := 0, 0, 0, map[string][]int{}
 	var rest []string
 	for _, w := range words[1:] {
 		name, v, _ := strings.Cut(w, "=")
 		switch name {
 		case "members":
 			members = int(parseLevel(t, v))
-		case "away", "behind", "broken", "dead", "copying", "switching":
+		case "away", "behind", "broken", "dead", "copying", "switching", "fallbacks":
 			for _, m := range strings.Split(v, ",") {
 				lists[name] = append(lists[name], int(parseLevel(t, m)))
 			}
+		case "owners": // fewer than n, in a ring that grows
+			owners = int(parseLevel(t, v))
 		case "self":
 			self = int(parseLevel(t, v))
 		case "strict":
@@ -148,21 +150,23 @@ func coreOf(t *testing.T, line string) timed {
 		view.Alive = append(view.Alive, !slices.Contains(lists["away"], m))
 		view.Replicas = append(view.Replicas, quiet{behind: slices.Contains(lists["behind"], m), broken: slices.Contains(lists["broken"], m)})
 		peers = append(peers, new(peer))
-		if m < o.N {
+		if m < cmp.Or(owners, o.N) {
 			at.owners = append(at.owners, m)
 		}
 	}
 	if next := lists["copying"]; next != nil {
 		at.other = otherOwners(at.owners, next, o)
+		at.other.isNext = true
 	} else if next := lists["switching"]; next != nil {
 		at.owners, at.other = next, otherOwners(next, at.owners, o)
 	}
 	for m := range members {
-		if !slices.Contains(at.writeTo(), m) {
+		// Next owners that copy are fallbacks, unless they are joining.
+		if !slices.Contains(at.writeTo(), m) || slices.Contains(lists["fallbacks"], m) {
 			at.fallbacks = append(at.fallbacks, m)
 		}
 	}
-	write, err := o.writeLevels(o.N)
+	write, err := o.writeLevels(len(at.owners))
 	read, rerr := o.readLevels(o.N)
 	if err := errors.Join(err, rerr); err != nil {
 		t.Fatal(err)

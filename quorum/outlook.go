@@ -40,9 +40,12 @@ func (r *route) writeOutlook(o *Options, up func(member int) bool, spare []int) 
 		case up(owner):
 			s.primary = acked
 			v.Asked = append(v.Asked, owner)
-		case o.Sloppy && len(v.StandIns) < len(spare):
+		case o.Sloppy && len(v.StandIns) < len(spare) && p.route.mayUseFallback(len(p.slots)):
 			s.hinted = true
 			v.StandIns = append(v.StandIns, spare[len(v.StandIns)])
+		}
+		if p.mayHintLocally() {
+			s.localHint = acked // counts only if nothing else fills the slot
 		}
 		p.slots = append(p.slots, s)
 	}

@@ -390,7 +390,9 @@ func (p *put) deliver(calls []delivery) {
 			p.c.cfg.Missed(route.view.UUID(owner), route.target.Partition)
 			continue
 		}
-		p.core.peers[d.member].asked.Add(1)
+		if d.member != route.view.Self {
+			p.core.peers[d.member].asked.Add(1)
+		}
 		m.Target, m.Budget = route.target, p.core.until-d.at
 		if d.hint {
 			p.c.stats.hintsSent.Add(1)

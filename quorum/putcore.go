@@ -74,7 +74,7 @@ func (p *putCore) begin(now time.Duration) (wake time.Duration) {
 	}
 	// Once the object is out, an owner may be silent after hintAfter. The timer is set for that
 	// now, as the mint itself does not set it.
-	if len(p.route.fallbacks) > 0 {
+	if len(p.route.fallbacks) > 0 || p.mayHintLocally() {
 		return now + p.hintAfter
 	}
 	return p.deadline
@@ -114,13 +114,17 @@ func (p *putCore) vote(room []delivery, d delivery, w WriteReply, now time.Durat
 	s := putStep{}
 	s.late = p.answered
 	p.out--
-	p.slots[d.slot].answer(d.hint, w)
+	if d.local {
+		p.slots[d.slot].answerLocalHint(w)
+	} else {
+		p.slots[d.slot].answer(d.hint, w)
+	}
 	needy := w.Err != nil // somebody else may have to take the object
 	if needy {
 		p.causes = append(p.causes, w.Err)
 	}
 	// This node's store has answered. Now askFallbacks may tell Config.Missed of owners that lack the write.
-	if d.member == p.route.view.Self && !p.localDone {
+	if d.member == p.route.view.Self && d.slot == p.minter && !p.localDone {
 		p.localDone = true
 		needy = needy || p.untold
 	}
@@ -225,11 +229,11 @@ func (p *putCore) wake(now time.Duration) (at time.Duration) {
 		return at
 	}
 	// A silent member is worth a wake only if something can be done then: ask a fallback, recall an
-	// owner that was spared, or ask one that was passed over.
-	left := p.route.nextFallback(p.fallback, p.route.view.Self) < len(p.route.fallbacks)
-	spared := !p.answered && p.spares()
+	// owner that was spared, keep a hint here, or ask an owner that was passed over.
+	fallbackLeft := p.route.nextFallback(p.fallback, p.route.view.Self) < len(p.route.fallbacks)
+	spared := !p.answered && p.spares() || p.mayHintLocally()
 	for i := range p.slots {
-		s := &p.slots[i]
+		s, left := &p.slots[i], fallbackLeft && p.route.mayUseFallback(i)
 		if !s.lacking() || s.closed || !left && !spared && s.primary != unasked {
 			continue
 		}

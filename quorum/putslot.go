@@ -31,18 +31,19 @@ const (
 //	hints 0, hinted                   n4 has it
 //	hints 0                           n4 has refused, and n5 is asked
 type slot struct {
-	owner   int           // member
-	since   time.Duration // when somebody was last asked for it
-	last    int           // the member asked then
-	hints   int16         // fallbacks asked for a hint that have not answered
-	primary vote          // of the owner
-	hinted  bool          // a fallback has taken the hint
-	away    bool          // the owner is away: nobody waits for it
-	closed  bool          // no further fallback is asked: what was refused once would be again
-	spared  bool          // the owner is behind, and was not asked as long as the others suffice; closed too
-	missed  bool          // Config.Missed was told
-	synced  bool          // the owner has it fsynced
-	kept    bool          // a fallback has the hint fsynced
+	owner     int           // member
+	since     time.Duration // when somebody was last asked for it
+	last      int           // the member asked then
+	hints     int16         // fallbacks asked for a hint that have not answered
+	primary   vote          // of the owner
+	localHint vote          // of this node's store, for the other placement: see hintLocally
+	hinted    bool          // a fallback has taken the hint
+	away      bool          // the owner is away: nobody waits for it
+	closed    bool          // no further fallback is asked: what was refused once would be again
+	spared    bool          // the owner is behind, and was not asked as long as the others suffice; closed too
+	missed    bool          // Config.Missed was told
+	synced    bool          // the owner has it fsynced
+	kept      bool          // a fallback has the hint fsynced
 }
 
 // lacking reports whether neither the owner nor a fallback has the write, as far as is known.
@@ -71,6 +72,7 @@ func (s *slot) answer(hint bool, w WriteReply) {
 type delivery struct {
 	slot, member int
 	hint         bool
+	local        bool          // a hint that this node keeps for the other placement: see hintLocally
 	at           time.Duration // when it was decided
 }
 
@@ -93,7 +95,7 @@ func (p *putCore) tally(slots []slot) (t writeTally, result outcome) {
 	var theirs []slot
 	for i := range slots {
 		if slices.Contains(other.owners, slots[i].owner) {
-			theirs = append(theirs, slots[i])
+			theirs = append(theirs, slots[i].withLocalHint())
 		}
 	}
 	if also := p.countOf(theirs, other.levels); also.outcome() != won {
@@ -200,7 +202,7 @@ func (p *putCore) askFallbacks(calls []delivery, now time.Duration) []delivery {
 		// None, unless one may be asked: a closed slot gets no hint, and after until nothing new is
 		// begun.
 		next := len(p.route.fallbacks)
-		if !s.closed && now < p.until {
+		if !s.closed && now < p.until && p.route.mayUseFallback(i) {
 			next = p.route.nextFallback(p.fallback, p.route.view.Self)
 		}
 		switch {
@@ -221,7 +223,7 @@ func (p *putCore) askFallbacks(calls []delivery, now time.Duration) []delivery {
 			calls = append(calls, delivery{slot: i, member: nobody})
 		}
 	}
-	return p.recall(calls, now)
+	return p.hintLocally(p.recall(calls, now), now)
 }
 
 // recall adds the calls for owners that were spared and without which the put would miss a level: others have failed,

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/ring"
 	"cartwheel/vclock"
 )
 
@@ -108,7 +109,8 @@ func recordOf(owner, name string) string {
 func (n *node) checkTarget(t Target) {
 	r := n.cluster.ring
 	owns := r.Owns(n.index, t.Partition, t.N)
-	if owner, ok := r.Index(t.For); t.For == "" && !owns || t.For != "" && (owns || !ok || !r.Owns(owner, t.Partition, t.N)) {
+	// While the next owners copy, they are still fallbacks, and a coordinator keeps hints for them.
+	if owner, ok := r.Index(t.For); t.For == "" && !owns || t.For != "" && (owner == n.index || owns && r.Stage() != ring.StageCopying || !ok || !r.Owns(owner, t.Partition, t.N)) {
 		n.cluster.t.Errorf("node %d was asked for %q, of owners %v", n.index, t.For, r.Preference(t.Partition)[:t.N])
 	}
 }

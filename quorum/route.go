@@ -29,6 +29,7 @@ type otherPlacement struct {
 	owners []int       // in the other placement; shared, read-only
 	both   []int       // the owners that reads ask, and then those that are owners only in the other placement
 	levels writeLevels // of a write, among owners
+	isNext bool        // these are the next owners, and they are still copying
 }
 
 // setLevels resolves the levels of a write whose levels are known to be possible. A number that is out of reach in this
@@ -56,7 +57,13 @@ func (c *Coordinator) route(key ring.Key, n int) (route, error) {
 	}
 	if also := view.Ring.Also(); also != nil {
 		r.other = &otherPlacement{owners: also.Owners(partition, n), both: view.Ring.Owners(partition, n)}
-		r.fallbacks = slices.DeleteFunc(slices.Clone(r.fallbacks), func(m int) bool { return slices.Contains(r.other.owners, m) })
+		// While the next owners copy, the present owners keep all their fallbacks: see putlocalhint.go.
+		// Afterwards a hint counts in both placements, so its holder must be an owner in neither.
+		if r.other.isNext = view.Ring.Stage() == ring.StageCopying; !r.other.isNext {
+			r.fallbacks = slices.DeleteFunc(slices.Clone(r.fallbacks), func(m int) bool {
+				return slices.Contains(r.other.owners, m) || view.Ring.Members()[m].Status == ring.StatusJoining
+			})
+		}
 	}
 	return r, nil
 }
@@ -68,6 +75,9 @@ func (r *route) writeTo() []int {
 	}
 	return r.owners
 }
+
+// mayUseFallback reports whether a fallback may take a hint for this index of writeTo.
+func (r *route) mayUseFallback(slot int) bool { return slot < len(r.owners) || !r.other.isNext }
 
 // dead reports whether an operator has given the member up. It is asked for nothing, whatever gossip says.
 func (r *route) dead(member int) bool { return r.view.Ring.Members()[member].Dead }

@@ -23,6 +23,7 @@ type scene struct {
 
 	hint   request // its state is one of the hint's; its ring is that of the batch under way
 	hintTo set     // who has not taken that batch yet
+	hinted set     // next owners that a hint of the coordinator stands for
 }
 
 // request is what a coordinator has begun, and under which ring.
@@ -133,15 +134,20 @@ func (s *stageSearch) coordinateWrite(m scene) {
 		}
 	case underWay:
 		by = &s.stops[m.write.ring]
-		if enough(m.acked, by.ask, s.w) && (by.also == 0 || enough(m.acked, by.also, s.w)) {
+		if enough(m.acked, by.ask, s.w) && (by.also == 0 || enough(m.acked|m.hinted, by.also, s.w)) {
 			next := m
 			next.write.state = answered
 			s.add(next, "WHO acknowledges the write", i, 0)
 		}
 		mayKeep := !by.left.has(i) || s.wrong == hintsAtWhoLeft
+		mayKeep = mayKeep && (!s.ownHint || by.doc.Stage == ring.StageCopying)
 		if s.hintFor >= 0 && m.hint.state == noHint && (by.ask | by.also).has(s.hintFor) && mayKeep {
 			m.hint.state = hintKept
-			m.acked |= 1 << s.hintFor
+			if s.ownHint && s.wrong != ownHintCountsTwice {
+				m.hinted |= 1 << s.hintFor
+			} else {
+				m.acked |= 1 << s.hintFor
+			}
 			s.add(m, "WHO keeps a hint for WHOM", i, s.hintFor)
 		}
 	case answered:

@@ -31,6 +31,7 @@ const (
 	servesRemoved         flaw = "members serve a node that was removed"
 	onlyNewOwnersCopy     flaw = "only new owners copy"
 	copiesFromOne         flaw = "a new owner copies from one owner only"
+	ownHintCountsTwice    flaw = "the hint that a coordinator keeps for a next owner also counts among the present owners"
 	noSwitching           flaw = "there is no stage between copying and the end"
 )
 
@@ -38,11 +39,12 @@ const (
 type scenario struct {
 	name string
 	plan
-	writer string // the node that coordinates the write
-	reader string // "" if nobody reads
-	w, r   level
-	hint   string // owner for whom the writer may keep a hint that counts
-	long   bool   // it takes seconds
+	writer  string // the node that coordinates the write
+	reader  string // "" if nobody reads
+	w, r    level
+	hint    string // owner for whom the writer may keep a hint that counts
+	ownHint bool   // that hint counts only among the next owners, while they copy
+	long    bool   // it takes seconds
 }
 
 // level is how many owners must answer.
@@ -94,6 +96,10 @@ var scenarios = []scenario{
 	{name: "a hint for who joins", plan: single, writer: "p", w: oneOwner, hint: "d"},
 	{name: "a hint for who leaves, N=3", plan: replaced, writer: "p", w: oneOwner, hint: "c", long: true},
 	{name: "a hint for who joins, N=3", plan: replaced, writer: "p", w: oneOwner, hint: "d", long: true},
+	{name: "a hint that only the next owners count, the writer leaves", plan: shrunk, writer: "c", w: quorum, hint: "a", ownHint: true},
+	{name: "a hint that only the next owners count, the writer stays", plan: shrunk, writer: "b", w: quorum, hint: "a", ownHint: true},
+	{name: "a hint for the second member", plan: grown, writer: "a", w: quorum, hint: "b", ownHint: true},
+	{name: "a hint for a joining owner, the change cancelled", plan: moved.with(1, ring.Document.Cancel), writer: "c", w: quorum, hint: "d", ownHint: true},
 	{name: "who leaves has a hint", plan: holderLeaves, writer: "h", w: oneOwner, hint: "c"},
 }
 
@@ -129,6 +135,7 @@ func TestStagesNeedEachRule(t *testing.T) {
 		{servesRemoved, "the writer is removed while it lives", stale},
 		{onlyNewOwnersCopy, "three members become two", stale},
 		{copiesFromOne, "one of two is replaced, W=1", stale},
+		{ownHintCountsTwice, "a hint that only the next owners count, the writer stays", tooFew},
 		{noSwitching, "one of two is replaced, W=1", stale},
 	} {
 		t.Run(string(c.without), func(t *testing.T) {
@@ -143,8 +150,10 @@ func TestStagesNeedEachRule(t *testing.T) {
 }
 
 const (
-	stale = "the read misses the write"
-	lost  = "no member has the write that was acknowledged"
+	stale   = "the read misses the write"
+	lost    = "no member has the write that was acknowledged"
+	tooFew  = "fewer present owners have the write than it asked for"
+	unfound = "neither enough of the owners that reads ask nor a hint for them has the write"
 )
 
 // stageSearch is the scenes that were found, nearest to the start first, and how each one came about.
@@ -154,6 +163,7 @@ type stageSearch struct {
 	wrong                   flaw
 	writer, reader, hintFor int // -1: nobody
 	w, r                    level
+	ownHint                 bool
 
 	seen     map[scene]struct{}
 	scenes   []scene
@@ -175,7 +185,7 @@ type verdict struct{ allDrained, goesOn bool }
 
 // explore goes on until all scenes were looked at, or one is wrong. Then no shorter way leads to a wrong one.
 func explore(t *testing.T, c scenario, wrong flaw) *stageSearch {
-	s := &stageSearch{road: newRoad(t, c.plan), t: t, wrong: wrong, w: c.w, r: c.r, seen: map[scene]struct{}{}, rule: map[said]verdict{}}
+	s := &stageSearch{road: newRoad(t, c.plan), t: t, wrong: wrong, w: c.w, r: c.r, ownHint: c.ownHint, seen: map[scene]struct{}{}, rule: map[said]verdict{}}
 	s.writer, s.reader, s.hintFor = s.number(c.writer), s.number(c.reader), s.number(c.hint)
 	s.add(scene{}, "", 0, 0)
 	for ; int(s.now) < len(s.scenes); s.now++ {
@@ -197,6 +207,11 @@ func (s *stageSearch) judge(m *scene) string {
 		return stale
 	case m.write.state >= answered && m.stored&members == 0 && !hint:
 		return lost
+	case !s.ownHint || m.write.state < answered:
+	case m.write.state == answered && !enough(m.stored, s.stops[m.write.ring].ask, s.w):
+		return tooFew
+	case !hint && !enough(m.stored, s.stops[m.newest].ask, s.w) && m.stored&^s.stops[m.newest].ask == 0:
+		return unfound
 	}
 	return ""
 }

@@ -154,15 +154,16 @@ func checkTarget(view *quorum.View, t quorum.Target) error {
 		return err
 	}
 	self := view.SelfIn(r)
-	owns := r.Owns(self, t.Partition, t.N)
 	switch {
-	case self < 0 || t.Partition != r.Partition(t.Name) || t.For == "" && !owns:
+	case self < 0 || t.Partition != r.Partition(t.Name) || t.For == "" && !r.Owns(self, t.Partition, t.N):
 		return wrongRing("replica: this node does not own partition %d with n=%d in ring version %d",
 			t.Partition, t.N, t.Ring)
 	case t.For == "":
 		return nil
 	}
-	if owner, known := r.Index(t.For); owns || !known || !r.Owns(owner, t.Partition, t.N) {
+	// A next owner that is still copying remains a fallback for the present owners.
+	owns := r.Owns(self, t.Partition, t.N) && !r.Gains(self, t.Partition, t.N)
+	if owner, known := r.Index(t.For); owns || owner == self || !known || !r.Owns(owner, t.Partition, t.N) {
 		return wrongRing("replica: this node cannot stand in for %q at partition %d with n=%d in ring version %d",
 			t.For, t.Partition, t.N, t.Ring)
 	}
