@@ -51,20 +51,42 @@ func (d Document) Begin(c Change) (Document, error) {
 		}
 	}
 	for _, m := range c.Join {
-		m.Status, m.Next, m.Dead = StatusJoining, Place{}, false
-		if old := next.member(m.Tokens); old != nil {
-			m.Tokens = old.tokenUUID()
-			// The new one may have the name as well. The dead one goes by its uuid until it has left.
-			if old.Dead && old.Name == m.Name {
-				old.Name = old.UUID
-			}
-		}
-		next.Members = append(next.Members, m)
+		next.addJoining(m)
 	}
 	if err := next.Validate(); err != nil {
 		return Document{}, fmt.Errorf("ring: the ring after the change: %w", err)
 	}
 	return next.canonical(), nil
+}
+
+// addJoining adds a member that joins. If m.Tokens names a member, m takes that member's place.
+func (d *Document) addJoining(m Member) {
+	m.Status, m.Next, m.Dead = StatusJoining, Place{}, false
+	if old := d.member(m.Tokens); old != nil {
+		m.Tokens = old.tokenUUID()
+	}
+	// The new member may take the name as well. The dead member goes by its uuid until it has left.
+	for i, old := range d.Members {
+		if old.Dead && old.Name == m.Name && old.tokenUUID() == m.Tokens {
+			d.Members[i].Name = old.UUID
+		}
+	}
+	d.Members = append(d.Members, m)
+}
+
+// Substitute returns the document in which m takes the place of a joining member that is lost. The
+// open change continues with m, which gets the tokens of the lost member. This is possible until reads
+// rely on the next owners.
+func (d Document) Substitute(lost string, m Member) (Document, error) {
+	next := d.child()
+	old := next.member(lost)
+	if old == nil || old.Status != StatusJoining || d.Stage == StageSwitching {
+		return Document{}, fmt.Errorf("ring: there is no joining member %.80q whose place could be taken now", lost)
+	}
+	m.Tokens = old.tokenUUID()
+	next.remove(func(m Member) bool { return m.UUID == lost })
+	next.addJoining(m)
+	return next.canonical(), next.Validate()
 }
 
 // Invite returns the document before the one with which a change begins, if members join by it. Owners stay as they are, so that
