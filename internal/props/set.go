@@ -93,6 +93,15 @@ func (s *Set) Levels() []int {
 	return levels
 }
 
+// InUse returns the distinct properties of all buckets and types, and the defaults, in no order.
+func (s *Set) InUse() []Properties {
+	distinct := map[Properties]bool{s.base: true}
+	for _, e := range s.buckets {
+		distinct[e.parsed] = true
+	}
+	return slices.Collect(maps.Keys(distinct))
+}
+
 // Narrow returns the buckets that have a smaller n_val than their type, with this n_val. The map is
 // the caller's.
 func (s *Set) Narrow(typ string) map[string]int {

@@ -1,0 +1,176 @@
+package dataloss
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// Cause says how a member lost its copies. The values are stored, and clients see them.
+type Cause string
+
+// The causes of incidents.
+const (
+	Corruption     Cause = "corruption"
+	StoreLost      Cause = "store_lost"
+	RolledBack     Cause = "rolled_back"
+	Removed        Cause = "removed"
+	UncleanStop    Cause = "unclean_stop"    // with --durability os; never reported as data loss by itself
+	PropertiesLost Cause = "properties_lost" // no objects are affected
+	ReportsLost    Cause = "reports_lost"    // likewise
+)
+
+// causeTexts complete a sentence that starts with the member's name.
+var causeTexts = map[Cause]string{
+	Corruption:     "found corrupt data on its disk",
+	StoreLost:      "started with a store that is empty, or is not the one that it used last",
+	RolledBack:     "started from an old copy of its data",
+	Removed:        "was force-removed",
+	UncleanStop:    "was not shut down cleanly with --durability os",
+	PropertiesLost: "started with missing or outdated bucket properties",
+	ReportsLost:    "started with a missing or outdated record of data loss",
+}
+
+// Incident is an event in which one member lost copies. Every field changes in one direction only,
+// so two versions of an incident always merge.
+type Incident struct {
+	ID string `json:"id"`
+	Copies
+	Cause Cause     `json:"cause"`
+	Time  time.Time `json:"time"`
+
+	Pending      bool     `json:"pending,omitempty"` // Risk is not known yet, because the node has no ring
+	Risk         Risk     `json:"risk,omitzero"`
+	Repaired     bool     `json:"repaired,omitempty"`     // all members have been in sync since
+	Acknowledged Severity `json:"acknowledged,omitempty"` // the severity that an operator has accepted
+}
+
+// Unacknowledged reports whether the incident is data loss that no operator has acknowledged.
+func (i Incident) Unacknowledged() bool { return i.Risk.Severity > i.Acknowledged }
+
+func (i Incident) finished() bool { return i.Repaired && !i.Pending && !i.Unacknowledged() }
+
+// Event says what happened to the member.
+func (i Incident) Event() string { return i.Name + " " + cmp.Or(causeTexts[i.Cause], "lost data") }
+
+// String says what happened, and what is lost.
+func (i Incident) String() string { return i.Event() + ", and " + i.Risk.Text }
+
+func (i Incident) merge(o Incident) Incident {
+	if o.Time.Before(i.Time) {
+		i.Time = o.Time
+	}
+	i.Name, i.Cause = min(i.Name, o.Name), min(i.Cause, o.Cause)
+	i.Scope = Scope{
+		All: i.Scope.All || o.Scope.All, Hints: i.Scope.Hints || o.Scope.Hints, NVal: min(i.Scope.NVal, o.Scope.NVal),
+		Partitions: slices.Compact(slices.Sorted(slices.Values(slices.Concat(i.Scope.Partitions, o.Scope.Partitions)))),
+	}
+	i.Risk = worse(i.Risk, o.Risk)
+	i.Pending, i.Repaired, i.Acknowledged = i.Pending && o.Pending, i.Repaired || o.Repaired, max(i.Acknowledged, o.Acknowledged)
+	return i
+}
+
+// worse returns the more severe risk. Among equally severe risks, every node picks the same one.
+func worse(a, b Risk) Risk {
+	if cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(len(a.Text), len(b.Text)), cmp.Compare(a.Text, b.Text)) < 0 {
+		return b
+	}
+	return a
+}
+
+// start is one start of a member's process.
+type start struct {
+	Count uint64 `json:"count"` // 1 for the first start on a data directory
+	Run   uint64 `json:"run"`   // random
+}
+
+func (s start) compare(o start) int {
+	return cmp.Or(cmp.Compare(s.Count, o.Count), cmp.Compare(s.Run, o.Run))
+}
+
+// Bounds of the document. The oldest entries are dropped first.
+const (
+	maxFinished = 256 // incidents that need no further action
+	maxStarts   = 8   // per member
+)
+
+// document is what members store and exchange. It is immutable once it is shared.
+type document struct {
+	Incidents map[string]Incident `json:"incidents"` // by ID
+	Starts    map[string][]start  `json:"starts"`    // by member, ascending
+}
+
+func decodeDocument(data []byte) (d document, err error) {
+	if err := json.Unmarshal(data, &d); err != nil {
+		return document{}, fmt.Errorf("decode the record of data loss: %w", err)
+	}
+	for id, i := range d.Incidents {
+		if i.ID != id {
+			return document{}, fmt.Errorf("decode the record of data loss: incident %.80q is listed as %.80q", i.ID, id)
+		}
+	}
+	return document{}.merge(d), nil
+}
+
+func (d document) encode() []byte {
+	data, err := json.Marshal(d)
+	if err != nil {
+		panic(err) // the document has only strings, numbers and valid times
+	}
+	return append(data, '\n')
+}
+
+// merge returns a new document with the contents of both. It is commutative and idempotent.
+func (d document) merge(o document) document {
+	m := document{Incidents: map[string]Incident{}, Starts: map[string][]start{}}
+	for _, from := range []document{d, o} {
+		for id, i := range from.Incidents {
+			known, ok := m.Incidents[id]
+			if !ok {
+				known = i
+			}
+			m.Incidents[id] = known.merge(i)
+		}
+		for member, starts := range from.Starts {
+			all := slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(m.Starts[member], starts)), start.compare))
+			m.Starts[member] = all[max(0, len(all)-maxStarts):]
+		}
+	}
+	finished := m.list(Incident.finished)
+	for _, i := range finished[:max(0, len(finished)-maxFinished)] {
+		delete(m.Incidents, i.ID)
+	}
+	return m
+}
+
+// list returns the matching incidents, oldest first.
+func (d document) list(match func(Incident) bool) []Incident {
+	list := slices.DeleteFunc(slices.Collect(maps.Values(d.Incidents)), func(i Incident) bool { return !match(i) })
+	slices.SortFunc(list, func(a, b Incident) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.ID, b.ID)) })
+	return list
+}
+
+// open returns the incidents that are not repaired yet, oldest first.
+func (d document) open() []Incident { return d.list(func(i Incident) bool { return !i.Repaired }) }
+
+// lostCopies returns the copies of the open incidents, except those of one incident.
+func (d document) lostCopies(except string) (all []Copies) {
+	for _, i := range d.open() {
+		if i.ID != except {
+			all = append(all, i.Copies)
+		}
+	}
+	return all
+}
+
+// forgotStart reports whether other knows a start of the member that d should know and does not.
+// Starts from before the oldest one in d prove nothing, because d may have dropped them.
+func (d document) forgotStart(other document, member string) bool {
+	own := d.Starts[member]
+	return slices.ContainsFunc(other.Starts[member], func(s start) bool {
+		return !slices.Contains(own, s) && (len(own) < maxStarts || s.compare(own[0]) > 0)
+	})
+}
