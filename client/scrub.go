@@ -24,6 +24,7 @@ type MemberScrub struct {
 	Last       ScrubRound `json:"last"`       // the last whole one; zero if there was none
 	Repairing  int        `json:"repairing"`  // partitions that wait for the copies of other members
 	Unrepaired int        `json:"unrepaired"` // tables and records that are still damaged
+	DataLoss   int        `json:"data_loss"`  // reports of data loss that the member knows and that are not acknowledged
 }
 
 // ScrubRound is one reading of all that a member stores.

@@ -23,7 +23,7 @@ var whoMay = map[[len(callers)]int][]string{
 	{401, served, served, served, served, served}: {
 		"GET /", "GET /stats", "GET /metrics", "GET /openapi.yaml", "GET /types", "GET /cluster", "GET /cluster/latencies",
 		"GET /cluster/tombstones", "GET /cluster/scrub", "GET /cluster/change", "GET /cluster/ring", "GET /cluster/nodes",
-		"GET /cluster/history", "GET /buckets", "GET /riak", "GET /types/{type}/props",
+		"GET /cluster/history", "GET /cluster/data-loss", "GET /buckets", "GET /riak", "GET /types/{type}/props",
 	},
 	{401, served, served, served, 403, served}: {
 		"GET /buckets/{bucket}/keys/{key}", "GET /buckets/{bucket}/keys", "GET /buckets/{bucket}/props", "POST /buckets/{bucket}/batch",
@@ -40,7 +40,7 @@ var whoMay = map[[len(callers)]int][]string{
 	{401, 403, 403, served, 403, 403}: {
 		"PUT /types/{type}/props", "GET /backup", "POST /restore", "POST /cluster/scrub", "POST /cluster/change",
 		"POST /cluster/change/cancel", "POST /cluster/change/pause", "POST /cluster/change/resume", "POST /cluster/change/throttle",
-		"GET /debug/pprof", "GET /debug/pprof/{profile}",
+		"POST /cluster/data-loss/acknowledge", "GET /debug/pprof", "GET /debug/pprof/{profile}",
 	},
 }
 

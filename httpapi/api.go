@@ -53,6 +53,7 @@ func New(cfg Config) (*API, error) {
 		a.backupRoutes,
 		a.pageRoutes,
 		a.scrubRoutes,
+		a.dataLossRoutes,
 		a.serviceRoutes,
 		a.profileRoutes,
 	} {

@@ -18,11 +18,14 @@ type Changes interface {
 	// Sizes returns the mean bytes of an object and of a partition, 0 if they are not known. It reads objects, for a second
 	// at most.
 	Sizes() (object, partition float64)
+	// RemovalRisk says what may be lost if these members are force-removed, or returns "". It never blocks.
+	RemovalRisk(r *ring.Ring, uuids []string) string
 	// Begin begins a change that [ring.Document.Begin] has accepted for the present document. While one is open it is
 	// asked to give members up, and nothing else. It returns nil when the members have agreed on it, and ErrChangeOpen if
 	// they agreed on another one first. Any other error says why the change cannot begin now, such as a member that does
-	// not answer: the operator reads its text. It gives up when the context ends. With force, members that are lost are given
-	// up even where no majority is left.
+	// not answer: the operator reads its text. It gives up when the context ends. Without force it returns a
+	// [DataAtRiskError] if acknowledged writes could be lost. With force, members that are lost are given up even where no
+	// majority is left.
 	Begin(ctx context.Context, change ring.Change, force bool) error
 	// Cancel gives the open change up. It returns nil when the members have agreed on that, ErrTooLate if reads rely on
 	// the next owners by then. Any other error says why it cannot be given up now.
@@ -36,6 +39,11 @@ var (
 	ErrChangeOpen = errors.New("another change of the members is open")
 	ErrTooLate    = errors.New("reads rely on the next owners already: the change goes on to its end")
 )
+
+// DataAtRiskError is the refusal of a change that could lose acknowledged writes. The text says what is at risk.
+type DataAtRiskError string
+
+func (e DataAtRiskError) Error() string { return string(e) }
 
 // Progress is what one node knows of an open change. Whichever node is asked tells what all of them know together.
 type Progress struct {

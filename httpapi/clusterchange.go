@@ -185,6 +185,9 @@ func (a *API) postChange(x *exchange, r *http.Request) *failure {
 	if err != nil {
 		return bad(badBody, strings.TrimPrefix(err.Error(), "ring: ")) // an operator knows no packages
 	}
+	if risk := a.cfg.Changes.RemovalRisk(present, change.Dead); risk != "" {
+		plan.Refused = append([]string{"data may be lost: " + risk}, plan.Refused...)
+	}
 	plan.Risks = append(plan.Risks, a.cautions(r.Context(), present, change, progress.Pace)...)
 	if wish.Plan {
 		x.json(http.StatusOK, plan)
@@ -225,7 +228,7 @@ func (a *API) cancelChange(x *exchange, r *http.Request) *failure {
 
 // notChanged answers an error of [Changes].
 func notChanged(err error) *failure {
-	if errors.Is(err, ErrChangeOpen) || errors.Is(err, ErrTooLate) {
+	if _, atRisk := errors.AsType[DataAtRiskError](err); atRisk || errors.Is(err, ErrChangeOpen) || errors.Is(err, ErrTooLate) {
 		return refusal(http.StatusConflict, unavailable, err.Error())
 	}
 	return later(unavailable, err.Error())

@@ -33,6 +33,13 @@ func (c *changer) Begin(_ context.Context, change ring.Change, _ bool) error {
 	return c.err
 }
 
+func (c *changer) RemovalRisk(_ *ring.Ring, uuids []string) string {
+	if len(uuids) > 1 {
+		return "two members are a write quorum"
+	}
+	return ""
+}
+
 func (c *changer) Cancel(context.Context) error { return c.err }
 
 func (c *changer) Sizes() (object, partition float64) { return 10, 0 }
@@ -269,9 +276,9 @@ func TestRefusedChanges(t *testing.T) {
 		status      int
 	}{
 		{`{"remove":["n1"]}`, "", 202},
-		{`{"remove":["n1","n3"]}`, `acknowledged writes in 16 partitions may be only on members that are given up: they are lost; \"force\": true`, 409},
-		{`{"remove":["n1","n3"],"plan":true}`, `"refused":["acknowledged`, 200},
-		{`{"remove":["n1","n3"],"force":true}`, `"refused":["acknowledged`, 202},
+		{`{"remove":["n1","n3"]}`, `data may be lost: two members are a write quorum; \"force\": true`, 409},
+		{`{"remove":["n1","n3"],"plan":true}`, `"refused":["data may be lost`, 200},
+		{`{"remove":["n1","n3"],"force":true}`, `"refused":["data may be lost`, 202},
 		{`{"join":["n5"]}`, `n5 gets 0.0 MiB and has room for 0.0 MiB (it needs 0.0 MiB, with the room to compact); \"force\"`, 409},
 		{`{"join":["n5"],"force":true}`, `"refused":["n5 gets`, 202},
 	} {

@@ -20,6 +20,7 @@ type MemberScrub struct {
 	Last       ScrubRound `json:"last,omitzero"`
 	Repairing  int        `json:"repairing"`
 	Unrepaired int        `json:"unrepaired"`
+	DataLoss   int        `json:"data_loss"`
 }
 
 // ScrubRound is one reading of all that a member stores.

@@ -39,7 +39,7 @@ type Coordinator interface {
 // Properties holds the properties of all buckets and agrees on them with the other nodes.
 // Its methods may be called by any number of goroutines.
 type Properties interface {
-	// Set returns the current properties. It never blocks.
+	// Set returns the current properties. It blocks only briefly, while the node catches up with the cluster.
 	Set() *props.Set
 	// Apply carries out a checked change. When it returns nil the change is durable here
 	// and on its way to the other nodes.
@@ -110,6 +110,7 @@ type Config struct {
 	Lister      listing.Lister   // of keys and buckets; nil answers such requests 503
 	Background  *Background      // for drops of buckets; nil answers them 503
 	Changes     Changes          // of the members; nil answers such requests 501
+	DataLoss    DataLoss         // nil answers requests about data loss 501
 	Reaper      Reaper           // nil answers questions about tombstones 503
 	Backups     Backups          // nil answers such requests 501
 	Guard       httpserver.Guard // against web pages

@@ -611,6 +611,31 @@ paths:
       "200": {$ref: "#/components/responses/Scrub"}, "501": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}}
     head: {operationId: headScrub, tags: [node], summary: The headers of the same., responses: *scrub}
     post: {operationId: scrubNow, tags: [node], summary: Let each member that answers make a round now., responses: *scrub}
+  /cluster/data-loss:
+    get: {operationId: getDataLoss, tags: [node], summary: List the reports of lost data., responses: &dataloss {
+      "200": {$ref: "#/components/responses/DataLoss"}, "501": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}}
+    head: {operationId: headDataLoss, tags: [node], summary: The headers of the same., responses: *dataloss}
+  /cluster/data-loss/acknowledge:
+    post:
+      operationId: acknowledgeDataLoss
+      tags: [node]
+      summary: "Acknowledge reports of lost data, so that health checks and backups succeed again."
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [ids]
+              additionalProperties: false
+              properties:
+                ids: {type: array, minItems: 1, items: {type: string}}
+      responses:
+        "204": {description: The reports are acknowledged.}
+        "400": {$ref: "#/components/responses/Error"}
+        "408": {$ref: "#/components/responses/Error"}
+        "501": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
   /cluster/change:
     get: {operationId: getChange, tags: [node], summary: "How far a change of the members is, and who waits to join.", responses: &change {
       "200": {$ref: "#/components/responses/Change"}, "501": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}}
@@ -996,6 +1021,7 @@ components:
     Forecast: {description: What the change does. With 202 it has begun., content: {application/json: {schema: {$ref: "#/components/schemas/Forecast"}}}}
     Ring: {description: The owners., content: {application/json: {schema: {$ref: "#/components/schemas/Ring"}}}}
     Scrub: {description: The scrubs of the members., content: {application/json: {schema: {$ref: "#/components/schemas/Scrub"}}}}
+    DataLoss: {description: The reports of lost data., content: {application/json: {schema: {$ref: "#/components/schemas/DataLoss"}}}}
     Nodes: {description: The members., content: {application/json: {schema: {$ref: "#/components/schemas/Nodes"}}}}
     History: {description: Rows and events., content: {application/json: {schema: {$ref: "#/components/schemas/History"}}}}
     Page: {description: A file of the page., headers: {ETag: {schema: {type: string}}}, content: {text/html: {}, text/css: {}, text/javascript: {}, image/svg+xml: {}}}
@@ -1233,7 +1259,7 @@ components:
             additionalProperties: false
             properties:
               state: {$ref: "#/components/schemas/State"}
-              kind: {type: string, enum: [not_ready, away, silent, link, fenced, disk, certificate, settings, clock, defaults, tokens, audit, paused, unsure, behind, strays, comparing, changing]}
+              kind: {type: string, enum: [data_loss, not_ready, away, silent, link, fenced, disk, certificate, settings, clock, defaults, tokens, audit, paused, unsure, behind, strays, comparing, changing]}
               member: {type: string, description: That it is about.}
               since: {type: string, format: date-time, description: As far as the node knows.}
               what: {type: string}
@@ -1422,6 +1448,26 @@ components:
         members: {type: array, items: {type: string}}
         owners: {type: array, description: "Of each partition its owners, the first one first, by their place among the members.", items: {type: array, items: {type: integer}}}
     Figure: {type: [number, "null"]}
+    DataLoss:
+      type: object
+      required: [reports]
+      additionalProperties: false
+      properties:
+        reports:
+          type: array
+          description: Oldest first.
+          items:
+            type: object
+            required: [id, time, member, cause, certain, what, acknowledged]
+            additionalProperties: false
+            properties:
+              id: {type: string}
+              time: {type: string, format: date-time}
+              member: {type: string, description: The name of the member that lost its copies.}
+              cause: {type: string, description: "One of corruption, store_lost, rolled_back, removed, properties_lost and reports_lost. Later versions may add causes."}
+              certain: {type: boolean, description: "True if no other replica existed. Otherwise only recent writes are at risk."}
+              what: {type: string, description: A sentence for people.}
+              acknowledged: {type: boolean}
     Scrub:
       type: object
       required: [members]
@@ -1441,6 +1487,7 @@ components:
               last: {$ref: "#/components/schemas/ScrubRound"}
               repairing: {type: integer, description: Partitions that wait for the copies of other members.}
               unrepaired: {type: integer, description: Tables and records that are still damaged.}
+              data_loss: {type: integer, description: Reports of data loss that the member knows and that are not acknowledged.}
     ScrubRound:
       type: object
       required: [began, forced, done, records, damaged_records, damaged_tables, tables_left]

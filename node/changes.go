@@ -21,12 +21,25 @@ func (c *changes) Begin(ctx context.Context, change ring.Change, force bool) err
 	if changer == nil {
 		return errNoRing
 	}
-	if force && len(change.Dead) > 0 {
-		if err := changer.GoOnWithout(ctx, change.Dead); err != nil {
-			return forClients(err)
-		}
+	if !force {
+		return forClients(changer.Change(ctx, change))
 	}
-	return forClients(changer.Change(ctx, change))
+	// This also runs after an error, because the members may be removed although the rest of the change has failed.
+	defer c.acceptForcedLoss(change.Dead)
+	return forClients(changer.ForceChange(ctx, change))
+}
+
+// acceptForcedLoss acknowledges the possible loss that the operator was warned of.
+func (c *changes) acceptForcedLoss(uuids []string) {
+	// Another goroutine may have taken the new ring without having installed it yet.
+	if err := (*Node)(c).serveBy(*c.former.Chain().Document()); err != nil {
+		c.log.Error("a new ring cannot be used", "err", err)
+	}
+	c.losses.Forced(uuids)
+}
+
+func (c *changes) RemovalRisk(r *ring.Ring, uuids []string) string {
+	return c.losses.RemovalRisk(r, uuids).Text
 }
 
 func (c *changes) Cancel(ctx context.Context) error {
@@ -53,6 +66,8 @@ func forClients(err error) error {
 		return httpapi.ErrChangeOpen
 	case errors.Is(err, membership.ErrTooLate):
 		return httpapi.ErrTooLate
+	case errors.Is(err, membership.ErrDataAtRisk):
+		return httpapi.DataAtRiskError(err.Error())
 	case err != nil:
 		return errors.New(strings.TrimPrefix(err.Error(), "membership: ")) // an operator knows no packages
 	}

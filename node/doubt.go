@@ -11,6 +11,7 @@ import (
 
 	"cartwheel/antientropy"
 	"cartwheel/internal/datadir"
+	"cartwheel/internal/membership"
 	"cartwheel/storage"
 )
 
@@ -29,6 +30,12 @@ const (
 type life struct {
 	Run        uint64 `json:"run"`
 	Durability string `json:"durability"`
+
+	// Ring is a second copy of the ring document.
+	Ring json.RawMessage `json:"ring,omitempty"`
+	// Files lists the tracked files that have content: see [inventory]. After a clean shutdown the
+	// values are their checksums, and otherwise 0.
+	Files map[string]uint32 `json:"files,omitempty"`
 }
 
 // loadLife returns nil if there never was a store. If the document is damaged, it returns an empty life, which fits no
@@ -72,7 +79,7 @@ func (l *life) doubt(former uint64, clean bool) string {
 
 // doubts keeps the unsure partitions on disk, so that they are still unsure after a restart.
 type doubts struct {
-	dir    *datadir.Dir
+	dir    membership.Store
 	log    *slog.Logger
 	unsure func(partition uint16) bool // of the keeper
 
@@ -87,7 +94,7 @@ type doubtful struct {
 }
 
 // loadDoubts reads which partitions are unsure. If the document is damaged, all are.
-func loadDoubts(dir *datadir.Dir, log *slog.Logger) (*doubts, error) {
+func loadDoubts(dir membership.Store, log *slog.Logger) (*doubts, error) {
 	d := &doubts{dir: dir, log: log}
 	data, err := dir.Load(unsureFile)
 	if errors.Is(err, fs.ErrNotExist) {

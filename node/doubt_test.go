@@ -134,7 +134,6 @@ func TestDamagedDocuments(t *testing.T) {
 		}
 		nodes[1].stop()
 		cfg := nodes[1].cfg
-		doubted := filepath.Join(cfg.DataDir, unsureFile)
 		if !noticesDamage(t, filepath.Join(p.disks, "probe")) {
 			t.Skip("the file system keeps no checksums")
 		}
@@ -178,12 +177,23 @@ func TestDamagedDocuments(t *testing.T) {
 					}
 				}
 				if c.file != unsureFile {
-					os.Remove(doubted)
+					markInSync(t, cfg.DataDir)
 				}
 			}
-			os.Remove(doubted)
+			markInSync(t, cfg.DataDir)
 		}
 	})
+}
+
+// markInSync edits the metadata of a stopped node as if it had finished recovering.
+func markInSync(t *testing.T, path string) {
+	dir, err := datadir.Open(path)
+	must(t, err)
+	defer func() { must(t, dir.Close()) }()
+	l, err := loadLife(dir)
+	must(t, err)
+	l.Files = nil
+	must(t, errors.Join(l.save(dir), dir.Save(unsureFile, []byte("{}"))))
 }
 
 // noticesDamage reports whether the file system keeps checksums of documents.
@@ -270,9 +280,9 @@ func TestNewDiskWhileTheOtherHolderIsAway(t *testing.T) {
 	})
 }
 
-// An owner that will never come back would keep a node with a new disk from voting for ever. The operator, who knows, says so
-// by taking the note of its doubts away.
-func TestDoubtsEndByHand(t *testing.T) {
+// A node with a new disk waits for every other owner. Deleting its list of recovering partitions does
+// not end the wait, because the dead owner may have the only copy of a write. A forced removal does.
+func TestRecoveryWaitsUntilADeadOwnerIsRemoved(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(3)
 		nodes[0].put("k", "v")
@@ -291,6 +301,10 @@ func TestDoubtsEndByHand(t *testing.T) {
 			t.Fatal(err)
 		}
 		p.restart(nodes, 0)
+		time.Sleep(time.Minute) // sleep-ok: inPlace runs it in a bubble
+		nodes[2].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k", "")
+		wantIn(t, nodes[2].change(http.StatusConflict, `{"remove":["n2"]}`), "may exist only on n1, n2")
+		nodes[2].change(http.StatusAccepted, `{"remove":["n2"],"force":true}`)
 		p.await("it to vote", func() bool {
 			a, err := nodes[2].ask("GET", "/buckets/b/keys/k", "")
 			return err == nil && a.status == http.StatusOK

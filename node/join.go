@@ -1,14 +1,10 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
-	"time"
 
 	"cartwheel/gossip"
-	"cartwheel/internal/cluster"
 	"cartwheel/ring"
 )
 
@@ -32,17 +28,14 @@ func (n *Node) join(ctx context.Context, doc ring.Document) error {
 		return err
 	}
 	n.changer.Store(changer)
-	if err := n.fetchProps(ctx, doc); err != nil {
+	if err := n.fetchBeforeServing(ctx, doc); err != nil {
 		return err
 	}
 	cfg := n.cfg.Gossip
 	cfg.Self, cfg.Address, cfg.Cluster, cfg.Roster = n.self, n.former.Address(), doc.Cluster, living(doc.Members)
 	cfg.RingVersion, cfg.Seeds, cfg.Settings = n.ringVersion, n.cfg.Join, n.cfg.said()
 	cfg.Wire, cfg.Store, cfg.Call, cfg.Logger = n.transport.Gossip(), n.dir, n.call, n.log
-	cfg.Documents = map[string]gossip.Document{"ring": ringDocument{n}, "props": n.props}
-	if n.keys != nil {
-		cfg.Documents["keys"] = n.keys
-	}
+	cfg.Documents = n.documents()
 	cfg.StorageDown = func() bool { return n.store.Fenced() != nil }
 	cfg.Changed = n.membersChanged
 	g, err := gossip.New(cfg)
@@ -52,6 +45,7 @@ func (n *Node) join(ctx context.Context, doc ring.Document) error {
 	// The order matters: the first view reads the gossip, and once that is started it makes views
 	// by itself.
 	n.gossip.Store(g)
+	n.losses.SetRing(n.rings.Load().now)
 	n.membersChanged() // once here, from then on by the gossip's one goroutine
 	if err := g.Start(); err != nil {
 		return err
@@ -91,41 +85,4 @@ func (n *Node) checkMember(doc ring.Document) error {
 		}
 	}
 	return nil
-}
-
-// fetchProps gets the bucket properties before a new member stores anything: they say how many copies there are of a key.
-// It waits until a member gives them. One that was a member before has them, and gossip brings what is new.
-func (n *Node) fetchProps(ctx context.Context, doc ring.Document) error {
-	joins := func(m ring.Member) bool { return m.UUID == n.self.UUID && m.Status == ring.StatusJoining }
-	// Copying begins only after every invited node has got them.
-	if !doc.Invites() || !slices.ContainsFunc(doc.Members, joins) {
-		return nil
-	}
-	for {
-		for _, addr := range n.whereOthersAre(doc) {
-			within, cancel := context.WithTimeout(ctx, catchUpWithin)
-			data, err := n.call(within, addr, cluster.KindDocument, []byte("props"))
-			cancel()
-			if err == nil {
-				return n.props.Merge(data)
-			}
-			n.log.Info("the bucket properties are not here yet", "address", addr, "err", err)
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(time.Second):
-		}
-	}
-}
-
-// whereOthersAre returns addresses at which other members may be. The ring has those of the day when each of them joined.
-func (n *Node) whereOthersAre(doc ring.Document) []string {
-	addrs, last := slices.Clone(n.cfg.Join), gossip.LastAddresses(n.dir)
-	for _, m := range living(doc.Members) {
-		if m.UUID != n.self.UUID {
-			addrs = append(addrs, cmp.Or(last[m.UUID], m.Peer))
-		}
-	}
-	return addrs
 }

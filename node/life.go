@@ -80,6 +80,8 @@ func (n *Node) participate(ctx context.Context) error {
 	n.repair.run(parts, cancel)
 	n.repair.running.Go(func() { n.measure(parts) })
 	n.repair.running.Go(func() { n.keepKeys(parts) })
+	n.repair.running.Go(func() { n.losses.Run(parts) })
+	n.repair.running.Go(func() { n.catchUpGate.Run(parts, n.fetchMetadata) })
 	n.repair.running.Go(func() { n.checkUp(parts) })
 	n.repair.running.Go(func() { n.repair.scrubber.Run(parts) })
 	n.repair.running.Go(func() {
@@ -185,6 +187,11 @@ func (n *Node) release() error {
 	if n.props != nil {
 		if err := n.props.fold(); err != nil { // nothing is lost: the log has it
 			n.log.Warn("the log of bucket properties could not be made part of their document", "err", err)
+		}
+	}
+	if n.inventory != nil {
+		if err := n.inventory.stop(); err != nil {
+			n.log.Warn("the checksums of the metadata files could not be saved, so the next start cannot detect an older copy of one", "err", err)
 		}
 	}
 	if n.dir != nil {

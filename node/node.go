@@ -16,9 +16,11 @@ import (
 	"cartwheel/hintedhandoff"
 	"cartwheel/httpapi"
 	"cartwheel/internal/access"
+	"cartwheel/internal/catchup"
 	"cartwheel/internal/certs"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/datadir"
+	"cartwheel/internal/dataloss"
 	"cartwheel/internal/httpserver"
 	"cartwheel/internal/listing"
 	"cartwheel/internal/membership"
@@ -42,28 +44,31 @@ type Node struct {
 	run   uint64       // names this process in dots
 
 	// The disk.
-	dir    *datadir.Dir
-	props  *properties
-	copies *copies
-	store  *storage.Store
-	disk   atomic.Pointer[space] // nil before it was measured
+	dir       *datadir.Dir
+	inventory *inventory
+	losses    *dataloss.Tracker
+	props     *properties
+	copies    *copies
+	store     *storage.Store
+	disk      atomic.Pointer[space] // nil before it was measured
 
 	// Whom the node trusts.
 	certs   *certs.Store // nil without certificates
 	reloads reloads
 
 	// The others.
-	transport *transport.Transport
-	keys      *membership.Keys // nil without certificates
-	former    *membership.Former
-	changer   atomic.Pointer[membership.Changer] // nil before the ring is known
-	gossip    atomic.Pointer[gossip.Gossip]      // nil before the ring is known
-	view      atomic.Pointer[quorum.View]        // nil before the ring is known
-	breakers  map[string]*replica.Breaker        // by uuid of the peer
-	viewing   sync.Mutex                         // held while the view is made anew; guards viewed and breakers
-	rings     atomic.Pointer[rings]              // that this node serves by; nil before the ring is known
-	catching  chan struct{}                      // has a token while a newer ring is fetched
-	viewed    *props.Set                         // of the present view; nil before the ring is known
+	transport   *transport.Transport
+	keys        *membership.Keys // nil without certificates
+	former      *membership.Former
+	changer     atomic.Pointer[membership.Changer] // nil before the ring is known
+	gossip      atomic.Pointer[gossip.Gossip]      // nil before the ring is known
+	view        atomic.Pointer[quorum.View]        // nil before the ring is known
+	breakers    map[string]*replica.Breaker        // by uuid of the peer
+	viewing     sync.Mutex                         // held while the view is made anew; guards viewed and breakers
+	rings       atomic.Pointer[rings]              // that this node serves by; nil before the ring is known
+	catching    chan struct{}                      // has a token while a newer ring is fetched
+	catchUpGate *catchup.Gate
+	viewed      *props.Set // of the present view; nil before the ring is known
 
 	// The road of a request.
 	listener *httpserver.Listener
@@ -109,12 +114,12 @@ func New(cfg Config) (*Node, error) {
 	n.log = slog.New(n.brief).With("node", cfg.Name)
 	n.watched.log, n.watched.event = n.log, n.event
 	n.links.log, n.links.call, n.reports.call = n.log, n.askMember, n.askMember
-	n.reloads.cfg = cfg
+	n.reloads.cfg, n.catchUpGate = cfg, catchup.New()
 	// Each step uses what those before it have made. What comes in from outside waits for Run.
 	for _, open := range []func() error{
-		n.openAccess,                                       // first: a typo should not wait for the store
-		n.openCerts,                                        // first, so that wrong files leave no data directory
-		n.openDir, n.openLedger, n.openKeeper, n.openStore, // the disk
+		n.openAccess,                                                     // first: a typo should not wait for the store
+		n.openCerts,                                                      // first, so that wrong files leave no data directory
+		n.openDir, n.openLosses, n.openLedger, n.openKeeper, n.openStore, // the disk
 		n.openPorts, n.openFormer, n.openTrust, // the others
 		n.openTraces, n.openRoad, n.openRepair, n.openAPI, // the requests, and what keeps copies where they belong
 	} {
@@ -131,11 +136,14 @@ func (n *Node) openDir() (err error) {
 	if n.dir, err = datadir.Open(n.cfg.DataDir); err != nil {
 		return err
 	}
+	if n.inventory, err = openInventory(n.dir, n.log); err != nil {
+		return err
+	}
 	var life [8]byte
 	rand.Read(life[:]) // never fails
 	// Never 0: no clock has a run 0.
 	n.run = binary.BigEndian.Uint64(life[:]) | 1
-	n.props = &properties{dir: n.dir, siblings: !n.cfg.NoDefaultSiblings, n: n.cfg.N, changed: n.propsChanged}
+	n.props = &properties{dir: n.inventory, node: n.dir.Node(), siblings: !n.cfg.NoDefaultSiblings, n: n.cfg.N, changed: n.propsChanged}
 	// Clients' requests read the properties before the ring is known, and only the ring has the cluster's n: join opens
 	// them again.
 	return n.props.open(n.cfg.N)
@@ -144,7 +152,7 @@ func (n *Node) openDir() (err error) {
 // openKeeper makes what has to know of every commit, before the store makes the first.
 func (n *Node) openKeeper() (err error) {
 	r := &n.repair
-	if r.doubts, err = loadDoubts(n.dir, n.log); err != nil {
+	if r.doubts, err = loadDoubts(n.inventory, n.log); err != nil {
 		return err
 	}
 	r.throttle = pace.New(n.cfg.Pace)
@@ -167,8 +175,8 @@ func (n *Node) openKeeper() (err error) {
 func (n *Node) openStore() error {
 	c := n.cfg.Storage
 	c.Dir, c.Durability, c.Run, c.Logger = filepath.Join(n.dir.Path(), "objects"), n.cfg.Durability, n.run, n.log
-	c.Changed, c.Damaged, c.DamagedAll = n.repair.changed, n.repair.damaged, n.repair.damagedAll
-	c.Replaced, c.Reverted = n.repair.census.Change, n.repair.reverted
+	c.Changed, c.Replaced, c.Reverted = n.repair.changed, n.repair.census.Change, n.repair.reverted
+	n.watchCorruption(&c)
 	if err := n.openObjects(c); err != nil {
 		return err
 	}
@@ -183,7 +191,7 @@ func (n *Node) openPorts() (err error) {
 		Network: n.cfg.Network, Listen: n.cfg.Peer, Node: n.dir.Node(), Handler: n.servePeer,
 		Open: []transport.Kind{transport.Kind(cluster.KindHello), transport.Kind(cluster.KindForm), transport.Kind(cluster.KindJoin)}, Logger: n.log,
 		Advertise: advertised(n.cfg.Advertise, n.cfg.Peer),
-		Number:    n.repair.ledger.Latest, Heard: n.repair.ledger.Hear, Withhold: n.repair.withhold,
+		Position:  n.position, Heard: n.heard, Withhold: n.repair.withhold,
 		Barrier: transport.Kind(cluster.KindReapBarrier),
 		Trust:   n.peerTrust(), Farewell: transport.Kind(cluster.KindHello),
 
@@ -212,8 +220,11 @@ func (n *Node) openFormer() (err error) {
 	n.former, err = membership.NewFormer(membership.FormConfig{
 		Self: n.self, Life: n.run, Seeds: n.cfg.Join, Moved: gossip.LastAddresses(n.dir), Expect: n.cfg.Expect,
 		Replace: n.cfg.Replace, Staged: n.cfg.Staged, Disk: n.room, Partitions: n.cfg.Partitions, N: n.cfg.N, Tokens: ring.DefaultTokens,
-		Cluster: n.certs.Identity().Cluster, Store: n.dir, Call: n.call, Lookup: gossip.Resolve, Logger: n.log,
+		Cluster: n.certs.Identity().Cluster, Store: n.inventory, Call: n.call, Lookup: gossip.Resolve, Logger: n.log,
 	})
+	if err == nil {
+		n.former.Chain().BeforeSkip = n.missedRings
+	}
 	return err
 }
 
@@ -251,7 +262,7 @@ func (n *Node) openAPI() (err error) {
 		Background:  &httpapi.Background{Coordinator: n.coord, Wait: n.repair.throttle.Wait},
 		Coordinator: timed{n.coord, n.repair.throttle}, Changes: (*changes)(n), Properties: n.clientProps(), Node: (*status)(n), Lister: n.lists, Guard: n.guard(), Logger: n.log,
 		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.plainContexts,
-		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.scrubOfAll, Tracer: n.tracer,
+		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.scrubOfAll, DataLoss: n.losses, Tracer: n.tracer,
 		Access: n.gate, ClientName: n.certs.ClientName,
 		Memory: n.cfg.Memory, MaxBodies: b.Bodies, MaxAnswers: b.Answers, MaxBatches: int64(b.Batches),
 	})

@@ -86,6 +86,7 @@ func (d *driver) changes() {
 		d.send(http.StatusOK, method, "/cluster/scrub", "")
 		d.sendTo(d.unready, 503, method, "/cluster/scrub", "")
 	}
+	d.dataLoss()
 	const limit = `{"objects_per_second":0}`
 	d.send(http.StatusNoContent, "POST", "/cluster/change/throttle", limit, "Content-Type", "application/json")
 	d.send(http.StatusBadRequest, "POST", "/cluster/change/throttle", "{")

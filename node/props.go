@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cartwheel/gossip"
-	"cartwheel/internal/datadir"
+	"cartwheel/internal/catchup"
 	"cartwheel/internal/props"
 	"cartwheel/ring"
 )
@@ -22,7 +22,8 @@ const (
 
 // properties is the bucket properties of this node. Gossip spreads them as a [gossip.Document].
 type properties struct {
-	dir      *datadir.Dir
+	dir      *inventory
+	node     string // this node's uuid
 	siblings bool   // the default of allow_mult
 	n        int    // n_val of names that are no key
 	changed  func() // called after each change of the Set
@@ -45,7 +46,7 @@ func (p *properties) open(defaultN int) error {
 		return fmt.Errorf("read the log of bucket properties: %w", err)
 	}
 	table, err := props.NewTable(props.Config{
-		Node:     p.dir.Node(),
+		Node:     p.node,
 		Defaults: props.Defaults{AllowMult: p.siblings, N: defaultN},
 		Save:     p.save,
 		Append:   func(line []byte) error { return p.dir.Append(propsLog, line) },
@@ -104,9 +105,18 @@ type clientProps struct {
 	*properties
 	*buckets
 	gossip func() *gossip.Gossip // nil before the ring is known
+	gate   *catchup.Gate
 }
 
-func (n *Node) clientProps() clientProps { return clientProps{n.props, n.buckets, n.gossip.Load} }
+func (n *Node) clientProps() clientProps {
+	return clientProps{n.props, n.buckets, n.gossip.Load, n.catchUpGate}
+}
+
+// Set returns the properties. If this node may have missed a change, it first waits for a moment.
+func (p clientProps) Set() *props.Set {
+	p.gate.Wait()
+	return p.properties.Set()
+}
 
 // spreadWithin is how long a client waits until the live members have its change of properties. Later ones learn it by
 // gossip.

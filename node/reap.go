@@ -99,14 +99,12 @@ func (m misplaced) Elsewhere() (why string, passed uint64) {
 
 func (m misplaced) Unsure(partition uint16) bool { return m.n.repair.keeper.Unsure(partition) }
 
-func (m misplaced) Doubt(partition uint16, all bool) {
-	if all {
-		m.n.repair.damagedAll()
-		return
-	}
+func (m misplaced) Recover(partition uint16) {
 	m.n.repair.keeper.MarkUnsure(partition)
 	m.n.repair.doubts.add(partition)
 }
+
+func (m misplaced) RolledBack() { m.n.rolledBack() }
 
 // Reaping returns what this node knows of its records that end.
 func (n *Node) Reaping() reap.Status { return n.repair.reaper.Status() }

@@ -110,7 +110,12 @@ func (n *Node) unsure() (list []uint16) {
 //   - none of its partitions is unsure, dirty or being counted;
 //   - each partition was compared with each other owner since a member last came or went. Until then a write may be
 //     missing somewhere without a hint.
-func (n *Node) Whole() bool {
+//
+// In addition, all members must have been in sync since one of them last lost data.
+func (n *Node) Whole() bool { return n.inSync() && len(n.losses.Open()) == 0 }
+
+// inSync is Whole for this node alone.
+func (n *Node) inSync() bool {
 	r := n.Repair()
 	if _, counted := n.repair.keeper.Strays(); !counted {
 		return false

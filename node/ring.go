@@ -46,6 +46,7 @@ func (n *Node) serveBy(doc ring.Document) error {
 	n.viewing.Unlock()
 	// Without gossip the node is just joining, and makes its first view soon.
 	if g := n.gossip.Load(); g != nil {
+		n.losses.SetRing(r)
 		n.renewView()
 		g.Publish()
 	}
@@ -110,7 +111,8 @@ func (n *Node) catchUp(from transport.Peer, version uint64) error {
 func (n *Node) newChanger() (*membership.Changer, error) {
 	return membership.NewChanger(membership.ChangerConfig{
 		Self: n.self.UUID, Chain: n.former.Chain(), Store: n.dir, Call: n.askMember, Alive: n.isAlive, State: n.progress, Logger: n.log,
-		Paced: func(p membership.Pace) { n.repair.throttle.Hold(p.Paused, p.Rate) },
+		RemovalRisk: n.removalRisk,
+		Paced:       func(p membership.Pace) { n.repair.throttle.Hold(p.Paused, p.Rate) },
 		Taken: func(doc ring.Document) {
 			if err := n.serveBy(doc); err != nil {
 				n.log.Error("a new ring cannot be used", "err", err)
@@ -136,7 +138,7 @@ func (n *Node) progress(version uint64, all bool) membership.Report {
 		return membership.Report{Waits: "it has no ring yet"}
 	}
 	disk := n.room()
-	r := membership.Report{Version: v.Ring.Version(), Disk: &disk, NVals: v.Placement}
+	r := membership.Report{Version: v.Ring.Version(), Disk: &disk, NVals: v.Placement, Incidents: n.losses.OpenDigest()}
 	if r.Version != version {
 		r.Waits = fmt.Sprintf("it has ring version %d", r.Version)
 		return r

@@ -45,7 +45,8 @@ func (d *scrubDisk) Save(st antientropy.ScrubState) error {
 
 func (d *scrubDisk) Tables(ctx context.Context, part, parts int, wait func(int) error) (damaged, left int, err error) {
 	// Without other copies a damaged table is all that somebody could still save records from.
-	copied := len(d.view.Load().Ring.Holders(uint16(part), 0)) > 1
+	v := d.view.Load()
+	copied := len(v.Ring.Holders(uint16(part), slices.Min(v.Levels))) > 1
 	return d.store.Verify(ctx, storage.Verify{Part: part, Parts: parts, Replace: copied, Wait: wait})
 }
 
@@ -73,7 +74,7 @@ func (n *Node) serveScrub(kind cluster.Kind) ([]byte, error) {
 	st := n.repair.scrubber.Status()
 	m := httpapi.MemberScrub{
 		Partitions: st.Partitions, Round: httpapi.ScrubRound(st.Round), Last: httpapi.ScrubRound(st.Last),
-		Repairing: st.Repairing, Unrepaired: st.Unrepaired,
+		Repairing: st.Repairing, Unrepaired: st.Unrepaired, DataLoss: len(n.losses.Unacknowledged()),
 	}
 	if st.Err != nil {
 		m.Error = st.Err.Error()

@@ -17,8 +17,9 @@ import (
 //	the sender                     the request
 //	has a newer ring               waits until this node has fetched that ring (catchUp)
 //	is no member of the ring       is refused
+//	is two or more rings behind    is refused, because it runs on an old copy of its data directory
 //
-// Hellos, first rings, joins and requests for a document skip both checks: a node needs them to get a ring.
+// Hellos, first rings, joins and requests for a document skip these checks: a node needs them to get a ring.
 func (n *Node) servePeer(from transport.Peer, req transport.Request, reply func(transport.Response)) {
 	v := n.view.Load()
 	switch kind := cluster.Kind(req.Kind); {
@@ -47,6 +48,12 @@ func (n *Node) serveMember(from transport.Peer, req transport.Request, reply fun
 	defer n.entering.End(r.Version())
 	if i, member := r.Index(from.Node); !member || r.Members()[i].Dead {
 		answer(reply, nil, fmt.Errorf("node %s is no member of ring version %d", from.Node, r.Version()))
+		return
+	}
+	// Package replica refuses its own requests in a form that coordinators understand.
+	if kind := cluster.Kind(req.Kind); cluster.FromOldCopy(req.Ring, r.Version()) &&
+		kind != cluster.KindRead && kind != cluster.KindMerge && kind != cluster.KindForward {
+		answer(reply, nil, fmt.Errorf("the request was sent with ring version %d, and this node has version %d", req.Ring, r.Version()))
 		return
 	}
 	n.serve(from, req, reply)
@@ -139,6 +146,10 @@ func (n *Node) serveQuestion(from string, kind cluster.Kind, payload []byte) ([]
 func (n *Node) serveGossip(kind cluster.Kind, payload []byte) ([]byte, error) {
 	if g := n.gossip.Load(); g != nil {
 		return g.Serve(kind, payload)
+	}
+	// Members that start at the same time fetch the metadata from each other before they start gossip.
+	if d := n.documents()[string(payload)]; kind == cluster.KindDocument && d != nil && n.rings.Load() != nil {
+		return d.Encode()
 	}
 	return nil, errNoRing
 }

@@ -126,6 +126,7 @@ func (s *status) storeSamples() []httpapi.Sample {
 		counter("antientropy_scans_total", "Partitions whose tree was built from their records.", float64(ae.Rebuilds)),
 		counter("antientropy_drift_total", "Trees that did not match their records.", float64(ae.Drift)),
 		gauge("antientropy_last_verified_seconds", "Age of the least recent comparison of a partition with another owner; -1 if one was never compared.", oldest(now)),
+		gauge("data_loss_unacknowledged", "Reports of data loss in the cluster that no operator has acknowledged.", float64(len(s.losses.Unacknowledged()))),
 		gauge("partitions_dirty", "Copies elsewhere that are known to lack writes.", float64(dirty(now))),
 		gauge("partitions_uncompared", "Copies elsewhere not compared since a member last came or went, which may lack writes.", float64(uncompared(now))),
 		gauge("partitions_unsure", "Partitions whose copies here may lack acknowledged writes.", float64(len(now.Unsure))),

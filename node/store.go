@@ -6,6 +6,7 @@ import (
 	"io/fs"
 
 	"cartwheel/internal/datadir"
+	"cartwheel/internal/dataloss"
 	"cartwheel/internal/membership"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -21,11 +22,8 @@ import (
 //	run 7 used it last, under os, and was killed  run 7's objects            doubts all partitions
 //	run 7 used it last                            run 5's: a restored copy   doubts all partitions
 //	run 7 used it last                            nothing                    doubts all, or refuses to start
-func (n *Node) openObjects(cfg storage.Config) error {
-	before, err := loadLife(n.dir)
-	if err != nil {
-		return err
-	}
+func (n *Node) openObjects(cfg storage.Config) (err error) {
+	before := n.inventory.previous
 	cfg.Owner, cfg.MustExist = n.dir.Node(), before != nil
 	n.store, err = storage.Open(cfg)
 	emptied := errors.Is(err, storage.ErrEmptied)
@@ -43,9 +41,15 @@ func (n *Node) openObjects(cfg storage.Config) error {
 	if err != nil {
 		return err
 	}
-	why := before.doubt(n.store.FormerRun(), clean)
-	if emptied {
+	why, cause := before.doubt(n.store.FormerRun(), clean), dataloss.StoreLost
+	switch {
+	case emptied:
 		why = "the objects are gone"
+	case why != "" && before.Run == n.store.FormerRun():
+		cause = dataloss.UncleanStop
+	case why == "" && n.inventory.wasLost(unsureFile):
+		// The store is intact, and the incidents that made partitions recover are still recorded.
+		why, cause = unsureFile+" is missing or outdated, so it is not known which partitions were recovering", ""
 	}
 	if why != "" {
 		n.log.Warn("reads of all partitions are refused until they have been compared with the other members", "why", why)
@@ -53,10 +57,17 @@ func (n *Node) openObjects(cfg storage.Config) error {
 			return err
 		}
 		n.repair.keeper.MarkAllUnsure()
+		if cause != "" {
+			n.losses.Report(cause, n.storeIncident(), dataloss.Scope{All: true})
+		}
 	}
+	if err := n.repair.ledger.Opened(n.store.ReapNumber()); err != nil {
+		return fmt.Errorf("save the reap numbers: %w", err)
+	}
+	n.losses.Started()
 	// This is the last step. The store has noted this run since it was opened. If the start ends before the doubts are
 	// saved, the two differ, and the next start doubts everything.
-	return life{cfg.Run, cfg.Durability.String()}.save(n.dir)
+	return n.inventory.start(cfg.Run, cfg.Durability.String())
 }
 
 // hasPeers reports whether other members of the last known ring have copies of this node's objects.

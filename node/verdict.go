@@ -58,6 +58,12 @@ func (s *status) Verdict(ctx context.Context) verdict.Verdict {
 		c.Paused = changer.Status().Pace.Paused
 	}
 	said := n.reports.ask(ctx, st)
+	for _, i := range n.losses.Unacknowledged() {
+		c.DataLoss = append(c.DataLoss, verdict.Incident{Member: i.Name, Time: i.Time, What: i.String()})
+	}
+	for _, i := range n.losses.Open() {
+		c.Unrepaired = append(c.Unrepaired, verdict.Incident{Member: i.Name, Time: i.Time, What: i.Event()})
+	}
 	for _, m := range r.Members() {
 		seen := n.watched.of(m.Name)
 		v := verdict.Member{Name: m.Name, Dead: m.Dead, Since: seen.since, Unseen: seen.unseen}

@@ -103,6 +103,9 @@ type Config struct {
 	// Key without Name stands for an unknown record of the partition. Any goroutine may call
 	// Damaged. It must not block or call the store.
 	Damaged func(Key)
+	// DamagedHint, if not nil, is called like Damaged when hints are corrupt. The name is that of the key,
+	// or identifies a block of a table.
+	DamagedHint func(name string)
 	// DamagedAll, if not nil, is called when any partition may lack values. Any goroutine may call
 	// it, also during Open. It must not call the store.
 	DamagedAll func()

@@ -89,11 +89,16 @@ func (s *Store) lostBlock(id blockID, from, to []byte, why error) {
 	if s.cfg.Reverted != nil {
 		s.cfg.Reverted(partitions, false)
 	}
+	// The name distinguishes this damage from others in the partition.
+	name := fmt.Sprintf("(block %d of table %d)", id.block, id.table)
 	if s.cfg.Damaged != nil {
 		for _, p := range partitions {
-			// The name distinguishes this damage from others in the partition.
-			s.cfg.Damaged(Key{Partition: p, Name: fmt.Sprintf("(block %d of table %d)", id.block, id.table)})
+			s.cfg.Damaged(Key{Partition: p, Name: name})
 		}
+	}
+	// Hints sort after all other keys.
+	if s.cfg.DamagedHint != nil && (len(to) == 0 || to[0]&kindHint != 0) {
+		s.cfg.DamagedHint(name)
 	}
 }
 

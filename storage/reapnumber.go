@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/dgraph-io/badger/v4"
 )
@@ -21,6 +22,13 @@ func (s *Store) RaiseReapNumber(number uint64) error {
 	return <-done
 }
 
+// resetReapNumber is the value with which an operation asks for a reset. It is higher than any
+// real number, so the reset takes precedence over other numbers in the same batch.
+const resetReapNumber = math.MaxUint64
+
+// ResetReapNumber durably sets the reap number to 0. It returns the errors of RaiseReapNumber.
+func (s *Store) ResetReapNumber() error { return s.RaiseReapNumber(resetReapNumber) }
+
 func (s *Store) readReapNumber(txn *badger.Txn) error {
 	number, _, err := readNote(txn, reapNote)
 	if err != nil && !errors.Is(err, ErrCorrupt) {
@@ -34,6 +42,9 @@ func (s *Store) readReapNumber(txn *badger.Txn) error {
 func (s *Store) writeReapNumber(w *writer, number uint64) error {
 	if number <= s.ReapNumber() {
 		return nil
+	}
+	if number == resetReapNumber {
+		number = 0
 	}
 	if err := addNote(w, reapNote, number); err != nil {
 		return err

@@ -334,6 +334,9 @@ func (s *Store) noteDamage(k Key, st stored) {
 	s.stats.corrupt.Add(1)
 	s.log.Error("record is corrupt", "partition", k.Partition, "key", k.Name, "hint", k.Hint, "err", st.err)
 	if k.Hint != "" {
+		if s.cfg.DamagedHint != nil {
+			s.cfg.DamagedHint(k.Name)
+		}
 		return
 	}
 	// The cache may have a sound copy. Then the merge that brings the object back would change

@@ -107,9 +107,11 @@ func newRemoveCmd(remote *remote) *cobra.Command {
 		Long: `remove gives up members that will not come back: nobody waits for them, and what only they had is lost. The others
 make new copies of the rest. Who was removed can never be a member again; a node that still runs should leave.
 
-If so many owners of a partition are given up that acknowledged writes may be on nobody else, that needs --force. It also
-lets the others go on when a majority of the members is lost: name all that are. Be sure that they do not run behind a
-cut: they would serve on as a cluster of their own, and the two can never be merged.`,
+The command needs --force if acknowledged writes may exist only on these members. With the default quorums that is so for
+any two members at once, for one member while another one is recovering, and for an owner of a bucket with n_val=1.
+
+--force also lets the others continue when a majority of the members is lost: name all of the lost members. Make sure that
+they are really down and not just partitioned, or the cluster will split in two and can never be merged.`,
 		Args: arguments(1, forecast.MostNodes),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m.change.Remove = args
@@ -207,7 +209,7 @@ func (m *membersChange) run(cmd *cobra.Command) error {
 		if len(plan.Refused) > 0 && !m.change.Force {
 			return fmt.Errorf("nothing was changed: %s; --force begins all the same", printable(strings.Join(plan.Refused, "; ")))
 		}
-		if !m.yes && !agreed(cmd) {
+		if !m.yes && !agreed(cmd, "Begin?") {
 			return errors.New("nothing was changed")
 		}
 		if err := c.ChangeMembers(cmd.Context(), m.change); err != nil {
@@ -239,8 +241,8 @@ func (m *membersChange) joinWaiting(cmd *cobra.Command, c *client.Client) error 
 }
 
 // agreed asks the operator.
-func agreed(cmd *cobra.Command) bool {
-	fmt.Fprint(cmd.ErrOrStderr(), "\nBegin? [y/N] ")
+func agreed(cmd *cobra.Command, question string) bool {
+	fmt.Fprintf(cmd.ErrOrStderr(), "\n%s [y/N] ", question)
 	answer, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // without one: no
 	answer = strings.ToLower(strings.TrimSpace(answer))
 	return answer == "y" || answer == "yes"

@@ -22,7 +22,8 @@ func newScrubCmd(remote *remote) *cobra.Command {
 		Use:   "scrub",
 		Short: "Show or force the search for damage on the disks",
 		Long: `Each member reads all that it stores once in 7 days, and repairs damage from the others. scrub shows how far each
-member is, and what it has found. It ends with 1 if a member does not answer, cannot go on, or has damage left.`,
+member is, and what it has found. It exits with 1 if a member does not respond, cannot continue, or has
+corruption left, and while the cluster has data loss that is not acknowledged.`,
 		Example: `  cartwheel scrub
   cartwheel scrub --now --wait`,
 		Args: arguments(0, 0),
@@ -70,6 +71,9 @@ func scrubFailed(s *client.Scrub) (failed bool, name string) {
 }
 
 func scrubOutcome(s *client.Scrub) error {
+	if slices.ContainsFunc(s.Members, func(m client.MemberScrub) bool { return m.DataLoss > 0 }) {
+		return errors.New(`the cluster has lost data; run "cartwheel data-loss" for the next steps`)
+	}
 	for _, m := range s.Members {
 		if m.Error != "" || m.Unrepaired > 0 {
 			return fmt.Errorf("%s: %s", printable(m.Name), printable(scrubState(m, palette{}).text))
@@ -140,6 +144,8 @@ func scrubState(m client.MemberScrub, p palette) cell {
 		return cell{fmt.Sprintf("%d not repaired: see its log", m.Unrepaired), p.bad}
 	case m.Round.Forced:
 		return cell{"forced round", p.warn}
+	case m.DataLoss > 0:
+		return cell{"data loss in the cluster", p.bad}
 	}
 	return cell{"ok", p.good}
 }

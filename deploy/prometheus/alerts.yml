@@ -138,6 +138,13 @@ groups:
         annotations:
           summary: Commits take more than 50 ms on {{ $labels.instance }}.
           description: Move the data to a faster disk, or one of its own.
+      - alert: CartwheelDataLoss
+        expr: max by (job) (cartwheel_data_loss_unacknowledged) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The cluster {{ $labels.job }} has lost data.
+          description: Keep your backups, and run "cartwheel data-loss". The alert ends when the loss is acknowledged.
       - alert: CartwheelDamage
         expr: >-
           increase(cartwheel_storage_corrupt_records_total[1h]) > 0 or increase(cartwheel_storage_dot_conflicts_total[1h]) > 0

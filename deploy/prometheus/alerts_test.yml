@@ -176,6 +176,15 @@ tests:
         exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'cartwheel_data_loss_unacknowledged{job="cartwheel",instance="a"}', values: 1x5}
+      - {series: 'cartwheel_data_loss_unacknowledged{job="cartwheel",instance="b"}', values: 1x5}
+      - {series: 'cartwheel_data_loss_unacknowledged{job="cartwheel-calm",instance="a"}', values: 0x5}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="CartwheelDataLoss",alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'cartwheel_scrub_age_seconds{job="cartwheel",instance="a"}', values: 700000x70}
       - {series: 'cartwheel_scrub_age_seconds{job="cartwheel-calm",instance="a"}', values: 600000x70}
     promql_expr_test:

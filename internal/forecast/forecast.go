@@ -75,9 +75,8 @@ func Of(present ring.Document, c ring.Change, known Known) (Forecast, error) {
 	}
 	next := spread(r, f.Members)
 	f.Zones = next.zones
-	l := countLosses(r, given(present, c.Dead))
-	f.Refused = append(append(f.Refused, l.refused()...), overfull(f.Members)...)
-	f.Risks = append(append(f.Risks, l.risks()...), risks(r, f.Members, next)...)
+	f.Refused = append(f.Refused, overfull(f.Members)...)
+	f.Risks = append(append(f.Risks, lastCopies(r)...), risks(r, f.Members, next)...)
 	slices.SortFunc(f.Members, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
 	return f, nil
 }
@@ -99,8 +98,7 @@ func OfGivingUp(present ring.Document, uuids []string) (Forecast, error) {
 	if err != nil {
 		return Forecast{}, err
 	}
-	l := countLosses(r, given(present, uuids))
-	return Forecast{Members: []Member{}, Zones: []int{}, Risks: append([]string{}, l.risks()...), Refused: append([]string{}, l.refused()...)}, nil
+	return Forecast{Members: []Member{}, Zones: []int{}, Risks: append([]string{}, lastCopies(r)...), Refused: []string{}}, nil
 }
 
 // members returns a record for each member of r, in which a change has begun.

@@ -86,12 +86,9 @@ func TestRisks(t *testing.T) {
 		"none but the zones": {three, ring.Change{}, nil, nil, []string{`without zone "x", 16 partitions`}},
 		"leave":              {three, ring.Change{Leave: []string{"a"}}, nil, nil, []string{"2 copies in place of 3", `zone "x"`, `zone "y"`}},
 		"one is dead":        {three, ring.Change{Dead: []string{"a"}}, nil, nil, []string{"2 copies in place of 3", `zone "x"`, `zone "y"`}},
-		"two are dead": {three, ring.Change{Dead: []string{"a", "b"}}, nil, []string{"acknowledged writes in 16 partitions may be only on members that are given up"},
-			[]string{"1 copy in place of 3"}},
-		"another was dead": {aIsDead, ring.Change{Dead: []string{"b"}}, nil, []string{"acknowledged writes in 16 partitions"}, []string{"1 copy in place of 3"}},
+		"two are dead": {three, ring.Change{Dead: []string{"a", "b"}}, nil, nil, []string{"only one replica of 16 partitions", "1 copy in place of 3"}},
+		"another was dead": {aIsDead, ring.Change{Dead: []string{"b"}}, nil, nil, []string{"only one replica of 16 partitions", "1 copy in place of 3"}},
 		"it was insisted":  {aIsDead, ring.Change{Dead: []string{"a"}}, nil, nil, []string{"2 copies in place of 3", `zone "x"`, `zone "y"`}},
-		"all lost": {three, ring.Change{Dead: []string{"a", "b", "c"}, Join: []ring.Member{member("d", "x")}}, nil,
-			[]string{"all copies of 16 partitions are on members that are given up"}, []string{"1 copy in place"}},
 		"no room": {three, ring.Change{Leave: []string{"a", "b"}, Join: []ring.Member{member("d", "x"), member("e", "z")}},
 			map[string]Disk{"a": {Used: 160 << 20, Room: 0}, "d": {Room: 159 << 20}, "e": {Room: -1}}, []string{"d gets 160 MiB and has room for 159 MiB"}, nil},
 	} {
@@ -130,7 +127,7 @@ func TestGivingUpDuringChange(t *testing.T) {
 	next, err := d.Begin(ring.Change{Leave: []string{"c"}})
 	for open := true; open && err == nil; next, open = next.Advance() {
 		var f Forecast
-		if f, err = OfGivingUp(next, []string{"a"}); len(f.Risks) != 1 || !strings.Contains(f.Risks[0], "one copy left") {
+		if f, err = OfGivingUp(next, []string{"a"}); len(f.Risks) != 1 || !strings.Contains(f.Risks[0], "only one replica") {
 			t.Errorf("stage %q: %+v", next.Stage, f)
 		}
 	}

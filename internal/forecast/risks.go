@@ -92,60 +92,21 @@ func size(bytes int64) string {
 	return fmt.Sprintf("%.0f MiB", mib)
 }
 
-// losses counts the partitions whose data depends on members that are given up.
-type losses struct {
-	lost     int // all owners are given up
-	doubtful int // so many are that an acknowledged write may be on nobody else
-	single   int // one owner is left
-}
-
-// given returns which members are given up by a change, and were not before: an operator has to insist once.
-func given(present ring.Document, uuids []string) map[string]bool {
-	now := map[string]bool{}
-	for _, m := range present.Members {
-		now[m.UUID] = !m.Dead && slices.Contains(uuids, m.UUID)
-	}
-	return now
-}
-
-// countLosses counts by the members that are dead in r, and by those that are given up now. A write counts as acknowledged by a
-// majority of the owners, as buckets have it unless they say otherwise.
-func countLosses(r *ring.Ring, now map[string]bool) (l losses) {
+// lastCopies warns of partitions that have only one owner left, because the others are force-removed.
+// Package dataloss decides whether a removal can lose data.
+func lastCopies(r *ring.Ring) []string {
+	count := 0
 	for p := range uint16Range(r.Partitions()) {
 		owners := r.Preference(p)[:r.EffectiveN(0)]
-		dead, news := 0, false
-		for _, i := range owners {
-			if m := r.Members()[i]; m.Dead {
-				dead, news = dead+1, news || now[m.UUID]
-			}
-		}
-		switch {
-		case news && dead == len(owners):
-			l.lost++
-		case news && dead > len(owners)/2:
-			l.doubtful++
-		case dead > 0 && dead == len(owners)-1:
-			l.single++
+		living := slices.DeleteFunc(slices.Clone(owners), func(i int) bool { return r.Members()[i].Dead })
+		if len(living) == 1 && len(owners) > 1 {
+			count++
 		}
 	}
-	return l
-}
-
-func (l losses) refused() (list []string) {
-	if l.lost > 0 {
-		list = append(list, fmt.Sprintf("all copies of %s are on members that are given up: their data is lost", partitions(l.lost)))
+	if count == 0 {
+		return nil
 	}
-	if l.doubtful > 0 {
-		list = append(list, fmt.Sprintf("acknowledged writes in %s may be only on members that are given up: they are lost", partitions(l.doubtful)))
-	}
-	return list
-}
-
-func (l losses) risks() (list []string) {
-	if l.single > 0 {
-		list = append(list, fmt.Sprintf("%s have one copy left until others have got it", partitions(l.single)))
-	}
-	return list
+	return []string{fmt.Sprintf("only one replica of %s is left until other members have copied the data", partitions(count))}
 }
 
 func partitions(n int) string {

@@ -15,7 +15,7 @@ import (
 // returns nil when all others have agreed, and does nothing where there is a majority.
 func (c *Changer) GoOnWithout(ctx context.Context, lost []string) error {
 	label := uuid.NewString()
-	return c.decide(ctx, func(p *polled) (next *ring.Document, waits string, err error) {
+	return c.decide(ctx, true, func(p *polled) (next *ring.Document, waits string, err error) {
 		if minority(p.doc, p.reports) == "" {
 			return nil, "", nil
 		}
@@ -54,5 +54,5 @@ func sameSurvivors(accepted []byte, next ring.Document) bool {
 // foreign reports whether doc belongs to a part of the cluster that is not this node's, which has the ring own. Who goes on
 // alone takes the first ring of the new part; those who are lost do not, as they may be many and live.
 func foreign(own, doc ring.Document, self string) bool {
-	return goesAlone(own, doc) && (doc.Parent != own.Hash() || removed(&doc, self))
+	return goesAlone(own, doc) && (doc.Parent != own.Hash() || Removed(&doc, self))
 }

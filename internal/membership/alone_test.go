@@ -225,7 +225,7 @@ func TestGoingAloneWithOtherSurvivors(t *testing.T) {
 		if err := c.GoOnWithout(t.Context(), lost); err != nil {
 			t.Error(err)
 		}
-		if removed(c.cfg.Chain.Document(), back.uuid) {
+		if Removed(c.cfg.Chain.Document(), back.uuid) {
 			t.Fatal("n3 answers, was not named, and is given up")
 		}
 		w.settled(2, time.Minute)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"cartwheel/internal/cluster"
 	"cartwheel/ring"
 )
 
@@ -15,6 +16,10 @@ var ErrFork = errors.New("membership: the cluster has two different rings of one
 
 // Chain holds the present ring document of a node, the last of a chain of versions. It owns [RingFile].
 type Chain struct {
+	// BeforeSkip, if set, is called before the chain takes a document that proves the data directory
+	// to be an old copy (see [cluster.FromOldCopy]). If it fails, the chain keeps its document.
+	BeforeSkip func(current ring.Document) error
+
 	store   Store
 	present atomic.Pointer[ring.Document]
 	taking  sync.Mutex // what is on the disk is the latest
@@ -42,6 +47,11 @@ func (c *Chain) Take(doc ring.Document) (news bool, err error) {
 	if present := c.Document(); present != nil {
 		if later, err := follows(*present, doc); !later {
 			return false, err
+		}
+		if c.BeforeSkip != nil && cluster.FromOldCopy(present.Version, doc.Version) {
+			if err := c.BeforeSkip(doc); err != nil {
+				return false, err
+			}
 		}
 	}
 	data, err := doc.Encode()

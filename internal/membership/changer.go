@@ -35,6 +35,8 @@ type ChangerConfig struct {
 	// State says what this node has done of what the next ring waits for. Its version is the one that requests which begin
 	// now go by. allDrained: all members have drained version; before, nothing counts as copied.
 	State func(version uint64, allDrained bool) Report
+	// RemovalRisk is asked before a member is dropped without --force.
+	RemovalRisk RemovalRisk
 	// Taken is called with another document that this node has got. An older one may come last.
 	Taken func(ring.Document)
 	// Paced is called with what operators allow to be copied, when that changes. It must not block, nor call the Changer. It
@@ -89,7 +91,7 @@ func NewChanger(cfg ChangerConfig) (*Changer, error) {
 // member any more.
 func (c *Changer) Run(ctx context.Context) error {
 	for {
-		if removed(c.cfg.Chain.Document(), c.cfg.Self) {
+		if Removed(c.cfg.Chain.Document(), c.cfg.Self) {
 			return ErrRemoved
 		}
 		if c.turn(time.Now()) {

@@ -96,8 +96,8 @@ func TestCancelWithoutTheJoiner(t *testing.T) {
 		}
 		w.crash(joins)
 		if err := w.at(2).changer.Cancel(t.Context()); err != nil {
-			// The members may still be busy with what was under way.
-			time.Sleep(20 * time.Second)
+			// The members may be busy for 20 s. After 30 s they would remove the joiner by themselves.
+			time.Sleep(11 * time.Second)
 			err = w.at(2).changer.Cancel(t.Context())
 			if err != nil {
 				t.Fatal(err)
@@ -295,7 +295,7 @@ func TestManyMembersAreAskedTheSameBytes(t *testing.T) {
 		var mu sync.Mutex
 		asked, newer := map[*byte]int{}, uint64(0)
 		c, err := NewChanger(ChangerConfig{
-			Self: "u0000", Chain: chain, Store: newStore(), Alive: func(string) bool { return true }, Taken: func(ring.Document) {},
+			Self: "u0000", Chain: chain, Store: newStore(), RemovalRisk: noRisk, Alive: func(string) bool { return true }, Taken: func(ring.Document) {},
 			State: func(uint64, bool) Report { return Report{Version: chain.Document().Version, Drained: true} },
 			Call: func(_ context.Context, uuid string, kind cluster.Kind, payload []byte) ([]byte, error) {
 				mu.Lock()
@@ -349,9 +349,7 @@ func TestNobodyLeavesForALostJoiner(t *testing.T) {
 		if err := c.Change(t.Context(), ring.Change{Join: c.Status().Joining, Leave: []string{w.at(3).uuid}}); err != nil {
 			t.Fatal(err)
 		}
-		successor := w.begin(5, 3, func(cfg *FormConfig) { cfg.Replace = "n4" }) // n4 has no place yet that it could take
 		time.Sleep(3 * startWithin)
-		w.crash(successor)
 		if waits := c.Status().Waits; !strings.Contains(waits, "n4 does not answer") {
 			t.Fatalf("the ring has %d members, and waits for %q", len(c.cfg.Chain.Document().Members), waits)
 		}
@@ -359,6 +357,23 @@ func TestNobodyLeavesForALostJoiner(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.settled(3, time.Minute)
+	})
+}
+
+// The change continues with a node that takes the place of the lost joiner.
+func TestLostJoinerIsSubstituted(t *testing.T) {
+	inTown(t, func(t *testing.T, w *town) {
+		n := w.begin(4, 3, func(cfg *FormConfig) { cfg.Staged = true })
+		time.Sleep(5 * time.Second)
+		w.crash(n)
+		c := w.at(1).changer
+		if err := c.Change(t.Context(), ring.Change{Join: c.Status().Joining, Leave: []string{w.at(3).uuid}}); err != nil {
+			t.Fatal(err)
+		}
+		successor := w.begin(5, 3, func(cfg *FormConfig) { cfg.Replace, cfg.Staged = "n4", true })
+		if doc := w.settled(3, 2*time.Minute); !member(&doc, successor.uuid) || member(&doc, w.at(3).uuid) {
+			t.Errorf("the ring is %+v", doc)
+		}
 	})
 }
 

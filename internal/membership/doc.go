@@ -37,6 +37,12 @@
 // what began before it, until the next one is proposed. That is why a member that is away holds all changes until an operator
 // gives it up.
 //
+// # Dropping a member
+//
+// A member that is given up hands nothing over. Whoever proposes such a ring, an operator's command or the members by
+// themselves, first passes one guard (guard.go). The guard refuses if acknowledged writes may exist only on the dropped members,
+// unless the operator has forced the change.
+//
 // # Without a majority
 //
 // When a majority is lost for ever, no ring can follow. Then an operator may say who is lost, and the others go on alone:

@@ -131,9 +131,9 @@ func (f *forming) answered(meant string, h hello, given int, now time.Time) (fou
 			switch self, from := f.self.Self.UUID, h.From.Self.UUID; {
 			case doc.Version > own.Version && !foreign(*own, doc, self):
 				return &doc, nil // the ring has changed while this node was away
-			case removed(own, from):
+			case Removed(own, from):
 				return nil, nil // a lost member is back, and says nothing about this node's directory
-			case member(own, from) && goesAlone(*own, doc) && removed(&doc, self):
+			case member(own, from) && goesAlone(*own, doc) && Removed(&doc, self):
 				f.leftBehind = true
 				return nil, nil
 			}

@@ -20,7 +20,7 @@ const (
 	gatherFor = 2 * time.Second
 	// silentFor is how long a member must be silent before its place is given to another node.
 	silentFor = 10 * time.Second
-	// startWithin is how long a node that was invited may be silent until the others go on without it.
+	// startWithin is how long a joining member may be unresponsive before the others continue without it.
 	startWithin = 30 * time.Second
 )
 
@@ -43,7 +43,7 @@ type joinAnswer struct {
 func (j joiner) member(doc *ring.Document) ring.Member {
 	n := j.Node
 	m := ring.Member{UUID: n.UUID, Name: n.Name, HTTP: n.HTTP, Peer: n.Peer, Zone: n.Zone, Weight: n.Weight, Status: ring.StatusMember}
-	if old := memberNamed(doc, j.Replace); old != nil {
+	if old := j.predecessor(doc); old != nil {
 		// In another zone or with another weight it would own other partitions. So it keeps both, unless it names its own.
 		m.Tokens, m.Zone = old.UUID, cmp.Or(m.Zone, old.Zone)
 		if m.Weight == 1 {
@@ -53,24 +53,44 @@ func (j joiner) member(doc *ring.Document) ring.Member {
 	return m
 }
 
+// predecessor returns the member whose place j asks for, or nil. That is normally the member that
+// --replace names. If an earlier attempt to replace that member is unfinished, it is the node of that
+// attempt, so a replacement that has lost its directory can be started again with the same command.
+func (j joiner) predecessor(doc *ring.Document) *ring.Member {
+	if j.Replace == "" {
+		return nil
+	}
+	named := memberNamed(doc, j.Replace)
+	for i, m := range doc.Members {
+		joining := m.Status == ring.StatusJoining
+		sameName := m.Name == j.Node.Name && m.Tokens != "" && (joining || m.Dead)
+		samePlace := named != nil && joining && m.Tokens == cmp.Or(named.Tokens, named.UUID)
+		if sameName || samePlace {
+			return &doc.Members[i]
+		}
+	}
+	return named
+}
+
 // checkAdmission decides whether the node has, or can have, a place in the ring: nil if it is a member or may ask to be one.
 func (j joiner) checkAdmission(doc *ring.Document) error {
-	switch {
-	case removed(doc, j.Node.UUID):
+	switch old := j.predecessor(doc); {
+	case Removed(doc, j.Node.UUID):
 		return ErrRemoved
 	case member(doc, j.Node.UUID):
 		return nil
-	case memberNamed(doc, j.Node.Name) != nil && j.Replace != j.Node.Name:
+	case memberNamed(doc, j.Node.Name) != nil && j.Replace != j.Node.Name && (old == nil || old.Name != j.Node.Name):
 		return ErrNameTaken
-	case j.Replace != "" && memberNamed(doc, j.Replace) == nil:
+	// A node that replaces its own name cannot have mistyped it. If that member is gone, the node simply joins.
+	case j.Replace != "" && j.Replace != j.Node.Name && old == nil:
 		return fmt.Errorf("membership: the cluster has no member %.80q whose place could be taken: join without --replace", j.Replace)
 	}
 	alone := ring.Document{Cluster: doc.Cluster, Version: 1, Partitions: doc.Partitions, N: doc.N, Tokens: doc.Tokens, Members: []ring.Member{j.member(doc)}}
 	return alone.Validate()
 }
 
-// removed reports whether the members have removed a node, or given it up.
-func removed(doc *ring.Document, uuid string) bool {
+// Removed reports whether the members have removed a node, gracefully or by force.
+func Removed(doc *ring.Document, uuid string) bool {
 	return slices.Contains(doc.Removed, uuid) ||
 		slices.ContainsFunc(doc.Members, func(m ring.Member) bool { return m.UUID == uuid && m.Dead })
 }
@@ -136,7 +156,7 @@ func admit(doc ring.Document, waiting []joiner, silent map[string]time.Duration)
 		}
 		m, more := j.member(&doc), c
 		if m.Tokens != "" {
-			if old := memberNamed(&doc, j.Replace); !old.Dead && silent[old.UUID] < silentFor {
+			if old := j.predecessor(&doc); !old.Dead && silent[old.UUID] < silentFor {
 				waits = fmt.Sprintf("node %s is to replace member %s, which was heard a moment ago: stop that one", m.Name, old.Name)
 				continue
 			}

@@ -66,7 +66,7 @@ type Credential struct {
 // Admit returns why the holder of c may not talk to the members of doc, nil if it may. isRemoved tells a removed node from one
 // with another member's certificate. Admit remembers the key, and does not wait for the disk.
 func (k *Keys) Admit(doc *ring.Document, c Credential) (isRemoved bool, err error) {
-	if removed(doc, c.UUID) {
+	if Removed(doc, c.UUID) {
 		return true, fmt.Errorf("the cluster has removed node %s: to join again it needs an empty data directory and a new key", c.Name)
 	}
 	for _, m := range doc.Members {
@@ -91,7 +91,7 @@ func (k *Keys) revoked(doc *ring.Document, key string) (is bool) {
 	for pair := range k.pairs {
 		switch shown, uuid, _ := strings.Cut(pair, " "); {
 		case shown != key:
-		case removed(doc, uuid):
+		case Removed(doc, uuid):
 			is = true
 		case member(doc, uuid):
 			return false

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -16,6 +17,7 @@ type polled struct {
 	silent   map[string]time.Duration // for how long each member was not heard
 	age      time.Duration            // since the first round with this ring
 	alarm    error                    // [ErrFork]
+	risk     RemovalRisk
 }
 
 // next returns the ring that comes next of itself, or what that waits for. Both are empty if there is nothing to do.
@@ -27,7 +29,16 @@ func (p *polled) next() (next *ring.Document, waits string) {
 	if why := p.stuck(next); why != "" {
 		return nil, why
 	}
-	return next, waits
+	// A ring that a member has accepted has passed the guard of its proposer, or was forced there.
+	if next == nil || next == p.accepted {
+		return next, waits
+	}
+	if why, err := p.guard(*next); err != nil {
+		return nil, err.Error()
+	} else if why != "" {
+		return nil, why
+	}
+	return next, ""
 }
 
 // stuck returns why next cannot be decided here, "" if it can. It may be nil.
@@ -48,13 +59,13 @@ func (p *polled) wanted() (next *ring.Document, waits string) {
 	}
 	next, waits = follow(p.doc, p.reports)
 	if p.doc.Invites() {
-		next, waits = p.change(ring.Change{Dead: p.lost()})
+		next, waits = p.change(ring.Change{})
 	}
 	switch {
 	case next != nil:
 		return next, ""
 	case waits != "":
-		return p.replaced(waits)
+		return p.unblock(waits)
 	}
 	ready, waits := gathered(p.joiners)
 	if waits != "" {
@@ -76,45 +87,89 @@ func (p *polled) wanted() (next *ring.Document, waits string) {
 	return next, ""
 }
 
-// replaced gives up those whose places other nodes are to take: an open change may wait for them. If there are none, it goes on
-// waiting.
-func (p *polled) replaced(waits string) (next *ring.Document, why string) {
-	ready, _ := gathered(p.joiners)
-	var dead []string
-	for _, j := range ready {
-		old := memberNamed(&p.doc, j.Replace)
-		if old != nil && !old.Dead && old.UUID != j.Node.UUID && p.silent[old.UUID] >= silentFor && !p.countsOn(*old) {
-			dead = append(dead, old.UUID)
-		}
+// unblock looks for unresponsive members that an open change waits for in vain. It returns the ring that
+// continues without them. If there are none, the change keeps waiting.
+func (p *polled) unblock(waits string) (next *ring.Document, why string) {
+	next, why, err := p.substitute()
+	if next == nil && err == nil {
+		next, why, err = giveUp(p.doc, slices.Concat(p.replaced(), p.lostJoiners()), p.reports)
 	}
-	if len(dead) == 0 {
-		return nil, waits
-	}
-	next, why, err := giveUp(p.doc, dead, p.reports)
 	switch {
 	case err != nil:
 		return nil, err.Error()
-	case why != "":
-		return nil, why
+	case next == nil || why != "":
+		return nil, cmp.Or(why, waits)
 	}
 	return next, ""
 }
 
-// lost returns those who were invited, and are silent by now. They have nothing that anybody needs.
-func (p *polled) lost() (uuids []string) {
+// substitute returns the ring in which a waiting node takes the place of a joining member that is lost.
+// A staged node needs no second approval, because the place is already part of the open change.
+func (p *polled) substitute() (next *ring.Document, waits string, err error) {
+	for _, j := range p.joiners {
+		old := p.silentPredecessor(j)
+		if old == nil || !p.maySubstitute(*old) {
+			continue
+		}
+		doc, err := p.doc.Substitute(old.UUID, j.member(&p.doc))
+		if err != nil {
+			return nil, "", err
+		}
+		rest := p.doc
+		rest.Members = slices.DeleteFunc(slices.Clone(rest.Members), func(m ring.Member) bool {
+			_, responds := p.reports[m.UUID]
+			return m.UUID == old.UUID && !responds
+		})
+		if waits = undrained(rest, p.reports); waits == "" {
+			return &doc, "", nil
+		}
+	}
+	return nil, waits, nil
+}
+
+// maySubstitute reports whether another node can take the place of m within the open change. From the
+// stage switching on, m is given up and replaced like any other member.
+func (p *polled) maySubstitute(m ring.Member) bool {
+	return m.Status == ring.StatusJoining && p.doc.Stage != ring.StageSwitching
+}
+
+// replaced returns the unresponsive members whose places other nodes are waiting to take.
+func (p *polled) replaced() (uuids []string) {
+	ready, _ := gathered(p.joiners)
+	for _, j := range ready {
+		if old := p.silentPredecessor(j); old != nil && !p.maySubstitute(*old) {
+			uuids = append(uuids, old.UUID)
+		}
+	}
+	return uuids
+}
+
+// silentPredecessor returns the member whose place j may take now, or nil.
+func (p *polled) silentPredecessor(j joiner) *ring.Member {
+	old := j.predecessor(&p.doc)
+	if old == nil || old.Dead || p.silent[old.UUID] < silentFor || member(&p.doc, j.Node.UUID) || j.checkAdmission(&p.doc) != nil {
+		return nil
+	}
+	return old
+}
+
+// lostJoiners returns the joining members that have been unresponsive for too long, in any stage.
+func (p *polled) lostJoiners() (uuids []string) {
 	for _, m := range p.doc.Members {
-		if m.Status == ring.StatusJoining && !m.Dead && p.silent[m.UUID] > startWithin && !p.countsOn(m) {
+		if m.Status == ring.StatusJoining && !m.Dead && p.silent[m.UUID] > startWithin && !p.joinsForAnother(m) {
 			uuids = append(uuids, m.UUID)
 		}
 	}
 	return uuids
 }
 
-// countsOn reports whether m joins so that another member can leave. Only an operator may let that one leave without m: the
-// plan counted on m's disk and copies. From switching on, m keeps its place when it is given up.
-func (p *polled) countsOn(m ring.Member) bool {
-	leaves := func(m ring.Member) bool { return m.Status == ring.StatusLeaving && !m.Dead }
-	return m.Status == ring.StatusJoining && p.doc.Stage != ring.StageSwitching && slices.ContainsFunc(p.doc.Members, leaves)
+// joinsForAnother reports whether m joins so that another member can leave or be replaced. Only an
+// operator may drop such a member, because the cluster would end up smaller than planned.
+func (p *polled) joinsForAnother(m ring.Member) bool {
+	return slices.ContainsFunc(p.doc.Members, func(o ring.Member) bool {
+		replacedByM := o.UUID != m.UUID && cmp.Or(o.Tokens, o.UUID) == m.Tokens
+		return replacedByM || o.Status == ring.StatusLeaving && !o.Dead
+	})
 }
 
 // change returns the next ring on the way to a change, or what that waits for.

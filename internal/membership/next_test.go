@@ -10,6 +10,8 @@ import (
 	"cartwheel/ring"
 )
 
+func noRisk(ring.Document, []string) (string, error) { return "", nil }
+
 // What follows of itself from what the members say, and what it waits for.
 func TestNext(t *testing.T) {
 	first := ringOfThree(t)
@@ -62,7 +64,7 @@ func TestNext(t *testing.T) {
 		}, "member n2: upgrade it"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			p := polled{doc: c.doc, reports: map[string]Report{}, silent: map[string]time.Duration{}}
+			p := polled{doc: c.doc, reports: map[string]Report{}, silent: map[string]time.Duration{}, risk: noRisk}
 			for _, m := range c.doc.Members {
 				p.reports[m.UUID] = Report{Version: c.doc.Version, Drained: true, Copied: true, Clean: true}
 			}

@@ -22,11 +22,25 @@ var (
 
 // Change begins a change, and returns nil when its first ring is decided. The rest follows of itself. It returns [ErrChangeOpen]
 // if another one is open. Members that are given up are dead before the change begins, as nobody can wait for them; if that is
-// all, it is possible while another change is open, and they go with the next one. Any other error says why the change
-// cannot begin now.
+// all, it is possible while another change is open, and they go with the next one. The error wraps
+// [ErrDataAtRisk] if that could lose acknowledged writes. Any other error says why the change cannot begin now.
 func (c *Changer) Change(ctx context.Context, change ring.Change) error {
+	return c.change(ctx, change, false)
+}
+
+// ForceChange is Change without the guard. It also gives members up where no majority is left.
+func (c *Changer) ForceChange(ctx context.Context, change ring.Change) error {
+	if len(change.Dead) > 0 {
+		if err := c.GoOnWithout(ctx, change.Dead); err != nil {
+			return err
+		}
+	}
+	return c.change(ctx, change, true)
+}
+
+func (c *Changer) change(ctx context.Context, change ring.Change, force bool) error {
 	more := len(change.Join)+len(change.Leave)+len(change.Place) > 0
-	err := c.decide(ctx, func(p *polled) (next *ring.Document, waits string, err error) {
+	err := c.decide(ctx, force, func(p *polled) (next *ring.Document, waits string, err error) {
 		if p.open() && more {
 			return nil, "", ErrChangeOpen
 		}
@@ -35,7 +49,7 @@ func (c *Changer) Change(ctx context.Context, change ring.Change) error {
 	if err != nil || !more {
 		return err
 	}
-	return c.decide(ctx, func(p *polled) (next *ring.Document, waits string, err error) {
+	return c.decide(ctx, force, func(p *polled) (next *ring.Document, waits string, err error) {
 		if p.open() {
 			return nil, "", ErrChangeOpen
 		}
@@ -52,7 +66,7 @@ func (p *polled) open() bool {
 // Cancel gives an open change up, and returns nil when that is decided, or [ErrTooLate]. Any other error says why it cannot
 // be given up now.
 func (c *Changer) Cancel(ctx context.Context) error {
-	return c.decide(ctx, func(p *polled) (next *ring.Document, waits string, err error) {
+	return c.decide(ctx, false, func(p *polled) (next *ring.Document, waits string, err error) {
 		before, possible := p.doc.Cancel()
 		if !possible {
 			return nil, "", ErrTooLate
@@ -66,7 +80,7 @@ func (c *Changer) Cancel(ctx context.Context) error {
 
 // decide asks the members, and proposes the ring that rule wants unless that waits for something, until it is decided. A
 // rule that wants no ring has what it wants.
-func (c *Changer) decide(ctx context.Context, rule func(*polled) (next *ring.Document, waits string, err error)) error {
+func (c *Changer) decide(ctx context.Context, force bool, rule func(*polled) (next *ring.Document, waits string, err error)) error {
 	ctx, cancel := context.WithTimeout(ctx, decideWithin)
 	defer cancel()
 	var proposed []string // hashes: others may have finished what this node began
@@ -85,6 +99,11 @@ func (c *Changer) decide(ctx context.Context, rule func(*polled) (next *ring.Doc
 		}
 		if why := p.stuck(next); why != "" {
 			waits = why
+		}
+		if waits == "" && !force {
+			if waits, err = p.guard(*next); err != nil {
+				return err
+			}
 		}
 		if waits == "" {
 			wanted := next.Hash()

@@ -34,7 +34,7 @@ type doneAnswer struct {
 // poll asks all members how far they are, and hands the present ring to those who have an older one. looks says that this node
 // looks after changes.
 func (c *Changer) poll(ctx context.Context, looks bool) polled {
-	p := polled{doc: *c.cfg.Chain.Document(), reports: map[string]Report{}, silent: map[string]time.Duration{}}
+	p := polled{doc: *c.cfg.Chain.Document(), reports: map[string]Report{}, silent: map[string]time.Duration{}, risk: c.cfg.RemovalRisk}
 	c.mu.Lock()
 	q := doneQuestion{Version: p.doc.Version, Drained: c.rounds.drained && c.rounds.version == p.doc.Version, Looks: looks, Waits: c.waits, Pace: c.pace}
 	c.mu.Unlock()

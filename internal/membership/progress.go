@@ -20,6 +20,8 @@ type Report struct {
 	Lacks   int64  // about how many keys it has still to copy
 	Waits   string // for what, in words for the operator; "" if for nothing
 
+	Incidents uint64 `json:",omitempty"` // a digest of the open incidents that it knows (package dataloss); 0 from older versions
+
 	Disk *forecast.Disk `json:",omitempty"` // nil: not known
 }
 

@@ -38,7 +38,7 @@ func (c *Changer) propose(ctx context.Context, doc, next ring.Document) (decided
 		return nil, err.Error() // no acceptor takes such a value
 	}
 	// Those who go must hear of it while this node still knows them, and all who go on alone while they still know this node.
-	c.hand(ctx, chosen, func(uuid string) bool { return !member(&chosen, uuid) || step.Alone && !removed(&chosen, uuid) }, doc)
+	c.hand(ctx, chosen, func(uuid string) bool { return !member(&chosen, uuid) || step.Alone && !Removed(&chosen, uuid) }, doc)
 	if err := c.Take(chosen); err != nil && c.cfg.Chain.Document().Version < chosen.Version {
 		return nil, err.Error()
 	}

@@ -90,7 +90,7 @@ func (w *town) saved(n *formNode, name string) {
 // live is the life of a member.
 func (w *town) live(ctx context.Context, n *formNode, chain *Chain) error {
 	c, err := NewChanger(ChangerConfig{
-		Self: n.uuid, Chain: chain, Store: n.store, Taken: func(ring.Document) {},
+		Self: n.uuid, Chain: chain, Store: n.store, RemovalRisk: noRisk, Taken: func(ring.Document) {},
 		Call: func(ctx context.Context, uuid string, kind cluster.Kind, payload []byte) ([]byte, error) {
 			if kind == cluster.KindBallot && w.ballots != nil {
 				// The hook may break the command off. Then this ballot must not leave.
@@ -166,7 +166,7 @@ func (w *town) refuse(from *formNode, by *Chain, kind cluster.Kind) error {
 	if kind != cluster.KindJoin && (f == nil || f.chain.Document() == nil || goesAlone(*by.Document(), *f.chain.Document())) {
 		return errors.New("a stranger")
 	}
-	if doc := by.Document(); kind != cluster.KindJoin && (!member(doc, from.uuid) || removed(doc, from.uuid)) {
+	if doc := by.Document(); kind != cluster.KindJoin && (!member(doc, from.uuid) || Removed(doc, from.uuid)) {
 		return errors.New("no member")
 	}
 	return nil

@@ -26,6 +26,10 @@
 // number when they connect. A store with a lower one is outdated: its node gives nothing away until it has sifted its
 // records. Damage that may uncover older versions of records counts alike.
 //
+// A number is valid only together with the ring of the node that announces it. A copy from before a
+// membership change may have reaped on its own, so the other members ignore its number, and the copy
+// discards all its numbers before it installs the current ring ([Ledger.Rewind]).
+//
 // # Buckets with a ttl
 //
 // Where every value ever written expires, an older copy that comes back is hidden anyway. Each owner drops such records
@@ -36,6 +40,7 @@
 //	rules.go              when a record has ended
 //	census.go, find.go    how many there are, and where
 //	round.go, serve.go    the two sides of a round; wire.go: its messages
-//	ledger.go, sift.go    reap numbers, and what an outdated node does
+//	ledger.go, fetch.go   reap numbers, and how a node gets the numbers that it has missed
+//	sift.go               how an outdated node revalidates its records
 //	reaper.go, status.go  the loop, and what operators are told
 package reap

@@ -31,6 +31,13 @@ type entries struct {
 	// happened to the hints, and in the partitions Damaged.
 	Damage  int             `json:"damage,omitempty"`
 	Damaged map[uint16]bool `json:"damaged,omitempty"`
+	// Rewound is set while the numbers have to be fetched again: see [Ledger.Rewind]. It is the ring
+	// version whose members have the right numbers.
+	Rewound uint64 `json:"rewound,omitempty"`
+	// Unaccounted is the number of a round that the store has promised and that Reaped does not
+	// mention. Either the round failed, or the document was lost. Any partition may have been reaped
+	// in that round.
+	Unaccounted uint64 `json:"unaccounted,omitempty"`
 }
 
 // Ledger keeps the reap numbers outside of the store, and knows whether the store is older than they. It is safe for
@@ -71,7 +78,7 @@ func (l *Ledger) OutdatedIn(partition uint16) error {
 	if l.Outdated() == nil {
 		return nil
 	}
-	if e, promised := l.read(); l.Latest() > promised || e.Damaged[partition] {
+	if e, promised := l.read(); l.Latest() > promised || e.Damaged[partition] || e.Rewound > 0 {
 		return ErrOutdated
 	}
 	return nil
@@ -80,16 +87,27 @@ func (l *Ledger) OutdatedIn(partition uint16) error {
 // Latest returns the highest reap number that this node has heard of.
 func (l *Ledger) Latest() uint64 { return l.heard.Load() }
 
+// Announced returns the number to send to other members. It is Latest, unless the numbers of this
+// node are no longer valid.
+func (l *Ledger) Announced() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.entries.Rewound > 0 {
+		return 0
+	}
+	return l.Latest()
+}
+
 // Number returns the reap number of a partition. It rises on all members before a record of the partition is dropped.
 func (l *Ledger) Number(partition uint16) uint64 {
 	e, _ := l.read()
 	if latest := l.Latest(); latest > e.Reaped.latest() {
-		return latest // it is not known yet where that round has reaped
+		return max(latest, e.Unaccounted) // it is not known yet where that round has reaped
 	}
-	return e.Reaped[partition]
+	return max(e.Reaped[partition], e.Unaccounted)
 }
 
-// Hear takes the Latest of a member, before anything is said to it.
+// Hear takes the number that a member has announced, before any request is sent to that member.
 func (l *Ledger) Hear(latest uint64) {
 	if latest <= l.Latest() {
 		return
@@ -104,7 +122,36 @@ func (l *Ledger) Hear(latest uint64) {
 	l.judgeLocked()
 }
 
-// Promised takes the number in the store: when that was opened, and when the number has risen.
+// Opened takes the number of a store that was just opened. It durably records a round that the
+// store knows and the document does not, so that a missing or older document is not taken as proof
+// that nothing was reaped.
+func (l *Ledger) Opened(number uint64) error {
+	l.Promised(number)
+	if e, _ := l.read(); number <= max(e.Reaped.latest(), e.Unaccounted) {
+		return nil
+	}
+	return l.change(func(e *entries) { e.Unaccounted = number })
+}
+
+// Rewind durably declares the store outdated and all numbers of this node invalid. The caller has
+// found that the data directory is an old copy, and has not yet installed the current ring.
+//
+// An old copy that was the only member of its ring may have reaped on its own. The numbers of those
+// rounds can be the highest in the cluster, although the store has missed the cluster's real rounds.
+func (l *Ledger) Rewind(currentRing uint64) error {
+	return l.change(func(e *entries) { e.Rewound = currentRing })
+}
+
+// replace ends a rewind with the numbers of the other members. The number in the store must be 0.
+func (l *Ledger) replace(fetched numbers) error {
+	return l.change(func(e *entries) {
+		*e = entries{Reaped: fetched}
+		l.promised = 0
+		l.heard.Store(0)
+	})
+}
+
+// Promised takes the number in the store after that number has risen.
 func (l *Ledger) Promised(number uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -143,10 +190,14 @@ func (l *Ledger) merge(n numbers) error {
 		for p, number := range n {
 			e.Reaped[p] = max(e.Reaped[p], number)
 		}
+		if n.latest() >= e.Unaccounted {
+			e.Unaccounted = 0 // the other members know where that round has reaped
+		}
 	})
 }
 
-// change changes the document and saves it. The change holds in memory also after an error.
+// change changes the document and saves it. f runs with mu held. The change holds in memory even
+// after an error.
 func (l *Ledger) change(f func(*entries)) error {
 	l.saving.Lock()
 	defer l.saving.Unlock()
@@ -170,9 +221,9 @@ func (l *Ledger) change(f func(*entries)) error {
 // with a lower one is from before that round.
 func (l *Ledger) judgeLocked() {
 	latest := max(l.Latest(), l.entries.Reaped.latest())
-	outdated := latest > l.promised || l.entries.Damage > 0
+	outdated := latest > l.promised || l.entries.Damage > 0 || l.entries.Rewound > 0
 	was := l.outdated.Swap(outdated)
-	if outdated && (!was || latest > l.entries.Reaped.latest()) {
+	if outdated && (!was || latest > l.entries.Reaped.latest() || l.entries.Rewound > 0) {
 		select {
 		case l.wake <- struct{}{}:
 		default:

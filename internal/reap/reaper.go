@@ -44,8 +44,10 @@ type Copies interface {
 	Elsewhere() (why string, passed uint64)
 	// Unsure reports whether the node may lack acknowledged writes of a partition.
 	Unsure(partition uint16) bool
-	// Doubt makes a partition unsure, or all of them, durably.
-	Doubt(partition uint16, all bool)
+	// Recover durably marks a partition as recovering.
+	Recover(partition uint16)
+	// RolledBack reports that the store is an old copy, so that any partition may lack writes.
+	RolledBack()
 }
 
 // Reaper reaps the partitions that its node leads, and takes part in the rounds of the others. It is safe for concurrent
@@ -59,6 +61,8 @@ type Reaper struct {
 	reaped, setAside atomic.Uint64
 	tookPart         atomic.Bool // this process has promised a round
 
+	numbering sync.Mutex // held while the number of a round is stored, and while a rewind discards all numbers
+
 	dropping sync.Mutex // held while the drops of a page are queued; guards void
 	void     uint64     // rounds up to this number drop nothing here any more
 
@@ -66,7 +70,7 @@ type Reaper struct {
 	failure string // of the last round or sifting; "" if that went well
 }
 
-// New returns a reaper that does nothing yet but answer.
+// New returns a reaper that only serves requests until it is run. [Ledger.Opened] must have been called.
 func New(cfg Config) *Reaper {
 	cfg.After = cmp.Or(cfg.After, DefaultAfter)
 	cfg.Every = cmp.Or(cfg.Every, min(max(cfg.After, time.Second), 20*time.Second))
@@ -74,7 +78,6 @@ func New(cfg Config) *Reaper {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	cfg.Ledger.Promised(cfg.Store.ReapNumber())
 	return &Reaper{cfg: cfg, started: time.Now(), rests: map[uint16]rest{}, void: cfg.Store.ReapNumber()}
 }
 

@@ -34,8 +34,10 @@ func (r *Reaper) Serve(ctx context.Context, kind cluster.Kind, question []byte) 
 			return nil, fmt.Errorf("%w: %w", errMalformed, err)
 		}
 		r.cfg.Ledger.Hear(latest)
-		e, _ := r.cfg.Ledger.read()
-		return json.Marshal(e.Reaped)
+		if e, _ := r.cfg.Ledger.read(); e.Rewound == 0 {
+			return json.Marshal(e.Reaped)
+		}
+		return json.Marshal(numbers{})
 	case cluster.KindTombstones:
 		return json.Marshal(r.Status())
 	}
@@ -94,16 +96,32 @@ func (r *Reaper) takeStep(ctx context.Context, v *cluster.View, s step) error {
 			return err
 		}
 		r.tookPart.Store(true)
-		return r.promise(s.Number)
+		return r.ifStillCurrent(v, func() error { return r.promise(s.Number) })
 	case stepNote:
-		return r.cfg.Ledger.change(func(e *entries) {
-			e.Adopted = false // no partition is unsure, or this node had objected
-			for _, p := range s.Partitions {
-				e.Reaped[p] = max(e.Reaped[p], s.Number)
-			}
+		return r.ifStillCurrent(v, func() error {
+			return r.cfg.Ledger.change(func(e *entries) {
+				e.Adopted = false // no partition is unsure, or this node had objected
+				for _, p := range s.Partitions {
+					e.Reaped[p] = max(e.Reaped[p], s.Number)
+				}
+			})
 		})
 	}
 	return fmt.Errorf("reap: unknown step %.32q", s.Step)
+}
+
+// ifStillCurrent stores the number of a round, unless the ring has changed or the store has become
+// outdated since the step started. Otherwise the number of an old copy could survive a rewind.
+func (r *Reaper) ifStillCurrent(v *cluster.View, store func() error) error {
+	r.numbering.Lock()
+	defer r.numbering.Unlock()
+	if r.cfg.View().Ring.Version() != v.Ring.Version() {
+		return errors.New("the ring changed during the round")
+	}
+	if err := r.cfg.Ledger.Outdated(); err != nil {
+		return err
+	}
+	return store()
 }
 
 func (r *Reaper) drain(ctx context.Context) error {

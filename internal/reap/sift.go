@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"cartwheel/internal/cluster"
@@ -34,8 +35,10 @@ func (r *Reaper) keepCurrent(ctx context.Context) {
 		if !outdated {
 			continue // numbers that are missing are asked for again
 		}
-		if e, promised := r.cfg.Ledger.read(); s == nil || s.entries.Damage != e.Damage || s.entries.Reaped.latest() != e.Reaped.latest() {
-			s = &sifting{Reaper: r, entries: e, promised: promised}
+		e, promised := r.cfg.Ledger.read()
+		owners := ownersOf(r.cfg.View())
+		if s == nil || s.entries.Damage != e.Damage || s.entries.Reaped.latest() != e.Reaped.latest() || s.promised != promised || s.owners != owners {
+			s = &sifting{Reaper: r, entries: e, promised: promised, owners: owners}
 		}
 		if err == nil {
 			err = s.run(ctx)
@@ -49,49 +52,20 @@ func (r *Reaper) keepCurrent(ctx context.Context) {
 	}
 }
 
-// fetchNumbers gets the numbers of the members, if one of them has a higher one than this node.
-func (r *Reaper) fetchNumbers(ctx context.Context) error {
-	l, v := r.cfg.Ledger, r.cfg.View()
-	if e, _ := l.read(); e.Reaped.latest() >= l.Latest() {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
-	defer cancel()
-	heard, theirs := l.Latest(), make([]numbers, len(v.Ring.Members()))
-	silent := cmp.Or(eachMember(v, func(i int) error {
-		if v.Ring.Members()[i].Dead {
-			return nil
-		}
-		return r.askJSON(ctx, v, i, cluster.KindReapNumbers, heard, &theirs[i])
-	})...)
-	all := numbers{}
-	for _, each := range theirs {
-		for p, number := range each {
-			all[p] = max(all[p], number)
-		}
-	}
-	if all.latest() < heard {
-		if silent != nil {
-			return silent
-		}
-		// The member that knew where that round has reaped is gone. It may have been anywhere.
-		for p := range v.Ring.Partitions() {
-			all[uint16(p)] = heard
-		}
-	}
-	return l.merge(all)
-}
-
 // sifting is a walk over all records that may be outdated. After a failure it goes on at the partition where it was.
 type sifting struct {
 	*Reaper
 	entries  entries
 	promised uint64 // the number in the store
+	owners   owners // the ring and n_vals by which all records are judged
 	begun    bool   // the hints are done
 	next     int    // partition
 }
 
 func (s *sifting) run(ctx context.Context) error {
+	if s.entries.Rewound > 0 || s.cfg.Ledger.Outdated() == nil {
+		return nil // the numbers have to be fetched first, or nothing was ever reaped
+	}
 	if !s.begun {
 		if err := s.begin(ctx); err != nil {
 			return err
@@ -125,6 +99,9 @@ func (s *sifting) run(ctx context.Context) error {
 
 // begin sifts the hints. They come first, since some are delivered to this node's own records.
 func (s *sifting) begin(ctx context.Context) error {
+	if err := s.confirmOwners(ctx); err != nil {
+		return err
+	}
 	if err := s.settle(ctx); err != nil {
 		return err
 	}
@@ -134,9 +111,41 @@ func (s *sifting) begin(ctx context.Context) error {
 		}
 	}
 	if s.promised < s.entries.Reaped.latest() {
-		s.cfg.Copies.Doubt(0, true) // the store also lacks what was written since
+		s.cfg.Copies.RolledBack()
 	}
 	return s.settle(ctx)
+}
+
+// confirmOwners makes sure that this node knows the current ring and n_vals. A key that has no other
+// owner keeps its values, so an old view with fewer owners would let deleted values through.
+//
+// It sends an empty page to every member. A member refuses the page if its view differs. One member
+// with a current store is enough; if there is none, all members have to agree.
+func (s *sifting) confirmOwners(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	v, empty := s.cfg.View(), page{owners: s.owners}
+	for p, number := range s.entries.Reaped {
+		if number > s.entries.Reaped[empty.partition] {
+			empty.partition = p
+		}
+	}
+	var confirmed atomic.Bool
+	errs := eachMember(v, func(i int) error {
+		if i == v.Self || v.Ring.Members()[i].Dead {
+			return nil
+		}
+		answer, err := s.ask(ctx, v, i, cluster.KindReapWitness, empty.encode())
+		if r := wire.Read(answer, errMalformed); err == nil && r.Bool() {
+			confirmed.Store(true)
+			cancel() // do not wait for members that are down
+		}
+		return err
+	})
+	if confirmed.Load() {
+		return nil
+	}
+	return cmp.Or(errs...)
 }
 
 // settle waits until every object that is in this node's memory now is stored or forgotten.
@@ -167,6 +176,9 @@ func (s *sifting) siftRange(ctx context.Context, scan storage.Scan) error {
 	for more := true; more; {
 		var items []storage.Item
 		v, size := s.cfg.View(), 0
+		if ownersOf(v) != s.owners {
+			return errors.New("the ring or an n_val has changed")
+		}
 		more = false
 		err := s.scan(ctx, scan, func(i storage.Item) bool {
 			if !slices.ContainsFunc(i.Object.Siblings, func(v vclock.Sibling) bool { return !v.Deleted && s.old(i.Key, &v) }) {
@@ -259,8 +271,8 @@ func (s *sifting) siftPage(ctx context.Context, v *cluster.View, items []storage
 		return fmt.Errorf("set values aside: %w", err)
 	}
 	// Before, for a crash. And after: an exchange that has ended in between does not count.
-	s.cfg.Copies.Doubt(aside[0].Partition, false)
-	defer s.cfg.Copies.Doubt(aside[0].Partition, false)
+	s.cfg.Copies.Recover(aside[0].Partition)
+	defer s.cfg.Copies.Recover(aside[0].Partition)
 	return cmp.Or(atOnce(len(removals), func(i int) error { return s.remove(removals[i]) })...)
 }
 

@@ -35,15 +35,16 @@ func TestNoRequestComesAfterABarrier(t *testing.T) {
 }
 
 // The first call waits for the handshake, in which the caller learns that it must not be sent.
-func TestNumberIsHeardBeforeAnyRequest(t *testing.T) {
+func TestPositionIsHeardBeforeAnyRequest(t *testing.T) {
 	inWorld(t, memnet.Config{}, func(w world) {
-		var heard atomic.Uint64
+		var heard atomic.Value
+		position := Position{ReapNumber: 7, RingVersion: 8, Properties: 9}
 		behind := errors.New("behind")
-		w.node("b", func(c *Config) { c.Number = func() uint64 { return 7 } })
+		w.node("b", func(c *Config) { c.Position = func() Position { return position } })
 		a := w.node("a", func(c *Config) {
-			c.Heard = heard.Store
+			c.Heard = func(_ Peer, at Position) { heard.Store(at) }
 			c.Withhold = func(req Request) error {
-				if req.Kind == deafKind && heard.Load() == 7 {
+				if req.Kind == deafKind && heard.Load() == position {
 					return behind
 				}
 				return nil

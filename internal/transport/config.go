@@ -25,10 +25,10 @@ type Config struct {
 	// uuid. It runs on a connection's goroutine and must not block.
 	Duplicate func(addr string)
 
-	// Number is told to peers in each handshake. Heard gets that of a member before any request goes to it or comes from
-	// it; 0 from earlier versions. Both may be nil.
-	Number func() uint64
-	Heard  func(uint64)
+	// Position is sent to the peer in each handshake. Heard receives a member's position before any
+	// request is sent to that member or accepted from it. Neither may block, and both may be nil.
+	Position func() Position
+	Heard    func(member Peer, at Position)
 	// Withhold, if set, is asked when a request is about to go onto its connection. The call fails with its error and
 	// ErrBusy, and nothing is sent. It must not block.
 	Withhold func(Request) error
@@ -86,11 +86,11 @@ const (
 
 // WithDefaults returns c with the default in each field that is zero.
 func (c Config) WithDefaults() Config {
-	if c.Number == nil {
-		c.Number = func() uint64 { return 0 }
+	if c.Position == nil {
+		c.Position = func() Position { return Position{} }
 	}
 	if c.Heard == nil {
-		c.Heard = func(uint64) {}
+		c.Heard = func(Peer, Position) {}
 	}
 	if c.Withhold == nil {
 		c.Withhold = func(Request) error { return nil }

@@ -25,7 +25,8 @@ const maxHelloBytes = 4 << 10
 //
 //	magic "CWR1", length u16 of the body, CRC-32C u32 of the body, body:
 //	versions min u16, max u16; run u64; largest frame u32; largest message u32;
-//	node, cluster, address: each a length u8 and as many bytes; number u64, left out if it is 0
+//	node, cluster, address: each a length u8 and as many bytes;
+//	the fields of [Position], each a u64, left out if all are 0
 //
 // Bytes after these are ignored. Both sides send a hello before they know a common version, so a
 // later version may add fields.
@@ -45,8 +46,19 @@ type hello struct {
 	node       string
 	cluster    string
 	addr       string
-	number     uint64 // Config.Number
+	position   Position
 }
+
+// Position tells a peer how current a node's data and metadata are. The transport only carries it.
+// A field is 0 if the node runs a version that does not send it.
+type Position struct {
+	ReapNumber  uint64
+	RingVersion uint64
+	Properties  uint64 // a digest of the bucket properties
+}
+
+// fields returns the fields in the order of the wire format.
+func (p *Position) fields() []*uint64 { return []*uint64{&p.ReapNumber, &p.RingVersion, &p.Properties} }
 
 // append appends the hello, magic included, to dst.
 func (h hello) append(dst []byte) []byte {
@@ -62,8 +74,10 @@ func (h hello) append(dst []byte) []byte {
 		dst = append(dst, byte(len(s)))
 		dst = append(dst, s...)
 	}
-	if h.number != 0 {
-		dst = binary.BigEndian.AppendUint64(dst, h.number)
+	if h.position != (Position{}) {
+		for _, field := range h.position.fields() {
+			dst = binary.BigEndian.AppendUint64(dst, *field)
+		}
 	}
 	body := dst[start+6:]
 	binary.BigEndian.PutUint16(dst[start:], uint16(len(body)))
@@ -111,8 +125,10 @@ func decodeHello(b []byte) (hello, error) {
 		end := 1 + int(b[0])
 		*s, b = string(b[1:end]), b[end:]
 	}
-	if len(b) >= 8 {
-		h.number = binary.BigEndian.Uint64(b)
+	for _, field := range h.position.fields() {
+		if len(b) >= 8 {
+			*field, b = binary.BigEndian.Uint64(b), b[8:]
+		}
 	}
 	switch {
 	case h.node == "":

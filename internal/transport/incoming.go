@@ -62,7 +62,7 @@ func (t *Transport) serveCalls(nc net.Conn, s *session) {
 		return
 	}
 	if who.Member && !s.refused() {
-		t.cfg.Heard(other.number)
+		t.cfg.Heard(who, other.position)
 	}
 	c := &incoming{link: t.newLink()}
 	c.setConn(handshake{conn: nc, own: own, other: other, peer: who, session: s})

@@ -203,7 +203,7 @@ func (p *peer) handshake() (handshake, error) {
 		return handshake{}, err
 	}
 	if who.Member {
-		t.cfg.Heard(other.number)
+		t.cfg.Heard(who, other.position)
 	}
 	return handshake{conn: nc, own: own, other: other, peer: who, session: s}, nil
 }

@@ -299,7 +299,7 @@ func (t *Transport) hello() hello {
 		node:       t.cfg.Node,
 		cluster:    *t.cluster.Load(),
 		addr:       t.cfg.Advertise,
-		number:     t.cfg.Number(),
+		position:   t.cfg.Position(),
 	}
 }
 

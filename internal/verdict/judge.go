@@ -35,6 +35,7 @@ func Judge(c Cluster) Verdict {
 	if c.Changing {
 		j.changing(c.Members)
 	}
+	j.dataLoss()
 	slices.SortStableFunc(j.findings, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(rank(b.State), rank(a.State)), cmp.Compare(kindOrder(a.Kind), kindOrder(b.Kind)))
 	})
@@ -60,7 +61,7 @@ func serving(members int) string {
 func rank(s State) int { return slices.Index([]State{Well, Mending, Trouble}, s) }
 
 func kindOrder(kind string) int {
-	return slices.Index([]string{NotReady, Away, Silent, Link, Fenced, Disk, Certificate, Settings,
+	return slices.Index([]string{DataLoss, NotReady, Away, Silent, Link, Fenced, Disk, Certificate, Settings,
 		Clock, Defaults, Tokens, Audit, Paused, Changing, Unsure, Behind, Strays,
 		Comparing}, kind)
 }

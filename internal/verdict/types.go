@@ -40,6 +40,7 @@ type Finding struct {
 
 // The kinds of findings, in the order in which they are told.
 const (
+	DataLoss  = "data_loss" // acknowledged writes are lost, or may be
 	NotReady  = "not_ready" // the node that was asked does not serve
 	Away      = "away"      // a member is not there
 	Silent    = "silent"    // a member is there and does not answer
@@ -68,6 +69,16 @@ type Cluster struct {
 	N        int    // copies of a key, unless its bucket says otherwise
 	Uses     Uses
 	Members  []Member
+
+	DataLoss   []Incident // that no operator has acknowledged, oldest first
+	Unrepaired []Incident // after which the members have not been in sync yet
+}
+
+// Incident is an event in which a member lost its copies.
+type Incident struct {
+	Member string
+	Time   time.Time
+	What   string
 }
 
 // Member is what the judging node sees of a member.
@@ -112,4 +123,9 @@ type Report struct {
 	Uncompared  map[string]int    `json:"uncompared,omitempty"`  // partitions not compared with others since a member came or went
 	Auth        *Auth             `json:"auth,omitempty"`        // nil: it looks at no tokens
 	Peers       *Peers            `json:"peers,omitempty"`       // nil: it has nothing to do with TLS
+}
+
+// InSync reports whether the member has nothing left to repair.
+func (r *Report) InSync() bool {
+	return r.Unsure+r.Counting+len(r.Hints)+len(r.Lacking)+len(r.Uncompared) == 0 && r.Strays == 0
 }

@@ -13,7 +13,7 @@ export function copiesUp(ring, up) {
 
 /** The node's words as a sentence; a member's name keeps its letters. */
 const sentence = (text, names = []) => !text ? "" : (names.some((n) => text.startsWith(`${n} `)) ? text : text[0].toUpperCase() + text.slice(1)) + (/[.!?]$/.test(text) ? "" : ".");
-const SHORT = { not_ready: "not ready", away: "away", silent: "silent", link: "link cut", fenced: "takes no writes", disk: "disk nearly full", clock: "clocks differ", paused: "copying paused", changing: "members change", unsure: "comparing", behind: "catching up", strays: "moving records" };
+const SHORT = { data_loss: "data loss", not_ready: "not ready", away: "away", silent: "silent", link: "link cut", fenced: "takes no writes", disk: "disk nearly full", clock: "clocks differ", paused: "copying paused", changing: "members change", unsure: "comparing", behind: "catching up", strays: "moving records" };
 
 /** {level: good | busy | warn | bad, title, short, reasons: [{text, act}]} */
 export function verdict(state, up) {

@@ -1,0 +1,139 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"cartwheel/client"
+
+	"github.com/spf13/cobra"
+)
+
+const afterDataLoss = `
+Next steps:
+  1. Keep your existing backups. "cartwheel backup" fails until the loss is acknowledged.
+  2. Restore the last backup from before the loss: "cartwheel restore DIR". Lost keys that it lists as "reaped"
+     need --revive, which also brings back keys that were deleted on purpose since the backup.
+  3. Acknowledge the loss: "cartwheel data-loss acknowledge".
+`
+
+func newDataLossCmd(remote *remote) *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "data-loss",
+		Short: "Show and acknowledge reports of lost data",
+		Long: `The cluster reports data loss when members have lost copies that no other member can supply. Until an operator
+acknowledges the report, "status --check", "scrub" and "backup" fail. Reads and writes continue.
+
+data-loss lists the reports. It exits with 1 if one of them is not acknowledged.`,
+		Example: `  cartwheel data-loss
+  cartwheel data-loss acknowledge`,
+		Args: arguments(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return remote.with(func(c *client.Client) error {
+				loss, err := fetchDataLoss(cmd, c)
+				if err != nil {
+					return err
+				}
+				text, open := renderLossReports(loss.Reports), unacknowledged(loss.Reports)
+				if len(open) > 0 {
+					text += afterDataLoss
+				}
+				if err := told(cmd, asJSON, loss.Raw, text); err != nil || len(open) == 0 {
+					return err
+				}
+				return codeError(exitFailed)
+			})
+		},
+	}
+	addJSONFlag(cmd, &asJSON)
+	cmd.AddCommand(newAcknowledgeCmd(remote))
+	return cmd
+}
+
+func newAcknowledgeCmd(remote *remote) *cobra.Command {
+	var asJSON, yes bool
+	cmd := &cobra.Command{
+		Use:   "acknowledge [ID...]",
+		Short: "Acknowledge reports of lost data, so that health checks and backups succeed again",
+		Long: `acknowledge tells the cluster that you know of the loss. It restores nothing, and later backups lack the lost data.
+Without IDs it shows all reports that are not acknowledged, and asks for confirmation.`,
+		Example: `  cartwheel data-loss acknowledge
+  cartwheel data-loss acknowledge 3f2a9c01b7de`,
+		RunE: func(cmd *cobra.Command, ids []string) error {
+			if len(ids) == 0 && !yes && (asJSON || !isTerminal(cmd.InOrStdin())) {
+				return usagef(`cannot ask for confirmation here: add --yes, or name the IDs that "cartwheel data-loss" lists`)
+			}
+			return remote.with(func(c *client.Client) error {
+				loss, err := fetchDataLoss(cmd, c)
+				if err != nil {
+					return err
+				}
+				if open := unacknowledged(loss.Reports); len(ids) == 0 && len(open) > 0 {
+					warn(cmd.ErrOrStderr(), "%s", strings.TrimSuffix(renderLossReports(open), "\n"))
+					if !yes && !agreed(cmd, "Acknowledge?") {
+						return errors.New("nothing was acknowledged")
+					}
+					for _, r := range open {
+						ids = append(ids, r.ID)
+					}
+				}
+				return acknowledgeLoss(cmd, c, ids, asJSON)
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&yes, "yes", false, "acknowledge all reports without asking")
+	addJSONFlag(cmd, &asJSON)
+	return cmd
+}
+
+func acknowledgeLoss(cmd *cobra.Command, c *client.Client, ids []string, asJSON bool) error {
+	text := "there is nothing to acknowledge\n"
+	if len(ids) > 0 {
+		if err := c.AcknowledgeDataLoss(cmd.Context(), ids...); err != nil {
+			return err
+		}
+		text = "acknowledged: " + printable(strings.Join(ids, ", ")) + "\n"
+	}
+	raw, err := json.Marshal(map[string][]string{"acknowledged": append([]string{}, ids...)})
+	if err != nil {
+		return err
+	}
+	return told(cmd, asJSON, raw, text)
+}
+
+func fetchDataLoss(cmd *cobra.Command, c *client.Client) (*client.DataLoss, error) {
+	loss, err := c.DataLoss(cmd.Context())
+	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
+		return nil, fmt.Errorf("%s runs a version that does not record data loss: ask a node that has been upgraded", e.Endpoint)
+	}
+	return loss, err
+}
+
+func unacknowledged(reports []client.LossReport) []client.LossReport {
+	return slices.DeleteFunc(slices.Clone(reports), func(r client.LossReport) bool { return r.Acknowledged })
+}
+
+func renderLossReports(reports []client.LossReport) string {
+	if len(reports) == 0 {
+		return "no data loss has been reported\n"
+	}
+	var b strings.Builder
+	for _, r := range reports {
+		extent, state := "recent writes may be lost", "NOT ACKNOWLEDGED"
+		if r.Certain {
+			extent = "data is lost"
+		} else if r.Cause == "properties_lost" || r.Cause == "reports_lost" {
+			extent = "metadata is lost"
+		}
+		if r.Acknowledged {
+			state = "acknowledged"
+		}
+		fmt.Fprintf(&b, "%s  %s  %s, %s\n  %s\n", printable(r.ID), r.Time.UTC().Format("2006-01-02 15:04:05 UTC"), extent, state, printable(r.What))
+	}
+	return b.String()
+}

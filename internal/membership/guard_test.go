@@ -1,0 +1,73 @@
+package membership
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/ring"
+)
+
+func TestGuard(t *testing.T) {
+	first, n3 := ringOfThree(t), selfAt(3).UUID
+	must := func(d ring.Document, err error) ring.Document {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return d
+	}
+	advance := func(d ring.Document) ring.Document { next, _ := d.Advance(); return next }
+	removed := must(first.GiveUp(n3))
+	joining := must(first.Begin(ring.Change{Join: []ring.Member{joiner{Node: selfAt(4)}.member(&first)}}))
+	left := advance(advance(must(first.Begin(ring.Change{Leave: []string{n3}}))))
+	for name, c := range map[string]struct {
+		doc, next ring.Document
+		refused   bool
+	}{
+		"a member is given up":               {first, removed, true},
+		"a change starts by giving it up":    {first, must(first.Begin(ring.Change{Dead: []string{n3}})), true},
+		"it is given up during a change":     {joining, must(joining.GiveUp(n3)), true},
+		"it is given up while it hands over": {left, must(left.GiveUp(n3)), true},
+		"it was given up before":             {removed, must(removed.Begin(ring.Change{})), false},
+		"it has handed everything over":      {left, advance(left), false},
+		"a joining member is given up":       {joining, must(joining.GiveUp(selfAt(4).UUID)), false},
+	} {
+		p := polled{doc: c.doc, risk: func(_ ring.Document, uuids []string) (string, error) {
+			if !slices.Equal(uuids, []string{n3}) {
+				t.Errorf("%s: the risk of %v is assessed", name, uuids)
+			}
+			return "everything", nil
+		}}
+		if _, err := p.guard(c.next); errors.Is(err, ErrDataAtRisk) != c.refused {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// A replacement removes a member without an operator, so it has to pass the guard, with current knowledge.
+func TestReplacementWaitsForTheGuard(t *testing.T) {
+	doc := ringOfThree(t)
+	for want, change := range map[string]func(*polled){
+		"cartwheel cluster remove n3 --force": func(p *polled) {
+			p.risk = func(ring.Document, []string) (string, error) { return "everything", nil }
+		},
+		"reports of lost data": func(p *polled) { p.reports[selfAt(2).UUID] = Report{Version: 1, Drained: true, Incidents: 3} },
+		"bucket properties":    func(p *polled) { p.reports[selfAt(2).UUID] = Report{Version: 1, Drained: true, NVals: 3} },
+	} {
+		ready := Report{Version: 1, Drained: true, Incidents: 1}
+		p := polled{
+			doc: doc, risk: noRisk, joiners: []joiner{{Node: selfAt(4), Replace: "n3", Waited: time.Minute}},
+			reports: map[string]Report{selfAt(1).UUID: ready, selfAt(2).UUID: ready}, silent: map[string]time.Duration{selfAt(3).UUID: time.Minute},
+		}
+		if next, waits := p.next(); next == nil {
+			t.Fatalf("a safe replacement waits: %s", waits)
+		}
+		change(&p)
+		if next, waits := p.next(); next != nil || !strings.Contains(waits, want) {
+			t.Errorf("the next ring is %v and waits for %q, want %q", next, waits, want)
+		}
+	}
+}

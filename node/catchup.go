@@ -1,0 +1,147 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cartwheel/gossip"
+	"cartwheel/internal/catchup"
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/dataloss"
+	"cartwheel/internal/transport"
+	"cartwheel/ring"
+)
+
+// documents returns the metadata that gossip spreads, by name.
+func (n *Node) documents() map[string]gossip.Document {
+	all := map[string]gossip.Document{"ring": ringDocument{n}, "props": n.props, lossDocument: n.losses}
+	if n.keys != nil {
+		all["keys"] = n.keys
+	}
+	return all
+}
+
+// position returns what this node tells a peer in the handshake.
+func (n *Node) position() transport.Position {
+	// The ring is read first. An old copy discards its reap number before it installs a newer ring, so
+	// this order never pairs the old number with the new ring.
+	at := transport.Position{RingVersion: n.ringVersion(), Properties: n.props.Digest()}
+	at.ReapNumber = n.repair.ledger.Announced()
+	return at
+}
+
+// heard takes the position of a member, before any request is exchanged with that member.
+func (n *Node) heard(member transport.Peer, at transport.Position) {
+	switch version := n.ringVersion(); {
+	case cluster.FromOldCopy(at.RingVersion, version):
+		return // the member may have reaped on its own, so its number does not count
+	case cluster.FromOldCopy(version, at.RingVersion):
+		n.catchUpGate.Hold(member.Node, member.Addr) // the reap numbers are fetched after the ring
+		return
+	}
+	n.repair.ledger.Hear(at.ReapNumber)
+	if at.Properties != 0 && at.Properties != n.props.Digest() {
+		n.catchUpGate.Hold(member.Node, member.Addr)
+	}
+}
+
+// fetchMetadata implements catchup.Fetch.
+func (n *Node) fetchMetadata(ctx context.Context, members map[string]string) {
+	var addrs []string
+	for _, p := range n.gossip.Load().Peers() {
+		if _, named := members[p.UUID]; members == nil && p.UUID != n.self.UUID && !named {
+			addrs = append(addrs, p.Peer)
+		}
+	}
+	for _, addr := range members {
+		addrs = append(addrs, addr)
+	}
+	before := n.props.Digest()
+	n.fetchDocuments(ctx, addrs, "ring", "props", lossDocument)
+	if n.props.Digest() != before {
+		n.gossip.Load().Publish()
+	}
+}
+
+// fetchDocuments asks the nodes at these addresses for documents, and merges the responses. It
+// returns the names of the documents that at least one node has supplied.
+func (n *Node) fetchDocuments(ctx context.Context, addrs []string, names ...string) (fetched []string) {
+	documents, supplied := n.documents(), make([]atomic.Bool, len(names))
+	var fetching sync.WaitGroup
+	for _, addr := range slices.Compact(slices.Sorted(slices.Values(addrs))) {
+		fetching.Go(func() {
+			for i, name := range names {
+				data, err := n.call(ctx, addr, cluster.KindDocument, []byte(name))
+				if err == nil {
+					err = documents[name].Merge(data)
+				}
+				if err != nil {
+					n.log.Debug("metadata was not fetched", "document", name, "address", addr, "err", err)
+					continue
+				}
+				supplied[i].Store(true)
+			}
+		})
+	}
+	fetching.Wait()
+	for i, name := range names {
+		if supplied[i].Load() {
+			fetched = append(fetched, name)
+		}
+	}
+	return fetched
+}
+
+// fetchBeforeServing gets the metadata that has changed while this node was down. A returning member
+// tries once, because it has to serve even if it is cut off. A new member waits until it has the bucket
+// properties, which say how many replicas each key has.
+func (n *Node) fetchBeforeServing(ctx context.Context, doc ring.Document) error {
+	joining, patience := isJoining(n.rings.Load().now, n.self.UUID), catchup.FetchWithin
+	// A member that has joined this far on an earlier start has the properties already.
+	mustFetch := joining && (doc.Invites() || n.inventory.previous == nil || len(n.inventory.previous.Ring) == 0)
+	for {
+		within, cancel := context.WithTimeout(ctx, patience)
+		fetched := n.fetchDocuments(within, n.whereOthersAre(doc), "props", lossDocument)
+		cancel()
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if slices.Contains(fetched, "props") || !mustFetch {
+			n.reportLostMetadata(fetched)
+			return nil
+		}
+		n.log.Info("waiting for a member to supply the bucket properties")
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(time.Second):
+			patience = catchUpWithin
+		}
+	}
+}
+
+// reportLostMetadata reports the files that were lost at the start and that no member has supplied.
+func (n *Node) reportLostMetadata(fetched []string) {
+	if n.inventory.wasLost(propsFile, propsLog) && !slices.Contains(fetched, "props") {
+		n.losses.ReportMetadata(dataloss.PropertiesLost)
+	}
+	if n.inventory.wasLost(lossFile) && !slices.Contains(fetched, lossDocument) {
+		n.losses.ReportMetadata(dataloss.ReportsLost)
+	}
+}
+
+// whereOthersAre returns addresses at which other members may be. The ring has the addresses that the
+// members had when they joined.
+func (n *Node) whereOthersAre(doc ring.Document) []string {
+	addrs, last := slices.Clone(n.cfg.Join), gossip.LastAddresses(n.dir)
+	for _, m := range living(doc.Members) {
+		if m.UUID != n.self.UUID {
+			addrs = append(addrs, cmp.Or(last[m.UUID], m.Peer))
+		}
+	}
+	return addrs
+}

@@ -1,0 +1,152 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"cartwheel/internal/datadir"
+	"cartwheel/internal/dataloss"
+	"cartwheel/internal/membership"
+	"cartwheel/internal/props"
+	"cartwheel/ring"
+	"cartwheel/storage"
+)
+
+const (
+	lossFile     = "data-loss.json"
+	lossDocument = "loss" // its name in gossip, where every byte counts
+)
+
+// openLosses loads the record of data loss. It comes before the store, which may find corruption
+// while it opens.
+func (n *Node) openLosses() error {
+	saved, err := n.loadIfSound(lossFile)
+	if err != nil {
+		return fmt.Errorf("read the record of data loss: %w", err)
+	}
+	n.losses, err = dataloss.New(dataloss.Config{
+		Self: n.dir.Node(), Name: n.cfg.Name, Run: n.run,
+		Save:    func(data []byte) error { return n.inventory.Save(lossFile, data) },
+		Buckets: func() []props.Properties { return n.props.Set().InUse() },
+		Publish: n.publishLosses, InSync: n.allInSync, RolledBack: n.rolledBack, Logger: n.log,
+	}, saved)
+	if _, damaged := n.dir.Load(lossFile); err != nil || errors.Is(damaged, datadir.ErrDamaged) {
+		n.log.Warn("a metadata file is corrupt, and is fetched from the other members", "file", lossFile)
+		n.inventory.lost = append(n.inventory.lost, lossFile)
+	}
+	return nil
+}
+
+func (n *Node) publishLosses(ctx context.Context, document []byte) {
+	if g := n.gossip.Load(); g != nil {
+		ctx, cancel := context.WithTimeout(ctx, spreadWithin)
+		defer cancel()
+		g.Broadcast(ctx, lossDocument, document)
+	}
+}
+
+// DataLoss returns the data loss that no operator has acknowledged yet, oldest first.
+func (n *Node) DataLoss() []dataloss.Incident { return n.losses.Unacknowledged() }
+
+// allInSync reports whether every member has nothing left to repair. It asks the other members only
+// if this node is in sync itself.
+func (n *Node) allInSync(ctx context.Context) bool {
+	v := n.view.Load()
+	if v == nil || !v.Ring.Settled() || !n.inSync() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, reportWithin)
+	defer cancel()
+	for i, m := range v.Ring.Members() {
+		if i == v.Self {
+			continue
+		}
+		// A member of the first version sends no reports, so only the comparisons with it count.
+		if a := n.reports.askOne(ctx, m.UUID); !a.older && (a.report == nil || !a.report.InSync()) {
+			return false
+		}
+	}
+	return n.view.Load().Ring == v.Ring
+}
+
+// recoverAll marks all partitions as recovering, and records why.
+func (n *Node) recoverAll(cause dataloss.Cause, name string) {
+	n.repair.damagedAll()
+	n.losses.Report(cause, name, dataloss.Scope{All: true})
+}
+
+// storeIncident names the incident in which this process finds that its store is not the latest one.
+// There are several ways to find that out, and they all describe one event.
+func (n *Node) storeIncident() string { return fmt.Sprint("store of run ", n.run) }
+
+// rolledBack handles the discovery that the store is an old copy.
+func (n *Node) rolledBack() {
+	if r := n.rings.Load(); r != nil && isJoining(r.now, n.dir.Node()) {
+		n.repair.damagedAll() // an empty store looks old, but a new member has lost nothing
+		return
+	}
+	n.log.Warn("this node's data is an old copy; it serves no reads until it has been compared with the other members")
+	n.recoverAll(dataloss.RolledBack, n.storeIncident())
+}
+
+func isJoining(r *ring.Ring, uuid string) bool {
+	i, member := r.Index(uuid)
+	return member && r.Members()[i].Status == ring.StatusJoining
+}
+
+// missedRings handles a ring document that proves the data directory to be from before a membership
+// change. It runs before that document is saved, so a crash cannot make the node forget the proof.
+func (n *Node) missedRings(current ring.Document) error {
+	if membership.Removed(&current, n.dir.Node()) {
+		return nil // the node is about to exit
+	}
+	if err := n.repair.ledger.Rewind(current.Version); err != nil {
+		return fmt.Errorf("record that the data directory is an old copy: %w", err)
+	}
+	n.losses.AwaitRing(current.Version)
+	n.rolledBack()
+	return nil
+}
+
+// watchCorruption connects the store's reports of corruption to repair and to the record of data loss.
+func (n *Node) watchCorruption(c *storage.Config) {
+	var count atomic.Int64
+	c.DamagedAll = func() {
+		// While the store opens, all corrupt files are one incident.
+		name := n.storeIncident()
+		if n.rings.Load() != nil {
+			name = fmt.Sprint("corruption ", n.run, count.Add(1))
+		}
+		n.recoverAll(dataloss.Corruption, name)
+	}
+	c.Damaged = func(k storage.Key) {
+		n.repair.damaged(k)
+		n.losses.Report(dataloss.Corruption, k.Name, dataloss.Scope{Partitions: []uint16{k.Partition}, NVal: n.nValOf(k.Name)})
+	}
+	c.DamagedHint = func(name string) {
+		n.losses.Report(dataloss.Corruption, "hint "+name, dataloss.Scope{Hints: true, NVal: n.nValOf(name)})
+	}
+}
+
+// nValOf returns the n_val of a key's bucket. It returns 0 if the name is that of a block, or if the
+// cluster's default is not known yet.
+func (n *Node) nValOf(name string) int {
+	if _, err := ring.ParseName(name); err != nil || n.view.Load() == nil {
+		return 0
+	}
+	return n.props.replicas(name)
+}
+
+// removalRisk implements membership.ChangerConfig.RemovalRisk.
+func (n *Node) removalRisk(doc ring.Document, uuids []string) (string, error) {
+	r := n.rings.Load().now
+	if r.Version() != doc.Version {
+		var err error
+		if r, err = ring.New(doc); err != nil {
+			return "", err
+		}
+	}
+	return n.losses.RemovalRisk(r, uuids).Text, nil
+}

@@ -1,0 +1,213 @@
+package node
+
+// sleep-ok: every test with a node runs in the bubble of inPlace.
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/internal/backup"
+	"cartwheel/internal/dataloss"
+	"cartwheel/internal/verdict"
+)
+
+// wantLoss checks that everything an operator looks at shows data loss with this text.
+func (m *machine) wantLoss(text string) {
+	t := m.p.t
+	t.Helper()
+	v := (*status)(m.Node).Verdict(t.Context())
+	if !slices.ContainsFunc(v.Findings, func(f verdict.Finding) bool { return f.Kind == verdict.DataLoss }) || v.State != verdict.Trouble {
+		t.Errorf("the health of %s is %q: %s", m.cfg.Name, v.State, v.Text)
+	}
+	wantIn(t, m.want(http.StatusOK, "GET", "/cluster/data-loss", ""), text)
+	if a := m.want(http.StatusOK, "GET", "/metrics", ""); strings.Contains(a.body, "\ncartwheel_data_loss_unacknowledged 0\n") {
+		t.Errorf("the metric of %s shows no data loss", m.cfg.Name)
+	}
+	if a := m.want(http.StatusOK, "GET", "/cluster/scrub", ""); strings.Contains(a.body, `"data_loss":0`) && len(v.Findings) == 1 {
+		t.Errorf("a member's scrub shows no data loss: %s", a.body)
+	}
+	dir, err := os.MkdirTemp(m.p.disks, "refused")
+	must(t, err)
+	wantErrorWith(t, m.backupJob().Backup(t.Context(), dir, ""), "cartwheel data-loss")
+}
+
+func (m *machine) acknowledgeAll() {
+	m.p.t.Helper()
+	m.want(http.StatusNoContent, "POST", "/cluster/data-loss/acknowledge", idsOf(m.DataLoss()))
+}
+
+func idsOf(losses []dataloss.Incident) string {
+	var ids []string
+	for _, i := range losses {
+		ids = append(ids, i.ID)
+	}
+	body, _ := json.Marshal(map[string]any{"ids": ids}) // strings always encode
+	return string(body)
+}
+
+// dataLoss drives the routes of the record of data loss.
+func (d *driver) dataLoss() {
+	d.node.losses.ReportMetadata(dataloss.PropertiesLost)
+	for _, method := range []string{"GET", "HEAD"} {
+		d.send(http.StatusOK, method, "/cluster/data-loss", "")
+		d.sendTo(d.unready, 503, method, "/cluster/data-loss", "")
+	}
+	d.send(http.StatusOK, "GET", "/cluster", "")
+	const path = "/cluster/data-loss/acknowledge"
+	ids := idsOf(d.node.DataLoss())
+	d.sendTo(d.unready, 503, "POST", path, ids)
+	for _, wrong := range []string{`{"ids":["unknown"]}`, `{"ids":[]}`, `{"id":"x"}`, ""} {
+		d.send(http.StatusBadRequest, "POST", path, wrong)
+	}
+	d.send(http.StatusNoContent, "POST", path, ids, "Content-Type", "application/json")
+}
+
+// corruptTables flips a bit in the index of each table of a stopped node.
+func (m *machine) corruptTables() {
+	t := m.p.t
+	tables, err := filepath.Glob(filepath.Join(m.cfg.DataDir, "objects", "*.sst"))
+	if err != nil || len(tables) == 0 {
+		t.Fatal(tables, err)
+	}
+	for _, path := range tables {
+		data, err := os.ReadFile(path)
+		must(t, err)
+		data[len(data)-40] ^= 1
+		must(t, os.WriteFile(path, data, 0o600))
+	}
+}
+
+func (m *machine) wipeObjects() { must(m.p.t, os.RemoveAll(filepath.Join(m.cfg.DataDir, "objects"))) }
+
+func TestLossOfASingleNodeLastsUntilItIsAcknowledged(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(1)
+		nodes[0].put("k", "v")
+		saved, _ := nodes[0].backUp("saved", "")
+		nodes[0].stop()
+		nodes[0].corruptTables()
+		for range 2 {
+			p.restart(nodes, 0)
+			p.settled(nodes...)
+			nodes[0].wantLoss("n1 found corrupt data on its disk, and the only replicas of 16 partitions")
+			nodes[0].restoreFrom(saved, backup.Options{}, "")
+			nodes[0].get("k", "v")
+			nodes[0].stop()
+		}
+		p.restart(nodes, 0)
+		p.settled(nodes...)
+		nodes[0].acknowledgeAll()
+		nodes[0].stop()
+		p.restart(nodes, 0)
+		p.settled(nodes...)
+		wantNoLoss(t, nodes...)
+		wantIn(t, nodes[0].want(http.StatusOK, "GET", "/cluster/data-loss", ""), `"acknowledged":true`)
+		nodes[0].backUp("next", "")
+	})
+}
+
+// The report outlives the member that made it, and is acknowledged at any other member.
+func TestLossInABucketWithOneReplica(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3)
+		nodes[0].setProps(http.StatusNoContent, "b", `{"n_val":1}`)
+		for _, key := range keysOf("k", 20) {
+			nodes[0].put(key, "v")
+		}
+		nodes[2].stop()
+		nodes[2].corruptTables()
+		p.restart(nodes, 2)
+		p.settled(nodes...)
+		for _, m := range nodes {
+			m.wantLoss("(n_val=1) are on n3")
+		}
+		nodes[2].stop()
+		nodes[0].stop()
+		p.restart(nodes, 0)
+		p.await("its start", func() bool { return nodes[0].Ready() == nil })
+		nodes[0].acknowledgeAll()
+		p.restart(nodes, 2)
+		p.settled(nodes...)
+		wantNoLoss(t, nodes...)
+	})
+}
+
+func TestTwoLostDisks(t *testing.T) {
+	for name, atOnce := range map[string]bool{"at the same time": true, "one after the other": false} {
+		t.Run(name, func(t *testing.T) {
+			inPlace(t, func(t *testing.T, p *place) {
+				nodes := p.cluster(3)
+				nodes[0].put("k", "v")
+				if atOnce {
+					nodes[1].stop()
+				}
+				for i := range 2 {
+					nodes[i].stop()
+					nodes[i].wipeObjects()
+					if p.restart(nodes, i); !atOnce {
+						p.settled(nodes...)
+					}
+				}
+				p.settled(nodes...)
+				if atOnce {
+					nodes[2].wantLoss("may exist only on n1, n2")
+				} else {
+					wantNoLoss(t, nodes...)
+				}
+			})
+		})
+	}
+}
+
+// Zone c acknowledges writes with one owner and one fallback, although it has no majority of any partition.
+func TestRemovalOfAnOwnerAndAFallbackNeedsForce(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(6, func(c *Config) { c.Zone = "aabbcc"[c.Name[1]-'1':][:1] })
+		nodes[4].stop()
+		nodes[5].stop()
+		wantIn(t, nodes[0].change(http.StatusConflict, `{"remove":["n5","n6"]}`), "16 partitions may exist only on n5, n6")
+		nodes[0].change(http.StatusAccepted, `{"remove":["n5","n6"],"force":true}`)
+		p.settled(nodes[:4]...)
+		wantNoLoss(t, nodes[:4]...) // the operator has accepted it
+		wantIn(t, nodes[1].want(http.StatusOK, "GET", "/cluster/data-loss", ""), "n5 was force-removed")
+	})
+}
+
+// --force accepts a risk. The certain loss of whole replicas still has to be acknowledged.
+func TestRemovalOfAnOnlyReplica(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3)
+		nodes[0].setProps(http.StatusNoContent, "b", `{"n_val":1}`)
+		nodes[2].stop()
+		wantIn(t, nodes[0].change(http.StatusConflict, `{"remove":["n3"]}`), "(n_val=1) are on n3")
+		nodes[0].change(http.StatusAccepted, `{"remove":["n3"],"force":true}`)
+		p.settled(nodes[:2]...)
+		nodes[1].wantLoss("n3 was force-removed")
+	})
+}
+
+func TestReplacementsPassTheSameGuard(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(5)
+		for i := 3; i < 5; i++ {
+			nodes[i].stop()
+			nodes[i] = p.join(fmt.Sprint("n", i+3), i+3, func(c *Config) { c.Replace = fmt.Sprint("n", i+1) })
+		}
+		time.Sleep(time.Minute)
+		if version := nodes[0].View().Ring.Version(); version != 1 {
+			t.Fatalf("the ring has changed to version %d without an operator", version)
+		}
+		wantIn(t, nodes[1].want(http.StatusOK, "GET", "/cluster/change", ""), "cartwheel cluster remove n4 n5 --force")
+		wantIn(t, nodes[0].change(http.StatusConflict, `{"join":["n6","n7"]}`), "may exist only on n4, n5")
+		nodes[0].change(http.StatusAccepted, `{"remove":["n4","n5"],"force":true}`)
+		p.settled(nodes...)
+		wantNoLoss(t, nodes...)
+	})
+}
