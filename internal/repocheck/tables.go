@@ -153,7 +153,7 @@ func workshopRules() []Rule {
 		{Package: "internal/sim",
 			Imports: []string{"internal/cluster", "vclock", "ring", "paxos", "internal/datadir", "storage", "internal/membership", "internal/transport", "internal/props", "quorum",
 				"internal/replica", "gossip", "internal/pace", "internal/transfer", "hintedhandoff", "antientropy",
-				"internal/listing", "httpapi", "node", "client", "internal/memnet", "storage/storagetest"},
+				"internal/listing", "internal/backup", "internal/backup/job", "internal/dataloss", "httpapi", "node", "client", "internal/memnet", "storage/storagetest"},
 			Why: "the simulated cluster drives whole nodes; commands and the load generator are for real processes"},
 		{Package: "internal/mend",
 			Why: "it runs before anything else is built, and must not need what it mends"},

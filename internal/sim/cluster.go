@@ -58,6 +58,7 @@ type Cluster struct {
 	started time.Time
 	buried  map[string]bool // uuids of nodes that are gone for ever
 	lost    []string        // of them those that operators have to give up
+	minRing uint64          // lower ring versions exist only in old copies of data directories
 }
 
 // newCluster starts the nodes of a plan and waits until they serve.

@@ -148,8 +148,16 @@ func (c *Cluster) insist() {
 	c.mu.Unlock()
 	for _, uuid := range lost {
 		if c.knows(func(m ring.Member) bool { return m.UUID == uuid && !m.Dead }) {
-			c.order(c.up()[0], "/cluster/change", `{"remove":["`+uuid+`"]}`)
+			c.removeLost(uuid)
 		}
+	}
+}
+
+// removeLost removes a member whose disk is gone. The guard may refuse only if some bucket has an n_val of
+// 1, since no other member has lost data in this round. Then the operator uses --force.
+func (c *Cluster) removeLost(uuid string) {
+	if c.order(c.up()[0], "/cluster/change", `{"remove":["`+uuid+`"]}`) == refused && c.plan.tenants {
+		c.order(c.up()[0], "/cluster/change", `{"remove":["`+uuid+`"],"force":true}`)
 	}
 }
 

@@ -193,8 +193,11 @@ func (x *nemesis) die() bool {
 		x.c.crash(x.h, i, false, rng)
 		x.h.lose(loss{})
 		x.c.bury(n)
-		if !replaced {
+		// A replacement waits for the operator if a new bucket has an n_val of 1.
+		if !replaced || x.plan.tenants {
 			x.c.forget(n)
+		}
+		if !replaced {
 			return
 		}
 		time.Sleep(down)

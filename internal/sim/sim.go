@@ -65,6 +65,9 @@ func (o Outcome) String() string {
 
 // Run runs one history inside the bubble of t and reports every violation as an error.
 func Run(t *testing.T, seed uint64) Outcome {
+	if isRecoverySeed(seed) {
+		return runRecovery(t, seed)
+	}
 	rng := rand.New(rand.NewPCG(seed, 0xca47))
 	start := time.Now()
 	var trace lines

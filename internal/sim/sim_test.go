@@ -65,7 +65,10 @@ func TestHistories(t *testing.T) {
 	}
 	first, step := uint64(time.Now().UnixNano())&^1, uint64(1)
 	if os.Getenv("CARTWHEEL_SIM_REAPING") != "" {
-		first, step = first+1, 2 // only the histories that reap
+		first, step = first/6*6+1, 6 // only the histories that reap, and are not about recovery
+	}
+	if os.Getenv("CARTWHEEL_SIM_RECOVERY") != "" {
+		first, step = first/3*3, 3
 	}
 	t.Logf("first seed %d", first)
 	began := time.Now()
@@ -108,7 +111,7 @@ func TestHistories(t *testing.T) {
 	}
 	t.Attr("histories", histories)
 	t.Logf("%s from seed %d: %v", histories, first, total)
-	if total.Acknowledged == 0 || total.Compared == 0 || total.Listed <= total.NotListed/10 || total.Repeated == 0 && step == 1 {
+	if total.Acknowledged == 0 || step != 3 && (total.Compared == 0 || total.Listed <= total.NotListed/10) || total.Repeated == 0 && step == 1 {
 		t.Error("no write was acknowledged or repeated in any history, no read came after one, or hardly a list was complete: nothing was tried")
 	}
 	if next.Load() >= 10 && total.Work.Reaped == 0 {
