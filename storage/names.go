@@ -18,6 +18,8 @@ type Names struct {
 	txn       *badger.Txn
 	it        *badger.Iterator
 	now       time.Time // by which values have expired
+	hint      string    // the owner whose hints are walked, or "" for the node's own records
+	header    int       // length of a database key before the name
 	partition uint16
 	key       []byte // of the present record, owned by the iterator; nil at the end
 	seek      []byte // buffer for Seek
@@ -31,7 +33,18 @@ type Names struct {
 // With settled the snapshot has all writes that were given to the store before this call. Then
 // Names waits in the queue of writes, and a callback of the store must not call it. If the store
 // takes no writes, it is read as it is.
-func (s *Store) Names(settled bool, read func(*Names) error) error {
+func (s *Store) Names(settled bool, read func(*Names) error) error { return s.names("", settled, read) }
+
+// HintNames is like [Store.Names], but walks over the hints that are stored for one owner. The
+// snapshot contains every hint that the store acknowledged before the call and has not dropped.
+func (s *Store) HintNames(owner string, read func(*Names) error) error {
+	if owner == "" || len(owner) > maxHintBytes {
+		return fmt.Errorf("storage: the owner of a hint must have 1 to %d bytes, not %d", maxHintBytes, len(owner))
+	}
+	return s.names(owner, false, read)
+}
+
+func (s *Store) names(hint string, settled bool, read func(*Names) error) error {
 	var began func()
 	if settled {
 		began = func() {}
@@ -47,7 +60,7 @@ func (s *Store) Names(settled bool, read func(*Names) error) error {
 	defer s.snapshots.release(at)
 	txn := s.db.NewTransactionAt(at, false)
 	defer discard(txn)
-	n := &Names{s: s, txn: txn, now: s.cfg.Now()}
+	n := &Names{s: s, txn: txn, now: s.cfg.Now(), hint: hint, header: keyBytes(Key{Hint: hint})}
 	defer n.close()
 	return read(n)
 }
@@ -55,13 +68,22 @@ func (s *Store) Names(settled bool, read func(*Names) error) error {
 // Seek goes to the first record of a partition whose name is not below name, and reports whether
 // there is one. If not, Err says whether damage is the reason.
 func (n *Names) Seek(partition uint16, name string) bool {
+	if n.hint != "" && partition != n.partition {
+		// Hints get an iterator for each partition. With a shared iterator, every seek in an empty
+		// partition would step over the deletion markers of all delivered hints that follow it.
+		n.close()
+		n.it = nil
+	}
 	n.partition = partition
-	n.seek = binary.BigEndian.AppendUint16(append(n.seek[:0], kindRecord), partition)
-	n.seek = append(n.seek, name...)
+	n.seek = append(appendPartition(n.seek[:0], kindRecord, n.hint, partition), name...)
 	return n.move(func() {
 		if n.it == nil {
+			prefix := []byte{kindRecord}
+			if n.hint != "" {
+				prefix = appendPartition(nil, kindRecord, n.hint, partition)
+			}
 			// Without prefetching; see cursor.
-			n.it = n.txn.NewIterator(badger.IteratorOptions{Prefix: []byte{kindRecord}})
+			n.it = n.txn.NewIterator(badger.IteratorOptions{Prefix: prefix})
 		}
 		n.it.Seek(n.seek)
 	})
@@ -72,7 +94,10 @@ func (n *Names) Seek(partition uint16, name string) bool {
 func (n *Names) Next() bool { return n.move(func() { n.it.Next() }) }
 
 // Name returns the name of the present record, valid until the next step. It is not empty.
-func (n *Names) Name() []byte { return n.key[3:] }
+func (n *Names) Name() []byte { return n.key[n.header:] }
+
+// keyOf returns the key of the record with this name in the current partition.
+func (n *Names) keyOf(name string) Key { return Key{Partition: n.partition, Name: name, Hint: n.hint} }
 
 // Err returns why the walk cannot go on: ErrClosed, or an error that wraps ErrCorrupt. It is nil at
 // the end of a partition. Damage was counted and given to Config.Damaged.
@@ -94,14 +119,14 @@ func (n *Names) move(step func()) bool {
 		return false
 	}
 	key := n.it.Item().Key()
-	if len(key) < 3 {
+	if len(key) < n.header {
 		return n.fail("", fmt.Errorf("%w: a key is %q", ErrCorrupt, key))
 	}
-	if binary.BigEndian.Uint16(key[1:]) != n.partition {
+	if binary.BigEndian.Uint16(key[n.header-2:]) != n.partition {
 		// The walk has come to the next partition.
 		return false
 	}
-	if name := len(key) - 3; name < 1 || name > maxNameBytes {
+	if name := len(key) - n.header; name < 1 || name > maxNameBytes {
 		return n.fail("", fmt.Errorf("%w: a key is %q", ErrCorrupt, key))
 	}
 	n.key = key
@@ -111,7 +136,7 @@ func (n *Names) move(step func()) bool {
 // fail ends the walk with an error.
 func (n *Names) fail(name string, err error) bool {
 	n.key, n.err = nil, err
-	n.s.noteDamage(Key{Partition: n.partition, Name: name}, stored{err: err})
+	n.s.noteDamage(n.keyOf(name), stored{err: err})
 	return false
 }
 
@@ -138,7 +163,7 @@ func (n *Names) Live(lossy func(name []byte) bool) (live bool, err error) {
 		err = e
 	}
 	if err != nil {
-		n.s.noteDamage(Key{Partition: n.partition, Name: string(n.Name())}, stored{err: err})
+		n.s.noteDamage(n.keyOf(string(n.Name())), stored{err: err})
 		return false, err
 	}
 	return live, nil
@@ -168,7 +193,7 @@ func (n *Names) live(lossy func([]byte) bool) (live bool, err error) {
 	if verr != nil || large.count == 0 {
 		return live, verr
 	}
-	return n.liveChunks(Key{Partition: n.partition, Name: string(n.Name())}, large, lossy)
+	return n.liveChunks(n.keyOf(string(n.Name())), large, lossy)
 }
 
 // liveIn is Live for an encoded record. If body is only the beginning of a record, an error may
@@ -208,7 +233,7 @@ func (n *Names) liveChunks(k Key, h head, lossy func([]byte) bool) (bool, error)
 // Object returns the object of the present record, to compare it with other copies. Errors are as
 // those of Live.
 func (n *Names) Object() (vclock.Object, error) {
-	k := Key{Partition: n.partition, Name: string(n.Name())}
+	k := n.keyOf(string(n.Name()))
 	st := readItem(n.txn, k, n.it.Item(), nil)
 	n.s.noteDamage(k, st)
 	return st.record.Object, st.err
