@@ -23,13 +23,13 @@ type standingQuery struct {
 	Levels []int `json:"levels"` // the n_vals for which sums are wanted
 }
 
-// lag is the answer to cluster.KindBehind, as JSON. It says which members lack writes, as far as the node knows, and how
-// the node's own copies stand. Nodes of the first version neither send nor read Sums.
+// lag is the response to cluster.KindBehind, as JSON. It names the owners for which the node stores hints, and has the sums
+// of the node's own replicas. Nodes of the first version neither send nor read Sums. Older nodes also send "dirty", which is
+// ignored; they merge more replicas when they do not receive it.
 type lag struct {
-	Hints []string            `json:"hints,omitempty"`  // members for which it keeps hints, in any partition, by uuid
-	Dirty map[string][]uint16 `json:"dirty,omitempty"`  // partitions marked for comparison, by the uuid of who lacks writes
-	Sums  map[int][]byte      `json:"sums,omitempty"`   // by n_val: a listing.Sum of 8 bytes for each partition
-	NVals *uint64             `json:"n_vals,omitempty"` // a hash of all n_vals; nil from earlier versions
+	Hints []string       `json:"hints,omitempty"`  // members for which it keeps hints, in any partition, by uuid
+	Sums  map[int][]byte `json:"sums,omitempty"`   // by n_val: a listing.Sum of 8 bytes for each partition
+	NVals *uint64        `json:"n_vals,omitempty"` // a hash of all n_vals; nil from earlier versions
 }
 
 // behindHere returns what this node knows.
@@ -37,7 +37,7 @@ func (n *Node) behindHere(levels []int) (l lag) {
 	for _, h := range n.store.Hints() {
 		l.Hints = append(l.Hints, h.Owner)
 	}
-	l.Dirty, l.NVals = n.repair.keeper.Behind(), new(n.props.Set().Placement())
+	l.NVals = new(n.props.Set().Placement())
 	if v := n.view.Load(); v != nil && len(levels) > 0 {
 		l.Sums = make(map[int][]byte, len(levels))
 		for _, level := range levels {
@@ -81,29 +81,28 @@ func (n *Node) standings(ctx context.Context, v *cluster.View, levels []int) []l
 	defer cancel()
 	members := v.Ring.Members()
 	// Each goroutine has its own place in the list, so they need no lock.
-	known := make([]*lag, len(members)) // nil: it was not asked, or said nothing
+	list := make([]listing.Standing, len(members))
 	var asking sync.WaitGroup
 	for i, m := range members {
 		switch {
 		case i == v.Self:
 			l := n.behindHere(levels)
-			known[i] = &l
+			list[i] = l.standing()
 		case v.Usable(i):
 			asking.Go(func() {
 				l, err := n.behindAt(ctx, m.UUID, levels)
 				if err != nil {
 					n.log.Debug("a member did not say how its copies stand", "member", m.Name, "err", err)
+					list[i].Silent = true
 					return
 				}
-				known[i] = &l
+				list[i] = l.standing()
 			})
+		default:
+			list[i].Away = true
 		}
 	}
 	asking.Wait()
-	list := standings(v, known)
-	for i := range members {
-		list[i].Silent = known[i] == nil && v.Usable(i)
-	}
 	return list
 }
 
@@ -130,38 +129,15 @@ func (n *Node) behindAt(ctx context.Context, member string, levels []int) (l lag
 	return l, n.props.Merge(payload)
 }
 
-// standings puts together what the members know. It ignores nodes that are no members.
-func standings(v *cluster.View, known []*lag) []listing.Standing {
-	list := make([]listing.Standing, len(known))
-	for i, l := range known {
-		if l == nil {
-			continue
-		}
-		for _, owner := range l.Hints {
-			if m, ok := v.Ring.Index(owner); ok {
-				list[m].Hints = true
-			}
-		}
-		for owner, partitions := range l.Dirty {
-			m, ok := v.Ring.Index(owner)
-			if ok && list[m].Lacks == nil {
-				list[m].Lacks = map[uint16]bool{}
-			}
-			for _, p := range partitions {
-				if ok {
-					list[m].Lacks[p] = true
-				}
-			}
-		}
-		list[i].Plain = l.Sums == nil
-		list[i].Sums = make(map[int][]listing.Sum, len(l.Sums))
-		for level, b := range l.Sums {
-			for ; len(b) >= 8; b = b[8:] {
-				list[i].Sums[level] = append(list[i].Sums[level], listing.Sum(binary.BigEndian.Uint64(b)))
-			}
+// standing converts the response for package listing.
+func (l *lag) standing() listing.Standing {
+	s := listing.Standing{Plain: l.Sums == nil, HintsFor: l.Hints, Sums: make(map[int][]listing.Sum, len(l.Sums))}
+	for level, b := range l.Sums {
+		for ; len(b) >= 8; b = b[8:] {
+			s.Sums[level] = append(s.Sums[level], listing.Sum(binary.BigEndian.Uint64(b)))
 		}
 	}
-	return list
+	return s
 }
 
 // versionsOf encodes an object without its values. That is enough to merge it with other copies, and to tell whether a

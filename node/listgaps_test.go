@@ -175,31 +175,3 @@ func TestListsShowWhatReadsFind(t *testing.T) {
 		}
 	})
 }
-
-// Two fallbacks acknowledge a write, so there are hints for two of the three owners. The third one lacks the write as well.
-func TestListsWaitForHints(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.owners(p.cluster(5), "b", "k")
-		hold := func(paused bool) {
-			for _, m := range nodes {
-				m.repair.throttle.Hold(paused, 0)
-			}
-		}
-		p.net.Partition([]string{host(nodes[0]), host(nodes[1]), host(nodes[2])}, []string{host(nodes[3]), host(nodes[4])})
-		time.Sleep(30 * time.Second) // sleep-ok: inPlace runs it in a bubble
-		hold(true)
-		nodes[3].put("k", "v")
-		p.net.HealAll()
-		p.await("all to see each other", func() bool { return together(nodes) })
-		time.Sleep(20 * time.Second) // sleep-ok: inPlace runs it in a bubble
-		for _, m := range nodes {
-			a := m.want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys?keys=true", "")
-			if !strings.Contains(a.body, "lacks writes that others keep for it") {
-				t.Errorf("%s: %s", m.cfg.Name, a.body)
-			}
-		}
-		hold(false)
-		p.awaitWhole(nodes)
-		p.wantAll([]string{"k"}, nodes...)
-	})
-}

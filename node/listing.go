@@ -22,7 +22,7 @@ func (n *Node) newLists() *lists {
 	return &lists{
 		Coordinator: listing.New(n.listingConfig()),
 		pages: listing.NewServer(listing.ServerConfig{
-			View: n.cluster, Unsure: n.repair.doubtful, Store: recordNames{n.store, n.props.Set},
+			View: n.cluster, Unsure: n.repair.doubtful, Store: recordNames{n.store, n.props.Set}, Hints: n.hintNames,
 		}),
 	}
 }
@@ -42,12 +42,25 @@ type recordNames struct {
 }
 
 func (s recordNames) Names(settled bool, read func(listing.Walker) error) error {
-	set := s.props()
+	return s.store.Names(settled, withProps(s.props(), read))
+}
+
+// hintNames gives package listing the names of the hints that this node stores for an owner. A stale
+// store serves no hints, because they could contain values whose tombstones have been reaped.
+func (n *Node) hintNames(owner string, read func(listing.Walker) error) error {
+	_, err := n.repair.giveAway(func() ([]byte, error) {
+		return nil, n.store.HintNames(owner, withProps(n.props.Set(), read))
+	})
+	return err
+}
+
+// withProps adapts read to a walk of the store. The bucket properties decide which objects are live.
+func withProps(set *props.Set, read func(listing.Walker) error) func(*storage.Names) error {
 	lossy := func(name []byte) bool {
 		key, err := ring.ParseName(string(name))
 		return err == nil && set.Bucket(key.Type, key.Bucket).Lossy()
 	}
-	return s.store.Names(settled, func(w *storage.Names) error { return read(shownNames{w, lossy}) })
+	return func(w *storage.Names) error { return read(shownNames{w, lossy}) }
 }
 
 // shownNames is a walk over records. An object lives for it if a read of the object would find a value.

@@ -23,6 +23,9 @@ type elastic struct {
 	at     map[string]int // by uuid: the ring that the member has, as an index
 	stores [3]map[string]*fakeStore
 	sums   map[*fakeStore][]Sum
+
+	hints      *fakeStore // stored on uuid-01; nil if there are none
+	hintsAfter uint64     // the hints appear after this version of the ring
 }
 
 // newElastic makes the rings. The one who joins comes between the others, so the indices of members change.
@@ -44,6 +47,7 @@ func newElastic(t *testing.T) *elastic {
 		c.servers[m.UUID] = NewServer(ServerConfig{
 			View: func() *cluster.View { return c.view(m.UUID) }, Unsure: func(uint16) bool { return false },
 			Store: elasticStore{c, m.UUID}, PageRecords: 5,
+			Hints: func(_ string, read func(Walker) error) error { return c.hints.Names(false, read) },
 		})
 	}
 	return c
@@ -159,6 +163,9 @@ func (c *elastic) standings(_ context.Context, v *cluster.View, _ []int) []Stand
 	list := make([]Standing, len(v.Ring.Members()))
 	for i, m := range v.Ring.Members() {
 		list[i].Sums = map[int][]Sum{3: c.sums[c.store(m.UUID)]}
+		if c.hints != nil && v.Ring.Version() > c.hintsAfter && m.UUID == "uuid-01" {
+			list[i].HintsFor = []string{"uuid-03"}
+		}
 	}
 	return list
 }
@@ -172,9 +179,25 @@ func TestListsGoOnThroughChanges(t *testing.T) {
 		rnd := rand.New(rand.NewPCG(seed, 4))
 		c := newElastic(t)
 		want := c.fill(rnd)
+		if hinted := rnd.IntN(2) * rnd.IntN(40); hinted > 0 { // These keys exist only as hints.
+			c.hints = &fakeStore{parts: map[uint16][]record{}}
+			for _, i := range rnd.Perm(300)[:hinted] {
+				k := ring.Key{Bucket: "b", Key: fmt.Sprintf("key-%03d-hinted", i)}
+				c.hints.merge(c.rings[0].Partition(k.Name()), record{name: k.Name(), live: true})
+				want = append(want, k.Key)
+			}
+			slices.Sort(want)
+		}
 		for range rnd.IntN(4) { // versions
 			for uuid := range c.at {
 				c.advance(uuid)
+			}
+		}
+		if c.hints == nil && seed%4 > 0 { // Keys are written again, as hints, after the list may have passed them.
+			c.hints, c.hintsAfter = &fakeStore{parts: map[uint16][]record{}}, c.view("uuid-00").Ring.Version()
+			for _, key := range want[:20] {
+				name := ring.Key{Bucket: "b", Key: key}.Name()
+				c.hints.merge(c.rings[0].Partition(name), record{name: name, live: true, version: 3})
 			}
 		}
 		var mu sync.Mutex

@@ -19,8 +19,8 @@ type Config struct {
 	Ask func(ctx context.Context, member string, payload []byte) ([]byte, error)
 	// Standings asks the members how their copies stand, and returns the answers by the members'
 	// index, with the sums for these n_vals. The answers must be of moments after the call. A list
-	// calls it as it begins, up to three times. If it is nil, every owner is taken to have all that
-	// it should.
+	// calls it once without n_vals, to find the hints, and then up to three times for the sums. If it
+	// is nil, every owner is assumed to be complete, and no hints are read.
 	Standings func(ctx context.Context, v *cluster.View, levels []int) []Standing
 	// Live reports whether a reader sees an object of the bucket, given the versions that several
 	// owners have of it (Walker.Versions). It is required with Standings.
@@ -35,7 +35,8 @@ type Config struct {
 	BusyFor time.Duration
 	// PageBytes bounds a page: 256 KiB, its maximum. The first ones are smaller.
 	PageBytes int
-	// BufferBytes bounds the pages that a sorted list has in memory: 8 MiB.
+	// BufferBytes bounds the pages that a sorted list has in memory: 8 MiB. Pages of hints take up to
+	// half as much in addition.
 	BufferBytes int
 	// SortBytes bounds the names of buckets that are sorted at once: 4 MiB. For more names the
 	// buckets are listed several times.

@@ -1,21 +1,21 @@
 package listing
 
 import (
-	"context"
 	"slices"
 
 	"cartwheel/internal/cluster"
 )
 
-// A Standing is what is known of a member's copies as a list begins. The zero Standing is that of a
-// member that answers and has told nothing.
+// A Standing is what a list knows about one member. The zero Standing describes a member that
+// responds, stores no hints and has no sums.
 type Standing struct {
-	Away   bool            // the member could not be asked; this package sets it
-	Silent bool            // the member did not answer
-	Plain  bool            // the member's version of Cartwheel knows neither sums nor versions
-	Hints  bool            // other members keep hints for it
-	Lacks  map[uint16]bool // partitions in which it lacks writes that no hint will bring
-	Sums   map[int][]Sum   // by n_val, then partition
+	Away     bool          // the member is down and was not asked
+	Silent   bool          // the member was asked and did not respond
+	Plain    bool          // the member's version of Cartwheel knows neither sums nor versions
+	HintsFor []string      // the uuids of the owners for which the member stores hints
+	Sums     map[int][]Sum // by n_val, then partition
+
+	unreadHints error // why hints that another member stores for this member could not be read
 }
 
 // A Sum is a sum over the objects of a partition whose buckets have some n_val. Owners with equal
@@ -27,10 +27,9 @@ const (
 	Doubtful                      // objects may be missing: the member does not answer for the partition
 )
 
-// answers reports whether the member can answer for a partition. One for which hints are kept cannot:
-// a hint counts toward a write quorum in its place.
-func (s *Standing) answers(n int, partition uint16) bool {
-	return !s.Away && !s.Silent && !s.Hints && s.sum(n, partition) != Doubtful
+// responds reports whether the member's replica of a partition can be read.
+func (s *Standing) responds(n int, partition uint16) bool {
+	return !s.Away && !s.Silent && s.sum(n, partition) != Doubtful
 }
 
 func (s *Standing) sum(n int, partition uint16) Sum {
@@ -47,51 +46,41 @@ type cover struct {
 	enough  int   // how many must answer
 }
 
-// coverOf decides which owners of a partition are asked, given what they said.
+// metBy reports whether these members of the cover are enough to list the partition.
 //
-// A write quorum is a majority. So at least one of any half of the owners (rounded up) has an
-// acknowledged write, and half of them are enough. If that many have equal copies, each of these
-// has every such write, and one is asked.
+// An owner with unread hints is merged like any other, but does not count: a fallback may have
+// acknowledged a write in its place. If the replicas are equal, coverOf has counted already.
+func (c *cover) metBy(members []int, standing []Standing) bool {
+	count := 0
+	for _, m := range members {
+		if !c.joint || standing[m].unreadHints == nil {
+			count++
+		}
+	}
+	return count >= max(1, c.enough)
+}
+
+// coverOf decides which owners of a partition are read. hinted says that the list has found hints
+// in the partition.
 //
-// Copies that are known to lack writes may differ: that is no reason to merge. Any other difference
-// means that one of the copies has a write that the others lack, so all are merged.
-func coverOf(owners []int, standing []Standing, n int, partition uint16) cover {
-	enough := (len(owners) + 1) / 2
-	able, equal, differ := 0, 0, false
-	same := Unsummed // the sum of the copies that are not known to lack anything
-	for _, m := range owners {
-		s := &standing[m]
-		if !s.answers(n, partition) {
-			continue
-		}
-		able++
-		if sum := s.sum(n, partition); !s.Lacks[partition] && sum != Unsummed {
-			differ = differ || same != Unsummed && sum != same
-			same = sum
-		}
+// A write quorum is a majority of the owners, where a hint counts for the owner that it is stored
+// for. Any half of the owners (rounded up), together with their hints, therefore has every
+// acknowledged write. The list merges all owners that respond. If their replicas are equal and
+// there is no hint to merge with, reading one of them gives the same result.
+func coverOf(owners []int, standing []Standing, n int, partition uint16, hinted bool) cover {
+	all := cover{members: owners, joint: true, enough: (len(owners) + 1) / 2}
+	if down := func(m int) bool { return !standing[m].responds(n, partition) }; slices.ContainsFunc(owners, down) {
+		all.members = slices.DeleteFunc(slices.Clone(owners), down)
 	}
-	if able < enough {
-		return cover{enough: enough}
+	if !all.metBy(all.members, standing) {
+		return cover{enough: all.enough}
 	}
-	differs := func(m int) bool {
-		return !standing[m].answers(n, partition) || standing[m].sum(n, partition) != same
+	first := standing[all.members[0]].sum(n, partition)
+	differs := func(m int) bool { return first == Unsummed || standing[m].sum(n, partition) != first }
+	if hinted || slices.ContainsFunc(all.members[1:], differs) {
+		return all
 	}
-	if same != Unsummed && !differ {
-		for _, m := range owners {
-			if !differs(m) {
-				equal++
-			}
-		}
-	}
-	switch {
-	case equal == len(owners): // the usual case, without an allocation
-		return cover{owners, false, 1}
-	case equal >= enough:
-		return cover{slices.DeleteFunc(slices.Clone(owners), differs), false, 1}
-	}
-	silent := func(m int) bool { return !standing[m].answers(n, partition) }
-	members := slices.DeleteFunc(slices.Clone(owners), silent)
-	return cover{members, len(members) > 1, enough}
+	return cover{members: all.members, enough: 1}
 }
 
 // looks is how often the members are asked for their sums, as long as those of a partition differ.
@@ -99,43 +88,59 @@ func coverOf(owners []int, standing []Standing, n int, partition uint16) cover {
 // same ones at the next.
 const looks = 3
 
-// survey decides for each partition, and each of the n_vals, which owners are asked. It uses only
-// answers of moments after it began, so they have every write that was acknowledged before.
-func (c *Coordinator) survey(
-	ctx context.Context, v *cluster.View, levels []int,
-) (covers [][]cover, standing []Standing) {
-	covers = make([][]cover, v.Ring.Partitions())
-	if c.cfg.Standings == nil {
-		for p := range covers {
-			for _, n := range levels {
+// survey reads the next hints, and then decides which owners are read for each partition and
+// n_val.
+//
+// The order matters. A fallback deletes a hint only after the owner has stored it, so a write that
+// has left the hints is included in every sum and page that is requested afterwards. In the other
+// order, a hint could be delivered between the two steps and be missed by both.
+func (r *run) survey(v *cluster.View) {
+	r.covers = make([][]cover, v.Ring.Partitions())
+	r.standing = make([]Standing, len(v.Ring.Members()))
+	if r.c.cfg.Standings == nil {
+		for p := range r.covers {
+			for _, n := range r.levels {
 				away := func(m int) bool { return !v.Usable(m) }
 				able := slices.DeleteFunc(slices.Clone(owners(v.Ring, n, uint16(p))), away)
-				covers[p] = append(covers[p], cover{able, false, 1})
+				r.covers[p] = append(r.covers[p], cover{able, false, 1})
 			}
 		}
-		return covers, make([]Standing, len(v.Ring.Members()))
+		return
 	}
+	r.askStandings(v, nil)
+	r.readHints(v)
 	for look := range looks {
-		standing = c.cfg.Standings(ctx, v, levels)
-		for m := range standing {
-			standing[m].Away = !v.Usable(m)
-		}
-		open := false
-		for p := range covers {
+		r.askStandings(v, r.levels)
+		differ := false
+		for p := range r.covers {
 			if look == 0 {
-				covers[p] = make([]cover, len(levels))
+				r.covers[p] = make([]cover, len(r.levels))
 			}
-			for i, n := range levels {
-				if at := &covers[p][i]; look == 0 || at.joint {
-					*at = coverOf(owners(v.Ring, n, uint16(p)), standing, n, uint16(p))
+			hinted := r.hints.partitions[uint16(p)]
+			for i, n := range r.levels {
+				at := &r.covers[p][i]
+				if look == 0 || at.joint {
+					*at = coverOf(owners(v.Ring, n, uint16(p)), r.standing, n, uint16(p), hinted)
 				}
-				open = open || covers[p][i].joint
+				differ = differ || at.joint && !hinted
 			}
 		}
-		// Asking again would mean to wait for the silent members again.
-		if !open || slices.ContainsFunc(standing, func(s Standing) bool { return s.Silent }) {
+		if !differ {
 			break
 		}
 	}
-	return covers, standing
+}
+
+// askStandings updates the standings of the members, with the sums for these n_vals. A member that
+// was down or unresponsive earlier in the survey is not asked again, so that the list waits for it
+// only once.
+func (r *run) askStandings(v *cluster.View, levels []int) {
+	remaining := *v
+	remaining.Answers = func(m int) bool { return !r.standing[m].Away && !r.standing[m].Silent && v.Usable(m) }
+	for m, now := range r.c.cfg.Standings(r.ctx, &remaining, levels) {
+		if s := &r.standing[m]; !s.Away && !s.Silent {
+			now.Away, now.unreadHints = now.Away || !v.Usable(m), s.unreadHints
+			*s = now
+		}
+	}
 }

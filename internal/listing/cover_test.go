@@ -15,48 +15,55 @@ import (
 
 func TestCover(t *testing.T) {
 	t.Parallel()
-	lacks := map[uint16]bool{0: true}
 	at := func(sum Sum) Standing { return Standing{Sums: map[int][]Sum{3: {sum}}} }
-	with := func(s Standing, change func(*Standing)) Standing { change(&s); return s }
-	away := Standing{Silent: true}
-	hinted := func(sum Sum) Standing { return with(at(sum), func(s *Standing) { s.Hints = true }) }
-	lacking := func(sum Sum) Standing { return with(at(sum), func(s *Standing) { s.Lacks = lacks }) }
+	down := Standing{Silent: true}
+	unread := func(sum Sum) Standing { s := at(sum); s.unreadHints = ErrMalformed; return s }
 	anyOf := func(members ...int) cover { return cover{members, false, 1} }
 	all := func(enough int, members ...int) cover { return cover{members, true, enough} }
 	for _, c := range []struct {
 		what     string
 		standing []Standing
+		hinted   bool
 		want     cover
 	}{
-		{"alone", []Standing{at(Unsummed)}, anyOf(0)},
-		{"alone and silent", []Standing{away}, cover{enough: 1}},
-		{"n=2, one away: it had to take every write", []Standing{at(1), away}, anyOf(0)},
-		{"n=2, different", []Standing{at(1), at(2)}, all(1, 0, 1)},
-		{"n=3, equal", []Standing{at(1), at(1), at(1)}, anyOf(0, 1, 2)},
-		{"n=3, empty", []Standing{at(0), at(0), at(0)}, anyOf(0, 1, 2)},
-		{"n=3, two equal and one away", []Standing{at(1), away, at(1)}, anyOf(0, 2)},
-		{"n=3, two equal and one that differs for a reason that nobody knows", []Standing{at(1), at(2), at(1)},
-			all(2, 0, 1, 2)},
-		{"n=3, two equal and one that is known to lack writes", []Standing{at(1), lacking(2), at(1)}, anyOf(0, 2)},
-		{"n=3, two equal and one for which hints are kept", []Standing{at(1), at(1), hinted(2)}, anyOf(0, 1)},
-		{"n=3, two equal and one that is not summed up", []Standing{at(1), at(1), at(Unsummed)}, anyOf(0, 1)},
-		{"n=3, nothing summed up", []Standing{at(Unsummed), at(Unsummed), at(Unsummed)}, all(2, 0, 1, 2)},
-		{"n=3, two different", []Standing{at(1), at(2), away}, all(2, 0, 1)},
-		{"n=3, one is complete for all that is known, and alone", []Standing{at(1), lacking(2), away}, all(2, 0, 1)},
-		{"n=3, all lack something", []Standing{lacking(1), lacking(2), lacking(3)}, all(2, 0, 1, 2)},
-		{"n=3, one left", []Standing{at(1), away, away}, cover{enough: 2}},
-		{"n=3, one left beside one in doubt", []Standing{at(1), at(Doubtful), away}, cover{enough: 2}},
-		{"n=3, what is missing may be with those who keep hints", []Standing{hinted(1), hinted(1), away},
-			cover{enough: 2}},
-		{"n=3, two fallbacks may have acknowledged a write", []Standing{hinted(1), hinted(1), at(1)}, cover{enough: 2}},
-		{"n=3, a fallback and the one that is away may have", []Standing{hinted(1), at(1), away}, cover{enough: 2}},
-		{"n=5, three equal", []Standing{at(1), away, at(1), away, at(1)}, anyOf(0, 2, 4)},
-		{"n=5, two left", []Standing{at(1), away, at(1), away, away}, cover{enough: 3}},
+		{"n=1", []Standing{at(Unsummed)}, false, anyOf(0)},
+		{"n=1, with hints", []Standing{at(1)}, true, all(1, 0)},
+		{"n=1, down", []Standing{down}, false, cover{enough: 1}},
+		{"n=2, one down", []Standing{at(1), down}, false, anyOf(0)},
+		{"n=2, different", []Standing{at(1), at(2)}, false, all(1, 0, 1)},
+		{"n=3, equal", []Standing{at(1), at(1), at(1)}, false, anyOf(0, 1, 2)},
+		{"n=3, empty", []Standing{at(0), at(0), at(0)}, false, anyOf(0, 1, 2)},
+		{"n=3, equal, with hints", []Standing{at(1), at(1), at(1)}, true, all(2, 0, 1, 2)},
+		{"n=3, two equal and one down", []Standing{at(1), down, at(1)}, false, anyOf(0, 2)},
+		{"n=3, one down, with hints", []Standing{at(1), down, at(1)}, true, all(2, 0, 2)},
+		{"n=3, one differs", []Standing{at(1), at(2), at(1)}, false, all(2, 0, 1, 2)},
+		{"n=3, one has no sum", []Standing{at(1), at(1), at(Unsummed)}, false, all(2, 0, 1, 2)},
+		{"n=3, none has a sum", []Standing{at(Unsummed), at(Unsummed), at(Unsummed)}, false, all(2, 0, 1, 2)},
+		{"n=3, two different", []Standing{at(1), at(2), down}, false, all(2, 0, 1)},
+		{"n=3, one left", []Standing{at(1), down, down}, false, cover{enough: 2}},
+		{"n=3, one left, with hints", []Standing{at(1), down, down}, true, cover{enough: 2}},
+		{"n=3, one down and one recovering", []Standing{at(1), at(Doubtful), down}, false, cover{enough: 2}},
+		{"n=3, unread hints for one", []Standing{at(1), at(1), unread(2)}, false, all(2, 0, 1, 2)},
+		{"n=3, unread hints for two", []Standing{unread(1), unread(1), at(1)}, false, cover{enough: 2}},
+		{"n=3, unread hints for one, and one down", []Standing{unread(1), at(1), down}, false, cover{enough: 2}},
+		{"n=5, three equal", []Standing{at(1), down, at(1), down, at(1)}, false, anyOf(0, 2, 4)},
+		{"n=5, two left", []Standing{at(1), down, at(1), down, down}, false, cover{enough: 3}},
 	} {
 		owners := []int{0, 1, 2, 3, 4}[:len(c.standing)]
-		if got := coverOf(owners, c.standing, 3, 0); !reflect.DeepEqual(got, c.want) {
+		if got := coverOf(owners, c.standing, 3, 0, c.hinted); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %+v, want %+v", c.what, got, c.want)
 		}
+	}
+}
+
+// merge stores a record, unless the store has a newer version of it.
+func (s *fakeStore) merge(p uint16, r record) {
+	at, found := slices.BinarySearchFunc(s.parts[p], r.name,
+		func(r record, name string) int { return strings.Compare(r.name, name) })
+	if !found {
+		s.parts[p] = slices.Insert(s.parts[p], at, r)
+	} else if s.parts[p][at].version < r.version {
+		s.parts[p][at] = r
 	}
 }
 
@@ -67,13 +74,7 @@ func (c *fakeCluster) write(rnd *rand.Rand, k ring.Key, version byte, live bool)
 	owners := slices.Clone(c.ring.Preference(p)[:c.ring.EffectiveN(0)])
 	rnd.Shuffle(len(owners), func(i, j int) { owners[i], owners[j] = owners[j], owners[i] })
 	for _, m := range owners[:len(owners)/2+1+rnd.IntN((len(owners)+1)/2)] {
-		s := c.members[m].store
-		at, found := slices.BinarySearchFunc(s.parts[p], name,
-			func(r record, name string) int { return strings.Compare(r.name, name) })
-		if !found {
-			s.parts[p] = slices.Insert(s.parts[p], at, record{})
-		}
-		s.parts[p][at] = record{name: name, live: live, version: version}
+		c.members[m].store.merge(p, record{name: name, live: live, version: version})
 	}
 }
 

@@ -2,10 +2,15 @@
 //
 // # How a list is made
 //
-// Every owner of a partition should have all of its objects, but one of them may lack some. So a list
-// begins by comparing the owners' copies ([Standing]). Where enough owners have equal copies, one of
-// them is asked for the names. Elsewhere all of them are asked, and the versions that they have of
-// each object are merged, as a read does it (cover.go).
+// A list merges every copy that it can reach, as a read merges replicas: the records of all owners that
+// respond, and the hints of all members that respond. It fails if fewer than half of the owners of a
+// partition respond. There are three steps, and their order matters (cover.go):
+//
+//  1. Read the hints for the bucket, one page from each fallback (hints.go).
+//  2. Compare the owners' sums ([Standing]). If they are equal and the partition has no hints, one
+//     owner is read instead of all.
+//  3. Read the owners. If the hints did not fit into their pages, stop where the first of these pages
+//     ended, and continue from there with step 1.
 //
 // The [Coordinator] asks the members for pages. The [Server] of a member makes each page from one
 // snapshot of its store and remembers nothing: the request says where the list goes on. So if a member
@@ -23,10 +28,11 @@
 //
 // # Promises
 //
-//   - A list has each object that a majority of its owners acknowledged before the list began, unless
-//     the object was changed or deleted since.
+//   - A list has each object that a write quorum acknowledged before the list began, unless the object
+//     was changed or deleted since. The one exception needs two unreachable members: a write that a
+//     fallback acknowledged is missing if none of the members that store it can be read.
 //   - A name comes once, and only if a read of the copies that were asked would find a value. A bucket
-//     comes if one copy has a value in it. Hints are not listed.
+//     comes if one copy or hint has a value in it.
 //   - A list is never silently short. A member refuses a partition that it does not own, that it may
 //     lack objects of, or in which it finds a damaged record. Other owners have to answer then. If there
 //     are not enough of them, the list ends with an [IncompleteError].

@@ -129,6 +129,8 @@ func (s *fakeStore) sum(p uint16) Sum {
 type member struct {
 	index    int
 	store    *fakeStore
+	hints    map[string]*fakeStore // by the uuid of the owner
+	old      bool                  // the member runs a version that cannot list hints
 	server   *Server
 	standing Standing // without sums and doubts; used if the cluster's told is set
 
@@ -152,6 +154,13 @@ type fakeCluster struct {
 	// told lets listings ask how copies stand. Else each owner counts as complete.
 	told   bool
 	levels []int // n_vals in use
+	self   int   // the member that lists
+
+	reportOrder []int // the order in which members report their standing; nil is ascending
+
+	// between, if not nil, may change the stores before each page and each member's standing.
+	between func()
+	stores  sync.Mutex // held while between runs or a store is read, if between is set
 
 	mu   sync.Mutex
 	away map[int]bool
@@ -179,19 +188,25 @@ func newCluster(t testing.TB, members, partitions, n int) *fakeCluster {
 	c := &fakeCluster{ring: testRing(t, members, partitions, n), away: map[int]bool{}}
 	for i := range members {
 		c.members = append(c.members, &member{
-			index: i, unsure: map[uint16]bool{},
+			index: i, unsure: map[uint16]bool{}, hints: map[string]*fakeStore{},
 			store: &fakeStore{parts: map[uint16][]record{}, broken: map[uint16]bool{}},
 		})
 	}
 	return c
 }
 
-// serve makes the servers, and the coordinator of the first member.
+// serve makes the servers, and the coordinator of the member self.
 func (c *fakeCluster) serve() *Coordinator {
 	for _, m := range c.members {
 		sc := c.server
 		sc.View = func() *cluster.View { return &cluster.View{Ring: c.ring, Self: m.index} }
 		sc.Unsure, sc.Store = m.doubts, m.store
+		sc.Hints = func(owner string, read func(Walker) error) error {
+			if m.old {
+				return ErrMalformed
+			}
+			return m.hints[owner].Names(false, read)
+		}
 		m.server = NewServer(sc)
 	}
 	cfg := c.config
@@ -203,26 +218,52 @@ func (c *fakeCluster) serve() *Coordinator {
 	return New(cfg)
 }
 
+// step calls between, and keeps the stores unchanged until release is called.
+func (c *fakeCluster) step() (release func()) {
+	if c.between == nil {
+		return func() {}
+	}
+	c.stores.Lock()
+	c.between()
+	return c.stores.Unlock
+}
+
 func (c *fakeCluster) standings(_ context.Context, v *cluster.View, levels []int) []Standing {
 	list := make([]Standing, len(c.members))
-	for i, m := range c.members {
-		list[i] = m.standing
-		if m.standing.Plain || m.standing.Silent {
-			continue
+	for i := range c.members {
+		if c.reportOrder != nil {
+			i = c.reportOrder[i]
 		}
-		list[i].Sums = map[int][]Sum{}
-		for _, n := range levels {
-			sums := make([]Sum, c.ring.Partitions())
-			for p := range sums {
-				sums[p] = m.store.sum(uint16(p))
-				if m.doubts(uint16(p)) {
-					sums[p] = Doubtful
-				}
-			}
-			list[i].Sums[n] = sums
+		m := c.members[i]
+		if list[i] = m.standing; v.Usable(i) && !m.standing.Silent {
+			c.report(m, levels, &list[i])
 		}
 	}
 	return list
+}
+
+// report adds a member's hints and sums to its standing.
+func (c *fakeCluster) report(m *member, levels []int, s *Standing) {
+	defer c.step()()
+	for _, owner := range slices.Sorted(maps.Keys(m.hints)) {
+		if len(m.hints[owner].parts) > 0 {
+			s.HintsFor = append(s.HintsFor, owner)
+		}
+	}
+	if s.Plain {
+		return
+	}
+	s.Sums = map[int][]Sum{}
+	for _, n := range levels {
+		sums := make([]Sum, c.ring.Partitions())
+		for p := range sums {
+			sums[p] = m.store.sum(uint16(p))
+			if m.doubts(uint16(p)) {
+				sums[p] = Doubtful
+			}
+		}
+		s.Sums[n] = sums
+	}
 }
 
 // present says that gossip believes every member alive.
@@ -232,7 +273,7 @@ func (c *fakeCluster) view() *cluster.View {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	away := maps.Clone(c.away)
-	return &cluster.View{Ring: c.ring, Self: 0, Levels: c.levels, Alive: present(c.ring),
+	return &cluster.View{Ring: c.ring, Self: c.self, Levels: c.levels, Alive: present(c.ring),
 		Answers: func(m int) bool { return !away[m] }}
 }
 
@@ -254,6 +295,7 @@ func (c *fakeCluster) call(ctx context.Context, uuid string, payload []byte) ([]
 			return nil, err
 		}
 	}
+	defer c.step()()
 	return c.members[i].server.Serve(ctx, payload)
 }
 

@@ -52,7 +52,11 @@ func (r *run) merge(partitions []uint16, visit func([]string) error) error {
 	}
 	m := &merger{r: r, visit: visit}
 	err := m.takeAll(partitions)
-	if !errors.Is(err, errRingChanged) {
+	switch {
+	case err == nil && r.hints.end != "" && r.left != 0:
+		r.reach(partitions, r.hints.end)
+		err = errMoreHints
+	case !errors.Is(err, errRingChanged):
 		return err
 	}
 	if err := m.flush(); err != nil {
@@ -61,10 +65,10 @@ func (r *run) merge(partitions []uint16, visit func([]string) error) error {
 	if m.any {
 		r.reach(partitions, r.space.past(m.last))
 	}
-	return errRingChanged
+	return err
 }
 
-// takeAll merges until enough names are taken, or all.
+// takeAll merges the owners and the hints until enough names are taken, or all names of the hint window.
 func (m *merger) takeAll(partitions []uint16) error {
 	places, at := m.r.byPlace(partitions)
 	for _, from := range places {
@@ -72,11 +76,14 @@ func (m *merger) takeAll(partitions []uint16) error {
 			return err
 		}
 	}
+	for _, src := range m.r.hints.sources() {
+		m.push(src)
+	}
 	for m.r.left != 0 {
 		if err := m.fill(); err != nil {
 			return err
 		}
-		if len(m.heads) == 0 {
+		if len(m.heads) == 0 || !m.r.hints.covers(m.heads[0].head) {
 			break
 		}
 		if err := m.takeName(); err != nil {

@@ -42,7 +42,7 @@ func (c *coverage) plan(v *cluster.View, partitions []uint16) (groups []group, m
 				to = joint
 			}
 			switch {
-			case len(able) < max(1, at.enough):
+			case !at.metBy(able, c.standing):
 				missing = append(missing, p)
 			case at.joint:
 				chosen = append(chosen, able...)
@@ -79,7 +79,7 @@ func (c *coverage) able(v *cluster.View, p uint16, at *cover) []int {
 		return slices.Contains(c.failed[p], m) || !v.Usable(m) && !slices.Contains(c.asked[p], m)
 	})
 	rest := slices.DeleteFunc(slices.Clone(able), func(m int) bool { return slices.Contains(c.lost, m) })
-	if len(rest) >= max(1, at.enough) {
+	if at.metBy(rest, c.standing) {
 		return rest
 	}
 	return able
@@ -124,12 +124,12 @@ func (c *coverage) explain(v *cluster.View, n int, partitions []uint16) (why []s
 		doubtful := func(p uint16) bool { return s.sum(n, p) == Doubtful }
 		switch {
 		case len(owned) == 0:
-		case !v.Usable(m):
-			why = append(why, fmt.Sprintf("member %s is away", member.Name))
+		case s.Away || !v.Usable(m):
+			why = append(why, fmt.Sprintf("member %s is down", member.Name))
 		case s.Silent:
-			why = append(why, fmt.Sprintf("member %s does not answer", member.Name))
-		case s.Hints:
-			why = append(why, fmt.Sprintf("member %s lacks writes that others keep for it", member.Name))
+			why = append(why, fmt.Sprintf("member %s does not respond", member.Name))
+		case s.unreadHints != nil:
+			why = append(why, fmt.Sprintf("the hints for member %s could not be read (%v)", member.Name, s.unreadHints))
 		case slices.ContainsFunc(owned, doubtful):
 			why = append(why, fmt.Sprintf("member %s may lack acknowledged objects, "+
 				"until it has compared itself with the other owners", member.Name))
@@ -142,7 +142,7 @@ func (c *coverage) explain(v *cluster.View, n int, partitions []uint16) (why []s
 	}
 	if needed > 1 {
 		why = append(why,
-			fmt.Sprintf("%d owners of each are needed, as their copies differ or were not compared", needed))
+			fmt.Sprintf("%d owners of each partition are needed", needed))
 	}
 	return why
 }

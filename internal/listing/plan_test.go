@@ -23,7 +23,7 @@ func TestPlan(t *testing.T) {
 	for range 300 {
 		away := rnd.IntN(32) &^ (1 << 2) // a node can always ask itself
 		v := &cluster.View{Ring: r, Self: 2, Alive: present(r), Answers: func(m int) bool { return away>>m&1 == 0 }}
-		c := &coverage{asked: map[uint16][]int{}, failed: map[uint16][]int{}}
+		c := &coverage{asked: map[uint16][]int{}, failed: map[uint16][]int{}, standing: make([]Standing, 5)}
 		for p := range all {
 			at := cover{members: owners(v.Ring, 3, uint16(p)), enough: 1}
 			if rnd.IntN(3) == 0 {

@@ -25,6 +25,7 @@ type run struct {
 
 	levels []int // the n_vals whose owners are asked
 	coverage
+	hints   hintWindow
 	why     []string // why members could not answer, for people
 	streams sync.WaitGroup
 	shared  chan event // the events of all streams, when partitions are read in turn
@@ -35,6 +36,7 @@ type stream struct {
 	r          *run
 	member     int
 	uuid, name string
+	hintsFor   string // if not empty, the stream reads the hints for this owner
 	mode       mode
 	partitions []uint16
 	from       string // where the next page begins
@@ -59,6 +61,7 @@ type event struct {
 
 // run prepares a list and calls follow, which fetches it. Members answer for the ring that the list began with and for
 // the next one. If a member does not, and the ring has changed, follow is called again for the rest of the list.
+// The same happens at the end of a hint window.
 func (c *Coordinator) run(ctx context.Context, q Query, m mode, follow func(*run) error) error {
 	var at *progress
 	for {
@@ -72,7 +75,8 @@ func (c *Coordinator) run(ctx context.Context, q Query, m mode, follow func(*run
 		if at == nil {
 			at = newProgress(v.Ring.Partitions(), q.Limit)
 		}
-		if err := c.runUnder(ctx, v, q, m, at, follow); !errors.Is(err, errRingChanged) {
+		err := c.runUnder(ctx, v, q, m, at, follow)
+		if !errors.Is(err, errRingChanged) && !errors.Is(err, errMoreHints) {
 			return err
 		}
 	}
@@ -98,7 +102,7 @@ func (c *Coordinator) runUnder(
 		}
 	}
 	r.asked, r.failed = make(map[uint16][]int), make(map[uint16][]int)
-	r.covers, r.standing = c.survey(ctx, v, r.levels)
+	r.survey(v)
 	defer r.streams.Wait()
 	defer cancel()
 	if now := c.cfg.View(); now != nil && ctx.Err() == nil {
@@ -125,11 +129,12 @@ func (c *Coordinator) learnedN(q Query, before, now *cluster.View) (n int, learn
 
 // split returns the partitions that are not done: those of which one copy is enough, and those whose copies are merged.
 // One that another run has begun is merged too, since streams that are merged can begin anywhere.
+// If the hint window has an end, all partitions are merged, because only a merge can stop at a name.
 func (r *run) split() (single, joint []uint16) {
 	for p, at := range r.at {
 		switch {
 		case at.done:
-		case at.from != "" || r.joint(uint16(p)):
+		case at.from != "" || r.hints.end != "" || r.joint(uint16(p)):
 			joint = append(joint, uint16(p))
 		default:
 			single = append(single, uint16(p))
@@ -182,11 +187,16 @@ func (r *run) assign(partitions []uint16, from string) ([]*stream, error) {
 // how many streams share BufferBytes.
 func (r *run) start(list []*stream, under int, out func() chan event) {
 	for _, s := range list {
-		s.limit = min(r.c.cfg.PageBytes, max(minPageBytes, r.c.cfg.BufferBytes/(2*under)))
+		s.limit = r.pageLimit(under)
 		s.pageBytes = min(firstPageBytes, s.limit) // so that the first names come soon
 		s.out = out()
 		r.streams.Go(s.fetch)
 	}
+}
+
+// pageLimit returns the largest size of a page if this many streams share BufferBytes.
+func (r *run) pageLimit(streams int) int {
+	return min(r.c.cfg.PageBytes, max(minPageBytes, r.c.cfg.BufferBytes/(2*streams)))
 }
 
 // firstPageBytes is the size of a stream's first page. Each next one is four times as large, up to
@@ -325,6 +335,10 @@ func (s *stream) page(partitions []uint16) (a answer, err error) {
 		mode: s.mode, fresh: !s.asked, version: r.version, n: slices.Max(r.levels),
 		typ: r.q.Type, bucket: r.q.Bucket, prefix: r.q.Prefix, start: r.q.Start,
 		from: s.from, pageBytes: s.pageBytes, names: r.q.Limit, partitions: partitions,
+	}
+	if s.hintsFor != "" {
+		// The limit does not apply to hints: a small one would split many tombstones into many windows.
+		q.hintsFor, q.names = s.hintsFor, 0
 	}
 	payload := q.encode()
 	pause := 10 * time.Millisecond

@@ -178,7 +178,7 @@ func TestIncompleteError(t *testing.T) {
 			t.Errorf("%s: %v, %d names; want partitions %v", name, err, len(got), lost)
 			continue
 		}
-		if !strings.Contains(err.Error(), ranges(lost)) || !strings.Contains(err.Error(), "member n1 is away") {
+		if !strings.Contains(err.Error(), ranges(lost)) || !strings.Contains(err.Error(), "member n1 is down") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -25,6 +25,9 @@ type ServerConfig struct {
 	View   func() *cluster.View // nil before the ring is known
 	Unsure func(uint16) bool    // this node may lack acknowledged objects of the partition
 	Store  Store
+	// Hints is like Store.Names for the hints that this node stores for an owner. It returns an error
+	// if the hints must not be served.
+	Hints func(owner string, read func(Walker) error) error
 
 	// Pages is how many pages are made at once: half of the processors, at least 1. The other half
 	// is left for clients' requests.
@@ -111,17 +114,22 @@ func (s *Server) Serve(ctx context.Context, payload []byte) ([]byte, error) {
 
 // answer makes the page, or a refusal.
 func (s *Server) answer(q *request, mem *scratch) (a answer, err error) {
+	cost := budget{time: s.cfg.PageTime, records: s.cfg.PageRecords, read: s.cfg.PageRead}
+	read := func(w Walker) error {
+		a, err = makePage(q, w, cost, mem)
+		return err
+	}
+	if q.hintsFor != "" {
+		// A hint is valid under every ring, and the node need not own its partition.
+		err = s.cfg.Hints(q.hintsFor, read)
+		return a, err
+	}
 	if a := s.refusal(q); a != nil {
 		return *a, nil
 	}
-	cost := budget{time: s.cfg.PageTime, records: s.cfg.PageRecords, read: s.cfg.PageRead}
 	// A write that other replicas have acknowledged may still wait in this node's store. A client that
 	// writes and then lists must see it, so the first page that a list gets from here waits for it.
-	err = s.cfg.Store.Names(q.fresh, func(w Walker) error {
-		a, err = makePage(q, w, cost, mem)
-		return err
-	})
-	if err != nil {
+	if err := s.cfg.Store.Names(q.fresh, read); err != nil {
 		return answer{}, err
 	}
 	// A partition that is in doubt now may have been so during the walk. Copies that others own by now may have gone.

@@ -46,11 +46,14 @@ type request struct {
 	pageBytes  int    // about how large the page should be
 	names      int    // the most names on the page; 0 is no bound
 	partitions []uint16
+	hintsFor   string // if not empty, the page lists the member's hints for the owner with this uuid
 }
 
 // Integers are unsigned varints, strings have their length in front.
 //
-//	request = 0x01 mode fresh version n pageBytes names type bucket prefix start from count partition*
+//	request = 0x01 mode fresh version n pageBytes names type bucket prefix start from count partition* hintsFor?
+//
+// A version that cannot list hints rejects a request with hintsFor as malformed.
 func (q *request) encode() []byte {
 	size := 64 + len(q.typ) + len(q.bucket) + len(q.prefix) + len(q.start) + len(q.from) + 3*len(q.partitions)
 	b := wire.AppendBool(append(make([]byte, 0, size), format, byte(q.mode)), q.fresh)
@@ -64,6 +67,9 @@ func (q *request) encode() []byte {
 	b = binary.AppendUvarint(b, uint64(len(q.partitions)))
 	for _, p := range q.partitions {
 		b = binary.AppendUvarint(b, uint64(p))
+	}
+	if q.hintsFor != "" {
+		b = wire.AppendBytes(b, q.hintsFor)
 	}
 	return b
 }
@@ -90,6 +96,11 @@ func decodeRequest(b []byte) (q request, err error) {
 	}
 	for range count {
 		q.partitions = append(q.partitions, uint16(d.Uint(1<<16-1)))
+	}
+	if d.Len() > 0 {
+		if q.hintsFor = d.text(maxNameBytes); q.hintsFor == "" {
+			d.Fail("the owner of the hints is empty")
+		}
 	}
 	if err := d.End(); err != nil {
 		return request{}, err

@@ -19,6 +19,8 @@ func FuzzRequest(f *testing.F) {
 	f.Add(q.encode())
 	q.mode, q.bucket, q.names = buckets, "", 0
 	f.Add(q.encode())
+	q.hintsFor = "uuid-01"
+	f.Add(q.encode())
 	f.Add([]byte{format, byte(countKeys), 0x80, 0})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		q, err := decodeRequest(b)
