@@ -32,7 +32,8 @@ func (n *Node) backupConfig() backup.Config {
 	k := n.repair.keeper
 	return backup.Config{
 		View: n.cluster, Call: n.askForBackup, Store: n.copies, Properties: savedProps{n.clientProps()},
-		Sum: k.Sum, Unsure: n.repair.doubtful, Hinted: n.hintedIn, Missed: k.MarkDirty, Wait: n.repair.throttle.Move,
+		Sum: k.Sum, Unsure: n.repair.doubtful, Hinted: n.hintedIn, ScanHints: n.scanHints,
+		Missed: k.MarkDirty, Wait: n.repair.throttle.Move,
 		Paced: n.restoreSender(cluster.KindItems), Fast: n.restoreSender(cluster.KindBackupItems),
 		ReapNumber: n.repair.ledger.Number, HoldReaping: func() func() { return n.repair.grace.Hold().Release },
 	}
@@ -88,6 +89,18 @@ func (n *Node) hintedIn(partition uint16) (owners []string, err error) {
 		}
 	}
 	return owners, nil
+}
+
+// scanHints visits the hints of a partition for one owner. Like hintNames, it fails if the store is stale.
+func (n *Node) scanHints(owner string, partition uint16, after string, visit backup.Visitor) error {
+	scan := storage.Scan{Hint: owner, Partition: partition, Visit: func(i storage.Item) bool {
+		return visit(i.Key.Name, i.Object, i.Err)
+	}}
+	if after != "" {
+		scan.After = storage.Key{Hint: owner, Partition: partition, Name: after}
+	}
+	_, err := n.repair.giveAway(func() ([]byte, error) { return nil, n.store.Scan(scan) })
+	return err
 }
 
 // savedProps implements backup.Properties.

@@ -210,24 +210,9 @@ func TestBackupIsCompleteOrFails(t *testing.T) {
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}
-		wantErrorWith(t, m.backupJob().BackupStream(t.Context(), new(bytes.Buffer)), "others keep for it")
-	})
-}
-
-// Two fallbacks have acknowledged a write. No hint waits for the third owner, which lacks it all the same.
-func TestBackupWaitsForHints(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(5)
-		nodes[0].want(204, "POST", "/cluster/change/pause", "")
-		k := ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"}
-		list := preference(nodes, k)
-		o, done := vclock.Record{}.Put(vclock.Write{}, vclock.NewActors(1)).Object, make(chan error, 1)
-		for i, fallback := range list[3:] {
-			key := storage.Key{Partition: nodes[0].View().Ring.Partition(k.Name()), Name: k.Name(), Hint: nodes[list[i]].Self().UUID}
-			nodes[fallback].store.Merge(storage.Merge{Key: key, Object: o, Done: func(err error) { done <- err }})
-			must(t, <-done)
+		if _, got := m.backUp("hinted", ""); got.Objects != 3 {
+			t.Errorf("with a write that exists only as a hint: %+v", got)
 		}
-		wantErrorWith(t, nodes[0].backupJob().BackupStream(t.Context(), new(bytes.Buffer)), "others keep for it")
 	})
 }
 

@@ -5,8 +5,9 @@
 //
 // # Promises
 //
-//   - A page has each object of its range that a majority of its owners acknowledged before, or a later version of it. If
-//     the owners that answer cannot vouch for that, there is an error and no page (survey.go).
+//   - A page has each object of its range that a write quorum acknowledged before, or a later version of it, by the rule
+//     of package listing: it merges the owners and the hints of all members that respond. If fewer than half of the
+//     owners respond, there is an error and no page (survey.go).
 //   - A restore replaces nothing that was written since the backup. In the cluster of the backup it brings no deleted value
 //     back, unless it is told to (decide.go).
 //   - When a page is restored, a majority of the owners has it on disk. Repair takes it to the others.

@@ -57,25 +57,28 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 	// Before the objects: a value that is read now may be deleted and reaped before the page is made.
 	reap := s.cfg.ReapNumber(q.Partition)
 	told := s.survey(ctx, v, q.Partition)
+	scan := question{partition: q.Partition, bucket: q.Bucket, after: q.After}
+	hints := s.readHints(ctx, told, scan)
+	s.refreshSums(ctx, told, slices.Max(levels))
 	for { // each round excludes a member
-		members, sums, err := told.sources(levels)
-		if err != nil {
-			return nil, err
+		members, sums, shortfall := told.sources(levels)
+		if shortfall != "" {
+			return nil, told.tooFewOwners(shortfall)
 		}
 		h := archive.Header{Cluster: v.Ring.Realm(), Bucket: []byte(q.Bucket)}
-		if len(sums) == len(levels) {
+		// The sums do not cover hints, so a page with hints has no digest.
+		if len(sums) == len(levels) && len(hints) == 0 {
 			// With the reap number, since the sums are as before once a new key is deleted and reaped.
 			sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %q %d %v %v", h.Cluster, q.Partition, q.Bucket, reap, levels, sums))
 			if h.Digest = hex.EncodeToString(sum[:16]); h.Digest == q.Unless {
 				return archive.Encode(h)
 			}
 		}
-		pages, errs := askAll(ctx, s, v, members, cluster.KindBackupScan,
-			question{partition: q.Partition, bucket: q.Bucket, after: q.After}, decodeScanned)
+		pages, errs := askAll(ctx, s, v, members, cluster.KindBackupScan, scan, decodeScanned)
 		if told.exclude(errs) {
 			continue
 		}
-		batch, next := mergePages(pages)
+		batch, next := mergePages(append(pages, hints...))
 		if h.Next = []byte(next); len(batch.Entries) == 0 {
 			return archive.Encode(h)
 		}

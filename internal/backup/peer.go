@@ -27,6 +27,7 @@ type question struct {
 	partition       uint16
 	bucket, after   string    // of KindBackupScan
 	versions        []version // of KindBackupCopies
+	hints           bool      // KindBackupScan is to read the member's hints instead of its own records
 }
 
 // version names a copy that the sender has.
@@ -42,6 +43,9 @@ func (q *question) encode() []byte {
 	for _, v := range q.versions {
 		b = binary.BigEndian.AppendUint64(wire.AppendBytes(b, v.name), v.digest)
 	}
+	if q.hints { // A version that cannot scan hints rejects the extra byte.
+		b = wire.AppendBool(b, true)
+	}
 	return b
 }
 
@@ -51,6 +55,7 @@ func decodeQuestion(b []byte) (question, error) {
 	for range r.Uint(archive.MaxEntries) {
 		q.versions = append(q.versions, version{r.Text(), r.Uint64()})
 	}
+	q.hints = r.Len() > 0 && r.Bool()
 	return q, r.End()
 }
 
@@ -63,6 +68,9 @@ func (s *Service) Serve(kind cluster.Kind, payload []byte) (answer []byte, err e
 	v := s.cfg.View()
 	if kind == cluster.KindBackupStanding {
 		return s.serveStanding(v, &q)
+	}
+	if kind == cluster.KindBackupScan && q.hints {
+		return s.serveHints(&q)
 	}
 	if err := s.unfit(v, &q); err != nil {
 		return nil, err
@@ -128,23 +136,60 @@ type scanned struct {
 	entries []archive.Entry
 }
 
+func (p scanned) encode() []byte {
+	var batch archive.Batch
+	for _, e := range p.entries {
+		batch.Add(e)
+	}
+	return batch.Append(wire.AppendBytes(nil, p.next))
+}
+
 func (s *Service) serveScan(v *cluster.View, r *ring.Ring, q *question) ([]byte, error) {
+	self := v.SelfIn(r)
+	// A misplaced record misses writes and deletes.
+	owned := func(name string) bool { return slices.Contains(readers(r, q.partition, v.N(name)), self) }
+	page, err := scanPage(q, owned, func(after string, visit Visitor) error {
+		return s.cfg.Store.Scan(q.partition, after, nil, visit)
+	})
+	return page.encode(), err
+}
+
+// serveHints responds with the next hints of a partition, merged over all owners that they are stored for.
+func (s *Service) serveHints(q *question) ([]byte, error) {
+	owners, err := s.cfg.Hinted(q.partition)
+	if err != nil {
+		return nil, err
+	}
+	var merged scanned
+	for _, owner := range owners {
+		page, err := scanPage(q, func(string) bool { return true }, func(after string, visit Visitor) error {
+			return s.cfg.ScanHints(owner, q.partition, after, visit)
+		})
+		if err != nil {
+			return nil, err
+		}
+		batch, next := mergePages([]scanned{merged, page})
+		merged = scanned{next, batch.Entries}
+	}
+	return merged.encode(), nil
+}
+
+// scanPage reads the next page of the records that scan visits, and keeps those that are wanted.
+func scanPage(q *question, wanted func(name string) bool, scan func(after string, visit Visitor) error) (scanned, error) {
 	var (
 		batch  archive.Batch
 		next   string
 		damage error
 		looked int
 	)
-	self := v.SelfIn(r)
-	err := s.cfg.Store.Scan(q.partition, max(q.after, q.bucket), nil, func(name string, o vclock.Object, err error) bool {
+	err := scan(max(q.after, q.bucket), func(name string, o vclock.Object, err error) bool {
 		if name != "" && !strings.HasPrefix(name, q.bucket) { // a damaged record may have no name
 			return false
 		}
 		if damage = err; err != nil {
 			return false
 		}
-		// A stray misses writes and deletes.
-		if slices.Contains(readers(r, q.partition, v.N(name)), self) {
+		if wanted(name) {
 			batch.Add(archive.Entry{Name: name, Object: o})
 		}
 		if looked++; batch.Full() || looked == archive.MaxEntries {
@@ -152,7 +197,7 @@ func (s *Service) serveScan(v *cluster.View, r *ring.Ring, q *question) ([]byte,
 		}
 		return next == ""
 	})
-	return batch.Append(wire.AppendBytes(nil, next)), cmp.Or(err, damage)
+	return scanned{next, batch.Entries}, cmp.Or(err, damage)
 }
 
 func decodeScanned(b []byte) (scanned, error) {

@@ -18,10 +18,14 @@ var ErrRequest = errors.New("the request is refused")
 
 var errNoRing = errors.New("this node has no ring yet")
 
+// A Visitor receives records in the order of their names, and returns false to end the scan. The
+// error is not nil if the record is corrupt.
+type Visitor = func(name string, o vclock.Object, err error) bool
+
 // Store has this node's own copies.
 type Store interface {
 	Get(partition uint16, name string) (vclock.Object, error)
-	Scan(partition uint16, after string, began func(), visit func(string, vclock.Object, error) bool) error
+	Scan(partition uint16, after string, began func(), visit Visitor) error
 }
 
 // Properties are those of buckets and types.
@@ -43,6 +47,9 @@ type Config struct {
 	Sum    func(partition uint16, n int) (sum uint64, ok bool) // of this node's tree
 	Unsure func(partition uint16) bool                         // this node may lack acknowledged objects
 	Hinted func(partition uint16) ([]string, error)            // the members for which this node keeps hints
+	// ScanHints visits the hints of a partition that this node stores for an owner, starting after a
+	// name. It returns an error if the hints must not be served.
+	ScanHints func(owner string, partition uint16, after string, visit Visitor) error
 
 	// Paced and Fast send to any member, this node included. Only the first lets members ask for pauses.
 	Paced, Fast cluster.Sender
