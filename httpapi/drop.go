@@ -27,6 +27,8 @@ const (
 	// A key gets dropTries, with dropPause between them. That outlasts the moment in which an owner dies.
 	dropTries = 3
 	dropPause = time.Second
+	// A key that stays listed is checked dropRechecks times, which outlasts several rounds of hinted handoff.
+	dropRechecks = 30
 )
 
 // Background is for work that gives way to clients.
@@ -175,13 +177,42 @@ func (d *drop) follow(ctx context.Context, x *exchange) error {
 }
 
 // run deletes what the list has. It hands errors to stop, which ends ctx.
+//
+// A list also sees writes that exist only as hints, and a read does not. A second pass therefore
+// checks the keys that are still listed after the first.
 func (d *drop) run(ctx context.Context, stop func(error)) {
+	total, err := d.api.count(ctx, d.query())
+	if err != nil {
+		stop(err)
+	}
+	if err != nil || total == 0 {
+		return
+	}
+	d.total.Store(total)
+	d.pass(ctx, stop, func(ctx context.Context, key string) error {
+		kept, err := d.insist(ctx, key)
+		if kept {
+			d.kept.Add(1)
+		}
+		return err
+	})
+	if ctx.Err() == nil {
+		d.pass(ctx, stop, d.recheck)
+	}
+}
+
+func (d *drop) query() listing.Query {
+	return listing.Query{Type: d.bucket.Type, Bucket: d.bucket.Bucket}
+}
+
+// pass calls do for every key of the bucket, on several goroutines.
+func (d *drop) pass(ctx context.Context, stop func(error), do func(ctx context.Context, key string) error) {
 	keys := make(chan string)
 	var workers sync.WaitGroup
 	for range dropWorkers {
 		workers.Go(func() {
 			for key := range keys {
-				if err := d.insist(ctx, key); err != nil {
+				if err := do(ctx, key); err != nil {
 					stop(fmt.Errorf("delete the key %q: %s", key, dropCause(err)))
 				}
 			}
@@ -194,6 +225,31 @@ func (d *drop) run(ctx context.Context, stop func(error)) {
 	workers.Wait()
 }
 
+var errStillListed = errors.New("its latest write has not reached a majority of its owners yet; " +
+	"repeat the drop when hinted handoff has finished")
+
+// recheck deletes a key until it is no longer listed, unless it was written after the drop began.
+func (d *drop) recheck(ctx context.Context, key string) error {
+	q := d.query()
+	q.Prefix, q.Limit = key, 1
+	for range dropRechecks {
+		if kept, err := d.insist(ctx, key); kept || err != nil {
+			return err
+		}
+		listed := false
+		err := d.api.names(ctx, q, func(names []string) error { listed = names[0] == key; return nil })
+		if err != nil || !listed {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(dropPause):
+		}
+	}
+	return errStillListed
+}
+
 // dropCause returns the first line of what a client would be told of an error of the coordinator.
 func dropCause(err error) string {
 	f, _ := classify(err)
@@ -203,13 +259,7 @@ func dropCause(err error) string {
 
 // list sends the keys at the pace of the node.
 func (d *drop) list(ctx context.Context, keys chan<- string) error {
-	q := listing.Query{Type: d.bucket.Type, Bucket: d.bucket.Bucket}
-	total, err := d.api.count(ctx, q)
-	if err != nil || total == 0 {
-		return err
-	}
-	d.total.Store(total)
-	return d.api.names(ctx, q, func(names []string) error {
+	return d.api.names(ctx, d.query(), func(names []string) error {
 		for some := range slices.Chunk(names, dropWorkers) {
 			if err := d.api.cfg.Background.Wait(ctx, dropCost*len(some)); err != nil {
 				return err
@@ -222,21 +272,21 @@ func (d *drop) list(ctx context.Context, keys chan<- string) error {
 	})
 }
 
-// insist deletes a key, with several tries.
-func (d *drop) insist(ctx context.Context, name string) error {
+// insist deletes a key, with several tries. kept says that the key is newer than the drop, and stays.
+func (d *drop) insist(ctx context.Context, name string) (kept bool, err error) {
 	key := d.bucket
 	key.Key = name
 	for failures := 0; ; {
-		err := d.delete(ctx, key, failures > 0)
+		kept, err := d.delete(ctx, key, failures > 0)
 		if !errors.Is(err, quorum.ErrNoRoom) { // the other workers may have the room, and give it back
 			failures++
 		}
 		if err == nil || failures == dropTries {
-			return err
+			return kept, err
 		}
 		select {
 		case <-ctx.Done():
-			return err
+			return false, err
 		case <-time.After(dropPause):
 		}
 	}
@@ -244,19 +294,18 @@ func (d *drop) insist(ctx context.Context, name string) error {
 
 // delete writes a tombstone over what it reads, unless some of that is newer than the drop. again says that an earlier
 // try may have left its tombstone on too few owners.
-func (d *drop) delete(ctx context.Context, key ring.Key, again bool) error {
+func (d *drop) delete(ctx context.Context, key ring.Key, again bool) (kept bool, err error) {
 	c := d.api.cfg.Background.Coordinator
 	got, err := c.Get(ctx, quorum.GetRequest{Key: key, Room: &d.api.answers, Options: d.options})
 	if err != nil || got.Object.Missing() || !again && !got.Object.Lives(time.Now(), false) {
-		return err
+		return false, err
 	}
 	if slices.ContainsFunc(got.Object.Siblings, func(s vclock.Sibling) bool { return !s.Deleted && s.Time.Wall().After(d.before) }) {
-		d.kept.Add(1)
-		return nil
+		return true, nil
 	}
 	_, err = c.Delete(ctx, quorum.DeleteRequest{Key: key, Context: got.Object.Context(), HasContext: true, Options: d.options})
 	if err == nil {
 		d.dropped.Add(1)
 	}
-	return err
+	return false, err
 }

@@ -237,7 +237,7 @@ func TestDropWaitsForRoom(t *testing.T) {
 			}
 			return quorum.GetResult{}, nil
 		}
-		if err := (&drop{api: a}).insist(t.Context(), "k"); err != nil {
+		if _, err := (&drop{api: a}).insist(t.Context(), "k"); err != nil {
 			t.Errorf("after %d reads: %v", len(c.gets), err)
 		}
 	})
