@@ -27,6 +27,14 @@ func exportNode(t *testing.T, keys []string, props string, answer func(key strin
 		case strings.HasSuffix(r.URL.Path, "/props"):
 			_, _ = fmt.Fprintf(w, `{"props":{"resolve":%q}}`, props)
 		case strings.HasSuffix(r.URL.Path, "/keys"):
+			if key := r.URL.Query().Get("prefix"); key != "" { // The export checks whether a key was deleted.
+				if strings.Contains(answer(key), `"deleted":true`) {
+					_, _ = io.WriteString(w, `{"keys":[]}`)
+				} else {
+					_, _ = fmt.Fprintf(w, `{"keys":[%q]}`, key)
+				}
+				return
+			}
 			var rest []string
 			for _, k := range keys {
 				if k >= r.URL.Query().Get("start") {
@@ -116,6 +124,26 @@ func TestExportRepeats(t *testing.T) {
 	})
 	if got := cartwheel(t, "", "export", "b"); got.code != 0 || strings.Count(got.stdout, "\n") != 10 || tries != 3 {
 		t.Errorf("%d tries, %+v", tries, got)
+	}
+}
+
+// A key that is still listed has not been deleted, even if a read does not find it yet.
+func TestExportWaitsForAListedKey(t *testing.T) {
+	requests := 0
+	exportNode(t, manyKeys(10), "siblings", func(key string) string {
+		if key == "k0003" {
+			if requests++; requests < 5 {
+				return `{"key":"k0003","status":404,"error":"not found"}`
+			}
+		}
+		return ""
+	})
+	got := cartwheel(t, "", "export", "b", "--retry-for", "0")
+	if got.code != exitQuorum || !strings.Contains(got.stderr, `the key "k0003" is listed`) {
+		t.Errorf("without retries: %+v", got)
+	}
+	if got := cartwheel(t, "", "export", "b"); got.code != 0 || strings.Count(got.stdout, "\n") != 10 {
+		t.Errorf("with retries: %+v", got)
 	}
 }
 

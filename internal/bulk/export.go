@@ -195,9 +195,25 @@ func (e *Exporter) get(ctx context.Context, p *page, which []int) {
 	}
 	for _, i := range which {
 		if errors.Is(p.errs[i], client.ErrNotFound) {
-			p.objects[i], p.errs[i] = nil, nil
+			p.objects[i], p.errs[i] = nil, e.confirmDeleted(ctx, p.keys[i])
 		}
 	}
+}
+
+// confirmDeleted returns nil if a key that a read did not find is no longer listed either. Lists
+// also see writes that only hints or a single owner have, so a key that is still listed has not been
+// deleted. The error is then a QuorumError, and the read is retried.
+func (e *Exporter) confirmDeleted(ctx context.Context, key string) error {
+	page, err := e.Client.KeysPage(ctx, e.Bucket, client.ListOptions{Prefix: key, Limit: 1})
+	switch {
+	case client.Denied(err) || ctx.Err() != nil:
+		return cmp.Or(ctx.Err(), err)
+	case err != nil:
+		return &client.QuorumError{Message: fmt.Sprintf("the key %q was not found, and its deletion could not be confirmed: %v", key, err)}
+	case slices.Contains(page.Names, key):
+		return &client.QuorumError{Message: fmt.Sprintf("the key %q is listed, but its latest write has not reached enough owners yet", key)}
+	}
+	return nil
 }
 
 // altered reports whether metadata may have been other bytes before they were made JSON for the batch.
