@@ -119,8 +119,15 @@ func unsatisfiedFailure(e *quorum.UnsatisfiedError) *failure {
 	if e.Written {
 		text += "The write may have been stored on fewer replicas than asked for and may still become visible.\n"
 	}
+	if e.R1Suffices {
+		text += tryR1
+	}
 	return &failure{status: http.StatusServiceUnavailable, text: text + causes(e.Causes), retry: true}
 }
+
+// tryR1 follows the first line of an error, which clients match. It precedes the causes, because the
+// Go client truncates long messages.
+const tryR1 = "With r=1 the request can succeed, but a single replica may return an old value or miss a key that exists.\n"
 
 // maxCauses bounds how many replicas' reasons an answer gives.
 const maxCauses = 5

@@ -28,6 +28,9 @@ type UnsatisfiedError struct {
 	Written bool // a write was minted, or forwarded to an owner that did not answer or was stopping: it may still become visible
 	Receipt Receipt
 	Causes  []error // of the replicas that failed, in order of arrival
+	// R1Suffices says that the responses to a failed read would have satisfied the same read with R=1.
+	// It is not sent between nodes, because reads are never forwarded.
+	R1Suffices bool
 }
 
 func (e *UnsatisfiedError) Error() string {
