@@ -3,6 +3,7 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"time"
 
@@ -62,6 +63,9 @@ func (a *API) readFirst(ctx context.Context, o *object, w intent) (standing, quo
 	start := time.Now()
 	got, err := a.cfg.Coordinator.Get(ctx, q)
 	w.options.Timeout -= time.Since(start)
+	if short, ok := errors.AsType[*quorum.UnsatisfiedError](err); ok && w.named {
+		short.R1Suffices = false // precheckOptions would raise r=1 to a majority again.
+	}
 	switch {
 	case err != nil && w.need == need{named: true}:
 		// Owners know which writes they have stored, and fallbacks do not. With a PW no fallback mints.

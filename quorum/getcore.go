@@ -288,8 +288,9 @@ func (g *getCore) tick(room []call, now time.Duration) ([]call, getStep) {
 func (g *getCore) unsatisfied() *UnsatisfiedError {
 	t := g.tally()
 	s := t.shortfall()
+	t.levels.r = 1
 	return &UnsatisfiedError{
-		Level: s.level, Got: s.got, Want: s.want,
+		Level: s.level, Got: s.got, Want: s.want, R1Suffices: s.level == "R" && t.outcome() == won,
 		Receipt: g.receipt(), Causes: slices.Clone(g.causes),
 	}
 }
