@@ -43,6 +43,13 @@ func (e *SiblingsError) Error() string {
 // grows, until opts.Attempts; the last error then matches ErrPrecondition. So change must be free of effects. Two
 // writers at the very same moment can both pass: then the object that Update returns has siblings,
 // nothing is lost, and the next Update merges them.
+//
+// If too few replicas respond to confirm that a key is missing, as when two of its three owners are
+// down, Update reads one replica (r=1) and writes without a condition. change may then see an old
+// value, or none although the key exists. The values that it did not see become siblings, so nothing
+// is lost. Update does this only if the bucket keeps siblings and shows them, and if neither opts
+// nor the bucket's property r asks for a particular read quorum. Set opts.R to "quorum" to get the
+// *QuorumError instead.
 func (c *Client) Update(
 	ctx context.Context, key Key, change func(current Value, exists bool) (Value, error), opts UpdateOptions,
 ) (*Object, error) {
@@ -79,10 +86,37 @@ func (c *Client) Update(
 	}
 }
 
+// missedDefaultR reports whether a read reached some replicas but fewer than R, and the caller left
+// the choice of R to the bucket.
+func missedDefaultR(err error, q Quorum) bool {
+	short, ok := errors.AsType[*QuorumError](err)
+	isDefault := func(value string) bool { return value == "" || value == "default" }
+	return ok && short.Requirement == "R" && short.Got > 0 && isDefault(q.R) && isDefault(q.Consistency)
+}
+
+// toleratesStaleReads reports whether a bucket with these properties has the default read quorum,
+// and shows a write that is based on a stale read as a sibling instead of letting it win.
+func toleratesStaleReads(props map[string]any) bool {
+	rule, _ := props["resolve"].(string) // The property may be absent.
+	return props["r"] == "quorum" && props["allow_mult"] == true && props["last_write_wins"] != true &&
+		(rule == "" || rule == ResolveSiblings)
+}
+
 // readForUpdate returns the one value of a key, nil if it has none, and how to write the next one.
 func (c *Client) readForUpdate(ctx context.Context, key Key, opts UpdateOptions) (*Value, PutOptions, error) {
 	put := PutOptions{Quorum: opts.Quorum, ReturnBody: true}
 	obj, err := c.Get(ctx, key, GetOptions{Quorum: opts.Quorum})
+	if missedDefaultR(err, opts.Quorum) {
+		props, propsErr := c.Properties(ctx, Bucket{Type: key.Type, Name: key.Bucket})
+		if propsErr != nil {
+			return nil, put, errors.Join(err, propsErr)
+		}
+		if toleratesStaleReads(props) {
+			// The server checks a condition with a quorum read, which would fail as well.
+			opts.R, opts.Unguarded = "1", true
+			return c.readForUpdate(ctx, key, opts)
+		}
+	}
 	if missing, ok := errors.AsType[*NotFoundError](err); ok {
 		put.Context = missing.Context
 		if !opts.Unguarded {

@@ -1,0 +1,113 @@
+package node
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"cartwheel/client"
+	"cartwheel/ring"
+)
+
+// twoOwnersDown starts five nodes with one partition, calls prepare, and stops two of the three owners.
+// It returns the nodes in the order of the preference list.
+func (p *place) twoOwnersDown(prepare func(nodes []*machine)) []*machine {
+	nodes := p.owners(p.cluster(5, func(c *Config) { c.Partitions = 1 }), "b", "k")
+	prepare(nodes)
+	nodes[1].stop()
+	nodes[2].stop()
+	p.await("the owners to be seen down", func() bool {
+		return !slices.ContainsFunc([]*machine{nodes[0], nodes[3], nodes[4]}, func(m *machine) bool {
+			return m.View().Alive[m.index(nodes[1])] || m.View().Alive[m.index(nodes[2])]
+		})
+	})
+	return nodes
+}
+
+// An error suggests r=1 exactly if the same request succeeds with it.
+func TestErrorsSuggestR1WhereItHelps(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.twoOwnersDown(func([]*machine) {})
+		create := []string{"Content-Type", "text/plain", "If-None-Match", "*"}
+		for _, c := range []struct {
+			method, path string
+			headers      []string
+			first        string
+			helps        bool
+		}{
+			{"GET", "a?", nil, "R-value unsatisfied: 1/2", true},
+			{"GET", "a?pr=1", nil, "R-value unsatisfied: 1/2", true},
+			{"GET", "a?pr=2", nil, "PR-value unsatisfied: 1/2", false},
+			{"GET", "a?notfound_ok=false", nil, "R-value unsatisfied: 0/2", false},
+			{"GET", "a?node_confirms=2", nil, "node_confirms-value unsatisfied: 1/2", false},
+			{"DELETE", "a?", nil, "R-value unsatisfied: 1/2", true},
+			{"DELETE", "a?", []string{"Idempotency-Key", "1"}, "R-value unsatisfied: 1/2", false},
+			{"PUT", "b?", create, "R-value unsatisfied: 1/2", true},
+			{"PUT", "c?", append(slices.Clip(create), "Idempotency-Key", "2"), "R-value unsatisfied: 1/2", false},
+			{"PUT", "d?pw=2", asText, "PW-value unsatisfied: 1/2", false},
+		} {
+			path := "/buckets/b/keys/" + c.path
+			a := nodes[3].want(http.StatusServiceUnavailable, c.method, path, "", c.headers...)
+			again, err := nodes[3].ask(c.method, path+"&r=1", "", c.headers...)
+			must(t, err)
+			helped := again.status != http.StatusServiceUnavailable
+			if !strings.HasPrefix(a.body, c.first+"\n") || strings.Contains(a.body, "r=1") != c.helps || helped != c.helps {
+				t.Errorf("%s %s %q: %q, and with r=1 status %d", c.method, c.path, c.headers, a.body, again.status)
+			}
+		}
+		wantIn(t, nodes[3].want(http.StatusOK, "POST", "/buckets/b/batch", `{"op":"get","key":"a"}`, asBatch...), "r=1")
+	})
+}
+
+// Update writes a key that one owner alone cannot confirm to be missing, but only where a value that it
+// did not see survives as a sibling.
+func TestUpdateWithTwoOwnersDown(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.twoOwnersDown(func(nodes []*machine) {
+			for bucket, props := range map[string]string{
+				"single": `{"allow_mult":false}`, "last": `{"last_write_wins":true}`, "resolved": `{"resolve":"lww"}`,
+				"careful": `{"r":"all"}`, "required": `{"require_context":true}`,
+			} {
+				nodes[0].setProps(http.StatusNoContent, bucket, props)
+			}
+			holdRepair(nodes, true)
+			p.store(ring.Key{Bucket: "b", Key: "unseen"}, written(1, 1, false), nodes[1], nodes[2])
+		})
+		c, err := client.New(client.Config{Endpoints: []string{nodes[3].Self().HTTP}, HTTPClient: p.http})
+		must(t, err)
+		defer c.Close()
+		update := func(bucket, key string, q client.Quorum) error {
+			_, err := c.Update(t.Context(), client.Key{Bucket: bucket, Key: key}, func(v client.Value, _ bool) (client.Value, error) {
+				return client.Value{ContentType: "text/plain", Body: append(v.Body, 'x')}, nil
+			}, client.UpdateOptions{Quorum: q})
+			return err
+		}
+		for _, bucket := range []string{"b", "b", "required", "required"} {
+			must(t, update(bucket, "k", client.Quorum{}))
+		}
+		nodes[4].get("k", "xx")
+		for _, refused := range []struct {
+			bucket string
+			quorum client.Quorum
+		}{
+			{bucket: "single"}, {bucket: "last"}, {bucket: "resolved"}, {bucket: "careful"},
+			{"b", client.Quorum{R: "quorum"}}, {"b", client.Quorum{Consistency: client.ConsistencySafe}},
+		} {
+			err := update(refused.bucket, "new", refused.quorum)
+			if short, ok := errors.AsType[*client.QuorumError](err); !ok || short.Requirement != "R" || short.Got != 1 {
+				t.Errorf("%+v: %v", refused, err)
+			}
+		}
+
+		must(t, update("b", "unseen", client.Quorum{}))
+		p.restart(nodes, 1)
+		p.restart(nodes, 2)
+		p.await("the owners to return", func() bool { return together(nodes) })
+		obj, err := c.Get(t.Context(), client.Key{Bucket: "b", Key: "unseen"}, client.GetOptions{Quorum: client.Quorum{R: "all", PR: "all"}})
+		if err != nil || len(obj.Values) != 2 {
+			t.Errorf("want the unseen value and the new one as siblings, got %+v, %v", obj, err)
+		}
+	})
+}
