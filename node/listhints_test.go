@@ -15,6 +15,7 @@ import (
 	"cartwheel/internal/backup"
 	"cartwheel/internal/backup/archive"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/listing"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"
@@ -165,7 +166,7 @@ func TestListsAndBackupsReadHints(t *testing.T) {
 }
 
 // One owner and one fallback acknowledge each write, and then that owner goes down. There are more
-// hints than fit into a page of a list or of a backup.
+// hints than fit into the buffer of a list or into a page of a backup.
 func TestListsAndBackupsReadManyHints(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.owners(p.cluster(4, func(c *Config) { c.Partitions = 1 }), "b", "k")
@@ -181,6 +182,9 @@ func TestListsAndBackupsReadManyHints(t *testing.T) {
 			}
 		}
 		nodes[0].stop()
+		cfg := nodes[1].listingConfig()
+		cfg.BufferBytes = 128 << 10
+		nodes[1].lists.Coordinator = listing.New(cfg)
 		p.wantListedAndSaved(keys, nodes[1])
 	})
 }

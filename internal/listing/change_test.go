@@ -204,7 +204,7 @@ func TestListsGoOnThroughChanges(t *testing.T) {
 		pause, calls, versions := 1+rnd.IntN(6), 0, map[uint64]bool{}
 		uuids := []string{"uuid-00", "uuid-00-next", "uuid-01", "uuid-02", "uuid-03"}
 		co := New(Config{
-			View: func() *cluster.View { return c.view("uuid-00") }, PageBytes: minPageBytes,
+			View: func() *cluster.View { return c.view("uuid-00") }, PageBytes: minPageBytes, BufferBytes: 1 << (seed % 12),
 			Standings: c.standings, Live: newestLives,
 			Ask: func(ctx context.Context, uuid string, payload []byte) ([]byte, error) {
 				q, err := decodeRequest(payload)

@@ -35,8 +35,8 @@ type Config struct {
 	BusyFor time.Duration
 	// PageBytes bounds a page: 256 KiB, its maximum. The first ones are smaller.
 	PageBytes int
-	// BufferBytes bounds the pages that a sorted list has in memory: 8 MiB. Pages of hints take up to
-	// half as much in addition.
+	// BufferBytes bounds the pages that a sorted list has in memory: 8 MiB. Hints take up to as much
+	// in addition.
 	BufferBytes int
 	// SortBytes bounds the names of buckets that are sorted at once: 4 MiB. For more names the
 	// buckets are listed several times.

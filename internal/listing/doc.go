@@ -6,11 +6,11 @@
 // respond, and the hints of all members that respond. It fails if fewer than half of the owners of a
 // partition respond. There are three steps, and their order matters (cover.go):
 //
-//  1. Read the hints for the bucket, one page from each fallback (hints.go).
+//  1. Read the hints for the bucket, a bounded amount from each fallback (hints.go).
 //  2. Compare the owners' sums ([Standing]). If they are equal and the partition has no hints, one
 //     owner is read instead of all.
-//  3. Read the owners. If the hints did not fit into their pages, stop where the first of these pages
-//     ended, and continue from there with step 1.
+//  3. Read the owners. If step 1 did not read all hints, stop at the name up to which it read them, and
+//     continue from there with step 1.
 //
 // The [Coordinator] asks the members for pages. The [Server] of a member makes each page from one
 // snapshot of its store and remembers nothing: the request says where the list goes on. So if a member

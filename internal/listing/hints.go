@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"cartwheel/internal/cluster"
@@ -17,8 +18,8 @@ var errMoreHints = errors.New("listing: more hints have to be read")
 
 // A hintWindow holds the hints for a range of names, which starts at the current position of the
 // list. Hints must be read before the owners (see survey), but they need not fit into memory. A
-// run therefore reads one page from each fallback, and lists only the names that all of these pages
-// cover.
+// run therefore reads a bounded amount from each fallback, and lists only the names up to which it
+// has read all of them.
 type hintWindow struct {
 	mode       mode            // keysVersions, or buckets
 	pages      []string        // none is empty; each has ascending names, as in an answer
@@ -47,30 +48,47 @@ func (r *run) readHints(v *cluster.View) {
 		r.hints.mode = buckets
 	}
 	streams := r.hintStreams(v)
-	pages, errs := make([]answer, len(streams)), make([]error, len(streams))
+	pages, errs := make([]string, len(streams)), make([]error, len(streams))
 	var reading sync.WaitGroup
 	for i, s := range streams {
 		s.pageBytes = r.pageLimit(len(streams))
-		reading.Go(func() {
-			if pages[i], errs[i] = s.page(s.partitions); errs[i] == nil && len(pages[i].refused) > 0 {
-				errs[i] = errors.New(pages[i].refused[0].text)
-			}
-		})
+		share := r.c.cfg.BufferBytes / (2 * len(streams))
+		if r.q.Limit > 0 {
+			share = 0 // One page is likely to be enough.
+		}
+		reading.Go(func() { pages[i], errs[i] = s.readAtLeast(share) })
 	}
 	reading.Wait()
 	for i, s := range streams {
 		switch owner, member := v.Ring.Index(s.hintsFor); {
 		case errs[i] == nil:
-			if pages[i].finished == 0 && r.hints.covers(pages[i].from) {
-				r.hints.end = pages[i].from
+			if s.from != "" && r.hints.covers(s.from) {
+				r.hints.end = s.from
 			}
 		case member: // A former member does not count toward any cover in the first place.
 			r.standing[owner].unreadHints = fmt.Errorf("member %s: %w", s.name, errs[i])
 		}
 	}
-	for i := range streams {
-		if errs[i] == nil {
-			r.addHints(v.Ring, pages[i].list)
+	for _, page := range pages {
+		r.addHints(v.Ring, page)
+	}
+}
+
+// readAtLeast joins the next pages of the stream, one at least, until they have this many bytes or
+// the stream ends. Afterwards s.from is where the stream continues, or "" if it has ended.
+func (s *stream) readAtLeast(bytes int) (string, error) {
+	var names strings.Builder
+	for {
+		a, err := s.page(s.partitions)
+		if err != nil {
+			return "", err
+		}
+		if len(a.refused) > 0 {
+			return "", errors.New(a.refused[0].text)
+		}
+		names.WriteString(a.list)
+		if s.from = a.from; a.finished > 0 || names.Len() >= bytes {
+			return names.String(), nil
 		}
 	}
 }

@@ -108,7 +108,7 @@ func TestListsHaveWhatASloppyQuorumHas(t *testing.T) {
 		want = selected(want, q)
 		if rnd.IntN(4) > 0 {
 			c.smallPages(rnd)
-			c.server.PageRecords = 1 + rnd.IntN(8)
+			c.server.PageRecords, c.config.BufferBytes = 1+rnd.IntN(8), 1+rnd.IntN(3)*rnd.IntN(500)
 		}
 		if rnd.IntN(3) > 0 {
 			c.between = func() { c.deliverSome(rnd) }
@@ -156,9 +156,9 @@ func TestListsHaveWhatASloppyQuorumHas(t *testing.T) {
 			t.Fatalf("seed %d: count %+v: %d, %v; want %d", seed, q, n, err, len(want))
 		}
 	}
-	t.Attr("listings", fmt.Sprintf("%d complete, %d of them with several hint windows, %d failed", complete, windowed, failed))
+	t.Attr("listings", fmt.Sprintf("%d complete, %d of them with several pages of hints, %d failed", complete, windowed, failed))
 	if complete < 400 || windowed < 50 || failed < 20 {
-		t.Errorf("%d complete, %d with several windows, %d failed: the cases are not covered", complete, windowed, failed)
+		t.Errorf("%d complete, %d with several pages of hints, %d failed: the cases are not covered", complete, windowed, failed)
 	}
 }
 
