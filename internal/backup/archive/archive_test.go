@@ -63,8 +63,43 @@ func TestAllDamageIsNoticed(t *testing.T) {
 	if _, err := c.readAll(slices.Concat(file[:len(empty)-end], file[len(file)-end:])); err == nil {
 		t.Error("a missing block is not noticed")
 	}
-	if _, err := c.readAll([]byte(family + "2\n")); !strings.Contains(fmt.Sprint(err), "later version") {
+	if _, err := c.readAll([]byte(family + "3\n")); !strings.Contains(fmt.Sprint(err), "later version") {
 		t.Errorf("another format: %v", err)
+	}
+}
+
+// Gaps survive in both forms, cannot be lost to damage, and are outside of what format 1 allows.
+func TestGaps(t *testing.T) {
+	gaps := []Gap{{3, "n4 is down"}, {7, "n5 is down"}}
+	inHeader, err := Encode(Header{Cluster: "c", Gaps: gaps})
+	if err != nil || !bytes.HasPrefix(inHeader, []byte("cartwheel backup 2\n")) {
+		t.Fatalf("gaps in the header: %q, %v", inHeader, err)
+	}
+	var atEnd bytes.Buffer
+	w, err := NewWriter(&atEnd, Header{Cluster: "c"})
+	if err != nil || w.CloseWithGaps(gaps) != nil {
+		t.Fatal("write the gaps at the end:", err)
+	}
+	r, err := NewReader(bytes.NewReader(atEnd.Bytes()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if kind, _, err := r.frame(); err != nil || kind != 'G' {
+		t.Errorf("the frame after the header is %q, %v", kind, err)
+	}
+	for _, file := range [][]byte{inHeader, atEnd.Bytes()} {
+		if h, _, err := ReadPage(bytes.NewReader(file)); err != nil || !slices.Equal(h.Gaps, gaps) {
+			t.Errorf("read the gaps %v, %v", h.Gaps, err)
+		}
+		for i := range file {
+			changed := slices.Clone(file)
+			changed[i] ^= '1' ^ '2'
+			for _, damaged := range [][]byte{changed, file[:i]} {
+				if _, _, err := ReadPage(bytes.NewReader(damaged)); err == nil {
+					t.Errorf("damage at byte %d is not noticed", i)
+				}
+			}
+		}
 	}
 }
 

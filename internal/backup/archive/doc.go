@@ -21,6 +21,18 @@
 // manifest.cwb. The manifest has no blocks. Its header has the properties, and the last checksum of each file. It is
 // written last; until then unfinished.cwb says which backup was begun.
 //
+// # Partial backups
+//
+// A partial backup has a [Gap] for each partition that could not be read completely. It is marked in one of two ways. A
+// reader that knows only format 1 rejects both, so it cannot mistake a partial backup for a complete one.
+//
+//   - A manifest or a page has the gaps in its header, and begins with "cartwheel backup 2\n". Format 2 differs from
+//     format 1 in nothing else.
+//   - A stream or the file of a partition has begun before its gaps are known. It has the frame 'G', with the gaps as a
+//     JSON array, directly before the frame 'E'.
+//
+// An archive without gaps is always in format 1.
+//
 // To put some objects into a file:
 //
 //	w, err := archive.NewWriter(file, archive.Header{Cluster: uuid, Time: now})

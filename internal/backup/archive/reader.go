@@ -34,7 +34,7 @@ func NewReader(from io.Reader) (*Reader, error) {
 		return nil, err
 	case !strings.HasPrefix(string(first), family):
 		return nil, errors.New("it does not begin as a backup of Cartwheel does")
-	case string(first) != magic:
+	case string(first) != magic && string(first) != magicPartial:
 		return nil, fmt.Errorf("the backup has format %q, and needs a later version of Cartwheel", strings.TrimSpace(string(first[len(family):])))
 	}
 	kind, payload, err := r.frame()
@@ -44,10 +44,14 @@ func NewReader(from io.Reader) (*Reader, error) {
 	if kind != kindHeader || json.Unmarshal(payload, &r.Header) != nil || r.Header.Cluster == "" {
 		return nil, fmt.Errorf("%w: it has no header that names a cluster", ErrDamaged)
 	}
+	if string(first) != r.Header.firstLine() { // No checksum covers the first line.
+		return nil, fmt.Errorf("%w: its format does not match its header", ErrDamaged)
+	}
 	return r, nil
 }
 
-// Blocks gives each block to visit, which may keep it. It returns nil only if the archive was whole.
+// Blocks gives each block to visit, which may keep it. It returns nil only if the archive was undamaged. Only then does
+// Header.Gaps have all gaps, because they can follow the blocks.
 func (r *Reader) Blocks(visit func(Block) error) error {
 	for {
 		kind, payload, err := r.frame()
@@ -56,6 +60,9 @@ func (r *Reader) Blocks(visit func(Block) error) error {
 		}
 		if kind == kindEnd {
 			return r.end()
+		}
+		if kind == kindGaps {
+			return r.gaps(payload)
 		}
 		fields := wire.Read(payload, ErrDamaged)
 		b := Block{Reap: fields.Uint(math.MaxUint64), Count: int(fields.Uint(MaxEntries)), Packed: fields.Rest()}
@@ -70,6 +77,23 @@ func (r *Reader) Blocks(visit func(Block) error) error {
 
 // Checksum returns that of the last frame that was read.
 func (r *Reader) Checksum() uint32 { return r.sum }
+
+// gaps adds the payload of a frame with gaps to the header, and reads the end of the archive.
+func (r *Reader) gaps(payload []byte) error {
+	var gaps []Gap
+	if err := json.Unmarshal(payload, &gaps); err != nil {
+		return fmt.Errorf("%w: decode its gaps: %w", ErrDamaged, err)
+	}
+	r.Header.Gaps = append(r.Header.Gaps, gaps...)
+	kind, _, err := r.frame()
+	if err != nil {
+		return err
+	}
+	if kind != kindEnd {
+		return fmt.Errorf("%w: the frame before byte %d follows its gaps", ErrDamaged, r.at)
+	}
+	return r.end()
+}
 
 func (r *Reader) end() error {
 	switch _, err := io.ReadFull(r.r, make([]byte, 1)); {

@@ -16,9 +16,17 @@ import (
 const (
 	family = "cartwheel backup "
 	magic  = family + "1\n"
+	// magicPartial begins an archive whose header has gaps.
+	magicPartial = family + "2\n"
 
-	kindHeader, kindBlock, kindEnd = 'H', 'B', 'E'
+	kindHeader, kindBlock, kindGaps, kindEnd = 'H', 'B', 'G', 'E'
 )
+
+// A Gap names a partition of which acknowledged writes may be missing from a backup.
+type Gap struct {
+	Partition int    `json:"partition"`
+	Reason    string `json:"reason"` // for people: which owners could not be read, and why
+}
 
 // Header says what an archive is. Only Cluster is required.
 type Header struct {
@@ -30,6 +38,15 @@ type Header struct {
 	Files      []uint32        `json:"files,omitempty"`      // of a manifest: the last checksum of each partition's file
 	Digest     string          `json:"digest,omitempty"`     // of a partition: the same while its objects are; "": not known
 	Next       []byte          `json:"next,omitempty"`       // of a page: the name after which the next page begins
+	Gaps       []Gap           `json:"gaps,omitempty"`       // of a partial backup; see also [Reader.Blocks]
+}
+
+// firstLine returns the line that begins an archive with this header.
+func (h *Header) firstLine() string {
+	if len(h.Gaps) > 0 {
+		return magicPartial
+	}
+	return magic
 }
 
 func checksum(sum uint32, b []byte) uint32 {
@@ -50,7 +67,7 @@ func NewWriter(to io.Writer, h Header) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := io.WriteString(to, magic); err != nil {
+	if _, err := io.WriteString(to, h.firstLine()); err != nil {
 		return nil, err
 	}
 	w := &Writer{w: to}
@@ -92,9 +109,21 @@ func (w *Writer) AddBlocks(blocks ...Block) error {
 }
 
 // Close ends the archive, which counts as cut off until then. The caller syncs and closes its file.
-func (w *Writer) Close() error {
+func (w *Writer) Close() error { return w.CloseWithGaps(nil) }
+
+// CloseWithGaps is like Close, but marks the archive as partial if there are gaps.
+func (w *Writer) CloseWithGaps(gaps []Gap) error {
 	if err := w.flush(); err != nil {
 		return err
+	}
+	if len(gaps) > 0 {
+		payload, err := json.Marshal(gaps)
+		if err != nil {
+			return err
+		}
+		if err := w.frame(kindGaps, payload, nil); err != nil {
+			return err
+		}
 	}
 	return w.frame(kindEnd, nil, nil)
 }
