@@ -23,6 +23,7 @@ const (
 	exitSiblings = 4
 	exitQuorum   = 5
 	exitMending  = 6 // not all is well, and the cluster sees to it: "status --check"
+	exitPartial  = 7 // the backup that was written or restored has gaps
 )
 
 // usageError is a command line that makes no sense.

@@ -1,7 +1,8 @@
 // Command cartwheel runs the nodes of a Cartwheel cluster and talks to running ones. Its
 // commands read flags and environment and wire the parts together; the work is done elsewhere.
 //
-// Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 siblings, 5 quorum not reached, 6 not yet well.
+// Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 siblings, 5 quorum not reached, 6 not yet well,
+// 7 partial backup.
 package main
 
 import (
