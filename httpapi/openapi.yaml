@@ -690,6 +690,7 @@ paths:
         - {name: partition, in: query, description: Without it the answer has the properties and no objects., schema: {type: integer}}
         - {name: after, in: query, description: "The bytes of `next` in the page before.", schema: {type: string}}
         - {name: unless, in: query, description: "If the partition still has this `digest`, the page has no objects.", schema: {type: string}}
+        - {name: partial, in: query, description: "If too few owners respond, the page has what can be read and `gaps` in its header.", schema: {type: boolean}}
         - &onlyBucket {name: bucket, in: query, description: Only this bucket., schema: {type: string}}
         - &onlyType {name: type, in: query, description: The type of that bucket., schema: {type: string}}
       responses: &backup
