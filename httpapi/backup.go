@@ -48,6 +48,14 @@ func (a *API) backupQuery(r *http.Request, names ...string) (q url.Values, bucke
 	return q, bucket, nil
 }
 
+// backupFlag reads a Boolean parameter, which is false if it is absent.
+func backupFlag(q url.Values, name string) (bool, *failure) {
+	if q.Has(name) && q.Get(name) != "true" && q.Get(name) != "false" {
+		return false, bad(badParameter, name+" must be true or false")
+	}
+	return q.Get(name) == "true", nil
+}
+
 func backupFailure(err error) *failure {
 	if errors.Is(err, backup.ErrRequest) {
 		return bad(badParameter, err.Error())
@@ -56,7 +64,11 @@ func backupFailure(err error) *failure {
 }
 
 func (a *API) getBackup(x *exchange, r *http.Request) *failure {
-	q, bucket, f := a.backupQuery(r, "partition", "after", "unless")
+	q, bucket, f := a.backupQuery(r, "partition", "after", "unless", "partial")
+	if f != nil {
+		return f
+	}
+	partial, f := backupFlag(q, "partial")
 	if f != nil {
 		return f
 	}
@@ -70,7 +82,9 @@ func (a *API) getBackup(x *exchange, r *http.Request) *failure {
 	case err != nil:
 		return bad(badParameter, fmt.Sprintf("%.40q is no number of a partition", q.Get("partition")))
 	default:
-		page, err = a.cfg.Backups.Page(ctx, backup.Query{Partition: uint16(p), Bucket: bucket, After: q.Get("after"), Unless: q.Get("unless")})
+		page, err = a.cfg.Backups.Page(ctx, backup.Query{
+			Partition: uint16(p), Bucket: bucket, After: q.Get("after"), Unless: q.Get("unless"), Partial: partial,
+		})
 	}
 	if err != nil {
 		return backupFailure(err)
@@ -93,8 +107,8 @@ func (a *API) restore(x *exchange, r *http.Request) *failure {
 	}
 	o := backup.Options{Bucket: bucket}
 	for name, flag := range map[string]*bool{"revive": &o.Revive, "dry_run": &o.DryRun, "fast": &o.Fast} {
-		if *flag = q.Get(name) == "true"; q.Has(name) && !*flag && q.Get(name) != "false" {
-			return bad(badParameter, name+" must be true or false")
+		if *flag, f = backupFlag(q, name); f != nil {
+			return f
 		}
 	}
 	page, err := readBody(x, r, archive.MaxBytes+firstBytes) // the largest block, and a header

@@ -329,6 +329,8 @@ func (d *driver) backups() {
 	for _, method := range []string{"GET", "HEAD"} {
 		d.send(200, method, "/backup", "")
 		d.send(400, method, "/backup?partition=16", "")
+		d.send(200, method, "/backup?partition=0&partial=true", "")
+		d.send(400, method, "/backup?partition=0&partial=yes", "")
 		d.sendTo(d.unready, 503, method, "/backup", "")
 	}
 	page := d.send(200, "GET", "/backup?partition=0", "").body

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -26,11 +27,16 @@ func newBackupCmd(remote *remote) *cobra.Command {
 		Long: `backup saves the objects of the whole cluster, with their clocks, siblings and tombstones, and the properties of
 buckets and types. It writes into a new directory, or with "-" to the standard output. One node's address is enough.
 
-The backup has every write that a majority of its owners had when the backup began, or the command fails. What is written
-meanwhile may be in it or not. After a failure the same command finishes the directory.`,
+The backup has every write that a write quorum had acknowledged when the backup began, or the command fails. What is written
+meanwhile may be in it or not. After a failure the same command finishes the directory.
+
+If too few owners of some partitions are up for longer than --retry-for, --partial saves what can be read. The command
+then names these partitions, records them in the backup as gaps, and exits with code 7. Without gaps, --partial makes an
+ordinary backup and exits with code 0.`,
 		Example: `  cartwheel backup /backups/monday
   cartwheel backup /backups/tuesday --since /backups/monday
-  cartwheel backup - --bucket carts > carts.cwb`,
+  cartwheel backup - --bucket carts > carts.cwb
+  cartwheel backup /backups/outage --partial`,
 		Args: arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			run := func() error { return j.Backup(cmd.Context(), args[0], since) }
@@ -47,6 +53,7 @@ meanwhile may be in it or not. After a failure the same command finishes the dir
 		},
 	}
 	cmd.Flags().StringVar(&since, "since", "", "directory of an earlier backup; unchanged partitions are linked or copied from there")
+	cmd.Flags().BoolVar(&j.Partial, "partial", false, "save what can be read if too few owners are up; exit code 7 if the backup has gaps")
 	addBackupFlags(cmd, &j)
 	return cmd
 }
@@ -62,7 +69,9 @@ and can be repeated. Buckets and types without properties get those of the backu
 Keys that were deleted since stay deleted, and are listed on the standard output. --revive writes them anew.
 
 Files are checked first: if one is damaged, nothing is stored without --skip-damaged. The standard input is restored
-up to the damage.`,
+up to the damage.
+
+A partial backup is restored as well. The command then names its gaps and exits with code 7, also with --dry-run.`,
 		Example: `  cartwheel restore /backups/monday --dry-run
   cartwheel restore /backups/monday --bucket carts --revive
   cartwheel backup - | cartwheel restore - --fast --endpoint http://other:8098`,
@@ -75,11 +84,12 @@ up to the damage.`,
 			}
 			err := runBackupJob(cmd, remote, &j, func(p job.Progress) string { return restoredText(p, j.DryRun) }, func() error {
 				if args[0] == "-" {
-					return cmp.Or(j.RestoreStream(cmd.Context(), cmd.InOrStdin()), out.Flush())
+					return firstFailure(j.RestoreStream(cmd.Context(), cmd.InOrStdin()), out.Flush())
 				}
-				return cmp.Or(j.Restore(cmd.Context(), args[0]), out.Flush())
+				return firstFailure(j.Restore(cmd.Context(), args[0]), out.Flush())
 			})
-			if c := j.Progress().Counts; err == nil && c[backup.Deleted]+c[backup.Reaped] > 0 {
+			finished := err == nil || errors.Is(err, codeError(exitPartial))
+			if c := j.Progress().Counts; finished && c[backup.Deleted]+c[backup.Reaped] > 0 {
 				warn(cmd.ErrOrStderr(), "deleted and reaped keys come back only with --revive")
 			}
 			return err
@@ -92,6 +102,15 @@ up to the damage.`,
 	f.BoolVar(&j.SkipDamaged, "skip-damaged", false, "restore the whole files of a directory although others are damaged or missing, and then fail")
 	addBackupFlags(cmd, &j)
 	return cmd
+}
+
+// firstFailure chooses between the error of a job and that of its output. A partial backup is not
+// a failure, and must not hide one.
+func firstFailure(ofJob, ofOutput error) error {
+	if _, partial := errors.AsType[*job.PartialError](ofJob); partial {
+		return cmp.Or(ofOutput, ofJob)
+	}
+	return cmp.Or(ofJob, ofOutput)
 }
 
 func addBackupFlags(cmd *cobra.Command, j *job.Job) {
@@ -138,10 +157,15 @@ func runBackupJob(cmd *cobra.Command, remote *remote, j *job.Job, text func(job.
 	}, j.Progress)
 	err = run()
 	stop()
-	if p := j.Progress(); err == nil {
+	_, partial := errors.AsType[*job.PartialError](err)
+	if p := j.Progress(); err == nil || partial {
 		warn(stderr, "%s, in %v", text(p), time.Since(began).Round(10*time.Millisecond))
 	} else if p.Objects > 0 {
 		warn(stderr, "%s; the %s is not complete", text(p), cmd.Name())
+	}
+	if partial {
+		warn(stderr, "cartwheel: %v", err)
+		return codeError(exitPartial)
 	}
 	return err
 }

@@ -20,6 +20,7 @@ type Query struct {
 	Bucket    string // the name of its empty key, with which all of its names begin; "": all buckets
 	After     string // Next of the page before
 	Unless    string // if the partition has this digest, the page has no objects
+	Partial   bool   // if too few owners can be read, return what can be read and a gap instead of an error
 }
 
 // Begin returns an archive without objects: the header of a backup that begins now.
@@ -62,10 +63,14 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 	s.refreshSums(ctx, told, slices.Max(levels))
 	for { // each round excludes a member
 		members, sums, shortfall := told.sources(levels)
-		if shortfall != "" {
-			return nil, told.tooFewOwners(shortfall)
-		}
 		h := archive.Header{Cluster: v.Ring.Realm(), Bucket: []byte(q.Bucket)}
+		if shortfall != "" {
+			// If the request has run out of time, the owners may be readable at the next attempt.
+			if !q.Partial || ctx.Err() != nil {
+				return nil, told.tooFewOwners(shortfall)
+			}
+			h.Gaps = []archive.Gap{{Partition: int(q.Partition), Reason: shortfall}}
+		}
 		// The sums do not cover hints, so a page with hints has no digest.
 		if len(sums) == len(levels) && len(hints) == 0 {
 			// With the reap number, since the sums are as before once a new key is deleted and reaped.

@@ -128,6 +128,7 @@ func (s *survey) readable(n int) (members []int, shortfall string) {
 	if len(owners)-len(why) >= (len(owners)+1)/2 {
 		return members, ""
 	}
+	slices.Sort(why) // Partitions with the same missing owners then have the same reason.
 	return members, fmt.Sprintf("n_val %d: %s", n, strings.Join(why, "; "))
 }
 

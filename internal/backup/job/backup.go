@@ -52,22 +52,44 @@ func (j *Job) begin(ctx context.Context) (archive.Header, error) {
 	return p.Header, err
 }
 
+// getPage fetches a page of a partition. A partial backup accepts gaps only after one page has failed
+// for RetryFor, so that a short outage still results in a complete backup.
 func (j *Job) getPage(ctx context.Context, cluster string, partition int, after []byte, unless string) (page, error) {
-	return j.get(ctx, cluster, url.Values{"partition": {strconv.Itoa(partition)}, "after": {string(after)}, "unless": {unless}})
+	query := url.Values{"partition": {strconv.Itoa(partition)}, "after": {string(after)}, "unless": {unless}}
+	if !j.degraded.Load() {
+		p, err := j.get(ctx, cluster, query)
+		if _, refused := errors.AsType[refusal](err); err == nil || refused || ctx.Err() != nil {
+			return p, err
+		}
+		if !j.Partial {
+			if _, ok := errors.AsType[unavailable](err); ok {
+				err = fmt.Errorf("%w\nif the owners cannot be brought back, --partial saves what can be read", err)
+			}
+			return p, err
+		}
+		j.degraded.Store(true)
+	}
+	query.Set("partial", "true")
+	return j.get(ctx, cluster, query)
 }
 
-// copyPages writes the first page of a partition, and all that follow.
-func (j *Job) copyPages(ctx context.Context, partition int, p page, write func(...archive.Block) error) (err error) {
+// copyPages writes the first page of a partition, and all that follow. If any page has a gap, it
+// records and returns the first one.
+func (j *Job) copyPages(ctx context.Context, partition int, p page, write func(...archive.Block) error) (gaps []archive.Gap, err error) {
 	for err == nil {
+		if len(gaps) == 0 && len(p.Gaps) > 0 {
+			gaps = p.Gaps[:1]
+			j.addGaps(gaps)
+		}
 		for _, b := range p.blocks {
 			j.update(func(now *Progress) { now.Objects += int64(b.Count); now.Bytes += int64(len(b.Packed)) })
 		}
 		if err := write(p.blocks...); err != nil || len(p.Next) == 0 {
-			return err
+			return gaps, err
 		}
 		p, err = j.getPage(ctx, p.Cluster, partition, p.Next, "")
 	}
-	return err
+	return gaps, err
 }
 
 func (j *Job) eachPartition(ctx context.Context, count int, do func(context.Context, int) error) error {
@@ -83,8 +105,8 @@ func (j *Job) eachPartition(ctx context.Context, count int, do func(context.Cont
 		}
 		return err
 	})
-	// With a mistyped name, a job would save nothing every night.
-	if err == nil && j.Bucket != "" && j.Progress().Objects == 0 {
+	// With a mistyped name, a job would save nothing every night. With gaps, the name may be right.
+	if err == nil && j.Bucket != "" && j.Progress().Objects == 0 && len(j.sortedGaps()) == 0 {
 		return fmt.Errorf("the bucket %q %w", j.Bucket, errNoObject)
 	}
 	return err
@@ -106,20 +128,26 @@ func (j *Job) BackupStream(ctx context.Context, out io.Writer) error {
 		if err != nil {
 			return err
 		}
-		return j.copyPages(ctx, p, first, func(blocks ...archive.Block) error {
+		_, err = j.copyPages(ctx, p, first, func(blocks ...archive.Block) error {
 			writing.Lock()
 			defer writing.Unlock()
 			return w.AddBlocks(blocks...)
 		})
+		return err
 	})
 	if err != nil {
 		return err
 	}
-	return w.Close()
+	gaps := j.sortedGaps()
+	if err := w.CloseWithGaps(gaps); err != nil {
+		return err
+	}
+	j.noteGaps(gaps)
+	return partialError(gaps)
 }
 
 // Backup writes a backup into a directory, or finishes the one that was begun there. Partitions that are as in the directory
-// since, if one is named, are taken from there.
+// since, if one is named, are taken from there. A file with a gap is never reused.
 func (j *Job) Backup(ctx context.Context, dir, since string) error {
 	h, err := j.begin(ctx)
 	if err != nil {
@@ -142,9 +170,12 @@ func (j *Job) Backup(ctx context.Context, dir, since string) error {
 		return err
 	}
 	if since != "" {
-		if _, err := verify(filepath.Join(since, manifestFile)); err != nil {
+		if earlier, err := verify(filepath.Join(since, manifestFile)); err != nil {
 			j.Note(fmt.Sprintf("there is no earlier backup to use, so everything is fetched: %v", err))
 			since = ""
+		} else if len(earlier.Gaps) > 0 {
+			j.Note(since + " is a partial backup, so the partitions with these gaps are fetched again:")
+			j.noteGaps(earlier.Gaps)
 		}
 	}
 	h.Files = make([]uint32, h.Partitions)
@@ -163,10 +194,15 @@ func (j *Job) Backup(ctx context.Context, dir, since string) error {
 	if err := d.Sync(); err != nil {
 		return err
 	}
+	h.Gaps = j.sortedGaps()
 	if err := writeHeader(filepath.Join(dir, manifestFile), h); err != nil {
 		return err
 	}
-	return errors.Join(d.Sync(), os.Remove(filepath.Join(dir, unfinishedFile)))
+	if err := errors.Join(d.Sync(), os.Remove(filepath.Join(dir, unfinishedFile))); err != nil {
+		return err
+	}
+	j.noteGaps(h.Gaps)
+	return partialError(h.Gaps)
 }
 
 // claim makes sure that a directory is empty, or has the beginning of the same backup. Then h gets the time of that.
@@ -225,19 +261,23 @@ func (j *Job) savePartition(ctx context.Context, cluster string, p int, dir, sin
 		if err != nil {
 			return err
 		}
-		if err := j.copyPages(ctx, p, first, w.AddBlocks); err != nil {
+		gaps, err := j.copyPages(ctx, p, first, w.AddBlocks)
+		if err != nil {
 			return err
 		}
-		err = w.Close()
+		err = w.CloseWithGaps(gaps)
 		checksum = w.Checksum()
 		return err
 	})
 	return checksum, err
 }
 
-// reuse counts a file as a part of the backup, if it is whole.
+// reuse counts a file as a part of the backup, if it is undamaged and has no gap.
 func (j *Job) reuse(path string) (checksum uint32, ok bool) {
 	c, err := verify(path)
+	if err == nil && len(c.Gaps) > 0 {
+		err = fmt.Errorf("%s has a gap", path)
+	}
 	if j.noteUnusable(err); err == nil {
 		j.update(func(p *Progress) { p.Reused++; p.Objects += c.objects; p.Bytes += c.bytes })
 	}
@@ -246,6 +286,6 @@ func (j *Job) reuse(path string) (checksum uint32, ok bool) {
 
 func (j *Job) noteUnusable(err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		j.Note(fmt.Sprintf("%v; the partition is fetched anew", err))
+		j.Note(fmt.Sprintf("%v; the partition is fetched again", err))
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/backup"
+	"cartwheel/internal/backup/archive"
 )
 
 // Job is one backup or restore.
@@ -29,6 +30,10 @@ type Job struct {
 	Type, Bucket string            // without Bucket: all
 	Note         func(text string) // gets what an operator should know
 
+	// Partial lets a backup save what can be read of partitions with too few owners. If that happens,
+	// the backup is finished and the error is a *PartialError.
+	Partial bool
+
 	// Of a restore: see [backup.Options]. Listed gets the keys of the reports, one at a time.
 	Revive, DryRun, Fast bool
 	Listed               func(outcome backup.Outcome, path string) error
@@ -36,9 +41,11 @@ type Job struct {
 
 	endpoint atomic.Int64 // the last one that worked
 	reached  atomic.Bool  // some node has answered
+	degraded atomic.Bool  // a page has failed for RetryFor, so a partial backup accepts gaps from now on
 
 	mu       sync.Mutex
 	progress Progress
+	gaps     []archive.Gap // at most one for each partition
 }
 
 // Progress is how far a job has come.
@@ -78,6 +85,11 @@ type request struct {
 type refusal struct{ error }
 
 func (r refusal) Unwrap() error { return r.error }
+
+// unavailable is a response with status 503.
+type unavailable struct{ error }
+
+func (u unavailable) Unwrap() error { return u.error }
 
 // do tries the endpoints in turn until RetryFor has passed. If none has ever answered, it tries each once.
 func (j *Job) do(ctx context.Context, r request) error {
@@ -193,7 +205,12 @@ func (j *Job) try(ctx context.Context, endpoint string, r request) error {
 		return nil
 	}
 	j.reached.Store(true)
-	return failure(endpoint, resp)
+	err = failure(endpoint, resp)
+	if resp.StatusCode == http.StatusBadRequest && r.query.Has("partial") {
+		// This is not a refusal, because another endpoint may have been upgraded.
+		return fmt.Errorf("%s; a node of an earlier version cannot make a partial backup", strings.TrimSpace(err.Error()))
+	}
+	return err
 }
 
 // failure returns the error of an answer that is no success.
@@ -216,6 +233,9 @@ func failure(endpoint string, resp *http.Response) error {
 	err := fmt.Errorf("%s: %s", endpoint, said.Error)
 	if resp.StatusCode < 500 && resp.StatusCode != http.StatusRequestTimeout {
 		return refusal{err}
+	}
+	if resp.StatusCode == http.StatusServiceUnavailable {
+		return unavailable{err}
 	}
 	return err
 }

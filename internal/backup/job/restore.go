@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,7 +21,7 @@ import (
 
 // Restore restores a directory or a file. It reads all files first, and stores nothing if one is damaged. With
 // SkipDamaged it restores the other files of a directory whose manifest is whole, and then returns an error. A pipe can be read
-// only once: see [Job.RestoreStream].
+// only once: see [Job.RestoreStream]. A partial backup is restored too, and then the error is a *PartialError.
 func (j *Job) Restore(ctx context.Context, path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -32,6 +33,7 @@ func (j *Job) Restore(ctx context.Context, path string) error {
 		return readFile(path, func(r *archive.Reader) error { return j.restoreOnce(ctx, r) })
 	}
 	h, files, damaged, err := j.verifyAll(ctx, path)
+	j.noteGaps(h.Gaps)
 	if err == nil && len(damaged) > 0 && !j.SkipDamaged {
 		err = fmt.Errorf("%w\n--skip-damaged restores the other files", firstOf(damaged))
 	}
@@ -52,7 +54,7 @@ func (j *Job) Restore(ctx context.Context, path string) error {
 	if err == nil && len(damaged) > 0 {
 		return fmt.Errorf("the objects of %d of %d partitions were left out", len(damaged), len(h.Files))
 	}
-	return err
+	return cmp.Or(err, partialError(h.Gaps))
 }
 
 // firstOf joins as many errors as one can read.
@@ -107,10 +109,13 @@ func (j *Job) restoreOnce(ctx context.Context, r *archive.Reader) error {
 	if len(r.Header.Files) > 0 {
 		return errors.New("this is only the manifest of a backup: name its directory")
 	}
-	return j.restore(ctx, r.Header, r.Blocks)
+	err := j.restore(ctx, r.Header, r.Blocks)
+	j.noteGaps(r.Header.Gaps) // The gaps of a stream are known only at its end.
+	return cmp.Or(err, partialError(r.Header.Gaps))
 }
 
 func (j *Job) restore(ctx context.Context, h archive.Header, blocks func(hand func(archive.Block) error) error) error {
+	h.Gaps = nil // With gaps the request would be in format 2, which nodes of an earlier version reject.
 	// Properties come first: an n_val can be set only while its bucket is empty.
 	first, err := j.post(ctx, h)
 	if err != nil {

@@ -1,0 +1,43 @@
+package main
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"testing"
+
+	"cartwheel/internal/backup/archive"
+)
+
+// Scripts tell complete, failed and partial backups apart by the exit code.
+func TestExitCodeOfAPartialBackup(t *testing.T) {
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := archive.Header{Cluster: "c", Partitions: 2}
+		switch q := r.URL.Query(); {
+		case r.Method == http.MethodPost:
+			_, _ = io.WriteString(w, `{"counts":{}}`)
+			return
+		case q.Get("partition") != "1":
+		case q.Has("partial"):
+			h.Gaps = []archive.Gap{{Partition: 1, Reason: "n_val 3: member n2: it is down"}}
+		default:
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		page, err := archive.Encode(h)
+		if err != nil {
+			t.Error(err)
+		}
+		_, _ = w.Write(page)
+	}))
+	t.Cleanup(srv.Close)
+	t.Setenv(endpointVariable, srv.URL)
+	dir := filepath.Join(t.TempDir(), "backup")
+	const gap = "gap in partition 1: too few owners could be read for n_val 3: member n2: it is down\n"
+	const summary = "cartwheel: the backup is partial: objects of 1 partition may be missing\n"
+	cartwheel(t, "", "backup", dir, "--retry-for", "0").expect(t, "backup", 1, "", "--partial saves what can be read")
+	cartwheel(t, "", "backup", dir, "--retry-for", "0", "--partial").expect(t, "partial backup", 7, "", gap, summary)
+	cartwheel(t, "", "restore", dir, "--dry-run").expect(t, "dry run", 7, "", gap, summary)
+	cartwheel(t, "", "restore", dir).expect(t, "restore", 7, "", gap, summary)
+}
