@@ -22,7 +22,7 @@ var errMoreHints = errors.New("listing: more hints have to be read")
 // has read all of them.
 type hintWindow struct {
 	mode       mode            // keysVersions, or buckets
-	pages      []string        // none is empty; each has ascending names, as in an answer
+	pages      []string        // none is empty; each has ascending names, encoded like answer.list
 	end        string          // the window has the names below this bound; "" means all names
 	partitions map[uint16]bool // the partitions of the hinted keys; empty in a list of buckets
 }
