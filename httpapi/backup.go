@@ -57,6 +57,9 @@ func backupFlag(q url.Values, name string) (bool, *failure) {
 }
 
 func backupFailure(err error) *failure {
+	if errors.Is(err, backup.ErrDataLoss) {
+		return refusal(http.StatusConflict, unavailable, err.Error())
+	}
 	if errors.Is(err, backup.ErrRequest) {
 		return bad(badParameter, err.Error())
 	}

@@ -690,12 +690,13 @@ paths:
         - {name: partition, in: query, description: Without it the answer has the properties and no objects., schema: {type: integer}}
         - {name: after, in: query, description: "The bytes of `next` in the page before.", schema: {type: string}}
         - {name: unless, in: query, description: "If the partition still has this `digest`, the page has no objects.", schema: {type: string}}
-        - {name: partial, in: query, description: "If too few owners respond, the page has what can be read and `gaps` in its header.", schema: {type: boolean}}
+        - {name: partial, in: query, description: "If too few owners respond, or data loss is not acknowledged, the page has what can be read and `gaps` in its header.", schema: {type: boolean}}
         - &onlyBucket {name: bucket, in: query, description: Only this bucket., schema: {type: string}}
         - &onlyType {name: type, in: query, description: The type of that bucket., schema: {type: string}}
       responses: &backup
         "200": {description: An archive of one block at most., content: {application/octet-stream: {}}}
         "400": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
         "501": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
     head: {operationId: headBackup, tags: [node], summary: The headers of the same., parameters: *backupParameters, responses: *backup}

@@ -35,6 +35,7 @@ func (n *Node) backupConfig() backup.Config {
 		Sum: k.Sum, Unsure: n.repair.doubtful, Hinted: n.hintedIn, ScanHints: n.scanHints,
 		Missed: k.MarkDirty, Wait: n.repair.throttle.Move,
 		Paced: n.restoreSender(cluster.KindItems), Fast: n.restoreSender(cluster.KindBackupItems),
+		DataLoss:   n.describeLoss,
 		ReapNumber: n.repair.ledger.Number, HoldReaping: func() func() { return n.repair.grace.Hold().Release },
 	}
 }

@@ -50,6 +50,14 @@ func (n *Node) publishLosses(ctx context.Context, document []byte) {
 // DataLoss returns the data loss that no operator has acknowledged yet, oldest first.
 func (n *Node) DataLoss() []dataloss.Incident { return n.losses.Unacknowledged() }
 
+// describeLoss describes the oldest data loss that is not acknowledged, or returns "".
+func (n *Node) describeLoss() string {
+	if losses := n.DataLoss(); len(losses) > 0 {
+		return losses[0].String()
+	}
+	return ""
+}
+
 // allInSync reports whether every member has nothing left to repair. It asks the other members only
 // if this node is in sync itself.
 func (n *Node) allInSync(ctx context.Context) bool {

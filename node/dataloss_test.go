@@ -36,6 +36,9 @@ func (m *machine) wantLoss(text string) {
 	dir, err := os.MkdirTemp(m.p.disks, "refused")
 	must(t, err)
 	wantErrorWith(t, m.backupJob().Backup(t.Context(), dir, ""), "cartwheel data-loss")
+	j := m.backupJob()
+	j.Partial = true
+	wantErrorWith(t, j.Backup(t.Context(), dir, ""), "the backup is partial")
 }
 
 func (m *machine) acknowledgeAll() {
@@ -58,6 +61,7 @@ func (d *driver) dataLoss() {
 	for _, method := range []string{"GET", "HEAD"} {
 		d.send(http.StatusOK, method, "/cluster/data-loss", "")
 		d.sendTo(d.unready, 503, method, "/cluster/data-loss", "")
+		d.send(http.StatusConflict, method, "/backup?partition=0", "")
 	}
 	d.send(http.StatusOK, "GET", "/cluster", "")
 	const path = "/cluster/data-loss/acknowledge"

@@ -32,7 +32,9 @@ meanwhile may be in it or not. After a failure the same command finishes the dir
 
 If too few owners of some partitions are up for longer than --retry-for, --partial saves what can be read. The command
 then names these partitions, records them in the backup as gaps, and exits with code 7. Without gaps, --partial makes an
-ordinary backup and exits with code 0.`,
+ordinary backup and exits with code 0.
+
+While the cluster has data loss that is not acknowledged, backup fails, and --partial marks every partition as a gap.`,
 		Example: `  cartwheel backup /backups/monday
   cartwheel backup /backups/tuesday --since /backups/monday
   cartwheel backup - --bucket carts > carts.cwb

@@ -20,7 +20,7 @@ func TestExitCodeOfAPartialBackup(t *testing.T) {
 			return
 		case q.Get("partition") != "1":
 		case q.Has("partial"):
-			h.Gaps = []archive.Gap{{Partition: 1, Reason: "n_val 3: member n2: it is down"}}
+			h.Gaps = []archive.Gap{{Partition: 1, Reason: "too few owners could be read for n_val 3: member n2: it is down"}}
 		default:
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return

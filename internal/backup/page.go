@@ -20,7 +20,7 @@ type Query struct {
 	Bucket    string // the name of its empty key, with which all of its names begin; "": all buckets
 	After     string // Next of the page before
 	Unless    string // if the partition has this digest, the page has no objects
-	Partial   bool   // if too few owners can be read, return what can be read and a gap instead of an error
+	Partial   bool   // if too few owners can be read, or after data loss, return what can be read and a gap instead of an error
 }
 
 // Begin returns an archive without objects: the header of a backup that begins now.
@@ -58,6 +58,10 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 	// Before the objects: a value that is read now may be deleted and reaped before the page is made.
 	reap := s.cfg.ReapNumber(q.Partition)
 	told := s.survey(ctx, v, q.Partition)
+	loss := told.dataLoss()
+	if loss != nil && !q.Partial {
+		return nil, loss
+	}
 	scan := question{partition: q.Partition, bucket: q.Bucket, after: q.After}
 	hints := s.readHints(ctx, told, scan)
 	s.refreshSums(ctx, told, slices.Max(levels))
@@ -69,10 +73,12 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 			if !q.Partial || ctx.Err() != nil {
 				return nil, told.tooFewOwners(shortfall)
 			}
-			h.Gaps = []archive.Gap{{Partition: int(q.Partition), Reason: shortfall}}
+			h.Gaps = []archive.Gap{{Partition: int(q.Partition), Reason: "too few owners could be read for " + shortfall}}
+		} else if loss != nil {
+			h.Gaps = []archive.Gap{{Partition: int(q.Partition), Reason: "the cluster had data loss that was not acknowledged"}}
 		}
 		// The sums do not cover hints, so a page with hints has no digest.
-		if len(sums) == len(levels) && len(hints) == 0 {
+		if len(sums) == len(levels) && len(hints) == 0 && loss == nil {
 			// With the reap number, since the sums are as before once a new key is deleted and reaped.
 			sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %q %d %v %v", h.Cluster, q.Partition, q.Bucket, reap, levels, sums))
 			if h.Digest = hex.EncodeToString(sum[:16]); h.Digest == q.Unless {

@@ -106,6 +106,7 @@ type standing struct {
 	Unfit  string         `json:"unfit,omitempty"`
 	Hinted []string       `json:"hinted,omitempty"` // members for which it keeps hints of the partition
 	Sums   map[int]uint64 `json:"sums,omitempty"`   // by n_val, where there is a tree
+	Loss   string         `json:"loss,omitempty"`   // see Config.DataLoss
 }
 
 func (s *Service) serveStanding(v *cluster.View, q *question) ([]byte, error) {
@@ -114,7 +115,7 @@ func (s *Service) serveStanding(v *cluster.View, q *question) ([]byte, error) {
 		return nil, err
 	}
 	if err := s.unfit(v, q); err != nil {
-		return json.Marshal(standing{Unfit: err.Error(), Hinted: hinted})
+		return json.Marshal(standing{Unfit: err.Error(), Hinted: hinted, Loss: s.cfg.DataLoss()})
 	}
 	sums := map[int]uint64{}
 	for _, n := range v.Levels {
@@ -122,7 +123,7 @@ func (s *Service) serveStanding(v *cluster.View, q *question) ([]byte, error) {
 			sums[n] = sum
 		}
 	}
-	return json.Marshal(standing{Hinted: hinted, Sums: sums})
+	return json.Marshal(standing{Hinted: hinted, Sums: sums, Loss: s.cfg.DataLoss()})
 }
 
 func decodeStanding(b []byte) (st standing, err error) {

@@ -122,6 +122,10 @@ func (r *restore) step(ctx context.Context, entries []archive.Entry, then uint64
 	}
 	j := judge{revive: r.Revive, foreign: r.report.Foreign, then: then, now: time.Now(), stamp: r.clock.Now(0), run: rand.Uint64}
 	told := r.survey(ctx, v, p)
+	// Undelivered hints merge with the restored objects later. Only a revived value could win against them.
+	if !r.Revive {
+		clear(told.unreadHints)
+	}
 	copies, done, err := r.read(ctx, told, n, entries)
 	if err != nil {
 		return 0, 0, err

@@ -16,6 +16,10 @@ import (
 // ErrRequest is wrapped by the errors of requests that would fail again. All other errors may pass.
 var ErrRequest = errors.New("the request is refused")
 
+// ErrDataLoss is wrapped by the error of a page while the cluster has data loss that is not acknowledged.
+// A backup that succeeded would let a rotation delete the older backups, which still have the lost data.
+var ErrDataLoss = errors.New("the cluster has lost data")
+
 var errNoRing = errors.New("this node has no ring yet")
 
 // A Visitor receives records in the order of their names, and returns false to end the scan. The
@@ -56,6 +60,8 @@ type Config struct {
 	Wait        func(ctx context.Context, n int) error // until n more copies may be moved
 	Missed      func(member string, partition uint16)  // the member lacks something, and repair is to bring it
 
+	// DataLoss describes data loss that no operator has acknowledged, or returns "".
+	DataLoss func() string
 	// ReapNumber rises on all members before a tombstone of the partition is dropped.
 	ReapNumber func(partition uint16) uint64
 	// HoldReaping keeps the tombstones that are written from now on, until release is called.

@@ -94,6 +94,17 @@ func (s *Service) refreshSums(ctx context.Context, told *survey, n int) {
 	}
 }
 
+// dataLoss returns an error if a member knows of data loss. All members are asked, because gossip may
+// not have spread a report that is only a moment old.
+func (s *survey) dataLoss() error {
+	for _, st := range s.standing {
+		if st.Loss != "" {
+			return fmt.Errorf(`%w: %s; keep the older backups, and run "cartwheel data-loss" for the next steps`, ErrDataLoss, st.Loss)
+		}
+	}
+	return nil
+}
+
 // exclude notes the members that have failed, and reports whether there are any.
 func (s *survey) exclude(errs []error) (some bool) {
 	for m, err := range errs {

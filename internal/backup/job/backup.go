@@ -58,7 +58,8 @@ func (j *Job) getPage(ctx context.Context, cluster string, partition int, after 
 	query := url.Values{"partition": {strconv.Itoa(partition)}, "after": {string(after)}, "unless": {unless}}
 	if !j.degraded.Load() {
 		p, err := j.get(ctx, cluster, query)
-		if _, refused := errors.AsType[refusal](err); err == nil || refused || ctx.Err() != nil {
+		_, lost := errors.AsType[dataLoss](err)
+		if _, refused := errors.AsType[refusal](err); err == nil || refused && !lost || ctx.Err() != nil {
 			return p, err
 		}
 		if !j.Partial {

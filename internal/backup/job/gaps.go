@@ -59,6 +59,6 @@ func (j *Job) noteGaps(gaps []archive.Gap) {
 		if len(partitions[reason]) > 1 {
 			noun = "partitions"
 		}
-		j.Note(fmt.Sprintf("gap in %s %s: too few owners could be read for %s", noun, strings.Join(partitions[reason], ", "), reason))
+		j.Note(fmt.Sprintf("gap in %s %s: %s", noun, strings.Join(partitions[reason], ", "), reason))
 	}
 }

@@ -86,6 +86,9 @@ type refusal struct{ error }
 
 func (r refusal) Unwrap() error { return r.error }
 
+// dataLoss is the refusal of a page with status 409: see [backup.ErrDataLoss].
+type dataLoss struct{ error }
+
 // unavailable is a response with status 503.
 type unavailable struct{ error }
 
@@ -231,6 +234,9 @@ func failure(endpoint string, resp *http.Response) error {
 		return status
 	}
 	err := fmt.Errorf("%s: %s", endpoint, said.Error)
+	if resp.StatusCode == http.StatusConflict {
+		return refusal{dataLoss{err}}
+	}
 	if resp.StatusCode < 500 && resp.StatusCode != http.StatusRequestTimeout {
 		return refusal{err}
 	}
