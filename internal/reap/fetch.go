@@ -44,8 +44,8 @@ func (r *Reaper) finishRewind(ctx context.Context, v *cluster.View, currentRing 
 	if err != nil {
 		return err
 	}
-	r.numbering.Lock()
-	defer r.numbering.Unlock()
+	r.numbering <- struct{}{}
+	defer func() { <-r.numbering }()
 	if err := r.cfg.Store.ResetReapNumber(); err != nil {
 		return fmt.Errorf("reset the reap number: %w", err)
 	}

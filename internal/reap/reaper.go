@@ -61,7 +61,9 @@ type Reaper struct {
 	reaped, setAside atomic.Uint64
 	tookPart         atomic.Bool // this process has promised a round
 
-	numbering sync.Mutex // held while the number of a round is stored, and while a rewind discards all numbers
+	// numbering has a token while the number of a round is stored, and while a rewind discards all
+	// numbers. It is not a mutex, because simulated time stands still while a goroutine waits for one.
+	numbering chan struct{}
 
 	dropping sync.Mutex // held while the drops of a page are queued; guards void
 	void     uint64     // rounds up to this number drop nothing here any more
@@ -78,7 +80,7 @@ func New(cfg Config) *Reaper {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	return &Reaper{cfg: cfg, started: time.Now(), rests: map[uint16]rest{}, void: cfg.Store.ReapNumber()}
+	return &Reaper{cfg: cfg, started: time.Now(), rests: map[uint16]rest{}, void: cfg.Store.ReapNumber(), numbering: make(chan struct{}, 1)}
 }
 
 // Run reaps and sifts until ctx ends. It is called once, when there is a ring, and returns nil.

@@ -113,8 +113,8 @@ func (r *Reaper) takeStep(ctx context.Context, v *cluster.View, s step) error {
 // ifStillCurrent stores the number of a round, unless the ring has changed or the store has become
 // outdated since the step started. Otherwise the number of an old copy could survive a rewind.
 func (r *Reaper) ifStillCurrent(v *cluster.View, store func() error) error {
-	r.numbering.Lock()
-	defer r.numbering.Unlock()
+	r.numbering <- struct{}{}
+	defer func() { <-r.numbering }()
 	if r.cfg.View().Ring.Version() != v.Ring.Version() {
 		return errors.New("the ring changed during the round")
 	}
