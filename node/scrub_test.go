@@ -86,6 +86,46 @@ func TestScrubRepairsAFlippedBit(t *testing.T) {
 	})
 }
 
+// The compaction that replaces one corrupt table also replaces its neighbours, before the scrub reaches them.
+func TestScrubCountsEveryCorruptTable(t *testing.T) {
+	if !storage.Mended() {
+		t.Skip("replacing a corrupt table needs the Badger patches (internal/mend); make test runs this test with them")
+	}
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes, keys := p.cluster(3), keysOf("k", 3)
+		for _, key := range keys {
+			nodes[0].put(key+"?w=all", "value of "+key)
+			nodes[0].scrubNow() // writes the memtable to a table of its own
+		}
+		for _, key := range keys {
+			nodes[1].flipInTable("value of " + key)
+		}
+		if s := nodes[0].scrubNow()[1]; s.Last.DamagedTables != len(keys) || s.Unrepaired != 0 {
+			t.Errorf("%d tables were corrupt: %+v", len(keys), s)
+		}
+		p.equal(nodes, keys)
+		wantNoLoss(t, nodes...)
+	})
+}
+
+// Where a bucket has one replica, the corrupt table is all that its records could still be saved from.
+func TestScrubKeepsATableWithOnlyCopies(t *testing.T) {
+	if !storage.Mended() {
+		t.Skip("finding a corrupt block needs the Badger patches (internal/mend); make test runs this test with them")
+	}
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3)
+		nodes[0].setProps(http.StatusNoContent, "b", `{"n_val":1}`)
+		nodes[0].put("k", "value of k")
+		nodes[0].scrubNow()
+		at := preference(nodes, ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"})[0]
+		nodes[at].flipInTable("value of k")
+		if s := nodes[0].scrubNow()[at]; s.Last.TablesLeft != 1 || s.DataLoss == 0 {
+			t.Errorf("%+v", s)
+		}
+	})
+}
+
 func TestScrubReadsHints(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(3)

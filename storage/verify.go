@@ -9,12 +9,15 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
+	"math"
 	"os"
+	"slices"
 	"syscall"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
 )
 
 // Verify names tables that are to be read from the disk. A Scan cannot do that: the page cache and the
@@ -66,13 +69,49 @@ func (s *Store) Verify(ctx context.Context, v Verify) (damaged, left int, err er
 		}
 		damaged++
 		s.stats.corrupt.Add(1)
-		replaced := mended && v.Replace && !errors.Is(err, errIndex) && s.replaceTable(ctx, db, t)
+		replaced := false
+		if mended && v.Replace && !errors.Is(err, errIndex) {
+			neighbours, err := s.corruptNeighbours(t, v.Wait)
+			if err != nil {
+				return damaged, left, err
+			}
+			replaced = s.replaceTable(ctx, db, t)
+			// A neighbour that is still there is counted when its own turn comes.
+			damaged += len(slices.DeleteFunc(neighbours, s.hasTable))
+		}
 		if !replaced {
 			left++
 		}
 		s.log.Error("a table is damaged on the disk", "file", path, "err", err, "replaced", replaced)
 	}
 	return damaged, left, ctx.Err()
+}
+
+// corruptNeighbours verifies the tables that a compaction of t would rewrite along with it, and returns
+// the IDs of the corrupt ones. After the compaction, a scrub could no longer count them.
+func (s *Store) corruptNeighbours(t badger.TableInfo, wait func(int) error) (ids []uint64, err error) {
+	tables, below := s.db.Tables(), math.MaxInt
+	for _, o := range tables {
+		if o.Level > t.Level {
+			below = min(below, o.Level)
+		}
+	}
+	for _, o := range tables {
+		// The tables of level 0 overlap, and are compacted together.
+		overlaps := t.Level == 0 || y.CompareKeys(o.Left, t.Right) <= 0 && y.CompareKeys(t.Left, o.Right) <= 0
+		if o.ID == t.ID || !overlaps || o.Level != below && o.Level != t.Level {
+			continue
+		}
+		path := table.NewFilename(o.ID, s.cfg.Dir)
+		switch err := verifyTable(path, wait); {
+		case err == nil || !s.hasTable(o.ID):
+		case errors.Is(err, ErrCorrupt), errors.Is(err, fs.ErrNotExist):
+			ids = append(ids, o.ID)
+		default:
+			return nil, fmt.Errorf("verify %s: %w", path, err)
+		}
+	}
+	return ids, nil
 }
 
 // replaceTable has a table written anew. If the page cache still has its blocks, nothing is lost.

@@ -32,7 +32,7 @@ func TestPlantedBugsOfDeletes(t *testing.T) {
 			}
 `}}},
 		{"reap number ignored", "TestOldDirectoryBringsNothingBack", []e2e.Edit{{File: "internal/reap/ledger.go", Old: "if l.outdated.Load() {", New: "if false {"}}},
-		{"tombstone dropped on restore", "TestKeptBackupsRestore", []e2e.Edit{{File: "internal/backup/decide.go", Old: "case !lived && reaped &&", New: "case !lived || reaped &&"}}},
+		{"tombstone dropped on restore", "TestKeptBackupsRestore", []e2e.Edit{{File: "internal/backup/decide.go", Old: "case !lived && reaped:", New: "case !lived:"}}},
 		{"expiry judged by the leader only", "TestReapingWaitsForTheSlowestClock", []e2e.Edit{{File: round, Old: "x.readClocks(x.roll)", New: "x.readClocks(x.roll[v.Self:][:1])"}}},
 	} {
 		t.Run(bug.name, func(t *testing.T) {
