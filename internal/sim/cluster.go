@@ -95,6 +95,9 @@ func (c *Cluster) config(i int, m *machine) node.Config {
 		Quorum: quorum.Config{FollowUpTimeout: 3 * time.Second},
 	}
 	configure(&cfg, c.plan)
+	if c.plan.zones > 0 {
+		cfg.Zone = fmt.Sprint("z", i%c.plan.zones)
+	}
 	if c.plan.nodes == 1 {
 		cfg.Join = nil
 	}

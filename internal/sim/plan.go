@@ -27,6 +27,7 @@ type plan struct {
 	lossy     bool          // the last write wins there
 	tenants   bool          // buckets get other properties when they are first written to
 	reaps     bool          // records of keys that have ended go at once; else never
+	zones     int           // machines take turns among so many zones; 0: no zones
 	pageCache uint          // a bit for each machine: with durability=os, it acknowledges what a power cut takes
 }
 

@@ -53,7 +53,7 @@ func runRecovery(t *testing.T, seed uint64) Outcome {
 	rng, start := rand.New(rand.NewPCG(seed, 0x7ec0)), time.Now()
 	var trace lines
 	p := plan{seed: seed, nodes: []int{1, 1, 1, 2, 3, 3, 5, 6}[rng.IntN(8)], nval: []int{1, 2, 3, 3, 5}[rng.IntN(5)], reaps: true}
-	p.spare = recoveryMachines - p.nodes
+	p.spare, p.zones = recoveryMachines-p.nodes, 3*rng.IntN(2)
 	r := &recovery{rng: rng, ledger: newLedger(), out: Outcome{Faults: map[string]int{}}}
 	r.log = func(format string, args ...any) {
 		fmt.Fprintf(&trace, "%8.3fs "+format+"\n", append([]any{time.Since(start).Seconds()}, args...)...)
@@ -228,7 +228,7 @@ func (r *recovery) during(operator func()) {
 		name, rng := r.newName("c"), rand.New(rand.NewPCG(r.rng.Uint64(), 1))
 		running.Go(func() {
 			// Clients slow down during a long wait, which would otherwise add many writes and no new cases.
-			for pause := 100 * time.Millisecond; ctx.Err() == nil; pause += 10 * time.Millisecond {
+			for pause := 200 * time.Millisecond; ctx.Err() == nil; pause += 50 * time.Millisecond {
 				done[i].Operations++
 				if r.readAndWrite(rng, fmt.Sprint(name, "-", done[i].Operations)) {
 					done[i].Acknowledged++

@@ -90,6 +90,12 @@ func (r *recovery) kill(i int) (uuid string) {
 // removes or replaces them. If the guard refuses, the operator either brings them back or uses --force.
 func (r *recovery) deadMembers() {
 	victims := r.someMembers(min(1+r.rng.IntN(3), 2, len(r.c.up())-1))
+	// Members of one zone may share no partition, and can still acknowledge a write as owner and fallback.
+	if zones := r.c.plan.zones; zones > 0 && len(victims) == 2 {
+		if mate := slices.IndexFunc(r.c.up(), func(i int) bool { return i != victims[0] && i%zones == victims[0]%zones }); mate >= 0 {
+			victims[1] = r.c.up()[mate]
+		}
+	}
 	// With two members, the one that stays may have no vote, and then only --force works.
 	mustPass := len(victims) == 1 && !r.hasOnlyCopies() && len(r.c.up()) > 2
 	r.isolate(victims...)
