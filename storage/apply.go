@@ -22,7 +22,7 @@ func (s *Store) applyOp(b *batch, o *op) {
 	if r == nil {
 		r = s.loadRecord(b, o.key)
 	}
-	// The store may have been fenced while the record was read. Then the guard may have answered the
+	// The store may have failed while the record was read. Then the guard may have answered the
 	// operation already, and nothing must be minted for it.
 	if b.err = s.queue.reason(); b.err != nil {
 		return

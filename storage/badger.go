@@ -154,7 +154,7 @@ func (b badgerLogger) Errorf(format string, args ...any) {
 	text := strings.TrimSpace(fmt.Sprintf(format, args...))
 	b.logger.Error("badger reports an error", "text", text)
 	// A flipped bit can mark a value as one in the value log. Badger reports that twice and returns no
-	// bytes, so the record counts as corrupt. A fence would prevent its repair, in each life.
+	// bytes, so the record counts as corrupt. Failing the store would prevent its repair, in each life.
 	if strings.HasPrefix(format, "Unable to read: Key: ") || strings.HasPrefix(format, "Key: ") {
 		return
 	}

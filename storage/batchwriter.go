@@ -32,8 +32,8 @@ func (s *Store) takeBatch(b *batch) {
 	if b.err != nil {
 		// Badger may have applied a part of the batch, or all of it. Nothing in this process
 		// can find out which, so nothing more is written on top of it.
-		s.fence(b.err, false)
-		// The store may have been fenced for another reason before. All operations get the same
+		s.markFailed(b.err, false)
+		// The store may have failed for another reason before. All operations get the same
 		// one.
 		b.err = s.queue.reason()
 	}
@@ -42,7 +42,7 @@ func (s *Store) takeBatch(b *batch) {
 	// next batch grows.
 	s.queue.notify(writerEvents{done: true})
 	if err := s.deleteGarbage(); err != nil {
-		s.fence(err, false)
+		s.markFailed(err, false)
 	}
 	s.restAfter(began, len(b.ops))
 	s.queue.notify(writerEvents{rested: true})
@@ -122,7 +122,7 @@ func (s *Store) syncAll() error {
 	return s.wals.SyncAll()
 }
 
-// deleteGarbage deletes the chunks that the last batch replaced. After a fence it leaves them: the
+// deleteGarbage deletes the chunks that the last batch replaced. After a failure it leaves them: the
 // batch may have failed, and then they are still in use.
 //
 // This is a transaction of its own, so that the writers of that batch do not wait for it. Readers

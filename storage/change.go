@@ -7,7 +7,7 @@ import "cartwheel/vclock"
 // the later changes is the present state, and whoever sums up digests (antientropy does) needs no
 // lock against writers.
 //
-// After a failed batch no further change comes, as the store is fenced. Whether the changes of that
+// After a failed batch no further change comes, as the store has failed. Whether the changes of that
 // batch are there is known after the next start only.
 type Change struct {
 	Key Key

@@ -34,7 +34,7 @@ const (
 	level0Hurry = level0Tables + 3
 )
 
-// flush turns the memtable into a table. It returns false if the store is closed or fenced first.
+// flush turns the memtable into a table. It returns false if the store is closed or fails first.
 func (s *Store) flush(db compactor) bool {
 	return s.commitBetweenBatches(func(w *writer) error {
 		db.FlushSoon()
@@ -55,7 +55,7 @@ func (s *Store) compact(ctx context.Context, db compactor, level int, table uint
 		return false
 	}
 	select {
-	// The output exists beside the input for a while. That must not fence the store.
+	// The output exists beside the input for a while. That must not fail the store.
 	case done := <-db.CompactSoon(level, table, st.FreeBytes-st.FloorBytes, s.pacer()):
 		return done
 	case <-s.stopGuard:

@@ -68,7 +68,7 @@ type Config struct {
 	DigestBytes int64
 	// LargeReads is how many records in chunks Get puts together at once: 8 by default. Further ones wait.
 	LargeReads int
-	// MinFreeBytes raises the floor of free disk space at which the store fences itself. The floor
+	// MinFreeBytes raises the floor of free disk space at which the store fails. The floor
 	// is never lower than what Badger may still have to write, see Stats.FloorBytes.
 	MinFreeBytes int64
 

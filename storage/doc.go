@@ -17,7 +17,7 @@
 //	read.go, cache.go         the way of a read; scan.go, names.go: many records
 //	key.go, record.go         the format of keys and values in the database
 //	hints.go                  the space for hints; replaced.go, recent.go: which retries are known
-//	fence.go, space.go        when writes stop; stall.go: when they are refused as busy
+//	failure.go, space.go        when writes stop; stall.go: when they are refused as busy
 //	reclaim.go, compact.go    how space comes back; verify.go: tables are read from the disk again
 //	damage.go, salvage.go     damaged records and files; inspect.go: Badger's formats
 //	badger.go, internal/disk  how Badger is used, and how its log is synced
@@ -35,15 +35,15 @@
 //   - A put that is tried again with the same request id mints nothing and answers the stored
 //     object, as long as the store remembers the id: see [Store.Did].
 //   - Every record has a checksum. A corrupt one is never returned: Get answers ErrCorrupt.
-//   - When the disk fails, hangs or is nearly full, the store fences itself until the process
+//   - When the disk fails, hangs or is nearly full, the store fails until the process
 //     restarts: writes get ErrFenced with the reason, reads go on.
 //
 // # Concurrency
 //
 // All methods are safe for concurrent use. Put, Merge and Drop return at once. Their callbacks run
 // on the committer's goroutine, as does Scan.Began; Config.Changed runs on the batch writer's,
-// Config.Damaged on the committer's or a reader's. When the store fences itself, the operations
-// that wait are answered on the goroutine that fences. No callback may block.
+// Config.Damaged on the committer's or a reader's. When the store fails, the operations
+// that wait are answered on the goroutine that noticed the failure. No callback may block.
 //
 // Objects that Get returns, and those that Minted and Done get, are shared and must not be changed.
 // Objects that a Scan visits are the caller's.

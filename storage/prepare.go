@@ -92,7 +92,7 @@ func (s *Store) prepareToCommit() (err error) {
 	for _, g := range s.trash {
 		// These chunks may be of a write that a crash cut off. No record has counted them.
 		if !s.commitAlone(func(w *writer) error { return w.countStale(int64(g.head.count) * int64(s.limits.inline)) }) {
-			return s.Fenced()
+			return s.Failed()
 		}
 	}
 	if err := s.deleteGarbage(); err != nil {

@@ -140,12 +140,12 @@ func writeSize(w *vclock.Write) int64 {
 }
 
 // queue holds the operations between the callers and the committer, in order. The committer answers
-// them, or the guard (fence.go) does when it fences the store.
+// them, or the guard (failure.go) does when it fails the store.
 //
 //	push ──> pending ──> inflight ──> the committer answers (removeInflight)
 //	            │            │
 //	            │            └──────> the guard answers if the disk hangs
-//	            └───────────────────> whoever fences the store answers (fence)
+//	            └───────────────────> whoever fails the store answers (fail)
 //
 // An operation leaves both lists before it is answered, under the lock. So it is answered once, also
 // when a commit that hung for a minute comes to its end after all.
@@ -157,7 +157,7 @@ type queue struct {
 	bytes    int64        // size of pending and inflight
 	large    *op          // one of these that does not count against maxBytes; may be nil
 	news     writerEvents // that the committer does not know yet
-	fenced   error        // set once; no operation is accepted afterwards
+	failure  error        // set once; no operation is accepted afterwards
 	closed   bool
 	refusing bool // compactions are far behind: writes are refused
 
@@ -179,8 +179,8 @@ func (q *queue) push(o *op) error {
 	switch {
 	case q.closed:
 		return ErrClosed
-	case q.fenced != nil:
-		return q.fenced
+	case q.failure != nil:
+		return q.failure
 	case o.kind == opMark:
 		// A mark writes nothing, and its caller blocks, which bounds the marks. A refused caller could
 		// not wait for the writes in a full queue.
@@ -277,7 +277,7 @@ func (q *queue) notify(n writerEvents) {
 func (q *queue) removeInflight(n int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	// Only fence sets inflight to nil. Otherwise it has at least these n operations.
+	// Only fail sets inflight to nil. Otherwise it has at least these n operations.
 	if q.inflight == nil {
 		return false
 	}
@@ -286,14 +286,14 @@ func (q *queue) removeInflight(n int) bool {
 	return true
 }
 
-// fence makes err the answer to every later operation. It returns the operations that the caller
+// fail makes err the answer to every later operation. It returns the operations that the caller
 // must answer with reason: the waiting ones, and if the disk hangs also those that the committer
-// holds. If the queue was fenced before, first is false and the first reason stays.
-func (q *queue) fence(err error, hung bool) (orphans []*op, reason error, first bool) {
+// holds. If the queue has failed before, first is false and the first reason stays.
+func (q *queue) fail(err error, hung bool) (orphans []*op, reason error, first bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if first = q.fenced == nil; first {
-		q.fenced = err
+	if first = q.failure == nil; first {
+		q.failure = err
 	}
 	// Otherwise the committer is alive and answers these itself, with the error of their batch.
 	if hung {
@@ -302,7 +302,7 @@ func (q *queue) fence(err error, hung bool) (orphans []*op, reason error, first 
 	orphans = append(orphans[:len(orphans):len(orphans)], q.pending...)
 	q.pending = nil
 	q.uncountLocked(orphans)
-	return orphans, q.fenced, first
+	return orphans, q.failure, first
 }
 
 // refuseWrites sets whether writes get ErrBusy for now.
@@ -315,7 +315,7 @@ func (q *queue) refuseWrites(crowded bool) {
 func (q *queue) reason() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.fenced
+	return q.failure
 }
 
 // close refuses further operations.

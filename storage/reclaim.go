@@ -135,7 +135,7 @@ func (s *Store) reclaim(db compactor) {
 }
 
 // carryDown carries all entries that exist now to the last level. It returns false if the store is
-// closed or fenced first.
+// closed or fails first.
 func (s *Store) carryDown(db compactor) bool {
 	// A compaction keeps what an older reader sees.
 	_, now := s.snapshots.span()
@@ -171,7 +171,7 @@ func (s *Store) carryDown(db compactor) bool {
 }
 
 // rewriteKept frees the versions that reached the last level while a reader needed them. No entry
-// above leads a compaction to them. It returns false if the store is closed or fenced first.
+// above leads a compaction to them. It returns false if the store is closed or fails first.
 func (s *Store) rewriteKept(db compactor) bool {
 	last := len(s.db.Levels()) - 1
 	for _, t := range s.db.Tables() {
@@ -186,8 +186,8 @@ func (s *Store) rewriteKept(db compactor) bool {
 // commitBetweenBatches has the batch writer commit what add adds, and reports whether it did.
 func (s *Store) commitBetweenBatches(add func(*writer) error) bool {
 	done := make(chan bool, 1)
-	// The disk may hang. Then the store is fenced.
-	for chores := s.chores; s.Fenced() == nil; {
+	// The disk may hang. Then the store has failed.
+	for chores := s.chores; s.Failed() == nil; {
 		select {
 		case chores <- func() { done <- s.commitAlone(add) }:
 			chores = nil
@@ -201,9 +201,9 @@ func (s *Store) commitBetweenBatches(add func(*writer) error) bool {
 	return false
 }
 
-// commitAlone runs on the batch writer's goroutine. A failure fences the store.
+// commitAlone runs on the batch writer's goroutine. A failure fails the store.
 func (s *Store) commitAlone(add func(*writer) error) bool {
-	if s.Fenced() != nil {
+	if s.Failed() != nil {
 		return false
 	}
 	s.committing.start(s.opened)
@@ -215,16 +215,16 @@ func (s *Store) commitAlone(add func(*writer) error) bool {
 		err = w.commit()
 	}
 	if err != nil {
-		s.fence(err, false)
+		s.markFailed(err, false)
 	}
 	return err == nil
 }
 
-// pause waits for d. It returns false if the store is closed or fenced.
+// pause waits for d. It returns false if the store is closed or has failed.
 func (s *Store) pause(d time.Duration) bool {
 	select {
 	case <-time.After(d):
-		return s.Fenced() == nil
+		return s.Failed() == nil
 	case <-s.stopGuard:
 		return false
 	}

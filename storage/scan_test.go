@@ -322,7 +322,7 @@ func TestBeganStandsBetweenBatches(t *testing.T) {
 func TestScanOfAFencedStore(t *testing.T) {
 	s := mustOpen(t, small(t.TempDir()))
 	mustPut(t, s, key("acknowledged"), blind("v"))
-	s.fence(errors.New("the disk is on fire"), false)
+	s.markFailed(errors.New("the disk is on fire"), false)
 	if items := collectScan(t, s, Scan{Partition: 7}); len(items) != 1 {
 		t.Errorf("%d items", len(items))
 	}

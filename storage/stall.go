@@ -64,7 +64,7 @@ func (s *Store) busyFor() time.Duration {
 }
 
 // stopwatch measures how long a goroutine has been at work that may hang; others read it. It uses
-// the monotonic clock: a wall clock that is set forward must not fence every store under load.
+// the monotonic clock: a wall clock that is set forward must not fail every store under load.
 type stopwatch struct {
 	since atomic.Int64 // start in nanoseconds after Store.opened, plus 1; 0 while stopped
 }

@@ -32,7 +32,7 @@ type Stats struct {
 
 	TableBytes int64 // of the tables on disk, without logs; up to a second old
 	FreeBytes  int64 // of the file system; -1 if it cannot be known
-	FloorBytes int64 // free space under which the store fences itself
+	FloorBytes int64 // free space under which the store fails
 	Fenced     bool
 
 	Reclaims   int64 // rounds that brought space back

@@ -184,8 +184,8 @@ func (s *Store) repairFiles() error {
 //	goroutine       function         work
 //	committer       runCommitter     applies operations and answers them
 //	batch writer    runBatchWriter   writes and syncs a batch at a time
-//	guard           watchCommits     fences the store when the disk hangs; uses no disk itself
-//	guard           watchSpace       measures the database, and fences the store when the disk fills up
+//	guard           watchCommits     fails the store when the disk hangs; uses no disk itself
+//	guard           watchSpace       measures the database, and fails the store when the disk fills up
 //	guard           watchDeleted     brings the space of deleted records back
 //
 // Badger has goroutines of its own, for flushes and compactions.
@@ -265,7 +265,7 @@ func (s *Store) CachedDigest(k Key) (digest uint64, ok bool) {
 
 // Put queues a client write and returns at once. The outcome goes to p.Done, on the committer's
 // goroutine. If the write is refused with ErrClosed, ErrFenced or ErrBusy, Done is called before
-// Put returns; if the store fences itself while the write waits, Done is called on another
+// Put returns; if the store fails while the write waits, Done is called on another
 // goroutine. Later outcomes are *TooLargeError, *TooManySiblingsError, ErrHintsFull (wrapped) and
 // ErrFenced. The callbacks must not block and must not call Close.
 func (s *Store) Put(p Put) {

@@ -280,7 +280,7 @@ func TestFenceBetweenTwoBatches(t *testing.T) {
 			f.send("second", key("k"))
 		} else {
 			f.put("second", key("k"), blind("w"))
-			f.s.fence(syscall.EIO, false)
+			f.s.markFailed(syscall.EIO, false)
 		}
 		held.verdict <- nil
 		f.under.Wait()

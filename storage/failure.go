@@ -15,8 +15,8 @@ const (
 	hungCloseWait = 5 * time.Second
 )
 
-// fence stops all writes until the process restarts. It answers the waiting operations. Operations
-// that are in a batch are answered by the committer, or here as well if the committer hangs.
+// markFailed stops all writes until the process restarts. It answers the waiting operations.
+// Operations that are in a batch are answered by the committer, or here as well if the committer hangs.
 //
 //	cause                                    noticed by
 //	a commit or a sync fails                 the batch writer
@@ -25,9 +25,9 @@ const (
 //	the disk fills up                        watchSpace, and each batch and transaction before it begins
 //
 // docs/decisions/0007 tells why the store does not go on when the cause has gone.
-func (s *Store) fence(cause error, hung bool) {
+func (s *Store) markFailed(cause error, hung bool) {
 	err := fmt.Errorf("%w: %w; writes are refused and reads go on until the process is restarted", ErrFenced, cause)
-	orphans, reason, first := s.queue.fence(err, hung)
+	orphans, reason, first := s.queue.fail(err, hung)
 	if first {
 		s.log.Error("store is fenced: no write is accepted until the process is restarted", "err", cause)
 	}
@@ -37,18 +37,22 @@ func (s *Store) fence(cause error, hung bool) {
 }
 
 // Fenced returns nil, or why writes are refused; the error wraps ErrFenced.
-func (s *Store) Fenced() error { return s.queue.reason() }
+func (s *Store) Fenced() error { return s.Failed() }
 
-// noteFailure receives errors that Badger reports. Badger may call it with locks held, and fence
-// calls back into the node: so the guard does the fencing.
+// Failed returns the error that has stopped all writes until the process restarts, or nil. The error
+// wraps ErrFenced.
+func (s *Store) Failed() error { return s.queue.reason() }
+
+// noteFailure receives errors that Badger reports. Badger may call it with locks held, and markFailed
+// calls back into the node: so the guard makes that call.
 func (s *Store) noteFailure(err error) {
 	select {
 	case s.failures <- err:
-	default: // one error is enough to fence the store
+	default: // one error is enough to fail the store
 	}
 }
 
-// watchCommits is the guard's first goroutine: it fences the store when a batch hangs. It uses
+// watchCommits is the guard's first goroutine: it fails the store when a batch hangs. It uses
 // neither disk nor database, so it still works when both hang.
 func (s *Store) watchCommits() {
 	tick := time.NewTicker(watchInterval)
@@ -58,19 +62,19 @@ func (s *Store) watchCommits() {
 		case <-s.stopGuard:
 			return
 		case err := <-s.failures:
-			s.fence(err, false)
+			s.markFailed(err, false)
 		case <-tick.C:
-			// While the disk hangs this is true every second. Only the first call of fence finds
+			// While the disk hangs this is true every second. Only the first call of markFailed finds
 			// operations to answer.
 			if took := s.busyFor(); took >= s.cfg.CommitTimeout {
-				s.fence(fmt.Errorf("the disk of %s has not finished a batch for %v",
+				s.markFailed(fmt.Errorf("the disk of %s has not finished a batch for %v",
 					s.cfg.Dir, took.Round(time.Second)), true)
 			}
 		}
 	}
 }
 
-// watchSpace is the guard's second goroutine. It measures the database, and fences the store when
+// watchSpace is the guard's second goroutine. It measures the database, and fails the store when
 // the disk fills up, also while nobody writes.
 func (s *Store) watchSpace() {
 	tick := time.NewTicker(watchInterval)
@@ -90,7 +94,7 @@ func (s *Store) watchSpace() {
 				advised = size
 			}
 			if err := s.checkSpace(); err != nil {
-				s.fence(err, false)
+				s.markFailed(err, false)
 			}
 		}
 	}
@@ -153,7 +157,7 @@ func (s *Store) awaitCommitter() error {
 		}
 		if s.busyFor() >= s.cfg.CommitTimeout+hungCloseWait {
 			err := fmt.Errorf("storage: the disk of %s hangs; the database is left as after a crash", s.cfg.Dir)
-			return errors.Join(err, s.Fenced())
+			return errors.Join(err, s.Failed())
 		}
 	}
 }
