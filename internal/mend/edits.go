@@ -21,7 +21,7 @@ const collectTables = `	var newTables []*table.Table
 `
 
 // edits are all that is changed.
-var edits = slices.Concat(corrections, speedups, indexChecks)
+var edits = slices.Concat(corrections, speedups, indexChecks, spaceChecks)
 
 // corrections mend faults. docs/badger-faults.md describes these for Badger's maintainers; the
 // package document of storage says what the store makes of it.
@@ -88,9 +88,11 @@ func (db *DB) damaged() func(id uint64, block int, from, to []byte, why error) {
 `},
 
 	// A compaction that failed would be tried again 20 times a second, and write all its tables each time. It
-	// reports an error instead, by which the store fences itself, and keeps its tables reserved.
+	// reports an error instead, which fails the store, and keeps its tables reserved. A compaction that met a full
+	// disk is the exception: it has changed nothing, and the spaceGuard delays the next attempt until there is room.
 	{"levels.go", "\tnewTables, decr, err := s.compactBuildTables(l, cd)\n\tif err != nil {\n",
-		"\tnewTables, decr, err := s.compactBuildTables(l, cd)\n\tif err != nil {\n\t\ts.rest(err)\n"},
+		"\tnewTables, decr, err := s.compactBuildTables(l, cd)\n\tif err != nil {\n" +
+			"\t\tif guard, ok := s.kv.opt.Logger.(spaceGuard); !ok || !guard.DiskFull(err) {\n\t\t\ts.rest(err)\n\t\t}\n"},
 	// If the manifest takes no change, nobody knows which tables it names: old and new ones stay.
 	{"levels.go", "\tif err := s.kv.manifest.addChanges(changeSet.Changes, s.kv.opt); err != nil {\n\t\treturn err\n",
 		"\tif err := s.kv.manifest.addChanges(changeSet.Changes, s.kv.opt); err != nil {\n" +
@@ -244,8 +246,9 @@ func arenaSize(`},
 	{"levels.go", "\t\t\tif !y.SameKey(it.Key(), lastKey) {\n", "\t\t\tolder := y.SameKey(it.Key(), lastKey)\n\t\t\tif !older {\n"},
 	{"levels.go", "\t\t\tcase isExpired:\n", "\t\t\tcase isExpired, older:\n"},
 	// A table ends when it overlaps ten tables below, but Badger looks only at each 5000th key. So many markers of
-	// large values span gigabytes, and one compaction would have to rewrite them.
-	{"levels.go", "if rangeCheck%5000 == 0 {", "if rangeCheck%5000 == 0 || it.Value().Meta&bitDelete != 0 {"},
+	// large values span gigabytes, and one compaction would have to rewrite them. A compaction that the store asked
+	// for checks every key, so that the store can split a table whose compaction does not fit on the disk.
+	{"levels.go", "if rangeCheck%5000 == 0 {", "if rangeCheck%5000 == 0 || it.Value().Meta&bitDelete != 0 || cd.p.pace != nil {"},
 
 	// A damaged block is reported and costs no more than itself. It was the end of the table for who reads it,
 	// or of the process.
