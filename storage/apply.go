@@ -14,8 +14,11 @@ const recordOverheadBytes = 64
 func (s *Store) applyOp(b *batch, o *op) {
 	b.ops = append(b.ops, o)
 	b.sync = b.sync || o.sync
-	b.reapNumber = max(b.reapNumber, o.number)
-	if b.err != nil || o.kind == opReapNumber {
+	if b.err != nil {
+		return
+	}
+	if o.kind == opReapNumber {
+		s.applyReapNumber(b, o)
 		return
 	}
 	r := b.records[o.key]
@@ -116,6 +119,12 @@ func (s *Store) applyPut(b *batch, r *batchRecord, o *op) {
 		s.stats.refused.Add(1)
 		return
 	}
+	if !b.hasRoom(r, o) {
+		after := preview(record.Object, &o.write)
+		if o.err = s.admitLowOnSpace(b, classify(r.record.Object, after), batchBytes(r.key, after)); o.err != nil {
+			return
+		}
+	}
 	if o.key.Hint != "" {
 		if o.err = s.admitHint(b, r, previewSize(record.Object, &o.write)); o.err != nil {
 			return
@@ -154,6 +163,15 @@ func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 		record = record.MergeAfterSetBack(o.object, s.actors)
 	} else {
 		record, changed = record.MergeOrMint(o.object, s.actors)
+	}
+	if changed && !b.hasRoom(r, o) {
+		class := classify(r.record.Object, record.Object)
+		if o.recovery {
+			class = max(class, classRecovery)
+		}
+		if o.err = s.admitLowOnSpace(b, class, batchBytes(r.key, record.Object)); o.err != nil {
+			return
+		}
 	}
 	s.noteReplaced(o.key, o.object.Siblings, record.Object) // siblings that arrived too late count as replaced
 	// An unchanged record needs no write. The merge is still answered with the batch: the write that
@@ -211,11 +229,23 @@ func (s *Store) applyDrop(b *batch, r *batchRecord, o *op) {
 	case corrupt && o.digest != 0:
 		o.err = r.before.err
 	case corrupt, digest(r.record.Object) == o.digest && o.digest != 0:
+		marker := int64(keyBytes(r.key) + entryOverheadBytes)
+		if b.readOnly || b.bytes+marker > b.valueRoom {
+			if o.err = s.admitLowOnSpace(b, classDrop, marker); o.err != nil {
+				return
+			}
+		}
+		b.bytes += marker
 		o.dropped = true
 		s.setRecord(b, r, vclock.Record{})
 	default:
 		o.dropped = r.record.Object.Missing()
 	}
+}
+
+// batchBytes returns how much a record with the object adds to the size of a batch.
+func batchBytes(k Key, o vclock.Object) int64 {
+	return int64(o.Size() + keyBytes(k) + recordOverheadBytes)
 }
 
 // setRecord makes record the present state of r and adds r to the records that the batch writes. A
@@ -224,7 +254,7 @@ func (s *Store) setRecord(b *batch, r *batchRecord, record vclock.Record) {
 	s.noteReplaced(r.key, r.record.Object.Siblings, record.Object)
 	var size, charge int64
 	if !record.Object.Missing() {
-		size = int64(record.Object.Size() + keyBytes(r.key) + recordOverheadBytes)
+		size = batchBytes(r.key, record.Object)
 		charge = s.hintCharge(r.key, recordSize(record))
 	}
 	// The batch may have changed the record before. Only the last state is written, so only the

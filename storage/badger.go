@@ -12,7 +12,7 @@ import (
 	"cartwheel/storage/internal/disk"
 )
 
-// The shape of the Badger database. Memory and the floor of free space follow from these.
+// The shape of the Badger database. Memory and the free-space reserve follow from these.
 const (
 	// memTables is how many full memtables may wait for their flush. With the memtable that is
 	// being filled and the one being flushed there are at most memTables+2.

@@ -37,32 +37,38 @@ type batch struct {
 	ops     []*op // in the order of the queue
 	records map[Key]*batchRecord
 	dirty   []*batchRecord // in the order of their first change
-	bytes   int64          // size of the dirty records
+	bytes   int64          // size of the dirty records, and of the markers of dropped ones
 	read    int64          // size of the records as they were read
 	minted  int64          // size of the objects that its puts have told of
 	sync    bool           // an operation asks for a sync, also with Durability OS
 	err     error          // why the batch failed; then the outcome of all its operations is unknown
+
+	disk      diskState // when the batch was opened
+	valueRoom int64     // how far bytes may grow without the reserve
+	readOnly  bool      // the batch admits only operations that may use the reserve
 
 	reapNumber uint64 // is stored after the records, if it is a higher one
 
 	previous      *batch // the previous batch, if it was not durable when this one was opened
 	hints         int64  // bytes of hints that this batch adds
 	previousHints int64  // bytes of hints that the previous batch adds, until they are counted in hintSpace
+	previousBytes int64  // bytes of the previous batch, which disk may not reflect yet
 }
 
-// newBatch returns an empty batch that follows previous, nil if every batch before is durable. The
-// disk must have room before anything is minted; each transaction checks again. It has memory for like operations.
+// newBatch returns an empty batch that follows previous, nil if every batch before is durable. It
+// measures the free space, which decides what the batch admits. It has memory for like operations.
 func (s *Store) newBatch(previous *batch, like int) *batch {
 	b := &batch{
 		ops: make([]*op, 0, like), records: make(map[Key]*batchRecord, like), dirty: make([]*batchRecord, 0, like), previous: previous,
 	}
 	if previous != nil {
-		b.previousHints = previous.hints
+		b.previousHints, b.previousBytes = previous.hints, previous.bytes
 	}
 	// An error here makes a batch that only collects operations, to answer all of them with it.
 	if b.err = s.queue.reason(); b.err == nil {
-		b.err = s.checkSpace()
+		b.disk, b.err = s.measureDisk()
 	}
+	b.valueRoom, b.readOnly = b.disk.room(classValue)-b.previousBytes, s.lowSpace.Load() != nil
 	return b
 }
 

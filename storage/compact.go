@@ -2,6 +2,7 @@ package storage
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -14,6 +15,8 @@ type compactor interface {
 	FlushSoon()
 	// Flushing reports whether a memtable is on its way to level 0.
 	Flushing() bool
+	// MemTableBytes returns the size of the data that is not in tables yet.
+	MemTableBytes() int64
 	// CompactSoon asks for one compaction of the oldest tables of a level. Below level 0, a table other
 	// than 0 is rewritten in its place instead. pace gets the size of each entry, and may wait. The answer
 	// is false if another compaction has these tables, or if this one would read more than room bytes.
@@ -34,12 +37,13 @@ const (
 	level0Hurry = level0Tables + 3
 )
 
-// flush turns the memtable into a table. It returns false if the store is closed or fails first.
+// flush turns the memtable into a table. It returns false if the store is closed or fails first, or if
+// the disk has no room for the table.
 func (s *Store) flush(db compactor) bool {
 	return s.commitBetweenBatches(func(w *writer) error {
 		db.FlushSoon()
 		return w.countDeleted(0)
-	}) && s.pauseWhile(db.Flushing)
+	}) && s.pauseWhile(func() bool { return db.Flushing() && s.canFlush() }) && s.canFlush()
 }
 
 // compact waits for one compaction (see CompactSoon), and reports whether it was made.
@@ -50,13 +54,12 @@ func (s *Store) compact(ctx context.Context, db compactor, level int, table uint
 	case <-ctx.Done():
 		return false
 	}
-	st := s.Stats()
-	if st.Fenced {
+	if s.Failed() != nil {
 		return false
 	}
 	select {
-	// The output exists beside the input for a while. That must not fail the store.
-	case done := <-db.CompactSoon(level, table, st.FreeBytes-st.FloorBytes, s.pacer()):
+	// startCompaction decides whether the disk has room, as it does for Badger's own compactions.
+	case done := <-db.CompactSoon(level, table, math.MaxInt64, s.pacer()):
 		return done
 	case <-s.stopGuard:
 	case <-ctx.Done():
@@ -76,7 +79,8 @@ func (s *Store) pacer() func(int) {
 		if now := operations(); now != seen {
 			seen, used = now, time.Now()
 		}
-		if time.Since(used) < inUseFor && s.db.Levels()[0].NumTables < level0Hurry {
+		// In read-only mode clients wait for the space, so the compaction runs at full speed.
+		if time.Since(used) < inUseFor && s.lowSpace.Load() == nil && s.db.Levels()[0].NumTables < level0Hurry {
 			s.pause(paceRest * time.Duration(read) / paceBytes)
 		}
 		read = 0

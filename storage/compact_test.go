@@ -102,9 +102,13 @@ func TestReclaimYields(t *testing.T) {
 		if s.Stats().Reclaims > 0 {
 			t.Fatal("a round under load")
 		}
+		// The round waits for this reader. Otherwise it could begin and end between two checks.
+		at, _ := s.snapshots.acquire()
+		c.write(s)
 		for !s.reclaiming.Load() {
 			time.Sleep(10 * time.Millisecond)
 		}
+		s.snapshots.release(at)
 		mustClose(t, s)
 		s = mustOpen(t, cfg)
 		if time.Sleep(90 * time.Second); s.Stats().Reclaims != 1 {

@@ -59,7 +59,7 @@ type Config struct {
 	// MemTableBytes is the least size of one Badger memtable, 8 MiB by default; each owner's store
 	// has up to half more. Most memory scales with it: at most 4 memtables at 2 times this, two
 	// batches and the buffers that build tables. So do the largest transaction (15 % of it), the
-	// sizes of tables and levels, and the floor of free disk space. Each life may have another
+	// sizes of tables and levels, and the free-space reserve. Each life may have another
 	// value.
 	MemTableBytes int64
 	// CacheBytes bounds the memory for records that were written or read last: 32 MiB by default.
@@ -68,9 +68,13 @@ type Config struct {
 	DigestBytes int64
 	// LargeReads is how many records in chunks Get puts together at once: 8 by default. Further ones wait.
 	LargeReads int
-	// MinFreeBytes raises the floor of free disk space at which the store fails. The floor
-	// is never lower than what Badger may still have to write, see Stats.FloorBytes.
+	// MinFreeBytes raises the free-space reserve (Stats.FloorBytes), below which the store is in
+	// read-only mode. It does not limit deletes and compactions.
 	MinFreeBytes int64
+	// ReleaseSpace, if not nil, frees up to so many bytes on the disk, for example by shrinking a
+	// ballast file of BallastBytes. The store calls it when another program has filled the disk, and
+	// there is no room to start, to finish a commit or to close. Any goroutine may call it.
+	ReleaseSpace func(bytes int64) error
 
 	// MaxValueBytes, MaxObjectBytes (encoded, with all siblings) and MaxSiblings limit puts:
 	// 1 MiB, 16 MiB and 100 by default. Merges are never refused for size.
@@ -89,7 +93,7 @@ type Config struct {
 	MaxQueueBytes int64
 
 	// CommitTimeout is how long one batch may take before the disk counts as hung and the store
-	// fences itself; 30 s by default.
+	// fails; 30 s by default.
 	CommitTimeout time.Duration
 
 	// Changed, if not nil, gets each own record (no hint) that a batch changed, when the batch is
@@ -149,6 +153,10 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
+// BallastBytes returns how much space ReleaseSpace should have to offer. It is enough to finish the commits in
+// flight, and then to start after a crash.
+func (c Config) BallastBytes() int64 { return 3 * c.WithDefaults().MemTableBytes }
+
 // Validate reports every problem of a configuration that has its defaults.
 func (c Config) Validate() error {
 	var errs []error
@@ -164,7 +172,7 @@ func (c Config) Validate() error {
 	check(c.CacheBytes > 0, "cache of %d bytes is not positive", c.CacheBytes)
 	check(c.DigestBytes > 0, "memory of %d bytes for digests is not positive", c.DigestBytes)
 	check(c.LargeReads > 0, "%d large reads at once are too few", c.LargeReads)
-	check(c.MinFreeBytes >= 0, "floor of %d free bytes is negative", c.MinFreeBytes)
+	check(c.MinFreeBytes >= 0, "free-space reserve of %d bytes is negative", c.MinFreeBytes)
 	check(c.MaxValueBytes > 0, "value limit %d is not positive", c.MaxValueBytes)
 	check(c.MaxObjectBytes > 0, "object limit %d is not positive", c.MaxObjectBytes)
 	check(c.MaxSiblings > 0, "sibling limit %d is not positive", c.MaxSiblings)

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -140,14 +141,33 @@ func partitionsBetween(from, to []byte) (partitions []uint16, known bool) {
 	return partitions, true
 }
 
-// badgerEvents receives what Badger reports. Only the mended Badger calls DamagedBlock.
+// badgerEvents receives what Badger reports. Only the patched Badger calls DamagedBlock, StartCompaction and
+// DiskFull.
 type badgerEvents struct {
 	badgerLogger
-	lost func(id blockID, from, to []byte, why error)
+	s *Store
 }
 
 func (b badgerEvents) DamagedBlock(table uint64, block int, from, to []byte, why error) {
-	b.lost(blockID{table, block}, from, to, why)
+	b.s.lostBlock(blockID{table, block}, from, to, why)
+}
+
+func (b badgerEvents) StartCompaction(input int64) (wrote func(int64), done func(), ok bool) {
+	return b.s.startCompaction(input)
+}
+
+func (b badgerEvents) DiskFull(err error) bool { return b.s.diskFull(err) }
+
+// Errorf fails the store, unless Badger only found the disk too full for a table. A manifest that could not be
+// written always fails the store.
+func (b badgerEvents) Errorf(format string, args ...any) {
+	err := fmt.Errorf(format, args...)
+	ofTable := strings.HasPrefix(format, "cannot start subcompaction") || strings.Contains(err.Error(), "error while creating table")
+	if Mended() && ofTable && b.s.diskFull(err) {
+		b.logger.Warn("the disk has no room for a table; the database will try again", "dir", b.s.cfg.Dir)
+		return
+	}
+	b.badgerLogger.Errorf(format, args...)
 }
 
 // warnOfFaults logs what this program lacks if it was built without the mended source of Badger.

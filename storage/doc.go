@@ -17,7 +17,8 @@
 //	read.go, cache.go         the way of a read; scan.go, names.go: many records
 //	key.go, record.go         the format of keys and values in the database
 //	hints.go                  the space for hints; replaced.go, recent.go: which retries are known
-//	failure.go, space.go        when writes stop; stall.go: when they are refused as busy
+//	failure.go                when writes stop until a restart; stall.go: when they are refused as busy
+//	reserve.go, space.go      read-only mode on a full disk; compactionspace.go: room for compactions
 //	reclaim.go, compact.go    how space comes back; verify.go: tables are read from the disk again
 //	damage.go, salvage.go     damaged records and files; inspect.go: Badger's formats
 //	badger.go, internal/disk  how Badger is used, and how its log is synced
@@ -35,8 +36,10 @@
 //   - A put that is tried again with the same request id mints nothing and answers the stored
 //     object, as long as the store remembers the id: see [Store.Did].
 //   - Every record has a checksum. A corrupt one is never returned: Get answers ErrCorrupt.
-//   - When the disk fails, hangs or is nearly full, the store fails until the process
-//     restarts: writes get ErrFenced with the reason, reads go on.
+//   - When the disk fails or hangs, the store fails: writes get ErrFenced with the reason until the
+//     process restarts, and reads go on.
+//   - When the free space falls below the reserve, the store is in read-only mode until there is space
+//     again. New values get ErrNoSpace, while deletes and drops may use the reserve.
 //
 // # Concurrency
 //

@@ -6,9 +6,14 @@ import (
 )
 
 var (
-	// ErrFenced is wrapped by the error of every write after the store has fenced itself. The text
-	// says why and what to do. The outcome of a write that was under way is unknown.
+	// ErrFenced is wrapped by the error of a write that the store refuses because it has failed or is
+	// in read-only mode. The text says why and what to do. Unless the error also wraps ErrNoSpace, the
+	// outcome of a write that was in flight is unknown.
 	ErrFenced = errors.New("storage: fenced")
+	// ErrNoSpace is wrapped by the error of an operation that the disk has no room for. Nothing was
+	// written and no dot was assigned. The error also wraps ErrBusy if the store is reclaiming space
+	// for the operation, and ErrFenced otherwise.
+	ErrNoSpace = errors.New("storage: the disk is full")
 	// ErrClosed is the error of operations after Close.
 	ErrClosed = errors.New("storage: closed")
 	// ErrBusy is the error of writes that find the queue full, or compactions far behind. Nothing
@@ -24,6 +29,21 @@ var (
 	// ErrCorrupt is wrapped by the error of a read whose record fails its checksum or its decoding.
 	ErrCorrupt = errors.New("storage: corrupt record")
 )
+
+// noSpaceError is described at ErrNoSpace.
+type noSpaceError struct {
+	text string
+	busy bool
+}
+
+func (e *noSpaceError) Error() string { return e.text }
+
+func (e *noSpaceError) Unwrap() []error {
+	if e.busy {
+		return []error{ErrNoSpace, ErrBusy}
+	}
+	return []error{ErrNoSpace, ErrFenced}
+}
 
 // TooLargeError refuses a put: its value, or the object with it, exceeds a limit. Nothing was
 // written and no dot was minted.

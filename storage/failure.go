@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -22,22 +23,23 @@ const (
 //	a commit or a sync fails                 the batch writer
 //	Badger logs an error                     noteFailure, for watchCommits
 //	a batch takes longer than CommitTimeout  watchCommits; only then hung is set
-//	the disk fills up                        watchSpace, and each batch and transaction before it begins
+//	the free space cannot be measured        watchSpace, and each batch and transaction before it begins
 //
-// docs/decisions/0007 tells why the store does not go on when the cause has gone.
+// A full disk is no failure: see space.go. docs/decisions/0007 explains why a failure lasts until a restart.
 func (s *Store) markFailed(cause error, hung bool) {
 	err := fmt.Errorf("%w: %w; writes are refused and reads go on until the process is restarted", ErrFenced, cause)
 	orphans, reason, first := s.queue.fail(err, hung)
 	if first {
-		s.log.Error("store is fenced: no write is accepted until the process is restarted", "err", cause)
+		s.log.Error("the store has failed: it accepts no writes until the process is restarted", "err", cause)
 	}
 	for _, o := range orphans {
 		o.fail(reason)
 	}
 }
 
-// Fenced returns nil, or why writes are refused; the error wraps ErrFenced.
-func (s *Store) Fenced() error { return s.Failed() }
+// Fenced returns nil, or why the store refuses new values: the error of Failed or that of LowOnSpace.
+// The error wraps ErrFenced.
+func (s *Store) Fenced() error { return cmp.Or(s.Failed(), s.LowOnSpace()) }
 
 // Failed returns the error that has stopped all writes until the process restarts, or nil. The error
 // wraps ErrFenced.
@@ -74,8 +76,8 @@ func (s *Store) watchCommits() {
 	}
 }
 
-// watchSpace is the guard's second goroutine. It measures the database, and fails the store when
-// the disk fills up, also while nobody writes.
+// watchSpace is the guard's second goroutine. It measures the database, and enters and leaves
+// read-only mode as the free space changes.
 func (s *Store) watchSpace() {
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()
@@ -93,7 +95,7 @@ func (s *Store) watchSpace() {
 				s.adviseTables()
 				advised = size
 			}
-			if err := s.checkSpace(); err != nil {
+			if err := s.updateMode(); err != nil {
 				s.markFailed(err, false)
 			}
 		}
@@ -112,7 +114,7 @@ func (s *Store) adviseTables() {
 // Close refuses further operations, waits until the waiting ones are durable and answered, and
 // closes the database. It may be called twice; each call waits.
 //
-// After a commit hung, the disk filled up or a table could not be written, Close leaves the
+// After a commit hung or a table could not be written, Close leaves the
 // database as a crash would, and its error says so. Nothing durable is lost, but some goroutines
 // and the lock of the directory stay until the process ends.
 func (s *Store) Close() error {
@@ -135,8 +137,7 @@ func (s *Store) shutdown() error {
 	s.cache.close()
 	// Readers that are under way come to their end: Badger must not unmap tables that they read.
 	s.snapshots.close()
-	// Badger's Close writes the last memtable, and on a full disk that ends the process.
-	if err := s.roomToClose(); err != nil {
+	if err := s.checkRoomToClose(); err != nil {
 		return errors.Join(err, s.wals.Close())
 	}
 	if err := errors.Join(unmarkOpen(s.cfg.Dir), s.closeBadger(s.db), s.wals.Close()); err != nil {

@@ -66,105 +66,6 @@ func TestFailedCommitFences(t *testing.T) {
 	}
 }
 
-func TestFullDiskFencesBeforeItIsFull(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var free atomic.Int64
-		free.Store(1 << 40)
-		h := defaultHooks()
-		h.free = func(string) (int64, error) { return free.Load(), nil }
-		dir := t.TempDir()
-		s := mustOpenHooked(t, small(dir), h)
-		mustPut(t, s, key("acknowledged"), blind("v"))
-		floor := s.Stats().FloorBytes + 10_000 // the next write raises it by its size
-		free.Store(floor)
-		mustPut(t, s, key("at the floor"), blind("v"))
-		minted := false
-		free.Store(s.Stats().FloorBytes - 1)
-		done := make(chan error, 1)
-		s.Put(Put{
-			Key: key("under"), Write: blind("v"), Minted: func(vclock.Object) { minted = true },
-			Done: func(_ vclock.Object, err error) { done <- err },
-		})
-		if err := <-done; !errors.Is(err, ErrFenced) || minted {
-			t.Errorf("under the floor: %v, minted: %t", err, minted)
-		}
-		free.Store(1 << 40)
-		checkFenced(t, s, "free")
-		mustClose(t, s)
-
-		// An idle store notices within a second; it does not start again until there is room.
-		s = mustOpenHooked(t, small(dir), h)
-		free.Store(floor / 2)
-		time.Sleep(watchInterval + time.Millisecond)
-		synctest.Wait()
-		if s.Fenced() == nil {
-			t.Error("an idle store did not notice")
-		}
-		checkFenced(t, s, "free")
-		free.Store(1 << 40)
-		mustClose(t, s)
-		free.Store(floor / 2)
-		if _, err := open(small(dir), h); err == nil || !strings.Contains(err.Error(), "refuses to start") {
-			t.Errorf("start on a full disk: %v", err)
-		}
-		free.Store(1 << 40)
-		s = mustOpenHooked(t, small(dir), h)
-		mustPut(t, s, key("later"), blind("v"))
-		mustClose(t, s)
-	})
-}
-
-// The disk can fill up faster than the tables are measured.
-func TestFloorFollowsWrites(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := mustOpen(t, small(t.TempDir()))
-		before := s.Stats().FloorBytes
-		for i := range 5 {
-			mustPut(t, s, key(fmt.Sprint(i)), blind(large(1*mib, "v")))
-		}
-		if after := s.Stats().FloorBytes; after < before+5*mib {
-			t.Errorf("floor %s, after 5 MiB %s", megabytes(before), megabytes(after))
-		}
-		time.Sleep(watchInterval + time.Millisecond)
-		synctest.Wait()
-		if n := s.unmeasured.Load(); n != 0 {
-			t.Errorf("%d bytes count beside the tables after these were measured", n)
-		}
-		mustClose(t, s)
-	})
-}
-
-// One operation can take more room than the floor leaves: the space is checked for each of its
-// transactions.
-func TestFullDiskFencesInTheMiddleOfALargeWrite(t *testing.T) {
-	h := defaultHooks()
-	commit, commits, full := h.commit, 0, false
-	h.commit = func(txn *badger.Txn, at uint64) error {
-		commits++
-		return commit(txn, at)
-	}
-	h.free = func(dir string) (int64, error) {
-		if full && commits >= 2 {
-			return 1, nil
-		}
-		return freeBytes(dir)
-	}
-	dir := t.TempDir()
-	s := mustOpenHooked(t, small(dir), h)
-	mustPut(t, s, key("acknowledged"), blind("v"))
-	full, commits = true, 0
-	if _, err := put(s, key("large"), blind(large(900_000, "v"))); !errors.Is(err, ErrFenced) || commits != 2 {
-		t.Errorf("%v after %d transactions", err, commits)
-	}
-	checkFenced(t, s, "free")
-	full = false
-	mustClose(t, s)
-	s = mustOpen(t, small(dir))
-	if o := mustGet(t, s, key("large")); !o.Missing() || countKind(s, kindChunk) != 0 {
-		t.Errorf("read %d bytes, %d chunks are left", o.Size(), countKind(s, kindChunk))
-	}
-}
-
 func TestUnknownFreeSpaceFences(t *testing.T) {
 	h := defaultHooks()
 	var fail atomic.Bool
@@ -262,34 +163,21 @@ func TestHungCommitFences(t *testing.T) {
 	}
 }
 
-// The store is fenced for another reason while a batch is being written. That batch ends well, and
-// the open one fails. If the disk is found too full when the open one begins, nothing is minted for
-// it.
-func TestFenceBetweenTwoBatches(t *testing.T) {
-	for _, full := range []bool{false, true} {
-		cfg := small(t.TempDir())
-		var free atomic.Int64
-		free.Store(1 << 40)
-		cfg.FreeBytes = free.Load
-		f := newTraffic(t, cfg)
-		held := place(f.before)
-		f.put("first", key("k"), blind("v"))
-		<-held.met
-		if full {
-			free.Store(1)
-			f.send("second", key("k"))
-		} else {
-			f.put("second", key("k"), blind("w"))
-			f.s.markFailed(syscall.EIO, false)
-		}
-		held.verdict <- nil
-		f.under.Wait()
-		free.Store(1 << 40)
-		mustClose(t, f.s)
-		slices.Sort(f.notes) // if it was in no batch yet, the second may be told first
-		f.want("changed k", "durable", "first", "second: fenced")
-		if got := values(mustGet(t, mustOpen(t, small(cfg.Dir)), key("k"))); got != "v" {
-			t.Errorf("full=%t: reads %q", full, got)
-		}
+// The store fails for another reason while a batch is being written. That batch ends well, and the open one fails.
+func TestFailureBetweenTwoBatches(t *testing.T) {
+	cfg := small(t.TempDir())
+	f := newTraffic(t, cfg)
+	held := place(f.before)
+	f.put("first", key("k"), blind("v"))
+	<-held.met
+	f.put("second", key("k"), blind("w"))
+	f.s.markFailed(syscall.EIO, false)
+	held.verdict <- nil
+	f.under.Wait()
+	mustClose(t, f.s)
+	slices.Sort(f.notes) // if it was in no batch yet, the second may be told first
+	f.want("changed k", "durable", "first", "second: fenced")
+	if got := values(mustGet(t, mustOpen(t, small(cfg.Dir)), key("k"))); got != "v" {
+		t.Errorf("reads %q", got)
 	}
 }

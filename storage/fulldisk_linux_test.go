@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"cartwheel/vclock"
 
@@ -19,11 +17,11 @@ import (
 )
 
 // The full disk is a small tmpfs. A child process fills it (this test binary again), since without
-// a floor a full disk ends the process.
+// a reserve a full disk ends the process.
 const (
-	fullDiskDir   = "CARTWHEEL_TEST_FULL_DISK"       // set in the child: the directory
-	fullDiskFloor = "CARTWHEEL_TEST_FULL_DISK_FLOOR" // set in the child: "off" plants the missing floor
-	fullDiskBytes = 96 * mib
+	fullDiskDir     = "CARTWHEEL_TEST_FULL_DISK"         // set in the child: the directory
+	fullDiskReserve = "CARTWHEEL_TEST_FULL_DISK_RESERVE" // set in the child: "off" plants the missing reserve
+	fullDiskBytes   = 96 * mib
 )
 
 // mountSmallDisk mounts a tmpfs for the test, or skips it where that is not allowed.
@@ -41,12 +39,12 @@ func mountSmallDisk(t *testing.T) string {
 	return dir
 }
 
-// fillInChild runs the child and returns which keys it acknowledged, the reason of the fence if it
-// said one, and how it ended.
-func fillInChild(t *testing.T, dir, floor string) (acknowledged []string, fence, stderr string, err error) {
+// fillInChild runs the child and returns which keys it acknowledged, why its last write was refused,
+// its other output, and how it ended.
+func fillInChild(t *testing.T, dir, reserve string) (acknowledged []string, refusal, output string, err error) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestFullDiskChild$", "-test.timeout=10m")
-	cmd.Env = append(os.Environ(), fullDiskDir+"="+dir, fullDiskFloor+"="+floor)
+	cmd.Env = append(os.Environ(), fullDiskDir+"="+dir, fullDiskReserve+"="+reserve)
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	err = cmd.Run()
@@ -54,68 +52,73 @@ func fillInChild(t *testing.T, dir, floor string) (acknowledged []string, fence,
 		line = strings.TrimSuffix(line, "\n")
 		if name, ok := strings.CutPrefix(line, "ack "); ok {
 			acknowledged = append(acknowledged, name)
-		} else if reason, ok := strings.CutPrefix(line, "fence "); ok {
-			fence = reason
+		} else if reason, ok := strings.CutPrefix(line, "refusal "); ok {
+			refusal = reason
+		} else {
+			errs.WriteString(line + "\n")
 		}
 	}
-	return acknowledged, fence, errs.String(), err
+	return acknowledged, refusal, errs.String(), err
 }
 
+// The child fills the disk, deletes its way out, fills the disk again, and exits without closing the store. Then
+// another program takes the last byte.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("fills a file system")
 	}
 	dir := mountSmallDisk(t)
-	objects := filepath.Join(dir, "objects")
-	acknowledged, fence, stderr, err := fillInChild(t, objects, "on")
+	cfg := small(filepath.Join(dir, "objects"))
+	acknowledged, refusal, output, err := fillInChild(t, cfg.Dir, "on")
 	if err != nil {
-		t.Fatalf("the process did not survive: %v\n%s", err, stderr)
+		t.Fatalf("the child process failed: %v\n%s", err, output)
 	}
-	if !strings.Contains(fence, "free") || len(acknowledged) < 1000 {
-		t.Fatalf("after %d writes the fence says %q", len(acknowledged), fence)
+	if !strings.Contains(refusal, "is full") || len(acknowledged) < 1000 {
+		t.Fatalf("after %d writes the refusal is %q", len(acknowledged), refusal)
 	}
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		t.Fatal(err)
+	foreign := filepath.Join(dir, "foreign")
+	if err := os.WriteFile(foreign, make([]byte, fullDiskBytes), 0o600); !errors.Is(err, unix.ENOSPC) {
+		t.Fatalf("fill the disk: %v", err)
 	}
-	t.Logf("%d writes acknowledged, %d of %d MiB free at the end", len(acknowledged), int64(st.Bavail)*st.Bsize/mib,
-		fullDiskBytes/mib)
-
-	// No room, no start: whatever is free now, leave less than any floor.
-	ballast := filepath.Join(dir, "ballast")
-	if err := os.WriteFile(ballast, make([]byte, int64(st.Bavail)*st.Bsize-3*mib), 0o644); err != nil {
-		t.Fatal(err)
+	if _, err := Open(cfg); !errors.Is(err, ErrNoSpace) {
+		t.Fatalf("a start at 0 bytes without a ballast: %v", err)
 	}
-	if s, err := Open(small(objects)); err == nil {
-		s.Close()
-		t.Error("opened on a full disk")
-	} else if !strings.Contains(err.Error(), "refuses to start") || !strings.Contains(err.Error(), "free some space") {
-		t.Errorf("refused without saying why: %v", err)
+	ballast := cfg.BallastBytes()
+	cfg.ReleaseSpace = func(n int64) error {
+		info, err := os.Stat(foreign)
+		if err != nil {
+			return err
+		}
+		n = min(n+4096, ballast)
+		ballast -= n
+		return os.Truncate(foreign, info.Size()-n)
 	}
-	if err := errors.Join(os.Remove(ballast),
-		unix.Mount("", dir, "", unix.MS_REMOUNT, fmt.Sprint("size=", 2*fullDiskBytes))); err != nil {
-		t.Fatal(err)
-	}
-	s := mustOpen(t, small(objects))
+	s := mustOpen(t, cfg)
 	for _, name := range acknowledged {
 		if o := mustGet(t, s, key(name)); o.Missing() {
 			t.Fatalf("acknowledged write %s is lost", name)
 		}
 	}
+	_, err = put(s, key("again"), blind("v"))
+	wantNoSpace(t, "a write on the full disk", err)
+	if err := unix.Mount("", dir, "", unix.MS_REMOUNT, fmt.Sprint("size=", 3*fullDiskBytes)); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "the end of read-only mode", func() bool { return s.Fenced() == nil })
 	mustPut(t, s, key("again"), blind("v"))
 	mustClose(t, s)
 }
 
-// The test above can fail: without the floor the child process dies of its log, unless a table meets the full disk first.
-func TestFullDiskWithoutFloorKills(t *testing.T) {
+// The test above can fail: without the reserve the child process dies of its log, unless a table meets the full disk first.
+func TestFullDiskWithoutReserveKills(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("fills a file system")
 	}
-	_, fence, stderr, err := fillInChild(t, filepath.Join(mountSmallDisk(t), "objects"), "off")
-	if err == nil && !strings.Contains(fence, "no space left") {
-		t.Errorf("without a floor the process ended in order, with fence %q", fence)
+	_, refusal, stderr, err := fillInChild(t, filepath.Join(mountSmallDisk(t), "objects"), "off")
+	if err == nil && !strings.Contains(refusal, "no space left") {
+		t.Errorf("without a reserve the process exited cleanly, with the refusal %q", refusal)
 	}
 	if strings.Contains(stderr, "Assert failed") {
 		t.Errorf("Badger has lost track of its tables:\n%s", stderr)
@@ -131,49 +134,56 @@ func TestFullDiskChild(t *testing.T) {
 		t.Skip("is the child process of TestFullDisk")
 	}
 	h := defaultHooks()
-	if os.Getenv(fullDiskFloor) == "off" {
+	if os.Getenv(fullDiskReserve) == "off" {
 		h.free = func(string) (int64, error) { return 1 << 50, nil }
 	}
 	s, err := open(small(dir), h)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var mu sync.Mutex
-	out := bufio.NewWriter(os.Stdout)
-	say := func(format string, args ...any) {
-		mu.Lock()
-		defer mu.Unlock()
-		fmt.Fprintf(out, format+"\n", args...)
-		out.Flush()
+	fmt.Println() // ends the line that the testing package has begun
+	names, refusal := writeUntilRefused(s, "first")
+	if errors.Is(refusal, ErrNoSpace) {
+		for _, name := range names {
+			await(t, "a delete", func() bool {
+				_, err := put(s, key(name), tombstone())
+				if err != nil && !errors.Is(err, ErrBusy) {
+					t.Fatalf("delete %s: %v", name, err)
+				}
+				return err == nil
+			})
+		}
+		await(t, "the space to come back", func() bool { return s.Stats().FreeBytes > fullDiskBytes*3/4 && s.Fenced() == nil })
+		names, refusal = writeUntilRefused(s, "second")
 	}
-	say("") // ends what the testing package has printed
+	for _, name := range names {
+		fmt.Println("ack", name)
+	}
+	fmt.Println("refusal", refusal)
+}
+
+// writeUntilRefused writes from several goroutines. It returns the acknowledged keys, and one of the errors.
+func writeUntilRefused(s *Store, prefix string) (acknowledged []string, refusal error) {
+	var mu sync.Mutex
 	var writers sync.WaitGroup
 	for g := range 16 {
 		writers.Go(func() {
-			for i := 0; ; i++ {
-				name := fmt.Sprintf("%d-%d", g, i)
-				size := 3000
+			for i, err := 0, error(nil); err == nil || errors.Is(err, ErrBusy); i++ {
+				name, size := fmt.Sprintf("%s-%d-%d", prefix, g, i), 3000
 				if i%100 == 99 {
 					size = 300_000
 				}
-				_, err := put(s, key(name), vclock.Write{Value: make([]byte, size)})
-				if err != nil {
-					return
+				_, err = put(s, key(name), vclock.Write{Value: make([]byte, size)})
+				mu.Lock()
+				if err == nil {
+					acknowledged = append(acknowledged, name)
+				} else if !errors.Is(err, ErrBusy) {
+					refusal = err
 				}
-				say("ack %s", name)
+				mu.Unlock()
 			}
 		})
 	}
 	writers.Wait()
-	say("fence %v", s.Fenced())
-	// What was begun goes on: flushes and compactions now use the room that the floor kept.
-	for range 20 {
-		if _, err := s.Get(key("0-0")); err != nil {
-			t.Error(err)
-		}
-		<-time.After(100 * time.Millisecond) // real time: this process has no bubble, and the disk is real
-	}
-	if err := s.Close(); err != nil {
-		t.Error(err)
-	}
+	return acknowledged, refusal
 }

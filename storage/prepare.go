@@ -99,5 +99,9 @@ func (s *Store) prepareToCommit() (err error) {
 		return err
 	}
 	s.countHints()
+	s.measureTables()
+	if err := s.updateMode(); err != nil {
+		return err
+	}
 	return markOpen(s.cfg.Dir)
 }

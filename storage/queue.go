@@ -34,6 +34,9 @@ type Merge struct {
 	Sync bool
 	// Cold keeps the record out of the cache: no client has asked for it, and it would push out what clients use.
 	Cold bool
+	// Recovery lets the merge use a part of the free-space reserve. It is for objects that this node must
+	// have before it can serve their partition, or before a membership change can go on.
+	Recovery bool
 	// Done is called once, with nil when everything in Object is durable here.
 	Done func(error)
 }
@@ -47,7 +50,7 @@ type Drop struct {
 	// Done is called once. dropped is true when the deletion is durable, or if there was no record.
 	// It is false if the object is another one, which stays, and on an error. The error is
 	// ErrCorrupt if the record is corrupt and Digest is not 0; others are those of a Put. After
-	// ErrFenced the outcome is unknown.
+	// ErrFenced without ErrNoSpace the outcome is unknown.
 	Done func(dropped bool, err error)
 }
 
@@ -65,15 +68,16 @@ const (
 // op is one operation on its way through the committer. The fields below the callbacks belong to
 // the committer's goroutine.
 type op struct {
-	kind   opKind
-	key    Key
-	size   int64         // bytes it counts in the queue
-	write  vclock.Write  // of a put
-	object vclock.Object // of a merge
-	digest uint64        // of a drop
-	number uint64        // of a reap number
-	sync   bool          // of a merge
-	cold   bool          // of a merge
+	kind     opKind
+	key      Key
+	size     int64         // bytes it counts in the queue
+	write    vclock.Write  // of a put
+	object   vclock.Object // of a merge
+	digest   uint64        // of a drop
+	number   uint64        // of a reap number
+	sync     bool          // of a merge
+	cold     bool          // of a merge
+	recovery bool          // of a merge
 
 	minted    func(vclock.Object)
 	donePut   func(vclock.Object, error)

@@ -29,6 +29,17 @@ const resetReapNumber = math.MaxUint64
 // ResetReapNumber durably sets the reap number to 0. It returns the errors of RaiseReapNumber.
 func (s *Store) ResetReapNumber() error { return s.RaiseReapNumber(resetReapNumber) }
 
+// applyReapNumber adds the number to the batch. A number that the store has already needs no space, so a caller
+// can use such a number to wait for the queue even on a full disk.
+func (s *Store) applyReapNumber(b *batch, o *op) {
+	if o.number > s.ReapNumber() && (b.readOnly || b.bytes+o.size > b.valueRoom) {
+		if o.err = s.admitLowOnSpace(b, classDrop, o.size); o.err != nil {
+			return
+		}
+	}
+	b.reapNumber = max(b.reapNumber, o.number)
+}
+
 func (s *Store) readReapNumber(txn *badger.Txn) error {
 	number, _, err := readNote(txn, reapNote)
 	if err != nil && !errors.Is(err, ErrCorrupt) {

@@ -97,8 +97,10 @@ func (s *Store) watchDeleted() {
 	}
 	for quiet := 0; ; {
 		deletedBefore, staleBefore := s.deleted.Load(), s.stale.Load()
-		if !s.pause(reclaimInterval) {
-			return
+		for range reclaimInterval / watchInterval {
+			if !s.watchFullDisk(db) {
+				return
+			}
 		}
 		deleted, stale, tables := s.deleted.Load(), s.stale.Load(), s.tables.Load()
 		if quiet++; stale-staleBefore > staleStep {
@@ -110,6 +112,29 @@ func (s *Store) watchDeleted() {
 			quiet = 0
 		}
 	}
+}
+
+// watchFullDisk waits for watchInterval, and then does what a full disk cannot wait for. It returns false if the
+// store is closed or has failed.
+func (s *Store) watchFullDisk(db compactor) bool {
+	before := s.stale.Load()
+	if !s.pause(watchInterval) {
+		return false
+	}
+	if s.compactions.vetoed.Swap(false) {
+		s.splitWideTables(db)
+	}
+	if s.lowSpace.Load() != nil && urgentReclaimDue(s.stale.Load(), before) {
+		s.reclaim(db)
+	}
+	return true
+}
+
+// urgentReclaimDue decides whether a store in read-only mode starts a round. before is the count of stale bytes
+// one second ago. Any amount is worth a round once it has nearly stopped growing. It also stops growing when
+// deletes have used up their part of the reserve.
+func urgentReclaimDue(stale, before int64) bool {
+	return stale >= staleStep && stale-before <= stale/reclaimGrowth
 }
 
 // reclaim is one round. The counts fall only at its end, so a restart before that repeats what is left.
@@ -162,7 +187,14 @@ func (s *Store) carryDown(db compactor) bool {
 				if level == 0 && !slices.ContainsFunc(s.db.Tables(), early) {
 					break
 				}
-			} else if !s.pause(watchInterval) {
+				continue
+			}
+			if s.compactions.vetoed.Swap(false) {
+				before := tables()
+				s.splitWideTables(db)
+				left += max(0, tables()-before)
+			}
+			if !s.pause(watchInterval) {
 				return false
 			}
 		}
@@ -183,8 +215,12 @@ func (s *Store) rewriteKept(db compactor) bool {
 	return true
 }
 
-// commitBetweenBatches has the batch writer commit what add adds, and reports whether it did.
+// commitBetweenBatches has the batch writer commit what add adds, and reports whether it did. It does not wait
+// for disk space.
 func (s *Store) commitBetweenBatches(add func(*writer) error) bool {
+	if !s.canFlush() {
+		return false
+	}
 	done := make(chan bool, 1)
 	// The disk may hang. Then the store has failed.
 	for chores := s.chores; s.Failed() == nil; {

@@ -116,7 +116,6 @@ func TestSpaceComesBack(t *testing.T) {
 				h := defaultHooks()
 				h.free = func(string) (int64, error) { return free.Load(), nil }
 				cfg := small(t.TempDir())
-				cfg.MinFreeBytes = 1 << 30
 				s := mustOpenHooked(t, cfg, h)
 				full := c.fill(s)
 				at, _ := s.snapshots.acquire()
@@ -130,7 +129,7 @@ func TestSpaceComesBack(t *testing.T) {
 					mustClose(t, s)
 					s = mustOpenHooked(t, cfg, h)
 				case "no room":
-					free.Store(cfg.MinFreeBytes + mib)
+					free.Store(minimumRoom(cfg.MemTableBytes) + mib)
 					time.Sleep(time.Minute)
 					if now := onDisk(t, cfg.Dir); now < full*8/10 {
 						t.Errorf("tables were rewritten without room for them: %s", megabytes(now))

@@ -127,7 +127,6 @@ func TestKeysAreOneToOne(t *testing.T) {
 }
 
 func TestRoomGrowsWithTheDatabase(t *testing.T) {
-	s := &Store{cfg: Config{Dir: "x"}.WithDefaults(), limits: newLimits(defaultMemTableBytes)}
 	cases := []struct{ tables, least, most int64 }{
 		{0, 70 * mib, 80 * mib},           // five tables of 15 MiB and a transaction
 		{100 * mib, 170 * mib, 180 * mib}, // and one copy of a small database
@@ -135,14 +134,13 @@ func TestRoomGrowsWithTheDatabase(t *testing.T) {
 		{1 << 40, 2 << 30, 20 << 30},      // tables double with each level
 	}
 	for _, c := range cases {
-		if got := s.floorFor(c.tables); got < c.least || got > c.most {
-			t.Errorf("floor for %s is %s, want %s to %s", megabytes(c.tables), megabytes(got), megabytes(c.least),
+		if got := reserveFor(c.tables, defaultMemTableBytes); got < c.least || got > c.most {
+			t.Errorf("the reserve for %s is %s, want %s to %s", megabytes(c.tables), megabytes(got), megabytes(c.least),
 				megabytes(c.most))
 		}
 	}
-	s.cfg.MinFreeBytes = 1 << 40
-	if got := s.floorFor(0); got != 1<<40 {
-		t.Errorf("a raised floor is %s", megabytes(got))
+	if got := (diskState{memTable: defaultMemTableBytes, minFree: 1 << 40}).reserve(); got != 1<<40 {
+		t.Errorf("a raised reserve is %s", megabytes(got))
 	}
 }
 

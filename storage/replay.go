@@ -35,8 +35,8 @@ func (s *Store) replayOddLogs() error {
 	// Badger has cut it to its content. Such a memtable can be some times as large as the log, as
 	// each small record needs a node of the skip list. Memory that stays unused costs nothing.
 	size := max(own, min(logFactor*largest, maxReplayBytes))
-	if err := s.checkSpaceFor(s.roomFor(s.tables.Load(), max(s.cfg.MemTableBytes, largest/logFactor))); err != nil {
-		return fmt.Errorf("storage: refuses to start: %w", err)
+	if err := s.checkRoomToStart(tableRoom(max(s.cfg.MemTableBytes, largest/logFactor))); err != nil {
+		return err
 	}
 	s.log.Info("replaying logs of a life with memtables of another size", "largest_log", largest)
 	db, err := s.openBadger(size)
@@ -74,7 +74,7 @@ func largestOddLog(dir string, usual int64) (int64, error) {
 // openBadger opens the database with memtables of the given size.
 func (s *Store) openBadger(memTable int64) (*badger.DB, error) {
 	// The store manages the timestamps: with Badger's own, every read waits for the commit under way.
-	o := badgerOptions(s.cfg, badgerEvents{badgerLogger{s.log, s.noteFailure}, s.lostBlock})
+	o := badgerOptions(s.cfg, badgerEvents{badgerLogger{s.log, s.noteFailure}, s})
 	o.MemTableSize = memTable
 	if s.hooks.options != nil {
 		s.hooks.options(&o)
@@ -99,6 +99,9 @@ func (s *Store) closeBadger(db *badger.DB) error {
 	case failed := <-s.failures:
 		return errors.Join(err, fmt.Errorf("the last tables were not written, and it is left as after a crash: %w", failed))
 	default:
-		return err
 	}
+	if patched, ok := any(db).(compactor); ok && patched.Flushing() {
+		return errors.Join(err, errors.New("the disk has no room for the last table; the next start replays the log"))
+	}
+	return err
 }

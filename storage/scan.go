@@ -46,7 +46,7 @@ type Item struct {
 //
 // With Began the scan waits in the queue of writes: it may also return ErrFenced (wrapped),
 // and a callback of the store must not call it, as it would wait for itself. Without Began
-// it reads a fenced store, too.
+// it reads a failed store, too.
 func (s *Store) Scan(r Scan) error {
 	if err := r.check(); err != nil {
 		return err

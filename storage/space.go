@@ -6,121 +6,184 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"time"
 
 	"cartwheel/storage/internal/disk"
 )
 
-// Badger writes its logs through sparse memory-mapped files. When the disk is full such a write
-// is no error but a SIGBUS, which ends the process. So the store stops taking writes while
-// there is still room for everything that Badger may write on its own:
-//
-//   - the log pages of one transaction;
-//   - one table that is being flushed. The logs of all memtables are on the disk already, and each
-//     is freed when its table is complete, so flushing many needs no more room than flushing one;
-//   - the output of the compactions under way, which exists beside their input until it is
-//     complete: see compactionRoom.
-//
-// Logs need no more: a transaction takes the pages that it touches, and each transaction checks the
-// space first.
+const (
+	// startRoom is the space for the small files that a start writes.
+	startRoom = 512 << 10
+	// roomRetry is how often a transaction that waits for disk space checks again.
+	roomRetry = 100 * time.Millisecond
+)
 
-// tableRoom is what the table of one memtable takes on disk. Badger fills a memtable up to one
-// transaction beyond its size; index and bloom filter add a few percent.
-func tableRoom(memTableBytes int64) int64 { return largestMemTable(memTableBytes) * 5 / 4 }
-
-// compactionRoom is what compactions may need beside the given bytes of tables. Compactions that
-// run at once have distinct inputs and no more output than input, so a small database needs at most
-// its own size. A large one is compacted in parts:
-//
-//   - level 0 into the base level: level 0 (which stalls at level0Stall tables) and as much again
-//     in the base level, which may hold twice its size by then;
-//   - one table of a level with the tables below that it overlaps. As levels are ten times larger
-//     and tables twice larger, these are five on average; 20 are assumed, for each compactor.
-//
-// The first bound is exact. The second is generous but not proven: the keys may be such that one
-// table overlaps a whole level.
-func compactionRoom(tables, memTableBytes int64) int64 {
-	const overlap = 20
-	lowest, baseLevel := tableBytes(memTableBytes), levelBytes(memTableBytes)
-	for size := tables; size > baseLevel; size /= levelMultiplier {
-		// Each further level is ten times larger, and its tables are twice as large.
-		lowest *= tableMultiplier
-	}
-	parts := 2*level0Stall*tableRoom(memTableBytes) + baseLevel + compactors*(1+overlap)*lowest
-	return min(tables, parts)
-}
-
-// floorFor returns the free space at which the store stops writing, for tables of this size.
-func (s *Store) floorFor(tables int64) int64 { return s.roomFor(tables, s.cfg.MemTableBytes) }
-
-// roomFor is floorFor for memtables of another size.
-//
-// An empty store with memtables of 8 MiB needs 76 MiB: 1 for the transaction, 15 for the flush, and
-// 60 for compactions of the four tables that the memtables may become.
-func (s *Store) roomFor(tables, memTable int64) int64 {
-	unflushed := (memTables + 2) * tableRoom(memTable)
-	room := s.limits.txnBytes*5/4 + tableRoom(memTable) + compactionRoom(tables+unflushed, memTable)
-	return max(room, s.cfg.MinFreeBytes)
-}
-
-// floor returns the present floor. Measuring the tables costs more than a transaction, so they are
-// measured once a second, and the bytes written since then count as if they were tables.
-func (s *Store) floor() int64 { return s.floorFor(s.tables.Load() + s.unmeasured.Load()) }
-
-// measureTables asks Badger for the size of all tables. The database must be open.
-func (s *Store) measureTables() {
-	// Taken before the measurement. What is written meanwhile may count twice, and never not at
-	// all.
-	written := s.unmeasured.Load()
-	var n int64
-	for _, level := range s.db.Levels() {
-		n += level.Size
-	}
-	s.tables.Store(n)
-	s.unmeasured.Add(-written)
-}
-
-// checkSpace returns an error if the free space is below the floor, or cannot be known.
-func (s *Store) checkSpace() error { return s.checkSpaceFor(s.floor()) }
-
-func (s *Store) checkSpaceFor(floor int64) error {
-	free, err := s.hooks.free(s.cfg.Dir)
-	if err != nil {
-		return fmt.Errorf("ask for the free space of %s: %w", s.cfg.Dir, err)
-	}
-	if free < floor {
-		return fmt.Errorf("the disk of %s has %s free and the database needs up to %s to come to rest; free some space",
-			s.cfg.Dir, megabytes(free), megabytes(floor))
+// LowOnSpace returns an error that wraps ErrNoSpace while the store is in read-only mode for lack of disk
+// space. The store then accepts only operations that help to free space, and it leaves the mode by itself.
+// LowOnSpace returns nil if the store has failed: see Failed.
+func (s *Store) LowOnSpace() error {
+	if err := s.lowSpace.Load(); err != nil && s.Failed() == nil {
+		return err
 	}
 	return nil
 }
 
-// checkRoomToStart is checkSpace for a database that is not open yet. Opening it replays logs,
-// flushes and compacts at once.
-func (s *Store) checkRoomToStart() error {
+// measureDisk asks the file system for its free space. The state is valid apart from that figure even
+// after an error.
+func (s *Store) measureDisk() (d diskState, err error) {
+	d = diskState{
+		// Measuring the database costs more than a transaction, so that is done once a second. The bytes
+		// written since then are added.
+		data:      s.unmeasured.Load() + s.unflushed.Load() + s.tables.Load(),
+		compacted: s.compactions.written.Load(), promised: s.compactions.promised.Load(),
+		memTable: s.cfg.MemTableBytes, minFree: s.cfg.MinFreeBytes,
+	}
+	if d.free, err = s.hooks.free(s.cfg.Dir); err != nil {
+		return d, fmt.Errorf("ask for the free space of %s: %w", s.cfg.Dir, err)
+	}
+	return d, nil
+}
+
+// measureTables asks Badger for the size of its memtables and tables. The database must be open.
+func (s *Store) measureTables() {
+	// Data moves from commits to memtables to tables. Reading in the same order may count some data twice,
+	// but misses none.
+	written := s.unmeasured.Load()
+	var unflushed, tables int64
+	if db, ok := any(s.db).(compactor); ok {
+		unflushed = db.MemTableBytes()
+	}
+	for _, level := range s.db.Levels() {
+		tables += level.Size
+	}
+	s.tables.Store(tables)
+	s.unflushed.Store(unflushed)
+	s.unmeasured.Add(-written)
+}
+
+// updateMode enters or leaves read-only mode according to the free space.
+func (s *Store) updateMode() error {
+	d, err := s.measureDisk()
+	switch {
+	case err != nil:
+		return err
+	case d.lowOnSpace(s.lowSpace.Load() != nil):
+		s.enterReadOnly(d)
+	case s.lowSpace.Swap(nil) != nil:
+		s.log.Info("disk space is available again: the node accepts writes", "free_bytes", d.free)
+	}
+	return nil
+}
+
+// enterReadOnly switches to read-only mode, or updates the figures in its error.
+func (s *Store) enterReadOnly(d diskState) {
+	err := &noSpaceError{text: fmt.Sprintf("the disk of %s is full (%s free, %s needed); writes are refused until space is freed",
+		s.cfg.Dir, megabytes(d.free), megabytes(d.resumeAt()))}
+	if s.lowSpace.Swap(err) == nil {
+		s.log.Warn("the disk is full: the node is in read-only mode until you delete data, add nodes or enlarge the disk",
+			"dir", s.cfg.Dir, "free_bytes", d.free, "needed_bytes", d.resumeAt())
+	}
+}
+
+// hasRoom reports whether the batch can take the operation whatever its class is. This is the only check of
+// space that a write pays for while the disk has room.
+func (b *batch) hasRoom(r *batchRecord, o *op) bool {
+	return !b.readOnly && b.bytes-r.size+int64(r.record.Object.Size())+o.size <= b.valueRoom
+}
+
+// admitLowOnSpace decides whether an operation for which hasRoom is false may use the reserve. The operation
+// would add size bytes to the batch. The decision comes before a dot is assigned or anything is changed.
+func (s *Store) admitLowOnSpace(b *batch, class writeClass, size int64) error {
+	if !b.readOnly {
+		// The free space may still be a little above the reserve. Without read-only mode the store would
+		// then refuse writes for ever and look healthy.
+		b.readOnly = true
+		s.enterReadOnly(b.disk)
+	}
+	if class != classValue && b.previousBytes+b.bytes+size <= b.disk.room(class) {
+		return nil
+	}
+	// These texts contain no figures, because peers log each different error.
+	switch {
+	case class < classDelete:
+		return &noSpaceError{text: "the disk of " + s.cfg.Dir + " is full; delete data, add nodes or enlarge the disk"}
+	case Mended() && s.stale.Load() >= staleStep && b.disk.settledFree() >= reclaimRoom(b.disk.data, b.disk.memTable):
+		return &noSpaceError{busy: true, text: "the disk of " + s.cfg.Dir +
+			" is full, and the node is reclaiming the space of earlier deletes; try again shortly"}
+	}
+	return &noSpaceError{text: "the disk of " + s.cfg.Dir + " is too full even for deletes; remove other files from it or enlarge it"}
+}
+
+// ensureFree tries to have need bytes free on the disk, with the help of Config.ReleaseSpace.
+func (s *Store) ensureFree(need int64) (diskState, error) {
+	d, err := s.measureDisk()
+	if err != nil || d.free >= need || s.cfg.ReleaseSpace == nil {
+		return d, err
+	}
+	if err := s.cfg.ReleaseSpace(need - d.free); err != nil {
+		return d, err
+	}
+	return s.measureDisk()
+}
+
+// awaitRoomToCommit returns when the log has room for one transaction. The operations were admitted with far
+// more free space, so it waits only if another program has filled the disk since. They cannot be refused any
+// more, because other replicas may have their dots already. After half of CommitTimeout the commit fails.
+func (s *Store) awaitRoomToCommit() error {
+	need := txnRoom(s.cfg.MemTableBytes)
+	for waited := time.Duration(0); ; waited += roomRetry {
+		d, err := s.ensureFree(need)
+		if err != nil || d.free-d.promised >= need {
+			return err
+		}
+		if waited >= s.cfg.CommitTimeout/2 {
+			return fmt.Errorf("the disk of %s filled up during a write, and has only %s free", s.cfg.Dir, megabytes(d.free))
+		}
+		time.Sleep(roomRetry)
+	}
+}
+
+// canFlush reports whether the disk has room to commit a note of the store and to flush the memtable.
+func (s *Store) canFlush() bool {
+	d, err := s.measureDisk()
+	if err != nil {
+		s.noteFailure(err)
+	}
+	return err == nil && d.spare() >= 0
+}
+
+// checkRoomToStart returns an error if the disk has no room to open the database. flush is the space that
+// replaying its logs takes.
+func (s *Store) checkRoomToStart(flush int64) error {
 	tables, err := tableFiles(s.cfg.Dir)
 	if err != nil {
 		return err
 	}
-	// The database is not open, so the files are measured, and not Badger's levels.
+	// The database is not open, so the files are measured instead of Badger's levels.
 	s.tables.Store(tables)
-	if err := s.checkSpace(); err != nil {
-		return fmt.Errorf("storage: refuses to start: %w", err)
+	need := startRoom + txnRoom(s.cfg.MemTableBytes) + flush
+	if !Mended() {
+		// Without the patches Badger starts compactions whether or not they fit.
+		need += reclaimRoom(tables, s.cfg.MemTableBytes)
 	}
-	return nil
+	d, err := s.ensureFree(need)
+	if err == nil && d.free < need {
+		err = &noSpaceError{text: fmt.Sprintf("storage: refuses to start: the disk of %s has %s free, and opening the database needs %s; "+
+			"remove other files from the disk or enlarge it", s.cfg.Dir, megabytes(d.free), megabytes(need))}
+	}
+	return err
 }
 
-// roomToClose returns an error if a fenced store has too little disk space for Badger's last flush.
-func (s *Store) roomToClose() error {
-	free, err := s.hooks.free(s.cfg.Dir)
-	if err != nil {
-		return fmt.Errorf("ask for the free space of %s: %w", s.cfg.Dir, err)
+// checkRoomToClose returns an error if it is not safe to let Badger flush its last memtable. The patched Badger
+// reports a full disk as an error, but without the patches the process would end.
+func (s *Store) checkRoomToClose() error {
+	need := tableRoom(s.cfg.MemTableBytes)
+	d, err := s.ensureFree(need)
+	if err == nil && d.free < need && !Mended() {
+		err = fmt.Errorf("storage: the disk of %s has %s free, too little to write the last table; "+
+			"the next start replays the log", s.cfg.Dir, megabytes(d.free))
 	}
-	// A store that is not fenced has at least its floor, which is more than this.
-	if need := (memTables + 2) * tableRoom(s.cfg.MemTableBytes); free < need && s.Fenced() != nil {
-		return fmt.Errorf("storage: the disk of %s has %s free, too little to write the last table; "+
-			"the database is left as after a crash", s.cfg.Dir, megabytes(free))
-	}
-	return nil
+	return err
 }
 
 // tableFiles returns the size of the table files in dir.

@@ -32,8 +32,10 @@ type Stats struct {
 
 	TableBytes int64 // of the tables on disk, without logs; up to a second old
 	FreeBytes  int64 // of the file system; -1 if it cannot be known
-	FloorBytes int64 // free space under which the store fails
-	Fenced     bool
+	FloorBytes int64 // the free-space reserve: with less free space the store is in read-only mode
+	// RecoveryBytes is how much of the reserve is left for recovering partitions (Merge.Recovery).
+	RecoveryBytes int64
+	Fenced        bool // the store has failed or is in read-only mode
 
 	Reclaims   int64 // rounds that brought space back
 	Reclaiming bool  // one is under way
@@ -66,7 +68,7 @@ func (s *Store) Stats() Stats {
 		Batches: s.stats.batches.Load(), Transactions: s.stats.transactions.Load(),
 		HintsRefused: s.stats.hintsRefused.Load(), CommitTime: time.Duration(s.stats.commitTime.Load()),
 		Lookups: s.stats.lookups.Load(), LookupTime: time.Duration(s.stats.lookupTime.Load()),
-		TableBytes: s.tables.Load(), FreeBytes: -1, FloorBytes: s.floor(), Fenced: s.Fenced() != nil,
+		TableBytes: s.tables.Load(), FreeBytes: -1, Fenced: s.Fenced() != nil,
 	}
 	for _, h := range s.Hints() {
 		st.HintCount += h.Count
@@ -74,8 +76,10 @@ func (s *Store) Stats() Stats {
 	}
 	st.Reclaims, st.Reclaiming = s.stats.reclaims.Load(), s.reclaiming.Load()
 	st.QueueOps, st.QueueBytes = s.queue.load()
-	if free, err := s.hooks.free(s.cfg.Dir); err == nil {
-		st.FreeBytes = free
+	d, err := s.measureDisk()
+	if st.FloorBytes = d.reserve(); err == nil {
+		st.FreeBytes = d.free
+		st.RecoveryBytes = max(0, min(d.free, d.reserve())-minFreeFor(classRecovery, d.data, d.memTable))
 	}
 	return st
 }

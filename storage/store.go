@@ -54,8 +54,12 @@ type Store struct {
 	cache     *cache
 	blocks    damagedBlocks
 	tables    atomic.Int64 // size of Badger's tables when they were last measured
+	unflushed atomic.Int64 // size of its memtables at that time
 	// unmeasured counts the bytes written since the tables were measured.
-	unmeasured atomic.Int64
+	unmeasured  atomic.Int64
+	compactions compactionSpace
+	lowSpace    atomic.Pointer[noSpaceError] // set while the store is in read-only mode for lack of space
+
 	opened     time.Time  // the stopwatches count from here
 	applying   stopwatch  // runs while the committer works
 	committing stopwatch  // runs while the batch writer works
@@ -91,8 +95,9 @@ func defaultHooks() hooks {
 
 // Open opens the database in cfg.Dir, making it if there is none, and starts the committer. It
 // blocks while logs of an unclean stop are replayed. It refuses a configuration that does not
-// validate, a directory that another process uses, a disk with less free space than the floor,
-// and a run that the directory has already seen.
+// validate, a directory that another process uses, a disk without room to replay the logs
+// (ErrNoSpace), and a run that the directory has already seen. On a disk with less free space than the
+// reserve, the store starts in read-only mode.
 func Open(cfg Config) (*Store, error) {
 	h := defaultHooks()
 	// Simulations put a disk of their own between the store and Badger, which may be slow or fail.
@@ -156,7 +161,7 @@ func newStore(cfg Config, h hooks) *Store {
 // repairFiles brings the directory to a state from which Badger can open it.
 //
 // The order matters. Logs are synced before anything reads them, damaged files go before Badger would
-// stumble over them, and the space is checked before Badger writes its first byte.
+// stumble over them, and the space is checked before the first byte is written.
 func (s *Store) repairFiles() error {
 	if s.cfg.MustExist {
 		// Checked before anything is made there: the disk of this directory may not be mounted.
@@ -170,10 +175,18 @@ func (s *Store) repairFiles() error {
 		return err
 	}
 	warnOfFaults(s.log)
-	if err := s.salvage(); err != nil {
+	largestLog, err := largestOddLog(s.cfg.Dir, 0)
+	if err != nil {
 		return err
 	}
-	if err := s.checkRoomToStart(); err != nil {
+	var flush int64 // a clean shutdown leaves no log, and then there is nothing to flush
+	if largestLog > 0 {
+		flush = tableRoom(s.cfg.MemTableBytes)
+	}
+	if err := s.checkRoomToStart(flush); err != nil {
+		return err
+	}
+	if err := s.salvage(); err != nil {
 		return err
 	}
 	return s.replayOddLogs()
@@ -185,7 +198,7 @@ func (s *Store) repairFiles() error {
 //	committer       runCommitter     applies operations and answers them
 //	batch writer    runBatchWriter   writes and syncs a batch at a time
 //	guard           watchCommits     fails the store when the disk hangs; uses no disk itself
-//	guard           watchSpace       measures the database, and fails the store when the disk fills up
+//	guard           watchSpace       measures the database, and enters and leaves read-only mode
 //	guard           watchDeleted     brings the space of deleted records back
 //
 // Badger has goroutines of its own, for flushes and compactions.
@@ -266,8 +279,8 @@ func (s *Store) CachedDigest(k Key) (digest uint64, ok bool) {
 // Put queues a client write and returns at once. The outcome goes to p.Done, on the committer's
 // goroutine. If the write is refused with ErrClosed, ErrFenced or ErrBusy, Done is called before
 // Put returns; if the store fails while the write waits, Done is called on another
-// goroutine. Later outcomes are *TooLargeError, *TooManySiblingsError, ErrHintsFull (wrapped) and
-// ErrFenced. The callbacks must not block and must not call Close.
+// goroutine. Later outcomes are *TooLargeError, *TooManySiblingsError, ErrHintsFull, ErrNoSpace and
+// ErrFenced (all three wrapped). The callbacks must not block and must not call Close.
 func (s *Store) Put(p Put) {
 	s.submit(&op{
 		kind: opPut, key: p.Key, write: p.Write, minted: p.Minted, donePut: p.Done,
@@ -279,7 +292,7 @@ func (s *Store) Put(p Put) {
 // its size. A hint may find no room (ErrHintsFull).
 func (s *Store) Merge(m Merge) {
 	s.submit(&op{
-		kind: opMerge, key: m.Key, object: m.Object, sync: m.Sync, cold: m.Cold, doneMerge: m.Done,
+		kind: opMerge, key: m.Key, object: m.Object, sync: m.Sync, cold: m.Cold, recovery: m.Recovery, doneMerge: m.Done,
 		size: int64(m.Object.Size()+keyBytes(m.Key)) + opOverheadBytes,
 	})
 }

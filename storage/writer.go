@@ -81,9 +81,7 @@ func (w *writer) commit() error {
 	txn, size, own := w.txn, w.size, w.own
 	w.txn, w.size, w.n, w.own = nil, 0, 0, nil
 	defer txn.Discard()
-	// The floor leaves room for one transaction. A batch with large objects has several, so the space
-	// is checked before each of them.
-	if err := w.s.checkSpace(); err != nil {
+	if err := w.s.awaitRoomToCommit(); err != nil {
 		return err
 	}
 	// Counted before the commit: a commit that fails may have taken the space as well.

@@ -1,0 +1,98 @@
+package storage
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/dgraph-io/badger/v4"
+)
+
+// compactionSpace counts the disk space of the running compactions. Only the patched Badger reports them.
+type compactionSpace struct {
+	starting sync.Mutex   // held while a compaction is admitted, so that two do not count on the same space
+	promised atomic.Int64 // bytes that they may still write
+	written  atomic.Int64 // bytes that they have written
+	vetoed   atomic.Bool  // a compaction did not fit since the flag was last cleared
+}
+
+// startCompaction admits a compaction if the disk has room for a copy of its input. Badger calls wrote with the
+// size of each new table, possibly from several goroutines, and then calls done once. It offers a vetoed
+// compaction again 20 times a second.
+func (s *Store) startCompaction(input int64) (wrote func(int64), done func(), ok bool) {
+	c := &s.compactions
+	c.starting.Lock()
+	defer c.starting.Unlock()
+	d, err := s.measureDisk()
+	if err != nil {
+		s.noteFailure(err)
+		return nil, nil, false
+	}
+	if input > d.spare() {
+		c.vetoed.Store(true)
+		return nil, nil, false
+	}
+	c.promised.Add(input)
+	var output atomic.Int64
+	wrote = func(n int64) {
+		output.Add(n)
+		c.written.Add(n)
+		c.promised.Add(-n)
+	}
+	done = func() {
+		c.written.Add(-output.Load())
+		c.promised.Add(output.Load() - input)
+	}
+	return wrote, done, true
+}
+
+// diskFull reports whether Badger could not write a table only because another program has filled the disk. Badger
+// has deleted the incomplete table and will try again, so the store need not fail. If the file system reports free
+// space and still refuses to write, the free space says nothing, and the error counts as a failure.
+func (s *Store) diskFull(badgerErr error) bool {
+	// Badger wraps its errors as text.
+	if !strings.Contains(badgerErr.Error(), syscall.ENOSPC.Error()) {
+		return false
+	}
+	d, err := s.measureDisk()
+	return err == nil && d.free < d.reserve()
+}
+
+// maxOverlap is how many tables of the next level a table may overlap before splitWideTables splits it. Badger
+// ends a table when it overlaps ten.
+const maxOverlap = 12
+
+// splitWideTables rewrites the tables that span too much of the level below. Scattered deletes make such tables:
+// compacting a single one may rewrite the whole next level, for which a full disk has no room. Rewriting a table
+// in place needs room only for that table, and Badger cuts the output into narrow tables.
+func (s *Store) splitWideTables(db compactor) {
+	for _, t := range wideTables(s.db.Tables()) {
+		// If the table is busy or does not fit either, the next vetoed compaction leads here again.
+		s.compact(context.Background(), db, t.Level, t.ID)
+	}
+}
+
+// wideTables returns the tables below level 0 that overlap more than maxOverlap tables of the next level.
+func wideTables(tables []badger.TableInfo) (wide []badger.TableInfo) {
+	levels := map[int][]badger.TableInfo{}
+	for _, t := range tables {
+		levels[t.Level] = append(levels[t.Level], t)
+	}
+	// Keys end with a timestamp of 8 bytes.
+	compare := func(a, b []byte) int { return bytes.Compare(a[:len(a)-8], b[:len(b)-8]) }
+	for _, level := range levels {
+		slices.SortFunc(level, func(a, b badger.TableInfo) int { return compare(a.Left, b.Left) })
+	}
+	for _, t := range tables {
+		below := levels[t.Level+1]
+		first, _ := slices.BinarySearchFunc(below, t.Left, func(b badger.TableInfo, key []byte) int { return compare(b.Right, key) })
+		if last := first + maxOverlap; t.Level > 0 && last < len(below) && compare(below[last].Left, t.Right) <= 0 {
+			wide = append(wide, t)
+		}
+	}
+	return wide
+}

@@ -1,0 +1,442 @@
+package storage
+
+// sleep-ok: every test that sleeps runs in a bubble.
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cartwheel/vclock"
+
+	"github.com/dgraph-io/badger/v4"
+)
+
+// fakeDisk is a disk of a chosen size that holds the directory of a store.
+type fakeDisk struct {
+	t    *testing.T
+	dir  string
+	size atomic.Int64
+}
+
+func newFakeDisk(t *testing.T, size int64) *fakeDisk {
+	d := &fakeDisk{t: t, dir: t.TempDir()}
+	d.size.Store(size)
+	return d
+}
+
+func (d *fakeDisk) used() (n int64) {
+	entries, err := os.ReadDir(d.dir)
+	if err != nil {
+		d.t.Error(err)
+	}
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil { // a compaction may have deleted the file
+			n += info.Sys().(*syscall.Stat_t).Blocks * 512
+		}
+	}
+	return n
+}
+
+func (d *fakeDisk) free() int64 { return max(0, d.size.Load()-d.used()) }
+
+// leave resizes the disk so that so many bytes are free.
+func (d *fakeDisk) leave(free int64) { d.size.Store(d.used() + free) }
+
+func (d *fakeDisk) config() Config {
+	cfg := small(d.dir)
+	cfg.FreeBytes, cfg.Durability = d.free, OS // syncs would only make the tests slow
+	return cfg
+}
+
+func (d *fakeDisk) open(cfg Config) *Store {
+	d.t.Helper()
+	h := defaultHooks()
+	h.free = func(string) (int64, error) { return d.free(), nil }
+	return mustOpenHooked(d.t, cfg, h)
+}
+
+func numbered(i int) Key { return Key{Partition: uint16(i % 16), Name: fmt.Sprint("key", i)} }
+
+func tombstone() vclock.Write { return vclock.Write{Deleted: true, TakeLocal: true} }
+
+// putAll stores the write under 50 numbered keys at once, and returns the error of each.
+func putAll(s *Store, from int, w vclock.Write) (errs [50]error) {
+	var open sync.WaitGroup
+	for i := range errs {
+		open.Add(1)
+		s.Put(Put{Key: numbered(from + i), Write: w, Done: func(_ vclock.Object, err error) { errs[i] = err; open.Done() }})
+	}
+	open.Wait()
+	time.Sleep(10 * time.Millisecond)
+	return errs
+}
+
+// fillUp stores the write under numbered keys until the store refuses it even after a pause. It returns the next number.
+func fillUp(t *testing.T, s *Store, from int, w vclock.Write) (next int) {
+	t.Helper()
+	for next = from; next < from+200_000; {
+		errs := putAll(s, next, w)
+		if next += len(errs); errs[len(errs)-1] == nil {
+			continue
+		}
+		time.Sleep(3 * watchInterval)
+		if _, err := put(s, numbered(next), w); errors.Is(err, ErrNoSpace) {
+			return next
+		}
+	}
+	t.Fatal("the store never refused the write for lack of space")
+	return next
+}
+
+func wantNoSpace(t *testing.T, what string, err error) {
+	t.Helper()
+	if !errors.Is(err, ErrNoSpace) || !errors.Is(err, ErrFenced) {
+		t.Errorf("%s: %v, want ErrNoSpace and ErrFenced", what, err)
+	}
+}
+
+func TestClassesOfWrites(t *testing.T) {
+	actors := vclock.NewActors(1)
+	value := vclock.Record{}.Put(blind("v"), actors)
+	siblings := value.Put(blind("w"), actors)
+	deleted := value.Put(tombstone(), actors)
+	for name, c := range map[string]struct {
+		before, after vclock.Record
+		want          writeClass
+	}{
+		"new key":                  {vclock.Record{}, value, classValue},
+		"overwrite":                {value, value.Put(vclock.Write{TakeLocal: true}, actors), classValue},
+		"delete":                   {value, deleted, classDelete},
+		"delete of one sibling":    {siblings, siblings.Put(vclock.Write{Deleted: true, Context: value.Object.Clock}, actors), classDelete},
+		"tombstone beside a value": {value, value.Put(vclock.Write{Deleted: true}, actors), classTombstone},
+		"delete of an absent key":  {vclock.Record{}, deleted, classTombstone},
+		"second delete":            {deleted, deleted.Put(tombstone(), actors), classTombstone},
+	} {
+		if got := classify(c.before.Object, c.after.Object); got != c.want {
+			t.Errorf("%s: class %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+// At every size of the database, each class has space that the classes before it cannot use, and a compaction has
+// space that no class can use.
+func TestEachClassHasItsOwnPartOfTheReserve(t *testing.T) {
+	for _, memTable := range []int64{mib, 4 * mib, 8 * mib} {
+		for data := int64(0); data < 1<<44; data = data*9/8 + mib {
+			above := reserveFor(data, memTable)
+			for _, limit := range []int64{
+				minFreeFor(classTombstone, data, memTable), minFreeFor(classRecovery, data, memTable),
+				minFreeFor(classDelete, data, memTable), minFreeFor(classDrop, data, memTable), reclaimRoom(data, memTable),
+			} {
+				if above-limit < tableRoom(memTable)/2 {
+					t.Fatalf("%s of data, memtables of %s: the limit %s follows %s", megabytes(data), megabytes(memTable),
+						megabytes(limit), megabytes(above))
+				}
+				above = limit
+			}
+		}
+	}
+}
+
+func TestReadOnlyModeFollowsTheFreeSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newFakeDisk(t, 1<<40)
+		s := d.open(d.config())
+		stored := mustPut(t, s, key("k"), vclock.Write{Value: []byte("v"), RequestID: vclock.RequestID{1}})
+		d.leave(s.Stats().FloorBytes - 100_000)
+		done := make(chan error, 1)
+		s.Put(Put{
+			Key: key("new"), Write: blind("v"), Done: func(_ vclock.Object, err error) { done <- err },
+			Minted: func(vclock.Object) { t.Error("a refused write was given a dot") },
+		})
+		wantNoSpace(t, "put", <-done)
+		wantNoSpace(t, "merge", merge(s, key("new"), stored))
+		wantNoSpace(t, "hint", merge(s, Key{Name: "new", Hint: "n2"}, stored))
+		wantNoSpace(t, "Fenced", s.Fenced())
+		if err := s.Failed(); err != nil || !s.Stats().Fenced {
+			t.Errorf("Failed returns %v, and Stats.Fenced is %t", err, s.Stats().Fenced)
+		}
+		// These operations write nothing.
+		mustMerge(t, s, key("k"), stored)
+		mustPut(t, s, key("k"), vclock.Write{Value: []byte("v"), RequestID: vclock.RequestID{1}})
+
+		d.leave(s.Stats().FloorBytes + 100_000)
+		time.Sleep(3 * watchInterval)
+		_, err := put(s, key("new"), blind("v"))
+		wantNoSpace(t, "just above the reserve", err)
+		d.leave(s.Stats().FloorBytes + 2*mib)
+		time.Sleep(3 * watchInterval)
+		mustPut(t, s, key("new"), blind("v"))
+
+		d.leave(0)
+		time.Sleep(3 * watchInterval)
+		wantNoSpace(t, "an idle store", s.LowOnSpace())
+		_, err = put(s, key("k"), tombstone())
+		wantNoSpace(t, "a delete at 0 bytes", err)
+		_, err = drop(s, key("k"), stored.Digest())
+		wantNoSpace(t, "a drop at 0 bytes", err)
+		wantNoSpace(t, "a reap number at 0 bytes", s.RaiseReapNumber(5))
+		if err := s.RaiseReapNumber(0); err != nil || s.ReapNumber() != 0 {
+			t.Errorf("waiting for the queue at 0 bytes: %v, and the reap number is %d", err, s.ReapNumber())
+		}
+		d.leave(1 << 40)
+		time.Sleep(3 * watchInterval)
+		mustPut(t, s, key("later"), blind("v"))
+		if got := values(mustGet(t, s, key("k"))); got != "v" {
+			t.Errorf("refused operations have changed the value to %q", got)
+		}
+	})
+}
+
+// The disk can fill up faster than the database is measured, and data in a memtable counts as well.
+func TestReserveFollowsWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := mustOpen(t, small(t.TempDir()))
+		empty := s.Stats().FloorBytes
+		mustPut(t, s, key("k"), blind(large(500_000, "v")))
+		for _, when := range []string{"before", "after"} {
+			if grown := s.Stats().FloorBytes - empty; grown < 500_000 || grown > 600_000 {
+				t.Errorf("%s the next measurement, the reserve has grown by %d bytes", when, grown)
+			}
+			time.Sleep(2 * watchInterval)
+		}
+	})
+}
+
+// A write that is larger than the space above the reserve is refused whole.
+func TestLargeWriteDoesNotEatTheReserve(t *testing.T) {
+	d := newFakeDisk(t, 1<<40)
+	s := d.open(d.config())
+	d.leave(s.Stats().FloorBytes + mib)
+	_, err := put(s, key("large"), blind(large(900_000, "v")))
+	wantNoSpace(t, "put", err)
+	wantNoSpace(t, "the mode", s.LowOnSpace())
+}
+
+// Deletes of absent keys and recovery use up their parts of the reserve. The rest is still enough to delete or drop all
+// data, in several steps if the records are small.
+func TestFullStoreFreesItsSpace(t *testing.T) {
+	for name, size := range map[string]int{"large values": 20_000, "small values": 200, "drops": 200} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newFakeDisk(t, 22*mib)
+				s := d.open(d.config())
+				keys := fillUp(t, s, 0, blind(large(size, "v")))
+				absent := fillUp(t, s, 1<<20, tombstone()) - 1<<20
+				recovered := recoverUntilRefused(t, s)
+				if absent < 1000 || recovered < 10 {
+					t.Errorf("the reserve took %d tombstones of absent keys and %d recovered objects", absent, recovered)
+				}
+				waits := 0
+				for from := 0; from < keys; from += 50 {
+					for ; !removeAll(t, s, from, name == "drops"); waits++ {
+						if waits == 100 {
+							t.Fatal("the store stays busy")
+						}
+						time.Sleep(time.Second)
+					}
+				}
+				if name == "small values" && waits == 0 {
+					t.Error("the reserve was never used up, so the test shows too little")
+				}
+				time.Sleep(time.Minute)
+				mustPut(t, s, key("again"), blind("v"))
+			})
+		})
+	}
+}
+
+// recoverUntilRefused merges objects for a recovering partition, and returns how many were accepted.
+func recoverUntilRefused(t *testing.T, s *Store) (n int) {
+	o := vclock.Record{}.Put(blind(large(20_000, "v")), vclock.NewActors(1)).Object
+	for done := make(chan error, 1); n < 1000; n++ {
+		s.Merge(Merge{Key: key(fmt.Sprint("recovered", n)), Object: o, Recovery: true, Done: func(err error) { done <- err }})
+		if err := <-done; err != nil {
+			wantNoSpace(t, "recovery", err)
+			return n
+		}
+	}
+	t.Fatal("recovery is not bounded")
+	return n
+}
+
+// removeAll deletes or drops the values of 50 numbered keys. It returns false if the store was busy for some of them.
+func removeAll(t *testing.T, s *Store, from int, dropThem bool) bool {
+	t.Helper()
+	var errs [50]error
+	var open sync.WaitGroup
+	for i := range errs {
+		k := numbered(from + i)
+		o := mustGet(t, s, k)
+		if !o.Lives(time.Now(), false) {
+			continue
+		}
+		open.Add(1)
+		if dropThem {
+			s.Drop(Drop{Key: k, Digest: o.Digest(), Done: func(_ bool, err error) { errs[i] = err; open.Done() }})
+		} else {
+			s.Put(Put{Key: k, Write: tombstone(), Done: func(_ vclock.Object, err error) { errs[i] = err; open.Done() }})
+		}
+	}
+	open.Wait()
+	for _, err := range errs {
+		if err != nil && !errors.Is(err, ErrBusy) {
+			t.Fatal(err)
+		}
+	}
+	return errors.Join(errs[:]...) == nil
+}
+
+func TestStartOnAFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newFakeDisk(t, 1<<40)
+		cfg := d.config()
+		s := d.open(cfg)
+		mustPut(t, s, key("k"), blind("v"))
+		d.leave(0)
+		mustClose(t, s)
+		if _, err := Open(cfg); !errors.Is(err, ErrNoSpace) || !strings.Contains(err.Error(), "refuses to start") {
+			t.Fatalf("a start at 0 bytes without a ballast: %v", err)
+		}
+		cfg.ReleaseSpace = func(n int64) error { d.leave(d.free() + n); return nil }
+		s = d.open(cfg)
+		wantNoSpace(t, "after the start", s.LowOnSpace())
+		if got := values(mustGet(t, s, key("k"))); got != "v" {
+			t.Errorf("reads %q", got)
+		}
+	})
+}
+
+// Another program fills the disk after a write was given its dot, and before it is committed.
+func TestDiskFillsUpDuringAWrite(t *testing.T) {
+	for _, relief := range []string{"ballast", "space returns", "none"} {
+		t.Run(relief, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newFakeDisk(t, 1<<40)
+				cfg := d.config()
+				if relief == "ballast" {
+					cfg.ReleaseSpace = func(n int64) error { d.leave(d.free() + n); return nil }
+				}
+				s := d.open(cfg)
+				done := make(chan error, 1)
+				s.Put(Put{
+					Key: key("k"), Write: blind("v"), Minted: func(vclock.Object) { d.leave(0) },
+					Done: func(_ vclock.Object, err error) { done <- err },
+				})
+				time.Sleep(5 * time.Second)
+				if waits := len(done) == 0; waits == (relief == "ballast") {
+					t.Errorf("the write waits: %t", waits)
+				}
+				if relief == "space returns" {
+					d.leave(1 << 40)
+				}
+				if err, fails := <-done, relief == "none"; (err != nil) != fails || (s.Failed() != nil) != fails {
+					t.Errorf("the write ends with %v, and Failed returns %v", err, s.Failed())
+				}
+			})
+		})
+	}
+}
+
+// Badger's own compactions wait for room, and their output does not switch the store to read-only mode.
+func TestCompactionsNeedRoom(t *testing.T) {
+	full := small(t.TempDir())
+	fillLevel0(t, full)
+	synctest.Test(t, func(t *testing.T) {
+		d := &fakeDisk{t: t, dir: full.Dir}
+		d.leave(5 * mib)
+		s := d.open(d.config())
+		time.Sleep(time.Minute)
+		if n := s.db.Levels()[0].NumTables; n < level0Tables {
+			t.Fatalf("level 0 was compacted without room, and has %d tables", n)
+		}
+		d.leave(s.Stats().FloorBytes + 2*mib)
+		time.Sleep(time.Minute)
+		if n := s.db.Levels()[0].NumTables; n >= level0Tables {
+			t.Errorf("level 0 still has %d tables", n)
+		}
+		wrote, done, ok := s.startCompaction(10 * mib)
+		if _, _, second := s.startCompaction(d.free() - 10*mib); !ok || second {
+			t.Fatalf("admitted the first compaction: %t; admitted a second one for the same space: %t", ok, second)
+		}
+		d.size.Add(-10 * mib)
+		wrote(10 * mib)
+		time.Sleep(3 * watchInterval)
+		mustPut(t, s, key("during the compaction"), blind("v"))
+		done()
+	})
+}
+
+func TestOnlyATableOnAFullDiskIsNoFailure(t *testing.T) {
+	const flush = "error flushing memtable to disk: %v, retrying"
+	table := func(cause error) error { return fmt.Errorf("error while creating table err: %w", cause) }
+	for name, c := range map[string]struct {
+		free  int64
+		err   error
+		fails bool
+	}{
+		"full disk":             {0, table(syscall.ENOSPC), false},
+		"free space is claimed": {1 << 40, table(syscall.ENOSPC), true},
+		"I/O error":             {0, table(syscall.EIO), true},
+		"manifest":              {0, syscall.ENOSPC, true},
+	} {
+		h := defaultHooks()
+		h.free = func(string) (int64, error) { return c.free, nil }
+		s := newStore(small("unused").WithDefaults(), h)
+		badgerEvents{badgerLogger{s.log, s.noteFailure}, s}.Errorf(flush, c.err)
+		if fails := len(s.failures) > 0; fails != c.fails {
+			t.Errorf("%s: fails the store: %t", name, fails)
+		}
+	}
+}
+
+// Scattered deletes make one small table that overlaps the whole last level. The disk has no room to rewrite that
+// level in one compaction.
+func TestScatteredDeletesAreCompactedInParts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newFakeDisk(t, 1<<40)
+		s := d.open(d.config())
+		db := any(s.db).(compactor)
+		c := stock{t, 5000, 16 << 10}
+		c.fill(s)
+		s.reclaim(db)
+		c.remove(s, true)
+		// The table must come from a compaction that does not look at the overlap, as Badger's own rarely do.
+		if !s.flush(db) || !<-db.CompactSoon(0, 0, 1<<40, nil) {
+			t.Fatal("the tombstones were not compacted")
+		}
+		if len(wideTables(s.db.Tables())) == 0 {
+			t.Fatalf("no table is wide, so nothing is tested: %s", s.db.LevelsToString())
+		}
+		before := d.used()
+		d.leave(before * 2 / 3)
+		time.Sleep(time.Minute)
+		if after := d.used(); after > before*7/10 {
+			t.Errorf("two fifths of %s were deleted, and %s are left", megabytes(before), megabytes(after))
+		}
+	})
+}
+
+func TestWideTables(t *testing.T) {
+	at := func(i int) []byte { return fmt.Appendf(nil, "%04d12345678", i) }
+	var tables []badger.TableInfo
+	for i := range 40 {
+		tables = append(tables, badger.TableInfo{Level: 6, Left: at(10 * i), Right: at(10*i + 9)})
+	}
+	tables = append(tables,
+		badger.TableInfo{ID: 1, Level: 5, Left: at(9), Right: at(119)},   // overlaps 12 tables
+		badger.TableInfo{ID: 2, Level: 5, Left: at(129), Right: at(240)}, // overlaps 13
+		badger.TableInfo{ID: 3, Level: 5, Left: at(300), Right: at(999)}, // overlaps 10
+	)
+	if wide := wideTables(tables); len(wide) != 1 || wide[0].ID != 2 {
+		t.Errorf("wide tables: %+v", wide)
+	}
+}
