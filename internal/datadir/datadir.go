@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"unicode"
 	"unicode/utf8"
@@ -45,6 +46,8 @@ type Dir struct {
 	node   string
 	lock   *os.File // holds the flock; closing it releases the directory
 	closed atomic.Bool
+
+	ballast sync.Mutex // held while the size of the ballast file changes
 }
 
 // Open locks the data directory at path for this process. It creates the directory and the node's
@@ -58,13 +61,12 @@ func Open(path string) (*Dir, error) {
 	if err := create(path); err != nil {
 		return nil, err
 	}
-	lock, err := acquire(path)
-	if err != nil {
+	d := &Dir{path: path}
+	if err := d.withBallast(0, func() (err error) { d.lock, err = acquire(path); return err }); err != nil {
 		return nil, err
 	}
-	d := &Dir{path: path, lock: lock}
-	if err := d.prepare(); err != nil {
-		lock.Close()
+	if err := d.withBallast(0, d.prepare); err != nil {
+		d.lock.Close()
 		return nil, err
 	}
 	return d, nil

@@ -13,6 +13,8 @@
 //   - Save is atomic and durable: after a power cut the document is as it was before or after.
 //   - Load returns what was saved, or that it is damaged, where the file system keeps the checksum.
 //   - Append, for logs, is durable but not atomic.
+//   - On a full disk, Open, Save and Append take the space that they need from the ballast file
+//     (FillBallast).
 //
 // A program that ignores the lock is not kept out, and some network file systems have no locks.
 //

@@ -44,13 +44,13 @@ func read(path string) (data []byte, sound bool, err error) {
 
 // Save stores data as the document name, atomically and durably. It blocks for two syncs. A name
 // has 1 to 64 characters of a-z, 0-9, '.', '_' and '-', and begins with a letter or digit. It is
-// neither cartwheel.json nor a sub-directory. After an error the old content is still there, or the
+// neither cartwheel.json, ballast nor a sub-directory. After an error the old content is still there, or the
 // new content is there but might not survive a power cut.
 func (d *Dir) Save(name string, data []byte) error {
 	if err := d.check(name); err != nil {
 		return err
 	}
-	return d.write(name, data)
+	return d.withBallast(len(data), func() error { return d.write(name, data) })
 }
 
 // Append adds data to the end of the document name, durably, and makes the document if there is
@@ -68,7 +68,11 @@ func (d *Dir) Append(name string, data []byte) error {
 	}
 	info, err := f.Stat()
 	if err == nil {
-		_, err = f.Write(data)
+		err = d.withBallast(len(data), func() error {
+			n, err := f.Write(data)
+			data = data[n:] // a second attempt must not repeat what was written
+			return err
+		})
 	}
 	if err == nil {
 		err = f.Sync()
@@ -116,7 +120,7 @@ func (d *Dir) check(name string) error {
 // cannot collide with its own files: LOCK has capitals, and temporary files begin with a dot.
 func validName(name string) bool {
 	const chars = "abcdefghijklmnopqrstuvwxyz0123456789._-"
-	return name != "" && len(name) <= maxNameBytes && name != identityFile &&
+	return name != "" && len(name) <= maxNameBytes && name != identityFile && name != ballastFile &&
 		!strings.ContainsRune("._-", rune(name[0])) &&
 		!strings.ContainsFunc(name, func(r rune) bool { return !strings.ContainsRune(chars, r) })
 }

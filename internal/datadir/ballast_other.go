@@ -1,0 +1,8 @@
+//go:build !linux
+
+package datadir
+
+import "os"
+
+// allocate gives a range of the file real blocks on the disk.
+func allocate(f *os.File, from, to int64) error { return writeZeros(f, from, to) }
