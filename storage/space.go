@@ -77,8 +77,12 @@ func (s *Store) updateMode() error {
 
 // enterReadOnly switches to read-only mode, or updates the figures in its error.
 func (s *Store) enterReadOnly(d diskState) {
-	err := &noSpaceError{text: fmt.Sprintf("the disk of %s is full (%s free, %s needed); writes are refused until space is freed",
-		s.cfg.Dir, megabytes(d.free), megabytes(d.resumeAt()))}
+	state := "full"
+	if d.settledFree() < reclaimRoom(d.data, d.memTable) {
+		state = "too full even for deletes"
+	}
+	err := &noSpaceError{text: fmt.Sprintf("the disk of %s is %s (%s free, %s needed); writes are refused until space is freed",
+		s.cfg.Dir, state, megabytes(d.free), megabytes(d.resumeAt()))}
 	if s.lowSpace.Swap(err) == nil {
 		s.log.Warn("the disk is full: the node is in read-only mode until you delete data, add nodes or enlarge the disk",
 			"dir", s.cfg.Dir, "free_bytes", d.free, "needed_bytes", d.resumeAt())
@@ -178,6 +182,10 @@ func (s *Store) checkRoomToStart(flush int64) error {
 // reports a full disk as an error, but without the patches the process would end.
 func (s *Store) checkRoomToClose() error {
 	need := tableRoom(s.cfg.MemTableBytes)
+	if db, ok := any(s.db).(compactor); ok {
+		// What is released now may be gone at the next start, so this asks for no more than is needed.
+		need = min(need, db.MemTableBytes()*5/4)
+	}
 	d, err := s.ensureFree(need)
 	if err == nil && d.free < need && !Mended() {
 		err = fmt.Errorf("storage: the disk of %s has %s free, too little to write the last table; "+
