@@ -36,7 +36,8 @@ type Throttle interface {
 }
 
 // Config says how a [Keeper] works. Durations and numbers of zero mean the default given with
-// them; the other fields are required, except Fenced, UnsureChanged and Logger. N and View must not block.
+// them; the other fields are required, except Fenced, LowOnSpace, UnsureChanged and Logger. N and View
+// must not block.
 type Config struct {
 	View     func() *cluster.View  // the present view; nil before the ring is known
 	N        func(name string) int // n_val of the bucket of a key; called for each commit
@@ -49,6 +50,9 @@ type Config struct {
 	// Fenced returns why the store refuses writes, nil if it accepts them. It must not block. A nil
 	// Fenced never refuses.
 	Fenced func() error
+	// LowOnSpace reports whether the store refuses writes only for lack of disk space, and so still
+	// accepts tombstones. It must not block or call the Keeper.
+	LowOnSpace func() bool
 	// UnsureChanged is called with all unsure partitions soon after they have changed, once there
 	// is a ring, so that the node can keep them for its next life. Calls never overlap. Exchanges
 	// wait for each call, which may write a small file. The callee owns the slice.
@@ -73,6 +77,9 @@ func (c Config) WithDefaults() Config {
 	c.Parallel = cmp.Or(c.Parallel, 4)
 	if c.Fenced == nil {
 		c.Fenced = func() error { return nil }
+	}
+	if c.LowOnSpace == nil {
+		c.LowOnSpace = func() bool { return false }
 	}
 	if c.UnsureChanged == nil {
 		c.UnsureChanged = func([]uint16) {}

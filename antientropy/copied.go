@@ -7,10 +7,11 @@ import (
 
 // copied is what a next owner has to get while owners change.
 type copied struct {
-	moving  []uint16 // partitions whose owners change, and that this node will own
-	version uint64   // of the ring for which Copied counts; 0 before its first call
-	since   uint64   // exchanges begun after this one count, see Keeper.mu.seq
-	keys    map[replica]int64
+	moving   []uint16 // partitions whose owners change, and that this node will own
+	retained []uint16 // those of them that a node that is low on space need not receive; see mayStayBehind
+	version  uint64   // of the ring for which Copied counts; 0 before its first call
+	since    uint64   // exchanges begun after this one count, see Keeper.mu.seq
+	keys     map[replica]int64
 }
 
 // Copying says what a node still has to get before it can be one of the next owners.
@@ -26,7 +27,8 @@ type Copying struct {
 // only present owners got.
 //
 // It is not enough that a new owner has a copy. With two owners instead of three nobody is new, and still one of them
-// may lack a write that only the third one had. So each next owner hears all others.
+// may lack a write that only the third one had. So each next owner hears all others. The exception is an owner that has
+// no space for what it would receive: see mayStayBehind.
 func (k *Keeper) Copied(version uint64) (left int) {
 	p := k.followRing()
 	if p == nil || p.view.Ring.Version() != version {
@@ -37,7 +39,7 @@ func (k *Keeper) Copied(version uint64) (left int) {
 	if c := &k.mu.copied; c.version != version {
 		k.mu.seq++
 		// All members know the same n_vals now. This node may have known fewer when it got the ring.
-		c.version, c.since, c.moving = version, k.mu.seq, p.moving
+		c.version, c.since, c.moving, c.retained = version, k.mu.seq, p.moving, p.retained
 		wake(k.jobSignal)
 	}
 	return k.copyingLocked(p).Partitions
@@ -58,7 +60,7 @@ func (k *Keeper) Copying() Copying {
 // by then.
 func (k *Keeper) beginCopyLocked(p *plan) {
 	k.mu.seq++
-	k.mu.copied = copied{moving: p.moving, since: k.mu.seq, keys: map[replica]int64{}}
+	k.mu.copied = copied{moving: p.moving, retained: p.retained, since: k.mu.seq, keys: map[replica]int64{}}
 	// Nobody may trust a copy that is only begun. It is marked at each start, too: whether it was complete is not written
 	// down.
 	for _, partition := range p.moving {
@@ -71,8 +73,10 @@ func (k *Keeper) beginCopyLocked(p *plan) {
 // toHearLocked reports whether this node has still to hear a replica before it can be a next owner.
 func (k *Keeper) toHearLocked(at replica) bool {
 	c := &k.mu.copied
-	_, moves := slices.BinarySearch(c.moving, at.partition)
-	return moves && k.mu.verified[at].received <= c.since
+	if !contains(c.moving, at.partition) || k.mu.verified[at].received > c.since {
+		return false
+	}
+	return !contains(c.retained, at.partition) || !k.cfg.LowOnSpace()
 }
 
 func (k *Keeper) copyingLocked(p *plan) (c Copying) {

@@ -149,9 +149,12 @@ func (m *pairRepair) mergeHere(ctx context.Context, items []cluster.Item) error 
 			stored++
 		}
 		k.stats.here.Add(uint64(stored))
-		k.logRefusals(last)
-		// The store refuses some objects when its queue fills up, and all when it is fenced.
-		if stored == 0 {
+		if !k.cfg.LowOnSpace() { // the store has logged that itself
+			k.logRefusals(last)
+		}
+		// The store refuses some objects when its queue fills up, and all when it has failed. If it is
+		// low on space, it may still accept tombstones among the next objects.
+		if stored == 0 && !k.cfg.LowOnSpace() {
 			return fmt.Errorf("store what %s has: %w", m.x.peer, last)
 		}
 		m.failed = m.failed || last != nil
@@ -196,9 +199,9 @@ func (m *pairRepair) send(ctx context.Context, items []cluster.Item) error {
 			}
 		}
 		switch {
-		case err != nil && k.needs(replica{m.x.peer, m.c.partition}) && isRefusal(err):
-			// The peer may be fenced, and stay so until somebody restarts it. This node needs the
-			// peer's objects all the same, so the exchange goes on in one direction.
+		case isRefusal(err) && (k.needs(replica{m.x.peer, m.c.partition}) || k.cfg.LowOnSpace()):
+			// The peer may be read-only for a long time. This node needs the peer's objects or
+			// tombstones all the same, so the session goes on in one direction.
 			m.x.refusing.Store(true)
 		case err != nil:
 			return fmt.Errorf("send %d objects: %w", n, err)

@@ -28,6 +28,8 @@ type plan struct {
 	owned  []uint16
 	shared map[string][]pair // by member: the pairs that both own, ascending
 	moving []uint16          // ascending; see moves
+	// retained are the moving partitions for which mayStayBehind holds, ascending.
+	retained []uint16
 }
 
 // newPlan returns nil if the node is no member of the ring. old, if not nil, is used again when
@@ -68,6 +70,9 @@ func newPlan(v *cluster.View, old *plan) *plan {
 		}
 		if p.moves(partition) {
 			p.moving = append(p.moving, partition)
+			if p.mayStayBehind(partition) {
+				p.retained = append(p.retained, partition)
+			}
 		}
 	}
 	return p

@@ -111,6 +111,11 @@ func (k *Keeper) peerLocked(member string) *peer {
 
 // runJob does a job and decides when the member may have the next one.
 func (k *Keeper) runJob(ctx context.Context, p *plan, j job) {
+	began, low := time.Now(), k.cfg.LowOnSpace()
+	if low && !p.copying() {
+		// Partitions that cannot be repaired now stay urgent, and would keep all others from their turn.
+		j.partitions = nil
+	}
 	var err error
 	if j.marks != nil {
 		err = k.sendMarks(ctx, p, j.member, j.marks)
@@ -127,6 +132,9 @@ func (k *Keeper) runJob(ctx context.Context, p *plan, j job) {
 	}
 	// 1 s, 2 s, 4 s, up to 30 s, each varied by half.
 	wait := min(backoffMin<<min(s.failures, 10), backoffMax)
+	if low {
+		wait = max(wait, restWhenLow(time.Since(began)))
+	}
 	s.failures++
 	s.retry = time.Now().Add(jitter(wait))
 	if ctx.Err() == nil {
@@ -168,10 +176,16 @@ func (k *Keeper) chooseJob(p *plan, now time.Time, regular *time.Time) (job, boo
 			peers = append(peers, m.UUID)
 		}
 	}
-	if k.cfg.Fenced() != nil {
+	if k.cfg.Fenced() != nil && !k.cfg.LowOnSpace() {
 		peers = nil // the store could not keep their objects; they fetch themselves what they lack
 	}
 	k.mu.Unlock()
+	if k.cfg.LowOnSpace() && p.copying() {
+		if j, ok := k.firstWith(p, peers, k.awaitedLocked); ok {
+			return j, true
+		}
+		peers = nil // members serve few sessions at once, and the new owners need them
+	}
 	if j, ok := k.firstWith(p, peers, k.urgentLocked); ok {
 		return j, true
 	}
@@ -250,6 +264,11 @@ func (k *Keeper) firstWith(p *plan, peers []string, wantedLocked func(replica) b
 // urgentLocked reports whether a replica is to be compared before others.
 func (k *Keeper) urgentLocked(at replica) bool {
 	_, dirty := k.mu.dirty[at]
-	// An unsure partition is urgent with each owner that it has not heard since the mark.
-	return dirty || k.Unsure(at.partition) && k.mu.verified[at].received <= k.markedLocked(at.partition) || k.toHearLocked(at)
+	return dirty || k.awaitedLocked(at)
+}
+
+// awaitedLocked reports whether this node still has to receive the objects of a replica: for a recovering partition, or
+// for a membership change.
+func (k *Keeper) awaitedLocked(at replica) bool {
+	return k.Unsure(at.partition) && k.mu.verified[at].received <= k.markedLocked(at.partition) || k.toHearLocked(at)
 }

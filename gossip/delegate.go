@@ -23,7 +23,7 @@ type metadata struct {
 	Peer     string            `json:"p"`
 	Zone     string            `json:"z,omitempty"`
 	Ring     uint64            `json:"r"`
-	Down     bool              `json:"d,omitempty"` // the store is fenced
+	Down     bool              `json:"d,omitempty"` // the store accepts no new values
 	Life     uint32            `json:"l,omitempty"` // another one for each process
 	Settings string            `json:"s,omitempty"`
 	Digests  map[string]string `json:"g"` // of each document, hexadecimal; never changed once made

@@ -59,7 +59,7 @@ type Config struct {
 	Store       Store
 	Call        cluster.CallAddr
 	Documents   map[string]Document // by name, the same names on all nodes
-	StorageDown func() bool         // the node's store is fenced
+	StorageDown func() bool         // the node's store has failed or is in read-only mode
 	Changed     func()              // Peers answers differently now
 	Conflict    func(addr string)   // another live process, at addr, uses this node's uuid; told again while it does
 	Logger      *slog.Logger        // discards
@@ -110,7 +110,7 @@ func (c Config) WithDefaults() Config {
 type Peer struct {
 	UUID, Name, HTTP, Peer, Zone string
 	Alive                        bool
-	StorageDown                  bool   // it said that its store is fenced
+	StorageDown                  bool   // it said that its store accepts no new values
 	RingVersion                  uint64 // it said so last; 0 if never seen
 	Settings                     string // as in its Config; "" if it has not said
 	Life                         uint32 // a random number of its process; 0 if it has not said
