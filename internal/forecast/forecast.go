@@ -12,6 +12,8 @@ import (
 type Disk struct {
 	Used int64 // by its data
 	Room int64 // for more; negative: not known
+	// Reserve is the part of its free-space reserve that a member can use for new partitions, beyond Room.
+	Reserve int64 `json:",omitempty"`
 }
 
 // Known is what was measured. Without it a forecast speaks of partitions alone.
@@ -169,12 +171,18 @@ func weigh(members []Member, known Known) {
 		}
 		m.BytesIn, m.BytesOut, m.room = int64(each*float64(m.In)), int64(each*float64(m.Out)), d.Room
 		grows := int64(stored * float64(m.In))
-		m.Peak = max(d.Used, int64(known.PartitionBytes*float64(m.Before))) + grows
-		m.need = grows + reserve(m.Peak) - reserve(d.Used)
+		held := max(d.Used, int64(known.PartitionBytes*float64(m.Before)))
+		m.Peak = held + grows
+		m.need = grows + reserve(m.Peak) - reserve(held)
+		// A change often moves a few partitions between the old members. One that shrinks overall may be
+		// in read-only mode for that time, or a full cluster could not grow.
+		if m.room >= 0 && m.Out > m.In {
+			m.room += d.Reserve
+		}
 	}
 }
 
 // reserve estimates the free space that a store keeps to compact so many bytes of tables. With less the store takes no
-// writes. A small store needs its own size again, and a large one compacts in parts. The exact rule is compactionRoom in
+// writes. A small store needs its own size again, and a large one compacts in parts. The exact rule is reserveFor in
 // package storage.
 func reserve(tables int64) int64 { return min(tables, 2<<30+tables/16) }

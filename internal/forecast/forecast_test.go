@@ -154,6 +154,28 @@ func TestRoomToCompact(t *testing.T) {
 	}
 }
 
+// Full members can get new neighbours if they receive nothing, or no more than their reserve holds.
+func TestFullMembersMayShrink(t *testing.T) {
+	s := Simulation{Zones: 1}
+	for _, tc := range []struct {
+		members int
+		reserve int64
+		refused bool
+	}{{3, 0, false}, {6, 0, true}, {6, 100 << 20, false}} {
+		d := ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 3, Tokens: ring.DefaultTokens}
+		// The tables lack the latest objects, so the partitions are larger than Used says.
+		known := Known{Disks: map[string]Disk{}, PartitionBytes: 11 << 20}
+		var join ring.Change
+		for i := range tc.members {
+			d.Members, join.Join = append(d.Members, s.member(i)), append(join.Join, s.member(tc.members+i))
+			known.Disks[s.member(i).UUID] = Disk{Used: 480 << 20 / int64(tc.members), Reserve: tc.reserve}
+		}
+		if full, err := Overfull(d, join, known); err != nil || len(full) > 0 != tc.refused {
+			t.Errorf("%+v: %q, %v", tc, full, err)
+		}
+	}
+}
+
 func TestTooFewPartitions(t *testing.T) {
 	f, err := Simulation{Nodes: 60, Zones: 1, Partitions: 16, N: 3}.Run()
 	if err != nil || len(f.Risks) != 1 || !strings.Contains(f.Risks[0], "will own nothing") {
