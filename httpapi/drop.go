@@ -29,6 +29,9 @@ const (
 	dropPause = time.Second
 	// A key that stays listed is checked dropRechecks times, which outlasts several rounds of hinted handoff.
 	dropRechecks = 30
+	// dropPatience is how long a key waits for busy owners. An owner with a full disk is busy while it reclaims the space
+	// of the keys that were deleted so far.
+	dropPatience = 5 * time.Minute
 )
 
 // Background is for work that gives way to clients.
@@ -250,10 +253,15 @@ func (d *drop) recheck(ctx context.Context, key string) error {
 	return errStillListed
 }
 
-// dropCause returns the first line of what a client would be told of an error of the coordinator.
+// dropCause returns, in one line, what a client would be told of an error of the coordinator: the error itself and the
+// first reason that a replica gave.
 func dropCause(err error) string {
 	f, _ := classify(err)
 	line, _, _ := strings.Cut(strings.TrimPrefix(f.text, "Error:\n"), "\n")
+	if _, reasons, given := strings.Cut(f.text, "\nBecause: "); given {
+		reason, _, _ := strings.Cut(reasons, "\n")
+		line += ": " + reason
+	}
 	return line
 }
 
@@ -276,10 +284,13 @@ func (d *drop) list(ctx context.Context, keys chan<- string) error {
 func (d *drop) insist(ctx context.Context, name string) (kept bool, err error) {
 	key := d.bucket
 	key.Key = name
-	for failures := 0; ; {
-		kept, err := d.delete(ctx, key, failures > 0)
+	for began, failures, again := time.Now(), 0, false; ; {
+		kept, err := d.delete(ctx, key, again)
 		if !errors.Is(err, quorum.ErrNoRoom) { // the other workers may have the room, and give it back
-			failures++
+			again = true
+			if !ownerIsBusy(err) || time.Since(began) >= dropPatience {
+				failures++
+			}
 		}
 		if err == nil || failures == dropTries {
 			return kept, err
@@ -290,6 +301,15 @@ func (d *drop) insist(ctx context.Context, name string) (kept bool, err error) {
 		case <-time.After(dropPause):
 		}
 	}
+}
+
+// ownerIsBusy reports whether a request missed its quorum, and an owner has asked to try again later.
+func ownerIsBusy(err error) bool {
+	missed, ok := errors.AsType[*quorum.UnsatisfiedError](err)
+	return ok && slices.ContainsFunc(missed.Causes, func(cause error) bool {
+		refused, ok := errors.AsType[*quorum.RefusedError](cause)
+		return ok && refused.Reason == quorum.Busy
+	})
 }
 
 // delete writes a tombstone over what it reads, unless some of that is newer than the drop. again says that an earlier

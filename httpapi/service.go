@@ -81,15 +81,15 @@ func (a *API) getLive(x *exchange, _ *http.Request) *failure {
 	return nil
 }
 
-// notReady says why this node cannot serve object requests, "" if it can.
+// notReady says why this node cannot serve object requests, "" if it can. Status.Fenced alone is no reason: if
+// load balancers removed all nodes of a full cluster, nobody could read or delete. The node reports a failed store in
+// Status.NotReady.
 func (a *API) notReady(s Status) string {
 	switch {
 	case s.NotReady != "":
 		return s.NotReady
 	case a.cfg.Node.Ring() == nil:
 		return "the node has no ring yet"
-	case s.Fenced != "":
-		return "the store takes no writes: " + s.Fenced
 	}
 	return ""
 }

@@ -50,7 +50,7 @@ func TestReady(t *testing.T) {
 	a := c.server(t)
 	want(t, do(a, "GET", "/readyz", ""), 200, "OK\n")
 	c.status.Fenced = "no space left"
-	want(t, do(a, "GET", "/readyz", ""), 503, `{"error":"the store takes no writes: no space left"}`+"\n")
+	want(t, do(a, "GET", "/readyz", ""), 200, "OK\n")
 	c.status.NotReady = "it catches up"
 	want(t, do(a, "GET", "/readyz", ""), 503, `{"error":"it catches up"}`+"\n")
 	c.status, c.ring = Status{}, nil
