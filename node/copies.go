@@ -14,6 +14,8 @@ type copies struct {
 
 func (c *copies) fenced() error { return c.store.Fenced() }
 
+func (c *copies) lowOnSpace() bool { return c.store.LowOnSpace() != nil }
+
 func (c *copies) Get(partition uint16, name string) (vclock.Object, error) {
 	return c.store.Get(storage.Key{Partition: partition, Name: name})
 }
@@ -24,7 +26,10 @@ func (c *copies) Merge(partition uint16, name string, o vclock.Object, done func
 	if c.repair.reaper.Lapsed(name, o) {
 		o = vclock.Object{} // only the sync is left to do
 	}
-	c.store.Merge(storage.Merge{Key: storage.Key{Partition: partition, Name: name}, Object: o, Sync: true, Cold: true, Done: done})
+	c.store.Merge(storage.Merge{
+		Key: storage.Key{Partition: partition, Name: name}, Object: o, Sync: true, Cold: true, Done: done,
+		Recovery: c.lowOnSpace() && c.repair.keeper.Awaits(partition),
+	})
 }
 
 // Scan reads own records. A scan that builds trees counts the tombstones as well.

@@ -167,8 +167,12 @@ func (n *Node) progress(version uint64, all bool) membership.Report {
 	default:
 		r.Waits = unclean
 	}
-	if err := n.store.Fenced(); err != nil && (lacks > 0 || unclean != "") {
-		r.Waits += "; but it takes no writes until it is restarted: " + err.Error()
+	if lacks > 0 || unclean != "" {
+		if err := n.store.Failed(); err != nil {
+			r.Waits += "; but it takes no writes until it is restarted: " + err.Error()
+		} else if err := n.store.LowOnSpace(); err != nil {
+			r.Waits += "; it is in read-only mode: " + err.Error()
+		}
 	}
 	return r
 }

@@ -1,0 +1,17 @@
+package node
+
+import "cartwheel/storage"
+
+// hasRealDisk reports whether the store measures a real disk. A simulated one gets no ballast file.
+func (n *Node) hasRealDisk() bool { return n.cfg.Storage.FreeBytes == nil }
+
+// keepBallast creates or refills the ballast file, if that leaves the store well above its free-space reserve.
+func (n *Node) keepBallast(s storage.Stats) {
+	size := n.cfg.Storage.BallastBytes()
+	if !n.hasRealDisk() || s.Fenced || s.FreeBytes < s.FloorBytes+2*size {
+		return
+	}
+	if err := n.dir.FillBallast(size); err != nil {
+		n.log.Warn("cannot set disk space aside; the node may not start if another program fills its disk", "err", err)
+	}
+}
