@@ -249,6 +249,9 @@ func (a *API) known(ctx context.Context, present *ring.Ring, p Progress) forecas
 			if free, floor := m.About.DiskFree, m.About.DiskFloor; free != nil && floor != nil {
 				d.Room = int64(max(0, *free-*floor))
 			}
+			if reserve := m.About.DiskReserve; reserve != nil {
+				d.Reserve = int64(*reserve)
+			}
 			known.Disks[present.Members()[i].UUID] = d
 		}
 	})

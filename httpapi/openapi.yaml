@@ -1525,6 +1525,7 @@ components:
               disk_used: {$ref: "#/components/schemas/Figure"}
               disk_free: {$ref: "#/components/schemas/Figure"}
               disk_floor: {$ref: "#/components/schemas/Figure"}
+              disk_recovery_reserve: {$ref: "#/components/schemas/Figure"}
               fenced: {type: string}
               silent: {type: [array, "null"], items: {type: string}, description: Members that are alive and do not answer it.}
               repair: {$ref: "#/components/schemas/Repair"}

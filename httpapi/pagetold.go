@@ -31,16 +31,17 @@ type told struct {
 
 // about is what a node says of itself. A figure that it does not know is null.
 type about struct {
-	Version   string     `json:"version"`
-	Started   *float64   `json:"started"`    // unix seconds
-	Memory    *float64   `json:"memory"`     // bytes of the process
-	DiskUsed  *float64   `json:"disk_used"`  // bytes of the tables; without logs
-	DiskFree  *float64   `json:"disk_free"`  // bytes
-	DiskFloor *float64   `json:"disk_floor"` // under which the store takes no more writes
-	Fenced    string     `json:"fenced"`     // why the store takes no writes
-	Silent    []string   `json:"silent"`     // members that are alive and do not answer this node
-	Repair    repairView `json:"repair"`
-	Runs      []string   `json:"runs"` // of its process, as dots have them
+	Version     string     `json:"version"`
+	Started     *float64   `json:"started"`               // unix seconds
+	Memory      *float64   `json:"memory"`                // bytes of the process
+	DiskUsed    *float64   `json:"disk_used"`             // bytes of the tables; without logs
+	DiskFree    *float64   `json:"disk_free"`             // bytes
+	DiskFloor   *float64   `json:"disk_floor"`            // under which the store takes no more writes
+	DiskReserve *float64   `json:"disk_recovery_reserve"` // bytes below DiskFloor that new partitions may still use
+	Fenced      string     `json:"fenced"`                // why the store takes no writes
+	Silent      []string   `json:"silent"`                // members that are alive and do not answer this node
+	Repair      repairView `json:"repair"`
+	Runs        []string   `json:"runs"` // of its process, as dots have them
 }
 
 // Sample ends a row of the node's last minutes. The node calls it every [history.Every].
@@ -93,6 +94,7 @@ func (a *API) about() about {
 	for name, field := range map[string]**float64{
 		"process_start_time_seconds": &b.Started, "process_resident_memory_bytes": &b.Memory,
 		"cartwheel_storage_table_bytes": &b.DiskUsed, "cartwheel_storage_free_bytes": &b.DiskFree, "cartwheel_storage_floor_bytes": &b.DiskFloor,
+		"cartwheel_storage_recovery_reserve_bytes": &b.DiskReserve,
 	} {
 		*field = gaugeOf(figures, name)
 	}

@@ -118,7 +118,7 @@ func (n *Node) room() forecast.Disk {
 	s := n.store.Stats()
 	d := forecast.Disk{Used: s.TableBytes, Room: -1}
 	if s.FreeBytes >= 0 {
-		d.Room = max(0, s.FreeBytes-s.FloorBytes)
+		d.Room, d.Reserve = max(0, s.FreeBytes-s.FloorBytes), s.RecoveryBytes
 	}
 	return d
 }

@@ -162,6 +162,7 @@ func (n *Node) openKeeper() (err error) {
 	c := n.cfg.AntiEntropy
 	c.Grace = &r.grace
 	c.View, c.N, c.Run, c.Store, c.Fenced = n.cluster, n.props.replicas, n.run, n.copies, n.copies.fenced
+	c.LowOnSpace = n.copies.lowOnSpace
 	c.Call, c.Sender, c.Throttle, c.UnsureChanged, c.Logger = n.askMember, r.sender, r.throttle, r.doubts.set, n.log
 	if r.keeper, err = antientropy.New(c); err != nil {
 		return err
@@ -177,6 +178,9 @@ func (n *Node) openStore() error {
 	c.Dir, c.Durability, c.Run, c.Logger = filepath.Join(n.dir.Path(), "objects"), n.cfg.Durability, n.run, n.log
 	c.Changed, c.Replaced, c.Reverted = n.repair.changed, n.repair.census.Change, n.repair.reverted
 	n.watchCorruption(&c)
+	if n.hasRealDisk() {
+		c.ReleaseSpace = n.dir.ReleaseBallast
+	}
 	if err := n.openObjects(c); err != nil {
 		return err
 	}
@@ -295,10 +299,11 @@ func (n *Node) Lister() listing.Lister { return n.lists }
 // View returns the present view of the cluster, nil before the ring is known.
 func (n *Node) View() *quorum.View { return n.view.Load() }
 
-// Ready returns why the node cannot serve object requests now, nil if it can.
+// Ready returns why the node cannot serve object requests now, nil if it can. A node with a full disk is ready:
+// it serves reads and deletes, and forwards other writes.
 func (n *Node) Ready() error {
 	if n.view.Load() == nil {
 		return fmt.Errorf("there is no ring yet: %s%s", n.former.Waiting(), n.lastRefusal())
 	}
-	return n.store.Fenced()
+	return n.store.Failed()
 }

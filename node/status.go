@@ -158,6 +158,7 @@ func (s *status) storeSamples() []httpapi.Sample {
 		gauge("storage_table_bytes", "Size of the tables on disk.", float64(st.TableBytes)),
 		gauge("storage_free_bytes", "Free space of the file system; -1 if unknown.", float64(st.FreeBytes)),
 		gauge("storage_floor_bytes", "Free space under which the store takes no more writes.", float64(st.FloorBytes)),
+		gauge("storage_recovery_reserve_bytes", "Part of the free-space reserve that is left for recovering and new partitions.", float64(st.RecoveryBytes)),
 	}
 }
 

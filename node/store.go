@@ -93,10 +93,10 @@ func (n *Node) loadTrees() (clean bool, err error) {
 	return n.repair.keeper.Load(data, n.store.FormerRun()), nil
 }
 
-// closeStore closes the store, and saves the trees for the next start. It saves none if the store was fenced: the last
+// closeStore closes the store, and saves the trees for the next start. It saves none if the store has failed: the last
 // commit may be lost, and the trees would have it.
 func (n *Node) closeStore() error {
-	if err := n.store.Close(); err != nil || n.store.Fenced() != nil || n.repair.keeper == nil {
+	if err := n.store.Close(); err != nil || n.store.Failed() != nil || n.repair.keeper == nil {
 		return err
 	}
 	if err := n.dir.Save(treesFile, n.repair.keeper.Save()); err != nil {

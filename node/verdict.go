@@ -180,6 +180,7 @@ func (n *Node) report(view *quorum.View) verdict.Report {
 	if err := n.store.Fenced(); err != nil {
 		// The cause alone: the verdict says what follows from it.
 		v.Fenced, _, _ = strings.Cut(strings.TrimPrefix(err.Error(), storage.ErrFenced.Error()+": "), "; writes are refused")
+		v.LowOnSpace = errors.Is(err, storage.ErrNoSpace)
 	}
 	v.Build, v.Setup = n.build(), n.setup()
 	v.TLS, v.SettingsError = n.tlsReport(), n.reloads.settings.String()

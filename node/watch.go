@@ -103,13 +103,14 @@ func (w *watched) of(member string) seen {
 	return w.members[member]
 }
 
-// watch looks at the members once a second, until ctx ends. When the store is fenced, watch tells the others.
+// watch looks at the members once a second, until ctx ends. It tells them when the store stops or resumes
+// accepting writes.
 func (n *Node) watch(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	defer n.links.probes.Wait()
 	var row time.Time // when the last row of the history ended
-	for fenced := false; ; {
+	for readOnly := false; ; {
 		now := time.Now()
 		n.links.probe(ctx, n.view.Load())
 		n.noteMembers(now)
@@ -118,8 +119,8 @@ func (n *Node) watch(ctx context.Context) {
 			n.api.Sample(now)
 		}
 		n.brief.catchUp(time.Now(), briefFor)
-		if !fenced && n.store.Fenced() != nil {
-			fenced = true // until the process restarts
+		if readOnly != (n.store.Fenced() != nil) {
+			readOnly = !readOnly
 			n.gossip.Load().Publish()
 		}
 		select {
@@ -137,6 +138,7 @@ func (n *Node) measure(ctx context.Context) {
 	for short := false; ; {
 		s := n.store.Stats()
 		n.disk.Store(&space{s.FreeBytes, s.FloorBytes})
+		n.keepBallast(s)
 		before := short
 		if short = verdict.ShortOfSpace(s.FreeBytes, s.FloorBytes); short && !before {
 			n.log.Warn("the disk is nearly full: make room, or the node will take no more writes", "free_bytes", s.FreeBytes,

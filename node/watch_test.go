@@ -97,11 +97,11 @@ func TestVerdictOfCluster(t *testing.T) {
 		free.Store(1 << 20)
 		p.await("the fence to be told of", func() bool { return kinds(nodes[3].verdict()) == "fenced n2" })
 		time.Sleep(10 * time.Second)
-		if text := nodes[0].verdict().Text; !strings.Contains(text, "UTC): the disk of ") || !strings.Contains(text, " free some space; see to the cause, then restart it") {
+		if text := nodes[0].verdict().Text; !strings.Contains(text, "UTC): the disk of ") || !strings.Contains(text, " needed); free space on its disk, delete data or add nodes") {
 			t.Errorf("the fence reads %q", text)
 		}
 		said(`level=WARN msg="a member takes no writes" node=n1 member=n2`, 1)
-		said(`level=ERROR msg="store is fenced`, 1)
+		said(`level=WARN msg="the disk is full`, 1)
 
 		p.net.Pause("10.0.0.3")
 		time.Sleep(reportsLast)
@@ -117,8 +117,6 @@ func TestVerdictOfCluster(t *testing.T) {
 		said(`level=WARN msg="a member is away" node=n1 member=n3`, 1)
 		p.net.Resume("10.0.0.3")
 		free.Store(1 << 40)
-		nodes[1].stop()
-		nodes[1] = p.start(nodes[1].cfg)
 		p.await("all to be well again", func() bool { return together(nodes) && well() })
 		time.Sleep(2 * time.Second) // the log follows once a second
 		said(`level=INFO msg="a member is well again" node=n1 member=n3`, 1)

@@ -61,7 +61,7 @@ type Reason uint8
 const (
 	Unreachable     Reason = iota + 1 // no connection, or no answer in time
 	Busy                              // queues are full
-	StorageDown                       // the replica's store is fenced
+	StorageDown                       // the replica's store has failed, or its disk is full
 	WrongRing                         // the replica has another ring version, or does not own the key there
 	Corrupt                           // the copy cannot be read
 	TooLarge                          // the object would be larger than allowed

@@ -105,6 +105,9 @@ func (j *judge) member(m Member) {
 			f.What += ": " + r.Fenced
 		}
 		f.Do = "see to the cause, then restart it; until then the others take its writes"
+		if r.LowOnSpace {
+			f.Do = "free space on its disk, delete data or add nodes; it then accepts writes without a restart"
+		}
 		j.waits[m.Name] = "when it takes writes again"
 		j.add(f)
 	} else if ShortOfSpace(r.FreeBytes, r.FloorBytes) {

@@ -108,21 +108,22 @@ type Report struct {
 	TLS           *TLS      `json:"tls,omitempty"`            // nil without certificates
 	SettingsError string    `json:"settings_error,omitempty"` // why it has refused its new settings
 
-	Fenced      string            `json:"fenced,omitempty"`      // why its store takes no writes
-	FreeBytes   int64             `json:"free_bytes"`            // of its disk; negative: not known
-	FloorBytes  int64             `json:"floor_bytes"`           // with less it takes no writes
-	Unsure      int               `json:"unsure,omitempty"`      // partitions in which it may lack acknowledged writes
-	Counting    int               `json:"counting,omitempty"`    // partitions that it has to scan before they can be compared
-	Strays      int64             `json:"strays,omitempty"`      // records that others own
-	StraysWait  string            `json:"strays_wait,omitempty"` // why they cannot go yet
-	Hints       map[string]int64  `json:"hints,omitempty"`       // writes that it keeps, by owner
-	Undelivered map[string]string `json:"undelivered,omitempty"` // why they could not be handed over, by owner
-	Heard       []string          `json:"heard,omitempty"`       // members from which something came in the last seconds
-	Unheard     []string          `json:"unheard,omitempty"`     // those that are alive and do not answer it
-	Lacking     map[string]int    `json:"lacking,omitempty"`     // partitions in which others lack writes
-	Uncompared  map[string]int    `json:"uncompared,omitempty"`  // partitions not compared with others since a member came or went
-	Auth        *Auth             `json:"auth,omitempty"`        // nil: it looks at no tokens
-	Peers       *Peers            `json:"peers,omitempty"`       // nil: it has nothing to do with TLS
+	Fenced      string            `json:"fenced,omitempty"`       // why its store takes no writes
+	LowOnSpace  bool              `json:"low_on_space,omitempty"` // the reason is a full disk, which needs no restart
+	FreeBytes   int64             `json:"free_bytes"`             // of its disk; negative: not known
+	FloorBytes  int64             `json:"floor_bytes"`            // with less it takes no writes
+	Unsure      int               `json:"unsure,omitempty"`       // partitions in which it may lack acknowledged writes
+	Counting    int               `json:"counting,omitempty"`     // partitions that it has to scan before they can be compared
+	Strays      int64             `json:"strays,omitempty"`       // records that others own
+	StraysWait  string            `json:"strays_wait,omitempty"`  // why they cannot go yet
+	Hints       map[string]int64  `json:"hints,omitempty"`        // writes that it keeps, by owner
+	Undelivered map[string]string `json:"undelivered,omitempty"`  // why they could not be handed over, by owner
+	Heard       []string          `json:"heard,omitempty"`        // members from which something came in the last seconds
+	Unheard     []string          `json:"unheard,omitempty"`      // those that are alive and do not answer it
+	Lacking     map[string]int    `json:"lacking,omitempty"`      // partitions in which others lack writes
+	Uncompared  map[string]int    `json:"uncompared,omitempty"`   // partitions not compared with others since a member came or went
+	Auth        *Auth             `json:"auth,omitempty"`         // nil: it looks at no tokens
+	Peers       *Peers            `json:"peers,omitempty"`        // nil: it has nothing to do with TLS
 }
 
 // InSync reports whether the member has nothing left to repair.
