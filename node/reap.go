@@ -82,13 +82,7 @@ func (n *Node) newReaper() *reap.Reaper {
 type misplaced struct{ n *Node }
 
 func (m misplaced) Elsewhere() (why string, passed uint64) {
-	var hints int64
-	for _, h := range m.n.store.Hints() {
-		hints += h.Count
-	}
 	switch strays, counted := m.n.repair.keeper.Strays(); {
-	case hints > 0:
-		why = fmt.Sprintf("keeps %d hints", hints)
 	case len(strays) > 0:
 		why = "has records that others own"
 	case !counted:

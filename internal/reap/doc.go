@@ -11,9 +11,10 @@
 //	step      who           says or does
 //	roll      all members   their clocks; the leader then finds records that have ended by all of them
 //	vouch     the owners    "I have this very object"
-//	look      all members   "I keep no hint and no stray"
+//	look      all members   "I keep no stray", and how many hints they have
 //	drain     all members   wait for all that they had begun, and flush their connections
 //	promise   all members   "still none, and none has passed through"; store the round's number among their records
+//	hints     hint holders  which of the records they have hints for; these stay (hinted.go)
 //	note      all members   store which partitions are reaped under that number
 //	confirm   all members   "I am still the same process"
 //	drop      the owners    delete each record, unless it has changed

@@ -39,8 +39,8 @@ type Config struct {
 
 // Copies is what the node knows of copies that are not where they belong.
 type Copies interface {
-	// Elsewhere returns why the node may have objects for others, "" if it has none. passed counts the hints and strays
-	// that it has begun to delete; it is read after the other.
+	// Elsewhere returns why the node may have records that others own, "" if it has none. passed counts the hints and
+	// strays that it has begun to delete; it is read after the other.
 	Elsewhere() (why string, passed uint64)
 	// Unsure reports whether the node may lack acknowledged writes of a partition.
 	Unsure(partition uint16) bool

@@ -54,7 +54,7 @@ func (r *Reaper) lead(ctx context.Context, v *cluster.View) (more bool, err erro
 		}
 	}
 	if len(partitions) > 0 {
-		if err := x.prove(ctx, partitions); err != nil {
+		if err := x.prove(ctx, all, partitions); err != nil {
 			return false, err
 		}
 	}
@@ -79,8 +79,9 @@ func obstacle(v *cluster.View) error {
 	return nil
 }
 
-// prove returns nil if nothing is left anywhere that is older than what the owners have vouched for.
-func (x *round) prove(ctx context.Context, partitions []uint16) error {
+// prove returns nil if nothing is left anywhere that is older than what the owners have vouched for. It removes from all
+// the records for which there are hints.
+func (x *round) prove(ctx context.Context, all []*found, partitions []uint16) error {
 	before, err := x.take(ctx, step{Step: stepLook})
 	if err != nil {
 		return err
@@ -100,6 +101,9 @@ func (x *round) prove(ctx context.Context, partitions []uint16) error {
 		if after[i].Passed != before[i].Passed {
 			return fmt.Errorf("member %s has handed writes over meanwhile", x.view.Ring.Members()[i].Name)
 		}
+	}
+	if err := x.keepUnhinted(ctx, all, after); err != nil {
+		return err
 	}
 	if _, err := x.take(ctx, step{Step: stepNote, Number: x.number, Partitions: partitions}); err != nil {
 		return err
@@ -137,6 +141,7 @@ func (x *round) readClocks(words []word) (cutoff int64, err error) {
 func (x *round) take(ctx context.Context, s step) ([]word, error) {
 	members := x.view.Ring.Members()
 	words := make([]word, len(members))
+	s.ByKey = true
 	return words, cmp.Or(eachMember(x.view, func(i int) error {
 		w := &words[i]
 		switch err := x.askJSON(ctx, x.view, i, cluster.KindReapStep, s, w); {

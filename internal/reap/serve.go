@@ -63,16 +63,24 @@ func (r *Reaper) serveStep(ctx context.Context, v *cluster.View, question []byte
 		return nil, fmt.Errorf("%w: %w", errMalformed, err)
 	}
 	// Also before the step: a promise would make an outdated store look current.
-	w := r.word()
+	w := r.word(s.ByKey)
 	if wait := min(r.cfg.After, DefaultAfter); time.Since(r.started) < wait {
 		// Clients that have waited for it repeat their requests now, however old these are.
 		w.Objection = fmt.Sprintf("was started less than %v ago", wait)
 	}
 	if w.Objection == "" {
-		if err := r.takeStep(ctx, v, s); err != nil {
+		var hinted []int
+		var err error
+		if s.Step == stepHints {
+			hinted, err = r.hinted(s)
+		} else {
+			err = r.takeStep(ctx, v, s)
+		}
+		if err != nil {
 			return nil, err
 		}
-		w = r.word()
+		w = r.word(s.ByKey)
+		w.Hinted = hinted
 	}
 	return json.Marshal(w)
 }
@@ -139,11 +147,14 @@ func (r *Reaper) promise(number uint64) error {
 	return nil
 }
 
-// word says how this node stands now.
-func (r *Reaper) word() word {
+// word says how this node stands now. Hints are an objection unless byKey is set.
+func (r *Reaper) word(byKey bool) word {
 	v := r.cfg.View()
 	w := word{Run: r.cfg.Store.Run(), Owners: ownersOf(v), Promised: r.cfg.Store.ReapNumber(), Now: r.now(), Cutoff: r.cutoff()}
-	w.Objection, w.Passed = r.cfg.Copies.Elsewhere()
+	w.Hints = r.hintCount() // before Passed is read
+	if w.Objection, w.Passed = r.cfg.Copies.Elsewhere(); w.Hints > 0 && !byKey {
+		w.Objection = fmt.Sprintf("keeps %d hints", w.Hints)
+	}
 	unsure := 0
 	for p := range v.Ring.Partitions() {
 		if r.cfg.Copies.Unsure(uint16(p)) {
@@ -153,7 +164,7 @@ func (r *Reaper) word() word {
 	switch e, _ := r.cfg.Ledger.read(); {
 	case r.cfg.After < 0:
 		w.Objection = "was started with --reap-after never"
-	case r.cfg.Store.Fenced() != nil:
+	case r.cfg.Store.Failed() != nil:
 		w.Objection = "takes no writes"
 	case r.cfg.Ledger.Outdated() != nil:
 		w.Objection = "may have values that were reaped, and sifts them"

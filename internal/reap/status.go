@@ -53,7 +53,10 @@ func (r *Reaper) Status() Status {
 	if v == nil {
 		return s
 	}
-	s.Counted, s.Objection = true, r.word().Objection
+	w := r.word(true)
+	if s.Counted, s.Objection = true, w.Objection; s.Objection == "" && w.Hints > 0 {
+		s.Objection = fmt.Sprintf("keeps %d hints, which delay the reaping of their keys", w.Hints)
+	}
 	for p := range v.Ring.Partitions() {
 		t := r.cfg.Census.of(uint16(p))
 		if !t.Counted {

@@ -16,6 +16,7 @@ const (
 	stepLook    = "look"
 	stepDrain   = "drain"
 	stepPromise = "promise"
+	stepHints   = "hints" // only for members that have reported hints: see hinted.go
 	stepNote    = "note"
 	stepConfirm = "confirm"
 )
@@ -24,7 +25,9 @@ const (
 type step struct {
 	Step       string   `json:"step"`
 	Number     uint64   `json:"number,omitempty"`     // from the promise on
-	Partitions []uint16 `json:"partitions,omitempty"` // of the note
+	Partitions []uint16 `json:"partitions,omitempty"` // of the note; one for stepHints
+	Names      [][]byte `json:"names,omitempty"`      // of stepHints
+	ByKey      bool     `json:"by_key,omitempty"`     // the leader checks hints key by key, so they are no objection
 }
 
 // word is a member's answer to a step, of a moment after it has taken the step.
@@ -36,6 +39,8 @@ type word struct {
 	Promised  uint64 `json:"promised"` // the number in its store
 	Now       int64  `json:"now"`
 	Cutoff    int64  `json:"cutoff"`
+	Hints     int64  `json:"hints,omitempty"`  // how many it has
+	Hinted    []int  `json:"hinted,omitempty"` // the names of stepHints that it has hints for, as indices
 }
 
 // owners is equal on nodes that agree who owns what.
