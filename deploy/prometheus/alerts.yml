@@ -113,7 +113,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} takes no writes.'
-          description: '"cartwheel status" names the cause. See to it, then restart the node.'
+          description: '"cartwheel status" names the cause. If the disk is full, free space, delete data or add nodes. After an I/O error, restart the node.'
       - alert: CartwheelDiskNearFence
         # -1 means that the free space is not known.
         expr: (cartwheel_storage_free_bytes >= 0) < 2 * cartwheel_storage_floor_bytes + 256 * 2^20
