@@ -418,7 +418,13 @@ func TestScatteredDeletesAreCompactedInParts(t *testing.T) {
 		}
 		before := d.used()
 		d.leave(before * 2 / 3)
-		time.Sleep(time.Minute)
+		// No round may start: its compaction of level 0 would happen to split this table as well.
+		s.stale.Store(0)
+		s.deleted.Store(0)
+		for range 20 {
+			s.compact(t.Context(), db, 5, 0)
+			time.Sleep(2 * watchInterval)
+		}
 		if after := d.used(); after > before*7/10 {
 			t.Errorf("two fifths of %s were deleted, and %s are left", megabytes(before), megabytes(after))
 		}
