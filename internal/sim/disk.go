@@ -29,6 +29,7 @@ type disk struct {
 	hang time.Duration // the next transaction takes so long
 	fail failure       // of the next transaction
 	full bool
+	room int64 // the free bytes while the disk is full
 
 	still standstill // of the process that uses it
 }
@@ -69,20 +70,27 @@ func (d *disk) commit(store func() error) error {
 	return nil
 }
 
-// free returns how much is free: plenty, or nothing.
+// free returns the free bytes.
 func (d *disk) free() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.full {
-		return 0
+		return d.room
 	}
 	return 1 << 40
 }
 
-func (d *disk) setFull(full bool) {
+// fill leaves only so many bytes free, until enlarge is called.
+func (d *disk) fill(room int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.full = full
+	d.full, d.room = true, room
+}
+
+func (d *disk) enlarge() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.full = false
 }
 
 // failNext makes the next transaction fail.

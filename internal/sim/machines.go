@@ -71,7 +71,7 @@ func (x *nemesis) hangDisk() bool {
 }
 
 // breakDisk lets a transaction fail, before or after it was stored, or fills the disk. The store
-// fences itself; it is restarted on a disk that works.
+// refuses writes, and is restarted on a disk that works.
 func (x *nemesis) breakDisk() bool {
 	i := x.rng.IntN(len(x.c.machines))
 	if !x.claim(i) {
@@ -84,14 +84,14 @@ func (x *nemesis) breakDisk() bool {
 	}
 	x.log("the disk of %s fails, kind %d, for %v", m.host, how, length)
 	if how == works {
-		m.disk.setFull(true)
+		m.disk.fill(0)
 	} else {
 		m.disk.failNext(how)
 	}
 	x.wg.Go(func() {
 		defer x.release(i)
 		time.Sleep(length)
-		m.disk.setFull(false)
+		m.disk.enlarge()
 		m.disk.failNext(works)
 		x.restartBroken(i, rng)
 	})

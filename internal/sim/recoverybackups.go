@@ -65,6 +65,15 @@ func (r *recovery) restoreOldBackup() {
 // dropBucket drops a bucket between a backup and its restore. The keys have to stay deleted.
 func (r *recovery) dropBucket() {
 	r.mustBackUp()
+	r.dropSomeBucket()
+	time.Sleep(time.Duration(r.rng.IntN(6)) * time.Second) // the tombstones may or may not be reaped
+	if len(r.backups) > 0 {
+		r.restore(r.backups[len(r.backups)-1], false)
+	}
+}
+
+// dropSomeBucket drops one of the clients' buckets. No client may have written since the last call of verify.
+func (r *recovery) dropSomeBucket() {
 	bucket := []string{plainBucket, otherBucket}[r.rng.IntN(2)]
 	var deletes []*entry
 	for key, values := range r.ledger.base {
@@ -77,10 +86,6 @@ func (r *recovery) dropBucket() {
 	}
 	for _, e := range deletes {
 		r.ledger.acknowledge(e, false)
-	}
-	time.Sleep(time.Duration(r.rng.IntN(6)) * time.Second) // the tombstones may or may not be reaped
-	if len(r.backups) > 0 {
-		r.restore(r.backups[len(r.backups)-1], false)
 	}
 }
 

@@ -34,6 +34,7 @@ var episodes = []episode{
 	{"lost metadata file", 3, 1, recoveryMachines, (*recovery).loseMetadata},
 	{"properties change while a member is down", 1, 2, recoveryMachines, (*recovery).missProperties},
 	{"member leaves while another is down", 2, 3, recoveryMachines, (*recovery).leaveWhileDown},
+	{"full disks", 3, 1, recoveryMachines, (*recovery).fullDisks},
 	{"joiner dies", 1, 1, recoveryMachines - 1, (*recovery).joinerDies},
 }
 
