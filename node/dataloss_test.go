@@ -143,6 +143,25 @@ func TestLossInABucketWithOneReplica(t *testing.T) {
 	})
 }
 
+// After corruption, a fallback node cannot tell an undelivered hint from one whose key was reaped. It quarantines the
+// hint, which is the only copy of a write with w=1.
+func TestQuarantinedHintIsReported(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes, value := p.storedOnce()
+		nodes[0].setProps(http.StatusNoContent, "b", `{"w":1,"dw":1}`)
+		nodes[0].delete("k")
+		p.reaped(nodes, "k")
+		nodes[1].stop()
+		fallback := nodes[3]
+		fallback.receive("k", nodes[1].self.UUID, value)
+		fallback.repair.reverted([]uint16{fallback.keyOf("k").Partition}, false)
+		p.await("the quarantine", func() bool { return fallback.Reaping().SetAside > 0 })
+		p.restart(nodes, 1)
+		p.settled(nodes...)
+		nodes[0].wantLoss("may exist only on " + fallback.cfg.Name)
+	})
+}
+
 func TestTwoLostDisks(t *testing.T) {
 	for name, atOnce := range map[string]bool{"at the same time": true, "one after the other": false} {
 		t.Run(name, func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 
 	"cartwheel/internal/datadir"
+	"cartwheel/internal/dataloss"
 	"cartwheel/internal/reap"
 	"cartwheel/ring"
 )
@@ -99,6 +100,10 @@ func (m misplaced) Recover(partition uint16) {
 }
 
 func (m misplaced) RolledBack() { m.n.rolledBack() }
+
+func (m misplaced) LoseHints(reapNumber uint64) {
+	m.n.losses.Report(dataloss.Corruption, fmt.Sprint("hints before round ", reapNumber), dataloss.Scope{Hints: true})
+}
 
 // Reaping returns what this node knows of its records that end.
 func (n *Node) Reaping() reap.Status { return n.repair.reaper.Status() }

@@ -48,6 +48,9 @@ type Copies interface {
 	Recover(partition uint16)
 	// RolledBack reports that the store is an old copy, so that any partition may lack writes.
 	RolledBack()
+	// LoseHints reports that hints are about to be quarantined after corruption. A hint that no owner
+	// knows may have been reaped, or may be a copy of a write that has not been delivered yet.
+	LoseHints(reapNumber uint64)
 }
 
 // Reaper reaps the partitions that its node leads, and takes part in the rounds of the others. It is safe for concurrent

@@ -267,6 +267,9 @@ func (s *sifting) siftPage(ctx context.Context, v *cluster.View, items []storage
 	if len(aside) == 0 {
 		return nil
 	}
+	if items[0].Key.Hint != "" && s.entries.Damage > 0 {
+		s.cfg.Copies.LoseHints(s.entries.Reaped.latest())
+	}
 	if err := s.cfg.SetAside(aside); err != nil {
 		return fmt.Errorf("set values aside: %w", err)
 	}
