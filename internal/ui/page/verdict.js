@@ -35,13 +35,14 @@ export function verdict(state, up) {
   else if (few) reasons.push({ text: `${plural(few, "partition")} of ${c.partitions} ${few === 1 ? "has" : "have"} fewer than ${quorum} copies up: requests that insist on owners fail there.`, act: "" });
   const who = [...new Set(findings.filter((f) => f.kind === first.kind && f.member).map((f) => f.member))];
   const what = SHORT[first.kind] || "busy";
-  return { level: word === "mending" ? "busy" : few ? "bad" : "warn", short: who.length ? `${list(who)} ${what}` : sentence(what).slice(0, -1), reasons,
+  return { level: word === "mending" ? "busy" : few || first.kind === "data_loss" ? "bad" : "warn", short: who.length ? `${list(who)} ${what}` : sentence(what).slice(0, -1), reasons,
     title: title(first, who, few) };
 }
 
 function title(first, who, few) {
   const are = who.length > 1 ? "are" : "is", names = list(who);
   switch (first.kind) {
+    case "data_loss": return "The cluster reports data loss.";
     case "away": return `${names} ${are} away. ${few ? "Some keys are short of copies." : "Reads and writes go on."}`;
     case "link": return "Some nodes do not reach each other.";
     case "silent": return `${names} ${who.length > 1 ? "do" : "does"} not answer.`;
