@@ -65,7 +65,13 @@ func (d *Dev) RunSession(tb testing.TB, s Session, dir, endpoints string) []stri
 // RunSessionAfter is RunSession with the caller's prelude: shell code that confines the session to its own cluster.
 func (d *Dev) RunSessionAfter(tb testing.TB, prelude string, s Session, dir, endpoints string) []string {
 	tb.Helper()
-	s = s.AtPort(d.Port)
+	return d.lab.RunScript(tb, prelude, s.AtPort(d.Port), dir, "CARTWHEEL_ENDPOINT="+endpoints, "SESSION_PIDS="+strings.Join(d.PIDs(), " "))
+}
+
+// RunScript runs a session in a directory, with the binary in the PATH and with further environment variables. It returns
+// the differences from the expected output.
+func (l *Lab) RunScript(tb testing.TB, prelude string, s Session, dir string, env ...string) []string {
+	tb.Helper()
 	script := filepath.Join(tb.TempDir(), "session.sh")
 	WriteFile(tb, script, s.Script(prelude))
 	ctx, cancel := context.WithTimeout(tb.Context(), LongTimeout)
@@ -73,8 +79,7 @@ func (d *Dev) RunSessionAfter(tb testing.TB, prelude string, s Session, dir, end
 	bash := exec.CommandContext(ctx, "bash", "-e", script)
 	bash.Dir = dir
 	bash.WaitDelay = OutputWaitDelay
-	bash.Env = append(d.lab.Environment(), "PATH="+filepath.Dir(d.lab.Binary)+":"+os.Getenv("PATH"),
-		"CARTWHEEL_ENDPOINT="+endpoints, "SESSION_PIDS="+strings.Join(d.PIDs(), " "))
+	bash.Env = append(append(l.Environment(), "PATH="+filepath.Dir(l.Binary)+":"+os.Getenv("PATH")), env...)
 	out, err := bash.CombinedOutput()
 	if ctx.Err() != nil {
 		tb.Fatalf("the session took longer than %v:\n%s", LongTimeout, out)

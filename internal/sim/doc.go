@@ -55,6 +55,15 @@
 // then be gone with all that it replaced. There nodes also stay away with their hints, and clones run beside their originals.
 // All else holds as above, and in the end no record is left of a key that has ended.
 //
+// Every third seed stands for a recovery history instead (recovery.go). There an operator deals with four mishaps, one
+// after the other, while clients read and write: old snapshots, backups and restores, bucket drops, dead members that
+// are removed or replaced, corrupt or full disks, and missing metadata files. After each one the cluster has to
+// converge, and these rules must hold:
+//
+//   - unless the operator has used --force, every acknowledged write is readable and no replaced value is back, or
+//     else the cluster reports data loss;
+//   - the cluster reports data loss only if the lost copies could have been the only ones.
+//
 // The clock is the bubble's, so a minute of faults takes a second. The schedule is a
 // function of the seed; the interleaving of goroutines is not, so a seed that failed may
 // need several runs to fail again.
