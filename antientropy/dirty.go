@@ -15,10 +15,8 @@ import (
 // Example: n2 was away while k was written, and no other node had room for a hint. The coordinator
 // marks k's partition at n2. When n2 is back, that partition is compared before all others.
 type dirtyMark struct {
-	seq    uint64 // see Keeper.mu
-	since  time.Time
-	here   bool // this node lacks a write. Any owner may have the write, so each other owner has a mark
-	theirs bool // the other owner lacks a write
+	seq   uint64 // see Keeper.mu
+	since time.Time
 }
 
 // MarkDirty says that an owner (by uuid) lacks a write of a partition that no hint will bring. The
@@ -54,34 +52,15 @@ func (k *Keeper) MarkDirty(member string, partition uint16) {
 		}
 		// If this node lacks the write, it does not know which owner has it. So it marks itself as
 		// different from each of them, and compares with all.
-		m := dirtyMark{seq: k.mu.seq, since: time.Now(), here: member == p.self, theirs: member != p.self}
+		m := dirtyMark{seq: k.mu.seq, since: time.Now()}
 		// The mark gets a new seq: an exchange that has begun before now does not end it. But it
 		// tells since when the partition has been dirty.
 		if former, ok := k.mu.dirty[replica{o, partition}]; ok {
-			m.since, m.here, m.theirs = former.since, m.here || former.here, m.theirs || former.theirs
+			m.since = former.since
 		}
 		k.mu.dirty[replica{o, partition}] = m
 	}
 	wake(k.jobSignal)
-}
-
-// Behind returns the marked partitions by the uuid of the owner that lacks a write, which may be
-// this node. The map is the caller's; partitions are in no order.
-func (k *Keeper) Behind() map[string][]uint16 {
-	p := k.currentPlan()
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	behind := map[string][]uint16{}
-	for at, m := range k.mu.dirty {
-		// A mark may say both: the other side lacks one write, and this side another one.
-		if m.theirs {
-			behind[at.member] = append(behind[at.member], at.partition)
-		}
-		if m.here && p != nil && !slices.Contains(behind[p.self], at.partition) {
-			behind[p.self] = append(behind[p.self], at.partition)
-		}
-	}
-	return behind
 }
 
 // ownersOf returns the uuids of all owners of a partition, nil if there is no such partition.

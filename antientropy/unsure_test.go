@@ -1,7 +1,6 @@
 package antientropy
 
 import (
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -489,30 +488,23 @@ func TestDirty(t *testing.T) {
 	})
 }
 
-// A node that refused a write itself is the one that lacks it, although it compares itself with all others
-// for that. Lists asked it alone, and missed the write.
-func TestWhoIsBehind(t *testing.T) {
+// A node that has refused a write does not know which owner has it, so it needs a session with each of them.
+func TestOwnDirtyMarkNeedsAllOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, 4)
 		c.build()
 		k := c.nodes[0].k()
 		k.MarkDirty("node-0", 2)
-		if got, want := k.Behind(), map[string][]uint16{"node-0": {2}}; !maps.EqualFunc(got, want, slices.Equal) {
-			t.Errorf("%v, want %v", got, want)
+		for done, peer := range []string{"node-1", "node-2"} {
+			if dirty := k.Status().Dirty; len(dirty) != 2-done {
+				t.Errorf("before the session with %s, the marks are %v", peer, dirty)
+			}
+			if err := k.Exchange(t.Context(), peer); err != nil {
+				t.Fatal(err)
+			}
 		}
-		k.MarkDirty("node-1", 2)
-		want := map[string][]uint16{"node-0": {2}, "node-1": {2}}
-		if got := k.Behind(); !maps.EqualFunc(got, want, slices.Equal) || len(k.Status().Dirty) != 2 {
-			t.Errorf("%v, want %v, dirty %v", got, want, k.Status().Dirty)
-		}
-		if err := k.Exchange(t.Context(), "node-1"); err != nil {
-			t.Fatal(err)
-		}
-		if got, want := k.Behind(), map[string][]uint16{"node-0": {2}}; !maps.EqualFunc(got, want, slices.Equal) {
-			t.Errorf("after one of two exchanges %v, want %v", got, want)
-		}
-		if err := k.Exchange(t.Context(), "node-2"); err != nil || len(k.Behind()) != 0 {
-			t.Errorf("after both %v, %v", k.Behind(), err)
+		if dirty := k.Status().Dirty; len(dirty) != 0 {
+			t.Errorf("after both sessions, the marks are %v", dirty)
 		}
 	})
 }
