@@ -24,7 +24,7 @@ type Changes interface {
 	// asked to give members up, and nothing else. It returns nil when the members have agreed on it, and ErrChangeOpen if
 	// they agreed on another one first. Any other error says why the change cannot begin now, such as a member that does
 	// not answer: the operator reads its text. It gives up when the context ends. Without force it returns a
-	// [DataAtRiskError] if acknowledged writes could be lost. With force, members that are lost are given up even where no
+	// [DataAtRiskError] if acknowledged writes could be lost. With force, lost members are removed even where no
 	// majority is left.
 	Begin(ctx context.Context, change ring.Change, force bool) error
 	// Cancel gives the open change up. It returns nil when the members have agreed on that, ErrTooLate if reads rely on

@@ -48,7 +48,7 @@ func New() *Gate {
 
 func (g *Gate) now() int64 { return int64(time.Since(g.created)) }
 
-// Wait returns at once if the gate is open, and otherwise when the node has caught up or given up.
+// Wait returns at once if the gate is open, and otherwise when the node has caught up or the fetch has timed out.
 //
 // It reads the clock itself. After a pause, a request may well run before any timer has fired.
 func (g *Gate) Wait() {

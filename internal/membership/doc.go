@@ -39,8 +39,8 @@
 //
 // # Dropping a member
 //
-// A member that is given up hands nothing over. Whoever proposes such a ring, an operator's command or the members by
-// themselves, first passes one guard (guard.go). The guard refuses if acknowledged writes may exist only on the dropped members,
+// A member that is force-removed hands nothing over. Every such ring passes one guard (guard.go), whether an operator's
+// command or the members themselves propose it. The guard refuses if acknowledged writes may exist only on the dropped members,
 // unless the operator has forced the change.
 //
 // # Without a majority

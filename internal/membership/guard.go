@@ -17,7 +17,7 @@ var ErrDataAtRisk = errors.New("this could lose data")
 // nothing is at risk.
 type RemovalRisk func(doc ring.Document, uuids []string) (string, error)
 
-// dropped returns the members that next gives up although they may have data. A member that has left
+// dropped returns the members that next removes although they may have data. A member that has left
 // has handed everything over, and the previous owners have everything that a joining member has.
 func dropped(doc, next ring.Document) (members []ring.Member) {
 	for _, m := range doc.Members {

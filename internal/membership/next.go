@@ -128,7 +128,7 @@ func (p *polled) substitute() (next *ring.Document, waits string, err error) {
 }
 
 // maySubstitute reports whether another node can take the place of m within the open change. From the
-// stage switching on, m is given up and replaced like any other member.
+// stage switching on, m is force-removed and replaced like any other member.
 func (p *polled) maySubstitute(m ring.Member) bool {
 	return m.Status == ring.StatusJoining && p.doc.Stage != ring.StageSwitching
 }

@@ -108,7 +108,7 @@ func (r *Reaper) takeStep(ctx context.Context, v *cluster.View, s step) error {
 	case stepNote:
 		return r.ifStillCurrent(v, func() error {
 			return r.cfg.Ledger.change(func(e *entries) {
-				e.Adopted = false // no partition is unsure, or this node had objected
+				e.Adopted = false // no partition is recovering, or this node would have objected
 				for _, p := range s.Partitions {
 					e.Reaped[p] = max(e.Reaped[p], s.Number)
 				}
