@@ -132,6 +132,7 @@ func (n *Node) reportLostMetadata(fetched []string) {
 	if n.inventory.wasLost(lossFile) && !slices.Contains(fetched, lossDocument) {
 		n.losses.ReportMetadata(dataloss.ReportsLost)
 	}
+	n.inventory.resolveLost()
 }
 
 // whereOthersAre returns addresses at which other members may be. The ring has the addresses that the

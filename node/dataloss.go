@@ -34,7 +34,7 @@ func (n *Node) openLosses() error {
 	}, saved)
 	if _, damaged := n.dir.Load(lossFile); err != nil || errors.Is(damaged, datadir.ErrDamaged) {
 		n.log.Warn("a metadata file is corrupt, and is fetched from the other members", "file", lossFile)
-		n.inventory.lost = append(n.inventory.lost, lossFile)
+		n.inventory.markLost(lossFile)
 	}
 	return nil
 }

@@ -36,6 +36,9 @@ type life struct {
 	// Files lists the tracked files that have content: see [inventory]. After a clean shutdown the
 	// values are their checksums, and otherwise 0.
 	Files map[string]uint32 `json:"files,omitempty"`
+	// Lost lists the tracked files that a start has found missing or outdated, until they have been
+	// fetched from another member or reported.
+	Lost []string `json:"lost,omitempty"`
 }
 
 // loadLife returns nil if there never was a store. If the document is damaged, it returns an empty life, which fits no

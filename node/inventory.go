@@ -32,10 +32,13 @@ type inventory struct {
 
 	mu      sync.Mutex // held while store.json is saved
 	current life
-	started bool // this process has written store.json
+	started bool // store.json may be written; for a new data directory, only once the store exists
 }
 
 // openInventory checks the metadata files, and restores the ring document from its copy if necessary.
+//
+// It saves the result at once. A start changes tracked files, and may then fail or crash. The next start
+// must neither take those changes for a loss, nor forget a real one.
 func openInventory(dir *datadir.Dir, log *slog.Logger) (*inventory, error) {
 	previous, err := loadLife(dir)
 	if err != nil {
@@ -53,12 +56,48 @@ func openInventory(dir *datadir.Dir, log *slog.Logger) (*inventory, error) {
 		if previous == nil {
 			continue
 		}
-		if want, existed := previous.Files[name]; existed && (!exists || want != 0 && want != sum) {
+		if want, existed := previous.Files[name]; existed && (!exists || want != 0 && want != sum) || slices.Contains(previous.Lost, name) {
 			log.Warn("a metadata file is missing, or is not the one that this node saved last", "file", name)
 			inv.lost = append(inv.lost, name)
 		}
 	}
-	return inv, inv.checkRing()
+	if err := inv.checkRing(); err != nil || previous == nil {
+		return inv, err
+	}
+	inv.started = true
+	inv.update(func(l *life) { l.Run, l.Durability, l.Lost = previous.Run, previous.Durability, inv.lost })
+	return inv, nil
+}
+
+// markLost adds a file that its owner cannot decode to the lost files. It may be called only while the
+// node is being opened.
+func (inv *inventory) markLost(name string) {
+	inv.lost = append(inv.lost, name)
+	inv.update(func(l *life) { l.Lost = inv.lost })
+}
+
+// resolveLost records that the lost files have been fetched or reported.
+func (inv *inventory) resolveLost() {
+	if len(inv.lost) > 0 {
+		inv.update(func(l *life) { l.Lost = nil })
+	}
+}
+
+// update changes store.json.
+func (inv *inventory) update(change func(*life)) {
+	inv.mu.Lock()
+	defer inv.mu.Unlock()
+	change(&inv.current)
+	inv.saveLocked()
+}
+
+func (inv *inventory) saveLocked() {
+	if !inv.started {
+		return
+	}
+	if err := inv.current.save(inv.dir); err != nil {
+		inv.log.Warn("the list of metadata files could not be updated, so the next start may misjudge whether one of them is lost", "err", err)
+	}
 }
 
 // checksum returns a checksum of a file, which is never 0. An empty file counts as missing.
@@ -144,15 +183,10 @@ func (inv *inventory) note(name string, data []byte) {
 	default:
 		inv.current.Files[name] = 0
 	}
-	if !inv.started {
-		return
-	}
-	if err := inv.current.save(inv.dir); err != nil {
-		inv.log.Warn("the list of metadata files could not be updated, so the loss of this file may go unnoticed", "file", name, "err", err)
-	}
+	inv.saveLocked()
 }
 
-// start records that this process has opened the store. The caller has dealt with the lost files.
+// start records that this process has opened the store.
 func (inv *inventory) start(run uint64, durability string) error {
 	inv.mu.Lock()
 	defer inv.mu.Unlock()

@@ -1,0 +1,73 @@
+package node
+
+// sleep-ok: every test with a node runs in the bubble of inPlace.
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+)
+
+// copyRunning copies the data directory of a running node, as a crash or a snapshot of the volume would
+// leave it. It returns a function that stops the node and puts the copy in place of the directory.
+func (m *machine) copyRunning() (putBack func()) {
+	t, dir := m.p.t, m.cfg.DataDir
+	synctest.Wait()
+	copyDir(t, dir, dir+"-running")
+	return func() {
+		m.stop()
+		must(t, os.RemoveAll(dir))
+		must(t, os.Rename(dir+"-running", dir))
+	}
+}
+
+// failToStart starts a stopped node with a configuration that must be refused.
+func (m *machine) failToStart(change func(*Config), want string) {
+	t, cfg := m.p.t, m.cfg
+	t.Helper()
+	cfg.Network = m.p.net.Host(m.host())
+	change(&cfg)
+	n, err := New(cfg)
+	if err == nil {
+		err = n.Run(t.Context())
+	}
+	wantErrorWith(t, err, want)
+}
+
+func TestFailedStartDoesNotForgetALostFile(t *testing.T) {
+	for file, text := range map[string]string{propsFile: "bucket properties", lossFile: "record of data loss"} {
+		t.Run(file, func(t *testing.T) {
+			inPlace(t, func(t *testing.T, p *place) {
+				nodes := p.cluster(1)
+				nodes[0].setProps(http.StatusNoContent, "b", `{"ttl":"1h"}`)
+				nodes[0].stop()
+				must(t, os.Remove(filepath.Join(nodes[0].cfg.DataDir, file)))
+				nodes[0].failToStart(func(c *Config) { c.Name = "typo" }, "--name n1")
+				p.restart(nodes, 0)
+				p.settled(nodes...)
+				nodes[0].wantLoss(text)
+			})
+		})
+	}
+}
+
+// The failed start moves the log of bucket properties into their document, which empties the log.
+func TestFailedStartAfterACrashLosesNoMetadata(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(1)
+		nodes[0].setProps(http.StatusNoContent, "b", `{"r":1}`)
+		nodes[0].setProps(http.StatusNoContent, "b", `{"r":"all"}`)
+		nodes[0].put("k", "v")
+		nodes[0].copyRunning()()
+		objects := filepath.Join(nodes[0].cfg.DataDir, "objects")
+		must(t, os.Rename(objects, objects+"-unmounted"))
+		nodes[0].failToStart(func(*Config) {}, "--accept-empty-store")
+		must(t, os.RemoveAll(objects))
+		must(t, os.Rename(objects+"-unmounted", objects))
+		p.restart(nodes, 0)
+		p.settled(nodes...)
+		wantNoLoss(t, nodes...)
+	})
+}
