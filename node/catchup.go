@@ -124,12 +124,17 @@ func (n *Node) fetchBeforeServing(ctx context.Context, doc ring.Document) error 
 	}
 }
 
+// lostDocument reports whether a file of this document was missing or outdated at the start.
+func (n *Node) lostDocument(name string) bool {
+	return name == "props" && n.inventory.wasLost(propsFile, propsLog) || name == lossDocument && n.inventory.wasLost(lossFile)
+}
+
 // reportLostMetadata reports the files that were lost at the start and that no member has supplied.
 func (n *Node) reportLostMetadata(fetched []string) {
-	if n.inventory.wasLost(propsFile, propsLog) && !slices.Contains(fetched, "props") {
+	if n.lostDocument("props") && !slices.Contains(fetched, "props") {
 		n.losses.ReportMetadata(dataloss.PropertiesLost)
 	}
-	if n.inventory.wasLost(lossFile) && !slices.Contains(fetched, lossDocument) {
+	if n.lostDocument(lossDocument) && !slices.Contains(fetched, lossDocument) {
 		n.losses.ReportMetadata(dataloss.ReportsLost)
 	}
 	n.inventory.resolveLost()

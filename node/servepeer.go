@@ -148,7 +148,9 @@ func (n *Node) serveGossip(kind cluster.Kind, payload []byte) ([]byte, error) {
 		return g.Serve(kind, payload)
 	}
 	// Members that start at the same time fetch the metadata from each other before they start gossip.
-	if d := n.documents()[string(payload)]; kind == cluster.KindDocument && d != nil && n.rings.Load() != nil {
+	// A node that has lost a document has no copy to offer until it has fetched or reported that document.
+	name := string(payload)
+	if d := n.documents()[name]; kind == cluster.KindDocument && d != nil && n.rings.Load() != nil && !n.lostDocument(name) {
 		return d.Encode()
 	}
 	return nil, errNoRing

@@ -71,3 +71,20 @@ func TestFailedStartAfterACrashLosesNoMetadata(t *testing.T) {
 		wantNoLoss(t, nodes...)
 	})
 }
+
+// Members that start together must not take each other's empty document for a current copy.
+func TestMetadataFileThatAllMembersHaveLost(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3)
+		nodes[0].setProps(http.StatusNoContent, "b", `{"ttl":"1h"}`)
+		for _, m := range nodes {
+			m.stop()
+			must(t, os.Remove(filepath.Join(m.cfg.DataDir, propsFile)))
+		}
+		for i := range nodes {
+			p.restart(nodes, i)
+		}
+		p.settled(nodes...)
+		nodes[0].wantLoss("bucket properties")
+	})
+}
