@@ -30,7 +30,7 @@ func (n *Node) openLosses() error {
 		Self: n.dir.Node(), Name: n.cfg.Name, Run: n.run,
 		Save:    func(data []byte) error { return n.inventory.Save(lossFile, data) },
 		Buckets: func() []props.Properties { return n.props.Set().InUse() },
-		Publish: n.publishLosses, InSync: n.allInSync, RolledBack: n.rolledBack, Logger: n.log,
+		Publish: n.publishLosses, InSync: n.allInSync, RolledBack: n.forgotStart, Logger: n.log,
 	}, saved)
 	if _, damaged := n.dir.Load(lossFile); err != nil || errors.Is(damaged, datadir.ErrDamaged) {
 		n.log.Warn("a metadata file is corrupt, and is fetched from the other members", "file", lossFile)
@@ -88,6 +88,17 @@ func (n *Node) recoverAll(cause dataloss.Cause, name string) {
 // storeIncident names the incident in which this process finds that its store is not the latest one.
 // There are several ways to find that out, and they all describe one event.
 func (n *Node) storeIncident() string { return fmt.Sprint("store of run ", n.run) }
+
+// forgotStart handles the discovery that another member knows a start of this node that this node does
+// not remember. That proves no rollback if the file with the starts was lost by itself, so the node
+// then only compares its data with the other members.
+func (n *Node) forgotStart() {
+	if n.lostDocument(lossDocument) {
+		n.repair.damagedAll()
+		return
+	}
+	n.rolledBack()
+}
 
 // rolledBack handles the discovery that the store is an old copy.
 func (n *Node) rolledBack() {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 // copyRunning copies the data directory of a running node, as a crash or a snapshot of the volume would
@@ -87,4 +88,24 @@ func TestMetadataFileThatAllMembersHaveLost(t *testing.T) {
 		p.settled(nodes...)
 		nodes[0].wantLoss("bucket properties")
 	})
+}
+
+// The other members know starts that the node has forgotten, but its store is the latest one.
+func TestLostRecordOfDataLossIsNoRollback(t *testing.T) {
+	for name, fault := range metadataFaults {
+		t.Run(name, func(t *testing.T) {
+			inPlace(t, func(t *testing.T, p *place) {
+				nodes := p.cluster(3)
+				nodes[0].setProps(http.StatusNoContent, "b", `{"n_val":1}`)
+				p.snapshot(nodes, 2)
+				time.Sleep(5 * time.Second) // gossip spreads the start
+				nodes[2].stop()
+				dir := nodes[2].cfg.DataDir
+				must(t, fault(filepath.Join(dir, lossFile), filepath.Join(dir+"-then", lossFile)))
+				p.restart(nodes, 2)
+				p.settled(nodes...)
+				wantNoLoss(t, nodes...)
+			})
+		})
+	}
 }
