@@ -117,6 +117,9 @@ func (t *Tracker) Report(cause Cause, name string, scope Scope) {
 		if own = slices.DeleteFunc(own, Incident.finished); len(own) >= maxUnfinished {
 			name, scope = "overflow after "+own[0].ID, Scope{All: true}
 		}
+		if cause == UncleanStop {
+			name += " (unclean stop)" // such an incident is never assessed, so it must not absorb another one
+		}
 		i := newIncident(Copies{t.cfg.Self, t.cfg.Name, scope}, cause, name)
 		if known, ok := d.Incidents[i.ID]; ok {
 			i.Cause = known.Cause

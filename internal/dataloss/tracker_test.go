@@ -235,3 +235,14 @@ func FuzzMerge(f *testing.F) {
 		}
 	})
 }
+
+// A member that crashes again and again while another member is down reaches the bound of its incidents.
+func TestUncleanStopsDoNotHideALoss(t *testing.T) {
+	m := newMember(t, "n1", ringOf(t, documentOf(1)))
+	for i := range maxUnfinished + 1 {
+		m.Report(UncleanStop, fmt.Sprint("store ", i), Scope{All: true})
+	}
+	m.wantLosses(0, "after unclean stops")
+	m.Report(StoreLost, "last store", Scope{All: true})
+	m.wantLosses(1, "after the loss of the store")
+}
