@@ -102,10 +102,6 @@ func (n *Node) forgotStart() {
 
 // rolledBack handles the discovery that the store is an old copy.
 func (n *Node) rolledBack() {
-	if r := n.rings.Load(); r != nil && isJoining(r.now, n.dir.Node()) {
-		n.repair.damagedAll() // an empty store looks old, but a new member has lost nothing
-		return
-	}
 	n.log.Warn("this node's data is an old copy; it serves no reads until it has been compared with the other members")
 	n.recoverAll(dataloss.RolledBack, n.storeIncident())
 }

@@ -99,7 +99,15 @@ func (m misplaced) Recover(partition uint16) {
 	m.n.repair.doubts.add(partition)
 }
 
-func (m misplaced) RolledBack() { m.n.rolledBack() }
+// RolledBack is called only after other members have confirmed the ring. The other ways of finding an old
+// copy cannot exempt a joining member, because the copy may be from the time when the node was joining.
+func (m misplaced) RolledBack() {
+	if isJoining(m.n.rings.Load().now, m.n.dir.Node()) {
+		m.n.repair.damagedAll() // an empty store looks old, but a new member has lost nothing
+		return
+	}
+	m.n.rolledBack()
+}
 
 func (m misplaced) LoseHints(reapNumber uint64) {
 	m.n.losses.Report(dataloss.Corruption, fmt.Sprint("hints before round ", reapNumber), dataloss.Scope{Hints: true})

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/ring"
 	"cartwheel/storage"
 )
 
@@ -25,5 +26,39 @@ func TestRollbackIsReportedAfterAnUncleanStop(t *testing.T) {
 		p.restart(nodes, 2)
 		p.settled(nodes...)
 		nodes[0].wantLoss("n3 started from an old copy of its data")
+	})
+}
+
+// snapshotWhileJoining grows a cluster from one node to two, and copies the directory of one of them
+// while the second node is joining.
+func (p *place) snapshotWhileJoining(of int, props string) (nodes []*machine, putBack func()) {
+	nodes = p.cluster(1)
+	nodes[0].setProps(http.StatusNoContent, "b", props)
+	nodes[0].want(http.StatusNoContent, "POST", "/cluster/change/pause", "")
+	nodes[0].put("k", "v")
+	nodes = append(nodes, p.join("n2", 2))
+	p.await("the change", func() bool { v := nodes[1].View(); return v != nil && v.Ring.Stage() == ring.StageCopying })
+	putBack = nodes[of].copyRunning()
+	nodes[0].want(http.StatusNoContent, "POST", "/cluster/change/resume", "")
+	p.settled(nodes...)
+	return nodes, putBack
+}
+
+// startCutOff restarts one of two nodes, and connects it to the other one only when it serves.
+func (p *place) startCutOff(nodes []*machine, i int) {
+	p.net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.2"})
+	p.restart(nodes, i)
+	p.await("its start", func() bool { return nodes[i].View() != nil })
+}
+
+// By its own ring the old copy is a joining member, which has nothing to lose.
+func TestOldCopyFromWhileItWasJoining(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes, putBack := p.snapshotWhileJoining(1, `{"n_val":1}`)
+		putBack()
+		p.startCutOff(nodes, 1)
+		p.net.HealAll()
+		p.settled(nodes...)
+		nodes[0].wantLoss("(n_val=1) are on n2")
 	})
 }
