@@ -36,6 +36,9 @@ func (n *Node) position() transport.Position {
 
 // heard takes the position of a member, before any request is exchanged with that member.
 func (n *Node) heard(member transport.Peer, at transport.Position) {
+	for known := n.newestRing.Load(); at.RingVersion > known && !n.newestRing.CompareAndSwap(known, at.RingVersion); {
+		known = n.newestRing.Load()
+	}
 	switch version := n.ringVersion(); {
 	case cluster.FromOldCopy(at.RingVersion, version):
 		return // the member may have reaped on its own, so its number does not count

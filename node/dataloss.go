@@ -103,6 +103,7 @@ func (n *Node) forgotStart() {
 // rolledBack handles the discovery that the store is an old copy.
 func (n *Node) rolledBack() {
 	n.log.Warn("this node's data is an old copy; it serves no reads until it has been compared with the other members")
+	n.losses.AwaitRing(n.newestRing.Load()) // the proof may have arrived before the current ring
 	n.recoverAll(dataloss.RolledBack, n.storeIncident())
 }
 

@@ -98,6 +98,8 @@ type Node struct {
 	flushed  atomic.Uint64    // the ring version for which the queue was emptied last
 	requests sync.WaitGroup   // peers' requests that may block
 
+	newestRing atomic.Uint64 // the highest ring version that a member has announced in a handshake
+
 	used     atomic.Bool // run or closed
 	closing  sync.Once
 	closeErr error

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/transport"
 	"cartwheel/ring"
 	"cartwheel/storage"
 )
@@ -60,5 +61,27 @@ func TestOldCopyFromWhileItWasJoining(t *testing.T) {
 		p.net.HealAll()
 		p.settled(nodes...)
 		nodes[0].wantLoss("(n_val=1) are on n2")
+	})
+}
+
+// The old copy learns of the rollback before it gets the current ring. By its own ring it is the only owner.
+func TestRollbackIsAssessedByTheCurrentRing(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes, putBack := p.snapshotWhileJoining(0, `{"r":1}`)
+		nodes[0].stop()
+		p.restart(nodes, 0)
+		p.settled(nodes...)
+		time.Sleep(5 * time.Second) // gossip spreads the start
+		nodes[0].stop()
+		putBack()
+		p.startCutOff(nodes, 0)
+		// After a handshake, gossip fetches the documents in any order.
+		nodes[0].heard(transport.Peer{Node: nodes[1].self.UUID, Addr: nodes[1].self.Peer}, nodes[1].position())
+		document, err := nodes[1].losses.Encode()
+		must(t, err)
+		must(t, nodes[0].losses.Merge(document))
+		p.net.HealAll()
+		p.settled(nodes...)
+		wantNoLoss(t, nodes...)
 	})
 }
