@@ -42,6 +42,9 @@ type Incident struct {
 	Cause Cause     `json:"cause"`
 	Time  time.Time `json:"time"`
 
+	// SameStore is set if the scope is the whole store, although the member still has the same files.
+	SameStore bool `json:"same_store,omitempty"`
+
 	Pending      bool     `json:"pending,omitempty"` // Risk is not known yet, because the node has no ring
 	Risk         Risk     `json:"risk,omitzero"`
 	Repaired     bool     `json:"repaired,omitempty"`     // all members have been in sync since
@@ -68,7 +71,7 @@ func (i Incident) merge(o Incident) Incident {
 		All: i.Scope.All || o.Scope.All, Hints: i.Scope.Hints || o.Scope.Hints, NVal: min(i.Scope.NVal, o.Scope.NVal),
 		Partitions: slices.Compact(slices.Sorted(slices.Values(slices.Concat(i.Scope.Partitions, o.Scope.Partitions)))),
 	}
-	i.Risk = worse(i.Risk, o.Risk)
+	i.Risk, i.SameStore = worse(i.Risk, o.Risk), i.SameStore && o.SameStore
 	i.Pending, i.Repaired, i.Acknowledged = i.Pending && o.Pending, i.Repaired || o.Repaired, max(i.Acknowledged, o.Acknowledged)
 	return i
 }

@@ -107,20 +107,22 @@ func (t *Tracker) Report(cause Cause, name string, scope Scope) {
 	t.record(func(d document) {
 		own := d.list(func(i Incident) bool { return i.Member == t.cfg.Self })
 		// A new store reuses the names of tables, so names count from the last incident that
-		// affected the whole store.
+		// may have replaced the whole store.
 		for _, i := range slices.Backward(own) {
-			if i.Scope.All && !scope.All {
+			if i.Scope.All && !i.SameStore && !scope.All {
 				name += " after " + i.ID
 				break
 			}
 		}
+		sameStore := cause == UncleanStop
 		if own = slices.DeleteFunc(own, Incident.finished); len(own) >= maxUnfinished {
-			name, scope = "overflow after "+own[0].ID, Scope{All: true}
+			name, scope, sameStore = "overflow after "+own[0].ID, Scope{All: true}, sameStore || !scope.All
 		}
 		if cause == UncleanStop {
 			name += " (unclean stop)" // such an incident is never assessed, so it must not absorb another one
 		}
 		i := newIncident(Copies{t.cfg.Self, t.cfg.Name, scope}, cause, name)
+		i.SameStore = sameStore
 		if known, ok := d.Incidents[i.ID]; ok {
 			i.Cause = known.Cause
 			i = known.merge(i)

@@ -8,6 +8,8 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"cartwheel/internal/props"
 	"cartwheel/ring"
@@ -245,4 +247,32 @@ func TestUncleanStopsDoNotHideALoss(t *testing.T) {
 	m.wantLosses(0, "after unclean stops")
 	m.Report(StoreLost, "last store", Scope{All: true})
 	m.wantLosses(1, "after the loss of the store")
+}
+
+// A scrub meets the same corrupt records each time, because a single node cannot repair them.
+func TestKnownCorruptionIsNotReportedAgain(t *testing.T) {
+	for name, c := range map[string]struct {
+		records int
+		between func(m *member)
+	}{
+		"after an overflow":     {maxUnfinished + 5, func(*member) {}},
+		"after an unclean stop": {1, func(m *member) { m.Report(UncleanStop, fmt.Sprint(rand.Uint64()), Scope{All: true}) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := newMember(t, "n1", ringOf(t, documentOf(1)))
+				// The second scrub reports the records that the first one could not list one by one.
+				for range 3 {
+					time.Sleep(time.Second) // sleep-ok: in a bubble; incidents are ordered by time
+					m.repair()
+					m.acknowledge()
+					c.between(m)
+					for i := range c.records {
+						m.Report(Corruption, fmt.Sprint("key ", i), Scope{Partitions: []uint16{1}})
+					}
+				}
+				m.wantLosses(0, "after the third scrub")
+			})
+		})
+	}
 }
