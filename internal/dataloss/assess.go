@@ -80,6 +80,7 @@ func Assess(r *ring.Ring, buckets []props.Properties, earlier, lost []Copies) Ri
 	a := assessment{ring: r, nodes: map[string]bool{}}
 	for _, m := range r.Members() {
 		a.nodes[m.UUID] = m.Status != ring.StatusJoining
+		a.hasLeft = a.hasLeft || m.Status == ring.StatusLeft
 	}
 	for i, c := range slices.Concat(earlier, lost) {
 		// A member that has been removed may have had hints.
@@ -119,6 +120,8 @@ type assessment struct {
 	nodes  map[string]bool // by uuid: whether the node's copies count toward a write quorum
 	size   int             // how many nodes count
 	copies []lostCopies
+
+	hasLeft bool // a member has left, and may still have hints for the owners, however few these are
 }
 
 // result describes the partitions with the highest severity for one write quorum.
@@ -147,7 +150,7 @@ func (a *assessment) forQuorum(q writeQuorum) result {
 // forPartition returns the severity for one partition, and the names of the members involved.
 func (a *assessment) forPartition(p uint16, q writeQuorum) (Severity, []string) {
 	owners := previousOwners(a.ring, p, q.nVal)
-	hasFallbacks := q.owners < q.copies && a.size > q.nVal
+	hasFallbacks := q.owners < q.copies && (a.size > q.nVal || a.hasLeft)
 	lostRecords, lostHints := map[string]string{}, map[string]string{} // names by uuid
 	var ownerIsNew, fallbackIsNew bool
 	for _, c := range a.copies {

@@ -130,3 +130,17 @@ func TestAssess(t *testing.T) {
 		}
 	}
 }
+
+// While the next owners copied, the leaving member could acknowledge a write with its own copy and a hint.
+func TestMemberThatHasLeftMayHaveHints(t *testing.T) {
+	d := documentOf(3)
+	d.Members[2].Status = ring.StatusLeft
+	r, lost := ringOf(t, d), []Copies{{"n3", "n3", Scope{All: true}}}
+	oneCopy := bucket(3, func(b *props.Properties) { b.W, b.DW = 1, 1 })
+	if risk := Assess(r, []props.Properties{oneCopy}, nil, lost); risk.Severity != Possible {
+		t.Errorf("with w=1: %+v", risk)
+	}
+	if risk := Assess(r, []props.Properties{bucket(3)}, nil, lost); risk.Severity != None {
+		t.Errorf("with the default quorums: %+v", risk)
+	}
+}
