@@ -93,3 +93,35 @@ func TestReplacementThatLosesItsDirectory(t *testing.T) {
 		}
 	}
 }
+
+// A single node acknowledges a write with its own copy and a hint for the joining member, which has finished
+// copying already. In the ring of two, the loss of one disk would count as harmless.
+func TestChangeWaitsForHintsForAJoiningMember(t *testing.T) {
+	onFakeDisks(t, func(t *testing.T, p *place, disks fakeDisks) {
+		nodes := p.cluster(1)
+		nodes = append(nodes, p.join("n2", 2, disks.attach(t, 1<<30)))
+		p.await("the change", func() bool { v := nodes[1].View(); return v != nil && v.Ring.Stage() == ring.StageCopying })
+		for _, m := range nodes {
+			for !m.progress(m.View().Ring.Version(), true).Copied {
+				time.Sleep(time.Millisecond)
+			}
+		}
+		p.net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.2"})
+		disks["n2"].Store(0) // so that the hint stays after the network partition
+		time.Sleep(15 * time.Second)
+		nodes[0].put("k", "v")
+		p.net.HealAll()
+		time.Sleep(time.Minute)
+		if nodes[0].View().Ring.Settled() && nodes[1].copy("k").Missing() {
+			t.Fatal("the change has ended, and an acknowledged write is on one disk only")
+		}
+		wantIn(t, nodes[0].want(http.StatusOK, "GET", "/cluster/change", ""), "hints for joining members")
+		disks["n2"].Store(1 << 30)
+		p.await("the end of the change", func() bool { return nodes[0].View().Ring.Settled() })
+		nodes[0].stop()
+		nodes[0].wipeObjects()
+		p.restart(nodes, 0)
+		p.settled(nodes...)
+		nodes[0].get("k", "v")
+	})
+}

@@ -147,7 +147,7 @@ func (n *Node) progress(version uint64, all bool) membership.Report {
 		r.Waits = err.Error()
 		return r
 	}
-	r.Drained = true
+	r.Drained, r.JoinerHints = true, n.hintsForJoiners(v.Ring)
 	lacks := 0
 	if all {
 		lacks = n.repair.keeper.Copied(version)
@@ -175,6 +175,16 @@ func (n *Node) progress(version uint64, all bool) membership.Report {
 		}
 	}
 	return r
+}
+
+// hintsForJoiners counts the hints that this node stores for joining members that have not been force-removed.
+func (n *Node) hintsForJoiners(r *ring.Ring) (count int64) {
+	for _, h := range n.store.Hints() {
+		if i, member := r.Index(h.Owner); member && r.Members()[i].Status == ring.StatusJoining && !r.Members()[i].Dead {
+			count += h.Count
+		}
+	}
+	return count
 }
 
 // copying says what this node still has to get before it can be one of the next owners.

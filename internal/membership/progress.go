@@ -21,6 +21,8 @@ type Report struct {
 	Waits   string // for what, in words for the operator; "" if for nothing
 
 	Incidents uint64 `json:",omitempty"` // a digest of the open incidents that it knows (package dataloss); 0 from older versions
+	// JoinerHints counts the hints that it stores for joining members that are not dead. It is read after Drained.
+	JoinerHints int64 `json:",omitempty"`
 
 	Disk *forecast.Disk `json:",omitempty"` // nil: not known
 }
@@ -30,17 +32,30 @@ type Report struct {
 //
 //	stage        goes on when every member that is not dead
 //	copying      has drained, and has copied since all had
-//	switching    has drained
+//	switching    has drained, and has delivered its hints for joining members
 //	none         has drained and is clean; then those who have left are removed
 func follow(doc ring.Document, reports map[string]Report) (next *ring.Document, waits string) {
 	after, open := doc.Advance()
 	if !open {
 		return nil, ""
 	}
-	if waits = cmp.Or(absent(doc, reports), unready(doc, reports)); waits != "" {
+	if waits = cmp.Or(absent(doc, reports), unready(doc, reports), undelivered(doc, reports)); waits != "" {
 		return nil, waits
 	}
 	return &after, ""
+}
+
+// undelivered names a member whose hints for joining members keep the stage switching from ending, or returns "".
+//
+// While the next owners copy, a hint on the coordinator can count for one of them (see package quorum). In a cluster that
+// grows, such a write is on fewer nodes than a write quorum of the next ring, on which the rule about data loss relies.
+func undelivered(doc ring.Document, reports map[string]Report) string {
+	for _, m := range doc.Members {
+		if hints := reports[m.UUID].JoinerHints; hints > 0 && !m.Dead && doc.Stage == ring.StageSwitching {
+			return fmt.Sprintf("member %s still has to deliver %d hints for joining members", m.Name, hints)
+		}
+	}
+	return ""
 }
 
 // begin decides whether a change may begin now: it returns its first document, or what that waits for.
