@@ -68,7 +68,7 @@ func nodeRules() []Rule {
 		{Package: "hintedhandoff", Imports: []string{"internal/cluster", "vclock"},
 			Tests: []string{"internal/pace", "ring", "internal/transfer"}, Why: apart},
 		{Package: "internal/strays", Imports: []string{"internal/cluster", "internal/wire", "vclock", "ring"}, Why: apart},
-		{Package: "internal/reap", Imports: []string{"internal/cluster", "internal/wire", "vclock", "storage"}, Why: apart},
+		{Package: "internal/reap", Imports: []string{"internal/cluster", "internal/wire", "vclock", "storage"}, Tests: []string{"ring"}, Why: apart},
 		{Package: "antientropy", Imports: []string{"internal/cluster", "internal/wire", "vclock", "ring"}, Why: apart},
 		{Package: "internal/listing", Imports: []string{"internal/cluster", "internal/wire", "ring"},
 			Why: "it lists names; what an object is and whether it lives is told by the store; " + apart},
