@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/dataloss"
 	"cartwheel/internal/transport"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -80,6 +81,33 @@ func TestRollbackIsAssessedByTheCurrentRing(t *testing.T) {
 		document, err := nodes[1].losses.Encode()
 		must(t, err)
 		must(t, nodes[0].losses.Merge(document))
+		p.net.HealAll()
+		p.settled(nodes...)
+		wantNoLoss(t, nodes...)
+	})
+}
+
+// The snapshot of n3 shows an incident of n1 as open, which has been repaired since.
+func TestOldCopyIgnoresIncidentsThatAreRepaired(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3)
+		nodes[1].stop() // keeps the incident open
+		nodes[0].recoverAll(dataloss.Corruption, "a table")
+		p.await("the incident", func() bool { return len(nodes[2].losses.Open()) > 0 })
+		putBack := nodes[2].copyRunning()
+		nodes[2].stop()
+		p.restart(nodes, 1)
+		p.restart(nodes, 2)
+		p.settled(nodes...)
+		time.Sleep(5 * time.Second) // gossip spreads the start
+		nodes[2].stop()
+		putBack()
+		p.net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
+		p.restart(nodes, 2)
+		p.await("its start", func() bool { return nodes[2].View() != nil })
+		document, err := nodes[0].losses.Encode() // as gossip delivers it
+		must(t, err)
+		must(t, nodes[2].losses.Merge(document))
 		p.net.HealAll()
 		p.settled(nodes...)
 		wantNoLoss(t, nodes...)

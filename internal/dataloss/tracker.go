@@ -53,6 +53,7 @@ type Tracker struct {
 	mu      sync.Mutex // held from a change until it is saved
 	ring    *ring.Ring // nil while the current ring is not known; incidents stay pending until then
 	version uint64     // of the newest ring that is known to exist
+	merging int        // calls of Merge that have found a rollback; incidents stay pending until they have merged
 	unsaved bool
 }
 
@@ -269,10 +270,18 @@ func (t *Tracker) Merge(data []byte) error {
 		return err
 	}
 	// This comes first: after the merge, a restarted node could not detect the rollback again.
-	if t.state.Load().forgotStart(other, t.cfg.Self) {
+	// The assessment comes last, because an old copy may list incidents as open that have been repaired.
+	rolledBack := t.state.Load().forgotStart(other, t.cfg.Self)
+	if rolledBack {
+		t.mu.Lock()
+		t.merging++
+		t.mu.Unlock()
 		t.cfg.RolledBack()
 	}
 	return t.update(func(d document) {
+		if rolledBack {
+			t.merging--
+		}
 		merged := d.merge(other)
 		// If both members recorded incidents at the same time, neither has assessed them together.
 		concurrent := slices.ContainsFunc(d.open(), func(i Incident) bool { _, known := other.Incidents[i.ID]; return !known })
@@ -349,7 +358,7 @@ func (t *Tracker) update(change func(document)) error {
 	before := t.state.Load()
 	d := document{}.merge(before.document)
 	change(d)
-	for _, i := range d.list(func(i Incident) bool { return i.Pending && t.ring != nil }) {
+	for _, i := range d.list(func(i Incident) bool { return i.Pending && t.ring != nil && t.merging == 0 }) {
 		// With --durability os the operator has accepted that a power cut loses recent writes.
 		if i.Pending = false; i.Cause != UncleanStop {
 			i.Risk = worse(i.Risk, Assess(t.ring, t.cfg.Buckets(), d.lostCopies(i.ID), []Copies{i.Copies}))
