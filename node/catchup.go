@@ -47,7 +47,8 @@ func (n *Node) heard(member transport.Peer, at transport.Position) {
 		return
 	}
 	n.repair.ledger.Hear(at.ReapNumber)
-	if at.Properties != 0 && at.Properties != n.props.Digest() {
+	// A node that was cut off when it started may be an old copy, which only the record of data loss would show.
+	if at.Properties != 0 && at.Properties != n.props.Digest() || !n.fetchedLosses.Load() {
 		n.catchUpGate.Hold(member.Node, member.Addr)
 	}
 }
@@ -95,6 +96,9 @@ func (n *Node) fetchDocuments(ctx context.Context, addrs []string, names ...stri
 		if supplied[i].Load() {
 			fetched = append(fetched, name)
 		}
+	}
+	if slices.Contains(fetched, lossDocument) {
+		n.fetchedLosses.Store(true)
 	}
 	return fetched
 }

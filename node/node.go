@@ -98,7 +98,8 @@ type Node struct {
 	flushed  atomic.Uint64    // the ring version for which the queue was emptied last
 	requests sync.WaitGroup   // peers' requests that may block
 
-	newestRing atomic.Uint64 // the highest ring version that a member has announced in a handshake
+	newestRing    atomic.Uint64 // the highest ring version that a member has announced in a handshake
+	fetchedLosses atomic.Bool   // this process has fetched the record of data loss from a member
 
 	used     atomic.Bool // run or closed
 	closing  sync.Once

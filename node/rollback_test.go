@@ -4,9 +4,11 @@ package node
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
+	"cartwheel/internal/cluster"
 	"cartwheel/internal/dataloss"
 	"cartwheel/internal/transport"
 	"cartwheel/ring"
@@ -111,5 +113,27 @@ func TestOldCopyIgnoresIncidentsThatAreRepaired(t *testing.T) {
 		p.net.HealAll()
 		p.settled(nodes...)
 		wantNoLoss(t, nodes...)
+	})
+}
+
+// Neither the ring, the properties nor the reap number differ, so the handshake shows nothing.
+func TestOldCopyIsDetectedAsSoonAsItConnects(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(2)
+		putBack := p.snapshot(nodes, 1)
+		time.Sleep(5 * time.Second) // gossip spreads the start
+		nodes[1].stop()
+		putBack(".")
+		p.startCutOff(nodes, 1)
+		time.Sleep(time.Minute)
+		p.net.HealAll()
+		p.await("a connection", func() bool {
+			_, err := nodes[1].call(t.Context(), nodes[0].self.Peer, cluster.KindDocument, []byte("ring"))
+			return err == nil
+		})
+		time.Sleep(20 * time.Millisecond)
+		if !strings.Contains(p.logs.String(), "this node's data is an old copy") {
+			t.Error("the old copy has reached a member, and still serves its data")
+		}
 	})
 }
