@@ -206,12 +206,8 @@ func TestCacheNeverGoesBack(t *testing.T) {
 		i := random.IntN(keys)
 		e := body(key(fmt.Sprint(i)), at)
 		mu.Lock()
-		if v := append(database[string(e.key)], version{at, at}); len(v) > 100 {
-			v = append(v[:0], v[50:]...)
-			database[string(e.key)] = v
-		} else {
-			database[string(e.key)] = v
-		}
+		// All versions stay, because a reader can be descheduled for any number of commits.
+		database[string(e.key)] = append(database[string(e.key)], version{at, at})
 		mu.Unlock()
 		c.replace([]entry{e}, at, func() {
 			mu.Lock()
