@@ -42,4 +42,11 @@ func (db *DB) MemTableBytes() (n int64) {
 	}
 	span.SetAttributes(attribute.String("Compaction", `},
 	{"levels.go", "\t\t\tres <- tbl\n", "\t\t\tif cd.wrote != nil {\n\t\t\t\tcd.wrote(tbl.Size())\n\t\t\t}\n\t\t\tres <- tbl\n"},
+
+	// A flush waits while level 0 is at its limit, which lasts as long as the compaction is vetoed. Close and Open
+	// both wait for a place in the queue of flushes, so neither may depend on that compaction.
+	{"db.go", "\t// Stop writes next.\n", "\tdb.lc.levels[0].signalL0Drained()\n\n\t// Stop writes next.\n"},
+	{"db.go", "\tflushSoon atomic.Bool\n", "\tflushSoon atomic.Bool\n\tlogsQueued atomic.Bool\n"},
+	{"db.go", "\t// We do increment nextTxnTs below.", "\tdb.logsQueued.Store(true)\n\t// We do increment nextTxnTs below."},
+	{"levels.go", "\t\tif s.resting || ", "\t\tif !s.kv.logsQueued.Load() || s.resting || "},
 }

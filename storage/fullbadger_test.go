@@ -1,0 +1,61 @@
+package storage
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dgraph-io/badger/v4"
+)
+
+// Level 0 is at its limit, the disk has no room to compact it, and all memtables wait for their flush.
+func TestVetoedCompactionBlocksNeitherCloseNorOpen(t *testing.T) {
+	if !Mended() {
+		t.Skip("only the patched Badger lets the store veto compactions")
+	}
+	full := small(t.TempDir())
+	fillLevel0(t, full)
+	synctest.Test(t, func(t *testing.T) {
+		openOn := func(d *fakeDisk) (*Store, error) {
+			h := defaultHooks()
+			h.free = func(string) (int64, error) { return d.free(), nil }
+			h.options = func(o *badger.Options) { o.NumLevelZeroTablesStall = level0Tables + 1 }
+			return open(d.config(), h)
+		}
+		// finishes frees the disk if the call hangs, so that the test can end.
+		finishes := func(what string, d *fakeDisk, call func() error) {
+			rescue := time.AfterFunc(time.Minute, func() { d.leave(1 << 40) })
+			if err := call(); err != nil {
+				t.Fatalf("%s: %v", what, err)
+			}
+			if !rescue.Stop() {
+				t.Errorf("%s waited until the disk had room for a compaction", what)
+			}
+		}
+		d := &fakeDisk{t: t, dir: full.Dir}
+		d.leave(5 * mib)
+		s, err := openOn(d)
+		if err != nil {
+			t.Fatal(err)
+		}
+		// One memtable is stuck in its flush, and the others fill the queue.
+		for range level0Tables + 1 - s.db.Levels()[0].NumTables + 1 + memTables {
+			if !s.commitBetweenBatches(func(w *writer) error {
+				any(s.db).(compactor).FlushSoon()
+				return w.countDeleted(0)
+			}) {
+				t.Fatal("the commit was refused")
+			}
+			synctest.Wait()
+		}
+		crashed := &fakeDisk{t: t, dir: copyDir(t, d.dir)}
+		finishes("Close", d, s.Close)
+
+		crashed.leave(5 * mib)
+		finishes("Open", crashed, func() (err error) { s, err = openOn(crashed); return err })
+		if mustGet(t, s, scattered(0)).Missing() {
+			t.Error("a record is missing after the crash")
+		}
+		finishes("Close after the crash", crashed, s.Close)
+	})
+}
