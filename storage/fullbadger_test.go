@@ -1,6 +1,8 @@
 package storage
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -58,4 +60,27 @@ func TestVetoedCompactionBlocksNeitherCloseNorOpen(t *testing.T) {
 		}
 		finishes("Close after the crash", crashed, s.Close)
 	})
+}
+
+// The index of a table repeats the first key of each block, which counts if keys are long and values are short.
+func TestTableWithLongKeysFitsItsRoom(t *testing.T) {
+	if !Mended() {
+		t.Skip("without the patches the index can be as large as the data")
+	}
+	for _, length := range []int{500, 1400, 2100, 4096, maxNameBytes} {
+		cfg := small(t.TempDir())
+		cfg.Durability = OS
+		s := mustOpen(t, cfg)
+		db, random := any(s.db).(compactor), rand.NewChaCha8([32]byte{})
+		for db.MemTableBytes() < cfg.MemTableBytes*3/4 {
+			name := make([]byte, length/2)
+			random.Read(name)
+			mustPut(t, s, key(fmt.Sprintf("%x", name)), blind("v"))
+		}
+		memTable := db.MemTableBytes()
+		mustClose(t, s)
+		if table, err := tableFiles(cfg.Dir); err != nil || table > memTable*5/4 {
+			t.Errorf("keys of %d bytes: a memtable of %d bytes became a table of %d bytes: %v", length, memTable, table, err)
+		}
+	}
 }

@@ -62,7 +62,7 @@ func hasValueNotIn(a, b vclock.Object) bool {
 func txnRoom(memTable int64) int64 { return newLimits(memTable).txnBytes * 5 / 4 }
 
 // tableRoom is the disk space that the table of one memtable can take. Badger fills a memtable up to one
-// transaction beyond its size, and the index and the bloom filter add a few percent.
+// transaction beyond its size, and the index and the bloom filter add up to about an eighth.
 func tableRoom(memTable int64) int64 { return largestMemTable(memTable) * 5 / 4 }
 
 // minimumRoom is the space for one transaction and one flush. Flushing many memtables needs no more, because

@@ -49,4 +49,9 @@ func (db *DB) MemTableBytes() (n int64) {
 	{"db.go", "\tflushSoon atomic.Bool\n", "\tflushSoon atomic.Bool\n\tlogsQueued atomic.Bool\n"},
 	{"db.go", "\t// We do increment nextTxnTs below.", "\tdb.logsQueued.Store(true)\n\t// We do increment nextTxnTs below."},
 	{"levels.go", "\t\tif s.resting || ", "\t\tif !s.kv.logsQueued.Load() || s.resting || "},
+
+	// The index repeats the first key of each block. With long keys a table would be twice as large as its memtable,
+	// and the reserve allows for a quarter more. So a block is at least eight times as large as its first key.
+	{"table/builder.go", "\treturn estimatedSize > uint32(b.opts.BlockSize)\n",
+		"\treturn estimatedSize > uint32(b.opts.BlockSize) && b.curBlock.end >= 8*len(b.curBlock.baseKey)\n"},
 }
