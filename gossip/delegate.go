@@ -18,7 +18,7 @@ type sighting struct {
 // metadata is what a node says of itself in gossip. Its JSON must fit into
 // memberlist.MetaMaxSize (512 bytes), hence the short names.
 type metadata struct {
-	Name     string            `json:"n"`
+	Name     string            `json:"n,omitempty"`
 	HTTP     string            `json:"h"`
 	Peer     string            `json:"p"`
 	Zone     string            `json:"z,omitempty"`

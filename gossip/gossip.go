@@ -150,12 +150,16 @@ type Gossip struct {
 	}
 }
 
-// New returns a Gossip that is not yet part of anything. It refuses names and addresses that
+// New returns a Gossip that is not yet part of anything. It refuses addresses that
 // do not fit into what memberlist carries.
 func New(cfg Config) (*Gossip, error) {
 	cfg = cfg.WithDefaults()
 	g := &Gossip{cfg: cfg, view: make(chan struct{}, 1), news: make(chan struct{}, 1), unknown: map[pullKey]time.Time{}, process: rand.Uint32() | 1}
-	// Names that fitted before there were these still do.
+	// A node that fitted in an earlier release must still start, although the metadata has grown. The name and the
+	// zone are left out first, because every release takes them from the ring document.
+	if g.longestMetadata() > memberlist.MetaMaxSize {
+		g.cfg.Self.Name, g.cfg.Self.Zone = "", ""
+	}
 	if g.longestMetadata() > memberlist.MetaMaxSize {
 		g.cfg.Settings = ""
 	}
@@ -164,7 +168,7 @@ func New(cfg Config) (*Gossip, error) {
 		g.process = 0
 	}
 	if n := g.longestMetadata(); n > memberlist.MetaMaxSize {
-		return nil, fmt.Errorf("gossip: the node's name, zone and addresses take %d bytes, at most %d fit: use shorter ones", n, memberlist.MetaMaxSize)
+		return nil, fmt.Errorf("gossip: the node's addresses take %d bytes, at most %d fit: use shorter ones", n, memberlist.MetaMaxSize)
 	}
 	g.mu.seen, g.mu.moved, g.mu.claims = map[string]sighting{}, map[string]string{}, map[string]bool{}
 	g.setRoster(cfg.Roster)

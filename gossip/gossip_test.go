@@ -740,7 +740,7 @@ func TestNewRefusesLongMetadata(t *testing.T) {
 	}
 	cfg.Self.HTTP, cfg.Self.Peer = strings.Repeat("h", 250)+":1", strings.Repeat("p", 250)+":1"
 	_, err := New(cfg)
-	if err == nil || !strings.Contains(err.Error(), "the node's name, zone and addresses take") || !strings.Contains(err.Error(), "at most 512 fit") {
+	if err == nil || !strings.Contains(err.Error(), "the node's addresses take") || !strings.Contains(err.Error(), "at most 512 fit") {
 		t.Errorf("New: %v", err)
 	}
 }
@@ -750,7 +750,7 @@ func TestNewRefusesLongMetadata(t *testing.T) {
 func TestMetadataNeverGrowsTooLong(t *testing.T) {
 	for n := 300; n < 520; n++ {
 		g, err := New(Config{
-			Self:        cluster.Node{UUID: "u", Name: strings.Repeat("<", n/6), HTTP: "h:1", Peer: "h:2"}, // escaped: six bytes each
+			Self:        cluster.Node{UUID: "u", Name: "n", HTTP: strings.Repeat("<", n/6), Peer: "h:2"}, // escaped: six bytes each
 			RingVersion: func() uint64 { return 1<<64 - 1 }, StorageDown: func() bool { return true }, Store: newStore(),
 			Documents: map[string]Document{"ring": fullDigest{}, "props": fullDigest{}},
 		})
@@ -758,7 +758,7 @@ func TestMetadataNeverGrowsTooLong(t *testing.T) {
 			continue
 		}
 		if got := len((*delegate)(g).NodeMeta(512)); got > 512 {
-			t.Fatalf("New took a name of %d that makes metadata of %d bytes", n, got)
+			t.Fatalf("New took an address of %d that makes metadata of %d bytes", n, got)
 		}
 	}
 }
