@@ -13,9 +13,13 @@ import (
 // filled the disk.
 const ballastFile = "ballast"
 
-// ballastSlack is released in addition to the requested bytes, because file systems allocate whole blocks and
-// need some for their own structures.
-const ballastSlack = 64 << 10
+const (
+	// ballastPiece is how much is allocated at once. Btrfs frees an extent only when the file uses no part of it.
+	ballastPiece = 128 << 10
+	// ballastSlack is released in addition to the requested bytes. It covers a piece that stays partly in use, and
+	// the file system's own structures: XFS needs up to about 256 KiB to create a file.
+	ballastSlack = 512 << 10
+)
 
 // FillBallast grows the ballast file to size bytes, and creates it if needed. It does nothing if the file is
 // that large already.
@@ -47,8 +51,10 @@ func (d *Dir) ReleaseBallast(n int64) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err == nil {
-		err = os.Truncate(path, max(0, info.Size()-n-ballastSlack))
+	if err == nil && info.Size() > 0 {
+		if err = os.Truncate(path, max(0, info.Size()-n-ballastSlack)); err == nil {
+			err = commitFreedSpace(path)
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("shrink the ballast file: %w", err)

@@ -9,9 +9,29 @@ import (
 
 // allocate gives a range of the file real blocks on the disk.
 func allocate(f *os.File, from, to int64) error {
-	err := unix.Fallocate(int(f.Fd()), 0, from, to-from)
-	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EINTR) {
-		return writeZeros(f, from, to)
+	for ; from < to; from += ballastPiece {
+		err := unix.Fallocate(int(f.Fd()), 0, from, min(ballastPiece, to-from))
+		if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EINTR) {
+			return writeZeros(f, from, to)
+		}
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
+}
+
+// commitFreedSpace makes the space that was cut off a file count as free. Btrfs does so only when it commits its
+// transaction, which can take 30 s and which fsync does not force.
+func commitFreedSpace(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	var st unix.Statfs_t
+	if err := unix.Fstatfs(int(f.Fd()), &st); err != nil || uint32(st.Type) != unix.BTRFS_SUPER_MAGIC {
+		return err
+	}
+	return unix.Syncfs(int(f.Fd()))
 }

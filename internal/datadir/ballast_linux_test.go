@@ -13,7 +13,7 @@ import (
 // A node can open its directory and save metadata files on a disk that another program keeps at 0 bytes.
 func TestBallastMakesRoomOnAFullDisk(t *testing.T) {
 	disk := t.TempDir()
-	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=2m"); err != nil {
+	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=8m"); err != nil {
 		t.Skipf("needs to mount a small file system, which takes root and a kernel that allows it: %v", err)
 	}
 	check := func(what string, err error) {
@@ -25,13 +25,13 @@ func TestBallastMakesRoomOnAFullDisk(t *testing.T) {
 	t.Cleanup(func() { check("unmount", unix.Unmount(disk, unix.MNT_DETACH)) })
 	fill := func() {
 		t.Helper()
-		if err := os.WriteFile(filepath.Join(disk, "foreign"), make([]byte, 2<<20), 0o600); !errors.Is(err, unix.ENOSPC) {
+		if err := os.WriteFile(filepath.Join(disk, "foreign"), make([]byte, 8<<20), 0o600); !errors.Is(err, unix.ENOSPC) {
 			t.Fatalf("fill the disk: %v", err)
 		}
 	}
 	path, line := filepath.Join(disk, "data"), strings.Repeat("x", 5000)
 	d := mustOpen(t, path)
-	check("fill the ballast", d.FillBallast(1<<20))
+	check("fill the ballast", d.FillBallast(4<<20))
 	check("close", d.Close())
 	check("remove the lock file", os.Remove(filepath.Join(path, lockFile)))
 	fill()
@@ -45,7 +45,7 @@ func TestBallastMakesRoomOnAFullDisk(t *testing.T) {
 	if data, err := d.Load("props.log"); err != nil || string(data) != line+line {
 		t.Errorf("the log has %d bytes, want %d: %v", len(data), 2*len(line), err)
 	}
-	check("release", d.ReleaseBallast(1<<20))
+	check("release", d.ReleaseBallast(4<<20))
 	fill()
 	if err := d.Save("ring.json", []byte("new")); !errors.Is(err, unix.ENOSPC) {
 		t.Errorf("save without a ballast: %v", err)

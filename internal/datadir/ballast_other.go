@@ -6,3 +6,6 @@ import "os"
 
 // allocate gives a range of the file real blocks on the disk.
 func allocate(f *os.File, from, to int64) error { return writeZeros(f, from, to) }
+
+// commitFreedSpace has work to do only on Linux.
+func commitFreedSpace(string) error { return nil }

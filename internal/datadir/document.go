@@ -62,7 +62,11 @@ func (d *Dir) Append(name string, data []byte) error {
 	if err := d.check(name); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(filepath.Join(d.path, name), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+	var f *os.File
+	err := d.withBallast(len(data), func() (err error) {
+		f, err = os.OpenFile(filepath.Join(d.path, name), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("append to document %s: %w", name, err)
 	}

@@ -1,0 +1,88 @@
+package datadir
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// mountImage mounts a new file system of the type, or skips the test where that is not possible.
+func mountImage(t *testing.T, fsType string) string {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("fills a file system")
+	}
+	image, dir := filepath.Join(t.TempDir(), "image"), t.TempDir()
+	for _, command := range [][]string{
+		{"truncate", "-s", "320M", image}, // XFS refuses less than 300 MiB
+		{"mkfs." + fsType, "-q", image},
+		{"mount", "-o", "loop", image, dir},
+	} {
+		if out, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {
+			t.Skipf("needs root, a loop device and the tools of %s: %s: %v: %s", fsType, command[0], err, out)
+		}
+	}
+	t.Cleanup(func() {
+		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
+			t.Errorf("unmount %s: %v", dir, err)
+		}
+	})
+	return dir
+}
+
+// takeAllSpace plays another program that fills the disk.
+func takeAllSpace(t *testing.T, dir string) {
+	t.Helper()
+	f, err := os.OpenFile(filepath.Join(dir, "foreign"), os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	for step := int64(16 << 20); step >= 4096; {
+		info, err := f.Stat()
+		if err == nil {
+			err = unix.Fallocate(int(f.Fd()), 0, info.Size(), step)
+		}
+		if errors.Is(err, unix.ENOSPC) {
+			step /= 2
+		} else if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// XFS needs far more than one block to create a file. Btrfs frees only whole extents, and only when it commits.
+func TestBallastOnRealFileSystems(t *testing.T) {
+	for _, fsType := range []string{"xfs", "btrfs"} {
+		t.Run(fsType, func(t *testing.T) {
+			disk := mountImage(t, fsType)
+			d := mustOpen(t, filepath.Join(disk, "data"))
+			if err := d.FillBallast(24 << 20); err != nil {
+				t.Fatal(err)
+			}
+			line := []byte(strings.Repeat("x", 5000))
+			takeAllSpace(t, disk)
+			if err := d.Save("ring.json", line); err != nil {
+				t.Errorf("save: %v", err)
+			}
+			takeAllSpace(t, disk)
+			if err := d.Append("props.log", line); err != nil {
+				t.Errorf("append to a new file: %v", err)
+			}
+			takeAllSpace(t, disk)
+			const need = 17 << 20 // as for a start after a crash
+			var st unix.Statfs_t
+			if err := errors.Join(d.ReleaseBallast(need), unix.Statfs(disk, &st)); err != nil {
+				t.Fatal(err)
+			}
+			if free := int64(st.Bavail) * int64(st.Bsize); free < need {
+				t.Errorf("%d bytes are free after the release of %d", free, need)
+			}
+		})
+	}
+}
