@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -22,7 +23,7 @@ const (
 )
 
 // FillBallast grows the ballast file to size bytes, and creates it if needed. It does nothing if the file is
-// that large already.
+// that large already and has no holes.
 func (d *Dir) FillBallast(size int64) (err error) {
 	d.ballast.Lock()
 	defer d.ballast.Unlock()
@@ -32,14 +33,34 @@ func (d *Dir) FillBallast(size int64) (err error) {
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	info, err := f.Stat()
-	if err == nil && info.Size() < size {
-		err = allocate(f, info.Size(), size)
+	if err == nil && (info.Size() < size || !d.ballastChecked) {
+		err = growWithoutHoles(f, info, size)
+		// Some file systems always report holes, so a file of the right size is checked only once.
+		d.ballastChecked = err == nil
 	}
 	if err != nil {
 		return fmt.Errorf("fill the ballast file: %w", err)
 	}
 	return nil
 }
+
+// growWithoutHoles grows a file to size bytes, and makes sure that all of it takes disk space.
+func growWithoutHoles(f *os.File, before fs.FileInfo, size int64) error {
+	from := before.Size()
+	if hasHoles(before) { // as in a sparse copy of the data directory
+		from = 0
+	}
+	if err := allocate(f, from, size); err != nil {
+		return err
+	}
+	after, err := f.Stat()
+	if err != nil || !hasHoles(after) {
+		return err
+	}
+	return writeRandom(f, from, size) // ZFS accepts fallocate without allocating anything
+}
+
+func hasHoles(info fs.FileInfo) bool { return info.Sys().(*syscall.Stat_t).Blocks*512 < info.Size() }
 
 // ReleaseBallast shrinks the ballast file by at least n bytes, or to nothing if it is smaller. A missing file is
 // no error: the caller finds out that the disk is still full.
@@ -75,13 +96,15 @@ func (d *Dir) withBallast(n int, write func() error) error {
 	return write()
 }
 
-// writeZeros allocates a range of a file on systems that have no faster way.
-func writeZeros(f *os.File, from, to int64) error {
-	zeros := make([]byte, 256<<10)
-	for ; from < to; from += int64(len(zeros)) {
-		if _, err := f.WriteAt(zeros[:min(int64(len(zeros)), to-from)], from); err != nil {
+// writeRandom allocates a range of a file where there is no faster way. Zeros would take no space on a file system
+// that compresses.
+func writeRandom(f *os.File, from, to int64) error {
+	piece := make([]byte, ballastPiece)
+	for ; from < to; from += ballastPiece {
+		rand.Read(piece) // never fails
+		if _, err := f.WriteAt(piece[:min(ballastPiece, to-from)], from); err != nil {
 			return err
 		}
 	}
-	return nil
+	return f.Sync()
 }

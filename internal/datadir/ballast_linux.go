@@ -12,7 +12,7 @@ func allocate(f *os.File, from, to int64) error {
 	for ; from < to; from += ballastPiece {
 		err := unix.Fallocate(int(f.Fd()), 0, from, min(ballastPiece, to-from))
 		if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EINTR) {
-			return writeZeros(f, from, to)
+			return writeRandom(f, from, to)
 		}
 		if err != nil {
 			return err

@@ -47,7 +47,8 @@ type Dir struct {
 	lock   *os.File // holds the flock; closing it releases the directory
 	closed atomic.Bool
 
-	ballast sync.Mutex // held while the size of the ballast file changes
+	ballast        sync.Mutex // held while the size of the ballast file changes
+	ballastChecked bool       // this process has checked the ballast file for holes; guarded by ballast
 }
 
 // Open locks the data directory at path for this process. It creates the directory and the node's

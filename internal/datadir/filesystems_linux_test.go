@@ -86,3 +86,17 @@ func TestBallastOnRealFileSystems(t *testing.T) {
 		})
 	}
 }
+
+// "rsync --sparse" and "tar --sparse" copy a ballast of zeros as a file that has the same size and no blocks.
+func TestSparseBallastIsFilledAgain(t *testing.T) {
+	const size = 1 << 20
+	d := mustOpen(t, t.TempDir())
+	path := filepath.Join(d.Path(), ballastFile)
+	var st unix.Stat_t
+	if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, size), d.FillBallast(size), unix.Stat(path, &st)); err != nil {
+		t.Fatal(err)
+	}
+	if st.Blocks*512 < size {
+		t.Errorf("the ballast takes %d bytes on the disk, want %d", st.Blocks*512, size)
+	}
+}
