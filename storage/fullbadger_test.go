@@ -84,3 +84,18 @@ func TestTableWithLongKeysFitsItsRoom(t *testing.T) {
 		}
 	}
 }
+
+// A full XFS reports a few free blocks, but cannot create a file with them, however small the last table is.
+func TestCloseReleasesSpaceToCreateAFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newFakeDisk(t, 1<<40)
+		cfg, released := d.config(), int64(0)
+		cfg.ReleaseSpace = func(n int64) error { released += n; d.leave(d.free() + n); return nil }
+		s := d.open(cfg)
+		d.leave(20 << 10)
+		mustClose(t, s)
+		if released < 256<<10 {
+			t.Errorf("Close released %d bytes, too little to create a file on XFS", released)
+		}
+	})
+}

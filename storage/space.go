@@ -14,6 +14,8 @@ import (
 const (
 	// startRoom is the space for the small files that a start writes.
 	startRoom = 512 << 10
+	// createRoom is the free space that a file system may need to create a file, however small the file is.
+	createRoom = 512 << 10
 	// roomRetry is how often a transaction that waits for disk space checks again.
 	roomRetry = 100 * time.Millisecond
 )
@@ -184,7 +186,7 @@ func (s *Store) checkRoomToClose() error {
 	need := tableRoom(s.cfg.MemTableBytes)
 	if db, ok := any(s.db).(compactor); ok {
 		// What is released now may be gone at the next start, so this asks for no more than is needed.
-		need = min(need, db.MemTableBytes()*5/4)
+		need = min(need, createRoom+db.MemTableBytes()*5/4)
 	}
 	d, err := s.ensureFree(need)
 	if err == nil && d.free < need && !Mended() {
