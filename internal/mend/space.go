@@ -46,9 +46,9 @@ func (db *DB) MemTableBytes() (n int64) {
 	// A flush waits while level 0 is at its limit, which lasts as long as the compaction is vetoed. Close and Open
 	// both wait for a place in the queue of flushes, so neither may depend on that compaction.
 	{"db.go", "\t// Stop writes next.\n", "\tdb.lc.levels[0].signalL0Drained()\n\n\t// Stop writes next.\n"},
-	{"db.go", "\tflushSoon atomic.Bool\n", "\tflushSoon atomic.Bool\n\tlogsQueued atomic.Bool\n"},
+	{"db.go", "\tisClosed ", "\tlogsQueued atomic.Bool\n\tisClosed "},
 	{"db.go", "\t// We do increment nextTxnTs below.", "\tdb.logsQueued.Store(true)\n\t// We do increment nextTxnTs below."},
-	{"levels.go", "\t\tif s.resting || ", "\t\tif !s.kv.logsQueued.Load() || s.resting || "},
+	{"levels.go", "\tfor l0.numTablesLocked() >= ", "\tfor s.kv.logsQueued.Load() && l0.numTablesLocked() >= "},
 
 	// The index repeats the first key of each block. With long keys a table would be twice as large as its memtable,
 	// and the reserve allows for a quarter more. So a block is at least eight times as large as its first key.
