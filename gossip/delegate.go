@@ -74,7 +74,11 @@ func (g *Gossip) longestMetadata() int {
 type delegate Gossip
 
 // NodeMeta implements memberlist.Delegate. New has made sure that it fits.
-func (d *delegate) NodeMeta(int) []byte { return (*Gossip)(d).metadata().encode() }
+func (d *delegate) NodeMeta(int) []byte {
+	m := (*Gossip)(d).metadata()
+	d.toldDown.Store(m.Down)
+	return m.encode()
+}
 
 // maxStrangers bounds the nodes that are remembered without being members. A node that joins may be seen before its
 // ring is here, and memberlist tells of it only once. One that finds no room seems to be away until it publishes

@@ -124,9 +124,10 @@ type Gossip struct {
 	peers    atomic.Pointer[[]Peer]
 	snapping sync.Mutex // held while peers are made anew
 
-	view    chan struct{} // a token: sightings or this node's state changed
-	news    chan struct{} // a token, after view's: there may be something to publish, save or pull
-	publish atomic.Bool   // this node's metadata changed
+	view     chan struct{} // a token: sightings or this node's state changed
+	news     chan struct{} // a token, after view's: there may be something to publish, save or pull
+	publish  atomic.Bool   // this node's metadata changed
+	toldDown atomic.Bool   // the state of the store in the metadata that memberlist has taken last
 
 	mu struct {
 		sync.Mutex
@@ -293,6 +294,15 @@ func (g *Gossip) isMemberLocked(uuid string) bool {
 func (g *Gossip) Publish() {
 	g.publish.Store(true)
 	poke(g.view)
+}
+
+// PublishStorage calls Publish if the other members have heard another state of the store than the present one. A caller
+// cannot tell that by polling the store, because any publication may have caught a short read-only period.
+func (g *Gossip) PublishStorage() {
+	down := g.cfg.StorageDown()
+	if down != g.toldDown.Load() || slices.ContainsFunc(g.Peers(), func(p Peer) bool { return g.isSelf(p) && p.StorageDown != down }) {
+		g.Publish()
+	}
 }
 
 // poke leaves a token, unless one is there already: whoever takes that sees this change too.

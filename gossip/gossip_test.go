@@ -681,6 +681,22 @@ func TestGossipStorageDown(t *testing.T) {
 	})
 }
 
+// Another publication catches a short read-only period, which ends before the node polls its store.
+func TestGossipCorrectsAnOutdatedStorageState(t *testing.T) {
+	bubble(t, func(t *testing.T, n *memnet.Net) {
+		c := memCluster(t, n, 0, 3)
+		defer c.end()
+		c.startAll()
+		c.within(5*time.Second, "012")
+		c.nodes[1].down.Store(true)
+		c.nodes[1].Publish()
+		c.eventually(5*time.Second, "know that the store is down", func(i int) bool { return c.nodes[i].Peers()[1].StorageDown })
+		c.nodes[1].down.Store(false)
+		c.nodes[1].PublishStorage()
+		c.eventually(5*time.Second, "know that the store is up", func(i int) bool { return !c.nodes[i].Peers()[1].StorageDown })
+	})
+}
+
 // Two clusters on one network, one of whose nodes gets the address of a node of the other,
 // stay apart (B20).
 func TestGossipClustersStayApart(t *testing.T) {

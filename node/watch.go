@@ -110,7 +110,7 @@ func (n *Node) watch(ctx context.Context) {
 	defer tick.Stop()
 	defer n.links.probes.Wait()
 	var row time.Time // when the last row of the history ended
-	for readOnly := false; ; {
+	for {
 		now := time.Now()
 		n.links.probe(ctx, n.view.Load())
 		n.noteMembers(now)
@@ -119,10 +119,7 @@ func (n *Node) watch(ctx context.Context) {
 			n.api.Sample(now)
 		}
 		n.brief.catchUp(time.Now(), briefFor)
-		if readOnly != (n.store.Fenced() != nil) {
-			readOnly = !readOnly
-			n.gossip.Load().Publish()
-		}
+		n.gossip.Load().PublishStorage()
 		select {
 		case <-ctx.Done():
 			return
