@@ -59,6 +59,9 @@ func soundLog(log []byte) (end int, damaged bool) {
 			commits := countCommits(log[at:])
 			whole := n > 0 && !blank(log[at+n-crc32.Size:at+n])
 			short := !blank(log[max(end, len(log)-sector):])
+			if n > 0 && tornInChecksum(log, at, n) {
+				return end, short
+			}
 			return end, short || commits > 1 || (commits == 1 || whole) && !hasHole(log, at)
 		}
 		commits := log[at]&entryCommit != 0
@@ -67,6 +70,15 @@ func soundLog(log []byte) (end int, damaged bool) {
 			end = at
 		}
 	}
+}
+
+// tornInChecksum reports whether the log ends at a sector boundary inside the checksum of the entry of n bytes at this offset,
+// and has the correct bytes of the checksum up to there.
+func tornInChecksum(log []byte, at, n int) bool {
+	from := at + n - crc32.Size
+	written := -from & (sector - 1)
+	want := binary.BigEndian.AppendUint32(nil, crc32.Checksum(log[at:from], castagnoli))
+	return written < crc32.Size && bytes.HasPrefix(log[from:], want[:written]) && blank(log[from+written:])
 }
 
 // logEntry returns the length of the first entry in log, 0 if it is longer than log, and whether it

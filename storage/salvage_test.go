@@ -3,8 +3,10 @@ package storage
 import (
 	"bytes"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -269,5 +271,38 @@ func TestMissingTableIsNamed(t *testing.T) {
 	v := salvager{dir: cfg.Dir, lost: func(_ string, why error) { said += why.Error() }}
 	if err := v.repairTables(); err != nil || !strings.Contains(said, filepath.Base(path)) {
 		t.Errorf("said %q: %v", said, err)
+	}
+}
+
+// A crash ends a log at a sector boundary, which can lie anywhere in the last commit.
+func TestLogThatEndsAtAnySectorIsNoDamage(t *testing.T) {
+	cfg := small(t.TempDir())
+	s := mustOpen(t, cfg)
+	for i := range 400 {
+		mustPut(t, s, scattered(i), blind(strings.Repeat("v", 300+i)))
+	}
+	logs, err := filepath.Glob(filepath.Join(cfg.Dir, "*"+disk.LogSuffix))
+	if err != nil || len(logs) != 1 {
+		t.Fatal(logs, err)
+	}
+	log, err := os.ReadFile(logs[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	used, inChecksum := len(bytes.TrimRight(log, "\x00")), 0
+	for at := logHeadBytes; at < used; {
+		n, _ := logEntry(log[at:])
+		if cut := (at + n - 1) / sector * sector; cut > at {
+			if cut > at+n-crc32.Size {
+				inChecksum++
+			}
+			if _, damaged := soundLog(slices.Concat(log[:cut], make([]byte, 4*sector))); damaged {
+				t.Errorf("a log that ends %d bytes before the end of an entry counts as corrupt", at+n-cut)
+			}
+		}
+		at += n
+	}
+	if inChecksum == 0 {
+		t.Fatal("no sector boundary lies inside a checksum, so the test shows too little")
 	}
 }

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	logSuffix = ".mem"
-	pageBytes = 4096
+	logSuffix   = ".mem"
+	pageBytes   = 4096
+	sectorBytes = 512 // a disk writes a sector entirely or not at all
 	// folioPages is how many aligned pages may become dirty together, where the kernel has read ahead.
 	folioPages = 4
 	// copyTries bounds how often a copy begins again because tables came or went meanwhile.
@@ -126,7 +127,7 @@ func cut(log []byte, dirty int, random *rand.Rand) []byte {
 		// All is synced. The next batch may have begun to reach the disk: a part of it, without
 		// its end, follows. An older part of the log stands for it.
 		torn := random.IntN(min(end, 2*pageBytes))
-		if fits := min(torn, end-logHeaderBytes, len(log)-end); fits > 0 {
+		if fits := (end+min(torn, end-logHeaderBytes, len(log)-end))/sectorBytes*sectorBytes - end; fits > 0 {
 			copy(log[end:], log[logHeaderBytes:logHeaderBytes+fits])
 		}
 		return log
