@@ -134,7 +134,8 @@ func importGoesOn(n loneNode, riak *riakStandIn, command string) {
 	command += " --retry-for 0s --checkpoint " + filepath.Join(dir, "state")
 	riak.locked(func() { riak.failsAfter = 1050 })
 	n.says(command, 1, "broken off", "read from Riak: ")
-	riak.locked(func() { riak.failsAfter, riak.reads = 100, 0 }) // the first thousand are not read again
+	// The first thousand keys are not read again. The margin is for requests of the first run that arrive late.
+	riak.locked(func() { riak.failsAfter, riak.reads = 500, 0 })
 	n.says(command+" --replace", 1, "not of this import")
 	n.says(command, 0, "1100 keys in Riak, 1100 here")
 	if left := e2e.ReadDir(n.t, dir); len(left) > 0 {
