@@ -35,7 +35,7 @@ func (n *Node) backupConfig() backup.Config {
 		Sum: k.Sum, Unsure: n.repair.doubtful, Hinted: n.hintedIn, ScanHints: n.scanHints,
 		Missed: k.MarkDirty, Wait: n.repair.throttle.Move,
 		Paced: n.restoreSender(cluster.KindItems), Fast: n.restoreSender(cluster.KindBackupItems),
-		DataLoss:   n.describeLoss,
+		DataLoss: n.describeLoss, ErrCorrupt: storage.ErrCorrupt,
 		ReapNumber: n.repair.ledger.Number, HoldReaping: func() func() { return n.repair.grace.Hold().Release },
 	}
 }

@@ -82,7 +82,7 @@ func (n *Node) allInSync(ctx context.Context) bool {
 // recoverAll marks all partitions as recovering, and records why.
 func (n *Node) recoverAll(cause dataloss.Cause, name string) {
 	n.repair.damagedAll()
-	n.losses.Report(cause, name, dataloss.Scope{All: true})
+	n.losses.ReportStore(cause, name)
 }
 
 // storeIncident names the incident in which this process finds that its store is not the latest one.
@@ -102,7 +102,7 @@ func (n *Node) forgotStart() {
 
 // rolledBack handles the discovery that the store is an old copy.
 func (n *Node) rolledBack() {
-	n.log.Warn("this node's data is an old copy; it serves no reads until it has been compared with the other members")
+	n.log.Warn("this node's store lacks recent changes: it is an old copy, or has lost data; it serves no reads until it has been compared with the other members")
 	n.losses.AwaitRing(n.newestRing.Load()) // the proof may have arrived before the current ring
 	n.recoverAll(dataloss.RolledBack, n.storeIncident())
 }
@@ -129,20 +129,23 @@ func (n *Node) missedRings(current ring.Document) error {
 // watchCorruption connects the store's reports of corruption to repair and to the record of data loss.
 func (n *Node) watchCorruption(c *storage.Config) {
 	var count atomic.Int64
-	c.DamagedAll = func() {
-		// While the store opens, all corrupt files are one incident.
-		name := n.storeIncident()
-		if n.rings.Load() != nil {
-			name = fmt.Sprint("corruption ", n.run, count.Add(1))
+	c.DamagedAll = func(name string) {
+		switch {
+		case name != "":
+			n.repair.damagedAll()
+			n.losses.ReportCorruption(name, dataloss.Scope{All: true})
+		case n.rings.Load() == nil: // while the store opens, all corrupt files are one incident
+			n.recoverAll(dataloss.Corruption, n.storeIncident())
+		default:
+			n.recoverAll(dataloss.Corruption, fmt.Sprint("corruption ", n.run, count.Add(1)))
 		}
-		n.recoverAll(dataloss.Corruption, name)
 	}
 	c.Damaged = func(k storage.Key) {
 		n.repair.damaged(k)
-		n.losses.Report(dataloss.Corruption, k.Name, dataloss.Scope{Partitions: []uint16{k.Partition}, NVal: n.nValOf(k.Name)})
+		n.losses.ReportCorruption(k.Name, dataloss.Scope{Partitions: []uint16{k.Partition}, NVal: n.nValOf(k.Name)})
 	}
 	c.DamagedHint = func(name string) {
-		n.losses.Report(dataloss.Corruption, "hint "+name, dataloss.Scope{Hints: true, NVal: n.nValOf(name)})
+		n.losses.ReportCorruption("hint "+name, dataloss.Scope{Hints: true, NVal: n.nValOf(name)})
 	}
 }
 

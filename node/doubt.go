@@ -25,11 +25,14 @@ const (
 // life is what a node remembers of its store outside of the store: the last run that used it, and how durable that run's
 // writes were.
 //
-// A run saves its life only after it has noted whatever it doubts. If it ends before, the store knows a run that this
-// document does not, and the next start doubts everything.
+// A run that finds another store than the expected one saves its life only after it has marked the partitions as
+// recovering. If it ends before, the store knows a run that this document does not, and the next start finds the same.
 type life struct {
 	Run        uint64 `json:"run"`
 	Durability string `json:"durability"`
+	// Successor is a run that has found the store as Run left it, and has not finished its start. It has
+	// acknowledged no write, so the store is current under either name.
+	Successor uint64 `json:"successor,omitempty"`
 
 	// Ring is a second copy of the ring document.
 	Ring json.RawMessage `json:"ring,omitempty"`
@@ -66,14 +69,19 @@ func (l life) save(dir *datadir.Dir) error {
 	return dir.Save(storeFile, append(data, '\n'))
 }
 
+// expects reports whether a store that saw this run last is the current one.
+func (l *life) expects(former uint64) bool {
+	return l != nil && (former == l.Run || former == l.Successor && former != 0)
+}
+
 // doubt returns why the store may lack acknowledged writes, or "" if it has them all. former is the run that the store saw
 // last. clean says that this run was stopped in order.
 func (l *life) doubt(former uint64, clean bool) string {
 	switch {
 	case l == nil:
 		return ""
-	case former != l.Run:
-		return "the objects are not those that this node stored last: restored or exchanged, or a start ended before it was sure of them"
+	case !l.expects(former):
+		return "the objects are not those that this node stored last: they were restored or exchanged"
 	case l.Durability == storage.OS.String() && !clean:
 		return "the node was not stopped in order, and under durability=os the last writes may be lost"
 	}

@@ -65,7 +65,9 @@ func openInventory(dir *datadir.Dir, log *slog.Logger) (*inventory, error) {
 		return inv, err
 	}
 	inv.started = true
-	inv.update(func(l *life) { l.Run, l.Durability, l.Lost = previous.Run, previous.Durability, inv.lost })
+	inv.update(func(l *life) {
+		l.Run, l.Successor, l.Durability, l.Lost = previous.Run, previous.Successor, previous.Durability, inv.lost
+	})
 	return inv, nil
 }
 
@@ -186,11 +188,23 @@ func (inv *inventory) note(name string, data []byte) {
 	inv.saveLocked()
 }
 
+// succeed records that run is about to replace former in the store, if that store is the current one. Otherwise a
+// start that is interrupted would leave a store that the next start takes for another one.
+func (inv *inventory) succeed(former, run uint64) error {
+	if !inv.previous.expects(former) {
+		return nil
+	}
+	inv.mu.Lock()
+	defer inv.mu.Unlock()
+	inv.current.Run, inv.current.Successor = former, run
+	return inv.current.save(inv.dir)
+}
+
 // start records that this process has opened the store.
 func (inv *inventory) start(run uint64, durability string) error {
 	inv.mu.Lock()
 	defer inv.mu.Unlock()
-	inv.current.Run, inv.current.Durability, inv.started = run, durability, true
+	inv.current.Run, inv.current.Successor, inv.current.Durability, inv.started = run, 0, durability, true
 	return inv.current.save(inv.dir)
 }
 

@@ -110,7 +110,7 @@ func (m misplaced) RolledBack() {
 }
 
 func (m misplaced) LoseHints(reapNumber uint64) {
-	m.n.losses.Report(dataloss.Corruption, fmt.Sprint("hints before round ", reapNumber), dataloss.Scope{Hints: true})
+	m.n.losses.ReportCorruption(fmt.Sprint("hints before round ", reapNumber), dataloss.Scope{Hints: true})
 }
 
 // Reaping returns what this node knows of its records that end.

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -325,4 +326,43 @@ func TestReturningMemberUsesCurrentProperties(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestInterruptedStartIsNoDataLoss(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(1)
+		nodes[0].put("k", "v")
+		nodes[0].stop()
+		// The start ends right after the store has been opened, as it would in a crash.
+		trees := filepath.Join(nodes[0].cfg.DataDir, treesFile)
+		must(t, os.Remove(trees))
+		must(t, os.Mkdir(trees, 0o700))
+		for range 2 {
+			nodes[0].failToStart(func(*Config) {}, "trees")
+		}
+		must(t, os.RemoveAll(trees))
+		p.restart(nodes, 0)
+		p.settled(nodes...)
+		nodes[0].get("k", "v")
+		wantNoLoss(t, nodes...)
+	})
+}
+
+// A single node that has lost its whole directory forms a new cluster, and only its backups still know the old one.
+func TestBackupWarnsThatTheEarlierOneIsOfAnotherCluster(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(1)
+		nodes[0].put("k", "v")
+		earlier, _ := nodes[0].backUp("earlier", "")
+		nodes[0].stop()
+		must(t, os.RemoveAll(nodes[0].cfg.DataDir))
+		p.restart(nodes, 0)
+		p.settled(nodes...)
+		j, notes := nodes[0].backupJob(), ""
+		j.Note = func(text string) { notes += text }
+		must(t, j.Backup(t.Context(), filepath.Join(p.disks, "later"), earlier))
+		if !strings.Contains(notes, "is a backup of another cluster") {
+			t.Errorf("the backup notes %q", notes)
+		}
+	})
 }

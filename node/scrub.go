@@ -44,10 +44,10 @@ func (d *scrubDisk) Save(st antientropy.ScrubState) error {
 }
 
 func (d *scrubDisk) Tables(ctx context.Context, part, parts int, wait func(int) error) (damaged, left int, err error) {
-	// Without other copies a damaged table is all that somebody could still save records from.
+	// Without other replicas, a corrupt table is the only place from which its records could still be saved.
 	v := d.view.Load()
 	copied := len(v.Ring.Holders(uint16(part), slices.Min(v.Levels))) > 1
-	return d.store.Verify(ctx, storage.Verify{Part: part, Parts: parts, Replace: copied, Wait: wait})
+	return d.store.Verify(ctx, storage.Verify{Part: part, Parts: parts, Keep: !copied, Wait: wait})
 }
 
 func (d *scrubDisk) Hints(partition uint16, visit func(string, vclock.Object, error) error) error {

@@ -108,8 +108,9 @@ func TestScrubCountsEveryCorruptTable(t *testing.T) {
 	})
 }
 
-// Where a bucket has one replica, the corrupt table is all that its records could still be saved from.
-func TestScrubKeepsATableWithOnlyCopies(t *testing.T) {
+// Where a bucket has one replica, the corrupt table is all that its records could still be saved from. The operator
+// restores the corrupt key, and neither the scrub nor a restart then finds anything wrong.
+func TestCorruptOnlyCopyIsKeptAndRestored(t *testing.T) {
 	if !storage.Mended() {
 		t.Skip("finding a corrupt block needs the Badger patches (internal/mend); make test runs this test with them")
 	}
@@ -117,12 +118,29 @@ func TestScrubKeepsATableWithOnlyCopies(t *testing.T) {
 		nodes := p.cluster(3)
 		nodes[0].setProps(http.StatusNoContent, "b", `{"n_val":1}`)
 		nodes[0].put("k", "value of k")
+		saved := filepath.Join(p.disks, "saved")
+		must(t, nodes[0].backupJob().Backup(t.Context(), saved, ""))
 		nodes[0].scrubNow()
 		at := preference(nodes, ring.Key{Type: ring.DefaultType, Bucket: "b", Key: "k"})[0]
 		nodes[at].flipInTable("value of k")
-		if s := nodes[0].scrubNow()[at]; s.Last.TablesLeft != 1 || s.DataLoss == 0 {
+		if s := nodes[0].scrubNow()[at]; s.Last.DamagedTables != 1 || s.Last.TablesLeft != 0 || s.DataLoss == 0 {
 			t.Errorf("%+v", s)
 		}
+		if kept, _ := filepath.Glob(filepath.Join(nodes[at].cfg.DataDir, "objects", "damaged", "*.sst")); len(kept) != 1 {
+			t.Errorf("the kept tables are %v", kept)
+		}
+		nodes[at].acknowledgeAll()
+		wantErrorWith(t, nodes[0].backupJob().Backup(t.Context(), filepath.Join(p.disks, "refused"), ""), "/buckets/b/keys/k: ")
+		must(t, nodes[0].backupJob().Restore(t.Context(), saved))
+		nodes[0].get("k", "value of k")
+		nodes[at].stop()
+		p.restart(nodes, at)
+		p.settled(nodes...)
+		if s := nodes[0].scrubNow()[at]; s.Unrepaired != 0 {
+			t.Errorf("after the restore: %+v", s)
+		}
+		wantNoLoss(t, nodes...)
+		must(t, nodes[0].backupJob().Backup(t.Context(), filepath.Join(p.disks, "afterwards"), ""))
 	})
 }
 

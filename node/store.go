@@ -25,6 +25,7 @@ import (
 func (n *Node) openObjects(cfg storage.Config) (err error) {
 	before := n.inventory.previous
 	cfg.Owner, cfg.MustExist = n.dir.Node(), before != nil
+	cfg.BeforeRun = func(former uint64) error { return n.inventory.succeed(former, cfg.Run) }
 	n.store, err = storage.Open(cfg)
 	emptied := errors.Is(err, storage.ErrEmptied)
 	if emptied {
@@ -45,7 +46,7 @@ func (n *Node) openObjects(cfg storage.Config) (err error) {
 	switch {
 	case emptied:
 		why = "the objects are gone"
-	case why != "" && before.Run == n.store.FormerRun():
+	case why != "" && before.expects(n.store.FormerRun()):
 		cause = dataloss.UncleanStop
 	case why == "" && n.inventory.wasLost(unsureFile):
 		// The store is intact, and the incidents that made partitions recover are still recorded.
@@ -58,15 +59,14 @@ func (n *Node) openObjects(cfg storage.Config) (err error) {
 		}
 		n.repair.keeper.MarkAllUnsure()
 		if cause != "" {
-			n.losses.Report(cause, n.storeIncident(), dataloss.Scope{All: true})
+			n.losses.ReportStore(cause, n.storeIncident())
 		}
 	}
 	if err := n.repair.ledger.Opened(n.store.ReapNumber()); err != nil {
 		return fmt.Errorf("save the reap numbers: %w", err)
 	}
 	n.losses.Started()
-	// This is the last step. The store has noted this run since it was opened. If the start ends before the doubts are
-	// saved, the two differ, and the next start doubts everything.
+	// This is the last step: see [life].
 	return n.inventory.start(cfg.Run, cfg.Durability.String())
 }
 

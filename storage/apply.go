@@ -206,7 +206,7 @@ func (s *Store) setBack(r vclock.Record, o vclock.Object) bool {
 		s.actors.Renew(drawRun())
 		s.log.Error("other nodes know writes of this process that it does not: " +
 			"it was set back to an earlier moment, and goes on as a new one")
-		s.doubtAll()
+		s.doubtAll("")
 	}
 	return back
 }

@@ -107,12 +107,16 @@ type Config struct {
 	// Key without Name stands for an unknown record of the partition. Any goroutine may call
 	// Damaged. It must not block or call the store.
 	Damaged func(Key)
+	// BeforeRun, if not nil, is called by Open with the former run, before Run replaces it in the database. Its
+	// error ends Open.
+	BeforeRun func(former uint64) error
 	// DamagedHint, if not nil, is called like Damaged when hints are corrupt. The name is that of the key,
 	// or identifies a block of a table.
 	DamagedHint func(name string)
 	// DamagedAll, if not nil, is called when any partition may lack values. Any goroutine may call
-	// it, also during Open. It must not call the store.
-	DamagedAll func()
+	// it, also during Open. It must not call the store. The name identifies corruption that stays in
+	// its table and can be met again. It is empty for an event that does not repeat.
+	DamagedAll func(name string)
 	// Reverted, if not nil, is called like DamagedAll when records that were replaced or dropped may show again: hints, and
 	// own records of some or all partitions. No reader has seen them yet.
 	Reverted func(partitions []uint16, all bool)

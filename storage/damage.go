@@ -77,21 +77,21 @@ func (s *Store) lostBlock(id blockID, from, to []byte, why error) {
 		return
 	}
 	s.stats.corrupt.Add(1)
-	s.log.Error("a block of a table is damaged: its records are fetched from the other members",
+	s.log.Error("a block of a table is damaged: its records are fetched from the other members, or else need a backup",
 		"table", id.table, "block", id.block, "err", why)
 	// The cache would hide that the disk no longer has these records, as in noteDamage.
 	s.cache.clear()
+	// The name distinguishes this corruption from others.
+	name := fmt.Sprintf("(block %d of table %d)", id.block, id.table)
 	partitions, known := partitionsBetween(from, to)
 	if !known {
 		// Nobody knows where the block ended, or it had too many partitions to name each.
-		s.doubtAll()
+		s.doubtAll(name)
 		return
 	}
 	if s.cfg.Reverted != nil {
 		s.cfg.Reverted(partitions, false)
 	}
-	// The name distinguishes this damage from others in the partition.
-	name := fmt.Sprintf("(block %d of table %d)", id.block, id.table)
 	if s.cfg.Damaged != nil {
 		for _, p := range partitions {
 			s.cfg.Damaged(Key{Partition: p, Name: name})
@@ -103,12 +103,13 @@ func (s *Store) lostBlock(id blockID, from, to []byte, why error) {
 	}
 }
 
-func (s *Store) doubtAll() {
+// doubtAll calls Config.Reverted and Config.DamagedAll.
+func (s *Store) doubtAll(name string) {
 	if s.cfg.Reverted != nil {
 		s.cfg.Reverted(nil, true)
 	}
 	if s.cfg.DamagedAll != nil {
-		s.cfg.DamagedAll()
+		s.cfg.DamagedAll(name)
 	}
 }
 

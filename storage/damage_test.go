@@ -199,7 +199,7 @@ func TestVerifyAsksForARestart(t *testing.T) {
 		s := mustOpen(t, cfg)
 		mustPut(t, s, key("k"), blind("v"))
 		mustClose(t, s)
-		cfg.DamagedAll = func() { doubted = true }
+		cfg.DamagedAll = func(string) { doubted = true }
 		s = mustOpen(t, cfg)
 		id := tableIDs(t, cfg.Dir)[0]
 		info, err := os.Stat(tablePath(cfg.Dir, id))
@@ -211,7 +211,7 @@ func TestVerifyAsksForARestart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		damaged, left, err := s.Verify(t.Context(), Verify{Parts: 1, Replace: true, Wait: func(int) error { return nil }})
+		damaged, left, err := s.Verify(t.Context(), Verify{Parts: 1, Wait: func(int) error { return nil }})
 		if damaged != 1 || left != 1 || err != nil || doubted == removed {
 			t.Errorf("removed %t: %d damaged, %d left, doubted %t, %v", removed, damaged, left, doubted, err)
 		}

@@ -34,7 +34,7 @@ func (d *doubted) watch(cfg *Config) {
 	}
 	var reverted atomic.Bool
 	cfg.Reverted = func([]uint16, bool) { reverted.Store(true) }
-	cfg.DamagedAll = func() {
+	cfg.DamagedAll = func(string) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.all = reverted.Load() // older versions may show as well

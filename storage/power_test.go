@@ -115,7 +115,7 @@ func writeUntil(t *testing.T, s *Store, writer int, stop chan struct{}, acknowle
 func (c powerCut) lost(t *testing.T, durability Durability) (n int) {
 	t.Helper()
 	cfg := small(c.dir)
-	cfg.DamagedAll = func() {
+	cfg.DamagedAll = func(string) {
 		if durability == Fsync {
 			t.Errorf("a commit that was cut off in %s counts as damage", c.dir)
 		}

@@ -74,7 +74,11 @@ func (s *Store) registerRun(txn *badger.Txn, w *writer) error {
 	if err != nil && !errors.Is(err, ErrCorrupt) {
 		return fmt.Errorf("read the former run: %w", err)
 	}
-	s.former = run
+	if s.former = run; s.cfg.BeforeRun != nil {
+		if err := s.cfg.BeforeRun(run); err != nil {
+			return err
+		}
+	}
 	return addNote(w, "run", s.cfg.Run)
 }
 

@@ -75,6 +75,22 @@ func (v salvager) setAside(name string) error {
 	return nil
 }
 
+// keepCopy copies a corrupt file to damagedDir, up to the first place that the disk cannot read.
+func (v salvager) keepCopy(name string) error {
+	data, err := os.ReadFile(filepath.Join(v.dir, name))
+	if err != nil && !errors.Is(err, syscall.EIO) {
+		return err
+	}
+	to, err := v.keptPath(name)
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(to, data, 0o600); err != nil {
+		return errors.Join(err, os.Remove(to))
+	}
+	return disk.Sync(to)
+}
+
 // keptPath returns where a damaged file is kept. Badger uses file names again, so the name gets a
 // number if it is taken.
 func (v salvager) keptPath(name string) (string, error) {
@@ -128,7 +144,7 @@ func (s *Store) salvager() salvager {
 		s.log.Error("a file of the database is damaged: what may be lost is fetched from the other members, or else needs a backup",
 			"file", filepath.Join(s.cfg.Dir, file), "err", why, "kept_in", damagedDir)
 		s.stats.corrupt.Add(1)
-		s.doubtAll()
+		s.doubtAll("")
 	}}
 }
 

@@ -17,7 +17,7 @@ func TestProcessSetBack(t *testing.T) {
 	}
 	open := func(told func()) *Store {
 		cfg := small(t.TempDir())
-		cfg.Run, cfg.DamagedAll = 7, told
+		cfg.Run, cfg.DamagedAll = 7, func(string) { told() }
 		return mustOpen(t, cfg)
 	}
 	first := open(nil)
@@ -99,7 +99,7 @@ func TestProcessSetBackIsProvedByAContext(t *testing.T) {
 	k, told := key("k"), 0
 	open := func() *Store {
 		cfg := small(t.TempDir())
-		cfg.Run, cfg.DamagedAll = 7, func() { told++ }
+		cfg.Run, cfg.DamagedAll = 7, func(string) { told++ }
 		return mustOpen(t, cfg)
 	}
 	write := func(s *Store, read vclock.Object, value string) vclock.Object {

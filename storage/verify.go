@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"path/filepath"
 	"slices"
 	"syscall"
 
@@ -26,9 +27,9 @@ type Verify struct {
 	// The tables are divided into Parts parts, at least 1. Part 0 first makes a table of the memtable. So
 	// after all parts, each record of before was read, or a compaction has written it anew.
 	Part, Parts int
-	// Replace has damaged tables written anew. What cannot be read then goes to Config.Damaged and is
-	// given up, so others must have copies.
-	Replace bool
+	// Keep makes a copy of each corrupt table in the directory "damaged" before the table is replaced, because
+	// no other member has its records. A table that cannot be copied stays.
+	Keep bool
 	// Wait is called before each read. Its error ends the work.
 	Wait func(bytes int) error
 }
@@ -43,8 +44,9 @@ const (
 // errIndex is damage with which no compaction may read a table. The next start sets the table aside.
 var errIndex = errors.New("restart the node to replace it")
 
-// Verify compares tables on the disk with their checksums. It returns how many were damaged, and how many
-// of these are left. It blocks, and must have returned before Close is called.
+// Verify compares tables on the disk with their checksums, and replaces corrupt ones. Records that cannot be read go to
+// Config.Damaged. It returns how many tables were corrupt, and how many of these are left.
+// It blocks, and must have returned before Close is called.
 func (s *Store) Verify(ctx context.Context, v Verify) (damaged, left int, err error) {
 	db, mended := any(s.db).(compactor)
 	if mended && v.Part == 0 && !s.flush(db) {
@@ -63,19 +65,19 @@ func (s *Store) Verify(ctx context.Context, v Verify) (damaged, left int, err er
 		case errors.Is(err, fs.ErrNotExist): // the mapping still has its content
 			err = fmt.Errorf("the file is gone: %w", errIndex)
 		case errors.Is(err, errIndex): // reads use the index unchecked, and may have missed records
-			s.doubtAll()
+			s.doubtAll(fmt.Sprintf("(index of table %d)", t.ID))
 		case !errors.Is(err, ErrCorrupt):
 			return damaged, left, fmt.Errorf("verify %s: %w", path, err)
 		}
 		damaged++
 		s.stats.corrupt.Add(1)
 		replaced := false
-		if mended && v.Replace && !errors.Is(err, errIndex) {
+		if mended && !errors.Is(err, errIndex) {
 			neighbours, err := s.corruptNeighbours(t, v.Wait)
 			if err != nil {
 				return damaged, left, err
 			}
-			replaced = s.replaceTable(ctx, db, t)
+			replaced = (!v.Keep || s.keepTables(append(neighbours, t.ID))) && s.replaceTable(ctx, db, t)
 			// A neighbour that is still there is counted when its own turn comes.
 			damaged += len(slices.DeleteFunc(neighbours, s.hasTable))
 		}
@@ -112,6 +114,23 @@ func (s *Store) corruptNeighbours(t badger.TableInfo, wait func(int) error) (ids
 		}
 	}
 	return ids, nil
+}
+
+// keepTables copies corrupt tables to damagedDir, and reports whether that has succeeded. A hard link would not do,
+// because Badger truncates a table before it deletes the file.
+func (s *Store) keepTables(ids []uint64) bool {
+	for _, id := range ids {
+		path := table.NewFilename(id, s.cfg.Dir)
+		err := s.LowOnSpace()
+		if err == nil {
+			err = s.salvager().keepCopy(filepath.Base(path))
+		}
+		if err != nil && s.hasTable(id) {
+			s.log.Error("a corrupt table is not replaced, because no copy of it can be kept", "file", path, "err", err)
+			return false
+		}
+	}
+	return true
 }
 
 // replaceTable has a table written anew. If the page cache still has its blocks, nothing is lost.

@@ -1,7 +1,9 @@
 package storage
 
 import (
+	"bytes"
 	"os"
+	"path/filepath"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -9,10 +11,10 @@ import (
 	"github.com/dgraph-io/badger/v4/table"
 )
 
-func mustVerify(t *testing.T, s *Store, replace bool) (damaged, left int) {
+func mustVerify(t *testing.T, s *Store, keep bool) (damaged, left int) {
 	t.Helper()
 	for part := range 3 {
-		d, l, err := s.Verify(t.Context(), Verify{Part: part, Parts: 3, Replace: replace, Wait: func(int) error { return nil }})
+		d, l, err := s.Verify(t.Context(), Verify{Part: part, Parts: 3, Keep: keep, Wait: func(int) error { return nil }})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -25,7 +27,7 @@ func TestVerify(t *testing.T) {
 	for name, tc := range map[string]struct {
 		left     int
 		reported bool
-	}{"level 0": {0, true}, "last level": {0, true}, "sound in memory": {0, false}, "index": {1, false}, "no copies": {1, false}} {
+	}{"level 0": {0, true}, "last level": {0, true}, "sound in memory": {0, false}, "index": {1, false}, "no copies": {0, true}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c, cfg := stock{t, 50, 10 << 10}, small(t.TempDir())
@@ -60,9 +62,12 @@ func TestVerify(t *testing.T) {
 				if _, err := f.Write(data); err != nil {
 					t.Fatal(err)
 				}
-				damaged, left := mustVerify(t, s, name != "no copies")
+				damaged, left := mustVerify(t, s, name == "no copies")
 				if damaged != 1 || left != tc.left || len(d.partitions) > 0 != tc.reported {
 					t.Errorf("%d damaged, %d left, partitions %v reported", damaged, left, d.partitions)
+				}
+				if kept, _ := os.ReadFile(filepath.Join(cfg.Dir, damagedDir, filepath.Base(path))); bytes.Equal(kept, data) != (name == "no copies") {
+					t.Errorf("the copy of the corrupt table has %d of %d bytes", len(kept), len(data))
 				}
 				if damaged, _ := mustVerify(t, s, false); damaged != tc.left {
 					t.Errorf("%d damaged in the next round", damaged)

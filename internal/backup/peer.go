@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -78,7 +79,7 @@ func (s *Service) Serve(kind cluster.Kind, payload []byte) (answer []byte, err e
 	if kind == cluster.KindBackupScan {
 		answer, err = s.serveScan(v, v.At(q.ring), &q)
 	} else {
-		answer, err = s.serveCopies(&q)
+		answer, err = s.serveCopies(v, &q)
 	}
 	// A doubt may have come meanwhile, and copies that others own by now may have gone.
 	return answer, cmp.Or(err, s.unfit(s.cfg.View(), &q))
@@ -187,7 +188,8 @@ func scanPage(q *question, wanted func(name string) bool, scan func(after string
 		if name != "" && !strings.HasPrefix(name, q.bucket) { // a damaged record may have no name
 			return false
 		}
-		if damage = err; err != nil {
+		if err != nil {
+			damage = fmt.Errorf("%s: %w; if no other owner can repair it, restore, write or delete this key", pathOf(name), err)
 			return false
 		}
 		if wanted(name) {
@@ -212,10 +214,12 @@ func decodeScanned(b []byte) (scanned, error) {
 const copiesBytes = 2 << 20
 
 // serveCopies answers with a field for each of the first names: the copy, or nothing if the sender has the same.
-func (s *Service) serveCopies(q *question) (b []byte, err error) {
+//
+// A corrupt record counts as missing if it was the only replica. No repair can bring it back, and the restore replaces it.
+func (s *Service) serveCopies(view *cluster.View, q *question) (b []byte, err error) {
 	for _, v := range q.versions {
 		o, err := s.cfg.Store.Get(q.partition, v.name)
-		if err != nil {
+		if err != nil && !(errors.Is(err, s.cfg.ErrCorrupt) && len(readers(view.At(q.ring), q.partition, view.N(v.name))) == 1) {
 			return nil, err
 		}
 		if !o.Missing() && o.Digest() == v.digest {

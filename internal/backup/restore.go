@@ -39,12 +39,20 @@ func (r *Report) add(name string, o Outcome) {
 	if r.Counts[o]++; o == Restored || o == Unchanged {
 		return
 	}
-	key, _ := ring.ParseName(name) // the archive has checked it
+	r.Keys[o] = append(r.Keys[o], pathOf(name))
+}
+
+// pathOf returns the path of a key in the HTTP API.
+func pathOf(name string) string {
+	key, err := ring.ParseName(name)
+	if err != nil {
+		return "a record whose key cannot be read"
+	}
 	path := "/buckets/" + url.PathEscape(key.Bucket) + "/keys/" + url.PathEscape(key.Key)
 	if key.Type != ring.DefaultType {
 		path = "/types/" + url.PathEscape(key.Type) + path
 	}
-	r.Keys[o] = append(r.Keys[o], path)
+	return path
 }
 
 // stepWithin bounds a step, and so the time for which reaping is held.

@@ -43,6 +43,8 @@ type Properties interface {
 
 // Config connects a Service. All fields are required.
 type Config struct {
+	ErrCorrupt error // what an error of Store wraps if a record is corrupt
+
 	View       func() *cluster.View // nil before the ring is known
 	Call       cluster.Call         // answered by [Service.Serve], also that of this node
 	Store      Store

@@ -77,12 +77,13 @@ func quorumOf(b props.Properties, replicas int) writeQuorum {
 // Until a membership change is complete, every write has its full quorum among the previous owners and
 // their fallbacks. So that placement decides, and joining members do not count.
 func Assess(r *ring.Ring, buckets []props.Properties, earlier, lost []Copies) Risk {
-	a := assessment{ring: r, nodes: map[string]bool{}}
+	a := assessment{ring: r, nodes: map[string]bool{}, affected: map[string]bool{}}
 	for _, m := range r.Members() {
 		a.nodes[m.UUID] = m.Status != ring.StatusJoining
 		a.hasLeft = a.hasLeft || m.Status == ring.StatusLeft
 	}
 	for i, c := range slices.Concat(earlier, lost) {
+		a.affected[c.Member] = true
 		// A member that has been removed may have had hints.
 		if counts, member := a.nodes[c.Member]; counts || !member {
 			a.nodes[c.Member] = true
@@ -119,7 +120,9 @@ type assessment struct {
 	ring   *ring.Ring
 	nodes  map[string]bool // by uuid: whether the node's copies count toward a write quorum
 	size   int             // how many nodes count
-	copies []lostCopies
+	copies []lostCopies    // of the nodes that count
+
+	affected map[string]bool // the nodes that have lost copies, including joining members
 
 	hasLeft bool // a member has left, and may still have hints for the owners, however few these are
 }
@@ -193,7 +196,7 @@ func previousOwners(r *ring.Ring, p uint16, nVal int) []int {
 // nextOwnerSurvives reports whether a next owner has finished copying, and still has its replica.
 func (a *assessment) nextOwnerSurvives(p uint16, nVal int) bool {
 	return a.ring.Stage() == ring.StageSwitching && slices.ContainsFunc(a.ring.Preference(p)[:a.ring.EffectiveN(nVal)], func(i int) bool {
-		return !slices.ContainsFunc(a.copies, func(c lostCopies) bool { return c.Member == a.ring.Members()[i].UUID })
+		return !a.affected[a.ring.Members()[i].UUID]
 	})
 }
 
@@ -205,6 +208,9 @@ func (res result) risk() Risk {
 	names := strings.Join(res.names, ", ")
 	switch res.severity {
 	case Certain:
+		if res.quorum.nVal > len(res.names) { // the ring has fewer members than that
+			return Risk{Certain, fmt.Sprintf("the only replicas of %s are on %s", where, names)}
+		}
 		return Risk{Certain, fmt.Sprintf("the only replicas of %s (n_val=%d) are on %s", where, res.quorum.nVal, names)}
 	case Possible:
 		needs := "only 1 node"

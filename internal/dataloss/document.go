@@ -42,8 +42,8 @@ type Incident struct {
 	Cause Cause     `json:"cause"`
 	Time  time.Time `json:"time"`
 
-	// SameStore is set if the scope is the whole store, although the member still has the same files.
-	SameStore bool `json:"same_store,omitempty"`
+	// NewFiles is set if the member's store may consist of other files since.
+	NewFiles bool `json:"new_files,omitempty"`
 
 	Pending      bool     `json:"pending,omitempty"` // Risk is not known yet, because the node has no ring
 	Risk         Risk     `json:"risk,omitzero"`
@@ -71,7 +71,7 @@ func (i Incident) merge(o Incident) Incident {
 		All: i.Scope.All || o.Scope.All, Hints: i.Scope.Hints || o.Scope.Hints, NVal: min(i.Scope.NVal, o.Scope.NVal),
 		Partitions: slices.Compact(slices.Sorted(slices.Values(slices.Concat(i.Scope.Partitions, o.Scope.Partitions)))),
 	}
-	i.Risk, i.SameStore = worse(i.Risk, o.Risk), i.SameStore && o.SameStore
+	i.Risk, i.NewFiles = worse(i.Risk, o.Risk), i.NewFiles || o.NewFiles
 	i.Pending, i.Repaired, i.Acknowledged = i.Pending && o.Pending, i.Repaired || o.Repaired, max(i.Acknowledged, o.Acknowledged)
 	return i
 }

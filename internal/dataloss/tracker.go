@@ -99,38 +99,45 @@ func (t *Tracker) Started() {
 	})
 }
 
-// Report records an incident of this node. The caller has already marked the affected partitions as
-// recovering; otherwise another member could see the cluster in sync, and close the incident too early.
+// ReportStore records an incident that affects this node's whole store. Reports with the same name are
+// one incident.
 //
-// Reports with the same name are one incident, also across restarts. Corruption that nothing can
-// repair is met again and again, and an operator should have to acknowledge it only once.
-func (t *Tracker) Report(cause Cause, name string, scope Scope) {
+// The caller has already marked the affected partitions as recovering; otherwise another member could
+// see the cluster in sync, and close the incident too early.
+func (t *Tracker) ReportStore(cause Cause, name string) {
+	t.record(func(d document) { t.report(d, cause, name, Scope{All: true}, cause != UncleanStop) })
+}
+
+// ReportCorruption is ReportStore for corruption that stays in the store's files. Such corruption is met
+// again and again, also after restarts, and an operator should have to acknowledge it only once.
+func (t *Tracker) ReportCorruption(name string, scope Scope) {
 	t.record(func(d document) {
-		own := d.list(func(i Incident) bool { return i.Member == t.cfg.Self })
-		// A new store reuses the names of tables, so names count from the last incident that
-		// may have replaced the whole store.
-		for _, i := range slices.Backward(own) {
-			if i.Scope.All && !i.SameStore && !scope.All {
-				name += " after " + i.ID
-				break
-			}
+		// A new store reuses the names of tables, so names count from the last incident that may have
+		// replaced the whole store.
+		if replaced := d.list(func(i Incident) bool { return i.Member == t.cfg.Self && i.NewFiles }); len(replaced) > 0 {
+			name += " after " + replaced[len(replaced)-1].ID
 		}
-		sameStore := cause == UncleanStop
-		if own = slices.DeleteFunc(own, Incident.finished); len(own) >= maxUnfinished {
-			name, scope, sameStore = "overflow after "+own[0].ID, Scope{All: true}, sameStore || !scope.All
-		}
-		if cause == UncleanStop {
-			name += " (unclean stop)" // such an incident is never assessed, so it must not absorb another one
-		}
-		i := newIncident(Copies{t.cfg.Self, t.cfg.Name, scope}, cause, name)
-		i.SameStore = sameStore
-		if known, ok := d.Incidents[i.ID]; ok {
-			i.Cause = known.Cause
-			i = known.merge(i)
-			i.Pending = known.Pending || len(i.Scope.Partitions) > len(known.Scope.Partitions) || i.Scope.Hints != known.Scope.Hints
-		}
-		d.Incidents[i.ID] = i
+		t.report(d, Corruption, name, scope, false)
 	})
+}
+
+// report adds an incident of this node to d, or extends the incident that has the same name.
+func (t *Tracker) report(d document, cause Cause, name string, scope Scope, newFiles bool) {
+	if own := d.list(func(i Incident) bool { return i.Member == t.cfg.Self && !i.finished() }); len(own) >= maxUnfinished {
+		name, scope = "overflow after "+own[0].ID, Scope{All: true}
+	}
+	if cause == UncleanStop {
+		name += " (unclean stop)" // such an incident is never assessed, so it must not absorb another one
+	}
+	i := newIncident(Copies{t.cfg.Self, t.cfg.Name, scope}, cause, name)
+	i.NewFiles = newFiles
+	if known, ok := d.Incidents[i.ID]; ok {
+		i.Cause = known.Cause
+		i = known.merge(i)
+		i.Pending = known.Pending || len(i.Scope.Partitions) > len(known.Scope.Partitions) ||
+			i.Scope.Hints != known.Scope.Hints || i.Scope.All != known.Scope.All
+	}
+	d.Incidents[i.ID] = i
 }
 
 // ReportMetadata records that this node has lost metadata, and that no member could supply it.

@@ -85,18 +85,21 @@ func (m *member) wantLosses(n int, when string) {
 func TestCorruptionIsAcknowledgedOnce(t *testing.T) {
 	r, block := ringOf(t, documentOf(1)), Scope{Partitions: []uint16{1}}
 	m := newMember(t, "n1", nil)
-	m.Report(Corruption, "block 1", block)
+	m.ReportCorruption("block 1", block)
 	m.restart(r)
 	m.wantLosses(1, "after a crash before the ring was known")
 	m.repair()
 	m.wantLosses(1, "in sync")
 	m.acknowledge()
-	m.restart(r)
-	m.Report(Corruption, "block 1", block)
-	m.wantLosses(0, "when the same block is met again")
-	m.Report(StoreLost, "store", Scope{All: true})
+	m.ReportCorruption("block of unknown extent", Scope{All: true})
 	m.acknowledge()
-	m.Report(Corruption, "block 1", block)
+	m.restart(r)
+	m.ReportCorruption("block of unknown extent", Scope{All: true})
+	m.ReportCorruption("block 1", block)
+	m.wantLosses(0, "when the same blocks are met again")
+	m.ReportStore(StoreLost, "store")
+	m.acknowledge()
+	m.ReportCorruption("block 1", block)
 	m.wantLosses(1, "when a block of the next store has the same name")
 	if err := m.Acknowledge(t.Context(), []string{m.Unacknowledged()[0].ID, "typo"}); !errors.Is(err, UnknownIDError("typo")) {
 		t.Errorf("an unknown ID: %v", err)
@@ -115,12 +118,12 @@ func TestIncidentsCountUntilTheyAreRepaired(t *testing.T) {
 		"unknown to each other": {func(a, b *member) {}, 1},
 	} {
 		a, b := newMember(t, "n1", r), newMember(t, "n2", r)
-		a.Report(StoreLost, "store", Scope{All: true})
+		a.ReportStore(StoreLost, "store")
 		c.between(a, b)
 		if risk := b.RemovalRisk(r, []string{"n3"}); (risk.Severity > None) != (len(b.Open()) > 0) {
 			t.Errorf("%s: with %d open incidents, a removal has the risk %+v", name, len(b.Open()), risk)
 		}
-		b.Report(StoreLost, "store", Scope{All: true})
+		b.ReportStore(StoreLost, "store")
 		b.pull(a)
 		a.pull(b)
 		a.wantLosses(c.losses, name)
@@ -129,7 +132,7 @@ func TestIncidentsCountUntilTheyAreRepaired(t *testing.T) {
 
 func TestUncleanStopIsNoLossByItself(t *testing.T) {
 	m := newMember(t, "n1", ringOf(t, documentOf(1)))
-	m.Report(UncleanStop, "store", Scope{All: true})
+	m.ReportStore(UncleanStop, "store")
 	m.wantLosses(0, "after a crash with durability os")
 }
 
@@ -138,7 +141,7 @@ func TestOldRingDoesNotDecide(t *testing.T) {
 	current.Version, current.Parent = 5, current.Hash()
 	m := newMember(t, "n1", ringOf(t, documentOf(1)))
 	m.AwaitRing(5)
-	m.Report(RolledBack, "store", Scope{All: true})
+	m.ReportStore(RolledBack, "store")
 	m.SetRing(ringOf(t, documentOf(1)))
 	m.SetRing(ringOf(t, current))
 	m.wantLosses(0, "with two current replicas")
@@ -172,7 +175,7 @@ func TestReportSurvivesAFailedSave(t *testing.T) {
 	r := ringOf(t, documentOf(1))
 	m := newMember(t, "n1", r)
 	m.diskErr = errors.New("disk full")
-	m.Report(Corruption, "block", Scope{All: true})
+	m.ReportCorruption("block", Scope{All: true})
 	m.wantLosses(1, "while the disk is full")
 	m.diskErr = nil
 	m.closeRepaired(t.Context())
@@ -183,13 +186,13 @@ func TestReportSurvivesAFailedSave(t *testing.T) {
 func TestDocumentIsBounded(t *testing.T) {
 	m := newMember(t, "n1", ringOf(t, documentOf(1)))
 	for i := range 3 * maxUnfinished {
-		m.Report(Corruption, fmt.Sprint("block ", i), Scope{Partitions: []uint16{1}})
+		m.ReportCorruption(fmt.Sprint("block ", i), Scope{Partitions: []uint16{1}})
 	}
 	m.wantLosses(maxUnfinished+1, "after many corrupt blocks")
 	for i := range maxFinished + 10 {
 		m.repair()
 		m.acknowledge()
-		m.Report(Corruption, fmt.Sprint("key ", i), Scope{Partitions: []uint16{1}})
+		m.ReportCorruption(fmt.Sprint("key ", i), Scope{Partitions: []uint16{1}})
 	}
 	if n := len(m.state.Load().Incidents); n != maxFinished+1 {
 		t.Errorf("the document has %d incidents", n)
@@ -207,7 +210,7 @@ func TestMembersConverge(t *testing.T) {
 			m := members[rng.IntN(3)]
 			[]func(){
 				func() {
-					m.Report(Corruption, fmt.Sprint(rng.IntN(3)), Scope{Partitions: []uint16{uint16(rng.IntN(3))}})
+					m.ReportCorruption(fmt.Sprint(rng.IntN(3)), Scope{Partitions: []uint16{uint16(rng.IntN(3))}})
 				},
 				func() { m.pull(members[rng.IntN(3)]) }, func() { m.SetRing(after) }, func() { m.restart(before) },
 				func() { m.Forced([]string{"n4"}) }, m.repair, m.acknowledge,
@@ -242,10 +245,10 @@ func FuzzMerge(f *testing.F) {
 func TestUncleanStopsDoNotHideALoss(t *testing.T) {
 	m := newMember(t, "n1", ringOf(t, documentOf(1)))
 	for i := range maxUnfinished + 1 {
-		m.Report(UncleanStop, fmt.Sprint("store ", i), Scope{All: true})
+		m.ReportStore(UncleanStop, fmt.Sprint("store ", i))
 	}
 	m.wantLosses(0, "after unclean stops")
-	m.Report(StoreLost, "last store", Scope{All: true})
+	m.ReportStore(StoreLost, "last store")
 	m.wantLosses(1, "after the loss of the store")
 }
 
@@ -256,7 +259,7 @@ func TestKnownCorruptionIsNotReportedAgain(t *testing.T) {
 		between func(m *member)
 	}{
 		"after an overflow":     {maxUnfinished + 5, func(*member) {}},
-		"after an unclean stop": {1, func(m *member) { m.Report(UncleanStop, fmt.Sprint(rand.Uint64()), Scope{All: true}) }},
+		"after an unclean stop": {1, func(m *member) { m.ReportStore(UncleanStop, fmt.Sprint(rand.Uint64())) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -268,7 +271,7 @@ func TestKnownCorruptionIsNotReportedAgain(t *testing.T) {
 					m.acknowledge()
 					c.between(m)
 					for i := range c.records {
-						m.Report(Corruption, fmt.Sprint("key ", i), Scope{Partitions: []uint16{1}})
+						m.ReportCorruption(fmt.Sprint("key ", i), Scope{Partitions: []uint16{1}})
 					}
 				}
 				m.wantLosses(0, "after the third scrub")

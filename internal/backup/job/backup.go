@@ -64,7 +64,7 @@ func (j *Job) getPage(ctx context.Context, cluster string, partition int, after 
 		}
 		if !j.Partial {
 			if _, ok := errors.AsType[unavailable](err); ok {
-				err = fmt.Errorf("%w\nif the owners cannot be brought back, --partial saves what can be read", err)
+				err = fmt.Errorf("%w\nif that cannot be fixed, --partial saves what can be read", err)
 			}
 			return p, err
 		}
@@ -174,6 +174,9 @@ func (j *Job) Backup(ctx context.Context, dir, since string) error {
 		if earlier, err := verify(filepath.Join(since, manifestFile)); err != nil {
 			j.Note(fmt.Sprintf("there is no earlier backup to use, so everything is fetched: %v", err))
 			since = ""
+		} else if earlier.Cluster != h.Cluster {
+			j.Note("warning: " + since + " is a backup of another cluster. If this cluster was formed again after it lost " +
+				"its data directories, keep that backup and restore it")
 		} else if len(earlier.Gaps) > 0 {
 			j.Note(since + " is a partial backup, so the partitions with these gaps are fetched again:")
 			j.noteGaps(earlier.Gaps)
