@@ -18,7 +18,8 @@ Next steps:
   1. Keep your existing backups. "cartwheel backup" fails until the loss is acknowledged.
   2. Restore the last backup from before the loss: "cartwheel restore DIR". Lost keys that it lists as "reaped"
      need --revive, which also brings back keys that were deleted on purpose since the backup.
-  3. Acknowledge the loss: "cartwheel data-loss acknowledge".
+  3. If metadata is lost, check the properties of your buckets: "cartwheel props BUCKET".
+  4. Acknowledge the loss: "cartwheel data-loss acknowledge". Later backups lack what you have not restored.
 `
 
 func newDataLossCmd(remote *remote) *cobra.Command {
@@ -98,6 +99,7 @@ func acknowledgeLoss(cmd *cobra.Command, c *client.Client, ids []string, asJSON 
 			return err
 		}
 		text = "acknowledged: " + printable(strings.Join(ids, ", ")) + "\n"
+		warn(cmd.ErrOrStderr(), "This has restored nothing. Keep the older backups until you have restored the lost data.")
 	}
 	raw, err := json.Marshal(map[string][]string{"acknowledged": append([]string{}, ids...)})
 	if err != nil {

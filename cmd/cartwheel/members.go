@@ -128,7 +128,7 @@ func newCancelCmd(remote *remote) *cobra.Command {
 		Use:   "cancel",
 		Short: "Give the open change up",
 		Long: `cancel gives the open change up while members still copy; later it goes on to its end. Nodes that were joining
-have to start again with an empty directory.`,
+have to start again with an empty directory. A dead member that the change removes or replaces stays removed.`,
 		Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return remote.with(func(c *client.Client) error {
@@ -207,7 +207,7 @@ func (m *membersChange) run(cmd *cobra.Command) error {
 			return err
 		}
 		if len(plan.Refused) > 0 && !m.change.Force {
-			return fmt.Errorf("nothing was changed: %s; --force begins all the same", printable(strings.Join(plan.Refused, "; ")))
+			return fmt.Errorf("nothing was changed: %s; add --force to accept that", printable(strings.Join(plan.Refused, "; ")))
 		}
 		if !m.yes && !agreed(cmd, "Begin?") {
 			return errors.New("nothing was changed")
@@ -217,6 +217,9 @@ func (m *membersChange) run(cmd *cobra.Command) error {
 		}
 		if m.asJSON {
 			return nil
+		}
+		if len(plan.Refused) > 0 && len(m.change.Remove) > 0 {
+			warn(cmd.ErrOrStderr(), "\nKeep your existing backups. If keys turn out to be missing, restore the last one.")
 		}
 		return told(cmd, false, nil, "\nthe change has begun; \"cartwheel cluster status\" says how far it is\n")
 	})
@@ -255,7 +258,11 @@ func changeFailure(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("the answer is missing (%s); \"cartwheel cluster status\" says whether it was done", cause(e.Err))
 	}
 	if e, ok := errors.AsType[*client.QuorumError](err); ok && !notReady(e) {
-		warn(cmd.ErrOrStderr(), "cartwheel: not now: %s; try again later", printable(plain(errors.New(e.Message))))
+		advice := "try again later"
+		if strings.Contains(e.Message, "does not answer") {
+			advice = `start that member and try again, or name all members that are dead for good in one "cartwheel cluster remove"`
+		}
+		warn(cmd.ErrOrStderr(), "cartwheel: not now: %s; %s", printable(plain(errors.New(e.Message))), advice)
 		return codeError(exitQuorum)
 	}
 	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotImplemented {

@@ -92,7 +92,7 @@ func TestClusterChanges(t *testing.T) {
 	if got := cartwheel(t, "", "cluster", "plan"); got.code != exitDone || !strings.Contains(got.stdout, "risk: n4 is full; needs --force\n") {
 		t.Errorf("a plan that is refused: %+v", got)
 	}
-	if got := cartwheel(t, "", "cluster", "commit", "--yes"); got.code != exitFailed || !strings.Contains(got.stderr, "nothing was changed: n4 is full; --force begins all the same") {
+	if got := cartwheel(t, "", "cluster", "commit", "--yes"); got.code != exitFailed || !strings.Contains(got.stderr, "nothing was changed: n4 is full; add --force to accept that") {
 		t.Errorf("refused: %+v", got)
 	}
 	if got := cartwheel(t, "", "cluster", "commit", "--yes", "--force"); got.code != exitDone || strings.Join(*asked, " ") != `{"join":["four"],"force":true}` {

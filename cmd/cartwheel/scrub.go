@@ -144,8 +144,6 @@ func scrubState(m client.MemberScrub, p palette) cell {
 		return cell{fmt.Sprintf("%d not repaired: see its log", m.Unrepaired), p.bad}
 	case m.Round.Forced:
 		return cell{"forced round", p.warn}
-	case m.DataLoss > 0:
-		return cell{"data loss in the cluster", p.bad}
 	}
 	return cell{"ok", p.good}
 }

@@ -107,11 +107,14 @@ func (j *judge) member(m Member) {
 		f.Do = "see to the cause, then restart it; until then the others take its writes"
 		if r.LowOnSpace {
 			f.Do = "free space on its disk, delete data or add nodes; it then accepts writes without a restart"
+			if strings.Contains(r.Fenced, "too full even for deletes") {
+				f.Do = "enlarge its disk, or remove files that do not belong to Cartwheel; it then accepts writes without a restart"
+			}
 		}
 		j.waits[m.Name] = "when it takes writes again"
 		j.add(f)
 	} else if ShortOfSpace(r.FreeBytes, r.FloorBytes) {
-		j.add(Finding{State: Trouble, Kind: Disk, Member: m.Name, Do: "make room on its disk",
+		j.add(Finding{State: Trouble, Kind: Disk, Member: m.Name, Do: "make room on its disk, until more than " + size(2*r.FloorBytes+headroom) + " are free",
 			What: fmt.Sprintf("%s has %s of disk space left and takes no writes with less than %s", m.Name, size(r.FreeBytes), size(r.FloorBytes))})
 	}
 	if r.Unsure > 0 && !m.Joining { // a new member has lost nothing
