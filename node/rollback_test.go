@@ -132,7 +132,7 @@ func TestOldCopyIsDetectedAsSoonAsItConnects(t *testing.T) {
 			return err == nil
 		})
 		time.Sleep(20 * time.Millisecond)
-		if !strings.Contains(p.logs.String(), "this node's data is an old copy") {
+		if !strings.Contains(p.logs.String(), "it is an old copy") {
 			t.Error("the old copy has reached a member, and still serves its data")
 		}
 	})

@@ -97,7 +97,7 @@ func TestVerdictOfCluster(t *testing.T) {
 		free.Store(1 << 20)
 		p.await("the fence to be told of", func() bool { return kinds(nodes[3].verdict()) == "fenced n2" })
 		time.Sleep(10 * time.Second)
-		if text := nodes[0].verdict().Text; !strings.Contains(text, "UTC): the disk of ") || !strings.Contains(text, " needed); free space on its disk, delete data or add nodes") {
+		if text := nodes[0].verdict().Text; !strings.Contains(text, "UTC): the disk of ") || !strings.Contains(text, " needed); enlarge its disk, or remove files") {
 			t.Errorf("the fence reads %q", text)
 		}
 		said(`level=WARN msg="a member takes no writes" node=n1 member=n2`, 1)
