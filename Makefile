@@ -142,7 +142,7 @@ fmt-check:
 	[[ -z $$unformatted ]] || { printf 'not formatted (gofmt -w FILE):\n%s\n' "$$unformatted" >&2; exit 1; }
 
 # The report decides what a failure is: see its package document about the second round. Two calls of go test at once would
-# both compile what they share, so that is built first. Tests that mostly wait come early, beside those that do not.
+# both compile what they share, so that is built first. Tests that mostly wait run in the background, at the same time as the others.
 unit:
 	@.ci/packages
 	@$(ROOMY) CGO_ENABLED=0 go build $(RELEASED) ./node
@@ -150,9 +150,9 @@ unit:
 	@$(if $(RACE),,echo 'the race detector is off: no C compiler, "$(GOCC)" is not in the PATH';) \
 	export CARTWHEEL_SIM_FOR=$(CARTWHEEL_SIM_FOR) CARTWHEEL_E2E_LONG=$(CARTWHEEL_E2E_LONG) CARTWHEEL_MANY_KEYS=2000; \
 	crashed=$$(mktemp) beside=$$(mktemp); trap 'rm -f "$$crashed" "$$beside"' EXIT; \
-	{ $(PLAIN_TEST) $(ONE_BY_ONE) $(UNWATCHED) $(ONE_ROUND) >"$$beside" & \
-	($(PEERS) $(RACE_TEST) ./...) || true; \
-	($(APICOMPAT) $(PLAIN_TEST) ./...) || true; \
+	{ { $(PLAIN_TEST) $(ONE_BY_ONE) $(UNWATCHED) $(ONE_ROUND) || true; \
+		($(PEERS) $(RACE_TEST) ./...) || true; \
+		($(APICOMPAT) $(PLAIN_TEST) ./...) || true; } >"$$beside" & \
 	GOGC=400 $(PLAIN_TEST) -run '$(HEAVY)' $(WITH_HEAVY) $(ONE_ROUND) || true; \
 	$(RACE_TEST) -skip '$(HEAVY)' $(WATCHED) || true; \
 	wait; cat "$$beside"; } | $(REPORT) -crashed "$$crashed" -want '$(WANTED)'; \
