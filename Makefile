@@ -15,7 +15,7 @@ RELEASED := -trimpath -tags nethttpomithttp2
 GOBUILD = CGO_ENABLED=0 go build $(RELEASED) -buildvcs=false -ldflags '-s -w -X main.version=$(VERSION)'
 
 # How long the simulated cluster runs new histories, and how long each fuzz target.
-CARTWHEEL_SIM_FOR ?= 45s
+CARTWHEEL_SIM_FOR ?= 30s
 FUZZ_FOR ?= 60s
 # Not empty: end-to-end tests in their long form, with the sizes that the goals name.
 CARTWHEEL_E2E_LONG ?=

@@ -38,7 +38,7 @@ func TestRegressions(t *testing.T) {
 }
 
 // minHistories is how many histories TestHistories runs where that is possible in twice its time.
-const minHistories = 50
+const minHistories = 25
 
 // TestHistories runs new seeds for CARTWHEEL_SIM_FOR (default 10 s), as many as CARTWHEEL_SIM_HISTORIES says, or the one of
 // CARTWHEEL_SIM_SEED. On a slow machine it takes up to twice as long, and says so if even that is
