@@ -9,6 +9,9 @@ import (
 // Quorum holds the settings that every request takes. An empty field means the bucket's own
 // property. R, W, PR, PW, DW, RW and NodeConfirms are a number or one of one, quorum, all,
 // default; the Booleans are "true", "false" or "default".
+//
+// If neither the request nor the bucket sets DW, it is the smaller of a quorum and W (RW for a
+// delete). So W: "1" is enough to have a write acknowledged by a single replica.
 type Quorum struct {
 	// Consistency is a level by name: ConsistencyFast, ConsistencySafe, ... The other fields, where
 	// set, win over what the name stands for.

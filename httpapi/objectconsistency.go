@@ -37,7 +37,10 @@ func (c consistency) levels(b props.Properties) props.Properties {
 		b.R, b.W, b.DW, b.RW = props.Majority, props.Majority, props.Majority, props.Majority
 		b.PR, b.PW = props.Majority, props.Majority
 		b.SloppyQuorum = false
+	default:
+		return b
 	}
+	b.DWFollowsW = false // Each named consistency level sets dw.
 	return b
 }
 

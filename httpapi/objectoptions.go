@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	"time"
 
 	"cartwheel/internal/props"
@@ -19,20 +18,31 @@ func level(q props.Quorum) quorum.Level {
 	return quorum.Level(q)
 }
 
+// propsQuorum is the inverse of level.
+func propsQuorum(l quorum.Level) props.Quorum {
+	switch l {
+	case quorum.LevelQuorum:
+		return props.Majority
+	case quorum.LevelAll:
+		return props.All
+	}
+	return props.Quorum(l)
+}
+
 // fold resolves what a request asks for against its bucket's properties: a parameter that is
 // not given is what the named consistency says, if there is one, else the bucket's; a timeout
 // that is not given is the API's. Levels beyond n_val are the coordinator's to refuse, since it
 // knows which of them the request uses.
 func fold(p *params, b props.Properties, timeout, maxTimeout time.Duration) quorum.Options {
 	b = p.consistency.levels(b)
+	w := p.w.or(level(b.W))
 	return quorum.Options{
-		N:  b.NVal,
-		R:  p.r.or(level(b.R)),
-		PR: p.pr.or(level(b.PR)),
-		W:  p.w.or(level(b.W)),
-		PW: p.pw.or(level(b.PW)),
-		// A write that no store has taken is no write: dw=0 means dw=1.
-		DW:           cmp.Or(p.dw.or(level(b.DW)), 1),
+		N:            b.NVal,
+		R:            p.r.or(level(b.R)),
+		PR:           p.pr.or(level(b.PR)),
+		W:            w,
+		PW:           p.pw.or(level(b.PW)),
+		DW:           durableWrites(p, b, w),
 		NodeConfirms: p.nodeConfirms.or(level(b.NodeConfirms)),
 		NotFoundOK:   p.notFoundOK.or(b.NotFoundOK),
 		BasicQuorum:  p.basicQuorum.or(b.BasicQuorum),
@@ -47,8 +57,18 @@ func fold(p *params, b props.Properties, timeout, maxTimeout time.Duration) quor
 func foldDelete(p *params, b props.Properties, timeout, maxTimeout time.Duration) quorum.Options {
 	o := fold(p, b, timeout, maxTimeout)
 	if !p.r.set && !p.w.set {
-		rw := p.rw.or(level(p.consistency.levels(b).RW))
-		o.R, o.W = rw, rw
+		b = p.consistency.levels(b)
+		rw := p.rw.or(level(b.RW))
+		o.R, o.W, o.DW = rw, rw, durableWrites(p, b, rw)
 	}
 	return o
+}
+
+// durableWrites returns the DW of a write whose W is w. The node that receives the request resolves DW, so a
+// coordinator of an earlier release applies the same value to a forwarded write.
+func durableWrites(p *params, b props.Properties, w quorum.Level) quorum.Level {
+	if p.dw.set {
+		b.DW, b.DWFollowsW = propsQuorum(p.dw.value), false
+	}
+	return level(b.EffectiveDW(propsQuorum(w)))
 }

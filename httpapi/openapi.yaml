@@ -794,7 +794,7 @@ components:
     r: {name: r, in: query, description: Replicas that must answer a read., schema: {$ref: "#/components/schemas/Level"}}
     pr: {name: pr, in: query, description: Of them owners of the key., schema: {$ref: "#/components/schemas/Level"}}
     w: {name: w, in: query, description: Replicas that must confirm a write., schema: {$ref: "#/components/schemas/Level"}}
-    dw: {name: dw, in: query, description: Of them with the write in their store; 0 counts as 1., schema: {$ref: "#/components/schemas/Level"}}
+    dw: {name: dw, in: query, description: "Replicas that must have stored the write; 0 counts as 1. If neither the request nor the bucket sets it, it is the smaller of `quorum` and `w` (`rw` for a delete).", schema: {$ref: "#/components/schemas/Level"}}
     pw: {name: pw, in: query, description: Of them owners of the key., schema: {$ref: "#/components/schemas/Level"}}
     rw: {name: rw, in: query, description: "`r` and `w` of a delete, if neither is given.", schema: {$ref: "#/components/schemas/Level"}}
     node_confirms: {name: node_confirms, in: query, description: Different nodes that must answer., schema: {$ref: "#/components/schemas/Level"}}
@@ -1046,7 +1046,8 @@ components:
         r: {$ref: "#/components/schemas/PropertyLevel"}
         pr: {$ref: "#/components/schemas/PropertyLevel"}
         w: {$ref: "#/components/schemas/PropertyLevel"}
-        dw: {$ref: "#/components/schemas/PropertyLevel"}
+        dw: {description: "An unset `dw` is shown as `quorum`, and is at most `w`. `default` unsets it.", anyOf: [{$ref: "#/components/schemas/PropertyLevel"}, {type: string, enum: [default]}]}
+        dw_follows_w: {type: boolean, description: "Derived: true while neither the bucket nor its type sets `dw`. Sending it back as true together with `dw` as `quorum` leaves `dw` unset."}
         pw: {$ref: "#/components/schemas/PropertyLevel"}
         rw: {$ref: "#/components/schemas/PropertyLevel"}
         node_confirms: {$ref: "#/components/schemas/PropertyLevel"}

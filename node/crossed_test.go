@@ -17,7 +17,7 @@ func TestCrossedRetries(t *testing.T) {
 				nodes[0].setProps(204, "b", `{"allow_mult":false}`)
 				p.net.Partition([]string{"10.0.0.1"}, []string{"10.0.0.2"})
 				for i, value := range []string{"a", "b", "b", "a"} {
-					nodes[i/2].want(204, "PUT", "/buckets/b/keys/k?w=1&dw=1", value,
+					nodes[i/2].want(204, "PUT", "/buckets/b/keys/k?w=1", value,
 						"Content-Type", "text/plain", "X-Cartwheel-Request-Id", "0000000000000000000000000000000"+value)
 					time.Sleep(10 * time.Second) // until nothing of it is on its way
 				}

@@ -148,7 +148,7 @@ func TestLossInABucketWithOneReplica(t *testing.T) {
 func TestQuarantinedHintIsReported(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes, value := p.storedOnce()
-		nodes[0].setProps(http.StatusNoContent, "b", `{"w":1,"dw":1}`)
+		nodes[0].setProps(http.StatusNoContent, "b", `{"w":1}`)
 		nodes[0].delete("k")
 		p.reaped(nodes, "k")
 		nodes[1].stop()

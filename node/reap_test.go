@@ -256,7 +256,7 @@ func TestOldDirectoryBringsNothingBack(t *testing.T) {
 				p.restart(nodes, 2)
 				p.await("its start", func() bool { return nodes[2].View() != nil })
 				writer := map[string]*machine{".": nodes[2], "objects": nodes[0]}[part]
-				writer.want(http.StatusNoContent, "PUT", "/buckets/b/keys/apart?w=1&dw=1", "new", "Content-Type", "text/plain")
+				writer.want(http.StatusNoContent, "PUT", "/buckets/b/keys/apart?w=1", "new", "Content-Type", "text/plain")
 				p.net.HealAll()
 				p.await("its return", func() bool { return together(nodes) })
 				p.equal(nodes, []string{"stays", "anew", "apart"})

@@ -309,7 +309,7 @@ func TestReturningMemberUsesCurrentProperties(t *testing.T) {
 				if restarts {
 					p.restart(nodes, 2)
 				} else {
-					nodes[2].want(http.StatusNoContent, "PUT", "/buckets/b/keys/apart?w=1&dw=1", "v", "Content-Type", "text/plain")
+					nodes[2].want(http.StatusNoContent, "PUT", "/buckets/b/keys/apart?w=1", "v", "Content-Type", "text/plain")
 					p.net.HealAll()
 				}
 				// The first write that has a quorum proves that the node reaches another member.

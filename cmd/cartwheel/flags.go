@@ -32,7 +32,7 @@ func addReadFlags(f *pflag.FlagSet, q *client.Quorum) {
 func addWriteFlags(f *pflag.FlagSet, q *client.Quorum) {
 	f.StringVar(&q.W, "w", "", "replicas that must confirm the write"+quorumWords)
 	f.StringVar(&q.PW, "pw", "", "owners among them that must confirm"+quorumWords)
-	f.StringVar(&q.DW, "dw", "", "replicas that must have it in their store"+quorumWords)
+	f.StringVar(&q.DW, "dw", "", "replicas that must have stored the write; if the bucket sets no dw either, it is at most --w"+quorumWords)
 }
 
 // addRequestIDFlag adds the id under which a write can be repeated.

@@ -48,7 +48,7 @@
 // # What is not found
 //
 // A history shows what its clients met. A run without a violation is evidence, not proof; run
-// it longer, with faults. Writes with w=1 and dw=1 have one durable copy only and may be lost
+// it longer, with faults. Writes with w=1 have one durable copy only and may be lost
 // with it, so they are part of a run only on request.
 //
 // # Concurrency and bounds

@@ -115,7 +115,7 @@ func TestLevels(t *testing.T) {
 		{readQuorum(levelOwners, 1), client.Quorum{R: "quorum", SloppyQuorum: "false", Timeout: 1}},
 		{readQuorum(levelFinal, 1), client.Quorum{R: "all", PR: "all", SloppyQuorum: "false", ReadRepair: "before", Timeout: 1}},
 		{writeQuorum(levelDefault, 1), client.Quorum{Timeout: 1}},
-		{writeQuorum(levelWeak, 1), client.Quorum{W: "1", DW: "1", Timeout: 1}},
+		{writeQuorum(levelWeak, 1), client.Quorum{W: "1", Timeout: 1}},
 		{writeQuorum(levelStrict, 1), client.Quorum{W: "quorum", PW: "quorum", Timeout: 1}},
 		{writeQuorum(levelOwners, 1), client.Quorum{W: "quorum", SloppyQuorum: "false", Timeout: 1}},
 	} {

@@ -130,7 +130,7 @@ func writeQuorum(level string, timeout time.Duration) client.Quorum {
 	q := client.Quorum{Timeout: timeout}
 	switch level {
 	case levelWeak:
-		q.W, q.DW = "1", "1"
+		q.W = "1"
 	case levelStrict:
 		q.W, q.PW = quorum, quorum
 	case levelOwners:

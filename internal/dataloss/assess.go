@@ -61,7 +61,8 @@ func quorumOf(b props.Properties, replicas int) writeQuorum {
 	}
 	// A delete uses rw in place of w.
 	q := writeQuorum{nVal: b.NVal, owners: resolve(b.PW)}
-	q.copies = max(1, min(resolve(b.W), resolve(b.RW)), resolve(b.DW), resolve(b.NodeConfirms), q.owners)
+	copies := func(w props.Quorum) int { return max(resolve(w), resolve(b.EffectiveDW(w))) }
+	q.copies = max(1, min(copies(b.W), copies(b.RW)), resolve(b.NodeConfirms), q.owners)
 	if !b.SloppyQuorum {
 		q.owners = q.copies
 	}
@@ -72,7 +73,7 @@ func quorumOf(b props.Properties, replicas int) writeQuorum {
 // earlier are already gone. Losses that earlier causes alone are not reported again.
 //
 // buckets has the properties in use. A request that asks for fewer copies than its bucket requires
-// (w=1&dw=1) has accepted the risk, and is not considered.
+// (w=1) has accepted the risk, and is not considered.
 //
 // Until a membership change is complete, every write has its full quorum among the previous owners and
 // their fallbacks. So that placement decides, and joining members do not count.

@@ -30,7 +30,7 @@ func ringOf(t *testing.T, d ring.Document, errs ...error) *ring.Ring {
 }
 
 func bucket(nVal int, changes ...func(*props.Properties)) props.Properties {
-	b := props.Properties{NVal: nVal, W: props.Majority, DW: props.Majority, RW: props.Majority, SloppyQuorum: true}
+	b := props.Properties{NVal: nVal, W: props.Majority, DW: props.Majority, DWFollowsW: true, RW: props.Majority, SloppyQuorum: true}
 	for _, change := range changes {
 		change(&b)
 	}
@@ -118,7 +118,9 @@ func TestAssess(t *testing.T) {
 		"a key with one replica":  {three, single, nil, some(first, Scope{Partitions: []uint16{2}, NVal: 1}), Certain, "1 partition"},
 		"a key with three":        {three, single, nil, some(first, Scope{Partitions: []uint16{2}, NVal: 3}), None, ""},
 		"a hint as the only copy": {three, single, nil, some("n1", Scope{Hints: true}), Possible, "needs only 1 node"},
-		"deletes with rw=1": {three, []props.Properties{bucket(3, func(b *props.Properties) { b.RW, b.DW = 1, 0 })},
+		"w=1 with an explicit dw=quorum": {three, []props.Properties{bucket(3, func(b *props.Properties) { b.W, b.DWFollowsW = 1, false })},
+			nil, everything("n1"), None, ""},
+		"deletes with rw=1": {three, []props.Properties{bucket(3, func(b *props.Properties) { b.RW = 1 })},
 			nil, everything("n1"), Possible, "needs only 1 node"},
 		"a joining member":           {ringOf(t, copying, err), single, everything("n9"), everything("n4"), None, ""},
 		"one that reads ask already": {ringOf(t, switching), single, nil, everything("n4"), None, ""},
@@ -136,7 +138,7 @@ func TestMemberThatHasLeftMayHaveHints(t *testing.T) {
 	d := documentOf(3)
 	d.Members[2].Status = ring.StatusLeft
 	r, lost := ringOf(t, d), []Copies{{"n3", "n3", Scope{All: true}}}
-	oneCopy := bucket(3, func(b *props.Properties) { b.W, b.DW = 1, 1 })
+	oneCopy := bucket(3, func(b *props.Properties) { b.W = 1 })
 	if risk := Assess(r, []props.Properties{oneCopy}, nil, lost); risk.Severity != Possible {
 		t.Errorf("with w=1: %+v", risk)
 	}

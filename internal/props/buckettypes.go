@@ -87,6 +87,7 @@ func (s *Set) TypeJSON(typ string) map[string]json.RawMessage {
 	if e := s.buckets[typeKey(typ)]; e != nil {
 		maps.Insert(shown, e.effective)
 		delete(shown, ttlInForce)
+		e.parsed.showDWFollowsW(shown)
 	}
 	return shown
 }
@@ -118,6 +119,9 @@ func (s *Set) derive(k bucketKey, e *entry) {
 	}
 	for name, value := range e.effective {
 		e.parsed.assign(name, value)
+		if name == dwName {
+			e.parsed.DWFollowsW = false
+		}
 	}
 	e.placed = 0
 	if e.parsed.NVal != s.parent(k).NVal {

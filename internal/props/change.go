@@ -113,6 +113,11 @@ func parseChange(key bucketKey, body []byte, form error) (Change, error) {
 	if ttl, changed := c.values[ttlName]; changed {
 		c.values[ttlInForce] = ttl
 	}
+	if raw, ok := given[dwFollowsWName]; ok {
+		if problem := c.applyDWFollowsW(raw); problem != "" {
+			invalid[dwFollowsWName] = problem
+		}
+	}
 	if len(invalid) > 0 {
 		return Change{}, &InvalidError{Messages: invalid}
 	}

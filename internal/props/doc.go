@@ -32,6 +32,7 @@
 //
 //   - the default of allow_mult can be configured, and n_val is at most 64;
 //   - sloppy_quorum, read_repair, require_context and resolve are properties;
+//   - a dw that is not set is at most w, and the derived property dw_follows_w shows whether it is set (dw.go);
 //   - properties that would need a missing feature (consistent, write_once, datatype, commit hooks) are
 //     refused and not ignored.
 //

@@ -81,6 +81,7 @@ type Properties struct {
 	TTL              time.Duration // how long a value lives at most after its write; 0 for ever
 	TTLEver          bool          // every value that the bucket has ever had was written under this TTL
 	R, W, DW, RW     Quorum        // DW may be 0, the others not
+	DWFollowsW       bool          // neither the bucket nor its type sets dw; see EffectiveDW
 	PR, PW           Quorum        // primaries; 0 for no requirement
 	NodeConfirms     Quorum        // distinct nodes; 0 for no requirement
 }

@@ -55,6 +55,7 @@ var schema = map[string]property{
 	"w":               {quorum, `"quorum"`, func(p *Properties) any { return &p.W }},
 	"rw":              {quorum, `"quorum"`, func(p *Properties) any { return &p.RW }},
 	"dw":              {quorumOrZero, `"quorum"`, func(p *Properties) any { return &p.DW }},
+	dwFollowsWName:    {skipped, "true", func(p *Properties) any { return &p.DWFollowsW }},
 	"pr":              {quorumOrZero, "0", func(p *Properties) any { return &p.PR }},
 	"pw":              {quorumOrZero, "0", func(p *Properties) any { return &p.PW }},
 	"node_confirms":   {quorumOrZero, "0", func(p *Properties) any { return &p.NodeConfirms }},

@@ -160,6 +160,7 @@ func (s *Set) JSON(typ, bucket string) map[string]json.RawMessage {
 		maps.Insert(shown, e.effective)
 		delete(shown, ttlInForce)
 		delete(shown, ttlEver)
+		e.parsed.showDWFollowsW(shown)
 	}
 	shown["name"] = marshal(bucket)
 	return shown
@@ -190,6 +191,10 @@ func (s state) effective(yield func(string, json.RawMessage) bool) {
 	for name, r := range s.props {
 		// A node of an earlier version changes the shown ttl alone. Then none is in force.
 		if r.value == nil || isHidden(name) && r.stamp != s.props[ttlName].stamp {
+			continue
+		}
+		// An older node stores this derived property like any unknown one when a client sends it back.
+		if name == dwFollowsWName {
 			continue
 		}
 		value, problem := normalizeRaw(schema[name].kind, r.value)

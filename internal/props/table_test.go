@@ -56,7 +56,7 @@ func merge(t testing.TB, table *Table, document []byte) (changed bool) {
 func TestDefaults(t *testing.T) {
 	table, _ := newTable(t, "n1")
 	want := `{"allow_mult":true,"basic_quorum":false,"big_vclock":50,"chash_keyfun":{"mod":"riak_core_util","fun":"chash_std_keyfun"},` +
-		`"dvv_enabled":true,"dw":"quorum","last_write_wins":false,"linkfun":{"mod":"riak_kv_wm_link_walker","fun":"mapreduce_linkfun"},` +
+		`"dvv_enabled":true,"dw":"quorum","dw_follows_w":true,"last_write_wins":false,"linkfun":{"mod":"riak_kv_wm_link_walker","fun":"mapreduce_linkfun"},` +
 		`"n_val":3,"name":"carts \"1\"","node_confirms":0,"notfound_ok":true,"old_vclock":86400,"postcommit":[],"pr":0,"precommit":[],` +
 		`"pw":0,"r":"quorum","read_repair":"after","require_context":false,"resolve":"siblings","rw":"quorum","sloppy_quorum":true,"small_vclock":50,"sync_on_write":"backend","ttl":0,` +
 		`"w":"quorum","write_once":false,"young_vclock":20}`
@@ -64,7 +64,7 @@ func TestDefaults(t *testing.T) {
 		t.Errorf("shown\n got %s\nwant %s", got, want)
 	}
 	base := Properties{NVal: 3, AllowMult: true, NotFoundOK: true, SloppyQuorum: true, R: Majority, W: Majority,
-		DW: Majority, RW: Majority}
+		DW: Majority, DWFollowsW: true, RW: Majority}
 	if got := table.Set().Bucket("default", "b"); got != base {
 		t.Errorf("got %+v, want %+v", got, base)
 	}

@@ -256,7 +256,7 @@ func (r *recovery) missProperties() {
 	r.c.start(i)
 	status, response := 0, ""
 	for limit := time.Now().Add(patience); status != http.StatusNoContent && time.Now().Before(limit); time.Sleep(5 * time.Millisecond) {
-		status, response = r.c.request(i, "PUT", "/buckets/"+bucket+"/keys/k?w=1&dw=1", "{}")
+		status, response = r.c.request(i, "PUT", "/buckets/"+bucket+"/keys/k?w=1", "{}")
 	}
 	if !strings.Contains(response, "expires=") {
 		r.c.t.Errorf("the first write through the member that was down does not expire: %s", response)

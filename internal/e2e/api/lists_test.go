@@ -82,7 +82,7 @@ func fillLong(t *testing.T, n *e2e.Node, bucket string, keys int) (names []strin
 		for _, name := range lines {
 			fmt.Fprintf(&body, `{"op":"put","key":%q,"value":"v"}`+"\n", name)
 		}
-		resp, err := lab.HTTP.Post("http://"+n.HTTP+"/buckets/"+bucket+"/batch?w=1&dw=1", "application/x-ndjson", &body)
+		resp, err := lab.HTTP.Post("http://"+n.HTTP+"/buckets/"+bucket+"/batch?w=1", "application/x-ndjson", &body)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -155,7 +155,7 @@ func TestMissedWrite(t *testing.T) {
 	nodes := lab.Cluster(t, 3)
 	nodes[2].Kill()
 	o := e2e.Object{Bucket: "missed", Key: "k", Client: lab.HTTP}
-	check(t, o, nodes[0], http.MethodPut, "?w=1&dw=1", "", stored)
+	check(t, o, nodes[0], http.MethodPut, "?w=1", "", stored)
 	e2e.Restart(t, nodes, nodes[2])
 	check(t, o, nodes[1], http.MethodGet, "?r=all", "", found)
 	e2e.Until(t, e2e.ShortTimeout, "every replica has the value", func() error {
@@ -173,5 +173,5 @@ func TestOneNodeLeft(t *testing.T) {
 	}
 	short := unsatisfied("node_confirms-value unsatisfied: 1/2")
 	check(t, o, nodes[0], http.MethodPut, "?node_confirms=2", "", short)
-	check(t, o, nodes[0], http.MethodPut, "?node_confirms=2&w=1&dw=1", "", short)
+	check(t, o, nodes[0], http.MethodPut, "?node_confirms=2&w=1", "", short)
 }

@@ -219,7 +219,7 @@ func (d chaosDev) oneWay(t *testing.T) {
 		d.do(t, "cut n2 n3")
 		d.do(t, "cut n1 n3 --one-way")
 		key := fmt.Sprintf("from-n3-%d", try)
-		if err := d.put(2, key, "w=1&dw=1"); err != nil {
+		if err := d.put(2, key, "w=1"); err != nil {
 			t.Errorf("w=1 at n3: %v", err)
 		}
 		for range 50 { // one second
@@ -244,7 +244,7 @@ func TestChaosLinks(t *testing.T) {
 	d.putFails(t, 2, "a")
 	d.putWorks(t, 1, "a")
 	d.oneWay(t)
-	if err := d.put(0, "from-n1", "w=1&dw=1"); err != nil {
+	if err := d.put(0, "from-n1", "w=1"); err != nil {
 		t.Errorf("w=1 at n1: %v", err)
 	}
 	d.putFails(t, 0, "b")

@@ -69,7 +69,7 @@ async function load(query = "") {
 async function explain() {
   const path = here(), { bucket, key } = d;
   d.asked = Date.now();
-  const e = await lookUp(bucket, key, `${d.type === "default" ? "" : `&type=${enc(d.type)}`}&r=${d.r}&w=${d.w}&dw=${d.w}${d.strict ? "&sloppy_quorum=false" : ""}`);
+  const e = await lookUp(bucket, key, `${d.type === "default" ? "" : `&type=${enc(d.type)}`}&r=${d.r}&w=${d.w}${d.strict ? "&sloppy_quorum=false" : ""}`);
   if (path !== here()) return;
   d.explain = e;
   render();
@@ -385,7 +385,7 @@ export function picture(e, p) {
 function place(e) {
   const p = predict(e, d.mode), pick = (change) => { Object.assign(d, change); explain(); };
   const slider = (name, v, mode, words) => h("label", { class: "slide" }, h("span", {}, h("b", {}, `${name} = ${v}`), ` ${words}`), h("input", { type: "range", min: 1, max: e.n, value: v, oninput: (x) => pick({ [name.toLowerCase()]: Number(x.currentTarget.value), mode }) }));
-  const query = d.mode === "read" ? `?r=${d.r}${d.strict ? "&sloppy_quorum=false" : ""}` : `?w=${d.w}&dw=${d.w}${d.strict ? "&sloppy_quorum=false" : ""}`;
+  const query = d.mode === "read" ? `?r=${d.r}${d.strict ? "&sloppy_quorum=false" : ""}` : `?w=${d.w}${d.strict ? "&sloppy_quorum=false" : ""}`;
   const meets = d.r + d.w > e.n;
   return h("section", { class: "place" }, h("h2", {}, "Where it lives"),
     h("p", { class: "soft" }, `Partition ${e.partition}, owned by ${list(e.owners.map((o) => o.name))}.`),

@@ -1,0 +1,52 @@
+package props
+
+import (
+	"bytes"
+	"encoding/json"
+	"strconv"
+)
+
+const (
+	dwName = "dw"
+	// dwFollowsWName is a derived property that says whether dw is unset. Riak's clients expect an unset dw to be shown as
+	// "quorum", which looks the same as an explicit dw=quorum. This property tells the two apart, both for a reader and
+	// for a client that sends back all the properties that it has read. It is never stored.
+	dwFollowsWName = "dw_follows_w"
+)
+
+// EffectiveDW returns the dw of a write with the given w, if the request has no dw of its own. For a delete, w is
+// usually the bucket's rw. An explicit dw property applies as it is. Otherwise dw is the smaller of a majority and w.
+// The result is never 0, because a write must be stored on at least one replica.
+//
+// The write path and the assessment of data loss must agree on this rule, so both call this method.
+func (p Properties) EffectiveDW(w Quorum) Quorum {
+	dw := p.DW
+	if p.DWFollowsW && w >= 0 && int(w) < p.NVal/2+1 {
+		dw = w
+	}
+	if dw == 0 {
+		return 1
+	}
+	return dw
+}
+
+// applyDWFollowsW interprets dw_follows_w in a client's change, whose other values are already in c. If the client
+// sends back an unset dw as it was shown, dw stays unset. It returns the problem with the value, or "".
+func (c Change) applyDWFollowsW(raw json.RawMessage) (problem string) {
+	follows, problem := normalizeRaw(boolean, raw)
+	dw, hasDW := c.values[dwName]
+	switch {
+	case problem != "":
+		return problem
+	case !hasDW:
+		return notSettable // The client has to set dw itself, to a quorum or to "default".
+	case string(follows) == "true" && bytes.Equal(dw, []byte(schema[dwName].value)):
+		c.values[dwName] = nil
+	}
+	return ""
+}
+
+// showDWFollowsW adds the derived property to the shown properties.
+func (p Properties) showDWFollowsW(shown map[string]json.RawMessage) {
+	shown[dwFollowsWName] = json.RawMessage(strconv.FormatBool(p.DWFollowsW))
+}
