@@ -33,7 +33,7 @@ func newChaosCmd() *cobra.Command {
 		Short: "Break the nodes of \"cartwheel dev --chaos\", and the links between them",
 		Long: `Break the nodes of a running "cartwheel dev --chaos" and the links between them, and bring
 them back. A cut link drops or holds all that one node sends to the other; it is in force
-when the command returns.
+when the command returns. "delay", "slow" and "latency" add network latency to links.
 
 Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 there is no such node.`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -68,12 +68,19 @@ Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 there is no such node.
 			},
 		})
 	}
-	cmd.AddCommand(newCutCmd(to), &cobra.Command{
-		Use: "heal", Short: "End all cuts", Args: arguments(0, 0),
+	cmd.AddCommand(newCutCmd(to), newDelayCmd(to), newSlowCmd(to), newLatencyCmd(to), newHealCmd(to), newChaosStatusCmd(to))
+	return cmd
+}
+
+func newHealCmd(to *chaosControl) *cobra.Command {
+	var keepDelays bool
+	cmd := &cobra.Command{
+		Use: "heal", Short: "End all network partitions and delays, and keep the latency preset", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return to.post(cmd.Context(), "heal", control.Request{})
+			return to.post(cmd.Context(), "heal", control.Request{KeepDelays: keepDelays})
 		},
-	}, newChaosStatusCmd(to))
+	}
+	cmd.Flags().BoolVar(&keepDelays, "keep-delays", false, "end only the network partitions")
 	return cmd
 }
 
@@ -92,7 +99,7 @@ func newCutCmd(to *chaosControl) *cobra.Command {
 func newChaosStatusCmd(to *chaosControl) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show which nodes run and what is cut", Args: arguments(0, 0),
+		Use: "status", Short: "Show the state of the nodes, and which links are cut or delayed", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := to.client()
 			if err != nil {
@@ -144,6 +151,7 @@ func renderChaos(p palette, s control.State) string {
 	for _, c := range s.Cuts {
 		fmt.Fprintf(&b, "%s: nothing from %s reaches %s\n", p.bad.Sprint("cut"), printable(c.From), printable(c.To))
 	}
+	appendLatency(&b, p, s)
 	return b.String()
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cartwheel/internal/chaos/control"
 	"cartwheel/internal/local"
 	"cartwheel/internal/memory"
 	"cartwheel/internal/settings"
@@ -42,11 +43,17 @@ With --secure the nodes require TLS and tokens. dev keeps an authority and an ad
 in DIR/certs, and prints the "export" line with which the other commands get in.
 
 With --chaos, "cartwheel chaos" kills, pauses and restarts the nodes and cuts the links
-between them; all of these talk to PORT+9, on 127.0.0.1 alone. For trying and testing.`,
+between them; all of these talk to PORT+9, on 127.0.0.1 alone. For trying and testing.
+
+With --latency, the links between the nodes have the latency of a real network.
+` + presetHelp,
 		Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if err := o.check(); err != nil {
 				return err
+			}
+			if o.Latency, err = control.ParsePreset(o.Latency); err != nil {
+				return usagef("--latency: %v", err)
 			}
 			if o.Program, err = os.Executable(); err != nil {
 				return fmt.Errorf("find this program's file: %w", err)
@@ -67,6 +74,7 @@ between them; all of these talk to PORT+9, on 127.0.0.1 alone. For trying and te
 	f.IntVar(&o.n, "n", 3, "replicas of each key in a new ring")
 	f.BoolVar(&o.allowMult, "default-allow-mult", true, "as \"serve --default-allow-mult\", for all nodes")
 	f.BoolVar(&o.Chaos, "chaos", false, "let \"cartwheel chaos\" break the nodes and the links between them")
+	f.StringVar(&o.Latency, "latency", "", "add network latency between the nodes with a `preset`: "+strings.Join(control.Presets(), ", "))
 	f.BoolVar(&o.Secure, "secure", false, "require TLS, also between the nodes, and tokens")
 	return cmd
 }
@@ -109,6 +117,9 @@ func (o devOptions) serveFlags() []string {
 func (o devOptions) restart(name string, command []string) string {
 	if o.Chaos {
 		return "cartwheel chaos start " + name
+	}
+	if o.Latency != "" { // the other nodes would reject a node that was started by hand
+		return fmt.Sprintf("cartwheel chaos start %s --chaos-url http://127.0.0.1:%d", name, o.Port+local.ControlOffset)
 	}
 	words := make([]string, len(command))
 	for i, arg := range command {

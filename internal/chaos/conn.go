@@ -31,7 +31,9 @@ type conn struct {
 	finished bool          // this end writes no more
 	held     bool          // the network will release it
 	deadline time.Time     // of writes
-	changed  chan struct{} // closed, and made anew, when one of the above has changed
+	line     *delayLine    // nil unless delayed segments are waiting
+	broken   error         // why the delivery of a delayed segment failed
+	changed  chan struct{} // closed and replaced when a blocked Write has to check the fields above again
 }
 
 func newConn(n *Network, inner net.Conn, peer string) *conn {
@@ -47,17 +49,23 @@ func (c *conn) fail(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
 }
 
-// Write waits while the way to the peer is cut.
+// Write blocks while the link is cut or its delay line is full. It does not wait for the delay itself.
 func (c *conn) Write(b []byte) (int, error) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	written := 0
 	for {
-		if err := c.awaitWay(); err != nil {
+		delay, direct, err := c.awaitWritable()
+		if err != nil {
 			return written, c.fail("write", err)
 		}
 		piece := b[written:min(written+pieceBytes, len(b))]
-		k, err := c.Conn.Write(piece)
+		var k int
+		if direct {
+			k, err = c.Conn.Write(piece)
+		} else {
+			k, err = c.writeDelayed(piece, delay)
+		}
 		written += k
 		if err != nil && c.isClosed() {
 			err = c.fail("write", net.ErrClosed) // a held socket is open beneath
@@ -68,23 +76,33 @@ func (c *conn) Write(b []byte) (int, error) {
 	}
 }
 
-// awaitWay returns when the way to the peer is open, or why this end may not write
-// any more.
-func (c *conn) awaitWay() error {
+// writeErrorLocked returns why this end can never write again, or nil.
+func (c *conn) writeErrorLocked() error {
+	switch {
+	case c.closed:
+		return net.ErrClosed
+	case c.finished:
+		return syscall.EPIPE
+	}
+	return c.broken
+}
+
+// awaitWritable blocks until this end may write, and returns the delay of the link. direct is true if the write can
+// bypass the delay line, because the link has no delay and no earlier data is waiting.
+func (c *conn) awaitWritable() (delay Delay, direct bool, err error) {
 	for {
-		healed := c.n.blocked(c.peer)
+		healed, delay := c.n.link(c.peer)
 		c.mu.Lock()
-		closed, finished, deadline, changed := c.closed, c.finished, c.deadline, c.changed
+		err, deadline, changed := c.writeErrorLocked(), c.deadline, c.changed
+		empty, full := c.line == nil, c.line.full()
 		c.mu.Unlock()
 		switch {
-		case closed:
-			return net.ErrClosed
-		case finished:
-			return syscall.EPIPE
+		case err != nil:
+			return Delay{}, false, err
 		case !deadline.IsZero() && !time.Now().Before(deadline):
-			return os.ErrDeadlineExceeded
-		case healed == nil:
-			return nil
+			return Delay{}, false, os.ErrDeadlineExceeded
+		case healed == nil && !full:
+			return delay, empty && delay == Delay{}, nil
 		}
 		var expired <-chan time.Time
 		if !deadline.IsZero() {
@@ -113,8 +131,8 @@ func (c *conn) isClosed() bool {
 	return c.closed
 }
 
-// Close ends the stream at this end at once. The peer hears of it when the way is
-// open.
+// Close closes this end at once. The peer sees the end of the stream after the delayed data and the link's delay, and
+// not while the link is cut.
 func (c *conn) Close() error {
 	c.mu.Lock()
 	if c.closed {
@@ -123,9 +141,15 @@ func (c *conn) Close() error {
 	}
 	c.closed = true
 	c.changeLocked()
-	held, excess := c.holdLocked()
+	writeDeadline := longAgo
+	if c.line != nil {
+		writeDeadline = time.Now().Add(lingerTimeout) // the pump is the writer, and has data to deliver
+	}
+	held, excess := c.holdLocked(closeSegment)
 	if held {
-		_ = c.Conn.SetDeadline(longAgo) // wakes readers and writers; it fails only if the stream is broken, and then they wake too
+		// The deadlines wake readers and writers. Setting them fails only on a broken stream, which wakes them too.
+		_ = c.Conn.SetReadDeadline(longAgo)
+		_ = c.Conn.SetWriteDeadline(writeDeadline)
 	}
 	c.mu.Unlock()
 	excess.release()
@@ -143,9 +167,13 @@ func (c *conn) CloseWrite() error {
 		c.mu.Unlock()
 		return c.fail("close", net.ErrClosed)
 	}
+	if c.finished && c.line != nil { // the end is in the delay line already
+		c.mu.Unlock()
+		return nil
+	}
 	c.finished = true
 	c.changeLocked()
-	held, excess := c.holdLocked()
+	held, excess := c.holdLocked(closeWriteSegment)
 	c.mu.Unlock()
 	excess.release()
 	if held {
@@ -162,9 +190,12 @@ func (c *conn) closeWrite() error {
 	return half.CloseWrite()
 }
 
-// holdLocked reports whether the end of the stream has to wait. The caller releases
+// holdLocked reports whether the end of the stream has to wait for a delay or a cut. The caller releases
 // excess after the lock.
-func (c *conn) holdLocked() (held bool, excess *conn) {
+func (c *conn) holdLocked(end segmentKind) (held bool, excess *conn) {
+	if c.delayEndLocked(end) {
+		return true, nil
+	}
 	if !c.held {
 		c.held, excess = c.n.hold(c)
 	}
@@ -188,15 +219,12 @@ func (c *conn) release() {
 	}
 }
 
-func (c *conn) SetDeadline(t time.Time) error { return c.setDeadline(t, true, c.Conn.SetDeadline) }
-func (c *conn) SetReadDeadline(t time.Time) error {
-	return c.setDeadline(t, false, c.Conn.SetReadDeadline)
-}
-func (c *conn) SetWriteDeadline(t time.Time) error {
-	return c.setDeadline(t, true, c.Conn.SetWriteDeadline)
-}
+func (c *conn) SetDeadline(t time.Time) error      { return c.setDeadline(t, true, true) }
+func (c *conn) SetReadDeadline(t time.Time) error  { return c.setDeadline(t, true, false) }
+func (c *conn) SetWriteDeadline(t time.Time) error { return c.setDeadline(t, false, true) }
 
-func (c *conn) setDeadline(t time.Time, write bool, beneath func(time.Time) error) error {
+// setDeadline holds the lock while it changes the underlying connection, or it could undo what Close has set.
+func (c *conn) setDeadline(t time.Time, read, write bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -206,7 +234,16 @@ func (c *conn) setDeadline(t time.Time, write bool, beneath func(time.Time) erro
 		c.deadline = t
 		c.changeLocked()
 	}
-	return beneath(t) // under the lock, or it could undo what Close has set
+	write = write && c.line == nil // otherwise the pump applies the deadline when it has finished
+	switch {
+	case read && write:
+		return c.Conn.SetDeadline(t)
+	case read:
+		return c.Conn.SetReadDeadline(t)
+	case write:
+		return c.Conn.SetWriteDeadline(t)
+	}
+	return nil
 }
 
 // greeting begins every connection between two Networks:

@@ -16,10 +16,16 @@ import (
 // two pipes: the descriptors "states,receipts", such as "3,4".
 const Variable = "CARTWHEEL_CHAOS_FD"
 
+// Links is the condition of a node's outgoing links. Peers are identified by their address.
+type Links struct {
+	Cut    []string         `json:"cut"` // peers to which nothing is sent
+	Delays map[string]Delay `json:"delays,omitempty"`
+}
+
 // state is the whole table of a node: one line of JSON from the parent.
 type state struct {
-	Seq uint64   `json:"seq"` // 1, 2, ...
-	Cut []string `json:"cut"` // addresses of the peers to which nothing is sent
+	Seq uint64 `json:"seq"` // 1, 2, ...
+	Links
 }
 
 // receipt is the child's answer to a state, one line as well.
@@ -72,15 +78,15 @@ func (c *Controller) Started() {
 	})
 }
 
-// Set cuts, in the child, the way to each of the peers and heals all others. It
-// returns when that is in force. After an error, which also comes after the time
+// Set replaces all cuts and delays of the child. It
+// returns when they are in force. After an error, which also comes after the time
 // within, or when the child has ended, it may or may not be; it may be tried again.
-func (c *Controller) Set(peers []string, within time.Duration) error {
+func (c *Controller) Set(links Links, within time.Duration) error {
 	if c.broken != nil {
 		return c.broken
 	}
 	c.seq++
-	line, err := json.Marshal(state{Seq: c.seq, Cut: peers})
+	line, err := json.Marshal(state{Seq: c.seq, Links: links})
 	if err != nil {
 		return fmt.Errorf("encode the switches: %w", err)
 	}

@@ -81,7 +81,7 @@ func TestControl(t *testing.T) {
 	defer cmd.Process.Kill()
 	answers := bufio.NewReader(stdout)
 	for _, peers := range [][]string{{"b:1"}, {"a:1", "c:1"}, nil, {"c:1"}} {
-		if err := c.Set(peers, 2*time.Minute); err != nil {
+		if err := c.Set(Links{Cut: peers}, 2*time.Minute); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := stdin.Write([]byte("?\n")); err != nil {
@@ -95,7 +95,7 @@ func TestControl(t *testing.T) {
 	if err := cmd.Wait(); err != nil {
 		t.Errorf("the child: %v", err)
 	}
-	if err := c.Set(nil, 2*time.Minute); err == nil {
+	if err := c.Set(Links{}, 2*time.Minute); err == nil {
 		t.Error("Set succeeds in a child that has ended")
 	}
 	if err := errors.Join(c.Close(), c.Close()); err != nil {
@@ -126,7 +126,7 @@ func TestControllerLateReceipt(t *testing.T) {
 	unanswered := func(peer string) {
 		t.Helper()
 		for within := 10 * time.Millisecond; ; within *= 2 {
-			err := c.Set([]string{peer}, within)
+			err := c.Set(Links{Cut: []string{peer}}, within)
 			if !errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Fatalf("Set(%s) = %v, want a timeout", peer, err)
 			}
@@ -149,7 +149,7 @@ func TestControllerLateReceipt(t *testing.T) {
 	answer(c.seq, "b:1")
 	next := c.seq + 1
 	got := make(chan error, 1)
-	go func() { got <- c.Set([]string{"c:1"}, 2*time.Minute) }()
+	go func() { got <- c.Set(Links{Cut: []string{"c:1"}}, 2*time.Minute) }()
 	answer(next, "c:1")
 	if err := <-got; err != nil {
 		t.Error(err)
@@ -159,22 +159,22 @@ func TestControllerLateReceipt(t *testing.T) {
 func TestControllerRefusal(t *testing.T) {
 	c, _, receipts := pipes(t)
 	fmt.Fprintln(receipts, `{"seq":0,"error":"no"}`)
-	if err := c.Set(nil, 2*time.Minute); err == nil || !strings.Contains(err.Error(), "no") {
+	if err := c.Set(Links{}, 2*time.Minute); err == nil || !strings.Contains(err.Error(), "no") {
 		t.Errorf("Set = %v", err)
 	}
 	fmt.Fprintln(receipts, "gibberish")
-	if err := c.Set(nil, 2*time.Minute); err == nil {
+	if err := c.Set(Links{}, 2*time.Minute); err == nil {
 		t.Error("gibberish is taken for a receipt")
 	}
 	fmt.Fprint(receipts, `{"seq":`)
 	// The time may be over before anything is read.
 	for within := 10 * time.Millisecond; c.broken == nil && within < time.Minute; within *= 2 {
-		if err := c.Set(nil, within); err == nil {
+		if err := c.Set(Links{}, within); err == nil {
 			t.Error("half a line is taken for a receipt")
 		}
 	}
 	fmt.Fprintf(receipts, "%d}\n", c.seq+1)
-	if err := c.Set(nil, 2*time.Minute); err == nil {
+	if err := c.Set(Links{}, 2*time.Minute); err == nil {
 		t.Error("half a line is forgotten")
 	}
 }

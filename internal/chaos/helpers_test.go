@@ -48,6 +48,7 @@ func newParty(t *testing.T, mem *memnet.Net, host string) *party {
 		p.Set(nil)
 		p.ln.Close()
 		p.packets.Close()
+		p.Close()
 	})
 	return p
 }

@@ -36,6 +36,7 @@ func Inherit(fds, self string) (*Inherited, error) {
 	if err != nil {
 		return nil, err
 	}
+	n.pumps.newTimer = newPreciseTimer // real sockets run on the real clock
 	in := &Inherited{network: n}
 	first, second, _ := strings.Cut(fds, ",")
 	if in.states, err = inheritPipe(first, "states"); err != nil {
@@ -64,10 +65,11 @@ func foreign(fds string, err error) error {
 // Network returns the network whose links the parent cuts.
 func (in *Inherited) Network() *Network { return in.network }
 
-// Close lets go of the pipes; the last state stays in force. It may be called again.
+// Close closes the pipes and the network (see [Network.Close]). The last cuts stay in force. It may be called again.
 func (in *Inherited) Close() error {
 	err := errors.Join(closed(in.states), closed(in.receipts))
 	in.wg.Wait()
+	in.network.Close()
 	return err
 }
 
@@ -110,6 +112,7 @@ func (n *Network) obey(line []byte) (answer []byte, err error) {
 	if err != nil {
 		r.Error = err.Error()
 	} else {
+		n.SetDelays(s.Delays) // first, so that the writers that a heal wakes see the new delays
 		n.Set(s.Cut)
 		r.Seq = s.Seq
 	}

@@ -3,6 +3,7 @@ package chaos
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -10,13 +11,15 @@ import (
 	"cartwheel/internal/transport"
 )
 
-// Network is a transport.Network whose links can be cut. Make it with [New].
+// Network is a transport.Network whose links can be cut and delayed. Make it with [New].
 type Network struct {
 	inner transport.Network
 	self  string
+	pumps *pumps // deliver the delayed data of all streams
 
-	mu   sync.Mutex
-	cuts map[string]*cut // by the peer's address; guarded by mu
+	mu     sync.Mutex
+	cuts   map[string]*cut  // by the peer's address; guarded by mu
+	delays map[string]Delay // by the peer's address; guarded by mu
 }
 
 var _ transport.Network = (*Network)(nil)
@@ -41,7 +44,19 @@ func New(inner transport.Network, self string) (*Network, error) {
 	if _, _, err := net.SplitHostPort(self); err != nil || len(self) > maxNameBytes {
 		return nil, fmt.Errorf("the node's address %q is not HOST:PORT of at most %d bytes", self, maxNameBytes)
 	}
-	return &Network{inner: inner, self: self, cuts: map[string]*cut{}}, nil
+	return &Network{inner: inner, self: self, pumps: newPumps(newRuntimeTimer), cuts: map[string]*cut{}}, nil
+}
+
+// Close waits up to a second for the delayed data of all streams, and then closes the streams that still have some.
+// Afterwards, writes to a link with a delay fail. Close may be called again.
+func (n *Network) Close() { n.pumps.close() }
+
+// SetDelays replaces the delays of everything that this node sends, by peer address. Data that was written earlier keeps
+// its delay. SetDelays never blocks.
+func (n *Network) SetDelays(delays map[string]Delay) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.delays = maps.Clone(delays)
 }
 
 // Set cuts the way to each of the peers, and heals the way to all others. When it
@@ -70,12 +85,18 @@ func (n *Network) Set(peers []string) {
 // blocked returns nil if the way to the peer is open, else a channel that is closed
 // when it is healed.
 func (n *Network) blocked(peer string) <-chan struct{} {
+	healed, _ := n.link(peer)
+	return healed
+}
+
+// link returns the result of blocked together with the delay of the link.
+func (n *Network) link(peer string) (healed <-chan struct{}, delay Delay) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if c := n.cuts[peer]; c != nil {
-		return c.healed
+		healed = c.healed
 	}
-	return nil
+	return healed, n.delays[peer]
 }
 
 // hold takes care of releasing c when the way to its peer is healed. It reports false
@@ -118,26 +139,4 @@ func (n *Network) Dial(ctx context.Context, addr string) (net.Conn, error) {
 
 func dialError(addr string, err error) error {
 	return &net.OpError{Op: "dial", Net: "tcp", Addr: transport.Addr(addr), Err: err}
-}
-
-// ListenPacket opens a packet socket that drops what goes to a cut peer.
-func (n *Network) ListenPacket(addr string) (net.PacketConn, error) {
-	inner, err := n.inner.ListenPacket(addr)
-	if err != nil {
-		return nil, err
-	}
-	return &packetConn{inner, n}, nil
-}
-
-type packetConn struct {
-	net.PacketConn
-	n *Network
-}
-
-// WriteTo says that a dropped packet was sent, as networks do.
-func (p *packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
-	if p.n.blocked(to.String()) != nil {
-		return len(b), nil
-	}
-	return p.PacketConn.WriteTo(b, to)
 }

@@ -256,7 +256,13 @@ func (c *chaos) undo(ctx context.Context) error {
 
 func (c *chaos) send(ctx context.Context, commands []command) error {
 	for _, cmd := range commands {
-		if err := c.control.Do(ctx, cmd.operation, cmd.Request); err != nil {
+		var err error
+		if cmd == heal {
+			err = c.control.HealCuts(ctx) // delays that the user has set stay in force
+		} else {
+			err = c.control.Do(ctx, cmd.operation, cmd.Request)
+		}
+		if err != nil {
 			return err
 		}
 	}

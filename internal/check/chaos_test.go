@@ -27,6 +27,8 @@ type fakeControl struct {
 	cuts     int
 	broken   bool   // answers 500 to a fault
 	killed   func() // is called, unless it is nil, when a node has gone down
+
+	delaysRemoved bool // a heal has removed the delays that the user may have set
 }
 
 func (c *fakeControl) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -43,6 +45,7 @@ func (c *fakeControl) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var body struct {
 		Node, From, To string
 		Oneway         bool
+		KeepDelays     bool `json:"keep_delays"`
 	}
 	if err := json.NewDecoder(r.Body).Decode(&body); err != nil || r.Method != http.MethodPost {
 		w.WriteHeader(http.StatusBadRequest)
@@ -83,6 +86,7 @@ func (c *fakeControl) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		c.cuts++
 	case "heal":
 		c.cuts = 0
+		c.delaysRemoved = c.delaysRemoved || !body.KeepDelays
 	default:
 		w.WriteHeader(http.StatusNotFound)
 	}
@@ -107,6 +111,9 @@ func (c *fakeControl) healthy(t *testing.T) {
 	defer c.mu.Unlock()
 	if len(c.down)+len(c.paused)+c.cuts > 0 {
 		t.Errorf("left behind: down %v, paused %v, %d cuts", c.down, c.paused, c.cuts)
+	}
+	if c.delaysRemoved {
+		t.Error("undoing the faults has also removed the user's delays")
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"cartwheel/internal/chaos"
 	"cartwheel/internal/chaos/control"
 )
 
@@ -32,16 +33,16 @@ type member struct {
 	weight int      // of such a node; 0: the default
 }
 
-// switches cut a node's links.
+// switches cut and delay a node's links.
 type switches interface {
-	// Set cuts the way to the peers and heals all others, within so long.
-	Set(peers []string, within time.Duration) error
+	// Set replaces the node's cuts and delays, and waits at most that long.
+	Set(links chaos.Links, within time.Duration) error
 }
 
 // life is one process of a member.
 type life struct {
 	*Process
-	switches switches // nil without the control of faults
+	switches switches // nil unless cluster.emulated is set
 
 	paused bool // guarded by cluster.mu
 	wanted bool // somebody asked for its end; guarded by cluster.mu
@@ -50,20 +51,23 @@ type life struct {
 
 // cluster owns the processes of its members. Operations come one at a time, by whoever holds turn.
 type cluster struct {
-	place   func(i int) member // of a new node
-	gone    int                // places of earlier runs that no member has; new nodes come after them
-	breaks  bool               // faults may be made
-	trust   *tls.Config        // of the nodes' certificates; nil: they speak plain HTTP
-	launch  func(member) (*life, error)
-	restart func(member, *life) string // how a person starts a dead node again
-	out     io.Writer
-	turn    chan struct{}
-	deaths  sync.WaitGroup // one goroutine for each process that is watched
+	place    func(i int) member // of a new node
+	gone     int                // places of earlier runs that no member has; new nodes come after them
+	breaks   bool               // faults may be made
+	emulated bool               // the links between the nodes can be cut and delayed
+	ports    *reservation       // nil unless Run has chosen the ports
+	trust    *tls.Config        // of the nodes' certificates; nil: they speak plain HTTP
+	launch   func(member) (*life, error)
+	restart  func(member, *life) string // how a person starts a dead node again
+	out      io.Writer
+	turn     chan struct{}
+	deaths   sync.WaitGroup // one goroutine for each process that is watched
 
 	mu      sync.Mutex
 	members []member
 	lives   []*life // the latest process of each member
 	cuts    []control.Cut
+	latency latency
 	closing bool // no death is worth a word any more
 }
 
@@ -121,7 +125,7 @@ func (c *cluster) close() {
 	c.deaths.Wait()
 }
 
-// state returns all nodes and all cuts. A process may end at any moment.
+// state returns all nodes, cuts and delays. A process may end at any moment.
 func (c *cluster) state() control.State {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -137,7 +141,7 @@ func (c *cluster) state() control.State {
 		}
 		s.Nodes = append(s.Nodes, n)
 	}
-	return s
+	return c.latency.describe(s)
 }
 
 // do carries out an operation.
@@ -153,6 +157,9 @@ func (c *cluster) do(operation string, r control.Request) error {
 	}
 	c.mu.Lock()
 	c.cuts = p.cuts
+	if p.latency != nil {
+		c.latency = *p.latency
+	}
 	c.mu.Unlock()
 	var errs []error
 	for _, name := range p.renew {
@@ -234,7 +241,7 @@ func (c *cluster) start(m member) error {
 	return nil
 }
 
-// renew puts a node's cuts in force. A paused node sends nothing and gets them when it is resumed, a dead one when it
+// renew puts a node's cuts and delays in force. A paused node sends nothing and gets them when it is resumed, a dead one when it
 // is started.
 func (c *cluster) renew(name string) error {
 	now := c.state()
@@ -242,7 +249,7 @@ func (c *cluster) renew(name string) error {
 		return err
 	}
 	_, l := c.of(name)
-	err := l.switches.Set(cutOff(now, name), switchWithin)
+	err := l.switches.Set(chaos.Links{Cut: cutOff(now, name), Delays: outgoingDelays(now, name)}, switchWithin)
 	if err == nil {
 		return nil
 	}

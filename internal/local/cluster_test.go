@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/chaos"
 	"cartwheel/internal/chaos/control"
 )
 
@@ -26,12 +27,13 @@ import (
 type fakeSwitches struct {
 	busy *atomic.Bool // while any operation is under way
 
-	mu  sync.Mutex
-	cut []string
-	err error
+	mu     sync.Mutex
+	cut    []string
+	delays map[string]chaos.Delay
+	err    error
 }
 
-func (f *fakeSwitches) Set(peers []string, _ time.Duration) error {
+func (f *fakeSwitches) Set(links chaos.Links, _ time.Duration) error {
 	if f.busy.Swap(true) {
 		return errors.New("two operations at once")
 	}
@@ -39,7 +41,7 @@ func (f *fakeSwitches) Set(peers []string, _ time.Duration) error {
 	runtime.Gosched() // another one could begin now
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.cut = slices.Clone(peers)
+	f.cut, f.delays = links.Cut, links.Delays
 	return f.err
 }
 
@@ -80,7 +82,7 @@ func sleepers(t *testing.T, n int) *lab {
 	}
 	l.cluster = newCluster(members, &lockedWriter{w: &l.text})
 	l.restart = func(m member, _ *life) string { return "wake " + m.name }
-	l.breaks = true
+	l.breaks, l.emulated = true, true
 	busy := &atomic.Bool{}
 	l.launch = func(member) (*life, error) {
 		if busy.Swap(true) {
@@ -310,7 +312,7 @@ type fatalSwitches struct {
 	process *Process
 }
 
-func (f fatalSwitches) Set([]string, time.Duration) error {
+func (f fatalSwitches) Set(chaos.Links, time.Duration) error {
 	err := f.process.Signal(syscall.SIGTERM)
 	f.process.EndsWithin(time.Minute)
 	return errors.Join(err, errors.New("broken pipe"))

@@ -23,10 +23,11 @@ const (
 
 // plan is what an operation does: the steps with one node, then the cuts.
 type plan struct {
-	node  string
-	steps []step
-	cuts  []control.Cut // all that there are afterwards
-	renew []string      // nodes that learn what they are cut from now
+	node    string
+	steps   []step
+	cuts    []control.Cut // all that there are afterwards
+	latency *latency      // the new latency settings; nil if they do not change
+	renew   []string      // nodes that are sent their new cuts and delays
 }
 
 // refusal is an operation that is not carried out, with its HTTP status.
@@ -44,7 +45,7 @@ func refuse(status int, format string, args ...any) error {
 // decide says what an operation does to a cluster in this state, or refuses it.
 func decide(now control.State, operation string, r control.Request) (plan, error) {
 	wrongFields := refuse(http.StatusBadRequest, `%s takes other fields: {"node"} for a node, `+
-		`{"from", "to", "oneway"} for cut, none for heal`, operation)
+		`{"from", "to", "oneway"} for cut, {"keep_delays"} or none for heal`, operation)
 	switch operation {
 	case "kill", "stop", "wipe", "start", "restart", "pause", "resume":
 		if r != (control.Request{Node: r.Node}) {
@@ -52,15 +53,25 @@ func decide(now control.State, operation string, r control.Request) (plan, error
 		}
 		return decideNode(now, operation, r.Node)
 	case "cut":
-		if r.Node != "" {
+		if r != (control.Request{From: r.From, To: r.To, OneWay: r.OneWay}) {
 			return plan{}, wrongFields
 		}
 		return decideCut(now, r)
 	case "heal":
-		if r != (control.Request{}) {
+		if r != (control.Request{KeepDelays: r.KeepDelays}) {
 			return plan{}, wrongFields
 		}
-		return plan{cuts: []control.Cut{}, renew: names(now)}, nil
+		p := plan{cuts: []control.Cut{}, renew: names(now)}
+		if !r.KeepDelays {
+			p.latency = &latency{preset: now.Latency}
+		}
+		return p, nil
+	case "delay":
+		return decideDelay(now, r)
+	case "slow":
+		return decideSlow(now, r)
+	case "latency":
+		return decidePreset(now, r)
 	}
 	return plan{}, refuse(http.StatusNotFound, "there is no operation %q", operation)
 }
@@ -163,13 +174,19 @@ func cutOff(s control.State, from string) []string {
 
 // words are the operation as "cartwheel chaos" takes it.
 func words(operation string, r control.Request) string {
-	switch {
-	case r.Node != "":
-		return operation + " " + r.Node
-	case r.OneWay:
-		return operation + " " + r.From + " " + r.To + " --one-way"
-	case r.From != "":
-		return operation + " " + r.From + " " + r.To
+	text := operation
+	for _, argument := range []string{r.Node, r.From, r.To, r.Delay, r.Latency} {
+		if argument != "" {
+			text += " " + argument
+		}
 	}
-	return operation
+	switch {
+	case r.OneWay:
+		text += " --one-way"
+	case r.Jitter != "":
+		text += " --jitter " + r.Jitter
+	case r.KeepDelays:
+		text += " --keep-delays"
+	}
+	return text
 }

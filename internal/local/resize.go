@@ -1,6 +1,7 @@
 package local
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -33,6 +34,11 @@ func (c *cluster) resize(operation string, r control.Request) error {
 	if len(m.joins) == 0 {
 		return refuse(http.StatusConflict, "no node runs that %s could join", m.name)
 	}
+	if c.ports != nil {
+		if err := c.ports.extend(nodeNumber(m.name)); err != nil {
+			return refuse(http.StatusConflict, "%s cannot have its port: %v", m.name, err)
+		}
+	}
 	for _, addr := range []string{m.http, m.peer} {
 		l, err := net.Listen("tcp", addr)
 		if err != nil {
@@ -43,10 +49,17 @@ func (c *cluster) resize(operation string, r control.Request) error {
 	if err := c.start(m); err != nil {
 		return err
 	}
-	if c.breaks { // it waits for its first switches
-		return c.renew(m.name)
+	if !c.emulated {
+		return nil
 	}
-	return nil
+	// The new node waits for its first settings. It gets them last, so that its first connections have the full delay.
+	var errs []error
+	for _, link := range c.state().Links {
+		if link.To == m.name {
+			errs = append(errs, c.renew(link.From))
+		}
+	}
+	return errors.Join(append(errs, c.renew(m.name))...)
 }
 
 // letGo notes that the end of a node is no accident.

@@ -23,7 +23,7 @@ func TestJoinerCommand(t *testing.T) {
 // A cluster that nobody may break can grow and shrink all the same.
 func TestResize(t *testing.T) {
 	l := sleepers(t, 2)
-	l.breaks = false
+	l.breaks, l.emulated = false, false
 	var joined []member
 	launch := l.launch
 	l.launch = func(m member) (*life, error) {

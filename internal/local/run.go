@@ -18,6 +18,7 @@ import (
 
 	"cartwheel/internal/certs"
 	"cartwheel/internal/chaos"
+	"cartwheel/internal/chaos/control"
 )
 
 // Config describes a cluster of nodes n1, n2, ... on 127.0.0.1.
@@ -25,19 +26,27 @@ type Config struct {
 	Program string   // the cartwheel binary
 	Flags   []string // of "serve", for every node, beside those that say who it is and where
 	Nodes   int      // at least 1; not used once the members in Data have changed
-	Port    int      // node i serves HTTP at Port+10*(i-1); its peer port is one above
+	Port    int      // node i serves HTTP at Port+10*(i-1); its peer port is one above; 0 makes Run choose free ports
 	Data    string   // the nodes keep their data in Data/n1, Data/n2, ...; empty: in a temporary directory that is removed at the end
 	Chaos   bool     // let the control at Port+9 make faults, and not only add nodes
 	Secure  bool     // require TLS and tokens; Data/certs has what that takes
+	Latency string   // the name of a latency preset (see [control.Presets]), or empty for none
 
 	Out  io.Writer // what the cluster is and does, for people and scripts
 	Logs io.Writer // what the nodes say, each line with the node's name before it
 	// Restart returns the words by which a person starts a dead node again. command is that of its process, without
-	// what ties it to this program.
+	// what ties it to this program. It may be nil.
 	Restart func(name string, command []string) string
 	// Export returns the line by which a shell gets to a Secure cluster, from a URL and the files of authority and token.
+	// It may be nil.
 	Export func(url, ca, token string) string
+	// Ready is called once, when all nodes serve and the control accepts requests. It may be nil, and must not block: the
+	// control responds only after Ready has returned.
+	Ready func(controlURL string, state control.State)
 }
+
+// emulated reports whether the nodes communicate through package chaos, which can cut and delay their links.
+func (cfg Config) emulated() bool { return cfg.Chaos || cfg.Latency != "" }
 
 const (
 	readyWithin = 60 * time.Second
@@ -49,8 +58,12 @@ const (
 )
 
 // Run starts the cluster and says on Out when it is ready. It returns after the last node has ended: when ctx ends,
-// if a node cannot be started, and when all have died unless the control of faults could start them again.
+// if a node cannot be started, and when all have died unless the control could start them again.
 func Run(ctx context.Context, cfg Config) error {
+	var err error
+	if cfg.Latency, err = control.ParsePreset(cfg.Latency); err != nil {
+		return err
+	}
 	if cfg.Data == "" {
 		dir, err := os.MkdirTemp("", "cartwheel-dev-")
 		if err != nil {
@@ -59,9 +72,17 @@ func Run(ctx context.Context, cfg Config) error {
 		defer os.RemoveAll(dir)
 		cfg.Data = dir
 	}
-	var err error
 	if cfg.Data, err = filepath.Abs(cfg.Data); err != nil { // the commands printed for restarts work anywhere
 		return fmt.Errorf("find the data directory: %w", err)
+	}
+	var ports *reservation
+	if cfg.Port == 0 {
+		stored, gone := cfg.stored()
+		if ports, err = reservePorts(autoRangeStart(ephemeralPorts()), max(cfg.Nodes, len(stored)+gone, 1)); err != nil {
+			return err
+		}
+		defer ports.release()
+		cfg.Port = ports.port
 	}
 	members, gone := cfg.stored()
 	if len(members) == 0 {
@@ -69,27 +90,19 @@ func Run(ctx context.Context, cfg Config) error {
 	} else if len(members) != cfg.Nodes {
 		fmt.Fprintf(cfg.Logs, "the members in %s have changed: dev starts the present ones, whatever --nodes says\n", cfg.Data)
 	}
-	if err := cfg.portsFree(members); err != nil {
+	listener, err := cfg.listen(members, ports)
+	if err != nil {
 		return err
 	}
-	cfg.Out, cfg.Logs = &lockedWriter{w: cfg.Out}, &lockedWriter{w: cfg.Logs}
-	control, err := net.Listen("tcp", cfg.at(0, ControlOffset))
-	switch {
-	case err == nil:
-		defer control.Close()
-	case cfg.Chaos:
-		return fmt.Errorf("listen for \"cartwheel chaos\": %w", err)
-	default:
-		control = nil // somebody else has the port: this cluster only cannot grow
+	if listener != nil {
+		defer listener.Close()
 	}
+	cfg.Out, cfg.Logs = &lockedWriter{w: cfg.Out}, &lockedWriter{w: cfg.Logs}
 	c := newCluster(members, cfg.Out)
-	c.launch, c.place, c.breaks, c.gone = cfg.launch, cfg.member, cfg.Chaos, gone
+	c.launch, c.place, c.restart, c.gone, c.ports = cfg.launch, cfg.member, cfg.restartHint, gone, ports
+	c.breaks, c.emulated, c.latency.preset = cfg.Chaos, cfg.emulated(), cfg.Latency
 	if c.trust, err = cfg.secure(members); err != nil {
 		return fmt.Errorf("prepare certificates and tokens: %w", err)
-	}
-	c.restart = func(m member, l *life) string {
-		tie := func(arg string) bool { return arg == untilStdinCloses }
-		return cfg.Restart(m.name, slices.DeleteFunc(slices.Clone(l.cmd.Args), tie))
 	}
 	defer c.close()
 	if err := c.open(ctx); err != nil {
@@ -99,32 +112,70 @@ func Run(ctx context.Context, cfg Config) error {
 	for i, l := range c.lives {
 		c.watch(c.members[i], l)
 	}
-	if cfg.Chaos {
-		return c.serve(ctx, control)
+	if cfg.Ready != nil {
+		cfg.Ready(cfg.controlURL(), c.state())
 	}
-	if control == nil {
+	if c.emulated {
+		return c.serve(ctx, listener)
+	}
+	if listener == nil {
 		return c.outlive(ctx)
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	served := make(chan error, 1)
-	go func() { served <- c.serve(ctx, control) }() // waited for below
+	go func() { served <- c.serve(ctx, listener) }() // waited for below
 	err = c.outlive(ctx)
 	stop()
 	return errors.Join(err, <-served)
+}
+
+// listen checks that the ports of the members are free, and returns the listener of the control. If the control's port
+// is taken and only "dev add" and "dev remove" would need it, the listener is nil.
+func (cfg Config) listen(members []member, reserved *reservation) (net.Listener, error) {
+	if reserved != nil {
+		return reserved.listeners[0], nil
+	}
+	if err := cfg.portsFree(members); err != nil {
+		return nil, err
+	}
+	l, err := net.Listen("tcp", cfg.at(0, ControlOffset))
+	if err != nil && (cfg.emulated() || cfg.Ready != nil) {
+		return nil, fmt.Errorf("listen for \"cartwheel chaos\": %w", err)
+	}
+	return l, nil
+}
+
+func (cfg Config) controlURL() string { return "http://" + cfg.at(0, ControlOffset) }
+
+// restartHint returns the command with which a person restarts a dead node.
+func (cfg Config) restartHint(m member, l *life) string {
+	command := slices.DeleteFunc(slices.Clone(l.cmd.Args), func(arg string) bool { return arg == untilStdinCloses })
+	switch {
+	case cfg.Restart != nil:
+		return cfg.Restart(m.name, command)
+	case cfg.emulated():
+		return "cartwheel chaos start " + m.name + " --chaos-url " + cfg.controlURL()
+	}
+	return strings.Join(command, " ")
 }
 
 // announce says that the cluster is ready, and how to use it. first is the URL of a node.
 func (cfg Config) announce(first string, nodes int) {
 	page, use := first, "try: curl "+first+"/cluster"
 	if cfg.Chaos {
-		page = "http://" + cfg.at(0, ControlOffset) // it outlives every node
+		page = cfg.controlURL() // it outlives every node
 		fmt.Fprintf(cfg.Out, "chaos  %s\n", page)
 	}
 	fmt.Fprintf(cfg.Out, "page   %s/ui/\n", page)
+	if cfg.Latency != "" {
+		fmt.Fprintf(cfg.Out, "latency preset %s; to see its delays: cartwheel chaos status --chaos-url %s\n", cfg.Latency, cfg.controlURL())
+	}
 	if cfg.Secure {
 		admin := cfg.certsPath(certs.AdminTokenFile)
-		fmt.Fprintln(cfg.Out, cfg.Export(first, cfg.caFile(), admin))
+		if cfg.Export != nil {
+			fmt.Fprintln(cfg.Out, cfg.Export(first, cfg.caFile(), admin))
+		}
 		use = "ca=" + cfg.caFile() + " admin=" + admin
 	}
 	fmt.Fprintf(cfg.Out, "ready: %d nodes, data in %s; %s\n", nodes, cfg.Data, use)
@@ -132,7 +183,7 @@ func (cfg Config) announce(first string, nodes int) {
 
 // at returns the address of the i-th node's port that is so far above its first.
 func (cfg Config) at(i, offset int) string {
-	return net.JoinHostPort("127.0.0.1", strconv.Itoa(cfg.Port+10*i+offset))
+	return loopback(cfg.Port + slotPorts*i + offset)
 }
 
 func (cfg Config) members() []member {
@@ -155,7 +206,7 @@ func (cfg Config) portsFree(members []member) error {
 	for _, m := range members {
 		addrs = append(addrs, m.http, m.peer)
 	}
-	if cfg.Chaos {
+	if cfg.emulated() {
 		addrs = append(addrs, cfg.at(0, ControlOffset))
 	}
 	for _, addr := range addrs {
@@ -190,7 +241,7 @@ func (cfg Config) command(m member) []string {
 	return args
 }
 
-// launch starts a process of a node, with switches if its links are to be cut.
+// launch starts a process of a node, with switches if its links can be cut or delayed.
 func (cfg Config) launch(m member) (*life, error) {
 	failed := func(err error) (*life, error) { return nil, fmt.Errorf("start node %s: %w", m.name, err) }
 	if err := cfg.certify(m); err != nil {
@@ -206,7 +257,7 @@ func (cfg Config) launch(m member) (*life, error) {
 	lines := &nodeLines{to: cfg.Logs, name: m.name}
 	cmd.Stderr = lines
 	owned, l := []io.Closer{lines}, &life{}
-	if cfg.Chaos {
+	if cfg.emulated() {
 		controller, err := chaos.Attach(cmd)
 		if err != nil {
 			return failed(err)
@@ -230,8 +281,8 @@ func (c *cluster) open(ctx context.Context) error {
 		}
 		c.lives = append(c.lives, l)
 	}
-	if c.breaks {
-		for _, m := range c.members { // they wait for their first switches, all open
+	if c.emulated {
+		for _, m := range c.members { // they wait for their first cuts and delays
 			if err := c.renew(m.name); err != nil {
 				return fmt.Errorf("node %w", err)
 			}

@@ -120,13 +120,19 @@ func (c *cluster) obey(w http.ResponseWriter, r *http.Request) (control.State, e
 	do := c.do
 	if operation == "add" || operation == "remove" {
 		do = c.resize
-	} else if !c.breaks {
+	} else if !c.allows(operation) {
 		return control.State{}, refuse(http.StatusForbidden, "start the cluster with \"cartwheel dev --chaos\" to break it")
 	}
 	if err := do(operation, request); err != nil {
 		return control.State{}, err
 	}
 	return c.state(), nil
+}
+
+// allows reports whether the control accepts an operation other than add and remove. A cluster that has only a latency
+// preset accepts no faults. It accepts start, because the other nodes would reject a node that was started by hand.
+func (c *cluster) allows(operation string) bool {
+	return c.breaks || c.emulated && (operation == "latency" || operation == "start")
 }
 
 // refuseForeign refuses what a browser sends for a page from elsewhere: it reaches loopback too.

@@ -199,7 +199,7 @@ func Owners() []Owner {
 			"identities are made in few places, and are plain strings everywhere else"},
 		{"golang.org/x/time", []string{"internal/pace", "internal/access"}, "one paces work in the background, the other clients"},
 		{"golang.org/x/sys",
-			[]string{"internal/datadir", "storage", "storage/internal/disk", "storage/storagetest", "internal/e2e", "internal/bench/load", "internal/memory", "internal/timerslack"},
+			[]string{"internal/datadir", "storage", "storage/internal/disk", "storage/storagetest", "internal/e2e", "internal/bench/load", "internal/memory", "internal/timerslack", "internal/chaos"},
 			"system calls stay with who guards the disk or the memory, with the tests that need namespaces, and with timers finer or coarser than Go's"},
 		{"github.com/HdrHistogram/hdrhistogram-go", []string{"internal/bench/load"},
 			"latencies are recorded where they are measured, and leave as plain numbers"},

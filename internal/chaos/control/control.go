@@ -59,16 +59,22 @@ const (
 type State struct {
 	Nodes []Node `json:"nodes"` // n1, n2, ...
 	Cuts  []Cut  `json:"cuts"`
+
+	Latency string     `json:"latency,omitempty"` // the preset, one of [Presets]; empty if there is none
+	Delays  []Link     `json:"delays,omitempty"`  // what the delay operation has added to the preset
+	Slow    []SlowNode `json:"slow,omitempty"`    // what the slow operation has added to the preset
+	Links   []Link     `json:"links"`             // the sum of all three, for each pair of nodes where it is above zero
 }
 
 // Node is one node of the cluster.
 type Node struct {
 	Name  string `json:"name"`
-	State string `json:"state"`         // Running, Paused or Dead
-	PID   int    `json:"pid,omitempty"` // absent if dead
-	HTTP  string `json:"http"`          // host:port
-	Peer  string `json:"peer"`          // host:port
-	TLS   bool   `json:"tls,omitempty"` // clients need https
+	State string `json:"state"`          // Running, Paused or Dead
+	PID   int    `json:"pid,omitempty"`  // absent if dead
+	HTTP  string `json:"http"`           // host:port
+	Peer  string `json:"peer"`           // host:port
+	TLS   bool   `json:"tls,omitempty"`  // clients need https
+	Site  int    `json:"site,omitempty"` // 1 to 3 with a latency preset; see [Site]
 }
 
 // URL returns where clients reach the node.
@@ -87,12 +93,18 @@ type Cut struct {
 
 // Request has the fields of all operations; each takes its own: kill, stop, wipe, start, restart,
 // pause and resume a node, cut two nodes, heal none; add starts a new node, and remove says that one is to go.
+// The delay operation takes From, To, Delay and Jitter, slow takes Node, Delay and Jitter, and latency takes Latency.
 type Request struct {
 	Node   string `json:"node,omitempty"`
 	From   string `json:"from,omitempty"`
 	To     string `json:"to,omitempty"`
 	OneWay bool   `json:"oneway,omitempty"`
 	Weight int    `json:"weight,omitempty"` // of a node that is added
+
+	Delay      string `json:"delay,omitempty"`       // a round-trip time such as "20ms"; "0" removes the delay
+	Jitter     string `json:"jitter,omitempty"`      // optional; see [ParseDelay]
+	Latency    string `json:"latency,omitempty"`     // a preset, or [NoPreset]
+	KeepDelays bool   `json:"keep_delays,omitempty"` // makes heal end only the cuts
 }
 
 var (
@@ -157,10 +169,20 @@ func (c *Client) Do(ctx context.Context, operation string, r Request) error {
 	return err
 }
 
-// Restore heals every link, lets every paused node go on and starts every dead one. It goes on after
-// an error, and returns all of them.
+// HealCuts ends all cuts and keeps the delays.
+func (c *Client) HealCuts(ctx context.Context) error {
+	err := c.Do(ctx, "heal", Request{KeepDelays: true})
+	if refused, ok := errors.AsType[*Error](err); ok && refused.Status == http.StatusBadRequest {
+		// The control of an earlier release refuses the field. It has no delays that could be lost.
+		return c.Do(ctx, "heal", Request{})
+	}
+	return err
+}
+
+// Restore ends all cuts, resumes every paused node and starts every dead one. It keeps the delays. It continues after
+// an error, and returns all errors.
 func (c *Client) Restore(ctx context.Context) error {
-	err := c.Do(ctx, "heal", Request{})
+	err := c.HealCuts(ctx)
 	state, stateErr := c.State(ctx)
 	err = errors.Join(err, stateErr)
 	for _, n := range state.Nodes {

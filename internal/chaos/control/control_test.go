@@ -58,7 +58,7 @@ func TestRestore(t *testing.T) {
 	if !ok || refusal.Status != http.StatusConflict || refusal.Text != "n1 is as it is" {
 		t.Errorf("the refusal is %v", err)
 	}
-	if want := []string{`heal {}`, `resume {"node":"n1"}`, `start {"node":"n3"}`}; !slices.Equal(f.requests, want) {
+	if want := []string{`heal {"keep_delays":true}`, `resume {"node":"n1"}`, `start {"node":"n3"}`}; !slices.Equal(f.requests, want) {
 		t.Errorf("requests %q, want %q", f.requests, want)
 	}
 	f.refuse = ""

@@ -1,0 +1,126 @@
+package control
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	// MaxDelay is the longest round-trip time that one delay or slow operation may add.
+	MaxDelay = 10 * time.Second
+	// NoPreset is the name with which users select a network without base latency.
+	NoPreset = "none"
+	// sites is the number of sites to which the nodes are assigned in turn.
+	sites = 3
+)
+
+// Link is the latency that is added between two nodes. Half of it applies in each direction.
+type Link struct {
+	From        string  `json:"from"` // the node with the lower number
+	To          string  `json:"to"`
+	RoundTripMS float64 `json:"round_trip_ms"`
+	JitterMS    float64 `json:"jitter_ms"` // a round trip takes up to this much less or more
+}
+
+// SlowNode is the latency that is added to every link of a node.
+type SlowNode struct {
+	Node        string  `json:"node"`
+	RoundTripMS float64 `json:"round_trip_ms"`
+	JitterMS    float64 `json:"jitter_ms"`
+}
+
+// Milliseconds converts a duration to the unit of [Link] and [SlowNode].
+func Milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
+
+// Duration is the inverse of [Milliseconds].
+func Duration(ms float64) time.Duration {
+	return time.Duration(math.Round(ms * float64(time.Millisecond)))
+}
+
+// Presets returns the names of the latency presets, from the fastest to the slowest. It does not include [NoPreset].
+func Presets() []string { return []string{"lan", "zones", "regions"} }
+
+// ParsePreset returns the canonical name of a preset, given in any letter case. For [NoPreset] and for the empty string
+// it returns the empty string. The error lists the presets.
+func ParsePreset(name string) (string, error) {
+	if name == "" || strings.EqualFold(name, NoPreset) {
+		return "", nil
+	}
+	for _, preset := range Presets() {
+		if strings.EqualFold(name, preset) {
+			return preset, nil
+		}
+	}
+	return "", fmt.Errorf("unknown latency preset %q; use %s or %s", name, strings.Join(Presets(), ", "), NoPreset)
+}
+
+// Site returns the site, from 1 to 3, of the node with the given number: n1 and n4 are in site 1, n2 and n5 in site 2.
+func Site(node int) int { return (node-1)%sites + 1 }
+
+// PresetRoundTrip returns the round-trip time that a preset adds between two nodes in the given sites. It returns 0
+// unless preset is one of [Presets].
+func PresetRoundTrip(preset string, siteA, siteB int) time.Duration {
+	const lan = 300 * time.Microsecond
+	switch preset {
+	case "lan":
+		return lan
+	case "zones":
+		if siteA == siteB {
+			return lan
+		}
+		return 1500 * time.Microsecond
+	case "regions":
+		switch [2]int{min(siteA, siteB), max(siteA, siteB)} {
+		case [2]int{1, 2}:
+			return 20 * time.Millisecond
+		case [2]int{1, 3}:
+			return 60 * time.Millisecond
+		case [2]int{2, 3}:
+			return 70 * time.Millisecond
+		}
+		return time.Millisecond
+	}
+	return 0
+}
+
+// ParseDelay parses and checks the Delay and Jitter fields of a [Request]. An empty jitter means none.
+func ParseDelay(delayText, jitterText string) (delay, jitter time.Duration, err error) {
+	if delay, err = parseDuration("delay", delayText); err != nil || jitterText == "" {
+		return delay, 0, err
+	}
+	if jitter, err = parseDuration("jitter", jitterText); err != nil {
+		return 0, 0, err
+	}
+	if jitter > delay {
+		return 0, 0, fmt.Errorf("the jitter %s is larger than the delay %s; a round trip takes the delay plus or minus "+
+			"the jitter, so the jitter can be at most the delay", jitterText, delayText)
+	}
+	return delay, jitter, nil
+}
+
+func parseDuration(what, text string) (time.Duration, error) {
+	d, err := time.ParseDuration(text)
+	switch {
+	case text == "":
+		return 0, fmt.Errorf("the %s is missing; use a duration such as 20ms", what)
+	case d < 0 || err != nil && strings.HasPrefix(text, "-"):
+		return 0, fmt.Errorf("the %s %q is negative; use a duration from 0 to %v, such as 20ms", what, text, MaxDelay)
+	case err != nil && isNumber(text):
+		return 0, fmt.Errorf("the %s %q has no unit; write %sms for milliseconds", what, text, text)
+	case err != nil:
+		return 0, fmt.Errorf("the %s %q is not a valid duration; use a number with a unit, such as 500us, 20ms or 1.5s, up to %v",
+			what, text, MaxDelay)
+	case d > MaxDelay:
+		return 0, fmt.Errorf("the %s %s is too large; the limit is %v", what, text, MaxDelay)
+	}
+	return d, nil
+}
+
+// isNumber reports whether text is a plain decimal number.
+func isNumber(text string) bool {
+	_, err := strconv.ParseFloat(text, 64)
+	return err == nil && strings.Trim(text, "0123456789.") == ""
+}

@@ -1,0 +1,84 @@
+package chaos
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"time"
+)
+
+// Delay is the latency of one direction of a link. The zero value adds no latency.
+type Delay struct {
+	Mean   time.Duration `json:"mean"`
+	Jitter time.Duration `json:"jitter,omitempty"` // each write is delayed by Mean-Jitter to Mean+Jitter
+}
+
+// sample maps a number from 0 to 1 onto the range of the delay.
+func (d Delay) sample(random float64) time.Duration {
+	return d.Mean + time.Duration((2*random-1)*float64(d.Jitter))
+}
+
+// due returns when data that is written now has to be delivered.
+func (d Delay) due() time.Time { return time.Now().Add(d.sample(rand.Float64())) }
+
+// drainTimeout is how long closing a network or a packet socket waits for delayed data to be delivered.
+const drainTimeout = time.Second
+
+// pumps owns the goroutines that deliver delayed data. A pump runs only while its queue is not empty, so timers are
+// kept for reuse. There are never more timers than the largest number of pumps that have run at the same time.
+type pumps struct {
+	newTimer func(context.Context) timer
+	ctx      context.Context // canceled when the pumps must discard their data and return
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
+
+	mu     sync.Mutex
+	closed bool
+	idle   []timer
+}
+
+func newPumps(newTimer func(context.Context) timer) *pumps {
+	p := &pumps{newTimer: newTimer}
+	p.ctx, p.cancel = context.WithCancel(context.Background())
+	return p
+}
+
+// start runs pump in a new goroutine. After close it does nothing and returns false.
+func (p *pumps) start(pump func(timer)) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed {
+		return false
+	}
+	var t timer
+	if last := len(p.idle) - 1; last >= 0 {
+		t, p.idle = p.idle[last], p.idle[:last]
+	} else {
+		t = p.newTimer(p.ctx)
+	}
+	p.running.Go(func() {
+		pump(t)
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.idle = append(p.idle, t)
+	})
+	return true
+}
+
+// close gives the pumps drainTimeout to finish, cancels the remaining ones and waits for them. It may be called again.
+func (p *pumps) close() {
+	p.mu.Lock()
+	p.closed = true
+	p.mu.Unlock()
+	limit := time.AfterFunc(drainTimeout, p.cancel)
+	p.running.Wait()
+	limit.Stop()
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, t := range p.idle {
+		t.close()
+	}
+	p.idle = nil
+	p.cancel()
+}

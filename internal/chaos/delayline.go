@@ -1,0 +1,164 @@
+package chaos
+
+import (
+	"bytes"
+	"context"
+	"net"
+	"time"
+)
+
+const (
+	// maxDelayedBytes bounds the memory of a stream's delay line. When the line is full, Write blocks as it does on a
+	// full socket. At a round-trip time of 60 ms, this allows more than 500 MB/s per stream.
+	maxDelayedBytes = 16 << 20
+	// segmentOverhead is charged for each segment, so that the bound also holds for many tiny writes.
+	segmentOverhead = 64
+	// lingerTimeout is how long a closed stream waits for a peer that does not read before it discards its delayed data.
+	lingerTimeout = 10 * time.Second
+)
+
+// segmentKind says what the delivery of a segment does to the underlying connection.
+type segmentKind int
+
+const (
+	dataSegment segmentKind = iota
+	closeWriteSegment
+	closeSegment
+)
+
+// segment is one entry of a delay line.
+type segment struct {
+	kind segmentKind
+	data []byte
+	due  time.Time
+}
+
+// delayLine holds what a stream has accepted but not yet delivered. Segments leave in the order of their arrival, so a
+// segment that is due earlier than its predecessor waits for the predecessor.
+//
+// A stream has a delay line, and a pump that empties it, only while it has delayed segments. During that time the write
+// deadline applies only to Write and not to the underlying connection, because accepted data must still be delivered.
+type delayLine struct {
+	segments []segment // the first one stays here while it is being delivered
+	bytes    int       // including segmentOverhead
+}
+
+func (l *delayLine) full() bool { return l != nil && l.bytes >= maxDelayedBytes }
+
+// writeDelayed copies a piece of a write into the delay line.
+func (c *conn) writeDelayed(piece []byte, delay Delay) (int, error) {
+	s := segment{data: bytes.Clone(piece), due: delay.due()}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err := c.writeErrorLocked(); err != nil {
+		return 0, c.fail("write", err)
+	}
+	if c.line == nil {
+		if err := c.Conn.SetWriteDeadline(time.Time{}); err != nil {
+			return 0, err
+		}
+	}
+	if !c.enqueueLocked(s) {
+		return 0, c.fail("write", net.ErrClosed)
+	}
+	return len(piece), nil
+}
+
+// delayEndLocked puts the end of the stream into the delay line, and reports whether it did. If the link is cut and no
+// data is waiting, the network holds the end instead, because the network bounds the number of such streams.
+func (c *conn) delayEndLocked(kind segmentKind) bool {
+	healed, delay := c.n.link(c.peer)
+	if c.line == nil && (delay == Delay{} || healed != nil || c.held) {
+		return false
+	}
+	return c.enqueueLocked(segment{kind: kind, due: delay.due()})
+}
+
+// enqueueLocked appends a segment and starts a pump if none runs. It returns false if the network is closed.
+func (c *conn) enqueueLocked(s segment) bool {
+	if c.line == nil {
+		if !c.n.pumps.start(c.pump) {
+			return false
+		}
+		c.line = &delayLine{}
+	}
+	c.line.segments = append(c.line.segments, s)
+	c.line.bytes += len(s.data) + segmentOverhead
+	return true
+}
+
+// pump delivers the segments of the delay line until the line is empty.
+func (c *conn) pump(t timer) {
+	// Closing the socket interrupts a blocked write. The stream has lost data at that point, so it cannot be used again.
+	stop := context.AfterFunc(c.n.pumps.ctx, func() { _ = c.Conn.Close() })
+	defer stop()
+	c.mu.Lock()
+	s := c.line.segments[0]
+	c.mu.Unlock()
+	for more := true; more; {
+		var err error
+		if t.sleepUntil(s.due) && c.awaitHeal() {
+			err = c.deliver(s)
+		} else {
+			_ = c.Conn.Close() // as above; this does not depend on whether the AfterFunc has run yet
+			err = net.ErrClosed
+		}
+		s, more = c.advance(err)
+	}
+}
+
+// awaitHeal blocks while the link is cut. It returns false if the network was closed in the meantime.
+func (c *conn) awaitHeal() bool {
+	for healed := c.n.blocked(c.peer); healed != nil; healed = c.n.blocked(c.peer) {
+		select {
+		case <-healed:
+		case <-c.n.pumps.ctx.Done():
+			return false
+		}
+	}
+	return true
+}
+
+// deliver applies a segment to the underlying connection.
+func (c *conn) deliver(s segment) error {
+	switch s.kind {
+	case closeWriteSegment:
+		return c.closeWrite()
+	case closeSegment:
+		return c.Conn.Close()
+	}
+	c.mu.Lock()
+	err := c.broken // data must not follow a gap in the stream
+	if err == nil && c.closed {
+		err = c.Conn.SetWriteDeadline(time.Now().Add(lingerTimeout))
+	}
+	c.mu.Unlock()
+	if err == nil {
+		_, err = c.Conn.Write(s.data)
+	}
+	return err
+}
+
+// advance removes the first segment, whose delivery returned err, and returns the next one. If there is none, the stream
+// goes back to writing directly. As with a socket, the next Write reports a failed delivery.
+func (c *conn) advance(err error) (next segment, more bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l := c.line
+	wasFull := l.full()
+	l.bytes -= len(l.segments[0].data) + segmentOverhead
+	l.segments[0] = segment{}
+	l.segments = l.segments[1:]
+	if len(l.segments) > 0 {
+		next, more = l.segments[0], true
+	} else if c.line = nil; err == nil && !c.closed {
+		err = c.Conn.SetWriteDeadline(c.deadline)
+	}
+	if c.broken == nil {
+		c.broken = err
+	}
+	if wasFull {
+		c.changeLocked()
+	}
+	return next, more
+}

@@ -1,0 +1,81 @@
+package chaos
+
+import (
+	"bytes"
+	"net"
+	"sync"
+	"time"
+)
+
+// maxDelayedPackets bounds the packets that wait for one peer. Further packets are dropped, as a router would drop them.
+const maxDelayedPackets = 256
+
+// ListenPacket opens a packet socket that drops packets on links that are cut and delays them on links with a delay.
+func (n *Network) ListenPacket(addr string) (net.PacketConn, error) {
+	inner, err := n.inner.ListenPacket(addr)
+	if err != nil {
+		return nil, err
+	}
+	return &packetConn{PacketConn: inner, n: n, pumps: newPumps(n.pumps.newTimer), queues: map[string][]packet{}}, nil
+}
+
+type packetConn struct {
+	net.PacketConn
+	n     *Network
+	pumps *pumps
+
+	mu     sync.Mutex
+	queues map[string][]packet // by peer address; each entry is non-empty and has a pump
+}
+
+// packet is a delayed packet.
+type packet struct {
+	data []byte
+	due  time.Time
+}
+
+// WriteTo never blocks for a delay. Like a real network, it reports a dropped packet as sent.
+func (p *packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
+	peer := to.String()
+	healed, delay := p.n.link(peer)
+	if healed != nil {
+		return len(b), nil
+	}
+	if delay == (Delay{}) {
+		return p.PacketConn.WriteTo(b, to)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	queue := p.queues[peer]
+	if len(queue) == 0 && !p.pumps.start(func(t timer) { p.pump(t, to) }) {
+		return 0, &net.OpError{Op: "write", Net: "udp", Source: p.LocalAddr(), Addr: to, Err: net.ErrClosed}
+	}
+	if len(queue) < maxDelayedPackets {
+		p.queues[peer] = append(queue, packet{bytes.Clone(b), delay.due()})
+	}
+	return len(b), nil
+}
+
+// pump sends the delayed packets for one peer, in order, until none is left.
+func (p *packetConn) pump(t timer, to net.Addr) {
+	peer := to.String()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for len(p.queues[peer]) > 0 {
+		next := p.queues[peer][0]
+		p.mu.Unlock()
+		if t.sleepUntil(next.due) && p.n.blocked(peer) == nil {
+			_, _ = p.PacketConn.WriteTo(next.data, to) // WriteTo has long returned, so an error amounts to packet loss
+		}
+		p.mu.Lock()
+		p.queues[peer][0] = packet{}
+		p.queues[peer] = p.queues[peer][1:]
+	}
+	delete(p.queues, peer)
+}
+
+// Close waits up to drainTimeout for the delayed packets, so that the peers still learn that a node is shutting down.
+func (p *packetConn) Close() error {
+	p.pumps.close()
+	return p.PacketConn.Close()
+}
