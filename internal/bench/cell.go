@@ -24,20 +24,21 @@ func interval(length time.Duration) time.Duration {
 	return 30 * time.Minute
 }
 
-// cell measures one cell.
+// cell measures one configuration.
 func (r *Run) cell(ctx context.Context, bucket string, members int, levels result.Levels) (cell result.Cell, err error) {
-	cell = result.Cell{Name: Name(levels), Levels: levels, Seconds: r.cfg.For.Seconds()}
+	cell = result.Cell{Name: Name(levels), Levels: levels, Overlap: overlap(levels), Seconds: r.cfg.For.Seconds()}
+	cell.EffectiveR, cell.EffectiveW = effective(levels)
 	access := r.cfg.access(r.plan.addresses, bucket)
 	access.GetQuery, access.PutQuery = Queries(levels)
 	if err := r.apply(ctx, access, &cell); err != nil {
 		return cell, err
 	}
-	if r.faults != nil {
+	if len(r.cfg.During) > 0 {
 		r.awaitCalm(ctx)
 	}
 	if r.cfg.Staleness {
-		r.phase("staleness")
-		if cell.Staleness, err = r.staleness(ctx, access, levels, members); err != nil {
+		r.phase("measuring stale reads")
+		if err := r.staleness(ctx, access, members, &cell); err != nil {
 			return cell, err
 		}
 	}
@@ -70,15 +71,21 @@ func (r *Run) apply(ctx context.Context, access load.Access, cell *result.Cell) 
 	var before reading
 	whenBegun(func() { before = r.meter.read(ctx) })
 	var faultErr error
-	if r.faults != nil {
+	c := r.load(access)
+	if len(r.cfg.During) > 0 {
+		c.Baseline = faultLength(r.cfg.For, len(r.cfg.During))
 		whenBegun(func() {
 			show := func(words string) { r.set(func() { r.now.Fault = words }) }
-			if cell.Events, faultErr = r.faults.drive(ctx, r.cfg.For, show); faultErr != nil {
+			observe := func(i int) *result.Availability {
+				probed := access
+				probed.Targets = r.faults.planned[i].addresses()
+				return r.probes[i].Run(ctx, probed)
+			}
+			if cell.Events, faultErr = r.faults.drive(ctx, r.cfg.For, show, observe); faultErr != nil {
 				stop() // a measurement without its faults would say less than it seems to
 			}
 		})
 	}
-	c := r.load(access)
 	c.Begun = func() { close(begun) }
 	l := load.New(c)
 	r.set(func() { r.running = l })
@@ -95,7 +102,7 @@ func (r *Run) apply(ctx context.Context, access load.Access, cell *result.Cell) 
 	if err != nil {
 		return err
 	}
-	cell.Ops, cell.Timeline = out.Ops, out.Timeline
+	cell.Ops, cell.BeforeFaults, cell.Timeline = out.Ops, out.Baseline, out.Timeline
 	cell.Nodes, cell.Generator = r.meter.between(before, after)
 	return nil
 }
@@ -106,7 +113,7 @@ const calmWithin = time.Minute
 // awaitCalm waits until every node serves, sees all members alive and keeps no hints for others, or
 // a minute is over: the next measurement would pay for what is left to do.
 func (r *Run) awaitCalm(ctx context.Context) {
-	r.phase("waiting until the faults are made good")
+	r.phase("waiting for the cluster to recover")
 	ctx, cancel := context.WithTimeout(ctx, calmWithin)
 	defer cancel()
 	for _, n := range r.meter.nodes {

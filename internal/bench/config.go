@@ -13,6 +13,7 @@ import (
 
 	"cartwheel/client"
 	"cartwheel/internal/bench/load"
+	"cartwheel/internal/bench/result"
 	"cartwheel/internal/bench/workload"
 	"cartwheel/internal/chaos/control"
 )
@@ -31,12 +32,17 @@ type Config struct {
 	WarmUp       time.Duration // of each cell, not measured; 0: none
 	For          time.Duration // of each cell; 10 s
 	Timeout      time.Duration // of one request; 10 s
-	Matrix       string        // as ParseMatrix takes it; DefaultCell
+	Matrix       string        // as ParseMatrix takes it; DefaultCell unless R or W is set
+	R, W         []string      // as Combine takes them, instead of Matrix
+	Quorums      []string      // as Matrix.WithQuorums takes them; sloppy
+	AddStrict    bool          // also measure each configuration with R+W>N with strict quorums
 	N            []int         // replicas of the buckets; empty: the cluster's
 	// Staleness measures after each cell how old the answers of reads are, for StalenessFor (5 s).
 	Staleness    bool
 	StalenessFor time.Duration
-	// Chaos is the URL of a "cartwheel dev --chaos" that makes the faults During in each cell.
+	// Local says that the caller has started the cluster for this run. Chaos is then set even without faults.
+	Local bool
+	// Chaos is the URL of the chaos control that injects the faults During into each configuration.
 	Chaos  string
 	During []string // of Faults
 	Prefix string   // of the buckets' names; "bench"
@@ -63,7 +69,10 @@ func (c Config) WithDefaults() Config {
 		c.Targets = []string{client.DefaultEndpoint}
 	}
 	c.Workload, c.Value = cmp.Or(c.Workload, "put"), cmp.Or(c.Value, "1024")
-	c.Matrix, c.Prefix = cmp.Or(c.Matrix, DefaultCell), cmp.Or(c.Prefix, "bench")
+	if len(c.R)+len(c.W) == 0 {
+		c.Matrix = cmp.Or(c.Matrix, DefaultCell)
+	}
+	c.Prefix = cmp.Or(c.Prefix, "bench")
 	c.Keys, c.Clients, c.Timeout = cmp.Or(c.Keys, 10_000), cmp.Or(c.Clients, 64), cmp.Or(c.Timeout, 10*time.Second)
 	c.For, c.StalenessFor = cmp.Or(c.For, 10*time.Second), cmp.Or(c.StalenessFor, 5*time.Second)
 	return c
@@ -73,6 +82,16 @@ func (c Config) WithDefaults() Config {
 // as it can be known without the cluster.
 func (c Config) Validate() error {
 	_, err := c.plan()
+	return err
+}
+
+// ValidateFor reports whether the configurations fit a cluster of so many members whose default is n replicas.
+func (c Config) ValidateFor(members, n int) error {
+	p, err := c.plan()
+	if err != nil {
+		return err
+	}
+	_, err = c.series(p.matrix, "", result.Cluster{Members: members, N: n})
 	return err
 }
 
@@ -121,7 +140,7 @@ func (c Config) plan() (p plan, err error) {
 	complain(c.Clients < 1 || c.Clients > 20_000, "%d clients: choose from 1 to 20000", c.Clients)
 	complain(!(c.Rate >= 0 && c.Rate <= 1e7), "a rate of %v per second: choose up to 10 million, or 0 for a closed loop", c.Rate)
 	complain(c.WarmUp < 0 || c.WarmUp > longest, "--warm-up %v: choose from 0 to %s", c.WarmUp, longestText)
-	complain(c.For < 10*time.Millisecond || c.For > longest, "--for %v: choose from 10ms to %s for each cell", c.For, longestText)
+	complain(c.For < 10*time.Millisecond || c.For > longest, "--for %v: choose from 10ms to %s for each configuration", c.For, longestText)
 	complain(c.Timeout < time.Millisecond || c.Timeout > time.Hour, "--timeout %v: choose from 1ms to 1h", c.Timeout)
 	complain(c.StalenessFor < 100*time.Millisecond || c.StalenessFor > longest,
 		"--staleness-for %v: choose from 100ms to %s", c.StalenessFor, longestText)
@@ -129,14 +148,31 @@ func (c Config) plan() (p plan, err error) {
 		"and one to read through", len(c.Targets))
 	complain(c.Prefix == "" || strings.ContainsFunc(c.Prefix, func(r rune) bool { return r <= ' ' || r == '/' }),
 		"the prefix %q of the buckets' names: choose one without spaces and slashes", c.Prefix)
-	p.matrix, err = ParseMatrix(c.Matrix)
+	p.matrix, err = c.matrix()
 	if errs = append(errs, err); err == nil {
 		errs = append(errs, c.checkN(p.matrix)...)
 	}
 	return p, errors.Join(append(errs, c.checkFaults()...)...)
 }
 
-// checkN checks the numbers of replicas, and the cells against those that are given.
+// matrix returns the configurations that were asked for.
+func (c Config) matrix() (m Matrix, err error) {
+	switch lists := len(c.R)+len(c.W) > 0; {
+	case lists && c.Matrix != "":
+		err = errors.New("bench: --matrix cannot be combined with --r or --w; use one way to name the configurations")
+	case lists:
+		m, err = Combine(c.R, c.W)
+	default:
+		m, err = ParseMatrix(c.Matrix)
+	}
+	m, kindErr := m.WithQuorums(c.Quorums)
+	if c.AddStrict {
+		m = m.WithStrictCounterparts()
+	}
+	return m, errors.Join(err, kindErr)
+}
+
+// checkN checks the numbers of replicas that are given, and the configurations against them.
 func (c Config) checkN(m Matrix) (errs []error) {
 	for i, n := range c.N {
 		if n < 1 || n > MaxN || slices.Contains(c.N[:i], n) {
@@ -145,22 +181,22 @@ func (c Config) checkN(m Matrix) (errs []error) {
 		}
 		cells, err := m.Cells(n)
 		if errs = append(errs, err); err == nil && len(cells) == 0 {
-			errs = append(errs, fmt.Errorf("bench: the matrix has no cell for n=%d", n))
+			errs = append(errs, fmt.Errorf("bench: --matrix has no configuration for N=%d", n))
 		}
 	}
 	for _, s := range m {
 		if s.N != 0 && len(c.N) > 0 && !slices.Contains(c.N, s.N) {
-			errs = append(errs, fmt.Errorf("bench: a cell of the matrix asks for n=%d, which is not among the n of the run", s.N))
+			errs = append(errs, fmt.Errorf("bench: --matrix %.60q is for N=%d; add %d to --n", s.word, s.N, s.N))
 		}
 	}
 	return errs
 }
 
-// checkFaults checks what is to go wrong.
+// checkFaults checks the faults and their timing.
 func (c Config) checkFaults() (errs []error) {
-	if (c.Chaos == "") != (len(c.During) == 0) {
-		errs = append(errs, fmt.Errorf("bench: faults need both --chaos, the URL of the chaos control, and --during, "+
-			"their kinds (%s)", strings.Join(Faults(), ", ")))
+	if !c.Local && (c.Chaos == "") != (len(c.During) == 0) {
+		errs = append(errs, fmt.Errorf("bench: faults need both --during, with their kinds (%s), and a cluster that can be broken: "+
+			"--local NODES, or --chaos with the URL that \"cartwheel dev --chaos\" prints", strings.Join(Faults(), ", ")))
 	}
 	if c.Chaos != "" {
 		to, err := control.New(c.Chaos)
@@ -175,8 +211,8 @@ func (c Config) checkFaults() (errs []error) {
 			errs = append(errs, fmt.Errorf("bench: there is no fault %q; there are %s", kind, strings.Join(Faults(), ", ")))
 		}
 	}
-	if part := c.For / time.Duration(2*len(c.During)+1); len(c.During) > 0 && part < leastFault {
-		errs = append(errs, fmt.Errorf("bench: --for %v leaves %v for each fault and each calm; %v is the least, so choose %v or more",
+	if part := faultLength(c.For, len(c.During)); len(c.During) > 0 && part < leastFault {
+		errs = append(errs, fmt.Errorf("bench: --for %v leaves %v for each fault, and the minimum is %v; choose %v or more",
 			c.For, part.Round(time.Millisecond), leastFault, leastFault*time.Duration(2*len(c.During)+1)))
 	}
 	return errs

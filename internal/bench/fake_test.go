@@ -139,6 +139,7 @@ type fakeControl struct {
 
 	mu       sync.Mutex
 	state    map[string]string // by node
+	address  map[string]string // by node
 	cuts     []control.Cut
 	requests []string
 	broken   string             // the operation that fails
@@ -152,6 +153,14 @@ func startControl(t *testing.T) *fakeControl {
 	t.Cleanup(srv.Close)
 	c.url = srv.URL
 	return c
+}
+
+// startClusterWithControl starts three nodes and a control that knows their addresses.
+func startClusterWithControl(t *testing.T) (*fakeCluster, *fakeControl) {
+	t.Helper()
+	c, chaos := startCluster(t, 3), startControl(t)
+	chaos.address = map[string]string{"n1": c.nodes[0].address(), "n2": c.nodes[1].address(), "n3": c.nodes[2].address()}
+	return c, chaos
 }
 
 func (c *fakeControl) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -184,7 +193,7 @@ func (c *fakeControl) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	s := control.State{Cuts: c.cuts}
 	for _, name := range []string{"n1", "n2", "n3"} {
-		s.Nodes = append(s.Nodes, control.Node{Name: name, State: c.state[name]})
+		s.Nodes = append(s.Nodes, control.Node{Name: name, State: c.state[name], HTTP: c.address[name]})
 	}
 	_ = json.NewEncoder(w).Encode(s)
 }

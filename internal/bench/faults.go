@@ -3,61 +3,82 @@ package bench
 import (
 	"context"
 	"fmt"
-	"slices"
+	"strings"
 	"time"
 
 	"cartwheel/internal/bench/result"
 	"cartwheel/internal/chaos/control"
 )
 
-// Faults returns the kinds of faults that a run can make.
-func Faults() []string { return []string{"kill", "pause", "cut"} }
+// Faults returns the kinds of fault that a run can inject.
+func Faults() []string { return []string{"kill", "pause", "cut", "partition"} }
 
-// undoWithin bounds the undoing of everything at the end.
+// SplitsNetwork reports whether a kind of fault is a network partition.
+func SplitsNetwork(kind string) bool { return kind == "cut" || kind == "partition" }
+
+// undoWithin limits the time to undo all faults after an error.
 const undoWithin = 2 * time.Minute
 
-// step is an operation of the control.
+// step is one request to the chaos control.
 type step struct {
 	operation string
 	control.Request
 }
 
-// steps returns what makes a fault on a node, and what undoes it. A cut takes the node's links to all
-// others; its clients still reach it.
-func steps(kind, node string, all []string) (begin, end []step) {
-	one := control.Request{Node: node}
+// fault is a kind of fault, applied to the nodes of one cluster.
+type fault struct {
+	kind       string
+	nodes      []string // that are killed, paused, or separated from the others
+	begin, end []step
+	reachable  []control.Node // that still serve clients
+}
+
+// planFault chooses the nodes of a fault: the last one, or for "partition" the largest minority. The choice is the same
+// for every configuration, so that the results can be compared. The end of a partition keeps simulated delays.
+func planFault(kind string, cluster control.State) fault {
+	all := cluster.Nodes
+	hit := 1
+	if kind == "partition" {
+		hit = max((len(all)-1)/2, 1)
+	}
+	rest := all[:len(all)-hit]
+	f := fault{kind: kind, reachable: rest}
+	for _, n := range all[len(rest):] {
+		f.nodes = append(f.nodes, n.Name)
+	}
+	one := control.Request{Node: f.nodes[0]}
 	switch kind {
 	case "kill":
-		return []step{{"kill", one}}, []step{{"start", one}}
+		f.begin, f.end = []step{{"kill", one}}, []step{{"start", one}}
 	case "pause":
-		return []step{{"pause", one}}, []step{{"resume", one}}
-	}
-	for _, other := range all {
-		if other != node {
-			begin = append(begin, step{"cut", control.Request{From: node, To: other}})
+		f.begin, f.end = []step{{"pause", one}}, []step{{"resume", one}}
+	default:
+		for _, node := range f.nodes {
+			for _, other := range rest {
+				f.begin = append(f.begin, step{"cut", control.Request{From: node, To: other.Name}})
+			}
 		}
+		// A control of an earlier release has no delays and refuses the field.
+		f.end, f.reachable = []step{{"heal", control.Request{KeepDelays: len(cluster.Links) > 0}}}, all
 	}
-	return begin, []step{{"heal", control.Request{}}}
+	return f
 }
 
-// faults makes the faults of a run's cells. In every cell they hit the same node, the last one, so
-// that cells can be compared.
+// faults injects the faults of a run.
 type faults struct {
 	control *control.Client
-	kinds   []string
-	nodes   []string
+	cluster control.State // before the run
+	planned []fault
 }
 
-// newFaults asks the control for its nodes. The caller closes what it returns.
+// newFaults asks the chaos control for its nodes, which must all be running and connected. The caller closes the result.
 func newFaults(ctx context.Context, url string, kinds []string) (*faults, error) {
 	to, err := control.New(url)
 	if err != nil {
 		return nil, fmt.Errorf("bench: %w", err)
 	}
-	f := &faults{control: to, kinds: kinds}
 	state, err := to.State(ctx)
 	for _, n := range state.Nodes {
-		f.nodes = append(f.nodes, n.Name)
 		if n.State != control.Running && err == nil {
 			err = fmt.Errorf("%s is %s; bring it back before a measurement", n.Name, n.State)
 		}
@@ -66,42 +87,52 @@ func newFaults(ctx context.Context, url string, kinds []string) (*faults, error)
 	case err != nil:
 	case len(state.Cuts) > 0:
 		err = fmt.Errorf("%d links are cut; heal them before a measurement", len(state.Cuts))
-	case len(f.nodes) < 2:
-		err = fmt.Errorf("it knows %d nodes; at least two are needed", len(f.nodes))
+	case len(state.Nodes) < 2 && len(kinds) > 0:
+		err = fmt.Errorf("faults need at least two nodes, and the cluster has %d", len(state.Nodes))
 	}
 	if err != nil {
 		to.Close()
 		return nil, fmt.Errorf("bench: ask the chaos control at %s: %w", url, err)
 	}
-	slices.Sort(f.nodes)
+	f := &faults{control: to, cluster: state}
+	for _, kind := range kinds {
+		f.planned = append(f.planned, planFault(kind, state))
+	}
 	return f, nil
 }
 
 func (f *faults) close() { f.control.Close() }
 
-// drive makes the faults of one cell, whose measured part begins now. Show is told what is in force, "" for
-// nothing. It returns when all is undone, also when ctx has ended before; that is no error here, its owner knows why.
-func (f *faults) drive(ctx context.Context, length time.Duration, show func(string)) (events []result.Event, err error) {
+// faultLength returns how long each of so many faults lasts. The measured time has equal parts, and every second part has
+// a fault.
+func faultLength(measured time.Duration, faults int) time.Duration {
+	return measured / time.Duration(2*faults+1)
+}
+
+// drive injects the faults of one configuration, whose measured time begins now. It calls show with the fault that is in
+// force, or with "" for none. While the i-th fault is in force it calls observe, and the fault lasts until observe has
+// returned. It undoes all faults before it returns, also if ctx ends; the end of ctx is not an error.
+func (f *faults) drive(
+	ctx context.Context, length time.Duration, show func(string), observe func(i int) *result.Availability,
+) (events []result.Event, err error) {
 	began := time.Now()
 	now := func() float64 { return min(time.Since(began), length).Seconds() }
 	defer show("")
-	node := f.nodes[len(f.nodes)-1]
-	// The time has equal parts, of which every second one has a fault.
-	part := length / time.Duration(2*len(f.kinds)+1)
-	for i := range f.kinds {
+	part := faultLength(length, len(f.planned))
+	for i, fault := range f.planned {
 		from := began.Add(part * time.Duration(2*i+1))
 		if sleep(ctx, time.Until(from)) != nil {
 			return events, nil
 		}
-		begin, end := steps(f.kinds[i], node, f.nodes)
-		events = append(events, result.Event{Name: f.kinds[i], Nodes: []string{node}, Begin: now()})
-		show(f.kinds[i] + " " + node)
-		err := f.send(ctx, begin)
+		events = append(events, result.Event{Name: fault.kind, Nodes: fault.nodes, Begin: now()})
+		show(fault.kind + " " + strings.Join(fault.nodes, ", "))
+		err := f.send(ctx, fault.begin)
 		if err == nil {
+			events[i].Availability = observe(i)
 			err = sleep(ctx, time.Until(from.Add(part)))
 		}
 		if err == nil {
-			err = f.send(ctx, end)
+			err = f.send(ctx, fault.end)
 		}
 		if err != nil {
 			err = f.undo(ctx, err)
@@ -115,8 +146,7 @@ func (f *faults) drive(ctx context.Context, length time.Duration, show func(stri
 	return events, nil
 }
 
-// undo undoes everything after an error: the caller's end must not leave the cluster broken. It returns what is worth
-// telling.
+// undo restores the cluster after err, even if ctx has ended. It returns the error to report.
 func (f *faults) undo(ctx context.Context, err error) error {
 	long, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoWithin)
 	defer cancel()
@@ -132,20 +162,36 @@ func (f *faults) undo(ctx context.Context, err error) error {
 func (f *faults) send(ctx context.Context, steps []step) error {
 	for _, s := range steps {
 		if err := f.control.Do(ctx, s.operation, s.Request); err != nil {
-			return fmt.Errorf("bench: make a fault: %s: %w", s.operation, err)
+			return fmt.Errorf("bench: inject a fault: %s: %w", s.operation, err)
 		}
 	}
 	return nil
 }
 
-// sleep waits, unless ctx ends before.
+// describe adds the simulated network delays to a result.
+func (f *faults) describe(c *result.Cluster) {
+	c.Latency = f.cluster.Latency
+	for _, l := range f.cluster.Links {
+		c.Links = append(c.Links, result.Link{From: l.From, To: l.To, RoundTrip: l.RoundTripMS * 1000})
+	}
+}
+
+// addresses returns the HTTP addresses of the nodes that serve clients during the fault.
+func (f fault) addresses() []string {
+	list := make([]string, len(f.reachable))
+	for i, n := range f.reachable {
+		list[i] = n.HTTP
+	}
+	return list
+}
+
+// sleep waits for d, or until ctx ends.
 func sleep(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
-		return nil
 	case <-ctx.Done():
-		return ctx.Err()
 	}
+	return ctx.Err()
 }

@@ -2,24 +2,61 @@ package bench
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"cartwheel/internal/bench/result"
 	"cartwheel/internal/chaos/control"
 )
 
+func observeNothing(int) *result.Availability { return nil }
+
+func TestPlanFault(t *testing.T) {
+	for _, tc := range []struct {
+		kind        string
+		nodes, cuts int
+		hit         string
+		reachable   int
+	}{
+		{"kill", 3, 0, "n3", 2}, {"pause", 12, 0, "n12", 11}, {"cut", 5, 4, "n5", 5},
+		{"partition", 2, 1, "n2", 2}, {"partition", 4, 3, "n4", 4}, {"partition", 5, 6, "n4 n5", 5}, {"partition", 7, 12, "n5 n6 n7", 7},
+	} {
+		var cluster control.State
+		for i := range tc.nodes {
+			cluster.Nodes = append(cluster.Nodes, control.Node{Name: fmt.Sprintf("n%d", i+1)})
+		}
+		f := planFault(tc.kind, cluster)
+		cuts := 0
+		for _, s := range f.begin {
+			if s.operation == "cut" && slices.Contains(f.nodes, s.From) && !slices.Contains(f.nodes, s.To) {
+				cuts++
+			}
+		}
+		if strings.Join(f.nodes, " ") != tc.hit || cuts != tc.cuts || len(f.addresses()) != tc.reachable || f.end[0].KeepDelays {
+			t.Errorf("%+v: got %+v", tc, f)
+		}
+		cluster.Links = []control.Link{{From: "n1", To: "n2", RoundTripMS: 20}}
+		if f := planFault(tc.kind, cluster); f.end[0].KeepDelays != SplitsNetwork(tc.kind) {
+			t.Errorf("%s on a cluster with delays ends with %+v", tc.kind, f.end)
+		}
+	}
+}
+
 func TestFaultsAreMadeAndUndone(t *testing.T) {
 	c := startControl(t)
-	f, err := newFaults(t.Context(), c.url, Faults())
+	f, err := newFaults(t.Context(), c.url, []string{"kill", "pause", "cut"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.close()
 	const length = 700 * time.Millisecond
 	var shown []string
-	events, err := f.drive(t.Context(), length, func(words string) { shown = append(shown, words) })
+	events, err := f.drive(t.Context(), length, func(words string) { shown = append(shown, words) }, func(i int) *result.Availability {
+		return &result.Availability{Deadline: float64(len(c.asked()))} // shows that the fault is in force meanwhile
+	})
 	if err != nil || len(events) != 3 {
 		t.Fatalf("%v, %v", events, err)
 	}
@@ -34,7 +71,7 @@ func TestFaultsAreMadeAndUndone(t *testing.T) {
 	// Calm and fault have equal lengths, in turn, and calm comes first and last.
 	for i, e := range events {
 		begin := 0.1 * float64(2*i+1)
-		if e.Name != f.kinds[i] || !slices.Equal(e.Nodes, []string{"n3"}) || e.Begin < begin || e.End < begin+0.1 {
+		if e.Name != f.planned[i].kind || e.Availability.Deadline != []float64{1, 3, 6}[i] || !slices.Equal(e.Nodes, []string{"n3"}) || e.Begin < begin || e.End < begin+0.1 {
 			t.Errorf("event %+v, want one from %v on", e, begin)
 		}
 	}
@@ -51,13 +88,13 @@ func TestFaultsLeaveNothingBehind(t *testing.T) {
 			}
 			defer f.close()
 			ctx, cancel := context.WithCancel(t.Context())
-			begin, _ := steps(kind, "n3", f.nodes)
+			begin := f.planned[0].begin
 			c.done = func(requests int) {
 				if requests == len(begin) {
 					cancel()
 				}
 			}
-			events, err := f.drive(ctx, 600*time.Millisecond, func(string) {})
+			events, err := f.drive(ctx, 600*time.Millisecond, func(string) {}, observeNothing)
 			if err != nil || len(events) != 1 || events[0].End == 0 {
 				t.Errorf("%v, %v", events, err)
 			}
@@ -72,8 +109,8 @@ func TestFaultsLeaveNothingBehind(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer f.close()
-		_, err = f.drive(t.Context(), 100*time.Millisecond, func(string) {})
-		if err == nil || !strings.Contains(err.Error(), "make a fault: kill: ") {
+		_, err = f.drive(t.Context(), 100*time.Millisecond, func(string) {}, observeNothing)
+		if err == nil || !strings.Contains(err.Error(), "inject a fault: kill: ") {
 			t.Errorf("got %v", err)
 		}
 		if got := c.asked(); got[len(got)-1] != "heal" {
@@ -89,7 +126,7 @@ func TestFaultsLeaveNothingBehind(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer f.close()
-		if _, err = f.drive(t.Context(), 100*time.Millisecond, func(string) {}); err == nil || !strings.Contains(err.Error(), "undo the faults") {
+		if _, err = f.drive(t.Context(), 100*time.Millisecond, func(string) {}, observeNothing); err == nil || !strings.Contains(err.Error(), "undo the faults") {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -102,7 +139,7 @@ func TestFaultsLeaveNothingBehind(t *testing.T) {
 		defer f.close()
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
-		if events, err := f.drive(ctx, 10*time.Minute, func(string) {}); err != nil || len(events) > 0 || len(c.asked()) > 0 {
+		if events, err := f.drive(ctx, 10*time.Minute, func(string) {}, observeNothing); err != nil || len(events) > 0 || len(c.asked()) > 0 {
 			t.Errorf("%v, %v, %q", events, err, c.asked())
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/bench/availability"
 	"cartwheel/internal/bench/load"
 )
 
@@ -15,9 +16,12 @@ const (
 	knownWithin  = 15 * time.Second
 )
 
+// fillClients is the least number of clients that write the keys. With fewer, a slow network would make this take minutes.
+const fillClients = 64
+
 // prepare makes the bucket, waits until every target knows it, and writes the keys.
 func (r *Run) prepare(ctx context.Context, s series) error {
-	r.phase("making the bucket " + s.bucket)
+	r.phase("creating the bucket " + s.bucket)
 	all, err := client.New(client.Config{Endpoints: r.cfg.Targets, TLS: r.cfg.TLS, Token: r.cfg.Token})
 	if err != nil {
 		return err
@@ -32,14 +36,32 @@ func (r *Run) prepare(ctx context.Context, s series) error {
 			return err
 		}
 	}
+	if err := r.prepareProbes(ctx, s.bucket); err != nil {
+		return err
+	}
 	if mix := r.plan.workload.Mix(); mix["get"]+mix["update"] == 0 && len(s.cells) == 1 {
 		return nil // the only load writes what is missing
 	}
 	r.filled.Store(0)
 	r.set(func() { r.now.Phase, r.now.Keys = "writing the keys", r.plan.keys.Len() })
 	defer r.set(func() { r.now.Keys = 0 })
-	if err := load.Fill(ctx, r.load(r.cfg.access(r.plan.addresses, s.bucket)), &r.filled); err != nil {
+	fill := r.load(r.cfg.access(r.plan.addresses, s.bucket))
+	fill.Clients = max(fill.Clients, fillClients)
+	if err := load.Fill(ctx, fill, &r.filled); err != nil {
 		return fmt.Errorf("bench: write the keys: %w", err)
+	}
+	return nil
+}
+
+// prepareProbes writes the keys with which the availability during each fault is measured.
+func (r *Run) prepareProbes(ctx context.Context, bucket string) error {
+	r.probes = nil
+	for i := range r.cfg.During {
+		p := availability.New(fmt.Sprintf("fault%d", i+1), faultLength(r.cfg.For, len(r.cfg.During)))
+		if err := p.Prepare(ctx, r.cfg.access(r.plan.addresses, bucket)); err != nil {
+			return fmt.Errorf("bench: write the keys for the availability probes: %w", err)
+		}
+		r.probes = append(r.probes, p)
 	}
 	return nil
 }

@@ -6,12 +6,14 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/bench/availability"
 	"cartwheel/internal/bench/load"
 	"cartwheel/internal/bench/result"
 )
@@ -22,7 +24,8 @@ type Run struct {
 	plan   plan
 	bucket string // beginning of the buckets' names
 	meter  *meter
-	faults *faults // nil: none
+	faults *faults               // nil without a chaos control
+	probes []*availability.Probe // one for each fault, for the current bucket
 
 	made   []string     // buckets
 	filled atomic.Int64 // keys written, of the bucket that is being prepared
@@ -99,13 +102,6 @@ func (r *Run) set(change func()) {
 
 func (r *Run) phase(words string) { r.set(func() { r.now.Phase = words }) }
 
-// series is the cells of one bucket.
-type series struct {
-	bucket string
-	props  map[string]any
-	cells  []result.Levels
-}
-
 // Do runs to the end and blocks until then. After an error, and when ctx has ended, the result has the
 // cells that were complete before; it is nil if there is none.
 func (r *Run) Do(ctx context.Context) (*result.Run, error) {
@@ -114,10 +110,11 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := r.series(found.cluster)
+	all, err := r.cfg.series(r.plan.matrix, r.bucket, found.cluster)
 	if err != nil {
 		return nil, err
 	}
+	r.set(func() { r.now.Cells = countCells(all) })
 	r.meter = r.cfg.newMeter(found.watched)
 	defer r.meter.close()
 	if r.cfg.Chaos != "" {
@@ -125,7 +122,9 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 			return nil, err
 		}
 		defer r.faults.close()
+		r.faults.describe(&found.cluster)
 	}
+	found.cluster.Local = r.cfg.Local
 	out := r.describe(found, all)
 	out.Began = began
 	err = r.measure(ctx, all, out)
@@ -134,42 +133,6 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 		return nil, err
 	}
 	return out, err
-}
-
-// series decides which cells are measured on which bucket.
-func (r *Run) series(c result.Cluster) ([]series, error) {
-	ns, own := r.cfg.N, len(r.cfg.N) > 0
-	if !own {
-		ns = []int{min(c.N, c.Members)}
-	}
-	var all []series
-	var errs []error
-	count := 0
-	for _, n := range ns {
-		if n > c.Members {
-			errs = append(errs, fmt.Errorf("bench: n=%d needs %d members, the cluster has %d", n, n, c.Members))
-			continue
-		}
-		cells, err := r.plan.matrix.Cells(n)
-		if err == nil && len(cells) == 0 {
-			err = fmt.Errorf("bench: no cell of the matrix is for n=%d", n)
-		}
-		errs = append(errs, err)
-		s := series{bucket: fmt.Sprintf("%s-n%d", r.bucket, n), cells: cells, props: map[string]any{"allow_mult": false}}
-		if own {
-			s.props["n_val"] = n
-		}
-		all = append(all, s)
-		count += len(cells)
-	}
-	if err := errors.Join(errs...); err != nil {
-		return nil, err
-	}
-	if count > MaxCells {
-		return nil, fmt.Errorf("bench: %d cells; up to %d are possible", count, MaxCells)
-	}
-	r.set(func() { r.now.Cells = count })
-	return all, nil
 }
 
 // cellTime is what one cell is to take.
@@ -184,15 +147,13 @@ func (r *Run) cellTime() time.Duration {
 // describe returns a result that has everything but cells.
 func (r *Run) describe(found *survey, all []series) *result.Run {
 	var buckets []string
+	var ns []int
 	for _, s := range all {
-		buckets = append(buckets, s.bucket)
+		buckets, ns = append(buckets, s.bucket), append(ns, s.n)
 	}
-	props := map[string]any{"allow_mult": false}
-	if len(r.cfg.N) > 0 {
-		props["n_val"] = r.cfg.N
-		if len(r.cfg.N) == 1 {
-			props["n_val"] = r.cfg.N[0]
-		}
+	props := maps.Clone(all[0].props)
+	if len(ns) > 1 {
+		props["n_val"] = ns
 	}
 	return &result.Run{
 		Schema: result.Schema, Command: r.cfg.Command,
@@ -233,12 +194,12 @@ func Barren(run *result.Run) error {
 	var errs []error
 	for _, c := range run.Cells {
 		if len(c.Ops) == 0 || c.Ops[0].Count == 0 {
-			errs = append(errs, fmt.Errorf("no operation was made in the cell %s", c.Name))
+			errs = append(errs, fmt.Errorf("no operation was sent for %s", c.Name))
 			continue
 		}
 		if failed := c.Ops[0].Failed() - c.Ops[0].Errors["unsent"]; failed >= c.Ops[0].Count { // unsent ones are not in Count
 			causes := strings.Join(result.Causes(c.Ops[0].Errors), ", ")
-			errs = append(errs, fmt.Errorf("no operation succeeded in the cell %s (errors: %s)", c.Name, causes))
+			errs = append(errs, fmt.Errorf("no operation succeeded for %s (errors: %s)", c.Name, causes))
 		}
 	}
 	return errors.Join(errs...)

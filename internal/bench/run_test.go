@@ -72,6 +72,9 @@ func TestRun(t *testing.T) {
 	for _, cell := range run.Cells {
 		cells = append(cells, cell.Name)
 		checkCell(t, cell, length)
+		if want := cell.Levels.R != "1"; cell.Overlap != want || fmt.Sprint(cell.EffectiveR) != cell.Levels.R {
+			t.Errorf("%s: R=%d W=%d, R+W>N is %v", cell.Name, cell.EffectiveR, cell.EffectiveW, cell.Overlap)
+		}
 	}
 	want := []string{"N=2 R=1 W=1", "N=2 R=2 W=2 strict", "N=3 R=1 W=1", "N=3 R=2 W=2 strict", "N=3 R=3"}
 	if !slices.Equal(cells, want) {
@@ -84,7 +87,7 @@ func TestRun(t *testing.T) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, sent := range []string{
-		"GET r=1", "PUT dw=1&w=1", "GET r=2&sloppy_quorum=false", "PUT dw=2&sloppy_quorum=false&w=2", "GET r=3", "PUT ",
+		"GET r=1", "PUT w=1", "GET r=2&sloppy_quorum=false", "PUT sloppy_quorum=false&w=2", "GET r=3", "PUT ",
 	} {
 		if c.queries[sent] == 0 {
 			t.Errorf("nothing was sent with %q: %v", sent, c.queries)
@@ -166,7 +169,7 @@ func TestRunPut(t *testing.T) {
 }
 
 func TestRunWithFaults(t *testing.T) {
-	c, chaos := startCluster(t, 3), startControl(t)
+	c, chaos := startClusterWithControl(t)
 	cfg := short(c)
 	cfg.Matrix, cfg.Chaos, cfg.During, cfg.For = "r=1,w=1 r=2,w=2", chaos.url, []string{"pause"}, 600*time.Millisecond
 	run, err := do(t, cfg)
@@ -179,20 +182,26 @@ func TestRunWithFaults(t *testing.T) {
 	}
 	for _, cell := range run.Cells {
 		if len(cell.Events) != 1 || cell.Events[0].Name != "pause" || cell.Events[0].Begin < .2 || cell.Events[0].End < .4 {
-			t.Errorf("%s: %+v", cell.Name, cell.Events)
+			t.Fatalf("%s: %+v", cell.Name, cell.Events)
+		}
+		if a := cell.Events[0].Availability; a == nil || a.Deadline != 50_000 || a.Reads.Sent != a.Writes.Sent || a.StaleReads.Stale > 0 {
+			t.Errorf("%s: availability %+v", cell.Name, a)
+		}
+		if len(cell.BeforeFaults) == 0 || cell.BeforeFaults[0].Count > cell.Ops[0].Count {
+			t.Errorf("%s: %+v before the faults, %+v in total", cell.Name, cell.BeforeFaults, cell.Ops)
 		}
 	}
 }
 
 // A fault that cannot be made ends the run: without it the figures would say something else.
 func TestRunEndsWithoutItsFaults(t *testing.T) {
-	c, chaos := startCluster(t, 3), startControl(t)
+	c, chaos := startClusterWithControl(t)
 	chaos.broken = "kill"
 	cfg := short(c)
 	cfg.Chaos, cfg.During, cfg.For = chaos.url, []string{"kill"}, 300*time.Millisecond
 	r := newRun(t, cfg)
 	began := time.Now()
-	if run, err := r.Do(t.Context()); err == nil || run != nil || !strings.Contains(err.Error(), "make a fault: kill") {
+	if run, err := r.Do(t.Context()); err == nil || run != nil || !strings.Contains(err.Error(), "inject a fault: kill") {
 		t.Errorf("%v, %v", run, err)
 	}
 	if took := time.Since(began); took >= calmWithin {
@@ -202,7 +211,7 @@ func TestRunEndsWithoutItsFaults(t *testing.T) {
 
 // A run that is broken off returns what was complete, undoes the faults, and says that it was.
 func TestRunBrokenOff(t *testing.T) {
-	c, chaos := startCluster(t, 3), startControl(t)
+	c, chaos := startClusterWithControl(t)
 	cfg := short(c)
 	cfg.Matrix, cfg.Chaos, cfg.During, cfg.For = "r=1 r=2 r=3", chaos.url, []string{"kill"}, 600*time.Millisecond
 	r := newRun(t, cfg)
@@ -287,15 +296,15 @@ func TestBarren(t *testing.T) {
 		t.Errorf("reads of keys that nobody has written: %+v", all)
 	}
 	err := Barren(run)
-	if err == nil || !strings.HasPrefix(err.Error(), "no operation succeeded in the cell N=3 R=3 (errors: 503 ") {
+	if err == nil || !strings.HasPrefix(err.Error(), "no operation succeeded for N=3 R=3 (errors: 503 ") {
 		t.Errorf("got %v", err)
 	}
 	ops := func(count int64, errs map[string]int64) *result.Run {
 		return &result.Run{Cells: []result.Cell{{Name: "c", Ops: []result.Op{{Kind: "all", Count: count, Errors: errs}}}}}
 	}
 	for want, run := range map[string]*result.Run{
-		"":                             ops(2, map[string]int64{"503": 1, "unsent": 9}),
-		"no operation was made in the": {Cells: []result.Cell{{Name: "c"}}},
+		"":                            ops(2, map[string]int64{"503": 1, "unsent": 9}),
+		"no operation was sent for c": {Cells: []result.Cell{{Name: "c"}}},
 		"c (errors: timeout 2, 503 1, connection 1)": ops(4, map[string]int64{"connection": 1, "503": 1, "timeout": 2}),
 	} {
 		if err := Barren(run); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
@@ -306,9 +315,9 @@ func TestBarren(t *testing.T) {
 
 func TestRunErrors(t *testing.T) {
 	for want, change := range map[string]func(*Config, *fakeCluster){
-		"n=5 needs 5 members, the cluster has 3": func(cfg *Config, _ *fakeCluster) { cfg.N = []int{3, 5} },
-		"r=4 is above n=3":                       func(cfg *Config, _ *fakeCluster) { cfg.Matrix = "r=4" },
-		"no cell of the matrix is for n=3":       func(cfg *Config, _ *fakeCluster) { cfg.Matrix = "r=1,n=2" },
+		"N=5 needs at least 5 nodes, and the cluster has 3": func(cfg *Config, _ *fakeCluster) { cfg.N = []int{3, 5} },
+		"R=4 is above N=3":           func(cfg *Config, _ *fakeCluster) { cfg.Matrix = "r=4" },
+		"N=4 needs at least 4 nodes": func(cfg *Config, _ *fakeCluster) { cfg.Matrix = "r=1 r=1,n=4" },
 		"ask the chaos control": func(cfg *Config, c *fakeCluster) {
 			cfg.Chaos, cfg.During, cfg.For = c.nodes[0].url, []string{"kill"}, 2*time.Second
 		},
@@ -353,5 +362,22 @@ func TestEffective(t *testing.T) {
 		if r, w := effective(cells[0]); [2]int{r, w} != want {
 			t.Errorf("%s: R=%d W=%d, want %v", text, r, w, want)
 		}
+	}
+}
+
+// Without --n, an entry of the matrix that names its own N gets a bucket with that N instead of being skipped.
+func TestSeriesFollowsTheMatrix(t *testing.T) {
+	m, err := ParseMatrix("r=1 N=5,R=2,W=2 r=2,n=3")
+	if err != nil {
+		t.Fatal(err)
+	}
+	all, err := Config{}.series(m, "b", result.Cluster{Members: 5, N: 3})
+	var got []string
+	for _, s := range all {
+		got = append(got, fmt.Sprint(s.bucket, " ", s.props["n_val"], ": ", shape(s.cells)))
+	}
+	want := []string{"b-n3 <nil>: N=3 R=1 [r=1|]; N=3 R=2 [r=2|]", "b-n5 5: N=5 R=2 W=2 [r=2|w=2]"}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
 }

@@ -36,11 +36,13 @@ func micros(d time.Duration) int64 {
 // ledger is what all clients recorded.
 type ledger struct {
 	warmUp, length, interval time.Duration
+	baselineLength           time.Duration
 
-	mu     sync.Mutex
-	kinds  [workload.Kinds]*tally // of the measured part
-	line   map[int]*tally         // by the interval in which operations ended; those of the warm-up are below 0
-	unsent int64
+	mu       sync.Mutex
+	kinds    byKind         // of the measured part
+	baseline byKind         // of the operations that began and ended in the first baselineLength of it
+	line     map[int]*tally // by the interval in which operations ended; those of the warm-up are below 0
+	unsent   int64
 }
 
 // tally counts operations.
@@ -57,11 +59,40 @@ func newTally(digits int) *tally {
 }
 
 func newLedger(c Config) *ledger {
-	l := &ledger{warmUp: c.WarmUp, length: c.For, interval: c.Interval, line: map[int]*tally{}}
-	for k := range l.kinds {
-		l.kinds[k] = newTally(3)
+	l := &ledger{warmUp: c.WarmUp, length: c.For, interval: c.Interval, baselineLength: c.Baseline, line: map[int]*tally{}}
+	l.kinds = newByKind()
+	if c.Baseline > 0 {
+		l.baseline = newByKind()
 	}
 	return l
+}
+
+// byKind has a tally for each kind of operation.
+type byKind [workload.Kinds]*tally
+
+func newByKind() (b byKind) {
+	for k := range b {
+		b[k] = newTally(3)
+	}
+	return b
+}
+
+// ops returns the sum of all kinds, followed by each kind that occurred.
+func (b byKind) ops(length time.Duration) []result.Op {
+	all := newTally(3)
+	var kinds []result.Op
+	for k, t := range b {
+		if t.succeeded+t.failed() == 0 {
+			continue
+		}
+		kinds = append(kinds, t.op(workload.Kind(k).String(), length))
+		all.succeeded, all.notFound, all.inTime = all.succeeded+t.succeeded, all.notFound+t.notFound, all.inTime+t.inTime
+		for name, n := range t.errors {
+			all.errors[name] += n
+		}
+		all.latency.Merge(t.latency)
+	}
+	return append([]result.Op{all.op("all", length)}, kinds...)
 }
 
 func (t *tally) add(r record, inTime bool) {
@@ -101,6 +132,9 @@ func (l *ledger) addBatch(batch []record) {
 		}
 		if r.begin >= l.warmUp {
 			l.kinds[r.kind].add(r, r.end <= end)
+			if r.end < l.warmUp+l.baselineLength {
+				l.baseline[r.kind].add(r, true)
+			}
 		}
 	}
 }
@@ -119,30 +153,21 @@ type Outcome struct {
 	// ended in the measured time. "unsent" stands among the errors of "all" only, and not in Count:
 	// what was not sent had no kind yet.
 	Ops      []result.Op
+	Baseline []result.Op // like Ops, for the first Config.Baseline of the measurement
 	Timeline []result.Point
 }
 
 func (l *ledger) outcome() *Outcome {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all := newTally(3)
-	var kinds []result.Op
-	for k, t := range l.kinds {
-		if t.succeeded+t.failed() == 0 {
-			continue
-		}
-		kinds = append(kinds, t.op(workload.Kind(k).String(), l.length))
-		all.succeeded, all.notFound, all.inTime = all.succeeded+t.succeeded, all.notFound+t.notFound, all.inTime+t.inTime
-		for name, n := range t.errors {
-			all.errors[name] += n
-		}
-		all.latency.Merge(t.latency)
-	}
-	sum := all.op("all", l.length)
+	out := &Outcome{Ops: l.kinds.ops(l.length), Timeline: l.timeline()}
 	if l.unsent > 0 {
-		sum.Errors["unsent"] = l.unsent
+		out.Ops[0].Errors["unsent"] = l.unsent
 	}
-	return &Outcome{Ops: append([]result.Op{sum}, kinds...), Timeline: l.timeline()}
+	if l.baselineLength > 0 {
+		out.Baseline = l.baseline.ops(l.baselineLength)
+	}
+	return out
 }
 
 func (t *tally) op(kind string, length time.Duration) result.Op {

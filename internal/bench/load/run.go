@@ -34,6 +34,8 @@ type Config struct {
 	For      time.Duration // measured
 	Interval time.Duration // of the time line
 	Seed     uint64        // of the operations
+	// Baseline is the length of the first part of For, whose operations are also reported separately; 0 for none.
+	Baseline time.Duration
 	// Begun is called once, when the measured part begins. It must not block. May be nil.
 	Begun func()
 }

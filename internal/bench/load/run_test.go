@@ -56,6 +56,25 @@ func TestClosedLoop(t *testing.T) {
 	})
 }
 
+// The baseline has only the operations that ended in the first part, so a later fault does not change its figures.
+func TestBaseline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		faultBegins := time.Now().Add(1495 * time.Millisecond)
+		f := newFakes(func(int, request) reply {
+			if time.Now().Before(faultBegins.Add(-10 * time.Millisecond)) {
+				return reply{after: 10 * time.Millisecond}
+			}
+			return reply{raw: status(503), after: 200 * time.Millisecond}
+		})
+		c := f.load(t, "put", 1, 3*time.Second)
+		c.WarmUp, c.Baseline = 500*time.Millisecond, time.Second
+		o := f.run(t, c)
+		if b := o.Baseline[0]; b.Count != 99 || b.Rate != 99 || b.Failed() > 0 || o.Baseline[1].Kind != "put" || o.Ops[0].Failed() == 0 {
+			t.Errorf("baseline %+v, total %+v", o.Baseline, o.Ops[0])
+		}
+	})
+}
+
 // A stall of 200 ms shows in the latency of every operation that was due in it: the schedule
 // goes on while nothing is sent.
 func TestOpenLoopCountsFromTheIntendedStart(t *testing.T) {

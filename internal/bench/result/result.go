@@ -34,7 +34,25 @@ type Run struct {
 	Machine  Machine   `json:"machine"`
 	Cluster  Cluster   `json:"cluster"`
 	Load     Load      `json:"load"`
-	Cells    []Cell    `json:"cells"`
+	Cells    []Cell    `json:"cells"` // one for each configuration
+	// Conclusion is computed from the other fields by package report.
+	Conclusion *Conclusion `json:"conclusion,omitempty"`
+}
+
+// Conclusion is the advice that follows from a run.
+type Conclusion struct {
+	// Fastest names the configuration with the lowest mean latency, and FastestFresh the one with the lowest mean
+	// latency among those that had enough samples and no stale read. Each is empty if there is no such configuration.
+	Fastest      string `json:"fastest,omitempty"`
+	FastestFresh string `json:"fastest_without_stale_reads,omitempty"`
+	// Findings are paragraphs for people. Their wording may change.
+	Findings []Finding `json:"findings"`
+}
+
+// Finding is one paragraph of a conclusion.
+type Finding struct {
+	Text  string   `json:"text"`
+	Items []string `json:"items,omitempty"` // a list that follows the text
 }
 
 // Software is the build of the generator.
@@ -61,6 +79,19 @@ type Cluster struct {
 	Partitions int    `json:"partitions"`
 	// Durability is "fsync" or "os", or both separated by a comma if nodes differ.
 	Durability string `json:"durability"`
+	// Local says that the benchmark started the cluster itself, on the machine of the load generator.
+	Local bool `json:"local,omitempty"`
+	// Latency names the latency preset, and Links are the simulated delays. Both are known only if the run had access to
+	// the chaos control.
+	Latency string `json:"latency,omitempty"`
+	Links   []Link `json:"links,omitempty"`
+}
+
+// Link is the simulated round-trip time between two nodes.
+type Link struct {
+	From      string  `json:"from"`
+	To        string  `json:"to"`
+	RoundTrip float64 `json:"round_trip_us"`
 }
 
 // Node is one node that requests went to.
@@ -92,9 +123,14 @@ type Load struct {
 
 // Cell is the load under one choice of levels.
 type Cell struct {
-	Name    string  `json:"name"` // as "N=3 R=2 W=2"
-	Levels  Levels  `json:"levels"`
-	Seconds float64 `json:"seconds"` // measured, without the warm-up
+	Name   string `json:"name"` // as "N=3 R=2 W=2"
+	Levels Levels `json:"levels"`
+	// EffectiveR and EffectiveW are the numbers of replicas that a read and a write wait for, with the bucket's defaults,
+	// pr, pw and dw taken into account. Overlap says whether their sum is greater than N.
+	EffectiveR int     `json:"effective_r"`
+	EffectiveW int     `json:"effective_w"`
+	Overlap    bool    `json:"r_plus_w_greater_than_n"`
+	Seconds    float64 `json:"seconds"` // measured, without the warm-up
 	// Ops has one entry for each kind of operation that occurred, in a fixed order, and
 	// before them one named "all".
 	Ops       []Op       `json:"ops"`
@@ -103,6 +139,26 @@ type Cell struct {
 	Nodes     []Use      `json:"nodes"`
 	Generator Use        `json:"generator"`
 	Staleness *Staleness `json:"staleness,omitempty"`
+	// StaleReads counts reads that were sent right after a write was acknowledged, while no fault was in force.
+	StaleReads *StaleReads `json:"stale_reads,omitempty"`
+	// BeforeFaults is the part of Ops that ended before the first fault. Only a run with faults has it.
+	BeforeFaults []Op `json:"ops_before_faults,omitempty"`
+}
+
+// MinSamples is the least number of requests from which a share is reported. If none of 100 reads was stale, the true
+// share is below 3% with 95% confidence.
+const MinSamples = 100
+
+// StaleReads counts the reads that did not return a write which had been acknowledged before they were sent.
+type StaleReads struct {
+	Stale  int64 `json:"stale"`
+	Reads  int64 `json:"reads"`
+	Enough bool  `json:"enough_samples"` // Reads is at least MinSamples
+}
+
+// CountStale returns the count of stale reads among reads.
+func CountStale(stale, reads int64) StaleReads {
+	return StaleReads{Stale: stale, Reads: reads, Enough: reads >= MinSamples}
 }
 
 // Levels are the consistency parameters of a cell. An empty string was not sent: the bucket's
@@ -113,7 +169,7 @@ type Levels struct {
 	W      string `json:"w,omitempty"`
 	PR     string `json:"pr,omitempty"`
 	PW     string `json:"pw,omitempty"`
-	DW     string `json:"dw,omitempty"` // empty with a W: the same as W was sent
+	DW     string `json:"dw,omitempty"`
 	Sloppy bool   `json:"sloppy"`
 }
 
@@ -182,6 +238,23 @@ type Event struct {
 	Nodes []string `json:"nodes"`
 	Begin float64  `json:"begin_seconds"`
 	End   float64  `json:"end_seconds"`
+	// Availability is what probes saw while the fault was in force.
+	Availability *Availability `json:"availability,omitempty"`
+}
+
+// Availability counts probe requests that were sent at a fixed rate to all running nodes.
+type Availability struct {
+	Deadline   float64    `json:"deadline_us"` // a request that takes longer counts as a timeout
+	Reads      Attempts   `json:"reads"`
+	Writes     Attempts   `json:"writes"`
+	StaleReads StaleReads `json:"stale_reads"` // of the successful reads that followed an acknowledged write
+}
+
+// Attempts counts requests of one kind.
+type Attempts struct {
+	Sent      int64            `json:"sent"`
+	Succeeded int64            `json:"succeeded"`
+	Errors    map[string]int64 `json:"errors,omitempty"` // as in Op
 }
 
 // Use is what a process used during a cell.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cartwheel/internal/bench/load"
+	"cartwheel/internal/bench/result"
 )
 
 func TestNearestAgainstNaive(t *testing.T) {
@@ -24,21 +25,27 @@ func TestNearestAgainstNaive(t *testing.T) {
 	}
 }
 
-// Nobody reads through the node that was written through, and all pairs of two take part.
-func TestPairs(t *testing.T) {
-	for n := 2; n <= 7; n++ {
-		seen := map[[2]int]int{}
-		for i := range 3 * n * (n - 1) {
-			w, r := pair(i, n)
-			if w == r {
-				t.Errorf("%d targets: client %d reads where it writes", n, i)
-			}
-			seen[[2]int{w, r}]++
+func TestSlowClustersGetMoreProbes(t *testing.T) {
+	for cycle, want := range map[time.Duration]int{0: 16, 10 * ms: 16, 40 * ms: 64, time.Minute: 96} {
+		if got := probes(cycle); got != want {
+			t.Errorf("a cycle of %v gets %d probes, want %d", cycle, got, want)
 		}
-		for p, times := range seen {
-			if times != 3 || len(seen) != n*(n-1) {
-				t.Errorf("%d targets: %v %d times, %d pairs", n, p, times, len(seen))
-			}
+	}
+}
+
+func TestImmediateCountsOnlyReadsWithoutDelay(t *testing.T) {
+	later := result.Freshness{Delay: 104, Reads: 500, Fresh: 1}
+	for _, tc := range []struct {
+		times []result.Freshness
+		want  result.StaleReads
+	}{
+		{[]result.Freshness{{Delay: 2, Reads: 100, Fresh: 97}, later}, result.StaleReads{Stale: 3, Reads: 100, Enough: true}},
+		{[]result.Freshness{{Delay: 2, Reads: 99, Fresh: 99}}, result.StaleReads{Reads: 99}},
+		{[]result.Freshness{later}, result.StaleReads{}},
+		{nil, result.StaleReads{}},
+	} {
+		if got := Immediate(&result.Staleness{Times: tc.times}); got != tc.want {
+			t.Errorf("%+v: got %+v, want %+v", tc.times, got, tc.want)
 		}
 	}
 }

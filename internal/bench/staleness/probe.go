@@ -30,15 +30,15 @@ type prober struct {
 	*tally
 }
 
-// together runs clients for d, of which so many share a pair of nodes, and a companion with them, and merges what they saw.
-func (r *run) together(ctx context.Context, d time.Duration, share int, client func(ctx context.Context, i int, p *prober)) *tally {
+// together runs count clients and the companion for d, and merges their tallies. Each group of share clients uses one pair of nodes.
+func (r *run) together(ctx context.Context, d time.Duration, count, share int, client func(ctx context.Context, i int, p *prober)) *tally {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	var wg sync.WaitGroup
 	wg.Go(func() { r.companion(ctx) })
-	var probers [clients]*prober
+	probers := make([]*prober, count)
 	for i := range probers {
-		writer, reader := pair(i/share, len(r.Targets))
+		writer, reader := load.Pair(i/share, len(r.Targets))
 		wait, free := r.Waiter(ctx, true)
 		p := &prober{run: r, writer: r.Client(writer), reader: r.Client(reader), wait: wait, tally: newTally(len(r.delays))}
 		p.rng = rand.New(rand.NewPCG(r.Seed, uint64(i)))
@@ -58,13 +58,6 @@ func (r *run) together(ctx context.Context, d time.Duration, share int, client f
 	return sum
 }
 
-// pair returns the nodes that the i-th client or pair of them writes and reads through. All ordered pairs of two
-// take their turn.
-func pair(i, nodes int) (writer, reader int) {
-	writer = i % nodes
-	return writer, (writer + 1 + i/nodes%(nodes-1)) % nodes
-}
-
 // failed notes an error, if there is one, and waits a little.
 func (p *prober) failed(ctx context.Context, err error) {
 	if err != nil && ctx.Err() == nil {
@@ -75,7 +68,7 @@ func (p *prober) failed(ctx context.Context, err error) {
 
 // times is the first part: many probes, each alone with its keys.
 func (r *run) times(ctx context.Context, d time.Duration) *tally {
-	return r.together(ctx, d, 1, func(ctx context.Context, i int, p *prober) {
+	return r.together(ctx, d, probes(r.Cycle), 1, func(ctx context.Context, i int, p *prober) {
 		var keys [keysPerProbe]probed
 		for n := 0; ctx.Err() == nil; n++ {
 			k := &keys[n%keysPerProbe]
@@ -107,7 +100,7 @@ func (p *prober) probe(ctx context.Context, k *probed) error {
 	}
 	p.writes++
 	keep(&p.puts, micros(acknowledged.Sub(begin)))
-	if delay := p.delays[p.rng.IntN(len(p.delays))]; delay > 0 && !p.wait(delay-time.Since(acknowledged)) {
+	if delay := p.nextDelay(); delay > 0 && !p.wait(delay-time.Since(acknowledged)) {
 		return ctx.Err()
 	}
 	begin = time.Now()
@@ -118,6 +111,15 @@ func (p *prober) probe(ctx context.Context, k *probed) error {
 	passed := begin.Sub(acknowledged)
 	p.bins[nearest(p.delays, passed)].add(passed, seen >= k.seq)
 	return nil
+}
+
+// nextDelay chooses the wait between a write and its read. Half of the reads do not wait, because the table's count of
+// stale reads comes from those.
+func (p *prober) nextDelay() time.Duration {
+	if p.rng.IntN(2) == 0 {
+		return 0
+	}
+	return p.delays[p.rng.IntN(len(p.delays))]
 }
 
 // read returns the version that an answer has, 0 for none, and its context, if that is wanted.
@@ -137,7 +139,7 @@ func (p *prober) read(ctx context.Context, key string, vclock *[]byte) (int64, e
 // versions is the second part: pairs of a writer that never pauses and a reader.
 func (r *run) versions(ctx context.Context, d time.Duration) *tally {
 	var shared [clients / 2]written
-	return r.together(ctx, d, 2, func(ctx context.Context, i int, p *prober) {
+	return r.together(ctx, d, clients, 2, func(ctx context.Context, i int, p *prober) {
 		key, s := fmt.Sprintf("%s-v%d", r.id, i/2), &shared[i/2]
 		step := p.write
 		if i%2 == 1 {

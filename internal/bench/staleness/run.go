@@ -19,12 +19,18 @@ type Config struct {
 	// R with pr, W with pw and dw taken into account.
 	N, R, W int
 	Members int // of the cluster
-	For     time.Duration
-	Seed    uint64
+	// Cycle is the expected time of one write and one read. A slower cluster gets more probes, so that it also gives
+	// enough samples. It may be zero.
+	Cycle time.Duration
+	For   time.Duration
+	Seed  uint64
 }
 
 const (
-	clients    = 16 // probes at a time
+	clients    = 16 // the least number of concurrent probes, and the number in the second part
+	maxClients = 96
+	// usualCycle is the time of a write and a read up to which the least number of probes is enough.
+	usualCycle = 10 * time.Millisecond
 	valueBytes = 100
 	versions   = 10 // the greatest k of a result
 )
@@ -49,9 +55,24 @@ func newRun(c Config) *run {
 	return &run{Config: c, delays: delays(), id: "staleness-" + strconv.FormatInt(time.Now().UnixNano(), 36), pages: c.Pages()}
 }
 
-// Run measures a cluster. It blocks for Config.For, or until ctx ends. The error says that no probe got an answer
-// at all.
+// Run measures a cluster. It blocks for Config.For, or until ctx ends. It fails if no probe got a response.
 func Run(ctx context.Context, c Config) (*result.Staleness, error) { return newRun(c).measure(ctx) }
+
+// probes returns the number of concurrent probes of the first part.
+func probes(cycle time.Duration) int {
+	return int(min(max(clients*cycle/usualCycle, clients), maxClients))
+}
+
+// immediately is the longest mean delay, in microseconds, of reads that count as sent right after the write.
+const immediately = 50
+
+// Immediate counts the stale reads among those that were sent right after the write was acknowledged.
+func Immediate(s *result.Staleness) result.StaleReads {
+	if len(s.Times) == 0 || s.Times[0].Delay > immediately {
+		return result.CountStale(0, 0)
+	}
+	return result.CountStale(s.Times[0].Reads-s.Times[0].Fresh, s.Times[0].Reads)
+}
 
 func (r *run) measure(ctx context.Context) (*result.Staleness, error) {
 	defer r.pages.CloseIdleConnections()
