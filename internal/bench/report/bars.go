@@ -56,20 +56,30 @@ func drawBars(bars []bar, format func(float64) string) func(*drawing, float64) f
 	}
 }
 
-// metricBars draws a metric for cells that form no matrix; nil if no cell has a value.
+// barGroups divides bars into charts of about equal size. It returns none for a single bar, which compares nothing.
+func barGroups(bars []bar) [][]bar {
+	if len(bars) < 2 {
+		return nil
+	}
+	groups := make([][]bar, (len(bars)+maxBars-1)/maxBars)
+	for i := range groups {
+		groups[i] = bars[i*len(bars)/len(groups) : (i+1)*len(bars)/len(groups)]
+	}
+	return groups
+}
+
+// metricBars draws a metric for configurations that are not part of a heat map.
 func metricBars(cells []*result.Cell, x metric) (charts []chart) {
-	for part := range slices.Chunk(cells, maxBars) {
-		var bars []bar
-		for _, c := range part {
-			if v, ok := x.known(c); ok {
-				bars = append(bars, bar{cellName(c), []float64{v}})
-			}
+	var bars []bar
+	for _, c := range cells {
+		if v, ok := x.known(c); ok {
+			bars = append(bars, bar{cellName(c), []float64{v}})
 		}
-		if len(bars) > 0 {
-			_, _, text := x.spread(part)
-			charts = append(charts, chart{ID: "bars-" + x.id, title: x.title, sub: "cells that form no matrix",
-				desc: fmt.Sprintf("Bars of %d cells. %s", len(bars), text), draw: drawBars(bars, x.format)})
-		}
+	}
+	_, _, text := x.spread(cells)
+	for _, group := range barGroups(bars) {
+		charts = append(charts, chart{ID: "bars-" + x.id, title: x.title, sub: "by configuration",
+			desc: fmt.Sprintf("Bars of %d configurations. %s", len(group), text), draw: drawBars(group, x.format)})
 	}
 	return charts
 }
@@ -80,7 +90,7 @@ func cpuCharts(cells []result.Cell) (charts []chart) {
 	var nodes []string
 	for i := range cells {
 		c := &cells[i]
-		if usable(cpuPerOp(c, c.Nodes...)) {
+		if len(c.Nodes) > 0 && usable(cpuPerOp(c, c.Nodes...)) {
 			measured = append(measured, c)
 		}
 		for _, u := range c.Nodes {
@@ -94,19 +104,20 @@ func cpuCharts(cells []result.Cell) (charts []chart) {
 		}
 		keys = append(keys, key{fmt.Sprintf("%d: %s", i+1, name), swatch(series[i])})
 	}
-	for part := range slices.Chunk(measured, maxBars) {
-		var bars []bar
-		for _, c := range part {
-			b := bar{cellName(c), make([]float64, len(keys))}
-			for _, u := range c.Nodes {
-				if v := cpuPerOp(c, u); usable(v) {
-					b.segments[min(slices.Index(nodes, u.Name), maxStacks-1)] += v
-				}
+	var bars []bar
+	for _, c := range measured {
+		b := bar{cellName(c), make([]float64, len(keys))}
+		for _, u := range c.Nodes {
+			if v := cpuPerOp(c, u); usable(v) {
+				b.segments[min(slices.Index(nodes, u.Name), maxStacks-1)] += v
 			}
-			bars = append(bars, b)
 		}
-		charts = append(charts, chart{ID: "cpu", title: "Processor time per operation", sub: "µs of user and system time, by node", keys: keys,
-			desc: fmt.Sprintf("Stacked bars of %d cells, one segment for each of %d nodes.", len(bars), len(nodes)), draw: drawBars(bars, inMicros)})
+		bars = append(bars, b)
+	}
+	for _, group := range barGroups(bars) {
+		charts = append(charts, chart{ID: "cpu", title: "CPU time per operation", sub: "user and system time, by node", keys: keys,
+			desc: fmt.Sprintf("Stacked bars of %d configurations, with a segment for each of %d nodes.", len(group), len(nodes)),
+			draw: drawBars(group, inMicros)})
 	}
 	return charts
 }

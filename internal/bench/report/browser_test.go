@@ -77,13 +77,22 @@ const lookScript = `(() => {
   });
   const style = e => getComputedStyle(e);
   return {Background: style(document.body).backgroundColor, Ink: style(document.querySelector('figure svg text')).fill,
-    Cell: style(document.querySelector('figure svg path')).fill, Overflow: document.documentElement.scrollWidth - window.innerWidth, Charts: charts};
+    Cell: style(document.querySelector('figure svg path[fill]')).fill, Overflow: document.documentElement.scrollWidth - window.innerWidth, Charts: charts};
 })()`
 
 // look measures the page.
 func (b *browser) look(width int64, scheme string) look {
 	b.View(width, 900, scheme)
 	return browsertest.Eval[look](b.Browser, lookScript)
+}
+
+// checkFirstScreen checks that the conclusion and its chart need no scrolling on a laptop.
+func (b *browser) checkFirstScreen(t *testing.T, l look) {
+	t.Helper()
+	bottom := browsertest.Eval[float64](b.Browser, `document.querySelector('#conclusion').getBoundingClientRect().bottom + scrollY`)
+	if bottom > 680 || l.Charts[0].ID != "chart-latency-staleness" {
+		t.Errorf("the conclusion ends at %v px, and the first chart is %s", bottom, l.Charts[0].ID)
+	}
 }
 
 // TestBrowser opens reports in a real browser: on wide and narrow screens, light and dark, every
@@ -93,12 +102,9 @@ func TestBrowser(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		run  *result.Run
-	}{{"sample", sampleRun()}, {"faults", faultRun()}, {"large", largeRun()}} {
+	}{{"sample", sampleRun()}, {"faults", faultRun()}, {"large", largeRun()}, {"classic", classicRun()}} {
 		b.show(t, c.run)
-		charts := 0
-		for _, s := range sections(c.run) {
-			charts += len(s.Charts)
-		}
+		charts := len(charts(c.run))
 		for _, width := range []int64{1280, 400} {
 			looks := map[string]look{}
 			for _, scheme := range []string{"light", "dark"} {
@@ -115,6 +121,9 @@ func TestBrowser(t *testing.T) {
 						chart.Name == "" || chart.Overlap != "" || chart.Small < 8.5 {
 						t.Errorf("%s, %d px, %s: chart is not as it should be: %+v", c.name, width, scheme, chart)
 					}
+				}
+				if c.name == "classic" && width == 1280 {
+					b.checkFirstScreen(t, l)
 				}
 				b.Shoot(fmt.Sprintf("%s-%d-%s", c.name, width, scheme))
 			}

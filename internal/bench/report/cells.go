@@ -13,7 +13,6 @@ import (
 
 // matrix is a full grid of cells: one for each of its R and W, with all else the same.
 type matrix struct {
-	n      int
 	name   string // "N=3", and what else its cells have in common
 	rs, ws []string
 	cells  []*result.Cell
@@ -32,7 +31,7 @@ func matrices(cells []result.Cell) (full []*matrix, others []*result.Cell) {
 		l := cells[i].Levels
 		at := slices.IndexFunc(all, func(m *matrix) bool { return m.name == common(l) })
 		if at < 0 {
-			at, all = len(all), append(all, &matrix{n: l.N, name: common(l)})
+			at, all = len(all), append(all, &matrix{name: common(l)})
 		}
 		m := all[at]
 		m.cells, m.rs, m.ws = append(m.cells, &cells[i]), insert(m.rs, l.R), insert(m.ws, l.W)
@@ -65,8 +64,8 @@ func common(l result.Levels) string {
 			name += " " + p[0] + "=" + clip(p[1], 12)
 		}
 	}
-	if l.Sloppy {
-		name += " sloppy"
+	if !l.Sloppy {
+		name += " strict"
 	}
 	return name
 }
@@ -85,13 +84,25 @@ func levelName(letter, value string) string {
 	return letter + "=" + clip(value, 8)
 }
 
-// op returns the operations of one kind; its rate and latencies are no numbers if there were none.
+// op returns a configuration's operations of one kind while no fault was in force. If there were none, the rate and the
+// latencies are NaN.
 func op(c *result.Cell, kind string) result.Op {
-	if i := slices.IndexFunc(c.Ops, func(o result.Op) bool { return o.Kind == kind && o.Count > 0 }); i >= 0 {
-		return c.Ops[i]
+	if len(c.BeforeFaults) > 0 {
+		return opAmong(c.BeforeFaults, kind)
 	}
+	return opAmong(c.Ops, kind)
+}
+
+func opAmong(ops []result.Op, kind string) result.Op {
 	no := math.NaN()
-	return result.Op{Rate: no, Latency: result.Latency{P50: no, P90: no, P99: no, P999: no}}
+	o := result.Op{Rate: no}
+	if i := slices.IndexFunc(ops, func(o result.Op) bool { return o.Kind == kind && o.Count > 0 }); i >= 0 {
+		o = ops[i]
+	}
+	if o.Latency.P50 == 0 { // no operation succeeded
+		o.Latency = result.Latency{Mean: no, P50: no, P90: no, P99: no, P999: no}
+	}
+	return o
 }
 
 // all is the entry that sums the others up.
@@ -122,39 +133,7 @@ func cpuPerOp(c *result.Cell, uses ...result.Use) float64 {
 		}
 		sum += u.CPUSeconds
 	}
-	return sum * 1e6 / float64(op(c, all).Count) // 0 of 0 is no number
-}
-
-// atOnce is how long after the acknowledgement, in microseconds, a read still begins "at once".
-const atOnce = 50
-
-// readsAtOnce returns how many reads began at the acknowledgement of a write, and how many of them
-// were answered with it; 0 of 0 if that was not measured.
-func readsAtOnce(c *result.Cell) (fresh, reads int64) {
-	if c.Staleness != nil {
-		for _, f := range c.Staleness.Times {
-			if f.Delay <= atOnce && f.Reads > 0 {
-				return f.Fresh, f.Reads
-			}
-		}
-	}
-	return 0, 0
-}
-
-// freshAtOnce is the share of them; not a number if it was not measured.
-func freshAtOnce(c *result.Cell) float64 {
-	fresh, reads := readsAtOnce(c)
-	return float64(fresh) / float64(reads)
-}
-
-// fewestAtOnce is the least number of reads of a cell that has it; 0 if none has.
-func fewestAtOnce(cells []result.Cell) (least int64) {
-	for i := range cells {
-		if _, reads := readsAtOnce(&cells[i]); reads > 0 && (least == 0 || reads < least) {
-			least = reads
-		}
-	}
-	return least
+	return sum * 1e6 / float64(opAmong(c.Ops, all).Count) // 0 of 0 is no number
 }
 
 // withoutCPU returns the nodes whose processor time is not known in some cell.
@@ -169,12 +148,14 @@ func withoutCPU(cells []result.Cell) (nodes []string) {
 	return nodes
 }
 
-// listed joins names, and says how many more there are.
+// listed joins names as in a sentence. Of a long list, it gives the first names and the number of the others.
 func listed(names []string) string {
 	const most = 6
-	text := strings.Join(names[:min(len(names), most)], ", ")
 	if left := len(names) - most; left > 0 {
-		text += fmt.Sprintf(" and %d more", left)
+		names = append(slices.Clone(names[:most]), fmt.Sprintf("%d more", left))
 	}
-	return text
+	if last := len(names) - 1; last > 0 {
+		return strings.Join(names[:last], ", ") + " and " + names[last]
+	}
+	return strings.Join(names, "")
 }

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"html/template"
 	"math"
 )
@@ -25,7 +26,8 @@ type chart struct {
 	sub   string // what the axes show
 	desc  string // for those who do not see it
 	keys  []key
-	Wide  bool // drawn twice, the wide one for wide screens
+	Wide  bool    // drawn twice, the wide one for wide screens
+	width float64 // of the wide drawing; wideWidth if zero
 	// draw draws from top on, as wide as the drawing, and returns where that ends.
 	draw func(d *drawing, top float64) float64
 }
@@ -36,7 +38,15 @@ func (c chart) SVG() template.HTML { // svg escapes all text
 	if !c.Wide {
 		return template.HTML(c.paint(chartWidth).svg("", name))
 	}
-	return template.HTML(c.paint(wideWidth).svg("wide", name) + c.paint(chartWidth).svg("narrow", name))
+	return template.HTML(c.paint(c.fullWidth()).svg("wide", name) + c.paint(chartWidth).svg("narrow", name))
+}
+
+// fullWidth is the width of the chart on a wide screen.
+func (c chart) fullWidth() float64 {
+	if !c.Wide {
+		return chartWidth
+	}
+	return cmp.Or(c.width, wideWidth)
 }
 
 // paint draws title, legend and chart below each other.

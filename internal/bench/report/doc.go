@@ -1,27 +1,23 @@
-// Package report shows what a run of the benchmark found: as one HTML page ([HTML]), as the
-// same charts in PNG files ([PNG]) and as a table for a terminal ([Table]).
+// Package report presents the result of a benchmark run: as text for a terminal ([Table]), as one HTML page ([HTML]),
+// and as the page's charts in PNG files ([PNG]). [Conclude] computes the advice with which the text ends and the page begins.
+//
+// # The conclusion
+//
+// Configurations are ranked by the mean latency of all operations while no fault was in force. The recommended one is the
+// fastest that had enough samples and no stale read in any probe. The conclusion states only what the run has measured,
+// with one exception: it warns that sloppy quorums can be stale, as docs/correctness.md does.
 //
 // # The page
 //
-// The page is one file: styles and charts are inside it, it has no scripts and asks no server
-// for anything. It says so to the browser as well (Content-Security-Policy), so that a name in
-// a run which looks like markup cannot change that. Charts are SVG whose colours are variables
-// of the page's style, so the same drawing serves a light and a dark screen and paper. Each has
-// a title and a description for those who do not see it, and its values stand in a table below.
-// No colour is the only sign of anything: lines differ in dash and mark too, segments are
-// numbered, and the cells of heat maps have their values written in them.
+// The page is a single file without scripts, and its Content-Security-Policy forbids all requests. Charts are SVG whose
+// colours are CSS variables, so they suit light screens, dark screens and paper. Each chart has a text description, its
+// values are also in a table, and no information depends on colour alone.
 //
-// # What is drawn
+// Configurations that form a full matrix of R and W are drawn as heat maps, and two or more others as bars. The page draws
+// at most 12 timelines and 12 staleness curves, and says how many it left out. A missing value is printed as a dash.
 //
-// Cells that form a full matrix of R and W, with all else the same, are heat maps; others are
-// bars. Every cell is in the tables. To stay readable the page draws at most 12 time lines and 12 staleness curves,
-// those that have most to show, and names how many it left out. What has no value is drawn nowhere and printed as a
-// dash.
+// A chart is a list of areas, lines and texts. The page writes these shapes as SVG, and [PNG] rasterizes them with the Go
+// fonts.
 //
-// # How it is drawn
-//
-// A chart is a drawing: a list of areas, lines and texts in the colours of roles. The page writes it
-// as SVG, and a picture fills the same shapes with pixels, with the texts in the Go fonts.
-//
-// Calls are independent of each other and do not change the run; several may show one run.
+// No function changes the run, so several may use one run at the same time.
 package report

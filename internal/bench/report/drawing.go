@@ -26,6 +26,7 @@ type shape struct {
 	text   string
 	size   float64
 	bold   bool
+	halo   bool    // the text hides the lines behind it
 	anchor float64 // which part of the text lies left of the point: begins, centered or ends
 }
 
@@ -54,10 +55,11 @@ func (d *drawing) write(color role, size, anchor float64, at point, text string)
 }
 
 // mark draws the i-th of the signs that tell lines apart where colours do not.
-func (d *drawing) mark(color role, i int, at point) {
+func (d *drawing) mark(color role, i int, at point) { d.largeMark(color, i, 3.4, at) }
+
+func (d *drawing) largeMark(color role, i int, radius float64, at point) {
 	signs := [...]struct{ corners, turn float64 }{{20, 0}, {4, 0.125}, {3, 0.75}, {4, 0}, {3, 0.25}, {5, 0.75}, {6, 0}}
 	s := signs[i%len(signs)]
-	const radius = 3.4
 	var corners []point
 	for c := range int(s.corners) {
 		sin, cos := math.Sincos(2 * math.Pi * (float64(c)/s.corners + s.turn))
@@ -75,6 +77,9 @@ func (d *drawing) svg(class, name string) string {
 			weight, anchor := "", map[float64]string{centered: ` text-anchor="middle"`, ends: ` text-anchor="end"`}[s.anchor]
 			if s.bold {
 				weight = ` font-weight="600"`
+			}
+			if s.halo {
+				weight += ` stroke="var(--paper)" stroke-width="5" paint-order="stroke"`
 			}
 			fmt.Fprintf(&b, `<text x="%.1f" y="%.1f" font-size="%g" fill="var(--%s)"%s%s>%s</text>`,
 				s.points[0].x, s.points[0].y, s.size, s.color.name, anchor, weight, html.EscapeString(s.text))

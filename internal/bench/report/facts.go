@@ -21,11 +21,11 @@ func facts(run *result.Run) []fact {
 	}
 	clients := fmt.Sprintf("closed loop: %s, each with one request at a time", plural(l.Clients, "client"))
 	if l.Rate > 0 {
-		clients = fmt.Sprintf("open loop: %s operations/s in all, over %s; latency counts from the moment the schedule wanted the request sent",
+		clients = fmt.Sprintf("open loop: %s operations/s in total, over %s; latency counts from the scheduled start of each request",
 			perSecond(l.Rate), plural(l.Clients, "connection"))
 	}
 	list := []fact{
-		{"Date", run.Began.UTC().Format("2006-01-02 15:04 UTC") + ", " + inSeconds(run.Seconds) + " in all"},
+		{"Date", run.Began.UTC().Format("2006-01-02 15:04 UTC") + ", " + inSeconds(run.Seconds) + " in total"},
 		{"Software", fmt.Sprintf("cartwheel %s %s %s/%s", software.Version, software.Go, software.OS, software.Arch)},
 		{"Load generator on", machine(run.Machine)},
 		{"Cluster", fmt.Sprintf("%s, default N=%d, %s, requests to %s",
@@ -35,8 +35,15 @@ func facts(run *result.Run) []fact {
 		{"Keys", thousands(l.Keys) + ", " + l.Distribution},
 		{"Value size", size},
 		{"Clients", clients},
-		{"Each cell", fmt.Sprintf("%s after %s of warm-up, seed %d", inSeconds(l.For), inSeconds(l.WarmUp), l.Seed)},
+		{"Each configuration", fmt.Sprintf("%s after %s of warm-up, seed %d", inSeconds(l.For), inSeconds(l.WarmUp), l.Seed)},
 		{"Bucket", l.Bucket + ": " + pairs(l.Properties, func(v any) string { return fmt.Sprintf("=%v", v) })},
+	}
+	if len(c.Links) > 0 {
+		text := delays(c.Links)
+		if c.Latency != "" {
+			text += ", preset " + c.Latency
+		}
+		list = append(list, fact{"Simulated round-trip times", text})
 	}
 	for i := range list {
 		list[i].Value = printable(list[i].Value)
@@ -54,7 +61,7 @@ func pairs[V any](of map[string]V, format func(V) string) string {
 }
 
 func machine(m result.Machine) string {
-	text := cmp.Or(m.CPU, "a processor that is not known") + ", " + plural(m.Cores, "core")
+	text := cmp.Or(m.CPU, "an unknown processor") + ", " + plural(m.Cores, "core")
 	if m.Procs > 0 && m.Procs != m.Cores {
 		text += fmt.Sprintf(", %d of them used", m.Procs)
 	}
@@ -83,21 +90,12 @@ func durability(s string) string {
 	return s + ": the nodes differ"
 }
 
-// cellName names a cell; one with faults is named after them as well, since there may be another
-// of the same levels without.
+// cellName returns the printable name of a configuration.
 func cellName(c *result.Cell) string {
-	name := c.Name
-	if name == "" {
-		name = common(c.Levels) + " " + levelName("R", c.Levels.R) + " " + levelName("W", c.Levels.W)
+	if c.Name == "" {
+		return common(c.Levels) + " " + levelName("R", c.Levels.R) + " " + levelName("W", c.Levels.W)
 	}
-	var during []string
-	for _, e := range c.Events {
-		during = insert(during, e.Name)
-	}
-	if len(during) > 0 && !strings.Contains(name, "during") {
-		name += " during " + strings.Join(during, ", ")
-	}
-	return clip(name, 80)
+	return clip(c.Name, 80)
 }
 
 // errorText prints the failures of one kind of operation: their number, and of what sort they were.
@@ -120,7 +118,7 @@ func errorKinds(errs map[string]int64) string {
 
 // nodeTable is what the nodes said of themselves.
 func nodeTable(c result.Cluster) table {
-	t := table{Caption: "Nodes that requests went to", Words: true,
+	t := table{Caption: "Nodes that received requests", Left: 6,
 		Head: []string{"node", "address", "version", "durability", "cores", "zone"}}
 	for _, n := range c.Nodes {
 		cores := dash

@@ -114,22 +114,22 @@ func perSecond(v float64) string {
 	return thousands(int64(math.Round(v)))
 }
 
-// percent prints a probability. Only what is exactly 1 is printed as 100 %.
+// percent prints a probability. Only what is exactly 1 is printed as 100%.
 func percent(p float64) string {
 	if !usable(p) || p < 0 || p > 1 {
 		return dash
 	}
 	const most = 0.9999
 	if p < 1 && p > most {
-		return "> 99.99 %"
+		return ">99.99%"
 	}
 	s := strconv.FormatFloat(p*100, 'f', 2, 64)
-	return strings.TrimRight(strings.TrimRight(s, "0"), ".") + " %"
+	return strings.TrimRight(strings.TrimRight(s, "0"), ".") + "%"
 }
 
 // tickPercent prints a round share for an axis.
 func tickPercent(v float64) string {
-	return strconv.FormatFloat(math.Round(v*1e6)/1e4, 'f', -1, 64) + " %"
+	return strconv.FormatFloat(math.Round(v*1e6)/1e4, 'f', -1, 64) + "%"
 }
 
 // shareOf prints which share of all were hits.
@@ -140,22 +140,35 @@ func shareOf(hits, of int64) string {
 	return shareText(float64(hits)/float64(of), of)
 }
 
-// shareText prints a share of so many with no more digits than they can tell. Only all are 100 %, and
-// only none 0 %.
-func shareText(p float64, of int64) string {
-	const (
-		tell = 1000 // from so many on decimals say something
-		most = 0.995
-	)
+// shareText prints a share of so many samples, with no more digits than they justify.
+func shareText(p float64, samples int64) string {
+	const enoughForDecimals = 1000
+	if samples >= enoughForDecimals {
+		return percent(p)
+	}
+	return roundShare(p)
+}
+
+// roundShare prints a share in whole percent. Only exactly 1 is 100%, and only exactly 0 is 0%.
+func roundShare(p float64) string {
+	const most = 0.995
 	switch {
-	case of >= tell || !(p > 0 && p < 1):
+	case !(p > 0 && p < 1):
 		return percent(p)
 	case p >= most:
-		return "> 99 %"
+		return ">99%"
 	case p < 1-most:
-		return "< 1 %"
+		return "<1%"
 	}
-	return strconv.FormatFloat(p*100, 'f', 0, 64) + " %"
+	return strconv.FormatFloat(p*100, 'f', 0, 64) + "%"
+}
+
+// twoDigits prints a ratio of at least 1.
+func twoDigits(ratio float64) string {
+	if ratio >= 9.95 {
+		return thousands(int64(math.Round(ratio)))
+	}
+	return strconv.FormatFloat(ratio, 'f', 1, 64)
 }
 
 // clip returns at most n characters of s on one line.

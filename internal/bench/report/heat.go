@@ -13,7 +13,6 @@ type metric struct {
 	value     func(*result.Cell) float64 // not a number: the cell has none
 	format    func(float64) string
 	slower    bool // more is worse
-	zoomed    bool // the scale begins at the least value instead of 0
 }
 
 // metrics are what the overview shows of the given cells.
@@ -28,9 +27,8 @@ func metrics(cells []result.Cell) []metric {
 			metric{id: "latency-p99-" + id, title: title + ", p99", format: inMicros, slower: true,
 				value: func(c *result.Cell) float64 { return op(c, kind).Latency.P99 }})
 	}
-	if reads := fewestAtOnce(cells); reads > 0 {
-		list = append(list, metric{id: "fresh", title: "Fresh reads right after a write", zoomed: true, value: freshAtOnce,
-			format: func(p float64) string { return shareText(p, reads) }})
+	if measuredStaleness(cells) {
+		list = append(list, metric{id: "fresh", title: "Stale reads right after a write", slower: true, value: staleShare, format: roundShare})
 	}
 	return list
 }
@@ -50,28 +48,25 @@ func (x metric) spread(cells []*result.Cell) (least, most float64, text string) 
 		}
 	}
 	if least > most {
-		return 0, 1, "No cell has a value."
+		return 0, 1, "No configuration has a value."
 	}
 	return least, most, fmt.Sprintf("The values lie between %s and %s.", x.format(least), x.format(most))
 }
 
 // heatMap draws a metric over a matrix: R to the right, W upwards.
 func heatMap(m *matrix, x metric) chart {
-	least, most, text := x.spread(m.cells)
-	if !x.zoomed {
-		least = 0 // so that noise does not look like a difference
-	}
+	_, most, text := x.spread(m.cells) // the scale begins at 0, so that noise does not look like a difference
 	scale := moreIsBlue
 	if x.slower {
 		scale = slowerIsOrange
 	}
 	borders, sub := m.borders(), m.name
 	if len(borders) > 0 {
-		sub += "; beyond the heavy line R + W > N"
+		sub += "; R+W>N above the heavy line"
 	}
 	cols, rows := len(m.rs), len(m.ws)
 	return chart{ID: x.id + "-" + slug(m.name), title: x.title, sub: sub,
-		desc: fmt.Sprintf("Heat map of %d by %d cells, R to the right, W upwards. %s", cols, rows, text),
+		desc: fmt.Sprintf("Heat map of %d by %d configurations, R to the right, W upwards. %s", cols, rows, text),
 		draw: func(d *drawing, top float64) float64 {
 			left := 0.0
 			for _, w := range m.ws {
@@ -84,9 +79,9 @@ func heatMap(m *matrix, x metric) chart {
 				for i, r := range m.rs {
 					color, over, text := rule, ink, dash
 					if v, ok := x.known(m.at(r, w)); ok {
-						step := len(scale) - 1
-						if most > least {
-							step = int((v-least)/(most-least)*float64(step) + 0.5)
+						step := 0
+						if most > 0 {
+							step = int(v/most*float64(len(scale)-1) + 0.5)
 						}
 						color, over, text = scale[step], readable(step), x.format(v)
 					}
@@ -110,13 +105,10 @@ func heatMap(m *matrix, x metric) chart {
 		}}
 }
 
-// borders are the lines between cells whose reads and writes must have a replica in common and those
-// where they need not, in columns from the left and rows from below; none if some level was not sent.
+// borders returns the lines between the configurations with R+W>N and the others, in columns from the left and rows
+// from the bottom.
 func (m *matrix) borders() (lines [][2]point) {
-	if level(m.rs[0]) == 0 || level(m.ws[0]) == 0 {
-		return nil
-	}
-	overlap := func(i, j int) bool { return level(m.rs[i])+level(m.ws[j]) > m.n }
+	overlap := func(i, j int) bool { return m.at(m.rs[i], m.ws[j]).Overlap }
 	for i := range m.rs {
 		for j := range m.ws {
 			x, y := float64(i), float64(j)

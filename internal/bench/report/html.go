@@ -23,25 +23,22 @@ type section struct {
 	Tables    []table
 }
 
-// table is the values of charts in text.
-type table struct {
-	Caption string
-	Head    []string
-	Rows    [][]string
-	Words   bool // mostly words: aligned left
-}
-
 // HTML writes a run as one page that needs nothing else: no file, no server, no script. It returns the error of w.
 func HTML(w io.Writer, run *result.Run) error {
 	title := "Cartwheel benchmark"
 	if run.Load.Workload != "" {
 		title += ": " + clip(run.Load.Workload, 40)
 	}
-	err := pageTemplate.Execute(w, map[string]any{
-		"Title": title, "Command": printable(run.Command), "Schema": run.Schema, "Facts": facts(run), "Nodes": nodeTable(run.Cluster),
-		"Light": template.CSS(variables(false)), "Dark": template.CSS(variables(true)),
-		"Summary": summary(run), "Notes": notes(run), "Sections": sections(run),
-	})
+	page := map[string]any{
+		"Title": title, "Light": template.CSS(variables(false)), "Dark": template.CSS(variables(true)),
+		"Setting": setting(run), "Conclusion": Conclude(run), "Summary": summary(run), "Notes": notes(run),
+		"Faults": faultTable(run), "FaultNote": faultNote(run), "Sections": sections(run),
+		"Command": printable(run.Command), "Facts": facts(run), "Nodes": nodeTable(run.Cluster), "Schema": run.Schema,
+	}
+	if c, ok := tradeOffChart(run); ok {
+		page["TradeOff"] = c
+	}
+	err := pageTemplate.Execute(w, page)
 	if err != nil {
 		return fmt.Errorf("write page: %w", err)
 	}
@@ -67,7 +64,7 @@ func sections(run *result.Run) (list []section) {
 
 // overview shows what the cells differ in: heat maps of matrices, and bars of what is left.
 func overview(run *result.Run) section {
-	s := section{ID: "cells", Title: "Cells compared"}
+	s := section{ID: "cells", Title: "Configurations compared"}
 	full, others := matrices(run.Cells)
 	for _, m := range full {
 		for _, x := range metrics(run.Cells) {
@@ -75,22 +72,20 @@ func overview(run *result.Run) section {
 		}
 	}
 	if len(full) > 0 {
-		s.Notes = []string{"Each field is one choice of R (to the right) and W (upwards). Stronger blue is more, stronger orange is slower; " +
-			"colours begin at 0 (those of fresh reads at the least value), so that small differences look small. " +
-			"Beyond the heavy line every read hears at least one replica that took the last acknowledged write."}
+		s.Notes = []string{"In a heat map, R increases to the right and W upwards. Stronger blue is better and stronger orange is worse. " +
+			"The colour scales begin at 0, so that small differences look small."}
 	}
-	if len(full) == 0 || len(others) > 1 {
-		for _, x := range metrics(run.Cells) {
-			s.Charts = append(s.Charts, metricBars(others, x)...)
-		}
+	for _, x := range metrics(run.Cells) {
+		s.Charts = append(s.Charts, metricBars(others, x)...)
 	}
 	return s
 }
 
 // cpuSection shows what the nodes and the generator used.
 func cpuSection(run *result.Run) section {
-	s := section{ID: "cpu", Title: "Processor time", Charts: cpuCharts(run.Cells)}
-	t := table{Caption: "Processes by cell", Head: []string{"cell", "process", "CPU time", "CPU per operation", "memory at the end"}}
+	s := section{ID: "cpu", Title: "CPU time", Charts: cpuCharts(run.Cells)}
+	t := table{Caption: "CPU time and memory of each process", Left: 2,
+		Head: []string{"configuration", "process", "CPU time", "CPU per operation", "memory at the end"}}
 	for i := range run.Cells {
 		c := &run.Cells[i]
 		for _, u := range append(c.Nodes[:len(c.Nodes):len(c.Nodes)], c.Generator) {

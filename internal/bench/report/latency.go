@@ -45,7 +45,7 @@ func group(kind string, full []*matrix, others []*result.Cell) (all []distributi
 		}
 	}
 	for part := range slices.Chunk(others, maxLines) {
-		d := distributions{title: "other cells"}
+		d := distributions{title: "by configuration"}
 		for _, c := range part {
 			d.add(cellName(c), c)
 		}
@@ -76,8 +76,8 @@ func distribution(o result.Op) (points []point) {
 // latencySection draws the distributions of each kind of operation, all on the same axes.
 func latencySection(run *result.Run) section {
 	s := section{ID: "distribution", Title: "Latency distribution", Tables: []table{latencyTable(run)},
-		Notes: []string{"To the right are the slower requests: at 99 % is the time that one request in a hundred exceeds. " +
-			"The time axis is logarithmic, and the same in all charts of one kind of operation."}}
+		Notes: []string{"Each line shows latency by percentile, while no fault was in force: one request in a hundred is slower than " +
+			"the value at 99%. All charts of one kind of operation have the same logarithmic time axis."}}
 	full, others := matrices(run.Cells)
 	for _, kind := range kinds(run.Cells) {
 		lo, hi, right := math.Inf(1), math.Inf(-1), 1.0
@@ -114,8 +114,8 @@ func (d distributions) chart(kind string, shares, times axis) (c chart, ok bool)
 		}
 	}
 	return chart{ID: "distribution-" + slug(kind), title: "Latency of " + clip(kind, 16) + ", " + d.title,
-		sub: "time (log) by share of requests that took no longer", keys: keys,
-		desc: fmt.Sprintf("Lines of %d cells: time over the share of requests that took at most that long.", len(keys)),
+		sub: "latency (log scale) by percentile", keys: keys,
+		desc: fmt.Sprintf("Lines of %d configurations: time over the share of requests that took at most that long.", len(keys)),
 		draw: func(on *drawing, top float64) float64 {
 			p := panel{on, times.room(), top + 6, on.wide - 6, top + 206, shares, times}
 			p.grid()
@@ -137,8 +137,8 @@ func (d distributions) chart(kind string, shares, times axis) (c chart, ok bool)
 
 // latencyTable has one row for each cell and kind of operation.
 func latencyTable(run *result.Run) table {
-	t := table{Caption: "Latency by cell and kind of operation",
-		Head: []string{"cell", "operation", "count", "not found", "errors", "operations/s", "mean", "min", "p50", "p90", "p99", "p99.9", "max"}}
+	t := table{Caption: "Latency by configuration and kind of operation, including the time during faults", Left: 2,
+		Head: []string{"configuration", "operation", "count", "not found", "errors", "operations/s", "mean", "min", "p50", "p90", "p99", "p99.9", "max"}}
 	for i := range run.Cells {
 		c := &run.Cells[i]
 		for _, o := range c.Ops {

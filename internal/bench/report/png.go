@@ -28,24 +28,29 @@ func PNG(dir string, run *result.Run) ([]string, error) {
 		return nil, fmt.Errorf("make directory for pictures: %w", err)
 	}
 	var files []string
-	for _, s := range sections(run) {
-		for _, c := range s.Charts {
-			width := float64(chartWidth)
-			if c.Wide {
-				width = wideWidth
-			}
-			picture, err := c.paint(width).pixels()
-			if err != nil {
-				return files, fmt.Errorf("draw picture %s: %w", c.ID, err)
-			}
-			file := filepath.Join(dir, c.ID+".png")
-			if err := os.WriteFile(file, picture, 0o644); err != nil {
-				return files, fmt.Errorf("write picture: %w", err)
-			}
-			files = append(files, file)
+	for _, c := range charts(run) {
+		picture, err := c.paint(c.fullWidth()).pixels()
+		if err != nil {
+			return files, fmt.Errorf("draw picture %s: %w", c.ID, err)
 		}
+		file := filepath.Join(dir, c.ID+".png")
+		if err := os.WriteFile(file, picture, 0o644); err != nil {
+			return files, fmt.Errorf("write picture: %w", err)
+		}
+		files = append(files, file)
 	}
 	return files, nil
+}
+
+// charts returns all charts of the page, in its order.
+func charts(run *result.Run) (list []chart) {
+	if c, ok := tradeOffChart(run); ok {
+		list = append(list, c)
+	}
+	for _, s := range sections(run) {
+		list = append(list, s.Charts...)
+	}
+	return list
 }
 
 const (
@@ -172,6 +177,10 @@ func (c canvas) write(s shape, at point) error {
 	}
 	pen := font.Drawer{Dst: c.image, Src: s.color.paint(), Face: c.faces[name]}
 	left := at.x - s.anchor*float64(pen.MeasureString(s.text))/64
+	if s.halo {
+		width, size := float64(pen.MeasureString(s.text))/64, s.size*density
+		c.fill(paper, [][]point{{{left, at.y - size*0.8}, {left + width, at.y - size*0.8}, {left + width, at.y + size*0.2}, {left, at.y + size*0.2}}})
+	}
 	pen.Dot = fixed.Point26_6{X: fixed.Int26_6(left * 64), Y: fixed.Int26_6(at.y * 64)}
 	pen.DrawString(s.text)
 	return nil

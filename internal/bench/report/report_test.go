@@ -29,7 +29,7 @@ func pageOf(t testing.TB, run *result.Run) string {
 func flaws(page string) (problems []string) {
 	void := []string{"meta", "link", "br"}
 	ours := append(void, strings.Fields(`html head title style body header main section footer h1 h2 p pre dl div dt dd details summary figure svg
-		path text table caption thead tbody tr th td`)...)
+		ul li path text table caption thead tbody tr th td`)...)
 	var open, ids []string
 	z := html.NewTokenizer(strings.NewReader(page))
 	for {
@@ -79,13 +79,15 @@ func TestPage(t *testing.T) {
 		says []string
 	}{
 		"sample": {sampleRun(), []string{"cartwheel bench --target 10.0.0.1:8098", "2026-03-14 09:26 UTC", "v0.4.0", "Xeon E-2388G", "8 cores", "32 GiB",
-			"fsync: acknowledged writes are on disk", "1,024 bytes", "zipfian", "closed loop: 64 clients", "get 50 %, put 50 %", "97.55 %"}},
-		"faults": {faultRun(), []string{"during kill, pause", "1: kill n2, 12 to 24 s", "CPU/op –: no processor time of n2 (restarted, or not reached)."}},
-		"large":  {largeRun(), []string{"12 time lines are drawn", "the JSON has the other 15", "cells are not drawn: every read was fresh"}},
-		"open":   {open, []string{"open loop: 5,000 operations/s"}},
-		"few":    {few, []string{"So it is with N=3 R=1 W=1, N=3 R=1 W=2.", "neither fresh nor stale, of N=3 R=1 W=2: timeout 3."}},
-		"empty":  {&result.Run{}, []string{"No cell was measured."}},
-		"barren": {&result.Run{Cells: make([]result.Cell, 4)}, nil},
+			"fsync: acknowledged writes are on disk", "1,024 bytes", "zipfian", "closed loop: 64 clients", "get 50%, put 50%",
+			`<th scope="col" class="num">R&#43;W&gt;N</th>`, "214 of 2,000", "can be stale during a network partition"}},
+		"faults":  {faultRun(), []string{"1: kill n2, 12 to 24 s", "the CPU time of n2 is unknown"}},
+		"classic": {classicRun(), []string{"<p>Fastest without stale reads: N=3 R=2 W=2", "writes served", "20 ms (n1-n2)"}},
+		"large":   {largeRun(), []string{"12 timelines are drawn", "the JSON has the other 15", "The charts leave out 17 configurations"}},
+		"open":    {open, []string{"open loop: 5,000 operations/s"}},
+		"few":     {few, []string{"for a prediction with N=3 R=1 W=1 and N=3 R=1 W=2.", "With N=3 R=1 W=2: timeout 3."}},
+		"empty":   {&result.Run{}, []string{"No configuration was measured."}},
+		"barren":  {&result.Run{Cells: make([]result.Cell, 4)}, nil},
 	} {
 		page := pageOf(t, c.run)
 		if problems := flaws(page); len(problems) > 0 {
@@ -109,6 +111,9 @@ func TestNamesCannotBreakOut(t *testing.T) {
 	for _, name := range []string{`</title></svg></style><img src=x onerror=alert(1)>`, `" onload="alert(1)`, `'><a href="http://example.com">`,
 		`{{.Command}}`, "../../etc/passwd", "a\x00b\x1b[31m\n\r\u202e", "\xff\xfe", strings.Repeat("long ", 400), ""} {
 		run := faultRun()
+		run.Cells = append(run.Cells, classicRun().Cells...)
+		run.Cells[1].Name, run.Cells[1].Events[0].Name, run.Cells[2].Name, run.Cluster.Latency = name, name, name, name
+		run.Cells[0].Events[0].Nodes, run.Cluster.Links = []string{name}, []result.Link{{From: name, To: name, RoundTrip: 1}}
 		run.Command, run.Schema, run.Software = name, name, result.Software{Version: name, Go: name, OS: name, Arch: name}
 		run.Machine.CPU, run.Cluster.Durability, run.Load.Workload, run.Load.Bucket = name, name, name, name
 		run.Cluster.Nodes = []result.Node{{Name: name, URL: name, Version: name, Durability: name, Zone: name}}
@@ -118,16 +123,14 @@ func TestNamesCannotBreakOut(t *testing.T) {
 		if problems := flaws(pageOf(t, run)); len(problems) > 0 {
 			t.Errorf("%q: %q", name, problems)
 		}
-		for _, s := range sections(run) {
-			for _, chart := range s.Charts {
-				if strings.Trim(chart.ID, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" || len(chart.ID) > 80 {
-					t.Errorf("%q: a chart has the id %q", name, chart.ID)
-				}
+		for _, chart := range charts(run) {
+			if strings.Trim(chart.ID, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" || len(chart.ID) > 80 {
+				t.Errorf("%q: a chart has the id %q", name, chart.ID)
 			}
 		}
 		var b bytes.Buffer
-		if err := Table(&b, run, false); err != nil || strings.Count(b.String(), "\n") != 2+len(notes(run)) || strings.ContainsAny(b.String(), "\x1b\x00\r\u202e") {
-			t.Errorf("%q: %v, control characters, or too many lines: %q", name, err, b.String())
+		if err := Table(&b, run, false); err != nil || strings.Contains(b.String(), "\n\r") || strings.ContainsAny(b.String(), "\x1b\x00\r\u202e") {
+			t.Errorf("%q: %v, control characters: %q", name, err, b.String())
 		}
 	}
 }
@@ -136,17 +139,13 @@ func TestNamesCannotBreakOut(t *testing.T) {
 func TestPictures(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new", "pictures")
 	run := sampleRun()
-	run.Cells = append(run.Cells[:1], faultRun().Cells...)
+	run.Cells = append(run.Cells[:2], faultRun().Cells...)
 	files, err := PNG(dir, run)
 	if err != nil {
 		t.Fatal(err)
 	}
-	charts := 0
-	for _, s := range sections(run) {
-		charts += len(s.Charts)
-	}
-	if len(files) != charts || charts < 9 {
-		t.Errorf("%d pictures of %d charts", len(files), charts)
+	if want := len(charts(run)); len(files) != want || want < 9 || filepath.Base(files[0]) != "latency-staleness.png" {
+		t.Errorf("%d charts give the pictures %q", want, files)
 	}
 	for _, file := range files {
 		b, err := os.ReadFile(file)
@@ -174,48 +173,34 @@ func TestPictures(t *testing.T) {
 }
 
 func TestTable(t *testing.T) {
-	run := faultRun()
-	run.Cells = append(sampleRun().Cells[:1], run.Cells...)
-	few := sampleRun() // with one kind of operation, and reads that tell little
+	few := sampleRun() // with one kind of operation, few samples, and errors
 	few.Cells = few.Cells[:2]
 	for i := range few.Cells {
-		few.Cells[i].Ops = few.Cells[i].Ops[:2]
-		few.Cells[i].Staleness.Times[0] = result.Freshness{Reads: 17 + int64(i), Fresh: 7 + 11*int64(i)}
+		few.Cells[i].Ops, few.Cells[i].Staleness = few.Cells[i].Ops[:2], nil
+		few.Cells[i].StaleReads = new(result.CountStale(int64(10-10*i), 17))
 	}
-	for _, c := range []struct {
-		run  *result.Run
-		want string
-	}{
-		{run, "" +
-			"cell                             ops/s  get p50  get p99  put p50  put p99  errors  CPU/op  P(fresh at 0)\n" +
-			"N=3 R=1 W=1                     49,460   420 µs  1.52 ms  1.90 ms  6.26 ms       0  143 µs         89.3 %\n" +
-			"N=3 R=2 W=2 during kill, pause  32,494   680 µs  2.76 ms  2.75 ms  10.4 ms     307       –              –\n" +
-			"P(fresh at 0): share of reads that saw a write just acknowledged; of 2,000 or more\n" +
-			"CPU/op –: no processor time of n2 (restarted, or not reached)\n" +
-			"errors of N=3 R=2 W=2 during kill, pause: 503 212, timeout 64, connection 31\n"},
-		{few, "" +
-			"cell          ops/s      p50      p99    p99.9  errors  CPU/op  P(fresh at 0)\n" +
-			"N=3 R=1 W=1  49,460  1.16 ms  7.51 ms  16.9 ms       0  143 µs           41 %\n" +
-			"N=3 R=1 W=2  35,320  1.58 ms  10.3 ms  23.1 ms       0  153 µs          100 %\n" +
-			"P(fresh at 0): share of reads that saw a write just acknowledged; of 17 or more\n"},
-		{&result.Run{}, "cell  ops/s  p50  p99  p99.9  errors  CPU/op\nno cell was measured\n"},
-	} {
+	few.Cells[1].Ops[0].Errors, few.Cells[1].Nodes[1].CPUSeconds = map[string]int64{"503": 212, "timeout": 64}, 0
+	for name, run := range map[string]*result.Run{"classic": classicRun(), "few": few, "empty": {}} {
+		want, err := os.ReadFile(filepath.Join("testdata", name+".txt"))
+		if err != nil {
+			t.Error(err)
+		}
 		var plain, colored bytes.Buffer
-		if err := errors.Join(Table(&plain, c.run, false), Table(&colored, c.run, true)); err != nil {
+		if err := errors.Join(Table(&plain, run, false), Table(&colored, run, true)); err != nil {
 			t.Fatal(err)
 		}
-		if stripped := strings.NewReplacer(bold, "", red, "", reset, "").Replace(colored.String()); plain.String() != c.want || stripped != c.want {
-			t.Errorf("got\n%swant\n%s", plain.String(), c.want)
+		if stripped := strings.NewReplacer(bold, "", red, "", reset, "").Replace(colored.String()); plain.String() != string(want) || stripped != string(want) {
+			t.Errorf("%s: got\n%swant\n%s", name, &plain, want)
 		}
 	}
-	// Many cells with errors have not a line each.
+	// The notes are limited however many configurations have errors.
 	for range 30 {
-		run.Cells = append(run.Cells, run.Cells[1])
+		few.Cells = append(few.Cells, few.Cells[1])
 	}
-	if list := notes(run); len(list) != maxErrorNotes+1 || list[maxErrorNotes] != "errors of 23 cells more: see the JSON" {
+	if list := notes(few); len(list) != 2+maxCellNotes+1 || list[len(list)-1] != "See the JSON for 21 more notes." {
 		t.Errorf("%d notes, the last: %s", len(list), list[len(list)-1])
 	}
-	if err := errors.Join(Table(broken{}, run, false), HTML(broken{}, run)); !errors.Is(err, os.ErrClosed) {
+	if err := errors.Join(Table(broken{}, few, false), HTML(broken{}, few)); !errors.Is(err, os.ErrClosed) {
 		t.Errorf("to a closed file: %v", err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,9 +18,11 @@ func TestFormats(t *testing.T) {
 		{inMicros(13_000), "13.0 ms"}, {inMicros(1e6), "1.00 s"}, {inMicros(90e6), "90.0 s"}, {inMicros(math.NaN()), dash}, {inMicros(-1), dash},
 		{tickMicros(1000), "1 ms"}, {tickMicros(2500), "2.5 ms"}, {short(27_031), "27k"}, {short(999.96), "1k"}, {short(1.5e6), "1.5M"},
 		{inBytes(1024), "1 KiB"}, {inBytes(34359738368), "32 GiB"}, {thousands(1234567), "1,234,567"}, {thousands(-1234), "-1,234"}, {thousands(999), "999"},
-		{percent(1), "100 %"}, {percent(0.99999), "> 99.99 %"}, {percent(0.9755), "97.55 %"}, {percent(0.5), "50 %"}, {percent(-1), dash}, {percent(1.1), dash},
-		{shareOf(7, 17), "41 %"}, {shareOf(17, 17), "100 %"}, {shareOf(0, 17), "0 %"}, {shareOf(998, 999), "> 99 %"}, {shareOf(1, 999), "< 1 %"}, {shareOf(994, 999), "99 %"},
-		{shareOf(1953, 2000), "97.65 %"}, {shareOf(99_999, 100_000), "> 99.99 %"}, {shareOf(0, 0), dash}, {shareOf(3, 2), dash}, {shareText(math.NaN(), 5), dash},
+		{percent(1), "100%"}, {percent(0.99999), ">99.99%"}, {percent(0.9755), "97.55%"}, {percent(0.5), "50%"}, {percent(-1), dash}, {percent(1.1), dash},
+		{shareOf(7, 17), "41%"}, {shareOf(17, 17), "100%"}, {shareOf(0, 17), "0%"}, {shareOf(998, 999), ">99%"}, {shareOf(1, 999), "<1%"}, {shareOf(994, 999), "99%"},
+		{shareOf(1953, 2000), "97.65%"}, {shareOf(99_999, 100_000), ">99.99%"}, {shareOf(0, 0), dash}, {shareOf(3, 2), dash}, {shareText(math.NaN(), 5), dash},
+		{twoDigits(1.26), "1.3"}, {twoDigits(9.96), "10"}, {countText(0, 4812), "0 of 4,812"}, {countText(0, 99), "0 of 99 (too few)"},
+		{countText(0, 0), "no samples"}, {listed([]string{"a", "b", "c"}), "a, b and c"}, {listed(strings.Split("abcdefgh", "")), "a, b, c, d, e, f and 2 more"},
 		{Time(1260 * time.Microsecond), "1.26 ms"}, {Time(0), dash}, {Time(999), "0.999 µs"},
 		{perSecond(12.345), "12.3"}, {perSecond(49_460.4), "49,460"}, {clip("abcdef", 4), "abc…"}, {clip("ä\nö", 9), `ä\nö`},
 	} {
@@ -56,7 +59,10 @@ func TestMatrices(t *testing.T) {
 // TestBorders compares the lines with the cells beside them: each divides two of which one has R + W > N.
 func TestBorders(t *testing.T) {
 	for n := 2; n <= 7; n++ {
-		m := matrix{n: n}
+		var m matrix
+		for i := range n * n {
+			m.cells = append(m.cells, new(sampleCell(n, i/n+1, i%n+1)))
+		}
 		for i := 1; i <= n; i++ {
 			m.rs, m.ws = append(m.rs, fmt.Sprint(i)), append(m.ws, fmt.Sprint(i))
 		}
@@ -71,9 +77,6 @@ func TestBorders(t *testing.T) {
 		if len(lines) != 2*(n-1) {
 			t.Errorf("N=%d: %d lines, want %d", n, len(lines), 2*(n-1))
 		}
-	}
-	if lines := (&matrix{n: 3, rs: []string{"", "1"}, ws: []string{"1", "2"}}).borders(); lines != nil {
-		t.Errorf("a level that was not sent has a border: %v", lines)
 	}
 }
 

@@ -35,7 +35,7 @@ func sampleRun() *result.Run {
 // faultRun returns a run with faults in its only cell.
 func faultRun() *result.Run {
 	run, c := sampleRun(), sampleCell(3, 2, 2)
-	c.Staleness, c.Seconds = nil, 60
+	c.Staleness, c.StaleReads, c.Seconds = nil, nil, 60
 	c.Events = []result.Event{{Name: "kill", Nodes: []string{"n2"}, Begin: 12, End: 24}, {Name: "pause", Nodes: []string{"n3"}, Begin: 36, End: 48}}
 	c.Timeline = sampleTimeline(60, c.Ops[0].Rate, c.Ops[0].Latency, c.Events)
 	c.Ops[0].Errors = map[string]int64{"503": 212, "timeout": 64, "connection": 31}
@@ -52,7 +52,8 @@ func sampleCell(n, r, w int) result.Cell {
 	const seconds = 15
 	count := int64(rate * seconds)
 	both := sampleLatency((get.P50+put.P50)/2, 0.75)
-	c := result.Cell{Name: fmt.Sprintf("N=%d R=%d W=%d", n, r, w), Levels: result.Levels{N: n, R: fmt.Sprint(r), W: fmt.Sprint(w)}, Seconds: seconds,
+	c := result.Cell{Name: fmt.Sprintf("N=%d R=%d W=%d", n, r, w), Levels: result.Levels{N: n, R: fmt.Sprint(r), W: fmt.Sprint(w), Sloppy: true},
+		Overlap: r+w > n, Seconds: seconds,
 		Ops: []result.Op{
 			{Kind: "all", Count: count, Rate: rate, Latency: both},
 			{Kind: "get", Count: count / 2, Rate: rate / 2, NotFound: 12, Latency: get},
@@ -62,6 +63,7 @@ func sampleCell(n, r, w int) result.Cell {
 		Generator: result.Use{Name: "generator", CPUSeconds: float64(count) * 14e-6, RSSBytes: 48 << 20},
 		Staleness: sampleStaleness(n, r, w),
 	}
+	c.StaleReads = new(result.CountStale(2000-c.Staleness.Times[0].Fresh, 2000))
 	for i := range 3 {
 		c.Nodes = append(c.Nodes, result.Use{Name: fmt.Sprintf("n%d", i+1), CPUSeconds: float64(count) * (38 + 4*float64(r+w) + 3*rng.Float64()) * 1e-6, RSSBytes: 210 << 20})
 	}

@@ -12,12 +12,14 @@ import (
 const (
 	maxStale    = 12
 	maxVersions = 10 // k of the chart; the table has all
+	// atOnce is the delay, in microseconds, up to which the chart draws reads at zero.
+	atOnce = 50
 )
 
 // staleSection draws how fresh answers were: for cells in which some were not, or were not
 // expected to be.
 func staleSection(run *result.Run) section {
-	s := section{ID: "staleness", Title: "Staleness"}
+	s := section{ID: "staleness", Title: "How long reads stay stale"}
 	var cells []*result.Cell
 	fresh := 0
 	for i := range run.Cells {
@@ -32,12 +34,12 @@ func staleSection(run *result.Run) section {
 		}
 		s.Tables = append(s.Tables,
 			shareTable(table{
-				Caption: fmt.Sprintf("%s: fresh answers by time since the acknowledgement; %s writes, prediction from %s latencies",
+				Caption: fmt.Sprintf("%s: fresh reads by time since the write was acknowledged; %s writes, prediction from %s latencies",
 					cellName(c), thousands(c.Staleness.Writes), thousands(c.Staleness.Samples)),
 				Head: []string{"delay", "reads", "fresh", "measured", "predicted"},
 			}, freshness(c), tickMicros),
 			shareTable(table{
-				Caption: cellName(c) + ": answers that missed at most k versions",
+				Caption: cellName(c) + ": reads that missed at most k versions",
 				Head:    []string{"k", "reads", "at most k", "measured", "predicted"},
 			}, ages(c), significant))
 	}
@@ -47,15 +49,15 @@ func staleSection(run *result.Run) section {
 	slices.SortStableFunc(cells, func(a, b *result.Cell) int {
 		return cmp.Compare(leastShare(freshness(a)), leastShare(freshness(b)))
 	})
-	s.Notes = append(s.Notes, "How likely a read is to see an acknowledged write, by the time since the acknowledgement: measured, "+
-		"with the 95 % interval of the estimate, beside what probabilistically bounded staleness (PBS) predicts from "+
-		"replica latencies of the same run.")
+	s.Notes = append(s.Notes, "The charts show how likely a read is to return an acknowledged write, by the time since the "+
+		"acknowledgement. The marks are measured, with 95% confidence intervals. The line is what the model of probabilistically "+
+		"bounded staleness (PBS) predicts from replica latencies of the same run. The model assumes that all links are alike.")
 	s.Notes = append(s.Notes, probeErrors(run.Cells)...)
 	if fresh > 0 {
-		s.Notes = append(s.Notes, fmt.Sprintf("%d cells are not drawn: every read was fresh.", fresh))
+		s.Notes = append(s.Notes, "The charts leave out "+plural(fresh, "configuration")+" in which none of these reads was stale.")
 	}
 	if left := len(cells) - maxStale; left > 0 {
-		s.Notes = append(s.Notes, fmt.Sprintf("The %d stalest cells are drawn; the table has the other %d.", maxStale, left))
+		s.Notes = append(s.Notes, fmt.Sprintf("The %d configurations with the most stale reads are drawn; the tables have the other %d.", maxStale, left))
 		cells = cells[:maxStale]
 	}
 	var without []string
@@ -70,8 +72,8 @@ func staleSection(run *result.Run) section {
 		s.Charts = append(s.Charts, freshChart(c, leastShare(freshness(cells[0]))))
 	}
 	if len(without) > 0 {
-		s.Notes = append(s.Notes, "A chart has no predicted line where there were too few replica latencies to predict from; "+
-			"measure longer (--staleness-for). So it is with "+listed(without)+".")
+		s.Notes = append(s.Notes, "There were too few samples of replica latency for a prediction with "+listed(without)+
+			". Increase --staleness-for.")
 	}
 	for _, c := range cells {
 		if slices.ContainsFunc(ages(c), func(s share) bool { return s.reads > 0 }) {
@@ -88,10 +90,10 @@ func probeErrors(cells []result.Cell) (list []string) {
 		if c.Staleness == nil || len(c.Staleness.Errors) == 0 {
 			continue
 		}
-		if len(list) == maxErrorNotes {
-			return append(list, "More cells had requests of probes without an answer; the JSON has them.")
+		if len(list) == maxCellNotes {
+			return append(list, "More configurations had failed probes; see the JSON.")
 		}
-		list = append(list, "Requests of probes without an answer, neither fresh nor stale, of "+
+		list = append(list, "Failed probes count as neither fresh nor stale. With "+
 			cellName(c)+": "+errorKinds(c.Staleness.Errors)+".")
 	}
 	return list
@@ -184,8 +186,8 @@ func freshChart(c *result.Cell, least float64) chart {
 	}
 	return shareChart(chart{
 		ID: "fresh-time", title: cellName(c), sub: "fresh reads, by time since the acknowledgement",
-		desc: fmt.Sprintf("Probability of a fresh answer over time, measured with %s writes and predicted. "+
-			"At once: %s measured.", thousands(c.Staleness.Writes), shareOf(readsAtOnce(c))),
+		desc: fmt.Sprintf("Probability of a fresh read over time, measured with %s writes and predicted. "+
+			"Stale reads right after a write: %s.", thousands(c.Staleness.Writes), staleText(c.StaleReads)),
 	}, shares, delays, least)
 }
 
@@ -199,7 +201,7 @@ func ageChart(c *result.Cell) chart {
 	}
 	return shareChart(chart{
 		ID: "fresh-versions", title: cellName(c) + ", k versions", sub: "reads that missed at most k writes, by k",
-		desc: fmt.Sprintf("Probability of an answer that is at most k versions old, for %d values of k.", len(shares)),
+		desc: fmt.Sprintf("Probability that a read is at most k versions old, for %d values of k.", len(shares)),
 	}, shares, versions, leastShare(shares))
 }
 
@@ -241,8 +243,11 @@ func shareChart(c chart, shares []share, x axis, least float64) chart {
 // shareTable adds a row for each share to a table that has its caption and head.
 func shareTable(t table, shares []share, format func(float64) string) table {
 	for _, s := range shares {
-		t.Rows = append(t.Rows, []string{format(s.value), thousands(s.reads), thousands(s.hits),
-			shareText(s.observed, s.reads), percent(s.predicted)})
+		measured := "too few reads"
+		if s.reads >= result.MinSamples {
+			measured = shareText(s.observed, s.reads)
+		}
+		t.Rows = append(t.Rows, []string{format(s.value), thousands(s.reads), thousands(s.hits), measured, percent(s.predicted)})
 	}
 	return t
 }

@@ -2,76 +2,36 @@ package report
 
 import (
 	"fmt"
-	"io"
+	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"cartwheel/internal/bench/result"
 )
 
-// bold and red are the only attributes of the terminal's table.
-const (
-	bold  = "\x1b[1m"
-	red   = "\x1b[31m"
-	reset = "\x1b[0m"
-)
-
-// Table writes the summary of a run for a terminal: one line per cell, aligned, and below them what
-// explains it. With color it
-// uses bold for the head and red for cells with errors; what a run's names hold cannot change the
-// terminal's state. It returns the error of w.
-func Table(w io.Writer, run *result.Run, color bool) error {
-	t := summary(run)
-	widths := make([]int, len(t.Head))
-	for _, row := range append([][]string{t.Head}, t.Rows...) {
-		for i, text := range row {
-			widths[i] = max(widths[i], utf8.RuneCountInString(text))
-		}
-	}
-	var b strings.Builder
-	line := func(row []string, attribute string) {
-		var text strings.Builder
-		for i, field := range row {
-			pad := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(field))
-			if i == 0 {
-				text.WriteString(field + pad)
-			} else {
-				text.WriteString("  " + pad + field)
-			}
-		}
-		whole := strings.TrimRight(text.String(), " ")
-		if color && attribute != "" {
-			whole = attribute + whole + reset
-		}
-		b.WriteString(whole + "\n")
-	}
-	line(t.Head, bold)
-	for i, row := range t.Rows {
-		attribute := ""
-		if op(&run.Cells[i], all).Failed() > 0 {
-			attribute = red
-		}
-		line(row, attribute)
-	}
-	if len(t.Rows) == 0 {
-		b.WriteString("no cell was measured\n")
-	}
-	for _, note := range notes(run) {
-		b.WriteString(note + "\n")
-	}
-	if _, err := io.WriteString(w, b.String()); err != nil {
-		return fmt.Errorf("write table: %w", err)
-	}
-	return nil
+// table is rows of text under a header, for the terminal and the page.
+type table struct {
+	Caption string
+	Head    []string
+	Rows    [][]string
+	Left    int // the number of leading columns that are aligned left; at least the first one is
 }
 
-// maxKinds is how many kinds of operations have columns of their own: a line must fit a terminal.
+// Numeric reports whether the i-th column is aligned right.
+func (t table) Numeric(i int) bool { return i >= max(t.Left, 1) }
+
+// The columns that the summary and the table of faults share.
+const (
+	overlapColumn = "R+W>N"
+	staleColumn   = "stale reads"
+)
+
+// maxKinds is the number of kinds of operation that can have their own columns in a line of a terminal.
 const maxKinds = 2
 
-// summary has one row for each cell. Different kinds of operations have their latencies apart, since
-// those of all together say little. The column of freshness is there if any cell measured it.
+// summary has one row for each configuration. Each kind of operation has its own latency columns, because R slows only
+// reads and W only writes.
 func summary(run *result.Run) table {
-	t := table{Caption: "All cells", Head: []string{"cell", "ops/s"}}
+	t := table{Caption: "All configurations", Head: []string{"configuration", overlapColumn, "ops/s"}}
 	apart := kinds(run.Cells)
 	if len(apart) < 2 || len(apart) > maxKinds {
 		apart = nil
@@ -80,15 +40,18 @@ func summary(run *result.Run) table {
 	for _, kind := range apart {
 		t.Head = append(t.Head, clip(kind, 8)+" p50", clip(kind, 8)+" p99")
 	}
-	t.Head = append(t.Head, "errors", "CPU/op")
-	stale := fewestAtOnce(run.Cells) > 0
+	t.Head = append(t.Head, "errors")
+	cpu, stale := showsCPU(run), measuredStaleness(run.Cells)
+	if cpu {
+		t.Head = append(t.Head, "CPU/op")
+	}
 	if stale {
-		t.Head = append(t.Head, freshColumn)
+		t.Head = append(t.Head, staleColumn)
 	}
 	for i := range run.Cells {
 		c := &run.Cells[i]
 		sum := op(c, all)
-		row := []string{cellName(c), perSecond(sum.Rate)}
+		row := []string{cellName(c), yesNo(c.Overlap), perSecond(sum.Rate)}
 		if len(apart) == 0 {
 			row = append(row, inMicros(sum.Latency.P50), inMicros(sum.Latency.P99), inMicros(sum.Latency.P999))
 		}
@@ -96,44 +59,140 @@ func summary(run *result.Run) table {
 			l := op(c, kind).Latency
 			row = append(row, inMicros(l.P50), inMicros(l.P99))
 		}
-		row = append(row, thousands(sum.Failed()), inMicros(cpuPerOp(c, c.Nodes...)))
+		row = append(row, thousands(sum.Failed()))
+		if cpu {
+			row = append(row, inMicros(cpuPerOp(c, c.Nodes...)))
+		}
 		if stale {
-			row = append(row, shareOf(readsAtOnce(c)))
+			row = append(row, staleText(c.StaleReads))
 		}
 		t.Rows = append(t.Rows, row)
 	}
 	return t
 }
 
-// freshColumn is the column that needs words.
-const freshColumn = "P(fresh at 0)"
+func hasFaults(run *result.Run) bool {
+	return slices.ContainsFunc(run.Cells, func(c result.Cell) bool { return len(c.BeforeFaults) > 0 })
+}
 
-// maxErrorNotes bounds the lines below the table.
-const maxErrorNotes = 10
+// showsCPU reports whether the summary has the column of CPU time. That time covers the faults too, so it does not
+// belong in a table of the time before them.
+func showsCPU(run *result.Run) bool { return !hasFaults(run) }
 
-// notes explain the summary, each on one line.
-func notes(run *result.Run) []string {
-	var list []string
-	if reads := fewestAtOnce(run.Cells); reads > 0 {
-		list = append(list, freshColumn+": share of reads that saw a write just acknowledged; of "+thousands(reads)+" or more")
+func measuredStaleness(cells []result.Cell) bool {
+	return slices.ContainsFunc(cells, func(c result.Cell) bool { return c.StaleReads != nil })
+}
+
+func yesNo(b bool) string {
+	if b {
+		return "yes"
 	}
-	if nodes := withoutCPU(run.Cells); len(nodes) > 0 {
-		list = append(list, "CPU/op "+dash+": no processor time of "+listed(nodes)+" (restarted, or not reached)")
+	return "no"
+}
+
+// staleText prints a count of stale reads.
+func staleText(s *result.StaleReads) string {
+	if s == nil {
+		return dash
 	}
-	left := 0
+	return countText(s.Stale, s.Reads)
+}
+
+// countText prints "3 of 4,812", and says if the samples are too few to judge from.
+func countText(part, whole int64) string {
+	text := thousands(part) + " of " + thousands(whole)
+	switch {
+	case whole == 0:
+		return "no samples"
+	case whole < result.MinSamples:
+		return text + " (too few)"
+	}
+	return text
+}
+
+// maxCellNotes limits the notes that are about single configurations.
+const maxCellNotes = 10
+
+// notes returns the sentences that explain the summary.
+func notes(run *result.Run) (list []string) {
+	if hasFaults(run) {
+		list = append(list, "These figures were measured while all nodes were up and connected.")
+	}
+	if measuredStaleness(run.Cells) {
+		list = append(list, "A read is stale if it misses a write that another node acknowledged just before.")
+	}
+	if nodes := withoutCPU(run.Cells); len(nodes) > 0 && showsCPU(run) {
+		list = append(list, "CPU/op is missing because the CPU time of "+listed(nodes)+" is unknown (restarted or unreachable).")
+	}
+	var single []string
 	for i := range run.Cells {
 		c := &run.Cells[i]
-		o := op(c, all)
-		switch {
-		case o.Failed() == 0:
-		case len(list) >= maxErrorNotes:
-			left++
-		default:
-			list = append(list, "errors of "+cellName(c)+": "+errorKinds(o.Errors))
+		if o := op(c, all); o.Failed() > 0 {
+			single = append(single, "Errors with "+cellName(c)+": "+errorKinds(o.Errors)+".")
+		}
+		if laterStale(c) > 0 && c.StaleReads.Stale == 0 {
+			single = append(single, "With "+cellName(c)+", "+staleClause(c)+".")
 		}
 	}
-	if left > 0 {
-		list = append(list, fmt.Sprintf("errors of %s more: see the JSON", plural(left, "cell")))
+	if left := len(single) - maxCellNotes; left > 0 {
+		single = append(single[:maxCellNotes], fmt.Sprintf("See the JSON for %s.", plural(left, "more note")))
 	}
-	return list
+	return append(list, single...)
+}
+
+// setting describes the cluster and the load in one sentence.
+func setting(run *result.Run) string {
+	c, l := run.Cluster, run.Load
+	parts := []string{plural(c.Members, "node")}
+	if c.Local {
+		parts[0] = plural(c.Members, "local node")
+	}
+	if len(c.Links) > 0 {
+		parts[0] += ", simulated round trips of " + delays(c.Links)
+	}
+	if len(c.Nodes) < c.Members {
+		var names []string
+		for _, n := range c.Nodes {
+			names = append(names, clip(n.Name, 24))
+		}
+		parts = append(parts, "requests to "+listed(names))
+	}
+	clients := plural(l.Clients, "client")
+	if l.Rate > 0 {
+		clients = perSecond(l.Rate) + " operations/s"
+	}
+	return strings.Join(append(parts, mix(l), clients), "; ") + "."
+}
+
+// mix describes a workload in a few words.
+func mix(l result.Load) string {
+	switch reads, writes := l.Mix["get"], l.Mix["put"]; {
+	case reads > 0 && writes > 0:
+		return percent(reads) + " reads"
+	case reads == 1:
+		return "only reads"
+	case writes == 1:
+		return "only writes"
+	}
+	return "workload " + clip(l.Workload, 24)
+}
+
+// delays describes simulated delays: each link if they are few, and otherwise their range.
+func delays(links []result.Link) string {
+	const few = 3
+	if len(links) > few {
+		least, most := links[0].RoundTrip, links[0].RoundTrip
+		for _, l := range links {
+			least, most = min(least, l.RoundTrip), max(most, l.RoundTrip)
+		}
+		if least == most {
+			return tickMicros(most)
+		}
+		return tickMicros(least) + " to " + tickMicros(most)
+	}
+	var parts []string
+	for _, l := range links {
+		parts = append(parts, fmt.Sprintf("%s (%s-%s)", tickMicros(l.RoundTrip), clip(l.From, 24), clip(l.To, 24)))
+	}
+	return strings.Join(parts, ", ")
 }

@@ -32,7 +32,7 @@ func timeSection(run *result.Run) section {
 	}
 	slices.SortStableFunc(cells, func(a, b *result.Cell) int { return cmp.Compare(rank(a), rank(b)) })
 	if left := len(cells) - maxTimelines; left > 0 {
-		s.Notes = append(s.Notes, fmt.Sprintf("%d time lines are drawn, those with faults or errors first; "+
+		s.Notes = append(s.Notes, fmt.Sprintf("%d timelines are drawn, those with faults or errors first; "+
 			"the JSON has the other %d.", maxTimelines, left))
 		cells = cells[:maxTimelines]
 	}
@@ -166,7 +166,7 @@ func drawRows(d *drawing, top float64, rows []row, events []result.Event, second
 
 // eventTable has the faults of a cell.
 func eventTable(c *result.Cell) table {
-	t := table{Caption: cellName(c) + ": faults", Words: true, Head: []string{"fault", "nodes", "begin", "end"}}
+	t := table{Caption: cellName(c) + ": faults", Left: 4, Head: []string{"fault", "nodes", "begin", "end"}}
 	for _, e := range c.Events {
 		t.Rows = append(t.Rows, []string{printable(e.Name), printable(strings.Join(e.Nodes, ", ")), inSeconds(e.Begin), inSeconds(e.End)})
 	}
