@@ -107,8 +107,10 @@ test-plain: ## a plain "go test ./...", without the Badger patches, with at most
 	@.ci/packages
 	@$(STEP) 'plain go test' env -u CARTWHEEL_E2E_LONG -u CARTWHEEL_SIM_FOR GOFLAGS= go test -count=1 -timeout $(PLAIN_TIMEOUT) ./...
 
-bench: build ## every R and W on three nodes of this machine, about 4 minutes (ARGS='--workload put')
-	@.ci/bench --workload mixed:0.5 --matrix all --for 15s --staleness $(ARGS)
+bench: build ## every R and W on three nodes of this machine, about 4 minutes (ARGS='--latency regions')
+	@mkdir -p bench-results
+	@bin/cartwheel bench --local 3 --matrix all --clients 64 --warm-up 2s --for 15s --staleness-for 5s \
+		--json bench-results/bench.json --report bench-results/bench.html --png bench-results/charts $(ARGS) | tee bench-results/bench.txt
 
 bench-peers: build ## the same load on etcd and Redis, about 45 minutes (ARGS='--rounds 1')
 	@.ci/packages etcd:etcd-server redis-server:redis-server

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"strings"
 
@@ -13,21 +12,10 @@ import (
 	"cartwheel/internal/bench"
 	reports "cartwheel/internal/bench/report"
 	results "cartwheel/internal/bench/result"
-	"cartwheel/internal/bench/workload"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
-
-// benchOptions are the flags of "bench".
-type benchOptions struct {
-	cfg    bench.Config
-	matrix []string
-	json   string // file, "-" for stdout
-	html   string // file
-	png    string // directory
-	keep   bool
-}
 
 // onStdout is the file name that means the standard output.
 const onStdout = "-"
@@ -36,31 +24,39 @@ func newBenchCmd(remote *remote) *cobra.Command {
 	var o benchOptions
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "Measure what N, R and W cost on a cluster, and how fresh the answers are",
-		Long: `bench puts the same load on a running cluster once for each choice of N, R and W, and prints
-throughput, latency, errors and the processor time that it took; with --staleness also how likely
-a read is to see a write that was acknowledged before. Name all nodes: the clients are spread over them.
+		Short: "Compare the latency, stale reads and availability of N, R and W",
+		Long: `bench puts the same load on a cluster once for each configuration of N, R and W. It prints throughput,
+latency, errors and stale reads, and ends with a conclusion that says which configuration to choose.
 
-A cell of --matrix is a list of r, w, pr, pw, dw (1, 2, ..., one, quorum, all), sloppy (true, false) and
-n, separated by commas; cells are separated by spaces. What a cell does not name is not sent, so the
-bucket's own applies; only dw follows w. "default" is the bucket's own throughout, "all" every R and W
-from 1 to N. A cell with n is for that N of --n only.
+With --local NODES, bench starts a temporary cluster on this machine, and --latency gives that cluster the
+network latency of a LAN, of availability zones or of regions. Otherwise bench measures a running cluster.
+Name all of its nodes, because the clients are spread over them.
 
-Workloads: put, get, mixed:SHARE of reads, and of YCSB ycsb-a, -b, -c, -d, -f. With --rate the load
-is an open loop: latency counts from when an operation was due, so that a stall shows in all that it delays.
+--n, --r and --w take lists, and every combination is measured. --matrix names single configurations instead,
+separated by spaces. Each is a list of r, w, pr, pw, dw (a number, one, quorum or all), sloppy (true or false)
+and n, separated by commas. "all" is every R and W from 1 to N, "classic" is R=1 W=1, majority quorums, R=1 W=N
+and R=N W=1, and "default" sends no parameters. Requests have exactly the parameters that the table shows.
 
-The buckets are new ones, named PREFIX-RANDOM-nN, with allow_mult=false so that objects keep their size; they
-are dropped in the end, unless --keep is given. Keys are written before the first cell if the workload reads
-or there are several cells.
+With --r, --w or --local, these defaults replace the ones below: --workload mixed:0.5, --staleness, two clients
+for each node, --warm-up 500ms, --for 3s (plus 6s for each fault), --staleness-for 2s and --matrix classic.
+During a cut or a partition, configurations with R+W>N are then also measured with strict quorums.
 
-Exit codes: 0 done, 1 no operation succeeded in some cell or the run could not be made, 2 wrong usage,
-5 the bucket could not be made for want of a quorum.`,
-		Example: `  export CARTWHEEL_ENDPOINT=http://10.0.0.1:8098,http://10.0.0.2:8098,http://10.0.0.3:8098
-  cartwheel bench
-  cartwheel bench --workload mixed:0.8 --matrix all --staleness --report report.html
+Workloads: put, get, mixed:SHARE of reads, and YCSB's ycsb-a, -b, -c, -d and -f. With --rate the load is an open
+loop: latency counts from the scheduled start of an operation, so a stall shows in every operation that it delays.
+
+bench creates new buckets named PREFIX-RANDOM-nN, with allow_mult=false so that objects keep their size. It drops
+them at the end unless you give --keep.
+
+Exit codes: 0 done, 1 the run failed or no operation succeeded in some configuration, 2 wrong usage,
+5 the bucket could not be created because no quorum was reached.`,
+		Example: `  cartwheel bench --local 3 --latency regions --during kill --report report.html
+  cartwheel bench --local 5 --n 3,5 --r 1,quorum --w 1,quorum --latency zones
+  cartwheel bench --local 5 --r 2 --w 2 --during partition
+
+  export CARTWHEEL_ENDPOINT=http://10.0.0.1:8098,http://10.0.0.2:8098,http://10.0.0.3:8098
+  cartwheel bench --r 1,2,3 --w 1,2,3
   cartwheel bench --workload ycsb-b --keys 1000000 --value 100-4096 --rate 2000 --for 60s --json run.json
-  cartwheel bench --n 3,5 --matrix "r=1,w=1 r=quorum,w=quorum r=quorum,w=quorum,sloppy=false"
-  cartwheel bench --workload mixed:0.5 --for 30s --chaos http://127.0.0.1:8107 --during kill,pause,cut`,
+  cartwheel bench --n 3,5 --matrix "r=1,w=1 r=quorum,w=quorum r=quorum,w=quorum,sloppy=false"`,
 		Args: arguments(0, 0),
 	}
 	f := cmd.Flags()
@@ -71,72 +67,12 @@ Exit codes: 0 done, 1 no operation succeeded in some cell or the run could not b
 			return err
 		}
 		o.cfg.Command = commandLine(cmd, o.cfg.Seed)
+		if o.cfg.Local {
+			return runLocalBench(cmd, o)
+		}
 		return runBench(cmd, remote.at(o.cfg.Targets), o)
 	}
 	return cmd
-}
-
-func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
-	normal := bench.Config{}.WithDefaults()
-	f.StringSliceVar(&o.cfg.Targets, "target", nil, "`URLs` of the nodes to load, http[s]://HOST:PORT, "+
-		"repeated or separated by commas (default: those of --endpoint)")
-	workloads := strings.Join(workload.Names(), ", ")
-	f.StringVar(&o.cfg.Workload, "workload", normal.Workload,
-		"one of "+strings.Replace(workloads, "mixed:0.8", "mixed:SHARE (of reads, 0 to 1, such as mixed:0.8)", 1))
-	f.Int64Var(&o.cfg.Keys, "keys", normal.Keys, "number of keys")
-	f.StringVar(&o.cfg.Distribution, "distribution", "", "how keys are chosen: "+
-		strings.Join(workload.Distributions(), ", ")+" (default: the workload's own; uniform for put, get and mixed)")
-	f.StringVar(&o.cfg.Value, "value", normal.Value, "bytes of a value, or a range such as 100-4096")
-	f.IntVar(&o.cfg.Clients, "clients", normal.Clients, "connections, with one request under way each")
-	f.Float64Var(&o.cfg.Rate, "rate", 0, "operations per second of all clients together, however long answers take; "+
-		"0 means as many as they can")
-	f.DurationVar(&o.cfg.WarmUp, "warm-up", bench.DefaultWarmUp, "load before each cell that is not measured")
-	f.DurationVar(&o.cfg.For, "for", normal.For, "how long to measure each cell")
-	f.DurationVar(&o.cfg.Timeout, "timeout", normal.Timeout, "how long a request may take before it counts as an error")
-	f.StringArrayVar(&o.matrix, "matrix", []string{bench.DefaultCell}, "cells to measure, such as \"r=1,w=1 r=2,w=2\", or all")
-	f.IntSliceVar(&o.cfg.N, "n", nil, "`numbers` of replicas of each key, such as 3,5, with a bucket for each (default: the cluster's)")
-	f.BoolVar(&o.cfg.Staleness, "staleness", false, "after each cell measure how old the answers of reads are")
-	f.DurationVar(&o.cfg.StalenessFor, "staleness-for", normal.StalenessFor, "how long to measure that")
-	f.StringVar(&o.cfg.Chaos, "chaos", "", "`URL` that \"cartwheel dev --chaos\" prints, for --during")
-	f.StringSliceVar(&o.cfg.During, "during", nil,
-		"`faults` of one node in each cell, one after the other, out of "+strings.Join(bench.Faults(), ", "))
-	f.StringVar(&o.cfg.Prefix, "bucket-prefix", normal.Prefix, "beginning of the buckets' names")
-	f.BoolVar(&o.keep, "keep", false, "do not drop the buckets in the end")
-	f.Uint64Var(&o.cfg.Seed, "seed", 0, "`number` from which all random choices follow (default: a random one, which the result has)")
-	f.StringVar(&o.json, "json", "", "`file` for the result as JSON; - is the standard output, without the table then")
-	f.StringVar(&o.html, "report", "", "`file` for the report, one HTML page with charts")
-	f.StringVar(&o.png, "png", "", "`directory` for the report's charts as PNG")
-}
-
-// complete fills in what flags alone do not say, and refuses what makes no sense.
-func (o *benchOptions) complete(f *pflag.FlagSet, remote *remote) error {
-	if len(o.cfg.Targets) > 0 {
-		remote = remote.at(o.cfg.Targets)
-	}
-	to, err := remote.config()
-	if err != nil {
-		return err
-	}
-	o.cfg.Targets, o.cfg.TLS, o.cfg.Token = to.Endpoints, to.TLS, to.Token
-	if !f.Changed("seed") {
-		o.cfg.Seed = rand.Uint64()
-	}
-	o.cfg.Version = version
-	o.cfg.Matrix = strings.Join(o.matrix, " ")
-	// The run would take a zero for "the default". On the command line it is a mistake.
-	errs := []error{o.cfg.Validate()}
-	if f.Changed("staleness-for") && !o.cfg.Staleness {
-		errs = append(errs, errors.New("--staleness-for has no meaning without --staleness"))
-	}
-	// A file that cannot be written must be found out before the measurement.
-	if o.json != onStdout {
-		errs = append(errs, checkFile(f, "json", o.json))
-	}
-	errs = append(errs, checkFile(f, "report", o.html), checkDirectory(f, "png", o.png))
-	if err := errors.Join(errs...); err != nil {
-		return usagef("%v", plain(err))
-	}
-	return nil
 }
 
 // commandLine returns the command that repeats this run. It leaves out what the environment sets.
@@ -171,7 +107,8 @@ func shellWord(s string) string {
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
-// runBench makes a run, shows its progress, and writes the result, also that of a run that was interrupted.
+// runBench measures a cluster, shows the progress, and writes the result, also after an interrupt. It drops its buckets
+// through remote, which may be nil for a local cluster.
 func runBench(cmd *cobra.Command, remote *remote, o benchOptions) error {
 	run, err := bench.New(o.cfg)
 	if err != nil {
@@ -181,12 +118,12 @@ func runBench(cmd *cobra.Command, remote *remote, o benchOptions) error {
 	stop := showBenchProgress(stderr, run.Progress)
 	found, err := run.Do(cmd.Context())
 	stop()
-	if !o.keep {
+	if !o.keep && !o.cfg.Local {
 		defer cleanUp(cmd, remote, run.Buckets()) // the result comes first
 	}
 	if found == nil {
 		if errors.Is(err, client.ErrUnreachable) && !client.Denied(err) && cmd.Flags().Changed("target") {
-			return fmt.Errorf("no answer (%s); start this node, or name only running ones with --target", cause(err))
+			return fmt.Errorf("no response (%s); start this node, or name only running ones with --target", cause(err))
 		}
 		return err
 	}
@@ -194,8 +131,9 @@ func runBench(cmd *cobra.Command, remote *remote, o benchOptions) error {
 		warn(stderr, "requests went to %d of %d members; name the others with --target to load all", got, found.Cluster.Members)
 	}
 	if err != nil {
-		warn(stderr, "broken off; these cells were complete:")
+		warn(stderr, "the run did not finish; these configurations were complete:")
 	}
+	found.Conclusion = reports.Conclude(found)
 	if handErr := handOut(cmd, o, found); handErr != nil {
 		if err == nil {
 			return handErr
@@ -206,7 +144,7 @@ func runBench(cmd *cobra.Command, remote *remote, o benchOptions) error {
 	case err != nil:
 		return err
 	case barren != nil:
-		return fmt.Errorf("%s; see \"cartwheel status\", and whether the levels can be met", plain(barren))
+		return fmt.Errorf("%s; see \"cartwheel status\", and check that enough nodes are up for these quorums", plain(barren))
 	}
 	return nil
 }
@@ -217,6 +155,7 @@ func handOut(cmd *cobra.Command, o benchOptions, found *results.Run) error {
 	asJSON := func(w io.Writer) error {
 		e := json.NewEncoder(w)
 		e.SetIndent("", " ")
+		e.SetEscapeHTML(false) // the conclusion says "R+W>N"
 		return e.Encode(found)
 	}
 	var errs []error

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +14,8 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"github.com/spf13/pflag"
 
 	"cartwheel/internal/bench"
 	results "cartwheel/internal/bench/result"
@@ -57,7 +60,7 @@ func benchSome(t *testing.T, args ...string) (r result, length string) {
 	t.Helper()
 	longEnough(100*time.Millisecond, func(l string) bool {
 		r, length = cartwheel(t, "", append([]string{"bench", "--for", l, "--warm-up", "0s"}, args...)...), l
-		return !strings.Contains(r.stderr, "no operation was made") && !strings.Contains(r.stderr, "(errors: unfinished ")
+		return !strings.Contains(r.stderr, "no operation was sent") && !strings.Contains(r.stderr, "(errors: unfinished ")
 	})
 	return r, length
 }
@@ -111,7 +114,7 @@ func TestBenchJSON(t *testing.T) {
 func TestBenchBarren(t *testing.T) {
 	startBenched(t, http.StatusServiceUnavailable)
 	r, _ := benchSome(t, "--clients", "1")
-	r.expect(t, "barren", exitFailed, r.stdout, "cartwheel: no operation succeeded in the cell N=1 default (errors: 503 ", `); see "cartwheel status"`)
+	r.expect(t, "barren", exitFailed, r.stdout, "cartwheel: no operation succeeded for N=1 default (errors: 503 ", `); see "cartwheel status"`)
 	if !strings.Contains(r.stdout, "N=1 default") {
 		t.Errorf("no table:\n%s", r.stdout)
 	}
@@ -127,23 +130,23 @@ func TestBenchUsage(t *testing.T) {
 	for _, tc := range []struct{ args, words string }{
 		{"x", "too many arguments"},
 		{"--workload scan", `no workload "scan"; there are put, get, mixed:0.8, ycsb-a`},
-		{"--matrix r=0", `the cell "r=0" of the matrix: r=0: use a number from 1`},
+		{"--matrix r=0", `--matrix "r=0": r=0: use a number from 1`},
 		{"--matrix r=1, w=1", "too many arguments"},
 		{"--n 0", "n=0: name different numbers from 1 to 16"},
-		{"--n 3 --matrix r=4", "r=4 is above n=3"},
+		{"--n 3 --matrix r=4", "R=4 is above N=3"},
 		{"--n x", `--n "x": write whole numbers separated by commas; see "cartwheel bench --help"`},
 		{"--seed -1", `--seed "-1": write a whole number from 0; see`},
 		{"--for x", `--for "x": write a time such as 500ms, 10s or 2m; see`},
 		{"--nope", "unknown flag: --nope"},
 		{"--value 1k", `value size "1k": write bytes as 1024`},
-		{"--for 0", "--for 0s: choose from 10ms to 24h for each cell"},
+		{"--for 0", "--for 0s: choose from 10ms to 24h for each configuration"},
 		{"--clients 0", "0 clients: choose from 1"},
 		{"--keys 0", "0"},
 		{"--target https://h:1,http://h:2", "use https for all or for none"},
 		{"--staleness", "name at least two nodes"},
 		{"--staleness-for 1s", "--staleness-for has no meaning without --staleness"},
 		{"--target http://h:1,h:1", `the target "http://h:1" is named twice`},
-		{"--during kill", "faults need both --chaos, "},
+		{"--during kill", "--local NODES, or --chaos"},
 		{"--chaos http://127.0.0.1:1", "faults need both"},
 		{"--during kill --chaos http://127.0.0.1:1 --for 1s", "choose 1.5s or more"},
 		{"--json " + missing, "there is no directory " + filepath.Dir(missing) + "; make it first"},
@@ -153,6 +156,20 @@ func TestBenchUsage(t *testing.T) {
 		{"--report " + dir, `": name a file`},
 		{"--png " + file, file + " is no directory"},
 		{"--png " + file + "/a/b", file + " is no directory"},
+		{"--r 4 --n 3", "--r: R=4 is above N=3, the number of replicas"},
+		{"--W -1", `--w "-1": use a number from 1 to 16, one, quorum or all`},
+		{"--r=", "--r is empty"},
+		{"--r 1 --matrix all", "--matrix cannot be combined with --r or --w"},
+		{"--quorum weak", `--quorum "weak": use sloppy, strict`},
+		{"--latency regions", "--latency needs --local"},
+		{"--local 0", "--local 0: choose from 1 to 16 nodes"},
+		{"--local 3 --latency moon", "lan, zones"},
+		{"--local 3 --w 4", "--w: W=4 is above N=3"},
+		{"--local 2 --r 3", "--r: R=3 is above N=2"},
+		{"--local 3 --n 5", "N=5 needs at least 5 nodes, and the cluster has 3"},
+		{"--local 3 --target h:1", "--target cannot be combined with --local"},
+		{"--local 3 --keep", "--keep cannot be combined with --local"},
+		{"--local 1 --during kill", "--during needs at least two nodes"},
 		{"--png=", `--png "": name a directory`},
 	} {
 		r := cartwheel(t, "", append([]string{"bench"}, strings.Fields(tc.args)...)...)
@@ -162,8 +179,38 @@ func TestBenchUsage(t *testing.T) {
 		t.Errorf("%d requests were sent all the same", objects.Load())
 	}
 	// Only the cluster knows that there are no three members.
-	cartwheel(t, "", "bench", "--n", "3").expect(t, "--n 3", exitFailed, "", "cartwheel: n=3 needs 3 members, the cluster has 1")
-	cartwheel(t, "", "bench", "--target", "http://127.0.0.1:1").expect(t, "nobody", exitFailed, "", "cartwheel: no answer (dial tcp 127.0.0.1:1: ", "name only running ones with --target")
+	cartwheel(t, "", "bench", "--n", "3").expect(t, "--n 3", exitFailed, "", "cartwheel: N=3 needs at least 3 nodes, and the cluster has 1")
+	cartwheel(t, "", "bench", "--target", "http://127.0.0.1:1").expect(t, "nobody", exitFailed, "", "cartwheel: no response (dial tcp 127.0.0.1:1: ", "name only running ones with --target")
+}
+
+// The flags of earlier releases keep their defaults. Only --r, --w and --local choose those for comparing quorums.
+func TestBenchDefaults(t *testing.T) {
+	const twoNodes = "--target a:1,b:1 "
+	for args, want := range map[string]string{
+		twoNodes:                                 "put, 64 clients, 2s+10s, staleness false 5s, matrix default, strict false",
+		twoNodes + "--matrix R=2,W=2 --n 2":      "put, 64 clients, 2s+10s, staleness false 5s, matrix R=2,W=2, strict false",
+		twoNodes + "--r 2":                       "mixed:0.5, 4 clients, 500ms+3s, staleness true 2s, matrix , strict false",
+		twoNodes + "--w 2 --rate 100":            "mixed:0.5, 64 clients, 500ms+3s, staleness true 2s, matrix , strict false",
+		"--target a:1 --w 1,2,3":                 "mixed:0.5, 2 clients, 500ms+3s, staleness false 2s, matrix , strict false",
+		"--local 3 --during kill":                "mixed:0.5, 6 clients, 500ms+9s, staleness true 2s, matrix classic, strict false",
+		"--local 5 --during kill,partition":      "mixed:0.5, 10 clients, 500ms+15s, staleness true 2s, matrix classic, strict true",
+		"--local 5 --during cut --quorum sloppy": "mixed:0.5, 10 clients, 500ms+9s, staleness true 2s, matrix classic, strict false",
+		"--local 3 --matrix all --workload get --clients 9 --for 1s --warm-up 0 --staleness=false": "get, 9 clients, 0s+1s, staleness false 2s, matrix all, strict false",
+	} {
+		var o benchOptions
+		f := pflag.NewFlagSet("bench", pflag.ContinueOnError)
+		addBenchFlags(f, &o)
+		noCredentials := &remote{credentials: func() (credentials, error) { return credentials{}, nil }}
+		if err := errors.Join(f.Parse(strings.Fields(args)), o.complete(f, noCredentials)); err != nil {
+			t.Errorf("%s: %v", args, err)
+		}
+		c := o.cfg
+		got := fmt.Sprintf("%s, %d clients, %v+%v, staleness %v %v, matrix %s, strict %v",
+			c.Workload, c.Clients, c.WarmUp, c.For, c.Staleness, c.StalenessFor, c.Matrix, c.AddStrict)
+		if got != want {
+			t.Errorf("%s:\n got %s\nwant %s", args, got, want)
+		}
+	}
 }
 
 func TestBenchLine(t *testing.T) {
@@ -171,12 +218,12 @@ func TestBenchLine(t *testing.T) {
 	fault := cell
 	fault.Fault = "kill n3"
 	for want, p := range map[string]bench.Progress{
-		"asking the nodes":                                         {Phase: "asking the nodes", Cells: 9, Left: time.Minute},
-		"writing the keys: 4000 of 10000":                          {Phase: "writing the keys", Filled: 4000, Keys: 10000, Cell: 2},
-		"cell 1 of 2, x, staleness, 50%":                           {Phase: "staleness", Cell: 1, Cells: 2, Name: "x", Share: .5},
-		"cell 1 of 2, x, warm-up: 0/s, p50 –, p99 –, 1 errors, 0%": {Phase: "warm-up", Cell: 1, Cells: 2, Name: "x", Errors: 1, Left: 400 * time.Millisecond},
-		"cell 3 of 9, N=3 R=1 W=3, measuring: 5123/s, p50 1.23 ms, p99 89.0 ms, 2 errors, 25%, about 1m21s left":                cell,
-		"cell 3 of 9, N=3 R=1 W=3, measuring during kill n3: 5123/s, p50 1.23 ms, p99 89.0 ms, 2 errors, 25%, about 1m21s left": fault,
+		"asking the nodes":                                     {Phase: "asking the nodes", Cells: 9, Left: time.Minute},
+		"writing the keys: 4000 of 10000":                      {Phase: "writing the keys", Filled: 4000, Keys: 10000, Cell: 2},
+		"x (1 of 2), staleness, 50%":                           {Phase: "staleness", Cell: 1, Cells: 2, Name: "x", Share: .5},
+		"x (1 of 2), warm-up: 0/s, p50 –, p99 –, 1 errors, 0%": {Phase: "warm-up", Cell: 1, Cells: 2, Name: "x", Errors: 1, Left: 400 * time.Millisecond},
+		"N=3 R=1 W=3 (3 of 9), measuring: 5123/s, p50 1.23 ms, p99 89.0 ms, 2 errors, 25%, about 1m21s left":                cell,
+		"N=3 R=1 W=3 (3 of 9), measuring during kill n3: 5123/s, p50 1.23 ms, p99 89.0 ms, 2 errors, 25%, about 1m21s left": fault,
 	} {
 		if got := benchLine(p, true); got != want {
 			t.Errorf("%s\nwant %s", got, want)
@@ -205,7 +252,7 @@ func TestBenchBar(t *testing.T) {
 				t.Errorf("%d columns, tick %d: %d characters: %q", width, i, n, text)
 			}
 		}
-		if len(w) != 7 || width == 200 && !strings.HasPrefix(w[1], "\r  25% |██        |  cell 3 of 9, N=3 R=1 W=3, measuring during pause n3: 5123/s, p50 123 µs, p99 89.0 ms, 0 errors, about 1m0s left ") || w[6] != "\x1b[2K\r" {
+		if len(w) != 7 || width == 200 && !strings.HasPrefix(w[1], "\r  25% |██        |  N=3 R=1 W=3 (3 of 9), measuring during pause n3: 5123/s, p50 123 µs, p99 89.0 ms, 0 errors, about 1m0s left ") || w[6] != "\x1b[2K\r" {
 			t.Errorf("%d columns: %q", width, w)
 		}
 	}

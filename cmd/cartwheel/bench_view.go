@@ -91,7 +91,7 @@ func benchLine(p bench.Progress, share bool) string {
 	if p.Cell == 0 {
 		return p.Phase
 	}
-	words := []string{fmt.Sprintf("cell %d of %d, %s, %s", p.Cell, p.Cells, p.Name, p.Phase)}
+	words := []string{fmt.Sprintf("%s (%d of %d), %s", p.Name, p.Cell, p.Cells, p.Phase)}
 	if p.Fault != "" {
 		words[0] += " during " + p.Fault // early: a narrow terminal cuts the end
 	}

@@ -1,0 +1,170 @@
+package main
+
+import (
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"cartwheel/internal/bench"
+	"cartwheel/internal/bench/workload"
+	"cartwheel/internal/chaos/control"
+)
+
+// benchOptions are the flags of "bench".
+type benchOptions struct {
+	cfg     bench.Config
+	matrix  []string
+	local   int    // the number of nodes to start
+	latency string // their latency preset
+	json    string // file, "-" for stdout
+	html    string // file
+	png     string // directory
+	keep    bool
+}
+
+func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
+	normal := bench.Config{}.WithDefaults()
+	// People write the quorums in capitals.
+	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		if name == "R" || name == "W" || name == "N" {
+			name = strings.ToLower(name)
+		}
+		return pflag.NormalizedName(name)
+	})
+	f.IntVar(&o.local, "local", 0, "start a temporary cluster of so many `nodes` on this machine, and measure that")
+	f.StringVar(&o.latency, "latency", "", "network latency of the --local cluster, a `preset`: "+strings.Join(control.Presets(), ", "))
+	f.StringSliceVar(&o.cfg.Targets, "target", nil, "`URLs` of the nodes to load, http[s]://HOST:PORT, "+
+		"repeated or separated by commas (default: those of --endpoint)")
+
+	f.IntSliceVar(&o.cfg.N, "n", nil, "`numbers` of replicas of each key, such as 3,5 (default: the cluster's)")
+	f.StringSliceVar(&o.cfg.R, "r", nil, "read `quorums`, such as 1,2,3 or one,quorum,all (default: the bucket's)")
+	f.StringSliceVar(&o.cfg.W, "w", nil, "write `quorums`, as for --r; each is combined with each R")
+	f.StringArrayVar(&o.matrix, "matrix", []string{bench.DefaultCell},
+		"`configurations` to measure instead of --r and --w, such as \"r=1,w=1 r=2,w=2\", classic or all")
+	f.StringSliceVar(&o.cfg.Quorums, "quorum", nil, "`kinds` of quorum: sloppy, strict, or sloppy,strict for both (default sloppy)")
+
+	workloads := strings.Join(workload.Names(), ", ")
+	f.StringVar(&o.cfg.Workload, "workload", normal.Workload,
+		"one of "+strings.Replace(workloads, "mixed:0.8", "mixed:SHARE (of reads, 0 to 1, such as mixed:0.8)", 1))
+	f.Int64Var(&o.cfg.Keys, "keys", normal.Keys, "number of keys")
+	f.StringVar(&o.cfg.Distribution, "distribution", "", "how keys are chosen: "+
+		strings.Join(workload.Distributions(), ", ")+" (default: the workload's own; uniform for put, get and mixed)")
+	f.StringVar(&o.cfg.Value, "value", normal.Value, "bytes of a value, or a range such as 100-4096")
+	f.IntVar(&o.cfg.Clients, "clients", normal.Clients, "connections, each with one request in flight")
+	f.Float64Var(&o.cfg.Rate, "rate", 0, "operations per second of all clients together, however long responses take; "+
+		"0 means as many as possible")
+	f.DurationVar(&o.cfg.WarmUp, "warm-up", bench.DefaultWarmUp, "unmeasured load before each configuration")
+	f.DurationVar(&o.cfg.For, "for", normal.For, "how long to measure each configuration")
+	f.DurationVar(&o.cfg.Timeout, "timeout", normal.Timeout, "how long a request may take before it counts as an error")
+	f.BoolVar(&o.cfg.Staleness, "staleness", false, "count stale reads after the load of each configuration")
+	f.DurationVar(&o.cfg.StalenessFor, "staleness-for", normal.StalenessFor, "how long to count stale reads")
+	f.StringVar(&o.cfg.Chaos, "chaos", "", "`URL` that \"cartwheel dev --chaos\" prints, for --during")
+	f.StringSliceVar(&o.cfg.During, "during", nil,
+		"`faults` to inject into each configuration, one after the other: "+strings.Join(bench.Faults(), ", "))
+
+	f.StringVar(&o.cfg.Prefix, "bucket-prefix", normal.Prefix, "beginning of the buckets' names")
+	f.BoolVar(&o.keep, "keep", false, "do not drop the buckets at the end")
+	f.Uint64Var(&o.cfg.Seed, "seed", 0, "`number` from which all random choices follow (default: a random one, which the result has)")
+	f.StringVar(&o.json, "json", "", "`file` for the result as JSON; with -, the JSON replaces the table on the standard output")
+	f.StringVar(&o.html, "report", "", "`file` for the report, one HTML page with charts")
+	f.StringVar(&o.png, "png", "", "`directory` for the report's charts as PNG")
+}
+
+// complete fills in the values that do not come from flags, and refuses wrong usage.
+func (o *benchOptions) complete(f *pflag.FlagSet, remote *remote) (err error) {
+	switch {
+	case f.Changed("local"):
+		err = o.prepareLocal(f)
+	case f.Changed("latency"):
+		err = usagef("--latency needs --local; to add latency to a running cluster, use \"cartwheel dev --latency\"")
+	default:
+		err = o.prepareRemote(remote)
+	}
+	if err != nil {
+		return err
+	}
+	if !f.Changed("seed") {
+		o.cfg.Seed = rand.Uint64()
+	}
+	o.cfg.Version = version
+	if f.Changed("matrix") || len(o.cfg.R)+len(o.cfg.W) == 0 {
+		o.cfg.Matrix = strings.Join(o.matrix, " ")
+	}
+	if f.Changed("r") || f.Changed("w") || o.cfg.Local {
+		o.useComparisonDefaults(f)
+	}
+	if err := o.check(f); err != nil {
+		return usagef("%v", plain(err))
+	}
+	return nil
+}
+
+func (o *benchOptions) prepareRemote(remote *remote) error {
+	if len(o.cfg.Targets) > 0 {
+		remote = remote.at(o.cfg.Targets)
+	}
+	to, err := remote.config()
+	o.cfg.Targets, o.cfg.TLS, o.cfg.Token = to.Endpoints, to.TLS, to.Token
+	return err
+}
+
+// The defaults of a run that compares quorums. They suit latency and stale reads, whereas the other defaults suit
+// throughput: with 64 clients, requests mostly wait for each other.
+const (
+	comparisonWorkload       = "mixed:0.5"
+	comparisonClientsPerNode = 2
+	comparisonWarmUp         = 500 * time.Millisecond
+	comparisonPhase          = 3 * time.Second // of the load, and of each fault and each pause between faults
+	comparisonStalenessFor   = 2 * time.Second
+)
+
+// useComparisonDefaults replaces the defaults of the flags that were not given.
+func (o *benchOptions) useComparisonDefaults(f *pflag.FlagSet) {
+	c := &o.cfg
+	unless := func(flag string, set func()) {
+		if !f.Changed(flag) {
+			set()
+		}
+	}
+	unless("workload", func() { c.Workload = comparisonWorkload })
+	unless("warm-up", func() { c.WarmUp = comparisonWarmUp })
+	unless("for", func() { c.For = comparisonPhase * time.Duration(2*len(c.During)+1) })
+	unless("staleness", func() { c.Staleness = len(c.Targets) > 1 })
+	unless("staleness-for", func() { c.StalenessFor = comparisonStalenessFor })
+	if c.Rate == 0 { // an open loop needs many connections to keep its rate
+		unless("clients", func() { c.Clients = comparisonClientsPerNode * len(c.Targets) })
+	}
+	unless("matrix", func() {
+		if len(c.R)+len(c.W) == 0 {
+			c.Matrix = bench.ClassicCells
+		}
+		c.AddStrict = !f.Changed("quorum") && slices.ContainsFunc(c.During, bench.SplitsNetwork)
+	})
+}
+
+// check reports all mistakes that can be found without a cluster.
+func (o *benchOptions) check(f *pflag.FlagSet) error {
+	// The run would take a zero for "the default". On the command line it is a mistake.
+	err := o.cfg.Validate()
+	if err == nil && o.cfg.Local {
+		err = o.cfg.ValidateFor(o.local, localReplicas)
+	}
+	errs := []error{err}
+	for flag, values := range map[string][]string{"r": o.cfg.R, "w": o.cfg.W} {
+		if f.Changed(flag) && len(values) == 0 {
+			errs = append(errs, errors.New("--"+flag+" is empty; name quorums such as 1,2,3"))
+		}
+	}
+	if f.Changed("staleness-for") && !o.cfg.Staleness {
+		errs = append(errs, errors.New("--staleness-for has no meaning without --staleness"))
+	}
+	// A file that cannot be written must be found out before the measurement.
+	if o.json != onStdout {
+		errs = append(errs, checkFile(f, "json", o.json))
+	}
+	return errors.Join(append(errs, checkFile(f, "report", o.html), checkDirectory(f, "png", o.png))...)
+}
