@@ -13,15 +13,15 @@ import (
 	"cartwheel/internal/socket"
 )
 
-// etcd is etcd. Shared has all clients of a member share one Go client, which puts their requests on one
-// connection: cheaper for both sides than a connection each.
+// etcd returns the system etcd. With shared, all clients of a member use one Go client and so one connection. That is how
+// applications use etcd, and it is cheaper for both sides than a connection for each client.
 func etcd(name string, shared bool) *system {
 	clients := "its Go client, one connection per client"
 	if shared {
 		clients = "its Go client, one connection per member, shared by the clients"
 	}
 	return &system{
-		name: name, program: "etcd", debian: "etcd-server", tail: true, grows: !shared, setting: "3 members; " + clients,
+		name: name, program: "etcd", debian: "etcd-server", tail: true, grows: shared, setting: "3 members; " + clients,
 		ops: []op{
 			{put, "put", "fsynced in the raft log of 2 of 3 members and applied; linearizable, one order for all keys; needs a leader"},
 			{getQuorum, "get (linearizable)", "linearizable: a majority has confirmed that nothing newer is committed"},

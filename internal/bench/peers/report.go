@@ -116,8 +116,8 @@ type Against struct {
 	ServerCPU Spread `json:"server_cpu"` // zero: not known
 }
 
-// bases are the systems that the others are compared with.
-func bases() []string { return []string{"etcd", "etcd-shared"} }
+// bases are the systems that the others are compared with. The documents quote the first.
+func bases() []string { return []string{"etcd-shared", "etcd"} }
 
 // names returns the different names of systems, in their order.
 func names[T interface{ owner() string }](of []T) (all []string) {
