@@ -1,5 +1,5 @@
-// Package chaos cuts the links between the nodes of a local cluster while they
-// run: the switches behind "cartwheel dev --chaos". No node has them otherwise.
+// Package chaos cuts and delays the links between the nodes of a local cluster while
+// they run. Only the nodes of "cartwheel dev --chaos" and "dev --latency" use it.
 //
 // # Model
 //
@@ -28,6 +28,19 @@
 // [Attach] gives to it and [Inherit] takes up. The parent sends the whole list each
 // time, and [Controller.Set] returns when the child has put it in force.
 //
+// # Delays
+//
+// [Network.SetDelays] sets a one-way [Delay] for each peer, which the sender enforces
+// like a cut. Write copies the data into a delay line and returns. A goroutine, the
+// pump, passes the data to the socket when it is due, so any number of writes can be
+// in flight. Data keeps its order, also with jitter and when the delay changes, and
+// the end of a stream follows the data. A cut holds back the delayed data of streams
+// and drops delayed packets. A link without a delay has no delay line and no pump.
+//
+// The delay line is in the sender's memory. A process that is killed loses its delayed
+// data, and a process that is paused delivers the data only after it has resumed.
+// [Network.Close] waits for the pumps of all streams.
+//
 // # Promises
 //
 // After Set has returned, nothing begins to be sent to a peer that is cut. A healed
@@ -42,6 +55,8 @@
 //
 // A listener greets 256 connections at once and turns further ones away. The ends
 // of 256 streams per link are held back; of more, the oldest is let through.
+// The delay line of a stream holds 16 MiB, and Write blocks when it is full. A packet
+// socket delays 256 packets per peer and drops further ones.
 //
 // # Concurrency
 //
@@ -63,5 +78,5 @@
 //	err = cmd.Start()
 //	switches.Started()
 //	...
-//	err = switches.Set([]string{"127.0.0.1:8119"}, 5*time.Second)
+//	err = switches.Set(chaos.Links{Cut: []string{"127.0.0.1:8119"}}, 5*time.Second)
 package chaos

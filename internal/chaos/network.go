@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"cartwheel/internal/transport"
 )
@@ -16,6 +17,8 @@ type Network struct {
 	inner transport.Network
 	self  string
 	pumps *pumps // deliver the delayed data of all streams
+
+	impaired atomic.Bool // some link has a cut or a delay; changed under mu, and lets writers skip mu
 
 	mu     sync.Mutex
 	cuts   map[string]*cut  // by the peer's address; guarded by mu
@@ -57,6 +60,7 @@ func (n *Network) SetDelays(delays map[string]Delay) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.delays = maps.Clone(delays)
+	n.impaired.Store(len(n.cuts)+len(n.delays) > 0)
 }
 
 // Set cuts the way to each of the peers, and heals the way to all others. When it
@@ -76,6 +80,7 @@ func (n *Network) Set(peers []string) {
 			n.cuts[peer] = &cut{healed: make(chan struct{})}
 		}
 	}
+	n.impaired.Store(len(n.cuts)+len(n.delays) > 0)
 	n.mu.Unlock()
 	for _, c := range release {
 		c.release()
@@ -91,6 +96,9 @@ func (n *Network) blocked(peer string) <-chan struct{} {
 
 // link returns the result of blocked together with the delay of the link.
 func (n *Network) link(peer string) (healed <-chan struct{}, delay Delay) {
+	if !n.impaired.Load() {
+		return nil, Delay{}
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if c := n.cuts[peer]; c != nil {

@@ -7,8 +7,12 @@ import (
 	"time"
 )
 
-// maxDelayedPackets bounds the packets that wait for one peer. Further packets are dropped, as a router would drop them.
-const maxDelayedPackets = 256
+const (
+	// maxDelayedPackets bounds the packets that wait for one peer. Further packets are dropped, as by a router.
+	maxDelayedPackets = 256
+	// maxPacketBytes is the largest payload of UDP over IPv4. A larger packet goes to the socket, which returns the error.
+	maxPacketBytes = 65507
+)
 
 // ListenPacket opens a packet socket that drops packets on links that are cut and delays them on links with a delay.
 func (n *Network) ListenPacket(addr string) (net.PacketConn, error) {
@@ -41,7 +45,7 @@ func (p *packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
 	if healed != nil {
 		return len(b), nil
 	}
-	if delay == (Delay{}) {
+	if delay == (Delay{}) || len(b) > maxPacketBytes {
 		return p.PacketConn.WriteTo(b, to)
 	}
 	p.mu.Lock()

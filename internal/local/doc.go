@@ -8,13 +8,16 @@
 // hands: decide, a pure function of the cluster's state, refuses it or says which steps it takes; the cluster
 // takes them.
 //
+// [Config].Latency selects a latency preset. The round-trip time of a link is the sum of the preset, the link's own
+// delay and the delays of its two nodes. Each node is sent half of that time for each of its peers.
+//
 // A [Process] is what everybody can use who starts servers and has to end them: tests with real nodes, and
 // comparisons with other stores.
 //
 // # Promises
 //
 // When Run returns, no process that it started is left. When an operation of the control has been answered, it
-// is in force: the process has ended, stands still or runs, and its links are cut as the state says. A node
+// is in force: the process has ended, stands still or runs, and its links are cut and delayed as the state says. A node
 // that ends by itself is reported, and not started again.
 //
 // Not promised: that a node serves which the control has started. Behind cuts it may never do so.
