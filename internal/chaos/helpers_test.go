@@ -3,6 +3,7 @@ package chaos
 import (
 	"io"
 	"net"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -73,6 +74,7 @@ func (p *party) connect(t *testing.T, q *party) (dialed, accepted net.Conn) {
 
 // inbox collects what arrives at one end.
 type inbox struct {
+	mu   sync.Mutex // guards got and err for a test that reads them while more data is in flight
 	got  []byte
 	err  error
 	done chan struct{}
@@ -86,11 +88,13 @@ func receive(c net.Conn) *inbox {
 		b := make([]byte, 32<<10)
 		for {
 			k, err := c.Read(b)
+			in.mu.Lock()
 			in.got = append(in.got, b[:k]...)
+			if err != io.EOF {
+				in.err = err
+			}
+			in.mu.Unlock()
 			if err != nil {
-				if err != io.EOF {
-					in.err = err
-				}
 				return
 			}
 		}

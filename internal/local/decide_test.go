@@ -30,12 +30,19 @@ func state(text string) control.State {
 
 // request reads the words of "cartwheel chaos".
 func request(text string) (operation string, r control.Request) {
-	words := strings.Fields(text)
-	if operation = words[0]; operation == "cut" {
-		return operation, control.Request{From: words[1], To: words[2], OneWay: len(words) > 3}
-	}
-	if len(words) > 1 {
-		r.Node = words[1]
+	text, r.Jitter, _ = strings.Cut(text, " --jitter ")
+	words := append(strings.Fields(text), "", "", "")
+	switch operation = words[0]; operation {
+	case "cut":
+		r.From, r.To, r.OneWay = words[1], words[2], words[3] != ""
+	case "delay":
+		r.From, r.To, r.Delay = words[1], words[2], words[3]
+	case "latency":
+		r.Latency = words[1]
+	case "heal":
+		r.KeepDelays = words[1] != ""
+	default:
+		r.Node, r.Delay = words[1], words[2]
 	}
 	return operation, r
 }

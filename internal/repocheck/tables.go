@@ -147,7 +147,7 @@ func workshopRules() []Rule {
 		{Package: "internal/e2e", ForTest: true, Imports: []string{"client", "internal/local"},
 			Why: "the harness of the end-to-end tests uses the binary and the client as a user does"},
 		{Package: "internal/e2e/...",
-			Tests: []string{"client", "internal/local", "internal/certs", "internal/bench/load", "internal/bench/workload", "internal/backup/archive", "internal/memory", "ring", "vclock"},
+			Tests: []string{"client", "internal/local", "internal/chaos/control", "internal/certs", "internal/bench/load", "internal/bench/workload", "internal/backup/archive", "internal/memory", "ring", "vclock"},
 			Why:   "end-to-end tests use the binary and the client as a user does"},
 		{Package: "internal/memnet", ForTest: true, Imports: []string{"internal/transport"},
 			Why: "the in-memory network stands in for the real one beneath the transport, and knows nothing of what runs above"},
