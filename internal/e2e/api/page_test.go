@@ -89,6 +89,7 @@ func TestPage(t *testing.T) {
 	p.says("That was all.")
 	p.readable()
 	p.Shoot("lab")
+	p.tryLatency()
 	p.quiet(notRead)
 
 	client := e2e.Object{Bucket: "carts", Key: "anna", Client: lab.HTTP}
@@ -124,6 +125,39 @@ func TestPage(t *testing.T) {
 	p.readable()
 	p.Shoot("phone")
 	p.quiet(notRead)
+}
+
+// tryLatency uses the Lab's latency controls, and leaves the network without delays.
+func (p *page) tryLatency() {
+	p.t.Helper()
+	enter := func(field, value string) {
+		browsertest.Eval[bool](p.Browser, fmt.Sprintf(`(() => {
+		  const e = document.querySelector(".latency [name=%s]");
+		  e.value = %q;
+		  return e.dispatchEvent(new Event("change"));
+		})()`, field, value))
+	}
+	shows := func(link, roundTrip string) {
+		p.t.Helper()
+		p.Until(link+" with "+roundTrip, fmt.Sprintf(`document.querySelector("[aria-label='Cut the link between %s (round trip %s)']")`,
+			link, roundTrip), e2e.ShortTimeout)
+	}
+	p.press("regions")
+	shows("n1 and n3", "60 ms")
+	p.press("Set delay") // 50 ms on all links of n1
+	shows("n1 and n3", "110 ms")
+	enter("to", "n2")
+	enter("jitter", "5")
+	p.press("Set delay")
+	shows("n1 and n2", "120 ± 5 ms")
+	p.readable()
+	p.Shoot("latency")
+	p.press("Remove") // the first entry is the delay between n1 and n2
+	shows("n1 and n2", "70 ms")
+	p.press("Heal all")
+	shows("n1 and n2", "20 ms")
+	p.press("none")
+	p.Until("no delays", `!document.querySelector(".round-trip")`, e2e.ShortTimeout)
 }
 
 // pose gives the page something to show for its picture.

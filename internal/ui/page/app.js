@@ -42,6 +42,7 @@ export async function poll() {
   if (session.wanted) return render(); // each refusal would go into the audit log
   // A node is not asked for /chaos, which it does not have: browsers note every 404.
   state.chaos ??= (await json("front.json"))?.chaos === false ? false : null;
+  const chaosBefore = state.chaos;
   const [answer, nodes, history, chaos] = await Promise.all([
     send("GET", "/cluster", { timeout: 5000 }), json("/cluster/nodes"), json(`/cluster/history?since=${since}`), state.chaos !== false ? json("/chaos") : false]);
   const cluster = parsed(answer);
@@ -58,7 +59,8 @@ export async function poll() {
     const known = state.events.at(-1)?.t || 0;
     state.events = [...state.events, ...history.events.filter((e) => e.t > known)].slice(-200);
   }
-  if (cluster) state.chaos = chaos || (state.chaos ? state.chaos : false); // a control that never answered is not there
+  // With delayed links a poll is slow, so an operation in the Lab may have returned a newer state in the meantime.
+  if (cluster && state.chaos === chaosBefore) state.chaos = chaos || (state.chaos ? state.chaos : false); // a control that never answered is not there
   if (cluster && state.ring?.ring_version !== cluster.ring_version) state.ring = await json("/cluster/ring");
   if (cluster) state.change = cluster.settled === false ? await json("/cluster/change") : null;
   state.round++;

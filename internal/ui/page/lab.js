@@ -4,6 +4,7 @@ import { h, s, command, list, ms } from "./dom.js";
 import { colour, poll, render, state, up } from "./app.js";
 import { curl, keyPath, met, reason, send, text, values } from "./api.js";
 import { lookUp, picture, predict } from "./data.js";
+import { formatDelay, latencyControls } from "./latency.js";
 
 const BUCKET = "lab", KEY = "tea", PATH = keyPath(BUCKET, KEY);
 const lab = { explain: null, says: new Map(), asked: 0, step: 0, results: [], busy: false, last: null, wrong: "" };
@@ -36,37 +37,57 @@ async function chaos(operation, body = {}) {
   return r;
 }
 
+/** @returns {boolean} Whether a link has a cut or a delay that the heal operation would remove. */
+const hasLinkFaults = () => [state.chaos.cuts, state.chaos.delays, state.chaos.slow].some((faults) => faults?.length > 0);
+
 async function restore() {
-  if (state.chaos.cuts.length) await chaos("heal");
+  if (hasLinkFaults()) await chaos("heal");
   for (const n of state.chaos.nodes) if (n.state !== "running") await chaos(n.state === "paused" ? "resume" : "start", { node: n.name });
 }
 
 function breaker() {
-  const { nodes, cuts } = state.chaos, broken = cuts.length || nodes.some((n) => n.state !== "running");
+  const { nodes, cuts } = state.chaos, broken = hasLinkFaults() || nodes.some((n) => n.state !== "running");
   const act = (name, operation, node) => h("button", { type: "button", disabled: lab.busy, onclick: () => chaos(operation, { node }), "aria-label": `${name} ${node}` }, name);
   return h("section", { class: "breaker" },
-    h("div", { class: "bar" }, h("h2", {}, "Break something"), h("button", { type: "button", disabled: !broken || lab.busy, onclick: restore }, "Put all right")),
-    links(nodes, cuts),
+    h("div", { class: "bar" }, h("h2", {}, "Break something"), h("button", { type: "button", disabled: !broken || lab.busy, onclick: restore }, "Heal all")),
+    links(nodes, cuts, state.chaos.links),
     h("ul", { class: "nodes" }, nodes.map((n) => h("li", {},
       h("i", { class: `swatch ${colour(n.name)}${n.state === "running" ? "" : " away"}` }), h("b", {}, n.name), h("span", { class: "soft" }, n.state),
       h("span", { class: "actions" }, n.state === "dead" ? act("Start", "start", n.name)
         : [n.state === "paused" ? act("Resume", "resume", n.name) : act("Pause", "pause", n.name), act("Kill", "kill", n.name), act("Restart", "restart", n.name)])))),
+    latencyControls(state.chaos, lab.busy, chaos),
     lab.wrong && h("p", { class: "wrong", role: "alert" }, lab.wrong),
     lab.last && command(lab.last));
 }
 
-/** Who reaches whom. A line is a button: it cuts, or heals. */
-function links(nodes, cuts) {
+/** With more delayed links than this, their labels would overlap, so only the tooltips show the delays. */
+const MAX_LABELS = 10;
+
+/**
+ * Draws the links between the nodes. Each line is a button that cuts the link, or ends all cuts.
+ * @param {{name: string, state: string}[]} nodes
+ * @param {{from: string, to: string}[]} cuts
+ * @param {import("./latency.js").Link[]} delays
+ * @returns {SVGElement}
+ */
+function links(nodes, cuts, delays) {
   const place = nodes.map((_, i) => { const a = i * 2 * Math.PI / nodes.length; return [Math.sin(a) * 92, -Math.cos(a) * 92]; });
-  const gone = (a, b) => cuts.some((c) => c.from === a && c.to === b), lines = [];
+  const gone = (a, b) => cuts.some((c) => c.from === a && c.to === b), lines = [], labels = [];
+  const delayOf = new Map(delays.map((d) => [`${d.from} ${d.to}`, d]));
   nodes.forEach((a, i) => nodes.slice(i + 1).forEach((b, k) => {
     const there = gone(a.name, b.name), back = gone(b.name, a.name), cut = there || back;
     const [x1, y1] = place[i], [x2, y2] = place[i + 1 + k], line = `M${x1.toFixed(1)} ${y1.toFixed(1)}L${x2.toFixed(1)} ${y2.toFixed(1)}`;
-    const act = () => lab.busy || (cut ? chaos("heal") : chaos("cut", { from: a.name, to: b.name }));
-    lines.push(s("g", { class: `wire${cut ? " cut" : ""}`, role: "button", tabindex: 0, "aria-label": cut ? `${a.name} and ${b.name} are cut off from each other. Heal all links` : `Cut the link between ${a.name} and ${b.name}`, onclick: act, onkeydown(e) { if (e.key === "Enter" || e.key === " ") { e.preventDefault(); act(); } } },
-      s("path", { class: "hit", d: line }), s("path", { d: line }), s("title", {}, cut ? "Heal all links" : `Cut ${a.name} – ${b.name}`)));
+    const act = () => lab.busy || (cut ? chaos("heal", { keep_delays: true }) : chaos("cut", { from: a.name, to: b.name }));
+    const delay = delayOf.get(`${a.name} ${b.name}`), roundTrip = delay ? ` (round trip ${formatDelay(delay)})` : "";
+    if (delay && delays.length <= MAX_LABELS) {
+      const along = 2 * (k + 1) === nodes.length && nodes.length > 2 ? .33 : .5; // diameters cross at their midpoints
+      labels.push(s("text", { class: "round-trip", "text-anchor": "middle", x: (x1 + (x2 - x1) * along).toFixed(1), y: (y1 + (y2 - y1) * along + 4).toFixed(1) }, String(+delay.round_trip_ms.toFixed(1))));
+    }
+    lines.push(s("g", { class: `wire${cut ? " cut" : ""}`, role: "button", tabindex: 0, "aria-label": cut ? `${a.name} and ${b.name} are cut off from each other. Heal all network partitions` : `Cut the link between ${a.name} and ${b.name}${roundTrip}`, onclick: act, onkeydown(e) { if (e.key === "Enter" || e.key === " ") { e.preventDefault(); act(); } } },
+      s("path", { class: "hit", d: line }), s("path", { d: line }), s("title", {}, cut ? "Heal all network partitions" : `Cut ${a.name} – ${b.name}${roundTrip}`)));
   }));
-  return s("svg", { class: "wires", viewBox: "-150 -118 300 236", role: "group", "aria-label": "Links between the nodes" }, lines,
+  return s("svg", { class: "wires", viewBox: "-150 -118 300 236", role: "group", "aria-label": "Links between the nodes" }, lines, labels,
+    labels.length > 0 && s("text", { class: "round-trip", x: -148, y: 114 }, "Round trips in ms"),
     nodes.map((n, i) => s("g", { class: `spot ${n.state === "running" ? "idle" : "away"} ${colour(n.name)}`, transform: `translate(${place[i].map((v) => v.toFixed(1)).join(" ")})` }, s("circle", { r: 21 }), s("text", { "text-anchor": "middle", y: 5 }, n.name))));
 }
 
