@@ -170,6 +170,9 @@ func (c *fakeControl) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if operation, ok := strings.CutPrefix(r.URL.Path, "/chaos/"); ok {
 		var q control.Request
 		_ = json.NewDecoder(r.Body).Decode(&q)
+		if q.KeepDelays {
+			q.Node = "cuts"
+		}
 		c.requests = append(c.requests, strings.TrimSpace(fmt.Sprintf("%s %s%s %s", operation, q.Node, q.From, q.To)))
 		if operation == c.broken {
 			w.WriteHeader(http.StatusInternalServerError)

@@ -25,6 +25,9 @@ type step struct {
 	control.Request
 }
 
+// healCuts is the operation of a step that ends all cuts and keeps the simulated delays.
+const healCuts = "heal"
+
 // fault is a kind of fault, applied to the nodes of one cluster.
 type fault struct {
 	kind       string
@@ -34,7 +37,7 @@ type fault struct {
 }
 
 // planFault chooses the nodes of a fault: the last one, or for "partition" the largest minority. The choice is the same
-// for every configuration, so that the results can be compared. The end of a partition keeps simulated delays.
+// for every configuration, so that the results can be compared.
 func planFault(kind string, cluster control.State) fault {
 	all := cluster.Nodes
 	hit := 1
@@ -58,8 +61,7 @@ func planFault(kind string, cluster control.State) fault {
 				f.begin = append(f.begin, step{"cut", control.Request{From: node, To: other.Name}})
 			}
 		}
-		// A control of an earlier release has no delays and refuses the field.
-		f.end, f.reachable = []step{{"heal", control.Request{KeepDelays: len(cluster.Links) > 0}}}, all
+		f.end, f.reachable = []step{{operation: healCuts}}, all
 	}
 	return f
 }
@@ -161,7 +163,13 @@ func (f *faults) undo(ctx context.Context, err error) error {
 
 func (f *faults) send(ctx context.Context, steps []step) error {
 	for _, s := range steps {
-		if err := f.control.Do(ctx, s.operation, s.Request); err != nil {
+		var err error
+		if s.operation == healCuts {
+			err = f.control.HealCuts(ctx)
+		} else {
+			err = f.control.Do(ctx, s.operation, s.Request)
+		}
+		if err != nil {
 			return fmt.Errorf("bench: inject a fault: %s: %w", s.operation, err)
 		}
 	}

@@ -35,12 +35,8 @@ func TestPlanFault(t *testing.T) {
 				cuts++
 			}
 		}
-		if strings.Join(f.nodes, " ") != tc.hit || cuts != tc.cuts || len(f.addresses()) != tc.reachable || f.end[0].KeepDelays {
+		if strings.Join(f.nodes, " ") != tc.hit || cuts != tc.cuts || len(f.addresses()) != tc.reachable {
 			t.Errorf("%+v: got %+v", tc, f)
-		}
-		cluster.Links = []control.Link{{From: "n1", To: "n2", RoundTripMS: 20}}
-		if f := planFault(tc.kind, cluster); f.end[0].KeepDelays != SplitsNetwork(tc.kind) {
-			t.Errorf("%s on a cluster with delays ends with %+v", tc.kind, f.end)
 		}
 	}
 }
@@ -60,7 +56,7 @@ func TestFaultsAreMadeAndUndone(t *testing.T) {
 	if err != nil || len(events) != 3 {
 		t.Fatalf("%v, %v", events, err)
 	}
-	want := []string{"kill n3", "start n3", "pause n3", "resume n3", "cut n3 n1", "cut n3 n2", "heal"}
+	want := []string{"kill n3", "start n3", "pause n3", "resume n3", "cut n3 n1", "cut n3 n2", "heal cuts"}
 	if got := c.asked(); !slices.Equal(got, want) {
 		t.Errorf("asked %q, want %q", got, want)
 	}
@@ -113,7 +109,7 @@ func TestFaultsLeaveNothingBehind(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "inject a fault: kill: ") {
 			t.Errorf("got %v", err)
 		}
-		if got := c.asked(); got[len(got)-1] != "heal" {
+		if got := c.asked(); got[len(got)-1] != "heal cuts" {
 			t.Errorf("not undone: %q", got)
 		}
 		c.whole(t)
