@@ -32,6 +32,7 @@ type exchange struct {
 	status  int       // 0 until the header is written
 	head    bool      // a HEAD request: headers alone
 	old     bool      // the path is an old one, and so are those of the answer
+	asJSON  bool      // the response, including an error, is the document of format=json
 	inert   bool      // the answer is a value that needs no policy
 	packing packing   // of the value
 	notes   string    // what the receipt says beside the levels, each with a space before it
@@ -126,8 +127,13 @@ func (x *exchange) send(status int, body ...[]byte) {
 	}
 }
 
-// text answers with plain text, which should end in a newline.
+// text responds with plain text, which should end in a newline. For format=json, the text is an error, and is sent
+// in a JSON document.
 func (x *exchange) text(status int, text string) {
+	if x.asJSON {
+		x.sendErrorJSON(status, text)
+		return
+	}
 	x.Header()["Content-Type"] = []string{"text/plain"}
 	x.send(status, []byte(text))
 }

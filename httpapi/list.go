@@ -39,14 +39,15 @@ const (
 
 // listRequest is a list as a client asks for it.
 type listRequest struct {
-	noun    string // what is listed, the name in queries and answers: "keys" or "buckets"
-	form    listForm
-	query   listing.Query // without N, and with Limit one above limit
-	limit   int           // names of the answer, 0 for all
-	escaped bool          // names come percent-encoded
-	noProps bool          // what old paths put before the keys is not wanted
-	props   bool          // the properties come before the keys
-	timeout time.Duration
+	noun     string // what is listed, the name in queries and answers: "keys" or "buckets"
+	form     listForm
+	query    listing.Query // without N, and with Limit one above limit
+	limit    int           // names of the answer, 0 for all
+	escaped  bool          // names come percent-encoded
+	declined bool          // the client has said keys=false or buckets=false
+	noProps  bool          // what old paths put before the keys is not wanted
+	props    bool          // the properties come before the keys
+	timeout  time.Duration
 }
 
 // What a list may be asked for. The last parameter has the name of what is listed, and chooses the form.
@@ -110,7 +111,9 @@ func parseList(typ, bucket, raw string) (l listRequest, problems []string) {
 // setForm reads keys= or buckets=. Clients that want no list say so with "false", in any case.
 func (l *listRequest) setForm(v optional[string]) string {
 	switch strings.ToLower(v.value) {
-	case "", "false":
+	case "":
+	case "false":
+		l.declined = true
 	case "true", l.noun: // riak-js asks for keys=keys
 		l.form = listWhole
 	case "stream":
@@ -171,6 +174,7 @@ func (a *API) getKeys(x *exchange, r *http.Request) *failure {
 		return f
 	}
 	if l.form == listNone {
+		x.warnNoList(&l)
 		x.json(http.StatusOK, struct{}{})
 		return nil
 	}
@@ -184,6 +188,7 @@ func (a *API) getBuckets(x *exchange, r *http.Request) *failure {
 		return f
 	}
 	if l.form == listNone {
+		x.warnNoList(&l)
 		x.json(http.StatusOK, map[string][]string{l.noun: {}})
 		return nil
 	}

@@ -13,6 +13,9 @@ func (a *API) deleteObject(x *exchange, r *http.Request) *failure {
 	if f != nil {
 		return f
 	}
+	if o.params.rw.set && (o.params.r.set || o.params.w.set) {
+		x.warn(`"rw" has no effect when r or w is given.`)
+	}
 	if o.name, f = idempotencyKey(r.Header); f != nil {
 		return f
 	}

@@ -10,6 +10,11 @@ import (
 	"cartwheel/vclock"
 )
 
+const (
+	noSuchVTag      = "no value has this vtag\n"
+	conditionFailed = "a condition of the request does not hold\n"
+)
+
 // getObject answers GET and HEAD of an object. If several things are wrong, the first step that finds one answers.
 func (a *API) getObject(x *exchange, r *http.Request) *failure {
 	o, f := a.object(x, r)
@@ -29,13 +34,18 @@ func (a *API) getObject(x *exchange, r *http.Request) *failure {
 	}
 	v := newView(o.key, got.Object, options.Lossy, o.bind, got.Receipt)
 	x.notes += v.expiredNote()
-	if !v.exists() {
+	if v.exists() {
+		a.metrics.siblings.Observe(float64(len(v.shown)))
+		if !o.params.vtag.set {
+			x.notes += v.resolve(o.how)
+		}
+	}
+	switch {
+	case x.asJSON:
+		return x.readAsJSON(r, &v, o.params.vtag)
+	case !v.exists():
 		x.notFound(&v)
 		return nil
-	}
-	a.metrics.siblings.Observe(float64(len(v.shown)))
-	if !o.params.vtag.set {
-		x.notes += v.resolve(o.how)
 	}
 	return x.show(r, &v, o.params.vtag)
 }
@@ -60,7 +70,7 @@ func (x *exchange) show(r *http.Request, v *view, vtag optional[string]) *failur
 		x.plain(v, http.StatusNotAcceptable, "nothing that Accept, Accept-Charset and Accept-Encoding allow is stored here\n")
 		return nil
 	case picked == nil:
-		x.plain(v, http.StatusNotFound, "no value has this vtag\n")
+		x.plain(v, http.StatusNotFound, noSuchVTag)
 		return nil
 	}
 	validators := validators{exists: true, etag: etag, modified: v.modified()}
@@ -75,7 +85,7 @@ func (x *exchange) show(r *http.Request, v *view, vtag optional[string]) *failur
 		h.set("Vary", "Accept-Encoding")
 		x.send(status)
 	case status != 0:
-		x.plain(v, status, "a condition of the request does not hold\n")
+		x.plain(v, status, conditionFailed)
 	case several:
 		return x.siblings(v, form)
 	default:

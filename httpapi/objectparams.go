@@ -29,7 +29,7 @@ type parameter struct {
 }
 
 // parameters are checked on every object request, used there or not, and complained about
-// in this order. Others are ignored.
+// in this order. exchange.checkQuery reads format, and warns about all others.
 var parameters = [...]parameter{
 	{"timeout", func(p *params, _, v string) string { return setTimeout(&p.timeout, v) }},
 	{"r", func(p *params, n, v string) string { return setLevel(&p.r, n, v) }},
@@ -62,6 +62,7 @@ var objectParamNames = func() (names [len(parameters)]string) {
 type parsedQuery struct {
 	raw    string
 	params params
+	check  queryCheck // for the route that last had this query
 }
 
 // maxKeptQuery bounds what a parsedQuery holds.
@@ -78,7 +79,7 @@ func (q *parsedQuery) parse(raw string) (params, []string) {
 	raw = strings.Clone(raw) // it would keep the whole head of its request
 	p, problems := parseParams(raw)
 	if problems == nil && len(raw) <= maxKeptQuery {
-		*q = parsedQuery{raw, p}
+		*q = parsedQuery{raw: raw, params: p}
 	}
 	return p, problems
 }

@@ -102,7 +102,7 @@ func (a *API) precheck(x *exchange, r *http.Request, o *object, w intent) (stand
 			x.notFound(&v)
 			return answered, got, nil
 		default:
-			x.plain(&v, status, "a condition of the request does not hold\n")
+			x.plain(&v, status, conditionFailed)
 			return answered, got, nil
 		}
 	}

@@ -27,7 +27,9 @@ func (a *API) putObject(x *exchange, r *http.Request) *failure {
 	if f != nil {
 		return f
 	}
-	found, got, f := a.precheck(x, r, &o, intent{a.needs(r, &o, len(put.Context) == 0), put.RequestID, &put.Options})
+	n := a.needs(r, &o, len(put.Context) == 0)
+	x.warnUnusedByWrite(&o.params, n != need{})
+	found, got, f := a.precheck(x, r, &o, intent{n, put.RequestID, &put.Options})
 	if f != nil || found == answered {
 		return f
 	}
@@ -141,6 +143,8 @@ func (a *API) stored(x *exchange, r *http.Request, o *object, put *quorum.PutReq
 	v := newView(o.key, done.Object, put.Lossy, o.bind, done.Receipt)
 	x.notes += v.resolve(o.how)
 	switch {
+	case x.asJSON:
+		return x.storedAsJSON(&v, o.chosen)
 	case !v.exists(): // the value is stored, but has expired, or has lost against a concurrent delete
 		h := newHeaders(x)
 		h.receipt(v.receipt)

@@ -36,8 +36,11 @@ func (a *API) getOldBucket(x *exchange, r *http.Request) *failure {
 		l.props = !l.noProps
 		return a.list(x, r, l)
 	case l.noProps:
+		x.warnNoList(&l)
 		x.json(http.StatusOK, struct{}{})
 		return nil
+	case l.query.Prefix != "" || l.query.Start != "" || l.query.Sorted || l.escaped:
+		x.warnNoList(&l) // Only a list uses these parameters.
 	}
 	return a.getProps(x, r)
 }

@@ -18,6 +18,9 @@ info:
     not allow the request, and 426 if it came without TLS. Operations with an empty `security` need none. A client
     beyond its rate gets 429 with `Retry-After`. docs/security.md says which role each operation needs.
 
+    Any response about objects, batches, lists or properties can have the header `X-Cartwheel-Warning`. It names query
+    parameters that are unknown or have no effect on the request. It never changes the status or the body.
+
     Metadata travels in headers whose names are the client's own: `X-Riak-Meta-NAME` (returned in lower case),
     `X-Riak-Index-NAME_bin` and `X-Riak-Index-NAME_int`. An answer to HEAD has the headers of GET.
   license: {name: Apache 2.0, identifier: Apache-2.0}
@@ -57,6 +60,7 @@ paths:
         - {$ref: "#/components/parameters/resolve"}
         - {$ref: "#/components/parameters/timeout"}
         - {$ref: "#/components/parameters/vtag"}
+        - {$ref: "#/components/parameters/format"}
         - {$ref: "#/components/parameters/ifMatch"}
         - {$ref: "#/components/parameters/ifNoneMatch"}
         - {$ref: "#/components/parameters/ifModifiedSince"}
@@ -93,6 +97,7 @@ paths:
         - {$ref: "#/components/parameters/sync_on_write"}
         - {$ref: "#/components/parameters/asis"}
         - {$ref: "#/components/parameters/returnbody"}
+        - {$ref: "#/components/parameters/format"}
         - {$ref: "#/components/parameters/timeout"}
         - {$ref: "#/components/parameters/context"}
         - {$ref: "#/components/parameters/requestId"}
@@ -260,6 +265,7 @@ paths:
         - {$ref: "#/components/parameters/sync_on_write"}
         - {$ref: "#/components/parameters/asis"}
         - {$ref: "#/components/parameters/returnbody"}
+        - {$ref: "#/components/parameters/format"}
         - {$ref: "#/components/parameters/timeout"}
         - {$ref: "#/components/parameters/requestId"}
         - {$ref: "#/components/parameters/attempt"}
@@ -817,6 +823,15 @@ components:
     returnbody: {name: returnbody, in: query, description: Answer a write as a read after it., schema: {type: string, enum: ["true", "false"]}}
     timeout: {name: timeout, in: query, description: "Milliseconds for the whole request, at most 5 minutes; 0 or less has run out already.", schema: {type: integer, default: 60000}}
     vtag: {name: vtag, in: query, description: Pick one sibling., schema: {type: string}}
+    format:
+      name: format
+      in: query
+      description: |
+        With `json`, a read, or a write with `returnbody=true`, returns one `application/json` document with the schema
+        `BatchAnswer`. The HTTP status is 200 for a value, for siblings and for a missing key (201 for a new key that the node
+        has chosen); the document's `status` tells them apart. An error keeps its HTTP status, and is such a document too.
+        Any other value is ignored with a warning.
+      schema: {type: string, enum: [json]}
     keys: {name: keys, in: query, description: "One object, one after the other as they come, or the number.", schema: {type: string, enum: ["true", stream, count, "false"]}}
     buckets: {name: buckets, in: query, description: "One object, one after the other as they come, or the number.", schema: {type: string, enum: ["true", stream, count, "false"]}}
     props: {name: props, in: query, description: "`false`: without the properties.", schema: {type: string}}
@@ -865,24 +880,26 @@ components:
     Context: {description: What this answer shows; send it back with a write or delete., schema: {type: string}}
     Receipt: {description: "What was really met, `name=value` separated by spaces; absent if no replica could be asked.", schema: {$ref: "#/components/schemas/Receipt"}}
     Deleted: {description: "`true`: there was a value, and the context is that of its tombstone.", schema: {type: string, const: "true"}}
-    ETag: {description: "The quoted tag of the value (vtag), of the set of siblings, or of a resolved value; ending in `.gzip` in the compressed form.", schema: {type: string, pattern: '^"[^"]+"$'}}
+    ETag: {description: "The quoted tag of the value (vtag), of the set of siblings, or of a resolved value; ending in `.gzip` in the compressed form. It is weak with `format=json`.", schema: {type: string, pattern: '^(W/)?"[^"]+"$'}}
     LastModified: {description: The time of the newest value., schema: {type: string}}
     Vary: {schema: {type: string}}
     Link: {description: 'The bucket as `rel="up"`, then the links of the value.', schema: {type: string}}
     Expires: {description: "When the value ends, if it does.", schema: {type: string, format: date-time}}
     ContentEncoding: {description: "As stored, or `gzip` for a client that takes it.", schema: {type: string}}
     Location: {description: "The path of the new object, percent-encoded.", schema: {type: string}}
-    Warning: {description: "A property that was stored and has no effect, and the one that was most likely meant.", schema: {type: string}}
+    Warning: {description: "Sentences about parameters or properties that have no effect, and what was most likely meant.", schema: {type: string, maxLength: 1024}}
     RetryAfter: {description: Seconds., schema: {type: string, const: "1"}}
 
   responses:
     Value:
-      description: The value, or the one that its siblings were resolved to.
+      description: The value, or the one that its siblings were resolved to. With `format=json`, a `BatchAnswer`.
       headers:
+        X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
+        Cache-Control: {description: "`no-cache` with `format=json`.", schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
@@ -891,6 +908,7 @@ components:
     Siblings:
       description: More than one value; a list of vtags, or all values. The body of a multipart is the values as they are.
       headers:
+        X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         ETag: {$ref: "#/components/headers/ETag"}
@@ -901,26 +919,31 @@ components:
     NotModified:
       description: The client has it already.
       headers:
+        X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         ETag: {$ref: "#/components/headers/ETag"}
+        Cache-Control: {description: "`no-cache` with `format=json`.", schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
     NotFound:
       description: There is no value, no such vtag, or no such bucket type.
       headers:
+        X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Riak-Deleted: {$ref: "#/components/headers/Deleted"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
-      content: {text/plain: {}}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     UnknownType:
       description: There is no such bucket type.
-      content: {text/plain: {}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     NotAcceptable:
       description: Accept, Accept-Charset or Accept-Encoding exclude what is stored.
-      headers: {X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
       content: {text/plain: {}}
     Stored:
       description: "Stored. With returnbody the value is empty, and the headers of a read come along, or it was deleted meanwhile."
       headers:
+        X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Riak-Deleted: {$ref: "#/components/headers/Deleted"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
@@ -934,10 +957,12 @@ components:
     Created:
       description: Stored under the key in `Location`. The body is empty, with returnbody the value.
       headers:
+        X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
+        Cache-Control: {description: "`no-cache` with `format=json`.", schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
@@ -946,37 +971,41 @@ components:
       content: {"*/*": {}}
     Deleted:
       description: A tombstone was written.
-      headers: {X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
     ConditionFailed:
       description: A condition of the request does not hold, or the object has too many siblings (409).
-      headers: {X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
-      content: {text/plain: {}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     ContextRequired:
       description: The bucket has `require_context`, a value exists, and the write has no context.
-      headers: {X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
-      content: {text/plain: {}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Refused:
       description: The request is malformed or too large; nothing was stored. One sentence says what to change.
-      headers: {X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
-      content: {text/plain: {}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Unsatisfied:
       description: A level was not reached, time ran out, or the node cannot serve now. The text says whether a write may become visible.
       headers:
+        X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         Retry-After: {$ref: "#/components/headers/RetryAfter"}
-      content: {text/plain: {}}
+      content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Error:
       description: What is wrong, in a sentence.
-      headers: {Retry-After: {$ref: "#/components/headers/RetryAfter"}}
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, Retry-After: {$ref: "#/components/headers/RetryAfter"}}
       content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
     Names:
       description: "Names, or their number. A stream is one object after the other; the last one has no names, or is an error."
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
       content: {application/json: {schema: {$ref: "#/components/schemas/Names"}}}
     OldBucket:
       description: Properties, names, or both.
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
       content: {application/json: {schema: {$ref: "#/components/schemas/OldBucket"}}}
     Batch:
       description: A line for each line of the request.
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
       content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Drop:
       description: A line at once, two each second, and one at the end.
@@ -995,15 +1024,18 @@ components:
               error: {type: string}
     Properties:
       description: All properties.
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
       content: {application/json: {schema: {$ref: "#/components/schemas/Properties"}}}
     BadProperties:
       description: No properties (text), or one message for each that is refused. Nothing was changed.
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
       content: {text/plain: {}, application/json: {schema: {type: object, additionalProperties: {type: string}}}}
     Changed:
       description: Durable here and on its way to the other nodes.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
     Types:
       description: All names, `default` among them.
+      headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
       content: {application/json: {schema: {type: object, required: [types], additionalProperties: false, properties: {types: {type: array, items: {type: string}}}}}}
     Resources:
       description: Names to paths.
@@ -1103,7 +1135,7 @@ components:
       additionalProperties: false
       properties:
         key: {type: string, description: Absent if the line had none that could be read.}
-        status: {type: integer, enum: [200, 204, 300, 400, 404, 409, 413, 414, 428, 431, 500, 503]}
+        status: {type: integer, enum: [200, 204, 300, 400, 401, 403, 404, 408, 409, 412, 413, 414, 415, 421, 422, 426, 428, 429, 431, 500, 503]}
         error: {type: string}
         context: {type: string, description: After a put only if the value stands alone under its key.}
         receipt: {$ref: "#/components/schemas/Receipt"}

@@ -83,7 +83,7 @@ func TestOpenAPIHasEveryParameter(t *testing.T) {
 		}
 		return slices.Sorted(maps.Keys(all))
 	}
-	var object []string
+	object := []string{"format"}
 	for _, p := range parameters {
 		object = append(object, p.name)
 	}
@@ -92,8 +92,8 @@ func TestOpenAPIHasEveryParameter(t *testing.T) {
 		if got := named(root+"/keys/{key}", "GET", "PUT", "POST", "DELETE"); !slices.Equal(got, object) {
 			t.Errorf("objects below %s: %v, the API has %v", root, got, object)
 		}
-		// A batch reads no single sibling.
-		if got, want := named(root+"/batch", "POST"), slices.DeleteFunc(slices.Clone(object), func(s string) bool { return s == "vtag" }); !slices.Equal(got, want) {
+		// A batch reads no single sibling, and has only one format.
+		if got, want := named(root+"/batch", "POST"), slices.DeleteFunc(slices.Clone(object), func(s string) bool { return s == "vtag" || s == "format" }); !slices.Equal(got, want) {
 			t.Errorf("batches below %s: %v, the API has %v", root, got, want)
 		}
 	}

@@ -97,8 +97,8 @@ func (a *API) changeProps(x *exchange, r *http.Request, key ring.Key, change pro
 	if err := a.cfg.Properties.Apply(r.Context(), change); err != nil {
 		return a.failedProps(x, key, err)
 	}
-	if doubts := change.Doubts(); len(doubts) > 0 {
-		x.Header()["X-Cartwheel-Warning"] = []string{strings.Join(doubts, " ")}
+	for _, sentence := range change.Doubts() {
+		x.warn(sentence)
 	}
 	x.send(http.StatusNoContent)
 	return nil

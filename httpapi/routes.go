@@ -20,6 +20,7 @@ type action struct {
 	op    op
 	need  right
 	serve handler
+	query *queryRules // nil if the query is not checked
 }
 
 // resource is a path with what can be done there. It is an http.Handler that chooses the action by the method.
@@ -59,7 +60,7 @@ func (r *routes) add(method, path string, op op, need right, serve handler) {
 			r.router.Handle(path, s)
 		}
 	}
-	s.actions[method] = action{op, need, serve}
+	s.actions[method] = action{op, need, serve, queryRulesOf(method, path, op)}
 	if method == http.MethodGet {
 		s.actions[http.MethodHead] = s.actions[method]
 	}
@@ -91,6 +92,7 @@ func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x := w.(*exchange)
 	act, ok := s.actions[r.Method]
 	x.op = act.op
+	x.checkQuery(act.query, r.URL.RawQuery)
 	if f := s.api.guard(r); f != nil {
 		x.refuseFor(x.hasKey(), f)
 		return

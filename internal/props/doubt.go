@@ -31,29 +31,35 @@ func (c Change) Doubts() []string {
 
 // likely returns the known property that was most likely meant by an unknown name, "" if there is
 // none.
-func likely(name string) (meant string) {
+func likely(name string) string {
 	if _, known := schema[name]; known {
 		return ""
 	}
+	return Closest(name, settable)
+}
+
+// Closest returns the name in known that name is most likely a misspelling of, or "" if none is similar. It ignores
+// letter case and separators, and allows one typing error in names of more than three letters.
+func Closest(name string, known []string) (meant string) {
 	name = letters(name)
-	if known := spelled[name]; known != "" {
-		return known
-	}
-	for plain, known := range spelled {
-		// Short names are left out: with one letter changed they may be another word.
-		if len(plain) > 3 && slipped(name, plain) && (meant == "" || known < meant) {
-			meant = known
+	for _, candidate := range known {
+		plain := letters(candidate)
+		if plain == name {
+			return candidate
+		}
+		// A short name with one letter changed may be another word.
+		if len(plain) > 3 && slipped(name, plain) && (meant == "" || candidate < meant) {
+			meant = candidate
 		}
 	}
 	return meant
 }
 
-// spelled has the properties that can be set, by their letters alone. It is never written.
-var spelled = func() map[string]string {
-	names := make(map[string]string, len(schema))
+// settable has the names of the properties that can be set. It is never modified.
+var settable = func() (names []string) {
 	for name, p := range schema {
 		if p.kind != skipped {
-			names[letters(name)] = name
+			names = append(names, name)
 		}
 	}
 	return names

@@ -14,6 +14,7 @@ import (
 // cluster, as a newcomer would. The tutorial ends with a node killed.
 func TestReadme(t *testing.T) {
 	t.Parallel()
+	e2e.NeedTools(t, "jq")
 	run, steps := lab.SessionRunner(t), 0
 	for _, document := range []string{"README.md", "docs/tutorial.md"} {
 		s, err := e2e.ParseSession(lab.ReadFile(t, document))
@@ -41,7 +42,7 @@ func TestAPIDocument(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%s: %v", apiDocument, err)
 	}
-	e2e.NeedTools(t, "bash", "curl", "pgrep")
+	e2e.NeedTools(t, "bash", "curl", "jq", "pgrep")
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
 	for _, problem := range d.RunSession(t, s, t.TempDir(), "") {

@@ -41,6 +41,8 @@ class Riak:
         headers = {'Accept': ACCEPT, 'X-Riak-ClientId': 'cHlfYWJj', **{k.replace('_', '-'): v for k, v in headers.items()}}
         self.connection.request(method, path, body, headers)
         answer = self.connection.getresponse()
+        if 'X-Cartwheel-Warning' in answer.headers:
+            check('warning about %s %s' % (method, path), answer.headers['X-Cartwheel-Warning'], None)
         return answer.status, answer.headers, answer.read()
 
 

@@ -1,0 +1,170 @@
+package httpapi
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"cartwheel/internal/httpserver"
+	"cartwheel/internal/httpserver/servertest"
+)
+
+// doRequest sends a request such as "GET /buckets" with a body that suits its route.
+func doRequest(a *API, request string, headers ...string) *http.Response {
+	method, target, _ := strings.Cut(request, " ")
+	body, contentType := `{"props":{}}`, "application/json"
+	if strings.Contains(target, "/batch") {
+		body, contentType = `{"op":"get","key":"k"}`, "application/x-ndjson"
+	}
+	return do(a, method, target, body, append(headers, "Content-Type", contentType)...)
+}
+
+func TestQueryWarnings(t *testing.T) {
+	a := newCluster(t).server(t)
+	for request, want := range map[string]string{
+		"PUT " + at + "?W=3":                    `"W" is not a parameter and was ignored; did you mean w?`,
+		"GET " + at + "?W=3":                    `did you mean r?`,
+		"GET " + at + "?consistancy=strict":     `did you mean consistency?`,
+		"GET " + at + "?sloppy=false":           `did you mean sloppy_quorum?`,
+		"GET " + at + "?colour=red&r=x":         `"colour" is not a parameter and was ignored.`,
+		"PUT " + at + "?ttl=1":                  `X-Cartwheel-Expires`,
+		"PUT /riak/b/k?return-body=true":        `did you mean returnbody?`,
+		"HEAD " + at + "?w=3":                   `"w" has no effect on a read; did you mean r?`,
+		"PUT " + at + "?r=3":                    `"r" has no effect on an unconditional write`,
+		"PUT " + at + "?rw=1":                   `"rw" has no effect on a write.`,
+		"PUT " + at + "?w=1&w=3":                `"w" is given more than once`,
+		"PUT " + at + "?returnbody=ture":        `did you mean returnbody=true?`,
+		"PUT " + at + "?format=json":            `"format" has no effect on a write without returnbody=true.`,
+		"PUT " + at + "?resolve=lww":            `"resolve" has no effect on a write without returnbody=true.`,
+		"GET " + at + "?format=xml":             `The format "xml" is unknown`,
+		"DELETE " + at + "?returnbody=true":     `"returnbody" has no effect on a delete.`,
+		"DELETE " + at + "?rw=1&w=2":            `"rw" has no effect when r or w is given.`,
+		"POST /buckets/b/keys?vtag=x":           `"vtag" has no effect on a write.`,
+		"POST /buckets/b/batch?PW=2":            `did you mean pw?`,
+		"GET /buckets":                          `add buckets=true`,
+		"GET /riak":                             `add buckets=true`,
+		"GET /types/default/buckets?keys=true":  `"keys" has no effect on a list of buckets. No buckets were listed`,
+		"GET /buckets/b/keys":                   `add keys=true`,
+		"GET /riak/b?prefix=a":                  `add keys=true`,
+		"GET /buckets/b/keys?keys=true&limt=1":  `did you mean limit?`,
+		"PUT /buckets/b/props?w=1":              `send it in the JSON body`,
+		"GET /types?limit=1":                    `"limit" has no effect`,
+		"GET /cluster/explain?bucket=b&Key=k":   `did you mean key?`,
+		"GET " + at + "?%0d%0aSet-Cookie:%ff=1": `"\r\nSet-Cookie:\xff" is not`,
+	} {
+		for range 3 { // A repeated query comes from the cache.
+			if got := doRequest(a, request).Header.Get(warningHeader); strings.Count(got, want) != 1 {
+				t.Errorf("%s: the warning is %q, want %q in it once", request, got, want)
+			}
+		}
+	}
+}
+
+func TestQueriesWithoutWarning(t *testing.T) {
+	a := newCluster(t).server(t)
+	for _, request := range []string{
+		"GET " + at + "?r=1&pr=1&basic_quorum=true&notfound_ok=false&timeout=5000",
+		"GET " + at + "?%72=1&&w=default&returnbody=false&_=17&format=json",
+		"PUT " + at + "?w=3&dw=quorum&pw=one&sync_on_write=all&asis=false&returnbody=",
+		"PUT " + at + "?returnbody=True&resolve=lww&format=json",
+		"DELETE " + at + "?rw=default&r=default&w=default&dw=default&pr=default&pw=default",
+		"GET /buckets?buckets=stream&timeout=5000",
+		"GET /buckets?buckets=false",
+		"GET /buckets/b/keys?keys=stream&props=false&chunked=true",
+		"GET /buckets/b/props?props=true&keys=false",
+		"PUT /buckets/b/props?timeout=5000",
+		"GET /riak/b",
+		"GET /riak/b?props=true&keys=false",
+		"GET /ping?anything=1",
+	} {
+		if got := doRequest(a, request).Header.Get(warningHeader); got != "" {
+			t.Errorf("%s: unexpected warning %q", request, got)
+		}
+	}
+	if got := doRequest(a, "PUT "+at+"?r=3", "If-None-Match", "*").Header.Get(warningHeader); got != "" {
+		t.Errorf("a conditional write uses r, but the warning is %q", got)
+	}
+}
+
+// The cached result for a query must not be used for another kind of request.
+func TestQueryCheckDependsOnTheRequest(t *testing.T) {
+	x := &exchange{query: parsedQuery{raw: "w=2"}}
+	for _, rules := range []*queryRules{writeRules, readRules, writeRules} {
+		x.ResponseWriter = &sink{header: http.Header{}}
+		x.checkQuery(rules, "w=2")
+		if got := x.Header().Get(warningHeader); (got != "") != (rules == readRules) {
+			t.Errorf("w=2 on %s: the warning is %q", rules.request, got)
+		}
+	}
+}
+
+// Every query parameter that openapi.yaml documents for a route is in the rules of the route.
+func TestQueryRulesHaveDocumentedParameters(t *testing.T) {
+	a := newCluster(t).server(t)
+	for path, item := range describedAPI(t, a).Paths.Map() {
+		for method, operation := range item.Operations() {
+			act := a.routes.resources[path].actions[method]
+			if act.query == nil && (act.op == opProps || act.op == opList) && method != http.MethodDelete {
+				t.Errorf("%s %s has no rules", method, path)
+			}
+			for _, name := range parameterNames(operation.Parameters, "query") {
+				if act.query != nil && !slices.Contains(act.query.names, name) {
+					t.Errorf("%s %s warns about its parameter %s", method, path, name)
+				}
+			}
+		}
+	}
+}
+
+func TestWarningIsBoundedAndPrintable(t *testing.T) {
+	var query strings.Builder
+	for i := range 200 {
+		fmt.Fprintf(&query, "%d%s=1&", i, url.QueryEscape(strings.Repeat("\xff\n", 100)))
+	}
+	got := do(newCluster(t).server(t), "GET", at+"?"+query.String(), "").Header.Get(warningHeader)
+	if got == "" || len(got) > maxWarningBytes || strings.ContainsFunc(got, func(r rune) bool { return r < ' ' || r > '~' }) {
+		t.Errorf("the warning has %d bytes: %.2000q", len(got), got)
+	}
+	x := &exchange{ResponseWriter: &sink{header: http.Header{}}}
+	for range 100 {
+		x.warn("This is a sentence.")
+	}
+	if n := len(x.Header().Get(warningHeader)); n > maxWarningBytes {
+		t.Errorf("the warning has %d bytes", n)
+	}
+}
+
+func TestQueryCheckAllocatesNothing(t *testing.T) {
+	if n := testing.AllocsPerRun(10, func() { writeRules.check("w=2&returnbody=true&format=json&timeout=15000") }); n != 0 {
+		t.Errorf("checking a good query takes %v allocations", n)
+	}
+}
+
+// Warnings and streamed documents arrive on both HTTP paths, and do not leak into the connection's next response.
+func TestWarningAndJSONOnBothHTTPPaths(t *testing.T) {
+	for _, standard := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			a, l := newCluster(t).server(t), servertest.Listen()
+			value := strings.Repeat("x", 3*pieceBytes)
+			put(t, a, at, value)
+			servertest.Serve(t, httpserver.New(a, httpserver.Config{NoLeanRoad: standard}), httpserver.NewListener(l, 0))
+			conn := l.Dial()
+			defer conn.Close()
+			in := bufio.NewReader(conn)
+			r, body := exchangeRaw(t, conn, in, "GET "+asJSONAt+"&R=1 HTTP/1.1\r\nHost: x\r\n\r\n")
+			r.Body = io.NopCloser(strings.NewReader(body))
+			if doc := wantDocument(t, r, 200, 200); *doc.Value != value || !strings.Contains(r.Header.Get(warningHeader), "did you mean r?") {
+				t.Errorf("net/http only: %t: %d bytes, headers %v", standard, len(*doc.Value), r.Header)
+			}
+			if r, body = exchangeRaw(t, conn, in, "GET "+at+" HTTP/1.1\r\nHost: x\r\n\r\n"); body != value || r.Header[warningHeader] != nil {
+				t.Errorf("net/http only: %t: the next response has %d bytes, headers %v", standard, len(body), r.Header)
+			}
+		})
+	}
+}
