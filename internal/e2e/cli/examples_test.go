@@ -83,7 +83,7 @@ func checkExampleDirs(t *testing.T) {
 		if err != nil {
 			t.Errorf("examples/%s has no README.md: %v", name, err)
 		}
-		if has := strings.Contains(string(text), e2e.SessionFence); has != slices.Contains(exampleDirs, name) {
+		if has := strings.Contains(string(text), e2e.SessionFence); has != (slices.Contains(exampleDirs, name) || name == quorumExamples) {
 			t.Errorf("examples/%s has a session: %t; the test runs %v", name, has, exampleDirs)
 		}
 	}

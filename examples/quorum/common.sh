@@ -1,0 +1,197 @@
+# Functions that the scripts in this directory share. The scripts load this file with "source".
+#
+# Loading it finds the nodes, heals the cluster, chooses a new key, and sets these variables:
+#
+#   all          the names of all nodes
+#   a, b, c      the names of the key's three owners
+#   others       the names of the remaining nodes, which can serve as fallback nodes
+#   path         the path of the key
+#
+# When the script exits, for whatever reason, the cluster is healed and the key is deleted.
+
+source "$(dirname "${BASH_SOURCE[0]}")/../http.sh"
+command -v jq >/dev/null || fail 'jq is not in the PATH; install it with your package manager'
+
+chaos_url=${CARTWHEEL_CHAOS:-http://127.0.0.1:8107}
+chaos_url=${chaos_url%/}
+bucket=quorum-example
+key=cart-$$-$RANDOM
+path=/buckets/$bucket/keys/$key
+patience=120 # seconds after which a wait gives up
+
+note() { printf '   %s\n' "$1"; }
+
+# step TITLE [EXPLANATION]
+step() {
+	printf '\n%s\n' "$1"
+	[[ $# == 1 ]] || note "$2"
+}
+
+# fetch CURL-ARGUMENTS...: prints the response body, and fails if the status is an error.
+fetch() { curl --silent --fail --max-time 30 "$@"; }
+
+# holds URL FILTER: succeeds if the jq filter is true for the JSON at the URL.
+holds() {
+	local json
+	json=$(fetch "$1") && jq --exit-status "$2" <<<"$json" >/dev/null
+}
+
+# ask_nodes PATH NODE...: prints the response of each node, and fails at the first error.
+ask_nodes() {
+	local target=$1 node urls=()
+	shift
+	for node in "$@"; do urls+=("$(url "$node")$target"); done
+	fetch --fail-early "${urls[@]}"
+}
+
+# holds_everywhere PATH FILTER: succeeds if the jq filter is true for the JSON of every node.
+holds_everywhere() {
+	local json
+	json=$(ask_nodes "$1" $all) && jq --exit-status --slurp "all($2)" <<<"$json" >/dev/null
+}
+
+# await DESCRIPTION COMMAND...: repeats the command until it succeeds.
+await() {
+	local description=$1 deadline=$((SECONDS + patience))
+	shift
+	until "$@" >/dev/null; do
+		((SECONDS < deadline)) || fail "gave up after $patience seconds of waiting until $description"
+		sleep 0.1
+	done
+}
+
+# url NODE: prints the base URL of a node.
+url() {
+	local entry
+	for entry in $addresses; do
+		[[ ${entry%%=*} != "$1" ]] || echo "http://${entry#*=}"
+	done
+}
+
+# chaos OPERATION [JSON]: injects or ends a fault, like "cartwheel chaos". The new state is in $work/body.
+chaos() { request 200 -H 'Content-Type: application/json' -d "${2:-}" "$chaos_url/chaos/$1"; }
+
+kill_node() {
+	note "\$ cartwheel chaos kill $1"
+	chaos kill "{\"node\":\"$1\"}"
+}
+
+start_node() {
+	note "\$ cartwheel chaos start $1"
+	chaos start "{\"node\":\"$1\"}"
+}
+
+# cut_links NODE PEER...: cuts the network links between a node and each of the peers.
+cut_links() {
+	local node=$1 peer
+	shift
+	for peer in "$@"; do
+		note "\$ cartwheel chaos cut $node $peer"
+		chaos cut "{\"from\":\"$node\",\"to\":\"$peer\"}"
+	done
+}
+
+# pause_anti_entropy: stops the background repair on all nodes. heal resumes it.
+pause_anti_entropy() {
+	call 204 -X POST "$(url "$a")/cluster/change/pause"
+	await 'all nodes have paused anti-entropy' holds_everywhere /cluster/change .paused
+}
+
+# heal: ends all faults, and waits until every node considers every other node up.
+heal() {
+	local remedy
+	chaos heal
+	for remedy in $(jq -r '.nodes[] | select(.state != "running") | {paused: "resume", dead: "start"}[.state] + "=" + .name' "$work/body"); do
+		chaos "${remedy%%=*}" "{\"node\":\"${remedy#*=}\"}"
+	done
+	await 'all nodes are up' holds_everywhere /cluster '.ready and all(.members[]; .alive and .calls != "open")'
+	request 204 -X POST "$(url "$first")/cluster/change/resume"
+}
+
+# call STATUS CURL-ARGUMENTS...: prints a curl command, runs it, and prints the result. It fails unless the
+# response has this HTTP status. The response body is in $work/body.
+call() {
+	local expected=$1 argument line='$ curl' receipt
+	shift
+	for argument in "$@"; do
+		[[ $argument =~ ^[-A-Za-z0-9]+$ ]] || argument="'$argument'"
+		line="$line $argument"
+	done
+	note "$line"
+	request "$expected" "$@"
+	receipt=$(header X-Cartwheel-Receipt)
+	note "  HTTP $status${receipt:+, $receipt}"
+	if [[ $* == *format=json* ]]; then
+		printf '     '
+		jq -c '{status, value, siblings: [.siblings[]?.value]} | del(.[] | select(. == null or . == []))' "$work/body"
+	elif [[ -s $work/body ]]; then
+		note "  $(head -n 1 "$work/body")"
+	fi
+}
+
+# expect FILTER: fails unless the jq filter is true for the last response.
+expect() {
+	jq --exit-status "$1" "$work/body" >/dev/null || fail "expected $1, but the response is $(cat "$work/body")"
+}
+
+# /cluster/explain shows each owner's replica without repairing it, which a read could do.
+explain_url() { echo "$(url "$1")/cluster/explain?bucket=$bucket&key=$key"; }
+
+# show_replicas NODE: prints the versions that each owner stores, as this node sees them.
+show_replicas() {
+	request 200 "$(explain_url "$1")"
+	jq -r '.owners[] | "     \(.name): " + if .error then "unreachable" elif .missing then "no value"
+		else "version " + ([.siblings[].vtag] | join(" and ")) end' "$work/body"
+}
+
+# await_equal_replicas NODE: waits until all three owners store the same version.
+await_equal_replicas() {
+	await 'all replicas are equal' holds "$(explain_url "$1")" '[.owners[].digest] | unique | length == 1 and .[0] != null'
+}
+
+# store_everywhere VALUE: writes the key's first value to all three owners, and sets context to its context.
+store_everywhere() {
+	call 204 -X PUT "$(url "$a")$path?w=3&pw=3" -H 'Content-Type: text/plain' -d "$1"
+	call 200 "$(url "$a")$path?r=2&format=json"
+	context=$(jq -r .context "$work/body")
+}
+
+# owners_respond: succeeds if each owner gets a response from all three owners.
+owners_respond() { ask_nodes "$path?r=3&pr=3&timeout=2000&format=json" "$a" "$b" "$c"; }
+
+clean_up() {
+	local code=$?
+	trap '' INT TERM HUP PIPE # A second interrupt must not leave the cluster broken.
+	# The subshell lets this function continue if a step calls fail.
+	if ! (
+		heal
+		await 'the owners respond' owners_respond
+		request '204|404' -X DELETE "$(url "$a")$path?r=3&w=3&pw=3"
+	); then
+		echo "${0##*/}: could not clean up; check the cluster with \"cartwheel chaos status\"" >&2
+		code=1
+	fi
+	rm -rf "$work"
+	exit "$code"
+}
+
+state=$(fetch "$chaos_url/chaos") ||
+	fail "no cluster with fault injection responds at $chaos_url; start one with \"cartwheel dev --chaos --nodes 4\", or set CARTWHEEL_CHAOS"
+addresses=$(jq -r '.nodes[] | "\(.name)=\(.http)"' <<<"$state")
+all=
+for entry in $addresses; do all="$all ${entry%%=*}"; done
+first=${addresses%%=*}
+
+heal
+request 200 "$(explain_url "$first")"
+read -r n a b c others <<<"$(jq -r '"\(.n) " + (.preference | join(" "))' "$work/body")"
+[[ $n == 3 ]] || fail "these examples need N=3 and at least three nodes, but this cluster keeps $n replicas of a key"
+await 'the owners respond' owners_respond
+
+trap clean_up EXIT
+trap 'exit 129' HUP
+trap 'exit 130' INT
+trap 'exit 141' PIPE
+trap 'exit 143' TERM
+
+echo "The key $key has N=3 replicas, on its owners $a, $b and $c."
