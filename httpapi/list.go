@@ -42,7 +42,7 @@ type listRequest struct {
 	noun     string // what is listed, the name in queries and answers: "keys" or "buckets"
 	form     listForm
 	query    listing.Query // without N, and with Limit one above limit
-	limit    int           // names of the answer, 0 for all
+	limit    int           // names in the response, 0 for all
 	escaped  bool          // names come percent-encoded
 	declined bool          // the client has said keys=false or buckets=false
 	noProps  bool          // what old paths put before the keys is not wanted

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"strings"
 
@@ -26,6 +27,7 @@ deletes what it finds.`,
 		Args: arguments(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			key.Bucket, key.Key = args[0], args[1]
+			isRepeat := opts.RequestID != ""
 			var err error
 			if opts.RequestID, err = requestID(opts.RequestID); err != nil {
 				return err
@@ -33,6 +35,9 @@ deletes what it finds.`,
 			opts.Context = strings.TrimSpace(opts.Context)
 			return remote.with(func(c *client.Client) error {
 				receipt, err := c.Delete(cmd.Context(), key, opts)
+				if short, ok := errors.AsType[*client.QuorumError](err); ok && short.Requirement == "R" && !isRepeat {
+					receipt, err = deleteAtOneReplica(cmd.Context(), c, key, opts, err)
+				}
 				if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
 					return nothingToDelete(cmd, missing)
 				}
@@ -52,6 +57,26 @@ deletes what it finds.`,
 	addReadFlags(f, &opts.Quorum)
 	addWriteFlags(f, &opts.Quorum)
 	return cmd
+}
+
+// deleteAtOneReplica completes a new delete with R=1 that has failed because it could not read from a majority. A node
+// needs that read to recognize a repeated delete without a context. A delete with a context is safe to repeat anyway, so
+// this function reads the context itself. For any other delete it returns the original error.
+func deleteAtOneReplica(ctx context.Context, c *client.Client, key client.Key, opts client.DeleteOptions, original error) (client.Receipt, error) {
+	read := opts.Quorum
+	if read.R == "" && read.W == "" {
+		read.R = read.RW
+	}
+	oneReplica := read.R == "1" || read.R == "one" || read.R == "" && read.Consistency == client.ConsistencyFast
+	if opts.Context != "" || !oneReplica {
+		return client.Receipt{}, original
+	}
+	object, err := c.Get(ctx, key, client.GetOptions{Quorum: read})
+	if err != nil {
+		return client.Receipt{}, err
+	}
+	opts.Context = object.Context
+	return c.Delete(ctx, key, opts)
 }
 
 // nothingToDelete says that the key had no value.

@@ -1,0 +1,32 @@
+package main
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+// The server acts like the last running node of three: it cannot read from a majority, which a delete with a request id
+// but without a context requires.
+func TestDeleteWithOneNodeLeft(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.Method == http.MethodGet && r.URL.Query().Get("r") == "1":
+			w.Header().Set("X-Riak-Vclock", "c")
+		case r.Method == http.MethodDelete && r.Header.Get("X-Riak-Vclock") == "c":
+			w.WriteHeader(http.StatusNoContent)
+		default:
+			http.Error(w, "R-value unsatisfied: 1/2", http.StatusServiceUnavailable)
+		}
+	}))
+	defer server.Close()
+	run := func(flags string) result {
+		return cartwheel(t, "", strings.Fields("delete b k --endpoint "+server.URL+" "+flags)...)
+	}
+	run("--rw 1").expect(t, "rw=1", 0, "")
+	run("--r 1 --w 1").expect(t, "r=1 and w=1", 0, "")
+	run("--rw 2").expect(t, "rw=2", 5, "", "R-value unsatisfied")
+	// A repeated delete must not delete a value that was written after the first attempt.
+	run("--rw 1 --request-id "+strings.Repeat("a", 32)).expect(t, "a repeated delete", 5, "", "R-value unsatisfied")
+}
