@@ -11,7 +11,7 @@ import (
 
 const (
 	// noise is the ratio of two mean latencies below which a run cannot tell which configuration is faster.
-	noise = 1.1
+	noise = 1.2
 	// worthMentioning is the ratio by which reads or writes alone must be faster for a configuration to be an alternative.
 	worthMentioning = 1.5
 	// maxFailedShare is the share of failed operations above which a configuration is not ranked. Latency counts only
@@ -156,7 +156,7 @@ func staleGain(ranked []*result.Cell, best *result.Cell) result.Finding {
 	c := stale[0]
 	ratio := meanLatency(best) / meanLatency(c)
 	if ratio < noise {
-		return finding("Accepting stale reads gains nothing measurable: %s is not clearly faster, and %s.", withLatencies(c), staleClause(c))
+		return finding("Accepting stale reads gains no clear speed: %s is about as fast or slower, and %s.", withLatencies(c), staleClause(c))
 	}
 	return finding("If you accept stale reads, %s is %s times as fast on average, but %s.", withLatencies(c), twoDigits(ratio), staleClause(c))
 }

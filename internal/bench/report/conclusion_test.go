@@ -84,7 +84,7 @@ func TestConclusion(t *testing.T) {
 		"later probes count too": {runOf(measured(1, 2, 1, 1, 0, staleLater), measured(2, 2, 2, 2, 0)), "N=3 R=1 W=2", "N=3 R=2 W=2",
 			[]string{"2.0 times as fast on average, but its later probes saw 3 stale reads."}, nil},
 		"no gain": {runOf(measured(1, 1, 2, 2, 5), measured(2, 2, 2.1, 2.1, 0), measured(2, 3, 2.2, 2.2, 0)), "N=3 R=1 W=1", "N=3 R=2 W=2",
-			[]string{"gains nothing measurable", "About as fast (within 10%): N=3 R=2 W=3."}, []string{"times as fast"}},
+			[]string{"gains no clear speed", "About as fast (within 20%): N=3 R=2 W=3."}, []string{"times as fast"}},
 		"only safe configurations": {runOf(measured(2, 2, 2, 2, 0, strict)), "N=3 R=2 W=2 strict", "N=3 R=2 W=2 strict",
 			[]string{"also measure R=1 W=1"}, []string{"sloppy"}},
 		"only stale configurations": {runOf(measured(1, 1, 1, 1, 9), measured(1, 2, 1, 2, 1)), "N=3 R=1 W=1", "",

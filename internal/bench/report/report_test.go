@@ -82,7 +82,7 @@ func TestPage(t *testing.T) {
 			"fsync: acknowledged writes are on disk", "1,024 bytes", "zipfian", "closed loop: 64 clients", "get 50%, put 50%",
 			`<th scope="col" class="num">R&#43;W&gt;N</th>`, "214 of 2,000", "can be stale during a network partition"}},
 		"faults":  {faultRun(), []string{"1: kill n2, 12 to 24 s", "the CPU time of n2 is unknown"}},
-		"classic": {classicRun(), []string{"<p>Fastest without stale reads: N=3 R=2 W=2", "writes served", "20 ms (n1-n2)"}},
+		"classic": {classicRun(), []string{"<p>Fastest without stale reads: N=3 R=2 W=2", "writes served", "n1-n2 20 ms"}},
 		"large":   {largeRun(), []string{"12 timelines are drawn", "the JSON has the other 15", "The charts leave out 17 configurations"}},
 		"open":    {open, []string{"open loop: 5,000 operations/s"}},
 		"few":     {few, []string{"for a prediction with N=3 R=1 W=1 and N=3 R=1 W=2.", "With N=3 R=1 W=2: timeout 3."}},

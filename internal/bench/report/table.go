@@ -148,7 +148,7 @@ func setting(run *result.Run) string {
 		parts[0] = plural(c.Members, "local node")
 	}
 	if len(c.Links) > 0 {
-		parts[0] += ", simulated round trips of " + delays(c.Links)
+		parts = append(parts, "simulated round trips "+delays(c.Links))
 	}
 	if len(c.Nodes) < c.Members {
 		var names []string
@@ -192,7 +192,7 @@ func delays(links []result.Link) string {
 	}
 	var parts []string
 	for _, l := range links {
-		parts = append(parts, fmt.Sprintf("%s (%s-%s)", tickMicros(l.RoundTrip), clip(l.From, 24), clip(l.To, 24)))
+		parts = append(parts, fmt.Sprintf("%s-%s %s", clip(l.From, 24), clip(l.To, 24), tickMicros(l.RoundTrip)))
 	}
 	return strings.Join(parts, ", ")
 }
