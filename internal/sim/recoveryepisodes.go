@@ -131,8 +131,8 @@ func (r *recovery) deadMembers() {
 		r.c.t.Errorf("one dead member was not dropped without --force: %s", r.c.waits(survivor))
 	case r.rng.IntN(2) == 0:
 		r.log("the operator brings the members back")
+		r.stopReplacements(victims)
 		for at, i := range victims {
-			r.c.halt(i)
 			r.c.revive(i, dirs[at])
 		}
 		return
@@ -147,6 +147,19 @@ func (r *recovery) deadMembers() {
 	}
 	if replace && r.rng.IntN(3) == 0 {
 		r.loseReplacement(victims[0], survivor)
+	}
+}
+
+// stopReplacements calls off the replacements on these machines as docs/data-loss.md describes. As long as the members
+// remember a request to join, they may still grant it and drop the member that is about to return.
+func (r *recovery) stopReplacements(machines []int) {
+	for _, i := range machines {
+		r.c.halt(i)
+	}
+	for _, i := range r.c.up() {
+		if !slices.Contains(machines, i) {
+			r.c.await("an empty list of waiting nodes", func() bool { return strings.Contains(r.c.waits(i), `"waiting":[]`) })
+		}
 	}
 }
 
