@@ -34,9 +34,9 @@ func Conclude(run *result.Run) *result.Conclusion {
 	case len(ranked) == 0:
 	case len(fresh) > 0:
 		c.FastestFresh = fresh[0].Name
-		c.Findings = append(c.Findings, recommend(fresh), staleGain(ranked, fresh[0]))
+		c.Findings = append(c.Findings, recommend(fresh), staleGain(ranked, failing, fresh[0]))
 	default:
-		c.Findings = append(c.Findings, withoutRecommendation(ranked))
+		c.Findings = append(c.Findings, withoutRecommendation(ranked, failing))
 	}
 	if unknown := keep(ranked, tooFewSamples); len(unknown) > 0 {
 		c.Findings = append(c.Findings, finding("Too few reads were sampled with %s. Increase --staleness-for to judge stale reads.",
@@ -145,10 +145,13 @@ func recommend(fresh []*result.Cell) result.Finding {
 }
 
 // staleGain compares the fastest configuration that had stale reads with best, which had none.
-func staleGain(ranked []*result.Cell, best *result.Cell) result.Finding {
+func staleGain(ranked, failing []*result.Cell, best *result.Cell) result.Finding {
 	stale := keep(ranked, hadStale)
 	if len(stale) == 0 {
-		if len(keep(ranked, overlaps)) == len(ranked) {
+		if slices.ContainsFunc(failing, hadStale) {
+			return finding("The configurations that had stale reads are not ranked, so this run shows no gain from accepting them.")
+		}
+		if measured := slices.Concat(ranked, failing); len(keep(measured, overlaps)) == len(measured) {
 			return finding("To see what accepting stale reads would gain, also measure R=1 W=1.")
 		}
 		return finding("No configuration had a stale read in this run, so it shows no gain from accepting them.")
@@ -175,9 +178,10 @@ func staleClause(c *result.Cell) string {
 }
 
 // withoutRecommendation describes a run in which no configuration is known to be free of stale reads.
-func withoutRecommendation(ranked []*result.Cell) result.Finding {
+func withoutRecommendation(ranked, failing []*result.Cell) result.Finding {
+	measured := slices.Concat(ranked, failing)
 	f := finding("Fastest: %s.", withLatencies(ranked[0]))
-	if len(ranked) == 1 {
+	if len(measured) == 1 {
 		f = finding("Only one configuration can be ranked: %s. Compare several with --r 1,2 --w 1,2.", withLatencies(ranked[0]))
 	}
 	if hadStale(ranked[0]) {
@@ -187,9 +191,12 @@ func withoutRecommendation(ranked []*result.Cell) result.Finding {
 		f.Items = append(f.Items, "Fastest with R+W>N: "+withLatencies(guaranteed[0])+".")
 	}
 	switch {
+	case ranked[0].StaleReads == nil && len(ranked[0].Events) > 0:
+		f.Items = append(f.Items, "Stale reads were measured only during the faults. To measure them without faults as well, "+
+			"use --staleness and the addresses of at least two nodes.")
 	case ranked[0].StaleReads == nil:
 		f.Items = append(f.Items, "Stale reads were not measured. That needs --staleness and the addresses of at least two nodes.")
-	case len(keep(ranked, hadStale)) == len(ranked):
+	case len(keep(measured, hadStale)) == len(measured):
 		f.Items = append(f.Items, "Every configuration had stale reads. To avoid them, choose R+W>N and strict quorums, "+
 			"such as --r quorum --w quorum --quorum strict.")
 	}

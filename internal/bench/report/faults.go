@@ -121,6 +121,10 @@ func extentOf(a result.Attempts) extent {
 	return someFailed
 }
 
+func (o observation) hadFailures() bool {
+	return extentOf(o.Reads) != noneFailed || extentOf(o.Writes) != noneFailed
+}
+
 // behaviour is what configurations must have in common to share a sentence.
 type behaviour struct {
 	tooFew, stale bool
@@ -212,6 +216,8 @@ func sloppyAdvice(run *result.Run, faults []fault) string {
 			return text + " Add --quorum sloppy,strict to compare with strict quorums."
 		case slices.ContainsFunc(strict, func(o observation) bool { return o.StaleReads.Stale > 0 }):
 			return text + " Strict quorums also had stale reads, which must not happen; please report this."
+		case !slices.ContainsFunc(strict, observation.hadFailures):
+			return text
 		}
 		return text + " Strict quorums (sloppy_quorum=false) failed such requests instead."
 	}
