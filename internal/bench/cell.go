@@ -114,11 +114,16 @@ const calmWithin = time.Minute
 // a minute is over: the next measurement would pay for what is left to do.
 func (r *Run) awaitCalm(ctx context.Context) {
 	r.phase("waiting for the cluster to recover")
+	r.awaitNodes(ctx, calm)
+}
+
+// awaitNodes waits until the condition holds for every node, but at most calmWithin.
+func (r *Run) awaitNodes(ctx context.Context, condition func(*client.Cluster) bool) {
 	ctx, cancel := context.WithTimeout(ctx, calmWithin)
 	defer cancel()
 	for _, n := range r.meter.nodes {
 		for {
-			if v, err := r.cfg.ask(ctx, n.URL); err == nil && calm(v) {
+			if v, err := r.cfg.ask(ctx, n.URL); err == nil && condition(v) {
 				break
 			}
 			if sleep(ctx, preparePause) != nil {
@@ -129,11 +134,14 @@ func (r *Run) awaitCalm(ctx context.Context) {
 }
 
 // calm reports whether a node has nothing left to do for others.
-func calm(v *client.Cluster) bool {
+func calm(v *client.Cluster) bool { return serving(v) && v.Repair.HintsPending == 0 }
+
+// serving reports whether a node is ready and sees all members up.
+func serving(v *client.Cluster) bool {
 	for _, m := range v.Members {
 		if !m.Alive {
 			return false
 		}
 	}
-	return v.Ready && v.Repair.HintsPending == 0
+	return v.Ready
 }

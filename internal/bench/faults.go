@@ -71,6 +71,8 @@ type faults struct {
 	control *control.Client
 	cluster control.State // before the run
 	planned []fault
+	// awaitRecovery blocks until the cluster has recovered from a fault, or until its context ends. It may be nil.
+	awaitRecovery func(context.Context)
 }
 
 // newFaults asks the chaos control for its nodes, which must all be running and connected. The caller closes the result.
@@ -123,6 +125,10 @@ func (f *faults) drive(
 	part := faultLength(length, len(f.planned))
 	for i, fault := range f.planned {
 		from := began.Add(part * time.Duration(2*i+1))
+		if i > 0 && f.awaitRecovery != nil {
+			// Otherwise the probes would blame this fault for the previous one, such as for a node that is still starting.
+			f.awaitRecovery(ctx)
+		}
 		if sleep(ctx, time.Until(from)) != nil {
 			return events, nil
 		}

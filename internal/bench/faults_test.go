@@ -73,6 +73,24 @@ func TestFaultsAreMadeAndUndone(t *testing.T) {
 	}
 }
 
+// Starting a node returns before the node is ready, and a node that is cut off while it starts never becomes ready.
+func TestFaultWaitsForRecoveryFromThePreviousOne(t *testing.T) {
+	c := startControl(t)
+	f, err := newFaults(t.Context(), c.url, []string{"kill", "pause"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.close()
+	var waitedAfter []string
+	f.awaitRecovery = func(context.Context) { waitedAfter = slices.Clone(c.asked()) }
+	if _, err := f.drive(t.Context(), time.Millisecond, func(string) {}, observeNothing); err != nil {
+		t.Fatal(err)
+	}
+	if want := []string{"kill n3", "start n3"}; !slices.Equal(waitedAfter, want) {
+		t.Errorf("waited for the recovery after %q, want after %q", waitedAfter, want)
+	}
+}
+
 // However a cell ends, nothing stays broken.
 func TestFaultsLeaveNothingBehind(t *testing.T) {
 	for _, kind := range Faults() {

@@ -122,6 +122,7 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 			return nil, err
 		}
 		defer r.faults.close()
+		r.faults.awaitRecovery = func(ctx context.Context) { r.awaitNodes(ctx, serving) }
 		r.faults.describe(&found.cluster)
 	}
 	found.cluster.Local = r.cfg.Local
