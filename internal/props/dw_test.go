@@ -105,3 +105,16 @@ func TestStoredDWFollowsWIsIgnored(t *testing.T) {
 		}
 	}
 }
+
+// An unset dw is shown as "quorum" too, but it is weaker than the explicit dw=quorum of the backup.
+func TestRestoreReportsExplicitDW(t *testing.T) {
+	saved, _ := newTable(t, "n1")
+	apply(t, saved, "b", `{"props":{"w":1,"dw":"quorum"}}`)
+	for present, want := range map[string]int{`{"w":1}`: 1, `{"w":1,"dw":"quorum"}`: 0} {
+		table, _ := newTable(t, "n2")
+		apply(t, table, "b", `{"props":`+present+`}`)
+		if _, kept, err := table.Set().Lacking(saved.Set().Encode(), "", "", true); err != nil || len(kept) != want {
+			t.Errorf("restore over %s: got the notes %q and the error %v, want %d notes", present, kept, err, want)
+		}
+	}
+}

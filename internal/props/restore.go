@@ -71,7 +71,9 @@ func (c Change) Harmless(s *Set) (_ Change, left []string) {
 func (s *Set) differing(k bucketKey, saved state) (list []string) {
 	now := s.JSON(k.typ, k.bucket)
 	for name, value := range saved.effective {
-		if !isHidden(name) && !bytes.Equal(value, now[name]) {
+		// An unset dw is shown as "quorum", but differs from an explicit one.
+		unsetDW := name == dwName && string(now[dwFollowsWName]) == "true"
+		if !isHidden(name) && (unsetDW || !bytes.Equal(value, now[name])) {
 			list = append(list, fmt.Sprintf("%s %.40s", name, value))
 		}
 	}
