@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 
 	"cartwheel/client"
@@ -63,20 +64,39 @@ deletes what it finds.`,
 // needs that read to recognize a repeated delete without a context. A delete with a context is safe to repeat anyway, so
 // this function reads the context itself. For any other delete it returns the original error.
 func deleteAtOneReplica(ctx context.Context, c *client.Client, key client.Key, opts client.DeleteOptions, original error) (client.Receipt, error) {
-	read := opts.Quorum
-	if read.R == "" && read.W == "" {
-		read.R = read.RW
-	}
-	oneReplica := read.R == "1" || read.R == "one" || read.R == "" && read.Consistency == client.ConsistencyFast
-	if opts.Context != "" || !oneReplica {
+	if opts.Context != "" || !readsOneReplica(ctx, c, key, opts.Quorum) {
 		return client.Receipt{}, original
 	}
+	read := opts.Quorum
+	read.R = "1"
 	object, err := c.Get(ctx, key, client.GetOptions{Quorum: read})
 	if err != nil {
 		return client.Receipt{}, err
 	}
 	opts.Context = object.Context
 	return c.Delete(ctx, key, opts)
+}
+
+// readsOneReplica reports whether a delete has R=1, because of its flags or the bucket's properties. It returns false if
+// it needs the properties and cannot read them.
+func readsOneReplica(ctx context.Context, c *client.Client, key client.Key, q client.Quorum) bool {
+	isSet := func(value string) bool { return value != "" && value != "default" }
+	name, value := "rw", q.RW
+	if isSet(q.R) || isSet(q.W) {
+		name, value = "r", q.R
+	}
+	switch {
+	case isSet(value):
+	case isSet(q.Consistency):
+		return q.Consistency == client.ConsistencyFast
+	default:
+		props, err := c.Properties(ctx, client.Bucket{Type: key.Type, Name: key.Bucket})
+		if err != nil {
+			return false
+		}
+		value = fmt.Sprint(props[name])
+	}
+	return value == "1" || value == "one"
 }
 
 // nothingToDelete says that the key had no value.

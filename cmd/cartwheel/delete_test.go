@@ -12,6 +12,10 @@ import (
 func TestDeleteWithOneNodeLeft(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
+		case r.URL.Path == "/buckets/weak/props":
+			_, _ = w.Write([]byte(`{"props":{"r":"quorum","rw":1}}`))
+		case r.URL.Path == "/buckets/b/props":
+			_, _ = w.Write([]byte(`{"props":{"r":1,"rw":"quorum"}}`))
 		case r.Method == http.MethodGet && r.URL.Query().Get("r") == "1":
 			w.Header().Set("X-Riak-Vclock", "c")
 		case r.Method == http.MethodDelete && r.Header.Get("X-Riak-Vclock") == "c":
@@ -27,6 +31,11 @@ func TestDeleteWithOneNodeLeft(t *testing.T) {
 	run("--rw 1").expect(t, "rw=1", 0, "")
 	run("--r 1 --w 1").expect(t, "r=1 and w=1", 0, "")
 	run("--rw 2").expect(t, "rw=2", 5, "", "R-value unsatisfied")
+	run("").expect(t, "the property rw=quorum", 5, "", "R-value unsatisfied")
+	run("--w 1").expect(t, "w=1 and the property r=1", 0, "")
+	cartwheel(t, "", "delete", "weak", "k", "--endpoint", server.URL).expect(t, "the property rw=1", 0, "")
+	cartwheel(t, "", "delete", "weak", "k", "--endpoint", server.URL, "--consistency", "safe").
+		expect(t, "a consistency level overrides the property", 5, "", "R-value unsatisfied")
 	// A repeated delete must not delete a value that was written after the first attempt.
 	run("--rw 1 --request-id "+strings.Repeat("a", 32)).expect(t, "a repeated delete", 5, "", "R-value unsatisfied")
 }
