@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -43,6 +42,8 @@ type Config struct {
 	// Ready is called once, when all nodes serve and the control accepts requests. It may be nil, and must not block: the
 	// control responds only after Ready has returned.
 	Ready func(controlURL string, state control.State)
+
+	temporary *tempDir // set by Run if Data was empty
 }
 
 // emulated reports whether the nodes communicate through package chaos, which can cut and delay their links.
@@ -65,12 +66,11 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	if cfg.Data == "" {
-		dir, err := os.MkdirTemp("", "cartwheel-dev-")
-		if err != nil {
+		if cfg.temporary, err = newTempDir(); err != nil {
 			return fmt.Errorf("make a temporary data directory: %w", err)
 		}
-		defer os.RemoveAll(dir)
-		cfg.Data = dir
+		defer cfg.temporary.remove()
+		cfg.Data = cfg.temporary.path
 	}
 	if cfg.Data, err = filepath.Abs(cfg.Data); err != nil { // the commands printed for restarts work anywhere
 		return fmt.Errorf("find the data directory: %w", err)
@@ -265,6 +265,7 @@ func (cfg Config) launch(m member) (*life, error) {
 		defer controller.Started()
 		owned, l.switches = append(owned, controller), controller
 	}
+	cfg.temporary.keepFor(cmd)
 	var err error
 	if l.Process, err = Start(cmd, owned...); err != nil {
 		return failed(err)
