@@ -59,6 +59,8 @@ type Change struct {
 	values map[string]json.RawMessage // a nil value resets the property
 	// outlived says that values are to be restored which may live longer than the ttl.
 	outlived bool
+	// echoesUnsetDW says that dw is reset only because the client has sent dw_follows_w=true with dw=quorum.
+	echoesUnsetDW bool
 }
 
 // ParseChange checks the body of a client's change of a bucket, whose name is not empty:

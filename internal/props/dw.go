@@ -3,6 +3,7 @@ package props
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
 	"strconv"
 )
 
@@ -32,7 +33,7 @@ func (p Properties) EffectiveDW(w Quorum) Quorum {
 
 // applyDWFollowsW interprets dw_follows_w in a client's change, whose other values are already in c. If the client
 // sends back an unset dw as it was shown, dw stays unset. It returns the problem with the value, or "".
-func (c Change) applyDWFollowsW(raw json.RawMessage) (problem string) {
+func (c *Change) applyDWFollowsW(raw json.RawMessage) (problem string) {
 	follows, problem := normalizeRaw(boolean, raw)
 	dw, hasDW := c.values[dwName]
 	switch {
@@ -41,9 +42,22 @@ func (c Change) applyDWFollowsW(raw json.RawMessage) (problem string) {
 	case !hasDW:
 		return notSettable // The client has to set dw itself, to a quorum or to "default".
 	case string(follows) == "true" && bytes.Equal(dw, []byte(schema[dwName].value)):
-		c.values[dwName] = nil
+		c.values[dwName], c.echoesUnsetDW = nil, true
 	}
 	return ""
+}
+
+// keepingExplicitDW returns c without the effect of a dw_follows_w that may be outdated. An older node stores that property
+// when a client sends it back, and keeps showing it after dw has been set. So if the bucket or its type has a stored
+// dw_follows_w, the property cannot unset an explicit dw; dw=default still can.
+func (c Change) keepingExplicitDW(s *Set) Change {
+	isStored := func(k bucketKey) bool { return s.buckets[k] != nil && s.buckets[k].props[dwFollowsWName].value != nil }
+	e := s.buckets[c.key]
+	if c.echoesUnsetDW && e != nil && e.props[dwName].value != nil && (isStored(c.key) || isStored(typeKey(c.key.typ))) {
+		c.values = maps.Clone(c.values)
+		c.values[dwName] = json.RawMessage(schema[dwName].value)
+	}
+	return c
 }
 
 // showDWFollowsW adds the derived property to the shown properties.

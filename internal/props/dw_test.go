@@ -118,3 +118,30 @@ func TestRestoreReportsExplicitDW(t *testing.T) {
 		}
 	}
 }
+
+// An older node keeps showing a dw_follows_w that it has stored, also after dw was set. A client that reads all properties
+// from that node and writes them to this one must not unset dw.
+func TestOutdatedDWFollowsWDoesNotUnsetDW(t *testing.T) {
+	for _, storedIn := range []bucketKey{newKey("t", "b"), typeKey("t")} {
+		table, _ := newTable(t, "n1")
+		at := stamp{1, "old"}
+		merge(t, table, encodeDocument([][]byte{encodeBucket(storedIn, state{props: map[string]register{dwFollowsWName: {at, []byte("true")}}})}))
+		for _, step := range []struct {
+			props   string
+			follows bool
+		}{
+			{`{"dw":"quorum","dw_follows_w":true}`, true},
+			{`{"dw":"quorum"}`, false},
+			{`{"dw":"quorum","dw_follows_w":true}`, false},
+			{`{"dw":"default"}`, true},
+		} {
+			change, err := ParseChange("t", "b", []byte(`{"props":`+step.props+`}`))
+			if err == nil {
+				_, err = table.Apply(change)
+			}
+			if got := table.Set().Bucket("t", "b").DWFollowsW; err != nil || got != step.follows {
+				t.Errorf("flag stored in %v, after %s: dw follows w is %v, error %v", storedIn, step.props, got, err)
+			}
+		}
+	}
+}

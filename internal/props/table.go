@@ -92,7 +92,7 @@ func (t *Table) Set() *Set { return t.current.Load() }
 // if the change was empty. The delta is the caller's. It returns ErrTooLarge or ErrFull (wrapped)
 // when a limit is reached, or the error of Save or Append. Then the current set has not changed.
 func (t *Table) Apply(c Change) (delta []byte, err error) {
-	if c = c.withoutEcho(t.Set()); !c.reset && len(c.values) == 0 {
+	if c = c.withoutEcho(t.Set()).keepingExplicitDW(t.Set()); !c.reset && len(c.values) == 0 {
 		return nil, nil
 	}
 	t.writer.Lock()
