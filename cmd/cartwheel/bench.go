@@ -37,8 +37,8 @@ separated by spaces. Each is a list of r, w, pr, pw, dw (a number, one, quorum o
 and n, separated by commas. "all" is every R and W from 1 to N, "classic" is R=1 W=1, majority quorums, R=1 W=N
 and R=N W=1, and "default" sends no parameters. Requests have exactly the parameters that the table shows.
 
-With --r, --w or --local, these defaults replace the ones below: --workload mixed:0.5, --staleness, two clients
-for each node, --warm-up 500ms, --for 3s (plus 6s for each fault), --staleness-for 2s and --matrix classic.
+With --r, --w or --local, these defaults replace the ones below: --workload mixed:0.5, --keys 2000, two clients
+for each node, --warm-up 500ms, --for 3s (plus 6s for each fault), --staleness for 2s and --matrix classic.
 During a cut or a partition, configurations with R+W>N are then also measured with strict quorums.
 
 Workloads: put, get, mixed:SHARE of reads, and YCSB's ycsb-a, -b, -c, -d and -f. With --rate the load is an open
@@ -127,7 +127,7 @@ func runBench(cmd *cobra.Command, remote *remote, o benchOptions) error {
 		}
 		return err
 	}
-	if got := len(found.Cluster.Nodes); got < found.Cluster.Members {
+	if got := len(found.Cluster.Nodes); got < found.Cluster.Members && found.Cluster.Problem == "" {
 		warn(stderr, "requests went to %d of %d members; name the others with --target to load all", got, found.Cluster.Members)
 	}
 	if err != nil {
@@ -143,6 +143,8 @@ func runBench(cmd *cobra.Command, remote *remote, o benchOptions) error {
 	switch barren := bench.Barren(found); {
 	case err != nil:
 		return err
+	case barren != nil && o.cfg.Local:
+		return fmt.Errorf("%s; if --for is very short, increase it", plain(barren))
 	case barren != nil:
 		return fmt.Errorf("%s; see \"cartwheel status\", and check that enough nodes are up for these quorums", plain(barren))
 	}

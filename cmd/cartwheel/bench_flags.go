@@ -48,8 +48,20 @@ func isDirectory(path string) bool {
 	return err == nil && info.IsDir()
 }
 
+// benchFlagSynonyms maps flags that people guess to the ones that exist.
+var benchFlagSynonyms = map[string]string{
+	"nodes": "--local", "replicas": "--n", "strict": "--quorum strict", "sloppy": "--quorum sloppy", "consistency": "--r and --w",
+	"duration": "--for", "time": "--for", "reads": "--workload mixed:0.8", "threads": "--clients", "connections": "--clients",
+	"partition": "--during partition", "kill": "--during kill", "faults": "--during",
+}
+
 // benchFlagError says what a flag takes instead of how its reading failed.
 func benchFlagError(cmd *cobra.Command, err error) error {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		if meant := benchFlagSynonyms[unknown.GetSpecifiedName()]; meant != "" {
+			return usagef("%v; did you mean %s?", err, meant)
+		}
+	}
 	bad, ok := errors.AsType[*pflag.InvalidValueError](err)
 	if !ok {
 		return cmd.Root().FlagErrorFunc()(cmd, err)

@@ -39,7 +39,7 @@ func (o *benchOptions) prepareLocal(f *pflag.FlagSet) (err error) {
 		return usagef("--during needs at least two nodes; use --local 3 or more")
 	}
 	if o.latency, err = control.ParsePreset(o.latency); err != nil {
-		return usagef("--latency: %v", err)
+		return usagef("--latency: %v; for other delays, start \"cartwheel dev --chaos\" and use \"cartwheel chaos delay\"", err)
 	}
 	o.cfg.Local = true
 	for i := range o.local {
@@ -70,10 +70,10 @@ func runLocalBench(cmd *cobra.Command, o benchOptions) error {
 		o.cfg.Targets = append(o.cfg.Targets, n.URL())
 	}
 	err = runBench(cmd, nil, o)
+	logs.show(cmd.ErrOrStderr(), err) // before the nodes log their shutdown
 	if stopErr := cluster.Stop(); stopErr != nil {
 		err = errors.Join(err, fmt.Errorf("stop the local cluster: %w", stopErr))
 	}
-	logs.show(cmd.ErrOrStderr(), err)
 	return err
 }
 

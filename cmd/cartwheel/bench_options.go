@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -40,9 +41,9 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 	f.StringSliceVar(&o.cfg.Targets, "target", nil, "`URLs` of the nodes to load, http[s]://HOST:PORT, "+
 		"repeated or separated by commas (default: those of --endpoint)")
 
-	f.IntSliceVar(&o.cfg.N, "n", nil, "`numbers` of replicas of each key, such as 3,5 (default: the cluster's)")
-	f.StringSliceVar(&o.cfg.R, "r", nil, "read `quorums`, such as 1,2,3 or one,quorum,all (default: the bucket's)")
-	f.StringSliceVar(&o.cfg.W, "w", nil, "write `quorums`, as for --r; each is combined with each R")
+	f.IntSliceVarP(&o.cfg.N, "n", "n", nil, "`numbers` of replicas of each key, such as 3,5 (default: the cluster's)")
+	f.StringSliceVarP(&o.cfg.R, "r", "r", nil, "read `quorums`, such as 1,2,3 or one,quorum,all (default: quorum)")
+	f.StringSliceVarP(&o.cfg.W, "w", "w", nil, "write `quorums`, as for --r; each is combined with each R")
 	f.StringArrayVar(&o.matrix, "matrix", []string{bench.DefaultCell},
 		"`configurations` to measure instead of --r and --w, such as \"r=1,w=1 r=2,w=2\", classic or all")
 	f.StringSliceVar(&o.cfg.Quorums, "quorum", nil, "`kinds` of quorum: sloppy, strict, or sloppy,strict for both (default sloppy)")
@@ -62,7 +63,8 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 	f.DurationVar(&o.cfg.Timeout, "timeout", normal.Timeout, "how long a request may take before it counts as an error")
 	f.BoolVar(&o.cfg.Staleness, "staleness", false, "count stale reads after the load of each configuration")
 	f.DurationVar(&o.cfg.StalenessFor, "staleness-for", normal.StalenessFor, "how long to count stale reads")
-	f.StringVar(&o.cfg.Chaos, "chaos", "", "`URL` that \"cartwheel dev --chaos\" prints, for --during")
+	f.StringVar(&o.cfg.Chaos, "chaos", "", "`URL` that \"cartwheel dev --chaos\" prints, for --during and to record the simulated delays "+
+		"(with --during, also from the environment: "+chaosVariable+")")
 	f.StringSliceVar(&o.cfg.During, "during", nil,
 		"`faults` to inject into each configuration, one after the other: "+strings.Join(bench.Faults(), ", "))
 
@@ -83,6 +85,9 @@ func (o *benchOptions) complete(f *pflag.FlagSet, remote *remote) (err error) {
 		err = usagef("--latency needs --local; to add latency to a running cluster, use \"cartwheel dev --latency\"")
 	default:
 		err = o.prepareRemote(remote)
+		if !f.Changed("chaos") && len(o.cfg.During) > 0 {
+			o.cfg.Chaos = os.Getenv(chaosVariable)
+		}
 	}
 	if err != nil {
 		return err
@@ -116,6 +121,7 @@ func (o *benchOptions) prepareRemote(remote *remote) error {
 // throughput: with 64 clients, requests mostly wait for each other.
 const (
 	comparisonWorkload       = "mixed:0.5"
+	comparisonKeys           = 2000
 	comparisonClientsPerNode = 2
 	comparisonWarmUp         = 500 * time.Millisecond
 	comparisonPhase          = 3 * time.Second // of the load, and of each fault and each pause between faults
@@ -131,6 +137,7 @@ func (o *benchOptions) useComparisonDefaults(f *pflag.FlagSet) {
 		}
 	}
 	unless("workload", func() { c.Workload = comparisonWorkload })
+	unless("keys", func() { c.Keys = comparisonKeys })
 	unless("warm-up", func() { c.WarmUp = comparisonWarmUp })
 	unless("for", func() { c.For = comparisonPhase * time.Duration(2*len(c.During)+1) })
 	unless("staleness", func() { c.Staleness = len(c.Targets) > 1 })

@@ -60,7 +60,7 @@ func benchSome(t *testing.T, args ...string) (r result, length string) {
 	t.Helper()
 	longEnough(100*time.Millisecond, func(l string) bool {
 		r, length = cartwheel(t, "", append([]string{"bench", "--for", l, "--warm-up", "0s"}, args...)...), l
-		return !strings.Contains(r.stderr, "no operation was sent") && !strings.Contains(r.stderr, "(errors: unfinished ")
+		return !strings.Contains(r.stderr, "no operation was sent") && !strings.Contains(r.stderr, "errors: unfinished ")
 	})
 	return r, length
 }
@@ -114,13 +114,14 @@ func TestBenchJSON(t *testing.T) {
 func TestBenchBarren(t *testing.T) {
 	startBenched(t, http.StatusServiceUnavailable)
 	r, _ := benchSome(t, "--clients", "1")
-	r.expect(t, "barren", exitFailed, r.stdout, "cartwheel: no operation succeeded for N=1 default (errors: 503 ", `); see "cartwheel status"`)
+	r.expect(t, "barren", exitFailed, r.stdout, "cartwheel: no operation succeeded for N=1 default; errors: 503 ", `); see "cartwheel status"`)
 	if !strings.Contains(r.stdout, "N=1 default") {
 		t.Errorf("no table:\n%s", r.stdout)
 	}
 }
 
 func TestBenchUsage(t *testing.T) {
+	t.Setenv(chaosVariable, "")
 	objects := startBenched(t, 0)
 	dir := t.TempDir()
 	missing, file := filepath.Join(dir, "no", "run.json"), filepath.Join(dir, "file")
@@ -147,7 +148,9 @@ func TestBenchUsage(t *testing.T) {
 		{"--staleness-for 1s", "--staleness-for has no meaning without --staleness"},
 		{"--target http://h:1,h:1", `the target "http://h:1" is named twice`},
 		{"--during kill", "--local NODES, or --chaos"},
-		{"--chaos http://127.0.0.1:1", "faults need both"},
+		{"--duration 5s", "unknown flag: --duration; did you mean --for?"},
+		{"--local 3 --latency 20ms", "cartwheel chaos delay"},
+		{"-w 9 -n 3", "--w: W=9 is above N=3"},
 		{"--during kill --chaos http://127.0.0.1:1 --for 1s", "choose 1.5s or more"},
 		{"--json " + missing, "there is no directory " + filepath.Dir(missing) + "; make it first"},
 		{"--report -", `--report "-": name a file`},

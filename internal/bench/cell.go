@@ -110,11 +110,17 @@ func (r *Run) apply(ctx context.Context, access load.Access, cell *result.Cell) 
 // calmWithin bounds the wait for the nodes after faults.
 const calmWithin = time.Minute
 
-// awaitCalm waits until every node serves, sees all members alive and keeps no hints for others, or
-// a minute is over: the next measurement would pay for what is left to do.
+// awaitCalm waits until all nodes serve and have delivered their hints, so that stale reads are counted on a healthy cluster.
 func (r *Run) awaitCalm(ctx context.Context) {
 	r.phase("waiting for the cluster to recover")
 	r.awaitNodes(ctx, calm)
+}
+
+// awaitRepair waits until anti-entropy has repaired the writes that a node has missed. Otherwise the next configuration's
+// reads would find differing replicas, and need a second round trip.
+func (r *Run) awaitRepair(ctx context.Context) {
+	r.phase("waiting for the repair of missed writes")
+	r.awaitNodes(ctx, func(v *client.Cluster) bool { return len(v.Repair.Dirty) == 0 })
 }
 
 // awaitNodes waits until the condition holds for every node, but at most calmWithin.

@@ -40,9 +40,9 @@ type Config struct {
 	// Staleness measures after each cell how old the answers of reads are, for StalenessFor (5 s).
 	Staleness    bool
 	StalenessFor time.Duration
-	// Local says that the caller has started the cluster for this run. Chaos is then set even without faults.
+	// Local says that the caller has started the cluster for this run. It sets Chaos once the cluster runs.
 	Local bool
-	// Chaos is the URL of the chaos control that injects the faults During into each configuration.
+	// Chaos is the URL of the chaos control that reports the simulated delays and injects the faults During.
 	Chaos  string
 	During []string // of Faults
 	Prefix string   // of the buckets' names; "bench"
@@ -194,9 +194,9 @@ func (c Config) checkN(m Matrix) (errs []error) {
 
 // checkFaults checks the faults and their timing.
 func (c Config) checkFaults() (errs []error) {
-	if !c.Local && (c.Chaos == "") != (len(c.During) == 0) {
-		errs = append(errs, fmt.Errorf("bench: faults need both --during, with their kinds (%s), and a cluster that can be broken: "+
-			"--local NODES, or --chaos with the URL that \"cartwheel dev --chaos\" prints", strings.Join(Faults(), ", ")))
+	if !c.Local && c.Chaos == "" && len(c.During) > 0 {
+		errs = append(errs, fmt.Errorf("bench: --during needs a cluster with fault injection: use "+
+			"--local NODES, or --chaos with the URL that %q prints", "cartwheel dev --chaos"))
 	}
 	if c.Chaos != "" {
 		to, err := control.New(c.Chaos)

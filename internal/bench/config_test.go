@@ -45,7 +45,7 @@ func TestConfigErrors(t *testing.T) {
 		{"staleness of two", func(c *Config) { c.Staleness, c.Targets = true, two }, ""},
 		{"staleness-for", func(c *Config) { c.StalenessFor = 1 }, "--staleness-for 1ns: choose from 100ms to 24h"},
 		{"faults without a control", func(c *Config) { c.During = []string{"kill"} }, "--local NODES, or --chaos with the URL"},
-		{"control without faults", func(c *Config) { c.Chaos = "http://h:1" }, "need both"},
+		{"control without faults", func(c *Config) { c.Chaos = "http://h:1" }, ""},
 		{"control", func(c *Config) { c.Chaos, c.During = "h:1", []string{"kill"} }, "use http://HOST:PORT"},
 		{"fault", func(c *Config) { c.Chaos, c.During = "http://h:1", []string{"burn"} }, `there is no fault "burn"; there are kill, pause, cut, partition`},
 		{"short faults", func(c *Config) { c.Chaos, c.During, c.For = "http://h:1", Faults(), 3*time.Second }, "--for 3s leaves 333ms for each fault, and the minimum is 500ms; choose 4.5s or more"},

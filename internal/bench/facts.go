@@ -2,6 +2,7 @@ package bench
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,6 +68,7 @@ func (c Config) surveyCluster(ctx context.Context) (*survey, error) {
 	s := &survey{cluster: result.Cluster{Members: len(first.Members), N: first.N, Partitions: first.Partitions}}
 	for i, v := range views {
 		s.add(targets[i], v)
+		s.cluster.Problem = cmp.Or(s.cluster.Problem, problem(v))
 	}
 	s.cluster.Nodes = slices.Clone(s.watched)
 	var urls, names []string // of the members that no request goes to
@@ -84,6 +86,19 @@ func (c Config) surveyCluster(ctx context.Context) (*survey, error) {
 	}
 	s.cluster.Durability = durability(s.watched, s.cluster.Members)
 	return s, nil
+}
+
+// problem returns why a node considers its cluster degraded, or "".
+func problem(v *client.Cluster) string {
+	if v.Verdict != nil && v.Verdict.State == "trouble" {
+		return v.Verdict.Text
+	}
+	for _, m := range v.Members {
+		if !m.Alive {
+			return m.Name + " is down"
+		}
+	}
+	return ""
 }
 
 // add notes a node, once.

@@ -96,7 +96,7 @@ func newFaults(ctx context.Context, url string, kinds []string) (*faults, error)
 	}
 	if err != nil {
 		to.Close()
-		return nil, fmt.Errorf("bench: ask the chaos control at %s: %w", url, err)
+		return nil, fmt.Errorf("bench: cannot measure the cluster of the chaos control at %s: %w", url, err)
 	}
 	f := &faults{control: to, cluster: state}
 	for _, kind := range kinds {

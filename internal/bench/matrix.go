@@ -125,7 +125,7 @@ func (s *spec) parse() error {
 	return nil
 }
 
-// Combine returns every combination of the values of --r and --w. An empty list leaves that quorum to the bucket.
+// Combine returns every combination of the values of --r and --w. An empty list stands for a majority, the default of a bucket.
 func Combine(rs, ws []string) (m Matrix, err error) {
 	var errs []error
 	clean := func(flag string, values []string) (list []string) {
@@ -138,7 +138,7 @@ func Combine(rs, ws []string) (m Matrix, err error) {
 			}
 		}
 		if len(values) == 0 {
-			return []string{""}
+			return []string{"quorum"}
 		}
 		return list
 	}

@@ -115,8 +115,8 @@ func TestListsAndKindsOfQuorum(t *testing.T) {
 		want                  string // the names for N=3 without that prefix, or a part of the error
 	}{
 		{r: "1,2", w: "1,3", want: "R=1 W=1; R=1 W=3; R=2 W=1; R=2 W=3"},
-		{w: "1,2,3", want: "W=1; W=2; W=3"},
-		{r: "One, QUORUM,2,all", want: "R=1; R=2; R=3"},
+		{w: "1,2,3", want: "R=2 W=1; R=2 W=2; R=2 W=3"},
+		{r: "One, QUORUM,2,all", want: "R=1 W=2; R=2 W=2; R=3 W=2"},
 		{r: "2", w: "2", quorums: "Strict", want: "R=2 W=2 strict"},
 		{r: "1,2", w: "2", quorums: "sloppy,strict,sloppy", want: "R=1 W=2; R=1 W=2 strict; R=2 W=2; R=2 W=2 strict"},
 		{r: "1,2", w: "2", addStrict: true, want: "R=1 W=2; R=2 W=2; R=2 W=2 strict"},

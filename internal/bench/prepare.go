@@ -48,7 +48,7 @@ func (r *Run) prepare(ctx context.Context, s series) error {
 	fill := r.load(r.cfg.access(r.plan.addresses, s.bucket))
 	fill.Clients = max(fill.Clients, fillClients)
 	if err := load.Fill(ctx, fill, &r.filled); err != nil {
-		return fmt.Errorf("bench: write the keys: %w", err)
+		return fmt.Errorf("bench: write the keys with the default quorum: %w", err)
 	}
 	return nil
 }

@@ -131,6 +131,9 @@ func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 	err = r.measure(ctx, all, out)
 	out.Seconds = time.Since(began).Seconds()
 	if len(out.Cells) == 0 && err != nil {
+		if problem := out.Cluster.Problem; problem != "" && ctx.Err() == nil {
+			err = fmt.Errorf("%w; the cluster was already degraded before the run: %s", err, problem)
+		}
 		return nil, err
 	}
 	return out, err
@@ -176,7 +179,10 @@ func (r *Run) measure(ctx context.Context, all []series, out *result.Run) error 
 		if err := r.prepare(ctx, s); err != nil {
 			return err
 		}
-		for _, l := range s.cells {
+		for i, l := range s.cells {
+			if i > 0 && len(r.cfg.During) > 0 {
+				r.awaitRepair(ctx)
+			}
 			r.set(func() { r.now.Cell, r.now.Name, r.began = r.now.Cell+1, Name(l), time.Now() })
 			cell, err := r.cell(ctx, s.bucket, out.Cluster.Members, l)
 			r.set(func() { r.began = time.Time{} })
@@ -200,7 +206,7 @@ func Barren(run *result.Run) error {
 		}
 		if failed := c.Ops[0].Failed() - c.Ops[0].Errors["unsent"]; failed >= c.Ops[0].Count { // unsent ones are not in Count
 			causes := strings.Join(result.Causes(c.Ops[0].Errors), ", ")
-			errs = append(errs, fmt.Errorf("no operation succeeded for %s (errors: %s)", c.Name, causes))
+			errs = append(errs, fmt.Errorf("no operation succeeded for %s; errors: %s", c.Name, causes))
 		}
 	}
 	return errors.Join(errs...)

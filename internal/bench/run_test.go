@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -193,6 +194,31 @@ func TestRunWithFaults(t *testing.T) {
 	}
 }
 
+// The next configuration waits while a node lacks writes.
+func TestRunWaitsForRepairBetweenConfigurations(t *testing.T) {
+	c, chaos := startClusterWithControl(t)
+	c.nodes[0].said["repair"] = map[string]any{"dirty": []any{map[string]any{"owner": "n3"}}}
+	cfg := short(c)
+	cfg.Matrix, cfg.Chaos, cfg.During = "r=1 r=2", chaos.url, []string{"pause"}
+	r := newRun(t, cfg)
+	ctx, cancel := context.WithCancel(t.Context())
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		defer cancel()
+		for !strings.Contains(r.Progress().Phase, "repair") {
+			if sleep(ctx, time.Millisecond) != nil {
+				return
+			}
+		}
+	})
+	run, err := r.Do(ctx)
+	cancel()
+	watcher.Wait()
+	if err == nil || run == nil || len(run.Cells) != 1 {
+		t.Errorf("got %+v, %v", run, err)
+	}
+}
+
 // A fault that cannot be made ends the run: without it the figures would say something else.
 func TestRunEndsWithoutItsFaults(t *testing.T) {
 	c, chaos := startClusterWithControl(t)
@@ -296,7 +322,7 @@ func TestBarren(t *testing.T) {
 		t.Errorf("reads of keys that nobody has written: %+v", all)
 	}
 	err := Barren(run)
-	if err == nil || !strings.HasPrefix(err.Error(), "no operation succeeded for N=3 R=3 (errors: 503 ") {
+	if err == nil || !strings.HasPrefix(err.Error(), "no operation succeeded for N=3 R=3; errors: 503 ") {
 		t.Errorf("got %v", err)
 	}
 	ops := func(count int64, errs map[string]int64) *result.Run {
@@ -305,7 +331,7 @@ func TestBarren(t *testing.T) {
 	for want, run := range map[string]*result.Run{
 		"":                            ops(2, map[string]int64{"503": 1, "unsent": 9}),
 		"no operation was sent for c": {Cells: []result.Cell{{Name: "c"}}},
-		"c (errors: timeout 2, 503 1, connection 1)": ops(4, map[string]int64{"connection": 1, "503": 1, "timeout": 2}),
+		"c; errors: timeout (2 times), 503 (once), connection (once)": ops(4, map[string]int64{"connection": 1, "503": 1, "timeout": 2}),
 	} {
 		if err := Barren(run); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
@@ -318,7 +344,7 @@ func TestRunErrors(t *testing.T) {
 		"N=5 needs at least 5 nodes, and the cluster has 3": func(cfg *Config, _ *fakeCluster) { cfg.N = []int{3, 5} },
 		"R=4 is above N=3":           func(cfg *Config, _ *fakeCluster) { cfg.Matrix = "r=4" },
 		"N=4 needs at least 4 nodes": func(cfg *Config, _ *fakeCluster) { cfg.Matrix = "r=1 r=1,n=4" },
-		"ask the chaos control": func(cfg *Config, c *fakeCluster) {
+		"the chaos control at": func(cfg *Config, c *fakeCluster) {
 			cfg.Chaos, cfg.During, cfg.For = c.nodes[0].url, []string{"kill"}, 2*time.Second
 		},
 		"write the keys": func(_ *Config, c *fakeCluster) { c.refuse = func(string, string) int { return http.StatusBadRequest } },
@@ -332,6 +358,21 @@ func TestRunErrors(t *testing.T) {
 	}
 	if _, err := New(Config{Workload: "x"}); err == nil {
 		t.Error("a wrong configuration is taken")
+	}
+}
+
+// Figures of a degraded cluster must not pass for those of a healthy one.
+func TestRunOnADegradedCluster(t *testing.T) {
+	const problem = "n1 cannot reach n2"
+	degrade := func(c *fakeCluster) { c.nodes[1].said["verdict"] = map[string]any{"state": "trouble", "text": problem} }
+	if _, run, _ := doEnough(t, 3, 1, func(_ *Config, c *fakeCluster) { degrade(c) }); run.Cluster.Problem != problem {
+		t.Errorf("the result has the problem %q", run.Cluster.Problem)
+	}
+	c := startCluster(t, 3)
+	degrade(c)
+	c.refuse = func(string, string) int { return http.StatusBadRequest }
+	if _, err := do(t, short(c)); err == nil || !strings.Contains(err.Error(), problem) {
+		t.Errorf("the error is %v", err)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"cartwheel/internal/bench/load"
@@ -133,6 +134,9 @@ type counts struct {
 }
 
 func (c *counts) add(o outcome) {
+	if errors.Is(o.writeErr, syscall.EMFILE) || errors.Is(o.readErr, syscall.EMFILE) {
+		return // this process has no descriptor left, which says nothing about the cluster
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	count(&c.writes, o.writeErr)

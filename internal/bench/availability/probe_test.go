@@ -8,9 +8,11 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -176,6 +178,14 @@ func TestRunStopsWithItsContext(t *testing.T) {
 			t.Errorf("the run took %v", took)
 		}
 	})
+}
+
+func TestOwnShortageOfDescriptorsIsNoSample(t *testing.T) {
+	var c counts
+	c.add(outcome{readErr: &net.OpError{Op: "dial", Err: os.NewSyscallError("socket", syscall.EMFILE)}})
+	if c.reads.Sent+c.writes.Sent > 0 {
+		t.Errorf("the counts are %+v and %+v", c.reads, c.writes)
+	}
 }
 
 func TestScheduleFitsIntoTheFault(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 func etcd(name string, shared bool) *system {
 	clients := "its Go client, one connection per client"
 	if shared {
-		clients = "its Go client, one connection per member, shared by the clients"
+		clients = "its Go client, one connection per member, shared by the clients and used equally"
 	}
 	return &system{
 		name: name, program: "etcd", debian: "etcd-server", tail: true, grows: shared, setting: "3 members; " + clients,

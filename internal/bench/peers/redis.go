@@ -25,8 +25,8 @@ func redisSystem() *system {
 		name: "redis", program: "redis-server", debian: "redis-server", tail: true,
 		setting: "1 primary, 2 replicas, appendonly yes, appendfsync always; its Go client, one connection per client",
 		ops: []op{
-			{put, "SET + WAIT 1", "fsynced by the primary and in the memory of 1 replica; replication and failover are " +
-				"asynchronous, so a failover can lose acknowledged writes; all writes on one primary"},
+			{put, "SET + WAIT 1", "fsynced by the primary and, with appendfsync always, by 1 replica; a failover can still lose " +
+				"acknowledged writes; all writes on one primary"},
 			{getQuorum, "GET from the primary", "the primary's copy: newest, except on a primary that was replaced and does not know it yet"},
 		},
 		start: startRedis,

@@ -17,6 +17,8 @@ const (
 	// maxFailedShare is the share of failed operations above which a configuration is not ranked. Latency counts only
 	// successful operations, so a configuration that fails its slow requests would look fast.
 	maxFailedShare = 0.01
+	// minOperations is the least number of operations from which a mean latency is ranked.
+	minOperations = 20
 )
 
 // Conclude computes the advice that follows from the figures of a run. It returns nil if nothing was measured.
@@ -27,6 +29,10 @@ func Conclude(run *result.Run) *result.Conclusion {
 	ranked, failing := rank(run.Cells)
 	fresh := keep(ranked, neverStale)
 	c := &result.Conclusion{}
+	if problem := run.Cluster.Problem; problem != "" {
+		c.Findings = append(c.Findings, finding("The cluster was degraded before the run, so these figures may mislead: %s. "+
+			"See \"cartwheel status\".", strings.TrimSuffix(clip(problem, 200), ".")))
+	}
 	if len(ranked) > 0 {
 		c.Fastest = ranked[0].Name
 	}
@@ -38,13 +44,18 @@ func Conclude(run *result.Run) *result.Conclusion {
 	default:
 		c.Findings = append(c.Findings, withoutRecommendation(ranked, failing))
 	}
+	c.Findings = append(c.Findings, durabilityWarning(run.Cells)...)
 	if unknown := keep(ranked, tooFewSamples); len(unknown) > 0 {
 		c.Findings = append(c.Findings, finding("Too few reads were sampled with %s. Increase --staleness-for to judge stale reads.",
 			namesOf(unknown)))
 	}
-	if len(failing) > 0 {
-		c.Findings = append(c.Findings, finding("Not ranked, because more than %s of the operations failed or none finished: %s.",
-			percent(maxFailedShare), namesOf(failing)))
+	tooShort := func(c *result.Cell) bool { return op(c, all).Count < minOperations }
+	if short := keep(failing, tooShort); len(short) > 0 {
+		c.Findings = append(c.Findings, finding("Too few operations finished to rank %s. Increase --for.", namesOf(short)))
+	}
+	if failed := keep(failing, func(c *result.Cell) bool { return !tooShort(c) }); len(failed) > 0 {
+		c.Findings = append(c.Findings, finding("Not ranked, because more than %s of the operations failed: %s.",
+			percent(maxFailedShare), namesOf(failed)))
 	}
 	c.Findings = append(c.Findings, faultFindings(run)...)
 	return c
@@ -58,7 +69,7 @@ func finding(format string, args ...any) result.Finding {
 func rank(cells []result.Cell) (ranked, failing []*result.Cell) {
 	for i := range cells {
 		c := &cells[i]
-		if o := op(c, all); o.Latency.Mean > 0 && float64(o.Failed()) <= maxFailedShare*float64(o.Count) {
+		if o := op(c, all); o.Count >= minOperations && o.Latency.Mean > 0 && float64(o.Failed()) <= maxFailedShare*float64(o.Count) {
 			ranked = append(ranked, c)
 		} else {
 			failing = append(failing, c)
@@ -126,9 +137,19 @@ func recommend(fresh []*result.Cell) result.Finding {
 		f.Items = append(f.Items, text)
 	}
 	mentioned := []*result.Cell{best}
+	if i := slices.IndexFunc(best.Events, failedWithoutANode); i >= 0 {
+		text := fmt.Sprintf("It failed requests during the %s.", clip(best.Events[i].Name, 24))
+		if others := keep(fresh, toleratesANodeFailure); len(others) > 0 {
+			text += " The fastest that did not is " + withLatencies(others[0]) + "."
+			mentioned = append(mentioned, others[0])
+		}
+		f.Items = append(f.Items, text)
+	}
 	for _, kind := range []string{"get", "put"} {
 		median := func(c *result.Cell) float64 { return op(c, kind).Latency.P50 }
-		candidates := keep(guaranteed, func(c *result.Cell) bool { return median(c)*worthMentioning < median(best) })
+		candidates := keep(guaranteed, func(c *result.Cell) bool {
+			return median(c)*worthMentioning < median(best) && !slices.Contains(mentioned, c)
+		})
 		if len(candidates) > 0 {
 			c := slices.MinFunc(candidates, func(a, b *result.Cell) int { return cmp.Compare(median(a), median(b)) })
 			f.Items = append(f.Items, fmt.Sprintf("For faster %s: %s.", operations(kind), withLatencies(c)))
@@ -142,6 +163,28 @@ func recommend(fresh []*result.Cell) result.Finding {
 		f.Items = append(f.Items, fmt.Sprintf("About as fast (within %s): %s.", percent(noise-1), namesOf(ties)))
 	}
 	return f
+}
+
+// failedWithoutANode reports whether requests failed while a node was killed or paused. A network partition does not
+// count, because every configuration without stale reads has to fail some requests then.
+func failedWithoutANode(e result.Event) bool {
+	if e.Availability == nil || e.Name != "kill" && e.Name != "pause" {
+		return false
+	}
+	failed := func(a result.Attempts) bool { return float64(a.Sent-a.Succeeded) > maxFailedShare*float64(a.Sent) }
+	return failed(e.Availability.Reads) || failed(e.Availability.Writes)
+}
+
+func toleratesANodeFailure(c *result.Cell) bool {
+	return !slices.ContainsFunc(c.Events, failedWithoutANode)
+}
+
+// durabilityWarning says what W=1 costs besides stale reads. It returns nothing if no configuration has it.
+func durabilityWarning(cells []result.Cell) []result.Finding {
+	if !slices.ContainsFunc(cells, func(c result.Cell) bool { return c.EffectiveW == 1 && c.Levels.N > 1 }) {
+		return nil
+	}
+	return []result.Finding{finding("With W=1, an acknowledged write may be on one disk only, and is lost if that disk fails.")}
 }
 
 // staleGain compares the fastest configuration that had stale reads with best, which had none.
@@ -159,7 +202,7 @@ func staleGain(ranked, failing []*result.Cell, best *result.Cell) result.Finding
 	c := stale[0]
 	ratio := meanLatency(best) / meanLatency(c)
 	if ratio < noise {
-		return finding("Accepting stale reads gains no clear speed: %s is about as fast or slower, and %s.", withLatencies(c), staleClause(c))
+		return finding("Accepting stale reads did not help: %s was not clearly faster, and %s.", withLatencies(c), staleClause(c))
 	}
 	return finding("If you accept stale reads, %s is %s times as fast on average, but %s.", withLatencies(c), twoDigits(ratio), staleClause(c))
 }

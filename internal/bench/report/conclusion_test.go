@@ -15,7 +15,7 @@ func measured(r, w int, readMS, writeMS float64, stale int64, changes ...func(*r
 		return result.Latency{Mean: ms * 1000, P50: ms * 1000, P99: ms * 2000}
 	}
 	c := result.Cell{
-		Name: fmt.Sprintf("N=3 R=%d W=%d", r, w), Levels: result.Levels{N: 3, R: fmt.Sprint(r), W: fmt.Sprint(w), Sloppy: true}, Overlap: r+w > 3,
+		Name: fmt.Sprintf("N=3 R=%d W=%d", r, w), Levels: result.Levels{N: 3, R: fmt.Sprint(r), W: fmt.Sprint(w), Sloppy: true}, Overlap: r+w > 3, EffectiveW: w,
 		Ops: []result.Op{
 			{Kind: "all", Count: 1000, Rate: 100, Latency: latency((readMS + writeMS) / 2)},
 			{Kind: "get", Count: 500, Latency: latency(readMS)}, {Kind: "put", Count: 500, Latency: latency(writeMS)},
@@ -66,6 +66,8 @@ func TestConclusion(t *testing.T) {
 	staleLater := func(c *result.Cell) {
 		c.Staleness = &result.Staleness{Times: []result.Freshness{{Reads: 1000, Fresh: 1000}}, Versions: []result.Age{{Reads: 50, Fresh: 47}}}
 	}
+	degraded := runOf(measured(2, 2, 2, 2, 0))
+	degraded.Cluster.Problem = "n3 is down"
 	slowDuringFault := func(c *result.Cell) { c.Ops = measured(2, 2, 900, 900, 0).Ops }
 	for name, tc := range map[string]struct {
 		run            *result.Run
@@ -74,8 +76,8 @@ func TestConclusion(t *testing.T) {
 	}{
 		"classic": {classicRun(), "N=3 R=1 W=1", "N=3 R=2 W=2", []string{
 			"is 21 times as fast on average, but 980 of 1,000 reads", "For faster reads: N=3 R=1 W=3", "For faster writes: N=3 R=3 W=1",
-			"While n3 was down:", "N=3 R=1 W=3 served all reads and no writes.", "can be stale during a network partition",
-		}, []string{"No node failed", "About as fast"}},
+			"While n3 was down:", "N=3 R=1 W=3 served all reads and no writes.", "can be stale even if R+W>N", "on one disk only",
+		}, []string{"no faults", "About as fast", "It failed"}},
 		"a lucky run without R+W>N": {runOf(measured(1, 2, 1, 2, 0), measured(2, 2, 2, 2, 0)), "N=3 R=1 W=2", "N=3 R=1 W=2", []string{
 			"stale reads remain possible. The fastest with R+W>N is N=3 R=2 W=2", "No configuration had a stale read", "Add --during kill to see",
 		}, nil},
@@ -84,7 +86,7 @@ func TestConclusion(t *testing.T) {
 		"later probes count too": {runOf(measured(1, 2, 1, 1, 0, staleLater), measured(2, 2, 2, 2, 0)), "N=3 R=1 W=2", "N=3 R=2 W=2",
 			[]string{"2.0 times as fast on average, but its later probes saw 3 stale reads."}, nil},
 		"no gain": {runOf(measured(1, 1, 2, 2, 5), measured(2, 2, 2.1, 2.1, 0), measured(2, 3, 2.2, 2.2, 0)), "N=3 R=1 W=1", "N=3 R=2 W=2",
-			[]string{"gains no clear speed", "About as fast (within 20%): N=3 R=2 W=3."}, []string{"times as fast"}},
+			[]string{"was not clearly faster", "About as fast (within 20%): N=3 R=2 W=3."}, []string{"times as fast"}},
 		"only safe configurations": {runOf(measured(2, 2, 2, 2, 0, strict)), "N=3 R=2 W=2 strict", "N=3 R=2 W=2 strict",
 			[]string{"also measure R=1 W=1"}, []string{"sloppy"}},
 		"only stale configurations": {runOf(measured(1, 1, 1, 1, 9), measured(1, 2, 1, 2, 1)), "N=3 R=1 W=1", "",
@@ -92,7 +94,13 @@ func TestConclusion(t *testing.T) {
 		"staleness was not measured": {runOf(measured(1, 1, 1, 1, 0, unmeasured), measured(2, 2, 2, 2, 0, unmeasured)), "N=3 R=1 W=1", "",
 			[]string{"Fastest with R+W>N: N=3 R=2 W=2", "Stale reads were not measured."}, []string{"without stale reads"}},
 		"failures do not look fast": {runOf(measured(3, 3, 1, 1, 0, failing), measured(2, 2, 2, 2, 0)), "N=3 R=2 W=2", "N=3 R=2 W=2",
-			[]string{"Not ranked, because more than 1% of the operations failed or none finished: N=3 R=3 W=3."}, nil},
+			[]string{"Not ranked, because more than 1% of the operations failed: N=3 R=3 W=3."}, nil},
+		"a very short run": {runOf(measured(3, 1, 1, 1, 0, func(c *result.Cell) { c.Ops[0].Count = 5 })), "", "",
+			[]string{"Too few operations finished to rank N=3 R=3 W=1. Increase --for."}, []string{"Fastest", "failed"}},
+		"the fastest does not tolerate a failure": {runOf(measured(1, 3, 1, 9, 0, during("kill", 600, 0, 0)),
+			measured(2, 3, 6, 9, 0, during("kill", 600, 0, 0)), measured(2, 2, 9, 9, 0, during("kill", 599, 600, 0))), "N=3 R=1 W=3", "N=3 R=1 W=3",
+			[]string{"It failed requests during the kill. The fastest that did not is N=3 R=2 W=2"}, []string{"one disk"}},
+		"a degraded cluster": {degraded, "N=3 R=2 W=2", "N=3 R=2 W=2", []string{"degraded before the run, so these figures may mislead: n3 is down."}, nil},
 		"the time during faults is not ranked": {runOf(measured(2, 2, 2, 2, 0, during("kill", 600, 600, 0), slowDuringFault),
 			measured(2, 3, 3, 3, 0, during("kill", 600, 0, 0))), "N=3 R=2 W=2", "N=3 R=2 W=2", nil, nil},
 		"sloppy and strict in a partition": {runOf(

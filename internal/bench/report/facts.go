@@ -103,7 +103,7 @@ func errorText(o result.Op) string {
 	if o.Failed() == 0 {
 		return "0"
 	}
-	return fmt.Sprintf("%s (%s)", thousands(o.Failed()), errorKinds(o.Errors))
+	return errorKinds(o.Errors)
 }
 
 // errorKinds prints the kinds of errors with their numbers, the most frequent first.

@@ -94,7 +94,7 @@ func faultFindings(run *result.Run) (list []result.Finding) {
 		if !run.Cluster.Local {
 			flags += " (with --local or --chaos)"
 		}
-		list = append(list, finding("No node failed in this run. Add %s to see what each configuration does when one fails.", flags))
+		list = append(list, finding("This run injected no faults. Add %s to see what each configuration does when a node fails.", flags))
 	}
 	if text := sloppyAdvice(run, faults); text != "" {
 		list = append(list, result.Finding{Text: text})
@@ -221,6 +221,6 @@ func sloppyAdvice(run *result.Run, faults []fault) string {
 		}
 		return text + " Strict quorums (sloppy_quorum=false) failed such requests instead."
 	}
-	return "With more nodes than replicas, sloppy quorums (the default) can be stale during a network partition even if R+W>N. " +
-		"To see that, use --local 5 --r 2 --w 2 --during partition."
+	return "With more nodes than replicas, sloppy quorums (the default) can be stale even if R+W>N, during a network partition and until " +
+		"hints are delivered. To see that, use --local 5 --r 2 --w 2 --during partition."
 }

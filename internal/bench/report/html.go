@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"html/template"
 	"io"
+	"regexp"
 	"strings"
 
 	"cartwheel/internal/bench/result"
@@ -13,7 +14,26 @@ import (
 //go:embed page.gohtml
 var pageSource string
 
-var pageTemplate = template.Must(template.New("page").Parse(pageSource))
+var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{"withCode": withCode}).Parse(pageSource))
+
+// flagsInText matches command-line flags with their values, such as "--r 2 --w 2" or "--during kill".
+var flagsInText = regexp.MustCompile(`--[a-z-]+(?: (?:[0-9][0-9,]*|quorum|kill|partition|sloppy,strict|strict)\b)?`)
+
+// span is a part of a sentence.
+type span struct {
+	Text   string
+	IsCode bool
+}
+
+// withCode splits a sentence so that the page can set its flags as code.
+func withCode(sentence string) (spans []span) {
+	done := 0
+	for _, at := range flagsInText.FindAllStringIndex(sentence, -1) {
+		spans = append(spans, span{Text: sentence[done:at[0]]}, span{Text: sentence[at[0]:at[1]], IsCode: true})
+		done = at[1]
+	}
+	return append(spans, span{Text: sentence[done:]})
+}
 
 // section is a heading of the page with charts and their values.
 type section struct {

@@ -29,7 +29,7 @@ func pageOf(t testing.TB, run *result.Run) string {
 func flaws(page string) (problems []string) {
 	void := []string{"meta", "link", "br"}
 	ours := append(void, strings.Fields(`html head title style body header main section footer h1 h2 p pre dl div dt dd details summary figure svg
-		ul li path text table caption thead tbody tr th td`)...)
+		ul li code path text table caption thead tbody tr th td`)...)
 	var open, ids []string
 	z := html.NewTokenizer(strings.NewReader(page))
 	for {
@@ -80,12 +80,12 @@ func TestPage(t *testing.T) {
 	}{
 		"sample": {sampleRun(), []string{"cartwheel bench --target 10.0.0.1:8098", "2026-03-14 09:26 UTC", "v0.4.0", "Xeon E-2388G", "8 cores", "32 GiB",
 			"fsync: acknowledged writes are on disk", "1,024 bytes", "zipfian", "closed loop: 64 clients", "get 50%, put 50%",
-			`<th scope="col" class="num">R&#43;W&gt;N</th>`, "214 of 2,000", "can be stale during a network partition"}},
+			`<th scope="col" class="num">R&#43;W&gt;N</th>`, "214 of 2,000", "can be stale even if"}},
 		"faults":  {faultRun(), []string{"1: kill n2, 12 to 24 s", "the CPU time of n2 is unknown"}},
-		"classic": {classicRun(), []string{"<p>Fastest without stale reads: N=3 R=2 W=2", "writes served", "n1-n2 20 ms"}},
+		"classic": {classicRun(), []string{"<p>Fastest without stale reads: N=3 R=2 W=2", "writes served", "<code>--local 5</code> <code>--r 2</code>", "n1-n2 20 ms"}},
 		"large":   {largeRun(), []string{"12 timelines are drawn", "the JSON has the other 15", "The charts leave out 17 configurations"}},
 		"open":    {open, []string{"open loop: 5,000 operations/s"}},
-		"few":     {few, []string{"for a prediction with N=3 R=1 W=1 and N=3 R=1 W=2.", "With N=3 R=1 W=2: timeout 3."}},
+		"few":     {few, []string{"for a prediction with N=3 R=1 W=1 and N=3 R=1 W=2.", "With N=3 R=1 W=2: timeout (3 times)."}},
 		"empty":   {&result.Run{}, []string{"No configuration was measured."}},
 		"barren":  {&result.Run{Cells: make([]result.Cell, 4)}, nil},
 	} {

@@ -116,13 +116,13 @@ const maxCellNotes = 10
 // notes returns the sentences that explain the summary.
 func notes(run *result.Run) (list []string) {
 	if hasFaults(run) {
-		list = append(list, "These figures were measured while all nodes were up and connected.")
+		list = append(list, "These figures were measured while no fault was in force.")
 	}
 	if measuredStaleness(run.Cells) {
-		list = append(list, "A read is stale if it misses a write that another node acknowledged just before.")
+		list = append(list, "Stale reads are the worst case: each read directly follows a write of its key through another node.")
 	}
 	if nodes := withoutCPU(run.Cells); len(nodes) > 0 && showsCPU(run) {
-		list = append(list, "CPU/op is missing because the CPU time of "+listed(nodes)+" is unknown (restarted or unreachable).")
+		list = append(list, "CPU/op is missing because the CPU time of "+listed(nodes)+" is unknown or too short to measure.")
 	}
 	var single []string
 	for i := range run.Cells {

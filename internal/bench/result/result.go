@@ -79,6 +79,8 @@ type Cluster struct {
 	Partitions int    `json:"partitions"`
 	// Durability is "fsync" or "os", or both separated by a comma if nodes differ.
 	Durability string `json:"durability"`
+	// Problem is the worst problem that the cluster reported before the run, such as a node that is down.
+	Problem string `json:"problem,omitempty"`
 	// Local says that the benchmark started the cluster itself, on the machine of the load generator.
 	Local bool `json:"local,omitempty"`
 	// Latency names the latency preset, and Links are the simulated delays. Both are known only if the run had access to
@@ -191,12 +193,16 @@ func (o Op) Failed() (sum int64) {
 	return sum
 }
 
-// Causes lists the kinds of errors with their numbers, the most frequent first: "503 12".
+// Causes lists the kinds of errors with their numbers, the most frequent first: "503 (12 times)".
 func Causes(errs map[string]int64) (texts []string) {
 	for _, kind := range slices.SortedFunc(maps.Keys(errs), func(a, b string) int {
 		return cmp.Or(cmp.Compare(errs[b], errs[a]), cmp.Compare(a, b))
 	}) {
-		texts = append(texts, fmt.Sprintf("%s %d", kind, errs[kind]))
+		times := fmt.Sprintf("%d times", errs[kind])
+		if errs[kind] == 1 {
+			times = "once"
+		}
+		texts = append(texts, kind+" ("+times+")")
 	}
 	return texts
 }
