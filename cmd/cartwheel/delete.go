@@ -22,7 +22,8 @@ func newDeleteCmd(remote *remote) *cobra.Command {
 		Short: "Delete a key",
 		Long: `delete deletes a key. With --context, as printed by "get --context-only", only what that read
 saw is deleted, and a write it did not see survives. Without it, the node reads the key first and
-deletes what it finds.`,
+deletes what it finds. That read needs R replicas, so use --rw 1 when only one node is up. A delete
+that you repeat with --request-id, but without --context, always reads from a majority.`,
 		Example: `  cartwheel delete fruit plum
   cartwheel delete fruit pear --context "$(cartwheel get fruit pear --context-only)" -v`,
 		Args: arguments(2, 2),
@@ -42,6 +43,9 @@ deletes what it finds.`,
 				if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
 					return nothingToDelete(cmd, missing)
 				}
+				if short, ok := errors.AsType[*client.QuorumError](err); ok && short.Requirement == "R" && opts.Context == "" {
+					err = advisedError{err, "use --rw 1 to delete with a single replica (without --request-id, which requires a majority)"}
+				}
 				if err != nil {
 					return writeError{err, opts.RequestID}
 				}
@@ -52,7 +56,7 @@ deletes what it finds.`,
 	f := cmd.Flags()
 	f.StringVar(&opts.Context, "context", "", "context of the read that this delete follows")
 	f.StringVar(&opts.RW, "rw", "", "R and W when neither is given"+quorumWords)
-	f.BoolVarP(&verbose, "verbose", "v", false, "print the receipt: what the delete really met")
+	f.BoolVarP(&verbose, "verbose", "v", false, "print the receipt, which says how many replicas took part")
 	addRequestIDFlag(f, &opts.RequestID)
 	addCommonFlags(f, &key, &opts.Quorum)
 	addReadFlags(f, &opts.Quorum)

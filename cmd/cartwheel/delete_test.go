@@ -31,7 +31,7 @@ func TestDeleteWithOneNodeLeft(t *testing.T) {
 	run("--rw 1").expect(t, "rw=1", 0, "")
 	run("--r 1 --w 1").expect(t, "r=1 and w=1", 0, "")
 	run("--rw 2").expect(t, "rw=2", 5, "", "R-value unsatisfied")
-	run("").expect(t, "the property rw=quorum", 5, "", "R-value unsatisfied")
+	run("").expect(t, "the property rw=quorum", 5, "", "R-value unsatisfied", "use --rw 1")
 	run("--w 1").expect(t, "w=1 and the property r=1", 0, "")
 	cartwheel(t, "", "delete", "weak", "k", "--endpoint", server.URL).expect(t, "the property rw=1", 0, "")
 	cartwheel(t, "", "delete", "weak", "k", "--endpoint", server.URL, "--consistency", "safe").

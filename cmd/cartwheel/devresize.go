@@ -1,12 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -28,7 +31,7 @@ func newDevAddCmd() *cobra.Command {
 			if cmd.Flags().Changed("weight") && (weight < 1 || weight > 100) {
 				return usagef("--weight %d: use 1 to 100", weight)
 			}
-			return withDev(port, func(c *control.Client) error {
+			return withDev(cmd, port, func(c *control.Client) error {
 				if err := c.Do(cmd.Context(), "add", control.Request{Weight: weight}); err != nil {
 					return err
 				}
@@ -58,7 +61,7 @@ only it had. "cartwheel cluster status" says how far that is. After "dev --secur
 		Example: `  cartwheel dev remove n2`,
 		Args:    arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return withDev(port, func(c *control.Client) error { return removeFromDev(cmd, remote, c, args[0], force) })
+			return withDev(cmd, port, func(c *control.Client) error { return removeFromDev(cmd, remote, c, args[0], force) })
 		},
 	}
 	addDevPortFlag(cmd, &port)
@@ -67,16 +70,21 @@ only it had. "cartwheel cluster status" says how far that is. After "dev --secur
 }
 
 func addDevPortFlag(cmd *cobra.Command, port *int) {
-	cmd.Flags().IntVar(port, "port", 8098, "the --port of the running \"cartwheel dev\"")
+	cmd.Flags().IntVar(port, "port", 8098, "the --port of the running \"cartwheel dev\"; without it, "+chaosVariable+" is used if it is set")
 }
 
-// withDev calls do with the control of the "cartwheel dev" whose first node has that port.
-func withDev(port int, do func(*control.Client) error) error {
+// withDev calls do with the control of the "cartwheel dev" whose first node has that port. If --port was not given, the
+// environment can name the control, as for "cartwheel chaos".
+func withDev(cmd *cobra.Command, port int, do func(*control.Client) error) error {
 	if port < 1 || port+local.ControlOffset > 65535 {
 		return usagef("--port %d: use that of the running \"cartwheel dev\"", port)
 	}
-	at := net.JoinHostPort("127.0.0.1", strconv.Itoa(port+local.ControlOffset))
-	c, err := control.New("http://" + at)
+	url := "http://" + net.JoinHostPort("127.0.0.1", strconv.Itoa(port+local.ControlOffset))
+	if !cmd.Flags().Changed("port") {
+		url = cmp.Or(os.Getenv(chaosVariable), url)
+	}
+	at := strings.TrimPrefix(url, "http://")
+	c, err := control.New(url)
 	if err != nil {
 		return err
 	}

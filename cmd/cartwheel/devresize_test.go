@@ -43,6 +43,8 @@ func TestDevResize(t *testing.T) {
 		t.Errorf("asked %q, want %q", asked, want)
 	}
 	cartwheel(t, "", "dev", "add", at, "--weight", "0").expect(t, "no weight", exitUsage, "", "use 1 to 100")
+	t.Setenv(chaosVariable, srv.URL)
+	cartwheel(t, "", "dev", "remove", "n3").expect(t, "the control in the environment", exitDone, "n3 leaves the cluster\n")
 	srv.Close()
 	cartwheel(t, "", "dev", "add", at).expect(t, "no dev", exitFailed, "", `no "cartwheel dev" answers at`)
 }

@@ -44,6 +44,14 @@ type writeError struct {
 
 func (e writeError) Unwrap() error { return e.error }
 
+// advisedError is a missed quorum with its own advice, because repeating the command unchanged is not the best way out.
+type advisedError struct {
+	error
+	advice string
+}
+
+func (e advisedError) Unwrap() error { return e.error }
+
 // again says how to repeat the write.
 func (e writeError) again() string { return "repeat it safely with --request-id " + e.requestID }
 
@@ -158,7 +166,9 @@ func quorumSentence(e *client.QuorumError, err error) string {
 		said = append(said, strings.TrimSuffix(line, "."))
 	}
 	wayOut := `try again, or see "cartwheel status"`
-	if w, ok := errors.AsType[writeError](err); ok {
+	if a, ok := errors.AsType[advisedError](err); ok {
+		wayOut = `see "cartwheel status", or ` + a.advice
+	} else if w, ok := errors.AsType[writeError](err); ok {
 		wayOut = `see "cartwheel status", or ` + w.again()
 	} else if e.RetryAfter > 0 {
 		wayOut = fmt.Sprintf(`try again in %v, or see "cartwheel status"`, e.RetryAfter)
