@@ -54,6 +54,13 @@ func readStatus(h http.Header, v validators, now func() time.Time) int {
 	return 0
 }
 
+// warnWeakIfMatch explains a 412 that would otherwise look like a conflict, and that no retry can resolve.
+func (x *exchange) warnWeakIfMatch(h http.Header) {
+	if strings.HasPrefix(header(h, "If-Match"), "W/") {
+		x.warn("A weak ETag never matches If-Match; use the ETag of a plain read, or the field etag of format=json.")
+	}
+}
+
 // writeStatus returns 412, 409, 404, or 0 when nothing speaks against a write.
 func writeStatus(r *http.Request, v validators) int {
 	h := r.Header

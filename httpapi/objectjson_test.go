@@ -92,6 +92,10 @@ func TestJSONConditions(t *testing.T) {
 		t.Errorf("the headers are %v for the tag %s", r.Header, doc.ETag)
 	}
 	want(t, do(a, "GET", asJSONAt, "", "If-None-Match", etagOf(r)), 304, "")
+	weak := do(a, "PUT", at, "x", "Content-Type", "a/b", "If-Match", etagOf(r))
+	if weak.StatusCode != 412 || !strings.Contains(weak.Header.Get(warningHeader), "weak ETag") {
+		t.Errorf("a weak If-Match gives %d with the headers %v", weak.StatusCode, weak.Header)
+	}
 	put(t, a, at, "w", "If-Match", doc.ETag)
 	wantDocument(t, do(a, "GET", asJSONAt, "", "If-None-Match", etagOf(r)), 200, 200)
 	wantDocument(t, do(a, "GET", asJSONAt, "", "If-Match", doc.ETag), 412, 412)

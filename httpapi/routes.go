@@ -93,6 +93,7 @@ func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	act, ok := s.actions[r.Method]
 	x.op = act.op
 	x.checkQuery(act.query, r.URL.RawQuery)
+	x.warnWeakIfMatch(r.Header)
 	if f := s.api.guard(r); f != nil {
 		x.refuseFor(x.hasKey(), f)
 		return
