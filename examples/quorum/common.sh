@@ -183,6 +183,8 @@ for entry in $addresses; do all="$all ${entry%%=*}"; done
 first=${addresses%%=*}
 
 heal
+# A key's owners are not final while a node joins or leaves, for example after "cartwheel dev add".
+await 'no membership change is in progress' holds_everywhere /cluster ".settled and (.members | length) == $(jq '.nodes | length' <<<"$state")"
 request 200 "$(explain_url "$first")"
 read -r n a b c others <<<"$(jq -r '"\(.n) " + (.preference | join(" "))' "$work/body")"
 [[ $n == 3 ]] || fail "these examples need N=3 and at least three nodes, but this cluster keeps $n replicas of a key"
