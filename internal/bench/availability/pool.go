@@ -20,7 +20,7 @@ func newPool(access load.Access) *pool {
 
 func (p *pool) size() int { return len(p.access.Targets) }
 
-// with calls do with a client of the node that nobody else uses meanwhile.
+// with calls do with a client of the node that is not in use elsewhere.
 func (p *pool) with(node int, do func(*load.Client) error) error {
 	c := p.take(node)
 	err := do(c)

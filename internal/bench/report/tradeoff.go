@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	tradeOffWidth  = 540 // on a wide screen, where the chart stands beside the conclusion
+	tradeOffWidth  = 540 // on a wide screen, where the chart is next to the conclusion
 	tradeOffHeight = 290
 	labelHeight    = 16
 	markRadius     = 5

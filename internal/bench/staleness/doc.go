@@ -7,7 +7,7 @@
 // A measurement ([Run]) has two parts, both with the same levels (the queries of reads and writes).
 //
 // In the first, each of 16 probes (up to 96 on a slow network) has keys of its own, writes through one node, and reads
-// through another: half of the time at once, and otherwise after up to 100 ms. The answer is fresh if it holds the version just acknowledged, or a later one. One write has one read, as
+// through another: half of the time at once, and otherwise after up to 100 ms. The read is fresh if it holds the version just acknowledged, or a later one. One write has one read, as
 // a read may repair what it finds stale. Counted is the time that really passed from the answer to the write until the
 // read was sent, and its mean is what a result names.
 //
