@@ -46,6 +46,23 @@ func (c Config) askAll(ctx context.Context, urls []string) (views []*client.Clus
 	return views, errs
 }
 
+// settleWithin limits the wait for a cluster that was just started.
+const settleWithin = 10 * time.Second
+
+// surveyOnceSettled surveys the cluster. The nodes of a local cluster are ready shortly before gossip has introduced them
+// to each other, so a problem that they report counts only if it lasts.
+func (c Config) surveyOnceSettled(ctx context.Context) (*survey, error) {
+	for limit := time.Now().Add(settleWithin); ; {
+		s, err := c.surveyCluster(ctx)
+		if err != nil || !c.Local || s.cluster.Problem == "" || time.Now().After(limit) {
+			return s, err
+		}
+		if err := sleep(ctx, preparePause); err != nil {
+			return nil, err
+		}
+	}
+}
+
 // surveyCluster asks every target, which must serve, and then the other members at the addresses that they
 // give to clients.
 func (c Config) surveyCluster(ctx context.Context) (*survey, error) {

@@ -106,7 +106,7 @@ func (r *Run) phase(words string) { r.set(func() { r.now.Phase = words }) }
 // cells that were complete before; it is nil if there is none.
 func (r *Run) Do(ctx context.Context) (*result.Run, error) {
 	began := time.Now()
-	found, err := r.cfg.surveyCluster(ctx)
+	found, err := r.cfg.surveyOnceSettled(ctx)
 	if err != nil {
 		return nil, err
 	}

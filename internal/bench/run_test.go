@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -373,6 +374,26 @@ func TestRunOnADegradedCluster(t *testing.T) {
 	c.refuse = func(string, string) int { return http.StatusBadRequest }
 	if _, err := do(t, short(c)); err == nil || !strings.Contains(err.Error(), problem) {
 		t.Errorf("the error is %v", err)
+	}
+}
+
+// clearingVerdict is a verdict that reports a problem only the first time.
+type clearingVerdict struct{ asked atomic.Int64 }
+
+func (v *clearingVerdict) MarshalJSON() ([]byte, error) {
+	if v.asked.Add(1) == 1 {
+		return []byte(`{"state":"trouble","text":"n2 is down"}`), nil
+	}
+	return []byte(`{"state":"well"}`), nil
+}
+
+func TestALocalClusterGetsTimeToSettle(t *testing.T) {
+	c := startCluster(t, 3)
+	c.nodes[0].said["verdict"] = &clearingVerdict{}
+	cfg := short(c)
+	cfg.Local = true
+	if s, err := cfg.surveyOnceSettled(t.Context()); err != nil || s.cluster.Problem != "" {
+		t.Errorf("got %+v, %v", s, err)
 	}
 }
 

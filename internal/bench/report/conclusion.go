@@ -202,7 +202,7 @@ func staleGain(ranked, failing []*result.Cell, best *result.Cell) result.Finding
 	c := stale[0]
 	ratio := meanLatency(best) / meanLatency(c)
 	if ratio < noise {
-		return finding("Accepting stale reads did not help: %s was not clearly faster, and %s.", withLatencies(c), staleClause(c))
+		return finding("Accepting stale reads gained no speed: %s was not clearly faster, and %s.", withLatencies(c), staleClause(c))
 	}
 	return finding("If you accept stale reads, %s is %s times as fast on average, but %s.", withLatencies(c), twoDigits(ratio), staleClause(c))
 }
