@@ -77,8 +77,8 @@ func TestRowsCompareEqualSizes(t *testing.T) {
 	got := rows([]Sample{
 		{System: "cartwheel", Op: put, Phase: phaseGrown, Keys: 100, Rate: 6},
 		{System: "cartwheel", Op: put, Phase: phaseGrown, Keys: 10, Rate: 8},
-		{System: "etcd", Op: put, Phase: phaseGrown, Keys: 10, Rate: 4},
-		{System: "etcd", Op: put, Phase: phaseGrown, Keys: 100, Rate: 2},
+		{System: "etcd-shared", Op: put, Phase: phaseGrown, Keys: 10, Rate: 4},
+		{System: "etcd-shared", Op: put, Phase: phaseGrown, Keys: 100, Rate: 2},
 	}, p.skeleton())
 	if len(got) != 4 || got[0].Against[0].Rate != (Spread{2, 2, 2}) || got[2].Against[0].Rate != (Spread{3, 3, 3}) {
 		t.Errorf("%+v", got)
