@@ -919,6 +919,7 @@ components:
     NotModified:
       description: The client has it already.
       headers:
+        X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         ETag: {$ref: "#/components/headers/ETag"}

@@ -85,10 +85,10 @@ var plainHeaders = []string{"Content-Length", "Content-Type", "Date", "Connectio
 
 func (d *described) checkHeaders(answer *openapi3.ResponseRef, a reply) error {
 	for name, values := range a.header {
-		if slices.Contains(plainHeaders, name) || strings.HasPrefix(name, "X-Riak-Meta-") || strings.HasPrefix(name, "X-Riak-Index-") {
+		h := headerNamed(answer.Value, name)
+		if h == nil && slices.Contains(plainHeaders, name) || strings.HasPrefix(name, "X-Riak-Meta-") || strings.HasPrefix(name, "X-Riak-Index-") {
 			continue
 		}
-		h := headerNamed(answer.Value, name)
 		if h == nil {
 			return fmt.Errorf("the document does not have the header %s: %q", name, values)
 		}

@@ -52,6 +52,7 @@ func TestOpenAPIIsTrue(t *testing.T) {
 		d.batches()
 		d.drops()
 		d.backups()
+		d.warnings()
 		d.properties()
 		d.pages()
 		d.changes()

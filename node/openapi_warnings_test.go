@@ -1,0 +1,34 @@
+package node
+
+// warnings causes each kind of response with a misspelt parameter, and with format=json where that adds a header.
+func (d *driver) warnings() {
+	d.t.Helper()
+	const (
+		key     = "/buckets/b/keys/warned"
+		guarded = "/buckets/bc/keys/warned" // its bucket requires a context
+		typo    = "?tiemout=1"
+		asJSON  = typo + "&format=json"
+	)
+	d.send(404, "GET", key+typo, "")
+	d.send(204, "PUT", key+typo, "v", asText...)
+	tag := d.send(200, "GET", key+asJSON, "").header.Get("ETag")
+	d.send(304, "GET", key+asJSON, "", "If-None-Match", tag)
+	d.send(406, "GET", key+typo, "", "Accept", "image/png")
+	d.send(412, "GET", key+typo, "", "If-Match", `"x"`)
+	d.send(400, "GET", key+typo+"&r=x", "")
+	d.send(503, "GET", key+typo+"&timeout=0", "")
+	d.send(409, "PUT", key+typo, "v", with(asText, "X-Riak-If-Not-Modified", "x")...)
+	d.send(412, "PUT", key+typo, "v", with(asText, "If-None-Match", "*")...)
+	d.send(204, "PUT", key, "w", asText...)
+	d.send(300, "GET", key+typo, "")
+	d.send(204, "DELETE", key+typo, "")
+	d.send(204, "PUT", guarded, "v", asText...)
+	d.send(428, "PUT", guarded+typo, "v", asText...)
+	d.send(201, "POST", "/buckets/b/keys"+asJSON+"&returnbody=true", "v", asText...)
+	d.send(200, "POST", "/buckets/b/batch"+typo, `{"op":"get","key":"warned"}`+"\n", asBatch...)
+	d.send(200, "GET", "/buckets/b/props"+typo, "")
+	d.send(400, "PUT", "/buckets/b/props"+typo, `{"props":{"n_val":"x"}}`, asProps...)
+	d.send(200, "GET", "/types"+typo, "")
+	d.send(404, "GET", "/types/U/buckets/b/props"+typo, "")
+	d.send(404, "PUT", "/types/U/buckets/b/keys/k"+typo, "v", asText...)
+}
