@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -19,6 +20,19 @@ func (l *Lab) ReadFile(tb testing.TB, name string) string {
 		tb.Fatal(err)
 	}
 	return string(text)
+}
+
+// Section returns the text of a page of the manual from the given heading up to the next heading of any level. The text
+// before the heading is replaced by empty lines, so that line numbers in test failures match the page.
+func (l *Lab) Section(tb testing.TB, page, heading string) string {
+	tb.Helper()
+	text := l.ReadFile(tb, page)
+	at := regexp.MustCompile(`(?m)^#+ ` + regexp.QuoteMeta(heading) + `$`).FindStringIndex(text)
+	if at == nil {
+		tb.Fatalf("%s has no heading %q", page, heading)
+	}
+	section, _, _ := strings.Cut(text[at[1]:], "\n##")
+	return strings.Repeat("\n", strings.Count(text[:at[1]], "\n")) + section
 }
 
 // WriteFile writes a file that only its owner can read.

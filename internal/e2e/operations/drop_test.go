@@ -1,7 +1,6 @@
 package operations
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
@@ -37,51 +36,10 @@ func (n loneNode) says(command string, code int, texts ...string) string {
 	return p.Stdout.String()
 }
 
-// follows runs what docs/operations.md shows between a heading and the next one.
-func follows(t *testing.T, d *e2e.Dev, heading, prelude string) {
-	t.Helper()
-	takes(t, d, prelude, operationsSteps(t, heading))
-}
-
-func takes(t *testing.T, d *e2e.Dev, prelude string, s e2e.Session) {
-	t.Helper()
-	for _, problem := range d.RunSessionAfter(t, prelude, s, t.TempDir(), "http://"+d.HTTP(0)) {
-		t.Errorf("%s, %s", e2e.OperationsDocument, problem)
-	}
-}
-
-// followsAndLooks is follows for a section whose last command only looks, and asks all members. That one is repeated until
-// it shows what it should: a member that is slow to answer is left out of what it prints.
-func followsAndLooks(t *testing.T, d *e2e.Dev, heading string) {
-	t.Helper()
-	s, dir := operationsSteps(t, heading), t.TempDir()
-	last := len(s) - 1
-	takes(t, d, "", s[:last])
-	e2e.Until(t, e2e.ShortTimeout, e2e.OperationsDocument, func() error {
-		if problems := d.RunSessionAfter(t, "", s[last:], dir, "http://"+d.HTTP(0)); len(problems) > 0 {
-			return errors.New(strings.Join(problems, "\n"))
-		}
-		return nil
-	})
-}
-
-// operationsSteps returns the commands of docs/operations.md between a heading and the next one.
-func operationsSteps(t *testing.T, heading string) e2e.Session {
-	t.Helper()
-	e2e.NeedTools(t, "bash")
-	before, section, _ := strings.Cut(lab.ReadFile(t, e2e.OperationsDocument), heading)
-	section, _, _ = strings.Cut(section, "\n##")
-	s, err := e2e.ParseConsole(strings.Repeat("\n", strings.Count(before, "\n")) + section)
-	if err != nil || len(s) == 0 {
-		t.Fatalf("%s, %s: %v", e2e.OperationsDocument, heading, err)
-	}
-	return s
-}
-
 func TestDropAndCleanUp(t *testing.T) {
 	t.Parallel()
 	n := startLone(t)
-	follows(t, n.Dev, "### Drop a bucket", "")
+	follows(t, n.Dev, "docs/operate/tombstones.md", "Drop a bucket", "")
 	n.says("put mine k v", 0)
 	n.says("bucket drop mine", 2, "say --yes")
 	n.says("bucket drop mine --yes --before=", 2, "is not a time")

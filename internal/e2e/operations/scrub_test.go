@@ -7,6 +7,6 @@ func TestUpkeepDocument(t *testing.T) {
 	t.Parallel()
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
-	follows(t, d, "### Scrub", "")
-	followsAndLooks(t, d, "## Data that ends")
+	follows(t, d, "docs/operate/disk-failures.md", "Scrub", "")
+	followsAndLooks(t, d, "docs/operate/tombstones.md", "Data that ends")
 }

@@ -132,12 +132,12 @@ func TestWatchAndUpgradeDocument(t *testing.T) {
 	d.AwaitReady(t)
 	n := &e2e.Node{Name: "n1", HTTP: d.HTTP(0)}
 	tells(t, n, "downgrade to eaa17db: open", "status") // all have counted their records
-	followsAndLooks(t, d, "\n## Upgrade\n")
-	follows(t, d, "\n### Go back\n", "")
+	followsAndLooks(t, d, "docs/operate/upgrades.md", "Upgrade")
+	follows(t, d, "docs/operate/upgrades.md", "Go back", "")
 	t.Run("doctor", func(t *testing.T) {
 		if cluster, err := lab.Get("http://" + n.HTTP + "/cluster"); err == nil && strings.Contains(string(cluster), `"uncorrected"`) {
 			t.Skip("the program lacks the corrections of Badger, which the doctor names first: use make")
 		}
-		followsAndLooks(t, d, "\n### Ask the doctor\n")
+		followsAndLooks(t, d, "docs/operate/monitoring.md", "Ask the doctor")
 	})
 }
