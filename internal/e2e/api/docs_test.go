@@ -16,7 +16,7 @@ func TestReadme(t *testing.T) {
 	t.Parallel()
 	e2e.NeedTools(t, "jq")
 	run, steps := lab.SessionRunner(t), 0
-	for _, document := range []string{"README.md", "docs/tutorial.md"} {
+	for _, document := range []string{"README.md", "docs/start/tutorial.md", "docs/concepts/vector-clocks.md", "docs/develop/data-modelling.md"} {
 		s, err := e2e.ParseSession(lab.ReadFile(t, document))
 		if err != nil {
 			t.Fatalf("%s: %v", document, err)

@@ -73,7 +73,7 @@ func TestExportAndLoad(t *testing.T) {
 	}
 }
 
-const filesDocument = "docs/files.md"
+const filesDocument = "docs/develop/import-export.md"
 
 // TestFilesDocument runs every command of the document about files, and compares what it prints.
 func TestFilesDocument(t *testing.T) {
