@@ -21,6 +21,15 @@ var (
 	ErrNotModified     = errors.New("client: not modified")           // 304: what the caller has is still true
 	ErrPrecondition    = errors.New("client: a condition failed")     // 412: the key holds something else
 	ErrContextRequired = errors.New("client: the context is missing") // 428: the bucket takes no blind writes
+
+	// ErrNotReady matches a *QuorumError or *ListError from a node that does not serve requests, because it is
+	// starting or has left its cluster. Such a node contacted no replica, so no quorum was missed.
+	ErrNotReady = errors.New("client: the node is not ready")
+	// ErrServerTimeout matches a *QuorumError or *ListError that a node sent because the request's timeout expired.
+	ErrServerTimeout = errors.New("client: the request timed out on the server")
+	// ErrBadContext matches a *StatusError for a context that is corrupt, or that belongs to another key or cluster.
+	// The error also matches ErrBadRequest.
+	ErrBadContext = errors.New("client: the context is not valid for this key")
 )
 
 // NotFoundError says that the key holds no value. It matches ErrNotFound.
@@ -59,18 +68,37 @@ func (e *QuorumError) Error() string {
 	return fmt.Sprintf("client: %s: quorum not reached: %s", e.Endpoint, e.Message)
 }
 
-// timedOutText begins a node's answer when the request's own time ran out.
-const timedOutText = "request timed out"
+// Is matches ErrNotReady and ErrServerTimeout.
+func (e *QuorumError) Is(target error) bool { return unavailableIs(e.Message, target) }
+
+// Some conditions share a status code, and only the text of the response tells them apart. This file is the only place
+// that compares these texts. TestTextsThatClientsMatch in package httpapi keeps the server from changing them.
+const (
+	timedOutText     = "request timed out"      // the start of a 503 for an object request
+	listTimedOutText = "timeout"                // the whole error of a list
+	notReadyText     = "this node is not ready" // the start of a 503
+	badContextText   = "X-Riak-Vclock"          // part of a 400
+	tlsRequiredText  = "an HTTPS server"        // part of a 400, also from other servers written in Go
+)
+
+// unavailableIs reports whether the message of a 503 response or of a failed list stands for the sentinel error target.
+func unavailableIs(message string, target error) bool {
+	switch target {
+	case ErrNotReady:
+		return strings.HasPrefix(message, notReadyText)
+	case ErrServerTimeout:
+		return strings.HasPrefix(message, timedOutText) || message == listTimedOutText
+	}
+	return false
+}
 
 // timedOut reports whether the request's own time ran out, so that another attempt would only
 // make the caller wait longer than it asked for.
-func (e *QuorumError) timedOut() bool {
-	return strings.HasPrefix(e.Message, timedOutText) || e.Message == "timeout" // of a list
-}
+func (e *QuorumError) timedOut() bool { return e.Is(ErrServerTimeout) }
 
 // notReady reports whether the answer is that of a node that serves no request yet, or no more.
 func (r *reply) notReady() bool {
-	return r.status == http.StatusServiceUnavailable && strings.HasPrefix(r.message(), "this node is not ready")
+	return r.status == http.StatusServiceUnavailable && unavailableIs(r.message(), ErrNotReady)
 }
 
 // disowns reports whether a node refused a request without asking what came of an earlier attempt
@@ -102,8 +130,9 @@ func (e *StatusError) Error() string {
 func (e *StatusError) Is(target error) bool {
 	switch e.Status {
 	case http.StatusBadRequest, http.StatusUnsupportedMediaType:
-		// Nodes and other servers in Go answer so to plain HTTP on a port of TLS.
-		return target == ErrBadRequest || target == ErrTLSRequired && strings.Contains(e.Message, "an HTTPS server")
+		return target == ErrBadRequest ||
+			target == ErrTLSRequired && strings.Contains(e.Message, tlsRequiredText) ||
+			target == ErrBadContext && e.Status == http.StatusBadRequest && strings.Contains(e.Message, badContextText)
 	case http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong:
 		return target == ErrTooLarge
 	case http.StatusNotModified:

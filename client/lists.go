@@ -60,9 +60,12 @@ func (e *ListError) Error() string {
 // Unwrap returns the cause.
 func (e *ListError) Unwrap() error { return e.Err }
 
+// Is matches ErrNotReady and ErrServerTimeout.
+func (e *ListError) Is(target error) bool { return unavailableIs(e.Message, target) }
+
 // timedOut reports whether the list took longer than it might.
 func (e *ListError) timedOut() bool {
-	return e.Message == "timeout" || errors.Is(e.Err, context.DeadlineExceeded)
+	return e.Is(ErrServerTimeout) || errors.Is(e.Err, context.DeadlineExceeded)
 }
 
 // Keys lists the keys of a bucket as they come from the server, each once. The loop holds a

@@ -139,7 +139,7 @@ func (e *Exporter) eachPage(ctx context.Context, do func(keys []string) bool) er
 		if len(keys) > 0 && !do(keys) {
 			return ctx.Err()
 		}
-		if list, ok := errors.AsType[*client.ListError](err); !ok || list.Message != "timeout" || last == "" {
+		if list, ok := errors.AsType[*client.ListError](err); !ok || !list.Is(client.ErrServerTimeout) || last == "" {
 			return err
 		}
 		opts.Start = last + "\x00"

@@ -3,9 +3,7 @@ package bulk
 import (
 	"context"
 	"errors"
-	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -196,8 +194,7 @@ func (s *storer) contextsAreForeign() bool {
 
 // judgeContext reports whether err refuses the context that a write was sent with.
 func (s *storer) judgeContext(err error) (refused bool) {
-	status, ok := errors.AsType[*client.StatusError](err)
-	refused = ok && status.Status == http.StatusBadRequest && strings.Contains(status.Message, "X-Riak-Vclock")
+	refused = errors.Is(err, client.ErrBadContext)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if refused {

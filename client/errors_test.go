@@ -1,0 +1,33 @@
+package client
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+)
+
+func TestSentinelsThatDependOnTheResponseText(t *testing.T) {
+	const notReady = "this node is not ready: it is starting"
+	for _, test := range []struct {
+		err  error
+		want []error
+	}{
+		{&QuorumError{Message: notReady}, []error{ErrNotReady}},
+		{&ListError{Message: notReady}, []error{ErrNotReady}},
+		{&QuorumError{Message: "request timed out\nThe write may still become visible."}, []error{ErrServerTimeout}},
+		{&ListError{Message: "timeout"}, []error{ErrServerTimeout}},
+		{&QuorumError{Message: "W-value unsatisfied: 1/2\nBecause: n2: " + notReady}, nil},
+		{&ListError{Message: "n2: timeout"}, nil},
+		{&StatusError{Status: 400, Message: "X-Riak-Vclock is corrupt"}, []error{ErrBadContext, ErrBadRequest}},
+		{&StatusError{Status: 400, Message: "Bad timeout value"}, []error{ErrBadRequest}},
+		{&StatusError{Status: 409, Message: "write the result with its X-Riak-Vclock"}, nil},
+	} {
+		for _, sentinel := range []error{ErrNotReady, ErrServerTimeout, ErrBadContext, ErrBadRequest} {
+			got, want := errors.Is(fmt.Errorf("wrapped: %w", test.err), sentinel), slices.Contains(test.want, sentinel)
+			if got != want {
+				t.Errorf("errors.Is(%q, %q) = %v, want %v", test.err, sentinel, got, want)
+			}
+		}
+	}
+}
