@@ -4,7 +4,9 @@ SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := build
 
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
+# The version number, followed by the commit if this is a git checkout: 0.3.0+68e274e.
+COMMIT = $(shell git describe --always --dirty --exclude '*' 2>/dev/null)
+VERSION ?= $(shell cat cmd/cartwheel/version.txt)$(addprefix +,$(COMMIT))
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 HOST = $(shell go env GOOS)/$(shell go env GOARCH)
 

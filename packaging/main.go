@@ -25,7 +25,7 @@ type release struct {
 
 func main() {
 	var r release
-	described := flag.String("version", "", `what "git describe" says`)
+	described := flag.String("version", "", "the version of the binary, such as 0.3.0+68e274e")
 	seconds := flag.Int64("time", 0, "time of the commit, in seconds since 1970")
 	out := flag.String("out", "", "directory for the files")
 	flag.StringVar(&r.arch, "arch", "", "GOARCH of the binary")

@@ -7,6 +7,8 @@ import (
 
 func TestPackageVersion(t *testing.T) {
 	for described, want := range map[string]string{
+		"0.3.0+68e274e":         "0.3.0+20260102030405.68e274e",
+		"0.3.0+68e274e-dirty":   "0.3.0+20260102030405.68e274e.dirty",
 		"v1.2.3":                "1.2.3",
 		"1.2.3":                 "1.2.3",
 		"v1.2.3-rc.1":           "1.2.3~rc.1",

@@ -10,32 +10,12 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"syscall"
 
 	"cartwheel/internal/timerslack"
 )
 
-// version is set when the binary is built, with -ldflags "-X main.version=...".
-var version = unstamped
-
-const unstamped = "dev"
-
-// builtVersion returns the version that the go command has noted: a tag, or the time and hash of a commit.
-func builtVersion(module debug.Module) string {
-	if module.Replace != nil {
-		module = *module.Replace
-	}
-	if module.Version == "" || module.Version == "(devel)" {
-		return unstamped
-	}
-	return module.Version
-}
-
 func main() {
-	if info, ok := debug.ReadBuildInfo(); ok && version == unstamped {
-		version = builtVersion(info.Main)
-	}
 	if len(os.Args) > 1 && os.Args[1] == "serve" {
 		timerslack.Relax()
 	}

@@ -25,10 +25,10 @@ func downgrade(c Cluster) Downgrade {
 	d := Downgrade{To: FirstVersion, State: DowngradeClosed}
 	switch {
 	case c.Changing:
-		d.Reasons = []string{"the members are changing, which that version cannot do: ask again when the ring is settled"}
+		d.Reasons = []string{"Version 0.1.0 does not support membership changes. Check again when the current change has finished."}
 	case c.Uses.RingFormat > 1:
-		d.Reasons = []string{"the ring has format 2, which that version refuses: " +
-			"the cluster was formed with certificates, replaced a member, or went on alone"}
+		d.Reasons = []string{"Version 0.1.0 cannot read this ring (format 2). The cluster was bootstrapped with certificates, " +
+			"replaced a member, or removed members without a majority."}
 	default:
 		if d.State, d.Reasons = DowngradeOpen, downgradeLimits(c); len(d.Reasons) > 0 {
 			d.State = DowngradeLimited
@@ -45,16 +45,17 @@ func downgradeLimits(c Cluster) []string {
 		}
 	}
 	add(c.who(func(r *Report) bool { return r.tlsMode() != "plain" || r.authMode() != "off" }) != "",
-		"that version has neither TLS nor tokens: switch them off first")
+		"Version 0.1.0 supports neither TLS nor tokens. Turn them off before you downgrade.")
 	add(c.Uses.TTL || c.who(func(r *Report) bool { return r.Setup.Expiring }) != "",
-		"values expire here: that version shows them after their end, and gives new ones no end")
-	add(c.Uses.Reaped, "tombstones were reaped: keep the present data directories, as an older copy would bring deleted keys back")
+		"This cluster uses expiry. Version 0.1.0 would return expired values, and would store new values without an expiry time.")
+	add(c.Uses.Reaped,
+		"Tombstones have been reaped. Keep the current data directories, because an older snapshot would resurrect deleted keys.")
 	var unknown []string
 	for _, m := range c.byName() {
 		if r := m.says(); r == nil && !(m.Alive && m.Older) || r != nil && r.Setup.Uncounted {
 			unknown = append(unknown, m.Name)
 		}
 	}
-	add(len(unknown) > 0, "it is not known yet what is in use on "+some(unknown))
+	add(len(unknown) > 0, "It is not known yet whether newer features are in use on "+some(unknown)+".")
 	return limits
 }

@@ -13,6 +13,18 @@ const FirstVersion = "eaa17db"
 // Older stands for the version of a member that is too old to tell it.
 const Older = "older"
 
+// VersionNumber returns a version as people should read it. Releases before 0.3.0 identify themselves by their commit or
+// not at all, and JSON keeps those released values. Any other version is returned unchanged.
+func VersionNumber(reported string) string {
+	switch reported {
+	case FirstVersion, Older:
+		return "0.1.0"
+	case "e5a7d18":
+		return "0.2.0"
+	}
+	return reported
+}
+
 // Build is the program that a member runs.
 type Build struct {
 	Version   string  `json:"version"`
@@ -54,7 +66,8 @@ func VersionsOf(c Cluster) Versions {
 			continue
 		}
 		v.Members[m.Name] = is
-		who[is.Version] = append(who[is.Version], m.Name)
+		number := VersionNumber(is.Version)
+		who[number] = append(who[number], m.Name)
 	}
 	var parts []string
 	for _, version := range slices.Sorted(maps.Keys(who)) {
