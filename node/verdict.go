@@ -177,10 +177,9 @@ func (n *Node) report(view *quorum.View) verdict.Report {
 	v.Peers = n.peersReport(view)
 	v.Heard, v.Unheard = n.hearing(view)
 	v.Auth = n.authReport()
-	if err := n.store.Fenced(); err != nil {
+	if err, ok := errors.AsType[*storage.ReadOnlyError](n.store.Fenced()); ok {
 		// The cause alone: the verdict says what follows from it.
-		v.Fenced, _, _ = strings.Cut(strings.TrimPrefix(err.Error(), storage.ErrFenced.Error()+": "), "; writes are refused")
-		v.LowOnSpace = errors.Is(err, storage.ErrNoSpace)
+		v.Fenced, v.LowOnSpace, v.TooFull = err.Cause, errors.Is(err, storage.ErrNoSpace), err.TooFull
 	}
 	v.Build, v.Setup = n.build(), n.setup()
 	v.TLS, v.SettingsError = n.tlsReport(), n.reloads.settings.String()

@@ -9,7 +9,7 @@ var (
 	// ErrFenced is wrapped by the error of a write that the store refuses because it has failed or is
 	// in read-only mode. The text says why and what to do. Unless the error also wraps ErrNoSpace, the
 	// outcome of a write that was in flight is unknown.
-	ErrFenced = errors.New("storage: fenced")
+	ErrFenced = errors.New("storage: the node is read-only")
 	// ErrNoSpace is wrapped by the error of an operation that the disk has no room for. Nothing was
 	// written and no dot was assigned. The error also wraps ErrBusy if the store is reclaiming space
 	// for the operation, and ErrFenced otherwise.
@@ -29,6 +29,18 @@ var (
 	// ErrCorrupt is wrapped by the error of a read whose record fails its checksum or its decoding.
 	ErrCorrupt = errors.New("storage: corrupt record")
 )
+
+// ReadOnlyError is the error of [Store.Fenced]. It lets a caller show the cause without the advice that follows it.
+type ReadOnlyError struct {
+	Cause   string // why the store is read-only
+	TooFull bool   // the disk is too full even for deletes
+
+	err error
+}
+
+func (e *ReadOnlyError) Error() string { return e.err.Error() }
+
+func (e *ReadOnlyError) Unwrap() error { return e.err }
 
 // noSpaceError is described at ErrNoSpace.
 type noSpaceError struct {

@@ -27,7 +27,8 @@ const (
 //
 // A full disk is no failure: see space.go. docs/decisions/0007 explains why a failure lasts until a restart.
 func (s *Store) markFailed(cause error, hung bool) {
-	err := fmt.Errorf("%w: %w; writes are refused and reads go on until the process is restarted", ErrFenced, cause)
+	err := &ReadOnlyError{Cause: cause.Error(),
+		err: fmt.Errorf("%w: %w; it serves reads but rejects writes until it is restarted", ErrFenced, cause)}
 	orphans, reason, first := s.queue.fail(err, hung)
 	if first {
 		s.log.Error("the store has failed: it accepts no writes until the process is restarted", "err", cause)

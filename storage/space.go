@@ -79,12 +79,12 @@ func (s *Store) updateMode() error {
 
 // enterReadOnly switches to read-only mode, or updates the figures in its error.
 func (s *Store) enterReadOnly(d diskState) {
-	state := "full"
-	if d.settledFree() < reclaimRoom(d.data, d.memTable) {
+	state, tooFull := "full", d.settledFree() < reclaimRoom(d.data, d.memTable)
+	if tooFull {
 		state = "too full even for deletes"
 	}
-	err := &noSpaceError{text: fmt.Sprintf("the disk of %s is %s (%s free, %s needed); writes are refused until space is freed",
-		s.cfg.Dir, state, megabytes(d.free), megabytes(d.resumeAt()))}
+	cause := fmt.Sprintf("the disk of %s is %s (%s free, %s needed)", s.cfg.Dir, state, megabytes(d.free), megabytes(d.resumeAt()))
+	err := &ReadOnlyError{Cause: cause, TooFull: tooFull, err: &noSpaceError{text: cause + "; writes are refused until space is freed"}}
 	if s.lowSpace.Swap(err) == nil {
 		s.log.Warn("the disk is full: the node is in read-only mode until you delete data, add nodes or enlarge the disk",
 			"dir", s.cfg.Dir, "free_bytes", d.free, "needed_bytes", d.resumeAt())

@@ -58,7 +58,7 @@ type Store struct {
 	// unmeasured counts the bytes written since the tables were measured.
 	unmeasured  atomic.Int64
 	compactions compactionSpace
-	lowSpace    atomic.Pointer[noSpaceError] // set while the store is in read-only mode for lack of space
+	lowSpace    atomic.Pointer[ReadOnlyError] // set while the store is in read-only mode for lack of space
 
 	opened     time.Time  // the stopwatches count from here
 	applying   stopwatch  // runs while the committer works

@@ -50,12 +50,13 @@ func (j *judge) tokens() {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		a := all[name]
 		if a.Error != "" {
-			j.add(Finding{State: Trouble, Kind: Tokens, Member: name, What: name + " keeps its access as it was: " + a.Error,
-				Do: "correct the file; the node reads it again by itself"})
+			j.add(Finding{State: Trouble, Kind: Tokens, Member: name,
+				What: name + " could not reload its tokens file and still uses its previous access rules: " + a.Error,
+				Do:   "fix the file, and the node will reload it automatically"})
 		}
 		if a.AuditError != "" {
-			j.add(Finding{State: Trouble, Kind: Audit, Member: name, What: name + " has trouble with its audit log: " + a.AuditError,
-				Do: "see to the cause, then rotate the file"})
+			j.add(Finding{State: Trouble, Kind: Audit, Member: name, What: name + " has a problem with its audit log: " + a.AuditError,
+				Do: "fix the cause, then rotate the audit log"})
 		}
 		if a.Digest != "" {
 			holders[a.Digest] = append(holders[a.Digest], name)
@@ -69,6 +70,6 @@ func (j *judge) tokens() {
 		groups = append(groups, strings.Join(names, ", ")+" ("+digest+")")
 	}
 	slices.Sort(groups)
-	j.add(Finding{State: Trouble, Kind: Tokens, What: "the tokens differ between " + strings.Join(groups, " and "),
-		Do: "copy one tokens file to all members: a removed token works as long as one of them has it"})
+	j.add(Finding{State: Trouble, Kind: Tokens, What: "the tokens files differ between " + strings.Join(groups, " and "),
+		Do: "copy the same tokens file to all members, because a removed token still works on any member that lists it"})
 }

@@ -9,7 +9,7 @@ import (
 // checks, because it mentions an unrepaired incident only if no other finding explains the wait.
 func (j *judge) dataLoss() {
 	if len(j.findings) == 0 && len(j.DataLoss) == 0 && len(j.Unrepaired) > 0 {
-		j.add(Finding{State: Mending, Kind: Comparing, Since: j.Unrepaired[0].Time, Do: "wait: this takes a few seconds",
+		j.add(Finding{State: Mending, Kind: Comparing, Since: j.Unrepaired[0].Time, Do: "no action is needed; this takes a few seconds",
 			What: "the members are confirming that all replicas are in sync, because " + j.Unrepaired[0].What})
 	}
 	for i, first := range j.DataLoss {

@@ -17,8 +17,8 @@ func Judge(c Cluster) Verdict {
 	}
 	j.Members = slices.DeleteFunc(slices.Clone(c.Members), func(m Member) bool { return m.Dead })
 	if c.NotReady != "" {
-		j.add(Finding{State: Trouble, Kind: NotReady, Member: c.Node, What: c.Node + " does not serve: " + c.NotReady,
-			Do: "wait if it has just started or is stopping; its log says more"})
+		j.add(Finding{State: Trouble, Kind: NotReady, Member: c.Node, What: c.Node + " is not ready: " + c.NotReady,
+			Do: "this is normal while the node starts or stops; otherwise check its log"})
 	}
 	for _, m := range j.Members {
 		j.member(m)
@@ -30,7 +30,8 @@ func Judge(c Cluster) Verdict {
 	j.behind()
 	j.comparing()
 	if c.Paused {
-		j.add(Finding{State: Trouble, Kind: Paused, What: "copying is paused, and nothing is repaired", Do: `say "cartwheel cluster resume" when it may go on`})
+		j.add(Finding{State: Trouble, Kind: Paused, What: "rebalancing and repair are paused",
+			Do: `run "cartwheel cluster resume" to continue them`})
 	}
 	if c.Changing {
 		j.changing(c.Members)
@@ -39,7 +40,7 @@ func Judge(c Cluster) Verdict {
 	slices.SortStableFunc(j.findings, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(rank(b.State), rank(a.State)), cmp.Compare(kindOrder(a.Kind), kindOrder(b.Kind)))
 	})
-	v := Verdict{State: Well, Text: fmt.Sprintf("all is well: %s, nothing is left to repair", serving(len(j.Members))), Findings: j.findings}
+	v := Verdict{State: Well, Text: "healthy: " + serving(len(j.Members)) + " and nothing needs repair", Findings: j.findings}
 	if len(j.findings) > 0 {
 		v.State, v.Text = j.findings[0].State, j.findings[0].String()
 	}
@@ -53,9 +54,9 @@ func (f Finding) String() string { return f.What + "; " + f.Do }
 
 func serving(members int) string {
 	if members == 1 {
-		return "the only member serves"
+		return "the only member is up"
 	}
-	return fmt.Sprintf("all %d members serve", members)
+	return fmt.Sprintf("all %d members are up", members)
 }
 
 func rank(s State) int { return slices.Index([]State{Well, Mending, Trouble}, s) }
@@ -82,78 +83,81 @@ func (j *judge) member(m Member) {
 	f := Finding{State: Trouble, Member: m.Name, Since: m.Since}
 	switch {
 	case !m.Alive:
-		f.Kind, f.What = Away, m.Name+" is away"+j.lasting(m)
-		f.Do = "start it again, and it gets what it missed by itself"
-		j.waits[m.Name] = "when it is back"
+		f.Kind, f.What = Away, j.condition(m, "down")
+		f.Do = "start the node, and it will catch up automatically"
+		j.waits[m.Name] = "when it is up again"
 		j.add(j.withRefusal(f, "", m.Name))
 		return
 	case m.Silent && j.unheardHere(m.Name) && j.heard(m.Name):
 		return // it is the link, which links names
 	case m.Silent:
-		f.Kind, f.What = Silent, m.Name+" does not answer"+j.lasting(m)
+		f.Kind, f.What = Silent, j.condition(m, "unresponsive")
 		// A process that has just died is silent first, and away some seconds later.
-		f.Do = "look at its machine: the process has ended, hangs or is paused, or the network drops what it says"
-		j.waits[m.Name] = "when it is back"
+		f.Do = "check whether its process has exited, is hung or is paused, and whether the network is dropping its traffic"
+		j.waits[m.Name] = "when it responds again"
 		j.add(j.withRefusal(f, "", m.Name))
 		return
 	}
 	r := cmp.Or(m.Report, &Report{FreeBytes: -1})
 	j.files(m.Name, r)
 	if m.StorageDown || r.Fenced != "" {
-		f.Kind, f.What = Fenced, m.Name+" takes no writes"+j.lasting(m)
+		f.Kind, f.What = Fenced, j.condition(m, "read-only")
 		if r.Fenced != "" {
 			f.What += ": " + r.Fenced
 		}
-		f.Do = "see to the cause, then restart it; until then the others take its writes"
+		f.Do = "fix the cause and restart the node; until then, other nodes accept writes on its behalf"
 		if r.LowOnSpace {
-			f.Do = "free space on its disk, delete data or add nodes; it then accepts writes without a restart"
-			if strings.Contains(r.Fenced, "too full even for deletes") {
-				f.Do = "enlarge its disk, or remove files that do not belong to Cartwheel; it then accepts writes without a restart"
+			f.Do = "free space on its disk, delete data or add nodes; the node then accepts writes again without a restart"
+			if r.TooFull {
+				f.Do = "enlarge its disk, or remove files that do not belong to Cartwheel; the node then accepts writes again without a restart"
 			}
 		}
-		j.waits[m.Name] = "when it takes writes again"
+		j.waits[m.Name] = "when it accepts writes again"
 		j.add(f)
 	} else if ShortOfSpace(r.FreeBytes, r.FloorBytes) {
-		j.add(Finding{State: Trouble, Kind: Disk, Member: m.Name, Do: "make room on its disk, until more than " + size(2*r.FloorBytes+headroom) + " are free",
-			What: fmt.Sprintf("%s has %s of disk space left and takes no writes with less than %s", m.Name, size(r.FreeBytes), size(r.FloorBytes))})
+		j.add(Finding{State: Trouble, Kind: Disk, Member: m.Name,
+			What: fmt.Sprintf("%s has only %s of free disk space and becomes read-only below %s", m.Name, size(r.FreeBytes), size(r.FloorBytes)),
+			Do:   "enlarge its disk or free up space until more than " + size(2*r.FloorBytes+headroom) + " is available"})
 	}
 	if r.Unsure > 0 && !m.Joining { // a new member has lost nothing
-		do := "wait: it compares itself with the other owners"
+		do := "no action is needed, because anti-entropy restores any missing writes from the other replicas"
 		if gone := j.gone(); gone != "" {
-			do = "start " + gone + ": it has to hear every owner"
+			do = "start " + gone + ", because recovery needs every replica of a partition"
 		}
 		j.add(Finding{State: Mending, Kind: Unsure, Member: m.Name, Do: do,
-			What: fmt.Sprintf("%s may lack acknowledged writes in %s and does not vote on reads of them", m.Name, partitions(r.Unsure))})
+			What: fmt.Sprintf("%s is recovering %s and does not serve reads for that data yet", m.Name, partitions(r.Unsure))})
 	}
 	if r.Strays > 0 {
-		do := "wait: it hands them over"
+		do := "no action is needed, because the node transfers misplaced records to their owners"
 		if r.StraysWait != "" {
-			do = "they wait: " + r.StraysWait
+			do = "the transfer to the owners is delayed: " + r.StraysWait
 		}
 		j.add(Finding{State: Mending, Kind: Strays, Member: m.Name, Do: do,
-			What: fmt.Sprintf("%s has %s that other members own", m.Name, count(r.Strays, "record"))})
+			What: fmt.Sprintf("%s stores %s for partitions that it does not own", m.Name, count(r.Strays, "misplaced record"))})
 	}
 }
 
 // changing says who comes and goes, and who holds the change up. all includes the members that were given up.
 func (j *judge) changing(all []Member) {
-	f := Finding{State: Mending, Kind: Changing, What: "a change of the ring is under way", Do: `wait: "cartwheel cluster status" says how far it is`}
+	f := Finding{State: Mending, Kind: Changing, What: "a membership change is in progress",
+		Do: `run "cartwheel cluster status" to follow its progress`}
 	var moves []string
 	for _, m := range all {
 		switch {
 		case m.Dead:
-			moves = append(moves, m.Name+" is given up")
+			moves = append(moves, m.Name+" is being force-removed")
 		case m.Joining:
-			moves = append(moves, m.Name+" joins")
+			moves = append(moves, m.Name+" is joining")
 		case m.Leaving:
-			moves = append(moves, m.Name+" leaves")
+			moves = append(moves, m.Name+" is leaving")
 		}
 	}
 	if slices.Sort(moves); len(moves) > 0 {
 		f.What += ": " + strings.Join(moves, ", ")
 	}
 	if gone := j.gone(); gone != "" {
-		f.Do = "it waits for " + gone + `; "cartwheel cluster remove" gives up members that are dead for ever`
+		f.Do = "the change cannot finish without " + gone +
+			`; start each member that is down, or run "cartwheel cluster remove" if it is permanently lost`
 	}
 	j.add(f)
 }
@@ -178,8 +182,9 @@ func (j *judge) clocks() {
 		}
 	}
 	if first != nil && first.Ahead-last.Ahead >= clocksApart {
-		j.add(Finding{State: Trouble, Kind: Clock, Do: "have both set by NTP; where the last write wins, clocks decide between concurrent ones",
-			What: fmt.Sprintf("the clock of %s is %s ahead of that of %s", first.Name,
+		j.add(Finding{State: Trouble, Kind: Clock,
+			Do: "synchronise both clocks with NTP, because last-write-wins buckets resolve concurrent writes by timestamp",
+			What: fmt.Sprintf("the clock of %s is %s ahead of the clock of %s", first.Name,
 				span((first.Ahead - last.Ahead).Round(time.Second)), last.Name)})
 	}
 }
@@ -199,8 +204,8 @@ func (j *judge) defaults() {
 	slices.Sort(keep) // members come in the order of their uuids
 	slices.Sort(drop)
 	if len(keep) > 0 && len(drop) > 0 {
-		j.add(Finding{State: Trouble, Kind: Defaults, Do: "restart them with the same --default-allow-mult",
-			What: fmt.Sprintf("siblings are lost in buckets that do not set allow_mult: kept by %s, dropped by %s",
+		j.add(Finding{State: Trouble, Kind: Defaults, Do: "restart the members with the same --default-allow-mult",
+			What: fmt.Sprintf("--default-allow-mult is true on %s but false on %s, so buckets that do not set allow_mult lose siblings",
 				strings.Join(keep, ", "), strings.Join(drop, ", "))})
 	}
 }
@@ -236,8 +241,8 @@ func (j *judge) links() {
 			}
 			told[pair] = true
 			j.add(j.withRefusal(Finding{State: Trouble, Kind: Link, Member: pair[0],
-				What: pair[0] + " and " + pair[1] + " do not reach each other, and others reach both",
-				Do:   "look at the network between them"}, m.Name, other))
+				What: pair[0] + " and " + pair[1] + " cannot reach each other, although other members can reach both",
+				Do:   "check the network between these two nodes"}, m.Name, other))
 		}
 	}
 }
@@ -282,21 +287,21 @@ func (j *judge) behind() {
 	for _, owner := range owners {
 		var lacks []string
 		if n := hints[owner]; n > 0 {
-			lacks = append(lacks, count(n, "write")+" that others keep for it")
+			lacks = append(lacks, count(n, "write")+" (stored on other nodes as hints)")
 		}
 		if n := lacking[owner]; n > 0 {
-			lacks = append(lacks, "writes in "+partitions(n))
+			lacks = append(lacks, "some writes in "+partitions(n))
 		}
 		if len(lacks) == 0 || j.dead[owner] {
 			continue
 		}
-		do := "wait: the others bring them"
+		do := "no action is needed, because the other nodes send the missing writes automatically"
 		if until := j.waits[owner]; until != "" {
-			do = "it gets them " + until
+			do = "it will catch up " + until
 		} else if why[owner] != "" {
-			do = "they could not be handed over and are tried again: " + why[owner]
+			do = "hinted handoff failed and will be retried: " + why[owner]
 		}
-		j.add(Finding{State: Mending, Kind: Behind, Member: owner, What: owner + " lacks " + strings.Join(lacks, " and "), Do: do})
+		j.add(Finding{State: Mending, Kind: Behind, Member: owner, What: owner + " is missing " + strings.Join(lacks, " and "), Do: do})
 	}
 }
 
@@ -313,12 +318,9 @@ func (j *judge) comparing() {
 		}
 	}
 	if most > 0 {
-		are := "are"
-		if most == 1 {
-			are = "is"
-		}
-		j.add(Finding{State: Mending, Kind: Comparing, Do: "wait: this takes seconds, or minutes with much data",
-			What: fmt.Sprintf("%s %s not compared yet since a member came or went, and may lack writes somewhere", partitions(most), are)})
+		j.add(Finding{State: Mending, Kind: Comparing,
+			Do:   "no action is needed; verification takes seconds, or minutes for a large data set",
+			What: "anti-entropy has not verified " + partitions(most) + " since a node went down or came up, so some replicas may be out of date"})
 	}
 }
 
@@ -333,16 +335,18 @@ func (j *judge) reports() func(func(*Report) bool) {
 	}
 }
 
-// lasting says for how long a member has been as it is, as far as is known.
-func (j *judge) lasting(m Member) string {
-	if m.Since.IsZero() {
-		return ""
+// condition describes the state of a member and, if known, how long the member has been in that state.
+// It omits a duration below one second, which would be shown as "0 s".
+func (j *judge) condition(m Member, state string) string {
+	if m.Since.IsZero() || j.Now.Sub(m.Since) < time.Second {
+		return m.Name + " is " + state
 	}
 	least := ""
 	if m.Unseen {
 		least = "at least "
 	}
-	return fmt.Sprintf(", for %s%s (since %s)", least, span(j.Now.Sub(m.Since)), m.Since.UTC().Format("2006-01-02 15:04:05 UTC"))
+	return fmt.Sprintf("%s has been %s for %s%s (since %s)", m.Name, state, least, span(j.Now.Sub(m.Since)),
+		m.Since.UTC().Format("2006-01-02 15:04:05 UTC"))
 }
 
 // span is a duration in words, as exact as people need it.

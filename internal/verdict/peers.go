@@ -51,8 +51,8 @@ func (j *judge) withRefusal(f Finding, caller, called string) Finding {
 			if r.Reason == "by_peer" {
 				refuses, refused = called, m.Name
 			}
-			f.What += fmt.Sprintf(": %s refuses %s: %s", refuses, refused, r.Why)
-			f.Do = "correct the certificates, the clock or --tls; they connect again by themselves"
+			f.What += fmt.Sprintf(": %s rejects the connection with %s: %s", refuses, refused, r.Why)
+			f.Do = "fix the certificates, the system clock or the --tls setting, and the nodes will reconnect automatically"
 			return f
 		}
 	}

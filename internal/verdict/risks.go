@@ -49,7 +49,7 @@ func Risks(c Cluster) []Finding {
 	d.spread()
 	d.machines()
 	if v := VersionsOf(c); v.Mixed {
-		d.add(Warning, "versions", "the members run different versions: "+v.Text, "finish the upgrade, one member after the other")
+		d.add(Warning, "versions", "the members run different versions: "+v.Text, "finish the rolling upgrade, one member at a time")
 	}
 	return Ranked(nil, d.risks)
 }
@@ -81,12 +81,14 @@ func (d *doctor) where(fits func(*Report) bool, state State, kind, what, do stri
 
 func (d *doctor) disks() {
 	d.where(func(r *Report) bool { return r.Setup.Damaged }, Trouble, "damage",
-		"the disk has damaged data on %s", "see its log, and replace the disk; what no other member has comes back only from a backup")
+		"corrupt data was found on the disk of %s",
+		"check the node's log and replace the disk; data that has no other replica can only be restored from a backup")
 	d.where(func(r *Report) bool { return r.Build != nil && !r.Build.Corrected }, Trouble, "uncorrected",
-		"the program on %s lacks the corrections of Badger: a failing disk can lose objects unnoticed",
-		"install a package, or build it with make")
+		"the binary on %s was built without Cartwheel's Badger patches, so a disk error can silently lose data",
+		`install a release package, or build the binary with "make"`)
 	d.where(func(r *Report) bool { return r.Setup.Unsynced }, Warning, "durability",
-		"writes are not synced on %s: a power cut loses the last acknowledged ones", "restart with --durability fsync")
+		"writes are not synced to disk on %s, so a power failure can lose recently acknowledged writes",
+		"restart with --durability fsync")
 }
 
 // spread looks for one failure that takes several copies of a key, or a quorum.
@@ -98,18 +100,19 @@ func (d *doctor) spread() {
 	}
 	switch {
 	case len(staying) < d.N:
-		d.add(Warning, "members", fmt.Sprintf("the ring has %s, too few for %d copies of each key", count(len(staying), "member"), d.N),
+		d.add(Warning, "members", fmt.Sprintf("the cluster has only %s, too few for %d replicas of each key", count(len(staying), "member"), d.N),
 			"start more nodes with --join")
 	case d.N == 1 || d.N == 2:
-		d.add(Warning, "replicas", fmt.Sprintf("n is %d: a key has no majority of its owners while one is away", d.N),
-			"have three members or more, and give buckets n_val 3 while they are empty")
+		d.add(Warning, "replicas", fmt.Sprintf("N is %d, so a key loses the majority of its replicas when a single owner is down", d.N),
+			"run at least three members, and set n_val to 3 on each bucket while the bucket is still empty")
 	}
 	if copies := min(d.N, len(staying)); len(zones) < copies {
-		d.add(Warning, "zones", fmt.Sprintf("the %d copies of each key lie in %s: one zone takes several with it", copies,
-			count(len(zones), "zone")), fmt.Sprintf("spread the members over %d zones", copies))
+		d.add(Warning, "zones", fmt.Sprintf("the %d replicas of each key are in only %s, so a zone failure affects several replicas",
+			copies, count(len(zones), "zone")), fmt.Sprintf("spread the members over %d zones", copies))
 	} else if a, b, found := neighbours(staying); found && d.N > 1 {
-		d.add(Warning, "machine", a.Name+" and "+b.Name+" share the machine "+a.Host+": its loss takes several copies of a key",
-			"give each member a machine of its own")
+		d.add(Warning, "machine",
+			a.Name+" and "+b.Name+" run on the same machine ("+a.Host+"), so its failure affects several replicas of a key",
+			"run each member on its own machine")
 	}
 }
 
@@ -130,21 +133,24 @@ func neighbours(members []Member) (a, b Member, found bool) {
 
 func (d *doctor) machines() {
 	d.where(func(r *Report) bool { return 10*r.Setup.Connections > 9*r.Setup.MaxConnections }, Trouble, "connections",
-		"clients hold nearly all connections of %s: further ones are turned away",
-		"close idle connections, or raise the limit of open files and --memory")
+		"more than 90%% of the client connection limit is in use on %s, and connections beyond the limit are rejected",
+		"close idle connections, or raise the open file limit and --memory")
 	var unresolved []string
 	names := d.who(func(r *Report) bool {
 		unresolved = append(unresolved, r.Setup.Unresolved...)
 		return len(r.Setup.Unresolved) > 0
 	})
 	if slices.Sort(unresolved); names != "" {
-		d.add(Warning, "names", names+" cannot look up "+some(slices.Compact(unresolved))+": members may not find each other after a restart",
-			"correct the name service, --join or --advertise")
+		d.add(Warning, "names",
+			names+" cannot resolve "+some(slices.Compact(unresolved))+", so members may not find each other after a restart",
+			"fix the DNS records, or correct --join or --advertise")
 	}
 	d.where(func(r *Report) bool { return r.Setup.Commit > slowCommit }, Warning, "slow_disk",
-		"commits take more than "+slowCommit.String()+" on %s, and writes wait for them", "move the data to a faster disk, or one of its own")
+		"commits take more than "+slowCommit.String()+" on %s, which slows down writes",
+		"move the data directory to a faster or dedicated disk")
 	d.where(func(r *Report) bool {
 		return r.Setup.MaxConnections > 0 && r.Setup.MaxConnections <= fewConnections && !r.Setup.ByMemory
 	}, Warning, "open_files",
-		"the limit of open files is 4096 or less on %s, and clients get half of it", "raise it to 65536: LimitNOFILE, or ulimit -n")
+		"the open file limit is 4096 or less on %s, and only half of it is available for client connections",
+		"raise the limit to 65536 with LimitNOFILE (systemd) or ulimit -n")
 }

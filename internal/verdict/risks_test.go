@@ -33,31 +33,31 @@ func TestRisks(t *testing.T) {
 	}{
 		"none":    {func(*Cluster, *Report) {}, "", ""},
 		"no ring": {func(c *Cluster, _ *Report) { *c = Cluster{} }, "", ""},
-		"exposed": {func(_ *Cluster, r *Report) { r.Setup.Exposed = true }, "no_tls no_tokens", "on c:"},
+		"exposed": {func(_ *Cluster, r *Report) { r.Setup.Exposed = true }, "no_tls no_tokens", "on c,"},
 		"half closed": {func(_ *Cluster, r *Report) {
 			r.Setup.Exposed, r.TLS, r.Auth = true, &TLS{Mode: "prefer"}, &Auth{Mode: "observe"}
-		}, "no_tls no_tokens", "on c:"},
+		}, "no_tls no_tokens", "on c,"},
 		"closed": {func(_ *Cluster, r *Report) {
 			r.Setup.Exposed, r.TLS, r.Auth = true, &TLS{Mode: "require"}, &Auth{Mode: "require"}
 		}, "", ""},
-		"damage":      {func(_ *Cluster, r *Report) { r.Setup.Damaged = true }, "damage", "on c"},
+		"damage":      {func(_ *Cluster, r *Report) { r.Setup.Damaged = true }, "damage", "disk of c"},
 		"uncorrected": {func(_ *Cluster, r *Report) { r.Build.Corrected = false }, "uncorrected", "on c "},
 		"slow":        {func(_ *Cluster, r *Report) { r.Setup.Commit += time.Millisecond }, "slow_disk", "50ms on c"},
 		"few files":   {func(_ *Cluster, r *Report) { r.Setup = Setup{MaxConnections: 512} }, "open_files", "on c"},
-		"names":       {func(_ *Cluster, r *Report) { r.Setup.Unresolved = []string{"x:1"} }, "names", "c cannot look up x:1"},
+		"names":       {func(_ *Cluster, r *Report) { r.Setup.Unresolved = []string{"x:1"} }, "names", "c cannot resolve x:1"},
 		"older":       {func(_ *Cluster, r *Report) { *r = Report{} }, "versions", "older on c; v2 on a, b"},
 		"given up":    {func(c *Cluster, _ *Report) { c.Members[0].Dead = true }, "members", "2 members"},
-		"n of 2":      {func(c *Cluster, _ *Report) { c.N = 2 }, "replicas", "n is 2"},
-		"two zones":   {func(c *Cluster, _ *Report) { c.Members[0].Zone, c.Members[1].Zone = "x", "x" }, "zones", "in 2 zones"},
+		"n of 2":      {func(c *Cluster, _ *Report) { c.N = 2 }, "replicas", "N is 2"},
+		"two zones":   {func(c *Cluster, _ *Report) { c.Members[0].Zone, c.Members[1].Zone = "x", "x" }, "zones", "in only 2 zones"},
 		"one machine": {func(c *Cluster, _ *Report) { c.Members[0].Host = "a.example" }, "machine", "a and c"},
 		"a machine that is a zone": {func(c *Cluster, _ *Report) {
 			c.Members[0].Zone = "x"
 			c.Members = append(c.Members, Member{Name: "d", Host: "c.example", Zone: "x"})
 		}, "", ""},
-		"one cause on two members": {func(c *Cluster, r *Report) { r.Setup.Unsynced, c.Members[2].Report = true, r }, "durability", "on a, c:"},
+		"one cause on two members": {func(c *Cluster, r *Report) { r.Setup.Unsynced, c.Members[2].Report = true, r }, "durability", "on a, c,"},
 		"an outdated report":       {func(c *Cluster, r *Report) { r.Setup.Unsynced, c.Members[0].Alive = true, false }, "", ""},
 		"trouble first": {func(_ *Cluster, r *Report) { r.Setup.Unsynced, r.Setup.Connections = true, 9001 },
-			"connections durability", "of c:"},
+			"connections durability", "90% of the client connection limit is in use on c,"},
 	} {
 		c := sound()
 		tc.change(&c, c.Members[0].Report)

@@ -40,23 +40,23 @@ func (t *TLS) Expiry(member string, now time.Time) (found []Finding) {
 		found = append(found, Finding{State: Trouble, Kind: Certificate, Member: member, Do: do,
 			What: fmt.Sprintf("the %s of %s %s on %s", what, member, verb, end.UTC().Format("2006-01-02 15:04 UTC"))})
 	}
-	check("certificate", t.Expires, `renew it, as by "cartwheel certs node `+member+` --renew", and copy it there`)
-	check("authority", t.AuthorityExpires, `change it: "cartwheel certs authority --help" says how`)
+	check("certificate", t.Expires, `renew it, for example with "cartwheel certs node `+member+` --renew", and copy it to the node`)
+	check("CA certificate", t.AuthorityExpires, `replace the certificate authority as described in "cartwheel certs authority --help"`)
 	return found
 }
 
 // files judges what a member has made of its settings and certificates.
 func (j *judge) files(member string, r *Report) {
 	if r.SettingsError != "" {
-		j.add(Finding{State: Trouble, Kind: Settings, Member: member, Do: "correct them and send SIGHUP again",
-			What: member + " keeps its old settings: " + r.SettingsError})
+		j.add(Finding{State: Trouble, Kind: Settings, Member: member, Do: "fix the settings and send SIGHUP again",
+			What: member + " rejected the new settings and still uses the previous ones: " + r.SettingsError})
 	}
 	if r.TLS == nil {
 		return
 	}
 	if r.TLS.ReloadError != "" {
-		j.add(Finding{State: Trouble, Kind: Certificate, Member: member, Do: "correct the files: it would not start with them",
-			What: member + " keeps its old certificates: " + r.TLS.ReloadError})
+		j.add(Finding{State: Trouble, Kind: Certificate, Member: member, Do: "fix the certificate files, or the node's next start will fail",
+			What: member + " rejected the new certificates and still uses the previous ones: " + r.TLS.ReloadError})
 	}
 	j.findings = append(j.findings, r.TLS.Expiry(member, j.Now)...)
 }

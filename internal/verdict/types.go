@@ -110,6 +110,7 @@ type Report struct {
 
 	Fenced      string            `json:"fenced,omitempty"`       // why its store takes no writes
 	LowOnSpace  bool              `json:"low_on_space,omitempty"` // the reason is a full disk, which needs no restart
+	TooFull     bool              `json:"too_full,omitempty"`     // the disk is too full even for deletes
 	FreeBytes   int64             `json:"free_bytes"`             // of its disk; negative: not known
 	FloorBytes  int64             `json:"floor_bytes"`            // with less it takes no writes
 	Unsure      int               `json:"unsure,omitempty"`       // partitions in which it may lack acknowledged writes
