@@ -15,17 +15,16 @@ import (
 	"cartwheel/vclock"
 )
 
-// TestBackupDocument runs what docs/operations.md shows of backups, and the command of its cron line.
+// TestBackupDocument runs the examples of docs/operate/backup.md, and the command of its cron line.
 func TestBackupDocument(t *testing.T) {
 	t.Parallel()
 	e2e.NeedTools(t, "bash", "pgrep")
-	const heading = "\n## Backup and restore\n"
-	before, section, _ := strings.Cut(lab.ReadFile(t, e2e.OperationsDocument), heading)
-	section, _, _ = strings.Cut(section, "\n## ")
-	s, err := e2e.ParseConsole(strings.Repeat("\n", strings.Count(before+heading, "\n")) + section)
-	_, cron, found := strings.Cut(section, " * * * ")
+	const page = "docs/operate/backup.md"
+	text := lab.ReadFile(t, page)
+	s, err := e2e.ParseConsole(text)
+	_, cron, found := strings.Cut(text, " * * * ")
 	if err != nil || !found {
-		t.Fatalf("%s has no section %q with commands and a cron line: %v", e2e.OperationsDocument, strings.TrimSpace(heading), err)
+		t.Fatalf("%s lacks commands or a cron line: %v", page, err)
 	}
 	cron, _, _ = strings.Cut(cron, "\n")
 	cron = strings.NewReplacer(`\%`, "%", "/backups", ".").Replace(cron)
@@ -34,7 +33,7 @@ func TestBackupDocument(t *testing.T) {
 	spare := lab.Cluster(t, 1)[0]
 	d.AwaitReady(t)
 	for _, problem := range d.RunSessionAfter(t, "SPARE="+spare.HTTP+"\n", s, t.TempDir(), "http://"+d.HTTP(0)) {
-		t.Errorf("%s, %s", e2e.OperationsDocument, problem)
+		t.Errorf("%s, %s", page, problem)
 	}
 }
 

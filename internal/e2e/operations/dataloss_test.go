@@ -12,11 +12,11 @@ import (
 	"cartwheel/internal/e2e"
 )
 
-// TestDataLossDocument corrupts the tables of a single node, and runs the commands of docs/data-loss.md.
+// TestDataLossDocument corrupts the tables of a single node, and runs the commands of docs/operate/data-loss.md.
 func TestDataLossDocument(t *testing.T) {
 	t.Parallel()
 	e2e.NeedTools(t, "bash")
-	const document, documentedID = "docs/data-loss.md", "3f2a9c01b7de"
+	const document, documentedID = "docs/operate/data-loss.md", "3f2a9c01b7de"
 	dir, n := t.TempDir(), lab.Node(t, "n1", filepath.Join(t.TempDir(), "n1"), "--partitions", "16")
 	wantCode := func(want int, args ...string) {
 		t.Helper()

@@ -29,7 +29,7 @@ func importAsDocumented(n loneNode, riak *riakStandIn, _ string) {
 	riak.set("", "users", "bert", riakText("Bert"))
 	riak.set("", "users", "carl", riakTombstone)
 	riak.set("shop", "carts", "ann", riakText("milk"), riakText("eggs"))
-	follows(n.t, n.Dev, "docs/operate/migrate-from-riak.md", "Coming from Riak", "RIAK="+riak.url+"\n")
+	follows(n.t, n.Dev, "docs/operate/migrate-from-riak.md", "Import the data", "RIAK="+riak.url+"\n")
 }
 
 func importObjects(n loneNode, riak *riakStandIn, command string) {
