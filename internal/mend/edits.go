@@ -23,7 +23,7 @@ const collectTables = `	var newTables []*table.Table
 // edits are all that is changed.
 var edits = slices.Concat(corrections, speedups, indexChecks, spaceChecks)
 
-// corrections mend faults. docs/badger-faults.md describes these for Badger's maintainers; the
+// corrections mend faults. docs/internals/badger-patches.md describes these for Badger's maintainers; the
 // package document of storage says what the store makes of it.
 var corrections = []edit{
 	// How the store knows that it runs on the mended source.

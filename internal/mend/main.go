@@ -4,7 +4,7 @@
 //	GOFLAGS=$(go run ./internal/mend) go build ./cmd/cartwheel
 //
 // The Makefile does so for everything that it builds and tests. What is wrong in Badger, and why it
-// is mended like this, stands in docs/decisions/0022 and docs/badger-faults.md; the changes
+// is mended like this, is explained in docs/internals/badger-patches.md and docs/decisions/0022; the changes
 // themselves are in edits.go and speedups.go. Each names a text that must stand in the source exactly once: a
 // Badger that is another one than they were made for is an error, and nothing is printed.
 //
@@ -30,7 +30,7 @@ const badger = "github.com/dgraph-io/badger/v4"
 func main() {
 	flag, err := mend()
 	if err != nil {
-		fmt.Fprintf(os.Stderr, "mend: %v\n", err)
+		fmt.Fprintf(os.Stderr, "mend: cannot prepare the patched copy of Badger: %v\n", err)
 		os.Exit(1)
 	}
 	fmt.Println(flag)
@@ -125,8 +125,8 @@ func mended(module fs.FS) (map[string][]byte, error) {
 	}
 	for _, e := range edits {
 		if n := bytes.Count(files[e.file], []byte(e.old)); n != 1 {
-			return nil, fmt.Errorf("%s has this text %d times, want once; look at what has changed there and adapt "+
-				"internal/mend:\n%s", e.file, n, e.old)
+			return nil, fmt.Errorf("a patch does not apply to %s: the text to replace occurs %d times instead of once. "+
+				"If you have upgraded Badger, update the patch in internal/mend. The patch expects this text:\n%s", e.file, n, e.old)
 		}
 		files[e.file] = bytes.Replace(files[e.file], []byte(e.old), []byte(e.new), 1)
 	}
