@@ -32,38 +32,84 @@ func TestReadme(t *testing.T) {
 	t.Attr("readme_steps", fmt.Sprint(steps))
 }
 
-const apiDocument = "docs/http-api.md"
+const metricsPage = "docs/reference/metrics.md"
 
-// TestAPIDocument runs every command of the document of the HTTP interface, and compares what it
-// prints with what the document shows.
+// apiPages are the pages of the manual that describe the HTTP API. The page on errors comes last, because its example kills
+// a node.
+var apiPages = []string{
+	"docs/reference/data-api.md",
+	"docs/reference/request-parameters.md",
+	"docs/reference/bucket-properties.md",
+	"docs/reference/riak-compatibility.md",
+	"docs/develop/conditional-writes.md",
+	"docs/develop/expiry-and-deletes.md",
+	"docs/develop/lists-and-batches.md",
+	"docs/reference/admin-api.md",
+	metricsPage,
+	"docs/reference/errors-and-limits.md",
+}
+
+// examplesOf returns the commands of a page together with the output that the page shows.
+func examplesOf(t *testing.T, page string) e2e.Session {
+	t.Helper()
+	s, err := e2e.ParseConsole(lab.ReadFile(t, page))
+	if err != nil {
+		t.Fatalf("%s: %v", page, err)
+	}
+	return s
+}
+
+// TestAPIDocument runs every command on the API pages and compares its output with the page. The pages share a cluster,
+// but each page has its own shell and working directory. The test also checks that the documented metrics are exactly
+// those that a node serves.
 func TestAPIDocument(t *testing.T) {
 	t.Parallel()
-	s, err := e2e.ParseConsole(lab.ReadFile(t, apiDocument))
-	if err != nil {
-		t.Fatalf("%s: %v", apiDocument, err)
-	}
 	e2e.NeedTools(t, "bash", "curl", "jq", "pgrep")
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
-	for _, problem := range d.RunSession(t, s, t.TempDir(), "") {
-		t.Errorf("%s, %s", apiDocument, problem)
+	steps := 0
+	for _, page := range apiPages {
+		s := examplesOf(t, page)
+		for _, problem := range d.RunSession(t, s, t.TempDir(), "") {
+			t.Errorf("%s, %s", page, problem)
+		}
+		steps += len(s)
 	}
 	metrics, err := lab.Get("http://" + d.HTTP(0) + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
-	served, documented := e2e.Submatches(servedMetric, string(metrics)), e2e.Submatches(documentedMetric, lab.ReadFile(t, apiDocument))
+	served, documented := e2e.Submatches(servedMetric, string(metrics)), e2e.Submatches(documentedMetric, lab.ReadFile(t, metricsPage))
 	for _, name := range slices.Concat(served, documented) {
 		if !slices.Contains(documented, name) || !slices.Contains(served, name) {
 			t.Errorf("the metric %s is documented: %t, is served: %t", name, slices.Contains(documented, name), slices.Contains(served, name))
 		}
 	}
-	t.Attr("api_document_steps", fmt.Sprint(len(s)))
+	t.Attr("api_document_steps", fmt.Sprint(steps))
+}
+
+// TestAPIDocumentPagesAreIndependent checks that no two API pages use the same bucket. Otherwise an example could depend on
+// data from another page, and would pass in TestAPIDocument but fail for a reader who starts on its page.
+func TestAPIDocumentPagesAreIndependent(t *testing.T) {
+	t.Parallel()
+	usedBy := map[string]string{}
+	for _, page := range apiPages {
+		for _, bucket := range e2e.Submatches(bucketInURL, examplesOf(t, page).Script("")) {
+			if other, used := usedBy[bucket]; used && other != page {
+				t.Errorf("the examples of both %s and %s use the bucket %s", other, page, bucket)
+			}
+			usedBy[bucket] = page
+		}
+	}
+	if len(usedBy) == 0 {
+		t.Error("found no bucket in the examples")
+	}
 }
 
 var (
 	servedMetric     = regexp.MustCompile(`(?m)^# TYPE (cartwheel_[a-z_]+) `)
 	documentedMetric = regexp.MustCompile("`(cartwheel_[a-z_]+)[`{]")
+	bucketInURL      = regexp.MustCompile(`(?:/buckets/|/riak/|bucket=)([\w-]+)`)
 )
 
 // TestRiakUser runs the script of somebody who knows Riak.
@@ -91,12 +137,12 @@ func TestAPIDocumentComplete(t *testing.T) {
 	if len(operations) < 25 {
 		t.Fatalf("openapi.yaml has only the operations %v", operations)
 	}
-	document, err := e2e.ParseConsole(lab.ReadFile(t, apiDocument))
-	if err != nil {
-		t.Fatal(err)
+	var examples e2e.Session
+	for _, page := range apiPages {
+		examples = append(examples, examplesOf(t, page)...)
 	}
-	for _, missing := range without(operations, document) {
-		t.Errorf("%s shows no curl line with its answer for %s", apiDocument, missing)
+	for _, missing := range without(operations, examples) {
+		t.Errorf("no API page shows a curl command and its output for %s", missing)
 	}
 }
 
