@@ -11,15 +11,21 @@ import (
 	"cartwheel/internal/e2e"
 )
 
+const (
+	installPage    = "docs/start/install.md"
+	deployPage     = "docs/operate/deploy.md"
+	containersPage = "docs/operate/kubernetes.md"
+)
+
 // installCommands returns what the manual's table says of one way to install.
 func installCommands(t *testing.T, way string) (install, remove string) {
 	t.Helper()
-	section, _ := shownUnder(t, e2e.OperationsDocument, "Put the program on a machine")
+	section, _ := shownUnder(t, installPage, "Install, upgrade or remove")
 	row := regexp.MustCompile(`(?m)^\| ` + way + ".*? \\| `(.*)` \\| (.*) \\|$").FindStringSubmatch(section)
 	if row == nil {
-		t.Fatalf("%s does not say how to install from %s", e2e.OperationsDocument, way)
+		t.Fatalf("%s does not say how to install from %s", installPage, way)
 	}
-	if other, ok := strings.CutPrefix(row[2], "as from "); ok {
+	if other, ok := strings.CutPrefix(row[2], "same as "); ok {
 		_, row[2] = installCommands(t, other)
 	}
 	return row[1], strings.Trim(row[2], "`")
@@ -29,11 +35,11 @@ func installCommands(t *testing.T, way string) (install, remove string) {
 func liveAsService(t *testing.T, work, way string, last ...e2e.Step) {
 	t.Helper()
 	install, remove := installCommands(t, way)
-	_, byHand := shownUnder(t, e2e.OperationsDocument, "Put the program on a machine")
+	_, byHand := shownUnder(t, installPage, "Install, upgrade or remove")
 	if way == "deb" || way == "rpm" {
 		byHand = nil
 	}
-	section, start := shownUnder(t, e2e.OperationsDocument, "Start the service")
+	section, start := shownUnder(t, deployPage, "Start the systemd service")
 	_, settings, _ := strings.Cut(section, "```yaml\n")
 	settings, _, _ = strings.Cut(settings, "```")
 	s := slices.Concat(e2e.Session{{Commands: install + "\n"}}, byHand, e2e.Session{

@@ -82,7 +82,7 @@ func runOnMachine(t *testing.T, work, prelude string, s e2e.Session) string {
 	})
 	output := bashIn(t, work, "cat output") + "\n"
 	for _, problem := range s.Check("\n" + output) {
-		t.Errorf("%s, %s", e2e.OperationsDocument, problem)
+		t.Errorf("%s or %s, %s", installPage, deployPage, problem)
 	}
 	return output
 }

@@ -41,7 +41,7 @@ func TestInstallComposeWithoutEngine(t *testing.T) {
 		containers = append(containers, c)
 	}
 	dir := t.TempDir()
-	_, s := shownUnder(t, e2e.OperationsDocument, "Containers")
+	_, s := shownUnder(t, containersPage, "Docker Compose")
 	bashIn(t, dir, s.Script("mkdir deploy; make() { :; }; docker() { :; }\n"))
 	runContainers(t, filepath.Join(dir, "deploy"), "127.0.0.1", containers)
 }
@@ -55,7 +55,7 @@ func TestInstallComposeByDocker(t *testing.T) {
 	dir, port := committedTree(t, "."), lab.Port(t, 0, 10, 20)
 	own := fmt.Sprintf("port=%d; export {COMPOSE_PROJECT_NAME,IMAGE}=cartwheel-e2e-$port\n", port)
 	t.Cleanup(func() { bashIn(t, dir, own+"cd deploy; docker compose down --volumes --rmi all") })
-	_, s := shownUnder(t, e2e.OperationsDocument, "Containers")
+	_, s := shownUnder(t, containersPage, "Docker Compose")
 	bashIn(t, dir, s.Script(own+`sed -i "s/cartwheel:local/$IMAGE/" deploy/compose.yaml
 		for i in 0 10 20; do sed -i "s/:$((8098 + i)):/:$((port + i)):/" deploy/compose.yaml; done
 	`)+`export CARTWHEEL_ENDPOINT=https://127.0.0.1:$port CARTWHEEL_CA=secrets/ca/ca.crt CARTWHEEL_TOKEN_FILE=secrets/admin.token
@@ -121,7 +121,7 @@ func TestInstallPodsWithoutKubernetes(t *testing.T) {
 	}
 	readManifest(t, "kubernetes/statefulset.yaml", &set)
 	dir, spec := t.TempDir(), set.Spec.Template.Spec
-	_, s := shownUnder(t, e2e.OperationsDocument, "Kubernetes")
+	_, s := shownUnder(t, containersPage, "Kubernetes")
 	bashIn(t, dir, s.Script(`mkdir -p deploy/kubernetes; kubectl() { [[ $1 == apply ]] || cp -R "$6" "$4"; }`+"\n"))
 	dir = filepath.Join(dir, "deploy/kubernetes")
 	spec.project(t, dir)

@@ -9,14 +9,14 @@ import (
 	"cartwheel/internal/e2e"
 )
 
-// TestFormDocument starts the three machines of "Form a cluster" in docs/operations.md, with ports in the place of addresses.
+// TestFormDocument starts the three machines of the page on deployment, with local ports instead of their addresses.
 func TestFormDocument(t *testing.T) {
 	t.Parallel()
-	_, section, _ := strings.Cut(lab.ReadFile(t, e2e.OperationsDocument), "\n## Form a cluster\n")
-	section, _, _ = strings.Cut(strings.ReplaceAll(section, "\\\n", ""), "\n## ")
+	const page = "docs/operate/deploy.md"
+	section := strings.ReplaceAll(lab.Section(t, page, "Start nodes without systemd"), "\\\n", "")
 	commands := regexp.MustCompile(`(?m)^(\w)\$ cartwheel (.*)$`).FindAllStringSubmatch(section, -1)
 	if len(commands) != 3 {
-		t.Fatalf("%s shows %d nodes", e2e.OperationsDocument, len(commands))
+		t.Fatalf("%s shows %d nodes", page, len(commands))
 	}
 	var nodes []*e2e.Node
 	var places []string

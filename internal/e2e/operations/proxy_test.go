@@ -17,7 +17,9 @@ import (
 	"cartwheel/internal/e2e"
 )
 
-// proxy is one kind of proxy, run as docs/operations.md says.
+const proxyPage = "docs/operate/load-balancers.md"
+
+// proxy is one kind of proxy, configured as in proxyPage.
 type proxy struct {
 	program string
 	listen  string                              // in the configuration, before the port
@@ -60,7 +62,7 @@ func (p proxy) startBefore(t *testing.T, nodes [3]*e2e.Node, change func(string)
 	if err != nil {
 		t.Skipf("%s is not installed", p.program)
 	}
-	_, config, found := strings.Cut(lab.ReadFile(t, e2e.OperationsDocument), "\n```"+p.program+"\n")
+	_, config, found := strings.Cut(lab.ReadFile(t, proxyPage), "\n```"+p.program+"\n")
 	config, _, closed := strings.Cut(config, "```\n")
 	addr := e2e.Addr(lab.Port(t, 0))
 	config = change(config)
@@ -72,7 +74,7 @@ func (p proxy) startBefore(t *testing.T, nodes [3]*e2e.Node, change func(string)
 		config = strings.ReplaceAll(config, documented, n.HTTP)
 	}
 	if !found || !closed || listens != 1 || servers != 3 {
-		t.Fatalf("%s has no configuration of %s for three nodes and port 80:\n%s", e2e.OperationsDocument, p.program, config)
+		t.Fatalf("%s has no configuration of %s for three nodes and port 80:\n%s", proxyPage, p.program, config)
 	}
 	dir := t.TempDir()
 	file := filepath.Join(dir, p.program+".conf")

@@ -176,18 +176,18 @@ func TestSecureRunningCluster(t *testing.T) {
 			t.Errorf("the test does not see the UDP socket of %s", n.Name)
 		}
 	}
-	a.follow("A running cluster, without a stop")
+	a.follow("Secure a running cluster")
 	a.finish()
 }
 
 func TestSecureNewClusterAndReplacements(t *testing.T) {
 	t.Parallel()
 	a := &application{site: newSite(t, "certs: /etc/cartwheel/certs")}
-	for _, step := range a.steps("A new cluster") {
+	for _, step := range a.steps("Secure a new cluster") {
 		a.take(step)
 	}
 	a.take(e2e.Step{Commands: "cartwheel status --check --watch && cp ca/ca.crt first.crt"})
-	for _, heading := range []string{"Replace a certificate", "Replace the authority"} {
+	for _, heading := range []string{"Renew a certificate", "Rotate the CA"} {
 		before := a.read("a", "node.crt")
 		a.follow(heading)
 		if a.read("a", "node.crt") == before {
@@ -196,6 +196,6 @@ func TestSecureNewClusterAndReplacements(t *testing.T) {
 		a.expectPresentCertificates()
 	}
 	a.take(e2e.Step{Commands: "cartwheel status --ca first.crt", Shows: []string{"... is of an unknown authority ..."}})
-	a.follow("Replace a token")
+	a.follow("Rotate a token")
 	a.finish()
 }

@@ -64,8 +64,7 @@ func TestSecureDev(t *testing.T) {
 	riak.set("", "moved", "k", riakText("from riak"))
 	flags := []string{"--secure", "--partitions=16", "--data", dir}
 	d := lab.StartDevAt(t, port, append(flags, "--chaos")...)
-	_, manual, _ := strings.Cut(lab.ReadFile(t, "docs/security.md"), "## Commands and programs")
-	token := runSecure(t, d, dir, "", manual)
+	token := runSecure(t, d, dir, "", lab.Section(t, tokensPage, "Authenticate from the command line"))
 	for i, pid := range d.PIDs() {
 		awaitNoUDP(t, e2e.Addr(port+10*i+1))
 		if line, err := os.ReadFile("/proc/" + pid + "/cmdline"); err == nil { // on Linux

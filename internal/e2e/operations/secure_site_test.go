@@ -127,13 +127,13 @@ func (s *site) shell(commands string) (string, error) {
 	return out.String(), err
 }
 
-// steps returns the commands below a heading of docs/operations.md.
+// steps returns the commands below a heading of the page "Secure a cluster".
 func (s *site) steps(heading string) e2e.Session {
-	_, section, _ := strings.Cut(lab.ReadFile(s.t, e2e.OperationsDocument), "\n### "+heading+"\n")
-	section, _, _ = strings.Cut(strings.ReplaceAll(section, "10.0.0.1:8098", s.nodes[0].HTTP), "\n##")
+	const page = "docs/operate/secure-cluster.md"
+	section := strings.ReplaceAll(lab.Section(s.t, page, heading), "10.0.0.1:8098", s.nodes[0].HTTP)
 	steps, err := e2e.ParseConsole(section)
 	if err != nil || strings.Contains(section, "//10.") {
-		s.t.Fatalf("%s, %s: no commands, or some for another machine: %v", e2e.OperationsDocument, heading, err)
+		s.t.Fatalf("%s, %s: no commands, or some for another machine: %v", page, heading, err)
 	}
 	return steps
 }

@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	alertsFile    = "deploy/prometheus/alerts.yml"
-	alertsTests   = "deploy/prometheus/alerts_test.yml"
-	dashboardFile = "deploy/grafana/dashboard.json"
+	alertsFile     = "deploy/prometheus/alerts.yml"
+	alertsTests    = "deploy/prometheus/alerts_test.yml"
+	dashboardFile  = "deploy/grafana/dashboard.json"
+	monitoringPage = "docs/operate/monitoring.md"
 )
 
 var alertRule = regexp.MustCompile(`(?s)- alert: (\w+)\n.*?expr: (.*?)\n +(?:for|labels):.*?summary: (.*?description: [^\n]+)`)
@@ -111,9 +112,9 @@ func TestAlertsAndDashboard(t *testing.T) {
 		for i, q := range panels {
 			rules += fmt.Sprintf("  - {record: panel%d, expr: %q}\n", i, q.Expr)
 		}
-		_, config, found := strings.Cut(lab.ReadFile(t, e2e.OperationsDocument), "```yaml\nrule_files:")
+		_, config, found := strings.Cut(lab.ReadFile(t, monitoringPage), "```yaml\nrule_files:")
 		if config, _, _ = strings.Cut(config, "```"); !found {
-			t.Fatalf("%s has no configuration of Prometheus", e2e.OperationsDocument)
+			t.Fatalf("%s has no configuration of Prometheus", monitoringPage)
 		}
 		for name, text := range map[string]string{
 			"dashboard.yml": rules, "prometheus.yml": "rule_files:" + config, "alerts.yml": lab.ReadFile(t, alertsFile), "prometheus.token": "", "ca.crt": "",
@@ -131,13 +132,13 @@ func TestWatchAndUpgradeDocument(t *testing.T) {
 	d := lab.StartDev(t)
 	d.AwaitReady(t)
 	n := &e2e.Node{Name: "n1", HTTP: d.HTTP(0)}
-	tells(t, n, "downgrade to eaa17db: open", "status") // all have counted their records
-	followsAndLooks(t, d, "docs/operate/upgrades.md", "Upgrade")
-	follows(t, d, "docs/operate/upgrades.md", "Go back", "")
+	tells(t, n, "downgrade to 0.1.0: possible", "status") // all have counted their records
+	followsAndLooks(t, d, "docs/operate/upgrades.md", "Upgrade a cluster")
+	follows(t, d, "docs/operate/upgrades.md", "Downgrade", "")
 	t.Run("doctor", func(t *testing.T) {
 		if cluster, err := lab.Get("http://" + n.HTTP + "/cluster"); err == nil && strings.Contains(string(cluster), `"uncorrected"`) {
-			t.Skip("the program lacks the corrections of Badger, which the doctor names first: use make")
+			t.Skip("the binary was built without the Badger patches, which doctor reports first; build it with make")
 		}
-		followsAndLooks(t, d, "docs/operate/monitoring.md", "Ask the doctor")
+		followsAndLooks(t, d, monitoringPage, "Find risks with doctor")
 	})
 }
