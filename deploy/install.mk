@@ -1,22 +1,27 @@
-# The targets that bring Cartwheel to other machines. The Makefile includes them.
+# Targets for installing and packaging Cartwheel. The Makefile includes this file.
 
 PREFIX ?= /usr/local
 IMAGE ?= cartwheel:local
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || echo 1)
 
 INSTALLED := bin/cartwheel
-# Never all of deploy: people keep keys there.
-MANUAL := README.md CHANGELOG.md LICENSE docs $(wildcard deploy/compose.yaml deploy/kubernetes/*.yaml deploy/prometheus/*.y*ml deploy/grafana/*.json)
+# The manual and every file that it links to. Files in deploy and examples are selected by pattern, because users keep
+# private keys and downloaded data in those directories.
+MANUAL := README.md CHANGELOG.md CONTRIBUTING.md LICENSE docs internal/backup/archive/doc.go \
+	$(wildcard deploy/compose.yaml deploy/kubernetes/*.yaml deploy/prometheus/*.y*ml deploy/grafana/*.json) \
+	$(wildcard $(foreach type,md sh go py js mjs,examples/*.$(type) examples/*/*.$(type)))
 TO = $(DESTDIR)$(PREFIX)
-# A module of its own, whose tool runs on this machine whatever the packages are for.
+# The packaging tool is a separate module. It is built for this machine, regardless of the packages' target platform.
 PACKAGING := cd packaging && export GOFLAGS=-trimpath GOOS= GOARCH= CGO_ENABLED=0 &&
 
 .PHONY: install uninstall package image vuln test-install
 
-bin/cartwheel: $(wildcard go.mod go.sum *.go */*.go */*/*.go */*/*/*.go httpapi/*.yaml internal/ui/* internal/ui/*/*)
+bin/cartwheel: $(wildcard go.mod go.sum cmd/cartwheel/version.txt *.go */*.go */*/*.go */*/*/*.go httpapi/*.yaml internal/ui/* internal/ui/*/*)
 	$(MAKE) build
 
-install: $(INSTALLED) ## install program, unit and manual (PREFIX=/usr/local, DESTDIR=)
+install: $(INSTALLED) ## install the binary, the systemd unit and the manual (PREFIX=/usr/local, DESTDIR=)
+	@# Remove the previous manual, whose pages may since have been renamed.
+	rm -rf "$(TO)/share/doc/cartwheel"
 	umask 022; mkdir -p "$(TO)"/{bin,lib/systemd/system,lib/sysusers.d,share/cartwheel,share/doc/cartwheel}
 	install -m 755 $(INSTALLED) "$(TO)/bin/cartwheel"
 	umask 022; sed 's|/usr/|$(PREFIX)/|' deploy/cartwheel.service >"$(TO)/lib/systemd/system/cartwheel.service"
@@ -25,13 +30,13 @@ install: $(INSTALLED) ## install program, unit and manual (PREFIX=/usr/local, DE
 	tar -cf - $(MANUAL) | tar -xof - -C "$(TO)/share/doc/cartwheel"
 	chmod -R u=rwX,go=rX "$(TO)/share/doc/cartwheel"
 
-uninstall: ## remove what install has put there; data and configuration stay
+uninstall: ## remove the installed files, but keep the data and the configuration
 	rm -f "$(TO)"/{bin/cartwheel,lib/systemd/system/cartwheel.service,lib/sysusers.d/cartwheel.conf}
 	rm -rf "$(TO)/share/doc/cartwheel"
-	@# Below PREFIX=~/.local this is also where people keep a program's data.
+	@# With PREFIX=~/.local, this directory may also hold the user's data, so remove it only if it is empty.
 	rm -f "$(TO)/share/cartwheel/cartwheel.yaml"; rmdir "$(TO)/share/cartwheel" 2>/dev/null || true
 
-package: ## archive, .deb, .rpm and checksums for Linux in dist/ (GOARCH=arm64)
+package: ## build an archive, a .deb, an .rpm and checksums for Linux in dist/ (GOARCH=arm64)
 	rm -rf dist/stage dist/cartwheel[-_]* dist/SHA256SUMS
 	GOOS=linux $(GOBUILD) -o dist/stage/cartwheel ./cmd/cartwheel
 	$(MAKE) -s install INSTALLED=dist/stage/cartwheel DESTDIR=dist/stage/archive PREFIX=/usr/local
@@ -41,20 +46,20 @@ package: ## archive, .deb, .rpm and checksums for Linux in dist/ (GOARCH=arm64)
 	rm -rf dist/stage
 	@cat dist/SHA256SUMS
 
-image: ## an image with nothing but the program (IMAGE=cartwheel:local); needs Docker
+image: ## build a container image with Docker (IMAGE=cartwheel:local)
 	mkdir -p dist/image/empty
 	GOOS=linux $(GOBUILD) -o dist/image/cartwheel ./cmd/cartwheel
 	chmod 755 dist/image/cartwheel
 	docker build --platform "linux/$$(go env GOARCH)" -f deploy/Dockerfile -t '$(IMAGE)' dist/image
 	rm -rf dist/image
 
-# This binary keeps its symbols. Without them govulncheck also blames code that is not linked.
-vuln: ## look for known vulnerabilities in the program (VULNDB=URL of another database)
+# This binary keeps its symbols. Without them, govulncheck also reports code that is not linked in.
+vuln: ## check the binary for known vulnerabilities (VULNDB=URL selects another database)
 	CGO_ENABLED=0 go build $(RELEASED) -buildvcs=false -ldflags -w -o bin/cartwheel-symbols ./cmd/cartwheel
 	@.ci/vuln bin/cartwheel-symbols
 
-# Apart from "make test", since nfpm and the types of Kubernetes take minutes to compile.
-test-install: ## make the packages twice; install, run and remove each in a private root; decode the manifests
+# These tests are not part of "make test", because nfpm and the Kubernetes API types take minutes to compile.
+test-install: ## test the packages, the systemd service and the container manifests (needs root)
 	@.ci/packages rpm:rpm systemctl:systemd ip:iproute2 curl:curl
 	$(PACKAGING) go mod tidy -diff && go test $(RELEASED) -vet=off -count=1 .
 	CARTWHEEL_E2E_PACKAGES=1 CGO_ENABLED=0 go test $(RELEASED) -vet=off -count=1 -timeout $(TEST_TIMEOUT) -v -run '^TestInstall' ./internal/e2e/install

@@ -32,21 +32,21 @@ func bashIn(t *testing.T, dir, script string, args ...string) string {
 // shownUnder returns the text between a heading and the next one, and its commands.
 func shownUnder(t *testing.T, document, heading string) (string, e2e.Session) {
 	t.Helper()
-	before, section, _ := strings.Cut(lab.ReadFile(t, document), "# "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n##")
-	s, err := e2e.ParseConsole(strings.Repeat("\n", strings.Count(before, "\n")+1) + section)
+	section := lab.Section(t, document, heading)
+	s, err := e2e.ParseConsole(section)
 	if err != nil {
 		t.Fatalf("%s, %s: %v", document, heading, err)
 	}
 	return section, s
 }
 
-// builtTree returns a directory that is like a clone after "make build", without the Go source.
+// builtTree returns a directory that is like a clone after "make build", with only the files that "make install" needs.
 func builtTree(t *testing.T) string {
 	t.Helper()
 	e2e.NeedTools(t, "make")
 	dir := t.TempDir()
-	bashIn(t, dir, `cp -R "$REPO"/{Makefile,.ci,deploy,docs,*.md,LICENSE} .; rm -rf deploy{,/kubernetes}/secrets
+	bashIn(t, dir, `cp -R "$REPO"/{Makefile,.ci,deploy,docs,examples,*.md,LICENSE} .; rm -rf deploy{,/kubernetes}/secrets
+		mkdir -p internal/backup/archive; cp "$REPO"/internal/backup/archive/doc.go internal/backup/archive
 		mkdir bin; cp "$1" bin`, lab.Binary)
 	return dir
 }
