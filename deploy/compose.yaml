@@ -1,4 +1,4 @@
-# Three nodes with TLS and tokens on one machine. docs/operations.md, "Containers", makes the image and ./secrets.
+# Runs three nodes with TLS and tokens on one machine. See docs/operate/kubernetes.md to build the image and create ./secrets.
 name: cartwheel
 
 x-node: &node
@@ -33,7 +33,7 @@ services:
     ports: ["127.0.0.1:8118:8098"]
     volumes: ["data-c:/data", "./secrets/c:/certs:ro,z"]
 
-# Compose would take a name of one letter for a drive of Windows, and make a volume that does not last.
+# Avoid one-letter volume names. Compose would parse them as Windows drive letters and create anonymous volumes.
 volumes:
   data-a:
   data-b:

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Starts and restarts nothing: unattended upgrades would take all nodes of a cluster away at once.
+# This script never starts or restarts the node, because unattended upgrades could otherwise stop all nodes at once.
 set -e
 
 if command -v systemd-sysusers >/dev/null; then
@@ -12,7 +12,7 @@ fi
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
 if systemctl is-active --quiet cartwheel; then
-	echo 'cartwheel: the node runs the old program until "systemctl restart cartwheel"; restart one node at a time'
+	echo 'cartwheel: the node is still running the old binary. Run "systemctl restart cartwheel" on one node at a time.'
 else
-	echo 'cartwheel: fill in /etc/cartwheel/cartwheel.yaml, then "systemctl enable --now cartwheel"'
+	echo 'cartwheel: to start the node, fill in /etc/cartwheel/cartwheel.yaml and run "systemctl enable --now cartwheel".'
 fi

@@ -1,8 +1,8 @@
 #!/bin/sh
-# Data, certificates and their user stay, also after a purge: this node may have the last copy.
+# Keep the data, the certificates and the user even after a purge, because this node may hold the last replica of some data.
 set -e
 
 [ ! -d /run/systemd/system ] || systemctl daemon-reload
 case $1 in
-remove | 0) echo 'cartwheel: the data in /var/lib/cartwheel is kept' ;;
+remove | 0) echo 'cartwheel: the package was removed, but the data in /var/lib/cartwheel was not deleted.' ;;
 esac

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Upgrades run this too. For a removal dpkg says "remove", and rpm that 0 versions stay.
+# This script also runs during upgrades. For a removal, dpkg passes "remove" and rpm passes 0.
 set -e
 
 case $1 in

@@ -1,4 +1,4 @@
-# Reads and writes need two of three replicas.
+# By default, reads and writes need two of three replicas, so only one pod may be evicted at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

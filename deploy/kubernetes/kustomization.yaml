@@ -1,7 +1,7 @@
-# Three nodes with TLS and tokens. docs/operations.md, "Kubernetes", makes the secrets.
+# Runs three nodes with TLS and tokens. See docs/operate/kubernetes.md to create the secrets.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [peers.yaml, service.yaml, statefulset.yaml, budget.yaml]
 images:
-  # Name the registry and the tag that you have pushed the image to.
+  # Set newName and newTag to the image that you pushed to your registry.
   - {name: cartwheel, newName: cartwheel, newTag: local}

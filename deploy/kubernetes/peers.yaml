@@ -1,4 +1,5 @@
-# Gives each pod its name. No pod is ready before all have found each other, so the names must come first.
+# This headless service gives each pod a DNS name. It also publishes pods that are not ready, because the pods must find
+# each other before they can become ready.
 apiVersion: v1
 kind: Service
 metadata:

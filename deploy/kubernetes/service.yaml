@@ -1,4 +1,4 @@
-# Leads clients to the nodes that serve.
+# This service routes clients to the nodes that are ready.
 apiVersion: v1
 kind: Service
 metadata:

@@ -5,9 +5,9 @@ metadata:
 spec:
   replicas: 3
   serviceName: cartwheel-peers
-  # Started in order, the first pod would wait for the second for ever. Updates still go one pod at a time.
+  # The pods must start together to bootstrap the cluster. Rolling updates still replace one pod at a time.
   podManagementPolicy: Parallel
-  # A restarted node gets its hints before the next one stops.
+  # Give a restarted node time to receive its hints before the next node stops.
   minReadySeconds: 30
   selector:
     matchLabels: {app.kubernetes.io/name: cartwheel}
@@ -15,7 +15,7 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: cartwheel}
     spec:
-      # The links would be variables that begin with CARTWHEEL_, as settings do.
+      # Service links would add CARTWHEEL_* variables, which look like settings to the node.
       enableServiceLinks: false
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 90
@@ -43,11 +43,11 @@ spec:
             - --data=/data/node
             - --certs=/certs/$(POD)
             - --http=0.0.0.0:8098
-            # The node waits until this name leads to its own pod, and no longer to the one before.
+            # The node waits until this name resolves to its own pod rather than to the pod that it replaces.
             - --peer=$(POD).cartwheel-peers:8099
             - --expect=3
             - --join=cartwheel-0.cartwheel-peers:8099,cartwheel-1.cartwheel-peers:8099,cartwheel-2.cartwheel-peers:8099
-            # The node serves on while the service forgets it, so the pod needs no preStop hook.
+            # A stopping node keeps serving until the service has removed it, so no preStop hook is needed.
             - --drain=10s
           ports:
             - {name: https, containerPort: 8098}
@@ -72,7 +72,7 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
-            # A subPath would hide the other nodes' keys, but it never shows a renewed certificate or a new token.
+            # A subPath mount would hide the other nodes' keys, but would not receive renewed certificates or new tokens.
             - {name: certs, mountPath: /certs, readOnly: true}
       volumes:
         - name: certs

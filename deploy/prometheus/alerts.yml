@@ -1,5 +1,5 @@
-# Alerts for Cartwheel. Each cluster is one job, whose name begins with "cartwheel".
-# critical: requests fail, or soon will. warning: it can wait for the morning.
+# Alerting rules for Cartwheel. Scrape each cluster as one job whose name begins with "cartwheel".
+# A critical alert means that requests are failing or will fail soon. A warning can wait until working hours.
 groups:
   - name: cartwheel-requests
     rules:
@@ -10,21 +10,21 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: More than 1 % of the requests to {{ $labels.job }} fail.
-          description: '"cartwheel status" names the members that are away or take no writes. If all is well, the nodes are overloaded.'
+          summary: More than 1% of the requests to cluster {{ $labels.job }} are failing.
+          description: Run "cartwheel status" to find nodes that are down or read-only. If the cluster is healthy, the nodes are overloaded.
       - alert: CartwheelRequestsSlow
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(cartwheel_request_seconds_bucket{op=~"get|put|delete"}[5m]))) > 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: One request in a hundred takes more than a second on {{ $labels.instance }}.
-          description: Look at commits and processor time in the dashboard.
+          summary: The p99 request latency on {{ $labels.instance }} is above 1 second.
+          description: Check the commit latency and CPU usage of this node on the dashboard.
       - alert: CartwheelClientsTurnedAway
         expr: increase(cartwheel_client_connections_refused_total[5m]) > 0
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }} has too many connections, and refuses new ones.'
-          description: Close idle connections, or raise the limit of open files and --memory.
+          summary: '{{ $labels.instance }} has reached its connection limit and is rejecting new clients.'
+          description: Close idle client connections, or raise the open file limit and --memory.
 
   - name: cartwheel-members
     rules:
@@ -33,29 +33,29 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }} cannot be scraped.'
-          description: Start the node, and it gets what it missed. If it runs, check the token and the authority that Prometheus has.
+          summary: Prometheus cannot scrape {{ $labels.instance }}.
+          description: If the node is down, start it, and it will catch up automatically. If it is running, check the token and CA certificate in the Prometheus configuration.
       - alert: CartwheelNotScraped
         expr: absent(up{job=~"cartwheel.*"})
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: No job scrapes Cartwheel.
-          description: Give the job a name that begins with "cartwheel".
+          summary: Prometheus has no scrape job for Cartwheel.
+          description: Add a scrape job whose name begins with "cartwheel".
       - alert: CartwheelMemberUnreachable
         expr: max by (job) (cartwheel_members{state="unreachable"}) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: Members of {{ $labels.job }} do not see each other.
-          description: '"cartwheel status" names them. Start them, or look at the network between them.'
+          summary: Some members of cluster {{ $labels.job }} cannot reach each other.
+          description: Run "cartwheel status" to see which members are down. Start them, or check the network between the members.
       - alert: CartwheelNoRing
         expr: cartwheel_ring_version == 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} is in no ring, and does not serve.'
-          description: Its log says what it waits for. Check --join and --expect.
+          summary: '{{ $labels.instance }} has not joined a cluster and is not serving requests.'
+          description: Read the node's log to see why it is waiting, and check its --join and --expect settings.
       - alert: CartwheelChangeStuck
         expr: >-
           sum by (job) (cartwheel_transfers_active) > 0
@@ -63,16 +63,16 @@ groups:
         for: 20m
         labels: {severity: warning}
         annotations:
-          summary: A change of the members of {{ $labels.job }} does not go on.
-          description: '"cartwheel cluster status" says what it waits for.'
+          summary: A membership change in cluster {{ $labels.job }} is making no progress.
+          description: Run "cartwheel cluster status" to see what is blocking the change.
       - alert: CartwheelVersionsDiffer
-        # Older versions have no cartwheel_build_info, and count as one version.
+        # Nodes that are too old to export cartwheel_build_info are counted as one version.
         expr: count by (job) (count by (job, version) (cartwheel_build_info or on (job, instance) cartwheel_ring_version)) > 1
         for: 2h
         labels: {severity: warning}
         annotations:
-          summary: The members of {{ $labels.job }} run different versions.
-          description: Finish the upgrade. "cartwheel status" says who runs what.
+          summary: The members of cluster {{ $labels.job }} run different versions of Cartwheel.
+          description: Run "cartwheel status" to see each member's version, and finish the upgrade.
 
   - name: cartwheel-copies
     rules:
@@ -80,31 +80,31 @@ groups:
         expr: increase(cartwheel_hints_refused_total[10m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} has no room for more hints.'
-          description: Bring back the member that is away, or remove it. New writes have fewer copies until then.
+          summary: '{{ $labels.instance }} has no space for more hints.'
+          description: Restart or remove the member that is down. Until then, new writes are stored on fewer replicas.
       - alert: CartwheelUnsure
         expr: cartwheel_partitions_unsure > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} may lack acknowledged writes, and does not vote on reads.'
-          description: It has to hear every other owner. "cartwheel status" says who is missing.
+          summary: '{{ $labels.instance }} is still recovering some partitions and does not serve reads for them.'
+          description: The node may be missing acknowledged writes, and must sync with all other owners of these partitions. Run "cartwheel status" to see which owner is unavailable.
       - alert: CartwheelNotCompared
-        # -1 means that some were never compared.
+        # -1 means that some replicas have not been compared yet.
         expr: cartwheel_antientropy_last_verified_seconds > 3600 or cartwheel_antientropy_last_verified_seconds == -1
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} does not get its replicas compared.'
-          description: '"cartwheel status" says whether a member is away or copying is paused.'
+          summary: Anti-entropy has not recently verified all replicas on {{ $labels.instance }}.
+          description: Run "cartwheel status" to see whether a member is down or background repair is paused.
       - alert: CartwheelTombstonesStay
-        # Those of keys with an Idempotency-Key stay for a day.
+        # The tombstone of a key that was written with an Idempotency-Key is normally kept for a day.
         expr: cartwheel_tombstones_oldest_seconds > 2 * 86400
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has tombstones that are older than two days.'
-          description: '"cartwheel tombstones" says what they wait for. Adapt this rule if --reap-after is that long.'
+          description: Run "cartwheel tombstones" to see what is blocking reaping. If --reap-after is two days or more, raise the threshold of this alert.
 
   - name: cartwheel-disks
     rules:
@@ -112,16 +112,16 @@ groups:
         expr: cartwheel_storage_fenced == 1
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }} takes no writes.'
-          description: '"cartwheel status" names the cause. If the disk is full, free space, delete data or add nodes. After an I/O error, restart the node.'
+          summary: '{{ $labels.instance }} is in read-only mode.'
+          description: Run "cartwheel status" to see the cause. If the disk is full, free disk space, delete data or add nodes. After an I/O error, restart the node.
       - alert: CartwheelDiskNearFence
-        # -1 means that the free space is not known.
+        # -1 means that the free space is unknown.
         expr: (cartwheel_storage_free_bytes >= 0) < 2 * cartwheel_storage_floor_bytes + 256 * 2^20
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} is about to run out of disk space.'
-          description: Make room on its disk, or it will take no more writes.
+          description: Free space on its disk, or the node will switch to read-only mode.
       - alert: CartwheelDiskFills
         expr: >-
           predict_linear(cartwheel_storage_free_bytes[6h], 86400) < cartwheel_storage_floor_bytes
@@ -129,22 +129,22 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: At this rate the disk of {{ $labels.instance }} is full within a day.
-          description: Enlarge the disk, add members, or delete data.
+          summary: At the current rate, the disk of {{ $labels.instance }} will be full within a day.
+          description: Enlarge the disk, add nodes or delete data.
       - alert: CartwheelDiskSlow
         expr: rate(cartwheel_storage_commit_seconds_total[5m]) > 0.05 * rate(cartwheel_storage_commits_total[5m])
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: Commits take more than 50 ms on {{ $labels.instance }}.
-          description: Move the data to a faster disk, or one of its own.
+          summary: Disk commits on {{ $labels.instance }} take more than 50 ms on average.
+          description: Move the data directory to a faster disk or a dedicated disk.
       - alert: CartwheelDataLoss
         expr: max by (job) (cartwheel_data_loss_unacknowledged) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The cluster {{ $labels.job }} has lost data.
-          description: Keep your backups, and run "cartwheel data-loss". The alert ends when the loss is acknowledged.
+          summary: Cluster {{ $labels.job }} has detected data loss.
+          description: Do not delete any backups. Run "cartwheel data-loss" for details. The alert resolves when you acknowledge the loss.
       - alert: CartwheelDamage
         expr: >-
           increase(cartwheel_storage_corrupt_records_total[1h]) > 0 or increase(cartwheel_storage_dot_conflicts_total[1h]) > 0
@@ -152,15 +152,15 @@ groups:
           or cartwheel_storage_corrupt_records_total > 0 and time() - process_start_time_seconds < 3600
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} has met damaged data.'
-          description: Other replicas repair it, if there are any. See the log, and check the disk.
+          summary: '{{ $labels.instance }} has found corrupt data.'
+          description: The node repairs the data from other replicas, if any exist. Read the node's log and check its disk.
       - alert: CartwheelScrubLate
         expr: cartwheel_scrub_age_seconds > 8 * 86400
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} has not checked all its data for more than 8 days.'
-          description: '"cartwheel scrub" says how far it is.'
+          summary: '{{ $labels.instance }} has not completed a scrub of its data for more than 8 days.'
+          description: Run "cartwheel scrub" to see the progress of the scrub.
 
   - name: cartwheel-access
     rules:
@@ -168,32 +168,32 @@ groups:
         expr: (cartwheel_certificate_expiry_timestamp_seconds > 0) - time() < 30 * 86400
         labels: {severity: warning}
         annotations:
-          summary: The {{ $labels.kind }} certificate of {{ $labels.instance }} has less than 30 days left.
-          description: Replace the file. The node reads it without a restart.
+          summary: The {{ $labels.kind }} certificate of {{ $labels.instance }} expires in less than 30 days.
+          description: Renew the certificate and copy it to the node. The node loads it without a restart.
       - alert: CartwheelCertificateExpiresNow
         expr: (cartwheel_certificate_expiry_timestamp_seconds > 0) - time() < 3 * 86400
         labels: {severity: critical}
         annotations:
-          summary: The {{ $labels.kind }} certificate of {{ $labels.instance }} has less than 3 days left.
-          description: Replace the file now. After its end, members and clients cannot connect.
+          summary: The {{ $labels.kind }} certificate of {{ $labels.instance }} expires in less than 3 days.
+          description: Renew the certificate now. Once it has expired, clients and other nodes cannot connect.
       - alert: CartwheelReloadFails
         expr: cartwheel_certificate_reload_failing == 1 or cartwheel_tokens_reload_failing == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} cannot use its new certificates or tokens, and keeps the old ones.'
-          description: '"cartwheel status" says what is wrong. Correct it before the node restarts.'
+          summary: '{{ $labels.instance }} cannot load its new certificates or tokens and is still using the old ones.'
+          description: Run "cartwheel status" to see the error. Fix the files before the next restart, or the node will not start.
       - alert: CartwheelPeersRefused
         expr: sum by (job, instance) (rate(cartwheel_peers_refused_total[5m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} keeps refusing connections between nodes.'
-          description: '"cartwheel status" says whose and why. It is a stranger, or a member with a wrong certificate.'
+          summary: '{{ $labels.instance }} keeps rejecting connections on its peer port.'
+          description: Run "cartwheel status" to see the address and the reason. Either a member has the wrong certificate, or an unknown host is connecting.
       - alert: CartwheelClientsRefused
         expr: sum by (job) (rate(cartwheel_rejected_total{reason=~"unauthenticated|forbidden"}[5m])) > 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.job }} refuses more than one request a second for its token.'
-          description: The audit log names the clients.
+          summary: Cluster {{ $labels.job }} rejects more than one request per second because of missing or insufficient tokens.
+          description: Check the audit log to identify the clients.

@@ -1,5 +1,5 @@
-# promtool test rules alerts_test.yml
-# Each alert fires for the job "cartwheel", and not for "cartwheel-calm", which comes near it.
+# Run these tests with "promtool test rules alerts_test.yml".
+# Each alert must fire for the job "cartwheel", but not for "cartwheel-calm", which stays just short of the condition.
 rule_files: [alerts.yml]
 tests:
   - interval: 1m
@@ -164,7 +164,7 @@ tests:
       - expr: count by (job) (ALERTS{alertname="CartwheelDamage",alertstate="firing"})
         eval_time: 5m
         exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
-  - interval: 1m # damage that a node meets before anybody reads its metrics
+  - interval: 1m # corruption that a node finds before it is first scraped
     input_series:
       - {series: 'cartwheel_storage_corrupt_records_total{job="cartwheel",instance="a"}', values: 1x5}
       - {series: 'process_start_time_seconds{job="cartwheel",instance="a"}', values: 0x5}
