@@ -21,7 +21,7 @@ type responder struct {
 // check refuses a pair that one of the two sides does not own.
 func (a *responder) check(q pair) error {
 	if !a.plan.shares(a.member, q) {
-		return refuse("partition %d with n=%d is not of both members in ring version %d",
+		return refuse("the two members do not share partition %d with n=%d in ring version %d",
 			q.partition, q.n, a.plan.view.Ring.Version())
 	}
 	return nil
@@ -42,10 +42,10 @@ func (a *responder) roots(r *reader) ([]byte, error) {
 	// Example: a bucket has just got an n_val of 5, and only the peer knows. Its keys are in other
 	// trees there than here, so the sums would differ although no replica lacks anything.
 	if !slices.Equal(q.levels, a.plan.view.Levels) {
-		return nil, refuse("the n_vals in use are %v there and %v here", q.levels, a.plan.view.Levels)
+		return nil, refuse("the n_val values in use differ: %v on the requesting node and %v on the responding node", q.levels, a.plan.view.Levels)
 	}
 	if len(q.pairs) > maxPairs {
-		return nil, refuse("%d pairs in one message", len(q.pairs))
+		return nil, refuse("the request names too many Merkle trees (%d)", len(q.pairs))
 	}
 	b := []byte{byte(answered)}
 	for i, pr := range q.pairs {
@@ -72,7 +72,7 @@ func (a *responder) branches(r *reader) ([]byte, error) {
 		return nil, err
 	}
 	if len(pairs) > maxHashes {
-		return nil, refuse("%d pairs in one message", len(pairs))
+		return nil, refuse("the request names too many Merkle trees (%d)", len(pairs))
 	}
 	b := []byte{byte(answered)}
 	for _, q := range pairs {
@@ -103,7 +103,7 @@ func (a *responder) leaves(r *reader) ([]byte, error) {
 		// The peer's request is short, and the answer 256 bytes per branch, so the bound is on the
 		// answer.
 		if groups += len(wanted); groups > maxHashes {
-			return nil, refuse("more than %d branches in one message", maxHashes)
+			return nil, refuse("the request names more than %d branches", maxHashes)
 		}
 		if !a.readTree(q.pair, func(t *tree) {
 			b = append(b, byte(stateOK))
@@ -189,7 +189,7 @@ func (a *responder) fetch(r *reader) ([]byte, error) {
 		return nil, err
 	}
 	if len(names) == 0 || len(names) > maxFetch {
-		return nil, refuse("%d names in one message", len(names))
+		return nil, refuse("the request names an invalid number of keys (%d)", len(names))
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), serveTime)
 	defer cancel()
@@ -202,7 +202,7 @@ func (a *responder) fetch(r *reader) ([]byte, error) {
 		// A name from another partition would be read under the wrong key, and come back as
 		// missing.
 		if a.plan.view.Ring.Partition(name) != q.partition {
-			return nil, refuse("key %.64q is not of partition %d", name, q.partition)
+			return nil, refuse("key %.64q does not belong to partition %d", name, q.partition)
 		}
 		// The object may have gone since the peer saw its digest, or have become unreadable. The
 		// peer is told, and does not count the pair as repaired.

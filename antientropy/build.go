@@ -28,7 +28,7 @@ func (k *Keeper) buildTrees(ctx context.Context) {
 		p, found := k.nextScan(&at)
 		if found {
 			if err := k.scanPartition(ctx, p); err != nil && ctx.Err() == nil {
-				k.log.Warn("a partition's digest tree could not be built; it is tried again",
+				k.log.Warn("could not build the Merkle tree of a partition; will retry",
 					"partition", p, "err", err)
 				sleep(ctx, scanRetry)
 			}
@@ -81,7 +81,7 @@ func (k *Keeper) nextScan(at *int) (partition uint16, found bool) {
 }
 
 // errChanged means that a scan could not be used, as a corrupt record was replaced meanwhile.
-var errChanged = errors.New("antientropy: the partition changed in a way that a scan cannot follow")
+var errChanged = errors.New("antientropy: a corrupt record was replaced during the scan, so the partition must be scanned again")
 
 // readsPerMove is how many records may be read at the price of moving one, which costs a message
 // and a commit. At the full price a scan would use up the whole pace, and deliveries would wait.
@@ -171,13 +171,13 @@ func (k *Keeper) installTrees(partition uint16, p *part, found map[string]bool, 
 	k.stats.rebuilds.Add(1)
 	if done.drift {
 		k.stats.drift.Add(1)
-		k.log.Warn("a partition's digest tree was not that of its records", "partition", partition)
+		k.log.Warn("the Merkle tree of a partition did not match its records and was rebuilt", "partition", partition)
 	}
 	// This node may have acknowledged what these records had. It must not answer reads with "not
 	// found".
 	if len(done.damaged) > 0 {
 		k.stats.corrupt.Add(uint64(len(done.damaged)))
-		k.log.Error("records cannot be read; they are fetched from the other owners",
+		k.log.Error("found unreadable records; anti-entropy will fetch them from the other replicas",
 			"partition", partition, "records", damaged)
 		k.markUnsure(partition)
 	}

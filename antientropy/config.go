@@ -98,22 +98,22 @@ func (c Config) Validate() error {
 			errs = append(errs, fmt.Errorf("antientropy: "+format, args...))
 		}
 	}
-	check(c.View != nil, "the view is not set")
-	check(c.N != nil, "the n_val of keys is not set")
-	check(c.Store != nil, "the store is not set")
-	check(c.Sender != nil, "the sender is not set")
-	check(c.Throttle != nil, "the throttle is not set")
-	check(c.Call != nil, "the call is not set")
+	check(c.View != nil, "View is required")
+	check(c.N != nil, "N is required")
+	check(c.Store != nil, "Store is required")
+	check(c.Sender != nil, "Sender is required")
+	check(c.Throttle != nil, "Throttle is required")
+	check(c.Call != nil, "Call is required")
 	for _, d := range []struct {
 		what  string
 		value time.Duration
 	}{
 		{"interval", c.Interval}, {"pause", c.Pause},
-		{"time of a scrub", c.ScrubEvery}, {"call timeout", c.CallTimeout},
+		{"scrub interval", c.ScrubEvery}, {"call timeout", c.CallTimeout},
 	} {
-		check(d.value > 0, "the %s of %v is not positive", d.what, d.value)
+		check(d.value > 0, "the %s must be positive, got %v", d.what, d.value)
 	}
-	check(c.MaxExchanges > 0, "%d exchanges at once are not positive", c.MaxExchanges)
-	check(c.Parallel > 0, "%d partitions at once are not positive", c.Parallel)
+	check(c.MaxExchanges > 0, "MaxExchanges must be positive, got %d", c.MaxExchanges)
+	check(c.Parallel > 0, "Parallel must be positive, got %d", c.Parallel)
 	return errors.Join(errs...)
 }

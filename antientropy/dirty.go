@@ -122,7 +122,7 @@ func (k *Keeper) sendMarks(ctx context.Context, p *plan, to string, marks map[re
 		list = append(list, sentMark(at))
 	}
 	if _, err := k.call(ctx, to, cluster.KindDirty, encodeDirty(p.view.Ring.Version(), list)); err != nil {
-		return fmt.Errorf("hand over %d dirty partitions: %w", len(list), err)
+		return fmt.Errorf("report %d partitions that need repair: %w", len(list), err)
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()

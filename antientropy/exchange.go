@@ -72,7 +72,7 @@ type exchange struct {
 	refusing    atomic.Bool // the peer's store refuses objects
 }
 
-var errActive = errors.New("antientropy: an exchange with this member is under way")
+var errActive = errors.New("antientropy: a session with this member is already in progress")
 
 // Exchange compares all partitions that are shared with a member (by uuid) and repairs both sides.
 // It blocks for two pauses and the repair. nil means that every partition was verified.
@@ -113,7 +113,7 @@ func (k *Keeper) exchange(ctx context.Context, member string, only []uint16) err
 		x.comparisons = append(x.comparisons, &comparison{pair: q, part: k.part(q.partition)})
 	}
 	if len(x.comparisons) == 0 {
-		return fmt.Errorf("antientropy: no such partitions are shared with %q", member)
+		return fmt.Errorf("antientropy: this node shares none of the requested partitions with %q", member)
 	}
 	k.mu.Lock()
 	k.mu.seq++
@@ -126,14 +126,14 @@ func (k *Keeper) exchange(ctx context.Context, member string, only []uint16) err
 	here, there := k.stats.here.Load(), k.stats.there.Load()
 	err := x.run(ctx)
 	left := k.recordResults(x)
-	k.log.Debug("exchange", "peer", member, "pairs", len(x.comparisons), "left", left,
+	k.log.Debug("anti-entropy session finished", "peer", member, "pairs", len(x.comparisons), "left", left,
 		"repaired here", k.stats.here.Load()-here, "repaired there", k.stats.there.Load()-there,
 		"took", time.Since(began), "err", err)
 	switch {
 	case err != nil:
-		return fmt.Errorf("exchange with %s: %w", member, err)
+		return fmt.Errorf("anti-entropy session with %s: %w", member, err)
 	case left > 0:
-		return fmt.Errorf("exchange with %s: %d partitions could not be verified", member, left)
+		return fmt.Errorf("anti-entropy session with %s: %d partitions could not be verified", member, left)
 	}
 	return nil
 }
@@ -255,11 +255,11 @@ func (x *exchange) sendEnd(ctx context.Context) {
 	x.k.mu.Unlock()
 	if len(rescan) > 0 {
 		if _, err := x.call(ctx, cluster.KindRescan, encodeRescan(x.version, rescan)); err != nil {
-			x.k.log.Debug("the peer was not asked to scan partitions again", "peer", x.peer, "err", err)
+			x.k.log.Debug("could not request a partition rescan from the peer", "peer", x.peer, "err", err)
 		}
 	}
 	if _, err := x.call(ctx, cluster.KindEnd, request(x.version)); err != nil {
-		x.k.log.Debug("the peer was not told of the end of an exchange", "peer", x.peer, "err", err)
+		x.k.log.Debug("could not notify the peer that the anti-entropy session has finished", "peer", x.peer, "err", err)
 	}
 }
 
@@ -284,7 +284,7 @@ func (k *Keeper) call(ctx context.Context, member string, kind cluster.Kind, pay
 		return nil, fmt.Errorf("%w: bad outcome", errMalformed)
 	}
 	if o := outcome(answer[0]); o != answered {
-		return nil, &refusal{o, fmt.Sprintf("%s answers: %s", member, answer[1:])}
+		return nil, &refusal{o, fmt.Sprintf("%s refused the request: %s", member, answer[1:])}
 	}
 	return answer[1:], nil
 }

@@ -155,7 +155,7 @@ func (m *pairRepair) mergeHere(ctx context.Context, items []cluster.Item) error 
 		// The store refuses some objects when its queue fills up, and all when it has failed. If it is
 		// low on space, it may still accept tombstones among the next objects.
 		if stored == 0 && !k.cfg.LowOnSpace() {
-			return fmt.Errorf("store what %s has: %w", m.x.peer, last)
+			return fmt.Errorf("store the objects received from %s: %w", m.x.peer, last)
 		}
 		m.failed = m.failed || last != nil
 	}
@@ -166,7 +166,7 @@ func (m *pairRepair) mergeHere(ctx context.Context, items []cluster.Item) error 
 // exchange has thousands of batches and is repeated as long as they fail.
 func (k *Keeper) logRefusals(err error) {
 	if failing := err != nil; k.failing.Swap(failing) != failing && failing {
-		k.log.Warn("objects from peers cannot be stored; it is tried again", "err", err)
+		k.log.Warn("could not store objects received through anti-entropy; will retry", "err", err)
 	}
 }
 
@@ -273,7 +273,7 @@ func (m *pairRepair) verdict() result {
 	if !twice.empty() {
 		k.stats.drift.Add(1)
 		// No warning: this happens while a node that lost its store is filled, and needs no action.
-		k.log.Info("digest trees differ although no key does; both sides scan the partition",
+		k.log.Info("the Merkle trees differ although all keys match; both nodes will rescan the partition",
 			"peer", m.x.peer, "partition", c.partition, "n", c.n)
 		c.part.requestScan()
 		wake(k.scanSignal)

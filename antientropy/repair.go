@@ -182,7 +182,7 @@ func (x *exchange) requestKeys(ctx context.Context, c *comparison, after string)
 			return page{}, fmt.Errorf("%w: %w", errMalformed, err)
 		}
 		if x.plan.view.Ring.Partition(e.name) != c.partition || !c.leaves.has(leafOfName(e.name)) {
-			return page{}, fmt.Errorf("%w: key %.64q is not of partition %d", errMalformed, e.name, c.partition)
+			return page{}, fmt.Errorf("%w: key %.64q does not belong to partition %d", errMalformed, e.name, c.partition)
 		}
 	}
 	return pg, nil

@@ -95,7 +95,7 @@ func (b *block) used() (set uint32) {
 func (k *Keeper) Load(data []byte, former uint64) bool {
 	loaded, partitions, err := decodeSaved(data, former)
 	if err != nil {
-		k.log.Info("saved digest trees are of no use; all are built anew", "err", err)
+		k.log.Info("the saved Merkle trees cannot be used; rebuilding all of them", "err", err)
 		return false
 	}
 	// The node stopped before it knew the ring, so there was nothing to save.
@@ -117,15 +117,15 @@ func (k *Keeper) Load(data []byte, former uint64) bool {
 func decodeSaved(data []byte, former uint64) (loaded map[uint16][]*tree, partitions int, err error) {
 	body := len(data) - 8
 	if body < len(saveFormat) || string(data[:len(saveFormat)]) != saveFormat {
-		return nil, 0, errors.New("not in this format")
+		return nil, 0, errors.New("unknown file format")
 	}
 	if binary.BigEndian.Uint64(data[body:]) != xxhash.Sum64(data[:body]) {
-		return nil, 0, errors.New("damaged")
+		return nil, 0, errors.New("the file is corrupt")
 	}
 	r := read(data[len(saveFormat):body])
 	// Example: the file comes from a backup. Its trees are of run 1, and run 2 has used the store since.
 	if run := r.Uint64(); run != former || former == 0 {
-		return nil, 0, fmt.Errorf("of run %x, the store was last used by %x", run, former)
+		return nil, 0, fmt.Errorf("the trees were saved by run %x, but the store was last used by run %x", run, former)
 	}
 	partitions = int(r.Uint(maxPartitions))
 	loaded = make(map[uint16][]*tree)

@@ -138,7 +138,7 @@ func (k *Keeper) runJob(ctx context.Context, p *plan, j job) {
 	s.failures++
 	s.retry = time.Now().Add(jitter(wait))
 	if ctx.Err() == nil {
-		k.log.Debug("work with a member is left for later", "peer", j.member, "wait", wait, "err", err)
+		k.log.Debug("anti-entropy with a member failed; will retry", "peer", j.member, "wait", wait, "err", err)
 	}
 }
 

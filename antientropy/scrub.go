@@ -90,7 +90,7 @@ func (s *Scrubber) Force() error {
 	if st := *s.state.Load(); !st.Round.Forced {
 		st.Round = Round{Began: time.Now(), Forced: true}
 		if err := s.disk.Save(st); err != nil {
-			return fmt.Errorf("begin a round: %w", err)
+			return fmt.Errorf("start a scrub: %w", err)
 		}
 		s.state.Store(&st)
 	}
@@ -137,7 +137,7 @@ func (s *Scrubber) stepIfDue(ctx context.Context) time.Duration {
 	if err != nil {
 		if ctx.Err() == nil {
 			s.failure.Store(&err)
-			s.k.log.Warn("the scrub cannot go on; it is tried again", "partition", r.Done, "err", err)
+			s.k.log.Warn("the scrub was interrupted by an error; will retry", "partition", r.Done, "err", err)
 		}
 		return scrubRetry
 	}
@@ -148,7 +148,7 @@ func (s *Scrubber) stepIfDue(ctx context.Context) time.Duration {
 	}
 	r.Ended = time.Now()
 	s.advance(old, ScrubState{Round: Round{Began: r.Ended}, Last: r}, true)
-	s.k.log.Info("the scrub has read all records", "records", r.Records,
+	s.k.log.Info("the scrub has finished checking all records", "records", r.Records,
 		"damaged_records", r.DamagedRecords, "damaged_tables", r.DamagedTables)
 	return 0
 }
@@ -161,7 +161,7 @@ func (s *Scrubber) advance(old *ScrubState, next ScrubState, news bool) {
 		return
 	}
 	if err := s.disk.Save(next); err != nil {
-		s.k.log.Warn("the place of the scrub could not be noted: a restart would forget it", "err", err)
+		s.k.log.Warn("could not save the progress of the scrub; a restart would repeat some of its work", "err", err)
 	}
 	s.saved = time.Now()
 }

@@ -48,8 +48,8 @@ func refuse(format string, args ...any) error {
 }
 
 var (
-	errBusy    = &refusal{busy, "too many exchanges at once"}
-	errClaimed = &refusal{claimed, "the partition is being repaired with another member"}
+	errBusy    = &refusal{busy, "too many concurrent anti-entropy sessions"}
+	errClaimed = &refusal{claimed, "the partition is already being repaired with another member"}
 )
 
 // Sum returns a sum over the objects of a partition whose buckets have that n_val, as of a moment
@@ -169,11 +169,11 @@ func (k *Keeper) serve(from string, kind cluster.Kind, payload []byte) ([]byte, 
 	}
 	// The two sides may see other owners, so an answer could not be trusted.
 	if ours := p.view.Ring.Version(); ours != version {
-		return nil, refuse("the message is of ring version %d, this node is at %d", version, ours)
+		return nil, refuse("the request uses ring version %d, but this node has version %d", version, ours)
 	}
 	member, ok := p.view.Ring.Index(from)
 	if !ok || member == p.view.Self {
-		return nil, refuse("%q is no other member", from)
+		return nil, refuse("%q is not another member of the ring", from)
 	}
 	a := &responder{k: k, plan: p, from: from, member: member}
 	switch kind {

@@ -152,7 +152,7 @@ func (k *Keeper) clearMarks(p *plan) {
 	k.mu.Unlock()
 	if changed {
 		// The node writes the list to its disk, so that a crash does not make a partition trusted.
-		k.log.Info("partitions that may lack acknowledged data", "partitions", len(left))
+		k.log.Info("the number of recovering partitions has changed", "partitions", len(left))
 		k.cfg.UnsureChanged(left)
 	}
 }

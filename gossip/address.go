@@ -33,7 +33,7 @@ func Resolve(ctx context.Context, addr string) (netip.AddrPort, error) {
 		}
 	}
 	if !found.IsValid() || found.IsUnspecified() || port == 0 {
-		return netip.AddrPort{}, fmt.Errorf("it needs a host and port that others can reach, not %q", addr)
+		return netip.AddrPort{}, fmt.Errorf("the address must have a host and port that other nodes can reach, got %q", addr)
 	}
 	return netip.AddrPortFrom(found, uint16(port)), nil
 }

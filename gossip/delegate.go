@@ -31,7 +31,7 @@ type metadata struct {
 
 func decodeMetadata(b []byte) (m metadata, err error) {
 	if len(b) > memberlist.MetaMaxSize {
-		return metadata{}, fmt.Errorf("%d bytes, at most %d", len(b), memberlist.MetaMaxSize)
+		return metadata{}, fmt.Errorf("the metadata has %d bytes, but the limit is %d", len(b), memberlist.MetaMaxSize)
 	}
 	err = json.Unmarshal(b, &m)
 	return m, err
@@ -89,7 +89,7 @@ func (d *delegate) note(n *memberlist.Node, alive bool) {
 	g := (*Gossip)(d)
 	meta, err := decodeMetadata(n.Meta)
 	if err != nil {
-		g.cfg.Logger.Warn("a member's metadata cannot be read", "member", n.Name, "err", err)
+		g.cfg.Logger.Warn("could not decode the gossip metadata of a member", "member", n.Name, "err", err)
 	}
 	g.mu.Lock()
 	old, known := g.mu.seen[n.Name]

@@ -107,7 +107,7 @@ func (g *Gossip) pull() (waits bool) {
 				continue
 			}
 			if err := g.pullOne(p.Peer, name, d); err != nil {
-				g.cfg.Logger.Info("a document was not fetched, and is asked for again", "document", name, "member", p.Name, "err", err)
+				g.cfg.Logger.Info("could not fetch cluster metadata from a member; will retry", "document", name, "member", p.Name, "err", err)
 				continue
 			}
 			delete(g.unknown, key)
@@ -131,7 +131,7 @@ func (g *Gossip) pullOne(addr, name string, d Document) error {
 		return err
 	}
 	if len(data) > maxDocumentBytes {
-		return fmt.Errorf("document of %d bytes, at most %d", len(data), maxDocumentBytes)
+		return fmt.Errorf("the metadata document has %d bytes, but the limit is %d", len(data), maxDocumentBytes)
 	}
 	return d.Merge(data)
 }
@@ -162,7 +162,7 @@ func (g *Gossip) Broadcast(ctx context.Context, document string, delta []byte) (
 		}
 		wg.Go(func() {
 			if _, err := g.cfg.Call(ctx, p.Peer, cluster.KindPush, payload); err != nil {
-				g.cfg.Logger.Debug("change not pushed", "document", document, "member", p.Name, "err", err)
+				g.cfg.Logger.Debug("could not push a metadata change to a member", "document", document, "member", p.Name, "err", err)
 				return
 			}
 			took.Add(1)
@@ -178,20 +178,20 @@ func (g *Gossip) Serve(kind cluster.Kind, payload []byte) ([]byte, error) {
 	case cluster.KindDocument:
 		d, ok := g.cfg.Documents[string(payload)]
 		if !ok {
-			return nil, fmt.Errorf("gossip: no document %.64q", payload)
+			return nil, fmt.Errorf("gossip: unknown metadata document %.64q", payload)
 		}
 		return d.Encode()
 	case cluster.KindPush:
 		if len(payload) > maxRequestBytes {
-			return nil, fmt.Errorf("gossip: change of %d bytes, at most %d", len(payload), maxRequestBytes)
+			return nil, fmt.Errorf("gossip: the metadata change has %d bytes, but the limit is %d", len(payload), maxRequestBytes)
 		}
 		var p push
 		if err := json.Unmarshal(payload, &p); err != nil {
-			return nil, fmt.Errorf("gossip: malformed change: %w", err)
+			return nil, fmt.Errorf("gossip: malformed metadata change: %w", err)
 		}
 		d, ok := g.cfg.Documents[p.Document]
 		if !ok {
-			return nil, fmt.Errorf("gossip: no document %.64q", p.Document)
+			return nil, fmt.Errorf("gossip: unknown metadata document %.64q", p.Document)
 		}
 		// A push may come twice, or after the same change has come by a pull.
 		before := d.Digest()
@@ -204,5 +204,5 @@ func (g *Gossip) Serve(kind cluster.Kind, payload []byte) ([]byte, error) {
 		}
 		return nil, nil
 	}
-	return nil, fmt.Errorf("gossip: unknown request kind %d", kind)
+	return nil, fmt.Errorf("gossip: %w %d", cluster.ErrUnknownKind, kind)
 }

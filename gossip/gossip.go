@@ -169,7 +169,8 @@ func New(cfg Config) (*Gossip, error) {
 		g.process = 0
 	}
 	if n := g.longestMetadata(); n > memberlist.MetaMaxSize {
-		return nil, fmt.Errorf("gossip: the node's addresses take %d bytes, at most %d fit: use shorter ones", n, memberlist.MetaMaxSize)
+		return nil, fmt.Errorf("gossip: the node's addresses need %d bytes of gossip metadata, but the limit is %d; use shorter addresses",
+			n, memberlist.MetaMaxSize)
 	}
 	g.mu.seen, g.mu.moved, g.mu.claims = map[string]sighting{}, map[string]string{}, map[string]bool{}
 	g.setRoster(cfg.Roster)
@@ -191,7 +192,7 @@ func (g *Gossip) Start() error {
 	if !addr.IsValid() {
 		var err error
 		if addr, err = Resolve(g.ctx, g.cfg.Self.Peer); err != nil {
-			return fmt.Errorf("gossip: the address to advertise: %w", err)
+			return fmt.Errorf("gossip: resolve the advertised address: %w", err)
 		}
 	}
 	wire := newAdapter(g.cfg.Wire, addr)

@@ -756,7 +756,7 @@ func TestNewRefusesLongMetadata(t *testing.T) {
 	}
 	cfg.Self.HTTP, cfg.Self.Peer = strings.Repeat("h", 250)+":1", strings.Repeat("p", 250)+":1"
 	_, err := New(cfg)
-	if err == nil || !strings.Contains(err.Error(), "the node's addresses take") || !strings.Contains(err.Error(), "at most 512 fit") {
+	if err == nil || !strings.Contains(err.Error(), "the node's addresses need") || !strings.Contains(err.Error(), "the limit is 512") {
 		t.Errorf("New: %v", err)
 	}
 }
@@ -787,10 +787,10 @@ func (fullDigest) Merge([]byte) error      { return nil }
 
 func TestStartNeedsReachableAddress(t *testing.T) {
 	for _, c := range []struct{ addr, want string }{
-		{"0.0.0.0:7000", "that others can reach"},
-		{"[::]:7000", "that others can reach"},
-		{":7000", "that others can reach"},
-		{"10.0.0.1:0", "that others can reach"},
+		{"0.0.0.0:7000", "that other nodes can reach"},
+		{"[::]:7000", "that other nodes can reach"},
+		{":7000", "that other nodes can reach"},
+		{"10.0.0.1:0", "that other nodes can reach"},
 		{"10.0.0.1", "missing port"},
 	} {
 		g, err := New(Config{
@@ -830,11 +830,11 @@ func TestGossipServe(t *testing.T) {
 		payload, want string // want: the answer, or "error: " and a part of it
 	}{
 		{cluster.KindDocument, "words", "a"},
-		{cluster.KindDocument, "nothing", `error: no document "nothing"`},
+		{cluster.KindDocument, "nothing", `error: unknown metadata document "nothing"`},
 		{cluster.KindPush, `{"Document":"words","Delta":"Yg=="}`, ""},
 		{cluster.KindDocument, "words", "a b"},
-		{cluster.KindPush, `{"Document":"nothing"}`, `error: no document "nothing"`},
-		{cluster.KindPush, `?`, "error: malformed change"},
+		{cluster.KindPush, `{"Document":"nothing"}`, `error: unknown metadata document "nothing"`},
+		{cluster.KindPush, `?`, "error: malformed metadata change"},
 		{cluster.KindPush, strings.Repeat(" ", maxRequestBytes+1), "error: at most"},
 		{cluster.KindHello, "{}", "error: unknown request kind"},
 	} {

@@ -45,7 +45,7 @@ func (g *Gossip) syncLoop(list *memberlist.Memberlist) {
 		if g.publish.Swap(false) {
 			// It waits until the word has gone out a few times, which spaces bursts of changes.
 			if err := list.UpdateNode(g.cfg.ProbeInterval); err != nil {
-				g.cfg.Logger.Debug("metadata not spread yet", "err", err)
+				g.cfg.Logger.Debug("the node's gossip metadata has not been broadcast yet", "err", err)
 			}
 		}
 		if g.pull() {
@@ -73,7 +73,7 @@ func (g *Gossip) rejoinLoop(list *memberlist.Memberlist) {
 				return
 			}
 			if err := g.join(list, addr); err != nil {
-				g.cfg.Logger.Debug("member not reached", "addr", addr, "err", err)
+				g.cfg.Logger.Debug("could not reach a member", "addr", addr, "err", err)
 			}
 		}
 		wait.Reset(jitter(g.cfg.RejoinEvery))
@@ -125,11 +125,11 @@ func (g *Gossip) verifyClaims() {
 		_, err := g.cfg.Call(ctx, addr, cluster.KindHello, []byte("{}"))
 		cancel()
 		if errors.Is(err, cluster.ErrDuplicate) {
-			g.cfg.Logger.Error("another process has this node's uuid: a copied data directory?", "addr", addr)
+			g.cfg.Logger.Error("another process is using this node's uuid; check whether the data directory was copied", "addr", addr)
 			g.cfg.Conflict(addr)
 			continue
 		}
-		g.cfg.Logger.Info("others remember this node at an address that it has left", "addr", addr)
+		g.cfg.Logger.Info("other members still list this node under its previous address", "addr", addr)
 	}
 }
 

@@ -35,7 +35,7 @@ func (g *Gossip) loadRoster() {
 	addrs, err := readRoster(g.cfg.Store)
 	if err != nil {
 		// The addresses in the ring document remain; no reason not to start.
-		g.cfg.Logger.Warn("the saved roster cannot be read", "err", err)
+		g.cfg.Logger.Warn("could not read the saved member addresses; using the addresses in the ring", "err", err)
 		return
 	}
 	for uuid, s := range g.mu.seen {
@@ -60,7 +60,7 @@ func (g *Gossip) saveRoster() {
 	}
 	if err != nil {
 		// The addresses in the ring document remain; nothing is lost but their news.
-		g.cfg.Logger.Warn("roster not saved", "err", err)
+		g.cfg.Logger.Warn("could not save the member addresses", "err", err)
 		return
 	}
 	g.saved = addrs

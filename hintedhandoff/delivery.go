@@ -123,7 +123,7 @@ func (p *pass) handleUnreadable(view *cluster.View, hint Hint, targets []int) (e
 			p.h.cfg.Missed(view.UUID(member), hint.Partition)
 		}
 	}
-	p.h.cfg.Logger.Error("a hint cannot be read; an exchange has to bring what it held", "owner", p.o.uuid,
+	p.h.cfg.Logger.Error("a hint is unreadable; anti-entropy will deliver its write instead", "owner", p.o.uuid,
 		"partition", hint.Partition, "key", hint.Name, "err", hint.Err, "dropped", expendable)
 	if !expendable {
 		p.countLeft()
@@ -173,7 +173,7 @@ func (p *pass) sendTo(ctx context.Context, view *cluster.View, member int, c *de
 		}
 	}
 	if err == nil && taken < len(items) {
-		p.fail(fmt.Errorf("member %s acknowledged %d of %d hints and named no error", uuid, taken, len(items)))
+		p.fail(fmt.Errorf("member %s acknowledged only %d of %d hints without reporting an error", uuid, taken, len(items)))
 	}
 	return taken
 }

@@ -84,7 +84,7 @@ func (h *Handoff) Wake() {
 // once.
 func (h *Handoff) Run(ctx context.Context) error {
 	if h.started.Swap(true) {
-		return errors.New("hintedhandoff: it was run before")
+		return errors.New("hintedhandoff: Run was already called")
 	}
 	var passes sync.WaitGroup
 	defer passes.Wait()

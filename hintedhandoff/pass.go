@@ -92,9 +92,9 @@ func (p *pass) log(complete bool) {
 	log := p.h.cfg.Logger.With("owner", p.o.uuid, "delivered", p.delivered)
 	switch {
 	case p.err != nil && p.o.failures == 0:
-		log.Warn("hints cannot be delivered; it is tried again", "err", p.err)
+		log.Warn("could not deliver hints; will retry", "err", p.err)
 	case p.err != nil:
-		log.Debug("hints cannot be delivered yet", "err", p.err)
+		log.Debug("still cannot deliver hints", "err", p.err)
 	case p.delivered > 0:
 		log.Info("hints delivered", "all", complete && p.left == 0)
 	}

@@ -43,10 +43,11 @@ func (c Config) checkAccess() error {
 	if mode := c.access().Mode; !slices.Contains([]access.Mode{access.Off, access.Observe, access.Require}, mode) {
 		errs = append(errs, fmt.Errorf("auth %q: use off, observe or require", access.Redact(string(mode))))
 	} else if mode != access.Off && c.Tokens == "" {
-		errs = append(errs, fmt.Errorf(`auth %s: name the tokens with --tokens FILE, which "cartwheel token add" makes`, mode))
+		errs = append(errs, fmt.Errorf(`auth %s: a tokens file is required; create it with "cartwheel token `+
+			`add" and pass it with --tokens FILE`, mode))
 	}
 	if c.ClientRate < 0 {
-		errs = append(errs, fmt.Errorf("client-rate %d: use requests per second, or 0 for no limit", c.ClientRate))
+		errs = append(errs, fmt.Errorf("client-rate %d: use a number of requests per second, or 0 for no limit", c.ClientRate))
 	}
 	return errors.Join(errs...)
 }

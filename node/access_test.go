@@ -63,7 +63,7 @@ func TestTokensComeAndGoWithoutAStop(t *testing.T) {
 		b.want(200, "GET", "/stats", "", shop...)
 
 		must(t, os.WriteFile(file(b), []byte("[]"), 0o600))
-		says("the tokens differ between n1")
+		says("the tokens files differ between n1")
 		b.want(401, "GET", "/stats", "", shop...)
 
 		for _, path := range strings.Fields("/metrics /stats /cluster /cluster/nodes /cluster/history /cluster/tombstones /cluster/scrub") {

@@ -41,8 +41,8 @@ func (n *Node) compareSettings(peers []gossip.Peer) {
 	}
 	names := strings.Join(others, ", ")
 	if names != "" && names != n.disagreeing {
-		n.log.Warn("members were started with another --default-allow-mult: those with false drop siblings that the others "+
-			"keep; give all the same",
+		n.log.Warn("other members use a different --default-allow-mult, so members with false discard siblings that the others keep; "+
+			"use the same value on all members",
 			"here", !n.cfg.NoDefaultSiblings, "others", names)
 	}
 	n.disagreeing = names

@@ -20,7 +20,7 @@ func TestDifferentDefaultsAreTold(t *testing.T) {
 			c.NoDefaultSiblings = c.Name == "n2"
 		})
 		time.Sleep(time.Minute)
-		const words = "another --default-allow-mult"
+		const words = "a different --default-allow-mult"
 		for name, others := range map[string]string{"n1": `others=n2`, "n2": `others="n1, n3"`, "n3": `others=n2`} {
 			// The others may have become known one after the other.
 			got := logs[name].String()
@@ -30,7 +30,7 @@ func TestDifferentDefaultsAreTold(t *testing.T) {
 		}
 		for _, m := range nodes {
 			body := m.want(200, "GET", "/cluster", "").body
-			if !strings.Contains(body, "kept by n1, n3, dropped by n2") {
+			if !strings.Contains(body, "true on n1, n3 but false on n2") {
 				t.Errorf("%s: the verdict does not speak of it: %s", m.cfg.Name, body)
 			}
 			if strings.Count(body, `"default_allow_mult":true`) != 2 || strings.Count(body, `"default_allow_mult":false`) != 1 {
@@ -46,7 +46,7 @@ func TestSmallRingIsTold(t *testing.T) {
 		for _, c := range []struct {
 			n    int
 			want string
-		}{{3, "one copy only"}, {1, ""}} {
+		}{{3, "only 1 replica"}, {1, ""}} {
 			var log lines
 			cfg := p.config(fmt.Sprint("of-", c.n), c.n, 1)
 			cfg.N = c.n

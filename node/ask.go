@@ -55,7 +55,7 @@ func (n *Node) ask(ctx context.Context, uuid, addr string, kind cluster.Kind, pa
 	case r := <-done:
 		switch {
 		case errors.Is(r.err, transport.ErrDuplicateNode):
-			return nil, fmt.Errorf("%w: it listens at %s", cluster.ErrDuplicate, addr)
+			return nil, fmt.Errorf("%w (the other process listens at %s)", cluster.ErrDuplicate, addr)
 		case errors.Is(r.err, transport.ErrSelf):
 			return nil, cluster.ErrSelf
 		case r.err != nil:

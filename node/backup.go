@@ -128,14 +128,14 @@ func (p savedProps) Restore(ctx context.Context, document []byte, o backup.Optio
 			return nil, ctx.Err()
 		}
 		typ, bucket, text := c.Target()
-		text += " gets the properties of the backup"
+		text += ": properties restored from the backup"
 		if harmless, left := c.Harmless(p.Set()); len(left) > 0 {
 			empty, err := p.BucketEmpty(ctx, typ, bucket)
 			if err != nil {
 				return nil, err
 			}
 			if !empty {
-				c, text = harmless, fmt.Sprintf("%s, but not %s: it is not empty", text, strings.Join(left, ", "))
+				c, text = harmless, fmt.Sprintf("%s, except %s, because it is not empty", text, strings.Join(left, ", "))
 			}
 		}
 		if told = append(told, text); o.DryRun {

@@ -69,7 +69,7 @@ func (n *Node) serveBehind(payload []byte) ([]byte, error) {
 	var q standingQuery
 	if len(payload) > 0 {
 		if err := json.Unmarshal(payload, &q); err != nil {
-			return nil, fmt.Errorf("malformed question: %w", err)
+			return nil, fmt.Errorf("malformed request: %w", err)
 		}
 	}
 	return json.Marshal(n.behindHere(q.Levels))
@@ -92,7 +92,7 @@ func (n *Node) standings(ctx context.Context, v *cluster.View, levels []int) []l
 			asking.Go(func() {
 				l, err := n.behindAt(ctx, m.UUID, levels)
 				if err != nil {
-					n.log.Debug("a member did not say how its copies stand", "member", m.Name, "err", err)
+					n.log.Debug("could not get the replica status of a member", "member", m.Name, "err", err)
 					list[i].Silent = true
 					return
 				}
@@ -116,14 +116,14 @@ func (n *Node) behindAt(ctx context.Context, member string, levels []int) (l lag
 		return lag{}, err
 	}
 	if err := json.Unmarshal(payload, &l); err != nil {
-		return lag{}, fmt.Errorf("malformed answer of %d bytes: %w", len(payload), err)
+		return lag{}, fmt.Errorf("malformed response of %d bytes: %w", len(payload), err)
 	}
 	if l.NVals == nil || *l.NVals == n.props.Set().Placement() {
 		return l, nil
 	}
 	// This node may have missed a change, for example while it started. Gossip would bring it too late for the list.
 	if payload, err = n.askMember(ctx, member, cluster.KindDocument, []byte("props")); err != nil {
-		return lag{}, fmt.Errorf("fetch its n_vals: %w", err)
+		return lag{}, fmt.Errorf("fetch the member's n_val settings: %w", err)
 	}
 	defer n.gossip.Load().Publish()
 	return l, n.props.Merge(payload)

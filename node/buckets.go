@@ -53,7 +53,7 @@ func (b *buckets) BucketEmpty(ctx context.Context, typ, bucket string) (bool, er
 	asking.Wait()
 	for i, m := range members {
 		if errs[i] != nil {
-			return false, fmt.Errorf("member %s cannot tell whether the bucket is empty: %w", m.Name, errs[i])
+			return false, fmt.Errorf("could not check on member %s whether the bucket is empty: %w", m.Name, errs[i])
 		}
 		if !empty[i] {
 			return false, nil
@@ -72,7 +72,7 @@ func (b *buckets) emptyAt(ctx context.Context, member, prefix string) (bool, err
 	case string(payload) == bucketIsUsed:
 		return false, nil
 	}
-	return false, fmt.Errorf("malformed answer of %d bytes", len(payload))
+	return false, fmt.Errorf("malformed response of %d bytes", len(payload))
 }
 
 func (b *buckets) emptyHere(prefix string) (bool, error) {

@@ -84,7 +84,7 @@ func (n *Node) fetchDocuments(ctx context.Context, addrs []string, names ...stri
 					err = documents[name].Merge(data)
 				}
 				if err != nil {
-					n.log.Debug("metadata was not fetched", "document", name, "address", addr, "err", err)
+					n.log.Debug("could not fetch cluster metadata", "document", name, "address", addr, "err", err)
 					continue
 				}
 				supplied[i].Store(true)
@@ -121,7 +121,7 @@ func (n *Node) fetchBeforeServing(ctx context.Context, doc ring.Document) error 
 			n.reportLostMetadata(fetched)
 			return nil
 		}
-		n.log.Info("waiting for a member to supply the bucket properties")
+		n.log.Info("waiting to fetch the bucket properties from another member")
 		select {
 		case <-ctx.Done():
 			return ctx.Err()

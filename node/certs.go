@@ -1,8 +1,8 @@
 package node
 
 import (
+	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -16,7 +16,7 @@ func (n *Node) openCerts() (err error) {
 	}
 	n.certs, err = certs.Open(certs.Config{Dir: n.cfg.Certs, Name: n.cfg.Name, Mode: n.cfg.TLS, PeerNames: n.cfg.PeerNames})
 	if err != nil {
-		return fmt.Errorf("the certificates cannot be used: %w", err)
+		return fmt.Errorf("cannot load the certificates: %w", err)
 	}
 	n.logCerts()
 	return nil
@@ -29,7 +29,7 @@ func (n *Node) reloadCerts(cfg Config) error {
 	}
 	renewed, err := n.certs.Reload()
 	if n.reloads.files.note(err) {
-		n.log.Error("the new certificates are refused: the node keeps the old ones", "err", err)
+		n.log.Error("rejected the new certificates; the node keeps using the previous ones", "err", err)
 	}
 	if switched := n.certs.SetMode(cfg.TLS); switched || renewed {
 		n.certsChanged()
@@ -51,20 +51,26 @@ func (n *Node) logCerts() {
 	n.log.Info("certificates loaded", "tls", n.certs.Mode(), "serial", certs.Serial(own), "expires", certs.Date(own.NotAfter),
 		"authorities", len(n.certs.Authorities()))
 	if n.certs.Mode() == certs.Prefer {
-		n.log.Warn("--tls prefer keeps nobody out: set it to require when \"cartwheel status\" shows nobody who comes without TLS")
+		n.log.Warn(`--tls prefer still accepts connections without TLS; switch to --tls require once "cartwheel ` +
+			`status" shows no such connections`)
 	}
 }
 
 // failure is the error of the last attempt at something that is tried again and again. It is safe for concurrent use.
-type failure struct{ text atomic.Value }
+type failure struct{ text, key atomic.Value }
 
 // note keeps the outcome of an attempt. It reports whether that is an error other than the last one.
 func (f *failure) note(err error) (news bool) {
 	text := ""
 	if err != nil {
-		text, _, _ = strings.Cut(err.Error(), ", and the clock says") // or each minute would be news
+		text = err.Error()
 	}
-	return f.text.Swap(text) != text && err != nil
+	f.text.Store(text)
+	key := text
+	if r, ok := errors.AsType[*certs.Refusal](err); ok && r.Reason == certs.ReasonDate {
+		key = r.Reason // the text contains the current time, so it would count as a new error every minute
+	}
+	return f.key.Swap(key) != key && err != nil
 }
 
 // String returns the last error, "" after a success.

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"strings"
 	"time"
 
 	"cartwheel/httpapi"
@@ -33,7 +32,7 @@ func (c *changes) Begin(ctx context.Context, change ring.Change, force bool) err
 func (c *changes) acceptForcedLoss(uuids []string) {
 	// Another goroutine may have taken the new ring without having installed it yet.
 	if err := (*Node)(c).serveBy(*c.former.Chain().Document()); err != nil {
-		c.log.Error("a new ring cannot be used", "err", err)
+		c.log.Error("could not apply a new ring version", "err", err)
 	}
 	c.losses.Forced(uuids)
 }
@@ -68,10 +67,8 @@ func forClients(err error) error {
 		return httpapi.ErrTooLate
 	case errors.Is(err, membership.ErrDataAtRisk):
 		return httpapi.DataAtRiskError(err.Error())
-	case err != nil:
-		return errors.New(strings.TrimPrefix(err.Error(), "membership: ")) // an operator knows no packages
 	}
-	return nil
+	return err
 }
 
 func (c *changes) Progress() httpapi.Progress {

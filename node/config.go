@@ -137,27 +137,28 @@ func (c Config) Validate() error {
 	}
 	check(names.MatchString(c.Name), "name %q: use 1 to 64 letters, digits, dots, dashes or underscores", c.Name)
 	check(c.Zone == "" || names.MatchString(c.Zone), "zone %q: use up to 64 letters, digits, dots, dashes or underscores", c.Zone)
-	check(c.Replace == "" || names.MatchString(c.Replace), "replace %q: use the name of a dead member", c.Replace)
-	check(c.Replace == "" && !c.Staged || len(c.Join) > 0, "join: name a member of the ring that this node is to join")
+	check(c.Replace == "" || names.MatchString(c.Replace), "replace %q: use the name of the lost member that this node replaces", c.Replace)
+	check(c.Replace == "" && !c.Staged || len(c.Join) > 0, "join: --replace and --staged need the address of an existing member in --join")
 	check(c.Memory >= 0, "memory %d: use a number of bytes", c.Memory)
-	check(c.DataDir != "", "data: name the data directory")
+	check(c.DataDir != "", "data: a data directory is required")
 	check(c.Expect >= 1 && c.Expect <= 1024, "expect %d: use 1 to 1024 nodes", c.Expect)
-	check(c.Weight >= 1 && c.Weight <= 100, "weight %d: use 1 to 100", c.Weight)
+	check(c.Weight >= 1 && c.Weight <= 100, "weight %d: use a number from 1 to 100", c.Weight)
 	check(c.Partitions >= 1 && c.Partitions <= 1<<16 && c.Partitions&(c.Partitions-1) == 0, "partitions %d: use a power of two up to 65536", c.Partitions)
 	check(c.N >= 1 && c.N <= 64, "n %d: use 1 to 64 replicas", c.N)
 	errs = append(errs, c.checkListen("http", c.HTTP), c.checkListen("peer", c.Peer))
 	check(c.TLS == certs.Plain || c.TLS == certs.Prefer || c.TLS == certs.Require, "tls %q: use plain, prefer or require", c.TLS)
-	check(c.Certs != "" || c.TLS == certs.Plain, "tls %s: name the node's certificates with --certs DIR", c.TLS)
-	check(c.Certs != "" || c.PeerNames == "", "peer-names %q: name the node's certificates with --certs DIR", c.PeerNames)
+	check(c.Certs != "" || c.TLS == certs.Plain, "tls %s: certificates are required; pass their directory with --certs DIR", c.TLS)
+	check(c.Certs != "" || c.PeerNames == "", "peer-names %q: certificates are required; pass their directory with --certs DIR", c.PeerNames)
 	errs = append(errs, certs.CheckPeerNames(c.PeerNames))
 	errs = append(errs, c.checkAccess())
 	ip := net.ParseIP(c.Advertise)
-	check(c.Advertise != "" && (ip == nil || !ip.IsUnspecified()), "advertise: name the host that the other nodes reach this one at, peer listens on %q", c.Peer)
+	check(c.Advertise != "" && (ip == nil || !ip.IsUnspecified()), "advertise: specify the host at which other nodes can reach this "+
+		"node, because the peer address %q does not identify a host", c.Peer)
 	_, _, err := net.SplitHostPort(c.Advertise)
-	check(err != nil, "advertise %q: name a host without a port", c.Advertise)
+	check(err != nil, "advertise %q: use a host without a port", c.Advertise)
 	errs = append(errs, c.Traces.Validate())
 	for _, host := range c.AllowHost {
-		check(hosts.MatchString(host), "allow-host %q: use the name alone, as shop.example, without http:// and port", host)
+		check(hosts.MatchString(host), "allow-host %q: use only the host name, such as shop.example, without a scheme or port", host)
 	}
 	for _, j := range c.Join {
 		_, _, err := net.SplitHostPort(j)
@@ -177,17 +178,17 @@ func (c Config) checkListen(flag, addr string) error {
 	if c.Insecure || c.Protected() || host == "localhost" || ip != nil && ip.IsLoopback() {
 		return nil
 	}
-	lack, remedy := "nothing authenticates clients and peers", `use --certs (see "cartwheel certs init --help")`
+	lack, remedy := "clients and peers are not authenticated", `use --certs (see "cartwheel certs init --help")`
 	switch {
 	case c.Certs != "" && c.TLS == certs.Require && c.Tokens == "":
 		// The directory is most often missing or nested. Advice to give --insecure would then open a node that is meant to be closed.
-		return fmt.Errorf("%s %q is not a loopback address and there are no tokens: "+
+		return fmt.Errorf("%s %q is not a loopback address and no tokens file was found; "+
 			"put the node's certificates and tokens.yaml directly into %s", flag, addr, c.Certs)
 	case c.Certs != "" || c.Tokens != "":
-		lack, remedy = fmt.Sprintf("tls %s with auth %s lets strangers in", c.TLS, c.access().Mode), "set both to require"
+		lack, remedy = fmt.Sprintf("tls %s with auth %s allows unauthenticated access", c.TLS, c.access().Mode), "set both to require"
 	}
-	return fmt.Errorf("%s %q is not a loopback address and %s: "+
-		"listen on 127.0.0.1, %s, or give --insecure if the network is trusted", flag, addr, lack, remedy)
+	return fmt.Errorf("%s %q is not a loopback address and %s; listen on 127.0.0.1, %s, or pass --insecure if the network is trusted",
+		flag, addr, lack, remedy)
 }
 
 // Protected reports whether c, whose defaults are filled in, keeps strangers out of both ports.

@@ -76,6 +76,7 @@ func (r *repair) damaged(k storage.Key) {
 func (r *repair) damagedAll() {
 	r.keeper.MarkAllUnsure()
 	if err := r.doubts.all(); err != nil {
-		r.doubts.log.Error("it could not be noted that all partitions are unsure: a restart would forget it", "err", err)
+		r.doubts.log.Error("could not record on disk that all partitions are recovering; after a restart the node could serve incomplete data",
+			"err", err)
 	}
 }

@@ -24,7 +24,7 @@ const (
 func (n *Node) openLosses() error {
 	saved, err := n.loadIfSound(lossFile)
 	if err != nil {
-		return fmt.Errorf("read the record of data loss: %w", err)
+		return fmt.Errorf("read the data-loss reports: %w", err)
 	}
 	n.losses, err = dataloss.New(dataloss.Config{
 		Self: n.dir.Node(), Name: n.cfg.Name, Run: n.run,
@@ -33,7 +33,7 @@ func (n *Node) openLosses() error {
 		Publish: n.publishLosses, InSync: n.allInSync, RolledBack: n.forgotStart, Logger: n.log,
 	}, saved)
 	if _, damaged := n.dir.Load(lossFile); err != nil || errors.Is(damaged, datadir.ErrDamaged) {
-		n.log.Warn("a metadata file is corrupt, and is fetched from the other members", "file", lossFile)
+		n.log.Warn("a metadata file is corrupt; fetching it from the other members", "file", lossFile)
 		n.inventory.markLost(lossFile)
 	}
 	return nil
@@ -102,7 +102,8 @@ func (n *Node) forgotStart() {
 
 // rolledBack handles the discovery that the store is an old copy.
 func (n *Node) rolledBack() {
-	n.log.Warn("this node's store lacks recent changes: it is an old copy, or has lost data; it serves no reads until it has been compared with the other members")
+	n.log.Warn("this node's store is missing recent changes because it is an old copy or has lost data; " +
+		"the node serves no reads until anti-entropy has verified its partitions")
 	n.losses.AwaitRing(n.newestRing.Load()) // the proof may have arrived before the current ring
 	n.recoverAll(dataloss.RolledBack, n.storeIncident())
 }

@@ -52,7 +52,7 @@ func loadLife(dir *datadir.Dir) (*life, error) {
 		return nil, nil
 	}
 	if err != nil && !errors.Is(err, datadir.ErrDamaged) {
-		return nil, fmt.Errorf("read what is known of the store: %w", err)
+		return nil, fmt.Errorf("read the store's metadata: %w", err)
 	}
 	var l life
 	if err != nil || json.Unmarshal(data, &l) != nil {
@@ -81,9 +81,9 @@ func (l *life) doubt(former uint64, clean bool) string {
 	case l == nil:
 		return ""
 	case !l.expects(former):
-		return "the objects are not those that this node stored last: they were restored or exchanged"
+		return "the store is not the one that this node used last; it was restored or replaced"
 	case l.Durability == storage.OS.String() && !clean:
-		return "the node was not stopped in order, and under durability=os the last writes may be lost"
+		return "the node was not shut down cleanly, and with durability=os the most recent writes may be lost"
 	}
 	return ""
 }
@@ -112,13 +112,13 @@ func loadDoubts(dir membership.Store, log *slog.Logger) (*doubts, error) {
 		return d, nil
 	}
 	if err != nil && !errors.Is(err, datadir.ErrDamaged) {
-		return nil, fmt.Errorf("read which partitions are unsure: %w", err)
+		return nil, fmt.Errorf("read the list of recovering partitions: %w", err)
 	}
 	if err == nil {
 		err = json.Unmarshal(data, &d.known)
 	}
 	if err != nil {
-		log.Error("nobody knows which partitions were unsure: all are", "err", err)
+		log.Error("the list of recovering partitions is corrupt; recovering all partitions", "err", err)
 		d.known = doubtful{All: true}
 	}
 	return d, nil
@@ -153,7 +153,8 @@ func (d *doubts) add(partition uint16) {
 	}
 	next := doubtful{Partitions: slices.Insert(slices.Clone(d.known.Partitions), at, partition)}
 	if err := d.saveLocked(next); err != nil {
-		d.log.Error("an unsure partition could not be noted: a restart would forget it", "partition", partition, "err", err)
+		d.log.Error("could not record on disk that a partition is recovering; after a restart the node could serve incomplete data",
+			"partition", partition, "err", err)
 	}
 }
 
@@ -178,7 +179,7 @@ func (d *doubts) set(partitions []uint16) {
 		return
 	}
 	if err := d.saveLocked(doubtful{Partitions: next}); err != nil {
-		d.log.Error("the unsure partitions could not be noted", "count", len(next), "err", err)
+		d.log.Error("could not save the list of recovering partitions", "count", len(next), "err", err)
 	}
 }
 

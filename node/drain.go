@@ -87,7 +87,7 @@ func (n *Node) drain(told, ctx context.Context) {
 	if within == 0 {
 		return
 	}
-	n.log.Info("node drains: it serves on, and /readyz tells balancers to go elsewhere", "for", within)
+	n.log.Info("draining: the node still serves requests, but /readyz fails so that load balancers stop using it", "for", within)
 	t := time.NewTimer(within)
 	defer t.Stop()
 	select {

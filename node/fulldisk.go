@@ -12,6 +12,6 @@ func (n *Node) keepBallast(s storage.Stats) {
 		return
 	}
 	if err := n.dir.FillBallast(size); err != nil {
-		n.log.Warn("cannot set disk space aside; the node may not start if another program fills its disk", "err", err)
+		n.log.Warn("could not reserve disk space in the ballast file; the node may not start if another program fills its disk", "err", err)
 	}
 }

@@ -37,10 +37,11 @@ func (n *Node) handshakeFailed(client net.Addr, err error) {
 	// A client's alert does not say what it dislikes, so the line has all that it may have looked at.
 	if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" && strings.Contains(alert.Err.Error(), "certificate") {
 		own, _ := n.certs.Own()
-		args = append(args, "why", fmt.Sprintf("it refuses the certificate of this node, which is signed by %s, for [%s], from %s until %s",
+		args = append(args, "why", fmt.Sprintf("the client rejected this node's certificate (signed by %s, "+
+			"issued for [%s], valid from %s until %s)",
 			own.Issuer.CommonName, strings.Join(certs.Hosts(own), ", "), certs.Date(own.NotBefore), certs.Date(own.NotAfter)))
 	}
-	n.log.Warn("the TLS handshake of a client failed", args...)
+	n.log.Warn("TLS handshake with a client failed", args...)
 }
 
 // certifiedFor reports whether the node's certificate has the name of a host.
@@ -89,10 +90,12 @@ func (n *Node) warnOfExpiry(now time.Time) {
 // tlsSamples are the metrics of TLS for clients. Without certificates the expiry is +Inf, so that no alert fires.
 func (n *Node) tlsSamples() []httpapi.Sample {
 	samples := []httpapi.Sample{
-		{Name: "certificate_reload_failing", Help: "1 while the node refuses its files of certificates and uses older ones.",
+		{Name: "certificate_reload_failing", Help: "1 if the node rejected its new certificate files and still " +
+			"uses the previous certificates, otherwise 0.",
 			Gauge: true, Value: map[bool]float64{true: 1}[n.reloads.files.String() != ""]},
-		{Name: "plain_connections_total", Help: "Connections of clients without TLS where it was offered.", Value: float64(n.listener.Plain())},
-		{Name: "http_handshakes_failed_total", Help: "TLS handshakes of clients that failed.", Value: float64(n.listener.Failed())},
+		{Name: "plain_connections_total", Help: "Client connections that did not use TLS although the node offers it.",
+			Value: float64(n.listener.Plain())},
+		{Name: "http_handshakes_failed_total", Help: "Failed TLS handshakes with clients.", Value: float64(n.listener.Failed())},
 	}
 	ends := map[string]float64{"node": math.Inf(1), "authority": math.Inf(1)}
 	if n.certs != nil {
@@ -101,7 +104,8 @@ func (n *Node) tlsSamples() []httpapi.Sample {
 	}
 	for kind, end := range ends {
 		samples = append(samples, httpapi.Sample{
-			Name: "certificate_expiry_timestamp_seconds", Help: "When the node's certificate, and the authority behind it, expire.",
+			Name: "certificate_expiry_timestamp_seconds", Help: "Expiry time of the node's certificate and of " +
+				"its CA certificate, as a Unix timestamp.",
 			Labels: map[string]string{"kind": kind}, Gauge: true, Value: end,
 		})
 	}

@@ -58,7 +58,7 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 
 		must(t, os.Truncate(filepath.Join(cfg.Certs, certs.NodeFile), 200))
 		time.Sleep(3 * pollFiles) // sleep-ok: in the bubble of inPlace
-		says("https", "/cluster", "served by "+certs.Serial(first.Chain[0]), "n1 keeps its old certificates", "node.crt is cut off")
+		says("https", "/cluster", "served by "+certs.Serial(first.Chain[0]), "n1 rejected the new certificates", "node.crt is cut off")
 		says("https", "/metrics", "certificate_reload_failing 1\n", "plain_connections_total 2\n", "http_handshakes_failed_total 1\n",
 			fmt.Sprintf(`{kind="node"} %g`, float64(first.Chain[0].NotAfter.Unix())))
 
@@ -81,14 +81,14 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 		_ = tls.Client(c, &tls.Config{RootCAs: first.Pool(), ServerName: "other.example"}).Handshake()
 		time.Sleep(time.Second) // sleep-ok: in the bubble of inPlace
 		c.Close()
-		for _, want := range []string{"refuses the certificate of this node", "db.example, localhost", next.Issuer.CommonName, "until 2000-04-09"} {
+		for _, want := range []string{"rejected this node's certificate", "db.example, localhost", next.Issuer.CommonName, "until 2000-04-09"} {
 			if !strings.Contains(p.logs.String(), want) {
 				t.Errorf("after a client has refused the node, the log lacks %q", want)
 			}
 		}
 		m.ReloadFailed(errors.New("line 3 is wrong"))
-		says("https", "/cluster", "n1 keeps its old settings: line 3 is wrong")
-		for _, line := range []string{"the new certificates are refused", "n1 expires on", "has to use http://"} {
+		says("https", "/cluster", "n1 rejected the new settings and still uses the previous ones: line 3 is wrong")
+		for _, line := range []string{`msg="rejected the new certificates`, "n1 expires on", "has to use http://"} {
 			if n := strings.Count(p.logs.String(), line); n != 1 {
 				t.Errorf("the log has %q %d times", line, n)
 			}

@@ -84,7 +84,7 @@ func TestOtherNameIsRefused(t *testing.T) {
 				return false
 			}
 		})
-		if m.err == nil || !strings.Contains(m.err.Error(), "is that of member n1") || !strings.Contains(m.err.Error(), "--name n1") {
+		if m.err == nil || !strings.Contains(m.err.Error(), "belongs to member n1") || !strings.Contains(m.err.Error(), "--name n1") {
 			t.Errorf("another name: %v", m.err)
 		}
 		p.up, m.err = nil, nil

@@ -57,7 +57,7 @@ func openInventory(dir *datadir.Dir, log *slog.Logger) (*inventory, error) {
 			continue
 		}
 		if want, existed := previous.Files[name]; existed && (!exists || want != 0 && want != sum) || slices.Contains(previous.Lost, name) {
-			log.Warn("a metadata file is missing, or is not the one that this node saved last", "file", name)
+			log.Warn("a metadata file is missing or differs from the version that this node last saved", "file", name)
 			inv.lost = append(inv.lost, name)
 		}
 	}
@@ -98,7 +98,7 @@ func (inv *inventory) saveLocked() {
 		return
 	}
 	if err := inv.current.save(inv.dir); err != nil {
-		inv.log.Warn("the list of metadata files could not be updated, so the next start may misjudge whether one of them is lost", "err", err)
+		inv.log.Warn("could not update the list of metadata files; the next start may not detect correctly whether a file is missing", "err", err)
 	}
 }
 
@@ -133,7 +133,7 @@ func (inv *inventory) checkRing() error {
 	if !missing && (err != nil || present.Cluster != saved.Cluster || present.Version >= saved.Version) {
 		return nil // package membership reports a file that it cannot read
 	}
-	inv.log.Warn("the ring document is missing or outdated, and is restored from its copy in "+storeFile, "version", saved.Version)
+	inv.log.Warn("the ring document is missing or outdated; restoring it from its copy in "+storeFile, "version", saved.Version)
 	inv.current.Ring = inv.previous.Ring
 	if err := inv.dir.Save(membership.RingFile, inv.previous.Ring); err != nil {
 		return fmt.Errorf("restore the ring document: %w", err)

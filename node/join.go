@@ -50,14 +50,14 @@ func (n *Node) join(ctx context.Context, doc ring.Document) error {
 	if err := g.Start(); err != nil {
 		return err
 	}
-	n.log.Info("ring joined", "cluster", doc.Cluster, "ring", doc.Version, "members", len(doc.Members))
+	n.log.Info("joined the ring", "cluster", doc.Cluster, "ring", doc.Version, "members", len(doc.Members))
 	if have := len(doc.Members); have < doc.N {
-		effect := "one copy only"
+		effect := "each key has only 1 replica"
 		if have > 1 {
-			effect = fmt.Sprintf("%d copies only", have)
+			effect = fmt.Sprintf("each key has only %d replicas", have)
 		}
 		// Most likely a mistyped --expect, and easily mended as long as nothing is stored.
-		n.log.Warn("the ring has fewer members than replicas", "effect", effect, "members", have, "n", doc.N)
+		n.log.Warn("the cluster has fewer members than the replication factor", "effect", effect, "members", have, "n", doc.N)
 	}
 	return nil
 }
@@ -70,7 +70,8 @@ func (n *Node) checkMember(doc ring.Document) error {
 			continue
 		}
 		if m.Name != n.self.Name {
-			return fmt.Errorf("data directory %s is that of member %s, and the node was started as %s: give it --name %s, or its own directory", n.dir.Path(), m.Name, n.self.Name, m.Name)
+			return fmt.Errorf("data directory %s belongs to member %s, but the node was started as %s; "+
+				"start it with --name %s, or use a different data directory", n.dir.Path(), m.Name, n.self.Name, m.Name)
 		}
 		for _, fixed := range []struct {
 			what               string
@@ -80,7 +81,8 @@ func (n *Node) checkMember(doc ring.Document) error {
 			{"partitions", n.cfg.Partitions, ring.DefaultPartitions, doc.Partitions}, {"n", n.cfg.N, ring.DefaultN, doc.N},
 		} {
 			if fixed.given != fixed.now && fixed.given != fixed.unsaid {
-				n.log.Warn("setting ignored: the ring was made with another value", "setting", fixed.what, "given", fixed.given, "ring", fixed.now)
+				n.log.Warn("ignoring a setting because the ring already has a different value",
+					"setting", fixed.what, "given", fixed.given, "ring", fixed.now)
 			}
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // go on. It closes the node. It is called once.
 func (n *Node) Run(ctx context.Context) error {
 	if n.used.Swap(true) {
-		return errors.New("node: it was run or closed before")
+		return errors.New("node: Run or Close was already called")
 	}
 	// told is the caller's word to stop. The node's own context goes on after it: a node behind a
 	// balancer serves on for some seconds, and ends ctx itself.
@@ -37,7 +37,7 @@ func (n *Node) Run(ctx context.Context) error {
 	serving.Go(func() { n.poll(ctx) })
 	// One after the other, so that a stop never meets a node that is just joining.
 	err := n.participate(ctx)
-	n.log.Info("node stops")
+	n.log.Info("node is shutting down")
 	stopped := n.stop()
 	cancel()
 	serving.Wait()
@@ -87,7 +87,7 @@ func (n *Node) participate(ctx context.Context) error {
 	n.repair.running.Go(func() {
 		err := n.changer.Load().Run(parts)
 		if errors.Is(err, membership.ErrRemoved) && n.hasLeft() {
-			n.log.Info("this node has left the cluster, which has all that it had: its data directory is of no use any more")
+			n.log.Info("this node has left the cluster and transferred all its data; you can delete its data directory")
 			err = errLeft
 		}
 		if err != nil && parts.Err() == nil {
@@ -110,7 +110,7 @@ func (n *Node) stop() error {
 	err := n.drainHTTP(stopWithin)
 	if g := n.gossip.Load(); g != nil {
 		if err := g.Leave(time.Second); err != nil {
-			n.log.Debug("the others were not told of the stop", "err", err)
+			n.log.Debug("could not notify the other members of the shutdown", "err", err)
 		}
 	}
 	// Requests that wait for other nodes have had their time. They are answered now that the node
@@ -186,12 +186,12 @@ func (n *Node) release() error {
 	}
 	if n.props != nil {
 		if err := n.props.fold(); err != nil { // nothing is lost: the log has it
-			n.log.Warn("the log of bucket properties could not be made part of their document", "err", err)
+			n.log.Warn("could not merge the bucket properties log into the properties file; no changes are lost", "err", err)
 		}
 	}
 	if n.inventory != nil {
 		if err := n.inventory.stop(); err != nil {
-			n.log.Warn("the checksums of the metadata files could not be saved, so the next start cannot detect an older copy of one", "err", err)
+			n.log.Warn("could not save the checksums of the metadata files; the next start cannot detect an outdated file", "err", err)
 		}
 	}
 	if n.dir != nil {

@@ -54,7 +54,7 @@ func (l *links) probe(ctx context.Context, v *quorum.View) {
 			// A member of an older version does not know the question, and says so.
 			_, err := l.call(within, m.UUID, cluster.KindTell, []byte(`{}`))
 			if l.end(m.UUID, unanswered(err) && ctx.Err() == nil, time.Now()) {
-				l.log.Warn("a member that seems to be alive does not answer this node: look at the network between them", "member", m.Name)
+				l.log.Warn("a member is unresponsive although gossip reports it as up; check the network between the two nodes", "member", m.Name)
 			}
 		})
 	}

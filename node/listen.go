@@ -19,7 +19,7 @@ func (c Config) AwaitAddresses(ctx context.Context) error {
 			return nil
 		}
 		if !said {
-			c.Logger.Warn("waiting for an address to listen on", "node", c.Name, "err", err)
+			c.Logger.Warn("waiting for the listen address to become available on this machine", "node", c.Name, "err", err)
 		}
 		wait := time.NewTimer(time.Second)
 		select {

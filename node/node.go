@@ -209,7 +209,7 @@ func (n *Node) openPorts() (err error) {
 	}
 	ln, err := n.cfg.Network.Listen(n.cfg.HTTP)
 	if err != nil {
-		return fmt.Errorf("the HTTP address cannot be listened on: %w", err)
+		return fmt.Errorf("cannot listen on the HTTP address: %w", err)
 	}
 	n.listener = httpserver.NewListener(ln, n.cfg.maxConns())
 	n.listener.SocketBuffer = n.cfg.budgets().SocketBuffer
@@ -306,7 +306,7 @@ func (n *Node) View() *quorum.View { return n.view.Load() }
 // it serves reads and deletes, and forwards other writes.
 func (n *Node) Ready() error {
 	if n.view.Load() == nil {
-		return fmt.Errorf("there is no ring yet: %s%s", n.former.Waiting(), n.lastRefusal())
+		return fmt.Errorf("the node has not joined a cluster yet: %s%s", n.former.Waiting(), n.lastRefusal())
 	}
 	return n.store.Failed()
 }

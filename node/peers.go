@@ -86,7 +86,7 @@ func (n *Node) openTrust() (err error) {
 func (n *Node) checkCluster() error {
 	if doc := n.former.Chain().Document(); doc != nil && n.certs != nil {
 		if err := n.certs.SetCluster(doc.Cluster); err != nil {
-			return fmt.Errorf("data directory %s and the certificate do not belong together: %w", n.dir.Path(), err)
+			return fmt.Errorf("data directory %s and the certificate belong to different clusters: %w", n.dir.Path(), err)
 		}
 	}
 	return nil
@@ -102,7 +102,7 @@ func (n *Node) keepKeys(ctx context.Context) {
 		}
 		digest := n.keys.Digest()
 		if err := n.keys.Save(); err != nil {
-			n.log.Warn("the keys of the members are not saved; the node keeps trying", "err", err)
+			n.log.Warn("could not save the public keys of the members; will retry", "err", err)
 		}
 		if digest != kept {
 			kept = digest
@@ -145,7 +145,8 @@ func (n *Node) peerSamples() (samples []httpapi.Sample) {
 		certs.ReasonCluster, reasonName, transport.ReasonRemoved, transport.ReasonByPeer,
 	} {
 		samples = append(samples, httpapi.Sample{
-			Name: "peers_refused_total", Help: "Connections between nodes that this node refused, or, with by_peer, the other one.",
+			Name: "peers_refused_total", Help: "Rejected connections between nodes, by reason. " +
+				"The reason by_peer means that the other node rejected this node.",
 			Labels: map[string]string{"reason": reason}, Value: float64(counts[reason]),
 		})
 	}

@@ -96,7 +96,7 @@ func TestPeersThatDoNotBelongAreRefused(t *testing.T) {
 			{node(p.peerCA(certifiedCluster), "n2", -time.Hour), "authority", "not in ca.crt"},
 			{visitor(ca.issue(certs.RoleClient, "n2", certs.Days(1))), "role", "is no node"},
 			{node(peerCA{&sister, p}, "n2", -time.Hour), "cluster", "of cluster sister"},
-			{node(ca, "n1", -time.Hour), "name", "that of member n2"},
+			{node(ca, "n1", -time.Hour), "name", "belongs to member n2"},
 			{node(ca, "n2", -2*day), "date", "expired on 1999-12-31"},
 			{node(ca, "n2", day), "date", "not valid before 2000-01-02"},
 		} {
@@ -222,7 +222,7 @@ func TestPeersChangeOverWithoutAStop(t *testing.T) {
 		each(func(c *Config) { c.TLS = certs.Prefer })
 		each(func(c *Config) { c.TLS = certs.Plain })
 		nodes[0].want(http.StatusNoContent, "PUT", "/buckets/b/keys/k?pw=3", "v", "Content-Type", "text/plain")
-		if log := p.logs.String(); plain() != "n2 n3" || !together(nodes) || strings.Contains(log, "a peer is refused") {
+		if log := p.logs.String(); plain() != "n2 n3" || !together(nodes) || strings.Contains(log, "this node rejected the connection with a peer") {
 			t.Errorf("plain %q, together %v, or the log has a refusal", plain(), together(nodes))
 		}
 	})

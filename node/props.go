@@ -39,11 +39,12 @@ func (p *properties) open(defaultN int) error {
 		return fmt.Errorf("read bucket properties: %w", err)
 	}
 	if err == nil && len(saved) == 0 {
-		return fmt.Errorf("bucket properties: %s is empty, and never was: move it away, and the other nodes give back what it held", propsFile)
+		return fmt.Errorf("bucket properties: %s is unexpectedly empty; move it out of the data directory, and the node will fetch the "+
+			"properties from the other members", propsFile)
 	}
 	log, err := p.dir.Load(propsLog)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read the log of bucket properties: %w", err)
+		return fmt.Errorf("read the bucket properties log: %w", err)
 	}
 	table, err := props.NewTable(props.Config{
 		Node:     p.node,
@@ -53,8 +54,8 @@ func (p *properties) open(defaultN int) error {
 		Log:      log,
 	}, saved)
 	if err != nil {
-		return fmt.Errorf("bucket properties: %w; move %s or %s away if it is damaged: "+
-			"the other nodes give back what it held", err, propsFile, propsLog)
+		return fmt.Errorf("bucket properties: %w; if %s or %s is corrupt, move it out of the data directory, and the node will fetch the "+
+			"properties from the other members", err, propsFile, propsLog)
 	}
 	p.table.Store(table)
 	return nil

@@ -51,7 +51,7 @@ func (p *properties) ending(name string) (b reap.Bucket) {
 func (n *Node) loadCensus() error {
 	data, err := n.loadIfSound(censusFile)
 	if err != nil {
-		return fmt.Errorf("read the counts of tombstones: %w", err)
+		return fmt.Errorf("read the tombstone counts: %w", err)
 	}
 	if !n.repair.census.Load(data, n.store.FormerRun()) {
 		n.repair.keeper.Rebuild()
@@ -65,7 +65,7 @@ func (n *Node) saveCensus() error {
 		err = n.dir.Save(censusFile, data)
 	}
 	if err != nil {
-		return fmt.Errorf("keep the counts of tombstones: %w", err)
+		return fmt.Errorf("save the tombstone counts: %w", err)
 	}
 	return nil
 }
@@ -85,9 +85,9 @@ type misplaced struct{ n *Node }
 func (m misplaced) Elsewhere() (why string, passed uint64) {
 	switch strays, counted := m.n.repair.keeper.Strays(); {
 	case len(strays) > 0:
-		why = "has records that others own"
+		why = "has misplaced records to transfer to their owners"
 	case !counted:
-		why = "counts its records"
+		why = "is still counting its records"
 	}
 	return why, m.n.repair.passed.Load()
 }

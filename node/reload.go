@@ -41,14 +41,14 @@ func (n *Node) ReloadFailed(cause error) {
 
 func (n *Node) noteSettings(err error) {
 	if n.reloads.settings.note(err) {
-		n.log.Error("the new settings are refused: the node keeps the old ones", "err", err)
+		n.log.Error("rejected the new settings; the node keeps using the previous ones", "err", err)
 	}
 }
 
 // reloaded returns c with those settings of given that can change while a node runs.
 func (c Config) reloaded(given Config) (Config, error) {
 	if given.Certs != c.Certs || given.PeerNames != c.PeerNames || given.AuditLog != c.AuditLog {
-		return c, errors.New("audit-log, certs and peer-names change only with a restart")
+		return c, errors.New("changing audit-log, certs or peer-names requires a restart")
 	}
 	c.TLS, c.Insecure = given.TLS, given.Insecure
 	c = c.withAccessOf(given)

@@ -170,7 +170,7 @@ func TestRestoredObjectsAreDoubted(t *testing.T) {
 		}
 		p.restart(nodes, 1)
 		p.await("it to be back", func() bool { return together(nodes) })
-		if strings.Contains(p.logs.String(), "refused until they have been compared") {
+		if strings.Contains(p.logs.String(), "recovering all partitions") {
 			t.Error("an orderly restart is doubted")
 		}
 		keys := append(keysOf("k", 20), "old")
@@ -186,7 +186,7 @@ func TestRestoredObjectsAreDoubted(t *testing.T) {
 			t.Fatal(err)
 		}
 		p.restart(nodes, 1)
-		if !strings.Contains(p.logs.String(), "restored or exchanged") {
+		if !strings.Contains(p.logs.String(), "restored or replaced") {
 			t.Error("the older copy was not noticed")
 		}
 		p.await("it to be back", func() bool { return together(nodes) })

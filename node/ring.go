@@ -28,7 +28,7 @@ type rings struct {
 func (n *Node) serveBy(doc ring.Document) error {
 	r, err := ring.New(doc)
 	if err != nil {
-		return fmt.Errorf("the ring document: %w", err)
+		return fmt.Errorf("invalid ring document: %w", err)
 	}
 	next := &rings{now: r, since: time.Now(), digest: ring.Hash(doc.Cluster, doc.Hash())}
 	if next.encoded, err = doc.Encode(); err != nil {
@@ -87,14 +87,14 @@ func (n *Node) catchUp(from transport.Peer, version uint64) error {
 	select {
 	case n.catching <- struct{}{}:
 	case <-ctx.Done():
-		return fmt.Errorf("the request is of ring version %d, which cannot be fetched: %w", version, ctx.Err())
+		return fmt.Errorf("could not fetch ring version %d, which the request uses: %w", version, ctx.Err())
 	}
 	defer func() { <-n.catching }()
 	chain := n.former.Chain()
 	if chain.Document().Version < version {
 		data, err := n.ask(ctx, from.Node, from.Addr, cluster.KindDocument, []byte("ring"))
 		if err != nil {
-			return fmt.Errorf("the request is of ring version %d, which cannot be fetched: %w", version, err)
+			return fmt.Errorf("could not fetch ring version %d, which the request uses: %w", version, err)
 		}
 		if err := (ringDocument{n}).Merge(data); err != nil {
 			return err
@@ -115,7 +115,7 @@ func (n *Node) newChanger() (*membership.Changer, error) {
 		Paced:       func(p membership.Pace) { n.repair.throttle.Hold(p.Paused, p.Rate) },
 		Taken: func(doc ring.Document) {
 			if err := n.serveBy(doc); err != nil {
-				n.log.Error("a new ring cannot be used", "err", err)
+				n.log.Error("could not apply a new ring version", "err", err)
 			}
 		},
 	})
@@ -140,7 +140,7 @@ func (n *Node) progress(version uint64, all bool) membership.Report {
 	disk := n.room()
 	r := membership.Report{Version: v.Ring.Version(), Disk: &disk, NVals: v.Placement, Incidents: n.losses.OpenDigest()}
 	if r.Version != version {
-		r.Waits = fmt.Sprintf("it has ring version %d", r.Version)
+		r.Waits = fmt.Sprintf("it still has ring version %d", r.Version)
 		return r
 	}
 	if err := n.drained(version); err != nil {
@@ -155,7 +155,7 @@ func (n *Node) progress(version uint64, all bool) membership.Report {
 	r.Copied = all && lacks == 0
 	unclean := n.unclean(v)
 	if all && unclean == "" && left(v) && !n.retire(time.Now()) {
-		unclean = "its clients go to other members"
+		unclean = "it is waiting for its clients to move to other members"
 	}
 	// Until all have drained, a late hint may come to somebody who has left and was clean before.
 	r.Clean = all && unclean == ""
@@ -163,13 +163,13 @@ func (n *Node) progress(version uint64, all bool) membership.Report {
 	case lacks > 0:
 		r.Waits, r.Lacks = n.copying(v)
 	case !all:
-		r.Waits = "requests that began before the change are still under way elsewhere"
+		r.Waits = "other members still have requests in flight that started before the change"
 	default:
 		r.Waits = unclean
 	}
 	if lacks > 0 || unclean != "" {
 		if err := n.store.Failed(); err != nil {
-			r.Waits += "; but it takes no writes until it is restarted: " + err.Error()
+			r.Waits += "; its store has failed: " + err.Error()
 		} else if err := n.store.LowOnSpace(); err != nil {
 			r.Waits += "; it is in read-only mode: " + err.Error()
 		}
@@ -196,10 +196,10 @@ func (n *Node) copying(v *quorum.View) (waits string, keys int64) {
 			from = append(from, m.Name)
 		}
 	}
-	return fmt.Sprintf("it compares %d partitions with %s, and lacks about %d keys", c.Partitions, strings.Join(from, ", "), c.Keys), c.Keys
+	return fmt.Sprintf("it is copying %d partitions from %s, with about %d keys left", c.Partitions, strings.Join(from, ", "), c.Keys), c.Keys
 }
 
-var errUnderWay = errors.New("requests that began before the last change of the ring are still under way")
+var errUnderWay = errors.New("requests that started before the last ring change are still in flight")
 
 // drained returns why something that began here under an older ring may be under way, nil if nothing is.
 func (n *Node) drained(version uint64) error {
@@ -210,7 +210,7 @@ func (n *Node) drained(version uint64) error {
 	// asked whether they are done, so nobody else knows of their writes.
 	if n.flushed.Load() < version {
 		if err := n.store.Names(true, func(*storage.Names) error { return nil }); err != nil {
-			return fmt.Errorf("its store: %w", err)
+			return fmt.Errorf("could not flush its pending writes: %w", err)
 		}
 		n.flushed.Store(version)
 	}
@@ -236,11 +236,11 @@ func (n *Node) unclean(v *quorum.View) string {
 	}
 	switch {
 	case records > 0:
-		return fmt.Sprintf("it hands %d records over to their owners", records)
+		return fmt.Sprintf("it is transferring %d misplaced records to their owners", records)
 	case hints > 0:
-		return fmt.Sprintf("it keeps %d hints for others", hints)
+		return fmt.Sprintf("it has %d hints left to deliver", hints)
 	case !counted:
-		return "it counts its records"
+		return "it is still counting its records"
 	}
 	return ""
 }

@@ -26,7 +26,7 @@ func (n *Node) loadScrub() (st antientropy.ScrubState) {
 		err = json.Unmarshal(data, &st)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		n.log.Warn("the place of the scrub cannot be read: a new round begins", "err", err)
+		n.log.Warn("could not read the saved progress of the scrub; starting a new scrub", "err", err)
 		return antientropy.ScrubState{}
 	}
 	return st
@@ -98,7 +98,7 @@ func (n *Node) scrubOfAll(ctx context.Context, now bool) []httpapi.MemberScrub {
 				err = json.Unmarshal(payload, &all[i])
 			}
 			if all[i].Name = m.Name; unanswered(err) {
-				all[i].Error = "it does not answer"
+				all[i].Error = "the member is unresponsive"
 			} else if err != nil {
 				all[i].Error = err.Error()
 			}

@@ -47,7 +47,7 @@ func (n *Node) serveMember(from transport.Peer, req transport.Request, reply fun
 	r := n.enter()
 	defer n.entering.End(r.Version())
 	if i, member := r.Index(from.Node); !member || r.Members()[i].Dead {
-		answer(reply, nil, fmt.Errorf("node %s is no member of ring version %d", from.Node, r.Version()))
+		answer(reply, nil, fmt.Errorf("node %s is not a member in ring version %d", from.Node, r.Version()))
 		return
 	}
 	// Package replica refuses its own requests in a form that coordinators understand.
@@ -140,7 +140,7 @@ func (n *Node) serveQuestion(from string, kind cluster.Kind, payload []byte) ([]
 	case cluster.KindTell:
 		return n.api.Tell(payload)
 	}
-	return nil, fmt.Errorf("unknown request kind %d: this node may be of an older version", kind)
+	return nil, fmt.Errorf("%w %d: this node may be running an older version", cluster.ErrUnknownKind, kind)
 }
 
 func (n *Node) serveGossip(kind cluster.Kind, payload []byte) ([]byte, error) {

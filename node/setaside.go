@@ -55,7 +55,7 @@ func (a *aside) begin() (err error) {
 	}
 	a.path, a.end = file.Name(), 0
 	a.pending.Reset()
-	a.n.log.Warn("values that no other owner knows are set aside: most likely they were deleted and reaped", "file", a.path)
+	a.n.log.Warn("quarantining values that no other replica has; they were most likely deleted and their tombstones reaped", "file", a.path)
 	a.archive, err = archive.NewWriter(&a.pending, archive.Header{Cluster: a.n.cluster().Ring.Realm(), Time: now})
 	return err
 }

@@ -66,98 +66,131 @@ func (s *status) Repair() httpapi.Repair { return (*Node)(s).Repair() }
 
 // Samples are the counters of the parts that /metrics has no other way to.
 func (s *status) Samples() []httpapi.Sample {
-	return slices.Concat(s.storeSamples(), (*Node)(s).tlsSamples(), (*Node)(s).peerSamples())
+	return slices.Concat(s.storeSamples(), s.repairSamples(), (*Node)(s).tlsSamples(), (*Node)(s).peerSamples())
 }
 
-// storeSamples are those of the road of a request, and of the repair.
+func counter(name, help string, v float64) httpapi.Sample {
+	return httpapi.Sample{Name: name, Help: help, Value: v}
+}
+
+func gauge(name, help string, v float64) httpapi.Sample {
+	return httpapi.Sample{Name: name, Help: help, Value: v, Gauge: true}
+}
+
+// storeSamples are the metrics of the request path, from client connections to the store.
 func (s *status) storeSamples() []httpapi.Sample {
 	q, st, tr := s.coord.Stats(), s.store.Stats(), s.transport.Stats()
-	ae, sent, got, now := s.repair.keeper.Stats(), s.repair.sender.Stats(), s.repair.receiver.Stats(), s.Repair()
-	handed, listed, pages := s.repair.handoff.Stats(), s.lists.Stats(), s.lists.pages.Stats()
-	ended := s.repair.reaper.Status()
-	gate := s.gate.Status()
-	counter := func(name, help string, v float64) httpapi.Sample {
-		return httpapi.Sample{Name: name, Help: help, Value: v}
-	}
-	gauge := func(name, help string, v float64) httpapi.Sample {
-		return httpapi.Sample{Name: name, Help: help, Value: v, Gauge: true}
-	}
-	scrub := s.repair.scrubber.Status()
+	handed, gate := s.repair.handoff.Stats(), s.gate.Status()
 	return []httpapi.Sample{
-		gauge("memory_limit_bytes", "Memory that this node may take: --memory or its default.", float64(s.cfg.Memory)),
-		gauge("client_connections", "Open connections of clients.", float64(s.listener.Open())),
-		gauge("client_connections_lean", "Those of them that are on the lean road.", float64(s.http.Lean())),
-		counter("client_connections_refused_total", "Connections of clients turned away because too many were open.", float64(s.listener.Refused())),
-		counter("requests_without_token_total", "Requests that auth observe has served and require would refuse.", float64(gate.Observed)),
-		gauge("tokens_reload_failing", "1 while the tokens file is wrong and the old tokens hold.", map[bool]float64{true: 1}[gate.TokensError != ""]),
-		counter("peer_connections_rejected_total", "Connections on the peer port turned away: too many, no handshake, foreign bytes, no common version.", float64(tr.Rejected)),
-		counter("peer_connections_malformed_total", "Connections on the peer port closed for a malformed or damaged frame.", float64(tr.Malformed)),
+		gauge("memory_limit_bytes", "Memory limit of this node, from --memory or its default.", float64(s.cfg.Memory)),
+		gauge("client_connections", "Open client connections.", float64(s.listener.Open())),
+		gauge("client_connections_lean", "Open client connections that use the HTTP fast path.", float64(s.http.Lean())),
+		counter("client_connections_refused_total", "Client connections rejected because the connection limit was reached.",
+			float64(s.listener.Refused())),
+		counter("requests_without_token_total", "Requests that were served under --auth observe but would be rejected under --auth require.",
+			float64(gate.Observed)),
+		gauge("tokens_reload_failing", "1 if the tokens file is invalid and the node still uses the previous tokens, otherwise 0.",
+			map[bool]float64{true: 1}[gate.TokensError != ""]),
+		counter("peer_connections_rejected_total",
+			"Peer port connections rejected for the connection limit, a failed handshake, or an unknown protocol or version.",
+			float64(tr.Rejected)),
+		counter("peer_connections_malformed_total", "Peer port connections closed because of a malformed or corrupt frame.", float64(tr.Malformed)),
 		counter("peer_calls_total", "Requests sent to peers.", float64(tr.Calls)),
-		counter("peer_calls_unreachable_total", "Requests to peers that found no connection or lost it.", float64(tr.Unreachable)),
-		counter("peer_calls_timeout_total", "Requests to peers without an answer in time.", float64(tr.Timeouts)),
-		counter("peer_bytes_sent_total", "Bytes sent to peers, gossip not counted.", float64(tr.BytesOut)),
-		counter("forwarded_puts_total", "Puts sent to an owner of their key to coordinate.", float64(q.Forwarded)),
-		counter("quorum_unsatisfied_total", "Requests that missed a level.", float64(q.Unsatisfied)),
-		counter("quorum_timeouts_total", "Requests that ran out of time.", float64(q.Timeouts)),
-		counter("read_hedges_total", "Further owners asked because an asked one was slow.", float64(q.Hedges)),
+		counter("peer_calls_unreachable_total", "Requests to peers that failed because there was no connection or the connection was lost.",
+			float64(tr.Unreachable)),
+		counter("peer_calls_timeout_total", "Requests to peers that timed out.", float64(tr.Timeouts)),
+		counter("peer_bytes_sent_total", "Bytes sent to peers, excluding gossip.", float64(tr.BytesOut)),
+		counter("forwarded_puts_total", "Writes that this node forwarded to an owner of the key for coordination.", float64(q.Forwarded)),
+		counter("quorum_unsatisfied_total", "Requests that failed to reach their quorum.", float64(q.Unsatisfied)),
+		counter("quorum_timeouts_total", "Requests that timed out before reaching their quorum.", float64(q.Timeouts)),
+		counter("read_hedges_total", "Hedged reads: requests to an additional replica because another replica was slow.", float64(q.Hedges)),
 		counter("read_repairs_failed_total", "Read repairs that were not acknowledged.", float64(q.RepairsFailed)),
-		counter("read_repairs_dropped_total", "Read repairs not sent because too many were under way.", float64(q.RepairsDropped)),
-		counter("storage_corrupt_records_total", "Times that a corrupt record was met.", float64(st.Corrupt)),
-		counter("storage_dot_conflicts_total", "Merges that met two values under one dot.", float64(st.Conflicts)),
-		counter("storage_batches_total", "Groups of writes that became durable together.", float64(st.Batches)),
-		counter("storage_commits_total", "Commits to the database; with durability fsync each one syncs.", float64(st.Transactions)),
-		counter("storage_commit_seconds_total", "Time that these commits took.", st.CommitTime.Seconds()),
+		counter("read_repairs_dropped_total", "Read repairs skipped because too many were already in flight.", float64(q.RepairsDropped)),
+		counter("storage_corrupt_records_total", "Number of times that the store encountered a corrupt record.", float64(st.Corrupt)),
+		counter("storage_dot_conflicts_total", "Merges that found two different values with the same version (dot).", float64(st.Conflicts)),
+		counter("storage_batches_total", "Batches of writes that were made durable together (group commits).", float64(st.Batches)),
+		counter("storage_commits_total", "Database commits. With --durability fsync, each commit syncs to disk.", float64(st.Transactions)),
+		counter("storage_commit_seconds_total", "Total time spent in database commits.", st.CommitTime.Seconds()),
 		counter("storage_writes_total", "Puts and merges that reached the store.", float64(st.Puts+st.Merges)),
 		counter("storage_reads_total", "Reads of records and digests that reached the store.", float64(st.Gets)),
-		counter("storage_lookups_total", "Reads and writes whose record was looked up in the database, as the cache did not have it.", float64(st.Lookups)),
-		counter("storage_lookup_seconds_total", "Time that these lookups took.", st.LookupTime.Seconds()),
-		gauge("hints_pending", "Writes kept here for owners that were away.", float64(st.HintCount)),
-		gauge("hints_bytes", "Space that they take.", float64(st.HintBytes)),
-		counter("hints_delivered_total", "Hints that their owners have taken.", float64(handed.Delivered)),
-		counter("hints_refused_total", "Hints that found no room here.", float64(st.HintsRefused)),
+		counter("storage_lookups_total", "Database lookups for reads and writes whose record was not in the cache.", float64(st.Lookups)),
+		counter("storage_lookup_seconds_total", "Total time spent in database lookups.", st.LookupTime.Seconds()),
+		gauge("hints_pending", "Hints stored on this node for owners that were unavailable.", float64(st.HintCount)),
+		gauge("hints_bytes", "Size of the hints stored on this node.", float64(st.HintBytes)),
+		counter("hints_delivered_total", "Hints that this node delivered to their owners.", float64(handed.Delivered)),
+		counter("hints_refused_total", "Hints that this node rejected because its hint space was full.", float64(st.HintsRefused)),
 		counter("hints_sent_total", "Writes sent to other nodes as hints.", float64(q.HintsSent)),
-		counter("writes_missed_total", "Writes that an owner lacks and of which no node took a hint.", float64(q.Missed)),
-		counter("fallback_reads_total", "Reads sent to nodes in the place of owners.", float64(q.FallbackReads)),
-		counter("fallback_mints_total", "Puts coordinated here in the place of an owner.", float64(q.FallbackMints)),
-		counter("antientropy_exchanges_total", "Exchanges begun here and answered.", float64(ae.Exchanges)),
-		counter("antientropy_exchanges_failed_total", "Exchanges begun here and refused or not answered.", float64(ae.Failed)),
-		counter("antientropy_repaired_keys_total", "Keys that exchanges have mended, here and at peers.", float64(ae.RepairedHere+ae.RepairedThere)),
-		counter("antientropy_bytes_total", "Bytes of exchanges, both ways.", float64(ae.BytesIn+ae.BytesOut)),
-		counter("antientropy_scans_total", "Partitions whose tree was built from their records.", float64(ae.Rebuilds)),
-		counter("antientropy_drift_total", "Trees that did not match their records.", float64(ae.Drift)),
-		gauge("antientropy_last_verified_seconds", "Age of the least recent comparison of a partition with another owner; -1 if one was never compared.", oldest(now)),
-		gauge("data_loss_unacknowledged", "Reports of data loss in the cluster that no operator has acknowledged.", float64(len(s.losses.Unacknowledged()))),
-		gauge("partitions_dirty", "Copies elsewhere that are known to lack writes.", float64(dirty(now))),
-		gauge("partitions_uncompared", "Copies elsewhere not compared since a member last came or went, which may lack writes.", float64(uncompared(now))),
-		gauge("partitions_unsure", "Partitions whose copies here may lack acknowledged writes.", float64(len(now.Unsure))),
-		gauge("partitions_rebuilding", "Partitions whose tree is being built.", float64(now.Rebuilding)),
-		gauge("strays", "Records here that other members own, and that are handed to them.", float64(now.Strays.Records)),
-		counter("strays_handed_over_total", "Records that were deleted here after all their owners had taken them.", float64(s.repair.strays.Status().Handed)),
-		gauge("tombstones", "Records of deleted keys here, as far as they are counted.", float64(ended.Tombstones)),
-		gauge("tombstones_oldest_seconds", "Age of the oldest one in the partitions that this node reaps; 0 if there is none.", age(ended.Leads.Oldest)),
-		counter("tombstones_reaped_total", "Records of deleted and expired keys that were removed here.", float64(ended.Reaped)),
-		counter("records_set_aside_total", "Records with values that may have been reaped elsewhere, and were moved to a file.", float64(ended.SetAside)),
-		gauge("repair_rate", "Objects per second that repair may move now.", now.Rate),
-		gauge("transfers_active", "Partitions that this node has still to get or compare for a change of the members.", float64(s.repair.keeper.Copying().Partitions)),
-		counter("transfer_bytes_total", "Bytes of objects sent from here for changes of the members and for repair.", float64(sent.Bytes+ae.Served)),
-		counter("transfer_items_sent_total", "Objects that peers have taken from this node's repair.", float64(sent.Acked)),
-		counter("transfer_items_stored_total", "Objects taken from the repair of peers.", float64(got.Stored)),
-		counter("lists_total", "Lists of keys or buckets, and counts, begun here.", float64(listed.Started)),
-		counter("lists_failed_total", "Lists that ran out of time or of owners that could answer.", float64(listed.Failed)),
-		counter("list_pages_total", "Pages made here, for lists of all nodes.", float64(pages.Pages)),
-		counter("list_pages_busy_total", "Pages not made, as too many were being made.", float64(pages.Busy)),
-		counter("spans_sent_total", "Spans that the collector of traces has taken.", float64(s.tracer.Stats().Sent)),
-		counter("spans_dropped_total", "Spans lost to a full queue or a collector that failed.", float64(s.tracer.Stats().Dropped)),
-		counter("scrub_damage_total", "Damaged tables and records that the scrub has met.", float64(scrub.Found)),
-		gauge("scrub_progress", "Part of the present round that is done, 0 to 1.", float64(scrub.Round.Done)/float64(max(1, scrub.Partitions))),
-		gauge("scrub_age_seconds", "Time since the last whole round ended, or since the first one began.", scrub.Age().Seconds()),
-		gauge("scrub_unrepaired", "Damaged tables and records that are known and not repaired.", float64(scrub.Unrepaired)),
-		counter("storage_reclaims_total", "Rounds that freed the space of deleted and overwritten records.", float64(st.Reclaims)),
-		gauge("storage_reclaiming", "1 while such a round is under way.", map[bool]float64{true: 1}[st.Reclaiming]),
-		gauge("storage_queue_operations", "Writes waiting or being committed.", float64(st.QueueOps)),
-		gauge("storage_table_bytes", "Size of the tables on disk.", float64(st.TableBytes)),
-		gauge("storage_free_bytes", "Free space of the file system; -1 if unknown.", float64(st.FreeBytes)),
-		gauge("storage_floor_bytes", "Free space under which the store takes no more writes.", float64(st.FloorBytes)),
+		counter("writes_missed_total", "Writes that an owner missed and for which no node stored a hint.", float64(q.Missed)),
+		counter("fallback_reads_total", "Reads sent to fallback nodes instead of owners.", float64(q.FallbackReads)),
+		counter("fallback_mints_total", "Writes that this node coordinated as a fallback node for an owner.", float64(q.FallbackMints)),
+	}
+}
+
+// repairSamples are the metrics of background work: repair, rebalancing, reaping, listings, tracing and disk space.
+func (s *status) repairSamples() []httpapi.Sample {
+	ae, sent, got, now := s.repair.keeper.Stats(), s.repair.sender.Stats(), s.repair.receiver.Stats(), s.Repair()
+	st, listed, pages := s.store.Stats(), s.lists.Stats(), s.lists.pages.Stats()
+	ended, scrub := s.repair.reaper.Status(), s.repair.scrubber.Status()
+	return []httpapi.Sample{
+		counter("antientropy_exchanges_total", "Anti-entropy sessions that this node started and the peer responded to.", float64(ae.Exchanges)),
+		counter("antientropy_exchanges_failed_total", "Anti-entropy sessions that this node started and the peer rejected or did not respond to.",
+			float64(ae.Failed)),
+		counter("antientropy_repaired_keys_total", "Keys repaired by anti-entropy, on this node and on its peers.",
+			float64(ae.RepairedHere+ae.RepairedThere)),
+		counter("antientropy_bytes_total", "Bytes sent and received in anti-entropy sessions.", float64(ae.BytesIn+ae.BytesOut)),
+		counter("antientropy_scans_total", "Partition scans to build a Merkle tree.", float64(ae.Rebuilds)),
+		counter("antientropy_drift_total", "Merkle trees that did not match the stored records.", float64(ae.Drift)),
+		gauge("antientropy_last_verified_seconds",
+			"Time since anti-entropy checked the least recently verified partition, or -1 if a partition is not verified yet.",
+			oldest(now)),
+		gauge("data_loss_unacknowledged", "Data-loss reports in the cluster that no operator has acknowledged.",
+			float64(len(s.losses.Unacknowledged()))),
+		gauge("partitions_dirty", "Partition replicas on other nodes that are known to be missing writes and need repair.", float64(dirty(now))),
+		gauge("partitions_uncompared",
+			"Partition replicas on other nodes that anti-entropy has not verified since a node last went down or came up.",
+			float64(uncompared(now))),
+		gauge("partitions_unsure",
+			"Partitions that this node is recovering and does not serve reads for, because acknowledged writes may be missing.",
+			float64(len(now.Unsure))),
+		gauge("partitions_rebuilding", "Partitions whose Merkle tree is being built.", float64(now.Rebuilding)),
+		gauge("strays", "Misplaced records: records on this node that are waiting to be transferred to their owners.", float64(now.Strays.Records)),
+		counter("strays_handed_over_total", "Misplaced records deleted from this node after all their owners had stored them.",
+			float64(s.repair.strays.Status().Handed)),
+		gauge("tombstones", "Tombstones on this node, in the partitions that have been counted so far.", float64(ended.Tombstones)),
+		gauge("tombstones_oldest_seconds", "Age of the oldest tombstone in the partitions that this node reaps, or 0 if there is none.",
+			age(ended.Leads.Oldest)),
+		counter("tombstones_reaped_total", "Tombstones and expired records that this node has reaped.", float64(ended.Reaped)),
+		counter("records_set_aside_total", "Records quarantined in a file because other nodes may have deleted and reaped their values.",
+			float64(ended.SetAside)),
+		gauge("repair_rate", "Current rate limit for repair and rebalancing, in objects per second.", now.Rate),
+		gauge("transfers_active", "Partitions that this node still has to copy or verify for a membership change.",
+			float64(s.repair.keeper.Copying().Partitions)),
+		counter("transfer_bytes_total", "Bytes of objects that this node sent for rebalancing and repair.", float64(sent.Bytes+ae.Served)),
+		counter("transfer_items_sent_total", "Objects that this node sent for rebalancing and repair and that peers acknowledged.",
+			float64(sent.Acked)),
+		counter("transfer_items_stored_total", "Objects that peers sent for rebalancing and repair and that this node stored.",
+			float64(got.Stored)),
+		counter("lists_total", "Key listings, bucket listings and key counts coordinated by this node.", float64(listed.Started)),
+		counter("lists_failed_total", "Listings that failed because they timed out or too few owners responded.", float64(listed.Failed)),
+		counter("list_pages_total", "Listing pages that this node produced, for any coordinator.", float64(pages.Pages)),
+		counter("list_pages_busy_total", "Requests for a listing page that were rejected because too many were in progress.", float64(pages.Busy)),
+		counter("spans_sent_total", "Trace spans accepted by the collector.", float64(s.tracer.Stats().Sent)),
+		counter("spans_dropped_total", "Trace spans dropped because the queue was full or the collector failed.",
+			float64(s.tracer.Stats().Dropped)),
+		counter("scrub_damage_total", "Corrupt tables and records found by the scrub.", float64(scrub.Found)),
+		gauge("scrub_progress", "Completed fraction of the current scrub, from 0 to 1.",
+			float64(scrub.Round.Done)/float64(max(1, scrub.Partitions))),
+		gauge("scrub_age_seconds", "Time since the last complete scrub finished, or since the first scrub started if none has finished.",
+			scrub.Age().Seconds()),
+		gauge("scrub_unrepaired", "Corrupt tables and records that have been found but not yet repaired.", float64(scrub.Unrepaired)),
+		counter("storage_reclaims_total", "Compaction rounds that reclaimed the disk space of deleted and overwritten records.",
+			float64(st.Reclaims)),
+		gauge("storage_reclaiming", "1 while the store is reclaiming disk space, otherwise 0.", map[bool]float64{true: 1}[st.Reclaiming]),
+		gauge("storage_queue_operations", "Writes that are queued or being committed.", float64(st.QueueOps)),
+		gauge("storage_table_bytes", "Size of the database tables on disk.", float64(st.TableBytes)),
+		gauge("storage_free_bytes", "Free space on the file system of the data directory, or -1 if unknown.", float64(st.FreeBytes)),
+		gauge("storage_floor_bytes", "Free-space reserve. The node becomes read-only when the free space falls below this value.",
+			float64(st.FloorBytes)),
 		gauge("storage_recovery_reserve_bytes", "Part of the free-space reserve that is left for recovering and new partitions.", float64(st.RecoveryBytes)),
 	}
 }

@@ -30,7 +30,8 @@ func (n *Node) openObjects(cfg storage.Config) (err error) {
 	emptied := errors.Is(err, storage.ErrEmptied)
 	if emptied {
 		if !n.cfg.AcceptEmptyStore && !n.hasPeers() {
-			return fmt.Errorf("%w; mount or restore them, or start with --accept-empty-store if they are lost: no other member has copies", err)
+			return fmt.Errorf("%w; mount or restore the store, or if it is lost, start with "+
+				"--accept-empty-store (no other member has a replica of this data)", err)
 		}
 		cfg.MustExist = false
 		n.store, err = storage.Open(cfg)
@@ -45,7 +46,7 @@ func (n *Node) openObjects(cfg storage.Config) (err error) {
 	why, cause := before.doubt(n.store.FormerRun(), clean), dataloss.StoreLost
 	switch {
 	case emptied:
-		why = "the objects are gone"
+		why = "the store is missing or empty"
 	case why != "" && before.expects(n.store.FormerRun()):
 		cause = dataloss.UncleanStop
 	case why == "" && n.inventory.wasLost(unsureFile):
@@ -53,7 +54,7 @@ func (n *Node) openObjects(cfg storage.Config) (err error) {
 		why, cause = unsureFile+" is missing or outdated, so it is not known which partitions were recovering", ""
 	}
 	if why != "" {
-		n.log.Warn("reads of all partitions are refused until they have been compared with the other members", "why", why)
+		n.log.Warn("recovering all partitions; the node serves no reads for a partition until anti-entropy has verified it", "why", why)
 		if err := n.repair.doubts.all(); err != nil {
 			return err
 		}
@@ -88,7 +89,7 @@ func (n *Node) loadTrees() (clean bool, err error) {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, datadir.ErrDamaged): // they are made anew
 		return false, nil
 	case err != nil:
-		return false, fmt.Errorf("read the trees: %w", err)
+		return false, fmt.Errorf("read the saved Merkle trees: %w", err)
 	}
 	return n.repair.keeper.Load(data, n.store.FormerRun()), nil
 }
@@ -100,7 +101,7 @@ func (n *Node) closeStore() error {
 		return err
 	}
 	if err := n.dir.Save(treesFile, n.repair.keeper.Save()); err != nil {
-		return fmt.Errorf("keep the trees: %w", err)
+		return fmt.Errorf("save the Merkle trees: %w", err)
 	}
 	if n.repair.reaper == nil {
 		return nil // the start has failed before the counts were read

@@ -106,9 +106,9 @@ func (n *Node) agree(ctx context.Context, v *cluster.View) (doubted func(member 
 			}
 			switch {
 			case err != nil:
-				errs[i] = fmt.Errorf("member %s did not say who owns what: %w", m.Name, err)
+				errs[i] = fmt.Errorf("could not get the ring version and n_val settings of member %s: %w", m.Name, err)
 			case is.Ring != want.Ring || is.NVals != want.NVals:
-				errs[i] = fmt.Errorf("member %s has another ring or other n_vals", m.Name)
+				errs[i] = fmt.Errorf("member %s has a different ring version or different n_val settings", m.Name)
 			}
 			unsure[i] = map[uint16]bool{}
 			for _, p := range is.Unsure {

@@ -27,7 +27,7 @@ func (s *status) Ask(ctx context.Context, questions map[string][]byte) map[strin
 		asking.Go(func() {
 			payload, err := n.askMember(ctx, m.UUID, cluster.KindTell, q)
 			if err != nil {
-				n.log.Debug("a member said nothing of itself", "member", m.Name, "err", err)
+				n.log.Debug("could not get the status of a member", "member", m.Name, "err", err)
 				if unanswered(err) {
 					return
 				}

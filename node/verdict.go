@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"strings"
 	"sync"
 	"time"
 
@@ -127,7 +126,7 @@ func (a *reports) askOne(ctx context.Context, member string) answered {
 	payload, err := a.call(ctx, member, cluster.KindReport, nil)
 	heard := time.Now()
 	if err != nil { // a member of an older version answers that it does not know the question
-		return answered{silent: unanswered(err), older: strings.Contains(err.Error(), "unknown request kind")}
+		return answered{silent: unanswered(err), older: cluster.IsUnknownKind(err)}
 	}
 	var r verdict.Report
 	if err := json.Unmarshal(payload, &r); err != nil {

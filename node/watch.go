@@ -26,14 +26,14 @@ type seen struct {
 const appearWithin = 5 * time.Second
 
 const (
-	memberAway   = "a member is away"
-	memberFenced = "a member takes no writes"
-	memberWell   = "a member is well again"
+	memberAway   = "a member is down"
+	memberFenced = "a member is read-only"
+	memberWell   = "a member is healthy again"
 )
 
 // memberEvents are these messages for the page. There they follow the member's name.
 var memberEvents = map[string]struct{ kind, text string }{
-	memberAway: {"away", "stopped answering"}, memberFenced: {"fenced", "takes no more writes"}, memberWell: {"back", "answers again"},
+	memberAway: {"away", "went down"}, memberFenced: {"fenced", "became read-only"}, memberWell: {"back", "is healthy again"},
 }
 
 // next returns what to remember of a member whose condition is now is, and what the log should say, or "". The log has
@@ -138,7 +138,7 @@ func (n *Node) measure(ctx context.Context) {
 		n.keepBallast(s)
 		before := short
 		if short = verdict.ShortOfSpace(s.FreeBytes, s.FloorBytes); short && !before {
-			n.log.Warn("the disk is nearly full: make room, or the node will take no more writes", "free_bytes", s.FreeBytes,
+			n.log.Warn("the disk is nearly full; free up space, or the node will become read-only", "free_bytes", s.FreeBytes,
 				"needed_bytes", s.FloorBytes)
 		}
 		select {

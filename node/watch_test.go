@@ -100,7 +100,7 @@ func TestVerdictOfCluster(t *testing.T) {
 		if text := nodes[0].verdict().Text; !strings.Contains(text, "UTC): the disk of ") || !strings.Contains(text, " needed); enlarge its disk, or remove files") {
 			t.Errorf("the fence reads %q", text)
 		}
-		said(`level=WARN msg="a member takes no writes" node=n1 member=n2`, 1)
+		said(`level=WARN msg="a member is read-only" node=n1 member=n2`, 1)
 		said(`level=WARN msg="the disk is full`, 1)
 
 		p.net.Pause("10.0.0.3")
@@ -114,12 +114,12 @@ func TestVerdictOfCluster(t *testing.T) {
 		if v := nodes[0].verdict(); !strings.Contains(v.Text, "n3 is away, for 10 min (since 2000-01-01 00:00:") {
 			t.Errorf("the absence reads %q", v.Text)
 		}
-		said(`level=WARN msg="a member is away" node=n1 member=n3`, 1)
+		said(`level=WARN msg="a member is down" node=n1 member=n3`, 1)
 		p.net.Resume("10.0.0.3")
 		free.Store(1 << 40)
 		p.await("all to be well again", func() bool { return together(nodes) && well() })
 		time.Sleep(2 * time.Second) // the log follows once a second
-		said(`level=INFO msg="a member is well again" node=n1 member=n3`, 1)
+		said(`level=INFO msg="a member is healthy again" node=n1 member=n3`, 1)
 	})
 }
 

@@ -27,7 +27,7 @@ type Change struct {
 //	11        none        member     removed     n2 n3 n4    n2 n3 n4
 func (d Document) Begin(c Change) (Document, error) {
 	if d.Stage != StageNone || d.hasLeft() {
-		return Document{}, fmt.Errorf("ring: another change is open")
+		return Document{}, fmt.Errorf("ring: another membership change is in progress")
 	}
 	next := d.child()
 	next.Stage = StageCopying
@@ -54,7 +54,7 @@ func (d Document) Begin(c Change) (Document, error) {
 		next.addJoining(m)
 	}
 	if err := next.Validate(); err != nil {
-		return Document{}, fmt.Errorf("ring: the ring after the change: %w", err)
+		return Document{}, fmt.Errorf("ring: the change would produce an invalid ring: %w", err)
 	}
 	return next.canonical(), nil
 }
@@ -81,7 +81,7 @@ func (d Document) Substitute(lost string, m Member) (Document, error) {
 	next := d.child()
 	old := next.member(lost)
 	if old == nil || old.Status != StatusJoining || d.Stage == StageSwitching {
-		return Document{}, fmt.Errorf("ring: there is no joining member %.80q whose place could be taken now", lost)
+		return Document{}, fmt.Errorf("ring: there is no joining member %.80q that can be replaced at this stage", lost)
 	}
 	m.Tokens = old.tokenUUID()
 	next.remove(func(m Member) bool { return m.UUID == lost })
@@ -139,7 +139,7 @@ func (d Document) GiveUp(uuids ...string) (Document, error) {
 		m.Dead = true
 	}
 	if !next.lives(Member.owns) && !next.lives(Member.stays) {
-		return Document{}, fmt.Errorf("ring: all owners would be given up, nobody would own the data")
+		return Document{}, fmt.Errorf("ring: cannot force-remove all owners, because no member would be left to own the data")
 	}
 	if d.Stage == StageCopying {
 		next.remove(func(m Member) bool { return m.Dead && m.Status == StatusJoining })

@@ -165,7 +165,8 @@ func DecodeDocument(b []byte) (Document, error) {
 		return Document{}, fmt.Errorf("ring: decode document: %w", err)
 	}
 	if probe.Format < firstFormat || probe.Format > changingFormat {
-		return Document{}, fmt.Errorf("ring: decode document: format %d, this program knows formats %d to %d", probe.Format, firstFormat, changingFormat)
+		return Document{}, fmt.Errorf("ring: decode document: format %d is not supported; this binary supports formats %d to %d",
+			probe.Format, firstFormat, changingFormat)
 	}
 	var e encoded
 	dec := json.NewDecoder(bytes.NewReader(b))

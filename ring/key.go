@@ -45,7 +45,7 @@ func ParseName(name string) (Key, error) {
 		return Key{}, fmt.Errorf("ring: parse type of name %.64q: %w", name, err)
 	}
 	if typ == "" {
-		return Key{}, fmt.Errorf("ring: parse name %.64q: empty type, want it spelled out", name)
+		return Key{}, fmt.Errorf("ring: parse name %.64q: the bucket type is empty", name)
 	}
 	bucket, key, err := cutPrefixed(rest)
 	if err != nil {
@@ -59,17 +59,17 @@ func cutPrefixed(s string) (part, rest string, err error) {
 	length, n := binary.Uvarint([]byte(s[:min(len(s), binary.MaxVarintLen64)]))
 	switch {
 	case n == 0:
-		return "", "", errors.New("length cut short")
+		return "", "", errors.New("the length prefix is truncated")
 	case n < 0:
-		return "", "", errors.New("length above 64 bits")
+		return "", "", errors.New("the length prefix exceeds 64 bits")
 	case n > 1 && s[n-1] == 0:
 		// A trailing zero group adds nothing: the same length has a shorter
 		// form, and one object would have two names.
-		return "", "", errors.New("length not in its shortest form")
+		return "", "", errors.New("the length prefix is not in its shortest form")
 	}
 	s = s[n:]
 	if length > uint64(len(s)) {
-		return "", "", fmt.Errorf("length %d, only %d bytes left", length, len(s))
+		return "", "", fmt.Errorf("the length is %d, but only %d bytes are left", length, len(s))
 	}
 	return s[:length], s[length:], nil
 }

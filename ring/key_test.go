@@ -33,15 +33,15 @@ func TestKeyName(t *testing.T) {
 func TestParseNameRefuses(t *testing.T) {
 	for _, c := range []struct{ name, why string }{
 		{"", "type"},
-		{"\x07defaul", "length 7, only 6 bytes left"},
+		{"\x07defaul", "length is 7, but only 6 bytes are left"},
 		{"\x01t", "bucket"},
-		{"\x01t\x02b", "length 2, only 1 bytes left"},
-		{"\x00\x01bk", "empty type"},
+		{"\x01t\x02b", "length is 2, but only 1 bytes are left"},
+		{"\x00\x01bk", "bucket type is empty"},
 		{"\x81\x00t\x01bk", "shortest form"},
 		{"\x01t\x81\x00bk", "shortest form"},
-		{"\x80", "cut short"},
-		{"\xff\xff\xff\xff\xff\xff\xff\xff\xff\x02x", "above 64 bits"},
-		{"\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01x", "only 1 bytes left"},
+		{"\x80", "truncated"},
+		{"\xff\xff\xff\xff\xff\xff\xff\xff\xff\x02x", "exceeds 64 bits"},
+		{"\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01x", "only 1 bytes are left"},
 	} {
 		if k, err := ParseName(c.name); err == nil || !strings.Contains(err.Error(), c.why) {
 			t.Errorf("ParseName(%q) = %q, %v, want an error with %q", c.name, k, err, c.why)

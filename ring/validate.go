@@ -31,7 +31,7 @@ func (p *problems) addf(format string, args ...any) {
 
 func (p *problems) between(what string, v, low, high int) {
 	if v < low || v > high {
-		p.addf("%s is %d, want %d..%d", what, v, low, high)
+		p.addf("%s is %d, but must be %d to %d", what, v, low, high)
 	}
 }
 
@@ -43,14 +43,14 @@ func (p *problems) id(what, s string) {
 		ok = ok && (c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c == '-' || c == '_' || c == '.')
 	}
 	if !ok {
-		p.addf("%s is %.80q, want 1..%d letters, digits, '-', '_' or '.'", what, s, maxIDBytes)
+		p.addf("%s is %.80q, but must be 1 to %d letters, digits, '-', '_' or '.'", what, s, maxIDBytes)
 	}
 }
 
 // text checks a string for people: JSON must keep its bytes, a log line its shape.
 func (p *problems) text(what, s string, low, high int) {
 	if len(s) < low || len(s) > high {
-		p.addf("%s %.80q has %d bytes, want %d..%d", what, s, len(s), low, high)
+		p.addf("%s %.80q has %d bytes, but must have %d to %d", what, s, len(s), low, high)
 		return
 	}
 	if !utf8.ValidString(s) {
@@ -59,7 +59,7 @@ func (p *problems) text(what, s string, low, high int) {
 	}
 	for _, r := range s {
 		if !unicode.IsPrint(r) {
-			p.addf("%s %q holds the unprintable %q", what, s, r)
+			p.addf("%s %q contains the unprintable character %q", what, s, r)
 			return
 		}
 	}
@@ -73,12 +73,12 @@ func (d Document) Validate() error {
 	d.validateParent(&p)
 	p.between("partitions", d.Partitions, 1, maxPartitions)
 	if d.Partitions > 0 && d.Partitions&(d.Partitions-1) != 0 {
-		p.addf("partitions is %d, want a power of two", d.Partitions)
+		p.addf("partitions is %d, but must be a power of two", d.Partitions)
 	}
 	p.between("n", d.N, 1, maxN)
 	p.between("tokens", d.Tokens, 1, maxTokens)
 	if d.Stage != StageNone && d.Stage != StageCopying && d.Stage != StageSwitching {
-		p.addf("stage is %.80q, want copying, switching or none", d.Stage)
+		p.addf("stage is %.80q, but must be copying, switching or none", d.Stage)
 	}
 	for _, id := range []struct{ what, value string }{{"realm", d.Realm}, {"label", d.Label}} {
 		if id.value != "" {
@@ -94,11 +94,11 @@ func (d Document) Validate() error {
 func (d Document) validateParent(p *problems) {
 	switch {
 	case d.Version == 0:
-		p.addf("version is 0, want 1 or more")
+		p.addf("version is 0, but must be 1 or more")
 	case d.Version == 1 && d.Parent != "":
-		p.addf("parent of version 1 is %.80q, want none", d.Parent)
+		p.addf("parent of version 1 is %.80q, but must be empty", d.Parent)
 	case d.Version > 1 && !isHash(d.Parent):
-		p.addf("parent of version %d is %.80q, want %d lower-case hex digits", d.Version, d.Parent, hashBytes)
+		p.addf("parent of version %d is %.80q, but must be %d lower-case hex digits", d.Version, d.Parent, hashBytes)
 	}
 }
 
@@ -125,7 +125,7 @@ func (d Document) validateMembers(p *problems) {
 		switch m.Status {
 		case StatusJoining, StatusMember, StatusLeaving, StatusLeft:
 		default:
-			p.addf("%sstatus is %.80q, want joining, member, leaving or left", at, m.Status)
+			p.addf("%sstatus is %.80q, but must be joining, member, leaving or left", at, m.Status)
 		}
 		if m.Tokens != "" {
 			p.id(at+"tokens", m.Tokens)
@@ -149,17 +149,17 @@ func (d Document) validateMembers(p *problems) {
 		}
 	}
 	if owners == 0 {
-		p.addf("none of %d members has status member or leaving, nobody owns the data", len(d.Members))
+		p.addf("none of the %d members has status member or leaving, so no member owns the data", len(d.Members))
 	}
 	if d.Stage != StageNone && next == 0 {
-		p.addf("all of %d members leave, nobody would own the data", len(d.Members))
+		p.addf("all %d members are leaving, so no member would own the data", len(d.Members))
 	}
 }
 
 func (d Document) validateSize(p *problems) {
 	p.between("number of members", len(d.Members), 1, maxMembers)
 	if d.Partitions > 0 && len(d.Members) > maxPairs/d.Partitions {
-		p.addf("%d members with %d partitions, want at most %d members with so many partitions",
+		p.addf("%d members are too many for %d partitions; the limit is %d members",
 			len(d.Members), d.Partitions, maxPairs/d.Partitions)
 	}
 	total := 0
@@ -170,7 +170,7 @@ func (d Document) validateSize(p *problems) {
 		}
 	}
 	if total > maxAllTokens {
-		p.addf("all weights times %d tokens are %d, want at most %d; lower the weights in proportion", d.Tokens, total, maxAllTokens)
+		p.addf("the sum of all weights times %d tokens is %d, but the limit is %d; lower the weights proportionally", d.Tokens, total, maxAllTokens)
 	}
 }
 
@@ -185,7 +185,7 @@ func (d Document) validateRemoved(p *problems) {
 			p.addf("removed %d: uuid %.80q is listed twice", i, uuid)
 		}
 		if members[uuid] {
-			p.addf("removed %d: uuid %.80q is a member, a removed uuid may never come back", i, uuid)
+			p.addf("removed %d: uuid %.80q is also a member, but a removed uuid can never rejoin", i, uuid)
 		}
 		seen[uuid] = true
 	}

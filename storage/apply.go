@@ -186,10 +186,10 @@ func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 		}
 	}
 	if n := record.Object.Conflicts(); n > r.record.Object.Conflicts() {
-		// This should never happen (I1 in docs/design.md). Dots cannot tell which of the two values
+		// This should never happen (I1 in docs/internals/design.md). Dots cannot tell which of the two values
 		// is newer, so neither is given up.
 		s.stats.conflicts.Add(1)
-		s.log.Error("two values share one dot; both are kept",
+		s.log.Error("two different values have the same version (dot); keeping both as siblings",
 			"partition", o.key.Partition, "key", o.key.Name, "count", n)
 	}
 	s.setRecord(b, r, record)
@@ -204,8 +204,8 @@ func (s *Store) setBack(r vclock.Record, o vclock.Object) bool {
 	back, known := r.SetBack(o, s.actors)
 	if back && !known {
 		s.actors.Renew(drawRun())
-		s.log.Error("other nodes know writes of this process that it does not: " +
-			"it was set back to an earlier moment, and goes on as a new one")
+		s.log.Error("other nodes have writes from this process that the process does not remember, as after restoring a virtual machine " +
+			"snapshot; continuing with a new actor id")
 		s.doubtAll("")
 	}
 	return back

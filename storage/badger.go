@@ -152,7 +152,7 @@ type badgerLogger struct {
 
 func (b badgerLogger) Errorf(format string, args ...any) {
 	text := strings.TrimSpace(fmt.Sprintf(format, args...))
-	b.logger.Error("badger reports an error", "text", text)
+	b.logger.Error("Badger reported an error", "text", text)
 	// A flipped bit can mark a value as one in the value log. Badger reports that twice and returns no
 	// bytes, so the record counts as corrupt. Failing the store would prevent its repair, in each life.
 	if strings.HasPrefix(format, "Unable to read: Key: ") || strings.HasPrefix(format, "Key: ") {
@@ -162,7 +162,7 @@ func (b badgerLogger) Errorf(format string, args ...any) {
 }
 
 func (b badgerLogger) Warningf(format string, args ...any) {
-	b.logger.Warn("badger warns", "text", strings.TrimSpace(fmt.Sprintf(format, args...)))
+	b.logger.Warn("Badger reported a warning", "text", strings.TrimSpace(fmt.Sprintf(format, args...)))
 }
 
 func (b badgerLogger) Infof(format string, args ...any) {

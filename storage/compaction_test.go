@@ -139,7 +139,7 @@ func TestFailedCompactionKeepsItsInput(t *testing.T) {
 				t.Errorf("%d of %d acknowledged writes are gone", n, writes)
 			}
 			// the last table may meet a taken name
-			if err := s.Close(); err != nil && !strings.Contains(err.Error(), "as after a crash") {
+			if err := s.Close(); err != nil && !strings.Contains(err.Error(), "not closed cleanly") {
 				t.Error(err)
 			}
 			s = mustOpen(t, cfg)
@@ -243,7 +243,7 @@ func TestCloseDoesNotWaitForFailingFlush(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(kept) })
-	if err := s.Close(); err == nil || !strings.Contains(err.Error(), "as after a crash") {
+	if err := s.Close(); err == nil || !strings.Contains(err.Error(), "not closed cleanly") {
 		t.Errorf("closed with %v", err)
 	}
 	cfg.Dir = kept

@@ -77,7 +77,8 @@ func (s *Store) lostBlock(id blockID, from, to []byte, why error) {
 		return
 	}
 	s.stats.corrupt.Add(1)
-	s.log.Error("a block of a table is damaged: its records are fetched from the other members, or else need a backup",
+	s.log.Error("a table block is corrupt; its records will be fetched from other replicas, or must be restored "+
+		"from a backup if there are none",
 		"table", id.table, "block", id.block, "err", why)
 	// The cache would hide that the disk no longer has these records, as in noteDamage.
 	s.cache.clear()
@@ -165,7 +166,7 @@ func (b badgerEvents) Errorf(format string, args ...any) {
 	err := fmt.Errorf(format, args...)
 	ofTable := strings.HasPrefix(format, "cannot start subcompaction") || strings.Contains(err.Error(), "error while creating table")
 	if Mended() && ofTable && b.s.diskFull(err) {
-		b.logger.Warn("the disk has no room for a table; the database will try again", "dir", b.s.cfg.Dir)
+		b.logger.Warn("not enough disk space to write a table; the database will retry", "dir", b.s.cfg.Dir)
 		return
 	}
 	b.badgerLogger.Errorf(format, args...)
@@ -174,7 +175,7 @@ func (b badgerEvents) Errorf(format string, args ...any) {
 // warnOfFaults logs what this program lacks if it was built without the mended source of Badger.
 func warnOfFaults(log *slog.Logger) {
 	if !Mended() {
-		log.Warn("this program was built without the corrections of its database: " +
-			"a disk that fails, or damages a block, can lose objects without a word; build it with make")
+		log.Warn("this binary was built without Cartwheel's Badger patches, so a crash or disk error can " +
+			"silently lose or resurrect data; build it with make")
 	}
 }

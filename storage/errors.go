@@ -21,11 +21,11 @@ var (
 	ErrBusy = errors.New("storage: too many writes are waiting")
 	// ErrHintsFull is wrapped by the error of a Put or Merge of a hint that Config.MaxHintBytes has no
 	// room for. Nothing was written and no dot was minted.
-	ErrHintsFull = errors.New("storage: no room for another hint")
+	ErrHintsFull = errors.New("storage: the hint space is full")
 	// ErrEmptied is wrapped by the error of Open when MustExist finds no database of the owner.
-	ErrEmptied = errors.New("storage: the objects are gone")
+	ErrEmptied = errors.New("storage: the store is missing or empty")
 	// ErrOwner is wrapped by the error of Open when the database belongs to another owner.
-	ErrOwner = errors.New("storage: the objects belong to another node")
+	ErrOwner = errors.New("storage: the store belongs to another node")
 	// ErrCorrupt is wrapped by the error of a read whose record fails its checksum or its decoding.
 	ErrCorrupt = errors.New("storage: corrupt record")
 )

@@ -31,7 +31,7 @@ func (s *Store) markFailed(cause error, hung bool) {
 		err: fmt.Errorf("%w: %w; it serves reads but rejects writes until it is restarted", ErrFenced, cause)}
 	orphans, reason, first := s.queue.fail(err, hung)
 	if first {
-		s.log.Error("the store has failed: it accepts no writes until the process is restarted", "err", cause)
+		s.log.Error("the store has failed; the node is read-only until it is restarted", "err", cause)
 	}
 	for _, o := range orphans {
 		o.fail(reason)
@@ -70,7 +70,7 @@ func (s *Store) watchCommits() {
 			// While the disk hangs this is true every second. Only the first call of markFailed finds
 			// operations to answer.
 			if took := s.busyFor(); took >= s.cfg.CommitTimeout {
-				s.markFailed(fmt.Errorf("the disk of %s has not finished a batch for %v",
+				s.markFailed(fmt.Errorf("a write to the disk of %s has not completed after %v",
 					s.cfg.Dir, took.Round(time.Second)), true)
 			}
 		}
@@ -107,8 +107,7 @@ func (s *Store) watchSpace() {
 // all works, only slower.
 func (s *Store) adviseTables() {
 	if err := disk.NoReadAhead(s.cfg.Dir, disk.TableSuffix); err != nil {
-		s.log.Warn("the kernel was not told to leave the tables alone; "+
-			"reads from the disk may be slower than they need", "err", err)
+		s.log.Warn("could not disable read-ahead for the table files; disk reads may be slower than necessary", "err", err)
 	}
 }
 
@@ -158,7 +157,8 @@ func (s *Store) awaitCommitter() error {
 		case <-tick.C:
 		}
 		if s.busyFor() >= s.cfg.CommitTimeout+hungCloseWait {
-			err := fmt.Errorf("storage: the disk of %s hangs; the database is left as after a crash", s.cfg.Dir)
+			err := fmt.Errorf("storage: the disk of %s is not responding; the database was not closed cleanly, "+
+				"and the next start will recover it", s.cfg.Dir)
 			return errors.Join(err, s.Failed())
 		}
 	}

@@ -141,7 +141,7 @@ func TestHungCommitFences(t *testing.T) {
 				if took := time.Since(start); took < 30*time.Second || took > 32*time.Second {
 					t.Errorf("fenced after %v", took)
 				}
-				checkFenced(t, s, "not finished a batch")
+				checkFenced(t, s, "has not completed after")
 				if comesBack {
 					close(hang)
 					mustClose(t, s)

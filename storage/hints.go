@@ -69,7 +69,7 @@ func (s *Store) admitHint(b *batch, r *batchRecord, n int) error {
 		return nil
 	}
 	s.stats.hintsRefused.Add(1)
-	return fmt.Errorf("%w: %d bytes of hints are stored, and this one would take %d more than the %d allowed",
+	return fmt.Errorf("%w: hints already use %d bytes, and this hint would be %d bytes over the limit of %d",
 		ErrHintsFull, used, used+growth-s.cfg.MaxHintBytes, s.cfg.MaxHintBytes)
 }
 
@@ -127,7 +127,7 @@ func (s *Store) countHints() {
 	// See recoverRead. The store starts all the same: the count is too small until the next start.
 	defer func() {
 		if p := recover(); p != nil {
-			s.log.Error("hints could not all be counted; their space may grow beyond its bound", "err", fmt.Sprint(p))
+			s.log.Error("could not count all hints; hints may use more space than their limit", "err", fmt.Sprint(p))
 		}
 	}()
 	txn := s.db.NewTransactionAt(s.last, false)
@@ -138,7 +138,7 @@ func (s *Store) countHints() {
 		k, _, ok := parseKey(it.Item().Key(), kindRecord, 0)
 		if !ok {
 			s.stats.corrupt.Add(1)
-			s.log.Error("the key of a hint is damaged; the hint does not count",
+			s.log.Error("the key of a hint is corrupt; ignoring the hint",
 				"key", fmt.Sprintf("%q", it.Item().Key()))
 			continue
 		}
@@ -160,7 +160,7 @@ func readHead(item *badger.Item) (head, error) {
 	}
 	form, body, err := unseal(item.Key(), value)
 	if err == nil && form != formHead {
-		err = fmt.Errorf("%w: form %d is no head", ErrCorrupt, form)
+		err = fmt.Errorf("%w: expected a chunk header, found entry type %d", ErrCorrupt, form)
 	}
 	if err != nil {
 		return head{}, err

@@ -145,7 +145,7 @@ func hasHole(log []byte, from int) bool {
 
 func blank(b []byte) bool { return !slices.ContainsFunc(b, func(c byte) bool { return c != 0 }) }
 
-var errTableEnd = errors.New("its end makes no sense")
+var errTableEnd = errors.New("the table footer is invalid")
 
 // tableEnd is where the index of a table lies and what its checksum should be.
 type tableEnd struct {
@@ -185,7 +185,7 @@ func newestIn(index, sum []byte) (uint64, error) {
 	// left out.
 	want := binary.AppendUvarint([]byte{2 << 3}, uint64(crc32.Checksum(index, castagnoli)))
 	if !bytes.Equal(sum, want) {
-		return 0, errors.New("its index does not match its checksum")
+		return 0, errors.New("the table index does not match its checksum")
 	}
 	return fb.GetRootAsTableIndex(index, 0).MaxVersion(), nil
 }

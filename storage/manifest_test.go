@@ -38,7 +38,7 @@ func closeFenced(t *testing.T, s *Store) {
 	if s.Fenced() == nil {
 		t.Error("the store is not fenced")
 	}
-	if err := s.Close(); err != nil && !strings.Contains(err.Error(), "as after a crash") {
+	if err := s.Close(); err != nil && !strings.Contains(err.Error(), "not closed cleanly") {
 		t.Error(err)
 	}
 }

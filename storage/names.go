@@ -113,21 +113,21 @@ func (n *Names) move(step func()) bool {
 		return false
 	}
 	if err := n.guard(step); err != nil {
-		return n.fail("", fmt.Errorf("the walk ends at a damaged block: %w", err))
+		return n.fail("", fmt.Errorf("the scan stopped at a corrupt block: %w", err))
 	}
 	if n.it == nil || !n.it.Valid() {
 		return false
 	}
 	key := n.it.Item().Key()
 	if len(key) < n.header {
-		return n.fail("", fmt.Errorf("%w: a key is %q", ErrCorrupt, key))
+		return n.fail("", fmt.Errorf("%w: invalid key %q", ErrCorrupt, key))
 	}
 	if binary.BigEndian.Uint16(key[n.header-2:]) != n.partition {
 		// The walk has come to the next partition.
 		return false
 	}
 	if name := len(key) - n.header; name < 1 || name > maxNameBytes {
-		return n.fail("", fmt.Errorf("%w: a key is %q", ErrCorrupt, key))
+		return n.fail("", fmt.Errorf("%w: invalid key %q", ErrCorrupt, key))
 	}
 	n.key = key
 	return true
@@ -182,7 +182,7 @@ func (n *Names) live(lossy func([]byte) bool) (live bool, err error) {
 			large, err = decodeHead(body)
 			return err
 		case form != formRecord:
-			return fmt.Errorf("%w: form %d is no record", ErrCorrupt, form)
+			return fmt.Errorf("%w: expected a record, found entry type %d", ErrCorrupt, form)
 		}
 		live, err = n.liveIn(body, lossy)
 		return err
@@ -217,7 +217,7 @@ func (n *Names) liveChunks(k Key, h head, lossy func([]byte) bool) (bool, error)
 	}
 	form, body, err := unseal(key, value)
 	if err != nil || form != formChunk {
-		return false, fmt.Errorf("%w: chunk 0 of %d is damaged", ErrCorrupt, h.count)
+		return false, fmt.Errorf("%w: chunk 0 of %d is unreadable", ErrCorrupt, h.count)
 	}
 	// An error here says only that the first chunk was not enough.
 	if live, err := n.liveIn(body, lossy); err == nil && live {

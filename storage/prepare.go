@@ -17,7 +17,7 @@ import (
 func prepareDir(dir string) error {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return fmt.Errorf("make database directory: %w", err)
+			return fmt.Errorf("create database directory: %w", err)
 		}
 		// A new directory can vanish in a power cut, with all that is in it, until its parent is
 		// synced.

@@ -122,7 +122,7 @@ func readItem(txn *badger.Txn, k Key, item *badger.Item, t turns) (st stored) {
 			return st
 		}
 	case form != formRecord:
-		st.err = fmt.Errorf("%w: form %d is no record", ErrCorrupt, form)
+		st.err = fmt.Errorf("%w: expected a record, found entry type %d", ErrCorrupt, form)
 		return st
 	}
 	if st.record, err = vclock.DecodeRecord(body); err != nil {
@@ -152,7 +152,7 @@ func readChunks(txn *badger.Txn, k Key, h head) ([]byte, error) {
 			return nil, fmt.Errorf("chunk %d of %d: %w", i, h.count, err)
 		}
 		if form != formChunk {
-			return nil, fmt.Errorf("%w: chunk %d of %d has form %d", ErrCorrupt, i, h.count, form)
+			return nil, fmt.Errorf("%w: chunk %d of %d has the wrong entry type %d", ErrCorrupt, i, h.count, form)
 		}
 		// All chunks but the last have the length of the first one. A head that claims more is
 		// damaged.
@@ -163,7 +163,7 @@ func readChunks(txn *badger.Txn, k Key, h head) ([]byte, error) {
 	}
 	b := whole.Bytes()
 	if uint64(len(b)) != h.length || crc32.Checksum(b, castagnoli) != h.sum {
-		return nil, fmt.Errorf("%w: %d bytes in %d chunks do not match their head", ErrCorrupt, len(b), h.count)
+		return nil, fmt.Errorf("%w: %d bytes in %d chunks do not match the chunk header", ErrCorrupt, len(b), h.count)
 	}
 	return b, nil
 }

@@ -155,7 +155,7 @@ func (s *Store) reclaim(db compactor) {
 	}
 	if s.commitBetweenBatches(begin) && s.carryDown(db) && s.rewriteKept(db) && s.commitBetweenBatches(end) {
 		s.stats.reclaims.Add(1)
-		s.log.Info("the space of deleted and overwritten records is free again", "records", megabytes(stale))
+		s.log.Info("reclaimed the disk space of deleted and overwritten records", "records", megabytes(stale))
 	}
 }
 

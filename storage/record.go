@@ -40,10 +40,10 @@ func seal(key, value []byte) []byte {
 // unseal returns the form and body of a value read under key. The body aliases value.
 func unseal(key, value []byte) (form byte, body []byte, err error) {
 	if len(value) < sealBytes {
-		return 0, nil, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(value))
+		return 0, nil, fmt.Errorf("%w: the entry has only %d bytes", ErrCorrupt, len(value))
 	}
 	if want, got := binary.BigEndian.Uint32(value), checksum(key, value[4:]); want != got {
-		return 0, nil, fmt.Errorf("%w: checksum %08x, stored %08x", ErrCorrupt, got, want)
+		return 0, nil, fmt.Errorf("%w: checksum mismatch: computed %08x, stored %08x", ErrCorrupt, got, want)
 	}
 	return value[4], value[sealBytes:], nil
 }
@@ -72,14 +72,14 @@ func (h head) append(dst []byte) []byte {
 
 func decodeHead(b []byte) (head, error) {
 	if len(b) != headBytes {
-		return head{}, fmt.Errorf("%w: head of %d bytes", ErrCorrupt, len(b))
+		return head{}, fmt.Errorf("%w: the chunk header has the wrong size of %d bytes", ErrCorrupt, len(b))
 	}
 	h := head{
 		generation: binary.BigEndian.Uint64(b), count: binary.BigEndian.Uint32(b[8:]),
 		length: binary.BigEndian.Uint64(b[12:]), sum: binary.BigEndian.Uint32(b[20:]),
 	}
 	if h.generation == 0 || h.count == 0 {
-		return head{}, fmt.Errorf("%w: head without chunks", ErrCorrupt)
+		return head{}, fmt.Errorf("%w: the chunk header lists no chunks", ErrCorrupt)
 	}
 	return h, nil
 }
@@ -95,7 +95,7 @@ func decodeNote(key, value []byte) (uint64, error) {
 		return 0, err
 	}
 	if form != formNote || len(body) != 8 {
-		return 0, fmt.Errorf("%w: form %d with %d bytes is no note", ErrCorrupt, form, len(body))
+		return 0, fmt.Errorf("%w: expected a metadata entry, found entry type %d with %d bytes", ErrCorrupt, form, len(body))
 	}
 	return binary.BigEndian.Uint64(body), nil
 }

@@ -45,13 +45,13 @@ func (s *Store) registerOwner(txn *badger.Txn, w *writer) error {
 	case errors.Is(err, ErrCorrupt):
 		// Only this note is damaged. It is written anew.
 	case err != nil:
-		return fmt.Errorf("read the owner: %w", err)
+		return fmt.Errorf("read the store's node uuid: %w", err)
 	case known && owner == ownerMark(s.cfg.Owner):
 		return nil
 	case known:
 		// Example: the disks of two nodes were swapped. Each would answer "not found" for keys that
 		// it has acknowledged.
-		return fmt.Errorf("%w: put back the ones of node %s, or move %s away if they are lost",
+		return fmt.Errorf("%w; restore the store of node %s, or if it is lost, move %s out of the data directory",
 			ErrOwner, s.cfg.Owner, s.cfg.Dir)
 	case s.cfg.MustExist && !s.salvaged() && !s.blocks.some.Load() && !holdsOwn(txn):
 		// With damage the note and the records may have been in the damaged files. Here is none.
@@ -66,13 +66,13 @@ func (s *Store) registerRun(txn *badger.Txn, w *writer) error {
 	if known && run == s.cfg.Run {
 		// The same run would count its dots from the beginning, and name new writes as old ones
 		// were named.
-		return fmt.Errorf("storage: run %016x has been used in %s before; every start needs a fresh one",
+		return fmt.Errorf("storage: run id %016x was already used in %s; every start needs a new run id",
 			run, s.cfg.Dir)
 	}
 	// If the note is damaged, the former run is not known. The new one was drawn at random, so it
 	// differs from any former run.
 	if err != nil && !errors.Is(err, ErrCorrupt) {
-		return fmt.Errorf("read the former run: %w", err)
+		return fmt.Errorf("read the previous run id: %w", err)
 	}
 	if s.former = run; s.cfg.BeforeRun != nil {
 		if err := s.cfg.BeforeRun(run); err != nil {
@@ -103,7 +103,7 @@ func (s *Store) Run() uint64 { return s.cfg.Run }
 func (s *Store) FormerRun() uint64 { return s.former }
 
 func (s *Store) emptied() error {
-	return fmt.Errorf("%w: %s holds none of node %s, which has stored some there before",
+	return fmt.Errorf("%w: %s contains no data of node %s, although the node has stored data there before",
 		ErrEmptied, s.cfg.Dir, s.cfg.Owner)
 }
 

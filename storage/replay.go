@@ -38,7 +38,7 @@ func (s *Store) replayOddLogs() error {
 	if err := s.checkRoomToStart(tableRoom(max(s.cfg.MemTableBytes, largest/logFactor))); err != nil {
 		return err
 	}
-	s.log.Info("replaying logs of a life with memtables of another size", "largest_log", largest)
+	s.log.Info("replaying write-ahead logs that were written with a different memtable size", "largest_log", largest)
 	db, err := s.openBadger(size)
 	if err == nil {
 		err = s.closeBadger(db) // a log that stays would not fit the next opening
@@ -97,11 +97,11 @@ func (s *Store) closeBadger(db *badger.DB) error {
 	err := db.Close()
 	select {
 	case failed := <-s.failures:
-		return errors.Join(err, fmt.Errorf("the last tables were not written, and it is left as after a crash: %w", failed))
+		return errors.Join(err, fmt.Errorf("the database was not closed cleanly, because the last tables could not be written: %w", failed))
 	default:
 	}
 	if patched, ok := any(db).(compactor); ok && patched.Flushing() {
-		return errors.Join(err, errors.New("the disk has no room for the last table; the next start replays the log"))
+		return errors.Join(err, errors.New("not enough disk space to write the last table; the next start will replay the log"))
 	}
 	return err
 }

@@ -70,7 +70,7 @@ func (v salvager) setAside(name string) error {
 		err = os.Rename(filepath.Join(v.dir, name), to)
 	}
 	if err != nil {
-		return fmt.Errorf("set %s aside: %w", name, err)
+		return fmt.Errorf("quarantine %s: %w", name, err)
 	}
 	return nil
 }
@@ -141,7 +141,8 @@ func (s *Store) salvaged() bool {
 
 func (s *Store) salvager() salvager {
 	return salvager{dir: s.cfg.Dir, lost: func(file string, why error) {
-		s.log.Error("a file of the database is damaged: what may be lost is fetched from the other members, or else needs a backup",
+		s.log.Error("a database file is corrupt; lost records will be fetched from other replicas, or must be "+
+			"restored from a backup if there are none",
 			"file", filepath.Join(s.cfg.Dir, file), "err", why, "kept_in", damagedDir)
 		s.stats.corrupt.Add(1)
 		s.doubtAll("")
@@ -166,7 +167,7 @@ func (s *Store) salvage() error {
 		}
 	}
 	if wasOpen && !hasLog {
-		v.lost("*"+disk.LogSuffix, errors.New("the database was not closed, and its log is missing or empty"))
+		v.lost("*"+disk.LogSuffix, errors.New("the database was not closed cleanly, and its write-ahead log is missing or empty"))
 	}
 	// A table can only be judged when the list of tables is known, and the list only with all
 	// tables.
@@ -196,7 +197,7 @@ func (v salvager) cutLog(name string) error {
 		clear(data[:8])
 	}
 	if damaged {
-		v.lost(name, fmt.Errorf("only %d bytes of it can be read", end))
+		v.lost(name, fmt.Errorf("only the first %d bytes of the file are readable", end))
 	}
 	if end <= logHeadBytes {
 		// No transaction is left. Badger makes a new log.
@@ -215,7 +216,7 @@ func (v salvager) repairTables() error {
 			return err
 		}
 	} else if err != nil && !errors.Is(err, syscall.EIO) {
-		return fmt.Errorf("read the list of tables: %w", err)
+		return fmt.Errorf("read the table manifest: %w", err)
 	}
 	// The file is missing, or the disk could not read all of it. What could be read is used.
 	unread := err != nil
@@ -240,19 +241,19 @@ func (v salvager) repairTables() error {
 func (v salvager) flatten() error {
 	data, err := os.ReadFile(filepath.Join(v.dir, badger.ManifestFilename))
 	if err != nil {
-		return fmt.Errorf("read the list of tables: %w", err)
+		return fmt.Errorf("read the table manifest: %w", err)
 	}
 	levels, whole, err := v.readManifest(data)
 	if err != nil {
 		return err
 	}
 	if !whole {
-		return errors.New("the list of tables was damaged during the start; start again")
+		return errors.New("the table manifest became corrupt during startup; start the node again")
 	}
 	for id := range levels {
 		levels[id] = 0
 	}
-	v.lost(badger.ManifestFilename, errors.New("tables of one level overlap"))
+	v.lost(badger.ManifestFilename, errors.New("tables in the same level overlap"))
 	return v.replace(badger.ManifestFilename, data, newManifest(levels))
 }
 
@@ -278,11 +279,12 @@ func (v salvager) chooseTables(
 ) (levels map[uint64]uint8, err error) {
 	newest, trusted := uint64(0), whole
 	levels = maps.Clone(listed)
-	why := errors.New("it is missing, damaged, or older than the tables")
+	why := errors.New("the manifest is missing, corrupt, or older than the tables")
 	for id := range listed {
 		t, ok := found[id]
 		if !ok && whole {
-			why = fmt.Errorf("it names %06d%s, which is missing: that table is lost, or the list is older than the tables", id, disk.TableSuffix)
+			why = fmt.Errorf("the manifest lists %06d%s, which is missing; either that table is lost, or the "+
+				"manifest is older than the tables", id, disk.TableSuffix)
 		}
 		if !ok || t.err != nil {
 			// A named table that is not there: this MANIFEST is older than the last compactions.
@@ -343,7 +345,7 @@ func (v salvager) readManifest(data []byte) (levels map[uint64]uint8, whole bool
 	// Badger reads a MANIFEST only from a file.
 	f, err := os.CreateTemp(v.dir, "read-*"+salvageSuffix)
 	if err != nil {
-		return nil, false, fmt.Errorf("read the list of tables: %w", err)
+		return nil, false, fmt.Errorf("read the table manifest: %w", err)
 	}
 	defer os.Remove(f.Name())
 	defer f.Close()
@@ -351,7 +353,7 @@ func (v salvager) readManifest(data []byte) (levels map[uint64]uint8, whole bool
 		_, err = f.Seek(0, io.SeekStart)
 	}
 	if err != nil {
-		return nil, false, fmt.Errorf("read the list of tables: %w", err)
+		return nil, false, fmt.Errorf("read the table manifest: %w", err)
 	}
 	m, _, err := badger.ReplayManifestFile(f, 0, badger.DefaultOptions(v.dir).WithLogger(nil))
 	if err != nil {

@@ -81,13 +81,13 @@ func (s *Store) Scan(r Scan) error {
 func (r *Scan) check() error {
 	switch {
 	case r.AllPartitions && r.Hint == "":
-		return errors.New("storage: own records are scanned by partition")
+		return errors.New("storage: only hints can be scanned across all partitions")
 	case len(r.Hint) > maxHintBytes:
-		return fmt.Errorf("storage: an owner of hints is named by at most %d bytes, not %d", maxHintBytes, len(r.Hint))
+		return fmt.Errorf("storage: the owner of a hint must have at most %d bytes, not %d", maxHintBytes, len(r.Hint))
 	case r.After == (Key{}):
 		return nil
 	case r.After.Hint != r.Hint, !r.AllPartitions && r.After.Partition != r.Partition:
-		return errors.New("storage: the key to scan after is not in the range")
+		return errors.New("storage: the start key of the scan is outside the range")
 	}
 	return nil
 }
@@ -157,7 +157,7 @@ func (c *cursor) next() (k Key, st stored, ok bool) {
 	k = Key{Partition: c.scan.Partition, Hint: c.scan.Hint}
 	defer func() { // see recoverRead
 		if p := recover(); p != nil {
-			err := fmt.Errorf("%w: the scan ends at a damaged block: badger panicked: %v", ErrCorrupt, p)
+			err := fmt.Errorf("%w: the scan stopped at a corrupt block: badger panicked: %v", ErrCorrupt, p)
 			st, ok = stored{err: err}, false
 		}
 	}()
@@ -179,7 +179,7 @@ func (c *cursor) next() (k Key, st stored, ok bool) {
 	// A damaged key is told as damage of the partition, and the scan goes on behind it.
 	parsed, _, ok := parseKey(key, kindRecord, 0)
 	if !ok {
-		return k, stored{err: fmt.Errorf("%w: a key is %q", ErrCorrupt, key)}, true
+		return k, stored{err: fmt.Errorf("%w: invalid key %q", ErrCorrupt, key)}, true
 	}
 	return parsed, readItem(c.txn, parsed, c.it.Item(), nil), true
 }

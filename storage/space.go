@@ -41,7 +41,7 @@ func (s *Store) measureDisk() (d diskState, err error) {
 		memTable: s.cfg.MemTableBytes, minFree: s.cfg.MinFreeBytes,
 	}
 	if d.free, err = s.hooks.free(s.cfg.Dir); err != nil {
-		return d, fmt.Errorf("ask for the free space of %s: %w", s.cfg.Dir, err)
+		return d, fmt.Errorf("check the free space of %s: %w", s.cfg.Dir, err)
 	}
 	return d, nil
 }
@@ -174,7 +174,7 @@ func (s *Store) checkRoomToStart(flush int64) error {
 	}
 	d, err := s.ensureFree(need)
 	if err == nil && d.free < need {
-		err = &noSpaceError{text: fmt.Sprintf("storage: refuses to start: the disk of %s has %s free, and opening the database needs %s; "+
+		err = &noSpaceError{text: fmt.Sprintf("storage: cannot start: the disk of %s has %s free, but opening the database needs %s; "+
 			"remove other files from the disk or enlarge it", s.cfg.Dir, megabytes(d.free), megabytes(need))}
 	}
 	return err

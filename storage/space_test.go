@@ -303,7 +303,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 		mustPut(t, s, key("k"), blind("v"))
 		d.leave(0)
 		mustClose(t, s)
-		if _, err := Open(cfg); !errors.Is(err, ErrNoSpace) || !strings.Contains(err.Error(), "refuses to start") {
+		if _, err := Open(cfg); !errors.Is(err, ErrNoSpace) || !strings.Contains(err.Error(), "cannot start") {
 			t.Fatalf("a start at 0 bytes without a ballast: %v", err)
 		}
 		cfg.ReleaseSpace = func(n int64) error { d.leave(d.free() + n); return nil }

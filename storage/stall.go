@@ -41,7 +41,7 @@ func (s *Store) followStall(last tableState) tableState {
 	}
 	var err error
 	if now.bytes, err = tableFiles(s.cfg.Dir); err != nil {
-		s.log.Warn("it cannot be seen whether compactions go on", "err", err)
+		s.log.Warn("could not check the progress of compactions", "err", err)
 		return last
 	}
 	if now != last {

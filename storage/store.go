@@ -327,14 +327,14 @@ func checkOp(o *op) error {
 		return nil
 	}
 	if n := len(o.key.Name); n == 0 || n > maxNameBytes {
-		return fmt.Errorf("storage: a name has 1 to %d bytes, not %d", maxNameBytes, n)
+		return fmt.Errorf("storage: a key name must have 1 to %d bytes, not %d", maxNameBytes, n)
 	}
 	if n := len(o.key.Hint); n > maxHintBytes {
-		return fmt.Errorf("storage: an owner of hints is named by at most %d bytes, not %d", maxHintBytes, n)
+		return fmt.Errorf("storage: the owner of a hint must have at most %d bytes, not %d", maxHintBytes, n)
 	}
 	// Every decoder refuses such a sibling, so the stored record would count as corrupt.
 	if w := &o.write; w.Expiry < 0 || w.Deleted && len(w.Value) > 0 {
-		return errors.New("storage: a write has no negative expiry, and a tombstone no value")
+		return errors.New("storage: a write must not have a negative expiry, and a tombstone must not have a value")
 	}
 	return nil
 }
@@ -345,7 +345,7 @@ func (s *Store) noteDamage(k Key, st stored) {
 		return
 	}
 	s.stats.corrupt.Add(1)
-	s.log.Error("record is corrupt", "partition", k.Partition, "key", k.Name, "hint", k.Hint, "err", st.err)
+	s.log.Error("found a corrupt record", "partition", k.Partition, "key", k.Name, "hint", k.Hint, "err", st.err)
 	if k.Hint != "" {
 		if s.cfg.DamagedHint != nil {
 			s.cfg.DamagedHint(k.Name)

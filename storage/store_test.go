@@ -746,7 +746,7 @@ func TestLoggerGetsDamageAndFences(t *testing.T) {
 		t.Errorf("%d conflicts counted after a repetition", n)
 	}
 	mustClose(t, s)
-	if !strings.Contains(text.String(), "share one dot") {
+	if !strings.Contains(text.String(), "have the same version (dot)") {
 		t.Errorf("log is %s", text.String())
 	}
 }

@@ -42,7 +42,7 @@ const (
 )
 
 // errIndex is damage with which no compaction may read a table. The next start sets the table aside.
-var errIndex = errors.New("restart the node to replace it")
+var errIndex = errors.New("restart the node to replace the table")
 
 // Verify compares tables on the disk with their checksums, and replaces corrupt ones. Records that cannot be read go to
 // Config.Damaged. It returns how many tables were corrupt, and how many of these are left.
@@ -63,7 +63,7 @@ func (s *Store) Verify(ctx context.Context, v Verify) (damaged, left int, err er
 		}
 		switch {
 		case errors.Is(err, fs.ErrNotExist): // the mapping still has its content
-			err = fmt.Errorf("the file is gone: %w", errIndex)
+			err = fmt.Errorf("the table file is missing: %w", errIndex)
 		case errors.Is(err, errIndex): // reads use the index unchecked, and may have missed records
 			s.doubtAll(fmt.Sprintf("(index of table %d)", t.ID))
 		case !errors.Is(err, ErrCorrupt):
@@ -84,7 +84,7 @@ func (s *Store) Verify(ctx context.Context, v Verify) (damaged, left int, err er
 		if !replaced {
 			left++
 		}
-		s.log.Error("a table is damaged on the disk", "file", path, "err", err, "replaced", replaced)
+		s.log.Error("a table file is corrupt", "file", path, "err", err, "replaced", replaced)
 	}
 	return damaged, left, ctx.Err()
 }
@@ -126,7 +126,7 @@ func (s *Store) keepTables(ids []uint64) bool {
 			err = s.salvager().keepCopy(filepath.Base(path))
 		}
 		if err != nil && s.hasTable(id) {
-			s.log.Error("a corrupt table is not replaced, because no copy of it can be kept", "file", path, "err", err)
+			s.log.Error("cannot replace a corrupt table, because saving a quarantine copy of it failed", "file", path, "err", err)
 			return false
 		}
 	}

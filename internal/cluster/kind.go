@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"strings"
 )
 
 // Kind says what a request between nodes is about. The numbers are on the wire: they stay, also when their message
@@ -95,9 +96,20 @@ type Call func(ctx context.Context, member string, kind Kind, payload []byte) ([
 // address leads back to this process, and [ErrRefused] if the node there answers this kind only to its own cluster.
 type CallAddr func(ctx context.Context, addr string, kind Kind, payload []byte) ([]byte, error)
 
+// ErrUnknownKind is wrapped by the error with which a node rejects a [Kind] that it does not serve. Its text is part of
+// the protocol: releases 0.1.0 and 0.2.0 send it, and 0.2.0 searches responses for it.
+var ErrUnknownKind = errors.New("unknown request kind")
+
+// IsUnknownKind reports whether a call failed because the other node is too old to serve its kind. The error of another node
+// arrives only as text, so this is the one place that compares the text.
+func IsUnknownKind(err error) bool {
+	return err != nil && strings.Contains(err.Error(), ErrUnknownKind.Error())
+}
+
 // ErrDuplicate ends a node. The texts begin with what they began with in the first version.
 var (
-	ErrDuplicate = errors.New("gossip: another live process has this node's uuid (a copied data directory?); stop it, or give this node an empty data directory")
-	ErrSelf      = errors.New("gossip: the address is this node's own")
-	ErrRefused   = errors.New("the question is refused to nodes of no or another cluster")
+	ErrDuplicate = errors.New("gossip: another live process has this node's uuid, probably because the data directory was copied; " +
+		"stop that process, or give this node an empty data directory")
+	ErrSelf    = errors.New("gossip: the address belongs to this node itself")
+	ErrRefused = errors.New("the request is only accepted from members of the same cluster")
 )

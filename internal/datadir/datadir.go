@@ -31,7 +31,7 @@ var (
 	// ErrClosed is returned by Save and Load after Close.
 	ErrClosed = errors.New("datadir: the directory is closed")
 	// ErrDamaged is returned by Load for a document that is not as it was saved.
-	ErrDamaged = errors.New("datadir: a document is damaged")
+	ErrDamaged = errors.New("datadir: a metadata file is corrupt")
 )
 
 // identity is the content of cartwheel.json.
@@ -149,13 +149,13 @@ func (d *Dir) prepare() error {
 	data, sound, err := read(filepath.Join(d.path, identityFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		if foreign != "" {
-			return fmt.Errorf("data directory %s holds files (such as %s) but no %s: "+
-				"use an empty directory, or restore that file", d.path, foreign, identityFile)
+			return fmt.Errorf("data directory %s contains files (such as %s) but no %s; use an empty directory, or restore that file",
+				d.path, foreign, identityFile)
 		}
 		return d.initialize()
 	}
 	if err != nil {
-		return fmt.Errorf("read identity of data directory %s: %w", d.path, err)
+		return fmt.Errorf("read the node identity in data directory %s: %w", d.path, err)
 	}
 	if err := d.checkWritable(); err != nil {
 		return err
@@ -175,11 +175,11 @@ func ofVolume(name string) bool {
 func (d *Dir) initialize() error {
 	node, err := uuid.NewRandom()
 	if err != nil {
-		return fmt.Errorf("make identity of data directory %s: %w", d.path, err)
+		return fmt.Errorf("create the node identity in data directory %s: %w", d.path, err)
 	}
 	data, err := json.Marshal(identity{Format: Format, Node: node.String()})
 	if err != nil {
-		return fmt.Errorf("make identity of data directory %s: %w", d.path, err)
+		return fmt.Errorf("create the node identity in data directory %s: %w", d.path, err)
 	}
 	d.node = node.String()
 	return d.write(identityFile, append(data, '\n'))
@@ -189,15 +189,15 @@ func (d *Dir) initialize() error {
 func (d *Dir) useIdentity(data []byte, sound bool) error {
 	var id identity
 	if err := json.Unmarshal(data, &id); err != nil || id.Format < 1 {
-		return fmt.Errorf("data directory %s: %s is damaged; restore it from a backup", d.path, identityFile)
+		return fmt.Errorf("data directory %s: %s is corrupt; restore it from a backup", d.path, identityFile)
 	}
 	if id.Format > Format {
-		return fmt.Errorf("data directory %s has format %d, written by a newer Cartwheel; "+
-			"this program knows formats up to %d", d.path, id.Format, Format)
+		return fmt.Errorf("data directory %s has format %d, which a newer Cartwheel wrote; this binary supports formats up to %d",
+			d.path, id.Format, Format)
 	}
 	node, err := uuid.Parse(id.Node)
 	if err != nil || !sound {
-		return fmt.Errorf("data directory %s: %s is damaged; restore it from a backup", d.path, identityFile)
+		return fmt.Errorf("data directory %s: %s is corrupt; restore it from a backup", d.path, identityFile)
 	}
 	d.node = node.String()
 	return nil

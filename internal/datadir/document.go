@@ -68,7 +68,7 @@ func (d *Dir) Append(name string, data []byte) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("append to document %s: %w", name, err)
+		return fmt.Errorf("append to metadata file %s: %w", name, err)
 	}
 	info, err := f.Stat()
 	if err == nil {
@@ -85,7 +85,7 @@ func (d *Dir) Append(name string, data []byte) error {
 		err = closeErr
 	}
 	if err != nil {
-		return fmt.Errorf("append to document %s: %w", name, err)
+		return fmt.Errorf("append to metadata file %s: %w", name, err)
 	}
 	if info.Size() == 0 { // the file may be new, and its directory entry not durable
 		return syncDir(d.path)
@@ -101,11 +101,11 @@ func (d *Dir) Load(name string) ([]byte, error) {
 	}
 	data, sound, err := read(filepath.Join(d.path, name))
 	if err != nil {
-		return nil, fmt.Errorf("load document: %w", err)
+		return nil, fmt.Errorf("load metadata file: %w", err)
 	}
 	if !sound {
-		return nil, fmt.Errorf("%w: %s does not match its checksum; look at the disk, then move that file away: "+
-			"docs/operations.md says what is lost with it", ErrDamaged, filepath.Join(d.path, name))
+		return nil, fmt.Errorf("%w: %s does not match its checksum; check the disk, then move the file out of the data directory "+
+			"(docs/reference/data-directory.md describes the effect for each file)", ErrDamaged, filepath.Join(d.path, name))
 	}
 	return data, nil
 }
@@ -115,7 +115,7 @@ func (d *Dir) check(name string) error {
 		return ErrClosed
 	}
 	if !validName(name) {
-		return fmt.Errorf("datadir: %q is not a document name", name)
+		return fmt.Errorf("datadir: %q is not a valid name for a metadata file", name)
 	}
 	return nil
 }
@@ -135,7 +135,7 @@ func validName(name string) bool {
 func (d *Dir) write(name string, data []byte) error {
 	f, err := os.CreateTemp(d.path, tempPrefix+name+"-*")
 	if err != nil {
-		return fmt.Errorf("save document %s: %w", name, err)
+		return fmt.Errorf("save metadata file %s: %w", name, err)
 	}
 	if len(data) > 0 { // an empty document may become a log, which has no checksum
 		_ = unix.Fsetxattr(int(f.Fd()), sumAttribute, checksum(data), 0) // some file systems have no attributes
@@ -152,7 +152,7 @@ func (d *Dir) write(name string, data []byte) error {
 	}
 	if err != nil {
 		os.Remove(f.Name()) // if this fails, the next Open removes the file
-		return fmt.Errorf("save document %s: %w", name, err)
+		return fmt.Errorf("save metadata file %s: %w", name, err)
 	}
 	return syncDir(d.path)
 }

@@ -31,7 +31,7 @@ var causeTexts = map[Cause]string{
 	Removed:        "was force-removed",
 	UncleanStop:    "was not shut down cleanly with --durability os",
 	PropertiesLost: "started with missing or outdated bucket properties",
-	ReportsLost:    "started with a missing or outdated record of data loss",
+	ReportsLost:    "started with missing or outdated data-loss reports",
 }
 
 // Incident is an event in which one member lost copies. Every field changes in one direction only,
@@ -108,11 +108,11 @@ type document struct {
 
 func decodeDocument(data []byte) (d document, err error) {
 	if err := json.Unmarshal(data, &d); err != nil {
-		return document{}, fmt.Errorf("decode the record of data loss: %w", err)
+		return document{}, fmt.Errorf("decode the data-loss reports: %w", err)
 	}
 	for id, i := range d.Incidents {
 		if i.ID != id {
-			return document{}, fmt.Errorf("decode the record of data loss: incident %.80q is listed as %.80q", i.ID, id)
+			return document{}, fmt.Errorf("decode the data-loss reports: incident %.80q is listed as %.80q", i.ID, id)
 		}
 	}
 	return document{}.merge(d), nil

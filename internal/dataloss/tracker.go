@@ -241,7 +241,7 @@ func (t *Tracker) OpenDigest() uint64 {
 type UnknownIDError string
 
 func (e UnknownIDError) Error() string {
-	return fmt.Sprintf("there is no report of data loss with the ID %.80q", string(e))
+	return fmt.Sprintf("there is no data-loss report with the ID %.80q", string(e))
 }
 
 // Acknowledge marks data loss as acknowledged, and sends the document to the members that are up. If
@@ -347,7 +347,7 @@ func (t *Tracker) retrySave() {
 func (t *Tracker) record(change func(document)) {
 	before := t.state.Load()
 	if err := t.update(change); err != nil {
-		t.cfg.Logger.Error("the record of data loss could not be saved; this is retried every second", "err", err)
+		t.cfg.Logger.Error("could not save the data-loss reports; retrying every second", "err", err)
 	}
 	if t.state.Load() != before {
 		select {

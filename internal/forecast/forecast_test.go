@@ -83,7 +83,7 @@ func TestRisks(t *testing.T) {
 		disks          map[string]Disk
 		refused, risks []string
 	}{
-		"none but the zones": {three, ring.Change{}, nil, nil, []string{`without zone "x", 16 partitions`}},
+		"none but the zones": {three, ring.Change{}, nil, nil, []string{`if zone "x" fails, 16 partitions`}},
 		"leave":              {three, ring.Change{Leave: []string{"a"}}, nil, nil, []string{"2 copies in place of 3", `zone "x"`, `zone "y"`}},
 		"one is dead":        {three, ring.Change{Dead: []string{"a"}}, nil, nil, []string{"2 copies in place of 3", `zone "x"`, `zone "y"`}},
 		"two are dead":       {three, ring.Change{Dead: []string{"a", "b"}}, nil, nil, []string{"only one replica of 16 partitions", "1 copy in place of 3"}},
@@ -178,7 +178,7 @@ func TestFullMembersMayShrink(t *testing.T) {
 
 func TestTooFewPartitions(t *testing.T) {
 	f, err := Simulation{Nodes: 60, Zones: 1, Partitions: 16, N: 3}.Run()
-	if err != nil || len(f.Risks) != 1 || !strings.Contains(f.Risks[0], "will own nothing") {
+	if err != nil || len(f.Risks) != 1 || !strings.Contains(f.Risks[0], "will own no partitions") {
 		t.Errorf("%q, %v", f.Risks, err)
 	}
 }

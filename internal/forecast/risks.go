@@ -44,11 +44,11 @@ func spread(r *ring.Ring, members []Member) spreading {
 func risks(r *ring.Ring, members []Member, next spreading) (list []string) {
 	say := func(format string, args ...any) { list = append(list, fmt.Sprintf(format, args...)) }
 	if n := r.Also().EffectiveN(0); n < r.N() {
-		copies := "copies"
+		copies := "replicas"
 		if n == 1 {
-			copies = "copy"
+			copies = "replica"
 		}
-		say("each key will have %d %s in place of %d: there are no more members", n, copies, r.N())
+		say("each key will have only %d %s instead of %d, because the cluster will have too few members", n, copies, r.N())
 	}
 	idle := 0
 	for _, m := range members {
@@ -57,15 +57,15 @@ func risks(r *ring.Ring, members []Member, next spreading) (list []string) {
 		}
 	}
 	if idle > 0 {
-		say("%d of the members will own nothing: the ring has too few partitions for these members and weights", idle)
+		say("%d of the members will own no partitions, because the ring has too few partitions for these members and weights", idle)
 	}
 	if narrow := r.Partitions() - next.zones[len(next.zones)-1]; narrow > 0 {
-		say("the replicas of %s will lie in fewer zones than they could", partitions(narrow))
+		say("the replicas of %s will be spread over fewer zones than are available", partitions(narrow))
 	}
 	if len(next.names) > 1 {
 		for _, zone := range next.names {
 			if needing := next.needing[zone]; needing > 0 {
-				say("without zone %q, %s will have no majority of their replicas", zone, partitions(needing))
+				say("if zone %q fails, %s will lose the majority of their replicas", zone, partitions(needing))
 			}
 		}
 	}
@@ -76,7 +76,7 @@ func risks(r *ring.Ring, members []Member, next spreading) (list []string) {
 func overfull(members []Member) (list []string) {
 	for _, m := range members {
 		if m.room >= 0 && m.need > m.room {
-			list = append(list, fmt.Sprintf("%s gets %s and has room for %s (it needs %s, with the room to compact)",
+			list = append(list, fmt.Sprintf("%s would receive %s but has only %s available (it needs %s, including space for compaction)",
 				m.Name, size(m.BytesIn), size(m.room), size(m.need)))
 		}
 	}

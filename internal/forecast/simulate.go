@@ -21,10 +21,11 @@ const MostNodes = 1000
 // Run returns what the change does.
 func (s Simulation) Run() (Forecast, error) {
 	if all := s.Nodes + s.Add; s.Nodes < 1 || s.Add < 0 || s.Remove < 0 || all > MostNodes {
-		return Forecast{}, fmt.Errorf("%d nodes, %d more and %d fewer: use 1 to %d in all", s.Nodes, s.Add, s.Remove, MostNodes)
+		return Forecast{}, fmt.Errorf("cannot plan for %d nodes with %d added and %d removed; the total must be 1 to %d nodes",
+			s.Nodes, s.Add, s.Remove, MostNodes)
 	}
 	if s.Zones < 1 {
-		return Forecast{}, fmt.Errorf("%d zones: use at least 1", s.Zones)
+		return Forecast{}, fmt.Errorf("cannot plan for %d zones; use at least 1", s.Zones)
 	}
 	d := ring.Document{Cluster: "simulated", Version: 1, Partitions: s.Partitions, N: s.N, Tokens: ring.DefaultTokens}
 	for i := range s.Nodes {

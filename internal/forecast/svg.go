@@ -23,7 +23,7 @@ func (f Forecast) SVG() []byte {
 	}
 	for i, m := range f.Members {
 		x := bar * float64(i)
-		fmt.Fprintf(&b, "<g><title>%s: %d, then %d</title>", html.EscapeString(m.Name), m.Before, m.After)
+		fmt.Fprintf(&b, "<g><title>%s: %d partitions before, %d after</title>", html.EscapeString(m.Name), m.Before, m.After)
 		rect(x, height-tall(m.After-m.In), tall(m.After-m.In), "#4477aa")
 		rect(x, height-tall(m.After), tall(m.In), "#ee6677")
 		rect(x, height-tall(m.Before), 1, "#222222")
@@ -32,6 +32,6 @@ func (f Forecast) SVG() []byte {
 		}
 		b.WriteString("</g>\n")
 	}
-	fmt.Fprintf(&b, `<text x="2" y="%.0f">partitions: kept (blue), new (red), before (line); the highest is %d</text>`+"\n</svg>\n", height+32, most)
+	fmt.Fprintf(&b, `<text x="2" y="%.0f">partitions: kept (blue), new (red), before (line); maximum %d</text>`+"\n</svg>\n", height+32, most)
 	return b.Bytes()
 }

@@ -24,7 +24,7 @@ func (f *Former) awaitAddress(ctx context.Context) (err error) {
 		if _, missing := errors.AsType[*net.DNSError](err); !missing {
 			return nil
 		}
-		if why := "the address that others should reach this node at cannot be looked up yet"; f.waits(why) {
+		if why := "this node's advertised address cannot be resolved yet"; f.waits(why) {
 			f.cfg.Logger.Warn(why, "address", f.cfg.Self.Peer, "err", err)
 		}
 		if err := pause(ctx, lookupEvery); err != nil {

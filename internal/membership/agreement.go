@@ -57,9 +57,9 @@ func (a *agreement) refusal(p proposal) string {
 	case err != nil:
 		return err.Error()
 	case p.Document.Version != 1 || p.Lead == a.self || !member(&p.Document, a.self) || !member(&p.Document, p.Lead):
-		return "it is not a first ring of the two nodes"
+		return "the proposal is not an initial ring that contains both nodes"
 	case a.document != nil && a.document.Hash() != p.Document.Hash():
-		return "this node has a ring already"
+		return "this node already has a ring"
 	// It asks for the ring that this node has, so there is nothing left to promise.
 	case a.document != nil:
 		return ""
@@ -67,9 +67,9 @@ func (a *agreement) refusal(p proposal) string {
 		return fmt.Sprintf("this node was started with --expect %d", a.expect)
 	// Its own ring may be decided at any moment, by the promises that are on their way.
 	case a.proposal != nil:
-		return "this node proposes a ring itself"
+		return "this node is proposing its own initial ring"
 	case a.promise != nil && a.promise.Document.Hash() != p.Document.Hash():
-		return "this node has promised another ring to node " + a.promise.lead()
+		return "this node has already accepted a different initial ring from node " + a.promise.lead()
 	}
 	return ""
 }

@@ -49,15 +49,15 @@ func TestGrant(t *testing.T) {
 	}{
 		{"the first", nil, first, ""},
 		{"the same again", func(a *agreement) { a.promise = &first }, first, ""},
-		{"another one", func(a *agreement) { a.promise = &other }, first, "promised another ring"},
-		{"beside an own one", func(a *agreement) { a.proposal = &other }, first, "proposes a ring itself"},
+		{"another one", func(a *agreement) { a.promise = &other }, first, "already accepted a different initial ring"},
+		{"beside an own one", func(a *agreement) { a.proposal = &other }, first, "proposing its own initial ring"},
 		{"of the ring that it has", func(a *agreement) { a.document = &first.Document }, first, ""},
-		{"against the ring that it has", func(a *agreement) { a.document = &other.Document }, first, "has a ring already"},
-		{"without this node", nil, proposalOf(t, 1, 1, 3, 4), "not a first ring"},
-		{"without its lead", nil, with(func(p *proposal) { p.Lead = "uuid-09" }), "not a first ring"},
-		{"in this node's name", nil, with(func(p *proposal) { p.Lead = selfAt(2).UUID }), "not a first ring"},
+		{"against the ring that it has", func(a *agreement) { a.document = &other.Document }, first, "already has a ring"},
+		{"without this node", nil, proposalOf(t, 1, 1, 3, 4), "not an initial ring"},
+		{"without its lead", nil, with(func(p *proposal) { p.Lead = "uuid-09" }), "not an initial ring"},
+		{"in this node's name", nil, with(func(p *proposal) { p.Lead = selfAt(2).UUID }), "not an initial ring"},
 		{"of another number", nil, proposalOf(t, 1, 1, 2), "--expect 3"},
-		{"a later version", nil, with(func(p *proposal) { p.Document.Version, p.Document.Parent = 2, strings.Repeat("0", 64) }), "not a first ring"},
+		{"a later version", nil, with(func(p *proposal) { p.Document.Version, p.Document.Parent = 2, strings.Repeat("0", 64) }), "not an initial ring"},
 		{"an invalid one", nil, with(func(p *proposal) { p.Document.Members[0].Weight = 0 }), "weight"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

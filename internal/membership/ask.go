@@ -59,9 +59,9 @@ func (f *Former) greetAll(ctx context.Context) (lost bool, gates []string, err e
 		case errors.Is(err, ErrNotMember) && f.cfg.Expect == 1:
 			gates = append(gates, addr)
 		case errors.Is(err, ErrNotMember):
-			return false, nil, fmt.Errorf("%w: without --expect it would join", err)
+			return false, nil, fmt.Errorf("%w; start this node without --expect to join that cluster", err)
 		case errors.Is(err, ErrFork): // the ring on this node's disk is as good
-			f.cfg.Logger.Error("another ring of the same version", "address", addr, "err", err)
+			f.cfg.Logger.Error("another node has a different ring with the same version", "address", addr, "err", err)
 		case err != nil:
 			return false, nil, err
 		}
@@ -69,7 +69,8 @@ func (f *Former) greetAll(ctx context.Context) (lost bool, gates []string, err e
 	}
 	// This outlasts the answer that showed it: the node must not begin to serve when the survivors restart.
 	if f.state.leftBehind {
-		why := "other members have gone on without this node, and are another cluster now; with an empty data directory it can join them"
+		why := "the other members force-removed this node and now form a separate cluster; " +
+			"start this node with an empty data directory to join them"
 		if f.waits(why) {
 			f.cfg.Logger.Warn(why)
 		}
@@ -104,7 +105,7 @@ func (f *Former) learn(addr, meant string, a answer, given int) (kin bool, err e
 	case errors.Is(a.err, cluster.ErrSelf):
 		f.state.own[addr] = true
 	default:
-		f.cfg.Logger.Debug("no answer to a greeting", "addr", addr, "err", a.err)
+		f.cfg.Logger.Debug("a node did not respond to a discovery request", "addr", addr, "err", a.err)
 	}
 	f.mu.Unlock()
 	if found != nil {
@@ -115,9 +116,9 @@ func (f *Former) learn(addr, meant string, a answer, given int) (kin bool, err e
 
 // tellForeign says once what is wrong with a seed.
 func (f *Former) tellForeign(addr string, lost bool) {
-	why := "a --join address is out of date"
+	why := "a --join address is out of date and now belongs to a different cluster"
 	if lost {
-		why = "a --join address is of another cluster than the data directory, and no other member of the directory's cluster answers"
+		why = "a --join address belongs to a different cluster than this data directory, and no other member of this node's cluster responds"
 	}
 	if f.waits(why) {
 		f.cfg.Logger.Warn(why, "address", addr)
@@ -136,14 +137,14 @@ func (f *Former) propose(ctx context.Context) error {
 	}
 	if why != "" {
 		if f.waits(why) {
-			f.cfg.Logger.Info("no first ring yet", "why", why)
+			f.cfg.Logger.Info("waiting to bootstrap the cluster", "why", why)
 		}
 		return nil
 	}
 	if err := f.adopt(p.Document); err != nil {
 		return err
 	}
-	f.cfg.Logger.Info("first ring decided", "cluster", p.Document.Cluster, "members", len(p.Document.Members))
+	f.cfg.Logger.Info("cluster bootstrapped", "cluster", p.Document.Cluster, "members", len(p.Document.Members))
 	return nil
 }
 
@@ -173,7 +174,7 @@ func (a answer) granted() error {
 	}
 	var p promised
 	if err := json.Unmarshal(a.data, &p); err != nil {
-		return fmt.Errorf("malformed answer: %w", err)
+		return fmt.Errorf("malformed response: %w", err)
 	}
 	if !p.Granted {
 		return fmt.Errorf("%.255s", p.Why)

@@ -66,9 +66,9 @@ func (v vote) cast(doc ring.Document, s ballotStep) (vote, ballotAnswer) {
 	parent := doc.Hash()
 	switch {
 	case s.Version < doc.Version:
-		return v, ballotAnswer{Why: "that is decided", Document: encodeRing(doc)}
+		return v, ballotAnswer{Why: "that ring version has already been decided", Document: encodeRing(doc)}
 	case s.Version > doc.Version:
-		return v, ballotAnswer{Why: fmt.Sprintf("this node has ring version %d only", doc.Version)}
+		return v, ballotAnswer{Why: fmt.Sprintf("this node still has ring version %d", doc.Version)}
 	case s.Parent != parent:
 		return v, ballotAnswer{Why: ErrFork.Error()}
 	}
@@ -84,13 +84,13 @@ func (v vote) cast(doc ring.Document, s ballotStep) (vote, ballotAnswer) {
 		granted = a.Prepare(s.Ballot)
 	} else if next, err := ring.DecodeDocument(s.Value); err != nil || next.Cluster != doc.Cluster || next.Version != doc.Version+1 || next.Parent != parent ||
 		goesAlone(doc, next) != s.Alone {
-		return v, ballotAnswer{Why: fmt.Sprintf("that ring cannot follow version %d", doc.Version)}
+		return v, ballotAnswer{Why: fmt.Sprintf("the proposed ring is not a valid successor of version %d", doc.Version)}
 	} else {
 		granted = a.Accept(s.Ballot, s.Value)
 	}
 	why := ""
 	if !granted {
-		why = "another proposal is under way"
+		why = "another proposal is in progress"
 	}
 	return v, ballotAnswer{Granted: granted, Acceptor: *a, Why: why}
 }
@@ -107,8 +107,9 @@ func minority(doc ring.Document, reports map[string]Report) string {
 	if len(all)-len(silent) >= paxos.Majority(len(all)) {
 		return ""
 	}
-	return fmt.Sprintf("the ring changes only where a majority of its %d voting members is: %s cannot be reached; start them again, or if they are lost for ever, "+
-		"go on without them: \"cartwheel cluster remove %s --force\"", len(all), strings.Join(silent, ", "), strings.Join(silent, " "))
+	return fmt.Sprintf("a membership change needs a majority of the %d voting members, but %s cannot be reached; "+
+		`start those members, or if they are permanently lost, run "cartwheel cluster remove %s --force"`,
+		len(all), strings.Join(silent, ", "), strings.Join(silent, " "))
 }
 
 func encodeRing(doc ring.Document) []byte {

@@ -11,8 +11,9 @@ import (
 )
 
 // ErrFork is an alarm: two documents claim one place in the chain of rings.
-var ErrFork = errors.New("membership: the cluster has two different rings of one version, as if a member's directory had been restored from an older copy; " +
-	"this node keeps its own, and changes no ring until the other nodes are stopped and compared")
+var ErrFork = errors.New("the cluster has two different rings with the same version, possibly because a member's data directory was " +
+	"restored from an old copy; this node keeps its own ring and blocks membership changes " +
+	"until you stop the other nodes and compare their rings")
 
 // Chain holds the present ring document of a node, the last of a chain of versions. It owns [RingFile].
 type Chain struct {
@@ -56,10 +57,10 @@ func (c *Chain) Take(doc ring.Document) (news bool, err error) {
 	}
 	data, err := doc.Encode()
 	if err != nil {
-		return false, fmt.Errorf("membership: encode the ring document: %w", err)
+		return false, fmt.Errorf("encode the ring document: %w", err)
 	}
 	if err := c.store.Save(RingFile, data); err != nil {
-		return false, fmt.Errorf("membership: save the ring document: %w", err)
+		return false, fmt.Errorf("save the ring document: %w", err)
 	}
 	// On the disk first: what others find in an answer must survive this process.
 	c.present.Store(&doc)
@@ -70,11 +71,11 @@ func (c *Chain) Take(doc ring.Document) (news bool, err error) {
 func follows(present, doc ring.Document) (later bool, err error) {
 	switch {
 	case doc.Cluster != present.Cluster:
-		return false, fmt.Errorf("membership: a ring of cluster %.80s, this node's is %s", doc.Cluster, present.Cluster)
+		return false, fmt.Errorf("received a ring of cluster %.80s, but this node belongs to cluster %s", doc.Cluster, present.Cluster)
 	case goesAlone(present, doc) && doc.Parent != present.Hash():
-		return false, errors.New("membership: a ring of members that went on alone")
+		return false, errors.New("received a ring from members that have split off into a separate cluster")
 	case doc.Version < present.Version:
-		return false, fmt.Errorf("membership: version %d of the ring, this node has %d", doc.Version, present.Version)
+		return false, fmt.Errorf("received ring version %d, but this node already has version %d", doc.Version, present.Version)
 	case doc.Version == present.Version && doc.Hash() != present.Hash(),
 		doc.Version == present.Version+1 && doc.Parent != present.Hash():
 		return false, fmt.Errorf("%w (version %d)", ErrFork, doc.Version)

@@ -76,7 +76,7 @@ func NewChanger(cfg ChangerConfig) (*Changer, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	v, err := load(cfg.Store, ballotFile, "vote about the next ring", func(b []byte) (v vote, err error) { return v, json.Unmarshal(b, &v) })
+	v, err := load(cfg.Store, ballotFile, "vote on the next ring version", func(b []byte) (v vote, err error) { return v, json.Unmarshal(b, &v) })
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func (c *Changer) round(ctx context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if waits != "" && waits != c.waits {
-		c.cfg.Logger.Debug("the next ring waits", "version", p.doc.Version, "for", waits)
+		c.cfg.Logger.Debug("the next ring version is delayed", "version", p.doc.Version, "for", waits)
 	}
 	c.waits = waits
 }
@@ -139,7 +139,7 @@ func (c *Changer) Take(doc ring.Document) error {
 	}
 	news, err := c.cfg.Chain.Take(doc)
 	if errors.Is(err, ErrFork) {
-		c.cfg.Logger.Error("another ring of the same version", "err", err)
+		c.cfg.Logger.Error("another node has a different ring with the same version", "err", err)
 		c.mu.Lock()
 		c.alarm = err
 		c.mu.Unlock()
@@ -173,7 +173,7 @@ func (c *Changer) Status() (s Status) {
 // Serve answers a cluster.KindJoin, KindBallot or KindDone request of another node. It may wait for the disk.
 func (c *Changer) Serve(_ string, kind cluster.Kind, payload []byte) ([]byte, error) {
 	if len(payload) > maxRequestBytes {
-		return nil, fmt.Errorf("membership: a request of %d bytes, at most %d", len(payload), maxRequestBytes)
+		return nil, fmt.Errorf("the request has %d bytes, but the limit is %d", len(payload), maxRequestBytes)
 	}
 	switch kind {
 	case cluster.KindJoin:
@@ -183,13 +183,13 @@ func (c *Changer) Serve(_ string, kind cluster.Kind, payload []byte) ([]byte, er
 	case cluster.KindDone:
 		return serve(payload, c.serveDone)
 	}
-	return nil, fmt.Errorf("membership: unknown request kind %d", kind)
+	return nil, fmt.Errorf("membership: %w %d", cluster.ErrUnknownKind, kind)
 }
 
 func serve[Q, A any](payload []byte, answer func(Q) A) ([]byte, error) {
 	var q Q
 	if err := json.Unmarshal(payload, &q); err != nil {
-		return nil, fmt.Errorf("membership: malformed request: %w", err)
+		return nil, fmt.Errorf("malformed membership request: %w", err)
 	}
 	return json.Marshal(answer(q))
 }
@@ -208,11 +208,11 @@ func (c *Changer) serveJoin(j joiner) joinAnswer {
 	case err != nil:
 		return joinAnswer{Waits: err.Error()}
 	case j.Staged:
-		return joinAnswer{Waits: "an operator has to let this node in: cartwheel cluster commit"}
+		return joinAnswer{Waits: `an operator must approve this node with "cartwheel cluster commit"`}
 	case c.waits != "":
 		return joinAnswer{Waits: c.waits}
 	}
-	return joinAnswer{Waits: "the members decide about the next ring"}
+	return joinAnswer{Waits: "the members are agreeing on the next ring version"}
 }
 
 func (c *Changer) serveBallot(s ballotStep) ballotAnswer {

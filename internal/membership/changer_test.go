@@ -114,6 +114,7 @@ func TestGiveUp(t *testing.T) {
 		w.crash(lost)
 		c := w.at(3).changer
 		err := c.Change(t.Context(), ring.Change{Place: map[string]ring.Place{w.at(3).uuid: {Weight: 2}}})
+		// The commands of release 0.2.0 search the refusal for "does not answer", so these words must not change.
 		if err == nil || !strings.Contains(err.Error(), "member n2 does not answer") {
 			t.Errorf("a change beside a silent member: %v", err)
 		}

@@ -83,18 +83,18 @@ func NewFormer(cfg FormConfig) (*Former, error) {
 	}
 	f := &Former{cfg: cfg, state: newForming(greeting{cfg.Self, cfg.Life, cfg.Expect}, cfg.Seeds, cfg.Moved)}
 	if cfg.Expect < 1 || cfg.Expect > maxCandidates {
-		return nil, fmt.Errorf("gossip: a first ring of %d members, want 1..%d", cfg.Expect, maxCandidates)
+		return nil, fmt.Errorf("cannot bootstrap a cluster with %d members; the number must be 1 to %d", cfg.Expect, maxCandidates)
 	}
 	// What is wrong with this node alone is said now, not when all the others are here.
 	if err := withMembers(f.newRing(), []cluster.Node{cfg.Self}).Validate(); err != nil {
-		return nil, fmt.Errorf("gossip: first ring: %w", err)
+		return nil, fmt.Errorf("cannot bootstrap the cluster: %w", err)
 	}
 	f.state.replace = cfg.Replace
 	var err error
 	if f.chain, err = NewChain(cfg.Store); err != nil {
 		return nil, err
 	}
-	if f.state.agreed.promise, err = load(cfg.Store, promiseFile, "promised ring", decodeProposal); err != nil {
+	if f.state.agreed.promise, err = load(cfg.Store, promiseFile, "accepted bootstrap proposal", decodeProposal); err != nil {
 		return nil, err
 	}
 	return f, nil
@@ -116,11 +116,12 @@ func load[T any](s Store, name, what string, decode func([]byte) (T, error)) (*T
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("gossip: read the %s of the data directory: %w", what, err)
+		return nil, fmt.Errorf("read the %s from the data directory: %w", what, err)
 	}
 	v, err := decode(data)
 	if err != nil {
-		return nil, fmt.Errorf("gossip: read the %s of the data directory: %w; if %s is damaged, move it away: docs/operations.md says what is lost with it", what, err, name)
+		return nil, fmt.Errorf("read the %s from the data directory: %w; if %s is corrupt, move it out of the data directory "+
+			"(docs/reference/data-directory.md describes the effect for each file)", what, err, name)
 	}
 	return &v, nil
 }
@@ -154,8 +155,8 @@ func (f *Former) Run(ctx context.Context) (ring.Document, error) {
 			err = f.join(ctx, gates)
 		case f.cfg.Replace != "" || f.cfg.Staged:
 			// Such a node never makes a first ring, even if --join names only its own address.
-			if why := "no other member answers at a --join address"; f.waits(why) {
-				f.cfg.Logger.Info("joining", "why", why)
+			if why := "no other member responds at any --join address"; f.waits(why) {
+				f.cfg.Logger.Info("waiting to join the cluster", "why", why)
 			}
 		default:
 			err = f.propose(ctx)
@@ -237,7 +238,7 @@ func (f *Former) Serve(kind cluster.Kind, payload []byte) ([]byte, error) {
 		}
 		return json.Marshal(f.grant(p))
 	}
-	return nil, fmt.Errorf("gossip: unknown request kind %d", kind)
+	return nil, fmt.Errorf("gossip: %w %d", cluster.ErrUnknownKind, kind)
 }
 
 // grant promises p's document to its lead unless another one was promised or decided.
@@ -254,7 +255,7 @@ func (f *Former) grant(p proposal) promised {
 	}
 	// Durable first: a promise forgotten in a crash could let two rings have this node.
 	if err := f.cfg.Store.Save(promiseFile, encode(p)); err != nil {
-		return promised{Why: fmt.Sprintf("save the promise: %v", err)}
+		return promised{Why: fmt.Sprintf("save the accepted bootstrap proposal: %v", err)}
 	}
 	f.state.agreed.give(p)
 	return promised{Granted: true}

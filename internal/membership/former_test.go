@@ -436,7 +436,7 @@ func TestFormerAwaitsItsName(t *testing.T) {
 			}
 			w.run(n, cfg)
 			time.Sleep(time.Minute)
-			if doc, err := w.outcome(n); doc.Cluster != "" || err != nil || !strings.Contains(n.former.Waiting(), "looked up") {
+			if doc, err := w.outcome(n); doc.Cluster != "" || err != nil || !strings.Contains(n.former.Waiting(), "cannot be resolved") {
 				t.Errorf("%s life: without an address it ends with %q, %v, and says %q", life, doc.Cluster, err, n.former.Waiting())
 			}
 			known.Store(true)

@@ -13,10 +13,12 @@ import (
 
 // These end a node's start. ErrRemoved ends a running node as well.
 var (
-	ErrNotMember    = errors.New("gossip: the cluster at the --join address has its ring already and this node is not in it")
-	ErrNameTaken    = errors.New("gossip: the cluster has a member of this name, and this data directory is another one than that member's: mount or restore it; if it is lost, --replace NAME lets this node take the member's place")
-	ErrOtherCluster = errors.New("gossip: the node at the --join address is of another cluster than this data directory; correct --join, or give this node the directory of its own cluster")
-	ErrRemoved      = errors.New("gossip: the cluster has removed this node; with an empty data directory it can join again")
+	ErrNotMember = errors.New("the cluster at the --join address is already bootstrapped, and this node is not a member")
+	ErrNameTaken = errors.New("the cluster already has a member with this name, but that member uses a different data directory; " +
+		"mount or restore that directory, or if it is lost, start this node with --replace NAME to replace the member")
+	ErrOtherCluster = errors.New("the node at the --join address belongs to a different cluster than this data directory; " +
+		"correct --join, or use the data directory that belongs to that cluster")
+	ErrRemoved = errors.New("this node was removed from the cluster; start it with an empty data directory to join again")
 )
 
 // forming is all that a node knows while the first ring comes about, and what follows from what others say.
@@ -122,7 +124,7 @@ func (f *forming) answered(meant string, h hello, given int, now time.Time) (fou
 	if h.From.Self.UUID == f.self.Self.UUID {
 		// Another process answers with this node's uuid: somebody has copied the data directory.
 		if h.From.Life != f.self.Life {
-			return nil, fmt.Errorf("%w: it listens at %.255s", cluster.ErrDuplicate, h.From.Self.Peer)
+			return nil, fmt.Errorf("%w (the other process listens at %.255s)", cluster.ErrDuplicate, h.From.Self.Peer)
 		}
 		return nil, nil
 	}
@@ -164,7 +166,7 @@ func (f *forming) ringIn(h hello) (*ring.Document, error) {
 	}
 	doc, err := ring.DecodeDocument(h.Document)
 	if err != nil {
-		return nil, fmt.Errorf("gossip: the ring document of node %.255s: %w", h.From.Self.Name, err)
+		return nil, fmt.Errorf("decode the ring document of node %.255s: %w", h.From.Self.Name, err)
 	}
 	if err := f.stranger(&doc); err != nil {
 		return nil, err
@@ -187,7 +189,7 @@ func (f *forming) stranger(doc *ring.Document) error {
 // foreign returns ErrOtherCluster if a hello carries the ring of another cluster than this node's.
 func (f *forming) foreign(h hello) error {
 	if own, other := f.agreed.document.Part(), clusterOf(h); other != "" && other != own {
-		return fmt.Errorf("%w: cluster %s, this node's is %s", ErrOtherCluster, other, own)
+		return fmt.Errorf("%w (that node is in cluster %s, and this node is in cluster %s)", ErrOtherCluster, other, own)
 	}
 	return nil
 }
@@ -232,10 +234,10 @@ func (f *forming) next(blank ring.Document, now time.Time) (p *proposal, why str
 	members, why := lineup(f.self.Self.UUID, f.who.heard(now))
 	switch {
 	case f.agreed.promise != nil:
-		members, why = nil, "this node has promised to take the ring of node "+f.agreed.promise.lead()+" and waits to hear of it"
+		members, why = nil, "this node accepted the initial ring proposed by node "+f.agreed.promise.lead()+" and is waiting for confirmation"
 	case len(members) == 1 && slices.ContainsFunc(f.seeds, f.elsewhere):
 		// A node that was told to join others never makes a ring without them.
-		members, why = nil, "waiting for the node to join"
+		members, why = nil, "waiting for a node at a --join address to respond"
 	}
 	// This drops what was proposed before. Whoever has promised it finds no proposal in the next
 	// answer, and is free.

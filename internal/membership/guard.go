@@ -41,7 +41,7 @@ func (p *polled) guard(next ring.Document) (waits string, err error) {
 		return "", nil
 	}
 	if !p.agreeOnRisk(uuids) {
-		return "the members do not have the same bucket properties and reports of lost data yet", nil
+		return "the members have not finished synchronising their bucket properties and data-loss reports", nil
 	}
 	risk, err := p.risk(p.doc, uuids)
 	if err != nil || risk == "" {

@@ -19,21 +19,21 @@ func (f *Former) join(ctx context.Context, gates []string) error {
 			a.err = json.Unmarshal(a.data, &said)
 		}
 		switch {
-		case ancient(a.err), errors.Is(a.err, cluster.ErrRefused): // all others answer this question whoever asks
+		case cluster.IsUnknownKind(a.err), errors.Is(a.err, cluster.ErrRefused): // all others answer this question whoever asks
 			old++
 		case a.err != nil:
-			why = fmt.Sprintf("the member at %s does not take this node's request to join: %v", gates[i], a.err)
+			why = fmt.Sprintf("the join request to the member at %s failed: %v", gates[i], a.err)
 		case said.Refused != "":
-			return fmt.Errorf("membership: the cluster does not take this node: %.1000s", said.Refused)
+			return fmt.Errorf("%w: %.1000s", ErrJoinRefused, said.Refused)
 		case said.Waits != "":
-			why = fmt.Sprintf("the cluster has to take this node into its ring: %.1000s", said.Waits)
+			why = fmt.Sprintf("the cluster has not admitted this node yet: %.1000s", said.Waits)
 		}
 	}
 	if old == len(gates) {
-		return fmt.Errorf("%w; the node at %s is of an older version, and cannot add members: upgrade the cluster first", ErrNotMember, gates[0])
+		return fmt.Errorf("%w; the node at %s runs an older version that cannot add members, so upgrade the cluster first", ErrNotMember, gates[0])
 	}
 	if why != "" && f.waits(why) {
-		f.cfg.Logger.Info("joining", "why", why)
+		f.cfg.Logger.Info("waiting to join the cluster", "why", why)
 	}
 	return nil
 }

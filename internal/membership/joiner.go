@@ -83,7 +83,7 @@ func (j joiner) checkAdmission(doc *ring.Document) error {
 		return ErrNameTaken
 	// A node that replaces its own name cannot have mistyped it. If that member is gone, the node simply joins.
 	case j.Replace != "" && j.Replace != j.Node.Name && old == nil:
-		return fmt.Errorf("membership: the cluster has no member %.80q whose place could be taken: join without --replace", j.Replace)
+		return fmt.Errorf("%w: the cluster has no member named %.80q; correct --replace, or join without it", ErrJoinRefused, j.Replace)
 	}
 	alone := ring.Document{Cluster: doc.Cluster, Version: 1, Partitions: doc.Partitions, N: doc.N, Tokens: doc.Tokens, Members: []ring.Member{j.member(doc)}}
 	return alone.Validate()
@@ -108,7 +108,10 @@ type joiners map[string]struct {
 	first, last time.Time
 }
 
-var errManyJoin = errors.New("membership: many nodes are joining: this one is heard when some of them are members")
+// ErrJoinRefused is wrapped by the error that ends a node which the cluster will never admit with its current settings.
+var ErrJoinRefused = errors.New("this node cannot join the cluster")
+
+var errManyJoin = errors.New("too many nodes are joining at once; this node will be considered when some of them have joined")
 
 // note remembers j, if it is not one too many.
 func (js joiners) note(j joiner, now time.Time) error {
@@ -157,11 +160,12 @@ func admit(doc ring.Document, waiting []joiner, silent map[string]time.Duration)
 		m, more := j.member(&doc), c
 		if m.Tokens != "" {
 			if old := j.predecessor(&doc); !old.Dead && silent[old.UUID] < silentFor {
-				waits = fmt.Sprintf("node %s is to replace member %s, which was heard a moment ago: stop that one", m.Name, old.Name)
+				waits = fmt.Sprintf("node %s cannot replace member %s, because that member was running a moment ago; "+
+					"stop the old member first", m.Name, old.Name)
 				continue
 			}
 			if slices.Contains(c.Dead, m.Tokens) {
-				waits = fmt.Sprintf("two nodes want to replace member %s", j.Replace)
+				waits = fmt.Sprintf("two nodes are trying to replace member %s", j.Replace)
 				continue
 			}
 			more.Dead = append(slices.Clone(c.Dead), m.Tokens)
@@ -187,7 +191,7 @@ func gathered(all []joiner) (ready []joiner, waits string) {
 		}
 	}
 	if len(ready) > 0 && newest < gatherFor && longest < joinerTTL {
-		return nil, "the members wait some seconds for more nodes, so that data moves once"
+		return nil, "the cluster waits a few seconds for more joining nodes, so that it rebalances only once"
 	}
 	return ready, ""
 }

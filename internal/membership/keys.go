@@ -44,7 +44,7 @@ func decodeKeys(data []byte) (pairs keyPairs, err error) {
 
 // OpenKeys returns the keys that the store has.
 func OpenKeys(store Store) (*Keys, error) {
-	pairs, err := load(store, keysFile, "keys of the members", decodeKeys)
+	pairs, err := load(store, keysFile, "public keys of the members", decodeKeys)
 	if err != nil {
 		return nil, err
 	}
@@ -67,15 +67,15 @@ type Credential struct {
 // with another member's certificate. Admit remembers the key, and does not wait for the disk.
 func (k *Keys) Admit(doc *ring.Document, c Credential) (isRemoved bool, err error) {
 	if Removed(doc, c.UUID) {
-		return true, fmt.Errorf("the cluster has removed node %s: to join again it needs an empty data directory and a new key", c.Name)
+		return true, fmt.Errorf("node %s was removed from the cluster; to join again, it needs an empty data directory and a new private key", c.Name)
 	}
 	for _, m := range doc.Members {
 		if m.UUID == c.UUID && m.Name != c.Name {
-			return false, fmt.Errorf("the certificate is that of node %s, and the data directory that of member %s", c.Name, m.Name)
+			return false, fmt.Errorf("the certificate belongs to node %s, but the data directory belongs to member %s", c.Name, m.Name)
 		}
 	}
 	if k.revoked(doc, c.Key) {
-		return true, fmt.Errorf("the certificate of node %s has the key of a removed node: it needs a new key and certificate", c.Name)
+		return true, fmt.Errorf("the certificate of node %s uses the key of a removed node; issue a new key and certificate", c.Name)
 	}
 	// Also that of a node which waits to replace the member of its name, and may keep that member's key.
 	if memberNamed(doc, c.Name) != nil {
@@ -134,7 +134,7 @@ func (k *Keys) Encode() ([]byte, error) {
 func (k *Keys) Merge(data []byte) error {
 	pairs, err := decodeKeys(data)
 	if err != nil {
-		return fmt.Errorf("membership: malformed keys: %w", err)
+		return fmt.Errorf("malformed list of member keys: %w", err)
 	}
 	k.add(pairs)
 	return k.Save()

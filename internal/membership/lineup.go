@@ -28,18 +28,19 @@ func lineup(self string, heard map[string]greeting) (members []cluster.Node, why
 	named := map[string]string{} // peer address by name
 	for _, g := range all {
 		if g.Expect != expect {
-			return nil, fmt.Sprintf("node %s at %s was started with --expect %d, this node with --expect %d", g.Self.Name, g.Self.Peer, g.Expect, expect)
+			return nil, fmt.Sprintf("node %s at %s was started with --expect %d, but this node was started with --expect %d",
+				g.Self.Name, g.Self.Peer, g.Expect, expect)
 		}
 		if other, taken := named[g.Self.Name]; taken {
-			return nil, fmt.Sprintf("two nodes are named %s, at %s and %s: give each its own --name", g.Self.Name, other, g.Self.Peer)
+			return nil, fmt.Sprintf("two nodes are named %s, at %s and %s; give each node a unique --name", g.Self.Name, other, g.Self.Peer)
 		}
 		named[g.Self.Name] = g.Self.Peer
 	}
 	switch {
 	case len(all) < expect:
-		return nil, fmt.Sprintf("%d of %d nodes are here", len(all), expect)
+		return nil, fmt.Sprintf("found %d of %d expected nodes", len(all), expect)
 	case all[0].Self.UUID != self:
-		return nil, fmt.Sprintf("node %s has the lowest uuid and proposes", all[0].Self.Name)
+		return nil, fmt.Sprintf("waiting for node %s, which has the lowest uuid, to propose the initial ring", all[0].Self.Name)
 	}
 	for _, g := range all[:expect] {
 		members = append(members, g.Self)

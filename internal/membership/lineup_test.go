@@ -16,7 +16,7 @@ func TestLineup(t *testing.T) {
 		{"alone", "b", "b:1", "b"},
 		{"alone, with a joiner of a lower uuid", "b", "a:1 b:1", "b"},
 		{"alone, with a joiner that expects more", "b", "a:3 b:1", "b"},
-		{"too few", "a", "a:3 b:3", "2 of 3 nodes are here"},
+		{"too few", "a", "a:3 b:3", "found 2 of 3 expected nodes"},
 		{"lowest proposes", "a", "c:3 a:3 b:3", "a b c"},
 		{"others wait", "b", "c:3 a:3 b:3", "node a has the lowest uuid"},
 		{"more than expected: the lowest", "a", "d:3 c:3 a:3 b:3", "a b c"},

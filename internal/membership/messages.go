@@ -44,10 +44,10 @@ type hello struct {
 
 func decodeHello(b []byte) (h hello, err error) {
 	if len(b) > maxRequestBytes {
-		return hello{}, fmt.Errorf("gossip: greeting of %d bytes, at most %d", len(b), maxRequestBytes)
+		return hello{}, fmt.Errorf("the discovery message has %d bytes, but the limit is %d", len(b), maxRequestBytes)
 	}
 	if err := json.Unmarshal(b, &h); err != nil {
-		return hello{}, fmt.Errorf("gossip: malformed greeting: %w", err)
+		return hello{}, fmt.Errorf("malformed discovery message: %w", err)
 	}
 	return h, nil
 }
@@ -61,10 +61,10 @@ type proposal struct {
 
 func decodeProposal(b []byte) (p proposal, err error) {
 	if len(b) > maxRequestBytes {
-		return proposal{}, fmt.Errorf("gossip: proposal of %d bytes, at most %d", len(b), maxRequestBytes)
+		return proposal{}, fmt.Errorf("the bootstrap proposal has %d bytes, but the limit is %d", len(b), maxRequestBytes)
 	}
 	if err := json.Unmarshal(b, &p); err != nil {
-		return proposal{}, fmt.Errorf("gossip: malformed proposal: %w", err)
+		return proposal{}, fmt.Errorf("malformed bootstrap proposal: %w", err)
 	}
 	return p, nil
 }

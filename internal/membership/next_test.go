@@ -45,11 +45,11 @@ func TestNext(t *testing.T) {
 			delete(p.reports, selfAt(4).UUID)
 			p.silent[selfAt(4).UUID] = time.Minute
 		}, " 4"},
-		{"one has just asked", first, func(p *polled) { p.joiners = []joiner{{Node: selfAt(4)}} }, "wait some seconds for more nodes"},
+		{"one has just asked", first, func(p *polled) { p.joiners = []joiner{{Node: selfAt(4)}} }, "waits a few seconds for more joining nodes"},
 		{"one waits for an operator", first, func(p *polled) { p.joiners = []joiner{{Node: selfAt(4), Staged: true}} }, ""},
 		{"one asks, and a member is silent", first, func(p *polled) { silent(p); p.joiners = []joiner{asks} }, "member n3 does not answer"},
 		{"one replaces a silent member", first, func(p *polled) { silent(p); p.joiners = []joiner{replaces} }, " 3"},
-		{"one replaces a member that is there", first, func(p *polled) { p.joiners = []joiner{replaces} }, "stop that one"},
+		{"one replaces a member that is there", first, func(p *polled) { p.joiners = []joiner{replaces} }, "stop the old member first"},
 		{"two replace one that is dead", given, func(p *polled) {
 			p.joiners = []joiner{replaces, other}
 		}, " 4"},
@@ -57,7 +57,7 @@ func TestNext(t *testing.T) {
 		{"a member was given up", given, func(p *polled) { p.age = time.Minute }, "copying 3"},
 		{"a proposer has died", first, func(p *polled) { p.accepted = &open }, "copying 3"},
 		{"there are two chains", open, func(p *polled) { p.alarm = ErrFork }, "two different rings"},
-		{"this is the smaller side", open, func(p *polled) { silent(p); delete(p.reports, selfAt(2).UUID) }, "majority of its 3 voting members is: n2, n3"},
+		{"this is the smaller side", open, func(p *polled) { silent(p); delete(p.reports, selfAt(2).UUID) }, "majority of the 3 voting members, but n2, n3"},
 		{"a member of the first version", first, func(p *polled) {
 			p.reports[selfAt(2).UUID] = Report{Version: 1, Waits: "upgrade it"}
 			p.joiners = []joiner{asks}

@@ -16,8 +16,9 @@ const decideWithin = 10 * time.Second
 
 // Errors of [Changer.Change] and [Changer.Cancel].
 var (
-	ErrChangeOpen = errors.New("membership: another change of the members is open")
-	ErrTooLate    = errors.New("membership: no change is open that could be given up: that is possible only while the next owners copy")
+	ErrChangeOpen = errors.New("another membership change is in progress")
+	ErrTooLate    = errors.New("there is no membership change that can be cancelled; " +
+		"a change can only be cancelled while the new owners are copying data")
 )
 
 // Change begins a change, and returns nil when its first ring is decided. The rest follows of itself. It returns [ErrChangeOpen]
@@ -84,7 +85,7 @@ func (c *Changer) decide(ctx context.Context, force bool, rule func(*polled) (ne
 	ctx, cancel := context.WithTimeout(ctx, decideWithin)
 	defer cancel()
 	var proposed []string // hashes: others may have finished what this node began
-	last := "the members were not asked in time"
+	last := "timed out while contacting the members"
 	for ctx.Err() == nil {
 		p := c.poll(ctx, false)
 		if slices.Contains(proposed, p.doc.Hash()) || slices.Contains(proposed, p.doc.Parent) {
@@ -112,13 +113,13 @@ func (c *Changer) decide(ctx context.Context, force bool, rule func(*polled) (ne
 			if decided != nil && decided.Hash() == wanted {
 				return nil
 			}
-			waits = cmp.Or(why, "another change came first")
+			waits = cmp.Or(why, "another membership change was accepted first")
 		}
 		last = waits
 		_ = pause(ctx, pollEvery/4) // the loop ends with ctx
 	}
 	if len(proposed) > 0 {
-		return fmt.Errorf("membership: the change is proposed and may still be decided, see \"cartwheel cluster status\": %s", last)
+		return fmt.Errorf(`the membership change was proposed and may still take effect (check "cartwheel cluster status"): %s`, last)
 	}
-	return fmt.Errorf("membership: the ring does not change now: %s", last)
+	return fmt.Errorf("the membership cannot be changed right now: %s", last)
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -48,8 +47,9 @@ func (c *Changer) poll(ctx context.Context, looks bool) polled {
 	answers := askMembers(ctx, c, others(p.doc, c.cfg.Self), func(ctx context.Context, uuid string) (a doneAnswer, err error) {
 		a, err = ask[doneAnswer](ctx, c, uuid, cluster.KindDone, question)
 		switch {
-		case ancient(err):
-			return doneAnswer{Report: Report{Version: p.doc.Version, Waits: "it runs an older version, with which the ring cannot change: upgrade it"}}, nil
+		case cluster.IsUnknownKind(err):
+			return doneAnswer{Report: Report{Version: p.doc.Version, Waits: "it runs an older version that does " +
+				"not support membership changes; upgrade it"}}, nil
 		case err != nil:
 			c.greet(ctx, uuid) // one that has removed this node answers nothing else
 			return a, err
@@ -105,7 +105,7 @@ func (c *Changer) learn(data []byte) {
 		err = c.Take(doc)
 	}
 	if err != nil {
-		c.cfg.Logger.Warn("a ring that another node has", "err", err)
+		c.cfg.Logger.Warn("could not apply a ring received from another node", "err", err)
 	}
 }
 
@@ -128,7 +128,7 @@ func askMembers[A any](ctx context.Context, c *Changer, uuids []string, ask func
 		wg.Go(func() {
 			a, err := ask(ctx, uuid)
 			if err != nil {
-				c.cfg.Logger.Debug("no answer about the ring", "member", uuid, "err", err)
+				c.cfg.Logger.Debug("a membership request to a member failed", "member", uuid, "err", err)
 				return
 			}
 			mu.Lock()
@@ -153,9 +153,4 @@ func ask[A any](ctx context.Context, c *Changer, uuid string, kind cluster.Kind,
 		err = json.Unmarshal(data, &a)
 	}
 	return a, err
-}
-
-// ancient reports whether a node refuses a request because its version does not know it: what every version says then.
-func ancient(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "unknown request kind")
 }

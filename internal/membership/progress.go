@@ -61,7 +61,7 @@ func undelivered(doc ring.Document, reports map[string]Report) string {
 // begin decides whether a change may begin now: it returns its first document, or what that waits for.
 func begin(doc ring.Document, c ring.Change, reports map[string]Report) (next *ring.Document, waits string, err error) {
 	if _, open := doc.Advance(); open {
-		return nil, "another change is open", nil
+		return nil, "another membership change is in progress", nil
 	}
 	if waits = cmp.Or(absent(doc, reports), unready(doc, reports)); waits != "" {
 		return nil, waits, nil
@@ -95,6 +95,7 @@ func undrained(doc ring.Document, reports map[string]Report) string {
 }
 
 // absent names a member that does not answer, "" if all do. What the others report may be waiting for it.
+// Released commands search the refusal of a change for "does not answer", so keep these words here and in unready.
 func absent(doc ring.Document, reports map[string]Report) string {
 	for _, m := range doc.Members {
 		if _, answered := reports[m.UUID]; !answered && !m.Dead {
@@ -121,12 +122,12 @@ func unready(doc ring.Document, reports map[string]Report) string {
 		case !answered:
 			return fmt.Sprintf("member %s does not answer", m.Name)
 		case r.Version != doc.Version:
-			return fmt.Sprintf("member %s has ring version %d, and not yet %d", m.Name, r.Version, doc.Version)
+			return fmt.Sprintf("member %s still has ring version %d instead of %d", m.Name, r.Version, doc.Version)
 		case !r.Drained, doc.Stage == ring.StageCopying && !r.Copied, doc.Stage == ring.StageNone && !r.Clean:
 			return fmt.Sprintf("member %s: %s", m.Name, r.Waits)
 		case doc.Stage == ring.StageNone && !r.Copied:
 			// Who was clean before all had drained may have got something since, like a late hint.
-			return fmt.Sprintf("member %s has not been asked since all members have drained", m.Name)
+			return fmt.Sprintf("member %s has not yet confirmed its state since all members finished their in-flight requests", m.Name)
 		}
 	}
 	return ""

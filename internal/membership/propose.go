@@ -78,7 +78,8 @@ func (c *Changer) ballot(ctx context.Context, all []string, need int, step ballo
 		}
 	}
 	if len(granted) < need {
-		return nil, fmt.Sprintf("%d of %d voting members agree, %d have to; %s", len(granted), len(all), need, cmp.Or(why, "the others do not answer"))
+		return nil, fmt.Sprintf("only %d of %d voting members agreed, but %d are required; %s",
+			len(granted), len(all), need, cmp.Or(why, "the other members did not respond"))
 	}
 	return granted, ""
 }

@@ -30,7 +30,7 @@ func (p *polled) overfull(c ring.Change) string {
 	case err != nil:
 		return err.Error()
 	case len(full) > 0:
-		return fmt.Sprintf("%s; make room, or insist with \"cartwheel cluster commit --force\"", strings.Join(full, ", "))
+		return fmt.Sprintf(`%s; free up disk space, or override this check with "cartwheel cluster commit --force"`, strings.Join(full, ", "))
 	}
 	return ""
 }

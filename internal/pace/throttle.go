@@ -42,13 +42,13 @@ func (c Config) WithDefaults() Config {
 func (c Config) Validate() error {
 	var problems []error
 	if !(c.Floor >= 1) { // also NaN
-		problems = append(problems, fmt.Errorf("pace: a floor of %v objects/s, want at least 1", c.Floor))
+		problems = append(problems, fmt.Errorf("throttle: the minimum rate must be at least 1 object/s, got %v", c.Floor))
 	}
 	if !(c.Ceiling >= c.Floor && c.Ceiling <= 1e9) {
-		problems = append(problems, fmt.Errorf("pace: a ceiling of %v objects/s, want %v to 1e9", c.Ceiling, c.Floor))
+		problems = append(problems, fmt.Errorf("throttle: the maximum rate is %v objects/s, but must be between %v and 1e9", c.Ceiling, c.Floor))
 	}
 	if !(c.Busy >= c.Floor && c.Busy <= c.Ceiling) {
-		problems = append(problems, fmt.Errorf("pace: %v objects/s while clients are busy, want %v to %v",
+		problems = append(problems, fmt.Errorf("throttle: the rate under client load is %v objects/s, but must be between %v and %v",
 			c.Busy, c.Floor, c.Ceiling))
 	}
 	return errors.Join(problems...)
@@ -140,7 +140,7 @@ func (t *Throttle) Wait(ctx context.Context, n int) error {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			return fmt.Errorf("pace: wait for %d objects: %w", n, context.DeadlineExceeded)
+			return fmt.Errorf("throttle: wait to send %d objects: %w", n, context.DeadlineExceeded)
 		}
 		t.taken.Add(int64(part))
 		n -= part

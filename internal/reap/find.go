@@ -165,7 +165,7 @@ func (r *Reaper) drop(ctx context.Context, partition uint16, page []record, numb
 	r.dropping.Lock()
 	if number <= r.void {
 		r.dropping.Unlock()
-		return errors.New("a member has sifted its records or was restarted since the proof")
+		return errors.New("a member restarted or revalidated its records during the reaping round")
 	}
 	done := make(chan error, len(page))
 	for _, rec := range page {

@@ -30,7 +30,7 @@ func (r *Reaper) hintCount() (n int64) {
 // hinted returns the indices of the step's names for which this node has a hint.
 func (r *Reaper) hinted(s step) (indices []int, err error) {
 	if len(s.Partitions) != 1 || len(s.Names) > pageRecords {
-		return nil, fmt.Errorf("%w: %d names of %d partitions", errMalformed, len(s.Names), len(s.Partitions))
+		return nil, fmt.Errorf("%w: the request has %d keys and %d partitions", errMalformed, len(s.Names), len(s.Partitions))
 	}
 	owners := r.cfg.Store.Hints()
 	for i, name := range s.Names {
@@ -63,7 +63,7 @@ func (x *round) keepUnhinted(ctx context.Context, all []*found, promised []word)
 			left += len(f.records)
 		}
 		if left == 0 {
-			return fmt.Errorf("member %s keeps %d hints", x.view.Ring.Members()[member].Name, w.Hints)
+			return fmt.Errorf("member %s has %d undelivered hints", x.view.Ring.Members()[member].Name, w.Hints)
 		}
 	}
 	return nil
@@ -85,7 +85,8 @@ func (x *round) keepUnhintedAt(ctx context.Context, f *found, member int, promis
 			return err
 		}
 		if w.Objection != "" || w.Run != promised.Run || w.Passed != promised.Passed {
-			return fmt.Errorf("member %s %s", x.view.Ring.Members()[member].Name, cmp.Or(w.Objection, "has delivered hints or restarted meanwhile"))
+			return fmt.Errorf("member %s %s", x.view.Ring.Members()[member].Name,
+				cmp.Or(w.Objection, "delivered hints or restarted during the reaping round"))
 		}
 		for i, rec := range records {
 			if slices.Contains(w.Hinted, i) {

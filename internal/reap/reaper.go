@@ -99,7 +99,7 @@ func (r *Reaper) Run(ctx context.Context) error {
 			if err == nil {
 				more, err = r.lead(ctx, v)
 			}
-			r.report(err, slog.LevelDebug, "tombstones stay for now")
+			r.report(err, slog.LevelDebug, "tombstone reaping is postponed")
 		}
 	}
 	return nil

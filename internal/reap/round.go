@@ -69,11 +69,11 @@ func (r *Reaper) lead(ctx context.Context, v *cluster.View) (more bool, err erro
 // obstacle returns why no round can succeed, as far as the view tells.
 func obstacle(v *cluster.View) error {
 	if !v.Ring.Settled() {
-		return errors.New("the members change")
+		return errors.New("a membership change is in progress")
 	}
 	for i, m := range v.Ring.Members() {
 		if i != v.Self && !v.Alive[i] {
-			return fmt.Errorf("member %s is away", m.Name)
+			return fmt.Errorf("member %s is down", m.Name)
 		}
 	}
 	return nil
@@ -99,7 +99,7 @@ func (x *round) prove(ctx context.Context, all []*found, partitions []uint16) er
 	for i := range after {
 		// A late request may have left a hint that was delivered twice, and the second one is still on its way.
 		if after[i].Passed != before[i].Passed {
-			return fmt.Errorf("member %s has handed writes over meanwhile", x.view.Ring.Members()[i].Name)
+			return fmt.Errorf("member %s transferred writes to other nodes during the reaping round", x.view.Ring.Members()[i].Name)
 		}
 	}
 	if err := x.keepUnhinted(ctx, all, after); err != nil {
@@ -132,7 +132,8 @@ func (x *round) readClocks(words []word) (cutoff int64, err error) {
 	}
 	if int64(x.number) > words[slowest].Now+clockSlack.Milliseconds() {
 		members, apart := x.view.Ring.Members(), time.Duration(words[fastest].Now-words[slowest].Now)*time.Millisecond
-		return 0, fmt.Errorf("the clock of member %s is %v ahead of that of %s", members[fastest].Name, apart.Round(time.Second), members[slowest].Name)
+		return 0, fmt.Errorf("the clock of member %s is %v ahead of the clock of %s",
+			members[fastest].Name, apart.Round(time.Second), members[slowest].Name)
 	}
 	return cutoff, nil
 }
@@ -150,9 +151,9 @@ func (x *round) take(ctx context.Context, s step) ([]word, error) {
 		case w.Objection != "":
 			return fmt.Errorf("member %s %s", members[i].Name, w.Objection)
 		case w.Owners != ownersOf(x.view):
-			return fmt.Errorf("member %s has another ring or other n_vals", members[i].Name)
+			return fmt.Errorf("member %s has a different ring version or different n_val settings", members[i].Name)
 		case x.roll != nil && w.Run != x.roll[i].Run:
-			return fmt.Errorf("member %s was restarted meanwhile", members[i].Name)
+			return fmt.Errorf("member %s restarted during the reaping round", members[i].Name)
 		}
 		return nil
 	})...)

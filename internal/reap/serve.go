@@ -46,7 +46,7 @@ func (r *Reaper) Serve(ctx context.Context, kind cluster.Kind, question []byte) 
 	case err != nil:
 		return nil, err
 	case p.owners != ownersOf(v):
-		return nil, errors.New("it has another ring or other n_vals")
+		return nil, errors.New("the two nodes have different ring versions or different n_val settings")
 	case kind == cluster.KindReapVouch:
 		return r.vouch(ctx, p)
 	case kind == cluster.KindReapDrop:
@@ -124,7 +124,7 @@ func (r *Reaper) ifStillCurrent(v *cluster.View, store func() error) error {
 	r.numbering <- struct{}{}
 	defer func() { <-r.numbering }()
 	if r.cfg.View().Ring.Version() != v.Ring.Version() {
-		return errors.New("the ring changed during the round")
+		return errors.New("the ring changed during the reaping round")
 	}
 	if err := r.cfg.Ledger.Outdated(); err != nil {
 		return err
@@ -134,7 +134,7 @@ func (r *Reaper) ifStillCurrent(v *cluster.View, store func() error) error {
 
 func (r *Reaper) drain(ctx context.Context) error {
 	if err := r.cfg.Grace.Wait(ctx); err != nil {
-		return fmt.Errorf("wait for the requests and repairs under way: %w", err)
+		return fmt.Errorf("wait for in-flight requests and repairs: %w", err)
 	}
 	return nil
 }
@@ -153,7 +153,7 @@ func (r *Reaper) word(byKey bool) word {
 	w := word{Run: r.cfg.Store.Run(), Owners: ownersOf(v), Promised: r.cfg.Store.ReapNumber(), Now: r.now(), Cutoff: r.cutoff()}
 	w.Hints = r.hintCount() // before Passed is read
 	if w.Objection, w.Passed = r.cfg.Copies.Elsewhere(); w.Hints > 0 && !byKey {
-		w.Objection = fmt.Sprintf("keeps %d hints", w.Hints)
+		w.Objection = fmt.Sprintf("has %d undelivered hints", w.Hints)
 	}
 	unsure := 0
 	for p := range v.Ring.Partitions() {
@@ -165,13 +165,13 @@ func (r *Reaper) word(byKey bool) word {
 	case r.cfg.After < 0:
 		w.Objection = "was started with --reap-after never"
 	case r.cfg.Store.Failed() != nil:
-		w.Objection = "takes no writes"
+		w.Objection = "is read-only"
 	case r.cfg.Ledger.Outdated() != nil:
-		w.Objection = "may have values that were reaped, and sifts them"
+		w.Objection = "is revalidating a stale data directory"
 	case e.Reaped.latest() < r.cfg.Ledger.Latest():
-		w.Objection = "fetches reap numbers that it has missed"
+		w.Objection = "is catching up on reaping rounds that it missed"
 	case unsure > 0:
-		w.Objection = fmt.Sprintf("may lack writes of %d partitions", unsure)
+		w.Objection = fmt.Sprintf("is recovering %d partitions", unsure)
 	}
 	return w
 }

@@ -47,7 +47,7 @@ func (r *Reaper) keepCurrent(ctx context.Context) {
 			s = nil
 		}
 		if ctx.Err() == nil {
-			r.report(err, slog.LevelWarn, "records that may be outdated cannot be sifted yet, and are not served")
+			r.report(err, slog.LevelWarn, "cannot revalidate the stale data directory yet; the affected records are not served until then")
 		}
 	}
 }
@@ -271,7 +271,7 @@ func (s *sifting) siftPage(ctx context.Context, v *cluster.View, items []storage
 		s.cfg.Copies.LoseHints(s.entries.Reaped.latest())
 	}
 	if err := s.cfg.SetAside(aside); err != nil {
-		return fmt.Errorf("set values aside: %w", err)
+		return fmt.Errorf("quarantine values: %w", err)
 	}
 	// Before, for a crash. And after: an exchange that has ended in between does not count.
 	s.cfg.Copies.Recover(aside[0].Partition)
@@ -307,7 +307,7 @@ func (s *sifting) remove(r removal) error {
 	if r.rest.Missing() {
 		s.cfg.Store.Drop(storage.Drop{Key: r.Key, Digest: r.Object.Digest(), Done: func(dropped bool, err error) {
 			if err == nil && !dropped {
-				err = errors.New("a record has changed while it was sifted")
+				err = errors.New("a record changed while it was being revalidated")
 			}
 			done <- err
 		}})

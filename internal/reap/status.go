@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"cartwheel/internal/cluster"
@@ -55,7 +54,7 @@ func (r *Reaper) Status() Status {
 	}
 	w := r.word(true)
 	if s.Counted, s.Objection = true, w.Objection; s.Objection == "" && w.Hints > 0 {
-		s.Objection = fmt.Sprintf("keeps %d hints, which delay the reaping of their keys", w.Hints)
+		s.Objection = fmt.Sprintf("has %d undelivered hints, which delay tombstone reaping for their keys", w.Hints)
 	}
 	for p := range v.Ring.Partitions() {
 		t := r.cfg.Census.of(uint16(p))
@@ -99,16 +98,16 @@ func (r *Reaper) Survey(ctx context.Context) Survey {
 	errs := eachMember(v, func(i int) error {
 		m := &s.Members[i]
 		if m.Name = v.Ring.Members()[i].Name; i != v.Self && !v.Alive[i] {
-			return fmt.Errorf("member %s is away", m.Name)
+			return fmt.Errorf("member %s is down", m.Name)
 		}
 		switch err := r.askJSON(ctx, v, i, cluster.KindTombstones, nil, &m.Status); {
 		case err == nil:
 			return nil
-		case strings.Contains(err.Error(), "unknown request kind"):
-			return fmt.Errorf("member %s runs an earlier version", m.Name)
+		case cluster.IsUnknownKind(err):
+			return fmt.Errorf("member %s runs an older version that does not reap tombstones", m.Name)
 		default:
-			r.cfg.Logger.Debug("a member said nothing of its tombstones", "err", err)
-			return fmt.Errorf("member %s does not answer", m.Name)
+			r.cfg.Logger.Debug("could not get the tombstone status of a member", "err", err)
+			return fmt.Errorf("member %s is unresponsive", m.Name)
 		}
 	})
 	for _, err := range append(errs, obstacle(v)) {
@@ -147,10 +146,10 @@ func (s *Survey) sumUp(now time.Time) {
 		s.Waits = failures
 	case s.Tombstones == 0:
 	case now.Sub(s.Oldest) < after:
-		s.Waits = []string{fmt.Sprintf("they are younger than %v (--reap-after)", after)}
+		s.Waits = []string{fmt.Sprintf("the tombstones are younger than %v (--reap-after)", after)}
 	default:
-		s.Waits = []string{"their partitions wait for their turn, or they stay for a day: " +
-			"after a write with an Idempotency-Key, or a delete with a request id (cartwheel delete, the Go client)"}
+		s.Waits = []string{"the reaper has not reached their partitions yet, or the tombstones are kept for a day because of a write " +
+			"with an Idempotency-Key or a delete with a request id (cartwheel delete, the Go client)"}
 	}
 	slices.Sort(s.Waits)
 	s.Waits = slices.Compact(s.Waits)

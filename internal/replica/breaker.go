@@ -188,8 +188,8 @@ type flight struct {
 }
 
 var (
-	errOpen = errors.New("it has not answered lately (circuit breaker open)")
-	errFull = errors.New("too many bytes are without an answer")
+	errOpen = errors.New("the node has not responded recently (circuit breaker open)")
+	errFull = errors.New("too many request bytes are waiting for a response")
 )
 
 // registerCall registers a call with a request of so many bytes, or returns why it must not be made. After
@@ -325,8 +325,8 @@ func (b *Breaker) logChange() {
 	switch {
 	case b.loggedClosed.Load() == closed || b.loggedClosed.Swap(closed) == closed:
 	case closed:
-		b.cfg.Logger.Info("peer answers again")
+		b.cfg.Logger.Info("peer is responding again")
 	default:
-		b.cfg.Logger.Warn("peer does not answer: calls to it fail at once until it does")
+		b.cfg.Logger.Warn("peer is unresponsive; requests to it fail immediately until it responds (circuit breaker open)")
 	}
 }

@@ -67,8 +67,7 @@ func storeKey(t quorum.Target) storage.Key {
 
 // errUnsure refuses reads of a partition. Writes go on, as this node keeps what it merges from now
 // on.
-var errUnsure = errors.New("replica: this node may have lost data " +
-	"and compares itself with the other replicas before it answers reads")
+var errUnsure = errors.New("replica: this node is recovering and does not serve reads for the partition until anti-entropy has verified it")
 
 // Read implements [quorum.Replica]. An object in memory is answered before Read returns. Any other
 // read gets a goroutine: a slow disk must hold up neither a coordinator that has other replicas to
@@ -186,7 +185,7 @@ func (l *Local) beginRead() error {
 	case l.mu.closed:
 		return storage.ErrClosed
 	case l.mu.count == maxReads:
-		return fmt.Errorf("%w: %d reads are under way", storage.ErrBusy, maxReads)
+		return fmt.Errorf("%w: %d reads are in flight", storage.ErrBusy, maxReads)
 	}
 	l.mu.count++
 	l.reads.Add(1)
@@ -236,14 +235,14 @@ func (l *Local) Mint(m quorum.Mint) {
 }
 
 var errOtherWrite = &quorum.RefusedError{
-	Reason: quorum.OtherWrite, Text: "replica: the request id belongs to another write of the key",
+	Reason: quorum.OtherWrite, Text: "replica: the request id was already used for a different write to this key",
 }
 
 // Forward implements [quorum.Replica]. A coordinator forwards only because its own replica
 // cannot take the write, so this one refuses.
 func (l *Local) Forward(f quorum.Forward) {
 	f.Done(quorum.PutResult{}, &quorum.RefusedError{
-		Reason: quorum.WrongRing, Text: "replica: a put is not forwarded to the node that forwards it",
+		Reason: quorum.WrongRing, Text: "replica: a node cannot forward a write to itself",
 	})
 }
 

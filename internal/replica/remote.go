@@ -176,12 +176,12 @@ func (p *Remote) check(resp transport.Response, err error) error {
 	case err != nil:
 		text = err.Error()
 	case resp.Status == transport.StatusBusy:
-		reason, text = quorum.Busy, fmt.Sprintf("replica %s: too many requests are under way", p.addr)
+		reason, text = quorum.Busy, fmt.Sprintf("replica %s: too many requests are in flight", p.addr)
 	case resp.Status == transport.StatusRefused:
 		reason = quorum.Failed
-		text = fmt.Sprintf("replica %s: it does not take this node for a member of its cluster", p.addr)
+		text = fmt.Sprintf("replica %s: the peer does not recognise this node as a member of its cluster", p.addr)
 	case resp.Status == transport.StatusTooLarge:
-		text = fmt.Sprintf("replica %s: its answer is too large for a message", p.addr)
+		text = fmt.Sprintf("replica %s: the response exceeds the message size limit", p.addr)
 	case resp.Status > refused && resp.Status <= refused+transport.Status(lastReason):
 		reason, text = quorum.Reason(resp.Status-refused), string(resp.Payload)
 	}

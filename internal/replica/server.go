@@ -53,7 +53,7 @@ func (s *Server) Serve(ctx context.Context, req transport.Request, reply func(tr
 	case cluster.KindForward:
 		err = s.forward(ctx, view, req, reply)
 	default:
-		err = fmt.Errorf("replica: unknown request kind %d", req.Kind)
+		err = fmt.Errorf("replica: %w %d", cluster.ErrUnknownKind, req.Kind)
 	}
 	if err != nil {
 		refuse(reply, version, err)
@@ -164,7 +164,7 @@ func checkTarget(view *quorum.View, t quorum.Target) error {
 	// A next owner that is still copying remains a fallback for the present owners.
 	owns := r.Owns(self, t.Partition, t.N) && !r.Gains(self, t.Partition, t.N)
 	if owner, known := r.Index(t.For); owns || owner == self || !known || !r.Owns(owner, t.Partition, t.N) {
-		return wrongRing("replica: this node cannot stand in for %q at partition %d with n=%d in ring version %d",
+		return wrongRing("replica: this node is not a valid fallback for %q in partition %d with n=%d in ring version %d",
 			t.For, t.Partition, t.N, t.Ring)
 	}
 	return nil
@@ -175,7 +175,7 @@ func ringOf(view *quorum.View, version uint64) (*ring.Ring, error) {
 	if r := view.At(version); r != nil {
 		return r, nil
 	}
-	return nil, wrongRing("replica: the request is of ring version %d, this node is at %d", version, view.Ring.Version())
+	return nil, wrongRing("replica: the request uses ring version %d, but this node has version %d", version, view.Ring.Version())
 }
 
 func wrongRing(format string, args ...any) error {

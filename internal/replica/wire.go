@@ -145,7 +145,7 @@ func decodeReadReply(b []byte, digest, did bool) (a quorum.ReadReply, err error)
 		return decodeCopy(b, digest)
 	}
 	if len(b) == 0 || b[0] > 1 {
-		return a, fmt.Errorf("%w: an answer of %d bytes", errMalformed, len(b))
+		return a, fmt.Errorf("%w: a response of %d bytes", errMalformed, len(b))
 	}
 	a, err = decodeCopy(b[1:], digest)
 	a.Did = b[0] == 1

@@ -92,7 +92,7 @@ func (c *Cluster) ended(m *machine, n *node.Node, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	refused := errors.Is(err, membership.ErrRemoved) || errors.Is(err, membership.ErrNameTaken) ||
-		err != nil && strings.Contains(err.Error(), "whose place could be taken")
+		errors.Is(err, membership.ErrJoinRefused)
 	if m.node != n || err != nil && !refused {
 		return // it was stopped, or whoever stops it tells why it ended
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // restoreCopy puts an older copy of a machine's data directory in the place of the present one, as
-// after a broken disk: all of it, or without the objects, as docs/operations.md advises; while members
+// after a broken disk: all of it, or without the objects, as docs/operate/disk-failures.md advises; while members
 // change, the objects alone. The node is told nothing. All that it stored since is gone, so this is a
 // loss of data like others: once per round, and only the end counts.
 func (x *nemesis) restoreCopy() bool {

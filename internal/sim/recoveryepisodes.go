@@ -150,7 +150,7 @@ func (r *recovery) deadMembers() {
 	}
 }
 
-// stopReplacements calls off the replacements on these machines as docs/data-loss.md describes. As long as the members
+// stopReplacements calls off the replacements on these machines as docs/operate/data-loss.md describes. As long as the members
 // remember a request to join, they may still grant it and drop the member that is about to return.
 func (r *recovery) stopReplacements(machines []int) {
 	for _, i := range machines {

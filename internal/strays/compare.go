@@ -21,7 +21,7 @@ import (
 // maxAsked bounds the reads that one question costs an owner. A longer question is malformed.
 const maxAsked = 256
 
-var errMalformed = errors.New("strays: malformed message")
+var errMalformed = errors.New("malformed message about misplaced records")
 
 // Ask returns the [Config].Has that asks owners with cluster.KindHas. [Answer] is the other side.
 func Ask(call cluster.Call) func(ctx context.Context, owner string, items []cluster.Item) ([]bool, error) {
@@ -49,7 +49,7 @@ type Copies interface {
 // Answer says which of the strays in a question this node owns and has durably. It waits for the disk. v may be nil.
 func Answer(v *cluster.View, copies Copies, question []byte) (answer []byte, err error) {
 	if v == nil {
-		return nil, errors.New("strays: this node has no ring yet")
+		return nil, errors.New("this node has no ring yet")
 	}
 	items, err := decodeQuestion(question)
 	if err != nil {
@@ -73,7 +73,7 @@ func Answer(v *cluster.View, copies Copies, question []byte) (answer []byte, err
 	synced := make(chan error, 1)
 	copies.Merge(last.Partition, last.Name, last.Object, func(err error) { synced <- err })
 	if err := <-synced; err != nil {
-		return nil, fmt.Errorf("sync the copies: %w", err)
+		return nil, fmt.Errorf("sync the replicas to disk: %w", err)
 	}
 	return answer, nil
 }

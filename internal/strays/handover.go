@@ -67,7 +67,7 @@ func (h *Handover) Status() Status {
 // Run hands strays over until ctx ends, and then returns nil. It is called once.
 func (h *Handover) Run(ctx context.Context) error {
 	if h.started.Swap(true) {
-		return errors.New("strays: it was run before")
+		return errors.New("strays: Run was already called")
 	}
 	var last *cluster.View // the view of the latest pass
 	var usable []bool      // by member, whether it could be reached then
@@ -139,10 +139,10 @@ func (h *Handover) report(p *pass) {
 	h.waiting = why
 	h.mu.Unlock()
 	if p.dropped > 0 {
-		h.cfg.Logger.Info("records that this node does not own were handed to their owners", "records", p.dropped)
+		h.cfg.Logger.Info("transferred misplaced records to their owners", "records", p.dropped)
 	}
 	if news && why != "" {
-		h.cfg.Logger.Warn("records that this node does not own are kept for now", "why", why)
+		h.cfg.Logger.Warn("cannot transfer misplaced records to their owners yet", "why", why)
 	}
 }
 

@@ -48,11 +48,11 @@ func (p *pass) noteReason(err error) error {
 // mayDrop returns why strays of the partition must not be deleted now, nil if they may.
 func (p *pass) mayDrop(ctx context.Context, partition uint16) error {
 	if p.view.Ring.Also() != nil {
-		return p.noteReason(errors.New("the owners change"))
+		return p.noteReason(errors.New("a membership change is in progress"))
 	}
 	for i, usable := range p.usable {
 		if !usable && !p.view.Ring.Members()[i].Dead {
-			return p.noteReason(fmt.Errorf("member %s is away", p.name(i)))
+			return p.noteReason(fmt.Errorf("member %s is down", p.name(i)))
 		}
 	}
 	if p.asked.IsZero() || p.disagree == nil && time.Since(p.asked) > agreementLasts {
@@ -64,7 +64,7 @@ func (p *pass) mayDrop(ctx context.Context, partition uint16) error {
 	}
 	for _, m := range p.view.Ring.Preference(partition) {
 		if m != p.view.Self && !p.view.Ring.Members()[m].Dead && p.doubted(m, partition) {
-			return p.noteReason(fmt.Errorf("member %s may lack data of partition %d and is being compared with others",
+			return p.noteReason(fmt.Errorf("member %s is still recovering partition %d",
 				p.name(m), partition))
 		}
 	}
@@ -193,7 +193,7 @@ func (p *pass) compare(ctx context.Context, member int, items []cluster.Item) []
 // sendTo sends items to an owner and returns which of them it has acknowledged as durable.
 func (p *pass) sendTo(ctx context.Context, member int, items []cluster.Item) []bool {
 	if !p.usable[member] {
-		p.noteReason(fmt.Errorf("member %s is away", p.name(member)))
+		p.noteReason(fmt.Errorf("member %s is down", p.name(member)))
 		return nil
 	}
 	if p.silent[member] != nil {
@@ -231,7 +231,7 @@ func (p *pass) deleteAcknowledged(ctx context.Context, partition uint16, c *deli
 		if r.Err == nil {
 			digest = r.Object.Digest()
 		} else {
-			p.h.cfg.Logger.Error("a record that this node does not own cannot be read, and is given up",
+			p.h.cfg.Logger.Error("discarding a misplaced record because it is unreadable",
 				"partition", partition, "key", r.Name, "err", r.Err)
 		}
 		p.h.cfg.Store.Drop(partition, r.Name, digest,

@@ -84,7 +84,7 @@ func (t *Tracer) Hear(member string, b []byte) error {
 		return nil
 	}
 	if len(b) < announceBytes {
-		return fmt.Errorf("tracing: announcement of %d bytes, at least %d", len(b), announceBytes)
+		return fmt.Errorf("tracing: the span announcement has %d bytes, but needs at least %d", len(b), announceBytes)
 	}
 	h := &t.heard
 	h.mu.Lock()

@@ -91,7 +91,7 @@ func (t *Tracer) post(ctx context.Context, batch []*Span) (taken int, err error)
 	defer resp.Body.Close()
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
 	if err != nil {
-		return 0, fmt.Errorf("read the answer: %w", err)
+		return 0, fmt.Errorf("read the response: %w", err)
 	}
 	return takenOf(len(batch), resp.StatusCode, answer)
 }
@@ -99,16 +99,16 @@ func (t *Tracer) post(ctx context.Context, batch []*Span) (taken int, err error)
 // takenOf reads a collector's answer to so many spans.
 func takenOf(spans, status int, answer []byte) (int, error) {
 	if status/100 != 2 {
-		return 0, fmt.Errorf("the collector answers %d %s", status, http.StatusText(status))
+		return 0, fmt.Errorf("the collector responded with %d %s", status, http.StatusText(status))
 	}
 	var a struct {
 		PartialSuccess struct{ RejectedSpans json.Number }
 	}
 	if len(bytes.TrimSpace(answer)) > 0 && json.Unmarshal(answer, &a) != nil {
-		return 0, errors.New("the answer is not that of an OTLP/HTTP collector")
+		return 0, errors.New("the response is not a valid OTLP/HTTP response")
 	}
 	if rejected, err := a.PartialSuccess.RejectedSpans.Int64(); err == nil && rejected > 0 {
-		return max(0, spans-int(rejected)), fmt.Errorf("the collector rejects %d of %d spans", rejected, spans)
+		return max(0, spans-int(rejected)), fmt.Errorf("the collector rejected %d of %d spans", rejected, spans)
 	}
 	return spans, nil
 }

@@ -20,7 +20,7 @@ const (
 	warnAfter = 10 * time.Minute
 )
 
-var errSlow = errors.New("spans come faster than the collector takes them")
+var errSlow = errors.New("spans are produced faster than the collector accepts them")
 
 // Tracer makes the spans of one node and sends them. It is safe for concurrent use, and must be closed.
 type Tracer struct {
@@ -127,7 +127,7 @@ func (t *Tracer) send(ctx context.Context, batch []*Span) {
 		return
 	}
 	if time.Since(t.lastLoss) > warnAfter {
-		t.cfg.Logger.Warn("spans are dropped: check the collector, or lower --trace-share", "collector", t.endpoint.Host, "err", err)
+		t.cfg.Logger.Warn("dropping trace spans; check the collector, or lower --trace-share", "collector", t.endpoint.Host, "err", err)
 	}
 	t.lastLoss = time.Now()
 }

@@ -62,7 +62,7 @@ func TestEachSpanIsSentOrCountedAsDropped(t *testing.T) {
 		{ok + `{"partialSuccess":{}}`, "", 9},
 		{ok + `{"partialSuccess":{"rejectedSpans":"1"}}`, "rejects 1 of 3", 6},
 		{ok + `{"partialSuccess":{"rejectedSpans":99}}`, "rejects 99", 0},
-		{ok + strings.Repeat("<p>", maxAnswer), "not that of an OTLP", 0},
+		{ok + strings.Repeat("<p>", maxAnswer), "not a valid OTLP", 0},
 		{"HTTP/1.0 307 Go\r\nLocation: /elsewhere\r\n\r\n", "307", 0},
 		{"HTTP/1.0 503 No\r\n\r\n", "503", 0},
 		{"\x00\x00\x06\x04\n", "malformed", 0},

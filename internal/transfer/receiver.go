@@ -75,7 +75,7 @@ const (
 func (r *Receiver) Serve(payload []byte, reply func([]byte, error)) {
 	if pause := r.admit(len(payload)); pause > 0 {
 		r.stats.busy.Add(1)
-		reply(answer{verdict: busy, pause: pause, text: "too much is under way"}.encode(), nil)
+		reply(answer{verdict: busy, pause: pause, text: "too many transfers are in progress"}.encode(), nil)
 		return
 	}
 	version, items, err := decodeBatch(payload)
@@ -118,7 +118,7 @@ func otherRingAnswer(view *cluster.View, version uint64) answer {
 	a := answer{verdict: otherRing, text: "this node has no ring yet"}
 	if view != nil {
 		a.version = view.Ring.Version()
-		a.text = fmt.Sprintf("the batch is of ring version %d, this node is at %d", version, a.version)
+		a.text = fmt.Sprintf("the batch uses ring version %d, but this node has version %d", version, a.version)
 	}
 	return a
 }

@@ -18,7 +18,7 @@ var (
 	// do.
 	ErrBusy = errors.New("transfer: the member is busy")
 	// ErrRing means that the member's ring has another version than the sender's.
-	ErrRing = errors.New("transfer: the member's ring has another version")
+	ErrRing = errors.New("transfer: the member has a different ring version")
 )
 
 // SenderConfig connects a Sender. All fields but Timeout are required.

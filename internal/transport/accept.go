@@ -23,7 +23,7 @@ func (t *Transport) acceptLoop() {
 		}
 		if err != nil {
 			// Most likely there are no file descriptors left. Without a pause this loop would burn a core.
-			t.log.Warn("accepting a connection", "err", err, "pause", pause)
+			t.log.Warn("could not accept a peer connection", "err", err, "pause", pause)
 			select {
 			case <-time.After(pause):
 			case <-t.ctx.Done():
@@ -35,7 +35,7 @@ func (t *Transport) acceptLoop() {
 		t.count.accepted.Add(1)
 		if !t.admit() {
 			t.count.rejected.Add(1)
-			t.log.Warn("turning a connection away: too many", "from", nc.RemoteAddr(), "limit", t.cfg.MaxConns)
+			t.log.Warn("rejected a peer connection because the connection limit is reached", "from", nc.RemoteAddr(), "limit", t.cfg.MaxConns)
 			nc.Close()
 			continue
 		}
@@ -88,11 +88,11 @@ func (t *Transport) route(nc net.Conn, s *session) {
 func (s *session) foreign(first string) error {
 	switch {
 	case strings.HasPrefix(first, tlsMagic) && !s.tls:
-		return malformed("the caller speaks TLS, and this node has no --certs")
+		return malformed("the remote side uses TLS, but this node was started without --certs")
 	case slices.Contains([]string{"GET ", "HEAD", "PUT ", "POST", "DELE"}, first):
-		return malformed("the caller speaks HTTP, and this is the peer port: clients use the address of --http")
+		return malformed("received an HTTP request on the peer port; clients must use the --http address")
 	}
-	return malformed("connection that begins with %q", first)
+	return malformed("the connection starts with the unexpected bytes %q", first)
 }
 
 func (t *Transport) serveTLS(nc net.Conn, s *session, read []byte) {
@@ -116,9 +116,9 @@ func (t *Transport) reject(nc net.Conn, err error) {
 	case logged, t.ctx.Err() != nil:
 	case errors.Is(err, io.EOF), errors.Is(err, ErrSelf):
 		// Health checks connect and say nothing; a node may try its own address.
-		t.log.Debug("turning a connection away", "from", remote, "err", err)
+		t.log.Debug("rejected a peer connection", "from", remote, "err", err)
 	default:
-		t.log.Warn("turning a connection away", "from", remote, "err", err)
+		t.log.Warn("rejected a peer connection", "from", remote, "err", err)
 	}
 }
 

@@ -29,7 +29,7 @@ type assembly struct {
 func (a *assembler) add(h header, payload []byte) (head header, message []byte, whole bool, err error) {
 	if !h.has(flagMore | flagPart) {
 		if a.open[h.id] != nil {
-			return h, nil, false, malformed("message %d inside its own parts", h.id)
+			return h, nil, false, malformed("message %d reuses the id of an unfinished message", h.id)
 		}
 		return h, payload, true, nil
 	}
@@ -66,7 +66,7 @@ func (a *assembler) find(h header) (*assembly, error) {
 	m := a.open[h.id]
 	switch {
 	case h.has(flagPart) && m == nil:
-		return nil, malformed("part of message %d, which never began", h.id)
+		return nil, malformed("received a continuation of unknown message %d", h.id)
 	case h.has(flagPart) && m.head.kind != h.kind:
 		return nil, malformed("message %d changes its kind from %d to %d", h.id, m.head.kind, h.kind)
 	case h.has(flagPart):
@@ -89,14 +89,14 @@ func (a *assembler) addPart(id uint64, m *assembly, payload []byte) error {
 	m.size += int64(len(payload))
 	// An unwanted message takes no memory, but a peer that sends without end breaks the protocol.
 	if m.size > a.max {
-		return malformed("message %d over %d bytes", id, a.max)
+		return malformed("message %d exceeds %d bytes", id, a.max)
 	}
 	if !m.drop {
 		m.parts = append(m.parts, payload)
 		a.held += int64(len(payload))
 	}
 	if a.held > a.max {
-		return malformed("unfinished messages over %d bytes", a.max)
+		return malformed("unfinished messages exceed %d bytes", a.max)
 	}
 	return nil
 }

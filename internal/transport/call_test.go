@@ -524,7 +524,8 @@ func TestConfigErrors(t *testing.T) {
 	if err == nil {
 		t.Fatal("accepted")
 	}
-	for _, want := range []string{"no address", "no node uuid", "frames of 1 bytes", "queue of -1", "heartbeat -1",
+	for _, want := range []string{"listen address is required", "node uuid is required", "frame size of 1 bytes", "queue size of -1",
+		"heartbeat interval -1",
 		"versions 3-2"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is not in %q", want, err)

@@ -129,26 +129,26 @@ func (c Config) Validate() error {
 			errs = append(errs, fmt.Errorf("transport: "+format, args...))
 		}
 	}
-	check(c.Listen != "", "no address to listen on")
-	check(c.Node != "", "no node uuid")
-	check(len(c.Node) <= maxNameBytes, "node uuid of %d bytes, at most %d", len(c.Node), maxNameBytes)
-	check(len(c.Cluster) <= maxNameBytes, "cluster uuid of %d bytes, at most %d", len(c.Cluster), maxNameBytes)
+	check(c.Listen != "", "the listen address is required")
+	check(c.Node != "", "the node uuid is required")
+	check(len(c.Node) <= maxNameBytes, "the node uuid has %d bytes, but the limit is %d", len(c.Node), maxNameBytes)
+	check(len(c.Cluster) <= maxNameBytes, "the cluster uuid has %d bytes, but the limit is %d", len(c.Cluster), maxNameBytes)
 	check(len(c.Advertise) <= maxNameBytes,
-		"advertised address of %d bytes, at most %d", len(c.Advertise), maxNameBytes)
-	check(c.Versions.Min <= c.Versions.Max, "protocol versions %v", c.Versions)
+		"the advertised address has %d bytes, but the limit is %d", len(c.Advertise), maxNameBytes)
+	check(c.Versions.Min <= c.Versions.Max, "invalid protocol versions %v", c.Versions)
 	check(c.MaxFrameBytes >= minFrameBytes && c.MaxFrameBytes <= maxMessageBytes/2,
-		"frames of %d bytes", c.MaxFrameBytes)
+		"invalid frame size of %d bytes", c.MaxFrameBytes)
 	check(c.MaxMessageBytes >= c.MaxFrameBytes && c.MaxMessageBytes <= maxMessageBytes,
-		"messages of %d bytes, with frames of %d", c.MaxMessageBytes, c.MaxFrameBytes)
+		"invalid message size of %d bytes for frames of %d", c.MaxMessageBytes, c.MaxFrameBytes)
 	check(c.MaxQueuedBytes >= 2*c.MaxFrameBytes,
-		"a queue of %d bytes, with frames of %d", c.MaxQueuedBytes, c.MaxFrameBytes)
-	check(c.MaxInFlight > 0, "%d calls in flight", c.MaxInFlight)
-	check(c.MaxInbound > 0, "%d requests in flight", c.MaxInbound)
-	check(c.MaxConns > 0, "%d connections", c.MaxConns)
-	check(c.DialTimeout > 0, "dial timeout %v", c.DialTimeout)
-	check(c.Heartbeat > 0, "heartbeat %v", c.Heartbeat)
-	check(c.BackoffMin > 0 && c.BackoffMin <= c.BackoffMax, "backoff %v to %v", c.BackoffMin, c.BackoffMax)
-	check(c.IdleTimeout > 0, "idle timeout %v", c.IdleTimeout)
+		"invalid queue size of %d bytes for frames of %d", c.MaxQueuedBytes, c.MaxFrameBytes)
+	check(c.MaxInFlight > 0, "invalid limit of %d calls in flight", c.MaxInFlight)
+	check(c.MaxInbound > 0, "invalid limit of %d requests in flight", c.MaxInbound)
+	check(c.MaxConns > 0, "invalid limit of %d connections", c.MaxConns)
+	check(c.DialTimeout > 0, "invalid dial timeout %v", c.DialTimeout)
+	check(c.Heartbeat > 0, "invalid heartbeat interval %v", c.Heartbeat)
+	check(c.BackoffMin > 0 && c.BackoffMin <= c.BackoffMax, "invalid backoff range %v to %v", c.BackoffMin, c.BackoffMax)
+	check(c.IdleTimeout > 0, "invalid idle timeout %v", c.IdleTimeout)
 	return errors.Join(errs...)
 }
 

@@ -37,7 +37,7 @@ func (p *packetPort) post(data []byte, addr string) error {
 	case p.closed:
 		return net.ErrClosed
 	case c == nil && len(p.couriers) >= p.t.cfg.MaxConns:
-		return fmt.Errorf("%w: packets go to %d addresses", ErrBusy, len(p.couriers))
+		return fmt.Errorf("%w: already sending packets to %d addresses", ErrBusy, len(p.couriers))
 	case c == nil:
 		c = &courier{port: p, addr: addr, waiting: make(chan []byte, maxWaitingPackets)}
 		p.couriers[addr] = c
@@ -62,7 +62,7 @@ func (c *courier) run() {
 				batch = append(batch, <-c.waiting)
 			}
 			if err := c.send(batch); err != nil {
-				t.log.Debug("packets are lost", "peer", c.addr, "err", err)
+				t.log.Debug("could not send gossip packets", "peer", c.addr, "err", err)
 			}
 		case <-time.After(t.cfg.IdleTimeout):
 			if c.resign() {

@@ -64,7 +64,7 @@ func (h header) has(flag uint8) bool { return h.flags&flag != 0 }
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // errMalformed is wrapped by errors about data that a peer which keeps the protocol never sends.
-var errMalformed = errors.New("malformed")
+var errMalformed = errors.New("malformed data")
 
 func malformed(format string, args ...any) error {
 	return fmt.Errorf("%w: "+format, append([]any{errMalformed}, args...)...)
@@ -98,7 +98,7 @@ func readFrame(r *bufio.Reader, maxPayload int) (header, []byte, error) {
 	}
 	length := int64(binary.BigEndian.Uint32(b)) - (headerBytes - lengthBytes)
 	if length < 0 || length > int64(maxPayload) {
-		return header{}, nil, malformed("frame with a payload of %d bytes, at most %d", length, maxPayload)
+		return header{}, nil, malformed("the frame payload has %d bytes, but the limit is %d", length, maxPayload)
 	}
 	sum := binary.BigEndian.Uint32(b[lengthBytes:])
 	h := header{
@@ -124,7 +124,7 @@ func readFrame(r *bufio.Reader, maxPayload int) (header, []byte, error) {
 		got = crc32.Update(got, castagnoli, payload)
 	}
 	if got != sum {
-		return header{}, nil, malformed("frame with checksum %08x, its bytes have %08x", sum, got)
+		return header{}, nil, malformed("frame checksum mismatch: expected %08x, computed %08x", sum, got)
 	}
 	return h, payload, h.check(len(payload))
 }
@@ -137,7 +137,7 @@ func (h header) check(size int) error {
 	}
 	if h.has(flagHeartbeat) {
 		if h != (header{flags: flagHeartbeat}) || size != 0 {
-			return malformed("heartbeat that says more")
+			return malformed("heartbeat with unexpected content")
 		}
 		return nil
 	}
@@ -145,13 +145,13 @@ func (h header) check(size int) error {
 	case h.id == 0:
 		return malformed("message without an id")
 	case h.has(flagAnswer) && h.budget != 0:
-		return malformed("answer with a budget")
+		return malformed("response with a time budget")
 	case h.has(flagPart) && (h.ring != 0 || h.budget != 0):
 		return malformed("continuation with a ring version or budget")
 	case h.has(flagAbort) && (!h.has(flagPart) || h.has(flagMore) || size != 0):
-		return malformed("abort that is more than that")
+		return malformed("abort frame with unexpected content")
 	case h.has(flagMore) && size < minPartBytes:
-		return malformed("part of %d bytes", size)
+		return malformed("message part of only %d bytes", size)
 	case h.has(flagPart) && !h.has(flagAbort) && size == 0:
 		return malformed("empty last part")
 	}

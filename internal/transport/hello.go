@@ -93,7 +93,7 @@ func readHello(r io.Reader) (hello, error) {
 	}
 	size := int(binary.BigEndian.Uint16(fixed[:]))
 	if size > maxHelloBytes {
-		return hello{}, malformed("hello of %d bytes, at most %d", size, maxHelloBytes)
+		return hello{}, malformed("the handshake message has %d bytes, but the limit is %d", size, maxHelloBytes)
 	}
 	// At most 4 KiB, for somebody who has not said yet who he is.
 	body := make([]byte, size)
@@ -101,7 +101,7 @@ func readHello(r io.Reader) (hello, error) {
 		return hello{}, err
 	}
 	if got, want := crc32.Checksum(body, castagnoli), binary.BigEndian.Uint32(fixed[2:]); got != want {
-		return hello{}, malformed("hello with checksum %08x, its bytes have %08x", want, got)
+		return hello{}, malformed("handshake checksum mismatch: expected %08x, computed %08x", want, got)
 	}
 	return decodeHello(body)
 }
@@ -109,7 +109,7 @@ func readHello(r io.Reader) (hello, error) {
 func decodeHello(b []byte) (hello, error) {
 	const numbers = 2 + 2 + 8 + 4 + 4
 	if len(b) < numbers {
-		return hello{}, malformed("hello of %d bytes", len(b))
+		return hello{}, malformed("handshake message of only %d bytes", len(b))
 	}
 	h := hello{
 		versions:   VersionRange{Min: binary.BigEndian.Uint16(b), Max: binary.BigEndian.Uint16(b[2:])},
@@ -120,7 +120,7 @@ func decodeHello(b []byte) (hello, error) {
 	b = b[numbers:]
 	for _, s := range []*string{&h.node, &h.cluster, &h.addr} {
 		if len(b) == 0 || len(b)-1 < int(b[0]) {
-			return hello{}, malformed("hello that ends early")
+			return hello{}, malformed("truncated handshake message")
 		}
 		end := 1 + int(b[0])
 		*s, b = string(b[1:end]), b[end:]
@@ -132,11 +132,11 @@ func decodeHello(b []byte) (hello, error) {
 	}
 	switch {
 	case h.node == "":
-		return hello{}, malformed("hello without a node")
+		return hello{}, malformed("handshake message without a node uuid")
 	case h.versions.Min > h.versions.Max:
-		return hello{}, malformed("hello with versions %v", h.versions)
+		return hello{}, malformed("handshake message with invalid protocol versions %v", h.versions)
 	case h.maxFrame < minFrameBytes || h.maxMessage < h.maxFrame:
-		return hello{}, malformed("hello with frames of %d bytes and messages of %d", h.maxFrame, h.maxMessage)
+		return hello{}, malformed("handshake message with invalid limits: frames of %d bytes and messages of %d", h.maxFrame, h.maxMessage)
 	}
 	return h, nil
 }
@@ -160,7 +160,7 @@ func agree(own, other hello, addr string) (Peer, error) {
 	case other.node == own.node:
 		return Peer{}, fmt.Errorf("%w: %s at %s", ErrDuplicateNode, own.node, addr)
 	case !ok:
-		return Peer{}, fmt.Errorf("%w: this node speaks %v, %s speaks %v",
+		return Peer{}, fmt.Errorf("%w: this node supports %v, and %s supports %v",
 			ErrVersion, own.versions, addr, other.versions)
 	}
 	return Peer{
@@ -187,7 +187,7 @@ func shakeHands(ctx context.Context, nc net.Conn, own hello) (hello, error) {
 		return hello{}, err
 	}
 	if string(magic[:]) != callMagic {
-		return hello{}, malformed("peer begins with %q", magic[:])
+		return hello{}, malformed("the peer's response starts with the unexpected bytes %q", magic[:])
 	}
 	other, err := readHello(nc)
 	if err != nil {

@@ -106,7 +106,7 @@ func (c *incoming) watch() {
 // handleFrame handles a frame from the peer, on the reader's goroutine.
 func (c *incoming) handleFrame(h header, payload []byte) error {
 	if h.has(flagAnswer) {
-		return malformed("answer on a connection for requests")
+		return malformed("received a response on a connection for requests")
 	}
 	// While too many answers wait to be sent, no further request is read. A peer that does not read its
 	// answers cannot fill the memory.
@@ -250,7 +250,7 @@ func (c *incoming) answer(id uint64, res Response) {
 	// The request was carried out. Without this answer the caller would wait for its whole budget.
 	if int64(len(res.Payload)) > c.message {
 		c.t.count.largeAnswers.Add(1)
-		c.t.log.Warn("answer over the message limit",
+		c.t.log.Warn("a response to a peer exceeds the message size limit",
 			"peer", c.peer.Addr, "bytes", len(res.Payload), "limit", c.message)
 		res = Response{Status: StatusTooLarge, Ring: res.Ring}
 	}

@@ -50,7 +50,7 @@ func (in *introduction) read(r io.Reader) error {
 	}
 	// Without a node only the certificate is checked.
 	if in.Node == "" && !in.Refusal.final() || len(in.Node) > maxNameBytes {
-		return malformed("introduction without a node")
+		return malformed("introduction without a node uuid")
 	}
 	return nil
 }
@@ -132,7 +132,7 @@ func (s *session) handshakeFailed(err error) error {
 	if broken && (op.Op == "read" || op.Op == "write") || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return err
 	}
-	return s.report(&Refusal{ReasonHandshake, "nodes speak TLS 1.3, and the handshake failed: " + err.Error()})
+	return s.report(&Refusal{ReasonHandshake, "the handshake failed (nodes require TLS 1.3): " + err.Error()})
 }
 
 // appendBlock appends a length u16 and body.
@@ -147,7 +147,7 @@ func readBlock(r io.Reader, limit int) ([]byte, error) {
 	}
 	size := int(binary.BigEndian.Uint16(length[:]))
 	if size > limit {
-		return nil, malformed("message of %d bytes, at most %d: is this a peer port?", size, limit)
+		return nil, malformed("the message has %d bytes, but the limit is %d; check that the address is a peer port", size, limit)
 	}
 	body := make([]byte, size)
 	_, err := io.ReadFull(r, body)

@@ -23,8 +23,8 @@ const (
 )
 
 var (
-	errSilent   = errors.New("nothing heard from the peer")
-	errRetired  = errors.New("connection of another cluster")
+	errSilent   = errors.New("the peer stopped sending heartbeats")
+	errRetired  = errors.New("the connection was replaced after a change of the cluster id or the TLS settings")
 	errFinished = errors.New("connection no longer needed")
 )
 
@@ -166,7 +166,7 @@ func (l *link) readLoop(take func(h header, payload []byte) error) {
 		if err != nil {
 			if errors.Is(err, errMalformed) {
 				l.t.count.malformed.Add(1)
-				l.t.log.Warn("closing a connection with bad data", "peer", l.peer.Addr, "node", l.peer.Node, "err", err)
+				l.t.log.Warn("closing a peer connection after receiving malformed data", "peer", l.peer.Addr, "node", l.peer.Node, "err", err)
 			}
 			l.kill(fmt.Errorf("read: %w", err))
 			return

@@ -77,27 +77,27 @@ type Handler func(from Peer, req Request, reply func(Response))
 var (
 	// ErrTimeout means that no answer came within the budget. The request may have been carried
 	// out, or may be later.
-	ErrTimeout = errors.New("transport: no answer in time")
+	ErrTimeout = errors.New("transport: timed out waiting for a response")
 	// ErrUnreachable means that there is no connection to the peer, or that it broke before the
 	// answer came. In the second case the request may have been carried out.
 	ErrUnreachable = errors.New("transport: peer unreachable")
 	// ErrBusy means that too many calls are in flight, or too many bytes wait to be written.
 	// Nothing was sent.
-	ErrBusy = errors.New("transport: too many calls to the peer")
+	ErrBusy = errors.New("transport: too many requests to the peer")
 	// ErrTooLarge means that the payload is over the message limit of this node or of the peer.
 	// Nothing was sent.
 	ErrTooLarge = errors.New("transport: message too large")
 	// ErrWrongCluster means that this node and the peer have no common cluster, and the kind is not
 	// open. Nothing was sent.
-	ErrWrongCluster = errors.New("transport: no cluster in common with the peer")
+	ErrWrongCluster = errors.New("transport: the peer is not in the same cluster")
 	// ErrWrongNode means that another node than Request.Node answers at the address. Nothing was
 	// sent.
-	ErrWrongNode = errors.New("transport: another node answers at the address")
+	ErrWrongNode = errors.New("transport: a different node is listening at the address")
 	// ErrVersion means that there is no common protocol version; the text names both ranges.
 	// Nothing was sent.
-	ErrVersion = errors.New("transport: no protocol version in common")
+	ErrVersion = errors.New("transport: no common protocol version")
 	// ErrSelf means that the address leads back to this Transport. Nothing was sent.
-	ErrSelf = errors.New("transport: the address is this node's own")
+	ErrSelf = errors.New("transport: the address belongs to this node itself")
 	// ErrDuplicateNode means that another live process has this node's uuid, as happens when a data
 	// directory is copied. Nothing was sent.
 	ErrDuplicateNode = errors.New("transport: another process has this node's uuid")

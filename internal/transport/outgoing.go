@@ -79,7 +79,7 @@ func (c *outgoing) call(req Request, now time.Time, done func(Response, error)) 
 	case c.mu.state == ended:
 		return c.mu.err
 	case len(c.mu.calls) >= c.t.cfg.MaxInFlight:
-		return fmt.Errorf("%w: %d calls to %s without an answer", ErrBusy, len(c.mu.calls), c.addr)
+		return fmt.Errorf("%w: %d requests to %s are waiting for a response", ErrBusy, len(c.mu.calls), c.addr)
 	}
 	// Ids begin at 1; 0 is for heartbeats.
 	c.mu.lastID++
@@ -87,7 +87,7 @@ func (c *outgoing) call(req Request, now time.Time, done func(Response, error)) 
 	if c.mu.state == connecting {
 		size := int64(len(req.Payload))
 		if c.mu.waitSize+size > c.t.cfg.MaxMessageBytes {
-			return fmt.Errorf("%w: %d bytes wait for a connection to %s", ErrBusy, c.mu.waitSize, c.addr)
+			return fmt.Errorf("%w: %d bytes are waiting for a connection to %s", ErrBusy, c.mu.waitSize, c.addr)
 		}
 		c.mu.waiting = append(c.mu.waiting, k)
 		c.mu.waitSize += size
@@ -113,14 +113,14 @@ func (c *outgoing) sendLocked(k *call, budget time.Duration) error {
 	case c.mu.stranger != nil && !c.t.open[req.Kind]:
 		return c.mu.stranger
 	case int64(len(req.Payload)) > c.message:
-		return fmt.Errorf("%w: %d bytes, %s takes %d", ErrTooLarge, len(req.Payload), c.addr, c.message)
+		return fmt.Errorf("%w: the message has %d bytes, but %s accepts at most %d", ErrTooLarge, len(req.Payload), c.addr, c.message)
 	}
 	if err := c.t.cfg.Withhold(req); err != nil {
 		return fmt.Errorf("%w: %w", ErrBusy, err)
 	}
 	h := header{id: k.id, kind: uint8(req.Kind), ring: req.Ring, budget: milliseconds(budget)}
 	if !c.send(h, req.Payload, c.t.cfg.MaxQueuedBytes, c.t.cfg.MaxMessageBytes, &k.over) {
-		return fmt.Errorf("%w: too many bytes wait to be written to %s", ErrBusy, c.addr)
+		return fmt.Errorf("%w: the send queue for %s is full", ErrBusy, c.addr)
 	}
 	return nil
 }
@@ -143,7 +143,7 @@ func (c *outgoing) attach(hs handshake) (failed []func(), ok bool) {
 	c.setConn(hs)
 	c.mu.state = up
 	if !hs.peer.Member {
-		c.mu.stranger = fmt.Errorf("%w: %s is of cluster %q, this node of %q",
+		c.mu.stranger = fmt.Errorf("%w: %s is in cluster %q, and this node is in cluster %q",
 			ErrWrongCluster, c.addr, hs.peer.Cluster, hs.own.cluster)
 	}
 	now := time.Now()
@@ -229,7 +229,7 @@ func (c *outgoing) expire(now time.Time) {
 // handleFrame handles a frame from the peer, on the reader's goroutine.
 func (c *outgoing) handleFrame(h header, payload []byte) error {
 	if !h.has(flagAnswer) {
-		return malformed("request on a connection for answers")
+		return malformed("received a request on a connection for responses")
 	}
 	if h.id == renewID {
 		c.owner.renew(c)

@@ -49,7 +49,7 @@ func (p *packetPort) run() {
 	for failed := false; p.t.ctx.Err() == nil; {
 		udp, err := p.followMode()
 		if err != nil && !failed {
-			p.t.log.Error("the UDP port for peers without TLS cannot be opened; the node keeps trying", "err", err)
+			p.t.log.Error("could not open the UDP port for peers without TLS; will retry", "err", err)
 		}
 		if failed = err != nil; udp != nil && errors.Is(p.readUDP(udp, buf), os.ErrDeadlineExceeded) {
 			continue
@@ -123,7 +123,7 @@ func (p *packetPort) ReadFrom(b []byte) (int, net.Addr, error) {
 // WriteTo does not wait. As with UDP, a packet that does not arrive is no error.
 func (p *packetPort) WriteTo(b []byte, to net.Addr) (int, error) {
 	if len(b) == 0 || len(b) > maxPacketBytes {
-		return 0, fmt.Errorf("transport: a packet of %d bytes, want 1..%d", len(b), maxPacketBytes)
+		return 0, fmt.Errorf("transport: the packet has %d bytes, but must have 1 to %d", len(b), maxPacketBytes)
 	}
 	if p.t.mode() == Plain {
 		return len(b), p.writeUDP(b, to)

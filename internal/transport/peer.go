@@ -44,7 +44,7 @@ func (t *Transport) newPeer(addr string) *peer {
 
 // These make Transport.Call look the address up again. Nothing was sent.
 var (
-	errForgotten = errors.New("address was forgotten")
+	errForgotten = errors.New("the idle peer address was released")
 	errReplaced  = errors.New("connection was replaced")
 )
 
@@ -55,7 +55,7 @@ func (p *peer) call(req Request, done func(Response, error)) error {
 	c, err := p.mu.cur, p.mu.err
 	// A barrier would close the earlier connections, and fail their calls.
 	if req.Kind != 0 && req.Kind == p.t.cfg.Barrier && len(p.drainingLocked()) > 0 {
-		c, err = nil, fmt.Errorf("%w: an earlier connection to %s still has calls", ErrBusy, p.addr)
+		c, err = nil, fmt.Errorf("%w: an earlier connection to %s still has requests in flight", ErrBusy, p.addr)
 	}
 	if p.mu.stopped != nil {
 		c, err = nil, p.mu.stopped

@@ -27,17 +27,17 @@ const (
 
 func (r *Refusal) Error() string {
 	if r.Reason == ReasonByPeer {
-		return "the peer refuses this node: " + r.Text
+		return "the peer rejected this node: " + r.Text
 	}
-	return "the peer is refused: " + r.Text
+	return "this node rejected the peer: " + r.Text
 }
 
 func plainRefusal() *Refusal {
-	return &Refusal{ReasonPlain, "it speaks no TLS, and this node requires TLS"}
+	return &Refusal{ReasonPlain, "the peer does not use TLS, but this node requires TLS"}
 }
 
 func tlsDemanded() *Refusal {
-	return &Refusal{ReasonByPeer, "it requires TLS: give this node --certs, and --tls prefer or require"}
+	return &Refusal{ReasonByPeer, "the peer requires TLS; start this node with --certs and with --tls prefer or require"}
 }
 
 // Refused is the latest refusal of one reason between this node and a peer.
@@ -101,9 +101,9 @@ func (s *session) report(r *Refusal) error {
 	r = &Refusal{r.Reason, printable(r.Text)}
 	switch news := s.t.refusals.note(s.where, *r, time.Now()); {
 	case news && r.Reason == ReasonByPeer:
-		s.t.log.Warn("a peer refuses this node", "peer", s.where, "why", r.Text)
+		s.t.log.Warn("a peer rejected the connection with this node", "peer", s.where, "why", r.Text)
 	case news:
-		s.t.log.Warn("a peer is refused", "peer", s.where, "reason", r.Reason, "why", r.Text)
+		s.t.log.Warn("this node rejected the connection with a peer", "peer", s.where, "reason", r.Reason, "why", r.Text)
 	}
 	return r
 }

@@ -327,7 +327,7 @@ func TestRefusalsAreBounded(t *testing.T) {
 
 func TestCallersAtTheWrongPortAreNamed(t *testing.T) {
 	for first, want := range map[string]string{
-		tlsMagic + "\x01\x05": "speaks TLS, and this node has no --certs",
+		tlsMagic + "\x01\x05": "uses TLS, but this node was started without --certs",
 		"GET ":                "speaks HTTP",
 		"POST":                "speaks HTTP",
 		"\x00abc":             `begins with \"\\x00abc`,

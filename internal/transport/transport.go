@@ -225,9 +225,9 @@ func (t *Transport) Wake(addr string) {
 func (t *Transport) call(addr string, req Request, done func(Response, error)) error {
 	switch size := int64(len(req.Payload)); {
 	case req.Budget <= 0:
-		return fmt.Errorf("%w: no time left to call %s", ErrTimeout, addr)
+		return fmt.Errorf("%w: the deadline passed before the request to %s was sent", ErrTimeout, addr)
 	case size > t.cfg.MaxMessageBytes:
-		return fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, size, t.cfg.MaxMessageBytes)
+		return fmt.Errorf("%w: the message has %d bytes, but the limit is %d", ErrTooLarge, size, t.cfg.MaxMessageBytes)
 	}
 	req.Budget = min(req.Budget, maxBudget)
 	for {
@@ -309,7 +309,7 @@ func (t *Transport) reportDuplicate(err error, addr string) {
 		return
 	}
 	t.count.duplicates.Add(1)
-	t.log.Error("another process has the uuid of this node", "node", t.cfg.Node, "peer", addr)
+	t.log.Error("another process is using this node's uuid; check whether the data directory was copied", "node", t.cfg.Node, "peer", addr)
 	if t.cfg.Duplicate != nil {
 		t.cfg.Duplicate(addr)
 	}

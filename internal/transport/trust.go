@@ -109,7 +109,7 @@ func (s *session) forbids(k Kind) *Refusal {
 // vouchesFor returns an error if the hello names another node than the one whose certificate was checked.
 func (s *session) vouchesFor(h hello) error {
 	if s.tls && h.node != s.other.Node {
-		return malformed("hello of node %q after the introduction of node %q", h.node, s.other.Node)
+		return malformed("the handshake names node %q, but the TLS introduction named node %q", h.node, s.other.Node)
 	}
 	return nil
 }

@@ -124,8 +124,8 @@ func TestJudge(t *testing.T) {
 		{"the worst comes first", func(_ *Cluster, n1, n2, n3 *Member) {
 			n1.Report.Strays, n2.Report.FreeBytes, n3.Alive = 1, 0, false
 		}, Trouble, []string{"away: n3", "disk: n2", "strays: n1"}},
-		{"the judge does not serve", func(c *Cluster, _, _, _ *Member) { c.Members, c.NotReady = nil, "1 of 3 nodes are here" }, Trouble,
-			[]string{"not_ready: n1 is not ready: 1 of 3 nodes are here"}},
+		{"the judge does not serve", func(c *Cluster, _, _, _ *Member) { c.Members, c.NotReady = nil, "found 1 of 3 expected nodes" }, Trouble,
+			[]string{"not_ready: n1 is not ready: found 1 of 3 expected nodes"}},
 	} {
 		v := Judge(cluster(tc.change))
 		ok := v.State == tc.state && len(v.Findings) == len(tc.want)

@@ -44,7 +44,7 @@ func (r *Reader) Len() int { return len(r.rest) }
 // End returns the first error. Bytes that are left are one.
 func (r *Reader) End() error {
 	if r.err == nil && len(r.rest) != 0 {
-		r.Fail("%d bytes after the end", len(r.rest))
+		r.Fail("%d unexpected trailing bytes", len(r.rest))
 	}
 	return r.err
 }
@@ -86,7 +86,7 @@ func (r *Reader) Uint64() uint64 {
 // Take returns the next n bytes, nil if there are not so many. They share the memory of the input.
 func (r *Reader) Take(n int) []byte {
 	if n > len(r.rest) {
-		r.Fail("%d bytes wanted, %d left", n, len(r.rest))
+		r.Fail("expected %d bytes, but only %d are left", n, len(r.rest))
 		return nil
 	}
 	b := r.rest[:n:n]

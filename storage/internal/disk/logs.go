@@ -152,7 +152,7 @@ func (w *LogWatch) syncFile() error {
 // works, but syncs write more.
 func (w *LogWatch) adviseLogs() {
 	if err := NoReadAhead(w.dir, LogSuffix); err != nil {
-		w.log.Warn("the kernel was not told to leave the log alone; syncs may write more than they need",
+		w.log.Warn("could not disable read-ahead for the write-ahead log; syncs may write more data than necessary",
 			"err", err)
 	}
 }

@@ -1,0 +1,29 @@
+package node
+
+import (
+	"strings"
+	"testing"
+
+	"cartwheel/internal/cluster"
+)
+
+// A newer node recognises an older one by the words with which it rejects a request of an unknown kind.
+func TestUnknownKindOnTheWire(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(2)
+		_, err := nodes[0].askMember(t.Context(), nodes[1].self.UUID, cluster.Kind(250), nil)
+		if !cluster.IsUnknownKind(err) || !strings.Contains(err.Error(), "unknown request kind") {
+			t.Errorf("a request of an unknown kind returned %v", err)
+		}
+	})
+}
+
+// Released clients try another node if a response begins with these words.
+func TestNotReadyText(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		waiting := p.start(p.config("n1", 1, 3))
+		if r := waiting.want(503, "GET", "/buckets/b/keys/k", ""); !strings.HasPrefix(r.body, "this node is not ready") {
+			t.Errorf("a node without a ring responded with %v", r)
+		}
+	})
+}
