@@ -2,7 +2,11 @@ package main
 
 import (
 	"errors"
+	"io"
 	"testing"
+
+	"cartwheel/client"
+	"cartwheel/internal/verdict"
 )
 
 // Names of packages go, and the same words in a sentence or a path stay.
@@ -16,6 +20,36 @@ func TestPlain(t *testing.T) {
 	} {
 		if got := plain(errors.New(text)); got != want {
 			t.Errorf("%q becomes %q, want %q", text, got, want)
+		}
+	}
+}
+
+// Scripts depend on the exit codes, so their numbers must not change.
+func TestReleasedExitCodes(t *testing.T) {
+	for _, tc := range []struct {
+		name string
+		err  error
+		want int
+	}{
+		{"success", nil, 0},
+		{"healthy", exitOf(verdict.Well), 0},
+		{"failure", errors.New("failed"), 1},
+		{"degraded", exitOf(verdict.Trouble), 1},
+		{"unreachable", client.ErrUnreachable, 1},
+		{"node not ready", &client.QuorumError{Message: "this node is not ready: starting"}, 1},
+		{"node not ready for a list", &client.ListError{Message: "this node is not ready: starting"}, 1},
+		{"rejected by a node", &client.StatusError{Status: 400}, 1},
+		{"usage", usagef("invalid"), 2},
+		{"rejected by the client", client.ErrBadRequest, 2},
+		{"not found", &client.NotFoundError{}, 3},
+		{"siblings", codeError(exitSiblings), 4},
+		{"quorum", &client.QuorumError{Message: "R-value unsatisfied: 1/2"}, 5},
+		{"incomplete list", &client.ListError{Message: "too few nodes"}, 5},
+		{"repairing", exitOf(verdict.Mending), 6},
+		{"partial backup", codeError(exitPartial), 7},
+	} {
+		if got := report(io.Discard, tc.err); got != tc.want {
+			t.Errorf("%s: exit code %d, want %d", tc.name, got, tc.want)
 		}
 	}
 }

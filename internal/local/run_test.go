@@ -50,3 +50,13 @@ func TestNodeLines(t *testing.T) {
 		}
 	}
 }
+
+// Scripts read the paths of the CA certificate and the admin token from the "ready" line, so it must not change.
+func TestReadyLineOfSecureCluster(t *testing.T) {
+	var out bytes.Buffer
+	Config{Data: "/data", Secure: true, Out: &out}.announce("https://127.0.0.1:8098", 3)
+	const want = "\nready: 3 nodes, data in /data; ca=/data/certs/ca/ca.crt admin=/data/certs/admin.token\n"
+	if !strings.HasSuffix(out.String(), want) {
+		t.Errorf("got %q, want it to end with %q", out.String(), want)
+	}
+}
