@@ -23,18 +23,21 @@ func newBackupCmd(remote *remote) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "backup DIR|-",
-		Short: "Save all objects of a running cluster",
-		Long: `backup saves the objects of the whole cluster, with their clocks, siblings and tombstones, and the properties of
-buckets and types. It writes into a new directory, or with "-" to the standard output. One node's address is enough.
+		Short: "Back up a running cluster",
+		Long: `Back up all objects, including their vector clocks, siblings and tombstones, and the properties of
+buckets and bucket types. The backup is written to a new directory, or to standard output with "-".
+The address of one node is enough.
 
-The backup has every write that a write quorum had acknowledged when the backup began, or the command fails. What is written
-meanwhile may be in it or not. After a failure the same command finishes the directory.
+A successful backup contains every write that a write quorum had acknowledged when the backup
+started. Later writes may or may not be included. If a backup to a directory fails, run the same
+command again to resume it.
 
-If too few owners of some partitions are up for longer than --retry-for, --partial saves what can be read. The command
-then names these partitions, records them in the backup as gaps, and exits with code 7. Without gaps, --partial makes an
-ordinary backup and exits with code 0.
+If too few owners of some partitions are up for longer than --retry-for, the backup fails. With
+--partial, the command instead saves the data that it can read, records those partitions as gaps,
+and exits with code 7. While the cluster has unacknowledged data loss, a backup fails, and --partial
+marks every partition as a gap.
 
-While the cluster has data loss that is not acknowledged, backup fails, and --partial marks every partition as a gap.`,
+See docs/operate/backup.md.`,
 		Example: `  cartwheel backup /backups/monday
   cartwheel backup /backups/tuesday --since /backups/monday
   cartwheel backup - --bucket carts > carts.cwb
@@ -45,17 +48,18 @@ While the cluster has data loss that is not acknowledged, backup fails, and --pa
 			switch {
 			case args[0] != "-":
 			case since != "":
-				return usagef("--since needs a directory to write to")
+				return usagef("--since requires a backup directory and cannot be used with standard output")
 			case isTerminal(cmd.OutOrStdout()):
-				return usagef("a backup is no text: send the output to a file or a pipe")
+				return usagef("a backup is binary data and cannot be written to a terminal; redirect the output to a file or a pipe")
 			default:
 				run = func() error { return j.BackupStream(cmd.Context(), cmd.OutOrStdout()) }
 			}
 			return runBackupJob(cmd, remote, &j, savedText, run)
 		},
 	}
-	cmd.Flags().StringVar(&since, "since", "", "directory of an earlier backup; unchanged partitions are linked or copied from there")
-	cmd.Flags().BoolVar(&j.Partial, "partial", false, "save what can be read if too few owners are up; exit code 7 if the backup has gaps")
+	cmd.Flags().StringVar(&since, "since", "", "`directory` of an earlier backup from which to link or copy unchanged partitions")
+	cmd.Flags().BoolVar(&j.Partial, "partial", false, "save the readable data if too few owners are up, and exit with code 7 if the backup "+
+		"has gaps")
 	addBackupFlags(cmd, &j)
 	return cmd
 }
@@ -65,15 +69,18 @@ func newRestoreCmd(remote *remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore DIR|FILE|-",
 		Short: "Merge a backup into a running cluster",
-		Long: `restore merges a backup into a running cluster, the same or another one. It never replaces what was written since,
-and can be repeated. Buckets and types without properties get those of the backup.
+		Long: `Merge a backup into a running cluster, which can be the original cluster or another one. A restore
+never overwrites newer writes, and is safe to repeat. Buckets and bucket types that have no
+properties get those from the backup.
 
-Keys that were deleted since stay deleted, and are listed on the standard output. --revive writes them anew.
+Keys that were deleted after the backup stay deleted, and are listed on standard output. Use
+--revive to bring them back.
 
-Files are checked first: if one is damaged, nothing is stored without --skip-damaged. The standard input is restored
-up to the damage.
+Files are verified first. If a file is corrupt, nothing is restored unless you pass --skip-damaged.
+A backup from standard input is restored up to the first corruption. For a partial backup, the
+command lists the gaps and exits with code 7, even with --dry-run.
 
-A partial backup is restored as well. The command then names its gaps and exits with code 7, also with --dry-run.`,
+See docs/operate/backup.md.`,
 		Example: `  cartwheel restore /backups/monday --dry-run
   cartwheel restore /backups/monday --bucket carts --revive
   cartwheel backup - | cartwheel restore - --fast --endpoint http://other:8098`,
@@ -92,16 +99,16 @@ A partial backup is restored as well. The command then names its gaps and exits 
 			})
 			finished := err == nil || errors.Is(err, codeError(exitPartial))
 			if c := j.Progress().Counts; finished && c[backup.Deleted]+c[backup.Reaped] > 0 {
-				warn(cmd.ErrOrStderr(), "deleted and reaped keys come back only with --revive")
+				warn(cmd.ErrOrStderr(), "keys listed as deleted or reaped were not restored; use --revive to bring them back")
 			}
 			return err
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVar(&j.Revive, "revive", false, "write keys anew that are deleted now and have a value in the backup")
-	f.BoolVar(&j.DryRun, "dry-run", false, "check the backup and say what would be done, but store nothing")
-	f.BoolVar(&j.Fast, "fast", false, "do not keep to the pace of repair; clients may have to wait")
-	f.BoolVar(&j.SkipDamaged, "skip-damaged", false, "restore the whole files of a directory although others are damaged or missing, and then fail")
+	f.BoolVar(&j.Revive, "revive", false, "also restore keys that were deleted after the backup")
+	f.BoolVar(&j.DryRun, "dry-run", false, "verify the backup and report what would be restored, without writing anything")
+	f.BoolVar(&j.Fast, "fast", false, "restore without throttling, which may slow down clients")
+	f.BoolVar(&j.SkipDamaged, "skip-damaged", false, "restore the intact files even if others are corrupt or missing; the command still fails")
 	addBackupFlags(cmd, &j)
 	return cmd
 }
@@ -117,20 +124,20 @@ func firstFailure(ofJob, ofOutput error) error {
 
 func addBackupFlags(cmd *cobra.Command, j *job.Job) {
 	f := cmd.Flags()
-	f.StringVar(&j.Bucket, "bucket", "", "only this bucket")
-	f.StringVar(&j.Type, "type", "", "type of that bucket; none means the default type")
-	f.DurationVar(&j.RetryFor, "retry-for", time.Minute, "how long to repeat a request that fails for a passing reason")
+	f.StringVar(&j.Bucket, "bucket", "", "include only this bucket")
+	f.StringVar(&j.Type, "type", "", `bucket type of --bucket (default: the type "default")`)
+	f.DurationVar(&j.RetryFor, "retry-for", time.Minute, "how long to retry after a temporary failure")
 }
 
 // runBackupJob runs a backup or restore, showing progress, and says how far it came.
 func runBackupJob(cmd *cobra.Command, remote *remote, j *job.Job, text func(job.Progress) string, run func() error) error {
 	switch {
 	case j.RetryFor < 0:
-		return usagef("--retry-for %v is negative", j.RetryFor)
+		return usagef("--retry-for %v must not be negative", j.RetryFor)
 	case j.Bucket == "" && (j.Type != "" || cmd.Flags().Changed("bucket")): // an empty variable must not revive all buckets
-		return usagef("name a bucket with --bucket")
+		return usagef("specify a bucket name with --bucket")
 	case len(remote.endpoints) == 0:
-		return usagef("--endpoint names no node")
+		return usagef("--endpoint is empty; specify the URL of a node")
 	}
 	if err := remote.with(func(*client.Client) error { return nil }); err != nil { // checks the endpoints
 		return err
@@ -163,7 +170,7 @@ func runBackupJob(cmd *cobra.Command, remote *remote, j *job.Job, text func(job.
 	if p := j.Progress(); err == nil || partial {
 		warn(stderr, "%s, in %v", text(p), time.Since(began).Round(10*time.Millisecond))
 	} else if p.Objects > 0 {
-		warn(stderr, "%s; the %s is not complete", text(p), cmd.Name())
+		warn(stderr, "%s; the %s is incomplete", text(p), cmd.Name())
 	}
 	if partial {
 		warn(stderr, "cartwheel: %v", err)

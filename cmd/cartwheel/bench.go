@@ -25,30 +25,33 @@ func newBenchCmd(remote *remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bench",
 		Short: "Compare the latency, stale reads and availability of N, R and W",
-		Long: `bench puts the same load on a cluster once for each configuration of N, R and W. It prints throughput,
-latency, errors and stale reads, and ends with a conclusion that says which configuration to choose.
+		Long: `Run the same workload once for each configuration of N, R and W. The command prints throughput,
+latency, errors and stale reads, and recommends a configuration.
 
-With --local NODES, bench starts a temporary cluster on this machine, and --latency gives that cluster the
-network latency of a LAN, of availability zones or of regions. Otherwise bench measures a running cluster.
-Name all of its nodes, because the clients are spread over them.
+With --local NODES, bench starts a temporary cluster on this machine, and --latency simulates the
+network of a LAN, of availability zones or of regions. Otherwise bench measures a running cluster.
+List all of its nodes, so that the clients are spread over them.
 
---n, --r and --w take lists, and every combination is measured. --matrix names single configurations instead,
-separated by spaces. Each is a list of r, w, pr, pw, dw (a number, one, quorum or all), sloppy (true or false)
-and n, separated by commas. "all" is every R and W from 1 to N, "classic" is R=1 W=1, majority quorums, R=1 W=N
-and R=N W=1, and "default" sends no parameters. Requests have exactly the parameters that the table shows.
+--n, --r and --w accept lists, and every combination is measured. Alternatively, --matrix lists
+individual configurations, separated by spaces. A configuration is a comma-separated list of
+settings: n, sloppy (true or false), and r, w, pr, pw and dw (a number, one, quorum or all).
+--matrix also accepts these names:
 
-With --r, --w or --local, these defaults replace the ones below: --workload mixed:0.5, --keys 2000, two clients
-for each node, --warm-up 500ms, --for 3s (plus 6s for each fault), --staleness for 2s and --matrix classic.
-During a cut or a partition, configurations with R+W>N are then also measured with strict quorums.
+  all      every R and W from 1 to N
+  classic  R=1 W=1, majority quorums, R=1 W=N, and R=N W=1
+  default  requests without quorum parameters
 
-Workloads: put, get, mixed:SHARE of reads, and YCSB's ycsb-a, -b, -c, -d and -f. With --rate the load is an open
-loop: latency counts from the scheduled start of an operation, so a stall shows in every operation that it delays.
+With --r, --w or --local, the defaults change to --workload mixed:0.5, --keys 2000, two clients per
+node, --warm-up 500ms, --for 3s (plus 6s per fault), --staleness for 2s and --matrix classic. During
+a network partition, configurations with R+W>N are then also measured with strict quorums.
 
-bench creates new buckets named PREFIX-RANDOM-nN, with allow_mult=false so that objects keep their size. It drops
-them at the end unless you give --keep.
+With --rate, the load is an open loop. Latency is measured from the scheduled start of each
+operation, so a stall shows in every operation that it delays.
 
-Exit codes: 0 done, 1 the run failed or no operation succeeded in some configuration, 2 wrong usage,
-5 the bucket could not be created because no quorum was reached.`,
+bench creates buckets named PREFIX-RANDOM-nN with allow_mult=false, and drops them at the end unless
+you pass --keep. The exit code is 1 if a configuration had no successful operation.
+
+See docs/measure/benchmark.md.`,
 		Example: `  cartwheel bench --local 3 --latency regions --during kill --report report.html
   cartwheel bench --local 5 --n 3,5 --r 1,quorum --w 1,quorum --latency zones
   cartwheel bench --local 5 --r 2 --w 2 --during partition
@@ -123,15 +126,15 @@ func runBench(cmd *cobra.Command, remote *remote, o benchOptions) error {
 	}
 	if found == nil {
 		if errors.Is(err, client.ErrUnreachable) && !client.Denied(err) && cmd.Flags().Changed("target") {
-			return fmt.Errorf("no response (%s); start this node, or name only running ones with --target", cause(err))
+			return fmt.Errorf("no response (%s); start this node, or list only running nodes in --target", cause(err))
 		}
 		return err
 	}
 	if got := len(found.Cluster.Nodes); got < found.Cluster.Members && found.Cluster.Problem == "" {
-		warn(stderr, "requests went to %d of %d members; name the others with --target to load all", got, found.Cluster.Members)
+		warn(stderr, "requests were sent to only %d of %d members; list all members in --target to spread the load", got, found.Cluster.Members)
 	}
 	if err != nil {
-		warn(stderr, "the run did not finish; these configurations were complete:")
+		warn(stderr, "the benchmark did not finish; these configurations were completed:")
 	}
 	found.Conclusion = reports.Conclude(found)
 	if handErr := handOut(cmd, o, found); handErr != nil {
@@ -187,7 +190,7 @@ func handOut(cmd *cobra.Command, o benchOptions, found *results.Run) error {
 
 func makeCharts(dir string, found *results.Run) ([]string, error) {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return nil, fmt.Errorf("make the directory of --png: %w", err)
+		return nil, fmt.Errorf("create the directory for --png: %w", err)
 	}
 	return reports.PNG(dir, found)
 }

@@ -16,10 +16,10 @@ func checkFile(f *pflag.FlagSet, flag, path string) error {
 		return nil
 	}
 	if path == "" || path == onStdout || isDirectory(path) {
-		return fmt.Errorf("--%s %q: name a file", flag, path)
+		return fmt.Errorf("--%s %q: specify a file name", flag, path)
 	}
 	if dir := filepath.Dir(path); !isDirectory(dir) {
-		return fmt.Errorf("--%s %s: there is no directory %s; make it first", flag, path, dir)
+		return fmt.Errorf("--%s %s: the directory %s does not exist; create it first", flag, path, dir)
 	}
 	return nil
 }
@@ -31,12 +31,12 @@ func checkDirectory(f *pflag.FlagSet, flag, path string) error {
 		return nil
 	}
 	if path == "" {
-		return fmt.Errorf("--%s %q: name a directory", flag, path)
+		return fmt.Errorf("--%s %q: specify a directory", flag, path)
 	}
 	for at := filepath.Clean(path); ; at = filepath.Dir(at) {
 		if _, err := os.Lstat(at); err == nil || at == filepath.Dir(at) {
 			if !isDirectory(at) {
-				return fmt.Errorf("--%s %s: %s is no directory", flag, path, at)
+				return fmt.Errorf("--%s %s: %s is not a directory", flag, path, at)
 			}
 			return nil
 		}
@@ -67,11 +67,11 @@ func benchFlagError(cmd *cobra.Command, err error) error {
 		return cmd.Root().FlagErrorFunc()(cmd, err)
 	}
 	takes := map[string]string{
-		"int": "a whole number", "int64": "a whole number", "uint64": "a whole number from 0", "float64": "a number",
-		"intSlice": "whole numbers separated by commas", "duration": "a time such as 500ms, 10s or 2m", "bool": "true or false",
+		"int": "a whole number", "int64": "a whole number", "uint64": "a whole number of 0 or more", "float64": "a number",
+		"intSlice": "whole numbers separated by commas", "duration": "a duration such as 500ms, 10s or 2m", "bool": "true or false",
 	}[bad.GetFlag().Value.Type()]
 	if takes == "" {
 		return cmd.Root().FlagErrorFunc()(cmd, err)
 	}
-	return usagef("--%s %q: write %s; see %q", bad.GetFlag().Name, bad.GetValue(), takes, cmd.CommandPath()+" --help")
+	return usagef("--%s %q: use %s; see %q", bad.GetFlag().Name, bad.GetValue(), takes, cmd.CommandPath()+" --help")
 }

@@ -52,7 +52,7 @@ func (o *benchOptions) prepareLocal(f *pflag.FlagSet) (err error) {
 func runLocalBench(cmd *cobra.Command, o benchOptions) error {
 	program, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program's file: %w", err)
+		return fmt.Errorf("locate the cartwheel binary: %w", err)
 	}
 	dev := devOptions{partitions: 256, n: localReplicas, durability: "fsync", allowMult: true}
 	var logs lastLines
@@ -99,6 +99,6 @@ func (l *lastLines) show(w io.Writer, failure error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if failure != nil && !errors.Is(failure, context.Canceled) && len(l.lines) > 0 {
-		warn(w, "the last messages of the nodes were:\n%s", strings.TrimRight(strings.Join(l.lines, ""), "\n"))
+		warn(w, "the last log messages from the nodes were:\n%s", strings.TrimRight(strings.Join(l.lines, ""), "\n"))
 	}
 }

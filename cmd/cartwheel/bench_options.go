@@ -36,44 +36,42 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 		}
 		return pflag.NormalizedName(name)
 	})
-	f.IntVar(&o.local, "local", 0, "start a temporary cluster of so many `nodes` on this machine, and measure that")
-	f.StringVar(&o.latency, "latency", "", "network latency of the --local cluster, a `preset`: "+strings.Join(control.Presets(), ", "))
-	f.StringSliceVar(&o.cfg.Targets, "target", nil, "`URLs` of the nodes to load, http[s]://HOST:PORT, "+
-		"repeated or separated by commas (default: those of --endpoint)")
+	f.IntVar(&o.local, "local", 0, "start and measure a temporary cluster with this many `nodes` on this machine")
+	f.StringVar(&o.latency, "latency", "", "latency `preset` for the --local cluster: "+strings.Join(control.Presets(), ", "))
+	f.StringSliceVar(&o.cfg.Targets, "target", nil, "comma-separated `URLs` of the nodes to send requests to (default: --endpoint)")
 
-	f.IntSliceVarP(&o.cfg.N, "n", "n", nil, "`numbers` of replicas of each key, such as 3,5 (default: the cluster's)")
-	f.StringSliceVarP(&o.cfg.R, "r", "r", nil, "read `quorums`, such as 1,2,3 or one,quorum,all (default: quorum)")
-	f.StringSliceVarP(&o.cfg.W, "w", "w", nil, "write `quorums`, as for --r; each is combined with each R")
+	f.IntSliceVarP(&o.cfg.N, "n", "n", nil, "replica `counts` (N) to measure, such as 3,5 (default: the cluster's N)")
+	f.StringSliceVarP(&o.cfg.R, "r", "r", nil, "read `quorums` to measure, such as 1,2,3 or one,quorum,all (default: quorum)")
+	f.StringSliceVarP(&o.cfg.W, "w", "w", nil, "write `quorums` to measure, each in combination with every read quorum")
 	f.StringArrayVar(&o.matrix, "matrix", []string{bench.DefaultCell},
 		"`configurations` to measure instead of --r and --w, such as \"r=1,w=1 r=2,w=2\", classic or all")
-	f.StringSliceVar(&o.cfg.Quorums, "quorum", nil, "`kinds` of quorum: sloppy, strict, or sloppy,strict for both (default sloppy)")
+	f.StringSliceVar(&o.cfg.Quorums, "quorum", nil, "`kinds` of quorum to measure: sloppy, strict, or sloppy,strict (default: sloppy)")
 
 	workloads := strings.Join(workload.Names(), ", ")
 	f.StringVar(&o.cfg.Workload, "workload", normal.Workload,
-		"one of "+strings.Replace(workloads, "mixed:0.8", "mixed:SHARE (of reads, 0 to 1, such as mixed:0.8)", 1))
+		"workload to run: "+strings.Replace(workloads, "mixed:0.8", "mixed:SHARE (SHARE is the fraction of reads, such as 0.8)", 1))
 	f.Int64Var(&o.cfg.Keys, "keys", normal.Keys, "number of keys")
-	f.StringVar(&o.cfg.Distribution, "distribution", "", "how keys are chosen: "+
-		strings.Join(workload.Distributions(), ", ")+" (default: the workload's own; uniform for put, get and mixed)")
-	f.StringVar(&o.cfg.Value, "value", normal.Value, "bytes of a value, or a range such as 100-4096")
-	f.IntVar(&o.cfg.Clients, "clients", normal.Clients, "connections, each with one request in flight")
-	f.Float64Var(&o.cfg.Rate, "rate", 0, "operations per second of all clients together, however long responses take; "+
-		"0 means as many as possible")
-	f.DurationVar(&o.cfg.WarmUp, "warm-up", bench.DefaultWarmUp, "unmeasured load before each configuration")
+	f.StringVar(&o.cfg.Distribution, "distribution", "", "key distribution: "+
+		strings.Join(workload.Distributions(), ", ")+" (default: set by the workload; uniform for put, get and mixed)")
+	f.StringVar(&o.cfg.Value, "value", normal.Value, "value size in bytes, or a range such as 100-4096")
+	f.IntVar(&o.cfg.Clients, "clients", normal.Clients, "number of connections, each with one request in flight")
+	f.Float64Var(&o.cfg.Rate, "rate", 0, "total operations per second, regardless of response times (default: as fast as possible)")
+	f.DurationVar(&o.cfg.WarmUp, "warm-up", bench.DefaultWarmUp, "duration of the unmeasured warm-up before each configuration")
 	f.DurationVar(&o.cfg.For, "for", normal.For, "how long to measure each configuration")
 	f.DurationVar(&o.cfg.Timeout, "timeout", normal.Timeout, "how long a request may take before it counts as an error")
-	f.BoolVar(&o.cfg.Staleness, "staleness", false, "count stale reads after the load of each configuration")
+	f.BoolVar(&o.cfg.Staleness, "staleness", false, "count stale reads after measuring each configuration")
 	f.DurationVar(&o.cfg.StalenessFor, "staleness-for", normal.StalenessFor, "how long to count stale reads")
-	f.StringVar(&o.cfg.Chaos, "chaos", "", "`URL` that \"cartwheel dev --chaos\" prints, for --during and to record the simulated delays "+
-		"(with --during, also from the environment: "+chaosVariable+")")
+	f.StringVar(&o.cfg.Chaos, "chaos", "", "`URL` of the chaos controller of \"cartwheel dev --chaos\", to inject faults and record simulated "+
+		"delays (environment, with --during: "+chaosVariable+")")
 	f.StringSliceVar(&o.cfg.During, "during", nil,
 		"`faults` to inject into each configuration, one after the other: "+strings.Join(bench.Faults(), ", "))
 
-	f.StringVar(&o.cfg.Prefix, "bucket-prefix", normal.Prefix, "beginning of the buckets' names")
-	f.BoolVar(&o.keep, "keep", false, "do not drop the buckets at the end")
-	f.Uint64Var(&o.cfg.Seed, "seed", 0, "`number` from which all random choices follow (default: a random one, which the result has)")
-	f.StringVar(&o.json, "json", "", "`file` for the result as JSON; with -, the JSON replaces the table on the standard output")
-	f.StringVar(&o.html, "report", "", "`file` for the report, one HTML page with charts")
-	f.StringVar(&o.png, "png", "", "`directory` for the report's charts as PNG")
+	f.StringVar(&o.cfg.Prefix, "bucket-prefix", normal.Prefix, "prefix for the names of the test buckets")
+	f.BoolVar(&o.keep, "keep", false, "keep the test buckets at the end")
+	f.Uint64Var(&o.cfg.Seed, "seed", 0, "random `seed` (default: a random number, recorded in the result)")
+	f.StringVar(&o.json, "json", "", "write the result as JSON to this `file`; \"-\" prints JSON instead of the table")
+	f.StringVar(&o.html, "report", "", "write an HTML report with charts to this `file`")
+	f.StringVar(&o.png, "png", "", "write the report's charts as PNG files to this `directory`")
 }
 
 // complete fills in the values that do not come from flags, and refuses wrong usage.
@@ -163,11 +161,11 @@ func (o *benchOptions) check(f *pflag.FlagSet) error {
 	errs := []error{err}
 	for flag, values := range map[string][]string{"r": o.cfg.R, "w": o.cfg.W} {
 		if f.Changed(flag) && len(values) == 0 {
-			errs = append(errs, errors.New("--"+flag+" is empty; name quorums such as 1,2,3"))
+			errs = append(errs, errors.New("--"+flag+" is empty; specify quorums such as 1,2,3"))
 		}
 	}
 	if f.Changed("staleness-for") && !o.cfg.Staleness {
-		errs = append(errs, errors.New("--staleness-for has no meaning without --staleness"))
+		errs = append(errs, errors.New("--staleness-for requires --staleness"))
 	}
 	// A file that cannot be written must be found out before the measurement.
 	if o.json != onStdout {

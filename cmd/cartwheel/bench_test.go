@@ -129,15 +129,15 @@ func TestBenchUsage(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, tc := range []struct{ args, words string }{
-		{"x", "too many arguments"},
+		{"x", "unexpected argument"},
 		{"--workload scan", `no workload "scan"; there are put, get, mixed:0.8, ycsb-a`},
 		{"--matrix r=0", `--matrix "r=0": r=0: use a number from 1`},
-		{"--matrix r=1, w=1", "too many arguments"},
+		{"--matrix r=1, w=1", "unexpected argument"},
 		{"--n 0", "n=0: name different numbers from 1 to 16"},
 		{"--n 3 --matrix r=4", "R=4 is above N=3"},
-		{"--n x", `--n "x": write whole numbers separated by commas; see "cartwheel bench --help"`},
-		{"--seed -1", `--seed "-1": write a whole number from 0; see`},
-		{"--for x", `--for "x": write a time such as 500ms, 10s or 2m; see`},
+		{"--n x", `--n "x": use whole numbers separated by commas; see "cartwheel bench --help"`},
+		{"--seed -1", `--seed "-1": use a whole number of 0 or more; see`},
+		{"--for x", `--for "x": use a duration such as 500ms, 10s or 2m; see`},
 		{"--nope", "unknown flag: --nope"},
 		{"--value 1k", `value size "1k": write bytes as 1024`},
 		{"--for 0", "--for 0s: choose from 10ms to 24h for each configuration"},
@@ -145,20 +145,20 @@ func TestBenchUsage(t *testing.T) {
 		{"--keys 0", "0"},
 		{"--target https://h:1,http://h:2", "use https for all or for none"},
 		{"--staleness", "name at least two nodes"},
-		{"--staleness-for 1s", "--staleness-for has no meaning without --staleness"},
+		{"--staleness-for 1s", "--staleness-for requires --staleness"},
 		{"--target http://h:1,h:1", `the target "http://h:1" is named twice`},
 		{"--during kill", "--local NODES, or --chaos"},
 		{"--duration 5s", "unknown flag: --duration; did you mean --for?"},
 		{"--local 3 --latency 20ms", "cartwheel chaos delay"},
 		{"-w 9 -n 3", "--w: W=9 is above N=3"},
 		{"--during kill --chaos http://127.0.0.1:1 --for 1s", "choose 1.5s or more"},
-		{"--json " + missing, "there is no directory " + filepath.Dir(missing) + "; make it first"},
-		{"--report -", `--report "-": name a file`},
-		{"--json=", `--json "": name a file`},
-		{"--json " + dir, `": name a file`},
-		{"--report " + dir, `": name a file`},
-		{"--png " + file, file + " is no directory"},
-		{"--png " + file + "/a/b", file + " is no directory"},
+		{"--json " + missing, "the directory " + filepath.Dir(missing) + " does not exist; create it first"},
+		{"--report -", `--report "-": specify a file name`},
+		{"--json=", `--json "": specify a file name`},
+		{"--json " + dir, `": specify a file name`},
+		{"--report " + dir, `": specify a file name`},
+		{"--png " + file, file + " is not a directory"},
+		{"--png " + file + "/a/b", file + " is not a directory"},
 		{"--r 4 --n 3", "--r: R=4 is above N=3, the number of replicas"},
 		{"--W -1", `--w "-1": use a number from 1 to 16, one, quorum or all`},
 		{"--r=", "--r is empty"},
@@ -173,7 +173,7 @@ func TestBenchUsage(t *testing.T) {
 		{"--local 3 --target h:1", "--target cannot be combined with --local"},
 		{"--local 3 --keep", "--keep cannot be combined with --local"},
 		{"--local 1 --during kill", "--during needs at least two nodes"},
-		{"--png=", `--png "": name a directory`},
+		{"--png=", `--png "": specify a directory`},
 	} {
 		r := cartwheel(t, "", append([]string{"bench"}, strings.Fields(tc.args)...)...)
 		r.expect(t, tc.args, exitUsage, "", "cartwheel: ", tc.words)
@@ -183,7 +183,7 @@ func TestBenchUsage(t *testing.T) {
 	}
 	// Only the cluster knows that there are no three members.
 	cartwheel(t, "", "bench", "--n", "3").expect(t, "--n 3", exitFailed, "", "cartwheel: N=3 needs at least 3 nodes, and the cluster has 1")
-	cartwheel(t, "", "bench", "--target", "http://127.0.0.1:1").expect(t, "nobody", exitFailed, "", "cartwheel: no response (dial tcp 127.0.0.1:1: ", "name only running ones with --target")
+	cartwheel(t, "", "bench", "--target", "http://127.0.0.1:1").expect(t, "nobody", exitFailed, "", "cartwheel: no response (dial tcp 127.0.0.1:1: ", "list only running nodes in --target")
 }
 
 // The flags of earlier releases keep their defaults. Only --r, --w and --local choose those for comparing quorums.

@@ -16,9 +16,9 @@ func newBucketsCmd(remote *remote) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "buckets",
-		Short: "List the buckets that hold at least one key",
-		Long: `buckets prints the buckets of a type that hold at least one key, one on each line, in the form of
-"cartwheel keys". If some part of the cluster cannot be listed, it says so at the end and fails.`,
+		Short: "List the buckets that contain at least one key",
+		Long: `Print the buckets of one bucket type that contain at least one key, one per line. If some partitions
+cannot be listed, the command fails and the list is incomplete.`,
 		Example: `  cartwheel buckets
   cartwheel buckets --type baskets --sort`,
 		Args: arguments(0, 0),

@@ -14,9 +14,12 @@ import (
 )
 
 func newCertsCmd() *cobra.Command {
-	cmd := certsGroup("certs", "Make, renew and show the certificates of a cluster",
-		`These commands work on files alone, in one directory on your own machine: ca/ has the authority, and each node and
-client has a directory of its name. Nodes get a copy of theirs, and take new files within 10 seconds.`)
+	cmd := certsGroup("certs", "Create, renew and inspect TLS certificates",
+		`Manage a cluster's certificates in a local directory, without contacting any node. The subdirectory
+ca/ holds the certificate authority (CA), and each node and client has a subdirectory with its name.
+Copy each node's subdirectory to that node. A running node loads changed files within 10 seconds.
+
+See docs/operate/tls.md.`)
 	cmd.AddCommand(newCertsInitCmd(), newCertsNodeCmd(), newCertsClientCmd(), newCertsShowCmd(), newCertsAuthorityCmd())
 	return cmd
 }
@@ -25,27 +28,17 @@ client has a directory of its name. Nodes get a copy of theirs, and take new fil
 func certsGroup(name, short, long string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: short, Long: long,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usagef("there is no %s command %q; %q lists them", name, args[0], cmd.CommandPath()+" --help")
-			}
-			return nil
-		},
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := cmd.Help(); err != nil {
-				return err
-			}
-			return usagef("name what to do")
-		},
+		Args: noUnknownCommand,
+		RunE: requireSubcommand,
 	}
 }
 
 func addTreeFlag(cmd *cobra.Command) *string {
-	return cmd.Flags().String("dir", ".", "directory with ca/ and those of the nodes and clients")
+	return cmd.Flags().String("dir", ".", "`directory` that contains ca/ and the subdirectories of the nodes and clients")
 }
 
 func addDaysFlag(cmd *cobra.Command, days *int) {
-	cmd.Flags().IntVar(days, "days", certs.HolderDays, "how long a certificate lasts")
+	cmd.Flags().IntVar(days, "days", certs.HolderDays, "number of days for which a certificate is valid")
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if *days < 1 || *days > certs.AuthorityDays {
 			return usagef("--days %d: use 1 to %d", *days, certs.AuthorityDays)
@@ -57,26 +50,27 @@ func addDaysFlag(cmd *cobra.Command, days *int) {
 func newCertsInitCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init NAME=ADDR[,ADDR]...",
-		Short: "Make an authority, the certificates of the nodes, and the first token",
-		Long: `init makes ca/, a directory for each node, and admin.token. NAME is the node's --name. Each ADDR is a host name or IP
-address at which clients reach it; localhost is always included. init replaces nothing.
+		Short: "Create a certificate authority (CA), node certificates and an admin token",
+		Long: `Create ca/, one directory per node, and admin.token. NAME is the node's --name. Each ADDR is a host
+name or IP address that clients use to reach the node, and localhost is always included. Existing
+files are never overwritten.
 
-A cluster that has run before needs --cluster, with the "cluster" of "cartwheel status --json".`,
+For an existing cluster, set --cluster to the "cluster" field of "cartwheel status --json".`,
 		Example: `  cartwheel certs init a=10.0.0.1 b=10.0.0.2 c=10.0.0.3,c.shop.example`,
 		Args:    arguments(1, 1024),
 	}
 	var plan certs.Plan
 	dir := addTreeFlag(cmd)
 	addDaysFlag(cmd, &plan.Days)
-	cmd.Flags().StringVar(&plan.Cluster, "cluster", "", "uuid of a cluster that exists (default: a new cluster)")
+	cmd.Flags().StringVar(&plan.Cluster, "cluster", "", "`UUID` of an existing cluster (default: a new cluster)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed("cluster") && strings.TrimSpace(plan.Cluster) == "" {
-			return usagef("--cluster is empty: name the uuid, or leave the flag out for a new cluster")
+			return usagef("--cluster is empty; specify the cluster's UUID, or omit the flag for a new cluster")
 		}
 		for _, arg := range args {
 			n := parseCertsNode(arg)
 			if len(n.Hosts) == 0 {
-				return usagef("%q: write NAME=ADDR, such as a=10.0.0.1", arg)
+				return usagef("%q is not of the form NAME=ADDR, such as a=10.0.0.1", arg)
 			}
 			plan.Nodes = append(plan.Nodes, n)
 		}
@@ -126,14 +120,14 @@ func initWithAdmin(dir string, plan certs.Plan) (cluster string, err error) {
 func renderInit(dir, cluster string, nodes []certs.Node) string {
 	var rows [][]cell
 	for _, n := range nodes {
-		rows = append(rows, cells(filepath.Join(dir, n.Name)+"/", "copy it to node "+n.Name+", for \"cartwheel serve --certs\""))
+		rows = append(rows, cells(filepath.Join(dir, n.Name)+"/", "copy this directory to node "+n.Name+` and pass it to "cartwheel serve --certs"`))
 	}
 	rows = append(rows,
-		cells(filepath.Join(dir, "ca", "ca.crt"), "for clients: --ca"),
-		cells(filepath.Join(dir, certs.AdminTokenFile), "for you: --token-file; it may do everything"),
-		cells(filepath.Join(dir, "ca", "ca.key"), "signs certificates: keep it safe, and on no node"))
+		cells(filepath.Join(dir, "ca", "ca.crt"), "the CA certificate, which clients pass with --ca"),
+		cells(filepath.Join(dir, certs.AdminTokenFile), "the admin token, which grants full access; pass it with --token-file"),
+		cells(filepath.Join(dir, "ca", "ca.key"), "the CA's private key; keep it safe, and do not copy it to any node"))
 	var b strings.Builder
-	fmt.Fprintf(&b, "made the certificates of cluster %s\n", cluster)
+	fmt.Fprintf(&b, "created the certificates for cluster %s\n", cluster)
 	appendTable(&b, rows)
 	return b.String()
 }

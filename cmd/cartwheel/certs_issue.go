@@ -14,9 +14,10 @@ import (
 func newCertsNodeCmd() *cobra.Command {
 	return issuing(certs.RoleNode, &cobra.Command{
 		Use:   "node NAME [ADDR...]",
-		Short: "Make or renew the certificate of a node",
-		Long: `node makes the directory of a further node. With --renew it replaces the certificate of one that is there: the key
-stays, and so do the addresses unless you name some. To add one, name the old ones too.`,
+		Short: "Create or renew a node certificate",
+		Long: `Create the certificate directory for an additional node, or renew an existing certificate with
+--renew. A renewal keeps the private key and the addresses. If you list addresses, they replace the
+old ones, so repeat any that you want to keep.`,
 		Example: "  cartwheel certs node d 10.0.0.4\n  cartwheel certs node a --renew",
 		Args:    arguments(1, 1024),
 	})
@@ -24,9 +25,10 @@ stays, and so do the addresses unless you name some. To add one, name the old on
 
 func newCertsClientCmd() *cobra.Command {
 	return issuing(certs.RoleClient, &cobra.Command{
-		Use:     "client NAME",
-		Short:   "Make or renew the certificate of a client",
-		Long:    `client makes a directory with client.crt, client.key and ca.crt. The client may do what the token of the same name may.`,
+		Use:   "client NAME",
+		Short: "Create or renew a client certificate",
+		Long: `Create a directory with client.crt, client.key and ca.crt. The client has the same permissions as
+the token with the same name.`,
 		Example: "  cartwheel certs client shop",
 		Args:    arguments(1, 1),
 	})
@@ -36,13 +38,13 @@ func newCertsClientCmd() *cobra.Command {
 func issuing(role certs.Role, cmd *cobra.Command) *cobra.Command {
 	o, dir := certs.Order{Role: role}, addTreeFlag(cmd)
 	addDaysFlag(cmd, &o.Days)
-	cmd.Flags().BoolVar(&o.Renew, "renew", false, "replace the certificate that is there")
-	cmd.Flags().BoolVar(&o.NewKey, "new-key", false, "with --renew: replace the key too")
+	cmd.Flags().BoolVar(&o.Renew, "renew", false, "renew an existing certificate")
+	cmd.Flags().BoolVar(&o.NewKey, "new-key", false, "with --renew, also generate a new private key")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if o.Name = args[0]; role == certs.RoleNode {
 			n := parseCertsNode(args[0], args[1:]...)
 			if o.Name, o.Hosts = n.Name, n.Hosts; len(o.Hosts) == 0 && !o.Renew {
-				return usagef("name an address at which clients reach the new node, or give --renew")
+				return usagef("specify an address that clients use to reach the new node, or pass --renew to renew an existing certificate")
 			}
 		}
 		return issue(cmd.OutOrStdout(), *dir, o)
@@ -67,30 +69,36 @@ func issue(out io.Writer, dir string, o certs.Order) error {
 	case o.Renew:
 		next = fmt.Sprintf("copy %s.crt to the %s", files, o.Role)
 	case o.Role == certs.RoleClient:
-		next += "; it may do what the token named " + o.Name + " may"
+		next += "; the client has the permissions of the token named " + o.Name
 	default:
 		shared, err := tree.ShareTokens(o.Name)
 		if err != nil {
-			return fmt.Errorf("the certificate is made, but the node has no tokens: %w", err)
+			return fmt.Errorf("the certificate was created, but the tokens file could not be copied to the node's directory: %w", err)
 		}
 		if !shared {
-			next += ", and add the tokens.yaml of a running node"
+			next += ", together with the tokens.yaml from a running node"
 		}
 	}
 	if o.Renew && len(o.Hosts) > 0 {
-		next = "it is now for these addresses only: " + strings.Join(certs.Hosts(c), ", ") + "\n" + next
+		next = "the certificate is now valid only for these addresses: " + strings.Join(certs.Hosts(c), ", ") + "\n" + next
 	}
-	_, err = fmt.Fprintf(out, "made the certificate of %s %s, good until %s\n%s\n", o.Role, o.Name, certs.Date(c.NotAfter), next)
+	_, err = fmt.Fprintf(out, "created the certificate for %s %s, valid until %s\n%s\n", o.Role, o.Name, certs.Date(c.NotAfter), next)
 	return err
 }
 
 func newCertsAuthorityCmd() *cobra.Command {
-	cmd := certsGroup("authority", "Replace the authority while the cluster runs",
-		`A change has three steps. "cartwheel status" shows when all nodes have taken one: wait for that before the next.
+	cmd := certsGroup("authority", "Rotate the certificate authority (CA) without downtime",
+		`Rotate the certificate authority (CA) in three steps. After each step, wait until "cartwheel status"
+shows that all nodes have loaded the new files.
 
-  1. "certs authority new". Copy ca/ca.crt to all nodes and clients: they trust both authorities.
-  2. "certs node NAME --renew" and "certs client NAME --renew" for each, with --new-key after a leak. Copy the files.
-  3. "certs authority retire". Copy ca/ca.crt again: certificates of the old authority are refused.`)
+  1. Run "certs authority new", and copy ca/ca.crt to all nodes and clients.
+     They now trust both CAs.
+  2. Run "certs node NAME --renew" for each node and "certs client NAME --renew" for each client,
+     and copy the new files. Add --new-key if a private key has leaked.
+  3. Run "certs authority retire", and copy ca/ca.crt again.
+     Certificates from the old CA are now rejected.
+
+See docs/operate/tls.md.`)
 	step := func(name, short string, do func(*certs.Tree) error, done string) {
 		sub := &cobra.Command{Use: name, Short: short, Example: "  cartwheel certs authority " + name, Args: arguments(0, 0)}
 		dir := addTreeFlag(sub)
@@ -106,9 +114,9 @@ func newCertsAuthorityCmd() *cobra.Command {
 		}
 		cmd.AddCommand(sub)
 	}
-	step("new", "Make a new authority, and trust it beside the old one", (*certs.Tree).AddAuthority,
-		"has the new authority and the old one: copy it to all nodes and clients, and only then renew them")
-	step("retire", "Stop trusting the old authority", (*certs.Tree).RetireAuthority,
-		"no longer has the old authority: copy it to all nodes and clients")
+	step("new", "Create a new CA that is trusted in addition to the old CA", (*certs.Tree).AddAuthority,
+		"now contains both the new and the old CA; copy it to all nodes and clients before you renew their certificates")
+	step("retire", "Stop trusting the old CA", (*certs.Tree).RetireAuthority,
+		"no longer contains the old CA; copy it to all nodes and clients")
 	return cmd
 }

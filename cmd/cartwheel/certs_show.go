@@ -14,16 +14,18 @@ import (
 func newCertsShowCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show [PATH]",
-		Short: "Say whose certificates these are, until when, and whether they work",
-		Long: `show reads a file, the directory of a node or client, or the one with all of them. In a directory it also checks that
-the key fits, and that ca.crt has the authority. The exit code is 1 if something is wrong.`,
+		Short: "Show and verify certificates",
+		Long: `Show the subject, addresses and expiry date of certificates. PATH is a certificate file, the
+directory of a node or client, or the directory that contains all of them. For a directory, the
+command also verifies that the private key matches the certificate and that ca.crt contains the
+issuing CA. The exit code is 1 if a check fails.`,
 		Example: "  cartwheel certs show /etc/cartwheel/certs",
 		Args:    arguments(0, 1),
 	}
 	path := addTreeFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 && cmd.Flags().Changed("dir") {
-			return usagef("name either a PATH or --dir")
+			return usagef("specify either PATH or --dir, but not both")
 		} else if len(args) > 0 {
 			*path = args[0]
 		}
@@ -52,18 +54,18 @@ func renderCertificate(f certs.Found) string {
 		}
 	}
 	if c := f.Certificate; c != nil {
-		line("holder", certs.Holder(c))
+		line("subject", certs.Holder(c))
 		line("hosts", strings.Join(certs.Hosts(c), ", "))
-		line("until", certs.Date(c.NotAfter))
+		line("expires", certs.Date(c.NotAfter))
 		if !c.IsCA {
 			line("serial", certs.Serial(c))
 			line("signed by", c.Issuer.CommonName)
 		}
 	}
 	if f.Err != nil {
-		line("WRONG", f.Err.Error())
+		line("INVALID", f.Err.Error())
 	} else if f.Paired {
-		line("good", "the key fits, and ca.crt has the authority")
+		line("valid", "the private key matches, and ca.crt contains the issuing CA")
 	}
 	return text
 }

@@ -16,7 +16,7 @@ func TestCertsRefusals(t *testing.T) {
 		return cartwheel(t, "", append(strings.Fields("certs "+line), "--dir", dir)...)
 	}
 	for line, words := range map[string]string{
-		"init a": "NAME=ADDR", "init a=x --cluster=": "--cluster is empty", "init a=x --days 0": "--days 0", "node d": "name an address",
+		"init a": "NAME=ADDR", "init a=x --cluster=": "--cluster is empty", "init a=x --days 0": "--days 0", "node d": "specify an address",
 	} {
 		run(line).expect(t, line, 2, "", words)
 	}
@@ -35,7 +35,7 @@ func TestRenewalTellsTheAddresses(t *testing.T) {
 	dir := t.TempDir()
 	cartwheel(t, "", "certs", "init", "a=10.0.0.1", "--dir", dir)
 	r := cartwheel(t, "", "certs", "node", "a", "a.example", "--renew", "--dir", dir)
-	if !strings.Contains(r.stdout, "these addresses only: a.example, localhost, 127.0.0.1, ::1\n") {
+	if !strings.Contains(r.stdout, "these addresses: a.example, localhost, 127.0.0.1, ::1\n") {
 		t.Errorf("%+v", r)
 	}
 }
@@ -62,8 +62,8 @@ func TestStatusShowsTLS(t *testing.T) {
 			PlainClients: map[string]time.Time{"10.0.0.9": time.Now()}}},
 		{Name: "c"},
 	}, makePalette(false))
-	for _, want := range []string{"prefer on 1, require on 1 of 3 members", "that of b, on 2030-01-02", "without TLS: 10.0.0.9 (",
-		`"new" is trusted by 1 of 3 members, and has signed for 0`} {
+	for _, want := range []string{"prefer on 1, require on 1 of 3 members", "the certificate of b expires first, on 2030-01-02", "without TLS: 10.0.0.9 (",
+		`"new" is trusted by 1 of 3 members, and signed the certificates of 0`} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is not in %s", want, got)
 		}

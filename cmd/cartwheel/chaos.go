@@ -30,36 +30,26 @@ func newChaosCmd() *cobra.Command {
 	to := &chaosControl{}
 	cmd := &cobra.Command{
 		Use:   "chaos",
-		Short: "Break the nodes of \"cartwheel dev --chaos\", and the links between them",
-		Long: `Break the nodes of a running "cartwheel dev --chaos" and the links between them, and bring
-them back. A cut link drops or holds all that one node sends to the other; it is in force
-when the command returns. "delay", "slow" and "latency" add network latency to links.
+		Short: `Inject faults into a cluster started with "cartwheel dev --chaos"`,
+		Long: `Inject faults into a local cluster that was started with "cartwheel dev --chaos". You can kill,
+pause and restart nodes, partition the network with "cut", and add latency with "delay", "slow" and
+"latency". A fault is in effect by the time the command returns.
 
-Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 there is no such node.`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usagef("there is no chaos command %q; \"cartwheel chaos --help\" lists them", args[0])
-			}
-			return nil
-		},
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := cmd.Help(); err != nil {
-				return err
-			}
-			return usagef("name what to break")
-		},
+See docs/measure/fault-injection.md.`,
+		Args: noUnknownCommand,
+		RunE: requireSubcommand,
 	}
 	cmd.PersistentFlags().StringVar(&to.url, "chaos-url", cmp.Or(os.Getenv(chaosVariable), defaultChaosURL),
-		"what \"cartwheel dev --chaos\" has printed as chaos (environment: "+chaosVariable+")")
+		"`URL` on the \"chaos\" line that \"cartwheel dev --chaos\" prints (environment: "+chaosVariable+")")
 	cmd.PersistentFlags().Lookup("chaos-url").DefValue = defaultChaosURL
 	for _, c := range []struct{ name, short string }{
-		{"kill", "End a node's process at once (SIGKILL)"},
-		{"stop", "Stop a node in order (SIGTERM)"},
-		{"wipe", "Delete the objects of a dead node, as if their disk had been lost"},
-		{"start", "Start a dead node on its data"},
-		{"restart", "Stop a node in order if it runs, and start it"},
-		{"pause", "Freeze a node's process (SIGSTOP): its connections stay open, nothing is answered"},
-		{"resume", "Let a paused node go on (SIGCONT)"},
+		{"kill", "Kill a node's process (SIGKILL)"},
+		{"stop", "Shut a node down gracefully (SIGTERM)"},
+		{"wipe", "Delete the objects of a stopped node, to simulate a lost disk"},
+		{"start", "Start a stopped or killed node, and wait until it accepts connections"},
+		{"restart", "Shut a node down gracefully if it is running, and start it again"},
+		{"pause", "Freeze a node's process (SIGSTOP), so that its connections stay open but it does not respond"},
+		{"resume", "Unfreeze a paused node (SIGCONT)"},
 	} {
 		cmd.AddCommand(&cobra.Command{
 			Use: c.name + " NODE", Short: c.short, Args: arguments(1, 1),
@@ -75,31 +65,31 @@ Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 there is no such node.
 func newHealCmd(to *chaosControl) *cobra.Command {
 	var keepDelays bool
 	cmd := &cobra.Command{
-		Use: "heal", Short: "End all network partitions and delays, and keep the latency preset", Args: arguments(0, 0),
+		Use: "heal", Short: "Remove all network partitions and added delays, but keep the latency preset", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return to.post(cmd.Context(), "heal", control.Request{KeepDelays: keepDelays})
 		},
 	}
-	cmd.Flags().BoolVar(&keepDelays, "keep-delays", false, "end only the network partitions")
+	cmd.Flags().BoolVar(&keepDelays, "keep-delays", false, "remove only the network partitions")
 	return cmd
 }
 
 func newCutCmd(to *chaosControl) *cobra.Command {
 	var oneWay bool
 	cmd := &cobra.Command{
-		Use: "cut FROM TO", Short: "Cut the link between two nodes", Args: arguments(2, 2),
+		Use: "cut FROM TO", Short: "Create a network partition between two nodes", Args: arguments(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return to.post(cmd.Context(), "cut", control.Request{From: args[0], To: args[1], OneWay: oneWay})
 		},
 	}
-	cmd.Flags().BoolVar(&oneWay, "one-way", false, "only what FROM sends; TO still reaches FROM over existing connections")
+	cmd.Flags().BoolVar(&oneWay, "one-way", false, "block only traffic from FROM to TO; TO can still send to FROM over existing connections")
 	return cmd
 }
 
 func newChaosStatusCmd(to *chaosControl) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show the state of the nodes, and which links are cut or delayed", Args: arguments(0, 0),
+		Use: "status", Short: "Show the state of each node, and all network partitions and delays", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := to.client()
 			if err != nil {
@@ -115,7 +105,7 @@ func newChaosStatusCmd(to *chaosControl) *cobra.Command {
 			}
 			var s control.State
 			if err := json.Unmarshal(raw, &s); err != nil {
-				return fmt.Errorf("read the answer of /chaos: %w", err)
+				return fmt.Errorf("parse the response from /chaos: %w", err)
 			}
 			_, err = io.WriteString(cmd.OutOrStdout(), renderChaos(newPalette(cmd.OutOrStdout()), s))
 			return err
@@ -149,7 +139,7 @@ func renderChaos(p palette, s control.State) string {
 		b.WriteByte('\n')
 	}
 	for _, c := range s.Cuts {
-		fmt.Fprintf(&b, "%s: nothing from %s reaches %s\n", p.bad.Sprint("cut"), printable(c.From), printable(c.To))
+		fmt.Fprintf(&b, "%s: traffic from %s to %s is blocked\n", p.bad.Sprint("cut"), printable(c.From), printable(c.To))
 	}
 	appendLatency(&b, p, s)
 	return b.String()
@@ -183,10 +173,10 @@ func chaosFailure(err error) error {
 	}
 	switch {
 	case errors.Is(err, control.ErrNoAnswer):
-		return fmt.Errorf("no answer from the chaos control (%s); start a cluster with \"cartwheel dev --chaos\", "+
-			"or name what it printed as chaos %s", cause(err), wayOut)
+		return fmt.Errorf("no response from the chaos controller (%s); "+
+			`start a cluster with "cartwheel dev --chaos", or pass the URL on its "chaos" line %s`, cause(err), wayOut)
 	case errors.Is(err, control.ErrOther):
-		return fmt.Errorf("%w; name that %s", err, wayOut)
+		return fmt.Errorf(`%w; pass the URL on its "chaos" line %s`, err, wayOut)
 	}
 	return err
 }

@@ -61,7 +61,7 @@ func TestChaosStatus(t *testing.T) {
 n1    running  4711  h:1   h:2
 n2    dead     -     h:11  h:12
 
-cut: nothing from n1 reaches n2
+cut: traffic from n1 to n2 is blocked
 `)
 	if *last != "GET /chaos" {
 		t.Errorf("asked by %s", *last)
@@ -80,12 +80,12 @@ func TestChaosUsage(t *testing.T) {
 		code  int
 		words string
 	}{
-		{[]string{"kill"}, exitUsage, "arguments are missing"},
-		{[]string{"kill", "n1", "n2"}, exitUsage, "too many arguments"},
-		{[]string{"cut", "n1"}, exitUsage, "arguments are missing"},
-		{[]string{"smash", "n1"}, exitUsage, `there is no chaos command "smash"`},
+		{[]string{"kill"}, exitUsage, "missing arguments"},
+		{[]string{"kill", "n1", "n2"}, exitUsage, "unexpected argument"},
+		{[]string{"cut", "n1"}, exitUsage, "missing arguments"},
+		{[]string{"smash", "n1"}, exitUsage, `unknown command "smash"`},
 		{[]string{"heal", "--chaos-url", plain}, exitUsage, `--chaos-url "` + plain + `": use http://HOST:PORT`},
-		{[]string{"heal", "--chaos-url", "http://" + nobody(t)}, exitFailed, "start a cluster with \"cartwheel dev --chaos\", or name what it printed as chaos with --chaos-url or CARTWHEEL_CHAOS"},
+		{[]string{"heal", "--chaos-url", "http://" + nobody(t)}, exitFailed, "start a cluster with \"cartwheel dev --chaos\", or pass the URL on its \"chaos\" line with --chaos-url or CARTWHEEL_CHAOS"},
 	} {
 		cartwheel(t, "", append([]string{"chaos"}, tc.args...)...).expect(t, fmt.Sprint(tc.args), tc.code, "", "cartwheel: ", tc.words)
 	}
@@ -95,5 +95,5 @@ func TestChaosUsage(t *testing.T) {
 	// A node in its place is told apart.
 	srv := httptest.NewServer(http.NotFoundHandler())
 	defer srv.Close()
-	cartwheel(t, "", "chaos", "kill", "n1", "--chaos-url", srv.URL).expect(t, "a node", exitFailed, "", "answered status 404, but is not what")
+	cartwheel(t, "", "chaos", "kill", "n1", "--chaos-url", srv.URL).expect(t, "a node", exitFailed, "", "responded with status 404, but is not the chaos controller")
 }

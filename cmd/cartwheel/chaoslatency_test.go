@@ -31,7 +31,7 @@ func TestLatencyUsageErrors(t *testing.T) {
 		"chaos slow n1 20":                `the delay "20" has no unit`,
 		"chaos slow n1 5ms --jitter -1ms": `the jitter "-1ms" is negative`,
 		"chaos slow n1 5ms --jiter 1ms":   "did you mean --jitter?",
-		"chaos delay n1 20ms":             "arguments are missing",
+		"chaos delay n1 20ms":             "missing arguments",
 		"chaos latency moon":              "use lan, zones, regions or none",
 		"dev --latency moon":              `--latency: unknown latency preset "moon"`,
 	} {

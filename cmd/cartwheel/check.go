@@ -29,45 +29,50 @@ func newCheckCmd(remote *remote) *cobra.Command {
 	var o checkOptions
 	cmd := &cobra.Command{
 		Use:   "check",
-		Short: "Find out whether a cluster loses, forgets or resurrects anything",
-		Long: `check writes to and reads from a running cluster as many clients at once, through all endpoints
-that are named, and writes down what each client did and saw. Then it waits until the nodes serve and
-their answers agree, reads everything once more with r=all, and judges the history.
+		Short: "Test a cluster for lost writes, stale reads and resurrected values",
+		Long: `Run concurrent clients against all the given endpoints, and record a history of their operations.
+Then wait for the replicas to converge, read every key with r=all, and check the history for
+consistency violations. The workloads are:
 
-  sets      unique elements are added to sets, siblings merged by union: none may be missing in the end
-  register  values replaced by clients that had read them, and blind writes: each is there or was replaced
-  counter   increments by reading and writing, siblings merged by writer: none may be missing
-  session   with quorums of owners: nobody reads less than what he has read or written before
-  lww       sets on a bucket where the last write wins: what is lost there is counted, not held against it
+  sets      Adds unique elements to sets, and merges siblings by union. No element may be lost.
+  register  Overwrites values, with and without a context. Every value must either survive or
+            have been replaced by a client that had read it.
+  counter   Increments counters by read-modify-write. No increment may be lost.
+  session   Uses strict quorums. A client must always see its own earlier reads and writes.
+  lww       Runs the sets workload on a last-write-wins bucket. Lost elements are counted, but
+            are not violations.
 
-Some reads and writes of all workloads need a quorum of owners (pr, pw, or sloppy_quorum=false): such a
-read must see every such write that was acknowledged before it began, and never answer "not found" to it.
+Every workload also sends some requests with strict quorums (pr, pw or sloppy_quorum=false). A
+strict read must return every strict write that was acknowledged before the read started.
 
-The buckets are new ones, named PREFIX-RANDOM-WORKLOAD; a clean run drops them, unless --keep is given.
-After any other run they stay, as evidence. The exit code is 1 if anything was violated, or could not be
-read in the end. With --judge a saved history is judged again, without a cluster.`,
+check creates buckets named PREFIX-RANDOM-WORKLOAD. It drops them after a run without violations,
+and otherwise keeps them for inspection. The exit code is 1 if there is a violation or a key could
+not be read at the end.
+
+See docs/measure/fault-injection.md.`,
 		Args: arguments(0, 0),
 	}
 	f := cmd.Flags()
 	normal := check.Config{}.WithDefaults()
-	f.DurationVar(&o.cfg.For, "for", normal.For, "how long to load")
-	f.DurationVar(&o.cfg.Settle, "settle", normal.Settle, "how long to wait in the end for equal and complete answers")
-	f.DurationVar(&o.cfg.Timeout, "timeout", normal.Timeout, "of one operation")
-	f.IntVar(&o.cfg.Clients, "clients", normal.Clients, "clients at the same time")
-	f.Float64Var(&o.cfg.Rate, "rate", normal.Rate, "operations per second of each client")
-	f.IntVar(&o.cfg.Keys, "keys", normal.Keys, "keys that each workload uses at a time")
-	f.IntVar(&o.cfg.HotKeys, "hot-keys", normal.HotKeys, "how many of the keys get half of the operations")
-	f.Uint64Var(&o.cfg.Seed, "seed", 0, "of all choices of the clients and of the faults (default: a random one, which is printed)")
-	f.StringSliceVar(&o.cfg.Workloads, "workload", []string{allWorkloads}, "all, or some of sets, register, counter, "+
-		"session, lww, repeated or separated by commas")
-	f.StringVar(&o.cfg.Prefix, "bucket-prefix", normal.Prefix, "beginning of the buckets' names")
-	f.StringVar(&o.cfg.History, "history", "", "file for the history, one JSON object per line (default: "+
-		"a temporary one, kept if there is a violation)")
+	f.DurationVar(&o.cfg.For, "for", normal.For, "how long to run the workloads")
+	f.DurationVar(&o.cfg.Settle, "settle", normal.Settle, "how long to wait at the end for the replicas to converge")
+	f.DurationVar(&o.cfg.Timeout, "timeout", normal.Timeout, "timeout for each operation")
+	f.IntVar(&o.cfg.Clients, "clients", normal.Clients, "number of concurrent clients")
+	f.Float64Var(&o.cfg.Rate, "rate", normal.Rate, "operations per second for each client")
+	f.IntVar(&o.cfg.Keys, "keys", normal.Keys, "number of keys that each workload uses at a time")
+	f.IntVar(&o.cfg.HotKeys, "hot-keys", normal.HotKeys, "number of keys that receive half of all operations")
+	f.Uint64Var(&o.cfg.Seed, "seed", 0, "random `seed` for the clients and the faults (default: a random number, which is printed)")
+	f.StringSliceVar(&o.cfg.Workloads, "workload", []string{allWorkloads}, "comma-separated `workloads` to run: sets, register, counter, "+
+		"session, lww or all")
+	f.StringVar(&o.cfg.Prefix, "bucket-prefix", normal.Prefix, "prefix for the names of the test buckets")
+	f.StringVar(&o.cfg.History, "history", "", "write the history as JSON lines to this `file` (default: a temporary file that is kept after "+
+		"a violation)")
 	f.BoolVar(&o.cfg.Weak, "weak", false, "send some writes with w=1; such a write can be lost if a single disk is lost")
-	f.StringVar(&o.cfg.Chaos, "chaos", "", "URL that \"cartwheel dev --chaos\" prints: its nodes are killed, paused and cut off meanwhile")
-	f.BoolVar(&o.cfg.Wipe, "wipe", false, "with --chaos: nodes also lose their objects, one node at a time")
-	f.StringVar(&o.judge, "judge", "", "judge this history instead of making one")
-	f.BoolVar(&o.keep, "keep", false, "do not drop the buckets after a clean run")
+	f.StringVar(&o.cfg.Chaos, "chaos", "", "`URL` of the chaos controller of \"cartwheel dev --chaos\", to kill, pause and partition nodes "+
+		"during the run")
+	f.BoolVar(&o.cfg.Wipe, "wipe", false, "with --chaos, also wipe the objects of one node at a time")
+	f.StringVar(&o.judge, "judge", "", "check a saved history `file` instead of running against a cluster")
+	f.BoolVar(&o.keep, "keep", false, "keep the test buckets even if there are no violations")
 	addJSONFlag(cmd, &o.asJSON)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if o.judge != "" {
@@ -101,7 +106,7 @@ func judgeHistory(cmd *cobra.Command, o checkOptions) error {
 	var clash error
 	for _, name := range []string{"for", "settle", "seed", "workload", "history", "chaos"} {
 		if cmd.Flags().Changed(name) {
-			clash = errors.Join(clash, fmt.Errorf("--%s has no meaning with --judge", name))
+			clash = errors.Join(clash, fmt.Errorf("--%s cannot be combined with --judge", name))
 		}
 	}
 	if clash != nil {
@@ -129,7 +134,7 @@ func runCheck(cmd *cobra.Command, remote *remote, o checkOptions) error {
 	stop()
 	if err != nil {
 		if path != "" && !errors.Is(err, context.Canceled) {
-			warn(stderr, "the history until then is in %s", path)
+			warn(stderr, "the incomplete history is in %s", path)
 		}
 	} else {
 		err = printReport(cmd, o, report, path)
@@ -138,7 +143,7 @@ func runCheck(cmd *cobra.Command, remote *remote, o checkOptions) error {
 	case err == nil && !o.keep:
 		cleanUp(cmd, remote, run.Buckets())
 	case !o.asJSON && (report != nil || path != ""):
-		warn(stderr, "the buckets stay; \"cartwheel bucket drop\" removes %s", strings.Join(run.Buckets(), ", "))
+		warn(stderr, `the test buckets were kept; use "cartwheel bucket drop" to remove %s`, strings.Join(run.Buckets(), ", "))
 	}
 	return err
 }

@@ -149,8 +149,8 @@ func TestCheckClean(t *testing.T) {
 		t.Fatalf("got %+v", got)
 	}
 	for _, want := range []string{
-		"WORKLOAD ", "sets ", "register ", "counter ", "session ", "lww ", "lww: where the last write wins, ", " acknowledged adds were lost (",
-		"clean: no violation in ", " of 8 clients, 0 faults, seed 7; history in " + file + "\n",
+		"WORKLOAD ", "sets ", "register ", "counter ", "session ", "lww ", "lww: last-write-wins lost ", " acknowledged adds (",
+		"clean: no violations in ", " by 8 clients, 0 faults, seed 7; history in " + file + "\n",
 	} {
 		if !strings.Contains(got.stdout, want) {
 			t.Errorf("the output lacks %q:\n%s", want, got.stdout)
@@ -192,7 +192,7 @@ func TestCheckFindsLoss(t *testing.T) {
 		t.Errorf("the evidence in %v was dropped", n.dropped)
 	}
 	again := cartwheel(t, "", "check", "--judge", result.History)
-	if again.code != exitFailed || !strings.Contains(again.stdout, "\nlost: ") || !strings.Contains(again.stdout, "acknowledged 204 by http://127.0.0.1:") ||
+	if again.code != exitFailed || !strings.Contains(again.stdout, "\nlost: ") || !strings.Contains(again.stdout, "acknowledged with status 204 by http://127.0.0.1:") ||
 		!strings.Contains(again.stdout, "not clean: ") || !strings.Contains(again.stdout, "; history in "+result.History) {
 		t.Errorf("judged again: %+v", again)
 	}
@@ -223,21 +223,21 @@ func TestCheckRefuses(t *testing.T) {
 		code int
 		says string
 	}{
-		{[]string{"--clients", "0"}, exitUsage, "0 clients"},
-		{[]string{"--clients", "2000"}, exitUsage, "2000 clients"},
-		{[]string{"--rate", "-1"}, exitUsage, "the rate -1"},
-		{[]string{"--rate", "0"}, exitUsage, "the rate 0"},
-		{[]string{"--for", "0"}, exitUsage, "0s of load"},
-		{[]string{"--bucket-prefix", ""}, exitUsage, "no prefix"},
-		{[]string{"--for", "-1s"}, exitUsage, "-1s of load"},
-		{[]string{"--workload", "sets,nope"}, exitUsage, `no workload "nope"`},
-		{[]string{"--workload", "sets,sets"}, exitUsage, "named twice"},
-		{[]string{"extra"}, exitUsage, "too many arguments"},
-		{[]string{"--judge", "x", "--seed", "1"}, exitUsage, "--seed has no meaning with --judge"},
+		{[]string{"--clients", "0"}, exitUsage, "--clients 0 is not"},
+		{[]string{"--clients", "2000"}, exitUsage, "--clients 2000 is not"},
+		{[]string{"--rate", "-1"}, exitUsage, "--rate -1"},
+		{[]string{"--rate", "0"}, exitUsage, "--rate 0"},
+		{[]string{"--for", "0"}, exitUsage, "--for 0s is not"},
+		{[]string{"--bucket-prefix", ""}, exitUsage, "--bucket-prefix must not be empty"},
+		{[]string{"--for", "-1s"}, exitUsage, "--for -1s is not"},
+		{[]string{"--workload", "sets,nope"}, exitUsage, `unknown workload "nope"`},
+		{[]string{"--workload", "sets,sets"}, exitUsage, "listed twice"},
+		{[]string{"extra"}, exitUsage, "unexpected argument"},
+		{[]string{"--judge", "x", "--seed", "1"}, exitUsage, "--seed cannot be combined with --judge"},
 		{[]string{"--judge", missing}, exitFailed, "no such file"},
 		{[]string{"--history", missing, "--for", "10ms"}, exitFailed, "create the history"},
-		{[]string{"--endpoint", nobody(t)}, exitFailed, "no node answered"},
-		{[]string{"--chaos", "http://" + nobody(t), "--for", "10ms"}, exitFailed, "ask the control of faults"},
+		{[]string{"--endpoint", nobody(t)}, exitFailed, "no node responded"},
+		{[]string{"--chaos", "http://" + nobody(t), "--for", "10ms"}, exitFailed, "query the chaos controller"},
 	} {
 		got := cartwheel(t, "", append([]string{"check"}, c.args...)...)
 		if got.code != c.code || !strings.Contains(got.stderr, c.says) || got.stdout != "" || strings.Contains(got.stderr, "check: ") {
@@ -254,7 +254,7 @@ func TestCheckPrintsEveryKind(t *testing.T) {
 	}
 	r.Violations = append(r.Violations, check.Violation{Kind: "lost", Workload: "sets", Key: "k", Text: "the\x1b[31mlast"})
 	got := renderCheck(makePalette(false), r, "")
-	want := []string{"\nstale: sets/k: number 9\n", "\nlost: sets/k: the\\x1b[31mlast\n", "\nand 20 more stale; ", "\nnot clean: 1 lost, 30 stale in 0 operations"}
+	want := []string{"\nstale: sets/k: number 9\n", "\nlost: sets/k: the\\x1b[31mlast\n", "\nand 20 more violations of kind stale; ", "\nnot clean: 1 lost, 30 stale in 0 operations"}
 	for _, w := range want {
 		if !strings.Contains(got, w) {
 			t.Errorf("the output lacks %q:\n%s", w, got)

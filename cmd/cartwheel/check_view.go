@@ -38,7 +38,7 @@ func renderCheck(p palette, r *check.Report, path string) string {
 	appendTable(&b, rows)
 	for _, w := range r.Workloads {
 		if w.Lossy && w.Acknowledged > 0 {
-			b.WriteString(p.warn.Sprintf("%s: where the last write wins, %d of %d acknowledged adds were lost (%.1f %%)",
+			b.WriteString(p.warn.Sprintf("%s: last-write-wins lost %d of %d acknowledged adds (%.1f%%), which is not a violation",
 				w.Name, w.Lost, w.Acknowledged, 100*float64(w.Lost)/float64(w.Acknowledged)) + "\n")
 		}
 	}
@@ -62,15 +62,15 @@ func appendViolations(b *strings.Builder, r *check.Report) {
 	}
 	for _, kind := range slices.Sorted(maps.Keys(r.Kinds)) {
 		if more := r.Kinds[kind] - shownViolations; more > 0 {
-			fmt.Fprintf(b, "and %d more %s; --json lists them, also of a saved history with --judge\n", more, kind)
+			fmt.Fprintf(b, "and %d more violations of kind %s; use --json to list them, with --judge for a saved history\n", more, kind)
 		}
 	}
 }
 
 func checkVerdict(p palette, r *check.Report, operations int) string {
-	what := fmt.Sprintf(" in %d operations of %d clients, %d faults, seed %d", operations, r.Info.Clients, r.Faults, r.Info.Seed)
+	what := fmt.Sprintf(" in %d operations by %d clients, %d faults, seed %d", operations, r.Info.Clients, r.Faults, r.Info.Seed)
 	if r.Clean {
-		return p.good.Sprint("clean: no violation") + what
+		return p.good.Sprint("clean: no violations") + what
 	}
 	var kinds []string
 	for _, kind := range slices.Sorted(maps.Keys(r.Kinds)) {

@@ -9,6 +9,8 @@ import (
 	"cartwheel/client"
 	"cartwheel/internal/memory"
 	"cartwheel/internal/verdict"
+
+	"github.com/fatih/color"
 )
 
 // clusterStatus is a cluster as it is printed.
@@ -28,14 +30,14 @@ func (s clusterStatus) findings(p palette) string {
 	var b strings.Builder
 	for i, f := range s.Verdict.Findings {
 		if i == maxFindings {
-			fmt.Fprintf(&b, "and %d more, see --json\n", len(s.Verdict.Findings)-i)
+			fmt.Fprintf(&b, "and %d more; use --json to see all\n", len(s.Verdict.Findings)-i)
 			break
 		}
 		paint := p.warn
 		if f.State == string(verdict.Trouble) {
 			paint = p.bad
 		}
-		fmt.Fprintf(&b, "%s: %s\n", paint.Sprint(printable(f.State)), printable(f.What+"; "+f.Do))
+		fmt.Fprintf(&b, "%s: %s\n", paint.Sprint(healthName(verdict.State(f.State))), printable(f.What+"; "+f.Do))
 	}
 	return b.String()
 }
@@ -45,26 +47,26 @@ func (s clusterStatus) render(p palette) string {
 	b.WriteString(s.findings(p))
 	b.WriteString(s.peers(p))
 	b.WriteString(s.auth(p))
-	alive := 0
+	up := 0
 	for _, m := range s.Members {
-		if m.Alive {
-			alive++
+		if s.memberState(m) == stateUp {
+			up++
 		}
 	}
-	settled, paint := "settled", p.good
+	settled, paint := "stable", p.good
 	if !s.Settled {
-		settled, paint = "not settled: a change of the ring is under way", p.warn
+		settled, paint = "membership change in progress", p.warn
 	}
-	fmt.Fprintf(&b, "ring version %d, %s; %d of %d members alive\n\n", s.RingVersion, paint.Sprint(settled), alive, len(s.Members))
-	b.WriteString(renderMembers(s.Members, p))
+	fmt.Fprintf(&b, "ring version %d, %s; %d of %d members up\n\n", s.RingVersion, paint.Sprint(settled), up, len(s.Members))
+	b.WriteString(renderMembers(s, p))
 	renderVersions(&b, s.Versions, p)
 	b.WriteString(renderTLS(s.Members, p))
 	renderRepair(&b, s.Repair, printable(s.Node), p)
 	if s.MemoryLimit > 0 {
-		fmt.Fprintf(&b, "%s may take %s of memory\n", printable(s.Node), memory.Format(s.MemoryLimit))
+		fmt.Fprintf(&b, "memory limit of %s: %s\n", printable(s.Node), memory.Format(s.MemoryLimit))
 	}
 	if s.Fenced != "" && s.Verdict == nil {
-		fmt.Fprintf(&b, "\n%s\n", p.bad.Sprintf("%s takes no writes: %s", printable(s.Node), printable(s.Fenced)))
+		fmt.Fprintf(&b, "\n%s\n", p.bad.Sprintf("%s is read-only: %s", printable(s.Node), printable(s.Fenced)))
 	}
 	return b.String()
 }
@@ -84,27 +86,27 @@ func renderRepair(b *strings.Builder, r client.Repair, node string, p palette) {
 		fmt.Fprintf(b, format+"\n", args...)
 	}
 	for _, h := range r.Hints {
-		text := fmt.Sprintf("%s keeps %d hints for %s", node, h.Count, printable(h.Owner))
+		text := fmt.Sprintf("%s holds %d hints for %s", node, h.Count, printable(h.Owner))
 		if h.Error != "" {
-			text += "; not delivered: " + printable(h.Error)
+			text += "; the last handoff failed: " + printable(h.Error)
 		}
 		say("%s", p.warn.Sprint(text))
 	}
 	for _, d := range r.Dirty {
-		say("%s", p.warn.Sprintf("%s lacks writes in %s, to be compared with it first", printable(d.Owner), partitions(len(d.Partitions))))
+		say("%s", p.warn.Sprintf("%s needs repair in %s, which anti-entropy will check first", printable(d.Owner), partitions(len(d.Partitions))))
 	}
 	if n := len(r.Unsure); n > 0 {
-		say("%s", p.bad.Sprintf("%s may lack acknowledged writes in %s and does not vote on reads of them", node, partitions(n)))
+		say("%s", p.bad.Sprintf("%s is recovering %s, for which it does not serve reads yet", node, partitions(n)))
 	}
 	if r.Rebuilding > 0 {
-		say("%s is scanning %s before they can be compared", node, partitions(r.Rebuilding))
+		say("%s is building the Merkle trees of %s for anti-entropy", node, partitions(r.Rebuilding))
 	}
 	for _, v := range r.Verified {
-		age := fmt.Sprintf("all within the last %.0f s", v.OldestSeconds)
+		progress := fmt.Sprintf("all %d partitions verified within the last %.0f s", v.Partitions, v.OldestSeconds)
 		if v.Never > 0 {
-			age = fmt.Sprintf("%d not yet since a node last came or went, and may lack writes", v.Never)
+			progress = fmt.Sprintf("%d of %d partitions verified since a node went down or came back", v.Partitions-v.Never, v.Partitions)
 		}
-		say("%s and %s compare %d partitions: %s", node, printable(v.Peer), v.Partitions, age)
+		say("anti-entropy between %s and %s: %s", node, printable(v.Peer), progress)
 	}
 }
 
@@ -115,17 +117,62 @@ func partitions(n int) string {
 	return fmt.Sprintf("%d partitions", n)
 }
 
-func memberRow(m client.Member, p palette) []cell {
-	row := cells(m.Name, short(m.UUID), m.Status, "yes", dash(m.Storage), dash(m.Zone), strconv.Itoa(m.Partitions),
-		fmt.Sprintf("%.1f%%", 100*m.Share), dash(m.HTTP))
-	row[3].paint = p.good
+// healthName returns the word that people see for a health state. JSON output keeps the released values.
+func healthName(state verdict.State) string {
+	switch state {
+	case verdict.Well:
+		return "healthy"
+	case verdict.Mending:
+		return "repairing"
+	case verdict.Trouble:
+		return "degraded"
+	}
+	return printable(string(state))
+}
+
+// The states of a member.
+const (
+	stateUp           = "up"
+	stateDown         = "down"         // gossip reports it as failed or stopped
+	stateUnresponsive = "unresponsive" // gossip reports it as up, but requests to it fail
+)
+
+// memberState returns the state of a member. Gossip and the circuit breaker need a few seconds to notice a crash, whereas
+// the health findings are based on requests that have just failed. The state uses all three, so that the member count,
+// the table and the findings agree.
+func (s clusterStatus) memberState(m client.Member) string {
 	if !m.Alive {
-		row[3] = cell{"no", p.bad}
-		row[4].text = "-" // the last it said of its store may no longer be true
-	} else if m.Calls == "open" {
-		row[3] = cell{"silent", p.warn}
-	} else if m.Storage == "down" {
-		row[4].paint = p.bad
+		return stateDown
+	}
+	if s.Verdict != nil {
+		for _, f := range s.Verdict.Findings {
+			switch {
+			case f.Member != m.Name:
+			case f.Kind == verdict.Away:
+				return stateDown
+			case f.Kind == verdict.Silent:
+				return stateUnresponsive
+			}
+		}
+	}
+	if m.Calls == "open" {
+		return stateUnresponsive
+	}
+	return stateUp
+}
+
+func memberRow(m client.Member, state string, p palette) []cell {
+	row := cells(m.Name, short(m.UUID), m.Status, state, dash(m.Storage), dash(m.Zone), strconv.Itoa(m.Partitions),
+		fmt.Sprintf("%.1f%%", 100*m.Share), dash(m.HTTP))
+	if m.Storage == "down" {
+		row[4] = cell{"read-only", p.bad}
+	}
+	row[3].paint = map[string]*color.Color{stateUp: p.good, stateUnresponsive: p.warn, stateDown: p.bad}[state]
+	if state != stateUp {
+		row[4] = cell{text: "-"} // its last report about its storage may be out of date
+	}
+	if m.Status == "removed" {
+		row[2].text = "force-removed"
 	}
 	if m.Status != "member" {
 		row[2].paint = p.warn

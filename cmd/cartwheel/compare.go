@@ -36,13 +36,13 @@ func conclusion(p palette, replicas []replicaState, states []verdict.CopyState) 
 	}
 	tail := ""
 	if len(silent) > 0 {
-		tail = p.warn.Sprintf("; no answer from %s", strings.Join(silent, ", "))
+		tail = p.warn.Sprintf("; no response from %s", strings.Join(silent, ", "))
 	}
 	switch {
 	case len(off) > 0:
-		return p.bad.Sprintf("replicas differ: %s", strings.Join(off, ", ")) + "; a read with r=all repairs the owners" + tail
+		return p.bad.Sprintf("replicas out of sync: %s", strings.Join(off, ", ")) + "; read the key with --r all to trigger read repair" + tail
 	case !held:
-		return "no replica that answered has this key" + tail
+		return "none of the replicas that responded has this key" + tail
 	}
-	return p.good.Sprint("all copies are equal") + tail
+	return p.good.Sprint("all replicas that responded are in sync") + tail
 }

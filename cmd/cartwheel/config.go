@@ -13,21 +13,13 @@ import (
 func newConfigCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
-		Short: "Check and write configuration files of nodes",
-		Long: `The file that "cartwheel serve --config FILE" reads is YAML with the flags of "serve" as keys, one
-NAME: VALUE on each line.`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usagef("there is no config command %q; \"cartwheel config --help\" lists them", args[0])
-			}
-			return nil
-		},
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := cmd.Help(); err != nil {
-				return err
-			}
-			return usagef("name what to do with configuration files")
-		},
+		Short: "Validate a node's configuration file, or print an example",
+		Long: `"cartwheel serve --config FILE" reads a YAML file with one NAME: VALUE pair per line. The names are
+those of the flags of "serve".
+
+See docs/reference/configuration.md.`,
+		Args: noUnknownCommand,
+		RunE: requireSubcommand,
 	}
 	cmd.AddCommand(newConfigCheckCmd(), newConfigExampleCmd())
 	return cmd
@@ -36,12 +28,12 @@ NAME: VALUE on each line.`,
 func newConfigCheckCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check FILE",
-		Short: "Say whether a node would take a configuration file",
-		Long: `check reads a configuration file as "cartwheel serve" would, names every mistake in it with its line, and starts
-nothing. It looks at the file alone: neither at flags nor at the environment, nor whether names resolve
-and ports are free.
+		Short: "Validate a configuration file",
+		Long: `Validate a configuration file without starting a node, and report every error with its line number.
+The command ignores flags and environment variables, and does not check whether host names resolve
+or ports are free.
 
-Exit codes: 0 a node takes it, 1 it has mistakes, 2 wrong usage or a file that cannot be read.`,
+The exit code is 0 if the file is valid, 1 if it has errors, and 2 if it cannot be read.`,
 		Example: `  cartwheel config check /etc/cartwheel.yaml && systemctl restart cartwheel`,
 		Args:    arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -51,15 +43,15 @@ Exit codes: 0 a node takes it, 1 it has mistakes, 2 wrong usage or a file that c
 			}
 			missing, idle, err := settings.Check(args[0], data)
 			for _, name := range idle {
-				warn(cmd.ErrOrStderr(), "%s: has no effect", name)
+				warn(cmd.ErrOrStderr(), "warning: %s has no effect", name)
 			}
 			if err != nil {
 				warn(cmd.ErrOrStderr(), "%v", err)
 				return codeError(exitFailed)
 			}
-			verdict := args[0] + " is good"
+			verdict := args[0] + " is valid"
 			if len(missing) > 0 {
-				verdict += "; it leaves to flags or the environment: " + strings.Join(missing, ", ")
+				verdict += "; these settings must come from flags or the environment: " + strings.Join(missing, ", ")
 			}
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), verdict)
 			return err
@@ -70,7 +62,7 @@ Exit codes: 0 a node takes it, 1 it has mistakes, 2 wrong usage or a file that c
 func newConfigExampleCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "example",
-		Short: "Print a configuration file with every setting, its default and what it does",
+		Short: "Print an example configuration file that describes every setting and its default",
 		Example: `  cartwheel config example > cartwheel.yaml
   cartwheel serve --config cartwheel.yaml`,
 		Args: arguments(0, 0),

@@ -29,17 +29,17 @@ func TestConfigCheckRefuses(t *testing.T) {
 func TestConfigCheckAccepts(t *testing.T) {
 	for _, c := range []struct{ yaml, verdict, warning string }{
 		{"name: a\ndata: d\n", "", ""},
-		{"# nothing yet\n", "; it leaves to flags or the environment: --name, --data", ""},
-		{"---\n", "; it leaves to flags or the environment: --name, --data", ""},
-		{"name: a\ndata: d\nhttp: 0.0.0.0:8098\n", "; it leaves to flags or the environment: --insecure", ""},
-		{"name: a\ndata: d\nconfig: other.yaml\n---\nzone: b\n", "", "second \"---\": has no effect\nconfig: has no effect\n"},
+		{"# nothing yet\n", "; these settings must come from flags or the environment: --name, --data", ""},
+		{"---\n", "; these settings must come from flags or the environment: --name, --data", ""},
+		{"name: a\ndata: d\nhttp: 0.0.0.0:8098\n", "; these settings must come from flags or the environment: --insecure", ""},
+		{"name: a\ndata: d\nconfig: other.yaml\n---\nzone: b\n", "", "second \"---\" has no effect\nconfig has no effect\n"},
 	} {
 		path := configFile(t, c.yaml)
 		words := []string{}
 		for line := range strings.Lines(c.warning) {
 			words = append(words, line)
 		}
-		cartwheel(t, "", "config", "check", path).expect(t, c.yaml, exitDone, path+" is good"+c.verdict+"\n", words...)
+		cartwheel(t, "", "config", "check", path).expect(t, c.yaml, exitDone, path+" is valid"+c.verdict+"\n", words...)
 	}
 	cartwheel(t, "", "config", "check", "missing.yaml").expect(t, "no file", exitUsage, "", "missing.yaml", "no such file")
 	cartwheel(t, "", "config", "check", t.TempDir()).expect(t, "a directory", exitUsage, "", "is a directory")

@@ -24,9 +24,9 @@ func newCountCmd(remote *remote) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "count BUCKET",
-		Short: "Count the keys of a bucket",
-		Long: `count prints how many keys a bucket holds. The nodes scan all that they store in the bucket, but send
-no keys. If some part cannot be counted, it fails and prints no number.`,
+		Short: "Count the keys in a bucket",
+		Long: `Print the number of keys in a bucket. The nodes scan the bucket but do not transfer the keys. If
+some partitions cannot be counted, the command fails without printing a number.`,
 		Example: `  cartwheel count fruit
   cartwheel count fruit --prefix a --json`,
 		Args: arguments(1, 1),

@@ -31,11 +31,11 @@ type credentials struct {
 }
 
 func (c *credentialFiles) addFlags(f *pflag.FlagSet) {
-	f.StringVar(&c.ca, "ca", "", "`file` with the certificate of the cluster's authority (environment: "+settings.CAVariable+")")
+	f.StringVar(&c.ca, "ca", "", "`file` with the cluster's CA certificate (environment: "+settings.CAVariable+")")
 	f.StringVar(&c.token, "token-file", "",
 		"`file` with your token (environment: "+settings.TokenFileVariable+", or the token itself in "+settings.TokenVariable+")")
 	f.StringVar(&c.cert, "cert", "", "`file` with your client certificate (environment: "+settings.CertVariable+")")
-	f.StringVar(&c.key, "cert-key", "", "`file` with the key of --cert (environment: "+settings.CertKeyVariable+")")
+	f.StringVar(&c.key, "cert-key", "", "`file` with the private key for --cert (environment: "+settings.CertKeyVariable+")")
 }
 
 // refuseForNodes keeps "serve --cert ..." from starting a node that only seems to be protected.
@@ -44,7 +44,7 @@ func (c credentialFiles) refuseForNodes(cmd *cobra.Command) error {
 	if instead == "" || c == (credentialFiles{}) {
 		return nil
 	}
-	return usagef("--ca, --cert, --cert-key and --token-file are for commands that talk to a node; %s takes %s", cmd.Name(), instead)
+	return usagef("--ca, --cert, --cert-key and --token-file are only for commands that connect to a node; for %s, use %s", cmd.Name(), instead)
 }
 
 // read reads what the flags name, or else the environment.
@@ -87,7 +87,7 @@ func readToken(file string) (string, error) {
 	}
 	words := strings.Fields(string(text))
 	if len(words) != 1 {
-		return "", fmt.Errorf("%s must hold one token and nothing else, as \"cartwheel token add\" prints it", file)
+		return "", fmt.Errorf(`%s must contain exactly one token, as printed by "cartwheel token add"`, file)
 	}
 	return words[0], nil
 }
@@ -98,12 +98,12 @@ func readTLS(ca, cert, key string) (*tls.Config, error) {
 	}
 	config := &tls.Config{}
 	if ca != "" {
-		text, err := readPEM("authority", ca)
+		text, err := readPEM("CA certificate", ca)
 		if err != nil {
 			return nil, err
 		}
 		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("%s holds no certificate in PEM form; --ca takes the cluster's ca.crt", ca)
+			return nil, fmt.Errorf("%s contains no PEM certificate; pass the cluster's ca.crt with --ca", ca)
 		}
 	}
 	if cert != "" || key != "" {
@@ -128,7 +128,7 @@ func readKeyPair(cert, key string) (tls.Certificate, error) {
 	}
 	pair, err := tls.X509KeyPair(certText, keyText)
 	if err != nil {
-		return pair, fmt.Errorf("%s and %s are not a certificate and its key: %w", cert, key, err)
+		return pair, fmt.Errorf("%s and %s are not a matching certificate and private key: %w", cert, key, err)
 	}
 	return pair, nil
 }
@@ -157,7 +157,7 @@ func readCredential(what, file string) (text []byte, err error) {
 		return nil, fmt.Errorf("read the %s from the file %s: %w", what, name, e.Err)
 	}
 	if len(text) > maxCredentialBytes {
-		return nil, fmt.Errorf("%s has more than %d MiB, so it is no %s", file, maxCredentialBytes>>20, what)
+		return nil, fmt.Errorf("%s is larger than %d MiB, which is too large for a %s file", file, maxCredentialBytes>>20, what)
 	}
 	return bytes.Map(func(r rune) rune {
 		if r == 0 || r > '~' {

@@ -44,14 +44,14 @@ func TestTokenAsPeopleSaveIt(t *testing.T) {
 func TestWrongCredentialFiles(t *testing.T) {
 	word := savedAs(t, "word")
 	for line, want := range map[string]string{
-		"status --token-file " + savedAs(t, ""):              "must hold one token",
-		"status --token-file " + savedAs(t, "- name: admin"): "must hold one token",
+		"status --token-file " + savedAs(t, ""):              "must contain exactly one token",
+		"status --token-file " + savedAs(t, "- name: admin"): "must contain exactly one token",
 		"status --token-file cwt_" + strings.Repeat("a", 52): "from the file cwt_...: no such file",
 		"status --ca " + t.TempDir():                         "is a directory",
-		"status --ca " + word:                                "holds no certificate",
+		"status --ca " + word:                                "contains no PEM certificate",
 		"status --cert " + word:                              "needs both",
-		"status --cert " + word + " --cert-key " + word:      "are not a certificate and its key",
-		"serve --token-file " + word:                         "serve takes --certs DIR",
+		"status --cert " + word + " --cert-key " + word:      "are not a matching certificate and private key",
+		"serve --token-file " + word:                         "for serve, use --certs DIR",
 	} {
 		cartwheel(t, "", strings.Fields(line)...).expect(t, line, exitUsage, "", want)
 	}
@@ -74,7 +74,7 @@ func expectAllSay(t *testing.T, flags, want string) {
 }
 
 func TestRefusalsEndEveryCommand(t *testing.T) {
-	for status, want := range map[int]string{401: "give a token with --token-file", 403: "not allowed: why", 426: "write https://"} {
+	for status, want := range map[int]string{401: "pass a valid token with --token-file", 403: "permission denied: why", 426: "use https://"} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(status)
@@ -94,7 +94,7 @@ func TestBackupWaitsItsTurn(t *testing.T) {
 	}))
 	defer s.Close()
 	cartwheel(t, "", "backup", filepath.Join(t.TempDir(), "new"), "--retry-for=500ms", "--endpoint", s.URL).
-		expect(t, "backup", exitFailed, "", "limits this client", "try again in 7s")
+		expect(t, "backup", exitFailed, "", "is rate limiting this client", "try again in 7s")
 	if n := requests.Load(); n != 2 {
 		t.Errorf("%d requests, want one before the wait and one after it", n)
 	}
@@ -122,10 +122,10 @@ func TestWrongCertificatesAreNamed(t *testing.T) {
 	now := time.Now()
 	good, _ := issue(certs.Days(1))
 	old, other := issue(certs.Validity{From: now.Add(-time.Hour), Until: now.Add(-time.Minute)})
-	expectAllSay(t, serve(good, other), "is of an unknown authority (")
+	expectAllSay(t, serve(good, other), "is signed by an unknown CA (")
 	expectAllSay(t, serve(old, other), "expired on "+certs.Date(now.Add(-time.Minute)))
 	expectAllSay(t, serve(issue(certs.Validity{From: now.AddDate(0, 0, 1), Until: now.AddDate(0, 0, 2)})), "check the clocks")
-	got := certificateFault(good.Certificate().Leaf.VerifyHostname("b.example"), now)
+	got := describeFault(good.Certificate().Leaf.VerifyHostname("b.example"), now)
 	if !strings.Contains(got, "a.example") || !strings.Contains(got, "not for b.example") {
 		t.Errorf("of a wrong name: %s", got)
 	}
@@ -162,7 +162,7 @@ func TestRefusedClientCertificateIsNamed(t *testing.T) {
 	for flags, want := range map[string]string{
 		oldFlags:   "client shop of cluster c expired on " + certs.Date(old.Chain[0].NotAfter),
 		earlyFlags: "client shop of cluster c is not valid before " + certs.Date(early.Chain[0].NotBefore),
-		otherFlags: `client shop of cluster c is signed by "` + other.Chain[0].Issuer.CommonName,
+		otherFlags: `client shop of cluster c is signed by the CA "` + other.Chain[0].Issuer.CommonName,
 	} {
 		if r := cartwheel(t, "", strings.Fields(get+flags)...); r.code != exitFailed || strings.Count(r.stderr, want) != 1 {
 			t.Errorf("exit code %d, want %q once in:\n%s", r.code, want, r.stderr)
@@ -200,7 +200,12 @@ func TestPeerPortAsEndpoint(t *testing.T) {
 				_ = c.(*net.TCPConn).SetLinger(0)
 			}
 		}))
-		cartwheel(t, "", "status", "--endpoint", s.URL).expect(t, "status", exitFailed, "", "no node answered", "its --peer address")
+		cartwheel(t, "", "status", "--endpoint", s.URL).expect(t, "status", exitFailed, "", "no node responded", "its --peer address")
 		s.Close()
 	}
+}
+
+func describeFault(err error, now time.Time) string {
+	fault, advice := certificateFault(err, now)
+	return errorMessage{problem: fault, advice: advice}.String()
 }

@@ -27,10 +27,13 @@ func newDataLossCmd(remote *remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "data-loss",
 		Short: "Show and acknowledge reports of lost data",
-		Long: `The cluster reports data loss when members have lost copies that no other member can supply. Until an operator
-acknowledges the report, "status --check", "scrub" and "backup" fail. Reads and writes continue.
+		Long: `List the cluster's data loss reports. The cluster reports data loss when members have lost replicas
+that cannot be rebuilt from any other member.
 
-data-loss lists the reports. It exits with 1 if one of them is not acknowledged.`,
+Until every report is acknowledged, this command exits with code 1, and "status --check", "scrub"
+and "backup" fail. Reads and writes continue.
+
+See docs/operate/data-loss.md.`,
 		Example: `  cartwheel data-loss
   cartwheel data-loss acknowledge`,
 		Args: arguments(0, 0),
@@ -61,13 +64,13 @@ func newAcknowledgeCmd(remote *remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "acknowledge [ID...]",
 		Short: "Acknowledge reports of lost data, so that health checks and backups succeed again",
-		Long: `acknowledge tells the cluster that you know of the loss. It restores nothing, and later backups lack the lost data.
-Without IDs it shows all reports that are not acknowledged, and asks for confirmation.`,
+		Long: `Acknowledge data loss reports. This does not restore any data, and later backups will not contain
+the lost data. Without IDs, the command shows all unacknowledged reports and asks for confirmation.`,
 		Example: `  cartwheel data-loss acknowledge
   cartwheel data-loss acknowledge 3f2a9c01b7de`,
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			if len(ids) == 0 && !yes && (asJSON || !isTerminal(cmd.InOrStdin())) {
-				return usagef(`cannot ask for confirmation here: add --yes, or name the IDs that "cartwheel data-loss" lists`)
+				return usagef(`cannot ask for confirmation without a terminal or with --json; add --yes, or pass the IDs that "cartwheel data-loss" lists`)
 			}
 			return remote.with(func(c *client.Client) error {
 				loss, err := fetchDataLoss(cmd, c)
@@ -99,7 +102,7 @@ func acknowledgeLoss(cmd *cobra.Command, c *client.Client, ids []string, asJSON 
 			return err
 		}
 		text = "acknowledged: " + printable(strings.Join(ids, ", ")) + "\n"
-		warn(cmd.ErrOrStderr(), "This has restored nothing. Keep the older backups until you have restored the lost data.")
+		warn(cmd.ErrOrStderr(), "Acknowledging does not restore any data. Keep the older backups until you have restored the lost data.")
 	}
 	raw, err := json.Marshal(map[string][]string{"acknowledged": append([]string{}, ids...)})
 	if err != nil {
@@ -111,7 +114,7 @@ func acknowledgeLoss(cmd *cobra.Command, c *client.Client, ids []string, asJSON 
 func fetchDataLoss(cmd *cobra.Command, c *client.Client) (*client.DataLoss, error) {
 	loss, err := c.DataLoss(cmd.Context())
 	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
-		return nil, fmt.Errorf("%s runs a version that does not record data loss: ask a node that has been upgraded", e.Endpoint)
+		return nil, fmt.Errorf("%s runs an older version that does not record data loss; use --endpoint to connect to an upgraded node", e.Endpoint)
 	}
 	return loss, err
 }

@@ -20,10 +20,14 @@ func newDeleteCmd(remote *remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete BUCKET KEY",
 		Short: "Delete a key",
-		Long: `delete deletes a key. With --context, as printed by "get --context-only", only what that read
-saw is deleted, and a write it did not see survives. Without it, the node reads the key first and
-deletes what it finds. That read needs R replicas, so use --rw 1 when only one node is up. A delete
-that you repeat with --request-id, but without --context, always reads from a majority.`,
+		Long: `Delete a key. With --context from "get --context-only", only the values that the get returned are
+deleted, and a newer write survives unless the bucket has allow_mult=false.
+
+Without --context, the node reads the key first and deletes the values that it finds. This read
+needs R replicas, so use --rw 1 when only one node is up. A retry with --request-id but without
+--context always reads from a majority.
+
+See docs/develop/expiry-and-deletes.md.`,
 		Example: `  cartwheel delete fruit plum
   cartwheel delete fruit pear --context "$(cartwheel get fruit pear --context-only)" -v`,
 		Args: arguments(2, 2),
@@ -54,9 +58,9 @@ that you repeat with --request-id, but without --context, always reads from a ma
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&opts.Context, "context", "", "context of the read that this delete follows")
-	f.StringVar(&opts.RW, "rw", "", "R and W when neither is given"+quorumWords)
-	f.BoolVarP(&verbose, "verbose", "v", false, "print the receipt, which says how many replicas took part")
+	f.StringVar(&opts.Context, "context", "", "context from an earlier get; deletes the values that the get returned")
+	f.StringVar(&opts.RW, "rw", "", "quorum for both the read and the write of the delete, unless --r or --w is set"+quorumWords)
+	f.BoolVarP(&verbose, "verbose", "v", false, "print the receipt, which shows how many replicas acknowledged the write")
 	addRequestIDFlag(f, &opts.RequestID)
 	addCommonFlags(f, &key, &opts.Quorum)
 	addReadFlags(f, &opts.Quorum)
@@ -107,7 +111,7 @@ func readsOneReplica(ctx context.Context, c *client.Client, key client.Key, q cl
 func nothingToDelete(cmd *cobra.Command, missing *client.NotFoundError) error {
 	why := "was not found"
 	if missing.Deleted {
-		why = "was deleted before"
+		why = "was already deleted"
 	}
 	warn(cmd.ErrOrStderr(), "cartwheel: nothing to delete: %s %s", printable(missing.Key.String()), why)
 	return codeError(exitNotFound)

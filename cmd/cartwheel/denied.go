@@ -17,27 +17,31 @@ import (
 	"cartwheel/internal/settings"
 )
 
-// tlsSentence says why a handshake failed, and what to do. It returns "" for other errors.
-func tlsSentence(err error, now time.Time) string {
+// describeTLS says why a handshake failed, and what to do. It returns false for other errors.
+func describeTLS(err error, now time.Time) (errorMessage, bool) {
 	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return printable("the certificate of " + askedHost(err) + " " + certificateFault(e.Err, now))
+		fault, advice := certificateFault(e.Err, now)
+		return errorMessage{problem: printable("the certificate of " + askedHost(err) + " " + fault), advice: advice}, true
 	}
 	switch {
 	case errors.Is(err, http.ErrSchemeMismatch):
-		return "the node speaks plain HTTP: write http:// in place of https:// before its address"
+		return errorMessage{problem: "the node does not use TLS", advice: "use http:// instead of https:// in its address"}, true
 	case errors.Is(err, client.ErrTLS):
 		why := cause(err)
 		if alert, ok := errors.AsType[*net.OpError](err); ok { // without the inner words of net/http
 			why = askedHost(err) + ": " + alert.Error()
 		}
-		return fmt.Sprintf("the node refused the TLS connection (%s); --cert must be of the cluster's authority, and valid by the node's clock", why)
+		return errorMessage{
+			problem: fmt.Sprintf("the node rejected the TLS connection (%s)", why),
+			advice:  "--cert must be signed by the cluster's CA, and be valid according to the node's clock",
+		}, true
 	}
-	return ""
+	return errorMessage{}, false
 }
 
 // speaksNoHTTP reports whether something took the connection and gave no HTTP answer, as the peer port of a node does.
 func speaksNoHTTP(err error) bool {
-	return errors.Is(err, syscall.ECONNRESET) || strings.Contains(err.Error(), "malformed HTTP")
+	return errors.Is(err, syscall.ECONNRESET) || isMalformedHTTP(err)
 }
 
 // ownFault returns what is wrong with the client's own certificate for the node that asks for it, or "".
@@ -45,34 +49,35 @@ func ownFault(pair *tls.Certificate, asked *tls.CertificateRequestInfo, now time
 	switch c := pair.Leaf; {
 	case c == nil: // GODEBUG may have it so
 	case now.Before(c.NotBefore) || now.After(c.NotAfter):
-		return certificateFault(x509.CertificateInvalidError{Cert: c, Reason: x509.Expired}, now)
+		fault, advice := certificateFault(x509.CertificateInvalidError{Cert: c, Reason: x509.Expired}, now)
+		return fault + "; " + advice
 	case asked.SupportsCertificate(pair) != nil:
-		return fmt.Sprintf("is signed by %q, which is not in the node's ca.crt", c.Issuer.CommonName)
+		return fmt.Sprintf("is signed by the CA %q, which is not in the node's ca.crt", c.Issuer.CommonName)
 	}
 	return ""
 }
 
-// certificateFault names the authority, the names or the dates that are wrong.
-func certificateFault(err error, now time.Time) string {
+// certificateFault says whether the CA, the host names or the dates of a certificate are wrong, and what to do.
+func certificateFault(err error, now time.Time) (fault, advice string) {
 	if e, ok := errors.AsType[x509.UnknownAuthorityError](err); ok && e.Cert != nil {
-		return fmt.Sprintf("is of an unknown authority (%s); name this cluster's ca.crt with --ca or %s", e.Cert.Issuer, settings.CAVariable)
+		return fmt.Sprintf("is signed by an unknown CA (%s)", e.Cert.Issuer), "pass this cluster's ca.crt with --ca or " + settings.CAVariable
 	}
 	if e, ok := errors.AsType[x509.HostnameError](err); ok {
-		return fmt.Sprintf("is for [%s], not for %s; use one of its names, or name all with \"cartwheel certs node --renew\"",
-			strings.Join(certs.Hosts(e.Certificate), ", "), e.Host)
+		return fmt.Sprintf("is valid for [%s], but not for %s", strings.Join(certs.Hosts(e.Certificate), ", "), e.Host),
+			`connect to one of those addresses, or reissue the certificate for all addresses with "cartwheel certs node --renew"`
 	}
 	if e, ok := errors.AsType[x509.CertificateInvalidError](err); ok && e.Reason == x509.Expired {
 		date := certs.Date
-		whose := ""
+		whose, renew := "", "renew the certificate"
 		if e.Cert.IsCA {
-			whose = "is of an authority that "
+			whose, renew = "is signed by a CA that ", "replace the CA"
 		}
 		if now.Before(e.Cert.NotBefore) {
-			return fmt.Sprintf("%sis not valid before %s, and it is %s here; check the clocks", whose, date(e.Cert.NotBefore), date(now))
+			return fmt.Sprintf("%sis not valid before %s (this machine's time is %s)", whose, date(e.Cert.NotBefore), date(now)), "check the clocks"
 		}
-		return fmt.Sprintf("%sexpired on %s, and it is %s here; replace it", whose, date(e.Cert.NotAfter), date(now))
+		return fmt.Sprintf("%sexpired on %s (this machine's time is %s)", whose, date(e.Cert.NotAfter), date(now)), renew
 	}
-	return fmt.Sprintf("cannot be trusted (%v); check --ca", err)
+	return fmt.Sprintf("cannot be verified (%v)", err), "check --ca"
 }
 
 // askedHost returns the host and port of the request that failed.
@@ -85,20 +90,22 @@ func askedHost(err error) string {
 	return "the node"
 }
 
-// deniedSentence says why a node does not let this client in, and what to do. It returns "" for other answers.
-func deniedSentence(e *client.StatusError, message string) string {
-	message = strings.TrimSuffix(message, "; ")
+// describeDenied says why a node denied access, and what to do. It returns false for other responses.
+func describeDenied(e *client.StatusError, text string) (m errorMessage, ok bool) {
 	switch {
-	case e.Status == http.StatusUnauthorized:
-		message, _, _ = strings.Cut(message, ": send Authorization") // that advice is for programs
-		return fmt.Sprintf("not let in at %s: %s; give a token with --token-file or %s", e.Endpoint, message, settings.TokenVariable)
-	case e.Status == http.StatusForbidden && message != http.StatusText(e.Status):
-		return "not allowed: " + message
+	case errors.Is(e, client.ErrUnauthenticated):
+		m.problem = fmt.Sprintf("authentication failed at %s: %s", e.Endpoint, text)
+		m.advice = "pass a valid token with --token-file or " + settings.TokenVariable
+	case errors.Is(e, client.ErrForbidden) && text != http.StatusText(e.Status):
+		m.problem = "permission denied: " + text
 	case errors.Is(e, client.ErrTLSRequired):
-		return e.Endpoint + " wants TLS: write https:// before its address, and name the cluster's ca.crt with --ca or " + settings.CAVariable
-	case e.Status == http.StatusTooManyRequests:
-		message, _, _ = strings.Cut(message, "; ") // its own advice
-		return fmt.Sprintf("%s limits this client: %s; try again in %v", e.Endpoint, message, max(e.RetryAfter, time.Second))
+		m.problem = e.Endpoint + " requires TLS"
+		m.advice = "use https:// in its address, and pass the cluster's ca.crt with --ca or " + settings.CAVariable
+	case errors.Is(e, client.ErrRateLimited):
+		m.problem = fmt.Sprintf("%s is rate limiting this client: %s", e.Endpoint, text)
+		m.advice = fmt.Sprintf("try again in %v", max(e.RetryAfter, time.Second))
+	default:
+		return m, false
 	}
-	return ""
+	return m, true
 }

@@ -27,25 +27,23 @@ func newDevCmd(remote *remote) *cobra.Command {
 	var o devOptions
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a local cluster, each node a process of its own",
-		Long: `Run a local cluster on 127.0.0.1, each node a process of its own, named n1, n2, ...
-Node i serves HTTP at PORT+10*(i-1); its peer port is one above.
+		Short: "Run a local cluster for development and testing",
+		Long: `Run a cluster on 127.0.0.1, with one process per node. The nodes are named n1, n2, and so on. Node i
+serves HTTP on PORT+10*(i-1), and uses the next port for traffic between nodes.
 
-Without --data the nodes keep their data in a temporary directory that is removed at the
-end. With it they keep it in DIR/n1, DIR/n2, ... and a second start goes on with it.
+Without --data, the data is stored in a temporary directory that is deleted on exit. With --data
+DIR, it is stored in DIR/n1, DIR/n2, and so on, and is reused on the next start. After "dev add" or
+"dev remove", the next start runs the current members and ignores --nodes.
 
-"cartwheel dev add" and "dev remove" change how many nodes there are while it runs. After that, a second start
-with the same --data runs the present members, whatever --nodes says.
+The nodes share the default memory limit of a single node. Set CARTWHEEL_MEMORY to give each node
+its own limit.
 
-The nodes share the memory that one node would take. CARTWHEEL_MEMORY sets that of each instead.
+With --secure, dev creates a certificate authority (CA) and an admin token in DIR/certs, and prints
+an "export" line that lets the other commands connect.
 
-With --secure the nodes require TLS and tokens. dev keeps an authority and an admin's token
-in DIR/certs, and prints the "export" line with which the other commands get in.
+With --chaos, "cartwheel chaos" can inject faults through a controller on 127.0.0.1, at PORT+9.
 
-With --chaos, "cartwheel chaos" kills, pauses and restarts the nodes and cuts the links
-between them; all of these talk to PORT+9, on 127.0.0.1 alone. For trying and testing.
-
-With --latency, the links between the nodes have the latency of a real network.
+With --latency, dev simulates network latency between the nodes.
 ` + presetHelp,
 		Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
@@ -56,7 +54,7 @@ With --latency, the links between the nodes have the latency of a real network.
 				return usagef("--latency: %v", err)
 			}
 			if o.Program, err = os.Executable(); err != nil {
-				return fmt.Errorf("find this program's file: %w", err)
+				return fmt.Errorf("locate the cartwheel binary: %w", err)
 			}
 			o.Flags, o.Restart, o.Export = o.serveFlags(), o.restart, exportLine
 			o.Flags = append(sharedMemory(memory.Detect(), o.Nodes), o.Flags...)
@@ -66,16 +64,16 @@ With --latency, the links between the nodes have the latency of a real network.
 	}
 	cmd.AddCommand(newDevAddCmd(), newDevRemoveCmd(remote))
 	f := cmd.Flags()
-	f.IntVar(&o.Nodes, "nodes", 3, "how many nodes")
+	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes")
 	f.IntVar(&o.Port, "port", 8098, "HTTP port of the first node")
-	f.StringVar(&o.Data, "data", "", "directory of the nodes' data directories")
-	f.IntVar(&o.partitions, "partitions", 256, "partitions of a new ring, a power of two")
-	f.StringVar(&o.durability, "durability", "fsync", "when a write counts: fsync (on the disk) or os (in the page cache)")
-	f.IntVar(&o.n, "n", 3, "replicas of each key in a new ring")
-	f.BoolVar(&o.allowMult, "default-allow-mult", true, "as \"serve --default-allow-mult\", for all nodes")
-	f.BoolVar(&o.Chaos, "chaos", false, "let \"cartwheel chaos\" break the nodes and the links between them")
+	f.StringVar(&o.Data, "data", "", "`directory` for the nodes' data (default: a temporary directory)")
+	f.IntVar(&o.partitions, "partitions", 256, "number of partitions in a new cluster, a power of two")
+	f.StringVar(&o.durability, "durability", "fsync", "when a replica acknowledges a write: fsync (on disk) or os (in the page cache)")
+	f.IntVar(&o.n, "n", 3, "number of replicas of each key in a new cluster")
+	f.BoolVar(&o.allowMult, "default-allow-mult", true, "keep concurrent writes as siblings in buckets that do not set allow_mult")
+	f.BoolVar(&o.Chaos, "chaos", false, `allow fault injection with "cartwheel chaos"`)
 	f.StringVar(&o.Latency, "latency", "", "add network latency between the nodes with a `preset`: "+strings.Join(control.Presets(), ", "))
-	f.BoolVar(&o.Secure, "secure", false, "require TLS, also between the nodes, and tokens")
+	f.BoolVar(&o.Secure, "secure", false, "require tokens, and TLS both for clients and between nodes")
 	return cmd
 }
 
@@ -91,7 +89,7 @@ func (o devOptions) check() error {
 		return usagef("--nodes %d with --port %d: use 1 to 99 nodes on ports up to 65535", o.Nodes, o.Port)
 	}
 	if o.partitions == 0 || o.n == 0 {
-		return usagef("--partitions %d with --n %d: use at least 1", o.partitions, o.n)
+		return usagef("--partitions %d and --n %d must both be at least 1", o.partitions, o.n)
 	}
 	if _, err := node.ParseDurability(o.durability); err != nil {
 		return usageError{err}
@@ -125,5 +123,5 @@ func (o devOptions) restart(name string, command []string) string {
 	for i, arg := range command {
 		words[i] = shellWord(arg)
 	}
-	return strings.Join(words, " ") + "\n  dev does not watch a node started so: stop it by hand"
+	return strings.Join(words, " ") + "\n  dev does not manage a node that you start this way, so you must stop it yourself"
 }

@@ -10,7 +10,7 @@ func TestDevNamesTheRestart(t *testing.T) {
 	command := []string{"/opt/a b/cartwheel", "serve", "--name", "n2", "--data", "/d/it's/n2", "--http", "127.0.0.1:1", "--join", ""}
 	var o devOptions
 	want := `'/opt/a b/cartwheel' serve --name n2 --data '/d/it'\''s/n2' --http 127.0.0.1:1 --join ''
-  dev does not watch a node started so: stop it by hand`
+  dev does not manage a node that you start this way, so you must stop it yourself`
 	if got := o.restart("n2", command); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

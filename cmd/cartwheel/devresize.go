@@ -23,8 +23,8 @@ func newDevAddCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add",
 		Short: "Add a node to the running \"cartwheel dev\"",
-		Long: `add lets a running "cartwheel dev" start one more node, which joins the cluster by itself and ends with the others.
-"cartwheel cluster status" says how far that is.`,
+		Long: `Start one more node in a running "cartwheel dev" cluster. The node joins automatically, and stops
+when dev exits. Run "cartwheel cluster status" to see the progress of the rebalancing.`,
 		Example: `  cartwheel dev add --weight 2`,
 		Args:    arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -55,9 +55,12 @@ func newDevRemoveCmd(remote *remote) *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
-		Short: "Let a node of the running \"cartwheel dev\" leave the cluster",
-		Long: `remove lets a node hand over what it has; then its process ends. A node that does not run is given up, with what
-only it had. "cartwheel cluster status" says how far that is. After "dev --secure" it needs --ca and the admin's token.`,
+		Short: `Remove a node from the running "cartwheel dev"`,
+		Long: `Remove a node from a running "cartwheel dev" cluster. A running node hands off its data and then
+exits. A node that is down is force-removed, and data that only this node had is lost. Run
+"cartwheel cluster status" to see the progress.
+
+If dev was started with --secure, this command needs --ca and the admin token.`,
 		Example: `  cartwheel dev remove n2`,
 		Args:    arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -65,19 +68,19 @@ only it had. "cartwheel cluster status" says how far that is. After "dev --secur
 		},
 	}
 	addDevPortFlag(cmd, &port)
-	cmd.Flags().BoolVar(&force, "force", false, "do it even if a disk has no room for it, or acknowledged writes may be lost")
+	cmd.Flags().BoolVar(&force, "force", false, "proceed even if a disk may fill up or acknowledged writes may be lost")
 	return cmd
 }
 
 func addDevPortFlag(cmd *cobra.Command, port *int) {
-	cmd.Flags().IntVar(port, "port", 8098, "the --port of the running \"cartwheel dev\"; without it, "+chaosVariable+" is used if it is set")
+	cmd.Flags().IntVar(port, "port", 8098, `the --port of the running "cartwheel dev"; if omitted, `+chaosVariable+" is used if it is set")
 }
 
 // withDev calls do with the control of the "cartwheel dev" whose first node has that port. If --port was not given, the
 // environment can name the control, as for "cartwheel chaos".
 func withDev(cmd *cobra.Command, port int, do func(*control.Client) error) error {
 	if port < 1 || port+local.ControlOffset > 65535 {
-		return usagef("--port %d: use that of the running \"cartwheel dev\"", port)
+		return usagef(`--port %d is out of range; use the port of the running "cartwheel dev"`, port)
 	}
 	url := "http://" + net.JoinHostPort("127.0.0.1", strconv.Itoa(port+local.ControlOffset))
 	if !cmd.Flags().Changed("port") {
@@ -94,7 +97,7 @@ func withDev(cmd *cobra.Command, port int, do func(*control.Client) error) error
 		return errors.New(refused.Text)
 	}
 	if errors.Is(err, control.ErrNoAnswer) || errors.Is(err, control.ErrOther) {
-		return fmt.Errorf("no \"cartwheel dev\" answers at %s; start one, or name its --port", at)
+		return fmt.Errorf(`"cartwheel dev" is not responding at %s; start it, or pass the --port that it was started with`, at)
 	}
 	return err
 }
@@ -115,7 +118,7 @@ func removeFromDev(cmd *cobra.Command, remote *remote, c *control.Client, name s
 		}
 	}
 	if len(others) == 0 {
-		return fmt.Errorf("no other node runs that could take over from %s", name)
+		return fmt.Errorf("cannot remove %s, because no other node is running to take over its data", name)
 	}
 	change.Force = force
 	if err := changeAt(cmd.Context(), remote.at(others), change); err != nil {
@@ -124,7 +127,7 @@ func removeFromDev(cmd *cobra.Command, remote *remote, c *control.Client, name s
 	if err := c.Do(cmd.Context(), "remove", control.Request{Node: name}); err != nil {
 		return err
 	}
-	_, err = io.WriteString(cmd.OutOrStdout(), name+" leaves the cluster\n")
+	_, err = io.WriteString(cmd.OutOrStdout(), name+" is leaving the cluster\n")
 	return err
 }
 

@@ -36,15 +36,15 @@ func TestDevResize(t *testing.T) {
 	}
 	at := "--port=" + strconv.Itoa(port-local.ControlOffset)
 	cartwheel(t, "", "dev", "add", at, "--weight", "2").expect(t, "add", exitDone, "n3  http://"+srv.Listener.Addr().String()+"  pid=7 joins the cluster\n")
-	cartwheel(t, "", "dev", "remove", at, "n3").expect(t, "remove", exitDone, "n3 leaves the cluster\n")
-	cartwheel(t, "", "dev", "remove", at, "n2").expect(t, "remove a dead one", exitDone, "n2 leaves the cluster\n")
+	cartwheel(t, "", "dev", "remove", at, "n3").expect(t, "remove", exitDone, "n3 is leaving the cluster\n")
+	cartwheel(t, "", "dev", "remove", at, "n2").expect(t, "remove a dead one", exitDone, "n2 is leaving the cluster\n")
 	want := []string{`/chaos/add{"weight":2}`, `/cluster/change{"leave":["n3"]}`, `/chaos/remove{"node":"n3"}`, `/cluster/change{"remove":["n2"]}`, `/chaos/remove{"node":"n2"}`}
 	if !slices.Equal(asked, want) {
 		t.Errorf("asked %q, want %q", asked, want)
 	}
 	cartwheel(t, "", "dev", "add", at, "--weight", "0").expect(t, "no weight", exitUsage, "", "use 1 to 100")
 	t.Setenv(chaosVariable, srv.URL)
-	cartwheel(t, "", "dev", "remove", "n3").expect(t, "the control in the environment", exitDone, "n3 leaves the cluster\n")
+	cartwheel(t, "", "dev", "remove", "n3").expect(t, "the control in the environment", exitDone, "n3 is leaving the cluster\n")
 	srv.Close()
-	cartwheel(t, "", "dev", "add", at).expect(t, "no dev", exitFailed, "", `no "cartwheel dev" answers at`)
+	cartwheel(t, "", "dev", "add", at).expect(t, "no dev", exitFailed, "", `"cartwheel dev" is not responding at`)
 }

@@ -16,12 +16,13 @@ func newDoctorCmd(remote *remote) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Name the biggest risks of the cluster, and what to do about each",
-		Long: `doctor says what is wrong now, as "status" does, and what will cost data or requests on a bad day: open doors,
-too few machines, writes that are not synced, slow disks. The three biggest risks come first. It changes nothing.
+		Short: "List the biggest risks to the cluster and how to fix them",
+		Long: `List the cluster's current problems, and the risks that could cause data loss or an outage later,
+such as unprotected ports, too few machines, writes without fsync and slow disks. The three biggest
+risks come first. The command changes nothing.
 
-The exit code is 1 for trouble or if no node answers, 6 if the cluster is mending, and else 0. A "warning" is about
-something that you may have chosen, and does not count.`,
+The exit code is 1 if the cluster is degraded or no node responds, 6 if the cluster is repairing,
+and 0 otherwise. A warning may describe a deliberate choice, so it does not affect the exit code.`,
 		Example: `  cartwheel doctor
   cartwheel doctor --json`,
 		Args: arguments(0, 0),
@@ -63,10 +64,10 @@ func diagnose(view *client.Cluster) (diagnosis, error) {
 		Risks   []verdict.Finding
 	}
 	if err := json.Unmarshal(view.Raw, &said); err != nil {
-		return diagnosis{}, fmt.Errorf("read the node's answer: %w", err)
+		return diagnosis{}, fmt.Errorf("parse the node's response: %w", err)
 	}
 	if said.Risks == nil {
-		return diagnosis{}, fmt.Errorf("%s is of an older version, which names no risks; name another node with --endpoint", printable(view.Node))
+		return diagnosis{}, fmt.Errorf("%s runs an older version that does not report risks; use --endpoint to connect to an upgraded node", printable(view.Node))
 	}
 	d := diagnosis{said.Verdict.State, verdict.Ranked(said.Verdict.Findings, said.Risks)}
 	if len(d.Risks) > 0 && d.Risks[0].State == verdict.Trouble {
@@ -80,7 +81,7 @@ const biggestRisks = 3
 
 func (d diagnosis) render(p palette) string {
 	if len(d.Risks) == 0 {
-		return p.good.Sprint("no risk found") + "\n"
+		return p.good.Sprint("no risks found") + "\n"
 	}
 	var b strings.Builder
 	for i, r := range d.Risks {
@@ -88,17 +89,17 @@ func (d diagnosis) render(p palette) string {
 		if r.State == verdict.Trouble {
 			paint = p.bad
 		}
-		state := paint.Sprint(printable(string(r.State)))
+		state := paint.Sprint(healthName(r.State))
 		if i == biggestRisks {
-			b.WriteString("\nbesides:\n")
+			b.WriteString("\nother findings:\n")
 		}
 		switch {
 		case i < biggestRisks:
-			fmt.Fprintf(&b, "%d. %s: %s\n   to do: %s\n", i+1, state, printable(r.What), printable(r.Do))
+			fmt.Fprintf(&b, "%d. %s: %s\n   action: %s\n", i+1, state, printable(r.What), printable(r.Do))
 		case i < biggestRisks+maxFindings:
 			fmt.Fprintf(&b, "%s: %s\n", state, printable(r.String()))
 		default:
-			return b.String() + fmt.Sprintf("and %d more, see --json\n", len(d.Risks)-i)
+			return b.String() + fmt.Sprintf("and %d more; use --json to see all\n", len(d.Risks)-i)
 		}
 	}
 	return b.String()

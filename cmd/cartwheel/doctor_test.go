@@ -15,12 +15,12 @@ func TestDoctor(t *testing.T) {
 		code          int
 		want          string
 	}{
-		"nothing":         {wellStatus, "", exitDone, "no risk found\n"},
-		"a warning":       {wellStatus, warning, exitDone, "1. warning: not synced\n   to do: sync\n"},
-		"a standing risk": {wellStatus, trouble, exitFailed, "1. trouble: open\n   to do: close\n"},
-		"mending":         {mendingStatus, "", exitMending, "1. mending: n2 lacks 7 writes\n   to do: wait\n"},
-		"more than three": {troubleStatus, trouble + "," + warning, exitFailed, "1. trouble: n2 is \\x1b[31maway\n   to do: start it\n" +
-			"2. trouble: open\n   to do: close\n3. warning: not synced\n   to do: sync\n\nbesides:\nmending: n2 lacks 7 writes; wait\n"},
+		"nothing":         {wellStatus, "", exitDone, "no risks found\n"},
+		"a warning":       {wellStatus, warning, exitDone, "1. warning: not synced\n   action: sync\n"},
+		"a standing risk": {wellStatus, trouble, exitFailed, "1. degraded: open\n   action: close\n"},
+		"mending":         {mendingStatus, "", exitMending, "1. repairing: n2 lacks 7 writes\n   action: wait\n"},
+		"more than three": {troubleStatus, trouble + "," + warning, exitFailed, "1. degraded: n2 is \\x1b[31maway\n   action: start it\n" +
+			"2. degraded: open\n   action: close\n3. warning: not synced\n   action: sync\n\nother findings:\nrepairing: n2 lacks 7 writes; wait\n"},
 	} {
 		startAnswering(t, "/cluster", `{"risks":[`+tc.risks+`],`+tc.status[1:])
 		cartwheel(t, "", "doctor").expect(t, name, tc.code, tc.want)
@@ -29,7 +29,7 @@ func TestDoctor(t *testing.T) {
 		}
 	}
 	startAnswering(t, "/cluster", wellStatus)
-	cartwheel(t, "", "doctor").expect(t, "an older node", exitFailed, "", "n1 is of an older version")
+	cartwheel(t, "", "doctor").expect(t, "an older node", exitFailed, "", "n1 runs an older version")
 	t.Setenv(endpointVariable, nobody(t))
-	cartwheel(t, "", "doctor").expect(t, "no node", exitFailed, "", "no node answered")
+	cartwheel(t, "", "doctor").expect(t, "no node", exitFailed, "", "no node responded")
 }

@@ -20,19 +20,9 @@ import (
 func newBucketCmd(remote *remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bucket",
-		Short: "Drop a bucket",
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usagef("there is no bucket command %q; \"cartwheel bucket --help\" lists them", args[0])
-			}
-			return nil
-		},
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := cmd.Help(); err != nil {
-				return err
-			}
-			return usagef("name what to do with a bucket; \"cartwheel buckets\" lists them")
-		},
+		Short: "Manage a bucket as a whole",
+		Args:  noUnknownCommand,
+		RunE:  requireSubcommand,
 	}
 	cmd.AddCommand(newDropCmd(remote))
 	return cmd
@@ -46,12 +36,13 @@ func newDropCmd(remote *remote) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "drop BUCKET",
-		Short: "Delete all keys of a bucket",
-		Long: `drop deletes all keys of a bucket, at a pace that gives way to clients. Keys that are written after it
-began stay, and so do the properties of the bucket. It asks for the name once more, unless --yes is given.
+		Short: "Delete all keys in a bucket",
+		Long: `Delete all keys in a bucket. The bucket's properties are kept, and so are keys that are written
+after the drop has started. The drop is throttled so that it does not slow down clients. Unless you
+pass --yes, you must type the bucket's name to confirm.
 
-Ctrl-C stops the drop; what is deleted stays deleted. If a node dies, the drop goes on at another endpoint.
-A drop that ends early prints the --before with which it goes on.`,
+Ctrl-C stops the drop, but does not bring back deleted keys. An interrupted drop prints the --before
+value with which you can resume it. If a node fails, the drop continues on another endpoint.`,
 		Example: `  cartwheel bucket drop fruit
   cartwheel bucket drop fruit --type shop --yes --before 2026-01-31T12:00:00Z`,
 		Args: arguments(1, 1),
@@ -59,10 +50,10 @@ A drop that ends early prints the --before with which it goes on.`,
 			bucket.Name = args[0]
 			instant, err := time.Parse(time.RFC3339, before)
 			if cmd.Flags().Changed("before") && (err != nil || instant.Unix() < 0) {
-				return usagef("--before %q is not a time like 2026-01-31T12:00:00Z", before)
+				return usagef("--before %q is not a valid time; use a time such as 2026-01-31T12:00:00Z", before)
 			}
 			if !yes && !isTerminal(cmd.InOrStdin()) {
-				return usagef("nobody can be asked here: say --yes to delete all keys of %s", printable(bucket.String()))
+				return usagef("cannot ask for confirmation because standard input is not a terminal; add --yes to delete all keys in %s", printable(bucket.String()))
 			}
 			return remote.with(func(c *client.Client) error {
 				if !yes {
@@ -75,9 +66,9 @@ A drop that ends early prints the --before with which it goes on.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&bucket.Type, "type", "", "bucket type; none means the default type")
-	f.StringVar(&before, "before", "", "spare the keys that were written after this `time` (default: now)")
-	f.BoolVar(&yes, "yes", false, "begin without a question")
+	f.StringVar(&bucket.Type, "type", "", `bucket type (default: the type "default")`)
+	f.StringVar(&before, "before", "", "delete only keys that were written before this `time` (default: now)")
+	f.BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	addJSONFlag(cmd, &asJSON)
 	return cmd
 }
@@ -89,7 +80,7 @@ func confirmDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket) err
 		return err
 	}
 	name := printable(bucket.String())
-	fmt.Fprintf(cmd.ErrOrStderr(), "%s has %d keys. A drop cannot be undone. Type %s to go on: ", name, n, name)
+	fmt.Fprintf(cmd.ErrOrStderr(), "%s has %d keys. Dropping a bucket cannot be undone. Type %s to confirm: ", name, n, name)
 	typed := make(chan string, 1)
 	go func() { // a read of the terminal cannot be called off: after Ctrl-C it ends with the process
 		answer, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // without one: no
@@ -100,7 +91,7 @@ func confirmDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket) err
 		return cmd.Context().Err()
 	case answer := <-typed:
 		if answer != name {
-			return errors.New("that is not the name; nothing was deleted")
+			return errors.New("the name that you typed does not match the bucket; nothing was deleted")
 		}
 		return nil
 	}
@@ -111,7 +102,7 @@ func runDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, before 
 	done, err := dropShown(cmd, c, bucket, before)
 	switch {
 	case err != nil && !done.Before.IsZero():
-		warn(cmd.ErrOrStderr(), "at least %d keys are dropped; to go on, repeat the command with --before %s",
+		warn(cmd.ErrOrStderr(), "dropped at least %d keys so far; to resume, repeat the command with --before %s",
 			done.Dropped, done.Before.Format(time.RFC3339Nano))
 		return err
 	case err != nil:
@@ -119,9 +110,9 @@ func runDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, before 
 	case asJSON:
 		return printJSON(cmd.OutOrStdout(), done)
 	}
-	text := fmt.Sprintf("dropped %d keys of %s", done.Dropped, printable(bucket.String()))
+	text := fmt.Sprintf("dropped %d keys from %s", done.Dropped, printable(bucket.String()))
 	if done.Kept > 0 {
-		text += fmt.Sprintf("; kept %d that were written after %s", done.Kept, done.Before.Format(time.RFC3339Nano))
+		text += fmt.Sprintf("; kept %d keys that were written after %s", done.Kept, done.Before.Format(time.RFC3339Nano))
 	}
 	_, err = fmt.Fprintln(cmd.OutOrStdout(), text)
 	return err
@@ -137,8 +128,8 @@ func dropShown(cmd *cobra.Command, c *client.Client, bucket client.Bucket, befor
 	})
 	defer stop()
 	done, err := c.DropBucket(cmd.Context(), bucket, client.DropOptions{Before: before, Progress: func(d client.Dropped) { now.Store(&d) }})
-	if e, ok := errors.AsType[*client.StatusError](err); ok && strings.HasPrefix(e.Message, "there is no such resource") {
-		err = fmt.Errorf("%s runs a version that cannot drop buckets: name an upgraded node with --endpoint", e.Endpoint)
+	if e, ok := errors.AsType[*client.StatusError](err); ok && isUnknownRoute(e) {
+		err = fmt.Errorf("%s runs an older version that cannot drop buckets; use --endpoint to connect to an upgraded node", e.Endpoint)
 	}
 	return done, err
 }
@@ -169,7 +160,7 @@ func cleanUp(cmd *cobra.Command, remote *remote, buckets []string) {
 		return nil
 	})
 	if err != nil {
-		warn(cmd.ErrOrStderr(), "not cleaned up (%s); \"cartwheel bucket drop\" removes %s", brief(err), strings.Join(buckets, ", "))
+		warn(cmd.ErrOrStderr(), `could not drop the test buckets (%s); use "cartwheel bucket drop" to remove %s`, brief(err), strings.Join(buckets, ", "))
 	}
 }
 

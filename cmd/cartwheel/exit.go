@@ -53,7 +53,7 @@ type advisedError struct {
 func (e advisedError) Unwrap() error { return e.error }
 
 // again says how to repeat the write.
-func (e writeError) again() string { return "repeat it safely with --request-id " + e.requestID }
+func (e writeError) again() string { return "retry safely with --request-id " + e.requestID }
 
 // report says on w what went wrong and what to do, in one sentence and the nodes' own reasons below it, and
 // returns the exit code.
@@ -71,64 +71,93 @@ func report(w io.Writer, err error) int {
 	if errors.Is(err, client.ErrNotFound) {
 		return exitNotFound
 	}
-	if e, ok := errors.AsType[*client.QuorumError](err); ok && !notReady(e) {
+	if e, ok := errors.AsType[*client.QuorumError](err); ok && !errors.Is(e, client.ErrNotReady) {
 		return exitQuorum
 	}
-	if e, ok := errors.AsType[*client.ListError](err); ok && e.Err == nil && !strings.HasPrefix(e.Message, notReadyText) {
+	if e, ok := errors.AsType[*client.ListError](err); ok && e.Err == nil && !errors.Is(e, client.ErrNotReady) {
 		return exitQuorum // too few nodes for the whole list
 	}
 	return exitFailed
 }
 
-// sentence turns an error into plain words with a way out. It is one line, unless nodes gave
-// reasons for a missed quorum: those follow, each on a line of its own.
-func sentence(err error) string {
+// errorMessage is the description of an error for a user.
+type errorMessage struct {
+	problem string   // what happened
+	details []string // further statements from the node
+	advice  string   // what to do next; may be empty
+	reasons []string // why individual replicas failed
+}
+
+// String returns the message on one line, followed by an indented line for each reason.
+func (m errorMessage) String() string {
+	parts := append([]string{m.problem}, m.details...)
+	if m.advice != "" {
+		parts = append(parts, m.advice)
+	}
+	return strings.Join(append([]string{strings.Join(parts, "; ")}, m.reasons...), "\n  ")
+}
+
+// sentence returns the full description of an error, including what to do next.
+func sentence(err error) string { return describe(err).String() }
+
+// brief returns what went wrong, without details or advice.
+func brief(err error) string { return describe(err).problem }
+
+// describe chooses the message for an error by its type.
+func describe(err error) errorMessage {
 	if e, ok := errors.AsType[*client.NotFoundError](err); ok {
 		if e.Receipt.Expired > 0 {
-			return e.Key.String() + " has expired"
+			return errorMessage{problem: e.Key.String() + " has expired"}
 		}
 		if e.Deleted {
-			return e.Key.String() + " was deleted"
+			return errorMessage{problem: e.Key.String() + " was deleted"}
 		}
-		return e.Key.String() + " was not found"
+		return errorMessage{problem: e.Key.String() + " was not found"}
 	}
-	// Before what a node may have said that knows nothing of an earlier attempt.
+	// This comes first because it may wrap the response of a node that is unaware of the earlier attempt.
 	if e, ok := errors.AsType[*client.IndeterminateError](err); ok {
-		wayOut := "read the key before writing again"
-		if w, ok := errors.AsType[writeError](err); ok {
-			wayOut = w.again()
+		m := errorMessage{
+			problem: fmt.Sprintf("a write attempt got no response (%s), so the write may or may not have been stored", cause(e.Err)),
+			advice:  "read the key before writing again",
 		}
-		return fmt.Sprintf("the answer is missing (%s), so the write may or may not have been stored; %s", cause(e.Err), wayOut)
+		if w, ok := errors.AsType[writeError](err); ok {
+			m.advice = w.again()
+		}
+		return m
 	}
 	if e, ok := errors.AsType[*client.QuorumError](err); ok {
-		return quorumSentence(e, err)
+		return describeQuorum(e, err)
 	}
 	if e, ok := errors.AsType[*client.ListError](err); ok && (e.Names > 0 || !client.Denied(err)) {
-		return listSentence(e)
+		return describeList(e)
 	}
 	if e, ok := errors.AsType[*client.StatusError](err); ok {
-		return statusSentence(e)
+		return describeStatus(e)
 	}
 	if errors.Is(err, context.Canceled) {
-		return "interrupted"
+		return errorMessage{problem: "interrupted"}
 	}
 	if errors.Is(err, client.ErrSilent) && errors.Is(err, client.ErrUnreachable) {
-		return fmt.Sprintf("no node answered (%s); it hangs or is paused, or the network drops what it says: "+
-			"name other nodes with --endpoint or %s",
-			strings.TrimPrefix(cause(err), plain(client.ErrUnreachable)+": "), endpointVariable)
+		return describeUnreachable(err, "the node may be hung, paused or cut off by the network, so try other nodes")
 	}
-	if text := tlsSentence(err, time.Now()); text != "" {
-		return text
+	if m, ok := describeTLS(err, time.Now()); ok {
+		return m
 	}
 	if errors.Is(err, client.ErrUnreachable) && speaksNoHTTP(err) {
-		return fmt.Sprintf("no node answered (%s); name the --http address of a running node, not its --peer address, with "+
-			"--endpoint or %s", cause(err), endpointVariable)
+		return describeUnreachable(err, "specify the --http address of a running node, not its --peer address,")
 	}
 	if errors.Is(err, client.ErrUnreachable) {
-		return fmt.Sprintf("no node answered (%s); start a cluster with \"cartwheel dev\", or name a running node with "+
-			"--endpoint or %s", cause(err), endpointVariable)
+		return describeUnreachable(err, `start a cluster with "cartwheel dev", or specify a running node`)
 	}
-	return strings.TrimSuffix(plain(err), ": bad request")
+	return errorMessage{problem: withoutSentinel(plain(err), client.ErrBadRequest)}
+}
+
+// describeUnreachable completes advice with the ways to choose an endpoint.
+func describeUnreachable(err error, advice string) errorMessage {
+	return errorMessage{
+		problem: fmt.Sprintf("no node responded (%s)", withoutSentinel(cause(err), client.ErrUnreachable)),
+		advice:  advice + " with --endpoint or " + endpointVariable,
+	}
 }
 
 // refusedUnsent reports whether the client refused what the command line asks for, such as an
@@ -138,71 +167,63 @@ func refusedUnsent(err error) bool {
 	return errors.Is(err, client.ErrBadRequest) && !answered
 }
 
-// brief returns what went wrong without the way out.
-func brief(err error) string {
-	text, _, _ := strings.Cut(sentence(err), "; ")
-	return text
-}
-
-// notReadyText begins the answer of a node that does not serve yet. Such a node asked nobody, so
-// that no quorum was missed.
-const notReadyText = "this node is not ready"
-
-func notReady(e *client.QuorumError) bool { return strings.HasPrefix(e.Message, notReadyText) }
-
-// quorumSentence passes on what the node said: why, and whether a write may become visible
-// later. The reasons of the replicas come last, each on an indented line.
-func quorumSentence(e *client.QuorumError, err error) string {
-	if notReady(e) {
-		return strings.TrimPrefix(plain(errors.New(e.Message)), "this node is ")
+// describeQuorum passes on the node's explanation, which includes whether a write may still become visible.
+func describeQuorum(e *client.QuorumError, err error) errorMessage {
+	if errors.Is(e, client.ErrNotReady) { // the node did not contact any replica, so no quorum was missed
+		return errorMessage{problem: plain(errors.New(e.Message))}
 	}
-	var said, reasons []string
-	for line := range strings.SplitSeq(e.Message, "\n") {
-		line = plain(errors.New(line))
-		if strings.HasPrefix(line, "Because: ") {
-			reasons = append(reasons, "\n  "+line)
-			continue
+	first, rest, _ := strings.Cut(e.Message, "\n")
+	m := errorMessage{problem: "quorum not reached: " + strings.TrimSuffix(plain(errors.New(first)), "."), advice: retryAdvice(e.RetryAfter)}
+	for line := range strings.Lines(rest) {
+		if line = plain(errors.New(strings.TrimSuffix(line, "\n"))); isReplicaReason(line) {
+			m.reasons = append(m.reasons, line)
+		} else {
+			m.details = append(m.details, strings.TrimSuffix(line, "."))
 		}
-		said = append(said, strings.TrimSuffix(line, "."))
 	}
-	wayOut := `try again, or see "cartwheel status"`
 	if a, ok := errors.AsType[advisedError](err); ok {
-		wayOut = `see "cartwheel status", or ` + a.advice
+		m.advice = `check "cartwheel status", or ` + a.advice
 	} else if w, ok := errors.AsType[writeError](err); ok {
-		wayOut = `see "cartwheel status", or ` + w.again()
-	} else if e.RetryAfter > 0 {
-		wayOut = fmt.Sprintf(`try again in %v, or see "cartwheel status"`, e.RetryAfter)
+		m.advice = `check "cartwheel status", or ` + w.again()
 	}
-	return "quorum not reached: " + strings.Join(said, "; ") + "; " + wayOut + strings.Join(reasons, "")
+	return m
 }
 
-// listSentence says how far a list came, and why no farther.
-func listSentence(e *client.ListError) string {
-	message := plain(errors.New(e.Message))
-	if strings.HasPrefix(message, notReadyText) {
-		return strings.TrimPrefix(message, "this node is ")
+// retryAdvice suggests a retry after the delay that the node asked for, which is 0 if it did not ask for one.
+func retryAdvice(after time.Duration) string {
+	if after > 0 {
+		return fmt.Sprintf(`try again in %v, or check "cartwheel status"`, after)
 	}
-	wayOut := `try again, or see "cartwheel status"`
-	if e.Message == "timeout" || errors.Is(e.Err, context.DeadlineExceeded) {
-		message, wayOut = "the time ran out", "give it more with --timeout"
-	} else if e.RetryAfter > 0 {
-		wayOut = fmt.Sprintf(`try again in %v, or see "cartwheel status"`, e.RetryAfter)
-	}
-	return fmt.Sprintf("the list is not complete after %d names: %s; %s", e.Names, message, wayOut)
+	return `try again, or check "cartwheel status"`
 }
 
-func statusSentence(e *client.StatusError) string {
-	message := strings.ReplaceAll(strings.TrimPrefix(e.Message, "Error:\n"), "\n", "; ")
-	if text := deniedSentence(e, message); text != "" {
-		return text
+// describeList says how many names were listed, and why the list stopped.
+func describeList(e *client.ListError) errorMessage {
+	why, advice := plain(errors.New(e.Message)), retryAdvice(e.RetryAfter)
+	if errors.Is(e, client.ErrNotReady) {
+		return errorMessage{problem: why}
+	}
+	if errors.Is(e, client.ErrServerTimeout) || errors.Is(e.Err, context.DeadlineExceeded) {
+		why, advice = "the request timed out", "increase --timeout"
+	}
+	return errorMessage{problem: fmt.Sprintf("the list is incomplete after %d names: %s", e.Names, why), advice: advice}
+}
+
+func describeStatus(e *client.StatusError) errorMessage {
+	text := statusMessage(e)
+	if m, ok := describeDenied(e, text); ok {
+		return m
 	}
 	switch {
 	case e.Status >= 500:
-		return fmt.Sprintf("%s failed with status %d: %s; its log says more", e.Endpoint, e.Status, message)
-	case e.Status >= 400 && message != http.StatusText(e.Status):
-		return "the node refused: " + message
+		return errorMessage{problem: fmt.Sprintf("%s failed with status %d: %s", e.Endpoint, e.Status, text), advice: "see the node's log for details"}
+	case e.Status >= 400 && text != http.StatusText(e.Status):
+		return errorMessage{problem: "the node rejected the request: " + text}
 	}
-	return fmt.Sprintf("%s answered status %d: %s; is it a Cartwheel node?", e.Endpoint, e.Status, message)
+	return errorMessage{
+		problem: fmt.Sprintf("%s responded with status %d: %s", e.Endpoint, e.Status, text),
+		advice:  "check that this address is a Cartwheel node",
+	}
 }
 
 // cause returns the innermost words about why there was no answer, with the address.

@@ -70,11 +70,14 @@ func newExplainCmd(remote *remote) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "explain BUCKET KEY",
-		Short: "Show where a key lives and what each replica holds",
-		Long: `explain shows the partition and the preference list of a key, and what each of its replicas holds:
-clock and siblings. Replicas that differ from the others are marked.
+		Short: "Show which nodes own a key and what each replica stores",
+		Long: `Show a key's partition and preference list, and the vector clock and siblings on each of its
+replicas. Replicas that differ from the others are marked.
 
-229cb5f0.3:1 reads run.epoch:counter; a run is one life of a node's process, not its uuid.`,
+A vector clock entry such as 229cb5f0.3:1 has the form run.epoch:counter. The run is an id that a
+node chooses each time its process starts, and is not the node's UUID.
+
+See docs/concepts/vector-clocks.md.`,
 		Example: `  cartwheel explain fruit apple
   cartwheel explain fruit apple --json`,
 		Args: arguments(2, 2),
@@ -92,16 +95,16 @@ clock and siblings. Replicas that differ from the others are marked.
 			}
 			var e explanation
 			if err := json.Unmarshal(raw, &e); err != nil {
-				return fmt.Errorf("read the answer of /cluster/explain: %w", err)
+				return fmt.Errorf("parse the response from /cluster/explain: %w", err)
 			}
 			if len(e.Owners) == 0 {
-				return errors.New("the node names no owner of the key; --json shows its whole answer")
+				return errors.New("the node reported no owners for this key; use --json to see its full response")
 			}
 			_, err := io.WriteString(cmd.OutOrStdout(), e.render(newPalette(cmd.OutOrStdout())))
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&key.Type, "type", "", "bucket type; none means the default type")
+	cmd.Flags().StringVar(&key.Type, "type", "", `bucket type (default: the type "default")`)
 	addJSONFlag(cmd, &asJSON)
 	return cmd
 }
@@ -112,7 +115,7 @@ func (e explanation) render(p palette) string {
 	fmt.Fprintf(&b, "partition %d, n_val %d, effective n %d, ring version %d\n", e.Partition, e.NVal, e.N, e.RingVersion)
 	fmt.Fprintf(&b, "preference list: %s\n\n", printable(strings.Join(e.Preference, " ")))
 	states := compare(e.Owners)
-	head := cells("OWNER", "UUID", "ALIVE", "COPY", "CLOCK")
+	head := cells("OWNER", "UUID", "STATE", "REPLICA", "VECTOR CLOCK")
 	for i := range head {
 		head[i].paint = p.head
 	}
@@ -123,12 +126,12 @@ func (e explanation) render(p palette) string {
 	appendTable(&b, rows)
 	for _, r := range e.Owners {
 		if r.Error != "" {
-			fmt.Fprintf(&b, "\n%s gave no answer: %s\n", p.head.Sprint(printable(r.Name)), printable(r.Error))
+			fmt.Fprintf(&b, "\n%s did not respond: %s\n", p.head.Sprint(printable(r.Name)), printable(r.Error))
 		}
 		if len(r.Siblings) == 0 {
 			continue
 		}
-		fmt.Fprintf(&b, "\n%s holds\n", p.head.Sprint(printable(r.Name)))
+		fmt.Fprintf(&b, "\nvalues on %s:\n", p.head.Sprint(printable(r.Name)))
 		rows := [][]cell{}
 		for _, s := range r.Siblings {
 			rows = append(rows, s.row())
@@ -140,10 +143,10 @@ func (e explanation) render(p palette) string {
 }
 
 func (r replicaState) row(p palette, state verdict.CopyState) []cell {
-	row := cells(r.Name, short(r.UUID), "yes", string(state), dash(r.clockText()))
+	row := cells(r.Name, short(r.UUID), stateUp, string(state), dash(r.clockText()))
 	row[2].paint = p.good
 	if !r.Alive {
-		row[2] = cell{"no", p.bad}
+		row[2] = cell{stateDown, p.bad}
 	}
 	switch state {
 	case verdict.CopyDiffers, verdict.CopyBehind, verdict.CopyMissing:
@@ -175,7 +178,7 @@ func (s siblingState) row() []cell {
 	case s.Deleted:
 		what = "deleted"
 	case s.Expires != "":
-		what += " until " + s.Expires
+		what += ", expires " + s.Expires
 	}
-	return cells("  "+s.VTag, what, fmt.Sprintf("%d bytes", s.Bytes), s.Time, "written as "+s.Dot.String())
+	return cells("  "+s.VTag, what, fmt.Sprintf("%d bytes", s.Bytes), s.Time, "dot "+s.Dot.String())
 }

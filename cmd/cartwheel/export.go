@@ -21,24 +21,23 @@ func newExportCmd(remote *remote) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "export BUCKET",
-		Short: "Write all objects of a bucket as lines that load reads",
-		Long: `export writes the objects of a bucket to the standard output, sorted by key: one JSON object per line, in
-the form that "cartwheel load" reads. A line has the value, its content type and metadata, all siblings if there
-are several, and the context of the read. Bytes that are not UTF-8 are written as base64.
+		Short: "Export a bucket as JSON lines",
+		Long: `Write the objects in a bucket to standard output, sorted by key, with one JSON object per line.
+"cartwheel load" reads this format. Each line has the value or siblings, the content type, the
+metadata and the context. Data that is not valid UTF-8 is encoded as base64.
 
-Loaded into another cluster or bucket, the lines give equal objects. Loaded where they come from, they replace
-what was exported and nothing that was written since.
+An export is not a snapshot, so it may or may not include keys that are written or deleted while it
+runs. Tombstones, bucket properties and write timestamps are not exported. If an export fails, it
+prints the key after which you can resume with --after.
 
-Each object is read for itself, and at its own moment: this is no snapshot. A key that is written or
-deleted meanwhile may be in it or not. Deleted keys, the properties of the bucket and times of writes are not exported.
-An export that fails says how far it came, and how to go on from there.`,
+See docs/develop/import-export.md.`,
 		Example: `  cartwheel export fruit > fruit.jsonl
   cartwheel export fruit --prefix a | gzip > a.jsonl.gz
   cartwheel export fruit | cartwheel load fruit - --endpoint http://other:8098`,
 		Args: arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if e.RetryFor < 0 {
-				return usagef("--retry-for %v is negative", e.RetryFor)
+				return usagef("--retry-for %v must not be negative", e.RetryFor)
 			}
 			e.Bucket = client.Bucket{Type: key.Type, Name: args[0]}
 			if after != "" {
@@ -51,9 +50,9 @@ An export that fails says how far it came, and how to go on from there.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&e.List.Prefix, "prefix", "", "only keys that begin with this")
-	f.StringVar(&after, "after", "", "only keys that come after this one, to go on where an export ended")
-	f.DurationVar(&e.RetryFor, "retry-for", time.Minute, "how long to repeat a read that fails for a passing reason")
+	f.StringVar(&e.List.Prefix, "prefix", "", "export only keys that start with this prefix")
+	f.StringVar(&after, "after", "", "export only keys that sort after this key, to resume an export")
+	f.DurationVar(&e.RetryFor, "retry-for", time.Minute, "how long to retry after a temporary failure")
 	addCommonFlags(f, &key, &e.Read.Quorum)
 	addReadFlags(f, &e.Read.Quorum)
 	return cmd
@@ -75,14 +74,14 @@ func runExport(cmd *cobra.Command, e *bulk.Exporter) error {
 	err := e.Run(cmd.Context())
 	stop()
 	if failed := out.Flush(); failed != nil { // also that of an earlier write
-		return fmt.Errorf("the lines are not complete: %w", failed)
+		return fmt.Errorf("the export is incomplete because its output could not be written: %w", failed)
 	}
 	p := e.Progress()
 	text := exported(p)
 	if err != nil && !p.Complete {
-		text += "; the rest is missing"
+		text += "; the export is incomplete"
 		if last := printable(p.Last); last != "" && last == p.Last {
-			text += ". The last one is " + shellWord(last) + ": --after goes on behind it"
+			text += ". To resume, use --after " + shellWord(last)
 		}
 	}
 	warn(stderr, "%s", text)

@@ -106,7 +106,7 @@ func TestExportThatFails(t *testing.T) {
 	})
 	got := cartwheel(t, "", "export", "b", "--retry-for", "0")
 	if got.code != exitQuorum || strings.Count(got.stdout, "\n") != 500 || !strings.HasSuffix(got.stdout, `"value":"k0499"}`+"\n") ||
-		!strings.Contains(got.stderr, "exported 500 keys; the rest is missing. The last one is k0499: --after goes on behind it\ncartwheel: quorum not reached: R-value unsatisfied: 1/2") {
+		!strings.Contains(got.stderr, "exported 500 keys; the export is incomplete. To resume, use --after k0499\ncartwheel: quorum not reached: R-value unsatisfied: 1/2") {
 		t.Errorf("%d lines, %+v", strings.Count(got.stdout, "\n"), result{got.code, "", got.stderr})
 	}
 }
@@ -169,7 +169,7 @@ func TestExportToFullDisk(t *testing.T) {
 	exportNode(t, manyKeys(5000), "siblings", func(string) string { return "" })
 	var errs bytes.Buffer
 	code := run(t.Context(), []string{"export", "b"}, strings.NewReader(""), &fullDisk{room: 100_000}, &errs)
-	if code != exitFailed || !strings.Contains(errs.String(), "the lines are not complete: no space left on device") || strings.Contains(errs.String(), "--after") {
+	if code != exitFailed || !strings.Contains(errs.String(), "the export is incomplete because its output could not be written: no space left on device") || strings.Contains(errs.String(), "--after") {
 		t.Errorf("exit code %d, %s", code, &errs)
 	}
 }

@@ -13,31 +13,31 @@ const quorumWords = " (a number, one, quorum, all or default)"
 
 // addCommonFlags adds what reads and writes share.
 func addCommonFlags(f *pflag.FlagSet, key *client.Key, q *client.Quorum) {
-	f.StringVar(&key.Type, "type", "", "bucket type; none means the default type")
-	f.StringVar(&q.NodeConfirms, "node-confirms", "", "distinct nodes that must answer"+quorumWords)
-	f.StringVar(&q.Consistency, "consistency", "", "a level by name: fast, default, safe or strict; numbers given beside it win")
-	f.DurationVar(&q.Timeout, "timeout", 0, "how long a node may work on it, such as 500ms")
+	f.StringVar(&key.Type, "type", "", `bucket type (default: the type "default")`)
+	f.StringVar(&q.NodeConfirms, "node-confirms", "", "number of distinct nodes that must respond"+quorumWords)
+	f.StringVar(&q.Consistency, "consistency", "", "consistency level: fast, default, safe or strict; explicit quorum flags override it")
+	f.DurationVar(&q.Timeout, "timeout", 0, "server-side timeout for each request, such as 500ms")
 }
 
 func addReadFlags(f *pflag.FlagSet, q *client.Quorum) {
-	f.StringVar(&q.R, "r", "", "replicas that must answer the read"+quorumWords)
-	f.StringVar(&q.PR, "pr", "", "owners among them that must answer"+quorumWords)
-	f.StringVar(&q.NotFoundOK, "notfound-ok", "", "whether \"not found\" counts as an answer")
-	f.StringVar(&q.BasicQuorum, "basic-quorum", "", "whether to give up once a majority has not found the key")
-	f.StringVar(&q.ReadRepair, "read-repair", "", "repair stale replicas before or after the answer")
+	f.StringVar(&q.R, "r", "", "read quorum: replicas that must respond"+quorumWords)
+	f.StringVar(&q.PR, "pr", "", "primary read quorum: owners, not fallback nodes, that must respond"+quorumWords)
+	f.StringVar(&q.NotFoundOK, "notfound-ok", "", `count a replica's "not found" towards the read quorum`)
+	f.StringVar(&q.BasicQuorum, "basic-quorum", "", `return "not found" as soon as a majority of the replicas has not found the key`)
+	f.StringVar(&q.ReadRepair, "read-repair", "", `when to repair stale replicas: "before" or "after" the response`)
 	f.Lookup("notfound-ok").NoOptDefVal = "true"
 	f.Lookup("basic-quorum").NoOptDefVal = "true"
 }
 
 func addWriteFlags(f *pflag.FlagSet, q *client.Quorum) {
-	f.StringVar(&q.W, "w", "", "replicas that must confirm the write"+quorumWords)
-	f.StringVar(&q.PW, "pw", "", "owners among them that must confirm"+quorumWords)
-	f.StringVar(&q.DW, "dw", "", "replicas that must have stored the write; if the bucket sets no dw either, it is at most --w"+quorumWords)
+	f.StringVar(&q.W, "w", "", "write quorum: replicas that must acknowledge the write"+quorumWords)
+	f.StringVar(&q.PW, "pw", "", "primary write quorum: owners, not fallback nodes, that must acknowledge the write"+quorumWords)
+	f.StringVar(&q.DW, "dw", "", "durable write quorum: replicas that must have stored the write; at most --w unless set here or on the bucket"+quorumWords)
 }
 
 // addRequestIDFlag adds the id under which a write can be repeated.
 func addRequestIDFlag(f *pflag.FlagSet, id *string) {
-	f.StringVar(id, "request-id", "", "32 hex digits; a write repeated under the same id is stored once (default: a fresh one)")
+	f.StringVar(id, "request-id", "", "32 hex digits that identify the write, so that a retry is stored only once (default: random)")
 }
 
 // requestID returns the id that the flag gave, or a fresh one.
@@ -52,7 +52,7 @@ func requestID(given string) (string, error) {
 }
 
 func addJSONFlag(cmd *cobra.Command, to *bool) {
-	cmd.Flags().BoolVar(to, "json", false, "print JSON")
+	cmd.Flags().BoolVar(to, "json", false, "print the output as JSON")
 }
 
 // pairs turns name=value arguments into a map.

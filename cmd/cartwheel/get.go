@@ -25,18 +25,20 @@ func newGetCmd(remote *remote) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "get BUCKET KEY",
-		Short: "Read a value",
-		Long: `get writes the value of a key to the standard output, byte for byte; at a terminal a
-line end follows if it has none.
+		Short: "Read the value of a key",
+		Long: `Print the value of a key to standard output, unchanged. On a terminal, a missing final newline is
+added.
 
-A key that was written concurrently has several values, siblings. Then each is printed after a line
-that describes it, the context goes to the standard error, and the exit code is 4. Settle them by
-writing one value with that context:
+If concurrent writes have left several values (siblings), get prints each sibling under a header
+line, prints the context (vector clock) to standard error, and exits with code 4. To resolve the
+siblings, write one value with that context:
 
   cartwheel put BUCKET KEY VALUE --context "$(cartwheel get BUCKET KEY --context-only)"
 
---context-only prints the context alone, also that of a deleted key (exit code 3), and nothing for a
-key that was never written; put takes an empty context as none.`,
+--context-only also prints the context of a deleted key, with exit code 3. It prints nothing for a
+key that was never written, and put treats an empty context as no context.
+
+See docs/concepts/vector-clocks.md.`,
 		Example: `  cartwheel get fruit apple
   cartwheel get fruit apple --r all --json
   cartwheel put fruit apple 'red' --context "$(cartwheel get fruit apple --context-only)"`,
@@ -44,7 +46,7 @@ key that was never written; put takes an empty context as none.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			key.Bucket, key.Key = args[0], args[1]
 			if show.contextOnly && (show.json || opts.VTag != "") {
-				return usagef("--context-only goes with neither --json nor --vtag")
+				return usagef("--context-only cannot be combined with --json or --vtag")
 			}
 			show.terminal = isTerminal(cmd.OutOrStdout())
 			return remote.with(func(c *client.Client) error {
@@ -55,9 +57,9 @@ key that was never written; put takes an empty context as none.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&opts.VTag, "vtag", "", "only the sibling with this tag")
-	f.BoolVar(&show.contextOnly, "context-only", false, "print the context only")
-	f.BoolVarP(&show.verbose, "verbose", "v", false, "print context and receipt on the standard error")
+	f.StringVar(&opts.VTag, "vtag", "", "read only the sibling with this vtag")
+	f.BoolVar(&show.contextOnly, "context-only", false, "print only the context (vector clock), for use with --context")
+	f.BoolVarP(&show.verbose, "verbose", "v", false, "also print the context and the receipt (how many replicas responded) to standard error")
 	addJSONFlag(cmd, &show.json)
 	addCommonFlags(f, &key, &opts.Quorum)
 	addReadFlags(f, &opts.Quorum)
@@ -109,10 +111,10 @@ func (g getOutput) print(stdout, stderr io.Writer, key client.Key, obj *client.O
 	case isMissing:
 		return err
 	case obj.Siblings:
-		warn(stderr, "cartwheel: %s has siblings; write one value with this context to settle them", key)
+		warn(stderr, "cartwheel: %s has siblings (concurrent values); to resolve them, put one value with --context set to this context", key)
 		return codeError(exitSiblings)
 	case obj.Values[0].Deleted:
-		warn(stderr, "cartwheel: this sibling of %s is a deletion", key)
+		warn(stderr, "cartwheel: this sibling of %s is a tombstone (a delete) and has no value", key)
 		return codeError(exitNotFound)
 	}
 	return nil

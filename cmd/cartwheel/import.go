@@ -29,31 +29,31 @@ func newImportCmd(remote *remote) *cobra.Command {
 	var o importOptions
 	cmd := &cobra.Command{
 		Use:   "import --from-riak URL",
-		Short: "Copy buckets from a running Riak",
-		Long: `import copies buckets from Riak KV over its HTTP interface: values, siblings, content types and encodings,
-metadata, links and index entries. It only reads from Riak. It takes the buckets of one type: Riak does not
-list its types over HTTP. A bucket that is empty here gets Riak's allow_mult and last_write_wins.
+		Short: "Import buckets from a running Riak cluster",
+		Long: `Copy buckets from Riak KV over HTTP, including values, siblings, content types and encodings,
+metadata, links and index entries. Nothing is written to Riak. Each run imports one bucket type. If
+the target bucket is empty, it also gets Riak's allow_mult and last_write_wins properties.
 
-Each key is compared before it is written, so a second run doubles nothing. A key that has other values here,
-or was deleted here, is named and left alone, unless --replace is given. In the end the keys are counted.
+An import is safe to repeat, because each key is compared before it is written. Keys that have a
+different value in Cartwheel, or were deleted there, are reported and left unchanged unless you pass
+--replace. The exit code is 0 only if all keys match Riak.
 
-Exit codes: 0 all keys are here as in Riak, 1 some are not or the import broke off, 2 wrong usage,
-5 quorum not reached.`,
+See docs/operate/migrate-from-riak.md.`,
 		Example: `  cartwheel import --from-riak http://riak1:8098 --checkpoint import.state
   cartwheel import --from-riak http://riak1:8098 --type shop --bucket carts --bucket orders --replace`,
 		Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			switch {
 			case o.address == "":
-				return usagef("name a node of Riak, as in --from-riak http://riak1:8098")
+				return usagef("specify a Riak node, for example --from-riak http://riak1:8098")
 			case o.Workers < 1 || o.Workers > maxImportWorkers:
 				return usagef("--clients %d is not between 1 and %d", o.Workers, maxImportWorkers)
 			case o.RetryFor < 0:
-				return usagef("--retry-for %v is negative", o.RetryFor)
+				return usagef("--retry-for %v must not be negative", o.RetryFor)
 			case slices.Contains(o.buckets, ""):
-				return usagef("--bucket needs a name")
+				return usagef("--bucket must not be empty")
 			case slices.Contains(remote.endpoints, o.address) || slices.Contains(remote.endpoints, strings.TrimPrefix(o.address, "http://")):
-				return usagef("%s is both source and target; name a node of Cartwheel with --endpoint", o.address)
+				return usagef("%s is both the source and the target; specify a Cartwheel node with --endpoint", o.address)
 			}
 			if o.From, err = bulk.NewRiak(o.address); err != nil {
 				return usagef("--from-riak: %s", plain(err))
@@ -67,13 +67,13 @@ Exit codes: 0 all keys are here as in Riak, 1 some are not or the import broke o
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.address, "from-riak", "", "`URL` of the HTTP interface of a Riak node")
-	f.StringArrayVar(&o.buckets, "bucket", nil, "`name` of a bucket to copy; may be repeated (default: all of the type)")
-	f.StringVar(&o.Type, "type", "", "bucket type; none means the default type")
-	f.BoolVar(&o.Replace, "replace", false, "give Riak's values also to keys that differ or were deleted here")
-	f.BoolVar(&o.KeepProps, "keep-props", false, "copy no properties")
-	f.StringVar(&o.checkpoint, "checkpoint", "", "`file` that notes the progress, so that a repeated command skips what is done")
-	f.IntVar(&o.Workers, "clients", 32, "keys under way at the same time")
-	f.DurationVar(&o.RetryFor, "retry-for", time.Minute, "how long to repeat what fails for a passing reason")
+	f.StringArrayVar(&o.buckets, "bucket", nil, "`name` of a bucket to import; can be repeated (default: all buckets of the type)")
+	f.StringVar(&o.Type, "type", "", `bucket type (default: the type "default")`)
+	f.BoolVar(&o.Replace, "replace", false, "overwrite keys that have a different value in Cartwheel or were deleted there")
+	f.BoolVar(&o.KeepProps, "keep-props", false, "do not copy bucket properties from Riak")
+	f.StringVar(&o.checkpoint, "checkpoint", "", "`file` in which to record progress, so that an interrupted import can resume")
+	f.IntVar(&o.Workers, "clients", 32, "number of keys to import concurrently")
+	f.DurationVar(&o.RetryFor, "retry-for", time.Minute, "how long to retry after a temporary failure")
 	return cmd
 }
 
@@ -94,7 +94,7 @@ func (o *importOptions) run(cmd *cobra.Command) error {
 		err = errors.Join(err, o.Checkpoint.Close(err == nil))
 	}
 	if err == nil && flawed > 0 {
-		return fmt.Errorf("%d of %d buckets are not as in Riak", flawed, len(o.buckets))
+		return fmt.Errorf("%d of %d buckets do not match Riak", flawed, len(o.buckets))
 	}
 	return err
 }
@@ -115,7 +115,7 @@ func (o *importOptions) copyAll(cmd *cobra.Command) (flawed int, err error) {
 		if err != nil {
 			return 0, err
 		}
-		warn(stderr, "Riak has %d buckets of the type %s; other types need --type", len(o.buckets), cmp.Or(o.Type, "default"))
+		warn(stderr, "Riak has %d buckets of type %s; use --type to import other bucket types", len(o.buckets), cmp.Or(o.Type, "default"))
 	}
 	for _, bucket := range o.buckets {
 		name := printable(client.Bucket{Type: o.Type, Name: bucket}.String())
@@ -130,7 +130,7 @@ func (o *importOptions) copyAll(cmd *cobra.Command) (flawed int, err error) {
 			warn(stderr, "%s: %s", name, printable(note))
 		}
 		if err != nil {
-			warn(stderr, "%s: broken off after %d keys; the same command goes on", name, p.InRiak())
+			warn(stderr, "%s: the import stopped after %d keys; run the same command again to resume", name, p.InRiak())
 			return flawed, cmp.Or(cmd.Context().Err(), err)
 		}
 		if !p.Verified() {
@@ -148,13 +148,13 @@ func imported(p bulk.Imported) string {
 	if p.Refused != nil {
 		return "not imported: " + printable(p.Refused.Error())
 	}
-	text := fmt.Sprintf("%d keys in Riak, %d here; %d copied", p.InRiak(), p.Here, p.Copied)
+	text := fmt.Sprintf("%d keys in Riak, %d in Cartwheel; %d copied", p.InRiak(), p.Here, p.Copied)
 	for _, part := range []struct {
 		n    int64
 		what string
 	}{
-		{p.Same, "here already"}, {p.Siblings, "with siblings"}, {p.Deleted, "deleted in Riak"}, {p.Failed, "failed"},
-		{p.Differ + p.Gone, "left different (--replace overwrites them)"}, {p.Here - p.InRiak() + p.Gone, "only here"},
+		{p.Same, "already present"}, {p.Siblings, "with siblings"}, {p.Deleted, "deleted in Riak"}, {p.Failed, "failed"},
+		{p.Differ + p.Gone, "different and left unchanged (--replace overwrites them)"}, {p.Here - p.InRiak() + p.Gone, "only in Cartwheel"},
 	} {
 		if part.n > 0 {
 			text += fmt.Sprintf(", %d %s", part.n, part.what)

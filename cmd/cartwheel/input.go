@@ -15,7 +15,7 @@ const maxInputBytes = 64 << 20
 func readInput(cmd *cobra.Command) ([]byte, error) {
 	in := cmd.InOrStdin()
 	if isTerminal(in) {
-		warn(cmd.ErrOrStderr(), "reading the value from the terminal; end it with Ctrl-D")
+		warn(cmd.ErrOrStderr(), "reading the value from the terminal; press Ctrl-D to finish")
 	}
 	data, err := io.ReadAll(io.LimitReader(interruptible(cmd.Context(), in), maxInputBytes+1))
 	if err == nil && len(data) > maxInputBytes {

@@ -24,13 +24,14 @@ func newKeysCmd(remote *remote) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "keys BUCKET",
-		Short: "List the keys of a bucket",
-		Long: `keys prints the keys of a bucket, one on each line, as the nodes find them. It scans all that the
-cluster stores in the bucket. If some part cannot be listed, it says so at the end and fails; what it
-printed is true then, but not all.
+		Short: "List the keys in a bucket",
+		Long: `Print the keys in a bucket, one per line. Without --prefix, this scans the whole bucket. If some
+partitions cannot be listed, the command fails and the keys printed so far are an incomplete list.
 
-Keys may hold any bytes, line breaks too. With --json they are strings; a key that is not UTF-8 is an
-object instead, {"base64":"..."}.`,
+Keys can contain any bytes, including line breaks. With --json, each key is a string, or an object
+{"base64":"..."} if the key is not valid UTF-8.
+
+See docs/develop/lists-and-batches.md.`,
 		Example: `  cartwheel keys fruit
   cartwheel keys fruit --prefix a --sort --json
   cartwheel keys fruit --start b --limit 100`,
@@ -50,23 +51,23 @@ object instead, {"base64":"..."}.`,
 // addListFlags adds what lists of keys and of buckets share.
 func addListFlags(f *pflag.FlagSet, typ *string, opts *client.ListOptions) {
 	addCountFlags(f, typ, opts)
-	f.IntVar(&opts.Limit, "limit", 0, "at most so many, the first ones, sorted (default: all)")
-	f.BoolVar(&opts.Sorted, "sort", false, "sort by bytes")
+	f.IntVar(&opts.Limit, "limit", 0, "list at most this many names, the first in sorted order (default: all)")
+	f.BoolVar(&opts.Sorted, "sort", false, "sort the names in byte order")
 }
 
 // addCountFlags adds what chooses the names to list or to count.
 func addCountFlags(f *pflag.FlagSet, typ *string, opts *client.ListOptions) {
-	f.StringVar(typ, "type", "", "bucket type; none means the default type")
-	f.StringVar(&opts.Prefix, "prefix", "", "only names that begin with this")
-	f.StringVar(&opts.Start, "start", "", "only names that do not come before this one")
-	f.DurationVar(&opts.Timeout, "timeout", 0, "how long the whole may take, such as 30m (default: 8m, 5m for buckets)")
+	f.StringVar(typ, "type", "", `bucket type (default: the type "default")`)
+	f.StringVar(&opts.Prefix, "prefix", "", "include only names that start with this prefix")
+	f.StringVar(&opts.Start, "start", "", "include only this name and names that sort after it")
+	f.DurationVar(&opts.Timeout, "timeout", 0, "timeout for the whole scan, such as 30m (default: 8m for keys, 5m for buckets)")
 }
 
 // list prints the names that from finds; noun is the member that holds them in JSON.
 func (r *remote) list(cmd *cobra.Command, opts client.ListOptions, asJSON bool, noun string,
 	from func(*client.Client) iter.Seq2[string, error]) error {
 	if opts.Limit < 0 {
-		return usagef("--limit %d is negative", opts.Limit)
+		return usagef("--limit %d must not be negative", opts.Limit)
 	}
 	return r.with(func(c *client.Client) error {
 		p := newNamePrinter(cmd.OutOrStdout(), noun, asJSON)

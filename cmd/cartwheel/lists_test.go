@@ -74,10 +74,10 @@ func TestBucketsAndEmptyLists(t *testing.T) {
 func TestListsThatAreNotComplete(t *testing.T) {
 	f := start(t)
 	listNames(f, `{"error":"no member can list partition 7 of 256 completely now"}`, "a", "c")
-	cartwheel(t, "", "keys", "b").expect(t, "error at the end", 5, "a\nc\n", "not complete after 2 names", "partition 7", "cartwheel status")
+	cartwheel(t, "", "keys", "b").expect(t, "error at the end", 5, "a\nc\n", "incomplete after 2 names", "partition 7", "cartwheel status")
 	cartwheel(t, "", "keys", "b", "--json").expect(t, "error at the end, JSON", 5, "{\"keys\": [\n  \"a\",\n  \"c\"", "partition 7")
 	listNames(f, `{"error":"timeout"}`, "a")
-	cartwheel(t, "", "keys", "b").expect(t, "timeout", 5, "a\n", "time ran out", "--timeout")
+	cartwheel(t, "", "keys", "b").expect(t, "timeout", 5, "a\n", "timed out", "--timeout")
 	listNames(f, "{", "a")
 	cartwheel(t, "", "keys", "b").expect(t, "broken off", 1, "a\n", "ends early")
 	for _, tc := range []struct {
@@ -89,7 +89,7 @@ func TestListsThatAreNotComplete(t *testing.T) {
 		{503, `{"error":"no member can list partitions 3-5 of 256 completely now"}`, 5, "partitions 3-5"},
 		{503, `{"error":"this node is not ready: it has no ring yet; wait until /readyz answers 200"}`, 1, "not ready"},
 		{404, "Unknown bucket type: t", 1, "Unknown bucket type: t"},
-		{400, `{"error":"prefix query parameter is longer than 4096 bytes"}`, 1, "refused"},
+		{400, `{"error":"prefix query parameter is longer than 4096 bytes"}`, 1, "rejected"},
 	} {
 		f.fault = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
 			if strings.HasPrefix(tc.body, "{") {

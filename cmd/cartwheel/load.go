@@ -35,29 +35,28 @@ func newLoadCmd(remote *remote) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "load BUCKET FILE|-",
-		Short: "Store many values from a file",
-		Long: `load stores the records of a file, or of the standard input. It finds out what the file is, and says
-it: JSON lines, a JSON array of objects, or a table with a header (CSV or TSV; commas, semicolons or tabs),
-plain or compressed (gzip, zstd), in UTF-8 or UTF-16. A record is an object or a row:
+		Short: "Bulk-load records from a JSON, CSV or TSV file",
+		Long: `Load records from a file, or from standard input with "-". The format is detected automatically. It
+can be JSON lines, a JSON array of objects, or CSV or TSV with a header row, in UTF-8 or UTF-16, and
+can be compressed with gzip or zstd. Each JSON object or row is one record:
 
-  {"key":"k1","value":"text"}                                  stored as text/plain
+  {"key":"k1","value":"text"}                               stored as text/plain
   {"key":"k2","value":"<p>","content_type":"text/html"}
-  {"key":"k3","value":{"a":1},"meta":{"source":"import"}}      other JSON is stored as it is, application/json
-  {"key":"k4","value_base64":"AAEC"}                           bytes, application/octet-stream
+  {"key":"k3","value":{"a":1},"meta":{"source":"import"}}   stored as application/json
+  {"key":"k4","value_base64":"AAEC"}                        stored as application/octet-stream
 
-  key,value                                                    the same names in a header; cells are texts
+  key,value                                                 a CSV header uses the same names
   k1,text
 
---key and --value name other columns; --columns stores all columns but the key as one JSON object.
-Lines of "cartwheel export" may have siblings, and a context: the value replaces what was exported,
-and nothing newer.
+Records are written concurrently, in no particular order. If a key already has a value, the new
+value becomes a sibling unless you pass --replace. Records from "cartwheel export" carry a context,
+so they replace the exported value but not a newer one.
 
-Records are stored concurrently and in no particular order, many in one request (--batch), and each
-for itself. Each is a write without context, so a key that holds a value gets a sibling; with
---replace its context is read first, so that the value is replaced, and of records with one key the last
-one stays. A write that fails for a passing reason is repeated under the same request id, which stores
-it once. A record that cannot be stored is counted and named at the end, and the exit code is 1.
-When nothing at all could be stored for the time of --retry-for, load gives up.`,
+Temporary failures are retried without creating duplicates. Records that cannot be stored are listed
+at the end, and the exit code is then 1. The load stops if no record could be stored for the
+duration of --retry-for.
+
+See docs/develop/import-export.md.`,
 		Example: `  cartwheel load fruit fruit.jsonl
   cartwheel load people people.csv.gz --key id --columns
   cartwheel export fruit | cartwheel load fruit - --endpoint http://other:8098`,
@@ -70,14 +69,14 @@ When nothing at all could be stored for the time of --retry-for, load gives up.`
 				return usagef("--batch %d is not between 1 and %d", l.Batch, maxBatch)
 			}
 			if l.RetryFor < 0 {
-				return usagef("--retry-for %v is negative", l.RetryFor)
+				return usagef("--retry-for %v must not be negative", l.RetryFor)
 			}
 			if form.Columns && form.Value != "" {
-				return usagef("--columns stores all columns, and --value only one: give one of them")
+				return usagef("--columns cannot be combined with --value; use --columns to store all columns, or --value to store one")
 			}
 			file, size, err := openInput(cmd, args[1])
 			if _, other := os.Stat(args[0]); errors.Is(err, fs.ErrNotExist) && other == nil {
-				return usagef("there is no file %s, but %s is one: the bucket comes first; usage: %s", args[1], args[0], cmd.UseLine())
+				return usagef("the file %s does not exist, but %s does, so the arguments may be swapped; usage: %s", args[1], args[0], cmd.UseLine())
 			}
 			if err != nil {
 				return err
@@ -100,21 +99,21 @@ When nothing at all could be stored for the time of --retry-for, load gives up.`
 				return fmt.Errorf("%s: %w", inputName(args[1]), err)
 			}
 			if !in.Plain() {
-				warn(cmd.ErrOrStderr(), "%s is %s", inputName(args[1]), in.Form())
+				warn(cmd.ErrOrStderr(), "reading %s as %s", inputName(args[1]), in.Form())
 			}
 			return runLoad(cmd, &l, in, inputName(args[1]), size)
 		},
 	}
 	f := cmd.Flags()
-	f.IntVar(&l.Clients, "clients", defaultClients, "requests under way at the same time; with --replace 32 unless given")
-	f.IntVar(&l.Batch, "batch", defaultBatch, "records that go into one request")
-	f.StringVar(&form.Key, "key", "", "column or field that is the key (default \"key\")")
-	f.StringVar(&form.Value, "value", "", "column or field that is the value; others are left out (default \"value\")")
-	f.BoolVar(&form.Columns, "columns", false, "store all columns but the key as a JSON object")
-	f.StringVar(&form.Encoding, "encoding", "", "encoding of a file that is neither UTF-8 nor UTF-16, such as windows-1252")
-	f.BoolVar(&l.Replace, "replace", false, "replace what a key holds; two requests per record")
-	f.BoolVar(&l.StopOnError, "stop-on-error", false, "stop at the first line that cannot be stored; lines already under way are finished")
-	f.DurationVar(&l.RetryFor, "retry-for", time.Minute, "how long to repeat a write that fails for a passing reason")
+	f.IntVar(&l.Clients, "clients", defaultClients, "number of concurrent requests; --replace raises the default to 32")
+	f.IntVar(&l.Batch, "batch", defaultBatch, "number of records per request")
+	f.StringVar(&form.Key, "key", "", "column or field that contains the key (default: key)")
+	f.StringVar(&form.Value, "value", "", "column or field that contains the value; other columns are ignored (default: value)")
+	f.BoolVar(&form.Columns, "columns", false, "store all columns except the key as one JSON object")
+	f.StringVar(&form.Encoding, "encoding", "", "character encoding of a file that is not UTF-8 or UTF-16, such as windows-1252")
+	f.BoolVar(&l.Replace, "replace", false, "replace existing values instead of adding siblings; needs two requests per record")
+	f.BoolVar(&l.StopOnError, "stop-on-error", false, "stop at the first record that cannot be stored, after finishing the requests in flight")
+	f.DurationVar(&l.RetryFor, "retry-for", time.Minute, "how long to retry after a temporary failure")
 	addCommonFlags(f, &target, &l.Put.Quorum)
 	addWriteFlags(f, &l.Put.Quorum)
 	return cmd
@@ -166,7 +165,7 @@ func (r *remote) reach(ctx context.Context) error {
 // inputName names the input in messages.
 func inputName(file string) string {
 	if file == "-" {
-		return "the standard input"
+		return "standard input"
 	}
 	return file
 }
@@ -189,7 +188,7 @@ func runLoad(cmd *cobra.Command, l *bulk.Loader, in *records.Reader, name string
 		warn(stderr, "and %d more", more)
 	}
 	if held := held(cmd.Context(), l); held != "" {
-		warn(stderr, "%s of the keys held a value, which is a sibling of the new one now; --replace would have replaced it", held)
+		warn(stderr, "%s of the keys already had a value and now have siblings; use --replace to overwrite existing values", held)
 	}
 	switch {
 	case cmd.Context().Err() != nil:
@@ -221,5 +220,5 @@ func (c counts) again() string {
 	if c.Stored == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; load it again with --replace, as %d are stored", c.Stored)
+	return fmt.Sprintf("; %d records were stored, so use --replace when you load the file again", c.Stored)
 }

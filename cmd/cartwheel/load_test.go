@@ -60,7 +60,7 @@ func TestLoadNeedsOneNode(t *testing.T) {
 	line := `{"key":"k","value":"v"}`
 	t.Setenv(endpointVariable, away)
 	got := cartwheel(t, line, "load", "b", "-")
-	got.expect(t, "no node", 1, "", "cartwheel: no node answered (", `start a cluster with "cartwheel dev"`)
+	got.expect(t, "no node", 1, "", "cartwheel: no node responded (", `start a cluster with "cartwheel dev"`)
 	t.Setenv(endpointVariable, away+","+node)
 	if got := cartwheel(t, line, "load", "b", "-"); got.code != 0 {
 		t.Errorf("one node of six: %+v", got)
@@ -96,10 +96,10 @@ func TestLoadNamesFailedLines(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 	want := `line 2: the JSON object ends early; each line must be one JSON object
-line 3: key "refused": the node refused: the value is larger than 10 bytes
+line 3: key "refused": the node rejected the request: the value is larger than 10 bytes
 line 4: it is longer than 24 MiB, more than any object can have
 line 5: key "c": unknown field "valeu"; --value valeu stores it as the value, --columns all fields as one JSON object
-cartwheel: the standard input: 4 of 6 records could not be stored; load it again with --replace, as 2 are stored
+cartwheel: standard input: 4 of 6 records could not be stored; 2 records were stored, so use --replace when you load the file again
 `
 	progress := regexp.MustCompile(`(?m)^\d+ stored, \d+ failed.*\n`) // a slow machine shows some
 	if errs := progress.ReplaceAllString(got.stderr, ""); errs != want {
@@ -218,10 +218,10 @@ func TestProgressLines(t *testing.T) {
 		}
 	}
 	for want, c := range map[string]counts{
-		"0 stored, 0 failed":                                                                {},
-		"0 stored, 7 failed, waiting: why":                                                  {Failed: 7, Bytes: 50, Took: time.Second, Waiting: errors.New("why")},
-		"2 stored, 0 failed, 2 lines/s, 50%, about 1s left, waiting: why":                   {Stored: 2, Bytes: 50, Took: time.Second, Waiting: errors.New("why")},
-		"0 stored, 0 failed, waiting: no node answered (no endpoint answered: nobody home)": {Waiting: fmt.Errorf("%w: nobody home", client.ErrUnreachable)},
+		"0 stored, 0 failed":                                               {},
+		"0 stored, 7 failed, retrying: why":                                {Failed: 7, Bytes: 50, Took: time.Second, Waiting: errors.New("why")},
+		"2 stored, 0 failed, 2 lines/s, 50%, about 1s left, retrying: why": {Stored: 2, Bytes: 50, Took: time.Second, Waiting: errors.New("why")},
+		"0 stored, 0 failed, retrying: no node responded (nobody home)":    {Waiting: fmt.Errorf("%w: nobody home", client.ErrUnreachable)},
 	} {
 		if got := c.line(100); got != want {
 			t.Errorf("%+v: %q, want %q", c, got, want)
@@ -249,7 +249,7 @@ func TestProgressLines(t *testing.T) {
 		show, finish = progressBar(&b, 10000)
 		show(counts{Bytes: 2500, Took: time.Second, Waiting: errors.New(strings.Repeat("x", 2*maxWaiting))})
 		finish()
-		if s := b.String(); !strings.Contains(s, "0 failed, waiting: "+strings.Repeat("x", maxWaiting)+" ") || strings.Contains(s, "25%") {
+		if s := b.String(); !strings.Contains(s, "0 failed, retrying: "+strings.Repeat("x", maxWaiting)+" ") || strings.Contains(s, "25%") {
 			t.Errorf("bar that waits: %q", s)
 		}
 	})

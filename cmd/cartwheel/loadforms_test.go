@@ -19,7 +19,7 @@ func TestLoadTables(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := cartwheel(t, "", "load", "b", file, "--key", "id", "--columns")
-	if got.code != 0 || !strings.HasPrefix(got.stdout, "stored 2, failed 0 (") || got.stderr != file+" is CSV with semicolons\n" {
+	if got.code != 0 || !strings.HasPrefix(got.stdout, "stored 2, failed 0 (") || got.stderr != "reading "+file+" as CSV with semicolons\n" {
 		t.Errorf("%+v", got)
 	}
 	if v := f.values("/buckets/b/keys/1"); len(v) != 1 || v[0] != `{"Name":"Zoë","Age":"7"}` {
@@ -31,9 +31,9 @@ func TestLoadTables(t *testing.T) {
 	}
 	// What is ambiguous is said once, and nothing is stored.
 	puts := len(f.puts)
-	cartwheel(t, "", "load", file, "b").expect(t, "the wrong way round", exitUsage, "", "there is no file b, but "+file+" is one: the bucket comes first")
+	cartwheel(t, "", "load", file, "b").expect(t, "the wrong way round", exitUsage, "", "the file b does not exist, but "+file+" does, so the arguments may be swapped")
 	cartwheel(t, "", "load", "b", file).expect(t, "no key", exitFailed, "", "cartwheel: "+file+`: line 1: the header has no column "key", but "Id", "Name", "Age"; say which one is the key, such as --key Id`)
-	cartwheel(t, "", "load", "b", file, "--columns", "--value", "x").expect(t, "two ways", exitUsage, "", "--columns stores all columns")
+	cartwheel(t, "", "load", "b", file, "--columns", "--value", "x").expect(t, "two ways", exitUsage, "", "--columns cannot be combined with --value")
 	cartwheel(t, "", "load", "b", file, "--encoding", "x").expect(t, "no encoding", exitFailed, "", `the encoding "x" is not known`)
 	if len(f.puts) != puts {
 		t.Error("something was stored")
@@ -45,7 +45,7 @@ func TestLoadSaysHowFarItCame(t *testing.T) {
 	start(t)
 	got := cartwheel(t, "key,value\na,1\nb,2\nc,\"3\nd,4\n", "load", "b", "-")
 	if got.code != exitFailed || !strings.HasPrefix(got.stdout, "stored 2, failed 0 (") ||
-		!strings.HasSuffix(got.stderr, "cartwheel: the standard input, after line 3: the quoted text in line 4, column \"value\", does not end: a \" is missing, or the file is not complete; load it again with --replace, as 2 are stored\n") {
+		!strings.HasSuffix(got.stderr, "cartwheel: standard input, after line 3: the quoted text in line 4, column \"value\", does not end: a \" is missing, or the file is not complete; 2 records were stored, so use --replace when you load the file again\n") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -58,7 +58,7 @@ func TestLoadSaysThatKeysHeldValues(t *testing.T) {
 	if got := cartwheel(t, in, "load", "b", "-"); got.code != 0 || strings.Contains(got.stderr, "sibling") {
 		t.Errorf("into an empty bucket: %+v", got)
 	}
-	if got := cartwheel(t, in+"c,3\n", "load", "b", "-"); got.code != 0 || !strings.Contains(got.stderr, "2 of the keys held a value, which is a sibling of the new one now; --replace would have replaced it\n") {
+	if got := cartwheel(t, in+"c,3\n", "load", "b", "-"); got.code != 0 || !strings.Contains(got.stderr, "2 of the keys already had a value and now have siblings; use --replace to overwrite existing values\n") {
 		t.Errorf("%+v", got)
 	}
 	if got := cartwheel(t, in+"c,3\n", "load", "b", "-", "--replace"); got.code != 0 || strings.Contains(got.stderr, "sibling") {

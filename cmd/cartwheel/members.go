@@ -20,28 +20,23 @@ import (
 func newClusterCmd(remote *remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
-		Short: "Change who is a member, and see how far that is",
-		Long: `Change the members of a running cluster while it serves. A new node joins by itself when it is started with
---join on an empty directory, or waits for "cluster commit" if it was started with --staged as well.
+		Short: "Add and remove members, and control rebalancing",
+		Long: `Change the members of a running cluster without downtime. To add a node, start it with "serve
+--join" and an empty data directory. The node joins automatically, unless it was started with
+--staged, in which case it waits for "cluster commit".
 
-Before anything moves, the commands show what will happen and ask; --yes answers. They refuse to overfill a disk, and
-to give up members that may be the only ones with an acknowledged write; --force does it all the same.`,
+Commands that start a membership change show a plan and ask for confirmation first. They refuse a
+change that could fill a disk or lose acknowledged writes, unless you pass --force.
+
+See docs/operate/membership.md.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && slices.Contains([]string{"join", "add", "replace"}, args[0]) { // as other stores have them
-				return usagef("there is no cluster command %q; start the new node with \"cartwheel serve --join\", "+
-					"and with --replace NAME if it takes the place of a dead member", args[0])
+				return usagef(`unknown command %q for "cartwheel cluster"; `+
+					`to add a node, start it with "cartwheel serve --join", and add --replace NAME if it replaces a failed member`, args[0])
 			}
-			if len(args) > 0 {
-				return usagef("there is no cluster command %q; \"cartwheel cluster --help\" lists them", args[0])
-			}
-			return nil
+			return noUnknownCommand(cmd, args)
 		},
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := cmd.Help(); err != nil {
-				return err
-			}
-			return usagef("name what to do with the members")
-		},
+		RunE: requireSubcommand,
 	}
 	cmd.AddCommand(newMembersCmd(remote), newPlanCmd(remote), newCommitCmd(remote), newLeaveCmd(remote), newRemoveCmd(remote), newCancelCmd(remote), newChangeCmd(remote))
 	cmd.AddCommand(newPaceCmds(remote)...)
@@ -52,9 +47,10 @@ func newPlanCmd(remote *remote) *cobra.Command {
 	m := &membersChange{remote: remote, only: true}
 	cmd := &cobra.Command{
 		Use:   "plan",
-		Short: "Show what a change of the members would do",
-		Long: `plan shows what "cluster commit" would do with the same flags, and begins nothing: who gets and gives how much,
-how long that takes, and what is at risk. Without flags it is about all nodes that wait to join.`,
+		Short: "Preview a membership change",
+		Long: `Show what "cluster commit" would do with the same flags, without changing anything. The plan lists
+how much data each member would receive and send, the expected duration, and any risks. Without
+flags, the plan adds all nodes that are waiting to join.`,
 		Example: `  cartwheel cluster plan
   cartwheel cluster plan --leave n1 --join n4 --weight n2=2`,
 		Args: arguments(0, 0),
@@ -69,9 +65,9 @@ func newCommitCmd(remote *remote) *cobra.Command {
 	m := &membersChange{remote: remote}
 	cmd := &cobra.Command{
 		Use:   "commit",
-		Short: "Begin a change of the members",
-		Long: `commit begins one change with all that the flags name, so that data moves once. Without flags all nodes join that
-wait for it.`,
+		Short: "Start a membership change",
+		Long: `Start one membership change that combines all the given flags, so that data is moved only once.
+Without flags, all nodes that are waiting to join are added.`,
 		Example: `  cartwheel cluster commit
   cartwheel cluster commit --leave n1 --join n4 --yes`,
 		Args: arguments(0, 0),
@@ -86,9 +82,10 @@ func newLeaveCmd(remote *remote) *cobra.Command {
 	m := &membersChange{remote: remote}
 	cmd := &cobra.Command{
 		Use:   "leave NODE...",
-		Short: "Let a member hand over what it has and go",
-		Long: `leave lets a member go that still runs. It serves until others have all that it has; let its process run until
-"cluster status" says that no change is open.`,
+		Short: "Decommission running members after they have handed off their data",
+		Long: `Decommission members that are still running. A leaving member serves requests until it has handed
+off all its data. Keep its process running until "cluster status" shows that no membership change is
+in progress.`,
 		Args: arguments(1, forecast.MostNodes),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m.change.Leave = args
@@ -103,15 +100,20 @@ func newRemoveCmd(remote *remote) *cobra.Command {
 	m := &membersChange{remote: remote}
 	cmd := &cobra.Command{
 		Use:   "remove NODE...",
-		Short: "Give up members that are dead for ever",
-		Long: `remove gives up members that will not come back: nobody waits for them, and what only they had is lost. The others
-make new copies of the rest. Who was removed can never be a member again; a node that still runs should leave.
+		Short: "Force-remove members that have failed permanently",
+		Long: `Force-remove members that will never come back. The other members re-replicate the data from the
+remaining replicas. Data that existed only on the removed members is lost, and a removed member can
+never rejoin. For a member that is still running, use "cluster leave" instead.
 
-The command needs --force if acknowledged writes may exist only on these members. With the default quorums that is so for
-any two members at once, for one member while another one is recovering, and for an owner of a bucket with n_val=1.
+You must pass --force if acknowledged writes may exist only on these members. With the default
+quorums, this is the case when you remove two members at once, remove a member while another member
+is recovering, or remove an owner of a bucket with n_val=1.
 
---force also lets the others continue when a majority of the members is lost: name all of the lost members. Make sure that
-they are really down and not just partitioned, or the cluster will split in two and can never be merged.`,
+--force also lets the cluster continue after it has lost a majority of its members. In that case,
+list all the lost members in one command. Make sure that they are really down and not just
+partitioned, or the cluster will split in two and can never be merged.
+
+See docs/operate/membership.md.`,
 		Args: arguments(1, forecast.MostNodes),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m.change.Remove = args
@@ -126,16 +128,17 @@ func newCancelCmd(remote *remote) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "cancel",
-		Short: "Give the open change up",
-		Long: `cancel gives the open change up while members still copy; later it goes on to its end. Nodes that were joining
-have to start again with an empty directory. A dead member that the change removes or replaces stays removed.`,
+		Short: "Cancel the membership change in progress",
+		Long: `Cancel the membership change in progress. This is only possible until the members have finished
+copying data. Nodes that were joining must be restarted with an empty data directory. A failed
+member that the change removes or replaces stays removed.`,
 		Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return remote.with(func(c *client.Client) error {
 				if err := c.CancelChange(cmd.Context()); err != nil {
 					return changeFailure(cmd, err)
 				}
-				return told(cmd, asJSON, json.RawMessage(`{"cancelled":true}`), "the change is given up\n")
+				return told(cmd, asJSON, json.RawMessage(`{"cancelled":true}`), "the membership change was cancelled\n")
 			})
 		},
 	}
@@ -163,23 +166,23 @@ type membersChange struct {
 
 func (m *membersChange) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringSliceVar(&m.change.Join, "join", nil, "nodes that wait to join, repeated or separated by commas, as the next two")
-	f.StringSliceVar(&m.change.Leave, "leave", nil, "members that hand over what they have and go")
-	f.StringSliceVar(&m.change.Remove, "remove", nil, "members that are dead for ever")
-	f.StringToStringVar(&m.weight, "weight", nil, "new weights of members, such as n1=2")
-	f.StringToStringVar(&m.change.Zone, "zone", nil, "new zones of members, such as n1=b")
+	f.StringSliceVar(&m.change.Join, "join", nil, "comma-separated `nodes` to add, which must be waiting to join")
+	f.StringSliceVar(&m.change.Leave, "leave", nil, "comma-separated running `members` to decommission")
+	f.StringSliceVar(&m.change.Remove, "remove", nil, "comma-separated failed `members` to force-remove")
+	f.StringToStringVar(&m.weight, "weight", nil, "new `weights` for members, such as n1=2")
+	f.StringToStringVar(&m.change.Zone, "zone", nil, "new `zones` for members, such as n1=b")
 }
 
 func (m *membersChange) addBeginFlags(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&m.yes, "yes", false, "begin without a question")
-	cmd.Flags().BoolVar(&m.change.Force, "force", false, "begin even if a disk has no room for it, or acknowledged writes may be lost")
+	cmd.Flags().BoolVar(&m.yes, "yes", false, "do not ask for confirmation")
+	cmd.Flags().BoolVar(&m.change.Force, "force", false, "proceed even if a disk may fill up or acknowledged writes may be lost")
 	addJSONFlag(cmd, &m.asJSON)
 }
 
 // run shows the plan and, unless that is all, asks and begins.
 func (m *membersChange) run(cmd *cobra.Command) error {
 	if !m.only && !m.yes && (m.asJSON || !isTerminal(cmd.InOrStdin())) {
-		return usagef("nobody can be asked here: say --yes to begin, or look at \"cartwheel cluster plan\" first")
+		return usagef(`cannot ask for confirmation without a terminal or with --json; review the change with "cartwheel cluster plan", then add --yes`)
 	}
 	for name, text := range m.weight {
 		weight, err := strconv.Atoi(text)
@@ -201,15 +204,15 @@ func (m *membersChange) run(cmd *cobra.Command) error {
 		}
 		var plan forecast.Forecast
 		if err := json.Unmarshal(raw, &plan); err != nil {
-			return fmt.Errorf("read the plan: %w", err)
+			return fmt.Errorf("parse the plan: %w", err)
 		}
 		if err := told(cmd, m.asJSON, raw, renderForecast(plan, newPalette(cmd.OutOrStdout()))); err != nil || m.only {
 			return err
 		}
 		if len(plan.Refused) > 0 && !m.change.Force {
-			return fmt.Errorf("nothing was changed: %s; add --force to accept that", printable(strings.Join(plan.Refused, "; ")))
+			return fmt.Errorf("nothing was changed: %s; add --force to accept the risk", printable(strings.Join(plan.Refused, "; ")))
 		}
-		if !m.yes && !agreed(cmd, "Begin?") {
+		if !m.yes && !agreed(cmd, "Start this membership change?") {
 			return errors.New("nothing was changed")
 		}
 		if err := c.ChangeMembers(cmd.Context(), m.change); err != nil {
@@ -221,7 +224,7 @@ func (m *membersChange) run(cmd *cobra.Command) error {
 		if len(plan.Refused) > 0 && len(m.change.Remove) > 0 {
 			warn(cmd.ErrOrStderr(), "\nKeep your existing backups. If keys turn out to be missing, restore the last one.")
 		}
-		return told(cmd, false, nil, "\nthe change has begun; \"cartwheel cluster status\" says how far it is\n")
+		return told(cmd, false, nil, "\nthe membership change has started; run \"cartwheel cluster status\" to see its progress\n")
 	})
 }
 
@@ -238,7 +241,8 @@ func (m *membersChange) joinWaiting(cmd *cobra.Command, c *client.Client) error 
 		m.change.Join = append(m.change.Join, w.UUID)
 	}
 	if len(m.change.Join) == 0 {
-		return errors.New("no node waits to join; start one with --join, or name another change with the flags of this command")
+		return errors.New(`no node is waiting to join; start a node with "cartwheel serve --join", or specify a change with --leave, --remove, ` +
+			"--weight or --zone")
 	}
 	return nil
 }
@@ -255,21 +259,21 @@ func agreed(cmd *cobra.Command, question string) bool {
 // a missed quorum.
 func changeFailure(cmd *cobra.Command, err error) error {
 	if e, ok := errors.AsType[*client.IndeterminateError](err); ok {
-		return fmt.Errorf("the answer is missing (%s); \"cartwheel cluster status\" says whether it was done", cause(e.Err))
+		return fmt.Errorf(`no response was received (%s); run "cartwheel cluster status" to see whether the request took effect`, cause(e.Err))
 	}
-	if e, ok := errors.AsType[*client.QuorumError](err); ok && !notReady(e) {
+	if e, ok := errors.AsType[*client.QuorumError](err); ok && !errors.Is(e, client.ErrNotReady) {
 		advice := "try again later"
-		if strings.Contains(e.Message, "does not answer") {
-			advice = `start that member and try again, or name all members that are dead for good in one "cartwheel cluster remove"`
+		if isMemberDown(e) {
+			advice = `start that member and try again, or force-remove all permanently failed members in one "cartwheel cluster remove"`
 		}
-		warn(cmd.ErrOrStderr(), "cartwheel: not now: %s; %s", printable(plain(errors.New(e.Message))), advice)
+		warn(cmd.ErrOrStderr(), "cartwheel: the cluster cannot make this change now: %s; %s", printable(plain(errors.New(e.Message))), advice)
 		return codeError(exitQuorum)
 	}
 	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotImplemented {
 		return errors.New(e.Message)
 	}
 	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
-		return errors.New("the node runs a version that cannot change the members: upgrade all members first")
+		return errors.New("the node runs an older version that does not support membership changes; upgrade all members first")
 	}
 	return err
 }

@@ -52,32 +52,32 @@ func TestClusterChanges(t *testing.T) {
 		asked  string
 		words  string // of what is printed or said
 	}{
-		"plan":              {"plan", 202, somePlan, exitDone, "", "copied: 8 of 16 replicas of partitions (50.0%); 8 is the least"},
+		"plan":              {"plan", 202, somePlan, exitDone, "", "transfer: 8 of 16 partition replicas (50.0%, minimum possible: 8)"},
 		"a risk":            {"plan --leave n1", 202, somePlan, exitDone, "", `risk: n4 is \x1b[31mnew`},
 		"plan as JSON":      {"plan --json", 202, somePlan, exitDone, "", `"copies": 8`},
-		"commit":            {"commit --yes", 202, somePlan, exitDone, `{"join":["four"]}`, "the change has begun"},
-		"several at once":   {"commit --yes --leave n1,n2 --weight n3=2 --zone n3=b", 202, somePlan, exitDone, `{"leave":["n1","n2"],"weight":{"n3":2},"zone":{"n3":"b"}}`, "begun"},
-		"leave":             {"leave n1 --yes", 202, somePlan, exitDone, `{"leave":["n1"]}`, "begun"},
-		"remove":            {"remove n1 --yes", 202, somePlan, exitDone, `{"remove":["n1"]}`, "begun"},
-		"remove several":    {"remove n1 n2 --yes --force", 202, somePlan, exitDone, `{"remove":["n1","n2"],"force":true}`, "begun"},
+		"commit":            {"commit --yes", 202, somePlan, exitDone, `{"join":["four"]}`, "the membership change has started"},
+		"several at once":   {"commit --yes --leave n1,n2 --weight n3=2 --zone n3=b", 202, somePlan, exitDone, `{"leave":["n1","n2"],"weight":{"n3":2},"zone":{"n3":"b"}}`, "has started"},
+		"leave":             {"leave n1 --yes", 202, somePlan, exitDone, `{"leave":["n1"]}`, "has started"},
+		"remove":            {"remove n1 --yes", 202, somePlan, exitDone, `{"remove":["n1"]}`, "has started"},
+		"remove several":    {"remove n1 n2 --yes --force", 202, somePlan, exitDone, `{"remove":["n1","n2"],"force":true}`, "has started"},
 		"as JSON":           {"leave n1 --yes --json", 202, somePlan, exitDone, `{"leave":["n1"]}`, `"copies": 8`},
-		"cancel":            {"cancel", 204, "", exitDone, "/cancel{}", "the change is given up"},
+		"cancel":            {"cancel", 204, "", exitDone, "/cancel{}", "the membership change was cancelled"},
 		"cancel as JSON":    {"cancel --json", 204, "", exitDone, "/cancel{}", `"cancelled": true`},
-		"pause":             {"pause", 204, "", exitDone, "/pause{}", "members copy nothing"},
+		"pause":             {"pause", 204, "", exitDone, "/pause{}", "rebalancing and repair are paused"},
 		"resume as JSON":    {"resume --json", 204, "", exitDone, "/resume{}", `"paused": false`},
-		"throttle":          {"throttle 500", 204, "", exitDone, `/throttle{"objects_per_second":500}`, "each member copies 500 objects per second at most"},
-		"no throttle":       {"throttle off", 204, "", exitDone, `/throttle{"objects_per_second":0}`, "as fast as"},
-		"bad throttle":      {"throttle 0", 204, "", exitUsage, "", "is no rate"},
-		"nobody to ask":     {"leave n1", 202, somePlan, exitUsage, "", "say --yes"},
+		"throttle":          {"throttle 500", 204, "", exitDone, `/throttle{"objects_per_second":500}`, "throttle: each member transfers at most 500 objects per second"},
+		"no throttle":       {"throttle off", 204, "", exitDone, `/throttle{"objects_per_second":0}`, "the throttle is off"},
+		"bad throttle":      {"throttle 0", 204, "", exitUsage, "", "is not a valid rate"},
+		"nobody to ask":     {"leave n1", 202, somePlan, exitUsage, "", "add --yes"},
 		"bad weight":        {"commit --yes --weight n1=x", 202, somePlan, exitUsage, "", "whole number from 1 to 100"},
-		"another is open":   {"leave n1 --yes", 409, `{"error":"another change is open"}`, exitFailed, `{"leave":["n1"]}`, "the node refused: another change is open"},
+		"another is open":   {"leave n1 --yes", 409, `{"error":"another change is open"}`, exitFailed, `{"leave":["n1"]}`, "the node rejected the request: another change is open"},
 		"an older cluster":  {"leave n1 --yes", 501, `{"error":"this node cannot"}`, exitFailed, `{"leave":["n1"]}`, "this node cannot"},
-		"leave several":     {"leave n1 n2 --yes", 202, somePlan, exitDone, `{"leave":["n1","n2"]}`, "begun"},
+		"leave several":     {"leave n1 n2 --yes", 202, somePlan, exitDone, `{"leave":["n1","n2"]}`, "has started"},
 		"too heavy":         {"plan --weight n1=101", 202, somePlan, exitUsage, "", "whole number from 1 to 100"},
 		"the first version": {"pause", 404, `{"error":"there is no such resource"}`, exitFailed, "/pause{}", "upgrade all members first"},
 		"as Riak has it":    {"replace n1", 202, "", exitUsage, "", "cartwheel serve --join"},
-		"no such command":   {"join", 202, "", exitUsage, "", "there is no cluster command"},
-		"without a command": {"", 202, "", exitUsage, "", "name what to do"},
+		"no such command":   {"join", 202, "", exitUsage, "", "unknown command"},
+		"without a command": {"", 202, "", exitUsage, "", "needs one of the commands"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			asked := startChanging(t, tc.status, tc.answer, waiting)
@@ -89,30 +89,30 @@ func TestClusterChanges(t *testing.T) {
 	}
 	refused := strings.Replace(somePlan, `"risks"`, `"refused":["n4 is full"],"risks"`, 1)
 	asked := startPlanning(t, refused, 202, refused, waiting)
-	if got := cartwheel(t, "", "cluster", "plan"); got.code != exitDone || !strings.Contains(got.stdout, "risk: n4 is full; needs --force\n") {
+	if got := cartwheel(t, "", "cluster", "plan"); got.code != exitDone || !strings.Contains(got.stdout, "risk: n4 is full (requires --force)\n") {
 		t.Errorf("a plan that is refused: %+v", got)
 	}
-	if got := cartwheel(t, "", "cluster", "commit", "--yes"); got.code != exitFailed || !strings.Contains(got.stderr, "nothing was changed: n4 is full; add --force to accept that") {
+	if got := cartwheel(t, "", "cluster", "commit", "--yes"); got.code != exitFailed || !strings.Contains(got.stderr, "nothing was changed: n4 is full; add --force to accept the risk") {
 		t.Errorf("refused: %+v", got)
 	}
 	if got := cartwheel(t, "", "cluster", "commit", "--yes", "--force"); got.code != exitDone || strings.Join(*asked, " ") != `{"join":["four"],"force":true}` {
 		t.Errorf("forced: %+v, asked %q", got, *asked)
 	}
 	startChanging(t, 202, somePlan, `{"waiting":[]}`)
-	cartwheel(t, "", "cluster", "plan").expect(t, "nobody waits", exitFailed, "", "no node waits to join")
+	cartwheel(t, "", "cluster", "plan").expect(t, "nobody waits", exitFailed, "", "no node is waiting to join")
 	startChanging(t, 503, `{"error":"member n2 does not answer"}`, waiting)
-	if got := cartwheel(t, "", "cluster", "leave", "n1", "--yes"); got.code != exitQuorum || !strings.Contains(got.stderr, "not now: member n2 does not answer") {
+	if got := cartwheel(t, "", "cluster", "leave", "n1", "--yes"); got.code != exitQuorum || !strings.Contains(got.stderr, "cannot make this change now: member n2 does not answer") {
 		t.Errorf("no majority: %+v", got)
 	}
 }
 
 func TestClusterStatus(t *testing.T) {
 	for answer, want := range map[string]string{
-		`{"stage":"none","waiting":[{"name":"n4","replaces":"n2"}]}`: "no change is open\nn4 waits to join in the place of n2; see \"cartwheel cluster plan\"\n",
-		`{"open":true,"stage":"copying","joining":["n4"],"leaving":["n1","n2"],"copies":9,"left":4,"copies_per_second":0.05,"seconds_left":80,"waits":"member n4: it copies"}`: "copying: members get what they will own\njoining: n4\nleaving: n1, n2\n" +
-			"4 of 9 copies are left to make or compare, about 1m20s at 180 per hour\nwaits: member n4: it copies\n",
-		`{"open":true,"stage":"later","paused":true,"limit":500}`: "later\neach member copies 500 objects per second at most\n" +
-			"copying is paused; \"cartwheel cluster resume\" lets it go on\n",
+		`{"stage":"none","waiting":[{"name":"n4","replaces":"n2"}]}`: "no membership change is in progress\nn4 is waiting to join as a replacement for n2; see \"cartwheel cluster plan\"\n",
+		`{"open":true,"stage":"copying","joining":["n4"],"leaving":["n1","n2"],"copies":9,"left":4,"copies_per_second":0.05,"seconds_left":80,"waits":"member n4: it copies"}`: "copying: the new owners are receiving their partitions\njoining: n4\nleaving: n1, n2\n" +
+			"4 of 9 partition replicas remain to be transferred or verified, about 1m20s at 180 per hour\nwaiting: member n4: it copies\n",
+		`{"open":true,"stage":"later","paused":true,"limit":500}`: "later\nthrottle: each member transfers at most 500 objects per second\n" +
+			"rebalancing and repair are paused; run \"cartwheel cluster resume\" to continue\n",
 	} {
 		startAnswering(t, "/cluster/change", answer)
 		cartwheel(t, "", "cluster", "status").expect(t, answer, exitDone, want)
@@ -129,12 +129,12 @@ func TestClusterStatus(t *testing.T) {
 func TestRingSimulate(t *testing.T) {
 	picture := filepath.Join(t.TempDir(), "shares.svg")
 	got := cartwheel(t, "", "ring", "simulate", "--nodes", "40", "--partitions", "64", "--add", "1", "--svg", picture)
-	if got.code != exitDone || !strings.Contains(got.stdout, "members get and give nothing\n") || !strings.Contains(got.stdout, "copied: ") {
+	if got.code != exitDone || !strings.Contains(got.stdout, "members receive and send no data\n") || !strings.Contains(got.stdout, "transfer: ") {
 		t.Errorf("%+v", got)
 	}
 	if svg, err := os.ReadFile(picture); err != nil || strings.Count(string(svg), "<title>") != 41 {
 		t.Errorf("%v: %.300s", err, svg)
 	}
 	cartwheel(t, "", "ring", "simulate", "--nodes", "0").expect(t, "no nodes", exitUsage, "", "use 1 to 1000 in all")
-	cartwheel(t, "", "ring", "simulate", "--weights", "x").expect(t, "no weight", exitUsage, "", "whole numbers, separated by commas")
+	cartwheel(t, "", "ring", "simulate", "--weights", "x").expect(t, "no weight", exitUsage, "", "a comma-separated list of whole numbers")
 }

@@ -18,7 +18,7 @@ func newMembersCmd(remote *remote) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "members",
-		Short: "Show the members",
+		Short: "List the members of the cluster",
 		Args:  arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return remote.with(func(c *client.Client) error {
@@ -28,9 +28,9 @@ func newMembersCmd(remote *remote) *cobra.Command {
 				}
 				var raw struct{ Members json.RawMessage }
 				if err := json.Unmarshal(s.Raw, &raw); err != nil {
-					return fmt.Errorf("read the answer of /cluster: %w", err)
+					return fmt.Errorf("parse the response from /cluster: %w", err)
 				}
-				return told(cmd, asJSON, raw.Members, renderMembers(s.Members, newPalette(cmd.OutOrStdout())))
+				return told(cmd, asJSON, raw.Members, renderMembers(clusterStatus{s}, newPalette(cmd.OutOrStdout())))
 			})
 		},
 	}
@@ -38,11 +38,12 @@ func newMembersCmd(remote *remote) *cobra.Command {
 	return cmd
 }
 
-func renderMembers(members []client.Member, p palette) string {
+func renderMembers(s clusterStatus, p palette) string {
+	members := s.Members
 	slices.SortFunc(members, func(a, b client.Member) int { return strings.Compare(a.Name, b.Name) })
-	rows := [][]cell{headCells(p, "NAME", "UUID", "STATUS", "ALIVE", "STORAGE", "ZONE", "REPLICAS", "SHARE", "HTTP")}
+	rows := [][]cell{headCells(p, "NAME", "UUID", "MEMBERSHIP", "STATE", "STORAGE", "ZONE", "PARTITIONS", "SHARE", "HTTP")}
 	for _, m := range members {
-		rows = append(rows, memberRow(m, p))
+		rows = append(rows, memberRow(m, s.memberState(m), p))
 	}
 	var b strings.Builder
 	appendTable(&b, rows)
@@ -61,7 +62,7 @@ func newChangeCmd(remote *remote) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Say how far a change of the members is, and who waits to join",
+		Short: "Show the progress of a membership change, and nodes that are waiting to join",
 		Args:  arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return remote.with(func(c *client.Client) error {
@@ -79,16 +80,16 @@ func newChangeCmd(remote *remote) *cobra.Command {
 
 // stages say what happens in each stage of a change.
 var stages = map[string]string{
-	"beginning": "beginning: the members learn of the change",
-	"copying":   "copying: members get what they will own",
-	"switching": "switching: reads go over to the next owners",
-	"handover":  "handover: who leaves hands over what it still has",
+	"beginning": "beginning: the change is being announced to all members",
+	"copying":   "copying: the new owners are receiving their partitions",
+	"switching": "switching: reads are moving to the new owners",
+	"handover":  "handover: leaving members are handing off their remaining data",
 }
 
 func renderChange(s *client.Change) string {
 	var b strings.Builder
 	if !s.Open {
-		b.WriteString("no change is open\n")
+		b.WriteString("no membership change is in progress\n")
 	} else {
 		b.WriteString(printable(stageText(s.Stage)) + "\n")
 	}
@@ -101,7 +102,7 @@ func renderChange(s *client.Change) string {
 		}
 	}
 	if s.Left != nil {
-		fmt.Fprintf(&b, "%d of %d copies are left to make or compare", *s.Left, s.Copies)
+		fmt.Fprintf(&b, "%d of %d partition replicas remain to be transferred or verified", *s.Left, s.Copies)
 		if s.Seconds != nil && s.Rate != nil {
 			fmt.Fprintf(&b, ", about %s at %s", took(*s.Seconds), rateText(*s.Rate))
 		}
@@ -111,15 +112,15 @@ func renderChange(s *client.Change) string {
 		b.WriteString(limitText(s.Limit))
 	}
 	if s.Paused {
-		b.WriteString("copying is paused; \"cartwheel cluster resume\" lets it go on\n")
+		b.WriteString("rebalancing and repair are paused; run \"cartwheel cluster resume\" to continue\n")
 	}
 	if s.Waits != "" {
-		fmt.Fprintf(&b, "waits: %s\n", printable(s.Waits))
+		fmt.Fprintf(&b, "waiting: %s\n", printable(s.Waits))
 	}
 	for _, w := range s.Waiting {
-		text := w.Name + " waits to join"
+		text := w.Name + " is waiting to join"
 		if w.Replaces != "" {
-			text += " in the place of " + w.Replaces
+			text += " as a replacement for " + w.Replaces
 		}
 		b.WriteString(printable(text) + "; see \"cartwheel cluster plan\"\n")
 	}
@@ -147,9 +148,9 @@ func took(seconds float64) string {
 
 // renderForecast shows what a change does. Members for which nothing changes are counted once there are many.
 func renderForecast(f forecast.Forecast, p palette) string {
-	head := []string{"NAME", "ZONE", "WEIGHT", "REPLICAS", "AFTER", "GETS", "GIVES"}
+	head := []string{"NAME", "ZONE", "WEIGHT", "PARTITIONS", "AFTER", "RECEIVES", "SENDS"}
 	if worthSizes(f) {
-		head = append(head, "GETS MIB", "GIVES MIB", "PEAK MIB")
+		head = append(head, "RECEIVES MIB", "SENDS MIB", "PEAK MIB")
 	}
 	rows, still := [][]cell{headCells(p, head...)}, 0
 	for _, m := range f.Members {
@@ -159,7 +160,7 @@ func renderForecast(f forecast.Forecast, p palette) string {
 		}
 		weight := strconv.Itoa(m.Weight)
 		if m.Weight == 0 {
-			weight = "goes"
+			weight = "removed"
 		}
 		row := []string{m.Name, dash(m.Zone), weight, strconv.Itoa(m.Before), strconv.Itoa(m.After), strconv.Itoa(m.In), strconv.Itoa(m.Out)}
 		if worthSizes(f) {
@@ -174,12 +175,12 @@ func renderForecast(f forecast.Forecast, p palette) string {
 		appendTable(&b, rows)
 	}
 	if still > 0 {
-		fmt.Fprintf(&b, "%d members get and give nothing\n", still)
+		fmt.Fprintf(&b, "%d members receive and send no data\n", still)
 	}
 	if len(f.Members) > 0 {
 		b.WriteString("\n" + balance(f) + movement(f))
 	} else {
-		b.WriteString("the open change goes on without them\n")
+		b.WriteString("the membership change in progress will continue without these members\n")
 	}
 	for i, n := range f.Zones {
 		if len(f.Zones) > 1 && n > 0 {
@@ -191,7 +192,7 @@ func renderForecast(f forecast.Forecast, p palette) string {
 		}
 	}
 	for _, risk := range f.Refused {
-		fmt.Fprintf(&b, "%s: %s; needs --force\n", p.bad.Sprint("risk"), printable(risk))
+		fmt.Fprintf(&b, "%s: %s (requires --force)\n", p.bad.Sprint("risk"), printable(risk))
 	}
 	for _, risk := range f.Risks {
 		fmt.Fprintf(&b, "%s: %s\n", p.warn.Sprint("risk"), printable(risk))
@@ -211,23 +212,23 @@ func balance(f forecast.Forecast) string {
 			least, most = min(least, off), max(most, off)
 		}
 	}
-	return fmt.Sprintf("shares: %.1f%% to %+.1f%% of what the weights say\n", least, most)
+	return fmt.Sprintf("balance: each member is within %.1f%% to %+.1f%% of the ideal share for its weight\n", least, most)
 }
 
 func movement(f forecast.Forecast) string {
 	if f.Copies == 0 {
-		return "nothing is copied\n"
+		return "no data needs to be transferred\n"
 	}
 	all := 0
 	for _, m := range f.Members {
 		all += m.After
 	}
-	text := fmt.Sprintf("copied: %d of %d replicas of partitions (%.1f%%); %d is the least for these shares", f.Copies, all, 100*float64(f.Copies)/float64(all), f.Least)
+	text := fmt.Sprintf("transfer: %d of %d partition replicas (%.1f%%, minimum possible: %d)", f.Copies, all, 100*float64(f.Copies)/float64(all), f.Least)
 	if worthSizes(f) {
-		text += fmt.Sprintf("; %d MiB", f.Bytes>>20)
+		text += fmt.Sprintf(", %d MiB", f.Bytes>>20)
 	}
 	if f.Seconds > 0 {
-		text += ", at least " + took(max(1, f.Seconds)) + " at the present rate"
+		text += ", at least " + took(max(1, f.Seconds)) + " at the current rate"
 	}
 	return text + "\n"
 }

@@ -14,14 +14,14 @@ import (
 func fitMemory(given int64, m memory.Machine, log *slog.Logger) int64 {
 	total := cmp.Or(given, m.Default())
 	if whole := m.Whole(); whole > 0 && total > whole {
-		log.Warn("--memory is more than there is: the node takes less", "given", memory.Format(total), "there", memory.Format(whole))
+		log.Warn("--memory exceeds the memory of this machine or container; using the available memory as the limit", "given", memory.Format(total), "available", memory.Format(whole))
 		total = whole
 	}
 	switch {
 	case total == 0:
-		log.Warn("the memory of this machine is not known: set --memory")
+		log.Warn("cannot detect how much memory this machine has; set --memory")
 	case total < memory.Safe:
-		log.Warn("under heavy load the node may take more than its memory", "memory", memory.Format(total), "safe", memory.Format(memory.Safe))
+		log.Warn("the memory limit is low, so the node may exceed it under heavy load", "memory", memory.Format(total), "safe", memory.Format(memory.Safe))
 	}
 	return total
 }

@@ -22,7 +22,7 @@ func notifyManager(ctx context.Context, socket string, ready func() error, log *
 	teller.Go(func() {
 		tellStates(ctx, ready, func(state string) {
 			if err := sendState(socket, state); err != nil {
-				log.Warn("the service manager was not told how the node is", "err", err)
+				log.Warn("could not send the node's status to the service manager", "err", err)
 			}
 		})
 	})

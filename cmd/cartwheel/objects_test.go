@@ -19,7 +19,7 @@ func TestPutGetDelete(t *testing.T) {
 	cartwheel(t, "", "get", "b", "k", "--context-only").expect(t, "context", 0, "c\n")
 	cartwheel(t, "", "put", "b", "k", "two", "--context", "c\n", "-v").expect(t, "put with context", 0, fakeReceipt+"\n")
 	cartwheel(t, "", "get", "b", "k", "-v").expect(t, "verbose get", 0, "two", "context: cc", "receipt: "+fakeReceipt)
-	cartwheel(t, "", "put", "b", "k", "three").expect(t, "blind put", 0, "", "cartwheel: b/k has siblings now", "get --help")
+	cartwheel(t, "", "put", "b", "k", "three").expect(t, "blind put", 0, "", "cartwheel: b/k now has siblings", "get --help")
 	if got := f.values("/buckets/b/keys/k"); strings.Join(got, " ") != "two three" {
 		t.Errorf("the key holds %q", got)
 	}
@@ -27,7 +27,7 @@ func TestPutGetDelete(t *testing.T) {
 	cartwheel(t, "", "get", "b", "k").expect(t, "get of deleted", 3, "", "b/k was deleted")
 	cartwheel(t, "", "get", "b", "k", "--context-only").expect(t, "context of deleted", 3, "cccd\n", "deleted")
 	cartwheel(t, "", "get", "b", "never", "--context-only").expect(t, "context of nothing", 3, "", "not found")
-	cartwheel(t, "", "delete", "b", "k").expect(t, "delete again", 3, "", "cartwheel: nothing to delete: b/k was deleted before\n")
+	cartwheel(t, "", "delete", "b", "k").expect(t, "delete again", 3, "", "cartwheel: nothing to delete: b/k was already deleted\n")
 	cartwheel(t, "", "delete", "b", "never").expect(t, "delete of nothing", 3, "", "cartwheel: nothing to delete: b/never was not found\n")
 	cartwheel(t, "", "put", "b", "k", "", "--type", "carts").expect(t, "empty value, own type", 0, "")
 	cartwheel(t, "", "get", "b", "k", "--type=carts").expect(t, "empty value", 0, "")
@@ -124,11 +124,11 @@ func TestFailures(t *testing.T) {
 		words  []string
 	}{
 		"quorum":    {503, "W-value unsatisfied: 1/2\nThe write may still become visible.\n", 5, []string{"quorum not reached: W-value unsatisfied: 1/2", "cartwheel status"}},
-		"refused":   {400, "Bad timeout value \"abc\"\n", 1, []string{`the node refused: Bad timeout value "abc"`}},
-		"too large": {413, "the value is larger than 1048576 bytes\n", 1, []string{"the node refused: the value is larger"}},
+		"refused":   {400, "Bad timeout value \"abc\"\n", 1, []string{`the node rejected the request: Bad timeout value "abc"`}},
+		"too large": {413, "the value is larger than 1048576 bytes\n", 1, []string{"the node rejected the request: the value is larger"}},
 		"broken":    {500, "Error:\nboom\n", 1, []string{"status 500", "boom", "log"}},
-		"type":      {404, "Unknown bucket type: T", 1, []string{"the node refused: Unknown bucket type: T"}},
-		"other":     {404, "", 1, []string{"is it a Cartwheel node?"}},
+		"type":      {404, "Unknown bucket type: T", 1, []string{"the node rejected the request: Unknown bucket type: T"}},
+		"other":     {404, "", 1, []string{"check that this address is a Cartwheel node"}},
 	} {
 		f.fault = func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {
 			w.Header().Set("Retry-After", "2")
@@ -150,7 +150,7 @@ func TestFailures(t *testing.T) {
 		}
 	}
 	t.Setenv(endpointVariable, nobody(t)+","+nobody(t))
-	cartwheel(t, "", "put", "b", "k", "v").expect(t, "no node", 1, "", "no node answered", "refused", `"cartwheel dev"`, "--endpoint")
+	cartwheel(t, "", "put", "b", "k", "v").expect(t, "no node", 1, "", "no node responded", "refused", `"cartwheel dev"`, "--endpoint")
 }
 
 // A write that may have been stored names the id under which it can be repeated.
@@ -177,17 +177,17 @@ func TestWritesCanBeRepeated(t *testing.T) {
 			says string
 		}{
 			"":                           {exitFailed, "so the write may or may not have been stored; "},
-			"W-value unsatisfied: 1/2\n": {exitQuorum, "quorum not reached: W-value unsatisfied: 1/2; see \"cartwheel status\", or "},
+			"W-value unsatisfied: 1/2\n": {exitQuorum, "quorum not reached: W-value unsatisfied: 1/2; check \"cartwheel status\", or "},
 		} {
 			f.mu.Lock() // a handler whose connection broke may still be ending
 			f.fault, sent = refused(text), nil
 			f.mu.Unlock()
-			cartwheel(t, "", append(args, "--request-id", id)...).expect(t, args[0]+" "+text, tc.code, "", tc.says+"repeat it safely with --request-id "+id+"\n")
+			cartwheel(t, "", append(args, "--request-id", id)...).expect(t, args[0]+" "+text, tc.code, "", tc.says+"retry safely with --request-id "+id+"\n")
 			got := cartwheel(t, "", args...)
 			f.mu.Lock()
 			ids := sent
 			f.mu.Unlock()
-			got.expect(t, args[0]+" "+text, tc.code, "", "repeat it safely with --request-id "+ids[len(ids)-1]+"\n")
+			got.expect(t, args[0]+" "+text, tc.code, "", "retry safely with --request-id "+ids[len(ids)-1]+"\n")
 			if ids[0] != id || ids[len(ids)-1] == id {
 				t.Errorf("%v: the request ids are %q", args, ids)
 			}
@@ -196,7 +196,7 @@ func TestWritesCanBeRepeated(t *testing.T) {
 	f.mu.Lock()
 	f.fault = refused("R-value unsatisfied: 1/2\n")
 	f.mu.Unlock()
-	cartwheel(t, "", "get", "b", "k").expect(t, "get", exitQuorum, "", "try again in 2s, or see \"cartwheel status\"\n")
+	cartwheel(t, "", "get", "b", "k").expect(t, "get", exitQuorum, "", "try again in 2s, or check \"cartwheel status\"\n")
 }
 
 // A node that refuses the repetition knows nothing of the first attempt, whose answer is missing.
@@ -212,7 +212,7 @@ func TestRefusedRepetition(t *testing.T) {
 		return true
 	}
 	for _, args := range []string{"put b k v", "delete b k"} {
-		cartwheel(t, "", strings.Fields(args)...).expect(t, args, exitFailed, "", "Unknown bucket type: t", "may or may not have been stored; repeat it safely with --request-id ")
+		cartwheel(t, "", strings.Fields(args)...).expect(t, args, exitFailed, "", "Unknown bucket type: t", "may or may not have been stored; retry safely with --request-id ")
 	}
 }
 
@@ -227,10 +227,10 @@ func TestQuorumReasons(t *testing.T) {
 	}
 	const reasons = "\n  Because: peer unreachable: 127.0.0.1:1\n  Because: the disk is full\n"
 	cartwheel(t, "", "get", "b", "k").expect(t, "get", exitQuorum, "",
-		"cartwheel: quorum not reached: R-value unsatisfied: 1/2; try again, or see \"cartwheel status\""+reasons)
+		"cartwheel: quorum not reached: R-value unsatisfied: 1/2; try again, or check \"cartwheel status\""+reasons)
 	got := cartwheel(t, `{"key":"k","value":"v"}`, "load", "b", "-", "--retry-for", "1ms")
-	if !strings.Contains(got.stderr, "line 1: key \"k\": quorum not reached: R-value unsatisfied: 1/2; try again, or see \"cartwheel status\""+reasons) ||
-		!strings.HasSuffix(got.stderr, "see \"cartwheel status\"\n") {
+	if !strings.Contains(got.stderr, "line 1: key \"k\": quorum not reached: R-value unsatisfied: 1/2; try again, or check \"cartwheel status\""+reasons) ||
+		!strings.HasSuffix(got.stderr, "check \"cartwheel status\"\n") {
 		t.Errorf("load: %s", got.stderr)
 	}
 }
@@ -250,7 +250,7 @@ func TestNotReady(t *testing.T) {
 		return true
 	}
 	for _, args := range []string{"get b k", "put b k v", "delete b k", "explain b k"} {
-		cartwheel(t, "", strings.Fields(args)...).expect(t, args, exitFailed, "", "cartwheel: not ready: it has no ring yet; wait until /readyz answers 200\n")
+		cartwheel(t, "", strings.Fields(args)...).expect(t, args, exitFailed, "", "cartwheel: this node is not ready: it has no ring yet; wait until /readyz answers 200\n")
 	}
 }
 
@@ -258,25 +258,25 @@ func TestUsageErrors(t *testing.T) {
 	start(t)
 	host := strings.TrimPrefix(os.Getenv(endpointVariable), "http://")
 	for _, tc := range []struct{ args, word string }{
-		{"", "name a command"},
-		{"gte", "did you mean get?"},
+		{"", "needs one of the commands"},
+		{"gte", `did you mean "get"?`},
 		{"frobnicate", "--help"},
-		{"help nope", `there is no command "nope"`},
-		{"help gte", "did you mean get?"},
+		{"help nope", `unknown command "nope"`},
+		{"help gte", `did you mean "get"?`},
 		{"put b k v --request-id 12", `--request-id "12" is not 32 hex digits`},
 		{"delete b k --request-id 0011223344556677889900112233445z", "32 hex digits"},
-		{"get", "arguments are missing; usage: cartwheel get BUCKET KEY"},
+		{"get", "missing arguments; usage: cartwheel get BUCKET KEY"},
 		{"get b", "missing"},
-		{"get b k x", `too many arguments, the first extra one is "x"`},
+		{"get b k x", `unexpected argument "x"`},
 		{"put b", "missing"},
 		{"put b k v --frob", "unknown flag: --frob; see"},
 		{"get b k --endpiont " + host, "unknown flag: --endpiont; did you mean --endpoint?"},
 		{"get b k -endpoint " + host, "did you mean --endpoint?"},
 		{"put b k v --meta novalue", `--meta "novalue" is not of the form name=value`},
-		{"put b k v --timeout 5", `--timeout "5" is not a number with a unit, such as 500ms, 5s or 2m; see "cartwheel put --help"`},
+		{"put b k v --timeout 5", `--timeout "5" is not a duration such as 500ms, 5s or 2m; see "cartwheel put --help"`},
 		{"keys b --limit x", `--limit "x" is not a whole number`},
 		{"keys b --sort=x", `--sort "x" is not true or false`},
-		{"props", "arguments are missing"},
+		{"props", "missing arguments"},
 		{"props b w", `"w" is not of the form NAME=VALUE`},
 		{"props b w=1 w=2", "w is given twice"},
 		{"props b w=1 --reset", "--reset"},
@@ -287,9 +287,9 @@ func TestUsageErrors(t *testing.T) {
 		{"load b - --clients 0", "--clients 0"},
 		{"load b - --clients 5000", "--clients 5000"},
 		{"load b - --retry-for=-1s", "negative"},
-		{"status x", "too many"},
+		{"status x", "unexpected argument"},
 		{"explain b", "missing"},
-		{"version x", "too many"},
+		{"version x", "unexpected argument"},
 	} {
 		got := cartwheel(t, "", strings.Fields(tc.args)...)
 		if got.code != exitUsage || !strings.Contains(got.stderr, tc.word) {
@@ -304,7 +304,7 @@ func TestUsageErrors(t *testing.T) {
 	if got := cartwheel(t, "", "get", "--help"); got.code != exitDone || !strings.Contains(got.stdout, "BUCKET KEY") {
 		t.Errorf("help: %+v", got)
 	}
-	if got := cartwheel(t, "", "help", "load"); got.code != exitDone || !strings.Contains(got.stdout, "lines already under way are finished") {
+	if got := cartwheel(t, "", "help", "load"); got.code != exitDone || !strings.Contains(got.stdout, "after finishing the requests in flight") {
 		t.Errorf("help load: %+v", got)
 	}
 }
@@ -340,7 +340,7 @@ func TestEndpointFlagBeatsEnvironment(t *testing.T) {
 		t.Error("the environment's node was asked")
 		return false
 	}
-	cartwheel(t, "", "get", "b", "k", "--endpoint", nobody(t), "--endpoint", nobody(t)+","+nobody(t)).expect(t, "get", 1, "", "no node answered")
+	cartwheel(t, "", "get", "b", "k", "--endpoint", nobody(t), "--endpoint", nobody(t)+","+nobody(t)).expect(t, "get", 1, "", "no node responded")
 }
 
 func TestVersion(t *testing.T) {
@@ -371,5 +371,5 @@ func TestEndpointSlips(t *testing.T) {
 		cartwheel(t, "", "get", "b", "k", "--endpoint", address).expect(t, address, 0, "v")
 	}
 	cartwheel(t, "", "get", "b", "k", "--endpoint", strings.Replace(node, "http", "https", 1)).
-		expect(t, "https", exitFailed, "", "the node speaks plain HTTP: write http:// in place of https://")
+		expect(t, "https", exitFailed, "", "the node does not use TLS; use http:// instead of https://")
 }

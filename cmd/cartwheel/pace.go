@@ -13,12 +13,14 @@ import (
 
 // newPaceCmds returns the commands that hold copying up.
 func newPaceCmds(remote *remote) []*cobra.Command {
-	pause := newSteerCmd(remote, (*client.Client).PauseCopying, `{"paused":true}`, "members copy nothing until \"cartwheel cluster resume\"\n")
-	pause.Use, pause.Short = "pause", "Let members copy nothing for now"
-	pause.Long = `pause stops copying on all members, for changes and to mend copies. Requests are served as always. Do not forget
-"cluster resume": until then a copy that is lost stays lost, and hints wait.`
-	resume := newSteerCmd(remote, (*client.Client).ResumeCopying, `{"paused":false}`, "members copy again\n")
-	resume.Use, resume.Short = "resume", "Let members copy again"
+	pause := newSteerCmd(remote, (*client.Client).PauseCopying, `{"paused":true}`, "rebalancing and repair are paused until you run "+
+		"\"cartwheel cluster resume\"\n")
+	pause.Use, pause.Short = "pause", "Pause rebalancing and repair"
+	pause.Long = `Pause rebalancing and background repair on all members. Client requests are served as usual.
+Remember to run "cluster resume", because lost replicas are not rebuilt and hints are not delivered
+during the pause.`
+	resume := newSteerCmd(remote, (*client.Client).ResumeCopying, `{"paused":false}`, "rebalancing and repair have resumed\n")
+	resume.Use, resume.Short = "resume", "Resume rebalancing and repair"
 	return []*cobra.Command{pause, resume, newThrottleCmd(remote)}
 }
 
@@ -44,9 +46,10 @@ func newThrottleCmd(remote *remote) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "throttle RATE",
-		Short: "Limit how fast members copy",
-		Long: `throttle lets each member copy RATE objects per second at most, for changes and to mend copies; large ones count more.
-"off" ends that. Members always go slower by themselves when clients wait longer than usual.`,
+		Short: "Limit the rate of rebalancing and repair",
+		Long: `Limit rebalancing and repair to RATE objects per second on each member. A large object counts as
+several objects. Use "off" to remove the limit. With or without a limit, members slow down
+automatically when client latency rises.`,
 		Example: `  cartwheel cluster throttle 500
   cartwheel cluster throttle off`,
 		Args: arguments(1, 1),
@@ -54,9 +57,9 @@ func newThrottleCmd(remote *remote) *cobra.Command {
 			rate, err := strconv.ParseFloat(args[0], 64)
 			text := limitText(rate)
 			if args[0] == "off" {
-				rate, text = 0, "members copy as fast as their clients allow\n"
+				rate, text = 0, "the throttle is off; rebalancing and repair still slow down when client latency rises\n"
 			} else if err != nil || !(rate >= 1 && rate <= 1e9) {
-				return usagef("%q is no rate: use objects per second, at least 1, or \"off\"", args[0])
+				return usagef(`%q is not a valid rate; use a number of objects per second (at least 1), or "off"`, args[0])
 			}
 			return remote.with(func(c *client.Client) error {
 				if err := c.LimitCopying(cmd.Context(), rate); err != nil {
@@ -71,5 +74,5 @@ func newThrottleCmd(remote *remote) *cobra.Command {
 }
 
 func limitText(rate float64) string {
-	return "each member copies " + strconv.FormatFloat(rate, 'f', -1, 64) + " objects per second at most\n"
+	return "throttle: each member transfers at most " + strconv.FormatFloat(rate, 'f', -1, 64) + " objects per second\n"
 }

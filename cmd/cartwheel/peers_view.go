@@ -23,20 +23,20 @@ func (s clusterStatus) peers(p palette) string {
 	for _, member := range slices.Sorted(maps.Keys(view.Verdict.Peers)) {
 		said := view.Verdict.Peers[member]
 		if len(said.Plain) > 0 {
-			plain = append(plain, member+" talks without TLS to "+strings.Join(said.Plain, ", "))
+			plain = append(plain, member+" has connections without TLS to "+strings.Join(said.Plain, ", "))
 		}
 		for _, r := range said.Refusals {
-			verb := "refused"
+			verb := "rejected a connection from"
 			if r.Reason == "by_peer" {
-				verb = "was refused by"
+				verb = "was rejected by"
 			}
 			refused = append(refused, fmt.Sprintf("%s %s %s at %s: %s", member, verb, r.Peer, r.Last.Local().Format(time.TimeOnly), r.Why))
 		}
 	}
-	text := fmt.Sprintf("peers: %d of %d members talk to the others over TLS only\n", len(view.Verdict.Peers)-len(plain), len(s.Members))
+	text := fmt.Sprintf("peers: %d of %d members use only TLS between nodes\n", len(view.Verdict.Peers)-len(plain), len(s.Members))
 	lines := slices.Concat(plain, refused)
 	if more := len(lines) - maxFindings; more > 0 {
-		lines = append(lines[:maxFindings], fmt.Sprintf("and %d more, see --json", more))
+		lines = append(lines[:maxFindings], fmt.Sprintf("and %d more; use --json to see all", more))
 	}
 	for _, line := range lines {
 		text += "  " + p.warn.Sprint(printable(line)) + "\n"

@@ -102,7 +102,7 @@ func (c counts) summary() string {
 	return fmt.Sprintf("%s, %.0f lines/s", s, c.rate())
 }
 
-const waiting = ", waiting: "
+const waiting = ", retrying: "
 
 // trouble says what lines wait for, if any do.
 func (c counts) trouble() string {

@@ -15,16 +15,19 @@ func newPropsCmd(remote *remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "props BUCKET [NAME=VALUE ...]",
 		Short: "Show or change the properties of a bucket",
-		Long: `props shows the properties of a bucket, or changes those that it is given and leaves the others as they
-are. A bucket needs no creation; what it does not set itself it has from its type. A VALUE is JSON, or a text as it is.
+		Long: `Show the properties of a bucket, or set the given properties and leave the others unchanged. A VALUE
+is JSON or plain text. Buckets do not need to be created, and inherit every property that they do
+not set from their bucket type.
 
-All nodes that are up know a change when the command ends.`,
+When the command returns, the change has reached all nodes that are up.
+
+See docs/reference/bucket-properties.md.`,
 		Example: `  cartwheel props fruit
   cartwheel props fruit allow_mult=false w=all
   cartwheel props fruit --reset`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usagef("arguments are missing; usage: %s", cmd.UseLine())
+				return usagef("missing arguments; usage: %s", cmd.UseLine())
 			}
 			return nil
 		},
@@ -35,7 +38,7 @@ All nodes that are up know a change when the command ends.`,
 				return usageError{err}
 			}
 			if reset && len(change) > 0 {
-				return usagef("--reset puts all properties back; set others after it")
+				return usagef("--reset cannot be combined with NAME=VALUE; reset the properties first, then set new values")
 			}
 			return remote.with(func(c *client.Client) error {
 				if reset {
@@ -47,7 +50,7 @@ All nodes that are up know a change when the command ends.`,
 				}
 				// A property that the bucket does not have would be stored without an effect.
 				if unknown := settings.UnknownProperties(change, now); len(unknown) > 0 {
-					return usagef("there is no property %s: %s", printable(unknown[0]), settings.MeantProperty(unknown[0], now))
+					return usagef("unknown property %s; %s", printable(unknown[0]), settings.MeantProperty(unknown[0], now))
 				}
 				if len(change) > 0 {
 					return c.SetProperties(cmd.Context(), bucket, change)
@@ -59,8 +62,8 @@ All nodes that are up know a change when the command ends.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&bucket.Type, "type", "", "bucket type; none means the default type")
-	cmd.Flags().BoolVar(&reset, "reset", false, "put all properties back to those of the type")
+	cmd.Flags().StringVar(&bucket.Type, "type", "", `bucket type (default: the type "default")`)
+	cmd.Flags().BoolVar(&reset, "reset", false, "reset all properties to those of the bucket type")
 	addJSONFlag(cmd, &asJSON)
 	return cmd
 }

@@ -55,12 +55,12 @@ func TestProps(t *testing.T) {
 		}
 	}
 	*last = ""
-	cartwheel(t, "", "props", "b", "w=1", "alow-mult=false").expect(t, "typo", exitUsage, "", "there is no property alow-mult: did you mean allow_mult?")
-	cartwheel(t, "", "props", "b", "colour=red").expect(t, "unknown", exitUsage, "", "there is no property colour", "lists them")
+	cartwheel(t, "", "props", "b", "w=1", "alow-mult=false").expect(t, "typo", exitUsage, "", "unknown property alow-mult; did you mean allow_mult?")
+	cartwheel(t, "", "props", "b", "colour=red").expect(t, "unknown", exitUsage, "", "unknown property colour", "lists them")
 	if *last != "" {
 		t.Errorf("beside a typo this was changed: %s", *last)
 	}
-	cartwheel(t, "", "type", "create", "new", `{"props":{"n_vall":1}}`).expect(t, "type", 0, "", "n_vall is stored and has no effect: did you mean n_val?")
+	cartwheel(t, "", "type", "create", "new", `{"props":{"n_vall":1}}`).expect(t, "type", 0, "", "n_vall was stored but has no effect; did you mean n_val?")
 }
 
 func TestCompletion(t *testing.T) {

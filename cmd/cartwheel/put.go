@@ -29,13 +29,15 @@ func newPutCmd(remote *remote) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "put BUCKET KEY [VALUE|-]",
-		Short: "Store a value",
-		Long: `put stores a value under a key. Without VALUE, or with -, the value is read from the standard
-input, byte for byte.
+		Short: "Write a value to a key",
+		Long: `Write a value to a key. If VALUE is missing or is "-", the value is read from standard input. Put
+"--" before a VALUE that starts with a dash.
 
-With --context, as printed by "get --context-only", the write replaces what that read saw. Without
-it, the value becomes a sibling of whatever the key holds; put then says so. Put -- before a VALUE that begins with
-a dash.`,
+To replace an existing value, pass its context (vector clock) from "get --context-only" with
+--context. Without a context, the new value is stored as a sibling of the existing value, and put
+prints a warning.
+
+See docs/concepts/vector-clocks.md.`,
 		Example: `  cartwheel put fruit apple 'green'
   cartwheel put fruit pear '{"colour":"yellow"}' --content-type application/json --meta origin=garden -v
   printf 'bytes' | cartwheel put fruit plum --w all`,
@@ -77,19 +79,19 @@ a dash.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&value.ContentType, "content-type", "",
-		"media type (default: "+textType+" for a VALUE argument, "+binaryType+" for the standard input)")
-	f.StringVar(&value.ContentEncoding, "content-encoding", "", "encoding that the value already has, such as gzip")
-	f.Func("ttl", "the value ends after this `time`: seconds, or like 30m, 12h, 7d (default: never, or as the bucket's ttl says)",
+		"media type of the value (default: "+textType+" for a VALUE argument, "+binaryType+" for standard input)")
+	f.StringVar(&value.ContentEncoding, "content-encoding", "", "encoding of a value that is already compressed, such as gzip")
+	f.Func("ttl", "`time` until the value expires, in seconds or as 30m, 12h or 7d (default: the bucket's ttl, if it has one)",
 		func(text string) error {
 			var ok bool
 			if value.TTL, ok = props.ParseTTL(strings.TrimPrefix(text, "+")); !ok {
-				return errors.New("give seconds, or a time like 30m, 12h or 7d")
+				return errors.New("use a number of seconds, or a duration such as 30m, 12h or 7d")
 			}
 			return nil
 		})
-	f.StringVar(&opts.Context, "context", "", "context of the read that this write replaces")
-	f.StringArrayVar(&meta, "meta", nil, "metadata as name=value, may be repeated")
-	f.BoolVarP(&verbose, "verbose", "v", false, "print the receipt: what the write really met")
+	f.StringVar(&opts.Context, "context", "", "context from an earlier get; the write replaces the values that the get returned")
+	f.StringArrayVar(&meta, "meta", nil, "user metadata as `name=value`; can be repeated")
+	f.BoolVarP(&verbose, "verbose", "v", false, "print the receipt, which shows how many replicas acknowledged the write")
 	addRequestIDFlag(f, &opts.RequestID)
 	addCommonFlags(f, &key, &opts.Quorum)
 	addWriteFlags(f, &opts.Quorum)
@@ -104,8 +106,8 @@ func tellSiblings(cmd *cobra.Command, c *client.Client, key client.Key) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), siblingsWithin)
 	defer cancel()
 	if obj, err := c.Head(ctx, key, client.GetOptions{}); err == nil && obj.Siblings {
-		warn(cmd.ErrOrStderr(), "cartwheel: %s has siblings now, as this write had not seen all that the key held; "+
-			"\"cartwheel get --help\" says how to settle them", printable(key.String()))
+		warn(cmd.ErrOrStderr(), "cartwheel: %s now has siblings, because this write's context was missing or out of date; "+
+			`see "cartwheel get --help" for how to resolve them`, printable(key.String()))
 	}
 }
 

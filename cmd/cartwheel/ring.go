@@ -13,19 +13,9 @@ import (
 func newRingCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ring",
-		Short: "Compute who owns what in a cluster that does not exist",
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usagef("there is no ring command %q; \"cartwheel ring --help\" lists them", args[0])
-			}
-			return nil
-		},
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := cmd.Help(); err != nil {
-				return err
-			}
-			return usagef("name what to do with the ring")
-		},
+		Short: "Calculate partition ownership without a running cluster",
+		Args:  noUnknownCommand,
+		RunE:  requireSubcommand,
 	}
 	cmd.AddCommand(newSimulateCmd())
 	return cmd
@@ -39,9 +29,10 @@ func newSimulateCmd() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "simulate",
-		Short: "Show the shares of members, and what a change of them moves",
-		Long: `simulate computes the owners of all partitions as nodes do, for up to 1,000 members, without any node. It shows
-how even the shares are, how the replicas lie over the zones, and how much a change copies.`,
+		Short: "Simulate a ring and a membership change",
+		Long: `Calculate the owners of all partitions for up to 1,000 members, with the same algorithm that nodes
+use. The output shows how evenly the data is distributed, how the replicas are spread over zones,
+and how much data a membership change would move. No running node is needed.`,
 		Example: `  cartwheel ring simulate --nodes 12 --zones 3 --partitions 1024 --add 1
   cartwheel ring simulate --nodes 6 --weights 1,2 --svg shares.svg`,
 		Args: arguments(0, 0),
@@ -52,7 +43,7 @@ how even the shares are, how the replicas lie over the zones, and how much a cha
 			}
 			if svg != "" {
 				if err := os.WriteFile(svg, f.SVG(), 0o644); err != nil {
-					return fmt.Errorf("write the picture: %w", err)
+					return fmt.Errorf("write the SVG chart: %w", err)
 				}
 			}
 			raw, err := json.Marshal(f)
@@ -63,15 +54,15 @@ how even the shares are, how the replicas lie over the zones, and how much a cha
 		},
 	}
 	f := cmd.Flags()
-	f.IntVar(&s.Nodes, "nodes", 3, "members before the change")
-	f.IntVar(&s.Zones, "zones", 1, "zones, with the members in turn")
-	f.IntVar(&s.Partitions, "partitions", 256, "partitions, a power of two")
-	f.IntVar(&s.N, "n", 3, "replicas of each key")
-	f.IntSliceVar(&s.Weights, "weights", nil, "weights of the members in turn, such as 1,2 (default: all 1)")
-	f.IntVar(&s.Add, "add", 0, "members that join")
-	f.IntVar(&s.Remove, "remove", 0, "members that leave")
-	f.BoolVar(&s.Replace, "replace", false, "a new member takes the place of the first one")
-	f.StringVar(&svg, "svg", "", "write a picture of the shares to this file")
+	f.IntVar(&s.Nodes, "nodes", 3, "number of members before the change")
+	f.IntVar(&s.Zones, "zones", 1, "number of zones, to which the members are assigned round-robin")
+	f.IntVar(&s.Partitions, "partitions", 256, "number of partitions, a power of two")
+	f.IntVar(&s.N, "n", 3, "number of replicas of each key")
+	f.IntSliceVar(&s.Weights, "weights", nil, "`weights` to assign to the members round-robin, such as 1,2 (default: 1)")
+	f.IntVar(&s.Add, "add", 0, "number of members to add")
+	f.IntVar(&s.Remove, "remove", 0, "number of members to remove")
+	f.BoolVar(&s.Replace, "replace", false, "replace the first member with a new node")
+	f.StringVar(&svg, "svg", "", "write a chart of each member's share to this SVG `file`")
 	addJSONFlag(cmd, &asJSON)
 	return cmd
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"cartwheel/client"
+	"cartwheel/internal/access"
 	"cartwheel/internal/settings"
 
 	"github.com/spf13/cobra"
@@ -34,20 +35,14 @@ func newRootCmd() *cobra.Command {
 		Short: "An always-writable, leaderless key-value store",
 		// Gives the flag --version.
 		Version: version,
-		Long: `cartwheel runs the nodes of a Cartwheel cluster and talks to running ones.
+		Long: `Cartwheel is a distributed key-value store in the style of Amazon's Dynamo. This command runs nodes,
+reads and writes data, and manages a cluster. To start a local cluster, run "cartwheel dev".
 
-Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 siblings, 5 quorum not reached, 6 not yet well
-("status --check").`,
+Help texts refer to the manual in docs/, which is installed in share/doc/cartwheel. For all commands
+and flags, see docs/reference/commands.md. For exit codes, see docs/reference/exit-codes.md.`,
 		SilenceErrors: true, // reported once, by report
 		SilenceUsage:  true,
-		// Letters that may be wrong in a command for which another is suggested.
-		SuggestionsMinimumDistance: 2,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return unknownCommand(cmd, args[0])
-			}
-			return nil
-		},
+		Args:          noUnknownCommand,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			for i, e := range remote.endpoints { // the address of the page, as a browser shows it
 				e, _, _ = strings.Cut(e, "/#")
@@ -55,17 +50,12 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 siblings, 5 quorum n
 			}
 			return files.refuseForNodes(cmd)
 		},
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := cmd.Help(); err != nil {
-				return err
-			}
-			return usagef("name a command")
-		},
+		RunE: requireSubcommand,
 	}
 	remote.warned = func(text string) { warn(root.ErrOrStderr(), "cartwheel: %s", printable(text)) }
 	root.SetFlagErrorFunc(flagError)
 	root.PersistentFlags().StringSliceVar(&remote.endpoints, "endpoint", endpointDefault(),
-		"URLs of running nodes for the commands that talk to one, repeated or separated by commas (environment: "+endpointVariable+")")
+		"comma-separated `URLs` of the nodes to connect to (environment: "+endpointVariable+")")
 	// What the environment holds is no default of the program.
 	root.PersistentFlags().Lookup("endpoint").DefValue = client.DefaultEndpoint
 	files.addFlags(root.PersistentFlags())
@@ -126,12 +116,30 @@ func refuseUnknownTopics(root *cobra.Command) {
 	}
 }
 
-// unknownCommand says which command may have been meant.
-func unknownCommand(root *cobra.Command, name string) error {
-	if near := root.SuggestionsFor(name); len(near) > 0 {
-		return usagef("there is no command %q; did you mean %s?", name, strings.Join(near, " or "))
+// noUnknownCommand validates the arguments of a command that only groups subcommands.
+func noUnknownCommand(cmd *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return unknownCommand(cmd, args[0])
 	}
-	return usagef("there is no command %q; \"cartwheel --help\" lists them", name)
+	return nil
+}
+
+// requireSubcommand prints the help of a command that only groups subcommands, and returns a usage error.
+func requireSubcommand(cmd *cobra.Command, _ []string) error {
+	if err := cmd.Help(); err != nil {
+		return err
+	}
+	return usagef("%q needs one of the commands listed above", cmd.CommandPath())
+}
+
+// unknownCommand returns a usage error that suggests similar subcommands of parent.
+func unknownCommand(parent *cobra.Command, name string) error {
+	parent.SuggestionsMinimumDistance = 2
+	problem := fmt.Sprintf("unknown command %q for %q", access.Redact(name), parent.CommandPath()) // name may be a pasted token
+	if near := parent.SuggestionsFor(name); len(near) > 0 {
+		return usagef(`%s; did you mean "%s"?`, problem, strings.Join(near, `" or "`))
+	}
+	return usagef("%s; run %q to list the commands", problem, parent.CommandPath()+" --help")
 }
 
 func endpointDefault() []string {
@@ -164,9 +172,9 @@ func flagSentence(err error) string {
 	}
 	flag, value := invalid.GetFlag(), invalid.GetValue()
 	wanted := map[string]string{
-		"duration": "a number with a unit, such as 500ms, 5s or 2m", "bool": "true or false",
+		"duration": "a duration such as 500ms, 5s or 2m", "bool": "true or false",
 		"int": "a whole number", "int64": "a whole number", "uint64": "a whole number of 0 or more", "float64": "a number",
-		"intSlice": "whole numbers, separated by commas", "stringToString": "NAME=VALUE, separated by commas",
+		"intSlice": "a comma-separated list of whole numbers", "stringToString": "a comma-separated list of NAME=VALUE pairs",
 	}[flag.Value.Type()]
 	if wanted == "" {
 		return fmt.Sprintf("--%s %q: %v", flag.Name, value, errors.Unwrap(invalid))
@@ -179,9 +187,9 @@ func arguments(low, high int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
 		case len(args) < low:
-			return usagef("arguments are missing; usage: %s", cmd.UseLine())
+			return usagef("missing arguments; usage: %s", cmd.UseLine())
 		case len(args) > high:
-			return usagef("too many arguments, the first extra one is %q; usage: %s", args[high], cmd.UseLine())
+			return usagef("unexpected argument %q; usage: %s", args[high], cmd.UseLine())
 		}
 		return nil
 	}

@@ -20,10 +20,14 @@ func newScrubCmd(remote *remote) *cobra.Command {
 	var now, wait, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "scrub",
-		Short: "Show or force the search for damage on the disks",
-		Long: `Each member reads all that it stores once in 7 days, and repairs damage from the others. scrub shows how far each
-member is, and what it has found. It exits with 1 if a member does not respond, cannot continue, or has
-corruption left, and while the cluster has data loss that is not acknowledged.`,
+		Short: "Show or start the scan for disk corruption",
+		Long: `Show the progress and the results of the scrub on each member. Every member reads all its data once
+every 7 days, and repairs any corruption from the other replicas.
+
+The exit code is 1 if a member does not respond, cannot continue its scrub or has unrepaired
+corruption, or if the cluster has unacknowledged data loss.
+
+See docs/operate/disk-failures.md.`,
 		Example: `  cartwheel scrub
   cartwheel scrub --now --wait`,
 		Args: arguments(0, 0),
@@ -35,7 +39,7 @@ corruption left, and while the cluster has data loss that is not acknowledged.`,
 				}
 				s, err := ask(cmd.Context())
 				if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
-					return errors.New("the node runs a version that does not show its scrub: upgrade it first")
+					return errors.New("the node runs an older version that does not report scrubs; upgrade it first")
 				} else if err != nil {
 					return err
 				}
@@ -50,14 +54,14 @@ corruption left, and while the cluster has data loss that is not acknowledged.`,
 					return err
 				}
 				if now && missed {
-					return fmt.Errorf("%s has not confirmed the round; repeat the command when it answers", name)
+					return fmt.Errorf("%s did not confirm that it started a scrub; repeat the command when that node responds again", name)
 				}
 				return scrubOutcome(s)
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&now, "now", false, "let all members make a whole round now, as fast as their clients allow")
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until forced rounds and repairs have ended")
+	cmd.Flags().BoolVar(&now, "now", false, "start a full scrub on all members now, throttled only by client load")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until scrubs started with --now, and their repairs, have finished")
 	addJSONFlag(cmd, &asJSON)
 	return cmd
 }
@@ -91,7 +95,7 @@ func awaitScrub(cmd *cobra.Command, c *client.Client, s *client.Scrub) (_ *clien
 			if m.Round.Forced && m.Error == "" {
 				open = append(open, fmt.Sprintf("%s %d%%", m.Name, 100*m.Round.Done/max(1, m.Partitions)))
 			} else if m.Repairing > 0 && !failed { // a repair needs all owners
-				open = append(open, m.Name+" repairs")
+				open = append(open, m.Name+" is repairing")
 			}
 		}
 		if len(open) == 0 {
@@ -103,7 +107,7 @@ func awaitScrub(cmd *cobra.Command, c *client.Client, s *client.Scrub) (_ *clien
 		}
 		select {
 		case <-cmd.Context().Done():
-			return nil, errors.New("stopped waiting; the members go on")
+			return nil, errors.New("stopped waiting; the scrub continues on the members")
 		case <-time.After(scrubPoll):
 		}
 	}
@@ -111,7 +115,7 @@ func awaitScrub(cmd *cobra.Command, c *client.Client, s *client.Scrub) (_ *clien
 }
 
 func renderScrub(s *client.Scrub, p palette) string {
-	rows := [][]cell{headCells(p, "NAME", "LAST WHOLE ROUND", "RECORDS", "DAMAGE", "THIS ROUND", "DAMAGE", "STATE")}
+	rows := [][]cell{headCells(p, "NAME", "LAST FULL SCRUB", "RECORDS", "CORRUPTION", "CURRENT SCRUB", "CORRUPTION", "STATE")}
 	for _, m := range s.Members {
 		last, this := cells("-", "-", "-"), cells("-", "-")
 		if r := m.Last; !r.Ended.IsZero() {
@@ -139,11 +143,11 @@ func scrubState(m client.MemberScrub, p palette) cell {
 	case m.Error != "":
 		return cell{m.Error, p.bad}
 	case m.Repairing > 0:
-		return cell{"repairs " + partitions(m.Repairing), p.warn}
+		return cell{"repairing " + partitions(m.Repairing), p.warn}
 	case m.Unrepaired > 0:
-		return cell{fmt.Sprintf("%d not repaired: see its log", m.Unrepaired), p.bad}
+		return cell{fmt.Sprintf("%d not repaired; see the node's log", m.Unrepaired), p.bad}
 	case m.Round.Forced:
-		return cell{"forced round", p.warn}
+		return cell{"scrubbing (--now)", p.warn}
 	}
 	return cell{"ok", p.good}
 }

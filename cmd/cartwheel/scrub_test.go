@@ -23,7 +23,7 @@ func TestScrub(t *testing.T) {
 		"force":            {"--now", 200, forced, ended, exitDone, "2/8"},
 		"wait":             {"--now --wait", 200, forced, ended, exitDone, "tables: 1, records: 0"},
 		"a member is away": {"--wait", 200, "", away, exitFailed, "n2: it does not answer"},
-		"it missed that":   {"--now", 200, away, ended, exitFailed, "n2 has not confirmed"},
+		"it missed that":   {"--now", 200, away, ended, exitFailed, "n2 did not confirm"},
 		"damage is left":   {"", 200, "", `{"members":[{"name":"n1","unrepaired":2}]}`, exitFailed, "n1: 2 not repaired"},
 		"an older node":    {"--now", 404, `{"error":"there is no such resource"}`, "", exitFailed, "upgrade it first"},
 	} {

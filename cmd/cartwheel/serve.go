@@ -17,15 +17,17 @@ import (
 func newServeCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve --name NAME --data DIR --http HOST:PORT --peer HOST:PORT",
-		Short: "Run one node",
-		Long: `Run one node until it is told to stop by SIGINT or SIGTERM.
+		Short: "Run a node",
+		Long: `Run a node until it receives SIGINT or SIGTERM.
 
-Every flag can also be given as an environment variable (--log-level as ` + settings.Prefix + `LOG_LEVEL)
-and as a key of the YAML file that --config names ("cartwheel config example" prints one). A flag
-beats the environment, the environment beats the file.
+Every flag can also be set in the environment (for example, --log-level as ` + settings.Prefix + `LOG_LEVEL)
+or in the YAML file given with --config. Flags override the environment, and the environment
+overrides the file. "cartwheel config example" prints an example file.
 
-The first ring of a cluster is made of --expect nodes that --join each other; only then does
-any of them serve. A node that was a member before finds its cluster again by itself.`,
+To bootstrap a new cluster, start --expect nodes that --join each other. They serve requests once
+all of them are up. A node that is already a member rejoins its cluster automatically.
+
+See docs/operate/deploy.md and docs/reference/configuration.md.`,
 		Args: arguments(0, 0),
 	}
 	settings.AddFlags(cmd.Flags())
@@ -72,10 +74,10 @@ any of them serve. A node that was a member before finds its cluster again by it
 		}
 		running.Store(n)
 		self := n.Self()
-		cfg.Logger.Info("node starts", "name", self.Name, "uuid", self.UUID, "http", self.HTTP, "peer", self.Peer,
+		cfg.Logger.Info("node is starting", "name", self.Name, "uuid", self.UUID, "http", self.HTTP, "peer", self.Peer,
 			"durability", cfg.Durability.String(), "version", version, "memory", memory.Format(cfg.Memory))
 		if cfg.Insecure && !cfg.WithDefaults().Protected() {
-			cfg.Logger.Warn("--insecure: whoever reaches the ports can read and write everything")
+			cfg.Logger.Warn("running with --insecure: anyone who can reach this node's ports can read and write all data")
 		}
 		defer notifyManager(ctx, os.Getenv("NOTIFY_SOCKET"), n.Ready, cfg.Logger)()
 		return n.Run(ctx)

@@ -56,7 +56,7 @@ func TestServeHasNoSwitches(t *testing.T) {
 			t.Setenv("CARTWHEEL_CHAOS_FD", fds)
 			data := filepath.Join(t.TempDir(), "data")
 			cartwheel(t, "", "serve", "--name", "n1", "--data", data).expect(t, fds, exitUsage, "",
-				"cartwheel: CARTWHEEL_CHAOS_FD="+fds+" does not come from \"cartwheel dev --chaos\", unset it: ")
+				"cartwheel: CARTWHEEL_CHAOS_FD="+fds+" was not set by \"cartwheel dev --chaos\" and must be unset: ")
 			if _, err := os.Stat(data); err == nil {
 				t.Error("the node has begun")
 			}

@@ -20,20 +20,25 @@ func newStatusCmd(remote *remote) *cobra.Command {
 	var show statusOutput
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Say whether the cluster is well, and show its members",
-		Long: `status says first how the cluster is: what is wrong, since when, and what to do. "trouble" needs somebody;
-"mending" is what the cluster sees to by itself. Below it are the members, and what the node that answered
-knows of copies that are not where they belong.
+		Short: "Show the health and the members of the cluster",
+		Long: `Show the health of the cluster, its members, and any pending repairs. The health is one of:
 
-With --check the words alone are printed, and the exit code is 0 if all is well, 6 if the cluster is mending, and
-1 for trouble or if no node answers. With --watch they are followed until Ctrl-C, with both until all is well.`,
+  healthy    All members are up, and nothing needs repair.
+  repairing  The cluster is repairing replicas or rebalancing. No action is needed.
+  degraded   A problem needs an operator. Each line names the problem and what to do.
+
+With --check, only the health is printed. The exit code is then 0 for healthy, 6 for repairing, and
+1 for degraded or if no node responds. Use --check with --watch to wait until the cluster is
+healthy.
+
+See docs/operate/monitoring.md.`,
 		Example: `  cartwheel status
-  cartwheel status --check --watch && echo 'on to the next node'
+  cartwheel status --check --watch && echo 'safe to restart the next node'
   cartwheel status --json`,
 		Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if show.json && show.watch {
-				return usagef("--json does not go with --watch")
+				return usagef("--json cannot be combined with --watch")
 			}
 			return remote.with(func(c *client.Client) error {
 				if show.watch {
@@ -51,8 +56,8 @@ With --check the words alone are printed, and the exit code is 0 if all is well,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&show.check, "check", false, "only say whether all is well, and end with 0 if so")
-	cmd.Flags().BoolVar(&show.watch, "watch", false, "show it again whenever it changes")
+	cmd.Flags().BoolVar(&show.check, "check", false, "print only the health, and exit with 0 (healthy), 6 (repairing) or 1 (degraded)")
+	cmd.Flags().BoolVar(&show.watch, "watch", false, "print the status again whenever it changes; with --check, stop when the cluster is healthy")
 	addJSONFlag(cmd, &show.json)
 	return cmd
 }
@@ -69,11 +74,10 @@ func (o statusOutput) read(ctx context.Context, c *client.Client) (clusterStatus
 	s := clusterStatus{view}
 	if !s.Ready && len(s.Members) == 0 && !o.json { // there is no ring to show
 		return s, fmt.Errorf("%s is not ready: %s", printable(cmp.Or(s.Node, "the node")),
-			printable(cmp.Or(s.NotReady, "the ring is not known yet")))
+			printable(cmp.Or(s.NotReady, "it has not received the ring yet")))
 	}
 	if s.Verdict == nil && o.check {
-		return s, fmt.Errorf("%s is of an older version, which does not say whether all is well; "+
-			"name another node with --endpoint", printable(cmp.Or(s.Node, "the node")))
+		return s, fmt.Errorf("%s runs an older version that does not report the cluster's health; use --endpoint to connect to an upgraded node", printable(cmp.Or(s.Node, "the node")))
 	}
 	return s, nil
 }

@@ -14,7 +14,7 @@ import (
 
 const (
 	wellStatus = `{"ring_version":1,"node":"n1","ready":true,"settled":true,"members":[{"name":"n1","status":"member","alive":true}],
-		"verdict":{"state":"well","text":"all is well: fine","findings":[]}}`
+		"verdict":{"state":"well","text":"healthy: fine","findings":[]}}`
 	mendingStatus = `{"ring_version":1,"node":"n1","ready":true,"settled":true,"members":[{"name":"n1","status":"member","alive":true}],
 		"verdict":{"state":"mending","text":"n2 lacks 7 writes; wait","findings":[{"state":"mending","kind":"behind","member":"n2","what":"n2 lacks 7 writes","do":"wait"}]}}`
 	troubleStatus = `{"ring_version":1,"node":"n1","ready":true,"settled":true,"fenced":"full","members":[{"name":"n1","status":"member","alive":true}],
@@ -30,31 +30,31 @@ func TestStatusVerdict(t *testing.T) {
 		code int
 		want string
 	}{
-		"well":    {wellStatus, exitDone, "all is well: fine\n"},
-		"mending": {mendingStatus, exitMending, "mending: n2 lacks 7 writes; wait\n"},
-		"trouble": {troubleStatus, exitFailed, "trouble: n2 is \\x1b[31maway; start it\nmending: n2 lacks 7 writes; wait\n"},
+		"well":    {wellStatus, exitDone, "healthy: fine\n"},
+		"mending": {mendingStatus, exitMending, "repairing: n2 lacks 7 writes; wait\n"},
+		"trouble": {troubleStatus, exitFailed, "degraded: n2 is \\x1b[31maway; start it\nrepairing: n2 lacks 7 writes; wait\n"},
 	} {
 		startAnswering(t, "/cluster", tc.body)
 		cartwheel(t, "", "status", "--check").expect(t, name, tc.code, tc.want)
 		if got := cartwheel(t, "", "status", "--check", "--json"); got.code != tc.code || !strings.Contains(got.stdout, `"verdict": {`) {
 			t.Errorf("%s as JSON: %+v", name, got)
 		}
-		if got := cartwheel(t, "", "status"); got.code != exitDone || !strings.HasPrefix(got.stdout, tc.want+"ring version 1, settled; 1 of 1 members alive\n") ||
+		if got := cartwheel(t, "", "status"); got.code != exitDone || !strings.HasPrefix(got.stdout, tc.want+"ring version 1, stable; 1 of 1 members up\n") ||
 			strings.Contains(got.stdout, "full") {
 			t.Errorf("%s without --check: %+v", name, got)
 		}
 	}
 	startAnswering(t, "/cluster", `{"ring_version":1,"node":"n1","ready":true,"members":[{"name":"n1","alive":true}]}`)
-	cartwheel(t, "", "status", "--check").expect(t, "an older node", exitFailed, "", "n1 is of an older version")
+	cartwheel(t, "", "status", "--check").expect(t, "an older node", exitFailed, "", "n1 runs an older version")
 	t.Setenv(endpointVariable, nobody(t))
-	cartwheel(t, "", "status", "--check").expect(t, "no node", exitFailed, "", "no node answered")
+	cartwheel(t, "", "status", "--check").expect(t, "no node", exitFailed, "", "no node responded")
 }
 
 func TestStatusOfManyFindings(t *testing.T) {
 	findings := strings.Repeat(`{"state":"trouble","kind":"away","member":"n","what":"n is away","do":"start it"},`, 40)
 	startAnswering(t, "/cluster", `{"ready":true,"members":[{"name":"n1"}],"verdict":{"state":"trouble","text":"t","findings":[`+strings.TrimSuffix(findings, ",")+`]}}`)
 	got := cartwheel(t, "", "status", "--check")
-	if strings.Count(got.stdout, "n is away") != maxFindings || !strings.HasSuffix(got.stdout, "and 30 more, see --json\n") {
+	if strings.Count(got.stdout, "n is away") != maxFindings || !strings.HasSuffix(got.stdout, "and 30 more; use --json to see all\n") {
 		t.Errorf("%s", got.stdout)
 	}
 }
@@ -73,7 +73,7 @@ func TestStatusWatch(t *testing.T) {
 	t.Cleanup(srv.Close)
 	t.Setenv(endpointVariable, srv.URL)
 	got := cartwheel(t, "", "status", "--check", "--watch")
-	if got.code != exitDone || asked.Load() != 4 || strings.Count(got.stdout, "trouble") != 1 || strings.Count(got.stdout, "mending") != 2 || !strings.HasSuffix(got.stdout, "all is well: fine\n") {
+	if got.code != exitDone || asked.Load() != 4 || strings.Count(got.stdout, "degraded") != 1 || strings.Count(got.stdout, "repairing") != 2 || !strings.HasSuffix(got.stdout, "healthy: fine\n") {
 		t.Errorf("asked %d times: %+v", asked.Load(), got)
 	}
 	if got := interruptAtOutput(t, "status", "--watch"); got.code != exitDone || !strings.Contains(got.stdout, "NAME") {
@@ -115,7 +115,7 @@ func TestSilentNode(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // without giving up it takes 68 s
 	defer cancel()
 	t.Setenv(endpointVariable, silent.URL)
-	runIn(ctx, "", "status").expect(t, "alone", exitFailed, "", "cartwheel: no node answered ("+silent.URL+": ", "it hangs or is paused", "--endpoint")
+	runIn(ctx, "", "status").expect(t, "alone", exitFailed, "", "cartwheel: no node responded ("+silent.URL+": ", "may be hung, paused", "--endpoint")
 	runIn(ctx, "", "put", "b", "k", "v").expect(t, "a write", exitFailed, "", "may or may not have been stored", "--request-id")
 	startAnswering(t, "/cluster", wellStatus)
 	t.Setenv(endpointVariable, silent.URL+","+os.Getenv(endpointVariable))

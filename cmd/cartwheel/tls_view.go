@@ -26,10 +26,10 @@ func renderTLS(all []client.Member, p palette) string {
 		parts = append(parts, fmt.Sprintf("%s on %d", printable(mode), modes[mode]))
 	}
 	first := slices.MinFunc(members, func(a, b client.Member) int { return a.TLS.Expires.Compare(b.TLS.Expires) })
-	text := fmt.Sprintf("\nTLS: %s of %d members; the first certificate to expire is that of %s, on %s\n",
+	text := fmt.Sprintf("\nTLS: %s of %d members; the certificate of %s expires first, on %s\n",
 		strings.Join(parts, ", "), len(all), printable(first.Name), first.TLS.Expires.UTC().Format(time.DateOnly))
 	if modes["prefer"] > 0 {
-		text += p.warn.Sprint("TLS: prefer keeps nobody out; "+plainClients(members, time.Now())) + "\n"
+		text += p.warn.Sprint(`TLS: the mode "prefer" still accepts unencrypted connections; `+plainClients(members, time.Now())) + "\n"
 	}
 	return text + authorityLines(members, len(all))
 }
@@ -44,14 +44,14 @@ func plainClients(members []client.Member, now time.Time) string {
 		}
 	}
 	if len(last) == 0 {
-		return "no client came without TLS in the last 10 minutes"
+		return "no client has connected without TLS in the last 10 minutes"
 	}
 	var hosts []string
 	for _, host := range slices.Sorted(maps.Keys(last)) {
 		hosts = append(hosts, fmt.Sprintf("%s (%s ago)", printable(host), max(0, now.Sub(last[host])).Truncate(time.Second)))
 	}
 	if len(hosts) > maxFindings {
-		hosts = append(hosts[:maxFindings], "and more, see --json")
+		hosts = append(hosts[:maxFindings], "and more; use --json to see all")
 	}
 	return "clients without TLS: " + strings.Join(hosts, ", ")
 }
@@ -69,7 +69,7 @@ func authorityLines(members []client.Member, all int) (text string) {
 		return ""
 	}
 	for _, name := range slices.Sorted(maps.Keys(trusted)) {
-		text += fmt.Sprintf("TLS: %q is trusted by %d of %d members, and has signed for %d\n", name, trusted[name], all, signed[name])
+		text += fmt.Sprintf("TLS: the CA %q is trusted by %d of %d members, and signed the certificates of %d\n", name, trusted[name], all, signed[name])
 	}
 	return text
 }

@@ -16,21 +16,18 @@ func newTokenCmd() *cobra.Command {
 	var file tokensFile
 	cmd := &cobra.Command{
 		Use:   "token",
-		Short: "Make, remove and list the tokens that let clients in",
-		Long: `These commands edit a file and talk to no node. The file has the name, the role, the buckets and the hash of
-each token. Every node needs a copy, and reads it again within 10 s.
+		Short: "Create, remove and list access tokens",
+		Long: `Edit a tokens file, without contacting any node. The file stores the name, role, buckets and hash of
+each token. Copy it to every node. A running node reloads the file within 10 seconds.
 
-The role read reads objects, lists and properties; write also writes and deletes objects; admin also changes
-properties and drops buckets. An admin of all buckets also changes the cluster, and makes and restores backups.`,
-		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usagef("there is no token command %q; \"cartwheel token --help\" lists them", access.Redact(args[0]))
-			}
-			return nil
-		},
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cmp.Or(cmd.Help(), usagef("name what to do with tokens"))
-		},
+  read   Can read objects, lists and properties.
+  write  Can also write and delete objects.
+  admin  Can also change properties and drop buckets. An admin of all buckets can also manage
+         the cluster, and create and restore backups.
+
+See docs/operate/tokens.md.`,
+		Args: noUnknownCommand,
+		RunE: requireSubcommand,
 	}
 	cmd.PersistentFlags().StringVar(&file.flag, "tokens", "", "the tokens `FILE` (environment: CARTWHEEL_TOKENS)")
 	cmd.AddCommand(newTokenAddCmd(&file), newTokenRemoveCmd(&file), newTokenListCmd(&file))
@@ -44,7 +41,7 @@ func (f *tokensFile) path() string { return cmp.Or(f.flag, os.Getenv("CARTWHEEL_
 
 func (f *tokensFile) named(*cobra.Command, []string) error {
 	if f.path() == "" {
-		return usagef("name the file with --tokens FILE, such as %s among a node's certificates", access.FileName)
+		return usagef("specify the tokens file with --tokens FILE, such as the %s in a node's certificate directory", access.FileName)
 	}
 	return nil
 }
@@ -54,7 +51,7 @@ func newTokenAddCmd(file *tokensFile) *cobra.Command {
 	var buckets []string
 	cmd := &cobra.Command{
 		Use:   "add NAME --role ROLE",
-		Short: "Make a token, and print it once",
+		Short: "Create a token and print it once",
 		Example: `  cartwheel token add shop --role write --buckets 'carts,orders-*' --tokens tokens.yaml > shop.token
   cartwheel token add reports --role read --buckets 'sales/*' --tokens tokens.yaml`,
 		Args:    arguments(1, 1),
@@ -62,10 +59,10 @@ func newTokenAddCmd(file *tokensFile) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			role, err := access.ParseRole(roleName)
 			if err != nil {
-				return usagef("give --role read, write or admin")
+				return usagef("--role must be read, write or admin")
 			}
 			if cmd.Flags().Changed("buckets") && len(buckets) == 0 { // a variable of a script that was not set
-				return usagef("--buckets is empty; leave it out to allow all buckets")
+				return usagef("--buckets is empty; omit the flag to allow all buckets")
 			}
 			token, secret, err := access.NewToken(args[0], role, buckets...)
 			if err != nil {
@@ -77,27 +74,27 @@ func newTokenAddCmd(file *tokensFile) *cobra.Command {
 			if _, err := fmt.Fprintln(cmd.OutOrStdout(), secret); err != nil {
 				return fmt.Errorf("print the token: %w; remove %s and add it again", err, token.Name)
 			}
-			warn(cmd.ErrOrStderr(), "the token %s is shown only this once; copy %s to every node", token.Name, file.path())
+			warn(cmd.ErrOrStderr(), "save the token %s now, because it cannot be shown again; copy %s to every node", token.Name, file.path())
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&roleName, "role", "", "read, write or admin")
+	cmd.Flags().StringVar(&roleName, "role", "", "role of the token: read, write or admin")
 	cmd.Flags().StringSliceVar(&buckets, "buckets", nil,
-		"BUCKET or TYPE/BUCKET, where a * may end either; repeat it or separate by commas (default: all)")
+		"comma-separated `patterns` of allowed buckets, as BUCKET or TYPE/BUCKET; either part can end in * (default: all)")
 	return cmd
 }
 
 func newTokenRemoveCmd(file *tokensFile) *cobra.Command {
 	return &cobra.Command{
 		Use:     "remove NAME",
-		Short:   "Remove a token, and with it the rights of a client's certificate of that name",
+		Short:   "Revoke a token, and the permissions of any client certificate with the same name",
 		Args:    arguments(1, 1),
 		PreRunE: file.named,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := access.Remove(file.path(), args[0]); err != nil {
 				return err
 			}
-			warn(cmd.ErrOrStderr(), "the token %s is removed; copy %s to every node", args[0], file.path())
+			warn(cmd.ErrOrStderr(), "removed the token %s; copy %s to every node", args[0], file.path())
 			return nil
 		},
 	}
@@ -107,7 +104,7 @@ func newTokenListCmd(file *tokensFile) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "list",
-		Short:   "Check a tokens file, and list names, roles and buckets",
+		Short:   "Validate a tokens file and list its tokens",
 		Args:    arguments(0, 0),
 		PreRunE: file.named,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -30,7 +30,7 @@ func TestStatusNamesClientsWithoutAToken(t *testing.T) {
 	s := clusterStatus{&client.Cluster{Members: make([]client.Member, 3), Raw: []byte(`{"verdict":{"auth":{"a":{"mode":"require"},
 		"b":{"mode":"observe","observed":[{"address":"10.0.0.7","why":"no token","requests":4}]},"c":{"mode":"off"}}}}`)}}
 	got := s.render(makePalette(false))
-	for _, words := range []string{"required by 1 of 3", "observe on b, which protects nothing", "off on c", "at 10.0.0.7: no token"} {
+	for _, words := range []string{"required by 1 of 3", "auth=observe on b, so requests without a token are accepted", "off on c", "at 10.0.0.7: no token"} {
 		if !strings.Contains(got, words) {
 			t.Errorf("%q is not in\n%s", words, got)
 		}

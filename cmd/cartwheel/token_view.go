@@ -26,20 +26,20 @@ func (s clusterStatus) auth(p palette) string {
 		a := view.Verdict.Auth[member]
 		modes[a.Mode] = append(modes[a.Mode], printable(member))
 		for _, c := range a.Observed {
-			observed = append(observed, printable(fmt.Sprintf("%s would refuse %s at %s: %s (requests: %d, the last at %s)",
+			observed = append(observed, printable(fmt.Sprintf("%s would reject %s at %s: %s (requests: %d, most recently at %s)",
 				member, cmp.Or(c.Name, "a client"), c.Address, c.Why, c.Requests, c.Last.Local().Format(time.TimeOnly))))
 		}
 	}
 	parts := []string{fmt.Sprintf("tokens: required by %d of %d members", len(modes["require"]), len(s.Members))}
 	for _, mode := range [...]string{"observe", "off"} {
 		if names := modes[mode]; len(names) > 0 {
-			parts = append(parts, p.warn.Sprintf("auth is %s on %s, which protects nothing", mode, strings.Join(names, ", ")))
+			parts = append(parts, p.warn.Sprintf("auth=%s on %s, so requests without a token are accepted there", mode, strings.Join(names, ", ")))
 		}
 	}
 	if more := len(observed) - maxFindings; more > 0 {
-		observed = append(observed[:maxFindings], fmt.Sprintf("and %d more, see --json", more))
+		observed = append(observed[:maxFindings], fmt.Sprintf("and %d more; use --json to see all", more))
 	} else if len(observed) == 0 && len(modes["observe"]) > 0 {
-		observed = []string{"no client was observed in the last hour that require would refuse"}
+		observed = []string{"auth=require would not have rejected any client in the last hour"}
 	}
 	return strings.Join(append([]string{strings.Join(parts, "; ")}, observed...), "\n  ") + "\n"
 }

@@ -16,10 +16,12 @@ func newTombstonesCmd(remote *remote) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "tombstones",
-		Short: "Count deleted keys that still take space, and say why",
-		Long: `A deleted key keeps a small record, its tombstone, until all members have proven that no older copy is left.
-tombstones prints how many there are, how old the oldest one is, and what they wait for. REAPED counts since
-the start of each member.`,
+		Short: "Count tombstones and show why they have not been reaped",
+		Long: `Show the number of tombstones, the age of the oldest one, and what prevents them from being reaped.
+A deleted key leaves a tombstone until all members have confirmed that no older version of the key
+remains. The REAPED column counts the tombstones that a member has removed since it started.
+
+See docs/operate/tombstones.md.`,
 		Example: `  cartwheel tombstones
   cartwheel tombstones --json`,
 		Args: arguments(0, 0),
@@ -27,7 +29,7 @@ the start of each member.`,
 			return remote.with(func(c *client.Client) error {
 				t, err := c.Tombstones(cmd.Context())
 				if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
-					return fmt.Errorf("%s runs a version that keeps all tombstones: upgrade it", e.Endpoint)
+					return fmt.Errorf("%s runs an older version that never reaps tombstones; upgrade it", e.Endpoint)
 				}
 				if err != nil {
 					return err
@@ -48,7 +50,7 @@ func tombstonesText(t *client.Tombstones, now time.Time) string {
 	}
 	fmt.Fprint(&b, t.Keys)
 	if !t.Oldest.IsZero() {
-		fmt.Fprintf(&b, ", the oldest from %v ago", max(0, now.Sub(t.Oldest)).Round(time.Second))
+		fmt.Fprintf(&b, ", the oldest is %v old", max(0, now.Sub(t.Oldest)).Round(time.Second))
 	}
 	b.WriteString("\n")
 	for _, why := range t.Waits {
@@ -61,7 +63,7 @@ func tombstonesText(t *client.Tombstones, now time.Time) string {
 			row = cells(m.Name, "?", "?", "?")
 		}
 		if rows = append(rows, row); m.SetAside > 0 {
-			fmt.Fprintf(&b, "%s had values of %d keys that no other owner knows: they are in set-aside/ in its data directory\n", m.Name, m.SetAside)
+			fmt.Fprintf(&b, "%s quarantined the values of %d keys that no other owner has a record of; they are in set-aside/ in its data directory\n", m.Name, m.SetAside)
 		}
 	}
 	appendTable(&b, rows)

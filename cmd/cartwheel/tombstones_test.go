@@ -13,9 +13,9 @@ func TestTombstonesSayWhatIsNotKnown(t *testing.T) {
 		Keys: 12, Oldest: now.Add(-time.Hour), Waits: []string{"member n2 is away"},
 		Members: []client.MemberTombstones{{Name: "n1", Counted: true, Records: 20, Reaped: 3, SetAside: 2}, {Name: "n2"}},
 	}, now)
-	const want = `tombstones: at least 12, the oldest from 1h0m0s ago
+	const want = `tombstones: at least 12, the oldest is 1h0m0s old
 not reaped yet: member n2 is away
-n1 had values of 2 keys that no other owner knows: they are in set-aside/ in its data directory
+n1 quarantined the values of 2 keys that no other owner has a record of; they are in set-aside/ in its data directory
 MEMBER  TOMBSTONES  EXPIRING  REAPED
 n1      20          0         3
 n2      ?           ?         ?

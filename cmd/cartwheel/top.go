@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,10 +19,12 @@ func newTopCmd(remote *remote) *cobra.Command {
 	once := false
 	cmd := &cobra.Command{
 		Use:   "top",
-		Short: "Show what the cluster does, every two seconds",
-		Long: `top shows whether the cluster is well, and what each node did in the last two seconds: requests, latency, requests
-that missed their level, writes kept for others. Ctrl-C ends it. The page under /ui/ of every node shows the same, and
-the last 15 minutes.`,
+		Short: "Show live request rates and latencies for each node",
+		Long: `Show the health of the cluster and each node's activity, refreshed every two seconds. Press Ctrl-C
+to exit. The web console (/ui/ on any node) shows the same figures for the last 15 minutes.
+
+NO QUORUM/S is the rate of requests that did not reach their quorum. HINTS is the number of writes
+that the node holds for other nodes.`,
 		Example: "  cartwheel top\n  cartwheel top --once",
 		Args:    arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -52,7 +55,7 @@ the last 15 minutes.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&once, "once", false, "show it once and end")
+	cmd.Flags().BoolVar(&once, "once", false, "print the table once and exit")
 	return cmd
 }
 
@@ -123,7 +126,7 @@ func renderTop(s clusterStatus, nodes topNodes, history topHistory, p palette) s
 	var b strings.Builder
 	b.WriteString(s.findings(p))
 	b.WriteByte('\n')
-	rows := [][]cell{cells("NODE", "STATE", "READS/S", "WRITES/S", "FAILED/S", "P50 MS", "P99 MS", "MISSES/S", "HINTS", "MEMORY", "DISK FREE")}
+	rows := [][]cell{cells("NODE", "STATE", "READS/S", "WRITES/S", "FAILED/S", "P50 MS", "P99 MS", "NO QUORUM/S", "HINTS", "MEMORY", "DISK FREE")}
 	add := func(name string, state cell, memory, disk string) {
 		row := append(cells(name), state)
 		for _, column := range []string{"reads", "writes", "failed", "p50", "p99", "misses", "hints"} {
@@ -132,12 +135,14 @@ func renderTop(s clusterStatus, nodes topNodes, history topHistory, p palette) s
 		rows = append(rows, append(row, cells(memory, disk)...))
 	}
 	for _, n := range nodes.Nodes {
-		state := cell{"answers", p.good}
+		state := cell{stateUp, p.good}
 		switch {
+		case !n.Answers && slices.ContainsFunc(s.Members, func(m client.Member) bool { return m.Name == n.Name && s.memberState(m) != stateDown }):
+			state = cell{stateUnresponsive, p.warn}
 		case !n.Answers:
-			state = cell{"away", p.bad}
+			state = cell{stateDown, p.bad}
 		case n.Fenced != "":
-			state = cell{"no writes", p.bad}
+			state = cell{"read-only", p.bad}
 		}
 		add(n.Name, state, mebibytes(n.Memory), mebibytes(n.DiskFree))
 	}

@@ -21,14 +21,14 @@ func TestTop(t *testing.T) {
 	}))
 	t.Cleanup(srv.Close)
 	t.Setenv(endpointVariable, srv.URL)
-	cartwheel(t, "", "top", "--once").expect(t, "top", exitDone, `trouble: n2 is \x1b[31maway; start it
-mending: n2 lacks 7 writes; wait
+	cartwheel(t, "", "top", "--once").expect(t, "top", exitDone, `degraded: n2 is \x1b[31maway; start it
+repairing: n2 lacks 7 writes; wait
 
-NODE  STATE      READS/S  WRITES/S  FAILED/S  P50 MS  P99 MS  MISSES/S  HINTS  MEMORY  DISK FREE
-n1    answers    1234     2.2       0         -       12      0         7      50 MiB  -
-n2    away       -        -         -         -       -       -         -      -       -
-n3    no writes  -        -         -         -       -       -         -      1 MiB   1 MiB
-all              1234     2         0         0.04    12      0         7              `+"\n")
+NODE  STATE      READS/S  WRITES/S  FAILED/S  P50 MS  P99 MS  NO QUORUM/S  HINTS  MEMORY  DISK FREE
+n1    up         1234     2.2       0         -       12      0            7      50 MiB  -
+n2    down       -        -         -         -       -       -            -      -       -
+n3    read-only  -        -         -         -       -       -            -      1 MiB   1 MiB
+all              1234     2         0         0.04    12      0            7              `+"\n")
 	t.Setenv(endpointVariable, nobody(t))
-	cartwheel(t, "", "top", "--once").expect(t, "no node", exitFailed, "", "no node answered")
+	cartwheel(t, "", "top", "--once").expect(t, "no node", exitFailed, "", "no node responded")
 }

@@ -19,28 +19,18 @@ import (
 func newTypeCmd(remote *remote) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "type",
-		Short: "Make, change and show bucket types",
-		Long: `A bucket type is a set of properties under a name, and a name space of buckets that have them:
-"cartwheel put --type TYPE BUCKET KEY VALUE". A property that a bucket sets itself wins over its type's,
-and the type's over the cluster's default.
+		Short: "Create, update and show bucket types",
+		Long: `A bucket type is a namespace for buckets, with a set of properties that those buckets inherit.
+Select a type with --type, as in "cartwheel put --type TYPE BUCKET KEY VALUE". Without --type,
+commands use the type "default". A bucket's own properties override those of its type, which
+override the cluster's defaults.
 
-Types spread through the cluster by themselves; nodes that are up know a change when the command
-ends, the others soon after they are back. A type cannot be removed. "default" is the type of buckets
-without one.
+When a command returns, the change has reached all nodes that are up. Other nodes receive it soon
+after they come back. A bucket type cannot be removed.
 
-Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 there is no such type.`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usagef("there is no type command %q; \"cartwheel type --help\" lists them", args[0])
-			}
-			return nil
-		},
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := cmd.Help(); err != nil {
-				return err
-			}
-			return usagef("name what to do with types")
-		},
+See docs/reference/bucket-properties.md.`,
+		Args: noUnknownCommand,
+		RunE: requireSubcommand,
 	}
 	cmd.AddCommand(newTypeCreateCmd(remote), newTypeUpdateCmd(remote), newTypeListCmd(remote), newTypeShowCmd(remote))
 	return cmd
@@ -51,9 +41,9 @@ const propsForm = "'" + settings.PropertiesForm + "'"
 func newTypeCreateCmd(remote *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "create NAME [" + propsForm + "]",
-		Short: "Make a bucket type",
-		Long: `create makes a bucket type with the given properties, or with none of its own. Buckets of such a type
-keep siblings unless it sets allow_mult to false, also where the cluster's default is otherwise.`,
+		Short: "Create a bucket type",
+		Long: `Create a bucket type, optionally with properties. Buckets of the new type keep siblings unless the
+type sets allow_mult to false, regardless of the cluster's default.`,
 		Example: `  cartwheel type create baskets
   cartwheel type create votes '{"props":{"resolve":"union","pw":1}}'`,
 		Args: arguments(1, 2),
@@ -67,7 +57,7 @@ keep siblings unless it sets allow_mult to false, also where the cluster's defau
 			}
 			return remote.setType(cmd, args[0], props, func(exists bool) error {
 				if exists {
-					return fmt.Errorf("the type %s exists; change it with \"cartwheel type update\"", printable(args[0]))
+					return fmt.Errorf(`the bucket type %s already exists; change it with "cartwheel type update"`, printable(args[0]))
 				}
 				return nil
 			})
@@ -78,9 +68,9 @@ keep siblings unless it sets allow_mult to false, also where the cluster's defau
 func newTypeUpdateCmd(remote *remote) *cobra.Command {
 	return &cobra.Command{
 		Use:   "update NAME " + propsForm,
-		Short: "Change properties of a bucket type",
-		Long: `update changes the properties that it names and leaves the others as they are. Buckets that have set
-such a property themselves keep their own.`,
+		Short: "Change the properties of a bucket type",
+		Long: `Set the given properties of a bucket type, and leave the others unchanged. A bucket that sets one of
+these properties itself keeps its own value.`,
 		Example: `  cartwheel type update votes '{"props":{"pw":2}}'`,
 		Args:    arguments(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -199,13 +189,13 @@ func tellUnknown(cmd *cobra.Command, c *client.Client, props map[string]any) {
 		return // the change is made; this is a remark on it
 	}
 	for _, name := range settings.UnknownProperties(props, known) {
-		warn(cmd.ErrOrStderr(), "cartwheel: %s is stored and has no effect: %s", printable(name), settings.MeantProperty(name, known))
+		warn(cmd.ErrOrStderr(), "cartwheel: the unknown property %s was stored but has no effect; %s", printable(name), settings.MeantProperty(name, known))
 	}
 }
 
 // noType says that there is no such type.
 func noType(cmd *cobra.Command, name string) error {
-	warn(cmd.ErrOrStderr(), "cartwheel: there is no type %s; \"cartwheel type list\" shows those there are, "+
-		"\"cartwheel type create\" makes one", printable(name))
+	warn(cmd.ErrOrStderr(), "cartwheel: the bucket type %s does not exist; "+
+		`list the types with "cartwheel type list", or create it with "cartwheel type create"`, printable(name))
 	return codeError(exitNotFound)
 }

@@ -266,7 +266,7 @@ func (c *conn) introduce(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	if err == nil && string(answer[:]) != greeting {
-		err = errors.New("the other end has no switches: it is not a node of this cluster")
+		err = errors.New("the peer does not use fault injection, so it is not a node of this dev cluster")
 	}
 	return err
 }

@@ -51,11 +51,11 @@ type Controller struct {
 func Attach(cmd *exec.Cmd) (*Controller, error) {
 	statesOut, statesIn, err := os.Pipe()
 	if err != nil {
-		return nil, fmt.Errorf("make a pipe: %w", err)
+		return nil, fmt.Errorf("create a pipe: %w", err)
 	}
 	receiptsOut, receiptsIn, err := os.Pipe()
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("make a pipe: %w", err), statesOut.Close(), statesIn.Close())
+		return nil, errors.Join(fmt.Errorf("create a pipe: %w", err), statesOut.Close(), statesIn.Close())
 	}
 	c := &Controller{
 		states: statesIn, receipts: receiptsOut, lines: bufio.NewReader(receiptsOut),
@@ -88,29 +88,29 @@ func (c *Controller) Set(links Links, within time.Duration) error {
 	c.seq++
 	line, err := json.Marshal(state{Seq: c.seq, Links: links})
 	if err != nil {
-		return fmt.Errorf("encode the switches: %w", err)
+		return fmt.Errorf("encode the network faults: %w", err)
 	}
 	deadline := time.Now().Add(within)
 	if err := errors.Join(c.states.SetWriteDeadline(deadline), c.receipts.SetReadDeadline(deadline)); err != nil {
-		return fmt.Errorf("limit the wait for the switches: %w", err)
+		return fmt.Errorf("set the deadline for applying the network faults: %w", err)
 	}
 	if k, err := c.states.Write(append(line, '\n')); err != nil {
-		return c.failed(k, fmt.Errorf("send the switches: %w", err))
+		return c.failed(k, fmt.Errorf("send the network faults to the node: %w", err))
 	}
 	for {
 		answer, err := c.lines.ReadBytes('\n')
 		if err != nil {
-			return c.failed(len(answer), fmt.Errorf("await the switches: %w", err))
+			return c.failed(len(answer), fmt.Errorf("wait for the node to confirm the network faults: %w", err))
 		}
 		var r receipt
 		if err := json.Unmarshal(answer, &r); err != nil {
-			return fmt.Errorf("read what the switches answer: %w", err)
+			return fmt.Errorf("parse the node's confirmation of the network faults: %w", err)
 		}
 		if r.Seq == c.seq {
 			return nil
 		}
 		if r.Error != "" {
-			return fmt.Errorf("the switches refuse: %s", r.Error)
+			return fmt.Errorf("the node rejected the network faults: %s", r.Error)
 		}
 		// A receipt that came after its Set had given up.
 	}

@@ -196,7 +196,7 @@ func TestInheritRefuses(t *testing.T) {
 			t.Errorf("Inherit(%q) succeeds", fds)
 			continue
 		}
-		for _, want := range []string{Variable + "=" + fds, "unset it", why} {
+		for _, want := range []string{Variable + "=" + fds, "must be unset", why} {
 			if !strings.Contains(err.Error(), want) {
 				t.Errorf("Inherit(%q) = %v: it lacks %q", fds, err, want)
 			}

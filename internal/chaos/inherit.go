@@ -59,7 +59,7 @@ func Inherit(fds, self string) (*Inherited, error) {
 }
 
 func foreign(fds string, err error) error {
-	return fmt.Errorf("%s=%s does not come from \"cartwheel dev --chaos\", unset it: %w", Variable, fds, err)
+	return fmt.Errorf(`%s=%s was not set by "cartwheel dev --chaos" and must be unset: %w`, Variable, fds, err)
 }
 
 // Network returns the network whose links the parent cuts.
@@ -75,7 +75,7 @@ func (in *Inherited) Close() error {
 
 func (in *Inherited) begin() error {
 	if err := in.states.SetReadDeadline(time.Now().Add(firstStateWithin)); err != nil {
-		return fmt.Errorf("wait for the switches: %w", err)
+		return fmt.Errorf("wait for the initial network faults: %w", err)
 	}
 	in.lines = bufio.NewScanner(in.states)
 	more, err := in.step()
@@ -83,7 +83,7 @@ func (in *Inherited) begin() error {
 		err = io.ErrUnexpectedEOF
 	}
 	if err != nil {
-		return fmt.Errorf("take up the switches: %w", err)
+		return fmt.Errorf("apply the initial network faults: %w", err)
 	}
 	return in.states.SetReadDeadline(time.Time{})
 }
@@ -106,7 +106,7 @@ func (in *Inherited) step() (more bool, err error) {
 func (n *Network) obey(line []byte) (answer []byte, err error) {
 	var s state
 	if err = json.Unmarshal(line, &s); err == nil && s.Seq == 0 {
-		err = errors.New("a state without a number")
+		err = errors.New("the update has no sequence number")
 	}
 	var r receipt
 	if err != nil {

@@ -144,7 +144,7 @@ func (l *listener) linger(inner net.Conn, healed <-chan struct{}) error {
 	go func() { // waited for below
 		k, err := inner.Read(make([]byte, 1))
 		if k > 0 {
-			err = errors.New("bytes before the answer")
+			err = errors.New("the peer sent data before the handshake was complete")
 		}
 		over <- err
 	}()
@@ -168,7 +168,7 @@ func readIntroduction(r io.Reader) (peer string, err error) {
 		return "", err
 	}
 	if string(head[:len(greeting)]) != greeting {
-		return "", fmt.Errorf("a connection that begins with %q", head[:len(greeting)])
+		return "", fmt.Errorf("the connection starts with %q instead of the fault injection handshake", head[:len(greeting)])
 	}
 	name := make([]byte, head[len(greeting)])
 	if _, err := io.ReadFull(r, name); err != nil {

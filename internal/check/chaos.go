@@ -163,7 +163,7 @@ func newChaos(ctx context.Context, r *Run) (*chaos, error) {
 	state, err := to.State(ctx)
 	if err != nil {
 		to.Close()
-		return nil, fmt.Errorf("check: ask the control of faults: %w", err)
+		return nil, fmt.Errorf("check: query the chaos controller: %w", err)
 	}
 	for _, n := range state.Nodes {
 		c.nodes = append(c.nodes, n.Name)
@@ -171,7 +171,7 @@ func newChaos(ctx context.Context, r *Run) (*chaos, error) {
 	slices.Sort(c.nodes)
 	if len(c.nodes) < 2 {
 		to.Close()
-		return nil, fmt.Errorf("check: the control of faults at %s knows %d nodes; at least two are needed", r.cfg.Chaos, len(c.nodes))
+		return nil, fmt.Errorf("check: the chaos controller at %s manages %d nodes, but fault injection needs at least two", r.cfg.Chaos, len(c.nodes))
 	}
 	return c, nil
 }

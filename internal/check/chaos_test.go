@@ -194,7 +194,7 @@ func TestChaosLeavesNothingBehind(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.broken = true
-		if err := driver.drive(t.Context(), time.Now().Add(2*time.Minute)); err == nil || !strings.Contains(err.Error(), "answered 500") {
+		if err := driver.drive(t.Context(), time.Now().Add(2*time.Minute)); err == nil || !strings.Contains(err.Error(), "responded with status 500") {
 			t.Errorf("got %v", err)
 		}
 		c.healthy(t)

@@ -76,7 +76,7 @@ func (j *judge) first(op *Op) error {
 		return nil
 	}
 	if last, ok := j.last[op.Client]; ok && op.Seq <= last {
-		return fmt.Errorf("the operations of client %d are not in order: %d follows %d", op.Client, op.Seq, last)
+		return fmt.Errorf("the operations of client %d are out of order: %d follows %d", op.Client, op.Seq, last)
 	}
 	j.last[op.Client] = op.Seq
 	j.ledger.add(op)
@@ -149,7 +149,7 @@ func (j *judge) fresh(op *Op, k *keyLedger, in []bool) {
 		}
 	}
 	if first != nil {
-		j.accuse(op, "stale", "%s does not have %s%s", describeRead(op), first.describe(k), andMore(more))
+		j.accuse(op, "stale", "%s is missing %s%s", describeRead(op), first.describe(k), andMore(more))
 	}
 }
 
@@ -191,7 +191,7 @@ func (j *judge) monotonic(op *Op, k *keyLedger, in []bool) {
 		if known.client == w.client && known.seq == w.seq {
 			how = "wrote"
 		}
-		j.accuse(op, "session", "%s does not have %s, which the same client %s with its operation %d.%d, ended at %s%s",
+		j.accuse(op, "session", "%s is missing %s, which the same client %s in its operation %d.%d, completed at %s%s",
 			describeRead(op), w.describe(k), how, known.client, known.seq, clock(known.at), andMore(more))
 	}
 	for i := range in {
@@ -209,7 +209,7 @@ func (j *judge) values(op *Op, k *keyLedger) {
 	}
 	for _, e := range op.Elements {
 		if i, ok := k.byID[e]; !ok || k.writes[i].start > op.End {
-			j.accuse(op, "unwritten", "%s has the element %s, which nobody had begun to add", describeRead(op), e)
+			j.accuse(op, "unwritten", "%s returned the element %s, which no client had started to add", describeRead(op), e)
 		}
 	}
 	if k.load.kind == kindCounter {
@@ -221,7 +221,7 @@ func (j *judge) values(op *Op, k *keyLedger) {
 // back demands that an answer shows nothing that had been replaced for good.
 func (j *judge) back(op *Op, k *keyLedger, due func(*write) bool) {
 	if old, by := k.back(op, due); old != nil {
-		j.accuse(op, "resurrected", "%s shows %s, which was replaced: the client of %s had read it", describeRead(op),
+		j.accuse(op, "resurrected", "%s returned %s, although it had been read and then replaced by %s", describeRead(op),
 			old.describe(k), by.describe(k))
 	}
 }
@@ -229,20 +229,20 @@ func (j *judge) back(op *Op, k *keyLedger, due func(*write) bool) {
 func (j *judge) value(op *Op, k *keyLedger, v Shown) {
 	i, ok := k.byID[v.ID]
 	if !ok {
-		j.accuse(op, "unwritten", "%s shows a value with the id %q, which nobody wrote", describeRead(op), v.ID)
+		j.accuse(op, "unwritten", "%s returned a value with the id %q, which no client wrote", describeRead(op), v.ID)
 		return
 	}
 	w := &k.writes[i]
 	switch {
 	case w.start > op.End:
-		j.accuse(op, "unwritten", "%s shows %s, which had not begun", describeRead(op), w.describe(k))
+		j.accuse(op, "unwritten", "%s returned %s, which had not started yet", describeRead(op), w.describe(k))
 	case w.digest != v.Digest:
-		j.accuse(op, "altered", "%s shows %s with other content: digest %s, written %s", describeRead(op), w.describe(k), v.Digest, w.digest)
+		j.accuse(op, "altered", "%s returned %s with different content: the digest is %s, but %s was written", describeRead(op), w.describe(k), v.Digest, w.digest)
 	case w.refused():
-		j.accuse(op, "refused", "%s shows %s", describeRead(op), w.describe(k))
+		j.accuse(op, "refused", "%s returned %s, although that write was rejected", describeRead(op), w.describe(k))
 	}
 	if former, ok := k.tags[v.Tag]; ok && former != i {
-		j.accuse(op, "tag", "%s shows %s under the tag %s, under which %s was shown before: a dot was used twice",
+		j.accuse(op, "tag", "%s returned %s with the vtag %s, which earlier identified %s, so a dot was used twice",
 			describeRead(op), w.describe(k), v.Tag, k.writes[former].describe(k))
 	}
 	k.tags[v.Tag] = i
@@ -259,7 +259,7 @@ func (j *judge) counts(op *Op, k *keyLedger) {
 	}
 	for writer, n := range op.Counts {
 		if n > tried[writer] {
-			j.accuse(op, "unwritten", "%s counts %d for client %s, which had tried %d", describeRead(op), n, writer, tried[writer])
+			j.accuse(op, "unwritten", "%s returned a count of %d for client %s, which had attempted only %d increments", describeRead(op), n, writer, tried[writer])
 		}
 	}
 }
@@ -307,9 +307,9 @@ func (j *judge) final(k *keyLedger) {
 		case k.load.lossy: // where nothing is noted as shown, so it was acknowledged
 			wl.Lost++
 		case w.acknowledged():
-			j.accuse(w.op(k), "lost", "%s is lost: %s does not have it", w.describe(k), describeRead(state))
+			j.accuse(w.op(k), "lost", "%s is lost: it is missing from %s", w.describe(k), describeRead(state))
 		default:
-			j.accuse(w.op(k), "vanished", "%s was shown by the read %d.%d, ended at %s, and is gone: %s does not have it",
+			j.accuse(w.op(k), "vanished", "%s was returned by the read %d.%d, completed at %s, but is missing from %s",
 				w.describe(k), w.shown.client, w.shown.seq, clock(w.shown.at), describeRead(state))
 		}
 	}
@@ -322,17 +322,17 @@ func (j *judge) accuse(op *Op, kind, format string, args ...any) {
 	})
 }
 
-const differing = "the endpoints show different states"
+const differing = "the endpoints return different values for the key"
 
 // settled returns the final state of a key that all reads of the last round agree on, or nil
 // and why there is none.
 func settled(reads []Op) (*Op, string) {
 	if len(reads) == 0 {
-		return nil, "it was not read after the load"
+		return nil, "the key was not read after the workload finished"
 	}
 	for i := range reads {
 		if r := &reads[i]; r.Outcome != outcomeOK {
-			return nil, fmt.Sprintf("it could not be read at the end from %s: %s", r.Endpoint, r.Error)
+			return nil, fmt.Sprintf("the final read of the key from %s failed: %s", r.Endpoint, r.Error)
 		}
 	}
 	for i := range reads[1:] {
@@ -371,9 +371,9 @@ func (w *write) describe(k *keyLedger) string {
 	}
 	switch {
 	case w.acknowledged():
-		text += fmt.Sprintf(", acknowledged %d by %s: %s)", w.status, w.endpoint, w.receipt)
+		text += fmt.Sprintf(", acknowledged with status %d by %s: %s)", w.status, w.endpoint, w.receipt)
 	case w.refused():
-		text += fmt.Sprintf(", refused with status %d)", w.status)
+		text += fmt.Sprintf(", rejected with status %d)", w.status)
 	default:
 		text += ", never acknowledged)"
 	}

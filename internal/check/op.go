@@ -98,7 +98,7 @@ func (o *Op) strict() bool { return o.Level == levelStrict || o.Level == levelOw
 const maxLine = 4 << 20
 
 // errIncomplete is what a history without its last line is answered with.
-var errIncomplete = errors.New("check: the history is not complete: its run was interrupted")
+var errIncomplete = errors.New("check: the history is incomplete because its run was interrupted")
 
 // ReadHistory returns the operations of a history file. Each range opens the file anew. An error
 // ends the sequence.
@@ -148,26 +148,26 @@ func (o *Op) valid() error {
 	switch o.Type {
 	case typeRun:
 		if o.Run == nil {
-			return errors.New("the line of the run has no run")
+			return errors.New(`the line of type "run" has no "run" field`)
 		}
 		return nil
 	case typeFault, typeEnd:
 		return nil
 	case typeRead, typeWrite:
 	default:
-		return fmt.Errorf("there is no type %q", o.Type)
+		return fmt.Errorf("unknown operation type %q", o.Type)
 	}
 	if lookup(o.Workload) == nil {
-		return fmt.Errorf("there is no workload %q", o.Workload)
+		return fmt.Errorf("unknown workload %q", o.Workload)
 	}
 	if o.Outcome != outcomeOK && o.Outcome != outcomeFail && o.Outcome != outcomeUnknown {
-		return fmt.Errorf("there is no outcome %q", o.Outcome)
+		return fmt.Errorf("unknown outcome %q", o.Outcome)
 	}
 	if o.Key == "" || o.End < o.Start {
-		return errors.New("an operation needs a key, and an end that is not before its start")
+		return errors.New("an operation must have a key, and must not end before it starts")
 	}
 	if o.Type == typeWrite && o.ID != o.name() {
-		return fmt.Errorf("the write %s has the id %q", o.name(), o.ID)
+		return fmt.Errorf("the write %s has the mismatched id %q", o.name(), o.ID)
 	}
 	return nil
 }

@@ -81,29 +81,29 @@ func (c Config) WithDefaults() Config {
 // Validate reports everything that is wrong with a configuration whose defaults are filled in.
 func (c Config) Validate() error {
 	var errs []error
-	for name, d := range map[string]time.Duration{"load": c.For, "settling": c.Settle, "operations": c.Timeout} {
+	for name, d := range map[string]time.Duration{"--for": c.For, "--settle": c.Settle, "--timeout": c.Timeout} {
 		if d < time.Millisecond || d > 7*24*time.Hour {
-			errs = append(errs, fmt.Errorf("check: the time %v of %s is not between 1ms and 7 days", d, name))
+			errs = append(errs, fmt.Errorf("check: %s %v is not between 1ms and 7 days", name, d))
 		}
 	}
 	if c.Clients < 1 || c.Clients > MaxClients {
-		errs = append(errs, fmt.Errorf("check: %d clients are not between 1 and %d", c.Clients, MaxClients))
+		errs = append(errs, fmt.Errorf("check: --clients %d is not between 1 and %d", c.Clients, MaxClients))
 	}
 	if c.Keys < 1 || c.Keys > MaxKeys || c.HotKeys < 1 {
-		errs = append(errs, fmt.Errorf("check: %d keys and %d hot ones are not between 1 and %d", c.Keys, c.HotKeys, MaxKeys))
+		errs = append(errs, fmt.Errorf("check: --keys %d and --hot-keys %d must be between 1 and %d", c.Keys, c.HotKeys, MaxKeys))
 	}
 	if !(c.Rate > 0 && c.Rate <= MaxRate) {
-		errs = append(errs, fmt.Errorf("check: the rate %v is not above 0 and up to %d", c.Rate, MaxRate))
+		errs = append(errs, fmt.Errorf("check: --rate %v must be greater than 0 and at most %d", c.Rate, MaxRate))
 	}
 	if c.Prefix == "" {
-		errs = append(errs, errors.New("check: there is no prefix for the buckets' names"))
+		errs = append(errs, errors.New("check: --bucket-prefix must not be empty"))
 	}
 	for i, name := range c.Workloads {
 		if lookup(name) == nil {
-			errs = append(errs, fmt.Errorf("check: there is no workload %q; there are %s", name, strings.Join(Workloads(), ", ")))
+			errs = append(errs, fmt.Errorf("check: unknown workload %q; the workloads are %s", name, strings.Join(Workloads(), ", ")))
 		}
 		if slices.Contains(c.Workloads[:i], name) {
-			errs = append(errs, fmt.Errorf("check: the workload %q is named twice", name))
+			errs = append(errs, fmt.Errorf("check: the workload %q is listed twice", name))
 		}
 	}
 	return errors.Join(errs...)
@@ -223,7 +223,7 @@ func (r *Run) measure(ctx context.Context) (report *Report, path string, err err
 	err = errors.Join(r.record(ctx), history.close())
 	if err == nil {
 		history.ledger = nil // the judge makes its own
-		r.setProgress(func(p *Progress) { p.Phase = "judging" })
+		r.setProgress(func(p *Progress) { p.Phase = "checking the history" })
 		report, err = Judge(ReadHistory(path))
 	}
 	if r.cfg.History == "" && err == nil && report.Clean {
@@ -247,7 +247,7 @@ func (r *Run) record(ctx context.Context) error {
 
 // load runs the clients and the faults. Faults are undone when it returns, also after an error.
 func (r *Run) load(ctx context.Context) error {
-	r.setProgress(func(p *Progress) { p.Phase = "load" })
+	r.setProgress(func(p *Progress) { p.Phase = "running" })
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	until := r.began.Add(r.cfg.For)
@@ -294,7 +294,7 @@ const (
 
 // prepare makes the buckets, and waits until every endpoint knows them.
 func (r *Run) prepare(ctx context.Context) error {
-	r.setProgress(func(p *Progress) { p.Phase = "making buckets" })
+	r.setProgress(func(p *Progress) { p.Phase = "creating buckets" })
 	all, err := client.New(client.Config{Endpoints: r.cfg.Endpoints, TLS: r.cfg.TLS, Token: r.cfg.Token})
 	if err != nil {
 		return err
@@ -314,7 +314,7 @@ func (r *Run) prepare(ctx context.Context) error {
 				break
 			}
 			if client.Denied(err) || sleep(ctx, preparePause) != nil {
-				return fmt.Errorf("check: %s does not know the buckets: %w", r.endpoints[i].name, err)
+				return fmt.Errorf("check: the properties of the test buckets have not reached %s: %w", r.endpoints[i].name, err)
 			}
 		}
 	}
@@ -330,7 +330,7 @@ func (r *Run) known(ctx context.Context, c *client.Client) error {
 		}
 		for name, want := range l.properties() {
 			if have[name] != want {
-				return fmt.Errorf("check: bucket %s has %s=%v there, not %v", l.bucket, name, have[name], want)
+				return fmt.Errorf("check: bucket %s has %s=%v on that node instead of %v", l.bucket, name, have[name], want)
 			}
 		}
 	}

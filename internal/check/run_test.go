@@ -86,21 +86,21 @@ type finding struct{ kind, tells string }
 func TestPlantedFaultsAreFound(t *testing.T) {
 	const seeds = 12 // at most: one that finds all is enough
 	for plant, want := range map[string][]finding{
-		"loses a write": {{"lost", "acknowledged 204 by sim"}, {"stale", "does not have"}},
+		"loses a write": {{"lost", "acknowledged with status 204 by sim"}, {"stale", "is missing"}},
 		"forgets a key": {
-			{"lost", "value(s)"}, {"stale", "not found"}, {"vanished", "was shown by the read"}, {"session", "which the same client"},
+			{"lost", "value(s)"}, {"stale", "not found"}, {"vanished", "was returned by the read"}, {"session", "which the same client"},
 		},
 		"says not found too early":           {{"stale", "not found"}},
-		"answers a quorum from one replica":  {{"stale", "strict read"}, {"stale", "owners read"}, {"session", "with its operation"}},
+		"answers a quorum from one replica":  {{"stale", "strict read"}, {"stale", "owners read"}, {"session", "in its operation"}},
 		"skips the repair before the answer": {{"session", "never acknowledged"}},
 		"uses a dot twice":                   {{"tag", "a dot was used twice"}, {"lost", "client"}},
 		"sends a clock without its siblings": {{"lost", "client"}},
-		"resurrects a value":                 {{"resurrected", "which was replaced"}},
+		"resurrects a value":                 {{"resurrected", "had been read and then replaced by"}},
 		"stores a repetition once more":      {{"resurrected", "sent 2 times"}},
-		"alters a value":                     {{"altered", "other content"}},
-		"shows what nobody wrote":            {{"unwritten", "nobody wrote"}},
-		"stores what it refuses":             {{"refused", "refused with status 400"}},
-		"endpoints disagree":                 {{"diverged", "different states"}},
+		"alters a value":                     {{"altered", "different content"}},
+		"shows what nobody wrote":            {{"unwritten", "no client wrote"}},
+		"stores what it refuses":             {{"refused", "rejected with status 400"}},
+		"endpoints disagree":                 {{"diverged", "different values"}},
 		"cannot be read in the end":          {{"unverified", "2/3"}},
 	} {
 		t.Run(plant, func(t *testing.T) {

@@ -99,7 +99,8 @@ func (c *cluster) watch(m member, l *life) {
 			fmt.Fprintf(c.out, "%s pid=%d has left the cluster\n", m.name, l.Pid())
 		case expected:
 		case l.ExitCode() == 0: // members can be told to leave without this program
-			fmt.Fprintf(c.out, "%s pid=%d has ended in order: it has left the cluster, or was told to stop\n  to start it again if it was: %s\n",
+			fmt.Fprintf(c.out, "%s pid=%d has ended in order: it has left the cluster, or was told to stop\n  if it is still a member, start it "+
+				"again with: %s\n",
 				m.name, l.Pid(), c.restart(m, l))
 		default:
 			fmt.Fprintf(c.out, "%s pid=%d died: %s; the others go on\n  to start it again: %s\n", m.name, l.Pid(), l.Ended(), c.restart(m, l))
@@ -218,7 +219,7 @@ func (c *cluster) endProcess(name string, l *life, signal os.Signal) error {
 		return fmt.Errorf("send %v to %s: %w", signal, name, err)
 	}
 	if !l.EndsWithin(stopWithin) {
-		return fmt.Errorf("%s has not ended within %v; kill it", name, stopWithin)
+		return fmt.Errorf(`%s did not exit within %v; use "cartwheel chaos kill"`, name, stopWithin)
 	}
 	return nil
 }
@@ -255,7 +256,7 @@ func (c *cluster) renew(name string) error {
 	}
 	// The pipe ends a little before the process.
 	if !errors.Is(err, os.ErrDeadlineExceeded) && l.EndsWithin(time.Second) {
-		return fmt.Errorf("%s has ended (%s); its messages say why", name, l.Ended())
+		return fmt.Errorf("%s has exited (%s); see its log messages for the reason", name, l.Ended())
 	}
-	return fmt.Errorf("set the switches of %s: %w", name, err)
+	return fmt.Errorf("apply the network faults to %s: %w", name, err)
 }

@@ -296,7 +296,7 @@ func TestSwitchesFail(t *testing.T) {
 	l := sleepers(t, 2)
 	f := l.lives[0].switches.(*fakeSwitches)
 	f.fail(fmt.Errorf("await the switches: %w", os.ErrDeadlineExceeded))
-	if err := l.chaos(t, "cut n1 n2"); err == nil || !strings.HasSuffix(err.Error(), "answered 500: set the switches of n1: await the switches: i/o timeout") {
+	if err := l.chaos(t, "cut n1 n2"); err == nil || !strings.HasSuffix(err.Error(), "responded with status 500: apply the network faults to n1: await the switches: i/o timeout") {
 		t.Errorf("cut: %v", err)
 	}
 	f.fail(nil)
@@ -330,7 +330,7 @@ func TestNodeEndsAtItsStart(t *testing.T) {
 		}
 		return one, err
 	}
-	if err := l.chaos(t, "start n1"); err == nil || !strings.HasSuffix(err.Error(), "n1 has ended (signal: terminated); its messages say why") {
+	if err := l.chaos(t, "start n1"); err == nil || !strings.HasSuffix(err.Error(), "n1 has exited (signal: terminated); see its log messages for the reason") {
 		t.Errorf("start: %v", err)
 	}
 }

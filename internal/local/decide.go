@@ -44,8 +44,8 @@ func refuse(status int, format string, args ...any) error {
 
 // decide says what an operation does to a cluster in this state, or refuses it.
 func decide(now control.State, operation string, r control.Request) (plan, error) {
-	wrongFields := refuse(http.StatusBadRequest, `%s takes other fields: {"node"} for a node, `+
-		`{"from", "to", "oneway"} for cut, {"keep_delays"} or none for heal`, operation)
+	wrongFields := refuse(http.StatusBadRequest, `invalid fields for %s; use {"node"} for an operation on a node, {"from", "to", "oneway"} `+
+		`for cut, and {"keep_delays"} or no fields for heal`, operation)
 	switch operation {
 	case "kill", "stop", "wipe", "start", "restart", "pause", "resume":
 		if r != (control.Request{Node: r.Node}) {
@@ -73,7 +73,7 @@ func decide(now control.State, operation string, r control.Request) (plan, error
 	case "latency":
 		return decidePreset(now, r)
 	}
-	return plan{}, refuse(http.StatusNotFound, "there is no operation %q", operation)
+	return plan{}, refuse(http.StatusNotFound, "unknown operation %q", operation)
 }
 
 func decideNode(now control.State, operation, name string) (plan, error) {
@@ -102,19 +102,23 @@ func stepsFor(operation string, n control.Node) ([]step, error) {
 	case operation == "restart" && dead:
 		return []step{start}, nil
 	case (operation == "kill" || operation == "stop") && dead:
-		return conflict("is dead already")
+		return conflict("is already down")
 	case (operation == "stop" || operation == "restart") && paused:
-		return conflict("is paused and cannot stop in order; resume it first, or kill it")
+		return conflict("is paused and cannot shut down gracefully; resume it first, or kill it")
 	case operation == "restart":
 		return []step{stop, start}, nil
+	case operation == "start" && paused:
+		return conflict(`is paused (process %d); use "cartwheel chaos resume %s" to unfreeze it`, n.PID, n.Name)
 	case operation == "start" && !dead:
-		return conflict("is not dead: it is %s as process %d", n.State, n.PID)
+		return conflict("is already running as process %d", n.PID)
 	case operation == "wipe" && !dead:
 		return conflict("is %s; kill or stop it first", n.State)
-	case operation == "pause" && (dead || paused):
-		return conflict("is %s", n.State)
+	case (operation == "pause" || operation == "resume") && dead:
+		return conflict(`is down; use "cartwheel chaos start %s" to start it`, n.Name)
+	case operation == "pause" && paused:
+		return conflict("is already paused")
 	case operation == "resume" && !paused:
-		return conflict("is not paused but %s", n.State)
+		return conflict("is running and is not paused")
 	}
 	return []step{step(operation)}, nil
 }
@@ -128,7 +132,7 @@ func decideCut(now control.State, r control.Request) (plan, error) {
 		}
 	}
 	if r.From == r.To {
-		return plan{}, refuse(http.StatusBadRequest, "%s has no link to itself", r.From)
+		return plan{}, refuse(http.StatusBadRequest, "%s has no link to itself; specify two different nodes", r.From)
 	}
 	p := plan{cuts: append(slices.Clone(now.Cuts), control.Cut{From: r.From, To: r.To}), renew: []string{r.From}}
 	if !r.OneWay {
@@ -144,11 +148,11 @@ func decideCut(now control.State, r control.Request) (plan, error) {
 
 func find(now control.State, name string) (control.Node, error) {
 	if name == "" {
-		return control.Node{}, refuse(http.StatusBadRequest, "name the node")
+		return control.Node{}, refuse(http.StatusBadRequest, "the node name is missing")
 	}
 	i := slices.IndexFunc(now.Nodes, func(n control.Node) bool { return n.Name == name })
 	if i < 0 {
-		return control.Node{}, refuse(http.StatusNotFound, "there is no node %q; the nodes are %s to %s", name,
+		return control.Node{}, refuse(http.StatusNotFound, "unknown node %q; the nodes are %s to %s", name,
 			now.Nodes[0].Name, now.Nodes[len(now.Nodes)-1].Name)
 	}
 	return now.Nodes[i], nil

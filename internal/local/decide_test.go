@@ -70,19 +70,19 @@ func (p plan) String() string {
 func TestDecideNode(t *testing.T) {
 	now := state("running paused dead; n3>n1")
 	for operation, want := range map[string][3]string{
-		"kill":    {"kill n1; n3>n1", "kill n2; n3>n1", "409 n3 is dead already"},
-		"stop":    {"stop n1; n3>n1", "409 n2 is paused and cannot stop in order; resume it first, or kill it", "409 n3 is dead already"},
+		"kill":    {"kill n1; n3>n1", "kill n2; n3>n1", "409 n3 is already down"},
+		"stop":    {"stop n1; n3>n1", "409 n2 is paused and cannot shut down gracefully; resume it first, or kill it", "409 n3 is already down"},
 		"wipe":    {"409 n1 is running; kill or stop it first", "409 n2 is paused; kill or stop it first", "wipe n3; n3>n1"},
-		"start":   {"409 n1 is not dead: it is running as process 41", "409 n2 is not dead: it is paused as process 42", "start n3; n3>n1; tell n3"},
-		"restart": {"stop start n1; n3>n1; tell n1", "409 n2 is paused and cannot stop in order; resume it first, or kill it", "start n3; n3>n1; tell n3"},
-		"pause":   {"pause n1; n3>n1", "409 n2 is paused", "409 n3 is dead"},
-		"resume":  {"409 n1 is not paused but running", "resume n2; n3>n1; tell n2", "409 n3 is not paused but dead"},
+		"start":   {"409 n1 is already running as process 41", "409 n2 is paused (process 42); use \"cartwheel chaos resume n2\" to unfreeze it", "start n3; n3>n1; tell n3"},
+		"restart": {"stop start n1; n3>n1; tell n1", "409 n2 is paused and cannot shut down gracefully; resume it first, or kill it", "start n3; n3>n1; tell n3"},
+		"pause":   {"pause n1; n3>n1", "409 n2 is already paused", "409 n3 is down; use \"cartwheel chaos start n3\" to start it"},
+		"resume":  {"409 n1 is running and is not paused", "resume n2; n3>n1; tell n2", "409 n3 is down; use \"cartwheel chaos start n3\" to start it"},
 	} {
 		for i, n := range now.Nodes {
 			decides(t, now, operation+" "+n.Name, want[i])
 		}
-		decides(t, now, operation+" n9", `404 there is no node "n9"; the nodes are n1 to n3`)
-		decides(t, now, operation, "400 name the node")
+		decides(t, now, operation+" n9", `404 unknown node "n9"; the nodes are n1 to n3`)
+		decides(t, now, operation, "400 the node name is missing")
 	}
 }
 
@@ -110,10 +110,10 @@ func TestDecideLinks(t *testing.T) {
 		{"running paused dead; n3>n1", "cut n2 n1", "n1>n2 n2>n1 n3>n1; tell n2 n1"},
 		{"running running running; n1>n3", "heal", "tell n1 n2 n3"},
 		{"dead dead", "heal", "tell n1 n2"},
-		{"running running", "cut n2 n2", "400 n2 has no link to itself"},
-		{"running running", "cut n2 n9", `404 there is no node "n9"; the nodes are n1 to n2`},
-		{"running running", "cut n8 n2", `404 there is no node "n8"; the nodes are n1 to n2`},
-		{"running running", "smash n1", `404 there is no operation "smash"`},
+		{"running running", "cut n2 n2", "400 n2 has no link to itself; specify two different nodes"},
+		{"running running", "cut n2 n9", `404 unknown node "n9"; the nodes are n1 to n2`},
+		{"running running", "cut n8 n2", `404 unknown node "n8"; the nodes are n1 to n2`},
+		{"running running", "smash n1", `404 unknown operation "smash"`},
 	} {
 		decides(t, state(tc.now), tc.operation, tc.want)
 	}
@@ -127,7 +127,7 @@ func TestDecideRefusesOtherFields(t *testing.T) {
 		"kill": {Node: "n1", OneWay: true}, "start": {Node: "n1", From: "n1"}, "cut": {Node: "n1", From: "n1", To: "n2"}, "heal": {From: "n1", To: "n2"},
 	} {
 		_, err := decide(now, operation, r)
-		if refused, ok := errors.AsType[*refusal](err); !ok || refused.status != 400 || !strings.HasPrefix(refused.text, operation+" takes other fields: ") {
+		if refused, ok := errors.AsType[*refusal](err); !ok || refused.status != 400 || !strings.HasPrefix(refused.text, "invalid fields for "+operation+"; ") {
 			t.Errorf("%s %+v: %v", operation, r, err)
 		}
 	}

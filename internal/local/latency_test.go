@@ -109,10 +109,10 @@ func TestLatencyOperationsKeepCutsAndTheirInput(t *testing.T) {
 func TestLatencyRefusals(t *testing.T) {
 	now := state("running running")
 	for text, want := range map[string]string{
-		"delay n1 n1 5ms":        "400 n1 has no link to itself; name two different nodes",
-		"delay n1 n9 5ms":        `404 there is no node "n9"; the nodes are n1 to n2`,
+		"delay n1 n1 5ms":        "400 n1 has no link to itself; specify two different nodes",
+		"delay n1 n9 5ms":        `404 unknown node "n9"; the nodes are n1 to n2`,
 		"delay n1 n2 1m":         "400 the delay 1m is too large; the limit is 10s",
-		"slow n9 5ms":            `404 there is no node "n9"; the nodes are n1 to n2`,
+		"slow n9 5ms":            `404 unknown node "n9"; the nodes are n1 to n2`,
 		"slow n1 20":             `400 the delay "20" has no unit; write 20ms for milliseconds`,
 		"latency moon":           `400 unknown latency preset "moon"; use lan, zones, regions or none`,
 		"latency":                "400 the latency preset is missing; use lan, zones, regions or none",
@@ -124,7 +124,7 @@ func TestLatencyRefusals(t *testing.T) {
 		"delay": {From: "n1", To: "n2", Delay: "1ms", OneWay: true}, "slow": {Node: "n1", To: "n2", Delay: "1ms"},
 		"latency": {Latency: "lan", Node: "n1"}, "cut": {From: "n1", To: "n2", Delay: "1ms"},
 	} {
-		if _, err := decide(now, operation, r); err == nil || !strings.HasPrefix(err.Error(), operation+" takes other fields") {
+		if _, err := decide(now, operation, r); err == nil || !strings.HasPrefix(err.Error(), "invalid fields for "+operation) {
 			t.Errorf("%s %+v: %v", operation, r, err)
 		}
 	}

@@ -133,7 +133,7 @@ func (p *Process) Pause() error {
 		case <-p.done:
 			return os.ErrProcessDone
 		case <-limit:
-			return fmt.Errorf("it still runs after %v", pausedWithin)
+			return fmt.Errorf("the process has not paused after %v", pausedWithin)
 		}
 	}
 }

@@ -18,11 +18,11 @@ func (c *cluster) resize(operation string, r control.Request) error {
 		return c.letGo(r)
 	}
 	if r != (control.Request{Weight: r.Weight}) || r.Weight < 0 || r.Weight > 100 {
-		return refuse(http.StatusBadRequest, `add takes {"weight"} alone, 1 to 100`)
+		return refuse(http.StatusBadRequest, `invalid fields for add; use only {"weight"}, with a value from 1 to 100`)
 	}
 	now := c.state()
 	if c.gone+len(now.Nodes) >= mostNodes {
-		return refuse(http.StatusConflict, "there were %d nodes, and there are no ports for more", mostNodes)
+		return refuse(http.StatusConflict, "cannot add a node, because all %d port ranges have been used, including those of removed nodes", mostNodes)
 	}
 	m := c.place(c.gone + len(now.Nodes))
 	m.weight = r.Weight
@@ -32,17 +32,17 @@ func (c *cluster) resize(operation string, r control.Request) error {
 		}
 	}
 	if len(m.joins) == 0 {
-		return refuse(http.StatusConflict, "no node runs that %s could join", m.name)
+		return refuse(http.StatusConflict, "cannot add %s, because no node is running that it could join", m.name)
 	}
 	if c.ports != nil {
 		if err := c.ports.extend(nodeNumber(m.name)); err != nil {
-			return refuse(http.StatusConflict, "%s cannot have its port: %v", m.name, err)
+			return refuse(http.StatusConflict, "cannot open a port for %s: %v", m.name, err)
 		}
 	}
 	for _, addr := range []string{m.http, m.peer} {
 		l, err := net.Listen("tcp", addr)
 		if err != nil {
-			return refuse(http.StatusConflict, "%s cannot have its port: %v", m.name, err)
+			return refuse(http.StatusConflict, "cannot open a port for %s: %v", m.name, err)
 		}
 		l.Close()
 	}
@@ -65,7 +65,7 @@ func (c *cluster) resize(operation string, r control.Request) error {
 // letGo notes that the end of a node is no accident.
 func (c *cluster) letGo(r control.Request) error {
 	if r != (control.Request{Node: r.Node}) {
-		return refuse(http.StatusBadRequest, `remove takes {"node"} alone`)
+		return refuse(http.StatusBadRequest, `invalid fields for remove; use only {"node"}`)
 	}
 	if _, err := find(c.state(), r.Node); err != nil {
 		return err
@@ -74,6 +74,6 @@ func (c *cluster) letGo(r control.Request) error {
 	c.mu.Lock()
 	l.leaves = true
 	c.mu.Unlock()
-	fmt.Fprintf(c.out, "%s hands over what it has\n", r.Node)
+	fmt.Fprintf(c.out, "%s is handing off its data before it leaves\n", r.Node)
 	return nil
 }

@@ -41,9 +41,9 @@ func TestResize(t *testing.T) {
 	}
 	refused("kill", control.Request{Node: "n1"}, 403, "dev --chaos")
 	refused("add", control.Request{Weight: 101}, 400, "1 to 100")
-	refused("add", control.Request{Node: "n4"}, 400, "takes")
-	refused("remove", control.Request{}, 400, "name the node")
-	refused("remove", control.Request{Node: "n9"}, 404, "no node")
+	refused("add", control.Request{Node: "n4"}, 400, "invalid fields")
+	refused("remove", control.Request{}, 400, "the node name is missing")
+	refused("remove", control.Request{Node: "n9"}, 404, "unknown node")
 	if err := l.Do(t.Context(), "add", control.Request{Weight: 2}); err != nil {
 		t.Fatal(err)
 	}

@@ -67,7 +67,7 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 	if cfg.Data == "" {
 		if cfg.temporary, err = newTempDir(); err != nil {
-			return fmt.Errorf("make a temporary data directory: %w", err)
+			return fmt.Errorf("create a temporary data directory: %w", err)
 		}
 		defer cfg.temporary.remove()
 		cfg.Data = cfg.temporary.path
@@ -88,7 +88,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if len(members) == 0 {
 		members, gone = cfg.members(), 0
 	} else if len(members) != cfg.Nodes {
-		fmt.Fprintf(cfg.Logs, "the members in %s have changed: dev starts the present ones, whatever --nodes says\n", cfg.Data)
+		fmt.Fprintf(cfg.Logs, "the cluster in %s has had membership changes, so dev starts its current members and ignores --nodes\n", cfg.Data)
 	}
 	listener, err := cfg.listen(members, ports)
 	if err != nil {
@@ -167,7 +167,7 @@ func (cfg Config) announce(first string, nodes int) {
 		page = cfg.controlURL() // it outlives every node
 		fmt.Fprintf(cfg.Out, "chaos  %s\n", page)
 	}
-	fmt.Fprintf(cfg.Out, "page   %s/ui/\n", page)
+	fmt.Fprintf(cfg.Out, "web console  %s/ui/\n", page)
 	if cfg.Latency != "" {
 		fmt.Fprintf(cfg.Out, "latency preset %s; to see its delays: cartwheel chaos status --chaos-url %s\n", cfg.Latency, cfg.controlURL())
 	}
@@ -213,7 +213,7 @@ func (cfg Config) portsFree(members []member) error {
 		l, err := net.Listen("tcp", addr)
 		if err != nil {
 			host, port, _ := net.SplitHostPort(addr)
-			return fmt.Errorf("port %s of %s cannot be used (%v); choose others with --port", port, host, errors.Unwrap(errors.Unwrap(err)))
+			return fmt.Errorf("cannot listen on port %s of %s (%v); choose different ports with --port", port, host, errors.Unwrap(errors.Unwrap(err)))
 		}
 		l.Close()
 	}
@@ -308,7 +308,7 @@ func (c *cluster) allReady(ctx context.Context) error {
 				if len(c.members[i].joins) > 0 && l.ExitCode() == 0 {
 					break waiting // it was leaving when the cluster stopped, and has left now
 				}
-				return fmt.Errorf("node %s ended before it was ready (%s)", c.members[i].name, l.Ended())
+				return fmt.Errorf("node %s exited before it was ready (%s)", c.members[i].name, l.Ended())
 			case <-time.After(50 * time.Millisecond):
 			}
 		}

@@ -96,7 +96,7 @@ func (c *cluster) obey(w http.ResponseWriter, r *http.Request) (control.State, e
 	method := http.MethodPost
 	if !isOperation {
 		if r.URL.Path != "/chaos" {
-			return control.State{}, refuse(http.StatusNotFound, "there is nothing at %s; see GET /chaos", r.URL.Path)
+			return control.State{}, refuse(http.StatusNotFound, "unknown path %s; see GET /chaos", r.URL.Path)
 		}
 		method = http.MethodGet
 	}
@@ -121,7 +121,7 @@ func (c *cluster) obey(w http.ResponseWriter, r *http.Request) (control.State, e
 	if operation == "add" || operation == "remove" {
 		do = c.resize
 	} else if !c.allows(operation) {
-		return control.State{}, refuse(http.StatusForbidden, "start the cluster with \"cartwheel dev --chaos\" to break it")
+		return control.State{}, refuse(http.StatusForbidden, `fault injection is disabled; start the cluster with "cartwheel dev --chaos"`)
 	}
 	if err := do(operation, request); err != nil {
 		return control.State{}, err
@@ -138,15 +138,15 @@ func (c *cluster) allows(operation string) bool {
 // refuseForeign refuses what a browser sends for a page from elsewhere: it reaches loopback too.
 func refuseForeign(r *http.Request, hosts []string) error {
 	if !slices.Contains(hosts, r.Host) {
-		return refuse(http.StatusForbidden, "refused: the request is for host %q, this is %s", r.Host, hosts[0])
+		return refuse(http.StatusForbidden, "request rejected: it is addressed to host %q, but this server is %s", r.Host, hosts[0])
 	}
 	for _, origin := range r.Header.Values("Origin") {
 		if !slices.Contains(hosts, strings.TrimPrefix(origin, "http://")) {
-			return refuse(http.StatusForbidden, "refused: the request comes from a page of %q", origin)
+			return refuse(http.StatusForbidden, "request rejected: it comes from a web page at another origin, %q", origin)
 		}
 	}
 	if site := r.Header.Get("Sec-Fetch-Site"); site == "cross-site" || site == "same-site" {
-		return refuse(http.StatusForbidden, "refused: the request comes from a page of another origin")
+		return refuse(http.StatusForbidden, "request rejected: it comes from a web page at another origin")
 	}
 	return nil
 }
@@ -159,10 +159,10 @@ func readRequest(body io.Reader) (r control.Request, err error) {
 		return r, nil
 	}
 	if err == nil && decoder.Decode(&struct{}{}) != io.EOF {
-		err = errors.New("more than one value")
+		err = errors.New("it contains more than one JSON value")
 	}
 	if err != nil {
-		return r, refuse(http.StatusBadRequest, "the body is not what this operation takes: %v", err)
+		return r, refuse(http.StatusBadRequest, "invalid request body: %v", err)
 	}
 	return r, nil
 }

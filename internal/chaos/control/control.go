@@ -109,9 +109,9 @@ type Request struct {
 
 var (
 	// ErrNoAnswer is a control that could not be reached, or broke off.
-	ErrNoAnswer = errors.New("no answer from the chaos control")
+	ErrNoAnswer = errors.New("no response from the chaos controller")
 	// ErrOther is an answer of something else.
-	ErrOther = errors.New("not what \"cartwheel dev --chaos\" has printed as chaos")
+	ErrOther = errors.New(`not the chaos controller of "cartwheel dev --chaos"`)
 )
 
 // Error is an operation that the control refused, or that failed.
@@ -121,7 +121,9 @@ type Error struct {
 	url    string
 }
 
-func (e *Error) Error() string { return fmt.Sprintf("%s answered %d: %s", e.url, e.Status, e.Text) }
+func (e *Error) Error() string {
+	return fmt.Sprintf("%s responded with status %d: %s", e.url, e.Status, e.Text)
+}
 
 // Client talks to one control. Make it with New.
 type Client struct {
@@ -133,7 +135,7 @@ type Client struct {
 func New(address string) (*Client, error) {
 	base, err := url.Parse(address)
 	if err != nil || base.Scheme != "http" || base.Host == "" {
-		return nil, fmt.Errorf("the chaos control's URL %q: use http://HOST:PORT", address)
+		return nil, fmt.Errorf("invalid chaos controller URL %q; use http://HOST:PORT", address)
 	}
 	// No proxy: it is on this machine.
 	return &Client{base: base, http: &http.Client{Timeout: Within, Transport: &http.Transport{}}}, nil
@@ -149,7 +151,7 @@ func (c *Client) State(ctx context.Context) (s State, err error) {
 		return s, err
 	}
 	if err := json.Unmarshal(raw, &s); err != nil {
-		return s, fmt.Errorf("read the answer of %s: %w", c.base.JoinPath("chaos"), err)
+		return s, fmt.Errorf("parse the response from %s: %w", c.base.JoinPath("chaos"), err)
 	}
 	return s, nil
 }
@@ -197,7 +199,7 @@ func (c *Client) Restore(ctx context.Context) error {
 func (c *Client) exchange(ctx context.Context, method string, target *url.URL, body []byte) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, target.String(), bytes.NewReader(body))
 	if err != nil {
-		return nil, fmt.Errorf("make the request: %w", err)
+		return nil, fmt.Errorf("create the request: %w", err)
 	}
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := c.http.Do(req)
@@ -210,7 +212,7 @@ func (c *Client) exchange(ctx context.Context, method string, target *url.URL, b
 		return nil, fmt.Errorf("%w: %w", ErrNoAnswer, err)
 	}
 	if resp.Header.Get("Server") != Server {
-		return nil, fmt.Errorf("%s answered status %d, but is %w", c.base, resp.StatusCode, ErrOther)
+		return nil, fmt.Errorf("%s responded with status %d, but is %w", c.base, resp.StatusCode, ErrOther)
 	}
 	if resp.StatusCode == http.StatusOK {
 		return answer, nil

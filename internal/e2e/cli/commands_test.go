@@ -154,18 +154,18 @@ func (c commands) lists(t *testing.T) {
 // refusals are answered with the node's own words.
 func (c commands) refusals(t *testing.T) {
 	t.Helper()
-	const unknown = "the node refused: Unknown bucket type: nope"
+	const unknown = "the node rejected the request: Unknown bucket type: nope"
 	for _, args := range []string{
 		"get b k", "get b k --context-only", "get b k --vtag x", "put b k v", "delete b k", "keys b", "buckets", "count b",
 	} {
 		c.expect(t, append(strings.Fields(args), "--type", "nope"), 1, "", unknown)
 	}
 	for _, args := range []string{"get wide grün --r 4", "get wide grün --context-only --r 4", "put wide grün v --w 4"} {
-		c.expect(t, strings.Fields(args), 1, "", "the node refused: Specified w/dw/pw/node_confirms values invalid")
+		c.expect(t, strings.Fields(args), 1, "", "the node rejected the request: Specified w/dw/pw/node_confirms values invalid")
 	}
 	c.expect(t, []string{"get", "wide", "never"}, 3, "", "was not found")
 	c.expect(t, []string{"get", "wide", "grün", "--vtag", "x"}, 3, "", "was not found")
-	c.expect(t, []string{"keys"}, 2, "", "arguments are missing")
+	c.expect(t, []string{"keys"}, 2, "", "missing arguments")
 	c.expect(t, []string{"keys", "b", "--limit=-1"}, 2, "", "negative")
 }
 

@@ -152,10 +152,10 @@ func TestCommandsRefused(t *testing.T) {
 		args  []string
 		words string
 	}{
-		{nil, "name a command"},
+		{nil, "needs one of the commands"},
 		{[]string{"sevre"}, `did you mean serve`},
-		{[]string{"get", "b"}, "arguments are missing"},
-		{[]string{"put", "b", "k", "v", "extra"}, "too many arguments"},
+		{[]string{"get", "b"}, "missing arguments"},
+		{[]string{"put", "b", "k", "v", "extra"}, "unexpected argument"},
 		{[]string{"get", "b", "k", "--endpoint", "ftp://x"}, "endpoint"},
 		{[]string{"dev", "--nodes", "0"}, "--nodes 0"},
 		{[]string{"dev", "--port", "65530"}, "--port 65530"},
