@@ -23,10 +23,10 @@ request() {
 	local expected=$1 url=${*: -1}
 	shift
 	status=$(curl --silent --show-error --max-time 30 --dump-header "$work/head" --output "$work/body" \
-		--write-out '%{http_code}' "$@") || fail "no answer from $url; is a cluster running there (make run)?"
+		--write-out '%{http_code}' "$@") || fail "no response from $url; is a cluster running there (make run)?"
 	if [[ ! $status =~ ^($expected)$ ]]; then
 		cat "$work/head" "$work/body" >&2
-		fail "$url answered $status, expected $expected"
+		fail "$url returned $status, expected $expected"
 	fi
 	context=$(header X-Riak-Vclock)
 }

@@ -43,29 +43,29 @@ read_cart() {
 
 cart=$endpoint/buckets/carts/keys/anna-$$-$RANDOM
 
-echo '1. The phone puts milk into the cart.'
+echo '1. The phone adds milk to the cart.'
 write "$cart" text/plain $'milk\n'
 
-echo '2. Phone and laptop both read the cart. Then each adds something and writes what it has,'
-echo '   with the context of its read. Neither has seen what the other wrote.'
+echo '2. Phone and laptop both read the cart. Each device then adds an item and writes its cart'
+echo '   with the context of its read. The two writes are concurrent.'
 read_cart
 seen=$context
 write "$cart" text/plain $'bread\nmilk\n' "$seen"
 write "$cart" text/plain $'eggs\nmilk\n' "$seen"
 
-echo '3. A read answers 300: there are two siblings. What either of them holds is in the cart.'
+echo '3. A read returns 300 with two siblings. The merged cart is the union of their items.'
 read_cart
-[[ $status == 300 ]] || fail "the read answered $status"
+[[ $status == 300 ]] || fail "the read returned $status"
 expect 'merged' 'bread eggs milk'
 
-echo '4. Write the merged cart with the context of both: one value again, and nothing was lost.'
+echo '4. Write the merged cart with the context of that read. The key has one value again.'
 write "$cart" text/plain "$(cat "$work/cart")"$'\n' "$context"
 read_cart
-[[ $status == 200 ]] || fail "the read answered $status"
+[[ $status == 200 ]] || fail "the read returned $status"
 expect 'one value' 'bread eggs milk'
 
-echo '5. What this kind of merging cannot do: the phone takes the milk out while the laptop adds'
-echo '   tea. The laptop still had the milk, so it is back: better than losing the tea.'
+echo '5. A union cannot represent removals. The phone removes the milk while the laptop adds'
+echo '   tea. The cart of the laptop still contains the milk, so the milk reappears.'
 seen=$context
 write "$cart" text/plain $'bread\neggs\n' "$seen"
 write "$cart" text/plain $'bread\neggs\nmilk\ntea\n' "$seen"
@@ -73,7 +73,7 @@ read_cart
 expect 'merged' 'bread eggs milk tea'
 request 204 --request DELETE --header "X-Riak-Vclock: $context" "$cart"
 
-echo '6. The same, resolved by the server: in this bucket siblings are shown as their union.'
+echo '6. The server can also merge siblings. In a bucket with resolve=union, a read returns their union.'
 bucket=$endpoint/buckets/carts-united
 request 204 --request PUT --header 'Content-Type: application/json' --data '{"props":{"resolve":"union"}}' "$bucket/props"
 cart=$bucket/keys/anna-$$-$RANDOM

@@ -51,7 +51,7 @@ func run() error {
 	}
 	key := client.Key{Bucket: "carts", Key: "go-" + client.NewRequestID()}
 
-	fmt.Printf("%d devices put %d items each into one cart\n", devices, each)
+	fmt.Printf("%d devices each add %d items to one cart\n", devices, each)
 	var merged atomic.Int64
 	if err := fill(ctx, clients, key, &merged); err != nil {
 		return err
@@ -61,10 +61,10 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("it holds %d items: %s\n", len(items), strings.Join(items, " "))
-	fmt.Printf("on the way siblings were merged %d times; the last read found %d\n", merged.Load(), len(found.Values))
+	fmt.Printf("the cart contains %d items: %s\n", len(items), strings.Join(items, " "))
+	fmt.Printf("the devices merged siblings %d times, and the last read found %d values\n", merged.Load(), len(found.Values))
 	if len(items) != devices*each {
-		return fmt.Errorf("%d items were put in, %d are there", devices*each, len(items))
+		return fmt.Errorf("%d items were added, but the cart contains %d", devices*each, len(items))
 	}
 	if _, err := clients[0].Delete(ctx, key, client.DeleteOptions{Context: found.Context}); err != nil {
 		return err

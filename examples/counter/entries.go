@@ -107,9 +107,9 @@ func twoWithEntries(ctx context.Context, c *client.Client, key client.Key) error
 	for _, writer := range slices.Sorted(maps.Keys(e)) {
 		text = append(text, fmt.Sprintf("%s=%d", writer, e[writer]))
 	}
-	fmt.Printf("an entry per writer: the values are %s, together %d\n", strings.Join(text, " "), e.sum())
+	fmt.Printf("an entry per writer: the values are %s, and their sum is %d\n", strings.Join(text, " "), e.sum())
 	if e.sum() != 12 || len(last.Values) != 2 {
-		return fmt.Errorf("%d siblings make %d, not two of them 12", len(last.Values), e.sum())
+		return fmt.Errorf("found %d siblings with the sum %d, but expected 2 siblings with the sum 12", len(last.Values), e.sum())
 	}
 	return remove(ctx, c, key, last.Context)
 }
@@ -146,9 +146,9 @@ func countTogether(ctx context.Context, endpoints []string, key client.Key) erro
 		return err
 	}
 	if e.sum() != workers*each {
-		return fmt.Errorf("%d workers added %d each, and together it is %d", workers, each, e.sum())
+		return fmt.Errorf("%d workers added %d each, but the sum is %d", workers, each, e.sum())
 	}
-	fmt.Printf("%d workers added %d each, together %d: nothing was lost\n", workers, each, e.sum())
+	fmt.Printf("%d workers added %d each, and the sum is %d: nothing was lost\n", workers, each, e.sum())
 	return remove(ctx, c, key, last.Context)
 }
 

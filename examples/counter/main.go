@@ -50,7 +50,7 @@ func run() error {
 		want     []int
 		lesson   string
 	}{
-		{"one value, no context", one.Key("a-" + name), false, []int{11}, "it was 10, two added one each, it is 11: an update is lost"},
+		{"one value, no context", one.Key("a-" + name), false, []int{11}, "two writers each added 1 to 10, but the result is 11, so an update was lost"},
 		{"siblings, no context", many.Key("b-" + name), false, []int{10, 11, 11}, "the values are 10 11 11"},
 		{"siblings, with context", many.Key("c-" + name), true, []int{11, 11}, "the values are 11 11"},
 	} {

@@ -22,7 +22,7 @@ program=${CARTWHEEL:-}
 if [[ -z $program && -x $here/../../bin/cartwheel ]]; then
 	program=$here/../../bin/cartwheel
 fi
-program=$(command -v "${program:-cartwheel}") || fail 'no cartwheel program: run "make build" first, or set CARTWHEEL'
+program=$(command -v "${program:-cartwheel}") || fail 'the cartwheel binary was not found: run "make build" first, or set CARTWHEEL'
 command -v python3 >/dev/null || fail 'python3 is not in the PATH'
 
 # index: prints the package index.
@@ -40,7 +40,7 @@ if [[ ! -s $records || -n ${1:-} ]]; then
 	# A file that is only half made must not be taken for the data set next time.
 	index "${1:-}" | "$here/to_ndjson.py" >"$records.new" || {
 		rm -f "$records.new"
-		fail 'no records made'
+		fail 'the package index could not be converted'
 	}
 	mv "$records.new" "$records"
 fi

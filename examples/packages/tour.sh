@@ -40,53 +40,53 @@ put() {
 
 # expect FILE: the last body must be this file.
 expect() {
-	cmp -s "$work/body" "$1" || fail "the answer's body is not what was written: $(head -c 300 "$work/body")"
+	cmp -s "$work/body" "$1" || fail "the response's body differs from the written value: $(head -c 300 "$work/body")"
 }
 
-echo "1. Read $package. The answer has a context: what this reader has seen."
+echo "1. Read $package. The response includes a context, which identifies the version that was read."
 ask 200 "$url"
 cp "$work/body" "$work/original"
-[[ -n $context ]] || fail 'the answer has no X-Riak-Vclock'
+[[ -n $context ]] || fail 'the response has no X-Riak-Vclock'
 head -n 2 "$work/original" | sed 's/^/   | /'
 printf '   context %s\n' "$context"
 
-echo '2. Write it with one line more, sending the context back: the new value replaces the old one.'
+echo '2. Add a line and write the package with that context. The new value replaces the old value.'
 { cat "$work/original"; echo 'Note: seen on the tour'; } >"$work/noted"
 put "$work/noted" "$context"
 ask 200 "$url"
 expect "$work/noted"
 
-echo '3. Two writers who both start from this state: same context, different values.'
+echo '3. Two clients write different values with the same context.'
 seen=$context
 { cat "$work/original"; echo 'Note: from Anna'; } >"$work/anna"
 { cat "$work/original"; echo 'Note: from Bert'; } >"$work/bert"
 put "$work/anna" "$seen"
 put "$work/bert" "$seen"
 
-echo '4. Neither has seen the other, so neither may be lost: a read answers 300 and names two siblings.'
+echo '4. The writes are concurrent, so both are kept. A read returns 300 and lists two siblings.'
 ask 300 "$url"
 [[ $(head -n 1 "$work/body") == Siblings: ]] || fail "expected a list of siblings, got: $(head -c 300 "$work/body")"
 tail -n +2 "$work/body" | grep . >"$work/vtags" || fail 'the list of siblings is empty'
 [[ $(wc -l <"$work/vtags") -eq 2 ]] || fail "expected two siblings, got $(wc -l <"$work/vtags")"
 sed 's/^/   | /' "$work/vtags"
 
-echo '5. Read one of them by its vtag.'
+echo '5. Read one sibling by its vtag.'
 ask 200 "$url?vtag=$(encode "$(head -n 1 "$work/vtags")")"
 cmp -s "$work/body" "$work/anna" || expect "$work/bert"
 tail -n 1 "$work/body" | sed 's/^/   | /'
 
-echo '6. Read both at once as multipart/mixed; the context of this answer covers both.'
+echo '6. Read both siblings as multipart/mixed. The context of this response covers both.'
 ask 300 --header 'Accept: multipart/mixed' "$url"
 [[ $(header Content-Type) == multipart/mixed* ]] || fail "the Content-Type is $(header Content-Type)"
 for note in 'Note: from Anna' 'Note: from Bert'; do
 	[[ $(grep -c "^$note" "$work/body") -eq 1 ]] || fail "the parts do not have \"$note\" exactly once"
 done
 if grep -q '^Note: seen on the tour' "$work/body"; then
-	fail 'the value that both had read is still there'
+	fail 'the value that both writes should have replaced still exists'
 fi
 grep '^Note: ' "$work/body" | tr -d '\r' | sed 's/^/   | /'
 
-echo '7. Decide: write the package as it was, with that context. It replaces both siblings.'
+echo '7. Resolve the conflict: write the original value with that context, which replaces both siblings.'
 put "$work/original" "$context"
 ask 200 "$url"
 expect "$work/original"

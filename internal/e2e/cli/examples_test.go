@@ -65,7 +65,7 @@ func TestPackages(t *testing.T) {
 		{Commands: "packages/load.sh index\n", Expect: []string{"loading 3 records"}},
 		{Commands: "packages/tour.sh\n", Expect: []string{"Note: from Anna", "bash has one value again"}},
 		{Commands: "packages/tour.sh g++_2\n", Expect: []string{"Package: g++", "g++_2 has one value again"}},
-		{Commands: "! packages/tour.sh none\n", Expect: []string{"tour.sh: ", "answered 404, expected 200"}},
+		{Commands: "! packages/tour.sh none\n", Expect: []string{"tour.sh: ", "returned 404, expected 200"}},
 	}
 	for _, problem := range d.RunSession(t, s, dir, "http://"+d.HTTP(1)+",http://"+d.HTTP(0)) {
 		t.Error(problem)
@@ -98,7 +98,7 @@ func TestExamplesNotice(t *testing.T) {
 	there := "http://" + d.HTTP(0)
 	nowhere := "http://" + e2e.Addr(lab.Port(t, 0))
 	for _, c := range []struct{ command, endpoint, says string }{
-		{"examples/cart/cart.sh", there, "the read answered 200"},
+		{"examples/cart/cart.sh", there, "the read returned 200"},
 		{"examples/sessions/sessions.sh", there, `expected {"page":7,"theme":"dark","user":"anna"}`},
 		{"go run ./examples/counter", there, "counter: siblings, no context: the values are [11]"},
 		{"examples/cart/cart.sh", nowhere, "is a cluster running there"},
