@@ -117,12 +117,12 @@ func (c Config) plan() (p plan, err error) {
 			errs = append(errs, fmt.Errorf("bench: %w", err))
 		}
 	}
-	complain(len(c.Targets) < 1 || len(c.Targets) > maxTargets, "%d targets: name 1 to %d", len(c.Targets), maxTargets)
+	complain(len(c.Targets) < 1 || len(c.Targets) > maxTargets, "%d targets were given; use 1 to %d", len(c.Targets), maxTargets)
 	for _, target := range c.Targets {
 		address, err := hostPort(target)
 		note(err)
-		complain(err == nil && slices.Contains(p.addresses, address), "the target %q is named twice", target)
-		complain(secure(target) != secure(c.Targets[0]), "the targets %q and %q: use https for all or for none", c.Targets[0], target)
+		complain(err == nil && slices.Contains(p.addresses, address), "the target %q is listed twice", target)
+		complain(secure(target) != secure(c.Targets[0]), "the targets %q and %q: either all targets must use https, or none", c.Targets[0], target)
 		p.addresses = append(p.addresses, address)
 	}
 	p.workload, err = workload.Parse(c.Workload)
@@ -144,10 +144,10 @@ func (c Config) plan() (p plan, err error) {
 	complain(c.Timeout < time.Millisecond || c.Timeout > time.Hour, "--timeout %v: choose from 1ms to 1h", c.Timeout)
 	complain(c.StalenessFor < 100*time.Millisecond || c.StalenessFor > longest,
 		"--staleness-for %v: choose from 100ms to %s", c.StalenessFor, longestText)
-	complain(c.Staleness && len(c.Targets) < 2, "staleness with %d target: name at least two nodes, one to write through "+
+	complain(c.Staleness && len(c.Targets) < 2, "stale reads cannot be measured with %d target; use at least two nodes, one to write through "+
 		"and one to read through", len(c.Targets))
 	complain(c.Prefix == "" || strings.ContainsFunc(c.Prefix, func(r rune) bool { return r <= ' ' || r == '/' }),
-		"the prefix %q of the buckets' names: choose one without spaces and slashes", c.Prefix)
+		"--bucket-prefix %q must not be empty or contain spaces or slashes", c.Prefix)
 	p.matrix, err = c.matrix()
 	if errs = append(errs, err); err == nil {
 		errs = append(errs, c.checkN(p.matrix)...)
@@ -176,7 +176,7 @@ func (c Config) matrix() (m Matrix, err error) {
 func (c Config) checkN(m Matrix) (errs []error) {
 	for i, n := range c.N {
 		if n < 1 || n > MaxN || slices.Contains(c.N[:i], n) {
-			errs = append(errs, fmt.Errorf("bench: n=%d: name different numbers from 1 to %d", n, MaxN))
+			errs = append(errs, fmt.Errorf("bench: n=%d: use distinct numbers from 1 to %d", n, MaxN))
 			continue
 		}
 		cells, err := m.Cells(n)
@@ -208,7 +208,7 @@ func (c Config) checkFaults() (errs []error) {
 	}
 	for _, kind := range c.During {
 		if !slices.Contains(Faults(), kind) {
-			errs = append(errs, fmt.Errorf("bench: there is no fault %q; there are %s", kind, strings.Join(Faults(), ", ")))
+			errs = append(errs, fmt.Errorf("bench: unknown fault %q; the faults are %s", kind, strings.Join(Faults(), ", ")))
 		}
 	}
 	if part := faultLength(c.For, len(c.During)); len(c.During) > 0 && part < leastFault {

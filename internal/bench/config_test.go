@@ -15,13 +15,13 @@ func TestConfigErrors(t *testing.T) {
 	}{
 		{"defaults", func(*Config) {}, ""},
 		{"no target", func(c *Config) { c.Targets = []string{} }, "0 targets"},
-		{"https", func(c *Config) { c.Targets = []string{"https://h:1", "h:2"} }, `use https for all or for none`},
-		{"twice", func(c *Config) { c.Targets = []string{"http://h:1", "http://i:1", "h:1/"} }, `the target "h:1/" is named twice`},
+		{"https", func(c *Config) { c.Targets = []string{"https://h:1", "h:2"} }, `either all targets must use https, or none`},
+		{"twice", func(c *Config) { c.Targets = []string{"http://h:1", "http://i:1", "h:1/"} }, `the target "h:1/" is listed twice`},
 		{"path", func(c *Config) { c.Targets = []string{"http://h:1/x"} }, "use http://HOST:PORT"},
 		{"user", func(c *Config) { c.Targets = []string{"http://u:p@h:1"} }, "use http://HOST:PORT"},
 		{"empty target", func(c *Config) { c.Targets = []string{""} }, "use http://HOST:PORT"},
 		{"slash", func(c *Config) { c.Targets = []string{"http://h:1/"} }, ""},
-		{"workload", func(c *Config) { c.Workload = "scan" }, `no workload "scan"`},
+		{"workload", func(c *Config) { c.Workload = "scan" }, `unknown workload "scan"`},
 		{"keys", func(c *Config) { c.Keys = -1 }, "-1"},
 		{"distribution", func(c *Config) { c.Distribution = "even" }, `"even"`},
 		{"both", func(c *Config) { c.Workload, c.Distribution = "scan", "even" }, `"even"`},
@@ -32,22 +32,22 @@ func TestConfigErrors(t *testing.T) {
 		{"warm-up", func(c *Config) { c.WarmUp = -1 }, "--warm-up -1ns: choose from 0 to 24h"},
 		{"for", func(c *Config) { c.For = time.Millisecond }, "--for 1ms: choose from 10ms to 24h for each configuration"},
 		{"timeout", func(c *Config) { c.Timeout = 2 * time.Hour }, "--timeout 2h0m0s"},
-		{"prefix", func(c *Config) { c.Prefix = "a b" }, "without spaces"},
+		{"prefix", func(c *Config) { c.Prefix = "a b" }, "must not be empty or contain spaces"},
 		{"matrix", func(c *Config) { c.Matrix = "r=0" }, "r=0: use a number"},
-		{"n", func(c *Config) { c.N = []int{3, 3} }, "n=3: name different numbers"},
-		{"great n", func(c *Config) { c.N = []int{17} }, "n=17: name different numbers from 1 to 16"},
+		{"n", func(c *Config) { c.N = []int{3, 3} }, "n=3: use distinct numbers"},
+		{"great n", func(c *Config) { c.N = []int{17} }, "n=17: use distinct numbers from 1 to 16"},
 		{"level above n", func(c *Config) { c.N, c.Matrix = []int{3, 5}, "r=4" }, "R=4 is above N=3"},
 		{"level of its n", func(c *Config) { c.N, c.Matrix = []int{3, 5}, "default r=4,n=5" }, ""},
 		{"n without a cell", func(c *Config) { c.N, c.Matrix = []int{3, 5}, "r=4,n=5" }, "--matrix has no configuration for N=3"},
 		{"n of no bucket", func(c *Config) { c.N, c.Matrix = []int{3}, "default default,n=5" }, "not of the form"},
 		{"n of no run", func(c *Config) { c.N, c.Matrix = []int{3}, "r=1 r=1,n=5" }, "is for N=5; add 5 to --n"},
-		{"staleness", func(c *Config) { c.Staleness = true }, "name at least two nodes"},
+		{"staleness", func(c *Config) { c.Staleness = true }, "use at least two nodes"},
 		{"staleness of two", func(c *Config) { c.Staleness, c.Targets = true, two }, ""},
 		{"staleness-for", func(c *Config) { c.StalenessFor = 1 }, "--staleness-for 1ns: choose from 100ms to 24h"},
 		{"faults without a control", func(c *Config) { c.During = []string{"kill"} }, "--local NODES, or --chaos with the URL"},
 		{"control without faults", func(c *Config) { c.Chaos = "http://h:1" }, ""},
 		{"control", func(c *Config) { c.Chaos, c.During = "h:1", []string{"kill"} }, "use http://HOST:PORT"},
-		{"fault", func(c *Config) { c.Chaos, c.During = "http://h:1", []string{"burn"} }, `there is no fault "burn"; there are kill, pause, cut, partition`},
+		{"fault", func(c *Config) { c.Chaos, c.During = "http://h:1", []string{"burn"} }, `unknown fault "burn"; the faults are kill, pause, cut, partition`},
 		{"short faults", func(c *Config) { c.Chaos, c.During, c.For = "http://h:1", Faults(), 3*time.Second }, "--for 3s leaves 333ms for each fault, and the minimum is 500ms; choose 4.5s or more"},
 		{"faults", func(c *Config) { c.Chaos, c.During = "http://h:1", Faults() }, ""},
 	} {
@@ -60,7 +60,7 @@ func TestConfigErrors(t *testing.T) {
 	}
 	// All at once, each named.
 	err := Config{Workload: "x", Value: "x", Matrix: "x", Prefix: "/"}.Validate()
-	for _, want := range []string{"0 targets", `no workload "x"`, `value size "x"`, "0 clients", `--matrix "x"`, `the prefix "/"`} {
+	for _, want := range []string{"0 targets", `unknown workload "x"`, `value size "x"`, "0 clients", `--matrix "x"`, `--bucket-prefix "/"`} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v; want %s", err, want)
 		}

@@ -72,11 +72,11 @@ func (c Config) surveyCluster(ctx context.Context) (*survey, error) {
 	for i, v := range views {
 		switch {
 		case errs[i] != nil:
-			errs[i] = fmt.Errorf("bench: ask %s for its cluster: %w", targets[i], errs[i])
+			errs[i] = fmt.Errorf("bench: read the cluster status from %s: %w", targets[i], errs[i])
 		case !v.Ready:
-			errs[i] = fmt.Errorf("bench: %s does not serve yet (%s); wait for it, or leave it out of the targets", targets[i], v.NotReady)
+			errs[i] = fmt.Errorf("bench: %s is not ready yet (%s); wait for it, or leave it out of the targets", targets[i], v.NotReady)
 		case first != nil && v.ID != first.ID:
-			errs[i] = fmt.Errorf("bench: %s and %s are of different clusters", targets[0], targets[i])
+			errs[i] = fmt.Errorf("bench: %s and %s belong to different clusters", targets[0], targets[i])
 		}
 	}
 	if err := errors.Join(errs...); err != nil {

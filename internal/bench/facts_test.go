@@ -48,7 +48,7 @@ func TestLookErrors(t *testing.T) {
 		t.Fatal("no error")
 	}
 	for _, want := range []string{
-		"are of different clusters", "does not serve yet (it waits for 2 more nodes)", "ask http://127.0.0.1:1 for its cluster",
+		"belong to different clusters", "is not ready yet (it waits for 2 more nodes)", "read the cluster status from http://127.0.0.1:1",
 	} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%v; want %s", err, want)

@@ -84,19 +84,19 @@ func newFaults(ctx context.Context, url string, kinds []string) (*faults, error)
 	state, err := to.State(ctx)
 	for _, n := range state.Nodes {
 		if n.State != control.Running && err == nil {
-			err = fmt.Errorf("%s is %s; bring it back before a measurement", n.Name, n.State)
+			err = fmt.Errorf("%s is %s; start or resume it before you run the benchmark", n.Name, n.State)
 		}
 	}
 	switch {
 	case err != nil:
 	case len(state.Cuts) > 0:
-		err = fmt.Errorf("%d links are cut; heal them before a measurement", len(state.Cuts))
+		err = fmt.Errorf("%d links are cut; run \"cartwheel chaos heal\" before the benchmark", len(state.Cuts))
 	case len(state.Nodes) < 2 && len(kinds) > 0:
 		err = fmt.Errorf("faults need at least two nodes, and the cluster has %d", len(state.Nodes))
 	}
 	if err != nil {
 		to.Close()
-		return nil, fmt.Errorf("bench: cannot measure the cluster of the chaos control at %s: %w", url, err)
+		return nil, fmt.Errorf("bench: cannot benchmark the cluster whose fault injection is at %s: %w", url, err)
 	}
 	f := &faults{control: to, cluster: state}
 	for _, kind := range kinds {

@@ -208,7 +208,7 @@ func (m Matrix) Cells(n int) (cells []result.Levels, err error) {
 			}
 			switch repeated := slices.Contains(cells, l); {
 			case repeated && !s.mayRepeat:
-				complain("%s: the configuration %s is named twice", s.source(""), Name(l))
+				complain("%s: the configuration %s is listed twice", s.source(""), Name(l))
 			case !repeated && (overlap(l) || !s.onlyIfOverlap):
 				cells = append(cells, l)
 			}

@@ -89,12 +89,12 @@ func TestMatrixErrors(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"r=4 w=9":                     `--matrix "r=4": R=4 is above N=3`,
-		"r=2,w=2 r=quorum,w=quorum":   "N=3 R=2 W=2 is named twice",
-		"all r=1,w=1":                 "N=3 R=1 W=1 is named twice",
-		"default default":             "N=3 default is named twice",
+		"r=2,w=2 r=quorum,w=quorum":   "N=3 R=2 W=2 is listed twice",
+		"all r=1,w=1":                 "N=3 R=1 W=1 is listed twice",
+		"default default":             "N=3 default is listed twice",
 		"r=1,w=2,dw=2 r=1,w=2 pr=4":   "PR=4 is above N=3",
-		"r=1,w=1,n=3 r=1,w=1":         "is named twice",
-		"r=1,w=1 r=1,w=1,sloppy=true": "is named twice",
+		"r=1,w=1,n=3 r=1,w=1":         "is listed twice",
+		"r=1,w=1 r=1,w=1,sloppy=true": "is listed twice",
 	} {
 		m, err := ParseMatrix(text)
 		if err != nil {

@@ -28,7 +28,7 @@ func (r *Run) prepare(ctx context.Context, s series) error {
 	}
 	defer all.Close()
 	if err := all.SetProperties(ctx, client.Bucket{Name: s.bucket}, s.props); err != nil {
-		return fmt.Errorf("bench: make the bucket %s: %w", s.bucket, err)
+		return fmt.Errorf("bench: create the bucket %s: %w", s.bucket, err)
 	}
 	r.made = append(r.made, s.bucket)
 	for _, target := range r.cfg.Targets {
@@ -79,14 +79,14 @@ func (r *Run) awaitKnown(ctx context.Context, target string, s series) error {
 		have, err := c.Properties(ctx, client.Bucket{Name: s.bucket})
 		for name, want := range s.props {
 			if err == nil && fmt.Sprint(have[name]) != fmt.Sprint(want) {
-				err = fmt.Errorf("%s is %v there, not %v", name, have[name], want)
+				err = fmt.Errorf("its property %s is %v instead of %v", name, have[name], want)
 			}
 		}
 		if err == nil {
 			return nil
 		}
 		if sleep(ctx, preparePause) != nil {
-			return fmt.Errorf("bench: %s does not know the bucket %s: %w", target, s.bucket, err)
+			return fmt.Errorf("bench: %s has not received the properties of the bucket %s: %w", target, s.bucket, err)
 		}
 	}
 }

@@ -62,7 +62,7 @@ func New(cfg Config) (*Run, error) {
 	}
 	var random [4]byte
 	_, _ = rand.Read(random[:]) // never fails
-	return &Run{cfg: cfg, plan: p, bucket: cfg.Prefix + "-" + hex.EncodeToString(random[:]), now: Progress{Phase: "asking the nodes"}}, nil
+	return &Run{cfg: cfg, plan: p, bucket: cfg.Prefix + "-" + hex.EncodeToString(random[:]), now: Progress{Phase: "reading the cluster status"}}, nil
 }
 
 // Progress may be called at any time.

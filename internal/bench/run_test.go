@@ -265,7 +265,7 @@ func TestProgress(t *testing.T) {
 	for factor := time.Duration(1); factor <= 64 && !phases["measuring"]; factor *= 4 { // a busy machine may miss short cells
 		phases = watchProgress(t, factor)
 	}
-	if !phases["measuring"] || !phases["asking the nodes"] {
+	if !phases["measuring"] || !phases["reading the cluster status"] {
 		t.Errorf("phases %v", phases)
 	}
 }
@@ -345,7 +345,7 @@ func TestRunErrors(t *testing.T) {
 		"N=5 needs at least 5 nodes, and the cluster has 3": func(cfg *Config, _ *fakeCluster) { cfg.N = []int{3, 5} },
 		"R=4 is above N=3":           func(cfg *Config, _ *fakeCluster) { cfg.Matrix = "r=4" },
 		"N=4 needs at least 4 nodes": func(cfg *Config, _ *fakeCluster) { cfg.Matrix = "r=1 r=1,n=4" },
-		"the chaos control at": func(cfg *Config, c *fakeCluster) {
+		"whose fault injection is at": func(cfg *Config, c *fakeCluster) {
 			cfg.Chaos, cfg.During, cfg.For = c.nodes[0].url, []string{"kill"}, 2*time.Second
 		},
 		"write the keys": func(_ *Config, c *fakeCluster) { c.refuse = func(string, string) int { return http.StatusBadRequest } },

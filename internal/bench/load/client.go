@@ -24,8 +24,8 @@ import (
 // Errors of a request, besides [Status] and those of the network.
 var (
 	ErrNotFound  = errors.New("load: not found")
-	ErrTimeout   = errors.New("load: no answer in time")
-	ErrMalformed = errors.New("load: malformed answer")
+	ErrTimeout   = errors.New("load: no response within the timeout")
+	ErrMalformed = errors.New("load: malformed response")
 )
 
 // Status is an answer that is no success.
@@ -243,7 +243,7 @@ func (c *Client) read() (status int, err error) {
 		_, err = io.ReadFull(c.in, c.body)
 	}
 	if err == nil && c.in.Buffered() > 0 {
-		err = fmt.Errorf("%w: %d bytes that nobody asked for", ErrMalformed, c.in.Buffered())
+		err = fmt.Errorf("%w: %d unexpected bytes after the response", ErrMalformed, c.in.Buffered())
 	}
 	return status, err
 }

@@ -311,7 +311,7 @@ func TestFill(t *testing.T) {
 }
 
 func TestFillGivesUp(t *testing.T) {
-	for want, answer := range map[string]reply{"status 400": {raw: status(400)}, "gave up after 30s: status 503": {raw: status(503)}, "no answer in time": {hang: true}} {
+	for want, answer := range map[string]reply{"status 400": {raw: status(400)}, "gave up after 30s: status 503": {raw: status(503)}, "no response within the timeout": {hang: true}} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFakes(func(int, request) reply { return answer })
 			began := time.Now()

@@ -22,7 +22,7 @@ type nodes struct {
 func cartwheel(name string, n nodes) *system {
 	clients := "one plain HTTP/1.1 connection per client"
 	if n.goClient {
-		clients = "its Go client, one for all clients"
+		clients = "its Go client, shared by all clients"
 	}
 	acked := "fsynced by 2 of 3 replicas"
 	if n.durability != "fsync" {
@@ -33,10 +33,10 @@ func cartwheel(name string, n nodes) *system {
 		setting: "3 nodes, N=3, durability=" + n.durability + ", memory=" + n.memory + ", bucket with allow_mult=false; " + clients,
 		ops: []op{
 			{put, "PUT W=2", acked + "; eventually consistent, not linearizable; of concurrent writes the last one wins " +
-				"(allow_mult=false); no leader, any node takes it"},
-			{getQuorum, "GET R=2", "newest of 2 of 3 replicas: with W=2 sees every acknowledged write, unless a fallback stood " +
-				"in for a replica; not linearizable"},
-			{getOne, "GET R=1", "one replica's copy: may be stale"},
+				"(allow_mult=false); no leader, any node accepts writes"},
+			{getQuorum, "GET R=2", "newest of 2 of 3 replicas: with W=2 sees every acknowledged write, unless a fallback node " +
+				"replaced an owner; not linearizable"},
+			{getOne, "GET R=1", "the value of one replica, which may be stale"},
 		},
 		start: n.start,
 	}
@@ -73,7 +73,7 @@ func (n nodes) start(ctx context.Context, c *cluster) error {
 			}
 			props, err := one.Properties(ctx, bucket)
 			if err == nil && props["allow_mult"] != false {
-				err = fmt.Errorf("%s does not know the bucket", web[i])
+				err = fmt.Errorf("%s has not received the bucket's properties", web[i])
 			}
 			return err
 		}); err != nil {

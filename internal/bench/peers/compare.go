@@ -114,7 +114,7 @@ func (p *plan) run(ctx context.Context, c *cluster, s step, half float64) (Sampl
 	l.For, l.Seed = s.take, p.seed+uint64(s.round*p.turns+s.turn) // or each turn would ask for the keys of the last one
 	if s.phase == phaseTail {
 		if half <= 0 {
-			return Sample{}, errors.New("its highest rate is 0: nothing to take half of")
+			return Sample{}, errors.New("cannot measure at half of the highest rate, because that rate is 0")
 		}
 		l.Rate = half
 	}

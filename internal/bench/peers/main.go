@@ -40,30 +40,30 @@ func parse(args []string, stderr io.Writer) (*options, error) {
 	o := &options{}
 	f := flag.NewFlagSet("peers", flag.ContinueOnError)
 	f.SetOutput(stderr)
-	f.StringVar(&o.only, "systems", strings.Join(names(systems()), ","), "which, separated by commas")
+	f.StringVar(&o.only, "systems", strings.Join(names(systems()), ","), "the systems to measure, separated by commas")
 	f.StringVar(&o.cartwheel, "cartwheel", "", "Cartwheel's binary (default: build it from this source)")
 	f.IntVar(&o.clients, "clients", 64, "clients, each with one request outstanding")
 	f.IntVar(&o.keys, "keys", 10_000, "keys, drawn uniformly")
 	grow := f.String("grow", "60000,160000,1000000,1600000", "larger numbers of keys, at which cartwheel, cartwheel-512m, etcd-shared and floor are measured again")
 	f.IntVar(&o.bytes, "bytes", 1024, "size of a value")
-	f.DurationVar(&o.warmUp, "warm-up", 300*time.Millisecond, "before each turn")
-	f.DurationVar(&o.measure, "for", time.Second, "each turn")
-	f.DurationVar(&o.tailFor, "tail", 6*time.Second, "each tail; 0: none")
+	f.DurationVar(&o.warmUp, "warm-up", 300*time.Millisecond, "length of the warm-up before each trial")
+	f.DurationVar(&o.measure, "for", time.Second, "length of each trial")
+	f.DurationVar(&o.tailFor, "tail", 6*time.Second, "length of each tail-latency trial; 0 skips these trials")
 	f.IntVar(&o.rounds, "rounds", 5, "how often the systems are started")
-	f.IntVar(&o.turns, "turns", 4, "of each operation of each system in a round")
+	f.IntVar(&o.turns, "turns", 4, "trials of each operation and system in a round")
 	f.StringVar(&o.dir, "dir", "", "where data directories are made (default: the system's temporary directory)")
-	f.Uint64Var(&o.seed, "seed", 1, "of the order of keys and of systems")
-	f.StringVar(&o.json, "json", "", "file for all figures")
+	f.Uint64Var(&o.seed, "seed", 1, "random seed for the order of keys and systems")
+	f.StringVar(&o.json, "json", "", "file for the results as JSON")
 	f.StringVar(&o.markdown, "markdown", "", "file for the table as markdown")
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
 	if f.NArg() > 0 {
-		return nil, fmt.Errorf("argument %q: only flags are known", f.Arg(0))
+		return nil, fmt.Errorf("unexpected argument %q: this command accepts only flags", f.Arg(0))
 	}
 	if o.clients < 1 || o.clients > 10_000 || o.keys < 1 || o.bytes < 1 || o.bytes > 1<<20 || o.rounds < 1 || o.turns < 1 ||
 		o.measure <= 0 || o.warmUp < 0 || o.tailFor < 0 {
-		return nil, errors.New("use at least one client (at most 10000), key, byte (at most 1 MiB), round and turn, and times above 0")
+		return nil, errors.New("use at least one client (at most 10000), key, byte (at most 1 MiB), round and trial, and durations above 0")
 	}
 	for text := range strings.FieldsSeq(strings.ReplaceAll(*grow, ",", " ")) {
 		keys, err := strconv.Atoi(text)
@@ -151,7 +151,7 @@ func (o *options) find(ctx context.Context) (missing []string, err error) {
 	wanted := strings.Split(o.only, ",")
 	for i, name := range wanted {
 		if !slices.Contains(names(known), name) || slices.Contains(wanted[:i], name) {
-			return nil, fmt.Errorf("--systems %q: name each once, of %s", name, strings.Join(names(known), ", "))
+			return nil, fmt.Errorf("--systems %q: choose from %s, without repeating a name", name, strings.Join(names(known), ", "))
 		}
 	}
 	for _, name := range wanted {

@@ -91,7 +91,7 @@ func startRedis(ctx context.Context, c *cluster) error {
 			}
 			if !strings.Contains(info, "aof_rewrite_in_progress:0") || !strings.Contains(info, "aof_rewrite_scheduled:0") ||
 				!strings.Contains(info, "loading:0") {
-				return errors.New("a server still loads or rewrites its log")
+				return errors.New("a server is still loading or rewriting its log")
 			}
 		}
 		return set(ctx, servers[0], "ready", nil, 2)

@@ -141,7 +141,7 @@ func (c *cluster) died() error {
 	for _, p := range c.servers {
 		if !p.Running() {
 			text, _ := os.ReadFile(p.log) // without it the error is still one
-			return fmt.Errorf("%s ended: %s; the end of its output:\n%s", p.log, p.Ended(), bytes.TrimSpace(text[max(0, len(text)-1500):]))
+			return fmt.Errorf("%s exited: %s; the end of its output:\n%s", p.log, p.Ended(), bytes.TrimSpace(text[max(0, len(text)-1500):]))
 		}
 	}
 	return nil

@@ -69,10 +69,10 @@ func (s Spread) text(format string) string {
 	return median + " (" + low + "-" + high + ")"
 }
 
-const notes = "Figures are medians of the turns, with the least and the most. x SYSTEM: this row divided by that system's " +
-	"for the same kind of operation, turn by turn, then the median: above 1 is better for rates, below 1 for latency and CPU. " +
+const notes = "Figures are medians of the trials, with the minimum and maximum. x SYSTEM: this row divided by that system's " +
+	"for the same kind of operation, for each trial, and then the median: above 1 is better for rates, below 1 for latency and CPU. " +
 	"CPU: of all three servers; generator: of the client side, which runs on the same cores, so a costly client lowers its system's rate. " +
-	"Compare only beside what each promises."
+	"When you compare systems, also compare their guarantees."
 
 // table returns the report in Markdown whose columns are aligned, for a terminal as for a document.
 func (r *Report) table() []byte {
@@ -136,7 +136,7 @@ func align(w *bytes.Buffer, grid [][]string) {
 
 // promises returns what operations mean, as a table; systems that promise the same share a row.
 func (r *Report) promises() [][]string {
-	all := [][]string{{"system", "operation", "what it promises"}}
+	all := [][]string{{"system", "operation", "guarantee"}}
 	for _, row := range r.phase(phaseMax) {
 		i := slices.IndexFunc(all, func(p []string) bool { return p[1] == row.Label && p[2] == row.Promises })
 		if i < 0 {
@@ -156,7 +156,7 @@ func (r *Report) head(w *bytes.Buffer) {
 	p("machine: %d cores (%s), %.1f GiB, data on %s, where one fsync takes %s; servers and generator on the same "+
 		"machine, load on one system at a time",
 		r.Machine.Cores, r.Machine.CPU, float64(r.Machine.MemoryBytes)/(1<<30), r.FileSystem, millis(r.FsyncMicros))
-	p("load: %d clients, %d keys uniform, values of %d bytes, %g s after %g s warm-up per turn, %d rounds of %d turns, order shuffled",
+	p("load: %d clients, %d keys uniform, values of %d bytes, %g s after %g s warm-up per trial, %d rounds of %d trials, order shuffled",
 		r.Load.Clients, r.Load.Keys, r.Load.Bytes, r.Load.For, r.Load.WarmUp, r.Load.Rounds, r.Load.Turns)
 	for _, s := range r.Systems {
 		p("%s: %s; %s", s.Name, s.Version, s.Setting)

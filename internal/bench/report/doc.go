@@ -5,7 +5,7 @@
 //
 // Configurations are ranked by the mean latency of all operations while no fault was in force. The recommended one is the
 // fastest that had enough samples and no stale read in any probe. The conclusion states only what the run has measured,
-// with one exception: it warns that sloppy quorums can be stale, as docs/correctness.md does.
+// with one exception: it warns that sloppy quorums can be stale, as docs/concepts/consistency.md does.
 //
 // # The page
 //

@@ -61,7 +61,7 @@ func pairs[V any](of map[string]V, format func(V) string) string {
 }
 
 func machine(m result.Machine) string {
-	text := cmp.Or(m.CPU, "an unknown processor") + ", " + plural(m.Cores, "core")
+	text := cmp.Or(m.CPU, "an unknown CPU") + ", " + plural(m.Cores, "core")
 	if m.Procs > 0 && m.Procs != m.Cores {
 		text += fmt.Sprintf(", %d of them used", m.Procs)
 	}

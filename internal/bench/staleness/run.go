@@ -89,7 +89,7 @@ func (r *run) measure(ctx context.Context) (*result.Staleness, error) {
 		s.Errors[kind] += n
 	}
 	if ctx.Err() == nil && len(s.Times) == 0 {
-		return nil, fmt.Errorf("no probe was answered: %v", s.Errors)
+		return nil, fmt.Errorf("all probes failed: %v", s.Errors)
 	}
 	return s, ctx.Err()
 }

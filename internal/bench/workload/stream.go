@@ -34,7 +34,7 @@ func ParseKeys(distribution string, n int64) (Keys, error) {
 		return Keys{}, fmt.Errorf("%d keys: choose from 1 to %d", n, int64(MaxKeys))
 	}
 	if !slices.Contains(Distributions(), distribution) {
-		return Keys{}, fmt.Errorf("no key distribution %q; there are %s", distribution, strings.Join(Distributions(), ", "))
+		return Keys{}, fmt.Errorf("unknown key distribution %q; the distributions are %s", distribution, strings.Join(Distributions(), ", "))
 	}
 	return Keys{distribution, n}, nil
 }

@@ -72,9 +72,9 @@ func Parse(name string) (Workload, error) {
 		return Workload{name, [Kinds]float64{Get: reads, Put: 1 - reads}, Uniform}, nil
 	}
 	if name == "ycsb-e" {
-		return Workload{}, fmt.Errorf("workload %q: it scans ranges of keys, which a hashed store has not; choose another", name)
+		return Workload{}, fmt.Errorf("workload %q: this workload needs range scans, which Cartwheel does not support; choose another workload", name)
 	}
-	return Workload{}, fmt.Errorf("no workload %q; there are %s", name, strings.Join(Names(), ", "))
+	return Workload{}, fmt.Errorf("unknown workload %q; the workloads are %s", name, strings.Join(Names(), ", "))
 }
 
 // String returns the name that Parse took.
