@@ -160,7 +160,7 @@ func TestParse(t *testing.T) {
 		}
 	}
 	for name, want := range map[string]string{
-		"": "the workloads are put, get", "Put": "the workloads are put, get", "ycsb-e": "needs range scans", "mixed": "there are",
+		"": "the workloads are put, get", "Put": "the workloads are put, get", "ycsb-e": "needs range scans", "mixed": "the workloads are",
 		"mixed:": "from 0 to 1", "mixed:1.01": "from 0 to 1", "mixed:-0.1": "from 0 to 1", "mixed:NaN": "from 0 to 1",
 	} {
 		if w, err := Parse(name); err == nil || !strings.Contains(err.Error(), want) {
