@@ -156,7 +156,7 @@ func (b *batch) run(ctx context.Context, from, end int) error {
 			b.c.endpoints.failed(broken.index, time.Now())
 		}
 		if ctx.Err() != nil || failures >= max(b.c.cfg.Retries, 0) || pause(ctx, failures) != nil {
-			return b.giveUp(from, end, fmt.Errorf("client: the answer of %s to a batch broke off: %w", broken.endpoint, broken.err))
+			return b.giveUp(from, end, fmt.Errorf("client: the batch response from %s was interrupted: %w", broken.endpoint, broken.err))
 		}
 	}
 }
@@ -227,7 +227,8 @@ func (b *batch) once(ctx context.Context, from, end int, again bool) (next int, 
 			return i, &brokenBatch{rep.endpoint, rep.index, err}
 		}
 		if a.Key != "" && a.Key != b.ops[i].Key {
-			return i, b.giveUp(i, end, fmt.Errorf("client: %s answered for %.100q where %.100q was due", rep.endpoint, a.Key, b.ops[i].Key))
+			return i, b.giveUp(i, end, fmt.Errorf("client: %s returned a result for key %.100q, "+
+				"but the next key in the batch is %.100q", rep.endpoint, a.Key, b.ops[i].Key))
 		}
 		b.results[i].Object, b.results[i].Err = a.result(rep, b.results[i].Key, b.ops[i].Kind)
 	}

@@ -232,7 +232,7 @@ func TestBatchesThatAreRefusedOrMixedUp(t *testing.T) {
 		_, _ = io.WriteString(w, `{"key":"0","status":204}{"key":"7","status":204}`)
 	})
 	got, err = c.BatchDo(t.Context(), client.Bucket{Name: "b"}, puts(2), client.BatchOptions{})
-	if err == nil || got[0].Err != nil || got[1].Err == nil || !strings.Contains(err.Error(), "was due") {
+	if err == nil || got[0].Err != nil || got[1].Err == nil || !strings.Contains(err.Error(), "the next key in the batch") {
 		t.Errorf("answers out of order: %+v, %v", got, err)
 	}
 	if _, err := c.BatchDo(t.Context(), client.Bucket{}, puts(1), client.BatchOptions{}); !errors.Is(err, client.ErrBadRequest) {

@@ -61,20 +61,20 @@ func (op *BatchOp) line(requestID string) ([]byte, error) {
 	switch op.Kind {
 	case BatchGet:
 		if op.Context != "" || op.RequestID != "" {
-			return nil, fmt.Errorf("a get takes no context and no request id: %w", ErrBadRequest)
+			return nil, fmt.Errorf("a get must not have a context or a request id: %w", ErrBadRequest)
 		}
 	case BatchPut, BatchDelete:
 		if !isRequestID(requestID) {
-			return nil, fmt.Errorf("the request id %q is not 32 hex digits: %w", requestID, ErrBadRequest)
+			return nil, fmt.Errorf("the request id %q must be 32 hexadecimal digits: %w", requestID, ErrBadRequest)
 		}
 		if err := checkHeaderValue("context", op.Context); err != nil {
 			return nil, err
 		}
 	default:
-		return nil, fmt.Errorf("the kind %q is none of get, put and delete: %w", op.Kind, ErrBadRequest)
+		return nil, fmt.Errorf("unknown operation kind %q (use get, put or delete): %w", op.Kind, ErrBadRequest)
 	}
 	if op.Key == "" || !utf8.ValidString(op.Key) {
-		return nil, fmt.Errorf("the key %q is empty or not UTF-8, which a batch cannot carry: %w", op.Key, ErrBadRequest)
+		return nil, fmt.Errorf("the key %q cannot be sent in a batch, because it is empty or not valid UTF-8: %w", op.Key, ErrBadRequest)
 	}
 	if op.Kind == BatchPut {
 		if err := l.setValue(op.Value); err != nil {
@@ -85,7 +85,7 @@ func (op *BatchOp) line(requestID string) ([]byte, error) {
 	enc := json.NewEncoder(&b) // ends the line
 	enc.SetEscapeHTML(false)
 	if err := enc.Encode(l); err != nil {
-		return nil, fmt.Errorf("encode it: %w: %w", ErrBadRequest, err)
+		return nil, fmt.Errorf("encode the operation: %w: %w", ErrBadRequest, err)
 	}
 	return b.Bytes(), nil
 }
@@ -101,7 +101,8 @@ func (l *batchLine) setValue(v Value) error {
 	for name, values := range header {
 		for _, value := range values {
 			if !utf8.ValidString(value) {
-				return fmt.Errorf("the value %q of %s is not UTF-8, which a batch cannot carry: %w", value, name, ErrBadRequest)
+				return fmt.Errorf("the value %q of header %s cannot be sent in a batch, "+
+					"because it is not valid UTF-8: %w", value, name, ErrBadRequest)
 			}
 		}
 	}
@@ -116,7 +117,7 @@ func (l *batchLine) setValue(v Value) error {
 		case http.CanonicalHeaderKey(name) == "Link":
 			l.Link = strings.Join(values, ", ")
 		default:
-			return fmt.Errorf("a batch cannot carry the header %s: %w", name, ErrBadRequest)
+			return fmt.Errorf("the header %s cannot be sent in a batch: %w", name, ErrBadRequest)
 		}
 	}
 	if utf8.Valid(v.Body) && !muchEscaped(v.Body) {

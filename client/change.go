@@ -50,7 +50,7 @@ func (c *Client) Change(ctx context.Context) (*Change, error) {
 		return nil, err
 	}
 	if err := json.Unmarshal(v.Raw, v); err != nil {
-		return nil, fmt.Errorf("client: read the answer of %s: %w", changePath, err)
+		return nil, fmt.Errorf("client: decode the response from %s: %w", changePath, err)
 	}
 	return v, nil
 }
@@ -103,7 +103,7 @@ const changePath = "/cluster/change"
 func (c *Client) changeMembers(ctx context.Context, path string, body any, write bool) (*reply, error) {
 	data, err := json.Marshal(body)
 	if err != nil {
-		return nil, fmt.Errorf("client: encode a change: %w", err)
+		return nil, fmt.Errorf("client: encode the membership change: %w", err)
 	}
 	header := http.Header{"Content-Type": {"application/json"}}
 	rep, err := c.do(ctx, call{method: http.MethodPost, path: path, header: header, accept: "application/json", body: data, write: write})

@@ -46,9 +46,9 @@ func TestChangeOfMembers(t *testing.T) {
 			t.Errorf("%v: %s, want %s", err, asked, want)
 		}
 	}
-	status, answer = http.StatusConflict, `{"error":"no change of the members is open"}`
+	status, answer = http.StatusConflict, `{"error":"no membership change is in progress"}`
 	err = c.CancelChange(t.Context())
-	if e, ok := errors.AsType[*StatusError](err); !ok || e.Status != 409 || e.Message != "no change of the members is open" || asked != "POST /cluster/change/cancel {}" {
+	if e, ok := errors.AsType[*StatusError](err); !ok || e.Status != 409 || e.Message != "no membership change is in progress" || asked != "POST /cluster/change/cancel {}" {
 		t.Errorf("%v: %s", err, asked)
 	}
 }

@@ -118,10 +118,11 @@ func New(cfg Config) (*Client, error) {
 		problems = append(problems, fmt.Errorf("client: the cooldown %v is negative", cfg.Cooldown))
 	}
 	if cfg.HedgeAfter < 0 {
-		problems = append(problems, fmt.Errorf("client: the delay %v of hedged reads is negative", cfg.HedgeAfter))
+		problems = append(problems, fmt.Errorf("client: the delay for hedged reads (%v) is negative", cfg.HedgeAfter))
 	}
 	if cfg.TLS != nil && cfg.HTTPClient != nil {
-		problems = append(problems, errors.New("client: a TLS configuration goes with the client's own transport; set it in that of HTTPClient"))
+		problems = append(problems, errors.New("client: Config.TLS cannot be combined with Config.HTTPClient; "+
+			"configure TLS in the transport of HTTPClient instead"))
 	}
 	problems = append(problems, checkToken(cfg.Token, bases)...)
 	if err := errors.Join(problems...); err != nil {
@@ -178,7 +179,7 @@ func checkToken(token string, bases []string) []error {
 	}
 	// The token itself stays out of the errors, which end up in logs.
 	if strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
-		return []error{errors.New("client: the token has a character that a header cannot carry")}
+		return []error{errors.New("client: the token contains a character that is not allowed in an HTTP header")}
 	}
 	var problems []error
 	for _, base := range bases {
@@ -187,7 +188,8 @@ func checkToken(token string, bases []string) []error {
 			continue // no error: the base was parsed before
 		}
 		if ip := net.ParseIP(u.Hostname()); u.Hostname() != "localhost" && (ip == nil || !ip.IsLoopback()) {
-			problems = append(problems, fmt.Errorf("client: the endpoint %s has no TLS, so anyone on the way could read the token; use https", base))
+			problems = append(problems, fmt.Errorf("client: the endpoint %s does not use TLS, "+
+				"so the token would be sent unencrypted; use https", base))
 		}
 	}
 	return problems
@@ -210,10 +212,10 @@ func parseEndpoint(s string) (string, error) {
 	}
 	if u.User != nil {
 		// It would end up in error messages and logs.
-		return "", fmt.Errorf("client: the endpoint of %s must not carry a user name or password", u.Host)
+		return "", fmt.Errorf("client: the endpoint URL for %s must not contain a user name or password", u.Host)
 	}
 	if u.RawQuery != "" || u.Fragment != "" {
-		return "", fmt.Errorf("client: the endpoint %q must end before a query or fragment", s)
+		return "", fmt.Errorf("client: the endpoint %q must not contain a query or fragment", s)
 	}
 	return strings.TrimRight(u.String(), "/"), nil
 }
@@ -238,7 +240,7 @@ func (c *Client) GetJSON(ctx context.Context, path string, query url.Values, v a
 		return rep.statusError()
 	}
 	if err := json.Unmarshal(rep.body, v); err != nil {
-		return fmt.Errorf("client: decode the answer of %s%s: %w", rep.endpoint, path, err)
+		return fmt.Errorf("client: decode the response from %s%s: %w", rep.endpoint, path, err)
 	}
 	return nil
 }

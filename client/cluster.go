@@ -106,7 +106,7 @@ func (c *Client) Cluster(ctx context.Context) (*Cluster, error) {
 		return nil, err
 	}
 	if err := json.Unmarshal(v.Raw, v); err != nil {
-		return nil, fmt.Errorf("client: read the answer of /cluster: %w", err)
+		return nil, fmt.Errorf("client: decode the response from /cluster: %w", err)
 	}
 	return v, nil
 }

@@ -32,7 +32,7 @@ func TestCluster(t *testing.T) {
 		t.Errorf("an older node: %+v, %v", got, err)
 	}
 	answer = `{"members":1}`
-	if _, err = c.Cluster(t.Context()); err == nil || !strings.Contains(err.Error(), "read the answer of /cluster") {
+	if _, err = c.Cluster(t.Context()); err == nil || !strings.Contains(err.Error(), "decode the response from /cluster") {
 		t.Errorf("another answer: %v", err)
 	}
 }

@@ -35,7 +35,7 @@ func (c *Client) DataLoss(ctx context.Context) (*DataLoss, error) {
 		return nil, err
 	}
 	if err := json.Unmarshal(v.Raw, v); err != nil {
-		return nil, fmt.Errorf("client: read the response of %s: %w", dataLossPath, err)
+		return nil, fmt.Errorf("client: decode the response from %s: %w", dataLossPath, err)
 	}
 	return v, nil
 }

@@ -27,7 +27,7 @@ func (r *reply) object(method string, key Key) (*Object, error) {
 		}
 		values, err := parseSiblings(r.header.Get("Content-Type"), r.body)
 		if err != nil {
-			return nil, fmt.Errorf("client: siblings of %v from %s: %w", key, r.endpoint, err)
+			return nil, fmt.Errorf("client: decode the siblings of %v from %s: %w", key, r.endpoint, err)
 		}
 		obj.Values = values
 		return obj, nil
@@ -59,7 +59,7 @@ func parseSiblings(contentType string, body []byte) ([]Value, error) {
 	}
 	// The reader takes some early ends for the right one.
 	if !bytes.Contains(body, []byte("--"+params["boundary"]+"--")) {
-		return nil, errors.New("the body ends early")
+		return nil, errors.New("the response body is truncated")
 	}
 	parts := multipart.NewReader(bytes.NewReader(body), params["boundary"])
 	var values []Value
@@ -80,7 +80,7 @@ func parseSiblings(contentType string, body []byte) ([]Value, error) {
 		values = append(values, newValue(http.Header(part.Header), data))
 	}
 	if len(values) == 0 {
-		return nil, errors.New("the body has no part")
+		return nil, errors.New("the multipart response has no parts")
 	}
 	return values, nil
 }

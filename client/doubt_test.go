@@ -80,9 +80,9 @@ func TestCalledOffBatchBlamesNoEndpoint(t *testing.T) {
 
 // A node that serves nobody knows nothing of what another one may have stored.
 func TestNotReadyHidesNothing(t *testing.T) {
-	const starting = "this node is not ready: it has no ring yet; wait until /readyz answers 200\n"
+	const starting = "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200\n"
 
-	notReady, unmet := status(503, starting), status(503, "DW-value unsatisfied: 1/2\nThe write may have been stored on fewer replicas than asked for and may still become visible.\n")
+	notReady, unmet := status(503, starting), status(503, "DW-value unsatisfied: 1/2\nThe write may have been stored on fewer replicas than requested and may still become visible.\n")
 	for _, tc := range []struct {
 		name  string
 		nodes nodes

@@ -85,7 +85,7 @@ func (d *Dropped) follow(rep *reply, progress func(Dropped)) error {
 		}
 		body.left = maxReplyBytes
 		if err := dec.Decode(&line); err != nil {
-			return fmt.Errorf("client: the answer of %s to a drop broke off: %w", rep.endpoint, err)
+			return fmt.Errorf("client: the response from %s was interrupted while dropping the bucket: %w", rep.endpoint, err)
 		}
 		if d.Before.IsZero() {
 			d.Before = line.Before

@@ -64,7 +64,7 @@ func ExampleClient_Keys() {
 	defer end()
 	for key, err := range c.Keys(context.Background(), client.Bucket{Name: "reports"}, client.ListOptions{Prefix: "2026-", Sorted: true}) {
 		if err != nil {
-			fmt.Println(err) // the list is not complete
+			fmt.Println(err) // the list is incomplete
 			break
 		}
 		fmt.Println(key)

@@ -29,7 +29,7 @@ func (c Conditions) setHeader(h http.Header) error {
 			h.Set(tag.name, "*")
 			continue
 		case strings.Contains(tag.value, `"`):
-			return fmt.Errorf("client: the entity tag %s has a quote in it: %w", tag.value, ErrBadRequest)
+			return fmt.Errorf("client: the ETag %s must not contain a quotation mark: %w", tag.value, ErrBadRequest)
 		}
 		if err := checkHeaderValue(tag.name, tag.value); err != nil {
 			return err
@@ -62,7 +62,7 @@ func (id writeID) setHeader(h http.Header, conditions Conditions) error {
 			h.Set(headerAttempt, "1") // nobody else knows the id
 		}
 		if !isRequestID(request) {
-			return fmt.Errorf("client: the request id %q is not 32 hex digits: %w", request, ErrBadRequest)
+			return fmt.Errorf("client: the request id %q must be 32 hexadecimal digits: %w", request, ErrBadRequest)
 		}
 		if conditions == (Conditions{}) {
 			h.Set(headerRequestID, request)
@@ -70,7 +70,7 @@ func (id writeID) setHeader(h http.Header, conditions Conditions) error {
 		}
 		key = request
 	} else if id.requestID != "" {
-		return fmt.Errorf("client: a write takes a request id or an idempotency key, not both: %w", ErrBadRequest)
+		return fmt.Errorf("client: a write can have a request id or an idempotency key, but not both: %w", ErrBadRequest)
 	}
 	if len(key) > maxKeyBytes || strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r >= 0x7f }) {
 		return fmt.Errorf("client: the idempotency key %.40q must be 1 to %d visible ASCII characters: %w", key, maxKeyBytes, ErrBadRequest)
@@ -122,10 +122,10 @@ func (v Value) requestHeader() (http.Header, error) {
 	}
 	for name, value := range v.Meta {
 		if !isToken(name) {
-			return nil, fmt.Errorf("client: the metadata name %q may have letters, digits and -_.!#$%%&'*+^`|~ only: %w", name, ErrBadRequest)
+			return nil, fmt.Errorf("client: the metadata name %q may contain only letters, digits and -_.!#$%%&'*+^`|~: %w", name, ErrBadRequest)
 		}
 		if h.Get(metaPrefix+name) != "" {
-			return nil, fmt.Errorf("client: the metadata name %q occurs twice; names that differ in case only are the same: %w", name, ErrBadRequest)
+			return nil, fmt.Errorf("client: the metadata name %q occurs twice (names are case-insensitive): %w", name, ErrBadRequest)
 		}
 		h.Set(metaPrefix+name, value)
 	}
@@ -144,7 +144,8 @@ func (v Value) requestHeader() (http.Header, error) {
 func checkHeaderValue(name, value string) error {
 	bad := func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }
 	if strings.ContainsFunc(value, bad) || textproto.TrimString(value) != value {
-		return fmt.Errorf("client: the value %q of %s has a control character or a blank at an end: %w", value, name, ErrBadRequest)
+		return fmt.Errorf("client: the value %q of %s contains a control character, "+
+			"or starts or ends with whitespace: %w", value, name, ErrBadRequest)
 	}
 	return nil
 }

@@ -215,7 +215,7 @@ func TestOneCallerTriesAnEndpointAgain(t *testing.T) {
 // A node that starts or stops answers at once, but takes no requests for a while.
 func TestNodeThatIsNotReadyRests(t *testing.T) {
 	nodes := map[string]func(*log) http.HandlerFunc{
-		"a": status(503, "this node is not ready: it has no ring yet; wait until /readyz answers 200\n")("a"), "b": status(204, "")("b"),
+		"a": status(503, "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200\n")("a"), "b": status(204, "")("b"),
 	}
 	cluster(t, client.Config{}, nodes, func(t *testing.T, c *client.Client, l *log) {
 		for range 5 {

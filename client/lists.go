@@ -54,7 +54,7 @@ type ListError struct {
 }
 
 func (e *ListError) Error() string {
-	return fmt.Sprintf("client: %s: the list is not complete after %d names: %s", e.Endpoint, e.Names, e.Message)
+	return fmt.Sprintf("client: %s: the list is incomplete after %d names: %s", e.Endpoint, e.Names, e.Message)
 }
 
 // Unwrap returns the cause.
@@ -109,7 +109,7 @@ func (c *Client) Count(ctx context.Context, bucket Bucket, opts ListOptions) (in
 		return 0, err
 	}
 	if opts.Limit != 0 || opts.Continuation != "" {
-		return 0, fmt.Errorf("client: a count has no limit and no continuation: %w", ErrBadRequest)
+		return 0, fmt.Errorf("client: Limit and Continuation cannot be used when counting: %w", ErrBadRequest)
 	}
 	cl, err := opts.call(path+"/keys", "keys", "count")
 	if err != nil {
@@ -126,7 +126,7 @@ func (c *Client) Count(ctx context.Context, bucket Bucket, opts ListOptions) (in
 		return 0, rep.listError()
 	}
 	if err := json.Unmarshal(rep.body, &answer); err != nil || answer.Count == nil {
-		return 0, fmt.Errorf("client: %s did not answer with a count: %.100q", rep.endpoint, rep.body)
+		return 0, fmt.Errorf("client: the response from %s does not contain a count: %.100q", rep.endpoint, rep.body)
 	}
 	return *answer.Count, nil
 }
@@ -148,11 +148,11 @@ func (c *Client) page(ctx context.Context, path, noun string, opts ListOptions) 
 	}
 	var o listObject
 	if err := json.Unmarshal(rep.body, &o); err != nil {
-		return Page{}, fmt.Errorf("client: decode the list of %s: %w", rep.endpoint, err)
+		return Page{}, fmt.Errorf("client: decode the list from %s: %w", rep.endpoint, err)
 	}
 	names, err := o.names(noun)
 	if err == nil && names == nil {
-		err = errors.New("the answer has no list")
+		err = errors.New("the response does not contain a list")
 	}
 	if err != nil || o.Error != "" {
 		return Page{}, o.failure(rep, 0, err)
@@ -223,9 +223,9 @@ func (o *listObject) failure(rep *reply, names int64, err error) error {
 	e := &ListError{Endpoint: rep.endpoint, Message: o.Error, Names: names, Err: err, begun: true}
 	switch {
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		e.Message = "the answer ends early"
+		e.Message = "the response is truncated"
 	case errors.Is(err, context.DeadlineExceeded):
-		e.Message = "the time ran out"
+		e.Message = "the request timed out"
 	case err != nil:
 		e.Message = err.Error()
 	}

@@ -156,14 +156,14 @@ func TestListsRefuseBadOptions(t *testing.T) {
 // Less than the whole list is never the end of a loop without an error.
 func TestShortListsAreErrors(t *testing.T) {
 	for name, tc := range map[string]struct{ ending, want string }{
-		"an error of the server":    {`{"error":"no member can list partition 7 of 256 completely now"}`, "partition 7"},
+		"an error of the server":    {`{"error":"partition 7 (of 256) cannot be listed completely at the moment"}`, "partition 7"},
 		"its time ran out":          {`{"error":"timeout"}`, "timeout"},
-		"the last object missing":   {" ", "ends early"},
-		"cut in an object":          {`{"keys":["x`, "ends early"},
+		"the last object missing":   {" ", "is truncated"},
+		"cut in an object":          {`{"keys":["x`, "is truncated"},
 		"no JSON":                   {`{"keys":["x"]}<html>`, "invalid character"},
 		"a name that is not coded":  {`{"keys":["%zz"]}{"keys":[]}`, "percent-encoded"},
-		"an object without a list":  {`{}`, "ends early"},
-		"an object of another kind": {`{"buckets":[]}`, "ends early"},
+		"an object without a list":  {`{}`, "is truncated"},
+		"an object of another kind": {`{"buckets":[]}`, "is truncated"},
 	} {
 		l := &lister{names: []string{"a", "b", "c", "d"}, ending: tc.ending}
 		c := serve(t, l.ServeHTTP)
@@ -296,7 +296,7 @@ func TestSilentLists(t *testing.T) {
 	cluster(t, client.Config{Retries: -1}, slow(time.Hour), func(t *testing.T, c *client.Client, _ *log) {
 		start := time.Now()
 		_, err := collect(c.Keys(t.Context(), client.Bucket{Name: "b"}, client.ListOptions{}))
-		if took := time.Since(start); err == nil || !strings.Contains(err.Error(), "silent") || took != 45*time.Second {
+		if took := time.Since(start); err == nil || !strings.Contains(err.Error(), "stopped responding") || took != 45*time.Second {
 			t.Errorf("silent: %v after %v", err, took)
 		}
 	})

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// The tutorial says how a program in a module of its own gets this package. Nothing is downloaded for it: that would
+// docs/develop/clients.md says how a program in a module of its own gets this package. Nothing is downloaded for it: that would
 // take minutes, as the module of the nodes needs much that the client does not.
 func TestFromAnotherModule(t *testing.T) {
 	if _, err := exec.LookPath("go"); err != nil {
@@ -19,13 +19,13 @@ func TestFromAnotherModule(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tutorial, err := os.ReadFile(filepath.Join(root, "docs", "tutorial.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs", "develop", "clients.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	commands := regexp.MustCompile(`(?m)^ *\$ (go (?:mod|build)\b[^#\n]*)`).FindAllStringSubmatch(string(tutorial), -1)
+	commands := regexp.MustCompile(`(?m)^ *\$ (go (?:mod|build)\b[^#\n]*)`).FindAllStringSubmatch(string(page), -1)
 	if len(commands) != 3 {
-		t.Fatalf("the tutorial has the commands %q", commands)
+		t.Fatalf("the page has the commands %q", commands)
 	}
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS(filepath.Join(root, "examples", "counter"))); err != nil {

@@ -104,7 +104,7 @@ func (c *Client) Create(ctx context.Context, bucket Bucket, value Value, opts Pu
 	location := rep.header.Get("Location")
 	name, err := url.PathUnescape(location[strings.LastIndexByte(location, '/')+1:])
 	if err != nil || name == "" {
-		return Key{}, nil, fmt.Errorf("client: %s stored the value, but its Location %q names no key", rep.endpoint, location)
+		return Key{}, nil, fmt.Errorf("client: %s stored the value, but the Location header %q does not contain a key", rep.endpoint, location)
 	}
 	key := bucket.Key(name)
 	if !opts.ReturnBody {

@@ -71,7 +71,7 @@ func (c *Client) TypeProperties(ctx context.Context, name string) (map[string]an
 	return c.getProperties(ctx, "/types/"+escapeSegment(name))
 }
 
-var errNoType = fmt.Errorf("client: the name of a type must not be empty: %w", ErrBadRequest)
+var errNoType = fmt.Errorf("client: the name of a bucket type must not be empty: %w", ErrBadRequest)
 
 func (c *Client) putProperties(ctx context.Context, path, what string, props map[string]any) error {
 	body, err := json.Marshal(map[string]any{"props": props})

@@ -13,13 +13,13 @@ import (
 
 // Errors of clusters with TLS and tokens, to match with errors.Is.
 var (
-	ErrUnauthenticated = errors.New("client: no valid token")                  // 401
-	ErrForbidden       = errors.New("client: the token does not allow this")   // 403
-	ErrTLSRequired     = errors.New("client: the endpoint wants https")        // 426, or 400 from a port of TLS
-	ErrRateLimited     = errors.New("client: too many requests of one client") // 429, also after the retries
+	ErrUnauthenticated = errors.New("client: no valid token")                // 401
+	ErrForbidden       = errors.New("client: the token does not allow this") // 403
+	ErrTLSRequired     = errors.New("client: the endpoint requires https")   // 426, or 400 from a port of TLS
+	ErrRateLimited     = errors.New("client: rate limit exceeded")           // 429, also after the retries
 	// ErrTLS says that no endpoint and the client agreed on TLS: one side refused the other's certificate, or the
 	// endpoint speaks plain HTTP. Such an error matches ErrUnreachable too, and wraps that of crypto/tls.
-	ErrTLS = errors.New("no agreement on TLS")
+	ErrTLS = errors.New("the TLS handshake failed")
 )
 
 // Denied reports whether err comes from the client's token or TLS settings. Repeating the call does not help then.

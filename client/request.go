@@ -197,7 +197,7 @@ func pause(ctx context.Context, n int) error {
 	}
 }
 
-var errReplyTooLarge = fmt.Errorf("the reply exceeds %d MiB", maxReplyBytes>>20)
+var errReplyTooLarge = fmt.Errorf("the response is larger than %d MiB", maxReplyBytes>>20)
 
 // send makes one attempt at one endpoint. A gateway that answers in place of a node (502, 504)
 // is an error like a broken connection.
@@ -275,7 +275,7 @@ func (c *Client) exchange(ctx context.Context, base string, cl call, limit time.
 	defer res.Body.Close()
 	body, err := readBody(res)
 	if err != nil {
-		return nil, fmt.Errorf("read the answer of %s: %w", base, err)
+		return nil, fmt.Errorf("read the response from %s: %w", base, err)
 	}
 	rep := &reply{endpoint: base, status: res.StatusCode, header: res.Header, body: body}
 	if rep.status == http.StatusBadGateway || rep.status == http.StatusGatewayTimeout {

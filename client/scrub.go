@@ -62,7 +62,7 @@ func (c *Client) ScrubNow(ctx context.Context) (*Scrub, error) {
 func decodeScrub(raw json.RawMessage) (*Scrub, error) {
 	v := &Scrub{Raw: raw}
 	if err := json.Unmarshal(raw, v); err != nil {
-		return nil, fmt.Errorf("client: read the answer of %s: %w", scrubPath, err)
+		return nil, fmt.Errorf("client: decode the response from %s: %w", scrubPath, err)
 	}
 	return v, nil
 }

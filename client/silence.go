@@ -20,7 +20,7 @@ const (
 )
 
 // ErrSilent is in the error of a call that the client has ended because the server gave no sign of life.
-var ErrSilent = errors.New("the server fell silent")
+var ErrSilent = errors.New("the server stopped responding")
 
 // silenceOf returns the error of a request that the client has ended because base is silent. err would say that the caller
 // ended it, so it is not wrapped.

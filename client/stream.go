@@ -27,7 +27,7 @@ type nameList struct {
 const listSilence = 45 * time.Second
 
 // errLeft says that the caller left the loop.
-var errLeft = errors.New("client: the loop was left")
+var errLeft = errors.New("client: the caller stopped iterating")
 
 // names returns the iterator of a list; one that cannot begin yields err.
 func (c *Client) names(ctx context.Context, path, noun string, opts ListOptions, err error) iter.Seq2[string, error] {

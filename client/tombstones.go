@@ -37,7 +37,7 @@ func (c *Client) Tombstones(ctx context.Context) (*Tombstones, error) {
 		return nil, err
 	}
 	if err := json.Unmarshal(t.Raw, t); err != nil {
-		return nil, fmt.Errorf("client: read the answer of /cluster/tombstones: %w", err)
+		return nil, fmt.Errorf("client: decode the response from /cluster/tombstones: %w", err)
 	}
 	return t, nil
 }

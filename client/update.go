@@ -31,7 +31,7 @@ type SiblingsError struct {
 }
 
 func (e *SiblingsError) Error() string {
-	return fmt.Sprintf("client: %v has %d siblings: merge them, and write the result with their context", e.Key, len(e.Object.Values))
+	return fmt.Sprintf("client: %v has %d siblings; merge them, and write the result with the context that was read", e.Key, len(e.Object.Values))
 }
 
 // Update reads a key, calls change with its value, and writes what change returns with the
@@ -58,7 +58,7 @@ func (c *Client) Update(
 		attempts = defaultUpdates
 	}
 	if attempts < 0 {
-		return nil, fmt.Errorf("client: %d attempts are negative: %w", attempts, ErrBadRequest)
+		return nil, fmt.Errorf("client: the number of attempts (%d) is negative: %w", attempts, ErrBadRequest)
 	}
 	for n := 0; ; n++ {
 		current, put, err := c.readForUpdate(ctx, key, opts)
@@ -78,7 +78,7 @@ func (c *Client) Update(
 			return obj, err
 		}
 		if n+1 >= attempts {
-			return nil, fmt.Errorf("client: %v was changed by others during all of %d attempts: %w", key, attempts, err)
+			return nil, fmt.Errorf("client: could not update %v in %d attempts, because other clients kept changing it: %w", key, attempts, err)
 		}
 		if pause(ctx, n) != nil {
 			return nil, fmt.Errorf("client: update %v: %w", key, ctx.Err())

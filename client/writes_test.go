@@ -157,7 +157,7 @@ func TestTLSAndTokens(t *testing.T) {
 		cfg  client.Config
 		want string
 	}{
-		"a token in the clear":         {client.Config{Endpoints: []string{"http://10.0.0.1:8098"}, Token: "secret"}, "no TLS"},
+		"a token in the clear":         {client.Config{Endpoints: []string{"http://10.0.0.1:8098"}, Token: "secret"}, "does not use TLS"},
 		"a token on this machine":      {client.Config{Endpoints: []string{"http://127.0.0.1:8098", "[::1]:1", "localhost"}, Token: "secret"}, ""},
 		"a token with TLS":             {client.Config{Endpoints: []string{"https://10.0.0.1:8098"}, Token: "secret"}, ""},
 		"a token that breaks a header": {client.Config{Token: "secret\r\nX: y"}, "character"},

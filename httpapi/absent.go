@@ -20,17 +20,18 @@ func explainAbsent(path string) (status int, text string) {
 	}
 	switch {
 	case s[0] == "mapred":
-		return http.StatusNotImplemented, "there is no map/reduce here; list the keys, and read them in batches"
+		return http.StatusNotImplemented, "MapReduce is not supported; list the keys and read them in batches instead"
 	case s[0] == "solr", s[0] == "search":
-		return http.StatusNotImplemented, "there is no search here"
+		return http.StatusNotImplemented, "search is not supported"
 	case len(s) < 3 || s[0] != "buckets" && s[0] != "riak":
 		return http.StatusNotFound, "there is no such resource"
 	case s[0] == "buckets" && s[2] == "index":
-		return http.StatusNotImplemented, "indexes_not_supported: index entries are kept with their object, and cannot be queried"
+		return http.StatusNotImplemented, "indexes_not_supported: index entries are stored with their object, but index queries are not supported"
 	case s[0] == "buckets" && (s[2] == "counters" || s[2] == "datatypes"):
-		return http.StatusNotImplemented, "there are no counters and data types here; the property resolve makes one value of siblings"
+		return http.StatusNotImplemented, "Riak's counters and data types are not supported; " +
+			"to merge siblings automatically, set the bucket property resolve"
 	case strings.Count(s[len(s)-1], ",") == 2:
-		return http.StatusNotImplemented, "there is no link walking here; links are kept with their object"
+		return http.StatusNotImplemented, "link walking is not supported; links are only stored and returned with their object"
 	}
-	return http.StatusNotFound, "there is no such resource; a slash that is part of a name is written %2F"
+	return http.StatusNotFound, "there is no such resource; if a bucket or key name contains a slash, encode it as %2F"
 }

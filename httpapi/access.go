@@ -55,7 +55,7 @@ func (x *exchange) limit(r *http.Request) *failure {
 		return nil
 	}
 	x.Header()["Retry-After"] = []string{strconv.Itoa(int(math.Ceil(wait.Seconds())))}
-	text := fmt.Sprintf("this node serves a client %d requests per second; try again later\n", x.caller.policy.Rate)
+	text := fmt.Sprintf("rate limit exceeded: this node allows each client %d requests per second; try again later\n", x.caller.policy.Rate)
 	return x.deny(&denial{http.StatusTooManyRequests, tooFast, "too many requests", text}, r)
 }
 

@@ -34,21 +34,22 @@ type denial struct {
 
 var (
 	noToken = &denial{http.StatusUnauthorized, unauthenticated, "no token",
-		"this node requires a token: send Authorization: Bearer TOKEN, or its name and the token as user and password\n"}
+		"this node requires a token: send Authorization: Bearer TOKEN, " +
+			"or use Basic authentication with the token's name as the user and the token as the password\n"}
 	unknownToken = &denial{http.StatusUnauthorized, unauthenticated, "unknown token",
-		"this node does not know the token: it is mistyped, was removed, or is not in this node's tokens file yet\n"}
+		"unknown token: it is mistyped, was removed, or has not been added to this node's tokens file yet\n"}
 	wrongUser = &denial{http.StatusUnauthorized, unauthenticated, "wrong user",
-		"the user must be the name of the token\n"}
+		"with Basic authentication, the user name must be the name of the token\n"}
 	malformedToken = &denial{http.StatusUnauthorized, unauthenticated, "malformed Authorization",
-		"send one Authorization header: Bearer TOKEN, or Basic with the token's name and the token\n"}
+		"malformed Authorization header: send exactly one, either Bearer TOKEN or Basic with the token's name and the token\n"}
 	unknownCertificate = &denial{http.StatusUnauthorized, unauthenticated, "certificate without a token",
-		"this node has no token with the name in the client's certificate: cartwheel token add gives a name its role\n"}
+		"no token on this node has the name in the client certificate; create one with \"cartwheel token add\" to give that name a role\n"}
 	plainToken = &denial{http.StatusUpgradeRequired, unauthenticated, "token without TLS",
-		"credentials have crossed the network without TLS: use https, and replace the token if others could listen\n"}
+		"the credentials were sent over the network without TLS; use https, and replace the token if it could have been intercepted\n"}
 	foreignPage = &denial{http.StatusForbidden, foreign, "foreign web page",
-		"a web page of another site may not use the password or the certificate that the browser has for this node\n"}
+		"a web page from another site may not use the password or client certificate that the browser has stored for this node\n"}
 	notLocal = &denial{http.StatusForbidden, forbidden, "not from this machine",
-		"a node that does not require tokens gives profiles only to programs on its own machine\n"}
+		"this node does not require tokens, so it serves profiles only to clients on the same machine\n"}
 )
 
 func (a *API) identify(r *http.Request) caller {

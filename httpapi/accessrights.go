@@ -63,21 +63,21 @@ func (need right) heldBy(t *access.Token, key ring.Key) bool {
 
 // lackedBy tells a caller what its token has, and what it would need.
 func (need right) lackedBy(t *access.Token) string {
-	has, wanted := "all buckets", "admin in all buckets"
+	has, wanted := "all buckets", "the admin role for all buckets"
 	if len(t.Buckets) > 0 {
 		has = fmt.Sprint(t.Patterns())
 	}
 	switch need {
 	case readType:
-		wanted = "read in a bucket of this type"
+		wanted = "the read role for a bucket of this type"
 	case readBucket, readQueried:
-		wanted = "read in this bucket"
+		wanted = "the read role for this bucket"
 	case writeBucket:
-		wanted = "write in this bucket"
+		wanted = "the write role for this bucket"
 	case adminBucket:
-		wanted = "admin in this bucket"
+		wanted = "the admin role for this bucket"
 	}
-	return fmt.Sprintf("Permission denied: the token %s has the role %s in %s, and this needs %s\n", t.Name, t.Role, has, wanted)
+	return fmt.Sprintf("Permission denied: the token %s has the %s role for %s, but this request requires %s\n", t.Name, t.Role, has, wanted)
 }
 
 // confined returns the caller's token if answers must leave out the names of buckets that it may not read, else nil.

@@ -29,7 +29,7 @@ func (a *API) backupRoutes(r *routes) {
 // backupQuery reads the parameters. It refuses unknown ones, or a misspelled dry_run would restore.
 func (a *API) backupQuery(r *http.Request, names ...string) (q url.Values, bucket string, f *failure) {
 	if a.cfg.Backups == nil {
-		return nil, "", refusal(http.StatusNotImplemented, 0, "this node makes no backups")
+		return nil, "", refusal(http.StatusNotImplemented, 0, "this node does not support backups")
 	}
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
@@ -37,13 +37,13 @@ func (a *API) backupQuery(r *http.Request, names ...string) (q url.Values, bucke
 	}
 	for name := range q {
 		if name != "type" && name != "bucket" && !slices.Contains(names, name) {
-			return nil, "", bad(badParameter, fmt.Sprintf("there is no parameter %.40q", name))
+			return nil, "", bad(badParameter, fmt.Sprintf("unknown query parameter %.40q", name))
 		}
 	}
 	if q.Get("bucket") != "" {
 		bucket = ring.Key{Type: q.Get("type"), Bucket: q.Get("bucket")}.Name()
 	} else if q.Has("bucket") || q.Has("type") {
-		return nil, "", bad(badParameter, "the name of the bucket is missing")
+		return nil, "", bad(badParameter, "the bucket query parameter is missing or empty")
 	}
 	return q, bucket, nil
 }
@@ -83,7 +83,7 @@ func (a *API) getBackup(x *exchange, r *http.Request) *failure {
 	case !q.Has("partition"):
 		page, err = a.cfg.Backups.Begin(bucket)
 	case err != nil:
-		return bad(badParameter, fmt.Sprintf("%.40q is no number of a partition", q.Get("partition")))
+		return bad(badParameter, fmt.Sprintf("%.40q is not a valid partition number", q.Get("partition")))
 	default:
 		page, err = a.cfg.Backups.Page(ctx, backup.Query{
 			Partition: uint16(p), Bucket: bucket, After: q.Get("after"), Unless: q.Get("unless"), Partial: partial,

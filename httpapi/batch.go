@@ -67,7 +67,7 @@ type batch struct {
 func (a *API) postBatch(x *exchange, r *http.Request) *failure {
 	defer a.batches.Add(-1)
 	if a.batches.Add(1) > a.cfg.MaxBatches {
-		return later(overloaded, "too many batches are under way; try again later")
+		return later(overloaded, "too many batches are in flight on this node; try again later")
 	}
 	b, f := a.batch(x, r)
 	if f != nil {
@@ -85,7 +85,8 @@ func (a *API) batch(x *exchange, r *http.Request) (*batch, *failure) {
 		return nil, refusal(http.StatusUnsupportedMediaType, badHeader, "Content-Type must be application/x-ndjson")
 	}
 	if coding := header(r.Header, "Content-Encoding"); coding != "" && !strings.EqualFold(coding, "identity") {
-		return nil, refusal(http.StatusUnsupportedMediaType, badHeader, "a batch must come without a Content-Encoding")
+		return nil, refusal(http.StatusUnsupportedMediaType, badHeader, "Content-Encoding is not supported for batches; "+
+			"send the batch uncompressed")
 	}
 	o, f := a.object(x, r)
 	if f != nil {
@@ -119,7 +120,8 @@ func (a *API) batch(x *exchange, r *http.Request) (*batch, *failure) {
 func batchLines(x *exchange, r *http.Request) (lines [][]byte, f *failure) {
 	body, err := readBody(x, r, maxBatchBytes)
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return nil, refusal(http.StatusRequestEntityTooLarge, valueTooLarge, fmt.Sprintf("the batch is longer than %d bytes", maxBatchBytes))
+		return nil, refusal(http.StatusRequestEntityTooLarge, valueTooLarge, fmt.Sprintf("the batch is larger than "+
+			"the limit of %d bytes", maxBatchBytes))
 	}
 	if err != nil {
 		return nil, x.bodyFailure(err)
@@ -130,7 +132,8 @@ func batchLines(x *exchange, r *http.Request) (lines [][]byte, f *failure) {
 			lines = append(lines, line)
 		}
 		if len(lines) > maxBatchLines {
-			return nil, refusal(http.StatusRequestEntityTooLarge, badBody, fmt.Sprintf("the batch has more than %d lines", maxBatchLines))
+			return nil, refusal(http.StatusRequestEntityTooLarge, badBody, fmt.Sprintf("the batch has more than %d lines; "+
+				"split it into several batches", maxBatchLines))
 		}
 	}
 	return lines, nil
@@ -142,11 +145,12 @@ func batchName(h http.Header) (string, *failure) {
 	for _, name := range [...]string{"If-Match", "If-None-Match", "If-Modified-Since", "If-Unmodified-Since",
 		"X-Riak-If-Not-Modified", "X-Riak-Vclock", "X-Cartwheel-Request-Id"} {
 		if len(h[name]) > 0 {
-			return "", bad(badHeader, "a batch takes no "+name+": it would hold for one object; lines have \"context\" and \"request_id\"")
+			return "", bad(badHeader, "the header "+name+" applies to a single object and is not allowed on a batch; "+
+				`use the fields "context" and "request_id" in each line instead`)
 		}
 	}
 	if len(h[expiresHeader]) > 0 {
-		return "", bad(badHeader, "a batch takes no "+expiresHeader+`: lines have "expires"`)
+		return "", bad(badHeader, "the header "+expiresHeader+` is not allowed on a batch; use the field "expires" in each line instead`)
 	}
 	return idempotencyKey(h)
 }
@@ -280,7 +284,8 @@ func (b *batch) parse(i int) (batchLine, *failure) {
 	// Whatever fits its own bound does so as well if each of its bytes is escaped (\u0020), as some
 	// programs write all that is not ASCII.
 	if limit := 6 * (a.cfg.MaxValueBytes + a.cfg.MaxMetadataBytes + maxNameBytes); int64(len(raw)) > limit {
-		return batchLine{}, refusal(http.StatusRequestEntityTooLarge, valueTooLarge, fmt.Sprintf("the line is longer than %d bytes", limit))
+		return batchLine{}, refusal(http.StatusRequestEntityTooLarge, valueTooLarge, fmt.Sprintf("the line is longer than "+
+			"the limit of %d bytes", limit))
 	}
 	line, err := parseBatchLine(raw)
 	if err != nil {
@@ -293,15 +298,15 @@ func (b *batch) parse(i int) (batchLine, *failure) {
 	}
 	if int64(len(line.value)) > a.cfg.MaxValueBytes {
 		return line, refusal(http.StatusRequestEntityTooLarge, valueTooLarge,
-			fmt.Sprintf("the value is longer than %d bytes", a.cfg.MaxValueBytes))
+			fmt.Sprintf("the value is larger than the limit of %d bytes", a.cfg.MaxValueBytes))
 	}
 	if b.object.name != "" && line.op != batchGet {
 		if len(line.header["X-Cartwheel-Request-Id"]) > 0 {
-			return line, bad(badHeader, "request_id and Idempotency-Key both name the write; send one of them")
+			return line, bad(badHeader, "request_id cannot be combined with the Idempotency-Key header; send only one of them")
 		}
 		// Of two writes the repetition would find only the later one, and do the earlier again.
 		if b.written[line.key] {
-			return line, bad(badBody, "under an Idempotency-Key a batch writes a key only once")
+			return line, bad(badBody, "a batch with an Idempotency-Key may write each key only once")
 		}
 		b.written[line.key] = true
 	}

@@ -175,47 +175,47 @@ func TestBatchLinesThatAreRefused(t *testing.T) {
 	for _, l := range []struct{ line, want string }{
 		{`nonsense`, `400  ! the line is not a JSON object`},
 		{`[]`, `400  ! the line is not a JSON object`},
-		{`{"op":"get","key":"k"`, `400 k ! the line is not a whole JSON object`},
-		{`{"op":"put","key":"k","value":"v`, `400 k ! the line is not a whole JSON object`},
-		{`{"op":"get","key":"k"} {}`, `400 k ! something follows the JSON object: one line, one object`},
+		{`{"op":"get","key":"k"`, `400 k ! the line is not a complete, valid JSON object`},
+		{`{"op":"put","key":"k","value":"v`, `400 k ! the line is not a complete, valid JSON object`},
+		{`{"op":"get","key":"k"} {}`, `400 k ! unexpected data after the JSON object; each line must contain exactly one object`},
 		{`{"op":"get"}`, `400  ! the line has no "key"`},
 		{`{"op":"get","key":""}`, `400  ! the line has no "key"`},
 		{`{"key":"k"}`, `400 k ! the line has no "op": use get, put or delete`},
-		{`{"op":"push","key":"k"}`, `400 k ! the op "push" is unknown: use get, put or delete`},
-		{`{"op":"get","key":"k","vaule":"v"}`, `400 k ! the field "vaule" is unknown`},
-		{`{"op":"get","Key":"k"}`, `400  ! the field "Key" is unknown`},
+		{`{"op":"push","key":"k"}`, `400 k ! unknown op "push": use get, put or delete`},
+		{`{"op":"get","key":"k","vaule":"v"}`, `400 k ! unknown field "vaule"`},
+		{`{"op":"get","Key":"k"}`, `400  ! unknown field "Key"`},
 		{`{"op":"put","key":"k","value":"1","value":"2"}`, `400 k ! the field "value" occurs twice`},
 		{`{"op":"put","key":"k","value":1}`, `400 k ! value must be a string`},
-		{`{"op":"put","key":"k"}`, `400 k ! a put needs one of "value" and "base64"`},
-		{`{"op":"put","key":"k","value":null}`, `400 k ! a put needs one of "value" and "base64"`},
-		{`{"op":"put","key":"k","value":"","base64":""}`, `400 k ! a put needs one of "value" and "base64"`},
-		{`{"op":"put","key":"k","base64":"_w"}`, `400 k ! "base64" is not base64 (standard alphabet, with padding)`},
-		{`{"op":"put","key":"k","value":"","content_type":"text"}`, `400 k ! "text" is no media type`},
-		{`{"op":"put","key":"k","value":"","meta":{"a b":"c"}}`, `400 k ! "a b" is no name of metadata: use letters, digits and dashes`},
-		{`{"op":"put","key":"k","value":"","meta":{"a":"b\r\nX: c"}}`, `400 k ! meta.a has control characters, or blanks at its ends`},
+		{`{"op":"put","key":"k"}`, `400 k ! a put must have exactly one of "value" and "base64"`},
+		{`{"op":"put","key":"k","value":null}`, `400 k ! a put must have exactly one of "value" and "base64"`},
+		{`{"op":"put","key":"k","value":"","base64":""}`, `400 k ! a put must have exactly one of "value" and "base64"`},
+		{`{"op":"put","key":"k","base64":"_w"}`, `400 k ! the field "base64" is not valid base64 (standard alphabet, with padding)`},
+		{`{"op":"put","key":"k","value":"","content_type":"text"}`, `400 k ! "text" is not a valid media type`},
+		{`{"op":"put","key":"k","value":"","meta":{"a b":"c"}}`, `400 k ! "a b" is not a valid metadata name: use letters, digits and dashes`},
+		{`{"op":"put","key":"k","value":"","meta":{"a":"b\r\nX: c"}}`, `400 k ! meta.a contains a control character, or starts or ends with whitespace`},
 		{`{"op":"put","key":"k","value":"","meta":{"a":"1","a":"2"}}`, `400 k ! the field "a" occurs twice`},
 		{`{"op":"put","key":"k","value":"","meta":{"a":"1","A":"2"}}`, `400 k ! the field "A" occurs twice`},
 		{`{"op":"put","key":"k","value":"","meta":{"a":null}}`, `400 k ! meta must be an object of strings`},
 		{`{"op":"put","key":"k","value":"","indexes":{"a_int":1,"A_int":2}}`, `400 k ! the field "A_int" occurs twice`},
-		{`{"op":"put","key":"k","value":"","indexes":{"a_int":null}}`, `400 k ! indexes must be an object of strings, whole numbers, or lists of them`},
+		{`{"op":"put","key":"k","value":"","indexes":{"a_int":null}}`, `400 k ! indexes must be an object whose values are strings, integers or lists of them`},
 		{`{"op":"put","key":"k","value":"","meta":["a"]}`, `400 k ! meta must be an object of strings`},
 		{`{"op":"put","key":"k","value":"","indexes":{"a":"b"}}`, `400 k ! Unknown field type for field: 'a'.`},
 		{`{"op":"put","key":"k","value":"","indexes":{"a_int":1.5}}`, `400 k ! Could not parse field 'a_int', value '1.5'.`},
-		{`{"op":"put","key":"k","value":"","indexes":{"a_int":true}}`, `400 k ! indexes must be an object of strings, whole numbers, or lists of them`},
+		{`{"op":"put","key":"k","value":"","indexes":{"a_int":true}}`, `400 k ! indexes must be an object whose values are strings, integers or lists of them`},
 		{`{"op":"put","key":"k","value":"","link":"x"}`, "400 k ! Invalid Link header. Links must be of the form\n" + `</buckets/BUCKET/keys/KEY>; riaktag="TAG"`},
 		{`{"op":"put","key":"k","value":"","request_id":"12"}`, `400 k ! X-Cartwheel-Request-Id must be 32 hexadecimal digits, not all of them zero`},
-		{`{"op":"put","key":"k","value":"","context":"AAAA"}`, `400 k ! X-Riak-Vclock is damaged; send back the one that was read, unchanged`},
-		{`{"op":"put","key":"k","value":"","context":"` + foreign + `"}`, `400 k ! X-Riak-Vclock belongs to another key or another cluster; read this key and send back its own`},
-		{`{"op":"delete","key":"k","context":"` + foreign + `"}`, `400 k ! X-Riak-Vclock belongs to another key or another cluster; read this key and send back its own`},
-		{`{"op":"get","key":"k","value":"v"}`, `400 k ! a get takes no value, metadata, context or request_id`},
-		{`{"op":"delete","key":"k","value":"v"}`, `400 k ! a delete takes no value or metadata`},
-		{"{\"op\":\"get\",\"key\":\"\xff\"}", `400  ! the line is not UTF-8: give bytes as base64`},
-		{`{"op":"put","key":"k","value":"\ud800"}`, `400  ! the line has half of a pair of \u escapes: give bytes as base64`},
-		{`{"op":"put","key":"k","value":"\udc00\ud800"}`, `400  ! the line has half of a pair of \u escapes: give bytes as base64`},
-		{`{"op":"put","key":"k","value":"` + big + `"}`, `413 k ! the value is longer than 1048576 bytes`},
-		{`{"op":"put","key":"k","value":"` + strings.Repeat(big, 7) + `"}`, `413  ! the line is longer than 6709248 bytes`},
-		{`{"op":"put","key":"k","value":"","meta":{"a":"` + big[:70000] + `"}}`, `431 k ! the metadata takes 70013 bytes, the limit is 65536`},
-		{`{"op":"get","key":"` + big[:4096] + `"}`, `414 ` + big[:4096] + ` ! type, bucket and key together are longer than 4096 bytes`},
+		{`{"op":"put","key":"k","value":"","context":"AAAA"}`, `400 k ! X-Riak-Vclock is corrupt; send the header exactly as a read returned it`},
+		{`{"op":"put","key":"k","value":"","context":"` + foreign + `"}`, `400 k ! X-Riak-Vclock belongs to another key or another cluster; read this key and use the X-Riak-Vclock from that response`},
+		{`{"op":"delete","key":"k","context":"` + foreign + `"}`, `400 k ! X-Riak-Vclock belongs to another key or another cluster; read this key and use the X-Riak-Vclock from that response`},
+		{`{"op":"get","key":"k","value":"v"}`, `400 k ! a get must not have a value, metadata, context or request_id`},
+		{`{"op":"delete","key":"k","value":"v"}`, `400 k ! a delete must not have a value or metadata`},
+		{"{\"op\":\"get\",\"key\":\"\xff\"}", `400  ! the line is not valid UTF-8; send binary values in the field "base64"`},
+		{`{"op":"put","key":"k","value":"\ud800"}`, `400  ! the line contains an unpaired surrogate in a \u escape; send binary values in the field "base64"`},
+		{`{"op":"put","key":"k","value":"\udc00\ud800"}`, `400  ! the line contains an unpaired surrogate in a \u escape; send binary values in the field "base64"`},
+		{`{"op":"put","key":"k","value":"` + big + `"}`, `413 k ! the value is larger than the limit of 1048576 bytes`},
+		{`{"op":"put","key":"k","value":"` + strings.Repeat(big, 7) + `"}`, `413  ! the line is longer than the limit of 6709248 bytes`},
+		{`{"op":"put","key":"k","value":"","meta":{"a":"` + big[:70000] + `"}}`, `431 k ! the metadata is 70013 bytes, but the limit is 65536`},
+		{`{"op":"get","key":"` + big[:4096] + `"}`, `414 ` + big[:4096] + ` ! the bucket type, bucket and key together are longer than the limit of 4096 bytes`},
 	} {
 		c.puts, c.deletes = nil, nil
 		got := sendBatch(t, a, batchPath, `{"op":"put","key":"before","value":"1"}`, l.line, `{"op":"put","key":"after","value":"1"}`)
@@ -241,25 +241,25 @@ func TestBatchAsAWholeIsRefused(t *testing.T) {
 	}{
 		{batchPath, "", line, 415, `{"error":"Content-Type must be application/x-ndjson"}`},
 		{batchPath, "application/json", line, 415, `{"error":"Content-Type must be application/x-ndjson"}`},
-		{batchPath + "?w=many&timeout=x", "application/x-ndjson", line, 400, `{"error":"Bad timeout value \"x\"\nw query parameter must be an integer or one of the following words: 'one', 'quorum' or 'all'"}`},
+		{batchPath + "?w=many&timeout=x", "application/x-ndjson", line, 400, `{"error":"Bad timeout value \"x\"\n` + timeoutHint + `.\nw query parameter must be an integer or one of the following words: 'one', 'quorum' or 'all'"}`},
 		{"/types/unknown/buckets/b/batch", "application/x-ndjson", line, 404, `{"error":"Unknown bucket type: unknown"}`},
-		{batchPath, "application/x-ndjson", strings.Repeat(line, 1001), 413, `{"error":"the batch has more than 1000 lines"}`},
-		{batchPath, "application/x-ndjson", line + strings.Repeat(" ", 8<<20), 413, `{"error":"the batch is longer than 8388608 bytes"}`},
-		{"/buckets/" + strings.Repeat("b", 4096) + "/batch", "application/x-ndjson", line, 414, `{"error":"type, bucket and key together are longer than 4096 bytes"}`},
+		{batchPath, "application/x-ndjson", strings.Repeat(line, 1001), 413, `{"error":"the batch has more than 1000 lines; split it into several batches"}`},
+		{batchPath, "application/x-ndjson", line + strings.Repeat(" ", 8<<20), 413, `{"error":"the batch is larger than the limit of 8388608 bytes"}`},
+		{"/buckets/" + strings.Repeat("b", 4096) + "/batch", "application/x-ndjson", line, 414, `{"error":"the bucket type, bucket and key together are longer than the limit of 4096 bytes"}`},
 	} {
 		want(t, do(a, "POST", v.path, v.body, "Content-Type", v.kind), v.status, v.want+"\n")
 	}
 	for _, h := range [][2]string{{"If-None-Match", "*"}, {"X-Riak-Vclock", "AA"}, {"X-Cartwheel-Request-Id", strings.Repeat("1", 32)}} {
 		want(t, do(a, "POST", batchPath, line, "Content-Type", "application/x-ndjson", h[0], h[1]), 400,
-			`{"error":"a batch takes no `+h[0]+`: it would hold for one object; lines have \"context\" and \"request_id\""}`+"\n")
+			`{"error":"the header `+h[0]+` applies to a single object and is not allowed on a batch; use the fields \"context\" and \"request_id\" in each line instead"}`+"\n")
 	}
-	want(t, do(a, "POST", batchPath, line, "Content-Type", "application/x-ndjson", "Content-Encoding", "gzip"), 415, `{"error":"a batch must come without a Content-Encoding"}`+"\n")
+	want(t, do(a, "POST", batchPath, line, "Content-Type", "application/x-ndjson", "Content-Encoding", "gzip"), 415, `{"error":"Content-Encoding is not supported for batches; send the batch uncompressed"}`+"\n")
 	r := want(t, do(a, "GET", batchPath, ""), 405, "-")
 	if allow := r.Header.Get("Allow"); allow != "POST" {
 		t.Errorf("Allow: %q", allow)
 	}
 	a.batches.Store(maxBatches)
-	r = want(t, do(a, "POST", batchPath, line, "Content-Type", "application/x-ndjson"), 503, `{"error":"too many batches are under way; try again later"}`+"\n")
+	r = want(t, do(a, "POST", batchPath, line, "Content-Type", "application/x-ndjson"), 503, `{"error":"too many batches are in flight on this node; try again later"}`+"\n")
 	if r.Header.Get("Retry-After") != "1" {
 		t.Error("no Retry-After")
 	}
@@ -286,13 +286,15 @@ func TestBatchPassesParametersAndErrors(t *testing.T) {
 			t.Errorf("get: %+v", o)
 		}
 		wantBatch(t, sendBatch(t, a, batchPath+"?w=4", `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k2"}`),
-			"400 k ! Specified w/dw/pw/node_confirms values invalid for bucket n value of 3", "404 k2 ! not found")
+			"400 k ! Specified w/dw/pw/node_confirms values invalid for bucket n value of 3\n"+
+				"The quorum w=4 is larger than the bucket's number of replicas (n_val=3).", "404 k2 ! not found")
 		wantBatch(t, sendBatch(t, a, batchPath+"?timeout=0", `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k"}`), "503 k ! request timed out", "503 k ! request timed out")
 		c.put = func(quorum.PutRequest) (quorum.PutResult, error) {
 			return quorum.PutResult{}, &quorum.UnsatisfiedError{Level: "DW", Got: 1, Want: 2, Written: true, Receipt: quorum.Receipt{Replicas: 1, N: 3}}
 		}
 		got := sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"v"}`)
-		wantBatch(t, got, "503 k ! DW-value unsatisfied: 1/2\nThe write may have been stored on fewer replicas than asked for and may still become visible.")
+		wantBatch(t, got, "503 k ! DW-value unsatisfied: 1/2\nThe write may have been stored on fewer replicas than requested and may still become visible.\n"+
+			"With w=1 the request can succeed, but a write on fewer replicas is more easily lost or missed by a read.")
 		if got[0].Receipt == "" {
 			t.Error("no receipt beside the error")
 		}
@@ -362,8 +364,8 @@ func TestBatchIdempotencyKey(t *testing.T) {
 	named(a, "batch-2", `{"op":"put","key":"k","value":"1"}`)
 	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"get","key":"k"}`, `{"op":"get","key":"gone"}`), "300 k 1 1", "404 gone ! not found")
 	for _, v := range []struct{ lines, want string }{
-		{`{"op":"put","key":"k","value":"1","request_id":"` + strings.Repeat("1", 32) + `"}`, "request_id and Idempotency-Key both name the write; send one of them"},
-		{`{"op":"delete","key":"none"}` + "\n" + `{"op":"put","key":"none","value":"1"}`, "under an Idempotency-Key a batch writes a key only once"},
+		{`{"op":"put","key":"k","value":"1","request_id":"` + strings.Repeat("1", 32) + `"}`, "request_id cannot be combined with the Idempotency-Key header; send only one of them"},
+		{`{"op":"delete","key":"none"}` + "\n" + `{"op":"put","key":"none","value":"1"}`, "a batch with an Idempotency-Key may write each key only once"},
 	} {
 		if got := named(a, "x", v.lines); !strings.HasSuffix(got, `"status":400,"error":"`+v.want+`"}`+"\n") {
 			t.Errorf("%s: %s", v.lines, got)

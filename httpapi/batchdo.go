@@ -107,7 +107,7 @@ func (b *batch) doPut(ctx context.Context, o *object, l *batchLine) batchAnswer 
 	}
 	done, err := b.api.cfg.Coordinator.Put(ctx, put)
 	if err != nil {
-		return b.failed(o, opPut, err, done.Receipt, put.Timeout > 0)
+		return b.failed(o, opPut, b.api.withWriteHint(err, opPut, o, put.Options), done.Receipt, put.Timeout > 0)
 	}
 	answer := b.stored(o, &put, done)
 	answer.Receipt += expiresNote(&put, got.Object, done.Object)
@@ -190,7 +190,7 @@ func (b *batch) doDelete(ctx context.Context, o *object, l *batchLine) batchAnsw
 	del.HasContext = del.HasContext || n.target
 	done, err := b.api.cfg.Coordinator.Delete(ctx, del)
 	if err != nil {
-		return b.failed(o, opDelete, err, done.Receipt, del.Timeout > 0)
+		return b.failed(o, opDelete, b.api.withWriteHint(err, opDelete, o, del.Options), done.Receipt, del.Timeout > 0)
 	}
 	if v, ok := foundNothing(o, del.Lossy, n.target && found == unhindered, got, done); ok {
 		return b.show(o, &v)

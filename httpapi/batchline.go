@@ -53,7 +53,7 @@ func (m *members[T]) UnmarshalJSON(b []byte) error {
 			return err
 		}
 		if v == nil {
-			return errors.New("null is no value")
+			return errors.New("null is not allowed")
 		}
 		(*m)[strings.ToLower(name)] = *v
 		return nil
@@ -77,7 +77,7 @@ func (v *indexValues) UnmarshalJSON(b []byte) error {
 		case json.Unmarshal(raw, &number) == nil && number != "" && raw[0] != '"':
 			text = number.String()
 		case raw[0] != '"' || json.Unmarshal(raw, &text) != nil:
-			return errors.New("no string, number or list of them")
+			return errors.New("expected a string, a number or a list of them")
 		}
 		*v = append(*v, text)
 	}
@@ -115,16 +115,16 @@ func (f *batchFields) fill(l *batchLine) error {
 	switch l.op {
 	case batchGet:
 		if !plain || f.context != nil || f.requestID != nil {
-			err = errors.New("a get takes no value, metadata, context or request_id")
+			err = errors.New("a get must not have a value, metadata, context or request_id")
 		}
 	case batchDelete:
 		if !plain {
-			err = errors.New("a delete takes no value or metadata")
+			err = errors.New("a delete must not have a value or metadata")
 		}
 	case batchPut:
 		err = f.fillValue(l)
 	default:
-		err = fmt.Errorf("the op %s is unknown: use get, put or delete", strconv.Quote(l.op))
+		err = fmt.Errorf("unknown op %s: use get, put or delete", strconv.Quote(l.op))
 	}
 	if err != nil {
 		return err
@@ -135,20 +135,20 @@ func (f *batchFields) fill(l *batchLine) error {
 func (f *batchFields) fillValue(l *batchLine) error {
 	switch {
 	case (f.value == nil) == (f.base64 == nil):
-		return errors.New(`a put needs one of "value" and "base64"`)
+		return errors.New(`a put must have exactly one of "value" and "base64"`)
 	case f.value != nil:
 		l.value, l.contentType = []byte(*f.value), "text/plain; charset=utf-8"
 	default:
 		var err error
 		if l.value, err = base64.StdEncoding.DecodeString(*f.base64); err != nil {
-			return errors.New(`"base64" is not base64 (standard alphabet, with padding)`)
+			return errors.New(`the field "base64" is not valid base64 (standard alphabet, with padding)`)
 		}
 		l.contentType = "application/octet-stream"
 	}
 	if f.contentType != nil {
 		stored, ok := contentType(*f.contentType)
 		if !ok {
-			return fmt.Errorf("%s is no media type", strconv.Quote(*f.contentType))
+			return fmt.Errorf("%s is not a valid media type", strconv.Quote(*f.contentType))
 		}
 		l.contentType = stored
 	}
@@ -162,7 +162,7 @@ func (f *batchFields) fillHeader(l *batchLine) error {
 	var err error
 	set := func(name, field, value string) {
 		if strings.ContainsFunc(value, func(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }) || strings.TrimSpace(value) != value {
-			err = fmt.Errorf("%s has control characters, or blanks at its ends", field)
+			err = fmt.Errorf("%s contains a control character, or starts or ends with whitespace", field)
 		}
 		l.header[name] = append(l.header[name], value)
 	}
@@ -179,13 +179,13 @@ func (f *batchFields) fillHeader(l *batchLine) error {
 	}
 	for name, value := range f.meta {
 		if !token(name) {
-			return fmt.Errorf("%s is no name of metadata: use letters, digits and dashes", strconv.Quote(name))
+			return fmt.Errorf("%s is not a valid metadata name: use letters, digits and dashes", strconv.Quote(name))
 		}
 		set(http.CanonicalHeaderKey(metaUser+name), "meta."+name, value)
 	}
 	for name, values := range f.indexes {
 		if !token(name) {
-			return fmt.Errorf("%s is no name of an index: use letters, digits, _bin or _int", strconv.Quote(name))
+			return fmt.Errorf("%s is not a valid index name: use letters and digits, followed by _bin or _int", strconv.Quote(name))
 		}
 		for _, v := range values {
 			set(http.CanonicalHeaderKey(metaIndex+name), "indexes."+name, v)
@@ -197,17 +197,17 @@ func (f *batchFields) fillHeader(l *batchLine) error {
 // batchObject reads the fields of a line.
 func batchObject(b []byte) (f batchFields, err error) {
 	if !utf8.Valid(b) {
-		return f, errors.New("the line is not UTF-8: give bytes as base64")
+		return f, errors.New(`the line is not valid UTF-8; send binary values in the field "base64"`)
 	}
 	if hasLoneSurrogate(b) {
-		return f, errors.New(`the line has half of a pair of \u escapes: give bytes as base64`)
+		return f, errors.New(`the line contains an unpaired surrogate in a \u escape; send binary values in the field "base64"`)
 	}
 	d := json.NewDecoder(bytes.NewReader(b))
 	if err := eachMember(d, f.decode); err != nil {
 		return f, err
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return f, errors.New("something follows the JSON object: one line, one object")
+		return f, errors.New("unexpected data after the JSON object; each line must contain exactly one object")
 	}
 	return f, nil
 }
@@ -228,7 +228,7 @@ func eachMember(d *json.Decoder, member func(d *json.Decoder, name string) error
 		t, err := d.Token()
 		name, ok := t.(string)
 		if err != nil || !ok {
-			return errors.New("the line is not a whole JSON object")
+			return errors.New("the line is not a complete, valid JSON object")
 		}
 		folded := strings.ToLower(name)
 		if seen[folded] {
@@ -240,7 +240,7 @@ func eachMember(d *json.Decoder, member func(d *json.Decoder, name string) error
 		}
 	}
 	if _, err := d.Token(); err != nil {
-		return errors.New("the line is not a whole JSON object")
+		return errors.New("the line is not a complete, valid JSON object")
 	}
 	return nil
 }
@@ -272,18 +272,18 @@ func (f *batchFields) decode(d *json.Decoder, name string) error {
 	case "meta":
 		kind, to = "an object of strings", &f.meta
 	case "indexes":
-		kind, to = "an object of strings, whole numbers, or lists of them", &f.indexes
+		kind, to = "an object whose values are strings, integers or lists of them", &f.indexes
 	default:
-		return fmt.Errorf("the field %s is unknown", strconv.Quote(name))
+		return fmt.Errorf("unknown field %s", strconv.Quote(name))
 	}
 	switch err := d.Decode(to); err.(type) {
 	case nil, twiceError:
 		return err
 	case *json.SyntaxError:
-		return errors.New("the line is not a whole JSON object")
+		return errors.New("the line is not a complete, valid JSON object")
 	default:
 		if errors.Is(err, io.ErrUnexpectedEOF) {
-			return errors.New("the line is not a whole JSON object")
+			return errors.New("the line is not a complete, valid JSON object")
 		}
 		return fmt.Errorf("%s must be %s", name, kind)
 	}

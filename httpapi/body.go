@@ -40,7 +40,7 @@ func (x *exchange) dropBody() {
 func (a *API) body(x *exchange, r *http.Request) ([]byte, *failure) {
 	// HTTP/1.0 has no chunks, and net/http takes whatever comes without a length for an empty body.
 	if !r.ProtoAtLeast(1, 1) && len(r.Header["Content-Length"]) == 0 {
-		return nil, bad(badBody, "a write by HTTP/1.0 needs a Content-Length")
+		return nil, bad(badBody, "an HTTP/1.0 write must have a Content-Length header")
 	}
 	value, err := readBody(x, r, a.cfg.MaxValueBytes)
 	if err != nil {
@@ -59,19 +59,19 @@ func (a *API) body(x *exchange, r *http.Request) ([]byte, *failure) {
 func (x *exchange) bodyFailure(err error) *failure {
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return refusal(http.StatusRequestEntityTooLarge, valueTooLarge,
-			"the value is longer than "+strconv.FormatInt(tooLarge.Limit, 10)+" bytes\n")
+			"the value is larger than the limit of "+strconv.FormatInt(tooLarge.Limit, 10)+" bytes\n")
 	}
 	switch {
 	case errors.Is(err, errNoRoom):
-		return later(overloaded, "the bodies of other requests take the memory that there is for them; try again later\n")
+		return later(overloaded, "this node's memory budget for request bodies is used up by other requests; try again later\n")
 	case errors.Is(err, context.Canceled):
-		return refusal(statusClientGone, badBody, "the client is gone\n")
+		return refusal(statusClientGone, badBody, "the client closed the connection\n")
 	}
 	x.Header()["Connection"] = []string{"close"}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return refusal(http.StatusRequestTimeout, badBody, "the body did not come in time\n")
+		return refusal(http.StatusRequestTimeout, badBody, "timed out waiting for the request body\n")
 	}
-	return bad(badBody, "the body cannot be read to its end")
+	return bad(badBody, "the request body is truncated or malformed")
 }
 
 // readBody returns the whole body, or *http.MaxBytesError if it is longer than limit.
@@ -97,7 +97,7 @@ func readBody(x *exchange, r *http.Request, limit int64) (b []byte, err error) {
 	return b, nil
 }
 
-var errNoRoom = errors.New("bodies take too much memory")
+var errNoRoom = errors.New("the memory budget for request bodies is used up")
 
 // reserve counts n bytes of a body.
 func (x *exchange) reserve(n int) error {

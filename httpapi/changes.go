@@ -36,8 +36,8 @@ type Changes interface {
 
 // Errors of [Changes], to be matched with errors.Is.
 var (
-	ErrChangeOpen = errors.New("another change of the members is open")
-	ErrTooLate    = errors.New("reads rely on the next owners already: the change goes on to its end")
+	ErrChangeOpen = errors.New("another membership change is in progress")
+	ErrTooLate    = errors.New("the membership change can no longer be cancelled, because reads already use the new owners")
 )
 
 // DataAtRiskError is the refusal of a change that could lose acknowledged writes. The text says what is at risk.

@@ -15,15 +15,17 @@ func (a *API) cautions(ctx context.Context, present *ring.Ring, c ring.Change, p
 			switch givenUp := slices.Contains(c.Dead, m.UUID); {
 			case m.Dead:
 			case givenUp && members[i].answers:
-				list = append(list, fmt.Sprintf("%s still answers, and a member that is removed hands nothing over: let it leave instead", m.Name))
+				list = append(list, fmt.Sprintf("%s is still up, and a force-removed member does not hand off its data; "+
+					`use "cartwheel cluster leave" instead`, m.Name))
 			case !givenUp && !members[i].answers:
-				list = append(list, fmt.Sprintf("%s does not answer, and a change needs every member: start it, or remove it with this change", m.Name))
+				list = append(list, fmt.Sprintf("%s is down or unresponsive, and a membership change needs every member; "+
+					"start it, or force-remove it as part of this change", m.Name))
 			}
 		}
 	})
 	slices.Sort(list) // members come in the order of their uuids
 	if pace.Paused {
-		list = append(list, `copying is paused: the change waits for "cartwheel cluster resume"`)
+		list = append(list, `rebalancing is paused, so the change will wait until you run "cartwheel cluster resume"`)
 	}
 	return list
 }

@@ -19,7 +19,7 @@ func TestPlanCautions(t *testing.T) {
 	}
 	c.knows.Pace.Paused = true
 	body := text(t, do(a, "POST", "/cluster/change", `{"remove":["n2"],"plan":true}`))
-	for _, words := range []string{"n2 still answers", "n3 does not answer", "copying is paused"} {
+	for _, words := range []string{"n2 is still up", "n3 is down or unresponsive", "rebalancing is paused"} {
 		if !strings.Contains(body, words) {
 			t.Errorf("no %q in %s", words, body)
 		}

@@ -28,7 +28,7 @@ func (a *API) changeable() (*ring.Ring, *failure) {
 		return nil, notReady()
 	}
 	if a.cfg.Changes == nil {
-		return nil, &failure{status: http.StatusNotImplemented, text: "this node cannot change the members of its ring"}
+		return nil, &failure{status: http.StatusNotImplemented, text: "this node does not support membership changes"}
 	}
 	return present, nil
 }
@@ -194,7 +194,7 @@ func (a *API) postChange(x *exchange, r *http.Request) *failure {
 		return nil
 	}
 	if len(plan.Refused) > 0 && !wish.Force {
-		return refusal(http.StatusConflict, unavailable, strings.Join(plan.Refused, "; ")+`; "force": true begins the change all the same`)
+		return refusal(http.StatusConflict, unavailable, strings.Join(plan.Refused, "; ")+`; set "force": true to start the change anyway`)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), agreeWithin)
 	defer cancel()
@@ -212,7 +212,7 @@ func (a *API) cancelChange(x *exchange, r *http.Request) *failure {
 		return f
 	}
 	if !open(present) {
-		return refusal(http.StatusConflict, unavailable, "no change of the members is open")
+		return refusal(http.StatusConflict, unavailable, "no membership change is in progress")
 	}
 	if _, possible := present.Document().Cancel(); !possible {
 		return refusal(http.StatusConflict, unavailable, ErrTooLate.Error())

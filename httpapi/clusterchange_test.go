@@ -104,16 +104,16 @@ func TestChange(t *testing.T) {
 		"replace, and say":  {`{"join":["n4"],"remove":["n2"]}`, 202, "", ring.Change{Join: []ring.Member{{UUID: "four"}}, Dead: []string{uuid("2")}}},
 		"weight and zone":   {`{"weight":{"n1":2},"zone":{"n1":"b"}}`, 202, "", ring.Change{Place: map[string]ring.Place{uuid("1"): {Weight: 2, Zone: "b"}}}},
 		"a plan":            {`{"leave":["n3"],"plan":true}`, 200, "", ring.Change{}},
-		"nothing":           {`{}`, 400, "name what to change", ring.Change{}},
-		"no body":           {``, 400, "the body is no change", ring.Change{}},
+		"nothing":           {`{}`, 400, "the membership change is empty", ring.Change{}},
+		"no body":           {``, 400, "the body must be a membership change", ring.Change{}},
 		"unknown field":     {`{"leaves":["n3"]}`, 400, `unknown field`, ring.Change{}},
-		"two values":        {`{"leave":["n3"]}{}`, 400, `more than one`, ring.Change{}},
-		"too long":          {`{"leave":["` + strings.Repeat("x", maxWishBytes) + `"]}`, 400, `more than 131072 bytes`, ring.Change{}},
+		"two values":        {`{"leave":["n3"]}{}`, 400, `unexpected data after`, ring.Change{}},
+		"too long":          {`{"leave":["` + strings.Repeat("x", maxWishBytes) + `"]}`, 400, `larger than the limit of 131072 bytes`, ring.Change{}},
 		"unknown member":    {`{"leave":["n9"]}`, 400, `there is no member \"n9\"`, ring.Change{}},
-		"who does not wait": {`{"join":["n9"]}`, 400, `there is no node that waits to join \"n9\"`, ring.Change{}},
-		"twice":             {`{"leave":["n3"],"remove":["n3"]}`, 400, `named twice`, ring.Change{}},
+		"who does not wait": {`{"join":["n9"]}`, 400, `there is no node waiting to join \"n9\"`, ring.Change{}},
+		"twice":             {`{"leave":["n3"],"remove":["n3"]}`, 400, `listed twice`, ring.Change{}},
 		"all":               {`{"leave":["n1","n2","n3"]}`, 400, `nobody would own the data`, ring.Change{}},
-		"weight 0":          {`{"weight":{"n1":0}}`, 400, `the weight of n1 is 0`, ring.Change{}},
+		"weight 0":          {`{"weight":{"n1":0}}`, 400, `the weight of n1 must be 1 to 100, not 0`, ring.Change{}},
 		"weight 101":        {`{"weight":{"n1":101}}`, 400, `101, want 1..100`, ring.Change{}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -162,14 +162,14 @@ func TestChangeIsNotPossible(t *testing.T) {
 		status int
 		words  string
 	}{
-		"another is open":          {"/cluster/change", 0, nil, 409, "another change"},
-		"somebody has yet to go":   {"/cluster/change", 2, nil, 409, "another change"},
-		"another was faster":       {"/cluster/change", -1, ErrChangeOpen, 409, "another change"},
+		"another is open":          {"/cluster/change", 0, nil, 409, "another membership change"},
+		"somebody has yet to go":   {"/cluster/change", 2, nil, 409, "another membership change"},
+		"another was faster":       {"/cluster/change", -1, ErrChangeOpen, 409, "another membership change"},
 		"no majority":              {"/cluster/change", -1, errors.New("member n2 does not answer"), 503, "member n2 does not answer"},
 		"cancel":                   {"/cluster/change/cancel", 0, nil, 204, ""},
-		"cancel nothing":           {"/cluster/change/cancel", -1, nil, 409, "no change"},
-		"cancel too late":          {"/cluster/change/cancel", 1, nil, 409, "reads rely on the next owners"},
-		"cancel a moment too late": {"/cluster/change/cancel", 0, ErrTooLate, 409, "reads rely on the next owners"},
+		"cancel nothing":           {"/cluster/change/cancel", -1, nil, 409, "no membership change"},
+		"cancel too late":          {"/cluster/change/cancel", 1, nil, 409, "reads already use the new owners"},
+		"cancel a moment too late": {"/cluster/change/cancel", 0, ErrTooLate, 409, "reads already use the new owners"},
 		"cancel in a minority":     {"/cluster/change/cancel", 0, errors.New("member n2 does not answer"), 503, "does not answer"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -185,7 +185,7 @@ func TestChangeIsNotPossible(t *testing.T) {
 	}
 	for _, request := range []string{"GET /cluster/change", "POST /cluster/change", "POST /cluster/change/cancel"} {
 		method, path, _ := strings.Cut(request, " ")
-		want(t, do(newCluster(t).server(t), method, path, `{"leave":["n3"]}`), 501, `{"error":"this node cannot change the members of its ring"}`+"\n")
+		want(t, do(newCluster(t).server(t), method, path, `{"leave":["n3"]}`), 501, `{"error":"this node does not support membership changes"}`+"\n")
 	}
 }
 
@@ -276,10 +276,10 @@ func TestRefusedChanges(t *testing.T) {
 		status      int
 	}{
 		{`{"remove":["n1"]}`, "", 202},
-		{`{"remove":["n1","n3"]}`, `data may be lost: two members are a write quorum; \"force\": true`, 409},
+		{`{"remove":["n1","n3"]}`, `data may be lost: two members are a write quorum; set \"force\": true`, 409},
 		{`{"remove":["n1","n3"],"plan":true}`, `"refused":["data may be lost`, 200},
 		{`{"remove":["n1","n3"],"force":true}`, `"refused":["data may be lost`, 202},
-		{`{"join":["n5"]}`, `n5 gets 0.0 MiB and has room for 0.0 MiB (it needs 0.0 MiB, with the room to compact); \"force\"`, 409},
+		{`{"join":["n5"]}`, `n5 gets 0.0 MiB and has room for 0.0 MiB (it needs 0.0 MiB, with the room to compact); set \"force\"`, 409},
 		{`{"join":["n5"],"force":true}`, `"refused":["n5 gets`, 202},
 	} {
 		c, a := newChanger(t)

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 	"time"
 
 	"cartwheel/quorum"
@@ -95,7 +94,7 @@ func (a *API) getExplain(x *exchange, r *http.Request) *failure {
 	}
 	params, problems := parseParams(r.URL.RawQuery)
 	if problems != nil {
-		return bad(badParameter, strings.Join(problems, "; "))
+		return bad(badParameter, inOneLine(problems))
 	}
 	o := object{key: key, params: params}
 	options := a.options(&o)
@@ -132,7 +131,7 @@ func queryKey(r *http.Request) (ring.Key, *failure) {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	key := ring.Key{Type: cmp.Or(q.Get("type"), ring.DefaultType), Bucket: q.Get("bucket"), Key: q.Get("key")}
 	if err != nil || key.Bucket == "" || key.Key == "" {
-		return key, bad(badParameter, "give the key as ?bucket=B&key=K")
+		return key, bad(badParameter, "bucket and key are required: use ?bucket=BUCKET&key=KEY")
 	}
 	return key, checkLength(key)
 }

@@ -36,7 +36,7 @@ func (a *API) throttle(x *exchange, r *http.Request) *failure {
 		Rate *float64 `json:"objects_per_second"`
 	}
 	if err := json.Unmarshal(body, &asked); err != nil || asked.Rate == nil || *asked.Rate != 0 && !(*asked.Rate >= 1 && *asked.Rate <= mostThrottle) {
-		return bad(badBody, `the body is no limit such as {"objects_per_second": 500}: 1 to 1e9, or 0 for none`)
+		return bad(badBody, `the body must be a rate limit such as {"objects_per_second": 500}; use 1 to 1e9, or 0 for no limit`)
 	}
 	return a.steer(r.Context(), x, func(p *Pace) { p.Rate = *asked.Rate })
 }

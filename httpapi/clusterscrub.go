@@ -11,7 +11,7 @@ import (
 // scrubWithin is how long a member has to tell of its scrub, and to save a forced round before that.
 const scrubWithin = 5 * time.Second
 
-// MemberScrub is what a member tells of its scrub. docs/http-api.md explains the fields.
+// MemberScrub is what a member tells of its scrub. docs/reference/admin-api.md explains the fields.
 type MemberScrub struct {
 	Name       string     `json:"name"`
 	Error      string     `json:"error,omitempty"`
@@ -43,7 +43,7 @@ func (a *API) scrubRoutes(r *routes) {
 
 func (a *API) scrub(x *exchange, r *http.Request) *failure {
 	if a.cfg.Scrub == nil {
-		return &failure{status: http.StatusNotImplemented, text: "this node has no scrub\n"}
+		return &failure{status: http.StatusNotImplemented, text: "this node does not support scrubbing\n"}
 	}
 	if a.cfg.Node.Ring() == nil {
 		return notReady()

@@ -18,7 +18,7 @@ type Reaper interface {
 // getTombstones says how many tombstones the cluster has, and why they are still there.
 func (a *API) getTombstones(x *exchange, r *http.Request) *failure {
 	if a.cfg.Reaper == nil || a.cfg.Node.Ring() == nil {
-		return later(unavailable, "this node has no ring yet")
+		return later(unavailable, "this node has not joined a cluster yet")
 	}
 	x.json(http.StatusOK, a.cfg.Reaper.Survey(r.Context()))
 	return nil

@@ -31,7 +31,7 @@ type wish struct {
 func readWanted(x *exchange, r *http.Request) ([]byte, *failure) {
 	body, err := readBody(x, r, maxWishBytes)
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return nil, bad(badBody, fmt.Sprintf("the change has more than %d bytes", maxWishBytes))
+		return nil, bad(badBody, fmt.Sprintf("the request body is larger than the limit of %d bytes", maxWishBytes))
 	}
 	if err != nil {
 		return nil, x.bodyFailure(err)
@@ -49,10 +49,10 @@ func readWish(x *exchange, r *http.Request) (w wish, f *failure) {
 	d.DisallowUnknownFields()
 	err := d.Decode(&w)
 	if err == nil && d.Decode(&struct{}{}) != io.EOF {
-		err = errors.New("more than one value")
+		err = errors.New("unexpected data after the JSON object")
 	}
 	if err != nil {
-		return w, bad(badBody, `the body is no change such as {"leave": ["n3"], "plan": true}: `+err.Error())
+		return w, bad(badBody, `the body must be a membership change such as {"leave": ["n3"], "plan": true}: `+err.Error())
 	}
 	return w, nil
 }
@@ -67,7 +67,7 @@ func (w wish) change(doc ring.Document, waiting []ring.Member) (c ring.Change, e
 		case i < 0:
 			return ring.Member{}, fmt.Errorf("there is no %s %.80q", who, name)
 		case seen[members[i].UUID]:
-			return ring.Member{}, fmt.Errorf("%s %.80q is named twice", who, name)
+			return ring.Member{}, fmt.Errorf("%s %.80q is listed twice", who, name)
 		}
 		seen[members[i].UUID] = true
 		return members[i], nil
@@ -88,7 +88,7 @@ func (w wish) change(doc ring.Document, waiting []ring.Member) (c ring.Change, e
 		}
 	}
 	for _, name := range w.Join {
-		m, err := find(waiting, "node that waits to join", name)
+		m, err := find(waiting, "node waiting to join", name)
 		if err != nil {
 			return c, err
 		}
@@ -102,7 +102,7 @@ func (w wish) change(doc ring.Document, waiting []ring.Member) (c ring.Change, e
 		return c, err
 	}
 	if len(c.Join)+len(c.Leave)+len(c.Dead)+len(c.Place) == 0 {
-		return c, errors.New("name what to change: join, leave, remove, weight or zone")
+		return c, errors.New("the membership change is empty: set at least one of join, leave, remove, weight and zone")
 	}
 	return c, nil
 }
@@ -120,7 +120,7 @@ func (w wish) places(find func([]ring.Member, string, string) (ring.Member, erro
 		place := ring.Place{Weight: m.Weight, Zone: m.Zone}
 		if weight, ok := w.Weight[name]; ok {
 			if weight == 0 { // in a document that would mean no change
-				return nil, fmt.Errorf("the weight of %s is 0: use 1 to 100, or let it leave", m.Name)
+				return nil, fmt.Errorf("the weight of %s must be 1 to 100, not 0; to move all data off a node, let it leave the cluster", m.Name)
 			}
 			place.Weight = weight
 		}

@@ -38,7 +38,7 @@ func (a *API) dataLossRoutes(r *routes) {
 // dataLossReady fails until the node has joined the ring, because only then has it assessed its incidents.
 func (a *API) dataLossReady() *failure {
 	if a.cfg.DataLoss == nil {
-		return &failure{status: http.StatusNotImplemented, text: "this node keeps no record of data loss\n"}
+		return &failure{status: http.StatusNotImplemented, text: "this node does not keep data loss reports\n"}
 	}
 	if a.cfg.Node.Ring() == nil {
 		return notReady()

@@ -100,7 +100,7 @@
 //
 // # Errors
 //
-// openapi.yaml and docs/http-api.md have all statuses; tests compare the former with the API. The rules are:
+// openapi.yaml and docs/reference/errors-and-limits.md have all statuses; tests compare the former with the API. The rules are:
 //
 //   - A malformed request is 400 with one clear sentence, stores nothing, and counts in cartwheel_rejected_total{reason}.
 //   - What was not reached is 503 with numbers, and says if a write may still become visible. What passes by itself is 503

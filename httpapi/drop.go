@@ -75,7 +75,8 @@ func (a *API) dropBucket(x *exchange, r *http.Request) *failure {
 	case a.lists <- struct{}{}:
 		defer func() { <-a.lists }()
 	default:
-		return later(overloaded, strconv.Itoa(maxLists)+" lists and drops are under way, as many as one node does at once; try again later")
+		return later(overloaded, "this node is already running its maximum of "+strconv.Itoa(maxLists)+" lists and bucket drops; "+
+			"try again later")
 	}
 	x.Header()["Content-Type"] = []string{"application/x-ndjson"}
 	x.Header()["X-Accel-Buffering"] = []string{"no"}
@@ -85,13 +86,13 @@ func (a *API) dropBucket(x *exchange, r *http.Request) *failure {
 		return nil
 	}
 	log := a.cfg.Logger.With("type", d.bucket.Type, "bucket", d.bucket.Bucket, "before", d.before)
-	log.Info("drop of a bucket begins", "client", r.RemoteAddr)
+	log.Info("bucket drop started", "client", r.RemoteAddr)
 	err := d.follow(r.Context(), x)
 	last := d.line()
 	if last.Done = err == nil; !last.Done {
 		last.Error = listFailure(err).text
 	}
-	log.Info("drop of a bucket ends", "dropped", last.Dropped, "kept", last.Kept, "err", err)
+	log.Info("bucket drop ended", "dropped", last.Dropped, "kept", last.Kept, "err", err)
 	_ = last.send(x) // an error means that the client is gone
 	return nil
 }
@@ -110,12 +111,14 @@ func (a *API) drop(x *exchange, r *http.Request) (*drop, *failure) {
 		return nil, bad(badParameter, malformedQuery)
 	}
 	if q.Get("confirm") != bucket.Bucket {
-		return nil, bad(badParameter, "this deletes all keys of the bucket: confirm query parameter must be its name")
+		return nil, bad(badParameter, "this request deletes all keys in the bucket; "+
+			"to confirm, set the confirm query parameter to the bucket's name")
 	}
 	// To ignore a prefix, a dry_run or a misspelled before would delete more than was meant.
 	for name := range q {
 		if name != "confirm" && name != "before" && name != "timeout" {
-			return nil, bad(badParameter, fmt.Sprintf("a drop takes the whole bucket: it has no parameter %.40q", name))
+			return nil, bad(badParameter, fmt.Sprintf("unknown query parameter %.40q: a drop applies to the whole bucket, "+
+				"and accepts only confirm, before and timeout", name))
 		}
 	}
 	d := &drop{api: a, bucket: bucket, before: vclock.TimeOf(time.Now()).Wall()}
@@ -228,7 +231,7 @@ func (d *drop) pass(ctx context.Context, stop func(error), do func(ctx context.C
 	workers.Wait()
 }
 
-var errStillListed = errors.New("its latest write has not reached a majority of its owners yet; " +
+var errStillListed = errors.New("the key's latest write has not reached a majority of its owners yet; " +
 	"repeat the drop when hinted handoff has finished")
 
 // recheck deletes a key until it is no longer listed, unless it was written after the drop began.
@@ -256,12 +259,17 @@ func (d *drop) recheck(ctx context.Context, key string) error {
 // dropCause returns, in one line, what a client would be told of an error of the coordinator: the error itself and the
 // first reason that a replica gave.
 func dropCause(err error) string {
-	f, _ := classify(err)
-	line, _, _ := strings.Cut(strings.TrimPrefix(f.text, "Error:\n"), "\n")
-	if _, reasons, given := strings.Cut(f.text, "\nBecause: "); given {
-		reason, _, _ := strings.Cut(reasons, "\n")
-		line += ": " + reason
+	if missed, ok := errors.AsType[*quorum.UnsatisfiedError](err); ok {
+		if len(missed.Causes) == 0 {
+			return unsatisfiedLine(missed)
+		}
+		return unsatisfiedLine(missed) + ": " + oneLine(missed.Causes[0])
 	}
+	f := explain(err)
+	if f.status == http.StatusInternalServerError {
+		return oneLine(err)
+	}
+	line, _, _ := strings.Cut(f.text, "\n")
 	return line
 }
 

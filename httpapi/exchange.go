@@ -144,7 +144,7 @@ func (x *exchange) json(status int, v any) {
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false) // addresses and arrows stay readable; nothing here is put into pages
 	if err := enc.Encode(v); err != nil {
-		panic("httpapi: encode an answer: " + err.Error())
+		panic("httpapi: encode a response: " + err.Error())
 	}
 	x.Header()["Content-Type"] = []string{"application/json"}
 	x.send(status, b.Bytes())

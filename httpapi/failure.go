@@ -70,12 +70,12 @@ func later(r reason, text string) *failure {
 
 // notReady answers object requests of a node without a ring.
 func notReady() *failure {
-	return later(unavailable, "this node is not ready: it has no ring yet; wait until /readyz answers 200\n")
+	return later(unavailable, "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200\n")
 }
 
 // noRoom answers a read for which there is no memory.
 func noRoom() *failure {
-	return later(overloaded, "the answers to other requests take the memory that there is for them; try again later\n")
+	return later(overloaded, "this node's memory budget for responses is used up by other requests; try again later\n")
 }
 
 // classify is the one place where errors of the coordinator become answers. The receipt is
@@ -83,28 +83,32 @@ func noRoom() *failure {
 func classify(err error) (*failure, quorum.Receipt) {
 	// First, as its causes are errors of the other kinds.
 	if unsatisfied, ok := errors.AsType[*quorum.UnsatisfiedError](err); ok {
-		return unsatisfiedFailure(unsatisfied), unsatisfied.Receipt
+		return unsatisfiedFailure(unsatisfied, hintOf(err)), unsatisfied.Receipt
 	}
 	return explain(err), quorum.Receipt{}
 }
 
 func explain(err error) *failure {
 	if level, ok := errors.AsType[*quorum.LevelError](err); ok {
-		return bad(badParameter, fmt.Sprintf("Specified w/dw/pw/node_confirms values invalid for bucket n value of %d", level.N))
+		// The first line is Riak's, also for reads.
+		return refusal(http.StatusBadRequest, badParameter, fmt.Sprintf(
+			"Specified w/dw/pw/node_confirms values invalid for bucket n value of %d\n"+
+				"The quorum %s=%d is larger than the bucket's number of replicas (n_val=%[1]d).\n%[4]s",
+			level.N, strings.ToLower(level.Level), level.Value, hintOf(err)))
 	}
 	switch {
 	case errors.Is(err, quorum.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
 		return &failure{status: http.StatusServiceUnavailable, text: "request timed out\n"}
 	case errors.Is(err, context.Canceled):
-		return &failure{status: statusClientGone, text: "the client is gone\n"}
+		return &failure{status: statusClientGone, text: "the client closed the connection\n"}
 	case errors.Is(err, quorum.ErrOverloaded):
-		return later(overloaded, "too many requests are under way; try again later\n")
+		return later(overloaded, "too many requests are in flight on this node; try again later\n")
 	case errors.Is(err, quorum.ErrNoRoom):
 		return noRoom()
 	case errors.Is(err, quorum.ErrNotReady):
 		return notReady()
 	case errors.Is(err, quorum.ErrClosed):
-		return later(unavailable, "the node is stopping\n")
+		return later(unavailable, "the node is shutting down\n")
 	}
 	if refused, ok := errors.AsType[*quorum.RefusedError](err); ok {
 		return refusedFailure(refused)
@@ -114,16 +118,24 @@ func explain(err error) *failure {
 
 // unsatisfiedFailure says what was reached. A write that some replica has taken is not
 // undone, and the client must not think it is.
-func unsatisfiedFailure(e *quorum.UnsatisfiedError) *failure {
-	text := fmt.Sprintf("%s-value unsatisfied: %d/%d\n", e.Level, e.Got, e.Want)
+func unsatisfiedFailure(e *quorum.UnsatisfiedError, hint string) *failure {
+	text := unsatisfiedLine(e) + "\n"
 	if e.Written {
-		text += "The write may have been stored on fewer replicas than asked for and may still become visible.\n"
+		text += "The write may have been stored on fewer replicas than requested and may still become visible.\n"
 	}
 	if e.R1Suffices {
 		text += tryR1
 	}
-	return &failure{status: http.StatusServiceUnavailable, text: text + causes(e.Causes), retry: true}
+	return &failure{status: http.StatusServiceUnavailable, text: text + hint + causes(e.Causes), retry: true}
 }
+
+// unsatisfiedLine returns Riak's text for a missed quorum, which clients match.
+func unsatisfiedLine(e *quorum.UnsatisfiedError) string {
+	return fmt.Sprintf("%s-value unsatisfied: %d/%d", e.Level, e.Got, e.Want)
+}
+
+// oneLine returns the text of an error without line breaks.
+func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
 
 // tryR1 follows the first line of an error, which clients match. It precedes the causes, because the
 // Go client truncates long messages.
@@ -136,7 +148,7 @@ const maxCauses = 5
 func causes(errs []error) string {
 	var lines []string
 	for _, err := range errs {
-		line := "Because: " + strings.ReplaceAll(err.Error(), "\n", "; ") + "\n"
+		line := "Because: " + oneLine(err) + "\n"
 		if len(lines) < maxCauses && !slices.Contains(lines, line) {
 			lines = append(lines, line)
 		}
@@ -145,8 +157,8 @@ func causes(errs []error) string {
 }
 
 // otherWrite is the answer to a write whose name another one of the key has, with another value.
-const otherWrite = "another value, type or metadata was stored for this key under the same X-Cartwheel-Request-Id or " +
-	"Idempotency-Key: give each write its own\n"
+const otherWrite = "this X-Cartwheel-Request-Id or Idempotency-Key was already used to write a different value, " +
+	"content type or metadata to this key; use a new id for each write\n"
 
 // refusedFailure answers a replica's refusal. Too many siblings is 409: the request is well
 // formed and clashes with the state of the object, which the client can mend.
@@ -156,7 +168,7 @@ func refusedFailure(e *quorum.RefusedError) *failure {
 		return refusal(http.StatusRequestEntityTooLarge, valueTooLarge, "the object would be too large: "+e.Text+"\n")
 	case quorum.TooManySiblings:
 		return refusal(http.StatusConflict, tooManySiblings,
-			"the object has too many siblings: read it, merge its values, and write the result with its X-Riak-Vclock\n")
+			"the object has too many siblings; read it, merge the values, and write the result with the X-Riak-Vclock of that read\n")
 	case quorum.OtherWrite:
 		return refusal(http.StatusUnprocessableEntity, badHeader, otherWrite)
 	case quorum.Busy:

@@ -94,7 +94,7 @@ func parseList(typ, bucket, raw string) (l listRequest, problems []string) {
 	l.query.Prefix, l.query.Start = values[paramPrefix].value, values[paramStart].value
 	for _, p := range [...]int{paramPrefix, paramStart} {
 		if len(values[p].value) > maxNameBytes {
-			complain(listParamNames[p] + " query parameter is longer than " + strconv.Itoa(maxNameBytes) + " bytes, and so than any name")
+			complain(listParamNames[p] + " query parameter is longer than the maximum name length of " + strconv.Itoa(maxNameBytes) + " bytes")
 		}
 	}
 	var sorted optional[bool]
@@ -145,7 +145,7 @@ func (l *listRequest) setLimit(v optional[string]) string {
 	case err != nil || n <= 0:
 		return "limit query parameter must be a positive integer"
 	case l.form == listCount:
-		return "limit query parameter means nothing with " + l.noun + "=count"
+		return "limit query parameter cannot be used with " + l.noun + "=count"
 	}
 	l.limit, l.query.Limit, l.query.Sorted = int(n), int(n)+1, true
 	return ""
@@ -157,11 +157,12 @@ func (l *listRequest) setContinuation(v optional[string]) string {
 		return ""
 	}
 	if l.form == listCount {
-		return "continuation query parameter means nothing with " + l.noun + "=count"
+		return "continuation query parameter cannot be used with " + l.noun + "=count"
 	}
 	last, ok := decodeContinuation(l.query, v.value)
 	if !ok {
-		return "continuation query parameter is damaged or of another list; give back the one of the page before, with the same prefix"
+		return "continuation query parameter is corrupt or belongs to another list; " +
+			"send the continuation from the previous page, with the same prefix"
 	}
 	l.query.Start, l.query.Sorted = max(l.query.Start, last+"\x00"), true
 	return ""
@@ -203,7 +204,7 @@ func (a *API) listRequest(x *exchange, r *http.Request) (listRequest, *failure) 
 	}
 	l, problems := parseList(key.Type, key.Bucket, r.URL.RawQuery)
 	if problems != nil {
-		return l, bad(badParameter, strings.Join(problems, "; "))
+		return l, bad(badParameter, inOneLine(problems))
 	}
 	return l, a.checkType(key)
 }
@@ -222,7 +223,7 @@ func (a *API) list(x *exchange, r *http.Request, l listRequest) *failure {
 	case a.lists <- struct{}{}:
 		defer func() { <-a.lists }()
 	default:
-		return later(overloaded, strconv.Itoa(maxLists)+" lists are under way, as many as one node does at once; try again later")
+		return later(overloaded, "this node is already running its maximum of "+strconv.Itoa(maxLists)+" lists; try again later")
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), l.timeout)
 	defer cancel()
@@ -254,11 +255,11 @@ func listFailure(err error) *failure {
 	case errors.Is(err, context.DeadlineExceeded):
 		return &failure{status: http.StatusServiceUnavailable, text: "timeout"} // the original's word
 	case errors.Is(err, context.Canceled):
-		return &failure{status: statusClientGone, text: "the client is gone"}
+		return &failure{status: statusClientGone, text: "the client closed the connection"}
 	case errors.Is(err, listing.ErrNoRing):
 		return notReady()
 	case errors.Is(err, listing.ErrClosed):
-		return later(unavailable, "the node is stopping")
+		return later(unavailable, "the node is shutting down")
 	}
 	return later(unavailable, err.Error())
 }

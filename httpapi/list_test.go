@@ -133,16 +133,16 @@ func TestListRefusals(t *testing.T) {
 	}{
 		{"/buckets/b/keys?keys=maybe", "keys query parameter must be 'true', 'stream' or 'count'", 400},
 		{"/buckets?buckets=1", "buckets query parameter must be 'true', 'stream' or 'count'", 400},
-		{"/buckets/b/keys?timeout=abc", `Bad timeout value "abc"`, 400},
-		{"/buckets/b/keys?keys=true&timeout=", `Bad timeout value ""`, 400},
+		{"/buckets/b/keys?timeout=abc", `Bad timeout value "abc". ` + timeoutHint, 400},
+		{"/buckets/b/keys?keys=true&timeout=", `Bad timeout value "". ` + timeoutHint, 400},
 		{"/buckets?buckets=true&sort=x&limit=0", "sort query parameter must be true or false; limit query parameter must be a positive integer", 400},
 		{"/buckets?buckets=true&limit=-1", "limit query parameter must be a positive integer", 400},
 		{"/buckets?buckets=true&limit=99999999999", "limit query parameter must be a positive integer", 400},
-		{"/buckets/b/keys?keys=count&limit=3", "limit query parameter means nothing with keys=count", 400},
-		{"/buckets/b/keys?keys=count&continuation=x", "continuation query parameter means nothing with keys=count", 400},
+		{"/buckets/b/keys?keys=count&limit=3", "limit query parameter cannot be used with keys=count", 400},
+		{"/buckets/b/keys?keys=count&continuation=x", "continuation query parameter cannot be used with keys=count", 400},
 		{"/buckets/b/keys?keys=true&encoding=json", "encoding query parameter must be 'url'", 400},
 		{"/buckets/b/keys?keys=true&prefix=%zz", "Malformed percent-encoding in the query", 400},
-		{"/buckets/b/keys?keys=true&start=" + strings.Repeat("x", 4097), "start query parameter is longer than 4096 bytes, and so than any name", 400},
+		{"/buckets/b/keys?keys=true&start=" + strings.Repeat("x", 4097), "start query parameter is longer than the maximum name length of 4096 bytes", 400},
 		{"/types/nope/buckets/b/keys?keys=true", "Unknown bucket type: nope", 404},
 		{"/types/nope/buckets?buckets=true", "Unknown bucket type: nope", 404},
 		{"/types/nope/buckets", "Unknown bucket type: nope", 404},
@@ -211,11 +211,11 @@ func TestListFailures(t *testing.T) {
 		retry  bool
 	}{
 		{&listing.IncompleteError{Partitions: []uint16{3, 4, 9}, Of: 16, Why: []string{"n2 is away"}}, 503,
-			"no member can list partitions 3-4, 9 of 16 completely now: n2 is away", true},
+			"partitions 3-4, 9 (of 16) cannot be listed completely at the moment: n2 is away", true},
 		{fmt.Errorf("list: %w", context.DeadlineExceeded), 503, "timeout", false},
-		{context.Canceled, 499, "the client is gone", false},
-		{listing.ErrNoRing, 503, "this node is not ready: it has no ring yet; wait until /readyz answers 200", true},
-		{listing.ErrClosed, 503, "the node is stopping", true},
+		{context.Canceled, 499, "the client closed the connection", false},
+		{listing.ErrNoRing, 503, "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200", true},
+		{listing.ErrClosed, 503, "the node is shutting down", true},
 		{errors.New("odd"), 503, "odd", true},
 	} {
 		c.list = func(context.Context, listing.Query, func([]string) error) error { return test.err }
@@ -430,7 +430,7 @@ func TestManyLists(t *testing.T) {
 		go func() { done <- do(a, "GET", "/buckets/b/keys?keys="+forms[i%3], "").StatusCode }()
 		<-began
 	}
-	r := want(t, do(a, "GET", "/buckets?buckets=true", ""), 503, `{"error":"8 lists are under way, as many as one node does at once; try again later"}`+"\n")
+	r := want(t, do(a, "GET", "/buckets?buckets=true", ""), 503, `{"error":"this node is already running its maximum of 8 lists; try again later"}`+"\n")
 	if r.Header.Get("Retry-After") != "1" {
 		t.Errorf("%v", r.Header)
 	}

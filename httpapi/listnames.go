@@ -20,7 +20,7 @@ const (
 )
 
 // errEnough ends a listing that has found as many names as were asked for.
-var errEnough = errors.New("the list is as long as it may be")
+var errEnough = errors.New("the list has reached its limit")
 
 // moreTime moves the deadline of what is sent next.
 func (x *exchange) moreTime() { x.sendWithin(sendTimeout) }

@@ -101,9 +101,9 @@ func TestStreamInTime(t *testing.T) {
 		"an old path": {"/riak/b?keys=stream&props=false", slowly(nil, 0, 0), []piece{{0, `{"keys":["k0"]}`}, {0, `{"keys":[]}`}}},
 		"a failure": {"/buckets/b/keys?keys=stream", slowly(incomplete, 10*ms, 10*ms, 10*ms), []piece{
 			{10 * ms, `{"keys":["k0"]}`}, {30 * ms, `{"keys":["k1"]}`},
-			{30 * ms, `{"error":"no member can list partition 7 of 16 completely now"}`}}},
+			{30 * ms, `{"error":"partition 7 (of 16) cannot be listed completely at the moment"}`}}},
 		"a failure after silence": {"/buckets/b/keys?keys=stream", slowly(incomplete, 2*time.Second), []piece{
-			{1500 * ms, "{"}, {2 * time.Second, `"error":"no member can list partition 7 of 16 completely now"}`}}},
+			{1500 * ms, "{"}, {2 * time.Second, `"error":"partition 7 (of 16) cannot be listed completely at the moment"}`}}},
 		"out of time": {"/buckets/b/keys?keys=stream&timeout=500", slowly(nil, 10*ms, time.Second), []piece{
 			{10 * ms, `{"keys":["k0"]}`}, {500 * ms, `{"error":"timeout"}`}}},
 		"longer than other answers may take": {"/buckets/b/keys?keys=stream&timeout=3600000",
@@ -153,7 +153,7 @@ func TestStreamFailsAtOnce(t *testing.T) {
 		conn := serve(t, c.server(t)).Dial()
 		defer conn.Close()
 		r, body := exchangeRaw(t, conn, bufio.NewReader(conn), "GET /riak/b?keys=stream HTTP/1.1\r\nHost: h\r\n\r\n")
-		if r.StatusCode != 503 || body != `{"error":"the node is stopping"}`+"\n" {
+		if r.StatusCode != 503 || body != `{"error":"the node is shutting down"}`+"\n" {
 			t.Errorf("got %d %q", r.StatusCode, body)
 		}
 	})
@@ -308,7 +308,7 @@ func TestWholeListCutOff(t *testing.T) {
 		for _, p := range got {
 			body.WriteString(p.body)
 		}
-		if json.Valid([]byte(body.String())) || !strings.HasSuffix(body.String(), "\n"+`{"error":"no member can list partition 7 of 16 completely now"}`+"\n") {
+		if json.Valid([]byte(body.String())) || !strings.HasSuffix(body.String(), "\n"+`{"error":"partition 7 (of 16) cannot be listed completely at the moment"}`+"\n") {
 			t.Errorf("got %.100q", body.String()[body.Len()-100:])
 		}
 	})

@@ -45,7 +45,7 @@ func (b *budget) Take(n int64) bool {
 func (b *budget) Give(n int64) { b.used.Add(-n) }
 
 // isStored follows the refusal to show the object of a put.
-const isStored = "The write is stored."
+const isStored = "The write was stored."
 
 // hold reserves memory for an object that is about to be sent. exchange.finish gives it back.
 func (x *exchange) hold(v *view) *failure {

@@ -252,7 +252,7 @@ func TestAnswerWithoutRoomSaysThatTheWriteIsStored(t *testing.T) {
 		do(a, "PUT", "/buckets/b/keys/j?returnbody=true", value, "Content-Type", "text/plain"),
 		do(a, "POST", batchPath+"?returnbody=true", `{"op":"put","key":"k","value":"`+value+`"}`, "Content-Type", "application/x-ndjson"),
 	} {
-		if got := text(t, r); !strings.Contains(got, "The write is stored.") {
+		if got := text(t, r); !strings.Contains(got, "The write was stored.") {
 			t.Errorf("%d %.200s", r.StatusCode, got)
 		}
 	}

@@ -46,16 +46,17 @@ func newMetrics(node Node, version string) *metrics {
 	m := &metrics{
 		registry: prometheus.NewRegistry(),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "cartwheel_requests_total", Help: "Requests answered, by operation and status."}, []string{"op", "code"}),
+			Name: "cartwheel_requests_total", Help: "Completed HTTP requests, by operation and status code."}, []string{"op", "code"}),
 		siblings: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "cartwheel_siblings", Help: "Values shown per object read.", Buckets: []float64{1, 2, 3, 5, 10, 20, 50, 100}}),
+			Name: "cartwheel_siblings", Help: "Number of values (siblings) " +
+				"per object that was read.", Buckets: []float64{1, 2, 3, 5, 10, 20, 50, 100}}),
 	}
 	seconds := prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "cartwheel_request_seconds", Help: "Time from the header of a request to the end of its answer, by operation.",
+		Name: "cartwheel_request_seconds", Help: "Time from receiving the request headers to finishing the response, by operation.",
 		// 0.1 ms to 52 s, each twice the one before.
 		Buckets: prometheus.ExponentialBuckets(0.0001, 2, 20)}, []string{"op"})
 	rejected := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "cartwheel_rejected_total", Help: "Requests that were refused, by reason."}, []string{"reason"})
+		Name: "cartwheel_rejected_total", Help: "Rejected HTTP requests, by reason."}, []string{"reason"})
 	for o := range ops {
 		m.seconds[o] = seconds.WithLabelValues(o.String())
 	}
@@ -63,7 +64,8 @@ func newMetrics(node Node, version string) *metrics {
 		m.rejected[r] = rejected.WithLabelValues(reasonNames[r])
 	}
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "cartwheel_build_info", Help: "Always 1; the label has the program's version.", ConstLabels: prometheus.Labels{"version": version}})
+		Name: "cartwheel_build_info", Help: "Always 1. " +
+			"The version label is the version of the binary.", ConstLabels: prometheus.Labels{"version": version}})
 	build.Set(1)
 	m.registry.MustRegister(build, m.requests, seconds, m.siblings, rejected, nodeCollector{node},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -94,12 +96,13 @@ func (m *metrics) handler() http.Handler {
 type nodeCollector struct{ node Node }
 
 var (
-	descReadRepairs = prometheus.NewDesc("cartwheel_read_repairs_total", "Replicas brought up to date by reads.", nil, nil)
-	descInFlight    = prometheus.NewDesc("cartwheel_requests_in_flight", "Object requests without an answer now.", nil, nil)
-	descRing        = prometheus.NewDesc("cartwheel_ring_version", "Version of the ring document, 0 without one.", nil, nil)
-	descOwned       = prometheus.NewDesc("cartwheel_partitions_owned", "Partitions that this node owns.", nil, nil)
-	descFenced      = prometheus.NewDesc("cartwheel_storage_fenced", "1 while the store takes no writes.", nil, nil)
-	descMembers     = prometheus.NewDesc("cartwheel_members", "Members of the ring, by state.", []string{"state"}, nil)
+	descReadRepairs = prometheus.NewDesc("cartwheel_read_repairs_total", "Replicas updated by read repair.", nil, nil)
+	descInFlight    = prometheus.NewDesc("cartwheel_requests_in_flight", "Object requests that are currently in flight.", nil, nil)
+	descRing        = prometheus.NewDesc("cartwheel_ring_version", "Version of the ring, "+
+		"or 0 if this node has not joined a cluster yet.", nil, nil)
+	descOwned   = prometheus.NewDesc("cartwheel_partitions_owned", "Partitions that this node owns.", nil, nil)
+	descFenced  = prometheus.NewDesc("cartwheel_storage_fenced", "1 if the store is in read-only mode, otherwise 0.", nil, nil)
+	descMembers = prometheus.NewDesc("cartwheel_members", "Cluster members, by state.", []string{"state"}, nil)
 )
 
 // Describe names the samples.

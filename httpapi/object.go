@@ -73,7 +73,7 @@ func checkLength(k ring.Key) *failure {
 		return nil
 	}
 	return refusal(http.StatusRequestURITooLong, nameTooLong,
-		"type, bucket and key together are longer than "+strconv.Itoa(maxNameBytes)+" bytes\n")
+		"the bucket type, bucket and key together are longer than the limit of "+strconv.Itoa(maxNameBytes)+" bytes\n")
 }
 
 // checkType refuses bucket types that do not exist.

@@ -345,8 +345,8 @@ func TestContextsAreBound(t *testing.T) {
 	put(t, a, at, "a")
 	put(t, a, "/buckets/b/keys/other", "b")
 	context := do(a, "GET", at, "").Header.Get("X-Riak-Vclock")
-	const foreign = "X-Riak-Vclock belongs to another key or another cluster; read this key and send back its own\n"
-	const damaged = "X-Riak-Vclock is damaged; send back the one that was read, unchanged\n"
+	const foreign = "X-Riak-Vclock belongs to another key or another cluster; read this key and use the X-Riak-Vclock from that response\n"
+	const damaged = "X-Riak-Vclock is corrupt; send the header exactly as a read returned it\n"
 	for path, contexts := range map[string]map[string]string{
 		"/buckets/b/keys/other":     {context: foreign},
 		"/buckets/other/keys/k":     {context: foreign},
@@ -509,9 +509,9 @@ func TestOrderOfChecks(t *testing.T) {
 		status       int
 		begins       string
 	}{
-		{"PATCH", at + "?r=x", nil, 501, "no resource knows the method PATCH"},
-		{"PATCH", "/types/nope" + at, nil, 501, "no resource knows the method PATCH"},
-		{"OPTIONS", at + "?r=x", nil, 405, "this resource has no OPTIONS"},
+		{"PATCH", at + "?r=x", nil, 501, "the HTTP method PATCH is not supported"},
+		{"PATCH", "/types/nope" + at, nil, 501, "the HTTP method PATCH is not supported"},
+		{"OPTIONS", at + "?r=x", nil, 405, "the method OPTIONS is not allowed for this resource"},
 		{"OPTIONS", "/types/nope" + at, nil, 404, "Unknown bucket type: nope"},
 		{"PUT", at + "?r=x", nil, 400, "Missing Content-Type"},
 		{"PUT", at + "?r=x&timeout=y", []string{"Content-Type", "foo"}, 400, `Bad timeout value "y"`},
@@ -520,7 +520,7 @@ func TestOrderOfChecks(t *testing.T) {
 		{"PUT", "/types/nope" + at, []string{"Content-Type", "foo"}, 404, "Unknown bucket type: nope"},
 		{"PUT", at, []string{"Content-Type", "foo", "X-Riak-Vclock", "x"}, 400, "X-Riak-Vclock"},
 		{"PUT", at, []string{"Content-Type", "foo", "If-Match", "*"}, 415, `"foo" is not a valid media type`},
-		{"PUT", at, []string{"Content-Type", "a/b", "If-Match", "*", "Content-MD5", "x"}, 412, "a condition"},
+		{"PUT", at, []string{"Content-Type", "a/b", "If-Match", "*", "Content-MD5", "x"}, 412, "precondition failed"},
 		{"PUT", at, []string{"Content-Type", "a/b", "Content-MD5", "x"}, 400, "Content-MD5"},
 		{"GET", "/types/nope" + at + "?vtag=x&pr=y", nil, 400, "pr query parameter"},
 		{"GET", "/types/nope" + at, []string{"Accept", "a/b"}, 404, "Unknown bucket type: nope"},
@@ -529,7 +529,7 @@ func TestOrderOfChecks(t *testing.T) {
 		{"DELETE", "/types/nope" + at + "?rw=x", nil, 400, "rw query parameter"},
 		{"DELETE", "/types/nope" + at, []string{"X-Riak-Vclock", "x"}, 404, "Unknown bucket type: nope"},
 		{"GET", "/types/nope/buckets/b/keys?keys=true", nil, 404, `{"error":"Unknown bucket type: nope"}`},
-		{"GET", "/buckets/" + strings.Repeat("b", 2000) + "/keys/" + strings.Repeat("k", 2090) + "?r=x", nil, 414, "type, bucket and key"},
+		{"GET", "/buckets/" + strings.Repeat("b", 2000) + "/keys/" + strings.Repeat("k", 2090) + "?r=x", nil, 414, "the bucket type, bucket and key"},
 		{"GET", "/buckets/" + strings.Repeat("b", 2000) + "/keys/" + strings.Repeat("k", 2089), nil, 404, "not found"},
 	} {
 		c := newCluster(t)
@@ -555,7 +555,7 @@ func TestNoRing(t *testing.T) {
 	a := c.server(t)
 	c.ring = nil
 	for _, method := range []string{"GET", "PUT", "DELETE"} {
-		r := want(t, do(a, method, at, "", "Content-Type", "a/b"), 503, "this node is not ready: it has no ring yet; wait until /readyz answers 200\n")
+		r := want(t, do(a, method, at, "", "Content-Type", "a/b"), 503, "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200\n")
 		if r.Header.Get("Retry-After") == "" {
 			t.Error("no Retry-After")
 		}

@@ -57,7 +57,7 @@ func readStatus(h http.Header, v validators, now func() time.Time) int {
 // warnWeakIfMatch explains a 412 that would otherwise look like a conflict, and that no retry can resolve.
 func (x *exchange) warnWeakIfMatch(h http.Header) {
 	if strings.HasPrefix(header(h, "If-Match"), "W/") {
-		x.warn("A weak ETag never matches If-Match; use the ETag of a plain read, or the field etag of format=json.")
+		x.warn("A weak ETag never matches If-Match; use the ETag of a read without format=json, or the etag field of the JSON response.")
 	}
 }
 

@@ -1,6 +1,10 @@
 package httpapi
 
-import "cartwheel/internal/props"
+import (
+	"strings"
+
+	"cartwheel/internal/props"
+)
 
 // consistency is a set of levels with a name, for those who do not want to think in numbers.
 // A parameter that is given beside it wins over its part of the set.
@@ -51,5 +55,11 @@ func setConsistency(c *consistency, name, value string) string {
 			return ""
 		}
 	}
-	return name + " query parameter must be one of the following words: 'fast', 'default', 'safe' or 'strict'"
+	problem := name + " query parameter must be one of the following words: 'fast', 'default', 'safe' or 'strict'"
+	// Users of Cassandra write consistency=QUORUM or LOCAL_QUORUM.
+	word := strings.TrimPrefix(strings.ToLower(value), "local_")
+	if _, ok := props.ParseQuorum(word); ok {
+		problem += "\nTo set the quorum directly, use r=" + word + " for a read and w=" + word + " for a write."
+	}
+	return problem
 }

@@ -50,9 +50,10 @@ func TestConsistencyOverHTTP(t *testing.T) {
 	c := newCluster(t)
 	a := c.server(t)
 	const unknown = "consistency query parameter must be one of the following words: 'fast', 'default', 'safe' or 'strict'\n"
+	hints := map[string]string{"FAST": "The value must be in lower case: consistency=fast.\n"}
 	for _, word := range []string{"", "FAST", "eventual", "fast,strict", "strict%00"} {
 		for _, method := range []string{"GET", "PUT", "DELETE"} {
-			want(t, do(a, method, at+"?consistency="+word, "x", "Content-Type", "a/b"), 400, unknown)
+			want(t, do(a, method, at+"?consistency="+word, "x", "Content-Type", "a/b"), 400, unknown+hints[word])
 		}
 	}
 	if len(c.gets)+len(c.puts)+len(c.deletes) > 0 {

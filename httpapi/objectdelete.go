@@ -43,7 +43,7 @@ func (a *API) deleteObject(x *exchange, r *http.Request) *failure {
 	del.HasContext = del.HasContext || n.target
 	done, err := a.cfg.Coordinator.Delete(r.Context(), del)
 	if err != nil {
-		return x.failed(err, done.Receipt, del.Timeout > 0)
+		return x.failed(a.withWriteHint(err, opDelete, &o, del.Options), done.Receipt, del.Timeout > 0)
 	}
 	if v, ok := foundNothing(&o, del.Lossy, n.target && found == unhindered, got, done); ok {
 		x.notFound(&v)

@@ -26,7 +26,7 @@ func expiry(h http.Header, ttl time.Duration) (int64, *failure) {
 		named, ok := parseExpires(text, now)
 		if !ok {
 			return 0, bad(badHeader, expiresHeader+` ("expires" in a batch) must be a time like 2030-01-31T12:00:00Z, `+
-				"or a duration above 0 like +90s, +30m or +7d")
+				"or a positive duration like +90s, +30m or +7d")
 		}
 		if ttl == 0 || named.Before(end) {
 			end = named

@@ -11,8 +11,12 @@ import (
 )
 
 const (
-	noSuchVTag      = "no value has this vtag\n"
-	conditionFailed = "a condition of the request does not hold\n"
+	noSuchVTag         = "no sibling of this key has the requested vtag\n"
+	valueNotAcceptable = "the stored value's content type, charset or encoding does not match the request's " +
+		"Accept, Accept-Charset or Accept-Encoding header\n"
+	siblingsNotAcceptable = "the key has siblings, and the Accept header allows neither multipart/mixed nor text/plain; " +
+		"add ?format=json to get all siblings as JSON, or send Accept: multipart/mixed\n"
+	conditionFailed = "precondition failed: the stored object does not satisfy the request's conditional headers\n"
 )
 
 // getObject answers GET and HEAD of an object. If several things are wrong, the first step that finds one answers.
@@ -66,8 +70,11 @@ func (x *exchange) show(r *http.Request, v *view, vtag optional[string]) *failur
 		x.packing, acceptable = chooseForm(r.Header, one)
 	}
 	switch {
+	case !acceptable && several:
+		x.plain(v, http.StatusNotAcceptable, siblingsNotAcceptable)
+		return nil
 	case !acceptable:
-		x.plain(v, http.StatusNotAcceptable, "nothing that Accept, Accept-Charset and Accept-Encoding allow is stored here\n")
+		x.plain(v, http.StatusNotAcceptable, valueNotAcceptable)
 		return nil
 	case picked == nil:
 		x.plain(v, http.StatusNotFound, noSuchVTag)

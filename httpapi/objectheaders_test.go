@@ -204,7 +204,7 @@ func TestMetadata(t *testing.T) {
 		"X-Riak-Index-a":     {"1", "Unknown field type for field: 'a'.\n", 400},
 		"X-Riak-Index-a_Int": {"x", "Could not parse field 'a_int', value 'x'.\n", 400},
 		"Link":               {"nonsense", "Invalid Link header. Links must be of the form\n</buckets/BUCKET/keys/KEY>; riaktag=\"TAG\"\n", 400},
-		"X-Riak-Meta-Big":    {strings.Repeat("x", 1000), "the metadata takes 1015 bytes, the limit is 1000\n", 431},
+		"X-Riak-Meta-Big":    {strings.Repeat("x", 1000), "the metadata is 1015 bytes, but the limit is 1000\n", 431},
 	} {
 		_, f := metadata(http.Header{http.CanonicalHeaderKey(name): {test.value}}, 1000)
 		if f == nil || f.status != test.status || f.text != test.text {

@@ -20,10 +20,10 @@ func idempotencyKey(h http.Header) (string, *failure) {
 		return "", nil
 	}
 	if len(lines) != 1 || lines[0] == "" || len(lines[0]) > maxIdempotencyBytes {
-		return "", bad(badHeader, "Idempotency-Key must be given once and have 1 to 255 bytes")
+		return "", bad(badHeader, "Idempotency-Key must be sent only once, and must be 1 to 255 bytes long")
 	}
 	if len(h["X-Cartwheel-Request-Id"]) > 0 {
-		return "", bad(badHeader, "Idempotency-Key and X-Cartwheel-Request-Id both name the write; send one of them")
+		return "", bad(badHeader, "Idempotency-Key cannot be combined with X-Cartwheel-Request-Id; send only one of them")
 	}
 	return lines[0], nil
 }

@@ -47,8 +47,8 @@ func TestNamedRequest(t *testing.T) {
 func TestIdempotencyKeyForm(t *testing.T) {
 	c := newCluster(t)
 	a := c.server(t)
-	const form = "Idempotency-Key must be given once and have 1 to 255 bytes\n"
-	const both = "Idempotency-Key and X-Cartwheel-Request-Id both name the write; send one of them\n"
+	const form = "Idempotency-Key must be sent only once, and must be 1 to 255 bytes long\n"
+	const both = "Idempotency-Key cannot be combined with X-Cartwheel-Request-Id; send only one of them\n"
 	for _, test := range []struct {
 		headers []string
 		text    string

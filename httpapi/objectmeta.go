@@ -53,7 +53,7 @@ func metadata(h http.Header, limit int64) ([]vclock.Pair, *failure) {
 	}
 	if size > limit {
 		return nil, refusal(http.StatusRequestHeaderFieldsTooLarge, metadataTooLarge,
-			"the metadata takes "+strconv.FormatInt(size, 10)+" bytes, the limit is "+strconv.FormatInt(limit, 10)+"\n")
+			"the metadata is "+strconv.FormatInt(size, 10)+" bytes, but the limit is "+strconv.FormatInt(limit, 10)+"\n")
 	}
 	if len(pairs) > 1 {
 		slices.SortStableFunc(pairs, func(a, b vclock.Pair) int { return cmp.Compare(a.Name, b.Name) })
@@ -61,7 +61,8 @@ func metadata(h http.Header, limit int64) ([]vclock.Pair, *failure) {
 	if len(pairs) > maxMetaLines {
 		if n := metaLines(pairs); n > maxMetaLines {
 			return nil, refusal(http.StatusRequestHeaderFieldsTooLarge, metadataTooLarge,
-				"the metadata has "+strconv.Itoa(n)+" fields, the limit is "+strconv.Itoa(maxMetaLines)+": many clients could not read the object\n")
+				"the metadata has "+strconv.Itoa(n)+" fields, but the limit is "+strconv.Itoa(maxMetaLines)+", "+
+					"because many HTTP clients cannot read a response with more headers\n")
 		}
 	}
 	return pairs, nil

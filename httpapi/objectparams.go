@@ -96,10 +96,28 @@ func parseParams(raw string) (p params, problems []string) {
 			continue
 		}
 		if problem := parameters[i].apply(&p, parameters[i].name, v.value); problem != "" {
-			problems = append(problems, problem)
+			problems = append(problems, parameters[i].explain(problem, v.value))
 		}
 	}
 	return p, problems
+}
+
+// explain adds a line to the problem with a value if the same value is valid in lower case.
+func (param parameter) explain(problem, value string) string {
+	lower := strings.ToLower(value)
+	if lower == value || param.apply(new(params), param.name, lower) != "" {
+		return problem
+	}
+	return problem + "\nThe value must be in lower case: " + param.name + "=" + lower + "."
+}
+
+// inOneLine joins problems for an error in JSON. A problem may have a second line with a hint.
+func inOneLine(problems []string) string {
+	lines := make([]string, len(problems))
+	for i, problem := range problems {
+		lines[i] = strings.ReplaceAll(strings.TrimSuffix(problem, "."), "\n", ". ")
+	}
+	return strings.Join(lines, "; ")
 }
 
 func setLevel(o *optional[quorum.Level], name, value string) string {
@@ -137,7 +155,7 @@ func setTimeout(o *optional[time.Duration], value string) string {
 	// 32 bits of milliseconds are 24 days, which no request takes.
 	ms, err := strconv.ParseInt(value, 10, 32)
 	if err != nil {
-		return "Bad timeout value " + strconv.Quote(value)
+		return "Bad timeout value " + strconv.Quote(value) + "\nThe timeout must be a whole number of milliseconds, such as timeout=5000."
 	}
 	*o = optional[time.Duration]{time.Duration(ms) * time.Millisecond, true}
 	return ""
@@ -162,7 +180,7 @@ func refuseAsis(name, value string) string {
 		return problem
 	}
 	if asis.value {
-		return "asis=true is not possible: every write gets an identity of its own"
+		return "asis=true is not supported, because every write must be assigned a new version"
 	}
 	return ""
 }

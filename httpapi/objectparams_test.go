@@ -12,6 +12,7 @@ import (
 )
 
 const quorumWords = " query parameter must be an integer or one of the following words: 'one', 'quorum' or 'all'"
+const unit = "\n" + timeoutHint + "."
 
 func TestParseParams(t *testing.T) {
 	lvl := func(l quorum.Level) optional[quorum.Level] { return optional[quorum.Level]{l, true} }
@@ -47,14 +48,14 @@ func TestParseParams(t *testing.T) {
 		{"r=-1", params{}, []string{"r" + quorumWords}},
 		{"r=1.5", params{}, []string{"r" + quorumWords}},
 		{"r=99999999999999999999", params{}, []string{"r" + quorumWords}},
-		{"r=ONE", params{}, []string{"r" + quorumWords}},
+		{"r=ONE", params{}, []string{"r" + quorumWords + "\nThe value must be in lower case: r=one."}},
 		{"pw=backend", params{}, []string{"pw" + quorumWords}},
-		{"basic_quorum=1&w=x&r=y&timeout=abc", params{}, []string{`Bad timeout value "abc"`, "r" + quorumWords, "w" + quorumWords,
+		{"basic_quorum=1&w=x&r=y&timeout=abc", params{}, []string{`Bad timeout value "abc"` + unit, "r" + quorumWords, "w" + quorumWords,
 			"basic_quorum query parameter must be true or false"}},
-		{"timeout=", params{}, []string{`Bad timeout value ""`}},
-		{"timeout=1e3", params{}, []string{`Bad timeout value "1e3"`}},
-		{"timeout=%22%0a", params{}, []string{`Bad timeout value "\"\n"`}},
-		{"asis=true", params{}, []string{"asis=true is not possible: every write gets an identity of its own"}},
+		{"timeout=", params{}, []string{`Bad timeout value ""` + unit}},
+		{"timeout=1e3", params{}, []string{`Bad timeout value "1e3"` + unit}},
+		{"timeout=%22%0a", params{}, []string{`Bad timeout value "\"\n"` + unit}},
+		{"asis=true", params{}, []string{"asis=true is not supported, because every write must be assigned a new version"}},
 		{"asis=x", params{}, []string{"asis query parameter must be true or false"}},
 		{"sloppy_quorum=yes", params{}, []string{"sloppy_quorum query parameter must be true or false"}},
 		{"read_repair=never", params{}, []string{"read_repair query parameter must be 'before' or 'after'"}},

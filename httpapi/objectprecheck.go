@@ -146,7 +146,7 @@ func precheckOptions(o quorum.Options, n need) quorum.Options {
 }
 
 // contextMissing is the answer to a blind write where a context is required.
-const contextMissing = "this bucket takes no write without a context where a value exists (require_context): " +
+const contextMissing = "the key already has a value, and this bucket requires a context to overwrite it (require_context); " +
 	"read the key, and send its X-Riak-Vclock with the write\n"
 
 func refuseBlind() *failure {

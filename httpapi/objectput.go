@@ -54,7 +54,7 @@ func (a *API) putObject(x *exchange, r *http.Request) *failure {
 	}
 	done, err := a.cfg.Coordinator.Put(r.Context(), put)
 	if err != nil {
-		return x.failed(err, done.Receipt, put.Timeout > 0)
+		return x.failed(a.withWriteHint(err, opPut, &o, put.Options), done.Receipt, put.Timeout > 0)
 	}
 	x.notes += expiresNote(&put, got.Object, done.Object)
 	return a.stored(x, r, &o, &put, done)
@@ -175,9 +175,10 @@ func causalContext(h http.Header, bind binding) (clock vclock.Clock, has bool, f
 	case err == nil:
 		return clock, true, nil
 	case errors.Is(err, vclock.ErrContextForeign):
-		return nil, false, bad(badContext, "X-Riak-Vclock belongs to another key or another cluster; read this key and send back its own")
+		return nil, false, bad(badContext, "X-Riak-Vclock belongs to another key or another cluster; "+
+			"read this key and use the X-Riak-Vclock from that response")
 	}
-	return nil, false, bad(badContext, "X-Riak-Vclock is damaged; send back the one that was read, unchanged")
+	return nil, false, bad(badContext, "X-Riak-Vclock is corrupt; send the header exactly as a read returned it")
 }
 
 // requestID is the client's own name of the write, by which a retry is recognized; zero without one.

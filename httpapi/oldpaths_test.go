@@ -82,7 +82,7 @@ func TestOldBucket(t *testing.T) {
 	}
 	want(t, do(a, "GET", "/riak", ""), 200, `{"buckets":[]}`+"\n")
 	want(t, do(a, "GET", "/riak/?buckets=true", ""), 200, `{"buckets":["b"]}`+"\n")
-	want(t, do(a, "GET", "/riak/b?timeout=x", ""), 400, `{"error":"Bad timeout value \"x\""}`+"\n")
+	want(t, do(a, "GET", "/riak/b?timeout=x", ""), 400, `{"error":"Bad timeout value \"x\". `+timeoutHint+`"}`+"\n")
 	if !json.Valid([]byte(text(t, do(a, "GET", "/riak/b?keys=true", "")))) {
 		t.Error("not JSON")
 	}

@@ -16,7 +16,7 @@ info:
 
     A node that requires tokens answers 401 with `WWW-Authenticate` without a valid one, 403 if its role or its buckets do
     not allow the request, and 426 if it came without TLS. Operations with an empty `security` need none. A client
-    beyond its rate gets 429 with `Retry-After`. docs/security.md says which role each operation needs.
+    beyond its rate gets 429 with `Retry-After`. docs/operate/tokens.md says which role each operation needs.
 
     Any response about objects, batches, lists or properties can have the header `X-Cartwheel-Warning`. It names query
     parameters that are unknown or have no effect on the request. It never changes the status or the body.

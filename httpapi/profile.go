@@ -28,11 +28,11 @@ func getProfiles(x *exchange, _ *http.Request) *failure {
 func getProfile(x *exchange, r *http.Request) *failure {
 	name := x.match.Vars["profile"]
 	if !slices.Contains(profiles, name) {
-		return &failure{status: http.StatusNotFound, text: "there is no such profile; there are " + strings.Join(profiles, ", ")}
+		return &failure{status: http.StatusNotFound, text: "unknown profile; the available profiles are " + strings.Join(profiles, ", ")}
 	}
 	r.Form = r.URL.Query() // pprof would look into the body as well
 	if n, err := strconv.Atoi(r.Form.Get("seconds")); r.Form.Has("seconds") && (err != nil || n < 1 || n > maxProfileSeconds) {
-		return bad(badParameter, "seconds must be 1 to "+strconv.Itoa(maxProfileSeconds))
+		return bad(badParameter, "seconds must be between 1 and "+strconv.Itoa(maxProfileSeconds))
 	}
 	switch {
 	case x.head:

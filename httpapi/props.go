@@ -137,12 +137,13 @@ func (a *API) mayChange(r *http.Request, key ring.Key, change props.Change) *fai
 	}
 	empty, err := a.cfg.Properties.BucketEmpty(r.Context(), key.Type, key.Bucket)
 	if err != nil {
-		return later(unavailable, "n_val can change only while "+what+" is empty, which cannot be told now: "+err.Error())
+		return later(unavailable, "n_val can be changed only while "+what+" is empty, "+
+			"and this cannot be checked at the moment: "+err.Error())
 	}
 	if !empty {
 		return refusal(http.StatusConflict, badProperties,
-			"n_val can change only while "+what+" is empty; deleted keys count until they are reaped, which can take a day; "+
-				"copy the objects to a bucket that has the other n_val")
+			"n_val can be changed only while "+what+" is empty, and deleted keys count until their tombstones are reaped (up to a "+
+				"day); copy the objects to a new bucket with the desired n_val instead")
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func TestRefusedProps(t *testing.T) {
 	c := newCluster(t)
 	a := c.server(t)
 	const form = "bucket PUT must be a JSON object of the form:\n{\"props\":{...bucket properties...}}\n"
-	change(t, a, "{}", 400, form+"there is no \"props\" in it\n")
+	change(t, a, "{}", 400, form+"the field \"props\" is missing\n")
 	change(t, a, `{"props":{"r":1,}}`, 400, form+"line 1, column 17: expected a name in double quotes, found '}'\n")
 	change(t, a, `{"props":{"r":0,"allow_mult":"maybe","w":"one"}}`, 400, `{"allow_mult":"not_boolean","r":"not_valid_quorum"}`+"\n")
 	change(t, a, `{"props":{"x":"`+strings.Repeat("y", 100<<10)+`"}}`, 413, "-")
@@ -78,7 +78,7 @@ func TestRefusedProps(t *testing.T) {
 	want(t, do(a, "PUT", bucketProps, `{"props":{"w":"one"}}`, "Content-Type", "application/json; charset=utf-8"), 204, "")
 
 	c.apply = func(props.Change) error { return fmt.Errorf("%w: too many", props.ErrFull) }
-	change(t, a, `{"props":{}}`, 507, `{"error":"props: no room for more properties: too many"}`+"\n")
+	change(t, a, `{"props":{}}`, 507, `{"error":"the cluster's limit for bucket properties is reached: too many"}`+"\n")
 	c.apply = func(props.Change) error { return errors.New("no disk") }
 	change(t, a, `{"props":{}}`, 503, `{"error":"no disk"}`+"\n")
 }
@@ -91,8 +91,8 @@ func TestNVal(t *testing.T) {
 	put(t, a, "/buckets/other/keys/k", "x")
 	change(t, a, `{"props":{"n_val":2}}`, 204, "")
 	put(t, a, at, "x")
-	change(t, a, `{"props":{"n_val":3}}`, 409, `{"error":"n_val can change only while the bucket is empty; `+
-		`deleted keys count until they are reaped, which can take a day; copy the objects to a bucket that has the other n_val"}`+"\n")
+	change(t, a, `{"props":{"n_val":3}}`, 409, `{"error":"n_val can be changed only while the bucket is empty, and deleted keys count `+
+		`until their tombstones are reaped (up to a day); copy the objects to a new bucket with the desired n_val instead"}`+"\n")
 	change(t, a, `{"props":{"n_val":2,"r":"one"}}`, 204, "") // no change of it
 	want(t, do(a, "DELETE", bucketProps, ""), 409, "-")
 	if p := shownProps(t, a, bucketProps); p["n_val"] != 2.0 || p["r"] != "one" {
@@ -100,7 +100,7 @@ func TestNVal(t *testing.T) {
 	}
 	c.empty = func() (bool, error) { return true, errors.New("n2 is away") }
 	r := do(a, "DELETE", bucketProps, "")
-	want(t, r, 503, `{"error":"n_val can change only while the bucket is empty, which cannot be told now: n2 is away"}`+"\n")
+	want(t, r, 503, `{"error":"n_val can be changed only while the bucket is empty, and this cannot be checked at the moment: n2 is away"}`+"\n")
 	if r.Header.Get("Retry-After") == "" {
 		t.Error("no Retry-After")
 	}

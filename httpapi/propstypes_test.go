@@ -73,14 +73,14 @@ func TestRefusedTypes(t *testing.T) {
 	c := newCluster(t)
 	a := c.server(t)
 	const form = "bucket type PUT must be a JSON object of the form:\n{\"props\":{...bucket properties...}}\n"
-	changeType(t, a, "t", `{"props":1}`, 400, form+"\"props\" is no JSON object\n")
+	changeType(t, a, "t", `{"props":1}`, 400, form+"the field \"props\" is not a JSON object\n")
 	changeType(t, a, "t", `{"props":{"r":0,"datatype":"set","consistent":true,"resolve":"x"}}`, 400,
 		`{"consistent":"not_supported","datatype":"cannot_be_set","r":"not_valid_quorum","resolve":"not_valid_resolve"}`+"\n")
 	changeType(t, a, "t", `{"props":{"x":"`+strings.Repeat("y", 100<<10)+`"}}`, 413, "-")
 	changeType(t, a, "t", `{"props":{"x":"`+strings.Repeat("y", 200<<10)+`"}}`, 413, "-")
 	want(t, do(a, "PUT", "/types/t/props", `{"props":{}}`, "Content-Type", "text/plain"), 415, "-")
 	for _, name := range []string{"a%2Fb", "%00", "%0A", "%FF", strings.Repeat("x", 256)} {
-		changeType(t, a, name, `{"props":{}}`, 400, `{"error":"the name of a bucket type is 1 to 255 bytes of printable UTF-8 without a slash; . and .. are none"}`+"\n")
+		changeType(t, a, name, `{"props":{}}`, 400, `{"error":"the name of a bucket type must be 1 to 255 bytes of printable UTF-8, must not contain a slash, and must not be \".\" or \"..\""}`+"\n")
 	}
 	changeType(t, a, strings.Repeat("x", 5000), `{"props":{}}`, 414, "-")
 
@@ -127,7 +127,7 @@ func TestTypeNVal(t *testing.T) {
 	want(t, do(a, "DELETE", other, ""), 204, "")
 	c.empty = func() (bool, error) { return false, errors.New("n2 is away") }
 	changeType(t, a, "new", `{"props":{"n_val":3}}`, 204, "")
-	changeType(t, a, "other", `{"props":{"n_val":1}}`, 503, `{"error":"n_val can change only while every bucket of the type is empty, which cannot be told now: n2 is away"}`+"\n")
+	changeType(t, a, "other", `{"props":{"n_val":1}}`, 503, `{"error":"n_val can be changed only while every bucket of the type is empty, and this cannot be checked at the moment: n2 is away"}`+"\n")
 }
 
 // FuzzTypeProps: a name and a body make or change a type, or are refused with a sentence and

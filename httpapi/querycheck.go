@@ -53,7 +53,7 @@ func (r *queryRules) check(raw string) queryCheck {
 			}
 		case seen&(1<<i) != 0:
 			if c.hasRoom() {
-				c.add(quoteInput(name) + " is given more than once; only the first value counts.")
+				c.add(quoteInput(name) + " is given more than once; only the first value is used.")
 			}
 		default:
 			seen |= 1 << i
@@ -102,7 +102,7 @@ func (c *queryCheck) checkFormat(value string) bool {
 // checkReturnBody reports whether the value asks for the body.
 func (c *queryCheck) checkReturnBody(value string) bool {
 	if !affirmed(value) && !isDenied(value) {
-		c.add("The returnbody value " + quoteInput(value) + " counts as false; did you mean returnbody=true?")
+		c.add("The returnbody value " + quoteInput(value) + " is treated as false; did you mean returnbody=true?")
 	}
 	return affirmed(value)
 }
@@ -157,7 +157,7 @@ func (x *exchange) warnUnusedByWrite(p *params, readsFirst bool) {
 		x.warn(`"r" has no effect on an unconditional write; the write quorum is w.`)
 	}
 	if p.pr.set {
-		x.warn(`"pr" has no effect on an unconditional write; a write takes pw.`)
+		x.warn(`"pr" has no effect on an unconditional write; the equivalent for writes is pw.`)
 	}
 	if p.notFoundOK.set {
 		x.warn(`"notfound_ok" has no effect on an unconditional write.`)

@@ -98,7 +98,7 @@ var parameterSynonyms = map[string]string{
 func parameterAdvice(name string) string {
 	switch strings.ToLower(name) {
 	case "ttl", "expires", "expire", "expiry":
-		return "to let a value expire, write it with a header such as " + expiresHeader + ": +60s, or set the bucket property ttl."
+		return "to make a value expire, write it with a header such as " + expiresHeader + ": +60s, or set the bucket property ttl."
 	case "vclock", "context":
 		return "send the context in the header X-Riak-Vclock."
 	case "n", "n_val":
@@ -106,7 +106,7 @@ func parameterAdvice(name string) string {
 	case "allow_mult", "last_write_wins", "require_context":
 		return "it is a bucket property."
 	case "stream", "count":
-		return "a list takes keys=" + strings.ToLower(name) + " or buckets=" + strings.ToLower(name) + "."
+		return "to " + strings.ToLower(name) + " a list, use keys=" + strings.ToLower(name) + " or buckets=" + strings.ToLower(name) + "."
 	}
 	return ""
 }

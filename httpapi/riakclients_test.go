@@ -194,7 +194,7 @@ func TestClientsAskForWhatIsNotHere(t *testing.T) {
 		"GET /buckets/b/index/age_int/30":                  "indexes_not_supported",
 		"GET /buckets/b/index/age_int/30/40?max_results=5": "indexes_not_supported",
 		"GET /types/default/buckets/b/index/$key/a/z":      "indexes_not_supported",
-		"POST /mapred/?chunked=true":                       "map/reduce",
+		"POST /mapred/?chunked=true":                       "MapReduce",
 		"GET /solr/b/select?q=x":                           "search",
 		"GET /search/index/b":                              "search",
 		"POST /buckets/b/counters/c":                       "counters",

@@ -124,7 +124,8 @@ func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // refuseMethod answers a method that the resource does not have.
 func (s *resource) refuseMethod(x *exchange, r *http.Request) {
 	if !known(r.Method) {
-		x.refuseFor(x.hasKey(), &failure{status: http.StatusNotImplemented, text: fmt.Sprintf("no resource knows the method %.32s\n", r.Method)})
+		x.refuseFor(x.hasKey(), &failure{status: http.StatusNotImplemented, text: fmt.Sprintf("the HTTP method "+
+			"%.32s is not supported\n", r.Method)})
 		return
 	}
 	// Below a bucket type that does not exist nothing does. Not everybody may learn which do.
@@ -135,7 +136,7 @@ func (s *resource) refuseMethod(x *exchange, r *http.Request) {
 		}
 	}
 	x.Header()["Allow"] = []string{s.allow}
-	x.refuseFor(x.hasKey(), &failure{status: http.StatusMethodNotAllowed, text: "this resource has no " + r.Method + "\n"})
+	x.refuseFor(x.hasKey(), &failure{status: http.StatusMethodNotAllowed, text: "the method " + r.Method + " is not allowed for this resource\n"})
 }
 
 // hasKey reports whether the path is that of an object.

@@ -151,7 +151,7 @@ func TestTruncatedBody(t *testing.T) {
 	r.Header.Set("Content-Type", "a/b")
 	w := httptest.NewRecorder()
 	a.ServeHTTP(w, r)
-	want(t, w.Result(), 400, "the body cannot be read to its end\n")
+	want(t, w.Result(), 400, "the request body is truncated or malformed\n")
 	if len(cl.puts) > 0 || w.Header().Get("Connection") != "close" {
 		t.Error("half a body was stored, or the connection is kept")
 	}

@@ -89,7 +89,7 @@ func (a *API) notReady(s Status) string {
 	case s.NotReady != "":
 		return s.NotReady
 	case a.cfg.Node.Ring() == nil:
-		return "the node has no ring yet"
+		return "the node has not joined a cluster yet"
 	}
 	return ""
 }
@@ -98,7 +98,7 @@ func (a *API) notReady(s Status) string {
 func (a *API) getReady(x *exchange, _ *http.Request) *failure {
 	if why := a.notReady(a.cfg.Node.Status()); why != "" {
 		if x.caller.stranger() { // the reason may name members and files
-			why = "not ready; a request with a token is told why"
+			why = "not ready; send a token to see the reason"
 		}
 		return &failure{status: http.StatusServiceUnavailable, text: why}
 	}
@@ -166,5 +166,5 @@ func plainStat(v any) string {
 	case bool:
 		return strconv.FormatBool(v)
 	}
-	panic("httpapi: a statistic of an unknown type")
+	panic("httpapi: a statistic has an unknown type")
 }

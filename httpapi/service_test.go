@@ -54,7 +54,7 @@ func TestReady(t *testing.T) {
 	c.status.NotReady = "it catches up"
 	want(t, do(a, "GET", "/readyz", ""), 503, `{"error":"it catches up"}`+"\n")
 	c.status, c.ring = Status{}, nil
-	want(t, do(a, "GET", "/readyz", ""), 503, `{"error":"the node has no ring yet"}`+"\n")
+	want(t, do(a, "GET", "/readyz", ""), 503, `{"error":"the node has not joined a cluster yet"}`+"\n")
 }
 
 // Whatever "/" advertises is there: the paths that clients make from it do not end in "no
@@ -176,7 +176,7 @@ func TestExplain(t *testing.T) {
 		t.Errorf("owners %+v", v.Owners)
 	}
 	for _, query := range []string{"", "?bucket=b", "?key=k", "?bucket=%zz&key=k"} {
-		want(t, do(a, "GET", "/cluster/explain"+query, ""), 400, `{"error":"give the key as ?bucket=B&key=K"}`+"\n")
+		want(t, do(a, "GET", "/cluster/explain"+query, ""), 400, `{"error":"bucket and key are required: use ?bucket=BUCKET&key=KEY"}`+"\n")
 	}
 	want(t, do(a, "GET", "/cluster/explain?bucket=b&key=k&type=nope", ""), 404, "-")
 	want(t, do(a, "GET", "/cluster/explain?bucket=b&key="+strings.Repeat("k", 4096), ""), 414, "-")

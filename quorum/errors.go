@@ -8,14 +8,14 @@ import (
 // Errors of the coordinator. What a client can do about each is in the text.
 var (
 	ErrTimeout    = errors.New("quorum: request timed out")
-	ErrNotReady   = errors.New("quorum: this node has no ring yet; wait until /readyz answers 200")
-	ErrOverloaded = errors.New("quorum: too many requests are under way; try again later")
-	ErrNoRoom     = errors.New("quorum: other objects take the memory that there is for them; try again later")
-	ErrClosed     = errors.New("quorum: the node is stopping")
+	ErrNotReady   = errors.New("quorum: this node has not joined a cluster yet; wait until /readyz returns 200")
+	ErrOverloaded = errors.New("quorum: too many requests are in flight; try again later")
+	ErrNoRoom     = errors.New("quorum: the memory budget for objects is used up by other requests; try again later")
+	ErrClosed     = errors.New("quorum: the node is shutting down")
 )
 
 // errDead is the answer of members that an operator has given up. They are not asked for it.
-var errDead = &RefusedError{Reason: Unreachable, Text: "quorum: the member was given up"}
+var errDead = &RefusedError{Reason: Unreachable, Text: "an owner of the key was force-removed from the cluster"}
 
 // UnsatisfiedError says that a level was out of reach. errors.As and errors.Is see Causes.
 //
@@ -49,9 +49,9 @@ type LevelError struct {
 
 func (e *LevelError) Error() string {
 	if e.Value < 0 {
-		return fmt.Sprintf("quorum: %s=%d is neither a number of replicas nor a word", e.Level, e.Value)
+		return fmt.Sprintf("quorum: %s=%d is not a valid quorum", e.Level, e.Value)
 	}
-	return fmt.Sprintf("quorum: %s=%d is more than the bucket's n_val of %d", e.Level, e.Value, e.N)
+	return fmt.Sprintf("quorum: %s=%d is larger than the bucket's n_val of %d", e.Level, e.Value, e.N)
 }
 
 // Reason is why a replica refused an operation.

@@ -143,5 +143,5 @@ func (f *forward) unlessGivenUp(member int, err error) error {
 	if i, known := now.Index(f.core.route.view.UUID(member)); known && !now.Members()[i].Dead {
 		return err
 	}
-	return &RefusedError{Reason: Unreachable, Text: "quorum: the owner that had the put was given up"}
+	return &RefusedError{Reason: Unreachable, Text: "the owner that the write was forwarded to was force-removed from the cluster"}
 }

@@ -300,7 +300,7 @@ func (p *put) passOn(cause error) {
 		return
 	}
 	if cause == nil {
-		cause = &RefusedError{Reason: WrongRing, Text: "quorum: a put was forwarded to a node that may not mint it"}
+		cause = &RefusedError{Reason: WrongRing, Text: "the write was forwarded to a node that is not allowed to coordinate writes for this key"}
 	}
 	p.giveUp(cause)
 }

@@ -150,7 +150,7 @@ func DecodeRecord(b []byte) (Record, error) {
 	d := decode(b)
 	r := Record{Actor: Actor{Run: d.Uint64(), Epoch: d.Uint(math.MaxUint64)}}
 	if d.Err() == nil && (r.Actor.Run == 0) != (r.Actor.Epoch == 0) {
-		d.Fail("half an actor")
+		d.Fail("incomplete actor id")
 	}
 	if d.Err() != nil {
 		return Record{}, d.Err()
@@ -228,7 +228,7 @@ func (d *decoder) sibling(c Clock) Sibling {
 	}
 	// back is below the entry's counter, or the dot's own counter would be 0 or less.
 	if at >= uint64(len(c)) || back >= c[at].Counter {
-		d.Fail("dot outside of the clock")
+		d.Fail("dot is not covered by the clock")
 		return Sibling{}
 	}
 	s := Sibling{Dot: Dot{Actor: c[at].Actor, Counter: c[at].Counter - back}}

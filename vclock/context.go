@@ -11,8 +11,9 @@ import (
 // Errors of [DecodeContext]. A context that cannot be used is refused, never taken as an
 // empty one: an empty or foreign context would silently cover or duplicate other values.
 var (
-	ErrContextDamaged = errors.New("vclock: the context is damaged or of an unknown version; send back the one that was read, unchanged")
-	ErrContextForeign = errors.New("vclock: the context belongs to another key or another cluster; read this key and send back its own")
+	ErrContextDamaged = errors.New("vclock: the context is corrupt or has an unknown format; send the context exactly as a read returned it")
+	ErrContextForeign = errors.New("vclock: the context belongs to another key or another cluster; " +
+		"read this key and use the context from that response")
 )
 
 // formatContext is the first byte of a decoded context.
