@@ -113,7 +113,7 @@ func (a *audit) write(e Event, count int) {
 	if a.file != nil {
 		err := slog.NewJSONHandler(a.file, nil).Handle(context.Background(), line)
 		if a.unwritten.set(err) {
-			a.log.Error("the audit log cannot be written: its lines follow here", "err", err)
+			a.log.Error("cannot write to the audit log; writing audit events to this log instead", "err", err)
 		}
 		if err == nil {
 			return
@@ -129,7 +129,7 @@ func (a *audit) reopen() error {
 	}
 	f, err := os.OpenFile(a.path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if a.unopened.set(err) {
-		a.log.Error("the audit log cannot be opened", "err", err)
+		a.log.Error("cannot open the audit log", "err", err)
 	}
 	if err != nil {
 		return fmt.Errorf("audit log: %w", err)

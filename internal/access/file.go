@@ -33,7 +33,7 @@ func List(path string) ([]Token, error) {
 func Add(path string, t Token) error {
 	return inFile(path, edit(path, func(f *file) error {
 		if f.index(t.Name) >= 0 {
-			return fmt.Errorf("it has a token named %s already: choose another name, or remove that one first", t.Name)
+			return fmt.Errorf("a token named %s already exists; choose another name, or remove the existing token first", t.Name)
 		}
 		var entry yaml.Node
 		f.list().Style, f.list().Content = 0, append(f.list().Content, &entry)
@@ -54,7 +54,7 @@ func Remove(path, name string) error {
 	return inFile(path, edit(path, func(f *file) error {
 		i := f.index(name)
 		if i < 0 {
-			return fmt.Errorf("it has no token named %q", Redact(name))
+			return fmt.Errorf("there is no token named %q", Redact(name))
 		}
 		f.list().Content = slices.Delete(f.list().Content, i, i+1)
 		return nil
@@ -83,7 +83,7 @@ func read(path string) ([]byte, error) {
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
 	if len(data) > maxFileBytes {
-		return nil, fmt.Errorf("it is larger than %d MiB", maxFileBytes>>20)
+		return nil, fmt.Errorf("the file is larger than %d MiB", maxFileBytes>>20)
 	}
 	return data, err
 }
@@ -107,11 +107,11 @@ func edit(path string, change func(*file) error) error {
 	}
 	defer dir.Close()
 	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX); err != nil {
-		return fmt.Errorf("lock its directory: %w", err)
+		return fmt.Errorf("lock the directory: %w", err)
 	}
 	f, err := load(path)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errEmpty) {
-		f, err = parse([]byte("# Who may use the cluster; see cartwheel token --help. Every node needs this file.\n\n[]"))
+		f, err = parse([]byte("# The tokens that may access the cluster. Every node needs this file. See \"cartwheel token --help\".\n\n[]"))
 	}
 	if err != nil {
 		return err
@@ -124,7 +124,7 @@ func edit(path string, change func(*file) error) error {
 		return err
 	}
 	if _, err := parse(data); err != nil {
-		return fmt.Errorf("the change would break it: %w", err)
+		return fmt.Errorf("the change would make the file invalid: %w", err)
 	}
 	return errors.Join(replace(path, data), dir.Sync())
 }

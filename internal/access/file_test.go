@@ -73,11 +73,11 @@ func TestMistakesNameTheirLineAndNoSecret(t *testing.T) {
 	_, secret, err := NewToken("x", Read)
 	must(t, err)
 	for _, c := range [][3]string{
-		{"buckets", "bucket", "line 3: there is no field"}, {"[carts]", "[]", "line 3"}, {"[carts]", "", "line 3"},
+		{"buckets", "bucket", "line 3: unknown field"}, {"[carts]", "[]", "line 3"}, {"[carts]", "", "line 3"},
 		{"carts", "c*s", "line 3"}, {"carts", "*", "line 3"}, {"write", "wirte", "line 2"}, {"  role", "\trole", "line 2"},
 		{"shop", secret, "line 1"}, {"write", secret, "line 2"}, {"role", secret, "line 2"}, {"abab", secret, "line 4"},
 		{"  role: write\n", "", "line 1: the token has no role"}, {shop, shop + shop, "line 5"}, {shop, shop + "  name: b", "line 5"},
-		{shop, "", "empty"}, {shop, secret, "no list"}, {shop, shop + "---\n" + shop, "follows"}, {shop, "- &a [*a]", "line 1"},
+		{shop, "", "empty"}, {shop, secret, "expected a list"}, {shop, shop + "---\n" + shop, "after the list"}, {shop, "- &a [*a]", "line 1"},
 	} {
 		_, err := parse([]byte(strings.Replace(shop, c[0], c[1], 1)))
 		if err == nil || !strings.Contains(err.Error(), c[2]) || strings.Contains(err.Error(), secret[4:]) {

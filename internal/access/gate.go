@@ -64,7 +64,7 @@ func (g *Gate) Reload(s Settings) error {
 	}
 	err := g.load(s)
 	if g.failure.set(err) {
-		g.log.Error("the tokens were not reloaded: access stays as it was", "err", err)
+		g.log.Error("cannot reload the tokens; the previous tokens and access settings stay in effect", "err", err)
 	}
 	g.limits.forget(time.Now())
 	g.observed.forget(time.Now())
@@ -91,9 +91,10 @@ func (g *Gate) load(s Settings) (err error) {
 	p := newPolicy(s, f.tokens)
 	g.policy.Store(p)
 	g.content = content
-	g.log.Info("access is set", "auth", s.Mode, "tokens", len(f.tokens), "digest", p.digest, "client-rate", s.Rate)
+	g.log.Info("access control configured", "auth", s.Mode, "tokens", len(f.tokens), "digest", p.digest, "client-rate", s.Rate)
 	if s.Mode == Observe {
-		g.log.Warn(`auth is observe, which protects nothing: say require once "cartwheel status" names no more clients`)
+		g.log.Warn("auth is set to observe, so requests without a valid token are still served; " +
+			`set it to require once "cartwheel status" lists no such clients`)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ type file struct {
 func (f *file) list() *yaml.Node { return f.document.Content[0] }
 
 // errEmpty keeps a file that somebody has just begun to write from locking everybody out.
-var errEmpty = errors.New("the file is empty: cartwheel token add makes a token")
+var errEmpty = errors.New(`the file is empty; create a token with "cartwheel token add"`)
 
 // parse reads a tokens file. It is strict, as a field that it passed over could be the one that confines a token.
 func parse(data []byte) (*file, error) {
@@ -32,10 +32,10 @@ func parse(data []byte) (*file, error) {
 		return nil, errors.New(Redact(strings.TrimPrefix(err.Error(), "yaml: ")))
 	}
 	if !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF) {
-		return nil, errors.New(`something follows the list of tokens: take the "---" or "[]" away`)
+		return nil, errors.New(`unexpected content after the list of tokens; remove the "---" or "[]"`)
 	}
 	if f.list().Kind != yaml.SequenceNode {
-		return nil, at(f.list(), errors.New(`this is no list of tokens, each of which begins with "- name:"`))
+		return nil, at(f.list(), errors.New(`expected a list of tokens, each starting with "- name:"`))
 	}
 	seen := map[any]int{} // the line of each name and hash
 	for _, entry := range f.list().Content {
@@ -44,7 +44,7 @@ func parse(data []byte) (*file, error) {
 			return nil, err
 		}
 		if line := max(seen[t.Name], seen[t.hash]); line > 0 {
-			return nil, at(entry, fmt.Errorf("the token has the name or the sha256 of that in line %d", line))
+			return nil, at(entry, fmt.Errorf("this token has the same name or sha256 as the token on line %d", line))
 		}
 		seen[t.Name], seen[t.hash] = entry.Line, entry.Line
 		f.tokens = append(f.tokens, t)
@@ -61,7 +61,7 @@ func parseToken(entry *yaml.Node) (Token, error) {
 		key := entry.Content[i]
 		field := strings.ToLower(key.Value)
 		if seen[field] {
-			return t, at(key, fmt.Errorf(`the token has its %s already: a new token begins with "- "`, field))
+			return t, at(key, fmt.Errorf(`the field %s occurs twice in this token; start each new token with "- "`, field))
 		}
 		seen[field] = true
 		if err := t.set(field, resolved(entry.Content[i+1])); err != nil {
@@ -70,7 +70,7 @@ func parseToken(entry *yaml.Node) (Token, error) {
 	}
 	for _, field := range [...]string{"name", "role", "sha256"} {
 		if !seen[field] {
-			return t, at(entry, fmt.Errorf("the token has no %s", field))
+			return t, at(entry, fmt.Errorf("the token has no %s field", field))
 		}
 	}
 	return t, nil
@@ -95,18 +95,18 @@ func (t *Token) set(field string, value *yaml.Node) (err error) {
 	case "sha256":
 		hash, wrong := hex.DecodeString(value.Value)
 		if wrong != nil || len(hash) != len(t.hash) {
-			return errors.New("sha256 must be 64 hexadecimal digits: the hash of the token, not the token")
+			return errors.New("sha256 must be 64 hexadecimal digits (the hash of the token, not the token itself)")
 		}
 		copy(t.hash[:], hash)
 	default:
-		err = fmt.Errorf("there is no field %q: a token has name, role, buckets and sha256", Redact(field))
+		err = fmt.Errorf("unknown field %q: the fields of a token are name, role, buckets and sha256", Redact(field))
 	}
 	return err
 }
 
 func parsePatterns(value *yaml.Node) ([]Pattern, error) {
 	if value.Kind != yaml.SequenceNode || len(value.Content) == 0 {
-		return nil, errors.New(`buckets must be a list such as [carts, "logs-*"]; a token for all buckets has no such field`)
+		return nil, errors.New(`buckets must be a list such as [carts, "logs-*"]; omit the field to allow all buckets`)
 	}
 	var patterns []Pattern
 	for _, n := range value.Content {

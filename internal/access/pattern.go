@@ -22,7 +22,7 @@ func ParsePattern(text string) (Pattern, error) {
 	for _, part := range [...]string{p.bucketType, p.bucket} {
 		if part == "" || !utf8.ValidString(part) || strings.Contains(strings.TrimSuffix(part, "*"), "*") {
 			// Without the text: /cluster shows this error to tokens that may not know the bucket.
-			return Pattern{}, errors.New("write buckets as BUCKET or TYPE/BUCKET; a * may only stand at the end of either")
+			return Pattern{}, errors.New("a bucket pattern must be BUCKET or TYPE/BUCKET, and * is allowed only at the end of either part")
 		}
 	}
 	return p, nil

@@ -30,7 +30,7 @@ func ParseRole(text string) (Role, error) {
 	if i := slices.Index(roleNames, strings.ToLower(strings.TrimSpace(text))); i > 0 {
 		return Role(i), nil
 	}
-	return 0, fmt.Errorf("there is no role %q: choose read, write or admin", Redact(text))
+	return 0, fmt.Errorf("unknown role %q: use read, write or admin", Redact(text))
 }
 
 // Token is what a node knows of a token: all but the secret.
@@ -79,7 +79,7 @@ func hashOf(secret string) [sha256.Size]byte {
 
 func checkName(name string) error {
 	if !validName.MatchString(name) || secrets.MatchString(name) {
-		return fmt.Errorf("%.80q cannot name a token: use up to 64 letters, digits and . _ @ -", Redact(name))
+		return fmt.Errorf("%.80q is not a valid token name: use up to 64 letters, digits and . _ @ -", Redact(name))
 	}
 	return nil
 }

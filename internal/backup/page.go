@@ -49,7 +49,7 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 		return nil, errNoRing
 	}
 	if int(q.Partition) >= v.Ring.Partitions() {
-		return nil, fmt.Errorf("%w: the partitions are 0 to %d", ErrRequest, v.Ring.Partitions()-1)
+		return nil, fmt.Errorf("%w: the partition must be between 0 and %d", ErrRequest, v.Ring.Partitions()-1)
 	}
 	levels := v.Levels
 	if q.Bucket != "" {
@@ -73,9 +73,9 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 			if !q.Partial || ctx.Err() != nil {
 				return nil, told.tooFewOwners(shortfall)
 			}
-			h.Gaps = []archive.Gap{{Partition: int(q.Partition), Reason: "too few owners could be read for " + shortfall}}
+			h.Gaps = []archive.Gap{{Partition: int(q.Partition), Reason: "too few owners could be read for buckets with " + shortfall}}
 		} else if loss != nil {
-			h.Gaps = []archive.Gap{{Partition: int(q.Partition), Reason: "the cluster had data loss that was not acknowledged"}}
+			h.Gaps = []archive.Gap{{Partition: int(q.Partition), Reason: "the cluster had a data loss report that was not acknowledged"}}
 		}
 		// The sums do not cover hints, so a page with hints has no digest.
 		if len(sums) == len(levels) && len(hints) == 0 && loss == nil {

@@ -18,8 +18,8 @@ import (
 )
 
 var (
-	errMalformed = errors.New("malformed message about a backup")
-	errUnsure    = errors.New("it may lack acknowledged objects, until it has compared itself with the other owners")
+	errMalformed = errors.New("malformed backup message")
+	errUnsure    = errors.New("the node is recovering, and may lack acknowledged writes until anti-entropy has finished")
 )
 
 // question is the payload of all three questions about a partition.
@@ -91,11 +91,11 @@ func (s *Service) unfit(v *cluster.View, q *question) error {
 	case v == nil:
 		return errNoRing
 	case v.At(q.ring) == nil:
-		return errors.New("it has another version of the ring")
+		return errors.New("the node has a different ring version")
 	case int(q.partition) >= v.Ring.Partitions():
 		return errMalformed
 	case v.Placement != q.placement:
-		return errors.New("it has other n_vals")
+		return errors.New("the node has different n_val settings in its bucket properties")
 	case s.cfg.Unsure(q.partition):
 		return errUnsure
 	}
@@ -189,7 +189,7 @@ func scanPage(q *question, wanted func(name string) bool, scan func(after string
 			return false
 		}
 		if err != nil {
-			damage = fmt.Errorf("%s: %w; if no other owner can repair it, restore, write or delete this key", pathOf(name), err)
+			damage = fmt.Errorf("%s: %w; if no other owner can repair this key, restore it, overwrite it or delete it", pathOf(name), err)
 			return false
 		}
 		if wanted(name) {

@@ -85,12 +85,12 @@ func (s *Service) Restore(ctx context.Context, page []byte, o Options) (Report, 
 		return Report{}, fmt.Errorf("%w: %w", ErrRequest, err)
 	}
 	if o.Bucket = cmp.Or(o.Bucket, string(h.Bucket)); len(h.Bucket) > 0 && o.Bucket != string(h.Bucket) {
-		return Report{}, fmt.Errorf("%w: the backup is of another bucket", ErrRequest)
+		return Report{}, fmt.Errorf("%w: the backup contains a different bucket", ErrRequest)
 	}
 	r := restore{s, o, Report{Foreign: h.Cluster != v.Ring.Realm(), Counts: map[Outcome]int64{}, Keys: map[Outcome][]string{}}}
 	if len(h.Properties) > 0 {
 		if r.report.Properties, err = s.cfg.Properties.Restore(ctx, h.Properties, o); err != nil {
-			return Report{}, fmt.Errorf("restore properties: %w", err)
+			return Report{}, fmt.Errorf("restore the bucket properties: %w", err)
 		}
 	}
 	entries = slices.DeleteFunc(entries, func(e archive.Entry) bool { return !strings.HasPrefix(e.Name, o.Bucket) })
@@ -102,7 +102,7 @@ func (s *Service) Restore(ctx context.Context, page []byte, o Options) (Report, 
 	for owed := min(1, len(entries)); owed > 0; {
 		if !o.Fast && !o.DryRun {
 			if err := s.cfg.Wait(ctx, owed); err != nil {
-				return Report{}, fmt.Errorf("wait for the pace of repair, which may be paused or throttled: %w", err)
+				return Report{}, fmt.Errorf("wait for the repair throttle (repair may be paused or rate-limited): %w", err)
 			}
 		}
 		if len(entries) == 0 {
@@ -232,7 +232,7 @@ func (r *restore) send(ctx context.Context, told *survey, n int, items [][]clust
 	}
 	// New owners may have copied the partition before the items came.
 	if now := r.cfg.View(); now.Ring.Version() != v.Ring.Version() || now.Placement != v.Placement {
-		return errors.New("the owners have changed while objects were restored")
+		return errors.New("the owners changed while objects were being restored")
 	}
 	return nil
 }

@@ -14,13 +14,13 @@ import (
 )
 
 // ErrRequest is wrapped by the errors of requests that would fail again. All other errors may pass.
-var ErrRequest = errors.New("the request is refused")
+var ErrRequest = errors.New("the request was rejected")
 
 // ErrDataLoss is wrapped by the error of a page while the cluster has data loss that is not acknowledged.
 // A backup that succeeded would let a rotation delete the older backups, which still have the lost data.
 var ErrDataLoss = errors.New("the cluster has lost data")
 
-var errNoRing = errors.New("this node has no ring yet")
+var errNoRing = errors.New("this node has not joined a cluster yet")
 
 // A Visitor receives records in the order of their names, and returns false to end the scan. The
 // error is not nil if the record is corrupt.
@@ -97,7 +97,7 @@ func (t turns) take(ctx context.Context) error {
 	case t <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("wait for other backups or restores: %w", ctx.Err())
+		return fmt.Errorf("wait for other backups or restores to finish: %w", ctx.Err())
 	}
 }
 

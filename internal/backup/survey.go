@@ -14,7 +14,7 @@ import (
 // standingWithin is how long a member may take to say how its copies stand. Then the page goes on without it.
 const standingWithin = 2 * time.Second
 
-var errAway = errors.New("it is down")
+var errAway = errors.New("the node is down")
 
 // A survey is what the members have said of one partition. The slices are by member.
 type survey struct {
@@ -27,7 +27,7 @@ type survey struct {
 	unreadHints []error
 }
 
-var errHintsPending = errors.New("they have not been delivered yet")
+var errHintsPending = errors.New("hinted handoff has not finished")
 
 // survey asks all members, since any of them may keep hints.
 func (s *Service) survey(ctx context.Context, v *cluster.View, partition uint16) *survey {
@@ -131,7 +131,7 @@ func (s *survey) readable(n int) (members []int, shortfall string) {
 		members = append(members, m)
 		for fallback, err := range s.unreadHints {
 			if err != nil && slices.Contains(s.standing[fallback].Hinted, all[m].UUID) {
-				why = append(why, fmt.Sprintf("member %s lacks the hints on member %s: %v", all[m].Name, all[fallback].Name, err))
+				why = append(why, fmt.Sprintf("member %s has not received the hints on member %s: %v", all[m].Name, all[fallback].Name, err))
 				break
 			}
 		}
@@ -154,7 +154,7 @@ func (s *survey) able(n int) ([]int, error) {
 }
 
 func (s *survey) tooFewOwners(shortfall string) error {
-	return fmt.Errorf("too few owners can be read for partition %d with %s", s.partition, shortfall)
+	return fmt.Errorf("too few owners of partition %d can be read for buckets with %s", s.partition, shortfall)
 }
 
 // sources returns the members whose replicas make a page: for each n_val one owner if the sums

@@ -33,14 +33,14 @@ func (c *Checkpoint) read(name string) error {
 	case err != nil:
 		return err
 	case !info.Mode().IsRegular():
-		return errors.New("it is no regular file")
+		return errors.New("the path is not a regular file")
 	case info.Size() == 0:
 		_, err = c.file.WriteString(name)
 		return err
 	}
 	lines := bufio.NewScanner(c.file)
 	if !lines.Scan() || lines.Text() != name {
-		return fmt.Errorf("it is not of this import, as it begins with %.200q; name another file", lines.Text())
+		return fmt.Errorf("the file belongs to a different import (its first line is %.200q); use another checkpoint file", lines.Text())
 	}
 	for lines.Scan() {
 		var p Imported

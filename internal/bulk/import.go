@@ -90,7 +90,7 @@ func (m *Importer) Buckets(ctx context.Context) ([]string, error) {
 	err := m.retry(ctx, func() error {
 		return m.From.list(ctx, client.Bucket{Type: m.Type}, func(name string) error {
 			if names[name] = true; len(names) > maxBuckets {
-				return fmt.Errorf("there are more than %d buckets: name some", maxBuckets)
+				return fmt.Errorf("there are more than %d buckets; specify which buckets to import", maxBuckets)
 			}
 			return nil
 		})
@@ -116,7 +116,7 @@ func (m *Importer) Run(ctx context.Context, name string) (Imported, error) {
 	case garbled(name):
 		p.Refused = errGarbled
 	default:
-		p.Notes = append(p.Notes, "Riak lists no key in it: check its name and its type")
+		p.Notes = append(p.Notes, "Riak lists no keys in this bucket; check the bucket name and the bucket type")
 	}
 	err = m.retry(ctx, func() (err error) {
 		p.Here, err = m.Client.Count(ctx, bucket, client.ListOptions{Timeout: listFor})

@@ -16,8 +16,8 @@ import (
 
 // Why a key is left as it is. The clocks of two clusters cannot tell which side is newer.
 var (
-	errDiffers = errors.New("it has other values here")
-	errGone    = errors.New("it was deleted here")
+	errDiffers = errors.New("the key has different values in Cartwheel than in Riak")
+	errGone    = errors.New("the key was deleted in Cartwheel")
 )
 
 // keyCopy is a key on its way from Riak.

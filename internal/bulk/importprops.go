@@ -18,7 +18,9 @@ func (m *Importer) prepare(ctx context.Context, bucket client.Bucket) error {
 		return err
 	}
 	if kind := theirs["datatype"]; kind != nil {
-		m.update(func(p *Imported) { p.Refused = fmt.Errorf("it holds the data type %v, which only Riak can read", kind) })
+		m.update(func(p *Imported) {
+			p.Refused = fmt.Errorf("the bucket holds the Riak data type %v, which Cartwheel does not support", kind)
+		})
 		return nil
 	}
 	if err := m.makeType(ctx); err != nil {
@@ -36,7 +38,7 @@ func (m *Importer) prepare(ctx context.Context, bucket client.Bucket) error {
 			err = m.Client.SetProperties(ctx, bucket, rule)
 			maps.Copy(ours, rule)
 			for _, name := range slices.Sorted(maps.Keys(rule)) {
-				notes = append(notes, fmt.Sprintf("set %s to %v, as in Riak", name, rule[name]))
+				notes = append(notes, fmt.Sprintf("set %s to %v to match Riak", name, rule[name]))
 			}
 		}
 		if err != nil {
@@ -93,12 +95,12 @@ func differences(theirs, ours map[string]any) (notes []string) {
 	for _, name := range []string{"allow_mult", "last_write_wins", "n_val", "r", "pr", "w", "pw", "dw", "rw", "node_confirms",
 		"notfound_ok", "basic_quorum"} {
 		if theirs[name] != nil && fmt.Sprint(theirs[name]) != fmt.Sprint(ours[name]) {
-			notes = append(notes, fmt.Sprintf("%s is %v in Riak and %v here", name, theirs[name], ours[name]))
+			notes = append(notes, fmt.Sprintf("%s is %v in Riak but %v in Cartwheel", name, theirs[name], ours[name]))
 		}
 	}
 	for _, name := range []string{"precommit", "postcommit", "consistent", "write_once", "search_index"} {
 		if value := fmt.Sprint(theirs[name]); theirs[name] != nil && value != "[]" && value != "false" {
-			notes = append(notes, name+" is set in Riak, and does not exist here")
+			notes = append(notes, name+" is set in Riak, but Cartwheel does not support it")
 		}
 	}
 	return notes

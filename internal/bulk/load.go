@@ -336,7 +336,7 @@ func (l *Loader) giveUp(began time.Time, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.RetryFor > 0 && l.lastStored.Before(began) {
-		l.stopLocked("gave up, since no line could be stored for %v: %s", l.RetryFor, firstLine(l.Explain(err)))
+		l.stopLocked("stopped, because no record could be stored for %v: %s", l.RetryFor, firstLine(l.Explain(err)))
 	}
 }
 

@@ -48,7 +48,7 @@ func TestLoaderGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &Loader{Explain: error.Error, Clients: 4, RetryFor: time.Minute, store: each(func(string) error { return errAway })}
 		c, err := runLoader(t, t.Context(), l, 1000)
-		if err == nil || !strings.Contains(err.Error(), "gave up") || c.Stored != 0 || c.Failed > 2*4 || c.Took > 2*time.Minute || c.Took < 30*time.Second {
+		if err == nil || !strings.Contains(err.Error(), "no record could be stored") || c.Stored != 0 || c.Failed > 2*4 || c.Took > 2*time.Minute || c.Took < 30*time.Second {
 			t.Errorf("%+v, %v", c, err)
 		}
 	})

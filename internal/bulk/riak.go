@@ -63,7 +63,7 @@ type riakError struct{ cause error }
 func (e riakError) Error() string { return "read from Riak: " + e.cause.Error() }
 
 // errShortList says that a list broke off. Another attempt may succeed.
-var errShortList = errors.New("the list is not complete")
+var errShortList = errors.New("the list is incomplete")
 
 // segment escapes a part of a path. Riak reads a plus as a space.
 func segment(name string) string {
@@ -108,7 +108,7 @@ func readList(body io.Reader, visit func(string) error) error {
 		bounded.N = maxListObject
 		switch err := dec.Decode(&o); {
 		case err != nil && bounded.N == 0:
-			return riakError{fmt.Errorf("a part of the list is longer than %d bytes", maxListObject)}
+			return riakError{fmt.Errorf("a chunk of the list is larger than %d bytes", maxListObject)}
 		case errors.Is(err, io.EOF) && ended:
 			return nil
 		case err != nil:
@@ -140,12 +140,12 @@ func (r *Riak) values(ctx context.Context, key client.Key) ([]client.Value, erro
 		return nil, riakError{err}
 	}
 	if slices.ContainsFunc(o.Values, func(v client.Value) bool { return v.ContentType == "application/riak_counter" }) {
-		return nil, errors.New("it is a counter, which only Riak can read")
+		return nil, errors.New("the value is a Riak counter, which Cartwheel does not support")
 	}
 	return slices.DeleteFunc(o.Values, func(v client.Value) bool { return v.Deleted }), nil
 }
 
-var errGarbled = errors.New("its name is not UTF-8, which Riak's lists cannot carry")
+var errGarbled = errors.New("the key is not valid UTF-8, so Riak's key list does not return it intact")
 
 // garbled reports whether a name may have been other bytes before it was JSON.
 func garbled(name string) bool { return strings.Contains(name, "\uFFFD") }

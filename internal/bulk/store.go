@@ -29,8 +29,8 @@ const siblingReaders = 8
 const maxForeign = 100
 
 // errOneValue is why siblings are not stored where the last one would replace the others.
-var errOneValue = errors.New("it has siblings, and this bucket keeps one value only; set allow_mult to true and " +
-	"last_write_wins to false, or merge the siblings where they come from")
+var errOneValue = errors.New("the key has siblings, but this bucket keeps only one value per key; " +
+	"set allow_mult to true and last_write_wins to false, or merge the siblings in the source")
 
 // store makes one attempt at storing items, in few requests. A value is sent with its context from the file. So it replaces
 // what was exported, and nothing newer. store leaves out contexts of another cluster: nobody has read these values here.

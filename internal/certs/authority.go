@@ -95,7 +95,7 @@ func addHost(t *x509.Certificate, given string) error {
 	host = strings.TrimSuffix(strings.Trim(host, "[]"), ".")
 	switch ip := net.ParseIP(host); {
 	case ip.IsUnspecified() || ip == nil && !hostNames.MatchString(host):
-		return fmt.Errorf("address %q: use the host name or IP address at which clients reach the node", given)
+		return fmt.Errorf("invalid address %q: use the host name or IP address at which clients reach the node", given)
 	case ip != nil && !slices.ContainsFunc(t.IPAddresses, ip.Equal):
 		t.IPAddresses = append(t.IPAddresses, ip)
 	case ip == nil && !slices.Contains(t.DNSNames, host):

@@ -49,16 +49,17 @@ func ReadBundle(dir string, role Role) (b Bundle, err error) {
 		return Bundle{}, err
 	}
 	if !fits(b.Key, b.Chain[0]) {
-		return Bundle{}, fmt.Errorf("%s is not the key of %s, the certificate of %s", key, certificate, Holder(b.Chain[0]))
+		return Bundle{}, fmt.Errorf("the private key %s does not match %s, the certificate of %s", key, certificate, Holder(b.Chain[0]))
 	}
 	if !suitsTLS(b.Key) {
-		return Bundle{}, fmt.Errorf("%s holds a key that TLS 1.3 cannot use: take ECDSA P-256, or RSA of 2048 to 8192 bits", key)
+		return Bundle{}, fmt.Errorf("%s contains a key that TLS 1.3 cannot use; use ECDSA P-256, or RSA with 2048 to 8192 bits", key)
 	}
 	if b.Authorities, err = ReadCertificates(filepath.Join(dir, AuthorityFile)); err != nil {
 		return Bundle{}, err
 	}
 	if !slices.ContainsFunc(b.Authorities, func(c *x509.Certificate) bool { return c.IsCA }) {
-		return Bundle{}, fmt.Errorf("%s holds the certificate of %s and no authority", filepath.Join(dir, AuthorityFile), Holder(b.Authorities[0]))
+		return Bundle{}, fmt.Errorf("%s contains the certificate of %s, "+
+			"but no CA certificate", filepath.Join(dir, AuthorityFile), Holder(b.Authorities[0]))
 	}
 	return b, nil
 }

@@ -23,7 +23,7 @@ func TestAuthorityOfTheSameName(t *testing.T) {
 	namesake.Certificate.RawSubject = a.Certificate.RawSubject
 	s, _ := nodeA(t, a, "")
 	_, err := s.VerifyPeer(must(namesake.Issue(RoleNode, "b", Days(9))).Chain)
-	wantError(t, err, "the authority of that name in ca.crt has another key")
+	wantError(t, err, "the CA with that name in ca.crt has a different key")
 }
 
 func TestMissingRootIsNamed(t *testing.T) {

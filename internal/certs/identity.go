@@ -69,7 +69,7 @@ var (
 // CheckPeerNames reports what is wrong with a pattern of --peer-names. The empty one matches nothing.
 func CheckPeerNames(pattern string) error {
 	if pattern != "" && !patterns.MatchString(pattern) {
-		return fmt.Errorf("peer-names %q: use a host name with * for what differs, such as db-*.shop.example", pattern)
+		return fmt.Errorf("peer-names %q: use a host name with * as a wildcard, such as db-*.shop.example", pattern)
 	}
 	return nil
 }

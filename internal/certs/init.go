@@ -41,7 +41,7 @@ var uuids = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 func Init(dir string, p Plan) (cluster string, err error) {
 	cluster = cmp.Or(strings.ToLower(strings.TrimSpace(p.Cluster)), newUUID())
 	if !uuids.MatchString(cluster) {
-		return "", fmt.Errorf("cluster %q: use the uuid that \"cartwheel status --json\" shows as \"cluster\"", p.Cluster)
+		return "", fmt.Errorf(`cluster %q: use the UUID from the "cluster" field of "cartwheel status --json"`, p.Cluster)
 	}
 	entries, err := p.entries(dir)
 	if err != nil {
@@ -70,13 +70,14 @@ func (p Plan) entries(dir string) ([]string, error) {
 			return nil, err
 		}
 		if slices.ContainsFunc(entries, func(name string) bool { return strings.EqualFold(name, n.Name) }) {
-			return nil, fmt.Errorf("node %s is named twice: separate its addresses by commas", n.Name)
+			return nil, fmt.Errorf("node %s is listed twice; list it once, and separate its addresses with commas", n.Name)
 		}
 		entries = append(entries, n.Name)
 	}
 	for _, name := range entries {
 		if path := filepath.Join(dir, name); exists(path) {
-			return nil, fmt.Errorf("%s exists, and nothing is replaced: name another --dir, or add a node with \"cartwheel certs node\"", path)
+			return nil, fmt.Errorf("%s already exists and will not be overwritten; "+
+				`use another --dir, or add a node with "cartwheel certs node"`, path)
 		}
 	}
 	return entries, nil
@@ -113,7 +114,7 @@ func checkName(name string) error {
 		return fmt.Errorf("name %q: use 1 to 64 letters, digits, dots, dashes or underscores", name)
 	}
 	if strings.EqualFold(name, AuthorityDir) || strings.EqualFold(name, AdminTokenFile) {
-		return fmt.Errorf("name %q is taken by the authority's own files", name)
+		return fmt.Errorf("name %q is reserved for the files of the certificate authority", name)
 	}
 	return nil
 }

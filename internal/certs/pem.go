@@ -17,7 +17,7 @@ const maxFile = 1 << 20
 
 func readFile(path string) ([]byte, error) {
 	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > maxFile) { // a pipe would block
-		return nil, fmt.Errorf("%s is no regular file of at most 1 MiB", path)
+		return nil, fmt.Errorf("%s must be a regular file of at most 1 MiB", path)
 	}
 	f, err := os.Open(path)
 	if err != nil {
@@ -48,7 +48,7 @@ func CheckWhole(path string, data []byte) error {
 		whole++
 	}
 	if whole != bytes.Count(data, []byte("-----BEGIN")) || bytes.HasPrefix(bytes.TrimSpace(rest), []byte("-")) {
-		return fmt.Errorf("%s is cut off or damaged", path)
+		return fmt.Errorf("%s is truncated or corrupt", path)
 	}
 	return nil
 }
@@ -75,9 +75,9 @@ func readBlocks(path, kind string) ([]*pem.Block, error) {
 	case len(bytes.TrimSpace(data)) == 0:
 		return nil, fmt.Errorf("%s is empty", path)
 	case whole == 0:
-		return nil, fmt.Errorf("%s is not in PEM format: it has no line -----BEGIN %s-----", path, kind)
+		return nil, fmt.Errorf("%s is not in PEM format: the line -----BEGIN %s----- is missing", path, kind)
 	case len(wanted) == 0:
-		return nil, fmt.Errorf("%s holds a %.40s and no %s", path, strings.ToLower(other), strings.ToLower(kind))
+		return nil, fmt.Errorf("%s contains a %.40s but no %s", path, strings.ToLower(other), strings.ToLower(kind))
 	}
 	return wanted, nil
 }
@@ -91,7 +91,7 @@ func ReadCertificates(path string) ([]*x509.Certificate, error) {
 	list := make([]*x509.Certificate, len(blocks))
 	for i, block := range blocks {
 		if list[i], err = x509.ParseCertificate(block.Bytes); err != nil {
-			return nil, fmt.Errorf("%s is damaged: %w", path, err)
+			return nil, fmt.Errorf("%s is corrupt: %w", path, err)
 		}
 	}
 	return list, nil
@@ -105,7 +105,7 @@ func readKey(path string) (crypto.Signer, error) {
 	var key any
 	switch block := blocks[0]; {
 	case block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != "":
-		err = errors.New("it has a passphrase, which \"openssl pkey\" removes")
+		err = errors.New(`the key is encrypted; remove its passphrase with "openssl pkey"`)
 	case block.Type == "RSA PRIVATE KEY":
 		key, err = x509.ParsePKCS1PrivateKey(block.Bytes)
 	case block.Type == "EC PRIVATE KEY":
@@ -118,7 +118,7 @@ func readKey(path string) (crypto.Signer, error) {
 	}
 	signer, ok := key.(crypto.Signer)
 	if !ok {
-		return nil, fmt.Errorf("%s holds a kind of key that cannot sign", path)
+		return nil, fmt.Errorf("%s contains a type of key that cannot be used for signing", path)
 	}
 	return signer, nil
 }

@@ -13,7 +13,7 @@ import (
 // beside the new one.
 func (t *Tree) AddAuthority() error {
 	if slices.ContainsFunc(t.trusted, t.replaces) {
-		return errors.New("a change of the authority is under way: end it with \"cartwheel certs authority retire\"")
+		return errors.New(`a CA rotation is already in progress; finish it with "cartwheel certs authority retire"`)
 	}
 	next, err := NewAuthority(t.signer.Cluster, Days(AuthorityDays))
 	if err != nil {
@@ -33,7 +33,7 @@ func (t *Tree) AddAuthority() error {
 // RetireAuthority takes the old authority out of every ca.crt in the tree. It refuses while a holder there depends on it.
 func (t *Tree) RetireAuthority() error {
 	if !slices.ContainsFunc(t.trusted, t.replaces) {
-		return errors.New("there is no old authority: \"cartwheel certs authority new\" begins a change")
+		return errors.New(`there is no old CA to retire; start a CA rotation with "cartwheel certs authority new"`)
 	}
 	holders, err := t.holders()
 	if err != nil {
@@ -46,7 +46,8 @@ func (t *Tree) RetireAuthority() error {
 		}
 	}
 	if len(behind) > 0 {
-		return fmt.Errorf("the old authority still vouches for %s: renew each, or delete its directory to shut it out", strings.Join(behind, ", "))
+		return fmt.Errorf("the certificates of %s are still signed by the old CA; "+
+			"renew each certificate, or delete its directory to revoke its access", strings.Join(behind, ", "))
 	}
 	return t.trust(slices.DeleteFunc(slices.Clone(t.trusted), t.replaces))
 }

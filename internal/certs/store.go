@@ -70,7 +70,7 @@ func (st *state) take(b Bundle, cfg Config, now time.Time) (err error) {
 		return err
 	}
 	if st.self.Name != cfg.Name {
-		return fmt.Errorf("the certificate is that of node %s, and this node is %s", st.self.Name, cfg.Name)
+		return fmt.Errorf("the certificate was issued for node %s, but this node is %s", st.self.Name, cfg.Name)
 	}
 	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		if st.vouchedUntil, err = b.vouchedUntil(now, use); err != nil {
@@ -89,8 +89,8 @@ func (s *Store) SetCluster(uuid string) error {
 	defer s.changing.Unlock()
 	next := *s.now.Load()
 	if next.cluster != "" && next.cluster != uuid {
-		return fmt.Errorf("%s is for cluster %s, and this node's ring is of cluster %s: "+
-			"make certificates with \"cartwheel certs init --cluster %[3]s\"", filepath.Join(s.cfg.Dir, NodeFile), next.cluster, uuid)
+		return fmt.Errorf("%s was issued for cluster %s, but this node belongs to cluster %s; "+
+			`create certificates with "cartwheel certs init --cluster %[3]s"`, filepath.Join(s.cfg.Dir, NodeFile), next.cluster, uuid)
 	}
 	next.cluster = uuid
 	s.now.Store(&next)

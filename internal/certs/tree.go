@@ -23,7 +23,7 @@ func OpenTree(dir string) (*Tree, error) {
 	t := &Tree{dir: dir}
 	key, err := readKey(t.own(authorityKey))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("there is no %s: name with --dir where \"cartwheel certs init\" has made it", t.own(authorityKey))
+		return nil, fmt.Errorf(`%s does not exist; set --dir to the directory that "cartwheel certs init" created`, t.own(authorityKey))
 	} else if err != nil {
 		return nil, err
 	}
@@ -36,7 +36,7 @@ func OpenTree(dir string) (*Tree, error) {
 			return t, nil
 		}
 	}
-	return nil, fmt.Errorf("%s is not the key of a Cartwheel authority in %s", t.own(authorityKey), t.own(AuthorityFile))
+	return nil, fmt.Errorf("the private key %s does not match any Cartwheel CA in %s", t.own(authorityKey), t.own(AuthorityFile))
 }
 
 func (t *Tree) own(file string) string { return filepath.Join(t.dir, AuthorityDir, file) }
@@ -55,7 +55,7 @@ type Order struct {
 func (t *Tree) Issue(o Order) (*x509.Certificate, error) {
 	v := Days(o.Days)
 	if v.From.After(t.signer.Certificate.NotAfter) {
-		return nil, fmt.Errorf("the authority expired on %s: see \"cartwheel certs authority --help\"", Date(t.signer.Certificate.NotAfter))
+		return nil, fmt.Errorf(`the CA expired on %s; see "cartwheel certs authority --help"`, Date(t.signer.Certificate.NotAfter))
 	}
 	if err := checkName(o.Name); err != nil {
 		return nil, err
@@ -86,13 +86,13 @@ func (t *Tree) before(dir string, o Order) (b Bundle, err error) {
 	certificate, _ := paths(dir, o.Role)
 	switch {
 	case !o.Renew && exists(certificate):
-		return b, fmt.Errorf("%s exists: --renew replaces it", certificate)
+		return b, fmt.Errorf("%s already exists; use --renew to replace it", certificate)
 	case !o.Renew && exists(dir):
-		return b, fmt.Errorf("%s exists, and is not the directory of a %s: choose another name, or move it away", dir, o.Role)
+		return b, fmt.Errorf("%s already exists and is not a %s certificate directory; choose another name, or move it elsewhere", dir, o.Role)
 	case !o.Renew:
 		return b, nil
 	case !exists(certificate):
-		return b, fmt.Errorf("there is no %s to renew: without --renew a new one is made", certificate)
+		return b, fmt.Errorf("cannot renew %s, because it does not exist; omit --renew to create a new certificate", certificate)
 	case o.NewKey:
 		b.Chain, err = ReadCertificates(certificate)
 	default:

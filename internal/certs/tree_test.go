@@ -11,8 +11,8 @@ func TestInitLeavesNothingAfterAnError(t *testing.T) {
 	for words, plan := range map[string]Plan{
 		`name "../x"`:          {Nodes: []Node{{Name: "../x"}}},
 		`name ".."`:            {Nodes: []Node{{Name: ".."}}},
-		`"CA" is taken`:        {Nodes: []Node{{Name: "CA"}}},
-		"named twice":          {Nodes: []Node{{Name: "a"}, {Name: "a"}}},
+		`"CA" is reserved`:        {Nodes: []Node{{Name: "CA"}}},
+		"listed twice":          {Nodes: []Node{{Name: "a"}, {Name: "a"}}},
 		`address "10.0.0.256"`: {Nodes: []Node{{Name: "a"}, {"b", []string{"10.0.0.256"}}}},
 		`address "0.0.0.0:1"`:  {Nodes: []Node{{"b", []string{"0.0.0.0:1"}}}},
 		`cluster "1111"`:       {Cluster: "1111"},
@@ -32,11 +32,11 @@ func TestKeysGoOnlyOnRequest(t *testing.T) {
 	must(Init(dir, plan))
 	first, tree := must(ReadBundle(filepath.Join(dir, "a"), RoleNode)), must(OpenTree(dir))
 	_, err := Init(dir, plan)
-	wantError(t, err, "nothing is replaced")
+	wantError(t, err, "will not be overwritten")
 	for words, o := range map[string]Order{
-		"--renew replaces it":       {Role: RoleNode, Name: "a"},
-		"not the directory of a cl": {Role: RoleClient, Name: "a"},
-		"to renew":                  {Role: RoleNode, Name: "b", Renew: true},
+		"use --renew to replace it":       {Role: RoleNode, Name: "a"},
+		"not a client certificate directory": {Role: RoleClient, Name: "a"},
+		"cannot renew":                  {Role: RoleNode, Name: "b", Renew: true},
 	} {
 		_, err := tree.Issue(o)
 		wantError(t, err, words)
@@ -76,11 +76,11 @@ func TestChangeOfAuthority(t *testing.T) {
 		}
 	}
 	old := b.now.Load().Chain
-	wantError(t, tree().RetireAuthority(), "no old authority")
+	wantError(t, tree().RetireAuthority(), "no old CA")
 	step(nil, tree().AddAuthority())
-	wantError(t, tree().AddAuthority(), "under way")
+	wantError(t, tree().AddAuthority(), "already in progress")
 	step(tree().Issue(Order{Role: RoleNode, Name: "a", Days: 1, Renew: true}))
-	wantError(t, tree().RetireAuthority(), "vouches for b:")
+	wantError(t, tree().RetireAuthority(), "the certificates of b are still signed by the old CA")
 	step(tree().Issue(Order{Role: RoleNode, Name: "b", Days: 1, Renew: true}))
 	step(nil, tree().RetireAuthority())
 	_, err := a.VerifyPeer(old)

@@ -54,7 +54,7 @@ func poolOf(list []*x509.Certificate) *x509.CertPool {
 // verify returns the paths from the first certificate of a chain to the authorities.
 func verify(chain, authorities []*x509.Certificate, now time.Time, use x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
 	if len(chain) == 0 {
-		return nil, refuse(ReasonMissing, "no certificate was shown")
+		return nil, refuse(ReasonMissing, "no certificate was presented")
 	}
 	leaf := chain[0]
 	paths, err := leaf.Verify(x509.VerifyOptions{
@@ -70,7 +70,8 @@ func verify(chain, authorities []*x509.Certificate, now time.Time, use x509.ExtK
 	case isInvalid && checkDates(invalid.Cert, now) != nil:
 		return nil, checkDates(invalid.Cert, now)
 	case isInvalid && invalid.Reason == x509.IncompatibleUsage:
-		return nil, refuse(ReasonRole, "the certificate of %s lacks a key usage: nodes need serverAuth and clientAuth", Holder(leaf))
+		return nil, refuse(ReasonRole, "the certificate of %s lacks a required key usage: "+
+			"nodes need both serverAuth and clientAuth", Holder(leaf))
 	}
 	return nil, refuse(ReasonAuthority, "the certificate of %s is not valid: %.200q", Holder(leaf), err)
 }
@@ -79,7 +80,7 @@ func verify(chain, authorities []*x509.Certificate, now time.Time, use x509.ExtK
 func unknownSigner(chain, authorities []*x509.Certificate) error {
 	last, lack := chain[len(chain)-1], "which is not in "+AuthorityFile
 	if slices.ContainsFunc(authorities, func(a *x509.Certificate) bool { return bytes.Equal(a.RawSubject, last.RawIssuer) }) {
-		lack = "but the authority of that name in " + AuthorityFile + " has another key, or the chain has a gap or uses SHA-1"
+		lack = "but the CA with that name in " + AuthorityFile + " has a different key, or the chain is incomplete or uses SHA-1"
 	}
 	return refuse(ReasonAuthority, "the certificate of %s is signed by %.100q, %s", Holder(chain[0]), last.Issuer.CommonName, lack)
 }
@@ -94,11 +95,11 @@ func nodeOf(c *x509.Certificate, cluster, peerNames string) (Identity, error) {
 	case !ok && peerNames == "":
 		return Identity{}, refuse(ReasonRole, "the certificate of %s has no cartwheel:// name, and --peer-names is not set", Holder(c))
 	case !ok:
-		return Identity{}, refuse(ReasonRole, "the certificate of %s has no host name that fits --peer-names %s", Holder(c), peerNames)
+		return Identity{}, refuse(ReasonRole, "the certificate of %s has no host name that matches --peer-names %s", Holder(c), peerNames)
 	case id.Role != RoleNode:
-		return Identity{}, refuse(ReasonRole, "the certificate is that of %s, which is no node", Holder(c))
+		return Identity{}, refuse(ReasonRole, "the certificate was issued for %s, not for a node", Holder(c))
 	case id.Cluster != "" && cluster != "" && id.Cluster != cluster:
-		return Identity{}, refuse(ReasonCluster, "the certificate is that of %s, not of cluster %s", Holder(c), cluster)
+		return Identity{}, refuse(ReasonCluster, "the certificate was issued for %s, but this is cluster %s", Holder(c), cluster)
 	}
 	return id, nil
 }

@@ -129,8 +129,8 @@ func (c *conn) SetDeadline(t time.Time) error {
 }
 
 // lateAnswer answers a header that did not come in time. net/http would close the connection without an answer.
-const lateAnswer = "HTTP/1.1 408 Request Timeout\r\nConnection: close\r\nContent-Length: 33\r\n" +
-	"Content-Type: text/plain\r\n\r\nthe request did not come in time\n"
+const lateAnswer = "HTTP/1.1 408 Request Timeout\r\nConnection: close\r\nContent-Length: 42\r\n" +
+	"Content-Type: text/plain\r\n\r\ntimed out waiting for the request headers\n"
 
 // Close closes the connection. A client whose header did not come in time gets lateAnswer.
 func (c *conn) Close() error { return c.closeVia(c.Conn) }

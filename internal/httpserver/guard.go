@@ -30,18 +30,18 @@ type Guard struct {
 func (g *Guard) Check(r *http.Request) (status int, why string) {
 	if g.Loopback && !g.answersTo(r) {
 		host := hostName(r.Host)
-		return http.StatusMisdirectedRequest, fmt.Sprintf("this node does not know the name %.100q, "+
-			"which a web page may have made to point here: use 127.0.0.1 or localhost, or %s\n", host, allow(host))
+		return http.StatusMisdirectedRequest, fmt.Sprintf("the host name %.100q is not allowed, as a protection against DNS rebinding; "+
+			"use 127.0.0.1 or localhost, or %s\n", host, allow(host))
 	}
 	if r.Method == http.MethodGet || r.Method == http.MethodHead || g.ownPage(r) {
 		return 0, ""
 	}
 	page := origin(r)
-	from, remedy := "another site", "use a program, or a page of this node's own host"
+	from, remedy := "another site", "use a client other than a browser, or a page served from this node's own host"
 	if host := originHost(page); host != "" {
-		from, remedy = fmt.Sprintf("%.100q", page), "if pages from there may, "+allow(hostName(host))
+		from, remedy = fmt.Sprintf("%.100q", page), "to allow writes from that site, "+allow(hostName(host))
 	}
-	return http.StatusForbidden, "this request comes from a web page of " + from + ", which may not write here; " + remedy + "\n"
+	return http.StatusForbidden, "cross-origin write rejected: the request comes from a web page on " + from + "; " + remedy + "\n"
 }
 
 // Embedded reports whether a foreign page loads the answer into itself, for example as a script. A link that somebody
@@ -57,7 +57,7 @@ func (g *Guard) Embedded(r *http.Request) bool {
 
 // allow tells how to let a host in. Nodes of "cartwheel dev" take the setting from the environment.
 func allow(host string) string {
-	return fmt.Sprintf("start the node with --allow-host %.100s (CARTWHEEL_ALLOW_HOST in its environment)", host)
+	return fmt.Sprintf("start the node with --allow-host %.100s (or set CARTWHEEL_ALLOW_HOST)", host)
 }
 
 // answersTo reports whether a node on a loopback address answers to the name in the request's Host.

@@ -18,7 +18,7 @@ const (
 )
 
 // noRoomForHead is the answer, 503, to a large header that finds no memory. The connection is closed then.
-const noRoomForHead = "the headers of other requests take the memory that there is for them; try again later\n"
+const noRoomForHead = "this node's memory budget for request headers is used up by other requests; try again later\n"
 
 // heads is the memory that large headers share, from their first byte to their answer. Only net/http reads such headers.
 type heads struct {

@@ -144,7 +144,7 @@ func Finish(r *http.Request, yes bool) {
 }
 
 // Crowded is the answer, 503, to what is not served on a spare connection.
-const Crowded = "too many connections are open to this node; close idle ones, and try again later\n"
+const Crowded = "this node has too many open connections; close idle connections, and try again later\n"
 
 var crowdedAnswer = unavailable(Crowded)
 

@@ -15,7 +15,7 @@ const (
 )
 
 // errNoTLS is the end of a handshake at a plain port. The client gets the 400 of net/http.
-var errNoTLS = errors.New("the client speaks TLS and this node does not: it has to use http://")
+var errNoTLS = errors.New("the client uses TLS, but this node serves plain HTTP; the client must use http://")
 
 // eitherConn is a connection of a Listener with TLS. Its first byte decides whether it is encrypted.
 //
@@ -141,7 +141,7 @@ func (w *wire) Read(p []byte) (int, error) {
 func (w *wire) Close() error { return w.Conn.Close() }
 
 // OnlyTLS is the answer, 400, to a plain request where TLS is required.
-const OnlyTLS = "this is an HTTPS server, and the request came without TLS: use https:// instead of http://"
+const OnlyTLS = "this is an HTTPS server, but the request was sent without TLS; use https:// instead of http://"
 
 // checkTLS refuses plain requests where TLS is required. From the others it takes the empty r.TLS that net/http has
 // got from their eitherConn.

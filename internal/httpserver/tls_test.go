@@ -98,7 +98,7 @@ func TestTLSSlowClients(t *testing.T) {
 		if p.Open() != 3 {
 			t.Error("the handshake has waited for the clients before it")
 		}
-		p.ask(p.dialTLS(), "GET / HTTP/1.1\r\n", "did not come in time")
+		p.ask(p.dialTLS(), "GET / HTTP/1.1\r\n", "timed out waiting for the request headers")
 		for i, c := range []net.Conn{silent, half, greeted} {
 			if got, err := io.ReadAll(c); len(got) > 0 || err != nil {
 				t.Errorf("client %d got %q, %v", i, got, err)

@@ -123,7 +123,7 @@ func TestDamagedRecords(t *testing.T) {
 			_, err := list(co, q)
 			var lack *IncompleteError
 			if !errors.As(err, &lack) || !slices.ContainsFunc(lack.Why,
-				func(w string) bool { return strings.Contains(w, "damaged") }) {
+				func(w string) bool { return strings.Contains(w, "corrupt") }) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}

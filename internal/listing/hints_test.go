@@ -228,7 +228,7 @@ func TestCorruptHintFailsTheList(t *testing.T) {
 	c.hint(order[3], order[1], record{name: ring.Key{Bucket: "b", Key: "k"}.Name(), live: true, damaged: true})
 	for name, q := range queries {
 		_, err := list(c.serve(), q)
-		if _, incomplete := errors.AsType[*IncompleteError](err); !incomplete || !strings.Contains(err.Error(), "damaged") {
+		if _, incomplete := errors.AsType[*IncompleteError](err); !incomplete || !strings.Contains(err.Error(), "corrupt") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -37,9 +37,9 @@ type Lister interface {
 
 var (
 	// ErrNoRing means that the node does not know the ring yet.
-	ErrNoRing = errors.New("listing: this node has no ring yet")
+	ErrNoRing = errors.New("listing: this node has not joined a cluster yet")
 	// ErrClosed means that the node is stopping.
-	ErrClosed = errors.New("listing: the node is stopping")
+	ErrClosed = errors.New("listing: the node is shutting down")
 )
 
 // IncompleteError names the partitions that no member could list completely.
@@ -51,9 +51,9 @@ type IncompleteError struct {
 }
 
 func (e *IncompleteError) Error() string {
-	text := fmt.Sprintf("no member can list partitions %s of %d completely now", ranges(e.Partitions), e.Of)
+	text := fmt.Sprintf("partitions %s (of %d) cannot be listed completely at the moment", ranges(e.Partitions), e.Of)
 	if len(e.Partitions) == 1 {
-		text = fmt.Sprintf("no member can list partition %d of %d completely now", e.Partitions[0], e.Of)
+		text = fmt.Sprintf("partition %d (of %d) cannot be listed completely at the moment", e.Partitions[0], e.Of)
 	}
 	if len(e.Why) > 0 {
 		text += ": " + strings.Join(e.Why, "; ")

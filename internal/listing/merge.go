@@ -197,7 +197,7 @@ func (m *merger) takeCopies(name string) (live bool, err error) {
 		return true, nil
 	}
 	if live, err = m.r.c.cfg.Live(m.r.q.Type, m.r.q.Bucket, m.copies); err != nil {
-		return false, fmt.Errorf("listing: merge the copies of %.64q: %w", name, err)
+		return false, fmt.Errorf("listing: merge the replicas of %.64q: %w", name, err)
 	}
 	return live, nil
 }

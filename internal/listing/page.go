@@ -107,7 +107,7 @@ func (p *page) live(at int) (bool, error) {
 }
 
 func (p *page) damaged(at int) error {
-	return refuse(at, "the record of %.64q is damaged there", p.suffix())
+	return refuse(at, "its replica of %.64q is corrupt", p.suffix())
 }
 
 // endError returns an error if damage has ended the walk over a partition.

@@ -127,12 +127,12 @@ func (c *coverage) explain(v *cluster.View, n int, partitions []uint16) (why []s
 		case s.Away || !v.Usable(m):
 			why = append(why, fmt.Sprintf("member %s is down", member.Name))
 		case s.Silent:
-			why = append(why, fmt.Sprintf("member %s does not respond", member.Name))
+			why = append(why, fmt.Sprintf("member %s is unresponsive", member.Name))
 		case s.unreadHints != nil:
 			why = append(why, fmt.Sprintf("the hints for member %s could not be read (%v)", member.Name, s.unreadHints))
 		case slices.ContainsFunc(owned, doubtful):
-			why = append(why, fmt.Sprintf("member %s may lack acknowledged objects, "+
-				"until it has compared itself with the other owners", member.Name))
+			why = append(why, fmt.Sprintf("member %s is recovering, "+
+				"and may lack acknowledged writes until anti-entropy has finished", member.Name))
 		}
 	}
 	for _, p := range partitions {
@@ -142,7 +142,7 @@ func (c *coverage) explain(v *cluster.View, n int, partitions []uint16) (why []s
 	}
 	if needed > 1 {
 		why = append(why,
-			fmt.Sprintf("%d owners of each partition are needed", needed))
+			fmt.Sprintf("a complete list needs %d owners of each partition", needed))
 	}
 	return why
 }

@@ -351,7 +351,7 @@ func (s *stream) page(partitions []uint16) (a answer, err error) {
 			return a, errors.New(a.text)
 		}
 		if time.Now().After(until) {
-			return a, errors.New("it makes too many pages of lists at once")
+			return a, errors.New("the node is busy with too many other lists")
 		}
 		if err := wait(r.ctx, pause); err != nil {
 			return a, err
@@ -366,7 +366,7 @@ func (s *stream) ask(payload []byte, q *request) (answer, error) {
 	b, err := s.r.c.cfg.Ask(ctx, s.uuid, payload)
 	switch {
 	case ctx.Err() != nil && s.r.ctx.Err() == nil:
-		return answer{}, fmt.Errorf("no answer within %v", s.r.c.cfg.PageTimeout)
+		return answer{}, fmt.Errorf("no response within %v", s.r.c.cfg.PageTimeout)
 	case err != nil:
 		return answer{}, err
 	}

@@ -183,7 +183,7 @@ func TestIncompleteError(t *testing.T) {
 		}
 	}
 	e := newIncomplete([]uint16{9, 3, 5, 4, 3}, 16, []string{"b", "a", "b"})
-	if want := "no member can list partitions 3-5, 9 of 16 completely now: b; a"; e.Error() != want {
+	if want := "partitions 3-5, 9 (of 16) cannot be listed completely at the moment: b; a"; e.Error() != want {
 		t.Errorf("%v, want %s", e, want)
 	}
 }

@@ -143,11 +143,11 @@ func (s *Server) answer(q *request, mem *scratch) (a answer, err error) {
 func (s *Server) refusal(q *request) *answer {
 	v := s.cfg.View()
 	if v == nil {
-		return &answer{verdict: refused, text: "it has no ring yet"}
+		return &answer{verdict: refused, text: "the node has not joined a cluster yet"}
 	}
 	r := v.At(q.version)
 	if r == nil {
-		return &answer{verdict: refused, text: "it has another version of the ring"}
+		return &answer{verdict: refused, text: "the node has a different ring version"}
 	}
 	if list := s.unfit(r, v.SelfIn(r), q); len(list) > 0 {
 		return &answer{refused: list}
@@ -161,10 +161,9 @@ func (s *Server) unfit(r *ring.Ring, self int, q *request) (list []refusal) {
 	for i, p := range q.partitions {
 		switch {
 		case !slices.Contains(owners(r, q.n, p), self):
-			list = append(list, refusal{i, "it does not own the partition"})
+			list = append(list, refusal{i, "the node does not own the partition"})
 		case s.cfg.Unsure(p):
-			list = append(list, refusal{i, "it may lack acknowledged objects, " +
-				"until it has compared itself with the other owners"})
+			list = append(list, refusal{i, "the node is recovering, and may lack acknowledged writes until anti-entropy has finished"})
 		}
 	}
 	return list

@@ -63,7 +63,7 @@ const (
 	stop            // nothing matches from here on
 )
 
-var errName = errors.New("listing: a record has a name that is none")
+var errName = errors.New("listing: a record has an invalid name")
 
 // step decides about a record by its suffix, the part of its name after base. With take it returns
 // the entry to list, which aliases suffix. With skip it returns the bound to go on at.

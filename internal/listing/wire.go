@@ -89,7 +89,7 @@ func decodeRequest(b []byte) (q request, err error) {
 	}
 	count := d.Uint(maxPagePartitions)
 	if q.pageBytes < minPageBytes || count == 0 || q.mode == buckets && q.bucket != "" {
-		d.Fail("nothing is asked for")
+		d.Fail("empty request")
 	}
 	if d.Err() == nil {
 		q.partitions = make([]uint16, 0, count)
@@ -197,7 +197,7 @@ func (a *answer) check(q *request) error {
 	if a.verdict != answered || len(a.refused) > 0 {
 		if a.finished != 0 || a.from != "" || a.count != 0 || a.list != "" ||
 			a.verdict != answered && len(a.refused) > 0 {
-			return wrong("a refusal with names")
+			return wrong("a refusal must not contain names")
 		}
 		return nil
 	}
@@ -206,7 +206,7 @@ func (a *answer) check(q *request) error {
 	case a.finished == all && a.from != "", !q.mode.inTurn() && a.finished != 0 && a.finished != all:
 		return wrong("bad bounds")
 	case a.finished == 0 && a.from <= q.from:
-		return wrong("a page that gets nowhere")
+		return wrong("the page makes no progress")
 	}
 	return a.checkNames(q)
 }

@@ -21,9 +21,9 @@ func Parse(text string, whole int64) (int64, error) {
 	n, err := strconv.ParseFloat(parts[1], 64)
 	switch prefix, share := parts[2], parts[4] != ""; {
 	case share && (n == 0 || n > 100):
-		return 0, errors.New("use a share above 0%, up to 100%")
+		return 0, errors.New("use a percentage above 0% and up to 100%")
 	case share && whole == 0:
-		return 0, errors.New("the memory of this machine is not known: use an amount such as 512MiB")
+		return 0, errors.New("cannot determine how much memory this machine has; use an amount such as 512MiB")
 	case share:
 		return max(Least, int64(float64(whole)*n/100)), nil // one file of settings fits machines of any size
 	case parts[3] == "b":
@@ -32,7 +32,7 @@ func Parse(text string, whole int64) (int64, error) {
 		n *= math.Pow(1024, float64(strings.Index(" kmgt", prefix)))
 	}
 	if err != nil || n < Least || n > 1<<50 {
-		return 0, fmt.Errorf("use %s to 1024 TiB, with the unit", Format(Least))
+		return 0, fmt.Errorf("use an amount between %s and 1024 TiB, including the unit", Format(Least))
 	}
 	return int64(n), nil
 }

@@ -22,19 +22,19 @@ var ErrTypeForm = errors.New("bucket type PUT must be a JSON object of the form:
 
 // ErrTypeName means that a bucket type cannot have this name. Its text says which names are
 // possible.
-var ErrTypeName = errors.New("the name of a bucket type is 1 to 255 bytes of printable UTF-8 without a slash; " +
-	". and .. are none")
+var ErrTypeName = errors.New("the name of a bucket type must be 1 to 255 bytes of printable UTF-8, must not contain a slash, " +
+	`and must not be "." or ".."`)
 
 // ErrDefaultType means that the properties of the type "default" were to be changed.
-var ErrDefaultType = errors.New("the properties of the bucket type default are the cluster's defaults " +
-	"and cannot be changed; set those of its buckets, or make a type")
+var ErrDefaultType = errors.New(`the properties of the bucket type "default" are the cluster's defaults and cannot be changed; ` +
+	"set properties on individual buckets, or create a new bucket type")
 
 // ErrTooLarge means that a change, or the bucket after it, exceeds the limit per bucket.
-var ErrTooLarge = errors.New("props: properties are too large")
+var ErrTooLarge = errors.New("the bucket properties are too large")
 
 // ErrFull means that the whole document has no room for the change. Resetting buckets that need no
 // properties of their own makes room.
-var ErrFull = errors.New("props: no room for more properties")
+var ErrFull = errors.New("the cluster's limit for bucket properties is reached")
 
 // InvalidError lists the properties with refused values.
 type InvalidError struct {
@@ -90,7 +90,7 @@ func ParseTypeChange(typ string, body []byte) (Change, error) {
 
 func parseChange(key bucketKey, body []byte, form error) (Change, error) {
 	if len(body) > maxBucketBytes {
-		return Change{}, fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, len(body), maxBucketBytes)
+		return Change{}, fmt.Errorf("%w: %d bytes, but the limit is %d", ErrTooLarge, len(body), maxBucketBytes)
 	}
 	given, err := parseBody(body, form)
 	if err != nil {
@@ -132,7 +132,7 @@ func normalizeRaw(k kind, raw []byte) (stored json.RawMessage, problem string) {
 	dec.UseNumber()
 	var v any
 	if err := dec.Decode(&v); err != nil {
-		panic("props: decode a value decoded before: " + err.Error())
+		panic("props: cannot decode a value that was decoded before: " + err.Error())
 	}
 	return normalize(k, v)
 }

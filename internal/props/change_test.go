@@ -115,12 +115,12 @@ func TestParseChangeValues(t *testing.T) {
 func TestParseChangeForm(t *testing.T) {
 	const text = "bucket PUT must be a JSON object of the form:\n{\"props\":{...bucket properties...}}\n"
 	for body, reason := range map[string]string{
-		"": "there is nothing", " \n": "there is nothing",
-		"{}": `there is no "props" in it`, `{"Props":{}}`: `there is no "props" in it`,
-		"[]": "this is no JSON object", "null": "this is no JSON object",
-		`{"props":1}`: `"props" is no JSON object`, `{"props":null}`: `"props" is no JSON object`,
-		`{"props":[]}`:                         `"props" is no JSON object`,
-		`{"props":{}}x`:                        "line 1, column 13: expected nothing more, found 'x'",
+		"": "the body is empty", " \n": "the body is empty",
+		"{}": `the field "props" is missing`, `{"Props":{}}`: `the field "props" is missing`,
+		"[]": "the body is not a JSON object", "null": "the body is not a JSON object",
+		`{"props":1}`: `the field "props" is not a JSON object`, `{"props":null}`: `the field "props" is not a JSON object`,
+		`{"props":[]}`:                         `the field "props" is not a JSON object`,
+		`{"props":{}}x`:                        "line 1, column 13: expected the end of the body, found 'x'",
 		`{"props":{"r":}}`:                     "line 1, column 15: expected a value, found '}'",
 		`{"props":{"allow_mult":True}}`:        "line 1, column 24: expected a value, found 'T'",
 		`{"props":{"allow_mult":tru}}`:         "line 1, column 27: expected true, false or null, found '}'",
@@ -131,10 +131,10 @@ func TestParseChangeForm(t *testing.T) {
 		`{"props":{"x":[1;2]}}`:                "line 1, column 17: expected a comma or ], found ';'",
 		`{"props":{"x":"\d"}}`:                 `line 1, column 17: expected one of "\/bfnrtu after a backslash, found 'd'`,
 		`{"props":{"x":"\u12x4"}}`:             `line 1, column 20: expected four hexadecimal digits after \u, found 'x'`,
-		"{\"props\":{\"x\":\"a\nb\"}}":         `line 1, column 17: expected no control character in a string, but its escape, found '\n'`,
+		"{\"props\":{\"x\":\"a\nb\"}}":         `line 1, column 17: expected an escape sequence instead of a control character, found '\n'`,
 		`{"props":{"x":-}}`:                    "line 1, column 16: expected a digit, found '}'",
-		`{"props":{"r":1}`:                     "line 1, column 17: it ends too early",
-		"{\"props\":{\n\"a\":\"\u00fc\xff\"}}": "line 2, column 7 is not UTF-8",
+		`{"props":{"r":1}`:                     "line 1, column 17: unexpected end of the JSON",
+		"{\"props\":{\n\"a\":\"\u00fc\xff\"}}": "line 2, column 7: invalid UTF-8",
 	} {
 		if _, err := ParseChange("", "b", []byte(body)); !errors.Is(err, ErrForm) || err.Error() != text+reason {
 			t.Errorf("%q: got %v, want %s", body, err, reason)

@@ -14,7 +14,7 @@ import (
 )
 
 // ErrDamaged means that bytes are not a document or delta of this package.
-var ErrDamaged = errors.New("props: damaged document")
+var ErrDamaged = errors.New("props: corrupt document")
 
 // formatVersion is the version of the encoding that this program writes and reads.
 const formatVersion = 1
@@ -81,7 +81,7 @@ func decodeDocument(data []byte) (map[bucketKey]state, error) {
 		return nil, fmt.Errorf("%w: %v", ErrDamaged, err)
 	}
 	if doc.Version > formatVersion {
-		return nil, fmt.Errorf("props: document has format version %d, this program reads versions up to %d",
+		return nil, fmt.Errorf("props: the document has format version %d, but this binary supports only versions up to %d",
 			doc.Version, formatVersion)
 	}
 	if !utf8.Valid(data) {
@@ -122,19 +122,19 @@ func decodeBucket(raw []byte) (k bucketKey, s state, err error) {
 		return k, s, err
 	}
 	if w.Reset == nil && len(w.Props) == 0 {
-		return k, s, errors.New("holds nothing")
+		return k, s, errors.New("the entry is empty")
 	}
 	if w.Reset != nil {
 		s.reset = stamp{w.Reset.Time, w.Reset.Node}
 		if !s.reset.valid() {
-			return k, s, errors.New("bad stamp of the reset")
+			return k, s, errors.New("invalid timestamp on the reset")
 		}
 	}
 	s.props = make(map[string]register, len(w.Props))
 	for _, p := range w.Props {
 		r := register{stamp{p.Time, p.Node}, p.Value}
 		if !r.valid() || r.stamp.compare(s.reset) <= 0 {
-			return k, s, fmt.Errorf("bad stamp of property %q", p.Name)
+			return k, s, fmt.Errorf("invalid timestamp on property %q", p.Name)
 		}
 		s.props[p.Name] = r
 	}

@@ -35,6 +35,18 @@ func likely(name string) string {
 	if _, known := schema[name]; known {
 		return ""
 	}
+	return Meant(name)
+}
+
+// synonyms maps names that users know from the Dynamo paper and from other stores to the property with that meaning.
+// The keys are in the form that letters returns.
+var synonyms = map[string]string{"n": "n_val", "replicationfactor": "n_val", "sloppy": "sloppy_quorum", "lww": "last_write_wins"}
+
+// Meant returns the property that a name most likely stands for, or "" if no property is similar.
+func Meant(name string) string {
+	if meant := synonyms[letters(name)]; meant != "" {
+		return meant
+	}
 	return Closest(name, settable)
 }
 

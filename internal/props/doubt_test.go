@@ -12,6 +12,7 @@ func TestDoubts(t *testing.T) {
 		"alow_mult": "allow_mult", "allow_mutl": "allow_mult", "allowMult": "allow_mult",
 		"Allow-Mult": "allow_mult", "allow_multi": "allow_mult",
 		"nval": "n_val", "N_VAL": "n_val", "n_vla": "n_val", "DW": "dw", "last_write_win": "last_write_wins",
+		"n": "n_val", "N": "n_val", "W": "w", "sloppy": "sloppy_quorum", "replication_factor": "n_val", "LWW": "last_write_wins",
 		"requires_context": "require_context",
 		"allow_mult":       "", "r": "", "name": "", "nam": "", "activ": "", "x": "", "rr": "", "ttl": "", "": "",
 		"owner": "", "_": "",

@@ -57,7 +57,7 @@ func decodeLine(line []byte) (map[bucketKey]state, error) {
 	sum, document, _ := bytes.Cut(line, []byte{' '})
 	want, err := hex.DecodeString(string(sum))
 	if err != nil || len(want) != 4 || binary.BigEndian.Uint32(want) != crc32.Checksum(document, castagnoli) {
-		return nil, fmt.Errorf("%w: wrong checksum", ErrDamaged)
+		return nil, fmt.Errorf("%w: checksum mismatch", ErrDamaged)
 	}
 	return decodeDocument(document)
 }

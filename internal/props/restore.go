@@ -23,7 +23,7 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 		}
 		if e := s.buckets[k]; e != nil && (e.own() > 0 || !reset) {
 			if list := s.differing(k, saved[k]); len(list) > 0 {
-				kept = append(kept, fmt.Sprintf("%v keeps its properties; the backup has %s", k, strings.Join(list, ", ")))
+				kept = append(kept, fmt.Sprintf("%v keeps its current properties; the backup has %s", k, strings.Join(list, ", ")))
 			}
 			continue
 		}

@@ -21,7 +21,7 @@ func parseBody(body []byte, form error) (map[string]json.RawMessage, error) {
 		for r, n := utf8.DecodeRune(body); r != utf8.RuneError || n != 1; r, n = utf8.DecodeRune(body[at:]) {
 			at += n
 		}
-		return wrong("%s is not UTF-8", position(body, at))
+		return wrong("%s: invalid UTF-8", position(body, at))
 	}
 	// Maps, not structs: the decoder would take "Props" for a field called props.
 	var top, given map[string]json.RawMessage
@@ -31,11 +31,11 @@ func parseBody(body []byte, form error) (map[string]json.RawMessage, error) {
 	}
 	switch props, ok := top["props"]; {
 	case err != nil || top == nil:
-		return wrong("this is no JSON object")
+		return wrong("the body is not a JSON object")
 	case !ok:
-		return wrong(`there is no "props" in it`)
+		return wrong(`the field "props" is missing`)
 	case json.Unmarshal(props, &given) != nil || given == nil:
-		return wrong(`"props" is no JSON object`)
+		return wrong(`the field "props" is not a JSON object`)
 	}
 	return given, nil
 }
@@ -55,10 +55,10 @@ var expectations = [...]struct{ words, missing string }{
 	{"after object key:value pair", "a comma or }"},
 	{"after object key", "a colon"},
 	{"after array element", "a comma or ]"},
-	{"after top-level value", "nothing more"},
+	{"after top-level value", "the end of the body"},
 	{"in string escape", `one of "\/bfnrtu after a backslash`},
 	{"hexadecimal", `four hexadecimal digits after \u`},
-	{"in string literal", "no control character in a string, but its escape"},
+	{"in string literal", "an escape sequence instead of a control character"},
 	{"in numeric literal", "a digit"},
 	{"in literal", "true, false or null"},
 }
@@ -67,14 +67,14 @@ var expectations = [...]struct{ words, missing string }{
 func explain(body []byte, err *json.SyntaxError) string {
 	text := err.Error()
 	if len(bytes.TrimSpace(body)) == 0 {
-		return "there is nothing"
+		return "the body is empty"
 	}
 	if strings.Contains(text, "unexpected end") {
-		return position(body, len(body)) + ": it ends too early"
+		return position(body, len(body)) + ": unexpected end of the JSON"
 	}
 	at := max(int(err.Offset)-1, 0)
 	if strings.Contains(text, "max depth") {
-		return position(body, at) + ": it nests too deep"
+		return position(body, at) + ": the JSON is nested too deeply"
 	}
 	found, _ := utf8.DecodeRune(body[at:])
 	for _, e := range expectations {

@@ -104,7 +104,7 @@ func (t *Table) Apply(c Change) (delta []byte, err error) {
 		latest = old.latest()
 	}
 	if latest >= maxTime {
-		return nil, fmt.Errorf("props: the properties of %v carry the last possible time and cannot be changed", c.key)
+		return nil, fmt.Errorf("props: the properties of %v have the highest possible timestamp and cannot be changed", c.key)
 	}
 	change := c.stamped(stamp{t.cfg.Clock.Now(latest), t.cfg.Node})
 	next, changed := set.merge(map[bucketKey]state{c.key: change})
@@ -201,13 +201,13 @@ func (l limits) check(before, after *Set, k bucketKey) error {
 	size := len(after.buckets[k].encoded)
 	switch {
 	case size > l.bucketBytes && size > oldSize:
-		return fmt.Errorf("%w: those of %v would take %d bytes, the limit is %d", ErrTooLarge, k, size, l.bucketBytes)
+		return fmt.Errorf("%w: the properties of %v would take %d bytes, but the limit is %d", ErrTooLarge, k, size, l.bucketBytes)
 	case after.owners > l.buckets && after.owners > before.owners:
-		return fmt.Errorf("%w: %d buckets have some, the limit is %d", ErrFull, before.owners, l.buckets)
+		return fmt.Errorf("%w: %d buckets have their own properties, and the limit is %d", ErrFull, before.owners, l.buckets)
 	case after.types > l.types && after.types > before.types:
-		return fmt.Errorf("%w: there are %d bucket types, the limit is %d", ErrFull, before.types, l.types)
+		return fmt.Errorf("%w: there are %d bucket types, and the limit is %d", ErrFull, before.types, l.types)
 	case after.bytes > l.totalBytes && after.bytes > before.bytes:
-		return fmt.Errorf("%w: all buckets would take %d bytes, the limit is %d", ErrFull, after.bytes, l.totalBytes)
+		return fmt.Errorf("%w: the properties of all buckets would take %d bytes, but the limit is %d", ErrFull, after.bytes, l.totalBytes)
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func newTable(l *lines, opts *Options, decoded bool) (*table, error) {
 		line, err := l.next()
 		switch {
 		case errors.Is(err, io.EOF):
-			return nil, orEarlier(first, errors.New("it has no header and no records"))
+			return nil, orEarlier(first, errors.New("the input has no header and no records"))
 		case err != nil:
 			return nil, err
 		}
@@ -72,7 +72,7 @@ func chooseHeader(line []byte, seps []byte, opts *Options) (best *table, err err
 		t.spaced = n > 0 && bytes.Count(line, []byte{sep, ' '}) == n
 		_, flaw, failed := t.read()
 		if failed != nil {
-			flaw = errors.New("a quoted text in the header does not end on its line; write the header in one line")
+			flaw = errors.New("a quoted column name is not closed on this line; the header must be a single line")
 		}
 		if flaw == nil {
 			for i := range t.ends {
@@ -110,12 +110,12 @@ func (t *table) choose() error {
 	case !t.has(keyColumn):
 		return t.noKey()
 	case t.opts.Value != "" && !t.has(valueColumn):
-		return fmt.Errorf("there is no column %q, which --value names, but %s", t.opts.Value, list(t.named()))
+		return fmt.Errorf("the column %q given by --value does not exist; the columns are %s", t.opts.Value, list(t.named()))
 	}
 	for i, name := range t.header {
 		for j := range i {
 			if t.kinds[i] != ignored && strings.EqualFold(t.header[j], name) {
-				return fmt.Errorf("the columns %d and %d are both named %q; rename one", j+1, i+1, name)
+				return fmt.Errorf("columns %d and %d are both named %q; rename one of them", j+1, i+1, name)
 			}
 		}
 	}
@@ -124,10 +124,10 @@ func (t *table) choose() error {
 	}
 	others := t.leftOut()
 	if len(others) == 0 {
-		return errors.New(`there is a column for the key and none for the value; add one named "value"`)
+		return errors.New(`the table has a key column but no value column; add a column named "value"`)
 	}
-	return fmt.Errorf(`there is no column "value", but %s; --value %s stores the texts of one, --columns all of them as `+
-		`a JSON object`, list(others), word(others[0]))
+	return fmt.Errorf(`there is no "value" column, only %s; `+
+		"use --value %s to store that column, or --columns to store all columns as a JSON object", list(others), word(others[0]))
 }
 
 // leftOut returns the columns of which nothing is stored.
@@ -144,13 +144,13 @@ func (t *table) noKey() error {
 	named := t.named()
 	switch {
 	case t.opts.Key != "":
-		return fmt.Errorf("there is no column %q, which --key names, but %s", t.opts.Key, list(named))
+		return fmt.Errorf("the column %q given by --key does not exist; the columns are %s", t.opts.Key, list(named))
 	case len(named) > 1:
-		return fmt.Errorf(`the header has no column "key", but %s; say which one is the key, such as --key %s, `+
-			`or put a header above the data`, list(named), word(named[0]))
+		return fmt.Errorf(`the header has no "key" column, only %s; `+
+			"choose the key column, for example with --key %s, or add a header line above the data", list(named), word(named[0]))
 	}
-	return errors.New(`this is neither a JSON object nor the header of a table; give lines like {"key":"k","value":"v"}, ` +
-		`or a table that begins with key,value`)
+	return errors.New("this line is neither a JSON object nor a table header; " +
+		`use lines like {"key":"k","value":"v"}, or a table with the header key,value`)
 }
 
 // column says what a column of that name is.

@@ -63,7 +63,7 @@ func (j *jsonStream) next() (Record, error) {
 	tooLong, err := j.read()
 	switch {
 	case errors.Is(err, io.EOF):
-		return Record{}, fmt.Errorf("%v does not end, so the file is not complete, or a bracket or a quote is missing in it", at)
+		return Record{}, fmt.Errorf("%v is not closed: the file is truncated, or a bracket or quote is missing", at)
 	case err != nil:
 		return Record{}, err
 	case tooLong:
@@ -78,7 +78,8 @@ func (j *jsonStream) toObject() error {
 		c, err := j.text.ReadByte()
 		switch {
 		case errors.Is(err, io.EOF) && j.inArray:
-			return fmt.Errorf("the JSON array does not end after object %d (line %d), so the file is not complete; get it again", j.count, j.line)
+			return fmt.Errorf("the JSON array is not closed after object %d (line %d), so the file is truncated; "+
+				"copy or download it again", j.count, j.line)
 		case err != nil:
 			return err
 		case c == '{':
@@ -89,10 +90,10 @@ func (j *jsonStream) toObject() error {
 			j.inArray = !j.inArray
 		case c == ',' || bytes.IndexByte([]byte(blanks), c) >= 0:
 		case c == 0:
-			return fmt.Errorf("in line %d, after object %d: %w", j.line, j.count, errNUL)
+			return fmt.Errorf("line %d, after object %d: %w", j.line, j.count, errNUL)
 		default:
-			return fmt.Errorf("in line %d, after object %d, something begins with %q where a JSON object belongs; "+
-				`give objects like {"key":"k","value":"v"}`, j.line, j.count, c)
+			return fmt.Errorf("line %d, after object %d: expected a JSON object but found %q; "+
+				`use objects like {"key":"k","value":"v"}`, j.line, j.count, c)
 		}
 	}
 }

@@ -15,7 +15,7 @@ const (
 )
 
 // errTooLong is a line beyond MaxRecordBytes; it was skipped.
-var errTooLong = errors.New("it is longer than 24 MiB, more than any object can have")
+var errTooLong = errors.New("the record is longer than 24 MiB, which exceeds the maximum object size")
 
 // lines reads lines of bounded length and counts them.
 type lines struct {
@@ -78,11 +78,11 @@ func withoutEnd(line []byte) []byte {
 }
 
 var (
-	errNUL = errors.New("it has NUL bytes: this part of the file was damaged, as by a crash while it was written, " +
-		"or is UTF-16, which PowerShell appends with >>; write the file anew")
-	errNotUTF8 = errors.New("it is not UTF-8; name the encoding of the whole file with --encoding, " +
-		"such as windows-1252, or give bytes as value_base64")
-	errReplaced = errors.New("it has characters that are damaged, or none of the file's encoding; save the file as UTF-8")
+	errNUL = errors.New("found NUL bytes: this part of the file is corrupt (for example after a crash), " +
+		"or is UTF-16 (as appended by PowerShell's >>); create the file again")
+	errNotUTF8 = errors.New("the text is not valid UTF-8; " +
+		"specify the file's encoding with --encoding (such as windows-1252), or put binary data in value_base64")
+	errReplaced = errors.New("the text contains characters that are not valid in the file's encoding; save the file as UTF-8")
 )
 
 func nulBytes(text []byte) error {

@@ -17,10 +17,10 @@ import (
 var (
 	errNoObject  = errors.New("each line must be one JSON object")
 	errNoKey     = errors.New(`"key" is missing or empty`)
-	errNoValue   = errors.New(`"value" is missing, and so is "value_base64"`)
+	errNoValue   = errors.New(`the record has neither "value" nor "value_base64"`)
 	errTwoValues = errors.New(`both "value" and "value_base64" are given`)
-	errKeyPair   = errors.New("the key has half a surrogate pair, which is no character; give bytes as key_base64")
-	errPair      = errors.New("the value has half a surrogate pair, which is no character; give bytes as value_base64")
+	errKeyPair   = errors.New("the key contains an unpaired UTF-16 surrogate; put binary keys in key_base64")
+	errPair      = errors.New("the value contains an unpaired UTF-16 surrogate; put binary values in value_base64")
 )
 
 // draft is a value while its parts are read.
@@ -65,7 +65,7 @@ func (o *Options) object(text []byte) (rec Record, err error) {
 	)
 	err = eachMember(text, func(name string, raw []byte) error {
 		if !seen.add(name) {
-			return fmt.Errorf("%q is given twice; keep one", name)
+			return fmt.Errorf("the field %q occurs twice; remove one of them", name)
 		}
 		if is(name, o.Key, "key") {
 			rec.Key, err = keyText(raw)
@@ -80,7 +80,7 @@ func (o *Options) object(text []byte) (rec Record, err error) {
 	case err != nil:
 		return rec, err
 	case rec.Key == "" && o.Key != "":
-		return rec, fmt.Errorf("%q, which --key names, is missing or empty", o.Key)
+		return rec, fmt.Errorf("the field %q given by --key is missing or empty", o.Key)
 	case rec.Key == "":
 		return rec, errNoKey
 	case o.Columns:
@@ -88,7 +88,7 @@ func (o *Options) object(text []byte) (rec Record, err error) {
 	case rec.Values == nil:
 		v, err := d.finish()
 		if err == errNoValue && o.Value != "" {
-			err = fmt.Errorf("%q, which --value names, is missing", o.Value)
+			err = fmt.Errorf("the field %q given by --value is missing", o.Value)
 		}
 		if err != nil {
 			return rec, err
@@ -144,7 +144,7 @@ func (o *Options) member(rec *Record, d *draft, name string, raw []byte) error {
 func (o *Options) sibling(text []byte) (client.Value, error) {
 	var d draft
 	if text[0] != '{' {
-		return client.Value{}, errors.New("it is no JSON object")
+		return client.Value{}, errors.New("expected a JSON object")
 	}
 	if err := eachMember(text, func(name string, raw []byte) error { return o.part(&d, name, raw) }); err != nil {
 		return client.Value{}, err
@@ -191,7 +191,8 @@ func (o *Options) part(d *draft, name string, raw []byte) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("unknown field %q; --value %s stores it as the value, --columns all fields as one JSON object", name, word(name))
+	return fmt.Errorf("unknown field %q; "+
+		"use --value %s to store it as the value, or --columns to store all fields as one JSON object", name, word(name))
 }
 
 // keyText returns the key: a string, or a whole number as its digits, as a table would have them.
@@ -257,7 +258,7 @@ func decodeBytes(name string, raw []byte, to *[]byte) error {
 func fromBase64(name, text string) ([]byte, error) {
 	b, err := base64.StdEncoding.AppendDecode([]byte{}, []byte(text))
 	if err != nil {
-		return nil, fmt.Errorf("%q is not base64 (standard alphabet, with padding)", name)
+		return nil, fmt.Errorf("%q is not valid base64 (standard alphabet, with padding)", name)
 	}
 	return b, nil
 }

@@ -148,12 +148,12 @@ func (t *table) describe() string {
 		text = "CSV with " + separatorName(t.sep) + "s"
 	}
 	if t.spaced {
-		text += " and blanks"
+		text += " and spaces"
 	}
 	if out := t.leftOut(); len(out) > 0 {
-		text += ", without the columns " + list(out)
+		text += ", ignoring the columns " + list(out)
 		if t.opts.Value == "" {
-			text += " (--columns stores all as a JSON object)"
+			text += " (use --columns to store all columns as a JSON object)"
 		}
 	}
 	return text

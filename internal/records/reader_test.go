@@ -165,7 +165,7 @@ func TestColumns(t *testing.T) {
 		form              string // of the CSV
 	}{
 		{records.Options{Key: "id", Columns: true}, `{"Name":"Zoë \"Z\" <z>","price":"1.50"}`, records.JSONType, "CSV with semicolons"},
-		{records.Options{Key: "ID", Value: "price"}, "1.50", records.TextType, `CSV with semicolons, without the columns "Name"`},
+		{records.Options{Key: "ID", Value: "price"}, "1.50", records.TextType, `CSV with semicolons, ignoring the columns "Name"`},
 	} {
 		for _, in := range []string{csv, array} {
 			found, flaws, form, err := read(strings.NewReader(in), tc.opts)
@@ -188,18 +188,18 @@ func TestColumns(t *testing.T) {
 // What is wrong with a file as a whole is said before any record is returned.
 func TestFilesThatAreRefused(t *testing.T) {
 	for in, want := range map[string]string{
-		"id,name\n1,a\n":           `line 1: the header has no column "key", but "id", "name"; say which one is the key, such as --key id`,
-		"key,name,age\nk,a,1\n":    `line 1: there is no column "value", but "name", "age"; --value name stores the texts of one`,
-		"\n\nkey,value,Value\n":    `line 3: the columns 2 and 3 are both named "Value"; rename one`,
-		"nonsense\nno\n":           "line 1: this is neither a JSON object nor the header of a table",
-		"sep=;\n":                  "it has no header and no records",
-		"key\nk1\n":                "there is a column for the key and none for the value",
-		"key,value\nzo\xeb,x\n":    "it is not UTF-8: line 2 has the byte 0xeb; name its encoding, such as --encoding windows-1252",
-		"PK\x03\x04...":            "it is a spreadsheet (xlsx, ods) or a zip archive; save the sheet as CSV",
+		"id,name\n1,a\n":           `line 1: the header has no "key" column, only "id", "name"; choose the key column, for example with --key id`,
+		"key,name,age\nk,a,1\n":    `line 1: there is no "value" column, only "name", "age"; use --value name to store that column`,
+		"\n\nkey,value,Value\n":    `line 3: columns 2 and 3 are both named "Value"; rename one`,
+		"nonsense\nno\n":           "line 1: this line is neither a JSON object nor a table header",
+		"sep=;\n":                  "the input has no header and no records",
+		"key\nk1\n":                "the table has a key column but no value column",
+		"key,value\nzo\xeb,x\n":    "the input is not UTF-8: line 2 contains the byte 0xeb; specify the encoding, such as --encoding windows-1252",
+		"PK\x03\x04...":            "the input is a spreadsheet (xlsx, ods) or a zip archive; save the sheet as CSV",
 		"\x00\x00\x00\x00":         "NUL bytes",
-		"key,\"value\nk1,a\n":      "a quoted text in the header does not end on its line",
-		"\x1f\x8b\x08":             "the gzip data end early",
-		"\x28\xb5\x2f\xfd\x00\x00": "the zstd data end early",
+		"key,\"value\nk1,a\n":      "a quoted column name is not closed on this line",
+		"\x1f\x8b\x08":             "the gzip data is truncated",
+		"\x28\xb5\x2f\xfd\x00\x00": "the zstd data is truncated",
 	} {
 		found, flaws, _, err := read(strings.NewReader(in), records.Options{})
 		if err == nil || !strings.Contains(err.Error(), want) || found != nil || flaws != nil {
@@ -210,9 +210,9 @@ func TestFilesThatAreRefused(t *testing.T) {
 		opts records.Options
 		want string
 	}{
-		{records.Options{Key: "name"}, `there is no column "name", which --key names, but "key", "value"`},
-		{records.Options{Value: "name"}, `there is no column "name", which --value names, but "key", "value"`},
-		{records.Options{Encoding: "latin"}, `the encoding "latin" is not known`},
+		{records.Options{Key: "name"}, `the column "name" given by --key does not exist; the columns are "key", "value"`},
+		{records.Options{Value: "name"}, `the column "name" given by --value does not exist; the columns are "key", "value"`},
+		{records.Options{Encoding: "latin"}, `unknown encoding "latin"`},
 	} {
 		if _, _, _, err := read(strings.NewReader("key,value\n"), tc.opts); err == nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%+v: %v", tc.opts, err)
@@ -228,23 +228,23 @@ func TestFlaws(t *testing.T) {
 		flaws []string // parts of them
 		err   string
 	}{
-		{"key,value\na,5\" pipe\nb,1\n", "b", []string{`line 2: column "value" has a " within a text that is not in quotes`}, ""},
-		{"key,value\na,\"x\"y\nb,1\n", "b", []string{`line 2: column "value" has more after the text in quotes`}, ""},
-		{"key,value\na,\"ë\xff\nc,d\n\"\nb,1\n", "b", []string{`lines 2 to 4: column "value": it is not UTF-8`}, ""},
-		{"key,value\na\nb,1,2\n,3\nc,4\n", "c", []string{"line 2: it has fewer cells", "line 3: it has more cells than the header has columns; put a text that has a comma in quotes", `line 4: column "key", the key, is empty`}, ""},
-		{"key,value\na,1\nb,\"x\nc,2\n", "a", nil, `the quoted text in line 3, column "value", does not end`},
-		{"key,value_base64\na,?\n", "", []string{`"value_base64" is not base64`}, ""},
-		{"{\"key\":\"a\",\"value\":1}\n\x00\x00\x00", "a", []string{"line 2: it has NUL bytes"}, ""},
-		{"{\"key\":\"a\",\"value\":1}\n{\x00\"\x00}\x00\n\x00", "a", []string{"line 2: it has NUL bytes", "line 3: it has NUL bytes"}, ""},
-		{"{\"key\":\"zo\xeb\",\"value\":\"ë\"}\n{\"key\":\"b\",\"value\":1}\n", "b", []string{"line 1: it is not UTF-8; name the encoding"}, ""},
+		{"key,value\na,5\" pipe\nb,1\n", "b", []string{`line 2: column "value" contains a " but is not quoted`}, ""},
+		{"key,value\na,\"x\"y\nb,1\n", "b", []string{`line 2: column "value" has text after its closing quote`}, ""},
+		{"key,value\na,\"ë\xff\nc,d\n\"\nb,1\n", "b", []string{`lines 2 to 4: column "value": the text is not valid UTF-8`}, ""},
+		{"key,value\na\nb,1,2\n,3\nc,4\n", "c", []string{"line 2: the row has fewer fields", "line 3: the row has more fields than the header has columns; put quotes around any field that contains a comma", `line 4: the key (column "key") is empty`}, ""},
+		{"key,value\na,1\nb,\"x\nc,2\n", "a", nil, `the quoted field on line 3, column "value", is not closed`},
+		{"key,value_base64\na,?\n", "", []string{`"value_base64" is not valid base64`}, ""},
+		{"{\"key\":\"a\",\"value\":1}\n\x00\x00\x00", "a", []string{"line 2: found NUL bytes"}, ""},
+		{"{\"key\":\"a\",\"value\":1}\n{\x00\"\x00}\x00\n\x00", "a", []string{"line 2: found NUL bytes", "line 3: found NUL bytes"}, ""},
+		{"{\"key\":\"zo\xeb\",\"value\":\"ë\"}\n{\"key\":\"b\",\"value\":1}\n", "b", []string{"line 1: the text is not valid UTF-8; specify the file's encoding"}, ""},
 		{"log: begins\n{\"key\":\"a\",\"value\":1}\n", "a", []string{"line 1: each line must be one JSON object"}, ""},
-		{`[{"key":"a","value":1},` + "\n" + `{"key":"b"},{"key":"c","value":[{"x":"]}"}]}`, "ac", []string{`object 2 (line 2): "value" is missing`}, "the JSON array does not end after object 3 (line 2), so the file is not complete"},
-		{`[{"key":"a","value":1},{"key":"b","val`, "a", nil, "object 2 (line 1) does not end, so the file is not complete"},
-		{`["a","b"]`, "", nil, `something begins with '"' where a JSON object belongs`},
+		{`[{"key":"a","value":1},` + "\n" + `{"key":"b"},{"key":"c","value":[{"x":"]}"}]}`, "ac", []string{`object 2 (line 2): the record has neither "value"`}, "the JSON array is not closed after object 3 (line 2), so the file is truncated"},
+		{`[{"key":"a","value":1},{"key":"b","val`, "a", nil, "object 2 (line 1) is not closed: the file is truncated"},
+		{`["a","b"]`, "", nil, `expected a JSON object but found '"'`},
 		{"[{\"key\":\"a\",\"value\":1},\x00\x00", "a", nil, "NUL bytes"},
-		{"{\"key\":\"" + strings.Repeat("x", records.MaxRecordBytes) + "\"}\n{\"key\":\"b\",\"value\":1}", "b", []string{"line 1: it is longer than 24 MiB"}, ""},
-		{"[{\"key\":\"" + strings.Repeat("x", records.MaxRecordBytes) + "\"},{\"key\":\"b\",\"value\":1}]", "b", []string{"object 1 (line 1): it is longer than 24 MiB"}, ""},
-		{"\xff\xfe{\x00\"\x00\x00\xd8}\x00", "", []string{"characters that are damaged"}, ""},
+		{"{\"key\":\"" + strings.Repeat("x", records.MaxRecordBytes) + "\"}\n{\"key\":\"b\",\"value\":1}", "b", []string{"line 1: the record is longer than 24 MiB"}, ""},
+		{"[{\"key\":\"" + strings.Repeat("x", records.MaxRecordBytes) + "\"},{\"key\":\"b\",\"value\":1}]", "b", []string{"object 1 (line 1): the record is longer than 24 MiB"}, ""},
+		{"\xff\xfe{\x00\"\x00\x00\xd8}\x00", "", []string{"characters that are not valid"}, ""},
 	} {
 		found, flaws, _, err := read(strings.NewReader(tc.in), records.Options{})
 		keys := ""
@@ -273,9 +273,9 @@ func TestDamagedArchives(t *testing.T) {
 	}
 	whole := packed.String()
 	for name, tc := range map[string]struct{ in, want string }{
-		"cut off":      {whole[:len(whole)/2], "the gzip data end early, so the file is not complete"},
-		"checksum":     {whole[:len(whole)-8] + "xxxx" + whole[len(whole)-4:], "the checksum of the gzip data is wrong"},
-		"more follows": {whole + "more of another kind", "something that is not gzip follows"},
+		"cut off":      {whole[:len(whole)/2], "the gzip data is truncated"},
+		"checksum":     {whole[:len(whole)-8] + "xxxx" + whole[len(whole)-4:], "the gzip checksum does not match"},
+		"more follows": {whole + "more of another kind", "the gzip data is followed by other data"},
 	} {
 		found, flaws, _, err := read(strings.NewReader(tc.in), records.Options{})
 		if err == nil || !strings.Contains(err.Error(), tc.want) || flaws != nil || len(found) == 0 {

@@ -99,12 +99,12 @@ func kind(raw []byte) string {
 func malformed(text []byte) error {
 	if n, done := new(scanner).scan(text); done {
 		if rest := bytes.TrimSpace(text[n:]); len(rest) > 0 && json.Valid(text[:n]) {
-			return fmt.Errorf("there is more after the object; %w", errNoObject)
+			return fmt.Errorf("unexpected data after the object; %w", errNoObject)
 		}
 	}
 	syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(any)))
 	if !ok || syntax.Offset >= int64(len(text)) && !bytes.HasSuffix(text, []byte("}")) {
-		return fmt.Errorf("the JSON object ends early; %w", errNoObject)
+		return fmt.Errorf("the JSON object is incomplete; %w", errNoObject)
 	}
 	at := max(int(syntax.Offset)-1, 0)
 	word := text[at:]
@@ -113,13 +113,13 @@ func malformed(text []byte) error {
 	}
 	switch {
 	case bytes.HasPrefix(word, []byte("N")) || bytes.HasPrefix(word, []byte("I")) || bytes.HasPrefix(word, []byte("-I")):
-		return errors.New("JSON has no NaN and no Infinity; write null, or a string")
+		return errors.New("JSON does not allow NaN or Infinity; use null or a string")
 	case word[0] < ' ':
-		return errors.New(`a text in the JSON object has a line break, a tab or another control character; escape it as \n, \t or \u0001`)
+		return errors.New(`a JSON string contains a line break, a tab or another control character; escape it as \n, \t or \u0001`)
 	case word[0] == '\'':
-		return errors.New(`JSON texts stand in double quotes, not in '`)
+		return errors.New("JSON strings must be in double quotes, not single quotes")
 	case bytes.HasPrefix(word, []byte("T")) || bytes.HasPrefix(word, []byte("F")) || bytes.HasPrefix(word, []byte("None")):
-		return errors.New("JSON writes true, false and null, in small letters")
+		return errors.New("JSON requires true, false and null in lower case")
 	}
-	return errors.New("it is no valid JSON; check quotes, commas and brackets")
+	return errors.New("invalid JSON; check the quotes, commas and brackets")
 }

@@ -119,7 +119,7 @@ func (t *table) plain(line []byte) (rest []byte, flaw error) {
 		cell = withoutEnd(line)
 	}
 	if bytes.IndexByte(cell, '"') >= 0 {
-		flaw = fmt.Errorf(`%s has a " within a text that is not in quotes; write "a ""b"" c" for a "b" c`, t.name(len(t.ends)))
+		flaw = fmt.Errorf(`%s contains a " but is not quoted; write a "b" c as "a ""b"" c"`, t.name(len(t.ends)))
 	}
 	t.row = append(t.row, cell...)
 	return rest, flaw
@@ -134,8 +134,8 @@ func (t *table) quoted(line []byte, at Place) (rest []byte, flaw, err error) {
 			t.row = append(t.row, line...)
 			line, err = t.lines.next()
 			if errors.Is(err, io.EOF) || errors.Is(err, errTooLong) || len(t.row)-begin > MaxRecordBytes {
-				return nil, nil, fmt.Errorf(`the quoted text in line %d, %s, does not end: a " is missing, `+
-					`or the file is not complete`, at.Line, t.name(len(t.ends)))
+				return nil, nil, fmt.Errorf(`the quoted field on line %d, %s, is not closed: a " is missing, `+
+					"or the file is truncated", at.Line, t.name(len(t.ends)))
 			}
 			if err != nil {
 				return nil, nil, err
@@ -151,7 +151,7 @@ func (t *table) quoted(line []byte, at Place) (rest []byte, flaw, err error) {
 				return nil, nil, nil
 			}
 			rest, _ = t.plain(line)
-			return rest, fmt.Errorf(`%s has more after the text in quotes; write "" for each " in it`, t.name(len(t.ends))), nil
+			return rest, fmt.Errorf(`%s has text after its closing quote; inside a quoted field, write each " as ""`, t.name(len(t.ends))), nil
 		}
 	}
 }
@@ -181,11 +181,12 @@ func (t *table) blank() bool {
 func (t *table) record(rec *Record) error {
 	for i := len(t.kinds); i < len(t.ends); i++ {
 		if len(t.cell(i)) > 0 {
-			return fmt.Errorf("it has more cells than the header has columns; put a text that has a %s in quotes", separatorName(t.sep))
+			return fmt.Errorf("the row has more fields than the header has columns; "+
+				"put quotes around any field that contains a %s", separatorName(t.sep))
 		}
 	}
 	if len(t.ends) < len(t.kinds) {
-		return errors.New("it has fewer cells than the header has columns; is it cut off?")
+		return errors.New("the row has fewer fields than the header has columns; it may be truncated")
 	}
 	var (
 		d     draft
@@ -206,7 +207,7 @@ func (t *table) record(rec *Record) error {
 	}
 	switch {
 	case rec.Key == "":
-		return fmt.Errorf("%s, the key, is empty", t.name(slices.Index(t.kinds, keyColumn)))
+		return fmt.Errorf("the key (%s) is empty", t.name(slices.Index(t.kinds, keyColumn)))
 	case flaw != nil:
 		return flaw
 	case t.opts.Columns:

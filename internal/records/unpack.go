@@ -22,12 +22,12 @@ const maxWindow = 32 << 20
 // foreign are beginnings of files that hold no text, and what to do with them.
 var foreign = []struct{ magic, advice string }{
 	{"PK\x03\x04", "is a spreadsheet (xlsx, ods) or a zip archive; save the sheet as CSV, or unpack it first"},
-	{"\xd0\xcf\x11\xe0", "is a spreadsheet of an old kind (xls); save the sheet as CSV"},
+	{"\xd0\xcf\x11\xe0", "is an old Excel spreadsheet (xls); save the sheet as CSV"},
 	{"BZh", "is compressed with bzip2; unpack it first, or use gzip or zstd"},
 	{"\xfd7zXZ\x00", "is compressed with xz; unpack it first, or use gzip or zstd"},
-	{"PAR1", "is a Parquet file; write it as CSV or JSON"},
-	{"SQLite format 3", "is an SQLite database; write the table as CSV or JSON"},
-	{"%PDF", "is a PDF document; give CSV or JSON"},
+	{"PAR1", "is in Parquet format; convert it to CSV or JSON"},
+	{"SQLite format 3", "is an SQLite database; export the table as CSV or JSON"},
+	{"%PDF", "is a PDF document; use CSV or JSON"},
 }
 
 // text is the decompressed and decoded input.
@@ -66,7 +66,7 @@ func unpack(in *source, name string) (*text, error) {
 	}
 	for _, f := range foreign {
 		if bytes.HasPrefix(begin, []byte(f.magic)) {
-			return nil, errors.New("it " + f.advice)
+			return nil, errors.New("the input " + f.advice)
 		}
 	}
 	if err := t.decode(begin, name); err != nil {
@@ -113,7 +113,7 @@ func (t *text) decode(begin []byte, name string) error {
 	if name != "" {
 		var err error
 		if named, err = htmlindex.Get(name); err != nil {
-			return fmt.Errorf("the encoding %q is not known; names are as in HTML, such as utf-8, windows-1252, iso-8859-2, shift_jis", name)
+			return fmt.Errorf("unknown encoding %q; use an HTML encoding name such as utf-8, windows-1252, iso-8859-2 or shift_jis", name)
 		}
 	}
 	switch {
@@ -164,8 +164,8 @@ func (t *text) refuseLegacy() error {
 	if found == 0 {
 		return nil
 	}
-	return fmt.Errorf("it is not UTF-8: line %d has the byte 0x%x; name its encoding, such as --encoding windows-1252 "+
-		"for files of Windows in Western Europe", at, found)
+	return fmt.Errorf("the input is not UTF-8: line %d contains the byte 0x%x; "+
+		"specify the encoding, such as --encoding windows-1252 for Western European Windows files", at, found)
 }
 
 // beginning returns what the input begins with: at least n bytes, if it has as many.
@@ -212,13 +212,13 @@ func (u unpacker) explain(err error) error {
 	case u.from.err != nil:
 		return u.from.err
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return errors.New("the " + u.kind + " data end early, so the file is not complete; get it again")
+		return errors.New("the " + u.kind + " data is truncated; copy or download the file again")
 	case errors.Is(err, gzip.ErrHeader):
-		return errors.New("something that is not gzip follows the gzip data; unpack the file with gzip first")
+		return errors.New("the gzip data is followed by other data; unpack the file with gzip first")
 	case errors.Is(err, gzip.ErrChecksum), errors.Is(err, zstd.ErrCRCMismatch):
-		return errors.New("the checksum of the " + u.kind + " data is wrong, so any of them may be damaged; get the file again")
+		return errors.New("the " + u.kind + " checksum does not match, so any record may be corrupt; copy or download the file again")
 	case errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded):
-		return errors.New("the zstd data need more than 32 MiB of memory; unpack the file with zstd first")
+		return errors.New("decompressing the zstd data needs more than 32 MiB of memory; unpack the file with zstd first")
 	}
-	return errors.New("the " + u.kind + " data are damaged; get the file again")
+	return errors.New("the " + u.kind + " data is corrupt; copy or download the file again")
 }

@@ -64,7 +64,7 @@ func (w *Writer) Write(r Record) error {
 	enc := json.NewEncoder(&w.buf) // ends the line
 	enc.SetEscapeHTML(false)
 	if err := enc.Encode(l); err != nil {
-		return fmt.Errorf("encode it: %w", err)
+		return fmt.Errorf("encode the record: %w", err)
 	}
 	_, err := w.to.Write(w.buf.Bytes())
 	return err
@@ -76,13 +76,15 @@ func newLineValue(v client.Value) (*lineValue, error) {
 	l.Expires = cmp.Or(v.Expires, v.ExpireAt) // from a node, or from a file
 	for name, value := range v.Meta {
 		if !utf8.ValidString(value) {
-			return nil, fmt.Errorf("the metadata %q is not UTF-8, which JSON cannot have; write the object anew", name)
+			return nil, fmt.Errorf("the metadata %q is not valid UTF-8 and cannot be exported as JSON; "+
+				"rewrite the object with UTF-8 metadata", name)
 		}
 	}
 	for name, values := range v.Extra {
 		for _, value := range values {
 			if !utf8.ValidString(value) {
-				return nil, fmt.Errorf("the header %s is not UTF-8, which JSON cannot have; write the object anew", name)
+				return nil, fmt.Errorf("the header %s is not valid UTF-8 and cannot be exported as JSON; "+
+					"rewrite the object with UTF-8 headers", name)
 			}
 		}
 	}

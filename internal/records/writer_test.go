@@ -41,7 +41,7 @@ func TestWriterChoosesReadableForms(t *testing.T) {
 	}
 	var b bytes.Buffer
 	err := records.NewWriter(&b).Write(records.Record{Key: "k", Values: []client.Value{{Meta: map[string]string{"a": "\xe4"}}}})
-	if flaw, ok := errors.AsType[*records.Error](err); !ok || b.Len() > 0 || !strings.Contains(flaw.Error(), `key "k": the metadata "a" is not UTF-8`) {
+	if flaw, ok := errors.AsType[*records.Error](err); !ok || b.Len() > 0 || !strings.Contains(flaw.Error(), `key "k": the metadata "a" is not valid UTF-8`) {
 		t.Errorf("metadata that is not UTF-8: %q, %v", &b, err)
 	}
 }

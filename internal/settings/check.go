@@ -55,9 +55,9 @@ var examples = map[string]string{
 // Example returns a configuration file with every setting, its default and what it does.
 func Example() string {
 	var b strings.Builder
-	b.WriteString(`# Settings of one Cartwheel node, for "cartwheel serve --config FILE". A line that begins with # shows the default,
-# or an example where there is none: remove the # and change the value. Flags and CARTWHEEL_* variables beat this
-# file. "cartwheel config check FILE" says whether it is right.
+	b.WriteString(`# Configuration file for one Cartwheel node. Use it with "cartwheel serve --config FILE", and validate it with
+# "cartwheel config check FILE". Each commented-out setting shows its default, or an example if it has no default.
+# To change a setting, remove the # and edit the value. Flags and CARTWHEEL_* environment variables override this file.
 `)
 	newFlags().VisitAll(func(flag *pflag.Flag) {
 		if flag.Hidden || slices.Contains(idleInFile, flag.Name) {

@@ -88,7 +88,7 @@ func parseSettings(data []byte) (given layer, idle []string, mistakes []mistake)
 		return nil, nil, []mistake{stumble(text, err)}
 	}
 	if err := decoder.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
-		idle = append(idle, `what follows the second "---"`)
+		idle = append(idle, `everything after the second "---"`)
 	}
 	known, seen := newFlags(), map[string]int{} // the line of each
 	given = layer{}
@@ -102,11 +102,11 @@ func parseSettings(data []byte) (given layer, idle []string, mistakes []mistake)
 		seen[name] = line
 		switch flag := known.Lookup(name); {
 		case twice:
-			refuse("%s stands in line %d already: keep one of them", name, earlier)
+			refuse("%s is already set on line %d; remove one of the two lines", name, earlier)
 		case slices.Contains(idleInFile, name):
 			idle = append(idle, name)
 		case flag == nil:
-			refuse("there is no setting %q; %s", name, meant(known, name))
+			refuse("unknown setting %q; %s", name, meant(known, name))
 		default:
 			if text, problem := valueOf(pairs[i+1], flag); problem == "" {
 				given[name] = setting{text: text, line: line}
@@ -140,21 +140,21 @@ func valueOf(v *yaml.Node, flag *pflag.Flag) (text, problem string) {
 				item = item.Alias
 			}
 			if item.Kind != yaml.ScalarNode {
-				return "", fmt.Sprintf("has an item in line %d that is no text: write HOST:PORT without spaces", item.Line)
+				return "", fmt.Sprintf("has an item on line %d that is not a string: use HOST:PORT without spaces", item.Line)
 			}
 			items = append(items, item.Value)
 		}
 		return strings.Join(items, ","), ""
 	case v.Kind == yaml.SequenceNode:
-		return "", "is a list: " + wanted
+		return "", "must not be a list: " + wanted
 	}
-	return "", "is a group of settings: " + wanted
+	return "", "must not contain nested settings: " + wanted
 }
 
 // textOf returns data as UTF-8 without a mark, or in which line it stops being text.
 func textOf(data []byte) (string, *mistake) {
 	if len(data) > maxConfigBytes {
-		return "", &mistake{0, fmt.Sprintf("it has more than %d bytes, and is none", maxConfigBytes)}
+		return "", &mistake{0, fmt.Sprintf("the file is larger than %d bytes, which is too large for a configuration file", maxConfigBytes)}
 	}
 	for mark, order := range map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian} {
 		if bytes.HasPrefix(data, []byte(mark)) {
@@ -166,11 +166,11 @@ func textOf(data []byte) (string, *mistake) {
 		}
 	}
 	if bytes.IndexByte(data, 0) >= 0 {
-		return "", &mistake{0, "it is no UTF-8 text (UTF-16 without a mark?): save it as UTF-8"}
+		return "", &mistake{0, "the file is not UTF-8 text (it may be UTF-16 without a byte order mark); save it as UTF-8"}
 	}
 	for i, line := range bytes.Split(data, []byte("\n")) {
 		if !utf8.Valid(line) {
-			return "", &mistake{i + 1, "a letter is not in UTF-8: save the file as UTF-8"}
+			return "", &mistake{i + 1, "the line is not valid UTF-8; save the file as UTF-8"}
 		}
 	}
 	return strings.TrimPrefix(string(data), "\ufeff"), nil
@@ -182,10 +182,10 @@ const maxStumbles = 500
 
 // stumble says why text is no mapping. err is the parser's error, or nil if the text is YAML of another kind.
 func stumble(text string, err error) mistake {
-	why, line := "it holds no settings", 1
+	why, line := "the file contains no settings", 1
 	if err != nil {
 		place := yamlLine.FindStringSubmatch(err.Error())
-		why = "it is not YAML: " + strings.TrimPrefix(err.Error(), place[0]) + "; look for a quote or bracket without its end"
+		why = "invalid YAML: " + strings.TrimPrefix(err.Error(), place[0]) + "; look for an unclosed quote or bracket"
 		line, _ = strconv.Atoi(cmp.Or(place[1], "1")) // digits
 	}
 	lines := strings.Split(strings.TrimRight(text, "\r\n"), "\n")
@@ -220,19 +220,18 @@ func usualMistake(line string) string {
 	setting := settingLine.FindStringSubmatch(line)
 	switch {
 	case strings.Contains(line[:len(line)-len(body)], "\t"):
-		return "it begins with a tab, which YAML does not take: begin settings at the start of the line, and use spaces " +
-			"before the items of a list"
+		return "the line starts with a tab, which YAML does not allow; do not indent settings, and indent list items with spaces"
 	case setting != nil && body != line:
-		return "it is indented: begin settings at the start of the line"
+		return "the setting is indented; remove the indentation"
 	case setting != nil && strings.ContainsAny(setting[1][:min(1, len(setting[1]))], "@`%*"),
 		setting != nil && openColon.MatchString(setting[1]):
-		return "the value has signs that mean something in YAML: put it in quotes"
+		return "the value contains characters that are special in YAML; put it in quotes"
 	case setting != nil || body != line:
 		return ""
 	case strings.HasPrefix(line, "- "):
-		return "it begins with a dash, as if the settings were a list: write NAME: VALUE"
+		return "the line starts with a dash, but the settings must not be a list; use NAME: VALUE"
 	}
-	return fmt.Sprintf("%.60q is no setting: write NAME: VALUE, with a space after the colon", line)
+	return fmt.Sprintf("%.60q is not a setting: use NAME: VALUE, with a space after the colon", line)
 }
 
 // openColon is a value without quotes and brackets that has a colon as if it were a setting.

@@ -92,13 +92,13 @@ func (l layer) fill(f *pflag.FlagSet, from origins) error {
 func wantedBy(flag *pflag.Flag) string {
 	switch flag.Value.Type() {
 	case "int":
-		return "write a whole number"
+		return "use an integer"
 	case "bool":
-		return "write true or false"
+		return "use true or false"
 	case "stringSlice":
-		return "write texts, separated by commas"
+		return "use a comma-separated list"
 	}
-	return "write one text"
+	return "use a single value"
 }
 
 // readEnvironment returns the settings among the variables, as os.Environ has them. A name that is nearly one is
@@ -118,7 +118,8 @@ func readEnvironment(environment []string) (given layer, idle []string, err erro
 		if flag := known.Lookup(key); flag != nil && !flag.Hidden {
 			given[key] = setting{text: value, origin: name}
 		} else if near := Nearest(known, key); near != "" {
-			errs = append(errs, fmt.Errorf("%s is no setting; did you mean %s? Correct it, or unset it", name, variableOf(near)))
+			errs = append(errs, fmt.Errorf("%s is not a known setting; "+
+				"did you mean %s? Correct the variable, or unset it", name, variableOf(near)))
 		} else {
 			idle = append(idle, name)
 		}

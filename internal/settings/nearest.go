@@ -47,7 +47,7 @@ func meant(known *pflag.FlagSet, name string) string {
 		}
 	})
 	if likely == "" {
-		return `"cartwheel config example" prints all settings`
+		return `run "cartwheel config example" to see all settings`
 	}
 	return fmt.Sprintf("did you mean %s?", likely)
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	properties "cartwheel/internal/props"
 )
 
 // PropertiesForm is the form of the properties that ParseProperties reads.
@@ -56,8 +58,12 @@ func UnknownProperties(props, known map[string]any) []string {
 
 // MeantProperty says which known property an unknown name may stand for.
 func MeantProperty(name string, known map[string]any) string {
-	if near := nearest(slices.Sorted(maps.Keys(known)), strings.ReplaceAll(name, "-", "_")); near != "" {
+	near := properties.Meant(name)
+	if _, exists := known[near]; !exists { // an older node may lack the property
+		near = nearest(slices.Sorted(maps.Keys(known)), strings.ReplaceAll(name, "-", "_"))
+	}
+	if near != "" {
 		return fmt.Sprintf("did you mean %s?", near)
 	}
-	return `"cartwheel props BUCKET" lists them`
+	return `run "cartwheel props BUCKET" to list the properties`
 }

@@ -50,10 +50,19 @@ func TestUnknownProperties(t *testing.T) {
 	if want := []string{"alow_mult", "colour", "n-vall", "x"}; !slices.Equal(names, want) {
 		t.Fatalf("unknown are %q, want %q", names, want)
 	}
-	const listed = `"cartwheel props BUCKET" lists them`
+	const listed = `run "cartwheel props BUCKET" to list the properties`
 	for i, want := range []string{"did you mean allow_mult?", listed, "did you mean n_val?", listed} {
 		if got := MeantProperty(names[i], known); got != want {
 			t.Errorf("%s: %s, want %s", names[i], got, want)
+		}
+	}
+}
+
+func TestMeantPropertyKnowsCommonNames(t *testing.T) {
+	known := map[string]any{"n_val": 3, "w": "quorum", "sloppy_quorum": true}
+	for name, meant := range map[string]string{"n": "n_val", "N": "n_val", "W": "w", "sloppy": "sloppy_quorum"} {
+		if got, want := MeantProperty(name, known), "did you mean "+meant+"?"; got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
 	}
 }

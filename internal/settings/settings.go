@@ -20,42 +20,46 @@ import (
 
 // AddFlags adds the flags of a node, each a setting but for the hidden ones.
 func AddFlags(f *pflag.FlagSet) {
-	f.String("name", "", "the node's name, unique in the cluster")
-	f.String("data", "", "data directory; made if missing")
-	f.String("http", "127.0.0.1:8098", "HOST:PORT for clients")
-	f.String("peer", "127.0.0.1:8099", "HOST:PORT for all traffic between nodes, TCP and UDP")
-	f.String("advertise", "", "host at which the others reach this node (default: the host of --peer)")
-	f.StringSlice("allow-host", nil, "name at which clients reach this node, as through a proxy, "+
-		"and host of web pages that may write; repeat it or separate by commas")
-	f.StringSlice("join", nil, "PEER_HOST:PORT of another node; repeat it or separate by commas")
-	f.Int("expect", 1, "members of the first ring")
-	f.Bool("staged", false, "with --join and a ring that exists: wait for \"cartwheel cluster commit\" before joining it")
-	f.String("replace", "", "with --join and a ring that exists: name of a dead member whose place this node takes")
-	f.String("zone", "", "failure zone; replicas are spread over zones")
-	f.Int("weight", 1, "share of the data relative to other nodes, 1 to 100")
-	f.Int("partitions", 256, "partitions of a new ring, a power of two")
-	f.Int("n", 3, "replicas of each key in a new ring")
-	f.String("durability", "fsync", "when a write counts: fsync (on the disk) or os (in the page cache)")
-	f.String("memory", "", "what the node may take, such as 512MiB, 2G or 25% (default: half of the machine's, at most 90% of a container's)")
-	f.Bool("default-allow-mult", true, "keep siblings in buckets of the type default that do not say otherwise; false: last write wins")
-	f.String("certs", "", "directory with ca.crt, node.crt and node.key, as \"cartwheel certs init\" makes it")
-	f.String("tls", "", "on both ports: plain, prefer (takes both, to change over) or require (default: require with --certs, else plain)")
-	f.String("peer-names", "", "host names of the nodes in certificates of your own authority, such as db-*.shop.example")
-	f.Bool("insecure", false, "listen on addresses other than loopback although --tls and --auth are not both require")
-	f.String("tokens", "", "file of the tokens that let clients in (default: tokens.yaml in --certs, if it is there)")
-	f.String("auth", "", "off; observe: serve all, and name those without a token; or require (default: require with tokens, else off)")
-	f.String("audit-log", "", "file for what admins do and who is refused (default: the node's log, unless auth is off)")
-	f.Int("client-rate", 0, "requests per second that this node serves one token, or one address without a token; 0: no limit")
-	f.Bool("accept-empty-store", false, "start although the objects are gone of a node that no other member has copies of")
-	f.Bool("lean-http", true, "serve plain requests without Go's HTTP server, which is faster; the answers are the same")
-	f.String("drain", "", "how long a node that is told to stop serves on, while /readyz sends balancers elsewhere, "+
-		"such as 10s (default: 5s if something asks /readyz, else 0)")
-	f.String("reap-after", "5m", "how long the record of a deleted or expired key stays at least, such as 24h, or never")
-	f.String("traces", "", "URL of an OpenTelemetry collector that takes traces by OTLP/HTTP (default: no traces)")
-	f.String("trace-share", "0.01", "with --traces: share of the requests without a traceparent header that are traced, 0 to 1")
-	f.String("log-level", "info", "debug, info, warn or error")
-	f.String("config", "", "YAML file with any of these flags as keys")
-	f.Bool("until-stdin-closes", false, "stop when standard input ends")
+	f.String("name", "", "name of this node, which must be unique in the cluster")
+	f.String("data", "", "data directory, which is created if it does not exist")
+	f.String("http", "127.0.0.1:8098", "HOST:PORT to listen on for client requests")
+	f.String("peer", "127.0.0.1:8099", "HOST:PORT to listen on for traffic between nodes (TCP and UDP)")
+	f.String("advertise", "", "host name or IP address at which other nodes reach this node (default: the host of --peer)")
+	f.StringSlice("allow-host", nil, "additional host name that clients may use for this node (such as a proxy's), "+
+		"and from which web pages may write; repeat the flag or separate names with commas")
+	f.StringSlice("join", nil, "peer address (HOST:PORT) of another node in the cluster; repeat the flag or separate addresses with commas")
+	f.Int("expect", 1, "number of nodes to wait for before bootstrapping a new cluster")
+	f.Bool("staged", false, `when joining an existing cluster, wait for "cartwheel cluster commit" instead of joining immediately`)
+	f.String("replace", "", "when joining an existing cluster, name of the permanently failed member that this node replaces")
+	f.String("zone", "", "failure zone of this node, such as a rack; the replicas of a key are spread across zones")
+	f.Int("weight", 1, "this node's share of the data relative to other nodes, 1 to 100")
+	f.Int("partitions", 256, "number of partitions when bootstrapping a new cluster; must be a power of two")
+	f.Int("n", 3, "default number of replicas per key (N) when bootstrapping a new cluster")
+	f.String("durability", "fsync", "when a replica acknowledges a write: fsync (once it is on disk) or os (once it is in the page cache)")
+	f.String("memory", "", "memory limit for this node, such as 512MiB, 2G or 25% (default: half of the machine's memory, "+
+		"and at most 90% of a container's limit)")
+	f.Bool("default-allow-mult", true, "default of allow_mult for buckets of the default type: true keeps concurrent writes as siblings, "+
+		"false keeps the last write")
+	f.String("certs", "", `directory that contains ca.crt, node.crt and node.key, as created by "cartwheel certs init"`)
+	f.String("tls", "", "TLS mode for both ports: plain, prefer (accepts both, for migrating to TLS) or require (default: "+
+		"require with --certs, otherwise plain)")
+	f.String("peer-names", "", "pattern that the host names in node certificates must match if you use your own CA, such as db-*.shop.example")
+	f.Bool("insecure", false, "allow listening on non-loopback addresses even if --tls and --auth are not both set to require")
+	f.String("tokens", "", "file with the access tokens for clients (default: tokens.yaml in the --certs directory, if it exists)")
+	f.String("auth", "", "authentication mode: off, observe (serve all clients, but report those without a valid token) "+
+		"or require (default: require if there is a tokens file, otherwise off)")
+	f.String("audit-log", "", "file that records admin actions and rejected requests (default: the node's log, unless --auth is off)")
+	f.Int("client-rate", 0, "maximum requests per second on this node for each token, or for each address that sends no token; 0 means no limit")
+	f.Bool("accept-empty-store", false, "start with an empty store, even though no other node has this node's data")
+	f.Bool("lean-http", true, "serve simple requests on the HTTP fast path instead of Go's HTTP server; the responses are the same")
+	f.String("drain", "", "how long to keep serving after a shutdown signal while /readyz reports not ready, such as 10s (default: "+
+		"5s if /readyz is being polled, otherwise 0)")
+	f.String("reap-after", "5m", "minimum time to keep the tombstone of a deleted or expired key, such as 24h, or never")
+	f.String("traces", "", "URL of an OpenTelemetry collector that accepts traces over OTLP/HTTP (default: tracing is off)")
+	f.String("trace-share", "0.01", "fraction of requests without a traceparent header to trace when --traces is set, 0 to 1")
+	f.String("log-level", "info", "log level: debug, info, warn or error")
+	f.String("config", "", "YAML configuration file whose keys are the names of these flags")
+	f.Bool("until-stdin-closes", false, "shut down when standard input is closed")
 	_ = f.MarkHidden("until-stdin-closes") // for "dev", whose nodes must not outlive it
 }
 
@@ -78,7 +82,7 @@ func Read(f *pflag.FlagSet, environment []string, logs io.Writer) (node.Config, 
 	cfg, err := nodeConfig(values{f}, logs)
 	if cfg.Logger != nil && len(idle) > 0 {
 		// Before an error, as one of them may be what was meant for a setting that is missing.
-		cfg.Logger.Warn("these names are no settings and have no effect", "names", strings.Join(idle, ", "))
+		cfg.Logger.Warn("ignoring unknown or unused settings", "names", strings.Join(idle, ", "))
 	}
 	if err != nil {
 		return node.Config{}, from.name(err)
@@ -148,7 +152,7 @@ func parseDrain(text string) (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d < 0 {
-		return 0, fmt.Errorf("drain %q: use a time such as 10s, or 0", text)
+		return 0, fmt.Errorf("drain %q: use a duration such as 10s, or 0", text)
 	}
 	if d == 0 {
 		return -1, nil
@@ -164,5 +168,5 @@ func parseReapAfter(text string) (time.Duration, error) {
 	if d, ok := props.ParseTTL(text); ok && d >= time.Second && strings.ContainsAny(text, "smhd") {
 		return d, nil
 	}
-	return 0, fmt.Errorf("reap-after %q: use a time of at least 1s, such as 5m, 24h or 7d, or never", text)
+	return 0, fmt.Errorf("reap-after %q: use a duration of at least 1s, such as 5m, 24h or 7d, or never", text)
 }

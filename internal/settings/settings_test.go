@@ -83,35 +83,35 @@ func TestFileForms(t *testing.T) {
 // Every mistake is named with file, line, setting and what to write, and Read refuses what Check does.
 func TestCheck(t *testing.T) {
 	for _, c := range []struct{ name, yaml, want string }{ // want: "line N: ...", one for each line of the answer
-		{"a list for a number", "name: a\nweight: [1, 2]\n", "line 2: weight is a list: write a whole number"},
-		{"a group for a text", "zone: {a: b}\n", "line 1: zone is a group of settings: write one text"},
-		{"nothing for a number", "weight:\n", "line 1: weight has no value: write a whole number, or remove the line"},
-		{"a word for a number", "weight: many\n", `line 1: weight "many": write a whole number`},
-		{"a word for a truth", "insecure: yes\n", `line 1: insecure "yes": write true or false`},
+		{"a list for a number", "name: a\nweight: [1, 2]\n", "line 2: weight must not be a list: use an integer"},
+		{"a group for a text", "zone: {a: b}\n", "line 1: zone must not contain nested settings: use a single value"},
+		{"nothing for a number", "weight:\n", "line 1: weight has no value: use an integer, or remove the line"},
+		{"a word for a number", "weight: many\n", `line 1: weight "many": use an integer`},
+		{"a word for a truth", "insecure: yes\n", `line 1: insecure "yes": use true or false`},
 		{"out of range", "\nweight: 101\n", "line 2: weight 101: use 1 to 100"},
 		{"zero", "n: 0\n", "line 1: n 0: use at least 1"},
-		{"a space in an address", "join:\n- 10.0.0.1: 8099\n", "line 1: join has an item in line 2 that is no text: write HOST:PORT without spaces"},
-		{"twice", "zone: a\nname: b\nzone: c\n", "line 3: zone stands in line 1 already: keep one of them"},
-		{"unknown", "nmae: x\n", `line 1: there is no setting "nmae"; did you mean name?`},
-		{"unknown, a word more", "data-dir: x\n", `line 1: there is no setting "data-dir"; did you mean data?`},
-		{"unknown, underscores", "log_level: warn\n", `line 1: there is no setting "log_level"; did you mean log-level?`},
-		{"unknown, far from all", "colour: x\n", `line 1: there is no setting "colour"; "cartwheel config example" prints all settings`},
-		{"tab", "name: a\n\tweight: 3\n", "line 2: it begins with a tab"},
-		{"tab in the first line", "\tweight: 3\n", "line 1: it begins with a tab"},
-		{"tab in UTF-16", utf16Of("\ufeffname: a\n\tweight: 3\n", binary.LittleEndian), "line 2: it begins with a tab"},
-		{"indented", "name: a\n  weight: 3\n", "line 2: it is indented"},
-		{"no space", "name: a\nweight:3\nzone: b\n", `line 2: "weight:3" is no setting: write NAME: VALUE, with a space after the colon`},
-		{"no space, one line", "weight:3\n", `line 1: "weight:3" is no setting`},
-		{"another format", "[node]\nname = \"a\"\n", `line 1: "[node]" is no setting`},
-		{"a list of settings", "- name: a\n- weight: 3\n", "line 1: it begins with a dash"},
-		{"signs", "zone: a\nname: @a\n", "line 2: the value has signs that mean something in YAML: put it in quotes"},
-		{"a second colon", "zone: a: b\n", "line 1: the value has signs that mean something in YAML: put it in quotes"},
-		{"no end of a list", "name: a\njoin: [a:1\nzone: b\n", "line 2: it is not YAML: did not find expected ',' or ']'; look for a quote or bracket without its end"},
-		{"broken JSON", "{\n  \"name\": \"a\"\n  \"zone\": \"b\"\n}\n", "line 2: it is not YAML: "},
-		{"Latin-1", "name: a\nzone: caf\xe9\n", "line 2: a letter is not in UTF-8: save the file as UTF-8"},
-		{"UTF-16 without a mark", utf16Of("name: a\n", binary.LittleEndian), "it is no UTF-8 text (UTF-16 without a mark?): save it as UTF-8"},
-		{"another file", strings.Repeat("# a log line\n", 1<<17), "it has more than 1048576 bytes, and is none"},
-		{"three mistakes", "nmae: x\nweight: x\npartitions: 3\n", "line 1: there is no\nline 2: weight\nline 3: partitions 3: use a power of two"},
+		{"a space in an address", "join:\n- 10.0.0.1: 8099\n", "line 1: join has an item on line 2 that is not a string: use HOST:PORT without spaces"},
+		{"twice", "zone: a\nname: b\nzone: c\n", "line 3: zone is already set on line 1; remove one of the two lines"},
+		{"unknown", "nmae: x\n", `line 1: unknown setting "nmae"; did you mean name?`},
+		{"unknown, a word more", "data-dir: x\n", `line 1: unknown setting "data-dir"; did you mean data?`},
+		{"unknown, underscores", "log_level: warn\n", `line 1: unknown setting "log_level"; did you mean log-level?`},
+		{"unknown, far from all", "colour: x\n", `line 1: unknown setting "colour"; run "cartwheel config example" to see all settings`},
+		{"tab", "name: a\n\tweight: 3\n", "line 2: the line starts with a tab"},
+		{"tab in the first line", "\tweight: 3\n", "line 1: the line starts with a tab"},
+		{"tab in UTF-16", utf16Of("\ufeffname: a\n\tweight: 3\n", binary.LittleEndian), "line 2: the line starts with a tab"},
+		{"indented", "name: a\n  weight: 3\n", "line 2: the setting is indented"},
+		{"no space", "name: a\nweight:3\nzone: b\n", `line 2: "weight:3" is not a setting: use NAME: VALUE, with a space after the colon`},
+		{"no space, one line", "weight:3\n", `line 1: "weight:3" is not a setting`},
+		{"another format", "[node]\nname = \"a\"\n", `line 1: "[node]" is not a setting`},
+		{"a list of settings", "- name: a\n- weight: 3\n", "line 1: the line starts with a dash"},
+		{"signs", "zone: a\nname: @a\n", "line 2: the value contains characters that are special in YAML; put it in quotes"},
+		{"a second colon", "zone: a: b\n", "line 1: the value contains characters that are special in YAML; put it in quotes"},
+		{"no end of a list", "name: a\njoin: [a:1\nzone: b\n", "line 2: invalid YAML: did not find expected ',' or ']'; look for an unclosed quote or bracket"},
+		{"broken JSON", "{\n  \"name\": \"a\"\n  \"zone\": \"b\"\n}\n", "line 2: invalid YAML: "},
+		{"Latin-1", "name: a\nzone: caf\xe9\n", "line 2: the line is not valid UTF-8; save the file as UTF-8"},
+		{"UTF-16 without a mark", utf16Of("name: a\n", binary.LittleEndian), "the file is not UTF-8 text (it may be UTF-16 without a byte order mark); save it as UTF-8"},
+		{"another file", strings.Repeat("# a log line\n", 1<<17), "the file is larger than 1048576 bytes, which is too large for a configuration file"},
+		{"three mistakes", "nmae: x\nweight: x\npartitions: 3\n", "line 1: unknown setting\nline 2: weight\nline 3: partitions 3: use a power of two"},
 	} {
 		path := configFile(t, c.yaml)
 		data, err := ReadFile(path)
@@ -191,7 +191,7 @@ func TestConfigExample(t *testing.T) {
 
 // The table of settings for operators has every flag with its default.
 func TestSettingsAreDocumented(t *testing.T) {
-	document, err := os.ReadFile("../../docs/operations.md")
+	document, err := os.ReadFile("../../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -226,7 +226,7 @@ func TestEnvironmentNames(t *testing.T) {
 		if c.near == "" && (err != nil || !slices.Equal(idle, []string{name})) {
 			t.Errorf("%s: got %v, %v, want a warning", name, idle, err)
 		}
-		if c.near != "" && (err == nil || !strings.Contains(err.Error(), name+" is no setting; did you mean "+c.near+"?")) {
+		if c.near != "" && (err == nil || !strings.Contains(err.Error(), name+" is not a known setting; did you mean "+c.near+"?")) {
 			t.Errorf("%s: got %v, want a refusal that names %s", name, err, c.near)
 		}
 	}

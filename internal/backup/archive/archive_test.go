@@ -63,7 +63,7 @@ func TestAllDamageIsNoticed(t *testing.T) {
 	if _, err := c.readAll(slices.Concat(file[:len(empty)-end], file[len(file)-end:])); err == nil {
 		t.Error("a missing block is not noticed")
 	}
-	if _, err := c.readAll([]byte(family + "3\n")); !strings.Contains(fmt.Sprint(err), "later version") {
+	if _, err := c.readAll([]byte(family + "3\n")); !strings.Contains(fmt.Sprint(err), "newer version") {
 		t.Errorf("another format: %v", err)
 	}
 }

@@ -31,10 +31,10 @@ type Entry struct {
 
 func (e Entry) check() error {
 	if _, err := ring.ParseName(e.Name); err != nil || len(e.Name) > maxName {
-		return fmt.Errorf("%.80q is no name of a key", e.Name)
+		return fmt.Errorf("%.80q is not a valid key name", e.Name)
 	}
 	if e.Object.Missing() {
-		return fmt.Errorf("the object %.80q has no clock", e.Name)
+		return fmt.Errorf("the object %.80q has no vector clock", e.Name)
 	}
 	return nil
 }
@@ -129,7 +129,7 @@ func (c *Codec) Unpack(b Block) ([]Entry, error) {
 	}
 	entries, err := DecodeEntries(plain)
 	if err == nil && len(entries) != b.Count {
-		err = fmt.Errorf("%w: a block has %d objects and not %d", ErrDamaged, len(entries), b.Count)
+		err = fmt.Errorf("%w: a block has %d objects instead of %d", ErrDamaged, len(entries), b.Count)
 	}
 	return entries, err
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // ErrDamaged is wrapped by the errors about an archive that is not as it was written.
-var ErrDamaged = errors.New("the backup is damaged")
+var ErrDamaged = errors.New("the backup is corrupt")
 
 // Reader reads one archive. It hands out nothing before its checksum was compared.
 type Reader struct {
@@ -33,19 +33,20 @@ func NewReader(from io.Reader) (*Reader, error) {
 	case err != nil && !errors.Is(err, ErrDamaged):
 		return nil, err
 	case !strings.HasPrefix(string(first), family):
-		return nil, errors.New("it does not begin as a backup of Cartwheel does")
+		return nil, errors.New("this is not a Cartwheel backup")
 	case string(first) != magic && string(first) != magicPartial:
-		return nil, fmt.Errorf("the backup has format %q, and needs a later version of Cartwheel", strings.TrimSpace(string(first[len(family):])))
+		return nil, fmt.Errorf("the backup has format %q, "+
+			"which requires a newer version of Cartwheel", strings.TrimSpace(string(first[len(family):])))
 	}
 	kind, payload, err := r.frame()
 	if err != nil {
 		return nil, err
 	}
 	if kind != kindHeader || json.Unmarshal(payload, &r.Header) != nil || r.Header.Cluster == "" {
-		return nil, fmt.Errorf("%w: it has no header that names a cluster", ErrDamaged)
+		return nil, fmt.Errorf("%w: the header is missing or has no cluster id", ErrDamaged)
 	}
 	if string(first) != r.Header.firstLine() { // No checksum covers the first line.
-		return nil, fmt.Errorf("%w: its format does not match its header", ErrDamaged)
+		return nil, fmt.Errorf("%w: the format version does not match the header", ErrDamaged)
 	}
 	return r, nil
 }
@@ -67,7 +68,7 @@ func (r *Reader) Blocks(visit func(Block) error) error {
 		fields := wire.Read(payload, ErrDamaged)
 		b := Block{Reap: fields.Uint(math.MaxUint64), Count: int(fields.Uint(MaxEntries)), Packed: fields.Rest()}
 		if kind != kindBlock || fields.Err() != nil {
-			return fmt.Errorf("%w: the frame before byte %d is no block", ErrDamaged, r.at)
+			return fmt.Errorf("%w: the frame before byte %d is not a data block", ErrDamaged, r.at)
 		}
 		if err := visit(b); err != nil {
 			return err
@@ -82,7 +83,7 @@ func (r *Reader) Checksum() uint32 { return r.sum }
 func (r *Reader) gaps(payload []byte) error {
 	var gaps []Gap
 	if err := json.Unmarshal(payload, &gaps); err != nil {
-		return fmt.Errorf("%w: decode its gaps: %w", ErrDamaged, err)
+		return fmt.Errorf("%w: decode the list of gaps: %w", ErrDamaged, err)
 	}
 	r.Header.Gaps = append(r.Header.Gaps, gaps...)
 	kind, _, err := r.frame()
@@ -90,7 +91,7 @@ func (r *Reader) gaps(payload []byte) error {
 		return err
 	}
 	if kind != kindEnd {
-		return fmt.Errorf("%w: the frame before byte %d follows its gaps", ErrDamaged, r.at)
+		return fmt.Errorf("%w: unexpected frame after the list of gaps, before byte %d", ErrDamaged, r.at)
 	}
 	return r.end()
 }
@@ -98,7 +99,7 @@ func (r *Reader) gaps(payload []byte) error {
 func (r *Reader) end() error {
 	switch _, err := io.ReadFull(r.r, make([]byte, 1)); {
 	case err == nil:
-		return fmt.Errorf("%w: something follows its end at byte %d", ErrDamaged, r.at)
+		return fmt.Errorf("%w: unexpected data after the end marker at byte %d", ErrDamaged, r.at)
 	case !errors.Is(err, io.EOF):
 		return err
 	}
@@ -113,14 +114,14 @@ func (r *Reader) frame() (kind byte, payload []byte, err error) {
 	}
 	length := binary.BigEndian.Uint32(head[1:])
 	if length > MaxBytes {
-		return 0, nil, fmt.Errorf("%w: the frame at byte %d claims %d bytes", ErrDamaged, began, length)
+		return 0, nil, fmt.Errorf("%w: the frame at byte %d has an invalid length of %d bytes", ErrDamaged, began, length)
 	}
 	rest, err := r.take(int(length) + 4)
 	if err != nil {
 		return 0, nil, err
 	}
 	if r.sum = checksum(checksum(r.sum, head), rest[:length]); r.sum != binary.BigEndian.Uint32(rest[length:]) {
-		return 0, nil, fmt.Errorf("%w: the frame at byte %d has a wrong checksum", ErrDamaged, began)
+		return 0, nil, fmt.Errorf("%w: checksum mismatch in the frame at byte %d", ErrDamaged, began)
 	}
 	return head[0], rest[:length], nil
 }
@@ -133,7 +134,7 @@ func (r *Reader) take(n int) (b []byte, err error) {
 		got, err := io.ReadFull(r.r, b[len(b):len(b)+more])
 		b, r.at = b[:len(b)+got], r.at+int64(got)
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			return nil, fmt.Errorf("%w: it is cut off after %d bytes", ErrDamaged, r.at)
+			return nil, fmt.Errorf("%w: the data is truncated after %d bytes", ErrDamaged, r.at)
 		}
 		if err != nil {
 			return nil, err
@@ -150,7 +151,7 @@ func ReadPage(from io.Reader) (h Header, blocks []Block, err error) {
 	}
 	err = r.Blocks(func(b Block) error {
 		if blocks = append(blocks, b); len(blocks) > 1 {
-			return errors.New("a page of a backup has one block at most")
+			return errors.New("a backup page must not contain more than one block")
 		}
 		return nil
 	})

@@ -145,7 +145,7 @@ func (w *Writer) Checksum() uint32 { return w.sum }
 func (w *Writer) frame(kind byte, small, large []byte) error {
 	length := len(small) + len(large)
 	if length > MaxBytes {
-		return fmt.Errorf("a frame has at most %d bytes, not %d", MaxBytes, length)
+		return fmt.Errorf("a frame is limited to %d bytes, but this frame has %d", MaxBytes, length)
 	}
 	head := append(binary.BigEndian.AppendUint32([]byte{kind}, uint32(length)), small...)
 	w.sum = checksum(checksum(w.sum, head), large)

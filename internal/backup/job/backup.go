@@ -24,7 +24,7 @@ import (
 // fetchers is how many partitions are fetched at once.
 const fetchers = 4
 
-var errNoObject = errors.New("has no object: check its name and its type")
+var errNoObject = errors.New("has no objects; check the bucket name and the bucket type")
 
 // page is an answer of GET /backup.
 type page struct {
@@ -36,7 +36,7 @@ type page struct {
 func (j *Job) get(ctx context.Context, cluster string, query url.Values) (p page, err error) {
 	err = j.do(ctx, request{method: http.MethodGet, path: "/backup", query: query, within: time.Minute, read: func(r io.Reader) (err error) {
 		if p.Header, p.blocks, err = archive.ReadPage(r); err == nil && cluster != "" && p.Cluster != cluster {
-			return errors.New("it is of another cluster than the answers before")
+			return errors.New("the response comes from a different cluster than the earlier responses")
 		}
 		return err
 	}})
@@ -46,7 +46,7 @@ func (j *Job) get(ctx context.Context, cluster string, query url.Values) (p page
 func (j *Job) begin(ctx context.Context) (archive.Header, error) {
 	p, err := j.get(ctx, "", url.Values{})
 	if err == nil && (p.Partitions < 1 || p.Partitions > 1<<16) {
-		err = fmt.Errorf("the node says that there are %d partitions", p.Partitions)
+		err = fmt.Errorf("the node reported an invalid number of partitions (%d)", p.Partitions)
 	}
 	j.update(func(now *Progress) { now.Total = int64(p.Partitions) })
 	return p.Header, err
@@ -64,7 +64,7 @@ func (j *Job) getPage(ctx context.Context, cluster string, partition int, after 
 		}
 		if !j.Partial {
 			if _, ok := errors.AsType[unavailable](err); ok {
-				err = fmt.Errorf("%w\nif that cannot be fixed, --partial saves what can be read", err)
+				err = fmt.Errorf("%w\nif you cannot fix this, use --partial to back up the data that can be read", err)
 			}
 			return p, err
 		}
@@ -172,13 +172,13 @@ func (j *Job) Backup(ctx context.Context, dir, since string) error {
 	}
 	if since != "" {
 		if earlier, err := verify(filepath.Join(since, manifestFile)); err != nil {
-			j.Note(fmt.Sprintf("there is no earlier backup to use, so everything is fetched: %v", err))
+			j.Note(fmt.Sprintf("cannot use the earlier backup, so all partitions will be downloaded: %v", err))
 			since = ""
 		} else if earlier.Cluster != h.Cluster {
-			j.Note("warning: " + since + " is a backup of another cluster. If this cluster was formed again after it lost " +
-				"its data directories, keep that backup and restore it")
+			j.Note("warning: " + since + " is a backup of another cluster. " +
+				"If this cluster was bootstrapped again after losing its data directories, keep that backup and restore it")
 		} else if len(earlier.Gaps) > 0 {
-			j.Note(since + " is a partial backup, so the partitions with these gaps are fetched again:")
+			j.Note(since + " is a partial backup, so the partitions with these gaps will be downloaded again:")
 			j.noteGaps(earlier.Gaps)
 		}
 	}
@@ -221,21 +221,21 @@ func (j *Job) claim(d *os.File, h *archive.Header) error {
 	}
 	switch {
 	case slices.Contains(names, manifestFile):
-		return fmt.Errorf("%s has a finished backup already: name a new directory, and this one with --since", d.Name())
+		return fmt.Errorf("%s already contains a finished backup; back up to a new directory, and pass this directory to --since", d.Name())
 	case !slices.ContainsFunc(names, other):
 		return writeHeader(path, *h)
 	case !slices.Contains(names, unfinishedFile):
-		return fmt.Errorf("%s has other files: name a new or empty directory", d.Name())
+		return fmt.Errorf("%s contains files that are not part of a backup; use a new or empty directory", d.Name())
 	}
 	begun, err := verify(path)
 	if err != nil {
 		return err
 	}
 	if begun.Cluster != h.Cluster || !bytes.Equal(begun.Bucket, h.Bucket) {
-		return fmt.Errorf("%s has the beginning of a backup of another cluster or of other buckets", d.Name())
+		return fmt.Errorf("%s contains an unfinished backup of another cluster or of different buckets", d.Name())
 	}
 	h.Time = begun.Time
-	j.Note("going on with the backup of " + h.Time.Format(time.RFC3339))
+	j.Note("resuming the backup that was started at " + h.Time.Format(time.RFC3339))
 	return nil
 }
 
@@ -280,7 +280,7 @@ func (j *Job) savePartition(ctx context.Context, cluster string, p int, dir, sin
 func (j *Job) reuse(path string) (checksum uint32, ok bool) {
 	c, err := verify(path)
 	if err == nil && len(c.Gaps) > 0 {
-		err = fmt.Errorf("%s has a gap", path)
+		err = fmt.Errorf("%s is from a partial backup and may lack objects", path)
 	}
 	if j.noteUnusable(err); err == nil {
 		j.update(func(p *Progress) { p.Reused++; p.Objects += c.objects; p.Bytes += c.bytes })
@@ -290,6 +290,6 @@ func (j *Job) reuse(path string) (checksum uint32, ok bool) {
 
 func (j *Job) noteUnusable(err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		j.Note(fmt.Sprintf("%v; the partition is fetched again", err))
+		j.Note(fmt.Sprintf("%v; downloading the partition again", err))
 	}
 }

@@ -17,9 +17,9 @@ type PartialError struct {
 
 func (e *PartialError) Error() string {
 	if len(e.Gaps) == 1 {
-		return "the backup is partial: objects of 1 partition may be missing"
+		return "the backup is partial: objects may be missing from 1 partition"
 	}
-	return fmt.Sprintf("the backup is partial: objects of %d partitions may be missing", len(e.Gaps))
+	return fmt.Sprintf("the backup is partial: objects may be missing from %d partitions", len(e.Gaps))
 }
 
 // partialError returns a *PartialError, or nil if there are no gaps.

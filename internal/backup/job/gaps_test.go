@@ -98,7 +98,7 @@ func TestShortOutageLeavesNoGap(t *testing.T) {
 func TestPartialBackupsAndOlderNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		err := partialJob(time.Hour, "old").Backup(t.Context(), t.TempDir(), "")
-		if err == nil || !strings.Contains(err.Error(), "earlier version") {
+		if err == nil || !strings.Contains(err.Error(), "a version before 0.3.0") {
 			t.Errorf("through an older node: %v", err)
 		}
 		dir := t.TempDir()

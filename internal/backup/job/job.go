@@ -137,7 +137,7 @@ const (
 	pingWithin = 10 * time.Second
 )
 
-var errSilent = errors.New("it answers no ping")
+var errSilent = errors.New("the node does not respond to pings")
 
 // tryWatched is try, but gives a silent node up if there is another one.
 func (j *Job) tryWatched(ctx context.Context, endpoint string, r request) error {
@@ -194,15 +194,15 @@ func (j *Job) try(ctx context.Context, endpoint string, r request) error {
 	}
 	resp, err := j.HTTP.Do(req)
 	if err != nil {
-		return fmt.Errorf("%s does not answer: %w", endpoint, errors.Unwrap(err)) // without the long URL
+		return fmt.Errorf("no response from %s: %w", endpoint, errors.Unwrap(err)) // without the long URL
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusNotFound {
-		return fmt.Errorf("%s has no %s: it is no node of Cartwheel, or one of an earlier version", endpoint, r.path)
+		return fmt.Errorf("%s does not serve %s: it is not a Cartwheel node, or it runs an older version", endpoint, r.path)
 	}
 	if resp.StatusCode == http.StatusOK {
 		if err := r.read(resp.Body); err != nil {
-			return fmt.Errorf("read the answer of %s: %w", endpoint, err)
+			return fmt.Errorf("read the response from %s: %w", endpoint, err)
 		}
 		j.reached.Store(true)
 		return nil
@@ -211,7 +211,7 @@ func (j *Job) try(ctx context.Context, endpoint string, r request) error {
 	err = failure(endpoint, resp)
 	if resp.StatusCode == http.StatusBadRequest && r.query.Has("partial") {
 		// This is not a refusal, because another endpoint may have been upgraded.
-		return fmt.Errorf("%s; a node of an earlier version cannot make a partial backup", strings.TrimSpace(err.Error()))
+		return fmt.Errorf("%s; nodes that run a version before 0.3.0 cannot make a partial backup", strings.TrimSpace(err.Error()))
 	}
 	return err
 }

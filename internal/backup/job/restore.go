@@ -35,13 +35,13 @@ func (j *Job) Restore(ctx context.Context, path string) error {
 	h, files, damaged, err := j.verifyAll(ctx, path)
 	j.noteGaps(h.Gaps)
 	if err == nil && len(damaged) > 0 && !j.SkipDamaged {
-		err = fmt.Errorf("%w\n--skip-damaged restores the other files", firstOf(damaged))
+		err = fmt.Errorf("%w\nuse --skip-damaged to restore the remaining files", firstOf(damaged))
 	}
 	if err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
 	for _, err := range damaged {
-		j.Note(fmt.Sprintf("left out: %v", err))
+		j.Note(fmt.Sprintf("skipped: %v", err))
 	}
 	err = j.restore(ctx, h, func(hand func(archive.Block) error) error {
 		for _, file := range files {
@@ -52,7 +52,7 @@ func (j *Job) Restore(ctx context.Context, path string) error {
 		return nil
 	})
 	if err == nil && len(damaged) > 0 {
-		return fmt.Errorf("the objects of %d of %d partitions were left out", len(damaged), len(h.Files))
+		return fmt.Errorf("%d of %d partitions were skipped, so their objects were not restored", len(damaged), len(h.Files))
 	}
 	return cmp.Or(err, partialError(h.Gaps))
 }
@@ -71,7 +71,7 @@ func firstOf(damaged []error) error {
 func (j *Job) verifyAll(ctx context.Context, path string) (h archive.Header, files []string, damaged []error, err error) {
 	first, err := verify(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("%s is missing, so this is no backup or an unfinished one", path)
+		err = fmt.Errorf("%s is missing, so this directory is not a backup, or the backup is unfinished", path)
 	}
 	if err != nil {
 		return h, nil, nil, err
@@ -84,7 +84,7 @@ func (j *Job) verifyAll(ctx context.Context, path string) (h archive.Header, fil
 		file := partitionFile(filepath.Dir(path), p)
 		c, err := verify(file)
 		if err == nil && c.checksum != checksum {
-			err = fmt.Errorf("%s is not the file that this backup has written", file)
+			err = fmt.Errorf("%s does not match the checksum in the backup's manifest", file)
 		}
 		if err != nil {
 			damaged = append(damaged, err)
@@ -107,7 +107,7 @@ func (j *Job) RestoreStream(ctx context.Context, in io.Reader) error {
 
 func (j *Job) restoreOnce(ctx context.Context, r *archive.Reader) error {
 	if len(r.Header.Files) > 0 {
-		return errors.New("this is only the manifest of a backup: name its directory")
+		return errors.New("this file is only the manifest of a backup; pass the backup directory instead")
 	}
 	err := j.restore(ctx, r.Header, r.Blocks)
 	j.noteGaps(r.Header.Gaps) // The gaps of a stream are known only at its end.
@@ -122,10 +122,11 @@ func (j *Job) restore(ctx context.Context, h archive.Header, blocks func(hand fu
 		return err
 	}
 	if !h.Time.IsZero() {
-		j.Note("the backup is of " + h.Time.Format(time.RFC3339))
+		j.Note("the backup was taken at " + h.Time.Format(time.RFC3339))
 	}
 	if first.Foreign {
-		j.Note("the backup is of another cluster: keys that this one does not know are restored, also if it has deleted and reaped them")
+		j.Note("the backup comes from another cluster, so every key that this cluster does not have is restored, " +
+			"including keys that were deleted here and whose tombstones were reaped")
 	}
 	for _, text := range first.Properties {
 		j.Note(text)
@@ -143,7 +144,7 @@ func (j *Job) restore(ctx context.Context, h archive.Header, blocks func(hand fu
 		return j.count(b, report)
 	})
 	if err == nil && j.Bucket != "" && j.Progress().Objects == 0 {
-		return fmt.Errorf("the backup has no object of the bucket %q", j.Bucket)
+		return fmt.Errorf("the backup contains no objects from the bucket %q", j.Bucket)
 	}
 	return err
 }
@@ -160,7 +161,7 @@ func (j *Job) post(ctx context.Context, h archive.Header, blocks ...archive.Bloc
 		if err := json.NewDecoder(io.LimitReader(r, archive.MaxBytes)).Decode(&report); err != nil || report.Counts != nil {
 			return err
 		}
-		return errors.New("it is no report of a restore")
+		return errors.New("the response is not a restore report")
 	}})
 	return report, err
 }
