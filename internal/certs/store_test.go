@@ -60,20 +60,20 @@ func TestWrongFilesKeepTheOldState(t *testing.T) {
 		for words, spoil := range map[string]func(){
 			"node a of cluster " + ours + " expired on 1999-12-31": issued(a, RoleNode, "a", past),
 
-			"not valid before 2000-01-02":  issued(a, RoleNode, "a", Validity{now.AddDate(0, 0, 1), now.AddDate(1, 0, 0)}),
-			"node b, but this node is a":   issued(a, RoleNode, "b", Days(9)),
-			"not for a node":             issued(a, RoleClient, "a", Days(9)),
-			"but this is cluster " + ours:       issued(must(NewAuthority(theirs, Days(9))), RoleNode, "a", Days(9)),
-			"the certificate of authority": issued(must(NewAuthority(ours, past)), RoleNode, "a", Days(9)),
-			"which is not in ca.crt":       file(AuthorityFile, PEM(must(NewAuthority(ours, Days(9))).Certificate)),
-			"but no CA certificate":             file(AuthorityFile, PEM(good.Chain...)),
-			"ca.crt is truncated":            file(AuthorityFile, append(PEM(a.Certificate), PEM(a.Certificate)[:99]...)),
-			"node.crt is truncated":          file(NodeFile, PEM(good.Chain...)[:300]),
-			"node.crt is empty":            file(NodeFile, nil),
-			"node.crt is not in PEM":       file(NodeFile, good.Chain[0].Raw),
+			"not valid before 2000-01-02":     issued(a, RoleNode, "a", Validity{now.AddDate(0, 0, 1), now.AddDate(1, 0, 0)}),
+			"node b, but this node is a":      issued(a, RoleNode, "b", Days(9)),
+			"not for a node":                  issued(a, RoleClient, "a", Days(9)),
+			"but this is cluster " + ours:     issued(must(NewAuthority(theirs, Days(9))), RoleNode, "a", Days(9)),
+			"the certificate of authority":    issued(must(NewAuthority(ours, past)), RoleNode, "a", Days(9)),
+			"which is not in ca.crt":          file(AuthorityFile, PEM(must(NewAuthority(ours, Days(9))).Certificate)),
+			"but no CA certificate":           file(AuthorityFile, PEM(good.Chain...)),
+			"ca.crt is truncated":             file(AuthorityFile, append(PEM(a.Certificate), PEM(a.Certificate)[:99]...)),
+			"node.crt is truncated":           file(NodeFile, PEM(good.Chain...)[:300]),
+			"node.crt is empty":               file(NodeFile, nil),
+			"node.crt is not in PEM":          file(NodeFile, good.Chain[0].Raw),
 			"node.key contains a certificate": file(NodeKeyFile, PEM(good.Chain...)),
-			"node.key does not match":   file(NodeFile, PEM(must(a.Issue(RoleNode, "a", Days(9))).Chain...)),
-			"node.key: no such file":       func() { check(os.Remove(filepath.Join(dir, NodeKeyFile))) },
+			"node.key does not match":         file(NodeFile, PEM(must(a.Issue(RoleNode, "a", Days(9))).Chain...)),
+			"node.key: no such file":          func() { check(os.Remove(filepath.Join(dir, NodeKeyFile))) },
 		} {
 			check(good.Write(dir, RoleNode))
 			spoil()

@@ -11,8 +11,8 @@ func TestInitLeavesNothingAfterAnError(t *testing.T) {
 	for words, plan := range map[string]Plan{
 		`name "../x"`:          {Nodes: []Node{{Name: "../x"}}},
 		`name ".."`:            {Nodes: []Node{{Name: ".."}}},
-		`"CA" is reserved`:        {Nodes: []Node{{Name: "CA"}}},
-		"listed twice":          {Nodes: []Node{{Name: "a"}, {Name: "a"}}},
+		`"CA" is reserved`:     {Nodes: []Node{{Name: "CA"}}},
+		"listed twice":         {Nodes: []Node{{Name: "a"}, {Name: "a"}}},
 		`address "10.0.0.256"`: {Nodes: []Node{{Name: "a"}, {"b", []string{"10.0.0.256"}}}},
 		`address "0.0.0.0:1"`:  {Nodes: []Node{{"b", []string{"0.0.0.0:1"}}}},
 		`cluster "1111"`:       {Cluster: "1111"},
@@ -34,9 +34,9 @@ func TestKeysGoOnlyOnRequest(t *testing.T) {
 	_, err := Init(dir, plan)
 	wantError(t, err, "will not be overwritten")
 	for words, o := range map[string]Order{
-		"use --renew to replace it":       {Role: RoleNode, Name: "a"},
+		"use --renew to replace it":          {Role: RoleNode, Name: "a"},
 		"not a client certificate directory": {Role: RoleClient, Name: "a"},
-		"cannot renew":                  {Role: RoleNode, Name: "b", Renew: true},
+		"cannot renew":                       {Role: RoleNode, Name: "b", Renew: true},
 	} {
 		_, err := tree.Issue(o)
 		wantError(t, err, words)
