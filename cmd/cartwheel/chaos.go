@@ -7,10 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -25,6 +28,15 @@ const (
 	// defaultChaosURL is that of "dev --chaos" with its default port.
 	defaultChaosURL = "http://127.0.0.1:8107"
 )
+
+// chaosSynonyms lists, for each subcommand, the names that people try instead.
+var chaosSynonyms = map[string][]string{
+	"cut":    {"partition", "split", "netsplit", "isolate", "disconnect"},
+	"heal":   {"reconnect", "reset", "repair", "uncut"},
+	"kill":   {"crash"},
+	"pause":  {"freeze", "hang"},
+	"resume": {"unpause", "unfreeze"},
+}
 
 func newChaosCmd() *cobra.Command {
 	to := &chaosControl{}
@@ -52,9 +64,13 @@ See docs/measure/fault-injection.md.`,
 		{"resume", "Unfreeze a paused node (SIGCONT)"},
 	} {
 		cmd.AddCommand(&cobra.Command{
-			Use: c.name + " NODE", Short: c.short, Args: arguments(1, 1),
+			Use: c.name + " NODE", Short: c.short, Args: arguments(1, 1), SuggestFor: chaosSynonyms[c.name],
 			RunE: func(cmd *cobra.Command, args []string) error {
-				return to.post(cmd.Context(), c.name, control.Request{Node: args[0]})
+				err := to.post(cmd.Context(), c.name, control.Request{Node: args[0]})
+				if err == nil && (c.name == "start" || c.name == "restart") {
+					return to.awaitListening(cmd.Context(), args[0])
+				}
+				return err
 			},
 		})
 	}
@@ -66,6 +82,7 @@ func newHealCmd(to *chaosControl) *cobra.Command {
 	var keepDelays bool
 	cmd := &cobra.Command{
 		Use: "heal", Short: "Remove all network partitions and added delays, but keep the latency preset", Args: arguments(0, 0),
+		SuggestFor: chaosSynonyms["heal"],
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return to.post(cmd.Context(), "heal", control.Request{KeepDelays: keepDelays})
 		},
@@ -78,6 +95,7 @@ func newCutCmd(to *chaosControl) *cobra.Command {
 	var oneWay bool
 	cmd := &cobra.Command{
 		Use: "cut FROM TO", Short: "Create a network partition between two nodes", Args: arguments(2, 2),
+		SuggestFor: chaosSynonyms["cut"],
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return to.post(cmd.Context(), "cut", control.Request{From: args[0], To: args[1], OneWay: oneWay})
 		},
@@ -163,6 +181,37 @@ func (c *chaosControl) post(ctx context.Context, operation string, r control.Req
 	}
 	defer to.Close()
 	return chaosFailure(to.Do(ctx, operation, r))
+}
+
+const (
+	// listeningWithin is how long "chaos start" waits for a node to accept connections.
+	listeningWithin = 30 * time.Second
+	listeningPoll   = 20 * time.Millisecond
+)
+
+// awaitListening waits until a node that was just started accepts connections on its HTTP port. It does not wait for the
+// node to be ready, which a network partition could prevent.
+func (c *chaosControl) awaitListening(ctx context.Context, name string) error {
+	controller, err := c.client()
+	if err != nil {
+		return err
+	}
+	defer controller.Close()
+	dialer := net.Dialer{Timeout: time.Second}
+	for deadline := time.Now().Add(listeningWithin); time.Now().Before(deadline); time.Sleep(listeningPoll) {
+		s, err := controller.State(ctx)
+		if err != nil {
+			return chaosFailure(err)
+		}
+		i := slices.IndexFunc(s.Nodes, func(n control.Node) bool { return n.Name == name })
+		if i < 0 || s.Nodes[i].State == control.Dead {
+			return fmt.Errorf(`%s exited right after it was started; see the output of "cartwheel dev" for the reason`, name)
+		}
+		if conn, err := dialer.DialContext(ctx, "tcp", s.Nodes[i].HTTP); err == nil {
+			return conn.Close()
+		}
+	}
+	return fmt.Errorf(`%s was started, but does not accept connections after %v; see the output of "cartwheel dev"`, name, listeningWithin)
 }
 
 // chaosFailure says what to do about an error of the control.

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"cartwheel/internal/chaos/control"
@@ -18,8 +19,10 @@ func chaosControlAt(t *testing.T, status int, answer string) (last *string) {
 	t.Helper()
 	last = new(string)
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body) // what is missing the test will see
-		*last = strings.TrimSpace(r.Method + " " + r.URL.Path + " " + string(body))
+		body, _ := io.ReadAll(r.Body)                                        // what is missing the test will see
+		if r.Method != http.MethodGet || !strings.HasPrefix(*last, "POST") { // "chaos start" polls the state afterwards
+			*last = strings.TrimSpace(r.Method + " " + r.URL.Path + " " + string(body))
+		}
 		w.Header().Set("Server", control.Server)
 		w.WriteHeader(status)
 		_, _ = io.WriteString(w, answer)
@@ -30,7 +33,9 @@ func chaosControlAt(t *testing.T, status int, answer string) (last *string) {
 }
 
 func TestChaosCommands(t *testing.T) {
-	last := chaosControlAt(t, http.StatusOK, `{"nodes":[],"cuts":[]}`)
+	node := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(node.Close)
+	last := chaosControlAt(t, http.StatusOK, fmt.Sprintf(`{"nodes":[{"name":"n1","state":"running","http":%q}]}`, node.Listener.Addr()))
 	for command, want := range map[string]string{
 		"kill n1": `kill {"node":"n1"}`, "stop n1": `stop {"node":"n1"}`, "wipe n1": `wipe {"node":"n1"}`, "start n1": `start {"node":"n1"}`,
 		"restart n1": `restart {"node":"n1"}`, "pause n1": `pause {"node":"n1"}`, "resume n1": `resume {"node":"n1"}`,
@@ -96,4 +101,41 @@ func TestChaosUsage(t *testing.T) {
 	srv := httptest.NewServer(http.NotFoundHandler())
 	defer srv.Close()
 	cartwheel(t, "", "chaos", "kill", "n1", "--chaos-url", srv.URL).expect(t, "a node", exitFailed, "", "responded with status 404, but is not the chaos controller")
+}
+
+func TestChaosStartWaitsForTheNode(t *testing.T) {
+	node := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(node.Close)
+	closed := nobody(t)
+	const refusedPolls = 3
+	var polls atomic.Int32
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		address := closed
+		if r.Method == http.MethodGet && polls.Add(1) > refusedPolls {
+			address = node.Listener.Addr().String()
+		}
+		w.Header().Set("Server", control.Server)
+		fmt.Fprintf(w, `{"nodes":[{"name":"n1","state":"running","http":%q},{"name":"n2","state":"dead"}]}`, address)
+	}))
+	t.Cleanup(srv.Close)
+	t.Setenv(chaosVariable, srv.URL)
+	for _, command := range []string{"start", "restart"} {
+		polls.Store(0)
+		cartwheel(t, "", "chaos", command, "n1").expect(t, command, exitDone, "")
+		if polls.Load() <= refusedPolls {
+			t.Errorf("%s returned before the node accepted connections", command)
+		}
+	}
+	cartwheel(t, "", "chaos", "start", "n2").expect(t, "a node that exits", exitFailed, "", "n2 exited right after it was started")
+}
+
+func TestChaosSuggestsTheRightCommand(t *testing.T) {
+	for args, want := range map[string]string{
+		"partition n1 n2":    `did you mean "cut"?`,
+		"unpause n1":         `"resume"`,
+		"latency 20ms":       `"cartwheel chaos delay NODE NODE 20ms" for one link, or "cartwheel chaos slow NODE 20ms"`,
+		"latency n1 n2 20ms": `"cartwheel chaos delay NODE NODE 20ms"`,
+	} {
+		cartwheel(t, "", strings.Fields("chaos "+args)...).expect(t, args, exitUsage, "", want)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -85,7 +86,7 @@ cluster's base network: "chaos delay" and "chaos slow" add to it, and "chaos hea
 
 ` + presetHelp,
 		Example: `  cartwheel chaos latency regions`,
-		Args:    arguments(1, 1), ValidArgs: choices,
+		Args:    presetArgument, ValidArgs: choices,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, err := control.ParsePreset(args[0]); err != nil {
 				return usageError{err}
@@ -93,6 +94,17 @@ cluster's base network: "chaos delay" and "chaos slow" add to it, and "chaos hea
 			return to.post(cmd.Context(), "latency", control.Request{Latency: args[0]})
 		},
 	}
+}
+
+// presetArgument validates the arguments of "chaos latency", and points to the commands that accept a duration.
+func presetArgument(cmd *cobra.Command, args []string) error {
+	for _, arg := range args {
+		if d, err := time.ParseDuration(arg); err == nil && d > 0 {
+			return usagef(`"chaos latency" accepts a preset (%s), not a duration; use "cartwheel chaos delay NODE NODE %s" for one link, `+
+				`or "cartwheel chaos slow NODE %[2]s" for all links of a node`, strings.Join(cmd.ValidArgs, ", "), arg)
+		}
+	}
+	return arguments(1, 1)(cmd, args)
 }
 
 // appendLatency writes the latency settings, and a table of the resulting round-trip times.

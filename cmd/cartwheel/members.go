@@ -82,7 +82,7 @@ func newLeaveCmd(remote *remote) *cobra.Command {
 	m := &membersChange{remote: remote}
 	cmd := &cobra.Command{
 		Use:   "leave NODE...",
-		Short: "Decommission running members after they have handed off their data",
+		Short: "Decommission running members, which hand off their data first",
 		Long: `Decommission members that are still running. A leaving member serves requests until it has handed
 off all its data. Keep its process running until "cluster status" shows that no membership change is
 in progress.`,

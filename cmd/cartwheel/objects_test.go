@@ -373,3 +373,16 @@ func TestEndpointSlips(t *testing.T) {
 	cartwheel(t, "", "get", "b", "k", "--endpoint", strings.Replace(node, "http", "https", 1)).
 		expect(t, "https", exitFailed, "", "the node does not use TLS; use http:// instead of https://")
 }
+
+func TestPutReportsSiblingsWithoutReadQuorum(t *testing.T) {
+	f := start(t)
+	f.fault = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
+		unavailable := r.Method == http.MethodHead && r.URL.Query().Get("r") != "1"
+		if unavailable {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+		return unavailable
+	}
+	cartwheel(t, "", "put", "b", "k", "one", "--w", "1").expect(t, "first value", exitDone, "")
+	cartwheel(t, "", "put", "b", "k", "two", "--w", "1").expect(t, "second value", exitDone, "", "b/k now has siblings")
+}

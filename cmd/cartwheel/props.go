@@ -1,6 +1,9 @@
 package main
 
 import (
+	"fmt"
+	"strings"
+
 	"cartwheel/client"
 	"cartwheel/internal/settings"
 
@@ -50,7 +53,7 @@ See docs/reference/bucket-properties.md.`,
 				}
 				// A property that the bucket does not have would be stored without an effect.
 				if unknown := settings.UnknownProperties(change, now); len(unknown) > 0 {
-					return usagef("unknown property %s; %s", printable(unknown[0]), settings.MeantProperty(unknown[0], now))
+					return usagef("unknown property %s; %s", printable(unknown[0]), suggestProperty(unknown[0], now))
 				}
 				if len(change) > 0 {
 					return c.SetProperties(cmd.Context(), bucket, change)
@@ -66,4 +69,21 @@ See docs/reference/bucket-properties.md.`,
 	cmd.Flags().BoolVar(&reset, "reset", false, "reset all properties to those of the bucket type")
 	addJSONFlag(cmd, &asJSON)
 	return cmd
+}
+
+// propertySynonyms maps the names that the Dynamo paper, other databases and "cartwheel bench" use to bucket properties.
+var propertySynonyms = map[string]string{
+	"n": "n_val", "replicas": "n_val", "replication_factor": "n_val", "rf": "n_val",
+	"sloppy": "sloppy_quorum", "siblings": "allow_mult", "lww": "last_write_wins",
+}
+
+// suggestProperty returns advice about a property name that is not among the known ones.
+func suggestProperty(name string, known map[string]any) string {
+	name = strings.ToLower(name)
+	for _, candidate := range []string{name, propertySynonyms[name]} {
+		if _, ok := known[candidate]; ok {
+			return fmt.Sprintf("did you mean %s?", candidate)
+		}
+	}
+	return settings.MeantProperty(name, known)
 }

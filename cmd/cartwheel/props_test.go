@@ -86,3 +86,20 @@ func TestCompletion(t *testing.T) {
 		t.Errorf("without a node: %+v", got)
 	}
 }
+
+func TestPropsSuggestsTheRealName(t *testing.T) {
+	startAnswering(t, "/buckets/b/props", `{"props":{"n_val":3,"r":"quorum","w":"quorum","pw":0,"sloppy_quorum":true}}`)
+	for given, want := range map[string]string{"n": "n_val", "N": "n_val", "W": "w", "PW": "pw", "sloppy": "sloppy_quorum"} {
+		cartwheel(t, "", "props", "b", given+"=1").expect(t, given, exitUsage, "", "unknown property "+given+"; did you mean "+want+"?")
+	}
+}
+
+func TestPropsShowsWhetherDWIsSet(t *testing.T) {
+	for follows, want := range map[string]string{"true": "not set (the smaller of w and quorum)", "false": `"quorum"`} {
+		startAnswering(t, "/buckets/b/props", `{"props":{"dw":"quorum","dw_follows_w":`+follows+`}}`)
+		cartwheel(t, "", "props", "b").expect(t, follows, exitDone, "dw            "+want+"\ndw_follows_w  "+follows+"\n")
+		if got := cartwheel(t, "", "props", "b", "--json"); !strings.Contains(got.stdout, `"dw": "quorum"`) {
+			t.Errorf("--json: %+v", got)
+		}
+	}
+}

@@ -98,14 +98,29 @@ See docs/concepts/vector-clocks.md.`,
 	return cmd
 }
 
-// siblingsWithin is how long put looks for siblings after the write.
+// siblingsWithin limits each read with which put looks for siblings after the write.
 const siblingsWithin = 2 * time.Second
 
-// tellSiblings says that the key has siblings now. The write is done: if this cannot be known, nothing is said.
+// hasSiblings reports whether a key has siblings. If the bucket's read quorum is not available, which is likely after a write
+// with --w 1, it reads a single replica. It returns false if that fails too.
+func hasSiblings(ctx context.Context, c *client.Client, key client.Key) bool {
+	for _, quorum := range []client.Quorum{{}, {R: "1", PR: "0", NodeConfirms: "0"}} {
+		attempt, cancel := context.WithTimeout(ctx, siblingsWithin)
+		obj, err := c.Head(attempt, key, client.GetOptions{Quorum: quorum})
+		cancel()
+		if err == nil {
+			return obj.Siblings
+		}
+		if errors.Is(err, client.ErrNotFound) || client.Denied(err) {
+			break
+		}
+	}
+	return false
+}
+
+// tellSiblings warns if the key has siblings after a successful write.
 func tellSiblings(cmd *cobra.Command, c *client.Client, key client.Key) {
-	ctx, cancel := context.WithTimeout(cmd.Context(), siblingsWithin)
-	defer cancel()
-	if obj, err := c.Head(ctx, key, client.GetOptions{}); err == nil && obj.Siblings {
+	if hasSiblings(cmd.Context(), c, key) {
 		warn(cmd.ErrOrStderr(), "cartwheel: %s now has siblings, because this write's context was missing or out of date; "+
 			`see "cartwheel get --help" for how to resolve them`, printable(key.String()))
 	}

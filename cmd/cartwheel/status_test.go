@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -121,5 +122,15 @@ func TestSilentNode(t *testing.T) {
 	t.Setenv(endpointVariable, silent.URL+","+os.Getenv(endpointVariable))
 	if got := runIn(ctx, "", "status", "--check"); got.code != exitDone {
 		t.Errorf("beside another node: %+v", got)
+	}
+}
+
+// Right after a crash, only the findings show that a member does not respond.
+func TestStatusCountAgreesWithFindings(t *testing.T) {
+	startAnswering(t, "/cluster", `{"ready":true,"members":[{"name":"n1","alive":true,"calls":"ok"},{"name":"n2","alive":true,"calls":"ok"}],
+		"verdict":{"state":"trouble","findings":[{"state":"trouble","kind":"silent","member":"n2","what":"n2 is unresponsive","do":"check it"}]}}`)
+	got := cartwheel(t, "", "status")
+	if !strings.Contains(got.stdout, "; 1 of 2 members up\n") || !regexp.MustCompile(`(?m)^n2 +unresponsive `).MatchString(got.stdout) {
+		t.Errorf("%+v", got)
 	}
 }

@@ -155,7 +155,11 @@ func printProps(w io.Writer, props map[string]any) error {
 		if err != nil {
 			return err
 		}
-		rows = append(rows, cells(name, string(value)))
+		text := string(value)
+		if name == "dw" && props["dw_follows_w"] == true { // nodes report an unset dw as "quorum", for Riak's clients
+			text = "not set (the smaller of w and quorum)"
+		}
+		rows = append(rows, cells(name, text))
 	}
 	var b strings.Builder
 	appendTable(&b, rows)
@@ -189,7 +193,7 @@ func tellUnknown(cmd *cobra.Command, c *client.Client, props map[string]any) {
 		return // the change is made; this is a remark on it
 	}
 	for _, name := range settings.UnknownProperties(props, known) {
-		warn(cmd.ErrOrStderr(), "cartwheel: the unknown property %s was stored but has no effect; %s", printable(name), settings.MeantProperty(name, known))
+		warn(cmd.ErrOrStderr(), "cartwheel: the unknown property %s was stored but has no effect; %s", printable(name), suggestProperty(name, known))
 	}
 }
 
