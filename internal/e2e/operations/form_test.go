@@ -33,7 +33,7 @@ func TestFormDocument(t *testing.T) {
 		n.Args = strings.Fields(line)
 		n.Start(t)
 		if i == 0 {
-			e2e.Until(t, e2e.ShortTimeout, "the first node says what it waits for", func() error { return n.Stderr.Has("1 of 3 nodes are here") })
+			e2e.Until(t, e2e.ShortTimeout, "the first node says what it waits for", func() error { return n.Stderr.Has("found 1 of 3 expected nodes") })
 			if n.Ready() == nil {
 				t.Error("the first node serves alone")
 			}

@@ -138,7 +138,7 @@ func (a *application) finish() {
 	}
 	a.t.Attr("writes", fmt.Sprintf("%d, %d failed, %d lost", a.written.Load(), a.failed.Load(), lost))
 	for _, n := range a.nodes {
-		a.take(e2e.Step{Commands: "cartwheel get counted 1 --endpoint http://" + n.HTTP, Shows: []string{"... wants TLS: ..."}})
+		a.take(e2e.Step{Commands: "cartwheel get counted 1 --endpoint http://" + n.HTTP, Shows: []string{"... requires TLS; ..."}})
 		a.take(e2e.Step{Commands: "CARTWHEEL_TOKEN_FILE= cartwheel get counted 1 --endpoint " + n.HTTP, Shows: []string{"... requires a token..."}})
 		awaitNoUDP(a.t, n.Peer)
 	}
@@ -195,7 +195,7 @@ func TestSecureNewClusterAndReplacements(t *testing.T) {
 		}
 		a.expectPresentCertificates()
 	}
-	a.take(e2e.Step{Commands: "cartwheel status --ca first.crt", Shows: []string{"... is of an unknown authority ..."}})
+	a.take(e2e.Step{Commands: "cartwheel status --ca first.crt", Shows: []string{"... is signed by an unknown CA ..."}})
 	a.follow("Rotate a token")
 	a.finish()
 }

@@ -93,7 +93,7 @@ func (s *site) systemctl(verb, name string) {
 		e2e.WriteFile(s.t, filepath.Join(etc, "cartwheel.yaml"), strings.ReplaceAll(s.read("etc", name, "cartwheel.yaml"), "/etc/cartwheel", etc))
 		n.Start(s.t)
 		s.lives = append(s.lives, n.Process)
-		e2e.Until(s.t, e2e.ShortTimeout, name+" listens", func() error { return n.Stderr.Has("node starts") })
+		e2e.Until(s.t, e2e.ShortTimeout, name+" listens", func() error { return n.Stderr.Has("node is starting") })
 	default:
 		s.t.Fatalf("the test has no systemctl %s", verb)
 	}

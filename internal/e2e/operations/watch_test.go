@@ -83,7 +83,7 @@ func liveScrape(t *testing.T) string {
 	if n.Metric(t, `cartwheel_build_info{version="e2e"}`) != 1 || n.Metric(t, "cartwheel_storage_commit_seconds_total") <= 0 {
 		t.Error("the node tells no version, or no time of its commits")
 	}
-	tells(t, n, "closed\n  the ring has format 2", "status") // as it was formed with certificates
+	tells(t, n, "not possible\n  Version 0.1.0 cannot read this ring (format 2)", "status") // as it was formed with certificates
 	tells(t, n, `"kind": "durability"`, "status", "--json")
 	scrape, err := lab.Get("http://" + n.HTTP + "/metrics")
 	if err != nil {
