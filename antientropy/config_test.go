@@ -12,8 +12,8 @@ func TestConfig(t *testing.T) {
 	if err == nil {
 		t.Fatal("nothing is missed")
 	}
-	for _, want := range []string{"view", "n_val", "store", "sender", "throttle", "call", "-1 exchanges",
-		"pause of -1ns"} {
+	for _, want := range []string{"View is", "N is", "Store is", "Sender is", "Throttle is", "Call is",
+		"MaxExchanges must be positive, got -1", "pause must be positive, got -1ns"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q does not name %q", err, want)
 		}

@@ -76,7 +76,7 @@ func TestFencedNodeFetchesNothing(t *testing.T) {
 			t.Errorf("it asked, by kind of message: %v", asked)
 		}
 		c.mu.Unlock()
-		if n := log.count("cannot be stored"); n > 1 {
+		if n := log.count("could not store objects"); n > 1 {
 			t.Errorf("%d lines say that it cannot store", n)
 		}
 		for _, n := range c.nodes[1:] {
@@ -114,7 +114,7 @@ func TestExchangeEndsWhenNothingIsStored(t *testing.T) {
 				t.Fatalf("round %d: %d pages were fetched for a store that takes nothing", round, pages)
 			}
 		}
-		if got := log.count("cannot be stored"); got != 1 {
+		if got := log.count("could not store objects"); got != 1 {
 			t.Errorf("%d lines in 20 exchanges, want 1", got)
 		}
 		n.store.fail = nil

@@ -835,7 +835,7 @@ func TestGossipServe(t *testing.T) {
 		{cluster.KindDocument, "words", "a b"},
 		{cluster.KindPush, `{"Document":"nothing"}`, `error: unknown metadata document "nothing"`},
 		{cluster.KindPush, `?`, "error: malformed metadata change"},
-		{cluster.KindPush, strings.Repeat(" ", maxRequestBytes+1), "error: at most"},
+		{cluster.KindPush, strings.Repeat(" ", maxRequestBytes+1), "error: but the limit is"},
 		{cluster.KindHello, "{}", "error: unknown request kind"},
 	} {
 		got, err := g.Serve(c.kind, []byte(c.payload))

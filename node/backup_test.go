@@ -356,7 +356,7 @@ func TestRestoreSaysWhatItLeaves(t *testing.T) {
 		j.Revive, j.Note = true, func(text string) { said += text + "\n" }
 		must(t, j.Restore(t.Context(), saved))
 		if b := m.props.Set().Bucket("", "b"); b.Lossy() || b.TTL != 0 || b.R != 1 || j.Progress().Counts[backup.Rewritten] != 1 ||
-			!strings.Contains(said, "but not allow_mult false, ttl 60") || !strings.Contains(said, "the backup has ttl 60") {
+			!strings.Contains(said, "except allow_mult false, ttl 60") || !strings.Contains(said, "the backup has ttl 60") {
 			t.Errorf("the bucket in use has %+v; %v:\n%s", b, j.Progress().Counts, said)
 		}
 		j = m.backupJob()

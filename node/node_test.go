@@ -129,7 +129,7 @@ func TestLostDirectory(t *testing.T) {
 			}
 		}
 		p.restart(nodes, 2)
-		if !strings.Contains(p.logs.String(), "the objects are gone") {
+		if !strings.Contains(p.logs.String(), "the store is missing or empty") {
 			t.Error("it does not know that it lacks what it had")
 		}
 		p.await("all to be back", func() bool { return together(nodes) })

@@ -33,11 +33,11 @@ func TestVerdictSaysWhyAMemberIsRefused(t *testing.T) {
 		give(nodes[1], old, 90*24*time.Hour)
 		give(nodes[2], next, 90*24*time.Hour) // before n1 knows that authority
 		time.Sleep(30 * time.Second)          // sleep-ok: in the bubble of inPlace
-		says(nodes[1], verdict.Link, "n1 refuses n3: ", "not in ca.crt")
+		says(nodes[1], verdict.Link, "n1 rejects the connection with n3: ", "not in ca.crt")
 
 		give(nodes[2], old, 5*time.Second)
 		time.Sleep(45 * time.Second) // sleep-ok: in the bubble of inPlace
-		says(nodes[0], verdict.Away, "n3 is away", "refuses n3: ", "expired on 2000-01-01")
-		says(nodes[2], verdict.Away, "refuses n3: ", "expired on 2000-01-01")
+		says(nodes[0], verdict.Away, "n3 has been down", "rejects the connection with n3: ", "expired on 2000-01-01")
+		says(nodes[2], verdict.Away, "rejects the connection with n3: ", "expired on 2000-01-01")
 	})
 }

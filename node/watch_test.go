@@ -111,7 +111,7 @@ func TestVerdictOfCluster(t *testing.T) {
 		}
 		p.await("the member to be away", func() bool { return strings.HasPrefix(kinds(nodes[0].verdict()), "away n3") })
 		time.Sleep(10*time.Minute + 30*time.Second)
-		if v := nodes[0].verdict(); !strings.Contains(v.Text, "n3 is away, for 10 min (since 2000-01-01 00:00:") {
+		if v := nodes[0].verdict(); !strings.Contains(v.Text, "n3 has been down for 10 min (since 2000-01-01 00:00:") {
 			t.Errorf("the absence reads %q", v.Text)
 		}
 		said(`level=WARN msg="a member is down" node=n1 member=n3`, 1)

@@ -146,7 +146,7 @@ func TestHungCommitFences(t *testing.T) {
 					close(hang)
 					mustClose(t, s)
 				} else {
-					if err := s.Close(); err == nil || !strings.Contains(err.Error(), "hangs") {
+					if err := s.Close(); err == nil || !strings.Contains(err.Error(), "is not responding") {
 						t.Errorf("close: %v", err)
 					}
 					// Only so that the bubble can end; a real disk would keep these goroutines.

@@ -671,7 +671,7 @@ func TestOpenRefuses(t *testing.T) {
 		t.Error("opened twice at once")
 	}
 	mustClose(t, s)
-	if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), "fresh") {
+	if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), "needs a new run id") {
 		t.Errorf("same run again: %v", err)
 	}
 	mustClose(t, mustOpen(t, small(dir)))

@@ -88,10 +88,10 @@ func TestOpenRefuses(t *testing.T) {
 	const sound = `{"format":1,"node":"6ba7b810-9dad-11d1-80b4-00c04fd430c8"}`
 	cases := []struct{ name, file, text, reason string }{
 		{"newer format", identityFile, `{"format":2,"node":"anything","more":true}`, "a newer Cartwheel wrote"},
-		{"no format", identityFile, `{"node":"6ba7b810-9dad-11d1-80b4-00c04fd430c8"}`, "damaged"},
-		{"no node", identityFile, `{"format":1}`, "damaged"},
-		{"cut identity", identityFile, sound[:20], "damaged"},
-		{"empty identity", identityFile, "", "damaged"},
+		{"no format", identityFile, `{"node":"6ba7b810-9dad-11d1-80b4-00c04fd430c8"}`, "is corrupt"},
+		{"no node", identityFile, `{"format":1}`, "is corrupt"},
+		{"cut identity", identityFile, sound[:20], "is corrupt"},
+		{"empty identity", identityFile, "", "is corrupt"},
 		{"files without identity", "ring.json", "{}", "ring.json"},
 	}
 	for _, c := range cases {
@@ -217,7 +217,7 @@ func TestDamagedDocument(t *testing.T) {
 	}
 	d.Close()
 	write(t, filepath.Join(path, identityFile), strings.Replace(string(identity), d.Node(), uuid.NewString(), 1))
-	refused(t, path, "damaged")
+	refused(t, path, "is corrupt")
 }
 
 func TestNames(t *testing.T) {

@@ -84,13 +84,13 @@ func TestRisks(t *testing.T) {
 		refused, risks []string
 	}{
 		"none but the zones": {three, ring.Change{}, nil, nil, []string{`if zone "x" fails, 16 partitions`}},
-		"leave":              {three, ring.Change{Leave: []string{"a"}}, nil, nil, []string{"2 copies in place of 3", `zone "x"`, `zone "y"`}},
-		"one is dead":        {three, ring.Change{Dead: []string{"a"}}, nil, nil, []string{"2 copies in place of 3", `zone "x"`, `zone "y"`}},
-		"two are dead":       {three, ring.Change{Dead: []string{"a", "b"}}, nil, nil, []string{"only one replica of 16 partitions", "1 copy in place of 3"}},
-		"another was dead":   {aIsDead, ring.Change{Dead: []string{"b"}}, nil, nil, []string{"only one replica of 16 partitions", "1 copy in place of 3"}},
-		"it was insisted":    {aIsDead, ring.Change{Dead: []string{"a"}}, nil, nil, []string{"2 copies in place of 3", `zone "x"`, `zone "y"`}},
+		"leave":              {three, ring.Change{Leave: []string{"a"}}, nil, nil, []string{"2 replicas instead of 3", `zone "x"`, `zone "y"`}},
+		"one is dead":        {three, ring.Change{Dead: []string{"a"}}, nil, nil, []string{"2 replicas instead of 3", `zone "x"`, `zone "y"`}},
+		"two are dead":       {three, ring.Change{Dead: []string{"a", "b"}}, nil, nil, []string{"only one replica of 16 partitions", "1 replica instead of 3"}},
+		"another was dead":   {aIsDead, ring.Change{Dead: []string{"b"}}, nil, nil, []string{"only one replica of 16 partitions", "1 replica instead of 3"}},
+		"it was insisted":    {aIsDead, ring.Change{Dead: []string{"a"}}, nil, nil, []string{"2 replicas instead of 3", `zone "x"`, `zone "y"`}},
 		"no room": {three, ring.Change{Leave: []string{"a", "b"}, Join: []ring.Member{member("d", "x"), member("e", "z")}},
-			map[string]Disk{"a": {Used: 160 << 20, Room: 0}, "d": {Room: 159 << 20}, "e": {Room: -1}}, []string{"d gets 160 MiB and has room for 159 MiB"}, nil},
+			map[string]Disk{"a": {Used: 160 << 20, Room: 0}, "d": {Room: 159 << 20}, "e": {Room: -1}}, []string{"d would receive 160 MiB but has only 159 MiB available"}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f, err := Of(tc.present, tc.change, Known{Disks: tc.disks})

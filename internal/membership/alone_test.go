@@ -39,7 +39,7 @@ func TestGoOnAlone(t *testing.T) {
 		if err := c.GoOnWithout(t.Context(), lost[:2]); err == nil || !strings.Contains(err.Error(), "member n5 does not answer") {
 			t.Errorf("one is not named: %v", err)
 		}
-		if err := c.GoOnWithout(t.Context(), append(lost, w.at(1).uuid)); err == nil || !strings.Contains(err.Error(), "member n1 answers") {
+		if err := c.GoOnWithout(t.Context(), append(lost, w.at(1).uuid)); err == nil || !strings.Contains(err.Error(), "member n1 is still responding") {
 			t.Errorf("one lives: %v", err)
 		}
 		if err := c.GoOnWithout(t.Context(), lost); err != nil {
@@ -50,7 +50,7 @@ func TestGoOnAlone(t *testing.T) {
 		}
 		back := w.begin(3, 3)
 		time.Sleep(20 * time.Second)
-		if doc, err := w.outcome(back); doc.Version != 0 || err != nil || !strings.Contains(back.former.Waiting(), "another cluster") {
+		if doc, err := w.outcome(back); doc.Version != 0 || err != nil || !strings.Contains(back.former.Waiting(), "a separate cluster") {
 			t.Errorf("who comes back: version %d, %v, waits: %s", doc.Version, err, back.former.Waiting())
 		}
 	})

@@ -219,7 +219,7 @@ func TestMinority(t *testing.T) {
 	inTown(t, func(t *testing.T, w *town) {
 		w.isolate(w.at(1).addr, 3, true)
 		change := ring.Change{Dead: []string{w.at(2).uuid, w.at(3).uuid}}
-		if err := w.at(1).changer.Change(t.Context(), change); err == nil || !strings.Contains(err.Error(), "majority of its 3 voting members") {
+		if err := w.at(1).changer.Change(t.Context(), change); err == nil || !strings.Contains(err.Error(), "majority of the 3 voting members") {
 			t.Errorf("the smaller side: %v", err)
 		}
 		if err := w.at(2).changer.Change(t.Context(), ring.Change{Dead: []string{w.at(1).uuid}}); err != nil {

@@ -400,7 +400,7 @@ func TestFormerSeedOfAnotherCluster(t *testing.T) {
 					}
 					return
 				case !c.up:
-					if doc.Cluster != "" || err != nil || !strings.Contains(n.former.Waiting(), "another cluster") {
+					if doc.Cluster != "" || err != nil || !strings.Contains(n.former.Waiting(), "a different cluster") {
 						t.Errorf("alone it has the ring %q, %v, and says %q", doc.Cluster, err, n.former.Waiting())
 					}
 					w.start(3, 3)
@@ -458,11 +458,11 @@ func TestFormerConfig(t *testing.T) {
 		change func(*FormConfig)
 		want   string
 	}{
-		{"expect", func(c *FormConfig) { c.Expect = 0 }, "ring of 0 members"},
+		{"expect", func(c *FormConfig) { c.Expect = 0 }, "cluster with 0 members"},
 		{"partitions", func(c *FormConfig) { c.Partitions = 3 }, "power of two"},
 		{"weight", func(c *FormConfig) { c.Self.Weight = 0 }, "weight"},
 		{"stored ring", func(c *FormConfig) { c.Store.Save(RingFile, []byte("?")) }, "read the ring document"},
-		{"stored promise", func(c *FormConfig) { c.Store.Save(promiseFile, []byte("?")) }, "read the promised ring"},
+		{"stored promise", func(c *FormConfig) { c.Store.Save(promiseFile, []byte("?")) }, "read the accepted bootstrap proposal"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cfg := testFormer(t, 1, newStore()).cfg

@@ -54,8 +54,8 @@ func TestReplacementWaitsForTheGuard(t *testing.T) {
 		"cartwheel cluster remove n3 --force": func(p *polled) {
 			p.risk = func(ring.Document, []string) (string, error) { return "everything", nil }
 		},
-		"reports of lost data": func(p *polled) { p.reports[selfAt(2).UUID] = Report{Version: 1, Drained: true, Incidents: 3} },
-		"bucket properties":    func(p *polled) { p.reports[selfAt(2).UUID] = Report{Version: 1, Drained: true, NVals: 3} },
+		"data-loss reports": func(p *polled) { p.reports[selfAt(2).UUID] = Report{Version: 1, Drained: true, Incidents: 3} },
+		"bucket properties": func(p *polled) { p.reports[selfAt(2).UUID] = Report{Version: 1, Drained: true, NVals: 3} },
 	} {
 		ready := Report{Version: 1, Drained: true, Incidents: 1}
 		p := polled{

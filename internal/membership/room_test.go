@@ -17,7 +17,7 @@ func TestJoinWithoutRoom(t *testing.T) {
 		w.disk = &forecast.Disk{Used: 100 << 20, Room: 1 << 30}
 		n := w.begin(4, 3, func(cfg *FormConfig) { cfg.Disk = func() forecast.Disk { return forecast.Disk{Room: 20 << 20} } })
 		time.Sleep(20 * time.Second)
-		if why := n.former.Waiting(); !strings.Contains(why, "n4 gets 81 MiB and has room for 20 MiB") {
+		if why := n.former.Waiting(); !strings.Contains(why, "n4 would receive 81 MiB but has only 20 MiB available") {
 			t.Errorf("it waits: %s", why)
 		}
 		s := w.at(2).changer.Status()

@@ -67,7 +67,7 @@ func (h *Handover) Status() Status {
 // Run hands strays over until ctx ends, and then returns nil. It is called once.
 func (h *Handover) Run(ctx context.Context) error {
 	if h.started.Swap(true) {
-		return errors.New("strays: Run was already called")
+		return errors.New("Handover.Run was already called")
 	}
 	var last *cluster.View // the view of the latest pass
 	var usable []bool      // by member, whether it could be reached then

@@ -60,8 +60,8 @@ func TestEachSpanIsSentOrCountedAsDropped(t *testing.T) {
 	}{
 		{ok, "", 9},
 		{ok + `{"partialSuccess":{}}`, "", 9},
-		{ok + `{"partialSuccess":{"rejectedSpans":"1"}}`, "rejects 1 of 3", 6},
-		{ok + `{"partialSuccess":{"rejectedSpans":99}}`, "rejects 99", 0},
+		{ok + `{"partialSuccess":{"rejectedSpans":"1"}}`, "rejected 1 of 3", 6},
+		{ok + `{"partialSuccess":{"rejectedSpans":99}}`, "rejected 99", 0},
 		{ok + strings.Repeat("<p>", maxAnswer), "not a valid OTLP", 0},
 		{"HTTP/1.0 307 Go\r\nLocation: /elsewhere\r\n\r\n", "307", 0},
 		{"HTTP/1.0 503 No\r\n\r\n", "503", 0},

@@ -328,9 +328,9 @@ func TestRefusalsAreBounded(t *testing.T) {
 func TestCallersAtTheWrongPortAreNamed(t *testing.T) {
 	for first, want := range map[string]string{
 		tlsMagic + "\x01\x05": "uses TLS, but this node was started without --certs",
-		"GET ":                "speaks HTTP",
-		"POST":                "speaks HTTP",
-		"\x00abc":             `begins with \"\\x00abc`,
+		"GET ":                "an HTTP request on the peer port",
+		"POST":                "an HTTP request on the peer port",
+		"\x00abc":             `starts with the unexpected bytes \"\\x00abc`,
 	} {
 		inWorld(t, memnet.Config{}, func(w world) {
 			var log bytes.Buffer

@@ -45,7 +45,7 @@ func TestRisks(t *testing.T) {
 		"slow":        {func(_ *Cluster, r *Report) { r.Setup.Commit += time.Millisecond }, "slow_disk", "50ms on c"},
 		"few files":   {func(_ *Cluster, r *Report) { r.Setup = Setup{MaxConnections: 512} }, "open_files", "on c"},
 		"names":       {func(_ *Cluster, r *Report) { r.Setup.Unresolved = []string{"x:1"} }, "names", "c cannot resolve x:1"},
-		"older":       {func(_ *Cluster, r *Report) { *r = Report{} }, "versions", "older on c; v2 on a, b"},
+		"older":       {func(_ *Cluster, r *Report) { *r = Report{} }, "versions", "0.1.0 on c; v2 on a, b"},
 		"given up":    {func(c *Cluster, _ *Report) { c.Members[0].Dead = true }, "members", "2 members"},
 		"n of 2":      {func(c *Cluster, _ *Report) { c.N = 2 }, "replicas", "N is 2"},
 		"two zones":   {func(c *Cluster, _ *Report) { c.Members[0].Zone, c.Members[1].Zone = "x", "x" }, "zones", "in only 2 zones"},
@@ -73,7 +73,7 @@ func TestMixIsWell(t *testing.T) {
 	c := sound()
 	c.Members[0].Report, c.Members[0].Older = nil, true
 	c.Members[1].Report = nil // it has just come, and was not asked yet
-	if v := Examine(c); v.State != Well || !v.Versions.Mixed || v.Versions.Text != "older on c; v2 on a" {
+	if v := Examine(c); v.State != Well || !v.Versions.Mixed || v.Versions.Text != "0.1.0 on c; v2 on a" {
 		t.Errorf("%+v, %+v", v, v.Versions)
 	}
 }
@@ -85,7 +85,7 @@ func TestDowngrade(t *testing.T) {
 	}{
 		"nothing new": {func(*Cluster) {}, DowngradeOpen, ""},
 		"half way":    {func(c *Cluster) { c.Members[0].Report, c.Members[0].Older = nil, true }, DowngradeOpen, ""},
-		"changing":    {func(c *Cluster) { c.Changing = true }, DowngradeClosed, "ask again"},
+		"changing":    {func(c *Cluster) { c.Changing = true }, DowngradeClosed, "Check again"},
 		"replaced":    {func(c *Cluster) { c.Uses = Uses{RingFormat: 2, TTL: true} }, DowngradeClosed, "format 2"},
 		"ttl":         {func(c *Cluster) { c.Uses.TTL = true }, DowngradeLimited, "expire"},
 		"expiring":    {func(c *Cluster) { c.Members[1].Report.Setup.Expiring = true }, DowngradeLimited, "expire"},
