@@ -22,13 +22,14 @@ func TestSimulationFindsPlantedRecoveryBugs(t *testing.T) {
 		{"the reap number of an old copy counts", `acknowledged value .* is lost|replaced value .* is back`, []e2e.Edit{
 			{File: "internal/cluster/view.go", Old: "return old != 0 && old+1 < current", New: "return false"},
 			// Without this, the cluster would at least report the loss.
-			{File: "node/reap.go", Old: "{ m.n.rolledBack() }", New: "{ m.n.repair.damagedAll() }"},
+			{File: "node/reap.go", Old: "m.n.rolledBack()", New: "m.n.repair.damagedAll()"},
 		}},
 		{"a restore keeps an older value after reaping", `the restore has left`, []e2e.Edit{
 			{File: "internal/backup/decide.go", Old: "return saved.Clock.Covers(s.Dot) }", New: "return false }"},
 		}},
 		{"the guard ignores fallbacks", `acknowledged value .* is lost`, []e2e.Edit{
-			{File: "internal/dataloss/assess.go", Old: "hasFallbacks := q.owners < q.copies && a.size > q.nVal", New: "hasFallbacks := false"},
+			{File: "internal/dataloss/assess.go", Old: "hasFallbacks := q.owners < q.copies && (a.size > q.nVal || a.hasLeft)",
+				New: "hasFallbacks := false"},
 		}},
 		{"the guard ignores a smaller n_val", `data loss is reported without a cause`, []e2e.Edit{
 			{File: "internal/dataloss/tracker.go", Old: "return Assess(r, t.cfg.Buckets(), earlier, lost)",
