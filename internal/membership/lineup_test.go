@@ -18,9 +18,9 @@ func TestLineup(t *testing.T) {
 		{"alone, with a joiner that expects more", "b", "a:3 b:1", "b"},
 		{"too few", "a", "a:3 b:3", "found 2 of 3 expected nodes"},
 		{"lowest proposes", "a", "c:3 a:3 b:3", "a b c"},
-		{"others wait", "b", "c:3 a:3 b:3", "node a, which has the lowest uuid"},
+		{"others wait", "b", "c:3 a:3 b:3", "waiting for node a, which has the lowest uuid"},
 		{"more than expected: the lowest", "a", "d:3 c:3 a:3 b:3", "a b c"},
-		{"the left over waits", "d", "d:3 c:3 a:3 b:3", "node a, which has the lowest uuid"},
+		{"the left over waits", "d", "d:3 c:3 a:3 b:3", "waiting for node a, which has the lowest uuid"},
 		{"different numbers", "a", "a:3 b:3 c:3 d:2", "node d at d:7000 was started with --expect 2"},
 		{"one name for two", "c", "a=x:3 b:3 c=x:3", "two nodes are named x, at a:7000 and c:7000"},
 	} {
