@@ -4,40 +4,44 @@ info:
   version: "1"
   summary: A Dynamo-style key-value store with the HTTP conventions of Riak KV.
   description: |
-    Every node answers every request for every key.
+    You can send any request to any node. That node coordinates the request with the replicas of the key.
 
-    Paths are cut at their slashes, then each segment is percent-decoded once, a plus sign being a
-    space. Names of types, buckets and keys may hold any bytes, 4096 together. Empty segments mean nothing.
+    A path is first split at its slashes, and each segment is then percent-decoded once. A plus sign is decoded as a
+    space, and empty segments are ignored. The names of bucket types, buckets and keys may contain any bytes. Together,
+    the three names are limited to 4096 bytes.
 
-    On every path a method that is not listed is 405 with `Allow`, an unknown one (PATCH) 501; other paths
-    are 404, or 501 if Riak has something there (indexes, counters, data types, map/reduce, link walking, search). What a
-    web page of another host sends is 403, a name that the node does not know 421. Headers over 256 KiB are 431, an internal error is 500; a node that is overloaded, starting or
-    stopping answers 503 with `Retry-After`. Of two faults in one request the one that is found first is answered.
+    These errors can occur on any path. A method that is not listed for the path returns 405 with an `Allow` header, and
+    an unknown method such as PATCH returns 501. An unknown path returns 404, or 501 if it belongs to a Riak feature
+    that Cartwheel lacks (index queries, counters, data types, MapReduce, link walking and search). A write from a web
+    page on another host returns 403, and a `Host` name that the node does not allow returns 421. Headers larger than
+    256 KiB return 431. An internal error returns 500. A node that is overloaded, starting or shutting down returns 503
+    with `Retry-After`. If a request has several problems, the response reports the first problem that the node finds.
 
-    A node that requires tokens answers 401 with `WWW-Authenticate` without a valid one, 403 if its role or its buckets do
-    not allow the request, and 426 if it came without TLS. Operations with an empty `security` need none. A client
-    beyond its rate gets 429 with `Retry-After`. docs/operate/tokens.md says which role each operation needs.
+    A node that requires tokens returns 401 with `WWW-Authenticate` if the request has no valid token. It returns 403 if
+    the token's role or buckets do not allow the request, and 426 if the token was sent without TLS. Operations with an
+    empty `security` list need no token. A client that exceeds its rate limit receives 429 with `Retry-After`.
+    docs/operate/tokens.md lists the role that each operation requires.
 
-    Any response about objects, batches, lists or properties can have the header `X-Cartwheel-Warning`. It names query
-    parameters that are unknown or have no effect on the request. It never changes the status or the body.
+    Any response about objects, batches, lists or properties can have the header `X-Cartwheel-Warning`. The header names
+    query parameters that are unknown or have no effect on the request. A warning never changes the status or the body.
 
-    Metadata travels in headers whose names are the client's own: `X-Riak-Meta-NAME` (returned in lower case),
-    `X-Riak-Index-NAME_bin` and `X-Riak-Index-NAME_int`. An answer to HEAD has the headers of GET.
+    Object metadata is sent in headers whose names the client chooses: `X-Riak-Meta-NAME` (returned in lower case),
+    `X-Riak-Index-NAME_bin` and `X-Riak-Index-NAME_int`. A HEAD request returns the same headers as GET.
   license: {name: Apache 2.0, identifier: Apache-2.0}
 servers:
-  - {url: "http://127.0.0.1:8098", description: The first node of `make run`.}
+  - {url: "http://127.0.0.1:8098", description: The first node of the cluster that `make run` starts.}
 security:
   - {}
   - bearer: []
   - basic: []
   - certificate: []
 tags:
-  - {name: objects, description: Values under keys.}
-  - {name: lists, description: Names of keys and buckets.}
-  - {name: batches, description: Many operations in one request.}
-  - {name: properties, description: Of buckets and bucket types.}
-  - {name: old paths, description: "The same objects of the type `default`, under the paths of Riak 0.x."}
-  - {name: node, description: The node that answers and its cluster.}
+  - {name: objects, description: "Read, write and delete objects."}
+  - {name: lists, description: List keys and buckets.}
+  - {name: batches, description: Run many operations in one request.}
+  - {name: properties, description: Read and change the properties of buckets and bucket types.}
+  - {name: old paths, description: Access buckets of the type `default` through the paths of Riak 0.x.}
+  - {name: node, description: Inspect and administer the node and its cluster.}
 
 paths:
   /buckets/{bucket}/keys/{key}:
@@ -130,15 +134,15 @@ paths:
     post:
       operationId: postObject
       tags: [objects]
-      summary: Store a value, as PUT does.
-      description: The only difference is that `X-Riak-If-Not-Modified` is not looked at.
+      summary: Store a value (same as PUT).
+      description: The only difference from PUT is that POST ignores `X-Riak-If-Not-Modified`.
       parameters: *put
       requestBody: {$ref: "#/components/requestBodies/Value"}
       responses: *putAnswers
     delete:
       operationId: deleteObject
       tags: [objects]
-      summary: Delete an object, by a tombstone.
+      summary: Delete an object by writing a tombstone.
       parameters: &delete
         - {$ref: "#/components/parameters/r"}
         - {$ref: "#/components/parameters/pr"}
@@ -171,12 +175,12 @@ paths:
       - {$ref: "#/components/parameters/type"}
       - {$ref: "#/components/parameters/bucket"}
       - {$ref: "#/components/parameters/key"}
-    get: {operationId: getTypedObject, tags: [objects], summary: Read an object of a bucket type., parameters: *read, responses: *readAnswers}
-    head: {operationId: headTypedObject, tags: [objects], summary: Read the headers of an object of a bucket type., parameters: *read, responses: *readAnswers}
+    get: {operationId: getTypedObject, tags: [objects], summary: Read an object in a typed bucket., parameters: *read, responses: *readAnswers}
+    head: {operationId: headTypedObject, tags: [objects], summary: Read the headers of an object in a typed bucket., parameters: *read, responses: *readAnswers}
     put:
       operationId: putTypedObject
       tags: [objects]
-      summary: Store a value in a bucket type.
+      summary: Store a value in a typed bucket.
       parameters: *put
       requestBody: {$ref: "#/components/requestBodies/Value"}
       responses: &typedPutAnswers
@@ -198,11 +202,11 @@ paths:
     post:
       operationId: postTypedObject
       tags: [objects]
-      summary: Store a value in a bucket type, as PUT does.
+      summary: Store a value in a typed bucket (same as PUT).
       parameters: *put
       requestBody: {$ref: "#/components/requestBodies/Value"}
       responses: *typedPutAnswers
-    delete: {operationId: deleteTypedObject, tags: [objects], summary: Delete an object of a bucket type., parameters: *delete, responses: *deleteAnswers}
+    delete: {operationId: deleteTypedObject, tags: [objects], summary: Delete an object in a typed bucket., parameters: *delete, responses: *deleteAnswers}
 
   /riak/{bucket}/{key}:
     parameters:
@@ -220,7 +224,7 @@ paths:
     post:
       operationId: postOldObject
       tags: [old paths]
-      summary: Store a value, as PUT does.
+      summary: Store a value (same as PUT).
       parameters: *put
       requestBody: {$ref: "#/components/requestBodies/Value"}
       responses: *putAnswers
@@ -233,7 +237,7 @@ paths:
       operationId: listKeys
       tags: [lists]
       summary: List or count the keys of a bucket.
-      description: Without `keys` the answer is an empty object.
+      description: Without the `keys` parameter, the response is an empty JSON object.
       parameters: &keyList
         - {$ref: "#/components/parameters/keys"}
         - {$ref: "#/components/parameters/prefix"}
@@ -248,12 +252,12 @@ paths:
         "400": {$ref: "#/components/responses/Error"}
         "414": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
-    head: {operationId: headKeys, tags: [lists], summary: The headers of a list of keys; nothing is listed., parameters: *keyList, responses: &listHeaders {
+    head: {operationId: headKeys, tags: [lists], summary: Get the headers of a key list without listing any keys., parameters: *keyList, responses: &listHeaders {
       "200": {$ref: "#/components/responses/Names"}, "400": {$ref: "#/components/responses/Error"}, "414": {$ref: "#/components/responses/Error"}}}
     post:
       operationId: storeObject
       tags: [objects]
-      summary: Store a value under a key that the node chooses.
+      summary: Store a value under a key that the node generates.
       parameters: &store
         - {$ref: "#/components/parameters/w"}
         - {$ref: "#/components/parameters/dw"}
@@ -295,7 +299,7 @@ paths:
     get:
       operationId: listTypedKeys
       tags: [lists]
-      summary: List or count the keys of a bucket of a type.
+      summary: List or count the keys of a typed bucket.
       parameters: *keyList
       responses: &typedListAnswers
         "200": {$ref: "#/components/responses/Names"}
@@ -303,13 +307,13 @@ paths:
         "404": {$ref: "#/components/responses/Error"}
         "414": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
-    head: {operationId: headTypedKeys, tags: [lists], summary: The headers of a list of keys; nothing is listed., parameters: *keyList, responses: &typedListHeaders {
+    head: {operationId: headTypedKeys, tags: [lists], summary: Get the headers of a key list without listing any keys., parameters: *keyList, responses: &typedListHeaders {
       "200": {$ref: "#/components/responses/Names"}, "400": {$ref: "#/components/responses/Error"}, "404": {$ref: "#/components/responses/Error"},
       "414": {$ref: "#/components/responses/Error"}}}
     post:
       operationId: storeTypedObject
       tags: [objects]
-      summary: Store a value in a bucket type under a key that the node chooses.
+      summary: Store a value in a typed bucket under a key that the node generates.
       parameters: *store
       requestBody: {$ref: "#/components/requestBodies/Value"}
       responses:
@@ -330,8 +334,8 @@ paths:
     get:
       operationId: listBuckets
       tags: [lists]
-      summary: List or count the buckets that have a key.
-      description: Without `buckets` the list is empty.
+      summary: List or count the buckets that contain at least one key.
+      description: Without the `buckets` parameter, the list is empty.
       parameters: &bucketList
         - {$ref: "#/components/parameters/buckets"}
         - {$ref: "#/components/parameters/prefix"}
@@ -345,18 +349,18 @@ paths:
         "200": {$ref: "#/components/responses/Names"}
         "400": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
-    head: {operationId: headBuckets, tags: [lists], summary: The headers of a list of buckets; nothing is listed., parameters: *bucketList, responses: &bucketListHeaders {
+    head: {operationId: headBuckets, tags: [lists], summary: Get the headers of a bucket list without listing any buckets., parameters: *bucketList, responses: &bucketListHeaders {
       "200": {$ref: "#/components/responses/Names"}, "400": {$ref: "#/components/responses/Error"}}}
 
   /types/{type}/buckets:
     parameters:
       - {$ref: "#/components/parameters/type"}
-    get: {operationId: listTypedBuckets, tags: [lists], summary: List or count the buckets of a type that have a key., parameters: *bucketList, responses: *typedListAnswers}
-    head: {operationId: headTypedBuckets, tags: [lists], summary: The headers of a list of buckets; nothing is listed., parameters: *bucketList, responses: *typedListHeaders}
+    get: {operationId: listTypedBuckets, tags: [lists], summary: List or count the buckets of a bucket type that contain at least one key., parameters: *bucketList, responses: *typedListAnswers}
+    head: {operationId: headTypedBuckets, tags: [lists], summary: Get the headers of a bucket list without listing any buckets., parameters: *bucketList, responses: *typedListHeaders}
 
   /riak:
-    get: {operationId: listOldBuckets, tags: [old paths], summary: List or count the buckets that have a key., parameters: *bucketList, responses: *bucketListAnswers}
-    head: {operationId: headOldBuckets, tags: [old paths], summary: The headers of a list of buckets; nothing is listed., parameters: *bucketList, responses: *bucketListHeaders}
+    get: {operationId: listOldBuckets, tags: [old paths], summary: List or count the buckets that contain at least one key., parameters: *bucketList, responses: *bucketListAnswers}
+    head: {operationId: headOldBuckets, tags: [old paths], summary: Get the headers of a bucket list without listing any buckets., parameters: *bucketList, responses: *bucketListHeaders}
 
   /riak/{bucket}:
     parameters:
@@ -364,7 +368,7 @@ paths:
     get:
       operationId: getOldBucket
       tags: [old paths]
-      summary: The properties of a bucket, with `keys` its keys too.
+      summary: Get the properties of a bucket, and optionally list its keys.
       parameters: &oldBucket
         - {$ref: "#/components/parameters/props"}
         - {$ref: "#/components/parameters/keys"}
@@ -383,20 +387,20 @@ paths:
     head:
       operationId: headOldBucket
       tags: [old paths]
-      summary: The headers of the properties, or of a list of keys; nothing is listed.
+      summary: Get the headers of the properties or of a key list, without listing any keys.
       parameters: *oldBucket
       responses:
         "200": {$ref: "#/components/responses/OldBucket"}
         "400": {$ref: "#/components/responses/Error"}
         "414": {$ref: "#/components/responses/Error"}
-    put: {operationId: putOldBucket, tags: [old paths], summary: Change properties of a bucket., requestBody: {$ref: "#/components/requestBodies/Properties"}, responses: &changeAnswers {
+    put: {operationId: putOldBucket, tags: [old paths], summary: Change the properties of a bucket., requestBody: {$ref: "#/components/requestBodies/Properties"}, responses: &changeAnswers {
       "204": {$ref: "#/components/responses/Changed"}, "400": {$ref: "#/components/responses/BadProperties"}, "408": {$ref: "#/components/responses/Error"}, "409": {$ref: "#/components/responses/Error"},
       "413": {$ref: "#/components/responses/Error"}, "414": {$ref: "#/components/responses/Error"}, "415": {$ref: "#/components/responses/Error"},
       "503": {$ref: "#/components/responses/Error"}, "507": {$ref: "#/components/responses/Error"}}}
     post:
       operationId: storeOldObject
       tags: [old paths]
-      summary: Store a value under a key that the node chooses.
+      summary: Store a value under a key that the node generates.
       parameters: *store
       requestBody: {$ref: "#/components/requestBodies/Value"}
       responses: *storeAnswers
@@ -407,15 +411,17 @@ paths:
     post:
       operationId: batch
       tags: [batches]
-      summary: Up to 1,000 gets, puts and deletes of one bucket.
+      summary: Run up to 1,000 gets, puts and deletes on one bucket.
       description: |
-        Each line of the body is an operation, each line of the answer what came of it, in the same order.
-        The batch is not atomic: each line succeeds or fails for itself, and what others read meanwhile may
-        have a part of it. Lines of one key are done one after the other. The parameters hold for every line,
-        `timeout` for the whole batch. A malformed line gets a line with status 400 and stores nothing.
+        Each line of the request body is one operation. The response has one result line for each operation, in the same
+        order. A batch is not atomic: each operation succeeds or fails on its own, and concurrent readers may see only
+        some of its writes. Operations on the same key run in order. The query parameters apply to every operation,
+        except that `timeout` limits the whole batch. A malformed line stores nothing, and its result has the status
+        400.
 
-        Under an `Idempotency-Key` a batch writes each key only once, and lines have no `request_id`. Conditional
-        headers, `X-Riak-Vclock` and `X-Cartwheel-Request-Id` are 400: they would hold for one object.
+        A batch with an `Idempotency-Key` may write each key only once, and its lines must not have a `request_id`.
+        Conditional headers, `X-Riak-Vclock` and `X-Cartwheel-Request-Id` apply to a single object, so a batch with any
+        of these headers returns 400.
       parameters: &batch
         - {$ref: "#/components/parameters/r"}
         - {$ref: "#/components/parameters/pr"}
@@ -453,7 +459,7 @@ paths:
     post:
       operationId: batchTyped
       tags: [batches]
-      summary: Up to 1,000 gets, puts and deletes of one bucket of a type.
+      summary: Run up to 1,000 gets, puts and deletes on one typed bucket.
       parameters: *batch
       requestBody: {$ref: "#/components/requestBodies/Batch"}
       responses:
@@ -474,11 +480,12 @@ paths:
       tags: [objects]
       summary: Delete all keys of a bucket.
       description: |
-        Keys that were written after `before` stay, and so do the properties. The drop stops when the client
-        hangs up. It is complete only if its last line has `done`. To go on, send `before` of any line to any node.
+        The drop keeps the bucket's properties and any keys that were written after `before`. It stops if the client
+        disconnects, and it is complete only if the last line of the response has `done`. To resume an incomplete drop,
+        repeat the request on any node with the `before` value from any line of the response.
       parameters: &drop
-        - {name: confirm, in: query, required: true, description: The name of the bucket once more., schema: {type: string}}
-        - {name: before, in: query, description: "Keys that were written after it stay. Default: now.", schema: {type: string, format: date-time}}
+        - {name: confirm, in: query, required: true, description: "The name of the bucket, repeated as a confirmation.", schema: {type: string}}
+        - {name: before, in: query, description: Keys that were written after this time are kept. The default is the current time., schema: {type: string, format: date-time}}
       responses:
         "200": {$ref: "#/components/responses/Drop"}
         "400": {$ref: "#/components/responses/Error"}
@@ -492,7 +499,7 @@ paths:
     delete:
       operationId: dropBucketTyped
       tags: [objects]
-      summary: Delete all keys of a bucket of a type.
+      summary: Delete all keys of a typed bucket.
       parameters: *drop
       responses:
         "200": {$ref: "#/components/responses/Drop"}
@@ -504,17 +511,17 @@ paths:
   /buckets/{bucket}/props:
     parameters:
       - {$ref: "#/components/parameters/bucket"}
-    get: {operationId: getProperties, tags: [properties], summary: The properties of a bucket., responses: &propsAnswers {
+    get: {operationId: getProperties, tags: [properties], summary: Get the properties of a bucket., responses: &propsAnswers {
       "200": {$ref: "#/components/responses/Properties"}, "414": {$ref: "#/components/responses/Error"}}}
-    head: {operationId: headProperties, tags: [properties], summary: The headers of the properties., responses: *propsAnswers}
+    head: {operationId: headProperties, tags: [properties], summary: Get the headers of the properties response., responses: *propsAnswers}
     put:
       operationId: putProperties
       tags: [properties]
-      summary: Change properties of a bucket.
-      description: Only those that are named change. A refused value changes nothing.
+      summary: Change the properties of a bucket.
+      description: Only the properties in the request are changed. If any value is invalid, no property is changed.
       requestBody: {$ref: "#/components/requestBodies/Properties"}
       responses: *changeAnswers
-    delete: {operationId: resetProperties, tags: [properties], summary: Put the properties of a bucket back to the defaults., responses: {
+    delete: {operationId: resetProperties, tags: [properties], summary: Reset the properties of a bucket to the defaults., responses: {
       "204": {$ref: "#/components/responses/Changed"}, "409": {$ref: "#/components/responses/Error"}, "414": {$ref: "#/components/responses/Error"},
       "503": {$ref: "#/components/responses/Error"}, "507": {$ref: "#/components/responses/Error"}}}
 
@@ -522,31 +529,32 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/type"}
       - {$ref: "#/components/parameters/bucket"}
-    get: {operationId: getTypedProperties, tags: [properties], summary: The properties of a bucket of a type., responses: &typedPropsAnswers {
+    get: {operationId: getTypedProperties, tags: [properties], summary: Get the properties of a typed bucket., responses: &typedPropsAnswers {
       "200": {$ref: "#/components/responses/Properties"}, "404": {$ref: "#/components/responses/Error"}, "414": {$ref: "#/components/responses/Error"}}}
-    head: {operationId: headTypedProperties, tags: [properties], summary: The headers of the properties., responses: *typedPropsAnswers}
-    put: {operationId: putTypedProperties, tags: [properties], summary: Change properties of a bucket of a type., requestBody: {$ref: "#/components/requestBodies/Properties"}, responses: {
+    head: {operationId: headTypedProperties, tags: [properties], summary: Get the headers of the properties response., responses: *typedPropsAnswers}
+    put: {operationId: putTypedProperties, tags: [properties], summary: Change the properties of a typed bucket., requestBody: {$ref: "#/components/requestBodies/Properties"}, responses: {
       "204": {$ref: "#/components/responses/Changed"}, "400": {$ref: "#/components/responses/BadProperties"}, "404": {$ref: "#/components/responses/Error"},
       "408": {$ref: "#/components/responses/Error"}, "409": {$ref: "#/components/responses/Error"}, "413": {$ref: "#/components/responses/Error"}, "414": {$ref: "#/components/responses/Error"},
       "415": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}, "507": {$ref: "#/components/responses/Error"}}}
-    delete: {operationId: resetTypedProperties, tags: [properties], summary: Put the properties of a bucket back to those of its type., responses: {
+    delete: {operationId: resetTypedProperties, tags: [properties], summary: Reset the properties of a bucket to those of its bucket type., responses: {
       "204": {$ref: "#/components/responses/Changed"}, "404": {$ref: "#/components/responses/Error"}, "409": {$ref: "#/components/responses/Error"},
       "414": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}, "507": {$ref: "#/components/responses/Error"}}}
 
   /types:
-    get: {operationId: listTypes, tags: [properties], summary: The bucket types that this node knows., responses: &types {"200": {$ref: "#/components/responses/Types"}}}
-    head: {operationId: headTypes, tags: [properties], summary: The headers of the list of types., responses: *types}
+    get: {operationId: listTypes, tags: [properties], summary: List the bucket types., responses: &types {"200": {$ref: "#/components/responses/Types"}}}
+    head: {operationId: headTypes, tags: [properties], summary: Get the headers of the list of bucket types., responses: *types}
 
   /types/{type}/props:
     parameters:
       - {$ref: "#/components/parameters/type"}
-    get: {operationId: getTypeProperties, tags: [properties], summary: The properties of a bucket type., responses: *typedPropsAnswers}
-    head: {operationId: headTypeProperties, tags: [properties], summary: The headers of the properties., responses: *typedPropsAnswers}
+    get: {operationId: getTypeProperties, tags: [properties], summary: Get the properties of a bucket type., responses: *typedPropsAnswers}
+    head: {operationId: headTypeProperties, tags: [properties], summary: Get the headers of the properties response., responses: *typedPropsAnswers}
     put:
       operationId: putType
       tags: [properties]
-      summary: Change properties of a bucket type, or make the type.
-      description: The type `default` is the untyped space and has no properties of its own to change; it answers 405.
+      summary: Create a bucket type, or change its properties.
+      description: |
+        The type `default` holds the untyped buckets. Its properties cannot be changed, so a PUT to it returns 405.
       requestBody: {$ref: "#/components/requestBodies/Properties"}
       responses:
         "204": {$ref: "#/components/responses/Changed"}
@@ -561,35 +569,35 @@ paths:
         "507": {$ref: "#/components/responses/Error"}
 
   /:
-    get: {operationId: listResources, tags: [node], summary: The resources under the names that Riak's clients know., responses: &root {"200": {$ref: "#/components/responses/Resources"}}}
-    head: {operationId: headResources, tags: [node], summary: The headers of the list of resources., responses: *root}
+    get: {operationId: listResources, tags: [node], summary: "List the top-level resources, under the names that Riak's clients expect.", responses: &root {"200": {$ref: "#/components/responses/Resources"}}}
+    head: {operationId: headResources, tags: [node], summary: Get the headers of the list of resources., responses: *root}
   /openapi.yaml:
-    get: {operationId: getDescription, tags: [node], summary: This document., responses: &description {"200": {$ref: "#/components/responses/Description"}}}
-    head: {operationId: headDescription, tags: [node], summary: The headers of this document., responses: *description}
+    get: {operationId: getDescription, tags: [node], summary: Get this OpenAPI document., responses: &description {"200": {$ref: "#/components/responses/Description"}}}
+    head: {operationId: headDescription, tags: [node], summary: Get the headers of this OpenAPI document., responses: *description}
   /ping:
-    get: {operationId: ping, security: [], tags: [node], summary: "`OK`, as Riak's clients expect it.", responses: &ping {"200": {$ref: "#/components/responses/Pong"}}}
-    head: {operationId: headPing, security: [], tags: [node], summary: The headers of the same., responses: *ping}
+    get: {operationId: ping, security: [], tags: [node], summary: "Check that the node responds. The body is `OK`, as in Riak.", responses: &ping {"200": {$ref: "#/components/responses/Pong"}}}
+    head: {operationId: headPing, security: [], tags: [node], summary: "Check that the node responds, without a response body.", responses: *ping}
   /livez:
-    get: {operationId: live, security: [], tags: [node], summary: Whether the process answers., responses: &live {"200": {$ref: "#/components/responses/OK"}}}
-    head: {operationId: headLive, security: [], tags: [node], summary: The same., responses: *live}
+    get: {operationId: live, security: [], tags: [node], summary: Check that the process is running (liveness probe)., responses: &live {"200": {$ref: "#/components/responses/OK"}}}
+    head: {operationId: headLive, security: [], tags: [node], summary: "Same as GET, without a response body.", responses: *live}
   /readyz:
-    get: {operationId: ready, security: [], tags: [node], summary: Whether the node can serve objects., responses: &ready {
+    get: {operationId: ready, security: [], tags: [node], summary: Check that the node can serve object requests (readiness probe)., responses: &ready {
       "200": {$ref: "#/components/responses/OK"}, "503": {$ref: "#/components/responses/Error"}}}
-    head: {operationId: headReady, security: [], tags: [node], summary: The same., responses: *ready}
+    head: {operationId: headReady, security: [], tags: [node], summary: "Same as GET, without a response body.", responses: *ready}
   /stats:
-    get: {operationId: getStats, tags: [node], summary: "A few figures under Riak's names.", responses: &stats {"200": {$ref: "#/components/responses/Stats"}}}
-    head: {operationId: headStats, tags: [node], summary: The headers of the same., responses: *stats}
+    get: {operationId: getStats, tags: [node], summary: Get basic statistics under Riak's names., responses: &stats {"200": {$ref: "#/components/responses/Stats"}}}
+    head: {operationId: headStats, tags: [node], summary: "Check that the node responds, without a response body.", responses: *stats}
   /metrics:
-    get: {operationId: getMetrics, tags: [node], summary: Metrics for Prometheus., responses: &metrics {"200": {$ref: "#/components/responses/Metrics"}}}
-    head: {operationId: headMetrics, tags: [node], summary: The headers of the same., responses: *metrics}
+    get: {operationId: getMetrics, tags: [node], summary: Get Prometheus metrics., responses: &metrics {"200": {$ref: "#/components/responses/Metrics"}}}
+    head: {operationId: headMetrics, tags: [node], summary: "Check that the node responds, without a response body.", responses: *metrics}
   /cluster:
-    get: {operationId: getCluster, tags: [node], summary: "Ring, members and repair, as this node sees them.", responses: &cluster {"200": {$ref: "#/components/responses/Cluster"}}}
-    head: {operationId: headCluster, tags: [node], summary: The headers of the same., responses: *cluster}
+    get: {operationId: getCluster, tags: [node], summary: "Get this node's view of the ring, the members and the state of repair.", responses: &cluster {"200": {$ref: "#/components/responses/Cluster"}}}
+    head: {operationId: headCluster, tags: [node], summary: "Check that the node responds, without a response body.", responses: *cluster}
   /cluster/explain:
     get:
       operationId: explain
       tags: [node]
-      summary: Where a key lives and what each owner holds.
+      summary: Show which nodes own a key, and what each replica contains.
       parameters: &explain
         - {name: bucket, in: query, required: true, schema: {type: string}}
         - {name: key, in: query, required: true, schema: {type: string}}
@@ -603,29 +611,29 @@ paths:
         "404": {$ref: "#/components/responses/Error"}
         "414": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
-    head: {operationId: headExplain, tags: [node], summary: The headers of the same., parameters: *explain, responses: *explainAnswers}
+    head: {operationId: headExplain, tags: [node], summary: "Check that the node responds, without a response body.", parameters: *explain, responses: *explainAnswers}
   /cluster/latencies:
-    get: {operationId: getLatencies, tags: [node], summary: How long replicas took to answer lately., responses: &latencies {"200": {$ref: "#/components/responses/Latencies"}}}
-    head: {operationId: headLatencies, tags: [node], summary: The headers of the same., responses: *latencies}
+    get: {operationId: getLatencies, tags: [node], summary: Get recent samples of replica latencies., responses: &latencies {"200": {$ref: "#/components/responses/Latencies"}}}
+    head: {operationId: headLatencies, tags: [node], summary: "Check that the node responds, without a response body.", responses: *latencies}
   /cluster/tombstones:
-    get: {operationId: getTombstones, tags: [node], summary: "How many deleted keys still have a record, and why.", responses: &tombstones {
-      "200": {description: What all members say., content: {application/json: {schema: {$ref: "#/components/schemas/Tombstones"}}}},
+    get: {operationId: getTombstones, tags: [node], summary: "Count the tombstones, and show why they have not been reaped.", responses: &tombstones {
+      "200": {description: The tombstone counts of all members., content: {application/json: {schema: {$ref: "#/components/schemas/Tombstones"}}}},
       "503": {$ref: "#/components/responses/Error"}}}
-    head: {operationId: headTombstones, tags: [node], summary: The headers of the same., responses: *tombstones}
+    head: {operationId: headTombstones, tags: [node], summary: "Check that the node responds, without a response body.", responses: *tombstones}
   /cluster/scrub:
-    get: {operationId: getScrub, tags: [node], summary: "How far each member has read its disk again, and what it found.", responses: &scrub {
+    get: {operationId: getScrub, tags: [node], summary: "Get the progress and results of each member's scrub, which checks its data on disk for corruption.", responses: &scrub {
       "200": {$ref: "#/components/responses/Scrub"}, "501": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}}
-    head: {operationId: headScrub, tags: [node], summary: The headers of the same., responses: *scrub}
-    post: {operationId: scrubNow, tags: [node], summary: Let each member that answers make a round now., responses: *scrub}
+    head: {operationId: headScrub, tags: [node], summary: "Check that the node responds, without a response body.", responses: *scrub}
+    post: {operationId: scrubNow, tags: [node], summary: Start a scrub round now on every member that is up., responses: *scrub}
   /cluster/data-loss:
-    get: {operationId: getDataLoss, tags: [node], summary: List the reports of lost data., responses: &dataloss {
+    get: {operationId: getDataLoss, tags: [node], summary: List the data loss reports., responses: &dataloss {
       "200": {$ref: "#/components/responses/DataLoss"}, "501": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}}
-    head: {operationId: headDataLoss, tags: [node], summary: The headers of the same., responses: *dataloss}
+    head: {operationId: headDataLoss, tags: [node], summary: "Check that the node responds, without a response body.", responses: *dataloss}
   /cluster/data-loss/acknowledge:
     post:
       operationId: acknowledgeDataLoss
       tags: [node]
-      summary: "Acknowledge reports of lost data, so that health checks and backups succeed again."
+      summary: Acknowledge data loss reports, so that health checks and backups succeed again.
       requestBody:
         required: true
         content:
@@ -643,14 +651,16 @@ paths:
         "501": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
   /cluster/change:
-    get: {operationId: getChange, tags: [node], summary: "How far a change of the members is, and who waits to join.", responses: &change {
+    get: {operationId: getChange, tags: [node], summary: "Get the progress of the current membership change, and the nodes that are waiting to join.", responses: &change {
       "200": {$ref: "#/components/responses/Change"}, "501": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}}
-    head: {operationId: headChange, tags: [node], summary: The headers of the same., responses: *change}
+    head: {operationId: headChange, tags: [node], summary: "Check that the node responds, without a response body.", responses: *change}
     post:
       operationId: changeMembers
       tags: [node]
-      summary: Begin a change of the members, or only tell what it would do.
-      description: "Members are called by name or uuid. With `plan` nothing begins, and the answer is 200."
+      summary: Start a membership change, or preview its effect.
+      description: |
+        Identify members by name or UUID. With `plan`, the node only returns a preview with the status 200, and does not
+        start the change.
       requestBody: {$ref: "#/components/requestBodies/Change"}
       responses:
         "200": {$ref: "#/components/responses/Forecast"}
@@ -664,25 +674,26 @@ paths:
     post:
       operationId: cancelChange
       tags: [node]
-      summary: "Give the open change up, as long as members copy."
+      summary: |
+        Cancel the current membership change. This is possible only until the members have finished copying data.
       responses:
-        "204": {description: The members are those of before.}
+        "204": {description: "The change is cancelled, and the previous membership is restored."}
         "409": {$ref: "#/components/responses/Error"}
         "501": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
   /cluster/change/pause:
-    post: {operationId: pauseCopying, tags: [node], summary: "Let members copy nothing, for changes or to mend copies.", responses: &steered {
-      "204": {description: All members that answer go by it.}, "501": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}}
+    post: {operationId: pauseCopying, tags: [node], summary: "Pause all background copying of data, for both rebalancing and repair.", responses: &steered {
+      "204": {description: The setting is in effect on all members that are up.}, "501": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}}
   /cluster/change/resume:
-    post: {operationId: resumeCopying, tags: [node], summary: Let members copy again., responses: *steered}
+    post: {operationId: resumeCopying, tags: [node], summary: Resume background copying of data., responses: *steered}
   /cluster/change/throttle:
     post:
       operationId: limitCopying
       tags: [node]
-      summary: Limit what each member copies.
+      summary: Limit the rate at which each member copies data.
       requestBody: {$ref: "#/components/requestBodies/Throttle"}
       responses:
-        "204": {description: All members that answer go by it.}
+        "204": {description: The setting is in effect on all members that are up.}
         "400": {$ref: "#/components/responses/Error"}
         "408": {$ref: "#/components/responses/Error"}
         "501": {$ref: "#/components/responses/Error"}
@@ -691,36 +702,36 @@ paths:
     get:
       operationId: getBackup
       tags: [node]
-      summary: The header of a backup, or a page of a partition's objects.
+      summary: Get the header of a backup, or one page of a partition's objects.
       parameters: &backupParameters
-        - {name: partition, in: query, description: Without it the answer has the properties and no objects., schema: {type: integer}}
-        - {name: after, in: query, description: "The bytes of `next` in the page before.", schema: {type: string}}
-        - {name: unless, in: query, description: "If the partition still has this `digest`, the page has no objects.", schema: {type: string}}
-        - {name: partial, in: query, description: "If too few owners respond, or data loss is not acknowledged, the page has what can be read and `gaps` in its header.", schema: {type: boolean}}
-        - &onlyBucket {name: bucket, in: query, description: Only this bucket., schema: {type: string}}
-        - &onlyType {name: type, in: query, description: The type of that bucket., schema: {type: string}}
+        - {name: partition, in: query, description: "The partition to read. Without this parameter, the response contains the bucket properties and no objects.", schema: {type: integer}}
+        - {name: after, in: query, description: "The position to continue from, which is the bytes of `next` in the header of the previous page.", schema: {type: string}}
+        - {name: unless, in: query, description: "A `digest` from an earlier backup. If the partition still has this digest, the page contains no objects.", schema: {type: string}}
+        - {name: partial, in: query, description: Return the objects that can be read even if too few owners respond or a data loss report is unacknowledged. The header of such a page has `gaps`., schema: {type: boolean}}
+        - &onlyBucket {name: bucket, in: query, description: Back up only this bucket., schema: {type: string}}
+        - &onlyType {name: type, in: query, description: The bucket type of `bucket`., schema: {type: string}}
       responses: &backup
-        "200": {description: An archive of one block at most., content: {application/octet-stream: {}}}
+        "200": {description: A backup archive with at most one block., content: {application/octet-stream: {}}}
         "400": {$ref: "#/components/responses/Error"}
         "409": {$ref: "#/components/responses/Error"}
         "501": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
-    head: {operationId: headBackup, tags: [node], summary: The headers of the same., parameters: *backupParameters, responses: *backup}
+    head: {operationId: headBackup, tags: [node], summary: "Check that the node responds, without a response body.", parameters: *backupParameters, responses: *backup}
   /restore:
     post:
       operationId: restore
       tags: [node]
-      summary: Merge a page of a backup into the cluster.
+      summary: Merge one page of a backup into the cluster.
       parameters:
-        - {name: revive, in: query, description: Write keys anew that are deleted now., schema: {type: boolean}}
-        - {name: dry_run, in: query, description: Store nothing., schema: {type: boolean}}
-        - {name: fast, in: query, description: Do not keep to the pace of repair., schema: {type: boolean}}
+        - {name: revive, in: query, description: "Also restore keys that are currently deleted, by writing them again.", schema: {type: boolean}}
+        - {name: dry_run, in: query, description: Report the outcome without storing anything., schema: {type: boolean}}
+        - {name: fast, in: query, description: Ignore the repair throttle., schema: {type: boolean}}
         - *onlyBucket
         - *onlyType
-      requestBody: {required: true, description: An archive of one block at most., content: {application/octet-stream: {}}}
+      requestBody: {required: true, description: A backup archive with at most one block., content: {application/octet-stream: {}}}
       responses:
         "200":
-          description: What became of the keys, by outcome.
+          description: The keys of the page, grouped by outcome.
           content:
             application/json:
               schema:
@@ -738,175 +749,185 @@ paths:
         "501": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
   /cluster/ring:
-    get: {operationId: getRing, tags: [node], summary: Who owns which partition., responses: &ring {"200": {$ref: "#/components/responses/Ring"}, "503": {$ref: "#/components/responses/Error"}}}
-    head: {operationId: headRing, tags: [node], summary: The headers of the same., responses: *ring}
+    get: {operationId: getRing, tags: [node], summary: Get the owners of each partition., responses: &ring {"200": {$ref: "#/components/responses/Ring"}, "503": {$ref: "#/components/responses/Error"}}}
+    head: {operationId: headRing, tags: [node], summary: "Check that the node responds, without a response body.", responses: *ring}
   /cluster/nodes:
-    get: {operationId: getNodes, tags: [node], summary: "What each member last said of itself, also of those that are away.", responses: &nodes {"200": {$ref: "#/components/responses/Nodes"}, "503": {$ref: "#/components/responses/Error"}}}
-    head: {operationId: headNodes, tags: [node], summary: The headers of the same., responses: *nodes}
+    get: {operationId: getNodes, tags: [node], summary: "Get the latest status that each member reported, including members that are down.", responses: &nodes {"200": {$ref: "#/components/responses/Nodes"}, "503": {$ref: "#/components/responses/Error"}}}
+    head: {operationId: headNodes, tags: [node], summary: "Check that the node responds, without a response body.", responses: *nodes}
   /cluster/history:
     get:
       operationId: getHistory
       tags: [node]
-      summary: What the members did in the last 15 minutes.
+      summary: Get the members' request rates, latencies and events of the last 15 minutes.
       parameters: &since
-        - {name: since, in: query, description: A time of an earlier answer in unix seconds; only what came after it is told., schema: {type: number}}
+        - {name: since, in: query, description: "A time from an earlier response, in Unix seconds. Only newer rows and events are returned.", schema: {type: number}}
       responses: &history {"200": {$ref: "#/components/responses/History"}, "400": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}
-    head: {operationId: headHistory, tags: [node], summary: The headers of the same., parameters: *since, responses: *history}
+    head: {operationId: headHistory, tags: [node], summary: "Check that the node responds, without a response body.", parameters: *since, responses: *history}
   /ui:
-    get: {operationId: getPage, security: [], tags: [node], summary: "The page for people, at `/ui/`.", responses: &page {"308": {description: The page is at `/ui/`., headers: {Location: {$ref: "#/components/headers/Location"}}}}}
-    head: {operationId: headPage, security: [], tags: [node], summary: The headers of the same., responses: *page}
+    get: {operationId: getPage, security: [], tags: [node], summary: Redirect to the web console at `/ui/`., responses: &page {"308": {description: The web console is at `/ui/`., headers: {Location: {$ref: "#/components/headers/Location"}}}}}
+    head: {operationId: headPage, security: [], tags: [node], summary: "Check that the node responds, without a response body.", responses: *page}
   /ui/{file}:
     parameters: [{$ref: "#/components/parameters/file"}]
     get:
       operationId: getPageFile
       security: []
       tags: [node]
-      summary: A file of the page.
-      responses: &pageFile {"200": {$ref: "#/components/responses/Page"}, "304": {description: The file that the client has., headers: {ETag: {schema: {type: string}}}}, "404": {$ref: "#/components/responses/Error"}}
-    head: {operationId: headPageFile, security: [], tags: [node], summary: The headers of the same., responses: *pageFile}
+      summary: Get a file of the web console.
+      responses: &pageFile {"200": {$ref: "#/components/responses/Page"}, "304": {description: The client's cached copy of the file is current., headers: {ETag: {schema: {type: string}}}}, "404": {$ref: "#/components/responses/Error"}}
+    head: {operationId: headPageFile, security: [], tags: [node], summary: "Check that the node responds, without a response body.", responses: *pageFile}
   /debug/pprof:
     get:
       operationId: listProfiles
       tags: [node]
-      summary: The names of the profiles, one a line.
-      description: For admins. A node that requires no tokens answers only programs on its own machine.
-      responses: &profiles {"200": {description: The names., content: {text/plain: {}}}, "403": {$ref: "#/components/responses/Error"}}
-    head: {operationId: headProfiles, tags: [node], summary: The headers of the same., responses: *profiles}
+      summary: List the available profiles, one per line.
+      description: |
+        Requires the admin role. A node that does not require tokens serves profiles only to clients on the same
+        machine.
+      responses: &profiles {"200": {description: The names of the profiles., content: {text/plain: {}}}, "403": {$ref: "#/components/responses/Error"}}
+    head: {operationId: headProfiles, tags: [node], summary: "Check that the node responds, without a response body.", responses: *profiles}
   /debug/pprof/{profile}:
     parameters:
       - {name: profile, in: path, required: true, schema: {type: string, enum: [allocs, goroutine, heap, profile, threadcreate, trace]}}
     get:
       operationId: getProfile
       tags: [node]
-      summary: A profile of the node's process, for `go tool pprof`.
+      summary: Get a profile of the node's process, for use with `go tool pprof`.
       parameters:
-        - {name: seconds, in: query, description: For how long it is taken., schema: {type: integer, minimum: 1, maximum: 300}}
-        - {name: debug, in: query, description: Above 0 the answer is text., schema: {type: integer}}
+        - {name: seconds, in: query, description: "How long to collect the profile, in seconds.", schema: {type: integer, minimum: 1, maximum: 300}}
+        - {name: debug, in: query, description: "If greater than 0, the profile is returned as text.", schema: {type: integer}}
       responses: &profile
         "200": {description: The profile., content: {application/octet-stream: {}, text/plain: {}}}
         "403": {$ref: "#/components/responses/Error"}
-    head: {operationId: headProfile, tags: [node], summary: The headers of the same., responses: *profile}
+    head: {operationId: headProfile, tags: [node], summary: "Check that the node responds, without a response body.", responses: *profile}
 
 components:
   securitySchemes:
-    bearer: {type: http, scheme: bearer, description: A token that `cartwheel token add` has made.}
-    basic: {type: http, scheme: basic, description: "The token's name as user, the token as password."}
-    certificate: {type: mutualTLS, description: A client's certificate counts as the token of its name.}
+    bearer: {type: http, scheme: bearer, description: A token created with `cartwheel token add`.}
+    basic: {type: http, scheme: basic, description: "The user name is the token's name, and the password is the token."}
+    certificate: {type: mutualTLS, description: A client certificate has the same rights as the token with the same name.}
   parameters:
-    type: {name: type, in: path, required: true, description: A bucket type; `default` is the untyped space., schema: {type: string}}
+    type: {name: type, in: path, required: true, description: The bucket type. Untyped buckets have the type `default`., schema: {type: string}}
     bucket: {name: bucket, in: path, required: true, schema: {type: string}}
     key: {name: key, in: path, required: true, schema: {type: string}}
     file: {name: file, in: path, required: true, schema: {type: string}}
-    r: {name: r, in: query, description: Replicas that must answer a read., schema: {$ref: "#/components/schemas/Level"}}
-    pr: {name: pr, in: query, description: Of them owners of the key., schema: {$ref: "#/components/schemas/Level"}}
-    w: {name: w, in: query, description: Replicas that must confirm a write., schema: {$ref: "#/components/schemas/Level"}}
-    dw: {name: dw, in: query, description: "Replicas that must have stored the write; 0 counts as 1. If neither the request nor the bucket sets it, it is the smaller of `quorum` and `w` (`rw` for a delete).", schema: {$ref: "#/components/schemas/Level"}}
-    pw: {name: pw, in: query, description: Of them owners of the key., schema: {$ref: "#/components/schemas/Level"}}
-    rw: {name: rw, in: query, description: "`r` and `w` of a delete, if neither is given.", schema: {$ref: "#/components/schemas/Level"}}
-    node_confirms: {name: node_confirms, in: query, description: Different nodes that must answer., schema: {$ref: "#/components/schemas/Level"}}
-    notfound_ok: {name: notfound_ok, in: query, description: Whether "not found" of an owner counts toward `r`., schema: {$ref: "#/components/schemas/Switch"}}
-    basic_quorum: {name: basic_quorum, in: query, description: "With `notfound_ok=false`, whether a majority without the key is enough for 404.", schema: {$ref: "#/components/schemas/Switch"}}
-    read_repair: {name: read_repair, in: query, description: Whether stale replicas are repaired before or after the answer., schema: {type: string, enum: [before, after, default]}}
-    sloppy_quorum: {name: sloppy_quorum, in: query, description: Whether nodes that stand in for owners count., schema: {$ref: "#/components/schemas/Switch"}}
+    r: {name: r, in: query, description: The number of replicas that must respond to a read., schema: {$ref: "#/components/schemas/Level"}}
+    pr: {name: pr, in: query, description: The number of replicas in the quorum that must be owners of the key rather than fallback nodes., schema: {$ref: "#/components/schemas/Level"}}
+    w: {name: w, in: query, description: The number of replicas that must acknowledge a write., schema: {$ref: "#/components/schemas/Level"}}
+    dw: {name: dw, in: query, description: "The number of replicas that must have stored the write. 0 is treated as 1. If neither the request nor the bucket sets `dw`, it is the smaller of `quorum` and `w` (or `rw` for a delete).", schema: {$ref: "#/components/schemas/Level"}}
+    pw: {name: pw, in: query, description: The number of replicas in the quorum that must be owners of the key rather than fallback nodes., schema: {$ref: "#/components/schemas/Level"}}
+    rw: {name: rw, in: query, description: Sets both `r` and `w` for a delete. It is ignored if `r` or `w` is given., schema: {$ref: "#/components/schemas/Level"}}
+    node_confirms: {name: node_confirms, in: query, description: The number of distinct nodes that must respond., schema: {$ref: "#/components/schemas/Level"}}
+    notfound_ok: {name: notfound_ok, in: query, description: Whether a "not found" response from an owner counts toward `r`., schema: {$ref: "#/components/schemas/Switch"}}
+    basic_quorum: {name: basic_quorum, in: query, description: "With `notfound_ok=false`, whether the read returns 404 as soon as a majority of the owners do not have the key.", schema: {$ref: "#/components/schemas/Switch"}}
+    read_repair: {name: read_repair, in: query, description: Whether read repair updates stale replicas before or after the response is sent., schema: {type: string, enum: [before, after, default]}}
+    sloppy_quorum: {name: sloppy_quorum, in: query, description: Whether fallback nodes count toward the quorum., schema: {$ref: "#/components/schemas/Switch"}}
     consistency:
       name: consistency
       in: query
-      description: A set of levels by its name, shown in the receipt. Levels given beside it win.
+      description: |
+        A named set of quorum settings. The name is shown in the receipt. Quorum parameters in the same request override
+        the named settings.
       schema: {type: string, enum: [fast, default, safe, strict]}
     resolve:
       name: resolve
       in: query
-      description: How siblings are shown. What the rule does not fit is shown as siblings.
+      description: |
+        The rule that merges siblings into one value for the response. If the rule does not apply to the values, they
+        are returned as siblings.
       schema: {type: string, enum: [siblings, lww, union, max, json_merge, default]}
-    sync_on_write: {name: sync_on_write, in: query, description: "Accepted, without effect.", schema: {type: string, enum: [default, backend, one, all]}}
-    asis: {name: asis, in: query, description: "`true` is refused: every write gets an identity of its own.", schema: {type: string, enum: ["false", default]}}
-    returnbody: {name: returnbody, in: query, description: Answer a write as a read after it., schema: {type: string, enum: ["true", "false"]}}
-    timeout: {name: timeout, in: query, description: "Milliseconds for the whole request, at most 5 minutes; 0 or less has run out already.", schema: {type: integer, default: 60000}}
-    vtag: {name: vtag, in: query, description: Pick one sibling., schema: {type: string}}
+    sync_on_write: {name: sync_on_write, in: query, description: Accepted for compatibility with Riak. It has no effect., schema: {type: string, enum: [default, backend, one, all]}}
+    asis: {name: asis, in: query, description: "`true` is rejected, because every write must be assigned a new version.", schema: {type: string, enum: ["false", default]}}
+    returnbody: {name: returnbody, in: query, description: "Return the stored object, as a read after the write would.", schema: {type: string, enum: ["true", "false"]}}
+    timeout: {name: timeout, in: query, description: "The timeout for the whole request in milliseconds, up to 5 minutes. With 0 or less, the request times out immediately.", schema: {type: integer, default: 60000}}
+    vtag: {name: vtag, in: query, description: Return only the sibling with this vtag., schema: {type: string}}
     format:
       name: format
       in: query
       description: |
-        With `json`, a read, or a write with `returnbody=true`, returns one `application/json` document with the schema
-        `BatchAnswer`. The HTTP status is 200 for a value, for siblings and for a missing key (201 for a new key that the node
-        has chosen); the document's `status` tells them apart. An error keeps its HTTP status, and is such a document too.
-        Any other value is ignored with a warning.
+        With `json`, a read or a write with `returnbody=true` returns one `application/json` document with the schema
+        `BatchAnswer`. The HTTP status is 200 for a value, for siblings and for a missing key, and the document's
+        `status` field tells these cases apart. The HTTP status is 201 if the node generated a new key. An error keeps
+        its HTTP status and uses the same schema. Any other format is ignored with a warning.
       schema: {type: string, enum: [json]}
-    keys: {name: keys, in: query, description: "One object, one after the other as they come, or the number.", schema: {type: string, enum: ["true", stream, count, "false"]}}
-    buckets: {name: buckets, in: query, description: "One object, one after the other as they come, or the number.", schema: {type: string, enum: ["true", stream, count, "false"]}}
-    props: {name: props, in: query, description: "`false`: without the properties.", schema: {type: string}}
-    prefix: {name: prefix, in: query, description: Only names that begin so., schema: {type: string}}
-    start: {name: start, in: query, description: Only names from this one on., schema: {type: string}}
-    limit: {name: limit, in: query, description: "At most so many names, in order, with a `continuation` if there are more.", schema: {type: integer, minimum: 1}}
-    continuation: {name: continuation, in: query, description: "That of the page before, with the same prefix.", schema: {type: string}}
-    sort: {name: sort, in: query, description: In the order of their bytes., schema: {$ref: "#/components/schemas/Switch"}}
-    encoding: {name: encoding, in: query, description: "`url`: names come percent-encoded, so that those that are not UTF-8 survive.", schema: {type: string, enum: [url]}}
-    listTimeout: {name: timeout, in: query, description: "Milliseconds; 8 minutes for keys and 5 for buckets without it, at most an hour.", schema: {type: integer}}
-    context: {name: X-Riak-Vclock, in: header, description: The context of the read that this write follows. Without it the write is blind., schema: {type: string}}
-    requestId: {name: X-Cartwheel-Request-Id, in: header, description: Names the write; a repetition is not stored again., schema: {type: string, pattern: "^[0-9A-Fa-f]{32}$"}}
-    attempt: {name: X-Cartwheel-Attempt, in: header, description: How often this write has been sent; 1 if nobody has sent it before., schema: {type: integer, minimum: 1}}
-    idempotencyKey: {name: Idempotency-Key, in: header, description: "Names the write in the client's words; not beside `X-Cartwheel-Request-Id`.", schema: {type: string, minLength: 1, maxLength: 255}}
-    expires: {name: X-Cartwheel-Expires, in: header, description: "When the value ends: a time of RFC 3339, or a duration like +30m.", schema: {type: string}}
-    contentEncoding: {name: Content-Encoding, in: header, description: Kept and returned; nothing is decoded., schema: {type: string}}
-    contentMD5: {name: Content-MD5, in: header, description: Checked against the body., schema: {type: string}}
-    link: {name: Link, in: header, description: '`</buckets/B/keys/K>; riaktag="TAG"`, kept and returned.', schema: {type: string}}
+    keys: {name: keys, in: query, description: "`true` returns all names in one JSON object, `stream` returns a sequence of JSON objects as the names are found, and `count` returns the number of names.", schema: {type: string, enum: ["true", stream, count, "false"]}}
+    buckets: {name: buckets, in: query, description: "`true` returns all names in one JSON object, `stream` returns a sequence of JSON objects as the names are found, and `count` returns the number of names.", schema: {type: string, enum: ["true", stream, count, "false"]}}
+    props: {name: props, in: query, description: "With `false`, the response omits the bucket properties.", schema: {type: string}}
+    prefix: {name: prefix, in: query, description: List only names that start with this prefix., schema: {type: string}}
+    start: {name: start, in: query, description: List only names that are equal to this name or sort after it., schema: {type: string}}
+    limit: {name: limit, in: query, description: "The maximum number of names to return, in sorted order. If there are more names, the response has a `continuation`.", schema: {type: integer, minimum: 1}}
+    continuation: {name: continuation, in: query, description: The `continuation` from the previous page. The request must use the same `prefix`., schema: {type: string}}
+    sort: {name: sort, in: query, description: Sort the names in byte order., schema: {$ref: "#/components/schemas/Switch"}}
+    encoding: {name: encoding, in: query, description: "With `url`, names are percent-encoded, which preserves names that are not valid UTF-8.", schema: {type: string, enum: [url]}}
+    listTimeout: {name: timeout, in: query, description: "The timeout in milliseconds, up to one hour. The default is 8 minutes for keys and 5 minutes for buckets.", schema: {type: integer}}
+    context: {name: X-Riak-Vclock, in: header, description: The context from the read that this write is based on. A write without a context is treated as concurrent with the stored values., schema: {type: string}}
+    requestId: {name: X-Cartwheel-Request-Id, in: header, description: A unique id for the write. A retry with the same id is not stored a second time., schema: {type: string, pattern: "^[0-9A-Fa-f]{32}$"}}
+    attempt: {name: X-Cartwheel-Attempt, in: header, description: "The number of times that this write has been sent, starting at 1 for the first attempt.", schema: {type: integer, minimum: 1}}
+    idempotencyKey: {name: Idempotency-Key, in: header, description: "A unique id for the write, in any format that the client chooses. It cannot be combined with `X-Cartwheel-Request-Id`.", schema: {type: string, minLength: 1, maxLength: 255}}
+    expires: {name: X-Cartwheel-Expires, in: header, description: "When the value expires, as an RFC 3339 time or a duration such as +30m.", schema: {type: string}}
+    contentEncoding: {name: Content-Encoding, in: header, description: Stored with the value and returned on reads. The node does not decode the value., schema: {type: string}}
+    contentMD5: {name: Content-MD5, in: header, description: The MD5 digest of the body. The write is rejected if the digest does not match., schema: {type: string}}
+    link: {name: Link, in: header, description: Links of the form `</buckets/B/keys/K>; riaktag="TAG"`. They are stored with the value and returned on reads., schema: {type: string}}
     ifMatch: {name: If-Match, in: header, schema: {type: string}}
     ifNoneMatch: {name: If-None-Match, in: header, schema: {type: string}}
     ifModifiedSince: {name: If-Modified-Since, in: header, schema: {type: string}}
     ifUnmodifiedSince: {name: If-Unmodified-Since, in: header, schema: {type: string}}
-    ifNotModified: {name: X-Riak-If-Not-Modified, in: header, description: "A context; 409 if it is not the present one. Only of PUT.", schema: {type: string}}
-    acceptEncoding: {name: Accept-Encoding, in: header, description: "With gzip, larger texts stored without a Content-Encoding are sent compressed.", schema: {type: string}}
+    ifNotModified: {name: X-Riak-If-Not-Modified, in: header, description: A context. The write returns 409 unless this is the object's current context. Only PUT uses this header., schema: {type: string}}
+    acceptEncoding: {name: Accept-Encoding, in: header, description: "With gzip, larger text values that were stored without a Content-Encoding are compressed in the response.", schema: {type: string}}
 
   requestBodies:
     Value:
       required: true
-      description: Stored byte for byte, at most 1 MiB. Content-Type is required; media type and charset are kept.
+      description: |
+        The value, which is stored byte for byte and may be up to 1 MiB. Content-Type is required, and its media type
+        and charset are stored.
       content: {"*/*": {}}
     Properties:
       required: true
       content: {application/json: {schema: {$ref: "#/components/schemas/Properties"}}}
     Batch:
       required: true
-      description: "At most 1,000 lines and 8 MiB. Blank lines are left out."
+      description: One operation per line, up to 1,000 lines and 8 MiB. Blank lines are ignored.
       content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BatchLine"}}}
     Change:
       required: true
       content: {application/json: {schema: {$ref: "#/components/schemas/Wish"}}}
     Throttle:
       required: true
-      content: {application/json: {schema: {type: object, required: [objects_per_second], properties: {objects_per_second: {type: number, minimum: 0, maximum: 1000000000, description: "0: no limit, else at least 1."}}}}}
+      content: {application/json: {schema: {type: object, required: [objects_per_second], properties: {objects_per_second: {type: number, minimum: 0, maximum: 1000000000, description: "The limit must be at least 1, or 0 for no limit."}}}}}
 
   headers:
-    Context: {description: What this answer shows; send it back with a write or delete., schema: {type: string}}
-    Receipt: {description: "What was really met, `name=value` separated by spaces; absent if no replica could be asked.", schema: {$ref: "#/components/schemas/Receipt"}}
-    Deleted: {description: "`true`: there was a value, and the context is that of its tombstone.", schema: {type: string, const: "true"}}
-    ETag: {description: "The quoted tag of the value (vtag), of the set of siblings, or of a resolved value; ending in `.gzip` in the compressed form. It is weak with `format=json`.", schema: {type: string, pattern: '^(W/)?"[^"]+"$'}}
-    LastModified: {description: The time of the newest value., schema: {type: string}}
+    Context: {description: The context (an opaque vector clock) of the values in this response. Send it with the next write or delete of the key., schema: {type: string}}
+    Receipt: {description: "The receipt, which shows how many replicas took part in the request, as space-separated `name=value` pairs. It is absent if no replica could be contacted.", schema: {$ref: "#/components/schemas/Receipt"}}
+    Deleted: {description: "`true` if the key was deleted. The context then belongs to the tombstone.", schema: {type: string, const: "true"}}
+    ETag: {description: "The quoted tag of the value (its vtag), of the set of siblings, or of a resolved value. The tag ends in `.gzip` if the response is compressed, and it is weak with `format=json`.", schema: {type: string, pattern: '^(W/)?"[^"]+"$'}}
+    LastModified: {description: The time when the newest value was written., schema: {type: string}}
     Vary: {schema: {type: string}}
-    Link: {description: 'The bucket as `rel="up"`, then the links of the value.', schema: {type: string}}
-    Expires: {description: "When the value ends, if it does.", schema: {type: string, format: date-time}}
-    ContentEncoding: {description: "As stored, or `gzip` for a client that takes it.", schema: {type: string}}
-    Location: {description: "The path of the new object, percent-encoded.", schema: {type: string}}
-    Warning: {description: "Sentences about parameters or properties that have no effect, and what was most likely meant.", schema: {type: string, maxLength: 1024}}
-    RetryAfter: {description: Seconds., schema: {type: string, const: "1"}}
+    Link: {description: "A link to the bucket with `rel=\"up\"`, followed by the links that were stored with the value.", schema: {type: string}}
+    Expires: {description: When the value expires. It is absent if the value does not expire., schema: {type: string, format: date-time}}
+    ContentEncoding: {description: "The stored encoding, or `gzip` if the node compressed the response.", schema: {type: string}}
+    Location: {description: The percent-encoded path of the new object., schema: {type: string}}
+    Warning: {description: "Warnings about parameters or properties that have no effect, with suggested corrections.", schema: {type: string, maxLength: 1024}}
+    RetryAfter: {description: The number of seconds to wait before retrying., schema: {type: string, const: "1"}}
 
   responses:
     Value:
-      description: The value, or the one that its siblings were resolved to. With `format=json`, a `BatchAnswer`.
+      description: The value, or the result of resolving its siblings. With `format=json`, the body is a `BatchAnswer`.
       headers:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
-        Cache-Control: {description: "`no-cache` with `format=json`.", schema: {type: string}}
+        Cache-Control: {description: Set to `no-cache` with `format=json`., schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
         X-Cartwheel-Expires: {$ref: "#/components/headers/Expires"}
       content: {"*/*": {}}
     Siblings:
-      description: More than one value; a list of vtags, or all values. The body of a multipart is the values as they are.
+      description: |
+        The key has siblings. The body is either a list of their vtags, or a multipart message with each value
+        unchanged.
       headers:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
@@ -917,16 +938,16 @@ components:
         Location: {$ref: "#/components/headers/Location"}
       content: {text/plain: {}, multipart/mixed: {}}
     NotModified:
-      description: The client has it already.
+      description: The object has not changed since the client read it.
       headers:
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         ETag: {$ref: "#/components/headers/ETag"}
-        Cache-Control: {description: "`no-cache` with `format=json`.", schema: {type: string}}
+        Cache-Control: {description: Set to `no-cache` with `format=json`., schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
     NotFound:
-      description: There is no value, no such vtag, or no such bucket type.
+      description: The key, the vtag or the bucket type does not exist.
       headers:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
@@ -934,15 +955,19 @@ components:
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     UnknownType:
-      description: There is no such bucket type.
+      description: The bucket type does not exist.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     NotAcceptable:
-      description: Accept, Accept-Charset or Accept-Encoding exclude what is stored.
+      description: |
+        The stored value does not match Accept, Accept-Charset or Accept-Encoding. To read siblings as JSON, use
+        `format=json`.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
       content: {text/plain: {}}
     Stored:
-      description: "Stored. With returnbody the value is empty, and the headers of a read come along, or it was deleted meanwhile."
+      description: |
+        The value was stored. With `returnbody`, this status means that the value is empty (the response then has the
+        headers of a read), or that it was deleted concurrently.
       headers:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
@@ -956,14 +981,14 @@ components:
         X-Cartwheel-Expires: {$ref: "#/components/headers/Expires"}
         Location: {$ref: "#/components/headers/Location"}
     Created:
-      description: Stored under the key in `Location`. The body is empty, with returnbody the value.
+      description: The value was stored under the key in `Location`. The body is empty unless `returnbody` is set.
       headers:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Riak-Vclock: {$ref: "#/components/headers/Context"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         ETag: {$ref: "#/components/headers/ETag"}
         Last-Modified: {$ref: "#/components/headers/LastModified"}
-        Cache-Control: {description: "`no-cache` with `format=json`.", schema: {type: string}}
+        Cache-Control: {description: Set to `no-cache` with `format=json`., schema: {type: string}}
         Vary: {$ref: "#/components/headers/Vary"}
         Link: {$ref: "#/components/headers/Link"}
         Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}
@@ -974,7 +999,7 @@ components:
       description: A tombstone was written.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
     ConditionFailed:
-      description: A condition of the request does not hold, or the object has too many siblings (409).
+      description: The object does not satisfy the request's conditional headers, or it has too many siblings (409).
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     ContextRequired:
@@ -982,34 +1007,39 @@ components:
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Refused:
-      description: The request is malformed or too large; nothing was stored. One sentence says what to change.
+      description: The request is malformed or too large, and nothing was stored. The body explains what to change.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Unsatisfied:
-      description: A level was not reached, time ran out, or the node cannot serve now. The text says whether a write may become visible.
+      description: |
+        The quorum was not reached, the request timed out, or the node cannot serve requests at the moment. The body
+        states whether a failed write may still become visible, and whether a smaller quorum can succeed.
       headers:
         X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}
         X-Cartwheel-Receipt: {$ref: "#/components/headers/Receipt"}
         Retry-After: {$ref: "#/components/headers/RetryAfter"}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Error:
-      description: What is wrong, in a sentence.
+      description: An error with a message that describes the problem.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}, Retry-After: {$ref: "#/components/headers/RetryAfter"}}
       content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
     Names:
-      description: "Names, or their number. A stream is one object after the other; the last one has no names, or is an error."
+      description: |
+        The names, or their count. A stream is a sequence of JSON objects, and its last object contains either no names
+        or an error.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
       content: {application/json: {schema: {$ref: "#/components/schemas/Names"}}}
     OldBucket:
-      description: Properties, names, or both.
+      description: The bucket's properties, its keys, or both.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
       content: {application/json: {schema: {$ref: "#/components/schemas/OldBucket"}}}
     Batch:
-      description: A line for each line of the request.
+      description: One result line for each line of the request.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
       content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BatchAnswer"}}}
     Drop:
-      description: A line at once, two each second, and one at the end.
+      description: |
+        Progress lines. The node sends one line immediately, then two per second, and a final line when the drop ends.
       content:
         application/x-ndjson:
           schema:
@@ -1018,9 +1048,9 @@ components:
             additionalProperties: false
             properties:
               before: {type: string, format: date-time}
-              total: {type: integer, description: Keys at the beginning; 0 until they are counted.}
+              total: {type: integer, description: The number of keys when the drop started. It is 0 until the keys have been counted.}
               dropped: {type: integer}
-              kept: {type: integer, description: Keys that were written after `before`.}
+              kept: {type: integer, description: The number of keys that were kept because they were written after `before`.}
               done: {type: boolean}
               error: {type: string}
     Properties:
@@ -1028,49 +1058,51 @@ components:
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
       content: {application/json: {schema: {$ref: "#/components/schemas/Properties"}}}
     BadProperties:
-      description: No properties (text), or one message for each that is refused. Nothing was changed.
+      description: |
+        The body is not a properties object (plain-text response), or some values are invalid (one message per
+        property). Nothing was changed.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
       content: {text/plain: {}, application/json: {schema: {type: object, additionalProperties: {type: string}}}}
     Changed:
-      description: Durable here and on its way to the other nodes.
+      description: The change is durable on this node, and is being propagated to the other nodes.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
     Types:
-      description: All names, `default` among them.
+      description: The names of all bucket types, including `default`.
       headers: {X-Cartwheel-Warning: {$ref: "#/components/headers/Warning"}}
       content: {application/json: {schema: {type: object, required: [types], additionalProperties: false, properties: {types: {type: array, items: {type: string}}}}}}
     Resources:
-      description: Names to paths.
+      description: A map from resource names to paths.
       headers: {Link: {schema: {type: string}}, Vary: {$ref: "#/components/headers/Vary"}}
       content: {text/html: {}, application/json: {schema: {type: object, additionalProperties: {type: string}}}}
-    Description: {description: OpenAPI., content: {application/yaml: {}}}
-    Pong: {description: It answers., content: {text/html: {}}}
-    OK: {description: Yes., content: {text/plain: {}}}
+    Description: {description: The OpenAPI document., content: {application/yaml: {}}}
+    Pong: {description: The node is responding., content: {text/html: {}}}
+    OK: {description: The check passed., content: {text/plain: {}}}
     Stats:
-      description: Figures.
+      description: The statistics.
       headers: {Vary: {$ref: "#/components/headers/Vary"}}
       content: {text/plain: {}, application/json: {schema: {$ref: "#/components/schemas/Stats"}}}
-    Metrics: {description: The text format of Prometheus or another that it asks for., headers: {Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}, Vary: {$ref: "#/components/headers/Vary"}}, content: {text/plain: {}}}
-    Cluster: {description: What the node knows., content: {application/json: {schema: {$ref: "#/components/schemas/Cluster"}}}}
-    Explanation: {description: The owners and their copies., content: {application/json: {schema: {$ref: "#/components/schemas/Explanation"}}}}
-    Change: {description: "The open change, if there is one.", content: {application/json: {schema: {$ref: "#/components/schemas/Change"}}}}
-    Forecast: {description: What the change does. With 202 it has begun., content: {application/json: {schema: {$ref: "#/components/schemas/Forecast"}}}}
-    Ring: {description: The owners., content: {application/json: {schema: {$ref: "#/components/schemas/Ring"}}}}
-    Scrub: {description: The scrubs of the members., content: {application/json: {schema: {$ref: "#/components/schemas/Scrub"}}}}
-    DataLoss: {description: The reports of lost data., content: {application/json: {schema: {$ref: "#/components/schemas/DataLoss"}}}}
-    Nodes: {description: The members., content: {application/json: {schema: {$ref: "#/components/schemas/Nodes"}}}}
-    History: {description: Rows and events., content: {application/json: {schema: {$ref: "#/components/schemas/History"}}}}
-    Page: {description: A file of the page., headers: {ETag: {schema: {type: string}}}, content: {text/html: {}, text/css: {}, text/javascript: {}, image/svg+xml: {}}}
-    Latencies: {description: Samples in microseconds., content: {application/json: {schema: {$ref: "#/components/schemas/Latencies"}}}}
+    Metrics: {description: "The metrics in the Prometheus text format, or in another format that the scraper requests.", headers: {Content-Encoding: {$ref: "#/components/headers/ContentEncoding"}, Vary: {$ref: "#/components/headers/Vary"}}, content: {text/plain: {}}}
+    Cluster: {description: This node's view of the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/Cluster"}}}}
+    Explanation: {description: The owners of the key and the contents of their replicas., content: {application/json: {schema: {$ref: "#/components/schemas/Explanation"}}}}
+    Change: {description: "The current membership change, if any.", content: {application/json: {schema: {$ref: "#/components/schemas/Change"}}}}
+    Forecast: {description: The effect of the membership change. The status 202 means that the change has started., content: {application/json: {schema: {$ref: "#/components/schemas/Forecast"}}}}
+    Ring: {description: The owners of each partition., content: {application/json: {schema: {$ref: "#/components/schemas/Ring"}}}}
+    Scrub: {description: The scrub status of each member., content: {application/json: {schema: {$ref: "#/components/schemas/Scrub"}}}}
+    DataLoss: {description: The data loss reports., content: {application/json: {schema: {$ref: "#/components/schemas/DataLoss"}}}}
+    Nodes: {description: The status of each member., content: {application/json: {schema: {$ref: "#/components/schemas/Nodes"}}}}
+    History: {description: The time series and events., content: {application/json: {schema: {$ref: "#/components/schemas/History"}}}}
+    Page: {description: Get a file of the web console., headers: {ETag: {schema: {type: string}}}, content: {text/html: {}, text/css: {}, text/javascript: {}, image/svg+xml: {}}}
+    Latencies: {description: Latency samples in microseconds., content: {application/json: {schema: {$ref: "#/components/schemas/Latencies"}}}}
 
   schemas:
-    Level: {description: "A number from 0 to n_val, or a word; `default` is the bucket's.", anyOf: [{type: integer, minimum: 0}, {type: string, enum: [one, quorum, all, default]}]}
-    Switch: {type: string, description: In any case., pattern: "^(?i:true|false|default)$"}
+    Level: {description: "A number from 0 to `n_val`, or one of the listed words in lower case. `default` uses the bucket's setting.", anyOf: [{type: integer, minimum: 0}, {type: string, enum: [one, quorum, all, default]}]}
+    Switch: {type: string, description: The value is case-insensitive., pattern: "^(?i:true|false|default)$"}
     Receipt: {type: string, pattern: "^replicas=[0-9]+ primaries=[0-9]+ fallbacks=[0-9]+ durable=[0-9]+ n=[0-9]+ ring=[0-9]+( [a-z_]+=[^ ]+)*$"}
     Error: {type: object, required: [error], additionalProperties: false, properties: {error: {type: string, minLength: 1}}}
     Properties: {type: object, required: [props], additionalProperties: false, properties: {props: {$ref: "#/components/schemas/Props"}}}
     Props:
       type: object
-      description: Names that nobody knows are kept.
+      description: Unknown properties are stored, but have no effect.
       additionalProperties: true
       properties:
         n_val: {type: integer, minimum: 1, maximum: 64}
@@ -1079,8 +1111,8 @@ components:
         r: {$ref: "#/components/schemas/PropertyLevel"}
         pr: {$ref: "#/components/schemas/PropertyLevel"}
         w: {$ref: "#/components/schemas/PropertyLevel"}
-        dw: {description: "An unset `dw` is shown as `quorum`, and is at most `w`. `default` unsets it.", anyOf: [{$ref: "#/components/schemas/PropertyLevel"}, {type: string, enum: [default]}]}
-        dw_follows_w: {type: boolean, description: "Derived: true while neither the bucket nor its type sets `dw`. Sending it back as true together with `dw` as `quorum` leaves `dw` unset."}
+        dw: {description: "If `dw` is not set, it is shown as `quorum`, but it never exceeds `w`. Set it to `default` to unset it.", anyOf: [{$ref: "#/components/schemas/PropertyLevel"}, {type: string, enum: [default]}]}
+        dw_follows_w: {type: boolean, description: "A derived property that is true while neither the bucket nor its type sets `dw`. If a client sends it back as true together with `dw` as `quorum`, `dw` stays unset."}
         pw: {$ref: "#/components/schemas/PropertyLevel"}
         rw: {$ref: "#/components/schemas/PropertyLevel"}
         node_confirms: {$ref: "#/components/schemas/PropertyLevel"}
@@ -1088,11 +1120,11 @@ components:
         basic_quorum: {$ref: "#/components/schemas/Bool"}
         sloppy_quorum: {$ref: "#/components/schemas/Bool"}
         read_repair: {type: string, enum: [before, after]}
-        ttl: {description: "How long a value lives at most after its write: seconds, or a duration like 30m. 0 is for ever.", anyOf: [{type: integer, minimum: 0}, {type: string}]}
+        ttl: {description: "The maximum lifetime of a value after it is written, in seconds or as a duration such as 30m. With 0, values do not expire.", anyOf: [{type: integer, minimum: 0}, {type: string}]}
         require_context: {$ref: "#/components/schemas/Bool"}
         resolve: {type: string, enum: [siblings, lww, union, max, json_merge]}
     PropertyLevel: {anyOf: [{type: integer, minimum: 0}, {type: string, enum: [one, quorum, all]}]}
-    Bool: {description: "Answers have a boolean; requests may also have its word or a number, above 0 being true.", anyOf: [{type: boolean}, {type: string, enum: ["true", "false"]}, {type: integer}]}
+    Bool: {description: "Responses always use a JSON boolean. Requests may also use the strings \"true\" and \"false\", or a number, where any number above 0 is true.", anyOf: [{type: boolean}, {type: string, enum: ["true", "false"]}, {type: integer}]}
     Names:
       type: object
       additionalProperties: false
@@ -1118,32 +1150,32 @@ components:
       properties:
         op: {type: string, enum: [get, put, delete]}
         key: {type: string, minLength: 1}
-        value: {type: string, description: "Of a put, this or `base64`."}
+        value: {type: string, description: The value of a put. A put must have either this field or `base64`.}
         base64: {type: string, contentEncoding: base64}
-        content_type: {type: string, description: "Default text/plain; charset=utf-8, and application/octet-stream for `base64`."}
+        content_type: {type: string, description: "The default is `text/plain; charset=utf-8` for `value`, and `application/octet-stream` for `base64`."}
         content_encoding: {type: string}
-        expires: {type: string, description: As X-Cartwheel-Expires.}
+        expires: {type: string, description: "When the value expires, in the same format as `X-Cartwheel-Expires`."}
         link: {type: string}
         meta: {type: object, additionalProperties: {type: string}}
         indexes:
           type: object
           additionalProperties: {anyOf: [{type: string}, {type: integer}, {type: array, items: {anyOf: [{type: string}, {type: integer}]}}]}
-        context: {type: string, description: Of a put or delete.}
-        request_id: {type: string, description: "Of a put or delete.", pattern: "^[0-9A-Fa-f]{32}$"}
+        context: {type: string, description: The context for a put or delete.}
+        request_id: {type: string, description: The context for a put or delete., pattern: "^[0-9A-Fa-f]{32}$"}
     BatchAnswer:
       type: object
       required: [status]
       additionalProperties: false
       properties:
-        key: {type: string, description: Absent if the line had none that could be read.}
+        key: {type: string, description: Absent if the request line had no readable key.}
         status: {type: integer, enum: [200, 204, 300, 400, 401, 403, 404, 408, 409, 412, 413, 414, 415, 421, 422, 426, 428, 429, 431, 500, 503]}
         error: {type: string}
-        context: {type: string, description: After a put only if the value stands alone under its key.}
+        context: {type: string, description: "After a put, the context is returned only if the new value has no siblings."}
         receipt: {$ref: "#/components/schemas/Receipt"}
         deleted: {type: boolean}
         etag: {type: string}
         siblings: {type: array, items: {$ref: "#/components/schemas/BatchValue"}}
-        vtag: {type: string, description: Of a value that was not made of siblings.}
+        vtag: {type: string, description: Absent if the value was resolved from siblings.}
         last_modified: {$ref: "#/components/schemas/BatchValue/properties/last_modified"}
         content_type: {$ref: "#/components/schemas/BatchValue/properties/content_type"}
         content_encoding: {$ref: "#/components/schemas/BatchValue/properties/content_encoding"}
@@ -1159,14 +1191,14 @@ components:
       additionalProperties: false
       properties:
         vtag: {type: string}
-        last_modified: {type: string, description: As in the header.}
+        last_modified: {type: string, description: In the same format as the Last-Modified header.}
         content_type: {type: string}
         content_encoding: {type: string}
-        expires: {type: string, description: As X-Cartwheel-Expires.}
+        expires: {type: string, description: "When the value expires, in the same format as `X-Cartwheel-Expires`."}
         link: {type: string}
         meta: {type: object, additionalProperties: {type: string}}
         indexes: {type: object, additionalProperties: {type: array, items: {type: string}}}
-        value: {type: string, description: If it is UTF-8.}
+        value: {type: string, description: Present if the value is valid UTF-8.}
         base64: {type: string, contentEncoding: base64}
     Stats:
       type: object
@@ -1174,15 +1206,15 @@ components:
       additionalProperties: false
       properties:
         nodename: {type: string}
-        riak_kv_version: {type: string, description: The version of Riak KV whose conventions are followed.}
+        riak_kv_version: {type: string, description: The version of Riak KV whose API Cartwheel follows.}
         riak_core_version: {type: string}
         cartwheel_version: {type: string}
         ring_members: {type: array, items: {type: string}}
         ring_num_members: {type: integer}
         node_gets_total: {type: integer}
-        node_puts_total: {type: integer, description: Deletes included.}
+        node_puts_total: {type: integer, description: "The number of writes, including deletes."}
         read_repairs_total: {type: integer}
-        storage_fenced: {type: boolean, description: The store of this node takes no writes.}
+        storage_fenced: {type: boolean, description: True if this node's store is in read-only mode.}
     Cluster:
       type: object
       required: [cluster, node, version, durability, cores, ring_version, settled, ready, partitions, n, members, repair, verdict]
@@ -1191,36 +1223,36 @@ components:
         cluster: {type: string}
         node: {type: string}
         version: {type: string}
-        durability: {type: string, enum: [fsync, os]}
-        cores: {type: integer}
-        memory_limit: {type: integer, description: Bytes that the node may take.}
+        durability: {type: string, enum: [fsync, os], description: "With `fsync`, a replica acknowledges a write once it is on disk. With `os`, it does so once the write is in the page cache."}
+        cores: {type: integer, description: The number of CPU cores that the node may use.}
+        memory_limit: {type: integer, description: The node's memory limit in bytes.}
         ring_version: {type: integer}
-        settled: {type: boolean, description: No change of the members is open.}
+        settled: {type: boolean, description: True if no membership change is in progress.}
         ready: {type: boolean}
-        not_ready: {type: string}
-        fenced: {type: string}
+        not_ready: {type: string, description: The reason why the node is not ready.}
+        fenced: {type: string, description: The reason why the node's store is in read-only mode.}
         partitions: {type: integer}
         n: {type: integer}
         members: {type: array, items: {$ref: "#/components/schemas/Member"}}
         repair: {$ref: "#/components/schemas/Repair"}
         reaping: {$ref: "#/components/schemas/Reaping"}
         versions: {$ref: "#/components/schemas/Versions"}
-        risks: {type: array, description: The biggest first., items: {$ref: "#/components/schemas/Risk"}}
+        risks: {type: array, description: "The risks, with the most serious first.", items: {$ref: "#/components/schemas/Risk"}}
         verdict: {$ref: "#/components/schemas/Verdict"}
     Tombstones:
       type: object
       required: [tombstones, expiring, complete, waits, members]
       additionalProperties: false
       properties:
-        tombstones: {type: integer, description: Deleted keys that still have a record.}
-        expiring: {type: integer, description: "Keys with a value that has an end, be it past or not."}
-        oldest: {type: string, format: date-time, description: No tombstone is older.}
-        complete: {type: boolean, description: All members have answered and counted.}
-        waits: {type: array, items: {type: string}, description: Why records are not reaped yet.}
+        tombstones: {type: integer, description: The number of deleted keys whose tombstones have not been reaped.}
+        expiring: {type: integer, description: "The number of keys that have a value with an expiry time, whether or not it has passed."}
+        oldest: {type: string, format: date-time, description: A lower bound for the time of the oldest tombstone.}
+        complete: {type: boolean, description: True if all members have responded and have finished counting.}
+        waits: {type: array, items: {type: string}, description: The reasons why tombstones have not been reaped yet.}
         members: {type: array, items: {$ref: "#/components/schemas/Reaping"}}
     Risk:
       type: object
-      description: What works today, and will cost data or requests on a bad day.
+      description: A condition that causes no errors now, but can cause data loss or failed requests when something fails.
       required: [state, kind, what, do]
       additionalProperties: false
       properties:
@@ -1237,16 +1269,16 @@ components:
         mixed: {type: boolean}
         members:
           type: object
-          description: By name, without those that do not answer.
+          description: The version of each member, by name. Members that do not respond are omitted.
           additionalProperties:
             type: object
             required: [version]
             additionalProperties: false
             properties:
-              version: {type: string, description: '"older" if the member is too old to tell.'}
+              version: {type: string, description: "The member's version, or \"older\" if the member is too old to report it."}
               formats:
                 type: object
-                description: The newest that it knows.
+                description: The newest formats that the member supports.
                 additionalProperties: false
                 properties: {protocol: {type: integer}, disk: {type: integer}, ring: {type: integer}}
         downgrade:
@@ -1259,36 +1291,37 @@ components:
             reasons: {type: array, items: {type: string}}
     Reaping:
       type: object
-      description: The records of one node that end. A member that has not answered has only its name.
+      description: The tombstones and expiring values on one node. For a member that did not respond, only `name` is set.
       additionalProperties: false
       properties:
         name: {type: string}
-        counted: {type: boolean, description: "If false, there may be more than the numbers say."}
+        counted: {type: boolean, description: "False if the node has not finished counting, so the real numbers may be higher."}
         tombstones: {type: integer}
         expiring: {type: integer}
         leads:
           type: object
-          description: The part of these in partitions whose first owner the node is.
+          description: The same counts for only the partitions in which this node is the first owner.
           additionalProperties: false
           properties: {tombstones: {type: integer}, expiring: {type: integer}, oldest: {type: string, format: date-time}}
-        reaped: {type: integer, description: Records since the node's start.}
-        set_aside: {type: integer, description: Records since its start with values that may have been reaped elsewhere.}
-        reap_after_seconds: {type: number, description: "-1 stands for never."}
-        objection: {type: string, description: Why it lets nothing be reaped now.}
-        failure: {type: string, description: Why its own last attempt has failed.}
+        reaped: {type: integer, description: The number of records reaped since the node started.}
+        set_aside: {type: integer, description: "The number of records quarantined since the node started, because their values may have been deleted and reaped on other nodes."}
+        reap_after_seconds: {type: number, description: The minimum time that a tombstone is kept. -1 means that tombstones are never reaped.}
+        objection: {type: string, description: The reason why this node currently blocks tombstone reaping.}
+        failure: {type: string, description: The reason why this node's last attempt at reaping or revalidation failed.}
     Verdict:
       type: object
-      description: How the whole cluster is, from what this node sees and what the other members say of themselves.
+      description: |
+        The health of the whole cluster, based on this node's own observations and on the reports of the other members.
       required: [state, text, findings]
       additionalProperties: false
       properties:
         state: {$ref: "#/components/schemas/State"}
-        text: {type: string, description: The worst finding in a sentence.}
-        peers: {type: object, description: By member; absent without TLS., additionalProperties: {$ref: "#/components/schemas/Peers"}}
-        auth: {type: object, description: By member; absent if none looks at tokens., additionalProperties: {$ref: "#/components/schemas/Auth"}}
+        text: {type: string, description: A one-sentence summary of the most serious finding.}
+        peers: {type: object, description: "The state of each member's connections to other nodes, by member name. Absent if TLS is not used.", additionalProperties: {$ref: "#/components/schemas/Peers"}}
+        auth: {type: object, description: "The authentication state of each member, by member name. Absent if no member checks tokens.", additionalProperties: {$ref: "#/components/schemas/Auth"}}
         findings:
           type: array
-          description: What is not as it should be, the worst first.
+          description: The problems that were found, with the most serious first.
           items:
             type: object
             required: [state, kind, what, do]
@@ -1296,25 +1329,25 @@ components:
             properties:
               state: {$ref: "#/components/schemas/State"}
               kind: {type: string, enum: [data_loss, not_ready, away, silent, link, fenced, disk, certificate, settings, clock, defaults, tokens, audit, paused, unsure, behind, strays, comparing, changing]}
-              member: {type: string, description: That it is about.}
-              since: {type: string, format: date-time, description: As far as the node knows.}
+              member: {type: string, description: The member that the finding is about.}
+              since: {type: string, format: date-time, description: "When the problem started, as far as this node can determine."}
               what: {type: string}
-              do: {type: string, description: What to do about it.}
+              do: {type: string, description: The recommended action.}
     Peers:
       type: object
       additionalProperties: false
       properties:
-        plain: {type: array, items: {type: string}, description: Members with which it has a connection without TLS.}
+        plain: {type: array, items: {type: string}, description: The members to which this member is connected without TLS.}
         refusals:
           type: array
-          description: Connections between it and other nodes that were refused in the last minute.
+          description: The connections between this member and other nodes that were refused in the last minute.
           items:
             type: object
             required: [peer, reason, why, last]
             additionalProperties: false
             properties:
-              peer: {type: string, description: An address.}
-              reason: {type: string, description: As in the metric; by_peer if the other node refused.}
+              peer: {type: string, description: The address of the other node.}
+              reason: {type: string, description: "The same value as in the metric's `reason` label, or `by_peer` if the other node refused the connection."}
               why: {type: string}
               last: {type: string, format: date-time}
     Auth:
@@ -1322,34 +1355,36 @@ components:
       required: [mode, tokens]
       additionalProperties: false
       properties:
-        mode: {type: string, enum: ["off", observe, require], description: What the member enforces.}
+        mode: {type: string, enum: ["off", observe, require], description: The authentication mode of the member.}
         tokens: {type: integer}
-        digest: {type: string, description: The same on members with the same tokens.}
-        error: {type: string, description: Why its tokens file does not hold.}
-        audit_error: {type: string, description: Why its audit log is not written.}
+        digest: {type: string, description: A digest of the tokens. Members that have the same tokens have the same digest.}
+        error: {type: string, description: The reason why the member could not load its tokens file.}
+        audit_error: {type: string, description: The reason why the member cannot write its audit log.}
         observed:
           type: array
-          description: Clients of the last hour that it has served and would refuse if it required tokens.
+          description: The clients that the member served in the last hour, but would have rejected if it required tokens.
           items:
             type: object
             required: [address, why, requests, last]
             additionalProperties: false
             properties:
-              name: {type: string, description: Of the token.}
+              name: {type: string, description: The name of the client's token.}
               address: {type: string}
               why: {type: string}
               requests: {type: integer}
               last: {type: string, format: date-time}
-    State: {type: string, enum: [well, mending, trouble], description: "Mending: the cluster sees to it by itself. Trouble: somebody has to act."}
+    State: {type: string, enum: [well, mending, trouble], description: "`well` means healthy. `mending` means that the cluster is repairing itself. `trouble` means that the cluster is degraded and an operator must act."}
     Repair:
       type: object
-      description: What the node knows of copies that are not where they belong. Owners and peers have their name and uuid.
+      description: |
+        The state of hinted handoff and anti-entropy on the node. Owners and peers are identified by name and UUID.
       required: [hints_pending, hints, dirty, unsure, rebuilding, strays, exchanges, rate_per_second, yielding, verified]
       additionalProperties: false
       properties:
         hints_pending: {type: integer}
         hints:
           type: array
+          description: The hints that the node holds, by owner. `error` is the error of the last delivery attempt.
           items:
             type: object
             required: [owner, uuid, count, bytes]
@@ -1357,24 +1392,33 @@ components:
             properties: {owner: {type: string}, uuid: {type: string}, count: {type: integer}, bytes: {type: integer}, error: {type: string}}
         dirty:
           type: array
+          description: |
+            The partitions that need repair, by owner. The owner missed writes for which no hint exists, so anti-entropy
+            handles these partitions first.
           items:
             type: object
             required: [owner, uuid, partitions]
             additionalProperties: false
             properties: {owner: {type: string}, uuid: {type: string}, partitions: {type: array, items: {type: integer}}}
-        unsure: {type: array, items: {type: integer}, description: Partitions in which the node may lack acknowledged writes.}
-        rebuilding: {type: integer, description: Partitions being scanned before they can be compared.}
+        unsure: {type: array, items: {type: integer}, description: "The partitions that the node is recovering. It may lack acknowledged writes in them, so it does not serve reads for them yet."}
+        rebuilding: {type: integer, description: "The number of partitions whose Merkle trees are being rebuilt. Until then, anti-entropy cannot compare these partitions, and their misplaced records are not counted."}
         strays:
           type: object
-          description: Records that the node has and does not own, and why they cannot go to their owners yet.
+          description: |
+            The number of misplaced records, which the node stores but does not own, and the reason why they cannot be
+            moved to their owners yet.
           required: [records]
           additionalProperties: false
           properties: {records: {type: integer}, waiting: {type: string}}
-        exchanges: {type: integer, description: Comparisons under way.}
-        rate_per_second: {type: number, description: Objects that repair may move now.}
-        yielding: {type: boolean, description: Whether that is little for the sake of clients.}
+        exchanges: {type: integer, description: The number of anti-entropy sessions in progress.}
+        rate_per_second: {type: number, description: The number of objects per second that repair may currently transfer.}
+        yielding: {type: boolean, description: True if repair is throttled to leave capacity for client requests.}
         verified:
           type: array
+          description: |
+            The progress of anti-entropy with each peer. `partitions` is the number of partitions shared with the peer.
+            `never` is how many of them have not been verified since this node started, or since a member went down or
+            came back. `oldest_seconds` is the age of the oldest verification among the rest.
           items:
             type: object
             required: [peer, uuid, partitions, never, oldest_seconds]
@@ -1387,21 +1431,21 @@ components:
       properties:
         name: {type: string}
         uuid: {type: string}
-        status: {type: string, enum: [joining, member, leaving, removed]}
+        status: {type: string, enum: [joining, member, leaving, removed], description: A member is `leaving` until it has handed off all its data. A force-removed member is `removed` until other members have taken over its partitions.}
         alive: {type: boolean}
         storage: {type: string, enum: [ok, down]}
-        calls: {type: string, enum: [ok, open]}
+        calls: {type: string, enum: [ok, open], description: "`open` means that the circuit breaker is open. This node sends no requests to the member, because recent requests received no response."}
         zone: {type: string}
         weight: {type: integer}
         http: {type: string}
         peer: {type: string}
-        partitions: {type: integer, description: Replicas of partitions owned.}
+        partitions: {type: integer, description: The number of partitions of which the member owns a replica.}
         share: {type: number, minimum: 0, maximum: 1}
-        default_allow_mult: {type: boolean, description: What it was started with; absent if it has not said.}
-        scheme: {type: string, enum: [http, https], description: "Of its HTTP address. Where it takes both, that of this request."}
+        default_allow_mult: {type: boolean, description: "The member's `--default-allow-mult` setting, which should be the same on all members. Absent if the member has not reported it."}
+        scheme: {type: string, enum: [http, https], description: "The scheme of the member's HTTP address. If the member accepts both, this is the scheme of the current request."}
         tls:
           type: object
-          description: Absent if it has no certificates or does not answer.
+          description: Absent if the member has no certificates or does not respond.
           required: [mode, serial, expires, issuer, authority_expires, trusts]
           additionalProperties: false
           properties:
@@ -1410,11 +1454,13 @@ components:
             expires: {type: string, format: date-time}
             issuer: {type: string}
             authority_expires: {type: string, format: date-time}
-            trusts: {type: array, items: {type: string}, description: Names of its first 8 authorities.}
-            reload_error: {type: string, description: Why it does not use the files that are there now.}
+            trusts: {type: array, items: {type: string}, description: "The names of the certificate authorities that the member trusts, up to 8."}
+            reload_error: {type: string, description: The reason why the member could not load its current certificate files.}
             plain_clients:
               type: object
-              description: Under prefer, up to 16 hosts that came without TLS in the last 10 minutes, each with the last time.
+              description: |
+                In the mode `prefer`, up to 16 hosts that connected without TLS in the last 10 minutes, each with the
+                time when it last did so.
               additionalProperties: {type: string, format: date-time}
     Explanation:
       type: object
@@ -1428,7 +1474,7 @@ components:
         ring_version: {type: integer}
         n_val: {type: integer}
         n: {type: integer}
-        preference: {type: array, items: {type: string}, description: "All members, owners first."}
+        preference: {type: array, items: {type: string}, description: "The key's preference list, which contains all members and starts with the owners."}
         read: {$ref: "#/components/schemas/Outlook"}
         write: {$ref: "#/components/schemas/Outlook"}
         owners:
@@ -1455,24 +1501,26 @@ components:
                     vtag: {type: string}
                     dot: {$ref: "#/components/schemas/Dot"}
                     time: {type: string, format: date-time}
-                    deleted: {type: boolean, description: "A tombstone, or a value that has expired."}
+                    deleted: {type: boolean, description: True for a tombstone or an expired value.}
                     expires: {type: string, format: date-time}
                     content_type: {type: string}
                     bytes: {type: integer}
     Outlook:
       type: object
-      description: What a request for the key would come to now, with the levels of the query or else the bucket's.
+      description: |
+        The predicted outcome of a request for the key at this moment. The prediction uses the quorums in the query, or
+        otherwise those of the bucket.
       required: [ok, asked, stand_ins]
       additionalProperties: false
       properties:
         ok: {type: boolean}
-        perhaps: {type: boolean, description: It depends on whether those that stand in for owners keep a copy.}
-        asked: {type: array, items: {type: string}, description: Owners that would answer; of a read as many as it needs.}
-        stand_ins: {type: array, items: {type: string}}
-        level: {type: string, description: That would be missed.}
+        perhaps: {type: boolean, description: True if the outcome depends on whether the fallback nodes hold a replica of the key.}
+        asked: {type: array, items: {type: string}, description: "The owners that would respond. For a read, only as many owners as the read needs are listed."}
+        stand_ins: {type: array, items: {type: string}, description: The fallback nodes that the request would use.}
+        level: {type: string, description: The quorum that would not be reached.}
         got: {type: integer}
         want: {type: integer}
-        may_miss: {type: array, items: {type: string}, description: Tags of values that too few owners have.}
+        may_miss: {type: array, items: {type: string}, description: The vtags of values that are on so few owners that a read may miss them.}
     Ring:
       type: object
       required: [cluster, ring_version, n, members, owners]
@@ -1482,7 +1530,7 @@ components:
         ring_version: {type: integer}
         n: {type: integer}
         members: {type: array, items: {type: string}}
-        owners: {type: array, description: "Of each partition its owners, the first one first, by their place among the members.", items: {type: array, items: {type: integer}}}
+        owners: {type: array, description: "The owners of each partition in preference order, as indexes into `members`.", items: {type: array, items: {type: integer}}}
     Figure: {type: [number, "null"]}
     DataLoss:
       type: object
@@ -1491,7 +1539,7 @@ components:
       properties:
         reports:
           type: array
-          description: Oldest first.
+          description: The reports, with the oldest first.
           items:
             type: object
             required: [id, time, member, cause, certain, what, acknowledged]
@@ -1499,10 +1547,10 @@ components:
             properties:
               id: {type: string}
               time: {type: string, format: date-time}
-              member: {type: string, description: The name of the member that lost its copies.}
-              cause: {type: string, description: "One of corruption, store_lost, rolled_back, removed, properties_lost and reports_lost. Later versions may add causes."}
+              member: {type: string, description: The name of the member that lost its replicas.}
+              cause: {type: string, description: "One of corruption, store_lost, rolled_back, removed, unclean_stop, properties_lost and reports_lost. Later versions may add causes."}
               certain: {type: boolean, description: "True if no other replica existed. Otherwise only recent writes are at risk."}
-              what: {type: string, description: A sentence for people.}
+              what: {type: string, description: A human-readable description of the loss.}
               acknowledged: {type: boolean}
     Scrub:
       type: object
@@ -1517,13 +1565,13 @@ components:
             additionalProperties: false
             properties:
               name: {type: string}
-              error: {type: string, description: "Why the member tells nothing, or why its round does not go on."}
+              error: {type: string, description: "The reason why the member's status is unavailable, or why its scrub round is not making progress."}
               partitions: {type: integer}
               round: {$ref: "#/components/schemas/ScrubRound"}
               last: {$ref: "#/components/schemas/ScrubRound"}
-              repairing: {type: integer, description: Partitions that wait for the copies of other members.}
-              unrepaired: {type: integer, description: Tables and records that are still damaged.}
-              data_loss: {type: integer, description: Reports of data loss that the member knows and that are not acknowledged.}
+              repairing: {type: integer, description: The number of partitions that are waiting to be repaired from other members.}
+              unrepaired: {type: integer, description: The number of tables and records that are still corrupt.}
+              data_loss: {type: integer, description: The number of unacknowledged data loss reports on the member.}
     ScrubRound:
       type: object
       required: [began, forced, done, records, damaged_records, damaged_tables, tables_left]
@@ -1532,26 +1580,30 @@ components:
         began: {type: string, format: date-time}
         ended: {type: string, format: date-time}
         forced: {type: boolean}
-        done: {type: integer, description: Partitions.}
+        done: {type: integer, description: The number of partitions that the round has checked.}
         records: {type: integer}
         damaged_records: {type: integer}
         damaged_tables: {type: integer}
-        tables_left: {type: integer, description: Damaged tables that could not be replaced.}
+        tables_left: {type: integer, description: The number of corrupt tables that could not be replaced.}
     Nodes:
       type: object
       required: [now, nodes]
       additionalProperties: false
       properties:
-        now: {type: number, description: Unix seconds.}
+        now: {type: number, description: The current time in Unix seconds.}
         nodes:
           type: array
+          description: |
+            One entry for each member. A number is null if it is unknown. `seen` is when the member last responded, and
+            is also null for an older version that reports no status. `disk_floor` is the free-space reserve, and
+            `disk_recovery_reserve` is the part of the reserve that new partitions may still use.
           items:
             type: object
             required: [name, answers, seen, version, started, memory, disk_used, disk_free, disk_floor, fenced, silent, repair, runs]
             additionalProperties: false
             properties:
               name: {type: string}
-              answers: {type: boolean}
+              answers: {type: boolean, description: True if the member is currently responding.}
               seen: {$ref: "#/components/schemas/Figure"}
               version: {type: string}
               started: {$ref: "#/components/schemas/Figure"}
@@ -1560,41 +1612,45 @@ components:
               disk_free: {$ref: "#/components/schemas/Figure"}
               disk_floor: {$ref: "#/components/schemas/Figure"}
               disk_recovery_reserve: {$ref: "#/components/schemas/Figure"}
-              fenced: {type: string}
-              silent: {type: [array, "null"], items: {type: string}, description: Members that are alive and do not answer it.}
+              fenced: {type: string, description: The reason why the member's store is in read-only mode.}
+              silent: {type: [array, "null"], items: {type: string}, description: "The members that gossip reports as up, but that do not respond to this member's requests."}
               repair: {$ref: "#/components/schemas/Repair"}
-              runs: {type: [array, "null"], items: {type: string}, description: "Of its process, as dots have them."}
+              runs: {type: [array, "null"], items: {type: string}, description: "The ids of the member's process incarnations, as they appear in the `run` field of a dot."}
     Wish:
       type: object
       additionalProperties: false
       properties:
-        join: {type: array, items: {type: string}, description: Nodes that wait to join.}
-        leave: {type: array, items: {type: string}, description: They hand over what they have.}
-        remove: {type: array, items: {type: string}, description: They are dead for ever. Nobody waits for them.}
+        join: {type: array, items: {type: string}, description: The nodes to add. They must be waiting to join.}
+        leave: {type: array, items: {type: string}, description: The members that hand off their data and then leave the cluster.}
+        remove: {type: array, items: {type: string}, description: The members to force-remove because they have failed permanently. The change does not wait for them.}
         weight: {type: object, additionalProperties: {type: integer, minimum: 1, maximum: 100}}
         zone: {type: object, additionalProperties: {type: string}}
-        plan: {type: boolean, description: Only tell what would happen.}
-        force: {type: boolean, description: "Begin also what would be refused. With `remove`, also where a majority of the members is lost."}
+        plan: {type: boolean, description: Only preview the change.}
+        force: {type: boolean, description: "Start the change even if it would otherwise be refused. With `remove`, this also works when a majority of the members is lost."}
     Change:
       type: object
+      description: |
+        The state of a membership change. `copies_per_second` is the average rate since copying started, and
+        `seconds_left` is the remaining time at that rate. Both are null if they are unknown, or while copying is
+        paused.
       required: [ring_version, open, stage, waits, paused, limit, joining, leaving, copies, left, copies_per_second, seconds_left, waiting]
       additionalProperties: false
       properties:
         ring_version: {type: integer}
         open: {type: boolean}
         stage: {type: string, enum: [none, beginning, copying, switching, handover]}
-        waits: {type: string, description: "For what the change, or the next one, waits; empty: for nothing."}
-        paused: {type: boolean, description: "By an operator: members copy nothing."}
-        limit: {type: number, description: "Objects per second that each member copies at most; 0: an operator has set none."}
+        waits: {type: string, description: What the current or the next membership change is waiting for. Empty if it is not waiting.}
+        paused: {type: boolean, description: True if an operator has paused the copying of data.}
+        limit: {type: number, description: The maximum number of objects per second that each member copies. 0 means that no operator has set a limit.}
         joining: {type: array, items: {type: string}}
         leaving: {type: array, items: {type: string}}
-        copies: {type: integer, description: Copies of partitions that the next owners compare with those of the present ones.}
-        left: {type: [integer, "null"], description: "Of them; null: not known."}
+        copies: {type: integer, description: The number of partition replicas that the new owners must synchronise with the current owners.}
+        left: {type: [integer, "null"], description: "How many of `copies` remain, or null if that is unknown."}
         copies_per_second: {$ref: "#/components/schemas/Figure"}
         seconds_left: {$ref: "#/components/schemas/Figure"}
         waiting:
           type: array
-          description: Nodes that wait to join.
+          description: The nodes to add. They must be waiting to join.
           items:
             type: object
             required: [name, uuid, zone, weight, http]
@@ -1605,10 +1661,12 @@ components:
               zone: {type: string}
               weight: {type: integer}
               http: {type: string}
-              replaces: {type: string, description: The member whose place it takes.}
+              replaces: {type: string, description: The name of the member that this node replaces.}
     Forecast:
       type: object
-      description: "Partitions are counted at the cluster's number of replicas. Bytes and seconds are 0 if they are not known."
+      description: |
+        The predicted effect of a membership change. Partitions are counted with the cluster's default number of
+        replicas. Byte counts and durations are 0 if they are unknown.
       required: [members, copies, least, bytes, seconds, zones, risks, refused]
       additionalProperties: false
       properties:
@@ -1622,31 +1680,31 @@ components:
               name: {type: string}
               uuid: {type: string}
               zone: {type: string}
-              weight: {type: integer, description: "0: it goes."}
-              before: {type: integer, description: Partitions of which it has a replica.}
+              weight: {type: integer, description: The member's weight after the change. 0 means that the member leaves.}
+              before: {type: integer, description: The number of partitions of which the member has a replica before the change.}
               after: {type: integer}
-              fair: {type: number, description: What its weight alone would give it. Zones come first.}
+              fair: {type: number, description: The number of partitions that the member would get from its weight alone. Spreading replicas across zones takes priority over weights.}
               in: {type: integer}
               out: {type: integer}
               bytes_in: {type: integer}
               bytes_out: {type: integer}
-              peak_bytes: {type: integer, description: "On its disk, before it gives up what others then have."}
-        copies: {type: integer, description: Replicas of partitions that somebody gets who does not have them.}
-        least: {type: integer, description: "Of them are needed for the same shares, whoever owns what."}
+              peak_bytes: {type: integer, description: "The member's peak disk usage during the change, before it deletes the data that has moved to other members."}
+        copies: {type: integer, description: The number of partition replicas that must be copied to a new owner.}
+        least: {type: integer, description: The minimum number of copies that any assignment with the same shares would need.}
         bytes: {type: integer}
-        seconds: {type: number}
-        zones: {type: array, items: {type: integer}, description: "How many partitions will have their replicas in 1, 2, ... zones."}
-        risks: {type: array, items: {type: string}}
-        refused: {type: array, items: {type: string}, description: Why the change begins only with `force`.}
+        seconds: {type: number, description: A lower bound for the time that copying takes.}
+        zones: {type: array, items: {type: integer}, description: "The number of partitions whose replicas will be spread across 1, 2, ... zones."}
+        risks: {type: array, items: {type: string}, description: Human-readable warnings about the change.}
+        refused: {type: array, items: {type: string}, description: The reasons why the change is refused unless `force` is set.}
     History:
       type: object
       required: [now, every, columns, series, events]
       additionalProperties: false
       properties:
-        now: {type: number, description: Unix seconds.}
-        every: {type: number, description: Seconds from one row to the next.}
-        columns: {type: array, items: {type: string}}
-        series: {type: object, description: "Rows by member, and of `all`.", additionalProperties: {type: array, items: {type: array, items: {$ref: "#/components/schemas/Figure"}}}}
+        now: {type: number, description: The current time in Unix seconds.}
+        every: {type: number, description: The number of seconds between rows.}
+        columns: {type: array, items: {type: string}, description: "The names of the values in each row. `t` is the time. `reads`, `writes` and `failed` are requests per second. `p50` and `p99` are latencies in milliseconds. `misses` is quorum failures per second, `hints` is the number of stored hints, and `repaired` is replicas repaired per second."}
+        series: {type: object, description: "The rows for each member by name, and for the whole cluster under `all`.", additionalProperties: {type: array, items: {type: array, items: {$ref: "#/components/schemas/Figure"}}}}
         events:
           type: array
           items:
@@ -1656,7 +1714,9 @@ components:
             properties: {t: {type: number}, node: {type: string}, kind: {type: string, enum: [start, away, back, fenced]}, text: {type: string}}
     Dot:
       type: object
-      description: A write by the node that minted it. The clock of an object has the latest of each.
+      description: |
+        Identifies one write by the process that assigned its version, and a counter. An object's vector clock contains
+        the latest dot from each such process.
       required: [run, epoch, counter]
       additionalProperties: false
       properties: {run: {type: string, pattern: "^[0-9a-f]{16}$"}, epoch: {type: integer}, counter: {type: integer}}
@@ -1666,15 +1726,17 @@ components:
       additionalProperties: false
       properties:
         node: {type: string}
-        reads_us: {type: array, items: {type: number}}
-        writes_us: {type: array, items: {type: number}}
-        local_reads_us: {type: array, items: {type: number}}
-        local_writes_us: {type: array, items: {type: number}}
-        writes_of: {type: array, items: {type: integer}}
-        local_writes_of: {type: array, items: {type: integer}}
+        reads_us: {type: array, items: {type: number}, description: The time from sending a read to another node until its object or digest arrived.}
+        writes_us: {type: array, items: {type: number}, description: "The time from sending a write to another node until it was acknowledged. With the durability `fsync`, this includes writing to disk."}
+        local_reads_us: {type: array, items: {type: number}, description: "The same as `reads_us`, for this node's own replica."}
+        local_writes_us: {type: array, items: {type: number}, description: "The same as `writes_us`, for this node's own replica."}
+        writes_of: {type: array, items: {type: integer}, description: A write number for each sample in `writes_us`. Samples with the same number are replicas of the same write.}
+        local_writes_of: {type: array, items: {type: integer}, description: A write number for each sample in `local_writes_us`.}
         taken:
           type: object
-          description: Samples since the start.
+          description: |
+            The number of samples taken since the node started. Compare two responses to find out how many samples are
+            new.
           required: [reads, writes, local_reads, local_writes]
           additionalProperties: false
           properties: {reads: {type: integer}, writes: {type: integer}, local_reads: {type: integer}, local_writes: {type: integer}}
