@@ -36,9 +36,9 @@ func Date(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
 func checkDates(c *x509.Certificate, now time.Time) error {
 	switch {
 	case now.After(c.NotAfter):
-		return refuse(ReasonDate, "the certificate of %s expired on %s, and the clock says %s", Holder(c), Date(c.NotAfter), Date(now))
+		return refuse(ReasonDate, "the certificate of %s expired on %s (the current time is %s)", Holder(c), Date(c.NotAfter), Date(now))
 	case now.Before(c.NotBefore):
-		return refuse(ReasonDate, "the certificate of %s is not valid before %s, and the clock says %s", Holder(c), Date(c.NotBefore), Date(now))
+		return refuse(ReasonDate, "the certificate of %s is not valid before %s (the current time is %s)", Holder(c), Date(c.NotBefore), Date(now))
 	}
 	return nil
 }

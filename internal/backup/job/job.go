@@ -89,6 +89,9 @@ func (r refusal) Unwrap() error { return r.error }
 // dataLoss is the refusal of a page with status 409: see [backup.ErrDataLoss].
 type dataLoss struct{ error }
 
+// Is matches [backup.ErrDataLoss], which arrives over HTTP as a status code.
+func (dataLoss) Is(target error) bool { return target == backup.ErrDataLoss }
+
 // unavailable is a response with status 503.
 type unavailable struct{ error }
 
