@@ -7,7 +7,7 @@ SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || echo 1)
 INSTALLED := bin/cartwheel
 # The manual and every file that it links to. Files in deploy and examples are selected by pattern, because users keep
 # private keys and downloaded data in those directories.
-MANUAL := README.md CHANGELOG.md CONTRIBUTING.md LICENSE docs internal/backup/archive/doc.go \
+MANUAL := README.md CHANGELOG.md CONTRIBUTING.md LICENSE docs httpapi/openapi.yaml internal/backup/archive/doc.go \
 	$(wildcard deploy/compose.yaml deploy/kubernetes/*.yaml deploy/prometheus/*.y*ml deploy/grafana/*.json) \
 	$(wildcard $(foreach type,md sh go py js mjs,examples/*.$(type) examples/*/*.$(type)))
 TO = $(DESTDIR)$(PREFIX)

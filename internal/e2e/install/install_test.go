@@ -46,7 +46,7 @@ func builtTree(t *testing.T) string {
 	e2e.NeedTools(t, "make")
 	dir := t.TempDir()
 	bashIn(t, dir, `cp -R "$REPO"/{Makefile,.ci,deploy,docs,examples,*.md,LICENSE} .; rm -rf deploy{,/kubernetes}/secrets
-		mkdir -p internal/backup/archive; cp "$REPO"/internal/backup/archive/doc.go internal/backup/archive
+		tar -cf - -C "$REPO" httpapi/openapi.yaml internal/backup/archive/doc.go | tar -xof -
 		mkdir bin; cp "$1" bin`, lab.Binary)
 	return dir
 }
