@@ -41,10 +41,10 @@ func TestDropAndCleanUp(t *testing.T) {
 	n := startLone(t)
 	follows(t, n.Dev, "docs/operate/tombstones.md", "Drop a bucket", "")
 	n.says("put mine k v", 0)
-	n.says("bucket drop mine", 2, "say --yes")
-	n.says("bucket drop mine --yes --before=", 2, "is not a time")
+	n.says("bucket drop mine", 2, "add --yes")
+	n.says("bucket drop mine --yes --before=", 2, "is not a valid time")
 	n.says("bucket drop mine --yes --type none", 1, "Unknown bucket type")
-	n.says("bucket drop mine --yes --before 2001-01-01T00:00:00Z", 0, "dropped 0 keys of mine; kept 1")
+	n.says("bucket drop mine --yes --before 2001-01-01T00:00:00Z", 0, "dropped 0 keys from mine; kept 1")
 	for _, run := range []string{ // each lasts longer than a busy machine lets a process stand still
 		"bench --bucket-prefix mine --for 3s --rate 10 --warm-up 0s --clients 1 --keys 5 --n 1",
 		"check --bucket-prefix mine --for 3s --rate 7 --clients 2 --workload sets",

@@ -69,8 +69,8 @@ func importObjects(n loneNode, riak *riakStandIn, command string) {
 	set("tombstones", riakTombstone, riakTombstone)
 	set("reaped")
 	riak.locked(func() { riak.shortLists = 1 })
-	n.says(command, 0, "11 keys in Riak, 11 here; 11 copied, 2 with siblings, 2 deleted in Riak\n", "pw is 2 in Riak and 0 here", "precommit is set")
-	n.says(command, 0, "0 copied, 11 here already")
+	n.says(command, 0, "11 keys in Riak, 11 in Cartwheel; 11 copied, 2 with siblings, 2 deleted in Riak\n", "pw is 2 in Riak but 0 in Cartwheel", "precommit is set")
+	n.says(command, 0, "0 copied, 11 already present")
 	for _, key := range names {
 		has(key, key)
 	}
@@ -90,7 +90,8 @@ func importObjects(n loneNode, riak *riakStandIn, command string) {
 	set("a b", riakText("changed"))
 	set("survivor", riakText("alive"), riakText("beside"))
 	set("..", riakTombstone)
-	n.says(command, 1, "1 copied", "3 left different", "1 only here", "rich: it was deleted here", "resolved: it has other values here")
+	n.says(command, 1, "1 copied", "3 different and left unchanged", "1 only in Cartwheel", "rich: the key was deleted in Cartwheel",
+		"resolved: the key has different values in Cartwheel")
 	has("resolved", "a")
 	has("a b", "a b")
 	has("survivor", "alive", "beside")
@@ -98,7 +99,7 @@ func importObjects(n loneNode, riak *riakStandIn, command string) {
 	has("resolved", "a", "b")
 	has("a b", "changed")
 	n.says("bucket drop --yes --type shop "+bucket.Name, 0)
-	n.says(command+" --replace", 0, "10 keys in Riak, 10 here; 10 copied")
+	n.says(command+" --replace", 0, "10 keys in Riak, 10 in Cartwheel; 10 copied")
 	has("siblings", "", rich.body, "twin", "twin")
 }
 
@@ -111,15 +112,16 @@ func importFailures(n loneNode, riak *riakStandIn, command string) {
 	riak.set("", "used", "k", riakText("v"))
 	riak.set("maps", "m", "k", riakText("v"))
 	n.says("put used mine v", 0)
-	n.says(command, 1, "5 keys in Riak, 1 here; 1 copied, 4 failed", "odd/large: ", "not UTF-8", "it is a counter", "keeps one value only",
-		"used: allow_mult is false in Riak and true here", "1 of 2 buckets are not as in Riak")
-	n.says(command+" --type maps", 1, "not imported: it holds the data type map")
-	n.says(command+" --bucket mistyped", 0, "Riak lists no key in it")
+	n.says(command, 1, "5 keys in Riak, 1 in Cartwheel; 1 copied, 4 failed", "odd/large: ", "not valid UTF-8",
+		"is a Riak counter", "keeps only one value per key",
+		"used: allow_mult is false in Riak but true in Cartwheel", "1 of 2 buckets do not match Riak")
+	n.says(command+" --type maps", 1, "not imported: the bucket holds the Riak data type map")
+	n.says(command+" --bucket mistyped", 0, "Riak lists no keys in this bucket")
 	n.says(command+" --type none", 1, `has no bucket type "none"`)
 	riak.locked(func() { riak.shortLists = 1 })
-	n.says(command+" --bucket used --retry-for 0s", 1, `read from Riak: the list is not complete: "timeout"`)
+	n.says(command+" --bucket used --retry-for 0s", 1, `read from Riak: the list is incomplete: "timeout"`)
 	n.says("import", 2, "--from-riak")
-	n.says("import --from-riak http://"+n.HTTP(0), 2, "both source and target")
+	n.says("import --from-riak http://"+n.HTTP(0), 2, "both the source and the target")
 	// With the two addresses mixed up, nothing is written to Riak.
 	if p, code := lab.Run(n.t, e2e.LongTimeout, e2e.Command{Args: []string{"import", "--from-riak", n.HTTP(0), "--endpoint", riak.url}}); code != 1 {
 		n.t.Errorf("into Riak: exit code %d: %s", code, p.Stderr.String())
@@ -133,11 +135,11 @@ func importGoesOn(n loneNode, riak *riakStandIn, command string) {
 	dir := n.t.TempDir()
 	command += " --retry-for 0s --checkpoint " + filepath.Join(dir, "state")
 	riak.locked(func() { riak.failsAfter = 1050 })
-	n.says(command, 1, "broken off", "read from Riak: ")
+	n.says(command, 1, "the import stopped after", "read from Riak: ")
 	// The first thousand keys are not read again. The margin is for requests of the first run that arrive late.
 	riak.locked(func() { riak.failsAfter, riak.reads = 500, 0 })
-	n.says(command+" --replace", 1, "not of this import")
-	n.says(command, 0, "1100 keys in Riak, 1100 here")
+	n.says(command+" --replace", 1, "belongs to a different import")
+	n.says(command, 0, "1100 keys in Riak, 1100 in Cartwheel")
 	if left := e2e.ReadDir(n.t, dir); len(left) > 0 {
 		n.t.Errorf("%v is left", left)
 	}

@@ -68,15 +68,15 @@ func TestRollingUpgrade(t *testing.T) {
 	endpoints := client.Config{Endpoints: []string{nodes[0].HTTP, nodes[1].HTTP, nodes[2].HTTP}, Cooldown: 100 * time.Millisecond}
 	w := startCounting(t, endpoints)
 	for i, says := range []string{
-		"versions differ: e2e on n1; older on n2, n3\n", "versions differ: e2e on n1, n2; older on n3\n",
-		"version: e2e on n1, n2, n3\ndowngrade to eaa17db: open\n",
+		"versions differ: e2e on n1; 0.1.0 on n2, n3\n", "versions differ: e2e on n1, n2; 0.1.0 on n3\n",
+		"version: e2e on n1, n2, n3\ndowngrade to 0.1.0: possible\n",
 	} {
 		w.await(t)
 		restartAs(t, nodes[i], lab)
-		tells(t, nodes[i], "all is well", "status", "--check")
+		tells(t, nodes[i], "healthy: all 3 members are up", "status", "--check")
 		tells(t, nodes[0], says, "status")
 		if i == 0 {
-			tells(t, nodes[0], "member n2 runs an earlier version", "tombstones", "--json")
+			tells(t, nodes[0], "member n2 runs an older version", "tombstones", "--json")
 		}
 	}
 	w.await(t)
@@ -89,7 +89,7 @@ func TestRollingUpgrade(t *testing.T) {
 			other.AwaitAlive(t, len(nodes))
 		}
 		if i < 2 {
-			tells(t, nodes[2], "all is well", "status", "--check")
+			tells(t, nodes[2], "healthy: all 3 members are up", "status", "--check")
 		}
 		w.await(t)
 		w.mayReread.Store(false) // from now on all members give contexts of the first form
@@ -132,7 +132,7 @@ func TestRollingRestartBehindProxy(t *testing.T) {
 	for _, n := range nodes {
 		w.await(t)
 		restartAs(t, n, lab)
-		tells(t, n, "all is well", "status", "--check")
+		tells(t, n, "healthy: all 3 members are up", "status", "--check")
 		e2e.Until(t, e2e.ShortTimeout, "the proxy uses "+n.Name+" again", func() error {
 			if n.Metric(t, `cartwheel_request_seconds_count{op="put"}`) == 0 && !t.Failed() {
 				return errors.New("it has had no write")
@@ -149,13 +149,13 @@ func TestDowngradeLimited(t *testing.T) {
 	first := firstLab(t)
 	n := lab.Cluster(t, 1)[0]
 	restartAs(t, n, lab, "--reap-after", "1s")
-	tells(t, n, "downgrade to eaa17db: open\n", "status")
+	tells(t, n, "downgrade to 0.1.0: possible\n", "status")
 	tells(t, n, "", "put", "b", "deleted", "v")
 	through(t, "DELETE", n.HTTP, "/buckets/b/keys/deleted", "", "Host", n.HTTP)
-	tells(t, n, "limited\n  tombstones were reaped", "status")
+	tells(t, n, "possible with restrictions\n  Tombstones have been reaped", "status")
 	restartAs(t, n, lab)
 	tells(t, n, "", "put", "b", "ended", "too late", "--ttl", "1ms")
-	tells(t, n, "limited\n  values expire", "status")
+	tells(t, n, "possible with restrictions\n  This cluster uses expiry", "status")
 	tells(t, n, "", "props", "sessions", "ttl=1ms")
 	is := func(key string, want int) {
 		t.Helper()
@@ -184,14 +184,14 @@ func TestDowngradeClosed(t *testing.T) {
 	tells(t, n, "", "put", "b", "k", "kept")
 	joined := lab.Node(t, "n3", t.TempDir(), "--join", n.Peer)
 	joined.Start(t)
-	tells(t, n, "on n1, n2, n3\ndowngrade to eaa17db: open\n", "status")
+	tells(t, n, "on n1, n2, n3\ndowngrade to 0.1.0: possible\n", "status")
 	restartAs(t, n, first)
 	tells(t, n, "kept", "get", "b", "k", "--r", "3")
 	restartAs(t, n, lab)
 
 	joined.Kill()
 	lab.Node(t, "n4", t.TempDir(), "--join", n.Peer, "--replace", "n3").Start(t)
-	tells(t, n, "closed\n  the ring has format 2", "status")
+	tells(t, n, "not possible\n  Version 0.1.0 cannot read this ring (format 2)", "status")
 	restartAs(t, n, first)
 	if code, err := n.Wait(t, e2e.ShortTimeout), n.Stderr.Has("format 2, this program knows format 1"); code != 1 || err != nil {
 		t.Errorf("the first version ended with %d: %v", code, err)
