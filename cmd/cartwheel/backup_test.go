@@ -35,8 +35,8 @@ func TestExitCodeOfAPartialBackup(t *testing.T) {
 	t.Setenv(endpointVariable, srv.URL)
 	dir := filepath.Join(t.TempDir(), "backup")
 	const gap = "gap in partition 1: too few owners could be read for n_val 3: member n2: it is down\n"
-	const summary = "cartwheel: the backup is partial: objects of 1 partition may be missing\n"
-	cartwheel(t, "", "backup", dir, "--retry-for", "0").expect(t, "backup", 1, "", "--partial saves what can be read")
+	const summary = "cartwheel: the backup is partial: objects may be missing from 1 partition\n"
+	cartwheel(t, "", "backup", dir, "--retry-for", "0").expect(t, "backup", 1, "", "use --partial to back up the data that can be read")
 	cartwheel(t, "", "backup", dir, "--retry-for", "0", "--partial").expect(t, "partial backup", 7, "", gap, summary)
 	cartwheel(t, "", "restore", dir, "--dry-run").expect(t, "dry run", 7, "", gap, summary)
 	cartwheel(t, "", "restore", dir).expect(t, "restore", 7, "", gap, summary)

@@ -21,12 +21,12 @@ func TestCertsRefusals(t *testing.T) {
 		run(line).expect(t, line, 2, "", words)
 	}
 	run("client x").expect(t, "no authority", 1, "", "certs init")
-	run("show").expect(t, "nothing to show", 1, "", "has no node.crt")
+	run("show").expect(t, "nothing to show", 1, "", "contains no node.crt")
 	run("init a=x b=y")
 	if err := os.Rename(filepath.Join(dir, "b", "node.key"), filepath.Join(dir, "a", "node.key")); err != nil {
 		t.Fatal(err)
 	}
-	if r := run("show"); r.code != 1 || !strings.Contains(r.stdout, "is not the key of") || !strings.Contains(r.stdout, "no such file") {
+	if r := run("show"); r.code != 1 || !strings.Contains(r.stdout, "does not match") || !strings.Contains(r.stdout, "no such file") {
 		t.Errorf("show: %+v", r)
 	}
 }

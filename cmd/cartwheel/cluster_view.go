@@ -86,7 +86,7 @@ func renderRepair(b *strings.Builder, r client.Repair, node string, p palette) {
 		fmt.Fprintf(b, format+"\n", args...)
 	}
 	for _, h := range r.Hints {
-		text := fmt.Sprintf("%s holds %d hints for %s", node, h.Count, printable(h.Owner))
+		text := fmt.Sprintf("%s holds %s for %s", node, plural(h.Count, "hint"), printable(h.Owner))
 		if h.Error != "" {
 			text += "; the last handoff failed: " + printable(h.Error)
 		}
@@ -110,11 +110,14 @@ func renderRepair(b *strings.Builder, r client.Repair, node string, p palette) {
 	}
 }
 
-func partitions(n int) string {
+func partitions(n int) string { return plural(int64(n), "partition") }
+
+// plural returns a count with its noun, such as "1 hint" or "2 hints".
+func plural(n int64, noun string) string {
 	if n == 1 {
-		return "1 partition"
+		return "1 " + noun
 	}
-	return fmt.Sprintf("%d partitions", n)
+	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // healthName returns the word that people see for a health state. JSON output keeps the released values.

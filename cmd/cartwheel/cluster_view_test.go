@@ -79,7 +79,7 @@ n1 is read-only: the disk is full
 	startAnswering(t, "/elsewhere", ``)
 	cartwheel(t, "", "status").expect(t, "no such page", 1, "", "there is no /cluster")
 	startAnswering(t, "/cluster", `no JSON`)
-	cartwheel(t, "", "status").expect(t, "no JSON", 1, "", "decode the answer")
+	cartwheel(t, "", "status").expect(t, "no JSON", 1, "", "decode the response")
 }
 
 const explainBody = `{"type":"default","bucket":"b/1","key":"k&2","partition":173,"n_val":3,"n":3,"ring_version":17,

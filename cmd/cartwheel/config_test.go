@@ -18,7 +18,7 @@ func configFile(t *testing.T, text string) string {
 
 func TestConfigCheckRefuses(t *testing.T) {
 	path := configFile(t, "nmae: x\nweight: x\n")
-	const mistake = `line 1: there is no setting "nmae"; did you mean name?`
+	const mistake = `line 1: unknown setting "nmae"; did you mean name?`
 	got := cartwheel(t, "", "config", "check", path)
 	if got.expect(t, "check", exitFailed, "", "configuration file "+path+", "+mistake+"\n", "line 2: weight"); strings.Count(got.stderr, "\n") != 2 {
 		t.Errorf("two mistakes: %s", got.stderr)

@@ -182,7 +182,7 @@ func TestCredentialFilesThatAreCutOff(t *testing.T) {
 	whole := string(certs.PEM(a.Certificate))
 	half := savedAs(t, whole+whole[:300])
 	for _, files := range []credentialFiles{{ca: half}, {cert: half, key: savedAs(t, whole)}} {
-		if _, err := files.read(); err == nil || err.Error() != half+" is cut off or damaged" {
+		if _, err := files.read(); err == nil || err.Error() != half+" is truncated or corrupt" {
 			t.Errorf("%+v: %v", files, err)
 		}
 	}

@@ -20,9 +20,6 @@ func isUnknownRoute(e *client.StatusError) bool {
 // isMemberDown reports whether a membership change was refused because a member is down. The phrase is a released text.
 func isMemberDown(e *client.QuorumError) bool { return strings.Contains(e.Message, "does not answer") }
 
-// isReplicaReason reports whether a line of a quorum failure says why one replica failed. The prefix is a released text.
-func isReplicaReason(line string) bool { return strings.HasPrefix(line, "Because: ") }
-
 // statusMessage returns a node's error message on one line. It removes the heading that Riak's format requires, and the
 // advice in a 401 or 429, because the command line gives its own. All three are released texts.
 func statusMessage(e *client.StatusError) string {

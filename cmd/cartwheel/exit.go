@@ -83,18 +83,17 @@ func report(w io.Writer, err error) int {
 // errorMessage is the description of an error for a user.
 type errorMessage struct {
 	problem string   // what happened
-	details []string // further statements from the node
 	advice  string   // what to do next; may be empty
-	reasons []string // why individual replicas failed
+	details []string // further lines from the node, such as why individual replicas failed
 }
 
-// String returns the message on one line, followed by an indented line for each reason.
+// String returns the problem and the advice on one line, followed by the details on indented lines.
 func (m errorMessage) String() string {
-	parts := append([]string{m.problem}, m.details...)
+	first := m.problem
 	if m.advice != "" {
-		parts = append(parts, m.advice)
+		first += "; " + m.advice
 	}
-	return strings.Join(append([]string{strings.Join(parts, "; ")}, m.reasons...), "\n  ")
+	return strings.Join(append([]string{first}, m.details...), "\n  ")
 }
 
 // sentence returns the full description of an error, including what to do next.
@@ -175,11 +174,7 @@ func describeQuorum(e *client.QuorumError, err error) errorMessage {
 	first, rest, _ := strings.Cut(e.Message, "\n")
 	m := errorMessage{problem: "quorum not reached: " + strings.TrimSuffix(plain(errors.New(first)), "."), advice: retryAdvice(e.RetryAfter)}
 	for line := range strings.Lines(rest) {
-		if line = plain(errors.New(strings.TrimSuffix(line, "\n"))); isReplicaReason(line) {
-			m.reasons = append(m.reasons, line)
-		} else {
-			m.details = append(m.details, strings.TrimSuffix(line, "."))
-		}
+		m.details = append(m.details, plain(errors.New(strings.TrimSuffix(line, "\n"))))
 	}
 	if a, ok := errors.AsType[advisedError](err); ok {
 		m.advice = `check "cartwheel status", or ` + a.advice
@@ -206,7 +201,7 @@ func describeList(e *client.ListError) errorMessage {
 	if errors.Is(e, client.ErrServerTimeout) || errors.Is(e.Err, context.DeadlineExceeded) {
 		why, advice = "the request timed out", "increase --timeout"
 	}
-	return errorMessage{problem: fmt.Sprintf("the list is incomplete after %d names: %s", e.Names, why), advice: advice}
+	return errorMessage{problem: fmt.Sprintf("the list is incomplete after %s: %s", plural(e.Names, "name"), why), advice: advice}
 }
 
 func describeStatus(e *client.StatusError) errorMessage {

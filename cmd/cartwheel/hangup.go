@@ -20,7 +20,7 @@ func outliveTerminal(log *slog.Logger, reload func()) (end func()) {
 	var listener sync.WaitGroup
 	listener.Go(func() {
 		for range hangups {
-			log.Info("received SIGHUP: reloading certificates, tokens and the settings tls, auth and client-rate")
+			log.Info("received SIGHUP: reloading certificates, tokens and the settings tls, auth, tokens, client-rate and insecure")
 			reload()
 		}
 	})

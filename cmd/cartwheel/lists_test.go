@@ -79,7 +79,7 @@ func TestListsThatAreNotComplete(t *testing.T) {
 	listNames(f, `{"error":"timeout"}`, "a")
 	cartwheel(t, "", "keys", "b").expect(t, "timeout", 5, "a\n", "timed out", "--timeout")
 	listNames(f, "{", "a")
-	cartwheel(t, "", "keys", "b").expect(t, "broken off", 1, "a\n", "ends early")
+	cartwheel(t, "", "keys", "b").expect(t, "broken off", 1, "a\n", "truncated")
 	for _, tc := range []struct {
 		status int
 		body   string

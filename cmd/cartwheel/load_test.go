@@ -95,10 +95,10 @@ func TestLoadNamesFailedLines(t *testing.T) {
 	if got.code != exitFailed || !strings.HasPrefix(got.stdout, "stored 2, failed 4 (") {
 		t.Errorf("got %+v", got)
 	}
-	want := `line 2: the JSON object ends early; each line must be one JSON object
+	want := `line 2: the JSON object is incomplete; each line must be one JSON object
 line 3: key "refused": the node rejected the request: the value is larger than 10 bytes
-line 4: it is longer than 24 MiB, more than any object can have
-line 5: key "c": unknown field "valeu"; --value valeu stores it as the value, --columns all fields as one JSON object
+line 4: the record is longer than 24 MiB, which exceeds the maximum object size
+line 5: key "c": unknown field "valeu"; use --value valeu to store it as the value, or --columns to store all fields as one JSON object
 cartwheel: standard input: 4 of 6 records could not be stored; 2 records were stored, so use --replace when you load the file again
 `
 	progress := regexp.MustCompile(`(?m)^\d+ stored, \d+ failed.*\n`) // a slow machine shows some

@@ -32,9 +32,9 @@ func TestLoadTables(t *testing.T) {
 	// What is ambiguous is said once, and nothing is stored.
 	puts := len(f.puts)
 	cartwheel(t, "", "load", file, "b").expect(t, "the wrong way round", exitUsage, "", "the file b does not exist, but "+file+" does, so the arguments may be swapped")
-	cartwheel(t, "", "load", "b", file).expect(t, "no key", exitFailed, "", "cartwheel: "+file+`: line 1: the header has no column "key", but "Id", "Name", "Age"; say which one is the key, such as --key Id`)
+	cartwheel(t, "", "load", "b", file).expect(t, "no key", exitFailed, "", "cartwheel: "+file+`: line 1: the header has no "key" column, only "Id", "Name", "Age"; choose the key column, for example with --key Id`)
 	cartwheel(t, "", "load", "b", file, "--columns", "--value", "x").expect(t, "two ways", exitUsage, "", "--columns cannot be combined with --value")
-	cartwheel(t, "", "load", "b", file, "--encoding", "x").expect(t, "no encoding", exitFailed, "", `the encoding "x" is not known`)
+	cartwheel(t, "", "load", "b", file, "--encoding", "x").expect(t, "no encoding", exitFailed, "", `unknown encoding "x"`)
 	if len(f.puts) != puts {
 		t.Error("something was stored")
 	}
@@ -45,7 +45,7 @@ func TestLoadSaysHowFarItCame(t *testing.T) {
 	start(t)
 	got := cartwheel(t, "key,value\na,1\nb,2\nc,\"3\nd,4\n", "load", "b", "-")
 	if got.code != exitFailed || !strings.HasPrefix(got.stdout, "stored 2, failed 0 (") ||
-		!strings.HasSuffix(got.stderr, "cartwheel: standard input, after line 3: the quoted text in line 4, column \"value\", does not end: a \" is missing, or the file is not complete; 2 records were stored, so use --replace when you load the file again\n") {
+		!strings.HasSuffix(got.stderr, "cartwheel: standard input, after line 3: the quoted field on line 4, column \"value\", is not closed: a \" is missing, or the file is truncated; 2 records were stored, so use --replace when you load the file again\n") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -143,7 +143,7 @@ func TestLoadSiblings(t *testing.T) {
 	}
 	many = false
 	got := cartwheel(t, in, "load", "c", "-")
-	if v := f.values("/buckets/c/keys/k"); got.code != exitFailed || len(v) != 0 || !strings.HasPrefix(got.stderr, `line 1: key "k": it has siblings, and this bucket keeps one value only`) {
+	if v := f.values("/buckets/c/keys/k"); got.code != exitFailed || len(v) != 0 || !strings.HasPrefix(got.stderr, `line 1: key "k": the key has siblings, but this bucket keeps only one value`) {
 		t.Errorf("%+v, %q", got, v)
 	}
 }

@@ -49,7 +49,7 @@ func newPlanCmd(remote *remote) *cobra.Command {
 		Use:   "plan",
 		Short: "Preview a membership change",
 		Long: `Show what "cluster commit" would do with the same flags, without changing anything. The plan lists
-how much data each member would receive and send, the expected duration, and any risks. Without
+how much data each member would receive and drop, the expected duration, and any risks. Without
 flags, the plan adds all nodes that are waiting to join.`,
 		Example: `  cartwheel cluster plan
   cartwheel cluster plan --leave n1 --join n4 --weight n2=2`,
@@ -266,7 +266,7 @@ func changeFailure(cmd *cobra.Command, err error) error {
 		if isMemberDown(e) {
 			advice = `start that member and try again, or force-remove all permanently failed members in one "cartwheel cluster remove"`
 		}
-		warn(cmd.ErrOrStderr(), "cartwheel: the cluster cannot make this change now: %s; %s", printable(plain(errors.New(e.Message))), advice)
+		warn(cmd.ErrOrStderr(), "cartwheel: %s; %s", printable(plain(errors.New(e.Message))), advice)
 		return codeError(exitQuorum)
 	}
 	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotImplemented {

@@ -101,7 +101,7 @@ func TestClusterChanges(t *testing.T) {
 	startChanging(t, 202, somePlan, `{"waiting":[]}`)
 	cartwheel(t, "", "cluster", "plan").expect(t, "nobody waits", exitFailed, "", "no node is waiting to join")
 	startChanging(t, 503, `{"error":"member n2 does not answer"}`, waiting)
-	if got := cartwheel(t, "", "cluster", "leave", "n1", "--yes"); got.code != exitQuorum || !strings.Contains(got.stderr, "cannot make this change now: member n2 does not answer") {
+	if got := cartwheel(t, "", "cluster", "leave", "n1", "--yes"); got.code != exitQuorum || !strings.Contains(got.stderr, "cartwheel: member n2 does not answer") {
 		t.Errorf("no majority: %+v", got)
 	}
 }
@@ -129,12 +129,12 @@ func TestClusterStatus(t *testing.T) {
 func TestRingSimulate(t *testing.T) {
 	picture := filepath.Join(t.TempDir(), "shares.svg")
 	got := cartwheel(t, "", "ring", "simulate", "--nodes", "40", "--partitions", "64", "--add", "1", "--svg", picture)
-	if got.code != exitDone || !strings.Contains(got.stdout, "members receive and send no data\n") || !strings.Contains(got.stdout, "transfer: ") {
+	if got.code != exitDone || !strings.Contains(got.stdout, "members are not affected\n") || !strings.Contains(got.stdout, "transfer: ") {
 		t.Errorf("%+v", got)
 	}
 	if svg, err := os.ReadFile(picture); err != nil || strings.Count(string(svg), "<title>") != 41 {
 		t.Errorf("%v: %.300s", err, svg)
 	}
-	cartwheel(t, "", "ring", "simulate", "--nodes", "0").expect(t, "no nodes", exitUsage, "", "use 1 to 1000 in all")
+	cartwheel(t, "", "ring", "simulate", "--nodes", "0").expect(t, "no nodes", exitUsage, "", "the total must be 1 to 1000 nodes")
 	cartwheel(t, "", "ring", "simulate", "--weights", "x").expect(t, "no weight", exitUsage, "", "a comma-separated list of whole numbers")
 }

@@ -148,9 +148,9 @@ func took(seconds float64) string {
 
 // renderForecast shows what a change does. Members for which nothing changes are counted once there are many.
 func renderForecast(f forecast.Forecast, p palette) string {
-	head := []string{"NAME", "ZONE", "WEIGHT", "PARTITIONS", "AFTER", "RECEIVES", "SENDS"}
+	head := []string{"NAME", "ZONE", "WEIGHT", "PARTITIONS", "AFTER", "RECEIVES", "DROPS"}
 	if worthSizes(f) {
-		head = append(head, "RECEIVES MIB", "SENDS MIB", "PEAK MIB")
+		head = append(head, "RECEIVES MIB", "DROPS MIB", "PEAK MIB")
 	}
 	rows, still := [][]cell{headCells(p, head...)}, 0
 	for _, m := range f.Members {
@@ -175,7 +175,7 @@ func renderForecast(f forecast.Forecast, p palette) string {
 		appendTable(&b, rows)
 	}
 	if still > 0 {
-		fmt.Fprintf(&b, "%d members receive and send no data\n", still)
+		fmt.Fprintf(&b, "%d members are not affected\n", still)
 	}
 	if len(f.Members) > 0 {
 		b.WriteString("\n" + balance(f) + movement(f))

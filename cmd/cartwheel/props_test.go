@@ -56,7 +56,7 @@ func TestProps(t *testing.T) {
 	}
 	*last = ""
 	cartwheel(t, "", "props", "b", "w=1", "alow-mult=false").expect(t, "typo", exitUsage, "", "unknown property alow-mult; did you mean allow_mult?")
-	cartwheel(t, "", "props", "b", "colour=red").expect(t, "unknown", exitUsage, "", "unknown property colour", "lists them")
+	cartwheel(t, "", "props", "b", "colour=red").expect(t, "unknown", exitUsage, "", "unknown property colour", "to list the properties")
 	if *last != "" {
 		t.Errorf("beside a typo this was changed: %s", *last)
 	}

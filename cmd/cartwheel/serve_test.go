@@ -15,14 +15,14 @@ func TestSettingsNameTheirOrigin(t *testing.T) {
 		want                        string // after the name of the command; FILE stands for the file
 	}{
 		{"variable", "CARTWHEEL_WEIGHT", "x", "", nil, `CARTWHEEL_WEIGHT: weight "x": `},
-		{"variable, out of range", "CARTWHEEL_WEIGHT", "101", "", nil, "CARTWHEEL_WEIGHT: weight 101: use 1 to 100"},
+		{"variable, out of range", "CARTWHEEL_WEIGHT", "101", "", nil, "CARTWHEEL_WEIGHT: weight 101: use a number from 1 to 100"},
 		{"variable, zero", "CARTWHEEL_N", "0", "", nil, "CARTWHEEL_N: n 0: use at least 1"},
-		{"variable, a slip", "CARTWHEEL_EXPCT", "3", "", nil, "CARTWHEEL_EXPCT is no setting; did you mean CARTWHEEL_EXPECT?"},
+		{"variable, a slip", "CARTWHEEL_EXPCT", "3", "", nil, "CARTWHEEL_EXPCT is not a known setting; did you mean CARTWHEEL_EXPECT?"},
 		{"variable, a word", "CARTWHEEL_LOG_LEVEL", "loud", "", nil, `CARTWHEEL_LOG_LEVEL: log-level "loud": `},
 		{"file", "", "", "weight: many", nil, `configuration file FILE, line 1: weight "many": `},
-		{"file, a time", "", "", "drain: 10", nil, `configuration file FILE, line 1: drain "10": use a time such as 10s, or 0`},
+		{"file, a time", "", "", "drain: 10", nil, `configuration file FILE, line 1: drain "10": use a duration such as 10s, or 0`},
 		{"file, a word", "", "", "durability: x", nil, `configuration file FILE, line 1: durability "x": `},
-		{"file, second mistake", "", "", "weight: 101", []string{"--partitions", "3"}, "configuration file FILE, line 1: weight 101: use 1 to 100; partitions 3: "},
+		{"file, second mistake", "", "", "weight: 101", []string{"--partitions", "3"}, "configuration file FILE, line 1: weight 101: use a number from 1 to 100; partitions 3: "},
 		{"variable beats file", "CARTWHEEL_WEIGHT", "102", "weight: 101", nil, "CARTWHEEL_WEIGHT: weight 102: "},
 		{"flag beats both", "CARTWHEEL_WEIGHT", "102", "weight: 101", []string{"--weight", "103"}, "weight 103: "},
 	} {

@@ -61,13 +61,15 @@ that the node holds for other nodes.`,
 
 // topNodes is what top reads of /cluster/nodes.
 type topNodes struct {
-	Nodes []struct {
-		Name     string   `json:"name"`
-		Answers  bool     `json:"answers"`
-		Memory   *float64 `json:"memory"`
-		DiskFree *float64 `json:"disk_free"`
-		Fenced   string   `json:"fenced"`
-	} `json:"nodes"`
+	Nodes []topNode `json:"nodes"`
+}
+
+type topNode struct {
+	Name     string   `json:"name"`
+	Answers  bool     `json:"answers"`
+	Memory   *float64 `json:"memory"`
+	DiskFree *float64 `json:"disk_free"`
+	Fenced   string   `json:"fenced"`
 }
 
 // topHistory is what top reads of /cluster/history.
@@ -134,6 +136,7 @@ func renderTop(s clusterStatus, nodes topNodes, history topHistory, p palette) s
 		}
 		rows = append(rows, append(row, cells(memory, disk)...))
 	}
+	slices.SortFunc(nodes.Nodes, func(a, b topNode) int { return strings.Compare(a.Name, b.Name) })
 	for _, n := range nodes.Nodes {
 		state := cell{stateUp, p.good}
 		switch {

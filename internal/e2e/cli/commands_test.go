@@ -98,10 +98,10 @@ func (c commands) types(t *testing.T) {
 	c.expect(t, []string{"type", "create", "solo"}, 1, "", "exists", "type update")
 	c.expect(t, []string{"type", "update", "solo", `{"props":{"r":1}}`}, 0, "")
 	c.expect(t, []string{"type", "update", "solo", `{"props":{"w":"foo"}}`}, 1, "", "not_valid_quorum")
-	c.expect(t, []string{"type", "update", "nope", `{"props":{"r":1}}`}, 3, "", "no type nope")
-	c.expect(t, []string{"type", "update", "default", `{"props":{"r":1}}`}, 1, "", "refused")
+	c.expect(t, []string{"type", "update", "nope", `{"props":{"r":1}}`}, 3, "", "the bucket type nope does not exist")
+	c.expect(t, []string{"type", "update", "default", `{"props":{"r":1}}`}, 1, "", "rejected")
 	c.expect(t, []string{"type", "create", "solo", "r=1"}, 2, "", "not of the form")
-	c.expect(t, []string{"type", "show", "nope"}, 3, "", "no type nope")
+	c.expect(t, []string{"type", "show", "nope"}, 3, "", "the bucket type nope does not exist")
 	c.expect(t, []string{"type", "list"}, 0, "baskets\ndefault\nsolo\nvotes\n")
 	var list struct{ Types []string }
 	out, _, code := c.run(t, "type", "list", "--json")
@@ -177,7 +177,7 @@ func (c commands) withoutANode(t *testing.T) {
 	c.expect(t, []string{"count", "odd", "--type", "solo"}, 5, "", "partition", "cartwheel status")
 	for _, args := range []string{"keys odd --type solo", "keys odd --type solo --sort", "keys odd --type solo --json", "buckets --type solo"} {
 		out, errs, code := c.run(t, strings.Fields(args)...)
-		if code != 5 || !strings.Contains(errs, "the list is not complete") || !strings.Contains(errs, "partition") || json.Valid([]byte(out)) {
+		if code != 5 || !strings.Contains(errs, "the list is incomplete") || !strings.Contains(errs, "partition") || json.Valid([]byte(out)) {
 			t.Errorf("%s: exit code %d, output %q, errors %q", args, code, out, errs)
 		}
 	}

@@ -153,7 +153,7 @@ func TestCommandsRefused(t *testing.T) {
 		words string
 	}{
 		{nil, "needs one of the commands"},
-		{[]string{"sevre"}, `did you mean serve`},
+		{[]string{"sevre"}, `did you mean "serve"`},
 		{[]string{"get", "b"}, "missing arguments"},
 		{[]string{"put", "b", "k", "v", "extra"}, "unexpected argument"},
 		{[]string{"get", "b", "k", "--endpoint", "ftp://x"}, "endpoint"},

@@ -88,9 +88,9 @@ func TestDataDirectoryUnusable(t *testing.T) {
 	for _, c := range []struct{ name, identity, words string }{
 		{"newer format", strings.Replace(string(good), `"format":1`, `"format":2`, 1), "newer"},
 		{"much newer format", `{"format":2000000000,"layout":{"of":"the future"}}`, "newer"},
-		{"damaged identity", "{", "damaged"},
-		{"empty identity", "", "damaged"},
-		{"no uuid", `{"format":1,"node":"me"}`, "damaged"},
+		{"damaged identity", "{", "corrupt"},
+		{"empty identity", "", "corrupt"},
+		{"no uuid", `{"format":1,"node":"me"}`, "corrupt"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if c.identity == string(good) {
@@ -180,7 +180,7 @@ func TestOtherCluster(t *testing.T) {
 
 	t.Run("new node that forms a cluster", func(t *testing.T) {
 		n := lab.Node(t, "n9", filepath.Join(t.TempDir(), "n9"), "--expect", "3", "--join", ours[0].Peer)
-		refusesToStart(t, n, "ring already", "without --expect it would join")
+		refusesToStart(t, n, "already bootstrapped", "without --expect to join")
 	})
 
 	// The member that comes back is told to join the other cluster; then the directory of the
@@ -251,5 +251,5 @@ func TestClonedDataDirectory(t *testing.T) {
 	if err := n.Ready(); err != nil {
 		t.Errorf("the original: %v", err)
 	}
-	e2e.Until(t, e2e.ShortTimeout, "the original speaks of the copy", func() error { return n.Stderr.Has("another process has the uuid") })
+	e2e.Until(t, e2e.ShortTimeout, "the original speaks of the copy", func() error { return n.Stderr.Has("another process is using this node's uuid") })
 }
