@@ -112,9 +112,9 @@ func TestChange(t *testing.T) {
 		"unknown member":    {`{"leave":["n9"]}`, 400, `there is no member \"n9\"`, ring.Change{}},
 		"who does not wait": {`{"join":["n9"]}`, 400, `there is no node waiting to join \"n9\"`, ring.Change{}},
 		"twice":             {`{"leave":["n3"],"remove":["n3"]}`, 400, `listed twice`, ring.Change{}},
-		"all":               {`{"leave":["n1","n2","n3"]}`, 400, `nobody would own the data`, ring.Change{}},
+		"all":               {`{"leave":["n1","n2","n3"]}`, 400, `no member would own the data`, ring.Change{}},
 		"weight 0":          {`{"weight":{"n1":0}}`, 400, `the weight of n1 must be 1 to 100, not 0`, ring.Change{}},
-		"weight 101":        {`{"weight":{"n1":101}}`, 400, `101, want 1..100`, ring.Change{}},
+		"weight 101":        {`{"weight":{"n1":101}}`, 400, `101, but must be 1 to 100`, ring.Change{}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, a := newChanger(t)
@@ -279,8 +279,8 @@ func TestRefusedChanges(t *testing.T) {
 		{`{"remove":["n1","n3"]}`, `data may be lost: two members are a write quorum; set \"force\": true`, 409},
 		{`{"remove":["n1","n3"],"plan":true}`, `"refused":["data may be lost`, 200},
 		{`{"remove":["n1","n3"],"force":true}`, `"refused":["data may be lost`, 202},
-		{`{"join":["n5"]}`, `n5 gets 0.0 MiB and has room for 0.0 MiB (it needs 0.0 MiB, with the room to compact); set \"force\"`, 409},
-		{`{"join":["n5"],"force":true}`, `"refused":["n5 gets`, 202},
+		{`{"join":["n5"]}`, `n5 would receive 0.0 MiB but has only 0.0 MiB available (it needs 0.0 MiB, including space for compaction); set \"force\"`, 409},
+		{`{"join":["n5"],"force":true}`, `"refused":["n5 would receive`, 202},
 	} {
 		c, a := newChanger(t)
 		used := 1e4

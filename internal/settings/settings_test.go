@@ -88,7 +88,7 @@ func TestCheck(t *testing.T) {
 		{"nothing for a number", "weight:\n", "line 1: weight has no value: use an integer, or remove the line"},
 		{"a word for a number", "weight: many\n", `line 1: weight "many": use an integer`},
 		{"a word for a truth", "insecure: yes\n", `line 1: insecure "yes": use true or false`},
-		{"out of range", "\nweight: 101\n", "line 2: weight 101: use 1 to 100"},
+		{"out of range", "\nweight: 101\n", "line 2: weight 101: use a number from 1 to 100"},
 		{"zero", "n: 0\n", "line 1: n 0: use at least 1"},
 		{"a space in an address", "join:\n- 10.0.0.1: 8099\n", "line 1: join has an item on line 2 that is not a string: use HOST:PORT without spaces"},
 		{"twice", "zone: a\nname: b\nzone: c\n", "line 3: zone is already set on line 1; remove one of the two lines"},
