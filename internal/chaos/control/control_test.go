@@ -105,10 +105,10 @@ func TestErrors(t *testing.T) {
 	}
 	for body, h := range map[string]http.Handler{
 		"is not the chaos controller of \"cartwheel dev": answer(404, "other", ""),
-		"responded with status 500: no JSON":       answer(500, Server, " no JSON\n"),
-		"responded with status 500: words":         answer(500, Server, `{"error":"words"}`),
-		"parse the response from":          answer(200, Server, "no JSON"),
-		"unexpected end of JSON":      answer(200, Server, `{"nodes":[`+strings.Repeat(" ", maxAnswer)+`]}`),
+		"responded with status 500: no JSON":             answer(500, Server, " no JSON\n"),
+		"responded with status 500: words":               answer(500, Server, `{"error":"words"}`),
+		"parse the response from":                        answer(200, Server, "no JSON"),
+		"unexpected end of JSON":                         answer(200, Server, `{"nodes":[`+strings.Repeat(" ", maxAnswer)+`]}`),
 	} {
 		if _, err := start(t, h).State(t.Context()); err == nil || !strings.Contains(strings.Replace(err.Error(), "but is not", "is not", 1), body) {
 			t.Errorf("%v, want %s", err, body)
