@@ -68,7 +68,7 @@ func TestRollingUpgrade(t *testing.T) {
 	endpoints := client.Config{Endpoints: []string{nodes[0].HTTP, nodes[1].HTTP, nodes[2].HTTP}, Cooldown: 100 * time.Millisecond}
 	w := startCounting(t, endpoints)
 	for i, says := range []string{
-		"versions differ: e2e on n1; 0.1.0 on n2, n3\n", "versions differ: e2e on n1, n2; 0.1.0 on n3\n",
+		"versions differ: 0.1.0 on n2, n3; e2e on n1\n", "versions differ: 0.1.0 on n3; e2e on n1, n2\n",
 		"version: e2e on n1, n2, n3\ndowngrade to 0.1.0: possible\n",
 	} {
 		w.await(t)
