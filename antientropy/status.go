@@ -163,3 +163,20 @@ func (k *Keeper) KeysPerPartition() float64 {
 	}
 	return float64(keys) / float64(max(1, counted))
 }
+
+// Keys returns the number of keys in the node's store, including tombstones and misplaced records. It reads the Merkle trees,
+// not the store, so known is false until the trees of all partitions are built.
+func (k *Keeper) Keys() (keys int64, known bool) {
+	parts := k.parts.Load()
+	if parts == nil {
+		return 0, false
+	}
+	for i := range *parts {
+		part := &(*parts)[i]
+		if _, ready := part.state(); !ready {
+			return 0, false
+		}
+		keys += part.keys()
+	}
+	return keys, true
+}

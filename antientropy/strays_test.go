@@ -75,3 +75,19 @@ func TestStrays(t *testing.T) {
 	clear(want)
 	check("dropped", n.k())
 }
+
+func TestKeys(t *testing.T) {
+	n := newCluster(t, 5, 16, 1, 3).nodes[0]
+	for i := range 100 {
+		n.store.put(nameOf("b", i), "v")
+	}
+	if keys, known := n.k().Keys(); known {
+		t.Errorf("%d keys are reported before the trees are built", keys)
+	}
+	n.build()
+	n.store.put(nameOf("b", 0), "overwritten")
+	n.store.put(nameOf("n1", 0), "v")
+	if keys, known := n.k().Keys(); !known || keys != 101 {
+		t.Errorf("Keys() = %d, %v, want 101", keys, known)
+	}
+}

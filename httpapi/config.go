@@ -92,6 +92,12 @@ type Member struct {
 	AllowMult   *bool  // it was started to keep siblings in buckets that do not say; nil: not known
 }
 
+// Usage is how much a node stores.
+type Usage struct {
+	Keys      int64 // including tombstones, excluding hints; -1 if the node has not counted them yet
+	DataBytes int64 // the size of the data, including writes that are only in the write-ahead log
+}
+
 // Sample is one number of /metrics.
 type Sample struct {
 	Name  string // without the prefix "cartwheel_"
@@ -119,6 +125,8 @@ type Config struct {
 	// Scrub asks all members about their scrubs, until ctx ends. With now each begins a round first. Nil answers such
 	// requests 501.
 	Scrub func(ctx context.Context, now bool) []MemberScrub
+	// Usage returns how much this node stores. If it is nil, /cluster/nodes reports these figures as unknown.
+	Usage func() Usage
 	// Tracer makes the spans of requests. Nil traces none.
 	Tracer *tracing.Tracer
 	// PlainContexts reports whether contexts must be as the first version wrote them, because a member still is

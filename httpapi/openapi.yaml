@@ -1612,6 +1612,9 @@ components:
               disk_free: {$ref: "#/components/schemas/Figure"}
               disk_floor: {$ref: "#/components/schemas/Figure"}
               disk_recovery_reserve: {$ref: "#/components/schemas/Figure"}
+              keys: {type: [integer, "null"], description: "The number of keys that the member stores, including tombstones and excluding hints. It is null while the member builds its Merkle trees, and for releases before 0.3.0."}
+              data_bytes: {type: [integer, "null"], description: "The size of the stored data, which is `disk_used` plus the recent writes that are only in the write-ahead log. It is null for releases before 0.3.0."}
+              tombstones: {type: [integer, "null"], description: "The number of tombstones that the member stores. It is null until the member has counted them, and for releases before 0.3.0."}
               fenced: {type: string, description: The reason why the member's store is in read-only mode.}
               silent: {type: [array, "null"], items: {type: string}, description: "The members that gossip reports as up, but that do not respond to this member's requests."}
               repair: {$ref: "#/components/schemas/Repair"}

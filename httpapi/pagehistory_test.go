@@ -113,6 +113,25 @@ func TestNodesTell(t *testing.T) {
 	}
 }
 
+// Members report how much they store. A figure is null if the member has not counted it yet or runs a release that omits it.
+func TestNodesReportUsage(t *testing.T) {
+	c := newCluster(t)
+	a, b := c.server(t), newCluster(t).server(t)
+	a.cfg.Usage = func() Usage { return Usage{Keys: -1, DataBytes: 1} }
+	b.cfg.Usage = func() Usage { return Usage{Keys: 42, DataBytes: 4096} }
+	c.others = map[string]func([]byte) []byte{
+		c.ring.Members()[1].UUID: tells(t, b),
+		c.ring.Members()[2].UUID: func([]byte) []byte { return []byte(`{"about": {"version": "e5a7d18", "disk_used": 7}}`) },
+	}
+	var view struct{ Nodes []map[string]json.RawMessage }
+	getJSON(t, a, "/cluster/nodes", &view)
+	for i, want := range []string{"null 1", "42 4096", "null null"} {
+		if got := string(view.Nodes[i]["keys"]) + " " + string(view.Nodes[i]["data_bytes"]); got != want {
+			t.Errorf("n%d reports keys and data_bytes as %s, want %s", i+1, got, want)
+		}
+	}
+}
+
 func must(data []byte, err error) []byte {
 	if err != nil {
 		panic(err)

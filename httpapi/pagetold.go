@@ -42,6 +42,11 @@ type about struct {
 	Silent      []string   `json:"silent"`                // members that are alive and do not answer this node
 	Repair      repairView `json:"repair"`
 	Runs        []string   `json:"runs"` // of its process, as dots have them
+
+	// Releases before 0.3.0 do not send these figures.
+	Keys       *int64 `json:"keys"`       // see Usage
+	DataBytes  *int64 `json:"data_bytes"` // see Usage
+	Tombstones *int64 `json:"tombstones"`
 }
 
 // Sample ends a row of the node's last minutes. The node calls it every [history.Every].
@@ -62,7 +67,7 @@ func (a *API) Note(e history.Event) { a.log.Note(e) }
 func (a *API) Tell(asked []byte) ([]byte, error) {
 	var q question
 	if err := json.Unmarshal(asked, &q); err != nil {
-		return nil, fmt.Errorf("malformed question: %w", err)
+		return nil, fmt.Errorf("malformed status request: %w", err)
 	}
 	return json.Marshal(a.tell(q))
 }
@@ -87,9 +92,21 @@ func (a *API) about() about {
 			}
 		}
 	}
+	if a.cfg.Usage != nil {
+		usage := a.cfg.Usage()
+		b.DataBytes = &usage.DataBytes
+		if usage.Keys >= 0 {
+			b.Keys = &usage.Keys
+		}
+	}
+	if a.cfg.Reaper != nil {
+		if reaping := a.cfg.Reaper.Status(); reaping.Counted {
+			b.Tombstones = &reaping.Tombstones
+		}
+	}
 	figures, err := a.metrics.registry.Gather()
 	if err != nil {
-		a.cfg.Logger.Warn("the figures of this node cannot be read", "err", err)
+		a.cfg.Logger.Warn("cannot read this node's metrics", "err", err)
 	}
 	for name, field := range map[string]**float64{
 		"process_start_time_seconds": &b.Started, "process_resident_memory_bytes": &b.Memory,
@@ -145,7 +162,7 @@ func (m *metrics) totals() history.Totals {
 func measure(v any) *dto.Metric {
 	var d dto.Metric
 	if err := v.(interface{ Write(*dto.Metric) error }).Write(&d); err != nil {
-		panic("httpapi: an instrument cannot be read: " + err.Error()) // it has no label that could be wrong
+		panic("httpapi: cannot read a metric: " + err.Error()) // it has no label that could be wrong
 	}
 	return &d
 }
@@ -218,7 +235,7 @@ func (h *hearsay) ask(ctx context.Context, a *API, r *ring.Ring) {
 		}
 		asked, err := json.Marshal(q)
 		if err != nil {
-			panic("httpapi: encode a question: " + err.Error())
+			panic("httpapi: cannot encode a status request: " + err.Error())
 		}
 		questions[m.UUID] = asked
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/httpapi"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/history"
 )
@@ -40,6 +41,15 @@ func (s *status) Ask(ctx context.Context, questions map[string][]byte) map[strin
 	}
 	asking.Wait()
 	return answers
+}
+
+// usage returns how much this node stores.
+func (n *Node) usage() httpapi.Usage {
+	keys, known := n.repair.keeper.Keys()
+	if !known {
+		keys = -1
+	}
+	return httpapi.Usage{Keys: keys, DataBytes: n.store.Stats().DataBytes}
 }
 
 // event keeps an event of a member for the page.

@@ -31,6 +31,7 @@ type Stats struct {
 	QueueBytes int64 // their size
 
 	TableBytes int64 // of the tables on disk, without logs; up to a second old
+	DataBytes  int64 // TableBytes plus the recent writes that are only in the write-ahead log
 	FreeBytes  int64 // of the file system; -1 if it cannot be known
 	FloorBytes int64 // the free-space reserve: with less free space the store is in read-only mode
 	// RecoveryBytes is how much of the reserve is left for recovering partitions (Merge.Recovery).
@@ -77,6 +78,7 @@ func (s *Store) Stats() Stats {
 	st.Reclaims, st.Reclaiming = s.stats.reclaims.Load(), s.reclaiming.Load()
 	st.QueueOps, st.QueueBytes = s.queue.load()
 	d, err := s.measureDisk()
+	st.DataBytes = d.data
 	if st.FloorBytes = d.reserve(); err == nil {
 		st.FreeBytes = d.free
 		st.RecoveryBytes = max(0, min(d.free, d.reserve())-minFreeFor(classRecovery, d.data, d.memTable))
