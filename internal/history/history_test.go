@@ -93,7 +93,8 @@ func TestOnce(t *testing.T) {
 	away := func(t int64, node string) Event {
 		return Event{Time: t, Node: node, Kind: "away", Text: "stopped answering"}
 	}
-	got := Once([]Event{away(9000, "n1"), away(7000, "n1"), away(7500, "n2"), away(30000, "n1")})
+	reworded := Event{Time: 8000, Node: "n1", Kind: "away", Text: "went down"}
+	got := Once([]Event{away(9000, "n1"), reworded, away(7000, "n1"), away(7500, "n2"), away(30000, "n1")})
 	if want := []Event{away(7000, "n1"), away(7500, "n2"), away(30000, "n1")}; !slices.Equal(got, want) {
 		t.Errorf("%+v", got)
 	}

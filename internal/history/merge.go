@@ -48,13 +48,14 @@ func Merge(nodes [][]Row) []Row {
 const sameWithin = 10 * time.Second
 
 // Once returns the events of many nodes in their order, each once: several nodes notice the same.
+// The text is not compared, because nodes of different releases describe the same kind of event in different words.
 func Once(events []Event) []Event {
 	events = slices.Clone(events)
 	slices.SortStableFunc(events, func(a, b Event) int { return cmp.Compare(a.Time, b.Time) })
 	var once []Event
 	for _, e := range events {
 		if !slices.ContainsFunc(once, func(o Event) bool {
-			return o.Node == e.Node && o.Kind == e.Kind && o.Text == e.Text && e.Time-o.Time < sameWithin.Milliseconds()
+			return o.Node == e.Node && o.Kind == e.Kind && e.Time-o.Time < sameWithin.Milliseconds()
 		}) {
 			once = append(once, e)
 		}
