@@ -31,7 +31,7 @@ func (a *API) getPage(x *exchange, r *http.Request) *failure {
 		url.Path = "/ui/"
 	}
 	if !ui.Serve(x, &page) {
-		return &failure{status: http.StatusNotFound, text: "the page has no such file"}
+		return &failure{status: http.StatusNotFound, text: "the web console has no such file"}
 	}
 	return nil
 }

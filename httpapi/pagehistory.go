@@ -106,7 +106,7 @@ func (a *API) getHistory(x *exchange, r *http.Request) *failure {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	since, notNumber := strconv.ParseFloat(cmp.Or(q.Get("since"), "0"), 64)
 	if err != nil || notNumber != nil || math.IsNaN(since) {
-		return bad(badParameter, "since is a time in unix seconds, as an earlier answer has it")
+		return bad(badParameter, "since must be a time in Unix seconds, such as the value of \"now\" in an earlier response")
 	}
 	now := time.Now()
 	v := historyView{Now: seconds(now.UnixMilli()), Every: history.Every.Seconds(), Columns: historyColumns,

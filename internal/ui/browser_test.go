@@ -27,6 +27,7 @@ type node struct {
 type value struct {
 	body    string
 	header  http.Header // of the write
+	query   string      // of the write
 	version int
 }
 
@@ -41,6 +42,8 @@ func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "not now", http.StatusConflict)
 	case r.URL.Path == "/buckets/b/props":
 		_, _ = fmt.Fprintf(w, `{"props": {"allow_mult": true, "n_val": %d}}`, n.copies)
+	case r.URL.Path == "/buckets/b/keys":
+		_, _ = io.WriteString(w, `{"keys": []}`)
 	case strings.HasPrefix(r.URL.Path, "/buckets/"):
 		n.object(w, r)
 	default:
@@ -55,7 +58,7 @@ func (n *node) object(w http.ResponseWriter, r *http.Request) {
 		if err != nil {
 			panic(err)
 		}
-		n.values[r.URL.Path] = &value{body: string(body), header: r.Header, version: v.version + 1}
+		n.values[r.URL.Path] = &value{body: string(body), header: r.Header, query: r.URL.RawQuery, version: v.version + 1}
 		w.WriteHeader(http.StatusNoContent)
 		return
 	}
@@ -64,6 +67,9 @@ func (n *node) object(w http.ResponseWriter, r *http.Request) {
 	h.Set("X-Riak-Vclock", fmt.Sprint("c", v.version))
 	h.Set("ETag", fmt.Sprintf(`"v%d"`, v.version))
 	h.Set("X-Riak-Meta-Owner", v.header.Get("X-Riak-Meta-Owner"))
+	if expires := v.header.Get("X-Cartwheel-Expires"); expires != "" {
+		h.Set("X-Cartwheel-Expires", expires)
+	}
 	_, _ = io.WriteString(w, v.body)
 }
 
@@ -81,7 +87,7 @@ func (n *node) cluster(w http.ResponseWriter, r *http.Request) {
 			answer["settled"], answer["members"].([]object)[0]["status"] = false, "leaving"
 		}
 	case "/cluster/change":
-		answer = object{"open": true, "stage": "copying", "copies": 9, "left": 4, "seconds_left": 30}
+		answer = object{"open": n.leaves, "stage": "copying", "leaving": []string{"n1"}, "copies": 9, "left": 4, "seconds_left": 30}
 	case "/cluster/ring":
 		answer = object{"ring_version": 1, "n": 1, "members": []string{"n1"}, "owners": make([][1]int, 1024)}
 	case "/cluster/nodes":
@@ -140,10 +146,10 @@ func TestTypedTextStays(t *testing.T) {
 		n.values[path] = &value{body: "of another page", header: http.Header{"X-Riak-Meta-Owner": {"bert"}}, version: 7}
 	})
 	b.Until("word of the other write", `document.querySelector(".notice")`, soon)
-	press(t, b, "Read again")
+	press(t, b, "Refresh")
 	b.Until("the other value beside what was typed", there+` && document.querySelector(".value pre").textContent === "of another page"`, soon)
 
-	press(t, b, "Skip to the content")
+	press(t, b, "Skip to content")
 	b.Until("the same place", `document.activeElement.id === "main" && location.hash === "#/data/b/k"`, soon)
 	press(t, b, "Cluster")
 	b.Until("the cluster", `document.querySelector(".members")`, soon)
@@ -151,10 +157,10 @@ func TestTypedTextStays(t *testing.T) {
 	b.Until("the text after a look at the cluster", there, soon)
 
 	n.set(func() { n.dead = true })
-	press(t, b, "Read again")
+	press(t, b, "Refresh")
 	b.Until("the text without the node", there+` && document.querySelector(".object .wrong")`, soon)
 	press(t, b, "Write")
-	b.Until("word of the write", `document.querySelector(".editor .wrong")?.textContent.startsWith("No answer")`, soon)
+	b.Until("word of the write", `document.querySelector(".editor .wrong")?.textContent.startsWith("The node did not respond")`, soon)
 	n.set(func() { n.dead = false })
 	press(t, b, "Write")
 	b.Until("the write", `document.querySelector(".editor .done")`, soon)
@@ -183,7 +189,7 @@ func TestPropertiesAreThoseThatHold(t *testing.T) {
 		  if (e.options) e.selectedIndex = 1; else e.value = 2;
 		  return e.dispatchEvent(new Event("change"));
 		})()`, control))
-		b.Until("the refusal", fmt.Sprintf(`document.querySelector(".props .wrong")?.textContent === "Refused with 409: not now" &&
+		b.Until("the refusal", fmt.Sprintf(`document.querySelector(".props .wrong")?.textContent === "The request failed with status 409: not now" &&
 		  document.activeElement.matches(".settings %s") && document.querySelector(".settings select").selectedIndex === 0 && document.querySelector(".settings input").value === "3"`, control), soon)
 	}
 	n.set(func() { n.copies = 5 })
@@ -224,5 +230,6 @@ func TestChangeIsShown(t *testing.T) {
 	b := browsertest.Open(t)
 	b.Go(s.URL+"/ui/", "header nav")
 	b.Until("the member's state", `document.querySelector("[data-name=State]")?.textContent === "leaving"`, soon)
-	b.Until("the progress", `!!document.querySelector(".tasks")?.textContent.includes("4 of 9 copies left, about 30")`, soon)
+	expectText(b, ".rebalancing", "n1 is leaving", "5 of 9 partition replicas transferred or verified, about 30 s left")
+	expectText(b, ".marker.busy", "leaving")
 }

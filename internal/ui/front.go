@@ -78,11 +78,11 @@ func (f *Front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		name, path, _ = strings.Cut(rest, "/")
 		path = "/" + path
 		if node = f.nodes[name]; node == nil {
-			http.Error(w, "there is no node "+name, http.StatusNotFound)
+			http.Error(w, "the local cluster has no node named "+name, http.StatusNotFound)
 			return
 		}
 	} else if node = f.live(r.Context()); node == nil {
-		http.Error(w, "no node answers", http.StatusBadGateway)
+		http.Error(w, "no node of the local cluster is ready to serve requests", http.StatusBadGateway)
 		return
 	}
 	out := r.Clone(context.WithValue(r.Context(), target{}, node))

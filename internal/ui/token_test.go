@@ -49,22 +49,22 @@ func TestSignInAndOut(t *testing.T) {
 	}
 	b.Go(s.URL+"/ui/#/data/b/k", ".sign-in")
 	signIn("two wörds")
-	says("A token is one word")
+	says("This is not a valid token")
 	signIn("wrong")
-	says("does not know this token")
+	says("rejected this token")
 	b.Shoot("sign-in")
 	signIn(" reader ")
 	says("private")
 	b.Until("the token in sessionStorage alone",
 		`sessionStorage.length === 1 && !localStorage.length && !document.cookie && !document.body.innerHTML.includes("reader")`, soon)
 	press(t, b, "Write")
-	says("Not allowed: reader may only read b")
+	says("Permission denied: reader may only read b")
 
 	b.Go(s.URL+"/ui/?again#/data/b/picture", "header nav a")
 	b.Until("a picture, without signing in again", `document.querySelector(".value img")?.naturalWidth === 7`, soon)
 	browsertest.Eval[string](b, `location.hash = "#/data/other/k"`)
 	b.Until("the refusal, and no editor",
-		`document.querySelector(".wrong")?.textContent.startsWith("Not allowed") && !document.querySelector("textarea")`, soon)
+		`document.querySelector(".wrong")?.textContent.startsWith("Permission denied") && !document.querySelector("textarea")`, soon)
 
 	<-refused // of the wrong token
 	press(t, b, "Sign out")

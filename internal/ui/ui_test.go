@@ -51,7 +51,7 @@ func TestPageIsWhole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const most = 150 << 10
+	const most = 200 << 10
 	size := 0
 	names := regexp.MustCompile(`(?:from "|import\("|(?:src|href)=")\.?/?([\w.-]+)"`)
 	for _, e := range entries {
@@ -130,13 +130,13 @@ func TestFront(t *testing.T) {
 	}
 	ask("/buckets/b/keys/a%2Fb%20c?w=2", "n1", "/buckets/b/keys/a%2Fb%20c?w=2 body")
 	ask("/via/n2/buckets/b/keys/a%2Fb", "n2", "/buckets/b/keys/a%2Fb body")
-	ask("/via/n3/", "", "there is no node n3")
+	ask("/via/n3/", "", "the local cluster has no node named n3")
 	nodes["n1"].Close()
 	f.since = f.since.Add(-signLasts)
 	ask("/x", "n2", "/x body")
 	nodes["n2"].Close()
 	f.since = f.since.Add(-signLasts)
-	ask("/x", "", "no node answers")
+	ask("/x", "", "no node of the local cluster is ready to serve requests")
 	for what, h := range map[string]http.Handler{"true": f, "false": page} {
 		body, err := io.ReadAll(get(t, h, "GET", "/ui/front.json").Body)
 		if err != nil || !strings.Contains(string(body), `"chaos": `+what) {

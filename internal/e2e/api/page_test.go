@@ -2,6 +2,8 @@ package api
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -70,25 +72,24 @@ const notRead = "Failed to load resource"
 func TestPage(t *testing.T) {
 	t.Parallel()
 	p, d := openPage(t)
-	p.says("All is well.")
-	p.says("5 nodes answer")
-	p.readable()
+	p.says("The cluster is healthy")
+	p.says("All 5 nodes are up")
 	if os.Getenv(browsertest.ShotsEnv) != "" {
 		p.pose(d)
 	}
-	p.Shoot("cluster")
+	p.shows(row("n2"), d.HTTP(1), "up")
+	p.inspect("cluster")
 	p.quiet()
 
 	p.press("Lab")
-	p.says("Why two of three are enough")
+	p.says("Quorums, step by step")
 	for _, step := range []string{"Write “green”", "Read with R = 2", "Kill", "Write “black”", "Read with R = 2, then R = 3", "Start", "Write both", "Write “mint and chai”"} {
 		find := fmt.Sprintf(`[...document.querySelectorAll(".story li.present button.main")].find((e) => e.textContent.startsWith(%q) && !e.disabled)`, step)
 		p.Until("the step "+step, find, e2e.ShortTimeout)
 		browsertest.Eval[bool](p.Browser, "("+find+").click() || true")
 	}
-	p.says("That was all.")
-	p.readable()
-	p.Shoot("lab")
+	p.says("You have completed all steps.")
+	p.inspect("lab")
 	p.tryLatency()
 	p.quiet(notRead)
 
@@ -100,43 +101,116 @@ func TestPage(t *testing.T) {
 		}
 	}
 	p.Go(p.base+"/ui/?again#/data/carts/anna", "header nav")
-	p.says("2 values stand side by side")
+	p.says("This key has 2 siblings.")
 	p.says("<script>bread</script>")
-	p.readable()
-	p.Shoot("siblings")
-	p.press("Write once")
-	p.says("One value.")
+	p.inspect("siblings")
+	p.press("Resolve siblings")
+	p.says("This key has one value.")
 	if r, err := client.Ask(node, "GET", "?r=all", "", ""); err != nil || r.Status != 200 || r.Body != "milk\n<script>bread</script>\neggs" {
 		t.Errorf("after the merge: %+v, %v", r, err)
 	}
 	p.quiet(notRead)
 
 	p.press("Cluster")
-	p.says("All is well.")
+	p.says("The cluster is healthy")
 	if err := d.Chaos("kill", "n1"); err != nil { // which has answered for the page so far
 		t.Fatal(err)
 	}
 	start := time.Now()
-	p.Until("the node to be named", `document.querySelector(".verdict h1").textContent.startsWith("n1 ")`, e2e.ShortTimeout)
+	p.Until("the node to be named", `document.querySelector(".verdict h1").textContent.startsWith("Degraded: n1 ")`, e2e.ShortTimeout)
 	t.Logf("the page named the dead node after %v", time.Since(start))
-	p.says("n1 is away")
-	p.Shoot("away")
-	p.View(390, 844, "dark")
-	p.readable()
-	p.Shoot("phone")
+	p.says("Degraded: n1 is down")
+	p.checkOutage(d)
 	p.quiet(notRead)
+}
+
+// checkOutage checks how the console shows that n1 is down, and the hints that other nodes store for it.
+func (p *page) checkOutage(d *e2e.Dev) {
+	p.t.Helper()
+	for i := range 40 {
+		p.put(d.HTTP(1), fmt.Sprint("/buckets/outage/keys/k", i), "value")
+	}
+	p.shows(row("n1"), "down")
+	p.shows(".wheel", "4/5", "n1 is down")
+	p.Until("a cross on the marker of n1 only", `[...document.querySelectorAll(".marker:has(.cross) > text")].map((e) => e.textContent).join() === "n1"`, e2e.ShortTimeout)
+	p.shows(".members", "for n1")
+	p.shows(".tasks", "Storing hints for n1")
+	p.inspect("down")
+	p.press("n1")
+	p.shows(".heading", "n1 has been down")
+	p.shows(".figures", "Other nodes store")
+	p.inspect("node-down")
+	p.press("Nodes")
+	p.shows(".members", "for n1")
+	browsertest.Eval[bool](p.Browser, `[...document.querySelectorAll(".members tr")].find((e) => e.textContent.includes("for n1")).querySelector("a").click() || true`)
+	p.shows("table.hints", "n1")
+	p.inspect("node")
+}
+
+// row returns the selector of the table row for a node, a bucket or a key.
+func row(name string) string { return fmt.Sprintf("tr[data-key='%s']", name) }
+
+// shows waits until the element contains all the texts.
+func (p *page) shows(selector string, texts ...string) {
+	p.t.Helper()
+	for _, text := range texts {
+		p.Until(text+" in "+selector, fmt.Sprintf("document.querySelector(%q).textContent.includes(%q)", selector, text), e2e.ShortTimeout)
+	}
+}
+
+// enter changes a form field as a user would.
+func (p *page) enter(selector, value string) {
+	p.t.Helper()
+	p.Until(selector, fmt.Sprintf(`(() => {
+	  const field = document.querySelector(%q);
+	  field.value = %q;
+	  return field.dispatchEvent(new Event("input")) && field.dispatchEvent(new Event("change"));
+	})()`, selector, value), e2e.ShortTimeout)
+}
+
+// send sends a request that must succeed, and returns the headers of the response. The header arguments are names and values in turn.
+func (p *page) send(method, address, path, body string, header ...string) http.Header {
+	p.t.Helper()
+	request, err := http.NewRequestWithContext(p.t.Context(), method, "http://"+address+path, strings.NewReader(body))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	request.Header.Set("Content-Type", "text/plain")
+	for i := 0; i < len(header); i += 2 {
+		request.Header.Set(header[i], header[i+1])
+	}
+	response, err := lab.HTTP.Do(request)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if text, err := io.ReadAll(response.Body); err != nil || response.StatusCode > http.StatusMultipleChoices {
+		p.t.Fatalf("%s %s: status %d: %s (%v)", method, path, response.StatusCode, text, err)
+	}
+	return response.Header
+}
+
+func (p *page) put(address, path, body string, header ...string) {
+	p.t.Helper()
+	p.send(http.MethodPut, address, path, body, header...)
+}
+
+// inspect checks that the current view is readable in both themes and on a phone, and saves screenshots if they are requested.
+func (p *page) inspect(name string) {
+	p.t.Helper()
+	for _, screen := range []struct {
+		suffix, scheme string
+		width, height  int64
+	}{{"-dark", "dark", 1280, 800}, {"-phone", "dark", 390, 844}, {"", "light", 1280, 800}} {
+		p.View(screen.width, screen.height, screen.scheme)
+		p.readable()
+		p.Shoot(name + screen.suffix)
+	}
 }
 
 // tryLatency uses the Lab's latency controls, and leaves the network without delays.
 func (p *page) tryLatency() {
 	p.t.Helper()
-	enter := func(field, value string) {
-		browsertest.Eval[bool](p.Browser, fmt.Sprintf(`(() => {
-		  const e = document.querySelector(".latency [name=%s]");
-		  e.value = %q;
-		  return e.dispatchEvent(new Event("change"));
-		})()`, field, value))
-	}
 	shows := func(link, roundTrip string) {
 		p.t.Helper()
 		p.Until(link+" with "+roundTrip, fmt.Sprintf(`document.querySelector("[aria-label='Cut the link between %s (round trip %s)']")`,
@@ -146,12 +220,11 @@ func (p *page) tryLatency() {
 	shows("n1 and n3", "60 ms")
 	p.press("Set delay") // 50 ms on all links of n1
 	shows("n1 and n3", "110 ms")
-	enter("to", "n2")
-	enter("jitter", "5")
+	p.enter(".latency [name=to]", "n2")
+	p.enter(".latency [name=jitter]", "5")
 	p.press("Set delay")
 	shows("n1 and n2", "120 ± 5 ms")
-	p.readable()
-	p.Shoot("latency")
+	p.inspect("latency")
 	p.press("Remove") // the first entry is the delay between n1 and n2
 	shows("n1 and n2", "70 ms")
 	p.press("Heal all")
@@ -160,15 +233,15 @@ func (p *page) tryLatency() {
 	p.Until("no delays", `!document.querySelector(".round-trip")`, e2e.ShortTimeout)
 }
 
-// pose gives the page something to show for its picture.
+// pose sends requests for a minute, so that the table and the charts have something to show in the screenshots.
 func (p *page) pose(d *e2e.Dev) {
-	for i := range 1500 {
-		o := e2e.Object{Bucket: "carts", Key: fmt.Sprint("user-", i%40), Client: lab.HTTP}
-		node := &e2e.Node{HTTP: d.HTTP(i % 5)}
-		for _, method := range []string{"PUT", "GET", "GET", "GET"}[i%2:] {
-			if _, err := o.Ask(node, method, "", "", "milk"); err != nil {
-				p.t.Fatal(err)
-			}
+	p.press("1 min")
+	value := strings.Repeat("milk, eggs, bread\n", 40)
+	for i, start := 0, time.Now(); time.Since(start) < time.Minute; i++ {
+		path := fmt.Sprint("/buckets/carts/keys/user-", i)
+		p.put(d.HTTP(i%5), path, value)
+		for range 3 {
+			p.send(http.MethodGet, d.HTTP(i%5), path, "")
 		}
 	}
 }

@@ -1,8 +1,9 @@
 // What the page asks the node, and how the same is said with curl.
 
+import { ms, plural } from "./dom.js";
 import { credentials, rejected, session } from "./token.js";
 
-const quote = (t) => /^[\w@%+=:,./-]+$/.test(t) ? t : "'" + t.replaceAll("'", "'\\''") + "'";
+export const quote = (t) => /^[\w@%+=:,./-]+$/.test(t) ? t : "'" + t.replaceAll("'", "'\\''") + "'";
 const segment = (t) => encodeURIComponent(t).replace(/^\.+$/, (dots) => dots.replaceAll(".", "%2E"));
 
 /** Buckets of other types than the default have their own paths. */
@@ -11,6 +12,13 @@ const root = (type) => type === "default" ? "" : `/types/${segment(type)}`;
 export const bucketsPath = (type) => `${root(type)}/buckets`;
 export const keyPath = (bucket, key, type = "default") => `${root(type)}/buckets/${segment(bucket)}/keys/${segment(key)}`;
 export const propsPath = (type, bucket) => bucket ? `${root(type)}/buckets/${segment(bucket)}/props` : `/types/${segment(type)}/props`;
+
+/** @type {(name: ?string) => boolean} Browsers remove these names from a path, even if they are percent-encoded. */
+export const isDotSegment = (name) => name === "." || name === "..";
+
+/** @type {(type: string, ...names: string[]) => string} The address of a bucket or key in the Data view. */
+export const dataLink = (type, ...names) =>
+  ["#/data", ...names.filter(Boolean).map(encodeURIComponent)].join("/") + (type === "default" ? "" : `?type=${encodeURIComponent(type)}`);
 
 /** Whether a text can be pasted into a terminal: it is short, and none of its characters steers one. */
 const pastes = (t) => t.length < 4096 && !/[\0-\x08\x0b-\x1f\x7f-\x9f]/.test(t);
@@ -29,16 +37,60 @@ export function curl(method, path, { headers = {}, body, at, show = "" } = {}) {
   return words.join(" ");
 }
 
-/** Sends a request. via names the node that is to answer (only where /via exists). Never throws: status 0 is no answer. */
-export async function send(method, path, { headers = {}, body, via, timeout = 70000 } = {}) {
-  const began = performance.now(), { token } = session;
+/**
+ * @typedef {object} Reply
+ * @property {number} status It is 0 if there was no response.
+ * @property {Headers} headers
+ * @property {Uint8Array} data
+ * @property {boolean} [truncated] Whether the body was longer than maxBytes.
+ * @property {number} took Milliseconds.
+ * @property {?Object<string, string | number>} [receipt]
+ * @property {string} [error] Why there was no response.
+ */
+
+/**
+ * Sends a request, and never throws.
+ * @param {string} method
+ * @param {string} path
+ * @param {object} [options]
+ * @param {Object<string, string>} [options.headers]
+ * @param {string | Blob} [options.body]
+ * @param {string} [options.via] The node that should coordinate the request. This works only under "cartwheel dev --chaos".
+ * @param {number} [options.timeout] Milliseconds.
+ * @param {AbortSignal} [options.signal]
+ * @param {number} [options.maxBytes] The download of a successful response stops after this many bytes.
+ * @returns {Promise<Reply>}
+ */
+export async function send(method, path, { headers = {}, body, via, timeout = 70000, signal, maxBytes } = {}) {
+  const began = performance.now(), { token } = session, deadline = AbortSignal.timeout(timeout);
   try {
-    const r = await fetch((via ? `/via/${encodeURIComponent(via)}` : "") + path, { method, headers: { ...headers, ...credentials() }, body, cache: "no-store", signal: AbortSignal.timeout(timeout) });
+    const r = await fetch((via ? `/via/${encodeURIComponent(via)}` : "") + path, {
+      method, headers: { ...headers, ...credentials() }, body, cache: "no-store", signal: signal ? AbortSignal.any([signal, deadline]) : deadline });
     if (r.status === 401) rejected(token);
-    const data = new Uint8Array(await r.arrayBuffer());
-    return { status: r.status, headers: r.headers, data, took: performance.now() - began, receipt: receipt(r.headers.get("X-Cartwheel-Receipt")) };
+    const content = maxBytes && r.ok && r.body ? await readStart(r.body, maxBytes) : { data: new Uint8Array(await r.arrayBuffer()) };
+    return { status: r.status, headers: r.headers, ...content, took: performance.now() - began, receipt: receipt(r.headers.get("X-Cartwheel-Receipt")) };
   } catch (e) {
     return { status: 0, headers: new Headers(), data: new Uint8Array(), took: performance.now() - began, error: String(e.message || e) };
+  }
+}
+
+/**
+ * Reads up to maxBytes of a stream and cancels the rest.
+ * @param {ReadableStream<Uint8Array>} stream
+ * @param {number} maxBytes
+ * @returns {Promise<{data: Uint8Array, truncated: boolean}>}
+ */
+async function readStart(stream, maxBytes) {
+  const reader = stream.getReader(), data = new Uint8Array(maxBytes);
+  for (let length = 0; ;) {
+    const { done, value: chunk } = await reader.read();
+    if (done) return { data: data.subarray(0, length), truncated: false };
+    data.set(chunk.subarray(0, maxBytes - length), length);
+    length += chunk.length;
+    if (length > maxBytes) {
+      await reader.cancel();
+      return { data, truncated: true };
+    }
   }
 }
 
@@ -54,11 +106,12 @@ export function parsed(r) {
 }
 
 /** What became of a write or another change that did not succeed. */
-export const refused = (r) => r.status === 403 ? `Not allowed: ${reason(r)}` : r.status ? `Refused with ${r.status}: ${reason(r)}` : `No answer, so it may have been done or not (${r.error}).`;
+export const refused = (r) => r.status === 403 ? `Permission denied: ${reason(r)}` : r.status ? `The request failed with status ${r.status}: ${reason(r)}`
+  : `The node did not respond (${r.error}), so the change may or may not have been applied.`;
 
 /** Why a request failed, in the node's own words. */
 export function reason(r) {
-  if (!r.status) return `no answer (${r.error})`;
+  if (!r.status) return `the node did not respond (${r.error})`;
   const t = text(r.data).trim();
   try { return JSON.parse(t).error || t; } catch { return t || `status ${r.status}`; }
 }
@@ -73,11 +126,16 @@ function receipt(header) {
   return out;
 }
 
-/** The receipt in words. */
-export function met(r, verb) {
+/**
+ * Describes the receipt of a successful request in a sentence.
+ * @param {Reply} reply
+ * @param {"read" | "write"} kind
+ * @returns {string}
+ */
+export function met({ receipt: r, took }, kind) {
   if (!r) return "";
-  const who = r.fallbacks ? `${r.primaries} owner${r.primaries === 1 ? "" : "s"} and ${r.fallbacks} stand-in${r.fallbacks === 1 ? "" : "s"}` : `${r.primaries} of ${r.n} owners`;
-  return `${who} ${verb} in time`;
+  const nodes = r.fallbacks ? `${plural(r.primaries, "owner")} and ${plural(r.fallbacks, "fallback node")}` : `${r.primaries} of ${plural(r.n, "replica")}`;
+  return `${kind === "read" ? "Read from" : "Acknowledged by"} ${nodes} in ${ms(took)}.`;
 }
 
 /** The values of an answer: one, or the parts of multipart/mixed. */

@@ -5,7 +5,9 @@ import { json, parsed, send } from "./api.js";
 import { session, signInView, signOut } from "./token.js";
 import { verdict } from "./verdict.js";
 import { clusterView } from "./cluster.js";
+import { nodeView } from "./node.js";
 import { dataView, openData } from "./data.js";
+import { cancelListing } from "./listing.js";
 import { labView } from "./lab.js";
 
 const EVERY = 2000, KEEP = 900; // ms between questions; seconds of history
@@ -13,7 +15,7 @@ const EVERY = 2000, KEEP = 900; // ms between questions; seconds of history
 export const state = {
   cluster: null, nodes: new Map(), ring: null, change: null, chaos: null,
   series: {}, events: [], now: 0, lost: 0, limited: false, round: 0, // of questions
-  view: "cluster", place: "#/data", pick: null, part: null, cursor: null, marks: null, span: 300,
+  view: "cluster", node: "", place: "#/data", pick: null, part: null, cursor: null, marks: null, span: 300,
 };
 
 const order = new Intl.Collator("en", { numeric: true });
@@ -43,8 +45,9 @@ export async function poll() {
   // A node is not asked for /chaos, which it does not have: browsers note every 404.
   state.chaos ??= (await json("front.json"))?.chaos === false ? false : null;
   const chaosBefore = state.chaos;
-  const [answer, nodes, history, chaos] = await Promise.all([
-    send("GET", "/cluster", { timeout: 5000 }), json("/cluster/nodes"), json(`/cluster/history?since=${since}`), state.chaos !== false ? json("/chaos") : false]);
+  const [answer, nodes, history, change, chaos] = await Promise.all([
+    send("GET", "/cluster", { timeout: 5000 }), json("/cluster/nodes"), json(`/cluster/history?since=${since}`), json("/cluster/change"),
+    state.chaos !== false ? json("/chaos") : false]);
   const cluster = parsed(answer);
   if (cluster) Object.assign(state, { cluster, lost: 0 });
   else if (answer.status !== 401 && answer.status !== 429) state.lost ||= Date.now();
@@ -62,7 +65,7 @@ export async function poll() {
   // With delayed links a poll is slow, so an operation in the Lab may have returned a newer state in the meantime.
   if (cluster && state.chaos === chaosBefore) state.chaos = chaos || (state.chaos ? state.chaos : false); // a control that never answered is not there
   if (cluster && state.ring?.ring_version !== cluster.ring_version) state.ring = await json("/cluster/ring");
-  if (cluster) state.change = cluster.settled === false ? await json("/cluster/change") : null;
+  if (cluster) state.change = change;
   state.round++;
   render();
   if (!document.hidden) planned = setTimeout(poll, EVERY);
@@ -90,12 +93,12 @@ function draw() {
   const tabs = [["cluster", "Cluster"], ["data", "Data"], ["lab", "Lab"]].filter(([id]) => !session.wanted && (id !== "lab" || state.chaos));
   show(document.getElementById("top"),
     h("a", { class: "brand", href: "#/" }, s("svg", { viewBox: "0 0 32 32", "aria-hidden": "true" }, [[0, 66], [72, 138], [144, 210], [216, 282], [288, 354]].map(([a, b], i) => s("path", { class: "m" + i, d: arc(a, b) }))), h("span", {}, "Cartwheel")),
-    h("nav", { "aria-label": "Views" }, tabs.map(([id, name]) => h("a", { href: id === "data" && state.view !== id ? state.place : `#/${id === "cluster" ? "" : id}`, "aria-current": state.view === id && "page" }, name))),
+    h("nav", { "aria-label": "Views" }, tabs.map(([id, name]) => h("a", { href: id === "data" && state.view !== id ? state.place : `#/${id === "cluster" ? "" : id}`, "aria-current": (state.view === "node" ? "cluster" : state.view) === id && "page" }, name))),
     state.view !== "cluster" && !session.wanted && h("a", { class: `pill ${v.level}`, href: "#/" }, h("i", { class: "mark" }), v.short),
-    h("span", { class: "source" }, session.wanted ? "" : state.limited ? "too many requests: waiting" : state.lost ? `no answer for ${ago((Date.now() - state.lost) / 1000)}` : state.cluster ? `answered by ${state.cluster.node}` : "asking…"),
+    h("span", { class: "source" }, session.wanted ? "" : state.limited ? "Rate limited, retrying" : state.lost ? `No response for ${ago((Date.now() - state.lost) / 1000)}` : state.cluster ? `Connected to ${state.cluster.node}` : "Connecting…"),
     !!session.token && h("button", { type: "button", class: "quiet", onclick: signOut }, "Sign out"),
-    h("button", { type: "button", class: "quiet theme", onclick: theme, "aria-label": "Light or dark" }, s("svg", { viewBox: "0 0 16 16", "aria-hidden": "true" }, s("circle", { cx: 8, cy: 8, r: 6.5 }), s("path", { d: "M8 1.500a6.500 6.500 0 0 1 0 13z" })))); 
-  show(document.getElementById("main"), session.wanted ? signInView(() => { route(); poll(); }) : state.cluster || state.lost ? { cluster: clusterView, data: dataView, lab: labView }[state.view](state, v) : h("p", { class: "soft" }, "Asking the node…"));
+    h("button", { type: "button", class: "quiet theme", onclick: theme, "aria-label": "Switch between the light and dark theme" }, s("svg", { viewBox: "0 0 16 16", "aria-hidden": "true" }, s("circle", { cx: 8, cy: 8, r: 6.5 }), s("path", { d: "M8 1.500a6.500 6.500 0 0 1 0 13z" }))));
+  show(document.getElementById("main"), session.wanted ? signInView(() => { route(); poll(); }) : state.cluster || state.lost ? { cluster: clusterView, node: nodeView, data: dataView, lab: labView }[state.view](v) : h("p", { class: "soft" }, "Connecting to the node…"));
   document.title = session.wanted || v.level === "good" ? "Cartwheel" : `${v.short} – Cartwheel`;
   if (said !== v.title) document.getElementById("spoken").textContent = said = v.title;
 }
@@ -113,12 +116,12 @@ function theme() {
 
 function route() {
   const [path, query] = location.hash.replace(/^#\/?/, "").split("?"), [view, ...rest] = path.split("/");
-  state.view = ["data", "lab"].includes(view) ? view : "cluster";
+  const names = rest.map((x) => { try { return decodeURIComponent(x); } catch { return x; } });
+  Object.assign(state, { view: ["node", "data", "lab"].includes(view) ? view : "cluster", node: names[0] || "", pick: null, part: null });
   if (state.view === "data") {
     state.place = location.hash; // where the tab leads back to
-    const [bucket, key] = rest.map((x) => { try { return decodeURIComponent(x); } catch { return x; } });
-    openData(bucket, key, new URLSearchParams(query).get("type") || undefined);
-  }
+    openData(names[0], names[1], new URLSearchParams(query).get("type") || undefined);
+  } else cancelListing();
   render();
 }
 

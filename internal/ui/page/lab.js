@@ -1,17 +1,17 @@
 // Only with "cartwheel dev --chaos": a story to follow, and the means to break things.
 
-import { h, s, command, list, ms } from "./dom.js";
+import { h, s, command, list } from "./dom.js";
 import { colour, poll, render, state, up } from "./app.js";
 import { curl, keyPath, met, reason, send, text, values } from "./api.js";
-import { lookUp, picture, predict } from "./data.js";
 import { formatDelay, latencyControls } from "./latency.js";
+import { explain, predict, replicaDiagram } from "./replicas.js";
 
 const BUCKET = "lab", KEY = "tea", PATH = keyPath(BUCKET, KEY);
 const lab = { explain: null, says: new Map(), asked: 0, step: 0, results: [], busy: false, last: null, wrong: "" };
 
 async function look() {
   lab.asked = Date.now();
-  lab.explain = await lookUp(BUCKET, KEY) || lab.explain;
+  lab.explain = await explain({ type: "default", bucket: BUCKET, key: KEY }, { r: 2, w: 2, strict: false }) || lab.explain;
   if (lab.explain?.live.some((x) => !x.deleted && !lab.says.has(x.vtag))) {
     const r = await send("GET", PATH, { headers: { Accept: "multipart/mixed, */*;q=0.5" } });
     if (r.status === 200 || r.status === 300) for (const v of values(r)) lab.says.set(v.tag, text(v.data).slice(0, 40));
@@ -49,10 +49,11 @@ function breaker() {
   const { nodes, cuts } = state.chaos, broken = hasLinkFaults() || nodes.some((n) => n.state !== "running");
   const act = (name, operation, node) => h("button", { type: "button", disabled: lab.busy, onclick: () => chaos(operation, { node }), "aria-label": `${name} ${node}` }, name);
   return h("section", { class: "breaker" },
-    h("div", { class: "bar" }, h("h2", {}, "Break something"), h("button", { type: "button", disabled: !broken || lab.busy, onclick: restore }, "Heal all")),
+    h("div", { class: "bar" }, h("h2", {}, "Inject faults"), h("button", { type: "button", disabled: !broken || lab.busy, onclick: restore }, "Heal all")),
     links(nodes, cuts, state.chaos.links),
+    h("small", {}, "Click a link to partition two nodes from each other."),
     h("ul", { class: "nodes" }, nodes.map((n) => h("li", {},
-      h("i", { class: `swatch ${colour(n.name)}${n.state === "running" ? "" : " away"}` }), h("b", {}, n.name), h("span", { class: "soft" }, n.state),
+      h("i", { class: `swatch ${colour(n.name)}${n.state === "running" ? "" : " away"}` }), h("b", {}, n.name), h("span", { class: "soft" }, n.state === "dead" ? "down" : n.state),
       h("span", { class: "actions" }, n.state === "dead" ? act("Start", "start", n.name)
         : [n.state === "paused" ? act("Resume", "resume", n.name) : act("Pause", "pause", n.name), act("Kill", "kill", n.name), act("Restart", "restart", n.name)])))),
     latencyControls(state.chaos, lab.busy, chaos),
@@ -83,8 +84,8 @@ function links(nodes, cuts, delays) {
       const along = 2 * (k + 1) === nodes.length && nodes.length > 2 ? .33 : .5; // diameters cross at their midpoints
       labels.push(s("text", { class: "round-trip", "text-anchor": "middle", x: (x1 + (x2 - x1) * along).toFixed(1), y: (y1 + (y2 - y1) * along + 4).toFixed(1) }, String(+delay.round_trip_ms.toFixed(1))));
     }
-    lines.push(s("g", { class: `wire${cut ? " cut" : ""}`, role: "button", tabindex: 0, "aria-label": cut ? `${a.name} and ${b.name} are cut off from each other. Heal all network partitions` : `Cut the link between ${a.name} and ${b.name}${roundTrip}`, onclick: act, onkeydown(e) { if (e.key === "Enter" || e.key === " ") { e.preventDefault(); act(); } } },
-      s("path", { class: "hit", d: line }), s("path", { d: line }), s("title", {}, cut ? "Heal all network partitions" : `Cut ${a.name} – ${b.name}${roundTrip}`)));
+    lines.push(s("g", { class: `wire${cut ? " cut" : ""}`, role: "button", tabindex: 0, "aria-label": cut ? `${a.name} and ${b.name} are partitioned from each other. Heal all network partitions` : `Cut the link between ${a.name} and ${b.name}${roundTrip}`, onclick: act, onkeydown(e) { if (e.key === "Enter" || e.key === " ") { e.preventDefault(); act(); } } },
+      s("path", { class: "hit", d: line }), s("path", { d: line }), s("title", {}, cut ? "Heal all network partitions" : `Cut the link between ${a.name} and ${b.name}${roundTrip}`)));
   }));
   return s("svg", { class: "wires", viewBox: "-150 -118 300 236", role: "group", "aria-label": "Links between the nodes" }, lines, labels,
     labels.length > 0 && s("text", { class: "round-trip", x: -148, y: 114 }, "Round trips in ms"),
@@ -101,8 +102,8 @@ async function through(node, method, query, { body, context } = {}) {
   const headers = { ...(method === "PUT" && PLAIN), ...(context && { "X-Riak-Vclock": context }), ...(method === "GET" && { Accept: "multipart/mixed, */*;q=0.5" }) };
   const r = await send(method, PATH + query, { via: node, headers, body });
   const ok = r.status && r.status < 400;
-  const found = method === "GET" && ok ? `${list(values(r).map((v) => `“${text(v.data)}”`))}. ` : "";
-  return { ok, r, context: r.headers.get("X-Riak-Vclock"), line: `${node} answers ${r.status}: ${ok ? `${found}${met(r.receipt, method === "GET" ? "answered" : "confirmed")}, ${ms(r.took)}.` : reason(r).split("\n")[0]}`,
+  const found = method === "GET" && ok ? ` with ${list(values(r).map((v) => `“${text(v.data)}”`))}` : "";
+  return { ok, r, context: r.headers.get("X-Riak-Vclock"), line: `${r.status ? `${node} returned ${r.status}` : `The request to ${node} failed`}${ok ? `${found}. ${met(r, method === "GET" ? "read" : "write")}` : `: ${reason(r).split("\n")[0]}`}`,
     curl: curl(method, PATH + query, { at: at(node), headers, body, show: "-si" }) };
 }
 
@@ -112,29 +113,29 @@ const alive = (names) => names.filter(up);
 const context = async (node) => (await through(node, "GET", "?r=2")).context;
 
 const steps = [
-  { title: "Write to two of three",
-    text: ({ o }) => `The key “${KEY}” has N = 3 copies, on ${list(o)}. All three get the write; the answer comes when W = 2 have it on their disks.`,
+  { title: "Write with W = 2",
+    text: ({ o }) => `The key “${KEY}” has N = 3 replicas, on ${list(o)}. The coordinator sends the write to all three replicas and responds as soon as W = 2 of them have stored it.`,
     act: "Write “green”", run: async ({ o }) => [await through(o[0], "PUT", "?w=2", { body: "green", context: await context(o[0]) })] },
-  { title: "Read from two of three",
-    text: ({ o, other }) => `Ask through another node, ${other}. It compares R = 2 copies. Two that answer and two that confirmed: of three, at least one is in both. That is R + W > N.`,
+  { title: "Read from another node",
+    text: ({ o, other }) => `Any node can coordinate a request. ${other} reads from R = 2 replicas. Because R + W > N, at least one of those replicas has the latest write.`,
     act: "Read with R = 2", run: async ({ other }) => [await through(other, "GET", "?r=2")] },
-  { title: "Lose a node",
-    text: ({ o }) => `${o[2]} holds one of the copies. End its process, as a crash would.`,
-    act: ({ o }) => `Kill ${o[2]}`, run: async ({ o }) => [{ ...outcome(await chaos("kill", { node: o[2] }), `${o[2]} is dead.`), curl: chaosCurl("kill", { node: o[2] }) }] },
-  { title: "Write all the same",
-    text: ({ o, other }) => `Two owners are left, and two are enough. A third node, such as ${other}, keeps the write for ${o[2]}.`,
+  { title: "Kill a node",
+    text: ({ o }) => `${o[2]} stores one of the three replicas. Kill its process to simulate a crash.`,
+    act: ({ o }) => `Kill ${o[2]}`, run: async ({ o }) => [{ ...outcome(await chaos("kill", { node: o[2] }), `${o[2]} is down.`), curl: chaosCurl("kill", { node: o[2] }) }] },
+  { title: "Write while a node is down",
+    text: ({ o }) => `Two owners are still up, which satisfies W = 2. If the cluster has more than three nodes, a fallback node also stores the write as a hint for ${o[2]}.`,
     act: "Write “black”", run: async ({ o }) => [await through(o[0], "PUT", "?w=2", { body: "black", context: await context(o[0]) })] },
-  { title: "Ask for all three",
-    text: ({ o }) => `R = 2 finds “black”. R = 3 cannot be had from owners while ${o[2]} is away, and says so instead of guessing. The more copies you insist on, the fewer failures you survive.`,
+  { title: "Try a read with R = 3",
+    text: ({ o }) => `A read with R = 2 returns “black”. A read with a strict quorum of R = 3 fails while ${o[2]} is down. The more replicas a request requires, the fewer failures it tolerates.`,
     act: "Read with R = 2, then R = 3", run: async ({ o }) => [await through(o[1], "GET", "?r=2"), { ...await through(o[1], "GET", "?r=3&sloppy_quorum=false"), ok: true }] },
-  { title: "Bring it back",
-    text: ({ o }) => `Start ${o[2]}. Nobody writes again, yet its copy becomes “black”: it is handed what was kept for it. Watch the picture.`,
-    act: ({ o }) => `Start ${o[2]}`, run: async ({ o }) => [{ ...outcome(await chaos("start", { node: o[2] }), `${o[2]} runs again.`), curl: chaosCurl("start", { node: o[2] }) }] },
-  { title: "Two people write at once",
-    text: ({ o }) => `Both have read “black”. One writes “mint” through ${o[0]}, the other “chai” through ${o[1]}. Neither has seen the other, so neither may replace the other.`,
+  { title: "Watch hinted handoff",
+    text: ({ o }) => `Start ${o[2]} and watch the diagram. Hinted handoff or anti-entropy delivers the missed write, so the replica on ${o[2]} becomes “black” without another client request.`,
+    act: ({ o }) => `Start ${o[2]}`, run: async ({ o }) => [{ ...outcome(await chaos("start", { node: o[2] }), `${o[2]} has been started.`), curl: chaosCurl("start", { node: o[2] }) }] },
+  { title: "Write concurrently",
+    text: ({ o }) => `Two clients have read “black”. One client writes “mint” through ${o[0]}, and the other writes “chai” through ${o[1]}. The writes are concurrent, so Cartwheel keeps both values as siblings.`,
     act: "Write both", run: async ({ o }) => { const c = await context(o[0]); return [await through(o[0], "PUT", "?w=2", { body: "mint", context: c }), await through(o[1], "PUT", "?w=2", { body: "chai", context: c }), await through(o[0], "GET", "?r=2")]; } },
-  { title: "Somebody decides",
-    text: () => "Whoever reads gets both, with a context that covers both. One write that sends it back replaces them.",
+  { title: "Resolve the siblings",
+    text: () => "A read returns both siblings and a context that covers them. A write that sends this context replaces both siblings with one value.",
     act: "Write “mint and chai”", run: async ({ o }) => [await through(o[1], "PUT", "?w=2", { body: "mint and chai", context: await context(o[1]) }), await through(o[0], "GET", "?r=2")] },
 ];
 
@@ -155,27 +156,28 @@ function story(e) {
   const o = e.owners.map((x) => x.name), other = alive(e.preference.slice(o.length))[0] || o[1], who = { o, other };
   const say = (f) => typeof f === "function" ? f(who) : f;
   return h("section", { class: "story" },
-    h("h1", {}, "Why two of three are enough"),
-    h("p", { class: "soft" }, "N = 3, W = 2, R = 2, on this cluster, for real."),
+    h("h1", {}, "Quorums, step by step"),
+    h("p", { class: "soft" }, "Each step sends real requests to this cluster, with N = 3, R = 2 and W = 2."),
     h("ol", {}, steps.map((x, i) => h("li", { class: i < lab.step ? "past" : i === lab.step ? "present" : "later", "aria-current": i === lab.step && "step" },
       h("h2", {}, x.title),
       i <= lab.step && [i === lab.step && h("p", {}, say(x.text)),
         lab.results[i]?.map((r) => h("p", { class: `result${r.ok ? "" : " wrong"}` }, r.line)),
         i === lab.step && h("button", { type: "button", class: "main", disabled: lab.busy, onclick: () => run(i, who) }, say(x.act)),
         lab.results[i] && i >= lab.step - 1 && command(lab.results[i].map((r) => r.curl).join("\n"))]))),
-    lab.step === steps.length && h("p", {}, "That was all. ", h("a", { href: `#/data/${BUCKET}/${KEY}` }, "See who had seen what"), ", or ", h("button", { type: "button", onclick() { Object.assign(lab, { step: 0, results: [] }); render(); } }, "begin again")));
+    lab.step === steps.length && h("p", { class: "actions" }, "You have completed all steps.", h("a", { href: `#/data/${BUCKET}/${KEY}` }, "Open the key in the Data view"), h("button", { type: "button", onclick() { Object.assign(lab, { step: 0, results: [] }); render(); } }, "Start again")));
 }
 
 export function labView() {
-  if (!state.chaos) return h("p", { class: "soft" }, "This needs a cluster that may be broken: cartwheel dev --chaos");
+  if (!state.chaos) return h("p", { class: "soft" }, "The Lab needs a local cluster with fault injection. Start one with “cartwheel dev --chaos”.");
   if (Date.now() - lab.asked > 1900) look();
   const e = lab.explain;
-  if (!e) return h("p", { class: "soft" }, "Looking for the key…");
+  if (!e) return h("p", { class: "soft" }, "Loading…");
   const names = e.live.filter((x) => !x.deleted);
   return h("div", { class: "lab" }, story(e),
-    h("section", { class: "key" }, h("h2", {}, `The copies of “${KEY}”`),
-      state.ring && picture(e, predict(e, "write")),
+    h("section", { class: "key" }, h("h2", {}, `Replicas of the key “${KEY}”`),
+      state.ring && replicaDiagram(e, predict(e, "write")),
       names.length > 0 && h("p", { class: "legend" }, names.map((x) => h("span", {}, h("b", { class: "letter" }, x.letter), lab.says.get(x.vtag) ?? "…"))),
-      h("p", { class: "soft" }, names.length > 1 ? "Neither writer had seen the other value. " : "", "“old” is a copy that has yet to catch up; dashed, a node that stands in.")),
+      h("p", { class: "soft" }, names.length > 1 ? "These values are siblings from concurrent writes. " : "",
+        "The letter on each owner shows which value it stores. A “stale” replica has missed a write. A dashed line leads to a fallback node, and a node that is down is struck through.")),
     breaker());
 }

@@ -19,7 +19,7 @@ import { render } from "./app.js";
 /** The presets, with their descriptions. */
 const PRESETS = {
   none: "No base latency: the nodes communicate over loopback.",
-  lan: "One data center: 0.3 ms between any two nodes.",
+  lan: "One data centre: 0.3 ms between any two nodes.",
   zones: "Three availability zones: 1.5 ms between zones, 0.3 ms within a zone.",
   regions: "Three regions: 20, 60 and 70 ms between regions, 1 ms within a region.",
 };

@@ -6,20 +6,35 @@ import { curl, propsPath, reason, refused, send, text } from "./api.js";
 
 const LEVELS = ["one", "quorum", "all"], YES = [true, false];
 
-/** name: [what it means, choices; a number where there are none] */
+/** For each property, its label and either its choices or the type of its input field. */
 const KNOWN = {
-  allow_mult: ["Keep values that were written at the same time", YES],
-  last_write_wins: ["Keep only the last write, without asking what its writer had read", YES],
-  resolve: ["What readers get for several values", ["siblings", "lww", "union", "max", "json_merge"]],
-  require_context: ["Refuse writes that do not say what they have read", YES],
-  n_val: ["Copies of each key", null],
-  r: ["Copies that answer a read", LEVELS],
-  w: ["Copies that confirm a write", LEVELS],
-  pr: ["Of them owners, for a read", null],
-  pw: ["Of them owners, for a write", null],
-  sloppy_quorum: ["Other nodes stand in for owners that are away", YES],
-  read_repair: ["Old copies are mended before or after the answer", ["before", "after"]],
+  n_val: ["Replicas per key", "number"],
+  r: ["Read quorum", LEVELS],
+  w: ["Write quorum", LEVELS],
+  dw: ["Durable write quorum", ["default", ...LEVELS]],
+  pr: ["Owners required for a read", "number"],
+  pw: ["Owners required for a write", "number"],
+  sloppy_quorum: ["Count fallback nodes in quorums", YES],
+  ttl: ["Time to live, such as 30m or 7d (0 means no expiry)", "text"],
+  allow_mult: ["Keep concurrent writes as siblings", YES],
+  last_write_wins: ["Last write wins", YES],
+  resolve: ["Resolve siblings on read", ["siblings", "lww", "union", "max", "json_merge"]],
+  require_context: ["Require a context to overwrite a key", YES],
+  read_repair: ["Run read repair before or after the response", ["before", "after"]],
 };
+
+/** @type {(props: Object<string, any>) => boolean} */
+export const keepsSiblings = (props) => props.allow_mult && !props.last_write_wins;
+
+/** @returns {?Object<string, any>} The properties that propsView has last shown, or null while they are loading. */
+export const currentProps = () => p.props;
+
+/** @type {(name: string) => any} A node reports an unset dw as "quorum", although it then follows w. */
+const valueOf = (name) => name === "dw" && p.props.dw_follows_w ? "default" : p.props[name];
+
+/** @type {(response: import("./api.js").Reply) => string} */
+const describeFailure = (response) => response.status === 400 && text(response.data).includes("not_seconds_or_duration")
+  ? "The TTL was not changed. Enter a number of seconds, or a duration such as 30m, 1h30m or 7d." : refused(response);
 
 const EVERY = 4000; // ms, after which they are read again: others change them too
 const p = { path: "", props: null, asked: 0, busy: false, said: "", unread: false, ok: true, last: null };
@@ -29,7 +44,7 @@ async function read(path) {
   p.asked = Date.now();
   const r = await send("GET", path);
   if (path !== p.path) return false;
-  if (r.status !== 200) Object.assign(p, { said: `Not read: ${reason(r)}`, unread: true, ok: false });
+  if (r.status !== 200) Object.assign(p, { said: `The properties could not be loaded: ${reason(r)}`, unread: true, ok: false });
   else Object.assign(p, { props: JSON.parse(text(r.data)).props }, p.unread && { said: "", unread: false });
   render();
   return r.status === 200;
@@ -43,17 +58,26 @@ async function change(method, body) {
   const r = await send(method, path, { headers: { "Content-Type": "application/json" }, body });
   p.busy = false;
   const ok = r.status === 204, last = p.last;
-  const said = ok ? r.headers.get("X-Cartwheel-Warning") || "Changed, on all nodes that answer." : refused(r);
+  const said = ok ? r.headers.get("X-Cartwheel-Warning") || "The change was saved and sent to all nodes that are up." : describeFailure(r);
   if (path === p.path && await read(path) && path === p.path) Object.assign(p, { said, ok, last });
   render();
 }
 
-const word = (v) => v === true ? "yes" : v === false ? "no" : String(v);
+const word = (v) => v === true ? "yes" : v === false ? "no" : v === "default" ? "follows w" : String(v);
 
 function control(name, value, choices) {
   const label = KNOWN[name][0], set = (v) => change("PUT", JSON.stringify({ props: { [name]: v } }));
   // Not disabled meanwhile: that would take the focus from whoever uses the keyboard.
-  if (!choices) return h("input", { type: "number", min: 0, max: 64, value, "data-key": name, "aria-label": label, async onchange({ currentTarget: el }) { await set(Number(el.value)); el.value = p.props?.[name] ?? el.value; } });
+  if (typeof choices === "string") {
+    const onchange = async ({ currentTarget: el }) => {
+      const entered = el.value.trim();
+      await set(/^\d*$/.test(entered) ? Number(entered) : entered);
+      el.value = p.props?.[name] ?? el.value;
+    };
+    // A word such as "quorum" would be invisible in a number field.
+    const field = choices === "number" && typeof value === "number" ? { type: "number", min: 0, max: 64 } : { spellcheck: "false", autocomplete: "off" };
+    return h("input", { ...field, value, "data-key": name, "aria-label": label, onchange });
+  }
   const all = choices.includes(value) ? choices : [...choices, value];
   return h("select", { "data-key": name, "aria-label": label, onchange: (e) => set(all[e.currentTarget.selectedIndex]) },
     all.map((c) => h("option", { selected: c === value }, word(c))));
@@ -63,10 +87,11 @@ function control(name, value, choices) {
 export function propsView(type, bucket) {
   const path = propsPath(type, bucket);
   if (path !== p.path || (!p.busy && Date.now() - p.asked > EVERY)) read(path);
-  return h("section", { class: "props" }, h("h2", {}, bucket ? "Properties" : `Properties of type ${type}`),
+  return h("section", { class: "props" }, h("h2", {}, bucket ? "Bucket properties" : `Properties of the bucket type ${type}`),
+    h("p", { class: "soft" }, "Changes take effect immediately."),
     p.props && h("dl", { class: "settings" }, Object.entries(KNOWN).filter(([name]) => name in p.props).map(([name, [label, choices]]) =>
-      [h("dt", {}, label, h("small", {}, name)), h("dd", {}, control(name, p.props[name], choices))])),
+      [h("dt", {}, label, h("small", {}, name)), h("dd", {}, control(name, valueOf(name), choices))])),
     p.said && h("p", { class: p.ok ? "done" : "wrong", role: "status" }, p.said),
-    p.props && bucket && h("div", { class: "actions" }, h("button", { type: "button", disabled: p.busy, onclick: () => change("DELETE") }, "Back to the defaults")),
+    p.props && bucket && h("div", { class: "actions" }, h("button", { type: "button", disabled: p.busy, onclick: () => change("DELETE") }, "Reset to defaults")),
     command(p.last || curl("GET", path)));
 }

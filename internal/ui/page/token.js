@@ -20,7 +20,7 @@ export const credentials = () => ({ "X-Requested-With": "cartwheel", ...(session
 export function rejected(token) {
   if (token !== session.token) return;
   session.wanted = true;
-  if (token) session.wrong = "The node does not know this token. It may be mistyped, or removed.";
+  if (token) session.wrong = "The node rejected this token. Check that you copied all of it and that it has not been removed.";
   keep("");
 }
 
@@ -35,18 +35,18 @@ export function signInView(next) {
   function onsubmit(e) {
     e.preventDefault();
     const token = e.currentTarget.elements.token.value.trim(), fits = /^[!-~]+$/.test(token);
-    Object.assign(session, { wanted: !fits, wrong: fits ? "" : "A token is one word of letters and digits." });
+    Object.assign(session, { wanted: !fits, wrong: fits ? "" : "This is not a valid token. A token contains only ASCII characters and no spaces." });
     if (fits) keep(token);
     e.currentTarget.reset();
     next();
   }
   return h("form", { class: "sign-in", onsubmit },
-    h("h1", {}, "This cluster wants a token"),
-    h("p", { class: "soft" }, "The first one is in the file ", h("code", {}, "admin.token"), ". ", h("code", {}, "cartwheel token add"), " makes others."),
+    h("h1", {}, "Sign in with a token"),
+    h("p", { class: "soft" }, "This cluster requires authentication. The initial admin token is in the file ", h("code", {}, "admin.token"), ". To create more tokens, run ", h("code", {}, "cartwheel token add"), "."),
     isSecureContext ? [
       h("label", {}, "Token", h("input", { name: "token", type: "password", required: true, autofocus: true, autocomplete: "off" })),
       !!session.wrong && h("p", { class: "wrong", role: "alert" }, session.wrong),
       h("button", { class: "main" }, "Sign in"),
-      h("small", {}, "This tab keeps the token until you close it or sign out."),
-    ] : h("p", { class: "wrong", role: "alert" }, "Open this page with https: anyone on the way could read a token now."));
+      h("small", {}, "The token is stored in this browser tab until you close the tab or sign out."),
+    ] : h("p", { class: "wrong", role: "alert" }, "This connection is not encrypted, so your token could be intercepted. Open the console over HTTPS to sign in."));
 }

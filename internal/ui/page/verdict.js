@@ -1,7 +1,12 @@
-// The cluster's verdict as the page shows it. The node judges (package verdict); what it cannot say is added here: that
-// the page hears nothing, and what a loss means for the partitions.
+// The health of the cluster. The node assesses it (package verdict). The console adds what the node cannot report: that
+// the node itself does not respond, and how many partitions have lost their quorum.
 
-import { ago, list, plural } from "./dom.js";
+import { h, ago, list, plural } from "./dom.js";
+
+/**
+ * @typedef {{text: string, act: string}} Reason A problem, and what the operator should do about it.
+ * @typedef {{level: "good" | "busy" | "warn" | "bad", short: string, title: string, reasons: Reason[]}} Health
+ */
 
 /** How many copies of each partition are up: levels[k] lists the partitions with k. */
 export function copiesUp(ring, up) {
@@ -12,55 +17,70 @@ export function copiesUp(ring, up) {
 }
 
 /** The node's words as a sentence; a member's name keeps its letters. */
-const sentence = (text, names = []) => !text ? "" : (names.some((n) => text.startsWith(`${n} `)) ? text : text[0].toUpperCase() + text.slice(1)) + (/[.!?]$/.test(text) ? "" : ".");
-const SHORT = { data_loss: "data loss", not_ready: "not ready", away: "away", silent: "silent", link: "link cut", fenced: "takes no writes", disk: "disk nearly full", clock: "clocks differ", paused: "copying paused", changing: "members change", unsure: "comparing", behind: "catching up", strays: "moving records" };
+const sentence = (text, names = []) => !text ? "" : (names.includes(/^[^\s',:]*/.exec(text)[0]) ? text : text[0].toUpperCase() + text.slice(1)) + (/[.!?]$/.test(text) ? "" : ".");
 
-/** {level: good | busy | warn | bad, title, short, reasons: [{text, act}]} */
+/** For the kinds of findings that concern particular nodes: what follows "n1 is". */
+const NODE_PROBLEMS = {
+  not_ready: "not ready", away: "down", silent: "unresponsive", fenced: "read-only", disk: "low on disk space",
+  unsure: "recovering", behind: "catching up on missed writes", strays: "moving misplaced records",
+};
+
+/** Headlines for the other kinds of findings. */
+const CLUSTER_PROBLEMS = {
+  data_loss: "data loss was reported", link: "some nodes cannot reach each other", clock: "the nodes' clocks differ",
+  paused: "rebalancing and repair are paused", changing: "a membership change is in progress", comparing: "anti-entropy is verifying replicas",
+  certificate: "a certificate needs attention", settings: "a node rejected its new settings", defaults: "the nodes have different defaults",
+  tokens: "a tokens file needs attention", audit: "an audit log cannot be written",
+};
+
+/**
+ * @param {{what: string, do: string}} finding A finding of GET /cluster.
+ * @param {string[]} names The names of the members.
+ * @returns {Reason}
+ */
+export const reasonOf = (finding, names) => ({ text: sentence(finding.what.replace(/ \(since [^)]*\)/, ""), names), act: sentence(finding.do, names) });
+
+/** @returns {Health} */
 export function verdict(state, up) {
   const { cluster: c, ring, lost } = state;
-  if (lost || !c) {
-    return { level: lost ? "bad" : "busy", short: lost ? "No answer" : "Asking", title: lost ? "This node does not answer." : "Asking the node.",
-      reasons: lost ? [{ text: `The last answer came ${ago((Date.now() - lost) / 1000)} ago. What is below is from then.`, act: "Open this page on another node, or start this one again." }] : [] };
+  if (lost) {
+    return { level: "bad", short: "Disconnected", title: "The console cannot reach its node", reasons: [{
+      text: `Requests have been failing for ${ago((Date.now() - lost) / 1000)}, so the figures on this page are out of date.`,
+      act: "Open the console on another node, or restart this node." }] };
   }
+  if (!c) return { level: "busy", short: "Connecting", title: "Connecting to the node", reasons: [] };
   const { state: word, findings } = c.verdict, [first] = findings;
   if (!first) {
-    return { level: "good", short: "All is well", title: "All is well.",
-      reasons: [{ text: `${plural(c.members.length, "node")} ${c.members.length === 1 ? "answers" : "answer"}, all ${c.partitions} partitions have their ${Math.min(c.n, c.members.length)} copies up, nothing is left to repair.`, act: "" }] };
+    const nodes = c.members.length === 1 ? "The only node is up" : `All ${c.members.length} nodes are up`;
+    return { level: "good", short: "Healthy", title: "The cluster is healthy", reasons: [{
+      text: `${nodes}, each of the ${c.partitions} partitions has ${plural(Math.min(c.n, c.members.length), "replica")} available, and nothing needs repair.`, act: "" }] };
   }
-  const names = c.members.map((m) => m.name);
-  const reasons = findings.map((f) => ({ text: sentence(f.what.replace(/ \(since [^)]*\)/, ""), names), act: sentence(f.do, names) }));
+  const names = c.members.map((m) => m.name), reasons = findings.map((f) => reasonOf(f, names));
   const levels = ring && copiesUp(ring, up), quorum = Math.floor((ring?.n || 1) / 2) + 1;
   const none = levels?.[0].length || 0, few = levels ? levels.slice(0, quorum).flat().length : 0;
-  if (none) reasons.push({ text: `${plural(none, "partition")} of ${c.partitions} ${none === 1 ? "has" : "have"} no copy up: their keys cannot be read.`, act: "" });
-  else if (few) reasons.push({ text: `${plural(few, "partition")} of ${c.partitions} ${few === 1 ? "has" : "have"} fewer than ${quorum} copies up: requests that insist on owners fail there.`, act: "" });
-  const who = [...new Set(findings.filter((f) => f.kind === first.kind && f.member).map((f) => f.member))];
-  const what = SHORT[first.kind] || "busy";
-  return { level: word === "mending" ? "busy" : few || first.kind === "data_loss" ? "bad" : "warn", short: who.length ? `${list(who)} ${what}` : sentence(what).slice(0, -1), reasons,
-    title: title(first, who, few) };
+  const affected = (n) => `${n} of ${c.partitions} partitions ${n === 1 ? "has" : "have"}`;
+  if (none) reasons.push({ text: `${affected(none)} no replica up, so the keys stored there cannot be read.`, act: "" });
+  else if (few) reasons.push({ text: `${affected(few)} fewer than ${quorum} replicas up, so requests that need a strict quorum fail for the keys stored there.`, act: "" });
+  else if (first.kind === "away") reasons.push({ text: "Every partition still has a quorum of replicas, so reads and writes continue.", act: "" });
+  const short = word === "mending" ? "Repairing" : "Degraded";
+  const level = word === "mending" ? "busy" : few || first.kind === "data_loss" ? "bad" : "warn";
+  return { level, short, title: `${short}: ${headline(findings)}`, reasons };
 }
 
-function title(first, who, few) {
-  const are = who.length > 1 ? "are" : "is", names = list(who);
-  switch (first.kind) {
-    case "data_loss": return "The cluster reports data loss.";
-    case "away": return `${names} ${are} away. ${few ? "Some keys are short of copies." : "Reads and writes go on."}`;
-    case "link": return "Some nodes do not reach each other.";
-    case "silent": return `${names} ${who.length > 1 ? "do" : "does"} not answer.`;
-    case "fenced": return `${names} ${who.length > 1 ? "take" : "takes"} no more writes.`;
-    case "disk": return `${names} ${are} running out of disk.`;
-    case "unsure": return `${names} ${who.length > 1 ? "compare" : "compares"} copies before voting again.`;
-    case "behind": return `${names} ${are} catching up.`;
-    case "strays": return `${names} ${who.length > 1 ? "hand" : "hands"} records to their owners.`;
-    case "changing": return "The members change. Reads and writes go on.";
-    case "comparing": return "Copies are being compared.";
-    default: return sentence(first.what);
-  }
+/**
+ * @param {{kind: string, member?: string, what: string}[]} findings The most serious finding comes first.
+ * @returns {string}
+ */
+function headline(findings) {
+  const [{ kind, what }] = findings;
+  const names = [...new Set(findings.filter((f) => f.kind === kind && f.member).map((f) => f.member))];
+  if (names.length && NODE_PROBLEMS[kind]) return `${list(names)} ${names.length > 1 ? "are" : "is"} ${NODE_PROBLEMS[kind]}`;
+  return CLUSTER_PROBLEMS[kind] || what;
 }
 
-/** Writes kept for each owner, over all nodes that tell. */
-export function hintsFor({ cluster, nodes }) {
-  const out = new Map();
-  const all = nodes.size ? [...nodes.values()].filter((n) => n.answers).map((n) => n.repair) : [cluster.repair];
-  for (const r of all) for (const x of r?.hints || []) if (x.count) out.set(x.owner, (out.get(x.owner) || 0) + x.count);
-  return out;
-}
+/** @type {(reason: Reason) => HTMLElement} */
+export const reasonLine = ({ text, act }) => h("p", {}, text, act && [" ", h("strong", {}, act)]);
+
+/** @type {(health: Health) => HTMLElement} */
+export const healthBanner = (health) => h("section", { class: `verdict ${health.level}` },
+  h("h1", {}, h("i", { class: "mark" }), health.title), health.reasons.map(reasonLine));

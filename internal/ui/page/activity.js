@@ -1,0 +1,147 @@
+// Background work: a membership change, the throttle, repair tasks and recent events.
+
+import { h, ago, clock, count, list, plural } from "./dom.js";
+import { colour, state, up } from "./app.js";
+import { currentReports, hintsByOwner } from "./members.js";
+
+/**
+ * @typedef {object} Change The response of GET /cluster/change.
+ * @property {boolean} open
+ * @property {string} stage
+ * @property {string} [waits] What the change is waiting for.
+ * @property {boolean} [paused]
+ * @property {number} [limit] The operator's limit in objects per second and node, or 0.
+ * @property {string[]} [joining]
+ * @property {string[]} [leaving]
+ * @property {number} copies The partition replicas that must be transferred or verified.
+ * @property {?number} left
+ * @property {?number} seconds_left
+ *
+ * @typedef {{name: string, text: string, done?: number, total?: number}} Task
+ */
+
+/** The stages of a membership change, in order. */
+const STAGES = { beginning: "Announce the change", copying: "Transfer data", switching: "Switch reads to new owners", handover: "Hand off remaining data" };
+
+const MAX_EVENTS = 6;
+
+/** @type {(label: string, done: number, total: number) => HTMLElement} */
+const progressBar = (label, done, total) => h("progress", { max: total, value: done, "aria-label": label });
+
+/**
+ * Shows a membership change that is in progress.
+ * @param {Change} change
+ * @returns {HTMLElement}
+ */
+export function rebalancingPanel(change) {
+  const { stage, paused, copies, left, seconds_left: secondsLeft, waits } = change;
+  const moves = ["joining", "leaving"].filter((verb) => change[verb]?.length)
+    .map((verb) => `${list(change[verb])} ${change[verb].length > 1 ? "are" : "is"} ${verb}`);
+  const current = Object.keys(STAGES).indexOf(stage), hasProgress = left != null && copies > 0;
+  return h("section", { class: "rebalancing" },
+    h("div", { class: "bar" },
+      h("h2", {}, paused ? "Rebalancing is paused" : "Rebalancing", moves.length > 0 && `: ${moves.join(", and ")}`),
+      h("ol", { class: "stages" }, Object.values(STAGES).map((name, i) => h("li", { class: i < current && "past", "aria-current": i === current && "step" }, name)))),
+    hasProgress && progressBar("Rebalancing", copies - left, copies),
+    h("div", { class: "bar" },
+      h("p", {}, hasProgress ? `${count(copies - left)} of ${plural(copies, "partition replica")} transferred or verified${secondsLeft ? `, about ${ago(secondsLeft)} left` : ""}` : waits),
+      h("p", { class: "soft" }, `Throttle: ${operatorLimit()}`)));
+}
+
+/** @returns {string} What an operator has set with "cartwheel cluster throttle" or "cartwheel cluster pause". */
+function operatorLimit() {
+  if (state.change?.paused) return "paused by an operator";
+  return state.change?.limit ? `${count(state.change.limit)} objects/s per node` : "automatic";
+}
+
+/** @type {(repair: import("./members.js").Repair) => number} The objects per second that a node may transfer now. */
+const allowedRate = (repair) => Math.min(repair.rate_per_second, state.change?.limit || Infinity);
+
+/**
+ * Explains the throttle on rebalancing and repair.
+ * @param {{name: string, repair: import("./members.js").Repair}[]} reports The nodes to describe.
+ * @returns {string}
+ */
+function throttleDetail(reports) {
+  if (state.change?.paused) return "Nodes transfer no data until you run “cartwheel cluster resume”.";
+  const slowed = reports.filter(({ repair }) => repair.yielding), rates = reports.map(({ repair }) => allowedRate(repair)).filter(Number.isFinite);
+  if (slowed.length) {
+    const rate = count(Math.min(...slowed.map(({ repair }) => allowedRate(repair))));
+    return `${list(slowed.map(({ name }) => name))} ${slowed.length > 1 ? "are" : "is"} throttled to ${rate} objects/s because client requests have slowed down.`;
+  }
+  if (state.change?.limit) return "An operator set this limit with “cartwheel cluster throttle”.";
+  if (!rates.length) return "";
+  const [lowest, highest] = [Math.min(...rates), Math.max(...rates)];
+  return `The current limit is ${lowest < highest ? `${count(lowest)} to ` : ""}${count(highest)} objects/s per node.`;
+}
+
+/** @type {Map<string, {peak: number, since: number}>} For each owner, the most hints seen, and when handoff began from there. */
+const hintPeaks = new Map();
+
+/** @returns {Task[]} */
+function hintTasks() {
+  const hints = hintsByOwner();
+  for (const owner of [...hintPeaks.keys()]) if (!hints.has(owner)) hintPeaks.delete(owner);
+  return [...hints].map(([owner, left]) => {
+    if (!up(owner) || left >= (hintPeaks.get(owner)?.peak || 0)) hintPeaks.set(owner, { peak: left, since: state.now });
+    if (!up(owner)) return { name: `Storing hints for ${owner}`, text: `${plural(left, "hint")} will be delivered when ${owner} is back up.` };
+    const { peak, since } = hintPeaks.get(owner), rate = (peak - left) / Math.max(1, state.now - since);
+    return { name: `Hinted handoff to ${owner}`, done: peak - left, total: peak, text: `${count(left)} of ${plural(peak, "hint")} left${rate > 0 ? `, about ${ago(left / rate)}` : ""}` };
+  });
+}
+
+/**
+ * @param {{name: string, repair: import("./members.js").Repair}[]} reports
+ * @returns {Task[]}
+ */
+function repairTasks(reports) {
+  const tasks = [], needRepair = new Map();
+  for (const { name, repair } of reports) {
+    if (repair.unsure.length) tasks.push({ name: `${name} is recovering`, text: `${name} does not serve reads for ${plural(repair.unsure.length, "partition")} yet.` });
+    if (repair.rebuilding) tasks.push({ name: `${name} is rebuilding its Merkle trees`, text: `${plural(repair.rebuilding, "partition")} left` });
+    if (repair.strays?.records) tasks.push({ name: `${name} is moving misplaced records`, text: `${plural(repair.strays.records, "record")} left` });
+    // Several nodes report the same partitions, so the numbers are not added.
+    for (const { owner, partitions } of repair.dirty) needRepair.set(owner, Math.max(needRepair.get(owner) || 0, partitions.length));
+  }
+  for (const [owner, partitions] of needRepair) tasks.push({ name: `${owner} needs repair`, text: `${owner} has missed writes in ${plural(partitions, "partition")}.` });
+  return tasks;
+}
+
+/**
+ * @param {{repair: import("./members.js").Repair}[]} reports
+ * @returns {Task[]} One task, or none in a cluster with a single replica.
+ */
+function antiEntropyTasks(reports) {
+  const peers = reports.flatMap(({ repair }) => repair.verified);
+  const total = peers.reduce((sum, peer) => sum + peer.partitions, 0), done = total - peers.reduce((sum, peer) => sum + peer.never, 0);
+  if (!total) return [];
+  if (done < total) return [{ name: "Anti-entropy", done, total, text: `${Math.floor(100 * done / total)}% of the replicas have been verified since a node last went down or came up.` }];
+  return [{ name: "Anti-entropy", text: `All replicas were verified within the last ${ago(Math.max(1, ...peers.map((peer) => peer.oldest_seconds)))}.` }];
+}
+
+/**
+ * Lists the repair work of the cluster, or of one node.
+ * @param {string} [node]
+ * @returns {HTMLElement}
+ */
+export function repairPanel(node) {
+  const reports = currentReports().filter(({ name }) => !node || name === node);
+  const tasks = [...(node ? [] : hintTasks()), ...repairTasks(reports), ...antiEntropyTasks(reports)];
+  return h("section", {}, h("h2", {}, "Repair"),
+    h("ul", { class: "tasks" },
+      tasks.map(({ name, text, done, total }) => h("li", { "data-key": name }, h("span", {}, name), h("small", {}, text), total && progressBar(name, done, total))),
+      h("li", { class: "throttle", "data-key": "throttle" }, h("span", {}, `Throttle: ${operatorLimit()}`), h("small", {}, throttleDetail(reports)))));
+}
+
+/**
+ * Lists the latest events of the cluster, or of one node.
+ * @param {string} [node]
+ * @returns {HTMLElement}
+ */
+export function eventList(node) {
+  const events = state.events.filter((event) => !node || event.node === node).slice(-MAX_EVENTS).reverse();
+  return h("section", {}, h("h2", {}, "Events"),
+    events.length ? h("ol", { class: "events" }, events.map((event) =>
+      h("li", {}, h("time", {}, clock(event.t)), h("i", { class: `swatch ${colour(event.node)}` }), `${event.node} ${event.text}`)))
+      : h("p", { class: "soft" }, "There were no events in the last 15 minutes."));
+}

@@ -1,0 +1,93 @@
+// The causal history of a key: a diagram of its vector clock, with one row for each coordinator.
+
+import { h, s, list } from "./dom.js";
+import { colour } from "./app.js";
+import { coordinatorOf } from "./replicas.js";
+
+/** @typedef {import("./replicas.js").Explanation} Explanation */
+
+const WIDTH = 400, TOP = 40, ROW_HEIGHT = 34, STEP = 34;
+const SUPERSEDED_X = 174, CURRENT_X = 226, NEXT_X = 350;
+const MAX_ROWS = 6, MAX_SUPERSEDED = 3;
+
+/** @type {(dot: import("./replicas.js").Dot) => string} */
+const dotId = ({ run, epoch, counter }) => `${run}.${epoch}.${counter}`;
+
+/** @type {Map<string, string[]>} For each write made in this console, the dots that it superseded. A vector clock does not record that. */
+const supersededBy = new Map();
+
+/**
+ * Remembers which versions a write of this console has superseded.
+ * @param {?Explanation} before
+ * @param {?Explanation} after
+ * @param {boolean} blind Whether the write was sent without a context.
+ */
+export function recordWrite(before, after, blind) {
+  const earlier = before?.live || [], added = (after?.live || []).filter((version) => !earlier.some((old) => old.vtag === version.vtag));
+  if (added.length === 1) supersededBy.set(dotId(added[0].dot), blind ? [] : earlier.map((version) => dotId(version.dot)));
+}
+
+/**
+ * Places the writes of each actor in the vector clock on a row.
+ * @param {Explanation} explanation
+ * @returns {{rows: object[], positions: Map<string, [number, number]>, bottom: number}} The positions are keyed by dot.
+ */
+function layout({ clock, live }) {
+  const actors = [...clock.values()].map((entry) => ({ entry, current: live.filter(({ dot }) => dot.run === entry.run && dot.epoch === entry.epoch) }))
+    .sort((a, b) => b.current.length - a.current.length).slice(0, MAX_ROWS);
+  const positions = new Map();
+  let bottom = TOP;
+  const rows = actors.map(({ entry, current }) => {
+    const y = bottom + Math.max(0, current.length - 1) * ROW_HEIGHT / 2, superseded = [];
+    current.forEach(({ dot }, i) => positions.set(dotId(dot), [CURRENT_X, bottom + i * ROW_HEIGHT]));
+    for (let counter = entry.counter; counter > 0 && superseded.length < MAX_SUPERSEDED; counter--) {
+      if (!current.some(({ dot }) => dot.counter === counter)) superseded.push({ ...entry, counter });
+    }
+    superseded.forEach((dot, i) => positions.set(dotId(dot), [SUPERSEDED_X - i * STEP, y]));
+    bottom += Math.max(1, current.length) * ROW_HEIGHT;
+    return { y, name: coordinatorOf(entry) || "unknown", current, superseded, hidden: entry.counter - current.length - superseded.length };
+  });
+  return { rows, positions, bottom };
+}
+
+/** @type {(live: import("./replicas.js").Version[], lastWriteWins: boolean) => string} */
+function summary(live, lastWriteWins) {
+  if (lastWriteWins) return "In this bucket the last write wins, so concurrent writes are discarded.";
+  if (live.length > 1) return `${list(live.map((version) => version.letter))} are concurrent writes, so they are kept as siblings.`.replace(/^a/, "A");
+  return "The current version supersedes all earlier writes.";
+}
+
+/**
+ * @param {Explanation} explanation
+ * @param {boolean} blind Whether the user's next write has no context.
+ * @param {boolean} lastWriteWins
+ * @returns {HTMLElement}
+ */
+export function causalityPanel(explanation, blind, lastWriteWins) {
+  const { live } = explanation, { rows, positions, bottom } = layout(explanation);
+  const next = [NEXT_X, (TOP + bottom - ROW_HEIGHT) / 2], edges = [];
+  const addEdge = (from, to, style = "") => from && to &&
+    edges.push(s("path", { class: `saw ${style}`, d: `M${from[0] - 12} ${from[1]}C${from[0] - 34} ${from[1]} ${to[0] + 34} ${to[1]} ${to[0] + 11} ${to[1]}` }));
+  const latestSuperseded = rows.flatMap((row) => row.superseded.slice(0, 1)).map(dotId);
+  for (const { dot } of live) {
+    const position = positions.get(dotId(dot)), ancestors = supersededBy.get(dotId(dot)) ?? (live.length === 1 && !lastWriteWins ? latestSuperseded : []);
+    for (const ancestor of ancestors) addEdge(position, positions.get(ancestor));
+    if (!blind) addEdge(next, position, "next");
+  }
+  const drawRow = ({ y, name, current, superseded, hidden }) => [
+    s("text", { x: 0, y: y + 4, class: "lane" }, name),
+    hidden > 0 && s("text", { x: SUPERSEDED_X - superseded.length * STEP + 10, y: y + 4, "text-anchor": "end", class: "axis" }, `${hidden} more`),
+    superseded.map((dot) => s("circle", { cx: positions.get(dotId(dot))[0], cy: y, r: 6, class: `gone ${colour(name)}` }, s("title", {}, `Write ${dot.counter} on ${name} (superseded)`))),
+    current.map(({ dot, deleted, letter }) => {
+      const [cx, cy] = positions.get(dotId(dot));
+      return s("g", { class: `dot ${colour(name)}` }, s("circle", { cx, cy, r: 12 }), s("text", { x: cx, y: cy + 4.5, "text-anchor": "middle" }, deleted ? "×" : letter));
+    }),
+  ];
+  const text = summary(live, lastWriteWins), outcome = blind ? "Your write would add a sibling." : "Your write would supersede the current versions.";
+  return h("section", { class: "seen" }, h("h2", {}, "Causal history"), h("p", { class: "soft" }, text),
+    s("svg", { class: "graph", viewBox: `0 0 ${WIDTH} ${bottom - 14}`, role: "img", "aria-label": `${text} ${outcome}` },
+      [["coordinator", 0, "start"], ["superseded", SUPERSEDED_X + 10, "end"], ["current", CURRENT_X, "middle"], ["your write", NEXT_X, "middle"]]
+        .map(([label, x, anchor]) => s("text", { x, y: 14, "text-anchor": anchor, class: "axis" }, label)),
+      edges, rows.map(drawRow), s("circle", { cx: next[0], cy: next[1], r: 12, class: "you" })),
+    h("p", { class: "soft" }, h("small", {}, "A line connects a write to the versions that it supersedes.")));
+}

@@ -1,0 +1,209 @@
+// The form that writes or deletes a key. Unsaved changes survive navigation and failed requests.
+
+import { h, still, command } from "./dom.js";
+import { render } from "./app.js";
+import { curl, met, refused, send, text } from "./api.js";
+import { recordWrite } from "./causality.js";
+import { suggestMerge } from "./merge.js";
+import { renderingOf } from "./values.js";
+
+/**
+ * @typedef {import("./object.js").OpenObject} OpenObject
+ * @typedef {import("./values.js").Value} Value
+ *
+ * @typedef {object} Draft The contents of the form.
+ * @property {string} id Makes the browser replace the fields when the draft is replaced.
+ * @property {string} text
+ * @property {string} type The content type.
+ * @property {string} origin Tells the user where the text came from.
+ * @property {string} ttl The time to live, such as "30m", or "".
+ * @property {boolean} keepExpiry Whether a write without a TTL keeps the expiry time of the values that it replaces.
+ * @property {boolean} blind Whether the write is sent without a context.
+ * @property {boolean} crlf Whether the value has Windows line endings, which a textarea does not preserve.
+ * @property {boolean} [edited] Whether the user has changed the draft.
+ * @property {string} [notEditable] Why the value cannot be edited as text.
+ * @property {Blob} [file] The value to write instead of the text.
+ * @property {Value} [sibling] The sibling that the user has chosen.
+ * @property {Draft} [previous] The edited draft that the chosen sibling has replaced.
+ */
+
+/** A textarea becomes slow with more characters than this. */
+const MAX_EDITED_CHARACTERS = 64 << 10;
+
+/** Whole seconds, whole days, or a duration in Go's syntax. The node checks the range. */
+const TTL_SYNTAX = /^(\d+d?|(\d+(\.\d+)?(ms|s|m|h))+)$/;
+
+/** @type {Map<string, Draft>} The drafts with unsaved changes, by path. */
+const unsaved = new Map();
+
+/** The quorums of writes and deletes. An empty string means the bucket's default. They stay when the user opens another key. */
+const quorums = { w: "", dw: "" };
+
+let draftsCreated = 0;
+
+addEventListener("beforeunload", (event) => { if (unsaved.size) event.preventDefault(); });
+
+/** @type {(path: string) => ?Draft} */
+export const savedDraft = (path) => unsaved.get(path) || null;
+
+/**
+ * @param {{text: string, type: string, origin: string}} content
+ * @param {Value[]} sources The values that the content was made from.
+ * @returns {Draft}
+ */
+function newDraft(content, sources) {
+  const notEditable = sources.some((value) => renderingOf(value).binary) ? "binary" : content.text.length > MAX_EDITED_CHARACTERS ? "too large" : "";
+  const crlf = /\r\n/.test(content.text) && !/[^\r]\n/.test(content.text);
+  return { ...content, ...(notEditable && { text: "", origin: "", notEditable }), id: String(++draftsCreated), ttl: "", keepExpiry: true, blind: false, crlf };
+}
+
+/**
+ * Applies a change by the user to the draft, which is then kept until it is written or discarded.
+ * @param {OpenObject} object
+ * @param {Partial<Draft>} [change]
+ */
+function edit(object, change) {
+  unsaved.set(object.path, Object.assign(object.draft, change, { edited: true }));
+  render();
+}
+
+/**
+ * Replaces the draft with one of the siblings.
+ * @param {OpenObject} object
+ * @param {Value} sibling
+ * @param {string} label
+ */
+export function chooseSibling(object, sibling, label) {
+  const previous = object.draft?.previous || (object.draft?.edited ? object.draft : undefined);
+  const draft = newDraft({ text: text(sibling.data), type: sibling.type, origin: `This is a copy of ${label}. You can edit it before you write it.` }, [sibling]);
+  object.draft = { ...draft, sibling, previous, file: draft.notEditable && new Blob([sibling.data]) };
+  if (previous) edit(object);
+  render();
+}
+
+/** @type {(object: OpenObject) => Value[]} The values whose metadata and expiry time the write carries over. */
+const sourcesOf = ({ draft, read }) => draft.blind ? [] : draft.sibling ? [draft.sibling] : read.values;
+
+/**
+ * @param {OpenObject} object
+ * @returns {?string} The latest expiry time of the values that the write replaces, or null if one of them never expires.
+ */
+function currentExpiry(object) {
+  const times = sourcesOf(object).map((value) => value.expires);
+  return times.every(Boolean) && times.sort((a, b) => Date.parse(b) - Date.parse(a))[0] || null;
+}
+
+/**
+ * Builds a write or delete. A node stores only the metadata that a write sends, so the write repeats it.
+ * @param {OpenObject} object
+ * @param {"PUT" | "DELETE"} method
+ * @returns {{url: string, headers: Object<string, string>, body?: string | Blob}}
+ */
+function buildRequest(object, method) {
+  const { draft, read, path } = object, context = read.headers.get("X-Riak-Vclock");
+  const query = new URLSearchParams(Object.entries(quorums).filter(([, level]) => level)).toString(), url = query ? `${path}?${query}` : path;
+  if (method === "DELETE") return { url, headers: context ? { "X-Riak-Vclock": context } : {} };
+  const expires = draft.ttl ? `+${draft.ttl}` : draft.keepExpiry && currentExpiry(object);
+  const headers = {
+    "Content-Type": draft.type, ...(expires && { "X-Cartwheel-Expires": expires }),
+    ...Object.fromEntries(sourcesOf(object).flatMap((value) => value.meta)), ...(context && !draft.blind && { "X-Riak-Vclock": context }),
+  };
+  return { url, headers, body: draft.notEditable ? draft.file || new Blob() : draft.text };
+}
+
+/**
+ * @param {OpenObject} object
+ * @param {"PUT" | "DELETE"} method
+ */
+async function submit(object, method) {
+  const { path, explanation: before, draft: { blind, text: submitted } } = object, { url, headers, body } = buildRequest(object, method);
+  const response = await send(method, url, { headers, body }), ok = response.status === 204;
+  object.confirmingDelete = false;
+  if (ok) {
+    if (method === "PUT" && unsaved.get(path)?.text === submitted) unsaved.delete(path); // otherwise the user has typed more in the meantime
+    if (!unsaved.has(path)) object.draft &&= { ...object.draft, edited: false };
+    await object.load("?r=all") || await object.load();
+    recordWrite(before, object.explanation, blind);
+  }
+  object.outcome = { ok, text: ok ? met(response, "write") : refused(response) };
+  render();
+}
+
+/** @type {(content: string) => boolean} */
+function isJSON(content) {
+  try { JSON.parse(content); return true; } catch { return false; }
+}
+
+/** @type {(object: OpenObject) => unknown} The textarea, or a file chooser for a value that cannot be edited as text. */
+function valueField(object) {
+  const { draft } = object;
+  if (draft.notEditable) {
+    const advice = draft.file && !draft.file.name ? "Write it unchanged, or choose a file to replace it." : "Choose a file to replace it.";
+    return h("label", {}, `This value is ${draft.notEditable} and cannot be edited here. ${advice}`,
+      h("input", { type: "file", onchange({ currentTarget: { files: [file] } }) { edit(object, { file, type: file?.type || draft.type }); } }));
+  }
+  const rows = Math.min(12, Math.max(3, draft.text.split("\n", 12).length + 1));
+  const oninput = ({ currentTarget: { value } }) => edit(object, { text: draft.crlf ? value.replaceAll("\n", "\r\n") : value });
+  return still([draft, rows], () => h("textarea", { "data-key": draft.id, rows, dir: "auto", spellcheck: "false", "aria-label": "New value", oninput }, draft.text));
+}
+
+/** @type {(object: OpenObject) => HTMLElement} The fields for the content type, the TTL and the write quorums. */
+function optionFields(object) {
+  const { draft } = object, replicas = object.explanation?.n || object.read.receipt?.n || 3;
+  const input = (label, name, placeholder) => h("label", {}, label, h("input", {
+    name, "data-key": draft.id, value: draft[name], placeholder, spellcheck: "false", autocomplete: "off", oninput: (event) => edit(object, { [name]: event.currentTarget.value }) }));
+  const levels = ["", ...Array.from({ length: replicas }, (_, i) => String(i + 1)), "quorum", "all"];
+  const select = (label, name, help) => {
+    if (!levels.includes(quorums[name])) quorums[name] = "";
+    return h("label", { title: help }, label, h("select", { name, onchange(event) { quorums[name] = event.currentTarget.value; render(); } },
+      levels.map((level) => h("option", { value: level, selected: level === quorums[name] }, level || "Bucket default"))));
+  };
+  return h("div", { class: "options" },
+    input("Content type", "type"), input("Time to live (TTL)", "ttl", "90s, 30m or 7d"),
+    select("Write quorum (W)", "w", "The number of replicas that must acknowledge the write"),
+    select("Durable writes (DW)", "dw", "The number of replicas that must have stored the write. The write waits for the larger of W and DW."));
+}
+
+/** @type {(checked: boolean, onchange: (checked: boolean) => void, label: string, help: string) => HTMLElement} */
+const checkbox = (checked, onchange, label, help) => h("label", { class: "check" },
+  h("input", { type: "checkbox", checked, onchange(event) { onchange(event.currentTarget.checked); render(); } }), h("span", {}, label, h("small", {}, help)));
+
+/** @type {(object: OpenObject, canWrite: boolean) => HTMLElement} */
+function buttons(object, canWrite) {
+  const { draft, outcome, read: { values } } = object;
+  const button = (label, action, style, disabled) => h("button", { type: "button", class: style, disabled, onclick() { action(); render(); } }, label);
+  const confirm = (confirming) => () => { object.confirmingDelete = confirming; };
+  return h("div", { class: "actions" },
+    button(values.length > 1 && !draft.blind ? "Resolve siblings" : "Write", () => submit(object, "PUT"), "main", !canWrite),
+    // Cancel takes the place of the Delete button, so a double click deletes nothing.
+    values.length > 0 && (object.confirmingDelete ? [button("Cancel", confirm(false)), button("Delete this key", () => submit(object, "DELETE"), "danger")] : button("Delete…", confirm(true))),
+    draft.previous ? button("Restore my changes", () => { object.draft = draft.previous; edit(object); }, "quiet")
+      : draft.edited && button("Discard my changes", () => { unsaved.delete(object.path); object.draft = null; }, "quiet"),
+    outcome && h("span", { role: "status", class: outcome.ok ? "done" : "wrong" }, outcome.text));
+}
+
+/**
+ * Builds the form, and creates the object's draft if it has none.
+ * @param {OpenObject} object
+ * @returns {HTMLElement}
+ */
+export function editorPanel(object) {
+  const { values, headers, receipt } = object.read, draft = object.draft ||= newDraft(suggestMerge(values), values);
+  const validTTL = !draft.ttl || TTL_SYNTAX.test(draft.ttl), expiry = !draft.ttl && currentExpiry(object);
+  const method = object.confirmingDelete ? "DELETE" : "PUT", { url, ...request } = buildRequest(object, method);
+  const contextHelp = receipt?.lossy ? "In this bucket the last write wins, with or without a context."
+    : draft.blind ? "Without a context, the write replaces nothing and adds a sibling."
+      : "The write replaces only the values that you have read. A value written since then becomes a sibling.";
+  return h("section", { class: "editor" },
+    h("h2", {}, values.length > 1 ? "Merge the siblings" : values.length ? "Edit the value" : "Write a value"),
+    draft.origin && h("p", { class: "soft" }, draft.edited && !draft.previous ? "Your changes have not been written yet." : draft.origin),
+    valueField(object),
+    optionFields(object),
+    draft.type.includes("json") && !draft.notEditable && !isJSON(draft.text) && h("p", { class: "wrong" }, "The value is not valid JSON."),
+    !validTTL && h("p", { class: "wrong" }, "Enter the TTL as a number of seconds, or as a duration such as 30m, 1h30m or 7d."),
+    expiry && checkbox(draft.keepExpiry, (keepExpiry) => edit(object, { keepExpiry }), "Keep the current expiry time",
+      draft.keepExpiry ? `The new value expires on ${new Date(expiry).toLocaleString("en-GB")}.` : "The new value expires only if the bucket has a TTL."),
+    headers.has("X-Riak-Vclock") && checkbox(!draft.blind, (checked) => { draft.blind = !checked; }, "Send the context (X-Riak-Vclock)", contextHelp),
+    buttons(object, validTTL && !(draft.notEditable && !draft.file)),
+    command(curl(method, url, request)));
+}

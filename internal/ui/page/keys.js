@@ -1,0 +1,121 @@
+// The table of a bucket's keys, with the size, expiry, siblings and a preview of each.
+
+import { h, ago, bytes, count, plain, table } from "./dom.js";
+import { state } from "./app.js";
+import { bucketsPath, dataLink, parsed, reason, send } from "./api.js";
+import { KeyCount, Listing, entryName, hasPath } from "./listing.js";
+import { currentProps, keepsSiblings, propsView } from "./props.js";
+import { mergeReplicas } from "./replicas.js";
+import { decodeText, hexBytes } from "./values.js";
+
+/** A larger value is not requested at all, because a node always sends the whole value. */
+const MAX_PREVIEWED_VALUE = 32 << 10;
+
+/** The number of bytes that are kept for a preview. The limit also applies to a value that is stored compressed. */
+const PREVIEW_BYTES = 160;
+
+/** @type {import("./dom.js").Column[]} */
+const COLUMNS = [
+  { name: "Key" }, { name: "Size", numeric: true, help: "The size of the value, or of all siblings together" }, { name: "Expires" },
+  { name: "Siblings", numeric: true }, { name: "Preview", help: "The start of the newest value" },
+];
+
+/**
+ * @typedef {import("./replicas.js").Version} Version
+ * @typedef {{text: string, isValue: boolean}} Preview The text is either the start of the value or a note about it.
+ * @typedef {{versions?: Version[], preview: Preview}} KeyDetails
+ */
+
+/** @type {import("./data.js").Place} */
+let place;
+/** @type {Listing} */
+let listing;
+/** @type {KeyCount} The count belongs to one version of the list, which is identified by its entries. */
+let keyCount, countedEntries;
+
+/** @param {import("./data.js").Place} bucket */
+export function openKeys(bucket) {
+  const path = `${bucketsPath(bucket.type)}/${encodeURIComponent(bucket.bucket)}/keys`;
+  place = bucket;
+  if (path !== listing?.path) listing = new Listing("keys", path, loadDetails);
+  listing.load();
+}
+
+/** @type {(text: string) => Preview} */
+const note = (text) => ({ text, isValue: false });
+
+/**
+ * Loads the sizes and expiry times from /cluster/explain, whose response has no values, and then the preview.
+ * @param {import("./listing.js").Entry} entry
+ * @param {AbortSignal} signal
+ * @returns {Promise<KeyDetails>}
+ */
+async function loadDetails(entry, signal) {
+  const path = `${listing.path}/${entry.encoded}`;
+  const response = await send("GET", `/cluster/explain?type=${encodeURIComponent(place.type)}&bucket=${encodeURIComponent(place.bucket)}&key=${entry.encoded}`, { signal });
+  const explanation = parsed(response);
+  if (!explanation) return { preview: note(`Could not be loaded: ${reason(response)}`) };
+  if (explanation.owners.every((owner) => owner.error)) return { preview: note("No replica responded") };
+  const versions = mergeReplicas(explanation).live, newest = versions.findLast((version) => !version.deleted);
+  if (!newest) return { versions, preview: note("No owner has a value") };
+  if (newest.bytes > MAX_PREVIEWED_VALUE) return { versions, preview: note(`Too large to preview (${newest.content_type})`) };
+  return { versions, preview: hasPath(entry) ? await loadPreview(path, newest, signal) : note("No preview") };
+}
+
+/**
+ * @param {string} path
+ * @param {Version} version
+ * @param {AbortSignal} signal
+ * @returns {Promise<Preview>}
+ */
+async function loadPreview(path, version, signal) {
+  const response = await send("GET", `${path}?vtag=${encodeURIComponent(version.vtag)}`, { signal, maxBytes: PREVIEW_BYTES });
+  if (response.status !== 200) return note(response.status === 404 ? "The value has just changed" : `Could not be loaded: ${reason(response)}`);
+  if (!response.data.length) return note("Empty value");
+  const text = decodeText(response.data, response.truncated);
+  if (text == null) return note(`Binary (${version.content_type}): ${hexBytes(response.data.subarray(0, 8))}`);
+  return { text: plain(text.replace(/\s+/g, " ")) + (response.truncated ? "…" : ""), isValue: true };
+}
+
+/**
+ * @param {Version[]} values
+ * @returns {unknown} When the key expires, which is when the last of its siblings does.
+ */
+function expiry(values) {
+  if (values.some((value) => !value.expires)) return h("span", { class: "soft" }, "Never");
+  const time = new Date(Math.max(...values.map((value) => Date.parse(value.expires))));
+  const seconds = time.getTime() / 1000 - (state.now || Date.now() / 1000);
+  return h("time", { datetime: time.toISOString(), title: time.toLocaleString("en-GB") }, seconds > 0 ? `in ${ago(seconds)}` : "Expired");
+}
+
+/**
+ * @param {import("./listing.js").Entry} entry
+ * @param {boolean} showsSiblings False in a bucket where the last write wins, whose readers see only the newest version.
+ * @returns {import("./dom.js").Row}
+ */
+function keyRow(entry, showsSiblings) {
+  /** @type {KeyDetails} */
+  const { versions = [], preview = note("Loading…") } = entry.details || {};
+  const values = (showsSiblings ? versions : versions.slice(-1)).filter((version) => !version.deleted);
+  const figures = !values.length ? ["–", "–", "–"] : [
+    bytes(values.reduce((sum, value) => sum + value.bytes, 0)), expiry(values),
+    values.length > 1 ? h("span", { class: "badge warn" }, count(values.length)) : h("span", { class: "soft" }, "None"),
+  ];
+  return {
+    attributes: { "data-key": entry.encoded },
+    cells: [entryName(entry, (name) => dataLink(place.type, place.bucket, name)), ...figures,
+      h("span", { class: `preview ${preview.isValue ? "mono" : "soft"}`, title: preview.text }, preview.text)],
+  };
+}
+
+/** @returns {HTMLElement} */
+export function keysView() {
+  const properties = propsView(place.type, place.bucket), props = currentProps();
+  if (!keyCount || countedEntries !== listing.entries) [keyCount, countedEntries] = [new KeyCount(listing.url("count")), listing.entries];
+  return h("div", { class: "with-side" },
+    h("section", { class: "listing" },
+      listing.toolbar(),
+      listing.entries?.length > 0 && table("keys", COLUMNS, listing.entries.map((entry) => keyRow(entry, !props || keepsSiblings(props)))),
+      listing.footer("This bucket has no keys. To create one, enter its name in the form above.", keyCount.view("Count all", (keys) => ` of ${count(keys)}`))),
+    properties);
+}

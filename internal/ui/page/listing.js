@@ -1,0 +1,158 @@
+// A list of buckets or keys that is loaded one page at a time, together with the details of each row.
+
+import { h, command, count, plain } from "./dom.js";
+import { render } from "./app.js";
+import { curl, isDotSegment, parsed, reason, send } from "./api.js";
+
+const PAGE_SIZE = 25;
+
+/** The number of rows whose details are requested at once. Browsers open six connections per host, and polling needs some of them. */
+const CONCURRENCY = 3;
+
+/**
+ * @typedef {object} Entry One bucket or key.
+ * @property {string} encoded The percent-encoded name, which preserves every byte.
+ * @property {?string} name The name, or null if it is not valid UTF-8.
+ * @property {any} [details] The result of the listing's loadDetails function, once it has arrived.
+ */
+
+/** Aborts the requests for the page that is being loaded. Only one listing is visible at a time. */
+let controller = new AbortController();
+
+/** Stops loading the current page, for example because the user has left it. */
+export function cancelListing() {
+  controller.abort();
+  controller = new AbortController();
+}
+
+/** @type {(encoded: string) => Entry} */
+function entryOf(encoded) {
+  try { return { encoded, name: decodeURIComponent(encoded) }; } catch { return { encoded, name: null }; }
+}
+
+/** @type {(entry: Entry) => boolean} Whether a browser can use the entry's name in the path of a request. */
+export const hasPath = (entry) => !isDotSegment(entry.name);
+
+/**
+ * Shows the name of an entry as a link. A name that is not UTF-8 is shown percent-encoded, without a link.
+ * @param {Entry} entry
+ * @param {(name: string) => string} linkTo
+ * @returns {HTMLElement}
+ */
+export const entryName = ({ name, encoded }, linkTo) => name == null
+  ? h("span", { class: "name" }, encoded, h("small", {}, "percent-encoded (not UTF-8)"))
+  : h("a", { class: "name", href: linkTo(name), dir: "auto" }, plain(name));
+
+export class Listing {
+  /** @type {?Entry[]} The current page, or null until it has been loaded. */
+  entries = null;
+  prefix = "";
+  error = "";
+  loading = false;
+  /** @type {string[]} The continuation of each page from the first to the current one. */
+  #pages = [""];
+  /** The continuation of the next page, or "" on the last page. */
+  #next = "";
+
+  /**
+   * @param {"buckets" | "keys"} kind
+   * @param {string} path The route that lists the names.
+   * @param {(entry: Entry, signal: AbortSignal) => Promise<any>} loadDetails
+   */
+  constructor(kind, path, loadDetails) {
+    this.kind = kind;
+    this.path = path;
+    this.loadDetails = loadDetails;
+  }
+
+  /** @type {(query: string) => string} */
+  url(query) {
+    return `${this.path}?${this.kind}=${query}${this.prefix ? `&prefix=${encodeURIComponent(this.prefix)}` : ""}`;
+  }
+
+  /**
+   * Loads a page, and then the details of its rows.
+   * @param {string[]} [pages] The continuations that lead to the page. By default the current page is loaded again.
+   */
+  async load(pages = this.#pages) {
+    cancelListing();
+    const { signal } = controller, continuation = pages.at(-1);
+    Object.assign(this, { loading: true, error: "" });
+    render();
+    const response = await send("GET", this.url(`true&limit=${PAGE_SIZE}&encoding=url${continuation && `&continuation=${encodeURIComponent(continuation)}`}`), { signal });
+    if (signal.aborted) return;
+    const page = parsed(response);
+    Object.assign(this, { loading: false, entries: page && page[this.kind].map(entryOf), error: page ? "" : `The ${this.kind} could not be listed: ${reason(response)}` });
+    this.#pages = pages;
+    this.#next = page?.continuation || "";
+    render();
+    const queue = [...this.entries || []];
+    await Promise.all(Array.from({ length: CONCURRENCY }, async () => {
+      while (queue.length && !signal.aborted) {
+        const entry = queue.shift(), details = await this.loadDetails(entry, signal);
+        if (!signal.aborted) entry.details = details;
+        render();
+      }
+    }));
+  }
+
+  /** @returns {HTMLElement} The form that filters by prefix, and the button that reloads the page. */
+  toolbar() {
+    const onsubmit = (event) => {
+      event.preventDefault();
+      this.prefix = event.currentTarget.elements.prefix.value;
+      this.load([""]);
+    };
+    return h("form", { class: "toolbar", "data-key": this.path, onsubmit },
+      h("input", { name: "prefix", value: this.prefix, placeholder: "Prefix", "aria-label": `Show only ${this.kind} with this prefix`, autocomplete: "off", spellcheck: "false" }),
+      h("button", {}, "Filter"), h("button", { type: "button", onclick: () => this.load() }, "Refresh"));
+  }
+
+  /**
+   * Builds everything below the table: a message if there are no rows, the buttons for paging, and the curl command.
+   * @param {string} emptyText The message for an empty list without a prefix.
+   * @param {unknown} [extra] Shown next to the range of rows.
+   * @returns {unknown[]}
+   */
+  footer(emptyText, extra) {
+    const first = (this.#pages.length - 1) * PAGE_SIZE, rows = this.entries?.length;
+    const range = `${this.kind === "keys" ? "Keys" : "Buckets"} ${count(first + 1)} to ${count(first + rows)}`;
+    const empty = first ? `There are no more ${this.kind}.` : this.prefix ? `No ${this.kind} start with “${plain(this.prefix)}”.` : emptyText;
+    const pageButton = (label, enabled, pages) => h("button", { type: "button", disabled: !enabled, onclick: () => this.loading || this.load(pages) }, label);
+    return [
+      h("div", { class: "bar pager" },
+        this.error ? h("p", { class: "wrong", role: "alert" }, this.error)
+          : h("p", { class: "soft", role: "status" }, this.loading ? "Loading…" : rows ? [range, extra] : empty),
+        (first > 0 || !!this.#next) && h("div", { class: "actions" },
+          pageButton("Previous", first > 0, this.#pages.slice(0, -1)), pageButton("Next", this.#next, [...this.#pages, this.#next]))),
+      command(curl("GET", this.url(`true&limit=${PAGE_SIZE}`))),
+    ];
+  }
+}
+
+/** The number of keys in a bucket. Counting scans the bucket, so it happens only on request. */
+export class KeyCount {
+  #result = null;
+  #failure = "";
+
+  /** @param {string} url */
+  constructor(url) {
+    this.url = url;
+  }
+
+  /** @type {(label: string, format: (keys: number) => string) => unknown} Shows the result, or the button that requests it. */
+  view(label, format) {
+    if (this.#result != null) return typeof this.#result === "number" ? format(this.#result) : this.#result;
+    return [h("button", { type: "button", class: "quiet count", title: "Counting scans the whole bucket", onclick: () => this.#request() }, label),
+      this.#failure && h("small", { class: "wrong", role: "alert" }, this.#failure)];
+  }
+
+  async #request() {
+    this.#result = " Counting…";
+    render();
+    const response = await send("GET", this.url);
+    this.#result = parsed(response)?.count ?? null;
+    this.#failure = `The keys could not be counted: ${reason(response)}`;
+    render();
+  }
+}

@@ -1,0 +1,116 @@
+// What the console knows about each member: its state, its own report, and the hints that are stored for it.
+
+import { h } from "./dom.js";
+import { heard, state, up } from "./app.js";
+
+/**
+ * @typedef {object} Member An entry of "members" in GET /cluster.
+ * @property {string} name
+ * @property {string} uuid
+ * @property {"member" | "joining" | "leaving" | "removed"} status
+ * @property {boolean} alive Whether gossip reports the member as up.
+ * @property {"ok" | "down"} storage
+ * @property {"ok" | "open"} calls It is "open" while requests to the member time out.
+ * @property {string} zone
+ * @property {number} weight
+ * @property {string} scheme
+ * @property {string} http
+ * @property {string} peer
+ * @property {number} partitions The number of partitions of which the member owns a replica.
+ * @property {number} share The member's fraction of all replicas.
+ *
+ * @typedef {object} Repair The state of a node's background repair.
+ * @property {number} hints_pending
+ * @property {{owner: string, count: number, bytes: number, error?: string}[]} hints
+ * @property {{owner: string, partitions: number[]}[]} dirty The replicas on other nodes that need repair.
+ * @property {number[]} unsure The partitions that the node is recovering.
+ * @property {number} rebuilding
+ * @property {{records: number}} [strays] Misplaced records.
+ * @property {number} rate_per_second
+ * @property {boolean} yielding Whether the node has lowered its rate to protect client requests.
+ * @property {{peer: string, partitions: number, never: number, oldest_seconds: number}[]} verified
+ *
+ * @typedef {object} Report An entry of GET /cluster/nodes. Older releases omit some figures, and unknown figures are null.
+ * @property {string} name
+ * @property {boolean} answers
+ * @property {?number} seen When the report arrived, in Unix seconds.
+ * @property {string} version
+ * @property {?number} started
+ * @property {?number} memory
+ * @property {?number} [keys]
+ * @property {?number} [tombstones]
+ * @property {?number} [data_bytes]
+ * @property {?number} disk_used
+ * @property {?number} disk_free
+ * @property {?number} disk_floor
+ * @property {string} fenced The reason for read-only mode.
+ * @property {Repair} repair
+ *
+ * @typedef {{label: string, level: "good" | "busy" | "warn" | "bad"}} MemberState
+ */
+
+/** The commits that released versions report instead of a version number. */
+const RELEASES = { older: "0.1.0", eaa17db: "0.1.0", e5a7d18: "0.2.0" };
+
+/** @returns {Member[]} The members, sorted by name. */
+export const sortedMembers = () => state.cluster.members.toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
+
+/** @type {(name: string) => string} The address of a member's page in the console. */
+export const nodeLink = (name) => `#/node/${encodeURIComponent(name)}`;
+
+/**
+ * Returns the last report of a member, which may be down by now. The result is empty if the member has never reported.
+ * @param {string} name
+ * @returns {Partial<Report>}
+ */
+export function reportOf(name) {
+  const report = state.nodes.get(name);
+  return report?.seen ? report : {};
+}
+
+/** @returns {{name: string, repair: Repair}[]} The reports of the members that are up. */
+export function currentReports() {
+  if (!state.nodes.size) return [{ name: state.cluster.node, repair: state.cluster.repair }];
+  return [...state.nodes.values()].filter((report) => report.answers && report.seen);
+}
+
+/** @type {(report: Partial<Report>) => ?number} Older releases report only the size of their tables, without recent writes. */
+export const diskUsed = (report) => report.data_bytes ?? report.disk_used;
+
+/**
+ * @param {string} name
+ * @returns {string} The version that the member runs.
+ */
+export function versionOf(name) {
+  const report = state.nodes.get(name);
+  const version = report?.version || (report?.answers && !report.seen ? "older" : "–");
+  return Object.hasOwn(RELEASES, version) ? RELEASES[version] : version;
+}
+
+/**
+ * @param {Member} member
+ * @returns {MemberState} The most serious state that applies to the member.
+ */
+export function stateOf(member) {
+  const report = reportOf(member.name);
+  if (member.status === "removed") return { label: "force-removed", level: "bad" };
+  if (!member.alive) return { label: "down", level: "bad" };
+  if (!up(member.name)) return { label: "unresponsive", level: "bad" };
+  if (report.fenced || member.storage === "down") return { label: "read-only", level: "warn" };
+  if (member.calls === "open" || !heard(member.name)) return { label: `unreachable from ${state.cluster.node}`, level: "warn" };
+  if (member.status === "joining" || member.status === "leaving") return { label: member.status, level: "busy" };
+  if (report.repair?.unsure?.length) return { label: "recovering", level: "busy" };
+  return { label: "up", level: "good" };
+}
+
+/** @type {(memberState: MemberState) => HTMLElement} Shows a state by word, shape and colour. */
+export const stateBadge = ({ label, level }) => h("span", { class: `badge ${level}` }, h("i", { class: "mark" }), label);
+
+/** @returns {Map<string, number>} For each owner, the number of hints that other nodes store for it. */
+export function hintsByOwner() {
+  const totals = new Map();
+  for (const { repair } of currentReports()) {
+    for (const { owner, count } of repair.hints || []) if (count) totals.set(owner, (totals.get(owner) || 0) + count);
+  }
+  return totals;
+}

@@ -1,0 +1,113 @@
+// The page of one key: it reads the object and arranges its values, the editor, the causal history and the replicas.
+
+import { h, still } from "./dom.js";
+import { render, state } from "./app.js";
+import { keyPath, met, reason, refused, send, values } from "./api.js";
+import { causalityPanel } from "./causality.js";
+import { chooseSibling, editorPanel, savedDraft } from "./editor.js";
+import { explain, replicasPanel } from "./replicas.js";
+import { valueCards } from "./values.js";
+
+/** The replicas are inspected again after this many milliseconds, which is once per poll. */
+const EXPLAIN_INTERVAL = 1900;
+
+/** @type {import("./replicas.js").Quorums} These settings stay when the user opens another key. */
+const quorums = { mode: "read", r: 2, w: 2, strict: false };
+
+/** Everything that the console knows about the key that is open. A late response updates its own instance, never the next key's. */
+export class OpenObject {
+  /** @type {?(import("./api.js").Reply & {values: import("./values.js").Value[]})} The last successful read, or else the first failed one. */
+  read = null;
+  /** Why the latest read failed, or "". */
+  readError = "";
+  /** @type {?import("./replicas.js").Explanation} */
+  explanation = null;
+  explainedAt = 0;
+  /** @type {?{ok: boolean, text: string}} The outcome of the last write or delete. */
+  outcome = null;
+  confirmingDelete = false;
+
+  /** @param {import("./data.js").Place} place */
+  constructor(place) {
+    this.place = place;
+    this.path = keyPath(place.bucket, place.key, place.type);
+    /** @type {?import("./editor.js").Draft} */
+    this.draft = savedDraft(this.path);
+  }
+
+  /**
+   * Reads the key. If the read fails, the result of the previous read stays visible.
+   * @param {string} [query]
+   * @returns {Promise<boolean>} Whether the read succeeded.
+   */
+  async load(query = "") {
+    const [response] = await Promise.all([send("GET", this.path + query, { headers: { Accept: "multipart/mixed, */*;q=0.5" } }), this.inspectReplicas()]);
+    if (response.status === 401) return false; // the key is read again after the user signs in
+    const ok = succeeded(response);
+    this.readError = ok ? "" : reason(response);
+    if (ok || !this.read) {
+      this.read = { ...response, values: response.status === 200 || response.status === 300 ? values(response) : [] };
+      if (!this.draft?.edited) this.draft = null;
+    }
+    render();
+    return ok;
+  }
+
+  async inspectReplicas() {
+    this.explainedAt = Date.now();
+    this.explanation = await explain(this.place, quorums);
+    render();
+  }
+}
+
+/** @type {OpenObject} */
+let object;
+
+/** @param {import("./data.js").Place} place */
+export function openObject(place) {
+  const opened = new OpenObject(place);
+  // A user who returns to unsaved changes continues with the read, and so the context, that the changes are based on.
+  if (opened.path !== object?.path || !object.draft?.edited) object = opened;
+  if (!object.read) object.load();
+}
+
+/** @type {(response: import("./api.js").Reply) => boolean} Whether the response tells what the key contains. */
+const succeeded = ({ status }) => status > 0 && status < 500 && status !== 403 && status !== 429;
+
+/** @returns {string} */
+function describeRead() {
+  const { status, headers, receipt, values: { length } } = object.read;
+  if (length) return length > 1 ? `This key has ${length} siblings.` : "This key has one value.";
+  if (status !== 404) return `The key could not be read: ${reason(object.read)}`;
+  if (!headers.get("X-Riak-Deleted")) return "This key does not exist yet.";
+  return receipt?.expired ? "The value of this key has expired." : "This key has been deleted.";
+}
+
+/** @returns {boolean} Whether the replicas now have other values than the last read returned. */
+function hasChanged() {
+  const { explanation, read } = object;
+  if (!explanation || !succeeded(read)) return false;
+  const vtags = explanation.live.filter((version) => !version.deleted).map((version) => version.vtag);
+  return vtags.length !== read.values.length || !read.values.every((value) => vtags.some((vtag) => value.tag.startsWith(vtag)));
+}
+
+/** @returns {HTMLElement} */
+export function objectView() {
+  const { read, explanation, path, readError } = object;
+  if (!read) return h("p", { class: "soft" }, "Loading…");
+  if (read.status === 403) return h("section", {}, h("p", { class: "wrong", role: "alert" }, refused(read)), h("p", { class: "soft" }, "Sign out to use another token."));
+  if (Date.now() - object.explainedAt > EXPLAIN_INTERVAL) object.inspectReplicas();
+  const refresh = (style) => h("button", { type: "button", class: style, onclick: () => object.load() }, "Refresh");
+  const editor = succeeded(read) && editorPanel(object), blind = !!object.draft?.blind;
+  const setQuorums = (change) => { Object.assign(quorums, change); object.inspectReplicas(); };
+  return h("div", { class: "object", "data-key": path },
+    h("section", {},
+      h("p", { class: "soft" }, `${describeRead()} ${succeeded(read) ? met(read, "read") : ""} `, refresh("quiet")),
+      readError && succeeded(read) && h("p", { class: "wrong", role: "alert" }, `The values below are from an earlier read, because the latest read failed: ${readError}`),
+      hasChanged() && h("p", { class: "notice", role: "status" }, "The replicas have changed since this read. ", refresh())),
+    read.values.length > 0 && valueCards(read.values, explanation?.live || [], path, (value, label) => chooseSibling(object, value, label)),
+    h("div", { class: "halves" },
+      h("div", { class: "stack" }, editor,
+        explanation?.live.length > 0 && still([explanation, blind, state.nodes], () => causalityPanel(explanation, blind, !!read.receipt?.lossy))),
+      explanation && replicasPanel(explanation, quorums, { path, draft: object.draft, setQuorums, read: (query) => object.load(query) })));
+}

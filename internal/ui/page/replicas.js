@@ -1,0 +1,171 @@
+// Where a key is stored, what each replica holds, and what a read or a write would return now.
+
+import { h, still, command, list, plural } from "./dom.js";
+import { colour, state, up } from "./app.js";
+import { curl, json } from "./api.js";
+import { replicas, wheel } from "./wheel.js";
+
+/**
+ * @typedef {{run: string, epoch: number, counter: number}} Dot A dot, or an entry of a vector clock. "run" identifies a node's process.
+ *
+ * @typedef {object} Version A value or tombstone that a replica holds.
+ * @property {string} vtag
+ * @property {Dot} dot
+ * @property {string} time
+ * @property {boolean} [deleted]
+ * @property {string} [expires]
+ * @property {string} [content_type]
+ * @property {number} bytes
+ * @property {string} letter The label that the console gives it: A for the oldest version, then B, and so on.
+ *
+ * @typedef {{name: string, alive: boolean, error?: string, missing?: boolean, digest?: string, clock?: Dot[], siblings?: Version[]}} Owner
+ * @typedef {{ok: boolean, perhaps?: boolean, asked: string[], stand_ins: string[], got?: number, want?: number, may_miss?: string[]}} Outlook
+ *
+ * @typedef {object} Explanation The response of GET /cluster/explain, together with the result of mergeReplicas.
+ * @property {number} partition
+ * @property {number} n
+ * @property {string[]} preference
+ * @property {Owner[]} owners
+ * @property {Outlook} read
+ * @property {Outlook} write
+ * @property {Map<string, Dot>} clock
+ * @property {Version[]} live
+ *
+ * @typedef {{level: string, title: string, text: string, contacted: string[], fallbacks: string[]}} Prediction
+ * @typedef {{mode: "read" | "write", r: number, w: number, strict: boolean}} Quorums The request whose outcome is predicted.
+ */
+
+/** @type {(strict: boolean) => string} */
+const strictQuery = (strict) => strict ? "&sloppy_quorum=false" : "";
+
+/**
+ * @param {import("./data.js").Place} place
+ * @param {Omit<Quorums, "mode">} quorums
+ * @returns {Promise<?Explanation>}
+ */
+export async function explain({ type, bucket, key }, { r, w, strict }) {
+  const names = Object.entries({ type, bucket, key }).map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&");
+  const explanation = await json(`/cluster/explain?${names}&r=${r}&w=${w}${strictQuery(strict)}`);
+  return explanation && { ...explanation, ...mergeReplicas(explanation) };
+}
+
+/**
+ * Merges the replicas as a read of all of them would.
+ * @param {{owners: Owner[]}} explanation
+ * @returns {{clock: Map<string, Dot>, live: Version[]}} The merged vector clock, and the versions that are not superseded, oldest first.
+ */
+export function mergeReplicas({ owners }) {
+  const clock = new Map(), live = new Map(), reachable = owners.filter((owner) => !owner.error);
+  const supersedes = (owner, { dot, vtag }) => (owner.clock || []).some((entry) => entry.run === dot.run && entry.epoch === dot.epoch && entry.counter >= dot.counter)
+    && !(owner.siblings || []).some((version) => version.vtag === vtag);
+  for (const owner of reachable) {
+    for (const entry of owner.clock || []) {
+      const actor = `${entry.run}.${entry.epoch}`;
+      clock.set(actor, { ...entry, counter: Math.max(entry.counter, clock.get(actor)?.counter || 0) });
+    }
+    for (const version of owner.siblings || []) if (!reachable.some((other) => supersedes(other, version))) live.set(version.vtag, version);
+  }
+  const sorted = [...live.values()].sort((a, b) => Date.parse(a.time) - Date.parse(b.time) || a.dot.counter - b.dot.counter);
+  const letter = (i) => String.fromCharCode(65 + i % 26) + (i < 26 ? "" : Math.floor(i / 26) + 1);
+  return { clock, live: sorted.map((version, i) => ({ ...version, letter: version.deleted ? "a tombstone" : letter(i) })) };
+}
+
+/**
+ * @param {Dot} dot
+ * @returns {?string} The node that coordinated the write, or null if that process is no longer running.
+ */
+export const coordinatorOf = (dot) => [...state.nodes.values()].find((node) => node.runs?.includes(dot.run))?.name ?? null;
+
+/**
+ * Describes the outcome that the node predicts for a request.
+ * @param {Explanation} explanation
+ * @param {"read" | "write"} mode
+ * @returns {Prediction}
+ */
+export function predict(explanation, mode) {
+  const { asked: contacted, stand_ins: fallbacks } = explanation[mode];
+  return { contacted, fallbacks, ...(mode === "write" ? predictWrite : predictRead)(explanation) };
+}
+
+/** @type {(explanation: Explanation) => {level: string, title: string, text: string}} */
+function predictWrite({ write: { ok, asked, stand_ins: fallbacks, got, want }, owners }) {
+  const unavailable = owners.map((owner) => owner.name).filter((name) => !asked.includes(name)).slice(0, fallbacks.length);
+  const stored = [
+    asked.length > 0 && `${list(asked)} would store the value.`,
+    fallbacks.length > 0 && `${list(fallbacks)} would store a hint for ${list(unavailable)}.`,
+  ].filter(Boolean).join(" ");
+  if (ok) return { level: fallbacks.length ? "warn" : "good", title: `The write would succeed (204) and reach ${plural(asked.length + fallbacks.length, "node")}.`, text: stored };
+  return {
+    level: "bad", title: `The write would fail (503): it needs ${plural(want, "acknowledgement")} and would get ${got}.`,
+    text: `${stored && `${stored} The failed write could therefore still become visible. `}Lower W, or allow fallback nodes.`,
+  };
+}
+
+/** @type {(explanation: Explanation) => {level: string, title: string, text: string}} */
+function predictRead({ read: { ok, perhaps, got, want, may_miss: mayMiss }, owners, live }) {
+  const shortfall = `it needs ${plural(want, "replica")}, and ${got} of the owners would respond`;
+  if (!ok && perhaps) return { level: "warn", title: `The read might fail: ${shortfall}.`, text: "The read succeeds only if a fallback node has a hint for this key. Otherwise it returns 503." };
+  if (!ok) return { level: "bad", title: `The read would fail (503): ${shortfall}.`, text: "Lower R, or allow fallback nodes." };
+  const letters = (versions) => list(versions.map((version) => version.letter));
+  const missed = live.filter((version) => mayMiss?.includes(version.vtag)), values = live.filter((version) => !version.deleted);
+  if (missed.length) return { level: "warn", title: `The read might miss ${letters(missed)}.`, text: "The write has not reached enough replicas yet for this R." };
+  const result = !values.length ? "find no value (404)" : values.length > 1 ? `return the siblings ${letters(values)} (300)` : `return ${letters(values)} (200)`;
+  const digests = new Set(owners.filter((owner) => owner.alive && !owner.error).map((owner) => owner.digest));
+  return {
+    level: "good", title: `The read would ${result}.`,
+    text: digests.size > 1 ? "The replicas differ, but any R of them together have the latest writes." : "All available replicas are in sync.",
+  };
+}
+
+/**
+ * Draws the preference list of a key inside the ring.
+ * @param {Explanation} explanation
+ * @param {Prediction} prediction
+ * @returns {SVGElement}
+ */
+export function replicaDiagram({ owners, preference, live, partition }, { contacted, fallbacks }) {
+  const contents = (owner) => owner.error || !up(owner.name) ? "" : owner.missing ? "empty"
+    : live.filter((version) => owner.siblings?.some((held) => held.vtag === version.vtag)).map((version) => version.deleted ? "×" : version.letter).join(" ") || "stale";
+  const spots = preference.slice(0, Math.max(owners.length, 7)).map((name, i) => {
+    const owner = owners[i], copy = owner ? contents(owner) : "";
+    const role = !up(name) ? "away" : contacted.includes(name) ? "asked" : fallbacks.includes(name) ? "stands" : owner ? "idle" : "other";
+    const description = owner ? `is owner ${i + 1} (${copy || "unavailable"})` : role === "stands" ? "is a fallback node" : "does not own this key";
+    return { name, role, copy, title: `${name} ${description}` };
+  });
+  return wheel({
+    ring: state.ring, up, colour, part: partition, alone: true, label: `Partition ${partition}: ${spots.map((spot) => spot.title).join(", ")}`,
+    hub: replicas(partition, state.ring.owners.length, spots, colour),
+  });
+}
+
+/**
+ * Shows the replicas of a key, and lets the user try other quorums.
+ * @param {Explanation} explanation
+ * @param {Quorums} quorums
+ * @param {object} object
+ * @param {string} object.path
+ * @param {?import("./editor.js").Draft} object.draft The value for the example of a write.
+ * @param {(change: Partial<Quorums>) => void} object.setQuorums
+ * @param {(query: string) => void} object.read
+ * @returns {HTMLElement}
+ */
+export function replicasPanel(explanation, { mode, r, w, strict }, { path, draft, setQuorums, read }) {
+  const { n, partition, owners } = explanation, prediction = predict(explanation, mode);
+  const query = `?${mode === "read" ? `r=${r}` : `w=${w}`}${strictQuery(strict)}`;
+  const slider = (name, value, sliderMode) => h("label", { class: "slide" }, h("span", {}, h("b", {}, `${name.toUpperCase()} = ${value}`), ` ${sliderMode} quorum`),
+    h("input", { type: "range", min: 1, max: n, value, oninput: (event) => setQuorums({ [name]: Number(event.currentTarget.value), mode: sliderMode }) }));
+  return h("section", { class: "place" }, h("h2", {}, "Replicas"),
+    h("p", { class: "soft" }, `The key is in partition ${partition}, which is owned by ${list(owners.map((owner) => owner.name))}.`),
+    state.ring && still([explanation, mode, state.ring, state.nodes], () => replicaDiagram(explanation, prediction)),
+    h("div", { class: "tabs", role: "group", "aria-label": "Kind of request" }, ["read", "write"].map((kind) =>
+      h("button", { type: "button", "aria-pressed": String(mode === kind), onclick: () => setQuorums({ mode: kind }) }, `Predict a ${kind}`))),
+    h("div", { class: `says ${prediction.level}`, role: "status" }, h("p", {}, h("i", { class: "mark" }), h("b", {}, prediction.title)), h("p", {}, prediction.text)),
+    slider("r", r, "read"), slider("w", w, "write"),
+    h("label", { class: "check" }, h("input", { type: "checkbox", checked: strict, onchange: (event) => setQuorums({ strict: event.currentTarget.checked }) }),
+      h("span", {}, "Strict quorum (fallback nodes do not count)")),
+    h("p", { class: "soft" }, r + w > n ? `R + W > N, so a read sees the latest acknowledged write${strict ? "" : ", unless fallback nodes were part of a quorum"}.`
+      : "R + W ≤ N, so a read may miss the latest write."),
+    mode === "read" && h("div", { class: "actions" }, h("button", { type: "button", onclick: () => read(query) }, `Read with R = ${r}`)),
+    command(mode === "read" ? curl("GET", path + query, { show: "-si" })
+      : curl("PUT", path + query, { headers: { "Content-Type": draft?.type || "text/plain" }, body: draft?.text ?? "" })));
+}

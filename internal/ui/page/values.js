@@ -1,0 +1,108 @@
+// Displays stored values: as text, formatted JSON, an image or a hex dump. A value is never interpreted as HTML.
+
+import { h, still, bytes } from "./dom.js";
+import { colour } from "./app.js";
+import { coordinatorOf } from "./replicas.js";
+import { session } from "./token.js";
+
+/**
+ * @typedef {{tag: string, type: string, time: number, expires: ?string, meta: [string, string][], data: Uint8Array}} Value A value from a read.
+ * @typedef {{text: string, truncated?: boolean, binary?: boolean}} Rendering
+ */
+
+/** Browsers take seconds to lay out more characters than this. */
+const MAX_SHOWN_CHARACTERS = 16 << 10;
+const MAX_DUMPED_BYTES = 1024;
+
+/**
+ * @param {Uint8Array} data
+ * @param {boolean} [truncated] Whether the data may end in the middle of a character.
+ * @returns {?string} The text, or null if the data is binary.
+ */
+export function decodeText(data, truncated = false) {
+  try {
+    const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(data, { stream: truncated });
+    return text.includes("\0") ? null : text;
+  } catch {
+    return null;
+  }
+}
+
+/** @type {(data: Uint8Array) => string} */
+export const hexBytes = (data) => Array.from(data, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
+
+/** @type {(data: Uint8Array) => string} */
+function hexDump(data) {
+  const lines = [];
+  for (let offset = 0; offset < data.length; offset += 8) lines.push(`${offset.toString(16).padStart(4, "0")}  ${hexBytes(data.subarray(offset, offset + 8))}`);
+  return lines.join("\n");
+}
+
+/** @type {(value: Value) => Rendering} */
+function format(value) {
+  const text = decodeText(value.data);
+  if (text == null) return { text: hexDump(value.data.subarray(0, MAX_DUMPED_BYTES)), truncated: value.data.length > MAX_DUMPED_BYTES, binary: true };
+  if (text.length > MAX_SHOWN_CHARACTERS) return { text: text.slice(0, MAX_SHOWN_CHARACTERS), truncated: true };
+  if (value.type.includes("json")) try { return { text: JSON.stringify(JSON.parse(text), null, 2) }; } catch { /* invalid JSON is shown unchanged */ }
+  return { text };
+}
+
+/** @type {(line: string) => string} Removes the differences that only come from a line's position in a JSON document. */
+const normalise = (line) => line.trim().replace(/,$/, "");
+
+/** @type {WeakMap<Value, Rendering & {lines: Set<string>}>} */
+const renderings = new WeakMap();
+
+/** @type {(value: Value) => Rendering & {lines: Set<string>}} */
+export function renderingOf(value) {
+  if (!renderings.has(value)) {
+    const rendering = format(value);
+    renderings.set(value, { ...rendering, lines: new Set(rendering.text.split("\n").map(normalise)) });
+  }
+  return renderings.get(value);
+}
+
+/**
+ * A browser sends no token when it loads an image, so with a token the image is embedded. A data: URL has no origin, whereas an SVG
+ * behind a blob: URL could run scripts in the origin of the console.
+ * @type {(value: Value, path: string) => string}
+ */
+const imageURL = (value, path) => session.token
+  ? `data:${value.type.split(/[;,]/)[0]};base64,${btoa(Array.from(value.data, (byte) => String.fromCharCode(byte)).join(""))}`
+  : `${path}?vtag=${encodeURIComponent(value.tag)}`;
+
+/**
+ * Shows the values of a key side by side. A card is redrawn only when it changes, because a key can have a hundred siblings.
+ * @param {Value[]} values
+ * @param {import("./replicas.js").Version[]} versions What the replicas report about these values.
+ * @param {string} path
+ * @param {(value: Value, label: string) => void} choose Copies a sibling into the editor.
+ * @returns {HTMLElement}
+ */
+export function valueCards(values, versions, path, choose) {
+  return h("div", { class: "values" }, values.map((value) => {
+    const version = versions.find(({ vtag }) => value.tag.startsWith(vtag)), letter = version?.letter, coordinator = version && coordinatorOf(version.dot);
+    return still([value, letter, coordinator, coordinator && colour(coordinator)], () =>
+      card(value, values.filter((other) => other !== value), { letter, coordinator, path, choose }));
+  }));
+}
+
+/**
+ * @param {Value} value
+ * @param {Value[]} siblings The other values. Lines that one of them lacks are highlighted.
+ * @param {{letter?: string, coordinator?: ?string, path: string, choose: (value: Value, label: string) => void}} context
+ * @returns {HTMLElement}
+ */
+function card(value, siblings, { letter, coordinator, path, choose }) {
+  const { text, truncated } = renderingOf(value), label = letter ? `value ${letter}` : "this value";
+  const differs = (line) => siblings.some((sibling) => !renderingOf(sibling).lines.has(normalise(line)));
+  const written = `Written${value.time ? ` ${new Date(value.time).toLocaleString("en-GB")}` : ""}${coordinator ? `, coordinated by ${coordinator}` : ""}`;
+  return h("article", { class: `value ${coordinator ? colour(coordinator) : ""}` },
+    h("header", {}, letter && h("b", { class: "letter" }, letter), h("span", {}, `${value.type}, ${bytes(value.data.length)}`, h("br"), h("small", {}, written))),
+    value.type.startsWith("image/") && h("img", { src: imageURL(value, path), alt: `The image in ${label}` }),
+    h("pre", { tabindex: 0, dir: "auto", "aria-label": `The contents of ${label}` }, text.split("\n").map((line, i) => [i ? "\n" : "", differs(line) ? h("mark", {}, line) : line])),
+    truncated && h("small", {}, "Only the start of the value is shown."),
+    !!value.expires && h("dl", {}, h("dt", {}, "Expires"), h("dd", { title: value.expires }, new Date(value.expires).toLocaleString("en-GB"))),
+    value.meta.length > 0 && h("dl", {}, value.meta.map(([name, content]) => [h("dt", {}, name.replace(/^x-riak-(meta|index)-/, "")), h("dd", {}, content)])),
+    siblings.length > 0 && h("button", { type: "button", onclick: () => choose(value, label) }, `Use ${label}`));
+}
