@@ -10,13 +10,16 @@ import (
 	"cartwheel/internal/e2e"
 )
 
-// TestReadme runs what the README and the tutorial tell newcomers to paste, one after the other on one
-// cluster, as a newcomer would. The tutorial ends with a node killed.
+// TestReadme runs the examples of the README and the introductory pages, one page after another on the same cluster. The
+// tutorial comes last, because it kills a node.
 func TestReadme(t *testing.T) {
 	t.Parallel()
 	e2e.NeedTools(t, "jq")
 	run, steps := lab.SessionRunner(t), 0
-	for _, document := range []string{"README.md", "docs/start/tutorial.md", "docs/concepts/vector-clocks.md", "docs/develop/data-modelling.md"} {
+	for _, document := range []string{
+		"README.md", "docs/concepts/consistency.md", "docs/concepts/vector-clocks.md", "docs/develop/data-modelling.md",
+		"docs/start/tutorial.md",
+	} {
 		s, err := e2e.ParseSession(lab.ReadFile(t, document))
 		if err != nil {
 			t.Fatalf("%s: %v", document, err)
