@@ -71,13 +71,13 @@ func TestInstallPackages(t *testing.T) {
 		t.Errorf("two clones give different packages:\n%s\n\n%s", sums, again)
 	}
 	t.Log(sums)
-	bashIn(t, second, "git tag v0.1.0; make package")
+	bashIn(t, second, "echo 99.0.0 >cmd/cartwheel/version.txt; make package")
 	for way, tool := range map[string]string{"deb": "dpkg", "rpm": "rpm", "archive": "tar"} {
 		t.Run(way, func(t *testing.T) {
 			e2e.NeedTools(t, tool)
 			work := builtTree(t)
 			bashIn(t, work, `cp -R "$1/dist" dist; cp -R "$2/dist" next`, first, second)
-			last := e2e.Session{{Commands: "cartwheel version\n", Shows: []string{"cartwheel v0.1.0"}}}
+			last := e2e.Session{{Commands: "cartwheel version\n", Shows: []string{"cartwheel 99.0.0..."}}}
 			if way == "deb" {
 				last = append(last, e2e.Step{Commands: "dpkg --purge cartwheel; ls /var/lib/cartwheel/objects /etc/cartwheel/certs/node.key\n"})
 			}
