@@ -194,8 +194,8 @@ func TestBackupIsCompleteOrFails(t *testing.T) {
 		if _, got := nodes[2].backUp("resumed", ""); got.Objects != 2 || got.Reused == 0 {
 			t.Errorf("resumed: %+v", got)
 		}
-		wantErrorWith(t, m.backupJob().Backup(t.Context(), dir, ""), "finished backup already")
-		wantErrorWith(t, m.backupJob().Backup(t.Context(), p.disks, ""), "other files")
+		wantErrorWith(t, m.backupJob().Backup(t.Context(), dir, ""), "already contains a finished backup")
+		wantErrorWith(t, m.backupJob().Backup(t.Context(), p.disks, ""), "files that are not part of a backup")
 
 		// The only copy of a write is a hint.
 		m.want(204, "POST", "/cluster/change/pause", "")
@@ -243,7 +243,7 @@ func TestIncrementalBackupAndDamagedFiles(t *testing.T) {
 		if got.Reused != 14 || got.Objects != 6 {
 			t.Errorf("one partition has changed and one file is cut off: %+v", got)
 		}
-		wantErrorWith(t, target.backupJob().Restore(t.Context(), first), file+": the backup is damaged: it is cut off")
+		wantErrorWith(t, target.backupJob().Restore(t.Context(), first), file+": the backup is corrupt: the data is truncated")
 		target.restoreFrom(second, backup.Options{DryRun: true}, "restored:6")
 		if len(joinedObjects(target)) > 0 || target.props.Set().HasType("T") {
 			t.Error("a damaged backup or a dry run has stored something")
@@ -260,7 +260,7 @@ func TestIncrementalBackupAndDamagedFiles(t *testing.T) {
 		if err := os.Rename(filepath.Join(second, "00001.cwb"), filepath.Join(second, "00002.cwb")); err != nil {
 			t.Fatal(err)
 		}
-		wantErrorWith(t, target.backupJob().Restore(t.Context(), second), "00002.cwb is not the file")
+		wantErrorWith(t, target.backupJob().Restore(t.Context(), second), "00002.cwb does not match the checksum")
 	})
 }
 

@@ -58,7 +58,7 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 
 		must(t, os.Truncate(filepath.Join(cfg.Certs, certs.NodeFile), 200))
 		time.Sleep(3 * pollFiles) // sleep-ok: in the bubble of inPlace
-		says("https", "/cluster", "served by "+certs.Serial(first.Chain[0]), "n1 rejected the new certificates", "node.crt is cut off")
+		says("https", "/cluster", "served by "+certs.Serial(first.Chain[0]), "n1 rejected the new certificates", "node.crt is truncated")
 		says("https", "/metrics", "certificate_reload_failing 1\n", "plain_connections_total 2\n", "http_handshakes_failed_total 1\n",
 			fmt.Sprintf(`{kind="node"} %g`, float64(first.Chain[0].NotAfter.Unix())))
 
@@ -88,7 +88,7 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 		}
 		m.ReloadFailed(errors.New("line 3 is wrong"))
 		says("https", "/cluster", "n1 rejected the new settings and still uses the previous ones: line 3 is wrong")
-		for _, line := range []string{`msg="rejected the new certificates`, "n1 expires on", "has to use http://"} {
+		for _, line := range []string{`msg="rejected the new certificates`, "n1 expires on", "must use http://"} {
 			if n := strings.Count(p.logs.String(), line); n != 1 {
 				t.Errorf("the log has %q %d times", line, n)
 			}

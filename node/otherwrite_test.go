@@ -28,7 +28,7 @@ func TestAnotherWriteUnderOneName(t *testing.T) {
 						headers = append(headers, "X-Riak-Meta-Color", other.meta)
 					}
 					a := m.want(http.StatusUnprocessableEntity, "PUT", path, other.body, headers...)
-					if !strings.Contains(a.body, "give each write its own") {
+					if !strings.Contains(a.body, "use a new id for each write") {
 						t.Errorf("%s: %q", name, a.body)
 					}
 				}

@@ -228,7 +228,7 @@ func TestClientsOfAMemberThatLeaves(t *testing.T) {
 					return // it has ended
 				case a.status == http.StatusNoContent:
 					written = append(written, key)
-				case a.body != "the node is stopping\n":
+				case a.body != "the node is shutting down\n":
 					t.Errorf("write %d: %v", i, a)
 				}
 				time.Sleep(20 * time.Millisecond)

@@ -94,7 +94,7 @@ func TestPeersThatDoNotBelongAreRefused(t *testing.T) {
 			{nil, "plain", "requires TLS"},
 			{visitor{}, "no_certificate", "no certificate"},
 			{node(p.peerCA(certifiedCluster), "n2", -time.Hour), "authority", "not in ca.crt"},
-			{visitor(ca.issue(certs.RoleClient, "n2", certs.Days(1))), "role", "is no node"},
+			{visitor(ca.issue(certs.RoleClient, "n2", certs.Days(1))), "role", "not for a node"},
 			{node(peerCA{&sister, p}, "n2", -time.Hour), "cluster", "of cluster sister"},
 			{node(ca, "n1", -time.Hour), "name", "belongs to member n2"},
 			{node(ca, "n2", -2*day), "date", "expired on 1999-12-31"},

@@ -121,7 +121,7 @@ func TestReapingWaitsForAHintHolder(t *testing.T) {
 		nodes[3].receive("k", nodes[1].self.UUID, value)
 		nodes[0].delete("k")
 		time.Sleep(someRounds)
-		nodes[0].wantWait("keeps 1 hints")
+		nodes[0].wantWait("has undelivered hints (1)")
 		nodes[3].stop()
 		time.Sleep(time.Minute)
 		nodes[0].wantRecord("k", "a member has an older hint")

@@ -38,7 +38,7 @@ func (m *machine) failToStart(change func(*Config), want string) {
 }
 
 func TestFailedStartDoesNotForgetALostFile(t *testing.T) {
-	for file, text := range map[string]string{propsFile: "bucket properties", lossFile: "record of data loss"} {
+	for file, text := range map[string]string{propsFile: "bucket properties", lossFile: "data-loss reports"} {
 		t.Run(file, func(t *testing.T) {
 			inPlace(t, func(t *testing.T, p *place) {
 				nodes := p.cluster(1)

@@ -67,7 +67,7 @@ type Credential struct {
 // with another member's certificate. Admit remembers the key, and does not wait for the disk.
 func (k *Keys) Admit(doc *ring.Document, c Credential) (isRemoved bool, err error) {
 	if Removed(doc, c.UUID) {
-		return true, fmt.Errorf("node %s was removed from the cluster; to join again, it needs an empty data directory and a new private key", c.Name)
+		return true, fmt.Errorf("the cluster has removed node %s; to join again, that node needs an empty data directory and a new private key", c.Name)
 	}
 	for _, m := range doc.Members {
 		if m.UUID == c.UUID && m.Name != c.Name {

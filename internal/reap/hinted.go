@@ -63,7 +63,7 @@ func (x *round) keepUnhinted(ctx context.Context, all []*found, promised []word)
 			left += len(f.records)
 		}
 		if left == 0 {
-			return fmt.Errorf("member %s has %d undelivered hints", x.view.Ring.Members()[member].Name, w.Hints)
+			return fmt.Errorf("member %s has undelivered hints (%d)", x.view.Ring.Members()[member].Name, w.Hints)
 		}
 	}
 	return nil

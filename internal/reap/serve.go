@@ -153,7 +153,7 @@ func (r *Reaper) word(byKey bool) word {
 	w := word{Run: r.cfg.Store.Run(), Owners: ownersOf(v), Promised: r.cfg.Store.ReapNumber(), Now: r.now(), Cutoff: r.cutoff()}
 	w.Hints = r.hintCount() // before Passed is read
 	if w.Objection, w.Passed = r.cfg.Copies.Elsewhere(); w.Hints > 0 && !byKey {
-		w.Objection = fmt.Sprintf("has %d undelivered hints", w.Hints)
+		w.Objection = fmt.Sprintf("has undelivered hints (%d)", w.Hints)
 	}
 	unsure := 0
 	for p := range v.Ring.Partitions() {

@@ -54,7 +54,7 @@ func (r *Reaper) Status() Status {
 	}
 	w := r.word(true)
 	if s.Counted, s.Objection = true, w.Objection; s.Objection == "" && w.Hints > 0 {
-		s.Objection = fmt.Sprintf("has %d undelivered hints, which delay tombstone reaping for their keys", w.Hints)
+		s.Objection = fmt.Sprintf("has undelivered hints (%d), which delay tombstone reaping for their keys", w.Hints)
 	}
 	for p := range v.Ring.Partitions() {
 		t := r.cfg.Census.of(uint16(p))

@@ -3,11 +3,11 @@ package sim
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"cartwheel/internal/backup"
@@ -93,7 +93,7 @@ func (r *recovery) dropSomeBucket() {
 // snapshots are then discarded, because they could undo what the ledger takes as the new starting point.
 func (r *recovery) recoverFromLoss(reports []dataloss.Incident) (now contents, ok bool) {
 	if len(reports) > 0 {
-		if _, err := r.backUp(); err == nil || !strings.Contains(err.Error(), "data-loss") {
+		if _, err := r.backUp(); !errors.Is(err, backup.ErrDataLoss) {
 			r.c.t.Errorf("a backup after %v returns %v", reports, err)
 		}
 	}
