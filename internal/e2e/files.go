@@ -9,9 +9,6 @@ import (
 	"testing"
 )
 
-// OperationsDocument is the operator's manual, whose commands many tests run.
-const OperationsDocument = "docs/operations.md"
-
 // ReadFile returns the content of a file, whose name is relative to the root of the repository.
 func (l *Lab) ReadFile(tb testing.TB, name string) string {
 	tb.Helper()
