@@ -69,7 +69,7 @@ func (o Object) Ask(n *Node, method, query, context, body string) (Reply, error)
 	defer resp.Body.Close()
 	answer, err := io.ReadAll(resp.Body)
 	if err != nil {
-		return Reply{}, fmt.Errorf("read the answer of %s: %w", n.Name, err)
+		return Reply{}, fmt.Errorf("read the response of %s: %w", n.Name, err)
 	}
 	return Reply{Status: resp.StatusCode, Header: resp.Header, Body: string(answer), Took: time.Since(began)}, nil
 }
@@ -167,7 +167,7 @@ func Settled(tb testing.TB, nodes []*Node) error {
 	tb.Helper()
 	for _, n := range nodes {
 		if r := n.View(tb).Repair; r.HintsPending > 0 || len(r.Dirty) > 0 || len(r.Unsure) > 0 {
-			return fmt.Errorf("%s has %d hints to deliver, dirty owners %v, %d unsure partitions", n.Name, r.HintsPending, r.Dirty, len(r.Unsure))
+			return fmt.Errorf("%s has %d hints to deliver, owners %v that need repair, and %d recovering partitions", n.Name, r.HintsPending, r.Dirty, len(r.Unsure))
 		}
 	}
 	return nil

@@ -91,10 +91,10 @@ func readAnswer(r *bufio.Reader, body []byte) (a Answer, err error) {
 		return a, err
 	}
 	if len(line) < len("HTTP/1.1 200") || !bytes.HasPrefix(line, []byte("HTTP/1.1 ")) {
-		return a, fmt.Errorf("not an answer: %q", line)
+		return a, fmt.Errorf("not an HTTP response: %q", line)
 	}
 	if a.Status, err = strconv.Atoi(string(line[9:12])); err != nil {
-		return a, fmt.Errorf("not an answer: %q", line)
+		return a, fmt.Errorf("not an HTTP response: %q", line)
 	}
 	length := -1
 	for {
@@ -114,7 +114,7 @@ func readAnswer(r *bufio.Reader, body []byte) (a Answer, err error) {
 	case a.Status == 204 || a.Status == 304:
 		length = 0
 	case length < 0:
-		return a, errors.New("an answer without a length")
+		return a, errors.New("the response has no Content-Length")
 	}
 	a.Body = append(body, make([]byte, length)...)
 	if _, err := io.ReadFull(r, a.Body); err != nil {

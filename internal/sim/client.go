@@ -160,7 +160,7 @@ func (s *session) write(key ring.Key) {
 			return err
 		})
 		if ok {
-			s.learn(res.Object, read{key: key, start: w.start, receipt: quorum.Receipt{N: res.Receipt.N}, what: "the answer to " + what})
+			s.learn(res.Object, read{key: key, start: w.start, receipt: quorum.Receipt{N: res.Receipt.N}, what: "the response to " + what})
 			s.h.acknowledge(w, res.Receipt)
 		}
 		return ok

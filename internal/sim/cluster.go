@@ -77,7 +77,7 @@ func newCluster(t testing.TB, p plan, rng *rand.Rand, log *slog.Logger) *Cluster
 		m.part = member
 		c.start(i)
 	}
-	c.await("the first ring", func() bool { return c.serving() == p.nodes })
+	c.await("the bootstrap", func() bool { return c.serving() == p.nodes })
 	return c
 }
 

@@ -39,7 +39,7 @@ func unfinished(n *node.Node) string {
 		todo = append(todo, fmt.Sprintf("partitions %v of %s are dirty", d.Partitions, d.Owner))
 	}
 	if len(r.Unsure) > 0 {
-		todo = append(todo, fmt.Sprintf("partitions %v are unsure", r.Unsure))
+		todo = append(todo, fmt.Sprintf("partitions %v are recovering", r.Unsure))
 	}
 	if r.Rebuilding > 0 {
 		todo = append(todo, fmt.Sprintf("%d partitions have no tree", r.Rebuilding))

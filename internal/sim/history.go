@@ -169,7 +169,7 @@ func (h *History) observe(key ring.Key, o vclock.Object) {
 		}
 		h.dots[k] = s.RequestID
 		if h.writes[s.RequestID] == nil {
-			h.faults = append(h.faults, fmt.Sprintf("key %s: a value that nobody wrote: %x", key.Key, s.RequestID))
+			h.faults = append(h.faults, fmt.Sprintf("key %s: a value that was never written: %x", key.Key, s.RequestID))
 		}
 	}
 }

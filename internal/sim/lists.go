@@ -180,7 +180,7 @@ func (h *History) judge(q listing.Query, names []string) string {
 		}
 		for _, name := range names {
 			if !begun[name] {
-				return fmt.Sprintf("nobody wrote %q", name)
+				return fmt.Sprintf("%q was never written", name)
 			}
 		}
 	}

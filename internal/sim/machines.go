@@ -121,7 +121,7 @@ func (x *nemesis) loseDisk() bool {
 		return false
 	}
 	m, length, rng := x.c.machines[i], time.Second+x.seconds(7), x.fork()
-	x.log("the disk of %s is away for %v", m.host, length)
+	x.log("the disk of %s is unavailable for %v", m.host, length)
 	if err := unplug(m.dir); err != nil {
 		x.c.t.Errorf("unplug the disk of %s: %v", m.host, err)
 	}

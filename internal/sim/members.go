@@ -104,7 +104,7 @@ func (c *Cluster) ended(m *machine, n *node.Node, err error) {
 	case m.part != member:
 		m.part = away
 	case !m.joining:
-		c.t.Errorf("%s was removed, and nobody wanted that: %v", m.name, err)
+		c.t.Errorf("%s was removed although no operator requested it: %v", m.name, err)
 	}
 }
 

@@ -70,7 +70,7 @@ func (x *nemesis) restoreCopy() bool {
 // runClone starts the copy on another host, beside the original, until it notices or an operator does. What the others store
 // there meanwhile is lost.
 func (x *nemesis) runClone(i int, dir string, rng *rand.Rand) {
-	x.log("a clone of %s runs beside it", x.c.machines[i].host)
+	x.log("%s and a clone of it run at the same time", x.c.machines[i].host)
 	x.count("clone")
 	x.h.lose(loss{open: true})
 	ctx, stop := context.WithTimeout(context.Background(), 5*time.Second)

@@ -143,11 +143,11 @@ func (x *nemesis) cancel() bool {
 		return false
 	}
 	at := all[x.rng.IntN(len(all))]
-	x.log("the change is given up, says %s", x.c.machines[at].host)
+	x.log("the change is cancelled through %s", x.c.machines[at].host)
 	x.wg.Go(func() {
 		x.mayStay()
 		answer := x.c.order(at, "/cluster/change/cancel", "")
-		x.log("the change is given up: %v", answer)
+		x.log("the change is cancelled: %v", answer)
 		x.mayStay()
 	})
 	return true
@@ -217,13 +217,13 @@ func (x *nemesis) expel() bool {
 	if x.rng.IntN(3) > 0 {
 		x.c.net.Partition([]string{m.host}, x.hosts(others))
 	}
-	x.log("%s is given up, and lives", m.host)
+	x.log("%s is force-removed while it is running", m.host)
 	m.want(doubted)
 	x.h.lose(loss{open: true})
 	x.wg.Go(func() {
 		defer x.release(i)
 		answer := x.c.order(at, "/cluster/change", `{"remove":["`+m.name+`"]}`)
-		x.log("%s is given up, and lives: %v", m.host, answer)
+		x.log("%s is force-removed while it is running: %v", m.host, answer)
 		if answer == begun {
 			m.mu.Lock()
 			if m.part == doubted {

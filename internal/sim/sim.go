@@ -58,7 +58,7 @@ func (o Outcome) String() string {
 		faults = append(faults, fmt.Sprintf("%s %d", name, o.Faults[name]))
 	}
 	return fmt.Sprintf("%d operations, %d acknowledged writes, %d pairs compared, %d lists (%d more failed), "+
-		"%d writes repeated (%d when replaced), %d hints, %d repairs, %d records reaped, %d set aside, %d more rings; faults: %s",
+		"%d writes repeated (%d when replaced), %d hints, %d repairs, %d records reaped, %d quarantined, %d more rings; faults: %s",
 		o.Operations, o.Acknowledged, o.Compared, o.Listed, o.NotListed, o.Repeated, o.Revivable, o.Work.Hints,
 		o.Work.Repairs, o.Work.Reaped, o.Work.SetAside, o.Rings, strings.Join(faults, ", "))
 }
@@ -163,7 +163,7 @@ func (r *run) round(i int, rng *rand.Rand) bool {
 	if c.plan.reaps {
 		c.setClocksRight()
 	}
-	r.note("all mended")
+	r.note("all faults healed")
 	if c.plan.spare > 0 && !c.finish() {
 		return false
 	}

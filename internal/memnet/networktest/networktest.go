@@ -151,7 +151,7 @@ func refused(t *testing.T, n Network, addr string) {
 	l.Close()
 	if c, err := n.Dial(t.Context(), gone); err == nil {
 		c.Close()
-		t.Error("Dial succeeds where nobody listens")
+		t.Error("Dial succeeds although the address has no listener")
 	}
 	if _, err := n.Dial(t.Context(), "no port"); err == nil {
 		t.Error("Dial succeeds without a port")
@@ -258,7 +258,7 @@ func deadlines(t *testing.T, n Network, addr string) {
 		done <- err
 	}()
 	c.SetReadDeadline(time.Now().Add(-time.Second)) // reaches a Read under way
-	check("Read under way", <-done)
+	check("Read in flight", <-done)
 
 	c.SetReadDeadline(time.Time{})
 	if _, err := a.Write([]byte("x")); err != nil {
