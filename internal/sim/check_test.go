@@ -126,7 +126,7 @@ func TestHistoryObservesDots(t *testing.T) {
 	}
 	h.observe(keyOf(1), vclock.Object{Siblings: []vclock.Sibling{{Dot: vclock.Dot{Counter: 1}, RequestID: id('x')}}})
 	bad, _ := h.Check(nil)
-	if len(bad) != 2 || !strings.Contains(bad[0], "was used for two writes") || !strings.Contains(bad[1], "nobody wrote") {
+	if len(bad) != 2 || !strings.Contains(bad[0], "was used for two writes") || !strings.Contains(bad[1], "never written") {
 		t.Errorf("got %q", bad)
 	}
 }
