@@ -140,7 +140,7 @@ func TestMemoryIsShown(t *testing.T) {
 		t.Errorf("/cluster has %d bytes, or the metric differs", view.MemoryLimit)
 	}
 	status, _ := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: []string{"status", "--endpoint", n.HTTP}})
-	if err := errors.Join(status.Stdout.Has("n1 may take 512 MiB of memory"), n.Stderr.Has(`memory="512 MiB"`)); err != nil {
+	if err := errors.Join(status.Stdout.Has("memory limit of n1: 512 MiB"), n.Stderr.Has(`memory="512 MiB"`)); err != nil {
 		t.Error(err)
 	}
 }
