@@ -124,6 +124,8 @@ type Gossip struct {
 	peers    atomic.Pointer[[]Peer]
 	snapping sync.Mutex // held while peers are made anew
 
+	introduced chan struct{} // see Introduced
+
 	view     chan struct{} // a token: sightings or this node's state changed
 	news     chan struct{} // a token, after view's: there may be something to publish, save or pull
 	publish  atomic.Bool   // this node's metadata changed
@@ -172,6 +174,7 @@ func New(cfg Config) (*Gossip, error) {
 		return nil, fmt.Errorf("gossip: the node's addresses need %d bytes of gossip metadata, but the limit is %d; use shorter addresses",
 			n, memberlist.MetaMaxSize)
 	}
+	g.introduced = make(chan struct{})
 	g.mu.seen, g.mu.moved, g.mu.claims = map[string]sighting{}, map[string]string{}, map[string]bool{}
 	g.setRoster(cfg.Roster)
 	g.loadRoster()
@@ -216,11 +219,16 @@ func (g *Gossip) Start() error {
 		return fmt.Errorf("gossip: start: %w", err)
 	}
 	g.life.list = list
-	g.wg.Go(g.viewLoop)
+	firstJoin := make(chan struct{})
+	g.wg.Go(func() { g.viewLoop(firstJoin) })
 	g.wg.Go(func() { g.syncLoop(list) })
-	g.wg.Go(func() { g.rejoinLoop(list) })
+	g.wg.Go(func() { g.rejoinLoop(list, sync.OnceFunc(func() { close(firstJoin) })) })
 	return nil
 }
+
+// Introduced is closed when Peers and Config.Changed reflect the first member list that this node has received after Start,
+// or when no other member could be reached. Until then, Peers may wrongly report other members as down.
+func (g *Gossip) Introduced() <-chan struct{} { return g.introduced }
 
 // Leave tells the others that this node stops, so that they need not find out. It waits at
 // most timeout for the word to go out. Afterwards only Close makes sense.

@@ -14,15 +14,21 @@ import (
 
 // viewLoop turns sightings into Peers. It waits for nobody, so that a death is known at once
 // whatever the other loops wait for.
-func (g *Gossip) viewLoop() {
+func (g *Gossip) viewLoop(firstJoin <-chan struct{}) {
 	for {
+		introduced := false
 		select {
 		case <-g.ctx.Done():
 			return
 		case <-g.view:
+		case <-firstJoin:
+			firstJoin, introduced = nil, true
 		}
 		if g.snapshot() {
 			g.cfg.Changed()
+		}
+		if introduced {
+			close(g.introduced)
 		}
 		poke(g.news) // only now: the sync loop goes by Peers
 	}
@@ -57,8 +63,9 @@ func (g *Gossip) syncLoop(list *memberlist.Memberlist) {
 }
 
 // rejoinLoop dials every member that is not alive, for ever: memberlist forgets the dead
-// after a while and would never heal a longer cut by itself.
-func (g *Gossip) rejoinLoop(list *memberlist.Memberlist) {
+// after a while and would never heal a longer cut by itself. It calls joined when it has received
+// the member list from another node, or has tried all addresses without success.
+func (g *Gossip) rejoinLoop(list *memberlist.Memberlist, joined func()) {
 	wait := time.NewTimer(0)
 	defer wait.Stop()
 	for {
@@ -74,8 +81,11 @@ func (g *Gossip) rejoinLoop(list *memberlist.Memberlist) {
 			}
 			if err := g.join(list, addr); err != nil {
 				g.cfg.Logger.Debug("could not reach a member", "addr", addr, "err", err)
+				continue
 			}
+			joined()
 		}
+		joined()
 		wait.Reset(jitter(g.cfg.RejoinEvery))
 	}
 }

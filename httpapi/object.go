@@ -35,13 +35,15 @@ type object struct {
 
 // binding ties contexts to a cluster and a key.
 type binding struct {
-	to    uint64 // the hash of cluster and key
-	plain bool   // write contexts in their first form: a member of the first version takes no others
+	to uint64 // the hash of cluster and key
+	// plain reports whether a member runs version 0.1.0, which accepts only the original form of contexts. It is called when
+	// the response is written, because a node that has just started learns the versions while the request waits.
+	plain func() bool
 }
 
 // encode returns the context of a clock.
 func (b binding) encode(c vclock.Clock) string {
-	if b.plain {
+	if b.plain != nil && b.plain() {
 		return vclock.PlainContext(vclock.EncodeContext(c.Unmarked(), b.to))
 	}
 	return vclock.EncodeContext(c, b.to)
@@ -105,7 +107,7 @@ func (a *API) bindContexts(o *object) *failure {
 	if present == nil {
 		return notReady()
 	}
-	o.bind = binding{to: ring.Hash(present.Realm(), o.key.Name()), plain: a.cfg.PlainContexts()}
+	o.bind = binding{to: ring.Hash(present.Realm(), o.key.Name()), plain: a.cfg.PlainContexts}
 	return nil
 }
 

@@ -105,8 +105,8 @@ func (n *Node) fetchDocuments(ctx context.Context, addrs []string, names ...stri
 
 // fetchBeforeServing gets the metadata that has changed while this node was down. A returning member
 // tries once, because it has to serve even if it is cut off. A new member waits until it has the bucket
-// properties, which say how many replicas each key has.
-func (n *Node) fetchBeforeServing(ctx context.Context, doc ring.Document) error {
+// properties, which say how many replicas each key has. The result reports whether another member responded.
+func (n *Node) fetchBeforeServing(ctx context.Context, doc ring.Document) (reachedMember bool, err error) {
 	joining, patience := isJoining(n.rings.Load().now, n.self.UUID), catchup.FetchWithin
 	// A member that has joined this far on an earlier start has the properties already.
 	mustFetch := joining && (doc.Invites() || n.inventory.previous == nil || len(n.inventory.previous.Ring) == 0)
@@ -115,19 +115,29 @@ func (n *Node) fetchBeforeServing(ctx context.Context, doc ring.Document) error 
 		fetched := n.fetchDocuments(within, n.whereOthersAre(doc), "props", lossDocument)
 		cancel()
 		if ctx.Err() != nil {
-			return ctx.Err()
+			return false, ctx.Err()
 		}
 		if slices.Contains(fetched, "props") || !mustFetch {
 			n.reportLostMetadata(fetched)
-			return nil
+			return len(fetched) > 0, nil
 		}
 		n.log.Info("waiting to fetch the bucket properties from another member")
 		select {
 		case <-ctx.Done():
-			return ctx.Err()
+			return false, ctx.Err()
 		case <-time.After(time.Second):
 			patience = catchUpWithin
 		}
+	}
+}
+
+// awaitGossip waits briefly until gossip has reported which members are up and which version they run. Without that
+// information, the node would treat all members as down, and would hand out contexts that a member on version 0.1.0 rejects.
+func awaitGossip(ctx context.Context, g *gossip.Gossip) {
+	select {
+	case <-g.Introduced():
+	case <-time.After(catchup.FetchWithin):
+	case <-ctx.Done():
 	}
 }
 

@@ -28,7 +28,8 @@ func (n *Node) join(ctx context.Context, doc ring.Document) error {
 		return err
 	}
 	n.changer.Store(changer)
-	if err := n.fetchBeforeServing(ctx, doc); err != nil {
+	reachedMember, err := n.fetchBeforeServing(ctx, doc)
+	if err != nil {
 		return err
 	}
 	cfg := n.cfg.Gossip
@@ -42,6 +43,9 @@ func (n *Node) join(ctx context.Context, doc ring.Document) error {
 	if err != nil {
 		return err
 	}
+	if reachedMember {
+		n.catchUpGate.HoldUntilRun() // Client requests wait until awaitGossip has returned.
+	}
 	// The order matters: the first view reads the gossip, and once that is started it makes views
 	// by itself.
 	n.gossip.Store(g)
@@ -49,6 +53,9 @@ func (n *Node) join(ctx context.Context, doc ring.Document) error {
 	n.membersChanged() // once here, from then on by the gossip's one goroutine
 	if err := g.Start(); err != nil {
 		return err
+	}
+	if reachedMember {
+		awaitGossip(ctx, g)
 	}
 	n.log.Info("joined the ring", "cluster", doc.Cluster, "ring", doc.Version, "members", len(doc.Members))
 	if have := len(doc.Members); have < doc.N {

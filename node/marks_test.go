@@ -3,7 +3,9 @@ package node
 // sleep-ok: every test with a node runs in the bubble of inPlace.
 
 import (
+	"slices"
 	"testing"
+	"time"
 
 	"cartwheel/gossip"
 )
@@ -33,4 +35,20 @@ func TestMarksWaitForTheFirstVersion(t *testing.T) {
 			t.Errorf("%+v: %v", tc.peers, got)
 		}
 	}
+}
+
+// A restarted node learns from gossip which version its peers run. It must not serve a client before that.
+func TestRestartedNodeHoldsRequestsUntilGossipHasJoined(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3)
+		nodes[0].stop()
+		p.restart(nodes, 0)
+		for nodes[0].Ready() != nil {
+			time.Sleep(50 * time.Microsecond) // This is shorter than a network delay, so gossip cannot have joined yet.
+		}
+		nodes[0].clientProps().Set() // Every client request starts with this call.
+		if alive := nodes[0].View().Alive; slices.Contains(alive, false) {
+			t.Errorf("a request was admitted while the members that are up were %v", alive)
+		}
+	})
 }

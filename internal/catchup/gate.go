@@ -65,6 +65,9 @@ func (g *Gate) Wait() {
 	}
 }
 
+// HoldUntilRun closes a gate that is not running yet. Run opens it again.
+func (g *Gate) HoldUntilRun() { g.openUntil.Store(0) }
+
 // Hold closes the gate until the metadata of a member has been fetched. It does not block.
 func (g *Gate) Hold(member, address string) {
 	g.mu.Lock()
