@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"errors"
 	"strconv"
 	"strings"
 	"time"
@@ -155,7 +156,11 @@ func setTimeout(o *optional[time.Duration], value string) string {
 	// 32 bits of milliseconds are 24 days, which no request takes.
 	ms, err := strconv.ParseInt(value, 10, 32)
 	if err != nil {
-		return "Bad timeout value " + strconv.Quote(value) + "\nThe timeout must be a whole number of milliseconds, such as timeout=5000."
+		problem := "Bad timeout value " + strconv.Quote(value)
+		if errors.Is(err, strconv.ErrRange) {
+			return problem + "\nThe timeout is out of range. Its unit is milliseconds, such as timeout=5000."
+		}
+		return problem + "\nThe timeout must be a whole number of milliseconds, such as timeout=5000."
 	}
 	*o = optional[time.Duration]{time.Duration(ms) * time.Millisecond, true}
 	return ""

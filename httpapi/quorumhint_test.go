@@ -84,6 +84,7 @@ func TestInvalidParametersAreExplained(t *testing.T) {
 	for query, hint := range map[string]string{
 		"r=4":                      "The quorum r=4 is larger than the bucket's number of replicas (n_val=3).",
 		"timeout=5s":               timeoutHint + ".",
+		"timeout=5000000000":       "The timeout is out of range. Its unit is milliseconds, such as timeout=5000.",
 		"r=QUORUM":                 "The value must be in lower case: r=quorum.",
 		"consistency=Strict":       "The value must be in lower case: consistency=strict.",
 		"consistency=quorum":       "To set the quorum directly, use r=quorum for a read and w=quorum for a write.",

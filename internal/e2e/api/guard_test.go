@@ -52,7 +52,7 @@ func TestAllowHost(t *testing.T) {
 			n.Process = lab.Start(t, e2e.Command{Args: n.Args, Env: way.Env})
 			n.AwaitReady(t)
 			n.Signal(syscall.SIGHUP)
-			e2e.Until(t, e2e.ShortTimeout, "the node speaks of SIGHUP", func() error { return n.Stderr.Has("SIGHUP: the node goes on") })
+			e2e.Until(t, e2e.ShortTimeout, "the node speaks of SIGHUP", func() error { return n.Stderr.Has("received SIGHUP") })
 			for _, c := range []struct {
 				host, origin string
 				status       int

@@ -36,7 +36,7 @@ func TestListsOutliveAKill(t *testing.T) {
 		}
 	}
 	names, failure, err := lone.rest()
-	if err != nil || !strings.Contains(failure, "no member can list partition") || !strings.Contains(failure, "n2") || len(names) >= len(alone) {
+	if err != nil || !strings.Contains(failure, "cannot be listed completely") || !strings.Contains(failure, "n2") || len(names) >= len(alone) {
 		t.Errorf("without the only owner of some keys: %d keys of %d, error %q, %v", len(names), len(alone), failure, err)
 	}
 

@@ -120,6 +120,9 @@ func TestMalformedRequests(t *testing.T) {
 			// Riak's clients know one answer of two lines, the second of which is the form. A third says what is wrong.
 			sentence = strings.Replace(sentence, "of the form:\n", "of the form: ", 1)
 			sentence = strings.Replace(sentence, "properties...}}\n", "properties...}}; ", 1)
+			// Riak's texts for a quorum above n_val and for a bad timeout are followed by a line with a hint.
+			sentence = strings.Replace(sentence, "\nThe quorum ", "; the quorum ", 1)
+			sentence = strings.Replace(sentence, "\nThe timeout ", "; the timeout ", 1)
 			if sentence == "" || strings.Contains(sentence, "\n") || strings.Contains(sentence, "goroutine") || len(sentence) > 400 {
 				t.Errorf("status %d: not one sentence: %.500q", status, body)
 			}
