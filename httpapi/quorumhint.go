@@ -31,6 +31,11 @@ func (a *API) withWriteHint(err error, as op, o *object, options quorum.Options)
 		return hintedError{err, "For a delete, rw sets both r and w.\n"}
 	}
 	missed, ok := errors.AsType[*quorum.UnsatisfiedError](err)
+	if ok && usesRW && missed.R1Suffices {
+		// The read before the delete failed. With r=1 that read would succeed, but the write would still need the bucket's w.
+		missed.R1Suffices = false
+		return hintedError{err, strings.Replace(tryR1, "r=1", "rw=1", 1)}
+	}
 	if !ok || !smallerWSuffices(missed, options) {
 		return err
 	}

@@ -77,6 +77,17 @@ func TestFailedWriteSuggestsQuorums(t *testing.T) {
 	}
 }
 
+// A delete without a context reads first. If that read fails, r=1 alone would only move the failure to the write.
+func TestFailedReadOfDeleteSuggestsRW(t *testing.T) {
+	c := newCluster(t)
+	c.delete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) {
+		return quorum.DeleteResult{}, &quorum.UnsatisfiedError{Level: "R", Got: 1, Want: 2, R1Suffices: true}
+	}
+	a := c.server(t)
+	wantMatch(t, do(a, "DELETE", "/buckets/b/keys/k", ""), 503, `^R-value unsatisfied: 1/2\nWith rw=1 [^\n]*\n$`)
+	wantMatch(t, do(a, "DELETE", "/buckets/b/keys/k?w=1", ""), 503, `^R-value unsatisfied: 1/2\nWith r=1 [^\n]*\n$`)
+}
+
 // Riak's text for an invalid parameter comes first. The lines after it say how to correct the request.
 func TestInvalidParametersAreExplained(t *testing.T) {
 	c := newCluster(t)
