@@ -138,7 +138,7 @@ func (p *page) checkOutage(d *e2e.Dev) {
 	p.inspect("down")
 	p.press("n1")
 	p.shows(".heading", "n1 has been down")
-	p.shows(".figures", "Other nodes store")
+	p.shows(".figures", "to receive")
 	p.inspect("node-down")
 	p.press("Nodes")
 	p.shows(".members", "for n1")

@@ -61,6 +61,7 @@ func TestPageData(t *testing.T) {
 	p.press("carts")
 	p.shows(cell("user-10", "Expires"), "in 2 h")
 	p.changeProperties(node)
+	p.checkSingleReplica(node.HTTP)
 	p.quiet(notRead)
 }
 
@@ -121,6 +122,23 @@ func (p *page) changeProperties(node *e2e.Node) {
 	p.Until("the new TTL", `document.querySelector(".settings [data-key=ttl]").getAttribute("value") === "7d"`, e2e.ShortTimeout)
 	p.enter(".settings [data-key=ttl]", "soon")
 	p.shows(".props .wrong", "The TTL was not changed.")
+}
+
+// checkSingleReplica opens a key whose bucket has fewer replicas than the default R and W, and resolves siblings on read.
+func (p *page) checkSingleReplica(address string) {
+	p.t.Helper()
+	p.put(address, "/types/single/props", `{"props": {"n_val": 1, "resolve": "max"}}`, "Content-Type", "application/json")
+	for _, number := range []string{"7", "3"} {
+		p.put(address, "/types/single/buckets/scores/keys/top", number, "Content-Type", "application/json")
+	}
+	p.press("Buckets")
+	p.Until("the new type", `document.querySelector("option[value=single]")`, e2e.ShortTimeout)
+	p.enter(".listing select", "single")
+	p.press("scores")
+	p.press("top")
+	p.says("merged with the rule “max”")
+	p.shows(".place", "Read with R = 1")
+	p.Until("no notice of a change", `!document.querySelector(".notice")`, e2e.ShortTimeout)
 }
 
 func (p *page) expectExpiry(address, path string, ttl time.Duration) {

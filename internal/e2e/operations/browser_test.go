@@ -44,7 +44,7 @@ func TestBrowser(t *testing.T) {
 		t.Errorf("a value is a page of the node: %s", page)
 	}
 	rebound := strings.Replace(n.HTTP, "127.0.0.1", "rebind.example", 1)
-	if page := browse(t, "http://"+rebound+"/buckets/b/keys/page"); !strings.Contains(page, "does not know the name") {
+	if page := browse(t, "http://"+rebound+"/buckets/b/keys/page"); !strings.Contains(page, "protection against DNS rebinding") {
 		t.Errorf("a rebound name is answered: %s", page)
 	}
 	foreign := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

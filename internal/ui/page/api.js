@@ -135,7 +135,7 @@ function receipt(header) {
 export function met({ receipt: r, took }, kind) {
   if (!r) return "";
   const nodes = r.fallbacks ? `${plural(r.primaries, "owner")} and ${plural(r.fallbacks, "fallback node")}` : `${r.primaries} of ${plural(r.n, "replica")}`;
-  return `${kind === "read" ? "Read from" : "Acknowledged by"} ${nodes} in ${ms(took)}.`;
+  return `${kind === "read" ? "Read from" : "Acknowledged by"} ${nodes} in ${ms(took).replace(" ", "\u00a0")}.`;
 }
 
 /** The values of an answer: one, or the parts of multipart/mixed. */

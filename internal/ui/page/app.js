@@ -52,7 +52,8 @@ export async function poll() {
   if (cluster) Object.assign(state, { cluster, lost: 0 });
   else if (answer.status !== 401 && answer.status !== 429) state.lost ||= Date.now();
   state.limited = answer.status === 429;
-  if (nodes) state.nodes = new Map(nodes.nodes.map((n) => [n.name, n]));
+  // The responding node may never have heard from a member that is down. The console then keeps the last report that it has seen.
+  if (nodes) state.nodes = new Map(nodes.nodes.map((n) => [n.name, n.answers || n.seen ? n : { ...n, ...state.nodes.get(n.name), answers: false }]));
   if (history) {
     state.now = history.now;
     for (const [name, rows] of Object.entries(history.series)) {

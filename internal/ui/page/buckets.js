@@ -40,7 +40,7 @@ async function loadDetails(entry, signal) {
 function bucketRow(entry) {
   const { props, keys } = entry.details || {}, unknown = entry.details ? "–" : "…";
   const conflicts = () => !keepsSiblings(props) ? "Last write wins" : props.resolve && props.resolve !== "siblings" ? `Resolved on read (${props.resolve})` : "Kept as siblings";
-  const ttl = () => !parseFloat(props.ttl) ? "None" : /^\d+$/.test(props.ttl) ? `${props.ttl}s` : props.ttl;
+  const ttl = () => !/[1-9]/.test(props.ttl) ? "None" : /^\d+$/.test(props.ttl) ? `${props.ttl}s` : props.ttl;
   return {
     attributes: { "data-key": entry.encoded },
     cells: [

@@ -3,7 +3,7 @@
 import { h, still, ago, bytes, count, list, ms, plural, table } from "./dom.js";
 import { colour, set, state, up } from "./app.js";
 import { eventList, rebalancingPanel, repairPanel } from "./activity.js";
-import { chartsPanel } from "./charts.js";
+import { MAX_SAMPLE_AGE, chartsPanel } from "./charts.js";
 import { diskUsed, hintsByOwner, nodeLink, reportOf, sortedMembers, stateBadge, stateOf, versionOf } from "./members.js";
 import { ringPanel } from "./ring.js";
 import { healthBanner } from "./verdict.js";
@@ -18,9 +18,6 @@ const COLUMNS = [
   { name: "Latency", numeric: true, help: "The latency of the client requests that the node coordinates" },
   { name: "Version" },
 ];
-
-/** A row of the history that is older than this many seconds is not shown as the current latency. */
-const MAX_SAMPLE_AGE = 10;
 
 /** @type {(health: import("./verdict.js").Health) => unknown} */
 export function clusterView(health) {

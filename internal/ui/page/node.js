@@ -54,7 +54,7 @@ function keyFigures(member, report) {
   return h("dl", { class: "figures" },
     figure("Keys", count(report.keys), report.tombstones != null && `including ${plural(report.tombstones, "tombstone")}`),
     figure("Disk used", bytes(diskUsed(report)), report.disk_free != null && `${bytes(report.disk_free)} free`),
-    figure("Hints stored", count(report.repair?.hints_pending), incomingHints ? `Other nodes store ${count(incomingHints)} for ${member.name}` : "for other nodes"),
+    figure("Hints stored", count(report.repair?.hints_pending), incomingHints ? `${count(incomingHints)} to receive` : "for other nodes"),
     figure("Ownership", `${(member.share * 100).toFixed(1)}%`, `${count(member.partitions)} of ${count(state.cluster.partitions)} partitions`),
     figure("Memory", isUp ? bytes(report.memory) : "–", "resident"),
     figure("Uptime", isUp && report.started ? ago(state.now - report.started) : "–"));

@@ -55,8 +55,14 @@ export class OpenObject {
 
   async inspectReplicas() {
     this.explainedAt = Date.now();
-    this.explanation = await explain(this.place, quorums);
+    this.explanation = await explain(this.place, this.quorums());
     render();
+  }
+
+  /** @returns {import("./replicas.js").Quorums} The user's quorums, limited to N, because a node rejects larger ones. */
+  quorums() {
+    const n = Number(this.read?.receipt?.n ?? Infinity);
+    return { ...quorums, r: Math.min(quorums.r, n), w: Math.min(quorums.w, n) };
   }
 }
 
@@ -77,6 +83,7 @@ const succeeded = ({ status }) => status > 0 && status < 500 && status !== 403 &
 /** @returns {string} */
 function describeRead() {
   const { status, headers, receipt, values: { length } } = object.read;
+  if (receipt?.resolved) return `This key has siblings, which the read has merged with the rule “${receipt.resolved}”.`;
   if (length) return length > 1 ? `This key has ${length} siblings.` : "This key has one value.";
   if (status !== 404) return `The key could not be read: ${reason(object.read)}`;
   if (!headers.get("X-Riak-Deleted")) return "This key does not exist yet.";
@@ -86,8 +93,9 @@ function describeRead() {
 /** @returns {boolean} Whether the replicas now have other values than the last read returned. */
 function hasChanged() {
   const { explanation, read } = object;
-  if (!explanation || !succeeded(read)) return false;
-  const vtags = explanation.live.filter((version) => !version.deleted).map((version) => version.vtag);
+  if (!explanation || !succeeded(read) || read.receipt?.resolved) return false; // a resolved value matches none of the stored versions
+  const visible = read.receipt?.lossy ? explanation.live.slice(-1) : explanation.live;
+  const vtags = visible.filter((version) => !version.deleted).map((version) => version.vtag);
   return vtags.length !== read.values.length || !read.values.every((value) => vtags.some((vtag) => value.tag.startsWith(vtag)));
 }
 
@@ -109,5 +117,5 @@ export function objectView() {
     h("div", { class: "halves" },
       h("div", { class: "stack" }, editor,
         explanation?.live.length > 0 && still([explanation, blind, state.nodes], () => causalityPanel(explanation, blind, !!read.receipt?.lossy))),
-      explanation && replicasPanel(explanation, quorums, { path, draft: object.draft, setQuorums, read: (query) => object.load(query) })));
+      explanation && replicasPanel(explanation, object.quorums(), { path, draft: object.draft, setQuorums, read: (query) => object.load(query) })));
 }

@@ -15,12 +15,12 @@ const KNOWN = {
   pr: ["Owners required for a read", "number"],
   pw: ["Owners required for a write", "number"],
   sloppy_quorum: ["Count fallback nodes in quorums", YES],
-  ttl: ["Time to live, such as 30m or 7d (0 means no expiry)", "text"],
+  ttl: ["Time to live (0 for no expiry)", "text"],
   allow_mult: ["Keep concurrent writes as siblings", YES],
   last_write_wins: ["Last write wins", YES],
   resolve: ["Resolve siblings on read", ["siblings", "lww", "union", "max", "json_merge"]],
-  require_context: ["Require a context to overwrite a key", YES],
-  read_repair: ["Run read repair before or after the response", ["before", "after"]],
+  require_context: ["Require a context to overwrite", YES],
+  read_repair: ["Read repair, relative to the response", ["before", "after"]],
 };
 
 /** @type {(props: Object<string, any>) => boolean} */

@@ -61,7 +61,7 @@ export function verdict(state, up) {
   const affected = (n) => `${n} of ${c.partitions} partitions ${n === 1 ? "has" : "have"}`;
   if (none) reasons.push({ text: `${affected(none)} no replica up, so the keys stored there cannot be read.`, act: "" });
   else if (few) reasons.push({ text: `${affected(few)} fewer than ${quorum} replicas up, so requests that need a strict quorum fail for the keys stored there.`, act: "" });
-  else if (first.kind === "away") reasons.push({ text: "Every partition still has a quorum of replicas, so reads and writes continue.", act: "" });
+  else if (first.kind === "away") reasons.push({ text: "Every partition still has a quorum of its replicas up.", act: "" });
   const short = word === "mending" ? "Repairing" : "Degraded";
   const level = word === "mending" ? "busy" : few || first.kind === "data_loss" ? "bad" : "warn";
   return { level, short, title: `${short}: ${headline(findings)}`, reasons };
