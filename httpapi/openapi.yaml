@@ -576,7 +576,7 @@ paths:
     head: {operationId: headDescription, tags: [node], summary: Get the headers of this OpenAPI document., responses: *description}
   /ping:
     get: {operationId: ping, security: [], tags: [node], summary: "Check that the node responds. The body is `OK`, as in Riak.", responses: &ping {"200": {$ref: "#/components/responses/Pong"}}}
-    head: {operationId: headPing, security: [], tags: [node], summary: "Check that the node responds, without a response body.", responses: *ping}
+    head: {operationId: headPing, security: [], tags: [node], summary: "Same as GET, without a response body.", responses: *ping}
   /livez:
     get: {operationId: live, security: [], tags: [node], summary: Check that the process is running (liveness probe)., responses: &live {"200": {$ref: "#/components/responses/OK"}}}
     head: {operationId: headLive, security: [], tags: [node], summary: "Same as GET, without a response body.", responses: *live}
@@ -586,13 +586,13 @@ paths:
     head: {operationId: headReady, security: [], tags: [node], summary: "Same as GET, without a response body.", responses: *ready}
   /stats:
     get: {operationId: getStats, tags: [node], summary: Get basic statistics under Riak's names., responses: &stats {"200": {$ref: "#/components/responses/Stats"}}}
-    head: {operationId: headStats, tags: [node], summary: "Check that the node responds, without a response body.", responses: *stats}
+    head: {operationId: headStats, tags: [node], summary: "Same as GET, without a response body.", responses: *stats}
   /metrics:
     get: {operationId: getMetrics, tags: [node], summary: Get Prometheus metrics., responses: &metrics {"200": {$ref: "#/components/responses/Metrics"}}}
-    head: {operationId: headMetrics, tags: [node], summary: "Check that the node responds, without a response body.", responses: *metrics}
+    head: {operationId: headMetrics, tags: [node], summary: "Same as GET, without a response body.", responses: *metrics}
   /cluster:
     get: {operationId: getCluster, tags: [node], summary: "Get this node's view of the ring, the members and the state of repair.", responses: &cluster {"200": {$ref: "#/components/responses/Cluster"}}}
-    head: {operationId: headCluster, tags: [node], summary: "Check that the node responds, without a response body.", responses: *cluster}
+    head: {operationId: headCluster, tags: [node], summary: "Same as GET, without a response body.", responses: *cluster}
   /cluster/explain:
     get:
       operationId: explain
@@ -611,24 +611,24 @@ paths:
         "404": {$ref: "#/components/responses/Error"}
         "414": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
-    head: {operationId: headExplain, tags: [node], summary: "Check that the node responds, without a response body.", parameters: *explain, responses: *explainAnswers}
+    head: {operationId: headExplain, tags: [node], summary: "Same as GET, without a response body.", parameters: *explain, responses: *explainAnswers}
   /cluster/latencies:
     get: {operationId: getLatencies, tags: [node], summary: Get recent samples of replica latencies., responses: &latencies {"200": {$ref: "#/components/responses/Latencies"}}}
-    head: {operationId: headLatencies, tags: [node], summary: "Check that the node responds, without a response body.", responses: *latencies}
+    head: {operationId: headLatencies, tags: [node], summary: "Same as GET, without a response body.", responses: *latencies}
   /cluster/tombstones:
     get: {operationId: getTombstones, tags: [node], summary: "Count the tombstones, and show why they have not been reaped.", responses: &tombstones {
       "200": {description: The tombstone counts of all members., content: {application/json: {schema: {$ref: "#/components/schemas/Tombstones"}}}},
       "503": {$ref: "#/components/responses/Error"}}}
-    head: {operationId: headTombstones, tags: [node], summary: "Check that the node responds, without a response body.", responses: *tombstones}
+    head: {operationId: headTombstones, tags: [node], summary: "Same as GET, without a response body.", responses: *tombstones}
   /cluster/scrub:
     get: {operationId: getScrub, tags: [node], summary: "Get the progress and results of each member's scrub, which checks its data on disk for corruption.", responses: &scrub {
       "200": {$ref: "#/components/responses/Scrub"}, "501": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}}
-    head: {operationId: headScrub, tags: [node], summary: "Check that the node responds, without a response body.", responses: *scrub}
+    head: {operationId: headScrub, tags: [node], summary: "Same as GET, without a response body.", responses: *scrub}
     post: {operationId: scrubNow, tags: [node], summary: Start a scrub round now on every member that is up., responses: *scrub}
   /cluster/data-loss:
     get: {operationId: getDataLoss, tags: [node], summary: List the data loss reports., responses: &dataloss {
       "200": {$ref: "#/components/responses/DataLoss"}, "501": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}}
-    head: {operationId: headDataLoss, tags: [node], summary: "Check that the node responds, without a response body.", responses: *dataloss}
+    head: {operationId: headDataLoss, tags: [node], summary: "Same as GET, without a response body.", responses: *dataloss}
   /cluster/data-loss/acknowledge:
     post:
       operationId: acknowledgeDataLoss
@@ -653,7 +653,7 @@ paths:
   /cluster/change:
     get: {operationId: getChange, tags: [node], summary: "Get the progress of the current membership change, and the nodes that are waiting to join.", responses: &change {
       "200": {$ref: "#/components/responses/Change"}, "501": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}}
-    head: {operationId: headChange, tags: [node], summary: "Check that the node responds, without a response body.", responses: *change}
+    head: {operationId: headChange, tags: [node], summary: "Same as GET, without a response body.", responses: *change}
     post:
       operationId: changeMembers
       tags: [node]
@@ -716,7 +716,7 @@ paths:
         "409": {$ref: "#/components/responses/Error"}
         "501": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
-    head: {operationId: headBackup, tags: [node], summary: "Check that the node responds, without a response body.", parameters: *backupParameters, responses: *backup}
+    head: {operationId: headBackup, tags: [node], summary: "Same as GET, without a response body.", parameters: *backupParameters, responses: *backup}
   /restore:
     post:
       operationId: restore
@@ -750,10 +750,10 @@ paths:
         "503": {$ref: "#/components/responses/Error"}
   /cluster/ring:
     get: {operationId: getRing, tags: [node], summary: Get the owners of each partition., responses: &ring {"200": {$ref: "#/components/responses/Ring"}, "503": {$ref: "#/components/responses/Error"}}}
-    head: {operationId: headRing, tags: [node], summary: "Check that the node responds, without a response body.", responses: *ring}
+    head: {operationId: headRing, tags: [node], summary: "Same as GET, without a response body.", responses: *ring}
   /cluster/nodes:
     get: {operationId: getNodes, tags: [node], summary: "Get the latest status that each member reported, including members that are down.", responses: &nodes {"200": {$ref: "#/components/responses/Nodes"}, "503": {$ref: "#/components/responses/Error"}}}
-    head: {operationId: headNodes, tags: [node], summary: "Check that the node responds, without a response body.", responses: *nodes}
+    head: {operationId: headNodes, tags: [node], summary: "Same as GET, without a response body.", responses: *nodes}
   /cluster/history:
     get:
       operationId: getHistory
@@ -762,10 +762,10 @@ paths:
       parameters: &since
         - {name: since, in: query, description: "A time from an earlier response, in Unix seconds. Only newer rows and events are returned.", schema: {type: number}}
       responses: &history {"200": {$ref: "#/components/responses/History"}, "400": {$ref: "#/components/responses/Error"}, "503": {$ref: "#/components/responses/Error"}}
-    head: {operationId: headHistory, tags: [node], summary: "Check that the node responds, without a response body.", parameters: *since, responses: *history}
+    head: {operationId: headHistory, tags: [node], summary: "Same as GET, without a response body.", parameters: *since, responses: *history}
   /ui:
     get: {operationId: getPage, security: [], tags: [node], summary: Redirect to the web console at `/ui/`., responses: &page {"308": {description: The web console is at `/ui/`., headers: {Location: {$ref: "#/components/headers/Location"}}}}}
-    head: {operationId: headPage, security: [], tags: [node], summary: "Check that the node responds, without a response body.", responses: *page}
+    head: {operationId: headPage, security: [], tags: [node], summary: "Same as GET, without a response body.", responses: *page}
   /ui/{file}:
     parameters: [{$ref: "#/components/parameters/file"}]
     get:
@@ -774,7 +774,7 @@ paths:
       tags: [node]
       summary: Get a file of the web console.
       responses: &pageFile {"200": {$ref: "#/components/responses/Page"}, "304": {description: The client's cached copy of the file is current., headers: {ETag: {schema: {type: string}}}}, "404": {$ref: "#/components/responses/Error"}}
-    head: {operationId: headPageFile, security: [], tags: [node], summary: "Check that the node responds, without a response body.", responses: *pageFile}
+    head: {operationId: headPageFile, security: [], tags: [node], summary: "Same as GET, without a response body.", responses: *pageFile}
   /debug/pprof:
     get:
       operationId: listProfiles
@@ -784,7 +784,7 @@ paths:
         Requires the admin role. A node that does not require tokens serves profiles only to clients on the same
         machine.
       responses: &profiles {"200": {description: The names of the profiles., content: {text/plain: {}}}, "403": {$ref: "#/components/responses/Error"}}
-    head: {operationId: headProfiles, tags: [node], summary: "Check that the node responds, without a response body.", responses: *profiles}
+    head: {operationId: headProfiles, tags: [node], summary: "Same as GET, without a response body.", responses: *profiles}
   /debug/pprof/{profile}:
     parameters:
       - {name: profile, in: path, required: true, schema: {type: string, enum: [allocs, goroutine, heap, profile, threadcreate, trace]}}
@@ -798,7 +798,7 @@ paths:
       responses: &profile
         "200": {description: The profile., content: {application/octet-stream: {}, text/plain: {}}}
         "403": {$ref: "#/components/responses/Error"}
-    head: {operationId: headProfile, tags: [node], summary: "Check that the node responds, without a response body.", responses: *profile}
+    head: {operationId: headProfile, tags: [node], summary: "Same as GET, without a response body.", responses: *profile}
 
 components:
   securitySchemes:
@@ -1091,7 +1091,7 @@ components:
     DataLoss: {description: The data loss reports., content: {application/json: {schema: {$ref: "#/components/schemas/DataLoss"}}}}
     Nodes: {description: The status of each member., content: {application/json: {schema: {$ref: "#/components/schemas/Nodes"}}}}
     History: {description: The time series and events., content: {application/json: {schema: {$ref: "#/components/schemas/History"}}}}
-    Page: {description: Get a file of the web console., headers: {ETag: {schema: {type: string}}}, content: {text/html: {}, text/css: {}, text/javascript: {}, image/svg+xml: {}}}
+    Page: {description: A file of the web console., headers: {ETag: {schema: {type: string}}}, content: {text/html: {}, text/css: {}, text/javascript: {}, image/svg+xml: {}}}
     Latencies: {description: Latency samples in microseconds., content: {application/json: {schema: {$ref: "#/components/schemas/Latencies"}}}}
 
   schemas:
@@ -1161,7 +1161,7 @@ components:
           type: object
           additionalProperties: {anyOf: [{type: string}, {type: integer}, {type: array, items: {anyOf: [{type: string}, {type: integer}]}}]}
         context: {type: string, description: The context for a put or delete.}
-        request_id: {type: string, description: The context for a put or delete., pattern: "^[0-9A-Fa-f]{32}$"}
+        request_id: {type: string, description: The request id for a put or delete. A retry with the same id is not stored a second time., pattern: "^[0-9A-Fa-f]{32}$"}
     BatchAnswer:
       type: object
       required: [status]
@@ -1653,7 +1653,7 @@ components:
         seconds_left: {$ref: "#/components/schemas/Figure"}
         waiting:
           type: array
-          description: The nodes to add. They must be waiting to join.
+          description: The nodes that are waiting to join.
           items:
             type: object
             required: [name, uuid, zone, weight, http]
