@@ -108,7 +108,7 @@ func (j *judge) member(m Member) {
 		f.Do = "fix the cause and restart the node; until then, other nodes accept writes on its behalf"
 		if r.LowOnSpace {
 			f.Do = "free space on its disk, delete data or add nodes; the node then accepts writes again without a restart"
-			if r.TooFull {
+			if r.TooFull || strings.Contains(r.Fenced, "too full even for deletes") { // older members send only the text
 				f.Do = "enlarge its disk, or remove files that do not belong to Cartwheel; the node then accepts writes again without a restart"
 			}
 		}

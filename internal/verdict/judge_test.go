@@ -84,6 +84,9 @@ func TestJudge(t *testing.T) {
 		{"a disk that is too full for deletes", func(_ *Cluster, _, n2, _ *Member) {
 			n2.Since, n2.Report.Fenced, n2.Report.LowOnSpace, n2.Report.TooFull = now, "full", true, true
 		}, Trouble, []string{"fenced: n2 is read-only: full; enlarge its disk"}},
+		{"the same report from a member that does not send too_full", func(_ *Cluster, _, n2, _ *Member) {
+			n2.Since, n2.Report.Fenced, n2.Report.LowOnSpace = now, "the disk of /d is too full even for deletes", true
+		}, Trouble, []string{"fenced: n2 is read-only: the disk of /d is too full even for deletes; enlarge its disk"}},
 		{"fenced, and too old to say why", func(_ *Cluster, _, n2, _ *Member) { n2.StorageDown, n2.Report = true, nil }, Trouble,
 			[]string{"fenced: n2 has been read-only for 60 min"}},
 		{"fenced, and nothing can be delivered", func(_ *Cluster, n1, n2, _ *Member) {
