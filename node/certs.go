@@ -68,7 +68,7 @@ func (f *failure) note(err error) (news bool) {
 	f.text.Store(text)
 	key := text
 	if r, ok := errors.AsType[*certs.Refusal](err); ok && r.Reason == certs.ReasonDate {
-		key = r.Reason // the text contains the current time, so it would count as a new error every minute
+		key = r.Fault // the full text contains the current time, so it would count as a new error every minute
 	}
 	return f.key.Swap(key) != key && err != nil
 }

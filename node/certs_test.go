@@ -8,9 +8,12 @@ import (
 	"cartwheel/internal/certs"
 )
 
-// The error for an expired certificate contains the current time. It must still be logged only once.
+// The error for an expired certificate contains the current time. It must still be logged only once,
+// whereas a different problem with a date must be logged again.
 func TestFailureIgnoresTheClock(t *testing.T) {
-	expired := func(clock string) error { return fmt.Errorf("%s%w", clock, &certs.Refusal{Reason: certs.ReasonDate}) }
+	expired := func(clock string) error {
+		return fmt.Errorf("%s%w", clock, &certs.Refusal{Reason: certs.ReasonDate, Fault: "expired"})
+	}
 	var f failure
 	for i, step := range []struct {
 		err  error
@@ -18,6 +21,7 @@ func TestFailureIgnoresTheClock(t *testing.T) {
 	}{
 		{expired("12:00"), true}, {expired("12:01"), false}, {errors.New("unreadable"), true}, {errors.New("unreadable"), false},
 		{nil, false}, {expired("12:02"), true},
+		{&certs.Refusal{Reason: certs.ReasonDate, Fault: "another certificate is not valid yet"}, true},
 	} {
 		if got := f.note(step.err); got != step.news || (f.String() == "") != (step.err == nil) {
 			t.Errorf("step %d: note(%v) = %v, and the text is %q", i, step.err, got, f.String())

@@ -12,7 +12,9 @@ import (
 // Refusal is the error for a certificate that is not accepted. Its text has the name or date that is wrong.
 type Refusal struct {
 	Reason string // one of the constants below, fit for the label of a metric
-	text   string
+	Fault  string // what is wrong with the certificate; unlike the full text, it does not change with the time
+
+	now time.Time // the time of the check, if Reason is ReasonDate
 }
 
 // The reasons of a Refusal.
@@ -24,10 +26,15 @@ const (
 	ReasonCluster   = "cluster"
 )
 
-func (r *Refusal) Error() string { return r.text }
+func (r *Refusal) Error() string {
+	if r.now.IsZero() {
+		return r.Fault
+	}
+	return r.Fault + " (the current time is " + Date(r.now) + ")"
+}
 
 func refuse(reason, format string, args ...any) error {
-	return &Refusal{reason, fmt.Sprintf(format, args...)}
+	return &Refusal{Reason: reason, Fault: fmt.Sprintf(format, args...)}
 }
 
 // Date formats a time of a certificate for people.
@@ -36,9 +43,9 @@ func Date(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
 func checkDates(c *x509.Certificate, now time.Time) error {
 	switch {
 	case now.After(c.NotAfter):
-		return refuse(ReasonDate, "the certificate of %s expired on %s (the current time is %s)", Holder(c), Date(c.NotAfter), Date(now))
+		return &Refusal{ReasonDate, fmt.Sprintf("the certificate of %s expired on %s", Holder(c), Date(c.NotAfter)), now}
 	case now.Before(c.NotBefore):
-		return refuse(ReasonDate, "the certificate of %s is not valid before %s (the current time is %s)", Holder(c), Date(c.NotBefore), Date(now))
+		return &Refusal{ReasonDate, fmt.Sprintf("the certificate of %s is not valid before %s", Holder(c), Date(c.NotBefore)), now}
 	}
 	return nil
 }
