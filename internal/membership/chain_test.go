@@ -2,6 +2,7 @@ package membership
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"cartwheel/internal/cluster"
@@ -148,5 +149,14 @@ func TestPlace(t *testing.T) {
 		if err := j.checkAdmission(&doc); err == nil {
 			t.Errorf("%+v may ask", j)
 		}
+	}
+}
+
+// The joining node wraps the refusal that a member sends, so the refusal must not start with the same words.
+func TestUnknownMemberToReplace(t *testing.T) {
+	doc := ringOfThree(t)
+	err := joiner{Node: selfAt(4), Replace: "n9"}.checkAdmission(&doc)
+	if !errors.Is(err, ErrJoinRefused) || strings.Contains(err.Error(), ErrJoinRefused.Error()) {
+		t.Errorf("got %v", err)
 	}
 }

@@ -83,7 +83,7 @@ func (j joiner) checkAdmission(doc *ring.Document) error {
 		return ErrNameTaken
 	// A node that replaces its own name cannot have mistyped it. If that member is gone, the node simply joins.
 	case j.Replace != "" && j.Replace != j.Node.Name && old == nil:
-		return fmt.Errorf("%w: the cluster has no member named %.80q; correct --replace, or join without it", ErrJoinRefused, j.Replace)
+		return unknownMemberError(j.Replace)
 	}
 	alone := ring.Document{Cluster: doc.Cluster, Version: 1, Partitions: doc.Partitions, N: doc.N, Tokens: doc.Tokens, Members: []ring.Member{j.member(doc)}}
 	return alone.Validate()
@@ -110,6 +110,16 @@ type joiners map[string]struct {
 
 // ErrJoinRefused is wrapped by the error that ends a node which the cluster will never admit with its current settings.
 var ErrJoinRefused = errors.New("this node cannot join the cluster")
+
+// unknownMemberError is a name given with --replace that no member has. It matches [ErrJoinRefused] without repeating its
+// text, which the joining node adds to every refusal that it receives.
+type unknownMemberError string
+
+func (e unknownMemberError) Error() string {
+	return fmt.Sprintf("the cluster has no member named %.80q; correct --replace, or join without it", string(e))
+}
+
+func (unknownMemberError) Is(target error) bool { return target == ErrJoinRefused }
 
 var errManyJoin = errors.New("too many nodes are joining at once; this node will be considered when some of them have joined")
 
