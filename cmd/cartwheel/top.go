@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -81,18 +82,42 @@ type topHistory struct {
 // topCells are the figures of a row; nil is one that is not known.
 type topCells []*float64
 
-// last returns a column of the latest row.
-func (h topHistory) last(node, column string) string {
-	rows := h.Series[node]
-	if len(rows) == 0 {
-		return "-"
+// get returns a column of a row, or nil if the figure is not known.
+func (h topHistory) get(row topCells, column string) *float64 {
+	if i := slices.Index(h.Columns, column); i >= 0 && i < len(row) {
+		return row[i]
 	}
-	for i, c := range h.Columns {
-		if row := rows[len(rows)-1]; c == column && i < len(row) && row[i] != nil {
-			return figure(*row[i])
+	return nil
+}
+
+// total returns the cluster's row for the last complete period, or nil if there is none yet.
+func (h topHistory) total() topCells {
+	if rows := h.Series["all"]; len(rows) > 0 {
+		return rows[len(rows)-1]
+	}
+	return nil
+}
+
+// row returns the latest row of a node, except for rows that are too recent to be part of [topHistory.total].
+func (h topHistory) row(node string) topCells {
+	end := h.get(h.total(), "t")
+	for _, row := range slices.Backward(h.Series[node]) {
+		if t := h.get(row, "t"); end == nil || t == nil || *t < *end {
+			return row
 		}
 	}
-	return "-"
+	return nil
+}
+
+// sum adds up a column. It returns nil if no row has a figure in that column.
+func (h topHistory) sum(rows []topCells, column string) (sum *float64) {
+	for _, row := range rows {
+		if v := h.get(row, column); v != nil {
+			sum = cmp.Or(sum, new(float64))
+			*sum += *v
+		}
+	}
+	return sum
 }
 
 // figure has as many digits after the point as say something.
@@ -129,14 +154,19 @@ func renderTop(s clusterStatus, nodes topNodes, history topHistory, p palette) s
 	b.WriteString(s.findings(p))
 	b.WriteByte('\n')
 	rows := [][]cell{cells("NODE", "STATE", "READS/S", "WRITES/S", "FAILED/S", "P50 MS", "P99 MS", "NO QUORUM/S", "HINTS", "MEMORY", "DISK FREE")}
-	add := func(name string, state cell, memory, disk string) {
+	add := func(name string, state cell, value func(column string) *float64, memory, disk string) {
 		row := append(cells(name), state)
 		for _, column := range []string{"reads", "writes", "failed", "p50", "p99", "misses", "hints"} {
-			row = append(row, cell{text: history.last(name, column)})
+			text := "-"
+			if v := value(column); v != nil {
+				text = figure(*v)
+			}
+			row = append(row, cell{text: text})
 		}
 		rows = append(rows, append(row, cells(memory, disk)...))
 	}
 	slices.SortFunc(nodes.Nodes, func(a, b topNode) int { return strings.Compare(a.Name, b.Name) })
+	var shown []topCells
 	for _, n := range nodes.Nodes {
 		state := cell{stateUp, p.good}
 		switch {
@@ -147,9 +177,19 @@ func renderTop(s clusterStatus, nodes topNodes, history topHistory, p palette) s
 		case n.Fenced != "":
 			state = cell{"read-only", p.bad}
 		}
-		add(n.Name, state, mebibytes(n.Memory), mebibytes(n.DiskFree))
+		row := history.row(n.Name)
+		if !n.Answers { // its last figures are out of date
+			row, n.Memory, n.DiskFree = nil, nil, nil
+		}
+		shown = append(shown, row)
+		add(n.Name, state, func(column string) *float64 { return history.get(row, column) }, mebibytes(n.Memory), mebibytes(n.DiskFree))
 	}
-	add("all", cell{}, "", "")
+	add("all", cell{}, func(column string) *float64 {
+		if column == "p50" || column == "p99" { // percentiles cannot be added up
+			return history.get(history.total(), column)
+		}
+		return history.sum(shown, column)
+	}, "", "")
 	appendTable(&b, rows)
 	return b.String()
 }
