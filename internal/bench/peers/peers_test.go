@@ -69,7 +69,7 @@ func TestComparison(t *testing.T) {
 		var stderr bytes.Buffer
 		stdout.Reset()
 		if code := run(t.Context(), args, &stdout, &stderr); code != 0 {
-			if length != "4s" && strings.Contains(stderr.String(), "its highest rate is 0") {
+			if length != "4s" && strings.Contains(stderr.String(), "because that rate is 0") {
 				continue
 			}
 			t.Fatalf("exit code %d\n%s%s", code, stdout.String(), stderr.String())

@@ -122,7 +122,7 @@ func TestSettingsRefused(t *testing.T) {
 			}
 			p := lab.Start(t, command)
 			e2e.Until(t, e2e.ShortTimeout, "the node refuses to start", func() error {
-				if p.Running() && p.Stderr.Has("node starts") == nil {
+				if p.Running() && p.Stderr.Has("node is starting") == nil {
 					t.Fatalf("%v %s %q: the node starts", c.args, c.env, c.yaml)
 				}
 				if p.Running() {
