@@ -77,7 +77,8 @@ func TestPage(t *testing.T) {
 	if os.Getenv(browsertest.ShotsEnv) != "" {
 		p.pose(d)
 	}
-	p.shows(row("n2"), d.HTTP(1), "up")
+	p.shows(row("n2"), d.HTTP(1))
+	p.shows(row("n2")+" .badge.good", "up")
 	p.inspect("cluster")
 	p.quiet()
 

@@ -97,7 +97,7 @@ function hintTasks() {
 function repairTasks(reports) {
   const tasks = [], needRepair = new Map();
   for (const { name, repair } of reports) {
-    const activity = state.change?.open ? "receiving partitions" : "recovering";
+    const activity = state.change?.joining?.includes(name) ? "receiving partitions" : "recovering";
     if (repair.unsure.length) tasks.push({ name: `${name} is ${activity}`, text: `${name} does not serve reads for ${plural(repair.unsure.length, "partition")} yet.` });
     if (repair.rebuilding) tasks.push({ name: `${name} is rebuilding its Merkle trees`, text: `${plural(repair.rebuilding, "partition")} left` });
     if (repair.strays?.records) tasks.push({ name: `${name} is moving misplaced records`, text: `${plural(repair.strays.records, "record")} left` });

@@ -99,7 +99,7 @@ export function stateOf(member) {
   if (report.fenced || member.storage === "down") return { label: "read-only", level: "warn" };
   if (member.calls === "open" || !heard(member.name)) return { label: `unreachable from ${state.cluster.node}`, level: "warn" };
   if (member.status === "joining" || member.status === "leaving") return { label: member.status, level: "busy" };
-  if (report.repair?.unsure?.length) return { label: state.change?.open ? "rebalancing" : "recovering", level: "busy" };
+  if (report.repair?.unsure?.length) return { label: "recovering", level: "busy" };
   return { label: "up", level: "good" };
 }
 
