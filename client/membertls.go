@@ -12,4 +12,10 @@ type MemberTLS struct {
 	Trusts           []string             `json:"trusts"`        // names of authorities
 	ReloadError      string               `json:"reload_error"`  // why it does not use the files that are there now
 	PlainClients     map[string]time.Time `json:"plain_clients"` // under "prefer": when hosts last came without TLS
+
+	// Older releases leave the following times zero.
+	ValidFrom          time.Time `json:"valid_from,omitzero"`
+	AuthorityValidFrom time.Time `json:"authority_valid_from,omitzero"`
+	HTTPValidFrom      time.Time `json:"http_valid_from,omitzero"` // zero without --http-cert
+	HTTPExpires        time.Time `json:"http_expires,omitzero"`    // zero without --http-cert
 }

@@ -1454,6 +1454,10 @@ components:
             expires: {type: string, format: date-time}
             issuer: {type: string}
             authority_expires: {type: string, format: date-time}
+            valid_from: {type: string, format: date-time, description: The start of the certificate's validity. Older releases omit it.}
+            authority_valid_from: {type: string, format: date-time, description: The start of the CA certificate's validity. Older releases omit it.}
+            http_valid_from: {type: string, format: date-time, description: "The start of the validity of `--http-cert`, if it is set."}
+            http_expires: {type: string, format: date-time, description: "The expiry time of `--http-cert`, if it is set."}
             trusts: {type: array, items: {type: string}, description: "The names of the certificate authorities that the member trusts, up to 8."}
             reload_error: {type: string, description: The reason why the member could not load its current certificate files.}
             plain_clients:

@@ -14,7 +14,9 @@ func (n *Node) openCerts() (err error) {
 	if n.cfg.Certs == "" {
 		return nil
 	}
-	n.certs, err = certs.Open(certs.Config{Dir: n.cfg.Certs, Name: n.cfg.Name, Mode: n.cfg.TLS, PeerNames: n.cfg.PeerNames})
+	n.certs, err = certs.Open(certs.Config{
+		Dir: n.cfg.Certs, Name: n.cfg.Name, Mode: n.cfg.TLS, PeerNames: n.cfg.PeerNames, HTTPCert: n.cfg.HTTPCert, HTTPKey: n.cfg.HTTPKey,
+	})
 	if err != nil {
 		return fmt.Errorf("cannot load the certificates: %w", err)
 	}
@@ -50,6 +52,9 @@ func (n *Node) logCerts() {
 	own, _ := n.certs.Own()
 	n.log.Info("certificates loaded", "tls", n.certs.Mode(), "serial", certs.Serial(own), "expires", certs.Date(own.NotAfter),
 		"authorities", len(n.certs.Authorities()))
+	if c := n.certs.HTTPCertificate(); c != nil {
+		n.log.Info("HTTP certificate loaded", "serial", certs.Serial(c), "expires", certs.Date(c.NotAfter))
+	}
 	if n.certs.Mode() == certs.Prefer {
 		n.log.Warn(`--tls prefer still accepts connections without TLS; switch to --tls require once "cartwheel ` +
 			`status" shows no such connections`)

@@ -55,6 +55,8 @@ type Config struct {
 	Certs     string     // directory with ca.crt, node.crt and node.key; none
 	TLS       certs.Mode // of both ports; "require" with Certs, else "plain"
 	PeerNames string     // pattern of the host names of nodes, for certificates without cartwheel:// names; none
+	HTTPCert  string     // file with a separate certificate for the HTTP port; none
+	HTTPKey   string     // file with the private key for HTTPCert
 
 	Tokens     string      // file; tokens.yaml in Certs if it is there
 	Auth       access.Mode // "require" with Tokens, else as "off"
@@ -149,6 +151,10 @@ func (c Config) Validate() error {
 	check(c.TLS == certs.Plain || c.TLS == certs.Prefer || c.TLS == certs.Require, "tls %q: use plain, prefer or require", c.TLS)
 	check(c.Certs != "" || c.TLS == certs.Plain, "tls %s: certificates are required; pass their directory with --certs DIR", c.TLS)
 	check(c.Certs != "" || c.PeerNames == "", "peer-names %q: certificates are required; pass their directory with --certs DIR", c.PeerNames)
+	check(c.HTTPCert == "" || c.HTTPKey != "", "http-cert: the private key is missing; pass its file with --http-key")
+	check(c.HTTPKey == "" || c.HTTPCert != "", "http-key: the certificate is missing; pass its file with --http-cert")
+	check(c.HTTPCert == "" || c.Certs != "", "http-cert: the node also needs its own certificate for the peer port; "+
+		`create it with "cartwheel certs init", and pass its directory with --certs DIR`)
 	errs = append(errs, certs.CheckPeerNames(c.PeerNames))
 	errs = append(errs, c.checkAccess())
 	ip := net.ParseIP(c.Advertise)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"math"
@@ -37,20 +38,28 @@ func (n *Node) handshakeFailed(client net.Addr, err error) {
 	// A client's alert does not say what it dislikes, so the line has all that it may have looked at.
 	if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" && strings.Contains(alert.Err.Error(), "certificate") {
 		own, _ := n.certs.Own()
-		args = append(args, "why", fmt.Sprintf("the client rejected this node's certificate (signed by %s, "+
-			"issued for [%s], valid from %s until %s)",
-			own.Issuer.CommonName, strings.Join(certs.Hosts(own), ", "), certs.Date(own.NotBefore), certs.Date(own.NotAfter)))
+		why := "the client rejected this node's certificate " + describeCertificate(own)
+		if c := n.certs.HTTPCertificate(); c != nil {
+			why += " or its HTTP certificate " + describeCertificate(c)
+		}
+		args = append(args, "why", why)
 	}
 	n.log.Warn("TLS handshake with a client failed", args...)
 }
 
-// certifiedFor reports whether the node's certificate has the name of a host.
+func describeCertificate(c *x509.Certificate) string {
+	return fmt.Sprintf("(signed by %s, issued for [%s], valid from %s until %s)",
+		c.Issuer.CommonName, strings.Join(certs.Hosts(c), ", "), certs.Date(c.NotBefore), certs.Date(c.NotAfter))
+}
+
+// certifiedFor reports whether one of the node's certificates has the name of a host.
 func (n *Node) certifiedFor(host string) bool {
 	if n.certs == nil {
 		return false
 	}
 	own, _ := n.certs.Own()
-	return own.VerifyHostname(host) == nil
+	forHTTP := n.certs.HTTPCertificate()
+	return own.VerifyHostname(host) == nil || forHTTP != nil && forHTTP.VerifyHostname(host) == nil
 }
 
 // reportedAuthorities bounds a report, since a company's ca.crt may be long. Further ones are left out.
@@ -61,10 +70,13 @@ func (n *Node) tlsReport() *verdict.TLS {
 	if n.certs == nil {
 		return nil
 	}
-	own, authorityExpires := n.certs.Own()
+	own, authority := n.certs.Own()
 	t := &verdict.TLS{
 		Mode: string(n.certs.Mode()), Serial: certs.Serial(own), Expires: own.NotAfter, Issuer: own.Issuer.CommonName,
-		AuthorityExpires: authorityExpires, ReloadError: n.reloads.files.String(),
+		ValidFrom: own.NotBefore, AuthorityValidFrom: authority.From, AuthorityExpires: authority.Until, ReloadError: n.reloads.files.String(),
+	}
+	if c := n.certs.HTTPCertificate(); c != nil {
+		t.HTTPValidFrom, t.HTTPExpires = c.NotBefore, c.NotAfter
 	}
 	all := n.certs.Authorities()
 	for _, a := range all[:min(len(all), reportedAuthorities)] {
@@ -76,14 +88,17 @@ func (n *Node) tlsReport() *verdict.TLS {
 	return t
 }
 
-// warnOfExpiry logs once a day that a certificate ends soon. n.reloads.mu is held.
+// warnOfExpiry logs that a certificate expires soon or has expired. It repeats a warning once a day, but logs a different
+// warning immediately, because a certificate may be valid for less than a day. n.reloads.mu is held.
 func (n *Node) warnOfExpiry(now time.Time) {
-	if now.Sub(n.reloads.warned) < 24*time.Hour {
+	findings := n.tlsReport().Expiry(n.cfg.Name, now)
+	warning := fmt.Sprint(findings)
+	if warning == n.reloads.warning && now.Sub(n.reloads.warned) < 24*time.Hour {
 		return
 	}
-	for _, f := range n.tlsReport().Expiry(n.cfg.Name, now) {
+	n.reloads.warned, n.reloads.warning = now, warning
+	for _, f := range findings {
 		n.log.Warn(f.String())
-		n.reloads.warned = now
 	}
 }
 
@@ -97,16 +112,25 @@ func (n *Node) tlsSamples() []httpapi.Sample {
 			Value: float64(n.listener.Plain())},
 		{Name: "http_handshakes_failed_total", Help: "Failed TLS handshakes with clients.", Value: float64(n.listener.Failed())},
 	}
-	ends := map[string]float64{"node": math.Inf(1), "authority": math.Inf(1)}
+	var t verdict.TLS
 	if n.certs != nil {
-		own, authorityExpires := n.certs.Own()
-		ends["node"], ends["authority"] = float64(own.NotAfter.Unix()), float64(authorityExpires.Unix())
+		t = *n.tlsReport()
 	}
-	for kind, end := range ends {
+	for kind, v := range map[string]certs.Validity{
+		"node":      {From: t.ValidFrom, Until: t.Expires},
+		"authority": {From: t.AuthorityValidFrom, Until: t.AuthorityExpires},
+		"http":      {From: t.HTTPValidFrom, Until: t.HTTPExpires},
+	} {
+		labels, end, lifetime := map[string]string{"kind": kind}, math.Inf(1), math.Inf(1)
+		if !v.Until.IsZero() {
+			end, lifetime = float64(v.Until.Unix()), float64(v.Until.Unix()-v.From.Unix())
+		}
 		samples = append(samples, httpapi.Sample{
-			Name: "certificate_expiry_timestamp_seconds", Help: "Expiry time of the node's certificate and of " +
-				"its CA certificate, as a Unix timestamp.",
-			Labels: map[string]string{"kind": kind}, Gauge: true, Value: end,
+			Name: "certificate_expiry_timestamp_seconds", Labels: labels, Gauge: true, Value: end,
+			Help: "Expiry time of the node's certificate, its CA certificate and its HTTP certificate, as a Unix timestamp.",
+		}, httpapi.Sample{
+			Name: "certificate_lifetime_seconds", Labels: labels, Gauge: true, Value: lifetime,
+			Help: "Total validity period of the node's certificate, its CA certificate and its HTTP certificate.",
 		})
 	}
 	return samples

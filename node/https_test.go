@@ -25,6 +25,7 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 		dir := filepath.Join(p.disks, "certs")
 		_, err := certs.Init(dir, certs.Plan{Days: 29, Nodes: []certs.Node{{Name: "n1", Hosts: []string{"10.0.0.1"}}}})
 		must(t, err)
+		time.Sleep(27 * 24 * time.Hour) // sleep-ok: in the bubble of inPlace
 		m := p.cluster(1, func(c *Config) { c.Certs, c.TLS = filepath.Join(dir, "n1"), certs.Plain })[0]
 		first, err := certs.ReadBundle(m.cfg.Certs, certs.RoleNode)
 		must(t, err)
@@ -81,7 +82,7 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 		_ = tls.Client(c, &tls.Config{RootCAs: first.Pool(), ServerName: "other.example"}).Handshake()
 		time.Sleep(time.Second) // sleep-ok: in the bubble of inPlace
 		c.Close()
-		for _, want := range []string{"rejected this node's certificate", "db.example, localhost", next.Issuer.CommonName, "until 2000-04-09"} {
+		for _, want := range []string{"rejected this node's certificate", "db.example, localhost", next.Issuer.CommonName, "until 2000-05-06"} {
 			if !strings.Contains(p.logs.String(), want) {
 				t.Errorf("after a client has refused the node, the log lacks %q", want)
 			}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
@@ -17,6 +18,7 @@ import (
 	"cartwheel/internal/transport"
 	"cartwheel/internal/verdict"
 	"cartwheel/quorum"
+	"cartwheel/ring"
 )
 
 // reasonName refuses a member that shows the certificate of another node.
@@ -61,7 +63,7 @@ func (t *trust) Check(chain []*x509.Certificate, uuid string) *transport.Refusal
 		return nil
 	}
 	key := sha256.Sum256(chain[0].RawSubjectPublicKeyInfo)
-	shown := membership.Credential{UUID: uuid, Name: id.Name, Key: hex.EncodeToString(key[:16]), Expires: chain[0].NotAfter}
+	shown := membership.Credential{UUID: uuid, Name: cmp.Or(t.memberOf(chain[0], uuid, doc), id.Name), Key: hex.EncodeToString(key[:16]), Expires: chain[0].NotAfter}
 	switch removed, err := t.keys.Admit(doc, shown); {
 	case removed:
 		return &transport.Refusal{Reason: transport.ReasonRemoved, Text: err.Error()}
@@ -69,6 +71,17 @@ func (t *trust) Check(chain []*x509.Certificate, uuid string) *transport.Refusal
 		return &transport.Refusal{Reason: reasonName, Text: err.Error()}
 	}
 	return nil
+}
+
+// memberOf returns the name of a member that the certificate identifies, or "". If there are several, it prefers the member
+// with this UUID.
+func (t *trust) memberOf(c *x509.Certificate, uuid string, doc *ring.Document) (name string) {
+	for _, m := range doc.Members {
+		if (name == "" || m.UUID == uuid) && t.certs.Identifies(c, m.Name) {
+			name = m.Name
+		}
+	}
+	return name
 }
 
 // openTrust reads what the data directory knows of the peers' keys.

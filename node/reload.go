@@ -13,11 +13,12 @@ const pollFiles = 10 * time.Second
 
 // reloads is what a node keeps between two reloads.
 type reloads struct {
-	mu       sync.Mutex // held during a reload; guards cfg and warned
+	mu       sync.Mutex // held during a reload; guards cfg, warned and warning
 	cfg      Config     // the last settings that were taken
 	settings failure
 	files    failure   // of certificates
 	warned   time.Time // of their expiry
+	warning  string    // what was logged then
 }
 
 // Reload applies those settings of cfg that can change while the node runs, and reads the files of certificates and tokens
@@ -49,6 +50,9 @@ func (n *Node) noteSettings(err error) {
 func (c Config) reloaded(given Config) (Config, error) {
 	if given.Certs != c.Certs || given.PeerNames != c.PeerNames || given.AuditLog != c.AuditLog {
 		return c, errors.New("changing audit-log, certs or peer-names requires a restart")
+	}
+	if given.HTTPCert != c.HTTPCert || given.HTTPKey != c.HTTPKey {
+		return c, errors.New("changing http-cert or http-key requires a restart")
 	}
 	c.TLS, c.Insecure = given.TLS, given.Insecure
 	c = c.withAccessOf(given)

@@ -159,6 +159,7 @@ func (s *status) repairSamples() []httpapi.Sample {
 		gauge("tombstones", "Tombstones on this node, in the partitions that have been counted so far.", float64(ended.Tombstones)),
 		gauge("tombstones_oldest_seconds", "Age of the oldest tombstone in the partitions that this node reaps, or 0 if there is none.",
 			age(ended.Leads.Oldest)),
+		gauge("reap_after_seconds", "Minimum time for which this node keeps tombstones (--reap-after), or -1 for never.", ended.AfterSeconds),
 		counter("tombstones_reaped_total", "Tombstones and expired records that this node has reaped.", float64(ended.Reaped)),
 		counter("records_set_aside_total", "Records quarantined in a file because other nodes may have deleted and reaped their values.",
 			float64(ended.SetAside)),

@@ -99,12 +99,16 @@ groups:
           description: Run "cartwheel status" to see whether a member is down or background repair is paused.
       - alert: CartwheelTombstonesStay
         # The tombstone of a key that was written with an Idempotency-Key is normally kept for a day.
-        expr: cartwheel_tombstones_oldest_seconds > 2 * 86400
+        # Older releases lack cartwheel_reap_after_seconds, which is -1 for "never".
+        expr: >-
+          cartwheel_tombstones_oldest_seconds > 2 * 86400
+          unless cartwheel_tombstones_oldest_seconds - 2 * 86400 <= on (job) group_left () max by (job) (cartwheel_reap_after_seconds)
+          unless on (job) cartwheel_reap_after_seconds < 0
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }} has tombstones that are older than two days.'
-          description: Run "cartwheel tombstones" to see what is blocking reaping. If --reap-after is two days or more, raise the threshold of this alert.
+          summary: '{{ $labels.instance }} has tombstones that should have been reaped more than two days ago.'
+          description: Run "cartwheel tombstones" to see what is blocking reaping.
 
   - name: cartwheel-disks
     rules:
@@ -165,16 +169,21 @@ groups:
   - name: cartwheel-access
     rules:
       - alert: CartwheelCertificateExpires
-        expr: (cartwheel_certificate_expiry_timestamp_seconds > 0) - time() < 30 * 86400
+        # Fires in the last tenth of the lifetime, and at most 30 days before expiry. Older releases do not report the lifetime.
+        expr: >-
+          (cartwheel_certificate_expiry_timestamp_seconds > 0) - time() < 30 * 86400
+          unless cartwheel_certificate_expiry_timestamp_seconds - time() > cartwheel_certificate_lifetime_seconds / 10
         labels: {severity: warning}
         annotations:
-          summary: The {{ $labels.kind }} certificate of {{ $labels.instance }} expires in less than 30 days.
+          summary: The {{ $labels.kind }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
           description: Renew the certificate and copy it to the node. The node loads it without a restart.
       - alert: CartwheelCertificateExpiresNow
-        expr: (cartwheel_certificate_expiry_timestamp_seconds > 0) - time() < 3 * 86400
+        expr: >-
+          (cartwheel_certificate_expiry_timestamp_seconds > 0) - time() < 3 * 86400
+          unless cartwheel_certificate_expiry_timestamp_seconds - time() > cartwheel_certificate_lifetime_seconds / 30
         labels: {severity: critical}
         annotations:
-          summary: The {{ $labels.kind }} certificate of {{ $labels.instance }} expires in less than 3 days.
+          summary: The {{ $labels.kind }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
           description: Renew the certificate now. Once it has expired, clients and other nodes cannot connect.
       - alert: CartwheelReloadFails
         expr: cartwheel_certificate_reload_failing == 1 or cartwheel_tokens_reload_failing == 1

@@ -233,3 +233,36 @@ tests:
       - expr: count by (job) (ALERTS{alertname="CartwheelClientsRefused",alertstate="firing"})
         eval_time: 15m
         exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
+  # Thresholds follow the lifetime of a certificate (here one day) and --reap-after (here 7 days, or never).
+  - interval: 1m
+    input_series:
+      - {series: 'cartwheel_certificate_expiry_timestamp_seconds{kind="http",job="cartwheel",instance="a"}', values: 8000x5}
+      - {series: 'cartwheel_certificate_lifetime_seconds{kind="http",job="cartwheel",instance="a"}', values: 86400x5}
+      - {series: 'cartwheel_certificate_expiry_timestamp_seconds{kind="http",job="cartwheel-calm",instance="a"}', values: 9000x5}
+      - {series: 'cartwheel_certificate_lifetime_seconds{kind="http",job="cartwheel-calm",instance="a"}', values: 86400x5}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="CartwheelCertificateExpires",alertstate="firing"})
+        eval_time: 1m
+        exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'cartwheel_certificate_expiry_timestamp_seconds{kind="http",job="cartwheel",instance="a"}', values: 2800x5}
+      - {series: 'cartwheel_certificate_lifetime_seconds{kind="http",job="cartwheel",instance="a"}', values: 86400x5}
+      - {series: 'cartwheel_certificate_expiry_timestamp_seconds{kind="http",job="cartwheel-calm",instance="a"}', values: 3000x5}
+      - {series: 'cartwheel_certificate_lifetime_seconds{kind="http",job="cartwheel-calm",instance="a"}', values: 86400x5}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="CartwheelCertificateExpiresNow",alertstate="firing"})
+        eval_time: 1m
+        exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'cartwheel_tombstones_oldest_seconds{job="cartwheel",instance="a"}', values: 800000x70}
+      - {series: 'cartwheel_reap_after_seconds{job="cartwheel",instance="a"}', values: 604800x70}
+      - {series: 'cartwheel_tombstones_oldest_seconds{job="cartwheel-calm",instance="a"}', values: 700000x70}
+      - {series: 'cartwheel_reap_after_seconds{job="cartwheel-calm",instance="a"}', values: 604800x70}
+      - {series: 'cartwheel_tombstones_oldest_seconds{job="cartwheel-never",instance="a"}', values: 800000x70}
+      - {series: 'cartwheel_reap_after_seconds{job="cartwheel-never",instance="a"}', values: -1x70}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="CartwheelTombstonesStay",alertstate="firing"})
+        eval_time: 65m
+        exp_samples: [{labels: '{job="cartwheel"}', value: 1}]

@@ -35,13 +35,18 @@ type Bundle struct {
 	Authorities []*x509.Certificate // that it trusts
 }
 
+// paths returns the certificate and key files in dir. A node's files may also have the names of a Kubernetes TLS secret.
 func paths(dir string, role Role) (certificate, key string) {
-	return filepath.Join(dir, string(role)+".crt"), filepath.Join(dir, string(role)+".key")
+	present := func(base string) bool { return exists(base+".crt") || exists(base+".key") }
+	base := filepath.Join(dir, string(role))
+	if secret := filepath.Join(dir, "tls"); role == RoleNode && !present(base) && present(secret) {
+		base = secret
+	}
+	return base + ".crt", base + ".key"
 }
 
-// ReadBundle reads the directory of a node or a client, and checks that the key fits the certificate.
-func ReadBundle(dir string, role Role) (b Bundle, err error) {
-	certificate, key := paths(dir, role)
+// ReadKeyPair reads a certificate chain and its private key, and checks that they match. The bundle has no authorities.
+func ReadKeyPair(certificate, key string) (b Bundle, err error) {
 	if b.Chain, err = ReadCertificates(certificate); err != nil {
 		return Bundle{}, err
 	}
@@ -53,6 +58,14 @@ func ReadBundle(dir string, role Role) (b Bundle, err error) {
 	}
 	if !suitsTLS(b.Key) {
 		return Bundle{}, fmt.Errorf("%s contains a key that TLS 1.3 cannot use; use ECDSA P-256, or RSA with 2048 to 8192 bits", key)
+	}
+	return b, nil
+}
+
+// ReadBundle reads the directory of a node or a client, and checks that the key fits the certificate.
+func ReadBundle(dir string, role Role) (b Bundle, err error) {
+	if b, err = ReadKeyPair(paths(dir, role)); err != nil {
+		return Bundle{}, err
 	}
 	if b.Authorities, err = ReadCertificates(filepath.Join(dir, AuthorityFile)); err != nil {
 		return Bundle{}, err
@@ -109,17 +122,18 @@ func (b Bundle) equal(other Bundle) bool {
 	return slices.EqualFunc(b.Chain, other.Chain, same) && slices.EqualFunc(b.Authorities, other.Authorities, same)
 }
 
-// vouchedUntil verifies the bundle's certificate. It returns when the last path to an authority breaks by age.
-func (b Bundle) vouchedUntil(now time.Time, use x509.ExtKeyUsage) (until time.Time, err error) {
+// vouchedUntil verifies the bundle's certificate. It returns the validity of the CA certificate whose expiry breaks the
+// last path to an authority.
+func (b Bundle) vouchedUntil(now time.Time, use x509.ExtKeyUsage) (v Validity, err error) {
 	found, err := verify(b.Chain, b.Authorities, now, use)
 	for _, path := range found {
 		above := path[min(1, len(path)-1):]
 		first := slices.MinFunc(above, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
-		if first.NotAfter.After(until) {
-			until = first.NotAfter
+		if first.NotAfter.After(v.Until) {
+			v = Validity{first.NotBefore, first.NotAfter}
 		}
 	}
-	return until, err
+	return v, err
 }
 
 // writeFile replaces a file in one step, since a running node may read it. It makes the directory.

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -74,17 +75,32 @@ func CheckPeerNames(pattern string) error {
 	return nil
 }
 
-// nodeByHost returns the node that a company's certificate stands for: the first label of its host name that fits the
-// pattern. A star stays within one label. A wildcard certificate names no node.
-func nodeByHost(hosts []string, pattern string) (Identity, bool) {
+// nodeHosts returns the host names that match a pattern of --peer-names, in lower case. A star in the pattern stays within
+// one label. A wildcard certificate names no node.
+func nodeHosts(hosts []string, pattern string) (matching []string) {
 	labels := func(host string) string { return strings.ReplaceAll(strings.ToLower(host), ".", "/") }
 	for _, host := range hosts {
-		name, _, _ := strings.Cut(strings.ToLower(host), ".")
-		if fits, err := path.Match(labels(pattern), labels(host)); err == nil && fits && names.MatchString(name) {
-			return Identity{Role: RoleNode, Name: name}, true
+		first, _, _ := strings.Cut(host, ".")
+		if fits, err := path.Match(labels(pattern), labels(host)); err == nil && fits && names.MatchString(first) {
+			matching = append(matching, strings.ToLower(host))
 		}
 	}
-	return Identity{}, false
+	return matching
+}
+
+// Identifies reports whether a certificate was issued for the node with this name. It does not verify the certificate.
+// Without a cartwheel:// name, the node's name must be a host name that matches --peer-names, or its first labels.
+func (s *Store) Identifies(c *x509.Certificate, name string) bool {
+	return identifies(c, name, s.cfg.PeerNames)
+}
+
+func identifies(c *x509.Certificate, name, peerNames string) bool {
+	if id, ok := IdentityOf(c); ok {
+		return id.Role == RoleNode && id.Name == name
+	}
+	return slices.ContainsFunc(nodeHosts(c.DNSNames, peerNames), func(host string) bool {
+		return strings.HasPrefix(host+".", strings.ToLower(name)+".")
+	})
 }
 
 // Hosts returns the names and addresses under which clients accept a certificate.

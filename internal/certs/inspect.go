@@ -41,7 +41,7 @@ func Inspect(path string, now time.Time) (found []Found, err error) {
 		found = append(found, inspectFile(authorities, now)...)
 	}
 	if err == nil && len(found) == 0 {
-		err = fmt.Errorf("%s contains no node.crt, client.crt or ca.crt", path)
+		err = fmt.Errorf("%s contains no node.crt, tls.crt, client.crt or ca.crt", path)
 	}
 	return found, err
 }

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +16,8 @@ type Config struct {
 	Name      string // of the node
 	Mode      Mode   // Require
 	PeerNames string // pattern of the host names of nodes whose certificates have no cartwheel:// name
+
+	HTTPCert, HTTPKey string // files of a separate certificate for the HTTP port; optional
 }
 
 // Store has the certificates that a node uses now. It is safe for concurrent use.
@@ -29,13 +30,14 @@ type Store struct {
 // state never changes once a Store has it.
 type state struct {
 	Bundle
-	mode         Mode
-	self         Identity
-	cluster      string // of the first certificate or of the ring; no later file changes it
-	generation   uint64
-	vouchedUntil time.Time
-	pair         tls.Certificate
-	http         *tls.Config
+	mode       Mode
+	self       Identity
+	cluster    string // of the first certificate or of the ring; no later file changes it
+	generation uint64
+	authority  Validity
+	forHTTP    Bundle // empty without Config.HTTPCert
+	pair       tls.Certificate
+	http       *tls.Config
 }
 
 // Open reads a node's directory. The error names the file and what is wrong with it.
@@ -48,20 +50,43 @@ func Open(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// Reload reads the directory again and reports whether the store took something new. After an error it is as before.
+// Reload reads the files again and reports whether the store took something new. The node's certificate and the HTTP
+// certificate are replaced independently: the one whose files have an error stays as it was.
 func (s *Store) Reload() (changed bool, err error) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	next := *s.now.Load()
-	b, err := ReadBundle(s.cfg.Dir, RoleNode)
-	if err != nil || b.equal(next.Bundle) {
+	for _, take := range []func(Config, time.Time) (bool, error){next.takeNode, next.takeHTTP} {
+		taken, failed := take(s.cfg, time.Now())
+		if failed != nil { // Kubernetes may have swapped the whole directory between the reads of two files
+			taken, failed = take(s.cfg, time.Now())
+		}
+		changed, err = changed || taken, cmp.Or(err, failed)
+	}
+	if changed && len(next.Chain) > 0 {
+		next.http = httpTLS(next.Bundle, next.forHTTP)
+		s.now.Store(&next)
+	}
+	return changed, err
+}
+
+// takeNode reads the node's directory. After an error, st is unchanged.
+func (st *state) takeNode(cfg Config, now time.Time) (changed bool, err error) {
+	b, err := ReadBundle(cfg.Dir, RoleNode)
+	if err != nil || b.equal(st.Bundle) {
 		return false, err
 	}
-	if err := next.take(b, s.cfg, time.Now()); err != nil {
-		return false, fmt.Errorf("%s: %w", filepath.Join(s.cfg.Dir, NodeFile), err)
+	next := *st
+	if err := next.take(b, cfg, now); err != nil {
+		return false, fmt.Errorf("%s: %w", cfg.certificateFile(), err)
 	}
-	s.now.Store(&next)
+	*st = next
 	return true, nil
+}
+
+func (c Config) certificateFile() string {
+	certificate, _ := paths(c.Dir, RoleNode)
+	return certificate
 }
 
 // take judges a bundle as the peers will, so that a node never locks itself out.
@@ -69,15 +94,16 @@ func (st *state) take(b Bundle, cfg Config, now time.Time) (err error) {
 	if st.self, err = nodeOf(b.Chain[0], st.cluster, cfg.PeerNames); err != nil {
 		return err
 	}
-	if st.self.Name != cfg.Name {
+	if !identifies(b.Chain[0], cfg.Name, cfg.PeerNames) {
 		return fmt.Errorf("the certificate was issued for node %s, but this node is %s", st.self.Name, cfg.Name)
 	}
+	st.self.Name = cfg.Name
 	for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		if st.vouchedUntil, err = b.vouchedUntil(now, use); err != nil {
+		if st.authority, err = b.vouchedUntil(now, use); err != nil {
 			return err
 		}
 	}
-	st.Bundle, st.pair, st.http = b, b.Certificate(), httpTLS(b)
+	st.Bundle, st.pair = b, b.Certificate()
 	st.cluster = cmp.Or(st.cluster, st.self.Cluster)
 	st.generation++
 	return nil
@@ -90,7 +116,7 @@ func (s *Store) SetCluster(uuid string) error {
 	next := *s.now.Load()
 	if next.cluster != "" && next.cluster != uuid {
 		return fmt.Errorf("%s was issued for cluster %s, but this node belongs to cluster %s; "+
-			`create certificates with "cartwheel certs init --cluster %[3]s"`, filepath.Join(s.cfg.Dir, NodeFile), next.cluster, uuid)
+			`create certificates with "cartwheel certs init --cluster %[3]s"`, s.cfg.certificateFile(), next.cluster, uuid)
 	}
 	next.cluster = uuid
 	s.now.Store(&next)
@@ -130,10 +156,10 @@ func (s *Store) Identity() Identity {
 // Generation grows with every change of the certificate, the authorities or the mode.
 func (s *Store) Generation() uint64 { return s.now.Load().generation }
 
-// Own returns the node's certificate, and when the authority behind it expires.
-func (s *Store) Own() (c *x509.Certificate, authorityExpires time.Time) {
+// Own returns the node's certificate, and the validity of the CA certificate that it depends on.
+func (s *Store) Own() (c *x509.Certificate, authority Validity) {
 	st := s.now.Load()
-	return st.Chain[0], st.vouchedUntil
+	return st.Chain[0], st.authority
 }
 
 // Authorities returns those that the node trusts. The caller must not change the list.

@@ -37,13 +37,17 @@ func (s *Store) PeerTLS() *tls.Config {
 func (s *Store) HTTPTLS() *tls.Config { return s.now.Load().http }
 
 // httpTLS offers no protocols, so all clients speak HTTP/1. With HTTP/2 their requests would pass the bound on connections.
-func httpTLS(b Bundle) *tls.Config {
-	return &tls.Config{
+func httpTLS(b, forHTTP Bundle) *tls.Config {
+	config := &tls.Config{
 		MinVersion:   tls.VersionTLS12, // older clients of Riak have no 1.3
 		Certificates: []tls.Certificate{b.Certificate()},
 		ClientAuth:   tls.VerifyClientCertIfGiven, ClientCAs: b.Pool(),
 		DynamicRecordSizingDisabled: true, // small records cost a system call each
 	}
+	if len(forHTTP.Chain) > 0 {
+		config.Certificates, config.GetCertificate = nil, chooseCertificate(forHTTP.Certificate(), b.Certificate())
+	}
+	return config
 }
 
 // ClientName returns the client of this cluster that showed its certificate on a connection, or "". Both s and cs may be

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -78,7 +79,7 @@ func verify(chain, authorities []*x509.Certificate, now time.Time, use x509.ExtK
 		return nil, checkDates(invalid.Cert, now)
 	case isInvalid && invalid.Reason == x509.IncompatibleUsage:
 		return nil, refuse(ReasonRole, "the certificate of %s lacks a required key usage: "+
-			"nodes need both serverAuth and clientAuth", Holder(leaf))
+			"nodes need both serverAuth and clientAuth; a certificate with only serverAuth can be used as --http-cert", Holder(leaf))
 	}
 	return nil, refuse(ReasonAuthority, "the certificate of %s is not valid: %.200q", Holder(leaf), err)
 }
@@ -93,10 +94,12 @@ func unknownSigner(chain, authorities []*x509.Certificate) error {
 }
 
 // nodeOf returns the node that a verified certificate names. An empty cluster accepts the nodes of any.
+// A certificate with host names may identify further nodes; see [Store.Identifies].
 func nodeOf(c *x509.Certificate, cluster, peerNames string) (Identity, error) {
 	id, ok := IdentityOf(c)
-	if !ok {
-		id, ok = nodeByHost(c.DNSNames, peerNames)
+	if hosts := nodeHosts(c.DNSNames, peerNames); !ok && len(hosts) > 0 {
+		name, _, _ := strings.Cut(hosts[0], ".")
+		id, ok = Identity{Role: RoleNode, Name: name}, true
 	}
 	switch {
 	case !ok && peerNames == "":

@@ -50,6 +50,7 @@ var examples = map[string]string{
 	"allow-host": "[store.example.com]", "drain": "10s", "replace": "n2", "traces": "http://127.0.0.1:4318",
 	"tokens": "/etc/cartwheel/certs/tokens.yaml", "auth": "require", "audit-log": "/var/lib/cartwheel/audit.log",
 	"certs": "/etc/cartwheel/certs", "tls": "require", "peer-names": "db-*.example.com", "memory": "2GiB",
+	"http-cert": "/etc/cartwheel/https/fullchain.pem", "http-key": "/etc/cartwheel/https/privkey.pem",
 }
 
 // Example returns a configuration file with every setting, its default and what it does.

@@ -11,6 +11,9 @@ import (
 // Nearest returns the flag that a name differs from by a slip of the fingers, "" if there is none. Its answer
 // ends a node, so it stays away from names that somebody may mean as they are.
 func Nearest(known *pflag.FlagSet, name string) string {
+	if strings.HasSuffix(name, "-port") { // Kubernetes sets CARTWHEEL_HTTP_PORT, which is not a misspelling of http-cert
+		return ""
+	}
 	var names []string
 	known.VisitAll(func(flag *pflag.Flag) {
 		if !flag.Hidden {

@@ -44,6 +44,8 @@ func AddFlags(f *pflag.FlagSet) {
 	f.String("tls", "", "TLS mode for both ports: plain, prefer (accepts both, for migrating to TLS) or require (default: "+
 		"require with --certs, otherwise plain)")
 	f.String("peer-names", "", "pattern that the host names in node certificates must match if you use your own CA, such as db-*.shop.example")
+	f.String("http-cert", "", "file with a separate certificate for the HTTP port, such as one from a public CA (default: the node's certificate)")
+	f.String("http-key", "", "file with the private key for --http-cert")
 	f.Bool("insecure", false, "allow listening on non-loopback addresses even if --tls and --auth are not both set to require")
 	f.String("tokens", "", "file with the access tokens for clients (default: tokens.yaml in the --certs directory, if it exists)")
 	f.String("auth", "", "authentication mode: off, observe (serve all clients, but report those without a valid token) "+
@@ -105,7 +107,7 @@ func nodeConfig(k values, logs io.Writer) (node.Config, error) {
 		Advertise: k.String("advertise"), AllowHost: k.Strings("allow-host"), Join: k.Strings("join"), Expect: k.Int("expect"),
 		Zone: k.String("zone"), Weight: k.Int("weight"), Partitions: k.Int("partitions"), N: k.Int("n"),
 		NoDefaultSiblings: !k.Bool("default-allow-mult"), AcceptEmptyStore: k.Bool("accept-empty-store"), Insecure: k.Bool("insecure"),
-		Certs: k.String("certs"), PeerNames: k.String("peer-names"),
+		Certs: k.String("certs"), PeerNames: k.String("peer-names"), HTTPCert: k.String("http-cert"), HTTPKey: k.String("http-key"),
 		Replace: k.String("replace"), Staged: k.Bool("staged"), NoLeanHTTP: !k.Bool("lean-http"),
 		Tokens: k.String("tokens"), Auth: access.Mode(strings.ToLower(strings.TrimSpace(k.String("auth")))),
 		AuditLog: k.String("audit-log"), ClientRate: k.Int("client-rate"),

@@ -11,8 +11,15 @@ const (
 	Settings    = "settings"    // a member has refused its new settings
 )
 
-// RenewWithin is how long before its end a certificate needs an operator.
-const RenewWithin = 30 * 24 * time.Hour
+// renewWithin returns how long before its expiry a certificate needs an operator: a tenth of its lifetime, and at most
+// 30 days. Automatic renewal normally happens earlier. deploy/prometheus/alerts.yml has the same rule.
+func renewWithin(from, until time.Time) time.Duration {
+	const most = 30 * 24 * time.Hour
+	if from.IsZero() { // older releases do not report the start
+		return most
+	}
+	return min(until.Sub(from)/10, most)
+}
 
 // TLS is what a member with certificates says of them.
 type TLS struct {
@@ -24,13 +31,18 @@ type TLS struct {
 	Trusts           []string             `json:"trusts"`                  // names of its first authorities
 	ReloadError      string               `json:"reload_error,omitempty"`  // why it does not use the files that are there now
 	PlainClients     map[string]time.Time `json:"plain_clients,omitempty"` // when hosts last came without TLS
+
+	ValidFrom          time.Time `json:"valid_from,omitzero"`
+	AuthorityValidFrom time.Time `json:"authority_valid_from,omitzero"`
+	HTTPValidFrom      time.Time `json:"http_valid_from,omitzero"` // zero without --http-cert
+	HTTPExpires        time.Time `json:"http_expires,omitzero"`
 }
 
 // Expiry returns the findings about a member's certificate and authority that have ended or end soon.
 func (t *TLS) Expiry(member string, now time.Time) (found []Finding) {
-	check := func(what string, end time.Time, do string) {
+	check := func(what string, from, end time.Time, do string) {
 		left := end.Sub(now)
-		if left > RenewWithin {
+		if left > renewWithin(from, end) {
 			return
 		}
 		verb := "expires"
@@ -40,8 +52,12 @@ func (t *TLS) Expiry(member string, now time.Time) (found []Finding) {
 		found = append(found, Finding{State: Trouble, Kind: Certificate, Member: member, Do: do,
 			What: fmt.Sprintf("the %s of %s %s on %s", what, member, verb, end.UTC().Format("2006-01-02 15:04 UTC"))})
 	}
-	check("certificate", t.Expires, `renew it, for example with "cartwheel certs node `+member+` --renew", and copy it to the node`)
-	check("CA certificate", t.AuthorityExpires, `replace the certificate authority as described in "cartwheel certs authority --help"`)
+	check("certificate", t.ValidFrom, t.Expires, `renew it, for example with "cartwheel certs node `+member+` --renew", and copy it to the node`)
+	check("CA certificate", t.AuthorityValidFrom, t.AuthorityExpires,
+		`replace the certificate authority as described in "cartwheel certs authority --help"`)
+	if !t.HTTPExpires.IsZero() {
+		check("HTTP certificate", t.HTTPValidFrom, t.HTTPExpires, "renew it, and replace the files that --http-cert and --http-key name")
+	}
 	return found
 }
 
