@@ -2,18 +2,28 @@ package tracing
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"net/url"
 	"strings"
+	"time"
 )
 
 // Config says which requests are traced, and where their spans go.
 type Config struct {
-	URL   string  // of the collector; without a path /v1/traces
+	URL   string  // of the collector; without a path, /v1/traces unless ExactURL is set
 	Share float64 // of the requests without a traceparent, 0 to 1
+
+	ExactURL bool              // a URL without a path is used as it is
+	Header   http.Header       // sent with every export request
+	Resource map[string]string // attributes of the process, which override the default ones
+	Timeout  time.Duration     // of one export request; 0 means 5 seconds
+	Gzip     bool              // compress export requests
+	TLS      *tls.Config       // nil trusts the system's CAs
 
 	Node, Version string // of the process that makes the spans
 	Logger        *slog.Logger
@@ -37,7 +47,7 @@ func (c Config) endpoint() (*url.URL, error) {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
 		return nil, errors.New("traces: use the URL of an OTLP/HTTP collector, such as http://127.0.0.1:4318")
 	}
-	if strings.Trim(u.Path, "/") == "" {
+	if strings.Trim(u.Path, "/") == "" && !c.ExactURL {
 		u.Path = "/v1/traces"
 	}
 	return u, nil

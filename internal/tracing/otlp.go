@@ -2,12 +2,16 @@ package tracing
 
 import (
 	"bytes"
+	"cmp"
+	"compress/gzip"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
 )
 
 // maxAnswer is how many bytes of a collector's answer are read.
@@ -41,7 +45,7 @@ type (
 	}
 )
 
-func encode(node, version string, batch []*Span) ([]byte, error) {
+func encode(cfg Config, batch []*Span) ([]byte, error) {
 	spans := make([]encodedSpan, len(batch))
 	for i, s := range batch {
 		spans[i] = encodedSpan{
@@ -55,30 +59,40 @@ func encode(node, version string, batch []*Span) ([]byte, error) {
 			spans[i].Status.Code = statusError
 		}
 	}
+	values := map[string]string{"service.name": "cartwheel", "service.instance.id": cfg.Node, "service.version": cfg.Version}
+	maps.Copy(values, cfg.Resource)
+	var resource []attribute
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		resource = append(resource, attribute{key, value{Text: values[key]}})
+	}
 	type object = map[string]any
 	return json.Marshal(object{"resourceSpans": []object{{
-		"resource": object{"attributes": []attribute{
-			{"service.name", value{Text: "cartwheel"}},
-			{"service.instance.id", value{Text: node}},
-			{"service.version", value{Text: version}},
-		}},
+		"resource":   object{"attributes": resource},
 		"scopeSpans": []object{{"scope": object{"name": "cartwheel"}, "spans": spans}},
 	}}})
 }
 
 // post sends a batch, and returns how many spans the collector took. The error says why it did not take all.
 func (t *Tracer) post(ctx context.Context, batch []*Span) (taken int, err error) {
-	body, err := encode(t.cfg.Node, t.cfg.Version, batch)
+	body, err := encode(t.cfg, batch)
 	if err != nil {
 		return 0, fmt.Errorf("encode spans: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, sendWithin)
+	if t.cfg.Gzip {
+		body = compress(body)
+	}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(t.cfg.Timeout, sendWithin))
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, t.endpoint.String(), bytes.NewReader(body))
 	if err != nil {
 		return 0, err
 	}
+	req.Header.Set("User-Agent", "cartwheel/"+t.cfg.Version)
+	maps.Copy(req.Header, t.cfg.Header)
 	req.Header.Set("Content-Type", "application/json")
+	if t.cfg.Gzip {
+		req.Header.Set("Content-Encoding", "gzip")
+	}
 	if user := t.endpoint.User; user != nil {
 		password, _ := user.Password()
 		req.SetBasicAuth(user.Username(), password)
@@ -86,14 +100,23 @@ func (t *Tracer) post(ctx context.Context, batch []*Span) (taken int, err error)
 	// An http.Client would follow redirects, and quote the URL in its errors.
 	resp, err := t.http.RoundTrip(req)
 	if err != nil {
-		return 0, err
+		return 0, classifyConnection(err)
 	}
 	defer resp.Body.Close()
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
-	if err != nil {
+	if err != nil && resp.StatusCode/100 == 2 {
 		return 0, fmt.Errorf("read the response: %w", err)
 	}
-	return takenOf(len(batch), resp.StatusCode, answer)
+	taken, err = takenOf(len(batch), resp.StatusCode, answer)
+	return taken, classifyStatus(resp, err)
+}
+
+func compress(data []byte) []byte {
+	var b bytes.Buffer
+	w := gzip.NewWriter(&b)
+	_, _ = w.Write(data) // writing to a buffer cannot fail
+	_ = w.Close()
+	return b.Bytes()
 }
 
 // takenOf reads a collector's answer to so many spans.

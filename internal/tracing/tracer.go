@@ -53,7 +53,7 @@ func New(cfg Config) (*Tracer, error) {
 	ctx, abort := context.WithCancel(context.Background())
 	t := &Tracer{
 		cfg: cfg, endpoint: endpoint, queue: make(chan *Span, maxQueued), stopping: make(chan struct{}), abort: abort,
-		http: &http.Transport{DialContext: cfg.Dial, TLSHandshakeTimeout: sendWithin, MaxResponseHeaderBytes: maxAnswer},
+		http: &http.Transport{DialContext: cfg.Dial, TLSClientConfig: cfg.TLS, TLSHandshakeTimeout: sendWithin, MaxResponseHeaderBytes: maxAnswer},
 	}
 	t.told.unanswered = map[string]int{}
 	t.sender.Go(func() { t.run(ctx) })
@@ -115,9 +115,9 @@ func (t *Tracer) collect() (batch []*Span, last bool) {
 	return batch, false
 }
 
-// send tries a batch once: newer spans are worth more than a second attempt.
+// send exports a batch, and counts and logs the spans that are lost.
 func (t *Tracer) send(ctx context.Context, batch []*Span) {
-	taken, err := t.post(ctx, batch)
+	taken, err := t.postWithRetries(ctx, batch)
 	t.sent.Add(uint64(taken))
 	t.dropped.Add(uint64(len(batch) - taken))
 	if t.overflowed.Swap(false) && err == nil {
