@@ -4,7 +4,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,6 +11,8 @@ import (
 	"syscall"
 
 	"go.yaml.in/yaml/v3"
+
+	"cartwheel/internal/smallfile"
 )
 
 // FileName is the name of the tokens file in a directory of certificates.
@@ -76,12 +77,7 @@ func inFile(path string, err error) error {
 }
 
 func read(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	data, err := smallfile.Read(path, maxFileBytes)
 	if len(data) > maxFileBytes {
 		return nil, fmt.Errorf("the file is larger than %d MiB", maxFileBytes>>20)
 	}
@@ -122,6 +118,9 @@ func edit(path string, change func(*file) error) error {
 	data, err := yaml.Marshal(&f.document)
 	if err != nil {
 		return err
+	}
+	if len(data) > maxFileBytes {
+		return fmt.Errorf("the change would make the file larger than %d MiB; remove unused tokens first", maxFileBytes>>20)
 	}
 	if _, err := parse(data); err != nil {
 		return fmt.Errorf("the change would make the file invalid: %w", err)

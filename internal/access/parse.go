@@ -24,6 +24,9 @@ var errEmpty = errors.New(`the file is empty; create a token with "cartwheel tok
 
 // parse reads a tokens file. It is strict, as a field that it passed over could be the one that confines a token.
 func parse(data []byte) (*file, error) {
+	if err := checkSeparators(data); err != nil {
+		return nil, err
+	}
 	var f file
 	decoder := yaml.NewDecoder(bytes.NewReader(data))
 	if err := decoder.Decode(&f.document); errors.Is(err, io.EOF) {
@@ -36,6 +39,10 @@ func parse(data []byte) (*file, error) {
 	}
 	if f.list().Kind != yaml.SequenceNode {
 		return nil, at(f.list(), errors.New(`expected a list of tokens, each starting with "- name:"`))
+	}
+	const depth = 3 // tokens, their fields, and the items of buckets
+	if err := new(expansion).add(f.list(), depth); err != nil {
+		return nil, err
 	}
 	seen := map[any]int{} // the line of each name and hash
 	for _, entry := range f.list().Content {
@@ -99,7 +106,7 @@ func (t *Token) set(field string, value *yaml.Node) (err error) {
 		}
 		copy(t.hash[:], hash)
 	default:
-		err = fmt.Errorf("unknown field %q: the fields of a token are name, role, buckets and sha256", Redact(field))
+		err = fmt.Errorf("unknown field %.100q: the fields of a token are name, role, buckets and sha256", Redact(field))
 	}
 	return err
 }

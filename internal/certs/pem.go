@@ -3,6 +3,7 @@ package certs
 import (
 	"bytes"
 	"crypto"
+	"crypto/rsa"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -15,16 +16,25 @@ import (
 // maxFile has room for all public authorities several times. A larger file is refused.
 const maxFile = 1 << 20
 
-func readFile(path string) ([]byte, error) {
-	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > maxFile) { // a pipe would block
-		return nil, fmt.Errorf("%s must be a regular file of at most 1 MiB", path)
+// Arithmetic on an RSA key takes more than linear time, so the size of keys is limited as well.
+const (
+	maxKeyBytes = 8 << 10 // of an encoded private key; an 8192-bit key needs less than 5 KiB
+	maxRSABits  = 16384   // of the public key in a certificate
+)
+
+// maxTokensFile is the limit of package access.
+const maxTokensFile = 4 << 20
+
+func readFile(path string, limit int64) ([]byte, error) {
+	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > limit) { // a pipe would block
+		return nil, fmt.Errorf("%s must be a regular file of at most %d MiB", path, limit>>20)
 	}
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, maxFile))
+	return io.ReadAll(io.LimitReader(f, limit))
 }
 
 // tidy undoes what editors do to a PEM file: indentation, byte order marks, UTF-16. PEM is ASCII, so other bytes can go.
@@ -40,12 +50,15 @@ func tidy(data []byte) []byte {
 }
 
 // CheckWhole returns an error if a marker in the content of a PEM file belongs to no block. Package pem passes over a
-// damaged block, and half a list of authorities would then look whole.
+// damaged block, and half a list of authorities would then look whole. It also rejects oversized keys.
 func CheckWhole(path string, data []byte) error {
 	whole := 0
 	block, rest := pem.Decode(data)
 	for ; block != nil; block, rest = pem.Decode(rest) {
 		whole++
+		if err := checkKeySize(path, block); err != nil {
+			return err
+		}
 	}
 	if whole != bytes.Count(data, []byte("-----BEGIN")) || bytes.HasPrefix(bytes.TrimSpace(rest), []byte("-")) {
 		return fmt.Errorf("%s is truncated or corrupt", path)
@@ -53,9 +66,24 @@ func CheckWhole(path string, data []byte) error {
 	return nil
 }
 
+func checkKeySize(path string, block *pem.Block) error {
+	if strings.HasSuffix(block.Type, "PRIVATE KEY") && len(block.Bytes) > maxKeyBytes {
+		return fmt.Errorf("%s contains a private key larger than %d KiB; use ECDSA P-256, or RSA with 2048 to 8192 bits", path, maxKeyBytes>>10)
+	}
+	if len(block.Bytes) <= maxRSABits/8 {
+		return nil
+	}
+	if c, err := x509.ParseCertificate(block.Bytes); err == nil {
+		if key, ok := c.PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() > maxRSABits {
+			return fmt.Errorf("%s contains a certificate with an RSA key of more than %d bits; remove that certificate", path, maxRSABits)
+		}
+	}
+	return nil
+}
+
 // readBlocks returns the blocks of a PEM file whose type ends in kind.
 func readBlocks(path, kind string) ([]*pem.Block, error) {
-	data, err := readFile(path)
+	data, err := readFile(path, maxFile)
 	if err != nil {
 		return nil, err
 	}

@@ -143,7 +143,7 @@ func (t *Tree) ShareTokens(node string) (bool, error) {
 	}
 	var files [][]byte
 	for _, h := range holders {
-		if data, err := readFile(filepath.Join(h.dir, TokensFile)); err == nil {
+		if data, err := readFile(filepath.Join(h.dir, TokensFile), maxTokensFile); err == nil {
 			files = append(files, data)
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return false, err

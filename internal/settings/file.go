@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -17,6 +16,8 @@ import (
 
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
+
+	"cartwheel/internal/smallfile"
 )
 
 // idleInFile are flags of "serve" that have no effect in the file. Earlier versions accepted them there, so they are a
@@ -26,6 +27,12 @@ var idleInFile = []string{"config", "endpoint", "help", "until-stdin-closes"}
 // maxConfigBytes bounds a configuration file. A larger one is something else, and is refused unread.
 const maxConfigBytes = 1 << 20
 
+// maxValueBytes limits one value with its aliases expanded, which could otherwise be far larger than the file.
+const maxValueBytes = 64 << 10
+
+// maxMistakes is the number of mistakes after which the rest of a file is not checked.
+const maxMistakes = 100
+
 // mistake is one thing that is wrong in a configuration file; line 0 means the whole of it.
 type mistake struct {
 	line int
@@ -34,12 +41,7 @@ type mistake struct {
 
 // ReadFile returns what is in a configuration file, for [Check].
 func ReadFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("configuration file %s: %w", path, errors.Unwrap(err))
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxConfigBytes+1))
+	data, err := smallfile.Read(path, maxConfigBytes)
 	if err != nil {
 		return nil, fmt.Errorf("configuration file %s: %w", path, errors.Unwrap(err))
 	}
@@ -98,15 +100,19 @@ func parseSettings(data []byte) (given layer, idle []string, mistakes []mistake)
 		refuse := func(format string, args ...any) {
 			mistakes = append(mistakes, mistake{line, fmt.Sprintf(format, args...)})
 		}
+		if len(mistakes) == maxMistakes {
+			refuse("stopped checking after %d errors", maxMistakes)
+			break
+		}
 		earlier, twice := seen[name]
 		seen[name] = line
 		switch flag := known.Lookup(name); {
 		case twice:
-			refuse("%s is already set on line %d; remove one of the two lines", name, earlier)
+			refuse("%.100s is already set on line %d; remove one of the two lines", name, earlier)
 		case slices.Contains(idleInFile, name):
 			idle = append(idle, name)
 		case flag == nil:
-			refuse("unknown setting %q; %s", name, meant(known, name))
+			refuse("unknown setting %.100q; %s", name, meant(known, name[:min(len(name), 100)]))
 		default:
 			if text, problem := valueOf(pairs[i+1], flag); problem == "" {
 				given[name] = setting{text: text, line: line}
@@ -125,7 +131,10 @@ func valueOf(v *yaml.Node, flag *pflag.Flag) (text, problem string) {
 	}
 	_, list := flag.Value.(pflag.SliceValue)
 	wanted := wantedBy(flag)
+	tooLong := fmt.Sprintf("is longer than %d KiB, which is the limit for one setting", maxValueBytes>>10)
 	switch {
+	case len(v.Value) > maxValueBytes:
+		return "", tooLong
 	case v.Kind == yaml.ScalarNode && v.Tag == "!!null":
 		if !list && flag.Value.Type() != "string" {
 			return "", "has no value: " + wanted + ", or remove the line"
@@ -135,12 +144,16 @@ func valueOf(v *yaml.Node, flag *pflag.Flag) (text, problem string) {
 		return v.Value, ""
 	case v.Kind == yaml.SequenceNode && list:
 		var items []string
+		size := 0
 		for _, item := range v.Content {
 			if item.Kind == yaml.AliasNode {
 				item = item.Alias
 			}
 			if item.Kind != yaml.ScalarNode {
 				return "", fmt.Sprintf("has an item on line %d that is not a string: use HOST:PORT without spaces", item.Line)
+			}
+			if size += len(item.Value) + 1; size > maxValueBytes {
+				return "", tooLong
 			}
 			items = append(items, item.Value)
 		}
@@ -154,7 +167,7 @@ func valueOf(v *yaml.Node, flag *pflag.Flag) (text, problem string) {
 // textOf returns data as UTF-8 without a mark, or in which line it stops being text.
 func textOf(data []byte) (string, *mistake) {
 	if len(data) > maxConfigBytes {
-		return "", &mistake{0, fmt.Sprintf("the file is larger than %d bytes, which is too large for a configuration file", maxConfigBytes)}
+		return "", &mistake{0, fmt.Sprintf("the file is larger than %d MiB, which is the limit for a configuration file", maxConfigBytes>>20)}
 	}
 	for mark, order := range map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian} {
 		if bytes.HasPrefix(data, []byte(mark)) {
@@ -176,9 +189,9 @@ func textOf(data []byte) (string, *mistake) {
 	return strings.TrimPrefix(string(data), "\ufeff"), nil
 }
 
-// maxStumbles is up to how many lines of a file stumble looks for the one that is wrong. In a longer file the message is the
-// parser's.
-const maxStumbles = 500
+// maxReparsedBytes limits the search for the line with a syntax error, which parses the file again for each line. For a
+// file that would need more, the message is the parser's own.
+const maxReparsedBytes = 4 << 20
 
 // stumble says why text is no mapping. err is the parser's error, or nil if the text is YAML of another kind.
 func stumble(text string, err error) mistake {
@@ -189,7 +202,7 @@ func stumble(text string, err error) mistake {
 		line, _ = strconv.Atoi(cmp.Or(place[1], "1")) // digits
 	}
 	lines := strings.Split(strings.TrimRight(text, "\r\n"), "\n")
-	if len(lines) > maxStumbles || strings.HasPrefix(text, "{") { // of JSON no part is valid
+	if len(lines)*len(text) > maxReparsedBytes || strings.HasPrefix(text, "{") { // of JSON no part is valid
 		return mistake{line, why}
 	}
 	// The parser names the line where it gave up, which may be any. The one to correct is that

@@ -32,7 +32,7 @@ func nearest(known []string, name string) (found string) {
 			slips = 2
 		}
 		longer := strings.HasPrefix(name, k) && len(name) <= len(k)+2 // expected, peers
-		if len(k) > 3 && (longer || edits(name, k) <= slips) {
+		if len(k) > 3 && (longer || len(name) <= len(k)+slips && edits(name, k) <= slips) {
 			found = k
 		}
 	}

@@ -110,7 +110,7 @@ func TestCheck(t *testing.T) {
 		{"broken JSON", "{\n  \"name\": \"a\"\n  \"zone\": \"b\"\n}\n", "line 2: invalid YAML: "},
 		{"Latin-1", "name: a\nzone: caf\xe9\n", "line 2: the line is not valid UTF-8; save the file as UTF-8"},
 		{"UTF-16 without a mark", utf16Of("name: a\n", binary.LittleEndian), "the file is not UTF-8 text (it may be UTF-16 without a byte order mark); save it as UTF-8"},
-		{"another file", strings.Repeat("# a log line\n", 1<<17), "the file is larger than 1048576 bytes, which is too large for a configuration file"},
+		{"another file", strings.Repeat("# a log line\n", 1<<17), "the file is larger than 1 MiB, which is the limit for a configuration file"},
 		{"three mistakes", "nmae: x\nweight: x\npartitions: 3\n", "line 1: unknown setting\nline 2: weight\nline 3: partitions 3: use a power of two"},
 	} {
 		path := configFile(t, c.yaml)
