@@ -29,7 +29,7 @@ func newConfigCheckCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check FILE",
 		Short: "Validate a configuration file",
-		Long: `Validate a configuration file without starting a node, and report every error with its line number.
+		Long: `Validate a configuration file without starting a node, and report each error with its line number.
 The command ignores flags and environment variables, and does not check whether host names resolve
 or ports are free.
 

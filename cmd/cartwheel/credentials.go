@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"strings"
@@ -16,6 +15,7 @@ import (
 
 	"cartwheel/internal/certs"
 	"cartwheel/internal/settings"
+	"cartwheel/internal/smallfile"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -147,11 +147,10 @@ const maxCredentialBytes = 4 << 20
 // readCredential returns the ASCII characters of a file. Tokens and PEM have no others, so that undoes UTF-16 and
 // byte-order marks.
 func readCredential(what, file string) (text []byte, err error) {
-	f, err := os.Open(file)
-	if err == nil {
-		defer f.Close()
-		text, err = io.ReadAll(io.LimitReader(f, maxCredentialBytes+1))
+	if err := settings.CheckPath(what+" file", file); err != nil {
+		return nil, err
 	}
+	text, err = smallfile.Read(file, maxCredentialBytes)
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		name, _, _ := strings.Cut(file, "\n") // a key may stand in place of its file's name
 		return nil, fmt.Errorf("read the %s from the file %s: %w", what, name, e.Err)

@@ -43,7 +43,10 @@ and flags, see docs/reference/commands.md. For exit codes, see docs/reference/ex
 		SilenceErrors: true, // reported once, by report
 		SilenceUsage:  true,
 		Args:          noUnknownCommand,
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
+			if err := checkPaths(cmd, args); err != nil {
+				return usageError{err}
+			}
 			for i, e := range remote.endpoints { // the address of the page, as a browser shows it
 				e, _, _ = strings.Cut(e, "/#")
 				remote.endpoints[i] = strings.TrimSuffix(strings.TrimSuffix(e, "/"), "/ui")

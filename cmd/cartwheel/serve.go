@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"path/filepath"
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
@@ -74,8 +75,9 @@ See docs/operate/deploy.md and docs/reference/configuration.md.`,
 		}
 		running.Store(n)
 		self := n.Self()
+		data, _ := filepath.Abs(cfg.DataDir) // node.New has already resolved it
 		cfg.Logger.Info("node is starting", "name", self.Name, "uuid", self.UUID, "http", self.HTTP, "peer", self.Peer,
-			"durability", cfg.Durability.String(), "version", version, "memory", memory.Format(cfg.Memory))
+			"durability", cfg.Durability.String(), "version", version, "memory", memory.Format(cfg.Memory), "data", data)
 		if cfg.Insecure && !cfg.WithDefaults().Protected() {
 			cfg.Logger.Warn("running with --insecure: anyone who can reach this node's ports can read and write all data")
 		}

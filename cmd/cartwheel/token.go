@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"cartwheel/internal/access"
+	"cartwheel/internal/settings"
 
 	"github.com/spf13/cobra"
 )
@@ -42,6 +43,9 @@ func (f *tokensFile) path() string { return cmp.Or(f.flag, os.Getenv("CARTWHEEL_
 func (f *tokensFile) named(*cobra.Command, []string) error {
 	if f.path() == "" {
 		return usagef("specify the tokens file with --tokens FILE, such as the %s in a node's certificate directory", access.FileName)
+	}
+	if err := settings.CheckPath("tokens file", f.path()); err != nil {
+		return usageError{err}
 	}
 	return nil
 }

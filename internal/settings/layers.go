@@ -59,6 +59,9 @@ func readLayers(f *pflag.FlagSet, environment []string) (from origins, idle []st
 	if path == "" {
 		return from, idle, nil
 	}
+	if err := CheckPath("config", path); err != nil {
+		return nil, nil, from.name(err)
+	}
 	data, err := ReadFile(path)
 	if err != nil {
 		return nil, nil, err

@@ -57,8 +57,9 @@ func AddFlags(f *pflag.FlagSet) {
 	f.String("drain", "", "how long to keep serving after a shutdown signal while /readyz reports not ready, such as 10s (default: "+
 		"5s if /readyz is being polled, otherwise 0)")
 	f.String("reap-after", "5m", "minimum time to keep the tombstone of a deleted or expired key, such as 24h, or never")
-	f.String("traces", "", "URL of an OpenTelemetry collector that accepts traces over OTLP/HTTP (default: tracing is off)")
-	f.String("trace-share", "0.01", "fraction of requests without a traceparent header to trace when --traces is set, 0 to 1")
+	f.String("traces", "", "URL of an OpenTelemetry collector that accepts traces over OTLP/HTTP, "+
+		"or off (default: OTEL_EXPORTER_OTLP_ENDPOINT if it is set, otherwise off)")
+	f.String("trace-share", "0.01", "fraction of requests without a traceparent header to trace when tracing is on, 0 to 1")
 	f.String("log-level", "info", "log level: debug, info, warn or error")
 	f.String("config", "", "YAML configuration file whose keys are the names of these flags")
 	f.Bool("until-stdin-closes", false, "shut down when standard input is closed")
@@ -89,6 +90,9 @@ func Read(f *pflag.FlagSet, environment []string, logs io.Writer) (node.Config, 
 	if err != nil {
 		return node.Config{}, from.name(err)
 	}
+	if !tracesAreOff(values{f}) {
+		cfg.Traces = withOTel(cfg.Traces, f.Changed("trace-share"), environment, cfg.Logger)
+	}
 	return cfg, nil
 }
 
@@ -118,6 +122,7 @@ func nodeConfig(k values, logs io.Writer) (node.Config, error) {
 	} else {
 		cfg.Logger = slog.New(slog.NewTextHandler(logs, &slog.HandlerOptions{Level: level}))
 	}
+	errs = append(errs, checkPaths(k, cfg.Logger)...)
 	var err error
 	if cfg.Durability, err = node.ParseDurability(k.String("durability")); err != nil {
 		errs = append(errs, err)
@@ -133,7 +138,9 @@ func nodeConfig(k values, logs io.Writer) (node.Config, error) {
 			errs = append(errs, fmt.Errorf("memory %q: %w", text, err))
 		}
 	}
-	cfg.Traces.URL = strings.TrimSpace(k.String("traces"))
+	if !tracesAreOff(k) {
+		cfg.Traces.URL = strings.TrimSpace(k.String("traces"))
+	}
 	if cfg.Traces.Share, err = strconv.ParseFloat(strings.TrimSpace(k.String("trace-share")), 64); err != nil {
 		errs = append(errs, fmt.Errorf("trace-share %q: use a number from 0 to 1, such as 0.01", k.String("trace-share")))
 	}
