@@ -10,6 +10,8 @@ import (
 	"slices"
 	"syscall"
 
+	"cartwheel/internal/dirsync"
+
 	"go.yaml.in/yaml/v3"
 
 	"cartwheel/internal/smallfile"
@@ -125,7 +127,7 @@ func edit(path string, change func(*file) error) error {
 	if _, err := parse(data); err != nil {
 		return fmt.Errorf("the change would make the file invalid: %w", err)
 	}
-	return errors.Join(replace(path, data), dir.Sync())
+	return errors.Join(replace(path, data), dirsync.IfSupported(dir))
 }
 
 // replace keeps the owner and mode of a file: root edits it, and the node's user must still read it.

@@ -15,6 +15,8 @@ import (
 
 	"github.com/google/uuid"
 	"golang.org/x/sys/unix"
+
+	"cartwheel/internal/dirsync"
 )
 
 // Format is the version of the directory's layout that this program writes. It cannot read a higher
@@ -60,6 +62,9 @@ func Open(path string) (*Dir, error) {
 		return nil, fmt.Errorf("find data directory %s: %w", given, err)
 	}
 	if err := create(path); err != nil {
+		return nil, err
+	}
+	if err := syncDir(path); dirsync.Unsupported(err) { // Other errors, such as a full disk, may be temporary.
 		return nil, err
 	}
 	d := &Dir{path: path}

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"cartwheel/internal/dirsync"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -166,6 +168,10 @@ func syncDir(path string) error {
 	err = f.Sync()
 	if closeErr := f.Close(); err == nil {
 		err = closeErr
+	}
+	if dirsync.Unsupported(err) {
+		return fmt.Errorf("the file system of %s cannot sync directories (%w), so a crash could lose acknowledged writes; "+
+			"put the data directory on a local file system, such as ext4 or XFS", path, err)
 	}
 	if err != nil {
 		return fmt.Errorf("sync directory %s: %w", path, err)

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"cartwheel/internal/backup/archive"
+	"cartwheel/internal/dirsync"
 )
 
 // fetchers is how many partitions are fetched at once.
@@ -194,19 +195,31 @@ func (j *Job) Backup(ctx context.Context, dir, since string) error {
 	if err != nil {
 		return err
 	}
-	// No power cut may leave the manifest without the names of its files.
-	if err := d.Sync(); err != nil {
-		return err
-	}
 	h.Gaps = j.sortedGaps()
-	if err := writeHeader(filepath.Join(dir, manifestFile), h); err != nil {
-		return err
-	}
-	if err := errors.Join(d.Sync(), os.Remove(filepath.Join(dir, unfinishedFile))); err != nil {
+	if err := finish(d, h); err != nil {
 		return err
 	}
 	j.noteGaps(h.Gaps)
 	return partialError(h.Gaps)
+}
+
+// directory is the open directory of a backup.
+type directory interface {
+	Name() string
+	Sync() error
+}
+
+// finish writes the manifest, which marks the backup as finished.
+func finish(d directory, h archive.Header) error {
+	// A power failure must not leave the manifest without its files. If the file system cannot sync directories, a restore
+	// still detects missing files.
+	if err := dirsync.IfSupported(d); err != nil {
+		return err
+	}
+	if err := writeHeader(filepath.Join(d.Name(), manifestFile), h); err != nil {
+		return err
+	}
+	return errors.Join(dirsync.IfSupported(d), os.Remove(filepath.Join(d.Name(), unfinishedFile)))
 }
 
 // claim makes sure that a directory is empty, or has the beginning of the same backup. Then h gets the time of that.

@@ -18,6 +18,12 @@ const (
 
 func partitionFile(dir string, p int) string { return filepath.Join(dir, fmt.Sprintf("%05d.cwb", p)) }
 
+// IsBackupDir reports whether a directory holds a finished backup. It does not verify the backup.
+func IsBackupDir(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, manifestFile))
+	return err == nil
+}
+
 // readFile opens an archive. Errors name the file.
 func readFile(path string, read func(*archive.Reader) error) error {
 	f, err := os.Open(path)
