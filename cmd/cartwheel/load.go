@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/backup/job"
 	"cartwheel/internal/bulk"
 	"cartwheel/internal/records"
 
@@ -132,7 +133,7 @@ func openInput(cmd *cobra.Command, name string) (io.ReadCloser, int64, error) {
 	if err != nil || info.IsDir() {
 		_ = f.Close() // only read from
 		if err == nil {
-			err = fmt.Errorf("%s is a directory", name)
+			err = directoryError(name)
 		}
 		return nil, 0, err
 	}
@@ -140,6 +141,14 @@ func openInput(cmd *cobra.Command, name string) (io.ReadCloser, int64, error) {
 		return f, -1, nil
 	}
 	return f, info.Size(), nil
+}
+
+// directoryError says why a directory cannot be loaded.
+func directoryError(name string) error {
+	if job.IsBackupDir(name) {
+		return fmt.Errorf(`%s is a Cartwheel backup; use "cartwheel restore" for backups`, name)
+	}
+	return fmt.Errorf("%s is a directory", name)
 }
 
 // reach fails if no endpoint answers at all: the load would repeat its first lines in vain. Any answer will do, as the load

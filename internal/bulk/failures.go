@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	keepFailures = 10 // reasons that are named
-	keepPlaces   = 4  // records that are named beside the first with one reason
+	keepFailures = 10  // reasons that are named
+	keepPlaces   = 4   // records that are named beside the first with one reason
+	maxKeyBytes  = 200 // how much of a key is shown
 )
 
 // failures are records that could not be stored, together where the reason is the same: what is wrong
@@ -25,6 +26,9 @@ type failure struct {
 }
 
 func (f *failures) add(at records.Place, key, reason string) {
+	if len(key) > maxKeyBytes {
+		key = key[:maxKeyBytes] + "..."
+	}
 	i := slices.IndexFunc(*f, func(g failure) bool { return g.reason == reason })
 	if i < 0 {
 		*f = append(*f, failure{reason: reason, key: key})

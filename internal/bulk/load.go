@@ -54,9 +54,20 @@ func newItem(r records.Record) *item {
 }
 
 // size is about what the item takes in memory.
-func (i *item) size() (n int) {
+func (i *item) size() int {
+	const entryBytes = 64 // the overhead of an entry in a map
+	n := len(i.key) + len(i.context)
 	for _, v := range i.values {
-		n += len(v.Body)
+		n += len(v.Body) + len(v.ContentType) + len(v.ContentEncoding)
+		for name, value := range v.Meta {
+			n += len(name) + len(value) + entryBytes
+		}
+		for name, values := range v.Extra {
+			n += len(name) + entryBytes
+			for _, value := range values {
+				n += len(value) + entryBytes
+			}
+		}
 	}
 	return n
 }
@@ -124,15 +135,19 @@ func (l *Loader) Run(ctx context.Context, in Source) error {
 	l.started, l.stopped = time.Now(), make(chan struct{})
 	l.mu.Unlock()
 	chunks := make(chan []*item)
+	large := make(chan struct{}, 1) // full while a worker has a large chunk; the next large chunk waits
 	var wg sync.WaitGroup
 	for range l.Clients {
 		wg.Go(func() {
 			for chunk := range chunks {
-				l.chunk(ctx, chunk)
+				wasLarge := isLarge(chunk) // Storing can change the contexts, and with them the size.
+				if l.chunk(ctx, chunk); wasLarge {
+					<-large
+				}
 			}
 		})
 	}
-	err := l.feed(ctx, in, chunks)
+	err := l.feed(ctx, in, chunks, large)
 	close(chunks)
 	wg.Wait()
 	if err != nil {
@@ -144,9 +159,12 @@ func (l *Loader) Run(ctx context.Context, in Source) error {
 }
 
 // feed hands out the records until the input ends or there is a reason to stop.
-func (l *Loader) feed(ctx context.Context, in Source, chunks chan<- []*item) error {
+func (l *Loader) feed(ctx context.Context, in Source, chunks chan<- []*item, large chan<- struct{}) error {
 	for {
 		chunk, err := l.nextChunk(ctx, in)
+		if isLarge(chunk) {
+			large <- struct{}{} // If the load stops, the worker still finishes its chunk.
+		}
 		if len(chunk) > 0 {
 			select {
 			case chunks <- chunk:
@@ -167,6 +185,10 @@ func (l *Loader) feed(ctx context.Context, in Source, chunks chan<- []*item) err
 
 // chunkBytes is the size that ends a chunk.
 const chunkBytes = 1 << 20
+
+// isLarge reports whether a chunk ends with a record that is much larger than a value can be. Only one such chunk is in
+// flight at a time, so that a file of such records does not need their memory once for every worker.
+func isLarge(chunk []*item) bool { return len(chunk) > 0 && chunk[len(chunk)-1].size() > 2*chunkBytes }
 
 // nextChunk reads records to be stored together: a whole batch, or fewer if the input makes the load wait for more. Records
 // beside an error are to be stored all the same. The error is io.EOF at the end of the input, and when the load stops.

@@ -54,6 +54,17 @@ func TestLoaderGivesUp(t *testing.T) {
 	})
 }
 
+func TestLargeRecordsAreStoredOneAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &Loader{Explain: error.Error, Clients: 8, Batch: 100, store: func(context.Context, []*item) { time.Sleep(time.Second) }}
+		line := `{"key":"` + strings.Repeat("k", 2*chunkBytes) + `","value":"v"}` + "\n"
+		err := l.Run(t.Context(), reading(t, strings.NewReader(strings.Repeat(line, 3))))
+		if p := l.Progress(); err != nil || p.Stored != 3 || p.Took != 3*time.Second {
+			t.Errorf("%+v, %v", p, err)
+		}
+	})
+}
+
 // The progress names what a line waits for, as long as it does.
 func TestLoaderShowsWhatItWaitsFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -18,7 +18,8 @@
 //
 // # Memory
 //
-// A reader holds one record of up to 24 MiB ([MaxRecordBytes]); longer ones are skipped without being kept.
+// A reader holds one record of up to 24 MiB ([MaxRecordBytes]); longer ones are skipped without being kept. The other
+// limits are in limits.go. Below them, time and memory are linear in the size of a record.
 //
 // # Writing
 //

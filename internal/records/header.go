@@ -30,6 +30,8 @@ func newTable(l *lines, opts *Options, decoded bool) (*table, error) {
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil, orEarlier(first, errors.New("the input has no header and no records"))
+		case errors.Is(err, errTooLong) || errors.Is(err, errEndless) || len(line) > maxHeaderBytes:
+			return nil, orEarlier(first, fmt.Errorf("line %d: %w", l.number, errHeaderTooLong))
 		case err != nil:
 			return nil, err
 		}
@@ -50,7 +52,7 @@ func newTable(l *lines, opts *Options, decoded bool) (*table, error) {
 			t.lines, t.decoded = l, decoded
 			return t, nil
 		}
-		if first = orEarlier(first, fmt.Errorf("line %d: %w", l.number, err)); len(t.named()) > 1 {
+		if first = orEarlier(first, fmt.Errorf("line %d: %w", l.number, err)); len(t.named()) > 1 || len(t.ends) == maxFields {
 			break // it is no title
 		}
 	}
@@ -71,6 +73,9 @@ func chooseHeader(line []byte, seps []byte, opts *Options) (best *table, err err
 		n := bytes.Count(line, []byte{sep})
 		t.spaced = n > 0 && bytes.Count(line, []byte{sep, ' '}) == n
 		_, flaw, failed := t.read()
+		if errors.Is(flaw, errTooManyFields) || errors.Is(failed, errTooManyFields) {
+			return t, errors.New("the header has more than 100,000 columns, which is the limit")
+		}
 		if failed != nil {
 			flaw = errors.New("a quoted column name is not closed on this line; the header must be a single line")
 		}
@@ -112,12 +117,16 @@ func (t *table) choose() error {
 	case t.opts.Value != "" && !t.has(valueColumn):
 		return fmt.Errorf("the column %q given by --value does not exist; the columns are %s", t.opts.Value, list(t.named()))
 	}
+	numbers := map[string]int{}
 	for i, name := range t.header {
-		for j := range i {
-			if t.kinds[i] != ignored && strings.EqualFold(t.header[j], name) {
-				return fmt.Errorf("columns %d and %d are both named %q; rename one of them", j+1, i+1, name)
-			}
+		if t.kinds[i] == ignored {
+			continue
 		}
+		folded := foldCase(name)
+		if earlier := numbers[folded]; earlier > 0 {
+			return fmt.Errorf("columns %d and %d are both named %q; rename one of them", earlier, i+1, clip(name))
+		}
+		numbers[folded] = i + 1
 	}
 	if t.opts.Columns || t.has(valueColumn) || t.has(bytesColumn) {
 		return nil
@@ -179,7 +188,7 @@ func (o *Options) column(name string) column {
 func list(names []string) string {
 	var quoted []string
 	for _, name := range names[:min(len(names), maxNamed)] {
-		quoted = append(quoted, fmt.Sprintf("%q", name))
+		quoted = append(quoted, fmt.Sprintf("%q", clip(name)))
 	}
 	if more := len(names) - len(quoted); more > 0 {
 		quoted = append(quoted, fmt.Sprintf("%d more", more))
@@ -189,7 +198,7 @@ func list(names []string) string {
 
 // word returns a name as a shell takes it.
 func word(name string) string {
-	if strings.ContainsAny(name, " \t'\"\\$`&|;<>()*?[]#~!") {
+	if name = clip(name); strings.ContainsAny(name, " \t'\"\\$`&|;<>()*?[]#~!") {
 		return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"
 	}
 	return name

@@ -20,7 +20,7 @@ func (j *jsonLines) next() (Record, error) {
 		at := Place{Line: j.number}
 		switch {
 		case errors.Is(err, errTooLong) || errors.Is(err, errNUL):
-			return Record{}, &Error{Place: at, Reason: err.Error()}
+			return Record{}, newError(at, "", err)
 		case err != nil:
 			return Record{}, err
 		case len(bytes.TrimSpace(line)) == 0:
@@ -38,7 +38,7 @@ func (o *Options) record(text []byte, at Place, decoded bool) (Record, error) {
 		rec, err = o.object(text)
 	}
 	if err != nil {
-		return Record{}, &Error{at, rec.Key, err.Error()}
+		return Record{}, newError(at, rec.Key, err)
 	}
 	rec.Place = at
 	return rec, nil
@@ -64,10 +64,12 @@ func (j *jsonStream) next() (Record, error) {
 	switch {
 	case errors.Is(err, io.EOF):
 		return Record{}, fmt.Errorf("%v is not closed: the file is truncated, or a bracket or quote is missing", at)
+	case errors.Is(err, errEndless):
+		return Record{}, fmt.Errorf("%v: %w", at, err)
 	case err != nil:
 		return Record{}, err
 	case tooLong:
-		return Record{}, &Error{Place: at, Reason: errTooLong.Error()}
+		return Record{}, newError(at, "", errTooLong)
 	}
 	return j.opts.record(j.buf, at, j.text.encoding != "")
 }
@@ -104,7 +106,7 @@ func (j *jsonStream) read() (tooLong bool, err error) {
 		j.buf = nil
 	}
 	j.buf = j.buf[:0]
-	for s := (scanner{}); ; {
+	for s, size := (scanner{}), 0; ; {
 		if _, err := j.text.Peek(1); err != nil {
 			return false, err
 		}
@@ -114,8 +116,11 @@ func (j *jsonStream) read() (tooLong bool, err error) {
 		}
 		n, done := s.scan(there)
 		j.line += bytes.Count(there[:n], []byte("\n"))
-		if tooLong = tooLong || len(j.buf)+n > MaxRecordBytes; !tooLong {
-			j.buf = append(j.buf, there[:n]...)
+		if size += n; size > maxSkippedBytes {
+			return true, errEndless
+		}
+		if tooLong = size > MaxRecordBytes; !tooLong {
+			j.buf = appendDoubling(j.buf, there[:n])
 		}
 		if _, err := j.text.Discard(n); err != nil || done {
 			return tooLong, err

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"unicode/utf8"
 )
@@ -13,9 +14,6 @@ const (
 	// keptBytes is the room for a long line that is kept for the next one.
 	keptBytes = 1 << 20
 )
-
-// errTooLong is a line beyond MaxRecordBytes; it was skipped.
-var errTooLong = errors.New("the record is longer than 24 MiB, which exceeds the maximum object size")
 
 // lines reads lines of bounded length and counts them.
 type lines struct {
@@ -42,10 +40,13 @@ func (l *lines) next() ([]byte, error) {
 	}
 	l.long = append(l.long[:0], part...)
 	tooLong := false
-	for errors.Is(err, bufio.ErrBufferFull) {
+	for size := len(part); errors.Is(err, bufio.ErrBufferFull); {
 		part, err = l.r.ReadSlice('\n')
-		if tooLong = tooLong || len(l.long)+len(part) > MaxRecordBytes; !tooLong {
-			l.long = append(l.long, part...)
+		if size += len(part); size > maxSkippedBytes {
+			return nil, fmt.Errorf("line %d: %w", l.number, errEndless)
+		}
+		if tooLong = size > MaxRecordBytes; !tooLong {
+			l.long = appendDoubling(l.long, part)
 		}
 	}
 	line, err := whole(l.long, err)
@@ -56,6 +57,15 @@ func (l *lines) next() ([]byte, error) {
 		return nil, errTooLong
 	}
 	return line, err
+}
+
+// appendDoubling is append for the text of a record. It leaves less garbage than append, which grows large slices in
+// small steps.
+func appendDoubling(text, more []byte) []byte {
+	if need := len(text) + len(more); need > cap(text) {
+		text = append(make([]byte, 0, max(need, min(2*need, MaxRecordBytes))), text...)
+	}
+	return append(text, more...)
 }
 
 // whole returns a line with the error that ended it, if that is not the end of the input.

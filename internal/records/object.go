@@ -2,6 +2,7 @@ package records
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -16,7 +17,7 @@ import (
 // Errors of whole records.
 var (
 	errNoObject  = errors.New("each line must be one JSON object")
-	errNoKey     = errors.New(`"key" is missing or empty`)
+	errNoKey     = errors.New("is missing or empty") // follows the name of the field
 	errNoValue   = errors.New(`the record has neither "value" nor "value_base64"`)
 	errTwoValues = errors.New(`both "value" and "value_base64" are given`)
 	errKeyPair   = errors.New("the key contains an unpaired UTF-16 surrogate; put binary keys in key_base64")
@@ -59,30 +60,42 @@ func (o *Options) object(text []byte) (rec Record, err error) {
 		return rec, malformed(text)
 	}
 	var (
-		d     draft
-		whole = object{} // of --columns
-		seen  names
+		d       draft
+		whole   = object{} // of --columns
+		seen    names
+		count   fieldCount
+		keyName string // as the record spells it
+		flaw    error  // of the first field that has one, other than the key
 	)
-	err = eachMember(text, func(name string, raw []byte) error {
-		if !seen.add(name) {
-			return fmt.Errorf("the field %q occurs twice; remove one of them", name)
-		}
-		if is(name, o.Key, "key") {
-			rec.Key, err = keyText(raw)
+	err = eachMember(text, func(name string, raw []byte) (err error) {
+		if err := count.add(1); err != nil {
 			return err
 		}
-		if o.Columns {
-			return whole.add(name, raw)
+		switch isNew := seen.add(name); {
+		case !isNew:
+			flaw = cmp.Or(flaw, fmt.Errorf("the field %q occurs twice; remove one of them", clip(name)))
+		case is(name, o.Key, "key"):
+			keyName = name
+			rec.Key, err = keyText(name, raw)
+		case !o.Columns && strings.EqualFold(name, "key_base64"):
+			var key []byte
+			err = decodeBytes(name, raw, &key)
+			keyName, rec.Key = name, string(key)
+		case flaw != nil: // Only the key is still of interest.
+		case o.Columns:
+			flaw = whole.add(name, raw)
+		default:
+			flaw = o.member(&rec, &d, &count, name, raw)
 		}
-		return o.member(&rec, &d, name, raw)
+		return err
 	})
 	switch {
 	case err != nil:
 		return rec, err
-	case rec.Key == "" && o.Key != "":
-		return rec, fmt.Errorf("the field %q given by --key is missing or empty", o.Key)
-	case rec.Key == "":
-		return rec, errNoKey
+	case rec.Key == "": // This comes before the flaw, because an unknown field may be the one with the key.
+		return rec, o.noKey(keyName, text)
+	case flaw != nil:
+		return rec, flaw
 	case o.Columns:
 		rec.Values = []client.Value{whole.value()}
 	case rec.Values == nil:
@@ -100,6 +113,27 @@ func (o *Options) object(text []byte) (rec Record, err error) {
 	return rec, nil
 }
 
+// noKey returns the error of a record without a key. The name is that of its empty key field, if it has such a field.
+func (o *Options) noKey(name string, text []byte) error {
+	switch {
+	case o.Key != "":
+		return fmt.Errorf("the field %q given by --key %w", o.Key, errNoKey)
+	case name != "":
+		return fmt.Errorf("%q %w", name, errNoKey)
+	}
+	var others []string
+	_ = eachMember(text, func(name string, _ []byte) error { // the function returns no error
+		if o.column(name) == ignored || o.Columns {
+			others = append(others, name)
+		}
+		return nil
+	})
+	if len(others) == 0 {
+		return fmt.Errorf(`"key" %w`, errNoKey)
+	}
+	return fmt.Errorf(`"key" %w; use --key to choose the key field from %s`, errNoKey, list(others))
+}
+
 // is reports whether a name is the one that a flag gave, or without one the usual name, in any case.
 func is(name, given, usual string) bool {
 	if given != "" {
@@ -109,51 +143,57 @@ func is(name, given, usual string) bool {
 }
 
 // member takes a member of a record other than its key.
-func (o *Options) member(rec *Record, d *draft, name string, raw []byte) error {
-	switch strings.ToLower(name) {
-	case "context":
+func (o *Options) member(rec *Record, d *draft, count *fieldCount, name string, raw []byte) error {
+	switch {
+	case o.Value != "" && strings.EqualFold(name, o.Value): // --value can name any field
+	case strings.EqualFold(name, "context"):
 		return decode(name, raw, &rec.Context)
-	case "key_base64":
-		var key []byte
-		if err := decodeBytes(name, raw, &key); err != nil {
-			return err
-		}
-		rec.Key = string(key)
-		return nil
-	case "siblings":
-		var siblings []json.RawMessage
-		if err := decode(name, raw, &siblings); err != nil || siblings == nil {
-			return err
-		}
-		rec.Values = make([]client.Value, 0, len(siblings))
-		for i, s := range siblings {
-			v, err := o.sibling(s)
-			if err != nil {
-				return fmt.Errorf("sibling %d: %w", i+1, err)
-			}
-			rec.Values = append(rec.Values, v)
-		}
-		if len(siblings) == 0 {
-			return errors.New(`"siblings" is empty`)
-		}
-		return nil
+	case strings.EqualFold(name, "siblings"):
+		return o.siblings(rec, count, name, raw)
 	}
-	return o.part(d, name, raw)
+	return o.part(d, count, name, raw)
 }
 
-func (o *Options) sibling(text []byte) (client.Value, error) {
+func (o *Options) siblings(rec *Record, count *fieldCount, name string, raw []byte) error {
+	if raw[0] != '[' {
+		return decode(name, raw, new([]struct{})) // accepts only null
+	}
+	err := eachElement(raw, func(text []byte) error {
+		if len(rec.Values) == maxSiblings {
+			return errTooManySiblings
+		}
+		v, err := o.sibling(count, text)
+		if err != nil {
+			return fmt.Errorf("sibling %d: %w", len(rec.Values)+1, err)
+		}
+		rec.Values = append(rec.Values, v)
+		return nil
+	})
+	if err == nil && len(rec.Values) == 0 {
+		return errors.New(`"siblings" is empty`)
+	}
+	return err
+}
+
+func (o *Options) sibling(count *fieldCount, text []byte) (client.Value, error) {
 	var d draft
 	if text[0] != '{' {
 		return client.Value{}, errors.New("expected a JSON object")
 	}
-	if err := eachMember(text, func(name string, raw []byte) error { return o.part(&d, name, raw) }); err != nil {
+	err := eachMember(text, func(name string, raw []byte) error {
+		if err := count.add(1); err != nil {
+			return err
+		}
+		return o.part(&d, count, name, raw)
+	})
+	if err != nil {
 		return client.Value{}, err
 	}
 	return d.finish()
 }
 
 // part takes a member that describes a value.
-func (o *Options) part(d *draft, name string, raw []byte) error {
+func (o *Options) part(d *draft, count *fieldCount, name string, raw []byte) error {
 	if is(name, o.Value, "value") {
 		if raw[0] != '"' {
 			return d.setBody(compact(nil, raw), JSONType)
@@ -177,9 +217,9 @@ func (o *Options) part(d *draft, name string, raw []byte) error {
 	case "content_encoding":
 		return decode(name, raw, &v.ContentEncoding)
 	case "meta":
-		return decode(name, raw, &v.Meta)
+		return decodeMap(count, name, raw, &v.Meta)
 	case "headers":
-		return decode(name, raw, &v.Extra)
+		return decodeMap(count, name, raw, &v.Extra)
 	}
 	if o.Value != "" { // the caller chose, and leaves the others out
 		return nil
@@ -192,11 +232,11 @@ func (o *Options) part(d *draft, name string, raw []byte) error {
 		return nil
 	}
 	return fmt.Errorf("unknown field %q; "+
-		"use --value %s to store it as the value, or --columns to store all fields as one JSON object", name, word(name))
+		"use --value %s to store it as the value, or --columns to store all fields as one JSON object", clip(name), word(name))
 }
 
 // keyText returns the key: a string, or a whole number as its digits, as a table would have them.
-func keyText(raw []byte) (string, error) {
+func keyText(name string, raw []byte) (string, error) {
 	if raw[0] != '"' {
 		if string(raw) == "null" {
 			return "", nil
@@ -204,7 +244,7 @@ func keyText(raw []byte) (string, error) {
 		if len(bytes.Trim(raw, "-0123456789")) == 0 {
 			return string(raw), nil
 		}
-		return "", fmt.Errorf(`"key" cannot be a JSON %s; write it as a string`, kind(raw))
+		return "", fmt.Errorf("%q cannot be a JSON %s; write it as a string", name, kind(raw))
 	}
 	text, ok := unquote(raw)
 	if !ok {
@@ -237,11 +277,21 @@ func decode(name string, raw []byte, to any) error {
 	err := json.Unmarshal(raw, to)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		if wrong.Field != "" {
-			name += "." + wrong.Field
+			name += "." + clip(wrong.Field)
 		}
 		return fmt.Errorf("%q cannot be a JSON %s", name, wrong.Value)
 	}
 	return err
+}
+
+// decodeMap is decode for metadata and headers, whose entries take many times more memory than their text.
+func decodeMap(count *fieldCount, name string, raw []byte, to any) error {
+	var s scanner
+	s.scan(raw)
+	if err := count.add(s.commas); err != nil {
+		return err
+	}
+	return decode(name, raw, to)
 }
 
 func decodeBytes(name string, raw []byte, to *[]byte) error {
@@ -263,16 +313,27 @@ func fromBase64(name, text string) ([]byte, error) {
 	return b, nil
 }
 
-// names are those of one object, most of which have few.
-type names []string
+// names is the set of the field names of one object. Most objects have so few fields that it needs no map.
+type names struct {
+	first [8]string
+	n     int
+	rest  map[string]bool
+}
 
-// add reports whether the name is new. Names that differ in case only are one, as they are for
-// who reads them.
-func (n *names) add(name string) bool {
-	if slices.ContainsFunc(*n, func(m string) bool { return strings.EqualFold(m, name) }) {
+// add reports whether the name is new. Names that differ only in case are the same name.
+func (s *names) add(name string) bool {
+	name = foldCase(name)
+	switch {
+	case slices.Contains(s.first[:s.n], name) || s.rest[name]:
 		return false
+	case s.n < len(s.first):
+		s.first[s.n] = name
+		s.n++
+	case s.rest == nil:
+		s.rest = map[string]bool{name: true}
+	default:
+		s.rest[name] = true
 	}
-	*n = append(*n, name)
 	return true
 }
 
@@ -288,7 +349,7 @@ func (o *object) add(name string, raw []byte) error {
 	}
 	text, ok := unquote(raw)
 	if !ok {
-		return errPair
+		return fmt.Errorf("the field %q contains an unpaired UTF-16 surrogate; correct its \\u escape", clip(name))
 	}
 	o.addText(name, text)
 	return nil

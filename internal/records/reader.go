@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -23,6 +24,14 @@ type Reader struct {
 	text *text
 	form form
 	name string
+
+	ahead []result // what NewReader has read, and Next has yet to return
+}
+
+// result is the outcome of reading one record.
+type result struct {
+	record Record
+	err    error
 }
 
 // form is a way to write records.
@@ -48,11 +57,18 @@ func NewReader(in io.Reader, opts Options) (*Reader, error) {
 	case err != nil:
 		return nil, err
 	}
+	if err := refuseOtherFormat(r.text.buffered()); err != nil { // for XML and HTML in UTF-16
+		return nil, err
+	}
+	var object outline
+	if first == '{' {
+		object = readOutline(r.text, &opts)
+	}
 	l := &lines{r: r.text.Reader, number: blank}
 	switch {
 	case first == '[':
 		r.name, r.form = "a JSON array", &jsonStream{text: r.text, opts: &opts, line: blank + 1}
-	case first == '{' && spansLines(r.text.buffered()):
+	case first == '{' && (object.spansLines || spansLines(r.text.buffered())):
 		r.name, r.form = "JSON objects", &jsonStream{text: r.text, opts: &opts, line: blank + 1}
 	case first == '{' || jsonFollows(r.text.buffered()):
 		r.name, r.form = "JSON lines", &jsonLines{l, &opts, decoded}
@@ -65,7 +81,25 @@ func NewReader(in io.Reader, opts Options) (*Reader, error) {
 		}
 		r.name, r.form = t.describe(), t
 	}
+	if object.array != "" && !object.hasKey && r.firstObjectIsWrapper() {
+		return nil, object.wrapperError()
+	}
 	return r, nil
+}
+
+// firstObjectIsWrapper reads ahead to find out whether the first object, which holds an array of objects, is no record. That
+// is so if the object is too long for a record, or if it has no key and is the only object of the input.
+func (r *Reader) firstObjectIsWrapper() bool {
+	readAhead := func() error {
+		record, err := r.form.next()
+		r.ahead = append(r.ahead, result{record, err})
+		return err
+	}
+	err := readAhead()
+	if flaw, ok := errors.AsType[*Error](err); ok {
+		return errors.Is(flaw.cause, errTooLong) || errors.Is(flaw.cause, errNoKey) && errors.Is(readAhead(), io.EOF)
+	}
+	return errors.Is(err, errEndless)
 }
 
 // toFirst goes to the line of the first byte that is not blank, and returns that byte and how many lines
@@ -95,7 +129,7 @@ func spansLines(text []byte) bool {
 	if before, ok := bytes.CutSuffix(line, []byte(",")); ok {
 		return whole && json.Valid(before)
 	}
-	return whole && len(line) == 1
+	return whole && (len(line) == 1 || bytes.HasSuffix(line, []byte("[")))
 }
 
 // jsonFollows reports whether the first line that begins like a JSON object is one: then what is before
@@ -108,10 +142,17 @@ func jsonFollows(text []byte) bool {
 
 // Next returns the next record, io.EOF at the end, an [*Error] for a record that cannot be used, after
 // which it can be called again, or why the rest cannot be read.
-func (r *Reader) Next() (Record, error) { return r.form.next() }
+func (r *Reader) Next() (Record, error) {
+	if len(r.ahead) == 0 {
+		return r.form.next()
+	}
+	next := r.ahead[0]
+	r.ahead = slices.Delete(r.ahead, 0, 1)
+	return next.record, next.err
+}
 
 // Ready reports whether Next would most likely return without waiting for input.
-func (r *Reader) Ready() bool { return r.form.ready() }
+func (r *Reader) Ready() bool { return len(r.ahead) > 0 || r.form.ready() }
 
 // Bytes returns how many bytes of the file were read, ahead of the records by some buffers.
 func (r *Reader) Bytes() int64 { return r.from.bytes }

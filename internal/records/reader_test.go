@@ -195,7 +195,7 @@ func TestFilesThatAreRefused(t *testing.T) {
 		"sep=;\n":                  "the input has no header and no records",
 		"key\nk1\n":                "the table has a key column but no value column",
 		"key,value\nzo\xeb,x\n":    "the input is not UTF-8: line 2 contains the byte 0xeb; specify the encoding, such as --encoding windows-1252",
-		"PK\x03\x04...":            "the input is a spreadsheet (xlsx, ods) or a zip archive; save the sheet as CSV",
+		"PK\x03\x04...":            "the input is a zip archive; unpack it",
 		"\x00\x00\x00\x00":         "NUL bytes",
 		"key,\"value\nk1,a\n":      "a quoted column name is not closed on this line",
 		"\x1f\x8b\x08":             "the gzip data is truncated",

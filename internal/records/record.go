@@ -52,6 +52,13 @@ type Error struct {
 	Place  Place
 	Key    string // empty if it has none, or none that could be read
 	Reason string // one sentence: the field, the fault, what to do
+
+	cause error // the error whose text is Reason; may be nil
+}
+
+// newError returns the error of a record in a file.
+func newError(at Place, key string, cause error) *Error {
+	return &Error{Place: at, Key: key, Reason: cause.Error(), cause: cause}
 }
 
 func (e *Error) Error() string {

@@ -10,7 +10,8 @@ import (
 // scanner finds the end of a JSON object or array, piece by piece. It looks at quotes and brackets
 // only; whether the text is valid is found out when it is read.
 type scanner struct {
-	depth           int
+	depth, deepest  int
+	commas          int // outside of strings
 	quoted, escaped bool
 }
 
@@ -27,6 +28,9 @@ func (s *scanner) scan(b []byte) (n int, done bool) {
 			s.quoted = true
 		case c == '{' || c == '[':
 			s.depth++
+			s.deepest = max(s.deepest, s.depth)
+		case c == ',':
+			s.commas++
 		case c == '}' || c == ']':
 			if s.depth--; s.depth == 0 {
 				return i + 1, true
@@ -51,6 +55,21 @@ func eachMember(text []byte, f func(name string, raw []byte) error) error {
 		rest = bytes.TrimLeft(rest[n:], blanks+":")
 		n = span(rest)
 		if err := f(string(name), rest[:n]); err != nil {
+			return err
+		}
+		rest = rest[n:]
+	}
+}
+
+// eachElement calls f with the text of each element of a valid JSON array, until f returns an error.
+func eachElement(text []byte, f func(raw []byte) error) error {
+	for rest := text[1:]; ; {
+		rest = bytes.TrimLeft(rest, blanks+",")
+		if rest[0] == ']' {
+			return nil
+		}
+		n := span(rest)
+		if err := f(rest[:n]); err != nil {
 			return err
 		}
 		rest = rest[n:]
@@ -97,7 +116,12 @@ func kind(raw []byte) string {
 
 // malformed says why a text that begins like a JSON object is none.
 func malformed(text []byte) error {
-	if n, done := new(scanner).scan(text); done {
+	var s scanner
+	n, done := s.scan(text)
+	if s.deepest > maxDepth {
+		return errTooDeep
+	}
+	if done {
 		if rest := bytes.TrimSpace(text[n:]); len(rest) > 0 && json.Valid(text[:n]) {
 			return fmt.Errorf("unexpected data after the object; %w", errNoObject)
 		}

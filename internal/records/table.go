@@ -25,6 +25,7 @@ type table struct {
 	// The row that was read last: its text without quotes and separators, and where each cell ends in it.
 	row  []byte
 	ends []int
+	size int // of the row in the input
 }
 
 // column says what the cells of a column are.
@@ -55,7 +56,7 @@ func (t *table) next() (Record, error) {
 			flaw = t.record(&rec)
 		}
 		if flaw != nil {
-			return Record{}, &Error{at, rec.Key, flaw.Error()}
+			return Record{}, newError(at, rec.Key, flaw)
 		}
 		return rec, nil
 	}
@@ -72,8 +73,15 @@ func (t *table) read() (at Place, flaw, err error) {
 	if err != nil {
 		return at, nil, err
 	}
-	t.row, t.ends = make([]byte, 0, len(line)), t.ends[:0]
+	t.row, t.ends, t.size = make([]byte, 0, len(line)), t.ends[:0], len(line)
 	for line != nil {
+		if len(t.ends) == maxFields {
+			if bytes.IndexByte(line, '"') >= 0 { // The row may continue on the next line.
+				return at, nil, fmt.Errorf("%v: %w", at, errTooManyFields)
+			}
+			flaw = errTooManyFields
+			break
+		}
 		var wrong error
 		if t.spaced && len(t.ends) > 0 {
 			line = bytes.TrimPrefix(line, []byte(" "))
@@ -127,13 +135,17 @@ func (t *table) plain(line []byte) (rest []byte, flaw error) {
 
 // quoted reads a cell after its first quote, from as many lines as it has, and returns the rest like plain.
 func (t *table) quoted(line []byte, at Place) (rest []byte, flaw, err error) {
-	for begin := len(t.row); ; {
+	for {
 		i := bytes.IndexByte(line, '"')
 		switch {
 		case i < 0:
-			t.row = append(t.row, line...)
+			t.row = appendDoubling(t.row, line)
 			line, err = t.lines.next()
-			if errors.Is(err, io.EOF) || errors.Is(err, errTooLong) || len(t.row)-begin > MaxRecordBytes {
+			if t.size += len(line); errors.Is(err, errTooLong) || t.size > MaxRecordBytes {
+				return nil, nil, fmt.Errorf(`the quoted field on line %d, %s, is not closed within 24 MiB, which is the limit `+
+					`for one record; check for a missing "`, at.Line, t.name(len(t.ends)))
+			}
+			if errors.Is(err, io.EOF) {
 				return nil, nil, fmt.Errorf(`the quoted field on line %d, %s, is not closed: a " is missing, `+
 					"or the file is truncated", at.Line, t.name(len(t.ends)))
 			}
@@ -159,7 +171,7 @@ func (t *table) quoted(line []byte, at Place) (rest []byte, flaw, err error) {
 // name names a column for people.
 func (t *table) name(i int) string {
 	if i < len(t.header) && t.header[i] != "" {
-		return fmt.Sprintf("column %q", t.header[i])
+		return fmt.Sprintf("column %q", clip(t.header[i]))
 	}
 	return fmt.Sprintf("column %d", i+1)
 }
@@ -216,6 +228,9 @@ func (t *table) record(rec *Record) error {
 	}
 	if d.guess == "" { // no cell has a value, so it is the empty text
 		d.value.Body, d.guess = []byte{}, TextType
+	}
+	if cap(t.row) > 2*len(d.value.Body)+1024 { // A small value must not keep a large row in memory.
+		d.value.Body = bytes.Clone(d.value.Body)
 	}
 	v, err := d.finish()
 	rec.Values = []client.Value{v}

@@ -8,6 +8,8 @@ import (
 	"io"
 	"unicode/utf8"
 
+	"cartwheel/internal/filekind"
+
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/text/encoding"
@@ -19,15 +21,25 @@ import (
 // maxWindow bounds the memory that zstd data ask for. "zstd" itself takes 8 MiB up to -19.
 const maxWindow = 32 << 20
 
-// foreign are beginnings of files that hold no text, and what to do with them.
-var foreign = []struct{ magic, advice string }{
-	{"PK\x03\x04", "is a spreadsheet (xlsx, ods) or a zip archive; save the sheet as CSV, or unpack it first"},
-	{"\xd0\xcf\x11\xe0", "is an old Excel spreadsheet (xls); save the sheet as CSV"},
-	{"BZh", "is compressed with bzip2; unpack it first, or use gzip or zstd"},
-	{"\xfd7zXZ\x00", "is compressed with xz; unpack it first, or use gzip or zstd"},
-	{"PAR1", "is in Parquet format; convert it to CSV or JSON"},
-	{"SQLite format 3", "is an SQLite database; export the table as CSV or JSON"},
-	{"%PDF", "is a PDF document; use CSV or JSON"},
+// refuseOtherFormat returns an error that names the format of the input, if that is a known format without records.
+func refuseOtherFormat(head []byte) error {
+	kind := filekind.Detect(head)
+	advice := "convert it to CSV or JSON"
+	switch kind.Class {
+	case filekind.Unknown:
+		return nil
+	case filekind.Backup:
+		advice = `use "cartwheel restore" for backups`
+	case filekind.Compressed:
+		advice = "decompress it first"
+	case filekind.Archive:
+		advice = "unpack it, and load its files one at a time"
+	case filekind.Spreadsheet:
+		advice = "save the sheet as CSV"
+	case filekind.Document:
+		advice = "use a CSV or JSON file"
+	}
+	return fmt.Errorf("the input is %s; %s", kind.Name, advice)
 }
 
 // text is the decompressed and decoded input.
@@ -50,7 +62,7 @@ func unpack(in *source, name string) (*text, error) {
 	case bytes.HasPrefix(begin, []byte{0x1f, 0x8b}):
 		u.kind = "gzip"
 		u.r, err = gzip.NewReader(raw)
-	case bytes.HasPrefix(begin, []byte{0x28, 0xb5, 0x2f, 0xfd}):
+	case bytes.HasPrefix(begin, []byte{0x28, 0xb5, 0x2f, 0xfd}), bytes.HasPrefix(begin, []byte{0x50, 0x2a, 0x4d, 0x18}): // pzstd writes the second
 		u.kind = "zstd"
 		// Without goroutines of its own: unpacking is a small part of the work, and then there is nothing to close.
 		u.r, err = zstd.NewReader(raw, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindow))
@@ -64,10 +76,8 @@ func unpack(in *source, name string) (*text, error) {
 	if begin, err = beginning(t.Reader, 4); err != nil {
 		return nil, err
 	}
-	for _, f := range foreign {
-		if bytes.HasPrefix(begin, []byte(f.magic)) {
-			return nil, errors.New("the input " + f.advice)
-		}
+	if err := refuseOtherFormat(begin); err != nil {
+		return nil, err
 	}
 	if err := t.decode(begin, name); err != nil {
 		return nil, err
@@ -145,6 +155,9 @@ func (t *text) decode(begin []byte, name string) error {
 // the whole file has another encoding, and its first lines should not be stored before that is found out.
 func (t *text) refuseLegacy() error {
 	there := t.buffered()
+	if !utf8.Valid(there) && looksBinary(there) {
+		return errors.New("the input is binary data in an unknown format; use a CSV or JSON file")
+	}
 	line, at, found := 1, 0, byte(0)
 	for i := 0; i < len(there); {
 		r, size := utf8.DecodeRune(there[i:])
@@ -166,6 +179,18 @@ func (t *text) refuseLegacy() error {
 	}
 	return fmt.Errorf("the input is not UTF-8: line %d contains the byte 0x%x; "+
 		"specify the encoding, such as --encoding windows-1252 for Western European Windows files", at, found)
+}
+
+// looksBinary reports whether the input begins with several control characters that text does not contain. NUL does not
+// count, because a crash can leave it in a text file.
+func looksBinary(input []byte) bool {
+	n := 0
+	for _, c := range input[:min(len(input), filekind.HeadBytes)] {
+		if c > 0 && c < '\t' || c > '\r' && c < 0x1b {
+			n++
+		}
+	}
+	return n > 8
 }
 
 // beginning returns what the input begins with: at least n bytes, if it has as many.
@@ -218,7 +243,7 @@ func (u unpacker) explain(err error) error {
 	case errors.Is(err, gzip.ErrChecksum), errors.Is(err, zstd.ErrCRCMismatch):
 		return errors.New("the " + u.kind + " checksum does not match, so any record may be corrupt; copy or download the file again")
 	case errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded):
-		return errors.New("decompressing the zstd data needs more than 32 MiB of memory; unpack the file with zstd first")
+		return errors.New("decompressing the zstd data needs a window of more than 32 MiB, which is the limit; unpack the file with zstd first")
 	}
 	return errors.New("the " + u.kind + " data is corrupt; copy or download the file again")
 }
