@@ -31,6 +31,8 @@ func (n *Node) newBackups() *backups {
 func (n *Node) backupConfig() backup.Config {
 	k := n.repair.keeper
 	return backup.Config{
+		MaxBlockBytes: backup.BlockLimit(n.cfg.Memory),
+
 		View: n.cluster, Call: n.askForBackup, Store: n.copies, Properties: savedProps{n.clientProps()},
 		Sum: k.Sum, Unsure: n.repair.doubtful, Hinted: n.hintedIn, ScanHints: n.scanHints,
 		Missed: k.MarkDirty, Wait: n.repair.throttle.Move,

@@ -138,6 +138,19 @@ func DecodeObject(b []byte) (Object, error) {
 	return o, nil
 }
 
+// DecodeObjectWithin is [DecodeObject] for input of unknown origin. Clock entries, siblings and metadata pairs take up to
+// 16 times more memory than their encoding, so it subtracts their number from *budget. If that makes *budget negative, it
+// fails without allocating them.
+func DecodeObjectWithin(b []byte, budget *int) (Object, error) {
+	d := decode(b)
+	d.budget = budget
+	o := d.object()
+	if err := d.End(); err != nil {
+		return Object{}, err
+	}
+	return o, nil
+}
+
 // Append appends the encoding of the record: the actor, then the object.
 func (r Record) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, r.Actor.Run)
@@ -161,9 +174,24 @@ func DecodeRecord(b []byte) (Record, error) {
 }
 
 // decoder reads clocks, siblings and objects.
-type decoder struct{ wire.Reader }
+type decoder struct {
+	wire.Reader
+	budget *int // see DecodeObjectWithin; nil means no limit
+}
 
-func decode(b []byte) decoder { return decoder{wire.Read(b, ErrDecode)} }
+func decode(b []byte) decoder { return decoder{Reader: wire.Read(b, ErrDecode)} }
+
+// count reads the length of a list whose elements take at least size bytes each.
+func (d *decoder) count(size int) int {
+	n := d.Count(size)
+	if d.budget != nil {
+		if *d.budget -= n; *d.budget < 0 {
+			d.Fail("too many elements")
+			return 0
+		}
+	}
+	return n
+}
 
 const (
 	minEntry   = 8 + 1 + 1             // run, epoch, counter
@@ -172,7 +200,7 @@ const (
 )
 
 func (d *decoder) clock() Clock {
-	n := d.Count(minEntry)
+	n := d.count(minEntry)
 	if n == 0 {
 		return nil
 	}
@@ -203,7 +231,7 @@ func (d *decoder) object() Object {
 		return Object{}
 	}
 	o := Object{Clock: d.clock()}
-	n := d.Count(minSibling)
+	n := d.count(minSibling)
 	if n > 0 {
 		o.Siblings = make([]Sibling, 0, n)
 	}
@@ -252,7 +280,7 @@ func (d *decoder) sibling(c Clock) Sibling {
 		}
 	}
 	s.ContentType = contentType(d.Bytes())
-	if n := d.Count(minPair); n > 0 {
+	if n := d.count(minPair); n > 0 {
 		s.Meta = make([]Pair, 0, n)
 		for range n {
 			s.Meta = append(s.Meta, Pair{Name: d.Text(), Value: d.Text()})

@@ -77,12 +77,19 @@ func (s *Service) Restore(ctx context.Context, page []byte, o Options) (Report, 
 	}
 	defer s.restoring.give()
 	h, blocks, err := archive.ReadPage(bytes.NewReader(page))
-	var entries []archive.Entry
-	if err == nil && len(blocks) > 0 {
-		entries, err = s.codec.Unpack(blocks[0])
-	}
 	if err != nil {
 		return Report{}, fmt.Errorf("%w: %w", ErrRequest, err)
+	}
+	var entries []archive.Entry
+	if len(blocks) > 0 {
+		release, err := s.admit(ctx, blocks[0])
+		if err != nil {
+			return Report{}, err
+		}
+		defer release()
+		if entries, err = s.codec.Unpack(blocks[0]); err != nil {
+			return Report{}, fmt.Errorf("%w: %w", ErrRequest, err)
+		}
 	}
 	if o.Bucket = cmp.Or(o.Bucket, string(h.Bucket)); len(h.Bucket) > 0 && o.Bucket != string(h.Bucket) {
 		return Report{}, fmt.Errorf("%w: the backup contains a different bucket", ErrRequest)
@@ -115,6 +122,19 @@ func (s *Service) Restore(ctx context.Context, page []byte, o Options) (Report, 
 		entries, owed = entries[done:], max(done, cost)
 	}
 	return r.report, nil
+}
+
+// admit refuses a block that is too large for this node, and lets large blocks through one at a time. A small page can
+// unpack to a large block, so the limits on request bodies do not protect the node's memory.
+func (s *Service) admit(ctx context.Context, b archive.Block) (release func(), err error) {
+	switch size := b.UnpackedBytes(); {
+	case size <= archive.OrdinaryBytes, size > archive.MaxBytes: // Unpack refuses the second case without allocating.
+		return func() {}, nil
+	case size > uint64(s.cfg.MaxBlockBytes):
+		return nil, fmt.Errorf("%w: a block of the backup unpacks to %d MiB, but this node's limit is %d MiB; "+
+			"restore through a node with a --memory of at least 1GiB", ErrRequest, (size-1)>>20+1, s.cfg.MaxBlockBytes>>20)
+	}
+	return s.restoringLarge.give, s.restoringLarge.take(ctx)
 }
 
 // step reads, decides and merges the first entries, at least one. cost is what it has sent, as repair counts it.

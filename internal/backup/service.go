@@ -43,6 +43,8 @@ type Properties interface {
 
 // Config connects a Service. All fields are required.
 type Config struct {
+	MaxBlockBytes int64 // the largest unpacked block that this node restores; see [BlockLimit]
+
 	ErrCorrupt error // what an error of Store wraps if a record is corrupt
 
 	View       func() *cluster.View // nil before the ring is known
@@ -83,11 +85,21 @@ type Service struct {
 	codec             archive.Codec
 	clock             vclock.HybridClock
 	making, restoring turns
+	restoringLarge    turns // held for a block that exceeds archive.OrdinaryBytes
 }
 
 // New returns a Service.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg, making: make(turns, atOnce), restoring: make(turns, atOnce)}
+	return &Service{cfg: cfg, making: make(turns, atOnce), restoring: make(turns, atOnce), restoringLarge: make(turns, 1)}
+}
+
+// BlockLimit returns the size of the largest unpacked block that a node with so much memory restores. The lower bound
+// leaves room for every object that a write can create. Only the merging of replicas creates larger objects.
+func BlockLimit(memory int64) int64 {
+	if memory == 0 { // no limit is configured
+		return archive.MaxBytes
+	}
+	return min(max(memory/8, 32<<20), archive.MaxBytes)
 }
 
 type turns chan struct{}

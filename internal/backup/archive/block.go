@@ -1,7 +1,9 @@
 package archive
 
 import (
+	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 
@@ -17,6 +19,10 @@ const (
 	MaxEntries = 1024
 	// MaxBytes bounds a frame, and a block once it is unpacked. No larger object can travel between nodes.
 	MaxBytes = 128 << 20
+	// maxElements bounds the clock entries, siblings and metadata pairs of all objects in a block.
+	maxElements = 1_000_000
+	// OrdinaryBytes is the size up to which a block unpacks unless it ends with an object that has large siblings.
+	OrdinaryBytes = 3 * fullBytes
 	// fullBytes ends a block. The entry that reaches it is still a part of the block.
 	fullBytes = 1 << 20
 	// maxName is the longest name that a store takes.
@@ -64,12 +70,17 @@ func (b *Batch) Append(dst []byte) []byte {
 }
 
 // DecodeEntries reads what [Batch.Append] writes. Values share the memory of b. Errors wrap [ErrDamaged].
-func DecodeEntries(b []byte) (entries []Entry, err error) {
+func DecodeEntries(b []byte) ([]Entry, error) { return decodeEntries(b, math.MaxInt) }
+
+func decodeEntries(b []byte, budget int) (entries []Entry, err error) {
 	r := wire.Read(b, ErrDamaged)
 	for r.Len() > 0 && len(entries) < MaxEntries {
 		e := Entry{Name: r.Text()}
-		if e.Object, err = vclock.DecodeObject(r.Bytes()); err == nil {
+		if e.Object, err = vclock.DecodeObjectWithin(r.Bytes(), &budget); err == nil {
 			err = e.check()
+		}
+		if budget < 0 {
+			return nil, errors.New("a block has more than 1,000,000 siblings, clock entries and metadata entries, which is the limit")
 		}
 		if err != nil {
 			r.Fail("%v", err)
@@ -84,6 +95,16 @@ type Block struct {
 	Reap   uint64 // the reap number of their partition, before they were read
 	Count  int
 	Packed []byte
+}
+
+// UnpackedBytes returns the size that the block declares for its content, without unpacking it. [Codec.Unpack] allocates
+// no more than that. zstd omits the size of a very small block, and then the result is OrdinaryBytes.
+func (b Block) UnpackedBytes() uint64 {
+	var h zstd.Header
+	if h.Decode(b.Packed) != nil || !h.HasFCS {
+		return OrdinaryBytes
+	}
+	return h.FrameContentSize
 }
 
 // Codec packs and unpacks blocks. The zero Codec is ready, and takes no memory until it is used. It is safe for concurrent
@@ -101,7 +122,8 @@ func (c *Codec) open() error {
 		c.encoder, c.err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(atOnce),
 			zstd.WithWindowSize(fullBytes))
 		if c.err == nil {
-			c.decoder, c.err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(atOnce), zstd.WithDecoderMaxMemory(MaxBytes))
+			c.decoder, c.err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(atOnce), zstd.WithDecoderMaxMemory(MaxBytes),
+				zstd.WithDecodeAllCapLimit(true))
 		}
 	})
 	return c.err
@@ -123,11 +145,20 @@ func (c *Codec) Unpack(b Block) ([]Entry, error) {
 	if err := c.open(); err != nil {
 		return nil, err
 	}
-	plain, err := c.decoder.DecodeAll(b.Packed, nil)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+	size := b.UnpackedBytes()
+	if size > MaxBytes {
+		return nil, fmt.Errorf("a block unpacks to %d bytes, but the limit is %d MiB", size, MaxBytes>>20)
 	}
-	entries, err := DecodeEntries(plain)
+	// The capacity limits the output. The first attempt saves a large buffer for the small blocks that declare no size.
+	const smallBytes, slack = 1 << 10, 64
+	plain, err := c.decoder.DecodeAll(b.Packed, make([]byte, 0, min(size, smallBytes)+slack))
+	if err != nil && size > smallBytes {
+		plain, err = c.decoder.DecodeAll(b.Packed, make([]byte, 0, size+slack))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: unpack a block within its limit of %d bytes: %w", ErrDamaged, size, err)
+	}
+	entries, err := decodeEntries(plain, maxElements)
 	if err == nil && len(entries) != b.Count {
 		err = fmt.Errorf("%w: a block has %d objects instead of %d", ErrDamaged, len(entries), b.Count)
 	}

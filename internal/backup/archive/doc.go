@@ -15,7 +15,8 @@
 //	entry = length name length object          ring.Key.Name and vclock.Object.Append
 //
 // A checksum is the CRC-32C of kind, length and payload of this frame and of all before it. So a frame that is missing or
-// out of place is noticed too. Blocks and entries may have any order.
+// out of place is noticed too. Blocks and entries may have any order. A block that unpacks to more than
+// [OrdinaryBytes] must declare its size in its zstd frame header.
 //
 // A backup is one archive, or a directory. A directory has an archive for each partition, from 00000.cwb on, and
 // manifest.cwb. The manifest has no blocks. Its header has the properties, and the last checksum of each file. It is
