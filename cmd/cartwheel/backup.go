@@ -52,7 +52,7 @@ See docs/operate/backup.md.`,
 			case isTerminal(cmd.OutOrStdout()):
 				return usagef("a backup is binary data and cannot be written to a terminal; redirect the output to a file or a pipe")
 			default:
-				run = func() error { return j.BackupStream(cmd.Context(), cmd.OutOrStdout()) }
+				run = func() error { return j.BackupStream(cmd.Context(), unescaped(cmd.OutOrStdout())) }
 			}
 			return runBackupJob(cmd, remote, &j, savedText, run)
 		},

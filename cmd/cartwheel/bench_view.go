@@ -57,7 +57,7 @@ func benchBar(w io.Writer, width func() int) (show func(bench.Progress), finish 
 	show = func(p bench.Progress) {
 		_ = bar.Set64(min(int64(whole*benchShare(p)), whole-1)) // a full bar would clear itself
 		drawn.Reset()
-		bar.Describe(cut(benchLine(p, false), width()-beside))
+		bar.Describe(cut(printable(benchLine(p, false)), width()-beside))
 		_, _ = w.Write(drawn.Bytes())
 	}
 	return show, func() {

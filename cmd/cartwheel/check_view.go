@@ -99,7 +99,7 @@ func checkBar(w io.Writer) (show func(check.Progress), finish func()) {
 		progressbar.OptionClearOnFinish(),
 	)
 	show = func(p check.Progress) {
-		bar.Describe(checkLine(p))
+		bar.Describe(printable(checkLine(p)))
 		_ = bar.Set64(min(int64(whole*checkShare(p)), whole-1)) // a full bar would clear itself
 	}
 	return show, func() { _ = bar.Clear() }

@@ -97,10 +97,10 @@ func (m errorMessage) String() string {
 }
 
 // sentence returns the full description of an error, including what to do next.
-func sentence(err error) string { return describe(err).String() }
+func sentence(err error) string { return escapeControls(describe(err).String()) }
 
 // brief returns what went wrong, without details or advice.
-func brief(err error) string { return describe(err).problem }
+func brief(err error) string { return escapeControls(describe(err).problem) }
 
 // describe chooses the message for an error by its type.
 func describe(err error) errorMessage {

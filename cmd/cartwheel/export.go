@@ -61,7 +61,7 @@ See docs/develop/import-export.md.`,
 // runExport exports, showing progress, and says how far it came.
 func runExport(cmd *cobra.Command, e *bulk.Exporter) error {
 	stderr := cmd.ErrOrStderr()
-	out := bufio.NewWriterSize(cmd.OutOrStdout(), 64<<10)
+	out := bufio.NewWriterSize(unescaped(cmd.OutOrStdout()), 64<<10)
 	e.Out = records.NewWriter(out)
 	stop := func() {}
 	if !isTerminal(cmd.OutOrStdout()) { // or it would stand among the lines

@@ -84,20 +84,20 @@ func (g getOutput) print(stdout, stderr io.Writer, key client.Key, obj *client.O
 	var printErr error
 	switch {
 	case g.json:
-		printErr = printObjectJSON(stdout, key, obj, isMissing && missing.Deleted)
+		printErr = printObjectJSON(unescaped(stdout), key, obj, isMissing && missing.Deleted)
 	case g.contextOnly:
 		if obj.Context != "" {
 			_, printErr = fmt.Fprintln(stdout, obj.Context)
 		}
 	case obj.Siblings:
 		warn(stderr, "context: %s", obj.Context)
-		printErr = printSiblings(stdout, obj.Values)
+		printErr = printSiblings(unescaped(stdout), obj.Values)
 	case !isMissing:
 		body := obj.Values[0].Body
 		if g.terminal && len(body) > 0 && !bytes.HasSuffix(body, []byte("\n")) {
 			body = append(slices.Clip(body), '\n') // so that the prompt gets a line of its own
 		}
-		_, printErr = stdout.Write(body)
+		_, printErr = unescaped(stdout).Write(body)
 	}
 	if g.verbose {
 		if !obj.Siblings {

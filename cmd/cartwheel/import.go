@@ -106,7 +106,7 @@ func (o *importOptions) copyAll(cmd *cobra.Command) (flawed int, err error) {
 		stderr, wipe = &sharedWriter{w: stderr}, ""
 	}
 	o.Problem = func(key client.Key, why error) {
-		warn(stderr, "%s%s: %s", wipe, printable(key.String()), printable(plain(why)))
+		_, _ = fmt.Fprintf(stderr, "%s%s: %s\n", wipe, printable(key.String()), printable(plain(why)))
 	}
 	if len(o.buckets) == 0 {
 		stop := followText(stderr, func() string { return "listing Riak's buckets" + counts{Waiting: o.Progress().Waiting}.trouble() })

@@ -99,6 +99,9 @@ type namePrinter struct {
 const flushAfter = 100 * time.Millisecond
 
 func newNamePrinter(w io.Writer, noun string, asJSON bool) *namePrinter {
+	if !isTerminal(w) { // A program needs the exact names.
+		w = unescaped(w)
+	}
 	return &namePrinter{out: bufio.NewWriterSize(w, 64<<10), json: asJSON, terminal: isTerminal(w), noun: noun}
 }
 

@@ -30,7 +30,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	root := newRootCmd()
 	root.SetArgs(args)
 	root.SetIn(stdin)
-	root.SetOut(stdout)
+	root.SetOut(newEscapingWriter(stdout))
 	root.SetErr(stderr)
 	return report(stderr, root.ExecuteContext(ctx))
 }

@@ -200,9 +200,14 @@ func arguments(low, high int) cobra.PositionalArgs {
 
 // isTerminal reports whether w is a terminal.
 func isTerminal(w any) bool {
+	if e, ok := w.(*escapingWriter); ok {
+		w = e.raw
+	}
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// warn writes a line to the command's error output. That output failing is nothing to act on.
-func warn(w io.Writer, format string, args ...any) { _, _ = fmt.Fprintf(w, format+"\n", args...) }
+// warn writes a line to the command's error output, with control characters escaped. A failure to write is ignored.
+func warn(w io.Writer, format string, args ...any) {
+	_, _ = fmt.Fprintln(w, escapeControls(fmt.Sprintf(format, args...)))
+}

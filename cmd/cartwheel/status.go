@@ -114,6 +114,15 @@ const (
 	clearScreen = "\x1b[H\x1b[2J"
 )
 
+// redraw replaces the content of a terminal with text.
+func redraw(terminal io.Writer, text string) error {
+	_, err := io.WriteString(unescaped(terminal), clearScreen)
+	if err == nil {
+		_, err = io.WriteString(terminal, text)
+	}
+	return err
+}
+
 // follow prints the status again and again. A terminal shows the last one, with the time. Any other output gets a status
 // only if its findings differ from those before. If no node answers, follow prints that and goes on.
 func (o statusOutput) follow(cmd *cobra.Command, c *client.Client) error {
@@ -138,7 +147,7 @@ func (o statusOutput) follow(cmd *cobra.Command, c *client.Client) error {
 		stamp := time.Now().Format("15:04:05") + "  "
 		switch {
 		case isTerminal(out):
-			_, err = io.WriteString(out, clearScreen+stamp+"\n"+text.String())
+			err = redraw(out, stamp+"\n"+text.String())
 		case now != before:
 			_, err = io.WriteString(out, stamp+text.String())
 		default:

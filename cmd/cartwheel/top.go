@@ -42,9 +42,11 @@ that the node holds for other nodes.`,
 						text = sentence(err) + "\n"
 					}
 					if isTerminal(out) && !once {
-						text = clearScreen + text
+						err = redraw(out, text)
+					} else {
+						_, err = io.WriteString(out, text)
 					}
-					if _, err := io.WriteString(out, text); err != nil || once {
+					if err != nil || once {
 						return err
 					}
 					select {

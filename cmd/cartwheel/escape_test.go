@@ -1,0 +1,63 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+
+	"cartwheel/client"
+)
+
+const (
+	hostileText = "a\x1b]0;title\a\r\u009b\u202e\xffé"
+	escapedText = `a\x1b]0;title\x07\x0d\u009b\u202e\xffé`
+)
+
+func TestMessagesEscapeControlCharacters(t *testing.T) {
+	var b strings.Builder
+	warn(&b, "key %s", hostileText)
+	report(&b, errors.New(hostileText))
+	b.WriteString(brief(errors.New(hostileText)))
+	if want := "key " + escapedText + "\ncartwheel: " + escapedText + "\n" + escapedText; b.String() != want {
+		t.Errorf("got %q, want %q", b.String(), want)
+	}
+}
+
+func TestStandardOutputEscapesControlCharacters(t *testing.T) {
+	var b strings.Builder
+	w := newEscapingWriter(&b)
+	for _, c := range []byte(hostileText + "\x1b[1m\t😀\n") { // A buffer can split a character between two writes.
+		_, _ = w.Write([]byte{c})
+	}
+	if want := escapedText + "\\x1b[1m\t😀\n"; b.String() != want {
+		t.Errorf("got %q, want %q", b.String(), want)
+	}
+
+	b.Reset()
+	var decoded string
+	if err := printJSON(w, "\x1b\x7f\u009b\u202e"); err != nil || json.Unmarshal([]byte(b.String()), &decoded) != nil || decoded != "\x1b\x7f\u009b\u202e" {
+		t.Errorf("escaping changed the meaning of JSON: %q, %v", b.String(), err)
+	}
+
+	b.Reset()
+	w.colours = true
+	p := makePalette(true)
+	colours := p.head.Sprint("a") + p.good.Sprint("b") + p.warn.Sprint("c") + p.bad.Sprint("d")
+	_, _ = io.WriteString(w, colours+"\x1b[8m\x1b[2J")
+	if want := colours + `\x1b[8m\x1b[2J`; b.String() != want {
+		t.Errorf("got %q, want %q", b.String(), want)
+	}
+}
+
+func TestGetDoesNotEscapeValues(t *testing.T) {
+	value := client.Value{Body: []byte(hostileText)}
+	for _, obj := range []*client.Object{{Values: []client.Value{value}}, {Values: []client.Value{value, value}, Siblings: true}} {
+		var stdout, stderr strings.Builder
+		_ = getOutput{}.print(newEscapingWriter(&stdout), &stderr, client.Key{Bucket: "b", Key: hostileText}, obj, nil)
+		if strings.Count(stdout.String(), hostileText) != len(obj.Values) || strings.Contains(stderr.String(), "\x1b") {
+			t.Errorf("standard output %q, standard error %q", stdout.String(), stderr.String())
+		}
+	}
+}
