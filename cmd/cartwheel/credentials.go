@@ -138,6 +138,7 @@ func readPEM(what, file string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	text = certs.Tidy(text)
 	return text, certs.CheckWhole(file, text)
 }
 

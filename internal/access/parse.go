@@ -2,6 +2,7 @@ package access
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -24,7 +25,7 @@ var errEmpty = errors.New(`the file is empty; create a token with "cartwheel tok
 
 // parse reads a tokens file. It is strict, as a field that it passed over could be the one that confines a token.
 func parse(data []byte) (*file, error) {
-	if err := checkSeparators(data); err != nil {
+	if err := cmp.Or(checkSeparators(data), CheckDirectives(data)); err != nil {
 		return nil, err
 	}
 	var f file

@@ -1,7 +1,10 @@
 package access
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"regexp"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -9,8 +12,19 @@ import (
 // maxItems limits the keys, values and list items of a tokens file. The YAML parser needs several hundred bytes for each.
 const maxItems = 500_000
 
-var errTooManyItems = fmt.Errorf("the file has more than %d YAML keys, values and list items; "+
+var errTooManyItems = fmt.Errorf("the file has more than %d YAML keys, values and list items, counting those in aliases; "+
 	`use fewer tokens, or patterns such as "logs-*" instead of long lists of buckets`, maxItems)
+
+var tagDirective = regexp.MustCompile(`%TAG[ \t]+!`)
+
+// CheckDirectives rejects YAML text with a %TAG directive. Such directives have no meaning in Cartwheel's files, and can
+// make the parser use quadratic time and memory.
+func CheckDirectives(data []byte) error {
+	if tagDirective.Match(bytes.ReplaceAll(data, []byte{0}, nil)) { // without its zero bytes, UTF-16 matches too
+		return errors.New("the file contains a %TAG directive, which is not supported; remove it")
+	}
+	return nil
+}
 
 // checkSeparators rejects a file with too many items before the parser allocates them. It estimates their number from the
 // characters that introduce them.
@@ -38,7 +52,7 @@ type expansion struct{ items, bytes int }
 func (e *expansion) add(n *yaml.Node, depth int) error {
 	n = resolved(n)
 	if e.items++; e.items > maxItems {
-		return fmt.Errorf("with its aliases expanded, %w", errTooManyItems)
+		return errTooManyItems
 	}
 	if e.bytes += len(n.Value); e.bytes > maxFileBytes {
 		return fmt.Errorf("with its aliases expanded, the file is larger than %d MiB", maxFileBytes>>20)

@@ -17,9 +17,10 @@ func TestTokensFileLimits(t *testing.T) {
 	many := "[" + strings.Repeat("a,", 1000) + "]"
 	for _, c := range []struct{ text, want string }{
 		{sharing(10, many), ""},
-		{sharing(600, many), "aliases expanded, the file has more than 500000"},
+		{sharing(600, many), "more than 500000"},
 		{sharing(50, "["+strings.Repeat("a", 100_000)+"]"), "aliases expanded, the file is larger than 4 MiB"},
 		{"[" + strings.Repeat("a,", 1_000_000), "more than 500000"},
+		{"%TAG !a! b\n---\n[]", "%TAG directive"},
 		{"&a [*a]", "has no name"},
 	} {
 		if _, err := parse([]byte(c.text)); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {

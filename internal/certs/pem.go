@@ -37,8 +37,12 @@ func readFile(path string, limit int64) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, limit))
 }
 
-// tidy undoes what editors do to a PEM file: indentation, byte order marks, UTF-16. PEM is ASCII, so other bytes can go.
-func tidy(data []byte) []byte {
+// Tidy undoes what editors do to a PEM file: indentation, byte order marks, UTF-16, CR line endings.
+// PEM is ASCII, so other bytes can go.
+func Tidy(data []byte) []byte {
+	if !bytes.Contains(data, []byte("\n")) {
+		data = bytes.ReplaceAll(data, []byte("\r"), []byte("\n"))
+	}
 	var clean []byte
 	for _, b := range data {
 		indent := (b == ' ' || b == '\t') && (len(clean) == 0 || clean[len(clean)-1] == '\n')
@@ -87,7 +91,7 @@ func readBlocks(path, kind string) ([]*pem.Block, error) {
 	if err != nil {
 		return nil, err
 	}
-	data = tidy(data)
+	data = Tidy(data)
 	if err := CheckWhole(path, data); err != nil {
 		return nil, err
 	}

@@ -91,6 +91,7 @@ func TestFilesAsEditorsSaveThem(t *testing.T) {
 	for name, change := range map[string]func([]byte) []byte{
 		"BOM":          func(b []byte) []byte { return append([]byte("\xef\xbb\xbf"), b...) },
 		"CRLF, blanks": func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("\n"), []byte(" \r\n  ")) },
+		"CR":           func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("\n"), []byte("\r")) },
 		"no last end":  bytes.TrimSpace,
 		"UTF-16": func(b []byte) []byte {
 			return slices.Concat([]byte{0xff, 0xfe}, bytes.Join(bytes.Split(b, nil), []byte{0}), []byte{0})

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
+	"cartwheel/internal/access"
 	"cartwheel/internal/smallfile"
 )
 
@@ -169,6 +170,9 @@ func textOf(data []byte) (string, *mistake) {
 	if len(data) > maxConfigBytes {
 		return "", &mistake{0, fmt.Sprintf("the file is larger than %d MiB, which is the limit for a configuration file", maxConfigBytes>>20)}
 	}
+	if err := access.CheckDirectives(data); err != nil {
+		return "", &mistake{0, err.Error()}
+	}
 	for mark, order := range map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian} {
 		if bytes.HasPrefix(data, []byte(mark)) {
 			units := make([]uint16, len(data)/2-1)
@@ -234,6 +238,8 @@ func usualMistake(line string) string {
 	switch {
 	case strings.Contains(line[:len(line)-len(body)], "\t"):
 		return "the line starts with a tab, which YAML does not allow; do not indent settings, and indent list items with spaces"
+	case strings.Contains(line, ":\u00a0"):
+		return "the colon is followed by a non-breaking space; replace it with an ordinary space"
 	case setting != nil && body != line:
 		return "the setting is indented; remove the indentation"
 	case setting != nil && strings.ContainsAny(setting[1][:min(1, len(setting[1]))], "@`%*"),
