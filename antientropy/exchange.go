@@ -133,7 +133,7 @@ func (k *Keeper) exchange(ctx context.Context, member string, only []uint16) err
 	case err != nil:
 		return fmt.Errorf("anti-entropy session with %s: %w", member, err)
 	case left > 0:
-		return fmt.Errorf("anti-entropy session with %s: %d partitions could not be verified", member, left)
+		return fmt.Errorf("anti-entropy session with %s: could not verify %d of the partitions", member, left)
 	}
 	return nil
 }

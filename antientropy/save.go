@@ -125,7 +125,7 @@ func decodeSaved(data []byte, former uint64) (loaded map[uint16][]*tree, partiti
 	r := read(data[len(saveFormat):body])
 	// Example: the file comes from a backup. Its trees are of run 1, and run 2 has used the store since.
 	if run := r.Uint64(); run != former || former == 0 {
-		return nil, 0, fmt.Errorf("the trees were saved by run %x, but the store was last used by run %x", run, former)
+		return nil, 0, fmt.Errorf("the Merkle trees were saved by process %x, but the store was last used by process %x", run, former)
 	}
 	partitions = int(r.Uint(maxPartitions))
 	loaded = make(map[uint16][]*tree)

@@ -152,7 +152,11 @@ func (k *Keeper) clearMarks(p *plan) {
 	k.mu.Unlock()
 	if changed {
 		// The node writes the list to its disk, so that a crash does not make a partition trusted.
-		k.log.Info("the number of recovering partitions has changed", "partitions", len(left))
+		if len(left) == 0 {
+			k.log.Info("recovery has finished: no partitions are recovering")
+		} else {
+			k.log.Info("the number of recovering partitions has changed", "partitions", len(left))
+		}
 		k.cfg.UnsureChanged(left)
 	}
 }

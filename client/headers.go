@@ -122,7 +122,7 @@ func (v Value) requestHeader() (http.Header, error) {
 	}
 	for name, value := range v.Meta {
 		if !isToken(name) {
-			return nil, fmt.Errorf("client: the metadata name %q may contain only letters, digits and -_.!#$%%&'*+^`|~: %w", name, ErrBadRequest)
+			return nil, fmt.Errorf("client: the metadata name %q may contain only letters, digits and the characters [-_.!#$%%&'*+^`|~]: %w", name, ErrBadRequest)
 		}
 		if h.Get(metaPrefix+name) != "" {
 			return nil, fmt.Errorf("client: the metadata name %q occurs twice (names are case-insensitive): %w", name, ErrBadRequest)

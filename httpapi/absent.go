@@ -33,5 +33,5 @@ func explainAbsent(path string) (status int, text string) {
 	case strings.Count(s[len(s)-1], ",") == 2:
 		return http.StatusNotImplemented, "link walking is not supported; links are only stored and returned with their object"
 	}
-	return http.StatusNotFound, "there is no such resource; if a bucket or key name contains a slash, encode it as %2F"
+	return http.StatusNotFound, "there is no such resource; objects are at /buckets/BUCKET/keys/KEY, and a slash in a name must be encoded as %2F"
 }

@@ -43,13 +43,13 @@ var (
 	malformedToken = &denial{http.StatusUnauthorized, unauthenticated, "malformed Authorization",
 		"malformed Authorization header: send exactly one, either Bearer TOKEN or Basic with the token's name and the token\n"}
 	unknownCertificate = &denial{http.StatusUnauthorized, unauthenticated, "certificate without a token",
-		"no token on this node has the name in the client certificate; create one with \"cartwheel token add\" to give that name a role\n"}
+		"the client certificate has no permissions, because this node has no token with the same name; create that token with \"cartwheel token add\"\n"}
 	plainToken = &denial{http.StatusUpgradeRequired, unauthenticated, "token without TLS",
 		"the credentials were sent over the network without TLS; use https, and replace the token if it could have been intercepted\n"}
 	foreignPage = &denial{http.StatusForbidden, foreign, "foreign web page",
-		"a web page from another site may not use the password or client certificate that the browser has stored for this node\n"}
+		"the request comes from a web page on another site, which is not allowed to use the browser's saved password or client certificate for this node\n"}
 	notLocal = &denial{http.StatusForbidden, forbidden, "not from this machine",
-		"this node does not require tokens, so it serves profiles only to clients on the same machine\n"}
+		"this node does not require tokens, so it serves Go profiles (pprof) only to clients on the same machine\n"}
 )
 
 func (a *API) identify(r *http.Request) caller {

@@ -65,7 +65,7 @@ func (w wish) change(doc ring.Document, waiting []ring.Member) (c ring.Change, e
 		i := slices.IndexFunc(members, func(m ring.Member) bool { return m.Name == name || m.UUID == name })
 		switch {
 		case i < 0:
-			return ring.Member{}, fmt.Errorf("there is no %s %.80q", who, name)
+			return ring.Member{}, fmt.Errorf("there is no %s named %.80q", who, name)
 		case seen[members[i].UUID]:
 			return ring.Member{}, fmt.Errorf("%s %.80q is listed twice", who, name)
 		}
@@ -88,7 +88,7 @@ func (w wish) change(doc ring.Document, waiting []ring.Member) (c ring.Change, e
 		}
 	}
 	for _, name := range w.Join {
-		m, err := find(waiting, "node waiting to join", name)
+		m, err := find(waiting, "waiting node", name)
 		if err != nil {
 			return c, err
 		}

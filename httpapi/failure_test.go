@@ -31,7 +31,9 @@ func TestCoordinatorErrors(t *testing.T) {
 		{&quorum.UnsatisfiedError{Level: "PW", Got: 1, Want: 2, Written: true, Receipt: receipt}, 503, "PW-value unsatisfied: 1/2\n" + mayAppear, "", true, shown},
 		{&quorum.UnsatisfiedError{Level: "PW", Got: 1, Want: 2, Receipt: receipt, Causes: []error{refused(quorum.StorageDown), errors.New("two\nlines"), refused(quorum.Busy)}}, 503, "PW-value unsatisfied: 1/2\nBecause: because\nBecause: two; lines\n", "", true, shown},
 		{&quorum.LevelError{Level: "PW", Value: 4, N: 3}, 400, "Specified w/dw/pw/node_confirms values invalid for bucket n value of 3\n" +
-			"The quorum pw=4 is larger than the bucket's number of replicas (n_val=3).\n", "", false, ""},
+			"The quorum pw=4 is larger than the bucket's number of replicas (n_val=3).\n", "Specified w/dw/pw/node_confirms values invalid for bucket n value of 3\n" +
+			"The quorum pw=4 is larger than the bucket's number of replicas (n_val=3).\n" +
+			"The request does not set this quorum, so it is a property of the bucket or its type; correct that property.\n", false, ""},
 		{quorum.ErrOverloaded, 503, "too many requests are in flight on this node; try again later\n", "", true, ""},
 		{quorum.ErrNotReady, 503, "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200\n", "", true, ""},
 		{quorum.ErrClosed, 503, "the node is shutting down\n", "", true, ""},

@@ -60,6 +60,9 @@ func setConsistency(c *consistency, name, value string) string {
 	word := strings.TrimPrefix(strings.ToLower(value), "local_")
 	if _, ok := props.ParseQuorum(word); ok {
 		problem += "\nTo set the quorum directly, use r=" + word + " for a read and w=" + word + " for a write."
+		if word == "quorum" {
+			problem += " These quorums are sloppy; the equivalent of Cassandra's QUORUM is consistency=strict."
+		}
 	}
 	return problem
 }

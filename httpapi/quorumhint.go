@@ -30,6 +30,9 @@ func (a *API) withWriteHint(err error, as op, o *object, options quorum.Options)
 	if invalid, ok := errors.AsType[*quorum.LevelError](err); ok && usesRW && (invalid.Level == "R" || invalid.Level == "W") {
 		return hintedError{err, "For a delete, rw sets both r and w.\n"}
 	}
+	if invalid, ok := errors.AsType[*quorum.LevelError](err); ok && fromProperties(o, invalid.Level) {
+		return hintedError{err, "The request does not set this quorum, so it is a property of the bucket or its type; correct that property.\n"}
+	}
 	missed, ok := errors.AsType[*quorum.UnsatisfiedError](err)
 	if ok && usesRW && missed.R1Suffices {
 		// The read before the delete failed. With r=1 that read would succeed, but the write would still need the bucket's w.
@@ -58,6 +61,12 @@ func (a *API) withWriteHint(err error, as op, o *object, options quorum.Options)
 	}
 	return hintedError{err, hint + "With " + strings.Join(lower, " and ") + " the request can succeed, " +
 		"but a write on fewer replicas is more easily lost or missed by a read.\n"}
+}
+
+// fromProperties reports whether the W, DW or PW of a write is the bucket's, because the request does not set it.
+func fromProperties(o *object, level string) bool {
+	p := &o.params
+	return p.consistency <= asBucketSays && (level == "W" && !p.w.set && !p.rw.set || level == "DW" && !p.dw.set || level == "PW" && !p.pw.set)
 }
 
 // smallerWSuffices reports whether the replicas that a failed write reached satisfy everything except W and DW.

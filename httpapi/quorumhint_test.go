@@ -12,6 +12,8 @@ import (
 
 const timeoutHint = "The timeout must be a whole number of milliseconds, such as timeout=5000"
 
+const sloppyHint = " These quorums are sloppy; the equivalent of Cassandra's QUORUM is consistency=strict."
+
 // reachOnly makes the writes of c fail as the coordinator's do if only so many of three owners are up.
 func reachOnly(c *cluster, owners int) {
 	c.put = func(r quorum.PutRequest) (quorum.PutResult, error) {
@@ -98,8 +100,8 @@ func TestInvalidParametersAreExplained(t *testing.T) {
 		"timeout=5000000000":       "The timeout is out of range. Its unit is milliseconds, such as timeout=5000.",
 		"r=QUORUM":                 "The value must be in lower case: r=quorum.",
 		"consistency=Strict":       "The value must be in lower case: consistency=strict.",
-		"consistency=quorum":       "To set the quorum directly, use r=quorum for a read and w=quorum for a write.",
-		"consistency=LOCAL_QUORUM": "To set the quorum directly, use r=quorum for a read and w=quorum for a write.",
+		"consistency=quorum":       "To set the quorum directly, use r=quorum for a read and w=quorum for a write." + sloppyHint,
+		"consistency=LOCAL_QUORUM": "To set the quorum directly, use r=quorum for a read and w=quorum for a write." + sloppyHint,
 		"consistency=ONE":          "To set the quorum directly, use r=one for a read and w=one for a write.",
 		"r=MOST":                   "",
 		"consistency=eventual":     "",
@@ -116,6 +118,10 @@ func TestInvalidParametersAreExplained(t *testing.T) {
 		return quorum.DeleteResult{}, &quorum.LevelError{Level: "W", Value: 4, N: 3}
 	}
 	wantMatch(t, do(a, "DELETE", "/buckets/b/keys/k?rw=4", ""), 400, `w=4 is larger .*\nFor a delete, rw sets both r and w\.\n$`)
+	// The bucket's properties are not blamed for a quorum that the request sets.
+	for _, query := range []string{"w=4", "r=1&rw=4"} {
+		wantMatch(t, do(a, "DELETE", "/buckets/b/keys/k?"+query, ""), 400, `w=4 is larger .*\n$`)
+	}
 }
 
 func TestUnacceptableSiblingsPointToJSON(t *testing.T) {

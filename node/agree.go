@@ -41,7 +41,7 @@ func (n *Node) compareSettings(peers []gossip.Peer) {
 	}
 	names := strings.Join(others, ", ")
 	if names != "" && names != n.disagreeing {
-		n.log.Warn("other members use a different --default-allow-mult, so members with false discard siblings that the others keep; "+
+		n.log.Warn("other members use a different --default-allow-mult, so the members where it is false discard siblings that the others keep; "+
 			"use the same value on all members",
 			"here", !n.cfg.NoDefaultSiblings, "others", names)
 	}

@@ -81,7 +81,7 @@ func (l *life) doubt(former uint64, clean bool) string {
 	case l == nil:
 		return ""
 	case !l.expects(former):
-		return "the store is not the one that this node used last; it was restored or replaced"
+		return "the store has been restored or replaced since this node last ran"
 	case l.Durability == storage.OS.String() && !clean:
 		return "the node was not shut down cleanly, and with durability=os the most recent writes may be lost"
 	}

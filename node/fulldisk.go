@@ -12,6 +12,6 @@ func (n *Node) keepBallast(s storage.Stats) {
 		return
 	}
 	if err := n.dir.FillBallast(size); err != nil {
-		n.log.Warn("could not reserve disk space in the ballast file; the node may not start if another program fills its disk", "err", err)
+		n.log.Warn("could not reserve disk space in the ballast file; if another program fills the disk, the node may be unable to start", "err", err)
 	}
 }

@@ -98,7 +98,8 @@ func (inv *inventory) saveLocked() {
 		return
 	}
 	if err := inv.current.save(inv.dir); err != nil {
-		inv.log.Warn("could not update the list of metadata files; the next start may not detect correctly whether a file is missing", "err", err)
+		inv.log.Warn("could not update the list of metadata files; "+
+			"at its next start, the node may overlook a missing file or wrongly report a file as missing", "err", err)
 	}
 }
 

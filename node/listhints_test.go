@@ -243,6 +243,6 @@ func TestUnreadableHintsAreNotIgnored(t *testing.T) {
 		a := nodes[2].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys?keys=true", "")
 		wantIn(t, a, "the hints for member "+nodes[1].cfg.Name+" could not be read")
 		err := nodes[2].backupJob().Backup(t.Context(), t.TempDir(), "")
-		wantErrorWith(t, err, "has not received the hints on member "+nodes[3].cfg.Name)
+		wantErrorWith(t, err, "because the hints for it on member "+nodes[3].cfg.Name)
 	})
 }

@@ -209,7 +209,7 @@ func (n *Node) openPorts() (err error) {
 	}
 	ln, err := n.cfg.Network.Listen(n.cfg.HTTP)
 	if err != nil {
-		return fmt.Errorf("cannot listen on the HTTP address: %w", err)
+		return fmt.Errorf("cannot listen on the HTTP address: %w; check --http, and that no other process uses the port", err)
 	}
 	n.listener = httpserver.NewListener(ln, n.cfg.maxConns())
 	n.listener.SocketBuffer = n.cfg.budgets().SocketBuffer

@@ -92,7 +92,7 @@ func (r *repair) giveAway(answer func() ([]byte, error)) ([]byte, error) {
 // reverted takes the news that the store may show older versions of records. Among them may be reaped values.
 func (r *repair) reverted(partitions []uint16, all bool) {
 	if err := r.ledger.Reverted(partitions, all); err != nil {
-		r.doubts.log.Error("could not record on disk that records need revalidation; after a restart the node could serve deleted values",
+		r.doubts.log.Error("could not record on disk that the store may contain deleted values; after a restart the node could serve those values",
 			"err", err)
 	}
 }

@@ -29,7 +29,7 @@ func (n *Node) loadIfSound(name string) ([]byte, error) {
 func (n *Node) openLedger() error {
 	data, err := n.loadIfSound(ledgerFile)
 	if err != nil {
-		return fmt.Errorf("read the reap numbers: %w", err)
+		return fmt.Errorf("read the tombstone reaping history: %w", err)
 	}
 	n.repair.ledger = reap.NewLedger(data, func(data []byte) error { return n.dir.Save(ledgerFile, data) })
 	n.repair.census = reap.NewCensus(n.props.ending)

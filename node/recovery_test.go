@@ -196,7 +196,7 @@ var metadataFaults = map[string]func(path, old string) error{
 func TestMetadataFileOfASingleNode(t *testing.T) {
 	for file, wantLoss := range map[string]string{
 		ledgerFile: "", membership.RingFile: "", treesFile: "", censusFile: "", scrubFile: "",
-		propsFile: "bucket properties", lossFile: "data-loss reports", storeFile: "not the one that it used last",
+		propsFile: "bucket properties", lossFile: "data-loss reports", storeFile: "an empty or replaced store",
 	} {
 		for name, fault := range metadataFaults {
 			t.Run(file+" "+name, func(t *testing.T) {

@@ -196,7 +196,16 @@ func (n *Node) copying(v *quorum.View) (waits string, keys int64) {
 			from = append(from, m.Name)
 		}
 	}
-	return fmt.Sprintf("it is copying %d partitions from %s, with about %d keys left", c.Partitions, strings.Join(from, ", "), c.Keys), c.Keys
+	return fmt.Sprintf("it is copying %s from %s, with about %s left",
+		plural(int64(c.Partitions), "partition"), strings.Join(from, ", "), plural(c.Keys, "key")), c.Keys
+}
+
+// plural returns a count with its noun, such as "1 hint" or "2 hints".
+func plural(n int64, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 var errUnderWay = errors.New("requests that started before the last ring change are still in flight")
@@ -236,9 +245,9 @@ func (n *Node) unclean(v *quorum.View) string {
 	}
 	switch {
 	case records > 0:
-		return fmt.Sprintf("it is transferring %d misplaced records to their owners", records)
+		return fmt.Sprintf("it is transferring %s to the owners", plural(records, "misplaced record"))
 	case hints > 0:
-		return fmt.Sprintf("it has %d hints left to deliver", hints)
+		return fmt.Sprintf("it has %s left to deliver", plural(hints, "hint"))
 	case !counted:
 		return "it is still counting its records"
 	}

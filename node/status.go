@@ -92,7 +92,7 @@ func (s *status) storeSamples() []httpapi.Sample {
 		gauge("tokens_reload_failing", "1 if the tokens file is invalid and the node still uses the previous tokens, otherwise 0.",
 			map[bool]float64{true: 1}[gate.TokensError != ""]),
 		counter("peer_connections_rejected_total",
-			"Peer port connections rejected for the connection limit, a failed handshake, or an unknown protocol or version.",
+			"Peer port connections rejected because of the connection limit, a failed handshake, or an unknown protocol or version.",
 			float64(tr.Rejected)),
 		counter("peer_connections_malformed_total", "Peer port connections closed because of a malformed or corrupt frame.", float64(tr.Malformed)),
 		counter("peer_calls_total", "Requests sent to peers.", float64(tr.Calls)),
@@ -141,7 +141,7 @@ func (s *status) repairSamples() []httpapi.Sample {
 		counter("antientropy_scans_total", "Partition scans to build a Merkle tree.", float64(ae.Rebuilds)),
 		counter("antientropy_drift_total", "Merkle trees that did not match the stored records.", float64(ae.Drift)),
 		gauge("antientropy_last_verified_seconds",
-			"Time since anti-entropy checked the least recently verified partition, or -1 if a partition is not verified yet.",
+			"Longest time since anti-entropy last verified a partition, or -1 if some partition has not been verified yet.",
 			oldest(now)),
 		gauge("data_loss_unacknowledged", "Data-loss reports in the cluster that no operator has acknowledged.",
 			float64(len(s.losses.Unacknowledged()))),
@@ -161,7 +161,7 @@ func (s *status) repairSamples() []httpapi.Sample {
 			age(ended.Leads.Oldest)),
 		gauge("reap_after_seconds", "Minimum time for which this node keeps tombstones (--reap-after), or -1 for never.", ended.AfterSeconds),
 		counter("tombstones_reaped_total", "Tombstones and expired records that this node has reaped.", float64(ended.Reaped)),
-		counter("records_set_aside_total", "Records quarantined in a file because other nodes may have deleted and reaped their values.",
+		counter("records_set_aside_total", "Records moved to a quarantine file because their values were probably deleted on the other nodes.",
 			float64(ended.SetAside)),
 		gauge("repair_rate", "Current rate limit for repair and rebalancing, in objects per second.", now.Rate),
 		gauge("transfers_active", "Partitions that this node still has to copy or verify for a membership change.",
@@ -192,7 +192,8 @@ func (s *status) repairSamples() []httpapi.Sample {
 		gauge("storage_free_bytes", "Free space on the file system of the data directory, or -1 if unknown.", float64(st.FreeBytes)),
 		gauge("storage_floor_bytes", "Free-space reserve. The node becomes read-only when the free space falls below this value.",
 			float64(st.FloorBytes)),
-		gauge("storage_recovery_reserve_bytes", "Part of the free-space reserve that is left for recovering and new partitions.", float64(st.RecoveryBytes)),
+		gauge("storage_recovery_reserve_bytes", "Bytes of the free-space reserve that the node can still use for partitions that it recovers or takes over.",
+			float64(st.RecoveryBytes)),
 	}
 }
 

@@ -64,7 +64,7 @@ func (n *Node) openObjects(cfg storage.Config) (err error) {
 		}
 	}
 	if err := n.repair.ledger.Opened(n.store.ReapNumber()); err != nil {
-		return fmt.Errorf("save the reap numbers: %w", err)
+		return fmt.Errorf("save the tombstone reaping history: %w", err)
 	}
 	n.losses.Started()
 	// This is the last step: see [life].

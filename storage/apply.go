@@ -204,8 +204,8 @@ func (s *Store) setBack(r vclock.Record, o vclock.Object) bool {
 	back, known := r.SetBack(o, s.actors)
 	if back && !known {
 		s.actors.Renew(drawRun())
-		s.log.Error("other nodes have writes from this process that the process does not remember, as after restoring a virtual machine " +
-			"snapshot; continuing with a new actor id")
+		s.log.Error("other nodes have writes that this process made but has no record of, probably because a virtual machine snapshot " +
+			"was restored; continuing with a new id in vector clocks")
 		s.doubtAll("")
 	}
 	return back

@@ -43,7 +43,7 @@ func (s *Store) applyReapNumber(b *batch, o *op) {
 func (s *Store) readReapNumber(txn *badger.Txn) error {
 	number, _, err := readNote(txn, reapNote)
 	if err != nil && !errors.Is(err, ErrCorrupt) {
-		return fmt.Errorf("read the reap number: %w", err)
+		return fmt.Errorf("read the store's record of the last tombstone reaping: %w", err)
 	}
 	s.reapNumber.Store(number)
 	return nil

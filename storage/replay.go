@@ -97,11 +97,11 @@ func (s *Store) closeBadger(db *badger.DB) error {
 	err := db.Close()
 	select {
 	case failed := <-s.failures:
-		return errors.Join(err, fmt.Errorf("the database was not closed cleanly, because the last tables could not be written: %w", failed))
+		return errors.Join(err, fmt.Errorf("the database was not closed cleanly, because the memtables could not be flushed: %w", failed))
 	default:
 	}
 	if patched, ok := any(db).(compactor); ok && patched.Flushing() {
-		return errors.Join(err, errors.New("not enough disk space to write the last table; the next start will replay the log"))
+		return errors.Join(err, errors.New("not enough disk space to flush the memtable at shutdown; the next start will replay the write-ahead log"))
 	}
 	return err
 }

@@ -190,7 +190,7 @@ func (s *Store) checkRoomToClose() error {
 	}
 	d, err := s.ensureFree(need)
 	if err == nil && d.free < need && !Mended() {
-		err = fmt.Errorf("storage: the disk of %s has %s free, too little to write the last table; "+
+		err = fmt.Errorf("storage: the disk of %s has %s free, too little to flush the memtable at shutdown; "+
 			"the next start replays the log", s.cfg.Dir, megabytes(d.free))
 	}
 	return err

@@ -257,7 +257,7 @@ func (s *Store) garbageOf(txn *badger.Txn, kind byte) (found []garbage, err erro
 	// See recoverRead. The store starts all the same: some chunks are never deleted.
 	defer func() {
 		if p := recover(); p != nil {
-			s.log.Error("could not find all large-object chunks left over from a crash; their disk space is not reclaimed",
+			s.log.Error("could not find all the pieces of large objects that a crash left behind; their disk space is not reclaimed",
 				"err", fmt.Sprint(p))
 		}
 	}()

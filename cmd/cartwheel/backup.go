@@ -57,7 +57,7 @@ See docs/operate/backup.md.`,
 			return runBackupJob(cmd, remote, &j, savedText, run)
 		},
 	}
-	cmd.Flags().StringVar(&since, "since", "", "`directory` of an earlier backup from which to link or copy unchanged partitions")
+	cmd.Flags().StringVar(&since, "since", "", "`directory` of an earlier backup; unchanged partitions are linked or copied from it instead of being downloaded")
 	cmd.Flags().BoolVar(&j.Partial, "partial", false, "save the readable data if too few owners are up, and exit with code 7 if the backup "+
 		"has gaps")
 	addBackupFlags(cmd, &j)
@@ -99,7 +99,8 @@ See docs/operate/backup.md.`,
 			})
 			finished := err == nil || errors.Is(err, codeError(exitPartial))
 			if c := j.Progress().Counts; finished && c[backup.Deleted]+c[backup.Reaped] > 0 {
-				warn(cmd.ErrOrStderr(), "keys listed as deleted or reaped were not restored; use --revive to bring them back")
+				warn(cmd.ErrOrStderr(), `the keys listed as "deleted" or "reaped" were not restored, because they count as deleted after the backup; `+
+					"use --revive to bring them back")
 			}
 			return err
 		},
@@ -159,7 +160,7 @@ func runBackupJob(cmd *cobra.Command, remote *remote, j *job.Job, text func(job.
 	stop := follow(stderr, func(p job.Progress) { warn(stderr, "%s%s", text(p), trouble(p)) }, func() (func(job.Progress), func()) {
 		bar := progressbar.NewOptions(100, progressbar.OptionSetWriter(stderr), progressbar.OptionSetWidth(20), progressbar.OptionClearOnFinish())
 		return func(p job.Progress) {
-			if bar.Describe(fmt.Sprintf("%d objects%.*s", p.Objects, len(waiting)+maxWaiting, trouble(p))); p.Total > 0 {
+			if bar.Describe(fmt.Sprintf("%s%.*s", plural(p.Objects, "object"), len(waiting)+maxWaiting, trouble(p))); p.Total > 0 {
 				_ = bar.Set64(100 * p.Done / p.Total) // see progressBar
 			}
 		}, func() { _ = bar.Clear() }
@@ -180,7 +181,7 @@ func runBackupJob(cmd *cobra.Command, remote *remote, j *job.Job, text func(job.
 }
 
 func savedText(p job.Progress) string {
-	s := fmt.Sprintf("saved %d objects, %.1f MiB, %d of %d partitions", p.Objects, float64(p.Bytes)/(1<<20), p.Done, p.Total)
+	s := fmt.Sprintf("saved %s, %.1f MiB, %d of %s", plural(p.Objects, "object"), float64(p.Bytes)/(1<<20), p.Done, plural(p.Total, "partition"))
 	if p.Reused > 0 {
 		s += fmt.Sprintf(" (%d reused)", p.Reused)
 	}
@@ -188,7 +189,7 @@ func savedText(p job.Progress) string {
 }
 
 func restoredText(p job.Progress, dry bool) string {
-	s := fmt.Sprintf("%d objects: %d restored", p.Objects, p.Counts[backup.Restored])
+	s := fmt.Sprintf("%s: %d restored", plural(p.Objects, "object"), p.Counts[backup.Restored])
 	for _, o := range []backup.Outcome{backup.Revived, backup.Unchanged, backup.Deleted, backup.Reaped, backup.Rewritten} {
 		if p.Counts[o] > 0 {
 			s += fmt.Sprintf(", %d %s", p.Counts[o], o)

@@ -183,7 +183,7 @@ func handOut(cmd *cobra.Command, o benchOptions, found *results.Run) error {
 	}
 	if o.png != "" {
 		files, err := makeCharts(o.png, found)
-		wrote(fmt.Sprintf("%d charts in %s", len(files), o.png), err)
+		wrote(plural(len(files), "chart")+" in "+o.png, err)
 	}
 	return errors.Join(errs...)
 }

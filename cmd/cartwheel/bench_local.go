@@ -56,7 +56,7 @@ func runLocalBench(cmd *cobra.Command, o benchOptions) error {
 	}
 	dev := devOptions{partitions: 256, n: localReplicas, durability: "fsync", allowMult: true}
 	var logs lastLines
-	warn(cmd.ErrOrStderr(), "starting %d local nodes", o.local)
+	warn(cmd.ErrOrStderr(), "starting %s", plural(o.local, "local node"))
 	cluster, err := local.StartCluster(cmd.Context(), local.Config{
 		Program: program, Flags: append(sharedMemory(memory.Detect(), o.local), dev.serveFlags()...),
 		Nodes: o.local, Chaos: true, Latency: o.latency, Out: io.Discard, Logs: &logs,

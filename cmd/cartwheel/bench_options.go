@@ -62,7 +62,7 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 	f.BoolVar(&o.cfg.Staleness, "staleness", false, "count stale reads after measuring each configuration")
 	f.DurationVar(&o.cfg.StalenessFor, "staleness-for", normal.StalenessFor, "how long to count stale reads")
 	f.StringVar(&o.cfg.Chaos, "chaos", "", "`URL` of the chaos controller of \"cartwheel dev --chaos\", to inject faults and record simulated "+
-		"delays (environment, with --during: "+chaosVariable+")")
+		"delays (default with --during: "+chaosVariable+" from the environment)")
 	f.StringSliceVar(&o.cfg.During, "during", nil,
 		"`faults` to inject into each configuration, one after the other: "+strings.Join(bench.Faults(), ", "))
 

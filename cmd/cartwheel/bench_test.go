@@ -221,10 +221,10 @@ func TestBenchLine(t *testing.T) {
 	fault := cell
 	fault.Fault = "kill n3"
 	for want, p := range map[string]bench.Progress{
-		"asking the nodes":                                     {Phase: "asking the nodes", Cells: 9, Left: time.Minute},
-		"writing the keys: 4000 of 10000":                      {Phase: "writing the keys", Filled: 4000, Keys: 10000, Cell: 2},
-		"x (1 of 2), staleness, 50%":                           {Phase: "staleness", Cell: 1, Cells: 2, Name: "x", Share: .5},
-		"x (1 of 2), warm-up: 0/s, p50 –, p99 –, 1 errors, 0%": {Phase: "warm-up", Cell: 1, Cells: 2, Name: "x", Errors: 1, Left: 400 * time.Millisecond},
+		"asking the nodes":                                    {Phase: "asking the nodes", Cells: 9, Left: time.Minute},
+		"writing the keys: 4000 of 10000":                     {Phase: "writing the keys", Filled: 4000, Keys: 10000, Cell: 2},
+		"x (1 of 2), staleness, 50%":                          {Phase: "staleness", Cell: 1, Cells: 2, Name: "x", Share: .5},
+		"x (1 of 2), warm-up: 0/s, p50 –, p99 –, 1 error, 0%": {Phase: "warm-up", Cell: 1, Cells: 2, Name: "x", Errors: 1, Left: 400 * time.Millisecond},
 		"N=3 R=1 W=3 (3 of 9), measuring: 5123/s, p50 1.23 ms, p99 89.0 ms, 2 errors, 25%, about 1m21s left":                cell,
 		"N=3 R=1 W=3 (3 of 9), measuring during kill n3: 5123/s, p50 1.23 ms, p99 89.0 ms, 2 errors, 25%, about 1m21s left": fault,
 	} {

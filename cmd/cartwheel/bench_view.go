@@ -97,7 +97,7 @@ func benchLine(p bench.Progress, share bool) string {
 	}
 	if p.Ops+p.Errors > 0 {
 		words[0] += fmt.Sprintf(": %.0f/s", p.Rate)
-		words = append(words, "p50 "+reports.Time(p.P50), "p99 "+reports.Time(p.P99), fmt.Sprintf("%d errors", p.Errors))
+		words = append(words, "p50 "+reports.Time(p.P50), "p99 "+reports.Time(p.P99), plural(p.Errors, "error"))
 	}
 	if share {
 		words = append(words, fmt.Sprintf("%.0f%%", 100*p.Share))

@@ -52,7 +52,7 @@ See docs/measure/fault-injection.md.`,
 		RunE: requireSubcommand,
 	}
 	cmd.PersistentFlags().StringVar(&to.url, "chaos-url", cmp.Or(os.Getenv(chaosVariable), defaultChaosURL),
-		"`URL` on the \"chaos\" line that \"cartwheel dev --chaos\" prints (environment: "+chaosVariable+")")
+		"`URL` of the chaos controller, which \"cartwheel dev --chaos\" prints (environment: "+chaosVariable+")")
 	cmd.PersistentFlags().Lookup("chaos-url").DefValue = defaultChaosURL
 	for _, c := range []struct{ name, short string }{
 		{"kill", "Kill a node's process (SIGKILL)"},
@@ -223,9 +223,9 @@ func chaosFailure(err error) error {
 	switch {
 	case errors.Is(err, control.ErrNoAnswer):
 		return fmt.Errorf("no response from the chaos controller (%s); "+
-			`start a cluster with "cartwheel dev --chaos", or pass the URL on its "chaos" line %s`, cause(err), wayOut)
+			`start a cluster with "cartwheel dev --chaos", or pass the controller URL that dev printed %s`, cause(err), wayOut)
 	case errors.Is(err, control.ErrOther):
-		return fmt.Errorf(`%w; pass the URL on its "chaos" line %s`, err, wayOut)
+		return fmt.Errorf(`%w; pass the controller URL that dev printed %s`, err, wayOut)
 	}
 	return err
 }

@@ -90,7 +90,7 @@ func TestChaosUsage(t *testing.T) {
 		{[]string{"cut", "n1"}, exitUsage, "missing arguments"},
 		{[]string{"smash", "n1"}, exitUsage, `unknown command "smash"`},
 		{[]string{"heal", "--chaos-url", plain}, exitUsage, `--chaos-url "` + plain + `": use http://HOST:PORT`},
-		{[]string{"heal", "--chaos-url", "http://" + nobody(t)}, exitFailed, "start a cluster with \"cartwheel dev --chaos\", or pass the URL on its \"chaos\" line with --chaos-url or CARTWHEEL_CHAOS"},
+		{[]string{"heal", "--chaos-url", "http://" + nobody(t)}, exitFailed, "start a cluster with \"cartwheel dev --chaos\", or pass the controller URL that dev printed with --chaos-url or CARTWHEEL_CHAOS"},
 	} {
 		cartwheel(t, "", append([]string{"chaos"}, tc.args...)...).expect(t, fmt.Sprint(tc.args), tc.code, "", "cartwheel: ", tc.words)
 	}

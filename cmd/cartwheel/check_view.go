@@ -62,13 +62,15 @@ func appendViolations(b *strings.Builder, r *check.Report) {
 	}
 	for _, kind := range slices.Sorted(maps.Keys(r.Kinds)) {
 		if more := r.Kinds[kind] - shownViolations; more > 0 {
-			fmt.Fprintf(b, "and %d more violations of kind %s; use --json to list them, with --judge for a saved history\n", more, kind)
+			fmt.Fprintf(b, "and %s of kind %s; use --json to list them (add --judge FILE to read a saved history)\n",
+				plural(more, "more violation"), kind)
 		}
 	}
 }
 
 func checkVerdict(p palette, r *check.Report, operations int) string {
-	what := fmt.Sprintf(" in %d operations by %d clients, %d faults, seed %d", operations, r.Info.Clients, r.Faults, r.Info.Seed)
+	what := fmt.Sprintf(" in %s by %s, %s, seed %d",
+		plural(operations, "operation"), plural(r.Info.Clients, "client"), plural(r.Faults, "fault"), r.Info.Seed)
 	if r.Clean {
 		return p.good.Sprint("clean: no violations") + what
 	}

@@ -57,7 +57,7 @@ func (s clusterStatus) render(p palette) string {
 	if !s.Settled {
 		settled, paint = "membership change in progress", p.warn
 	}
-	fmt.Fprintf(&b, "ring version %d, %s; %d of %d members up\n\n", s.RingVersion, paint.Sprint(settled), up, len(s.Members))
+	fmt.Fprintf(&b, "ring version %d, %s; %d of %s up\n\n", s.RingVersion, paint.Sprint(settled), up, plural(len(s.Members), "member"))
 	b.WriteString(renderMembers(s, p))
 	renderVersions(&b, s.Versions, p)
 	b.WriteString(renderTLS(s.Members, p))
@@ -102,7 +102,7 @@ func renderRepair(b *strings.Builder, r client.Repair, node string, p palette) {
 		say("%s is building the Merkle trees of %s for anti-entropy", node, partitions(r.Rebuilding))
 	}
 	for _, v := range r.Verified {
-		progress := fmt.Sprintf("all %d partitions verified within the last %.0f s", v.Partitions, v.OldestSeconds)
+		progress := fmt.Sprintf("all %d partitions verified within the last %.0f s", v.Partitions, max(1, v.OldestSeconds))
 		if v.Never > 0 {
 			progress = fmt.Sprintf("%d of %d partitions verified since a node went down or came back", v.Partitions-v.Never, v.Partitions)
 		}
@@ -110,10 +110,10 @@ func renderRepair(b *strings.Builder, r client.Repair, node string, p palette) {
 	}
 }
 
-func partitions(n int) string { return plural(int64(n), "partition") }
+func partitions(n int) string { return plural(n, "partition") }
 
 // plural returns a count with its noun, such as "1 hint" or "2 hints".
-func plural(n int64, noun string) string {
+func plural[N int | int64 | uint64](n N, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}

@@ -35,7 +35,7 @@ func TestStatusOfRepair(t *testing.T) {
 		"repair":{"hints_pending":7,"hints":[{"owner":"n2","uuid":"2","count":7,"bytes":900,"error":"no answer"}],
 		"dirty":[{"owner":"n3","uuid":"3","partitions":[1,9]}],"unsure":[4],"rebuilding":2,"exchanges":0,
 		"verified":[{"peer":"n2","uuid":"2","partitions":16,"never":0,"oldest_seconds":12.4},{"peer":"n3","uuid":"3","partitions":16,"never":3,"oldest_seconds":1}]}}`)
-	want := `ring version 1, stable; 0 of 1 members up
+	want := `ring version 1, stable; 0 of 1 member up
 
 NAME  UUID  MEMBERSHIP  STATE         STORAGE  ZONE  PARTITIONS  SHARE   HTTP
 n2    2     member      unresponsive  -        -     16          100.0%  -

@@ -70,7 +70,7 @@ the lost data. Without IDs, the command shows all unacknowledged reports and ask
   cartwheel data-loss acknowledge 3f2a9c01b7de`,
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			if len(ids) == 0 && !yes && (asJSON || !isTerminal(cmd.InOrStdin())) {
-				return usagef(`cannot ask for confirmation without a terminal or with --json; add --yes, or pass the IDs that "cartwheel data-loss" lists`)
+				return usagef(`cannot ask for confirmation %s; add --yes, or pass the IDs that "cartwheel data-loss" lists`, whyNoPrompt(asJSON))
 			}
 			return remote.with(func(c *client.Client) error {
 				loss, err := fetchDataLoss(cmd, c)

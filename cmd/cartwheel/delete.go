@@ -58,7 +58,7 @@ See docs/develop/expiry-and-deletes.md.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&opts.Context, "context", "", "context from an earlier get; deletes the values that the get returned")
+	f.StringVar(&opts.Context, "context", "", "context from an earlier get; only the values that the get returned are deleted")
 	f.StringVar(&opts.RW, "rw", "", "quorum for both the read and the write of the delete, unless --r or --w is set"+quorumWords)
 	f.BoolVarP(&verbose, "verbose", "v", false, "print the receipt, which shows how many replicas acknowledged the write")
 	addRequestIDFlag(f, &opts.RequestID)

@@ -73,7 +73,7 @@ If dev was started with --secure, this command needs --ca and the admin token.`,
 }
 
 func addDevPortFlag(cmd *cobra.Command, port *int) {
-	cmd.Flags().IntVar(port, "port", 8098, `the --port of the running "cartwheel dev"; if omitted, `+chaosVariable+" is used if it is set")
+	cmd.Flags().IntVar(port, "port", 8098, `the --port of the running "cartwheel dev"; overrides a controller URL in `+chaosVariable)
 }
 
 // withDev calls do with the control of the "cartwheel dev" whose first node has that port. If --port was not given, the
@@ -97,7 +97,8 @@ func withDev(cmd *cobra.Command, port int, do func(*control.Client) error) error
 		return errors.New(refused.Text)
 	}
 	if errors.Is(err, control.ErrNoAnswer) || errors.Is(err, control.ErrOther) {
-		return fmt.Errorf(`"cartwheel dev" is not responding at %s; start it, or pass the --port that it was started with`, at)
+		return fmt.Errorf(`"cartwheel dev" is not responding at %s (its --port plus %d); start it, or pass the --port that it was started with`,
+			at, local.ControlOffset)
 	}
 	return err
 }

@@ -80,7 +80,7 @@ func confirmDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket) err
 		return err
 	}
 	name := printable(bucket.String())
-	fmt.Fprintf(cmd.ErrOrStderr(), "%s has %d keys. Dropping a bucket cannot be undone. Type %s to confirm: ", name, n, name)
+	fmt.Fprintf(cmd.ErrOrStderr(), "%s has %s. Dropping a bucket cannot be undone. Type %s to confirm: ", name, plural(n, "key"), name)
 	typed := make(chan string, 1)
 	go func() { // a read of the terminal cannot be called off: after Ctrl-C it ends with the process
 		answer, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // without one: no
@@ -102,17 +102,17 @@ func runDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, before 
 	done, err := dropShown(cmd, c, bucket, before)
 	switch {
 	case err != nil && !done.Before.IsZero():
-		warn(cmd.ErrOrStderr(), "dropped at least %d keys so far; to resume, repeat the command with --before %s",
-			done.Dropped, done.Before.Format(time.RFC3339Nano))
+		warn(cmd.ErrOrStderr(), "dropped at least %s so far; to resume, repeat the command with --before %s",
+			plural(done.Dropped, "key"), done.Before.Format(time.RFC3339Nano))
 		return err
 	case err != nil:
 		return err
 	case asJSON:
 		return printJSON(cmd.OutOrStdout(), done)
 	}
-	text := fmt.Sprintf("dropped %d keys from %s", done.Dropped, printable(bucket.String()))
+	text := fmt.Sprintf("dropped %s from %s", plural(done.Dropped, "key"), printable(bucket.String()))
 	if done.Kept > 0 {
-		text += fmt.Sprintf("; kept %d keys that were written after %s", done.Kept, done.Before.Format(time.RFC3339Nano))
+		text += fmt.Sprintf("; kept %s written after %s", plural(done.Kept, "key"), done.Before.Format(time.RFC3339Nano))
 	}
 	_, err = fmt.Fprintln(cmd.OutOrStdout(), text)
 	return err
@@ -124,7 +124,7 @@ func dropShown(cmd *cobra.Command, c *client.Client, bucket client.Bucket, befor
 	now.Store(new(client.Dropped))
 	stop := followText(cmd.ErrOrStderr(), func() string {
 		d := now.Load()
-		return fmt.Sprintf("dropping %s: %d of %d keys", printable(bucket.String()), d.Dropped, d.Total)
+		return fmt.Sprintf("dropping %s: %d of %s", printable(bucket.String()), d.Dropped, plural(d.Total, "key"))
 	})
 	defer stop()
 	done, err := c.DropBucket(cmd.Context(), bucket, client.DropOptions{Before: before, Progress: func(d client.Dropped) { now.Store(&d) }})

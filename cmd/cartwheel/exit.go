@@ -201,6 +201,9 @@ func describeList(e *client.ListError) errorMessage {
 	if errors.Is(e, client.ErrServerTimeout) || errors.Is(e.Err, context.DeadlineExceeded) {
 		why, advice = "the request timed out", "increase --timeout"
 	}
+	if e.Names == 0 {
+		return errorMessage{problem: "nothing could be listed: " + why, advice: advice}
+	}
 	return errorMessage{problem: fmt.Sprintf("the list is incomplete after %s: %s", plural(e.Names, "name"), why), advice: advice}
 }
 

@@ -180,5 +180,5 @@ func (s siblingState) row() []cell {
 	case s.Expires != "":
 		what += ", expires " + s.Expires
 	}
-	return cells("  "+s.VTag, what, fmt.Sprintf("%d bytes", s.Bytes), s.Time, "dot "+s.Dot.String())
+	return cells("  "+s.VTag, what, plural(s.Bytes, "byte"), s.Time, "dot "+s.Dot.String())
 }

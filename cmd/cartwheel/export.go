@@ -90,7 +90,7 @@ func runExport(cmd *cobra.Command, e *bulk.Exporter) error {
 
 // exported says how far an export has come.
 func exported(p bulk.Exported) string {
-	s := fmt.Sprintf("exported %d keys", p.Keys)
+	s := "exported " + plural(p.Keys, "key")
 	if p.Siblings > 0 {
 		s += fmt.Sprintf(", %d with siblings", p.Siblings)
 	}

@@ -93,7 +93,7 @@ func TestExportWritesKeysInOrder(t *testing.T) {
 		}
 	}
 	cartwheel(t, "", "export", "b").expect(t, "all", 0, want.String(), "exported 2999 keys\n")
-	cartwheel(t, "", "export", "b", "--after", "k2998").expect(t, "the rest", 0, `{"key":"k2999","context":"c","value":"k2999"}`+"\n", "exported 1 keys\n")
+	cartwheel(t, "", "export", "b", "--after", "k2998").expect(t, "the rest", 0, `{"key":"k2999","context":"c","value":"k2999"}`+"\n", "exported 1 key\n")
 }
 
 // An export that fails says how far it came, and what it wrote up to there is whole.

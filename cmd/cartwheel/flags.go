@@ -32,7 +32,8 @@ func addReadFlags(f *pflag.FlagSet, q *client.Quorum) {
 func addWriteFlags(f *pflag.FlagSet, q *client.Quorum) {
 	f.StringVar(&q.W, "w", "", "write quorum: replicas that must acknowledge the write"+quorumWords)
 	f.StringVar(&q.PW, "pw", "", "primary write quorum: owners, not fallback nodes, that must acknowledge the write"+quorumWords)
-	f.StringVar(&q.DW, "dw", "", "durable write quorum: replicas that must have stored the write; at most --w unless set here or on the bucket"+quorumWords)
+	f.StringVar(&q.DW, "dw", "", "durable write quorum: replicas that must have stored the write"+quorumWords+
+		"; if the bucket does not set dw, the default is w or a majority, whichever is smaller")
 }
 
 // addRequestIDFlag adds the id under which a write can be repeated.

@@ -111,7 +111,7 @@ func (g getOutput) print(stdout, stderr io.Writer, key client.Key, obj *client.O
 	case isMissing:
 		return err
 	case obj.Siblings:
-		warn(stderr, "cartwheel: %s has siblings (concurrent values); to resolve them, put one value with --context set to this context", key)
+		warn(stderr, "cartwheel: %s has siblings (concurrent values); to resolve them, put one value with --context set to the context above", key)
 		return codeError(exitSiblings)
 	case obj.Values[0].Deleted:
 		warn(stderr, "cartwheel: this sibling of %s is a tombstone (a delete) and has no value", key)

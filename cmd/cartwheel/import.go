@@ -94,7 +94,7 @@ func (o *importOptions) run(cmd *cobra.Command) error {
 		err = errors.Join(err, o.Checkpoint.Close(err == nil))
 	}
 	if err == nil && flawed > 0 {
-		return fmt.Errorf("%d of %d buckets do not match Riak", flawed, len(o.buckets))
+		return fmt.Errorf("the data does not match Riak in %d of %s", flawed, plural(len(o.buckets), "bucket"))
 	}
 	return err
 }
@@ -115,7 +115,7 @@ func (o *importOptions) copyAll(cmd *cobra.Command) (flawed int, err error) {
 		if err != nil {
 			return 0, err
 		}
-		warn(stderr, "Riak has %d buckets of type %s; use --type to import other bucket types", len(o.buckets), cmp.Or(o.Type, "default"))
+		warn(stderr, "Riak has %s of type %s; use --type to import other bucket types", plural(len(o.buckets), "bucket"), cmp.Or(o.Type, "default"))
 	}
 	for _, bucket := range o.buckets {
 		name := printable(client.Bucket{Type: o.Type, Name: bucket}.String())
@@ -130,7 +130,7 @@ func (o *importOptions) copyAll(cmd *cobra.Command) (flawed int, err error) {
 			warn(stderr, "%s: %s", name, printable(note))
 		}
 		if err != nil {
-			warn(stderr, "%s: the import stopped after %d keys; run the same command again to resume", name, p.InRiak())
+			warn(stderr, "%s: the import stopped after %s; run the same command again to resume", name, plural(p.InRiak(), "key"))
 			return flawed, cmp.Or(cmd.Context().Err(), err)
 		}
 		if !p.Verified() {
@@ -148,7 +148,7 @@ func imported(p bulk.Imported) string {
 	if p.Refused != nil {
 		return "not imported: " + printable(p.Refused.Error())
 	}
-	text := fmt.Sprintf("%d keys in Riak, %d in Cartwheel; %d copied", p.InRiak(), p.Here, p.Copied)
+	text := fmt.Sprintf("%s in Riak, %d in Cartwheel; %d copied", plural(p.InRiak(), "key"), p.Here, p.Copied)
 	for _, part := range []struct {
 		n    int64
 		what string

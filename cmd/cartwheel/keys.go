@@ -51,7 +51,7 @@ See docs/develop/lists-and-batches.md.`,
 // addListFlags adds what lists of keys and of buckets share.
 func addListFlags(f *pflag.FlagSet, typ *string, opts *client.ListOptions) {
 	addCountFlags(f, typ, opts)
-	f.IntVar(&opts.Limit, "limit", 0, "list at most this many names, the first in sorted order (default: all)")
+	f.IntVar(&opts.Limit, "limit", 0, "sort the names and stop after this many (default: all)")
 	f.BoolVar(&opts.Sorted, "sort", false, "sort the names in byte order")
 }
 

@@ -197,7 +197,7 @@ func runLoad(cmd *cobra.Command, l *bulk.Loader, in *records.Reader, name string
 		warn(stderr, "and %d more", more)
 	}
 	if held := held(cmd.Context(), l); held != "" {
-		warn(stderr, "%s of the keys already had a value and now have siblings; use --replace to overwrite existing values", held)
+		warn(stderr, "%s of the keys already had a value, so the load created siblings; use --replace to overwrite existing values", held)
 	}
 	switch {
 	case cmd.Context().Err() != nil:
@@ -205,7 +205,7 @@ func runLoad(cmd *cobra.Command, l *bulk.Loader, in *records.Reader, name string
 	case err != nil:
 		return fmt.Errorf("%s, after %v: %w%s", name, s.Last, err, s.again())
 	case s.Failed > 0:
-		return fmt.Errorf("%s: %d of %d records could not be stored%s", name, s.Failed, s.Stored+s.Failed, s.again())
+		return fmt.Errorf("%s: %d of %s could not be stored%s", name, s.Failed, plural(s.Stored+s.Failed, "record"), s.again())
 	}
 	return nil
 }
@@ -229,5 +229,5 @@ func (c counts) again() string {
 	if c.Stored == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; %d records were stored, so use --replace when you load the file again", c.Stored)
+	return fmt.Sprintf("; the load stored %s, so use --replace when you load the file again", plural(c.Stored, "record"))
 }

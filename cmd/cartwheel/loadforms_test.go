@@ -45,7 +45,7 @@ func TestLoadSaysHowFarItCame(t *testing.T) {
 	start(t)
 	got := cartwheel(t, "key,value\na,1\nb,2\nc,\"3\nd,4\n", "load", "b", "-")
 	if got.code != exitFailed || !strings.HasPrefix(got.stdout, "stored 2, failed 0 (") ||
-		!strings.HasSuffix(got.stderr, "cartwheel: standard input, after line 3: the quoted field on line 4, column \"value\", is not closed: a \" is missing, or the file is truncated; 2 records were stored, so use --replace when you load the file again\n") {
+		!strings.HasSuffix(got.stderr, "cartwheel: standard input, after line 3: the quoted field on line 4, column \"value\", is not closed: a \" is missing, or the file is truncated; the load stored 2 records, so use --replace when you load the file again\n") {
 		t.Errorf("%+v", got)
 	}
 }
@@ -58,7 +58,7 @@ func TestLoadSaysThatKeysHeldValues(t *testing.T) {
 	if got := cartwheel(t, in, "load", "b", "-"); got.code != 0 || strings.Contains(got.stderr, "sibling") {
 		t.Errorf("into an empty bucket: %+v", got)
 	}
-	if got := cartwheel(t, in+"c,3\n", "load", "b", "-"); got.code != 0 || !strings.Contains(got.stderr, "2 of the keys already had a value and now have siblings; use --replace to overwrite existing values\n") {
+	if got := cartwheel(t, in+"c,3\n", "load", "b", "-"); got.code != 0 || !strings.Contains(got.stderr, "2 of the keys already had a value, so the load created siblings; use --replace to overwrite existing values\n") {
 		t.Errorf("%+v", got)
 	}
 	if got := cartwheel(t, in+"c,3\n", "load", "b", "-", "--replace"); got.code != 0 || strings.Contains(got.stderr, "sibling") {

@@ -171,6 +171,7 @@ func (m *membersChange) addFlags(cmd *cobra.Command) {
 	f.StringSliceVar(&m.change.Remove, "remove", nil, "comma-separated failed `members` to force-remove")
 	f.StringToStringVar(&m.weight, "weight", nil, "new `weights` for members, such as n1=2")
 	f.StringToStringVar(&m.change.Zone, "zone", nil, "new `zones` for members, such as n1=b")
+	f.Lookup("weight").DefValue, f.Lookup("zone").DefValue = "", "" // instead of "(default [])" in the help
 }
 
 func (m *membersChange) addBeginFlags(cmd *cobra.Command) {
@@ -182,7 +183,7 @@ func (m *membersChange) addBeginFlags(cmd *cobra.Command) {
 // run shows the plan and, unless that is all, asks and begins.
 func (m *membersChange) run(cmd *cobra.Command) error {
 	if !m.only && !m.yes && (m.asJSON || !isTerminal(cmd.InOrStdin())) {
-		return usagef(`cannot ask for confirmation without a terminal or with --json; review the change with "cartwheel cluster plan", then add --yes`)
+		return usagef(`cannot ask for confirmation %s; review the change with "cartwheel cluster plan", then add --yes`, whyNoPrompt(m.asJSON))
 	}
 	for name, text := range m.weight {
 		weight, err := strconv.Atoi(text)
@@ -276,4 +277,12 @@ func changeFailure(cmd *cobra.Command, err error) error {
 		return errors.New("the node runs an older version that does not support membership changes; upgrade all members first")
 	}
 	return err
+}
+
+// whyNoPrompt completes "cannot ask for confirmation".
+func whyNoPrompt(asJSON bool) string {
+	if asJSON {
+		return "with --json"
+	}
+	return "without a terminal"
 }

@@ -129,7 +129,7 @@ func TestClusterStatus(t *testing.T) {
 func TestRingSimulate(t *testing.T) {
 	picture := filepath.Join(t.TempDir(), "shares.svg")
 	got := cartwheel(t, "", "ring", "simulate", "--nodes", "40", "--partitions", "64", "--add", "1", "--svg", picture)
-	if got.code != exitDone || !strings.Contains(got.stdout, "members are not affected\n") || !strings.Contains(got.stdout, "transfer: ") {
+	if got.code != exitDone || !strings.Contains(got.stdout, "\nno change for ") || !strings.Contains(got.stdout, "transfer: ") {
 		t.Errorf("%+v", got)
 	}
 	if svg, err := os.ReadFile(picture); err != nil || strings.Count(string(svg), "<title>") != 41 {

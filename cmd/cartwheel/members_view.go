@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -160,7 +161,7 @@ func renderForecast(f forecast.Forecast, p palette) string {
 		}
 		weight := strconv.Itoa(m.Weight)
 		if m.Weight == 0 {
-			weight = "removed"
+			weight = "-"
 		}
 		row := []string{m.Name, dash(m.Zone), weight, strconv.Itoa(m.Before), strconv.Itoa(m.After), strconv.Itoa(m.In), strconv.Itoa(m.Out)}
 		if worthSizes(f) {
@@ -175,7 +176,7 @@ func renderForecast(f forecast.Forecast, p palette) string {
 		appendTable(&b, rows)
 	}
 	if still > 0 {
-		fmt.Fprintf(&b, "%d members are not affected\n", still)
+		fmt.Fprintf(&b, "no change for %s\n", plural(still, "member"))
 	}
 	if len(f.Members) > 0 {
 		b.WriteString("\n" + balance(f) + movement(f))
@@ -212,7 +213,10 @@ func balance(f forecast.Forecast) string {
 			least, most = min(least, off), max(most, off)
 		}
 	}
-	return fmt.Sprintf("balance: each member is within %.1f%% to %+.1f%% of the ideal share for its weight\n", least, most)
+	if max(-least, most) < 0.05 { // would be printed as 0.0%
+		return "balance: each member has the ideal share for its weight\n"
+	}
+	return fmt.Sprintf("balance: each member is at most %.1f%% below or %.1f%% above the ideal share for its weight\n", math.Abs(least), most)
 }
 
 func movement(f forecast.Forecast) string {

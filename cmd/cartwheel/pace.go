@@ -74,5 +74,9 @@ automatically when client latency rises.`,
 }
 
 func limitText(rate float64) string {
-	return "throttle: each member transfers at most " + strconv.FormatFloat(rate, 'f', -1, 64) + " objects per second\n"
+	objects := strconv.FormatFloat(rate, 'f', -1, 64) + " objects"
+	if rate == 1 {
+		objects = "1 object"
+	}
+	return "throttle: each member transfers at most " + objects + " per second\n"
 }

@@ -135,10 +135,20 @@ func requireSubcommand(cmd *cobra.Command, _ []string) error {
 	return usagef("%q needs one of the commands listed above", cmd.CommandPath())
 }
 
+// nodetoolCommands has advice for the commands of Cassandra's nodetool that operators try out of habit.
+var nodetoolCommands = map[string]string{
+	"repair":       `repair is automatic, and "cartwheel status" shows its progress`,
+	"decommission": `use "cartwheel cluster leave NAME"`,
+	"removenode":   `use "cartwheel cluster remove NAME"`,
+}
+
 // unknownCommand returns a usage error that suggests similar subcommands of parent.
 func unknownCommand(parent *cobra.Command, name string) error {
 	parent.SuggestionsMinimumDistance = 2
 	problem := fmt.Sprintf("unknown command %q for %q", access.Redact(name), parent.CommandPath()) // name may be a pasted token
+	if advice, ok := nodetoolCommands[name]; ok {
+		return usagef("%s; %s", problem, advice)
+	}
 	if near := parent.SuggestionsFor(name); len(near) > 0 {
 		return usagef(`%s; did you mean "%s"?`, problem, strings.Join(near, `" or "`))
 	}
@@ -160,7 +170,11 @@ func flagError(cmd *cobra.Command, err error) error {
 		if name == "" {
 			name = unknown.GetSpecifiedName()
 		}
-		if near := settings.Nearest(cmd.Flags(), name); near != "" {
+		near := name // as for -r, which is the long flag --r
+		if cmd.Flags().Lookup(name) == nil {
+			near = settings.Nearest(cmd.Flags(), name)
+		}
+		if near != "" {
 			return usagef("%s; did you mean --%s? See %q", flagSentence(err), near, cmd.CommandPath()+" --help")
 		}
 	}

@@ -115,14 +115,14 @@ func awaitScrub(cmd *cobra.Command, c *client.Client, s *client.Scrub) (_ *clien
 }
 
 func renderScrub(s *client.Scrub, p palette) string {
-	rows := [][]cell{headCells(p, "NAME", "LAST FULL SCRUB", "RECORDS", "CORRUPTION", "CURRENT SCRUB", "CORRUPTION", "STATE")}
+	rows := [][]cell{headCells(p, "NAME", "LAST FULL SCRUB", "RECORDS", "CORRUPTION", "CURRENT SCRUB", "FOUND SO FAR", "STATE")}
 	for _, m := range s.Members {
 		last, this := cells("-", "-", "-"), cells("-", "-")
 		if r := m.Last; !r.Ended.IsZero() {
 			last = cells(r.Ended.UTC().Format("2006-01-02 15:04 UTC"), fmt.Sprint(r.Records), scrubDamage(r))
 		}
 		if r := m.Round; !r.Began.IsZero() {
-			this = cells(fmt.Sprintf("%d/%d", r.Done, m.Partitions), scrubDamage(r))
+			this = cells(fmt.Sprintf("%d of %s", r.Done, plural(m.Partitions, "partition")), scrubDamage(r))
 		}
 		rows = append(rows, slices.Concat(cells(m.Name), last, this, []cell{scrubState(m, p)}))
 	}

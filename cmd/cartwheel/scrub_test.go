@@ -20,7 +20,7 @@ func TestScrub(t *testing.T) {
 	}{
 		"show":             {"", 200, "", ended, exitDone, "2026-01-02 03:04 UTC"},
 		"as JSON":          {"--json", 200, "", ended, exitDone, `"damaged_tables": 1`},
-		"force":            {"--now", 200, forced, ended, exitDone, "2/8"},
+		"force":            {"--now", 200, forced, ended, exitDone, "2 of 8 partitions"},
 		"wait":             {"--now --wait", 200, forced, ended, exitDone, "tables: 1, records: 0"},
 		"a member is away": {"--wait", 200, "", away, exitFailed, "n2: it does not answer"},
 		"it missed that":   {"--now", 200, away, ended, exitFailed, "n2 did not confirm"},

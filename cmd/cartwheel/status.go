@@ -28,8 +28,8 @@ func newStatusCmd(remote *remote) *cobra.Command {
   degraded   A problem needs an operator. Each line names the problem and what to do.
 
 With --check, only the health is printed. The exit code is then 0 for healthy, 6 for repairing, and
-1 for degraded or if no node responds. Use --check with --watch to wait until the cluster is
-healthy.
+1 for degraded or if no node responds. Without --check, the exit code does not depend on the health.
+Use --check with --watch to wait until the cluster is healthy.
 
 See docs/operate/monitoring.md.`,
 		Example: `  cartwheel status

@@ -40,7 +40,7 @@ func TestStatusVerdict(t *testing.T) {
 		if got := cartwheel(t, "", "status", "--check", "--json"); got.code != tc.code || !strings.Contains(got.stdout, `"verdict": {`) {
 			t.Errorf("%s as JSON: %+v", name, got)
 		}
-		if got := cartwheel(t, "", "status"); got.code != exitDone || !strings.HasPrefix(got.stdout, tc.want+"ring version 1, stable; 1 of 1 members up\n") ||
+		if got := cartwheel(t, "", "status"); got.code != exitDone || !strings.HasPrefix(got.stdout, tc.want+"ring version 1, stable; 1 of 1 member up\n") ||
 			strings.Contains(got.stdout, "full") {
 			t.Errorf("%s without --check: %+v", name, got)
 		}

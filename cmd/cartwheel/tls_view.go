@@ -26,8 +26,8 @@ func renderTLS(all []client.Member, p palette) string {
 		parts = append(parts, fmt.Sprintf("%s on %d", printable(mode), modes[mode]))
 	}
 	first := slices.MinFunc(members, func(a, b client.Member) int { return a.TLS.Expires.Compare(b.TLS.Expires) })
-	text := fmt.Sprintf("\nTLS: %s of %d members; the certificate of %s expires first, on %s\n",
-		strings.Join(parts, ", "), len(all), printable(first.Name), first.TLS.Expires.UTC().Format(time.DateOnly))
+	text := fmt.Sprintf("\nTLS: %s of %s; the certificate of %s expires first, on %s\n",
+		strings.Join(parts, ", "), plural(len(all), "member"), printable(first.Name), first.TLS.Expires.UTC().Format(time.DateOnly))
 	if modes["prefer"] > 0 {
 		text += p.warn.Sprint(`TLS: the mode "prefer" still accepts unencrypted connections; `+plainClients(members, time.Now())) + "\n"
 	}
@@ -69,7 +69,7 @@ func authorityLines(members []client.Member, all int) (text string) {
 		return ""
 	}
 	for _, name := range slices.Sorted(maps.Keys(trusted)) {
-		text += fmt.Sprintf("TLS: the CA %q is trusted by %d of %d members, and signed the certificates of %d\n", name, trusted[name], all, signed[name])
+		text += fmt.Sprintf("TLS: the CA %q is trusted by %d of %s, and signed the certificates of %d\n", name, trusted[name], plural(all, "member"), signed[name])
 	}
 	return text
 }

@@ -19,7 +19,8 @@ func newTombstonesCmd(remote *remote) *cobra.Command {
 		Short: "Count tombstones and show why they have not been reaped",
 		Long: `Show the number of tombstones, the age of the oldest one, and what prevents them from being reaped.
 A deleted key leaves a tombstone until all members have confirmed that no older version of the key
-remains. The REAPED column counts the tombstones that a member has removed since it started.
+remains. EXPIRING counts a member's records that have an expiry time, and REAPED counts the
+tombstones that the member has removed since it started.
 
 See docs/operate/tombstones.md.`,
 		Example: `  cartwheel tombstones
@@ -63,7 +64,7 @@ func tombstonesText(t *client.Tombstones, now time.Time) string {
 			row = cells(m.Name, "?", "?", "?")
 		}
 		if rows = append(rows, row); m.SetAside > 0 {
-			fmt.Fprintf(&b, "%s quarantined the values of %d keys that no other owner has a record of; they are in set-aside/ in its data directory\n", m.Name, m.SetAside)
+			fmt.Fprintf(&b, "%s quarantined %s that no other owner has; see set-aside/ in its data directory\n", m.Name, plural(m.SetAside, "key"))
 		}
 	}
 	appendTable(&b, rows)

@@ -15,7 +15,7 @@ func TestTombstonesSayWhatIsNotKnown(t *testing.T) {
 	}, now)
 	const want = `tombstones: at least 12, the oldest is 1h0m0s old
 not reaped yet: member n2 is away
-n1 quarantined the values of 2 keys that no other owner has a record of; they are in set-aside/ in its data directory
+n1 quarantined 2 keys that no other owner has; see set-aside/ in its data directory
 MEMBER  TOMBSTONES  EXPIRING  REAPED
 n1      20          0         3
 n2      ?           ?         ?

@@ -55,7 +55,7 @@ func TestTypeCommands(t *testing.T) {
 	cartwheel(t, "", "type", "update", "logs", `{"props":{"n_val":2}}`).expect(t, "update", 0, "")
 	cartwheel(t, "", "type", "update", "logs", `{"props":{"nval":2}}`).expect(t, "a slip", 0, "", `"nval" has no effect; did you mean n_val?`)
 	cartwheel(t, "", "type", "update", "nope", `{"props":{"n_val":2}}`).expect(t, "update of nothing", 3, "", "the bucket type nope does not exist")
-	cartwheel(t, "", "type", "update", "logs", `{"props":{"w":"foo"}}`).expect(t, "bad value", 1, "", "not_valid_quorum")
+	cartwheel(t, "", "type", "update", "logs", `{"props":{"w":"foo"}}`).expect(t, "bad value", 1, "", "w must be a number of replicas, one, quorum or all (not_valid_quorum)")
 	cartwheel(t, "", "type", "show", "carts").expect(t, "show", 0, "allow_mult  true\nn_val       3\nw           \"quorum\"\n")
 	cartwheel(t, "", "type", "show", "nope").expect(t, "show of nothing", 3, "", "the bucket type nope does not exist")
 	var shown struct{ Props map[string]any }

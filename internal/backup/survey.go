@@ -131,7 +131,8 @@ func (s *survey) readable(n int) (members []int, shortfall string) {
 		members = append(members, m)
 		for fallback, err := range s.unreadHints {
 			if err != nil && slices.Contains(s.standing[fallback].Hinted, all[m].UUID) {
-				why = append(why, fmt.Sprintf("member %s has not received the hints on member %s: %v", all[m].Name, all[fallback].Name, err))
+				why = append(why, fmt.Sprintf("member %s may be missing writes, because the hints for it on member %s could not be read: %v",
+					all[m].Name, all[fallback].Name, err))
 				break
 			}
 		}

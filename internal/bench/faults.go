@@ -90,13 +90,13 @@ func newFaults(ctx context.Context, url string, kinds []string) (*faults, error)
 	switch {
 	case err != nil:
 	case len(state.Cuts) > 0:
-		err = fmt.Errorf("%d links are cut; run \"cartwheel chaos heal\" before the benchmark", len(state.Cuts))
+		err = fmt.Errorf("the network is partitioned (blocked links: %d); run \"cartwheel chaos heal\" before the benchmark", len(state.Cuts))
 	case len(state.Nodes) < 2 && len(kinds) > 0:
 		err = fmt.Errorf("faults need at least two nodes, and the cluster has %d", len(state.Nodes))
 	}
 	if err != nil {
 		to.Close()
-		return nil, fmt.Errorf("bench: cannot benchmark the cluster whose fault injection is at %s: %w", url, err)
+		return nil, fmt.Errorf("bench: cannot benchmark the cluster with the chaos controller at %s: %w", url, err)
 	}
 	f := &faults{control: to, cluster: state}
 	for _, kind := range kinds {

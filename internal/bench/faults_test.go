@@ -163,8 +163,8 @@ func TestFaultsLeaveNothingBehind(t *testing.T) {
 func TestFaultsNeedAWholeCluster(t *testing.T) {
 	for want, breakIt := range map[string]func(*fakeControl){
 		"n2 is dead":       func(c *fakeControl) { c.state["n2"] = "dead" },
-		"1 links are cut":  func(c *fakeControl) { c.cuts = append(c.cuts, control.Cut{From: "n1", To: "n2"}) },
-		"no answer":        func(c *fakeControl) { c.url = "http://127.0.0.1:1" },
+		"blocked links: 1": func(c *fakeControl) { c.cuts = append(c.cuts, control.Cut{From: "n1", To: "n2"}) },
+		"no response":      func(c *fakeControl) { c.url = "http://127.0.0.1:1" },
 		"use http://HOST:": func(c *fakeControl) { c.url = "x" },
 	} {
 		c := startControl(t)

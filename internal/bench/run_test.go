@@ -345,7 +345,7 @@ func TestRunErrors(t *testing.T) {
 		"N=5 needs at least 5 nodes, and the cluster has 3": func(cfg *Config, _ *fakeCluster) { cfg.N = []int{3, 5} },
 		"R=4 is above N=3":           func(cfg *Config, _ *fakeCluster) { cfg.Matrix = "r=4" },
 		"N=4 needs at least 4 nodes": func(cfg *Config, _ *fakeCluster) { cfg.Matrix = "r=1 r=1,n=4" },
-		"whose fault injection is at": func(cfg *Config, c *fakeCluster) {
+		"with the chaos controller at": func(cfg *Config, c *fakeCluster) {
 			cfg.Chaos, cfg.During, cfg.For = c.nodes[0].url, []string{"kill"}, 2*time.Second
 		},
 		"write the keys": func(_ *Config, c *fakeCluster) { c.refuse = func(string, string) int { return http.StatusBadRequest } },

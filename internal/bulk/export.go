@@ -110,7 +110,7 @@ func (e *Exporter) Run(ctx context.Context) error {
 	e.done.Complete = true
 	e.mu.Unlock()
 	if e.failed > 0 {
-		return fmt.Errorf("%d of %d keys were skipped: %w", e.failed, int64(e.failed)+e.done.Keys, e.flaw)
+		return fmt.Errorf("skipped %d of %d keys: %w", e.failed, int64(e.failed)+e.done.Keys, e.flaw)
 	}
 	return nil
 }

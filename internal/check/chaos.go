@@ -134,7 +134,7 @@ func draw(rng *rand.Rand, nodes []string, kinds []faultKind) fault {
 			return f
 		}
 	}
-	panic("check: the weights of the faults changed while one was drawn") // not reached
+	panic("check: the weights of the faults changed while a random fault was being chosen") // not reached
 }
 
 // chaos carries out a schedule.
@@ -171,7 +171,7 @@ func newChaos(ctx context.Context, r *Run) (*chaos, error) {
 	slices.Sort(c.nodes)
 	if len(c.nodes) < 2 {
 		to.Close()
-		return nil, fmt.Errorf("check: the chaos controller at %s manages %d nodes, but fault injection needs at least two", r.cfg.Chaos, len(c.nodes))
+		return nil, fmt.Errorf("check: fault injection needs at least two nodes, but the chaos controller at %s manages %d", r.cfg.Chaos, len(c.nodes))
 	}
 	return c, nil
 }

@@ -242,7 +242,7 @@ func (j *judge) value(op *Op, k *keyLedger, v Shown) {
 		j.accuse(op, "refused", "%s returned %s, although that write was rejected", describeRead(op), w.describe(k))
 	}
 	if former, ok := k.tags[v.Tag]; ok && former != i {
-		j.accuse(op, "tag", "%s returned %s with the vtag %s, which earlier identified %s, so a dot was used twice",
+		j.accuse(op, "tag", "%s returned %s with the vtag %s, which earlier identified %s, so two writes were given the same version (dot)",
 			describeRead(op), w.describe(k), v.Tag, k.writes[former].describe(k))
 	}
 	k.tags[v.Tag] = i

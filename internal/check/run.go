@@ -330,7 +330,7 @@ func (r *Run) known(ctx context.Context, c *client.Client) error {
 		}
 		for name, want := range l.properties() {
 			if have[name] != want {
-				return fmt.Errorf("check: bucket %s has %s=%v on that node instead of %v", l.bucket, name, have[name], want)
+				return fmt.Errorf("bucket %s still has %s=%v instead of %v", l.bucket, name, have[name], want)
 			}
 		}
 	}

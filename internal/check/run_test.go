@@ -93,7 +93,7 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 		"says not found too early":           {{"stale", "not found"}},
 		"answers a quorum from one replica":  {{"stale", "strict read"}, {"stale", "owners read"}, {"session", "in its operation"}},
 		"skips the repair before the answer": {{"session", "never acknowledged"}},
-		"uses a dot twice":                   {{"tag", "a dot was used twice"}, {"lost", "client"}},
+		"uses a dot twice":                   {{"tag", "two writes were given the same version"}, {"lost", "client"}},
 		"sends a clock without its siblings": {{"lost", "client"}},
 		"resurrects a value":                 {{"resurrected", "had been read and then replaced by"}},
 		"stores a repetition once more":      {{"resurrected", "sent 2 times"}},

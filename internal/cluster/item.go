@@ -46,7 +46,7 @@ type RefusedError struct {
 
 func (e *RefusedError) Error() string {
 	if e.Refused == 0 {
-		return fmt.Sprintf("member %s could not store %d objects: %s", e.Member, e.Failed, e.Text)
+		return fmt.Sprintf("member %s could not store %d of the objects: %s", e.Member, e.Failed, e.Text)
 	}
-	return fmt.Sprintf("member %s rejected %d objects that it does not own and failed to store %d: %s", e.Member, e.Refused, e.Failed, e.Text)
+	return fmt.Sprintf("member %s rejected %d of the objects because it does not own them, and failed to store %d: %s", e.Member, e.Refused, e.Failed, e.Text)
 }

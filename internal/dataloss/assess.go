@@ -218,7 +218,7 @@ func (res result) risk() Risk {
 		if res.quorum.copies > 1 {
 			needs = fmt.Sprintf("%d nodes", res.quorum.copies)
 		}
-		return Risk{Possible, fmt.Sprintf("acknowledged writes in %s may exist only on %s, because a write (n_val=%d) needs %s",
+		return Risk{Possible, fmt.Sprintf("acknowledged writes in %s may exist only on %s, because a write (n_val=%d) is acknowledged when it has reached %s",
 			where, names, res.quorum.nVal, needs)}
 	}
 	return Risk{}

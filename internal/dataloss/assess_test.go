@@ -108,7 +108,7 @@ func TestAssess(t *testing.T) {
 		text          string
 	}{
 		"one member":              {five, usual, nil, everything("n1"), None, ""},
-		"any two members":         {five, usual, nil, everything("n1 n2"), Possible, "16 partitions may exist only on n1, n2, because a write (n_val=3) needs 2 nodes"},
+		"any two members":         {five, usual, nil, everything("n1 n2"), Possible, "16 partitions may exist only on n1, n2, because a write (n_val=3) is acknowledged when it has reached 2 nodes"},
 		"an owner is recovering":  {three, usual, some("n1", Scope{Partitions: []uint16{2}}), everything("n2"), Possible, "in 1 partition may"},
 		"other partitions":        {three, usual, some("n1", Scope{Partitions: []uint16{2}}), some("n2", Scope{Partitions: []uint16{3}}), None, ""},
 		"the same member twice":   {five, usual, everything("n1"), everything("n1"), None, ""},
@@ -117,11 +117,11 @@ func TestAssess(t *testing.T) {
 		"the smallest n_val":      {three, single, nil, everything("n1"), Certain, "(n_val=1) are on n1"},
 		"a key with one replica":  {three, single, nil, some(first, Scope{Partitions: []uint16{2}, NVal: 1}), Certain, "1 partition"},
 		"a key with three":        {three, single, nil, some(first, Scope{Partitions: []uint16{2}, NVal: 3}), None, ""},
-		"a hint as the only copy": {three, single, nil, some("n1", Scope{Hints: true}), Possible, "needs only 1 node"},
+		"a hint as the only copy": {three, single, nil, some("n1", Scope{Hints: true}), Possible, "is acknowledged when it has reached only 1 node"},
 		"w=1 with an explicit dw=quorum": {three, []props.Properties{bucket(3, func(b *props.Properties) { b.W, b.DWFollowsW = 1, false })},
 			nil, everything("n1"), None, ""},
 		"deletes with rw=1": {three, []props.Properties{bucket(3, func(b *props.Properties) { b.RW = 1 })},
-			nil, everything("n1"), Possible, "needs only 1 node"},
+			nil, everything("n1"), Possible, "is acknowledged when it has reached only 1 node"},
 		"a joining member":           {ringOf(t, copying, err), single, everything("n9"), everything("n4"), None, ""},
 		"one that reads ask already": {ringOf(t, switching), single, nil, everything("n4"), None, ""},
 		"a leaving member":           {ringOf(t, copying), single, nil, everything("n3"), Certain, "are on n3"},

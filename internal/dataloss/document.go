@@ -26,10 +26,10 @@ const (
 // causeTexts complete a sentence that starts with the member's name.
 var causeTexts = map[Cause]string{
 	Corruption:     "found corrupt data on its disk",
-	StoreLost:      "started with a store that is empty, or is not the one that it used last",
+	StoreLost:      "started with an empty or replaced store",
 	RolledBack:     "started from an old copy of its data",
 	Removed:        "was force-removed",
-	UncleanStop:    "was not shut down cleanly with --durability os",
+	UncleanStop:    "was running with --durability os and was not shut down cleanly",
 	PropertiesLost: "started with missing or outdated bucket properties",
 	ReportsLost:    "started with missing or outdated data-loss reports",
 }

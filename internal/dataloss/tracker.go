@@ -144,7 +144,7 @@ func (t *Tracker) report(d document, cause Cause, name string, scope Scope, newF
 func (t *Tracker) ReportMetadata(cause Cause) {
 	t.record(func(d document) {
 		i := newIncident(Copies{Member: t.cfg.Self, Name: t.cfg.Name}, cause, fmt.Sprint(cause, t.cfg.Run))
-		i.Pending, i.Repaired, i.Risk = false, true, Risk{Possible, "no other member could supply a current copy"}
+		i.Pending, i.Repaired, i.Risk = false, true, Risk{Possible, "no other member had an up-to-date replica"}
 		d.Incidents[i.ID] = i
 	})
 }

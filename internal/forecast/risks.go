@@ -65,7 +65,7 @@ func risks(r *ring.Ring, members []Member, next spreading) (list []string) {
 	if len(next.names) > 1 {
 		for _, zone := range next.names {
 			if needing := next.needing[zone]; needing > 0 {
-				say("if zone %q fails, %s will lose the majority of their replicas", zone, partitions(needing))
+				say("if zone %q fails, %s will lose a majority of replicas", zone, partitions(needing))
 			}
 		}
 	}
@@ -106,7 +106,7 @@ func lastCopies(r *ring.Ring) []string {
 	if count == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("only one replica of %s is left until other members have copied the data", partitions(count))}
+	return []string{fmt.Sprintf("%s will have only one replica until other members have copied the data", partitions(count))}
 }
 
 func partitions(n int) string {

@@ -57,7 +57,7 @@ func (a *agreement) refusal(p proposal) string {
 	case err != nil:
 		return err.Error()
 	case p.Document.Version != 1 || p.Lead == a.self || !member(&p.Document, a.self) || !member(&p.Document, p.Lead):
-		return "the proposal is not an initial ring that contains both nodes"
+		return "the proposed ring is not an initial ring, or does not contain both the proposing node and this node"
 	case a.document != nil && a.document.Hash() != p.Document.Hash():
 		return "this node already has a ring"
 	// It asks for the ring that this node has, so there is nothing left to promise.

@@ -21,7 +21,7 @@ func (c *Changer) GoOnWithout(ctx context.Context, lost []string) error {
 		}
 		for _, m := range p.doc.Members {
 			if _, answers := p.reports[m.UUID]; answers && slices.Contains(lost, m.UUID) {
-				return nil, "", fmt.Errorf("member %s is still responding, so it cannot be treated as lost", m.Name)
+				return nil, "", fmt.Errorf("member %s is still responding, so it cannot be force-removed as a lost member", m.Name)
 			}
 		}
 		if next, waits, err = giveUp(p.doc, lost, p.reports); next != nil {

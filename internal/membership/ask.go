@@ -118,7 +118,7 @@ func (f *Former) learn(addr, meant string, a answer, given int) (kin bool, err e
 func (f *Former) tellForeign(addr string, lost bool) {
 	why := "a --join address is out of date and now belongs to a different cluster"
 	if lost {
-		why = "a --join address belongs to a different cluster than this data directory, and no other member of this node's cluster responds"
+		why = "no member of this node's cluster responds, and the node at a --join address belongs to a different cluster"
 	}
 	if f.waits(why) {
 		f.cfg.Logger.Warn(why, "address", addr)

@@ -212,7 +212,7 @@ func (c *Changer) serveJoin(j joiner) joinAnswer {
 	case c.waits != "":
 		return joinAnswer{Waits: c.waits}
 	}
-	return joinAnswer{Waits: "the members are agreeing on the next ring version"}
+	return joinAnswer{Waits: "the members are voting on the next ring version"}
 }
 
 func (c *Changer) serveBallot(s ballotStep) ballotAnswer {

@@ -15,7 +15,7 @@ import (
 var (
 	ErrNotMember = errors.New("the cluster at the --join address is already bootstrapped, and this node is not a member")
 	ErrNameTaken = errors.New("the cluster already has a member with this name, but that member uses a different data directory; " +
-		"mount or restore that directory, or if it is lost, start this node with --replace NAME to replace the member")
+		"mount or restore that directory, or if it is lost, replace the member by adding --replace with this node's name")
 	ErrOtherCluster = errors.New("the node at the --join address belongs to a different cluster than this data directory; " +
 		"correct --join, or use the data directory that belongs to that cluster")
 	ErrRemoved = errors.New("this node was removed from the cluster; start it with an empty data directory to join again")
@@ -237,7 +237,7 @@ func (f *forming) next(blank ring.Document, now time.Time) (p *proposal, why str
 		members, why = nil, "this node accepted the initial ring proposed by node "+f.agreed.promise.lead()+" and is waiting for confirmation"
 	case len(members) == 1 && slices.ContainsFunc(f.seeds, f.elsewhere):
 		// A node that was told to join others never makes a ring without them.
-		members, why = nil, "waiting for a node at a --join address to respond"
+		members, why = nil, "waiting for a node at a --join address to respond; --join needs that node's --peer address, not its --http address"
 	}
 	// This drops what was proposed before. Whoever has promised it finds no proposal in the next
 	// answer, and is free.

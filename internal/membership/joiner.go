@@ -121,7 +121,7 @@ func (e unknownMemberError) Error() string {
 
 func (unknownMemberError) Is(target error) bool { return target == ErrJoinRefused }
 
-var errManyJoin = errors.New("too many nodes are joining at once; this node will be considered when some of them have joined")
+var errManyJoin = errors.New("too many nodes are joining at once; this node must wait until some of them have joined")
 
 // note remembers j, if it is not one too many.
 func (js joiners) note(j joiner, now time.Time) error {

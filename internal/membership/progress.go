@@ -52,7 +52,7 @@ func follow(doc ring.Document, reports map[string]Report) (next *ring.Document, 
 func undelivered(doc ring.Document, reports map[string]Report) string {
 	for _, m := range doc.Members {
 		if hints := reports[m.UUID].JoinerHints; hints > 0 && !m.Dead && doc.Stage == ring.StageSwitching {
-			return fmt.Sprintf("member %s still has to deliver %d hints for joining members", m.Name, hints)
+			return fmt.Sprintf("member %s still has hints to deliver to joining members (%d)", m.Name, hints)
 		}
 	}
 	return ""
@@ -127,7 +127,7 @@ func unready(doc ring.Document, reports map[string]Report) string {
 			return fmt.Sprintf("member %s: %s", m.Name, r.Waits)
 		case doc.Stage == ring.StageNone && !r.Copied:
 			// Who was clean before all had drained may have got something since, like a late hint.
-			return fmt.Sprintf("member %s has not yet confirmed its state since all members finished their in-flight requests", m.Name)
+			return fmt.Sprintf("member %s still has to confirm that it holds no more data for other members", m.Name)
 		}
 	}
 	return ""

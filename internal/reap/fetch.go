@@ -47,7 +47,7 @@ func (r *Reaper) finishRewind(ctx context.Context, v *cluster.View, currentRing 
 	r.numbering <- struct{}{}
 	defer func() { <-r.numbering }()
 	if err := r.cfg.Store.ResetReapNumber(); err != nil {
-		return fmt.Errorf("reset the reap number: %w", err)
+		return fmt.Errorf("reset the store's record of the last tombstone reaping: %w", err)
 	}
 	return r.cfg.Ledger.replace(all)
 }

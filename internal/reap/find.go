@@ -165,7 +165,7 @@ func (r *Reaper) drop(ctx context.Context, partition uint16, page []record, numb
 	r.dropping.Lock()
 	if number <= r.void {
 		r.dropping.Unlock()
-		return errors.New("a member restarted or revalidated its records during the reaping round")
+		return errors.New("tombstone reaping was interrupted, because a member with stale data began to compare its records with this node; will retry")
 	}
 	done := make(chan error, len(page))
 	for _, rec := range page {

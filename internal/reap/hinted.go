@@ -86,7 +86,7 @@ func (x *round) keepUnhintedAt(ctx context.Context, f *found, member int, promis
 		}
 		if w.Objection != "" || w.Run != promised.Run || w.Passed != promised.Passed {
 			return fmt.Errorf("member %s %s", x.view.Ring.Members()[member].Name,
-				cmp.Or(w.Objection, "delivered hints or restarted during the reaping round"))
+				cmp.Or(w.Objection, "delivered hints or restarted while tombstones were being reaped; will retry"))
 		}
 		for i, rec := range records {
 			if slices.Contains(w.Hinted, i) {

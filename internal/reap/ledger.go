@@ -9,8 +9,8 @@ import (
 )
 
 // ErrOutdated is why a node gives no object away.
-var ErrOutdated = errors.New("this node has a stale data directory that may contain deleted values, and must " +
-	"first revalidate its records with the other replicas")
+var ErrOutdated = errors.New("this node has a stale data directory that may contain deleted values, and serves " +
+	"no records until it has compared them with the other replicas")
 
 // numbers has for each partition the number of the last round that reaped there. A number is higher than all before it. It
 // is also an instant: no value that was written after it has been reaped yet.

@@ -99,7 +99,7 @@ func (x *round) prove(ctx context.Context, all []*found, partitions []uint16) er
 	for i := range after {
 		// A late request may have left a hint that was delivered twice, and the second one is still on its way.
 		if after[i].Passed != before[i].Passed {
-			return fmt.Errorf("member %s transferred writes to other nodes during the reaping round", x.view.Ring.Members()[i].Name)
+			return fmt.Errorf("member %s transferred writes to other nodes while tombstones were being reaped; will retry", x.view.Ring.Members()[i].Name)
 		}
 	}
 	if err := x.keepUnhinted(ctx, all, after); err != nil {
@@ -153,7 +153,7 @@ func (x *round) take(ctx context.Context, s step) ([]word, error) {
 		case w.Owners != ownersOf(x.view):
 			return fmt.Errorf("member %s has a different ring version or different n_val settings", members[i].Name)
 		case x.roll != nil && w.Run != x.roll[i].Run:
-			return fmt.Errorf("member %s restarted during the reaping round", members[i].Name)
+			return fmt.Errorf("member %s restarted while tombstones were being reaped; will retry", members[i].Name)
 		}
 		return nil
 	})...)

@@ -112,7 +112,7 @@ func TestOldTombstonesAreExplained(t *testing.T) {
 	now := time.Now()
 	s := Survey{Members: []Member{{"n1", &Status{AfterSeconds: 300, Leads: Keys{Tombstones: 1, Oldest: now.Add(-time.Hour)}}}}}
 	s.sumUp(now)
-	for _, cause := range []string{"has not reached their partitions", "Idempotency-Key", "cartwheel delete"} {
+	for _, cause := range []string{"has not reached these tombstones", "Idempotency-Key", "cartwheel delete"} {
 		if len(s.Waits) != 1 || !strings.Contains(s.Waits[0], cause) {
 			t.Errorf("%q lacks %q", s.Waits, cause)
 		}

@@ -124,7 +124,7 @@ func (r *Reaper) ifStillCurrent(v *cluster.View, store func() error) error {
 	r.numbering <- struct{}{}
 	defer func() { <-r.numbering }()
 	if r.cfg.View().Ring.Version() != v.Ring.Version() {
-		return errors.New("the ring changed during the reaping round")
+		return errors.New("the ring changed while tombstones were being reaped; will retry")
 	}
 	if err := r.cfg.Ledger.Outdated(); err != nil {
 		return err
@@ -141,7 +141,7 @@ func (r *Reaper) drain(ctx context.Context) error {
 
 func (r *Reaper) promise(number uint64) error {
 	if err := r.cfg.Store.RaiseReapNumber(number); err != nil {
-		return fmt.Errorf("store the reap number: %w", err)
+		return fmt.Errorf("record the tombstone reaping in the store: %w", err)
 	}
 	r.cfg.Ledger.Promised(number)
 	return nil
@@ -167,11 +167,11 @@ func (r *Reaper) word(byKey bool) word {
 	case r.cfg.Store.Failed() != nil:
 		w.Objection = "is read-only"
 	case r.cfg.Ledger.Outdated() != nil:
-		w.Objection = "is revalidating a stale data directory"
+		w.Objection = "is checking its stale data directory for values that have been deleted"
 	case e.Reaped.latest() < r.cfg.Ledger.Latest():
-		w.Objection = "is catching up on reaping rounds that it missed"
+		w.Objection = "is still finding out which tombstone reaping it has missed"
 	case unsure > 0:
-		w.Objection = fmt.Sprintf("is recovering %d partitions", unsure)
+		w.Objection = fmt.Sprintf("is recovering %d of %d partitions", unsure, v.Ring.Partitions())
 	}
 	return w
 }

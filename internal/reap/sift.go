@@ -47,7 +47,8 @@ func (r *Reaper) keepCurrent(ctx context.Context) {
 			s = nil
 		}
 		if ctx.Err() == nil {
-			r.report(err, slog.LevelWarn, "cannot revalidate the stale data directory yet; the affected records are not served until then")
+			r.report(err, slog.LevelWarn, "cannot check the stale data directory for deleted values yet; "+
+				"the node will retry, and does not serve the affected records in the meantime")
 		}
 	}
 }
@@ -307,7 +308,7 @@ func (s *sifting) remove(r removal) error {
 	if r.rest.Missing() {
 		s.cfg.Store.Drop(storage.Drop{Key: r.Key, Digest: r.Object.Digest(), Done: func(dropped bool, err error) {
 			if err == nil && !dropped {
-				err = errors.New("a record changed while it was being revalidated")
+				err = errors.New("a record was updated while the node was checking it for deleted values; the check will be repeated")
 			}
 			done <- err
 		}})

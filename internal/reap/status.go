@@ -148,8 +148,8 @@ func (s *Survey) sumUp(now time.Time) {
 	case now.Sub(s.Oldest) < after:
 		s.Waits = []string{fmt.Sprintf("the tombstones are younger than %v (--reap-after)", after)}
 	default:
-		s.Waits = []string{"the reaper has not reached their partitions yet, or the tombstones are kept for a day because of a write " +
-			"with an Idempotency-Key or a delete with a request id (cartwheel delete, the Go client)"}
+		s.Waits = []string{"reaping has not reached these tombstones yet, or they are being kept for a day to recognise retries; that applies " +
+			"after a write with an Idempotency-Key, and after a delete with a request id (as sent by cartwheel delete and the Go client)"}
 	}
 	slices.Sort(s.Waits)
 	s.Waits = slices.Compact(s.Waits)

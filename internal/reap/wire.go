@@ -84,7 +84,7 @@ func decodePage(b []byte) (page, error) {
 	for range r.Uint(pageRecords) {
 		rec := record{name: r.Text(), digest: r.Uint(math.MaxUint64)}
 		if rec.digest == 0 {
-			r.Fail("a digest of 0, which would drop a corrupt record")
+			r.Fail("a record has the digest 0, which is not allowed because it would match a corrupt record")
 		}
 		p.records = append(p.records, rec)
 	}

@@ -127,7 +127,7 @@ func (t *table) plain(line []byte) (rest []byte, flaw error) {
 		cell = withoutEnd(line)
 	}
 	if bytes.IndexByte(cell, '"') >= 0 {
-		flaw = fmt.Errorf(`%s contains a " but is not quoted; write a "b" c as "a ""b"" c"`, t.name(len(t.ends)))
+		flaw = fmt.Errorf(`%s contains a " but is not quoted; quote the field and double each " in it, as in "a ""b"" c"`, t.name(len(t.ends)))
 	}
 	t.row = append(t.row, cell...)
 	return rest, flaw

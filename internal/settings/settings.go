@@ -25,12 +25,12 @@ func AddFlags(f *pflag.FlagSet) {
 	f.String("http", "127.0.0.1:8098", "HOST:PORT to listen on for client requests")
 	f.String("peer", "127.0.0.1:8099", "HOST:PORT to listen on for traffic between nodes (TCP and UDP)")
 	f.String("advertise", "", "host name or IP address at which other nodes reach this node (default: the host of --peer)")
-	f.StringSlice("allow-host", nil, "additional host name that clients may use for this node (such as a proxy's), "+
-		"and from which web pages may write; repeat the flag or separate names with commas")
+	f.StringSlice("allow-host", nil, "additional host name, such as a proxy's, that clients may use for this node; "+
+		"web pages on that host may also send writes; repeat the flag or separate names with commas")
 	f.StringSlice("join", nil, "peer address (HOST:PORT) of another node in the cluster; repeat the flag or separate addresses with commas")
 	f.Int("expect", 1, "number of nodes to wait for before bootstrapping a new cluster")
 	f.Bool("staged", false, `when joining an existing cluster, wait for "cartwheel cluster commit" instead of joining immediately`)
-	f.String("replace", "", "when joining an existing cluster, name of the permanently failed member that this node replaces")
+	f.String("replace", "", "name of the permanently failed member that this node replaces when it joins the cluster")
 	f.String("zone", "", "failure zone of this node, such as a rack; the replicas of a key are spread across zones")
 	f.Int("weight", 1, "this node's share of the data relative to other nodes, 1 to 100")
 	f.Int("partitions", 256, "number of partitions when bootstrapping a new cluster; must be a power of two")
@@ -38,12 +38,12 @@ func AddFlags(f *pflag.FlagSet) {
 	f.String("durability", "fsync", "when a replica acknowledges a write: fsync (once it is on disk) or os (once it is in the page cache)")
 	f.String("memory", "", "memory limit for this node, such as 512MiB, 2G or 25% (default: half of the machine's memory, "+
 		"and at most 90% of a container's limit)")
-	f.Bool("default-allow-mult", true, "default of allow_mult for buckets of the default type: true keeps concurrent writes as siblings, "+
+	f.Bool("default-allow-mult", true, "allow_mult for buckets of the default type that do not set it: true keeps concurrent writes as siblings, "+
 		"false keeps the last write")
 	f.String("certs", "", `directory that contains ca.crt, node.crt and node.key, as created by "cartwheel certs init"`)
 	f.String("tls", "", "TLS mode for both ports: plain, prefer (accepts both, for migrating to TLS) or require (default: "+
 		"require with --certs, otherwise plain)")
-	f.String("peer-names", "", "pattern that the host names in node certificates must match if you use your own CA, such as db-*.shop.example")
+	f.String("peer-names", "", "with your own CA, the pattern that host names in node certificates must match, such as db-*.shop.example")
 	f.String("http-cert", "", "file with a separate certificate for the HTTP port, such as one from a public CA (default: the node's certificate)")
 	f.String("http-key", "", "file with the private key for --http-cert")
 	f.Bool("insecure", false, "allow listening on non-loopback addresses even if --tls and --auth are not both set to require")
@@ -54,12 +54,12 @@ func AddFlags(f *pflag.FlagSet) {
 	f.Int("client-rate", 0, "maximum requests per second on this node for each token, or for each address that sends no token; 0 means no limit")
 	f.Bool("accept-empty-store", false, "start with an empty store, even though no other node has this node's data")
 	f.Bool("lean-http", true, "serve simple requests on the HTTP fast path instead of Go's HTTP server; the responses are the same")
-	f.String("drain", "", "how long to keep serving after a shutdown signal while /readyz reports not ready, such as 10s (default: "+
+	f.String("drain", "", "time between a shutdown signal and the shutdown, such as 10s, in which the node serves requests but /readyz fails (default: "+
 		"5s if /readyz is being polled, otherwise 0)")
 	f.String("reap-after", "5m", "minimum time to keep the tombstone of a deleted or expired key, such as 24h, or never")
 	f.String("traces", "", "URL of an OpenTelemetry collector that accepts traces over OTLP/HTTP, "+
 		"or off (default: OTEL_EXPORTER_OTLP_ENDPOINT if it is set, otherwise off)")
-	f.String("trace-share", "0.01", "fraction of requests without a traceparent header to trace when tracing is on, 0 to 1")
+	f.String("trace-share", "0.01", "fraction of requests to trace when tracing is on, 0 to 1; applies to requests without a traceparent header")
 	f.String("log-level", "info", "log level: debug, info, warn or error")
 	f.String("config", "", "YAML configuration file whose keys are the names of these flags")
 	f.Bool("until-stdin-closes", false, "shut down when standard input is closed")

@@ -145,9 +145,9 @@ func (h header) check(size int) error {
 	case h.id == 0:
 		return malformed("message without an id")
 	case h.has(flagAnswer) && h.budget != 0:
-		return malformed("response with a time budget")
+		return malformed("a response frame must not have a timeout")
 	case h.has(flagPart) && (h.ring != 0 || h.budget != 0):
-		return malformed("continuation with a ring version or budget")
+		return malformed("a continuation frame must not have a ring version or a timeout")
 	case h.has(flagAbort) && (!h.has(flagPart) || h.has(flagMore) || size != 0):
 		return malformed("abort frame with unexpected content")
 	case h.has(flagMore) && size < minPartBytes:

@@ -50,7 +50,7 @@ func (in *introduction) read(r io.Reader) error {
 	}
 	// Without a node only the certificate is checked.
 	if in.Node == "" && !in.Refusal.final() || len(in.Node) > maxNameBytes {
-		return malformed("introduction without a node uuid")
+		return malformed("the peer's introduction has no node uuid")
 	}
 	return nil
 }
@@ -86,7 +86,7 @@ func (s *session) acceptTLS(nc net.Conn, read []byte) (net.Conn, error) {
 	// The certificate is judged also if nothing follows: a program that is no node sends no introduction.
 	unread := s.other.read(c)
 	if unread == nil && s.other.Refusal != nil {
-		unread = malformed("introduction that begins with a refusal")
+		unread = malformed("the peer's introduction begins with a refusal")
 	}
 	own := s.t.introduction()
 	var refused error

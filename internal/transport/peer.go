@@ -44,7 +44,7 @@ func (t *Transport) newPeer(addr string) *peer {
 
 // These make Transport.Call look the address up again. Nothing was sent.
 var (
-	errForgotten = errors.New("the idle peer address was released")
+	errForgotten = errors.New("the connection to the peer was closed because it was idle")
 	errReplaced  = errors.New("connection was replaced")
 )
 

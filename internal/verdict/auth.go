@@ -71,5 +71,5 @@ func (j *judge) tokens() {
 	}
 	slices.Sort(groups)
 	j.add(Finding{State: Trouble, Kind: Tokens, What: "the tokens files differ between " + strings.Join(groups, " and "),
-		Do: "copy the same tokens file to all members, because a removed token still works on any member that lists it"})
+		Do: "copy the same tokens file to all members; a revoked token still works on any member that has the old file"})
 }

@@ -27,8 +27,8 @@ func downgrade(c Cluster) Downgrade {
 	case c.Changing:
 		d.Reasons = []string{"Version 0.1.0 does not support membership changes. Check again when the current change has finished."}
 	case c.Uses.RingFormat > 1:
-		d.Reasons = []string{"Version 0.1.0 cannot read this ring (format 2). The cluster was bootstrapped with certificates, " +
-			"replaced a member, or removed members without a majority."}
+		d.Reasons = []string{"Version 0.1.0 cannot read this ring (format 2). A cluster uses that format once it has been bootstrapped with certificates, " +
+			"has replaced a member, or has removed members without a majority."}
 	default:
 		if d.State, d.Reasons = DowngradeOpen, downgradeLimits(c); len(d.Reasons) > 0 {
 			d.State = DowngradeLimited

@@ -18,7 +18,7 @@ func Judge(c Cluster) Verdict {
 	j.Members = slices.DeleteFunc(slices.Clone(c.Members), func(m Member) bool { return m.Dead })
 	if c.NotReady != "" {
 		j.add(Finding{State: Trouble, Kind: NotReady, Member: c.Node, What: c.Node + " is not ready: " + c.NotReady,
-			Do: "this is normal while the node starts or stops; otherwise check its log"})
+			Do: "this is normal while the node starts or stops; if it lasts, check the node's log"})
 	}
 	for _, m := range j.Members {
 		j.member(m)
@@ -133,7 +133,7 @@ func (j *judge) member(m Member) {
 			do = "the transfer to the owners is delayed: " + r.StraysWait
 		}
 		j.add(Finding{State: Mending, Kind: Strays, Member: m.Name, Do: do,
-			What: fmt.Sprintf("%s stores %s for partitions that it does not own", m.Name, count(r.Strays, "misplaced record"))})
+			What: fmt.Sprintf("%s has %s to hand off, from partitions that it does not own", m.Name, count(r.Strays, "misplaced record"))})
 	}
 }
 

@@ -118,7 +118,7 @@ func TestJudge(t *testing.T) {
 			c.Changing = true
 			n1.Report.Counting, n2.Report.Strays, n2.Report.StraysWait, n3.Report.Unsure = 4, 9, "n4 is down", 1
 		}, Mending, []string{"changing:", "unsure: n3 is recovering 1 partition and does not serve reads",
-			"strays: n2 stores 9 misplaced records for partitions that it does not own; the transfer to the owners is delayed: n4 is down",
+			"strays: n2 has 9 misplaced records to hand off, from partitions that it does not own; the transfer to the owners is delayed: n4 is down",
 			"comparing: anti-entropy has not verified 4 partitions since"}},
 		{"unsure while another is away", func(_ *Cluster, _, n2, n3 *Member) { n2.Report.Unsure, n3.Alive = 5, false }, Trouble,
 			[]string{"away: n3", "unsure: n2 is recovering 5 partitions and does not serve reads for that data yet; start n3"}},

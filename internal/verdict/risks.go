@@ -111,7 +111,7 @@ func (d *doctor) spread() {
 			copies, count(len(zones), "zone")), fmt.Sprintf("spread the members over %d zones", copies))
 	} else if a, b, found := neighbours(staying); found && d.N > 1 {
 		d.add(Warning, "machine",
-			a.Name+" and "+b.Name+" run on the same machine ("+a.Host+"), so its failure affects several replicas of a key",
+			"several members, including "+a.Name+" and "+b.Name+", run on the same machine ("+a.Host+"); if it fails, a key can lose several replicas",
 			"run each member on its own machine")
 	}
 }

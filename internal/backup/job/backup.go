@@ -177,9 +177,9 @@ func (j *Job) Backup(ctx context.Context, dir, since string) error {
 			since = ""
 		} else if earlier.Cluster != h.Cluster {
 			j.Note("warning: " + since + " is a backup of another cluster. " +
-				"If this cluster was bootstrapped again after losing its data directories, keep that backup and restore it")
+				"If this cluster replaces a cluster that lost its data directories, keep that backup and restore it")
 		} else if len(earlier.Gaps) > 0 {
-			j.Note(since + " is a partial backup, so the partitions with these gaps will be downloaded again:")
+			j.Note(since + " is a partial backup, so the following partitions will be downloaded again:")
 			j.noteGaps(earlier.Gaps)
 		}
 	}
@@ -234,7 +234,7 @@ func (j *Job) claim(d *os.File, h *archive.Header) error {
 	}
 	switch {
 	case slices.Contains(names, manifestFile):
-		return fmt.Errorf("%s already contains a finished backup; back up to a new directory, and pass this directory to --since", d.Name())
+		return fmt.Errorf("%s already contains a finished backup; back up to a new directory, and add --since %[1]s for an incremental backup", d.Name())
 	case !slices.ContainsFunc(names, other):
 		return writeHeader(path, *h)
 	case !slices.Contains(names, unfinishedFile):

@@ -47,18 +47,35 @@ func (j *Job) sortedGaps() []archive.Gap {
 // noteGaps tells the operator about gaps, with one line for all partitions that share a reason.
 func (j *Job) noteGaps(gaps []archive.Gap) {
 	var reasons []string
-	partitions := map[string][]string{}
+	partitions := map[string][]int{}
 	for _, gap := range gaps {
 		if partitions[gap.Reason] == nil {
 			reasons = append(reasons, gap.Reason)
 		}
-		partitions[gap.Reason] = append(partitions[gap.Reason], strconv.Itoa(gap.Partition))
+		partitions[gap.Reason] = append(partitions[gap.Reason], gap.Partition)
 	}
 	for _, reason := range reasons {
 		noun := "partition"
 		if len(partitions[reason]) > 1 {
 			noun = "partitions"
 		}
-		j.Note(fmt.Sprintf("gap in %s %s: %s", noun, strings.Join(partitions[reason], ", "), reason))
+		j.Note(fmt.Sprintf("gap in %s %s: %s", noun, ranges(partitions[reason]), reason))
 	}
+}
+
+// ranges joins numbers, and writes three or more consecutive numbers as a range: "0-5, 7, 8".
+func ranges(numbers []int) string {
+	var parts []string
+	for len(numbers) > 0 {
+		n := 1
+		for n < len(numbers) && numbers[n] == numbers[0]+n {
+			n++
+		}
+		if n < 3 {
+			parts, numbers = append(parts, strconv.Itoa(numbers[0])), numbers[1:]
+		} else {
+			parts, numbers = append(parts, fmt.Sprintf("%d-%d", numbers[0], numbers[n-1])), numbers[n:]
+		}
+	}
+	return strings.Join(parts, ", ")
 }

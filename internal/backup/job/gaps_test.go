@@ -106,3 +106,9 @@ func TestPartialBackupsAndOlderNodes(t *testing.T) {
 		wantPartial(t, partialJob(0, "old").Restore(t.Context(), dir))
 	})
 }
+
+func TestRanges(t *testing.T) {
+	if got, want := ranges([]int{0, 1, 2, 3, 5, 7, 8, 10, 11, 12}), "0-3, 5, 7, 8, 10-12"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

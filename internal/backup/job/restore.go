@@ -25,7 +25,7 @@ import (
 func (j *Job) Restore(ctx context.Context, path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
-		return err
+		return fmt.Errorf("cannot find the backup: %w; specify the directory or file that \"cartwheel backup\" wrote", err)
 	}
 	if info.IsDir() {
 		path = filepath.Join(path, manifestFile)
@@ -52,7 +52,7 @@ func (j *Job) Restore(ctx context.Context, path string) error {
 		return nil
 	})
 	if err == nil && len(damaged) > 0 {
-		return fmt.Errorf("%d of %d partitions were skipped, so their objects were not restored", len(damaged), len(h.Files))
+		return fmt.Errorf("skipped %d of %d partitions, whose objects were not restored", len(damaged), len(h.Files))
 	}
 	return cmp.Or(err, partialError(h.Gaps))
 }
@@ -61,7 +61,7 @@ func (j *Job) Restore(ctx context.Context, path string) error {
 func firstOf(damaged []error) error {
 	const most = 10
 	if more := len(damaged) - most; more > 0 {
-		return fmt.Errorf("%w\nand %d more files", errors.Join(damaged[:most]...), more)
+		return fmt.Errorf("%w\nand %d more", errors.Join(damaged[:most]...), more)
 	}
 	return errors.Join(damaged...)
 }
@@ -125,8 +125,8 @@ func (j *Job) restore(ctx context.Context, h archive.Header, blocks func(hand fu
 		j.Note("the backup was taken at " + h.Time.Format(time.RFC3339))
 	}
 	if first.Foreign {
-		j.Note("the backup comes from another cluster, so every key that this cluster does not have is restored, " +
-			"including keys that were deleted here and whose tombstones were reaped")
+		j.Note("the backup comes from another cluster, so every key that this cluster does not have is restored; " +
+			"a key that was deleted here comes back if its tombstone has been reaped")
 	}
 	for _, text := range first.Properties {
 		j.Note(text)

@@ -15,7 +15,7 @@ func floorSystem() *system {
 		setting: "3 servers; one plain HTTP/1.1 connection per client",
 		ops: []op{
 			{put, "PUT W=2", "fsynced by 2 of 3 bare Badgers; no versions, so the replicas may differ permanently"},
-			{getQuorum, "GET R=2", "none: it returns a fixed response after one call to a peer"},
+			{getQuorum, "GET R=2", "no guarantee: the server returns a fixed response after one call to a peer"},
 		},
 		start: func(ctx context.Context, c *cluster) error { return startFloor(ctx, c, "bare") },
 	}

@@ -49,7 +49,7 @@ func parse(args []string, stderr io.Writer) (*options, error) {
 	f.DurationVar(&o.warmUp, "warm-up", 300*time.Millisecond, "length of the warm-up before each trial")
 	f.DurationVar(&o.measure, "for", time.Second, "length of each trial")
 	f.DurationVar(&o.tailFor, "tail", 6*time.Second, "length of each tail-latency trial; 0 skips these trials")
-	f.IntVar(&o.rounds, "rounds", 5, "how often the systems are started")
+	f.IntVar(&o.rounds, "rounds", 5, "number of rounds; the systems are restarted for each round")
 	f.IntVar(&o.turns, "turns", 4, "trials of each operation and system in a round")
 	f.StringVar(&o.dir, "dir", "", "where data directories are made (default: the system's temporary directory)")
 	f.Uint64Var(&o.seed, "seed", 1, "random seed for the order of keys and systems")
@@ -63,7 +63,7 @@ func parse(args []string, stderr io.Writer) (*options, error) {
 	}
 	if o.clients < 1 || o.clients > 10_000 || o.keys < 1 || o.bytes < 1 || o.bytes > 1<<20 || o.rounds < 1 || o.turns < 1 ||
 		o.measure <= 0 || o.warmUp < 0 || o.tailFor < 0 {
-		return nil, errors.New("use at least one client (at most 10000), key, byte (at most 1 MiB), round and trial, and durations above 0")
+		return nil, errors.New("use 1 to 10000 clients, values of 1 byte to 1 MiB, at least one key, round and trial, and durations above 0")
 	}
 	for text := range strings.FieldsSeq(strings.ReplaceAll(*grow, ",", " ")) {
 		keys, err := strconv.Atoi(text)

@@ -79,7 +79,7 @@ func metricBars(cells []*result.Cell, x metric) (charts []chart) {
 	_, _, text := x.spread(cells)
 	for _, group := range barGroups(bars) {
 		charts = append(charts, chart{ID: "bars-" + x.id, title: x.title, sub: "by configuration",
-			desc: fmt.Sprintf("Bars of %d configurations. %s", len(group), text), draw: drawBars(group, x.format)})
+			desc: fmt.Sprintf("Bars of %s. %s", plural(len(group), "configuration"), text), draw: drawBars(group, x.format)})
 	}
 	return charts
 }
@@ -116,7 +116,7 @@ func cpuCharts(cells []result.Cell) (charts []chart) {
 	}
 	for _, group := range barGroups(bars) {
 		charts = append(charts, chart{ID: "cpu", title: "CPU time per operation", sub: "user and system time, by node", keys: keys,
-			desc: fmt.Sprintf("Stacked bars of %d configurations, with a segment for each of %d nodes.", len(group), len(nodes)),
+			desc: fmt.Sprintf("Stacked bars of %s, with one segment per node (%s).", plural(len(group), "configuration"), plural(len(nodes), "node")),
 			draw: drawBars(group, inMicros)})
 	}
 	return charts

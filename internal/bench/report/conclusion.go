@@ -140,7 +140,7 @@ func recommend(fresh []*result.Cell) result.Finding {
 	if i := slices.IndexFunc(best.Events, failedWithoutANode); i >= 0 {
 		text := fmt.Sprintf("It failed requests during the %s.", clip(best.Events[i].Name, 24))
 		if others := keep(fresh, toleratesANodeFailure); len(others) > 0 {
-			text += " The fastest that did not is " + withLatencies(others[0]) + "."
+			text += " The fastest configuration that kept serving requests is " + withLatencies(others[0]) + "."
 			mentioned = append(mentioned, others[0])
 		}
 		f.Items = append(f.Items, text)
@@ -192,12 +192,13 @@ func staleGain(ranked, failing []*result.Cell, best *result.Cell) result.Finding
 	stale := keep(ranked, hadStale)
 	if len(stale) == 0 {
 		if slices.ContainsFunc(failing, hadStale) {
-			return finding("The configurations that had stale reads are not ranked, so this run shows no gain from accepting them.")
+			return finding("This run cannot show the gain from accepting stale reads, " +
+				"because none of the configurations that had stale reads could be ranked.")
 		}
 		if measured := slices.Concat(ranked, failing); len(keep(measured, overlaps)) == len(measured) {
 			return finding("To see what accepting stale reads would gain, also measure R=1 W=1.")
 		}
-		return finding("No configuration had a stale read in this run, so it shows no gain from accepting them.")
+		return finding("This run cannot show the gain from accepting stale reads, because no configuration had any.")
 	}
 	c := stale[0]
 	ratio := meanLatency(best) / meanLatency(c)
@@ -214,7 +215,7 @@ func staleClause(c *result.Cell) string {
 	case c.StaleReads != nil && c.StaleReads.Stale > 0:
 		return counts(*c.StaleReads) + " right after a write were stale"
 	case laterStale(c) > 0:
-		return "its later probes saw " + plural(laterStale(c), "stale read")
+		return "further staleness probes saw " + plural(laterStale(c), "stale read")
 	}
 	e := staleFault(c)
 	return counts(e.Availability.StaleReads) + " were stale during the " + clip(e.Name, 24)

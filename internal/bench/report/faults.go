@@ -71,7 +71,7 @@ func faultNote(run *result.Run) string {
 	if len(faults) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("Served means successful within %s. Requests went to all running nodes equally.",
+	return fmt.Sprintf("A request counts as served if it succeeded within %s. Requests were spread evenly over the running nodes.",
 		tickMicros(faults[0].seen[0].Deadline))
 }
 
@@ -219,8 +219,8 @@ func sloppyAdvice(run *result.Run, faults []fault) string {
 		case !slices.ContainsFunc(strict, observation.hadFailures):
 			return text
 		}
-		return text + " Strict quorums (sloppy_quorum=false) failed such requests instead."
+		return text + " With strict quorums (sloppy_quorum=false), requests that could not reach enough owners failed instead."
 	}
-	return "With more nodes than replicas, sloppy quorums (the default) can be stale even if R+W>N, during a network partition and until " +
-		"hints are delivered. To see that, use --local 5 --r 2 --w 2 --during partition."
+	return "If a cluster has more nodes than replicas, sloppy quorums (the default) can return stale reads even with R+W>N. This can " +
+		"happen from the start of a network partition until the hints are delivered. To see it, use --local 5 --r 2 --w 2 --during partition."
 }

@@ -115,7 +115,7 @@ func (d distributions) chart(kind string, shares, times axis) (c chart, ok bool)
 	}
 	return chart{ID: "distribution-" + slug(kind), title: "Latency of " + clip(kind, 16) + ", " + d.title,
 		sub: "latency (log scale) by percentile", keys: keys,
-		desc: fmt.Sprintf("Lines of %d configurations: time over the share of requests that took at most that long.", len(keys)),
+		desc: fmt.Sprintf("Lines of %s, which show the latency at each percentile.", plural(len(keys), "configuration")),
 		draw: func(on *drawing, top float64) float64 {
 			p := panel{on, times.room(), top + 6, on.wide - 6, top + 206, shares, times}
 			p.grid()

@@ -80,7 +80,7 @@ func TestPage(t *testing.T) {
 	}{
 		"sample": {sampleRun(), []string{"cartwheel bench --target 10.0.0.1:8098", "2026-03-14 09:26 UTC", "v0.4.0", "Xeon E-2388G", "8 cores", "32 GiB",
 			"fsync: acknowledged writes are on disk", "1,024 bytes", "zipfian", "closed loop: 64 clients", "get 50%, put 50%",
-			`<th scope="col" class="num">R&#43;W&gt;N</th>`, "214 of 2,000", "can be stale even if"}},
+			`<th scope="col" class="num">R&#43;W&gt;N</th>`, "214 of 2,000", "can return stale reads even with"}},
 		"faults":  {faultRun(), []string{"1: kill n2, 12 to 24 s", "the CPU time of n2 is unknown"}},
 		"classic": {classicRun(), []string{"<p>Fastest without stale reads: N=3 R=2 W=2", "writes served", "<code>--local 5</code> <code>--r 2</code>", "n1-n2 20 ms"}},
 		"large":   {largeRun(), []string{"12 timelines are drawn", "the JSON has the other 15", "The charts leave out 17 configurations"}},

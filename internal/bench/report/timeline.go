@@ -107,10 +107,10 @@ func timeline(c *result.Cell) chart {
 			follow(c, "p99", 1, func(p result.Point) float64 { return math.Log10(p.P99) }),
 		}, true},
 	}
-	sub := "operations/s and latency (log) over seconds"
+	sub := "operations/s and latency (log) over time"
 	if hasErrors(c) {
 		rows = append(rows, row{[]strand{follow(c, "errors/s", 7, func(p result.Point) float64 { return float64(p.Errors) / p.Seconds })}, false})
-		sub = "operations/s, latency (log), errors/s over seconds"
+		sub = "operations/s, latency (log), errors/s over time"
 	}
 	var keys []key
 	for _, r := range rows {

@@ -60,7 +60,7 @@ func tradeOffChart(run *result.Run) (chart, bool) {
 	}
 	return chart{ID: "latency-staleness", title: "Latency against stale reads", sub: sub, Wide: true, width: tradeOffWidth,
 		keys: []key{{"R+W>N", overlapMark.sign}, {"R+W≤N", noOverlapMark.sign}},
-		desc: fmt.Sprintf("Scatter plot of %d configurations. The summary table has the same figures.", len(cells)),
+		desc: fmt.Sprintf("Scatter plot of %s. The summary table has the same figures.", plural(len(cells), "configuration")),
 		draw: func(d *drawing, top float64) float64 {
 			p := panel{d, y.room(), top + 8, d.wide - 14, top + tradeOffHeight, x, y}
 			p.grid()

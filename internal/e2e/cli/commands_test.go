@@ -161,7 +161,7 @@ func (c commands) refusals(t *testing.T) {
 		c.expect(t, append(strings.Fields(args), "--type", "nope"), 1, "", unknown)
 	}
 	for _, args := range []string{"get wide grün --r 4", "get wide grün --context-only --r 4", "put wide grün v --w 4"} {
-		c.expect(t, strings.Fields(args), 1, "", "the node rejected the request: Specified w/dw/pw/node_confirms values invalid")
+		c.expect(t, strings.Fields(args), 1, "", "the node rejected the request: The quorum ")
 	}
 	c.expect(t, []string{"get", "wide", "never"}, 3, "", "was not found")
 	c.expect(t, []string{"get", "wide", "grün", "--vtag", "x"}, 3, "", "was not found")

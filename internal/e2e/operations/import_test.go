@@ -114,7 +114,7 @@ func importFailures(n loneNode, riak *riakStandIn, command string) {
 	n.says("put used mine v", 0)
 	n.says(command, 1, "5 keys in Riak, 1 in Cartwheel; 1 copied, 4 failed", "odd/large: ", "not valid UTF-8",
 		"is a Riak counter", "keeps only one value per key",
-		"used: allow_mult is false in Riak but true in Cartwheel", "1 of 2 buckets do not match Riak")
+		"used: allow_mult is false in Riak but true in Cartwheel", "the data does not match Riak in 1 of 2 buckets")
 	n.says(command+" --type maps", 1, "not imported: the bucket holds the Riak data type map")
 	n.says(command+" --bucket mistyped", 0, "Riak lists no keys in this bucket")
 	n.says(command+" --type none", 1, `has no bucket type "none"`)
