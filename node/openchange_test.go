@@ -115,7 +115,7 @@ func TestChangeWaitsForHintsForAJoiningMember(t *testing.T) {
 		if nodes[0].View().Ring.Settled() && nodes[1].copy("k").Missing() {
 			t.Fatal("the change has ended, and an acknowledged write is on one disk only")
 		}
-		wantIn(t, nodes[0].want(http.StatusOK, "GET", "/cluster/change", ""), "hints for joining members")
+		wantIn(t, nodes[0].want(http.StatusOK, "GET", "/cluster/change", ""), "hints to deliver to joining members")
 		disks["n2"].Store(1 << 30)
 		p.await("the end of the change", func() bool { return nodes[0].View().Ring.Settled() })
 		nodes[0].stop()

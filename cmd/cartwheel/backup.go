@@ -99,7 +99,7 @@ See docs/operate/backup.md.`,
 			})
 			finished := err == nil || errors.Is(err, codeError(exitPartial))
 			if c := j.Progress().Counts; finished && c[backup.Deleted]+c[backup.Reaped] > 0 {
-				warn(cmd.ErrOrStderr(), `the keys listed as "deleted" or "reaped" were not restored, because they count as deleted after the backup; `+
+				warn(cmd.ErrOrStderr(), `the keys listed as "deleted" or "reaped" were not restored, because they may have been deleted on purpose; `+
 					"use --revive to bring them back")
 			}
 			return err
