@@ -202,7 +202,7 @@ func describeList(e *client.ListError) errorMessage {
 		why, advice = "the request timed out", "increase --timeout"
 	}
 	if e.Names == 0 {
-		return errorMessage{problem: "nothing could be listed: " + why, advice: advice}
+		return errorMessage{problem: "the list is incomplete: " + why, advice: advice}
 	}
 	return errorMessage{problem: fmt.Sprintf("the list is incomplete after %s: %s", plural(e.Names, "name"), why), advice: advice}
 }
@@ -243,5 +243,5 @@ var packageNames = regexp.MustCompile(`(^|\n|[:;,] |\()` +
 
 // plain returns an error's text without the names of the packages it came from, on one line.
 func plain(err error) string {
-	return strings.ReplaceAll(packageNames.ReplaceAllString(err.Error(), "$1"), "\n", "; ")
+	return strings.NewReplacer("?\n", "? ", "\n", "; ").Replace(packageNames.ReplaceAllString(err.Error(), "$1"))
 }

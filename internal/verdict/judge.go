@@ -84,7 +84,7 @@ func (j *judge) member(m Member) {
 	switch {
 	case !m.Alive:
 		f.Kind, f.What = Away, j.condition(m, "down")
-		f.Do = "start the node, and it will catch up automatically"
+		f.Do = `start the node, and it will catch up automatically; if it is lost, replace it with "cartwheel serve --replace"`
 		j.waits[m.Name] = "when it is up again"
 		j.add(j.withRefusal(f, "", m.Name))
 		return
