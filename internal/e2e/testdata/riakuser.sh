@@ -126,7 +126,7 @@ curl -si $R/buckets/sib/keys/k
 # => merged
 curl -si -X PUT $R/buckets/sib/keys/k -H 'X-Riak-Vclock: a85hYGBgzGDKBVIszMk55zKYEhnzWBlKIniO8mUBAA==' -H 'Content-Type: text/plain' -d 'with the clock of another store'
 # => HTTP/1.1 400 Bad Request
-# => X-Riak-Vclock is damaged
+# => X-Riak-Vclock is corrupt
 
 # Deletes, with and without what the reader saw.
 OLD=$(vclock $R/buckets/sib/keys/k)

@@ -105,7 +105,7 @@ func TestReadmeBenchmark(t *testing.T) {
 	// The README shows real output, so it must have the same headings and notes.
 	for line := range strings.Lines(output) {
 		words := strings.Join(strings.Fields(line), " ")
-		if !strings.ContainsAny(words, "=") && !strings.HasPrefix(line, " ") && !strings.HasPrefix(line, "-") && !strings.HasPrefix(words, "Served") &&
+		if !strings.ContainsAny(words, "=") && !strings.HasPrefix(line, " ") && !strings.HasPrefix(line, "-") && !strings.HasPrefix(words, "A request counts as served") &&
 			!strings.Contains(strings.Join(strings.Fields(readme), " "), words) {
 			t.Errorf("the README's output lacks the line %q", line)
 		}
