@@ -234,7 +234,7 @@ done
 # => 501 501 501 501 501 501 501 404
 curl -si -X POST $R/mapred -H 'Content-Type: application/json' -d '{"inputs":"test","query":[]}'
 # => HTTP/1.1 501 Not Implemented
-# => there is no map/reduce here
+# => MapReduce is not supported
 curl -si -X PATCH $R/riak/test/doc -d x
 # => HTTP/1.1 501 Not Implemented
 curl -si -X DELETE $R/riak/test
