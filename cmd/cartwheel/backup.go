@@ -168,8 +168,10 @@ func runBackupJob(cmd *cobra.Command, remote *remote, j *job.Job, text func(job.
 	err = run()
 	stop()
 	_, partial := errors.AsType[*job.PartialError](err)
-	if p := j.Progress(); err == nil || partial {
-		warn(stderr, "%s, in %v", text(p), time.Since(began).Round(10*time.Millisecond))
+	if p, took := j.Progress(), time.Since(began).Round(10*time.Millisecond); err == nil {
+		warn(stderr, "%s, in %v", text(p), took)
+	} else if partial {
+		warn(stderr, "%s, in %v, but with gaps", text(p), took)
 	} else if p.Objects > 0 {
 		warn(stderr, "%s; the %s is incomplete", text(p), cmd.Name())
 	}

@@ -1,7 +1,10 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
+	"io"
+	"maps"
 	"strings"
 
 	"cartwheel/client"
@@ -56,7 +59,12 @@ See docs/reference/bucket-properties.md.`,
 					return usagef("unknown property %s; %s", printable(unknown[0]), suggestProperty(unknown[0], now))
 				}
 				if len(change) > 0 {
-					return c.SetProperties(cmd.Context(), bucket, change)
+					if err := c.SetProperties(cmd.Context(), bucket, change); err != nil {
+						return err
+					}
+					maps.Copy(now, change)
+					warnOfImpossibleQuorums(cmd.ErrOrStderr(), now)
+					return nil
 				}
 				if asJSON {
 					return printJSON(cmd.OutOrStdout(), map[string]any{"props": now})
@@ -69,6 +77,22 @@ See docs/reference/bucket-properties.md.`,
 	cmd.Flags().BoolVar(&reset, "reset", false, "reset all properties to those of the bucket type")
 	addJSONFlag(cmd, &asJSON)
 	return cmd
+}
+
+// warnOfImpossibleQuorums reports each quorum of a bucket that is larger than its n_val. Nodes accept such properties, so
+// that they can be changed in any order, but they reject the requests that use them.
+func warnOfImpossibleQuorums(w io.Writer, properties map[string]any) {
+	number := func(name string) (n int, ok bool) {
+		encoded, err := json.Marshal(properties[name])
+		ok = err == nil && json.Unmarshal(encoded, &n) == nil // A word such as "quorum" is not a number, and always fits.
+		return n, ok
+	}
+	replicas, known := number("n_val")
+	for _, name := range []string{"r", "w", "rw", "dw", "pr", "pw", "node_confirms"} {
+		if quorum, ok := number(name); ok && known && quorum > replicas {
+			warn(w, "warning: %s=%d is larger than the bucket's n_val=%d, so requests that use it will fail", name, quorum, replicas)
+		}
+	}
 }
 
 // propertySynonyms maps the names that the Dynamo paper, other databases and "cartwheel bench" use to bucket properties.

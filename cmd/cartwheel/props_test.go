@@ -103,3 +103,13 @@ func TestPropsShowsWhetherDWIsSet(t *testing.T) {
 		}
 	}
 }
+
+func TestPropsWarnsOfAQuorumAboveN(t *testing.T) {
+	propsServer(t)
+	for args, wantWarning := range map[string]bool{"w=9": true, "w=3": false, "w=all": false, "w=5 n_val=5": false} {
+		got := cartwheel(t, "", append([]string{"props", "b"}, strings.Fields(args)...)...)
+		if got.code != 0 || strings.Contains(got.stderr, "is larger than the bucket's n_val=3") != wantWarning {
+			t.Errorf("%s: %+v, want a warning: %t", args, got, wantWarning)
+		}
+	}
+}

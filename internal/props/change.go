@@ -132,7 +132,7 @@ func normalizeRaw(k kind, raw []byte) (stored json.RawMessage, problem string) {
 	dec.UseNumber()
 	var v any
 	if err := dec.Decode(&v); err != nil {
-		panic("props: cannot decode a value that was decoded before: " + err.Error())
+		panic("props: internal error: a validated property is not valid JSON: " + err.Error())
 	}
 	return normalize(k, v)
 }

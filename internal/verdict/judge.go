@@ -23,6 +23,7 @@ func Judge(c Cluster) Verdict {
 	for _, m := range j.Members {
 		j.member(m)
 	}
+	j.noteLostQuorum()
 	j.clocks()
 	j.defaults()
 	j.tokens()
@@ -120,7 +121,7 @@ func (j *judge) member(m Member) {
 			Do:   "enlarge its disk or free up space until more than " + size(2*r.FloorBytes+headroom) + " is available"})
 	}
 	if r.Unsure > 0 && !m.Joining { // a new member has lost nothing
-		do := "no action is needed, because anti-entropy restores any missing writes from the other replicas"
+		do := j.unlessPaused("no action is needed, because anti-entropy restores any missing writes from the other replicas")
 		if gone := j.gone(); gone != "" {
 			do = "start " + gone + ", because recovery needs every replica of a partition"
 		}
@@ -128,13 +129,31 @@ func (j *judge) member(m Member) {
 			What: fmt.Sprintf("%s is recovering %s and does not serve reads for that data yet", m.Name, partitions(r.Unsure))})
 	}
 	if r.Strays > 0 {
-		do := "no action is needed, because the node transfers misplaced records to their owners"
+		do := j.unlessPaused("no action is needed, because the node transfers misplaced records to their owners")
 		if r.StraysWait != "" {
 			do = "the transfer to the owners is delayed: " + r.StraysWait
 		}
 		j.add(Finding{State: Mending, Kind: Strays, Member: m.Name, Do: do,
 			What: fmt.Sprintf("%s has %s to hand off, from partitions that it does not own", m.Name, count(r.Strays, "misplaced record"))})
 	}
+}
+
+// noteLostQuorum extends the first finding about a member that is down if the other members cannot form a quorum, even
+// with fallback nodes.
+func (j *judge) noteLostQuorum() {
+	up := len(slices.DeleteFunc(slices.Clone(j.Members), func(m Member) bool { return !m.Alive }))
+	first := slices.IndexFunc(j.findings, func(f Finding) bool { return f.Kind == Away })
+	if first >= 0 && up <= min(j.N, len(j.Members))/2 {
+		j.findings[first].What += fmt.Sprintf(", and requests with the default quorums fail with only %d of %d members up", up, len(j.Members))
+	}
+}
+
+// unlessPaused returns the advice for a repair that needs no action, unless an operator has paused all repair.
+func (j *judge) unlessPaused(advice string) string {
+	if j.Paused {
+		return "this continues when repair is resumed"
+	}
+	return advice
 }
 
 // changing says who comes and goes, and who holds the change up. all includes the members that were given up.
@@ -295,7 +314,7 @@ func (j *judge) behind() {
 		if len(lacks) == 0 || j.dead[owner] {
 			continue
 		}
-		do := "no action is needed, because the other nodes send the missing writes automatically"
+		do := j.unlessPaused("no action is needed, because the other nodes send the missing writes automatically")
 		if until := j.waits[owner]; until != "" {
 			do = "it will catch up " + until
 		} else if why[owner] != "" {
@@ -319,7 +338,7 @@ func (j *judge) comparing() {
 	}
 	if most > 0 {
 		j.add(Finding{State: Mending, Kind: Comparing,
-			Do:   "no action is needed; verification takes seconds, or minutes for a large data set",
+			Do:   j.unlessPaused("no action is needed; verification takes seconds, or minutes for a large data set"),
 			What: "anti-entropy has not verified " + partitions(most) + " since a node went down or came up, so some replicas may be out of date"})
 	}
 }

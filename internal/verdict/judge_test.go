@@ -34,6 +34,13 @@ func TestJudge(t *testing.T) {
 		{"a disk whose free space is not known", func(_ *Cluster, _, n2, _ *Member) { n2.Report.FreeBytes = -1 }, Well, nil},
 		{"away", func(_ *Cluster, _, _, n3 *Member) { n3.Alive, n3.Since = false, ago(3*time.Minute) }, Trouble,
 			[]string{"away: n3 has been down for 3 min (since 2026-03-01 11:57:00 UTC); start the node"}},
+		{"one of three is down", func(c *Cluster, _, _, n3 *Member) { c.N, n3.Alive, n3.Since = 3, false, time.Time{} }, Trouble,
+			[]string{"away: n3 is down; start"}},
+		{"two of three are down", func(c *Cluster, _, n2, n3 *Member) {
+			c.N, n2.Alive, n2.Since, n3.Alive, n3.Since = 3, false, time.Time{}, false, time.Time{}
+		}, Trouble, []string{"away: n2 is down, and requests with the default quorums fail with only 1 of 3 members up; start", "away: n3 is down; start"}},
+		{"paused repair needs an operator", func(c *Cluster, _, n2, _ *Member) { c.Paused, n2.Report.Unsure = true, 1 }, Trouble,
+			[]string{"paused: rebalancing and repair are paused", "unsure: n2 is recovering 1 partition and does not serve reads for that data yet; this continues when"}},
 		{"away since before the judge started", func(_ *Cluster, _, _, n3 *Member) { n3.Alive, n3.Unseen, n3.Since = false, true, ago(50*time.Hour) }, Trouble,
 			[]string{"away: n3 has been down for at least 2 days (since"}},
 		{"down for less than a second", func(_ *Cluster, _, _, n3 *Member) { n3.Alive, n3.Unseen, n3.Since = false, true, ago(time.Millisecond) }, Trouble,

@@ -36,7 +36,7 @@ func cartwheel(name string, n nodes) *system {
 				"(allow_mult=false); no leader, any node accepts writes"},
 			{getQuorum, "GET R=2", "newest of 2 of 3 replicas: with W=2 sees every acknowledged write, unless a fallback node " +
 				"replaced an owner; not linearizable"},
-			{getOne, "GET R=1", "the value of one replica, which may be stale"},
+			{getOne, "GET R=1", "reads from one replica, so the value may be stale"},
 		},
 		start: n.start,
 	}

@@ -25,7 +25,7 @@ func etcd(name string, shared bool) *system {
 		ops: []op{
 			{put, "put", "fsynced in the raft log of 2 of 3 members and applied; linearizable, one order for all keys; needs a leader"},
 			{getQuorum, "get (linearizable)", "linearizable: a majority has confirmed that nothing newer is committed"},
-			{getOne, "get (serializable)", "the value of one member, which may be stale"},
+			{getOne, "get (serializable)", "reads from one member, so the value may be stale"},
 		},
 		start: func(ctx context.Context, c *cluster) error { return startEtcd(ctx, c, shared) },
 	}
