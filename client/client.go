@@ -13,6 +13,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"cartwheel/internal/hostaddr"
 )
 
 // Defaults of Config.
@@ -158,10 +160,15 @@ func (c *Client) Close() {
 // newTransport returns a pooled transport. Values arrive as they were stored: no transparent
 // decompression.
 func newTransport(security *tls.Config) *http.Transport {
-	dialer := &net.Dialer{Timeout: dialTimeout, KeepAlive: 30 * time.Second}
+	dialer := &net.Dialer{KeepAlive: 30 * time.Second}
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		return hostaddr.Lookup(nil).Dial(ctx, network, addr, dialer.DialContext)
+	}
 	return &http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
-		DialContext:           dialer.DialContext,
+		DialContext:           dial,
 		MaxIdleConns:          0, // no limit beyond the one per endpoint
 		MaxIdleConnsPerHost:   maxIdlePerEndpoint,
 		IdleConnTimeout:       idleTimeout,

@@ -2,38 +2,86 @@ package gossip
 
 import (
 	"context"
-	"fmt"
-	"net"
+	"maps"
 	"net/netip"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"cartwheel/internal/hostaddr"
 )
 
-// Resolve returns the IP address and port of a host:port, IPv4 before IPv6.
+// Resolve returns one IP address and port of a host:port. It prefers routable addresses to link-local and loopback addresses,
+// and IPv4 to IPv6.
 func Resolve(ctx context.Context, addr string) (netip.AddrPort, error) {
-	host, service, err := net.SplitHostPort(addr)
+	return resolve(ctx, nil, addr)
+}
+
+func resolve(ctx context.Context, lookup hostaddr.Lookup, addr string) (netip.AddrPort, error) {
+	addrs, err := lookup.Advertisable(ctx, addr)
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
-	port, err := net.DefaultResolver.LookupPort(ctx, "tcp", service)
+	return addrs[0], nil
+}
+
+// route returns the address to which traffic for a member is sent.
+//
+// memberlist spreads IP addresses, so each member resolves its own advertised name. Debian and Ubuntu map a machine's name to
+// 127.0.1.1, which on any other machine leads to that machine itself. If a member announces a loopback address for a name, this
+// node therefore uses the address that the name has here.
+func (g *Gossip) route(to memberlist.Address) string {
+	if !hostaddr.IsLoopback(to.Addr) {
+		return to.Addr
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if addr, ok := g.mu.routes[to.Name]; ok {
+		return addr.String()
+	}
+	return to.Addr
+}
+
+// routeLoop resolves the names that route needs, so that sending a packet never waits for a name server.
+func (g *Gossip) routeLoop() {
+	tick := time.NewTicker(g.cfg.RejoinEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-g.ctx.Done():
+			return
+		case <-g.reroute:
+		case <-tick.C:
+		}
+		names := map[string]string{}
+		g.mu.Lock()
+		for uuid, s := range g.mu.seen {
+			if s.loopbackName && uuid != g.cfg.Self.UUID {
+				names[uuid] = s.meta.Peer
+			}
+		}
+		maps.DeleteFunc(g.mu.routes, func(uuid string, _ netip.AddrPort) bool { return names[uuid] == "" })
+		g.mu.Unlock()
+		for uuid, name := range names {
+			g.updateRoute(uuid, name)
+		}
+	}
+}
+
+// updateRoute resolves the name of a member. If the lookup fails, the previous address stays in use.
+func (g *Gossip) updateRoute(uuid, name string) {
+	ctx, cancel := context.WithTimeout(g.ctx, ioTimeout)
+	defer cancel()
+	addr, err := resolve(ctx, g.cfg.Lookup, name)
 	if err != nil {
-		return netip.AddrPort{}, err
+		g.cfg.Logger.Debug("could not resolve the name of a member", "addr", name, "err", err)
+		return
 	}
-	var ips []netip.Addr
-	if ip, err := netip.ParseAddr(host); err == nil {
-		ips = []netip.Addr{ip}
-	} else if host != "" {
-		if ips, err = net.DefaultResolver.LookupNetIP(ctx, "ip", host); err != nil {
-			return netip.AddrPort{}, err
-		}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if addr.Addr().IsLoopback() {
+		delete(g.mu.routes, uuid) // The member is on this machine, and knows best which loopback address it listens on.
+	} else {
+		g.mu.routes[uuid] = addr
 	}
-	var found netip.Addr
-	for _, ip := range ips {
-		// Unmap makes 10.0.0.1 of ::ffff:10.0.0.1, which is IPv4 as well.
-		if ip = ip.Unmap(); !found.IsValid() || ip.Is4() && !found.Is4() {
-			found = ip
-		}
-	}
-	if !found.IsValid() || found.IsUnspecified() || port == 0 {
-		return netip.AddrPort{}, fmt.Errorf("the address must have a host and port that other nodes can reach, got %q", addr)
-	}
-	return netip.AddrPortFrom(found, uint16(port)), nil
 }

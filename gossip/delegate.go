@@ -7,12 +7,15 @@ import (
 	"strconv"
 
 	"github.com/hashicorp/memberlist"
+
+	"cartwheel/internal/hostaddr"
 )
 
 // sighting is the last that memberlist said of a member.
 type sighting struct {
-	meta  metadata
-	alive bool
+	meta         metadata
+	alive        bool
+	loopbackName bool // the member advertises a name, and announces a loopback address for it
 }
 
 // metadata is what a node says of itself in gossip. Its JSON must fit into
@@ -97,7 +100,10 @@ func (d *delegate) note(n *memberlist.Node, alive bool) {
 		if err != nil {
 			meta = old.meta
 		}
-		g.mu.seen[n.Name] = sighting{meta, alive}
+		s := sighting{meta, alive, n.Addr.IsLoopback() && hostaddr.IsName(meta.Peer)}
+		if g.mu.seen[n.Name] = s; s.loopbackName && (!old.loopbackName || !old.alive) {
+			poke(g.reroute)
+		}
 		if alive {
 			// It was found, so nobody has to look for it elsewhere.
 			delete(g.mu.moved, n.Name)

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/hostaddr"
 	"cartwheel/ring"
 )
 
@@ -45,15 +46,16 @@ type Document interface {
 }
 
 // Config says how a [Gossip] works. Durations of zero mean the default given with them; the
-// other fields are required, except Address, Settings, Documents, Changed, Conflict and Logger. The functions
+// other fields are required, except Address, Lookup, Settings, Documents, Changed, Conflict and Logger. The functions
 // must not block, Call excepted.
 type Config struct {
 	Self        cluster.Node
-	Address     netip.AddrPort // of Self.Peer; zero: Start looks it up
-	Cluster     string         // uuid; memberlist's label
-	Roster      []ring.Member  // members of the ring document; see SetRoster
-	Seeds       []string       // further addresses to find members at, while any is not alive
-	Settings    string         // a letter or two on what all nodes should have alike; not told beside very long names
+	Address     netip.AddrPort  // of Self.Peer; zero: Start looks it up
+	Lookup      hostaddr.Lookup // resolves names; nil: the system's resolver
+	Cluster     string          // uuid; memberlist's label
+	Roster      []ring.Member   // members of the ring document; see SetRoster
+	Seeds       []string        // further addresses to find members at, while any is not alive
+	Settings    string          // a letter or two on what all nodes should have alike; not told beside very long names
 	RingVersion func() uint64
 	Wire        Wire
 	Store       Store
@@ -76,6 +78,8 @@ const (
 	claimTimeout = 2 * time.Second
 	// ioTimeout bounds a dial of memberlist and, separately, the exchange that follows.
 	ioTimeout = 2 * time.Second
+	// maxJoins bounds the concurrent attempts to reach members. Further attempts wait.
+	maxJoins = 8
 	// reclaimAfter is how long a member must have been dead before its uuid is believed from
 	// another address. Two processes with one data directory are found in other ways, so a
 	// member that has moved need not wait.
@@ -128,15 +132,17 @@ type Gossip struct {
 
 	view     chan struct{} // a token: sightings or this node's state changed
 	news     chan struct{} // a token, after view's: there may be something to publish, save or pull
+	reroute  chan struct{} // a token: a member has announced a loopback address for its name
 	publish  atomic.Bool   // this node's metadata changed
 	toldDown atomic.Bool   // the state of the store in the metadata that memberlist has taken last
 
 	mu struct {
 		sync.Mutex
 		roster []ring.Member
-		seen   map[string]sighting // by uuid, for each of the roster, and for some strangers: see maxStrangers
-		moved  map[string]string   // by uuid: another address that a member was named at; memberlist refuses it while the old one is not dead
-		claims map[string]bool     // addresses that this node's own uuid was named at, to be verified
+		seen   map[string]sighting       // by uuid, for each of the roster, and for some strangers: see maxStrangers
+		moved  map[string]string         // by uuid: another address that a member was named at; memberlist refuses it while the old one is not dead
+		claims map[string]bool           // addresses that this node's own uuid was named at, to be verified
+		routes map[string]netip.AddrPort // by uuid: see route
 	}
 	had     history
 	unknown map[pullKey]time.Time // since when a member shows what no push has brought; the sync loop's own
@@ -174,7 +180,7 @@ func New(cfg Config) (*Gossip, error) {
 		return nil, fmt.Errorf("gossip: the node's addresses need %d bytes of gossip metadata, but the limit is %d; use shorter addresses",
 			n, memberlist.MetaMaxSize)
 	}
-	g.introduced = make(chan struct{})
+	g.introduced, g.reroute, g.mu.routes = make(chan struct{}), make(chan struct{}, 1), map[string]netip.AddrPort{}
 	g.mu.seen, g.mu.moved, g.mu.claims = map[string]sighting{}, map[string]string{}, map[string]bool{}
 	g.setRoster(cfg.Roster)
 	g.loadRoster()
@@ -194,11 +200,11 @@ func (g *Gossip) Start() error {
 	addr := g.cfg.Address
 	if !addr.IsValid() {
 		var err error
-		if addr, err = Resolve(g.ctx, g.cfg.Self.Peer); err != nil {
+		if addr, err = resolve(g.ctx, g.cfg.Lookup, g.cfg.Self.Peer); err != nil {
 			return fmt.Errorf("gossip: resolve the advertised address: %w", err)
 		}
 	}
-	wire := newAdapter(g.cfg.Wire, addr)
+	wire := newAdapter(g.cfg.Wire, addr, g.route)
 	c := memberlist.DefaultLANConfig()
 	c.Name = g.cfg.Self.UUID
 	c.Label = g.cfg.Cluster
@@ -222,6 +228,7 @@ func (g *Gossip) Start() error {
 	firstJoin := make(chan struct{})
 	g.wg.Go(func() { g.viewLoop(firstJoin) })
 	g.wg.Go(func() { g.syncLoop(list) })
+	g.wg.Go(g.routeLoop)
 	g.wg.Go(func() { g.rejoinLoop(list, sync.OnceFunc(func() { close(firstJoin) })) })
 	return nil
 }

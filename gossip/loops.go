@@ -75,15 +75,8 @@ func (g *Gossip) rejoinLoop(list *memberlist.Memberlist, joined func()) {
 		case <-wait.C:
 		}
 		g.verifyClaims()
-		for _, addr := range g.missing() {
-			if g.ctx.Err() != nil {
-				return
-			}
-			if err := g.join(list, addr); err != nil {
-				g.cfg.Logger.Debug("could not reach a member", "addr", addr, "err", err)
-				continue
-			}
-			joined()
+		if g.joinAll(list, g.missing(), joined); g.ctx.Err() != nil {
+			return
 		}
 		joined()
 		wait.Reset(jitter(g.cfg.RejoinEvery))
@@ -113,12 +106,33 @@ func (g *Gossip) missing() (addrs []string) {
 	return slices.DeleteFunc(addrs, func(a string) bool { return a == "" || a == g.cfg.Self.Peer })
 }
 
+// joinAll exchanges member lists with every address of addrs, and calls joined after each success. The attempts overlap, so
+// that dead addresses do not delay the live ones.
+func (g *Gossip) joinAll(list *memberlist.Memberlist, addrs []string, joined func()) {
+	slots := make(chan struct{}, maxJoins)
+	g.cfg.Lookup.Each(g.ctx, addrs, func(addr string, err error) {
+		if err == nil {
+			slots <- struct{}{}
+			err = g.join(list, addr)
+			<-slots
+		}
+		if err != nil {
+			g.cfg.Logger.Debug("could not reach a member", "addr", addr, "err", err)
+			return
+		}
+		joined()
+	})
+}
+
 func (g *Gossip) join(list *memberlist.Memberlist, addr string) error {
-	a, err := Resolve(g.ctx, addr)
+	if err := g.ctx.Err(); err != nil {
+		return err
+	}
+	// memberlist would resolve a name, including localhost, in its own way.
+	a, err := resolve(g.ctx, g.cfg.Lookup, addr)
 	if err != nil {
 		return err
 	}
-	// An address, never a name: memberlist would ask name servers in ways of its own.
 	_, err = list.Join([]string{a.String()})
 	return err
 }

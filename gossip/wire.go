@@ -16,6 +16,7 @@ import (
 type adapter struct {
 	wire    Wire
 	self    netip.AddrPort
+	route   func(memberlist.Address) string // see Gossip.route
 	packets chan *memberlist.Packet
 	reader  sync.WaitGroup
 	closed  chan struct{}
@@ -28,8 +29,8 @@ var _ memberlist.NodeAwareTransport = (*adapter)(nil)
 // dropped, as a full socket buffer would.
 const packetQueue = 256
 
-func newAdapter(w Wire, self netip.AddrPort) *adapter {
-	a := &adapter{wire: w, self: self, packets: make(chan *memberlist.Packet, packetQueue), closed: make(chan struct{})}
+func newAdapter(w Wire, self netip.AddrPort, route func(memberlist.Address) string) *adapter {
+	a := &adapter{wire: w, self: self, route: route, packets: make(chan *memberlist.Packet, packetQueue), closed: make(chan struct{})}
 	_ = w.Packets().SetReadDeadline(time.Time{}) // an error shows in the first read
 	a.reader.Go(a.read)
 	return a
@@ -82,7 +83,7 @@ func (a *adapter) WriteTo(b []byte, addr string) (time.Time, error) {
 }
 
 func (a *adapter) WriteToAddress(b []byte, addr memberlist.Address) (time.Time, error) {
-	return a.WriteTo(b, addr.Addr)
+	return a.WriteTo(b, a.route(addr))
 }
 
 func (a *adapter) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
@@ -90,7 +91,7 @@ func (a *adapter) DialTimeout(addr string, timeout time.Duration) (net.Conn, err
 }
 
 func (a *adapter) DialAddressTimeout(addr memberlist.Address, timeout time.Duration) (net.Conn, error) {
-	return a.wire.Dial(addr.Addr, timeout)
+	return a.wire.Dial(a.route(addr), timeout)
 }
 
 // Shutdown ends the reader. The port itself belongs to the transport and stays open.

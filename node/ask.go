@@ -58,6 +58,8 @@ func (n *Node) ask(ctx context.Context, uuid, addr string, kind cluster.Kind, pa
 			return nil, fmt.Errorf("%w (the other process listens at %s)", cluster.ErrDuplicate, addr)
 		case errors.Is(r.err, transport.ErrSelf):
 			return nil, cluster.ErrSelf
+		case errors.Is(r.err, transport.ErrNotPeer):
+			return nil, notPeerError{r.err}
 		case r.err != nil:
 			return nil, r.err
 		case r.resp.Status == transport.StatusError:
@@ -72,6 +74,11 @@ func (n *Node) ask(ctx context.Context, uuid, addr string, kind cluster.Kind, pa
 		return r.resp.Payload, nil
 	}
 }
+
+// notPeerError makes a transport.ErrNotPeer also match cluster.ErrNotPeer, and keeps its text.
+type notPeerError struct{ error }
+
+func (e notPeerError) Unwrap() []error { return []error{e.error, cluster.ErrNotPeer} }
 
 // ringVersion returns the version of the ring that this node has, 0 before it is known.
 func (n *Node) ringVersion() uint64 {

@@ -65,32 +65,40 @@ func (n *Node) fetchMetadata(ctx context.Context, members map[string]string) {
 		addrs = append(addrs, addr)
 	}
 	before := n.props.Digest()
-	n.fetchDocuments(ctx, addrs, "ring", "props", lossDocument)
+	n.fetchDocuments(ctx, nil, addrs, "ring", "props", lossDocument)
 	if n.props.Digest() != before {
 		n.gossip.Load().Publish()
 	}
 }
 
-// fetchDocuments asks the nodes at these addresses for documents, and merges the responses. It
-// returns the names of the documents that at least one node has supplied.
-func (n *Node) fetchDocuments(ctx context.Context, addrs []string, names ...string) (fetched []string) {
+// fetchDocuments asks members, and the nodes at every address of the seeds, for documents, and merges the responses.
+// It returns the names of the documents that at least one node has supplied.
+func (n *Node) fetchDocuments(ctx context.Context, seeds, members []string, names ...string) (fetched []string) {
 	documents, supplied := n.documents(), make([]atomic.Bool, len(names))
-	var fetching sync.WaitGroup
-	for _, addr := range slices.Compact(slices.Sorted(slices.Values(addrs))) {
-		fetching.Go(func() {
-			for i, name := range names {
-				data, err := n.call(ctx, addr, cluster.KindDocument, []byte(name))
-				if err == nil {
-					err = documents[name].Merge(data)
-				}
-				if err != nil {
-					n.log.Debug("could not fetch cluster metadata", "document", name, "address", addr, "err", err)
-					continue
-				}
-				supplied[i].Store(true)
+	fetch := func(addr string) {
+		for i, name := range names {
+			data, err := n.call(ctx, addr, cluster.KindDocument, []byte(name))
+			if err == nil {
+				err = documents[name].Merge(data)
 			}
-		})
+			if err != nil {
+				n.log.Debug("could not fetch cluster metadata", "document", name, "address", addr, "err", err)
+				continue
+			}
+			supplied[i].Store(true)
+		}
 	}
+	var fetching sync.WaitGroup
+	for _, addr := range slices.Compact(slices.Sorted(slices.Values(members))) {
+		fetching.Go(func() { fetch(addr) })
+	}
+	n.cfg.Lookup.Each(ctx, seeds, func(addr string, err error) {
+		if err != nil {
+			n.log.Debug("could not resolve a --join address", "address", addr, "err", err)
+		} else if !slices.Contains(members, addr) {
+			fetch(addr)
+		}
+	})
 	fetching.Wait()
 	for i, name := range names {
 		if supplied[i].Load() {
@@ -112,7 +120,7 @@ func (n *Node) fetchBeforeServing(ctx context.Context, doc ring.Document) (reach
 	mustFetch := joining && (doc.Invites() || n.inventory.previous == nil || len(n.inventory.previous.Ring) == 0)
 	for {
 		within, cancel := context.WithTimeout(ctx, patience)
-		fetched := n.fetchDocuments(within, n.whereOthersAre(doc), "props", lossDocument)
+		fetched := n.fetchDocuments(within, n.cfg.Join, n.whereOthersAre(doc), "props", lossDocument)
 		cancel()
 		if ctx.Err() != nil {
 			return false, ctx.Err()
@@ -160,7 +168,8 @@ func (n *Node) reportLostMetadata(fetched []string) {
 // whereOthersAre returns addresses at which other members may be. The ring has the addresses that the
 // members had when they joined.
 func (n *Node) whereOthersAre(doc ring.Document) []string {
-	addrs, last := slices.Clone(n.cfg.Join), gossip.LastAddresses(n.dir)
+	var addrs []string
+	last := gossip.LastAddresses(n.dir)
 	for _, m := range living(doc.Members) {
 		if m.UUID != n.self.UUID {
 			addrs = append(addrs, cmp.Or(last[m.UUID], m.Peer))

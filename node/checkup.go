@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"cartwheel/gossip"
 	"cartwheel/internal/datadir"
 	"cartwheel/internal/transport"
 	"cartwheel/internal/verdict"
@@ -49,7 +48,7 @@ func (n *Node) checkUp(ctx context.Context) {
 		for _, m := range (*status)(n).Status().Members {
 			addresses = append(addresses, m.Peer)
 		}
-		n.checked.Store(&checkup{commit, unresolved(ctx, addresses, gossip.Resolve)})
+		n.checked.Store(&checkup{commit, unresolved(ctx, addresses, n.cfg.Lookup.Advertisable)})
 		select {
 		case <-ctx.Done():
 			return
@@ -59,7 +58,7 @@ func (n *Node) checkUp(ctx context.Context) {
 }
 
 // unresolved returns the addresses with a name that lookup does not find. It sorts addresses.
-func unresolved(ctx context.Context, addresses []string, lookup func(context.Context, string) (netip.AddrPort, error)) (failed []string) {
+func unresolved(ctx context.Context, addresses []string, lookup func(context.Context, string) ([]netip.AddrPort, error)) (failed []string) {
 	slices.Sort(addresses)
 	for _, addr := range slices.Compact(addresses) {
 		if host := hostOf(addr); host == "" || net.ParseIP(host) != nil || len(failed) == maxUnresolved {

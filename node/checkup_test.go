@@ -10,11 +10,11 @@ import (
 
 func TestUnresolved(t *testing.T) {
 	var asked []string
-	lookup := func(_ context.Context, addr string) (netip.AddrPort, error) {
+	lookup := func(_ context.Context, addr string) ([]netip.AddrPort, error) {
 		if asked = append(asked, addr); addr == "gone:1" {
-			return netip.AddrPort{}, errors.New("no such host")
+			return nil, errors.New("no such host")
 		}
-		return netip.AddrPort{}, nil
+		return nil, nil
 	}
 	failed := unresolved(t.Context(), []string{"gone:1", "10.0.0.1:1", "", "[::1]:1", "here:1", "gone:1"}, lookup)
 	if !slices.Equal(failed, []string{"gone:1"}) || !slices.Equal(asked, []string{"gone:1", "here:1"}) {

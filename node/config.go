@@ -13,6 +13,7 @@ import (
 	"cartwheel/hintedhandoff"
 	"cartwheel/internal/access"
 	"cartwheel/internal/certs"
+	"cartwheel/internal/hostaddr"
 	"cartwheel/internal/pace"
 	"cartwheel/internal/replica"
 	"cartwheel/internal/tracing"
@@ -67,6 +68,7 @@ type Config struct {
 
 	// For simulated clusters and tests.
 	Network transport.Network // sockets
+	Lookup  hostaddr.Lookup   // of seeds and advertised names; the system's resolver
 	Storage storage.Config    // sizes; its Dir, Durability, Run and Logger are the node's
 	Gossip  gossip.Config     // intervals; everything else is the node's
 	Quorum  quorum.Config

@@ -6,6 +6,8 @@ import (
 	"net"
 	"syscall"
 	"time"
+
+	"cartwheel/internal/hostaddr"
 )
 
 // AwaitAddresses waits until the addresses to listen on belong to this machine, or until ctx ends. A machine that boots
@@ -41,4 +43,25 @@ func (c Config) noAddressYet(addr string) error {
 		return err
 	}
 	return nil
+}
+
+// warnOfLoopback logs a warning if the name in a flag has put a listener on a loopback address. Debian and Ubuntu map a
+// machine's own name to 127.0.1.1.
+func (n *Node) warnOfLoopback(flag, given string, bound net.Addr) {
+	if hostaddr.IsName(given) && hostaddr.IsLoopback(bound.String()) {
+		n.log.Warn("the host name in "+flag+" resolves to a loopback address, so other machines cannot connect; "+
+			"use this machine's IP address in "+flag+", or correct /etc/hosts", "address", given, "listening", bound.String())
+	}
+}
+
+// loopbackOnly returns the loopback address that the advertised peer address stands for, or "" if other machines may be able to
+// reach the node. A node that listens on loopback but advertises a different host may be behind a proxy.
+func (n *Node) loopbackOnly() string {
+	switch bound := n.transport.Addr().String(); {
+	case hostaddr.IsLoopback(n.self.Peer):
+		return n.self.Peer
+	case hostaddr.IsLoopback(bound) && n.cfg.Advertise == hostOf(n.cfg.Peer):
+		return bound
+	}
+	return ""
 }

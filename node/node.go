@@ -214,6 +214,8 @@ func (n *Node) openPorts() (err error) {
 	n.listener = httpserver.NewListener(ln, n.cfg.maxConns())
 	n.listener.SocketBuffer = n.cfg.budgets().SocketBuffer
 	n.offerTLS()
+	n.warnOfLoopback("--peer", n.cfg.Peer, n.transport.Addr())
+	n.warnOfLoopback("--http", n.cfg.HTTP, ln.Addr())
 	n.self = cluster.Node{
 		UUID: n.dir.Node(), Name: n.cfg.Name, Zone: n.cfg.Zone, Weight: n.cfg.Weight,
 		HTTP: advertised(n.cfg.httpHost(), n.listener.Addr().String()),
@@ -227,7 +229,8 @@ func (n *Node) openFormer() (err error) {
 	n.former, err = membership.NewFormer(membership.FormConfig{
 		Self: n.self, Life: n.run, Seeds: n.cfg.Join, Moved: gossip.LastAddresses(n.dir), Expect: n.cfg.Expect,
 		Replace: n.cfg.Replace, Staged: n.cfg.Staged, Disk: n.room, Partitions: n.cfg.Partitions, N: n.cfg.N, Tokens: ring.DefaultTokens,
-		Cluster: n.certs.Identity().Cluster, Store: n.inventory, Call: n.call, Lookup: gossip.Resolve, Logger: n.log,
+		Cluster: n.certs.Identity().Cluster, Store: n.inventory, Call: n.call, Lookup: n.cfg.Lookup, Logger: n.log,
+		Loopback: n.loopbackOnly(),
 	})
 	if err == nil {
 		n.former.Chain().BeforeSkip = n.missedRings

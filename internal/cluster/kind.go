@@ -113,3 +113,6 @@ var (
 	ErrSelf    = errors.New("gossip: the address belongs to this node itself")
 	ErrRefused = errors.New("the request is only accepted from members of the same cluster")
 )
+
+// ErrNotPeer means that an address accepts connections but does not respond as a node's peer port does.
+var ErrNotPeer = errors.New("the address is not a peer port")

@@ -39,9 +39,9 @@ func (f *Former) askAll(ctx context.Context, addrs []string, kind cluster.Kind, 
 }
 
 // greetAll greets the seeds and all candidates at once and takes in what they answer. Nodes
-// that do not answer are tried again in the next round. lost is what [astray] says. gates are addresses of members of a
-// ring that this node may join.
-func (f *Former) greetAll(ctx context.Context) (lost bool, gates []string, err error) {
+// that do not answer are tried again in the next round. lost is what [astray] says. gates are members of
+// rings that this node may join.
+func (f *Former) greetAll(ctx context.Context) (lost bool, gates []gate, err error) {
 	f.lock()
 	now := time.Now()
 	// given is read before the questions leave: an answer releases no promise that was given since.
@@ -57,7 +57,8 @@ func (f *Former) greetAll(ctx context.Context) (lost bool, gates []string, err e
 		case errors.Is(err, ErrOtherCluster):
 			foreign, stale = err, addr
 		case errors.Is(err, ErrNotMember) && f.cfg.Expect == 1:
-			gates = append(gates, addr)
+			h, _ := decodeHello(a.data) // learn has decoded it without an error
+			gates = append(gates, gate{addr, h.From.Self.UUID, clusterOf(h)})
 		case errors.Is(err, ErrNotMember):
 			return false, nil, fmt.Errorf("%w; start this node without --expect to join that cluster", err)
 		case errors.Is(err, ErrFork): // the ring on this node's disk is as good
@@ -96,15 +97,14 @@ func (f *Former) learn(addr, meant string, a answer, given int) (kin bool, err e
 	}
 	f.lock()
 	var found *ring.Document
+	f.state.failed[addr] = a.err
 	switch {
 	case a.err == nil:
 		found, err = f.state.answered(meant, h, given, time.Now())
 		kin = found != nil || f.state.isKin(h)
 	case errors.Is(a.err, cluster.ErrDuplicate):
 		err = a.err
-	case errors.Is(a.err, cluster.ErrSelf):
-		f.state.own[addr] = true
-	default:
+	case !errors.Is(a.err, cluster.ErrSelf):
 		f.cfg.Logger.Debug("a node did not respond to a discovery request", "addr", addr, "err", a.err)
 	}
 	f.mu.Unlock()
@@ -136,7 +136,7 @@ func (f *Former) propose(ctx context.Context) error {
 		why = f.collect(ctx, p)
 	}
 	if why != "" {
-		if f.waits(why) {
+		if why = f.state.withSeedProblem(why); f.waits(why) {
 			f.cfg.Logger.Info("waiting to bootstrap the cluster", "why", why)
 		}
 		return nil

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,7 @@ import (
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/forecast"
+	"cartwheel/internal/hostaddr"
 	"cartwheel/ring"
 )
 
@@ -34,8 +36,8 @@ const (
 	promiseFile = "forming.json"
 )
 
-// FormConfig says how the first ring comes about. All fields but Seeds, Moved, Replace, Staged, Cluster, Logger and Every are
-// required.
+// FormConfig says how the first ring comes about. All fields but Seeds, Moved, Replace, Staged, Cluster, Lookup,
+// Loopback, Logger and Every are required.
 type FormConfig struct {
 	Self   cluster.Node
 	Life   uint64            // random per process: tells this process from another one with its uuid
@@ -50,10 +52,11 @@ type FormConfig struct {
 	Partitions, N, Tokens int    // of the first ring
 	Cluster               string // its uuid; "" draws one
 
-	Store Store
-	Call  cluster.CallAddr
-	// Lookup returns the IP address and port of a host:port.
-	Lookup func(ctx context.Context, addr string) (netip.AddrPort, error)
+	Store  Store
+	Call   cluster.CallAddr
+	Lookup hostaddr.Lookup
+	// Loopback is the loopback address that Self.Peer stands for, if only this machine can reach the node.
+	Loopback string
 
 	Logger *slog.Logger  // discards
 	Every  time.Duration // between two rounds of greetings; 250 ms
@@ -70,6 +73,10 @@ type Former struct {
 
 	waiting atomic.Pointer[string] // what Run waits for, as logged last
 	address netip.AddrPort         // of this node; Run's own until it returns
+
+	// Only Run's goroutine uses these fields.
+	refreshed   time.Time // when refreshNames last resolved the names
+	unreachable string    // the latest result of checkReachable
 }
 
 // NewFormer returns a Former that holds what the store has of an earlier life. Its error says
@@ -143,6 +150,15 @@ func (f *Former) newRing() ring.Document {
 // try.
 func (f *Former) Run(ctx context.Context) (ring.Document, error) {
 	for {
+		if f.refreshNames(ctx); f.unreachable != "" && f.chain.Document() == nil {
+			if f.waits(f.unreachable) {
+				f.cfg.Logger.Warn("waiting for an address at which other nodes can reach this node", "why", f.unreachable)
+			}
+			if err := pause(ctx, lookupEvery); err != nil {
+				return ring.Document{}, err
+			}
+			continue
+		}
 		// Also when the ring is on the disk: a member must notice that it was given the directory of
 		// another cluster.
 		lost, gates, err := f.greetAll(ctx)
@@ -153,9 +169,10 @@ func (f *Former) Run(ctx context.Context) (ring.Document, error) {
 		case f.chain.Document() != nil:
 		case len(gates) > 0:
 			err = f.join(ctx, gates)
-		case f.cfg.Replace != "" || f.cfg.Staged:
-			// Such a node never makes a first ring, even if --join names only its own address.
-			if why := "no other member responds at any --join address"; f.waits(why) {
+		case f.cfg.Replace != "" || f.cfg.Staged || f.cfg.Expect == 1 && slices.ContainsFunc(f.state.seeds, f.state.elsewhere):
+			// A node that was told to join others never makes a ring without them. With --replace or --staged, that holds
+			// even if --join names only its own address.
+			if why := f.state.withSeedProblem("no other member responds at any --join address"); f.waits(why) {
 				f.cfg.Logger.Info("waiting to join the cluster", "why", why)
 			}
 		default:

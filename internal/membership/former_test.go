@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -144,33 +143,10 @@ func TestJoinOldCluster(t *testing.T) {
 	})
 }
 
-func TestFormerSeedIsItself(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1)
-		defer w.close()
-		n := &formNode{uuid: selfAt(1).UUID, addr: selfAt(1).Peer, store: newStore()}
-		w.nodes[n.addr] = n
-		cfg := w.config(n, 1, 1)
-		cfg.Seeds = []string{"node-1.example:7000"}
-		call := cfg.Call
-		cfg.Call = func(ctx context.Context, addr string, kind cluster.Kind, payload []byte) ([]byte, error) {
-			if addr == "node-1.example:7000" {
-				return nil, fmt.Errorf("call: %w", cluster.ErrSelf)
-			}
-			return call(ctx, addr, kind, payload)
-		}
-		w.run(n, cfg)
-		time.Sleep(time.Second)
-		if doc, err := w.outcome(n); err != nil || len(doc.Members) != 1 {
-			t.Errorf("got %v, %v; want a ring of one", doc, err)
-		}
-	})
-}
-
 // One list of addresses serves all nodes, this one too; an address named twice is no other node.
 func TestFormerSeedsNameItself(t *testing.T) {
 	self := selfAt(1).Peer
-	for _, seeds := range [][]string{{self}, {self, self}, {"node-1.example:7000", self, "node-1.example:7000"}} {
+	for _, seeds := range [][]string{{self}, {self, self}, {"localhost:7000"}, {"127.0.0.1:7000", self, "127.0.0.1:7000"}} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, 1)
 			defer w.close()
@@ -428,11 +404,12 @@ func TestFormerAwaitsItsName(t *testing.T) {
 			address := netip.MustParseAddrPort("10.0.0.1:7000")
 			cfg := w.config(n, 1, 1)
 			cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-			cfg.Lookup = func(_ context.Context, addr string) (netip.AddrPort, error) {
+			cfg.Self.Peer = "node-1.example:7000"
+			cfg.Lookup = func(ctx context.Context, host string) ([]netip.Addr, error) {
 				if !known.Load() {
-					return netip.AddrPort{}, fmt.Errorf("lookup: %w", &net.DNSError{Err: "no such host", Name: addr, IsNotFound: true})
+					return lookup(ctx, host)
 				}
-				return address, nil
+				return []netip.Addr{address.Addr()}, nil
 			}
 			w.run(n, cfg)
 			time.Sleep(time.Minute)

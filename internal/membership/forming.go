@@ -17,7 +17,8 @@ var (
 	ErrNameTaken = errors.New("the cluster already has a member with this name, but that member uses a different data directory; " +
 		"mount or restore that directory, or if it is lost, replace the member by adding --replace with this node's name")
 	ErrOtherCluster = errors.New("the node at the --join address belongs to a different cluster than this data directory; " +
-		"correct --join, or use the data directory that belongs to that cluster")
+		"correct --join, or use the data directory that belongs to that cluster; " +
+		"to serve this directory's data as a separate cluster, start the node without --join")
 	ErrRemoved = errors.New("this node was removed from the cluster; start it with an empty data directory to join again")
 )
 
@@ -27,10 +28,11 @@ type forming struct {
 	who    candidates
 	agreed agreement
 
-	replace string            // name of the member whose place this node takes
-	seeds   []string          // addresses that the operator named
-	own     map[string]bool   // addresses that have turned out to be this node's
-	moved   map[string]string // where members of the ring were last, by uuid
+	replace  string                // name of the member whose place this node takes
+	seeds    []string              // addresses that the operator named
+	resolved map[string]resolution // by seed, for the seeds that are names
+	failed   map[string]error      // why the latest greeting to an address failed
+	moved    map[string]string     // where members of the ring were last, by uuid
 
 	leftBehind bool // members of this node's ring have gone on alone without it
 }
@@ -40,7 +42,7 @@ func newForming(self greeting, seeds []string, moved map[string]string) forming 
 		self:   self,
 		who:    candidates{self: self, others: map[string]candidate{}},
 		agreed: agreement{self: self.Self.UUID, expect: self.Expect},
-		seeds:  seeds, own: map[string]bool{}, moved: moved,
+		seeds:  seeds, failed: map[string]error{}, moved: moved,
 	}
 }
 
@@ -65,8 +67,8 @@ func (f *forming) targets(now time.Time) map[string]string {
 	}
 	// Last, so that an address which the operator named counts as that, also if a member is thought to
 	// be there: whoever answers is checked.
-	for _, s := range f.seeds {
-		if !f.own[s] {
+	for _, s := range f.seedAddresses() {
+		if !f.isOwn(s) {
 			targets[s] = ""
 		}
 	}
@@ -232,12 +234,8 @@ func astray(members int, kin bool, foreign error) (lost bool, err error) {
 // next returns what this node proposes now; nil if nothing, and why. blank is a new ring without members.
 func (f *forming) next(blank ring.Document, now time.Time) (p *proposal, why string) {
 	members, why := lineup(f.self.Self.UUID, f.who.heard(now))
-	switch {
-	case f.agreed.promise != nil:
+	if f.agreed.promise != nil {
 		members, why = nil, "this node accepted the initial ring proposed by node "+f.agreed.promise.lead()+" and is waiting for confirmation"
-	case len(members) == 1 && slices.ContainsFunc(f.seeds, f.elsewhere):
-		// A node that was told to join others never makes a ring without them.
-		members, why = nil, "waiting for a node at a --join address to respond; --join needs that node's --peer address, not its --http address"
 	}
 	// This drops what was proposed before. Whoever has promised it finds no proposal in the next
 	// answer, and is free.
@@ -247,6 +245,3 @@ func (f *forming) next(blank ring.Document, now time.Time) (p *proposal, why str
 	}
 	return f.agreed.propose(blank, members)
 }
-
-// elsewhere reports whether a seed may be another node.
-func (f *forming) elsewhere(seed string) bool { return seed != f.self.Self.Peer && !f.own[seed] }

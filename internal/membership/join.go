@@ -9,9 +9,28 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// join asks the members at these addresses once to take this node into their ring. It is in it when the answer to a hello says
+// gate is a member that has responded to a greeting, and that this node can ask for admission.
+type gate struct{ addr, uuid, cluster string }
+
+// join asks these members once to take this node into their ring. It is in it when the answer to a hello says
 // so.
-func (f *Former) join(ctx context.Context, gates []string) error {
+func (f *Former) join(ctx context.Context, members []gate) error {
+	var gates []string
+	asked := map[string]bool{}
+	for _, m := range members {
+		// Both clusters would admit this node.
+		if m.cluster != members[0].cluster {
+			why := fmt.Sprintf("--join leads to two different clusters, at %s and %s; "+
+				"stop the node that does not belong there, or list only members of one cluster in --join", members[0].addr, m.addr)
+			if f.waits(why) {
+				f.cfg.Logger.Warn("waiting to join the cluster", "why", why)
+			}
+			return nil
+		}
+		if !asked[m.uuid] {
+			asked[m.uuid], gates = true, append(gates, m.addr)
+		}
+	}
 	why, old := "", 0
 	for i, a := range f.askAll(ctx, gates, cluster.KindJoin, f.joiner()) {
 		var said joinAnswer

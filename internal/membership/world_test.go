@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
+	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -112,7 +113,9 @@ func (w *world) config(n *formNode, i, expect int) FormConfig {
 }
 
 // lookup knows no names.
-func lookup(_ context.Context, addr string) (netip.AddrPort, error) { return netip.ParseAddrPort(addr) }
+func lookup(_ context.Context, host string) ([]netip.Addr, error) {
+	return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
+}
 
 // start runs node i, as a new process on the store that it had before.
 func (w *world) start(i, expect int) *formNode {

@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -19,6 +20,14 @@ func (s *session) dial(ctx context.Context) (net.Conn, error) {
 		return s.dialTLS(ctx)
 	}
 	return s.connect(ctx, func(net.Conn) error { return nil })
+}
+
+// explain adds ErrNotPeer to the error of a failed handshake, unless the connection failed or a node refused it.
+func (s *session) explain(err error) error {
+	if r, refused := errors.AsType[*Refusal](err); !s.connected || refused && r.Reason != ReasonHandshake {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrNotPeer, err)
 }
 
 // needsTLS asks before each connection and remembers nothing: the peer may have come back in another mode or version.
@@ -40,6 +49,7 @@ func (s *session) connect(ctx context.Context, begin func(net.Conn) error) (net.
 		return nil, ErrClosed
 	}
 	defer s.t.release(nc)
+	s.connected = true
 	deadline, _ := ctx.Deadline()
 	if err = nc.SetDeadline(deadline); err == nil {
 		err = begin(nc)

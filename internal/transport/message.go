@@ -81,6 +81,9 @@ var (
 	// ErrUnreachable means that there is no connection to the peer, or that it broke before the
 	// answer came. In the second case the request may have been carried out.
 	ErrUnreachable = errors.New("transport: peer unreachable")
+	// ErrNotPeer accompanies ErrUnreachable if the address accepted the connection, but neither completed nor refused the
+	// handshake. Nothing was sent.
+	ErrNotPeer = errors.New("the address accepts connections but does not respond as a peer")
 	// ErrBusy means that too many calls are in flight, or too many bytes wait to be written.
 	// Nothing was sent.
 	ErrBusy = errors.New("transport: too many requests to the peer")

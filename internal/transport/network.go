@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 
+	"cartwheel/internal/hostaddr"
 	"cartwheel/internal/socket"
 )
 
@@ -29,7 +30,7 @@ func TCP() Network { return sockets{} }
 type sockets struct{}
 
 func (sockets) Listen(addr string) (net.Listener, error) {
-	l, err := net.Listen("tcp", addr)
+	l, err := hostaddr.Lookup(nil).Listen(addr, net.Listen)
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +45,7 @@ func (l listener) Accept() (net.Conn, error) {
 }
 
 func (sockets) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	return socket.Dial(ctx, "tcp", addr)
+	return hostaddr.Lookup(nil).Dial(ctx, "tcp", addr, socket.Dial)
 }
 
 func (sockets) ListenPacket(addr string) (net.PacketConn, error) {

@@ -180,7 +180,7 @@ func (p *peer) handshake() (handshake, error) {
 	s := t.newSession(p.addr)
 	nc, err := s.dial(ctx)
 	if err != nil {
-		return handshake{}, unreachable(p.addr, err)
+		return handshake{}, unreachable(p.addr, s.explain(err))
 	}
 	if !t.track(nc) {
 		return handshake{}, ErrClosed
@@ -194,7 +194,7 @@ func (p *peer) handshake() (handshake, error) {
 	}
 	if err != nil {
 		t.untrack(nc)
-		return handshake{}, unreachable(p.addr, fmt.Errorf("handshake: %w", err))
+		return handshake{}, unreachable(p.addr, s.explain(fmt.Errorf("handshake: %w", err)))
 	}
 	who, err := agree(own, other, p.addr)
 	if err != nil {

@@ -89,7 +89,7 @@ func New(cfg Config) (*Transport, error) {
 // listen opens a stream and, if udp is set, a packet socket with the same port number. If port 0 leaves the choice
 // to the system, listen tries again when the number is taken for packets.
 func listen(n Network, addr string, udp bool) (net.Listener, net.PacketConn, error) {
-	host, port, err := net.SplitHostPort(addr)
+	_, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -98,12 +98,10 @@ func listen(n Network, addr string, udp bool) (net.Listener, net.PacketConn, err
 		if err != nil || !udp {
 			return ln, nil, err
 		}
-		_, picked, err := net.SplitHostPort(ln.Addr().String())
+		// A second lookup of a name could return a different address than the one that the listener has.
+		packets, err := n.ListenPacket(ln.Addr().String())
 		if err == nil {
-			var packets net.PacketConn
-			if packets, err = n.ListenPacket(net.JoinHostPort(host, picked)); err == nil {
-				return ln, packets, nil
-			}
+			return ln, packets, nil
 		}
 		ln.Close()
 		if port != "0" || attempt == 10 {

@@ -50,6 +50,8 @@ type session struct {
 	chain []*x509.Certificate
 	other introduction
 
+	connected bool // the address that this node dialed has accepted a connection
+
 	own, rules uint64 // see Trust.Generations
 	checked    time.Time
 	outdated   bool                    // a new connection should take its place
