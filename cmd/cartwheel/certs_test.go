@@ -69,3 +69,11 @@ func TestStatusShowsTLS(t *testing.T) {
 		}
 	}
 }
+
+func TestFirstExpiryIncludesHTTPCertificates(t *testing.T) {
+	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	members := []client.Member{{Name: "a", TLS: &client.MemberTLS{Expires: now.AddDate(1, 0, 0), HTTPExpires: now.Add(time.Hour)}}}
+	if got := firstExpiry(members, now); got != "the HTTP certificate of a expires first, on 2030-01-01 01:00 UTC" {
+		t.Error(got)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/certs"
 )
 
 // renderTLS says what the members enforce, when a certificate ends, and which clients still come without TLS.
@@ -25,13 +26,29 @@ func renderTLS(all []client.Member, p palette) string {
 	for _, mode := range slices.Sorted(maps.Keys(modes)) {
 		parts = append(parts, fmt.Sprintf("%s on %d", printable(mode), modes[mode]))
 	}
-	first := slices.MinFunc(members, func(a, b client.Member) int { return a.TLS.Expires.Compare(b.TLS.Expires) })
-	text := fmt.Sprintf("\nTLS: %s of %s; the certificate of %s expires first, on %s\n",
-		strings.Join(parts, ", "), plural(len(all), "member"), printable(first.Name), first.TLS.Expires.UTC().Format(time.DateOnly))
+	text := fmt.Sprintf("\nTLS: %s of %s; %s\n", strings.Join(parts, ", "), plural(len(all), "member"), firstExpiry(members, time.Now()))
 	if modes["prefer"] > 0 {
 		text += p.warn.Sprint(`TLS: the mode "prefer" still accepts unencrypted connections; `+plainClients(members, time.Now())) + "\n"
 	}
 	return text + authorityLines(members, len(all))
+}
+
+// firstExpiry names the node or HTTP certificate that expires first. It includes the time of day if the expiry is near.
+func firstExpiry(members []client.Member, now time.Time) string {
+	what, name, first := "certificate", members[0].Name, members[0].TLS.Expires
+	for _, m := range members {
+		if m.TLS.Expires.Before(first) {
+			what, name, first = "certificate", m.Name, m.TLS.Expires
+		}
+		if end := m.TLS.HTTPExpires; !end.IsZero() && end.Before(first) {
+			what, name, first = "HTTP certificate", m.Name, end
+		}
+	}
+	date := first.UTC().Format(time.DateOnly)
+	if first.Sub(now).Abs() < 48*time.Hour {
+		date = certs.Date(first)
+	}
+	return fmt.Sprintf("the %s of %s expires first, on %s", what, printable(name), date)
 }
 
 func plainClients(members []client.Member, now time.Time) string {
