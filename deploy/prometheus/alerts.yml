@@ -102,7 +102,7 @@ groups:
         # Older releases lack cartwheel_reap_after_seconds, which is -1 for "never".
         expr: >-
           cartwheel_tombstones_oldest_seconds > 2 * 86400
-          unless cartwheel_tombstones_oldest_seconds - 2 * 86400 <= on (job) group_left () max by (job) (cartwheel_reap_after_seconds)
+          unless cartwheel_tombstones_oldest_seconds - 2 * 86400 <= cartwheel_reap_after_seconds
           unless on (job) cartwheel_reap_after_seconds < 0
         for: 1h
         labels: {severity: warning}
