@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 )
 
 // MemberChange is a change of the members. They are called by name or uuid.
@@ -32,6 +33,8 @@ type Change struct {
 	Seconds *float64 `json:"seconds_left"`      // at the present rate; nil: not known
 	Waiting []Waiter `json:"waiting"`
 
+	Replacing []Replacement `json:"replacing"` // both nodes of each pair are also in Joining and Leaving
+
 	// Raw is the whole answer, with what this type does not have.
 	Raw json.RawMessage `json:"-"`
 }
@@ -41,6 +44,8 @@ type Waiter struct {
 	Name     string `json:"name"`
 	UUID     string `json:"uuid"`
 	Replaces string `json:"replaces"` // the member whose place it takes; empty: none
+	// Needs is what an operator must do for the node: "commit", "replace" or "nothing". It is empty if older members do not report it.
+	Needs string `json:"needs"`
 }
 
 // Change asks how far a change of the members is.
@@ -72,6 +77,36 @@ func (c *Client) PlanChange(ctx context.Context, change MemberChange) (json.RawM
 func (c *Client) ChangeMembers(ctx context.Context, change MemberChange) error {
 	_, err := c.changeMembers(ctx, changePath, change, true)
 	return err
+}
+
+// Replacement describes a node that is replacing a member.
+type Replacement struct {
+	Node     string `json:"node"`
+	Replaces string `json:"replaces"`
+	// ReplacesUUID is set only in Change.Replacing.
+	ReplacesUUID string `json:"replaces_uuid,omitempty"`
+	Risk         string `json:"risk,omitempty"` // the possible data loss for which the members delay the replacement; empty if none
+}
+
+// ReplaceMember tells a node that is waiting to join to replace a dead member. Both are identified by name or UUID, and an
+// empty node means the waiting node with the member's name. Change reports the progress. The call can safely be repeated.
+func (c *Client) ReplaceMember(ctx context.Context, member, node string) (*Replacement, error) {
+	query := url.Values{"member": {member}}
+	if node != "" {
+		query.Set("with", node)
+	}
+	rep, err := c.do(ctx, call{method: http.MethodPost, path: changePath + "/replace", query: query, accept: "application/json", write: true})
+	if err != nil {
+		return nil, err
+	}
+	if rep.status != http.StatusAccepted {
+		return nil, rep.statusError()
+	}
+	r := &Replacement{}
+	if err := json.Unmarshal(rep.body, r); err != nil {
+		return nil, fmt.Errorf("client: decode the response from %s/replace: %w", changePath, err)
+	}
+	return r, nil
 }
 
 // CancelChange gives the open change up. That is possible while members copy.

@@ -49,6 +49,10 @@ type Member struct {
 
 	Scheme string     `json:"scheme"` // of HTTP: "http" or "https"; empty from older nodes
 	TLS    *MemberTLS `json:"tls"`    // nil if it has no certificates or does not answer
+
+	// ReplacedBy names the node that is taking the place of this removed member. If that node has taken over the name as well,
+	// Name is the member's UUID.
+	ReplacedBy string `json:"replaced_by"`
 }
 
 // Repair is what a node knows of copies that are not where they belong. Members have their names.

@@ -39,6 +39,7 @@ var whoMay = map[[len(callers)]int][]string{
 	},
 	{401, 403, 403, served, 403, 403}: {
 		"PUT /types/{type}/props", "GET /backup", "POST /restore", "POST /cluster/scrub", "POST /cluster/change",
+		"POST /cluster/change/replace",
 		"POST /cluster/change/cancel", "POST /cluster/change/pause", "POST /cluster/change/resume", "POST /cluster/change/throttle",
 		"POST /cluster/data-loss/acknowledge", "GET /debug/pprof", "GET /debug/pprof/{profile}",
 	},

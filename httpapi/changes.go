@@ -30,6 +30,9 @@ type Changes interface {
 	// Cancel gives the open change up. It returns nil when the members have agreed on that, ErrTooLate if reads rely on
 	// the next owners by then. Any other error says why it cannot be given up now.
 	Cancel(context.Context) error
+	// Replace tells a waiting node to replace the named member, and returns when the node has accepted that. It returns a
+	// [ReplaceRefusedError] if the member is up or the node cannot take its place.
+	Replace(ctx context.Context, node ring.Member, member string) error
 	// Steer changes what members may copy. All that answer go by it when it returns, and the others when they are back.
 	Steer(context.Context, func(*Pace)) error
 }
@@ -45,6 +48,11 @@ type DataAtRiskError string
 
 func (e DataAtRiskError) Error() string { return string(e) }
 
+// ReplaceRefusedError explains why a waiting node cannot replace a member.
+type ReplaceRefusedError string
+
+func (e ReplaceRefusedError) Error() string { return string(e) }
+
 // Progress is what one node knows of an open change. Whichever node is asked tells what all of them know together.
 type Progress struct {
 	Waits   string           `json:"waits"`          // for what the change, or the next one, waits: the sentence that the members act on; "" for nothing, or if another member acts
@@ -53,12 +61,16 @@ type Progress struct {
 	Room    map[string]int64 `json:"room,omitempty"` // bytes that the disks of Waiting have for data, by uuid, as far as that is known
 	Pace    Pace             `json:"-"`
 	Since   time.Time        `json:"-"` // when this node got the present document; zero: not known
+
+	Staged     []string `json:"staged,omitempty"`      // UUIDs of the waiting nodes that an operator must add with a change
+	NameTaken  []string `json:"name_taken,omitempty"`  // UUIDs of the waiting nodes that have a member's name, and can only replace it
+	CanReplace bool     `json:"can_replace,omitempty"` // false for older versions, which also lack the two fields above
 }
 
 // progress returns what the members know together.
 func (a *API) progress(ctx context.Context, present *ring.Ring) Progress {
 	own := a.cfg.Changes.Progress()
-	all := Progress{Room: map[string]int64{}, Pace: own.Pace, Since: own.Since}
+	all := Progress{Room: map[string]int64{}, Pace: own.Pace, Since: own.Since, CanReplace: true}
 	a.listen(ctx, present, func(members []*heard) {
 		for i, m := range members {
 			switch told := m.Change; {
@@ -89,4 +101,19 @@ func (p *Progress) add(other Progress) {
 		}
 	}
 	maps.Copy(p.Room, other.Room)
+	p.Staged, p.NameTaken = append(p.Staged, other.Staged...), append(p.NameTaken, other.NameTaken...)
+	p.CanReplace = p.CanReplace && other.CanReplace
+}
+
+// needs returns what an operator must do for a waiting node, or "" if older members leave that unknown.
+func (p *Progress) needs(uuid string) string {
+	switch {
+	case slices.Contains(p.NameTaken, uuid):
+		return "replace"
+	case slices.Contains(p.Staged, uuid):
+		return "commit"
+	case p.CanReplace:
+		return "nothing"
+	}
+	return ""
 }

@@ -35,6 +35,8 @@ type memberView struct {
 
 	Scheme string       `json:"scheme"` // of HTTP
 	TLS    *verdict.TLS `json:"tls,omitempty"`
+
+	ReplacedBy string `json:"replaced_by,omitempty"` // name of the node that is taking the place of this removed member
 }
 
 // clusterView is the answer of /cluster.
@@ -81,6 +83,12 @@ func (a *API) getCluster(x *exchange, r *http.Request) *failure {
 	v.Cluster, v.RingVersion, v.Partitions, v.N = present.Cluster(), present.Version(), present.Partitions(), present.N()
 	v.Settled, v.Ready = s.Settled && present.Settled(), a.notReady(s) == ""
 	all := float64(present.Partitions() * present.EffectiveN(0))
+	replacedBy := map[string]string{}
+	for _, m := range present.Members() {
+		if old := present.Predecessor(m); old != nil {
+			replacedBy[old.UUID] = m.Name
+		}
+	}
 	for i, m := range present.Members() {
 		owned, now := present.Replicas(i), s.Members[m.UUID]
 		storage, calls := "ok", "ok"
@@ -94,6 +102,7 @@ func (a *API) getCluster(x *exchange, r *http.Request) *failure {
 			Name: m.Name, UUID: m.UUID, Status: statusOf(m), Alive: now.Alive, Storage: storage, Calls: calls, Zone: m.Zone, Weight: m.Weight,
 			HTTP: cmp.Or(now.HTTP, m.HTTP), Peer: cmp.Or(now.Peer, m.Peer), Partitions: owned, Share: float64(owned) / all, AllowMult: now.AllowMult,
 			TLS: v.Verdict.TLS[m.Name], Scheme: schemeOf(v.Verdict.TLS[m.Name], v.Verdict.TLS[s.Name], r.TLS != nil),
+			ReplacedBy: replacedBy[m.UUID],
 		})
 	}
 	x.json(http.StatusOK, v)

@@ -18,6 +18,7 @@ func (a *API) changeRoutes(r *routes) {
 	r.add(http.MethodGet, "/cluster/change", opCluster, anyToken, a.getChange)
 	r.add(http.MethodPost, "/cluster/change", opCluster, adminCluster, a.postChange)
 	r.add(http.MethodPost, "/cluster/change/cancel", opCluster, adminCluster, a.cancelChange)
+	r.add(http.MethodPost, "/cluster/change/replace", opCluster, adminCluster, a.postReplace)
 	a.paceRoutes(r)
 }
 
@@ -83,6 +84,8 @@ type changeView struct {
 	Rate    *float64 `json:"copies_per_second"` // since the copying began; null: not known, as the next
 	Seconds *float64 `json:"seconds_left"`      // at that rate
 	Waiting []waiter `json:"waiting"`           // nodes that wait to join
+
+	Replacing []replacement `json:"replacing,omitempty"`
 }
 
 // waiter is a node that wants to be a member.
@@ -93,6 +96,7 @@ type waiter struct {
 	Weight   int    `json:"weight"`
 	HTTP     string `json:"http"`
 	Replaces string `json:"replaces,omitempty"` // name of the member whose place it takes
+	Needs    string `json:"needs,omitempty"`    // see Progress.needs
 }
 
 func (a *API) getChange(x *exchange, r *http.Request) *failure {
@@ -108,6 +112,13 @@ func viewOfChange(r *ring.Ring, p Progress, now time.Time) changeView {
 	v := changeView{RingVersion: r.Version(), Open: !r.Settled(), Stage: stageOf(r), Waits: p.Waits, Paused: p.Pace.Paused, Limit: p.Pace.Rate,
 		Joining: []string{}, Leaving: []string{}, Waiting: []waiter{}}
 	for _, m := range r.Members() {
+		if old := r.Predecessor(m); old != nil {
+			pair := replacement{Node: m.Name, Replaces: old.Name, ReplacesUUID: old.UUID}
+			if old.Name == old.UUID {
+				pair.Replaces = m.Name
+			}
+			v.Replacing = append(v.Replacing, pair)
+		}
 		switch m.Status {
 		case ring.StatusJoining:
 			v.Joining = append(v.Joining, m.Name)
@@ -116,7 +127,7 @@ func viewOfChange(r *ring.Ring, p Progress, now time.Time) changeView {
 		}
 	}
 	for _, m := range p.Waiting {
-		w := waiter{Name: m.Name, UUID: m.UUID, Zone: m.Zone, Weight: m.Weight, HTTP: m.HTTP}
+		w := waiter{Name: m.Name, UUID: m.UUID, Zone: m.Zone, Weight: m.Weight, HTTP: m.HTTP, Needs: p.needs(m.UUID)}
 		if i, ok := r.Index(m.Tokens); ok {
 			w.Replaces = r.Members()[i].Name
 		}
@@ -173,6 +184,11 @@ func (a *API) postChange(x *exchange, r *http.Request) *failure {
 	change, err := wish.change(doc, progress.Waiting)
 	if err != nil {
 		return bad(badBody, err.Error())
+	}
+	for _, m := range change.Join {
+		if slices.Contains(progress.NameTaken, m.UUID) {
+			return bad(badBody, "node "+m.Name+` has the name of a member, so it can only join with "cartwheel cluster replace `+m.Name+`"`)
+		}
 	}
 	var plan forecast.Forecast
 	if !open(present) {

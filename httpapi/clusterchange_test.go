@@ -22,6 +22,8 @@ type changer struct {
 	knows Progress
 	begun []ring.Change
 	err   error
+
+	replaced []string
 }
 
 func (c *changer) Progress() Progress { return c.knows }
@@ -38,6 +40,13 @@ func (c *changer) RemovalRisk(_ *ring.Ring, uuids []string) string {
 		return "two members are a write quorum"
 	}
 	return ""
+}
+
+func (c *changer) Replace(_ context.Context, node ring.Member, member string) error {
+	if c.err == nil {
+		c.replaced = append(c.replaced, node.UUID+" replaces "+member)
+	}
+	return c.err
 }
 
 func (c *changer) Cancel(context.Context) error { return c.err }

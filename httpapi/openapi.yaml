@@ -670,6 +670,23 @@ paths:
         "409": {$ref: "#/components/responses/Error"}
         "501": {$ref: "#/components/responses/Error"}
         "503": {$ref: "#/components/responses/Error"}
+  /cluster/change/replace:
+    post:
+      operationId: replaceMember
+      tags: [node]
+      summary: Tell a node that is waiting to join to replace a dead member.
+      description: |
+        The node then proceeds as if it had been started with `--replace`. The request can safely be repeated. The status is
+        409 if the member is up, if no such node is waiting, or if a member runs an older version.
+      parameters:
+        - {name: member, in: query, required: true, description: The name or UUID of the dead member., schema: {type: string}}
+        - {name: with, in: query, description: "The name or UUID of the waiting node. The default is the member's name.", schema: {type: string}}
+      responses:
+        "202": {description: The node has accepted the request., content: {application/json: {schema: {$ref: "#/components/schemas/Replacement"}}}}
+        "400": {$ref: "#/components/responses/Error"}
+        "409": {$ref: "#/components/responses/Error"}
+        "501": {$ref: "#/components/responses/Error"}
+        "503": {$ref: "#/components/responses/Error"}
   /cluster/change/cancel:
     post:
       operationId: cancelChange
@@ -1441,6 +1458,7 @@ components:
         peer: {type: string}
         partitions: {type: integer, description: The number of partitions of which the member owns a replica.}
         share: {type: number, minimum: 0, maximum: 1}
+        replaced_by: {type: string, description: "The name of the node that is replacing this removed member. If that node has taken over the name, `name` is the member's UUID."}
         default_allow_mult: {type: boolean, description: "The member's `--default-allow-mult` setting, which should be the same on all members. Absent if the member has not reported it."}
         scheme: {type: string, enum: [http, https], description: "The scheme of the member's HTTP address. If the member accepts both, this is the scheme of the current request."}
         tls:
@@ -1669,6 +1687,25 @@ components:
               weight: {type: integer}
               http: {type: string}
               replaces: {type: string, description: The name of the member that this node replaces.}
+              needs:
+                type: string
+                enum: [commit, replace, nothing]
+                description: |
+                  What an operator must do: add the node with a membership change, tell it to replace the member that has its
+                  name, or nothing. The field can be absent while a member runs an older version.
+        replacing:
+          type: array
+          description: The joining members that are replacing a member. The field is absent if there are none.
+          items: {$ref: "#/components/schemas/Replacement"}
+    Replacement:
+      type: object
+      required: [node, replaces]
+      additionalProperties: false
+      properties:
+        node: {type: string, description: The name of the new node.}
+        replaces: {type: string, description: The name of the dead member.}
+        replaces_uuid: {type: string, description: "The UUID of the dead member, in the progress of a change."}
+        risk: {type: string, description: "The possible data loss for which the members will delay the replacement, in the response to a request."}
     Forecast:
       type: object
       description: |

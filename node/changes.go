@@ -49,6 +49,18 @@ func (c *changes) Cancel(ctx context.Context) error {
 	return forClients(changer.Cancel(ctx))
 }
 
+func (c *changes) Replace(ctx context.Context, node ring.Member, member string) error {
+	changer := c.changer.Load()
+	if changer == nil {
+		return errNoRing
+	}
+	err := changer.Replace(ctx, node, member)
+	if refused, ok := errors.AsType[membership.ReplaceRefusedError](err); ok {
+		return httpapi.ReplaceRefusedError(refused)
+	}
+	return err
+}
+
 func (c *changes) Steer(ctx context.Context, change func(*httpapi.Pace)) error {
 	changer := c.changer.Load()
 	if changer == nil {
@@ -74,12 +86,12 @@ func forClients(err error) error {
 func (c *changes) Progress() httpapi.Progress {
 	changer, rings := c.changer.Load(), c.rings.Load()
 	if changer == nil || rings == nil {
-		return httpapi.Progress{Left: -1}
+		return httpapi.Progress{Left: -1, CanReplace: true}
 	}
 	s := changer.Status()
 	return httpapi.Progress{
 		Waits: s.Waits, Waiting: s.Joining, Room: s.Room, Pace: httpapi.Pace(s.Pace), Since: rings.since,
-		Left: c.repair.keeper.Copying().Partitions,
+		Left: c.repair.keeper.Copying().Partitions, Staged: s.Staged, NameTaken: s.NameTaken, CanReplace: true,
 	}
 }
 

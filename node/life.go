@@ -181,15 +181,18 @@ func (n *Node) release() error {
 	if n.repair.keeper != nil {
 		errs = append(errs, n.repair.keeper.Close())
 	}
-	if n.store != nil {
+	// If a member's disk was mounted while this node was waiting to join, closing the files would write to that disk. They
+	// hold no data, and stay open until the process exits.
+	hidden := n.dir != nil && n.former != nil && n.former.Chain().Document() == nil && n.dir.CheckPath() != nil
+	if n.store != nil && !hidden {
 		errs = append(errs, n.closeStore())
 	}
-	if n.props != nil {
+	if n.props != nil && !hidden {
 		if err := n.props.fold(); err != nil { // nothing is lost: the log has it
 			n.log.Warn("could not merge the bucket properties log into the properties file; no changes are lost", "err", err)
 		}
 	}
-	if n.inventory != nil {
+	if n.inventory != nil && !hidden {
 		if err := n.inventory.stop(); err != nil {
 			n.log.Warn("could not save the checksums of the metadata files; the next start cannot detect an outdated file", "err", err)
 		}

@@ -196,7 +196,10 @@ func (n *Node) openPorts() (err error) {
 	// Open are the messages that form or join a cluster. All others are served only between members of one.
 	n.transport, err = transport.New(transport.Config{
 		Network: n.cfg.Network, Listen: n.cfg.Peer, Node: n.dir.Node(), Handler: n.servePeer,
-		Open: []transport.Kind{transport.Kind(cluster.KindHello), transport.Kind(cluster.KindForm), transport.Kind(cluster.KindJoin)}, Logger: n.log,
+		Open: []transport.Kind{
+			transport.Kind(cluster.KindHello), transport.Kind(cluster.KindForm), transport.Kind(cluster.KindJoin), transport.Kind(cluster.KindReplace),
+		},
+		Logger:    n.log,
 		Advertise: advertised(n.cfg.Advertise, n.cfg.Peer),
 		Position:  n.position, Heard: n.heard, Withhold: n.repair.withhold,
 		Barrier: transport.Kind(cluster.KindReapBarrier),
@@ -230,7 +233,7 @@ func (n *Node) openFormer() (err error) {
 		Self: n.self, Life: n.run, Seeds: n.cfg.Join, Moved: gossip.LastAddresses(n.dir), Expect: n.cfg.Expect,
 		Replace: n.cfg.Replace, Staged: n.cfg.Staged, Disk: n.room, Partitions: n.cfg.Partitions, N: n.cfg.N, Tokens: ring.DefaultTokens,
 		Cluster: n.certs.Identity().Cluster, Store: n.inventory, Call: n.call, Lookup: n.cfg.Lookup, Logger: n.log,
-		Loopback: n.loopbackOnly(),
+		Loopback: n.loopbackOnly(), CheckDir: n.dir.CheckPath,
 	})
 	if err == nil {
 		n.former.Chain().BeforeSkip = n.missedRings

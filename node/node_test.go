@@ -5,6 +5,7 @@ package node
 import (
 	"bytes"
 	"errors"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -103,19 +104,20 @@ func TestLostDirectory(t *testing.T) {
 		nodes[0].put("k", "v")
 		p.equal(nodes, []string{"k"})
 		dir, uuid := nodes[2].cfg.DataDir, nodes[2].Node.self.UUID
-		nodes[2].stop()
-		if err := os.Rename(dir, dir+"-lost"); err != nil {
-			t.Fatal(err)
-		}
-		empty := p.start(nodes[2].cfg)
+		empty := p.loseVolume(nodes[2])
+		// The waiting node exits when another directory appears at its path, as it does when a disk is mounted late.
+		before := fileContents(t, dir+"-lost")
+		must(t, errors.Join(os.Rename(dir, dir+"-hidden"), os.Rename(dir+"-lost", dir)))
 		<-empty.ended
-		if !errors.Is(empty.err, membership.ErrNameTaken) {
-			t.Errorf("on an empty directory it ended with %v", empty.err)
+		if !maps.Equal(before, fileContents(t, dir)) {
+			t.Error("the waiting node has changed the member's directory")
+		}
+		if empty.err == nil || !strings.Contains(empty.err.Error(), "was mounted, moved or deleted") {
+			t.Errorf("the waiting node ended with %v", empty.err)
 		}
 		empty.err = nil
-		if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, errors.Join(os.RemoveAll(dir), os.Rename(dir+"-hidden", dir), empty.store.Close()))
+		must(t, errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)))
 		for _, name := range []string{"ring.json", "store.json", "cartwheel.json"} {
 			data, err := os.ReadFile(filepath.Join(nodes[0].cfg.DataDir, name))
 			if err != nil {

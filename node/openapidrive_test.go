@@ -79,6 +79,9 @@ func (d *driver) changes() {
 	}
 	d.send(http.StatusOK, "POST", "/cluster/change", `{"leave":["n2"],"plan":true}`, "Content-Type", "application/json")
 	d.send(http.StatusConflict, "POST", "/cluster/change/cancel", "")
+	d.send(http.StatusConflict, "POST", "/cluster/change/replace?member=n2&with=n4", "")
+	d.send(http.StatusBadRequest, "POST", "/cluster/change/replace?member=n9", "")
+	d.sendTo(d.unready, 503, "POST", "/cluster/change/replace?member=n2", "")
 	for _, path := range []string{"/cluster/change/pause", "/cluster/change/resume"} {
 		d.send(http.StatusNoContent, "POST", path, "")
 		d.sendTo(d.unready, 503, "POST", path, "")

@@ -111,8 +111,8 @@ func (n *Node) catchUp(from transport.Peer, version uint64) error {
 func (n *Node) newChanger() (*membership.Changer, error) {
 	return membership.NewChanger(membership.ChangerConfig{
 		Self: n.self.UUID, Chain: n.former.Chain(), Store: n.dir, Call: n.askMember, Alive: n.isAlive, State: n.progress, Logger: n.log,
-		RemovalRisk: n.removalRisk,
-		Paced:       func(p membership.Pace) { n.repair.throttle.Hold(p.Paused, p.Rate) },
+		RemovalRisk: n.removalRisk, CallAddr: n.call,
+		Paced: func(p membership.Pace) { n.repair.throttle.Hold(p.Paused, p.Rate) },
 		Taken: func(doc ring.Document) {
 			if err := n.serveBy(doc); err != nil {
 				n.log.Error("could not apply a new ring version", "err", err)

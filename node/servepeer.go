@@ -106,7 +106,7 @@ func (n *Node) serve(from transport.Peer, req transport.Request, reply func(tran
 // serveQuestion answers what may wait for a disk or another node.
 func (n *Node) serveQuestion(from string, kind cluster.Kind, payload []byte) ([]byte, error) {
 	switch kind {
-	case cluster.KindHello, cluster.KindForm:
+	case cluster.KindHello, cluster.KindForm, cluster.KindReplace:
 		return n.former.Serve(kind, payload)
 	case cluster.KindJoin, cluster.KindBallot, cluster.KindDone:
 		if c := n.changer.Load(); c != nil {

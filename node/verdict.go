@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -63,10 +64,18 @@ func (s *status) Verdict(ctx context.Context) verdict.Verdict {
 	for _, i := range n.losses.Open() {
 		c.Unrepaired = append(c.Unrepaired, verdict.Incident{Member: i.Name, Time: i.Time, What: i.Event()})
 	}
+	replacedBy := map[string]string{}
+	for _, m := range r.Members() {
+		if old := r.Predecessor(m); old != nil {
+			replacedBy[old.UUID] = m.Name
+		}
+	}
 	for _, m := range r.Members() {
 		seen := n.watched.of(m.Name)
 		v := verdict.Member{Name: m.Name, Dead: m.Dead, Since: seen.since, Unseen: seen.unseen}
 		v.Joining, v.Leaving = m.Status == ring.StatusJoining, m.Status == ring.StatusLeaving || m.Status == ring.StatusLeft
+		v.ReplacedBy = replacedBy[m.UUID]
+		v.SameName = v.ReplacedBy != "" && m.Name == m.UUID
 		is := st.Members[m.UUID]
 		v.Alive, v.Silent, v.StorageDown, v.AllowMult = is.Alive, is.Silent, is.StorageDown, is.AllowMult
 		v.Peer = cmp.Or(is.Peer, m.Peer)
@@ -176,6 +185,7 @@ func (n *Node) report(view *quorum.View) verdict.Report {
 	v.Peers = n.peersReport(view)
 	v.Heard, v.Unheard = n.hearing(view)
 	v.Auth = n.authReport()
+	v.NameTaken, v.Replacements = n.successors(name)
 	if err, ok := errors.AsType[*storage.ReadOnlyError](n.store.Fenced()); ok {
 		// The cause alone: the verdict says what follows from it.
 		v.Fenced, v.LowOnSpace, v.TooFull = err.Cause, errors.Is(err, storage.ErrNoSpace), err.TooFull
@@ -197,6 +207,23 @@ func (n *Node) report(view *quorum.View) verdict.Report {
 		}
 	}
 	return v
+}
+
+// successors returns the fields of a report about waiting nodes that can or will replace a member.
+func (n *Node) successors(nameOf func(uuid string) string) (nameTaken []string, replacements map[string]string) {
+	changer := n.changer.Load()
+	if changer == nil {
+		return nil, nil
+	}
+	s, replacements := changer.Status(), map[string]string{}
+	for _, m := range s.Joining {
+		if slices.Contains(s.NameTaken, m.UUID) {
+			nameTaken = append(nameTaken, m.Name)
+		} else if m.Tokens != "" {
+			replacements[nameOf(m.Tokens)] = m.Name
+		}
+	}
+	return nameTaken, replacements
 }
 
 // serveReport answers a member that asks how this node is.

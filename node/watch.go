@@ -29,6 +29,8 @@ const (
 	memberAway   = "a member is down"
 	memberFenced = "a member is read-only"
 	memberWell   = "a member is healthy again"
+
+	memberRemoved = "a member that was down has been removed or is being replaced"
 )
 
 // memberEvents are these messages for the page. There they follow the member's name.
@@ -96,6 +98,21 @@ func (w *watched) note(member string, own bool, is condition, now time.Time) {
 	}
 }
 
+// forgetExcept drops all other members, which have been removed, and closes the warning about each one that was down.
+func (w *watched) forgetExcept(members map[string]bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for name, s := range w.members {
+		if members[name] {
+			continue
+		}
+		delete(w.members, name)
+		if s.told == memberAway {
+			w.log.Info(memberRemoved, "member", name)
+		}
+	}
+}
+
 // of returns what was noted of a member last, or the zero value.
 func (w *watched) of(member string) seen {
 	w.mu.Lock()
@@ -155,8 +172,10 @@ type space struct{ free, floor int64 }
 // noteMembers notes the condition of all members.
 func (n *Node) noteMembers(now time.Time) {
 	s := (*status)(n)
-	members := s.Status().Members
-	for _, m := range s.Ring().Members() {
+	members, remaining := s.Status().Members, map[string]bool{}
+	defer n.watched.forgetExcept(remaining)
+	for _, m := range living(s.Ring().Members()) {
+		remaining[m.Name] = true
 		if is, known := members[m.UUID]; known {
 			n.watched.note(m.Name, m.UUID == n.self.UUID, condition{away: !is.Alive, silent: is.Silent, fenced: is.StorageDown}, now)
 		}

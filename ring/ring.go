@@ -85,6 +85,19 @@ func (r *Ring) N() int { return r.doc.N }
 // this slice stand for members in all other methods. Shared, read-only.
 func (r *Ring) Members() []Member { return r.doc.Members }
 
+// Predecessor returns the force-removed member that m is replacing, or nil if m is not replacing a member.
+func (r *Ring) Predecessor(m Member) *Member {
+	if m.Dead || m.Status != StatusJoining || m.Tokens == "" {
+		return nil
+	}
+	for i, old := range r.doc.Members {
+		if old.Dead && old.Status != StatusJoining && old.tokenUUID() == m.Tokens {
+			return &r.doc.Members[i]
+		}
+	}
+	return nil
+}
+
 // Index returns the place in Members of the member with that uuid, and false if there is none.
 func (r *Ring) Index(uuid string) (int, bool) {
 	i, ok := r.index[uuid]

@@ -61,7 +61,7 @@ func (s clusterStatus) render(p palette) string {
 	b.WriteString(renderMembers(s, p))
 	renderVersions(&b, s.Versions, p)
 	b.WriteString(renderTLS(s.Members, p))
-	renderRepair(&b, s.Repair, printable(s.Node), p)
+	renderRepair(&b, s.withoutReplaced(), printable(s.Node), p)
 	if s.MemoryLimit > 0 {
 		fmt.Fprintf(&b, "memory limit of %s: %s\n", printable(s.Node), memory.Format(s.MemoryLimit))
 	}
@@ -177,10 +177,38 @@ func memberRow(m client.Member, state string, p palette) []cell {
 	if m.Status == "removed" {
 		row[2].text = "force-removed"
 	}
+	if m.ReplacedBy != "" {
+		row[0].text, row[2].text = printable(displayName(m)), "being replaced"
+	}
 	if m.Status != "member" {
 		row[2].paint = p.warn
 	}
 	return row
+}
+
+// displayName returns a member's name. A member whose replacement has taken over its name has only a UUID in the ring.
+func displayName(m client.Member) string {
+	if m.ReplacedBy != "" && m.Name == m.UUID {
+		return m.ReplacedBy + " (old)"
+	}
+	return m.Name
+}
+
+// withoutReplaced returns the node's repairs without those for members that are being replaced, which will never take place.
+func (s clusterStatus) withoutReplaced() client.Repair {
+	replaced := func(name string) bool {
+		return slices.ContainsFunc(s.Members, func(m client.Member) bool { return m.Name == name && m.ReplacedBy != "" })
+	}
+	r := s.Repair
+	r.Dirty = slices.DeleteFunc(slices.Clone(r.Dirty), func(d client.Dirty) bool { return replaced(d.Owner) })
+	r.Verified = slices.DeleteFunc(slices.Clone(r.Verified), func(v client.Verified) bool { return replaced(v.Peer) })
+	r.Hints = slices.Clone(r.Hints)
+	for i, h := range r.Hints {
+		if j := slices.IndexFunc(s.Members, func(m client.Member) bool { return m.Name == h.Owner }); j >= 0 {
+			r.Hints[i].Owner = displayName(s.Members[j])
+		}
+	}
+	return r
 }
 
 func dash(s string) string {

@@ -30,7 +30,7 @@ change that could fill a disk or lose acknowledged writes, unless you pass --for
 
 See docs/operate/membership.md.`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 && slices.Contains([]string{"join", "add", "replace"}, args[0]) { // as other stores have them
+			if len(args) > 0 && slices.Contains([]string{"join", "add"}, args[0]) { // as other stores have them
 				return usagef(`unknown command %q for "cartwheel cluster"; `+
 					`to add a node, start it with "cartwheel serve --join", and add --replace NAME if it replaces a failed member`, args[0])
 			}
@@ -38,7 +38,8 @@ See docs/operate/membership.md.`,
 		},
 		RunE: requireSubcommand,
 	}
-	cmd.AddCommand(newMembersCmd(remote), newPlanCmd(remote), newCommitCmd(remote), newLeaveCmd(remote), newRemoveCmd(remote), newCancelCmd(remote), newChangeCmd(remote))
+	cmd.AddCommand(newMembersCmd(remote), newPlanCmd(remote), newCommitCmd(remote), newLeaveCmd(remote), newRemoveCmd(remote), newReplaceCmd(remote))
+	cmd.AddCommand(newCancelCmd(remote), newChangeCmd(remote))
 	cmd.AddCommand(newPaceCmds(remote)...)
 	return cmd
 }
@@ -239,7 +240,12 @@ func (m *membersChange) joinWaiting(cmd *cobra.Command, c *client.Client) error 
 		return changeFailure(cmd, err)
 	}
 	for _, w := range now.Waiting {
-		m.change.Join = append(m.change.Join, w.UUID)
+		if w.Needs != "replace" {
+			m.change.Join = append(m.change.Join, w.UUID)
+		}
+	}
+	if len(m.change.Join) == 0 && len(now.Waiting) > 0 {
+		return errors.New(waiterText(now.Waiting[0]))
 	}
 	if len(m.change.Join) == 0 {
 		return errors.New(`no node is waiting to join; start a node with "cartwheel serve --join", or specify a change with --leave, --remove, ` +

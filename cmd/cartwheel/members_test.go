@@ -75,7 +75,11 @@ func TestClusterChanges(t *testing.T) {
 		"leave several":     {"leave n1 n2 --yes", 202, somePlan, exitDone, `{"leave":["n1","n2"]}`, "has started"},
 		"too heavy":         {"plan --weight n1=101", 202, somePlan, exitUsage, "", "whole number from 1 to 100"},
 		"the first version": {"pause", 404, `{"error":"there is no such resource"}`, exitFailed, "/pause{}", "upgrade all members first"},
-		"as Riak has it":    {"replace n1", 202, "", exitUsage, "", "cartwheel serve --join"},
+		"as Riak has it":    {"add n1", 202, "", exitUsage, "", "cartwheel serve --join"},
+		"replace":           {"replace n1 --yes", 202, `{"node":"n1","replaces":"n1"}`, exitDone, "/replace", "n1 is replacing the old n1"},
+		"replace at risk":   {"replace n1 --with n4 --yes", 202, `{"node":"n4","replaces":"n1","risk":"x"}`, exitDone, "/replace", "n4 is waiting to replace n1, because"},
+		"replace unasked":   {"replace n1", 202, "", exitUsage, "", "add --yes"},
+		"replace, older":    {"replace n1 --yes", 404, `{"error":"there is no such resource"}`, exitFailed, "/replace", "start the new node with --replace n1"},
 		"no such command":   {"join", 202, "", exitUsage, "", "unknown command"},
 		"without a command": {"", 202, "", exitUsage, "", "needs one of the commands"},
 	} {
@@ -108,7 +112,11 @@ func TestClusterChanges(t *testing.T) {
 
 func TestClusterStatus(t *testing.T) {
 	for answer, want := range map[string]string{
-		`{"stage":"none","waiting":[{"name":"n4","replaces":"n2"}]}`: "no membership change is in progress\nn4 is waiting to join as a replacement for n2; see \"cartwheel cluster plan\"\n",
+		`{"stage":"none","waiting":[{"name":"n4","replaces":"n2"}]}`:    "no membership change is in progress\nn4 is waiting to replace n2; see \"cartwheel cluster plan\"\n",
+		`{"waiting":[{"name":"n3","replaces":"n3","needs":"nothing"}]}`: "no membership change is in progress\nn3 is waiting to replace the old n3, and will proceed automatically\n",
+		`{"waiting":[{"name":"n3","needs":"replace"}]}`: "no membership change is in progress\n" +
+			"a new node named n3 is waiting; if the data directory of member n3 is lost, run \"cartwheel cluster replace n3\"\n",
+		`{"open":true,"stage":"later","joining":["n3"],"leaving":["u"],"replacing":[{"node":"n3","replaces":"n3","replaces_uuid":"u"}]}`: "later\nn3 is replacing the old n3\n",
 		`{"open":true,"stage":"copying","joining":["n4"],"leaving":["n1","n2"],"copies":9,"left":4,"copies_per_second":0.05,"seconds_left":80,"waits":"member n4: it copies"}`: "copying: the new owners are receiving their partitions\njoining: n4\nleaving: n1, n2\n" +
 			"4 of 9 partition replicas remain to be transferred or verified, about 1m20s at 180 per hour\nwaiting: member n4: it copies\n",
 		`{"open":true,"stage":"later","paused":true,"limit":500}`: "later\nthrottle: each member transfers at most 500 objects per second\n" +

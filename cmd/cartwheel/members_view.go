@@ -41,7 +41,7 @@ func newMembersCmd(remote *remote) *cobra.Command {
 
 func renderMembers(s clusterStatus, p palette) string {
 	members := s.Members
-	slices.SortFunc(members, func(a, b client.Member) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(members, func(a, b client.Member) int { return strings.Compare(displayName(a), displayName(b)) })
 	rows := [][]cell{headCells(p, "NAME", "UUID", "MEMBERSHIP", "STATE", "STORAGE", "ZONE", "PARTITIONS", "SHARE", "HTTP")}
 	for _, m := range members {
 		rows = append(rows, memberRow(m, s.memberState(m), p))
@@ -94,10 +94,16 @@ func renderChange(s *client.Change) string {
 	} else {
 		b.WriteString(printable(stageText(s.Stage)) + "\n")
 	}
+	joining, leaving := slices.Clone(s.Joining), slices.Clone(s.Leaving)
+	for _, r := range s.Replacing {
+		joining = slices.DeleteFunc(joining, func(name string) bool { return name == r.Node })
+		leaving = slices.DeleteFunc(leaving, func(name string) bool { return name == r.Replaces || name == r.ReplacesUUID })
+		fmt.Fprintf(&b, "%s is replacing %s\n", printable(r.Node), printable(oldName(r.Node, r.Replaces)))
+	}
 	for _, who := range []struct {
 		verb  string
 		names []string
-	}{{"joining", s.Joining}, {"leaving", s.Leaving}} {
+	}{{"joining", joining}, {"leaving", leaving}} {
 		if len(who.names) > 0 {
 			fmt.Fprintf(&b, "%s: %s\n", who.verb, printable(strings.Join(who.names, ", ")))
 		}
@@ -119,13 +125,26 @@ func renderChange(s *client.Change) string {
 		fmt.Fprintf(&b, "waiting: %s\n", printable(s.Waits))
 	}
 	for _, w := range s.Waiting {
-		text := w.Name + " is waiting to join"
-		if w.Replaces != "" {
-			text += " as a replacement for " + w.Replaces
-		}
-		b.WriteString(printable(text) + "; see \"cartwheel cluster plan\"\n")
+		b.WriteString(waiterText(w) + "\n")
 	}
 	return b.String()
+}
+
+// waiterText describes a node that is waiting to join, and what the operator must do for it.
+func waiterText(w client.Waiter) string {
+	text := w.Name + " is waiting to join"
+	if w.Replaces != "" {
+		text = w.Name + " is waiting to replace " + oldName(w.Name, w.Replaces)
+	}
+	switch w.Needs {
+	case "nothing":
+		text += ", and will proceed automatically"
+	case "replace":
+		text = fmt.Sprintf(`a new node named %[1]s is waiting; if the data directory of member %[1]s is lost, run "cartwheel cluster replace %[1]s"`, w.Name)
+	default:
+		text += `; see "cartwheel cluster plan"`
+	}
+	return printable(text)
 }
 
 func stageText(stage string) string {

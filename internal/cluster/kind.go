@@ -23,6 +23,7 @@ const (
 	KindJoin     Kind = 5 // a node wants to be a member
 	KindBallot   Kind = 6 // a step of the decision which ring comes next
 	KindDone     Kind = 7 // what does the next ring wait for?
+	KindReplace  Kind = 8 // a member tells a waiting node which member to replace
 )
 
 // Requests of clients, served by replica.

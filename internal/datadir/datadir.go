@@ -225,6 +225,19 @@ func (d *Dir) checkWritable() error {
 // Path returns the directory's absolute path.
 func (d *Dir) Path() string { return d.path }
 
+// CheckPath returns an error if the path no longer leads to the open directory, for example because a disk was mounted over it.
+func (d *Dir) CheckPath() error {
+	held, err := d.lock.Stat()
+	if err != nil {
+		return fmt.Errorf("check data directory %s: %w", d.path, err)
+	}
+	found, err := os.Stat(filepath.Join(d.path, lockFile))
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(held, found) {
+		return fmt.Errorf("data directory %s was mounted, moved or deleted while the node was running; start the node again", d.path)
+	}
+	return err
+}
+
 // Node returns the node's UUID in its canonical text form.
 func (d *Dir) Node() string { return d.node }
 

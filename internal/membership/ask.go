@@ -50,13 +50,17 @@ func (f *Former) greetAll(ctx context.Context) (lost bool, gates []gate, err err
 	addrs := slices.Sorted(maps.Keys(targets))
 	var foreign error // of the seed at stale
 	stale, anyKin := "", false
+	f.nameTaken = false
 	for i, a := range f.askAll(ctx, addrs, cluster.KindHello, greeting) {
 		addr := addrs[i]
 		kin, err := f.learn(addr, targets[addr], a, given)
 		switch {
 		case errors.Is(err, ErrOtherCluster):
 			foreign, stale = err, addr
-		case errors.Is(err, ErrNotMember) && f.cfg.Expect == 1:
+		case errors.Is(err, ErrNameTaken) && f.cfg.Replace == "":
+			f.nameTaken = true
+			fallthrough
+		case errors.Is(err, ErrNotMember) && (f.cfg.Expect == 1 || f.joiner().Replace != ""):
 			h, _ := decodeHello(a.data) // learn has decoded it without an error
 			gates = append(gates, gate{addr, h.From.Self.UUID, clusterOf(h)})
 		case errors.Is(err, ErrNotMember):

@@ -32,6 +32,9 @@ type ChangerConfig struct {
 	Call  cluster.Call
 	Alive func(uuid string) bool // as gossip has it: a hint who looks after changes
 
+	// CallAddr reaches nodes that are waiting to join.
+	CallAddr cluster.CallAddr
+
 	// State says what this node has done of what the next ring waits for. Its version is the one that requests which begin
 	// now go by. allDrained: all members have drained version; before, nothing counts as copied.
 	State func(version uint64, allDrained bool) Report
@@ -69,6 +72,9 @@ type Status struct {
 	Joining []ring.Member // who has asked this node to join; with the Tokens of the member whose place it takes
 	Pace    Pace
 	Room    map[string]int64 // of their disks in bytes, by uuid, as far as it is known
+
+	Staged    []string // UUIDs of the joining nodes that wait for an operator to commit a change
+	NameTaken []string // UUIDs of the joining nodes that have a member's name, and wait for [Changer.Replace]
 }
 
 // NewChanger returns the Changer of a member.
@@ -162,6 +168,11 @@ func (c *Changer) Status() (s Status) {
 	for _, j := range c.joiners.lately(time.Now()) {
 		if !member(doc, j.Node.UUID) {
 			s.Joining = append(s.Joining, j.member(doc))
+			if j.needsOrder(doc) {
+				s.NameTaken = append(s.NameTaken, j.Node.UUID)
+			} else if j.Staged {
+				s.Staged = append(s.Staged, j.Node.UUID)
+			}
 			if j.Room != nil {
 				s.Room[j.Node.UUID] = *j.Room
 			}
@@ -196,12 +207,13 @@ func serve[Q, A any](payload []byte, answer func(Q) A) ([]byte, error) {
 
 func (c *Changer) serveJoin(j joiner) joinAnswer {
 	doc := c.cfg.Chain.Document()
-	if err := j.checkAdmission(doc); err != nil {
+	if err := j.checkAdmission(doc); err != nil && !j.needsOrder(doc) {
 		return joinAnswer{Refused: err.Error()}
 	}
 	if member(doc, j.Node.UUID) {
 		return joinAnswer{} // the answer to its next hello has the ring
 	}
+	up := c.livePredecessor(j, doc) != nil
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch err := c.joiners.note(j, time.Now()); {
@@ -210,9 +222,9 @@ func (c *Changer) serveJoin(j joiner) joinAnswer {
 	case j.Staged:
 		return joinAnswer{Waits: `an operator must approve this node with "cartwheel cluster commit"`}
 	case c.waits != "":
-		return joinAnswer{Waits: c.waits}
+		return joinAnswer{Waits: c.waits, MemberUp: up}
 	}
-	return joinAnswer{Waits: "the members are voting on the next ring version"}
+	return joinAnswer{Waits: "the members are voting on the next ring version", MemberUp: up}
 }
 
 func (c *Changer) serveBallot(s ballotStep) ballotAnswer {

@@ -137,8 +137,8 @@ func TestReplace(t *testing.T) {
 		again := func(cfg *FormConfig) { cfg.Self.Name = "n3" }
 		fresh := w.begin(4, 3, again)
 		time.Sleep(5 * time.Second)
-		if _, err := w.outcome(fresh); !errors.Is(err, ErrNameTaken) {
-			t.Errorf("without a word it ended with %v", err)
+		if why := fresh.former.Waiting(); why != nameTakenAdvice("n3") {
+			t.Errorf("without --replace, the node waits for: %s", why)
 		}
 		w.crash(fresh)
 		w.begin(4, 3, again, func(cfg *FormConfig) { cfg.Replace = "n3" })
@@ -176,19 +176,10 @@ func TestJoinersOfOneName(t *testing.T) {
 		}
 		w.crash(lost)
 		time.Sleep(time.Second)
-		if _, err := w.outcome(second); !errors.Is(err, ErrNameTaken) {
-			t.Errorf("the second one ended with %v", err)
+		if why := second.former.Waiting(); why != nameTakenAdvice("n4") {
+			t.Errorf("the second node waits for: %s", why)
 		}
-		for i := 0; ; i++ { // as whatever starts it again
-			w.crash(second)
-			w.begin(5, 3, named)
-			time.Sleep(10 * time.Second)
-			if _, err := w.outcome(second); err == nil {
-				break
-			} else if i == 10 {
-				t.Fatal(err)
-			}
-		}
+		time.Sleep(startWithin + silentFor)
 		if doc := w.settled(4, time.Minute); memberNamed(&doc, "n4").UUID != second.uuid {
 			t.Errorf("%+v", doc.Members)
 		}

@@ -66,6 +66,9 @@
 // invites them (ring.Document.Invite): no write may need a node that is still starting. A node that was started
 // with an expected number wants to form a first ring, and never joins another one.
 //
+// A node whose name belongs to a member waits, with or without an expected number, until an operator tells it to replace
+// that member (replace.go).
+//
 // # How to read it
 //
 // All rules are in plain values, which know no clock, disk or network.

@@ -48,6 +48,8 @@ type FormConfig struct {
 	Replace string               // name of the dead member whose place it takes when it joins
 	Staged  bool                 // it joins when an operator says so
 	Disk    func() forecast.Disk // of this node; nil: not known
+	// CheckDir returns an error if the path of the data directory now leads to another directory. It may be nil.
+	CheckDir func() error
 
 	Partitions, N, Tokens int    // of the first ring
 	Cluster               string // its uuid; "" draws one
@@ -77,6 +79,7 @@ type Former struct {
 	// Only Run's goroutine uses these fields.
 	refreshed   time.Time // when refreshNames last resolved the names
 	unreachable string    // the latest result of checkReachable
+	nameTaken   bool      // in the last round, a member had this node's name
 }
 
 // NewFormer returns a Former that holds what the store has of an earlier life. Its error says
@@ -150,6 +153,12 @@ func (f *Former) newRing() ring.Document {
 // try.
 func (f *Former) Run(ctx context.Context) (ring.Document, error) {
 	for {
+		// A disk that is mounted late hides the empty directory. The node exits, so that its next start finds the data.
+		if f.cfg.CheckDir != nil {
+			if err := f.cfg.CheckDir(); err != nil {
+				return ring.Document{}, err
+			}
+		}
 		if f.refreshNames(ctx); f.unreachable != "" && f.chain.Document() == nil {
 			if f.waits(f.unreachable) {
 				f.cfg.Logger.Warn("waiting for an address at which other nodes can reach this node", "why", f.unreachable)
@@ -169,7 +178,7 @@ func (f *Former) Run(ctx context.Context) (ring.Document, error) {
 		case f.chain.Document() != nil:
 		case len(gates) > 0:
 			err = f.join(ctx, gates)
-		case f.cfg.Replace != "" || f.cfg.Staged || f.cfg.Expect == 1 && slices.ContainsFunc(f.state.seeds, f.state.elsewhere):
+		case f.cfg.Replace != "" || f.cfg.Staged || f.state.metCluster || f.cfg.Expect == 1 && slices.ContainsFunc(f.state.seeds, f.state.elsewhere):
 			// A node that was told to join others never makes a ring without them. With --replace or --staged, that holds
 			// even if --join names only its own address.
 			if why := f.state.withSeedProblem("no other member responds at any --join address"); f.waits(why) {
@@ -182,7 +191,7 @@ func (f *Former) Run(ctx context.Context) (ring.Document, error) {
 			return ring.Document{}, err
 		}
 		if doc := f.chain.Document(); doc != nil {
-			if err := f.state.stranger(doc); err != nil {
+			if err := f.checkMember(doc); err != nil {
 				return ring.Document{}, err
 			}
 			// A member that seems to have the wrong directory goes on greeting, until one of its
@@ -196,6 +205,13 @@ func (f *Former) Run(ctx context.Context) (ring.Document, error) {
 			return ring.Document{}, err
 		}
 	}
+}
+
+// checkMember returns an error unless this node is a member of doc.
+func (f *Former) checkMember(doc *ring.Document) error {
+	f.lock()
+	defer f.mu.Unlock()
+	return f.state.stranger(doc)
 }
 
 // pause waits for half of d to one and a half of it, or until ctx ends: then it returns why.
@@ -236,7 +252,7 @@ func (f *Former) adopt(doc ring.Document) error {
 	return nil
 }
 
-// Serve answers a cluster.KindHello or cluster.KindForm request of another node. It may wait for the disk.
+// Serve answers a cluster.KindHello, KindForm or KindReplace request of another node. It may wait for the disk.
 func (f *Former) Serve(kind cluster.Kind, payload []byte) ([]byte, error) {
 	switch kind {
 	case cluster.KindHello:
@@ -254,6 +270,8 @@ func (f *Former) Serve(kind cluster.Kind, payload []byte) ([]byte, error) {
 			return nil, err
 		}
 		return json.Marshal(f.grant(p))
+	case cluster.KindReplace:
+		return nil, f.serveReplace(payload)
 	}
 	return nil, fmt.Errorf("gossip: %w %d", cluster.ErrUnknownKind, kind)
 }
@@ -269,6 +287,9 @@ func (f *Former) grant(p proposal) promised {
 	}
 	if f.state.agreed.document != nil {
 		return promised{Granted: true}
+	}
+	if f.state.metCluster {
+		return promised{Why: "it is waiting to join an existing cluster"}
 	}
 	// Durable first: a promise forgotten in a crash could let two rings have this node.
 	if err := f.cfg.Store.Save(promiseFile, encode(p)); err != nil {

@@ -34,6 +34,9 @@ type forming struct {
 	failed   map[string]error      // why the latest greeting to an address failed
 	moved    map[string]string     // where members of the ring were last, by uuid
 
+	ordered    time.Time // when an operator set replace; zero if replace comes from the configuration
+	metCluster bool      // this node has seen a ring without it, so it must not bootstrap another cluster
+
 	leftBehind bool // members of this node's ring have gone on alone without it
 }
 

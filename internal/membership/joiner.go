@@ -37,6 +37,8 @@ type joiner struct {
 type joinAnswer struct {
 	Refused string `json:",omitempty"` // why it will never be a member
 	Waits   string `json:",omitempty"` // for what it waits
+
+	MemberUp bool `json:",omitempty"` // the member that it asks to replace is up
 }
 
 // member returns its record in a ring that follows doc.
@@ -87,6 +89,11 @@ func (j joiner) checkAdmission(doc *ring.Document) error {
 	}
 	alone := ring.Document{Cluster: doc.Cluster, Version: 1, Partitions: doc.Partitions, N: doc.N, Tokens: doc.Tokens, Members: []ring.Member{j.member(doc)}}
 	return alone.Validate()
+}
+
+// needsOrder reports whether j has a member's name and waits until an operator tells it to replace that member.
+func (j joiner) needsOrder(doc *ring.Document) bool {
+	return j.Staged && j.Replace == "" && errors.Is(j.checkAdmission(doc), ErrNameTaken)
 }
 
 // Removed reports whether the members have removed a node, gracefully or by force.

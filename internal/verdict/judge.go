@@ -86,6 +86,12 @@ func (j *judge) member(m Member) {
 	case !m.Alive:
 		f.Kind, f.What = Away, j.condition(m, "down")
 		f.Do = `start the node, and it will catch up automatically; if it is lost, replace it with "cartwheel serve --replace"`
+		if node, nameTaken := j.successor(m.Name); node != "" {
+			f.Do = node + ` is waiting to replace it; run "cartwheel cluster status" to follow the progress`
+		} else if nameTaken {
+			f.Do = "a new node with this name is waiting; restart that node with the member's data directory, " +
+				`or if the directory is lost, run "cartwheel cluster replace ` + m.Name + `"`
+		}
 		j.waits[m.Name] = "when it is up again"
 		j.add(j.withRefusal(f, "", m.Name))
 		return
@@ -156,6 +162,18 @@ func (j *judge) unlessPaused(advice string) string {
 	return advice
 }
 
+// successor describes the node that is waiting to replace a member, or returns "". nameTaken reports whether a node with the
+// member's name is waiting for an operator.
+func (j *judge) successor(member string) (node string, nameTaken bool) {
+	for r := range j.reports() {
+		node, nameTaken = cmp.Or(node, r.Replacements[member]), nameTaken || slices.Contains(r.NameTaken, member)
+	}
+	if node == member {
+		node = "a new " + member
+	}
+	return node, nameTaken
+}
+
 // changing says who comes and goes, and who holds the change up. all includes the members that were given up.
 func (j *judge) changing(all []Member) {
 	f := Finding{State: Mending, Kind: Changing, What: "a membership change is in progress",
@@ -163,8 +181,17 @@ func (j *judge) changing(all []Member) {
 	var moves []string
 	for _, m := range all {
 		switch {
+		case m.SameName:
+			moves = append(moves, m.ReplacedBy+" is replacing the old "+m.ReplacedBy)
+		case m.ReplacedBy != "":
+			moves = append(moves, m.ReplacedBy+" is replacing "+m.Name)
 		case m.Dead:
-			moves = append(moves, m.Name+" is being force-removed")
+			if node, _ := j.successor(m.Name); node != "" {
+				moves = append(moves, node+" is waiting to replace "+m.Name)
+			} else {
+				moves = append(moves, m.Name+" is being force-removed")
+			}
+		case slices.ContainsFunc(all, func(old Member) bool { return old.ReplacedBy == m.Name }):
 		case m.Joining:
 			moves = append(moves, m.Name+" is joining")
 		case m.Leaving:

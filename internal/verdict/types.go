@@ -88,6 +88,8 @@ type Member struct {
 	Peer        string // the address at which the others call it
 	Older       bool   // its version knows no reports
 	Dead        bool   // it was given up: nobody waits for it
+	ReplacedBy  string // name of the joining member that is taking its place
+	SameName    bool   // that member has taken over its name, so Name is its UUID
 	Joining     bool
 	Leaving     bool
 	Alive       bool
@@ -125,6 +127,10 @@ type Report struct {
 	Uncompared  map[string]int    `json:"uncompared,omitempty"`   // partitions not compared with others since a member came or went
 	Auth        *Auth             `json:"auth,omitempty"`         // nil: it looks at no tokens
 	Peers       *Peers            `json:"peers,omitempty"`        // nil: it has nothing to do with TLS
+
+	// The nodes that have asked this member to join.
+	NameTaken    []string          `json:"name_taken,omitempty"`   // names that such a node shares with a member, so that it needs an operator
+	Replacements map[string]string `json:"replacements,omitempty"` // names of the nodes that will replace a member, by that member's name
 }
 
 // InSync reports whether the member has nothing left to repair.

@@ -72,15 +72,16 @@ function memberRow(member, hints) {
 
 /**
  * Describes a node that has asked to join and is not a member yet.
- * @param {{name: string, http: string, replaces?: string}} node
+ * @param {{name: string, http: string, replaces?: string, needs?: string}} node
  * @returns {import("./dom.js").Row}
  */
-function stagedRow({ name, http, replaces }) {
+function stagedRow({ name, http, replaces, needs }) {
+  const detail = needs === "replace" ? `needs "cartwheel cluster replace ${name}"` : replaces && `replaces ${replaces}`;
   return {
-    attributes: { "data-key": name },
+    attributes: { "data-key": needs === "replace" || replaces === name ? `new ${name}` : name },
     cells: [
       twoLines(h("span", { class: "who" }, h("i", { class: "swatch away" }), name), http),
-      twoLines(stateBadge({ label: "waiting to join", level: "busy" }), replaces && `replaces ${replaces}`),
+      twoLines(stateBadge({ label: "waiting to join", level: "busy" }), detail),
       ...COLUMNS.slice(2).map(() => "–"),
     ],
   };

@@ -8,6 +8,7 @@ import { heard, state, up } from "./app.js";
  * @property {string} name
  * @property {string} uuid
  * @property {"member" | "joining" | "leaving" | "removed"} status
+ * @property {string} [replaced_by] The name of the node that is replacing this removed member.
  * @property {boolean} alive Whether gossip reports the member as up.
  * @property {"ok" | "down"} storage
  * @property {"ok" | "open"} calls It is "open" while requests to the member time out.
@@ -93,6 +94,7 @@ export function versionOf(name) {
  */
 export function stateOf(member) {
   const report = reportOf(member.name);
+  if (member.replaced_by) return { label: `being replaced by ${member.name === member.uuid ? "a new " : ""}${member.replaced_by}`, level: "busy" };
   if (member.status === "removed") return { label: "force-removed", level: "bad" };
   if (!member.alive) return { label: "down", level: "bad" };
   if (!up(member.name)) return { label: "unresponsive", level: "bad" };

@@ -1,0 +1,102 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"cartwheel/ring"
+)
+
+// replacement describes a node that is replacing a member. It is the response of /cluster/change/replace.
+type replacement struct {
+	Node     string `json:"node"`
+	Replaces string `json:"replaces"`
+	// ReplacesUUID is set only in changeView. The list of leaving members has this UUID if the node has taken over the name.
+	ReplacesUUID string `json:"replaces_uuid,omitempty"`
+	Risk         string `json:"risk,omitempty"` // the possible data loss for which the members will delay the replacement
+}
+
+// postReplace tells a waiting node to replace a dead member. The names are query parameters, so that they appear in the
+// audit log.
+func (a *API) postReplace(x *exchange, r *http.Request) *failure {
+	query := r.URL.Query()
+	name := query.Get("member")
+	if name == "" {
+		return bad(badParameter, "the parameter member must be the name of the dead member")
+	}
+	present, f := a.changeable()
+	if f != nil {
+		return f
+	}
+	members := present.Members()
+	i := slices.IndexFunc(members, func(m ring.Member) bool { return m.Name == name || m.UUID == name })
+	if i < 0 {
+		return bad(badParameter, fmt.Sprintf("there is no member %.80q", name))
+	}
+	old := members[i]
+	if older := a.membersWithoutReplace(r.Context(), present); len(older) > 0 {
+		return refusal(http.StatusConflict, unavailable, fmt.Sprintf("these members run an older version that does not support this request: %s; "+
+			"upgrade them, or start the new node with --replace %s", strings.Join(older, ", "), old.Name))
+	}
+	progress, with := a.progress(r.Context(), present), cmp.Or(query.Get("with"), old.Name)
+	named := func(m ring.Member) bool { return m.Name == with || m.UUID == with }
+	nodes := slices.DeleteFunc(slices.Clone(progress.Waiting), func(m ring.Member) bool { return !named(m) })
+	if len(nodes) == 0 {
+		// A repeated request succeeds while the replacement is in progress.
+		for _, m := range members {
+			if was := present.Predecessor(m); was != nil && named(m) && (m.UUID == old.UUID || was.UUID == old.UUID) {
+				x.json(http.StatusAccepted, replacement{Node: m.Name, Replaces: old.Name})
+				return nil
+			}
+		}
+		if a.cfg.Node.Status().Members[old.UUID].Alive {
+			return refusal(http.StatusConflict, unavailable, fmt.Sprintf("member %s is up, and no node is waiting to replace it", old.Name))
+		}
+		return refusal(http.StatusConflict, unavailable, fmt.Sprintf("no node named %.80q is waiting to join; "+
+			"start that node with an empty data directory, or check its log", with))
+	}
+	if len(nodes) > 1 {
+		return refusal(http.StatusConflict, unavailable, fmt.Sprintf("%d waiting nodes are named %s; stop all but one and wait 10 seconds, "+
+			"or specify the node by its UUID, such as %s", len(nodes), with, nodes[0].UUID))
+	}
+	if err := a.cfg.Changes.Replace(r.Context(), nodes[0], old.Name); err != nil {
+		if _, refused := errors.AsType[ReplaceRefusedError](err); refused {
+			return refusal(http.StatusConflict, unavailable, err.Error())
+		}
+		return later(unavailable, err.Error())
+	}
+	risk := a.cfg.Changes.RemovalRisk(present, toBeReplaced(members, old, progress.Waiting))
+	x.json(http.StatusAccepted, replacement{Node: nodes[0].Name, Replaces: old.Name, Risk: risk})
+	return nil
+}
+
+// toBeReplaced returns the UUIDs of the members with data that will be force-removed if old is replaced, and if the
+// waiting nodes take the places that they have asked for.
+func toBeReplaced(members []ring.Member, old ring.Member, waiting []ring.Member) (uuids []string) {
+	for _, m := range members {
+		wanted := m.UUID == old.UUID || slices.ContainsFunc(waiting, func(w ring.Member) bool { return w.Tokens == m.UUID })
+		if wanted && !m.Dead && m.Status != ring.StatusJoining {
+			uuids = append(uuids, m.UUID)
+		}
+	}
+	return uuids
+}
+
+// membersWithoutReplace names the responding members that predate /cluster/change/replace. Any member may carry out a
+// replacement, and the released versions do so without checking for data loss.
+func (a *API) membersWithoutReplace(ctx context.Context, present *ring.Ring) (names []string) {
+	a.listen(ctx, present, func(members []*heard) {
+		for i, m := range present.Members() {
+			if h := members[i]; !m.Dead && h.answers && (h.Change == nil || !h.Change.CanReplace) {
+				names = append(names, m.Name)
+			}
+		}
+	})
+	slices.Sort(names)
+	return names
+}

@@ -1,0 +1,100 @@
+package membership
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/ring"
+)
+
+// An operator can tell a waiting node to replace a member. The node then asks to join as if it had been started with
+// --replace, so the members apply the same checks, including the data-loss guard. The node keeps the order in memory only.
+
+// replaceOrder is the request of cluster.KindReplace. The response is empty.
+type replaceOrder struct {
+	Node   string // UUID of the waiting node, because another node may have taken over its address
+	Member string // name of the member to replace
+}
+
+// ReplaceRefusedError explains why a waiting node cannot replace a member. Repeating the request will not help.
+type ReplaceRefusedError string
+
+func (e ReplaceRefusedError) Error() string { return string(e) }
+
+// Replace tells a node that is waiting to join to replace the named member, and returns when the node has accepted the
+// order. It returns a [ReplaceRefusedError] if the member is up or the node does not fit its place.
+func (c *Changer) Replace(ctx context.Context, node ring.Member, name string) error {
+	doc := c.cfg.Chain.Document()
+	j := joiner{Node: cluster.Node{UUID: node.UUID, Name: node.Name, HTTP: node.HTTP, Peer: node.Peer, Weight: node.Weight}, Replace: name}
+	if err := j.checkAdmission(doc); errors.Is(err, ErrNameTaken) {
+		return ReplaceRefusedError(fmt.Sprintf("node %s cannot replace %s, because another member is already named %s", node.Name, name, node.Name))
+	} else if err != nil {
+		return ReplaceRefusedError(fmt.Sprintf("node %s cannot replace %s: %v", node.Name, name, err))
+	}
+	if old := c.livePredecessor(j, doc); old != nil {
+		return ReplaceRefusedError(fmt.Sprintf("member %s is up, and only a dead member can be replaced; "+
+			"if it has just failed, try again in a few seconds", old.Name))
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	_, err := c.cfg.CallAddr(ctx, node.Peer, cluster.KindReplace, encode(replaceOrder{Node: node.UUID, Member: name}))
+	switch {
+	case cluster.IsUnknownKind(err), errors.Is(err, cluster.ErrRefused):
+		return ReplaceRefusedError(fmt.Sprintf("node %s runs an older version; upgrade it, or restart it with --replace %s", node.Name, name))
+	case err != nil:
+		return fmt.Errorf("the waiting node %s did not confirm the request: %w", node.Name, err)
+	}
+	return nil
+}
+
+// livePredecessor returns the member that j asks to replace if gossip reports that member as up, and otherwise nil.
+func (c *Changer) livePredecessor(j joiner, doc *ring.Document) *ring.Member {
+	if old := j.predecessor(doc); old != nil && !old.Dead && c.cfg.Alive(old.UUID) {
+		return old
+	}
+	return nil
+}
+
+// serveReplace accepts an operator's order to replace a member.
+func (f *Former) serveReplace(payload []byte) error {
+	var order replaceOrder
+	if err := json.Unmarshal(payload, &order); err != nil {
+		return fmt.Errorf("malformed replacement request: %w", err)
+	}
+	f.lock()
+	defer f.mu.Unlock()
+	switch {
+	case order.Member == "" || len(order.Member) > maxTextBytes:
+		return errors.New("malformed replacement request: the member's name is empty or too long")
+	case order.Node != f.cfg.Self.UUID:
+		return errors.New("a different node now uses this address")
+	case f.state.agreed.document != nil || !f.state.metCluster:
+		return errors.New("this node is not waiting to join")
+	}
+	f.state.replace, f.state.ordered = order.Member, time.Now()
+	f.cfg.Logger.Info("an operator has told this node to replace a member", "member", order.Member)
+	return nil
+}
+
+// cancelOrder drops the operator's order, because the member to replace is up again. Otherwise the node would take the
+// member's place at the member's next restart. A recent order stays, because gossip may not have spread the failure yet.
+func (f *Former) cancelOrder() {
+	f.lock()
+	defer f.mu.Unlock()
+	if f.state.ordered.IsZero() || time.Since(f.state.ordered) < silentFor {
+		return
+	}
+	f.cfg.Logger.Warn("the replacement is cancelled, because the old member is up again", "member", f.state.replace)
+	f.state.replace, f.state.ordered = f.cfg.Replace, time.Time{}
+}
+
+// nameTakenAdvice tells the operator what to do about a node that waits because a member has its name.
+func nameTakenAdvice(name string) string {
+	return "the cluster already has a member with this name, but that member uses a different data directory; " +
+		"stop this node and mount or restore that directory, or if the directory is lost, " +
+		`run "cartwheel cluster replace ` + name + `" against another member`
+}

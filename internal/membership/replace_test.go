@@ -1,0 +1,53 @@
+package membership
+
+// sleep-ok: a town is always inside a bubble.
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/internal/cluster"
+)
+
+// Older members refuse a node that has a member's name. The node must then exit with the advice that works for them.
+func TestNameTakenInOlderCluster(t *testing.T) {
+	inTown(t, func(t *testing.T, w *town) {
+		n := w.begin(4, 3, func(cfg *FormConfig) {
+			cfg.Self.Name = "n3"
+			call := cfg.Call
+			cfg.Call = func(ctx context.Context, addr string, kind cluster.Kind, payload []byte) ([]byte, error) {
+				if kind == cluster.KindJoin {
+					return encode(joinAnswer{Refused: "the name is taken"}), nil
+				}
+				return call(ctx, addr, kind, payload)
+			}
+		})
+		time.Sleep(5 * time.Second)
+		if _, err := w.outcome(n); !errors.Is(err, ErrNameTaken) || !strings.Contains(err.Error(), "--replace") {
+			t.Errorf("the node ended with %v", err)
+		}
+	})
+}
+
+// Waiting nodes that expect each other must not bootstrap a second cluster when the members become unreachable.
+func TestWaitingNodesDoNotBootstrap(t *testing.T) {
+	inTown(t, func(t *testing.T, w *town) {
+		var waiting []*formNode
+		for i, name := range []string{"n2", "n3"} {
+			waiting = append(waiting, w.begin(4+i, 3, func(cfg *FormConfig) {
+				cfg.Self.Name, cfg.Expect, cfg.Seeds = name, 2, []string{selfAt(1).Peer, selfAt(4).Peer, selfAt(5).Peer}
+			}))
+		}
+		time.Sleep(5 * time.Second)
+		w.crash(w.at(1))
+		time.Sleep(30 * time.Second)
+		for _, n := range waiting {
+			if doc, err := w.outcome(n); err != nil || len(doc.Members) > 0 {
+				t.Errorf("a waiting node ended with %v, or has the ring %+v", err, doc)
+			}
+		}
+	})
+}

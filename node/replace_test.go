@@ -1,0 +1,146 @@
+package node
+
+import (
+	"context"
+	"hash/crc32"
+	"io/fs"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/internal/verdict"
+)
+
+// loseVolume restarts a member with the same settings and an empty data directory, and waits until the new node has asked
+// to join. The old directory is kept with the suffix "-lost".
+func (p *place) loseVolume(m *machine) *machine {
+	p.t.Helper()
+	m.stop()
+	must(p.t, os.Rename(m.cfg.DataDir, m.cfg.DataDir+"-lost"))
+	empty := p.start(m.cfg)
+	p.await("the empty node to wait for an operator", empty.waitsForReplace)
+	time.Sleep(5 * time.Second)
+	return empty
+}
+
+// fileContents returns a checksum of each file below dir.
+func fileContents(t *testing.T, dir string) map[string]uint32 {
+	sums := map[string]uint32{}
+	must(t, fs.WalkDir(os.DirFS(dir), ".", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		data, err := fs.ReadFile(os.DirFS(dir), path)
+		sums[path] = crc32.ChecksumIEEE(data)
+		return err
+	}))
+	return sums
+}
+
+func (m *machine) waitsForReplace() bool {
+	err := m.Ready()
+	return err != nil && strings.Contains(err.Error(), `"cartwheel cluster replace `+m.cfg.Name+`"`)
+}
+
+func (m *machine) replaceMember(status int, query string) reply {
+	m.p.t.Helper()
+	return m.want(status, "POST", "/cluster/change/replace?"+query, "")
+}
+
+// finding returns the text of the node's findings of one kind.
+func (m *machine) finding(kind string) (text string) {
+	for _, f := range (*status)(m.Node).Verdict(context.Background()).Findings {
+		if f.Kind == kind {
+			text += f.String() + "\n"
+		}
+	}
+	return text
+}
+
+func TestReplaceOnRequest(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3)
+		nodes[0].put("k", "v")
+		wantIn(t, nodes[0].replaceMember(http.StatusConflict, "member=n3"), "member n3 is up")
+		old := nodes[2].self.UUID
+		nodes[2] = p.loseVolume(nodes[2])
+		time.Sleep(30 * time.Second)
+		if version := nodes[0].View().Ring.Version(); version != 1 {
+			t.Fatalf("the ring has changed to version %d without an operator", version)
+		}
+		const command = `cartwheel cluster replace n3`
+		if got := nodes[0].finding(verdict.Away); !strings.Contains(got, command) || !strings.Contains(p.logs.String(), command) {
+			t.Errorf("the log or the status does not name the command: %s", got)
+		}
+		wantIn(t, nodes[0].want(http.StatusOK, "GET", "/cluster/change", ""), `"needs":"replace"`)
+		wantIn(t, nodes[0].change(http.StatusBadRequest, `{"join":["n3"]}`), command)
+		wantIn(t, nodes[0].replaceMember(http.StatusConflict, "member=n2&with=n3"), "another member is already named n3")
+
+		nodes[0].want(http.StatusNoContent, "POST", "/cluster/change/pause", "")
+		for _, m := range nodes[:2] {
+			wantIn(t, m.replaceMember(http.StatusAccepted, "member=n3"), `{"node":"n3","replaces":"n3"}`)
+		}
+		p.await("the new node to join", func() bool { return nodes[2].Ready() == nil })
+		time.Sleep(10 * time.Second)
+		nodes[1].replaceMember(http.StatusAccepted, "member=n3")
+		if got := nodes[0].finding(verdict.Changing); !strings.Contains(got, "in progress: n3 is replacing the old n3;") {
+			t.Errorf("the status during the replacement is %q", got)
+		}
+		wantIn(t, nodes[0].want(http.StatusOK, "GET", "/cluster", ""), `"replaced_by":"n3"`)
+		nodes[0].want(http.StatusNoContent, "POST", "/cluster/change/resume", "")
+		p.settled(nodes...)
+		wantIn(t, nodes[2].want(http.StatusOK, "GET", "/buckets/b/keys/k?r=3", ""), "v")
+		wantNoLoss(t, nodes...)
+		wantIn(t, nodes[0].replaceMember(http.StatusConflict, "member=n3"), "member n3 is up")
+		if log := p.logs.String(); strings.Contains(log, "member="+old) || !strings.Contains(log, memberRemoved) {
+			t.Error("the log names the old member by its UUID, or does not say what became of it")
+		}
+	})
+}
+
+// A request that was made while the member was down must not take effect at a later restart of that member.
+func TestReplaceSparesLiveMember(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3)
+		cfg := p.config("n3", 4, 3)
+		cfg.DataDir += "-second"
+		second := p.start(cfg)
+		time.Sleep(3 * time.Second)
+		wantIn(t, nodes[0].replaceMember(http.StatusConflict, "member=n3"), "member n3 is up")
+		nodes[2].stop()
+		time.Sleep(2 * time.Second)
+		nodes[0].replaceMember(http.StatusAccepted, "member=n3")
+		nodes[2] = p.start(nodes[2].cfg)
+		time.Sleep(15 * time.Second)
+		nodes[2].stop()
+		time.Sleep(30 * time.Second)
+		if version := nodes[0].View().Ring.Version(); version != 1 || !second.waitsForReplace() {
+			t.Errorf("the ring has version %d, and the second node reports: %v", version, second.Ready())
+		}
+	})
+}
+
+func TestReplaceOnRequestPassesTheGuard(t *testing.T) {
+	inPlace(t, func(t *testing.T, p *place) {
+		nodes := p.cluster(3)
+		nodes[0].setProps(http.StatusNoContent, "b", `{"n_val":1}`)
+		nodes[2].stop()
+		nodes[2] = p.join("n4", 4, func(c *Config) { c.Staged = true })
+		time.Sleep(5 * time.Second)
+		wantIn(t, nodes[0].replaceMember(http.StatusConflict, "member=n3"), `no node named \"n3\" is waiting`)
+		wantIn(t, nodes[0].replaceMember(http.StatusAccepted, "member=n3&with=n4"), "(n_val=1) are on n3")
+		time.Sleep(30 * time.Second)
+		if version := nodes[0].View().Ring.Version(); version != 1 {
+			t.Fatalf("the ring has changed to version %d without --force", version)
+		}
+		wantIn(t, nodes[1].want(http.StatusOK, "GET", "/cluster/change", ""), "cartwheel cluster remove n3 --force")
+		if got := nodes[1].finding(verdict.Away); !strings.Contains(got, "n4 is waiting to replace it") {
+			t.Errorf("the status is %q", got)
+		}
+		nodes[0].change(http.StatusAccepted, `{"remove":["n3"],"force":true}`)
+		p.settled(nodes...)
+		nodes[1].wantLoss("n3 was force-removed")
+	})
+}
