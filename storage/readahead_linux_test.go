@@ -146,8 +146,8 @@ func TestScansAskForPagesAhead(t *testing.T) {
 	}
 }
 
-// evict takes a mapped file out of memory.
-func evict(t *testing.T, path string) {
+// adviseMappings calls madvise for each mapping of a file.
+func adviseMappings(t testing.TB, path string, advice uintptr) {
 	maps, err := os.ReadFile("/proc/self/maps")
 	if err != nil {
 		t.Skip("the kernel does not show its mappings: ", err)
@@ -155,11 +155,16 @@ func evict(t *testing.T, path string) {
 	for line := range strings.Lines(string(maps)) {
 		var from, to uintptr
 		if _, err := fmt.Sscanf(line, "%x-%x", &from, &to); err == nil && strings.HasSuffix(line, path+"\n") {
-			if _, _, errno := unix.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_DONTNEED); errno != 0 {
+			if _, _, errno := unix.Syscall(unix.SYS_MADVISE, from, to-from, advice); errno != 0 {
 				t.Fatal(errno)
 			}
 		}
 	}
+}
+
+// evict takes a mapped file out of memory.
+func evict(t testing.TB, path string) {
+	adviseMappings(t, path, unix.MADV_DONTNEED)
 	f, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)

@@ -85,7 +85,7 @@ func (l *Lab) BuildCommit(commit string) (*Lab, error) {
 			return nil, fmt.Errorf("%v: %w\n%s", args, err, out)
 		}
 	}
-	return old, old.build("-overlay=", "-modfile=")
+	return old, old.build("-overlay=", "-modfile=", "-mod=readonly")
 }
 
 // build makes the binary, with further flags of "go build". Like the released one it has no tables for debuggers, which

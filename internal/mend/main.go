@@ -1,26 +1,25 @@
-// Command mend makes a copy of Badger's source with its faults mended, outside of the source tree, and
-// prints the flag with which the go command builds with it:
+// Command mend writes a patched copy of Badger's source to .patched/ in the module's root, and prints the flags that make
+// the go command build with that copy:
 //
 //	GOFLAGS=$(go run ./internal/mend) go build ./cmd/cartwheel
 //
-// The Makefile does so for everything that it builds and tests. What is wrong in Badger, and why it
-// is mended like this, is explained in docs/internals/badger-patches.md and docs/decisions/0022; the changes
-// themselves are in edits.go and speedups.go. Each names a text that must stand in the source exactly once: a
-// Badger that is another one than they were made for is an error, and nothing is printed.
+// The Makefile does this for everything that it builds and tests. If the module has a vendor directory, mend reads Badger
+// from there and needs neither the network nor the module cache. With -without NAME, mend leaves out one patch, so that
+// you can test or measure its effect.
 //
-// The copy lies in Go's build cache, under a name that follows from all that went into it, so that
-// making it again finds it there.
+// docs/internals/badger-patches.md describes the patches, and docs/decisions/0022 explains why they are applied this way.
 package main
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"strings"
 )
@@ -28,76 +27,95 @@ import (
 const badger = "github.com/dgraph-io/badger/v4"
 
 func main() {
-	flag, err := mend()
+	without := flag.String("without", "", "leave out the patch with this name, and the patches that need it")
+	flag.Parse()
+	flags, err := mend(*without)
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "mend: cannot prepare the patched copy of Badger: %v\n", err)
 		os.Exit(1)
 	}
-	fmt.Println(flag)
+	fmt.Println(flags)
 }
 
-// mend returns the flag for the go command.
-func mend() (string, error) {
-	mod, err := goTool("env", "GOMOD")
+// mend writes the patched copy and returns the flags for the go command.
+func mend(without string) (flags string, err error) {
+	// The binary records this path, so it must be relative and the same on every machine.
+	list, copyPath := patches, "./.patched/badger"
+	if without != "" {
+		if list, err = patchesWithout(without); err != nil {
+			return "", err
+		}
+		copyPath += "-without-" + without
+	}
+	goMod, err := goTool("env", "GOMOD")
 	if err != nil {
 		return "", err
 	}
-	cache, err := goTool("env", "GOCACHE")
+	root := filepath.Dir(goMod)
+	source, vendored, err := findBadger(root)
 	if err != nil {
 		return "", err
 	}
-	source, err := download()
+	files, err := readSource(os.DirFS(source))
+	if err != nil {
+		return "", fmt.Errorf("read %s: %w", source, err)
+	}
+	changed, err := apply(files, list)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", source, err)
+	}
+	dir := filepath.Join(root, copyPath)
+	if vendored {
+		flags, err = addOverlay(files, changed, source, dir)
+	} else {
+		flags, err = addModFile(files, root, copyPath)
+	}
 	if err != nil {
 		return "", err
 	}
-	requirements, err := os.ReadFile(mod)
-	if err != nil {
-		return "", err
-	}
-	sums, err := os.ReadFile(strings.TrimSuffix(mod, ".mod") + ".sum")
-	if err != nil {
-		return "", err
-	}
-	files, err := mended(os.DirFS(source.Dir))
-	if err != nil {
-		return "", fmt.Errorf("%s %s: %w", badger, source.Version, err)
-	}
-	dir := filepath.Join(cache, "cartwheel", name(files, requirements, sums))
-	flags := filepath.Join(dir, "cartwheel.mod")
-	replace := fmt.Sprintf("\nreplace %s => %s\n", badger, quote(filepath.Join(dir, "badger")))
-	all := map[string][]byte{
-		"cartwheel.mod": append(requirements, replace...),
-		"cartwheel.sum": sums,
-	}
-	for name, data := range files {
-		all["badger/"+name] = data
-	}
-	if err := write(dir, all); err != nil {
-		return "", err
-	}
-	flag := quote("-modfile=" + flags)
-	if _, err := os.Stat(filepath.Join(filepath.Dir(mod), "vendor")); err == nil {
-		flag = "-mod=readonly " + flag // the folder has the source as it was
-	}
-	return flag, nil
+	return flags, write(dir, files)
 }
 
-// module is what the go command says of a downloaded one.
-type module struct{ Version, Dir, Error string }
-
-// download sees to it that the source of Badger is there.
-func download() (m module, err error) {
+// findBadger returns the directory of Badger's source. It downloads the module unless it is vendored.
+func findBadger(root string) (dir string, vendored bool, err error) {
+	if _, err := os.Stat(filepath.Join(root, "vendor", "modules.txt")); err == nil {
+		return filepath.Join(root, "vendor", badger), true, nil
+	}
+	var module struct{ Dir, Error string }
 	out, err := goTool("mod", "download", "-json", badger)
-	if out != "" { // it names the error, too
-		err = json.Unmarshal([]byte(out), &m)
+	if out != "" { // the output also describes a failure
+		err = json.Unmarshal([]byte(out), &module)
 	}
-	if err == nil && m.Error != "" {
-		err = errors.New(m.Error)
+	if err == nil && module.Error != "" {
+		err = errors.New(module.Error)
 	}
-	return m, err
+	return module.Dir, false, err
 }
 
-// goTool runs the go command as if this program had not been there, and returns what it prints.
+// addOverlay adds a file that substitutes the changed files for the vendored ones, and returns the flags that select it.
+// A replace directive would not work here, because the go command would find it inconsistent with vendor/modules.txt.
+func addOverlay(files map[string][]byte, changed []string, source, dir string) (flags string, err error) {
+	replace := map[string]string{}
+	for _, name := range changed {
+		replace[filepath.Join(source, name)] = filepath.Join(dir, name)
+	}
+	files["overlay.json"], err = json.Marshal(map[string]any{"Replace": replace})
+	return "-mod=vendor " + quote("-overlay="+filepath.Join(dir, "overlay.json")), err
+}
+
+// addModFile adds a copy of go.mod that replaces Badger, and returns the flag that selects it. An overlay would not work
+// here, because it cannot replace files in the module cache.
+func addModFile(files map[string][]byte, root, copyPath string) (flags string, err error) {
+	requirements, err := os.ReadFile(filepath.Join(root, "go.mod"))
+	if err != nil {
+		return "", err
+	}
+	files["cartwheel.mod"] = fmt.Appendf(requirements, "\nreplace %s => %s\n", badger, copyPath)
+	files["cartwheel.sum"], err = os.ReadFile(filepath.Join(root, "go.sum"))
+	return quote("-modfile=" + filepath.Join(root, copyPath, "cartwheel.mod")), err
+}
+
+// goTool runs the go command without the flags of an earlier run, and returns its output.
 func goTool(args ...string) (string, error) {
 	cmd := exec.Command("go", args...)
 	cmd.Env = append(os.Environ(), "GOFLAGS=", "GOWORK=off")
@@ -109,43 +127,23 @@ func goTool(args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// mended returns the files of the module that a build needs, by name, with all edits made.
-func mended(module fs.FS) (map[string][]byte, error) {
+// readSource returns the files that a build needs, and the licences, by name.
+func readSource(module fs.FS) (map[string][]byte, error) {
 	files := map[string][]byte{}
 	err := fs.WalkDir(module, ".", func(name string, d fs.DirEntry, err error) error {
-		wanted := name == "go.mod" || strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go")
+		wanted := name == "go.mod" || strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") ||
+			strings.HasPrefix(path.Base(name), "LICENSE") || strings.HasPrefix(path.Base(name), "NOTICE")
 		if err != nil || d.IsDir() || !wanted {
 			return err
 		}
 		files[name], err = fs.ReadFile(module, name)
 		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	for _, e := range edits {
-		if n := bytes.Count(files[e.file], []byte(e.old)); n != 1 {
-			return nil, fmt.Errorf("a patch does not apply to %s: the text to replace occurs %d times instead of once. "+
-				"If you have upgraded Badger, update the patch in internal/mend. The patch expects this text:\n%s", e.file, n, e.old)
-		}
-		files[e.file] = bytes.Replace(files[e.file], []byte(e.old), []byte(e.new), 1)
-	}
-	return files, nil
+	return files, err
 }
 
-// name returns a name that follows from the content.
-func name(files map[string][]byte, more ...[]byte) string {
-	sum := sha256.New()
-	all, _ := json.Marshal(files) // sorted by name; bytes are never refused
-	for _, part := range append(more, all) {
-		fmt.Fprintln(sum, len(part))
-		sum.Write(part)
-	}
-	return fmt.Sprintf("badger-%x", sum.Sum(nil)[:8])
-}
-
-// write makes dir with the files in it, unless it is there with all of them. It appears with all, or not at all. One that
-// lacks some is made anew: a power cut leaves that, or who deletes old files.
+// write creates dir with the files in one step. It keeps an existing directory that has the same files, so that other builds
+// can use the directory meanwhile, and replaces an outdated or incomplete one.
 func write(dir string, files map[string][]byte) error {
 	if holds(dir, files) {
 		return nil
@@ -158,17 +156,20 @@ func write(dir string, files map[string][]byte) error {
 		return err
 	}
 	defer os.RemoveAll(temp)
+	if err := os.Chmod(temp, 0o755); err != nil { // another user may build next, for example after "sudo make"
+		return err
+	}
 	for name, data := range files {
-		path := filepath.Join(temp, filepath.FromSlash(name))
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		file := filepath.Join(temp, filepath.FromSlash(name))
+		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 			return err
 		}
-		if err := os.WriteFile(path, data, 0o644); err != nil {
+		if err := os.WriteFile(file, data, 0o644); err != nil {
 			return err
 		}
 	}
 	err = os.Rename(temp, dir)
-	if errors.Is(err, fs.ErrExist) && !holds(dir, files) { // else somebody was first
+	if errors.Is(err, fs.ErrExist) && !holds(dir, files) { // otherwise a concurrent run has written it
 		if err := os.RemoveAll(dir); err != nil {
 			return err
 		}
@@ -190,7 +191,7 @@ func holds(dir string, files map[string][]byte) bool {
 	return true
 }
 
-// quote makes one word of a path for go.mod and GOFLAGS.
+// quote makes one word of a path for GOFLAGS.
 func quote(s string) string {
 	if strings.ContainsAny(s, " \t") {
 		return `"` + s + `"`

@@ -1,0 +1,134 @@
+package main
+
+// deletePatches keep deleted keys deleted, and reclaim their space.
+var deletePatches = []patch{
+	{
+		name: "level0-merge",
+		reason: "A compaction within level 0 drops delete markers whose values are in tables that it leaves out, which resurrects " +
+			"the keys.",
+		tests: []string{"TestLevel0IsNotMergedInItself"},
+		edits: []edit{
+			{"levels.go", "\treturn s.fillTablesL0ToL0(cd)\n", "\treturn false\n"},
+		},
+	},
+	{
+		name: "level0-order",
+		reason: "Badger assumes that the first tables of level 0 are the oldest. If they are not, a delete marker leaves level 0 " +
+			"before its value.",
+		tests: []string{"TestMarkerDoesNotOvertakeValue"},
+		edits: []edit{
+			{"levels.go", "\tif len(cd.dropPrefixes) > 0 {\n\t\t// Use all tables", "\tif true {\n\t\t// Use all tables"},
+		},
+	},
+	{
+		name: "level0-list",
+		reason: "A compaction of all of level 0 appends to the level's own list of tables, which overwrites the tables that were " +
+			"flushed in the meantime.",
+		tests: []string{"TestCompactionLeavesTheListOfLevel0Alone"},
+		edits: []edit{
+			{"levels.go", "\t\tout = top\n", "\t\tout = append(out, top...)\n"},
+		},
+	},
+	{
+		name: "flushed-log",
+		reason: "The log of a flushed memtable is kept until its last reader ends. Replaying that log after a crash resurrects " +
+			"deleted keys.",
+		tests: []string{"TestMarkerOutlivesOldLog"},
+		edits: []edit{
+			{"db.go", "\t\t\tmt.DecrRef() // Return memory.\n", `			if deleteLog := mt.sl.OnClose; deleteLog != nil {
+				mt.sl.OnClose = nil
+				deleteLog()
+			}
+			mt.DecrRef() // Return memory.
+`},
+		},
+	},
+	{
+		name: "compaction-on-request",
+		reason: "Badger compacts only when a level is too large, so deletes free no disk space. The store needs to request " +
+			"throttled flushes and compactions (storage/reclaim.go).",
+		tests: []string{"TestRequestedCompactionDropsDeletedRecords"},
+		edits: []edit{
+			{"db.go", "\tif !db.mt.isFull", "\tif !db.flushSoon.Swap(false) && !db.mt.isFull"},
+			{"db.go", "type DB struct {\n", "type DB struct {\n\tflushSoon atomic.Bool\n\tcompactSoon atomic.Pointer[compactionPriority]\n\n"},
+			{"db.go", "func arenaSize(", `// FlushSoon lets the next commit begin a new memtable.
+func (db *DB) FlushSoon() { db.flushSoon.Store(true) }
+
+// Flushing reports whether a memtable is on its way to level 0.
+func (db *DB) Flushing() bool {
+	db.lock.RLock()
+	defer db.lock.RUnlock()
+	return len(db.imm) > 0
+}
+
+// CompactSoon asks for one compaction of a level that reads at most room bytes. It replaces a wish that still waits.
+// Below level 0 a table other than 0 is rewritten in its place. pace gets the size of each entry that is read.
+func (db *DB) CompactSoon(level int, table uint64, room int64, pace func(int)) <-chan bool {
+	done := make(chan bool, 1)
+	db.compactSoon.Store(&compactionPriority{level: level, table: table, room: room, pace: pace, done: done})
+	return done
+}
+
+func arenaSize(`},
+			{"levels.go", "type compactionPriority struct {\n",
+				"type compactionPriority struct {\n\ttable uint64\n\troom int64\n\tpace func(int)\n\tdone chan<- bool\n"},
+			// The second compactor serves the requests when it has no other work.
+			{"levels.go", "\t\t\t} else {\n\t\t\t\trunOnce()\n", `			} else if !runOnce() && id == 1 {
+				if p := s.kv.compactSoon.Swap(nil); p != nil {
+					p.done <- run(*p)
+				}
+`},
+			{"levels.go", "// Remove the ranges from compaction status.\n", `// Remove the ranges from compaction status.
+	if p.done != nil {
+		for _, t := range cd.allTables() {
+			if p.room -= t.Size(); p.room < 0 {
+				return errFillTables
+			}
+		}
+	}
+`},
+			// The table is the lower input, so that readers see it replaced in one step.
+			{"levels.go", "func (s *levelsController) fillTables(cd *compactDef) bool {\n", `func (s *levelsController) fillTables(cd *compactDef) bool {
+	if cd.p.table != 0 {
+		cd.thisLevel.RLock()
+		defer cd.thisLevel.RUnlock()
+		for _, t := range cd.thisLevel.tables {
+			if t.ID() == cd.p.table {
+				cd.nextLevel, cd.bot = cd.thisLevel, []*table.Table{t}
+				cd.thisRange, cd.nextRange = getKeyRange(t), getKeyRange(t)
+				return s.cstatus.compareAndAdd(thisAndNextLevelRLocked{}, *cd)
+			}
+		}
+		return false
+	}
+`},
+			// A requested compaction uses one goroutine, which the store throttles.
+			{"levels.go", "\tif thisLevel.level == nextLevel.level {\n", "\tif thisLevel.level == nextLevel.level || cd.p.pace != nil {\n"},
+			{"levels.go", "\t\tfor ; it.Valid(); it.Next() {\n", `		for ; it.Valid(); it.Next() {
+			if cd.p.pace != nil {
+				cd.p.pace(len(it.Key()) + len(it.Value().Value))
+			}
+`},
+		},
+	},
+	{
+		name: "stale-versions",
+		reason: "An old version that a compaction keeps for a reader does not count as stale data, so the store never reclaims " +
+			"its space.",
+		tests: []string{"TestVersionKeptForAReaderCountsAsStale"},
+		edits: []edit{
+			{"levels.go", "\t\t\tif !y.SameKey(it.Key(), lastKey) {\n", "\t\t\tolder := y.SameKey(it.Key(), lastKey)\n\t\t\tif !older {\n"},
+			{"levels.go", "\t\t\tcase isExpired:\n", "\t\t\tcase isExpired, older:\n"},
+		},
+	},
+	{
+		name: "wide-tables",
+		reason: "Badger checks only at every 5,000th key whether a new table overlaps too many tables below. A table of delete " +
+			"markers can then span more data than the disk has room to compact.",
+		tests: []string{"TestScatteredDeletesAreCompactedInParts"},
+		needs: "compaction-on-request",
+		edits: []edit{
+			{"levels.go", "if rangeCheck%5000 == 0 {", "if rangeCheck%5000 == 0 || it.Value().Meta&bitDelete != 0 || cd.p.pace != nil {"},
+		},
+	},
+}

@@ -1,0 +1,184 @@
+package main
+
+// collectTables is code that a patch moves to an earlier place in its function.
+const collectTables = `	var newTables []*table.Table
+	var wg sync.WaitGroup
+	wg.Add(1)
+	go func() {
+		defer wg.Done()
+		for t := range res {
+			newTables = append(newTables, t)
+		}
+	}()
+`
+
+// failurePatches handle files that cannot be written.
+var failurePatches = []patch{
+	{
+		name:   "compaction-write-error",
+		reason: "A compaction that cannot write one of its tables loses the error and deletes its input.",
+		tests:  []string{"TestFailedCompactionKeepsItsInput", "TestCompactionInParts"},
+		edits: []edit{
+			{"levels.go", "\t\t\tdefer inflightBuilders.Done(err)\n", "\t\t\tdefer func() { inflightBuilders.Done(err) }()\n"},
+			{"y/y.go", "\t\tt.errCh <- err\n", `		select {
+		case t.errCh <- err:
+		default: // there are others
+		}
+`},
+			{"y/y.go", "\t\tcase err := <-t.errCh:\n\t\t\tif err != nil {\n", `		case err := <-t.errCh:
+			if err != nil {
+				select {
+				case t.errCh <- err: // for Finish
+				default:
+				}
+`},
+			// A compaction that fails while it starts its goroutines waits for those that are running. Their tables must be
+			// collected from the start, or the goroutines would block each other.
+			{"levels.go", collectTables, ""},
+			{"levels.go", "\tres := make(chan *table.Table, 3)\n", "\tres := make(chan *table.Table, 3)\n\tvar unstarted error\n" + collectTables},
+			{"levels.go", "subcompaction: %+v\", err)\n\t\t\treturn nil, nil, err\n", "subcompaction: %+v\", err)\n\t\t\tunstarted = err\n\t\t\tbreak\n"},
+			{"levels.go", "\terr := inflightBuilders.Finish()\n", "\terr := errors.Join(unstarted, inflightBuilders.Finish())\n"},
+		},
+	},
+	{
+		name: "table-write",
+		reason: "Tables are written through a memory mapping, so a full disk raises SIGBUS. A table that could not be synced " +
+			"stays on the disk.",
+		tests: []string{"TestTablesAreWrittenThroughADescriptor"},
+		edits: []edit{
+			{"table/table.go", "import (\n", "import (\n\t\"bufio\"\n"},
+			{"table/table.go", `	written := bd.Copy(mf.Data)
+	y.AssertTrue(written == len(mf.Data))
+	if err := z.Msync(mf.Data); err != nil {
+		return nil, y.Wrapf(err, "while calling msync on %s", fname)
+`, `	out := bufio.NewWriterSize(mf.Fd, 256<<10) // it keeps its first error for Flush
+	for _, b := range bd.blockList {
+		out.Write(b.data[:b.end])
+	}
+	for _, part := range [][]byte{bd.index, bd.checksum} {
+		out.Write(part)
+		out.Write(y.U32ToBytes(uint32(len(part))))
+	}
+	if err = out.Flush(); err == nil {
+		err = mf.Fd.Sync()
+	}
+	if err != nil {
+		_ = mf.Delete()
+		return nil, y.Wrapf(err, "while writing %s", fname)
+`},
+		},
+	},
+	{
+		name:   "compaction-retry",
+		reason: "A failed compaction is retried 20 times per second, and writes all its tables each time.",
+		tests:  []string{"TestCloseAfterAStallThatCannotEnd"},
+		edits: []edit{
+			// A compaction that failed on a full disk may be retried, because compaction-space delays it until there is room.
+			{"levels.go", "\tnewTables, decr, err := s.compactBuildTables(l, cd)\n\tif err != nil {\n",
+				"\tnewTables, decr, err := s.compactBuildTables(l, cd)\n\tif err != nil {\n" +
+					"\t\tif guard, ok := s.kv.opt.Logger.(interface{ DiskFull(error) bool }); !ok || !guard.DiskFull(err) {\n\t\t\ts.rest(err)\n\t\t}\n"},
+			{"levels.go", "func tablesToString(", `// rest reports that a compaction has failed and waits until the database is closed.
+func (s *levelsController) rest(err error) {
+	s.kv.opt.Errorf("a compaction failed, and its tables stay as they were: %v", err)
+	s.levels[0].Lock()
+	s.resting = true
+	s.levels[0].Unlock()
+	s.levels[0].signalL0Drained()
+	<-s.kv.closers.compactors.HasBeenClosed()
+}
+
+func tablesToString(`},
+			// Level 0 no longer shrinks after the failure, so a flush that waited for it would block Close.
+			{"levels.go", "type levelsController struct {\n", "type levelsController struct {\n\tresting bool // under the lock of level 0\n\n"},
+			{"levels.go", "\t\tif s.kv.IsClosed() || s.kv.flushStopped() {\n", "\t\tif s.resting || s.kv.IsClosed() || s.kv.flushStopped() {\n"},
+		},
+	},
+	{
+		name: "manifest-failure",
+		reason: "A manifest change whose sync failed may be on the disk anyway. Badger deletes its tables or repeats the change, " +
+			"and the database no longer opens.",
+		tests: []string{"TestFailedManifestKeepsTheFlushedTable", "TestNoCompactionFollowsAFailedManifest"},
+		needs: "compaction-retry",
+		edits: []edit{
+			{"levels.go", "\tif err := s.kv.manifest.addChanges(changeSet.Changes, s.kv.opt); err != nil {\n\t\treturn err\n",
+				"\tif err := s.kv.manifest.addChanges(changeSet.Changes, s.kv.opt); err != nil {\n" +
+					"\t\tdecr = func() error { return nil }\n\t\ts.rest(err)\n\t\treturn err\n"},
+			{"manifest.go", "type manifestFile struct {\n", "type manifestFile struct {\n\tfailed error // under appendLock\n\n"},
+			{"manifest.go", "func (mf *manifestFile) addChanges(changesParam []*pb.ManifestChange, opt Options) error {\n",
+				`func (mf *manifestFile) failure() error {
+	mf.appendLock.Lock()
+	defer mf.appendLock.Unlock()
+	return mf.failed
+}
+
+func (mf *manifestFile) addChanges(changesParam []*pb.ManifestChange, opt Options) (err error) {
+`},
+			{"manifest.go", "\tif err := applyChangeSet(&mf.manifest, &changes, opt); err != nil {\n", `	if mf.failed != nil {
+		return mf.failed
+	}
+	defer func() { mf.failed = err }()
+	if err := applyChangeSet(&mf.manifest, &changes, opt); err != nil {
+`},
+			{"levels.go", "\t\t}, s.kv.opt)\n\t\tif err != nil {\n", "\t\t}, s.kv.opt)\n\t\tif err != nil {\n\t\t\tt.IncrRef()\n"},
+			{"db.go", "func (db *DB) handleMemTableFlush(mt *memTable, dropPrefixes [][]byte) error {\n",
+				`func (db *DB) handleMemTableFlush(mt *memTable, dropPrefixes [][]byte) error {
+	if err := db.manifest.failure(); err != nil {
+		return err // each try would leave a table
+	}
+`},
+			{"levels.go", "func (s *levelsController) doCompact(id int, p compactionPriority) error {\n",
+				`func (s *levelsController) doCompact(id int, p compactionPriority) error {
+	if s.kv.manifest.failure() != nil {
+		return errFillTables // each try would leave its tables
+	}
+`},
+		},
+	},
+	{
+		name:   "log-creation",
+		reason: "Every read panics after the log of a new memtable could not be created.",
+		tests:  []string{"TestFailedLogLeavesReads"},
+		edits: []edit{
+			{"db.go", "isFull() {\n\t\treturn nil\n\t}\n", `isFull() {
+		return nil
+	}
+	next, err := db.newMemTable()
+	if err != nil {
+		return y.Wrapf(err, "cannot create new mem table")
+	}
+`},
+			{"db.go", "\t\t\tdb.mt, err = db.newMemTable()\n" +
+				"\t\t\tif err != nil {\n\t\t\t\treturn y.Wrapf(err, \"cannot create new mem table\")\n\t\t\t}\n",
+				"\t\t\tdb.mt = next\n"},
+			{"db.go", "\t\t\tif db.IsClosed() {\n\t\t\t\treturn errNoRoom\n",
+				"\t\t\tif db.IsClosed() {\n\t\t\t\tnext.DecrRef()\n\t\t\t\treturn errNoRoom\n"},
+		},
+	},
+	{
+		name:   "flush-failure",
+		reason: "Close and Open wait forever for a flush that keeps failing.",
+		tests:  []string{"TestCloseDoesNotWaitForFailingFlush", "TestOpenAfterAStallDoesNotWaitForAFailedFlush"},
+		edits: []edit{
+			{"db.go", "\t\t\t\tdb.opt.Errorf(\"error flushing memtable to disk: %v, retrying\", err)\n",
+				`				db.opt.Errorf("error flushing memtable to disk: %v, retrying", err)
+				select {
+				case db.flushFailed <- err:
+				default:
+				}
+				if db.IsClosed() || db.flushStopped() {
+					for range db.flushChan {
+					}
+					return
+				}
+`},
+			{"db.go", "\tflushChan chan *memTable", "\tflushFailed chan error\n\tflushChan chan *memTable"},
+			{"db.go", "\tdb := &DB{\n", "\tdb := &DB{\n\t\tflushFailed: make(chan error, 1),\n"},
+			{"db.go", "\t\t\tdb.flushChan <- mt\n", `			select {
+			case db.flushChan <- mt:
+			case err = <-db.flushFailed:
+				return db, y.Wrapf(err, "while flushing the logs")
+			}
+`},
+		},
+	},
+}

@@ -1,0 +1,111 @@
+package main
+
+// resourcePatches limit the disk space and the memory that Badger uses.
+var resourcePatches = []patch{
+	{
+		name: "compaction-space",
+		reason: "Badger starts compactions regardless of free space, so their output can fill the disk. The store needs to delay " +
+			"them (storage/compactionspace.go).",
+		tests: []string{"TestCompactionsNeedRoom"},
+		edits: []edit{
+			{"db.go", "// Size returns the size of lsm and value log files in bytes.", `// spaceGuard is an optional interface of the logger.
+type spaceGuard interface {
+	// StartCompaction reports whether a compaction that reads so many bytes may start. If so, wrote is
+	// called with the size of each new table, and done is called once at the end.
+	StartCompaction(input int64) (wrote func(int64), done func(), ok bool)
+}
+
+// MemTableBytes returns the size of the data that is not in tables yet.
+func (db *DB) MemTableBytes() (n int64) {
+	db.lock.RLock()
+	defer db.lock.RUnlock()
+	for _, mt := range db.imm {
+		n += mt.sl.MemSize()
+	}
+	if db.mt != nil {
+		n += db.mt.sl.MemSize()
+	}
+	return n
+}
+
+// Size returns the size of lsm and value log files in bytes.`},
+			{"levels.go", "type compactDef struct {\n", "type compactDef struct {\n\twrote func(int64)\n\n"},
+			{"levels.go", "\tspan.SetAttributes(attribute.String(\"Compaction\", ", `	if guard, guarded := s.kv.opt.Logger.(spaceGuard); guarded {
+		var input int64
+		for _, t := range cd.allTables() {
+			input += t.Size()
+		}
+		wrote, done, ok := guard.StartCompaction(input)
+		if !ok {
+			return errFillTables
+		}
+		defer done()
+		cd.wrote = wrote
+	}
+	span.SetAttributes(attribute.String("Compaction", `},
+			{"levels.go", "\t\t\tres <- tbl\n", "\t\t\tif cd.wrote != nil {\n\t\t\t\tcd.wrote(tbl.Size())\n\t\t\t}\n\t\t\tres <- tbl\n"},
+		},
+	},
+	{
+		name:   "stalled-flush",
+		reason: "Close and Open wait forever for a flush that stalls because level 0 is full and cannot be compacted.",
+		tests:  []string{"TestVetoedCompactionBlocksNeitherCloseNorOpen"},
+		edits: []edit{
+			{"db.go", "\t// Stop writes next.\n", "\tdb.lc.levels[0].signalL0Drained()\n\n\t// Stop writes next.\n"},
+			{"db.go", "\tisClosed ", "\tlogsQueued atomic.Bool\n\tisClosed "},
+			{"db.go", "\t// We do increment nextTxnTs below.", "\tdb.logsQueued.Store(true)\n\t// We do increment nextTxnTs below."},
+			{"levels.go", "\tfor l0.numTablesLocked() >= ", "\tfor s.kv.logsQueued.Load() && l0.numTablesLocked() >= "},
+		},
+	},
+	{
+		name: "long-keys",
+		reason: "The index repeats the first key of each block, so long keys make a table twice as large as the free-space " +
+			"reserve assumes.",
+		tests: []string{"TestTableWithLongKeysFitsItsRoom"},
+		edits: []edit{
+			{"table/builder.go", "\treturn estimatedSize > uint32(b.opts.BlockSize)\n",
+				"\treturn estimatedSize > uint32(b.opts.BlockSize) && b.curBlock.end >= 8*len(b.curBlock.baseKey)\n"},
+		},
+	},
+	{
+		name:   "large-values",
+		reason: "The buffer of a block with a large value is doubled to fit the few bytes of the block's trailer.",
+		tests:  []string{"TestLargeValueIsBufferedOnce"},
+		edits: []edit{
+			{"table/builder.go", "\t\t\tsz = bb.end + need\n", "\t\t\tsz = bb.end + need + padding\n"},
+		},
+	},
+	{
+		name:   "compaction-goroutines",
+		reason: "A compaction builds up to 13 tables in memory with five goroutines, however small the machine is.",
+		tests:  []string{"TestCompactionHasOnePartPerFourCPUs"},
+		edits: []edit{
+			{"levels.go", "\t\"sort\"\n", "\t\"runtime\"\n\t\"sort\"\n"},
+			{"levels.go", "\twidth := int(math.Ceil(float64(len(cd.bot)) / 5.0))\n", `	parts := min(5, runtime.GOMAXPROCS(0)/4)
+	if parts < 2 || s.kv.opt.MemTableSize < 8<<20 {
+		return
+	}
+	width := (len(cd.bot) + parts - 1) / parts
+`},
+			{"levels.go", "y.NewThrottle(8 + len(cd.splits))", "y.NewThrottle(1 + len(cd.splits))"},
+		},
+	},
+	{
+		name:   "builder-pool",
+		reason: "Each table is built with an allocator of two to six times its size, and a pool keeps these allocators.",
+		tests:  []string{"TestTableBuildersAllocateOnDemand"},
+		edits: []edit{
+			{"table/builder.go", "\t\talloc: opts.AllocPool.Get(sz, \"TableBuilder\"),\n", ""},
+			{"table/builder.go", "\tb.alloc.Tag = \"Builder\"\n", `	if opts.AllocPool != nil && opts.TableSize <= 8<<20 {
+		b.alloc = opts.AllocPool.Get(sz, "Builder")
+	}
+`},
+			{"db.go", "\tdb.syncChan = opt.syncChan\n", `	db.syncChan = opt.syncChan
+	if opt.MemTableSize < 8<<20 {
+		db.allocPool.Release()
+		db.allocPool = nil
+	}
+`},
+		},
+	},
+}

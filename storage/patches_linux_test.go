@@ -1,0 +1,158 @@
+package storage
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"reflect"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
+	"golang.org/x/sys/unix"
+)
+
+// waits returns how often this thread has blocked, for example for the disk.
+func waits(b *testing.B) int64 {
+	var used unix.Rusage
+	if err := unix.Getrusage(unix.RUSAGE_THREAD, &used); err != nil {
+		b.Fatal(err)
+	}
+	return int64(used.Nvcsw)
+}
+
+// createTable writes a table with the first n numbered keys and values of 1 KiB.
+func createTable(t *testing.T, n int) *table.Table {
+	builder := table.NewTableBuilder(plainTable())
+	defer builder.Close()
+	for i := range n {
+		builder.Add(y.KeyWithTs(numberedKey(i), 1), y.ValueStruct{Value: make([]byte, 1<<10)}, 0)
+	}
+	created, err := table.CreateTable(tablePath(t.TempDir(), 1), builder)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = created.DecrRef() })
+	return created
+}
+
+// On a full disk, a system call returns an error, whereas a write to a mapping raises SIGBUS.
+func TestTablesAreWrittenThroughADescriptor(t *testing.T) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	writtenBySystemCalls := func() (written int64) {
+		var read int64
+		counters, _ := os.ReadFile("/proc/thread-self/io")
+		if _, err := fmt.Sscanf(string(counters), "rchar: %d\nwchar: %d", &read, &written); err != nil {
+			t.Skip("the kernel does not count a thread's writes: ", err)
+		}
+		return written
+	}
+	before := writtenBySystemCalls()
+	size := createTable(t, 100).Size()
+	if written := writtenBySystemCalls() - before; written < size {
+		t.Errorf("system calls wrote %d of the table's %d bytes", written, size)
+	}
+}
+
+// A table counts how many more blocks it will fetch with system calls. Each block that was not in memory resets the count.
+func TestTableFetchesBlocksWhileTheyAreCold(t *testing.T) {
+	cold := createTable(t, 1000)
+	field := reflect.ValueOf(cold).Elem().FieldByName("cold")
+	if !field.IsValid() {
+		t.Fatal("tables do not fetch their blocks")
+	}
+	remaining := (*atomic.Int32)(field.Addr().UnsafePointer())
+	if err := unix.Madvise(cold.Data, unix.MADV_RANDOM); err != nil {
+		t.Fatal(err)
+	}
+	evict(t, cold.Filename())
+	var before, after unix.Rusage
+	_ = unix.Getrusage(unix.RUSAGE_SELF, &before)
+	runtime.KeepAlive(cold.Data[len(cold.Data)/2])
+	if _ = unix.Getrusage(unix.RUSAGE_SELF, &after); after.Majflt == before.Majflt {
+		t.Skip("this file system keeps its files in memory")
+	}
+	entries := cold.NewIterator(0)
+	defer entries.Close()
+	seek := func() int32 {
+		remaining.Store(5) // as after a slow read, so that the disk's speed does not matter
+		if entries.Seek(y.KeyWithTs(numberedKey(101), 1)); !entries.Valid() {
+			t.Fatal("the key is missing")
+		}
+		return remaining.Load()
+	}
+	if fromDisk, fromMemory := seek(), seek(); fromDisk <= 5 || fromMemory >= 5 {
+		t.Errorf("a count of 5 became %d after a read from the disk, and %d after a read from memory", fromDisk, fromMemory)
+	}
+}
+
+// BenchmarkPatches has the workloads on which docs/internals/badger-patches.md measures the speedups. Values have 1 KiB.
+func BenchmarkPatches(b *testing.B) {
+	const keys = 10_000
+	value, random := make([]byte, 1<<10), rand.New(rand.NewPCG(1, 2))
+	randomKey := func() []byte { return numberedKey(random.IntN(keys)) }
+	// run times op on a database that has every key in the given number of tables.
+	run := func(name string, tables int, op func(*bareDB)) {
+		b.Run(name, func(b *testing.B) {
+			db := openBareDB(b, Config{Dir: b.TempDir()}, nil)
+			for range tables {
+				db.fill(keys, len(value))
+				db.reopen(nil)
+			}
+			if strings.HasPrefix(name, "cold") {
+				runtime.LockOSThread()
+				defer runtime.UnlockOSThread()
+				defer func(before int64) { b.ReportMetric(float64(waits(b)-before)/float64(b.N), "waits/op") }(waits(b))
+			}
+			b.ReportAllocs()
+			cpu := cpuTime(b)
+			for b.Loop() {
+				op(db)
+			}
+			b.ReportMetric(float64(cpuTime(b)-cpu)/float64(b.N), "cpu-ns/op")
+		})
+	}
+	commit := func(entries int) func(*bareDB) {
+		batch := make([][]byte, entries)
+		return func(db *bareDB) {
+			for i := range batch {
+				batch[i] = randomKey()
+			}
+			db.set(value, batch...)
+			db.SetDiscardTs(db.version)
+		}
+	}
+	evictAll := func(db *bareDB) {
+		for _, info := range db.Tables() {
+			path := tablePath(db.options.Dir, info.ID)
+			evict(db.t, path)
+			adviseMappings(db.t, path, unix.MADV_RANDOM) // as the store does
+		}
+	}
+	run("get", 1, func(db *bareDB) { db.get(randomKey()) })
+	run("get-4-versions", 4, func(db *bareDB) { db.get(randomKey()) })
+	run("commit-1", 0, commit(1))
+	run("commit-25", 0, commit(loadBatch))
+	run("cold-200-gets", 1, func(db *bareDB) {
+		evictAll(db)
+		for range 200 {
+			db.get(randomKey())
+		}
+	})
+	run("cold-scan", 1, func(db *bareDB) {
+		evictAll(db)
+		txn := db.NewTransactionAt(math.MaxUint64, false)
+		defer txn.Discard()
+		entries := txn.NewIterator(badger.IteratorOptions{})
+		defer entries.Close()
+		for entries.Rewind(); entries.Valid(); {
+			entries.Next()
+		}
+	})
+}

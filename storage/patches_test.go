@@ -1,0 +1,258 @@
+package storage
+
+// This file tests those Badger patches (internal/mend) whose effect no test of the store shows. Most of the tests count
+// allocations, so they must not run in parallel.
+
+import (
+	"fmt"
+	"math"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/options"
+	"github.com/dgraph-io/badger/v4/skl"
+	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
+)
+
+// allocated returns how many bytes and objects the process allocates during f.
+func allocated(f func()) (bytes, objects uint64) {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc, after.Mallocs - before.Mallocs
+}
+
+// bareDB is a Badger database with the store's options, but without a store.
+type bareDB struct {
+	*badger.DB
+	t       testing.TB
+	options badger.Options
+	version uint64
+}
+
+func openBareDB(t testing.TB, cfg Config, change func(*badger.Options)) *bareDB {
+	cfg.Durability = OS
+	db := &bareDB{t: t, options: badgerOptions(cfg.WithDefaults(), nil)}
+	db.reopen(change)
+	t.Cleanup(func() { db.must(db.Close()) })
+	return db
+}
+
+func (db *bareDB) must(err error) {
+	if err != nil {
+		db.t.Helper()
+		db.t.Fatal(err)
+	}
+}
+
+// reopen flushes the memtable to a table. change may be nil.
+func (db *bareDB) reopen(change func(*badger.Options)) {
+	if db.DB != nil {
+		db.must(db.Close())
+	}
+	if change != nil {
+		change(&db.options)
+	}
+	opened, err := badger.OpenManaged(db.options)
+	db.must(err)
+	db.DB = opened
+}
+
+func numberedKey(i int) []byte { return fmt.Appendf(nil, "key-%08d", i) }
+
+// set writes the value to the keys in one commit.
+func (db *bareDB) set(value []byte, keys ...[]byte) {
+	txn := db.NewTransactionAt(db.version, true)
+	for _, k := range keys {
+		db.must(txn.Set(k, value))
+	}
+	db.version++
+	db.must(txn.CommitAt(db.version, nil))
+}
+
+// fill writes the first n numbered keys.
+func (db *bareDB) fill(n, valueBytes int) {
+	value := make([]byte, valueBytes)
+	for i := range n {
+		db.set(value, numberedKey(i))
+	}
+}
+
+func (db *bareDB) get(k []byte) {
+	txn := db.NewTransactionAt(math.MaxUint64, false)
+	defer txn.Discard()
+	_, err := getCopy(txn, k)
+	db.must(err)
+}
+
+func plainTable() table.Options {
+	return table.Options{BlockSize: 4 << 10, TableSize: 2 * mib, Compression: options.None}
+}
+
+func TestRequestedCompactionDropsDeletedRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openMarkerStore(t, small(t.TempDir()))
+		entries := func() (n uint32) {
+			for _, info := range s.db.Tables() {
+				n += info.KeyCount
+			}
+			return n
+		}
+		for i := range 50 {
+			s.write(fmt.Sprint(i))
+		}
+		s.flush(s)
+		for i := range 50 {
+			s.remove(fmt.Sprint(i))
+		}
+		s.flush(s)
+		before := entries()
+		if s.mustCompact(0, 0); entries() > before-50 {
+			t.Errorf("the tables have %d entries after the compaction, and had %d before", entries(), before)
+		}
+	})
+}
+
+func TestVersionKeptForAReaderCountsAsStale(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const valueBytes = 20 << 10
+		s := openMarkerStore(t, small(t.TempDir()))
+		mustPut(t, s.Store, key("k"), blind(strings.Repeat("v", valueBytes)))
+		at, _ := s.snapshots.acquire()
+		defer s.snapshots.release(at)
+		s.write("k")
+		s.flush(s)
+		s.mustCompact(0, 0)
+		if tables := s.db.Tables(); len(tables) != 1 || tables[0].StaleDataSize < valueBytes {
+			t.Errorf("want one table with at least %d stale bytes, got %+v", valueBytes, tables)
+		}
+	})
+}
+
+func TestLargeValueIsBufferedOnce(t *testing.T) {
+	value := y.ValueStruct{Value: make([]byte, mib)}
+	builder := table.NewTableBuilder(plainTable())
+	defer builder.Close()
+	bytes, _ := allocated(func() {
+		builder.Add(y.KeyWithTs(numberedKey(1), 1), value, 0)
+		builder.Add(y.KeyWithTs(numberedKey(2), 1), y.ValueStruct{}, 0) // finishes the first block
+	})
+	if bytes > mib*3/2 {
+		t.Errorf("adding a value of %d bytes allocated %d bytes", mib, bytes)
+	}
+}
+
+func TestTableBuildersAllocateOnDemand(t *testing.T) {
+	large := plainTable()
+	large.TableSize = 16 * mib
+	if bytes, _ := allocated(func() { table.NewTableBuilder(large).Close() }); bytes > mib {
+		t.Errorf("an empty builder allocated %d bytes", bytes)
+	}
+}
+
+// Each part of a compaction writes its own tables. The data fits into one table, so the tables count the parts.
+func TestCompactionHasOnePartPerFourCPUs(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	for cpus, parts := range map[int]int{2: 1, 8: 2} {
+		runtime.GOMAXPROCS(cpus)
+		synctest.Test(t, func(t *testing.T) {
+			db := openBareDB(t, Config{Dir: t.TempDir(), MemTableBytes: 16 * mib}, nil)
+			compactInto := func(tableSize int64) int {
+				db.fill(100, 1<<10)
+				db.reopen(func(o *badger.Options) { compactAll(o); o.BaseTableSize = tableSize })
+				await(t, "the compaction", func() bool { return db.Levels()[0].NumTables == 0 })
+				return len(db.Tables())
+			}
+			if tables := compactInto(8 << 10); tables < 10 {
+				t.Fatalf("%d tables are too few to be split into parts", tables)
+			}
+			if tables := compactInto(mib); tables != parts {
+				t.Errorf("with %d CPUs the compaction had %d parts, want %d", cpus, tables, parts)
+			}
+		})
+	}
+}
+
+// Searching a table allocates an iterator, so the allocations count the tables that were searched.
+func TestGetSkipsOlderTables(t *testing.T) {
+	db, k := openBareDB(t, small(t.TempDir()), nil), numberedKey(0)
+	var allocations []float64
+	for range 4 {
+		db.set(nil, k)
+		db.reopen(nil)
+		allocations = append(allocations, testing.AllocsPerRun(100, func() { db.get(k) }))
+	}
+	if allocations[3] > allocations[0]+2 {
+		t.Errorf("allocations of a get with the key in 1 to 4 tables: %v", allocations)
+	}
+}
+
+func TestGetCopiesItsValueOnce(t *testing.T) {
+	const valueBytes, gets = 64 << 10, 20
+	db := openBareDB(t, small(t.TempDir()), nil)
+	db.fill(1, valueBytes)
+	bytes, _ := allocated(func() {
+		for range gets {
+			db.get(numberedKey(0))
+		}
+	})
+	if bytes/gets > valueBytes*3/2 {
+		t.Errorf("reading %d bytes from the memtable allocated %d bytes", valueBytes, bytes/gets)
+	}
+}
+
+// memTableWatcher is a logger that records the stack of the goroutine that writes to the memtable.
+type memTableWatcher struct{ stack *string }
+
+func (memTableWatcher) Errorf(string, ...any)   {}
+func (memTableWatcher) Warningf(string, ...any) {}
+func (memTableWatcher) Infof(string, ...any)    {}
+
+func (w memTableWatcher) Debugf(format string, _ ...any) {
+	if format == "Writing to memtable" {
+		*w.stack = string(debug.Stack())
+	}
+}
+
+func TestCommitWritesOnItsOwnGoroutine(t *testing.T) {
+	var stack string
+	db := openBareDB(t, small(t.TempDir()), func(o *badger.Options) { o.Logger = memTableWatcher{&stack} })
+	if db.fill(1, 1); !strings.Contains(stack, t.Name()) {
+		t.Errorf("another goroutine wrote to the memtable:\n%s", stack)
+	}
+}
+
+func TestLogEntriesAreEncodedWithoutAllocating(t *testing.T) {
+	const entries = 500
+	db := openBareDB(t, small(t.TempDir()), nil)
+	txn := db.NewTransactionAt(0, true)
+	for i := range entries {
+		db.must(txn.Set(numberedKey(i), nil))
+	}
+	_, objects := allocated(func() { db.must(txn.CommitAt(1, nil)) })
+	if objects > 2*entries {
+		t.Errorf("committing %d entries allocated %d objects", entries, objects)
+	}
+}
+
+func TestMemTableInsertDoesNotAllocate(t *testing.T) {
+	const entries = 1000
+	list, keys := skl.NewSkiplist(mib), make([][]byte, entries)
+	for i := range keys {
+		keys[i] = y.KeyWithTs(numberedKey(i), 1)
+	}
+	_, objects := allocated(func() {
+		for _, k := range keys {
+			list.Put(k, y.ValueStruct{})
+		}
+	})
+	if objects >= entries {
+		t.Errorf("inserting %d entries allocated %d objects", entries, objects)
+	}
+}
