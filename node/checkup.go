@@ -79,9 +79,12 @@ func hostOf(addr string) string {
 	return host
 }
 
+// Patched reports whether this program was built with the Badger patches.
+func Patched() bool { return storage.Mended() }
+
 // build says which program this node runs.
 func (n *Node) build() *verdict.Build {
-	return &verdict.Build{Version: n.cfg.Version, Formats: Formats(), Corrected: storage.Mended()}
+	return &verdict.Build{Version: n.cfg.Version, Formats: Formats(), Corrected: Patched()}
 }
 
 // setup says how this node runs. It asks no other node and no disk.

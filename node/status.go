@@ -194,7 +194,15 @@ func (s *status) repairSamples() []httpapi.Sample {
 			float64(st.FloorBytes)),
 		gauge("storage_recovery_reserve_bytes", "Bytes of the free-space reserve that the node can still use for partitions that it recovers or takes over.",
 			float64(st.RecoveryBytes)),
+		gauge("storage_unpatched", "1 if the binary was built without the Badger patches and can lose or resurrect data, otherwise 0.", unpatched()),
 	}
+}
+
+func unpatched() float64 {
+	if Patched() {
+		return 0
+	}
+	return 1
 }
 
 // oldest returns the age in seconds of the least recent comparison with a peer, -1 if there is a

@@ -12,7 +12,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// Mended reports whether this program was built with the mended source of Badger (internal/mend).
+// Mended reports whether this program was built with the Badger patches (internal/mend).
 func Mended() bool {
 	_, ok := any((*badger.DB)(nil)).(interface{ Mended() })
 	return ok
@@ -175,7 +175,7 @@ func (b badgerEvents) Errorf(format string, args ...any) {
 // warnOfFaults logs what this program lacks if it was built without the mended source of Badger.
 func warnOfFaults(log *slog.Logger) {
 	if !Mended() {
-		log.Warn("this binary was built without Cartwheel's Badger patches, so a crash or disk error can " +
-			"silently lose or resurrect data; build it with make")
+		log.Warn("this binary was built without Cartwheel's Badger patches, so a crash can bring back deleted keys " +
+			"even on a healthy disk, and a disk error can silently lose data; build it with make")
 	}
 }

@@ -45,6 +45,7 @@ func (s clusterStatus) findings(p palette) string {
 func (s clusterStatus) render(p palette) string {
 	var b strings.Builder
 	b.WriteString(s.findings(p))
+	b.WriteString(s.unpatched(p))
 	b.WriteString(s.peers(p))
 	b.WriteString(s.auth(p))
 	up := 0

@@ -49,6 +49,14 @@ func builtVersion(number string, module debug.Module) string {
 	return strings.TrimSuffix(number+"+"+match[1]+"-"+match[2], "-")
 }
 
+// unpatchedWarning returns a line of warning if this binary lacks the Badger patches, and otherwise "".
+func unpatchedWarning() string {
+	if node.Patched() {
+		return ""
+	}
+	return "warning: this binary " + verdict.UnpatchedRisk + "; " + verdict.UnpatchedAdvice + "\n"
+}
+
 func newVersionCmd() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
@@ -61,12 +69,13 @@ func newVersionCmd() *cobra.Command {
 				return printJSON(out, map[string]any{
 					"version": version, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH,
 					"protocol": formats.Protocol, "disk_format": formats.Disk, "ring_format": formats.Ring, "downgrade_to": verdict.FirstVersion,
+					"badger_patches": node.Patched(),
 				})
 			}
 			_, err := fmt.Fprintf(out, "cartwheel %s\ngo: %s %s/%s\nprotocol between nodes: %d\ndisk format: %d\nring format: up to %d\n"+
-				"oldest compatible version: %s (run \"cartwheel status\" to see whether a cluster can downgrade to it)\n",
+				"oldest compatible version: %s (run \"cartwheel status\" to see whether a cluster can downgrade to it)\n%s",
 				version, runtime.Version(), runtime.GOOS, runtime.GOARCH, formats.Protocol, formats.Disk, formats.Ring,
-				verdict.VersionNumber(verdict.FirstVersion))
+				verdict.VersionNumber(verdict.FirstVersion), unpatchedWarning())
 			return err
 		},
 	}

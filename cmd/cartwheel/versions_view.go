@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 
@@ -21,6 +22,19 @@ func renderVersions(b *strings.Builder, v *client.Versions, p palette) {
 	for _, reason := range v.Downgrade.Reasons {
 		fmt.Fprintf(b, "  %s\n", printable(reason))
 	}
+}
+
+// unpatched returns a line of warning if members run a binary without the Badger patches. This is not a finding of the
+// health summary, because a script that waits for a healthy cluster would then never get to replace that binary.
+func (s clusterStatus) unpatched(p palette) string {
+	var response struct{ Risks []client.Finding }
+	_ = json.Unmarshal(s.Raw, &response) // the client has already parsed this response
+	for _, risk := range response.Risks {
+		if risk.Kind == verdict.UnpatchedKind {
+			return p.bad.Sprint("warning") + ": " + printable(risk.What+"; "+risk.Do) + "\n"
+		}
+	}
+	return ""
 }
 
 // downgradeState translates the JSON value of a downgrade's state into words for people.

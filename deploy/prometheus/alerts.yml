@@ -158,6 +158,12 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has found corrupt data.'
           description: The node repairs the data from other replicas, if any exist. Read the node's log and check its disk.
+      - alert: CartwheelUnpatched
+        expr: cartwheel_storage_unpatched == 1
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} runs a binary that was built without the Badger patches.'
+          description: A crash can bring back deleted keys even on a healthy disk, and a disk error can silently lose data. Install a release package, or build the binary with "make".
       - alert: CartwheelScrubLate
         expr: cartwheel_scrub_age_seconds > 8 * 86400
         for: 1h

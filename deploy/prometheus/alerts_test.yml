@@ -120,6 +120,14 @@ tests:
         exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'cartwheel_storage_unpatched{job="cartwheel",instance="a"}', values: 1x5}
+      - {series: 'cartwheel_storage_unpatched{job="cartwheel-calm",instance="a"}', values: 0x5}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="CartwheelUnpatched",alertstate="firing"})
+        eval_time: 1m
+        exp_samples: [{labels: '{job="cartwheel"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'cartwheel_storage_fenced{job="cartwheel",instance="a"}', values: 0 1x4}
       - {series: 'cartwheel_storage_fenced{job="cartwheel-calm",instance="a"}', values: 0x5}
     promql_expr_test:

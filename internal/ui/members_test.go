@@ -28,6 +28,7 @@ var mixedCluster = map[string]string{
 		{"name": "n2", "alive": true, "http": "db2:8098", "partitions": 2, "share": 0.333},
 		{"name": "n3", "alive": true, "http": "db3:8098", "partitions": 1, "share": 0.167},
 		{"name": "n4", "alive": false, "http": "db4:8098", "partitions": 1, "share": 0.167}],
+		"risks": [{"kind": "zones", "what": "there is one zone"}, {"kind": "uncorrected", "what": "the binary on n2 lacks the patches", "do": "use make"}],
 		"verdict": {"state": "trouble", "findings": [{"kind": "away", "member": "n4", "what": "n4 is down", "do": "start the node"}]}}`,
 	"/cluster/ring":    `{"ring_version": 1, "n": 3, "members": ["n1", "n2", "n3", "n4"], "owners": [[0, 1, 2], [3, 0, 1]]}`,
 	"/cluster/change":  `{"open": false, "stage": "none", "limit": 0, "waiting": []}`,
@@ -60,6 +61,7 @@ func TestMembersOfSeveralReleases(t *testing.T) {
 	expectText(b, row("n3")+" [data-name=Hints]", "–")
 	expectText(b, row("n4"), "down", "seen 30 s ago", "7 to receive")
 	expectText(b, ".marker:has(.cross)", "n4")
+	expectText(b, ".unpatched", "The binary on n2 lacks the patches. Use make.")
 	expectText(b, ".throttle", "n1 is throttled to 1,500 objects/s")
 
 	press(t, b, "n1")

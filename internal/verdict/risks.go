@@ -31,6 +31,14 @@ const (
 	fewConnections = 2048
 )
 
+// The risk of a binary without the Badger patches. UnpatchedRisk follows the words that name the binary.
+const (
+	UnpatchedKind = "uncorrected"
+	UnpatchedRisk = "was built without Cartwheel's Badger patches, so a crash can bring back deleted keys even on a healthy disk, " +
+		"and a disk error can silently lose data"
+	UnpatchedAdvice = `install a release package, or build the binary with "make"`
+)
+
 // Examine returns the verdict of [Judge] with the risks and the versions of c.
 func Examine(c Cluster) Verdict {
 	v := Judge(c)
@@ -83,9 +91,8 @@ func (d *doctor) disks() {
 	d.where(func(r *Report) bool { return r.Setup.Damaged }, Trouble, "damage",
 		"corrupt data was found on the disk of %s",
 		"check the node's log and replace the disk; data that has no other replica can only be restored from a backup")
-	d.where(func(r *Report) bool { return r.Build != nil && !r.Build.Corrected }, Trouble, "uncorrected",
-		"the binary on %s was built without Cartwheel's Badger patches, so a disk error can silently lose data",
-		`install a release package, or build the binary with "make"`)
+	d.where(func(r *Report) bool { return r.Build != nil && !r.Build.Corrected }, Trouble, UnpatchedKind,
+		"the binary on %s "+UnpatchedRisk, UnpatchedAdvice)
 	d.where(func(r *Report) bool { return r.Setup.Unsynced }, Warning, "durability",
 		"writes are not synced to disk on %s, so a power failure can lose recently acknowledged writes",
 		"restart with --durability fsync")

@@ -6,7 +6,7 @@ import { eventList, rebalancingPanel, repairPanel } from "./activity.js";
 import { MAX_SAMPLE_AGE, chartsPanel } from "./charts.js";
 import { diskUsed, hintsByOwner, nodeLink, reportOf, sortedMembers, stateBadge, stateOf, versionOf } from "./members.js";
 import { ringPanel } from "./ring.js";
-import { healthBanner } from "./verdict.js";
+import { healthBanner, reasonLine, reasonOf } from "./verdict.js";
 
 /** @type {import("./dom.js").Column[]} */
 const COLUMNS = [
@@ -25,11 +25,18 @@ export function clusterView(health) {
   // Pointing at the ring redraws only the ring, and pointing at a chart redraws only the charts.
   return [
     healthBanner(health),
+    unpatchedWarning(),
     state.change?.open && still([state.round], () => rebalancingPanel(state.change)),
     h("div", { class: "duo" }, ringPanel(state.pick), still([state.round], () =>
       h("div", { class: "stack" }, nodesTable(), h("div", { class: "pair" }, repairPanel(), eventList())))),
     still([state.round, state.span, state.cursor], () => chartsPanel()),
   ];
+}
+
+/** @returns {HTMLElement | undefined} A warning if members run a binary without the Badger patches. */
+function unpatchedWarning() {
+  const risk = state.cluster.risks?.find(({ kind }) => kind === "uncorrected");
+  return risk && h("section", { class: "notice bad unpatched" }, reasonLine(reasonOf(risk, [])));
 }
 
 /** @returns {HTMLElement} */
