@@ -71,19 +71,17 @@ PEERS := cd internal/bench/peers && GOFLAGS=
 # The check of the Go API is also a module of its own, so that this module does not require apidiff.
 APICOMPAT := cd internal/repocheck/apicompat && GOFLAGS=
 
-# All that is built or tested here has the corrected Badger: see internal/mend. Makes within this one inherit it.
-# A workspace around this directory allows no flag for that.
+# Everything here is built and tested with the Badger patches: see internal/mend. Its flags do not work in a Go workspace.
 export GOWORK := off
-# Installing what is built needs no Go, which sudo does not find.
+# Installing a finished build needs no Go, which sudo does not find.
 ifneq ($(filter-out install uninstall,$(or $(MAKECMDGOALS),build)),)
-ifeq ($(findstring -modfile=,$(GOFLAGS)),)
-MENDED := $(shell GOWORK=off GOOS= GOARCH= go run ./internal/mend)
-$(if $(MENDED),,$(error Badger could not be corrected, see above))
-export GOFLAGS := $(strip $(GOFLAGS) $(MENDED))
-endif
+# mend runs even if GOFLAGS already has its flags, because those may be outdated or belong to another source tree.
+PATCH_FLAGS := $(shell GOWORK=off GOFLAGS= GOOS= GOARCH= go run ./internal/mend)
+$(if $(PATCH_FLAGS),,$(error The Badger patches could not be applied; see the message above))
+export GOFLAGS := $(strip $(filter-out -modfile=%,$(subst $(PATCH_FLAGS),,$(GOFLAGS))) $(PATCH_FLAGS))
 endif
 
-.PHONY: help build run test test-long test-plain bench bench-peers sim check fmt-check unit
+.PHONY: help build run test test-long test-plain test-patches bench bench-peers sim check fmt-check unit
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -91,6 +89,7 @@ help: ## list the targets
 build: ## build bin/cartwheel, static, with its version
 	@mkdir -p bin
 	$(GOBUILD) -o bin/cartwheel ./cmd/cartwheel
+	@$(LIST_LICENSES) bin/$(LICENSES)
 
 run: build ## build, then run a cluster of three nodes on this machine (ARGS='--data DIR' and so on)
 	bin/cartwheel dev $(ARGS)
@@ -103,11 +102,15 @@ test-long: ## test-plain, fuzzing for FUZZ_FOR each, the race detector on all un
 	@$(STEP) fuzz .ci/fuzz $(FUZZ_FOR)
 	@$(MAKE) --no-print-directory unit CARTWHEEL_SIM_FOR=10m CARTWHEEL_E2E_LONG=1 TEST_TIMEOUT=90m UNWATCHED=./internal/e2e/... HEAVY_TESTS=NoTest
 	@$(MAKE) --no-print-directory sim HISTORIES=4000
+	@$(MAKE) --no-print-directory test-patches
 	@$(MAKE) --no-print-directory test-install
 
 test-plain: ## a plain "go test ./...", without the Badger patches, with at most PLAIN_TIMEOUT for each package
 	@.ci/packages
 	@$(STEP) 'plain go test' env -u CARTWHEEL_E2E_LONG -u CARTWHEEL_SIM_FOR GOFLAGS= go test -count=1 -timeout $(PLAIN_TIMEOUT) ./...
+
+test-patches: ## check that the test of each Badger patch fails without that patch
+	CARTWHEEL_TEST_PATCHES=1 CGO_ENABLED=0 go test -count=1 -timeout $(TEST_TIMEOUT) -v -run '^TestEachPatchIsNeeded$$' ./internal/mend
 
 bench: build ## every R and W on three nodes of this machine, about 4 minutes (ARGS='--latency regions')
 	@mkdir -p bench-results
@@ -142,7 +145,7 @@ check:
 	@$(MAKE) --no-print-directory unit
 
 fmt-check:
-	@unformatted=$$(gofmt -l .) && \
+	@unformatted=$$(gofmt -l $(filter-out vendor/,$(wildcard */))) && \
 	[[ -z $$unformatted ]] || { printf 'not formatted (gofmt -w FILE):\n%s\n' "$$unformatted" >&2; exit 1; }
 
 # The report decides what a failure is: see its package document about the second round. Two calls of go test at once would

@@ -1,6 +1,7 @@
-# "make image" builds this image. The build context contains the static binary and an empty directory.
+# "make image" builds this image. The build context contains the static binary, the licences and an empty directory.
 FROM scratch
 COPY cartwheel /usr/bin/cartwheel
+COPY licenses /usr/share/doc/cartwheel
 # A new volume inherits the owner of its mount point in the image.
 COPY --chown=65532:65532 empty /data
 COPY --chown=65532:65532 empty /tmp

@@ -5,6 +5,9 @@ IMAGE ?= cartwheel:local
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || echo 1)
 
 INSTALLED := bin/cartwheel
+# Each build writes this file next to the binary, so that "make install" does not need Go.
+LICENSES := THIRD-PARTY-LICENSES.txt
+LIST_LICENSES = CGO_ENABLED=0 packaging/licenses.sh
 # The manual and every file that it links to. Files in deploy and examples are selected by pattern, because users keep
 # private keys and downloaded data in those directories.
 MANUAL := README.md CHANGELOG.md CONTRIBUTING.md LICENSE docs httpapi/openapi.yaml internal/backup/archive/doc.go \
@@ -19,7 +22,10 @@ PACKAGING := cd packaging && export GOFLAGS=-trimpath GOOS= GOARCH= CGO_ENABLED=
 bin/cartwheel: $(wildcard go.mod go.sum cmd/cartwheel/version.txt *.go */*.go */*/*.go */*/*/*.go httpapi/*.yaml internal/ui/* internal/ui/*/*)
 	$(MAKE) build
 
-install: $(INSTALLED) ## install the binary, the systemd unit and the manual (PREFIX=/usr/local, DESTDIR=)
+bin/$(LICENSES): | bin/cartwheel
+	[[ -f $@ ]] || $(MAKE) build
+
+install: $(INSTALLED) $(dir $(INSTALLED))$(LICENSES) ## install the binary, the systemd unit and the manual (PREFIX=/usr/local, DESTDIR=)
 	@# Remove the previous manual, whose pages may since have been renamed.
 	rm -rf "$(TO)/share/doc/cartwheel"
 	umask 022; mkdir -p "$(TO)"/{bin,lib/systemd/system,lib/sysusers.d,share/cartwheel,share/doc/cartwheel}
@@ -28,6 +34,7 @@ install: $(INSTALLED) ## install the binary, the systemd unit and the manual (PR
 	install -m 644 deploy/sysusers.conf "$(TO)/lib/sysusers.d/cartwheel.conf"
 	install -m 644 deploy/cartwheel.yaml "$(TO)/share/cartwheel"
 	tar -cf - $(MANUAL) | tar -xof - -C "$(TO)/share/doc/cartwheel"
+	install -m 644 $(dir $(INSTALLED))$(LICENSES) "$(TO)/share/doc/cartwheel"
 	chmod -R u=rwX,go=rX "$(TO)/share/doc/cartwheel"
 
 uninstall: ## remove the installed files, but keep the data and the configuration
@@ -39,6 +46,7 @@ uninstall: ## remove the installed files, but keep the data and the configuratio
 package: ## build an archive, a .deb, an .rpm and checksums for Linux in dist/ (GOARCH=arm64)
 	rm -rf dist/stage dist/cartwheel[-_]* dist/SHA256SUMS
 	GOOS=linux $(GOBUILD) -o dist/stage/cartwheel ./cmd/cartwheel
+	GOOS=linux $(LIST_LICENSES) dist/stage/$(LICENSES)
 	$(MAKE) -s install INSTALLED=dist/stage/cartwheel DESTDIR=dist/stage/archive PREFIX=/usr/local
 	$(MAKE) -s install INSTALLED=dist/stage/cartwheel DESTDIR=dist/stage/package PREFIX=/usr
 	arch=$$(go env GOARCH); $(PACKAGING) \
@@ -47,16 +55,21 @@ package: ## build an archive, a .deb, an .rpm and checksums for Linux in dist/ (
 	@cat dist/SHA256SUMS
 
 image: ## build a container image with Docker (IMAGE=cartwheel:local)
-	mkdir -p dist/image/empty
+	mkdir -p dist/image/{empty,licenses}
 	GOOS=linux $(GOBUILD) -o dist/image/cartwheel ./cmd/cartwheel
-	chmod 755 dist/image/cartwheel
+	GOOS=linux $(LIST_LICENSES) dist/image/licenses/$(LICENSES)
+	cp LICENSE dist/image/licenses
+	chmod -R u=rwX,go=rX dist/image
 	docker build --platform "linux/$$(go env GOARCH)" -f deploy/Dockerfile -t '$(IMAGE)' dist/image
 	rm -rf dist/image
 
-# This binary keeps its symbols. Without them, govulncheck also reports code that is not linked in.
+# These binaries keep their symbols. Without them, govulncheck also reports code that is not linked in. It cannot match the
+# patched copy of Badger to a release, so it also scans a plain build.
+WITH_SYMBOLS = CGO_ENABLED=0 go build $(RELEASED) -buildvcs=false -ldflags -w
 vuln: ## check the binary for known vulnerabilities (VULNDB=URL selects another database)
-	CGO_ENABLED=0 go build $(RELEASED) -buildvcs=false -ldflags -w -o bin/cartwheel-symbols ./cmd/cartwheel
-	@.ci/vuln bin/cartwheel-symbols
+	$(WITH_SYMBOLS) -o bin/cartwheel-symbols ./cmd/cartwheel
+	GOFLAGS= $(WITH_SYMBOLS) -o bin/cartwheel-unpatched ./cmd/cartwheel
+	@trap 'rm -f bin/cartwheel-{symbols,unpatched}' EXIT; .ci/vuln bin/cartwheel-{symbols,unpatched}
 
 # These tests are not part of "make test", because nfpm and the Kubernetes API types take minutes to compile.
 test-install: ## test the packages, the systemd service and the container manifests (needs root)

@@ -27,7 +27,7 @@ type unpackedImage struct {
 func unpackImage(t *testing.T) unpackedImage {
 	t.Helper()
 	image := unpackedImage{root: t.TempDir()}
-	sources := map[string]string{"cartwheel": lab.Binary, "empty": t.TempDir()}
+	sources := map[string]string{"cartwheel": lab.Binary, "empty": t.TempDir(), "licenses": t.TempDir()}
 	for line := range strings.Lines(lab.ReadFile(t, "deploy/Dockerfile")) {
 		switch instruction, rest, _ := strings.Cut(strings.TrimSpace(line), " "); instruction {
 		case "COPY":

@@ -2,7 +2,6 @@ package install
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -60,9 +59,7 @@ func TestInstallService(t *testing.T) {
 }
 
 func TestInstallPackages(t *testing.T) {
-	if os.Getenv("CARTWHEEL_E2E_PACKAGES") == "" {
-		t.Skip("the packager takes minutes to compile: make test-install runs this")
-	}
+	onlyInTestInstall(t)
 	t.Parallel()
 	first, second := committedTree(t, "."), t.TempDir()
 	const pack = "make package >&2; cd dist; sha256sum --quiet -c SHA256SUMS; cat SHA256SUMS"
@@ -71,10 +68,13 @@ func TestInstallPackages(t *testing.T) {
 		t.Errorf("two clones give different packages:\n%s\n\n%s", sums, again)
 	}
 	t.Log(sums)
+	bashIn(t, first, `tar -xOf dist/*.tar.gz --wildcards '*/THIRD-PARTY-LICENSES.txt' | grep -c '^Mozilla Public License'`)
 	bashIn(t, second, "echo 99.0.0 >cmd/cartwheel/version.txt; make package")
 	for way, tool := range map[string]string{"deb": "dpkg", "rpm": "rpm", "archive": "tar"} {
 		t.Run(way, func(t *testing.T) {
 			e2e.NeedTools(t, tool)
+			list := map[string]string{"deb": "dpkg -c dist/*.deb", "rpm": "rpm -qlp dist/*.rpm", "archive": "tar -tf dist/*.tar.gz"}[way]
+			bashIn(t, first, list+" | grep share/doc/cartwheel/THIRD-PARTY-LICENSES.txt")
 			work := builtTree(t)
 			bashIn(t, work, `cp -R "$1/dist" dist; cp -R "$2/dist" next`, first, second)
 			last := e2e.Session{{Commands: "cartwheel version\n", Shows: []string{"cartwheel 99.0.0..."}}}

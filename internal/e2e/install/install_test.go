@@ -47,7 +47,7 @@ func builtTree(t *testing.T) string {
 	dir := t.TempDir()
 	bashIn(t, dir, `cp -R "$REPO"/{Makefile,.ci,deploy,docs,examples,*.md,LICENSE} .; rm -rf deploy{,/kubernetes}/secrets
 		tar -cf - -C "$REPO" httpapi/openapi.yaml internal/backup/archive/doc.go | tar -xof -
-		mkdir bin; cp "$1" bin`, lab.Binary)
+		mkdir bin; cp "$1" bin; echo licences >bin/THIRD-PARTY-LICENSES.txt`, lab.Binary)
 	return dir
 }
 
@@ -56,7 +56,7 @@ func committedTree(t *testing.T, paths ...string) string {
 	t.Helper()
 	e2e.NeedTools(t, "git", "tar")
 	dir := t.TempDir()
-	bashIn(t, dir, `tar -cf - -C "$REPO" --exclude .git --exclude ./bin --exclude ./dist --exclude secrets "$@" | tar -xf - --no-same-owner
+	bashIn(t, dir, `tar -cf - -C "$REPO" --exclude .git --exclude ./bin --exclude ./dist --exclude ./.patched --exclude ./vendor --exclude secrets "$@" | tar -xf - --no-same-owner
 		export GIT_CONFIG_GLOBAL=/dev/null GIT_{AUTHOR,COMMITTER}_{NAME=test,EMAIL=test@example.com,DATE=2026-01-02T03:04:05Z}
 		git init -qb main; git add .; git commit -qm test`, paths...)
 	return dir
@@ -70,6 +70,7 @@ func TestInstallBelowDestdir(t *testing.T) {
 		t.Errorf("the installed program says %q", version)
 	}
 	bashIn(t, to, "grep '^ExecStart=/opt/store/bin/cartwheel ' opt/store/lib/systemd/system/cartwheel.service")
+	bashIn(t, to, "test -s opt/store/share/doc/cartwheel/THIRD-PARTY-LICENSES.txt")
 	if hidden := bashIn(t, to, "find . ! -perm -004"); hidden != "" {
 		t.Errorf("the service's user cannot read %s", hidden)
 	}

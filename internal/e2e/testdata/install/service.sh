@@ -12,7 +12,7 @@ tail -n 1 rating
 : it serves with two others, as its own user
 for node in b:2 c:3; do
 	name=${node%:*} host=10.0.0.${node#*:}
-	bin/cartwheel serve --name $name --data $name.data --certs $name --http $host:8098 --peer $host:8099 \
+	cartwheel serve --name $name --data $name.data --certs $name --http $host:8098 --peer $host:8099 \
 		--expect 3 --join 10.0.0.1:8099 2>$name.log &
 	others+=($!)
 done
@@ -33,6 +33,16 @@ cp /etc/cartwheel/cartwheel.yaml settings
 echo 'expct: 1' >>/etc/cartwheel/cartwheel.yaml
 if systemctl reload cartwheel; then exit 1; fi
 cp settings /etc/cartwheel/cartwheel.yaml
+
+: systemd restarts a crashed node, and lets it call mincore
+mkdir -p /run/systemd/system/cartwheel.service.d
+printf '[Service]\nRestartSec=0\n' >/run/systemd/system/cartwheel.service.d/quick.conf
+systemctl daemon-reload
+kill -BUS "$pid"
+await '[[ $(show NRestarts) == 1 && $(show StatusText) == serving ]]'
+await 'cartwheel get carts anna --r 3'
+pid=$(show MainPID)
+[[ " $(show SystemCallFilter) " == *' mincore '* ]]
 
 : an upgrade changes the program and nothing else
 upgrade
