@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"path"
 	"strings"
 	"testing"
 
@@ -61,6 +62,7 @@ func TestImportIsNotVerifiedWithTooFewKeys(t *testing.T) {
 func TestReplaceRepeatsNoEarlierWrite(t *testing.T) {
 	names := make(chan string, 3)
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Cartwheel-Receipt", "n=3")
 		if r.Method == http.MethodGet {
 			http.Error(w, "not found", http.StatusNotFound)
 			return
@@ -92,6 +94,10 @@ func TestImportKeepsMetadataWithoutAPrefix(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
 		h.Set("X-Request-Id", r.URL.Path)
+		if r.URL.Path == "/ping" {
+			fmt.Fprint(w, "OK")
+			return
+		}
 		if strings.HasSuffix(r.URL.Path, "/props") {
 			fmt.Fprint(w, `{"props":{}}`)
 			return
@@ -128,6 +134,45 @@ func TestImportKeepsMetadataWithoutAPrefix(t *testing.T) {
 		}
 		if got != want || (err == nil) != (want != "") {
 			t.Errorf("%s: got %s, %v; want %s", key, got, err, want)
+		}
+	}
+}
+
+// Riak gives up on a quorum read as soon as two of three replicas lack the key.
+func TestImportFindsAKeyThatOneReplicaHas(t *testing.T) {
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h, readsOne := w.Header(), r.FormValue("r") == "1" && r.FormValue("notfound_ok") == "false" && r.FormValue("pr") == "0"
+		h.Set("Server", "MochiWeb/1.1 WebMachine/1.10.9")
+		if r.Header.Get("X-Riak-URL-Encoding") != "on" {
+			t.Errorf("%s: Riak is not told to decode the names", r.URL)
+		}
+		switch key := path.Base(r.URL.Path); {
+		case key == "keys":
+			fmt.Fprint(w, `{"keys":[]}`)
+		case key == "deleted" && !readsOne:
+			h.Set("X-Riak-Vclock", "AA==")
+			h.Set("X-Riak-Deleted", "true")
+			http.Error(w, "not found", http.StatusNotFound)
+		case key == "reaped" || !readsOne:
+			http.Error(w, "not found", http.StatusNotFound)
+		default: // the only copy of "lone", or a stale copy of "deleted"
+			h.Set("X-Riak-Vclock", "AA==")
+			fmt.Fprint(w, "value")
+		}
+	}))
+	defer srv.Close()
+	from, err := NewRiak(srv.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer from.Close()
+	bucket := client.Bucket{Name: "b"}
+	if err := from.list(t.Context(), bucket, func(string) error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	for key, want := range map[string]int{"lone": 1, "deleted": 0, "reaped": 0} {
+		if values, err := from.values(t.Context(), bucket.Key(key)); err != nil || len(values) != want {
+			t.Errorf("%s: got %d values, %v; want %d", key, len(values), err, want)
 		}
 	}
 }

@@ -38,7 +38,7 @@ func NewRiak(address string) (*Riak, error) {
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	c, err := client.New(client.Config{
 		Endpoints: []string{address}, Retries: -1, Timeout: time.Minute,
-		HTTPClient: &http.Client{Transport: &metaPrefixer{next: transport}, CheckRedirect: stay},
+		HTTPClient: &http.Client{Transport: &metaPrefixer{next: urlEncoded{transport}}, CheckRedirect: stay},
 	})
 	if err != nil {
 		return nil, err
@@ -47,8 +47,18 @@ func NewRiak(address string) (*Riak, error) {
 		address = "http://" + address
 	}
 	return &Riak{base: strings.TrimRight(address, "/"), objects: c, lists: &http.Client{
-		Transport: transport, Timeout: riakListFor + time.Minute, CheckRedirect: stay,
+		Transport: urlEncoded{transport}, Timeout: riakListFor + time.Minute, CheckRedirect: stay,
 	}}, nil
+}
+
+// urlEncoded tells Riak that the names in a path are percent-encoded. A Riak that is configured with http_url_encoding=compat
+// would otherwise look up the encoded name, and find nothing.
+type urlEncoded struct{ *http.Transport }
+
+func (t urlEncoded) RoundTrip(req *http.Request) (*http.Response, error) {
+	req = req.Clone(req.Context())
+	req.Header.Set("X-Riak-URL-Encoding", "on")
+	return t.Transport.RoundTrip(req)
 }
 
 // Close drops the idle connections.
@@ -128,8 +138,14 @@ func readList(body io.Reader, visit func(string) error) error {
 
 // values returns the values of a key without the deleted ones.
 func (r *Riak) values(ctx context.Context, key client.Key) ([]client.Value, error) {
-	// Replicas that lack the key must not outvote the one that has listed it.
-	o, err := r.objects.Get(ctx, key, client.GetOptions{Quorum: client.Quorum{R: "quorum", NotFoundOK: "false", BasicQuorum: "false"}})
+	quorum := client.Quorum{R: "quorum", NotFoundOK: "false", BasicQuorum: "false"}
+	o, err := r.objects.Get(ctx, key, client.GetOptions{Quorum: quorum})
+	if missing, ok := errors.AsType[*client.NotFoundError](err); ok && missing.Context == "" {
+		// Riak gives up as soon as too many replicas lack the key, without waiting for the replica that listed it. With R=1
+		// it waits for all of them. A 404 with a vector clock is a delete, and a stale replica must not undo that.
+		quorum.R, quorum.PR = "1", "0"
+		o, err = r.objects.Get(ctx, key, client.GetOptions{Quorum: quorum})
+	}
 	if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
 		if !missing.Deleted && garbled(key.Key) {
 			return nil, errGarbled
