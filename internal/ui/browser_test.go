@@ -53,6 +53,7 @@ func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (n *node) object(w http.ResponseWriter, r *http.Request) {
 	v := n.values[r.URL.Path]
+	w.Header().Set("X-Cartwheel-Receipt", "replicas=3 primaries=3 n=3")
 	if r.Method == http.MethodPut {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {

@@ -48,6 +48,7 @@ func (l *largeBucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case strings.HasPrefix(r.URL.Path, "/buckets/b/keys/"):
 		key = path.Base(r.URL.Path)
 		l.track(l.read, key)
+		w.Header().Set("X-Cartwheel-Receipt", "replicas=3 primaries=3 n=3")
 		_, _ = io.WriteString(w, "value of "+key)
 		if key == endlessKey {
 			_, _ = io.WriteString(w, strings.Repeat("x", 4096))

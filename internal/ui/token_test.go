@@ -29,6 +29,7 @@ func guarded(t *testing.T, n *node, refused chan<- struct{}) http.HandlerFunc {
 			http.Error(w, "reader may only read b", http.StatusForbidden)
 		case r.URL.Path == "/buckets/b/keys/picture":
 			w.Header().Set("Content-Type", "image/svg+xml")
+			w.Header().Set("X-Cartwheel-Receipt", "n=3")
 			_, _ = io.WriteString(w, `<svg xmlns="http://www.w3.org/2000/svg" width="7" height="7"/>`)
 		default:
 			n.ServeHTTP(w, r)

@@ -3,7 +3,17 @@
 import { ms, plural } from "./dom.js";
 import { credentials, rejected, session } from "./token.js";
 
-export const quote = (t) => /^[\w@%+=:,./-]+$/.test(t) ? t : "'" + t.replaceAll("'", "'\\''") + "'";
+/**
+ * Quotes a word for a shell. Control characters become escape sequences, because a terminal would act on them when they are pasted.
+ * @param {string} word
+ * @returns {string}
+ */
+export function quote(word) {
+  if (/^[\w@%+:,./-][\w@%+=:,./-]*$/.test(word)) return word; // zsh expands a leading "="
+  const escape = (control) => `'$'${encodeURIComponent(control).replaceAll("%", "\\x")}''`;
+  return `'${word.replaceAll("'", "'\\''").replace(/[\0-\x08\x0b-\x1f\x7f-\x9f]+/g, escape)}'`;
+}
+
 const segment = (t) => encodeURIComponent(t).replace(/^\.+$/, (dots) => dots.replaceAll(".", "%2E"));
 
 /** Buckets of other types than the default have their own paths. */
@@ -39,7 +49,7 @@ export function curl(method, path, { headers = {}, body, at, show = "" } = {}) {
 
 /**
  * @typedef {object} Reply
- * @property {number} status It is 0 if there was no response.
+ * @property {number} status It is 0 if there was no response from a node.
  * @property {Headers} headers
  * @property {Uint8Array} data
  * @property {boolean} [truncated] Whether the body was longer than maxBytes.
@@ -65,13 +75,30 @@ export async function send(method, path, { headers = {}, body, via, timeout = 70
   const began = performance.now(), { token } = session, deadline = AbortSignal.timeout(timeout);
   try {
     const r = await fetch((via ? `/via/${encodeURIComponent(via)}` : "") + path, {
-      method, headers: { ...headers, ...credentials() }, body, cache: "no-store", signal: signal ? AbortSignal.any([signal, deadline]) : deadline });
+      method, headers: { ...headers, ...credentials() }, body, cache: "no-store", redirect: "manual",
+      signal: signal ? AbortSignal.any([signal, deadline]) : deadline });
     if (r.status === 401) rejected(token);
     const content = maxBytes && r.ok && r.body ? await readStart(r.body, maxBytes) : { data: new Uint8Array(await r.arrayBuffer()) };
+    checkSender(path, r, content.data);
     return { status: r.status, headers: r.headers, ...content, took: performance.now() - began, receipt: receipt(r.headers.get("X-Cartwheel-Receipt")) };
   } catch (e) {
     return { status: 0, headers: new Headers(), data: new Uint8Array(), took: performance.now() - began, error: String(e.message || e) };
   }
+}
+
+/**
+ * Throws if a response is a redirect, or reports a success or a missing key but does not come from a node.
+ * @param {string} path
+ * @param {Response} response
+ * @param {Uint8Array} data
+ */
+function checkSender(path, { type, status, ok, headers }, data) {
+  if (type === "opaqueredirect") throw new Error("a proxy redirected the request; reload the page to sign in again");
+  const isKey = /^(\/types\/[^/?]+)?\/buckets\/[^/?]+\/keys\//.test(path), isObject = /^\s*\{/.test(text(data.subarray(0, 256)));
+  const foreign = isKey
+    ? (ok || status === 300 || status === 404 && /html/.test(headers.get("Content-Type"))) && !headers.has("X-Cartwheel-Receipt")
+    : ok && status !== 204 && !isObject;
+  if (foreign) throw new Error(`a proxy or another server returned status ${status} instead`);
 }
 
 /**

@@ -48,13 +48,13 @@ export async function poll() {
   const [answer, nodes, history, change, chaos] = await Promise.all([
     send("GET", "/cluster", { timeout: 5000 }), json("/cluster/nodes"), json(`/cluster/history?since=${since}`), json("/cluster/change"),
     state.chaos !== false ? json("/chaos") : false]);
-  const cluster = parsed(answer);
+  const body = parsed(answer), cluster = body?.node ? body : null; // a proxy's maintenance response may be JSON too
   if (cluster) Object.assign(state, { cluster, lost: 0 });
   else if (answer.status !== 401 && answer.status !== 429) state.lost ||= Date.now();
   state.limited = answer.status === 429;
   // The responding node may never have heard from a member that is down. The console then keeps the last report that it has seen.
-  if (nodes) state.nodes = new Map(nodes.nodes.map((n) => [n.name, n.answers || n.seen ? n : { ...n, ...state.nodes.get(n.name), answers: false }]));
-  if (history) {
+  if (nodes?.nodes) state.nodes = new Map(nodes.nodes.map((n) => [n.name, n.answers || n.seen ? n : { ...n, ...state.nodes.get(n.name), answers: false }]));
+  if (history?.series) {
     state.now = history.now;
     for (const [name, rows] of Object.entries(history.series)) {
       state.series[name] = [...(state.series[name] || []), ...rows].filter((r) => r[0] > history.now - KEEP);

@@ -59,8 +59,11 @@ function openForm() {
 
 /** @returns {HTMLElement} */
 function shellAdvice() {
-  const words = place.key ? ["get", place.bucket, place.key] : ["keys", place.bucket];
+  const names = place.key ? [place.bucket, place.key] : [place.bucket];
+  const flags = [...(place.type === "default" ? [] : ["--type", place.type]), "--endpoint", location.origin];
+  // Without "--", a name that starts with a dash would be read as a flag.
+  const words = ["cartwheel", place.key ? "get" : "keys", ...(names.some((name) => name.startsWith("-")) ? [...flags, "--", ...names] : [...names, ...flags])];
   return h("section", { class: "stack" },
     h("p", { class: "soft" }, "The console cannot open a bucket or key named “.” or “..”, because browsers remove these names from a URL. Use the command line instead:"),
-    command(`cartwheel ${words.map(quote).join(" ")}${place.type === "default" ? "" : ` --type ${quote(place.type)}`} --endpoint ${location.origin}`));
+    command(words.map(quote).join(" ")));
 }

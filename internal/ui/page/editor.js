@@ -4,7 +4,6 @@ import { h, still, command } from "./dom.js";
 import { render } from "./app.js";
 import { curl, met, refused, send, text } from "./api.js";
 import { recordWrite } from "./causality.js";
-import { suggestMerge } from "./merge.js";
 import { renderingOf } from "./values.js";
 
 /**
@@ -47,7 +46,7 @@ addEventListener("beforeunload", (event) => { if (unsaved.size) event.preventDef
 export const savedDraft = (path) => unsaved.get(path) || null;
 
 /**
- * @param {{text: string, type: string, origin: string}} content
+ * @param {import("./merge.js").Suggestion} content
  * @param {Value[]} sources The values that the content was made from.
  * @returns {Draft}
  */
@@ -188,7 +187,7 @@ function buttons(object, canWrite) {
  * @returns {HTMLElement}
  */
 export function editorPanel(object) {
-  const { values, headers, receipt } = object.read, draft = object.draft ||= newDraft(suggestMerge(values), values);
+  const { values, suggestion, headers, receipt } = object.read, draft = object.draft ||= newDraft(suggestion, values);
   const validTTL = !draft.ttl || TTL_SYNTAX.test(draft.ttl), expiry = !draft.ttl && currentExpiry(object);
   const method = object.confirmingDelete ? "DELETE" : "PUT", { url, ...request } = buildRequest(object, method);
   const contextHelp = receipt?.lossy ? "In this bucket the last write wins, with or without a context."

@@ -1,27 +1,37 @@
-// Suggests one value to replace the siblings of a key. JSON values follow the rules of the server's "resolve" property.
+// Suggests one value to replace the siblings of a key. The node merges JSON values, because it keeps every digit of a number.
 
-import { text } from "./api.js";
+import { send, text } from "./api.js";
+
+/** @typedef {{text: string, type: string, origin: string}} Suggestion "origin" tells the user how the text was made. */
+
+/** The node's rules for merging, by the first character of a JSON value. */
+const RULES = {
+  "[": { name: "union", method: "is the union of the arrays" },
+  "{": { name: "json_merge", method: "has the fields of all siblings, and the newest sibling wins where they differ" },
+  number: { name: "max", method: "is the largest of the numbers" },
+};
+
+/** @type {(method: string) => string} */
+const originOf = (method) => `The suggested value ${method}. You can edit it before you write it.`;
 
 /**
- * @param {import("./values.js").Value[]} values
- * @returns {{text: string, type: string, origin: string}} "origin" tells the user how the text was made.
+ * @param {string} url The path and query of the read.
+ * @param {import("./api.js").Reply & {values: import("./values.js").Value[]}} read
+ * @returns {Promise<Suggestion>}
  */
-export function suggestMerge(values) {
+export async function suggestMerge(url, { values, headers }) {
   if (!values.length) return { text: "", type: "text/plain", origin: "" };
   const texts = values.map((value) => text(value.data)), { type } = values[0];
   if (values.length === 1) return { text: texts[0], type, origin: "" };
-  const suggest = (merged, method) => ({ text: merged, type, origin: `The suggested value ${method}. You can edit it before you write it.` });
-  try {
-    const documents = texts.map((each) => JSON.parse(each));
-    if (documents.every(Array.isArray)) {
-      const elements = new Map(documents.flat().map((element) => [JSON.stringify(element), element]));
-      return suggest(JSON.stringify([...elements.values()]), "is the union of the arrays");
-    }
-    if (documents.every((each) => typeof each === "number")) return suggest(String(Math.max(...documents)), "is the largest of the numbers");
-    if (documents.every((each) => each && typeof each === "object")) {
-      const oldestFirst = values.toSorted((a, b) => a.time - b.time).map((value) => JSON.parse(text(value.data)));
-      return suggest(JSON.stringify(Object.assign({}, ...oldestFirst)), "has the fields of all siblings, and the newest sibling wins where they differ");
-    }
-  } catch { /* the values are not JSON */ }
-  return suggest([...new Set(texts.flatMap((each) => each.split("\n")))].join("\n"), "combines the lines of all siblings");
+  if (!type.includes("json")) {
+    return { text: [...new Set(texts.flatMap((each) => each.split("\n")))].join("\n"), type, origin: originOf("combines the lines of all siblings") };
+  }
+  const rule = RULES[texts[0].trimStart()[0]] || RULES.number;
+  const merged = await send("GET", `${url}${url.includes("?") ? "&" : "?"}resolve=${rule.name}`);
+  // A response with another context may lack a sibling that the write would replace.
+  if (merged.status === 200 && merged.receipt?.resolved && merged.headers.get("X-Riak-Vclock") === headers.get("X-Riak-Vclock")) {
+    return { text: text(merged.data), type, origin: originOf(rule.method) };
+  }
+  const newest = values.reduce((a, b) => b.time >= a.time ? b : a);
+  return { text: text(newest.data), type: newest.type, origin: "The node could not merge these siblings. This is a copy of one of them, so add what you need from the others." };
 }

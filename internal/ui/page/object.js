@@ -5,6 +5,7 @@ import { render, state } from "./app.js";
 import { keyPath, met, reason, refused, send, values } from "./api.js";
 import { causalityPanel } from "./causality.js";
 import { chooseSibling, editorPanel, savedDraft } from "./editor.js";
+import { suggestMerge } from "./merge.js";
 import { explain, replicasPanel } from "./replicas.js";
 import { valueCards } from "./values.js";
 
@@ -16,7 +17,10 @@ const quorums = { mode: "read", r: 2, w: 2, strict: false };
 
 /** Everything that the console knows about the key that is open. A late response updates its own instance, never the next key's. */
 export class OpenObject {
-  /** @type {?(import("./api.js").Reply & {values: import("./values.js").Value[]})} The last successful read, or else the first failed one. */
+  /**
+   * The last successful read, or else the first failed one.
+   * @type {?(import("./api.js").Reply & {values: import("./values.js").Value[], suggestion: import("./merge.js").Suggestion})}
+   */
   read = null;
   /** Why the latest read failed, or "". */
   readError = "";
@@ -46,7 +50,8 @@ export class OpenObject {
     const ok = succeeded(response);
     this.readError = ok ? "" : reason(response);
     if (ok || !this.read) {
-      this.read = { ...response, values: response.status === 200 || response.status === 300 ? values(response) : [] };
+      const read = { ...response, values: response.status === 200 || response.status === 300 ? values(response) : [] };
+      this.read = { ...read, suggestion: await suggestMerge(this.path + query, read) };
       if (!this.draft?.edited) this.draft = null;
     }
     render();
@@ -85,7 +90,7 @@ function describeRead() {
   const { status, headers, receipt, values: { length } } = object.read;
   if (receipt?.resolved) return `This key has siblings, which the read has merged with the rule “${receipt.resolved}”.`;
   if (length) return length > 1 ? `This key has ${length} siblings.` : "This key has one value.";
-  if (status !== 404) return `The key could not be read: ${reason(object.read)}`;
+  if (status !== 404 || !receipt) return `The key could not be read: ${reason(object.read)}`;
   if (!headers.get("X-Riak-Deleted")) return "This key does not exist yet.";
   return receipt?.expired ? "The value of this key has expired." : "This key has been deleted.";
 }

@@ -2,7 +2,7 @@
 
 import { h, command } from "./dom.js";
 import { render } from "./app.js";
-import { curl, propsPath, reason, refused, send, text } from "./api.js";
+import { curl, parsed, propsPath, reason, refused, send, text } from "./api.js";
 
 const LEVELS = ["one", "quorum", "all"], YES = [true, false];
 
@@ -34,7 +34,7 @@ const valueOf = (name) => name === "dw" && p.props.dw_follows_w ? "default" : p.
 
 /** @type {(response: import("./api.js").Reply) => string} */
 const describeFailure = (response) => response.status === 400 && text(response.data).includes("not_seconds_or_duration")
-  ? "The TTL was not changed. Enter a number of seconds, or a duration such as 30m, 1h30m or 7d." : refused(response);
+  ? "The TTL was not changed. Enter a number of seconds, or a duration such as 30m, 1h30m or 7d, up to 100 years." : refused(response);
 
 const EVERY = 4000; // ms, after which they are read again: others change them too
 const p = { path: "", props: null, asked: 0, busy: false, said: "", unread: false, ok: true, last: null };
@@ -44,10 +44,11 @@ async function read(path) {
   p.asked = Date.now();
   const r = await send("GET", path);
   if (path !== p.path) return false;
-  if (r.status !== 200) Object.assign(p, { said: `The properties could not be loaded: ${reason(r)}`, unread: true, ok: false });
-  else Object.assign(p, { props: JSON.parse(text(r.data)).props }, p.unread && { said: "", unread: false });
+  const props = parsed(r)?.props;
+  if (!props) Object.assign(p, { said: `The properties could not be loaded: ${reason(r)}`, unread: true, ok: false });
+  else Object.assign(p, { props }, p.unread && { said: "", unread: false });
   render();
-  return r.status === 200;
+  return !!props;
 }
 
 async function change(method, body) {

@@ -13,6 +13,7 @@ import { session } from "./token.js";
 /** Browsers take seconds to lay out more characters than this. */
 const MAX_SHOWN_CHARACTERS = 16 << 10;
 const MAX_DUMPED_BYTES = 1024;
+const MAX_INDENTED_DEPTH = 32;
 
 /**
  * @param {Uint8Array} data
@@ -38,12 +39,33 @@ function hexDump(data) {
   return lines.join("\n");
 }
 
+/**
+ * Indents a JSON document, and changes nothing but whitespace. JSON.stringify would round large numbers and drop repeated fields.
+ * @param {string} text
+ * @returns {string}
+ * @throws {SyntaxError} If the text is not valid JSON.
+ */
+function indentJSON(text) {
+  JSON.parse(text);
+  let depth = 0;
+  const newline = () => "\n" + "  ".repeat(Math.min(depth, MAX_INDENTED_DEPTH));
+  return text.replace(/"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g, (token) => {
+    switch (token) {
+      case "{": case "[": depth++; return token + newline();
+      case "}": case "]": depth--; return newline() + token;
+      case ",": return token + newline();
+      case ":": return ": ";
+      default: return token.startsWith('"') ? token : token.replace(/\s/g, "");
+    }
+  });
+}
+
 /** @type {(value: Value) => Rendering} */
 function format(value) {
   const text = decodeText(value.data);
   if (text == null) return { text: hexDump(value.data.subarray(0, MAX_DUMPED_BYTES)), truncated: value.data.length > MAX_DUMPED_BYTES, binary: true };
   if (text.length > MAX_SHOWN_CHARACTERS) return { text: text.slice(0, MAX_SHOWN_CHARACTERS), truncated: true };
-  if (value.type.includes("json")) try { return { text: JSON.stringify(JSON.parse(text), null, 2) }; } catch { /* invalid JSON is shown unchanged */ }
+  if (value.type.includes("json")) try { return { text: indentJSON(text) }; } catch { /* invalid JSON is shown unchanged */ }
   return { text };
 }
 
