@@ -77,6 +77,8 @@ func (a *API) credentials(p *access.Policy, r *http.Request) (*access.Token, *de
 	switch {
 	case len(values) > 1:
 		return nil, malformedToken
+	case len(values) == 0 && a.cfg.Guard.CORSOrigin(r) != "" && a.cfg.Guard.Embedded(r):
+		return nil, noToken // the browser's client certificate does not count
 	case a.cfg.Guard.Embedded(r) && !strings.HasPrefix(strings.ToLower(header(r.Header, "Authorization")), "bearer "):
 		return nil, foreignPage // a browser adds all other credentials by itself
 	case len(values) == 1:

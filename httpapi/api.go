@@ -68,6 +68,11 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x.ResponseWriter, x.start, x.head = w, time.Now(), r.Method == http.MethodHead
 	x.unread = unwanted(r)
 	defer x.finish(r)
+	x.cors = len(a.cfg.Guard.CORSOrigins) > 0
+	if x.origin = a.cfg.Guard.CORSOrigin(r); x.origin != "" && isPreflight(r) {
+		x.preflight(r)
+		return
+	}
 	x.caller = a.identify(r)
 	if span := x.beginSpan(r); span != nil {
 		r = r.WithContext(span.Into(r.Context()))

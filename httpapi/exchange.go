@@ -29,6 +29,8 @@ type exchange struct {
 	start   time.Time
 	op      op
 	caller  caller
+	cors    bool      // CORS is enabled
+	origin  string    // of the page that sent the request, if CORS allows it
 	status  int       // 0 until the header is written
 	head    bool      // a HEAD request: headers alone
 	old     bool      // the path is an old one, and so are those of the answer
@@ -216,6 +218,8 @@ func (x *exchange) attest(r quorum.Receipt) {
 
 const policyHeader = "Content-Security-Policy"
 
+// The Go client recognizes a node by the text of sandbox, so that text must not change.
+//
 // These protect every answer. Values are whatever a writer sent: opened in a browser they are shown, but no
 // script runs, nothing is loaded, and they are not of the node's origin. Nor is text taken for a page. Values of inert
 // types go without the first.
@@ -234,6 +238,9 @@ func (x *exchange) begin(status int) {
 	h["X-Content-Type-Options"] = nosniff
 	if !x.inert && len(h[policyHeader]) == 0 {
 		h[policyHeader] = sandbox
+	}
+	if x.cors {
+		x.addCORS(h)
 	}
 }
 

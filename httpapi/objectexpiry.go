@@ -26,7 +26,8 @@ func expiry(h http.Header, ttl time.Duration) (int64, *failure) {
 		named, ok := parseExpires(text, now)
 		if !ok {
 			return 0, bad(badHeader, expiresHeader+` ("expires" in a batch) must be a time like 2030-01-31T12:00:00Z, `+
-				"or a positive duration like +90s, +30m or +7d")
+				"after the start of 1970 and before the year 10000, "+
+				"or a duration like +90s, +30m or +7d, from +1ms to +36500d (100 years)")
 		}
 		if ttl == 0 || named.Before(end) {
 			end = named

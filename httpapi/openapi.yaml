@@ -790,7 +790,13 @@ paths:
       security: []
       tags: [node]
       summary: Get a file of the web console.
-      responses: &pageFile {"200": {$ref: "#/components/responses/Page"}, "304": {description: The client's cached copy of the file is current., headers: {ETag: {schema: {type: string}}}}, "404": {$ref: "#/components/responses/Error"}}
+      responses: &pageFile
+        "200": {$ref: "#/components/responses/Page"}
+        "206": {description: The part of the file that the `Range` header asks for., headers: {Content-Range: {schema: {type: string}}, ETag: {schema: {type: string}}}, content: {"*/*": {}}}
+        "304": {description: The client's cached copy of the file is current., headers: {ETag: {schema: {type: string}}}}
+        "404": {$ref: "#/components/responses/Error"}
+        "412": {description: The file does not meet the condition in `If-Match`., headers: {ETag: {schema: {type: string}}}, content: {"*/*": {}}}
+        "416": {description: The `Range` header is invalid or lies outside the file., headers: {Content-Range: {schema: {type: string}}}, content: {text/plain: {}}}
     head: {operationId: headPageFile, security: [], tags: [node], summary: "Same as GET, without a response body.", responses: *pageFile}
   /debug/pprof:
     get:

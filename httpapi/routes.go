@@ -114,6 +114,11 @@ func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if act.need.audited() && x.caller.policy != nil {
 		defer x.audit(r)
 	}
+	// RFC 9110, section 14.5: a server that ignored this header would store a part of a value as the whole.
+	if (r.Method == http.MethodPut || r.Method == http.MethodPost) && len(r.Header["Content-Range"]) > 0 {
+		x.refuseFor(object, bad(badHeader, "partial writes are not supported; send the whole value without a Content-Range header"))
+		return
+	}
 	// A client may close its half of the connection after it has sent a write. The write goes on, and is answered.
 	httpserver.Finish(r, x.op == opPut || x.op == opDelete || x.op == opBatch)
 	if f := act.serve(x, r); f != nil {

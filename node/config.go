@@ -14,6 +14,7 @@ import (
 	"cartwheel/internal/access"
 	"cartwheel/internal/certs"
 	"cartwheel/internal/hostaddr"
+	"cartwheel/internal/httpserver"
 	"cartwheel/internal/pace"
 	"cartwheel/internal/replica"
 	"cartwheel/internal/tracing"
@@ -38,6 +39,8 @@ type Config struct {
 	Staged    bool     // wait for an operator's word before joining a ring
 	Zone      string   // replicas are spread over zones
 	Weight    int      // share of the data relative to the others, 1..100; 1
+
+	CORSOrigins []string // origins of web pages that may read and write, such as https://shop.example; none
 
 	Partitions int // of a new ring; 256
 	N          int // replicas per key of a new ring; 3
@@ -167,6 +170,10 @@ func (c Config) Validate() error {
 	errs = append(errs, c.Traces.Validate())
 	for _, host := range c.AllowHost {
 		check(hosts.MatchString(host), "allow-host %q: use only the host name, such as shop.example, without a scheme or port", host)
+	}
+	for _, origin := range c.CORSOrigins {
+		_, err := httpserver.ParseOrigin(origin)
+		check(err == nil, "cors-origin %v", err)
 	}
 	for _, j := range c.Join {
 		_, _, err := net.SplitHostPort(j)

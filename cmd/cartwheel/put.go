@@ -85,7 +85,7 @@ See docs/concepts/vector-clocks.md.`,
 		func(text string) error {
 			var ok bool
 			if value.TTL, ok = props.ParseTTL(strings.TrimPrefix(text, "+")); !ok {
-				return errors.New("use a number of seconds, or a duration such as 30m, 12h or 7d")
+				return errors.New("use a number of seconds, or a duration such as 30m, 12h or 7d, from 1ms to 36500d (100 years)")
 			}
 			return nil
 		})

@@ -23,6 +23,8 @@ type Guard struct {
 	Names    []string // under which it is reached, beside localhost and all addresses
 	Allowed  []string // the same, said by the operator; and pages of these hosts may write
 
+	CORSOrigins []string // origins whose pages may read and write, as ParseOrigin returns them
+
 	Certified func(host string) bool // reports the names of its present certificate; may be nil
 }
 
@@ -33,13 +35,14 @@ func (g *Guard) Check(r *http.Request) (status int, why string) {
 		return http.StatusMisdirectedRequest, fmt.Sprintf("the host name %.100q is not allowed, as a protection against DNS rebinding; "+
 			"use 127.0.0.1 or localhost, or %s\n", host, allow(host))
 	}
-	if r.Method == http.MethodGet || r.Method == http.MethodHead || g.ownPage(r) {
+	if r.Method == http.MethodGet || r.Method == http.MethodHead || g.ownPage(r) || g.CORSOrigin(r) != "" {
 		return 0, ""
 	}
 	page := origin(r)
 	from, remedy := "another site", "use a client other than a browser, or a page served from this node's own host"
 	if host := originHost(page); host != "" {
-		from, remedy = fmt.Sprintf("%.100q", page), "to allow writes from that site, "+allow(hostName(host))
+		from, remedy = fmt.Sprintf("%.100q", page), "to allow writes from that site, "+allow(hostName(host))+
+			fmt.Sprintf("; if its pages call this node directly and not through a proxy, use --cors-origin %.100s instead", page)
 	}
 	return http.StatusForbidden, "cross-origin write rejected: the request comes from a web page on " + from + "; " + remedy + "\n"
 }
@@ -48,7 +51,11 @@ func (g *Guard) Check(r *http.Request) (status int, why string) {
 // follows does not.
 func (g *Guard) Embedded(r *http.Request) bool {
 	site := r.Header["Sec-Fetch-Site"]
-	if len(site) == 0 || site[0] == "same-origin" || site[0] == "none" || r.Header.Get("Sec-Fetch-Dest") == "document" {
+	if len(site) > 0 && (site[0] == "same-origin" || site[0] == "none") {
+		return false
+	}
+	// Check lets a CORS origin submit a form, so its requests count as embedded even if they load a document.
+	if g.CORSOrigin(r) == "" && (len(site) == 0 || r.Header.Get("Sec-Fetch-Dest") == "document") {
 		return false
 	}
 	host := originHost(origin(r))
@@ -88,7 +95,7 @@ func (g *Guard) ownPage(r *http.Request) bool {
 		return true
 	}
 	host := originHost(origin(r))
-	// A page cannot send this header to another origin: the browser would ask the node first, and nodes never agree.
+	// A page cannot send this header to another origin: the browser would ask the node first, and no preflight response allows it.
 	forwarded, _, _ := strings.Cut(r.Header.Get("X-Forwarded-Host"), ",")
 	return host != "" && (host == forwarded || hasName(g.Allowed, hostName(host)))
 }

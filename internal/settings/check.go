@@ -48,7 +48,8 @@ func lackToListen(given node.Config) string {
 var examples = map[string]string{
 	"name": "n1", "data": "/var/lib/cartwheel", "advertise": "n1.example.com", "join": "[10.0.0.2:8099, 10.0.0.3:8099]", "zone": "rack-1",
 	"allow-host": "[store.example.com]", "drain": "10s", "replace": "n2", "traces": "http://127.0.0.1:4318",
-	"tokens": "/etc/cartwheel/certs/tokens.yaml", "auth": "require", "audit-log": "/var/lib/cartwheel/audit.log",
+	"cors-origin": `["https://shop.example"]`,
+	"tokens":      "/etc/cartwheel/certs/tokens.yaml", "auth": "require", "audit-log": "/var/lib/cartwheel/audit.log",
 	"certs": "/etc/cartwheel/certs", "tls": "require", "peer-names": "db-*.example.com", "memory": "2GiB",
 	"http-cert": "/etc/cartwheel/https/fullchain.pem", "http-key": "/etc/cartwheel/https/privkey.pem",
 }

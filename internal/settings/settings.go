@@ -27,6 +27,8 @@ func AddFlags(f *pflag.FlagSet) {
 	f.String("advertise", "", "host name or IP address at which other nodes reach this node (default: the host of --peer)")
 	f.StringSlice("allow-host", nil, "additional host name, such as a proxy's, that clients may use for this node; "+
 		"web pages on that host may also send writes; repeat the flag or separate names with commas")
+	f.StringSlice("cors-origin", nil, "origin (such as https://shop.example) whose web pages may read and write through this node; "+
+		"repeat the flag or separate origins with commas")
 	f.StringSlice("join", nil, "peer address (HOST:PORT) of another node in the cluster; repeat the flag or separate addresses with commas")
 	f.Int("expect", 1, "number of nodes to wait for before bootstrapping a new cluster")
 	f.Bool("staged", false, `when joining an existing cluster, wait for "cartwheel cluster commit" instead of joining immediately`)
@@ -112,7 +114,7 @@ func nodeConfig(k values, logs io.Writer) (node.Config, error) {
 		Zone: k.String("zone"), Weight: k.Int("weight"), Partitions: k.Int("partitions"), N: k.Int("n"),
 		NoDefaultSiblings: !k.Bool("default-allow-mult"), AcceptEmptyStore: k.Bool("accept-empty-store"), Insecure: k.Bool("insecure"),
 		Certs: k.String("certs"), PeerNames: k.String("peer-names"), HTTPCert: k.String("http-cert"), HTTPKey: k.String("http-key"),
-		Replace: k.String("replace"), Staged: k.Bool("staged"), NoLeanHTTP: !k.Bool("lean-http"),
+		Replace: k.String("replace"), Staged: k.Bool("staged"), NoLeanHTTP: !k.Bool("lean-http"), CORSOrigins: k.Strings("cors-origin"),
 		Tokens: k.String("tokens"), Auth: access.Mode(strings.ToLower(strings.TrimSpace(k.String("auth")))),
 		AuditLog: k.String("audit-log"), ClientRate: k.Int("client-rate"),
 	}
