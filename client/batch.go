@@ -226,6 +226,9 @@ func (b *batch) once(ctx context.Context, from, end int, again bool) (next int, 
 		if err := dec.Decode(&a); err != nil {
 			return i, &brokenBatch{rep.endpoint, rep.index, err}
 		}
+		if a.Key == "" && (a.Status < 400 || a.Status == http.StatusNotFound) {
+			return i, b.giveUp(i, end, fmt.Errorf("%w: %w", ErrUnreachable, notNode(rep.endpoint, "a batch result without a key")))
+		}
 		if a.Key != "" && a.Key != b.ops[i].Key {
 			return i, b.giveUp(i, end, fmt.Errorf("client: %s returned a result for key %.100q, "+
 				"but the next key in the batch is %.100q", rep.endpoint, a.Key, b.ops[i].Key))

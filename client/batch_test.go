@@ -74,9 +74,7 @@ func TestBatchLinesCarryWhatPutSends(t *testing.T) {
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		b, _ := io.ReadAll(r.Body)
 		lines = strings.Split(strings.TrimSpace(string(b)), "\n")
-		for range lines {
-			_, _ = io.WriteString(w, `{"status":204}`)
-		}
+		_, _ = io.WriteString(w, `{"key":"a/<b>","status":204}`+strings.Repeat(`{"key":"k","status":204}`, len(lines)-1))
 	})
 	id := strings.Repeat("0a", 16)
 	ops := []client.BatchOp{

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"cartwheel/internal/hostaddr"
@@ -97,6 +98,7 @@ type Client struct {
 	pings     *http.Client    // asks for signs of life; mostly http itself
 	own       *http.Transport // made here; nil if the caller's does for everything
 	endpoints *endpoints
+	pinged    sync.Map // by base URL, the time.Time of the last success of pingsLikeNode
 }
 
 // New returns a client for the cluster that cfg names. It connects to nothing yet. All

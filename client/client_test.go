@@ -194,7 +194,7 @@ func TestStatusMatrix(t *testing.T) {
 		"names too big": {answer{414, "too long\n", nil}, client.ErrTooLarge, "too long"},
 		"precondition":  {answer{412, "", nil}, nil, "412 Precondition Failed"},
 		"server error":  {answer{500, "Error:\nboom\n", nil}, nil, "boom"},
-		"redirect":      {answer{302, "", map[string]string{"Location": "http://127.0.0.1:1/"}}, nil, "302"},
+		"redirect":      {answer{302, "", map[string]string{"Location": "http://127.0.0.1:1/"}}, client.ErrUnreachable, "302"},
 		"quorum":        {answer{503, "PW-value unsatisfied: 1/2\n", receipt}, nil, "PW-value unsatisfied: 1/2"},
 	} {
 		c := serve(t, func(w http.ResponseWriter, r *http.Request) {

@@ -3,12 +3,8 @@ package client_test
 import (
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
-	"time"
-
-	"cartwheel/client"
 )
 
 func TestCluster(t *testing.T) {
@@ -34,31 +30,5 @@ func TestCluster(t *testing.T) {
 	answer = `{"members":1}`
 	if _, err = c.Cluster(t.Context()); err == nil || !strings.Contains(err.Error(), "decode the response from /cluster") {
 		t.Errorf("another answer: %v", err)
-	}
-}
-
-// clusterOnNodes holds the types against what nodes really answer.
-func clusterOnNodes(t *testing.T, c *client.Client) {
-	var v *client.Cluster
-	dead := func(m client.Member) bool { return !m.Alive }
-	for range 600 { // at first the nodes have not yet heard of each other
-		var err error
-		v, err = c.Cluster(t.Context())
-		must(t, "cluster", err)
-		if !slices.ContainsFunc(v.Members, dead) {
-			break
-		}
-		time.Sleep(100 * time.Millisecond) // sleep-ok: in the bubble of withNodes
-	}
-	if !v.Ready || v.ID == "" || v.RingVersion == 0 || v.Partitions != 16 || v.N != 3 || v.Durability != "fsync" || v.Cores == 0 || v.Verdict == nil || v.Verdict.Text == "" || len(v.Members) != 3 {
-		t.Fatalf("%s", v.Raw)
-	}
-	for _, m := range v.Members {
-		if m.Name == "" || m.UUID == "" || m.Status != "member" || dead(m) || m.Storage != "ok" || m.Calls != "ok" || m.HTTP == "" || m.Partitions != 16 || m.Share < 0.3 {
-			t.Errorf("%+v", m)
-		}
-	}
-	if len(v.Repair.Verified) != 2 || v.Repair.Verified[0].Partitions != 16 {
-		t.Errorf("%+v", v.Repair)
 	}
 }

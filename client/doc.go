@@ -42,6 +42,11 @@
 //
 // Any other answer is final.
 //
+// A status code alone never counts as a success or as a missing key. An endpoint that redirects, or whose response does
+// not come from a node or from Riak, is treated like a broken connection, and the error matches [ErrNotNode]. The client
+// recognizes nodes by their response headers. If those are missing from an otherwise plausible response, it checks the
+// endpoint with GET /ping, and relies on the result for one second. A test double should send X-Cartwheel-Receipt.
+//
 // Slow is not silent. An endpoint that has answered nothing for half a second while a request waits there, or
 // since one that its caller gave up, is asked for a sign of life (GET /ping). If any answer comes, the
 // request goes on waiting, a count for minutes if need be, and is not sent twice. If none comes within

@@ -27,7 +27,7 @@ func TestRepeatedBatchStaysInDoubt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			first := &batchNode{ids: map[string]int{}, breakAfter: 1}
 			var requests atomic.Int64
-			srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			srv := httptest.NewServer(asNode(func(w http.ResponseWriter, r *http.Request) {
 				if requests.Load() == 1 {
 					first.ServeHTTP(w, r)
 				} else {
@@ -190,7 +190,7 @@ func TestConnectionsAreKept(t *testing.T) {
 		}
 	}
 	var connections atomic.Int64
-	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := httptest.NewUnstartedServer(asNode(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		switch {
 		case strings.HasSuffix(r.URL.Path, "/batch"):

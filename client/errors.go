@@ -25,6 +25,9 @@ var (
 	// ErrNotReady matches a *QuorumError or *ListError from a node that does not serve requests, because it is
 	// starting or has left its cluster. Such a node contacted no replica, so no quorum was missed.
 	ErrNotReady = errors.New("client: the node is not ready")
+	// ErrNotNode says that something other than a node responded, such as a proxy's maintenance page or a redirect to a
+	// login page. The client treats that endpoint as unreachable.
+	ErrNotNode = errors.New("the response does not come from a Cartwheel node")
 	// ErrServerTimeout matches a *QuorumError or *ListError that a node sent because the request's timeout expired.
 	ErrServerTimeout = errors.New("client: the request timed out on the server")
 	// ErrBadContext matches a *StatusError for a context that is corrupt, or that belongs to another key or cluster.

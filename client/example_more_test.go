@@ -14,7 +14,7 @@ import (
 
 // connect returns a client of a cluster, and a function that ends both.
 func connect(h http.Handler) (*client.Client, func()) {
-	cluster := httptest.NewServer(h)
+	cluster := httptest.NewServer(asNode(h.ServeHTTP))
 	c, err := client.New(client.Config{Endpoints: []string{cluster.URL}})
 	if err != nil {
 		panic(err) // the URL is one

@@ -24,10 +24,18 @@ func newClient(t testing.TB, cfg client.Config) *client.Client {
 	return c
 }
 
+// asNode adds the header that nodes send with their responses, by which the client recognizes a node.
+func asNode(h http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'; sandbox")
+		h(w, r)
+	}
+}
+
 // serve starts a server and returns a client of it.
 func serve(t testing.TB, h http.HandlerFunc) *client.Client {
 	t.Helper()
-	srv := httptest.NewServer(h)
+	srv := httptest.NewServer(asNode(h))
 	t.Cleanup(srv.Close)
 	return newClient(t, client.Config{Endpoints: []string{srv.URL}, Retries: -1})
 }
@@ -82,7 +90,7 @@ func (n *pipeNet) serve(addr string, h http.HandlerFunc) (stop func()) {
 	}
 	n.listeners[addr] = l
 	n.mu.Unlock()
-	srv := &http.Server{Handler: h}
+	srv := &http.Server{Handler: asNode(h)}
 	ended := make(chan struct{})
 	go func() { defer close(ended); _ = srv.Serve(l) }()
 	return func() {

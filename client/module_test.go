@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// docs/develop/clients.md says how a program in a module of its own gets this package. Nothing is downloaded for it: that would
-// take minutes, as the module of the nodes needs much that the client does not.
+// docs/develop/clients.md says how a program in a module of its own gets this package. The commands must work
+// without a module proxy, which they do only if neither the client nor its tests import the server.
 func TestFromAnotherModule(t *testing.T) {
 	if _, err := exec.LookPath("go"); err != nil {
 		t.Skipf("there is no Go command: %v", err)
@@ -24,7 +24,7 @@ func TestFromAnotherModule(t *testing.T) {
 		t.Fatal(err)
 	}
 	commands := regexp.MustCompile(`(?m)^ *\$ (go (?:mod|build)\b[^#\n]*)`).FindAllStringSubmatch(string(page), -1)
-	if len(commands) != 3 {
+	if len(commands) != 4 {
 		t.Fatalf("the page has the commands %q", commands)
 	}
 	dir := t.TempDir()

@@ -58,7 +58,7 @@ func (c *Client) read(ctx context.Context, method string, key Key, opts GetOptio
 		}
 	}
 	rep, err := c.do(ctx, call{
-		method: method, path: path, query: query, header: header, accept: acceptValues, timeout: opts.Timeout, hedge: true,
+		method: method, path: path, query: query, header: header, accept: acceptValues, timeout: opts.Timeout, object: true, hedge: true,
 	})
 	if err != nil {
 		return nil, err
@@ -134,7 +134,7 @@ func (c *Client) write(ctx context.Context, method, path string, value Value, op
 	}
 	return c.do(ctx, call{
 		method: method, path: path, query: query, header: header,
-		accept: acceptValues, body: body, timeout: opts.Timeout, write: true,
+		accept: acceptValues, body: body, timeout: opts.Timeout, object: true, write: true,
 	})
 }
 
@@ -168,7 +168,7 @@ func (c *Client) Delete(ctx context.Context, key Key, opts DeleteOptions) (Recei
 	}
 	rep, err := c.do(ctx, call{
 		method: http.MethodDelete, path: path, query: opts.query(), header: header,
-		accept: "*/*", timeout: opts.Timeout, write: true,
+		accept: "*/*", timeout: opts.Timeout, object: true, write: true,
 	})
 	if err != nil {
 		return Receipt{}, err

@@ -50,6 +50,7 @@ type call struct {
 	body    []byte
 	timeout time.Duration // the server's limit; 0: the client's
 	write   bool
+	object  bool // the request reads, writes or deletes one key
 	hedge   bool // a second endpoint may be asked meanwhile, see Config.HedgeAfter
 	stream  bool // an answer of 200 is left unread, in reply.stream
 	// silence is how long a stream may say nothing; 0: as long as the call may take.
@@ -270,12 +271,19 @@ func (c *Client) exchange(ctx context.Context, base string, cl call, limit time.
 		return nil, line.judge(err)
 	}
 	if cl.stream && res.StatusCode == http.StatusOK {
+		if err := c.checkSender(ctx, base, cl, res, nil); err != nil {
+			_ = res.Body.Close()
+			return nil, err
+		}
 		return &reply{endpoint: base, status: res.StatusCode, header: res.Header, stream: res.Body}, nil
 	}
 	defer res.Body.Close()
 	body, err := readBody(res)
 	if err != nil {
 		return nil, fmt.Errorf("read the response from %s: %w", base, err)
+	}
+	if err := c.checkSender(ctx, base, cl, res, body); err != nil {
+		return nil, err
 	}
 	rep := &reply{endpoint: base, status: res.StatusCode, header: res.Header, body: body}
 	if rep.status == http.StatusBadGateway || rep.status == http.StatusGatewayTimeout {

@@ -137,7 +137,7 @@ func TestReceiptAndETagOfNamedLevels(t *testing.T) {
 
 func TestTLSAndTokens(t *testing.T) {
 	var token string
-	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := httptest.NewUnstartedServer(asNode(func(w http.ResponseWriter, r *http.Request) {
 		token = r.Header.Get("Authorization")
 		w.WriteHeader(http.StatusNoContent)
 	}))

@@ -19,6 +19,7 @@ import (
 
 	"cartwheel/internal/bench"
 	results "cartwheel/internal/bench/result"
+	"cartwheel/internal/httpserver/servertest"
 )
 
 // startBenched serves a cluster of one node that takes all writes and finds everything, and makes
@@ -26,7 +27,7 @@ import (
 func startBenched(t *testing.T, status int) *atomic.Int64 {
 	t.Helper()
 	objects := &atomic.Int64{}
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := httptest.NewServer(servertest.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		switch {
 		case r.URL.Path == "/cluster":
@@ -39,6 +40,7 @@ func startBenched(t *testing.T, status int) *atomic.Int64 {
 			_, _ = io.WriteString(w, `{"done":true}`)
 		case strings.HasPrefix(r.URL.Path, "/buckets/"):
 			objects.Add(1)
+			w.Header().Set("X-Cartwheel-Receipt", "n=3")
 			if status != 0 {
 				w.WriteHeader(status)
 			} else if r.Method == http.MethodPut {

@@ -5,12 +5,14 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"cartwheel/internal/httpserver/servertest"
 )
 
 // The server acts like the last running node of three: it cannot read from a majority, which a delete with a request id
 // but without a context requires.
 func TestDeleteWithOneNodeLeft(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewServer(servertest.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Path == "/buckets/weak/props":
 			_, _ = w.Write([]byte(`{"props":{"r":"quorum","rw":1}}`))

@@ -11,13 +11,14 @@ import (
 	"testing"
 
 	"cartwheel/internal/chaos/control"
+	"cartwheel/internal/httpserver/servertest"
 	"cartwheel/internal/local"
 )
 
 // The cluster decides who leaves, and "dev" is told once that is decided.
 func TestDevResize(t *testing.T) {
 	var asked []string
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := httptest.NewServer(servertest.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		w.Header().Set("Server", control.Server)
 		if r.Method == http.MethodPost {

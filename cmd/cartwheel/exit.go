@@ -113,6 +113,9 @@ func describe(err error) errorMessage {
 		}
 		return errorMessage{problem: e.Key.String() + " was not found"}
 	}
+	if errors.Is(err, client.ErrNotNode) {
+		return describeNotNode(err)
+	}
 	// This comes first because it may wrap the response of a node that is unaware of the earlier attempt.
 	if e, ok := errors.AsType[*client.IndeterminateError](err); ok {
 		m := errorMessage{
@@ -149,6 +152,21 @@ func describe(err error) errorMessage {
 		return describeUnreachable(err, `start a cluster with "cartwheel dev", or specify a running node`)
 	}
 	return errorMessage{problem: withoutSentinel(plain(err), client.ErrBadRequest)}
+}
+
+// describeNotNode describes a response from something other than a node.
+func describeNotNode(err error) errorMessage {
+	m := errorMessage{
+		problem: withoutSentinel(cause(err), client.ErrUnreachable),
+		advice:  "check the address in --endpoint or " + endpointVariable + ", and any proxy in between",
+	}
+	if e, ok := errors.AsType[*client.IndeterminateError](err); ok {
+		m.problem = withoutSentinel(cause(e.Err), client.ErrUnreachable) + ", so the write is not confirmed"
+		if w, ok := errors.AsType[writeError](err); ok {
+			m.advice += ", then " + w.again()
+		}
+	}
+	return m
 }
 
 // describeUnreachable completes advice with the ways to choose an endpoint.

@@ -7,12 +7,14 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"cartwheel/internal/httpserver/servertest"
 )
 
 // propsServer answers for the properties of any bucket or type, and keeps what it was last sent.
 func propsServer(t *testing.T) (last *string) {
 	last = new(string)
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := httptest.NewServer(servertest.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		switch {
 		case r.URL.Path == "/types":

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/chaos/control"
+	"cartwheel/internal/httpserver/servertest"
 )
 
 // fakeCluster is some nodes in memory that share their objects. What is not under a lock is set before
@@ -48,7 +49,7 @@ func startCluster(t *testing.T, count int) *fakeCluster {
 			"cluster": "c", "node": fmt.Sprintf("n%d", i+1), "ready": true, "partitions": 64, "n": 3,
 			"version": "v1", "durability": "fsync", "cores": 2,
 		}
-		srv := httptest.NewServer(n)
+		srv := httptest.NewServer(servertest.AsNode(n.ServeHTTP))
 		t.Cleanup(srv.Close)
 		n.url = srv.URL
 		c.nodes = append(c.nodes, n)

@@ -326,8 +326,9 @@ func ready(ctx context.Context, web *http.Client, url string) bool {
 	if err != nil {
 		return false
 	}
-	resp.Body.Close()
-	return resp.StatusCode == http.StatusOK
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, 16)) // another program may have taken the port
+	return err == nil && resp.StatusCode == http.StatusOK && string(body) == "OK\n"
 }
 
 // outlive waits until ctx ends, or all nodes have died.

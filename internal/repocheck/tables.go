@@ -102,8 +102,7 @@ func nodeRules() []Rule {
 func workshopRules() []Rule {
 	return []Rule{
 		{Package: "client", Imports: []string{"internal/hostaddr"},
-			Tests: []string{"node"},
-			Why:   "users take the client into their programs: it must stay small, with nothing but the standard library behind it"},
+			Why: "programs import the client, so it needs only the standard library, even in its tests, which go mod tidy follows"},
 		{Package: "internal/records", Imports: []string{"client", "internal/filekind"},
 			Why: "what a file holds is found out without a cluster; records share only the value with the client"},
 		{Package: "internal/bulk", Imports: []string{"client", "internal/records"},

@@ -203,6 +203,10 @@ func (j *Job) try(ctx context.Context, endpoint string, r request) error {
 	if resp.StatusCode == http.StatusNotFound {
 		return fmt.Errorf("%s does not serve %s: it is not a Cartwheel node, or it runs an older version", endpoint, r.path)
 	}
+	if page := strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html"); resp.StatusCode < 400 && (page || resp.StatusCode != http.StatusOK) {
+		return fmt.Errorf("%w: %s returned status %d with the content type %.60q",
+			client.ErrNotNode, endpoint, resp.StatusCode, resp.Header.Get("Content-Type"))
+	}
 	if resp.StatusCode == http.StatusOK {
 		if err := r.read(resp.Body); err != nil {
 			return fmt.Errorf("read the response from %s: %w", endpoint, err)

@@ -66,6 +66,7 @@ func (c *cluster) serve(w http.ResponseWriter, r *http.Request, node string) (re
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.queries[r.Method+" "+r.URL.RawQuery] = true
+	w.Header().Set("X-Cartwheel-Receipt", "n=3")
 	if c.status != nil {
 		if status := c.status(node, r); status != 0 {
 			w.WriteHeader(max(status, http.StatusOK))

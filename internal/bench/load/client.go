@@ -82,6 +82,7 @@ type Client struct {
 	out     []byte
 	body    []byte
 	vclock  []byte
+	genuine bool // a header shows that a node or Riak sent this response
 	closing bool // the node ends the connection after this answer
 }
 
@@ -187,6 +188,8 @@ func (c *Client) exchange() error {
 		return ErrTimeout
 	case err != nil:
 		return err
+	case !c.genuine && (status < 300 || status == http.StatusNotFound):
+		return fmt.Errorf("%w: status %d has no receipt, so it does not come from a Cartwheel node", ErrMalformed, status)
 	case status == http.StatusNotFound:
 		return ErrNotFound
 	case status >= 300:
@@ -197,7 +200,7 @@ func (c *Client) exchange() error {
 
 // read reads an answer, with a length or in chunks, and returns its status.
 func (c *Client) read() (status int, err error) {
-	c.body, c.vclock, c.closing = c.body[:0], c.vclock[:0], false
+	c.body, c.vclock, c.genuine, c.closing = c.body[:0], c.vclock[:0], false, false
 	line, err := c.line()
 	if err != nil {
 		return 0, err
@@ -229,7 +232,9 @@ func (c *Client) read() (status int, err error) {
 		case is(name, "connection"):
 			c.closing = is(value, "close")
 		case is(name, "x-riak-vclock"):
-			c.vclock = append(c.vclock, value...)
+			c.vclock, c.genuine = append(c.vclock, value...), true
+		case is(name, "x-cartwheel-receipt"), is(name, "server") && bytes.Contains(value, []byte("WebMachine")):
+			c.genuine = true
 		}
 	}
 	switch {

@@ -13,7 +13,9 @@ import (
 
 // Every end of a request is counted under its name.
 func TestFates(t *testing.T) {
-	head := func(fields string) string { return "HTTP/1.1 200 OK\r\n" + strings.ReplaceAll(fields, "|", "\r\n") }
+	head := func(fields string) string {
+		return "HTTP/1.1 200 OK\r\nX-Cartwheel-Receipt: n=3\r\n" + strings.ReplaceAll(fields, "|", "\r\n")
+	}
 	for name, c := range map[string]struct {
 		workload string
 		answer   reply
@@ -38,6 +40,9 @@ func TestFates(t *testing.T) {
 		"a length of no bytes": {"get", reply{raw: head("Content-Length: -1||")}, "0 map[malformed:all]"},
 		"a huge length":        {"get", reply{raw: head("Content-Length: 67108865||")}, "0 map[malformed:all]"},
 		"an endless line":      {"get", reply{raw: head(strings.Repeat("x", 2*readBytes))}, "0 map[malformed:all]"},
+		"a foreign 200":        {"get", reply{raw: "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"}, "0 map[malformed:all]"},
+		"a foreign 204":        {"put", reply{raw: "HTTP/1.1 204 No Content\r\n\r\n"}, "0 map[malformed:all]"},
+		"a foreign 404":        {"get", reply{raw: "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n"}, "0 map[malformed:all]"},
 		"a status of letters":  {"get", reply{raw: "HTTP/1.1 2x0 OK\r\n\r\n"}, "0 map[malformed:all]"},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -24,12 +24,12 @@ type reply struct {
 
 const (
 	okGet = "HTTP/1.1 200 OK\r\nX-Riak-Vclock: abc=\r\nContent-Length: 5\r\n\r\nvalue"
-	okPut = "HTTP/1.1 204 No Content\r\n\r\n"
+	okPut = "HTTP/1.1 204 No Content\r\nX-Cartwheel-Receipt: n=3\r\n\r\n"
 	drop  = "drop"
 )
 
 func status(code int) string {
-	return fmt.Sprintf("HTTP/1.1 %d Text\r\nContent-Length: 4\r\n\r\ntext", code)
+	return fmt.Sprintf("HTTP/1.1 %d Text\r\nX-Cartwheel-Receipt: n=3\r\nContent-Length: 4\r\n\r\ntext", code)
 }
 
 // request is what a fake node has received.

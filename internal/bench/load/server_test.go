@@ -50,6 +50,7 @@ func bareHandler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPut {
 			io.Copy(io.Discard, r.Body)
+			w.Header().Set("X-Cartwheel-Receipt", "n=3")
 			w.WriteHeader(http.StatusNoContent)
 			return
 		}

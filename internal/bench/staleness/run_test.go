@@ -74,6 +74,7 @@ func (c *cluster) dial(_ context.Context, _, addr string) (net.Conn, error) {
 }
 
 func (c *cluster) serve(w http.ResponseWriter, r *http.Request, node int, body []byte) {
+	w.Header().Set("X-Cartwheel-Receipt", "n=3")
 	if c.status != nil {
 		if s := c.status(node, r); s != 0 {
 			w.WriteHeader(s)

@@ -57,6 +57,7 @@ func (s *riakStandIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("Authorization") != "" {
 		s.t.Errorf("Riak got a token with %s", r.URL)
 	}
+	w.Header().Set("Server", "MochiWeb/1.1 WebMachine/1.10.9 (cafe not found)")
 	var path []string
 	for segment := range strings.SplitSeq(r.URL.EscapedPath()[1:], "/") {
 		name, err := url.QueryUnescape(segment) // a plus is a space

@@ -1,10 +1,11 @@
-package client_test
+package node_test
 
 import (
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"net"
 	"net/http"
@@ -63,7 +64,9 @@ func withNodes(t *testing.T, cfg client.Config, f func(t *testing.T, c *client.C
 		transport := &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return near.Dial(ctx, addr) }}
 		defer transport.CloseIdleConnections()
 		cfg.HTTPClient = &http.Client{Transport: transport}
-		c := newClient(t, cfg)
+		c, err := client.New(cfg)
+		must(t, "create the client", err)
+		defer c.Close()
 		for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
 			_, err := c.Put(ctx, client.Key{Bucket: "ready", Key: "k"}, client.Value{}, client.PutOptions{Quorum: client.Quorum{W: "all", PW: "all"}})
 			if err == nil {
@@ -88,8 +91,9 @@ func (l *lockedWriter) Write(b []byte) (int, error) {
 	return l.w.Write(b)
 }
 
-// Everything the client offers, against nodes instead of what this package takes for one.
-func TestRealNodes(t *testing.T) {
+// This test runs the Go client against real nodes. It is not in package client, because "go mod tidy" in a module that
+// imports the client downloads the dependencies of the client's tests too.
+func TestGoClient(t *testing.T) {
 	// A read takes some 800 us here, so that many are hedged.
 	withNodes(t, client.Config{HedgeAfter: 600 * time.Microsecond}, func(t *testing.T, c *client.Client) {
 		for _, part := range []struct {
@@ -352,4 +356,40 @@ func expiryOnNodes(t *testing.T, c *client.Client) {
 	if !errors.Is(err, client.ErrNotFound) || err.Error() != "client: sessions/b has expired" {
 		t.Errorf("after its end: %v", err)
 	}
+}
+
+// clusterOnNodes checks the client's types against the responses of real nodes.
+func clusterOnNodes(t *testing.T, c *client.Client) {
+	var v *client.Cluster
+	dead := func(m client.Member) bool { return !m.Alive }
+	for range 600 { // at first the nodes have not yet heard of each other
+		var err error
+		v, err = c.Cluster(t.Context())
+		must(t, "cluster", err)
+		if !slices.ContainsFunc(v.Members, dead) {
+			break
+		}
+		time.Sleep(100 * time.Millisecond) // sleep-ok: in the bubble of withNodes
+	}
+	if !v.Ready || v.ID == "" || v.RingVersion == 0 || v.Partitions != 16 || v.N != 3 || v.Durability != "fsync" || v.Cores == 0 || v.Verdict == nil || v.Verdict.Text == "" || len(v.Members) != 3 {
+		t.Fatalf("%s", v.Raw)
+	}
+	for _, m := range v.Members {
+		if m.Name == "" || m.UUID == "" || m.Status != "member" || dead(m) || m.Storage != "ok" || m.Calls != "ok" || m.HTTP == "" || m.Partitions != 16 || m.Share < 0.3 {
+			t.Errorf("%+v", m)
+		}
+	}
+	if len(v.Repair.Verified) != 2 || v.Repair.Verified[0].Partitions != 16 {
+		t.Errorf("%+v", v.Repair)
+	}
+}
+
+func collect(seq iter.Seq2[string, error]) (names []string, err error) {
+	for name, err := range seq {
+		if err != nil {
+			return names, err
+		}
+		names = append(names, name)
+	}
+	return names, nil
 }
