@@ -202,6 +202,8 @@ func runLoad(cmd *cobra.Command, l *bulk.Loader, in *records.Reader, name string
 	switch {
 	case cmd.Context().Err() != nil:
 		return fmt.Errorf("interrupted after %v", s.Last)
+	case err != nil && s.Last == records.Place{}:
+		return fmt.Errorf("%s: %w", name, err)
 	case err != nil:
 		return fmt.Errorf("%s, after %v: %w%s", name, s.Last, err, s.again())
 	case s.Failed > 0:
