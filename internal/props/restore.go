@@ -2,17 +2,54 @@ package props
 
 import (
 	"bytes"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 )
 
+// Limits for the document in a backup. They are far above what a cluster accepts from its clients.
+const (
+	maxSavedEntries    = 500_000
+	maxSavedEntryBytes = 1 << 20
+)
+
+// sizedEntry checks the size of an entry. It takes no memory itself.
+type sizedEntry struct{}
+
+func (*sizedEntry) UnmarshalJSON(text []byte) error {
+	if len(text) > maxSavedEntryBytes {
+		return errEntryTooLarge
+	}
+	return nil
+}
+
+var errEntryTooLarge = errors.New("the backup has more than 1 MiB of properties for one bucket or type, which is the limit")
+
+// checkSavedSize refuses a document that would take too much memory to decode. It leaves other faults to the decoder.
+func checkSavedSize(document []byte) error {
+	var doc struct {
+		Buckets []sizedEntry `json:"buckets"`
+	}
+	if err := json.Unmarshal(document, &doc); errors.Is(err, errEntryTooLarge) {
+		return err
+	}
+	if len(doc.Buckets) > maxSavedEntries {
+		return errors.New("the backup has properties for more than 500,000 buckets and types, which is the limit")
+	}
+	return nil
+}
+
 // Lacking returns the changes that give buckets and types the properties that they have in a saved document, where s has
 // none. Properties that were reset count as none only with reset. A type comes before its buckets. If a bucket is named, only it
 // and its type are looked at.
 // kept has a sentence for each that keeps other properties.
 func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes []Change, kept []string, err error) {
+	if err := checkSavedSize(document); err != nil {
+		return nil, nil, err
+	}
 	saved, err := decodeDocument(document)
 	if err != nil {
 		return nil, nil, err
