@@ -16,13 +16,18 @@ import (
 )
 
 func main() {
+	var stderr io.Writer = os.Stderr
+	logs := &logWriter{out: os.Stderr}
 	if len(os.Args) > 1 && os.Args[1] == "serve" {
 		timerslack.Relax()
+		stderr = logs
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// The first signal asks the command to end; the next one ends the process.
 	context.AfterFunc(ctx, stop)
-	os.Exit(run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	code := run(ctx, os.Args[1:], os.Stdin, os.Stdout, stderr)
+	logs.wait(logFlushWait)
+	os.Exit(code)
 }
 
 // run executes one command line and returns the exit code.
