@@ -127,7 +127,7 @@ func New(cfg Config) (*Node, error) {
 		n.openTraces, n.openRoad, n.openRepair, n.openAPI, // the requests, and what keeps copies where they belong
 	} {
 		if err := open(); err != nil {
-			return nil, errors.Join(err, n.Close())
+			return nil, errors.Join(datadir.ExplainOwnership(cfg.DataDir, err), n.Close())
 		}
 	}
 	return n, nil

@@ -90,6 +90,9 @@ func create(path string) error {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("data directory %s cannot be used: %w", path, err)
 	}
+	if target, err := os.Readlink(path); err == nil {
+		return fmt.Errorf("data directory %s is a symbolic link to %s, which does not exist; mount the volume or create that directory", path, target)
+	}
 	parent := filepath.Dir(path)
 	if parent != path {
 		if err := create(parent); err != nil {
