@@ -41,7 +41,7 @@ type ranked struct {
 func newSpool() (*spool, error) {
 	f, err := os.CreateTemp("", "cartwheel-import-")
 	if err != nil {
-		return nil, fmt.Errorf("create a temporary file for the list of keys: %w", err)
+		return nil, fmt.Errorf("create a temporary file for the list of keys: %w; set TMPDIR to a writable directory", err)
 	}
 	if err := os.Remove(f.Name()); err != nil { // so it goes with the process
 		return nil, errors.Join(err, f.Close())

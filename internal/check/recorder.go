@@ -28,6 +28,9 @@ func newRecorder(path string) (*recorder, error) {
 	var err error
 	if path == "" {
 		f, err = os.CreateTemp("", "cartwheel-check-*.ndjson")
+		if err != nil {
+			return nil, fmt.Errorf("create a temporary file for the history: %w; set TMPDIR to a writable directory, or use --history", err)
+		}
 	} else {
 		f, err = os.Create(path)
 	}

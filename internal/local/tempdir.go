@@ -1,6 +1,7 @@
 package local
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"syscall"
@@ -20,7 +21,7 @@ type tempDir struct {
 func newTempDir() (*tempDir, error) {
 	path, err := os.MkdirTemp("", "cartwheel-dev-")
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w; set TMPDIR to a writable directory", err)
 	}
 	d := &tempDir{path: path}
 	readEnd, writeEnd, err := os.Pipe()
