@@ -6,6 +6,8 @@ x-node: &node
   pull_policy: never
   restart: unless-stopped
   stop_grace_period: 90s
+  # The node sizes its caches and buffers from this limit. Without it, each node would plan to use half of the machine.
+  mem_limit: 1g
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

@@ -39,6 +39,7 @@ func TestKubernetesManifests(t *testing.T) {
 	peers := decode[core.Service](t, "peers.yaml", "v1 Service")
 	clients := decode[core.Service](t, "service.yaml", "v1 Service").Spec
 	budget := decode[policy.PodDisruptionBudget](t, "budget.yaml", "policy/v1 PodDisruptionBudget").Spec
+	decode[apps.StatefulSet](t, "cert-manager/statefulset.yaml", "apps/v1 StatefulSet")
 	for _, selector := range []labels.Set{set.Selector.MatchLabels, peers.Spec.Selector, clients.Selector, budget.Selector.MatchLabels} {
 		if !labels.Equals(selector, set.Template.Labels) {
 			t.Errorf("%v does not select the pods", selector)

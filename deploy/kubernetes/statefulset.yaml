@@ -37,16 +37,20 @@ spec:
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - {name: CARTWHEEL_CERTS, value: /certs/$(POD)}
+            # This ConfigMap exists only until the cluster has bootstrapped. Without it, a pod with an empty volume joins the
+            # existing cluster and never creates a new one.
+            - name: CARTWHEEL_EXPECT
+              valueFrom:
+                configMapKeyRef: {name: cartwheel-bootstrap, key: expect, optional: true}
           args:
             - serve
             - --name=$(POD)
             - --data=/data/node
-            - --certs=/certs/$(POD)
             - --http=0.0.0.0:8098
             # The node waits until this name resolves to its own pod rather than to the pod that it replaces.
             - --peer=$(POD).cartwheel-peers:8099
-            - --expect=3
-            - --join=cartwheel-0.cartwheel-peers:8099,cartwheel-1.cartwheel-peers:8099,cartwheel-2.cartwheel-peers:8099
+            - --join=cartwheel-peers:8099
             # A stopping node keeps serving until the service has removed it, so no preStop hook is needed.
             - --drain=10s
           ports:
@@ -65,7 +69,9 @@ spec:
             timeoutSeconds: 10
             failureThreshold: 6
           resources:
-            requests: {cpu: 250m, memory: 1Gi}
+            # The node sizes its caches and buffers from the memory limit, so request the same amount.
+            requests: {cpu: 250m, memory: 2Gi}
+            limits: {memory: 2Gi}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -100,6 +106,31 @@ spec:
                     - {key: node.crt, path: cartwheel-2/node.crt}
                     - {key: node.key, path: cartwheel-2/node.key}
                     - {key: tokens.yaml, path: cartwheel-2/tokens.yaml}
+              # Optional secrets let you scale up to six pods without restarting the others.
+              - secret:
+                  name: cartwheel-3
+                  optional: true
+                  items:
+                    - {key: ca.crt, path: cartwheel-3/ca.crt}
+                    - {key: node.crt, path: cartwheel-3/node.crt}
+                    - {key: node.key, path: cartwheel-3/node.key}
+                    - {key: tokens.yaml, path: cartwheel-3/tokens.yaml}
+              - secret:
+                  name: cartwheel-4
+                  optional: true
+                  items:
+                    - {key: ca.crt, path: cartwheel-4/ca.crt}
+                    - {key: node.crt, path: cartwheel-4/node.crt}
+                    - {key: node.key, path: cartwheel-4/node.key}
+                    - {key: tokens.yaml, path: cartwheel-4/tokens.yaml}
+              - secret:
+                  name: cartwheel-5
+                  optional: true
+                  items:
+                    - {key: ca.crt, path: cartwheel-5/ca.crt}
+                    - {key: node.crt, path: cartwheel-5/node.crt}
+                    - {key: node.key, path: cartwheel-5/node.key}
+                    - {key: tokens.yaml, path: cartwheel-5/tokens.yaml}
   volumeClaimTemplates:
     - metadata:
         name: data

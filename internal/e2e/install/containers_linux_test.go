@@ -13,7 +13,7 @@ import (
 
 // container is what a manifest says of one node.
 type container struct {
-	host      string // its name in the network
+	host      string // its names in the network, separated by spaces
 	args, env []string
 	mounts    []string // FROM:TO[:ro]; a FROM that does not exist is a new volume
 }
@@ -66,17 +66,27 @@ exec chroot --userspec "$user" --groups '' "$root" "$@"`
 // start runs each container in the network namespace of its index.
 func (u unpackedImage) start(t *testing.T, network *e2e.Network, dir string, containers []container) (running []*e2e.Process) {
 	t.Helper()
+	u.writeHosts(t, containers)
+	for i, c := range containers {
+		running = append(running, u.run(t, network.Namespace(i), dir, c))
+	}
+	return running
+}
+
+// writeHosts maps the names of each container to the address of its index.
+func (u unpackedImage) writeHosts(t *testing.T, containers []container) {
+	t.Helper()
 	hosts := ""
 	for i, c := range containers {
 		hosts += e2e.NodeAddr(i) + " " + c.host + "\n"
 	}
 	bashIn(t, u.root, `umask 022; mkdir -p etc proc; echo "$1" >etc/hosts`, hosts)
-	for i, c := range containers {
-		where := e2e.Command{Dir: dir, Env: c.env, Namespace: network.Namespace(i)}
-		args := slices.Concat([]string{enterImage, "bash", u.root, u.user, strings.Join(c.mounts, "\n")}, u.entrypoint, c.args)
-		running = append(running, startBash(t, where, `exec unshare --mount bash -ec "$@"`, args...))
-	}
-	return running
+}
+
+func (u unpackedImage) run(t *testing.T, namespace, dir string, c container) *e2e.Process {
+	t.Helper()
+	args := slices.Concat([]string{enterImage, "bash", u.root, u.user, strings.Join(c.mounts, "\n")}, u.entrypoint, c.args)
+	return startBash(t, e2e.Command{Dir: dir, Env: c.env, Namespace: namespace}, `exec unshare --mount bash -ec "$@"`, args...)
 }
 
 // runContainers writes to the containers by the name host. Then it reads from new ones on the same volumes, each at

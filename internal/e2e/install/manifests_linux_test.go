@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -65,84 +66,45 @@ func TestInstallComposeByDocker(t *testing.T) {
 		[[ $(retry cartwheel get carts anna) == milk ]]`)
 }
 
-type podProbe struct {
-	Get struct{ Path, Scheme string } `yaml:"httpGet"`
-}
-
-// podSpec is the part of a pod that its process notices.
-type podSpec struct {
-	Security struct {
-		Group string `yaml:"fsGroup"`
-	} `yaml:"securityContext"`
-	Containers [1]struct {
-		Args      []string
-		Startup   podProbe            `yaml:"startupProbe"`
-		Readiness podProbe            `yaml:"readinessProbe"`
-		Liveness  podProbe            `yaml:"livenessProbe"`
-		Mounts    []map[string]string `yaml:"volumeMounts"`
-	}
-	Volumes [1]struct {
-		Name      string
-		Projected struct {
-			Mode    string `yaml:"defaultMode"`
-			Sources []struct {
-				Secret struct {
-					Name  string
-					Items []struct{ Key, Path string }
-				}
-			}
+// TestInstallMemoryLimits checks that each node has a memory limit. Without one, each node plans to use half of the machine.
+func TestInstallMemoryLimits(t *testing.T) {
+	t.Parallel()
+	var compose struct {
+		Services map[string]struct {
+			Limit string `yaml:"mem_limit"`
 		}
 	}
-}
-
-// project makes the pods' volume of secrets, which are directories in dir.
-func (p podSpec) project(t *testing.T, dir string) {
-	t.Helper()
-	volume := p.Volumes[0]
-	for _, source := range volume.Projected.Sources {
-		for _, item := range source.Secret.Items {
-			bashIn(t, dir, `install -D "$@"`, "-m", volume.Projected.Mode, "-g", p.Security.Group,
-				filepath.Join(source.Secret.Name, item.Key), filepath.Join(volume.Name, item.Path))
+	readManifest(t, "compose.yaml", &compose)
+	for name, service := range compose.Services {
+		if service.Limit == "" {
+			t.Errorf("the service %s has no memory limit", name)
 		}
+	}
+	var set statefulSet
+	readManifest(t, "kubernetes/statefulset.yaml", &set)
+	r := set.Spec.Template.Spec.Containers[0].Resources
+	if limit, request := r.Limits["memory"], r.Requests["memory"]; limit == "" || limit != request {
+		t.Errorf("the pods have the memory limit %q and request %q, want one amount for both", limit, request)
 	}
 }
 
-// TestInstallPodsWithoutKubernetes makes the manual's secrets, and runs what the stateful set says.
+// TestInstallPodsWithoutKubernetes creates the manual's secrets and ConfigMap, and runs the pods of the StatefulSet.
 func TestInstallPodsWithoutKubernetes(t *testing.T) {
 	t.Parallel()
-	needPrivateRoot(t)
-	var set struct {
-		Metadata struct{ Name string }
-		Spec     struct {
-			Replicas int
-			Service  string `yaml:"serviceName"`
-			Template struct{ Spec podSpec }
-		}
-	}
-	readManifest(t, "kubernetes/statefulset.yaml", &set)
-	dir, spec := t.TempDir(), set.Spec.Template.Spec
-	_, s := shownUnder(t, containersPage, "Kubernetes")
-	bashIn(t, dir, s.Script(`mkdir -p deploy/kubernetes; kubectl() { [[ $1 == apply ]] || cp -R "$6" "$4"; }`+"\n"))
-	dir = filepath.Join(dir, "deploy/kubernetes")
-	spec.project(t, dir)
-	node, containers := spec.Containers[0], make([]container, set.Spec.Replicas)
+	k := newKubernetes(t)
+	_, secrets := shownUnder(t, containersPage, "Kubernetes")
+	_, start := shownUnder(t, containersPage, "Start the cluster")
+	bashIn(t, k.checkout, slices.Concat(secrets, start[:2]).Script(k.kubectl()))
+	k.readManifests()
+	k.projectSecrets()
+	containers := make([]container, k.set.Spec.Replicas)
 	for i := range containers {
-		c, pod := &containers[i], fmt.Sprintf("%s-%d", set.Metadata.Name, i)
-		c.host = pod + "." + set.Spec.Service
-		for _, arg := range node.Args {
-			c.args = append(c.args, strings.ReplaceAll(arg, "$(POD)", pod))
-		}
-		for _, mount := range node.Mounts {
-			from := mount["name"]
-			if from != spec.Volumes[0].Name {
-				from += "-" + pod // a claim
-			}
-			c.mounts = append(c.mounts, from+":"+mount["mountPath"])
-		}
+		containers[i] = k.container(i)
 	}
 	var probes []string
+	node := k.set.Spec.Template.Spec.Containers[0]
 	for _, probe := range []podProbe{node.Startup, node.Readiness, node.Liveness} {
 		probes = append(probes, probe.Get.Scheme+"://"+e2e.NodeAddr(0)+":8098"+probe.Get.Path)
 	}
-	runContainers(t, dir, "cartwheel", containers, probes...)
+	runContainers(t, k.dir, "cartwheel", containers, probes...)
 }

@@ -1,0 +1,6 @@
+# Lets cert-manager issue and renew one certificate that all pods share. See docs/operate/kubernetes.md.
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+resources: [certificates.yaml]
+patches:
+  - path: statefulset.yaml
