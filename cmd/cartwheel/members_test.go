@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"cartwheel/client"
 	"cartwheel/internal/httpserver/servertest"
 )
 
@@ -112,10 +113,22 @@ func TestClusterChanges(t *testing.T) {
 	}
 }
 
+func TestStatusNamesReplacedMember(t *testing.T) {
+	const uuid = "0f0e0d0c-0000-4000-8000-000000000003"
+	s := clusterStatus{&client.Cluster{
+		Members: []client.Member{{Name: uuid, UUID: uuid, Status: "removed", ReplacedBy: "n3"}, {Name: "n3", Status: "joining"}},
+		Repair:  client.Repair{Hints: []client.Hints{{Owner: uuid, Count: 1}}, Dirty: []client.Dirty{{Owner: uuid}}},
+	}}
+	got := s.render(newPalette(&strings.Builder{}))
+	if strings.Contains(got, uuid) || !strings.Contains(got, "n3 (old)") || !strings.Contains(got, "being replaced") {
+		t.Errorf("the status is:\n%s", got)
+	}
+}
+
 func TestClusterStatus(t *testing.T) {
 	for answer, want := range map[string]string{
 		`{"stage":"none","waiting":[{"name":"n4","replaces":"n2"}]}`:    "no membership change is in progress\nn4 is waiting to replace n2; see \"cartwheel cluster plan\"\n",
-		`{"waiting":[{"name":"n3","replaces":"n3","needs":"nothing"}]}`: "no membership change is in progress\nn3 is waiting to replace the old n3, and will proceed automatically\n",
+		`{"waiting":[{"name":"n3","replaces":"n3","needs":"nothing"}]}`: "no membership change is in progress\nn3 is waiting to replace the old n3\n",
 		`{"waiting":[{"name":"n3","needs":"replace"}]}`: "no membership change is in progress\n" +
 			"a new node named n3 is waiting; if the data directory of member n3 is lost, run \"cartwheel cluster replace n3\"\n",
 		`{"open":true,"stage":"later","joining":["n3"],"leaving":["u"],"replacing":[{"node":"n3","replaces":"n3","replaces_uuid":"u"}]}`: "later\nn3 is replacing the old n3\n",

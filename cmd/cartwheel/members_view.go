@@ -137,8 +137,7 @@ func waiterText(w client.Waiter) string {
 		text = w.Name + " is waiting to replace " + oldName(w.Name, w.Replaces)
 	}
 	switch w.Needs {
-	case "nothing":
-		text += ", and will proceed automatically"
+	case "nothing": // the node proceeds without an operator
 	case "replace":
 		text = fmt.Sprintf(`a new node named %[1]s is waiting; if the data directory of member %[1]s is lost, run "cartwheel cluster replace %[1]s"`, w.Name)
 	default:

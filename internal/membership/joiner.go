@@ -177,8 +177,8 @@ func admit(doc ring.Document, waiting []joiner, silent map[string]time.Duration)
 		m, more := j.member(&doc), c
 		if m.Tokens != "" {
 			if old := j.predecessor(&doc); !old.Dead && silent[old.UUID] < silentFor {
-				waits = fmt.Sprintf("node %s cannot replace member %s, because that member was running a moment ago; "+
-					"stop the old member first", m.Name, old.Name)
+				waits = fmt.Sprintf("the old member %s must be down for %s before it is replaced; "+
+					"if it is still running, stop the old member first", old.Name, silentFor)
 				continue
 			}
 			if slices.Contains(c.Dead, m.Tokens) {
