@@ -1,5 +1,7 @@
 package node
 
+// sleep-ok: inPlace runs each test inside a bubble.
+
 import (
 	"context"
 	"hash/crc32"
