@@ -218,12 +218,11 @@ func (x *exchange) attest(r quorum.Receipt) {
 
 const policyHeader = "Content-Security-Policy"
 
-// The Go client recognizes a node by the text of sandbox, so that text must not change.
-//
 // These protect every answer. Values are whatever a writer sent: opened in a browser they are shown, but no
 // script runs, nothing is loaded, and they are not of the node's origin. Nor is text taken for a page. Values of inert
 // types go without the first.
 var (
+	// The Go client recognizes a node by this text, so it must not change.
 	sandbox = []string{"default-src 'none'; style-src 'unsafe-inline'; sandbox"}
 	nosniff = []string{"nosniff"}
 )

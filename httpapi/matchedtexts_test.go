@@ -135,3 +135,11 @@ func TestTextsThatReleasedCommandsMatch(t *testing.T) {
 	}
 	wantMatch(t, limited, 429, `^[^;\n]+; try again later\n$`)
 }
+
+// The Go client recognizes a node by this header when a response has no receipt.
+func TestPolicyThatClientsMatch(t *testing.T) {
+	r := want(t, do(newCluster(t).server(t), "DELETE", "/buckets/b/props", ""), 204, "")
+	if got := r.Header.Get("Content-Security-Policy"); got != "default-src 'none'; style-src 'unsafe-inline'; sandbox" {
+		t.Errorf("the policy is %q", got)
+	}
+}

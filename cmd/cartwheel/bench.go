@@ -125,6 +125,9 @@ func runBench(cmd *cobra.Command, remote *remote, o benchOptions) error {
 		defer cleanUp(cmd, remote, run.Buckets()) // the result comes first
 	}
 	if found == nil {
+		if errors.Is(err, client.ErrNotNode) && cmd.Flags().Changed("target") {
+			return fmt.Errorf("%s; check the addresses in --target, and any proxy in between", brief(err))
+		}
 		if errors.Is(err, client.ErrUnreachable) && !client.Denied(err) && cmd.Flags().Changed("target") {
 			return fmt.Errorf("no response (%s); start this node, or list only running nodes in --target", cause(err))
 		}

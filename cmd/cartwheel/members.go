@@ -266,7 +266,11 @@ func agreed(cmd *cobra.Command, question string) bool {
 // a missed quorum.
 func changeFailure(cmd *cobra.Command, err error) error {
 	if e, ok := errors.AsType[*client.IndeterminateError](err); ok {
-		return fmt.Errorf(`no response was received (%s); run "cartwheel cluster status" to see whether the request took effect`, cause(e.Err))
+		const advice = `run "cartwheel cluster status" to see whether the request took effect`
+		if errors.Is(e, client.ErrNotNode) {
+			return fmt.Errorf("%s, then %s", describeNotNode(e.Err), advice)
+		}
+		return fmt.Errorf("no response was received (%s); %s", cause(e.Err), advice)
 	}
 	if e, ok := errors.AsType[*client.QuorumError](err); ok && !errors.Is(e, client.ErrNotReady) {
 		advice := "try again later"
