@@ -33,6 +33,7 @@ type collectedSpan struct {
 }
 
 type spanAttributes []struct {
+	Key   string
 	Value struct{ StringValue, IntValue string }
 }
 
@@ -50,7 +51,11 @@ func (c *spanCollector) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, s := range got.ResourceSpans[0].ScopeSpans[0].Spans {
-		s.node = got.ResourceSpans[0].Resource.Attributes[1].Value.StringValue
+		for _, attribute := range got.ResourceSpans[0].Resource.Attributes {
+			if attribute.Key == "service.instance.id" {
+				s.node = attribute.Value.StringValue
+			}
+		}
 		c.spans = append(c.spans, s)
 	}
 }

@@ -50,11 +50,15 @@ func TestErrorsSuggestR1WhereItHelps(t *testing.T) {
 		} {
 			path := "/buckets/b/keys/" + c.path
 			a := nodes[3].want(http.StatusServiceUnavailable, c.method, path, "", c.headers...)
-			again, err := nodes[3].ask(c.method, path+"&r=1", "", c.headers...)
+			advice := "r=1"
+			if c.method == "DELETE" {
+				advice = "rw=1" // A delete also has to write, so lowering only its read quorum would not be enough everywhere.
+			}
+			again, err := nodes[3].ask(c.method, path+"&"+advice, "", c.headers...)
 			must(t, err)
 			helped := again.status != http.StatusServiceUnavailable
-			if !strings.HasPrefix(a.body, c.first+"\n") || strings.Contains(a.body, "r=1") != c.helps || helped != c.helps {
-				t.Errorf("%s %s %q: %q, and with r=1 status %d", c.method, c.path, c.headers, a.body, again.status)
+			if !strings.HasPrefix(a.body, c.first+"\n") || strings.Contains(a.body, advice) != c.helps || helped != c.helps {
+				t.Errorf("%s %s %q: %q, and with %s status %d", c.method, c.path, c.headers, a.body, advice, again.status)
 			}
 		}
 		wantIn(t, nodes[3].want(http.StatusOK, "POST", "/buckets/b/batch", `{"op":"get","key":"a"}`, asBatch...), "r=1")
