@@ -91,7 +91,7 @@ func TestInstallAsModule(t *testing.T) {
 		git config --global protocol.allow never; git config --global protocol.file.allow always
 		for url in https://git.example.com/cartwheel{,.git}; do git config --global --add "url.file://$1.insteadOf" $url; done
 		echo "$2" >main.go; go mod init shop
-	`)+"./shop; cat go.mod", committedTree(t, "go.mod", "go.sum", "client"), program)
+	`)+"./shop; cat go.mod", committedTree(t, "go.mod", "go.sum", "client", "internal/hostaddr"), program)
 	if !strings.Contains(out, "not found") || !strings.Contains(out, "cartwheel.git v0.0.0-20260102030405-") {
 		t.Errorf("the program did not run with the client of that commit:\n%s", out)
 	}
