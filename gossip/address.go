@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -72,16 +73,16 @@ func (g *Gossip) routeLoop() {
 func (g *Gossip) updateRoute(uuid, name string) {
 	ctx, cancel := context.WithTimeout(g.ctx, ioTimeout)
 	defer cancel()
-	addr, err := resolve(ctx, g.cfg.Lookup, name)
+	addrs, err := g.cfg.Lookup.Advertisable(ctx, name)
 	if err != nil {
 		g.cfg.Logger.Debug("could not resolve the name of a member", "addr", name, "err", err)
 		return
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if addr.Addr().IsLoopback() {
+	if slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return a.Addr().IsLoopback() }) {
 		delete(g.mu.routes, uuid) // The member is on this machine, and knows best which loopback address it listens on.
 	} else {
-		g.mu.routes[uuid] = addr
+		g.mu.routes[uuid] = addrs[0]
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/hostaddr"
 	"cartwheel/internal/memnet"
 	"cartwheel/internal/transport"
 	"cartwheel/ring"
@@ -88,6 +89,7 @@ type machines struct {
 	disks   []*mapStore
 	words   []*setDocument
 	seeds   []string // of every member launched from now on
+	lookup  hostaddr.Lookup
 }
 
 // machine is a running node; its disk and document belong to the cluster.
@@ -141,7 +143,8 @@ func (c *machines) launch(i int, addr string) *machine {
 	m.Gossip, err = New(Config{
 		Self:    cluster.Node{UUID: c.roster[i].UUID, Name: c.roster[i].Name, HTTP: c.roster[i].HTTP, Peer: addr},
 		Cluster: c.uuid, Roster: c.roster, RingVersion: func() uint64 { return 1 },
-		Seeds: c.seeds, Wire: m.wire.Gossip(), Store: c.disks[i], Call: m.call, Documents: map[string]Document{"words": c.words[i]},
+		Seeds: c.seeds, Lookup: c.lookup, Wire: m.wire.Gossip(), Store: c.disks[i], Call: m.call,
+		Documents:   map[string]Document{"words": c.words[i]},
 		StorageDown: m.down.Load, Changed: func() { m.changes.Add(1) }, Conflict: func(addr string) { m.conflicts <- addr },
 	})
 	if err != nil {

@@ -106,8 +106,8 @@ func (g *Gossip) missing() (addrs []string) {
 	return slices.DeleteFunc(addrs, func(a string) bool { return a == "" || a == g.cfg.Self.Peer })
 }
 
-// joinAll exchanges member lists with every address of addrs, and calls joined after each success. The attempts overlap, so
-// that dead addresses do not delay the live ones.
+// joinAll exchanges member lists with every address of addrs, and calls joined after each exchange with another member.
+// The attempts overlap, so that dead addresses do not delay the live ones.
 func (g *Gossip) joinAll(list *memberlist.Memberlist, addrs []string, joined func()) {
 	slots := make(chan struct{}, maxJoins)
 	g.cfg.Lookup.Each(g.ctx, addrs, func(addr string, err error) {
@@ -120,7 +120,9 @@ func (g *Gossip) joinAll(list *memberlist.Memberlist, addrs []string, joined fun
 			g.cfg.Logger.Debug("could not reach a member", "addr", addr, "err", err)
 			return
 		}
-		joined()
+		if list.NumMembers() > 1 { // A seed can lead to this node itself, which teaches it nothing.
+			joined()
+		}
 	})
 }
 
