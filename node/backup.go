@@ -8,6 +8,7 @@ import (
 
 	"cartwheel/internal/backup"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/props"
 	"cartwheel/internal/transfer"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -106,6 +107,13 @@ func (n *Node) scanHints(owner string, partition uint16, after string, visit bac
 	return err
 }
 
+// A restore applies bucket properties in batches, because applying takes time in proportion to the number of all buckets, on
+// every member. The limit in time keeps the check that a bucket is empty close to the change that relies on it.
+const (
+	propsBatch       = 1000
+	propsBatchWithin = 100 * time.Millisecond
+)
+
 // savedProps implements backup.Properties.
 type savedProps struct{ clientProps }
 
@@ -125,7 +133,14 @@ func (p savedProps) Restore(ctx context.Context, document []byte, o backup.Optio
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", backup.ErrRequest, err)
 	}
-	for _, c := range changes {
+	var (
+		batch []props.Change
+		began time.Time
+	)
+	for i, c := range changes {
+		if len(batch) == 0 {
+			began = time.Now()
+		}
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
@@ -143,9 +158,14 @@ func (p savedProps) Restore(ctx context.Context, document []byte, o backup.Optio
 		if told = append(told, text); o.DryRun {
 			continue
 		}
-		if err := p.Apply(ctx, c); err != nil {
+		// A type is applied at once, because the changes of its buckets are compared with its properties.
+		if batch = append(batch, c); bucket != "" && i < len(changes)-1 && len(batch) < propsBatch && time.Since(began) < propsBatchWithin {
+			continue
+		}
+		if err := p.applyAll(ctx, batch); err != nil {
 			return nil, err
 		}
+		batch = nil
 	}
 	return told, nil
 }

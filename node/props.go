@@ -125,31 +125,55 @@ const spreadWithin = 3 * time.Second
 
 // Apply refuses changes before the ring is known. The node opens its properties again then, and would lose the change.
 func (p clientProps) Apply(ctx context.Context, c props.Change) error {
+	return p.applyAll(ctx, []props.Change{c})
+}
+
+// applyAll is Apply for changes that [props.Table.Apply] accepts together.
+func (p clientProps) applyAll(ctx context.Context, changes []props.Change) error {
 	g := p.gossip()
 	if g == nil {
 		return errNoRing
 	}
-	delta, err := p.table.Load().Apply(c)
+	delta, err := p.table.Load().Apply(changes...)
 	if err != nil || delta == nil {
 		return err
 	}
 	p.changed()
 	// The change is durable here: it spreads even if the client has gone.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), spreadWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Duration(len(changes))*spreadWithin)
 	defer cancel()
-	ever := c.TTLEver(p.Set())
-	reached := g.Broadcast(ctx, "props", delta)
+	broadcast := func(delta []byte) (reached int) {
+		ctx, cancel := context.WithTimeout(ctx, spreadWithin)
+		defer cancel()
+		return g.Broadcast(ctx, "props", delta)
+	}
+	set := p.Set()
+	reached := broadcast(delta)
 	// A member of the first version would write values without an end.
-	if v := p.view(); ever == nil || v == nil || v.Unmarked || reached < len(v.Ring.Members())-1 {
+	if v := p.view(); v == nil || v.Unmarked || reached < len(v.Ring.Members())-1 {
 		return nil
 	}
-	typ, bucket, _ := c.Target()
-	if empty, err := p.BucketEmpty(ctx, typ, bucket); err != nil || !empty {
-		return nil // the ttl holds all the same, and the records go with proof
+	var ofEmpty []props.Change
+	for _, c := range changes {
+		if c.TTLEver(set) == nil {
+			continue
+		}
+		typ, bucket, _ := c.Target()
+		empty, err := p.BucketEmpty(ctx, typ, bucket)
+		if err != nil {
+			break // the ttl holds all the same, and the records go with proof
+		}
+		if empty {
+			ofEmpty = append(ofEmpty, c)
+		}
+	}
+	ever := props.TTLEver(set, ofEmpty)
+	if ever == nil {
+		return nil
 	}
 	if err := p.Merge(ever); err != nil {
 		return err
 	}
-	g.Broadcast(ctx, "props", ever)
+	broadcast(ever)
 	return nil
 }

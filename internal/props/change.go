@@ -159,6 +159,9 @@ func (c Change) NVal(s *Set) (n int, changed bool) {
 	return after.NVal, after.NVal != before.NVal
 }
 
+// compare orders changes as a document orders their buckets.
+func (c Change) compare(o Change) int { return c.key.compare(o.key) }
+
 // stamped returns the delta of the change: a document with only the changed registers.
 func (c Change) stamped(at stamp) state {
 	if c.reset {

@@ -3,6 +3,7 @@ package props
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -91,30 +92,45 @@ func (t *Table) Set() *Set { return t.current.Load() }
 // Apply makes a client's change durable here, and returns the delta to send to the other nodes; nil
 // if the change was empty. The delta is the caller's. It returns ErrTooLarge or ErrFull (wrapped)
 // when a limit is reached, or the error of Save or Append. Then the current set has not changed.
-func (t *Table) Apply(c Change) (delta []byte, err error) {
-	if c = c.withoutEcho(t.Set()).keepingExplicitDW(t.Set()); !c.reset && len(c.values) == 0 {
+//
+// Each call copies the set, so many changes should be passed together. They must be for different buckets, and a type must
+// not be changed in the same call as its buckets.
+func (t *Table) Apply(changes ...Change) (delta []byte, err error) {
+	var effective []Change
+	for _, c := range changes {
+		if c = c.withoutEcho(t.Set()).keepingExplicitDW(t.Set()); c.reset || len(c.values) > 0 {
+			effective = append(effective, c)
+		}
+	}
+	if len(effective) == 0 {
 		return nil, nil
 	}
+	slices.SortFunc(effective, Change.compare)
 	t.writer.Lock()
 	defer t.writer.Unlock()
 	set := t.Set()
-	old := set.buckets[c.key]
-	var latest vclock.Time
-	if old != nil {
-		latest = old.latest()
+	states, encoded := make(map[bucketKey]state, len(effective)), make([][]byte, len(effective))
+	for i, c := range effective {
+		var latest vclock.Time
+		if old := set.buckets[c.key]; old != nil {
+			latest = old.latest()
+		}
+		if latest >= maxTime {
+			return nil, fmt.Errorf("props: the properties of %v have the highest possible timestamp and cannot be changed", c.key)
+		}
+		states[c.key] = c.stamped(stamp{t.cfg.Clock.Now(latest), t.cfg.Node})
+		encoded[i] = encodeBucket(c.key, states[c.key])
 	}
-	if latest >= maxTime {
-		return nil, fmt.Errorf("props: the properties of %v have the highest possible timestamp and cannot be changed", c.key)
-	}
-	change := c.stamped(stamp{t.cfg.Clock.Now(latest), t.cfg.Node})
-	next, changed := set.merge(map[bucketKey]state{c.key: change})
-	if err := t.limits.check(set, next, c.key); err != nil {
-		return nil, err
+	next, changed := set.merge(states)
+	for _, c := range effective {
+		if err := t.limits.check(set, next, c.key); err != nil {
+			return nil, err
+		}
 	}
 	if err := t.publishLocked(next, changed); err != nil {
 		return nil, err
 	}
-	return encodeDocument([][]byte{encodeBucket(c.key, change)}), nil
+	return encodeDocument(encoded), nil
 }
 
 // Merge merges a delta or a whole document of another node, durably, and reports whether it had

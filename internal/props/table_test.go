@@ -296,3 +296,21 @@ func TestLevelsAndPlacement(t *testing.T) {
 	merge(t, table, encodeDocument([][]byte{encodeBucket(newKey("", "c"), joined([]op{{5, "z", "n_val", "100000"}}))}))
 	check("n_val beyond what nodes can compare", true, 3)
 }
+
+func TestApplyOfSeveralChanges(t *testing.T) {
+	table, _ := newTable(t, "a")
+	other, _ := newTable(t, "b")
+	changes := []Change{parse(t, "z", `{"props":{"r":1}}`), parse(t, "y", `{"props":{}}`), parse(t, "x", `{"props":{"r":2}}`)}
+	table.limits.buckets = 1
+	if _, err := table.Apply(changes...); err == nil || table.Set().Stats().Entries != 0 {
+		t.Errorf("beyond the limit: got %v and %+v", err, table.Set().Stats())
+	}
+	table.limits.buckets = 2
+	delta, err := table.Apply(changes...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if merge(t, other, delta); other.Set().Stats().Buckets != 2 || other.Set().Digest() != table.Set().Digest() {
+		t.Errorf("the delta is incomplete: %s", delta)
+	}
+}

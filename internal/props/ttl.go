@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -41,7 +42,23 @@ func (c Change) withoutEcho(s *Set) Change {
 // TTLEver returns the delta that sets [Properties].TTLEver, if c has given a bucket of s the ttl that it has; else nil. The
 // caller merges it once all members have that ttl, and the bucket is still empty. The delta has the stamp of the ttl, so it
 // is void after any later change of that.
-func (c Change) TTLEver(s *Set) (delta []byte) {
+func (c Change) TTLEver(s *Set) (delta []byte) { return TTLEver(s, []Change{c}) }
+
+// TTLEver is [Change.TTLEver] for several changes, with one delta for all of them.
+func TTLEver(s *Set, changes []Change) (delta []byte) {
+	var encoded [][]byte
+	for _, c := range slices.SortedFunc(slices.Values(changes), Change.compare) {
+		if bucket := c.encodeTTLEver(s); bucket != nil {
+			encoded = append(encoded, bucket)
+		}
+	}
+	if encoded == nil {
+		return nil
+	}
+	return encodeDocument(encoded)
+}
+
+func (c Change) encodeTTLEver(s *Set) []byte {
 	e := s.buckets[c.key]
 	if c.key.bucket == "" || c.outlived || e == nil || e.parsed.TTLEver || e.parsed.TTL == 0 || c.values[ttlName] == nil {
 		return nil
@@ -51,7 +68,7 @@ func (c Change) TTLEver(s *Set) (delta []byte) {
 		return nil
 	}
 	ever := state{props: map[string]register{ttlEver: {ttl.stamp, json.RawMessage("true")}}}
-	return encodeDocument([][]byte{encodeBucket(c.key, ever)})
+	return encodeBucket(c.key, ever)
 }
 
 // HasTTL reports whether a ttl is in force for any bucket or type.
