@@ -56,7 +56,11 @@ func withOTel(c tracing.Config, shareIsSet bool, environment []string, log *slog
 	if !shareIsSet {
 		c.Share = o.share(c.Share)
 	}
-	c.Resource = o.pairs("OTEL_RESOURCE_ATTRIBUTES")
+	var valid bool
+	if c.Resource, valid = o.pairs("OTEL_RESOURCE_ATTRIBUTES"); !valid { // the specification discards the whole list
+		o.ignore("OTEL_RESOURCE_ATTRIBUTES", usePairs)
+		clear(c.Resource)
+	}
 	if service := o.variables["OTEL_SERVICE_NAME"]; service != "" {
 		c.Resource["service.name"] = service
 	}
@@ -123,7 +127,11 @@ var headerName = regexp.MustCompile("^[A-Za-z0-9!#$%&'*+.^_`|~-]+$")
 func (o otel) readExporter(c *tracing.Config) {
 	name, _ := o.option("HEADERS")
 	c.Header = http.Header{}
-	for key, value := range o.pairs(name) {
+	headers, valid := o.pairs(name)
+	if !valid { // the other headers may contain the credentials, so they are still sent
+		o.ignore("the malformed entries of "+name, usePairs)
+	}
+	for key, value := range headers {
 		if !headerName.MatchString(key) || strings.ContainsFunc(value, unicode.IsControl) {
 			o.ignore("one entry of "+name, "it is not a valid HTTP header; check for stray quotes")
 			continue
@@ -193,9 +201,12 @@ func (o otel) share(otherwise float64) float64 {
 	return otherwise
 }
 
-// pairs reads a list of the form key=value,key=value with percent-encoded values. One malformed entry voids the list.
-func (o otel) pairs(name string) map[string]string {
-	pairs := map[string]string{}
+const usePairs = "use key=value pairs separated by commas, with percent-encoded values"
+
+// pairs reads a list of the form key=value,key=value with percent-encoded values. It skips malformed entries, and reports
+// whether all entries were valid.
+func (o otel) pairs(name string) (pairs map[string]string, valid bool) {
+	pairs, valid = map[string]string{}, true
 	for entry := range strings.SplitSeq(o.variables[name], ",") {
 		if strings.TrimSpace(entry) == "" {
 			continue
@@ -203,10 +214,10 @@ func (o otel) pairs(name string) map[string]string {
 		key, encoded, ok := strings.Cut(entry, "=")
 		value, err := url.PathUnescape(strings.TrimSpace(encoded))
 		if key = strings.TrimSpace(key); !ok || key == "" || err != nil {
-			o.ignore(name, "use key=value pairs separated by commas, with percent-encoded values")
-			return map[string]string{}
+			valid = false
+			continue
 		}
 		pairs[key] = value
 	}
-	return pairs
+	return pairs, valid
 }

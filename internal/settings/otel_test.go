@@ -25,6 +25,8 @@ func TestOTelVariables(t *testing.T) {
 		{"traces: http://e.test", "OTEL_SDK_DISABLED=true " + otlp + "HEADERS=k=a%20b+c=", "url=http://e.test share=0.01 map[K:[a b+c=]]", ""},
 		{"traces: http://e.test", endpoint + otlp + "HEADERS=k=secret", "url=http://e.test share=0.01 map[] ", "different collector"},
 		{"", endpoint + otlp + "HEADERS=secret", " map[] ", "key=value"},
+		{"", endpoint + otlp + "HEADERS=a=secret%,k=v,secret", " map[K:[v]] ", "key=value"},
+		{"", endpoint + "OTEL_RESOURCE_ATTRIBUTES=a=b,secret", " map[] map[] ", "key=value"},
 		{"", endpoint + otlp + `HEADERS="k=secret"`, " map[] ", "stray quotes"},
 		{"", endpoint + "OTEL_SERVICE_NAME=s OTEL_RESOURCE_ATTRIBUTES=service.name=r,a=b", "map[a:b service.name:s]", "enabled"},
 		{"", endpoint + "OTEL_TRACES_SAMPLER=parentbased_traceidratio OTEL_TRACES_SAMPLER_ARG=0.5", "share=0.5", "enabled"},
