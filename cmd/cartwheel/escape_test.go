@@ -4,10 +4,14 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"cartwheel/client"
+	"cartwheel/internal/backup/archive"
+	"cartwheel/internal/httpserver/servertest"
 )
 
 const (
@@ -59,5 +63,35 @@ func TestGetDoesNotEscapeValues(t *testing.T) {
 		if strings.Count(stdout.String(), hostileText) != len(obj.Values) || strings.Contains(stderr.String(), "\x1b") {
 			t.Errorf("standard output %q, standard error %q", stdout.String(), stderr.String())
 		}
+	}
+}
+
+func TestCommandsEscapeTextButNotData(t *testing.T) {
+	const key = "a\u009b\u202e"
+	exportNode(t, []string{key}, "siblings", func(string) string {
+		return `{"key":"` + key + `","status":200,"context":"c","content_type":"text/plain; charset=utf-8","value":"v"}`
+	})
+	cartwheel(t, "", "keys", "b").expect(t, "keys", 0, key+"\n")
+	cartwheel(t, "", "export", "b").expect(t, "export", 0, `{"key":"`+key+`","context":"c","value":"v"}`+"\n", "exported")
+
+	page, err := archive.Encode(archive.Header{Cluster: "c", Partitions: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	srv := httptest.NewServer(servertest.AsNode(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/props") {
+			_, _ = io.WriteString(w, `{"props":{"note":"`+key+`"}}`)
+			return
+		}
+		_, _ = w.Write(page)
+	}))
+	t.Cleanup(srv.Close)
+	t.Setenv(endpointVariable, srv.URL)
+	if r := cartwheel(t, "", "props", "b", "--json"); !strings.Contains(r.stdout, `a\u009b\u202e`) {
+		t.Errorf("props: got %+v", r)
+	}
+	r := cartwheel(t, "", "backup", "-")
+	if _, _, err := archive.ReadPage(strings.NewReader(r.stdout)); err != nil {
+		t.Errorf("backup: got %+v: %v", r, err)
 	}
 }

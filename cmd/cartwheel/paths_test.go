@@ -10,7 +10,8 @@ func TestUnexpandedPathsAreRejected(t *testing.T) {
 	endpoint := nobody(t)
 	t.Chdir(t.TempDir())
 	for _, line := range []string{
-		"backup ~/x", "backup b --since ~/x", "restore ~/x", "load b ~/x", "import --checkpoint ~/x", "dev --data ~/x",
+		"backup ~/x", "backup b --since ~/x", "restore ~/x", "load b ~/x", "import --checkpoint ~/x",
+		"dev --data ~/x --nodes 0", // If the path is accepted, no nodes must start on the default ports.
 		"bench --json ~/x", "bench --report ~/x", "bench --png ~/x", "check --history ~/x", "check --judge ~/x", "ring simulate --svg ~/x",
 		"certs init a=127.0.0.1 --dir ~/x", "certs show ~/x", "config check ~/x", "token list --tokens ~/x", "serve --config ~/x",
 		"status --ca ~/x", "status --token-file ~/x", "status --cert ~/x --cert-key ~/x",
