@@ -26,7 +26,7 @@ func identified(h http.Header) bool {
 }
 
 // checkSender returns an error that matches ErrNotNode if a response reports a success or a missing key, or is a redirect,
-// and does not come from a node. Other failures pass, because they are failures whoever sent them. body is nil for a stream.
+// and does not come from a node. Other failures pass, because the sender does not change their meaning. body is nil for a stream.
 func (c *Client) checkSender(ctx context.Context, base string, cl call, res *http.Response, body []byte) error {
 	status := res.StatusCode
 	switch {
