@@ -35,7 +35,8 @@ spec:
   secretName: cartwheel-tls
   issuerRef: {name: cartwheel-ca}
   usages: [digital signature, server auth, client auth]
-  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Always}
+  # Renewals keep the key. If only one pod had used a new shared key so far, removing that pod would revoke the key for all pods.
+  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Never}
   # The address is for "kubectl port-forward".
   ipAddresses: [127.0.0.1]
   # Each pod needs its own name here, because a wildcard does not identify a node.
