@@ -249,7 +249,7 @@ func (n *Node) unclean(v *quorum.View) string {
 	case hints > 0:
 		return fmt.Sprintf("it has %s left to deliver", plural(hints, "hint"))
 	case !counted:
-		return "it is still counting its records"
+		return "the node is still scanning its store for records that it has to hand off"
 	}
 	return ""
 }

@@ -51,7 +51,7 @@ func (n *Node) openObjects(cfg storage.Config) (err error) {
 		cause = dataloss.UncleanStop
 	case why == "" && n.inventory.wasLost(unsureFile):
 		// The store is intact, and the incidents that made partitions recover are still recorded.
-		why, cause = unsureFile+" is missing or outdated, so it is not known which partitions were recovering", ""
+		why, cause = unsureFile+" is missing or outdated, so the node cannot tell which partitions were still recovering when it last stopped", ""
 	}
 	if why != "" {
 		n.log.Warn("recovering all partitions; the node serves no reads for a partition until anti-entropy has verified it", "why", why)

@@ -30,7 +30,7 @@ var (
 		"and does not end within 96 MiB; check the file's format and line breaks")
 	errTooManyFields   = errors.New("the record has more than 100,000 fields, which is the limit for one record")
 	errTooManySiblings = errors.New("the record has more than 1,000 siblings, which is the limit for one record")
-	errHeaderTooLong   = errors.New("the line is longer than 4 MiB, which is the limit for the header of a table")
+	errHeaderTooLong   = errors.New("the line is longer than 4 MiB, which is the limit for the header row of a CSV or TSV file")
 	errTooDeep         = errors.New("the JSON is nested more than 10,000 levels deep, which is the limit")
 )
 
