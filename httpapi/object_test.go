@@ -512,6 +512,8 @@ func TestOrderOfChecks(t *testing.T) {
 		{"PATCH", at + "?r=x", nil, 501, "the HTTP method PATCH is not supported"},
 		{"PATCH", "/types/nope" + at, nil, 501, "the HTTP method PATCH is not supported"},
 		{"OPTIONS", at + "?r=x", nil, 405, "the method OPTIONS is not allowed for this resource"},
+		{"OPTIONS", at, []string{"Access-Control-Request-Method", "PUT"}, 405,
+			"the method OPTIONS is not allowed for this resource\nTo allow requests from a web page"},
 		{"OPTIONS", "/types/nope" + at, nil, 404, "Unknown bucket type: nope"},
 		{"PUT", at + "?r=x", nil, 400, "Missing Content-Type"},
 		{"PUT", at + "?r=x&timeout=y", []string{"Content-Type", "foo"}, 400, `Bad timeout value "y"`},

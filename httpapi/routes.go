@@ -141,7 +141,11 @@ func (s *resource) refuseMethod(x *exchange, r *http.Request) {
 		}
 	}
 	x.Header()["Allow"] = []string{s.allow}
-	x.refuseFor(x.hasKey(), &failure{status: http.StatusMethodNotAllowed, text: "the method " + r.Method + " is not allowed for this resource\n"})
+	text := "the method " + r.Method + " is not allowed for this resource\n"
+	if r.Method == http.MethodOptions && header(r.Header, "Access-Control-Request-Method") != "" {
+		text += "To allow requests from a web page, add its origin to the node's --cors-origin.\n"
+	}
+	x.refuseFor(x.hasKey(), &failure{status: http.StatusMethodNotAllowed, text: text})
 }
 
 // hasKey reports whether the path is that of an object.

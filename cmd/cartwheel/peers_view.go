@@ -33,7 +33,7 @@ func (s clusterStatus) peers(p palette) string {
 			refused = append(refused, fmt.Sprintf("%s %s %s at %s: %s", member, verb, r.Peer, r.Last.Local().Format(time.TimeOnly), r.Why))
 		}
 	}
-	text := fmt.Sprintf("peers: %d of %d members use only TLS between nodes\n", len(view.Verdict.Peers)-len(plain), len(s.Members))
+	text := fmt.Sprintf("peers: %d of %d members use only TLS between nodes%s\n", len(view.Verdict.Peers)-len(plain), len(s.Members), s.unknownMembers())
 	lines := slices.Concat(plain, refused)
 	if more := len(lines) - maxFindings; more > 0 {
 		lines = append(lines[:maxFindings], fmt.Sprintf("and %d more; use --json to see all", more))
@@ -42,4 +42,19 @@ func (s clusterStatus) peers(p palette) string {
 		text += "  " + p.warn.Sprint(printable(line)) + "\n"
 	}
 	return text
+}
+
+// unknownMembers returns a remark for a count of members with a security setting, if some members are not up. Without the
+// remark, those members would seem to be insecure.
+func (s clusterStatus) unknownMembers() string {
+	unknown := 0
+	for _, m := range s.Members {
+		if s.memberState(m) != stateUp {
+			unknown++
+		}
+	}
+	if unknown == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (%d not responding)", unknown)
 }

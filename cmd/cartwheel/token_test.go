@@ -26,6 +26,17 @@ func TestTokenCommands(t *testing.T) {
 	token("list").expect(t, "none", 0, "NAME  ROLE  BUCKETS\n")
 }
 
+func TestStatusDoesNotCallADownMemberInsecure(t *testing.T) {
+	s := clusterStatus{&client.Cluster{Members: []client.Member{{Name: "a", Alive: true}, {Name: "b"}},
+		Raw: []byte(`{"verdict":{"auth":{"a":{"mode":"require"}},"peers":{"a":{}}}}`)}}
+	got := s.render(makePalette(false))
+	for _, words := range []string{"required by 1 of 2 members (1 not responding)", "TLS between nodes (1 not responding)"} {
+		if !strings.Contains(got, words) {
+			t.Errorf("%q is not in\n%s", words, got)
+		}
+	}
+}
+
 func TestStatusNamesClientsWithoutAToken(t *testing.T) {
 	s := clusterStatus{&client.Cluster{Members: make([]client.Member, 3), Raw: []byte(`{"verdict":{"auth":{"a":{"mode":"require"},
 		"b":{"mode":"observe","observed":[{"address":"10.0.0.7","why":"no token","requests":4}]},"c":{"mode":"off"}}}}`)}}

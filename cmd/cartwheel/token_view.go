@@ -30,7 +30,7 @@ func (s clusterStatus) auth(p palette) string {
 				member, cmp.Or(c.Name, "a client"), c.Address, c.Why, c.Requests, c.Last.Local().Format(time.TimeOnly))))
 		}
 	}
-	parts := []string{fmt.Sprintf("tokens: required by %d of %s", len(modes["require"]), plural(len(s.Members), "member"))}
+	parts := []string{fmt.Sprintf("tokens: required by %d of %s%s", len(modes["require"]), plural(len(s.Members), "member"), s.unknownMembers())}
 	for _, mode := range [...]string{"observe", "off"} {
 		if names := modes[mode]; len(names) > 0 {
 			parts = append(parts, p.warn.Sprintf("auth=%s on %s, so requests without a token are accepted there", mode, strings.Join(names, ", ")))

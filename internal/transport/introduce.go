@@ -74,6 +74,9 @@ func (s *session) introduce(c *tlsConn) error {
 	if s.other.Refusal.final() {
 		return cmp.Or(byPeer, own.write(c))
 	}
+	if s.other.Refusal == nil {
+		s.t.refusals.resolve(s.where)
+	}
 	return own.write(c)
 }
 

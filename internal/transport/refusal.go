@@ -83,6 +83,14 @@ func (rs *refusals) note(peer string, r Refusal, now time.Time) (news bool) {
 	return news
 }
 
+// resolve forgets the refusals of an address after a connection to that address has succeeded. They would otherwise be
+// reported as the cause if the peer failed within the next minute.
+func (rs *refusals) resolve(peer string) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	rs.latest = slices.DeleteFunc(rs.latest, func(r Refused) bool { return r.Peer == peer })
+}
+
 func (rs *refusals) forgetLocked(now time.Time) {
 	rs.latest = slices.DeleteFunc(rs.latest, func(r Refused) bool { return now.Sub(r.Last) >= refusalsLast })
 }

@@ -10,6 +10,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -199,6 +200,9 @@ func TestDistrustEndsOpenConnections(t *testing.T) {
 			trust.refuse(nil)
 			time.Sleep(6 * time.Second) // sleep-ok: in a bubble
 			w.mustEcho(a, "b:8099")
+			if _, latest := a.Refusals(); slices.ContainsFunc(latest, func(r Refused) bool { return r.Peer == "b:8099" }) {
+				w.Errorf("%d: a refusal is still reported after the peer has been reached again: %v", i, latest)
+			}
 		})
 	}
 }
