@@ -29,9 +29,12 @@ const (
 	kindRead  transport.Kind = 2
 )
 
+// receiptLine is the header by which the load generator recognises the response of a node.
+const receiptLine = "X-Cartwheel-Receipt: n=3\r\n"
+
 var (
-	stored  = []byte("HTTP/1.1 204 No Content\r\n\r\n")
-	missing = []byte("HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n")
+	stored  = []byte("HTTP/1.1 204 No Content\r\n" + receiptLine + "\r\n")
+	missing = []byte("HTTP/1.1 404 Not Found\r\n" + receiptLine + "Content-Length: 0\r\n\r\n")
 	digest  = make([]byte, 8)
 )
 
@@ -120,7 +123,7 @@ func (n *node) replicate(payload []byte, done chan error) error {
 func (n *node) write(record []byte, done func(error)) {
 	key, value := split(record)
 	if n.found.Load() == nil {
-		n.found.Store(new(fmt.Appendf(nil, "HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", len(value), value)))
+		n.found.Store(new(fmt.Appendf(nil, "HTTP/1.1 200 OK\r\n"+receiptLine+"Content-Length: %d\r\n\r\n%s", len(value), value)))
 	}
 	n.store.Put(key, value, done)
 }

@@ -35,7 +35,7 @@ func TestCheckFindsNothing(t *testing.T) {
 		"check", "--keep", "--for", length, "--seed", "11", "--history", file, "--endpoint", strings.Join(endpoints, ","),
 	}})
 	out := p.Stdout.String()
-	if code != 0 || !strings.Contains(out, "\nclean: no violation in ") {
+	if code != 0 || !strings.Contains(out, "\nclean: no violations in ") {
 		t.Fatalf("exit code %d:\n%s%s", code, out, p.Stderr.String())
 	}
 	if !checkLoss.MatchString(out) {
