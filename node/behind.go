@@ -92,7 +92,7 @@ func (n *Node) standings(ctx context.Context, v *cluster.View, levels []int) []l
 			asking.Go(func() {
 				l, err := n.behindAt(ctx, m.UUID, levels)
 				if err != nil {
-					n.log.Debug("could not get the replica status of a member", "member", m.Name, "err", err)
+					n.log.Debug("could not ask a member whether its replicas are up to date", "member", m.Name, "err", err)
 					list[i].Silent = true
 					return
 				}

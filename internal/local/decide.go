@@ -44,7 +44,7 @@ func refuse(status int, format string, args ...any) error {
 
 // decide says what an operation does to a cluster in this state, or refuses it.
 func decide(now control.State, operation string, r control.Request) (plan, error) {
-	wrongFields := refuse(http.StatusBadRequest, `invalid fields for %s; use {"node"} for an operation on a node, {"from", "to", "oneway"} `+
+	wrongFields := refuse(http.StatusBadRequest, `invalid fields for /chaos/%s; use {"node"} for an operation on a node, {"from", "to", "oneway"} `+
 		`for cut, and {"keep_delays"} or no fields for heal`, operation)
 	switch operation {
 	case "kill", "stop", "wipe", "start", "restart", "pause", "resume":

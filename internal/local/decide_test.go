@@ -127,7 +127,7 @@ func TestDecideRefusesOtherFields(t *testing.T) {
 		"kill": {Node: "n1", OneWay: true}, "start": {Node: "n1", From: "n1"}, "cut": {Node: "n1", From: "n1", To: "n2"}, "heal": {From: "n1", To: "n2"},
 	} {
 		_, err := decide(now, operation, r)
-		if refused, ok := errors.AsType[*refusal](err); !ok || refused.status != 400 || !strings.HasPrefix(refused.text, "invalid fields for "+operation+"; ") {
+		if refused, ok := errors.AsType[*refusal](err); !ok || refused.status != 400 || !strings.HasPrefix(refused.text, "invalid fields for /chaos/"+operation+"; ") {
 			t.Errorf("%s %+v: %v", operation, r, err)
 		}
 	}

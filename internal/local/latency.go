@@ -61,7 +61,7 @@ func (l latency) describe(s control.State) control.State {
 // decideDelay replaces the delay of one link.
 func decideDelay(now control.State, r control.Request) (plan, error) {
 	if r != (control.Request{From: r.From, To: r.To, Delay: r.Delay, Jitter: r.Jitter}) {
-		return plan{}, refuse(http.StatusBadRequest, `invalid fields for delay; use {"from", "to", "delay", "jitter"}`)
+		return plan{}, refuse(http.StatusBadRequest, `invalid fields for /chaos/delay; use {"from", "to", "delay", "jitter"}`)
 	}
 	for _, name := range []string{r.From, r.To} {
 		if _, err := find(now, name); err != nil {
@@ -89,7 +89,7 @@ func decideDelay(now control.State, r control.Request) (plan, error) {
 // decideSlow replaces the delay that applies to all links of one node.
 func decideSlow(now control.State, r control.Request) (plan, error) {
 	if r != (control.Request{Node: r.Node, Delay: r.Delay, Jitter: r.Jitter}) {
-		return plan{}, refuse(http.StatusBadRequest, `invalid fields for slow; use {"node", "delay", "jitter"}`)
+		return plan{}, refuse(http.StatusBadRequest, `invalid fields for /chaos/slow; use {"node", "delay", "jitter"}`)
 	}
 	if _, err := find(now, r.Node); err != nil {
 		return plan{}, err
@@ -109,7 +109,7 @@ func decideSlow(now control.State, r control.Request) (plan, error) {
 // decidePreset replaces the preset, and keeps the delays that were added to it.
 func decidePreset(now control.State, r control.Request) (plan, error) {
 	if r != (control.Request{Latency: r.Latency}) {
-		return plan{}, refuse(http.StatusBadRequest, `invalid fields for latency; use {"latency"}`)
+		return plan{}, refuse(http.StatusBadRequest, `invalid fields for /chaos/latency; use {"latency"}`)
 	}
 	if r.Latency == "" {
 		return plan{}, refuse(http.StatusBadRequest, "the latency preset is missing; use %s or %s",

@@ -124,7 +124,7 @@ func TestLatencyRefusals(t *testing.T) {
 		"delay": {From: "n1", To: "n2", Delay: "1ms", OneWay: true}, "slow": {Node: "n1", To: "n2", Delay: "1ms"},
 		"latency": {Latency: "lan", Node: "n1"}, "cut": {From: "n1", To: "n2", Delay: "1ms"},
 	} {
-		if _, err := decide(now, operation, r); err == nil || !strings.HasPrefix(err.Error(), "invalid fields for "+operation) {
+		if _, err := decide(now, operation, r); err == nil || !strings.HasPrefix(err.Error(), "invalid fields for /chaos/"+operation) {
 			t.Errorf("%s %+v: %v", operation, r, err)
 		}
 	}

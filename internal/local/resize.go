@@ -18,7 +18,7 @@ func (c *cluster) resize(operation string, r control.Request) error {
 		return c.letGo(r)
 	}
 	if r != (control.Request{Weight: r.Weight}) || r.Weight < 0 || r.Weight > 100 {
-		return refuse(http.StatusBadRequest, `invalid fields for add; use only {"weight"}, with a value from 1 to 100`)
+		return refuse(http.StatusBadRequest, `invalid fields for /chaos/add; use only {"weight"}, with a value from 1 to 100`)
 	}
 	now := c.state()
 	if c.gone+len(now.Nodes) >= mostNodes {
@@ -65,7 +65,7 @@ func (c *cluster) resize(operation string, r control.Request) error {
 // letGo notes that the end of a node is no accident.
 func (c *cluster) letGo(r control.Request) error {
 	if r != (control.Request{Node: r.Node}) {
-		return refuse(http.StatusBadRequest, `invalid fields for remove; use only {"node"}`)
+		return refuse(http.StatusBadRequest, `invalid fields for /chaos/remove; use only {"node"}`)
 	}
 	if _, err := find(c.state(), r.Node); err != nil {
 		return err

@@ -35,7 +35,7 @@ func TestHTTP(t *testing.T) {
 		{"no node", "POST", "/chaos/kill", "", "", "", 400, "the node name is missing"},
 		{"unknown node", "POST", "/chaos/kill", `{"node":"n9"}`, "", "", 404, `unknown node \"n9\"`},
 		{"wrong state", "POST", "/chaos/resume", `{"node":"n1"}`, "", "", 409, "n1 is running and is not paused"},
-		{"field of another operation", "POST", "/chaos/kill", `{"node":"n1","oneway":true}`, "", "", 400, "invalid fields for kill"},
+		{"field of another operation", "POST", "/chaos/kill", `{"node":"n1","oneway":true}`, "", "", 400, "invalid fields for /chaos/kill"},
 		{"unknown field", "POST", "/chaos/kill", `{"name":"n1"}`, "", "", 400, "unknown field"},
 		{"no JSON", "POST", "/chaos/kill", `n1`, "", "", 400, "invalid request body"},
 		{"two values", "POST", "/chaos/kill", `{"node":"n1"}{"node":"n2"}`, "", "", 400, "more than one JSON value"},
