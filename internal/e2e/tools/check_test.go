@@ -14,7 +14,7 @@ import (
 )
 
 // checkLoss is what the checker says of the bucket where the last write wins.
-var checkLoss = regexp.MustCompile(`lww: where the last write wins, [1-9]\d* of [1-9]\d* acknowledged adds were lost \(\d+\.\d %\)`)
+var checkLoss = regexp.MustCompile(`lww: last-write-wins lost [1-9]\d* of [1-9]\d* acknowledged adds \(\d+\.\d%\)`)
 
 // TestCheckFindsNothing runs the checker on a healthy cluster: no violation, the loss of the
 // last-write-wins bucket shown, a history in which every line is what the documents say, and
