@@ -14,9 +14,14 @@ import (
 	"cartwheel/storage/internal/disk"
 )
 
-// flips is how many copies of the directory TestFlippedBitIsNoticed makes. It flips one bit in
-// each.
-const flips = 40
+// flips returns how many copies of the directory TestFlippedBitIsNoticed makes. The test flips one random bit in each copy
+// except the first two.
+func flips() int {
+	if os.Getenv("CARTWHEEL_E2E_LONG") != "" {
+		return 40
+	}
+	return 16
+}
 
 // doubted has what a store has reported of damage.
 type doubted struct {
@@ -70,7 +75,7 @@ func TestFlippedBitIsNoticed(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
-	for i := range flips {
+	for i := range flips() {
 		dir, where := copyDir(t, []string{cfg.Dir, killed}[i%2]), "nothing"
 		if i >= 2 {
 			where = flipAnywhere(t, random, dir)

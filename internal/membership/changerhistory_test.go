@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,9 +18,9 @@ import (
 // TestChangerHistories changes rings from several nodes at once while messages are lost, doubled and late, links are cut and
 // processes die. Each ring that comes to a disk is checked (see saved). When all is healed, changes go on.
 func TestChangerHistories(t *testing.T) {
-	histories := 40
-	if testing.Short() {
-		histories = 12
+	histories := 16
+	if os.Getenv("CARTWHEEL_E2E_LONG") != "" {
+		histories = 40
 	}
 	for seed := range uint64(histories) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
