@@ -161,7 +161,7 @@ unit:
 		($(PEERS) $(RACE_TEST) ./...) || true; \
 		($(APICOMPAT) $(PLAIN_TEST) ./...) || true; } >"$$beside" & \
 	GOGC=400 $(PLAIN_TEST) -run '$(HEAVY)' $(WITH_HEAVY) $(ONE_ROUND) || true; \
-	$(RACE_TEST) -p 4 -skip '$(HEAVY)' $(WATCHED) || true; \
+	$(RACE_TEST) -skip '$(HEAVY)' $(WATCHED) || true; \
 	wait; cat "$$beside"; } | $(REPORT) -crashed "$$crashed" -want '$(WANTED)'; \
 	if [[ -s $$crashed ]]; then \
 		$(RACE_TEST) -skip '$(HEAVY)' $$(cat "$$crashed") | $(REPORT); \

@@ -63,6 +63,10 @@ type writer struct {
 func (p *place) write(nodes func() []*machine) *writer {
 	ctx, stop := context.WithCancel(context.Background())
 	w := &writer{p: p, nodes: nodes, stop: stop, last: map[string]string{}}
+	pause := 20 * time.Millisecond
+	if os.Getenv("CARTWHEEL_E2E_LONG") != "" {
+		pause /= 2
+	}
 	w.done.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
 			all := nodes()
@@ -78,7 +82,7 @@ func (p *place) write(nodes func() []*machine) *writer {
 				return
 			}
 			w.last[key] = value
-			time.Sleep(10 * time.Millisecond) // sleep-ok: in a bubble
+			time.Sleep(pause) // sleep-ok: in a bubble
 		}
 	})
 	return w

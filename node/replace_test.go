@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -128,21 +129,25 @@ func TestReplaceOnRequestPassesTheGuard(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(3)
 		nodes[0].setProps(http.StatusNoContent, "b", `{"n_val":1}`)
+		// With only 16 partitions, a given member may be the first owner of none. The member that dies must own some.
+		nodes = p.owners(nodes, "b", "k")
+		slices.Reverse(nodes)
+		dead := nodes[2].cfg.Name
 		nodes[2].stop()
-		nodes[2] = p.join("n4", 4, func(c *Config) { c.Staged = true })
+		nodes[2] = p.join("n4", 4, func(c *Config) { c.Staged, c.Join = true, []string{nodes[0].cfg.Peer} })
 		time.Sleep(5 * time.Second)
-		wantIn(t, nodes[0].replaceMember(http.StatusConflict, "member=n3"), `no node named \"n3\" is waiting`)
-		wantIn(t, nodes[0].replaceMember(http.StatusAccepted, "member=n3&with=n4"), "(n_val=1) are on n3")
+		wantIn(t, nodes[0].replaceMember(http.StatusConflict, "member="+dead), `no node named \"`+dead+`\" is waiting`)
+		wantIn(t, nodes[0].replaceMember(http.StatusAccepted, "member="+dead+"&with=n4"), "(n_val=1) are on "+dead)
 		time.Sleep(30 * time.Second)
 		if version := nodes[0].View().Ring.Version(); version != 1 {
 			t.Fatalf("the ring has changed to version %d without --force", version)
 		}
-		wantIn(t, nodes[1].want(http.StatusOK, "GET", "/cluster/change", ""), "cartwheel cluster remove n3 --force")
+		wantIn(t, nodes[1].want(http.StatusOK, "GET", "/cluster/change", ""), "cartwheel cluster remove "+dead+" --force")
 		if got := nodes[1].finding(verdict.Away); !strings.Contains(got, "n4 is waiting to replace it") {
 			t.Errorf("the status is %q", got)
 		}
-		nodes[0].change(http.StatusAccepted, `{"remove":["n3"],"force":true}`)
+		nodes[0].change(http.StatusAccepted, `{"remove":["`+dead+`"],"force":true}`)
 		p.settled(nodes...)
-		nodes[1].wantLoss("n3 was force-removed")
+		nodes[1].wantLoss(dead + " was force-removed")
 	})
 }
