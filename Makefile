@@ -34,12 +34,12 @@ RACE = $(if $(shell command -v $(firstword $(GOCC))),-race)
 # is checked and tested with the race detector, and what only runs as the released binary does.
 CHECKED = CGO_ENABLED=$(if $(RACE),1,0)
 RUN := CGO_ENABLED=0 go run $(RELEASED)
-REPORT = $(RUN) ./internal/repocheck/report
+REPORT = $(RUN) ./internal/devtools/testreport
 
 # Each test runs once, in one of the two ways. The race detector has nothing to watch in packages that start no goroutine
 # or only drive other processes. It watches the clusters of ./node in the place of the simulated ones.
-UNWATCHED := ./internal/e2e/faults ./internal/e2e/tools ./internal/e2e/... ./internal/sim ./ring ./paxos ./internal/forecast \
-	./internal/records ./internal/resolve ./internal/repocheck ./internal/bench/pbs ./internal/bench/report
+UNWATCHED := ./internal/testkit/e2e/faults ./internal/testkit/e2e/tools ./internal/testkit/e2e/... ./internal/testkit/sim ./ring ./paxos ./internal/cluster/plan \
+	./internal/tools/recordfile ./internal/data/resolve ./internal/devtools/repocheck ./internal/tools/bench/pbs ./internal/tools/bench/report
 # The packages that take longest come first, so that the others fill the other cores meanwhile.
 WATCHED = ./node ./storage $$(go list ./... | grep -vxF "$$(go list $(UNWATCHED))")
 HEAVY_TESTS := $(shell grep '^Test' .ci/heavy-tests | paste -sd '|' -)
@@ -59,7 +59,7 @@ ONE_ROUND := -args -test.bench=. -test.benchtime=1x
 ONE_BY_ONE = $(if $(CARTWHEEL_E2E_LONG),-p 1)
 
 # One package of each call of go test: if a call cannot even begin, the report misses it. Two calls have ./node.
-WANTED := cartwheel/internal/e2e,cartwheel/node,cartwheel/node,cartwheel/internal/bench/peers,cartwheel/internal/repocheck/apicompat
+WANTED := cartwheel/internal/testkit/e2e,cartwheel/node,cartwheel/node,cartwheel/internal/devtools/compare,cartwheel/internal/devtools/apicompat
 
 # Compilers and checkers collect garbage less often if they may take more memory.
 ROOMY := GOGC=400 GOMEMLIMIT=2GiB
@@ -67,16 +67,16 @@ STEP := .ci/step
 
 # The comparison with other stores is a module of its own, so that this one does not need their clients. Nor does it
 # need Badger, so nothing is mended there.
-PEERS := cd internal/bench/peers && GOFLAGS=
+PEERS := cd internal/devtools/compare && GOFLAGS=
 # The check of the Go API is also a module of its own, so that this module does not require apidiff.
-APICOMPAT := cd internal/repocheck/apicompat && GOFLAGS=
+APICOMPAT := cd internal/devtools/apicompat && GOFLAGS=
 
-# Everything here is built and tested with the Badger patches: see internal/mend. Its flags do not work in a Go workspace.
+# Everything here is built and tested with the Badger patches: see internal/devtools/badgerpatch. Its flags do not work in a Go workspace.
 export GOWORK := off
 # Installing a finished build needs no Go, which sudo does not find.
 ifneq ($(filter-out install uninstall,$(or $(MAKECMDGOALS),build)),)
 # mend runs even if GOFLAGS already has its flags, because those may be outdated or belong to another source tree.
-PATCH_FLAGS := $(shell GOWORK=off GOFLAGS= GOOS= GOARCH= go run ./internal/mend)
+PATCH_FLAGS := $(shell GOWORK=off GOFLAGS= GOOS= GOARCH= go run ./internal/devtools/badgerpatch)
 $(if $(PATCH_FLAGS),,$(error The Badger patches could not be applied; see the message above))
 export GOFLAGS := $(strip $(filter-out -modfile=%,$(subst $(PATCH_FLAGS),,$(GOFLAGS))) $(PATCH_FLAGS))
 endif
@@ -100,7 +100,7 @@ test: ## every check and test; ends with go test's summary
 test-long: ## test-plain, fuzzing for FUZZ_FOR each, the race detector on all unit tests, a million keys, 4,000 simulated histories
 	@$(MAKE) --no-print-directory test-plain
 	@$(STEP) fuzz .ci/fuzz $(FUZZ_FOR)
-	@$(MAKE) --no-print-directory unit CARTWHEEL_SIM_FOR=10m CARTWHEEL_E2E_LONG=1 TEST_TIMEOUT=90m UNWATCHED=./internal/e2e/... HEAVY_TESTS=NoTest
+	@$(MAKE) --no-print-directory unit CARTWHEEL_SIM_FOR=10m CARTWHEEL_E2E_LONG=1 TEST_TIMEOUT=90m UNWATCHED=./internal/testkit/e2e/... HEAVY_TESTS=NoTest
 	@$(MAKE) --no-print-directory sim HISTORIES=4000
 	@$(MAKE) --no-print-directory test-patches
 	@$(MAKE) --no-print-directory test-install
@@ -110,7 +110,7 @@ test-plain: ## a plain "go test ./...", without the Badger patches, with at most
 	@$(STEP) 'plain go test' env -u CARTWHEEL_E2E_LONG -u CARTWHEEL_SIM_FOR GOFLAGS= go test -count=1 -timeout $(PLAIN_TIMEOUT) ./...
 
 test-patches: ## check that the test of each Badger patch fails without that patch
-	CARTWHEEL_TEST_PATCHES=1 CGO_ENABLED=0 go test -count=1 -timeout $(TEST_TIMEOUT) -v -run '^TestEachPatchIsNeeded$$' ./internal/mend
+	CARTWHEEL_TEST_PATCHES=1 CGO_ENABLED=0 go test -count=1 -timeout $(TEST_TIMEOUT) -v -run '^TestEachPatchIsNeeded$$' ./internal/devtools/badgerpatch
 
 bench: build ## every R and W on three nodes of this machine, about 4 minutes (ARGS='--latency regions')
 	@mkdir -p bench-results
@@ -126,7 +126,7 @@ bench-peers: build ## the same load on etcd and Redis, about 45 minutes (ARGS='-
 sim: ## replay one simulated history (SEED=n), or run so many new ones (HISTORIES=n)
 	@[[ -n '$(SEED)$(HISTORIES)' ]] || { echo 'make sim SEED=n: which seed?' >&2; exit 2; }
 	CARTWHEEL_SIM_SEED='$(SEED)' CARTWHEEL_SIM_HISTORIES='$(HISTORIES)' \
-		CGO_ENABLED=0 go test $(RELEASED) ./internal/sim -run TestHistories -count=1 -timeout 0 -v
+		CGO_ENABLED=0 go test $(RELEASED) ./internal/testkit/sim -run TestHistories -count=1 -timeout 0 -v
 
 # Cheap checks first. The tests come last, so that their summary ends the output.
 check:
@@ -134,7 +134,7 @@ check:
 	@$(STEP) tidy env GOFLAGS= go mod tidy -diff
 	@$(PEERS) ../../../$(STEP) 'tidy, peers' go mod tidy -diff
 	@$(APICOMPAT) ../../../$(STEP) 'tidy, apicompat' go mod tidy -diff
-	@$(STEP) platforms env $(ROOMY) $(RUN) ./internal/repocheck/platforms $(filter-out $(HOST),$(PLATFORMS))
+	@$(STEP) platforms env $(ROOMY) $(RUN) ./internal/devtools/platforms $(filter-out $(HOST),$(PLATFORMS))
 	@$(STEP) vet env $(ROOMY) $(CHECKED) go vet $(RACE) ./...
 	@$(PEERS) ../../../$(STEP) 'vet, peers' env $(ROOMY) $(CHECKED) go vet $(RACE) ./...
 	@$(APICOMPAT) ../../../$(STEP) 'vet, apicompat' env $(ROOMY) $(CHECKED) go vet $(RACE) ./...

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"math"
 
-	"cartwheel/internal/wire"
+	"cartwheel/internal/base/wire"
 )
 
 // errMalformed is wrapped by every decoding error of this package.

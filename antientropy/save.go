@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math"
 
-	"cartwheel/internal/wire"
+	"cartwheel/internal/base/wire"
 
 	"github.com/cespare/xxhash/v2"
 )

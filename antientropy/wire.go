@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"math"
 
+	"cartwheel/internal/base/wire"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/wire"
 	"cartwheel/vclock"
 )
 

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"cartwheel/internal/hostaddr"
+	"cartwheel/internal/base/hostaddr"
 )
 
 // Defaults of Config.

@@ -10,7 +10,7 @@ LICENSES := THIRD-PARTY-LICENSES.txt
 LIST_LICENSES = CGO_ENABLED=0 packaging/licenses.sh
 # The manual and every file that it links to. Files in deploy and examples are selected by pattern, because users keep
 # private keys and downloaded data in those directories.
-MANUAL := README.md CHANGELOG.md CONTRIBUTING.md LICENSE docs httpapi/openapi.yaml internal/backup/archive/doc.go \
+MANUAL := README.md CHANGELOG.md CONTRIBUTING.md LICENSE docs httpapi/openapi.yaml internal/data/backup/archive/doc.go \
 	$(wildcard deploy/compose.yaml deploy/kubernetes/*.yaml deploy/kubernetes/cert-manager/*.yaml \
 		deploy/prometheus/*.y*ml deploy/grafana/*.json) \
 	$(wildcard $(foreach type,md sh go py js mjs,examples/*.$(type) examples/*/*.$(type)))
@@ -20,7 +20,7 @@ PACKAGING := cd packaging && export GOFLAGS=-trimpath GOOS= GOARCH= CGO_ENABLED=
 
 .PHONY: install uninstall package image vuln test-install
 
-bin/cartwheel: $(wildcard go.mod go.sum cmd/cartwheel/version.txt *.go */*.go */*/*.go */*/*/*.go httpapi/*.yaml internal/ui/* internal/ui/*/*)
+bin/cartwheel: $(wildcard go.mod go.sum cmd/cartwheel/version.txt *.go */*.go */*/*.go */*/*/*.go */*/*/*/*.go httpapi/*.yaml internal/server/ui/* internal/server/ui/*/*)
 	$(MAKE) build
 
 bin/$(LICENSES): | bin/cartwheel
@@ -76,4 +76,4 @@ vuln: ## check the binary for known vulnerabilities (VULNDB=URL selects another 
 test-install: ## test the packages, the systemd service and the container manifests (needs root)
 	@.ci/packages rpm:rpm systemctl:systemd ip:iproute2 curl:curl
 	$(PACKAGING) go mod tidy -diff && go test $(RELEASED) -vet=off -count=1 .
-	CARTWHEEL_E2E_PACKAGES=1 CGO_ENABLED=0 go test $(RELEASED) -vet=off -count=1 -timeout $(TEST_TIMEOUT) -v -run '^TestInstall' ./internal/e2e/install
+	CARTWHEEL_E2E_PACKAGES=1 CGO_ENABLED=0 go test $(RELEASED) -vet=off -count=1 -timeout $(TEST_TIMEOUT) -v -run '^TestInstall' ./internal/testkit/e2e/install

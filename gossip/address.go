@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"cartwheel/internal/hostaddr"
+	"cartwheel/internal/base/hostaddr"
 )
 
 // Resolve returns one IP address and port of a host:port. It prefers routable addresses to link-local and loopback addresses,

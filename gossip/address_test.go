@@ -11,9 +11,9 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"cartwheel/internal/hostaddr"
-	"cartwheel/internal/memnet"
-	"cartwheel/internal/transport"
+	"cartwheel/internal/base/hostaddr"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/testkit/memnet"
 )
 
 // resolveTo returns a Lookup that gives every name these addresses.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"cartwheel/internal/hostaddr"
+	"cartwheel/internal/base/hostaddr"
 )
 
 // sighting is the last that memberlist said of a member.

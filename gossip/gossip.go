@@ -16,8 +16,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"cartwheel/internal/base/hostaddr"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/hostaddr"
 	"cartwheel/ring"
 )
 

@@ -15,10 +15,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/base/hostaddr"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/hostaddr"
-	"cartwheel/internal/memnet"
-	"cartwheel/internal/transport"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/testkit/memnet"
 	"cartwheel/ring"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"cartwheel/hintedhandoff"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/pace"
-	"cartwheel/internal/transfer"
+	"cartwheel/internal/repair/throttle"
+	"cartwheel/internal/repair/transfer"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -90,10 +90,10 @@ func TestRepairEndsAtTheFloor(t *testing.T) {
 			name := ring.Key{Type: "default", Bucket: "b", Key: fmt.Sprintf("%06d", i)}.Name()
 			s.hints = append(s.hints, hintedhandoff.Hint{Partition: r.Partition(name), Name: name, Object: object})
 		}
-		floor := pace.Config{Floor: 1500, Ceiling: 1500}
+		floor := throttle.Config{Floor: 1500, Ceiling: 1500}
 		owner := &home{}
 		receiver := transfer.NewReceiver(transfer.ReceiverConfig{
-			View: func() *cluster.View { return &cluster.View{Ring: r} }, Store: owner, Pause: pace.New(floor).Pause,
+			View: func() *cluster.View { return &cluster.View{Ring: r} }, Store: owner, Pause: throttle.New(floor).Pause,
 		})
 		call := func(_ context.Context, _ string, _ cluster.Kind, payload []byte) ([]byte, error) {
 			type answer struct {
@@ -107,7 +107,7 @@ func TestRepairEndsAtTheFloor(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 			return a.b, a.err
 		}
-		sender := transfer.NewSender(transfer.SenderConfig{Call: call, Version: r.Version, Wait: pace.New(floor).Wait})
+		sender := transfer.NewSender(transfer.SenderConfig{Call: call, Version: r.Version, Wait: throttle.New(floor).Wait})
 		h := hintedhandoff.New(hintedhandoff.Config{
 			Store: s, Sender: sender, Merge: nil,
 			View: func() *cluster.View {

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"cartwheel/internal/access"
-	"cartwheel/internal/ui"
+	"cartwheel/internal/server/auth"
+	"cartwheel/internal/server/ui"
 )
 
 // admit is the one place where a request is let in. It comes before every handler, so a refusal tells nothing of what
@@ -94,8 +94,8 @@ func (x *exchange) audit(r *http.Request) {
 	x.api.cfg.Access.Acted(x.event(r, "allowed", "", cmp.Or(x.status, http.StatusInternalServerError)))
 }
 
-func (x *exchange) event(r *http.Request, outcome, why string, status int) access.Event {
-	return access.Event{Client: x.caller.Client, Time: x.start, Method: r.Method, Target: r.URL.RequestURI(),
+func (x *exchange) event(r *http.Request, outcome, why string, status int) auth.Event {
+	return auth.Event{Client: x.caller.Client, Time: x.start, Method: r.Method, Target: r.URL.RequestURI(),
 		RequestID: cmp.Or(header(r.Header, "X-Cartwheel-Request-Id"), header(r.Header, "X-Request-Id")),
 		Outcome:   outcome, Why: why, Status: status}
 }

@@ -14,8 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cartwheel/internal/access"
-	"cartwheel/internal/tracing"
+	"cartwheel/internal/base/tracing"
+	"cartwheel/internal/server/auth"
 )
 
 // guarded is an API with tokens and the bucket types t and u, and a client's connection to it.
@@ -28,28 +28,28 @@ type guarded struct {
 	tls     *tls.ConnectionState // its ServerName stands for the name in a certificate
 }
 
-func newGuarded(t testing.TB, mode access.Mode, rate int) *guarded {
+func newGuarded(t testing.TB, mode auth.Mode, rate int) *guarded {
 	g := &guarded{cluster: newCluster(t), secrets: map[string]string{}, from: "127.0.0.1:9"}
 	g.api = g.server(t)
 	for _, name := range []string{"t", "u"} {
 		want(t, do(g.api, "PUT", "/types/"+name+"/props", `{"props":{}}`, "Content-Type", "application/json"), 204, "")
 	}
-	s := access.Settings{Mode: mode, Rate: rate, Tokens: filepath.Join(t.TempDir(), access.FileName)}
-	add := func(name string, role access.Role, buckets ...string) {
-		token, secret, err := access.NewToken(name, role, buckets...)
+	s := auth.Settings{Mode: mode, Rate: rate, Tokens: filepath.Join(t.TempDir(), auth.FileName)}
+	add := func(name string, role auth.Role, buckets ...string) {
+		token, secret, err := auth.NewToken(name, role, buckets...)
 		if g.secrets[name] = secret; err == nil {
-			err = access.Add(s.Tokens, token)
+			err = auth.Add(s.Tokens, token)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	add("read", access.Read)
-	add("write", access.Write)
-	add("admin", access.Admin)
-	add("other", access.Admin, "*/c*")
-	add("owner", access.Admin, "t/b", "b")
-	gate, err := access.Open(access.Config{Settings: s, Logger: slog.New(slog.NewTextHandler(&g.log, nil))})
+	add("read", auth.Read)
+	add("write", auth.Write)
+	add("admin", auth.Admin)
+	add("other", auth.Admin, "*/c*")
+	add("owner", auth.Admin, "t/b", "b")
+	gate, err := auth.Open(auth.Config{Settings: s, Logger: slog.New(slog.NewTextHandler(&g.log, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func basic(user, password string) string {
 }
 
 func TestFormsOfCredentials(t *testing.T) {
-	g := newGuarded(t, access.Require, 0)
+	g := newGuarded(t, auth.Require, 0)
 	secret := g.secrets["read"]
 	for value, status := range map[string]int{
 		"bearer  " + secret: 200, basic("read", secret): 200, basic("read", secret+"\n"): 200, basic("admin", secret): 401,
@@ -106,7 +106,7 @@ func TestFormsOfCredentials(t *testing.T) {
 
 // A browser adds a password or a certificate by itself, also when a foreign page loads a value as a script or an image.
 func TestForeignPagesCannotBorrowCredentials(t *testing.T) {
-	g := newGuarded(t, access.Require, 0)
+	g := newGuarded(t, auth.Require, 0)
 	g.tls, g.api.cfg.Guard.Allowed = &tls.ConnectionState{ServerName: "read"}, []string{"shop.example"}
 	for _, c := range []struct {
 		site, dest, origin string
@@ -124,7 +124,7 @@ func TestForeignPagesCannotBorrowCredentials(t *testing.T) {
 }
 
 func TestStrangersCannotAskForTraces(t *testing.T) {
-	g := newGuarded(t, access.Require, 0)
+	g := newGuarded(t, auth.Require, 0)
 	for who, spans := range map[string]uint64{"": 0, "unknown": 0, "read": 3} {
 		tracer, err := tracing.New(tracing.Config{URL: "http://collector", Logger: slog.New(slog.DiscardHandler),
 			Dial: func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }})
@@ -142,7 +142,7 @@ func TestStrangersCannotAskForTraces(t *testing.T) {
 }
 
 func TestOnlyTokensLearnWhyANodeIsNotReady(t *testing.T) {
-	g := newGuarded(t, access.Require, 0)
+	g := newGuarded(t, auth.Require, 0)
 	g.status.NotReady = "n2 is missing"
 	for _, who := range []string{"", "unknown", "read"} {
 		if r := g.as(who, "GET", "/readyz", ""); r.StatusCode != 503 || strings.Contains(text(t, r), "n2") != (who == "read") {
@@ -152,7 +152,7 @@ func TestOnlyTokensLearnWhyANodeIsNotReady(t *testing.T) {
 }
 
 func TestObserveRefusesNobody(t *testing.T) {
-	g := newGuarded(t, access.Observe, 0)
+	g := newGuarded(t, auth.Observe, 0)
 	for _, who := range []string{"", "unknown", "read", "other", "write"} {
 		want(t, g.as(who, "POST", "/buckets/b/batch", mixedBatch, "Content-Type", "application/x-ndjson"), 200, "-")
 		want(t, g.as(who, "GET", "/readyz", ""), 200, "-")
@@ -165,7 +165,7 @@ func TestObserveRefusesNobody(t *testing.T) {
 }
 
 func TestProfilesWithoutRequiredTokensAreLocal(t *testing.T) {
-	for _, mode := range []access.Mode{access.Off, access.Observe} {
+	for _, mode := range []auth.Mode{auth.Off, auth.Observe} {
 		g := newGuarded(t, mode, 0)
 		want(t, do(g, "GET", "/debug/pprof/threadcreate", ""), 200, "-")
 		want(t, do(g, "GET", "/debug/pprof/cmdline", ""), 404, "-")
@@ -178,7 +178,7 @@ func TestProfilesWithoutRequiredTokensAreLocal(t *testing.T) {
 }
 
 func TestAuditHasAdminsAndRefusals(t *testing.T) {
-	g := newGuarded(t, access.Require, 0)
+	g := newGuarded(t, auth.Require, 0)
 	for _, who := range []string{"owner", "read", "read"} {
 		g.as(who, "GET", "/buckets/b/props", "")
 		g.as(who, "DELETE", "/buckets/b/props", "", "X-Request-Id", "r1")
@@ -191,7 +191,7 @@ func TestAuditHasAdminsAndRefusals(t *testing.T) {
 
 func TestAClientBeyondItsRateWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGuarded(t, access.Require, 1)
+		g := newGuarded(t, auth.Require, 1)
 		want(t, g.as("write", "POST", "/buckets/b/batch", mixedBatch, "Content-Type", "application/x-ndjson"), 200, "-")
 		if h := want(t, g.as("write", "GET", "/riak/b", ""), 429, "-").Header; h.Get("Retry-After") != "3" {
 			t.Errorf("after three lines: %v", h)
@@ -206,9 +206,9 @@ func TestAClientBeyondItsRateWaits(t *testing.T) {
 func BenchmarkAdmit(b *testing.B) {
 	for _, c := range []struct {
 		name string
-		mode access.Mode
+		mode auth.Mode
 		rate int
-	}{{"off", access.Off, 0}, {"bearer", access.Require, 0}, {"basic", access.Require, 0}, {"limited", access.Require, 1e9}} {
+	}{{"off", auth.Off, 0}, {"bearer", auth.Require, 0}, {"basic", auth.Require, 0}, {"limited", auth.Require, 1e9}} {
 		b.Run(c.name, func(b *testing.B) {
 			g, r := newGuarded(b, c.mode, c.rate), httptest.NewRequest("GET", "https://node/buckets/b/keys/k", nil)
 			if r.Header.Set("Authorization", "Bearer "+g.secrets["owner"]); c.name == "basic" {

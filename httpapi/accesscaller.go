@@ -6,20 +6,20 @@ import (
 	"net/netip"
 	"strings"
 
-	"cartwheel/internal/access"
+	"cartwheel/internal/server/auth"
 )
 
 // caller is who has sent a request. It is zero if the node checks nothing.
 type caller struct {
-	access.Client
-	policy *access.Policy
-	token  *access.Token // nil if the caller has proved nothing
-	denial *denial       // why it has not; nil also if the mode is off
+	auth.Client
+	policy *auth.Policy
+	token  *auth.Token // nil if the caller has proved nothing
+	denial *denial     // why it has not; nil also if the mode is off
 
 	observed bool // the request is counted as one that require would refuse
 }
 
-func (c *caller) enforced() bool { return c.policy != nil && c.policy.Mode == access.Require }
+func (c *caller) enforced() bool { return c.policy != nil && c.policy.Mode == auth.Require }
 
 // stranger reports whether the caller lacks a token where one is required.
 func (c *caller) stranger() bool { return c.enforced() && c.token == nil }
@@ -59,7 +59,7 @@ func (a *API) identify(r *http.Request) caller {
 	}
 	c := caller{policy: p}
 	c.Address = address(r)
-	if p.Mode == access.Off {
+	if p.Mode == auth.Off {
 		return c
 	}
 	if c.token, c.denial = a.credentials(p, r); c.token != nil {
@@ -72,7 +72,7 @@ func (a *API) identify(r *http.Request) caller {
 }
 
 // credentials finds the token of a request. The header wins over a certificate, which may be that of a proxy.
-func (a *API) credentials(p *access.Policy, r *http.Request) (*access.Token, *denial) {
+func (a *API) credentials(p *auth.Policy, r *http.Request) (*auth.Token, *denial) {
 	values := r.Header["Authorization"]
 	switch {
 	case len(values) > 1:
@@ -91,7 +91,7 @@ func (a *API) credentials(p *access.Policy, r *http.Request) (*access.Token, *de
 	return nil, noToken
 }
 
-func authorization(p *access.Policy, r *http.Request, value string) (*access.Token, *denial) {
+func authorization(p *auth.Policy, r *http.Request, value string) (*auth.Token, *denial) {
 	if scheme, secret, _ := strings.Cut(value, " "); strings.EqualFold(scheme, "Bearer") {
 		return tokenOr(p.BySecret(strings.TrimSpace(secret)), unknownToken)
 	}
@@ -106,7 +106,7 @@ func authorization(p *access.Policy, r *http.Request, value string) (*access.Tok
 	return tokenOr(t, unknownToken)
 }
 
-func tokenOr(t *access.Token, otherwise *denial) (*access.Token, *denial) {
+func tokenOr(t *auth.Token, otherwise *denial) (*auth.Token, *denial) {
 	if t == nil {
 		return nil, otherwise
 	}

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"net/http"
 
-	"cartwheel/internal/access"
-	"cartwheel/internal/listing"
+	"cartwheel/internal/data/listing"
+	"cartwheel/internal/server/auth"
 	"cartwheel/ring"
 )
 
@@ -43,26 +43,26 @@ func (need right) subject(x *exchange, r *http.Request) (key ring.Key) {
 }
 
 // heldBy is the rule.
-func (need right) heldBy(t *access.Token, key ring.Key) bool {
+func (need right) heldBy(t *auth.Token, key ring.Key) bool {
 	switch need {
 	case anybody, anyToken:
 		return true
 	case readType:
 		return t.Sees(key.Type)
 	case readBucket, readQueried:
-		return t.Allows(access.Read, key.Type, key.Bucket)
+		return t.Allows(auth.Read, key.Type, key.Bucket)
 	case writeBucket:
-		return t.Allows(access.Write, key.Type, key.Bucket)
+		return t.Allows(auth.Write, key.Type, key.Bucket)
 	case adminBucket:
-		return t.Allows(access.Admin, key.Type, key.Bucket)
+		return t.Allows(auth.Admin, key.Type, key.Bucket)
 	case adminCluster, adminProcess:
-		return t.AllowsAll(access.Admin)
+		return t.AllowsAll(auth.Admin)
 	}
 	return false
 }
 
 // lackedBy tells a caller what its token has, and what it would need.
-func (need right) lackedBy(t *access.Token) string {
+func (need right) lackedBy(t *auth.Token) string {
 	has, wanted := "all buckets", "the admin role for all buckets"
 	if len(t.Buckets) > 0 {
 		has = fmt.Sprint(t.Patterns())
@@ -81,8 +81,8 @@ func (need right) lackedBy(t *access.Token) string {
 }
 
 // confined returns the caller's token if answers must leave out the names of buckets that it may not read, else nil.
-func (x *exchange) confined() *access.Token {
-	if !x.caller.enforced() || x.caller.token.AllowsAll(access.Read) {
+func (x *exchange) confined() *auth.Token {
+	if !x.caller.enforced() || x.caller.token.AllowsAll(auth.Read) {
 		return nil
 	}
 	return x.caller.token
@@ -98,7 +98,7 @@ func (x *exchange) visibleNames(ctx context.Context, q listing.Query, visit func
 	return x.api.names(ctx, q, func(names []string) error {
 		var visible []string
 		for _, name := range names {
-			if t.Allows(access.Read, q.Type, name) {
+			if t.Allows(auth.Read, q.Type, name) {
 				visible = append(visible, name)
 			}
 		}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cartwheel/internal/access"
+	"cartwheel/internal/server/auth"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -46,7 +46,7 @@ var whoMay = map[[len(callers)]int][]string{
 }
 
 func TestEveryRouteLetsInWhomTheTableSays(t *testing.T) {
-	g, open := newGuarded(t, access.Require, 0), newGuarded(t, access.Off, 0)
+	g, open := newGuarded(t, auth.Require, 0), newGuarded(t, auth.Off, 0)
 	table := map[string][len(callers)]int{}
 	for row, routes := range whoMay {
 		for _, route := range routes {
@@ -82,7 +82,7 @@ func TestEveryRouteLetsInWhomTheTableSays(t *testing.T) {
 }
 
 func TestRightsGoByTheDecodedKey(t *testing.T) {
-	g := newGuarded(t, access.Require, 0)
+	g := newGuarded(t, auth.Require, 0)
 	for request, status := range map[string]int{
 		"GET /buckets/%62/props": 200, "GET //types/%64efault//buckets/b/props": 200, "GET /cluster/explain?bucket=%62&key=k": 200,
 		"GET /buckets/%2562/props": 403, "GET /buckets/b%2F..%2Fc/props": 403, "GET /riak/t%2Fb": 403, "GET /riak/c?bucket=b": 403,
@@ -101,7 +101,7 @@ func TestRightsGoByTheDecodedKey(t *testing.T) {
 }
 
 func TestListsHideOtherBuckets(t *testing.T) {
-	g := newGuarded(t, access.Require, 0)
+	g := newGuarded(t, auth.Require, 0)
 	for _, bucket := range []string{"a1", "a2", "a3", "c1", "c2", "z"} {
 		g.stored(ring.Key{Bucket: bucket, Key: "k"}, vclock.Write{Value: []byte("v")})
 	}
@@ -130,7 +130,7 @@ const mixedBatch = `{"op":"get","key":"k"}
 
 func TestEachLineOfABatchNeedsItsRight(t *testing.T) {
 	for who, refused := range map[string]int{"read": 2, "write": 0} {
-		g := newGuarded(t, access.Require, 0)
+		g := newGuarded(t, auth.Require, 0)
 		got := text(t, g.as(who, "POST", "/buckets/b/batch", mixedBatch, "Content-Type", "application/x-ndjson"))
 		if strings.Count(got, `"status":403`) != refused || len(g.puts) != 2-refused || len(g.gets) == 0 {
 			t.Errorf("%s made %d writes: %s", who, len(g.puts), got)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/gorilla/mux"
 
-	"cartwheel/internal/history"
+	"cartwheel/internal/monitor/timeseries"
 )
 
 // API serves the HTTP interface of one node. It is an http.Handler, safe for concurrent use,
@@ -24,7 +24,7 @@ type API struct {
 	answers     budget
 	lists       chan struct{} // one for each list under way
 	compressors *compressors
-	log         history.Log
+	log         timeseries.Log
 	hearsay     hearsay
 }
 

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strconv"
 
-	"cartwheel/internal/backup"
-	"cartwheel/internal/backup/archive"
+	"cartwheel/internal/data/backup"
+	"cartwheel/internal/data/backup/archive"
 	"cartwheel/ring"
 )
 

@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"runtime"
 
-	"cartwheel/internal/reap"
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/monitor/health"
+	"cartwheel/internal/repair/reap"
 )
 
 // clusterRoutes are what people and programs ask about the cluster.
@@ -33,8 +33,8 @@ type memberView struct {
 	Share      float64 `json:"share"`                        // of all replicas, 0 to 1
 	AllowMult  *bool   `json:"default_allow_mult,omitempty"` // left out if it is not known
 
-	Scheme string       `json:"scheme"` // of HTTP
-	TLS    *verdict.TLS `json:"tls,omitempty"`
+	Scheme string      `json:"scheme"` // of HTTP
+	TLS    *health.TLS `json:"tls,omitempty"`
 
 	ReplacedBy string `json:"replaced_by,omitempty"` // name of the node that is taking the place of this removed member
 }
@@ -58,10 +58,10 @@ type clusterView struct {
 	Repair      repairView   `json:"repair"`
 	Reaping     reap.Status  `json:"reaping,omitzero"` // of this node
 
-	Versions *verdict.Versions `json:"versions,omitempty"`
-	Risks    []verdict.Finding `json:"risks,omitzero"`
+	Versions *health.Versions `json:"versions,omitempty"`
+	Risks    []health.Finding `json:"risks,omitzero"`
 
-	Verdict verdict.Verdict `json:"verdict"`
+	Verdict health.Verdict `json:"verdict"`
 }
 
 // getCluster shows the ring and its members as this node sees them.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"cartwheel/internal/forecast"
+	"cartwheel/internal/cluster/plan"
 	"cartwheel/ring"
 )
 
@@ -190,11 +190,11 @@ func (a *API) postChange(x *exchange, r *http.Request) *failure {
 			return bad(badBody, "node "+m.Name+` has the name of a member, so it can only join with "cartwheel cluster replace `+m.Name+`"`)
 		}
 	}
-	var plan forecast.Forecast
+	var preview plan.Forecast
 	if !open(present) {
-		plan, err = forecast.Of(doc, change, a.known(r.Context(), present, progress))
+		preview, err = plan.Of(doc, change, a.known(r.Context(), present, progress))
 	} else if len(change.Join)+len(change.Leave)+len(change.Place) == 0 {
-		plan, err = forecast.OfGivingUp(doc, change.Dead) // the open change may wait for them
+		preview, err = plan.OfGivingUp(doc, change.Dead) // the open change may wait for them
 	} else {
 		return refusal(http.StatusConflict, unavailable, ErrChangeOpen.Error())
 	}
@@ -202,22 +202,22 @@ func (a *API) postChange(x *exchange, r *http.Request) *failure {
 		return bad(badBody, strings.TrimPrefix(err.Error(), "ring: ")) // an operator knows no packages
 	}
 	if risk := a.cfg.Changes.RemovalRisk(present, change.Dead); risk != "" {
-		plan.Refused = append([]string{"data may be lost: " + risk}, plan.Refused...)
+		preview.Refused = append([]string{"data may be lost: " + risk}, preview.Refused...)
 	}
-	plan.Risks = append(plan.Risks, a.cautions(r.Context(), present, change, progress.Pace)...)
+	preview.Risks = append(preview.Risks, a.cautions(r.Context(), present, change, progress.Pace)...)
 	if wish.Plan {
-		x.json(http.StatusOK, plan)
+		x.json(http.StatusOK, preview)
 		return nil
 	}
-	if len(plan.Refused) > 0 && !wish.Force {
-		return refusal(http.StatusConflict, unavailable, strings.Join(plan.Refused, "; ")+`; set "force": true to start the change anyway`)
+	if len(preview.Refused) > 0 && !wish.Force {
+		return refusal(http.StatusConflict, unavailable, strings.Join(preview.Refused, "; ")+`; set "force": true to start the change anyway`)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), agreeWithin)
 	defer cancel()
 	if err := a.cfg.Changes.Begin(ctx, change, wish.Force); err != nil {
 		return notChanged(err)
 	}
-	x.json(http.StatusAccepted, plan)
+	x.json(http.StatusAccepted, preview)
 	return nil
 }
 
@@ -251,17 +251,17 @@ func notChanged(err error) *failure {
 }
 
 // known asks the members how full their disks are. Those who wait to join have said it.
-func (a *API) known(ctx context.Context, present *ring.Ring, p Progress) forecast.Known {
-	known := forecast.Known{Disks: map[string]forecast.Disk{}}
+func (a *API) known(ctx context.Context, present *ring.Ring, p Progress) plan.Known {
+	known := plan.Known{Disks: map[string]plan.Disk{}}
 	for uuid, room := range p.Room {
-		known.Disks[uuid] = forecast.Disk{Room: room}
+		known.Disks[uuid] = plan.Disk{Room: room}
 	}
 	a.listen(ctx, present, func(members []*heard) {
 		for i, m := range members {
 			if m.About.DiskUsed == nil {
 				continue
 			}
-			d := forecast.Disk{Used: int64(*m.About.DiskUsed), Room: -1}
+			d := plan.Disk{Used: int64(*m.About.DiskUsed), Room: -1}
 			if free, floor := m.About.DiskFree, m.About.DiskFloor; free != nil && floor != nil {
 				d.Room = int64(max(0, *free-*floor))
 			}

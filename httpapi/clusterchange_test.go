@@ -12,7 +12,7 @@ import (
 
 	"github.com/getkin/kin-openapi/openapi3"
 
-	"cartwheel/internal/forecast"
+	"cartwheel/internal/cluster/plan"
 	"cartwheel/ring"
 )
 
@@ -269,7 +269,7 @@ func TestPlanKnowsDisks(t *testing.T) {
 		}}
 	}
 	c.c.repair.Rate = 1000
-	var f forecast.Forecast
+	var f plan.Forecast
 	if err := json.Unmarshal([]byte(text(t, do(a, "POST", "/cluster/change", `{"join":["n5"],"plan":true}`))), &f); err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"cartwheel/internal/reap"
+	"cartwheel/internal/repair/reap"
 )
 
 // Reaper knows the records of keys that have ended; *reap.Reaper is one.

@@ -9,12 +9,12 @@ import (
 	"log/slog"
 	"time"
 
-	"cartwheel/internal/access"
-	"cartwheel/internal/httpserver"
-	"cartwheel/internal/listing"
-	"cartwheel/internal/props"
-	"cartwheel/internal/tracing"
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/base/tracing"
+	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/monitor/health"
+	"cartwheel/internal/server/auth"
+	"cartwheel/internal/server/httpserver"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 )
@@ -65,7 +65,7 @@ type Node interface {
 	Repair() Repair
 	// Verdict judges the whole cluster. It asks the other members how they are, and waits about a second for
 	// one that hangs.
-	Verdict(context.Context) verdict.Verdict
+	Verdict(context.Context) health.Verdict
 	// Ask puts questions to the APIs of other members, named by their uuids, and returns the answers that came
 	// before ctx ended. A member of an older version answers with nothing.
 	Ask(ctx context.Context, questions map[string][]byte) map[string][]byte
@@ -120,7 +120,7 @@ type Config struct {
 	Reaper      Reaper           // nil answers questions about tombstones 503
 	Backups     Backups          // nil answers such requests 501
 	Guard       httpserver.Guard // against web pages
-	Access      *access.Gate     // tokens, limits, audit log; nil lets everybody in
+	Access      *auth.Gate       // tokens, limits, audit log; nil lets everybody in
 	Logger      *slog.Logger
 	// Scrub asks all members about their scrubs, until ctx ends. With now each begins a round first. Nil answers such
 	// requests 501.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"cartwheel/internal/httpserver"
+	"cartwheel/internal/server/httpserver"
 )
 
 // TestConformance runs the Python conformance runner against three servers over one cluster

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"cartwheel/internal/access"
+	"cartwheel/internal/server/auth"
 )
 
 const shop = "https://shop.example"
@@ -46,7 +46,7 @@ func TestCORSAllowsOnlyListedOrigins(t *testing.T) {
 }
 
 func TestCORSNeedsABearerToken(t *testing.T) {
-	g := newGuarded(t, access.Require, 0)
+	g := newGuarded(t, auth.Require, 0)
 	g.api.cfg.Guard.CORSOrigins = []string{shop}
 	const key = "/buckets/b/keys/k"
 	want(t, g.as("", "OPTIONS", key, "", fromPage(shop, "Access-Control-Request-Method", "PUT")...), 204, "")

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"cartwheel/internal/dataloss"
+	"cartwheel/internal/repair/dataloss"
 )
 
 // DataLoss is the cluster's record of data loss; *dataloss.Tracker implements it.

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cartwheel/internal/listing"
+	"cartwheel/internal/data/listing"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/listing"
-	"cartwheel/internal/props"
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/monitor/health"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -208,8 +208,8 @@ func (c *cluster) Status() Status { return c.status }
 
 func (c *cluster) Repair() Repair { return c.repair }
 
-func (c *cluster) Verdict(context.Context) verdict.Verdict {
-	return verdict.Verdict{State: verdict.Well, Text: "all is well", Findings: []verdict.Finding{}}
+func (c *cluster) Verdict(context.Context) health.Verdict {
+	return health.Verdict{State: health.Well, Text: "all is well", Findings: []health.Finding{}}
 }
 
 func (c *cluster) Outlook(ring.Key, quorum.Options, quorum.Options, []quorum.Copy) (r, w quorum.Outlook, err error) {

@@ -14,8 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cartwheel/internal/httpserver"
-	"cartwheel/internal/httpserver/servertest"
+	"cartwheel/internal/server/httpserver"
+	"cartwheel/internal/testkit/rawhttp"
 	"cartwheel/ring"
 )
 
@@ -82,7 +82,7 @@ func (g garbage) request() string {
 
 // send sends one of them and reads what comes, until the server closes or the client has had
 // enough. It returns the status of the first answer, 0 without one; what is no HTTP is -1.
-func (g garbage) send(l *servertest.Listener) int {
+func (g garbage) send(l *rawhttp.Listener) int {
 	c := l.Dial()
 	raw, patience := g.request(), time.Duration(g.rng.IntN(20_000))*time.Millisecond
 	end := time.AfterFunc(patience, func() { c.Close() })
@@ -108,8 +108,8 @@ func TestGarbage(t *testing.T) {
 		cl := newCluster(t)
 		a := cl.server(t)
 		// A panic that the API did not catch would be caught and logged by net/http.
-		l := servertest.Listen()
-		servertest.Serve(t, httpserver.New(a, httpserver.Config{
+		l := rawhttp.Listen()
+		rawhttp.Serve(t, httpserver.New(a, httpserver.Config{
 			Logger: slog.New(slog.NewTextHandler(panicsFail{t}, &slog.HandlerOptions{Level: slog.LevelDebug}))}), httpserver.NewListener(l, 0))
 		c := l.Dial()
 		defer c.Close()

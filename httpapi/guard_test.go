@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cartwheel/internal/httpserver"
+	"cartwheel/internal/server/httpserver"
 )
 
 // TestGuardStandsBeforeEverything refuses before anything is done, in the form of each resource.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"cartwheel/internal/listing"
+	"cartwheel/internal/data/listing"
 )
 
 const (

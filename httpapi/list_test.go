@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cartwheel/internal/listing"
+	"cartwheel/internal/data/listing"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )

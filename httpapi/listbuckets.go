@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"cartwheel/internal/listing"
+	"cartwheel/internal/data/listing"
 )
 
 // names lists as the lister does. Buckets are listed although members are away that could have keys of some:

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"cartwheel/internal/listing"
+	"cartwheel/internal/data/listing"
 )
 
 // While members are away that could have keys of buckets with a smaller n_val than their type's, those are listed,

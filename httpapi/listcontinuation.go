@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"hash/fnv"
 
-	"cartwheel/internal/listing"
+	"cartwheel/internal/data/listing"
 )
 
 // A continuation says after which name a list with a limit stopped: a version, the name, and

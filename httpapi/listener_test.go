@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cartwheel/internal/httpserver"
-	"cartwheel/internal/httpserver/servertest"
+	"cartwheel/internal/server/httpserver"
+	"cartwheel/internal/testkit/rawhttp"
 )
 
 // Connections beyond the bound are told so and closed, those within it are served as ever, and
@@ -19,7 +19,7 @@ import (
 func TestIdleConnectionsAreBounded(t *testing.T) {
 	const spareConns, spareTime = 64, time.Second // of httpserver
 	synctest.Test(t, func(t *testing.T) {
-		l := servertest.Listen()
+		l := rawhttp.Listen()
 		front := httpserver.NewListener(l, 2)
 		s := httpserver.New(newCluster(t).server(t), httpserver.Config{})
 		done := make(chan error, 1)

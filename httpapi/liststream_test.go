@@ -16,7 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cartwheel/internal/listing"
+	"cartwheel/internal/data/listing"
 )
 
 // piece is one chunk of an answer and when it came, since the request.

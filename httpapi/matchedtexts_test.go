@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"cartwheel/internal/access"
-	"cartwheel/internal/httpserver"
-	"cartwheel/internal/listing"
+	"cartwheel/internal/data/listing"
+	"cartwheel/internal/server/auth"
+	"cartwheel/internal/server/httpserver"
 	"cartwheel/quorum"
 )
 
@@ -127,7 +127,7 @@ func TestTextsThatReleasedCommandsMatch(t *testing.T) {
 	wantMatch(t, do(a, "POST", "/cluster/change", `{"join":["n5"]}`, "Content-Type", "application/json"), 503, "does not answer")
 
 	// All commands cut the advice for programs off these two errors, and give their own.
-	g := newGuarded(t, access.Require, 1)
+	g := newGuarded(t, auth.Require, 1)
 	wantMatch(t, g.as("", "GET", "/buckets/b/keys/k", ""), 401, `^[^:\n]+: send Authorization`)
 	limited := g.as("read", "GET", "/buckets/b/keys/k", "")
 	for i := 0; i < 1000 && limited.StatusCode != http.StatusTooManyRequests; i++ {

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cartwheel/internal/httpserver"
+	"cartwheel/internal/server/httpserver"
 	"cartwheel/vclock"
 )
 

@@ -3,7 +3,7 @@ package httpapi
 import (
 	"strings"
 
-	"cartwheel/internal/props"
+	"cartwheel/internal/data/props"
 )
 
 // consistency is a set of levels with a name, for those who do not want to think in numbers.

@@ -3,7 +3,7 @@ package httpapi
 import (
 	"time"
 
-	"cartwheel/internal/props"
+	"cartwheel/internal/data/props"
 	"cartwheel/quorum"
 )
 

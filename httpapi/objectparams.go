@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"cartwheel/internal/props"
+	"cartwheel/internal/data/props"
 	"cartwheel/quorum"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/props"
+	"cartwheel/internal/data/props"
 	"cartwheel/quorum"
 )
 

@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"strings"
 
-	"cartwheel/internal/props"
-	"cartwheel/internal/resolve"
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/resolve"
 	"cartwheel/vclock"
 )
 

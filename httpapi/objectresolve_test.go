@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/props"
+	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"cartwheel/internal/ui"
+	"cartwheel/internal/server/ui"
 )
 
 // pageRoutes are the page under /ui/, and what it reads every two seconds, beside /cluster.

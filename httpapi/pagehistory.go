@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"cartwheel/internal/history"
+	"cartwheel/internal/monitor/timeseries"
 )
 
 // ringView is the answer of /cluster/ring. Members are named by their place in the list.
@@ -109,17 +109,17 @@ func (a *API) getHistory(x *exchange, r *http.Request) *failure {
 		return bad(badParameter, "since must be a time in Unix seconds, such as the value of \"now\" in an earlier response")
 	}
 	now := time.Now()
-	v := historyView{Now: seconds(now.UnixMilli()), Every: history.Every.Seconds(), Columns: historyColumns,
+	v := historyView{Now: seconds(now.UnixMilli()), Every: timeseries.Every.Seconds(), Columns: historyColumns,
 		Series: map[string][][]*cell{}, Events: []eventView{}}
 	a.listen(r.Context(), present, func(members []*heard) {
-		var all [][]history.Row
-		var events []history.Event
+		var all [][]timeseries.Row
+		var events []timeseries.Event
 		for _, m := range members {
 			all, events = append(all, m.Rows), append(events, m.Events...)
 			v.Series[m.name] = rowsSince(m.Rows, since, now)
 		}
-		v.Series["all"] = rowsSince(history.Merge(all), since, now)
-		for _, e := range history.Once(events) {
+		v.Series["all"] = rowsSince(timeseries.Merge(all), since, now)
+		for _, e := range timeseries.Once(events) {
 			if t := seconds(e.Time); t > since {
 				v.Events = append(v.Events, eventView{t, e.Node, e.Kind, e.Text})
 			}
@@ -131,14 +131,14 @@ func (a *API) getHistory(x *exchange, r *http.Request) *failure {
 
 // rowsSince returns the rows that ended after since and before now: of a period that has not ended some nodes
 // have not told yet.
-func rowsSince(rows []history.Row, since float64, now time.Time) [][]*cell {
+func rowsSince(rows []timeseries.Row, since float64, now time.Time) [][]*cell {
 	out := [][]*cell{}
 	for _, r := range rows {
 		t := seconds(r.End)
 		if t <= since || r.End > now.UnixMilli() {
 			continue
 		}
-		rate := func(n int64) *cell { return figure(r.PerPeriod(n) / history.Every.Seconds()) }
+		rate := func(n int64) *cell { return figure(r.PerPeriod(n) / timeseries.Every.Seconds()) }
 		row := []*cell{figure(t), rate(r.Reads), rate(r.Writes), rate(r.Failed), nil, nil, rate(r.Missed),
 			figure(float64(r.Hints)), rate(r.Repaired)}
 		if slices.Max(append(r.Latency, 0)) > 0 {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/history"
+	"cartwheel/internal/monitor/timeseries"
 )
 
 func TestRing(t *testing.T) {
@@ -48,17 +48,17 @@ func TestNodesTell(t *testing.T) {
 	other.status.Runs = []string{"000000000000002a"}
 	b := other.server(t)
 	a := c.server(t)
-	start := time.Now().Add(-time.Minute).Truncate(history.Every)
+	start := time.Now().Add(-time.Minute).Truncate(timeseries.Every)
 	for i := range 10 {
 		for range 4 {
 			do(b, "PUT", "/buckets/b/keys/k", "x")
 			do(a, "GET", "/buckets/b/keys/none", "")
 		}
-		b.Sample(start.Add(time.Duration(i) * history.Every))
-		a.Sample(start.Add(time.Duration(i) * history.Every))
+		b.Sample(start.Add(time.Duration(i) * timeseries.Every))
+		a.Sample(start.Add(time.Duration(i) * timeseries.Every))
 	}
-	b.Note(history.Event{Time: start.UnixMilli(), Node: "n3", Kind: "away", Text: "stopped answering"})
-	a.Note(history.Event{Time: start.UnixMilli() + 50, Node: "n3", Kind: "away", Text: "stopped answering"})
+	b.Note(timeseries.Event{Time: start.UnixMilli(), Node: "n3", Kind: "away", Text: "stopped answering"})
+	a.Note(timeseries.Event{Time: start.UnixMilli() + 50, Node: "n3", Kind: "away", Text: "stopped answering"})
 	uuid := c.ring.Members()[1].UUID
 	c.others = map[string]func([]byte) []byte{uuid: tells(t, b)}
 	var nodes nodesView
@@ -157,7 +157,7 @@ func TestPage(t *testing.T) {
 
 // A member whose clock was an hour ahead and is put right is shown at once. One that tells too much costs no memory.
 func TestWhatIsHeard(t *testing.T) {
-	var log history.Log
+	var log timeseries.Log
 	var m heard
 	tell := func() {
 		rows, events := log.Since(m.question().Since)
@@ -165,18 +165,18 @@ func TestWhatIsHeard(t *testing.T) {
 	}
 	now := time.Now().Add(-time.Minute)
 	for i := range 20 {
-		at := now.Add(time.Duration(i) * history.Every)
+		at := now.Add(time.Duration(i) * timeseries.Every)
 		if i < 10 {
 			at = at.Add(time.Hour)
 		}
-		log.Add(at, history.Totals{Reads: int64(i)})
+		log.Add(at, timeseries.Totals{Reads: int64(i)})
 		tell()
 	}
 	if n := len(m.Rows); n != 10 {
 		t.Errorf("%d rows since the clock is right, want 10", n)
 	}
 	for i := range 3 * mostHeard {
-		m.hear(told{Rows: []history.Row{{End: now.UnixMilli()}}, Events: []history.Event{{Time: now.UnixMilli(), Text: strconv.Itoa(i)}}})
+		m.hear(told{Rows: []timeseries.Row{{End: now.UnixMilli()}}, Events: []timeseries.Event{{Time: now.UnixMilli(), Text: strconv.Itoa(i)}}})
 	}
 	if len(m.Rows) != mostHeard || len(m.Events) != mostHeard {
 		t.Errorf("%d rows and %d events", len(m.Rows), len(m.Events))

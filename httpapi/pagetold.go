@@ -10,7 +10,7 @@ import (
 
 	dto "github.com/prometheus/client_model/go"
 
-	"cartwheel/internal/history"
+	"cartwheel/internal/monitor/timeseries"
 	"cartwheel/ring"
 )
 
@@ -23,10 +23,10 @@ type question struct {
 
 // told is the answer. Nodes of other versions may leave out fields.
 type told struct {
-	About  about           `json:"about"`
-	Change *Progress       `json:"change,omitempty"` // nil: the node cannot change its ring
-	Rows   []history.Row   `json:"rows,omitempty"`
-	Events []history.Event `json:"events,omitempty"`
+	About  about              `json:"about"`
+	Change *Progress          `json:"change,omitempty"` // nil: the node cannot change its ring
+	Rows   []timeseries.Row   `json:"rows,omitempty"`
+	Events []timeseries.Event `json:"events,omitempty"`
 }
 
 // about is what a node says of itself. A figure that it does not know is null.
@@ -61,7 +61,7 @@ func (a *API) Sample(now time.Time) {
 }
 
 // Note keeps an event for the page.
-func (a *API) Note(e history.Event) { a.log.Note(e) }
+func (a *API) Note(e timeseries.Event) { a.log.Note(e) }
 
 // Tell answers the API of another node.
 func (a *API) Tell(asked []byte) ([]byte, error) {
@@ -132,8 +132,8 @@ func gaugeOf(figures []*dto.MetricFamily, name string) *float64 {
 }
 
 // totals reads what was counted for the rows.
-func (m *metrics) totals() history.Totals {
-	var t history.Totals
+func (m *metrics) totals() timeseries.Totals {
+	var t timeseries.Totals
 	for o := range ops {
 		for status := range m.codes[o] {
 			c := m.codes[o][status].Load()
@@ -168,8 +168,8 @@ func measure(v any) *dto.Metric {
 }
 
 // latencyOf takes the counts out of a histogram, which has them added up.
-func latencyOf(h *dto.Histogram) history.Latency {
-	l := make(history.Latency, 0, history.Bounds+1)
+func latencyOf(h *dto.Histogram) timeseries.Latency {
+	l := make(timeseries.Latency, 0, timeseries.Bounds+1)
 	below := uint64(0)
 	for _, b := range h.GetBucket() {
 		l = append(l, int64(b.GetCumulativeCount()-below))
@@ -267,20 +267,20 @@ func (m *heard) question() (q question) {
 }
 
 // mostHeard bounds the rows and the events that are kept of a member, whatever it tells: the latest.
-const mostHeard = 2 * int(history.Span/history.Every)
+const mostHeard = 2 * int(timeseries.Span/timeseries.Every)
 
 // hear takes what a member has told. What its clock has ahead of this node's would not be shown yet, and is told again.
 // If it were kept, a member whose clock is put right would have told all until its old time has come.
 func (m *heard) hear(t told) {
 	m.answers, m.seen, m.About, m.Change = true, time.Now(), t.About, t.Change
-	oldest, newest := m.seen.Add(-history.Span).UnixMilli(), m.seen.UnixMilli()
-	m.Rows = slices.DeleteFunc(append(m.Rows, t.Rows...), func(r history.Row) bool { return r.End < oldest || r.End > newest })
+	oldest, newest := m.seen.Add(-timeseries.Span).UnixMilli(), m.seen.UnixMilli()
+	m.Rows = slices.DeleteFunc(append(m.Rows, t.Rows...), func(r timeseries.Row) bool { return r.End < oldest || r.End > newest })
 	m.Rows = m.Rows[max(0, len(m.Rows)-mostHeard):]
 	for _, e := range t.Events[max(0, len(t.Events)-mostHeard):] {
 		if !slices.Contains(m.Events, e) {
 			m.Events = append(m.Events, e)
 		}
 	}
-	m.Events = slices.DeleteFunc(m.Events, func(e history.Event) bool { return e.Time < oldest || e.Time > newest })
+	m.Events = slices.DeleteFunc(m.Events, func(e timeseries.Event) bool { return e.Time < oldest || e.Time > newest })
 	m.Events = m.Events[max(0, len(m.Events)-mostHeard):]
 }

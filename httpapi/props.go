@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strings"
 
-	"cartwheel/internal/props"
+	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 )
 

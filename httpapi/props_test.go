@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"cartwheel/internal/props"
+	"cartwheel/internal/data/props"
 )
 
 const bucketProps = "/buckets/b/props"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net/http"
 
-	"cartwheel/internal/props"
+	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 )
 

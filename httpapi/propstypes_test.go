@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cartwheel/internal/props"
+	"cartwheel/internal/data/props"
 )
 
 // changeType sends a change of a bucket type as JSON.

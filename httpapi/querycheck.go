@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"cartwheel/internal/props"
+	"cartwheel/internal/data/props"
 )
 
 // maxQueryWarnings bounds the work that a query with many unknown parameters causes.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"cartwheel/internal/httpserver"
-	"cartwheel/internal/httpserver/servertest"
+	"cartwheel/internal/server/httpserver"
+	"cartwheel/internal/testkit/rawhttp"
 )
 
 // doRequest sends a request such as "GET /buckets" with a body that suits its route.
@@ -150,10 +150,10 @@ func TestQueryCheckAllocatesNothing(t *testing.T) {
 func TestWarningAndJSONOnBothHTTPPaths(t *testing.T) {
 	for _, standard := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			a, l := newCluster(t).server(t), servertest.Listen()
+			a, l := newCluster(t).server(t), rawhttp.Listen()
 			value := strings.Repeat("x", 3*pieceBytes)
 			put(t, a, at, value)
-			servertest.Serve(t, httpserver.New(a, httpserver.Config{NoLeanRoad: standard}), httpserver.NewListener(l, 0))
+			rawhttp.Serve(t, httpserver.New(a, httpserver.Config{NoLeanRoad: standard}), httpserver.NewListener(l, 0))
 			conn := l.Dial()
 			defer conn.Close()
 			in := bufio.NewReader(conn)

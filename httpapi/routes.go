@@ -8,7 +8,7 @@ import (
 
 	"github.com/gorilla/mux"
 
-	"cartwheel/internal/httpserver"
+	"cartwheel/internal/server/httpserver"
 	"cartwheel/ring"
 )
 

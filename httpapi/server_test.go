@@ -14,20 +14,20 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cartwheel/internal/httpserver"
-	"cartwheel/internal/httpserver/servertest"
+	"cartwheel/internal/server/httpserver"
+	"cartwheel/internal/testkit/rawhttp"
 	"cartwheel/quorum"
 )
 
 // serve runs a server in the present bubble until the test ends.
-func serve(t *testing.T, h http.Handler) *servertest.Listener {
+func serve(t *testing.T, h http.Handler) *rawhttp.Listener {
 	t.Helper()
-	l := servertest.Listen()
-	servertest.Serve(t, httpserver.New(h, httpserver.Config{}), httpserver.NewListener(l, 0))
+	l := rawhttp.Listen()
+	rawhttp.Serve(t, httpserver.New(h, httpserver.Config{}), httpserver.NewListener(l, 0))
 	return l
 }
 
-var exchangeRaw = servertest.Exchange
+var exchangeRaw = rawhttp.Exchange
 
 func putRequest(extra, body string) string {
 	return "PUT " + at + " HTTP/1.1\r\nHost: x\r\nContent-Type: a/b\r\n" + extra + "\r\n" + body

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"cartwheel/internal/ui"
+	"cartwheel/internal/server/ui"
 )
 
 // serviceRoutes are what supervisors, monitors and clients ask of the node itself.

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"cartwheel/internal/tracing"
+	"cartwheel/internal/base/tracing"
 )
 
 // beginSpan returns nil if the request is not traced. A stranger's is not: it could crowd out the spans of others, or add

@@ -9,21 +9,21 @@ import (
 	"path/filepath"
 	"slices"
 
-	"cartwheel/internal/access"
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/monitor/health"
+	"cartwheel/internal/server/auth"
 )
 
 // withTokens fills in the defaults of access. Only a file that surely is not there leaves a node open: one that cannot be
 // read keeps it from starting. Without tokens Auth stays empty, so that a reload can tell that from the word off.
 func (c Config) withTokens() Config {
 	if c.Tokens == "" && c.Certs != "" {
-		path := filepath.Join(c.Certs, access.FileName)
+		path := filepath.Join(c.Certs, auth.FileName)
 		if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 			c.Tokens = path
 		}
 	}
 	if c.Tokens != "" {
-		setDefault(&c.Auth, access.Require)
+		setDefault(&c.Auth, auth.Require)
 	}
 	return c
 }
@@ -34,15 +34,15 @@ func (c Config) withAccessOf(given Config) Config {
 	return c
 }
 
-func (c Config) access() access.Settings {
-	return access.Settings{Mode: cmp.Or(c.Auth, access.Off), Tokens: c.Tokens, Rate: c.ClientRate}
+func (c Config) access() auth.Settings {
+	return auth.Settings{Mode: cmp.Or(c.Auth, auth.Off), Tokens: c.Tokens, Rate: c.ClientRate}
 }
 
 func (c Config) checkAccess() error {
 	var errs []error
-	if mode := c.access().Mode; !slices.Contains([]access.Mode{access.Off, access.Observe, access.Require}, mode) {
-		errs = append(errs, fmt.Errorf("auth %q: use off, observe or require", access.Redact(string(mode))))
-	} else if mode != access.Off && c.Tokens == "" {
+	if mode := c.access().Mode; !slices.Contains([]auth.Mode{auth.Off, auth.Observe, auth.Require}, mode) {
+		errs = append(errs, fmt.Errorf("auth %q: use off, observe or require", auth.Redact(string(mode))))
+	} else if mode != auth.Off && c.Tokens == "" {
 		errs = append(errs, fmt.Errorf(`auth %s: a tokens file is required; create it with "cartwheel token `+
 			`add" and pass it with --tokens FILE`, mode))
 	}
@@ -54,21 +54,21 @@ func (c Config) checkAccess() error {
 
 // openAccess reads the tokens. The gate does not get the node's own logger, which leaves out lines that repeat.
 func (n *Node) openAccess() (err error) {
-	n.gate, err = access.Open(access.Config{Settings: n.cfg.access(), AuditLog: n.cfg.AuditLog, Logger: n.cfg.Logger.With("node", n.cfg.Name)})
+	n.gate, err = auth.Open(auth.Config{Settings: n.cfg.access(), AuditLog: n.cfg.AuditLog, Logger: n.cfg.Logger.With("node", n.cfg.Name)})
 	return err
 }
 
 func (n *Node) reloadAccess(cfg Config) error { return n.gate.Reload(cfg.access()) }
 
 // authReport returns nil if the node looks at no tokens and nothing is wrong.
-func (n *Node) authReport() *verdict.Auth {
+func (n *Node) authReport() *health.Auth {
 	s := n.gate.Status()
-	if s.Mode == access.Off && s.TokensError == "" && s.AuditError == "" {
+	if s.Mode == auth.Off && s.TokensError == "" && s.AuditError == "" {
 		return nil
 	}
-	a := &verdict.Auth{Mode: string(s.Mode), Tokens: s.Tokens, Digest: s.Digest, Error: s.TokensError, AuditError: s.AuditError}
+	a := &health.Auth{Mode: string(s.Mode), Tokens: s.Tokens, Digest: s.Digest, Error: s.TokensError, AuditError: s.AuditError}
 	for _, c := range s.Sightings {
-		a.Observed = append(a.Observed, verdict.Observed{Name: c.Name, Address: c.Address, Why: c.Why, Requests: c.Requests, Last: c.Last})
+		a.Observed = append(a.Observed, health.Observed{Name: c.Name, Address: c.Address, Why: c.Why, Requests: c.Requests, Last: c.Last})
 	}
 	return a
 }

@@ -7,19 +7,19 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/access"
+	"cartwheel/internal/server/auth"
 )
 
 func TestTokensComeAndGoWithoutAStop(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
-		token, secret, err := access.NewToken("shop", access.Write)
+		token, secret, err := auth.NewToken("shop", auth.Write)
 		must(t, err)
 		shop := []string{"Authorization", "Bearer " + secret, "X-Forwarded-Proto", "https", "Content-Type", "text/plain"}
 		nodes := p.cluster(2)
 		a, b := nodes[0], nodes[1]
 		doc := newDescribed(t, a.want(200, "GET", "/openapi.yaml", "").body)
 		file := func(m *machine) string { return filepath.Join(p.disks, m.cfg.Name+".yaml") }
-		set := func(mode access.Mode) {
+		set := func(mode auth.Mode) {
 			for _, m := range nodes {
 				cfg := m.cfg
 				cfg.Tokens, cfg.Auth = file(m), mode
@@ -34,9 +34,9 @@ func TestTokensComeAndGoWithoutAStop(t *testing.T) {
 				t.Errorf("/cluster lacks %s: %s", words, got.body)
 			}
 		}
-		must(t, access.Add(file(a), token))
-		must(t, access.Add(file(b), token))
-		set(access.Observe)
+		must(t, auth.Add(file(a), token))
+		must(t, auth.Add(file(b), token))
+		set(auth.Observe)
 		b.put("k", "v")
 		says(`"address":"10.0.9.9","why":"no token","requests":1`)
 
@@ -72,17 +72,17 @@ func TestTokensComeAndGoWithoutAStop(t *testing.T) {
 				t.Errorf("%s or the log tells too much: %s", path, got)
 			}
 		}
-		set(access.Off)
+		set(auth.Off)
 		b.get("k", "v")
 	})
 }
 
 func TestTokensThatCannotBeReadStopTheStart(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
-		must(t, os.Symlink("gone", filepath.Join(p.disks, access.FileName)))
+		must(t, os.Symlink("gone", filepath.Join(p.disks, auth.FileName)))
 		for words, change := range map[string]func(*Config){
 			"tokens.yaml: no such file": func(c *Config) { c.Tokens = Config{Certs: p.disks}.WithDefaults().Tokens },
-			"--tokens FILE":             func(c *Config) { c.Auth = access.Require },
+			"--tokens FILE":             func(c *Config) { c.Auth = auth.Require },
 			"off, observe or require":   func(c *Config) { c.Auth = "on" },
 			"audit log":                 func(c *Config) { c.AuditLog = p.disks },
 		} {

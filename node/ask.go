@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/transport"
+	"cartwheel/internal/cluster/transport"
 )
 
 // errNoRing is the answer to what needs the ring before it is known.

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"cartwheel/internal/backup"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/props"
-	"cartwheel/internal/transfer"
+	"cartwheel/internal/data/backup"
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/repair/transfer"
 	"cartwheel/ring"
 	"cartwheel/storage"
 )

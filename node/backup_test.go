@@ -13,23 +13,23 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/backup"
-	"cartwheel/internal/backup/archive"
-	"cartwheel/internal/backup/job"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/backup"
+	"cartwheel/internal/data/backup/archive"
+	"cartwheel/internal/tools/backupjob"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )
 
-func (m *machine) backupJob() *job.Job {
-	return &job.Job{
+func (m *machine) backupJob() *backupjob.Job {
+	return &backupjob.Job{
 		HTTP: m.p.http, Endpoints: []string{m.Self().HTTP}, RetryFor: 10 * time.Second,
 		Note: func(text string) { m.p.t.Log(text) }, Listed: func(backup.Outcome, string) error { return nil },
 	}
 }
 
-func (m *machine) backUp(name, since string) (dir string, _ job.Progress) {
+func (m *machine) backUp(name, since string) (dir string, _ backupjob.Progress) {
 	m.p.t.Helper()
 	dir, j := filepath.Join(m.p.disks, name), m.backupJob()
 	if err := j.Backup(m.p.t.Context(), dir, since); err != nil {
@@ -118,7 +118,7 @@ func TestKeptBackupsRestore(t *testing.T) {
 	for _, name := range []string{"format1", "format1.cwb"} {
 		inPlace(t, func(t *testing.T, p *place) {
 			m := p.cluster(1)[0]
-			m.restoreFrom("../internal/backup/testdata/"+name, backup.Options{}, "restored:5")
+			m.restoreFrom("../internal/data/backup/testdata/"+name, backup.Options{}, "restored:5")
 			m.wantEachKind()
 		})
 	}

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/backup/job"
+	"cartwheel/internal/tools/backupjob"
 )
 
 // With two of five members down, a partial backup saves every key that a remaining member has, and
@@ -33,7 +33,7 @@ func TestPartialBackup(t *testing.T) {
 			}
 		}
 		var notes []string
-		newJob := func(partial bool) *job.Job {
+		newJob := func(partial bool) *backupjob.Job {
 			j := m.backupJob()
 			notes, j.Partial, j.Note = nil, partial, func(text string) { notes = append(notes, text) }
 			return j
@@ -46,7 +46,7 @@ func TestPartialBackup(t *testing.T) {
 		}
 		wantGaps := func(what string, err error) {
 			t.Helper()
-			partial, ok := errors.AsType[*job.PartialError](err)
+			partial, ok := errors.AsType[*backupjob.PartialError](err)
 			if !ok {
 				t.Fatalf("%s: %v", what, err)
 			}

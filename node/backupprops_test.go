@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/backup"
-	"cartwheel/internal/props"
+	"cartwheel/internal/data/backup"
+	"cartwheel/internal/data/props"
 )
 
 // Each write of the properties costs time in proportion to all buckets, so one write for each bucket would be quadratic.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/listing"
+	"cartwheel/internal/data/listing"
 	"cartwheel/vclock"
 )
 

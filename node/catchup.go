@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"cartwheel/gossip"
-	"cartwheel/internal/catchup"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/dataloss"
-	"cartwheel/internal/transport"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/data/catchup"
+	"cartwheel/internal/repair/dataloss"
 	"cartwheel/ring"
 )
 

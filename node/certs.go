@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cartwheel/internal/certs"
+	"cartwheel/internal/base/certs"
 )
 
 // openCerts reads the node's certificates, if it has any.

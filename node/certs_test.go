@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"cartwheel/internal/certs"
+	"cartwheel/internal/base/certs"
 )
 
 // The error for an expired certificate contains the current time. It must still be logged only once,

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"cartwheel/httpapi"
-	"cartwheel/internal/forecast"
-	"cartwheel/internal/membership"
+	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/cluster/plan"
 	"cartwheel/ring"
 	"cartwheel/storage"
 )
@@ -123,9 +123,9 @@ func (c *changes) Sizes() (object, partition float64) {
 }
 
 // room says how full this node's disk is.
-func (n *Node) room() forecast.Disk {
+func (n *Node) room() plan.Disk {
 	s := n.store.Stats()
-	d := forecast.Disk{Used: s.TableBytes, Room: -1}
+	d := plan.Disk{Used: s.TableBytes, Room: -1}
 	if s.FreeBytes >= 0 {
 		d.Room, d.Reserve = max(0, s.FreeBytes-s.FloorBytes), s.RecoveryBytes
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"cartwheel/internal/forecast"
+	"cartwheel/internal/cluster/plan"
 )
 
 // The objects are in no table yet, and the plan knows their size all the same.
@@ -20,7 +20,7 @@ func TestPlanSaysWhatMoves(t *testing.T) {
 			}
 		}
 		nodes = append(nodes, p.join("n2", 2, func(c *Config) { c.Staged = true }))
-		var plan forecast.Forecast
+		var plan plan.Forecast
 		p.await("the change", func() bool {
 			a, err := nodes[0].ask("POST", "/cluster/change", `{"join":["n2"]}`, "Content-Type", "application/json")
 			return err == nil && a.status == 202 && json.Unmarshal([]byte(a.body), &plan) == nil

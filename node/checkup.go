@@ -7,16 +7,16 @@ import (
 	"slices"
 	"time"
 
-	"cartwheel/internal/datadir"
-	"cartwheel/internal/transport"
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/base/datadir"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/monitor/health"
 	"cartwheel/ring"
 	"cartwheel/storage"
 )
 
 // Formats returns the newest formats that this program knows.
-func Formats() verdict.Formats {
-	return verdict.Formats{Protocol: transport.Protocol, Disk: datadir.Format, Ring: ring.NewestFormat}
+func Formats() health.Formats {
+	return health.Formats{Protocol: transport.Protocol, Disk: datadir.Format, Ring: ring.NewestFormat}
 }
 
 // checkup has the part of a node's report that takes time to find out.
@@ -83,15 +83,15 @@ func hostOf(addr string) string {
 func Patched() bool { return storage.Mended() }
 
 // build says which program this node runs.
-func (n *Node) build() *verdict.Build {
-	return &verdict.Build{Version: n.cfg.Version, Formats: Formats(), Corrected: Patched()}
+func (n *Node) build() *health.Build {
+	return &health.Build{Version: n.cfg.Version, Formats: Formats(), Corrected: Patched()}
 }
 
 // setup says how this node runs. It asks no other node and no disk.
-func (n *Node) setup() verdict.Setup {
+func (n *Node) setup() health.Setup {
 	exposed := func(addr string) bool { return hostOf(addr) != "localhost" && !net.ParseIP(hostOf(addr)).IsLoopback() }
 	ends := n.repair.reaper.Status()
-	s := verdict.Setup{
+	s := health.Setup{
 		Exposed: exposed(n.cfg.HTTP) || exposed(n.cfg.Peer), Unsynced: n.cfg.Durability == storage.OS,
 		Connections: int(n.listener.Open()), MaxConnections: n.cfg.maxConns(), ByMemory: n.cfg.maxConns() < clientConns(),
 		Damaged: n.repair.scrubber.Status().Found > 0 || n.store.Stats().Corrupt > 0, Expiring: ends.Expiring > 0, Uncounted: !ends.Counted,
@@ -103,6 +103,6 @@ func (n *Node) setup() verdict.Setup {
 }
 
 // uses says what the cluster uses of the things that the first version lacks.
-func (n *Node) uses(r *ring.Ring) verdict.Uses {
-	return verdict.Uses{RingFormat: r.Format(), TTL: n.props.table.Load().Set().HasTTL(), Reaped: n.repair.ledger.Latest() > 0}
+func (n *Node) uses(r *ring.Ring) health.Uses {
+	return health.Uses{RingFormat: r.Format(), TTL: n.props.table.Load().Set().HasTTL(), Reaped: n.repair.ledger.Latest() > 0}
 }

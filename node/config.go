@@ -11,14 +11,14 @@ import (
 	"cartwheel/antientropy"
 	"cartwheel/gossip"
 	"cartwheel/hintedhandoff"
-	"cartwheel/internal/access"
-	"cartwheel/internal/certs"
-	"cartwheel/internal/hostaddr"
-	"cartwheel/internal/httpserver"
-	"cartwheel/internal/pace"
-	"cartwheel/internal/replica"
-	"cartwheel/internal/tracing"
-	"cartwheel/internal/transport"
+	"cartwheel/internal/base/certs"
+	"cartwheel/internal/base/hostaddr"
+	"cartwheel/internal/base/tracing"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/data/replica"
+	"cartwheel/internal/repair/throttle"
+	"cartwheel/internal/server/auth"
+	"cartwheel/internal/server/httpserver"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -62,10 +62,10 @@ type Config struct {
 	HTTPCert  string     // file with a separate certificate for the HTTP port; none
 	HTTPKey   string     // file with the private key for HTTPCert
 
-	Tokens     string      // file; tokens.yaml in Certs if it is there
-	Auth       access.Mode // "require" with Tokens, else as "off"
-	AuditLog   string      // file; the node's log
-	ClientRate int         // requests per second of one client; any number
+	Tokens     string    // file; tokens.yaml in Certs if it is there
+	Auth       auth.Mode // "require" with Tokens, else as "off"
+	AuditLog   string    // file; the node's log
+	ClientRate int       // requests per second of one client; any number
 
 	Traces tracing.Config // off without a URL; its Node, Version and Logger are the node's
 
@@ -77,7 +77,7 @@ type Config struct {
 	Quorum  quorum.Config
 
 	// How the repair works: durations and bounds; everything else is the node's.
-	Pace        pace.Config
+	Pace        throttle.Config
 	AntiEntropy antientropy.Config
 	Handoff     hintedhandoff.Config
 	Breaker     replica.BreakerConfig
@@ -207,7 +207,7 @@ func (c Config) checkListen(flag, addr string) error {
 }
 
 // Protected reports whether c, whose defaults are filled in, keeps strangers out of both ports.
-func (c Config) Protected() bool { return c.TLS == certs.Require && c.Auth == access.Require }
+func (c Config) Protected() bool { return c.TLS == certs.Require && c.Auth == auth.Require }
 
 // stopWithin bounds each step of an orderly stop that waits for others.
 const stopWithin = 5 * time.Second

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"cartwheel/internal/datadir"
-	"cartwheel/internal/dataloss"
-	"cartwheel/internal/membership"
-	"cartwheel/internal/props"
+	"cartwheel/internal/base/datadir"
+	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/repair/dataloss"
 	"cartwheel/ring"
 	"cartwheel/storage"
 )

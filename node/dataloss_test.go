@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/backup"
-	"cartwheel/internal/dataloss"
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/data/backup"
+	"cartwheel/internal/monitor/health"
+	"cartwheel/internal/repair/dataloss"
 )
 
 // wantLoss checks that everything an operator looks at shows data loss with this text.
@@ -23,7 +23,7 @@ func (m *machine) wantLoss(text string) {
 	t := m.p.t
 	t.Helper()
 	v := (*status)(m.Node).Verdict(t.Context())
-	if !slices.ContainsFunc(v.Findings, func(f verdict.Finding) bool { return f.Kind == verdict.DataLoss }) || v.State != verdict.Trouble {
+	if !slices.ContainsFunc(v.Findings, func(f health.Finding) bool { return f.Kind == health.DataLoss }) || v.State != health.Trouble {
 		t.Errorf("the health of %s is %q: %s", m.cfg.Name, v.State, v.Text)
 	}
 	wantIn(t, m.want(http.StatusOK, "GET", "/cluster/data-loss", ""), text)

@@ -10,8 +10,8 @@ import (
 	"sync"
 
 	"cartwheel/antientropy"
-	"cartwheel/internal/datadir"
-	"cartwheel/internal/membership"
+	"cartwheel/internal/base/datadir"
+	"cartwheel/internal/cluster/membership"
 	"cartwheel/storage"
 )
 

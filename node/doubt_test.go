@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/datadir"
-	"cartwheel/internal/membership"
+	"cartwheel/internal/base/datadir"
+	"cartwheel/internal/cluster/membership"
 	"cartwheel/storage"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/pace"
+	"cartwheel/internal/repair/throttle"
 )
 
 // sleep-ok: every test here runs in a bubble, by inPlace.
@@ -34,7 +34,7 @@ func (d *driver) drops() {
 // A drop is called off, goes on, and loses its node. Through all that it spares what was written since it first began.
 func TestDropGoesOnAndSparesNewKeys(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(4, func(c *Config) { c.Pace = pace.Config{Floor: 60, Ceiling: 60} })
+		nodes := p.cluster(4, func(c *Config) { c.Pace = throttle.Config{Floor: 60, Ceiling: 60} })
 		const keys = 500
 		var lines strings.Builder
 		for i := range keys {

@@ -14,8 +14,8 @@ import (
 	"github.com/gorilla/mux"
 
 	"cartwheel/httpapi"
-	"cartwheel/internal/httpserver"
-	"cartwheel/internal/props"
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/server/httpserver"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"

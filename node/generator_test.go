@@ -22,7 +22,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/listing"
+	"cartwheel/internal/data/listing"
 )
 
 const (

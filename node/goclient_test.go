@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/memnet"
+	"cartwheel/internal/testkit/memnet"
 	"cartwheel/node"
 )
 

@@ -3,7 +3,7 @@ package node
 import (
 	"net"
 
-	"cartwheel/internal/httpserver"
+	"cartwheel/internal/server/httpserver"
 )
 
 // guard returns the names at which clients reach the node, for the check of requests from web pages.

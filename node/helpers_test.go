@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/memnet"
+	"cartwheel/internal/testkit/memnet"
 	"cartwheel/storage"
 )
 

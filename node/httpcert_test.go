@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/certs"
+	"cartwheel/internal/base/certs"
 )
 
 func TestPeerNamesWithDotsAndCapitals(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"cartwheel/httpapi"
-	"cartwheel/internal/certs"
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/base/certs"
+	"cartwheel/internal/monitor/health"
 )
 
 // offerTLS lets the clients' port follow the certificates and the mode.
@@ -66,12 +66,12 @@ func (n *Node) certifiedFor(host string) bool {
 const reportedAuthorities = 8
 
 // tlsReport returns what the node says of its certificates, nil if it has none.
-func (n *Node) tlsReport() *verdict.TLS {
+func (n *Node) tlsReport() *health.TLS {
 	if n.certs == nil {
 		return nil
 	}
 	own, authority := n.certs.Own()
-	t := &verdict.TLS{
+	t := &health.TLS{
 		Mode: string(n.certs.Mode()), Serial: certs.Serial(own), Expires: own.NotAfter, Issuer: own.Issuer.CommonName,
 		ValidFrom: own.NotBefore, AuthorityValidFrom: authority.From, AuthorityExpires: authority.Until, ReloadError: n.reloads.files.String(),
 	}
@@ -112,7 +112,7 @@ func (n *Node) tlsSamples() []httpapi.Sample {
 			Value: float64(n.listener.Plain())},
 		{Name: "http_handshakes_failed_total", Help: "Failed TLS handshakes with clients.", Value: float64(n.listener.Failed())},
 	}
-	var t verdict.TLS
+	var t health.TLS
 	if n.certs != nil {
 		t = *n.tlsReport()
 	}

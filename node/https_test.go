@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/access"
-	"cartwheel/internal/certs"
+	"cartwheel/internal/base/certs"
+	"cartwheel/internal/server/auth"
 )
 
 // A node passes all modes and several certificates without a restart, and tells of each.
@@ -129,13 +129,13 @@ func idlePlainConn(t *testing.T, p *place) net.Conn {
 func TestInsecureRule(t *testing.T) {
 	running := Config{Name: "a", DataDir: "d", HTTP: "10.0.0.1:1", Peer: "10.0.0.1:2", Certs: "c", Tokens: "t"}.WithDefaults()
 	for _, mode := range []certs.Mode{certs.Plain, certs.Prefer, certs.Require} {
-		for _, auth := range []access.Mode{access.Off, access.Observe, access.Require} {
+		for _, auth := range []auth.Mode{auth.Off, auth.Observe, auth.Require} {
 			c := running
 			c.TLS, c.Auth = mode, auth
 			atStart := c.Validate()
 			c.HTTP, c.Peer = "127.0.0.1:1", "127.0.0.1:2" // where the running node does not listen
 			_, atReload := running.reloaded(c)
-			if want := mode == certs.Require && auth == access.Require; (atStart == nil) != want || (atReload == nil) != want {
+			if want := mode == certs.Require && auth == auth.Require; (atStart == nil) != want || (atReload == nil) != want {
 				t.Errorf("tls %s, auth %s: at the start %v, at a reload %v", mode, auth, atStart, atReload)
 			}
 			c.Insecure = true

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"sync"
 
-	"cartwheel/internal/datadir"
-	"cartwheel/internal/membership"
+	"cartwheel/internal/base/datadir"
+	"cartwheel/internal/cluster/membership"
 	"cartwheel/ring"
 )
 

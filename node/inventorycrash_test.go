@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"testing"
 
-	"cartwheel/internal/datadir"
+	"cartwheel/internal/base/datadir"
 )
 
 // A start saves data-loss.json (Tracker.Started) before it saves store.json (inventory.start). If it

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"cartwheel/internal/membership"
+	"cartwheel/internal/cluster/membership"
 )
 
 // Run serves until ctx ends (then it returns nil after an orderly stop) or the node cannot

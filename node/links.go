@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/replica"
+	"cartwheel/internal/data/replica"
 	"cartwheel/quorum"
 )
 

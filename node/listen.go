@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"cartwheel/internal/hostaddr"
+	"cartwheel/internal/base/hostaddr"
 )
 
 // AwaitAddresses waits until the addresses to listen on belong to this machine, or until ctx ends. A machine that boots

@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"cartwheel/internal/memnet"
-	"cartwheel/internal/transport"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/testkit/memnet"
 )
 
 // lateNetwork has the address only after some seconds.

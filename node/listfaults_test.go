@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/listing"
-	"cartwheel/internal/memnet"
-	"cartwheel/internal/props"
+	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/testkit/memnet"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/listing"
+	"cartwheel/internal/data/listing"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )

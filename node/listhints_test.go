@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/backup"
-	"cartwheel/internal/backup/archive"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/listing"
+	"cartwheel/internal/data/backup"
+	"cartwheel/internal/data/backup/archive"
+	"cartwheel/internal/data/listing"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/listing"
-	"cartwheel/internal/props"
-	"cartwheel/internal/transport"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 	"cartwheel/storage"
 )

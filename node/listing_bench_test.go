@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/listing"
+	"cartwheel/internal/data/listing"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"cartwheel/internal/listing"
+	"cartwheel/internal/data/listing"
 )
 
 // list returns what a node lists, sorted, and calls after with the number of batches so far.

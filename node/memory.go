@@ -1,9 +1,9 @@
 package node
 
-import "cartwheel/internal/memory"
+import "cartwheel/internal/base/memlimit"
 
 // budgets returns what the parts may hold.
-func (c Config) budgets() memory.Budgets { return memory.Divide(c.Memory) }
+func (c Config) budgets() memlimit.Budgets { return memlimit.Divide(c.Memory) }
 
 // withBudgets returns c with its budgets in those sizes of its parts that are zero.
 func (c Config) withBudgets() Config {

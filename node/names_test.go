@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/hostaddr"
-	"cartwheel/internal/membership"
-	"cartwheel/internal/transport"
+	"cartwheel/internal/base/hostaddr"
+	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/cluster/transport"
 )
 
 // dns is a name server whose records a test can change.

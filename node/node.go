@@ -15,21 +15,21 @@ import (
 	"cartwheel/gossip"
 	"cartwheel/hintedhandoff"
 	"cartwheel/httpapi"
-	"cartwheel/internal/access"
-	"cartwheel/internal/catchup"
-	"cartwheel/internal/certs"
+	"cartwheel/internal/base/certs"
+	"cartwheel/internal/base/datadir"
+	"cartwheel/internal/base/tracing"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/datadir"
-	"cartwheel/internal/dataloss"
-	"cartwheel/internal/httpserver"
-	"cartwheel/internal/listing"
-	"cartwheel/internal/membership"
-	"cartwheel/internal/pace"
-	"cartwheel/internal/props"
-	"cartwheel/internal/replica"
-	"cartwheel/internal/tracing"
-	"cartwheel/internal/transfer"
-	"cartwheel/internal/transport"
+	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/data/catchup"
+	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/replica"
+	"cartwheel/internal/repair/dataloss"
+	"cartwheel/internal/repair/throttle"
+	"cartwheel/internal/repair/transfer"
+	"cartwheel/internal/server/auth"
+	"cartwheel/internal/server/httpserver"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -74,7 +74,7 @@ type Node struct {
 	listener *httpserver.Listener
 	http     *httpserver.Server
 	front    front
-	gate     *access.Gate
+	gate     *auth.Gate
 	api      *httpapi.API
 	coord    *quorum.Coordinator
 	local    *replica.Local
@@ -158,7 +158,7 @@ func (n *Node) openKeeper() (err error) {
 	if r.doubts, err = loadDoubts(n.inventory, n.log); err != nil {
 		return err
 	}
-	r.throttle = pace.New(n.cfg.Pace)
+	r.throttle = throttle.New(n.cfg.Pace)
 	r.throttle.AbandonIf(r.ledger.Outdated) // sifting waits for the objects that they hold
 	r.sender = transfer.NewSender(transfer.SenderConfig{Call: n.askMember, Version: n.ringVersion, Wait: r.throttle.Move})
 	n.copies = &copies{repair: r}

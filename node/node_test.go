@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/membership"
+	"cartwheel/internal/cluster/membership"
 )
 
 func TestOneNode(t *testing.T) {

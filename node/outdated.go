@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/reap"
-	"cartwheel/internal/replica"
-	"cartwheel/internal/transport"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/data/replica"
+	"cartwheel/internal/repair/reap"
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/membership"
-	"cartwheel/internal/props"
-	"cartwheel/internal/transport"
+	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 )
 

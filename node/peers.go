@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"cartwheel/httpapi"
-	"cartwheel/internal/certs"
-	"cartwheel/internal/membership"
-	"cartwheel/internal/transport"
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/base/certs"
+	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/monitor/health"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 )
@@ -133,12 +133,12 @@ func (n *Node) lastRefusal() string {
 }
 
 // peersReport is nil on a node that has nothing to do with TLS.
-func (n *Node) peersReport(view *quorum.View) *verdict.Peers {
+func (n *Node) peersReport(view *quorum.View) *health.Peers {
 	_, latest := n.transport.Refusals()
 	if n.certs == nil && len(latest) == 0 {
 		return nil
 	}
-	p, plain := &verdict.Peers{}, n.transport.PlainPeers()
+	p, plain := &health.Peers{}, n.transport.PlainPeers()
 	for _, m := range view.Ring.Members() {
 		if plain[m.UUID] || n.certs.Mode() == certs.Plain && m.UUID != n.self.UUID && !m.Dead {
 			p.Plain = append(p.Plain, m.Name)
@@ -146,7 +146,7 @@ func (n *Node) peersReport(view *quorum.View) *verdict.Peers {
 	}
 	slices.Sort(p.Plain)
 	for _, r := range latest {
-		p.Refusals = append(p.Refusals, verdict.Refusal{Peer: r.Peer, Reason: r.Reason, Why: r.Text, Last: r.Last})
+		p.Refusals = append(p.Refusals, health.Refusal{Peer: r.Peer, Reason: r.Reason, Why: r.Text, Last: r.Last})
 	}
 	return p
 }

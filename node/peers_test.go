@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/certs"
+	"cartwheel/internal/base/certs"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/membership"
-	"cartwheel/internal/transport"
+	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/cluster/transport"
 	"cartwheel/ring"
 )
 

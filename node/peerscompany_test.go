@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/backup"
-	"cartwheel/internal/certs"
+	"cartwheel/internal/base/certs"
+	"cartwheel/internal/data/backup"
 	"cartwheel/ring"
 )
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/certs"
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/base/certs"
+	"cartwheel/internal/monitor/health"
 )
 
 // A member that runs and is refused needs neither a start nor a look at the network.
@@ -33,11 +33,11 @@ func TestVerdictSaysWhyAMemberIsRefused(t *testing.T) {
 		give(nodes[1], old, 90*24*time.Hour)
 		give(nodes[2], next, 90*24*time.Hour) // before n1 knows that authority
 		time.Sleep(30 * time.Second)          // sleep-ok: in the bubble of inPlace
-		says(nodes[1], verdict.Link, "n1 rejects the connection with n3: ", "not in ca.crt")
+		says(nodes[1], health.Link, "n1 rejects the connection with n3: ", "not in ca.crt")
 
 		give(nodes[2], old, 5*time.Second)
 		time.Sleep(45 * time.Second) // sleep-ok: in the bubble of inPlace
-		says(nodes[0], verdict.Away, "n3 has been down", "rejects the connection with n3: ", "expired on 2000-01-01")
-		says(nodes[2], verdict.Away, "rejects the connection with n3: ", "expired on 2000-01-01")
+		says(nodes[0], health.Away, "n3 has been down", "rejects the connection with n3: ", "expired on 2000-01-01")
+		says(nodes[2], health.Away, "rejects the connection with n3: ", "expired on 2000-01-01")
 	})
 }

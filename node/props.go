@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"cartwheel/gossip"
-	"cartwheel/internal/catchup"
-	"cartwheel/internal/props"
+	"cartwheel/internal/data/catchup"
+	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 )
 

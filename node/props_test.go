@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/props"
-	"cartwheel/internal/transport"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 )
 

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"io/fs"
 
-	"cartwheel/internal/datadir"
-	"cartwheel/internal/dataloss"
-	"cartwheel/internal/reap"
+	"cartwheel/internal/base/datadir"
+	"cartwheel/internal/repair/dataloss"
+	"cartwheel/internal/repair/reap"
 	"cartwheel/ring"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/backup"
+	"cartwheel/internal/data/backup"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/backup"
-	"cartwheel/internal/membership"
+	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/data/backup"
 )
 
 // change posts a membership change.

@@ -10,22 +10,22 @@ import (
 	"cartwheel/hintedhandoff"
 	"cartwheel/httpapi"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/pace"
-	"cartwheel/internal/reap"
-	"cartwheel/internal/strays"
-	"cartwheel/internal/transfer"
+	"cartwheel/internal/repair/cleanup"
+	"cartwheel/internal/repair/reap"
+	"cartwheel/internal/repair/throttle"
+	"cartwheel/internal/repair/transfer"
 )
 
 // repair has the parts that bring copies to where they belong. No request waits for them. They know each other only
 // through the interfaces that they declare.
 type repair struct {
-	throttle *pace.Throttle
+	throttle *throttle.Throttle
 	sender   *transfer.Sender
 	receiver *transfer.Receiver
 	keeper   *antientropy.Keeper
 	scrubber *antientropy.Scrubber
 	handoff  *hintedhandoff.Handoff
-	strays   *strays.Handover
+	strays   *cleanup.Handover
 	doubts   *doubts
 	running  sync.WaitGroup
 

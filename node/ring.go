@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/membership"
-	"cartwheel/internal/transport"
+	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/cluster/transport"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/storage"

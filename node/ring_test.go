@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/membership"
+	"cartwheel/internal/cluster/membership"
 	"cartwheel/ring"
 )
 

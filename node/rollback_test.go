@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/dataloss"
-	"cartwheel/internal/transport"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/repair/dataloss"
 	"cartwheel/ring"
 	"cartwheel/storage"
 )

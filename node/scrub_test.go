@@ -55,7 +55,7 @@ func (m *machine) flipInTable(text string) {
 
 func TestScrubRepairsAFlippedBit(t *testing.T) {
 	if !storage.Mended() {
-		t.Skip("replacing a corrupt table needs the Badger patches (internal/mend); make test runs this test with them")
+		t.Skip("replacing a corrupt table needs the Badger patches (internal/devtools/badgerpatch); make test runs this test with them")
 	}
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(3)
@@ -89,7 +89,7 @@ func TestScrubRepairsAFlippedBit(t *testing.T) {
 // The compaction that replaces one corrupt table also replaces its neighbours, before the scrub reaches them.
 func TestScrubCountsEveryCorruptTable(t *testing.T) {
 	if !storage.Mended() {
-		t.Skip("replacing a corrupt table needs the Badger patches (internal/mend); make test runs this test with them")
+		t.Skip("replacing a corrupt table needs the Badger patches (internal/devtools/badgerpatch); make test runs this test with them")
 	}
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes, keys := p.cluster(3), keysOf("k", 3)
@@ -112,7 +112,7 @@ func TestScrubCountsEveryCorruptTable(t *testing.T) {
 // restores the corrupt key, and neither the scrub nor a restart then finds anything wrong.
 func TestCorruptOnlyCopyIsKeptAndRestored(t *testing.T) {
 	if !storage.Mended() {
-		t.Skip("finding a corrupt block needs the Badger patches (internal/mend); make test runs this test with them")
+		t.Skip("finding a corrupt block needs the Badger patches (internal/devtools/badgerpatch); make test runs this test with them")
 	}
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(3)

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/strays"
-	"cartwheel/internal/transport"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/repair/cleanup"
 	"cartwheel/ring"
 )
 
@@ -130,7 +130,7 @@ func (n *Node) serveQuestion(from string, kind cluster.Kind, payload []byte) ([]
 	case cluster.KindBehind:
 		return n.serveBehind(payload)
 	case cluster.KindHas:
-		return n.repair.giveAway(func() ([]byte, error) { return strays.Answer(n.cluster(), n.copies, payload) })
+		return n.repair.giveAway(func() ([]byte, error) { return cleanup.Answer(n.cluster(), n.copies, payload) })
 	case cluster.KindScrub, cluster.KindScrubNow:
 		return n.serveScrub(kind)
 	case cluster.KindOwners:

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"cartwheel/internal/backup/archive"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/data/backup/archive"
 	"cartwheel/vclock"
 )
 

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/httpserver"
+	"cartwheel/internal/server/httpserver"
 	"cartwheel/quorum"
 )
 

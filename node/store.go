@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"io/fs"
 
-	"cartwheel/internal/datadir"
-	"cartwheel/internal/dataloss"
-	"cartwheel/internal/membership"
+	"cartwheel/internal/base/datadir"
+	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/repair/dataloss"
 	"cartwheel/ring"
 	"cartwheel/storage"
 )

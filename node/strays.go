@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/strays"
+	"cartwheel/internal/repair/cleanup"
 	"cartwheel/storage"
 )
 
@@ -17,10 +17,10 @@ import (
 const readsPerMove = 16
 
 // newStrays makes the part that hands records which this node does not own to their owners.
-func (n *Node) newStrays() *strays.Handover {
-	return strays.New(strays.Config{
+func (n *Node) newStrays() *cleanup.Handover {
+	return cleanup.New(cleanup.Config{
 		View: n.cluster, Found: n.straysFound, Store: strayRecords{n.store, &n.repair.passed}, Grace: &n.repair.grace,
-		Agree: n.agree, Has: strays.Ask(n.askMember), Sender: n.repair.sender, Logger: n.log,
+		Agree: n.agree, Has: cleanup.Ask(n.askMember), Sender: n.repair.sender, Logger: n.log,
 		Read: func(ctx context.Context, records int) error {
 			return n.repair.throttle.Wait(ctx, (records+readsPerMove-1)/readsPerMove)
 		},
@@ -28,10 +28,10 @@ func (n *Node) newStrays() *strays.Handover {
 }
 
 // straysFound says which partitions have strays, as the trees count them.
-func (n *Node) straysFound() (found []strays.Found) {
+func (n *Node) straysFound() (found []cleanup.Found) {
 	list, _ := n.repair.keeper.Strays()
 	for _, s := range list {
-		found = append(found, strays.Found{Partition: s.Partition, Records: s.Keys, Sum: s.Sum})
+		found = append(found, cleanup.Found{Partition: s.Partition, Records: s.Keys, Sum: s.Sum})
 	}
 	return found
 }
@@ -42,9 +42,9 @@ type strayRecords struct {
 	passed *atomic.Uint64 // counts drops
 }
 
-func (s strayRecords) Scan(partition uint16, after string, visit func(strays.Record) bool) error {
+func (s strayRecords) Scan(partition uint16, after string, visit func(cleanup.Record) bool) error {
 	r := storage.Scan{Partition: partition, Visit: func(i storage.Item) bool {
-		return visit(strays.Record{Name: i.Key.Name, Object: i.Object, Err: i.Err})
+		return visit(cleanup.Record{Name: i.Key.Name, Object: i.Object, Err: i.Err})
 	}}
 	if after != "" {
 		r.After = storage.Key{Partition: partition, Name: after}

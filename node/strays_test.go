@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/pace"
-	"cartwheel/internal/props"
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/monitor/health"
+	"cartwheel/internal/repair/throttle"
 	"cartwheel/ring"
 )
 
@@ -131,7 +131,7 @@ func TestStraysOutliveARestart(t *testing.T) {
 // After an n_val has changed under a record, only a scan finds the stray. Until then nobody knows that nothing is left.
 func TestUncountedStraysAreNotWell(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
-		slow := func(c *Config) { c.Pace = pace.Config{Floor: 1, Ceiling: 1} }
+		slow := func(c *Config) { c.Pace = throttle.Config{Floor: 1, Ceiling: 1} }
 		nodes := p.owners(p.cluster(3, slow), "b", "k")
 		nodes[0].setProps(http.StatusNoContent, "other", `{"n_val":1}`)
 		p.awaitWhole(nodes)
@@ -149,7 +149,7 @@ func TestUncountedStraysAreNotWell(t *testing.T) {
 		p.await("the owner to have the key", func() bool {
 			v := (*status)(nodes[1].Node).Verdict(context.Background())
 			lacks := p.lacking(nodes[0], []string{"k"}) > 0
-			if lacks && v.State == verdict.Well {
+			if lacks && v.State == health.Well {
 				t.Fatalf("the owner lacks the key, and %s", v.Text)
 			}
 			return !lacks

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"cartwheel/internal/pace"
+	"cartwheel/internal/repair/throttle"
 	"cartwheel/quorum"
 )
 
@@ -12,7 +12,7 @@ import (
 // that is long.
 type timed struct {
 	*quorum.Coordinator
-	throttle *pace.Throttle
+	throttle *throttle.Throttle
 }
 
 func (t timed) Get(ctx context.Context, r quorum.GetRequest) (quorum.GetResult, error) {

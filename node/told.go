@@ -7,7 +7,7 @@ import (
 
 	"cartwheel/httpapi"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/history"
+	"cartwheel/internal/monitor/timeseries"
 )
 
 // Ask implements httpapi.Node. Members that seem to be away are not asked.
@@ -54,5 +54,5 @@ func (n *Node) usage() httpapi.Usage {
 
 // event keeps an event of a member for the page.
 func (n *Node) event(member, kind, text string) {
-	n.api.Note(history.Event{Time: time.Now().UnixMilli(), Node: member, Kind: kind, Text: text})
+	n.api.Note(timeseries.Event{Time: time.Now().UnixMilli(), Node: member, Kind: kind, Text: text})
 }

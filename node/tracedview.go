@@ -3,10 +3,10 @@ package node
 import (
 	"context"
 
+	"cartwheel/internal/base/tracing"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/replica"
-	"cartwheel/internal/tracing"
-	"cartwheel/internal/transport"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/data/replica"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )

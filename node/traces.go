@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 
+	"cartwheel/internal/base/tracing"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/replica"
-	"cartwheel/internal/tracing"
-	"cartwheel/internal/transport"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/data/replica"
 	"cartwheel/quorum"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/certs"
+	"cartwheel/internal/base/certs"
 )
 
 // BenchmarkHTTPS runs the requests of BenchmarkCluster without TLS, with TLS between the nodes, and with TLS for the clients

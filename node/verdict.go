@@ -11,8 +11,8 @@ import (
 
 	"cartwheel/httpapi"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/transport"
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/monitor/health"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -36,22 +36,22 @@ type reports struct {
 
 // answered is a member's answer, or that it gave none.
 type answered struct {
-	report *verdict.Report // nil without an answer, and from a member of an older version
+	report *health.Report // nil without an answer, and from a member of an older version
 	silent bool
 	older  bool          // it does not know the question
 	ahead  time.Duration // of its clock, see [verdict.Member]
 }
 
 // Verdict implements httpapi.Node.
-func (s *status) Verdict(ctx context.Context) verdict.Verdict {
+func (s *status) Verdict(ctx context.Context) health.Verdict {
 	n, st, now := (*Node)(s), s.Status(), time.Now()
-	c := verdict.Cluster{Now: now, Node: st.Name}
+	c := health.Cluster{Now: now, Node: st.Name}
 	if st.Fenced == "" { // a fenced store is a finding about this member, below
 		c.NotReady = st.NotReady
 	}
 	r := s.Ring()
 	if r == nil {
-		return verdict.Examine(c)
+		return health.Examine(c)
 	}
 	c.Changing, c.N, c.Uses = !st.Settled, r.N(), n.uses(r)
 	if changer := n.changer.Load(); changer != nil {
@@ -59,10 +59,10 @@ func (s *status) Verdict(ctx context.Context) verdict.Verdict {
 	}
 	said := n.reports.ask(ctx, st)
 	for _, i := range n.losses.Unacknowledged() {
-		c.DataLoss = append(c.DataLoss, verdict.Incident{Member: i.Name, Time: i.Time, What: i.String()})
+		c.DataLoss = append(c.DataLoss, health.Incident{Member: i.Name, Time: i.Time, What: i.String()})
 	}
 	for _, i := range n.losses.Open() {
-		c.Unrepaired = append(c.Unrepaired, verdict.Incident{Member: i.Name, Time: i.Time, What: i.Event()})
+		c.Unrepaired = append(c.Unrepaired, health.Incident{Member: i.Name, Time: i.Time, What: i.Event()})
 	}
 	replacedBy := map[string]string{}
 	for _, m := range r.Members() {
@@ -72,7 +72,7 @@ func (s *status) Verdict(ctx context.Context) verdict.Verdict {
 	}
 	for _, m := range r.Members() {
 		seen := n.watched.of(m.Name)
-		v := verdict.Member{Name: m.Name, Dead: m.Dead, Since: seen.since, Unseen: seen.unseen}
+		v := health.Member{Name: m.Name, Dead: m.Dead, Since: seen.since, Unseen: seen.unseen}
 		v.Joining, v.Leaving = m.Status == ring.StatusJoining, m.Status == ring.StatusLeaving || m.Status == ring.StatusLeft
 		v.ReplacedBy = replacedBy[m.UUID]
 		v.SameName = v.ReplacedBy != "" && m.Name == m.UUID
@@ -92,7 +92,7 @@ func (s *status) Verdict(ctx context.Context) verdict.Verdict {
 		}
 		c.Members = append(c.Members, v)
 	}
-	return verdict.Examine(c)
+	return health.Examine(c)
 }
 
 // ask returns the answers of the members that are alive, by uuid. own is how this node sees them.
@@ -137,7 +137,7 @@ func (a *reports) askOne(ctx context.Context, member string) answered {
 	if err != nil { // a member of an older version answers that it does not know the question
 		return answered{silent: unanswered(err), older: cluster.IsUnknownKind(err)}
 	}
-	var r verdict.Report
+	var r health.Report
 	if err := json.Unmarshal(payload, &r); err != nil {
 		return answered{}
 	}
@@ -168,7 +168,7 @@ func unanswered(err error) bool {
 }
 
 // report returns this node's own report. Members stand in it by name.
-func (n *Node) report(view *quorum.View) verdict.Report {
+func (n *Node) report(view *quorum.View) health.Report {
 	name := func(uuid string) string {
 		if i, ok := view.Ring.Index(uuid); ok {
 			return view.Ring.Members()[i].Name
@@ -176,7 +176,7 @@ func (n *Node) report(view *quorum.View) verdict.Report {
 		return uuid
 	}
 	repair, disk := n.Repair(), cmp.Or(n.disk.Load(), &space{free: -1})
-	v := verdict.Report{
+	v := health.Report{
 		Clock:     time.Now(),
 		FreeBytes: disk.free, FloorBytes: disk.floor, Unsure: len(repair.Unsure), Counting: repair.Rebuilding,
 		Strays: repair.Strays.Records, StraysWait: repair.Strays.Waiting,

@@ -3,8 +3,8 @@ package node
 import (
 	"cartwheel/gossip"
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/props"
-	"cartwheel/internal/replica"
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/replica"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 )

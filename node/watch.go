@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"cartwheel/internal/history"
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/monitor/health"
+	"cartwheel/internal/monitor/timeseries"
 )
 
 // condition is how this node sees another member.
@@ -131,7 +131,7 @@ func (n *Node) watch(ctx context.Context) {
 		now := time.Now()
 		n.links.probe(ctx, n.view.Load())
 		n.noteMembers(now)
-		if now.Sub(row) >= history.Every-100*time.Millisecond { // a tick may come a little early
+		if now.Sub(row) >= timeseries.Every-100*time.Millisecond { // a tick may come a little early
 			row = now
 			n.api.Sample(now)
 		}
@@ -154,7 +154,7 @@ func (n *Node) measure(ctx context.Context) {
 		n.disk.Store(&space{s.FreeBytes, s.FloorBytes})
 		n.keepBallast(s)
 		before := short
-		if short = verdict.ShortOfSpace(s.FreeBytes, s.FloorBytes); short && !before {
+		if short = health.ShortOfSpace(s.FreeBytes, s.FloorBytes); short && !before {
 			n.log.Warn("the disk is nearly full; free up space, or the node will become read-only", "free_bytes", s.FreeBytes,
 				"needed_bytes", s.FloorBytes)
 		}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/monitor/health"
 )
 
 func TestWatchedMember(t *testing.T) {
@@ -45,9 +45,9 @@ func TestWatchedMember(t *testing.T) {
 }
 
 // verdict asks a node how the cluster is.
-func (m *machine) verdict() (v verdict.Verdict) {
+func (m *machine) verdict() (v health.Verdict) {
 	m.p.t.Helper()
-	var page struct{ Verdict *verdict.Verdict }
+	var page struct{ Verdict *health.Verdict }
 	if err := json.Unmarshal([]byte(m.want(http.StatusOK, "GET", "/cluster", "").body), &page); err != nil || page.Verdict == nil {
 		m.p.t.Fatalf("%s: /cluster has no verdict: %v", m.cfg.Name, err)
 	}
@@ -55,7 +55,7 @@ func (m *machine) verdict() (v verdict.Verdict) {
 }
 
 // kinds are the kinds of the findings with the members that they are about.
-func kinds(v verdict.Verdict) string {
+func kinds(v health.Verdict) string {
 	var all []string
 	for _, f := range v.Findings {
 		all = append(all, strings.TrimSpace(f.Kind+" "+f.Member))
@@ -76,7 +76,7 @@ func TestVerdictOfCluster(t *testing.T) {
 		})
 		well := func() bool {
 			for _, n := range nodes {
-				if n.verdict().State != verdict.Well {
+				if n.verdict().State != health.Well {
 					return false
 				}
 			}
@@ -127,7 +127,7 @@ func TestVerdictOfCluster(t *testing.T) {
 func TestVerdictBesideAnotherNodeAtTheAddress(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(3)
-		p.await("all to be well", func() bool { return nodes[0].verdict().State == verdict.Well })
+		p.await("all to be well", func() bool { return nodes[0].verdict().State == health.Well })
 		p.net.Pause("10.0.0.3") // so that its farewell is not heard
 		nodes[2].transport.Close()
 		p.net.Resume("10.0.0.3")
@@ -135,7 +135,7 @@ func TestVerdictBesideAnotherNodeAtTheAddress(t *testing.T) {
 		p.join("n4", 3, func(c *Config) { c.Replace = "n3" })
 		for range 5 {
 			time.Sleep(reportsLast)
-			if v := nodes[0].verdict(); v.State != verdict.Trouble {
+			if v := nodes[0].verdict(); v.State != health.Trouble {
 				t.Fatalf("the verdict is %q", v.Text)
 			}
 		}

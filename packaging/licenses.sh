@@ -21,7 +21,7 @@ directories() {
 licenses() {
 	cat <<-'TEXT'
 		The cartwheel binary contains the following software. The source of each module is available from the Go module proxy:
-		run "go mod download MODULE@VERSION". Badger is modified by the patches in internal/mend of Cartwheel's source.
+		run "go mod download MODULE@VERSION". Badger is modified by the patches in internal/devtools/badgerpatch of Cartwheel's source.
 	TEXT
 	heading "Go $(go env GOVERSION)"
 	# Some distributions move this file out of GOROOT.

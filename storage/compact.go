@@ -9,7 +9,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// compactor is how the mended Badger takes wishes of the store (internal/mend). No method blocks.
+// compactor is how the mended Badger takes wishes of the store (internal/devtools/badgerpatch). No method blocks.
 type compactor interface {
 	// FlushSoon lets the next commit begin a new memtable.
 	FlushSoon()

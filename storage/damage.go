@@ -12,7 +12,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// Mended reports whether this program was built with the Badger patches (internal/mend).
+// Mended reports whether this program was built with the Badger patches (internal/devtools/badgerpatch).
 func Mended() bool {
 	_, ok := any((*badger.DB)(nil)).(interface{ Mended() })
 	return ok

@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 
 // becomeMended returns only if it fails.
 func becomeMended() error {
-	flag, err := exec.Command("go", "run", "../internal/mend").Output()
+	flag, err := exec.Command("go", "run", "../internal/devtools/badgerpatch").Output()
 	if err != nil {
 		return fmt.Errorf("mend: %w", err)
 	}

@@ -1,6 +1,6 @@
 package storage
 
-// This file tests those Badger patches (internal/mend) whose effect no test of the store shows. Most of the tests count
+// This file tests those Badger patches (internal/devtools/badgerpatch) whose effect no test of the store shows. Most of the tests count
 // allocations, so they must not run in parallel.
 
 import (

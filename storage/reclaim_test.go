@@ -99,7 +99,7 @@ func (c stock) shrinks(s *Store, full int64) {
 
 func TestSpaceComesBack(t *testing.T) {
 	if !Mended() {
-		t.Skip("this Badger makes no compactions on request (internal/mend)")
+		t.Skip("this Badger makes no compactions on request (internal/devtools/badgerpatch)")
 	}
 	for _, name := range []string{"level 0", "several levels", "chunks", "tombstones", "restart", "old reader", "no room"} {
 		t.Run(name, func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"cartwheel/storage/internal/disk"
 )
 
-// A table that is not in memory fetches its blocks by system calls (internal/mend). Blocks begin and end anywhere in a page.
+// A table that is not in memory fetches its blocks by system calls (internal/devtools/badgerpatch). Blocks begin and end anywhere in a page.
 func TestTablesAreReadFromTheDisk(t *testing.T) {
 	const records = 300
 	value := func(i int) string { return fmt.Sprint(i, strings.Repeat("v", i*i%9000)) }

@@ -11,7 +11,7 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 )
 
-// Gets pass over tables, and flushes leave versions out (internal/mend). Each open snapshot still shows what it showed first.
+// Gets pass over tables, and flushes leave versions out (internal/devtools/badgerpatch). Each open snapshot still shows what it showed first.
 func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openMarkerStore(t, small(t.TempDir()))

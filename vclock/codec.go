@@ -6,7 +6,7 @@ import (
 	"math"
 	"math/bits"
 
-	"cartwheel/internal/wire"
+	"cartwheel/internal/base/wire"
 )
 
 // formatObject is the first byte of an encoded object.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/backup"
-	"cartwheel/internal/backup/job"
+	"cartwheel/internal/data/backup"
+	"cartwheel/internal/tools/backupjob"
 
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
@@ -18,7 +18,7 @@ import (
 
 func newBackupCmd(remote *remote) *cobra.Command {
 	var (
-		j     job.Job
+		j     backupjob.Job
 		since string
 	)
 	cmd := &cobra.Command{
@@ -65,7 +65,7 @@ See docs/operate/backup.md.`,
 }
 
 func newRestoreCmd(remote *remote) *cobra.Command {
-	var j job.Job
+	var j backupjob.Job
 	cmd := &cobra.Command{
 		Use:   "restore DIR|FILE|-",
 		Short: "Merge a backup into a running cluster",
@@ -91,7 +91,7 @@ See docs/operate/backup.md.`,
 				_, err := fmt.Fprintln(out, printable(string(outcome)+" "+path))
 				return err
 			}
-			err := runBackupJob(cmd, remote, &j, func(p job.Progress) string { return restoredText(p, j.DryRun) }, func() error {
+			err := runBackupJob(cmd, remote, &j, func(p backupjob.Progress) string { return restoredText(p, j.DryRun) }, func() error {
 				if args[0] == "-" {
 					return firstFailure(j.RestoreStream(cmd.Context(), cmd.InOrStdin()), out.Flush())
 				}
@@ -117,13 +117,13 @@ See docs/operate/backup.md.`,
 // firstFailure chooses between the error of a job and that of its output. A partial backup is not
 // a failure, and must not hide one.
 func firstFailure(ofJob, ofOutput error) error {
-	if _, partial := errors.AsType[*job.PartialError](ofJob); partial {
+	if _, partial := errors.AsType[*backupjob.PartialError](ofJob); partial {
 		return cmp.Or(ofOutput, ofJob)
 	}
 	return cmp.Or(ofJob, ofOutput)
 }
 
-func addBackupFlags(cmd *cobra.Command, j *job.Job) {
+func addBackupFlags(cmd *cobra.Command, j *backupjob.Job) {
 	f := cmd.Flags()
 	f.StringVar(&j.Bucket, "bucket", "", "include only this bucket")
 	f.StringVar(&j.Type, "type", "", `bucket type of --bucket (default: the type "default")`)
@@ -131,7 +131,7 @@ func addBackupFlags(cmd *cobra.Command, j *job.Job) {
 }
 
 // runBackupJob runs a backup or restore, showing progress, and says how far it came.
-func runBackupJob(cmd *cobra.Command, remote *remote, j *job.Job, text func(job.Progress) string, run func() error) error {
+func runBackupJob(cmd *cobra.Command, remote *remote, j *backupjob.Job, text func(backupjob.Progress) string, run func() error) error {
 	switch {
 	case j.RetryFor < 0:
 		return usagef("--retry-for %v must not be negative", j.RetryFor)
@@ -156,10 +156,10 @@ func runBackupJob(cmd *cobra.Command, remote *remote, j *job.Job, text func(job.
 		j.HTTP.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
 	j.Note = func(text string) { warn(stderr, "%s", printable(text)) }
-	trouble := func(p job.Progress) string { return counts{Waiting: p.Waiting}.trouble() }
-	stop := follow(stderr, func(p job.Progress) { warn(stderr, "%s%s", text(p), trouble(p)) }, func() (func(job.Progress), func()) {
+	trouble := func(p backupjob.Progress) string { return counts{Waiting: p.Waiting}.trouble() }
+	stop := follow(stderr, func(p backupjob.Progress) { warn(stderr, "%s%s", text(p), trouble(p)) }, func() (func(backupjob.Progress), func()) {
 		bar := progressbar.NewOptions(100, progressbar.OptionSetWriter(stderr), progressbar.OptionSetWidth(20), progressbar.OptionClearOnFinish())
-		return func(p job.Progress) {
+		return func(p backupjob.Progress) {
 			if bar.Describe(fmt.Sprintf("%s%.*s", plural(p.Objects, "object"), len(waiting)+maxWaiting, trouble(p))); p.Total > 0 {
 				_ = bar.Set64(100 * p.Done / p.Total) // see progressBar
 			}
@@ -167,7 +167,7 @@ func runBackupJob(cmd *cobra.Command, remote *remote, j *job.Job, text func(job.
 	}, j.Progress)
 	err = run()
 	stop()
-	_, partial := errors.AsType[*job.PartialError](err)
+	_, partial := errors.AsType[*backupjob.PartialError](err)
 	if p, took := j.Progress(), time.Since(began).Round(10*time.Millisecond); err == nil {
 		warn(stderr, "%s, in %v", text(p), took)
 	} else if partial {
@@ -182,7 +182,7 @@ func runBackupJob(cmd *cobra.Command, remote *remote, j *job.Job, text func(job.
 	return err
 }
 
-func savedText(p job.Progress) string {
+func savedText(p backupjob.Progress) string {
 	s := fmt.Sprintf("saved %s, %.1f MiB, %d of %s", plural(p.Objects, "object"), float64(p.Bytes)/(1<<20), p.Done, plural(p.Total, "partition"))
 	if p.Reused > 0 {
 		s += fmt.Sprintf(" (%d reused)", p.Reused)
@@ -190,7 +190,7 @@ func savedText(p job.Progress) string {
 	return s
 }
 
-func restoredText(p job.Progress, dry bool) string {
+func restoredText(p backupjob.Progress, dry bool) string {
 	s := fmt.Sprintf("%s: %d restored", plural(p.Objects, "object"), p.Counts[backup.Restored])
 	for _, o := range []backup.Outcome{backup.Revived, backup.Unchanged, backup.Deleted, backup.Reaped, backup.Rewritten} {
 		if p.Counts[o] > 0 {

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"cartwheel/internal/backup/archive"
+	"cartwheel/internal/data/backup/archive"
 )
 
 // Scripts tell complete, failed and partial backups apart by the exit code.

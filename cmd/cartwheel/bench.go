@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"cartwheel/client"
-	"cartwheel/internal/bench"
-	reports "cartwheel/internal/bench/report"
-	results "cartwheel/internal/bench/result"
+	"cartwheel/internal/tools/bench"
+	reports "cartwheel/internal/tools/bench/report"
+	results "cartwheel/internal/tools/bench/result"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"

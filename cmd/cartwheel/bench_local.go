@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"cartwheel/internal/chaos/control"
-	"cartwheel/internal/local"
-	"cartwheel/internal/memory"
+	"cartwheel/internal/base/memlimit"
+	"cartwheel/internal/tools/chaos/control"
+	"cartwheel/internal/tools/devcluster"
 )
 
 const (
@@ -57,8 +57,8 @@ func runLocalBench(cmd *cobra.Command, o benchOptions) error {
 	dev := devOptions{partitions: 256, n: localReplicas, durability: "fsync", allowMult: true}
 	var logs lastLines
 	warn(cmd.ErrOrStderr(), "starting %s", plural(o.local, "local node"))
-	cluster, err := local.StartCluster(cmd.Context(), local.Config{
-		Program: program, Flags: append(sharedMemory(memory.Detect(), o.local), dev.serveFlags()...),
+	cluster, err := devcluster.StartCluster(cmd.Context(), devcluster.Config{
+		Program: program, Flags: append(sharedMemory(memlimit.Detect(), o.local), dev.serveFlags()...),
 		Nodes: o.local, Chaos: true, Latency: o.latency, Out: io.Discard, Logs: &logs,
 	})
 	if err != nil {

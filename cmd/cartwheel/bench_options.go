@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"cartwheel/internal/bench"
-	"cartwheel/internal/bench/workload"
-	"cartwheel/internal/chaos/control"
+	"cartwheel/internal/tools/bench"
+	"cartwheel/internal/tools/bench/workload"
+	"cartwheel/internal/tools/chaos/control"
 )
 
 // benchOptions are the flags of "bench".

@@ -17,9 +17,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"cartwheel/internal/bench"
-	results "cartwheel/internal/bench/result"
-	"cartwheel/internal/httpserver/servertest"
+	"cartwheel/internal/testkit/rawhttp"
+	"cartwheel/internal/tools/bench"
+	results "cartwheel/internal/tools/bench/result"
 )
 
 // startBenched serves a cluster of one node that takes all writes and finds everything, and makes
@@ -27,7 +27,7 @@ import (
 func startBenched(t *testing.T, status int) *atomic.Int64 {
 	t.Helper()
 	objects := &atomic.Int64{}
-	srv := httptest.NewServer(servertest.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		switch {
 		case r.URL.Path == "/cluster":

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"cartwheel/internal/bench"
-	reports "cartwheel/internal/bench/report"
+	"cartwheel/internal/tools/bench"
+	reports "cartwheel/internal/tools/bench/report"
 
 	"github.com/schollz/progressbar/v3"
 	"golang.org/x/term"

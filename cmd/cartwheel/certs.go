@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cartwheel/internal/access"
-	"cartwheel/internal/certs"
+	"cartwheel/internal/base/certs"
+	"cartwheel/internal/server/auth"
 )
 
 func newCertsCmd() *cobra.Command {
@@ -93,7 +93,7 @@ func parseCertsNode(first string, more ...string) certs.Node {
 
 // initWithAdmin is certs.Init with a new token named admin.
 func initWithAdmin(dir string, plan certs.Plan) (cluster string, err error) {
-	token, secret, err := access.NewToken("admin", access.Admin)
+	token, secret, err := auth.NewToken("admin", auth.Admin)
 	if err != nil {
 		return "", err
 	}
@@ -106,8 +106,8 @@ func initWithAdmin(dir string, plan certs.Plan) (cluster string, err error) {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(draft)) }()
-	file := filepath.Join(draft, access.FileName)
-	if err := access.Add(file, token); err != nil {
+	file := filepath.Join(draft, auth.FileName)
+	if err := auth.Add(file, token); err != nil {
 		return "", err
 	}
 	if plan.Tokens, err = os.ReadFile(file); err != nil {

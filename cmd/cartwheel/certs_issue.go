@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cartwheel/internal/certs"
+	"cartwheel/internal/base/certs"
 )
 
 func newCertsNodeCmd() *cobra.Command {

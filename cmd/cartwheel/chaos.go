@@ -18,13 +18,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"cartwheel/client"
-	"cartwheel/internal/chaos/control"
-	"cartwheel/internal/settings"
+	"cartwheel/internal/cli/config"
+	"cartwheel/internal/tools/chaos/control"
 )
 
 const (
 	// chaosVariable names the environment variable behind --chaos-url.
-	chaosVariable = settings.ChaosVariable
+	chaosVariable = config.ChaosVariable
 	// defaultChaosURL is that of "dev --chaos" with its default port.
 	defaultChaosURL = "http://127.0.0.1:8107"
 )

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"cartwheel/internal/chaos/control"
+	"cartwheel/internal/tools/chaos/control"
 )
 
 // chaosControlAt starts a control that answers every request so, and makes it the one that commands talk to. It returns

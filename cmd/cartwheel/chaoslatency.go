@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"cartwheel/internal/chaos/control"
+	"cartwheel/internal/tools/chaos/control"
 )
 
 // presetHelp describes the presets in the help of "dev" and "chaos latency".

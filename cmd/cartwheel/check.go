@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"cartwheel/internal/check"
+	"cartwheel/internal/tools/check"
 
 	"github.com/spf13/cobra"
 )

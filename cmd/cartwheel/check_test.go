@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/check"
-	"cartwheel/internal/httpserver/servertest"
+	"cartwheel/internal/testkit/rawhttp"
+	"cartwheel/internal/tools/check"
 )
 
 // checkedNode is a node in memory that keeps siblings, contexts, tags and metadata as check needs
@@ -45,7 +45,7 @@ func startChecked(t *testing.T) *checkedNode {
 	n := &checkedNode{keys: map[string][]checkedValue{}, props: map[string]string{}}
 	var urls []string
 	for range 2 {
-		srv := httptest.NewServer(servertest.AsNode(n.ServeHTTP))
+		srv := httptest.NewServer(rawhttp.AsNode(n.ServeHTTP))
 		t.Cleanup(srv.Close)
 		urls = append(urls, srv.URL)
 	}
@@ -202,7 +202,7 @@ func TestCheckFindsLoss(t *testing.T) {
 // In a store that takes nothing nothing is lost; that does not make it good.
 func TestCheckNeedsAcknowledgements(t *testing.T) {
 	n := startChecked(t)
-	srv := httptest.NewServer(servertest.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(r.URL.Path, "/keys/") {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return

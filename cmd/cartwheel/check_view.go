@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"cartwheel/internal/check"
+	"cartwheel/internal/tools/check"
 
 	"github.com/schollz/progressbar/v3"
 )

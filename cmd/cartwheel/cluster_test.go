@@ -15,7 +15,7 @@ import (
 	"sync"
 	"testing"
 
-	"cartwheel/internal/httpserver/servertest"
+	"cartwheel/internal/testkit/rawhttp"
 )
 
 // fakeCluster is a node in memory that keeps values as the interface describes: a write
@@ -50,7 +50,7 @@ const fakeReceipt = "replicas=2 primaries=2 fallbacks=0 durable=2 n=3 ring=17"
 func start(t *testing.T) *fakeCluster {
 	t.Helper()
 	f := &fakeCluster{objects: map[string]*fakeObject{}}
-	srv := httptest.NewServer(servertest.AsNode(f.ServeHTTP))
+	srv := httptest.NewServer(rawhttp.AsNode(f.ServeHTTP))
 	t.Cleanup(srv.Close)
 	t.Setenv(endpointVariable, srv.URL)
 	return f

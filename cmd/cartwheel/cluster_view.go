@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"cartwheel/client"
-	"cartwheel/internal/memory"
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/base/memlimit"
+	"cartwheel/internal/monitor/health"
 
 	"github.com/fatih/color"
 )
@@ -34,10 +34,10 @@ func (s clusterStatus) findings(p palette) string {
 			break
 		}
 		paint := p.warn
-		if f.State == string(verdict.Trouble) {
+		if f.State == string(health.Trouble) {
 			paint = p.bad
 		}
-		fmt.Fprintf(&b, "%s: %s\n", paint.Sprint(healthName(verdict.State(f.State))), printable(f.What+"; "+f.Do))
+		fmt.Fprintf(&b, "%s: %s\n", paint.Sprint(healthName(health.State(f.State))), printable(f.What+"; "+f.Do))
 	}
 	return b.String()
 }
@@ -64,7 +64,7 @@ func (s clusterStatus) render(p palette) string {
 	b.WriteString(renderTLS(s.Members, p))
 	renderRepair(&b, s.withoutReplaced(), printable(s.Node), p)
 	if s.MemoryLimit > 0 {
-		fmt.Fprintf(&b, "memory limit of %s: %s\n", printable(s.Node), memory.Format(s.MemoryLimit))
+		fmt.Fprintf(&b, "memory limit of %s: %s\n", printable(s.Node), memlimit.Format(s.MemoryLimit))
 	}
 	if s.Fenced != "" && s.Verdict == nil {
 		fmt.Fprintf(&b, "\n%s\n", p.bad.Sprintf("%s is read-only: %s", printable(s.Node), printable(s.Fenced)))
@@ -122,13 +122,13 @@ func plural[N int | int64 | uint64](n N, noun string) string {
 }
 
 // healthName returns the word that people see for a health state. JSON output keeps the released values.
-func healthName(state verdict.State) string {
+func healthName(state health.State) string {
 	switch state {
-	case verdict.Well:
+	case health.Well:
 		return "healthy"
-	case verdict.Mending:
+	case health.Mending:
 		return "repairing"
-	case verdict.Trouble:
+	case health.Trouble:
 		return "degraded"
 	}
 	return printable(string(state))
@@ -152,9 +152,9 @@ func (s clusterStatus) memberState(m client.Member) string {
 		for _, f := range s.Verdict.Findings {
 			switch {
 			case f.Member != m.Name:
-			case f.Kind == verdict.Away:
+			case f.Kind == health.Away:
 				return stateDown
-			case f.Kind == verdict.Silent:
+			case f.Kind == health.Silent:
 				return stateUnresponsive
 			}
 		}

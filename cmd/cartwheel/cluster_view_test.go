@@ -8,13 +8,13 @@ import (
 	"testing"
 
 	"cartwheel/client"
-	"cartwheel/internal/httpserver/servertest"
+	"cartwheel/internal/testkit/rawhttp"
 )
 
 // startAnswering serves one JSON text for a path.
 func startAnswering(t *testing.T, path, body string) {
 	t.Helper()
-	srv := httptest.NewServer(servertest.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		// The timeout and, after it, the type are not looked at.
 		got, _, _ := strings.Cut(r.RequestURI, "&timeout=")

@@ -3,34 +3,34 @@ package main
 import (
 	"strings"
 
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/monitor/health"
 )
 
 // compare judges the replicas' copies by each other.
-func compare(replicas []replicaState) []verdict.CopyState {
-	copies := make([]verdict.Copy, len(replicas))
+func compare(replicas []replicaState) []health.CopyState {
+	copies := make([]health.Copy, len(replicas))
 	for i, r := range replicas {
 		clock := make(map[string]uint64, len(r.Clock))
 		for _, c := range r.Clock {
 			clock[c.actor.String()] = c.Counter
 		}
-		copies[i] = verdict.Copy{Silent: r.Error != "", Missing: r.Missing, Digest: r.Digest, Clock: clock}
+		copies[i] = health.Copy{Silent: r.Error != "", Missing: r.Missing, Digest: r.Digest, Clock: clock}
 	}
-	return verdict.CompareCopies(copies)
+	return health.CompareCopies(copies)
 }
 
 // conclusion says the result in a sentence.
-func conclusion(p palette, replicas []replicaState, states []verdict.CopyState) string {
+func conclusion(p palette, replicas []replicaState, states []health.CopyState) string {
 	var off, silent []string
 	held := false
 	for i, v := range states {
 		switch v {
-		case verdict.CopySame:
+		case health.CopySame:
 			held = true
-		case verdict.CopyBehind, verdict.CopyDiffers, verdict.CopyMissing:
+		case health.CopyBehind, health.CopyDiffers, health.CopyMissing:
 			held = true
 			off = append(off, printable(replicas[i].Name))
-		case verdict.CopyUnknown:
+		case health.CopyUnknown:
 			silent = append(silent, printable(replicas[i].Name))
 		}
 	}

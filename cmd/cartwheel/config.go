@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cartwheel/internal/settings"
+	"cartwheel/internal/cli/config"
 )
 
 func newConfigCmd() *cobra.Command {
@@ -37,11 +37,11 @@ The exit code is 0 if the file is valid, 1 if it has errors, and 2 if it cannot 
 		Example: `  cartwheel config check /etc/cartwheel.yaml && systemctl restart cartwheel`,
 		Args:    arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			data, err := settings.ReadFile(args[0])
+			data, err := config.ReadFile(args[0])
 			if err != nil {
 				return usageError{err}
 			}
-			missing, idle, err := settings.Check(args[0], data)
+			missing, idle, err := config.Check(args[0], data)
 			for _, name := range idle {
 				warn(cmd.ErrOrStderr(), "warning: %s has no effect", name)
 			}
@@ -67,7 +67,7 @@ func newConfigExampleCmd() *cobra.Command {
   cartwheel serve --config cartwheel.yaml`,
 		Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, err := io.WriteString(cmd.OutOrStdout(), settings.Example())
+			_, err := io.WriteString(cmd.OutOrStdout(), config.Example())
 			return err
 		},
 	}

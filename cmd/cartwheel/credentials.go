@@ -13,9 +13,9 @@ import (
 	"sync"
 	"time"
 
-	"cartwheel/internal/certs"
-	"cartwheel/internal/settings"
-	"cartwheel/internal/smallfile"
+	"cartwheel/internal/base/certs"
+	"cartwheel/internal/base/smallfile"
+	"cartwheel/internal/cli/config"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -31,11 +31,11 @@ type credentials struct {
 }
 
 func (c *credentialFiles) addFlags(f *pflag.FlagSet) {
-	f.StringVar(&c.ca, "ca", "", "`file` with the cluster's CA certificate (environment: "+settings.CAVariable+")")
+	f.StringVar(&c.ca, "ca", "", "`file` with the cluster's CA certificate (environment: "+config.CAVariable+")")
 	f.StringVar(&c.token, "token-file", "",
-		"`file` with your token (environment: "+settings.TokenFileVariable+", or the token itself in "+settings.TokenVariable+")")
-	f.StringVar(&c.cert, "cert", "", "`file` with your client certificate (environment: "+settings.CertVariable+")")
-	f.StringVar(&c.key, "cert-key", "", "`file` with the private key for --cert (environment: "+settings.CertKeyVariable+")")
+		"`file` with your token (environment: "+config.TokenFileVariable+", or the token itself in "+config.TokenVariable+")")
+	f.StringVar(&c.cert, "cert", "", "`file` with your client certificate (environment: "+config.CertVariable+")")
+	f.StringVar(&c.key, "cert-key", "", "`file` with the private key for --cert (environment: "+config.CertKeyVariable+")")
 }
 
 // refuseForNodes keeps "serve --cert ..." from starting a node that only seems to be protected.
@@ -51,15 +51,15 @@ func (c credentialFiles) refuseForNodes(cmd *cobra.Command) error {
 func (c *credentialFiles) read() (found credentials, err error) {
 	variable := func(name string) string { return strings.TrimSpace(os.Getenv(name)) }
 	if c.token == "" {
-		found.token = variable(settings.TokenVariable)
+		found.token = variable(config.TokenVariable)
 	}
-	if file := cmp.Or(c.token, variable(settings.TokenFileVariable)); file != "" && found.token == "" {
+	if file := cmp.Or(c.token, variable(config.TokenFileVariable)); file != "" && found.token == "" {
 		if found.token, err = readToken(file); err != nil {
 			return credentials{}, err
 		}
 	}
-	found.tls, err = readTLS(cmp.Or(c.ca, variable(settings.CAVariable)),
-		cmp.Or(c.cert, variable(settings.CertVariable)), cmp.Or(c.key, variable(settings.CertKeyVariable)))
+	found.tls, err = readTLS(cmp.Or(c.ca, variable(config.CAVariable)),
+		cmp.Or(c.cert, variable(config.CertVariable)), cmp.Or(c.key, variable(config.CertKeyVariable)))
 	return found, err
 }
 
@@ -148,7 +148,7 @@ const maxCredentialBytes = 4 << 20
 // readCredential returns the ASCII characters of a file. Tokens and PEM have no others, so that undoes UTF-16 and
 // byte-order marks.
 func readCredential(what, file string) (text []byte, err error) {
-	if err := settings.CheckPath(what+" file", file); err != nil {
+	if err := config.CheckPath(what+" file", file); err != nil {
 		return nil, err
 	}
 	text, err = smallfile.Read(file, maxCredentialBytes)

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/certs"
-	"cartwheel/internal/settings"
+	"cartwheel/internal/base/certs"
+	"cartwheel/internal/cli/config"
 )
 
 func savedAs(t *testing.T, content string) string {
@@ -29,8 +29,8 @@ func savedAs(t *testing.T, content string) string {
 }
 
 func TestTokenAsPeopleSaveIt(t *testing.T) {
-	t.Setenv(settings.TokenFileVariable, savedAs(t, "third"))
-	t.Setenv(settings.TokenVariable, "second\r\n")
+	t.Setenv(config.TokenFileVariable, savedAs(t, "third"))
+	t.Setenv(config.TokenVariable, "second\r\n")
 	for _, text := range []string{"ab", " ab \r\n\r\n", "\ufeffab\n", "\xff\xfea\x00b\x00\r\x00\n\x00", "\xfe\xff\x00a\x00b"} {
 		if found, err := (&credentialFiles{token: savedAs(t, text)}).read(); err != nil || found.token != "ab" {
 			t.Errorf("%q gives %q, %v", text, found.token, err)

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"cartwheel/internal/httpserver/servertest"
+	"cartwheel/internal/testkit/rawhttp"
 )
 
 // The server acts like the last running node of three: it cannot read from a majority, which a delete with a request id
 // but without a context requires.
 func TestDeleteWithOneNodeLeft(t *testing.T) {
-	server := httptest.NewServer(servertest.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Path == "/buckets/weak/props":
 			_, _ = w.Write([]byte(`{"props":{"r":"quorum","rw":1}}`))

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/certs"
-	"cartwheel/internal/settings"
+	"cartwheel/internal/base/certs"
+	"cartwheel/internal/cli/config"
 )
 
 // describeTLS says why a handshake failed, and what to do. It returns false for other errors.
@@ -60,7 +60,7 @@ func ownFault(pair *tls.Certificate, asked *tls.CertificateRequestInfo, now time
 // certificateFault says whether the CA, the host names or the dates of a certificate are wrong, and what to do.
 func certificateFault(err error, now time.Time) (fault, advice string) {
 	if e, ok := errors.AsType[x509.UnknownAuthorityError](err); ok && e.Cert != nil {
-		return fmt.Sprintf("is signed by an unknown CA (%s)", e.Cert.Issuer), "pass this cluster's ca.crt with --ca or " + settings.CAVariable
+		return fmt.Sprintf("is signed by an unknown CA (%s)", e.Cert.Issuer), "pass this cluster's ca.crt with --ca or " + config.CAVariable
 	}
 	if e, ok := errors.AsType[x509.HostnameError](err); ok {
 		return fmt.Sprintf("is valid for [%s], but not for %s", strings.Join(certs.Hosts(e.Certificate), ", "), e.Host),
@@ -95,12 +95,12 @@ func describeDenied(e *client.StatusError, text string) (m errorMessage, ok bool
 	switch {
 	case errors.Is(e, client.ErrUnauthenticated):
 		m.problem = fmt.Sprintf("authentication failed at %s: %s", e.Endpoint, text)
-		m.advice = "pass a valid token with --token-file or " + settings.TokenVariable
+		m.advice = "pass a valid token with --token-file or " + config.TokenVariable
 	case errors.Is(e, client.ErrForbidden) && text != http.StatusText(e.Status):
 		m.problem = "permission denied: " + text
 	case errors.Is(e, client.ErrTLSRequired):
 		m.problem = e.Endpoint + " requires TLS"
-		m.advice = "use https:// in its address, and pass the cluster's ca.crt with --ca or " + settings.CAVariable
+		m.advice = "use https:// in its address, and pass the cluster's ca.crt with --ca or " + config.CAVariable
 	case errors.Is(e, client.ErrRateLimited):
 		m.problem = fmt.Sprintf("%s is rate limiting this client: %s", e.Endpoint, text)
 		m.advice = fmt.Sprintf("try again in %v", max(e.RetryAfter, time.Second))

@@ -8,16 +8,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cartwheel/internal/chaos/control"
-	"cartwheel/internal/local"
-	"cartwheel/internal/memory"
-	"cartwheel/internal/settings"
+	"cartwheel/internal/base/memlimit"
+	"cartwheel/internal/cli/config"
+	"cartwheel/internal/tools/chaos/control"
+	"cartwheel/internal/tools/devcluster"
 	"cartwheel/node"
 )
 
 // devOptions are the flags of "dev".
 type devOptions struct {
-	local.Config
+	devcluster.Config
 	partitions, n int
 	durability    string
 	allowMult     bool
@@ -57,9 +57,9 @@ With --latency, dev simulates network latency between the nodes.
 				return fmt.Errorf("locate the cartwheel binary: %w", err)
 			}
 			o.Flags, o.Restart, o.Export = o.serveFlags(), o.restart, exportLine
-			o.Flags = append(sharedMemory(memory.Detect(), o.Nodes), o.Flags...)
+			o.Flags = append(sharedMemory(memlimit.Detect(), o.Nodes), o.Flags...)
 			o.Out, o.Logs = cmd.OutOrStdout(), cmd.ErrOrStderr()
-			return local.Run(cmd.Context(), o.Config)
+			return devcluster.Run(cmd.Context(), o.Config)
 		},
 	}
 	cmd.AddCommand(newDevAddCmd(), newDevRemoveCmd(remote))
@@ -80,7 +80,7 @@ With --latency, dev simulates network latency between the nodes.
 // exportLine returns the line after which the commands of a shell get into a secure cluster.
 func exportLine(url, ca, token string) string {
 	return fmt.Sprintf("export %s=%s %s=%s %s=%s",
-		endpointVariable, url, settings.CAVariable, shellWord(ca), settings.TokenFileVariable, shellWord(token))
+		endpointVariable, url, config.CAVariable, shellWord(ca), config.TokenFileVariable, shellWord(token))
 }
 
 // check refuses values before any process is started with them.
@@ -117,7 +117,7 @@ func (o devOptions) restart(name string, command []string) string {
 		return "cartwheel chaos start " + name
 	}
 	if o.Latency != "" { // the other nodes would reject a node that was started by hand
-		return fmt.Sprintf("cartwheel chaos start %s --chaos-url http://127.0.0.1:%d", name, o.Port+local.ControlOffset)
+		return fmt.Sprintf("cartwheel chaos start %s --chaos-url http://127.0.0.1:%d", name, o.Port+devcluster.ControlOffset)
 	}
 	words := make([]string, len(command))
 	for i, arg := range command {

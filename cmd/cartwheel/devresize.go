@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"cartwheel/client"
-	"cartwheel/internal/chaos/control"
-	"cartwheel/internal/local"
+	"cartwheel/internal/tools/chaos/control"
+	"cartwheel/internal/tools/devcluster"
 )
 
 func newDevAddCmd() *cobra.Command {
@@ -79,10 +79,10 @@ func addDevPortFlag(cmd *cobra.Command, port *int) {
 // withDev calls do with the control of the "cartwheel dev" whose first node has that port. If --port was not given, the
 // environment can name the control, as for "cartwheel chaos".
 func withDev(cmd *cobra.Command, port int, do func(*control.Client) error) error {
-	if port < 1 || port+local.ControlOffset > 65535 {
+	if port < 1 || port+devcluster.ControlOffset > 65535 {
 		return usagef(`--port %d is out of range; use the port of the running "cartwheel dev"`, port)
 	}
-	url := "http://" + net.JoinHostPort("127.0.0.1", strconv.Itoa(port+local.ControlOffset))
+	url := "http://" + net.JoinHostPort("127.0.0.1", strconv.Itoa(port+devcluster.ControlOffset))
 	if !cmd.Flags().Changed("port") {
 		url = cmp.Or(os.Getenv(chaosVariable), url)
 	}
@@ -98,7 +98,7 @@ func withDev(cmd *cobra.Command, port int, do func(*control.Client) error) error
 	}
 	if errors.Is(err, control.ErrNoAnswer) || errors.Is(err, control.ErrOther) {
 		return fmt.Errorf(`"cartwheel dev" is not responding at %s (its --port plus %d); start it, or pass the --port that it was started with`,
-			at, local.ControlOffset)
+			at, devcluster.ControlOffset)
 	}
 	return err
 }

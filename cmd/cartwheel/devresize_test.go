@@ -10,15 +10,15 @@ import (
 	"strconv"
 	"testing"
 
-	"cartwheel/internal/chaos/control"
-	"cartwheel/internal/httpserver/servertest"
-	"cartwheel/internal/local"
+	"cartwheel/internal/testkit/rawhttp"
+	"cartwheel/internal/tools/chaos/control"
+	"cartwheel/internal/tools/devcluster"
 )
 
 // The cluster decides who leaves, and "dev" is told once that is decided.
 func TestDevResize(t *testing.T) {
 	var asked []string
-	srv := httptest.NewServer(servertest.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		w.Header().Set("Server", control.Server)
 		if r.Method == http.MethodPost {
@@ -35,7 +35,7 @@ func TestDevResize(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	at := "--port=" + strconv.Itoa(port-local.ControlOffset)
+	at := "--port=" + strconv.Itoa(port-devcluster.ControlOffset)
 	cartwheel(t, "", "dev", "add", at, "--weight", "2").expect(t, "add", exitDone, "n3  http://"+srv.Listener.Addr().String()+"  pid=7 joins the cluster\n")
 	cartwheel(t, "", "dev", "remove", at, "n3").expect(t, "remove", exitDone, "n3 is leaving the cluster\n")
 	cartwheel(t, "", "dev", "remove", at, "n2").expect(t, "remove a dead one", exitDone, "n2 is leaving the cluster\n")

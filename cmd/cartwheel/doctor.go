@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"cartwheel/client"
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/monitor/health"
 
 	"github.com/spf13/cobra"
 )
@@ -54,14 +54,14 @@ and 0 otherwise. A warning may describe a deliberate choice, so it does not affe
 
 // diagnosis is what "doctor" prints.
 type diagnosis struct {
-	State verdict.State     `json:"state"` // decides the exit code
-	Risks []verdict.Finding `json:"risks"` // the biggest first
+	State health.State     `json:"state"` // decides the exit code
+	Risks []health.Finding `json:"risks"` // the biggest first
 }
 
 func diagnose(view *client.Cluster) (diagnosis, error) {
 	var said struct {
-		Verdict verdict.Verdict
-		Risks   []verdict.Finding
+		Verdict health.Verdict
+		Risks   []health.Finding
 	}
 	if err := json.Unmarshal(view.Raw, &said); err != nil {
 		return diagnosis{}, fmt.Errorf("parse the node's response: %w", err)
@@ -69,9 +69,9 @@ func diagnose(view *client.Cluster) (diagnosis, error) {
 	if said.Risks == nil {
 		return diagnosis{}, fmt.Errorf("%s runs an older version that does not report risks; use --endpoint to connect to an upgraded node", printable(view.Node))
 	}
-	d := diagnosis{said.Verdict.State, verdict.Ranked(said.Verdict.Findings, said.Risks)}
-	if len(d.Risks) > 0 && d.Risks[0].State == verdict.Trouble {
-		d.State = verdict.Trouble
+	d := diagnosis{said.Verdict.State, health.Ranked(said.Verdict.Findings, said.Risks)}
+	if len(d.Risks) > 0 && d.Risks[0].State == health.Trouble {
+		d.State = health.Trouble
 	}
 	return d, nil
 }
@@ -86,7 +86,7 @@ func (d diagnosis) render(p palette) string {
 	var b strings.Builder
 	for i, r := range d.Risks {
 		paint := p.warn
-		if r.State == verdict.Trouble {
+		if r.State == health.Trouble {
 			paint = p.bad
 		}
 		state := paint.Sprint(healthName(r.State))

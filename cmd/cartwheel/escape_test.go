@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"cartwheel/client"
-	"cartwheel/internal/backup/archive"
-	"cartwheel/internal/httpserver/servertest"
+	"cartwheel/internal/data/backup/archive"
+	"cartwheel/internal/testkit/rawhttp"
 )
 
 const (
@@ -78,7 +78,7 @@ func TestCommandsEscapeTextButNotData(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	srv := httptest.NewServer(servertest.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/props") {
 			_, _ = io.WriteString(w, `{"props":{"note":"`+key+`"}}`)
 			return

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"cartwheel/client"
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/monitor/health"
 )
 
 // Names of packages go, and the same words in a sentence or a path stay.
@@ -32,9 +32,9 @@ func TestReleasedExitCodes(t *testing.T) {
 		want int
 	}{
 		{"success", nil, 0},
-		{"healthy", exitOf(verdict.Well), 0},
+		{"healthy", exitOf(health.Well), 0},
 		{"failure", errors.New("failed"), 1},
-		{"degraded", exitOf(verdict.Trouble), 1},
+		{"degraded", exitOf(health.Trouble), 1},
 		{"unreachable", client.ErrUnreachable, 1},
 		{"node not ready", &client.QuorumError{Message: "this node is not ready: starting"}, 1},
 		{"node not ready for a list", &client.ListError{Message: "this node is not ready: starting"}, 1},
@@ -45,7 +45,7 @@ func TestReleasedExitCodes(t *testing.T) {
 		{"siblings", codeError(exitSiblings), 4},
 		{"quorum", &client.QuorumError{Message: "R-value unsatisfied: 1/2"}, 5},
 		{"incomplete list", &client.ListError{Message: "too few nodes"}, 5},
-		{"repairing", exitOf(verdict.Mending), 6},
+		{"repairing", exitOf(health.Mending), 6},
 		{"partial backup", codeError(exitPartial), 7},
 	} {
 		if got := report(io.Discard, tc.err); got != tc.want {

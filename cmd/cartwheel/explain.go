@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"cartwheel/client"
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/monitor/health"
 
 	"github.com/spf13/cobra"
 )
@@ -142,16 +142,16 @@ func (e explanation) render(p palette) string {
 	return b.String()
 }
 
-func (r replicaState) row(p palette, state verdict.CopyState) []cell {
+func (r replicaState) row(p palette, state health.CopyState) []cell {
 	row := cells(r.Name, short(r.UUID), stateUp, string(state), dash(r.clockText()))
 	row[2].paint = p.good
 	if !r.Alive {
 		row[2] = cell{stateDown, p.bad}
 	}
 	switch state {
-	case verdict.CopyDiffers, verdict.CopyBehind, verdict.CopyMissing:
+	case health.CopyDiffers, health.CopyBehind, health.CopyMissing:
 		row[3].paint = p.bad
-	case verdict.CopyUnknown:
+	case health.CopyUnknown:
 		row[3].paint = p.warn
 	}
 	return row

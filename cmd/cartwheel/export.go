@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/bulk"
-	"cartwheel/internal/records"
+	"cartwheel/internal/tools/bulk"
+	"cartwheel/internal/tools/recordfile"
 
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
@@ -62,7 +62,7 @@ See docs/develop/import-export.md.`,
 func runExport(cmd *cobra.Command, e *bulk.Exporter) error {
 	stderr := cmd.ErrOrStderr()
 	out := bufio.NewWriterSize(unescaped(cmd.OutOrStdout()), 64<<10)
-	e.Out = records.NewWriter(out)
+	e.Out = recordfile.NewWriter(out)
 	stop := func() {}
 	if !isTerminal(cmd.OutOrStdout()) { // or it would stand among the lines
 		stop = follow(stderr, func(p bulk.Exported) { warn(stderr, "%s", exported(p)) }, func() (func(bulk.Exported), func()) {

@@ -11,14 +11,14 @@ import (
 	"sync"
 	"testing"
 
-	"cartwheel/internal/httpserver/servertest"
+	"cartwheel/internal/testkit/rawhttp"
 )
 
 // exportNode serves a bucket for reading: the value of a key is the key, unless answer says another line.
 func exportNode(t *testing.T, keys []string, props string, answer func(key string) string) {
 	t.Helper()
 	var mu sync.Mutex
-	srv := httptest.NewServer(servertest.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil { // the client is gone
 			return

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/bulk"
+	"cartwheel/internal/tools/bulk"
 
 	"github.com/spf13/cobra"
 )

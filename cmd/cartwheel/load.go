@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/backup/job"
-	"cartwheel/internal/bulk"
-	"cartwheel/internal/records"
+	"cartwheel/internal/tools/backupjob"
+	"cartwheel/internal/tools/bulk"
+	"cartwheel/internal/tools/recordfile"
 
 	"github.com/spf13/cobra"
 )
@@ -31,7 +31,7 @@ const (
 func newLoadCmd(remote *remote) *cobra.Command {
 	var (
 		target client.Key
-		form   records.Options
+		form   recordfile.Options
 		l      = bulk.Loader{Explain: sentence}
 	)
 	cmd := &cobra.Command{
@@ -95,7 +95,7 @@ See docs/develop/import-export.md.`,
 			if l.Replace && !cmd.Flags().Changed("clients") {
 				l.Clients = replaceClients
 			}
-			in, err := records.NewReader(file, form)
+			in, err := recordfile.NewReader(file, form)
 			if err != nil {
 				return fmt.Errorf("%s: %w", inputName(args[1]), err)
 			}
@@ -145,7 +145,7 @@ func openInput(cmd *cobra.Command, name string) (io.ReadCloser, int64, error) {
 
 // directoryError says why a directory cannot be loaded.
 func directoryError(name string) error {
-	if job.IsBackupDir(name) {
+	if backupjob.IsBackupDir(name) {
 		return fmt.Errorf(`%s is a Cartwheel backup; use "cartwheel restore" for backups`, name)
 	}
 	return fmt.Errorf("%s is a directory", name)
@@ -180,7 +180,7 @@ func inputName(file string) string {
 }
 
 // runLoad loads, showing progress, and prints the result.
-func runLoad(cmd *cobra.Command, l *bulk.Loader, in *records.Reader, name string, size int64) error {
+func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name string, size int64) error {
 	stderr := cmd.ErrOrStderr()
 	stop := showProgress(stderr, size, func() counts { return counts(l.Progress()) })
 	err := l.Run(cmd.Context(), in)
@@ -202,7 +202,7 @@ func runLoad(cmd *cobra.Command, l *bulk.Loader, in *records.Reader, name string
 	switch {
 	case cmd.Context().Err() != nil:
 		return fmt.Errorf("interrupted after %v", s.Last)
-	case err != nil && s.Last == records.Place{}:
+	case err != nil && s.Last == recordfile.Place{}:
 		return fmt.Errorf("%s: %w", name, err)
 	case err != nil:
 		return fmt.Errorf("%s, after %v: %w%s", name, s.Last, err, s.again())

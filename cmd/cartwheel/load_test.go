@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/records"
+	"cartwheel/internal/tools/recordfile"
 )
 
 func TestLoadStoresEveryLine(t *testing.T) {
@@ -87,7 +87,7 @@ func TestLoadNamesFailedLines(t *testing.T) {
 	in := `{"key":"a","value":"1"}
 {"key":"b","value":
 {"key":"refused","value":"1"}
-` + strings.Repeat("x", records.MaxRecordBytes+1) + `
+` + strings.Repeat("x", recordfile.MaxRecordBytes+1) + `
 {"key":"c","valeu":"1"}
 {"key":"d","value":"4"}
 `

@@ -12,7 +12,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"cartwheel/internal/timerslack"
+	"cartwheel/internal/base/timerslack"
 )
 
 func main() {

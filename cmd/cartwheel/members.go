@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"cartwheel/client"
-	"cartwheel/internal/forecast"
+	"cartwheel/internal/cluster/plan"
 
 	"github.com/spf13/cobra"
 )
@@ -87,7 +87,7 @@ func newLeaveCmd(remote *remote) *cobra.Command {
 		Long: `Decommission members that are still running. A leaving member serves requests until it has handed
 off all its data. Keep its process running until "cluster status" shows that no membership change is
 in progress.`,
-		Args: arguments(1, forecast.MostNodes),
+		Args: arguments(1, plan.MostNodes),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m.change.Leave = args
 			return m.run(cmd)
@@ -115,7 +115,7 @@ list all the lost members in one command. Make sure that they are really down an
 partitioned, or the cluster will split in two and can never be merged.
 
 See docs/operate/membership.md.`,
-		Args: arguments(1, forecast.MostNodes),
+		Args: arguments(1, plan.MostNodes),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m.change.Remove = args
 			return m.run(cmd)
@@ -204,7 +204,7 @@ func (m *membersChange) run(cmd *cobra.Command) error {
 		if err != nil {
 			return changeFailure(cmd, err)
 		}
-		var plan forecast.Forecast
+		var plan plan.Forecast
 		if err := json.Unmarshal(raw, &plan); err != nil {
 			return fmt.Errorf("parse the plan: %w", err)
 		}

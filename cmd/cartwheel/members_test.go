@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"cartwheel/client"
-	"cartwheel/internal/httpserver/servertest"
+	"cartwheel/internal/testkit/rawhttp"
 )
 
 const somePlan = `{"members":[{"name":"n1","weight":1,"before":16,"after":8,"fair":8,"out":8},{"name":"n4","zone":"b","weight":1,"after":8,"fair":8,"in":8}],
@@ -26,7 +26,7 @@ func startChanging(t *testing.T, status int, answer, change string) *[]string {
 func startPlanning(t *testing.T, plan string, status int, answer, change string) *[]string {
 	t.Helper()
 	asked := &[]string{}
-	srv := httptest.NewServer(servertest.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		w.Header().Set("Content-Type", "application/json")
 		switch {

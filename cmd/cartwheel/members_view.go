@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/forecast"
+	"cartwheel/internal/cluster/plan"
 
 	"github.com/spf13/cobra"
 )
@@ -166,7 +166,7 @@ func took(seconds float64) string {
 }
 
 // renderForecast shows what a change does. Members for which nothing changes are counted once there are many.
-func renderForecast(f forecast.Forecast, p palette) string {
+func renderForecast(f plan.Forecast, p palette) string {
 	head := []string{"NAME", "ZONE", "WEIGHT", "PARTITIONS", "AFTER", "RECEIVES", "DROPS"}
 	if worthSizes(f) {
 		head = append(head, "RECEIVES MIB", "DROPS MIB", "PEAK MIB")
@@ -223,7 +223,7 @@ func renderForecast(f forecast.Forecast, p palette) string {
 const manyMembers = 30
 
 // balance says how far the members are from the shares that their weights give them.
-func balance(f forecast.Forecast) string {
+func balance(f plan.Forecast) string {
 	least, most := 0.0, 0.0
 	for _, m := range f.Members {
 		if m.Weight > 0 && m.Fair > 0 {
@@ -237,7 +237,7 @@ func balance(f forecast.Forecast) string {
 	return fmt.Sprintf("balance: each member is at most %.1f%% below or %.1f%% above the ideal share for its weight\n", math.Abs(least), most)
 }
 
-func movement(f forecast.Forecast) string {
+func movement(f plan.Forecast) string {
 	if f.Copies == 0 {
 		return "no data needs to be transferred\n"
 	}
@@ -256,4 +256,4 @@ func movement(f forecast.Forecast) string {
 }
 
 // worthSizes reports whether a plan moves enough to say it in MiB. With less, each size would be 0.
-func worthSizes(f forecast.Forecast) bool { return f.Bytes >= 1<<20 }
+func worthSizes(f plan.Forecast) bool { return f.Bytes >= 1<<20 }

@@ -6,22 +6,22 @@ import (
 	"os"
 	"strconv"
 
-	"cartwheel/internal/memory"
-	"cartwheel/internal/settings"
+	"cartwheel/internal/base/memlimit"
+	"cartwheel/internal/cli/config"
 )
 
 // fitMemory returns the memory of a node that was given so much, or 0 for nothing.
-func fitMemory(given int64, m memory.Machine, log *slog.Logger) int64 {
+func fitMemory(given int64, m memlimit.Machine, log *slog.Logger) int64 {
 	total := cmp.Or(given, m.Default())
 	if whole := m.Whole(); whole > 0 && total > whole {
-		log.Warn("--memory exceeds the memory of this machine or container; using the available memory as the limit", "given", memory.Format(total), "available", memory.Format(whole))
+		log.Warn("--memory exceeds the memory of this machine or container; using the available memory as the limit", "given", memlimit.Format(total), "available", memlimit.Format(whole))
 		total = whole
 	}
 	switch {
 	case total == 0:
 		log.Warn("cannot detect how much memory this machine has; set --memory")
-	case total < memory.Safe:
-		log.Warn("the memory limit is low, so the node may exceed it under heavy load", "memory", memory.Format(total), "safe", memory.Format(memory.Safe))
+	case total < memlimit.Safe:
+		log.Warn("the memory limit is low, so the node may exceed it under heavy load", "memory", memlimit.Format(total), "safe", memlimit.Format(memlimit.Safe))
 	}
 	return total
 }
@@ -31,13 +31,13 @@ func limitHeap(total int64) (stop func()) {
 	if total == 0 || os.Getenv("GOMEMLIMIT") != "" {
 		return func() {}
 	}
-	return memory.LimitHeap(memory.Divide(total).Heap)
+	return memlimit.LimitHeap(memlimit.Divide(total).Heap)
 }
 
 // sharedMemory returns the flags by which the nodes of "dev" share what one node would take, unless the environment says more.
-func sharedMemory(m memory.Machine, nodes int) []string {
-	if m.Default() == 0 || os.Getenv(settings.Prefix+"MEMORY") != "" {
+func sharedMemory(m memlimit.Machine, nodes int) []string {
+	if m.Default() == 0 || os.Getenv(config.Prefix+"MEMORY") != "" {
 		return nil
 	}
-	return []string{"--memory", strconv.FormatInt(max(memory.Least, m.Default()/int64(nodes))>>20, 10) + "MiB"}
+	return []string{"--memory", strconv.FormatInt(max(memlimit.Least, m.Default()/int64(nodes))>>20, 10) + "MiB"}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"cartwheel/internal/settings"
+	"cartwheel/internal/cli/config"
 )
 
 // checkPaths applies [settings.CheckPath] to every flag and argument that the command's help calls a file, directory or
@@ -20,12 +20,12 @@ func checkPaths(cmd *cobra.Command, args []string) error {
 	var errs []error
 	cmd.Flags().Visit(func(flag *pflag.Flag) {
 		if name, _ := pflag.UnquoteUsage(flag); isPath(name) && cmd.Root().PersistentFlags().Lookup(flag.Name) == nil {
-			errs = append(errs, settings.CheckPath("--"+flag.Name, flag.Value.String()))
+			errs = append(errs, config.CheckPath("--"+flag.Name, flag.Value.String()))
 		}
 	})
 	for i, name := range argumentNames(cmd) {
 		if i < len(args) && isPath(name) {
-			errs = append(errs, settings.CheckPath("argument", args[i]))
+			errs = append(errs, config.CheckPath("argument", args[i]))
 		}
 	}
 	return errors.Join(errs...)

@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/monitor/health"
 )
 
 // peers says which members still talk to each other without TLS, and who was refused lately.
 func (s clusterStatus) peers(p palette) string {
 	var view struct {
-		Verdict struct{ Peers map[string]verdict.Peers }
+		Verdict struct{ Peers map[string]health.Peers }
 	}
 	if json.Unmarshal(s.Raw, &view) != nil || len(view.Verdict.Peers) == 0 {
 		return ""

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"cartwheel/internal/bulk"
+	"cartwheel/internal/tools/bulk"
 
 	"github.com/schollz/progressbar/v3"
 )

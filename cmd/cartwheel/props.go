@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"cartwheel/client"
-	"cartwheel/internal/settings"
+	"cartwheel/internal/cli/config"
 
 	"github.com/spf13/cobra"
 )
@@ -39,7 +39,7 @@ See docs/reference/bucket-properties.md.`,
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			bucket.Name = args[0]
-			change, err := settings.ParseAssignments(args[1:])
+			change, err := config.ParseAssignments(args[1:])
 			if err != nil {
 				return usageError{err}
 			}
@@ -55,7 +55,7 @@ See docs/reference/bucket-properties.md.`,
 					return err
 				}
 				// A property that the bucket does not have would be stored without an effect.
-				if unknown := settings.UnknownProperties(change, now); len(unknown) > 0 {
+				if unknown := config.UnknownProperties(change, now); len(unknown) > 0 {
 					return usagef("unknown property %s; %s", printable(unknown[0]), suggestProperty(unknown[0], now))
 				}
 				if len(change) > 0 {
@@ -109,5 +109,5 @@ func suggestProperty(name string, known map[string]any) string {
 			return fmt.Sprintf("did you mean %s?", candidate)
 		}
 	}
-	return settings.MeantProperty(name, known)
+	return config.MeantProperty(name, known)
 }

@@ -8,13 +8,13 @@ import (
 	"strings"
 	"testing"
 
-	"cartwheel/internal/httpserver/servertest"
+	"cartwheel/internal/testkit/rawhttp"
 )
 
 // propsServer answers for the properties of any bucket or type, and keeps what it was last sent.
 func propsServer(t *testing.T) (last *string) {
 	last = new(string)
-	srv := httptest.NewServer(servertest.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		switch {
 		case r.URL.Path == "/types":

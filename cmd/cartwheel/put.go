@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"cartwheel/client"
-	"cartwheel/internal/props"
+	"cartwheel/internal/data/props"
 
 	"github.com/spf13/cobra"
 )

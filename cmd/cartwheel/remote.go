@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/access"
+	"cartwheel/internal/server/auth"
 )
 
 // remote is the cluster that the global flags name.
@@ -25,7 +25,7 @@ func (r *remote) at(endpoints []string) *remote {
 func (r *remote) config() (client.Config, error) {
 	found, err := r.credentials()
 	if err != nil {
-		return client.Config{}, usagef("%s", access.Redact(err.Error())) // a token may stand in place of its file's name
+		return client.Config{}, usagef("%s", auth.Redact(err.Error())) // a token may stand in place of its file's name
 	}
 	cfg, scheme := client.Config{TLS: found.tls, Token: found.token}, "http://"
 	if found.tls != nil {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 
-	"cartwheel/internal/forecast"
+	"cartwheel/internal/cluster/plan"
 
 	"github.com/spf13/cobra"
 )
@@ -23,7 +23,7 @@ func newRingCmd() *cobra.Command {
 
 func newSimulateCmd() *cobra.Command {
 	var (
-		s      forecast.Simulation
+		s      plan.Simulation
 		asJSON bool
 		svg    string
 	)

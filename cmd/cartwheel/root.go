@@ -9,8 +9,8 @@ import (
 	"sync"
 
 	"cartwheel/client"
-	"cartwheel/internal/access"
-	"cartwheel/internal/settings"
+	"cartwheel/internal/cli/config"
+	"cartwheel/internal/server/auth"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -18,7 +18,7 @@ import (
 )
 
 // endpointVariable names the environment variable behind --endpoint.
-const endpointVariable = settings.EndpointVariable
+const endpointVariable = config.EndpointVariable
 
 // newRootCmd builds the command line. Every command comes from a constructor of its own;
 // those that talk to a running cluster get remote, which is filled in when the flags are read.
@@ -145,7 +145,7 @@ var nodetoolCommands = map[string]string{
 // unknownCommand returns a usage error that suggests similar subcommands of parent.
 func unknownCommand(parent *cobra.Command, name string) error {
 	parent.SuggestionsMinimumDistance = 2
-	problem := fmt.Sprintf("unknown command %q for %q", access.Redact(name), parent.CommandPath()) // name may be a pasted token
+	problem := fmt.Sprintf("unknown command %q for %q", auth.Redact(name), parent.CommandPath()) // name may be a pasted token
 	if advice, ok := nodetoolCommands[name]; ok {
 		return usagef("%s; %s", problem, advice)
 	}
@@ -172,7 +172,7 @@ func flagError(cmd *cobra.Command, err error) error {
 		}
 		near := name // as for -r, which is the long flag --r
 		if cmd.Flags().Lookup(name) == nil {
-			near = settings.Nearest(cmd.Flags(), name)
+			near = config.Nearest(cmd.Flags(), name)
 		}
 		if near != "" {
 			return usagef("%s; did you mean --%s? See %q", flagSentence(err), near, cmd.CommandPath()+" --help")

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cartwheel/internal/chaos"
-	"cartwheel/internal/memory"
-	"cartwheel/internal/settings"
+	"cartwheel/internal/base/memlimit"
+	"cartwheel/internal/cli/config"
+	"cartwheel/internal/tools/chaos"
 	"cartwheel/node"
 )
 
@@ -21,7 +21,7 @@ func newServeCmd() *cobra.Command {
 		Short: "Run a node",
 		Long: `Run a node until it receives SIGINT or SIGTERM.
 
-Every flag can also be set in the environment (for example, --log-level as ` + settings.Prefix + `LOG_LEVEL)
+Every flag can also be set in the environment (for example, --log-level as ` + config.Prefix + `LOG_LEVEL)
 or in the YAML file given with --config. Flags override the environment, and the environment
 overrides the file. "cartwheel config example" prints an example file.
 
@@ -31,10 +31,10 @@ all of them are up. A node that is already a member rejoins its cluster automati
 See docs/operate/deploy.md and docs/reference/configuration.md.`,
 		Args: arguments(0, 0),
 	}
-	settings.AddFlags(cmd.Flags())
+	config.AddFlags(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		again := settings.Again(cmd.Flags(), os.Environ())
-		cfg, err := settings.Read(cmd.Flags(), os.Environ(), cmd.ErrOrStderr())
+		again := config.Again(cmd.Flags(), os.Environ())
+		cfg, err := config.Read(cmd.Flags(), os.Environ(), cmd.ErrOrStderr())
 		if err != nil {
 			return usageError{err}
 		}
@@ -58,7 +58,7 @@ See docs/operate/deploy.md and docs/reference/configuration.md.`,
 			defer switches.Close()
 			cfg.Network = switches.Network()
 		}
-		cfg.Memory = fitMemory(cfg.Memory, memory.Detect(), cfg.Logger)
+		cfg.Memory = fitMemory(cfg.Memory, memlimit.Detect(), cfg.Logger)
 		defer limitHeap(cfg.Memory)()
 		var running atomic.Pointer[node.Node]
 		defer outliveTerminal(cfg.Logger, func() {
@@ -77,7 +77,7 @@ See docs/operate/deploy.md and docs/reference/configuration.md.`,
 		self := n.Self()
 		data, _ := filepath.Abs(cfg.DataDir) // node.New has already resolved it
 		cfg.Logger.Info("node is starting", "name", self.Name, "uuid", self.UUID, "http", self.HTTP, "peer", self.Peer,
-			"durability", cfg.Durability.String(), "version", version, "memory", memory.Format(cfg.Memory), "data", data)
+			"durability", cfg.Durability.String(), "version", version, "memory", memlimit.Format(cfg.Memory), "data", data)
 		if cfg.Insecure && !cfg.WithDefaults().Protected() {
 			cfg.Logger.Warn("running with --insecure: anyone who can reach this node's ports can read and write all data")
 		}

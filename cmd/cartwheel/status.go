@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/monitor/health"
 
 	"github.com/spf13/cobra"
 )
@@ -95,13 +95,13 @@ func (o statusOutput) print(w io.Writer, p palette, s clusterStatus) error {
 }
 
 // exit returns the error that ends "status --check".
-func (s clusterStatus) exit() error { return exitOf(verdict.State(s.Verdict.State)) }
+func (s clusterStatus) exit() error { return exitOf(health.State(s.Verdict.State)) }
 
-func exitOf(state verdict.State) error {
+func exitOf(state health.State) error {
 	switch state {
-	case verdict.Well:
+	case health.Well:
 		return nil
-	case verdict.Mending:
+	case health.Mending:
 		return codeError(exitMending)
 	}
 	return codeError(exitFailed)

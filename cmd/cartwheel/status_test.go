@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/httpserver/servertest"
+	"cartwheel/internal/testkit/rawhttp"
 )
 
 const (
@@ -66,7 +66,7 @@ func TestStatusOfManyFindings(t *testing.T) {
 func TestStatusWatch(t *testing.T) {
 	var asked atomic.Int32
 	answers := []string{troubleStatus, troubleStatus, mendingStatus, wellStatus}
-	srv := httptest.NewServer(servertest.AsNode(func(w http.ResponseWriter, r *http.Request) {
+	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/ping" { // a client asks when an answer is late
 			return
 		}
@@ -112,7 +112,7 @@ func interruptAtOutput(t *testing.T, args ...string) result {
 // A node that takes connections and says nothing holds nobody up for long, also if it is the only one that is known.
 func TestSilentNode(t *testing.T) {
 	end := make(chan struct{})
-	silent := httptest.NewServer(servertest.AsNode(func(http.ResponseWriter, *http.Request) { <-end }))
+	silent := httptest.NewServer(rawhttp.AsNode(func(http.ResponseWriter, *http.Request) { <-end }))
 	t.Cleanup(silent.Close)
 	t.Cleanup(func() { close(end) })
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // without giving up it takes 68 s

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"cartwheel/client"
-	"cartwheel/internal/certs"
+	"cartwheel/internal/base/certs"
 )
 
 // renderTLS says what the members enforce, when a certificate ends, and which clients still come without TLS.

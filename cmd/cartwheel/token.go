@@ -7,8 +7,8 @@ import (
 	"os"
 	"strings"
 
-	"cartwheel/internal/access"
-	"cartwheel/internal/settings"
+	"cartwheel/internal/cli/config"
+	"cartwheel/internal/server/auth"
 
 	"github.com/spf13/cobra"
 )
@@ -42,9 +42,9 @@ func (f *tokensFile) path() string { return cmp.Or(f.flag, os.Getenv("CARTWHEEL_
 
 func (f *tokensFile) named(*cobra.Command, []string) error {
 	if f.path() == "" {
-		return usagef("specify the tokens file with --tokens FILE, such as the %s in a node's certificate directory", access.FileName)
+		return usagef("specify the tokens file with --tokens FILE, such as the %s in a node's certificate directory", auth.FileName)
 	}
-	if err := settings.CheckPath("tokens file", f.path()); err != nil {
+	if err := config.CheckPath("tokens file", f.path()); err != nil {
 		return usageError{err}
 	}
 	return nil
@@ -61,18 +61,18 @@ func newTokenAddCmd(file *tokensFile) *cobra.Command {
 		Args:    arguments(1, 1),
 		PreRunE: file.named,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			role, err := access.ParseRole(roleName)
+			role, err := auth.ParseRole(roleName)
 			if err != nil {
 				return usagef("--role must be read, write or admin")
 			}
 			if cmd.Flags().Changed("buckets") && len(buckets) == 0 { // a variable of a script that was not set
 				return usagef("--buckets is empty; omit the flag to allow all buckets")
 			}
-			token, secret, err := access.NewToken(args[0], role, buckets...)
+			token, secret, err := auth.NewToken(args[0], role, buckets...)
 			if err != nil {
 				return usageError{err}
 			}
-			if err := access.Add(file.path(), token); err != nil {
+			if err := auth.Add(file.path(), token); err != nil {
 				return err
 			}
 			if _, err := fmt.Fprintln(cmd.OutOrStdout(), secret); err != nil {
@@ -95,7 +95,7 @@ func newTokenRemoveCmd(file *tokensFile) *cobra.Command {
 		Args:    arguments(1, 1),
 		PreRunE: file.named,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := access.Remove(file.path(), args[0]); err != nil {
+			if err := auth.Remove(file.path(), args[0]); err != nil {
 				return err
 			}
 			warn(cmd.ErrOrStderr(), "removed the token %s; copy %s to every node", args[0], file.path())
@@ -112,7 +112,7 @@ func newTokenListCmd(file *tokensFile) *cobra.Command {
 		Args:    arguments(0, 0),
 		PreRunE: file.named,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			tokens, err := access.List(file.path())
+			tokens, err := auth.List(file.path())
 			if err != nil {
 				return err
 			}
@@ -126,7 +126,7 @@ func newTokenListCmd(file *tokensFile) *cobra.Command {
 				list = append(list, map[string]any{"name": t.Name, "role": t.Role.String(), "buckets": buckets})
 			}
 			if asJSON {
-				return printJSON(cmd.OutOrStdout(), map[string]any{"tokens": list, "digest": access.Digest(tokens)})
+				return printJSON(cmd.OutOrStdout(), map[string]any{"tokens": list, "digest": auth.Digest(tokens)})
 			}
 			var b strings.Builder
 			appendTable(&b, rows)

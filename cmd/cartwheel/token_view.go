@@ -9,13 +9,13 @@ import (
 	"strings"
 	"time"
 
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/monitor/health"
 )
 
 // auth says which members require tokens, and whom the others would refuse if they did.
 func (s clusterStatus) auth(p palette) string {
 	var view struct {
-		Verdict struct{ Auth map[string]verdict.Auth }
+		Verdict struct{ Auth map[string]health.Auth }
 	}
 	if json.Unmarshal(s.Raw, &view) != nil || len(view.Verdict.Auth) == 0 {
 		return ""

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"cartwheel/client"
-	"cartwheel/internal/settings"
+	"cartwheel/internal/cli/config"
 
 	"github.com/spf13/cobra"
 )
@@ -36,7 +36,7 @@ See docs/reference/bucket-properties.md.`,
 	return cmd
 }
 
-const propsForm = "'" + settings.PropertiesForm + "'"
+const propsForm = "'" + config.PropertiesForm + "'"
 
 func newTypeCreateCmd(remote *remote) *cobra.Command {
 	return &cobra.Command{
@@ -51,7 +51,7 @@ type sets allow_mult to false, regardless of the cluster's default.`,
 			props := map[string]any{}
 			var err error
 			if len(args) == 2 {
-				if props, err = settings.ParseProperties(args[1]); err != nil {
+				if props, err = config.ParseProperties(args[1]); err != nil {
 					return usageError{err}
 				}
 			}
@@ -74,7 +74,7 @@ these properties itself keeps its own value.`,
 		Example: `  cartwheel type update votes '{"props":{"pw":2}}'`,
 		Args:    arguments(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			props, err := settings.ParseProperties(args[1])
+			props, err := config.ParseProperties(args[1])
 			if err != nil {
 				return usageError{err}
 			}
@@ -192,7 +192,7 @@ func tellUnknown(cmd *cobra.Command, c *client.Client, props map[string]any) {
 	if err != nil {
 		return // the change is made; this is a remark on it
 	}
-	for _, name := range settings.UnknownProperties(props, known) {
+	for _, name := range config.UnknownProperties(props, known) {
 		warn(cmd.ErrOrStderr(), "cartwheel: the unknown property %s was stored but has no effect; %s", printable(name), suggestProperty(name, known))
 	}
 }

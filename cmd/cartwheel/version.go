@@ -8,7 +8,7 @@ import (
 	"runtime/debug"
 	"strings"
 
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/monitor/health"
 	"cartwheel/node"
 
 	"github.com/spf13/cobra"
@@ -54,7 +54,7 @@ func unpatchedWarning() string {
 	if node.Patched() {
 		return ""
 	}
-	return "warning: this binary " + verdict.UnpatchedRisk + "; " + verdict.UnpatchedAdvice + "\n"
+	return "warning: this binary " + health.UnpatchedRisk + "; " + health.UnpatchedAdvice + "\n"
 }
 
 func newVersionCmd() *cobra.Command {
@@ -68,14 +68,14 @@ func newVersionCmd() *cobra.Command {
 			if asJSON {
 				return printJSON(out, map[string]any{
 					"version": version, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH,
-					"protocol": formats.Protocol, "disk_format": formats.Disk, "ring_format": formats.Ring, "downgrade_to": verdict.FirstVersion,
+					"protocol": formats.Protocol, "disk_format": formats.Disk, "ring_format": formats.Ring, "downgrade_to": health.FirstVersion,
 					"badger_patches": node.Patched(),
 				})
 			}
 			_, err := fmt.Fprintf(out, "cartwheel %s\ngo: %s %s/%s\nprotocol between nodes: %d\ndisk format: %d\nring format: up to %d\n"+
 				"oldest compatible version: %s (run \"cartwheel status\" to see whether a cluster can downgrade to it)\n%s",
 				version, runtime.Version(), runtime.GOOS, runtime.GOARCH, formats.Protocol, formats.Disk, formats.Ring,
-				verdict.VersionNumber(verdict.FirstVersion), unpatchedWarning())
+				health.VersionNumber(health.FirstVersion), unpatchedWarning())
 			return err
 		},
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"cartwheel/client"
-	"cartwheel/internal/verdict"
+	"cartwheel/internal/monitor/health"
 )
 
 // renderVersions says what the members run, and whether they could go back. An older node says neither.
@@ -18,7 +18,7 @@ func renderVersions(b *strings.Builder, v *client.Versions, p palette) {
 	if v.Mixed {
 		line = p.warn.Sprint("versions differ: " + printable(v.Text))
 	}
-	fmt.Fprintf(b, "\n%s\ndowngrade to %s: %s\n", line, printable(verdict.VersionNumber(v.Downgrade.To)), downgradeState(v.Downgrade.State))
+	fmt.Fprintf(b, "\n%s\ndowngrade to %s: %s\n", line, printable(health.VersionNumber(v.Downgrade.To)), downgradeState(v.Downgrade.State))
 	for _, reason := range v.Downgrade.Reasons {
 		fmt.Fprintf(b, "  %s\n", printable(reason))
 	}
@@ -30,7 +30,7 @@ func (s clusterStatus) unpatched(p palette) string {
 	var response struct{ Risks []client.Finding }
 	_ = json.Unmarshal(s.Raw, &response) // the client has already parsed this response
 	for _, risk := range response.Risks {
-		if risk.Kind == verdict.UnpatchedKind {
+		if risk.Kind == health.UnpatchedKind {
 			return p.bad.Sprint("warning") + ": " + printable(risk.What+"; "+risk.Do) + "\n"
 		}
 	}
@@ -40,11 +40,11 @@ func (s clusterStatus) unpatched(p palette) string {
 // downgradeState translates the JSON value of a downgrade's state into words for people.
 func downgradeState(state string) string {
 	switch state {
-	case verdict.DowngradeOpen:
+	case health.DowngradeOpen:
 		return "possible"
-	case verdict.DowngradeLimited:
+	case health.DowngradeLimited:
 		return "possible with restrictions"
-	case verdict.DowngradeClosed:
+	case health.DowngradeClosed:
 		return "not possible"
 	}
 	return printable(state)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"cartwheel/internal/wire"
+	"cartwheel/internal/base/wire"
 	"cartwheel/vclock"
 )
 

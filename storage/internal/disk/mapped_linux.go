@@ -24,7 +24,7 @@ import (
 // For tables larger than the memory it makes reads cheaper. A get reads one block, and the kernel
 // would read far more around it (128 KiB often, 8 MiB on some virtual machines) and push other
 // blocks out of memory. With two thirds of the tables in memory, gets were 20 times slower. A
-// compaction or scan asks for the pages ahead of it itself (internal/mend).
+// compaction or scan asks for the pages ahead of it itself (internal/devtools/badgerpatch).
 //
 // Badger does not tell where its mappings are, so they are read from /proc. If one of them has gone
 // meanwhile and another has its place, that one is read ahead less; no content changes.

@@ -1,0 +1,12 @@
+package memlimit
+
+import "golang.org/x/sys/unix"
+
+// Detect returns the memory around this process.
+func Detect() Machine {
+	bytes, err := unix.SysctlUint64("hw.memsize")
+	if err != nil {
+		return Machine{}
+	}
+	return Machine{Physical: int64(bytes)}
+}

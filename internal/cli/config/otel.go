@@ -1,0 +1,223 @@
+package config
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"cartwheel/internal/base/certs"
+	"cartwheel/internal/base/tracing"
+)
+
+// tracesAreOff reports whether --traces disables tracing regardless of the environment.
+func tracesAreOff(k values) bool {
+	return strings.EqualFold(strings.TrimSpace(k.String("traces")), "off")
+}
+
+// otel reads the standard variables of OpenTelemetry. A platform often sets them for all its programs, so an unusable
+// variable causes a warning and never stops the node. Warnings do not quote values, which may be secret.
+type otel struct {
+	variables map[string]string // without empty ones, which count as unset
+	log       *slog.Logger
+}
+
+// withOTel completes the tracing settings from the environment. The node's own settings take precedence.
+func withOTel(c tracing.Config, shareIsSet bool, environment []string, log *slog.Logger) tracing.Config {
+	o := otel{map[string]string{}, log}
+	for _, variable := range environment {
+		if name, value, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "OTEL_") && strings.TrimSpace(value) != "" {
+			o.variables[name] = strings.TrimSpace(value)
+		}
+	}
+	name, endpoint := o.endpoint()
+	if c.URL == "" {
+		if endpoint == "" || !o.enabled(name, endpoint) {
+			return c
+		}
+		c.URL, c.ExactURL = endpoint, true
+		log.Info("tracing is enabled by " + name + "; use --traces off to disable it")
+	}
+	if endpoint == "" || hostOf(endpoint) == hostOf(c.URL) {
+		o.readExporter(&c)
+	} else { // the headers may contain the credentials for another collector
+		log.Warn("ignoring the OTEL_EXPORTER_OTLP_* variables, because --traces names a different collector than " + name)
+	}
+	if !shareIsSet {
+		c.Share = o.share(c.Share)
+	}
+	var valid bool
+	if c.Resource, valid = o.pairs("OTEL_RESOURCE_ATTRIBUTES"); !valid { // the specification discards the whole list
+		o.ignore("OTEL_RESOURCE_ATTRIBUTES", usePairs)
+		clear(c.Resource)
+	}
+	if service := o.variables["OTEL_SERVICE_NAME"]; service != "" {
+		c.Resource["service.name"] = service
+	}
+	for _, name := range slices.Sorted(maps.Keys(o.variables)) {
+		if unsupportedOTel.MatchString(name) {
+			o.ignore(name, "Cartwheel does not support it")
+		}
+	}
+	return c
+}
+
+var unsupportedOTel = regexp.MustCompile(`^OTEL_(BSP_|SPAN_|ATTRIBUTE_|PROPAGATORS$|(EXPERIMENTAL_)?CONFIG_FILE$)`)
+
+func (o otel) ignore(name, why string) { o.log.Warn("ignoring " + name + ": " + why) }
+
+// option returns an option of the exporter, preferring the variable for traces to the one for all signals.
+func (o otel) option(suffix string) (name, value string) {
+	if name = "OTEL_EXPORTER_OTLP_TRACES_" + suffix; o.variables[name] == "" {
+		name = "OTEL_EXPORTER_OTLP_" + suffix
+	}
+	return name, o.variables[name]
+}
+
+// endpoint returns the collector's URL. The variable for all signals is a base URL, and the one for traces is complete.
+func (o otel) endpoint() (name, endpoint string) {
+	name, endpoint = o.option("ENDPOINT")
+	if u, err := url.Parse(endpoint); err == nil && u.Host != "" && name == "OTEL_EXPORTER_OTLP_ENDPOINT" {
+		endpoint = u.JoinPath("v1/traces").String()
+	}
+	return name, endpoint
+}
+
+func hostOf(endpoint string) string {
+	u, err := url.Parse(endpoint)
+	if err != nil || u.Host == "" {
+		u = &url.URL{Host: endpoint} // a gRPC endpoint may have no scheme
+	}
+	return strings.ToLower(u.Hostname())
+}
+
+// enabled reports whether the variables ask for traces in a form that the node can send.
+func (o otel) enabled(name, endpoint string) bool {
+	word := func(name string) string { return strings.ToLower(o.variables[name]) }
+	exporters := strings.Split(strings.ReplaceAll(cmp.Or(word("OTEL_TRACES_EXPORTER"), "otlp"), " ", ""), ",")
+	protocol, _ := o.option("PROTOCOL")
+	switch {
+	case word("OTEL_SDK_DISABLED") == "true" || word("OTEL_TRACES_EXPORTER") == "none" || word("OTEL_TRACES_SAMPLER") == "always_off":
+	case !slices.Contains(exporters, "otlp"):
+		o.log.Warn("tracing is off, because OTEL_TRACES_EXPORTER does not include otlp, the only supported exporter")
+	case word(protocol) == "grpc":
+		o.log.Warn("tracing is off, because " + protocol + " is grpc, which is not supported; " +
+			"set --traces to the collector's OTLP/HTTP address, which usually has port 4318")
+	case tracing.Config{URL: endpoint}.Validate() != nil:
+		o.log.Warn("tracing is off, because " + name + " is not an http:// or https:// URL")
+	default:
+		return true
+	}
+	return false
+}
+
+var headerName = regexp.MustCompile("^[A-Za-z0-9!#$%&'*+.^_`|~-]+$")
+
+// readExporter reads the options for the connection to the collector.
+func (o otel) readExporter(c *tracing.Config) {
+	name, _ := o.option("HEADERS")
+	c.Header = http.Header{}
+	headers, valid := o.pairs(name)
+	if !valid { // the other headers may contain the credentials, so they are still sent
+		o.ignore("the malformed entries of "+name, usePairs)
+	}
+	for key, value := range headers {
+		if !headerName.MatchString(key) || strings.ContainsFunc(value, unicode.IsControl) {
+			o.ignore("one entry of "+name, "it is not a valid HTTP header; check for stray quotes")
+			continue
+		}
+		c.Header.Set(key, value)
+	}
+	if name, value := o.option("TIMEOUT"); value != "" {
+		if ms, err := strconv.ParseInt(value, 10, 32); err != nil || ms < 0 {
+			o.ignore(name, "use a number of milliseconds")
+		} else {
+			c.Timeout = cmp.Or(time.Duration(ms)*time.Millisecond, time.Hour) // 0 means no limit, and the tracer has its own
+		}
+	}
+	name, value := o.option("COMPRESSION")
+	if c.Gzip = strings.EqualFold(value, "gzip"); !c.Gzip && value != "" && !strings.EqualFold(value, "none") {
+		o.ignore(name, "use gzip or none")
+	}
+	if name, value := o.option("PROTOCOL"); value != "" && !strings.EqualFold(value, "http/json") {
+		o.log.Info("sending traces as http/json, the only supported protocol, regardless of " + name)
+	}
+	c.TLS = o.tls()
+}
+
+func (o otel) tls() *tls.Config {
+	config := &tls.Config{}
+	if name, file := o.option("CERTIFICATE"); file != "" {
+		if authorities, err := certs.ReadCertificates(file); err != nil {
+			o.ignore(name, cmp.Or(CheckPath("file", file), err).Error())
+		} else {
+			config.RootCAs = certs.Bundle{Authorities: authorities}.Pool()
+		}
+	}
+	name, certificate := o.option("CLIENT_CERTIFICATE")
+	keyName, key := o.option("CLIENT_KEY")
+	if certificate == "" && key == "" {
+		return config
+	}
+	pair, err := certs.ReadKeyPair(certificate, key)
+	if certificate == "" || key == "" {
+		err = errors.New("set both variables")
+	}
+	if err != nil {
+		o.ignore(name+" and "+keyName, cmp.Or(CheckPath("file", certificate), CheckPath("file", key), err).Error())
+	} else {
+		config.Certificates = []tls.Certificate{pair.Certificate()}
+	}
+	return config
+}
+
+// share returns the sampling rate of OTEL_TRACES_SAMPLER, or the given default.
+func (o otel) share(otherwise float64) float64 {
+	const sampler, argument = "OTEL_TRACES_SAMPLER", "OTEL_TRACES_SAMPLER_ARG"
+	switch strings.TrimPrefix(strings.ToLower(o.variables[sampler]), "parentbased_") {
+	case "":
+	case "always_on":
+		return 1
+	case "always_off":
+		return 0
+	case "traceidratio":
+		if share, err := strconv.ParseFloat(cmp.Or(o.variables[argument], "1"), 64); err == nil && share >= 0 && share <= 1 {
+			return share
+		}
+		o.ignore(argument, fmt.Sprintf("use a number from 0 to 1; the sampling rate stays %v", otherwise))
+	default:
+		o.ignore(sampler, "use parentbased_traceidratio, parentbased_always_on or parentbased_always_off")
+	}
+	return otherwise
+}
+
+const usePairs = "use key=value pairs separated by commas, with percent-encoded values"
+
+// pairs reads a list of the form key=value,key=value with percent-encoded values. It skips malformed entries, and reports
+// whether all entries were valid.
+func (o otel) pairs(name string) (pairs map[string]string, valid bool) {
+	pairs, valid = map[string]string{}, true
+	for entry := range strings.SplitSeq(o.variables[name], ",") {
+		if strings.TrimSpace(entry) == "" {
+			continue
+		}
+		key, encoded, ok := strings.Cut(entry, "=")
+		value, err := url.PathUnescape(strings.TrimSpace(encoded))
+		if key = strings.TrimSpace(key); !ok || key == "" || err != nil {
+			valid = false
+			continue
+		}
+		pairs[key] = value
+	}
+	return pairs, valid
+}

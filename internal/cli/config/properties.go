@@ -1,0 +1,69 @@
+package config
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	properties "cartwheel/internal/data/props"
+)
+
+// PropertiesForm is the form of the properties that ParseProperties reads.
+const PropertiesForm = `{"props":{"n_val":3, ...}}`
+
+// ParseProperties reads properties in the form of the HTTP interface. Each value is a json.RawMessage, so that numbers
+// keep their digits.
+func ParseProperties(text string) (map[string]any, error) {
+	var body map[string]map[string]json.RawMessage
+	if err := json.Unmarshal([]byte(text), &body); err != nil || len(body) != 1 || body["props"] == nil {
+		return nil, fmt.Errorf("the properties %.60q are not of the form '%s'", text, PropertiesForm)
+	}
+	props := make(map[string]any, len(body["props"]))
+	for name, value := range body["props"] {
+		props[name] = value
+	}
+	return props, nil
+}
+
+// ParseAssignments reads properties of the form NAME=VALUE. A value that is JSON is a json.RawMessage, any other is a
+// string.
+func ParseAssignments(args []string) (map[string]any, error) {
+	props := make(map[string]any, len(args))
+	for _, arg := range args {
+		name, value, ok := strings.Cut(arg, "=")
+		if !ok || name == "" {
+			return nil, fmt.Errorf("%q is not of the form NAME=VALUE, such as allow_mult=false", arg)
+		}
+		if _, twice := props[name]; twice {
+			quoted := strconv.Quote(name)
+			return nil, fmt.Errorf("%s is given twice", quoted[1:len(quoted)-1]) // nothing that a terminal would obey
+		}
+		if props[name] = value; json.Valid([]byte(value)) {
+			props[name] = json.RawMessage(value)
+		}
+	}
+	return props, nil
+}
+
+// UnknownProperties returns the names in props that are not among the known ones, in order.
+func UnknownProperties(props, known map[string]any) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(props)), func(name string) bool {
+		_, ok := known[name]
+		return ok
+	})
+}
+
+// MeantProperty says which known property an unknown name may stand for.
+func MeantProperty(name string, known map[string]any) string {
+	near := properties.Meant(name)
+	if _, exists := known[near]; !exists { // an older node may lack the property
+		near = nearest(slices.Sorted(maps.Keys(known)), strings.ReplaceAll(name, "-", "_"))
+	}
+	if near != "" {
+		return fmt.Sprintf("did you mean %s?", near)
+	}
+	return `run "cartwheel props BUCKET" to list the properties`
+}

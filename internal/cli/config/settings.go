@@ -1,0 +1,183 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"cartwheel/internal/base/certs"
+	"cartwheel/internal/base/memlimit"
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/server/auth"
+	"cartwheel/node"
+)
+
+// AddFlags adds the flags of a node, each a setting but for the hidden ones.
+func AddFlags(f *pflag.FlagSet) {
+	f.String("name", "", "name of this node, which must be unique in the cluster")
+	f.String("data", "", "data directory, which is created if it does not exist")
+	f.String("http", "127.0.0.1:8098", "HOST:PORT to listen on for client requests")
+	f.String("peer", "127.0.0.1:8099", "HOST:PORT to listen on for traffic between nodes (TCP and UDP)")
+	f.String("advertise", "", "host name or IP address at which other nodes reach this node (default: the host of --peer)")
+	f.StringSlice("allow-host", nil, "additional host name, such as a proxy's, that clients may use for this node; "+
+		"web pages on that host may also send writes; repeat the flag or separate names with commas")
+	f.StringSlice("cors-origin", nil, "origin (such as https://shop.example) whose web pages may read and write through this node; "+
+		"repeat the flag or separate origins with commas")
+	f.StringSlice("join", nil, "peer address (HOST:PORT) of another node in the cluster; repeat the flag or separate addresses with commas")
+	f.Int("expect", 1, "number of nodes to wait for before bootstrapping a new cluster")
+	f.Bool("staged", false, `when joining an existing cluster, wait for "cartwheel cluster commit" instead of joining immediately`)
+	f.String("replace", "", "name of the permanently failed member that this node replaces when it joins the cluster")
+	f.String("zone", "", "failure zone of this node, such as a rack; the replicas of a key are spread across zones")
+	f.Int("weight", 1, "this node's share of the data relative to other nodes, 1 to 100")
+	f.Int("partitions", 256, "number of partitions when bootstrapping a new cluster; must be a power of two")
+	f.Int("n", 3, "default number of replicas per key (N) when bootstrapping a new cluster")
+	f.String("durability", "fsync", "when a replica acknowledges a write: fsync (once it is on disk) or os (once it is in the page cache)")
+	f.String("memory", "", "memory limit for this node, such as 512MiB, 2G or 25% (default: half of the machine's memory, "+
+		"and at most 90% of a container's limit)")
+	f.Bool("default-allow-mult", true, "allow_mult for buckets of the default type that do not set it: true keeps concurrent writes as siblings, "+
+		"false keeps the last write")
+	f.String("certs", "", `directory that contains ca.crt, node.crt and node.key, as created by "cartwheel certs init"`)
+	f.String("tls", "", "TLS mode for both ports: plain, prefer (accepts both, for migrating to TLS) or require (default: "+
+		"require with --certs, otherwise plain)")
+	f.String("peer-names", "", "with your own CA, the pattern that host names in node certificates must match, such as db-*.shop.example")
+	f.String("http-cert", "", "file with a separate certificate for the HTTP port, such as one from a public CA (default: the node's certificate)")
+	f.String("http-key", "", "file with the private key for --http-cert")
+	f.Bool("insecure", false, "allow listening on non-loopback addresses even if --tls and --auth are not both set to require")
+	f.String("tokens", "", "file with the access tokens for clients (default: tokens.yaml in the --certs directory, if it exists)")
+	f.String("auth", "", "authentication mode: off, observe (serve all clients, but report those without a valid token) "+
+		"or require (default: require if there is a tokens file, otherwise off)")
+	f.String("audit-log", "", "file that records admin actions and rejected requests (default: the node's log, unless --auth is off)")
+	f.Int("client-rate", 0, "maximum requests per second on this node for each token, or for each address that sends no token; 0 means no limit")
+	f.Bool("accept-empty-store", false, "start with an empty store, even though no other node has this node's data")
+	f.Bool("lean-http", true, "serve simple requests on the HTTP fast path instead of Go's HTTP server; the responses are the same")
+	f.String("drain", "", "time between a shutdown signal and the shutdown, such as 10s, in which the node serves requests but /readyz fails (default: "+
+		"5s if /readyz is being polled, otherwise 0)")
+	f.String("reap-after", "5m", "minimum time to keep the tombstone of a deleted or expired key, such as 24h, or never")
+	f.String("traces", "", "URL of an OpenTelemetry collector that accepts traces over OTLP/HTTP, "+
+		"or off (default: OTEL_EXPORTER_OTLP_ENDPOINT if it is set, otherwise off)")
+	f.String("trace-share", "0.01", "fraction of requests to trace when tracing is on, 0 to 1; applies to requests without a traceparent header")
+	f.String("log-level", "info", "log level: debug, info, warn or error")
+	f.String("config", "", "YAML configuration file whose keys are the names of these flags")
+	f.Bool("until-stdin-closes", false, "shut down when standard input is closed")
+	_ = f.MarkHidden("until-stdin-closes") // for "dev", whose nodes must not outlive it
+}
+
+// newFlags returns the flags of a node by themselves, in the order in which they are explained.
+func newFlags() *pflag.FlagSet {
+	f := pflag.NewFlagSet("serve", pflag.ContinueOnError)
+	f.SortFlags = false
+	AddFlags(f)
+	return f
+}
+
+// Read folds flags, environment and file together. f has the flags of [AddFlags] as the command line gave them;
+// environment is what os.Environ returns. The node logs to logs, and so does Read what was given and has no effect. The
+// error has a line for each mistake and says where that was made.
+func Read(f *pflag.FlagSet, environment []string, logs io.Writer) (node.Config, error) {
+	from, idle, err := readLayers(f, environment)
+	if err != nil {
+		return node.Config{}, err
+	}
+	cfg, err := nodeConfig(values{f}, logs)
+	if cfg.Logger != nil && len(idle) > 0 {
+		// Before an error, as one of them may be what was meant for a setting that is missing.
+		cfg.Logger.Warn("ignoring unknown or unused settings", "names", strings.Join(idle, ", "))
+	}
+	if err != nil {
+		return node.Config{}, from.name(err)
+	}
+	if !tracesAreOff(values{f}) {
+		cfg.Traces = withOTel(cfg.Traces, f.Changed("trace-share"), environment, cfg.Logger)
+	}
+	return cfg, nil
+}
+
+// nodeConfig makes the node's configuration of the flags. Each line of its error begins with a flag's name; the
+// configuration has a logger unless the level is what is wrong.
+func nodeConfig(k values, logs io.Writer) (node.Config, error) {
+	var errs []error
+	// A zero in the node's configuration means its default; said by the operator it is a mistake.
+	for _, key := range []string{"expect", "weight", "partitions", "n"} {
+		if k.Int(key) == 0 {
+			errs = append(errs, fmt.Errorf("%s 0: use at least 1", key))
+		}
+	}
+	cfg := node.Config{
+		Name: k.String("name"), DataDir: k.String("data"), HTTP: k.String("http"), Peer: k.String("peer"),
+		Advertise: k.String("advertise"), AllowHost: k.Strings("allow-host"), Join: k.Strings("join"), Expect: k.Int("expect"),
+		Zone: k.String("zone"), Weight: k.Int("weight"), Partitions: k.Int("partitions"), N: k.Int("n"),
+		NoDefaultSiblings: !k.Bool("default-allow-mult"), AcceptEmptyStore: k.Bool("accept-empty-store"), Insecure: k.Bool("insecure"),
+		Certs: k.String("certs"), PeerNames: k.String("peer-names"), HTTPCert: k.String("http-cert"), HTTPKey: k.String("http-key"),
+		Replace: k.String("replace"), Staged: k.Bool("staged"), NoLeanHTTP: !k.Bool("lean-http"), CORSOrigins: k.Strings("cors-origin"),
+		Tokens: k.String("tokens"), Auth: auth.Mode(strings.ToLower(strings.TrimSpace(k.String("auth")))),
+		AuditLog: k.String("audit-log"), ClientRate: k.Int("client-rate"),
+	}
+	var level slog.Level
+	if err := level.UnmarshalText([]byte(k.String("log-level"))); err != nil {
+		errs = append(errs, fmt.Errorf("log-level %q: use debug, info, warn or error", k.String("log-level")))
+	} else {
+		cfg.Logger = slog.New(slog.NewTextHandler(logs, &slog.HandlerOptions{Level: level}))
+	}
+	errs = append(errs, checkPaths(k, cfg.Logger)...)
+	var err error
+	if cfg.Durability, err = node.ParseDurability(k.String("durability")); err != nil {
+		errs = append(errs, err)
+	}
+	if cfg.TLS, err = certs.ParseMode(k.String("tls")); err != nil {
+		errs = append(errs, err)
+	}
+	if cfg.Drain, err = parseDrain(k.String("drain")); err != nil {
+		errs = append(errs, err)
+	}
+	if text := strings.TrimSpace(k.String("memory")); text != "" {
+		if cfg.Memory, err = memlimit.Parse(text, memlimit.Detect().Whole()); err != nil {
+			errs = append(errs, fmt.Errorf("memory %q: %w", text, err))
+		}
+	}
+	if !tracesAreOff(k) {
+		cfg.Traces.URL = strings.TrimSpace(k.String("traces"))
+	}
+	if cfg.Traces.Share, err = strconv.ParseFloat(strings.TrimSpace(k.String("trace-share")), 64); err != nil {
+		errs = append(errs, fmt.Errorf("trace-share %q: use a number from 0 to 1, such as 0.01", k.String("trace-share")))
+	}
+	if cfg.ReapAfter, err = parseReapAfter(k.String("reap-after")); err != nil {
+		errs = append(errs, err)
+	}
+	if err := cfg.WithDefaults().Validate(); err != nil {
+		errs = append(errs, err)
+	}
+	return cfg, errors.Join(errs...)
+}
+
+// parseDrain reads how long a node drains. Nothing is the node's default; 0 is none at all, which its configuration
+// has as a negative time.
+func parseDrain(text string) (time.Duration, error) {
+	if text == "" {
+		return 0, nil
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil || d < 0 {
+		return 0, fmt.Errorf("drain %q: use a duration such as 10s, or 0", text)
+	}
+	if d == 0 {
+		return -1, nil
+	}
+	return d, nil
+}
+
+// parseReapAfter reads how long records stay after their end. The node's configuration has "never" as a negative time.
+func parseReapAfter(text string) (time.Duration, error) {
+	if text == "never" {
+		return -1, nil
+	}
+	if d, ok := props.ParseTTL(text); ok && d >= time.Second && strings.ContainsAny(text, "smhd") {
+		return d, nil
+	}
+	return 0, fmt.Errorf("reap-after %q: use a duration of at least 1s, such as 5m, 24h or 7d, or never", text)
+}

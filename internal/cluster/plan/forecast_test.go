@@ -1,0 +1,184 @@
+package plan
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"cartwheel/ring"
+)
+
+// What comes in goes out somewhere, little more moves than the new shares need, and shares are fair where zones are even.
+func TestSimulations(t *testing.T) {
+	for name, tc := range map[string]struct {
+		Simulation
+		copies int     // at least
+		most   float64 // times the least
+	}{
+		"nothing":         {Simulation{Nodes: 12, Zones: 3, Partitions: 1024, N: 3}, 0, 0},
+		"one more":        {Simulation{Nodes: 12, Zones: 1, Partitions: 1024, N: 3, Add: 1}, 200, 1.2},
+		"one fewer":       {Simulation{Nodes: 12, Zones: 1, Partitions: 1024, N: 3, Remove: 1}, 200, 1.2},
+		"another for one": {Simulation{Nodes: 12, Zones: 3, Partitions: 1024, N: 3, Replace: true}, 200, 1},
+		"weights":         {Simulation{Nodes: 6, Zones: 1, Partitions: 256, N: 3, Weights: []int{1, 2}, Add: 2}, 50, 1.2},
+		"the first three": {Simulation{Nodes: 1, Zones: 1, Partitions: 64, N: 3, Add: 2}, 128, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f, err := tc.Run()
+			if err != nil {
+				t.Fatal(err)
+			}
+			in, before, after, placed := 0, 0, 0, 0
+			for _, m := range f.Members {
+				in, before, after = in+m.In, before+m.Before, after+m.After
+				if m.Before+m.In-m.Out != m.After {
+					t.Errorf("%+v does not add up", m)
+				}
+				if m.Weight > 0 && math.Abs(float64(m.After)-m.Fair) > m.Fair/8 {
+					t.Errorf("%+v is not fair", m)
+				}
+			}
+			for i, n := range f.Zones {
+				placed += n
+				if i < len(f.Zones)-1 && n > 0 {
+					t.Errorf("%d partitions in %d zones", n, i+1)
+				}
+			}
+			if in != f.Copies || f.Copies < tc.copies || float64(f.Copies) > tc.most*float64(f.Least) || placed != tc.Partitions {
+				t.Errorf("%d copies, %d at least, %d partitions with zones", f.Copies, f.Least, placed)
+			}
+		})
+	}
+}
+
+func TestRefusedSimulations(t *testing.T) {
+	good := Simulation{Nodes: 3, Zones: 1, Partitions: 64, N: 3}
+	for words, change := range map[string]func(*Simulation){
+		"1 to 1000":    func(s *Simulation) { s.Add = 998 },
+		"at least 1":   func(s *Simulation) { s.Zones = 0 },
+		"power of two": func(s *Simulation) { s.Partitions = 63 },
+		"would own":    func(s *Simulation) { s.Remove = 3 },
+		"weight is 0":  func(s *Simulation) { s.Weights = []int{0} },
+	} {
+		s := good
+		change(&s)
+		if _, err := s.Run(); err == nil || !strings.Contains(err.Error(), words) {
+			t.Errorf("%+v: %v, want %q", s, err, words)
+		}
+	}
+}
+
+func TestRisks(t *testing.T) {
+	member := func(name, zone string) ring.Member {
+		return ring.Member{UUID: name, Name: name, Zone: zone, Weight: 1, Status: ring.StatusMember}
+	}
+	three := ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 3, Tokens: 16, Members: []ring.Member{member("a", "x"), member("b", "x"), member("c", "y")}}
+	aIsDead, err := three.GiveUp("a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, tc := range map[string]struct {
+		present        ring.Document
+		change         ring.Change
+		disks          map[string]Disk
+		refused, risks []string
+	}{
+		"none but the zones": {three, ring.Change{}, nil, nil, []string{`if zone "x" fails, 16 partitions`}},
+		"leave":              {three, ring.Change{Leave: []string{"a"}}, nil, nil, []string{"2 replicas instead of 3", `zone "x"`, `zone "y"`}},
+		"one is dead":        {three, ring.Change{Dead: []string{"a"}}, nil, nil, []string{"2 replicas instead of 3", `zone "x"`, `zone "y"`}},
+		"two are dead":       {three, ring.Change{Dead: []string{"a", "b"}}, nil, nil, []string{"16 partitions will have only one replica", "1 replica instead of 3"}},
+		"another was dead":   {aIsDead, ring.Change{Dead: []string{"b"}}, nil, nil, []string{"16 partitions will have only one replica", "1 replica instead of 3"}},
+		"it was insisted":    {aIsDead, ring.Change{Dead: []string{"a"}}, nil, nil, []string{"2 replicas instead of 3", `zone "x"`, `zone "y"`}},
+		"no room": {three, ring.Change{Leave: []string{"a", "b"}, Join: []ring.Member{member("d", "x"), member("e", "z")}},
+			map[string]Disk{"a": {Used: 160 << 20, Room: 0}, "d": {Room: 159 << 20}, "e": {Room: -1}}, []string{"d would receive 160 MiB but has only 159 MiB available"}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f, err := Of(tc.present, tc.change, Known{Disks: tc.disks})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, said := range []struct{ got, want []string }{{f.Refused, tc.refused}, {f.Risks, tc.risks}} {
+				if !slices.EqualFunc(said.got, said.want, strings.Contains) {
+					t.Errorf("%q, want %q", said.got, said.want)
+				}
+			}
+		})
+	}
+}
+
+func TestBytesAndTime(t *testing.T) {
+	d := ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 1, Tokens: 16, Members: []ring.Member{{UUID: "a", Name: "a", Weight: 1, Status: ring.StatusMember}}}
+	f, err := Of(d, ring.Change{Join: []ring.Member{{UUID: "b", Name: "b", Weight: 1}}}, Known{Disks: map[string]Disk{"a": {Used: 1600, Room: 1}}, Rate: 100})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a, b := f.Members[0], f.Members[1]
+	if f.Bytes != 800 || f.Seconds != 8 || a.Peak != 1600 || a.BytesOut != 800 || b.Peak != 800 || len(f.Risks) != 0 {
+		t.Errorf("%+v", f)
+	}
+}
+
+// Who is dead can be given up at any time, and what that means is said then too.
+func TestGivingUpDuringChange(t *testing.T) {
+	d := ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 2, Tokens: 16}
+	for _, name := range []string{"a", "b", "c"} {
+		d.Members = append(d.Members, ring.Member{UUID: name, Name: name, Weight: 1, Status: ring.StatusMember})
+	}
+	next, err := d.Begin(ring.Change{Leave: []string{"c"}})
+	for open := true; open && err == nil; next, open = next.Advance() {
+		var f Forecast
+		if f, err = OfGivingUp(next, []string{"a"}); len(f.Risks) != 1 || !strings.Contains(f.Risks[0], "only one replica") {
+			t.Errorf("stage %q: %+v", next.Stage, f)
+		}
+	}
+	if err != nil {
+		t.Error(err)
+	}
+	if _, err := OfGivingUp(d, []string{"x"}); err == nil {
+		t.Error("a stranger is given up")
+	}
+}
+
+// A disk that holds the copies and no more would fence its store before they have all come.
+func TestRoomToCompact(t *testing.T) {
+	d := ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 2, Tokens: 16, Members: []ring.Member{{UUID: "a", Name: "a", Weight: 1, Status: ring.StatusMember}}}
+	join := ring.Change{Join: []ring.Member{{UUID: "b", Name: "b", Weight: 1}}}
+	for _, tc := range []struct {
+		gets, room int64
+		refused    int
+	}{{100 << 20, 150 << 20, 1}, {100 << 20, 200 << 20, 0}, {100 << 30, 101 << 30, 1}, {100 << 30, 110 << 30, 0}} {
+		full, err := Overfull(d, join, Known{Disks: map[string]Disk{"a": {Used: tc.gets}, "b": {Room: tc.room}}})
+		if err != nil || len(full) != tc.refused {
+			t.Errorf("%+v: %q, %v", tc, full, err)
+		}
+	}
+}
+
+// Full members can get new neighbours if they receive nothing, or no more than their reserve holds.
+func TestFullMembersMayShrink(t *testing.T) {
+	s := Simulation{Zones: 1}
+	for _, tc := range []struct {
+		members int
+		reserve int64
+		refused bool
+	}{{3, 0, false}, {6, 0, true}, {6, 100 << 20, false}} {
+		d := ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 3, Tokens: ring.DefaultTokens}
+		// The tables lack the latest objects, so the partitions are larger than Used says.
+		known := Known{Disks: map[string]Disk{}, PartitionBytes: 11 << 20}
+		var join ring.Change
+		for i := range tc.members {
+			d.Members, join.Join = append(d.Members, s.member(i)), append(join.Join, s.member(tc.members+i))
+			known.Disks[s.member(i).UUID] = Disk{Used: 480 << 20 / int64(tc.members), Reserve: tc.reserve}
+		}
+		if full, err := Overfull(d, join, known); err != nil || len(full) > 0 != tc.refused {
+			t.Errorf("%+v: %q, %v", tc, full, err)
+		}
+	}
+}
+
+func TestTooFewPartitions(t *testing.T) {
+	f, err := Simulation{Nodes: 60, Zones: 1, Partitions: 16, N: 3}.Run()
+	if err != nil || len(f.Risks) != 1 || !strings.Contains(f.Risks[0], "will own no partitions") {
+		t.Errorf("%q, %v", f.Risks, err)
+	}
+}

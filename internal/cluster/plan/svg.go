@@ -1,0 +1,37 @@
+package plan
+
+import (
+	"bytes"
+	"fmt"
+	"html"
+)
+
+// SVG draws the partitions of each member after the change: what it keeps, and above that what it gets. A line shows
+// what it had.
+func (f Forecast) SVG() []byte {
+	const height, foot, widest = 300.0, 40.0, 40.0
+	bar := min(widest, 1200/float64(max(1, len(f.Members))))
+	most := 1
+	for _, m := range f.Members {
+		most = max(most, m.Before, m.After)
+	}
+	tall := func(n int) float64 { return height * float64(n) / float64(most) }
+	var b bytes.Buffer
+	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.1f %.0f" font-family="sans-serif" font-size="10">`+"\n", bar*float64(len(f.Members)), height+foot)
+	rect := func(x, top, tall float64, colour string) {
+		fmt.Fprintf(&b, `<rect x="%.2f" y="%.2f" width="%.2f" height="%.2f" fill="%s"/>`, x+bar*0.1, top, bar*0.8, tall, colour)
+	}
+	for i, m := range f.Members {
+		x := bar * float64(i)
+		fmt.Fprintf(&b, "<g><title>%s: %d partitions before, %d after</title>", html.EscapeString(m.Name), m.Before, m.After)
+		rect(x, height-tall(m.After-m.In), tall(m.After-m.In), "#4477aa")
+		rect(x, height-tall(m.After), tall(m.In), "#ee6677")
+		rect(x, height-tall(m.Before), 1, "#222222")
+		if bar == widest {
+			fmt.Fprintf(&b, `<text x="%.2f" y="%.0f" text-anchor="middle">%s</text>`, x+bar/2, height+14, html.EscapeString(m.Name))
+		}
+		b.WriteString("</g>\n")
+	}
+	fmt.Fprintf(&b, `<text x="2" y="%.0f">partitions: kept (blue), new (red), before (line); maximum %d</text>`+"\n</svg>\n", height+32, most)
+	return b.Bytes()
+}

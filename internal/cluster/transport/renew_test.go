@@ -1,0 +1,42 @@
+package transport
+
+import (
+	"testing"
+	"time"
+
+	"cartwheel/internal/testkit/memnet"
+)
+
+func TestPeerIsHeardOnAReplacedConnection(t *testing.T) {
+	inWorld(t, memnet.Config{}, func(w world) {
+		a, trust := w.secure("a", Require)
+		w.secure("b", Require)
+		call := start(a, "b:8099", Request{Kind: lateKind, Payload: []byte("3s")})
+		time.Sleep(100 * time.Millisecond) // sleep-ok: in a bubble
+		trust.set(Require)
+		time.Sleep(2 * time.Second) // sleep-ok: in a bubble
+		if quiet, dials := a.Quiet("b:8099"), a.Stats().Dials; quiet > 200*time.Millisecond || dials != 2 {
+			w.Errorf("the peer works on a call and seems silent for %v; %d connections", quiet, dials)
+		}
+		w.must((<-call).err)
+	})
+}
+
+// Its certificate may expire, or its authority be retired, while it is connected.
+func TestRemovedPeerGainsNothingByAnotherRefusal(t *testing.T) {
+	inWorld(t, memnet.Config{}, func(w world) {
+		b, trust := w.secure("b", Require)
+		trust.refuse(&Refusal{ReasonRemoved, "removed"})
+		c, _ := w.dialRawTLS("b:8099", introduction{Node: "raw"})
+		_, err := shakeHands(w.Context(), c, rawHello())
+		w.must(err)
+		trust.refuse(&Refusal{"date", "expired"})
+		time.Sleep(time.Second) // sleep-ok: in a bubble
+		_, err = c.Write(frame(header{id: 1, kind: uint8(echoKind), budget: 1000}, nil))
+		w.must(err)
+		time.Sleep(time.Second) // sleep-ok: in a bubble
+		if s := b.Stats(); s.FramesIn != 1 || s.Requests != 0 {
+			w.Errorf("%d requests came, and %d were served", s.FramesIn, s.Requests)
+		}
+	})
+}

@@ -1,0 +1,121 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+
+	"cartwheel/internal/base/socket"
+	"cartwheel/internal/tools/bench/load"
+)
+
+// etcd returns the system etcd. With shared, all clients of a member use one Go client and so one connection. That is how
+// applications use etcd, and it is cheaper for both sides than a connection for each client.
+func etcd(name string, shared bool) *system {
+	clients := "its Go client, one connection per client"
+	if shared {
+		clients = "its Go client, one connection per member, shared by the clients and used equally"
+	}
+	return &system{
+		name: name, program: "etcd", debian: "etcd-server", tail: true, grows: shared, setting: "3 members; " + clients,
+		ops: []op{
+			{put, "put", "fsynced in the raft log of 2 of 3 members and applied; linearizable, one order for all keys; needs a leader"},
+			{getQuorum, "get (linearizable)", "linearizable: a majority has confirmed that nothing newer is committed"},
+			{getOne, "get (serializable)", "reads from one member, so the value may be stale"},
+		},
+		start: func(ctx context.Context, c *cluster) error { return startEtcd(ctx, c, shared) },
+	}
+}
+
+// dial gives etcd's client the sockets that the generator has for Cartwheel.
+func dial(ctx context.Context, address string) (net.Conn, error) {
+	return socket.Dial(ctx, "tcp", address)
+}
+
+func startEtcd(ctx context.Context, c *cluster, shared bool) error {
+	ports, err := freePorts(6)
+	if err != nil {
+		return err
+	}
+	web, peers := ports[:3], ports[3:]
+	var members []string
+	for i, addr := range peers {
+		members = append(members, fmt.Sprintf("e%d=http://%s", i+1, addr))
+	}
+	for i := range web {
+		name := fmt.Sprintf("e%d", i+1)
+		if err := c.launch(name, "--name", name, "--data-dir", c.dir+"/"+name,
+			"--listen-client-urls", "http://"+web[i], "--advertise-client-urls", "http://"+web[i],
+			"--listen-peer-urls", "http://"+peers[i], "--initial-advertise-peer-urls", "http://"+peers[i],
+			"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", "new",
+			"--quota-backend-bytes", fmt.Sprint(8<<30)); err != nil {
+			return err
+		}
+	}
+	var opened []*clientv3.Client // kept, so that only the first operation has to connect
+	open := func(i int) (*clientv3.Client, error) {
+		if shared {
+			i %= len(web)
+		}
+		for len(opened) <= i {
+			one, err := clientv3.New(clientv3.Config{
+				Endpoints: []string{"http://" + web[len(opened)%len(web)]}, DialTimeout: answerWithin,
+				DialOptions: []grpc.DialOption{grpc.WithContextDialer(dial)},
+			})
+			if err != nil {
+				return nil, err
+			}
+			opened = append(opened, one)
+			c.closers = append(c.closers, one.Close)
+		}
+		return opened[i], nil
+	}
+	for i := range web {
+		one, err := open(i)
+		if err != nil {
+			return err
+		}
+		if err := c.await(ctx, func(ctx context.Context) error { _, err := one.Get(ctx, "ready"); return err }); err != nil {
+			return err
+		}
+	}
+	c.putMany = func(ctx context.Context, values map[string][]byte) error {
+		var ops []clientv3.Op
+		for key, value := range values {
+			ops = append(ops, clientv3.OpPut(key, string(value)))
+		}
+		_, err := opened[0].Txn(ctx).Then(ops...).Commit()
+		return err
+	}
+	c.connect = func(l *load.Config, op string) {
+		clients := make([]*clientv3.Client, l.Clients)
+		var failed error
+		for i := range clients {
+			if clients[i], err = open(i); err != nil {
+				failed = err
+			}
+		}
+		var options []clientv3.OpOption
+		if op == getOne {
+			options = append(options, clientv3.WithSerializable())
+		}
+		l.Connect = func(_ context.Context, i int) (load.Operate, error) {
+			return c.note(func(ctx context.Context, key string, value []byte) error {
+				if op == put {
+					_, err := clients[i].Put(ctx, key, string(value))
+					return err
+				}
+				found, err := clients[i].Get(ctx, key, options...)
+				if err == nil && len(found.Kvs) != 1 {
+					err = load.ErrNotFound
+				}
+				return err
+			}), failed
+		}
+	}
+	return nil
+}

@@ -1,0 +1,56 @@
+package throttle
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// Nothing moves while paused, a limit holds for all together, and both change at once for those who wait.
+func TestHold(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		th := New(Config{Floor: 2000, Ceiling: 2000})
+		ctx, cancel := context.WithCancel(t.Context())
+		var moved atomic.Int64
+		var wg sync.WaitGroup
+		for range 3 {
+			wg.Go(func() {
+				for th.Move(ctx, 64) == nil {
+					moved.Add(64)
+				}
+			})
+		}
+		for _, step := range []struct {
+			paused      bool
+			most        float64
+			least, upto int64 // in 100 s
+		}{
+			{false, 0, 199_000, 201_000},
+			{true, 0, 0, 3 * 64}, // what had passed the gate
+			{false, 10, 900, 1500},
+			{true, 10, 0, 3 * 64},
+			{false, 1e6, 199_000, 201_000},
+			{false, 0, 199_000, 201_000},
+		} {
+			th.Hold(step.paused, step.most)
+			before := moved.Load()
+			time.Sleep(100 * time.Second)
+			if n := moved.Load() - before; n < step.least || n > step.upto {
+				t.Errorf("%+v: %d objects", step, n)
+			}
+		}
+		th.Hold(true, 0)
+		if err := th.Wait(ctx, 1); err != nil {
+			t.Errorf("reading while paused: %v", err)
+		}
+		cancel()
+		wg.Wait()
+		if err := th.Move(ctx, 1); !errors.Is(err, context.Canceled) {
+			t.Errorf("after the end: %v", err)
+		}
+	})
+}

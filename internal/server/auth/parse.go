@@ -1,0 +1,128 @@
+package auth
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// file is the content of a tokens file. The document keeps the comments; its list has one entry for each token.
+type file struct {
+	document yaml.Node
+	tokens   []Token
+}
+
+func (f *file) list() *yaml.Node { return f.document.Content[0] }
+
+// errEmpty keeps a file that somebody has just begun to write from locking everybody out.
+var errEmpty = errors.New(`the file is empty; create a token with "cartwheel token add"`)
+
+// parse reads a tokens file. It is strict, as a field that it passed over could be the one that confines a token.
+func parse(data []byte) (*file, error) {
+	if err := cmp.Or(checkSeparators(data), CheckDirectives(data)); err != nil {
+		return nil, err
+	}
+	var f file
+	decoder := yaml.NewDecoder(bytes.NewReader(data))
+	if err := decoder.Decode(&f.document); errors.Is(err, io.EOF) {
+		return nil, errEmpty
+	} else if err != nil {
+		return nil, errors.New(Redact(strings.TrimPrefix(err.Error(), "yaml: ")))
+	}
+	if !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF) {
+		return nil, errors.New(`unexpected content after the list of tokens; remove the "---" or "[]"`)
+	}
+	if f.list().Kind != yaml.SequenceNode {
+		return nil, at(f.list(), errors.New(`expected a list of tokens, each starting with "- name:"`))
+	}
+	const depth = 3 // tokens, their fields, and the items of buckets
+	if err := new(expansion).add(f.list(), depth); err != nil {
+		return nil, err
+	}
+	seen := map[any]int{} // the line of each name and hash
+	for _, entry := range f.list().Content {
+		t, err := parseToken(entry)
+		if err != nil {
+			return nil, err
+		}
+		if line := max(seen[t.Name], seen[t.hash]); line > 0 {
+			return nil, at(entry, fmt.Errorf("this token has the same name or sha256 as the token on line %d", line))
+		}
+		seen[t.Name], seen[t.hash] = entry.Line, entry.Line
+		f.tokens = append(f.tokens, t)
+	}
+	return &f, nil
+}
+
+func at(n *yaml.Node, err error) error { return fmt.Errorf("line %d: %w", n.Line, err) }
+
+func parseToken(entry *yaml.Node) (Token, error) {
+	var t Token
+	seen := map[string]bool{}
+	for i := 0; entry.Kind == yaml.MappingNode && i < len(entry.Content); i += 2 {
+		key := entry.Content[i]
+		field := strings.ToLower(key.Value)
+		if seen[field] {
+			return t, at(key, fmt.Errorf(`the field %s occurs twice in this token; start each new token with "- "`, field))
+		}
+		seen[field] = true
+		if err := t.set(field, resolved(entry.Content[i+1])); err != nil {
+			return t, at(key, err)
+		}
+	}
+	for _, field := range [...]string{"name", "role", "sha256"} {
+		if !seen[field] {
+			return t, at(entry, fmt.Errorf("the token has no %s field", field))
+		}
+	}
+	return t, nil
+}
+
+// resolved returns what an alias stands for, and any other node itself.
+func resolved(n *yaml.Node) *yaml.Node {
+	if n.Alias != nil {
+		return n.Alias
+	}
+	return n
+}
+
+func (t *Token) set(field string, value *yaml.Node) (err error) {
+	switch field {
+	case "name":
+		t.Name, err = value.Value, checkName(value.Value)
+	case "role":
+		t.Role, err = ParseRole(value.Value)
+	case "buckets":
+		t.Buckets, err = parsePatterns(value)
+	case "sha256":
+		hash, wrong := hex.DecodeString(value.Value)
+		if wrong != nil || len(hash) != len(t.hash) {
+			return errors.New("sha256 must be 64 hexadecimal digits (the hash of the token, not the token itself)")
+		}
+		copy(t.hash[:], hash)
+	default:
+		err = fmt.Errorf("unknown field %.100q: the fields of a token are name, role, buckets and sha256", Redact(field))
+	}
+	return err
+}
+
+func parsePatterns(value *yaml.Node) ([]Pattern, error) {
+	if value.Kind != yaml.SequenceNode || len(value.Content) == 0 {
+		return nil, errors.New(`buckets must be a list such as [carts, "logs-*"]; omit the field to allow all buckets`)
+	}
+	var patterns []Pattern
+	for _, n := range value.Content {
+		p, err := ParsePattern(resolved(n).Value)
+		if err != nil {
+			return nil, err
+		}
+		patterns = append(patterns, p)
+	}
+	return patterns, nil
+}

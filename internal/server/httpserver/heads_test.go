@@ -1,0 +1,47 @@
+package httpserver
+
+import (
+	"bufio"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"cartwheel/internal/testkit/rawhttp"
+)
+
+// There is room for one large header. Small ones and bodies take none.
+func TestLargeHeadersShareMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		read := func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) }
+		s, l := New(http.HandlerFunc(read), Config{HeaderMemory: 400_000}), rawhttp.Listen()
+		rawhttp.Serve(t, s, NewListener(l, 0))
+		const begin = "PUT / HTTP/1.1\r\nHost: x\r\n"
+		large := begin + "Cookie: " + strings.Repeat("v", 100_000)
+		ask := func(raw string, want int) {
+			t.Helper()
+			c := l.Dial() // stays open: the answer has to give the memory back
+			t.Cleanup(func() { c.Close() })
+			if r, body := rawhttp.Exchange(t, c, bufio.NewReader(c), raw); r.StatusCode != want {
+				t.Errorf("%d %q, want %d", r.StatusCode, body, want)
+			}
+			synctest.Wait()
+		}
+		slow := l.Dial()
+		if _, err := io.WriteString(slow, large); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		ask(large+"\r\n\r\n", 503)
+		ask(begin+strings.Repeat("a:\r\n", 2000)+"\r\n", 503)
+		ask(begin+"Content-Length: 500000\r\n\r\n"+strings.Repeat("v", 500_000), 200)
+		ask(begin+"Content-Length: 500000\r\n\r\n"+strings.Repeat("1\n", 250_000), 200) // its first lines come with the header
+		slow.Close()
+		synctest.Wait()
+		ask(large+"\r\n\r\n", 200)
+		if used := s.heads.used.Load(); used != 0 {
+			t.Errorf("%d bytes are held for nobody", used)
+		}
+	})
+}

@@ -1,0 +1,54 @@
+package httpserver
+
+import (
+	"errors"
+	"net"
+	"syscall"
+	"testing"
+
+	"cartwheel/internal/base/socket"
+)
+
+// direct is a listener as a node has it.
+type direct struct{ net.Listener }
+
+func (l direct) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	return socket.Direct(nc), err
+}
+
+// The kernel charges the buffers of sockets to a node's container.
+func TestSocketBuffersAreBounded(t *testing.T) {
+	const bound = 12 << 10
+	tcp, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer tcp.Close()
+	for _, below := range []net.Listener{tcp, direct{tcp}} {
+		l := NewListener(below, 0)
+		l.SocketBuffer = bound
+		client, err := net.Dial("tcp", tcp.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+		nc, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer nc.Close()
+		raw, err := own(nc).Conn.(syscall.Conn).SyscallConn()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, option := range []int{syscall.SO_RCVBUF, syscall.SO_SNDBUF} {
+			var size int
+			var refused error
+			err := raw.Control(func(fd uintptr) { size, refused = syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, option) })
+			if err = errors.Join(err, refused); err != nil || size != 2*bound { // the kernel doubles it
+				t.Errorf("below a %T, option %d is %d: %v", below, option, size, err)
+			}
+		}
+	}
+}

@@ -1,0 +1,168 @@
+package httpserver
+
+import (
+	"bufio"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cartwheel/internal/base/certs"
+	"cartwheel/internal/testkit/memnet"
+	"cartwheel/internal/testkit/rawhttp"
+)
+
+// tlsPort is a server in a bubble that takes connections with and without TLS.
+type tlsPort struct {
+	*Listener
+	t        *testing.T
+	net      *memnet.Net
+	client   *tls.Config
+	failures chan error
+}
+
+func withTLS(t *testing.T, conns int, test func(*testing.T, *tlsPort)) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &tlsPort{t: t, net: memnet.New(memnet.Config{}), failures: make(chan error, 9)}
+		a, err := certs.NewAuthority("c", certs.Days(9))
+		p.must(err)
+		b, err := a.Issue(certs.RoleNode, "a", certs.Days(9))
+		p.must(err)
+		l, err := p.net.Host("10.0.0.1").Listen("10.0.0.1:80")
+		p.must(err)
+		p.Listener, p.client = NewListener(l, conns), &tls.Config{RootCAs: b.Pool(), ServerName: "localhost"}
+		config := &tls.Config{Certificates: []tls.Certificate{b.Certificate()}}
+		p.TLS = func() (*tls.Config, bool) { return config, false }
+		p.HandshakeFailed = func(_ net.Addr, err error) { p.failures <- err }
+		rawhttp.Serve(t, New(http.HandlerFunc(describe), Config{}), p.Listener)
+		test(t, p)
+	})
+}
+
+// describe tells after half a second how a request has come, and whether it still goes on.
+func describe(w http.ResponseWriter, r *http.Request) {
+	Finish(r, r.URL.Path == "/finish")
+	time.Sleep(time.Second / 2)
+	fmt.Fprintf(w, "tls=%t spare=%t ended=%t", r.TLS != nil, Spare(r), r.Context().Err() != nil)
+	fmt.Fprintf(w, " lean=%t", r.Context().Value(http.ServerContextKey) == nil)
+}
+
+func (p *tlsPort) must(err error) {
+	p.t.Helper()
+	if err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+func (p *tlsPort) dial(host int) net.Conn {
+	c, err := p.net.Host(fmt.Sprint("10.0.1.", host)).Dial(p.t.Context(), "10.0.0.1:80")
+	p.must(err)
+	p.t.Cleanup(func() { c.Close() })
+	return c
+}
+
+func (p *tlsPort) dialTLS() *tls.Conn { return tls.Client(p.dial(1), p.client) }
+
+func (p *tlsPort) ask(c net.Conn, request, want string) {
+	p.t.Helper()
+	if _, got := rawhttp.Exchange(p.t, c, bufio.NewReader(c), request); !strings.Contains(got, want) {
+		p.t.Errorf("the answer is %q, want %q", got, want)
+	}
+}
+
+const getRoot = "GET / HTTP/1.1\r\nHost: a\r\n\r\n"
+
+// A write that times out breaks TLS for good. So the old deadlines that the socket keeps must never reach it.
+func TestTLSOutlivesOldDeadlines(t *testing.T) {
+	withTLS(t, 0, func(t *testing.T, p *tlsPort) {
+		secure, plain := p.dialTLS(), p.dial(1)
+		for range 2 * AnswerTime / time.Minute {
+			p.ask(secure, getRoot, "tls=true spare=false ended=false lean=true")
+			p.ask(plain, getRoot, "tls=false spare=false ended=false lean=true")
+			time.Sleep(time.Minute)
+		}
+	})
+}
+
+func TestTLSSlowClients(t *testing.T) {
+	withTLS(t, 0, func(t *testing.T, p *tlsPort) {
+		silent, half, greeted := p.dial(1), p.dial(1), p.dialTLS()
+		_, err := half.Write([]byte{handshakeByte, 3})
+		p.must(err)
+		p.must(greeted.Handshake())
+		if p.Open() != 3 {
+			t.Error("the handshake has waited for the clients before it")
+		}
+		p.ask(p.dialTLS(), "GET / HTTP/1.1\r\n", "timed out waiting for the request headers")
+		for i, c := range []net.Conn{silent, half, greeted} {
+			if got, err := io.ReadAll(c); len(got) > 0 || err != nil {
+				t.Errorf("client %d got %q, %v", i, got, err)
+			}
+		}
+		if synctest.Wait(); p.Open() != 0 || p.Failed() != 1 {
+			t.Errorf("%d connections are open, %d handshakes have failed", p.Open(), p.Failed())
+		}
+	})
+}
+
+func TestTLSHalfClosed(t *testing.T) {
+	withTLS(t, 0, func(t *testing.T, p *tlsPort) {
+		for _, p.client.MaxVersion = range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+			for path, want := range map[string]string{"/": "ended=true", "/finish": "ended=false"} {
+				c := p.dialTLS()
+				_, err := io.WriteString(c, strings.Replace(getRoot, "/", path, 1))
+				p.must(err)
+				p.must(c.CloseWrite())
+				p.ask(c, "", want)
+			}
+		}
+	})
+}
+
+func TestTLSCrowded(t *testing.T) {
+	withTLS(t, 1, func(t *testing.T, p *tlsPort) {
+		p.dial(1)
+		p.ask(p.dialTLS(), getRoot, "tls=true spare=true")
+		for range spareConns {
+			p.dial(1)
+		}
+		if got, _ := io.ReadAll(p.dial(1)); len(got) > 0 || p.Refused() == 0 {
+			t.Errorf("%d connections are refused, the last with %q", p.Refused(), got)
+		}
+	})
+}
+
+func TestTLSFailuresAreToldSeldom(t *testing.T) {
+	withTLS(t, 0, func(t *testing.T, p *tlsPort) {
+		p.client.MinVersion, p.client.MaxVersion = tls.VersionTLS10, tls.VersionTLS11
+		for range 3 {
+			if err := p.dialTLS().Handshake(); err == nil || !strings.Contains(err.Error(), "protocol version") {
+				t.Errorf("a client with TLS 1.1 gets %v", err)
+			}
+		}
+		if synctest.Wait(); p.Failed() != 3 || len(p.failures) != 1 {
+			t.Errorf("%d failures, %d told", p.Failed(), len(p.failures))
+		}
+	})
+}
+
+func TestPlainClientsAreBounded(t *testing.T) {
+	withTLS(t, 0, func(t *testing.T, p *tlsPort) {
+		for host := range plainHosts + 1 {
+			p.ask(p.dial(host+1), "GET / HTTP/1.0\r\n\r\n", "tls=false")
+		}
+		if got := p.PlainClients(); len(got) != plainHosts || !got["10.0.1.1"].IsZero() {
+			t.Errorf("plain clients: %v", got)
+		}
+		time.Sleep(plainMemory + time.Second)
+		p.ask(p.dial(1), getRoot, "tls=false")
+		if got := p.PlainClients(); len(got) != 1 {
+			t.Errorf("plain clients later: %v", got)
+		}
+	})
+}

@@ -1,0 +1,162 @@
+package ui
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"path"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"cartwheel/internal/testkit/browser"
+)
+
+// largeBucket serves the bucket b with the keys k000 to k999, and records which keys the console requests.
+type largeBucket struct {
+	mu                   sync.Mutex
+	inFlight, mostAtOnce int
+	explained, read      map[string]int
+}
+
+// Keys of largeBucket that behave unusually.
+const (
+	hugeKey    = "k001" // its size is 1 MiB
+	endlessKey = "k002" // its size is small, but its response never ends, like a compressed value that expands enormously
+	failingKey = "k003" // it cannot be inspected
+)
+
+func (l *largeBucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	switch key := r.FormValue("key"); {
+	case r.URL.Path == "/buckets/b/keys":
+		l.list(w, r)
+	case r.URL.Path == "/cluster/explain":
+		l.track(l.explained, key)
+		size := 5
+		switch key {
+		case failingKey:
+			http.Error(w, "overloaded", http.StatusServiceUnavailable)
+			return
+		case hugeKey:
+			size = 1 << 20
+		}
+		_, _ = fmt.Fprintf(w, `{"owners": [{"siblings": [{"vtag": "v", "dot": {}, "bytes": %d, "content_type": "text/plain"}]}]}`, size)
+	case strings.HasPrefix(r.URL.Path, "/buckets/b/keys/"):
+		key = path.Base(r.URL.Path)
+		l.track(l.read, key)
+		w.Header().Set("X-Cartwheel-Receipt", "replicas=3 primaries=3 n=3")
+		_, _ = io.WriteString(w, "value of "+key)
+		if key == endlessKey {
+			_, _ = io.WriteString(w, strings.Repeat("x", 4096))
+			_ = http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+		}
+	default:
+		(&node{copies: 3}).ServeHTTP(w, r)
+	}
+}
+
+// track counts a request for a key, and delays it so that concurrent requests overlap.
+func (l *largeBucket) track(requests map[string]int, key string) {
+	l.mu.Lock()
+	requests[key]++
+	l.inFlight++
+	l.mostAtOnce = max(l.mostAtOnce, l.inFlight)
+	l.mu.Unlock()
+	<-time.After(40 * time.Millisecond)
+	l.mu.Lock()
+	l.inFlight--
+	l.mu.Unlock()
+}
+
+func (l *largeBucket) list(w http.ResponseWriter, r *http.Request) {
+	limit, err := strconv.Atoi(r.FormValue("limit"))
+	if err != nil || r.FormValue("prefix") != "" {
+		http.Error(w, `{"error": "too few owners are up"}`, http.StatusServiceUnavailable)
+		return
+	}
+	first, _ := strconv.Atoi(r.FormValue("continuation")) // 0 on the first page
+	var keys []string
+	for i := first; i < min(1000, first+limit); i++ {
+		keys = append(keys, fmt.Sprintf("k%03d", i))
+	}
+	if err := json.NewEncoder(w).Encode(map[string]any{"keys": keys, "continuation": strconv.Itoa(first + limit)}); err != nil {
+		panic(err)
+	}
+}
+
+// enter changes a form field as a user would.
+func enter(b *browser.Browser, selector, value string) {
+	b.Until(selector, fmt.Sprintf(`(() => {
+	  const field = document.querySelector(%q);
+	  field.value = %q;
+	  return field.dispatchEvent(new Event("input")) && field.dispatchEvent(new Event("change"));
+	})()`, selector, value), soon)
+}
+
+// The table of keys loads one page, with a few requests at a time, and never downloads a large value.
+func TestKeyTableIsBounded(t *testing.T) {
+	bucket := &largeBucket{explained: map[string]int{}, read: map[string]int{}}
+	s := httptest.NewServer(bucket)
+	defer s.Close()
+	defer s.CloseClientConnections()
+	b := browser.Open(t)
+	b.Go(s.URL+"/ui/#/data/b", "header nav")
+	b.Until("all rows", `!document.querySelector(".keys").textContent.includes("Loading")`, soon)
+	expectText(b, row("k024"), "5 B", "value of k024")
+	expectText(b, row(hugeKey), "1.0 MiB", "Too large to preview")
+	expectText(b, row(endlessKey), "value of "+endlessKey, "xxx…")
+	expectText(b, row(failingKey), "Could not be loaded: overloaded")
+	bucket.mu.Lock()
+	if len(bucket.explained) != 25 || bucket.explained["k000"] != 1 || bucket.read[hugeKey] != 0 || bucket.mostAtOnce > 3 {
+		t.Errorf("up to %d requests at once; explained %v; read %v", bucket.mostAtOnce, bucket.explained, bucket.read)
+	}
+	bucket.mu.Unlock()
+
+	press(t, b, "Next")
+	expectText(b, row("k049"), "value of k049")
+	b.Until("one page of rows", `document.querySelectorAll(".keys tbody tr").length === 25`, soon)
+	press(t, b, "Previous")
+	expectText(b, row("k000"), "value of k000")
+	enter(b, ".toolbar input", "k")
+	press(t, b, "Filter")
+	expectText(b, ".pager .wrong", "The keys could not be listed: too few owners are up")
+	b.Until("no outdated rows", `!document.querySelector(".keys")`, soon)
+}
+
+// A write keeps the expiry time of the value that it replaces, unless the user clears that option or enters a TTL.
+func TestWriteOptions(t *testing.T) {
+	const path, expires = "/buckets/b/keys/k", "2099-01-01T00:00:00Z"
+	n := &node{values: map[string]*value{path: {body: "text", header: http.Header{"X-Cartwheel-Expires": {expires}}}}}
+	s := httptest.NewServer(n)
+	defer s.Close()
+	b := browser.Open(t)
+	b.Go(s.URL+"/ui/#/data/b/k", "header nav")
+	writes := 0
+	expectWrite := func(wantQuery, wantExpires string) {
+		t.Helper()
+		press(t, b, "Write")
+		writes++
+		expectText(b, ".editor .command", fmt.Sprint("X-Riak-Vclock: c", writes))
+		n.set(func() {
+			if v := n.values[path]; v.query != wantQuery || v.header.Get("X-Cartwheel-Expires") != wantExpires {
+				t.Errorf("write %d has the query %q and the headers %v", writes, v.query, v.header)
+			}
+		})
+	}
+	expectWrite("", expires)
+	browser.Eval[bool](b, `document.querySelector(".editor .check input").click() || true`)
+	expectWrite("", "")
+
+	enter(b, ".editor [name=ttl]", "a while")
+	b.Until("a disabled button", `document.querySelector(".editor .wrong") && document.querySelector(".editor .main").disabled`, soon)
+	enter(b, ".editor [name=ttl]", "1h30m")
+	enter(b, ".editor [name=w]", "1")
+	enter(b, ".editor [name=dw]", "all")
+	expectText(b, ".editor .command", "?w=1&dw=all", "X-Cartwheel-Expires: +1h30m")
+	expectWrite("w=1&dw=all", "+1h30m")
+}

@@ -1,0 +1,213 @@
+package api
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"cartwheel/internal/testkit/e2e"
+)
+
+// TestReadme runs the examples of the README and the introductory pages, one page after another on the same cluster. The
+// tutorial comes last, because it kills a node.
+func TestReadme(t *testing.T) {
+	t.Parallel()
+	e2e.NeedTools(t, "jq")
+	run, steps := lab.SessionRunner(t), 0
+	for _, document := range []string{
+		"README.md", "docs/concepts/consistency.md", "docs/concepts/vector-clocks.md", "docs/develop/data-modelling.md",
+		"docs/start/tutorial.md",
+	} {
+		s, err := e2e.ParseSession(lab.ReadFile(t, document))
+		if err != nil {
+			t.Fatalf("%s: %v", document, err)
+		}
+		if !slices.ContainsFunc(s, func(step e2e.Step) bool { return len(step.Expect) > 0 }) {
+			t.Fatalf("%s says nowhere what its session prints", document)
+		}
+		for _, problem := range run(s) {
+			t.Errorf("%s, %s", document, problem)
+		}
+		steps += len(s)
+	}
+	t.Attr("readme_steps", fmt.Sprint(steps))
+}
+
+const metricsPage = "docs/reference/metrics.md"
+
+// apiPages are the pages of the manual that describe the HTTP API. The page on errors comes last, because its example kills
+// a node.
+var apiPages = []string{
+	"docs/reference/data-api.md",
+	"docs/reference/request-parameters.md",
+	"docs/reference/bucket-properties.md",
+	"docs/reference/riak-compatibility.md",
+	"docs/develop/conditional-writes.md",
+	"docs/develop/expiry-and-deletes.md",
+	"docs/develop/lists-and-batches.md",
+	"docs/reference/admin-api.md",
+	metricsPage,
+	"docs/reference/errors-and-limits.md",
+}
+
+// examplesOf returns the commands of a page together with the output that the page shows.
+func examplesOf(t *testing.T, page string) e2e.Session {
+	t.Helper()
+	s, err := e2e.ParseConsole(lab.ReadFile(t, page))
+	if err != nil {
+		t.Fatalf("%s: %v", page, err)
+	}
+	return s
+}
+
+// TestAPIDocument runs every command on the API pages and compares its output with the page. The pages share a cluster,
+// but each page has its own shell and working directory. The test also checks that the documented metrics are exactly
+// those that a node serves.
+func TestAPIDocument(t *testing.T) {
+	t.Parallel()
+	e2e.NeedTools(t, "bash", "curl", "jq", "pgrep")
+	d := lab.StartDev(t)
+	d.AwaitReady(t)
+	steps := 0
+	for _, page := range apiPages {
+		s := examplesOf(t, page)
+		for _, problem := range d.RunSession(t, s, t.TempDir(), "") {
+			t.Errorf("%s, %s", page, problem)
+		}
+		steps += len(s)
+	}
+	metrics, err := lab.Get("http://" + d.HTTP(0) + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	served, documented := e2e.Submatches(servedMetric, string(metrics)), e2e.Submatches(documentedMetric, lab.ReadFile(t, metricsPage))
+	for _, name := range slices.Concat(served, documented) {
+		if !slices.Contains(documented, name) || !slices.Contains(served, name) {
+			t.Errorf("the metric %s is documented: %t, is served: %t", name, slices.Contains(documented, name), slices.Contains(served, name))
+		}
+	}
+	t.Attr("api_document_steps", fmt.Sprint(steps))
+}
+
+// TestAPIDocumentPagesAreIndependent checks that no two API pages use the same bucket. Otherwise an example could depend on
+// data from another page, and would pass in TestAPIDocument but fail for a reader who starts on its page.
+func TestAPIDocumentPagesAreIndependent(t *testing.T) {
+	t.Parallel()
+	usedBy := map[string]string{}
+	for _, page := range apiPages {
+		for _, bucket := range e2e.Submatches(bucketInURL, examplesOf(t, page).Script("")) {
+			if other, used := usedBy[bucket]; used && other != page {
+				t.Errorf("the examples of both %s and %s use the bucket %s", other, page, bucket)
+			}
+			usedBy[bucket] = page
+		}
+	}
+	if len(usedBy) == 0 {
+		t.Error("found no bucket in the examples")
+	}
+}
+
+var (
+	servedMetric     = regexp.MustCompile(`(?m)^# TYPE (cartwheel_[a-z_]+) `)
+	documentedMetric = regexp.MustCompile("`(cartwheel_[a-z_]+)[`{]")
+	bucketInURL      = regexp.MustCompile(`(?:/buckets/|/riak/|bucket=)([\w-]+)`)
+)
+
+// TestRiakUser runs the script of somebody who knows Riak.
+func TestRiakUser(t *testing.T) {
+	t.Parallel()
+	const script = "internal/testkit/e2e/testdata/riakuser.sh"
+	s, err := e2e.ParseSession(e2e.SessionFence + "\n" + lab.ReadFile(t, script) + "```\n")
+	if err != nil {
+		t.Fatalf("%s: %v", script, err)
+	}
+	for i := range s {
+		s[i].Line-- // the fence
+	}
+	for _, problem := range lab.RunSession(t, s) {
+		t.Errorf("%s, %s", script, problem)
+	}
+	t.Attr("riak_user_steps", fmt.Sprint(len(s)))
+}
+
+// TestAPIDocumentComplete finds a curl line for each method of each path that openapi.yaml has, and what
+// that line prints. TestAPIDocument runs them.
+func TestAPIDocumentComplete(t *testing.T) {
+	t.Parallel()
+	operations := operationsOf(lab.ReadFile(t, "httpapi/openapi.yaml"))
+	if len(operations) < 25 {
+		t.Fatalf("openapi.yaml has only the operations %v", operations)
+	}
+	var examples e2e.Session
+	for _, page := range apiPages {
+		examples = append(examples, examplesOf(t, page)...)
+	}
+	for _, missing := range without(operations, examples) {
+		t.Errorf("no API page shows a curl command and its output for %s", missing)
+	}
+}
+
+func TestAPIDocumentCompleteNotices(t *testing.T) {
+	t.Parallel()
+	operations := operationsOf("paths:\n  /b/{b}:\n    parameters:\n    get:\n    put:\n    head:\n  /b/{b}/p:\n    get:\n    delete:\n  /types/{t}/buckets/{b}:\n    get:\n")
+	shown := []string{"HTTP/1.1 200 OK"}
+	s := e2e.Session{
+		{Commands: "curl -sI 'http://127.0.0.1:8098/b/x?y=z'\n", Shows: shown},
+		{Commands: "curl -s http://127.0.0.1:8108/b/x/p -X DELETE\n", Shows: shown},
+		{Commands: "curl -s http://127.0.0.1:8108/b/x -X PUT\n"}, // whatever that answers
+	}
+	if got, want := without(operations, s), []string{"PUT /b/{b}", "GET /b/{b}/p"}; !slices.Equal(got, want) {
+		t.Errorf("missing %q, want %q", got, want)
+	}
+}
+
+// operationsOf returns "METHOD path" for each operation, HEAD excepted, which is wherever GET is.
+// What is below a type is the same as without.
+func operationsOf(openapi string) (operations []string) {
+	path := ""
+	for line := range strings.Lines(openapi) {
+		name, _, _ := strings.Cut(strings.TrimRight(line, "\n"), ":")
+		switch {
+		case strings.HasPrefix(name, "  /"):
+			path = strings.TrimSpace(name)
+		case strings.HasPrefix(path, "/types/{t") && strings.Contains(path, "/buckets"):
+		case slices.Contains([]string{"    get", "    put", "    post", "    delete"}, name) && path != "":
+			operations = append(operations, strings.ToUpper(strings.TrimSpace(name))+" "+path)
+		}
+	}
+	return operations
+}
+
+var (
+	curlTarget = regexp.MustCompile(`curl [^\n]*?http://127\.0\.0\.1:\d+(/[^'"?\s)]*)`)
+	curlMethod = regexp.MustCompile(` -X ([A-Z]+)`)
+	variable   = regexp.MustCompile(`\\\{[a-z]+\\\}`)
+)
+
+// without returns the operations that no curl line of the session has together with what it prints. A
+// curl line without a method reads, unless it sends a body.
+func without(operations []string, s e2e.Session) (missing []string) {
+	var seen []string
+	for _, step := range s {
+		target := curlTarget.FindStringSubmatch(step.Commands)
+		if target == nil || len(step.Shows) == 0 {
+			continue
+		}
+		method := "GET"
+		if named := curlMethod.FindStringSubmatch(step.Commands); named != nil {
+			method = named[1]
+		} else if strings.Contains(step.Commands, " -d ") || strings.Contains(step.Commands, " --data") {
+			method = "POST"
+		}
+		seen = append(seen, method+" "+target[1])
+	}
+	for _, operation := range operations {
+		fits := regexp.MustCompile("^" + variable.ReplaceAllString(regexp.QuoteMeta(operation), `[^/]+`) + "$")
+		if !slices.ContainsFunc(seen, fits.MatchString) {
+			missing = append(missing, operation)
+		}
+	}
+	return missing
+}

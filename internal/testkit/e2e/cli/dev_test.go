@@ -1,0 +1,129 @@
+package cli
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"cartwheel/internal/testkit/e2e"
+)
+
+// TestDev starts a cluster on this machine, stops it, and starts it again on the same data.
+func TestDev(t *testing.T) {
+	t.Parallel()
+	data := filepath.Join(t.TempDir(), "data")
+	port := lab.DevPorts(t, 3)
+	d := lab.StartDevAt(t, port, "--data", data)
+	t.Attr("dev_ready_after", d.AwaitReady(t).Round(10*time.Millisecond).String())
+	e2e.CheckIdleMemory(t, d.PIDs())
+	endpoint := "http://" + d.HTTP(1)
+	if p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: []string{"put", "b", "k", "kept", "--endpoint", endpoint}}); code != 0 {
+		t.Fatalf("put: %d: %s", code, p.Stderr.String())
+	}
+	if code := d.Stop(t, os.Interrupt); code != 0 {
+		t.Errorf("SIGINT: exit code %d:\n%s", code, d.Stderr.String())
+	}
+	d.AwaitExit(t)
+	if names := e2e.ReadDir(t, data); !slices.Equal(names, []string{"n1", "n2", "n3"}) {
+		t.Errorf("the data directory has %v", names)
+	}
+
+	d = lab.StartDevAt(t, port, "--data", data)
+	d.AwaitReady(t)
+	p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: []string{"get", "b", "k", "--endpoint", "http://" + d.HTTP(2)}})
+	if code != 0 || !strings.Contains(p.Stdout.String(), "kept") {
+		t.Errorf("after the second start: get: %d: %s%s", code, p.Stdout.String(), p.Stderr.String())
+	}
+	if code := d.Stop(t, syscall.SIGTERM); code != 0 {
+		t.Errorf("SIGTERM: exit code %d:\n%s", code, d.Stderr.String())
+	}
+}
+
+func TestDevRefused(t *testing.T) {
+	t.Parallel()
+	for _, offset := range e2e.DevOffsets(3) {
+		port := lab.DevPorts(t, 3)
+		l, err := net.Listen("tcp", e2e.Addr(port+offset))
+		if err != nil {
+			t.Fatal(err)
+		}
+		lab.ExpectRefusal(t, e2e.Command{Args: []string{"dev", "--port", strconv.Itoa(port)}}, 1, strconv.Itoa(port+offset))
+		l.Close()
+		for _, pid := range lab.Running() {
+			line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // of other tests, too, which may end meanwhile
+			if slices.ContainsFunc(e2e.DevOffsets(3), func(o int) bool { return strings.Contains(string(line), e2e.Addr(port+o)) }) {
+				t.Errorf("process %d is left: %q", pid, line)
+			}
+		}
+	}
+}
+
+// TestDevNodeDies kills one node: dev says so, and the others go on. It has no data directory, and
+// leaves none.
+func TestDevNodeDies(t *testing.T) {
+	t.Parallel()
+	d := lab.StartDev(t)
+	d.AwaitReady(t)
+	if made := e2e.ReadDir(t, d.Temp); len(made) != 1 {
+		t.Errorf("want one temporary data directory, found %v", made)
+	}
+	killed := d.PIDs()[1]
+	pid, err := strconv.Atoi(killed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	e2e.Until(t, e2e.ShortTimeout, "dev speaks of the death", func() error { return d.Stdout.Has("n2 pid=" + killed + " died") })
+	for _, i := range []int{0, 2} {
+		args := []string{"put", "b", "k" + strconv.Itoa(i), "v", "--endpoint", "http://" + d.HTTP(i)}
+		if p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: args}); code != 0 {
+			t.Errorf("put at n%d: %d: %s", i+1, code, p.Stderr.String())
+		}
+	}
+	if !d.Running() {
+		t.Error("dev has ended")
+	}
+	if code := d.Stop(t, os.Interrupt); code != 0 {
+		t.Errorf("exit code %d:\n%s", code, d.Stderr.String())
+	}
+	if left := e2e.ReadDir(t, d.Temp); len(left) != 0 {
+		t.Errorf("the temporary data directory stays: %v", left)
+	}
+}
+
+// TestDevKilled kills dev itself: its nodes must not stay.
+func TestDevKilled(t *testing.T) {
+	t.Parallel()
+	d := lab.StartDev(t)
+	d.AwaitReady(t)
+	for _, text := range d.PIDs() {
+		if pid, err := strconv.Atoi(text); err != nil || !e2e.ProcessRuns(pid) {
+			t.Fatalf("node %s does not run: %v", text, err)
+		}
+	}
+	d.Kill()
+	d.AwaitExit(t)
+}
+
+// TestVersion and the build flags: the binary tells the version it was built with.
+func TestVersion(t *testing.T) {
+	t.Parallel()
+	p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: []string{"version"}})
+	if code != 0 || !strings.Contains(p.Stdout.String(), "e2e") {
+		t.Errorf("version: %d: %s", code, p.Stdout.String())
+	}
+	out, err := exec.Command("go", "version", "-m", lab.Binary).CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "CGO_ENABLED=0") {
+		t.Errorf("go version -m: %v: %s", err, out)
+	}
+}

@@ -1,0 +1,136 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"cartwheel/client"
+	"cartwheel/internal/testkit/e2e"
+)
+
+// TestExportAndLoad exports a bucket with one object of each kind, loads it into an empty cluster and exports it
+// there: the objects are equal. Loaded where it came from, the file replaces what was exported and nothing newer.
+func TestExportAndLoad(t *testing.T) {
+	t.Parallel()
+	from, to := lab.Cluster(t, 1)[0], lab.Cluster(t, 1)[0]
+	c, err := client.New(client.Config{Endpoints: []string{from.HTTP}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	put := func(key string, v client.Value) {
+		t.Helper()
+		if _, err := c.Put(t.Context(), client.Key{Bucket: "b", Key: key}, v, client.PutOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	put("text", client.Value{ContentType: "text/plain; charset=utf-8", Body: []byte("<я>\r\n")})
+	put("json", client.Value{ContentType: "application/json", Body: []byte(`{"a": 1.50}`)})
+	put("binary", client.Value{Body: []byte("\x00\xff")})
+	put("empty", client.Value{})
+	put("escaped", client.Value{ContentType: "text/plain", Body: []byte(strings.Repeat("\x01", 1<<20))})
+	put("\xff\x00/", client.Value{ContentType: "text/plain", Body: []byte("a key of bytes")})
+	put("metadata", client.Value{ContentType: "a/b", ContentEncoding: "gzip", Body: []byte("\x1f\x8b"), Meta: map[string]string{"colour": "red"},
+		Extra: http.Header{"Link": {`</buckets/b/keys/text>; riaktag="t"`}, "X-Riak-Index-Age_int": {"7", "8"}}})
+	put("siblings", client.Value{ContentType: "text/plain", Body: []byte("one")})
+	put("siblings", client.Value{ContentType: "text/plain", Body: []byte("two"), Meta: map[string]string{"a": "b"}})
+	if _, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: []string{"put", "b", "ending", "x", "--ttl", "7d", "--endpoint", from.HTTP}}); code != 0 {
+		t.Fatalf("put with --ttl: exit code %d", code)
+	}
+	put("deleted", client.Value{Body: []byte("x")})
+	if _, err := c.Delete(t.Context(), client.Key{Bucket: "b", Key: "deleted"}, client.DeleteOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 500 {
+		put(fmt.Sprintf("many-%03d", i), client.Value{ContentType: "text/plain", Body: fmt.Append(nil, i)})
+	}
+
+	file, objects := export(t, from)
+	if ending := strings.Count(fmt.Sprint(objects), "expires:"); len(objects) != 509 || ending != 1 {
+		t.Fatalf("%d keys were exported, %d with an end", len(objects), ending)
+	}
+	loadFile(t, to, file)
+	if _, loaded := export(t, to); !reflect.DeepEqual(loaded, objects) {
+		t.Errorf("what was loaded is not what was exported:\n%.2000v\n%.2000v", loaded, objects)
+	}
+
+	put("text", client.Value{ContentType: "text/plain", Body: []byte("newer")})
+	loadFile(t, from, file)
+	_, again := export(t, from)
+	if len(again["text"]) != 2 {
+		t.Errorf("the newer value and the loaded one should be siblings: %v", again["text"])
+	}
+	again["text"] = objects["text"]
+	if !reflect.DeepEqual(again, objects) {
+		t.Errorf("loaded again:\n%.2000v\n%.2000v", again, objects)
+	}
+}
+
+const filesDocument = "docs/develop/import-export.md"
+
+// TestFilesDocument runs every command of the document about files, and compares what it prints.
+func TestFilesDocument(t *testing.T) {
+	t.Parallel()
+	s, err := e2e.ParseConsole(lab.ReadFile(t, filesDocument))
+	if err != nil {
+		t.Fatalf("%s: %v", filesDocument, err)
+	}
+	for _, problem := range lab.RunSession(t, s) {
+		t.Errorf("%s, %s", filesDocument, problem)
+	}
+}
+
+// export returns a file with the bucket and, by key, the values in it without their order.
+func export(t *testing.T, n *e2e.Node) (file string, objects map[string][]string) {
+	t.Helper()
+	p, code := lab.Run(t, e2e.LongTimeout, e2e.Command{Args: []string{"export", "b", "--endpoint", "http://" + n.HTTP}})
+	if code != 0 {
+		t.Fatalf("export: exit code %d: %s", code, p.Stderr.String())
+	}
+	text := p.Stdout.String()
+	file = filepath.Join(t.TempDir(), "b.jsonl")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	objects = map[string][]string{}
+	for line := range strings.Lines(text) {
+		var o map[string]json.RawMessage
+		if err := json.Unmarshal([]byte(line), &o); err != nil {
+			t.Fatal(err)
+		}
+		key := strings.Trim(string(o["key"])+string(o["key_base64"]), `"`)
+		if o["context"] == nil {
+			t.Errorf("%s has no context", key)
+		}
+		var siblings []json.RawMessage
+		if o["siblings"] != nil {
+			if err := json.Unmarshal(o["siblings"], &siblings); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, s := range siblings {
+			objects[key] = append(objects[key], string(s))
+		}
+		if len(siblings) == 0 {
+			delete(o, "context")
+			objects[key] = []string{fmt.Sprintf("%s", o)}
+		}
+		slices.Sort(objects[key])
+	}
+	return file, objects
+}
+
+func loadFile(t *testing.T, n *e2e.Node, file string) {
+	t.Helper()
+	p, code := lab.Run(t, e2e.LongTimeout, e2e.Command{Args: []string{"load", "b", file, "--endpoint", "http://" + n.HTTP}})
+	if code != 0 {
+		t.Fatalf("load: exit code %d: %s", code, p.Stderr.String())
+	}
+}

@@ -1,0 +1,142 @@
+package compat
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"cartwheel/internal/testkit/e2e"
+)
+
+// releasedDir has one subdirectory for each release.
+const releasedDir = "../testdata/released"
+
+// releaseWithoutBackups is the only release that had no backup command.
+const releaseWithoutBackups = "eaa17db"
+
+// releases returns the names of all releases.
+func releases(t *testing.T) (names []string) {
+	t.Helper()
+	entries, err := os.ReadDir(releasedDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, entry := range entries {
+		if entry.IsDir() {
+			names = append(names, entry.Name())
+		}
+	}
+	if len(names) == 0 {
+		t.Fatalf("%s has no releases", releasedDir)
+	}
+	return names
+}
+
+// everythingPassed matches the summary line of a script that ran at least one check and had no failures.
+var everythingPassed = regexp.MustCompile(`(?m)^([1-9]\d*) passed, 0 failed$`)
+
+// runChecks runs a Python script with additional environment variables, and returns how many of its checks passed. The
+// test fails unless all of them passed.
+func runChecks(t *testing.T, env []string, args ...string) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), e2e.LongTimeout)
+	defer cancel()
+	script := exec.CommandContext(ctx, "python3", args...)
+	script.Env, script.WaitDelay = append(lab.Environment(), env...), e2e.OutputWaitDelay
+	out, err := script.CombinedOutput()
+	passed := everythingPassed.FindSubmatch(out)
+	if err != nil || passed == nil {
+		t.Fatalf("%s did not pass (%v):\n%s", args[0], err, out)
+	}
+	return string(passed[1])
+}
+
+// unpack extracts an archive into a new temporary directory.
+func unpack(t *testing.T, archive string) string {
+	t.Helper()
+	dir := t.TempDir()
+	if out, err := exec.Command("tar", "-xJf", archive, "-C", dir).CombinedOutput(); err != nil {
+		t.Fatalf("unpack %s: %v\n%s", archive, err, out)
+	}
+	return dir
+}
+
+// verifyAndStop runs the verify.py of an unpacked archive against the cluster, and then shuts the cluster down.
+func verifyAndStop(t *testing.T, d *e2e.Dev, dir string, flags ...string) {
+	t.Helper()
+	args := append([]string{filepath.Join(dir, "verify.py")}, flags...)
+	for i := range 3 {
+		args = append(args, "http://"+d.HTTP(i))
+	}
+	t.Attr("checks_passed", runChecks(t, nil, args...))
+	if code := d.Stop(t, syscall.SIGTERM); code != 0 {
+		t.Errorf("exit code %d:\n%s", code, d.Stderr.String())
+	}
+}
+
+// TestReleasedData opens the data directories that earlier releases wrote. Each archive has the data of three nodes and a
+// script that compares objects, siblings, properties and lists with what that release returned. The script also checks
+// that contexts and request ids that clients may have kept are still valid.
+func TestReleasedData(t *testing.T) {
+	t.Parallel()
+	e2e.NeedTools(t, "python3", "tar", "xz")
+	for _, release := range releases(t) {
+		archives, err := filepath.Glob(filepath.Join(releasedDir, release, "*.tar.xz"))
+		if err != nil || len(archives) == 0 {
+			t.Fatalf("release %s has no data archive: %v", release, err)
+		}
+		for _, archive := range archives {
+			t.Run(release+" "+strings.TrimSuffix(filepath.Base(archive), ".tar.xz"), func(t *testing.T) {
+				t.Parallel() // it mostly waits for anti-entropy
+				dir := unpack(t, archive)
+				d := lab.StartDev(t, "--data", filepath.Join(dir, "data"))
+				d.AwaitReady(t)
+				verifyAndStop(t, d, dir)
+			})
+		}
+	}
+}
+
+// TestReleasedBackups restores the backups that earlier releases wrote, each into an empty cluster. The crashed.tar.xz of a
+// release has one backup in the directory format and one in the stream format.
+func TestReleasedBackups(t *testing.T) {
+	t.Parallel()
+	e2e.NeedTools(t, "python3", "tar", "xz")
+	for _, release := range releases(t) {
+		if release == releaseWithoutBackups {
+			continue
+		}
+		archive := filepath.Join(releasedDir, release, "crashed.tar.xz")
+		t.Run(release+" directory", func(t *testing.T) {
+			t.Parallel()
+			dir := unpack(t, archive)
+			restoreAndVerify(t, dir, e2e.Command{Args: []string{"restore", filepath.Join(dir, "backup")}})
+		})
+		t.Run(release+" stream", func(t *testing.T) {
+			t.Parallel()
+			dir := unpack(t, archive)
+			stream, err := os.Open(filepath.Join(dir, "backup.cwb"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer stream.Close()
+			restoreAndVerify(t, dir, e2e.Command{Args: []string{"restore", "-"}, Stdin: stream})
+		})
+	}
+}
+
+func restoreAndVerify(t *testing.T, dir string, restore e2e.Command) {
+	t.Helper()
+	d := lab.StartDev(t)
+	d.AwaitReady(t)
+	restore.Args = append(restore.Args, "--endpoint", "http://"+d.HTTP(0))
+	if _, code := lab.Run(t, e2e.LongTimeout, restore); code != 0 {
+		t.Fatalf("restore: exit code %d", code)
+	}
+	verifyAndStop(t, d, dir, "--restored")
+}

@@ -1,0 +1,146 @@
+package faults
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/client"
+	"cartwheel/internal/base/certs"
+	"cartwheel/internal/base/memlimit"
+	"cartwheel/internal/testkit/e2e"
+)
+
+const containerBytes = 512 << 20
+
+// A node in a container of 512 MiB, told nothing of it, survives clients at every limit. Its two peers have plenty, and send it
+// all they can. Everything goes over TLS.
+func TestSmallContainer(t *testing.T) {
+	if !e2e.Long() {
+		t.Skip("takes two minutes: set CARTWHEEL_E2E_LONG")
+	}
+	group := newCgroup(t)
+	nodes, trust := besideContainer(t, group)
+	small, large := crowd{nodes[0], trust}, crowd{nodes[1], trust}
+	large.fill(t)
+	for _, l := range limitLoads() {
+		t.Run(l.name, func(t *testing.T) {
+			at := small
+			if l.viaPeer {
+				at = large
+			}
+			var statuses map[int]int
+			own, sockets := peaks(group, func() { statuses = at.press(t.Context(), l) })
+			t.Attr("peak", fmt.Sprintf("%d MiB, sockets %d MiB; answers %v", own>>20, sockets>>20, statuses))
+			if !nodes[0].Running() || own == 0 || len(statuses) == 0 {
+				t.Fatal("the node has died, or there was no load")
+			}
+			small.must(t, rawPut("after", "", "v"), http.StatusNoContent)
+		})
+		if t.Failed() {
+			return
+		}
+	}
+	small.must(t, rawGet("/buckets/b/keys/huge", allSiblings), http.StatusMultipleChoices)
+}
+
+// newCgroup makes a memory cgroup below the test's own, without swap.
+func newCgroup(t *testing.T) string {
+	own := memlimit.Cgroups(os.DirFS("/"))
+	if len(own) == 0 {
+		t.Skip("needs memory cgroups")
+	}
+	dir, err := os.MkdirTemp(own[0], "cartwheel-")
+	if err != nil {
+		t.Skipf("needs the right to make a cgroup: %v", err)
+	}
+	t.Cleanup(func() {
+		e2e.Until(t, e2e.ShortTimeout, "the cgroup is removed", func() error { return os.Remove(dir) })
+	})
+	set := func(name string, value int) bool {
+		if _, err := os.Stat(filepath.Join(dir, name)); errors.Is(err, fs.ErrNotExist) {
+			return false
+		}
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(strconv.Itoa(value)), 0); err != nil {
+			t.Skipf("needs the right to limit a cgroup: %v", err)
+		}
+		return true
+	}
+	if !set("memory.max", containerBytes) && !set("memory.limit_in_bytes", containerBytes) {
+		t.Skip("needs the memory controller below its own cgroup")
+	}
+	set("memory.swap.max", 0)
+	set("memory.swappiness", 0)
+	set("memory.kmem.tcp.limit_in_bytes", containerBytes) // v1 counts sockets apart, and only with a limit
+	return dir
+}
+
+// peaks returns the most memory that a cgroup had during work, without the page cache: of its processes, and of their sockets.
+func peaks(group string, work func()) (own, sockets int64) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		work()
+	}()
+	for {
+		stat, _ := os.ReadFile(group + "/memory.stat")                   // without it the peak is 0, which fails
+		tcp, _ := os.ReadFile(group + "/memory.kmem.tcp.usage_in_bytes") // only v1 has it
+		for line := range strings.Lines(string(stat) + "sock " + string(tcp)) {
+			name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+			switch n, _ := strconv.ParseInt(value, 10, 64); name {
+			case "rss", "anon":
+				own = max(own, n)
+			case "sock":
+				sockets = max(sockets, n)
+			}
+		}
+		select {
+		case <-done:
+			return own, sockets
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+}
+
+// besideContainer starts three nodes with TLS, the first one in the cgroup.
+func besideContainer(t *testing.T, group string) (nodes []*e2e.Node, trust *tls.Config) {
+	dir, plan := t.TempDir(), certs.Plan{}
+	for _, name := range []string{"n1", "n2", "n3"} {
+		plan.Nodes = append(plan.Nodes, certs.Node{Name: name, Hosts: []string{"127.0.0.1"}})
+		nodes = append(nodes, lab.Node(t, name, t.TempDir(), "--expect", "3", "--auth", "off", "--certs", filepath.Join(dir, name)))
+	}
+	if _, err := certs.Init(dir, plan); err != nil {
+		t.Fatal(err)
+	}
+	bundle, err := certs.ReadBundle(filepath.Join(dir, "n1"), certs.RoleNode)
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodes[0].Cgroup = group
+	nodes[0].Start(t)
+	for _, n := range nodes[1:] {
+		n.Start(t, "--join", nodes[0].Peer, "--memory", "4GiB")
+	}
+	e2e.Until(t, e2e.ShortTimeout, "the node has found its limit", func() error { return nodes[0].Stderr.Has(`memory="460 MiB"`) })
+	return nodes, &tls.Config{RootCAs: bundle.Pool(), ServerName: "127.0.0.1", CurvePreferences: []tls.CurveID{tls.X25519}}
+}
+
+func TestMemoryIsShown(t *testing.T) {
+	n := lab.Cluster(t, 1, "--memory", "0.5 GiB")[0]
+	var view client.Cluster
+	if n.JSON(t, "/cluster", &view); view.MemoryLimit != 512<<20 || n.Metric(t, "cartwheel_memory_limit_bytes") != 512<<20 {
+		t.Errorf("/cluster has %d bytes, or the metric differs", view.MemoryLimit)
+	}
+	status, _ := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: []string{"status", "--endpoint", n.HTTP}})
+	if err := errors.Join(status.Stdout.Has("memory limit of n1: 512 MiB"), n.Stderr.Has(`memory="512 MiB"`)); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,56 @@
+package faults
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"testing"
+
+	"cartwheel/internal/testkit/e2e"
+)
+
+// TestSimulationFindsPlantedRecoveryBugs reintroduces bugs that once lost data during a recovery, and
+// expects the simulated operator to find each of them.
+func TestSimulationFindsPlantedRecoveryBugs(t *testing.T) {
+	if !e2e.Long() {
+		t.Skip("it rebuilds the simulation for each bug; make test-long runs it")
+	}
+	for _, bug := range []struct {
+		name, violation string
+		edits           []e2e.Edit
+	}{
+		{"the reap number of an old copy counts", `acknowledged value .* is lost|replaced value .* is back`, []e2e.Edit{
+			{File: "internal/cluster/view.go", Old: "return old != 0 && old+1 < current", New: "return false"},
+			// Without this, the cluster would at least report the loss.
+			{File: "node/reap.go", Old: "m.n.rolledBack()", New: "m.n.repair.damagedAll()"},
+		}},
+		{"a restore keeps an older value after reaping", `the restore has left`, []e2e.Edit{
+			{File: "internal/data/backup/decide.go", Old: "return saved.Clock.Covers(s.Dot) }", New: "return false }"},
+		}},
+		{"the guard ignores fallbacks", `acknowledged value .* is lost`, []e2e.Edit{
+			{File: "internal/repair/dataloss/assess.go", Old: "hasFallbacks := q.owners < q.copies && (a.size > q.nVal || a.hasLeft)",
+				New: "hasFallbacks := false"},
+		}},
+		{"the guard ignores a smaller n_val", `data loss is reported without a cause`, []e2e.Edit{
+			{File: "internal/repair/dataloss/tracker.go", Old: "return Assess(r, t.cfg.Buckets(), earlier, lost)",
+				New: "return Assess(r, slices.DeleteFunc(t.cfg.Buckets(), func(b props.Properties) bool { return b.NVal < r.N() }), earlier, lost)"},
+		}},
+	} {
+		t.Run(bug.name, func(t *testing.T) {
+			overlay, err := lab.Overlay("recovery", bug.edits...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			test := exec.CommandContext(t.Context(), "go", "test", "-trimpath", "-tags", "nethttpomithttp2", "-vet=off",
+				"-overlay", overlay, "-failfast", "-timeout", "0", "-run", "^TestHistories$", "./internal/testkit/sim")
+			test.Dir = lab.Root
+			test.Env = append(os.Environ(), "CGO_ENABLED=0", "CARTWHEEL_SIM_RECOVERY=1", "CARTWHEEL_SIM_HISTORIES=1000")
+			out, err := test.CombinedOutput()
+			found := regexp.MustCompile(`(?m)^.*(` + bug.violation + `).*$`).Find(out)
+			if found == nil {
+				t.Fatalf("the simulation does not find it: %v\n%.3000s", err, out)
+			}
+			t.Logf("%s", found)
+		})
+	}
+}

@@ -1,0 +1,123 @@
+package install
+
+import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"cartwheel/internal/testkit/e2e"
+)
+
+// container is what a manifest says of one node.
+type container struct {
+	host      string // its names in the network, separated by spaces
+	args, env []string
+	mounts    []string // FROM:TO[:ro]; a FROM that does not exist is a new volume
+}
+
+// unpackedImage is what deploy/Dockerfile describes, in a directory.
+type unpackedImage struct {
+	root, user string
+	entrypoint []string
+}
+
+func unpackImage(t *testing.T) unpackedImage {
+	t.Helper()
+	image := unpackedImage{root: t.TempDir()}
+	sources := map[string]string{"cartwheel": lab.Binary, "empty": t.TempDir(), "licenses": t.TempDir()}
+	for line := range strings.Lines(lab.ReadFile(t, "deploy/Dockerfile")) {
+		switch instruction, rest, _ := strings.Cut(strings.TrimSpace(line), " "); instruction {
+		case "COPY":
+			rest, owned := strings.CutPrefix(rest, "--chown=")
+			if !owned {
+				rest = "0:0 " + rest
+			}
+			f := strings.Fields(rest)
+			bashIn(t, image.root, `mkdir -p ".${3%/*}"; cp -R "$2" ".$3"; chown "$1" ".$3"; chmod -R 755 .`, f[0], sources[f[1]], f[2])
+		case "USER":
+			image.user = rest
+		case "ENTRYPOINT":
+			if err := json.Unmarshal([]byte(rest), &image.entrypoint); err != nil {
+				t.Fatal(err)
+			}
+		case "#", "FROM", "EXPOSE", "CMD":
+		default:
+			t.Fatalf("this test does not know the instruction %s", line)
+		}
+	}
+	return image
+}
+
+// enterImage does what an engine does: it mounts the volumes into a read-only root, and becomes the image's user.
+const enterImage = `root=$1 user=$2 mounts=$3; shift 3
+mount --bind "$root" "$root"
+while IFS=: read -r from to options; do
+	mkdir -p "$root$to"
+	[[ -e $from ]] || cp -a "$root$to" "$from"
+	mount --bind -o "bind,${options%,z}" "$from" "$root$to"
+done <<<"$mounts"
+mount -t proc proc "$root/proc"
+mount -o remount,bind,ro "$root"
+exec chroot --userspec "$user" --groups '' "$root" "$@"`
+
+// start runs each container in the network namespace of its index.
+func (u unpackedImage) start(t *testing.T, network *e2e.Network, dir string, containers []container) (running []*e2e.Process) {
+	t.Helper()
+	u.writeHosts(t, containers)
+	for i, c := range containers {
+		running = append(running, u.run(t, network.Namespace(i), dir, c))
+	}
+	return running
+}
+
+// writeHosts maps the names of each container to the address of its index.
+func (u unpackedImage) writeHosts(t *testing.T, containers []container) {
+	t.Helper()
+	hosts := ""
+	for i, c := range containers {
+		hosts += e2e.NodeAddr(i) + " " + c.host + "\n"
+	}
+	bashIn(t, u.root, `umask 022; mkdir -p etc proc; echo "$1" >etc/hosts`, hosts)
+}
+
+func (u unpackedImage) run(t *testing.T, namespace, dir string, c container) *e2e.Process {
+	t.Helper()
+	args := slices.Concat([]string{enterImage, "bash", u.root, u.user, strings.Join(c.mounts, "\n")}, u.entrypoint, c.args)
+	return startBash(t, e2e.Command{Dir: dir, Env: c.env, Namespace: namespace}, `exec unshare --mount bash -ec "$@"`, args...)
+}
+
+// runContainers writes to the containers by the name host. Then it reads from new ones on the same volumes, each at
+// another one's address. dir has the volumes and the directory secrets; probes are URLs.
+func runContainers(t *testing.T, dir, host string, containers []container, probes ...string) {
+	t.Helper()
+	needPrivateRoot(t)
+	e2e.NeedTools(t, "chroot", "curl")
+	network, image := e2e.NewNetwork(t, lab, len(containers)), unpackImage(t)
+	answers := func(want string, args ...string) {
+		t.Helper()
+		e2e.Until(t, e2e.ShortTimeout, "curl "+args[0], func() error {
+			p := startBash(t, e2e.Command{Dir: filepath.Join(dir, "secrets"), Namespace: network.Namespace(0)},
+				`curl -sS -w ' [%{http_code}]' --cacert ca/ca.crt --connect-to "::`+e2e.NodeAddr(0)+`:" "$@" 2>&1`, args...)
+			p.Wait(t, e2e.ShortTimeout)
+			return p.Stdout.Has(want)
+		})
+	}
+	running := image.start(t, network, dir, containers)
+	key, token := fmt.Sprintf("https://%s:8098/buckets/carts/keys/anna", host), bashIn(t, dir, "cat secrets/admin.token")
+	answers("[204]", key+"?w=3", "--oauth2-bearer", token, "-XPUT", "-HContent-Type: text/plain", "-HIdempotency-Key: first", "-dmilk")
+	answers("[401]", key)
+	for _, probe := range probes {
+		answers("[200]", probe, "--insecure") // as the kubelet asks
+	}
+	if owners := bashIn(t, dir, `find . -name objects -printf '%U '`); owners != "65532 65532 65532" {
+		t.Errorf("the data belongs to %q", owners)
+	}
+	for _, p := range running {
+		p.Kill()
+	}
+	image.start(t, network, dir, slices.Concat(containers[1:], containers[:1]))
+	answers("milk [200]", key+"?r=3", "--oauth2-bearer", token)
+}

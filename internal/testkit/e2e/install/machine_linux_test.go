@@ -1,0 +1,88 @@
+package install
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"cartwheel/internal/testkit/e2e"
+)
+
+// startBash starts a script as the lab starts the binary.
+func startBash(t *testing.T, c e2e.Command, script string, args ...string) *e2e.Process {
+	t.Helper()
+	c.Args = append([]string{"-ec", script, "bash"}, args...)
+	return lab.WithBinary("bash").Start(t, c)
+}
+
+// needPrivateRoot skips the test unless it can mount what nobody else sees.
+func needPrivateRoot(t *testing.T) {
+	t.Helper()
+	e2e.NeedTools(t, "bash", "unshare")
+	if out, err := exec.Command("unshare", "--mount", "--pid", "--net", "--fork", "--mount-proc", "true").CombinedOutput(); err != nil {
+		t.Skipf("a private root needs root and namespaces: %v: %s", err, out)
+	}
+}
+
+// controlGroup makes a control group below the test's own, for systemd to rule.
+func controlGroup(t *testing.T) string {
+	t.Helper()
+	own := bashIn(t, "", `echo "$(findmnt -fnt cgroup2 -o TARGET || echo /no/cgroup2)$(sed -n 's/^0:://p' /proc/self/cgroup)"`)
+	group, err := os.MkdirTemp(own, "cartwheel-e2e-")
+	if err != nil {
+		t.Skipf("systemd needs a control group: %v", err)
+	}
+	t.Cleanup(func() {
+		e2e.Until(t, e2e.ShortTimeout, "remove the control group", func() error {
+			var dirs []string
+			err := filepath.WalkDir(group, func(path string, entry fs.DirEntry, err error) error {
+				if err == nil && entry.IsDir() {
+					dirs = append(dirs, path)
+				}
+				return err
+			})
+			for _, dir := range slices.Backward(dirs) {
+				err = errors.Join(err, os.Remove(dir))
+			}
+			return err
+		})
+	})
+	return group
+}
+
+// runOnMachine runs a session in work, as root of a private machine with systemd, and returns what it printed.
+func runOnMachine(t *testing.T, work, prelude string, s e2e.Session) string {
+	t.Helper()
+	needPrivateRoot(t)
+	e2e.NeedTools(t, "/lib/systemd/systemd", "systemd-analyze", "findmnt", "setpriv", "pivot_root", "ip", "curl")
+	bashIn(t, work, `printf %s "$1" >script; touch output journal`, s.Script("sudo() { \"$@\"; }\n"+prelude))
+	// The timeout ends a machine whose test was killed.
+	p := startBash(t, e2e.Command{}, `echo $$ >"$1/cgroup.procs"; shift
+		exec timeout -s KILL 15m setpriv --pdeathsig KILL unshare --mount --pid --net --uts --ipc --cgroup --kill-child bash "$@"`,
+		controlGroup(t), filepath.Join(lab.Root, "internal/testkit/e2e/testdata/install/machine.sh"), t.TempDir(), work)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(bashIn(t, work, "tail -n 40 output journal"))
+		}
+	})
+	e2e.Until(t, e2e.LongTimeout, "the end of the session", func() error {
+		if p.EndsWithin(0) {
+			if p.ExitCode() == 77 {
+				t.Skipf("no private root can be mounted here: %s", strings.TrimSpace(p.Stderr.String()))
+			}
+			t.Fatalf("the machine ended with code %d", p.ExitCode())
+		}
+		_, err := os.Stat(filepath.Join(work, "done"))
+		return err
+	})
+	output := bashIn(t, work, "cat output") + "\n"
+	for _, problem := range s.Check("\n" + output) {
+		t.Errorf("%s or %s, %s", installPage, deployPage, problem)
+	}
+	return output
+}

@@ -1,0 +1,20 @@
+package operations
+
+import (
+	"testing"
+
+	"cartwheel/internal/testkit/e2e"
+)
+
+// TestCertificatesDocument runs the commands of the page on TLS, and compares what they print.
+func TestCertificatesDocument(t *testing.T) {
+	t.Parallel()
+	const page = "docs/operate/tls.md"
+	s, err := e2e.ParseConsole(lab.ReadFile(t, page))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, problem := range lab.RunSession(t, s) {
+		t.Errorf("%s, %s", page, problem)
+	}
+}

@@ -1,0 +1,13 @@
+// Package operations tests the procedures of the operator's manual: forming a cluster, backups, TLS and tokens, proxies,
+// monitoring, upgrades, and importing from Riak.
+package operations
+
+import (
+	"testing"
+
+	"cartwheel/internal/testkit/e2e"
+)
+
+var lab *e2e.Lab
+
+func TestMain(m *testing.M) { e2e.Main(m, &lab) }

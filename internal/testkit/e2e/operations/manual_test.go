@@ -1,0 +1,48 @@
+package operations
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"cartwheel/internal/testkit/e2e"
+)
+
+// follows runs the commands that a page of the manual shows under a heading, and compares their output with the page.
+func follows(t *testing.T, d *e2e.Dev, page, heading, prelude string) {
+	t.Helper()
+	runSteps(t, d, page, prelude, manualSteps(t, page, heading))
+}
+
+func runSteps(t *testing.T, d *e2e.Dev, page, prelude string, s e2e.Session) {
+	t.Helper()
+	for _, problem := range d.RunSessionAfter(t, prelude, s, t.TempDir(), "http://"+d.HTTP(0)) {
+		t.Errorf("%s, %s", page, problem)
+	}
+}
+
+// followsAndLooks is like follows, for a section whose last command queries all members and changes nothing. That command
+// is repeated until its output matches, because it omits a member that responds slowly.
+func followsAndLooks(t *testing.T, d *e2e.Dev, page, heading string) {
+	t.Helper()
+	s, dir := manualSteps(t, page, heading), t.TempDir()
+	last := len(s) - 1
+	runSteps(t, d, page, "", s[:last])
+	e2e.Until(t, e2e.ShortTimeout, page, func() error {
+		if problems := d.RunSessionAfter(t, "", s[last:], dir, "http://"+d.HTTP(0)); len(problems) > 0 {
+			return errors.New(strings.Join(problems, "\n"))
+		}
+		return nil
+	})
+}
+
+// manualSteps returns the commands that a page of the manual shows under a heading.
+func manualSteps(t *testing.T, page, heading string) e2e.Session {
+	t.Helper()
+	e2e.NeedTools(t, "bash")
+	s, err := e2e.ParseConsole(lab.Section(t, page, heading))
+	if err != nil || len(s) == 0 {
+		t.Fatalf("%s has no commands under %q: %v", page, heading, err)
+	}
+	return s
+}

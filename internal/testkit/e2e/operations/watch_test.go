@@ -1,0 +1,144 @@
+package operations
+
+import (
+	"encoding/json"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"cartwheel/internal/testkit/e2e"
+)
+
+const (
+	alertsFile     = "deploy/prometheus/alerts.yml"
+	alertsTests    = "deploy/prometheus/alerts_test.yml"
+	dashboardFile  = "deploy/grafana/dashboard.json"
+	monitoringPage = "docs/operate/monitoring.md"
+)
+
+var alertRule = regexp.MustCompile(`(?s)- alert: (\w+)\n.*?expr: (.*?)\n +(?:for|labels):.*?summary: (.*?description: [^\n]+)`)
+
+// alertQueries returns those of the rules. Each rule must have a unit test.
+func alertQueries(t *testing.T) (queries []promQuery) {
+	t.Helper()
+	rules, tests := lab.ReadFile(t, alertsFile), lab.ReadFile(t, alertsTests)
+	for _, m := range alertRule.FindAllStringSubmatch(rules, -1) {
+		queries = append(queries, promQuery{m[2], m[3]})
+		if !strings.Contains(tests, `alertname="`+m[1]+`"`) {
+			t.Errorf("%s has no test of %s", alertsTests, m[1])
+		}
+	}
+	if all := strings.Count(rules, "alert:"); all == 0 || len(queries) != all {
+		t.Fatalf("%d of %d alerts have expr, labels, summary and description", len(queries), all)
+	}
+	return queries
+}
+
+// dashboardQueries returns those of the panels, with Grafana's interval filled in.
+func dashboardQueries(t *testing.T) (queries []promQuery) {
+	t.Helper()
+	text := strings.ReplaceAll(lab.ReadFile(t, dashboardFile), "$__rate_interval", "1m")
+	var dashboard struct {
+		Panels []struct{ Targets []promQuery }
+	}
+	if err := json.Unmarshal([]byte(text), &dashboard); err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range dashboard.Panels {
+		queries = append(queries, p.Targets...)
+	}
+	if all := strings.Count(text, `"expr"`); all == 0 || len(queries) != all {
+		t.Fatalf("%d of %d expressions were found", len(queries), all)
+	}
+	return queries
+}
+
+func promtool(t *testing.T, input string, args ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "promtool", args...)
+	cmd.Dir, cmd.Stdin = lab.Root, strings.NewReader(input)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("promtool %v: %v\n%s", args, err, out)
+	}
+}
+
+// liveScrape returns the metrics of a node with certificates and tokens. The node has answered each kind of request, since
+// a status is counted only from its first use.
+func liveScrape(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	if p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: []string{"certs", "init", "n1=127.0.0.1", "--dir", dir}}); code != 0 {
+		t.Fatal(p.Stderr.String())
+	}
+	n := lab.Cluster(t, 1, "--certs", filepath.Join(dir, "n1"), "--tls", "prefer", "--auth", "observe", "--durability", "os")[0]
+	for _, request := range [][3]string{
+		{"PUT", "/buckets/b/keys/k", "v"}, {"GET", "/buckets/b/keys/k"}, {"DELETE", "/buckets/b/keys/k"},
+		{"GET", "/buckets/b/keys?keys=true"}, {"POST", "/mapred"},
+	} {
+		through(t, request[0], n.HTTP, request[1], request[2], "Host", n.HTTP)
+	}
+	if n.Metric(t, `cartwheel_build_info{version="e2e"}`) != 1 || n.Metric(t, "cartwheel_storage_commit_seconds_total") <= 0 {
+		t.Error("the node tells no version, or no time of its commits")
+	}
+	tells(t, n, "not possible\n  Version 0.1.0 cannot read this ring (format 2)", "status") // as it was formed with certificates
+	tells(t, n, `"kind": "durability"`, "status", "--json")
+	scrape, err := lab.Get("http://" + n.HTTP + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(scrape)
+}
+
+func TestAlertsAndDashboard(t *testing.T) {
+	t.Parallel()
+	scrape, alerts, panels := liveScrape(t), alertQueries(t), dashboardQueries(t)
+	served := parseScrape(scrape)
+	for _, q := range append(alerts, panels...) {
+		if missing := served.lacks(q); len(missing) > 0 {
+			t.Errorf("a node serves no %q for %s", missing, q.Expr)
+		}
+	}
+	t.Attr("watched", fmt.Sprintf("%d alerts, %d expressions of the dashboard", len(alerts), len(panels)))
+
+	t.Run("promtool", func(t *testing.T) {
+		e2e.NeedTools(t, "promtool")
+		promtool(t, scrape, "check", "metrics")
+		promtool(t, "", "test", "rules", alertsTests)
+
+		dir, rules := t.TempDir(), "groups:\n- name: dashboard\n  rules:\n"
+		for i, q := range panels {
+			rules += fmt.Sprintf("  - {record: panel%d, expr: %q}\n", i, q.Expr)
+		}
+		_, config, found := strings.Cut(lab.ReadFile(t, monitoringPage), "```yaml\nrule_files:")
+		if config, _, _ = strings.Cut(config, "```"); !found {
+			t.Fatalf("%s has no configuration of Prometheus", monitoringPage)
+		}
+		for name, text := range map[string]string{
+			"dashboard.yml": rules, "prometheus.yml": "rule_files:" + config, "alerts.yml": lab.ReadFile(t, alertsFile), "prometheus.token": "", "ca.crt": "",
+		} {
+			e2e.WriteFile(t, filepath.Join(dir, name), text)
+		}
+		promtool(t, "", "check", "rules", alertsFile, filepath.Join(dir, "dashboard.yml"))
+		promtool(t, "", "check", "config", filepath.Join(dir, "prometheus.yml"))
+	})
+}
+
+// TestWatchAndUpgradeDocument runs the commands of these sections of the manual.
+func TestWatchAndUpgradeDocument(t *testing.T) {
+	t.Parallel()
+	d := lab.StartDev(t)
+	d.AwaitReady(t)
+	n := &e2e.Node{Name: "n1", HTTP: d.HTTP(0)}
+	tells(t, n, "downgrade to 0.1.0: possible", "status") // all have counted their records
+	followsAndLooks(t, d, "docs/operate/upgrades.md", "Upgrade a cluster")
+	follows(t, d, "docs/operate/upgrades.md", "Downgrade", "")
+	t.Run("doctor", func(t *testing.T) {
+		if cluster, err := lab.Get("http://" + n.HTTP + "/cluster"); err == nil && strings.Contains(string(cluster), `"uncorrected"`) {
+			t.Skip("the binary was built without the Badger patches, which doctor reports first; build it with make")
+		}
+		followsAndLooks(t, d, monitoringPage, "Find risks with doctor")
+	})
+}

@@ -1,0 +1,134 @@
+package tools
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"cartwheel/internal/testkit/e2e"
+)
+
+// localRun is the part of the benchmark's JSON, as documented, that compares configurations.
+type localRun struct {
+	Cluster struct {
+		Local   bool
+		Latency string
+	}
+	Cells []localCell
+}
+
+type localCell struct {
+	Name         string
+	Overlap      bool       `json:"r_plus_w_greater_than_n"`
+	StaleReads   staleReads `json:"stale_reads"`
+	BeforeFaults []benchOp  `json:"ops_before_faults"`
+	Events       []struct {
+		Availability struct {
+			Reads, Writes struct{ Sent, Succeeded int64 }
+			StaleReads    staleReads `json:"stale_reads"`
+		}
+	}
+}
+
+type staleReads struct{ Stale, Reads int64 }
+
+// benchLocal runs a benchmark with its own cluster, and checks that it leaves no data behind.
+func benchLocal(t *testing.T, args ...string) (run localRun, output string) {
+	t.Helper()
+	file, temporary := filepath.Join(t.TempDir(), "run.json"), t.TempDir()
+	// The endpoint of another cluster in the environment must not matter.
+	env := []string{"TMPDIR=" + temporary, "CARTWHEEL_ENDPOINT=http://127.0.0.1:1"}
+	p, code := lab.Run(t, e2e.LongTimeout, e2e.Command{Args: append(args, "--json", file), Env: env})
+	output = p.Stdout.String()
+	if code != 0 {
+		t.Fatalf("exit code %d:\n%s%s", code, output, p.Stderr.String())
+	}
+	if left, err := os.ReadDir(temporary); err != nil || len(left) > 0 {
+		t.Errorf("the temporary directory has %v: %v", left, err)
+	}
+	text, err := os.ReadFile(file)
+	if err == nil {
+		err = json.Unmarshal(text, &run)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Log("\n" + output)
+	return run, output
+}
+
+// readmeBenchmark finds the benchmark command of the README.
+var readmeBenchmark = regexp.MustCompile(`(?m)^\$ bin/cartwheel (bench .*)$`)
+
+// TestReadmeBenchmark runs the README's benchmark. Except in the long form, it measures two of the four configurations,
+// briefly, and longer only if the machine is too busy to give samples.
+func TestReadmeBenchmark(t *testing.T) {
+	t.Parallel()
+	readme := lab.ReadFile(t, "README.md")
+	command := readmeBenchmark.FindStringSubmatch(readme)
+	if command == nil {
+		t.Fatal("the README has no benchmark command")
+	}
+	var run localRun
+	var output string
+	for _, seconds := range []int{1, 4, 16} {
+		args := strings.Fields(command[1])
+		if !e2e.Long() {
+			args = append(args, "--matrix", "R=1,W=1 R=1,W=3", "--keys", "50", "--warm-up", "0s",
+				"--for", fmt.Sprint(3*seconds, "s"), "--staleness-for", fmt.Sprint(seconds, "s"))
+		}
+		run, output = benchLocal(t, args...)
+		if !slices.ContainsFunc(run.Cells, func(c localCell) bool {
+			return c.StaleReads.Reads < 10 || len(c.BeforeFaults) < 3 || c.Events[0].Availability.Reads.Sent == 0
+		}) {
+			break
+		}
+	}
+	if !run.Cluster.Local || run.Cluster.Latency != "regions" || len(run.Cells) < 2 {
+		t.Fatalf("got %+v", run)
+	}
+	for _, c := range run.Cells {
+		during := c.Events[0].Availability
+		if c.Overlap != (c.Name != "N=3 R=1 W=1") || c.Overlap != (c.StaleReads.Stale+during.StaleReads.Stale == 0) {
+			t.Errorf("%s: R+W>N is %v, with the stale reads %+v and during the fault %+v", c.Name, c.Overlap, c.StaleReads, during.StaleReads)
+		}
+		// No write reaches all three regions in less than 60 ms, and none succeeds without the third node.
+		if write := c.BeforeFaults[2].Latency.Min; strings.HasSuffix(c.Name, "W=3") && (write < 59_000 || during.Writes.Succeeded > 0) {
+			t.Errorf("%s: the fastest write took %v µs, and %d succeeded during the fault", c.Name, write, during.Writes.Succeeded)
+		}
+	}
+	// The README shows real output, so it must have the same headings and notes.
+	for line := range strings.Lines(output) {
+		words := strings.Join(strings.Fields(line), " ")
+		if !strings.ContainsAny(words, "=") && !strings.HasPrefix(line, " ") && !strings.HasPrefix(line, "-") && !strings.HasPrefix(words, "A request counts as served") &&
+			!strings.Contains(strings.Join(strings.Fields(readme), " "), words) {
+			t.Errorf("the README's output lacks the line %q", line)
+		}
+	}
+}
+
+// TestBenchShowsSloppyQuorumsInAPartition checks the trade-off that docs/benchmarking.md shows: with R+W>N, sloppy quorums
+// return stale reads during a partition, and strict quorums fail requests instead.
+func TestBenchShowsSloppyQuorumsInAPartition(t *testing.T) {
+	t.Parallel()
+	var run localRun
+	for _, length := range []string{"6s", "12s", "30s"} { // on a busy machine, all short probes may time out
+		run, _ = benchLocal(t, "bench", "--local", "5", "--r", "2", "--w", "2", "--during", "partition",
+			"--for", length, "--rate", "20", "--clients", "5", "--keys", "50", "--warm-up", "0s", "--staleness=false")
+		if len(run.Cells) != 2 || run.Cells[1].Name != "N=3 R=2 W=2 strict" || !run.Cells[0].Overlap {
+			t.Fatalf("got %+v", run.Cells)
+		}
+		if run.Cells[0].Events[0].Availability.StaleReads.Stale > 0 {
+			break
+		}
+	}
+	sloppy, strict := run.Cells[0].Events[0].Availability, run.Cells[1].Events[0].Availability
+	if sloppy.StaleReads.Stale == 0 || strict.StaleReads.Stale > 0 || strict.Writes.Succeeded == strict.Writes.Sent {
+		t.Errorf("sloppy: %+v, strict: %+v", sloppy, strict)
+	}
+}

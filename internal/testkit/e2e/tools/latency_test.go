@@ -1,0 +1,87 @@
+package tools
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/internal/testkit/e2e"
+	"cartwheel/internal/tools/chaos/control"
+	"cartwheel/internal/tools/devcluster"
+)
+
+// runLocal runs a cluster in this process until the test ends, and returns what Config.Ready was called with.
+func runLocal(t *testing.T, cfg devcluster.Config) (controlURL string, state control.State) {
+	t.Helper()
+	ctx, stop := context.WithCancel(context.Background())
+	ready, ended := make(chan struct{}), make(chan struct{})
+	cfg.Program, cfg.Data, cfg.Out, cfg.Logs = lab.Binary, t.TempDir(), io.Discard, t.Output()
+	cfg.Flags = []string{"--partitions", "8", "--durability", "os", "--log-level", "warn", "--drain", "0"}
+	cfg.Ready = func(url string, s control.State) {
+		controlURL, state = url, s
+		close(ready)
+	}
+	go func() {
+		defer close(ended)
+		if err := devcluster.Run(ctx, cfg); err != nil {
+			t.Error(err)
+		}
+	}()
+	t.Cleanup(func() {
+		stop()
+		<-ended
+	})
+	select {
+	case <-ready:
+	case <-ended:
+		t.Fatal("Run returned before the cluster was ready")
+	}
+	return controlURL, state
+}
+
+// A busy machine only makes requests slower, so this test checks lower bounds.
+func TestQuorumsWaitForTheNetwork(t *testing.T) {
+	controlURL, state := runLocal(t, devcluster.Config{Nodes: 3, Latency: "Regions", Chaos: true})
+	if state.Latency != "regions" || len(state.Nodes) != 3 || len(state.Links) != 3 {
+		t.Fatalf("Ready was called with %+v", state)
+	}
+	takesAtLeast := func(method, query string, least time.Duration) {
+		t.Helper()
+		var took time.Duration
+		e2e.Until(t, e2e.ShortTimeout, method+" "+query+" succeeds", func() error {
+			req, err := http.NewRequest(method, state.Nodes[0].URL()+"/buckets/b/keys/k?"+query, nil)
+			if err != nil {
+				return err
+			}
+			req.Header.Set("Content-Type", "text/plain")
+			start := time.Now()
+			resp, err := lab.HTTP.Do(req)
+			if err != nil {
+				return err
+			}
+			defer resp.Body.Close()
+			if took = time.Since(start); resp.StatusCode >= http.StatusBadRequest {
+				return fmt.Errorf("status %d", resp.StatusCode)
+			}
+			return nil
+		})
+		t.Attr(method+"?"+query, took.String())
+		if took < least {
+			t.Errorf("%s ?%s took %v, want at least %v", method, query, took, least)
+		}
+	}
+	takesAtLeast(http.MethodPut, "w=3", 60*time.Millisecond)
+	takesAtLeast(http.MethodPut, "w=2", 20*time.Millisecond)
+	takesAtLeast(http.MethodGet, "r=3", 60*time.Millisecond)
+	takesAtLeast(http.MethodGet, "r=2", 20*time.Millisecond)
+
+	args := append(strings.Fields("chaos slow n3 200ms --jitter 20ms --chaos-url"), controlURL)
+	if p, code := lab.Run(t, e2e.ShortTimeout, e2e.Command{Args: args}); code != 0 {
+		t.Fatalf("chaos slow: exit code %d: %s", code, p.Stderr.String())
+	}
+	takesAtLeast(http.MethodPut, "pw=3", 240*time.Millisecond)
+}

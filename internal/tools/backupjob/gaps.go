@@ -1,0 +1,81 @@
+package backupjob
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"cartwheel/internal/data/backup/archive"
+)
+
+// PartialError means that a job did all that it could, but that the backup which it wrote or
+// restored is partial. [Job.Note] has received the details.
+type PartialError struct {
+	Gaps []archive.Gap // at least one
+}
+
+func (e *PartialError) Error() string {
+	if len(e.Gaps) == 1 {
+		return "the backup is partial: objects may be missing from 1 partition"
+	}
+	return fmt.Sprintf("the backup is partial: objects may be missing from %d partitions", len(e.Gaps))
+}
+
+// partialError returns a *PartialError, or nil if there are no gaps.
+func partialError(gaps []archive.Gap) error {
+	if len(gaps) == 0 {
+		return nil
+	}
+	return &PartialError{gaps}
+}
+
+// addGaps records gaps of the backup that is being written.
+func (j *Job) addGaps(gaps []archive.Gap) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.gaps = append(j.gaps, gaps...)
+}
+
+// sortedGaps returns the recorded gaps in the order of their partitions.
+func (j *Job) sortedGaps() []archive.Gap {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.SortedFunc(slices.Values(j.gaps), func(a, b archive.Gap) int { return a.Partition - b.Partition })
+}
+
+// noteGaps tells the operator about gaps, with one line for all partitions that share a reason.
+func (j *Job) noteGaps(gaps []archive.Gap) {
+	var reasons []string
+	partitions := map[string][]int{}
+	for _, gap := range gaps {
+		if partitions[gap.Reason] == nil {
+			reasons = append(reasons, gap.Reason)
+		}
+		partitions[gap.Reason] = append(partitions[gap.Reason], gap.Partition)
+	}
+	for _, reason := range reasons {
+		noun := "partition"
+		if len(partitions[reason]) > 1 {
+			noun = "partitions"
+		}
+		j.Note(fmt.Sprintf("gap in %s %s: %s", noun, ranges(partitions[reason]), reason))
+	}
+}
+
+// ranges joins numbers, and writes three or more consecutive numbers as a range: "0-5, 7, 8".
+func ranges(numbers []int) string {
+	var parts []string
+	for len(numbers) > 0 {
+		n := 1
+		for n < len(numbers) && numbers[n] == numbers[0]+n {
+			n++
+		}
+		if n < 3 {
+			parts, numbers = append(parts, strconv.Itoa(numbers[0])), numbers[1:]
+		} else {
+			parts, numbers = append(parts, fmt.Sprintf("%d-%d", numbers[0], numbers[n-1])), numbers[n:]
+		}
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,149 @@
+package backupjob
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cartwheel/internal/data/backup"
+	"cartwheel/internal/data/backup/archive"
+)
+
+// fakeNode is a cluster of three partitions. Each has one block with so many objects.
+type fakeNode struct {
+	objects int
+
+	mu       sync.Mutex
+	restored []string // the partitions of the blocks
+}
+
+func (n *fakeNode) RoundTrip(r *http.Request) (*http.Response, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	var blocks []archive.Block
+	if p := r.URL.Query().Get("partition"); p != "" && n.objects > 0 {
+		blocks = append(blocks, archive.Block{Count: n.objects, Packed: []byte(p)})
+	}
+	body, err := archive.Encode(archive.Header{Cluster: "c", Partitions: 3, Bucket: []byte(r.URL.Query().Get("bucket"))}, blocks...)
+	if r.Method == http.MethodPost {
+		_, blocks, err = archive.ReadPage(r.Body)
+		for _, b := range blocks {
+			n.restored = append(n.restored, string(b.Packed))
+		}
+		body = fmt.Appendf(nil, `{"counts":{"restored":%d}}`, len(blocks)*n.objects)
+	}
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(body))}, err
+}
+
+func newJob(to http.RoundTripper) *Job {
+	return &Job{
+		HTTP: &http.Client{Transport: to}, Endpoints: []string{"a"},
+		Note: func(string) {}, Listed: func(backup.Outcome, string) error { return nil },
+	}
+}
+
+// unsyncedDir is a directory whose sync fails.
+type unsyncedDir struct {
+	name string
+	err  error
+}
+
+func (d unsyncedDir) Name() string { return d.name }
+func (d unsyncedDir) Sync() error  { return d.err }
+
+func TestBackupFinishesWhereDirectoriesCannotBeSynced(t *testing.T) {
+	for errno, finished := range map[syscall.Errno]bool{syscall.EINVAL: true, syscall.EIO: false} {
+		d, h := unsyncedDir{t.TempDir(), errno}, archive.Header{Cluster: "c"}
+		if err := writeHeader(filepath.Join(d.name, unfinishedFile), h); err != nil {
+			t.Fatal(err)
+		}
+		if err := finish(d, h); (err == nil) != finished || IsBackupDir(d.name) != finished {
+			t.Errorf("%v: got %v", errno, err)
+		}
+	}
+}
+
+func TestEmptyBucketLeavesNoBeginning(t *testing.T) {
+	for _, next := range []string{"mistyped", "right"} {
+		dir, j := t.TempDir(), newJob(&fakeNode{})
+		j.Bucket = "mistyped"
+		if err := j.Backup(t.Context(), dir, ""); err == nil {
+			t.Fatal("a backup of nothing has succeeded")
+		}
+		j = newJob(&fakeNode{objects: 1})
+		j.Bucket = next
+		if err := j.Backup(t.Context(), dir, ""); err != nil || j.Progress().Objects != 3 {
+			t.Errorf("then the bucket %s with objects: %+v, %v", next, j.Progress(), err)
+		}
+	}
+}
+
+func TestSkipDamagedRestoresTheOtherFiles(t *testing.T) {
+	dir, node := t.TempDir(), &fakeNode{objects: 1}
+	if err := newJob(node).Backup(t.Context(), dir, ""); err != nil {
+		t.Fatal(err)
+	}
+	restore := func(skip bool, stored string, said ...string) {
+		t.Helper()
+		j, notes := newJob(node), ""
+		j.SkipDamaged, j.Note, node.restored = skip, func(text string) { notes += text }, nil
+		err := j.Restore(t.Context(), dir)
+		if got := strings.Join(node.restored, ""); got != stored || err == nil {
+			t.Errorf("skip %t: partitions %q are restored, %v; want %q and an error", skip, got, err, stored)
+		}
+		for _, text := range said {
+			if got := fmt.Sprint(notes, err); !strings.Contains(got, text) {
+				t.Errorf("skip %t: %q lacks %q", skip, got, text)
+			}
+		}
+	}
+	if os.Truncate(partitionFile(dir, 0), 30) != nil || os.Remove(partitionFile(dir, 2)) != nil {
+		t.Fatal("the files stay whole")
+	}
+	restore(false, "", "00000.cwb", "00002.cwb", "--skip-damaged")
+	restore(true, "1", "00000.cwb", "00002.cwb", "2 of 3")
+	// Without properties, objects could go to the wrong owners.
+	if err := os.Truncate(filepath.Join(dir, manifestFile), 30); err != nil {
+		t.Fatal(err)
+	}
+	restore(true, "", manifestFile)
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// Node b takes a minute for each page, as under a throttle, and answers pings. Node a answers nothing.
+func TestSilentNodeIsLeftAndSlowOneIsNot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := &fakeNode{objects: 1}
+		j := newJob(roundTripper(func(r *http.Request) (*http.Response, error) {
+			wait := time.Minute
+			if r.URL.Host == "a" {
+				wait = time.Hour
+			} else if r.URL.Path == "/ping" {
+				wait = 0
+			}
+			select {
+			case <-time.After(wait):
+				return node.RoundTrip(r)
+			case <-r.Context().Done():
+				return nil, r.Context().Err()
+			}
+		}))
+		j.Endpoints = []string{"a", "b"}
+		began := time.Now()
+		if _, err := j.post(t.Context(), archive.Header{Cluster: "c"}); err != nil || time.Since(began) > 90*time.Second {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+	})
+}

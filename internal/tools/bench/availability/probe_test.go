@@ -1,0 +1,200 @@
+package availability
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cartwheel/internal/tools/bench/load"
+	"cartwheel/internal/tools/bench/result"
+)
+
+// hang is a status that stands for no response until the client gives up.
+const hang = -1
+
+// cluster is three nodes a, b and c in memory. A write reaches all nodes on the same side of a partition.
+type cluster struct {
+	isolated string                                 // the node that is cut off, if any
+	status   func(node string, r *http.Request) int // if it is not 0, the response
+
+	mu      sync.Mutex
+	values  map[string]string // by node and key
+	queries map[string]bool
+	wg      sync.WaitGroup
+}
+
+var nodes = []string{"a", "b", "c"}
+
+func (c *cluster) dial(_ context.Context, _, node string) (net.Conn, error) {
+	near, far := net.Pipe()
+	c.wg.Go(func() {
+		defer far.Close()
+		for in := bufio.NewReader(far); ; {
+			r, err := http.ReadRequest(in)
+			if err != nil {
+				return
+			}
+			w := httptest.NewRecorder()
+			if !c.serve(w, r, node) {
+				_, _ = in.ReadByte() // returns when the client has closed the connection
+				return
+			}
+			response := w.Result()
+			response.ContentLength = int64(w.Body.Len())
+			if response.Write(far) != nil {
+				return
+			}
+		}
+	})
+	return near, nil
+}
+
+func (c *cluster) serve(w http.ResponseWriter, r *http.Request, node string) (responds bool) {
+	body, _ := io.ReadAll(r.Body)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.queries[r.Method+" "+r.URL.RawQuery] = true
+	w.Header().Set("X-Cartwheel-Receipt", "n=3")
+	if c.status != nil {
+		if status := c.status(node, r); status != 0 {
+			w.WriteHeader(max(status, http.StatusOK))
+			return status != hang
+		}
+	}
+	key := path.Base(r.URL.Path)
+	if r.Method == http.MethodGet {
+		_, _ = io.WriteString(w, c.values[node+key])
+		return true
+	}
+	for _, other := range nodes {
+		if (other == c.isolated) == (node == c.isolated) {
+			c.values[other+key] = string(body)
+		}
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return true
+}
+
+func (c *cluster) access() load.Access {
+	return load.Access{Targets: nodes, Bucket: "b", GetQuery: "r=2", PutQuery: "w=2", Timeout: 10 * time.Second, Dial: c.dial}
+}
+
+func newCluster() *cluster { return &cluster{values: map[string]string{}, queries: map[string]bool{}} }
+
+func attempts(succeeded int64, errs map[string]int64) result.Attempts {
+	return result.Attempts{Sent: 600, Succeeded: succeeded, Errors: errs}
+}
+
+func equal(a, b result.Attempts) bool {
+	return a.Sent == b.Sent && a.Succeeded == b.Succeeded && maps.Equal(a.Errors, b.Errors)
+}
+
+func TestProbe(t *testing.T) {
+	on := func(node, method string, status int) func(string, *http.Request) int {
+		return func(n string, r *http.Request) int {
+			if n == node && (method == "" || r.Method == method) {
+				return status
+			}
+			return 0
+		}
+	}
+	allServed := attempts(600, nil)
+	for name, tc := range map[string]struct {
+		isolated       string
+		status         func(string, *http.Request) int
+		reads, writes  result.Attempts
+		stale, checked int64
+	}{
+		"healthy": {reads: allServed, writes: allServed, checked: 600},
+		// Four of the six pairs of nodes cross the partition.
+		"both sides serve": {isolated: "c", reads: allServed, writes: allServed, stale: 400, checked: 600},
+		// A read after a failed write is not stale, although it returns the old value.
+		"the minority refuses": {isolated: "c", status: on("c", "", http.StatusServiceUnavailable),
+			reads: attempts(400, map[string]int64{"503": 200}), writes: attempts(400, map[string]int64{"503": 200}), checked: 200},
+		// A node that hangs gets its full share of requests, and they do not move to another node.
+		"the minority hangs": {isolated: "c", status: on("c", "", hang),
+			reads: attempts(400, map[string]int64{"timeout": 200}), writes: attempts(400, map[string]int64{"timeout": 200}), checked: 200},
+		"a missing key is stale": {status: on("c", http.MethodGet, http.StatusNotFound), reads: allServed, writes: allServed, stale: 200, checked: 600},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				const length = 3 * time.Second
+				c, p := newCluster(), New("k", length)
+				defer c.wg.Wait()
+				if err := p.Prepare(t.Context(), c.access()); err != nil || len(c.values) != 3*600 {
+					t.Fatalf("%d copies were written: %v", len(c.values), err)
+				}
+				// The values that an earlier configuration has left on all nodes must not count as fresh.
+				p.Run(t.Context(), c.access())
+				c.isolated, c.status = tc.isolated, tc.status
+				began := time.Now()
+				got := p.Run(t.Context(), c.access())
+				if took := time.Since(began); took > length {
+					t.Errorf("the probes took %v, longer than the fault", took)
+				}
+				if !equal(got.Reads, tc.reads) || !equal(got.Writes, tc.writes) || got.StaleReads != result.CountStale(tc.stale, tc.checked) || got.Deadline != 750_000 {
+					t.Errorf("got %+v", got)
+				}
+				if want := map[string]bool{"PUT w=all": true, "PUT w=2": true, "GET r=2": true}; !maps.Equal(c.queries, want) {
+					t.Errorf("the requests were %v", c.queries)
+				}
+			})
+		})
+	}
+}
+
+func TestPrepareReportsAFailedWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster()
+		defer c.wg.Wait()
+		c.status = func(string, *http.Request) int { return http.StatusInsufficientStorage }
+		if err := New("k", time.Second).Prepare(t.Context(), c.access()); err == nil || !strings.Contains(err.Error(), "507") {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
+func TestRunStopsWithItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster()
+		defer c.wg.Wait()
+		c.status = func(string, *http.Request) int { return hang }
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		began := time.Now()
+		New("k", time.Hour).Run(ctx, c.access())
+		if took := time.Since(began); took != 10*time.Second {
+			t.Errorf("the run took %v", took)
+		}
+	})
+}
+
+func TestOwnShortageOfDescriptorsIsNoSample(t *testing.T) {
+	var c counts
+	c.add(outcome{readErr: &net.OpError{Op: "dial", Err: os.NewSyscallError("socket", syscall.EMFILE)}})
+	if c.reads.Sent+c.writes.Sent > 0 {
+		t.Errorf("the counts are %+v and %+v", c.reads, c.writes)
+	}
+}
+
+func TestScheduleFitsIntoTheFault(t *testing.T) {
+	for length := 10 * time.Millisecond; length <= 24*time.Hour; length = length * 3 / 2 {
+		s := scheduleFor(length)
+		if end := time.Duration(s.probes)*s.interval + 2*s.deadline; end > length || end < length*9/10 ||
+			s.probes < 1 || s.probes > maxProbes || s.interval < minInterval || s.deadline > maxDeadline {
+			t.Fatalf("a fault of %v has the schedule %+v", length, s)
+		}
+	}
+}

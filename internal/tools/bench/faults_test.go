@@ -1,0 +1,176 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/internal/tools/bench/result"
+	"cartwheel/internal/tools/chaos/control"
+)
+
+func observeNothing(int) *result.Availability { return nil }
+
+func TestPlanFault(t *testing.T) {
+	for _, tc := range []struct {
+		kind        string
+		nodes, cuts int
+		hit         string
+		reachable   int
+	}{
+		{"kill", 3, 0, "n3", 2}, {"pause", 12, 0, "n12", 11}, {"cut", 5, 4, "n5", 5},
+		{"partition", 2, 1, "n2", 2}, {"partition", 4, 3, "n4", 4}, {"partition", 5, 6, "n4 n5", 5}, {"partition", 7, 12, "n5 n6 n7", 7},
+	} {
+		var cluster control.State
+		for i := range tc.nodes {
+			cluster.Nodes = append(cluster.Nodes, control.Node{Name: fmt.Sprintf("n%d", i+1)})
+		}
+		f := planFault(tc.kind, cluster)
+		cuts := 0
+		for _, s := range f.begin {
+			if s.operation == "cut" && slices.Contains(f.nodes, s.From) && !slices.Contains(f.nodes, s.To) {
+				cuts++
+			}
+		}
+		if strings.Join(f.nodes, " ") != tc.hit || cuts != tc.cuts || len(f.addresses()) != tc.reachable {
+			t.Errorf("%+v: got %+v", tc, f)
+		}
+	}
+}
+
+func TestFaultsAreMadeAndUndone(t *testing.T) {
+	c := startControl(t)
+	f, err := newFaults(t.Context(), c.url, []string{"kill", "pause", "cut"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.close()
+	const length = 700 * time.Millisecond
+	var shown []string
+	events, err := f.drive(t.Context(), length, func(words string) { shown = append(shown, words) }, func(i int) *result.Availability {
+		return &result.Availability{Deadline: float64(len(c.asked()))} // shows that the fault is in force meanwhile
+	})
+	if err != nil || len(events) != 3 {
+		t.Fatalf("%v, %v", events, err)
+	}
+	want := []string{"kill n3", "start n3", "pause n3", "resume n3", "cut n3 n1", "cut n3 n2", "heal cuts"}
+	if got := c.asked(); !slices.Equal(got, want) {
+		t.Errorf("asked %q, want %q", got, want)
+	}
+	if want := []string{"kill n3", "", "pause n3", "", "cut n3", "", ""}; !slices.Equal(shown, want) {
+		t.Errorf("shown %q", shown)
+	}
+	c.whole(t)
+	// Calm and fault have equal lengths, in turn, and calm comes first and last.
+	for i, e := range events {
+		begin := 0.1 * float64(2*i+1)
+		if e.Name != f.planned[i].kind || e.Availability.Deadline != []float64{1, 3, 6}[i] || !slices.Equal(e.Nodes, []string{"n3"}) || e.Begin < begin || e.End < begin+0.1 {
+			t.Errorf("event %+v, want one from %v on", e, begin)
+		}
+	}
+}
+
+// Starting a node returns before the node is ready, and a node that is cut off while it starts never becomes ready.
+func TestFaultWaitsForRecoveryFromThePreviousOne(t *testing.T) {
+	c := startControl(t)
+	f, err := newFaults(t.Context(), c.url, []string{"kill", "pause"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.close()
+	var waitedAfter []string
+	f.awaitRecovery = func(context.Context) { waitedAfter = slices.Clone(c.asked()) }
+	if _, err := f.drive(t.Context(), time.Millisecond, func(string) {}, observeNothing); err != nil {
+		t.Fatal(err)
+	}
+	if want := []string{"kill n3", "start n3"}; !slices.Equal(waitedAfter, want) {
+		t.Errorf("waited for the recovery after %q, want after %q", waitedAfter, want)
+	}
+}
+
+// However a cell ends, nothing stays broken.
+func TestFaultsLeaveNothingBehind(t *testing.T) {
+	for _, kind := range Faults() {
+		t.Run(kind, func(t *testing.T) {
+			c := startControl(t)
+			f, err := newFaults(t.Context(), c.url, []string{kind})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer f.close()
+			ctx, cancel := context.WithCancel(t.Context())
+			begin := f.planned[0].begin
+			c.done = func(requests int) {
+				if requests == len(begin) {
+					cancel()
+				}
+			}
+			events, err := f.drive(ctx, 600*time.Millisecond, func(string) {}, observeNothing)
+			if err != nil || len(events) != 1 || events[0].End == 0 {
+				t.Errorf("%v, %v", events, err)
+			}
+			c.whole(t)
+		})
+	}
+	t.Run("half made", func(t *testing.T) {
+		c := startControl(t)
+		c.broken = "kill"
+		f, err := newFaults(t.Context(), c.url, []string{"pause", "kill"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.close()
+		_, err = f.drive(t.Context(), 100*time.Millisecond, func(string) {}, observeNothing)
+		if err == nil || !strings.Contains(err.Error(), "inject a fault: kill: ") {
+			t.Errorf("got %v", err)
+		}
+		if got := c.asked(); got[len(got)-1] != "heal cuts" {
+			t.Errorf("not undone: %q", got)
+		}
+		c.whole(t)
+	})
+	t.Run("cannot be undone", func(t *testing.T) {
+		c := startControl(t)
+		c.broken = "resume"
+		f, err := newFaults(t.Context(), c.url, []string{"pause"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.close()
+		if _, err = f.drive(t.Context(), 100*time.Millisecond, func(string) {}, observeNothing); err == nil || !strings.Contains(err.Error(), "undo the faults") {
+			t.Errorf("got %v", err)
+		}
+	})
+	t.Run("before the first", func(t *testing.T) {
+		c := startControl(t)
+		f, err := newFaults(t.Context(), c.url, Faults())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.close()
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		if events, err := f.drive(ctx, 10*time.Minute, func(string) {}, observeNothing); err != nil || len(events) > 0 || len(c.asked()) > 0 {
+			t.Errorf("%v, %v, %q", events, err, c.asked())
+		}
+	})
+}
+
+// A cluster that is broken already is not measured.
+func TestFaultsNeedAWholeCluster(t *testing.T) {
+	for want, breakIt := range map[string]func(*fakeControl){
+		"n2 is dead":       func(c *fakeControl) { c.state["n2"] = "dead" },
+		"blocked links: 1": func(c *fakeControl) { c.cuts = append(c.cuts, control.Cut{From: "n1", To: "n2"}) },
+		"no response":      func(c *fakeControl) { c.url = "http://127.0.0.1:1" },
+		"use http://HOST:": func(c *fakeControl) { c.url = "x" },
+	} {
+		c := startControl(t)
+		breakIt(c)
+		if f, err := newFaults(t.Context(), c.url, Faults()); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, %v", want, f, err)
+		}
+	}
+}

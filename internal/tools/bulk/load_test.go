@@ -1,0 +1,207 @@
+package bulk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"cartwheel/client"
+	"cartwheel/internal/tools/recordfile"
+)
+
+// runLoader runs a loader in a bubble, where pauses take no time.
+func runLoader(t *testing.T, ctx context.Context, l *Loader, lines int) (Loaded, error) {
+	t.Helper()
+	err := l.Run(ctx, reading(t, strings.NewReader(strings.Repeat(`{"key":"k","value":"v"}`+"\n", lines))))
+	return l.Progress(), err
+}
+
+func reading(t *testing.T, in io.Reader) *recordfile.Reader {
+	t.Helper()
+	r, err := recordfile.NewReader(in, recordfile.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+// each makes a store of what becomes of one line, by its request id.
+func each(store func(id string) error) storeFunc {
+	return func(_ context.Context, items []*item) {
+		for _, i := range items {
+			i.err = store(i.values[0].requestID)
+		}
+	}
+}
+
+var errAway = fmt.Errorf("%w: nobody home", client.ErrUnreachable)
+
+// With the whole cluster away the load ends after the time for one line, not for each.
+func TestLoaderGivesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &Loader{Explain: error.Error, Clients: 4, RetryFor: time.Minute, store: each(func(string) error { return errAway })}
+		c, err := runLoader(t, t.Context(), l, 1000)
+		if err == nil || !strings.Contains(err.Error(), "no record could be stored") || c.Stored != 0 || c.Failed > 2*4 || c.Took > 2*time.Minute || c.Took < 30*time.Second {
+			t.Errorf("%+v, %v", c, err)
+		}
+	})
+}
+
+func TestLargeRecordsAreStoredOneAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &Loader{Explain: error.Error, Clients: 8, Batch: 100, store: func(context.Context, []*item) { time.Sleep(time.Second) }}
+		line := `{"key":"` + strings.Repeat("k", 2*chunkBytes) + `","value":"v"}` + "\n"
+		err := l.Run(t.Context(), reading(t, strings.NewReader(strings.Repeat(line, 3))))
+		if p := l.Progress(); err != nil || p.Stored != 3 || p.Took != 3*time.Second {
+			t.Errorf("%+v, %v", p, err)
+		}
+	})
+}
+
+// The progress names what a line waits for, as long as it does.
+func TestLoaderShowsWhatItWaitsFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		l := &Loader{Explain: error.Error, Clients: 1, RetryFor: time.Minute, store: each(func(string) error {
+			if time.Since(began) < 10*time.Second {
+				return errAway
+			}
+			return nil
+		})}
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			_, _ = runLoader(t, t.Context(), l, 1)
+		}()
+		time.Sleep(5 * time.Second)
+		if c := l.Progress(); !errors.Is(c.Waiting, errAway) {
+			t.Errorf("meanwhile: %+v", c)
+		}
+		<-done
+		if c := l.Progress(); c.Waiting != nil || c.Stored != 1 {
+			t.Errorf("at the end: %+v", c)
+		}
+	})
+}
+
+// While other lines can be stored, one that cannot is only counted.
+func TestLoaderGoesOnWhileSomethingIsStored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var mu sync.Mutex
+		never := "" // the request id of the line that cannot be stored
+		l := &Loader{Explain: error.Error, Clients: 2, RetryFor: 10 * time.Second, store: each(func(id string) error {
+			time.Sleep(time.Second)
+			mu.Lock()
+			defer mu.Unlock()
+			if never == "" {
+				never = id
+			}
+			if id == never {
+				return errAway
+			}
+			return nil
+		})}
+		c, err := runLoader(t, t.Context(), l, 60)
+		if err != nil || c.Stored != 59 || c.Failed != 1 {
+			t.Errorf("%+v, %v", c, err)
+		}
+	})
+}
+
+func TestLoaderWaitsAsTheServerSays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tries := 0
+		l := &Loader{Explain: error.Error, Clients: 1, RetryFor: time.Minute, store: each(func(string) error {
+			if tries++; tries <= 3 {
+				return &client.QuorumError{Message: "overloaded", RetryAfter: 4 * time.Second}
+			}
+			return nil
+		})}
+		if c, err := runLoader(t, t.Context(), l, 1); err != nil || c.Stored != 1 || c.Took < 12*time.Second || c.Took > 14*time.Second {
+			t.Errorf("%+v, %v", c, err)
+		}
+	})
+}
+
+func TestLoaderWithoutRetries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tries := 0
+		l := &Loader{Explain: error.Error, Clients: 1, store: each(func(string) error { tries++; return errAway })}
+		if c, err := runLoader(t, t.Context(), l, 5); err != nil || c.Failed != 5 || tries != 5 || c.Took != 0 {
+			t.Errorf("%d tries, %+v, %v", tries, c, err)
+		}
+	})
+}
+
+// Interrupted, the load ends at once, with nothing left running (or the bubble would not end).
+func TestLoaderInterrupted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		l := &Loader{Explain: error.Error, Clients: 4, RetryFor: time.Hour, store: each(func(string) error { return errAway })}
+		c, err := runLoader(t, ctx, l, 1000)
+		if !errors.Is(err, context.DeadlineExceeded) || c.Took != 3*time.Second {
+			t.Errorf("%+v, %v", c, err)
+		}
+	})
+}
+
+// Memory: no more lines are read than workers can hold, and one.
+func TestLoaderReadsNoFurtherThanItsWorkers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		release := make(chan struct{})
+		l := &Loader{Explain: error.Error, Clients: 3, store: each(func(string) error { <-release; return nil })}
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			_, _ = runLoader(t, t.Context(), l, 100)
+		}()
+		synctest.Wait()
+		if c := l.Progress(); c.Last.Line != 4 {
+			t.Errorf("%v was read for 3 workers", c.Last)
+		}
+		close(release)
+		<-done
+	})
+}
+
+// Lines that have come are stored while the input is silent, though there is no whole batch of them.
+func TestLoaderStoresWhatThereIs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in, pipe := io.Pipe()
+		var sizes []int
+		store := each(func(string) error { return nil })
+		l := &Loader{Explain: error.Error, Clients: 1, Batch: 100}
+		l.store = func(ctx context.Context, items []*item) {
+			sizes = append(sizes, len(items))
+			store(ctx, items)
+		}
+		done := make(chan error)
+		go func() { done <- l.Run(t.Context(), reading(t, in)) }()
+		write := func(s string) {
+			if _, err := io.WriteString(pipe, s); err != nil {
+				t.Error(err)
+			}
+			time.Sleep(time.Minute)
+		}
+		line := `{"key":"k","value":"v"}` + "\n"
+		write(line + line + line + line[:9])
+		if got := l.Progress(); got.Stored != 3 {
+			t.Errorf("%d lines are stored", got.Stored)
+		}
+		write(line[9:] + "\n\n" + strings.Repeat(line, 150))
+		if err := pipe.Close(); err != nil {
+			t.Error(err)
+		}
+		if err := <-done; err != nil || l.Progress().Stored != 154 || !slices.Equal(sizes, []int{3, 100, 51}) {
+			t.Errorf("%v, %+v, batches of %v", err, l.Progress(), sizes)
+		}
+	})
+}

@@ -1,0 +1,155 @@
+package devcluster
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"cartwheel/internal/tools/chaos"
+	"cartwheel/internal/tools/chaos/control"
+)
+
+// latency is the configured latency of the cluster's network. Its slices are never modified in place.
+type latency struct {
+	preset string             // the canonical name, or empty
+	delays []control.Link     // set by the delay operation, sorted by node number
+	slow   []control.SlowNode // set by the slow operation, sorted by node number
+}
+
+func latencyOf(s control.State) latency { return latency{s.Latency, s.Delays, s.Slow} }
+
+// nodeNumber returns 4 for "n4". This package assigns the names, so they always have that form.
+func nodeNumber(name string) int {
+	number, _ := strconv.Atoi(strings.TrimPrefix(name, "n"))
+	return number
+}
+
+// describe returns the state with the latency settings, the sites of the nodes and the resulting links.
+func (l latency) describe(s control.State) control.State {
+	s.Latency, s.Delays, s.Slow, s.Links = l.preset, l.delays, l.slow, []control.Link{}
+	s.Nodes = slices.Clone(s.Nodes)
+	type added struct{ roundTrip, jitter time.Duration }
+	byLink, byNode := map[[2]string]added{}, map[string]added{}
+	for _, d := range l.delays {
+		byLink[[2]string{d.From, d.To}] = added{control.Duration(d.RoundTripMS), control.Duration(d.JitterMS)}
+	}
+	for _, n := range l.slow {
+		byNode[n.Node] = added{control.Duration(n.RoundTripMS), control.Duration(n.JitterMS)}
+	}
+	for i, n := range s.Nodes {
+		s.Nodes[i].Site = 0
+		if l.preset != "" {
+			s.Nodes[i].Site = control.Site(nodeNumber(n.Name))
+		}
+	}
+	for i, a := range s.Nodes {
+		for _, b := range s.Nodes[i+1:] {
+			link, slowA, slowB := byLink[[2]string{a.Name, b.Name}], byNode[a.Name], byNode[b.Name]
+			total := control.PresetRoundTrip(l.preset, a.Site, b.Site) + link.roundTrip + slowA.roundTrip + slowB.roundTrip
+			if total > 0 {
+				s.Links = append(s.Links, control.Link{From: a.Name, To: b.Name,
+					RoundTripMS: control.Milliseconds(total), JitterMS: control.Milliseconds(link.jitter + slowA.jitter + slowB.jitter)})
+			}
+		}
+	}
+	return s
+}
+
+// decideDelay replaces the delay of one link.
+func decideDelay(now control.State, r control.Request) (plan, error) {
+	if r != (control.Request{From: r.From, To: r.To, Delay: r.Delay, Jitter: r.Jitter}) {
+		return plan{}, refuse(http.StatusBadRequest, `invalid fields for /chaos/delay; use {"from", "to", "delay", "jitter"}`)
+	}
+	for _, name := range []string{r.From, r.To} {
+		if _, err := find(now, name); err != nil {
+			return plan{}, err
+		}
+	}
+	if r.From == r.To {
+		return plan{}, refuse(http.StatusBadRequest, "%s has no link to itself; specify two different nodes", r.From)
+	}
+	delay, jitter, err := control.ParseDelay(r.Delay, r.Jitter)
+	if err != nil {
+		return plan{}, refuse(http.StatusBadRequest, "%v", err)
+	}
+	link := control.Link{From: r.From, To: r.To, RoundTripMS: control.Milliseconds(delay), JitterMS: control.Milliseconds(jitter)}
+	if nodeNumber(link.From) > nodeNumber(link.To) {
+		link.From, link.To = link.To, link.From
+	}
+	next := latencyOf(now)
+	next.delays = replaceSorted(next.delays, link, delay > 0, func(a, b control.Link) int {
+		return cmp.Or(nodeNumber(a.From)-nodeNumber(b.From), nodeNumber(a.To)-nodeNumber(b.To))
+	})
+	return plan{cuts: now.Cuts, latency: &next, renew: []string{link.From, link.To}}, nil
+}
+
+// decideSlow replaces the delay that applies to all links of one node.
+func decideSlow(now control.State, r control.Request) (plan, error) {
+	if r != (control.Request{Node: r.Node, Delay: r.Delay, Jitter: r.Jitter}) {
+		return plan{}, refuse(http.StatusBadRequest, `invalid fields for /chaos/slow; use {"node", "delay", "jitter"}`)
+	}
+	if _, err := find(now, r.Node); err != nil {
+		return plan{}, err
+	}
+	delay, jitter, err := control.ParseDelay(r.Delay, r.Jitter)
+	if err != nil {
+		return plan{}, refuse(http.StatusBadRequest, "%v", err)
+	}
+	node := control.SlowNode{Node: r.Node, RoundTripMS: control.Milliseconds(delay), JitterMS: control.Milliseconds(jitter)}
+	next := latencyOf(now)
+	next.slow = replaceSorted(next.slow, node, delay > 0, func(a, b control.SlowNode) int {
+		return nodeNumber(a.Node) - nodeNumber(b.Node)
+	})
+	return plan{cuts: now.Cuts, latency: &next, renew: names(now)}, nil
+}
+
+// decidePreset replaces the preset, and keeps the delays that were added to it.
+func decidePreset(now control.State, r control.Request) (plan, error) {
+	if r != (control.Request{Latency: r.Latency}) {
+		return plan{}, refuse(http.StatusBadRequest, `invalid fields for /chaos/latency; use {"latency"}`)
+	}
+	if r.Latency == "" {
+		return plan{}, refuse(http.StatusBadRequest, "the latency preset is missing; use %s or %s",
+			strings.Join(control.Presets(), ", "), control.NoPreset)
+	}
+	preset, err := control.ParsePreset(r.Latency)
+	if err != nil {
+		return plan{}, refuse(http.StatusBadRequest, "%v", err)
+	}
+	next := latencyOf(now)
+	next.preset = preset
+	return plan{cuts: now.Cuts, latency: &next, renew: names(now)}, nil
+}
+
+// replaceSorted returns a sorted copy of list without the element that compares equal to item. If add is true, the copy
+// contains item instead.
+func replaceSorted[T any](list []T, item T, add bool, compare func(a, b T) int) []T {
+	list = slices.DeleteFunc(slices.Clone(list), func(other T) bool { return compare(item, other) == 0 })
+	if add {
+		list = append(list, item)
+		slices.SortFunc(list, compare)
+	}
+	return list
+}
+
+// outgoingDelays returns the delays that a node applies to what it sends, by peer address: half of each round trip.
+func outgoingDelays(s control.State, node string) map[string]chaos.Delay {
+	peers := map[string]string{}
+	for _, n := range s.Nodes {
+		peers[n.Name] = n.Peer
+	}
+	delays := map[string]chaos.Delay{}
+	for _, l := range s.Links {
+		half := chaos.Delay{Mean: control.Duration(l.RoundTripMS) / 2, Jitter: control.Duration(l.JitterMS) / 2}
+		switch node {
+		case l.From:
+			delays[peers[l.To]] = half
+		case l.To:
+			delays[peers[l.From]] = half
+		}
+	}
+	return delays
+}

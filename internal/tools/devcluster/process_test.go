@@ -1,0 +1,57 @@
+package devcluster
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"testing"
+	"time"
+)
+
+// owned counts how often it is closed.
+type owned int
+
+func (o *owned) Close() error { *o++; return nil }
+
+func TestProcess(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	var closed owned
+	p, err := Start(exec.Command("sleep", "600"), &closed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Kill()
+	if err := p.Pause(); err != nil || !p.Running() {
+		t.Errorf("pause: %v", err)
+	}
+	if p.EndsWithin(time.Millisecond) {
+		t.Error("it has ended")
+	}
+	p.AskToStop() // a paused one hears it, too
+	if got := p.Ended(); got != "signal: terminated" || p.ExitCode() != -1 || p.Running() || closed != 1 {
+		t.Errorf("ended by %s with code %d, closed %d times", got, p.ExitCode(), closed)
+	}
+	if err := p.Pause(); !errors.Is(err, os.ErrProcessDone) {
+		t.Errorf("pause after the end: %v", err)
+	}
+	p.Kill()
+	if _, err := Start(exec.Command("/no/such/program"), &closed); err == nil || closed != 2 {
+		t.Errorf("no program: %v, closed %d times", err, closed)
+	}
+	if p, err = Start(exec.Command("true")); err != nil || p.Ended() != "exit status 0" || p.ExitCode() != 0 {
+		t.Errorf("true: %v", err)
+	}
+}
+
+// The name of a program may look like the rest of the line.
+func TestStandsStill(t *testing.T) {
+	for stat, want := range map[string]bool{
+		"7 (cartwheel) T 1 7": true, "7 (cartwheel) S 1 7": false, "7 (a) T 1) R 1 7": false, "7 (a) S 1) T 1 7": true, "": false,
+	} {
+		if got := standsStill(stat); got != want {
+			t.Errorf("%q: %v", stat, got)
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package recordfile
+
+import (
+	"errors"
+	"strings"
+	"unicode"
+)
+
+// These limits and [MaxRecordBytes] bound the memory for one record. docs/develop/import-export.md states them.
+const (
+	// maxFields limits the columns of a row, and the fields of a JSON record including its metadata and headers.
+	maxFields = 100_000
+	// maxSiblings is ten times the number of siblings that a node accepts for a key.
+	maxSiblings = 1000
+	// maxHeaderBytes limits the header of a table.
+	maxHeaderBytes = 4 << 20
+	// maxDepth is the limit of encoding/json on nested arrays and objects.
+	maxDepth = 10_000
+	// maxSkippedBytes limits the search for the end of a record that is too long, because that record may be endless.
+	maxSkippedBytes = 4 * MaxRecordBytes
+	// maxNameBytes is how much of a name a message shows.
+	maxNameBytes = 100
+)
+
+var (
+	// errTooLong means that a record was skipped, and that reading can continue.
+	errTooLong = errors.New("the record is longer than 24 MiB, which is the limit for one record")
+	// errEndless ends the reading.
+	errEndless = errors.New("the record is longer than 24 MiB, which is the limit for one record, " +
+		"and does not end within 96 MiB; check the file's format and line breaks")
+	errTooManyFields   = errors.New("the record has more than 100,000 fields, which is the limit for one record")
+	errTooManySiblings = errors.New("the record has more than 1,000 siblings, which is the limit for one record")
+	errHeaderTooLong   = errors.New("the line is longer than 4 MiB, which is the limit for the header row of a CSV or TSV file")
+	errTooDeep         = errors.New("the JSON is nested more than 10,000 levels deep, which is the limit")
+)
+
+// fieldCount counts the fields of one JSON record.
+type fieldCount int
+
+func (c *fieldCount) add(n int) error {
+	if *c += fieldCount(n); *c > maxFields {
+		return errTooManyFields
+	}
+	return nil
+}
+
+// clip shortens a name from the input for a message.
+func clip(name string) string {
+	if len(name) <= maxNameBytes {
+		return name
+	}
+	return strings.ToValidUTF8(name[:maxNameBytes], "") + "..."
+}
+
+// foldCase returns the same string for all names that are equal according to [strings.EqualFold].
+func foldCase(name string) string {
+	return strings.Map(func(r rune) rune {
+		if r <= unicode.MaxASCII {
+			return unicode.ToLower(r)
+		}
+		least := r
+		for other := unicode.SimpleFold(r); other != r; other = unicode.SimpleFold(other) {
+			least = min(least, other)
+		}
+		if least <= unicode.MaxASCII {
+			return unicode.ToLower(least)
+		}
+		return least
+	}, name)
+}

@@ -1,0 +1,220 @@
+package recordfile_test
+
+import (
+	"archive/tar"
+	"archive/zip"
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"io"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"cartwheel/internal/tools/recordfile"
+)
+
+func TestWrappedRecordsAreRefused(t *testing.T) {
+	const row = `{"key":"a","value":1}`
+	for _, tc := range []struct{ in, want string }{
+		{"{\"count\":2,\"rows\":[\n" + row + ",\n" + row + "\n]}\n", "one JSON object that wraps its records in the array .rows; extract them with jq -c '.rows[]'"},
+		{"{\"total_rows\":1,\"offset\":0,\"rows\":[\r\n" + row + "\r\n]}\r\n", "a CouchDB dump"},
+		{"{\n\"type\": \"FeatureCollection\",\n\"bbox\": [1,2],\n\"features\": [\n" + row + "\n]\n}", "a GeoJSON feature collection"},
+		{`{"links":[{}],"hits":{"the hits":[` + row + `]}}`, `array .hits."the hits";`},
+		{"{\"ok\":true,\n\"value\":[" + row + "]}", "array .value;"},
+		{"{\"a\":1,\n\"rows\":[" + strings.Repeat(row+",\n", 4000) + row + "]}", "array .rows;"},
+	} {
+		for _, in := range []io.Reader{strings.NewReader(tc.in), iotest.OneByteReader(strings.NewReader(tc.in))} {
+			if _, err := recordfile.NewReader(in, recordfile.Options{}); err == nil || !strings.Contains(err.Error(), tc.want) {
+				t.Errorf("%.60q: got %v, want %q", tc.in, err, tc.want)
+			}
+		}
+	}
+	endlessRows := io.MultiReader(strings.NewReader(`{"rows":[`), &repeater{text: strings.Repeat(row+",", 3000)})
+	if _, err := recordfile.NewReader(endlessRows, recordfile.Options{}); err == nil || !strings.Contains(err.Error(), "array .rows;") {
+		t.Errorf("a wrapper that is longer than a record: %v", err)
+	}
+}
+
+func TestRecordsWithArraysAreNotWrappers(t *testing.T) {
+	for in, wantFlaws := range map[string]int{
+		`{"value":[{"a":1}],"key":"k"}`:                                   0,
+		"{\"value\":[\n{\"a\":1}\n],\"key\":\"k\"}":                       0,
+		`{"value":[` + strings.Repeat(`{"a":1},`, 9000) + `1],"key":"k"}`: 0,
+		`{"value":[{"a":1}]}` + "\n" + `{"key":"k","value":1}`:            1,
+		`{"key":"cut","val` + "\n" + `{"key":"k","value":1}`:              1,
+	} {
+		found, flaws, _, err := read(strings.NewReader(in), recordfile.Options{})
+		if err != nil || len(flaws) != wantFlaws || len(found) != 1 || found[0].Key != "k" {
+			t.Errorf("%.60q: %d records, %q, %v", in, len(found), flaws, err)
+		}
+	}
+}
+
+func TestOtherFormatsAreNamed(t *testing.T) {
+	zipped := func(name string) string {
+		var b bytes.Buffer
+		z := zip.NewWriter(&b)
+		if _, err := z.Create(name); err != nil || z.Close() != nil {
+			t.Fatal(err)
+		}
+		return b.String()
+	}
+	var tarred bytes.Buffer
+	if err := tar.NewWriter(&tarred).WriteHeader(&tar.Header{Name: "a"}); err != nil {
+		t.Fatal(err)
+	}
+	for in, want := range map[string]string{
+		"cartwheel backup 1\nH\x00":    `a Cartwheel backup; use "cartwheel restore"`,
+		zipped("people.csv"):           "a zip archive; unpack it",
+		zipped("xl/workbook.xml"):      "an xlsx spreadsheet; save the sheet as CSV",
+		tarred.String():                "a tar archive",
+		"PAR1\x15\x04":                 "a Parquet file",
+		"SQLite format 3\x00":          "an SQLite database",
+		"<?xml version=\"1.0\"?>\n<a>": "an XML document",
+		"<rows>\n<row>a,b</row>":       "an XML document",
+		"\xff\xfe<\x00a\x00/\x00>\x00": "an XML document",
+		"\n<!DOCTYPE html>":            "an HTML page",
+		strings.Repeat("\x01\x90", 20): "binary data in an unknown format",
+	} {
+		var packed bytes.Buffer
+		z := gzip.NewWriter(&packed)
+		if _, err := io.WriteString(z, in); err != nil || z.Close() != nil {
+			t.Fatal(err)
+		}
+		for _, file := range []io.Reader{strings.NewReader(in), &packed} {
+			if _, err := recordfile.NewReader(file, recordfile.Options{}); err == nil || !strings.Contains(err.Error(), "the input is "+want) {
+				t.Errorf("%.30q: got %v, want %q", in, err, want)
+			}
+		}
+	}
+	for _, first := range []string{"PAR1", "BZh", "<TICKER>"} {
+		if found, _, _, err := read(strings.NewReader(first+",key,value\n1,k,v\n"), recordfile.Options{}); len(found) != 1 {
+			t.Errorf("a table whose first column is %s: %v", first, err)
+		}
+	}
+}
+
+func TestErrorsNameTheRightField(t *testing.T) {
+	for _, tc := range []struct {
+		in   string
+		opts recordfile.Options
+		want string
+	}{
+		{`{"id":1,"name":"a"}`, recordfile.Options{}, `"key" is missing or empty; use --key to choose the key field from "id", "name"`},
+		{`{"name":"a"}`, recordfile.Options{Key: "id"}, `the field "id" given by --key is missing`},
+		{`{"_id":{"$oid":"1"}}`, recordfile.Options{Key: "_id", Columns: true}, `"_id" cannot be a JSON object`},
+		{`{"key":"k","name":"\ud800"}`, recordfile.Options{Columns: true}, `the field "name" contains an unpaired`},
+		{`{"key":"k","a":1,"b":1,"c":1,"d":1,"e":1,"f":1,"g":1,"ſé":1,"SÉ":1}`, recordfile.Options{Columns: true}, `the field "SÉ" occurs twice`},
+		{`{"key":"k","` + strings.Repeat("n", 5000) + `":1}`, recordfile.Options{}, `nnn..."; use --value`},
+	} {
+		if _, flaws, _, err := read(strings.NewReader(tc.in), tc.opts); len(flaws) != 1 || !strings.Contains(flaws[0], tc.want) || len(flaws[0]) > 400 {
+			t.Errorf("%.60s: got %.400q, %v, want %q", tc.in, flaws, err, tc.want)
+		}
+	}
+}
+
+// repeater repeats a text for ever.
+type repeater struct {
+	text string
+	read int
+}
+
+func (r *repeater) Read(p []byte) (int, error) {
+	n := copy(p, r.text[r.read%len(r.text):])
+	r.read += n
+	return n, nil
+}
+
+// numbered joins n texts that differ in a number.
+func numbered(format string, n int) string {
+	var b strings.Builder
+	for i := range n {
+		fmt.Fprintf(&b, format, i)
+	}
+	return b.String()
+}
+
+func TestLimitsAreNamed(t *testing.T) {
+	const fields = "more than 100,000 fields"
+	many := numbered(`"%x":"",`, 100_001)
+	for _, tc := range []struct {
+		in, forever, want string
+	}{
+		{in: "key,value\n" + strings.Repeat(",", 1<<20), want: fields},
+		{in: "key,value\n" + strings.Repeat(`"",`, 1<<18), want: fields},
+		{in: "key" + strings.Repeat(",", 1<<20), want: "more than 100,000 columns"},
+		{in: strings.Repeat("k", 5<<20), want: "longer than 4 MiB"},
+		{in: `{` + many + `"key":"k"}`, want: fields},
+		{in: `{"key":"k","meta":{` + many + `"a":""}}`, want: fields},
+		{in: `{"key":"k","siblings":[` + strings.Repeat(`{"value":1},`, 1001) + `0]}`, want: "more than 1,000 siblings"},
+		{in: `{"key":"k","value":` + strings.Repeat("[", 10_001) + strings.Repeat("]", 10_001) + "}", want: "more than 10,000 levels"},
+		{in: "key,value\nk,", forever: strings.Repeat("x", 1<<16), want: "does not end within 96 MiB"},
+		{in: `[{"key":"`, forever: strings.Repeat("x", 1<<16), want: "does not end within 96 MiB"},
+		{in: "key,value\nk,\"", forever: strings.Repeat("x", 1<<16) + "\n\",\"", want: "not closed within 24 MiB"},
+	} {
+		var in io.Reader = strings.NewReader(tc.in)
+		if tc.forever != "" {
+			in = io.MultiReader(in, &repeater{text: tc.forever})
+		}
+		found, flaws, _, err := read(in, recordfile.Options{})
+		if said := fmt.Sprint(flaws, err); len(found) > 0 || !strings.Contains(said, tc.want) {
+			t.Errorf("%.40q: %d records, %.200s, want %q", tc.in, len(found), said, tc.want)
+		}
+	}
+}
+
+func TestRowOfCommasNeedsLittleMemory(t *testing.T) {
+	in := "key,value\n" + strings.Repeat(",", 4<<20)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, _, _, _ = read(strings.NewReader(in), recordfile.Options{})
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 8*uint64(len(in)) {
+		t.Errorf("allocated %d bytes for an input of %d", allocated, len(in))
+	}
+}
+
+func TestSmallValueDoesNotKeepItsRow(t *testing.T) {
+	r, err := recordfile.NewReader(strings.NewReader("key,value,other\n"+strings.Repeat("k,v,"+strings.Repeat("x", 1<<18)+"\n", 40)), recordfile.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	live := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	before := live()
+	var kept []recordfile.Record
+	for rec, err := r.Next(); err == nil; rec, err = r.Next() {
+		kept = append(kept, rec)
+	}
+	if grown := live() - before; len(kept) != 40 || grown > 4<<20 {
+		t.Errorf("%d values of one byte keep %d bytes in memory", len(kept), grown)
+	}
+	runtime.KeepAlive(r)
+	runtime.KeepAlive(kept)
+}
+
+// BenchmarkWideRecord shows that the throughput does not depend on the number of fields.
+func BenchmarkWideRecord(b *testing.B) {
+	for _, n := range []int{4000, 40_000} {
+		for format, in := range map[string]string{
+			"JSON": `{` + numbered(`"c%d":1,`, n) + `"key":"k"}`,
+			"CSV":  numbered("c%d,", n) + "key\n" + numbered("%d,", n) + "k\n",
+		} {
+			b.Run(fmt.Sprintf("%s/%d", format, n), func(b *testing.B) {
+				b.ReportAllocs()
+				b.SetBytes(int64(len(in)))
+				for b.Loop() {
+					if found, flaws, _, err := read(strings.NewReader(in), recordfile.Options{Columns: true}); len(found) != 1 {
+						b.Fatal(flaws, err)
+					}
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,137 @@
+package recordfile
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// maxWrapperDepth is how many objects may surround an array of records, as in {"hits":{"hits":[...]}}.
+const maxWrapperDepth = 4
+
+// outline describes the first JSON object of the input, as far as that object fits into the read buffer.
+type outline struct {
+	spansLines bool   // the object is valid JSON that continues after its first line
+	hasKey     bool   // the object has the field with the key
+	format     string // the name of a well-known format, if the object has its fields
+	array      string // the jq path of the longest array of objects in the object; empty if there is none
+	arrayBytes int64
+}
+
+// peeker reads from a buffered reader without consuming anything. It fails with bufio.ErrBufferFull at the buffer's end.
+type peeker struct {
+	r      *bufio.Reader
+	offset int
+}
+
+func (p *peeker) Read(b []byte) (int, error) {
+	ahead, err := p.r.Peek(max(p.offset+1, p.r.Buffered()))
+	if len(ahead) <= p.offset {
+		return 0, err
+	}
+	n := copy(b, ahead[p.offset:])
+	p.offset += n
+	return n, nil
+}
+
+// readOutline looks at the object with which the text begins, and consumes nothing. It does not wait for input beyond the
+// end of that object or its first syntax error.
+func readOutline(t *text, opts *Options) (o outline) {
+	d := json.NewDecoder(&peeker{r: t.Reader})
+	d.UseNumber()
+	_, err := d.Token()
+	if err == nil {
+		err = o.readObject(d, opts, "", 1)
+	}
+	if err == nil || errors.Is(err, bufio.ErrBufferFull) {
+		o.spansLines = bytes.IndexByte(t.buffered()[:d.InputOffset()], '\n') >= 0
+	}
+	return o
+}
+
+// readObject reads the fields of an object, and its closing brace.
+func (o *outline) readObject(d *json.Decoder, opts *Options, path string, depth int) error {
+	for {
+		token, err := d.Token()
+		name, ok := token.(string)
+		if !ok {
+			return err
+		}
+		if token, err = d.Token(); err != nil {
+			return err
+		}
+		if depth == 1 {
+			o.noteField(name, token, opts)
+		}
+		switch {
+		case token == json.Delim('{') && depth < maxWrapperDepth:
+			err = o.readObject(d, opts, path+jqField(name), depth+1)
+		case token == json.Delim('{'):
+			_, err = skipNested(d)
+		case token == json.Delim('['):
+			start := d.InputOffset()
+			var first json.Token
+			if first, err = skipNested(d); first == json.Delim('{') && d.InputOffset()-start > o.arrayBytes {
+				o.array, o.arrayBytes = path+jqField(name), d.InputOffset()-start
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (o *outline) noteField(name string, value json.Token, opts *Options) {
+	switch {
+	case is(name, opts.Key, "key"), strings.EqualFold(name, "key_base64"):
+		o.hasKey = true
+	case name == "type" && value == "FeatureCollection":
+		o.format = "a GeoJSON feature collection"
+	case name == "total_rows":
+		o.format = "a CouchDB dump"
+	}
+}
+
+// skipNested reads to the end of the array or object that was just opened, and returns the first token in it.
+func skipNested(d *json.Decoder) (first json.Token, err error) {
+	for n, depth := 0, 1; depth > 0; n++ {
+		token, err := d.Token()
+		if err != nil {
+			return first, err
+		}
+		if n == 0 {
+			first = token
+		}
+		switch token {
+		case json.Delim('{'), json.Delim('['):
+			depth++
+		case json.Delim('}'), json.Delim(']'):
+			depth--
+		}
+	}
+	return first, nil
+}
+
+var jqIdentifier = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
+
+// jqField returns the jq filter that selects a field.
+func jqField(name string) string {
+	if name = clip(name); jqIdentifier.MatchString(name) {
+		return "." + name
+	}
+	return "." + string(appendString(nil, name))
+}
+
+// wrapperError explains how to load the records that the object wraps.
+func (o outline) wrapperError() error {
+	what := "one JSON object"
+	if o.format != "" {
+		what = o.format
+	}
+	return fmt.Errorf("the input is %s that wraps its records in the array %s; extract them with jq -c %s and load the output, "+
+		"or, if the object is itself a record, name its key field with --key", what, o.array, word(o.array+"[]"))
+}
