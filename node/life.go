@@ -34,7 +34,7 @@ func (n *Node) Run(ctx context.Context) error {
 		defer cancel()
 		n.drain(told, ctx)
 	})
-	serving.Go(func() { n.poll(ctx) })
+	serving.Go(func() { n.poll(ctx) }) // not one of n.workers: a node may need new certificates to join
 	// One after the other, so that a stop never meets a node that is just joining.
 	err := n.participate(ctx)
 	n.log.Info("node is shutting down")
@@ -73,35 +73,21 @@ func (n *Node) participate(ctx context.Context) error {
 	if n.Ready() == nil {
 		n.log.Info("ready: the node serves clients", "http", n.self.HTTP)
 	}
-	parts, cancel := context.WithCancelCause(ctx)
-	// Deferred calls run backwards: the parts are told to end, and then waited for.
-	defer n.repair.running.Wait()
-	defer cancel(nil)
-	n.repair.run(parts, cancel)
-	n.repair.running.Go(func() { n.measure(parts) })
-	n.repair.running.Go(func() { n.keepKeys(parts) })
-	n.repair.running.Go(func() { n.losses.Run(parts) })
-	n.repair.running.Go(func() { n.catchUpGate.Run(parts, n.fetchMetadata) })
-	n.repair.running.Go(func() { n.checkUp(parts) })
-	n.repair.running.Go(func() { n.repair.scrubber.Run(parts) })
-	n.repair.running.Go(func() {
-		err := n.changer.Load().Run(parts)
-		if errors.Is(err, membership.ErrRemoved) && n.hasLeft() {
-			n.log.Info("this node has left the cluster and transferred all its data; you can delete its data directory")
-			err = errLeft
-		}
-		if err != nil && parts.Err() == nil {
-			cancel(err)
-		}
-	})
-	n.watch(parts)
-	if ctx.Err() != nil {
-		return nil
+	if err := n.workers.Run(ctx); !errors.Is(err, errLeft) {
+		return err
 	}
-	if errors.Is(context.Cause(parts), errLeft) {
-		return nil
+	return nil
+}
+
+// runMembershipChanges takes part in membership changes until ctx is canceled. It returns errLeft
+// if this node has left the cluster gracefully.
+func (n *Node) runMembershipChanges(ctx context.Context) error {
+	err := n.changer.Load().Run(ctx)
+	if errors.Is(err, membership.ErrRemoved) && n.hasLeft() {
+		n.log.Info("this node has left the cluster and transferred all its data; you can delete its data directory")
+		return errLeft
 	}
-	return context.Cause(parts) // a part of the repair cannot go on
+	return err
 }
 
 // stop ends the traffic in the order of the road. Clients' requests get stopWithin to end by

@@ -18,6 +18,7 @@ import (
 	"cartwheel/internal/base/certs"
 	"cartwheel/internal/base/datadir"
 	"cartwheel/internal/base/tracing"
+	"cartwheel/internal/base/worker"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/transport"
@@ -81,6 +82,7 @@ type Node struct {
 	server   *replica.Server
 
 	// Beside the road.
+	workers worker.Group // the background jobs of a member: see features.go
 	repair  repair
 	lists   *lists
 	buckets *buckets
@@ -124,7 +126,7 @@ func New(cfg Config) (*Node, error) {
 		n.openCerts,                                                      // first, so that wrong files leave no data directory
 		n.openDir, n.openLosses, n.openLedger, n.openKeeper, n.openStore, // the disk
 		n.openPorts, n.openFormer, n.openTrust, // the others
-		n.openTraces, n.openRoad, n.openRepair, n.openAPI, // the requests, and what keeps copies where they belong
+		n.openTraces, n.openRoad, n.openRepair, n.installFeatures, n.openAPI, // the requests, and what keeps copies where they belong
 	} {
 		if err := open(); err != nil {
 			return nil, errors.Join(datadir.ExplainOwnership(cfg.DataDir, err), n.Close())

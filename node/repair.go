@@ -1,8 +1,6 @@
 package node
 
 import (
-	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,24 +25,12 @@ type repair struct {
 	handoff  *hintedhandoff.Handoff
 	strays   *cleanup.Handover
 	doubts   *doubts
-	running  sync.WaitGroup
 
 	reaper *reap.Reaper
 	census *reap.Census
 	ledger *reap.Ledger
 	grace  cluster.Grace // of all that keeps objects in memory
 	passed atomic.Uint64 // hints and strays whose deletion was begun
-}
-
-// run starts the parts that act by themselves; they end with ctx.
-func (r *repair) run(ctx context.Context, report func(error)) {
-	for _, part := range []func(context.Context) error{r.keeper.Run, r.handoff.Run, r.strays.Run, r.reaper.Run} {
-		r.running.Go(func() {
-			if err := part(ctx); err != nil && ctx.Err() == nil {
-				report(err)
-			}
-		})
-	}
 }
 
 // Repair returns what this node knows of copies that are not where they belong.

@@ -3,7 +3,6 @@ package node
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"cartwheel/gossip"
 	"cartwheel/httpapi"
@@ -66,7 +65,7 @@ func (s *status) Repair() httpapi.Repair { return (*Node)(s).Repair() }
 
 // Samples are the counters of the parts that /metrics has no other way to.
 func (s *status) Samples() []httpapi.Sample {
-	return slices.Concat(s.storeSamples(), s.repairSamples(), (*Node)(s).tlsSamples(), (*Node)(s).peerSamples())
+	return slices.Concat(s.storeSamples(), s.repairSamples(), (*Node)(s).tlsSamples(), (*Node)(s).peerSamples(), (*Node)(s).workerSamples())
 }
 
 func counter(name, help string, v float64) httpapi.Sample {
@@ -80,7 +79,7 @@ func gauge(name, help string, v float64) httpapi.Sample {
 // storeSamples are the metrics of the request path, from client connections to the store.
 func (s *status) storeSamples() []httpapi.Sample {
 	q, st, tr := s.coord.Stats(), s.store.Stats(), s.transport.Stats()
-	handed, gate := s.repair.handoff.Stats(), s.gate.Status()
+	gate := s.gate.Status()
 	return []httpapi.Sample{
 		gauge("memory_limit_bytes", "Memory limit of this node, from --memory or its default.", float64(s.cfg.Memory)),
 		gauge("client_connections", "Open client connections.", float64(s.listener.Open())),
@@ -117,7 +116,6 @@ func (s *status) storeSamples() []httpapi.Sample {
 		counter("storage_lookup_seconds_total", "Total time spent in database lookups.", st.LookupTime.Seconds()),
 		gauge("hints_pending", "Hints stored on this node for owners that were unavailable.", float64(st.HintCount)),
 		gauge("hints_bytes", "Size of the hints stored on this node.", float64(st.HintBytes)),
-		counter("hints_delivered_total", "Hints that this node delivered to their owners.", float64(handed.Delivered)),
 		counter("hints_refused_total", "Hints that this node rejected because its hint space was full.", float64(st.HintsRefused)),
 		counter("hints_sent_total", "Writes sent to other nodes as hints.", float64(q.HintsSent)),
 		counter("writes_missed_total", "Writes that an owner missed and for which no node stored a hint.", float64(q.Missed)),
@@ -126,46 +124,15 @@ func (s *status) storeSamples() []httpapi.Sample {
 	}
 }
 
-// repairSamples are the metrics of background work: repair, rebalancing, reaping, listings, tracing and disk space.
+// repairSamples are the metrics of transfers, listings, tracing and disk space. Workers report their own metrics.
 func (s *status) repairSamples() []httpapi.Sample {
-	ae, sent, got, now := s.repair.keeper.Stats(), s.repair.sender.Stats(), s.repair.receiver.Stats(), s.Repair()
+	ae, sent, got := s.repair.keeper.Stats(), s.repair.sender.Stats(), s.repair.receiver.Stats()
 	st, listed, pages := s.store.Stats(), s.lists.Stats(), s.lists.pages.Stats()
-	ended, scrub := s.repair.reaper.Status(), s.repair.scrubber.Status()
 	return []httpapi.Sample{
-		counter("antientropy_exchanges_total", "Anti-entropy sessions that this node started and the peer responded to.", float64(ae.Exchanges)),
-		counter("antientropy_exchanges_failed_total", "Anti-entropy sessions that this node started and the peer rejected or did not respond to.",
-			float64(ae.Failed)),
-		counter("antientropy_repaired_keys_total", "Keys repaired by anti-entropy, on this node and on its peers.",
-			float64(ae.RepairedHere+ae.RepairedThere)),
-		counter("antientropy_bytes_total", "Bytes sent and received in anti-entropy sessions.", float64(ae.BytesIn+ae.BytesOut)),
-		counter("antientropy_scans_total", "Partition scans to build a Merkle tree.", float64(ae.Rebuilds)),
-		counter("antientropy_drift_total", "Merkle trees that did not match the stored records.", float64(ae.Drift)),
-		gauge("antientropy_last_verified_seconds",
-			"Longest time since anti-entropy last verified a partition, or -1 if some partition has not been verified yet.",
-			oldest(now)),
-		gauge("data_loss_unacknowledged", "Data-loss reports in the cluster that no operator has acknowledged.",
-			float64(len(s.losses.Unacknowledged()))),
-		gauge("partitions_dirty", "Partition replicas on other nodes that are known to be missing writes and need repair.", float64(dirty(now))),
-		gauge("partitions_uncompared",
-			"Partition replicas on other nodes that anti-entropy has not verified since a node last went down or came up.",
-			float64(uncompared(now))),
 		gauge("partitions_unsure",
 			"Partitions that this node is recovering and does not serve reads for, because acknowledged writes may be missing.",
-			float64(len(now.Unsure))),
-		gauge("partitions_rebuilding", "Partitions whose Merkle tree is being built.", float64(now.Rebuilding)),
-		gauge("strays", "Misplaced records: records on this node that are waiting to be transferred to their owners.", float64(now.Strays.Records)),
-		counter("strays_handed_over_total", "Misplaced records deleted from this node after all their owners had stored them.",
-			float64(s.repair.strays.Status().Handed)),
-		gauge("tombstones", "Tombstones on this node, in the partitions that have been counted so far.", float64(ended.Tombstones)),
-		gauge("tombstones_oldest_seconds", "Age of the oldest tombstone in the partitions that this node reaps, or 0 if there is none.",
-			age(ended.Leads.Oldest)),
-		gauge("reap_after_seconds", "Minimum time for which this node keeps tombstones (--reap-after), or -1 for never.", ended.AfterSeconds),
-		counter("tombstones_reaped_total", "Tombstones and expired records that this node has reaped.", float64(ended.Reaped)),
-		counter("records_set_aside_total", "Records moved to a quarantine file because their values were probably deleted on the other nodes.",
-			float64(ended.SetAside)),
-		gauge("repair_rate", "Current rate limit for repair and rebalancing, in objects per second.", now.Rate),
-		gauge("transfers_active", "Partitions that this node still has to copy or verify for a membership change.",
-			float64(s.repair.keeper.Copying().Partitions)),
+			float64(len((*Node)(s).unsure()))),
+		gauge("repair_rate", "Current rate limit for repair and rebalancing, in objects per second.", s.repair.throttle.Rate()),
 		counter("transfer_bytes_total", "Bytes of objects that this node sent for rebalancing and repair.", float64(sent.Bytes+ae.Served)),
 		counter("transfer_items_sent_total", "Objects that this node sent for rebalancing and repair and that peers acknowledged.",
 			float64(sent.Acked)),
@@ -178,12 +145,6 @@ func (s *status) repairSamples() []httpapi.Sample {
 		counter("spans_sent_total", "Trace spans accepted by the collector.", float64(s.tracer.Stats().Sent)),
 		counter("spans_dropped_total", "Trace spans dropped because the queue was full or the collector failed.",
 			float64(s.tracer.Stats().Dropped)),
-		counter("scrub_damage_total", "Corrupt tables and records found by the scrub.", float64(scrub.Found)),
-		gauge("scrub_progress", "Completed fraction of the current scrub, from 0 to 1.",
-			float64(scrub.Round.Done)/float64(max(1, scrub.Partitions))),
-		gauge("scrub_age_seconds", "Time since the last complete scrub finished, or since the first scrub started if none has finished.",
-			scrub.Age().Seconds()),
-		gauge("scrub_unrepaired", "Corrupt tables and records that have been found but not yet repaired.", float64(scrub.Unrepaired)),
 		counter("storage_reclaims_total", "Compaction rounds that reclaimed the disk space of deleted and overwritten records.",
 			float64(st.Reclaims)),
 		gauge("storage_reclaiming", "1 while the store is reclaiming disk space, otherwise 0.", map[bool]float64{true: 1}[st.Reclaiming]),
@@ -205,37 +166,9 @@ func unpatched() float64 {
 	return 1
 }
 
-// oldest returns the age in seconds of the least recent comparison with a peer, -1 if there is a
-// partition that was never compared.
-func oldest(r httpapi.Repair) float64 {
-	var age time.Duration
-	for _, v := range r.Verified {
-		if v.Never > 0 {
-			return -1
-		}
-		age = max(age, v.Oldest)
-	}
-	return age.Seconds()
-}
-
 func uncompared(r httpapi.Repair) (n int) {
 	for _, v := range r.Verified {
 		n += v.Never
 	}
 	return n
-}
-
-func dirty(r httpapi.Repair) (n int) {
-	for _, d := range r.Dirty {
-		n += len(d.Partitions)
-	}
-	return n
-}
-
-// age returns the seconds since t, 0 for the zero time.
-func age(t time.Time) float64 {
-	if t.IsZero() {
-		return 0
-	}
-	return max(0, time.Since(t).Seconds())
 }

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"cartwheel/internal/base/worker"
 )
 
 const (
@@ -123,4 +125,9 @@ func (g *Gate) Run(ctx context.Context, fetch Fetch) {
 	defer g.mu.Unlock()
 	g.openUntil.Store(math.MaxInt64)
 	close(g.next)
+}
+
+// Worker returns the background job that fetches the metadata for which the gate is held.
+func (g *Gate) Worker(fetch Fetch) worker.Worker {
+	return worker.Worker{Name: "catch-up", Run: worker.NoError(func(ctx context.Context) { g.Run(ctx, fetch) })}
 }

@@ -1,0 +1,98 @@
+// Package worker runs the background jobs of a node. A component describes its job as a [Worker],
+// and a [Group] starts the workers, stops them together and collects their metrics.
+package worker
+
+import (
+	"context"
+	"runtime/pprof"
+	"sync"
+	"time"
+
+	"cartwheel/internal/base/metric"
+)
+
+// Worker is a background job.
+type Worker struct {
+	// Name identifies the worker's goroutines in profiles, as the label "worker".
+	Name string
+
+	// Run does the work until ctx is canceled, and waits for any goroutines that it has started.
+	// An error stops the whole group, and with it the node, so Run must retry temporary failures
+	// itself. A worker that returns nil early does not affect the other workers.
+	Run func(ctx context.Context) error
+
+	// Metrics returns the worker's samples for /metrics, and may be nil. It must not block, and it
+	// is called before, during and after Run.
+	Metrics func() []metric.Sample
+}
+
+// NoError adapts a loop that cannot fail to the signature of [Worker.Run].
+func NoError(loop func(ctx context.Context)) func(context.Context) error {
+	return func(ctx context.Context) error {
+		loop(ctx)
+		return nil
+	}
+}
+
+// Every returns a [Worker.Run] function that calls step at once and then at every interval. If a
+// step takes longer than the interval, the missed calls are dropped.
+func Every(interval time.Duration, step func(ctx context.Context)) func(context.Context) error {
+	return func(ctx context.Context) error {
+		ticker := time.NewTicker(interval)
+		defer ticker.Stop()
+		for {
+			step(ctx)
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-ticker.C:
+			}
+		}
+	}
+}
+
+// Group is a set of workers that start and stop together. The zero value is an empty group.
+type Group struct {
+	workers []Worker
+}
+
+// Add adds a worker. It must not be called concurrently with other methods, or after Run.
+func (g *Group) Add(w Worker) { g.workers = append(g.workers, w) }
+
+// Run starts each worker on its own goroutine, in the order in which they were added. It blocks
+// until ctx is canceled or a worker fails, and then cancels all workers and waits for them.
+//
+// Run returns the error of the first worker that failed. It ignores errors that occur after the
+// cancellation, because the cancellation has usually caused them.
+func (g *Group) Run(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var (
+		running  sync.WaitGroup
+		failOnce sync.Once
+		firstErr error
+	)
+	for _, w := range g.workers {
+		running.Go(func() {
+			pprof.SetGoroutineLabels(pprof.WithLabels(ctx, pprof.Labels("worker", w.Name)))
+			if err := w.Run(ctx); err != nil && ctx.Err() == nil {
+				failOnce.Do(func() { firstErr = err })
+				cancel()
+			}
+		})
+	}
+	<-ctx.Done()
+	running.Wait()
+	return firstErr
+}
+
+// Metrics returns the samples of all workers.
+func (g *Group) Metrics() []metric.Sample {
+	var samples []metric.Sample
+	for _, w := range g.workers {
+		if w.Metrics != nil {
+			samples = append(samples, w.Metrics()...)
+		}
+	}
+	return samples
+}

@@ -1,0 +1,20 @@
+package cleanup
+
+import (
+	"cartwheel/internal/base/metric"
+	"cartwheel/internal/base/worker"
+)
+
+// Worker returns the background job that transfers misplaced records to their owners.
+func (h *Handover) Worker() worker.Worker {
+	return worker.Worker{Name: "cleanup", Run: h.Run, Metrics: h.collectMetrics}
+}
+
+func (h *Handover) collectMetrics() []metric.Sample {
+	status := h.Status()
+	return []metric.Sample{
+		metric.Gauge("strays", "Misplaced records: records on this node that are waiting to be transferred to their owners.", float64(status.Records)),
+		metric.Counter("strays_handed_over_total", "Misplaced records deleted from this node after all their owners had stored them.",
+			float64(status.Handed)),
+	}
+}
