@@ -129,18 +129,18 @@ func idlePlainConn(t *testing.T, p *place) net.Conn {
 func TestInsecureRule(t *testing.T) {
 	running := Config{Name: "a", DataDir: "d", HTTP: "10.0.0.1:1", Peer: "10.0.0.1:2", Certs: "c", Tokens: "t"}.WithDefaults()
 	for _, mode := range []certs.Mode{certs.Plain, certs.Prefer, certs.Require} {
-		for _, auth := range []auth.Mode{auth.Off, auth.Observe, auth.Require} {
+		for _, authMode := range []auth.Mode{auth.Off, auth.Observe, auth.Require} {
 			c := running
-			c.TLS, c.Auth = mode, auth
+			c.TLS, c.Auth = mode, authMode
 			atStart := c.Validate()
 			c.HTTP, c.Peer = "127.0.0.1:1", "127.0.0.1:2" // where the running node does not listen
 			_, atReload := running.reloaded(c)
-			if want := mode == certs.Require && auth == auth.Require; (atStart == nil) != want || (atReload == nil) != want {
-				t.Errorf("tls %s, auth %s: at the start %v, at a reload %v", mode, auth, atStart, atReload)
+			if want := mode == certs.Require && authMode == auth.Require; (atStart == nil) != want || (atReload == nil) != want {
+				t.Errorf("tls %s, auth %s: at the start %v, at a reload %v", mode, authMode, atStart, atReload)
 			}
 			c.Insecure = true
 			if _, err := running.reloaded(c); err != nil {
-				t.Errorf("tls %s, auth %s, insecure: %v", mode, auth, err)
+				t.Errorf("tls %s, auth %s, insecure: %v", mode, authMode, err)
 			}
 		}
 	}
