@@ -78,10 +78,12 @@ func (d *Dropped) follow(rep *reply, progress func(Dropped)) error {
 	earlier := d.Dropped
 	for {
 		var line struct {
-			Before               time.Time
-			Total, Dropped, Kept int64
-			Done                 bool
-			Error                string
+			Before  time.Time `json:"before"`
+			Total   int64     `json:"total"`
+			Dropped int64     `json:"dropped"`
+			Kept    int64     `json:"kept"`
+			Done    bool      `json:"done"`
+			Error   string    `json:"error"`
 		}
 		body.left = maxReplyBytes
 		if err := dec.Decode(&line); err != nil {

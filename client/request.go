@@ -77,7 +77,9 @@ func (r *reply) receipt() Receipt { return parseReceipt(r.header.Get("X-Cartwhee
 // message returns the text of an error reply, or its status in words. Outside the object API
 // errors are JSON objects with the text under "error".
 func (r *reply) message() string {
-	var coded struct{ Error string }
+	var coded struct {
+		Error string `json:"error"`
+	}
 	if strings.HasPrefix(r.header.Get("Content-Type"), "application/json") && json.Unmarshal(r.body, &coded) == nil && coded.Error != "" {
 		return coded.Error
 	}

@@ -138,8 +138,8 @@ func (g *Gossip) pullOne(addr, name string, d Document) error {
 
 // push is the request of cluster.KindPush: a part of a document that its Merge takes.
 type push struct {
-	Document string
-	Delta    []byte
+	Document string `json:"Document"`
+	Delta    []byte `json:"Delta"`
 }
 
 // Broadcast hands a change of a document to every live peer at once and returns how many

@@ -125,7 +125,9 @@ func takenOf(spans, status int, answer []byte) (int, error) {
 		return 0, fmt.Errorf("the collector responded with %d %s", status, http.StatusText(status))
 	}
 	var a struct {
-		PartialSuccess struct{ RejectedSpans json.Number }
+		PartialSuccess struct {
+			RejectedSpans json.Number `json:"rejectedSpans"`
+		} `json:"partialSuccess"`
 	}
 	if len(bytes.TrimSpace(answer)) > 0 && json.Unmarshal(answer, &a) != nil {
 		return 0, errors.New("the response is not a valid OTLP/HTTP response")

@@ -14,26 +14,26 @@ const ballotFile = "ballot.json"
 
 // vote is an acceptor of the ring that follows the one with the hash Parent.
 type vote struct {
-	Parent   string
-	Acceptor paxos.Acceptor
-	Alone    paxos.Acceptor `json:",omitzero"` // of one with which some go on alone
+	Parent   string         `json:"Parent"`
+	Acceptor paxos.Acceptor `json:"Acceptor"`
+	Alone    paxos.Acceptor `json:"Alone,omitzero"` // of one with which some go on alone
 }
 
 // ballotStep is the request of cluster.KindBallot.
 type ballotStep struct {
-	Version uint64 // of the ring that is to be followed
-	Parent  string // its hash
-	Ballot  paxos.Ballot
-	Value   []byte `json:",omitempty"` // to be accepted: the encoded next ring; none: promise
-	Alone   bool   `json:",omitempty"` // it is about a ring with which some go on alone
+	Version uint64       `json:"Version"` // of the ring that is to be followed
+	Parent  string       `json:"Parent"`  // its hash
+	Ballot  paxos.Ballot `json:"Ballot"`
+	Value   []byte       `json:"Value,omitempty"` // to be accepted: the encoded next ring; none: promise
+	Alone   bool         `json:"Alone,omitempty"` // it is about a ring with which some go on alone
 }
 
 // ballotAnswer is the answer to it.
 type ballotAnswer struct {
-	Granted  bool
-	Acceptor paxos.Acceptor // after the step
-	Why      string         `json:",omitempty"` // not
-	Document []byte         `json:",omitempty"` // a later ring than the asker's
+	Granted  bool           `json:"Granted"`
+	Acceptor paxos.Acceptor `json:"Acceptor"`           // after the step
+	Why      string         `json:"Why,omitempty"`      // not
+	Document []byte         `json:"Document,omitempty"` // a later ring than the asker's
 }
 
 // voters returns the uuids of those who decide what follows doc. An even number of owners tolerates no more silent ones

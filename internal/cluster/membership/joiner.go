@@ -26,19 +26,19 @@ const (
 
 // joiner is a node that asks to be a member.
 type joiner struct {
-	Node    cluster.Node
-	Replace string        `json:",omitempty"` // name of the dead member whose place it takes
-	Staged  bool          `json:",omitempty"` // it waits for an operator
-	Waited  time.Duration `json:",omitempty"` // since it asked first
-	Room    *int64        `json:",omitempty"` // bytes that its disk has for data; nil: not known
+	Node    cluster.Node  `json:"Node"`
+	Replace string        `json:"Replace,omitempty"` // name of the dead member whose place it takes
+	Staged  bool          `json:"Staged,omitempty"`  // it waits for an operator
+	Waited  time.Duration `json:"Waited,omitempty"`  // since it asked first
+	Room    *int64        `json:"Room,omitempty"`    // bytes that its disk has for data; nil: not known
 }
 
 // joinAnswer is the answer to cluster.KindJoin, whose request is a joiner.
 type joinAnswer struct {
-	Refused string `json:",omitempty"` // why it will never be a member
-	Waits   string `json:",omitempty"` // for what it waits
+	Refused string `json:"Refused,omitempty"` // why it will never be a member
+	Waits   string `json:"Waits,omitempty"`   // for what it waits
 
-	MemberUp bool `json:",omitempty"` // the member that it asks to replace is up
+	MemberUp bool `json:"MemberUp,omitempty"` // the member that it asks to replace is up
 }
 
 // member returns its record in a ring that follows doc.

@@ -18,9 +18,9 @@ const (
 
 // greeting is how a candidate presents itself.
 type greeting struct {
-	Self   cluster.Node
-	Life   uint64 // random per process: tells it from another one with its uuid
-	Expect int    // members of the first ring
+	Self   cluster.Node `json:"Self"`
+	Life   uint64       `json:"Life"`   // random per process: tells it from another one with its uuid
+	Expect int          `json:"Expect"` // members of the first ring
 }
 
 // valid reports whether the greeting is one that a node could send.
@@ -36,10 +36,10 @@ func (g greeting) valid() bool {
 
 // hello is both the request and the answer of cluster.KindHello.
 type hello struct {
-	From     greeting
-	Known    []greeting      // candidates that From has heard lately
-	Document json.RawMessage `json:",omitempty"` // the encoded ring, if there is one
-	Proposal string          `json:",omitempty"` // hash of the document that From is proposing
+	From     greeting        `json:"From"`
+	Known    []greeting      `json:"Known"`              // candidates that From has heard lately
+	Document json.RawMessage `json:"Document,omitempty"` // the encoded ring, if there is one
+	Proposal string          `json:"Proposal,omitempty"` // hash of the document that From is proposing
 }
 
 func decodeHello(b []byte) (h hello, err error) {
@@ -55,8 +55,8 @@ func decodeHello(b []byte) (h hello, err error) {
 // proposal is a first ring and who proposes it; it is the request of cluster.KindForm and what is
 // kept as a promise.
 type proposal struct {
-	Lead     string // uuid, of a member
-	Document ring.Document
+	Lead     string        `json:"Lead"` // uuid, of a member
+	Document ring.Document `json:"Document"`
 }
 
 func decodeProposal(b []byte) (p proposal, err error) {
@@ -81,8 +81,8 @@ func (p *proposal) lead() string {
 
 // promised is the answer of cluster.KindForm.
 type promised struct {
-	Granted bool
-	Why     string `json:",omitempty"` // not
+	Granted bool   `json:"Granted"`
+	Why     string `json:"Why,omitempty"` // not
 }
 
 // encode returns a message, or a promise, as JSON.

@@ -7,16 +7,16 @@ import (
 
 // Pace is what operators allow all members to copy, for changes of the ring and to mend copies.
 type Pace struct {
-	Paused bool    // nothing
-	Rate   float64 // objects per second of each member, once it is not paused; 0: no limit
+	Paused bool    `json:"Paused"` // nothing
+	Rate   float64 `json:"Rate"`   // objects per second of each member, once it is not paused; 0: no limit
 }
 
 // paceOrder is one word of an operator. The latest counts, and members tell each other of it whenever they talk. So one that
 // was away learns it, and one that starts again; a restart of all at once forgets it.
 type paceOrder struct {
 	Pace
-	Turn uint64 // higher than that of each order known when this one was given
-	By   string // uuid: two may be given at once
+	Turn uint64 `json:"Turn"` // higher than that of each order known when this one was given
+	By   string `json:"By"`   // uuid: two may be given at once
 }
 
 func (o paceOrder) after(other paceOrder) bool {

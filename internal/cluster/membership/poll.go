@@ -14,20 +14,20 @@ import (
 
 // doneQuestion is the request of cluster.KindDone.
 type doneQuestion struct {
-	Version  uint64    // of the asker's ring
-	Drained  bool      // all members have drained that version
-	Document []byte    `json:",omitempty"` // for one that has an older ring
-	Looks    bool      // the asker looks after changes
-	Waits    string    `json:",omitempty"` // for what the next ring waits, if it does
-	Pace     paceOrder `json:",omitzero"`
+	Version  uint64    `json:"Version"`            // of the asker's ring
+	Drained  bool      `json:"Drained"`            // all members have drained that version
+	Document []byte    `json:"Document,omitempty"` // for one that has an older ring
+	Looks    bool      `json:"Looks"`              // the asker looks after changes
+	Waits    string    `json:"Waits,omitempty"`    // for what the next ring waits, if it does
+	Pace     paceOrder `json:"Pace,omitzero"`
 }
 
 // doneAnswer is the answer to it.
 type doneAnswer struct {
-	Report   Report
-	Joiners  []joiner  `json:",omitempty"` // who has asked this member
-	Accepted []byte    `json:",omitempty"` // a next ring that may be decided or not
-	Pace     paceOrder `json:",omitzero"`
+	Report   Report    `json:"Report"`
+	Joiners  []joiner  `json:"Joiners,omitempty"`  // who has asked this member
+	Accepted []byte    `json:"Accepted,omitempty"` // a next ring that may be decided or not
+	Pace     paceOrder `json:"Pace,omitzero"`
 }
 
 // poll asks all members how far they are, and hands the present ring to those who have an older one. looks says that this node

@@ -12,19 +12,19 @@ import (
 // Report is what a member says of a ring version that all members are to leave behind. It is the answer to
 // cluster.KindDone.
 type Report struct {
-	Version uint64 // of the ring that the member has
-	Drained bool   // nothing that began here under an older version is under way, writes in the store's queue included
-	Copied  bool   // since all had drained, it has got everything that each present owner of its next partitions has
-	Clean   bool   // it has no copies that others own, and if it has left, no hints either
-	NVals   uint64 // a hash of the n_vals that it knows: by these it decides what it has to get
-	Lacks   int64  // about how many keys it has still to copy
-	Waits   string // for what, in words for the operator; "" if for nothing
+	Version uint64 `json:"Version"` // of the ring that the member has
+	Drained bool   `json:"Drained"` // nothing that began here under an older version is under way, writes in the store's queue included
+	Copied  bool   `json:"Copied"`  // since all had drained, it has got everything that each present owner of its next partitions has
+	Clean   bool   `json:"Clean"`   // it has no copies that others own, and if it has left, no hints either
+	NVals   uint64 `json:"NVals"`   // a hash of the n_vals that it knows: by these it decides what it has to get
+	Lacks   int64  `json:"Lacks"`   // about how many keys it has still to copy
+	Waits   string `json:"Waits"`   // for what, in words for the operator; "" if for nothing
 
-	Incidents uint64 `json:",omitempty"` // a digest of the open incidents that it knows (package dataloss); 0 from older versions
+	Incidents uint64 `json:"Incidents,omitempty"` // a digest of the open incidents that it knows (package dataloss); 0 from older versions
 	// JoinerHints counts the hints that it stores for joining members that are not dead. It is read after Drained.
-	JoinerHints int64 `json:",omitempty"`
+	JoinerHints int64 `json:"JoinerHints,omitempty"`
 
-	Disk *plan.Disk `json:",omitempty"` // nil: not known
+	Disk *plan.Disk `json:"Disk,omitempty"` // nil: not known
 }
 
 // follow decides whether an open change can go on: it returns the document that comes next, or what that waits for. Both

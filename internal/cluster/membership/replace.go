@@ -16,8 +16,8 @@ import (
 
 // replaceOrder is the request of cluster.KindReplace. The response is empty.
 type replaceOrder struct {
-	Node   string // UUID of the waiting node, because another node may have taken over its address
-	Member string // name of the member to replace
+	Node   string `json:"Node"`   // UUID of the waiting node, because another node may have taken over its address
+	Member string `json:"Member"` // name of the member to replace
 }
 
 // ReplaceRefusedError explains why a waiting node cannot replace a member. Repeating the request will not help.

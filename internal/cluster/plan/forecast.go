@@ -10,10 +10,10 @@ import (
 
 // A Disk is what is known of a member's disk, in bytes.
 type Disk struct {
-	Used int64 // by its data
-	Room int64 // for more; negative: not known
+	Used int64 `json:"Used"` // by its data
+	Room int64 `json:"Room"` // for more; negative: not known
 	// Reserve is the part of its free-space reserve that a member can use for new partitions, beyond Room.
-	Reserve int64 `json:",omitempty"`
+	Reserve int64 `json:"Reserve,omitempty"`
 }
 
 // Known is what was measured. Without it a forecast speaks of partitions alone.

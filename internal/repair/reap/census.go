@@ -9,8 +9,8 @@ import (
 
 // counts are the records of a partition.
 type counts struct {
-	Tombstones int64
-	Expiring   int64 // with a value that has an end, be it past or not
+	Tombstones int64 `json:"Tombstones"`
+	Expiring   int64 `json:"Expiring"` // with a value that has an end, be it past or not
 }
 
 func (c *counts) add(o vclock.Object, n int64) {
@@ -23,7 +23,11 @@ func (c *counts) add(o vclock.Object, n int64) {
 }
 
 // earliest has the least instants over some records.
-type earliest struct{ Deleted, Due, Lapse int64 }
+type earliest struct {
+	Deleted int64 `json:"Deleted"`
+	Due     int64 `json:"Due"`
+	Lapse   int64 `json:"Lapse"`
+}
 
 var noRecords = earliest{never, never, never}
 
@@ -41,9 +45,9 @@ func (b Bucket) instants(o vclock.Object, named bool) earliest {
 
 // tally is what is known of one partition.
 type tally struct {
-	Counted bool
-	Counts  counts   // exact once Counted
-	First   earliest // may be too early: it does not rise when a record goes
+	Counted bool     `json:"Counted"`
+	Counts  counts   `json:"Counts"` // exact once Counted
+	First   earliest `json:"First"`  // may be too early: it does not rise when a record goes
 
 	recount counts   // of the scan that builds the trees, and the changes since its snapshot
 	fresh   earliest // of the changes since the reaper began to read the partition
@@ -126,8 +130,8 @@ func (c *Census) lapsed(name string, o vclock.Object, now int64) bool {
 
 // savedCensus is the census of a store that was closed in order.
 type savedCensus struct {
-	Run     uint64
-	Tallies map[uint16]tally
+	Run     uint64           `json:"Run"`
+	Tallies map[uint16]tally `json:"Tallies"`
 }
 
 // Save returns the census for the next life. run is that of the store, which is closed.

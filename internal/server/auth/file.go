@@ -42,9 +42,10 @@ func Add(path string, t Token) error {
 		f.list().Style, f.list().Content = 0, append(f.list().Content, &entry)
 		// The hash is last: a file that is cut short must not hold a valid token without its buckets.
 		return entry.Encode(struct {
-			Name, Role string
-			Buckets    []string `yaml:",flow,omitempty"`
-			SHA256     string
+			Name    string   `yaml:"name"`
+			Role    string   `yaml:"role"`
+			Buckets []string `yaml:"buckets,flow,omitempty"`
+			SHA256  string   `yaml:"sha256"`
 		}{t.Name, t.Role.String(), t.Patterns(), hex.EncodeToString(t.hash[:])})
 	}))
 }

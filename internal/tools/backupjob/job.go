@@ -225,7 +225,9 @@ func (j *Job) try(ctx context.Context, endpoint string, r request) error {
 
 // failure returns the error of an answer that is no success.
 func failure(endpoint string, resp *http.Response) error {
-	said := struct{ Error string }{resp.Status}
+	said := struct {
+		Error string `json:"error"`
+	}{resp.Status}
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10)) // without it the status is enough, as of a proxy's page
 	if json.Unmarshal(body, &said) != nil && len(body) > 0 && strings.HasPrefix(resp.Header.Get("Content-Type"), "text/plain") {
 		said.Error, _, _ = strings.Cut(string(body), "\n")

@@ -42,15 +42,15 @@ type Importer struct {
 
 // Imported is how far the import of a bucket has come. Each key that Riak lists is counted once.
 type Imported struct {
-	Bucket   string
-	Next     uint64 // the keys below this rank are done
-	Copied   int64
-	Same     int64 // were here already
-	Differ   int64 // have other values here, and keep them
-	Gone     int64 // were deleted here, and stay so
-	Failed   int64
-	Deleted  int64 // in Riak
-	Siblings int64 // of Copied and Same: keys that have some
+	Bucket   string `json:"Bucket"`
+	Next     uint64 `json:"Next"` // the keys below this rank are done
+	Copied   int64  `json:"Copied"`
+	Same     int64  `json:"Same"`   // were here already
+	Differ   int64  `json:"Differ"` // have other values here, and keep them
+	Gone     int64  `json:"Gone"`   // were deleted here, and stay so
+	Failed   int64  `json:"Failed"`
+	Deleted  int64  `json:"Deleted"`  // in Riak
+	Siblings int64  `json:"Siblings"` // of Copied and Same: keys that have some
 
 	Listed  int64    `json:"-"` // names in Riak's list, with duplicates
 	Here    int64    `json:"-"` // keys that the cluster counts in the end

@@ -112,8 +112,9 @@ func readList(body io.Reader, visit func(string) error) error {
 	dec := json.NewDecoder(bounded)
 	for ended := false; ; {
 		var o struct {
-			Keys, Buckets []string
-			Error         json.RawMessage
+			Keys    []string        `json:"keys"`
+			Buckets []string        `json:"buckets"`
+			Error   json.RawMessage `json:"error"`
 		}
 		bounded.N = maxListObject
 		switch err := dec.Decode(&o); {

@@ -29,7 +29,7 @@ func (cfg Config) secure(members []member) (*tls.Config, error) {
 	if missing(cfg.caFile()) {
 		var plan certs.Plan
 		for _, m := range members { // the cluster may have run without TLS before
-			plan.Cluster = cmp.Or(plan.Cluster, readStored[struct{ Cluster string }](m, "ring.json").Cluster)
+			plan.Cluster = cmp.Or(plan.Cluster, readStored[storedRing](m, "ring.json").Cluster)
 		}
 		if _, err := certs.Init(cfg.certsPath(), plan); err != nil {
 			return nil, err

@@ -9,13 +9,20 @@ import (
 
 // storedRing is the part of a node's ring.json that says who is a member.
 type storedRing struct {
-	Version uint64
-	Members []storedMember
+	Cluster string         `json:"cluster"`
+	Version uint64         `json:"version"`
+	Members []storedMember `json:"members"`
+}
+
+// storedIdentity is the part of a node's cartwheel.json that holds its UUID.
+type storedIdentity struct {
+	Node string `json:"node"`
 }
 
 type storedMember struct {
-	UUID, Name string
-	Dead       bool
+	UUID string `json:"uuid"`
+	Name string `json:"name"`
+	Dead bool   `json:"dead"`
 }
 
 // stored returns the nodes to start if the members in cfg.Data have changed since the first ring, and else none. gone
@@ -36,7 +43,7 @@ func (cfg Config) stored() (members []member, gone int) {
 	places := 0
 	for i := range mostNodes {
 		m := cfg.member(i)
-		uuid := readStored[struct{ Node string }](m, "cartwheel.json").Node
+		uuid := readStored[storedIdentity](m, "cartwheel.json").Node
 		if uuid != "" || slices.ContainsFunc(newest.Members, func(s storedMember) bool { return s.Name == m.name }) {
 			places = i + 1
 		}
