@@ -61,7 +61,7 @@
 //	if err != nil {
 //		return err
 //	}
-//	k.Load(saved, store.FormerRun()) // the store's Config.Changed calls k.Update from here on
+//	k.Load(saved, store.FormerRun()) // a storage.Observer calls k.Update from here on
 //	err = k.Run(ctx)                 // meanwhile k.Serve answers the peers
 //	k.Close()                        // then close the store, and keep k.Save()
 package antientropy

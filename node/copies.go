@@ -59,9 +59,18 @@ func (c *copies) scan(partition uint16, after string, began func(), visit func(s
 	return c.store.Scan(s)
 }
 
-// changed takes a change that the store has committed. The store's batch writer calls it.
-func (r *repair) changed(c storage.Change) {
-	r.keeper.Update(c.Key.Partition, c.Key.Name, c.Old, c.New, c.Lost)
+// storeObservers returns the observers that keep the Merkle trees and the reaper's state in step with the store.
+func (r *repair) storeObservers() []storage.Observer {
+	trees := storage.Observer{Committed: func(c storage.Change, _, _ vclock.Object) {
+		r.keeper.Update(c.Key.Partition, c.Key.Name, c.Old, c.New, c.Lost)
+	}}
+	reaping := storage.Observer{
+		Committed: func(c storage.Change, before, after vclock.Object) {
+			r.census.Change(c.Key.Partition, c.Key.Name, before, after)
+		},
+		Reverted: r.reverted,
+	}
+	return []storage.Observer{trees, reaping}
 }
 
 // damaged takes the news of a corrupt record. The store calls it before it answers the request that found the record.

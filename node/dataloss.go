@@ -127,10 +127,10 @@ func (n *Node) missedRings(current ring.Document) error {
 	return nil
 }
 
-// watchCorruption connects the store's reports of corruption to repair and to the record of data loss.
-func (n *Node) watchCorruption(c *storage.Config) {
+// corruptionObserver connects the store's reports of corruption to repair and to the record of data loss.
+func (n *Node) corruptionObserver() (o storage.Observer) {
 	var count atomic.Int64
-	c.DamagedAll = func(name string) {
+	o.StoreCorrupt = func(name string) {
 		switch {
 		case name != "":
 			n.repair.damagedAll()
@@ -141,13 +141,14 @@ func (n *Node) watchCorruption(c *storage.Config) {
 			n.recoverAll(dataloss.Corruption, fmt.Sprint("corruption ", n.run, count.Add(1)))
 		}
 	}
-	c.Damaged = func(k storage.Key) {
+	o.RecordCorrupt = func(k storage.Key) {
 		n.repair.damaged(k)
 		n.losses.ReportCorruption(k.Name, dataloss.Scope{Partitions: []uint16{k.Partition}, NVal: n.nValOf(k.Name)})
 	}
-	c.DamagedHint = func(name string) {
+	o.HintCorrupt = func(name string) {
 		n.losses.ReportCorruption("hint "+name, dataloss.Scope{Hints: true, NVal: n.nValOf(name)})
 	}
+	return o
 }
 
 // nValOf returns the n_val of a key's bucket. It returns 0 if the name is that of a block, or if the

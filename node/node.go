@@ -181,8 +181,7 @@ func (n *Node) openKeeper() (err error) {
 func (n *Node) openStore() error {
 	c := n.cfg.Storage
 	c.Dir, c.Durability, c.Run, c.Logger = filepath.Join(n.dir.Path(), "objects"), n.cfg.Durability, n.run, n.log
-	c.Changed, c.Replaced, c.Reverted = n.repair.changed, n.repair.census.Change, n.repair.reverted
-	n.watchCorruption(&c)
+	c.Observers = append(n.repair.storeObservers(), n.corruptionObserver())
 	if n.hasRealDisk() {
 		c.ReleaseSpace = n.dir.ReleaseBallast
 	}

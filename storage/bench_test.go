@@ -141,7 +141,7 @@ func BenchmarkReport(b *testing.B) {
 			p := &batchRecord{key: benchKey(1), before: stored{record: record, size: 1},
 				record: record.Put(vclock.Write{TakeLocal: true}, ids)}
 			var folded uint64
-			s := &Store{cfg: Config{Changed: func(c Change) { folded ^= c.Old ^ c.New }}}
+			s := &Store{observers: observers{{Committed: func(c Change, _, _ vclock.Object) { folded ^= c.Old ^ c.New }}}}
 			batch := &batch{dirty: []*batchRecord{p}}
 			b.ReportAllocs()
 			cpu := cpuTime(b)

@@ -2,7 +2,7 @@ package storage
 
 import "cartwheel/vclock"
 
-// Change says what a batch did to one own record. Config.Changed gets the changes in the order of
+// Change says what a batch did to one own record. Observer.Committed gets the changes in the order of
 // batches. A Scan with Began reads a snapshot at a known place in that order, so the snapshot plus
 // the later changes is the present state, and whoever sums up digests (antientropy does) needs no
 // lock against writers.
@@ -26,10 +26,10 @@ func digest(o vclock.Object) uint64 {
 	return o.Digest()
 }
 
-// reportChanges tells Config.Changed which records a durable batch has changed. Every write waits
+// reportChanges tells Observer.Committed which records a durable batch has changed. Every write waits
 // for this, so it allocates nothing; the old record is at hand, as the batch keeps what it read.
 func (s *Store) reportChanges(b *batch) {
-	if s.cfg.Changed == nil {
+	if !s.observers.wantCommits() {
 		return
 	}
 	for _, r := range b.dirty {
@@ -41,10 +41,7 @@ func (s *Store) reportChanges(b *batch) {
 			Old: digest(r.before.record.Object), New: r.digest,
 		}
 		if c.Old != c.New || c.Lost { // else the batch made and dropped the record, or left it as it was
-			s.cfg.Changed(c)
-			if s.cfg.Replaced != nil {
-				s.cfg.Replaced(r.key.Partition, r.key.Name, r.before.record.Object, r.record.Object)
-			}
+			s.observers.notifyCommitted(c, r.before.record.Object, r.record.Object)
 		}
 	}
 }

@@ -96,32 +96,29 @@ type Config struct {
 	// fails; 30 s by default.
 	CommitTimeout time.Duration
 
-	// Changed, if not nil, gets each own record (no hint) that a batch changed, when the batch is
-	// durable and readable and before its operations are answered. It runs on the batch writer's
-	// goroutine, beside other callbacks but never beside a Scan's Began. It must not block or call
-	// Close. Its time is added to every write.
-	Changed func(Change)
-	// Damaged, if not nil, gets the key of an own record (no hint) each time that it is found
-	// corrupt: before the reader gets an answer, and before a write over that record is
-	// acknowledged. From then on this node may lack values of the partition that it acknowledged. A
-	// Key without Name stands for an unknown record of the partition. Any goroutine may call
-	// Damaged. It must not block or call the store.
-	Damaged func(Key)
-	// BeforeRun, if not nil, is called by Open with the former run, before Run replaces it in the database. Its
-	// error ends Open.
+	// Observers are notified of commits and of corruption.
+	Observers []Observer
+	// BeforeRun, if not nil, is called by Open with the previous run id, before Run replaces that id
+	// in the database. If BeforeRun returns an error, Open fails with that error.
 	BeforeRun func(former uint64) error
-	// DamagedHint, if not nil, is called like Damaged when hints are corrupt. The name is that of the key,
-	// or identifies a block of a table.
-	DamagedHint func(name string)
-	// DamagedAll, if not nil, is called when any partition may lack values. Any goroutine may call
-	// it, also during Open. It must not call the store. The name identifies corruption that stays in
-	// its table and can be met again. It is empty for an event that does not repeat.
-	DamagedAll func(name string)
-	// Reverted, if not nil, is called like DamagedAll when records that were replaced or dropped may show again: hints, and
-	// own records of some or all partitions. No reader has seen them yet.
-	Reverted func(partitions []uint16, all bool)
-	// Replaced, if not nil, is called after each call of Changed, with the objects. They are shared.
+
+	// Changed is called like Observer.Committed, but without the objects. This callback and the
+	// five that follow act as one more observer at the end of Observers.
+	//
+	// Deprecated: Use Observer.Committed.
+	Changed func(Change)
+	// Replaced is called with the objects after each call of Changed.
+	//
+	// Deprecated: Use Observer.Committed.
 	Replaced func(partition uint16, name string, before, after vclock.Object)
+	// Deprecated: Use Observer.RecordCorrupt.
+	Damaged func(Key)
+	// Deprecated: Use Observer.HintCorrupt.
+	DamagedHint func(name string)
+	// Deprecated: Use Observer.StoreCorrupt.
+	DamagedAll func(name string)
+	// Deprecated: Use Observer.Reverted.
+	Reverted func(partitions []uint16, all bool)
 
 	// Commit, FreeBytes and Now, if not nil, replace the machine in simulations. The batch writer
 	// calls Commit for each transaction; Commit makes the transaction durable by calling store, and

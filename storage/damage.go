@@ -90,28 +90,20 @@ func (s *Store) lostBlock(id blockID, from, to []byte, why error) {
 		s.doubtAll(name)
 		return
 	}
-	if s.cfg.Reverted != nil {
-		s.cfg.Reverted(partitions, false)
-	}
-	if s.cfg.Damaged != nil {
-		for _, p := range partitions {
-			s.cfg.Damaged(Key{Partition: p, Name: name})
-		}
+	s.observers.notifyReverted(partitions, false)
+	for _, p := range partitions {
+		s.observers.notifyRecordCorrupt(Key{Partition: p, Name: name})
 	}
 	// Hints sort after all other keys.
-	if s.cfg.DamagedHint != nil && (len(to) == 0 || to[0]&kindHint != 0) {
-		s.cfg.DamagedHint(name)
+	if len(to) == 0 || to[0]&kindHint != 0 {
+		s.observers.notifyHintCorrupt(name)
 	}
 }
 
-// doubtAll calls Config.Reverted and Config.DamagedAll.
+// doubtAll calls Observer.Reverted and Observer.StoreCorrupt.
 func (s *Store) doubtAll(name string) {
-	if s.cfg.Reverted != nil {
-		s.cfg.Reverted(nil, true)
-	}
-	if s.cfg.DamagedAll != nil {
-		s.cfg.DamagedAll(name)
-	}
+	s.observers.notifyReverted(nil, true)
+	s.observers.notifyStoreCorrupt(name)
 }
 
 // partitionsBetween returns the partitions that may have own records between two database keys,

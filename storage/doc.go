@@ -44,8 +44,8 @@
 // # Concurrency
 //
 // All methods are safe for concurrent use. Put, Merge and Drop return at once. Their callbacks run
-// on the committer's goroutine, as does Scan.Began; Config.Changed runs on the batch writer's,
-// Config.Damaged on the committer's or a reader's. When the store fails, the operations
+// on the committer's goroutine, as does Scan.Began; Observer.Committed runs on the batch writer's,
+// Observer.RecordCorrupt on the committer's or a reader's. When the store fails, the operations
 // that wait are answered on the goroutine that noticed the failure. No callback may block.
 //
 // Objects that Get returns, and those that Minted and Done get, are shared and must not be changed.

@@ -100,7 +100,7 @@ func (n *Names) Name() []byte { return n.key[n.header:] }
 func (n *Names) keyOf(name string) Key { return Key{Partition: n.partition, Name: name, Hint: n.hint} }
 
 // Err returns why the walk cannot go on: ErrClosed, or an error that wraps ErrCorrupt. It is nil at
-// the end of a partition. Damage was counted and given to Config.Damaged.
+// the end of a partition. Damage was counted and given to Observer.RecordCorrupt.
 func (n *Names) Err() error { return n.err }
 
 // move makes one step of the iterator and checks where it has come to.
@@ -157,7 +157,7 @@ func (n *Names) guard(step func()) (err error) {
 // several siblings, and may be nil.
 //
 // Live reads no more than the first chunk of a large object, if that is enough. The error wraps
-// ErrCorrupt. The damage was counted and given to Config.Damaged, and the walk can go on.
+// ErrCorrupt. The damage was counted and given to Observer.RecordCorrupt, and the walk can go on.
 func (n *Names) Live(lossy func(name []byte) bool) (live bool, err error) {
 	if e := n.guard(func() { live, err = n.live(lossy) }); e != nil {
 		err = e

@@ -19,7 +19,7 @@ type oracle struct {
 	t       *testing.T
 	objects map[Key]vclock.Object
 	dots    map[string]map[vclock.Dot]bool // by partition and name: copies of one object must not share dots
-	digests map[Key]uint64                 // as Config.Changed tells
+	digests map[Key]uint64                 // as Observer.Committed tells
 }
 
 func (m *oracle) change(c Change) {

@@ -20,7 +20,7 @@ type Scan struct {
 	// After, if not zero, is a key of the range after which the scan begins, be it there or not.
 	After Key
 	// Began, if not nil, is called on the committer's goroutine at the snapshot, between two
-	// batches. The scan has every change that Config.Changed got before, and none that it gets
+	// batches. The scan has every change that Observer.Committed got before, and none that it gets
 	// later. Began must not block. It may have been called even if Scan returns an error.
 	Began func()
 	// Visit gets the items by partition and name, ascending, and returns false to end the scan.
@@ -39,7 +39,7 @@ type Item struct {
 }
 
 // Scan reads a range and blocks until it has read all of it or Visit ended it; both return nil.
-// Corrupt records are counted and given to Config.Damaged before Visit gets them.
+// Corrupt records are counted and given to Observer.RecordCorrupt before Visit gets them.
 //
 // Scan returns ErrClosed when Close begins meanwhile; Close waits only for the Visit under way. It
 // returns an error that wraps ErrCorrupt when damage keeps the scan from going on.
@@ -131,7 +131,7 @@ func (s *Store) beginScan(o *op) error {
 	if err := s.queue.reason(); err != nil {
 		return err
 	}
-	// There is no batch under way. So the snapshot has exactly the changes that Config.Changed was
+	// There is no batch under way. So the snapshot has exactly the changes that Observer.Committed was
 	// told of.
 	at, ok := s.snapshots.acquire()
 	if !ok { // never: Close ends the committer first

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,6 +25,8 @@ type Store struct {
 	db     *badger.DB
 	queue  *queue
 	hooks  hooks
+
+	observers observers // Config.Observers, followed by the deprecated callbacks
 
 	former     uint64 // run of the life before this one
 	reapNumber atomic.Uint64
@@ -140,6 +143,7 @@ func open(cfg Config, h hooks) (*Store, error) {
 func newStore(cfg Config, h hooks) *Store {
 	return &Store{
 		cfg: cfg, log: cfg.Logger, hooks: h,
+		observers: append(slices.Clone(cfg.Observers), cfg.deprecatedObserver()),
 		limits:    newLimits(cfg.MemTableBytes),
 		queue:     newQueue(cfg.MaxQueueOps, cfg.MaxQueueBytes),
 		opened:    time.Now(),
@@ -339,7 +343,7 @@ func checkOp(o *op) error {
 	return nil
 }
 
-// noteDamage counts and logs a record that was found corrupt, and tells the node (Config.Damaged).
+// noteDamage counts and logs a record that was found corrupt, and tells the node (Observer.RecordCorrupt).
 func (s *Store) noteDamage(k Key, st stored) {
 	if st.err == nil {
 		return
@@ -347,15 +351,11 @@ func (s *Store) noteDamage(k Key, st stored) {
 	s.stats.corrupt.Add(1)
 	s.log.Error("found a corrupt record", "partition", k.Partition, "key", k.Name, "hint", k.Hint, "err", st.err)
 	if k.Hint != "" {
-		if s.cfg.DamagedHint != nil {
-			s.cfg.DamagedHint(k.Name)
-		}
+		s.observers.notifyHintCorrupt(k.Name)
 		return
 	}
 	// The cache may have a sound copy. Then the merge that brings the object back would change
 	// nothing, and the record on the disk would stay corrupt.
 	s.cache.forget(recordKey(k))
-	if s.cfg.Damaged != nil {
-		s.cfg.Damaged(k)
-	}
+	s.observers.notifyRecordCorrupt(k)
 }

@@ -45,7 +45,7 @@ const (
 var errIndex = errors.New("restart the node to replace the table")
 
 // Verify compares tables on the disk with their checksums, and replaces corrupt ones. Records that cannot be read go to
-// Config.Damaged. It returns how many tables were corrupt, and how many of these are left.
+// Observer.RecordCorrupt. It returns how many tables were corrupt, and how many of these are left.
 // It blocks, and must have returned before Close is called.
 func (s *Store) Verify(ctx context.Context, v Verify) (damaged, left int, err error) {
 	db, mended := any(s.db).(compactor)

@@ -1,0 +1,17 @@
+package storage
+
+import "cartwheel/vclock"
+
+// deprecatedObserver returns an Observer that calls the deprecated callbacks of c.
+func (c Config) deprecatedObserver() Observer {
+	o := Observer{RecordCorrupt: c.Damaged, HintCorrupt: c.DamagedHint, StoreCorrupt: c.DamagedAll, Reverted: c.Reverted}
+	if changed, replaced := c.Changed, c.Replaced; changed != nil {
+		o.Committed = func(c Change, before, after vclock.Object) {
+			changed(c)
+			if replaced != nil {
+				replaced(c.Key.Partition, c.Key.Name, before, after)
+			}
+		}
+	}
+	return o
+}

@@ -1,0 +1,99 @@
+package storage
+
+import "cartwheel/vclock"
+
+// Observer receives a store's events. To follow the store, add an Observer to Config.Observers and
+// set the callbacks for the events of interest; nil callbacks are skipped. Each event goes to all
+// observers, in the order of the list, before the next event is reported on the same goroutine.
+//
+// Observer is a struct and not an interface, so that a new event does not break existing observers.
+type Observer struct {
+	// Committed is called for each local record that a batch has changed, with the object before
+	// and after the batch. Changes of hints are not reported. The objects are shared and must not
+	// be modified.
+	//
+	// The call comes after the batch is durable and readable, and before its operations are
+	// acknowledged, so its duration adds to the latency of every write. It runs on the batch
+	// writer's goroutine. It may run concurrently with other callbacks, but never with Scan.Began.
+	// It must not block or call Close.
+	Committed func(c Change, before, after vclock.Object)
+
+	// RecordCorrupt is called each time a local record is found to be corrupt, which means that
+	// this node may have lost acknowledged writes of the record's partition. The call comes before
+	// the read returns, and before a write that replaces the record is acknowledged. If the record
+	// is unknown, the key's Name is empty or identifies a table block.
+	//
+	// RecordCorrupt may run on any goroutine. It must not block or call the store.
+	RecordCorrupt func(Key)
+
+	// HintCorrupt is like RecordCorrupt, but for hints. The name is the hint's Key.Name, or
+	// identifies a table block.
+	HintCorrupt func(name string)
+
+	// StoreCorrupt is called when any partition may have lost writes. A non-empty name identifies
+	// corruption that remains in its table and may be reported again. The name is empty for an
+	// event that does not repeat.
+	//
+	// StoreCorrupt may run on any goroutine, also during Open. It must not call the store.
+	StoreCorrupt func(name string)
+
+	// Reverted is called when overwritten or dropped records may reappear, before any reader can
+	// see them. This affects the hints, and the local records of the listed partitions or, if all
+	// is set, of every partition.
+	//
+	// Reverted may run on any goroutine, also during Open. It must not call the store.
+	Reverted func(partitions []uint16, all bool)
+}
+
+// observers is a list of observers. Each method reports one event to the whole list.
+type observers []Observer
+
+func (list observers) notifyCommitted(c Change, before, after vclock.Object) {
+	for _, o := range list {
+		if o.Committed != nil {
+			o.Committed(c, before, after)
+		}
+	}
+}
+
+func (list observers) notifyRecordCorrupt(k Key) {
+	for _, o := range list {
+		if o.RecordCorrupt != nil {
+			o.RecordCorrupt(k)
+		}
+	}
+}
+
+func (list observers) notifyHintCorrupt(name string) {
+	for _, o := range list {
+		if o.HintCorrupt != nil {
+			o.HintCorrupt(name)
+		}
+	}
+}
+
+func (list observers) notifyStoreCorrupt(name string) {
+	for _, o := range list {
+		if o.StoreCorrupt != nil {
+			o.StoreCorrupt(name)
+		}
+	}
+}
+
+func (list observers) notifyReverted(partitions []uint16, all bool) {
+	for _, o := range list {
+		if o.Reverted != nil {
+			o.Reverted(partitions, all)
+		}
+	}
+}
+
+// wantCommits reports whether any observer has a Committed callback.
+func (list observers) wantCommits() bool {
+	for _, o := range list {
+		if o.Committed != nil {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,60 @@
+package storage
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"cartwheel/vclock"
+)
+
+// Each event reaches the observers in list order and then the deprecated callbacks, and all of them
+// are called before the write is acknowledged.
+func TestObserversAreCalledInOrder(t *testing.T) {
+	var events []string
+	record := func(format string, args ...any) { events = append(events, fmt.Sprintf(format, args...)) }
+	observer := func(id string) Observer {
+		return Observer{
+			Committed: func(c Change, before, after vclock.Object) {
+				record("%s: committed %s, %d -> %d siblings", id, c.Key.Name, len(before.Siblings), len(after.Siblings))
+			},
+			RecordCorrupt: func(k Key) { record("%s: corrupt %s", id, k.Name) },
+			HintCorrupt:   func(name string) { record("%s: corrupt hint %s", id, name) },
+			StoreCorrupt:  func(name string) { record("%s: corrupt store %s", id, name) },
+			Reverted:      func(_ []uint16, all bool) { record("%s: reverted %t", id, all) },
+		}
+	}
+	cfg := small(t.TempDir())
+	cfg.Observers = []Observer{observer("a"), {}, observer("b")}
+	old := observer("deprecated")
+	cfg.Damaged, cfg.DamagedHint, cfg.DamagedAll, cfg.Reverted = old.RecordCorrupt, old.HintCorrupt, old.StoreCorrupt, old.Reverted
+	cfg.Changed = func(c Change) { record("deprecated: changed %s", c.Key.Name) }
+	cfg.Replaced = func(_ uint16, name string, before, after vclock.Object) {
+		record("deprecated: replaced %s, %d -> %d siblings", name, len(before.Siblings), len(after.Siblings))
+	}
+	s := mustOpen(t, cfg)
+
+	done := make(chan error)
+	s.Put(Put{Key: key("k"), Write: vclock.Write{Value: []byte("v")}, Done: func(_ vclock.Object, err error) {
+		record("acknowledged")
+		done <- err
+	}})
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	s.noteDamage(key("k"), stored{err: ErrCorrupt})
+	s.noteDamage(Key{Name: "h", Hint: "owner"}, stored{err: ErrCorrupt})
+	s.doubtAll("x")
+
+	want := []string{
+		"a: committed k, 0 -> 1 siblings", "b: committed k, 0 -> 1 siblings",
+		"deprecated: changed k", "deprecated: replaced k, 0 -> 1 siblings", "acknowledged",
+		"a: corrupt k", "b: corrupt k", "deprecated: corrupt k",
+		"a: corrupt hint h", "b: corrupt hint h", "deprecated: corrupt hint h",
+		"a: reverted true", "b: reverted true", "deprecated: reverted true",
+		"a: corrupt store x", "b: corrupt store x", "deprecated: corrupt store x",
+	}
+	if !slices.Equal(events, want) {
+		t.Errorf("events:\n got %q\nwant %q", events, want)
+	}
+}
