@@ -55,7 +55,7 @@ type clusterView struct {
 	Partitions  int          `json:"partitions"`
 	N           int          `json:"n"`
 	Members     []memberView `json:"members"`
-	Repair      repairView   `json:"repair"`
+	Repair      Repair       `json:"repair"`
 	Reaping     reap.Status  `json:"reaping,omitzero"` // of this node
 
 	Versions *health.Versions `json:"versions,omitempty"`
@@ -69,7 +69,7 @@ func (a *API) getCluster(x *exchange, r *http.Request) *failure {
 	s, present := a.cfg.Node.Status(), a.cfg.Node.Ring()
 	v := clusterView{
 		Node: s.Name, Version: a.cfg.Version, Durability: a.cfg.Durability, Cores: runtime.GOMAXPROCS(0), MemoryLimit: a.cfg.Memory,
-		NotReady: s.NotReady, Fenced: s.Fenced, Members: []memberView{}, Repair: a.cfg.Node.Repair().view(present),
+		NotReady: s.NotReady, Fenced: s.Fenced, Members: []memberView{}, Repair: a.cfg.Node.Repair().ForDisplay(present),
 		Verdict: a.cfg.Node.Verdict(r.Context()),
 	}
 	if a.cfg.Reaper != nil {

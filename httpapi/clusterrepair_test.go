@@ -12,14 +12,14 @@ func TestClusterShowsRepair(t *testing.T) {
 	a := c.server(t)
 	get := func() (v struct {
 		Members []struct{ Name, Calls string }
-		Repair  repairView
+		Repair  Repair
 	}) {
 		t.Helper()
 		getJSON(t, a, "/cluster", &v)
 		return v
 	}
 	empty := get().Repair
-	want := repairView{Hints: []hintsView{}, Dirty: []dirtyView{}, Unsure: []uint16{}, Verified: []verifiedView{}}
+	want := Repair{Hints: []Hints{}, Dirty: []Dirty{}, Unsure: []uint16{}, Verified: []Verified{}}
 	if !reflect.DeepEqual(empty, want) {
 		t.Errorf("nothing to repair: %+v", empty)
 	}
@@ -33,12 +33,14 @@ func TestClusterShowsRepair(t *testing.T) {
 		Verified: []Verified{{Peer: m.UUID, Partitions: 16, Never: 1, Oldest: 1234 * time.Millisecond}},
 	}
 	got := get()
-	want = repairView{
+	want = Repair{
 		HintsPending: 5,
-		Hints:        []hintsView{{m.Name, m.UUID, 3, 99, "no answer"}, {"gone", "gone", 2, 8, ""}},
-		Dirty:        []dirtyView{{m.Name, m.UUID, []uint16{1, 9}}},
-		Unsure:       []uint16{4}, Rebuilding: 2, Exchanges: 1, RatePerSecond: 1500, Yielding: true,
-		Verified: []verifiedView{{m.Name, m.UUID, 16, 1, 1.2}},
+		Hints: []Hints{
+			{OwnerName: m.Name, Owner: m.UUID, Count: 3, Bytes: 99, Error: "no answer"}, {OwnerName: "gone", Owner: "gone", Count: 2, Bytes: 8},
+		},
+		Dirty:  []Dirty{{OwnerName: m.Name, Owner: m.UUID, Partitions: []uint16{1, 9}}},
+		Unsure: []uint16{4}, Rebuilding: 2, Exchanges: 1, Rate: 1500, Yielding: true,
+		Verified: []Verified{{PeerName: m.Name, Peer: m.UUID, Partitions: 16, Never: 1, OldestSeconds: 1.2}},
 	}
 	if !reflect.DeepEqual(got.Repair, want) {
 		t.Errorf("got  %+v\nwant %+v", got.Repair, want)

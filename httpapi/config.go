@@ -71,33 +71,6 @@ type Node interface {
 	Ask(ctx context.Context, questions map[string][]byte) map[string][]byte
 }
 
-// Status is a snapshot of a node.
-type Status struct {
-	Name     string
-	UUID     string
-	NotReady string            // why the node cannot serve object requests now; "" if it can
-	Fenced   string            // why the store takes no writes; "" if it does
-	Members  map[string]Member // as gossip knows them, by uuid: Ring may have others a moment later
-	Runs     []string          // of this process, as dots have them, and of those before it as far as is known
-	Settled  bool              // no change of the ring is open and no transfer runs
-	Quorum   quorum.Stats      // of the coordinator
-}
-
-// Member is what a node knows of a member of the ring now.
-type Member struct {
-	Alive       bool
-	StorageDown bool   // it said that its store takes no writes
-	Silent      bool   // it did not answer this node's calls, which are not sent for a while
-	HTTP, Peer  string // addresses; the ring document has those of its making
-	AllowMult   *bool  // it was started to keep siblings in buckets that do not say; nil: not known
-}
-
-// Usage is how much a node stores.
-type Usage struct {
-	Keys      int64 // including tombstones, excluding hints; -1 if the node has not counted them yet
-	DataBytes int64 // the size of the data, including writes that are only in the write-ahead log
-}
-
 // Sample is one number of /metrics.
 type Sample struct {
 	Name  string // without the prefix "cartwheel_"

@@ -31,17 +31,17 @@ type told struct {
 
 // about is what a node says of itself. A figure that it does not know is null.
 type about struct {
-	Version     string     `json:"version"`
-	Started     *float64   `json:"started"`               // unix seconds
-	Memory      *float64   `json:"memory"`                // bytes of the process
-	DiskUsed    *float64   `json:"disk_used"`             // bytes of the tables; without logs
-	DiskFree    *float64   `json:"disk_free"`             // bytes
-	DiskFloor   *float64   `json:"disk_floor"`            // under which the store takes no more writes
-	DiskReserve *float64   `json:"disk_recovery_reserve"` // bytes below DiskFloor that new partitions may still use
-	Fenced      string     `json:"fenced"`                // why the store takes no writes
-	Silent      []string   `json:"silent"`                // members that are alive and do not answer this node
-	Repair      repairView `json:"repair"`
-	Runs        []string   `json:"runs"` // of its process, as dots have them
+	Version     string   `json:"version"`
+	Started     *float64 `json:"started"`               // unix seconds
+	Memory      *float64 `json:"memory"`                // bytes of the process
+	DiskUsed    *float64 `json:"disk_used"`             // bytes of the tables; without logs
+	DiskFree    *float64 `json:"disk_free"`             // bytes
+	DiskFloor   *float64 `json:"disk_floor"`            // under which the store takes no more writes
+	DiskReserve *float64 `json:"disk_recovery_reserve"` // bytes below DiskFloor that new partitions may still use
+	Fenced      string   `json:"fenced"`                // why the store takes no writes
+	Silent      []string `json:"silent"`                // members that are alive and do not answer this node
+	Repair      Repair   `json:"repair"`
+	Runs        []string `json:"runs"` // of its process, as dots have them
 
 	// Releases before 0.3.0 do not send these figures.
 	Keys       *int64 `json:"keys"`       // see Usage
@@ -84,7 +84,7 @@ func (a *API) tell(q question) told {
 
 func (a *API) about() about {
 	s, present := a.cfg.Node.Status(), a.cfg.Node.Ring()
-	b := about{Version: a.cfg.Version, Fenced: s.Fenced, Silent: []string{}, Repair: a.cfg.Node.Repair().view(present), Runs: s.Runs}
+	b := about{Version: a.cfg.Version, Fenced: s.Fenced, Silent: []string{}, Repair: a.cfg.Node.Repair().ForDisplay(present), Runs: s.Runs}
 	if present != nil {
 		for _, m := range present.Members() {
 			if now := s.Members[m.UUID]; now.Alive && now.Silent {

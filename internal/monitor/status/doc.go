@@ -1,0 +1,2 @@
+// Package status observes a node and its cluster for operators.
+package status
