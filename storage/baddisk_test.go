@@ -49,7 +49,7 @@ func TestUnreadableTableCostsNoOther(t *testing.T) {
 func TestDamagedLastKeyCostsNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openMarkerStore(t, twoTables(t, func(table []byte) {
-			table[bytes.Index(table, appendKey(nil, kindRecord, key("a")))+1] ^= 1
+			table[bytes.Index(table, recordKeyspace.appendKey(nil, key("a")))+1] ^= 1
 		}))
 		s.write("zz")
 		s.flush(s)

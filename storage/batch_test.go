@@ -140,8 +140,8 @@ func changeInSuccession(t *testing.T, k Key, sizes []int, late bool) {
 		if got := mustGet(t, f.s, k); !got.Equal(o) {
 			t.Errorf("%d bytes, want %d", got.Size(), o.Size())
 		}
-		chunks := countKind(f.s, kindChunk) + countKind(f.s, kindChunk|kindHint)
-		if garbage := countKind(f.s, kindGarbage) + countKind(f.s, kindGarbage|kindHint); chunks != want ||
+		chunks := countKind(f.s, chunkKeyspace.prefix) + countKind(f.s, chunkKeyspace.prefix|hintFlag)
+		if garbage := countKind(f.s, garbageKeyspace.prefix) + countKind(f.s, garbageKeyspace.prefix|hintFlag); chunks != want ||
 			garbage != 0 {
 			t.Errorf("%d chunks, want %d; %d garbage entries", chunks, want, garbage)
 		}

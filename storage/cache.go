@@ -146,7 +146,7 @@ func (c *cache) clear() {
 
 // cached returns the value of e, or nil if it is none to keep: hints leave soon, and heads are of no use without their chunks.
 func (e entry) cached() []byte {
-	if e.key[0] != kindRecord || len(e.value) < sealBytes || e.value[4] != formRecord {
+	if e.key[0] != recordKeyspace.prefix || len(e.value) < sealBytes || e.value[4] != formRecord {
 		return nil
 	}
 	return e.value

@@ -75,14 +75,14 @@ func TestLargeObjects(t *testing.T) {
 			rewrite("k", large(700_000, "d"))
 			check("k", large(700_000, "d"), true)
 			settle(t, s)
-			if n, want := countKind(s, kindChunk), chunks(inline, inline)+chunks(700_000, inline); n != want {
+			if n, want := countKind(s, chunkKeyspace.prefix), chunks(inline, inline)+chunks(700_000, inline); n != want {
 				t.Errorf("%d chunks, want the %d of two live records", n, want)
 			}
 			rewrite("k", "small")
 			check("k", "small", false)
 			rewrite("over", "small")
 			settle(t, s)
-			if n := countKind(s, kindChunk) + countKind(s, kindGarbage); n != 0 {
+			if n := countKind(s, chunkKeyspace.prefix) + countKind(s, garbageKeyspace.prefix); n != 0 {
 				t.Errorf("%d chunks and garbage entries are left", n)
 			}
 
@@ -157,9 +157,9 @@ func TestCrashBetweenChunkTransactions(t *testing.T) {
 			if len(got) > 1000 {
 				want = chunks(len(got), s.limits.inline)
 			}
-			if n := countKind(s, kindChunk); n != want || countKind(s, kindGarbage) != 0 {
+			if n := countKind(s, chunkKeyspace.prefix); n != want || countKind(s, garbageKeyspace.prefix) != 0 {
 				t.Errorf("crash at %d after %d bytes: %d chunks, want %d; %d garbage entries", crashAt, len(first),
-					n, want, countKind(s, kindGarbage))
+					n, want, countKind(s, garbageKeyspace.prefix))
 			}
 			mustPut(t, s, key("k"), vclock.Write{TakeLocal: true, Value: []byte(old)})
 			if got := values(mustGet(t, s, key("k"))); got != old {

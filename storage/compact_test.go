@@ -57,7 +57,7 @@ func TestOverwrittenSpaceComesBack(t *testing.T) {
 					})
 					c.records = 0
 				case "earlier version":
-					s.commitBetweenBatches(func(w *writer) error { return w.add(entry{key: appendKey(nil, kindMeta, Key{Name: staleNote})}) })
+					s.commitBetweenBatches(func(w *writer) error { return w.add(entry{key: metadataKeyspace.appendKey(nil, Key{Name: staleNote})}) })
 				case "crash":
 					synctest.Wait()
 					cfg.Dir = t.TempDir()

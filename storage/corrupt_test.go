@@ -108,7 +108,7 @@ func TestWritesReplaceACorruptRecord(t *testing.T) {
 				if got := values(mustGet(t, s, key("k"))); got != want {
 					t.Errorf("stored %q, want %q", got, want)
 				}
-				if kept := rawValue(t, s, appendKey(nil, kindQuarantine, key("k"))); !bytes.Equal(kept, damaged) {
+				if kept := rawValue(t, s, quarantineKeyspace.appendKey(nil, key("k"))); !bytes.Equal(kept, damaged) {
 					t.Errorf("%d bytes in quarantine, want the %d damaged ones", len(kept), len(damaged))
 				}
 			})

@@ -95,7 +95,7 @@ func (s *Store) lostBlock(id blockID, from, to []byte, why error) {
 		s.observers.notifyRecordCorrupt(Key{Partition: p, Name: name})
 	}
 	// Hints sort after all other keys.
-	if len(to) == 0 || to[0]&kindHint != 0 {
+	if len(to) == 0 || to[0]&hintFlag != 0 {
 		s.observers.notifyHintCorrupt(name)
 	}
 }
@@ -112,17 +112,20 @@ func (s *Store) doubtAll(name string) {
 func partitionsBetween(from, to []byte) (partitions []uint16, known bool) {
 	// Records and chunks are two ranges of the database, each sorted by partition. The block may
 	// have the end of one and the beginning of the other. Hints are no loss to a partition.
-	for _, kind := range []byte{kindRecord, kindChunk} {
-		if to != nil && bytes.Compare(to, []byte{kind}) <= 0 || bytes.Compare(from, []byte{kind + 1}) >= 0 {
+	for _, ks := range keyspaces {
+		if !ks.holdsObjects {
+			continue
+		}
+		if to != nil && bytes.Compare(to, ks.localPrefix()) <= 0 || bytes.Compare(from, []byte{ks.prefix + 1}) >= 0 {
 			// The block ends before the first key of this kind, or begins after the last one.
 			continue
 		}
 		first, last := 0, 1<<16-1
-		if len(from) >= 3 && from[0] == kind {
+		if len(from) >= 3 && from[0] == ks.prefix {
 			// The block begins within this kind. Otherwise it has the kind's first partition, too.
 			first = int(binary.BigEndian.Uint16(from[1:]))
 		}
-		if len(to) >= 3 && to[0] == kind {
+		if len(to) >= 3 && to[0] == ks.prefix {
 			last = int(binary.BigEndian.Uint16(to[1:]))
 		}
 		if last-first >= maxDoubted || last < first {

@@ -58,8 +58,8 @@ func TestDropComparesAndDeletes(t *testing.T) {
 				if got := mustGet(t, s, k); !got.Missing() {
 					t.Errorf("it came back: %d siblings", len(got.Siblings))
 				}
-				for _, kind := range []byte{kindRecord, kindChunk, kindGarbage, kindQuarantine} {
-					if n := countKind(s, kind) + countKind(s, kind|kindHint); n != 0 {
+				for _, kind := range []byte{recordKeyspace.prefix, chunkKeyspace.prefix, garbageKeyspace.prefix, quarantineKeyspace.prefix} {
+					if n := countKind(s, kind) + countKind(s, kind|hintFlag); n != 0 {
 						t.Errorf("%d keys of kind %d are left", n, kind)
 					}
 				}
@@ -205,7 +205,7 @@ func TestDropOfACorruptRecord(t *testing.T) {
 		if o := mustGet(t, s, k); !o.Missing() {
 			t.Errorf("left %q", values(o))
 		}
-		if kept := rawValue(t, s, appendKey(nil, kindQuarantine, k)); string(kept) != string(damaged) {
+		if kept := rawValue(t, s, quarantineKeyspace.appendKey(nil, k)); string(kept) != string(damaged) {
 			t.Errorf("%d bytes in quarantine, want the %d damaged ones", len(kept), len(damaged))
 		}
 		if h := s.Hints(); len(h) != 0 {

@@ -116,7 +116,7 @@ func storedCharge(k Key, st stored) int64 {
 func inlineCharge(k Key, valueBytes int) int64 { return int64(keyBytes(k) + valueBytes) }
 
 func chunkedCharge(k Key, count uint32, length uint64) int64 {
-	perChunk := int64(keyBytes(k) + chunkSuffixBytes + sealBytes)
+	perChunk := int64(keyBytes(k) + chunkKeyspace.suffixBytes + sealBytes)
 	return inlineCharge(k, sealBytes+headBytes) + int64(count)*perChunk + int64(length)
 }
 
@@ -132,10 +132,10 @@ func (s *Store) countHints() {
 	}()
 	txn := s.db.NewTransactionAt(s.last, false)
 	defer txn.Discard()
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{kindRecord | kindHint}})
+	it := txn.NewIterator(badger.IteratorOptions{Prefix: recordKeyspace.hintPrefix()})
 	defer it.Close()
 	for it.Rewind(); it.Valid(); it.Next() {
-		k, _, ok := parseKey(it.Item().Key(), kindRecord, 0)
+		k, _, ok := recordKeyspace.parseKey(it.Item().Key())
 		if !ok {
 			s.stats.corrupt.Add(1)
 			s.log.Error("the key of a hint is corrupt; ignoring the hint",

@@ -136,7 +136,7 @@ func hintPowerCuts(t *testing.T, durability Durability, cuts int) (checked, wron
 			}
 		}
 		checkHints(t, s)
-		if n := countKind(s, kindGarbage|kindHint); n != 0 {
+		if n := countKind(s, garbageKeyspace.prefix|hintFlag); n != 0 {
 			t.Errorf("%d garbage entries are left", n)
 		}
 		mustClose(t, s)

@@ -223,7 +223,7 @@ func TestCrashedHintLeavesNoChunks(t *testing.T) {
 	}
 	mustClose(t, s)
 	s = mustOpen(t, small(crashed))
-	if n := countKind(s, kindChunk|kindHint) + countKind(s, kindGarbage|kindHint); n != 0 || len(s.Hints()) != 0 {
+	if n := countKind(s, chunkKeyspace.prefix|hintFlag) + countKind(s, garbageKeyspace.prefix|hintFlag); n != 0 || len(s.Hints()) != 0 {
 		t.Errorf("%d chunks and garbage entries are left, hints %+v", n, s.Hints())
 	}
 }
@@ -253,7 +253,7 @@ func TestRuns(t *testing.T) {
 	}
 	// A damaged note is none.
 	s := mustOpen(t, cfg)
-	overwrite(t, s, appendKey(nil, kindMeta, Key{Name: "run"}), []byte("damaged"))
+	overwrite(t, s, metadataKeyspace.appendKey(nil, Key{Name: "run"}), []byte("damaged"))
 	mustClose(t, s)
 	s = mustOpen(t, cfg)
 	if s.FormerRun() != 0 {

@@ -75,12 +75,12 @@ func (n *Names) Seek(partition uint16, name string) bool {
 		n.it = nil
 	}
 	n.partition = partition
-	n.seek = append(appendPartition(n.seek[:0], kindRecord, n.hint, partition), name...)
+	n.seek = append(recordKeyspace.appendPartitionPrefix(n.seek[:0], n.hint, partition), name...)
 	return n.move(func() {
 		if n.it == nil {
-			prefix := []byte{kindRecord}
+			prefix := recordKeyspace.localPrefix()
 			if n.hint != "" {
-				prefix = appendPartition(nil, kindRecord, n.hint, partition)
+				prefix = recordKeyspace.appendPartitionPrefix(nil, n.hint, partition)
 			}
 			// Without prefetching; see cursor.
 			n.it = n.txn.NewIterator(badger.IteratorOptions{Prefix: prefix})

@@ -247,7 +247,7 @@ func TestBurstsAgainstAMap(t *testing.T) {
 		}
 		under.Wait()
 		m.check(s)
-		if n := countKind(s, kindGarbage) + countKind(s, kindGarbage|kindHint); n != 0 {
+		if n := countKind(s, garbageKeyspace.prefix) + countKind(s, garbageKeyspace.prefix|hintFlag); n != 0 {
 			t.Errorf("%d garbage entries are left", n)
 		}
 		if t.Failed() {

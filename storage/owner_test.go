@@ -53,7 +53,7 @@ func TestLostOwnerIsNoEmptyStore(t *testing.T) {
 	cfg.Owner = "n1"
 	s := mustOpen(t, cfg)
 	mustPut(t, s, key("k"), blind("v"))
-	overwrite(t, s, appendKey(nil, kindMeta, Key{Name: "owner"}), nil)
+	overwrite(t, s, metadataKeyspace.appendKey(nil, Key{Name: "owner"}), nil)
 	mustClose(t, s)
 	cfg.MustExist = true
 	if o := mustGet(t, mustOpen(t, cfg), key("k")); o.Missing() {

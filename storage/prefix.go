@@ -23,12 +23,12 @@ func (s *Store) HasPrefix(prefix string) (found bool, err error) {
 	}()
 	txn := s.db.NewTransactionAt(at, false)
 	defer txn.Discard()
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{kindRecord}})
+	it := txn.NewIterator(badger.IteratorOptions{Prefix: recordKeyspace.localPrefix()})
 	defer it.Close()
 	for partition := 0; partition <= 0xffff; partition++ {
 		// Example: the bucket of "photos" may have keys in any partition, so there is a look into
 		// each of them.
-		want := appendKey(nil, kindRecord, Key{Partition: uint16(partition), Name: prefix})
+		want := recordKeyspace.appendKey(nil, Key{Partition: uint16(partition), Name: prefix})
 		it.Seek(want)
 		if !it.Valid() {
 			return false, nil

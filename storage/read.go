@@ -39,7 +39,7 @@ func (s *Store) readCached(k Key) stored {
 		return stored{}
 	}
 	var buf [128]byte // most keys fit
-	key := appendKey(buf[:0], kindRecord, k)
+	key := recordKeyspace.appendKey(buf[:0], k)
 	value := s.cache.get(key)
 	if value == nil {
 		return stored{}

@@ -59,11 +59,11 @@ func TestKeysAreWhatIsOnDisks(t *testing.T) {
 	own := Key{Partition: 0x0102, Name: "name"}
 	hint := Key{Partition: 0x0102, Name: "name", Hint: "owner"}
 	for want, got := range map[string][]byte{
-		"\x01\x00\x00run":           appendKey(nil, kindMeta, Key{Name: "run"}),
+		"\x01\x00\x00run":           metadataKeyspace.appendKey(nil, Key{Name: "run"}),
 		"\x02\x01\x02name":          recordKey(own),
-		"\x05\x01\x02name":          appendKey(nil, kindQuarantine, own),
+		"\x05\x01\x02name":          quarantineKeyspace.appendKey(nil, own),
 		"\x82\x05owner\x01\x02name": recordKey(hint),
-		"\x85\x05owner\x01\x02name": appendKey(nil, kindQuarantine, hint),
+		"\x85\x05owner\x01\x02name": quarantineKeyspace.appendKey(nil, hint),
 		"\x03\x01\x02name\x00\x00\x00\x00\x00\x00\x00\x07\x00\x00\x00\x09":          chunkKey(own, 7, 9),
 		"\x83\x05owner\x01\x02name\x00\x00\x00\x00\x00\x00\x00\x07\x00\x00\x00\x09": chunkKey(hint, 7, 9),
 		"\x04\x01\x02name\x00\x00\x00\x00\x00\x00\x00\x07":                          garbageKey(own, 7),
@@ -78,24 +78,24 @@ func TestKeysAreWhatIsOnDisks(t *testing.T) {
 func FuzzParseKey(f *testing.F) {
 	for _, k := range []Key{{Name: "n"}, {Partition: 3, Name: "n", Hint: "owner"},
 		{Name: "n", Hint: strings.Repeat("o", maxHintBytes)}} {
-		f.Add(recordKey(k), uint8(0))
-		f.Add(chunkKey(k, 1, 2), uint8(chunkSuffixBytes))
-		f.Add(garbageKey(k, 1), uint8(garbageSuffixBytes))
+		f.Add(recordKey(k))
+		f.Add(chunkKey(k, 1, 2))
+		f.Add(garbageKey(k, 1))
 	}
-	f.Add([]byte("\x82\x85\x00owner\x00\x01n"), uint8(0)) // a length with two encodings
-	f.Add([]byte("\x82\x00\x00\x01n"), uint8(0))          // a hint for nobody
-	f.Add([]byte("\x82\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01n"), uint8(0))
-	f.Fuzz(func(t *testing.T, b []byte, suffixBytes uint8) {
-		for _, kind := range []byte{kindRecord, kindChunk, kindGarbage, kindQuarantine} {
-			k, suffix, ok := parseKey(b, kind, int(suffixBytes))
+	f.Add([]byte("\x82\x85\x00owner\x00\x01n")) // a length with two encodings
+	f.Add([]byte("\x82\x00\x00\x01n"))          // a hint for nobody
+	f.Add([]byte("\x82\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01n"))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		for _, ks := range keyspaces {
+			k, suffix, ok := ks.parseKey(b)
 			if !ok {
 				continue
 			}
-			if back := append(appendKey(nil, kind, k), suffix...); !bytes.Equal(back, b) {
+			if back := append(ks.appendKey(nil, k), suffix...); !bytes.Equal(back, b) {
 				t.Errorf("%q is read as %+v with suffix %q, which is %q", b, k, suffix, back)
 			}
-			if len(suffix) != int(suffixBytes) || checkOp(&op{kind: opDrop, key: k}) != nil ||
-				len(appendKey(nil, kind, k)) != keyBytes(k) {
+			if len(suffix) != ks.suffixBytes || checkOp(&op{kind: opDrop, key: k}) != nil ||
+				len(ks.appendKey(nil, k)) != keyBytes(k) {
 				t.Errorf("%q is read as %+v with suffix %q", b, k, suffix)
 			}
 		}

@@ -89,7 +89,7 @@ func holdsOwn(txn *badger.Txn) (found bool) {
 			found = true
 		}
 	}()
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{kindRecord}})
+	it := txn.NewIterator(badger.IteratorOptions{Prefix: recordKeyspace.localPrefix()})
 	defer it.Close()
 	it.Rewind()
 	return it.Valid()
@@ -122,7 +122,7 @@ func readNote(txn *badger.Txn, name string) (n uint64, known bool, err error) {
 			n, known, err = 0, false, fmt.Errorf("%w: badger panicked: %v", ErrCorrupt, p)
 		}
 	}()
-	key := appendKey(nil, kindMeta, Key{Name: name})
+	key := metadataKeyspace.appendKey(nil, Key{Name: name})
 	value, err := getCopy(txn, key)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return 0, false, nil
@@ -135,6 +135,6 @@ func readNote(txn *badger.Txn, name string) (n uint64, known bool, err error) {
 }
 
 func addNote(w *writer, name string, n uint64) error {
-	key := appendKey(nil, kindMeta, Key{Name: name})
+	key := metadataKeyspace.appendKey(nil, Key{Name: name})
 	return w.add(entry{key: key, value: newNote(key, n)})
 }

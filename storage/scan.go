@@ -95,9 +95,9 @@ func (r *Scan) check() error {
 // prefix returns the common beginning of the database keys of the range.
 func (r *Scan) prefix() []byte {
 	if r.AllPartitions {
-		return appendOwner(nil, kindRecord, r.Hint)
+		return recordKeyspace.appendOwnerPrefix(nil, r.Hint)
 	}
-	return appendPartition(nil, kindRecord, r.Hint, r.Partition)
+	return recordKeyspace.appendPartitionPrefix(nil, r.Hint, r.Partition)
 }
 
 // snapshotFor returns a timestamp to read at, which the caller releases. With began the committer
@@ -177,7 +177,7 @@ func (c *cursor) next() (k Key, st stored, ok bool) {
 	}
 	key := c.it.Item().Key()
 	// A damaged key is told as damage of the partition, and the scan goes on behind it.
-	parsed, _, ok := parseKey(key, kindRecord, 0)
+	parsed, _, ok := recordKeyspace.parseKey(key)
 	if !ok {
 		return k, stored{err: fmt.Errorf("%w: invalid key %q", ErrCorrupt, key)}, true
 	}

@@ -274,7 +274,7 @@ func (s *Store) GetCached(k Key) (o vclock.Object, ok bool) {
 // Get, writes and scans do, and then the digest is forgotten.
 func (s *Store) CachedDigest(k Key) (digest uint64, ok bool) {
 	var buf [128]byte // most keys fit
-	if digest = s.cache.digest(appendKey(buf[:0], kindRecord, k)); digest != 0 {
+	if digest = s.cache.digest(recordKeyspace.appendKey(buf[:0], k)); digest != 0 {
 		s.stats.gets.Add(1)
 	}
 	return digest, digest != 0

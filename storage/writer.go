@@ -55,7 +55,7 @@ func (w *writer) add(entries ...entry) error {
 			return fmt.Errorf("add to transaction: %w", err)
 		}
 		// Hints, chunks and notes are of no use in the cache.
-		if e.key[0] == kindRecord {
+		if e.key[0] == recordKeyspace.prefix {
 			if e.cold {
 				e.value = nil
 			}
@@ -135,7 +135,7 @@ func (w *writer) retire(k Key, old stored) []entry {
 	var changes []entry
 	if old.err != nil && old.raw != nil {
 		// Only the latest damaged bytes of a key are kept.
-		changes = append(changes, entry{key: appendKey(nil, kindQuarantine, k), value: old.raw})
+		changes = append(changes, entry{key: quarantineKeyspace.appendKey(nil, k), value: old.raw})
 	}
 	if old.err == nil && old.head.count > 0 {
 		// Chunks of a corrupt record stay, as its head is in quarantine.
@@ -242,8 +242,8 @@ func (w *writer) remove(g garbage) error {
 // findGarbage returns the chunks that a crash left behind. It only reads garbage entries: there is
 // one for each large object that was being written.
 func (s *Store) findGarbage(txn *badger.Txn) (found []garbage, err error) {
-	for _, kind := range []byte{kindGarbage, kindGarbage | kindHint} {
-		some, err := s.garbageOf(txn, kind)
+	for _, prefix := range [][]byte{garbageKeyspace.localPrefix(), garbageKeyspace.hintPrefix()} {
+		some, err := s.garbageOf(txn, prefix)
 		if err != nil {
 			return nil, err
 		}
@@ -253,7 +253,7 @@ func (s *Store) findGarbage(txn *badger.Txn) (found []garbage, err error) {
 }
 
 // garbageOf returns the garbage of own copies, or of hints.
-func (s *Store) garbageOf(txn *badger.Txn, kind byte) (found []garbage, err error) {
+func (s *Store) garbageOf(txn *badger.Txn, prefix []byte) (found []garbage, err error) {
 	// See recoverRead. The store starts all the same: some chunks are never deleted.
 	defer func() {
 		if p := recover(); p != nil {
@@ -261,7 +261,7 @@ func (s *Store) garbageOf(txn *badger.Txn, kind byte) (found []garbage, err erro
 				"err", fmt.Sprint(p))
 		}
 	}()
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{kind}})
+	it := txn.NewIterator(badger.IteratorOptions{Prefix: prefix})
 	defer it.Close()
 	for it.Rewind(); it.Valid(); it.Next() {
 		key := it.Item().KeyCopy(nil)
