@@ -42,7 +42,7 @@ UNWATCHED := ./internal/testkit/e2e/faults ./internal/testkit/e2e/tools ./intern
 	./internal/tools/recordfile ./internal/data/resolve ./internal/devtools/repocheck ./internal/tools/bench/pbs ./internal/tools/bench/report
 # The packages that take longest come first, so that the others fill the other cores meanwhile.
 WATCHED = ./node ./storage $$(go list ./... | grep -vxF "$$(go list $(UNWATCHED))")
-HEAVY_TESTS := $(shell grep '^Test' .ci/heavy-tests | paste -sd '|' -)
+HEAVY_TESTS := $(shell grep -rhA1 --include='*_test.go' '^//test:heavy' . | sed -n 's/^func \(Test[^(]*\).*/\1/p' | paste -sd '|' -)
 HEAVY = ^($(HEAVY_TESTS))$$
 WITH_HEAVY = $$(go list $(WATCHED) | sed 's/^cartwheel/./' | while read -r dir; do \
 	grep -qsE '^func (Benchmark|($(HEAVY_TESTS))\()' "$$dir"/*_test.go && echo "$$dir"; done)

@@ -13,6 +13,8 @@ import (
 )
 
 // A new owner gets each object about once, although each present owner has it and compares itself with the new one.
+//
+//test:heavy
 func TestMoveCostsOneCopy(t *testing.T) {
 	t.Run("calm", func(t *testing.T) { moveOnce(t, 0) })
 	t.Run("while clients write", func(t *testing.T) { moveOnce(t, 5*time.Millisecond) })

@@ -94,6 +94,8 @@ func TestWipedNode(t *testing.T) {
 
 // A node stays unsure until it has heard each other owner, however long one is away: that one may have the only
 // other copy of a write.
+//
+//test:heavy
 func TestUnsureWaitsForOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, 8)
@@ -623,6 +625,8 @@ func TestDirtySelf(t *testing.T) {
 }
 
 // Left alone, every pair is verified again and again, and differences do not last.
+//
+//test:heavy
 func TestAlwaysOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5, 16)

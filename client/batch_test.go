@@ -160,6 +160,8 @@ func TestBatchResults(t *testing.T) {
 }
 
 // More than a request may hold goes in several.
+//
+//test:heavy
 func TestBatchesAreCut(t *testing.T) {
 	n := &batchNode{ids: map[string]int{}}
 	c := serve(t, n.ServeHTTP)

@@ -9,6 +9,8 @@ import (
 
 // A value of control characters is valid text, and six times as long with its escapes: longer than a
 // server lets a line be.
+//
+//test:heavy
 func TestBatchLineOfControlCharactersFits(t *testing.T) {
 	const largest = 1 << 20 // of a value
 	for name, body := range map[string][]byte{

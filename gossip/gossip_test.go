@@ -572,6 +572,7 @@ func TestGossipChangesInARow(t *testing.T) {
 	})
 }
 
+//test:heavy
 func TestGossipDocumentPulled(t *testing.T) {
 	bubble(t, func(t *testing.T, n *memnet.Net) {
 		c := memCluster(t, n, 0, 3)
@@ -612,6 +613,8 @@ func TestGossipDocumentPulled(t *testing.T) {
 
 // A document is fetched whole also when merges have made it larger than what one node alone
 // may put into it.
+//
+//test:heavy
 func TestGossipLargeDocumentPulled(t *testing.T) {
 	bubble(t, func(t *testing.T, n *memnet.Net) {
 		c := memCluster(t, n, 0, 2)

@@ -21,6 +21,8 @@ var seed = flag.Uint64("seed", 0, "run TestHistories with this seed alone")
 // TestHistories drives random histories: hints come and change, owners come and go, the holder
 // crashes, requests and answers are lost or late, members are removed. In the end everybody
 // is well, and then every hint must be gone and every object be where it belongs.
+//
+//test:heavy
 func TestHistories(t *testing.T) {
 	if *seed != 0 {
 		history(t, *seed)

@@ -103,6 +103,8 @@ func (g garbage) send(l *rawhttp.Listener) int {
 // 300 requests of garbage per second for ten seconds: no panic and no 500, nothing left of them
 // (the bubble would not end with a goroutine), nothing stored under a key of others, and each good
 // request is answered as ever and without delay.
+//
+//test:heavy
 func TestGarbage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := newCluster(t)

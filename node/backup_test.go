@@ -127,6 +127,8 @@ func TestKeptBackupsRestore(t *testing.T) {
 func twoPartitions(c *Config) { c.Partitions = 2 }
 
 // Each owner lacks other keys, over several pages. The target has other partitions, and grows during the restore.
+//
+//test:heavy
 func TestBackupMergesCopiesAndRestoresElsewhere(t *testing.T) {
 	var file bytes.Buffer
 	var want map[string]vclock.Object

@@ -17,6 +17,8 @@ import (
 
 // With two of five members down, a partial backup saves every key that a remaining member has, and
 // names exactly the partitions that have lost two owners. An incremental backup fills the gaps later.
+//
+//test:heavy
 func TestPartialBackup(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.owners(p.cluster(5), "b", "k")

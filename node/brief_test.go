@@ -9,6 +9,7 @@ import (
 	"time"
 )
 
+//test:heavy
 func TestBriefLog(t *testing.T) {
 	var out bytes.Buffer
 	b := newBrief(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug}))

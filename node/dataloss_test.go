@@ -216,6 +216,7 @@ func TestRemovalOfAnOnlyReplica(t *testing.T) {
 	})
 }
 
+//test:heavy
 func TestReplacementsPassTheSameGuard(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(5)

@@ -252,6 +252,8 @@ func TestDoubtOfOneAmongAll(t *testing.T) {
 
 // Two owners acknowledged a write. One has lost its disk, the other is away: the third, which was down at the time,
 // and the one with the new disk are a majority, and must not say together that there is no such key.
+//
+//test:heavy
 func TestNewDiskWhileTheOtherHolderIsAway(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(3)

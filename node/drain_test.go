@@ -81,6 +81,8 @@ func (b *balancer) put(key string) error {
 }
 
 // Nodes are restarted one after the other behind a balancer, and no write is refused.
+//
+//test:heavy
 func TestRollingRestartBehindBalancer(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(3)

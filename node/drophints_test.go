@@ -11,6 +11,8 @@ import (
 
 // Two fallbacks have acknowledged a write that no read of the owners can see yet. A drop must not
 // report success while that key is still listed, whether or not the owners have an older value.
+//
+//test:heavy
 func TestDropWaitsForWritesThatExistOnlyAsHints(t *testing.T) {
 	for _, older := range []bool{false, true} {
 		inPlace(t, func(t *testing.T, p *place) {

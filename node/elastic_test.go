@@ -104,6 +104,8 @@ func (w *writer) end() {
 }
 
 // One node becomes three, and three become five, under a client that reads what it writes.
+//
+//test:heavy
 func TestGrow(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(1)
@@ -120,6 +122,8 @@ func TestGrow(t *testing.T) {
 }
 
 // A member leaves while clients write, gives away what it has, and ends. Its directory is of no use any more.
+//
+//test:heavy
 func TestLeave(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(4)
@@ -146,6 +150,8 @@ func TestLeave(t *testing.T) {
 }
 
 // A member whose disk is lost is replaced by a new one under its name.
+//
+//test:heavy
 func TestReplace(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(4)

@@ -31,6 +31,8 @@ func sleepUntilMinuteOne(offset time.Duration) {
 }
 
 // One node is away during the writes, so that it gets them as hints. Some writes are forwarded.
+//
+//test:heavy
 func TestValuesEndEverywhereAtOnce(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(4)

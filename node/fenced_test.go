@@ -10,6 +10,8 @@ import (
 )
 
 // A node whose disk takes nothing lacks more and more, and leaves its peers in peace. What it has they still get.
+//
+//test:heavy
 func TestFencedNodeLeavesItsPeersInPeace(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		var full atomic.Bool

@@ -130,6 +130,7 @@ func (p *place) clientOf(m *machine) *client.Client {
 	return c
 }
 
+//test:heavy
 func TestFullClusterRecoversByDeletes(t *testing.T) {
 	for _, how := range []string{"plain deletes", "deletes with a request id", "bucket drop"} {
 		t.Run(how, func(t *testing.T) {
@@ -162,6 +163,8 @@ func TestFullClusterRecoversByDeletes(t *testing.T) {
 }
 
 // The tombstones of the bucket do not fit into the reserve at once, so the drop has to wait for a compaction.
+//
+//test:heavy
 func TestDropWaitsWhileAFullNodeReclaims(t *testing.T) {
 	onFakeDisks(t, func(t *testing.T, p *place, disks fakeDisks) {
 		m := p.cluster(1, disks.attach(t, 1<<40))[0]
@@ -193,6 +196,8 @@ func TestDropWaitsWhileAFullNodeReclaims(t *testing.T) {
 }
 
 // Hints for full members cannot be delivered. They must not keep the expired values from being reaped.
+//
+//test:heavy
 func TestFullClusterRecoversWhenValuesExpire(t *testing.T) {
 	onFakeDisks(t, func(t *testing.T, p *place, disks fakeDisks) {
 		nodes, keys := p.fullCluster(disks, 5, "X-Cartwheel-Expires", "+3m")
@@ -225,6 +230,8 @@ func TestHintKeepsOnlyItsKeyFromReaping(t *testing.T) {
 }
 
 // With five old members, the change usually also moves partitions between them.
+//
+//test:heavy
 func TestFullClusterRecoversByNewMembers(t *testing.T) {
 	for _, old := range []int{3, 5} {
 		t.Run(fmt.Sprint(old, " members"), func(t *testing.T) {
@@ -274,6 +281,8 @@ func TestFullMemberAmongHealthyOnes(t *testing.T) {
 
 // A full member misses many new values and then the deletes that would free its disk. It starts in read-only mode, and
 // anti-entropy has to find the tombstones among the values that it refuses.
+//
+//test:heavy
 func TestFullMemberFetchesTheDeletesThatItMissed(t *testing.T) {
 	onFakeDisks(t, func(t *testing.T, p *place, disks fakeDisks) {
 		nodes := p.cluster(3, disks.attach(t, 1<<40))
@@ -301,6 +310,8 @@ func TestFullMemberFetchesTheDeletesThatItMissed(t *testing.T) {
 }
 
 // A full member may use its reserve for a partition that it cannot serve otherwise, and for no other.
+//
+//test:heavy
 func TestFullMemberRecoversAPartitionFromItsReserve(t *testing.T) {
 	onFakeDisks(t, func(t *testing.T, p *place, disks fakeDisks) {
 		nodes, keys := p.fullCluster(disks, 3)

@@ -175,6 +175,8 @@ func (m *machine) index(o *machine) int {
 }
 
 // A client that goes away in the middle ends the work of all members, and its goroutines: the bubble ends with them.
+//
+//test:heavy
 func TestListsEndWithTheirClient(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(3)

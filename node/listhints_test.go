@@ -80,6 +80,8 @@ func (p *place) wantListedAndSaved(keys []string, nodes ...*machine) {
 
 // The link between two of five members is broken, and clients of both keep writing to the bucket.
 // Lists and backups work at every node, and have every write that was acknowledged before.
+//
+//test:heavy
 func TestListsAndBackupsWithABrokenLink(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(5)
@@ -140,6 +142,8 @@ func TestListsAndBackupsWithABrokenLink(t *testing.T) {
 }
 
 // Two fallbacks acknowledge a write and a delete, and no owner has received either yet.
+//
+//test:heavy
 func TestListsAndBackupsReadHints(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.owners(p.cluster(5, func(c *Config) { c.Partitions = 1 }), "b", "k")

@@ -24,6 +24,8 @@ type driver struct {
 
 // TestOpenAPIIsTrue drives every path, method and status of the document against real nodes. An answer that the
 // document does not have fails it, as does one that the document has and no node gives.
+//
+//test:heavy
 func TestOpenAPIIsTrue(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(3)

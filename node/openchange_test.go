@@ -67,6 +67,7 @@ func TestOpenChangeKeepsWritesAvailable(t *testing.T) {
 	}
 }
 
+//test:heavy
 func TestReplacementThatLosesItsDirectory(t *testing.T) {
 	for _, stage := range []ring.Stage{ring.StageNone, ring.StageCopying, ring.StageSwitching} {
 		for _, name := range []string{"n3", "n4"} {

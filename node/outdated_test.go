@@ -9,6 +9,8 @@ import (
 // sleep-ok: every test here runs in a bubble, by inPlace.
 
 // Damage uncovers a hint of a partition that the node has come to own. Its own records there are served, and not sifted.
+//
+//test:heavy
 func TestUncoveredHintStaysOutOfOwnRecords(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes, value := p.storedOnce()

@@ -90,6 +90,8 @@ func TestRingChangesDuringAStart(t *testing.T) {
 }
 
 // All nodes stop, in each stage of a change, and come back in another order at other addresses. The change goes on.
+//
+//test:heavy
 func TestAllMoveWhileTheRingChanges(t *testing.T) {
 	for version := uint64(2); version <= 5; version++ {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
@@ -120,6 +122,8 @@ func TestAllMoveWhileTheRingChanges(t *testing.T) {
 
 // A member that was only cut off is given up, or replaced, while clients write through it. What it has acknowledged is
 // there, and it ends soon after it can hear of its fate.
+//
+//test:heavy
 func TestGivenUpWhileItLives(t *testing.T) {
 	for name, replaced := range map[string]bool{"given up": false, "replaced": true} {
 		t.Run(name, func(t *testing.T) {
@@ -213,6 +217,8 @@ func TestJoinerIsGivenUp(t *testing.T) {
 
 // Who writes through a member that leaves is told to go elsewhere before the others refuse the member: then nobody could say
 // whether the write is stored.
+//
+//test:heavy
 func TestClientsOfAMemberThatLeaves(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(4)
@@ -256,6 +262,8 @@ func TestClientsOfAMemberThatLeaves(t *testing.T) {
 }
 
 // Buckets get other n_vals at each moment of a change, and are written at once. All nodes find and list what was written.
+//
+//test:heavy
 func TestNValChangesWhileOwnersChange(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(3)

@@ -125,6 +125,7 @@ func TestPeersThatDoNotBelongAreRefused(t *testing.T) {
 	})
 }
 
+//test:heavy
 func TestPeerThatWasRemovedStaysOut(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		ca := p.peerCA(certifiedCluster)

@@ -55,6 +55,7 @@ func (p *place) speakHTTPS(authority *x509.Certificate, host string) {
 	p.http.Transport = overHTTPS{tr}
 }
 
+//test:heavy
 func TestPeersOfACompanyJoinReplaceAndLeave(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		issuer := companySigns(t, companySigns(t, nil, "root"), "intermediate")

@@ -10,6 +10,8 @@ import (
 )
 
 // A member that runs and is refused needs neither a start nor a look at the network.
+//
+//test:heavy
 func TestVerdictSaysWhyAMemberIsRefused(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		old, next := p.peerCA(certifiedCluster), p.peerCA(certifiedCluster)

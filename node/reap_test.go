@@ -114,6 +114,7 @@ func TestTombstonesAreCountedAndReaped(t *testing.T) {
 	})
 }
 
+//test:heavy
 func TestReapingWaitsForAHintHolder(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes, value := p.storedOnce()
@@ -281,6 +282,8 @@ func TestOldDirectoryBringsNothingBack(t *testing.T) {
 }
 
 // After a disaster an old directory is all that is left.
+//
+//test:heavy
 func TestOldDirectoryFillsEmptyNodes(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(3, reapsSoon)
@@ -359,6 +362,7 @@ func TestDamageLeavesOtherPartitionsInService(t *testing.T) {
 	})
 }
 
+//test:heavy
 func TestSiftingEndsWhileCopyingIsPaused(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes, value := p.storedOnce()

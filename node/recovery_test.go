@@ -193,6 +193,8 @@ var metadataFaults = map[string]func(path, old string) error{
 }
 
 // A single node has no member that could supply a file, so each one is checked against something else.
+//
+//test:heavy
 func TestMetadataFileOfASingleNode(t *testing.T) {
 	for file, wantLoss := range map[string]string{
 		ledgerFile: "", membership.RingFile: "", treesFile: "", censusFile: "", scrubFile: "",
@@ -238,6 +240,8 @@ func TestMetadataFileOfASingleNode(t *testing.T) {
 }
 
 // In a cluster the other members supply what is lost, and there is nothing to report.
+//
+//test:heavy
 func TestMetadataFileOfAMember(t *testing.T) {
 	for _, file := range []string{ledgerFile, membership.RingFile, propsFile, lossFile, storeFile} {
 		for name, fault := range metadataFaults {

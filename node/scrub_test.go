@@ -53,6 +53,7 @@ func (m *machine) flipInTable(text string) {
 	m.p.t.Fatalf("no table has %q", text)
 }
 
+//test:heavy
 func TestScrubRepairsAFlippedBit(t *testing.T) {
 	if !storage.Mended() {
 		t.Skip("replacing a corrupt table needs the Badger patches (internal/devtools/badgerpatch); make test runs this test with them")

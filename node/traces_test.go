@@ -171,6 +171,7 @@ A: GET /buckets/{bucket}/keys/{key} 200
 	})
 }
 
+//test:heavy
 func TestTraceWithOneOwnerAwayAndOneWithoutTraces(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		c := startTraced(p)

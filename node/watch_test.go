@@ -65,6 +65,8 @@ func kinds(v health.Verdict) string {
 
 // Whichever node is asked, it knows of the trouble of another one, and says so within a second or two. The logs of
 // the healthy nodes have each trouble once.
+//
+//test:heavy
 func TestVerdictOfCluster(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		var free atomic.Int64

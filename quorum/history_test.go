@@ -21,6 +21,8 @@ var (
 
 // TestHistories runs clients against a cluster whose links are slow, silent or cut at
 // random, and checks after every read that quorums did what they promise.
+//
+//test:heavy
 func TestHistories(t *testing.T) {
 	seeds := []uint64{*seed}
 	if *seed == 0 {

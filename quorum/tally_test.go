@@ -100,6 +100,7 @@ func naiveWrite(t *writeTally) func([]string) bool {
 	}
 }
 
+//test:heavy
 func TestTalliesAgainstNaive(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	seen := map[outcome]int{}

@@ -43,6 +43,8 @@ func cacheEntry(k Key, form byte, body string) entry {
 
 // Whatever the operations, the cache stays within its limit, and has the newest value of a key or
 // none.
+//
+//test:heavy
 func TestCacheAgainstAMap(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	c := newCache(64<<10, 0)
@@ -221,6 +223,8 @@ func TestCacheNeverGoesBack(t *testing.T) {
 }
 
 // A store answers the same with a cache that has everything and with one that has nothing.
+//
+//test:heavy
 func TestCacheMakesNoDifference(t *testing.T) {
 	cached, bare := small(t.TempDir()), small(t.TempDir())
 	bare.CacheBytes, cached.Run, bare.Run = 1, 7, 7

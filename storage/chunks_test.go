@@ -43,6 +43,7 @@ func settle(t *testing.T, s *Store) {
 
 func large(n int, c string) string { return strings.Repeat(c, n) }
 
+//test:heavy
 func TestLargeObjects(t *testing.T) {
 	t.Parallel()
 	for _, memTable := range []int64{1 * mib, 16 * mib} {
@@ -107,6 +108,8 @@ func chunks(n, inline int) int { return (n + 100 + inline - sealBytes - 1) / (in
 
 // The process dies before the n-th transaction of a large write, for every n. The next life finds
 // the whole old object or the whole new one, and no chunks without a head.
+//
+//test:heavy
 func TestCrashBetweenChunkTransactions(t *testing.T) {
 	t.Parallel()
 	const size = 600_000 // about 15 chunks, 3 in a transaction

@@ -26,6 +26,7 @@ func (c stock) write(s *Store) {
 	})
 }
 
+//test:heavy
 func TestOverwrittenSpaceComesBack(t *testing.T) {
 	for _, name := range []string{"an hour", "chunks", "smaller", "reaped", "restart", "crash", "earlier version", "kept for a reader"} {
 		t.Run(name, func(t *testing.T) {

@@ -111,6 +111,8 @@ func missing(s *Store, writes int) (n int) {
 // A compaction that cannot write one of its tables keeps those that it has read. (The names of the
 // next tables are taken, which is like a disk that fails now and then, or too few file
 // descriptors.)
+//
+//test:heavy
 func TestFailedCompactionKeepsItsInput(t *testing.T) {
 	full := small(t.TempDir())
 	writes := fillLevel0(t, full)
@@ -153,6 +155,8 @@ func TestFailedCompactionKeepsItsInput(t *testing.T) {
 
 // A bit that flips in what Badger keeps at the end of a block costs at most the records of that block, and is
 // noticed before a compaction deletes anything.
+//
+//test:heavy
 func TestDamagedBlockCostsNoOther(t *testing.T) {
 	// A block of one entry ends so: its offset 0, the count 1, the checksum, the length of that.
 	frame := []byte{0, 0, 0, 0, 0, 0, 0, 1}
@@ -254,6 +258,8 @@ func TestCloseDoesNotWaitForFailingFlush(t *testing.T) {
 
 // With many processors a compaction has several parts, each with its own range of keys. If one of them cannot write a table,
 // all input stays.
+//
+//test:heavy
 func TestCompactionInParts(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(20))
 	cfg, h := Config{Dir: t.TempDir(), Durability: OS, Logger: slog.New(slog.DiscardHandler)}, defaultHooks()

@@ -143,6 +143,8 @@ func TestNoDotTwiceAfterRestoringABackup(t *testing.T) {
 
 // A replica loses its copy of k, whose last dot was a:500; another replica still has the value.
 // The blind write that comes next must not cover it: both values are siblings in the end.
+//
+//test:heavy
 func TestLostCopyDoesNotCoverSurvivors(t *testing.T) {
 	lose := map[string]func(t *testing.T, s *Store){
 		"record deleted": func(t *testing.T, s *Store) {

@@ -55,6 +55,8 @@ func (d *doubted) has(partition uint16) bool {
 // One bit flips anywhere in the directory of a store that was stopped or killed. The store starts.
 // Each acknowledged record is there, or the store reports that it may be missing. No compaction
 // makes it worse.
+//
+//test:heavy
 func TestFlippedBitIsNoticed(t *testing.T) {
 	const partitions = 8
 	want := map[Key]string{}

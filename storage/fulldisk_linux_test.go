@@ -63,6 +63,8 @@ func fillInChild(t *testing.T, dir, reserve string) (acknowledged []string, refu
 
 // The child fills the disk, deletes its way out, fills the disk again, and exits without closing the store. Then
 // another program takes the last byte.
+//
+//test:heavy
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -111,6 +113,8 @@ func TestFullDisk(t *testing.T) {
 }
 
 // The test above can fail: without the reserve the child process dies of its log, unless a table meets the full disk first.
+//
+//test:heavy
 func TestFullDiskWithoutReserveKills(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

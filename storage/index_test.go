@@ -15,6 +15,8 @@ import (
 // Badger verifies the index of a table when it opens it, and reads it from the disk again and again afterwards. If a damaged
 // one hid a record without a word, a put would find an older version, and mint the dot of the hidden one a second time. A
 // compaction would drop the record, and nobody would ask for it.
+//
+//test:heavy
 func TestDamagedIndexHidesNoRecordSilently(t *testing.T) {
 	var keys []Key
 	for i := range uint16(40) {

@@ -142,6 +142,7 @@ func older(a, b string) bool {
 	return i < j
 }
 
+//test:heavy
 func TestPowerCutLosesNothingAcknowledged(t *testing.T) {
 	acknowledged, lost := powerCuts(t, Fsync, 8)
 	t.Logf("%d acknowledged writes in 8 copies", acknowledged)

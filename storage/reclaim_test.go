@@ -97,6 +97,7 @@ func (c stock) shrinks(s *Store, full int64) {
 	}
 }
 
+//test:heavy
 func TestSpaceComesBack(t *testing.T) {
 	if !Mended() {
 		t.Skip("this Badger makes no compactions on request (internal/devtools/badgerpatch)")

@@ -14,6 +14,8 @@ import (
 // Badger replays a log into one memtable and ends the process ("Arena too small") if that is smaller
 // than the log's was. Found by a simulated history, when each life drew a size. Records are as small
 // as they get: a memtable takes the most beside its log.
+//
+//test:heavy
 func TestLogsOfLargerMemTables(t *testing.T) {
 	const writes, atOnce = 30000, 1000
 	name := func(i int) Key { return key(fmt.Sprint(i)) }

@@ -223,6 +223,8 @@ func TestLargeWriteDoesNotEatTheReserve(t *testing.T) {
 
 // Deletes of absent keys and recovery use up their parts of the reserve. The rest is still enough to delete or drop all
 // data, in several steps if the records are small.
+//
+//test:heavy
 func TestFullStoreFreesItsSpace(t *testing.T) {
 	for name, size := range map[string]int{"large values": 20_000, "small values": 200, "drops": 200} {
 		t.Run(name, func(t *testing.T) {
@@ -347,6 +349,8 @@ func TestDiskFillsUpDuringAWrite(t *testing.T) {
 }
 
 // Badger's own compactions wait for room, and their output does not switch the store to read-only mode.
+//
+//test:heavy
 func TestCompactionsNeedRoom(t *testing.T) {
 	full := small(t.TempDir())
 	fillLevel0(t, full)
@@ -400,6 +404,8 @@ func TestOnlyATableOnAFullDiskIsNoFailure(t *testing.T) {
 
 // Scattered deletes make one small table that overlaps the whole last level. The disk has no room to rewrite that
 // level in one compaction.
+//
+//test:heavy
 func TestScatteredDeletesAreCompactedInParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFakeDisk(t, 1<<40)

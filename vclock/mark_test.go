@@ -60,6 +60,8 @@ func (m model) merge(o model) model {
 
 // What a client has read and replaced never comes back, however often its request was minted: the real
 // objects follow the model through histories in which every write may be minted at several replicas.
+//
+//test:heavy
 func TestWhatIsReplacedIsReplacedUnderEveryDot(t *testing.T) {
 	twins := 0
 	for seed := range uint64(3000) {

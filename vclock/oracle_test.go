@@ -163,6 +163,7 @@ func history(t testing.TB, seed uint64, steps int) {
 	}
 }
 
+//test:heavy
 func TestObjectFollowsOracle(t *testing.T) {
 	for seed := range uint64(2000) {
 		history(t, seed, 60)

@@ -17,6 +17,8 @@ import (
 
 // TestChangerHistories changes rings from several nodes at once while messages are lost, doubled and late, links are cut and
 // processes die. Each ring that comes to a disk is checked (see saved). When all is healed, changes go on.
+//
+//test:heavy
 func TestChangerHistories(t *testing.T) {
 	histories := 16
 	if os.Getenv("CARTWHEEL_E2E_LONG") != "" {

@@ -24,6 +24,8 @@ import (
 // reordered, links are cut one way and processes die, and then heals everything. At no time
 // may two rings share a member; in the end all have the ring, or are told that they are not
 // in it. A seed fixes the schedule; in which order goroutines draw their luck it does not.
+//
+//test:heavy
 func TestFormerHistories(t *testing.T) {
 	histories := 60
 	if testing.Short() {

@@ -16,6 +16,8 @@ import (
 )
 
 // All lose power when the first disk gets a ring, for each ring of a change. They come back one by one, and end the change.
+//
+//test:heavy
 func TestPowerOffAtEachRing(t *testing.T) {
 	for version := uint64(2); version <= 6; version++ {
 		for _, order := range [][]int{{1, 2, 3, 4}, {4, 3, 2, 1}, {2, 4, 1, 3}, {3, 1, 4, 2}} {

@@ -13,6 +13,8 @@ import (
 // TestAgreementSearch goes through what three nodes can do that form rings of two: any two such rings share a member.
 // Every message may be lost or late, a proposal may be answered again and again, and a process may die at any moment: then
 // it knows what its disk has. The bounds below keep it short; larger ones find nothing more.
+//
+//test:heavy
 func TestAgreementSearch(t *testing.T) {
 	s := search{t: t, seen: map[string]bool{}}
 	s.add(start(), -1, "")

@@ -103,6 +103,7 @@ var scenarios = []scenario{
 	{name: "who leaves has a hint", changePlan: holderLeaves, writer: "h", w: oneOwner, hint: "c"},
 }
 
+//test:heavy
 func TestStages(t *testing.T) {
 	for _, c := range scenarios {
 		t.Run(c.name, func(t *testing.T) {
@@ -121,6 +122,7 @@ func TestStages(t *testing.T) {
 	}
 }
 
+//test:heavy
 func TestStagesNeedEachRule(t *testing.T) {
 	for _, c := range []struct {
 		without  flaw

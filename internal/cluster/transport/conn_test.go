@@ -87,6 +87,8 @@ func TestShortConnectionsBackOff(t *testing.T) {
 }
 
 // A peer that is back says so by connecting: nobody waits for the backoff.
+//
+//test:heavy
 func TestPeerThatConnectsIsTried(t *testing.T) {
 	inWorld(t, memnet.Config{Link: memnet.Link{Delay: time.Millisecond}}, func(w world) {
 		n1 := w.node("n1", func(c *Config) { c.BackoffMax = time.Hour; c.IdleTimeout = 24 * time.Hour })

@@ -172,6 +172,8 @@ func (c *elastic) standings(_ context.Context, v *cluster.View, _ []int) []Stand
 
 // A list lasts while owners change: it has all names, each once, and in order, whichever ring the members have as it
 // begins and however often that changes until its end.
+//
+//test:heavy
 func TestListsGoOnThroughChanges(t *testing.T) {
 	t.Parallel()
 	through, whole := 0, 0

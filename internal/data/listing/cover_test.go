@@ -81,6 +81,8 @@ func (c *fakeCluster) write(rnd *rand.Rand, k ring.Key, version byte, live bool)
 // Each write and each deletion has reached a write quorum, and some owners lack it: a list has
 // exactly what a reader would see, or is an error, whoever is away, in doubt, damaged, of the
 // version before, or dies in the middle.
+//
+//test:heavy
 func TestListsHaveWhatAQuorumHas(t *testing.T) {
 	t.Parallel()
 	complete, merged, incomplete := 0, 0, 0

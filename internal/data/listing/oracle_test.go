@@ -18,6 +18,8 @@ func (c *fakeCluster) smallPages(rnd *rand.Rand) {
 }
 
 // What is listed is what the members have, whatever is asked for and however small the pages are.
+//
+//test:heavy
 func TestListEqualsNaive(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(60) {

@@ -47,6 +47,8 @@ func (d *disk) open(t testing.TB) *Table {
 }
 
 // Whatever was changed, merged, folded or interrupted: what is on the disk is what readers see.
+//
+//test:heavy
 func TestLogAndDocumentAreTheSet(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	d := &disk{torn: -1}

@@ -236,6 +236,8 @@ func TestBreakerForgivesItsOwnPause(t *testing.T) {
 
 // What says nothing about the peer does not open the breaker: callers with little time, this
 // node's own bounds, answers of any kind, and forwarded puts that wait for others.
+//
+//test:heavy
 func TestBreakerStaysClosed(t *testing.T) {
 	for name, run := range map[string]func(p *Remote, c *caller){
 		"short budgets": func(p *Remote, c *caller) {

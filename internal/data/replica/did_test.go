@@ -10,6 +10,8 @@ import (
 
 // A read that asks for a write learns whether the replica knows it, be it of its own copy or of
 // the hints for other owners, with the object and with its digest alone.
+//
+//test:heavy
 func TestReplicaKnowsWrites(t *testing.T) {
 	withStore(t, storage.Fsync, func(t *testing.T, p *pair, r quorum.Replica) {
 		id := vclock.RequestID{2: 1}.Lasting()

@@ -132,6 +132,8 @@ func TestFallsWithinASecond(t *testing.T) {
 }
 
 // TestLoadChangesForGood: whatever the new usual is, the throttle finds it, up and down.
+//
+//test:heavy
 func TestLoadChangesForGood(t *testing.T) {
 	for _, usual := range []time.Duration{300 * time.Microsecond, 3 * time.Millisecond, 40 * time.Millisecond,
 		600 * time.Millisecond} {

@@ -239,6 +239,8 @@ func (a *account) Pause(n int) time.Duration {
 
 // TestPauseHoldsForAll: several nodes with several goroutines each send to one member; together
 // they keep the rate that it sets, and none is starved.
+//
+//test:heavy
 func TestPauseHoldsForAll(t *testing.T) {
 	for _, nodes := range []int{1, 3, 12} {
 		synctest.Test(t, func(t *testing.T) {

@@ -35,6 +35,7 @@ func TestBatchRoundTrip(t *testing.T) {
 	}
 }
 
+//test:heavy
 func TestBatchesAreCut(t *testing.T) {
 	for _, c := range []struct {
 		name        string

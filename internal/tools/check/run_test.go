@@ -83,6 +83,8 @@ func TestFinalReadsWait(t *testing.T) {
 type finding struct{ kind, tells string }
 
 // Every fault is found, as what it is.
+//
+//test:heavy
 func TestPlantedFaultsAreFound(t *testing.T) {
 	const seeds = 12 // at most: one that finds all is enough
 	for plant, want := range map[string][]finding{

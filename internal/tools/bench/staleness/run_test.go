@@ -139,6 +139,8 @@ func samplesOf(read, localRead, localWrite float64, write func() float64) (p pag
 
 // Versions reach the other nodes 40 ms after the acknowledgement: earlier reads are stale, later
 // ones are fresh, and the model says so too.
+//
+//test:heavy
 func TestFollowsPlantedDelay(t *testing.T) {
 	c := &cluster{spread: func(*rand.Rand) time.Duration { return 40 * ms }, putTakes: ms, pages: samplesOf(0.2, 0, 1, func() float64 { return 41.1 })}
 	delays := []time.Duration{0, 2 * ms, 10 * ms, 39 * ms, 41 * ms, 90 * ms}
@@ -160,6 +162,8 @@ func TestFollowsPlantedDelay(t *testing.T) {
 
 // A random delay: measured and predicted curves are alike, within the noise of both. The spread
 // is counted from the acknowledgement in the node, a client's way of 0.2 ms before its reader's.
+//
+//test:heavy
 func TestPredictionNearMeasured(t *testing.T) {
 	rng := rand.New(rand.NewPCG(2, 2))
 	c := &cluster{spread: func(rng *rand.Rand) time.Duration { return time.Duration(rng.ExpFloat64() * float64(4*ms)) }, putTakes: ms,
@@ -182,6 +186,8 @@ func TestPredictionNearMeasured(t *testing.T) {
 
 // Writes of 10 ms that spread within 25, and 0.2 ms for a client there and back: two or three
 // are acknowledged before the first of them is there.
+//
+//test:heavy
 func TestMissedVersions(t *testing.T) {
 	c := &cluster{spread: func(*rand.Rand) time.Duration { return 25 * ms }, putTakes: 10 * ms, pages: samplesOf(0.2, 0, 10, func() float64 { return 35.1 })}
 	change := func(r *run) { r.Targets, r.N, r.Members = r.Targets[:2], 2, 2 }
@@ -201,6 +207,8 @@ func TestMissedVersions(t *testing.T) {
 }
 
 // Overlapping quorums need no samples. Other levels without samples have no prediction.
+//
+//test:heavy
 func TestWithoutSamples(t *testing.T) {
 	for want, r := range map[float64]int{1: 3, unknown: 1} {
 		c := &cluster{status: func(_ int, r *http.Request) int {
