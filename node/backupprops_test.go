@@ -41,7 +41,7 @@ func TestRestoreAppliesPropertiesInBatches(t *testing.T) {
 		nodes := p.cluster(2, twoPartitions)
 		p.settled(nodes...)
 		nodes[0].want(204, "PUT", "/buckets/7/keys/k", "value", asText...)
-		nodes[0].props.table.Store(newTable())
+		nodes[0].props.SetTable(newTable())
 		writes.Store(0)
 		told, err := savedProps{nodes[0].clientProps()}.Restore(t.Context(), saved.Set().Encode(), backup.Options{})
 		if err != nil || len(told) != len(changes) || writes.Load() > 3 {

@@ -12,6 +12,7 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/data/catchup"
+	"cartwheel/internal/data/props"
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/ring"
 )
@@ -117,7 +118,7 @@ func (n *Node) fetchDocuments(ctx context.Context, seeds, members []string, name
 func (n *Node) fetchBeforeServing(ctx context.Context, doc ring.Document) (reachedMember bool, err error) {
 	joining, patience := isJoining(n.rings.Load().now, n.self.UUID), catchup.FetchWithin
 	// A member that has joined this far on an earlier start has the properties already.
-	mustFetch := joining && (doc.Invites() || n.inventory.previous == nil || len(n.inventory.previous.Ring) == 0)
+	mustFetch := joining && (doc.Invites() || n.inventory.Previous() == nil || len(n.inventory.Previous().Ring) == 0)
 	for {
 		within, cancel := context.WithTimeout(ctx, patience)
 		fetched := n.fetchDocuments(within, n.cfg.Join, n.whereOthersAre(doc), "props", lossDocument)
@@ -151,7 +152,7 @@ func awaitGossip(ctx context.Context, g *gossip.Gossip) {
 
 // lostDocument reports whether a file of this document was missing or outdated at the start.
 func (n *Node) lostDocument(name string) bool {
-	return name == "props" && n.inventory.wasLost(propsFile, propsLog) || name == lossDocument && n.inventory.wasLost(lossFile)
+	return name == "props" && n.inventory.WasLost(props.SnapshotFile, props.LogFile) || name == lossDocument && n.inventory.WasLost(lossFile)
 }
 
 // reportLostMetadata reports the files that were lost at the start and that no member has supplied.
@@ -162,7 +163,7 @@ func (n *Node) reportLostMetadata(fetched []string) {
 	if n.lostDocument(lossDocument) && !slices.Contains(fetched, lossDocument) {
 		n.losses.ReportMetadata(dataloss.ReportsLost)
 	}
-	n.inventory.resolveLost()
+	n.inventory.ResolveLost()
 }
 
 // whereOthersAre returns addresses at which other members may be. The ring has the addresses that the

@@ -104,5 +104,5 @@ func (n *Node) setup() health.Setup {
 
 // uses says what the cluster uses of the things that the first version lacks.
 func (n *Node) uses(r *ring.Ring) health.Uses {
-	return health.Uses{RingFormat: r.Format(), TTL: n.props.table.Load().Set().HasTTL(), Reaped: n.repair.ledger.Latest() > 0}
+	return health.Uses{RingFormat: r.Format(), TTL: n.props.Set().HasTTL(), Reaped: n.repair.ledger.Latest() > 0}
 }

@@ -22,7 +22,7 @@ const (
 // openLosses loads the record of data loss. It comes before the store, which may find corruption
 // while it opens.
 func (n *Node) openLosses() error {
-	saved, err := n.loadIfSound(lossFile)
+	saved, err := n.dir.LoadIfIntact(lossFile)
 	if err != nil {
 		return fmt.Errorf("read the data-loss reports: %w", err)
 	}
@@ -34,7 +34,7 @@ func (n *Node) openLosses() error {
 	}, saved)
 	if _, damaged := n.dir.Load(lossFile); err != nil || errors.Is(damaged, datadir.ErrDamaged) {
 		n.log.Warn("a metadata file is corrupt; fetching it from the other members", "file", lossFile)
-		n.inventory.markLost(lossFile)
+		n.inventory.MarkLost(lossFile)
 	}
 	return nil
 }
@@ -157,7 +157,7 @@ func (n *Node) nValOf(name string) int {
 	if _, err := ring.ParseName(name); err != nil || n.view.Load() == nil {
 		return 0
 	}
-	return n.props.replicas(name)
+	return n.props.NVal(name)
 }
 
 // removalRisk implements membership.ChangerConfig.RemovalRisk.

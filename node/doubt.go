@@ -1,7 +1,6 @@
 package node
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,70 +16,17 @@ import (
 
 // Small documents that tell, at a start, whether the objects are those that this node left.
 const (
-	storeFile  = "store.json"  // life
 	unsureFile = "unsure.json" // doubtful partitions
 	treesFile  = "trees"       // of the last orderly stop
 )
 
-// life is what a node remembers of its store outside of the store: the last run that used it, and how durable that run's
-// writes were.
-//
-// A run that finds another store than the expected one saves its life only after it has marked the partitions as
-// recovering. If it ends before, the store knows a run that this document does not, and the next start finds the same.
-type life struct {
-	Run        uint64 `json:"run"`
-	Durability string `json:"durability"`
-	// Successor is a run that has found the store as Run left it, and has not finished its start. It has
-	// acknowledged no write, so the store is current under either name.
-	Successor uint64 `json:"successor,omitempty"`
-
-	// Ring is a second copy of the ring document.
-	Ring json.RawMessage `json:"ring,omitempty"`
-	// Files lists the tracked files that have content: see [inventory]. After a clean shutdown the
-	// values are their checksums, and otherwise 0.
-	Files map[string]uint32 `json:"files,omitempty"`
-	// Lost lists the tracked files that a start has found missing or outdated, until they have been
-	// fetched from another member or reported.
-	Lost []string `json:"lost,omitempty"`
-}
-
-// loadLife returns nil if there never was a store. If the document is damaged, it returns an empty life, which fits no
-// store.
-func loadLife(dir *datadir.Dir) (*life, error) {
-	data, err := dir.Load(storeFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil && !errors.Is(err, datadir.ErrDamaged) {
-		return nil, fmt.Errorf("read the store's metadata: %w", err)
-	}
-	var l life
-	if err != nil || json.Unmarshal(data, &l) != nil {
-		return new(life), nil
-	}
-	return &l, nil
-}
-
-func (l life) save(dir *datadir.Dir) error {
-	data, err := json.Marshal(l)
-	if err != nil {
-		return err
-	}
-	return dir.Save(storeFile, append(data, '\n'))
-}
-
-// expects reports whether a store that saw this run last is the current one.
-func (l *life) expects(former uint64) bool {
-	return l != nil && (former == l.Run || former == l.Successor && former != 0)
-}
-
-// doubt returns why the store may lack acknowledged writes, or "" if it has them all. former is the run that the store saw
+// storeDoubt returns why the store may lack acknowledged writes, or "" if it has them all. former is the run that the store saw
 // last. clean says that this run was stopped in order.
-func (l *life) doubt(former uint64, clean bool) string {
+func storeDoubt(l *datadir.StoreInfo, former uint64, clean bool) string {
 	switch {
 	case l == nil:
 		return ""
-	case !l.expects(former):
+	case !l.IsCurrentStore(former):
 		return "the store has been restored or replaced since this node last ran"
 	case l.Durability == storage.OS.String() && !clean:
 		return "the node was not shut down cleanly, and with durability=os the most recent writes may be lost"
@@ -106,16 +52,13 @@ type doubtful struct {
 
 // loadDoubts reads which partitions are unsure. If the document is damaged, all are.
 func loadDoubts(dir membership.Store, log *slog.Logger) (*doubts, error) {
-	d := &doubts{dir: dir, log: log}
-	data, err := dir.Load(unsureFile)
+	known, err := datadir.LoadJSON[doubtful](dir, unsureFile)
+	d := &doubts{dir: dir, log: log, known: known}
 	if errors.Is(err, fs.ErrNotExist) {
 		return d, nil
 	}
 	if err != nil && !errors.Is(err, datadir.ErrDamaged) {
 		return nil, fmt.Errorf("read the list of recovering partitions: %w", err)
-	}
-	if err == nil {
-		err = json.Unmarshal(data, &d.known)
 	}
 	if err != nil {
 		log.Error("the list of recovering partitions is corrupt; recovering all partitions", "err", err)
@@ -184,11 +127,7 @@ func (d *doubts) set(partitions []uint16) {
 }
 
 func (d *doubts) saveLocked(next doubtful) error {
-	data, err := json.Marshal(next)
-	if err != nil {
-		return err
-	}
-	if err := d.dir.Save(unsureFile, append(data, '\n')); err != nil {
+	if err := datadir.SaveJSON(d.dir, unsureFile, next); err != nil {
 		return err
 	}
 	d.known = next

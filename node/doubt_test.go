@@ -14,14 +14,15 @@ import (
 
 	"cartwheel/internal/base/datadir"
 	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/data/props"
 	"cartwheel/storage"
 )
 
 func TestDoubt(t *testing.T) {
-	fsync, osOnly := &life{Run: 7, Durability: storage.Fsync.String()}, &life{Run: 7, Durability: storage.OS.String()}
+	fsync, osOnly := &datadir.StoreInfo{Run: 7, Durability: storage.Fsync.String()}, &datadir.StoreInfo{Run: 7, Durability: storage.OS.String()}
 	for _, c := range []struct {
 		what    string
-		before  *life
+		before  *datadir.StoreInfo
 		former  uint64
 		clean   bool
 		doubted bool
@@ -36,7 +37,7 @@ func TestDoubt(t *testing.T) {
 		{"os, killed", osOnly, 7, false, true},
 		{"os, an older copy", osOnly, 5, true, true},
 	} {
-		if why := c.before.doubt(c.former, c.clean); (why != "") != c.doubted {
+		if why := storeDoubt(c.before, c.former, c.clean); (why != "") != c.doubted {
 			t.Errorf("%s: doubted: %q", c.what, why)
 		}
 	}
@@ -54,7 +55,7 @@ func TestDoubtSurvivesACrashAtTheStart(t *testing.T) {
 		p.equal(nodes, keys)
 		nodes[1].stop()
 		dir := nodes[1].cfg.DataDir
-		said, err := os.ReadFile(filepath.Join(dir, storeFile))
+		said, err := os.ReadFile(filepath.Join(dir, datadir.StoreInfoFile))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -76,7 +77,7 @@ func TestDoubtSurvivesACrashAtTheStart(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := os.WriteFile(filepath.Join(dir, storeFile), said, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, datadir.StoreInfoFile), said, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		nodes[2].stop()
@@ -141,8 +142,8 @@ func TestDamagedDocuments(t *testing.T) {
 			file            string
 			refused, unsure bool
 		}{
-			{unsureFile, false, true}, {storeFile, false, true}, {treesFile, false, false}, {"roster.json", false, false},
-			{membership.RingFile, true, false}, {propsFile, true, false}, {"cartwheel.json", true, false},
+			{unsureFile, false, true}, {datadir.StoreInfoFile, false, true}, {treesFile, false, false}, {"roster.json", false, false},
+			{membership.RingFile, true, false}, {props.SnapshotFile, true, false}, {"cartwheel.json", true, false},
 		} {
 			path := filepath.Join(cfg.DataDir, c.file)
 			for what, damage := range map[string]func([]byte) []byte{
@@ -190,10 +191,10 @@ func markInSync(t *testing.T, path string) {
 	dir, err := datadir.Open(path)
 	must(t, err)
 	defer func() { must(t, dir.Close()) }()
-	l, err := loadLife(dir)
+	l, err := datadir.LoadJSON[datadir.StoreInfo](dir, datadir.StoreInfoFile)
 	must(t, err)
 	l.Files = nil
-	must(t, errors.Join(l.save(dir), dir.Save(unsureFile, []byte("{}"))))
+	must(t, errors.Join(datadir.SaveJSON(dir, datadir.StoreInfoFile, l), dir.Save(unsureFile, []byte("{}"))))
 }
 
 // noticesDamage reports whether the file system keeps checksums of documents.

@@ -20,7 +20,7 @@ func (n *Node) join(ctx context.Context, doc ring.Document) error {
 		return err
 	}
 	// Before this the default n_val was the flag's, which is only for making a ring.
-	if err := n.props.open(doc.N); err != nil {
+	if err := n.props.Reopen(doc.N); err != nil {
 		return err
 	}
 	changer, err := n.newChanger()

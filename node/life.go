@@ -42,7 +42,7 @@ func (n *Node) Run(ctx context.Context) error {
 	cancel()
 	serving.Wait()
 	err = errors.Join(served, err, stopped, n.Close())
-	n.brief.catchUp(time.Now(), 0)
+	n.logDedup.Flush(time.Now())
 	n.log.Info("node stopped", "clean", err == nil)
 	return err
 }
@@ -174,12 +174,12 @@ func (n *Node) release() error {
 		errs = append(errs, n.closeStore())
 	}
 	if n.props != nil && !hidden {
-		if err := n.props.fold(); err != nil { // nothing is lost: the log has it
+		if err := n.props.Table().Fold(); err != nil { // nothing is lost: the log has it
 			n.log.Warn("could not merge the bucket properties log into the properties file; no changes are lost", "err", err)
 		}
 	}
 	if n.inventory != nil && !hidden {
-		if err := n.inventory.stop(); err != nil {
+		if err := n.inventory.RecordShutdown(); err != nil {
 			n.log.Warn("could not save the checksums of the metadata files; the next start cannot detect an outdated file", "err", err)
 		}
 	}

@@ -265,7 +265,7 @@ func TestBucketsAreListedByAnNValThatWasMissed(t *testing.T) {
 		nodes[0].setProps(http.StatusNoContent, "empty", `{"n_val":1}`)
 		change, err := props.ParseChange("", "solo", []byte(`{"props":{"n_val":1}}`))
 		must(t, err)
-		delta, err := nodes[0].props.table.Load().Apply(change)
+		delta, err := nodes[0].props.Table().Apply(change)
 		must(t, err)
 		nodes[0].propsChanged()
 		must(t, nodes[1].props.Merge(delta))

@@ -17,6 +17,7 @@ import (
 	"cartwheel/httpapi"
 	"cartwheel/internal/base/certs"
 	"cartwheel/internal/base/datadir"
+	"cartwheel/internal/base/logdedup"
 	"cartwheel/internal/base/tracing"
 	"cartwheel/internal/base/worker"
 	"cartwheel/internal/cluster"
@@ -38,17 +39,17 @@ import (
 
 // Node is one node. Make it with New and Run it once.
 type Node struct {
-	cfg   Config
-	log   *slog.Logger
-	brief *brief       // the handler of log
-	self  cluster.Node // what the others are told
-	run   uint64       // names this process in dots
+	cfg      Config
+	log      *slog.Logger
+	logDedup *logdedup.Handler // the handler of log
+	self     cluster.Node      // what the others are told
+	run      uint64            // names this process in dots
 
 	// The disk.
 	dir       *datadir.Dir
-	inventory *inventory
+	inventory *datadir.Inventory
 	losses    *dataloss.Tracker
-	props     *properties
+	props     *props.Store
 	copies    *copies
 	store     *storage.Store
 	disk      atomic.Pointer[space] // nil before it was measured
@@ -115,8 +116,8 @@ func New(cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, brief: newBrief(cfg.Logger.Handler()), breakers: map[string]*replica.Breaker{}, catching: make(chan struct{}, 1)}
-	n.log = slog.New(n.brief).With("node", cfg.Name)
+	n := &Node{cfg: cfg, logDedup: logdedup.NewHandler(cfg.Logger.Handler()), breakers: map[string]*replica.Breaker{}, catching: make(chan struct{}, 1)}
+	n.log = slog.New(n.logDedup).With("node", cfg.Name)
 	n.watched.log, n.watched.event = n.log, n.event
 	n.links.log, n.links.call, n.reports.call = n.log, n.askMember, n.askMember
 	n.reloads.cfg, n.catchUpGate = cfg, catchup.New()
@@ -141,17 +142,28 @@ func (n *Node) openDir() (err error) {
 	if n.dir, err = datadir.Open(n.cfg.DataDir); err != nil {
 		return err
 	}
-	if n.inventory, err = openInventory(n.dir, n.log); err != nil {
+	n.inventory, err = datadir.OpenInventory(n.dir, datadir.InventoryConfig{
+		// The other metadata files are checked against the store, or can be rebuilt.
+		Tracked:  []string{props.SnapshotFile, props.LogFile, unsureFile, lossFile},
+		RingFile: membership.RingFile, Logger: n.log,
+		DecodeRing: func(data []byte) (string, uint64, error) {
+			doc, err := ring.DecodeDocument(data)
+			return doc.Cluster, doc.Version, err
+		},
+	})
+	if err != nil {
 		return err
 	}
 	var life [8]byte
 	rand.Read(life[:]) // never fails
 	// Never 0: no clock has a run 0.
 	n.run = binary.BigEndian.Uint64(life[:]) | 1
-	n.props = &properties{dir: n.inventory, node: n.dir.Node(), siblings: !n.cfg.NoDefaultSiblings, n: n.cfg.N, changed: n.propsChanged}
-	// Clients' requests read the properties before the ring is known, and only the ring has the cluster's n: join opens
-	// them again.
-	return n.props.open(n.cfg.N)
+	// Client requests read the properties before the ring is known. Only the ring has the cluster's n, so join reopens them.
+	n.props, err = props.OpenStore(props.StoreConfig{
+		Files: n.inventory, Node: n.dir.Node(), OnChange: n.propsChanged,
+		Defaults: props.Defaults{AllowMult: !n.cfg.NoDefaultSiblings, N: n.cfg.N},
+	})
+	return err
 }
 
 // openKeeper makes what has to know of every commit, before the store makes the first.
@@ -166,7 +178,7 @@ func (n *Node) openKeeper() (err error) {
 	n.copies = &copies{repair: r}
 	c := n.cfg.AntiEntropy
 	c.Grace = &r.grace
-	c.View, c.N, c.Run, c.Store, c.Fenced = n.cluster, n.props.replicas, n.run, n.copies, n.copies.fenced
+	c.View, c.N, c.Run, c.Store, c.Fenced = n.cluster, n.props.NVal, n.run, n.copies, n.copies.fenced
 	c.LowOnSpace = n.copies.lowOnSpace
 	c.Call, c.Sender, c.Throttle, c.UnsureChanged, c.Logger = n.askMember, r.sender, r.throttle, r.doubts.set, n.log
 	if r.keeper, err = antientropy.New(c); err != nil {
@@ -259,7 +271,7 @@ func (n *Node) openRepair() error {
 		View: n.cluster, Store: n.copies, Pause: r.throttle.Pause, MaxBytes: n.cfg.budgets().Transfers,
 	})
 	c := n.cfg.Handoff
-	c.View, c.N, c.Store, c.Sender, c.Merge = n.cluster, n.props.replicas, hints{n.store, &r.passed}, r.sender, n.mergeHint
+	c.View, c.N, c.Store, c.Sender, c.Merge = n.cluster, n.props.NVal, hints{n.store, &r.passed}, r.sender, n.mergeHint
 	c.Missed, c.Grace, c.Logger = r.keeper.MarkDirty, &r.grace, n.log
 	r.handoff = hintedhandoff.New(c)
 	r.strays = n.newStrays()

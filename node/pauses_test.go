@@ -310,7 +310,7 @@ func TestListFetchesAnNValThatWasMissed(t *testing.T) {
 			bucket := fmt.Sprint("b", i)
 			change, err := props.ParseChange("", bucket, []byte(`{"props":{"n_val":1}}`))
 			must(t, err)
-			delta, err := nodes[0].props.table.Load().Apply(change)
+			delta, err := nodes[0].props.Table().Apply(change)
 			must(t, err)
 			nodes[0].propsChanged()
 			must(t, nodes[1].props.Merge(delta))
@@ -341,7 +341,7 @@ func TestListFetchesAResetThatWasMissed(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.owners(p.cluster(3, unrepaired), "b", "k")
 		nodes[1].setProps(http.StatusNoContent, "b", `{"n_val":1}`)
-		delta, err := nodes[1].props.table.Load().Apply(props.ResetChange("", "b"))
+		delta, err := nodes[1].props.Table().Apply(props.ResetChange("", "b"))
 		must(t, err)
 		nodes[1].propsChanged()
 		must(t, nodes[2].props.Merge(delta))

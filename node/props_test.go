@@ -56,11 +56,11 @@ func TestPropertiesAreKept(t *testing.T) {
 		crashed := filepath.Join(p.disks, "crashed")
 		copyDir(t, m.cfg.DataDir, crashed)
 		m.stop()
-		document, err := os.ReadFile(filepath.Join(m.cfg.DataDir, propsFile))
+		document, err := os.ReadFile(filepath.Join(m.cfg.DataDir, props.SnapshotFile))
 		if err != nil || !strings.Contains(string(document), `"bucket":"a"`) || !strings.Contains(string(document), `"bucket":"b"`) {
-			t.Errorf("after an orderly stop %s has %s, %v", propsFile, document, err)
+			t.Errorf("after an orderly stop %s has %s, %v", props.SnapshotFile, document, err)
 		}
-		if log, err := os.ReadFile(filepath.Join(crashed, propsLog)); err != nil || len(log) == 0 {
+		if log, err := os.ReadFile(filepath.Join(crashed, props.LogFile)); err != nil || len(log) == 0 {
 			t.Errorf("the log has %q, %v: the test shows nothing", log, err)
 		}
 		for _, dir := range []string{m.cfg.DataDir, crashed} {

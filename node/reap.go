@@ -1,11 +1,8 @@
 package node
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 
-	"cartwheel/internal/base/datadir"
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/internal/repair/reap"
 	"cartwheel/ring"
@@ -16,30 +13,21 @@ const (
 	censusFile = "tombstones.json" // their counts at the last orderly stop
 )
 
-// loadIfSound returns a small document that the node can do without: nothing if it is missing or damaged.
-func (n *Node) loadIfSound(name string) ([]byte, error) {
-	data, err := n.dir.Load(name)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, datadir.ErrDamaged) {
-		return nil, nil
-	}
-	return data, err
-}
-
 // openLedger makes the parts of reaping that the store tells of commits and damage, from its first moment on.
 func (n *Node) openLedger() error {
-	data, err := n.loadIfSound(ledgerFile)
+	data, err := n.dir.LoadIfIntact(ledgerFile)
 	if err != nil {
 		return fmt.Errorf("read the tombstone reaping history: %w", err)
 	}
 	n.repair.ledger = reap.NewLedger(data, func(data []byte) error { return n.dir.Save(ledgerFile, data) })
-	n.repair.census = reap.NewCensus(n.props.ending)
+	n.repair.census = reap.NewCensus(n.reapRules)
 	return nil
 }
 
-// ending returns how the records of a key's bucket end.
-func (p *properties) ending(name string) (b reap.Bucket) {
+// reapRules returns the properties of a key's bucket that decide when its records are reaped.
+func (n *Node) reapRules(name string) (b reap.Bucket) {
 	if key, err := ring.ParseName(name); err == nil {
-		of := p.Set().Bucket(key.Type, key.Bucket)
+		of := n.props.Set().Bucket(key.Type, key.Bucket)
 		if b.LastWins = of.Lossy(); of.TTLEver {
 			b.Bound = of.TTL
 		}
@@ -49,7 +37,7 @@ func (p *properties) ending(name string) (b reap.Bucket) {
 
 // loadCensus reads the counts of the last orderly stop. Without them all partitions are read once.
 func (n *Node) loadCensus() error {
-	data, err := n.loadIfSound(censusFile)
+	data, err := n.dir.LoadIfIntact(censusFile)
 	if err != nil {
 		return fmt.Errorf("read the tombstone counts: %w", err)
 	}

@@ -11,8 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/base/datadir"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/data/backup"
+	"cartwheel/internal/data/props"
 )
 
 // change posts a membership change.
@@ -198,7 +200,7 @@ var metadataFaults = map[string]func(path, old string) error{
 func TestMetadataFileOfASingleNode(t *testing.T) {
 	for file, wantLoss := range map[string]string{
 		ledgerFile: "", membership.RingFile: "", treesFile: "", censusFile: "", scrubFile: "",
-		propsFile: "bucket properties", lossFile: "data-loss reports", storeFile: "an empty or replaced store",
+		props.SnapshotFile: "bucket properties", lossFile: "data-loss reports", datadir.StoreInfoFile: "an empty or replaced store",
 	} {
 		for name, fault := range metadataFaults {
 			t.Run(file+" "+name, func(t *testing.T) {
@@ -243,7 +245,7 @@ func TestMetadataFileOfASingleNode(t *testing.T) {
 //
 //test:heavy
 func TestMetadataFileOfAMember(t *testing.T) {
-	for _, file := range []string{ledgerFile, membership.RingFile, propsFile, lossFile, storeFile} {
+	for _, file := range []string{ledgerFile, membership.RingFile, props.SnapshotFile, lossFile, datadir.StoreInfoFile} {
 		for name, fault := range metadataFaults {
 			t.Run(file+" "+name, func(t *testing.T) {
 				inPlace(t, func(t *testing.T, p *place) {
@@ -286,7 +288,7 @@ func TestMissingStoreFileDoesNotHideAnEmptyStore(t *testing.T) {
 		nodes[0].put("k", "v")
 		nodes[0].stop()
 		cfg := nodes[0].cfg
-		for _, name := range []string{storeFile, "objects"} {
+		for _, name := range []string{datadir.StoreInfoFile, "objects"} {
 			must(t, os.RemoveAll(filepath.Join(cfg.DataDir, name)))
 		}
 		n, err := New(cfg)

@@ -10,6 +10,7 @@ import (
 
 	"cartwheel/antientropy"
 	"cartwheel/httpapi"
+	"cartwheel/internal/base/datadir"
 	"cartwheel/internal/cluster"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -20,14 +21,10 @@ import (
 const scrubFile = "scrub.json"
 
 // loadScrub returns the saved state, or the zero one: a node starts without it.
-func (n *Node) loadScrub() (st antientropy.ScrubState) {
-	data, err := n.dir.Load(scrubFile)
-	if err == nil {
-		err = json.Unmarshal(data, &st)
-	}
+func (n *Node) loadScrub() antientropy.ScrubState {
+	st, err := datadir.LoadJSON[antientropy.ScrubState](n.dir, scrubFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		n.log.Warn("could not read the saved progress of the scrub; starting a new scrub", "err", err)
-		return antientropy.ScrubState{}
 	}
 	return st
 }
@@ -36,11 +33,7 @@ func (n *Node) loadScrub() (st antientropy.ScrubState) {
 type scrubDisk Node
 
 func (d *scrubDisk) Save(st antientropy.ScrubState) error {
-	data, err := json.Marshal(st)
-	if err != nil {
-		return err
-	}
-	return d.dir.Save(scrubFile, append(data, '\n'))
+	return datadir.SaveJSON(d.dir, scrubFile, st)
 }
 
 func (d *scrubDisk) Tables(ctx context.Context, part, parts int, wait func(int) error) (damaged, left int, err error) {

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"cartwheel/internal/data/props"
 )
 
 // copyRunning copies the data directory of a running node, as a crash or a snapshot of the volume would
@@ -38,7 +40,7 @@ func (m *machine) failToStart(change func(*Config), want string) {
 }
 
 func TestFailedStartDoesNotForgetALostFile(t *testing.T) {
-	for file, text := range map[string]string{propsFile: "bucket properties", lossFile: "data-loss reports"} {
+	for file, text := range map[string]string{props.SnapshotFile: "bucket properties", lossFile: "data-loss reports"} {
 		t.Run(file, func(t *testing.T) {
 			inPlace(t, func(t *testing.T, p *place) {
 				nodes := p.cluster(1)
@@ -80,7 +82,7 @@ func TestMetadataFileThatAllMembersHaveLost(t *testing.T) {
 		nodes[0].setProps(http.StatusNoContent, "b", `{"ttl":"1h"}`)
 		for _, m := range nodes {
 			m.stop()
-			must(t, os.Remove(filepath.Join(m.cfg.DataDir, propsFile)))
+			must(t, os.Remove(filepath.Join(m.cfg.DataDir, props.SnapshotFile)))
 		}
 		for i := range nodes {
 			p.restart(nodes, i)

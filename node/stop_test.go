@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/httpserver"
 	"cartwheel/quorum"
 )
@@ -234,7 +235,7 @@ func TestFailedStartReleasesEverything(t *testing.T) {
 				return func() { c.Storage.MaxSiblings = old }
 			},
 			"damaged properties": func(c *Config) func() {
-				file := filepath.Join(c.DataDir, propsFile)
+				file := filepath.Join(c.DataDir, props.SnapshotFile)
 				if err := os.WriteFile(file, []byte("?"), 0o600); err != nil {
 					t.Fatal(err)
 				}

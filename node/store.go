@@ -23,9 +23,9 @@ import (
 //	run 7 used it last                            run 5's: a restored copy   doubts all partitions
 //	run 7 used it last                            nothing                    doubts all, or refuses to start
 func (n *Node) openObjects(cfg storage.Config) (err error) {
-	before := n.inventory.previous
+	before := n.inventory.Previous()
 	cfg.Owner, cfg.MustExist = n.dir.Node(), before != nil
-	cfg.BeforeRun = func(former uint64) error { return n.inventory.succeed(former, cfg.Run) }
+	cfg.BeforeRun = func(former uint64) error { return n.inventory.RecordSuccessor(former, cfg.Run) }
 	n.store, err = storage.Open(cfg)
 	emptied := errors.Is(err, storage.ErrEmptied)
 	if emptied {
@@ -43,13 +43,13 @@ func (n *Node) openObjects(cfg storage.Config) (err error) {
 	if err != nil {
 		return err
 	}
-	why, cause := before.doubt(n.store.FormerRun(), clean), dataloss.StoreLost
+	why, cause := storeDoubt(before, n.store.FormerRun(), clean), dataloss.StoreLost
 	switch {
 	case emptied:
 		why = "the store is missing or empty"
-	case why != "" && before.expects(n.store.FormerRun()):
+	case why != "" && before.IsCurrentStore(n.store.FormerRun()):
 		cause = dataloss.UncleanStop
-	case why == "" && n.inventory.wasLost(unsureFile):
+	case why == "" && n.inventory.WasLost(unsureFile):
 		// The store is intact, and the incidents that made partitions recover are still recorded.
 		why, cause = unsureFile+" is missing or outdated, so the node cannot tell which partitions were still recovering when it last stopped", ""
 	}
@@ -67,8 +67,8 @@ func (n *Node) openObjects(cfg storage.Config) (err error) {
 		return fmt.Errorf("save the tombstone reaping history: %w", err)
 	}
 	n.losses.Started()
-	// This is the last step: see [life].
-	return n.inventory.start(cfg.Run, cfg.Durability.String())
+	// This is the last step: see [datadir.StoreInfo].
+	return n.inventory.RecordStart(cfg.Run, cfg.Durability.String())
 }
 
 // hasPeers reports whether other members of the last known ring have copies of this node's objects.

@@ -71,7 +71,7 @@ func (n *Node) makeView(rings *rings, known []gossip.Peer, set *props.Set) *quor
 	v := &quorum.View{Local: n.local}
 	v.Ring, v.Before, v.Self, v.Unmarked = rings.now, rings.before, -1, firstVersionAmong(known, n.self.UUID)
 	v.Levels, v.Placement = set.Levels(), set.Placement()
-	v.N = func(name string) int { return n.props.replicasIn(set, name) }
+	v.N = func(name string) int { return n.props.NValIn(set, name) }
 	// A function and no list like Alive: a breaker opens and closes without a new view.
 	v.Answers = func(member int) bool {
 		peer, remote := v.Replicas[member].(*replica.Remote)

@@ -135,7 +135,7 @@ func (n *Node) watch(ctx context.Context) {
 			row = now
 			n.api.Sample(now)
 		}
-		n.brief.catchUp(time.Now(), briefFor)
+		n.logDedup.FlushExpired(time.Now())
 		n.gossip.Load().PublishStorage()
 		select {
 		case <-ctx.Done():
