@@ -57,7 +57,7 @@ func (n *Node) restoreSender(kind cluster.Kind) *transfer.Sender {
 // askForBackup asks a member, or this node. As in askPage, this node's disk gets no more time than another one.
 func (n *Node) askForBackup(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
 	if member != n.self.UUID {
-		return n.askMember(ctx, member, kind, payload)
+		return n.peers.Call(ctx, member, kind, payload)
 	}
 	type result struct {
 		payload []byte

@@ -111,7 +111,7 @@ func (n *Node) behindAt(ctx context.Context, member string, levels []int) (l lag
 	if err != nil {
 		return lag{}, err
 	}
-	payload, err := n.askMember(ctx, member, cluster.KindBehind, question)
+	payload, err := n.peers.Call(ctx, member, cluster.KindBehind, question)
 	if err != nil {
 		return lag{}, err
 	}
@@ -122,7 +122,7 @@ func (n *Node) behindAt(ctx context.Context, member string, levels []int) (l lag
 		return l, nil
 	}
 	// This node may have missed a change, for example while it started. Gossip would bring it too late for the list.
-	if payload, err = n.askMember(ctx, member, cluster.KindDocument, []byte("props")); err != nil {
+	if payload, err = n.peers.Call(ctx, member, cluster.KindDocument, []byte("props")); err != nil {
 		return lag{}, fmt.Errorf("fetch the member's n_val settings: %w", err)
 	}
 	defer n.gossip.Load().Publish()

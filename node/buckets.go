@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/ring"
 )
 
@@ -29,10 +30,10 @@ const (
 func (b *buckets) BucketEmpty(ctx context.Context, typ, bucket string) (bool, error) {
 	v := b.view()
 	if v == nil {
-		return false, errNoRing
+		return false, rpc.ErrNoRing
 	}
 	prefix := namePrefix(typ, bucket)
-	ctx, cancel := context.WithTimeout(ctx, callBudget)
+	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultTimeout)
 	defer cancel()
 	members := v.Ring.Members()
 	empty, errs := make([]bool, len(members)), make([]error, len(members))

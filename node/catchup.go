@@ -78,7 +78,7 @@ func (n *Node) fetchDocuments(ctx context.Context, seeds, members []string, name
 	documents, supplied := n.documents(), make([]atomic.Bool, len(names))
 	fetch := func(addr string) {
 		for i, name := range names {
-			data, err := n.call(ctx, addr, cluster.KindDocument, []byte(name))
+			data, err := n.peers.CallAddr(ctx, addr, cluster.KindDocument, []byte(name))
 			if err == nil {
 				err = documents[name].Merge(data)
 			}

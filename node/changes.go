@@ -8,6 +8,7 @@ import (
 	"cartwheel/httpapi"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/plan"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/ring"
 	"cartwheel/storage"
 )
@@ -18,7 +19,7 @@ type changes Node
 func (c *changes) Begin(ctx context.Context, change ring.Change, force bool) error {
 	changer := c.changer.Load()
 	if changer == nil {
-		return errNoRing
+		return rpc.ErrNoRing
 	}
 	if !force {
 		return forClients(changer.Change(ctx, change))
@@ -44,7 +45,7 @@ func (c *changes) RemovalRisk(r *ring.Ring, uuids []string) string {
 func (c *changes) Cancel(ctx context.Context) error {
 	changer := c.changer.Load()
 	if changer == nil {
-		return errNoRing
+		return rpc.ErrNoRing
 	}
 	return forClients(changer.Cancel(ctx))
 }
@@ -52,7 +53,7 @@ func (c *changes) Cancel(ctx context.Context) error {
 func (c *changes) Replace(ctx context.Context, node ring.Member, member string) error {
 	changer := c.changer.Load()
 	if changer == nil {
-		return errNoRing
+		return rpc.ErrNoRing
 	}
 	err := changer.Replace(ctx, node, member)
 	if refused, ok := errors.AsType[membership.ReplaceRefusedError](err); ok {
@@ -64,7 +65,7 @@ func (c *changes) Replace(ctx context.Context, node ring.Member, member string) 
 func (c *changes) Steer(ctx context.Context, change func(*httpapi.Pace)) error {
 	changer := c.changer.Load()
 	if changer == nil {
-		return errNoRing
+		return rpc.ErrNoRing
 	}
 	changer.Steer(ctx, func(p *membership.Pace) { change((*httpapi.Pace)(p)) })
 	return nil

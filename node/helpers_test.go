@@ -148,7 +148,7 @@ func together(nodes []*machine) bool {
 			if from == to {
 				continue
 			}
-			if _, err := from.call(context.Background(), to.Self().Peer, cluster.KindDocument, []byte("ring")); err != nil {
+			if _, err := from.peers.CallAddr(context.Background(), to.Self().Peer, cluster.KindDocument, []byte("ring")); err != nil {
 				return false
 			}
 		}

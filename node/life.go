@@ -158,6 +158,9 @@ func (n *Node) release() error {
 	}
 	// No peer can send a request any more. What their last ones began still uses the store.
 	n.requests.Wait()
+	if n.endpoints != nil {
+		n.endpoints.Wait()
+	}
 	if n.server != nil {
 		n.server.Close()
 	}

@@ -83,7 +83,7 @@ func (w shownNames) Versions() ([]byte, error) {
 // disk hangs, the list goes on without this node's records.
 func (n *Node) askPage(ctx context.Context, member string, payload []byte) ([]byte, error) {
 	if member != n.self.UUID {
-		return n.askMember(ctx, member, cluster.KindPage, payload)
+		return n.peers.Call(ctx, member, cluster.KindPage, payload)
 	}
 	type result struct {
 		page []byte

@@ -11,7 +11,7 @@ import (
 func TestUnknownKindOnTheWire(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(2)
-		_, err := nodes[0].askMember(t.Context(), nodes[1].self.UUID, cluster.Kind(250), nil)
+		_, err := nodes[0].peers.Call(t.Context(), nodes[1].self.UUID, cluster.Kind(250), nil)
 		if !cluster.IsUnknownKind(err) || !strings.Contains(err.Error(), "unknown request kind") {
 			t.Errorf("a request of an unknown kind returned %v", err)
 		}

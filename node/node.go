@@ -22,6 +22,7 @@ import (
 	"cartwheel/internal/base/worker"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/data/catchup"
 	"cartwheel/internal/data/listing"
@@ -60,6 +61,8 @@ type Node struct {
 
 	// The others.
 	transport   *transport.Transport
+	endpoints   *rpc.Server      // serves the requests of other nodes
+	peers       rpc.Client       // sends requests to other nodes
 	keys        *membership.Keys // nil without certificates
 	former      *membership.Former
 	changer     atomic.Pointer[membership.Changer] // nil before the ring is known
@@ -119,15 +122,16 @@ func New(cfg Config) (*Node, error) {
 	n := &Node{cfg: cfg, logDedup: logdedup.NewHandler(cfg.Logger.Handler()), breakers: map[string]*replica.Breaker{}, catching: make(chan struct{}, 1)}
 	n.log = slog.New(n.logDedup).With("node", cfg.Name)
 	n.watched.log, n.watched.event = n.log, n.event
-	n.links.log, n.links.call, n.reports.call = n.log, n.askMember, n.askMember
+	n.links.log, n.links.call, n.reports.call = n.log, n.peers.Call, n.peers.Call
 	n.reloads.cfg, n.catchUpGate = cfg, catchup.New()
 	// Each step uses what those before it have made. What comes in from outside waits for Run.
 	for _, open := range []func() error{
-		n.openAccess,                                                     // first: a typo should not wait for the store
-		n.openCerts,                                                      // first, so that wrong files leave no data directory
-		n.openDir, n.openLosses, n.openLedger, n.openKeeper, n.openStore, // the disk
+		n.openAccess,                                                                // first: a typo should not wait for the store
+		n.openCerts,                                                                 // first, so that wrong files leave no data directory
+		n.openDir, n.openRPC, n.openLosses, n.openLedger, n.openKeeper, n.openStore, // the disk
 		n.openPorts, n.openFormer, n.openTrust, // the others
 		n.openTraces, n.openRoad, n.openRepair, n.installFeatures, n.openAPI, // the requests, and what keeps copies where they belong
+		n.registerEndpoints,
 	} {
 		if err := open(); err != nil {
 			return nil, errors.Join(datadir.ExplainOwnership(cfg.DataDir, err), n.Close())
@@ -174,13 +178,13 @@ func (n *Node) openKeeper() (err error) {
 	}
 	r.throttle = throttle.New(n.cfg.Pace)
 	r.throttle.AbandonIf(r.ledger.Outdated) // sifting waits for the objects that they hold
-	r.sender = transfer.NewSender(transfer.SenderConfig{Call: n.askMember, Version: n.ringVersion, Wait: r.throttle.Move})
+	r.sender = transfer.NewSender(transfer.SenderConfig{Call: n.peers.Call, Version: n.ringVersion, Wait: r.throttle.Move})
 	n.copies = &copies{repair: r}
 	c := n.cfg.AntiEntropy
 	c.Grace = &r.grace
 	c.View, c.N, c.Run, c.Store, c.Fenced = n.cluster, n.props.NVal, n.run, n.copies, n.copies.fenced
 	c.LowOnSpace = n.copies.lowOnSpace
-	c.Call, c.Sender, c.Throttle, c.UnsureChanged, c.Logger = n.askMember, r.sender, r.throttle, r.doubts.set, n.log
+	c.Call, c.Sender, c.Throttle, c.UnsureChanged, c.Logger = n.peers.Call, r.sender, r.throttle, r.doubts.set, n.log
 	if r.keeper, err = antientropy.New(c); err != nil {
 		return err
 	}
@@ -223,6 +227,7 @@ func (n *Node) openPorts() (err error) {
 	if err != nil {
 		return err
 	}
+	n.peers.Transport = n.transport
 	ln, err := n.cfg.Network.Listen(n.cfg.HTTP)
 	if err != nil {
 		return fmt.Errorf("cannot listen on the HTTP address: %w; check --http, and that no other process uses the port", err)
@@ -245,7 +250,7 @@ func (n *Node) openFormer() (err error) {
 	n.former, err = membership.NewFormer(membership.FormConfig{
 		Self: n.self, Life: n.run, Seeds: n.cfg.Join, Moved: gossip.LastAddresses(n.dir), Expect: n.cfg.Expect,
 		Replace: n.cfg.Replace, Staged: n.cfg.Staged, Disk: n.room, Partitions: n.cfg.Partitions, N: n.cfg.N, Tokens: ring.DefaultTokens,
-		Cluster: n.certs.Identity().Cluster, Store: n.inventory, Call: n.call, Lookup: n.cfg.Lookup, Logger: n.log,
+		Cluster: n.certs.Identity().Cluster, Store: n.inventory, Call: n.peers.CallAddr, Lookup: n.cfg.Lookup, Logger: n.log,
 		Loopback: n.loopbackOnly(), CheckDir: n.dir.CheckPath,
 	})
 	if err == nil {
@@ -280,7 +285,7 @@ func (n *Node) openRepair() error {
 
 // openAPI makes what clients see.
 func (n *Node) openAPI() (err error) {
-	n.buckets = &buckets{store: n.store, view: n.cluster, ask: n.askMember}
+	n.buckets = &buckets{store: n.store, view: n.cluster, ask: n.peers.Call}
 	n.lists = n.newLists()
 	n.backups = n.newBackups()
 	b := n.cfg.budgets()

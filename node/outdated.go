@@ -96,3 +96,15 @@ func (r *repair) reverted(partitions []uint16, all bool) {
 			"err", err)
 	}
 }
+
+// CheckStore implements rpc.Guard.
+func (r *repair) CheckStore() error { return r.ledger.Outdated() }
+
+// CheckPartition implements rpc.Guard.
+func (r *repair) CheckPartition(partition uint16) error { return r.ledger.OutdatedIn(partition) }
+
+// IfCurrent implements rpc.Guard.
+func (r *repair) IfCurrent(read func() error) error {
+	_, err := r.giveAway(func() ([]byte, error) { return nil, read() })
+	return err
+}

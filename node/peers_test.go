@@ -15,6 +15,7 @@ import (
 	"cartwheel/internal/base/certs"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/ring"
 )
@@ -67,7 +68,7 @@ func (m *machine) visit(host, uuid string, trust transport.Trust) string {
 	})
 	must(m.p.t, err)
 	defer tr.Close()
-	if _, err := (&Node{transport: tr}).call(context.Background(), m.self.Peer, cluster.KindDocument, []byte("props")); err != nil {
+	if _, err := (&rpc.Client{Transport: tr, RingVersion: func() uint64 { return 0 }}).CallAddr(context.Background(), m.self.Peer, cluster.KindDocument, []byte("props")); err != nil {
 		return err.Error()
 	}
 	return ""
@@ -203,7 +204,7 @@ func TestPeersChangeOverWithoutAStop(t *testing.T) {
 				change(&cfg)
 				must(t, m.Reload(cfg))
 				for i := range 60 {
-					_, err := nodes[i%3].askMember(t.Context(), nodes[(i+1+i%2)%3].self.UUID, cluster.KindReport, nil)
+					_, err := nodes[i%3].peers.Call(t.Context(), nodes[(i+1+i%2)%3].self.UUID, cluster.KindReport, nil)
 					must(t, err)
 					time.Sleep(50 * time.Millisecond) // sleep-ok: in a bubble
 				}
@@ -235,7 +236,7 @@ func TestPeerCertificateAndDirectory(t *testing.T) {
 		first := p.cluster(1, ca.certify)[0]
 		second := p.join("n2", 2, ca.certify, func(c *Config) { c.Join = nil })
 		p.await("a second ring", func() bool { return second.Ready() == nil })
-		if _, err := second.call(t.Context(), first.self.Peer, cluster.KindDocument, []byte("ring")); !errors.Is(err, transport.ErrWrongCluster) {
+		if _, err := second.peers.CallAddr(t.Context(), first.self.Peer, cluster.KindDocument, []byte("ring")); !errors.Is(err, transport.ErrWrongCluster) {
 			t.Errorf("two rings of one authority are no strangers: %v", err)
 		}
 		first.stop()

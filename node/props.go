@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cartwheel/gossip"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/catchup"
 	"cartwheel/internal/data/props"
 )
@@ -40,7 +41,7 @@ func (p clientProps) Apply(ctx context.Context, c props.Change) error {
 func (p clientProps) applyAll(ctx context.Context, changes []props.Change) error {
 	g := p.gossip()
 	if g == nil {
-		return errNoRing
+		return rpc.ErrNoRing
 	}
 	delta, err := p.Store.Apply(changes...)
 	if err != nil || delta == nil {

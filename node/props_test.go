@@ -194,11 +194,11 @@ func TestAsk(t *testing.T) {
 		bucket := []byte(ring.Key{Bucket: "b"}.Name())
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if got, err := a.ask(ctx, b.self.UUID, b.self.Peer, cluster.KindBucketEmpty, bucket); err != nil || string(got) != bucketIsEmpty {
+		if got, err := a.peers.CallNodeAt(ctx, b.self.UUID, b.self.Peer, cluster.KindBucketEmpty, bucket); err != nil || string(got) != bucketIsEmpty {
 			t.Errorf("an empty bucket: %q, %v", got, err)
 		}
 		nodes[0].put("k", "v")
-		if got, err := a.ask(ctx, "", b.self.Peer, cluster.KindBucketEmpty, bucket); err != nil || string(got) != bucketIsUsed {
+		if got, err := a.peers.CallNodeAt(ctx, "", b.self.Peer, cluster.KindBucketEmpty, bucket); err != nil || string(got) != bucketIsUsed {
 			t.Errorf("a bucket with an object: %q, %v", got, err)
 		}
 		for name, c := range map[string]struct {
@@ -217,7 +217,7 @@ func TestAsk(t *testing.T) {
 			"no such kind, replica's":     {"", b.self.Peer, 99, "", nil},
 			"no such document":            {"", b.self.Peer, cluster.KindDocument, "?", nil},
 		} {
-			if got, err := a.ask(ctx, c.uuid, c.addr, c.kind, []byte(c.payload)); err == nil || c.want != nil && !errors.Is(err, c.want) {
+			if got, err := a.peers.CallNodeAt(ctx, c.uuid, c.addr, c.kind, []byte(c.payload)); err == nil || c.want != nil && !errors.Is(err, c.want) {
 				t.Errorf("%s: %q, %v; want %v", name, got, err, c.want)
 			}
 		}
@@ -233,14 +233,14 @@ func TestAsk(t *testing.T) {
 		short, stop := context.WithTimeout(t.Context(), 300*time.Millisecond)
 		defer stop()
 		start := time.Now()
-		_, err := a.ask(short, "", b.self.Peer, cluster.KindBucketEmpty, bucket)
+		_, err := a.peers.CallNodeAt(short, "", b.self.Peer, cluster.KindBucketEmpty, bucket)
 		if took := time.Since(start); err == nil || took > 310*time.Millisecond {
 			t.Errorf("a silent node, 300 ms: %v after %v", err, took)
 		}
 		given, giveUp := context.WithCancel(t.Context())
 		time.AfterFunc(100*time.Millisecond, giveUp)
 		start = time.Now()
-		_, err = a.ask(given, "", b.self.Peer, cluster.KindBucketEmpty, bucket)
+		_, err = a.peers.CallNodeAt(given, "", b.self.Peer, cluster.KindBucketEmpty, bucket)
 		if took := time.Since(start); !errors.Is(err, context.Canceled) || took > 110*time.Millisecond {
 			t.Errorf("given up after 100 ms: %v after %v", err, took)
 		}
@@ -281,7 +281,7 @@ func TestAnswerOfAStrangeMember(t *testing.T) {
 			stranger.Start()
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			asks := buckets{ask: func(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
-				return n.Node.ask(ctx, member, "10.0.0.5:7000", kind, payload)
+				return n.Node.peers.CallNodeAt(ctx, member, "10.0.0.5:7000", kind, payload)
 			}}
 			empty, err := asks.emptyAt(ctx, "stranger", ring.Key{Bucket: "b"}.Name())
 			if err == nil {

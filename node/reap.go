@@ -61,7 +61,7 @@ func (n *Node) saveCensus() error {
 func (n *Node) newReaper() *reap.Reaper {
 	r := &n.repair
 	return reap.New(reap.Config{
-		View: n.cluster, Call: n.askMember, Store: n.store, Census: r.census, Ledger: r.ledger, Grace: &r.grace,
+		View: n.cluster, Call: n.peers.Call, Store: n.store, Census: r.census, Ledger: r.ledger, Grace: &r.grace,
 		Copies: misplaced{n}, Wait: r.throttle.Wait, SetAside: (&aside{n: n}).add,
 		After: n.cfg.ReapAfter, Now: n.cfg.Storage.Now, Logger: n.log,
 	})

@@ -92,7 +92,7 @@ func (n *Node) catchUp(from transport.Peer, version uint64) error {
 	defer func() { <-n.catching }()
 	chain := n.former.Chain()
 	if chain.Document().Version < version {
-		data, err := n.ask(ctx, from.Node, from.Addr, cluster.KindDocument, []byte("ring"))
+		data, err := n.peers.CallNodeAt(ctx, from.Node, from.Addr, cluster.KindDocument, []byte("ring"))
 		if err != nil {
 			return fmt.Errorf("could not fetch ring version %d, which the request uses: %w", version, err)
 		}
@@ -110,8 +110,8 @@ func (n *Node) catchUp(from transport.Peer, version uint64) error {
 // newChanger returns what decides with the other members which ring comes next.
 func (n *Node) newChanger() (*membership.Changer, error) {
 	return membership.NewChanger(membership.ChangerConfig{
-		Self: n.self.UUID, Chain: n.former.Chain(), Store: n.dir, Call: n.askMember, Alive: n.isAlive, State: n.progress, Logger: n.log,
-		RemovalRisk: n.removalRisk, CallAddr: n.call,
+		Self: n.self.UUID, Chain: n.former.Chain(), Store: n.dir, Call: n.peers.Call, Alive: n.isAlive, State: n.progress, Logger: n.log,
+		RemovalRisk: n.removalRisk, CallAddr: n.peers.CallAddr,
 		Paced: func(p membership.Pace) { n.repair.throttle.Hold(p.Paused, p.Rate) },
 		Taken: func(doc ring.Document) {
 			if err := n.serveBy(doc); err != nil {

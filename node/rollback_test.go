@@ -128,7 +128,7 @@ func TestOldCopyIsDetectedAsSoonAsItConnects(t *testing.T) {
 		time.Sleep(time.Minute)
 		p.net.HealAll()
 		p.await("a connection", func() bool {
-			_, err := nodes[1].call(t.Context(), nodes[0].self.Peer, cluster.KindDocument, []byte("ring"))
+			_, err := nodes[1].peers.CallAddr(t.Context(), nodes[0].self.Peer, cluster.KindDocument, []byte("ring"))
 			return err == nil
 		})
 		time.Sleep(20 * time.Millisecond)

@@ -105,5 +105,5 @@ func (n *Node) askScrub(ctx context.Context, member string, kind cluster.Kind) (
 	if member == n.self.UUID {
 		return n.serveScrub(kind)
 	}
-	return n.askMember(ctx, member, kind, nil)
+	return n.peers.Call(ctx, member, kind, nil)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/repair/cleanup"
 	"cartwheel/ring"
@@ -72,6 +73,10 @@ func (n *Node) enter() *ring.Ring {
 
 // serve hands a request to the part that serves its kind. serve must not block, as it may run on the connection's reader.
 func (n *Node) serve(from transport.Peer, req transport.Request, reply func(transport.Response)) {
+	if _, _, registered := n.endpoints.Lookup(cluster.Kind(req.Kind)); registered {
+		n.endpoints.Dispatch(from, req, reply)
+		return
+	}
 	switch kind := cluster.Kind(req.Kind); kind {
 	case cluster.KindRead, cluster.KindMerge:
 		// Clients of other nodes wait for this replica, so repair has to slow down for them, too.
@@ -112,7 +117,7 @@ func (n *Node) serveQuestion(from string, kind cluster.Kind, payload []byte) ([]
 		if c := n.changer.Load(); c != nil {
 			return c.Serve(from, kind, payload)
 		}
-		return nil, errNoRing
+		return nil, rpc.ErrNoRing
 	case cluster.KindDocument, cluster.KindPush:
 		return n.serveGossip(kind, payload)
 	case cluster.KindRoots, cluster.KindBranches, cluster.KindLeaves, cluster.KindRescan, cluster.KindDirty, cluster.KindEnd:
@@ -153,7 +158,7 @@ func (n *Node) serveGossip(kind cluster.Kind, payload []byte) ([]byte, error) {
 	if d := n.documents()[name]; kind == cluster.KindDocument && d != nil && n.rings.Load() != nil && !n.lostDocument(name) {
 		return d.Encode()
 	}
-	return nil, errNoRing
+	return nil, rpc.ErrNoRing
 }
 
 func answer(reply func(transport.Response), payload []byte, err error) {

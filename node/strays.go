@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/repair/cleanup"
 	"cartwheel/storage"
 )
@@ -20,7 +21,7 @@ const readsPerMove = 16
 func (n *Node) newStrays() *cleanup.Handover {
 	return cleanup.New(cleanup.Config{
 		View: n.cluster, Found: n.straysFound, Store: strayRecords{n.store, &n.repair.passed}, Grace: &n.repair.grace,
-		Agree: n.agree, Has: cleanup.Ask(n.askMember), Sender: n.repair.sender, Logger: n.log,
+		Agree: n.agree, Has: cleanup.Ask(n.peers.Call), Sender: n.repair.sender, Logger: n.log,
 		Read: func(ctx context.Context, records int) error {
 			return n.repair.throttle.Wait(ctx, (records+readsPerMove-1)/readsPerMove)
 		},
@@ -69,7 +70,7 @@ type owners struct {
 func (n *Node) ownersHere() (o owners, err error) {
 	v := n.view.Load()
 	if v == nil {
-		return owners{}, errNoRing
+		return owners{}, rpc.ErrNoRing
 	}
 	return owners{
 		Ring:  fmt.Sprintf("%x", v.Ring.Document().Hash()),
@@ -88,7 +89,7 @@ func (n *Node) serveOwners() ([]byte, error) {
 
 // agree asks the other members whether they see the owners that the view has: see [strays.Config].
 func (n *Node) agree(ctx context.Context, v *cluster.View) (doubted func(member int, partition uint16) bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callBudget)
+	ctx, cancel := context.WithTimeout(ctx, rpc.DefaultTimeout)
 	defer cancel()
 	want := owners{Ring: fmt.Sprintf("%x", v.Ring.Document().Hash()), NVals: fmt.Sprintf("%x", v.Placement)}
 	members := v.Ring.Members()
@@ -100,7 +101,7 @@ func (n *Node) agree(ctx context.Context, v *cluster.View) (doubted func(member 
 		}
 		asking.Go(func() {
 			var is owners
-			payload, err := n.askMember(ctx, m.UUID, cluster.KindOwners, nil)
+			payload, err := n.peers.Call(ctx, m.UUID, cluster.KindOwners, nil)
 			if err == nil {
 				err = json.Unmarshal(payload, &is)
 			}

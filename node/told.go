@@ -26,7 +26,7 @@ func (s *status) Ask(ctx context.Context, questions map[string][]byte) map[strin
 			continue
 		}
 		asking.Go(func() {
-			payload, err := n.askMember(ctx, m.UUID, cluster.KindTell, q)
+			payload, err := n.peers.Call(ctx, m.UUID, cluster.KindTell, q)
 			if err != nil {
 				n.log.Debug("could not get the status of a member", "member", m.Name, "err", err)
 				if unanswered(err) {

@@ -11,6 +11,7 @@ import (
 
 	"cartwheel/httpapi"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/monitor/health"
 	"cartwheel/quorum"
@@ -230,7 +231,7 @@ func (n *Node) successors(nameOf func(uuid string) string) (nameTaken []string, 
 func (n *Node) serveReport() ([]byte, error) {
 	v := n.view.Load()
 	if v == nil {
-		return nil, errNoRing
+		return nil, rpc.ErrNoRing
 	}
 	return json.Marshal(n.report(v))
 }

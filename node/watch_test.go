@@ -149,7 +149,7 @@ func TestReportOfAMemberThatIsBack(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(2)
 		st, other := (*status)(nodes[0].Node).Status(), nodes[1].self.UUID
-		a := reports{call: nodes[0].askMember}
+		a := reports{call: nodes[0].peers.Call}
 		for _, alive := range []bool{false, true} {
 			m := st.Members[other]
 			m.Alive = alive

@@ -1,0 +1,234 @@
+package rpc
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+	"time"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/ring"
+)
+
+// Guard decides whether local objects may leave this node. Package recovery implements it.
+type Guard interface {
+	// CheckStore returns an error if any part of the store is stale. It must not block.
+	CheckStore() error
+	// CheckPartition returns an error if the partition is stale. It must not block.
+	CheckPartition(partition uint16) error
+	// IfCurrent calls read, and fails if the store is stale before or after the call.
+	IfCurrent(read func() error) error
+}
+
+// ServerConfig holds the dependencies of a [Server]. All fields except Grace are required.
+type ServerConfig struct {
+	// View returns the current view of the cluster, or nil before the node has a ring.
+	View func() *cluster.View
+	// FetchRing fetches a newer ring from a peer, and returns once View has at least that version.
+	FetchRing func(from transport.Peer, version uint64) error
+	Guard     Guard
+	// Grace is held while a request waits for FetchRing, because the request may contain objects.
+	Grace *cluster.Grace
+}
+
+// Server checks incoming requests and passes them to the handlers of their endpoints.
+type Server struct {
+	cfg      ServerConfig
+	routes   [math.MaxUint8 + 1]*route // by kind; read-only once requests arrive
+	admitted cluster.UnderWay          // requests being dispatched, by the ring version that admitted them
+	handlers sync.WaitGroup            // goroutines that run handlers
+}
+
+// route is a registered endpoint without its type parameters. It has exactly one of the two handlers.
+type route struct {
+	kind         cluster.Kind
+	access       Access
+	data         DataUse
+	partition    func(transport.Request) (uint16, error)
+	maxServeTime time.Duration
+
+	blocking func(ctx context.Context, from string, payload []byte) ([]byte, error)
+	async    transport.Handler
+}
+
+// NewServer returns a server without endpoints.
+func NewServer(cfg ServerConfig) *Server { return &Server{cfg: cfg} }
+
+// addRoute registers an endpoint. An invalid declaration is a programming error, so it panics.
+func (s *Server) addRoute(r *route) {
+	switch {
+	case s.routes[r.kind] != nil:
+		panic(fmt.Sprintf("rpc: kind %d is registered twice", r.kind))
+	case r.data < NoObjects || r.data > ServesPartitions:
+		panic(fmt.Sprintf("rpc: the endpoint of kind %d must declare its Data", r.kind))
+	case r.data == ServesObjects && r.async != nil:
+		panic(fmt.Sprintf("rpc: the endpoint of kind %d serves objects, so it needs a blocking handler", r.kind))
+	}
+	s.routes[r.kind] = r
+}
+
+// Lookup returns what the endpoint of a kind has declared. ok is false if the kind is not registered.
+func (s *Server) Lookup(kind cluster.Kind) (access Access, data DataUse, ok bool) {
+	r := s.routes[kind]
+	if r == nil {
+		return Members, 0, false
+	}
+	return r.access, r.data, true
+}
+
+// IsOpen reports whether nodes without a common cluster may send each other requests of this kind.
+func (s *Server) IsOpen(kind transport.Kind) bool {
+	access, _, _ := s.Lookup(cluster.Kind(kind))
+	return access == Anyone || access == MembersOnceJoined
+}
+
+// CheckOutgoing returns an error if a request must not be sent, because it contains objects from a
+// stale store. The transport calls it just before it writes the request to a connection.
+func (s *Server) CheckOutgoing(req transport.Request) error {
+	r := s.routes[req.Kind]
+	if r == nil || r.data != SendsObjects {
+		return nil
+	}
+	// Check the whole store first, so that the usual case does not decode the request.
+	if err := s.cfg.Guard.CheckStore(); err == nil || r.partition == nil {
+		return err
+	}
+	partition, err := r.partition(req)
+	return cmp.Or(err, s.cfg.Guard.CheckPartition(partition))
+}
+
+// Serve is the node's [transport.Handler]. It enforces the endpoint's [Access] and dispatches the
+// request. It runs on the connection's reader and does not block. The transport's limit on inbound
+// requests bounds the number of goroutines that it starts.
+func (s *Server) Serve(from transport.Peer, req transport.Request, reply func(transport.Response)) {
+	access, _, _ := s.Lookup(cluster.Kind(req.Kind))
+	switch v := s.cfg.View(); {
+	case v == nil, access == Anyone, access == SameCluster:
+		s.Dispatch(from, req, reply)
+	case req.Ring > v.Ring.Version():
+		hold := s.cfg.Grace.Hold()
+		s.handlers.Go(func() {
+			defer hold.Release()
+			if err := s.cfg.FetchRing(from, req.Ring); err != nil {
+				Reply(reply, nil, err)
+				return
+			}
+			s.serveMember(from, req, reply)
+		})
+	default:
+		s.serveMember(from, req, reply)
+	}
+}
+
+// serveMember dispatches a request if its sender is a member of the current ring. A removed member
+// may still be running, and no membership change or reaping round waits for its requests.
+func (s *Server) serveMember(from transport.Peer, req transport.Request, reply func(transport.Response)) {
+	r := s.admitUnderCurrentRing()
+	defer s.admitted.End(r.Version())
+	if i, member := r.Index(from.Node); !member || r.Members()[i].Dead {
+		Reply(reply, nil, fmt.Errorf("node %s is not a member in ring version %d", from.Node, r.Version()))
+		return
+	}
+	if access, _, _ := s.Lookup(cluster.Kind(req.Kind)); access != MembersAnyRing && cluster.FromOldCopy(req.Ring, r.Version()) {
+		Reply(reply, nil, fmt.Errorf("the request was sent with ring version %d, and this node has version %d", req.Ring, r.Version()))
+		return
+	}
+	s.Dispatch(from, req, reply)
+}
+
+// admitUnderCurrentRing counts a request in s.admitted, and returns the ring that it is counted under.
+func (s *Server) admitUnderCurrentRing() *ring.Ring {
+	for {
+		r := s.cfg.View().Ring
+		if s.admitted.Begin(r.Version()); s.cfg.View().Ring == r { // see [cluster.UnderWay]
+			return r
+		}
+		s.admitted.End(r.Version())
+	}
+}
+
+// Drained reports whether all requests that were admitted under a ring older than version have been
+// dispatched. Asynchronous handlers have then put the objects of those requests into the store's
+// queue. version must be the current ring version.
+func (s *Server) Drained(version uint64) bool { return s.admitted.Drained(version) }
+
+// Dispatch passes a request to its handler without blocking.
+func (s *Server) Dispatch(from transport.Peer, req transport.Request, reply func(transport.Response)) {
+	switch r := s.routes[req.Kind]; {
+	case r == nil:
+		Reply(reply, nil, unknownKindError(cluster.Kind(req.Kind)))
+	case r.async != nil:
+		r.async(from, req, reply)
+	default:
+		s.handlers.Go(func() {
+			ctx := context.Background()
+			if r.maxServeTime > 0 {
+				var cancel context.CancelFunc
+				ctx, cancel = context.WithTimeout(ctx, min(req.Budget, r.maxServeTime))
+				defer cancel()
+			}
+			payload, err := s.runGuarded(ctx, r, from.Node, req.Payload)
+			Reply(reply, payload, err)
+		})
+	}
+}
+
+func unknownKindError(kind cluster.Kind) error {
+	return fmt.Errorf("%w %d: this node may be running an older version", cluster.ErrUnknownKind, kind)
+}
+
+// runGuarded runs a blocking handler, under the stale-store guard if its endpoint serves objects.
+func (s *Server) runGuarded(ctx context.Context, r *route, from string, request []byte) (response []byte, err error) {
+	if r.data != ServesObjects {
+		return r.blocking(ctx, from, request)
+	}
+	err = s.cfg.Guard.IfCurrent(func() (err error) {
+		response, err = r.blocking(ctx, from, request)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return response, nil
+}
+
+// CallLocal serves a request that this node, whose UUID is self, sends to itself. Like a remote
+// call, it returns when ctx is done even if the handler is stuck on the local disk.
+func (s *Server) CallLocal(ctx context.Context, self string, kind cluster.Kind, payload []byte) ([]byte, error) {
+	type result struct {
+		payload []byte
+		err     error
+	}
+	done := make(chan result, 1) // buffered, because the handler may finish after ctx is done
+	switch r := s.routes[kind]; {
+	case r == nil:
+		return nil, unknownKindError(kind)
+	case r.async != nil:
+		req := transport.Request{Kind: transport.Kind(kind), Payload: payload}
+		r.async(transport.Peer{Node: self, Member: true}, req, func(resp transport.Response) {
+			if resp.Status != transport.StatusOK {
+				done <- result{err: errors.New(string(resp.Payload))}
+				return
+			}
+			done <- result{payload: resp.Payload}
+		})
+	default:
+		s.handlers.Go(func() {
+			response, err := s.runGuarded(ctx, r, self, payload)
+			done <- result{response, err}
+		})
+	}
+	select {
+	case r := <-done:
+		return r.payload, r.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// Wait waits for the blocking handlers that are running. Call it after the transport is closed.
+func (s *Server) Wait() { s.handlers.Wait() }

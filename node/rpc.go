@@ -1,0 +1,42 @@
+package node
+
+import (
+	"fmt"
+
+	"cartwheel/internal/cluster/rpc"
+)
+
+// openRPC creates the server and the client for requests between nodes. openPorts gives the client
+// its transport.
+func (n *Node) openRPC() error {
+	n.endpoints = rpc.NewServer(rpc.ServerConfig{View: n.cluster, FetchRing: n.catchUp, Guard: &n.repair, Grace: &n.repair.grace})
+	n.peers = rpc.Client{Self: n.dir.Node(), Local: n.endpoints, Resolve: n.peerAddress, RingVersion: n.ringVersion}
+	return nil
+}
+
+// registerEndpoints lets each component register the handlers for its requests between nodes.
+func (n *Node) registerEndpoints() error {
+	return nil
+}
+
+// peerAddress returns the address at which gossip has last seen a member.
+func (n *Node) peerAddress(member string) (string, error) {
+	g := n.gossip.Load()
+	if g == nil {
+		return "", rpc.ErrNoRing
+	}
+	for _, p := range g.Peers() {
+		if p.UUID == member {
+			return p.Peer, nil
+		}
+	}
+	return "", fmt.Errorf("there is no member %s", member)
+}
+
+// ringVersion returns the version of this node's ring, or 0 if it has none yet.
+func (n *Node) ringVersion() uint64 {
+	if r := n.rings.Load(); r != nil {
+		return r.now.Version()
+	}
+	return 0
+}
