@@ -8,117 +8,118 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// delivery is a page of hints on its way.
+// delivery tracks one page of hints while the page is being sent.
 //
-// Example: n2 is back and gets hints 0 and 1. Hint 2 is for n5, which is no longer in the ring, so
-// it goes to the present owners n1 and n3:
+// For example, hints 0 and 1 go to n2. Hint 2 was stored for a node that no longer owns its key, so
+// it goes to the current owners n1 and n3:
 //
-//	needed    hint 0: 1, hint 1: 1, hint 2: 2
-//	to        n2: 0 and 1, n1: 2, n3: 2
+//	acksNeeded   hint 0: 1, hint 1: 1, hint 2: 2
+//	hintsFor     n2: 0 and 1, n1: 2, n3: 2
 //
-// Each acknowledgement takes 1 from needed. A hint with 0 may be deleted.
+// Each acknowledgement decrements acksNeeded. A hint may be deleted when its count reaches 0.
 type delivery struct {
-	hints   []Hint
-	items   []cluster.Item // the hints as they are sent
-	needed  []int          // per hint: how many members have not acknowledged it; -1 if it must stay
-	members []int          // the members that get something
-	to      map[int][]int  // the hints that each of them gets, as indices
+	hints      []Hint
+	items      []cluster.Item // the hints in the form in which they are sent
+	acksNeeded []int          // missing acknowledgements per hint, or -1 to keep the hint
+	members    []int          // the recipients, as ring indices
+	hintsFor   map[int][]int  // indices into hints, by recipient
 }
 
-// deliver sends a page to the members that it is for, and deletes the hints that all of them have
-// acknowledged.
-func (p *pass) deliver(ctx context.Context, view *cluster.View, page []Hint) {
-	c := p.address(view, page)
-	taken := 0
-	// One member after the other: most pages have only one, and several pages are on their way at
-	// once.
+// deliverPage sends a page of hints to their recipients, and deletes each hint that all of its
+// recipients have acknowledged.
+func (p *pass) deliverPage(ctx context.Context, view *cluster.View, page []Hint) {
+	c := p.planDelivery(view, page)
+	accepted := 0
+	// The recipients are served sequentially, because most pages have only one recipient and
+	// several pages are in flight at once.
 	for _, member := range c.members {
-		taken += p.sendTo(ctx, view, member, c)
+		accepted += p.sendTo(ctx, view, member, c)
 	}
 	p.mu.Lock()
 	switch {
-	case taken > 0:
-		p.untaken = 0
+	case accepted > 0:
+		p.rejectedPages = 0
 	case len(c.members) > 0:
-		// Some members were asked and none has taken anything. After a few such pages the pass
-		// gives up.
-		p.untaken++
+		// No recipient accepted any hint. The pass stops after maxRejectedPages such pages in a
+		// row.
+		p.rejectedPages++
 	}
 	p.mu.Unlock()
 	p.deleteAcknowledged(ctx, view, c)
 }
 
-// address decides which member gets which hints.
-func (p *pass) address(view *cluster.View, page []Hint) *delivery {
+// planDelivery decides which members receive each hint of a page, and which hints must be kept
+// regardless of the outcome.
+func (p *pass) planDelivery(view *cluster.View, page []Hint) *delivery {
 	c := &delivery{
 		hints: page, items: make([]cluster.Item, len(page)),
-		needed: make([]int, len(page)), to: map[int][]int{},
+		acksNeeded: make([]int, len(page)), hintsFor: map[int][]int{},
 	}
 	for i, hint := range page {
-		// The ring and the n_val are those of now, not those of the write: the hint may have other
-		// owners since.
+		// Use the current ring and n_val, because the key's owners may have changed since the
+		// write.
 		n := p.h.cfg.N(hint.Name)
-		targets := targets(view, p.o.uuid, hint.Partition, n)
+		targets := hintRecipients(view, p.o.uuid, hint.Partition, n)
 		if hint.Err != nil {
-			// There is nothing to send. needed stays 0 if the hint may go.
+			// An unreadable hint cannot be sent. Its count stays 0 if the hint may be deleted.
 			if !p.handleUnreadable(view, hint, targets) {
-				c.needed[i] = -1
+				c.acksNeeded[i] = -1
 			}
 			continue
 		}
 		c.items[i] = cluster.Item{Partition: hint.Partition, N: n, Name: hint.Name, Object: hint.Object}
-		c.needed[i] = len(targets)
-		if !safeWith(view, targets, p.o.uuid, hint.Partition, n) {
-			c.needed[i] = -1
+		c.acksNeeded[i] = len(targets)
+		if !mayDeleteAfterDelivery(view, targets, p.o.uuid, hint.Partition, n) {
+			c.acksNeeded[i] = -1
 		}
 		for _, member := range targets {
-			// The others get the hint all the same. It stays until this member has it, too.
+			// The other recipients still get the hint, but it is kept until this member has it too.
 			if !view.Usable(member) {
-				c.needed[i] = -1
-				p.noteWaiting(view.UUID(member))
+				c.acksNeeded[i] = -1
+				p.recordWaitingFor(view.UUID(member))
 				continue
 			}
-			// members keeps the order: maps have none.
-			if _, ok := c.to[member]; !ok {
+			// members gives the recipients a deterministic order.
+			if _, ok := c.hintsFor[member]; !ok {
 				c.members = append(c.members, member)
 			}
-			c.to[member] = append(c.to[member], i)
+			c.hintsFor[member] = append(c.hintsFor[member], i)
 		}
-		if c.needed[i] < 0 {
-			p.countLeft()
+		if c.acksNeeded[i] < 0 {
+			p.countUndeliverable()
 		}
 	}
 	return c
 }
 
-// noteWaiting notes a member without which some hints cannot go. When it is back, the next pass is
-// due.
-func (p *pass) noteWaiting(uuid string) {
+// recordWaitingFor records that some hints cannot be deleted until the given member is up. The
+// member's return triggers the next pass.
+func (p *pass) recordWaitingFor(uuid string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.waiting[uuid] = true
 }
 
-// countLeft counts a hint that this pass cannot deliver. With more hints than these, a pass is
-// worth while.
-func (p *pass) countLeft() {
+// countUndeliverable counts a hint that this pass cannot deliver. needsPass compares the total with
+// the number of stored hints to detect new hints.
+func (p *pass) countUndeliverable() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.left++
+	p.undeliverable++
 }
 
-// handleUnreadable tells Config.Missed which members lack the write of a hint that cannot be read.
-// An exchange has to bring it to them, and needs no hint for that. The hint stays until all of
-// these members are alive: after a restart of this node it is the only sign that they lack
-// something. handleUnreadable reports whether the hint may be deleted now.
+// handleUnreadable reports the recipients of an unreadable hint to Config.Missed, so that
+// anti-entropy delivers the write instead. It returns true if the hint may be deleted. The hint
+// must stay until all recipients are up, because after a restart of this node it is the only
+// evidence that they are missing a write.
 func (p *pass) handleUnreadable(view *cluster.View, hint Hint, targets []int) (expendable bool) {
 	expendable = len(targets) > 0
 	for _, member := range targets {
 		if !view.Usable(member) {
 			expendable = false
-			p.noteWaiting(view.UUID(member))
+			p.recordWaitingFor(view.UUID(member))
 		}
-		// If this node is the owner, its own store has reported the damage.
+		// If this node is the recipient, its own store has already reported the corruption.
 		if member != view.Self {
 			p.h.cfg.Missed(view.UUID(member), hint.Partition)
 		}
@@ -126,7 +127,7 @@ func (p *pass) handleUnreadable(view *cluster.View, hint Hint, targets []int) (e
 	p.h.cfg.Logger.Error("a hint is unreadable; anti-entropy will deliver its write instead", "owner", p.o.uuid,
 		"partition", hint.Partition, "key", hint.Name, "err", hint.Err, "dropped", expendable)
 	if !expendable {
-		p.countLeft()
+		p.countUndeliverable()
 		p.mu.Lock()
 		p.corrupt++
 		p.mu.Unlock()
@@ -134,57 +135,60 @@ func (p *pass) handleUnreadable(view *cluster.View, hint Hint, targets []int) (e
 	return expendable
 }
 
-// sendTo sends a member its hints and returns how many of them it has acknowledged.
-func (p *pass) sendTo(ctx context.Context, view *cluster.View, member int, c *delivery) (taken int) {
+// sendTo sends a member its share of the page, and returns the number of hints that the member
+// acknowledged.
+func (p *pass) sendTo(ctx context.Context, view *cluster.View, member int, c *delivery) (accepted int) {
 	uuid := view.UUID(member)
 	p.mu.Lock()
-	broken := p.silent[uuid]
+	unresponsive := p.unresponsive[uuid]
 	p.mu.Unlock()
-	if broken || ctx.Err() != nil {
-		// An earlier page of this pass got no answer from this member. Each further one would wait
-		// as long.
+	if unresponsive || ctx.Err() != nil {
+		// This member did not respond to an earlier page of this pass, so every further page would
+		// wait for the same timeout.
 		return 0
 	}
-	items := make([]cluster.Item, 0, len(c.to[member]))
-	for _, i := range c.to[member] {
+	items := make([]cluster.Item, 0, len(c.hintsFor[member]))
+	for _, i := range c.hintsFor[member] {
 		items = append(items, c.items[i])
 	}
 	var acked []bool
 	var err error
 	if member == view.Self {
-		acked, err = p.mergeHere(ctx, items)
+		acked, err = p.mergeLocally(ctx, items)
 	} else {
 		acked, err = p.h.cfg.Sender.Send(ctx, uuid, items)
 	}
 	if err != nil {
-		p.fail(err)
-		// A member that refused a hint did answer: it may take the hints of the next page.
+		p.recordError(err)
+		// A member that refused a hint has responded, and may still accept the next page.
 		if _, refused := errors.AsType[*cluster.RefusedError](err); !refused {
 			p.mu.Lock()
-			p.silent[uuid] = true
+			p.unresponsive[uuid] = true
 			p.mu.Unlock()
 		}
 	}
-	// Also after an error: some of the hints may have been acknowledged before it.
+	// Count the acknowledgements even after an error, because some hints may have arrived before
+	// it.
 	for k, ok := range acked[:min(len(acked), len(items))] {
 		if ok {
-			taken++
-			c.needed[c.to[member][k]]--
+			accepted++
+			c.acksNeeded[c.hintsFor[member][k]]--
 		}
 	}
-	if err == nil && taken < len(items) {
-		p.fail(fmt.Errorf("member %s acknowledged only %d of %d hints without reporting an error", uuid, taken, len(items)))
+	if err == nil && accepted < len(items) {
+		p.recordError(fmt.Errorf("member %s acknowledged only %d of %d hints without reporting an error", uuid, accepted, len(items)))
 	}
-	return taken
+	return accepted
 }
 
-// mergeHere merges the items into this node's own copies, when the node itself is an owner now.
-func (p *pass) mergeHere(ctx context.Context, items []cluster.Item) ([]bool, error) {
+// mergeLocally merges hints into the local replica, for keys that this node now owns. It reports
+// which hints are durable, and the first error.
+func (p *pass) mergeLocally(ctx context.Context, items []cluster.Item) ([]bool, error) {
 	type result struct {
 		item int
 		err  error
 	}
-	results := make(chan result, len(items)) // room for all: the callbacks never wait
+	results := make(chan result, len(items)) // buffered, so that the callbacks never block
 	for i, it := range items {
 		p.h.cfg.Merge(it.Partition, it.Name, it.Object, func(err error) { results <- result{i, err} })
 	}
@@ -198,18 +202,18 @@ func (p *pass) mergeHere(ctx context.Context, items []cluster.Item) ([]bool, err
 				first = r.err
 			}
 		case <-ctx.Done():
-			// The callbacks that are still to come find room in results.
+			// The remaining callbacks do not block, because results is buffered.
 			return acked, ctx.Err()
 		}
 	}
 	return acked, first
 }
 
-// deleteAcknowledged deletes the hints that need no more acknowledgements, and waits for the store.
-// A hint that has changed since it was read stays: the store compares its digest.
+// deleteAcknowledged deletes the hints that all recipients have acknowledged, and waits for the
+// store. The store compares digests, so it keeps a hint that has changed since it was read.
 func (p *pass) deleteAcknowledged(ctx context.Context, view *cluster.View, c *delivery) {
-	// If the ring has changed since the hints were addressed, all of them stay: their new owners
-	// may need them, as a member that was removed takes its copies with it.
+	// Keep all hints if the ring has changed since planDelivery. A recipient may have been removed
+	// together with its data, and the new owners may need the hints.
 	if now := p.h.cfg.View(); now == nil || now.Ring.Version() != view.Ring.Version() {
 		return
 	}
@@ -219,14 +223,14 @@ func (p *pass) deleteAcknowledged(ctx context.Context, view *cluster.View, c *de
 		err     error
 	}
 	results := make(chan result, len(c.hints))
-	begun := 0
+	started := 0
 	for i, hint := range c.hints {
-		if c.needed[i] != 0 {
-			// Somebody still needs the hint, or it must stay (-1).
+		if c.acksNeeded[i] != 0 {
+			// A recipient still needs the hint, or the hint must be kept (-1).
 			continue
 		}
-		begun++
-		// 0 is how Drop names a hint that cannot be read.
+		started++
+		// Drop identifies an unreadable hint by the digest 0.
 		var digest uint64
 		if hint.Err == nil {
 			digest = hint.Object.Digest()
@@ -234,7 +238,7 @@ func (p *pass) deleteAcknowledged(ctx context.Context, view *cluster.View, c *de
 		p.h.cfg.Store.Drop(p.o.uuid, hint.Partition, hint.Name, digest,
 			func(dropped bool, err error) { results <- result{i, dropped, err} })
 	}
-	for range begun {
+	for range started {
 		select {
 		case r := <-results:
 			p.countDeleted(view, c.hints[r.hint], r.dropped, r.err)
@@ -244,21 +248,21 @@ func (p *pass) deleteAcknowledged(ctx context.Context, view *cluster.View, c *de
 	}
 }
 
-// countDeleted counts the outcome of one deletion.
+// countDeleted updates the statistics with the outcome of deleting one hint.
 func (p *pass) countDeleted(view *cluster.View, hint Hint, dropped bool, err error) {
 	switch {
 	case err != nil:
-		p.fail(err)
+		p.recordError(err)
 	case !dropped:
-		// Example: the hint was v1 when it was sent. Meanwhile the owner was away again and v2
-		// came. The store has kept the hint, and the next pass sends v2.
+		// A newer write was merged into the hint while it was in flight. The store has kept the
+		// hint, and the next pass sends it again.
 		p.h.stats.changed.Add(1)
 	case hint.Err != nil:
 		p.h.stats.unreadable.Add(1)
 	default:
 		p.h.stats.delivered.Add(1)
 		if i, ok := view.Ring.Index(p.o.uuid); !ok || !view.Ring.Owns(i, hint.Partition, p.h.cfg.N(hint.Name)) {
-			// The hint went to other members than the one that it was stored for.
+			// The hint went to the key's current owners instead of its original owner.
 			p.h.stats.retargeted.Add(1)
 		}
 		p.mu.Lock()

@@ -1,38 +1,39 @@
-// Package hintedhandoff delivers hints: objects that this node stored for an owner that could not
-// be reached (DeCandia et al., "Dynamo", SOSP 2007, §4.6).
+// Package hintedhandoff delivers hints. A hint is an object that this node stored as a fallback for
+// an owner that was unreachable (DeCandia et al., "Dynamo", SOSP 2007, §4.6).
 //
-// A [Handoff] looks every few seconds, and whenever it is woken, which owners have hints here and
-// are alive. For each it makes a pass: it reads the owner's hints page by page, sends each page, and
-// deletes each hint that was acknowledged.
+// Every few seconds, and whenever it is woken, a [Handoff] checks which owners have hints on this
+// node. For each owner it runs a pass, which reads the owner's hints page by page, sends each page,
+// and deletes the hints that were acknowledged.
 //
-// A hint goes to its owner as long as that is a member and owns the key. If it no longer does (the
-// owner left or was given up, or its partition moved), the hint goes to all owners of the key: while
-// these change, to the present and the next ones. A member that has left still delivers what it keeps.
+// A hint goes to its original owner if that node still owns the key. If the owner has left or was
+// force-removed, or the partition has moved, the hint goes to all owners of the key. During a
+// membership change, those are both the current and the next owners. A node that has left the ring
+// still delivers the hints that it stores.
 //
-// The life of a hint, for key k with the owners n1, n2 and n3:
+// This is the lifecycle of a hint for key k, whose owners are n1, n2 and n3:
 //
-//	n2 is away while k is written      n4 stores k under the name of n2: the hint
-//	k is written again                 the hint takes in that write, too
-//	n2 is back                         n4 is woken and makes a pass for n2
-//	the hint is sent                   n2 merges it into its own copy, and syncs
-//	n2 acknowledges                    n4 deletes the hint, if no write has changed it meanwhile
+//	k is written while n2 is down   n4 stores k as a hint for n2
+//	k is written again              n4 merges the new write into the hint
+//	n2 comes back                   n4 starts a pass for n2
+//	n4 sends the hint               n2 merges the hint into its replica and syncs it
+//	n2 acknowledges the hint        n4 deletes the hint, unless a write has changed it
 //
-// # Promises
+// # Guarantees
 //
-//   - A hint is deleted only after every member that it went to has acknowledged it as durable, and
-//     only if neither the hint nor the ring has changed since it was sent. It has no other way out:
-//     no age, no bound on space, no number of failures.
-//   - Hints that the store has after a restart are delivered like any other.
-//   - Failures of one owner delay only that owner.
-//   - A hint that cannot be read is deleted when the members that it was for are alive, so that an
-//     exchange can bring them what it held: see [Config.Missed].
+//   - A hint is deleted only after every recipient has acknowledged it as durable, and only if
+//     neither the hint nor the ring has changed since it was sent. Hints never expire, and neither
+//     lack of space nor repeated failures cause their deletion.
+//   - Hints that are in the store after a restart are delivered like any others.
+//   - Failures of one owner do not delay the hints of other owners.
+//   - An unreadable hint is deleted once its recipients are up, because anti-entropy can then
+//     deliver the write instead. See [Config.Missed].
 //
-// Hints may arrive twice and in any order, since a delivery is a merge.
+// A delivery is a merge, so hints may arrive twice and in any order.
 //
-// New starts nothing. Run owns all goroutines and waits for them. Wake, Status and Stats may be
-// called at any time, from any goroutine.
+// New starts no goroutines. Run owns all goroutines and waits for them. Wake, Status and Stats are
+// safe for concurrent use at any time.
 //
-//	h := hintedhandoff.New(hintedhandoff.Config{Store: hints, Sender: sender, View: view, N: nval, Missed: dirty})
-//	go func() { ended <- h.Run(ctx) }()
-//	h.Wake() // whenever membership or the ring has changed
+//	h := hintedhandoff.New(hintedhandoff.Config{Store: hints, Sender: sender, View: view, Merge: merge})
+//	go func() { done <- h.Run(ctx) }()
+//	h.Wake() // after each change of the members or the ring
 package hintedhandoff

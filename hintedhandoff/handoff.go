@@ -16,72 +16,72 @@ import (
 )
 
 const (
-	// The pause after a failed pass grows from backoffMin to backoffMax. It is doubled after each
-	// failure and varies by half, so that nodes do not try at the same moments.
+	// The delay after a failed pass doubles from backoffMin up to backoffMax. It has 50% jitter, so
+	// that nodes do not retry in step.
 	backoffMin = 500 * time.Millisecond
 	backoffMax = time.Minute
 )
 
-// Handoff delivers the hints of one node. Make it with New and Run it once.
+// Handoff delivers the hints that one node stores. Create it with [New], and call Run once.
 type Handoff struct {
 	cfg     Config
-	wake    chan struct{} // has a token when Run is to look at once
+	wake    chan struct{} // makes Run check for work immediately
 	started atomic.Bool
 	stats   struct{ delivered, retargeted, changed, failures, unreadable atomic.Uint64 }
 
 	mu     sync.Mutex
-	owners map[string]*owner // owners that had hints at the latest look
-	passes int               // passes under way
+	owners map[string]*ownerState // the owners that had hints at the last check, by UUID
+	passes int                    // number of running passes
 }
 
-// owner is what is known of one owner's hints. Handoff.mu guards it. While running is set, cursor
-// and backoff belong to the pass.
+// ownerState is the delivery state of the hints for one owner. Handoff.mu guards it, except that
+// the running pass owns cursor and backoff.
 //
-// Example, for hints that are stored while n2 is away:
+// For example, with hints that are stored while n2 is down:
 //
-//	the first pass        finds 120 hints and nobody to send them to: left is 120, waiting is n2
-//	n2 misses more        no pass, as it would find the same
-//	n2 is back            a pass is due at once
-//	n2 does not answer    the pass fails; the next ones follow after 0.5 s, 1 s, 2 s, up to a minute
-//	all are delivered     the store has no hints for n2, and the owner is forgotten
-type owner struct {
-	uuid    string
-	running bool
-	served  time.Time // when the latest pass ended
-	alive   bool      // in the view of the latest look
-	ring    uint64    // version of the ring in that view
+//	the first pass finds 120 hints   undeliverable is 120, and waiting is n2
+//	n2 misses more writes            no pass runs, because it could deliver nothing
+//	n2 comes back                    a pass starts immediately
+//	n2 does not respond              passes are retried after 0.5 s, 1 s, 2 s, up to a minute
+//	all hints are delivered          the state is discarded
+type ownerState struct {
+	uuid        string
+	running     bool
+	lastPassEnd time.Time
+	alive       bool   // whether the owner was up at the last check
+	ring        uint64 // the ring version at the last check
 
-	// What the latest pass over all hints has found. seen is the version of its ring, 0 if there was
-	// no such pass yet.
-	seen    uint64
-	waiting []string // uuids of the dead members that some hints are for, sorted
-	left    int64    // hints that were left for those members
-	corrupt int      // how many of them cannot be read
+	// The following fields are the result of the last complete pass. scannedRing is the ring
+	// version during that pass, or 0 if there has been no complete pass.
+	scannedRing   uint64
+	waiting       []string // sorted UUIDs of the recipients that were down
+	undeliverable int64    // number of hints that had to be kept
+	corrupt       int      // number of those hints that are unreadable
 
-	cursor    position // where the next pass begins
+	cursor    position // where the next pass starts
 	backoff   *backoff.ExponentialBackOff
-	retry     time.Time // no pass before this time
-	failures  int       // in a row
+	retry     time.Time // the earliest time for the next pass
+	failures  int       // consecutive failed passes
 	lastErr   error
 	lastErrAt time.Time
 }
 
-// New returns a Handoff that does nothing before Run.
+// New returns a Handoff, which delivers no hints until Run is called.
 func New(cfg Config) *Handoff {
-	return &Handoff{cfg: cfg.WithDefaults(), wake: make(chan struct{}, 1), owners: make(map[string]*owner)}
+	return &Handoff{cfg: cfg.WithDefaults(), wake: make(chan struct{}, 1), owners: make(map[string]*ownerState)}
 }
 
-// Wake makes Run look at once. It is called when members came or went, or the ring changed. It
-// never blocks.
+// Wake makes Run check for deliverable hints immediately. Call it when a member goes down or comes
+// up, or when the ring changes. It never blocks.
 func (h *Handoff) Wake() {
 	select {
 	case h.wake <- struct{}{}:
-	default: // Run will look anyway
+	default: // a check is already pending
 	}
 }
 
-// Run delivers hints until ctx ends, then waits for its goroutines and returns nil. It is called
-// once.
+// Run delivers hints until ctx is done, and then waits for its goroutines and returns nil. It must
+// be called only once.
 func (h *Handoff) Run(ctx context.Context) error {
 	if h.started.Swap(true) {
 		return errors.New("hintedhandoff: Run was already called")
@@ -99,7 +99,7 @@ func (h *Handoff) Run(ctx context.Context) error {
 		}
 		view := h.cfg.View()
 		if view == nil {
-			// No ring, so nobody knows yet who the owners are.
+			// The owners are unknown until the node has a ring.
 			timer.Reset(h.cfg.Every)
 			continue
 		}
@@ -107,23 +107,22 @@ func (h *Handoff) Run(ctx context.Context) error {
 		for _, o := range due {
 			passes.Go(func() {
 				h.runPass(ctx, o)
-				h.Wake() // another owner may have this pass's place
+				h.Wake() // another owner may be waiting for a free slot
 			})
 		}
 		timer.Reset(next)
 	}
 }
 
-// choosePasses returns the owners to serve now, marked as running, and when to look again. The
-// owners that waited longest come first.
-func (h *Handoff) choosePasses(view *cluster.View, now time.Time) (due []*owner, next time.Duration) {
-	// The store is asked before the lock is taken: it has a lock of its own.
+// choosePasses returns the owners for which a pass should start now, and marks them as running. The
+// owners that have waited longest come first. It also returns the delay until the next check.
+func (h *Handoff) choosePasses(view *cluster.View, now time.Time) (due []*ownerState, next time.Duration) {
+	// Query the store before taking the lock, because the store has its own lock.
 	counts := h.cfg.Store.Hints()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.forgetOwners(counts)
-	// Between 2 and 4 s with the default, so that the nodes of a cluster do not look at the same
-	// moments.
+	// The jitter (2 to 4 s by default) keeps the nodes of a cluster from checking in step.
 	next = h.cfg.Every*2/3 + rand.N(h.cfg.Every*2/3)
 	for _, c := range counts {
 		if c.Hints == 0 {
@@ -131,28 +130,28 @@ func (h *Handoff) choosePasses(view *cluster.View, now time.Time) (due []*owner,
 		}
 		o := h.owners[c.Owner]
 		if o == nil {
-			o = &owner{
-				uuid: c.Owner, ring: view.Ring.Version(), alive: usable(view, c.Owner), backoff: newBackoff(),
+			o = &ownerState{
+				uuid: c.Owner, ring: view.Ring.Version(), alive: isReachable(view, c.Owner), backoff: newBackoff(),
 			}
 			h.owners[c.Owner] = o
 		}
-		// Before the pause is looked at: a member that is back does not wait for its end.
+		// Do this before checking the backoff, so that an owner that has come back is served at
+		// once.
 		o.resetOnChange(view)
 		switch wait := o.retry.Sub(now); {
-		case o.running || !worthwhile(o, c.Hints, view):
-			// Nothing to do for this owner. It has no say in when to look again.
+		case o.running || !needsPass(o, c.Hints, view):
+			// This owner needs no pass, and does not affect the time of the next check.
 		case wait > 0:
-			// The owner is in its backoff. Look again when that ends, if it is sooner than the
-			// regular look.
+			// Check again when the owner's backoff expires, if that is before the regular check.
 			next = min(next, wait)
 		default:
 			due = append(due, o)
 		}
 	}
-	// There may be more owners than places for passes.
-	// Otherwise owners whose passes always fail could keep the others waiting.
-	slices.SortStableFunc(due, func(a, b *owner) int { return cmp.Compare(a.served.UnixNano(), b.served.UnixNano()) })
-	// Whoever finds no place now is first in line at the next look, which comes when a pass ends.
+	// There may be more owners than slots for passes. Serve the longest-waiting owners first, or
+	// owners whose passes always fail could starve the others.
+	slices.SortStableFunc(due, func(a, b *ownerState) int { return cmp.Compare(a.lastPassEnd.UnixNano(), b.lastPassEnd.UnixNano()) })
+	// An owner that gets no slot is first in line at the next check, which runs when a pass ends.
 	due = due[:min(len(due), max(0, h.cfg.Owners-h.passes))]
 	for _, o := range due {
 		o.running = true
@@ -161,21 +160,21 @@ func (h *Handoff) choosePasses(view *cluster.View, now time.Time) (due []*owner,
 	return due, next
 }
 
-// resetOnChange ends the backoff of an owner that came back to life, or whose ring changed. Former
-// failures, and hints that could not be sent, say nothing about the new situation.
-func (o *owner) resetOnChange(view *cluster.View) {
-	alive, version := usable(view, o.uuid), view.Ring.Version()
-	// Example: passes for n2 failed until gossip took n2 for dead, and the pause grew to a minute.
-	// Now n2 is back, and gets its hints at once.
+// resetOnChange clears the backoff and the result of the last pass if the owner has come back or
+// the ring has changed, because earlier failures no longer predict the outcome.
+func (o *ownerState) resetOnChange(view *cluster.View) {
+	alive, version := isReachable(view, o.uuid), view.Ring.Version()
+	// Without the reset, an owner whose passes failed before gossip declared it down would wait for
+	// up to a minute after its return.
 	if alive && !o.alive || version != o.ring {
 		o.retry = time.Time{}
 		o.backoff.Reset()
-		o.seen = 0
+		o.scannedRing = 0
 	}
 	o.alive, o.ring = alive, version
 }
 
-// forgetOwners drops the owners without hints, unless a pass is under way.
+// forgetOwners discards the state of the owners that have neither hints nor a running pass.
 func (h *Handoff) forgetOwners(counts []Count) {
 	for uuid, o := range h.owners {
 		hasHints := func(c Count) bool { return c.Owner == uuid && c.Hints > 0 }
@@ -191,7 +190,7 @@ func newBackoff() *backoff.ExponentialBackOff {
 	}
 }
 
-// Status returns the state of each owner that has hints here, sorted by uuid.
+// Status returns the state of each owner that has hints on this node, sorted by UUID.
 func (h *Handoff) Status() []OwnerStatus {
 	counts := h.cfg.Store.Hints()
 	h.mu.Lock()
@@ -202,7 +201,7 @@ func (h *Handoff) Status() []OwnerStatus {
 			continue
 		}
 		s := OwnerStatus{Owner: c.Owner, Hints: c.Hints, Bytes: c.Bytes}
-		// Nothing is known yet of an owner whose first hint is younger than the latest look.
+		// An owner has no state yet if its first hint was stored after the last check.
 		if o := h.owners[c.Owner]; o != nil {
 			s.Delivering, s.Waiting, s.Unreadable = o.running, slices.Clone(o.waiting), o.corrupt
 			s.Failures, s.LastFailed = o.failures, o.lastErrAt
@@ -219,7 +218,7 @@ func (h *Handoff) Status() []OwnerStatus {
 	return all
 }
 
-// Stats returns the counters.
+// Stats returns the current values of the counters.
 func (h *Handoff) Stats() Stats {
 	return Stats{
 		Delivered: h.stats.delivered.Load(), Retargeted: h.stats.retargeted.Load(),

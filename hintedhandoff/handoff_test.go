@@ -1,6 +1,6 @@
 package hintedhandoff
 
-// sleep-ok: every test here runs in a bubble, through inWorld.
+// sleep-ok: every test here runs under synctest, through withFakeCluster.
 
 import (
 	"context"
@@ -15,17 +15,17 @@ import (
 	"cartwheel/ring"
 )
 
-// TestOwnerReturns is Dynamo §4.6: hints wait for their owner and go home when it is back.
-func TestOwnerReturns(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+// Hints wait for their owner, and are delivered when the owner comes back (Dynamo §4.6).
+func TestHintsAreDeliveredWhenOwnerReturns(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
 		w.dead["a"] = true
 		names := w.hintsFor("a", 700, 10)
-		h, stop := run(t, w.config())
+		h, stop := startHandoff(t, w.config())
 		defer stop()
-		settle(time.Second)
-		for i := range 60 { // they grow with every write
+		advanceTime(time.Second)
+		for i := range 60 { // every write adds hints
 			names = w.hintsFor("a", 700+10*(i+1), 10)
-			settle(time.Minute)
+			advanceTime(time.Minute)
 		}
 		if w.calls != 0 || w.pending() != 1300 {
 			t.Fatalf("%d calls while the owner was away, %d hints left", w.calls, w.pending())
@@ -34,14 +34,14 @@ func TestOwnerReturns(t *testing.T) {
 			!reflect.DeepEqual(st[0].Waiting, []string{"a"}) {
 			t.Errorf("%+v", st)
 		}
-		if w.shown > 700+256 {
-			t.Errorf("the hints of an absent owner were read again and again: %d of them", w.shown)
+		if w.scannedHints > 700+256 {
+			t.Errorf("the hints of an absent owner were read again and again: %d of them", w.scannedHints)
 		}
 		w.locked(func() { delete(w.dead, "a") })
 		h.Wake()
-		w.drained(time.Second)
+		w.awaitDelivery(time.Second)
 		for _, name := range names {
-			if w.copies["a"][name].Missing() {
+			if w.replicas["a"][name].Missing() {
 				t.Fatalf("%q is not at its owner", name)
 			}
 		}
@@ -54,26 +54,24 @@ func TestOwnerReturns(t *testing.T) {
 	})
 }
 
-// TestHolderRestarts: hints that are in the store after a restart are delivered without being asked
-// for.
-func TestHolderRestarts(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+func TestHintsAreDeliveredAfterRestart(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
 		w.hintsFor("a", 300, 10)
 		w.hintsFor("b", 300, 10)
-		_, stop := run(t, w.config())
-		w.drained(time.Second)
+		_, stop := startHandoff(t, w.config())
+		w.awaitDelivery(time.Second)
 		stop()
 	})
 }
 
 func TestLateHintsAreNoticed(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		_, stop := run(t, w.config())
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
+		_, stop := startHandoff(t, w.config())
 		defer stop()
 		for range 20 {
-			settle(2 * time.Second)
+			advanceTime(2 * time.Second)
 			w.hintsFor("a", 3, 10)
-			w.drained(8 * time.Second)
+			w.awaitDelivery(8 * time.Second)
 		}
 		if w.scans > 20*5 {
 			t.Errorf("%d scans for 20 hints", w.scans)
@@ -81,22 +79,21 @@ func TestLateHintsAreNoticed(t *testing.T) {
 	})
 }
 
-// TestChangedWhileSent: the hint that is stored is not the one that arrived, so it stays.
-func TestChangedWhileSent(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+func TestHintThatChangesInFlightIsKept(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
 		name := w.hintsFor("a", 1, 10)[0]
-		newer := written(99, 20)
+		newer := blindWrite(99, 20)
 		first := true
 		w.network = func(context.Context, string, []cluster.Item) (int, error) {
 			if first {
 				first = false
-				w.hint("a", name, newer)
+				w.storeHint("a", name, newer)
 			}
 			return -1, nil
 		}
-		h, stop := run(t, w.config())
+		h, stop := startHandoff(t, w.config())
 		defer stop()
-		w.drained(10 * time.Second)
+		w.awaitDelivery(10 * time.Second)
 		if !w.has("a", name, newer) {
 			t.Error("the value that came during the delivery is lost")
 		}
@@ -106,7 +103,6 @@ func TestChangedWhileSent(t *testing.T) {
 	})
 }
 
-// TestNothingIsDroppedUnacknowledged: whatever the answer, what did not arrive stays.
 func TestNothingIsDroppedUnacknowledged(t *testing.T) {
 	for name, network := range map[string]func(context.Context, string, []cluster.Item) (int, error){
 		"refused":    func(context.Context, string, []cluster.Item) (int, error) { return 0, errGone },
@@ -119,11 +115,11 @@ func TestNothingIsDroppedUnacknowledged(t *testing.T) {
 				ctx.Err()
 		},
 	} {
-		inWorld(t, func(t *testing.T, w *world) {
+		withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
 			w.hintsFor("a", 300, 10)
 			w.network = network
-			h, stop := run(t, w.config())
-			settle(time.Hour)
+			h, stop := startHandoff(t, w.config())
+			advanceTime(time.Hour)
 			st := h.Status()
 			if w.pending() != 300 || len(st) != 1 {
 				t.Fatalf("%s: %d of 300 hints are left", name, w.pending())
@@ -140,9 +136,8 @@ func TestNothingIsDroppedUnacknowledged(t *testing.T) {
 	}
 }
 
-// TestPartialAnswers: what was taken goes, the rest is sent again until it is taken too.
-func TestPartialAnswers(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+func TestRejectedPartOfPageIsRetried(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
 		w.hintsFor("a", 600, 10)
 		w.network = func(_ context.Context, _ string, items []cluster.Item) (int, error) {
 			time.Sleep(time.Millisecond)
@@ -151,24 +146,24 @@ func TestPartialAnswers(t *testing.T) {
 			}
 			return -1, nil
 		}
-		_, stop := run(t, w.config())
+		_, stop := startHandoff(t, w.config())
 		defer stop()
-		w.drained(2 * time.Minute)
+		w.awaitDelivery(2 * time.Minute)
 	})
 }
 
-// TestPoisonDoesNotBlock: so many hints are refused for ever that a pass gives up among them. The
-// hints after them still get through.
-func TestPoisonDoesNotBlock(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+// So many hints are always refused that a pass stops among them. The hints after them must still be
+// delivered.
+func TestRefusedHintsDoNotBlockOthers(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
 		names := w.hintsFor("a", 3000, 10)
 		w.refuse = map[string]bool{}
 		for _, name := range names {
 			w.refuse[name] = w.ring.Partition(name) < 10
 		}
-		_, stop := run(t, w.config())
+		_, stop := startHandoff(t, w.config())
 		defer stop()
-		settle(10 * time.Minute)
+		advanceTime(10 * time.Minute)
 		for _, name := range names {
 			if _, left := w.hints["a"][name]; left != w.refuse[name] {
 				t.Fatalf("partition %d: left is %v", w.ring.Partition(name), left)
@@ -177,21 +172,21 @@ func TestPoisonDoesNotBlock(t *testing.T) {
 	})
 }
 
-// TestRemovedOwner: hints for a member that left the ring go to all owners of their keys; the one
-// that is away keeps them here, but not from the others.
+// The hints for a removed member go to all owners of their keys. If one owner is down, the hints
+// are kept for it, but the other owners receive them at once.
 func TestRemovedOwner(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
 		names := w.hintsFor("a", 400, 10)
 		w.dead["a"] = true
-		h, stop := run(t, w.config())
+		h, stop := startHandoff(t, w.config())
 		defer stop()
-		settle(10 * time.Second)
+		advanceTime(10 * time.Second)
 		w.locked(func() {
 			w.dead["c"] = true
 			w.ring = ringOf(t, 2, 3, "self", "b", "c", "d")
 		})
 		h.Wake()
-		settle(5 * time.Minute)
+		advanceTime(5 * time.Minute)
 		waiting := 0
 		for _, name := range names {
 			p := w.ring.Partition(name)
@@ -201,7 +196,7 @@ func TestRemovedOwner(t *testing.T) {
 				t.Fatalf("partition %d: left is %v", p, here)
 			}
 			for _, m := range w.ring.Preference(p)[:3] {
-				if member := w.ring.Members()[m].UUID; member != "c" && w.copies[member][name].Missing() {
+				if member := w.ring.Members()[m].UUID; member != "c" && w.replicas[member][name].Missing() {
 					t.Fatalf("%s lacks a hint of partition %d", member, p)
 				}
 			}
@@ -213,22 +208,22 @@ func TestRemovedOwner(t *testing.T) {
 			t.Fatalf("%d of 400 wait, %+v", waiting, st)
 		}
 		calls := w.calls
-		settle(time.Hour)
+		advanceTime(time.Hour)
 		if w.calls != calls {
 			t.Errorf("%d calls while everything waited for a member that is away", w.calls-calls)
 		}
 		w.locked(func() { delete(w.dead, "c") })
-		w.drained(10 * time.Second)
+		w.awaitDelivery(10 * time.Second)
 		if s := h.Stats(); s.Retargeted != 400 {
 			t.Errorf("%+v", s)
 		}
 	})
 }
 
-// TestUnreadableHint: a hint that cannot be read is reported. It blocks no other hint, and goes
-// once an exchange can bring its object from elsewhere.
+// An unreadable hint is reported and blocks no other hint. It is deleted once anti-entropy can
+// deliver its write.
 func TestUnreadableHint(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
 		names := w.hintsFor("a", 600, 10)
 		want := map[string]bool{}
 		for _, i := range []int{0, 300, 301} {
@@ -236,9 +231,9 @@ func TestUnreadableHint(t *testing.T) {
 			want[fmt.Sprint("a/", w.ring.Partition(names[i]))] = true
 		}
 		w.dead["a"] = true
-		h, stop := run(t, w.config())
+		h, stop := startHandoff(t, w.config())
 		defer stop()
-		settle(time.Hour)
+		advanceTime(time.Hour)
 		for at := range want {
 			if w.missed[at] == 0 {
 				t.Errorf("missed %v, want %v", w.missed, want)
@@ -248,35 +243,35 @@ func TestUnreadableHint(t *testing.T) {
 			h.Stats().Unreadable != 0 {
 			t.Errorf("%d hints left, missed %v: %+v %+v", w.pending(), w.missed, st, h.Stats())
 		}
-		// A later write replaces one: it goes home.
+		// A later write replaces one unreadable hint, which is then delivered.
 		w.locked(func() { delete(w.corrupt, names[300]); delete(w.dead, "a") })
 		h.Wake()
-		w.drained(time.Minute)
-		if w.copies["a"][names[300]].Missing() {
+		w.awaitDelivery(time.Minute)
+		if w.replicas["a"][names[300]].Missing() {
 			t.Error("a hint that was replaced did not go home")
 		}
 		if s := h.Stats(); s.Unreadable != 2 || s.Delivered != 598 || s.Failures != 0 {
 			t.Errorf("%+v", s)
 		}
-		// Another one, of an owner that is there.
+		// Corrupt another hint, this time for an owner that is up.
 		w.locked(func() { w.corrupt[names[5]] = true; w.missed = map[string]int{} })
-		w.hint("a", names[5], written(5, 5))
-		w.drained(time.Minute)
+		w.storeHint("a", names[5], blindWrite(5, 5))
+		w.awaitDelivery(time.Minute)
 		if len(w.missed) != 1 {
 			t.Errorf("one more damaged hint: missed %v", w.missed)
 		}
 	})
 }
 
-// TestFlappingOwner: an owner that comes and goes gets its hints in the moments when it is there.
+// An owner that goes down repeatedly receives its hints during the moments when it is up.
 func TestFlappingOwner(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
 		w.hintsFor("a", 2000, 10)
 		w.network = func(context.Context, string, []cluster.Item) (int, error) {
 			time.Sleep(10 * time.Millisecond)
 			return -1, nil
 		}
-		h, stop := run(t, w.config())
+		h, stop := startHandoff(t, w.config())
 		defer stop()
 		for i := 0; w.pending() > 0; i++ {
 			if i > 200 {
@@ -284,25 +279,25 @@ func TestFlappingOwner(t *testing.T) {
 			}
 			w.locked(func() { w.dead["a"] = !w.dead["a"] })
 			h.Wake()
-			settle(15 * time.Millisecond)
+			advanceTime(15 * time.Millisecond)
 		}
 	})
 }
 
-// TestBackoff: an owner that looks alive but does not answer is tried ever more seldom, until it
-// is seen to return.
+// An owner that appears to be up but does not respond is retried less and less often, until gossip
+// reports its return.
 func TestBackoff(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
 		w.hintsFor("a", 10, 10)
 		var tries []time.Duration
-		began := time.Now()
+		start := time.Now()
 		w.network = func(context.Context, string, []cluster.Item) (int, error) {
-			tries = append(tries, time.Since(began))
+			tries = append(tries, time.Since(start))
 			return 0, errGone
 		}
-		h, stop := run(t, w.config())
+		h, stop := startHandoff(t, w.config())
 		defer stop()
-		settle(30 * time.Minute)
+		advanceTime(30 * time.Minute)
 		if n := len(tries); n < 20 || n > 60 {
 			t.Errorf("%d tries in 30 min", n)
 		}
@@ -314,17 +309,17 @@ func TestBackoff(t *testing.T) {
 		}
 		w.locked(func() { w.network, w.dead["a"] = nil, true })
 		h.Wake()
-		settle(time.Second)
+		advanceTime(time.Second)
 		w.locked(func() { delete(w.dead, "a") })
 		h.Wake()
-		w.drained(100 * time.Millisecond)
+		w.awaitDelivery(100 * time.Millisecond)
 	})
 }
 
-// TestOwnersAreServedTogether: no more at once than configured, none left out, and one that is
-// slow holds up nobody.
-func TestOwnersAreServedTogether(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+// Concurrent passes respect the configured limit, every owner is served, and a slow owner does not
+// delay the others.
+func TestOwnersAreServedConcurrently(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
 		names := []string{"self"}
 		for i := range 12 {
 			names = append(names, fmt.Sprintf("m%02d", i))
@@ -344,23 +339,22 @@ func TestOwnersAreServedTogether(t *testing.T) {
 			time.Sleep(50 * time.Millisecond)
 			return -1, nil
 		}
-		_, stop := run(t, w.config())
+		_, stop := startHandoff(t, w.config())
 		defer stop()
-		settle(10 * time.Second)
+		advanceTime(10 * time.Second)
 		if w.pending() != 3*520 {
 			t.Errorf("%d hints left, want those of the three slow owners", w.pending())
 		}
-		w.drained(2 * time.Minute)
-		if w.peaked > 4 || w.peak["m05"] > 3 || w.peak["m00"] != 3 {
-			t.Errorf("%d owners at once, calls to one: %v", w.peaked, w.peak)
+		w.awaitDelivery(2 * time.Minute)
+		if w.peakMembers > 4 || w.peak["m05"] > 3 || w.peak["m00"] != 3 {
+			t.Errorf("%d owners at once, calls to one: %v", w.peakMembers, w.peak)
 		}
 	})
 }
 
-// TestLongDeliveryMakesRoom: an owner whose pass is long gives its place to others in between.
-func TestLongDeliveryMakesRoom(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.hintsFor("a", 60, 200<<10) // a page each
+func TestLongPassYieldsToOtherOwners(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
+		w.hintsFor("a", 60, 200<<10) // each hint fills a page
 		w.network = func(ctx context.Context, member string, _ []cluster.Item) (int, error) {
 			if member == "a" {
 				time.Sleep(5 * time.Second)
@@ -369,35 +363,35 @@ func TestLongDeliveryMakesRoom(t *testing.T) {
 		}
 		cfg := w.config()
 		cfg.Owners, cfg.Pipeline = 1, 1
-		_, stop := run(t, cfg)
+		_, stop := startHandoff(t, cfg)
 		defer stop()
-		settle(time.Second)
+		advanceTime(time.Second)
 		w.hintsFor("b", 10, 10)
-		settle(passTime + 6*time.Second)
+		advanceTime(maxPassTime + 6*time.Second)
 		if left := len(w.hints["b"]); left > 0 {
 			t.Errorf("%d hints of the other owner wait", left)
 		}
-		w.drained(10 * time.Minute)
+		w.awaitDelivery(10 * time.Minute)
 	})
 }
 
 func TestDropFails(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
 		w.hintsFor("a", 10, 10)
 		w.dropErr = errors.New("the store is fenced")
-		h, stop := run(t, w.config())
+		h, stop := startHandoff(t, w.config())
 		defer stop()
-		settle(time.Minute)
+		advanceTime(time.Minute)
 		if st := h.Status(); w.pending() != 10 || st[0].LastError != "the store is fenced" {
 			t.Errorf("%d left, %+v", w.pending(), st)
 		}
 		w.locked(func() { w.dropErr = nil })
-		w.drained(2 * time.Minute)
+		w.awaitDelivery(2 * time.Minute)
 	})
 }
 
 func TestNoRingYet(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
 		w.hintsFor("a", 10, 10)
 		cfg, known := w.config(), atomic.Bool{}
 		cfg.View = func() *cluster.View {
@@ -406,55 +400,54 @@ func TestNoRingYet(t *testing.T) {
 			}
 			return w.View()
 		}
-		h, stop := run(t, cfg)
+		h, stop := startHandoff(t, cfg)
 		defer stop()
-		settle(time.Minute)
+		advanceTime(time.Minute)
 		known.Store(true)
 		h.Wake()
-		w.drained(time.Second)
+		w.awaitDelivery(time.Second)
 		if err := h.Run(t.Context()); err == nil {
 			t.Error("it runs a second time")
 		}
 	})
 }
 
-// TestHopelessPassEndsEarly: if an owner does not answer, only a few pages of its hints are read,
-// however many there are.
-func TestHopelessPassEndsEarly(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+// If an owner does not respond, a pass reads only a few pages, however many hints there are.
+func TestFailingPassStopsEarly(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
 		w.hintsFor("a", 3000, 10)
 		w.network = func(context.Context, string, []cluster.Item) (int, error) { return 0, errGone }
-		h, stop := run(t, w.config())
+		h, stop := startHandoff(t, w.config())
 		defer stop()
-		settle(5 * time.Minute)
-		if n := int(h.Stats().Failures); n < 5 || w.shown > n*(maxUntaken+3)*257 {
-			t.Errorf("%d hints were read in %d passes", w.shown, n)
+		advanceTime(5 * time.Minute)
+		if n := int(h.Stats().Failures); n < 5 || w.scannedHints > n*(maxRejectedPages+3)*257 {
+			t.Errorf("%d hints were read in %d passes", w.scannedHints, n)
 		}
 	})
 }
 
-// turncoat is a Sender after whose first answer the ring has changed.
-type turncoat struct {
-	*world
+// ringChangingSender is a Sender that changes the ring after its first response.
+type ringChangingSender struct {
+	*fakeCluster
 	to *ring.Ring
 }
 
-func (s *turncoat) Send(ctx context.Context, member string, items []cluster.Item) ([]bool, error) {
-	acked, err := s.world.Send(ctx, member, items)
+func (s *ringChangingSender) Send(ctx context.Context, member string, items []cluster.Item) ([]bool, error) {
+	acked, err := s.fakeCluster.Send(ctx, member, items)
 	s.locked(func() { s.ring = s.to })
 	return acked, err
 }
 
-// TestRingChangesBeforeTheDrop: the owner has acknowledged and is removed. The hints go to those
-// who own the keys now.
+// The owner acknowledges the hints and is then removed, so the hints must also go to the keys' new
+// owners.
 func TestRingChangesBeforeTheDrop(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withFakeCluster(t, func(t *testing.T, w *fakeCluster) {
 		w.hintsFor("a", 100, 10)
 		cfg := w.config()
-		cfg.Sender = &turncoat{w, ringOf(t, 2, 3, "self", "b", "c", "d")}
-		h, stop := run(t, cfg)
+		cfg.Sender = &ringChangingSender{w, ringOf(t, 2, 3, "self", "b", "c", "d")}
+		h, stop := startHandoff(t, cfg)
 		defer stop()
-		w.drained(10 * time.Second) // Drop checks who has them
+		w.awaitDelivery(10 * time.Second) // Drop checks that the owners have them
 		if s := h.Stats(); s.Retargeted != 100 {
 			t.Errorf("%+v", s)
 		}

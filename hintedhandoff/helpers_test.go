@@ -40,54 +40,55 @@ func ringOf(t testing.TB, version uint64, n int, names ...string) *ring.Ring {
 
 func nameOf(i int) string { return ring.Key{Bucket: "b", Key: fmt.Sprint("key", i)}.Name() }
 
-// written returns an object with one blind write of that size; each run is another write.
-func written(run uint64, size int) vclock.Object {
+// blindWrite returns an object with one value of the given size. Different runs give concurrent
+// values.
+func blindWrite(run uint64, size int) vclock.Object {
 	return vclock.Record{}.Put(vclock.Write{Value: make([]byte, size)}, vclock.NewActors(run)).Object
 }
 
-// world is a cluster seen from one node, "self": its hints, the copies of all members (its own
-// too), who is alive, and what the network does. Everything is guarded by mu.
-type world struct {
+// fakeCluster is a cluster as the node "self" sees it. It holds that node's hints, the replicas of
+// all members, their liveness, and the behaviour of the network. mu guards all fields.
+type fakeCluster struct {
 	t testing.TB
 
-	mu      sync.Mutex
-	ring    *ring.Ring
-	dead    map[string]bool
-	hints   map[string]map[string]vclock.Object // by owner, by name
-	corrupt map[string]bool                     // names of hints that cannot be read
-	copies  map[string]map[string]vclock.Object // by member, by name
-	missed  map[string]int                      // "owner/partition"
-	scans   int
-	shown   int // hints that scans have shown
+	mu           sync.Mutex
+	ring         *ring.Ring
+	dead         map[string]bool
+	hints        map[string]map[string]vclock.Object // by owner, by name
+	corrupt      map[string]bool                     // names of hints that cannot be read
+	replicas     map[string]map[string]vclock.Object // by member, by name
+	missed       map[string]int                      // "owner/partition"
+	scans        int
+	scannedHints int
 
-	// network decides what happens to a call: before it, how many items arrive (negative: all)
-	// and what the sender hears. nil: all goes well in a millisecond.
-	network func(ctx context.Context, member string, items []cluster.Item) (arrive int, err error)
-	refuse  map[string]bool // names that nobody takes
-	dropErr error
-	open    map[string]int // calls under way, by member
-	peak    map[string]int // the most of them
-	peaked  int            // the most members called at one time
-	calls   int
+	// network decides the outcome of a call: how many items arrive (all, if negative), and which
+	// error the sender gets. If network is nil, every call succeeds after a millisecond.
+	network     func(ctx context.Context, member string, items []cluster.Item) (arrive int, err error)
+	refuse      map[string]bool // keys that every member refuses
+	dropErr     error
+	open        map[string]int // calls in flight, by member
+	peak        map[string]int // the maximum of open, by member
+	peakMembers int            // the maximum number of members called at once
+	calls       int
 }
 
-func newWorld(t testing.TB, r *ring.Ring) *world {
-	return &world{
+func newFakeCluster(t testing.TB, r *ring.Ring) *fakeCluster {
+	return &fakeCluster{
 		t: t, ring: r, dead: map[string]bool{}, hints: map[string]map[string]vclock.Object{},
-		corrupt: map[string]bool{},
-		copies:  map[string]map[string]vclock.Object{}, missed: map[string]int{}, open: map[string]int{},
+		corrupt:  map[string]bool{},
+		replicas: map[string]map[string]vclock.Object{}, missed: map[string]int{}, open: map[string]int{},
 		peak: map[string]int{},
 	}
 }
 
-func (w *world) locked(f func()) {
+func (w *fakeCluster) locked(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f()
 }
 
-// hint stores a hint as the store does: merged with the one that is there.
-func (w *world) hint(owner, name string, o vclock.Object) {
+// storeHint merges a hint into the existing one, as the real store does.
+func (w *fakeCluster) storeHint(owner, name string, o vclock.Object) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.hints[owner] == nil {
@@ -96,7 +97,7 @@ func (w *world) hint(owner, name string, o vclock.Object) {
 	w.hints[owner][name], _ = vclock.Merge(w.hints[owner][name], o)
 }
 
-func (w *world) pending() (n int) {
+func (w *fakeCluster) pending() (n int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, of := range w.hints {
@@ -105,20 +106,20 @@ func (w *world) pending() (n int) {
 	return n
 }
 
-// has reports whether a member's copy knows all of o. With the lock held.
-func (w *world) has(member, name string, o vclock.Object) bool {
-	_, changed := vclock.Merge(w.copies[member][name], o)
+// has reports whether a member's replica includes all of o. The caller must hold the lock.
+func (w *fakeCluster) has(member, name string, o vclock.Object) bool {
+	_, changed := vclock.Merge(w.replicas[member][name], o)
 	return !changed
 }
 
-func (w *world) store(member, name string, o vclock.Object) {
-	if w.copies[member] == nil {
-		w.copies[member] = map[string]vclock.Object{}
+func (w *fakeCluster) store(member, name string, o vclock.Object) {
+	if w.replicas[member] == nil {
+		w.replicas[member] = map[string]vclock.Object{}
 	}
-	w.copies[member][name], _ = vclock.Merge(w.copies[member][name], o)
+	w.replicas[member][name], _ = vclock.Merge(w.replicas[member][name], o)
 }
 
-func (w *world) View() *cluster.View {
+func (w *fakeCluster) View() *cluster.View {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	r := w.ring
@@ -134,7 +135,7 @@ func (w *world) View() *cluster.View {
 	}}
 }
 
-func (w *world) Hints() []Count {
+func (w *fakeCluster) Hints() []Count {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var all []Count
@@ -145,7 +146,7 @@ func (w *world) Hints() []Count {
 	return all
 }
 
-func (w *world) Scan(owner string, partition uint16, name string, visit func(Hint) bool) error {
+func (w *fakeCluster) Scan(owner string, partition uint16, name string, visit func(Hint) bool) error {
 	w.mu.Lock()
 	var all []Hint
 	w.scans++
@@ -163,7 +164,7 @@ func (w *world) Scan(owner string, partition uint16, name string, visit func(Hin
 		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Name, b.Name))
 	})
 	for _, h := range all {
-		w.locked(func() { w.shown++ })
+		w.locked(func() { w.scannedHints++ })
 		if !visit(h) {
 			break
 		}
@@ -171,18 +172,18 @@ func (w *world) Scan(owner string, partition uint16, name string, visit func(Hin
 	return nil
 }
 
-// Drop also checks the most important rule: an object that is dropped is known to the owner that it
-// was for or, if that no longer owns the key, to all present owners.
-func (w *world) Drop(owner string, partition uint16, name string, digest uint64, done func(bool, error)) {
+// Drop also checks the main invariant. A deleted hint must have reached its original owner or, if
+// that node no longer owns the key, all current owners.
+func (w *fakeCluster) Drop(owner string, partition uint16, name string, digest uint64, done func(bool, error)) {
 	view := w.View()
 	time.AfterFunc(time.Millisecond, func() {
 		w.mu.Lock()
 		err, dropped := w.dropErr, false
 		o, ok := w.hints[owner][name]
-		gone := ok && w.corrupt[name] && digest == 0 // as its object is, whatever happens to the record
+		gone := ok && w.corrupt[name] && digest == 0 // the object is lost in any case
 		if err == nil && (!ok || gone || o.Digest() == digest && !w.corrupt[name]) {
 			dropped = true
-			for _, m := range targets(view, owner, partition, 0) {
+			for _, m := range hintRecipients(view, owner, partition, 0) {
 				member := view.UUID(m)
 				switch {
 				case gone && (w.dead[member] || w.missed[fmt.Sprint(member, "/", partition)] == 0):
@@ -207,12 +208,12 @@ var (
 	errPartial = &cluster.RefusedError{Failed: 1, Text: "some were not taken"}
 )
 
-func (w *world) Send(ctx context.Context, member string, items []cluster.Item) ([]bool, error) {
+func (w *fakeCluster) Send(ctx context.Context, member string, items []cluster.Item) ([]bool, error) {
 	w.locked(func() {
 		w.calls++
 		w.open[member]++
 		w.peak[member] = max(w.peak[member], w.open[member])
-		w.peaked = max(w.peaked, len(w.open))
+		w.peakMembers = max(w.peakMembers, len(w.open))
 	})
 	defer w.locked(func() {
 		if w.open[member]--; w.open[member] == 0 {
@@ -239,7 +240,7 @@ func (w *world) Send(ctx context.Context, member string, items []cluster.Item) (
 			break
 		}
 		if m, ok := w.ring.Index(member); !ok || !w.ring.Owns(m, it.Partition, it.N) || w.refuse[it.Name] {
-			err = errPartial // as the receiver's check does
+			err = errPartial // as the real receiver does
 			continue
 		}
 		w.store(member, it.Name, it.Object)
@@ -248,7 +249,7 @@ func (w *world) Send(ctx context.Context, member string, items []cluster.Item) (
 	return acked, err
 }
 
-func (w *world) config() Config {
+func (w *fakeCluster) config() Config {
 	return Config{
 		Store: w, Sender: w, View: w.View,
 		Merge: func(_ uint16, name string, o vclock.Object, done func(error)) {
@@ -263,8 +264,8 @@ func (w *world) config() Config {
 	}
 }
 
-// run starts a Handoff and returns it with what stops it and waits for it.
-func run(t testing.TB, cfg Config) (*Handoff, func()) {
+// startHandoff runs a Handoff, and returns it with a function that stops it and waits for it.
+func startHandoff(t testing.TB, cfg Config) (*Handoff, func()) {
 	h := New(cfg)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
@@ -281,31 +282,31 @@ func run(t testing.TB, cfg Config) (*Handoff, func()) {
 	}
 }
 
-// inWorld runs f in a bubble with a world of members self, a, b, c, d and three replicas.
-func inWorld(t *testing.T, f func(t *testing.T, w *world)) {
+// withFakeCluster runs f under synctest, with the members self, a, b, c and d, and three replicas.
+func withFakeCluster(t *testing.T, f func(t *testing.T, w *fakeCluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		f(t, newWorld(t, ringOf(t, 1, 3, "self", "a", "b", "c", "d")))
+		f(t, newFakeCluster(t, ringOf(t, 1, 3, "self", "a", "b", "c", "d")))
 	})
 }
 
 // hintsFor stores hints of that size for n keys that owner owns, and returns their names.
-func (w *world) hintsFor(owner string, n, size int) (names []string) {
+func (w *fakeCluster) hintsFor(owner string, n, size int) (names []string) {
 	m, ok := w.ring.Index(owner)
 	if !ok {
 		w.t.Fatalf("%s is no member", owner)
 	}
 	for i := 0; len(names) < n; i++ {
 		if name := nameOf(i); w.ring.Owns(m, w.ring.Partition(name), 0) {
-			w.hint(owner, name, written(uint64(i)+1, size))
+			w.storeHint(owner, name, blindWrite(uint64(i)+1, size))
 			names = append(names, name)
 		}
 	}
 	return names
 }
 
-// drained fails the test unless all hints are delivered within d.
-func (w *world) drained(d time.Duration) {
+// awaitDelivery fails the test unless all hints are delivered within d.
+func (w *fakeCluster) awaitDelivery(d time.Duration) {
 	w.t.Helper()
 	for end := time.Now().Add(d); w.pending() > 0; time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
@@ -315,8 +316,8 @@ func (w *world) drained(d time.Duration) {
 	synctest.Wait()
 }
 
-// settle lets time pass, and then waits until every goroutine of the bubble is blocked.
-func settle(d time.Duration) {
+// advanceTime advances the fake clock, and then waits until all goroutines are blocked.
+func advanceTime(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }

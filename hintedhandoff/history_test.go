@@ -18,9 +18,9 @@ import (
 
 var seed = flag.Uint64("seed", 0, "run TestHistories with this seed alone")
 
-// TestHistories drives random histories: hints come and change, owners come and go, the holder
-// crashes, requests and answers are lost or late, members are removed. In the end everybody
-// is well, and then every hint must be gone and every object be where it belongs.
+// TestHistories runs random histories in which hints change, owners go down and come back, the
+// fallback crashes, messages are lost or delayed, and members are removed. After the faults stop,
+// no hint may be left, and every write must have reached its owners.
 //
 //test:heavy
 func TestHistories(t *testing.T) {
@@ -45,20 +45,20 @@ func history(t *testing.T, seed uint64) {
 	synctest.Test(t, func(t *testing.T) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		members := []string{"self", "a", "b", "c", "d", "e"}
-		w := newWorld(t, ringOf(t, 1, 3, members...))
-		calm := false
-		w.network = w.faulty(rand.New(rand.NewPCG(seed, 2)), &calm)
+		w := newFakeCluster(t, ringOf(t, 1, 3, members...))
+		healed := false
+		w.network = w.faultyNetwork(rand.New(rand.NewPCG(seed, 2)), &healed)
 		var all []sent
-		h, stop := run(t, w.config())
+		h, stop := startHandoff(t, w.config())
 		for step := range 120 {
 			time.Sleep(time.Duration(rnd.IntN(2000)) * time.Millisecond)
 			switch rnd.IntN(12) {
 			case 0, 1, 2, 3, 4:
 				for range 1 + rnd.IntN(60) {
 					s := sent{members[1+rnd.IntN(len(members)-1)], nameOf(rnd.IntN(300)),
-						written(uint64(len(all))+1, rnd.IntN(20))}
+						blindWrite(uint64(len(all))+1, rnd.IntN(20))}
 					all = append(all, s)
-					w.hint(s.owner, s.name, s.object)
+					w.storeHint(s.owner, s.name, s.object)
 				}
 			case 5, 6:
 				w.locked(func() { w.dead[members[1+rnd.IntN(len(members)-1)]] = true })
@@ -68,23 +68,23 @@ func history(t *testing.T, seed uint64) {
 				if rnd.IntN(2) == 0 {
 					h.Wake()
 				}
-			case 10: // the holder crashes
+			case 10: // the fallback crashes
 				stop()
-				h, stop = run(t, w.config())
+				h, stop = startHandoff(t, w.config())
 			case 11:
 				if v := w.ring.Version(); step > 60 && v < 3 {
 					left := ringOf(t, v+1, 3, members[:len(members)-int(v)]...)
-					w.locked(func() { w.move(left) })
+					w.locked(func() { w.rebalance(left) })
 				}
 			}
 		}
-		w.locked(func() { calm, w.dead = true, map[string]bool{} })
+		w.locked(func() { healed, w.dead = true, map[string]bool{} })
 		h.Wake()
-		w.drained(10 * time.Minute)
+		w.awaitDelivery(10 * time.Minute)
 		stop()
 		view := w.View()
 		for _, s := range all {
-			for _, m := range targets(view, s.owner, w.ring.Partition(s.name), 0) {
+			for _, m := range hintRecipients(view, s.owner, w.ring.Partition(s.name), 0) {
 				if !w.has(view.UUID(m), s.name, s.object) {
 					t.Fatalf("seed %d: a write of %q, kept for %s, is lost: %s lacks it", seed, s.name, s.owner,
 						view.UUID(m))
@@ -97,8 +97,9 @@ func history(t *testing.T, seed uint64) {
 	})
 }
 
-// faulty returns a network that loses items and answers until calm is set, with the lock held.
-func (w *world) faulty(
+// faultyNetwork returns a network that loses items and responses until *healed is set. The fake
+// cluster's lock guards *healed.
+func (w *fakeCluster) faultyNetwork(
 	random *rand.Rand, calm *bool,
 ) func(ctx context.Context, member string, items []cluster.Item) (arrive int, err error) {
 	return func(ctx context.Context, member string, items []cluster.Item) (arrive int, err error) {
@@ -112,13 +113,13 @@ func (w *world) faulty(
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
-			return part, ctx.Err() // it may have arrived
+			return part, ctx.Err() // the items may have arrived
 		}
 		switch what {
 		case 0:
 			return 0, errGone
 		case 1:
-			return -1, errGone // the answer is lost
+			return -1, errGone // the response is lost
 		case 2:
 			return part, errPartial
 		case 3:
@@ -128,12 +129,12 @@ func (w *world) faulty(
 	}
 }
 
-// move changes the ring as a transition does: the new owners of each key get what all members
-// hold of it. With the lock held.
-func (w *world) move(to *ring.Ring) {
+// rebalance switches to a new ring as a membership change does, so that each key's new owners
+// receive all existing replicas. The caller must hold the lock.
+func (w *fakeCluster) rebalance(to *ring.Ring) {
 	w.ring = to
-	for _, member := range slices.Sorted(maps.Keys(w.copies)) {
-		for name, o := range w.copies[member] {
+	for _, member := range slices.Sorted(maps.Keys(w.replicas)) {
+		for name, o := range w.replicas[member] {
 			p := to.Partition(name)
 			for _, m := range to.Preference(p)[:to.EffectiveN(0)] {
 				w.store(to.Members()[m].UUID, name, o)

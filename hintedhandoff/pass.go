@@ -9,86 +9,88 @@ import (
 )
 
 const (
-	// A page is sent as one batch. pageOverhead is more than what an item takes in the batch beside
-	// its name and object.
+	// A page of hints is sent as one batch. pageOverhead is an upper bound on the bytes that a hint
+	// needs in the batch, in addition to its name and object.
 	pageHints    = 256
 	pageBytes    = 256 << 10
 	pageOverhead = 64
 
-	// passTime is how long a pass may take, as other owners may be waiting for its place. The next pass
-	// goes on where it ended.
-	passTime = 30 * time.Second
-	// A pass ends after maxUntaken pages in a row of which no hint was acknowledged.
-	maxUntaken = 4
+	// maxPassTime limits the duration of a pass, because other owners may be waiting for its slot.
+	// The next pass resumes where this one stopped.
+	maxPassTime = 30 * time.Second
+	// A pass stops after maxRejectedPages consecutive pages of which no hint was acknowledged.
+	maxRejectedPages = 4
 )
 
-// position is the key of a hint. The zero position comes before all of them.
+// position identifies a hint in scan order. The zero position precedes all hints.
 type position struct {
 	partition uint16
 	name      string
 }
 
-// pass is one walk over the hints of one owner, from the owner's cursor on.
+// pass is one scan over the hints of one owner, starting at the owner's cursor.
 type pass struct {
 	h       *Handoff
-	o       *owner
-	version uint64 // of the ring; the pass ends when it changes
+	o       *ownerState
+	version uint64 // the ring version; the pass stops when it changes
 
-	mu        sync.Mutex
-	err       error           // the first error
-	silent    map[string]bool // members that did not answer get nothing more in this pass
-	untaken   int             // pages in a row of which no hint was acknowledged
-	delivered int
-	waiting   map[string]bool // members that some hints are for, but that are not alive
-	left      int64           // hints that wait for those members
-	corrupt   int             // how many of them cannot be read
+	mu            sync.Mutex
+	err           error           // the first error
+	unresponsive  map[string]bool // members that timed out, and are skipped from then on
+	rejectedPages int             // consecutive pages of which no hint was acknowledged
+	delivered     int
+	waiting       map[string]bool // recipients that are down
+	undeliverable int64           // number of hints that have to be kept
+	corrupt       int             // number of those hints that are unreadable
 }
 
-// runPass makes a pass for o, which choosePasses has marked as running.
+// runPass runs one pass for o, which choosePasses has marked as running, and schedules the next
+// pass:
 //
-//	the pass                       next pass for this owner
-//	failed                         after a pause that grows; a short one if hints were delivered
-//	has not seen all hints         at once, from where this one ended
-//	has seen all hints             after Config.Every, if there is a reason for one (worthwhile)
-func (h *Handoff) runPass(ctx context.Context, o *owner) {
-	p := &pass{h: h, o: o, silent: map[string]bool{}, waiting: map[string]bool{}}
-	began := o.cursor
+//	if this pass        the next pass starts
+//	failed              after a backoff, which is reset if some hints were delivered
+//	stopped early       immediately, from where this pass stopped
+//	scanned all hints   after Config.Every, if needsPass reports a reason
+func (h *Handoff) runPass(ctx context.Context, o *ownerState) {
+	p := &pass{h: h, o: o, unresponsive: map[string]bool{}, waiting: map[string]bool{}}
+	start := o.cursor
 	end, atEnd := p.deliverPages(ctx)
-	// Only a pass from the first hint to the last has seen all of them, and may say what is left.
-	complete := atEnd && began == position{}
+	// Only a pass from the first hint to the last knows how many hints are undeliverable.
+	complete := atEnd && start == position{}
 	if ctx.Err() == nil {
-		p.log(complete)
+		p.logOutcome(complete)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.passes--
-	o.running, o.cursor, o.served = false, end, time.Now()
+	o.running, o.cursor, o.lastPassEnd = false, end, time.Now()
 	switch {
-	case ctx.Err() != nil: // the node stops; the pass says nothing about the owner
+	case ctx.Err() != nil: // the node is shutting down, so the outcome is meaningless
 	case p.err != nil:
 		h.stats.failures.Add(1)
 		o.failures++
-		o.lastErr, o.lastErrAt = p.err, o.served
+		o.lastErr, o.lastErrAt = p.err, o.lastPassEnd
 		if p.delivered > 0 {
-			// There was progress, so the next pause is a short one again.
+			// The pass made progress, so retry soon.
 			o.backoff.Reset()
 		}
-		o.retry = o.served.Add(o.backoff.NextBackOff())
+		o.retry = o.lastPassEnd.Add(o.backoff.NextBackOff())
 	default:
 		o.failures, o.retry = 0, time.Time{}
 		o.backoff.Reset()
 		if complete {
-			o.seen, o.left, o.corrupt = p.version, p.left, p.corrupt
+			o.scannedRing, o.undeliverable, o.corrupt = p.version, p.undeliverable, p.corrupt
 			o.waiting = slices.Sorted(maps.Keys(p.waiting))
-			// Hints that came meanwhile wait for the next regular look. Otherwise passes would follow each
-			// other without pause while there are writes for this owner.
-			o.retry = o.served.Add(h.cfg.Every)
+			// Hints that arrived during the pass wait for the next regular check. Otherwise passes
+			// would run back to back for as long as there are writes for this owner.
+			o.retry = o.lastPassEnd.Add(h.cfg.Every)
 		}
 	}
 }
 
-// log tells the outcome of a pass. Of several failures in a row only the first is a warning.
-func (p *pass) log(complete bool) {
+// logOutcome logs the result of the pass. Only the first of several consecutive failures is logged
+// as a warning.
+func (p *pass) logOutcome(complete bool) {
 	log := p.h.cfg.Logger.With("owner", p.o.uuid, "delivered", p.delivered)
 	switch {
 	case p.err != nil && p.o.failures == 0:
@@ -96,65 +98,65 @@ func (p *pass) log(complete bool) {
 	case p.err != nil:
 		log.Debug("still cannot deliver hints", "err", p.err)
 	case p.delivered > 0:
-		log.Info("hints delivered", "all", complete && p.left == 0)
+		log.Info("hints delivered", "all", complete && p.undeliverable == 0)
 	}
 }
 
-// deliverPages sends page after page, up to Config.Pipeline at a time, and waits for them. It
-// returns where the next pass begins, and whether this one has reached the end of the hints.
+// deliverPages sends pages of hints, up to Config.Pipeline at a time, and waits for all of them. It
+// returns the position at which the next pass starts, and whether this pass reached the last hint.
 func (p *pass) deliverPages(ctx context.Context) (next position, atEnd bool) {
 	defer p.h.cfg.Grace.Hold().Release()
 	var pages sync.WaitGroup
 	defer pages.Wait()
-	places := make(chan struct{}, p.h.cfg.Pipeline)
+	slots := make(chan struct{}, p.h.cfg.Pipeline)
 	next = p.o.cursor
-	for until := time.Now().Add(passTime); ; {
+	for until := time.Now().Add(maxPassTime); ; {
 		select {
-		// A page is read only when it can be sent: not more than Pipeline pages are in memory.
-		case places <- struct{}{}:
+		// Read a page only when it can be sent, so that at most Pipeline pages are in memory.
+		case slots <- struct{}{}:
 		case <-ctx.Done():
 			return next, false
 		}
 		view := p.h.cfg.View()
 		if view == nil || p.version != 0 && view.Ring.Version() != p.version ||
-			p.isHopeless() || !time.Now().Before(until) {
-			// Any of these ends the pass: the ring has changed, nobody takes anything, or the time
-			// is over. The next pass begins behind the last page that was read.
+			p.isRejected() || !time.Now().Before(until) {
+			// Stop if the ring has changed, the recipients accept nothing, or the time is up. The
+			// next pass starts after the last page that was read.
 			return next, false
 		}
-		// The first page decides under which ring this pass works.
+		// The first page fixes the ring version of this pass.
 		p.version = view.Ring.Version()
 		page, more, err := p.h.readPage(p.o.uuid, next)
 		if err != nil {
-			p.fail(err)
+			p.recordError(err)
 			return next, false
 		}
 		if len(page) > 0 {
 			last := page[len(page)-1]
-			// Hints of this page that are not delivered stay in the store. A later pass from the
-			// beginning finds them.
+			// Undelivered hints of this page stay in the store, where a later pass from the start
+			// finds them.
 			next = position{last.Partition, last.Name}
 			pages.Go(func() {
-				defer func() { <-places }()
-				p.deliver(ctx, view, page)
+				defer func() { <-slots }()
+				p.deliverPage(ctx, view, page)
 			})
 		}
 		if !more {
-			// The next pass begins with the first hint again.
+			// The next pass starts at the first hint again.
 			return position{}, true
 		}
 	}
 }
 
-// readPage reads the hints after a position: at least one, if there is any, and at most a page. It
-// closes the scan before anything is sent. An open scan would keep the store from freeing the space
-// of deleted hints.
+// readPage reads one page of an owner's hints after the given position. The page has at least one
+// hint if any is left, however large that hint is. The scan is closed before the page is sent,
+// because an open scan keeps the store from reclaiming the space of deleted hints.
 func (h *Handoff) readPage(uuid string, from position) (page []Hint, more bool, err error) {
 	size := 0
 	err = h.cfg.Store.Scan(uuid, from.partition, from.name, func(hint Hint) bool {
 		size += pageOverhead + len(hint.Name) + hint.Object.Size()
 		if len(page) == pageHints || len(page) > 0 && size > pageBytes {
-			// This hint has no room. It is the first one of the next page.
+			// This hint does not fit, so it starts the next page.
 			more = true
 			return false
 		}
@@ -164,8 +166,8 @@ func (h *Handoff) readPage(uuid string, from position) (page []Hint, more bool, 
 	return page, more, err
 }
 
-// fail notes an error; the first one stays.
-func (p *pass) fail(err error) {
+// recordError marks the pass as failed. Only the first error is kept.
+func (p *pass) recordError(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err == nil {
@@ -173,8 +175,9 @@ func (p *pass) fail(err error) {
 	}
 }
 
-func (p *pass) isHopeless() bool {
+// isRejected reports whether so many consecutive pages were rejected that the pass should stop.
+func (p *pass) isRejected() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.untaken >= maxUntaken
+	return p.rejectedPages >= maxRejectedPages
 }

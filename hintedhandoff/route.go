@@ -6,16 +6,11 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// targets returns the members, as indices, that a hint of owner goes to: the owner if it still owns
-// the key, else all owners. The slice is the caller's.
-//
-//	the hint's owner                    the hint goes to
-//	still owns the key                  the owner
-//	is a member, but not of this key    all owners of the key
-//	has left the ring, or is dead       all owners of the key that are not dead
-//
-// While owners change, these are the present and the next ones.
-func targets(v *cluster.View, owner string, partition uint16, n int) []int {
+// hintRecipients returns the ring indices of the members that must receive a hint that was stored
+// for owner. If owner still owns the key, it is the only recipient. Otherwise the recipients are
+// all owners of the key that have not been force-removed, including the next owners during a
+// membership change. The caller may modify the result.
+func hintRecipients(v *cluster.View, owner string, partition uint16, n int) []int {
 	members := v.Ring.Members()
 	if i, ok := v.Ring.Index(owner); ok && !members[i].Dead && v.Ring.Owns(i, partition, n) {
 		return []int{i}
@@ -23,32 +18,37 @@ func targets(v *cluster.View, owner string, partition uint16, n int) []int {
 	return slices.Clone(v.Ring.Holders(partition, n))
 }
 
-// safeWith reports whether a hint of owner may go once these members have it. If all owners were given up, there are none,
-// or only next owners. A cancelled change sends those away that were joining, with all that they have. A hint for a next
-// owner itself may go: its write has met its level among the present owners too.
-func safeWith(v *cluster.View, members []int, owner string, partition uint16, n int) bool {
+// mayDeleteAfterDelivery reports whether a hint for owner may be deleted once the given members
+// have stored it.
+//
+// If all current owners were force-removed, the recipients are only next owners, or there are none.
+// Cancelling the membership change would discard a joining node with all its data, so the hint must
+// be kept. A hint that was stored for a next owner may still be deleted, because its write has also
+// met its quorum among the current owners.
+func mayDeleteAfterDelivery(v *cluster.View, members []int, owner string, partition uint16, n int) bool {
 	return slices.ContainsFunc(members, func(m int) bool { return v.UUID(m) == owner || !v.Ring.Gains(m, partition, n) })
 }
 
-// usable reports whether a member can be reached now. It is false for a uuid that is no member.
-func usable(v *cluster.View, uuid string) bool {
+// isReachable reports whether the member with the given UUID is up. It returns false if the UUID is
+// not in the ring.
+func isReachable(v *cluster.View, uuid string) bool {
 	i, ok := v.Ring.Index(uuid)
 	return ok && v.Usable(i)
 }
 
-// worthwhile reports whether a pass could deliver anything. It could
+// needsPass reports whether a pass over the owner's count stored hints could deliver anything. That
+// is the case if:
 //
-//   - if no pass has seen all of the owner's hints under this ring;
-//   - if a member is alive again that some of them wait for;
-//   - if there are more hints than the last pass left behind, and their owner is not known to be
-//     away. Hints for an absent owner grow with every write, and reading them again and again would
-//     find nothing to send.
-func worthwhile(o *owner, count int64, v *cluster.View) bool {
-	reachable := func(uuid string) bool { return usable(v, uuid) }
-	if o.seen != v.Ring.Version() || slices.ContainsFunc(o.waiting, reachable) {
+//   - no pass has scanned all of the owner's hints under the current ring;
+//   - a recipient that was down has come back; or
+//   - new hints have arrived since the last pass, and the owner is not known to be down. The hints
+//     for a down owner grow with every write, and scanning them repeatedly would be wasted work.
+func needsPass(o *ownerState, count int64, v *cluster.View) bool {
+	reachable := func(uuid string) bool { return isReachable(v, uuid) }
+	if o.scannedRing != v.Ring.Version() || slices.ContainsFunc(o.waiting, reachable) {
 		return true
 	}
-	// Hints behind the cursor have not been looked at yet.
-	more := count > o.left || o.cursor != position{}
+	// A cursor that is not at the start means that some hints have not been scanned yet.
+	more := count > o.undeliverable || o.cursor != position{}
 	return more && (len(o.waiting) == 0 || reachable(o.uuid))
 }

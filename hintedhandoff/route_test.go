@@ -35,7 +35,7 @@ func TestTargetsWhileOwnersChange(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := targets(&cluster.View{Ring: r}, c.owner, 0, 3)
+		got := hintRecipients(&cluster.View{Ring: r}, c.owner, 0, 3)
 		if slices.Sort(got); !slices.Equal(got, c.want) {
 			t.Errorf("a hint for %s goes to %v, want %v", c.what, got, c.want)
 		}

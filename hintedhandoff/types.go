@@ -8,58 +8,60 @@ import (
 	"cartwheel/vclock"
 )
 
-// Hint is one stored hint.
+// Hint is an object that this node stores on behalf of one of the key's owners.
 type Hint struct {
 	Partition uint16
 	Name      string
 	Object    vclock.Object
-	Err       error // why the record cannot be read; then Object is zero
+	Err       error // set if the record is unreadable, in which case Object is zero
 }
 
-// Count says how much is stored for one owner.
+// Count is the number and size of the hints that are stored for one owner.
 type Count struct {
 	Owner        string
 	Hints, Bytes int64
 }
 
-// Store keeps the hints.
+// Store is the local storage of hints.
 type Store interface {
-	// Hints returns one Count per owner with hints, unreadable ones included. It is called every
-	// few seconds, so it must be cheap.
+	// Hints returns a Count for each owner that has hints, including unreadable hints. It is called
+	// every few seconds, so it must be cheap.
 	Hints() []Count
-	// Scan calls visit with an owner's hints in a fixed order, from the first one after the key
-	// (partition, name) on, or from the very first if name is empty, until visit returns false. The
-	// hint belongs to visit.
+	// Scan calls visit with an owner's hints in a fixed order, until visit returns false. It starts
+	// after the key (partition, name), or at the first hint if name is empty. visit may retain the
+	// hint.
 	Scan(owner string, partition uint16, name string, visit func(Hint) bool) error
-	// Drop deletes a hint whose object has that digest; 0 stands for a hint that cannot be read. It
-	// must not block. done is called once, from any goroutine: with true when the hint is durably
-	// deleted, with false when its object is another one or on an error.
+	// Drop deletes a hint if its object still has the given digest. The digest 0 identifies an
+	// unreadable hint. Drop must not block. It calls done once, from any goroutine. dropped is true
+	// if the hint is durably deleted, and false if the hint has changed or an error occurred.
 	Drop(owner string, partition uint16, name string, digest uint64, done func(dropped bool, err error))
 }
 
-// Config connects and bounds a Handoff. Store, Sender, View and Merge are required.
+// Config holds the dependencies and limits of a Handoff. Store, Sender, View and Merge are
+// required.
 type Config struct {
 	Store  Store
 	Sender cluster.Sender
-	View   func() *cluster.View // nil before there is a ring
-	// Merge merges an object into this node's own copy of the key. It must not block. done is
-	// called once, from any goroutine, with nil when the object is durable.
+	View   func() *cluster.View // returns nil until the node has a ring
+	// Merge merges an object into the local replica. It must not block. It calls done once, from
+	// any goroutine, with a nil error if the object is durable.
 	Merge func(partition uint16, name string, o vclock.Object, done func(error))
-	// Grace has a hold for each pass. It may be nil.
+	// Grace is held during each pass, so that tombstones are not reaped while older hints are in
+	// flight. It may be nil.
 	Grace *cluster.Grace
-	// N returns the number of replicas of the key's bucket; nil: the cluster's for all.
+	// N returns the n_val of the key's bucket. If N is nil, all keys use the cluster's default.
 	N func(name string) int
-	// Missed is called when a member lacks a write of a partition that no readable hint has. It
-	// must not block. It may be nil.
+	// Missed is called when a member is missing a write in a partition and no readable hint
+	// contains that write. It must not block, and it may be nil.
 	Missed func(owner string, partition uint16)
 
-	Owners   int           // owners served at once; 4
-	Pipeline int           // pages under way per owner; 3
-	Every    time.Duration // between two looks for hints, varying by a third; 3 s
-	Logger   *slog.Logger  // nil discards
+	Owners   int           // maximum number of concurrent passes; default 4
+	Pipeline int           // maximum pages in flight per owner; default 3
+	Every    time.Duration // interval between checks, with jitter of a third; default 3 s
+	Logger   *slog.Logger  // nil discards the log
 }
 
-// WithDefaults returns c with the default in each field that is zero.
+// WithDefaults returns a copy of c in which each zero field has its default value.
 func (c Config) WithDefaults() Config {
 	if c.N == nil {
 		c.N = func(string) int { return 0 }
@@ -85,24 +87,26 @@ func (c Config) WithDefaults() Config {
 // OwnerStatus is the state of the hints for one owner.
 type OwnerStatus struct {
 	Owner      string
-	Hints      int64 // stored, unreadable ones included
-	Bytes      int64 // of keys and objects
-	Delivering bool  // a pass is under way
-	// Waiting are the members that some of the hints are for and that were not alive in the latest
-	// pass, sorted. It is empty before the first pass.
-	Waiting    []string
-	Unreadable int       // unreadable hints in the latest complete pass; they go when Waiting are back
-	Failures   int       // failed passes in a row
-	LastError  string    // of the latest failed pass
-	LastFailed time.Time // when that pass ended; zero if none failed
-	NextTry    time.Time // after a failure; zero if no pass is delayed
+	Hints      int64 // stored hints, including unreadable ones
+	Bytes      int64 // total size of their keys and objects
+	Delivering bool  // a pass is running
+	// Waiting lists the recipients that were down during the last complete pass, sorted by UUID. It
+	// is empty before the first pass.
+	Waiting []string
+	// Unreadable counts the unreadable hints of the last complete pass. They are deleted when the
+	// members in Waiting come back.
+	Unreadable int
+	Failures   int       // consecutive failed passes
+	LastError  string    // the error of the last failed pass
+	LastFailed time.Time // when that pass ended, or zero if no pass has failed
+	NextTry    time.Time // when the backoff expires, or zero if the last pass succeeded
 }
 
-// Stats count what happened since the Handoff was made.
+// Stats holds the counters of a Handoff since its creation.
 type Stats struct {
 	Delivered  uint64 // hints that were acknowledged and deleted
-	Retargeted uint64 // delivered hints that went to other members than the one they were stored for
-	Changed    uint64 // hints that changed while they were sent, and stayed
+	Retargeted uint64 // delivered hints that went to members other than their original owner
+	Changed    uint64 // hints that were kept because they changed in flight
 	Failures   uint64 // failed passes
-	Unreadable uint64 // hints that could not be read and were deleted
+	Unreadable uint64 // unreadable hints that were deleted
 }

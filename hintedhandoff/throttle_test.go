@@ -17,20 +17,20 @@ import (
 	"cartwheel/vclock"
 )
 
-// shelf is a store of hints for one owner, in order of their names.
-type shelf struct {
+// sortedHintStore stores the hints for one owner, sorted by name.
+type sortedHintStore struct {
 	mu    sync.Mutex
 	hints []hintedhandoff.Hint
 	gone  map[string]bool
 }
 
-func (s *shelf) Hints() []hintedhandoff.Count {
+func (s *sortedHintStore) Hints() []hintedhandoff.Count {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return []hintedhandoff.Count{{Owner: "b", Hints: int64(len(s.hints) - len(s.gone))}}
 }
 
-func (s *shelf) Scan(_ string, _ uint16, name string, visit func(hintedhandoff.Hint) bool) error {
+func (s *sortedHintStore) Scan(_ string, _ uint16, name string, visit func(hintedhandoff.Hint) bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at, found := slices.BinarySearchFunc(s.hints, name, func(h hintedhandoff.Hint, name string) int {
@@ -52,20 +52,20 @@ func (s *shelf) Scan(_ string, _ uint16, name string, visit func(hintedhandoff.H
 	return nil
 }
 
-func (s *shelf) Drop(_ string, _ uint16, name string, _ uint64, done func(bool, error)) {
+func (s *sortedHintStore) Drop(_ string, _ uint16, name string, _ uint64, done func(bool, error)) {
 	s.mu.Lock()
 	s.gone[name] = true
 	s.mu.Unlock()
 	time.AfterFunc(5*time.Millisecond, func() { done(true, nil) })
 }
 
-// home is the owner's store.
-type home struct {
+// countingStore is the owner's store. It only counts the merged objects.
+type countingStore struct {
 	mu     sync.Mutex
 	stored int
 }
 
-func (o *home) Merge(_ uint16, _ string, _ vclock.Object, done func(error)) {
+func (o *countingStore) Merge(_ uint16, _ string, _ vclock.Object, done func(error)) {
 	time.AfterFunc(5*time.Millisecond, func() {
 		o.mu.Lock()
 		o.stored++
@@ -74,9 +74,9 @@ func (o *home) Merge(_ uint16, _ string, _ vclock.Object, done func(error)) {
 	})
 }
 
-// TestRepairEndsAtTheFloor: 60,000 hints of 1 KiB get home in less than a minute while both nodes
-// have yielded to their clients, on a link with 20 ms of round trip; and not faster than the floor.
-func TestRepairEndsAtTheFloor(t *testing.T) {
+// Even when both nodes are throttled to the minimum rate, 60,000 hints of 1 KiB arrive in under a
+// minute over a link with a 20 ms round trip. They must not arrive faster than that rate allows.
+func TestHandoffProceedsAtMinimumRate(t *testing.T) {
 	const hints = 60000
 	synctest.Test(t, func(t *testing.T) {
 		r, err := ring.New(ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 1, Tokens: 64,
@@ -85,13 +85,13 @@ func TestRepairEndsAtTheFloor(t *testing.T) {
 			t.Fatal(err)
 		}
 		object := vclock.Record{}.Put(vclock.Write{Value: make([]byte, 1024)}, vclock.NewActors(1)).Object
-		s := &shelf{gone: map[string]bool{}}
+		s := &sortedHintStore{gone: map[string]bool{}}
 		for i := range hints {
 			name := ring.Key{Type: "default", Bucket: "b", Key: fmt.Sprintf("%06d", i)}.Name()
 			s.hints = append(s.hints, hintedhandoff.Hint{Partition: r.Partition(name), Name: name, Object: object})
 		}
 		floor := throttle.Config{Floor: 1500, Ceiling: 1500}
-		owner := &home{}
+		owner := &countingStore{}
 		receiver := transfer.NewReceiver(transfer.ReceiverConfig{
 			View: func() *cluster.View { return &cluster.View{Ring: r} }, Store: owner, Pause: throttle.New(floor).Pause,
 		})
