@@ -1,0 +1,29 @@
+package gossip
+
+import (
+	"testing"
+
+	"cartwheel/internal/testkit/formattest"
+)
+
+func TestJSONFormats(t *testing.T) { formattest.Check(t, jsonFormats) }
+
+// jsonFormats pins the encodings that other releases read and write.
+var jsonFormats = []formattest.Case{
+	{
+		Name: "node metadata",
+		Value: metadata{
+			Name: "n", HTTP: "h", Peer: "p", Zone: "z", Ring: 1, Down: true, Life: 2,
+			Settings: "s", Digests: map[string]string{"key": "g"},
+		},
+		JSON: `{
+				"n": "n", "h": "h", "p": "p", "z": "z", "r": 1, "d": true, "l": 2,
+				"s": "s", "g": {"key": "g"}
+			}`,
+	},
+	{
+		Name:  "document push",
+		Value: push{Document: "document", Delta: []byte("delta")},
+		JSON:  `{"Document": "document", "Delta": "ZGVsdGE="}`,
+	},
+}

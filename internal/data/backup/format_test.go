@@ -1,0 +1,35 @@
+package backup
+
+import (
+	"testing"
+
+	"cartwheel/internal/testkit/formattest"
+)
+
+func TestJSONFormats(t *testing.T) { formattest.Check(t, jsonFormats) }
+
+// jsonFormats pins the encodings that other releases read and write.
+var jsonFormats = []formattest.Case{
+	{
+		Name: "replica state response",
+		Value: standing{
+			Unfit: "unfit", Hinted: []string{"hinted"}, Sums: map[int]uint64{1: 2},
+			Loss: "loss",
+		},
+		JSON: `{
+				"unfit": "unfit", "hinted": ["hinted"], "sums": {"1": 2}, "loss": "loss"
+			}`,
+	},
+	{
+		Name: "restore report",
+		Value: Report{
+			Foreign: true, Counts: map[Outcome]int64{Deleted: 1},
+			Keys:       map[Outcome][]string{Deleted: {"keys"}},
+			Properties: []string{"properties"},
+		},
+		JSON: `{
+				"other_cluster": true, "counts": {"deleted": 1},
+				"keys": {"deleted": ["keys"]}, "properties": ["properties"]
+			}`,
+	},
+}

@@ -1,0 +1,107 @@
+package health
+
+import (
+	"testing"
+	"time"
+
+	"cartwheel/internal/testkit/formattest"
+)
+
+func TestJSONFormats(t *testing.T) { formattest.Check(t, jsonFormats) }
+
+// jsonFormats pins the encodings that other releases read and write.
+var jsonFormats = []formattest.Case{
+	{
+		Name: "node report",
+		Value: Report{
+			Clock: time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC),
+			Build: &Build{
+				Version: "version", Formats: Formats{Protocol: 2, Disk: 3, Ring: 4},
+				Corrected: true,
+			},
+			Setup: Setup{
+				Exposed: true, Unsynced: true, Connections: 5, MaxConnections: 6,
+				ByMemory: true, Commit: 7, Unresolved: []string{"unresolved"},
+				Damaged: true, Expiring: true, Uncounted: true,
+			},
+			TLS: &TLS{
+				Mode: "mode", Serial: "serial",
+				Expires: time.Date(2026, 1, 9, 0, 0, 0, 0, time.UTC), Issuer: "issuer",
+				AuthorityExpires: time.Date(2026, 1, 10, 0, 0, 0, 0, time.UTC),
+				Trusts:           []string{"trusts"}, ReloadError: "reload_error",
+				PlainClients:       map[string]time.Time{"key": time.Date(2026, 1, 11, 0, 0, 0, 0, time.UTC)},
+				ValidFrom:          time.Date(2026, 1, 12, 0, 0, 0, 0, time.UTC),
+				AuthorityValidFrom: time.Date(2026, 1, 13, 0, 0, 0, 0, time.UTC),
+				HTTPValidFrom:      time.Date(2026, 1, 14, 0, 0, 0, 0, time.UTC),
+				HTTPExpires:        time.Date(2026, 1, 15, 0, 0, 0, 0, time.UTC),
+			},
+			SettingsError: "settings_error", Fenced: "fenced", LowOnSpace: true,
+			TooFull: true, FreeBytes: 15, FloorBytes: 16, Unsure: 17, Counting: 18,
+			Strays: 19, StraysWait: "strays_wait", Hints: map[string]int64{"key": 20},
+			Undelivered: map[string]string{"key": "undelivered"},
+			Heard:       []string{"heard"}, Unheard: []string{"unheard"},
+			Lacking: map[string]int{"key": 21}, Uncompared: map[string]int{"key": 22},
+			Auth: &Auth{
+				Mode: "mode", Tokens: 23, Digest: "digest", Error: "error",
+				AuditError: "audit_error",
+				Observed: []Observed{{
+					Name: "name", Address: "address", Why: "why", Requests: 24,
+					Last: time.Date(2026, 1, 26, 0, 0, 0, 0, time.UTC),
+				}},
+			},
+			Peers: &Peers{
+				Plain: []string{"plain"},
+				Refusals: []Refusal{{
+					Peer: "peer", Reason: "reason", Why: "why",
+					Last: time.Date(2026, 1, 27, 0, 0, 0, 0, time.UTC),
+				}},
+			},
+			NameTaken:    []string{"name_taken"},
+			Replacements: map[string]string{"key": "replacements"},
+		},
+		JSON: `{
+				"clock": "2026-01-02T00:00:00Z",
+				"build": {
+					"version": "version", "formats": {"protocol": 2, "disk": 3, "ring": 4},
+					"corrected": true
+				},
+				"setup": {
+					"exposed": true, "unsynced": true, "connections": 5, "max_connections": 6,
+					"by_memory": true, "commit": 7, "unresolved": ["unresolved"],
+					"damaged": true, "expiring": true, "uncounted": true
+				},
+				"tls": {
+					"mode": "mode", "serial": "serial", "expires": "2026-01-09T00:00:00Z",
+					"issuer": "issuer", "authority_expires": "2026-01-10T00:00:00Z",
+					"trusts": ["trusts"], "reload_error": "reload_error",
+					"plain_clients": {"key": "2026-01-11T00:00:00Z"},
+					"valid_from": "2026-01-12T00:00:00Z",
+					"authority_valid_from": "2026-01-13T00:00:00Z",
+					"http_valid_from": "2026-01-14T00:00:00Z",
+					"http_expires": "2026-01-15T00:00:00Z"
+				},
+				"settings_error": "settings_error", "fenced": "fenced",
+				"low_on_space": true, "too_full": true, "free_bytes": 15,
+				"floor_bytes": 16, "unsure": 17, "counting": 18, "strays": 19,
+				"strays_wait": "strays_wait", "hints": {"key": 20},
+				"undelivered": {"key": "undelivered"}, "heard": ["heard"],
+				"unheard": ["unheard"], "lacking": {"key": 21}, "uncompared": {"key": 22},
+				"auth": {
+					"mode": "mode", "tokens": 23, "digest": "digest", "error": "error",
+					"audit_error": "audit_error",
+					"observed": [{
+						"name": "name", "address": "address", "why": "why", "requests": 24,
+						"last": "2026-01-26T00:00:00Z"
+					}]
+				},
+				"peers": {
+					"plain": ["plain"],
+					"refusals": [{
+						"peer": "peer", "reason": "reason", "why": "why",
+						"last": "2026-01-27T00:00:00Z"
+					}]
+				},
+				"name_taken": ["name_taken"], "replacements": {"key": "replacements"}
+			}`,
+	},
+}

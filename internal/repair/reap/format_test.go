@@ -1,0 +1,85 @@
+package reap
+
+import (
+	"testing"
+	"time"
+
+	"cartwheel/internal/testkit/formattest"
+)
+
+func TestJSONFormats(t *testing.T) { formattest.Check(t, jsonFormats) }
+
+// jsonFormats pins the encodings that other releases read and write.
+var jsonFormats = []formattest.Case{
+	{
+		Name: "step request",
+		Value: step{
+			Step: "step", Number: 1, Partitions: []uint16{2},
+			Names: [][]byte{[]byte("names")}, ByKey: true,
+		},
+		JSON: `{
+				"step": "step", "number": 1, "partitions": [2], "names": ["bmFtZXM="],
+				"by_key": true
+			}`,
+	},
+	{
+		Name: "step response",
+		Value: word{
+			Run: 1, Owners: owners{Ring: 2, NVals: 3}, Objection: "objection",
+			Passed: 4, Promised: 5, Now: 6, Cutoff: 7, Hints: 8, Hinted: []int{9},
+		},
+		JSON: `{
+				"run": 1, "owners": {"ring": 2, "n_vals": 3}, "objection": "objection",
+				"passed": 4, "promised": 5, "now": 6, "cutoff": 7, "hints": 8,
+				"hinted": [9]
+			}`,
+	},
+	{
+		Name: "status response",
+		Value: Status{
+			Counted: true, Tombstones: 1, Expiring: 2,
+			Leads: Keys{
+				Tombstones: 3, Expiring: 4,
+				Oldest: time.Date(2026, 1, 6, 0, 0, 0, 0, time.UTC),
+			},
+			Reaped: 6, SetAside: 7, AfterSeconds: 8, Objection: "objection",
+			Failure: "failure",
+		},
+		JSON: `{
+				"counted": true, "tombstones": 1, "expiring": 2,
+				"leads": {
+					"tombstones": 3, "expiring": 4, "oldest": "2026-01-06T00:00:00Z"
+				},
+				"reaped": 6, "set_aside": 7, "reap_after_seconds": 8,
+				"objection": "objection", "failure": "failure"
+			}`,
+	},
+	{
+		Name: "reaped.json",
+		Value: entries{
+			Reaped: numbers{1: 2}, Adopted: true, Damage: 3,
+			Damaged: map[uint16]bool{4: true}, Rewound: 5, Unaccounted: 6,
+		},
+		JSON: `{
+				"reaped": {"1": 2}, "adopted": true, "damage": 3, "damaged": {"4": true},
+				"rewound": 5, "unaccounted": 6
+			}`,
+	},
+	{
+		Name: "tombstones.json",
+		Value: savedCensus{
+			Run: 1,
+			Tallies: map[uint16]tally{2: {
+				Counted: true, Counts: counts{Tombstones: 3, Expiring: 4},
+				First: earliest{Deleted: 5, Due: 6, Lapse: 7},
+			}},
+		},
+		JSON: `{
+				"Run": 1,
+				"Tallies": {"2": {
+					"Counted": true, "Counts": {"Tombstones": 3, "Expiring": 4},
+					"First": {"Deleted": 5, "Due": 6, "Lapse": 7}
+				}}
+			}`,
+	},
+}

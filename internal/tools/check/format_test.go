@@ -1,0 +1,48 @@
+package check
+
+import (
+	"testing"
+	"time"
+
+	"cartwheel/internal/testkit/formattest"
+)
+
+func TestJSONFormats(t *testing.T) { formattest.Check(t, jsonFormats) }
+
+// jsonFormats pins the encodings that other releases read and write.
+var jsonFormats = []formattest.Case{
+	{
+		Name: "history line",
+		Value: Op{
+			Type: "type", Workload: "workload", Client: 1, Seq: 2, Key: "key",
+			Level: "level", Start: 3, End: 4, Outcome: "outcome", Status: 5,
+			Receipt: "receipt", Endpoint: "endpoint", Error: "error", ID: "id",
+			Digest: "digest", Context: "context",
+			Saw: []Shown{{Tag: "tag", ID: "id", Digest: "digest"}}, Count: 6,
+			Attempts: 7, Values: []Shown{{Tag: "tag", ID: "id", Digest: "digest"}},
+			Elements: []string{"elements"}, Counts: map[string]int{"key": 8},
+			Final: true, Round: 9, Fault: "fault", Nodes: []string{"nodes"},
+			Run: &Info{
+				Seed: 10, Suffix: "suffix",
+				Began: time.Date(2026, 1, 12, 0, 0, 0, 0, time.UTC), For: 12, Clients: 13,
+				Rate: 14, Endpoints: []string{"endpoints"},
+				Workloads: []string{"workloads"}, Buckets: []string{"buckets"}, Weak: true,
+			},
+		},
+		JSON: `{
+				"type": "type", "workload": "workload", "client": 1, "seq": 2,
+				"key": "key", "level": "level", "start": 3, "end": 4, "outcome": "outcome",
+				"status": 5, "receipt": "receipt", "endpoint": "endpoint",
+				"error": "error", "id": "id", "digest": "digest", "context": "context",
+				"saw": [{"tag": "tag", "id": "id", "digest": "digest"}], "count": 6,
+				"attempts": 7, "values": [{"tag": "tag", "id": "id", "digest": "digest"}],
+				"elements": ["elements"], "counts": {"key": 8}, "final": true, "round": 9,
+				"fault": "fault", "nodes": ["nodes"],
+				"run": {
+					"seed": 10, "suffix": "suffix", "began": "2026-01-12T00:00:00Z",
+					"for_seconds": 12, "clients": 13, "rate": 14, "endpoints": ["endpoints"],
+					"workloads": ["workloads"], "buckets": ["buckets"], "weak": true
+				}
+			}`,
+	},
+}
