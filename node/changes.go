@@ -3,14 +3,11 @@ package node
 import (
 	"context"
 	"errors"
-	"time"
 
 	"cartwheel/httpapi"
 	"cartwheel/internal/cluster/membership"
-	"cartwheel/internal/cluster/plan"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/ring"
-	"cartwheel/storage"
 )
 
 // changes implements httpapi.Changes.
@@ -96,39 +93,4 @@ func (c *changes) Progress() httpapi.Progress {
 	}
 }
 
-const (
-	// sampleObjects give a mean size within a few percent, even if sizes differ widely.
-	sampleObjects = 20_000
-	sampleWithin  = time.Second
-)
-
-// Sizes reads whole partitions: keys are hashed, so each partition is a fair sample of all buckets. The size of the tables
-// would not do, as they lack the latest objects and keep replaced ones.
-func (c *changes) Sizes() (object, partition float64) {
-	v := c.view.Load()
-	if v == nil {
-		return 0, 0
-	}
-	objects, bytes, until := 0, 0, time.Now().Add(sampleWithin)
-	for p := 0; p < v.Ring.Partitions() && objects < sampleObjects && time.Now().Before(until); p++ {
-		err := c.store.Scan(storage.Scan{Partition: uint16(p), Visit: func(i storage.Item) bool {
-			objects, bytes = objects+1, bytes+len(i.Key.Name)+i.Object.Size()
-			return time.Now().Before(until)
-		}})
-		if err != nil {
-			return 0, 0 // the store has reported its damage, or is closed
-		}
-	}
-	object = float64(bytes) / float64(max(1, objects))
-	return object, object * c.repair.keeper.KeysPerPartition()
-}
-
-// room says how full this node's disk is.
-func (n *Node) room() plan.Disk {
-	s := n.store.Stats()
-	d := plan.Disk{Used: s.TableBytes, Room: -1}
-	if s.FreeBytes >= 0 {
-		d.Room, d.Reserve = max(0, s.FreeBytes-s.FloorBytes), s.RecoveryBytes
-	}
-	return d
-}
+func (c *changes) Sizes() (object, partition float64) { return c.progress.EstimateSizes() }

@@ -13,30 +13,9 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-)
 
-func TestDrainFor(t *testing.T) {
-	now := time.Now()
-	for _, tc := range []struct {
-		set   time.Duration
-		asked int
-		ago   time.Duration
-		want  time.Duration
-	}{
-		{0, 0, 0, 0},
-		{0, 1, time.Second, 0}, // a script that waited for the start
-		{0, 2, time.Second, defaultDrain},
-		{0, 900, time.Minute, defaultDrain},
-		{0, 900, time.Minute + 1, 0}, // the balancer has gone
-		{time.Second, 0, 0, time.Second},
-		{time.Hour, 900, 0, time.Hour},
-		{-1, 900, 0, 0},
-	} {
-		if got := drainFor(tc.set, tc.asked, now.Add(-tc.ago), now); got != tc.want {
-			t.Errorf("set %v, asked %d times, last %v ago: %v, want %v", tc.set, tc.asked, tc.ago, got, tc.want)
-		}
-	}
-}
+	"cartwheel/internal/server/httpserver"
+)
 
 // balancer sends requests in turn to the nodes whose /readyz was 200 when it last asked. It repeats nothing.
 type balancer struct {
@@ -116,8 +95,8 @@ func TestRollingRestartBehindBalancer(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			start := time.Now()
 			n.stop()
-			if took := time.Since(start); took < defaultDrain || took > defaultDrain+3*time.Second {
-				t.Errorf("%s took %v to stop, want a little over %v", n.cfg.Name, took, defaultDrain)
+			if took := time.Since(start); took < httpserver.DefaultDrain || took > httpserver.DefaultDrain+3*time.Second {
+				t.Errorf("%s took %v to stop, want a little over %v", n.cfg.Name, took, httpserver.DefaultDrain)
 			}
 			nodes[i] = p.start(n.cfg)
 			p.await("the node to be back", func() bool { return together(nodes) })

@@ -1,8 +1,11 @@
 package node
 
 import (
+	"slices"
+
 	"cartwheel/httpapi"
 	"cartwheel/internal/base/worker"
+	"cartwheel/internal/cluster/membership"
 )
 
 // installFeatures lists the background jobs. They start in this order once the node has joined the
@@ -13,7 +16,9 @@ func (n *Node) installFeatures() error {
 	n.workers.Add(n.repair.strays.Worker())
 	n.workers.Add(n.repair.reaper.Worker())
 	n.workers.Add(worker.Worker{Name: "disk-space", Run: worker.NoError(n.measure)})
-	n.workers.Add(worker.Worker{Name: "peer-keys", Run: worker.NoError(n.keepKeys)})
+	if n.keys != nil {
+		n.workers.Add(n.keys.Worker(func() { n.gossip.Load().Publish() }, n.log))
+	}
 	n.workers.Add(n.losses.Worker())
 	n.workers.Add(n.catchUpGate.Worker(n.fetchMetadata))
 	n.workers.Add(worker.Worker{Name: "self-check", Run: worker.NoError(n.checkUp)})
@@ -23,9 +28,9 @@ func (n *Node) installFeatures() error {
 	return nil
 }
 
-// workerSamples returns the metrics of all background jobs.
-func (n *Node) workerSamples() (samples []httpapi.Sample) {
-	for _, s := range n.workers.Metrics() {
+// componentSamples returns the metrics that the background jobs and other components define.
+func (n *Node) componentSamples() (samples []httpapi.Sample) {
+	for _, s := range slices.Concat(n.tls.Metrics(), membership.RefusalMetrics(n.transport), n.workers.Metrics()) {
 		samples = append(samples, httpapi.Sample(s))
 	}
 	return samples

@@ -18,6 +18,6 @@ func (n *Node) guard() httpserver.Guard {
 	}
 	return httpserver.Guard{
 		Loopback: ip != nil && ip.IsLoopback(), Names: []string{own, n.cfg.Advertise}, Allowed: n.cfg.AllowHost,
-		CORSOrigins: origins, Certified: n.certifiedFor,
+		CORSOrigins: origins, Certified: n.tls.HasCertificateFor,
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/certs"
+	"cartwheel/internal/cluster/membership"
 )
 
 func TestPeerNamesWithDotsAndCapitals(t *testing.T) {
@@ -21,11 +22,11 @@ func TestPeerNamesWithDotsAndCapitals(t *testing.T) {
 		})
 		p.settled(nodes...)
 		impostor := companySigns(t, issuer, "n1.eu.shop.example").Chain
-		if r := (*trust)(nodes[0].Node).Check(impostor, nodes[1].self.UUID); r == nil || r.Reason != reasonName {
+		if r := nodes[0].trust.Check(impostor, nodes[1].self.UUID); r == nil || r.Reason != membership.ReasonWrongName {
 			t.Errorf("the certificate of N1.eu was accepted for N2.eu: %v", r)
 		}
 		own, _ := nodes[1].certs.Own()
-		if r := (*trust)(nodes[0].Node).Check([]*x509.Certificate{own}, nodes[1].self.UUID); r != nil {
+		if r := nodes[0].trust.Check([]*x509.Certificate{own}, nodes[1].self.UUID); r != nil {
 			t.Errorf("the certificate of N2.eu was rejected: %v", r)
 		}
 	})

@@ -32,7 +32,11 @@ func (n *Node) Run(ctx context.Context) error {
 	})
 	serving.Go(func() { // ends at the latest when the node does
 		defer cancel()
-		n.drain(told, ctx)
+		select {
+		case <-told.Done():
+			n.drainer.Drain(ctx)
+		case <-ctx.Done():
+		}
 	})
 	serving.Go(func() { n.poll(ctx) }) // not one of n.workers: a node may need new certificates to join
 	// One after the other, so that a stop never meets a node that is just joining.
@@ -83,7 +87,9 @@ func (n *Node) participate(ctx context.Context) error {
 // if this node has left the cluster gracefully.
 func (n *Node) runMembershipChanges(ctx context.Context) error {
 	err := n.changer.Load().Run(ctx)
-	if errors.Is(err, membership.ErrRemoved) && n.hasLeft() {
+	// A node retires only after it has handed off all its data. The ring cannot show that, because
+	// the node may have been force-removed earlier, or may have missed a ring version.
+	if errors.Is(err, membership.ErrRemoved) && n.drainer.IsRetiring() {
 		n.log.Info("this node has left the cluster and transferred all its data; you can delete its data directory")
 		return errLeft
 	}

@@ -22,6 +22,7 @@ import (
 	"cartwheel/internal/base/worker"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/cluster/plan"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/data/catchup"
@@ -29,10 +30,12 @@ import (
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/data/replica"
 	"cartwheel/internal/repair/dataloss"
+	"cartwheel/internal/repair/rebalance"
 	"cartwheel/internal/repair/throttle"
 	"cartwheel/internal/repair/transfer"
 	"cartwheel/internal/server/auth"
 	"cartwheel/internal/server/httpserver"
+	"cartwheel/internal/server/tlsmanager"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -57,13 +60,15 @@ type Node struct {
 
 	// Whom the node trusts.
 	certs   *certs.Store // nil without certificates
+	tls     *tlsmanager.Manager
 	reloads reloads
 
 	// The others.
 	transport   *transport.Transport
-	endpoints   *rpc.Server      // serves the requests of other nodes
-	peers       rpc.Client       // sends requests to other nodes
-	keys        *membership.Keys // nil without certificates
+	endpoints   *rpc.Server       // serves the requests of other nodes
+	peers       rpc.Client        // sends requests to other nodes
+	keys        *membership.Keys  // nil without certificates
+	trust       *membership.Trust // nil without certificates
 	former      *membership.Former
 	changer     atomic.Pointer[membership.Changer] // nil before the ring is known
 	gossip      atomic.Pointer[gossip.Gossip]      // nil before the ring is known
@@ -73,12 +78,13 @@ type Node struct {
 	rings       atomic.Pointer[rings]              // that this node serves by; nil before the ring is known
 	catching    chan struct{}                      // has a token while a newer ring is fetched
 	catchUpGate *catchup.Gate
+	progress    *rebalance.Reporter
 	viewed      *props.Set // of the present view; nil before the ring is known
 
 	// The road of a request.
 	listener *httpserver.Listener
 	http     *httpserver.Server
-	front    front
+	drainer  *httpserver.Drainer
 	gate     *auth.Gate
 	api      *httpapi.API
 	coord    *quorum.Coordinator
@@ -101,7 +107,6 @@ type Node struct {
 	disagreeing string // names of members with another --default-allow-mult; the gossip's goroutine's own
 
 	entering cluster.UnderWay // objects of peers on their way into the store's queue, by the ring that admitted them
-	flushed  atomic.Uint64    // the ring version for which the queue was emptied last
 	requests sync.WaitGroup   // peers' requests that may block
 
 	newestRing    atomic.Uint64 // the highest ring version that a member has announced in a handshake
@@ -123,6 +128,7 @@ func New(cfg Config) (*Node, error) {
 	n.log = slog.New(n.logDedup).With("node", cfg.Name)
 	n.watched.log, n.watched.event = n.log, n.event
 	n.links.log, n.links.call, n.reports.call = n.log, n.peers.Call, n.peers.Call
+	n.drainer = httpserver.NewDrainer(cfg.Drain, n.Ready, n.log)
 	n.reloads.cfg, n.catchUpGate = cfg, catchup.New()
 	// Each step uses what those before it have made. What comes in from outside waits for Run.
 	for _, open := range []func() error{
@@ -234,7 +240,7 @@ func (n *Node) openPorts() (err error) {
 	}
 	n.listener = httpserver.NewListener(ln, n.cfg.maxConns())
 	n.listener.SocketBuffer = n.cfg.budgets().SocketBuffer
-	n.offerTLS()
+	n.tls.Attach(n.listener)
 	n.warnOfLoopback("--peer", n.cfg.Peer, n.transport.Addr())
 	n.warnOfLoopback("--http", n.cfg.HTTP, ln.Addr())
 	n.self = cluster.Node{
@@ -249,7 +255,7 @@ func (n *Node) openPorts() (err error) {
 func (n *Node) openFormer() (err error) {
 	n.former, err = membership.NewFormer(membership.FormConfig{
 		Self: n.self, Life: n.run, Seeds: n.cfg.Join, Moved: gossip.LastAddresses(n.dir), Expect: n.cfg.Expect,
-		Replace: n.cfg.Replace, Staged: n.cfg.Staged, Disk: n.room, Partitions: n.cfg.Partitions, N: n.cfg.N, Tokens: ring.DefaultTokens,
+		Replace: n.cfg.Replace, Staged: n.cfg.Staged, Disk: func() plan.Disk { return rebalance.DiskUsage(n.store) }, Partitions: n.cfg.Partitions, N: n.cfg.N, Tokens: ring.DefaultTokens,
 		Cluster: n.certs.Identity().Cluster, Store: n.inventory, Call: n.peers.CallAddr, Lookup: n.cfg.Lookup, Logger: n.log,
 		Loopback: n.loopbackOnly(), CheckDir: n.dir.CheckPath,
 	})
@@ -280,6 +286,7 @@ func (n *Node) openRepair() error {
 	c.Missed, c.Grace, c.Logger = r.keeper.MarkDirty, &r.grace, n.log
 	r.handoff = hintedhandoff.New(c)
 	r.strays = n.newStrays()
+	n.progress = n.newProgressReporter()
 	return nil
 }
 
@@ -300,7 +307,7 @@ func (n *Node) openAPI() (err error) {
 	if err != nil {
 		return err
 	}
-	n.http = httpserver.New(n.drainable(n.api), httpserver.Config{NoLeanRoad: n.cfg.NoLeanHTTP, HeaderMemory: b.Headers, Logger: n.log})
+	n.http = httpserver.New(n.drainer.Wrap(n.api), httpserver.Config{NoLeanRoad: n.cfg.NoLeanHTTP, HeaderMemory: b.Headers, Logger: n.log})
 	return nil
 }
 

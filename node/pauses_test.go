@@ -247,7 +247,7 @@ func TestClientsOfAMemberThatLeaves(t *testing.T) {
 		if err := nodes[0].changer.Load().Change(t.Context(), ring.Change{Leave: []string{leaves.self.UUID}}); err != nil {
 			t.Fatal(err)
 		}
-		p.await("a word to the balancer", func() bool { return leaves.front.drains() })
+		p.await("a word to the balancer", func() bool { return leaves.drainer.IsDraining() })
 		leaves.want(http.StatusServiceUnavailable, "GET", "/readyz", "")
 		for range 40 { // it serves on until the balancer has noticed
 			leaves.put("late", "v")

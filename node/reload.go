@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"cartwheel/internal/base/logdedup"
 )
 
 // pollFiles is how often a node reads its certificates and tokens again. It compares their content: a watch on a file
@@ -13,12 +15,9 @@ const pollFiles = 10 * time.Second
 
 // reloads is what a node keeps between two reloads.
 type reloads struct {
-	mu       sync.Mutex // held during a reload; guards cfg, warned and warning
+	mu       sync.Mutex // held during a reload; guards cfg
 	cfg      Config     // the last settings that were taken
-	settings failure
-	files    failure   // of certificates
-	warned   time.Time // of their expiry
-	warning  string    // what was logged then
+	settings logdedup.LastError
 }
 
 // Reload applies those settings of cfg that can change while the node runs, and reads the files of certificates and tokens
@@ -41,7 +40,7 @@ func (n *Node) ReloadFailed(cause error) {
 }
 
 func (n *Node) noteSettings(err error) {
-	if n.reloads.settings.note(err) {
+	if n.reloads.settings.Record(err) {
 		n.log.Error("rejected the new settings; the node keeps using the previous ones", "err", err)
 	}
 }
@@ -62,7 +61,7 @@ func (c Config) reloaded(given Config) (Config, error) {
 // apply brings the parts in line with cfg and with their files. Each part logs its own error, once.
 func (n *Node) apply(cfg Config) error {
 	return errors.Join(
-		n.reloadCerts(cfg),
+		n.tls.Reload(cfg.TLS),
 		n.reloadAccess(cfg),
 	)
 }

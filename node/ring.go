@@ -5,15 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/transport"
-	"cartwheel/quorum"
+	"cartwheel/internal/repair/rebalance"
 	"cartwheel/ring"
-	"cartwheel/storage"
 )
 
 // rings is the ring that this node serves by, and the one before.
@@ -110,7 +108,7 @@ func (n *Node) catchUp(from transport.Peer, version uint64) error {
 // newChanger returns what decides with the other members which ring comes next.
 func (n *Node) newChanger() (*membership.Changer, error) {
 	return membership.NewChanger(membership.ChangerConfig{
-		Self: n.self.UUID, Chain: n.former.Chain(), Store: n.dir, Call: n.peers.Call, Alive: n.isAlive, State: n.progress, Logger: n.log,
+		Self: n.self.UUID, Chain: n.former.Chain(), Store: n.dir, Call: n.peers.Call, Alive: n.isAlive, State: n.progress.Report, Logger: n.log,
 		RemovalRisk: n.removalRisk, CallAddr: n.peers.CallAddr,
 		Paced: func(p membership.Pace) { n.repair.throttle.Hold(p.Paused, p.Rate) },
 		Taken: func(doc ring.Document) {
@@ -131,136 +129,22 @@ func (n *Node) isAlive(uuid string) bool {
 	return member && (i == v.Self || v.Alive[i])
 }
 
-// progress says what this node has done of what the next ring waits for. all says that every member has drained version.
-func (n *Node) progress(version uint64, all bool) membership.Report {
-	v := n.view.Load()
-	if v == nil {
-		return membership.Report{Waits: "it has no ring yet"}
-	}
-	disk := n.room()
-	r := membership.Report{Version: v.Ring.Version(), Disk: &disk, NVals: v.Placement, Incidents: n.losses.OpenDigest()}
-	if r.Version != version {
-		r.Waits = fmt.Sprintf("it still has ring version %d", r.Version)
-		return r
-	}
-	if err := n.drained(version); err != nil {
-		r.Waits = err.Error()
-		return r
-	}
-	r.Drained, r.JoinerHints = true, n.hintsForJoiners(v.Ring)
-	lacks := 0
-	if all {
-		lacks = n.repair.keeper.Copied(version)
-	}
-	r.Copied = all && lacks == 0
-	unclean := n.unclean(v)
-	if all && unclean == "" && left(v) && !n.retire(time.Now()) {
-		unclean = "it is waiting for its clients to move to other members"
-	}
-	// Until all have drained, a late hint may come to somebody who has left and was clean before.
-	r.Clean = all && unclean == ""
-	switch {
-	case lacks > 0:
-		r.Waits, r.Lacks = n.copying(v)
-	case !all:
-		r.Waits = "other members still have requests in flight that started before the change"
-	default:
-		r.Waits = unclean
-	}
-	if lacks > 0 || unclean != "" {
-		if err := n.store.Failed(); err != nil {
-			r.Waits += "; its store has failed: " + err.Error()
-		} else if err := n.store.LowOnSpace(); err != nil {
-			r.Waits += "; it is in read-only mode: " + err.Error()
-		}
-	}
-	return r
-}
-
-// hintsForJoiners counts the hints that this node stores for joining members that have not been force-removed.
-func (n *Node) hintsForJoiners(r *ring.Ring) (count int64) {
-	for _, h := range n.store.Hints() {
-		if i, member := r.Index(h.Owner); member && r.Members()[i].Status == ring.StatusJoining && !r.Members()[i].Dead {
-			count += h.Count
-		}
-	}
-	return count
-}
-
-// copying says what this node still has to get before it can be one of the next owners.
-func (n *Node) copying(v *quorum.View) (waits string, keys int64) {
-	c := n.repair.keeper.Copying()
-	var from []string
-	for _, m := range v.Ring.Members() {
-		if slices.Contains(c.From, m.UUID) {
-			from = append(from, m.Name)
-		}
-	}
-	return fmt.Sprintf("it is copying %s from %s, with about %s left",
-		plural(int64(c.Partitions), "partition"), strings.Join(from, ", "), plural(c.Keys, "key")), c.Keys
-}
-
-// plural returns a count with its noun, such as "1 hint" or "2 hints".
-func plural(n int64, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
-var errUnderWay = errors.New("requests that started before the last ring change are still in flight")
-
-// drained returns why something that began here under an older ring may be under way, nil if nothing is.
-func (n *Node) drained(version uint64) error {
-	if !n.coord.Drained(version) || !n.repair.sender.Drained(version) || !n.entering.Drained(version) {
-		return errUnderWay
-	}
-	// What others sent under the older ring may wait in the store's queue. Members that were removed with it are not
-	// asked whether they are done, so nobody else knows of their writes.
-	if n.flushed.Load() < version {
-		if err := n.store.Names(true, func(*storage.Names) error { return nil }); err != nil {
-			return fmt.Errorf("could not flush its pending writes: %w", err)
-		}
-		n.flushed.Store(version)
-	}
-	return nil
-}
-
-// left reports whether this node has left, and owns nothing any more.
-func left(v *quorum.View) bool {
-	return v.Self >= 0 && v.Ring.Members()[v.Self].Status == ring.StatusLeft
-}
-
-// unclean returns what this node still has for others, "" if nothing. One that has left may not keep hints either.
-func (n *Node) unclean(v *quorum.View) string {
-	strays, counted := n.repair.keeper.Strays()
-	var records, hints int64
-	for _, s := range strays {
-		records += s.Keys
-	}
-	if left(v) {
-		for _, h := range n.store.Hints() {
-			hints += h.Count
-		}
-	}
-	switch {
-	case records > 0:
-		return fmt.Sprintf("it is transferring %s to the owners", plural(records, "misplaced record"))
-	case hints > 0:
-		return fmt.Sprintf("it has %s left to deliver", plural(hints, "hint"))
-	case !counted:
-		return "the node is still scanning its store for records that it has to hand off"
-	}
-	return ""
-}
-
 // errLeft ends a node that has left the cluster in order.
 var errLeft = errors.New("the node has left the cluster")
 
-// hasLeft reports whether this node had nothing left for others when it was removed.
-func (n *Node) hasLeft() bool {
-	// A node retires once it has handed everything over. The rings do not tell: it may be given up before, or miss a ring.
-	n.front.mu.RLock()
-	defer n.front.mu.RUnlock()
-	return !n.front.until.IsZero()
+// newProgressReporter returns the source of this node's progress reports during a membership change.
+func (n *Node) newProgressReporter() *rebalance.Reporter {
+	return rebalance.NewReporter(rebalance.Config{
+		View: n.cluster, Store: n.store, AntiEntropy: n.repair.keeper, OpenIncidents: n.losses.OpenDigest,
+		Drained: func(version uint64) bool {
+			return n.coord.Drained(version) && n.repair.sender.Drained(version) && n.entering.Drained(version)
+		},
+		Retire: func() bool {
+			drained := n.drainer.Retire(time.Now())
+			if drained {
+				n.coord.Close() // This rejects new requests, and finishes those in flight.
+			}
+			return drained
+		},
+	})
 }

@@ -79,7 +79,7 @@ func TestEndOfAMemberThatLeft(t *testing.T) {
 				want = membership.ErrRemoved
 				take(doc.GiveUp(m.self.UUID))
 			} else {
-				p.await("it to be clean", func() bool { return m.progress(doc.Version, true).Clean })
+				p.await("it to be clean", func() bool { return m.progress.Report(doc.Version, true).Clean })
 				missed, _ := doc.Advance()
 				take(missed.Begin(ring.Change{}))
 			}

@@ -81,14 +81,14 @@ func (n *Node) serve(from transport.Peer, req transport.Request, reply func(tran
 	case cluster.KindRead, cluster.KindMerge:
 		// Clients of other nodes wait for this replica, so repair has to slow down for them, too.
 		began := time.Now()
-		n.serveReplica(from, req, func(resp transport.Response) {
+		n.server.ServeTraced(n.tracer, from, req, func(resp transport.Response) {
 			n.repair.throttle.Foreground(time.Since(began))
 			reply(resp)
 		})
 	// The throttle is not told: a forwarded put waits for other nodes, and its sender counts that time.
 	case cluster.KindForward:
 		hold := n.repair.grace.Hold() // the put has its own only later, on another goroutine
-		n.serveReplica(from, req, func(resp transport.Response) {
+		n.server.ServeTraced(n.tracer, from, req, func(resp transport.Response) {
 			hold.Release()
 			reply(resp)
 		})

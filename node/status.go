@@ -26,7 +26,7 @@ func (s *status) Status() httpapi.Status {
 	}
 	if err := (*Node)(s).Ready(); err != nil {
 		st.NotReady = err.Error()
-	} else if s.front.drains() {
+	} else if s.drainer.IsDraining() {
 		st.NotReady = "stopping"
 	}
 	v := s.view.Load()
@@ -65,7 +65,7 @@ func (s *status) Repair() httpapi.Repair { return (*Node)(s).Repair() }
 
 // Samples are the counters of the parts that /metrics has no other way to.
 func (s *status) Samples() []httpapi.Sample {
-	return slices.Concat(s.storeSamples(), s.repairSamples(), (*Node)(s).tlsSamples(), (*Node)(s).peerSamples(), (*Node)(s).workerSamples())
+	return slices.Concat(s.storeSamples(), s.repairSamples(), (*Node)(s).componentSamples())
 }
 
 func counter(name, help string, v float64) httpapi.Sample {

@@ -192,7 +192,7 @@ func (n *Node) report(view *quorum.View) health.Report {
 		v.Fenced, v.LowOnSpace, v.TooFull = err.Cause, errors.Is(err, storage.ErrNoSpace), err.TooFull
 	}
 	v.Build, v.Setup = n.build(), n.setup()
-	v.TLS, v.SettingsError = n.tlsReport(), n.reloads.settings.String()
+	v.TLS, v.SettingsError = n.tls.Report(), n.reloads.settings.String()
 	for _, h := range repair.Hints {
 		v.Hints[name(h.Owner)] = h.Count
 		if h.Error != "" {
