@@ -128,7 +128,8 @@ func (a *API) failedProps(x *exchange, key ring.Key, err error) *failure {
 // objects would lie on the replicas of the old one, where requests of the new one do not look
 // for them. That holds also for a type that is new here: other nodes may know it already.
 func (a *API) mayChange(r *http.Request, key ring.Key, change props.Change) *failure {
-	if _, changed := change.NVal(a.cfg.Properties.Set()); !changed {
+	property, needed := change.NeedsEmptyBucket(a.cfg.Properties.Set())
+	if !needed {
 		return nil
 	}
 	what := "the bucket"
@@ -137,13 +138,13 @@ func (a *API) mayChange(r *http.Request, key ring.Key, change props.Change) *fai
 	}
 	empty, err := a.cfg.Properties.BucketEmpty(r.Context(), key.Type, key.Bucket)
 	if err != nil {
-		return later(unavailable, "n_val can be changed only while "+what+" is empty, "+
+		return later(unavailable, property+" can be changed only while "+what+" is empty, "+
 			"and this cannot be checked at the moment: "+err.Error())
 	}
 	if !empty {
 		return refusal(http.StatusConflict, badProperties,
-			"n_val can be changed only while "+what+" is empty, and deleted keys count until their tombstones are reaped (up to a "+
-				"day); copy the objects to a new bucket with the desired n_val instead")
+			property+" can be changed only while "+what+" is empty, and deleted keys count until their tombstones are reaped (up to a "+
+				"day); copy the objects to a new bucket with the desired "+property+" instead")
 	}
 	return nil
 }

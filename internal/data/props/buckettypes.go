@@ -118,7 +118,7 @@ func (s *Set) derive(k bucketKey, e *entry) {
 		return
 	}
 	for name, value := range e.effective {
-		e.parsed.assign(name, value)
+		e.parsed.setValue(name, value)
 		if name == dwName {
 			e.parsed.DWFollowsW = false
 		}

@@ -135,7 +135,7 @@ func TestTypesShowThrough(t *testing.T) {
 		}
 		p, q := table.Set().Bucket(typ, bucket), Properties{}
 		for name, value := range shown {
-			q.assign(name, value)
+			q.setValue(name, value)
 		}
 		if p != q {
 			t.Errorf("%s: %s/%s is\n%+v, shown as\n%+v", step, typ, bucket, p, q)
@@ -161,19 +161,19 @@ func TestTypesShowThrough(t *testing.T) {
 
 	shown := table.Set().TypeJSON("t")
 	if string(shown["pw"]) != "3" || string(shown["active"]) != "true" || shown["name"] != nil {
-		t.Errorf("shown of the type: %s", marshal(shown))
+		t.Errorf("shown of the type: %s", mustMarshal(shown))
 	}
 	clear(shown)
 	if got := table.Set().TypeJSON("t"); string(got["pw"]) != "3" {
 		t.Error("the map returned by TypeJSON is shared with the set")
 	}
-	if got, want := string(marshal(table.Set().TypeJSON(""))), string(marshal(table.Set().shown)); got != want {
+	if got, want := string(mustMarshal(table.Set().TypeJSON(""))), string(mustMarshal(table.Set().shown)); got != want {
 		t.Errorf("shown of the type default: %s, want %s", got, want)
 	}
-	body := string(marshal(map[string]any{"props": table.Set().TypeJSON("t")}))
-	before := string(marshal(table.Set().TypeJSON("t")))
+	body := string(mustMarshal(map[string]any{"props": table.Set().TypeJSON("t")}))
+	before := string(mustMarshal(table.Set().TypeJSON("t")))
 	applyType(t, table, "t", body)
-	if got := string(marshal(table.Set().TypeJSON("t"))); got != before {
+	if got := string(mustMarshal(table.Set().TypeJSON("t"))); got != before {
 		t.Errorf("after sending back what was shown: %s, want %s", got, before)
 	}
 }
@@ -234,7 +234,7 @@ func FuzzParseTypeChange(f *testing.F) {
 			}
 			var p Properties
 			for name, value := range set.TypeJSON(typ) {
-				p.assign(name, value)
+				p.setValue(name, value)
 			}
 			if p != set.Bucket(typ, bucket) {
 				t.Fatalf("%q of type %q is shown as %+v and read as %+v", body, typ, p, set.Bucket(typ, bucket))

@@ -99,14 +99,14 @@ func parseChange(key bucketKey, body []byte, form error) (Change, error) {
 	c := Change{key: key, values: make(map[string]json.RawMessage, len(given))}
 	invalid := make(map[string]string)
 	for name, raw := range given {
-		k := schema[name].kind
-		if k == skipped || isHidden(name) {
+		if !schema[name].flags.isSettable() || isHidden(name) {
 			continue
 		}
+		normalize := normalizerFor(name)
 		if name == ttlName {
-			k = lifetime
+			normalize = duration.normalize
 		}
-		stored, problem := normalizeRaw(k, raw)
+		stored, problem := normalizeRaw(normalize, raw)
 		if problem != "" {
 			invalid[name] = problem
 		}
@@ -127,14 +127,14 @@ func parseChange(key bucketKey, body []byte, form error) (Change, error) {
 }
 
 // normalizeRaw is normalize for a value that is valid JSON.
-func normalizeRaw(k kind, raw []byte) (stored json.RawMessage, problem string) {
+func normalizeRaw(normalize normalizer, raw []byte) (stored json.RawMessage, problem string) {
 	dec := json.NewDecoder(bytes.NewReader(raw))
 	dec.UseNumber()
 	var v any
 	if err := dec.Decode(&v); err != nil {
 		panic("props: internal error: a validated property is not valid JSON: " + err.Error())
 	}
-	return normalize(k, v)
+	return normalize(v)
 }
 
 // ResetChange returns the change that resets all properties of a bucket, whose name is not empty,
@@ -143,20 +143,30 @@ func ResetChange(typ, bucket string) Change {
 	return Change{key: newKey(typ, bucket), reset: true}
 }
 
-// NVal returns the n_val that the bucket or type has after the change, and whether that differs
-// from the one in s. The caller must allow such a change only while the bucket, or every bucket of
-// the type, is empty.
-func (c Change) NVal(s *Set) (n int, changed bool) {
+// NeedsEmptyBucket reports whether c changes the value in s of a property, such as n_val, that may
+// change only while the bucket is empty. If so, it returns the name of the first such property, and
+// the caller must check that the bucket, or every bucket of the type, is empty.
+func (c Change) NeedsEmptyBucket(s *Set) (property string, needed bool) {
 	before := s.Bucket(c.key.typ, c.key.bucket)
-	after := before
-	value, given := c.values["n_val"]
-	switch {
-	case c.reset:
+	for _, name := range propertyNames(flags.needsEmptyBucket) {
+		if c.valueAfter(s, name) != schema[name].get(before) {
+			return name, true
+		}
+	}
+	return "", false
+}
+
+// valueAfter returns the typed value that the named property would have if c were applied to s. The
+// property must be part of Properties.
+func (c Change) valueAfter(s *Set, name string) any {
+	after := s.Bucket(c.key.typ, c.key.bucket)
+	switch value, given := c.values[name]; {
+	case c.reset, given && value == nil:
 		after = s.parent(c.key)
 	case given:
-		after.assign("n_val", value)
+		after.setValue(name, value)
 	}
-	return after.NVal, after.NVal != before.NVal
+	return schema[name].get(after)
 }
 
 // compare orders changes as a document orders their buckets.

@@ -92,7 +92,7 @@ func TestParseChangeValues(t *testing.T) {
 		{"", `"no name"`, `"no name"`, ""},
 	}
 	for _, c := range cases {
-		body := `{"props":{` + string(marshal(c.name)) + ":" + c.value + `}}`
+		body := `{"props":{` + string(mustMarshal(c.name)) + ":" + c.value + `}}`
 		change, err := ParseChange("", "b", []byte(body))
 		if c.problem != "" {
 			invalid, ok := errors.AsType[*InvalidError](err)
@@ -191,7 +191,8 @@ func TestChangeNVal(t *testing.T) {
 		if c.body != "" {
 			change = parse(t, c.bucket, c.body)
 		}
-		if n, changed := change.NVal(table.Set()); n != c.n || changed != c.changed {
+		_, changed := change.NeedsEmptyBucket(table.Set())
+		if n := change.valueAfter(table.Set(), "n_val").(int); n != c.n || changed != c.changed {
 			t.Errorf("%s %q: got %d, %v, want %d, %v", c.bucket, c.body, n, changed, c.n, c.changed)
 		}
 	}
@@ -214,12 +215,12 @@ func TestParseQuorum(t *testing.T) {
 // stored, so that what is shown of a fresh bucket can be sent back.
 func TestSchemaDefaults(t *testing.T) {
 	for name, p := range schema {
-		if p.value == "" {
+		if p.defaultJSON == "" {
 			continue
 		}
-		stored, problem := normalizeRaw(p.kind, []byte(p.value))
-		if problem != "" || string(stored) != p.value {
-			t.Errorf("%s: default %s is stored as %q, problem %q", name, p.value, stored, problem)
+		stored, problem := normalizeRaw(p.normalize, []byte(p.defaultJSON))
+		if problem != "" || string(stored) != p.defaultJSON {
+			t.Errorf("%s: default %s is stored as %q, problem %q", name, p.defaultJSON, stored, problem)
 		}
 	}
 	table, _ := newTable(t, "n1")
@@ -229,7 +230,7 @@ func TestSchemaDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	apply(t, table, "b", string(body))
-	if got, want := string(marshal(table.Set().JSON("", "b"))), string(marshal(shown)); got != want {
+	if got, want := string(mustMarshal(table.Set().JSON("", "b"))), string(mustMarshal(shown)); got != want {
 		t.Errorf("after sending back what was shown:\n got %s\nwant %s", got, want)
 	}
 }

@@ -58,7 +58,7 @@ func encodeBucket(k bucketKey, s state) []byte {
 		r := s.props[name]
 		w.Props = append(w.Props, wireRegister{name, r.time, r.node, r.value})
 	}
-	return marshal(w)
+	return mustMarshal(w)
 }
 
 // encodeDocument joins encoded buckets, which are sorted by their keys.

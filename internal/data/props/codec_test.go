@@ -136,7 +136,7 @@ func FuzzDecode(f *testing.F) {
 			if p := set.Bucket(k.typ, k.bucket); p.NVal < 1 || p.R < All || p.R == 0 {
 				t.Fatalf("%q gives %+v", data, p)
 			}
-			marshal(set.JSON(k.typ, k.bucket))
+			mustMarshal(set.JSON(k.typ, k.bucket))
 		}
 	})
 }

@@ -47,7 +47,7 @@ func Meant(name string) string {
 	if meant := synonyms[letters(name)]; meant != "" {
 		return meant
 	}
-	return Closest(name, settable)
+	return Closest(name, propertyNames(flags.isSettable))
 }
 
 // Closest returns the name in known that name is most likely a misspelling of, or "" if none is similar. It ignores
@@ -66,16 +66,6 @@ func Closest(name string, known []string) (meant string) {
 	}
 	return meant
 }
-
-// settable has the names of the properties that can be set. It is never modified.
-var settable = func() (names []string) {
-	for name, p := range schema {
-		if p.kind != skipped {
-			names = append(names, name)
-		}
-	}
-	return names
-}()
 
 // letters returns a name without separators and capitals: the same for allow_mult, allow-mult and
 // allowMult.

@@ -34,14 +34,14 @@ func (p Properties) EffectiveDW(w Quorum) Quorum {
 // applyDWFollowsW interprets dw_follows_w in a client's change, whose other values are already in c. If the client
 // sends back an unset dw as it was shown, dw stays unset. It returns the problem with the value, or "".
 func (c *Change) applyDWFollowsW(raw json.RawMessage) (problem string) {
-	follows, problem := normalizeRaw(boolean, raw)
+	follows, problem := normalizeRaw(normalizeBool, raw)
 	dw, hasDW := c.values[dwName]
 	switch {
 	case problem != "":
 		return problem
 	case !hasDW:
 		return notSettable // The client has to set dw itself, to a quorum or to "default".
-	case string(follows) == "true" && bytes.Equal(dw, []byte(schema[dwName].value)):
+	case string(follows) == "true" && bytes.Equal(dw, []byte(schema[dwName].defaultJSON)):
 		c.values[dwName], c.echoesUnsetDW = nil, true
 	}
 	return ""
@@ -55,7 +55,7 @@ func (c Change) keepingExplicitDW(s *Set) Change {
 	e := s.buckets[c.key]
 	if c.echoesUnsetDW && e != nil && e.props[dwName].value != nil && (isStored(c.key) || isStored(typeKey(c.key.typ))) {
 		c.values = maps.Clone(c.values)
-		c.values[dwName] = json.RawMessage(schema[dwName].value)
+		c.values[dwName] = json.RawMessage(schema[dwName].defaultJSON)
 	}
 	return c
 }

@@ -67,7 +67,7 @@ func TestDWSurvivesRoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, bucket := range []string{"b", "b", "copy"} {
-			apply(t, table, bucket, string(marshal(map[string]any{"props": shown})))
+			apply(t, table, bucket, string(mustMarshal(map[string]any{"props": shown})))
 			if got := table.Set().Bucket("", bucket).EffectiveDW(1); got != c.want {
 				t.Errorf("%s edited with %s and written to %s: dw is %d, want %d", c.before, c.edit, bucket, got, c.want)
 			}

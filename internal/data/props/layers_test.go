@@ -107,7 +107,8 @@ func TestTypesChangeNVal(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n, changed := change.NVal(table.Set()); n != c.n || changed != c.changed {
+		_, changed := change.NeedsEmptyBucket(table.Set())
+		if n := change.valueAfter(table.Set(), "n_val").(int); n != c.n || changed != c.changed {
 			t.Errorf("%s/%s %q: got %d, %v, want %d, %v", c.typ, c.bucket, c.body, n, changed, c.n, c.changed)
 		}
 	}

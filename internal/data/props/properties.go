@@ -84,6 +84,10 @@ type Properties struct {
 	DWFollowsW       bool          // neither the bucket nor its type sets dw; see EffectiveDW
 	PR, PW           Quorum        // primaries; 0 for no requirement
 	NodeConfirms     Quorum        // distinct nodes; 0 for no requirement
+
+	// extra holds the values of the properties that have no field, as a list of extraValue. Read
+	// them with Property.Get.
+	extra any
 }
 
 // Lossy reports whether the bucket shows one value per key and drops concurrent ones.

@@ -68,9 +68,9 @@ func TestOldSetStays(t *testing.T) {
 		old.Digest() != digest {
 		t.Error("a set changed after it was read")
 	}
-	shown := string(marshal(old.JSON("", "b")))
+	shown := string(mustMarshal(old.JSON("", "b")))
 	clear(old.JSON("", "b"))
-	if got := string(marshal(old.JSON("", "b"))); got != shown {
+	if got := string(mustMarshal(old.JSON("", "b"))); got != shown {
 		t.Errorf("the map returned by JSON is shared with the set: %s, was %s", got, shown)
 	}
 }

@@ -69,7 +69,7 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 			delete(values, ttlName) // a note of an earlier version, which must end no values
 		}
 		// They are checked as a client's change is.
-		body := marshal(map[string]any{"props": values})
+		body := mustMarshal(map[string]any{"props": values})
 		var c Change
 		if k.bucket == "" {
 			c, err = ParseTypeChange(k.typ, body)
@@ -92,7 +92,7 @@ func (c Change) Target() (typ, bucket, words string) { return c.key.typ, c.key.b
 func (c Change) Harmless(s *Set) (_ Change, left []string) {
 	c.values = maps.Clone(c.values)
 	now := s.JSON(c.key.typ, c.key.bucket)
-	for _, name := range []string{"n_val", "allow_mult", "last_write_wins", "resolve", ttlName} {
+	for _, name := range append(propertyNames(flags.needsEmptyBucket), "allow_mult", "last_write_wins", "resolve", ttlName) {
 		if value := c.values[name]; value != nil && !bytes.Equal(value, now[name]) {
 			left = append(left, name+" "+string(value))
 			delete(c.values, name)

@@ -56,14 +56,14 @@ type Stats struct {
 func newSet(d Defaults) *Set {
 	s := &Set{shown: make(map[string]json.RawMessage, len(schema)), buckets: make(map[bucketKey]*entry)}
 	for name, p := range schema {
-		if p.value != "" {
-			s.shown[name] = json.RawMessage(p.value)
+		if p.defaultJSON != "" {
+			s.shown[name] = json.RawMessage(p.defaultJSON)
 		}
 	}
 	s.shown["n_val"] = json.RawMessage(strconv.Itoa(d.N))
 	s.shown["allow_mult"] = json.RawMessage(strconv.FormatBool(d.AllowMult))
 	for name, value := range s.shown {
-		s.base.assign(name, value)
+		s.base.setValue(name, value)
 	}
 	s.typeBase = s.base
 	s.typeBase.AllowMult = true
@@ -162,7 +162,7 @@ func (s *Set) JSON(typ, bucket string) map[string]json.RawMessage {
 		delete(shown, ttlEver)
 		e.parsed.showDWFollowsW(shown)
 	}
-	shown["name"] = marshal(bucket)
+	shown["name"] = mustMarshal(bucket)
 	return shown
 }
 
@@ -197,7 +197,7 @@ func (s state) effective(yield func(string, json.RawMessage) bool) {
 		if name == dwFollowsWName {
 			continue
 		}
-		value, problem := normalizeRaw(schema[name].kind, r.value)
+		value, problem := normalizeRaw(normalizerFor(name), r.value)
 		if problem == "" && value != nil && !yield(name, value) {
 			return
 		}

@@ -60,7 +60,7 @@ func TestDefaults(t *testing.T) {
 		`"n_val":3,"name":"carts \"1\"","node_confirms":0,"notfound_ok":true,"old_vclock":86400,"postcommit":[],"pr":0,"precommit":[],` +
 		`"pw":0,"r":"quorum","read_repair":"after","require_context":false,"resolve":"siblings","rw":"quorum","sloppy_quorum":true,"small_vclock":50,"sync_on_write":"backend","ttl":0,` +
 		`"w":"quorum","write_once":false,"young_vclock":20}`
-	if got := string(marshal(table.Set().JSON("", `carts "1"`))); got != want {
+	if got := string(mustMarshal(table.Set().JSON("", `carts "1"`))); got != want {
 		t.Errorf("shown\n got %s\nwant %s", got, want)
 	}
 	base := Properties{NVal: 3, AllowMult: true, NotFoundOK: true, SloppyQuorum: true, R: Majority, W: Majority,
@@ -111,7 +111,7 @@ func TestApplySteersEveryField(t *testing.T) {
 // changes replace.
 func TestResetAndDefault(t *testing.T) {
 	table, _ := newTable(t, "n1")
-	fresh := marshal(table.Set().JSON("", "b"))
+	fresh := mustMarshal(table.Set().JSON("", "b"))
 	apply(t, table, "b", `{"props":{"r":1,"w":1,"backend":"x"}}`)
 	apply(t, table, "b", `{"props":{"r":"default"}}`)
 	if p := table.Set().Bucket("", "b"); p.R != Majority || p.W != 1 {
@@ -120,7 +120,7 @@ func TestResetAndDefault(t *testing.T) {
 	if _, err := table.Apply(ResetChange("default", "b")); err != nil {
 		t.Fatal(err)
 	}
-	if got := marshal(table.Set().JSON("", "b")); string(got) != string(fresh) {
+	if got := mustMarshal(table.Set().JSON("", "b")); string(got) != string(fresh) {
 		t.Errorf("after the reset: got %s, want %s", got, fresh)
 	}
 	if got := table.Set().Stats(); got.Buckets != 0 || got.Entries != 1 {

@@ -31,7 +31,7 @@ func (c Change) withoutEcho(s *Set) Change {
 		return c
 	}
 	now, asked := s.Bucket(c.key.typ, c.key.bucket), Properties{}
-	if asked.assign(ttlInForce, ttl); now.TTLEver || now.TTL != asked.TTL {
+	if asked.setValue(ttlInForce, ttl); now.TTLEver || now.TTL != asked.TTL {
 		c.values = maps.Clone(c.values)
 		delete(c.values, ttlName)
 		delete(c.values, ttlInForce)
@@ -113,5 +113,5 @@ func normalizeTTL(v any) (stored json.RawMessage, problem string) {
 	if _, ok := ParseTTL(text); !ok {
 		return nil, notTTL
 	}
-	return marshal(v), ""
+	return mustMarshal(v), ""
 }
