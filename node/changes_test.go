@@ -27,7 +27,7 @@ func TestPlanSaysWhatMoves(t *testing.T) {
 		})
 		p.settled(nodes...)
 		moved := 0.0
-		for _, s := range (*status)(nodes[0].Node).Samples() {
+		for _, s := range (*apiNode)(nodes[0].Node).Samples() {
 			if s.Name == "transfer_bytes_total" {
 				moved = s.Value
 			}

@@ -65,18 +65,13 @@ func (n *Node) allInSync(ctx context.Context) bool {
 	if v == nil || !v.Ring.Settled() || !n.inSync() {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, reportWithin)
-	defer cancel()
+	var others []string
 	for i, m := range v.Ring.Members() {
-		if i == v.Self {
-			continue
-		}
-		// A member of the first version sends no reports, so only the comparisons with it count.
-		if a := n.reports.askOne(ctx, m.UUID); !a.older && (a.report == nil || !a.report.InSync()) {
-			return false
+		if i != v.Self {
+			others = append(others, m.UUID)
 		}
 	}
-	return n.view.Load().Ring == v.Ring
+	return n.monitor.Collector().AreInSync(ctx, others) && n.view.Load().Ring == v.Ring
 }
 
 // recoverAll marks all partitions as recovering, and records why.

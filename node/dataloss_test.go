@@ -22,7 +22,7 @@ import (
 func (m *machine) wantLoss(text string) {
 	t := m.p.t
 	t.Helper()
-	v := (*status)(m.Node).Verdict(t.Context())
+	v := m.monitor.Health(t.Context())
 	if !slices.ContainsFunc(v.Findings, func(f health.Finding) bool { return f.Kind == health.DataLoss }) || v.State != health.Trouble {
 		t.Errorf("the health of %s is %q: %s", m.cfg.Name, v.State, v.Text)
 	}

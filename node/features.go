@@ -1,6 +1,9 @@
 package node
 
 import (
+	"context"
+	"time"
+
 	"slices"
 
 	"cartwheel/httpapi"
@@ -15,16 +18,20 @@ func (n *Node) installFeatures() error {
 	n.workers.Add(n.repair.handoff.Worker())
 	n.workers.Add(n.repair.strays.Worker())
 	n.workers.Add(n.repair.reaper.Worker())
-	n.workers.Add(worker.Worker{Name: "disk-space", Run: worker.NoError(n.measure)})
 	if n.keys != nil {
 		n.workers.Add(n.keys.Worker(func() { n.gossip.Load().Publish() }, n.log))
 	}
 	n.workers.Add(n.losses.Worker())
 	n.workers.Add(n.catchUpGate.Worker(n.fetchMetadata))
-	n.workers.Add(worker.Worker{Name: "self-check", Run: worker.NoError(n.checkUp)})
 	n.workers.Add(n.repair.scrubber.Worker())
 	n.workers.Add(worker.Worker{Name: "membership", Run: n.runMembershipChanges})
-	n.workers.Add(worker.Worker{Name: "member-watch", Run: worker.NoError(n.watch)})
+	for _, w := range n.monitor.Workers() {
+		n.workers.Add(w)
+	}
+	n.workers.Add(worker.Worker{Name: "housekeeping", Run: worker.Every(time.Second, func(context.Context) {
+		n.logDedup.FlushExpired(time.Now())
+		n.gossip.Load().PublishStorage()
+	})})
 	return nil
 }
 

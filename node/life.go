@@ -73,7 +73,7 @@ func (n *Node) participate(ctx context.Context) error {
 		}
 		return err
 	}
-	n.event(n.self.Name, "start", "started")
+	n.monitor.RecordEvent(n.self.Name, "start", "started")
 	if n.Ready() == nil {
 		n.log.Info("ready: the node serves clients", "http", n.self.HTTP)
 	}

@@ -29,6 +29,7 @@ import (
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/data/replica"
+	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/internal/repair/rebalance"
 	"cartwheel/internal/repair/throttle"
@@ -56,7 +57,6 @@ type Node struct {
 	props     *props.Store
 	copies    *copies
 	store     *storage.Store
-	disk      atomic.Pointer[space] // nil before it was measured
 
 	// Whom the node trusts.
 	certs   *certs.Store // nil without certificates
@@ -99,12 +99,7 @@ type Node struct {
 	backups *backups
 	tracer  *tracing.Tracer // nil without a collector
 
-	// What is told of the members.
-	watched     watched
-	reports     reports
-	links       links
-	checked     atomic.Pointer[checkup]
-	disagreeing string // names of members with another --default-allow-mult; the gossip's goroutine's own
+	monitor *status.Monitor
 
 	entering cluster.UnderWay // objects of peers on their way into the store's queue, by the ring that admitted them
 	requests sync.WaitGroup   // peers' requests that may block
@@ -126,8 +121,6 @@ func New(cfg Config) (*Node, error) {
 	}
 	n := &Node{cfg: cfg, logDedup: logdedup.NewHandler(cfg.Logger.Handler()), breakers: map[string]*replica.Breaker{}, catching: make(chan struct{}, 1)}
 	n.log = slog.New(n.logDedup).With("node", cfg.Name)
-	n.watched.log, n.watched.event = n.log, n.event
-	n.links.log, n.links.call, n.reports.call = n.log, n.peers.Call, n.peers.Call
 	n.drainer = httpserver.NewDrainer(cfg.Drain, n.Ready, n.log)
 	n.reloads.cfg, n.catchUpGate = cfg, catchup.New()
 	// Each step uses what those before it have made. What comes in from outside waits for Run.
@@ -136,7 +129,7 @@ func New(cfg Config) (*Node, error) {
 		n.openCerts,                                                                 // first, so that wrong files leave no data directory
 		n.openDir, n.openRPC, n.openLosses, n.openLedger, n.openKeeper, n.openStore, // the disk
 		n.openPorts, n.openFormer, n.openTrust, // the others
-		n.openTraces, n.openRoad, n.openRepair, n.installFeatures, n.openAPI, // the requests, and what keeps copies where they belong
+		n.openTraces, n.openRoad, n.openRepair, n.openMonitor, n.installFeatures, n.openAPI, // the requests, and what keeps copies where they belong
 		n.registerEndpoints,
 	} {
 		if err := open(); err != nil {
@@ -298,7 +291,7 @@ func (n *Node) openAPI() (err error) {
 	b := n.cfg.budgets()
 	n.api, err = httpapi.New(httpapi.Config{
 		Background:  &httpapi.Background{Coordinator: n.coord, Wait: n.repair.throttle.Wait},
-		Coordinator: timed{n.coord, n.repair.throttle}, Changes: (*changes)(n), Properties: n.clientProps(), Node: (*status)(n), Lister: n.lists, Guard: n.guard(), Logger: n.log,
+		Coordinator: timed{n.coord, n.repair.throttle}, Changes: (*changes)(n), Properties: n.clientProps(), Node: (*apiNode)(n), Lister: n.lists, Guard: n.guard(), Logger: n.log,
 		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.plainContexts,
 		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.scrubOfAll, DataLoss: n.losses, Tracer: n.tracer,
 		Access: n.gate, ClientName: n.certs.ClientName, Usage: n.usage,

@@ -104,7 +104,7 @@ func TestPeersThatDoNotBelongAreRefused(t *testing.T) {
 			host := fmt.Sprint("10.0.8.", i+1)
 			told := n1.visit(host, uuid, tc.trust)
 			time.Sleep(15 * time.Second) // sleep-ok: in a bubble; the log takes five lines of one message in a minute
-			last := (*status)(nodes[1].Node).Verdict(t.Context()).Peers["n1"].Refusals[0]
+			last := nodes[1].monitor.Health(t.Context()).Peers["n1"].Refusals[0]
 			if last.Peer != host || last.Reason != tc.reason {
 				t.Errorf("%s: the status has %+v", tc.reason, last)
 			}
@@ -115,7 +115,7 @@ func TestPeersThatDoNotBelongAreRefused(t *testing.T) {
 			}
 		}
 		var counted float64
-		for _, s := range (*status)(n1.Node).Samples() {
+		for _, s := range (*apiNode)(n1.Node).Samples() {
 			if s.Name == "peers_refused_total" {
 				counted += s.Value
 			}

@@ -222,12 +222,12 @@ func TestAsk(t *testing.T) {
 			}
 		}
 
-		if _, there := (*status)(a).Ask(ctx, map[string][]byte{b.self.UUID: []byte("{")})[b.self.UUID]; !there {
+		if _, there := (*apiNode)(a).Ask(ctx, map[string][]byte{b.self.UUID: []byte("{")})[b.self.UUID]; !there {
 			t.Error("a member that does not know a question, as an older one, seems to be away")
 		}
 
 		p.net.Pause("10.0.0.2")
-		if _, there := (*status)(a).Ask(ctx, map[string][]byte{b.self.UUID: []byte("{}")})[b.self.UUID]; there {
+		if _, there := (*apiNode)(a).Ask(ctx, map[string][]byte{b.self.UUID: []byte("{}")})[b.self.UUID]; there {
 			t.Error("a silent member seems to answer")
 		}
 		short, stop := context.WithTimeout(t.Context(), 300*time.Millisecond)

@@ -54,7 +54,7 @@ func (m *machine) replaceMember(status int, query string) reply {
 
 // finding returns the text of the node's findings of one kind.
 func (m *machine) finding(kind string) (text string) {
-	for _, f := range (*status)(m.Node).Verdict(context.Background()).Findings {
+	for _, f := range m.monitor.Health(context.Background()).Findings {
 		if f.Kind == kind {
 			text += f.String() + "\n"
 		}
@@ -97,7 +97,7 @@ func TestReplaceOnRequest(t *testing.T) {
 		wantIn(t, nodes[2].want(http.StatusOK, "GET", "/buckets/b/keys/k?r=3", ""), "v")
 		wantNoLoss(t, nodes...)
 		wantIn(t, nodes[0].replaceMember(http.StatusConflict, "member=n3"), "member n3 is up")
-		if log := p.logs.String(); strings.Contains(log, "member="+old) || !strings.Contains(log, memberRemoved) {
+		if log := p.logs.String(); strings.Contains(log, "member="+old) || !strings.Contains(log, "a member that was down has been removed or is being replaced") {
 			t.Error("the log names the old member by its UUID, or does not say what became of it")
 		}
 	})

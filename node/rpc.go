@@ -16,6 +16,7 @@ func (n *Node) openRPC() error {
 
 // registerEndpoints lets each component register the handlers for its requests between nodes.
 func (n *Node) registerEndpoints() error {
+	n.monitor.Collector().Register(n.endpoints)
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"cartwheel/httpapi"
 	"cartwheel/internal/base/datadir"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"
@@ -90,7 +91,7 @@ func (n *Node) scrubOfAll(ctx context.Context, now bool) []httpapi.MemberScrub {
 			if err == nil {
 				err = json.Unmarshal(payload, &all[i])
 			}
-			if all[i].Name = m.Name; unanswered(err) {
+			if all[i].Name = m.Name; rpc.IsUnresponsive(err) {
 				all[i].Error = "the member is unresponsive"
 			} else if err != nil {
 				all[i].Error = err.Error()

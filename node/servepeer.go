@@ -140,8 +140,6 @@ func (n *Node) serveQuestion(from string, kind cluster.Kind, payload []byte) ([]
 		return n.serveScrub(kind)
 	case cluster.KindOwners:
 		return n.serveOwners()
-	case cluster.KindReport:
-		return n.serveReport()
 	case cluster.KindTell:
 		return n.api.Tell(payload)
 	}

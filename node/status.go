@@ -1,52 +1,11 @@
 package node
 
 import (
-	"fmt"
 	"slices"
 
 	"cartwheel/gossip"
 	"cartwheel/httpapi"
-	"cartwheel/ring"
 )
-
-// status implements httpapi.Node.
-type status Node
-
-func (s *status) Ring() *ring.Ring {
-	if v := s.view.Load(); v != nil {
-		return v.Ring
-	}
-	return nil
-}
-
-func (s *status) Status() httpapi.Status {
-	st := httpapi.Status{Name: s.self.Name, UUID: s.self.UUID, Runs: []string{fmt.Sprintf("%016x", s.run)}, Quorum: s.coord.Stats()}
-	if err := s.store.Fenced(); err != nil {
-		st.Fenced = err.Error()
-	}
-	if err := (*Node)(s).Ready(); err != nil {
-		st.NotReady = err.Error()
-	} else if s.drainer.IsDraining() {
-		st.NotReady = "stopping"
-	}
-	v := s.view.Load()
-	st.Settled = v != nil && v.Ring.Settled()
-	if g := s.gossip.Load(); g != nil && v != nil {
-		peers := map[string]gossip.Peer{}
-		for _, p := range g.Peers() {
-			peers[p.UUID] = p
-		}
-		st.Members = map[string]httpapi.Member{}
-		for i, m := range v.Ring.Members() {
-			p := peers[m.UUID]
-			st.Members[m.UUID] = httpapi.Member{
-				Alive: p.Alive, StorageDown: p.StorageDown, Silent: !v.Answers(i) || s.links.isUnheard(p.UUID), HTTP: p.HTTP, Peer: p.Peer,
-				AllowMult: defaultAllowMult(p),
-			}
-		}
-	}
-	return st
-}
 
 // plainContexts reports whether clients get contexts that the first version takes. It is asked for every request.
 func (n *Node) plainContexts() bool {
@@ -60,11 +19,8 @@ func firstVersionAmong(peers []gossip.Peer, self string) bool {
 	return slices.ContainsFunc(peers, func(p gossip.Peer) bool { return p.Alive && p.Life == 0 && p.UUID != self })
 }
 
-// Repair implements httpapi.Node.
-func (s *status) Repair() httpapi.Repair { return (*Node)(s).Repair() }
-
 // Samples are the counters of the parts that /metrics has no other way to.
-func (s *status) Samples() []httpapi.Sample {
+func (s *apiNode) Samples() []httpapi.Sample {
 	return slices.Concat(s.storeSamples(), s.repairSamples(), (*Node)(s).componentSamples())
 }
 
@@ -77,7 +33,7 @@ func gauge(name, help string, v float64) httpapi.Sample {
 }
 
 // storeSamples are the metrics of the request path, from client connections to the store.
-func (s *status) storeSamples() []httpapi.Sample {
+func (s *apiNode) storeSamples() []httpapi.Sample {
 	q, st, tr := s.coord.Stats(), s.store.Stats(), s.transport.Stats()
 	gate := s.gate.Status()
 	return []httpapi.Sample{
@@ -125,7 +81,7 @@ func (s *status) storeSamples() []httpapi.Sample {
 }
 
 // repairSamples are the metrics of transfers, listings, tracing and disk space. Workers report their own metrics.
-func (s *status) repairSamples() []httpapi.Sample {
+func (s *apiNode) repairSamples() []httpapi.Sample {
 	ae, sent, got := s.repair.keeper.Stats(), s.repair.sender.Stats(), s.repair.receiver.Stats()
 	st, listed, pages := s.store.Stats(), s.lists.Stats(), s.lists.pages.Stats()
 	return []httpapi.Sample{

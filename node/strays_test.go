@@ -147,7 +147,7 @@ func TestUncountedStraysAreNotWell(t *testing.T) {
 		must(t, err)
 		must(t, nodes[0].clientProps().Apply(context.Background(), change))
 		p.await("the owner to have the key", func() bool {
-			v := (*status)(nodes[1].Node).Verdict(context.Background())
+			v := nodes[1].monitor.Health(context.Background())
 			lacks := p.lacking(nodes[0], []string{"k"}) > 0
 			if lacks && v.State == health.Well {
 				t.Fatalf("the owner lacks the key, and %s", v.Text)

@@ -20,7 +20,7 @@ func (n *Node) cluster() *cluster.View {
 // membersChanged makes a new view. The gossip's one goroutine calls it.
 func (n *Node) membersChanged() {
 	peers := n.gossip.Load().Peers()
-	n.compareSettings(peers)
+	n.monitor.CheckSettings(peers)
 	for _, p := range peers {
 		if p.Alive {
 			// Gossip may hear of its return before the pause between two attempts is over.

@@ -24,7 +24,7 @@ func TestVerdictSaysWhyAMemberIsRefused(t *testing.T) {
 		}
 		says := func(m *machine, kind string, words ...string) {
 			t.Helper()
-			first := (*status)(m.Node).Verdict(t.Context()).Findings[0]
+			first := m.monitor.Health(t.Context()).Findings[0]
 			for _, w := range append(words, "; fix the certificates") {
 				if first.Kind != kind || !strings.Contains(first.String(), w) {
 					t.Errorf("%s finds %s: %s; want %s with %q", m.cfg.Name, first.Kind, first, kind, w)

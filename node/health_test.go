@@ -11,38 +11,8 @@ import (
 	"time"
 
 	"cartwheel/internal/monitor/health"
+	"cartwheel/internal/monitor/status"
 )
-
-func TestWatchedMember(t *testing.T) {
-	well, away, silent, fenced := condition{}, condition{away: true}, condition{silent: true}, condition{fenced: true}
-	type look struct {
-		is    condition
-		after int // seconds since the look before
-		tell  string
-	}
-	for name, looks := range map[string][]look{
-		"there from the start":             {{well, 0, ""}, {well, 9, ""}},
-		"seen soon after the start":        {{away, 0, ""}, {away, 4, ""}, {well, 0, ""}},
-		"not seen since the start":         {{away, 0, ""}, {away, 5, memberAway}, {away, 5, ""}, {well, 5, memberWell}},
-		"goes and comes back":              {{well, 0, ""}, {away, 1, memberAway}, {away, 1, ""}, {well, 1, memberWell}, {well, 1, ""}},
-		"fences and is restarted":          {{well, 0, ""}, {fenced, 1, memberFenced}, {fenced, 1, ""}, {away, 1, memberAway}, {well, 9, memberWell}},
-		"comes back fenced":                {{away, 0, ""}, {away, 9, memberAway}, {fenced, 1, memberFenced}},
-		"silence is told by whom it meets": {{well, 0, ""}, {silent, 1, ""}, {away, 8, memberAway}, {silent, 1, memberWell}},
-	} {
-		now, s := time.Unix(1000, 0), seen{}
-		for i, l := range looks {
-			var tell string
-			now = now.Add(time.Duration(l.after) * time.Second)
-			before := s
-			if s, tell = s.next(l.is, now); tell != l.tell {
-				t.Errorf("%s: look %d tells %q, want %q", name, i, tell, l.tell)
-			}
-			if changed := i == 0 || before.condition != l.is; changed != s.since.Equal(now) && l.after > 0 {
-				t.Errorf("%s: look %d: since %v at %v", name, i, s.since, now)
-			}
-		}
-	}
-}
 
 // verdict asks a node how the cluster is.
 func (m *machine) verdict() (v health.Verdict) {
@@ -106,7 +76,7 @@ func TestVerdictOfCluster(t *testing.T) {
 		said(`level=WARN msg="the disk is full`, 1)
 
 		p.net.Pause("10.0.0.3")
-		time.Sleep(reportsLast)
+		time.Sleep(status.CacheTTL)
 		start := time.Now()
 		if got := kinds(nodes[0].verdict()); got != "silent n3, fenced n2" || time.Since(start) > 2*time.Second {
 			t.Errorf("after %v beside a node that stands still the verdict is %q", time.Since(start), got)
@@ -136,26 +106,9 @@ func TestVerdictBesideAnotherNodeAtTheAddress(t *testing.T) {
 		nodes[2].stop()
 		p.join("n4", 3, func(c *Config) { c.Replace = "n3" })
 		for range 5 {
-			time.Sleep(reportsLast)
+			time.Sleep(status.CacheTTL)
 			if v := nodes[0].verdict(); v.State != health.Trouble {
 				t.Fatalf("the verdict is %q", v.Text)
-			}
-		}
-	})
-}
-
-// Reports are used again, but not without that of a member which has come back since: it would count as well.
-func TestReportOfAMemberThatIsBack(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		nodes := p.cluster(2)
-		st, other := (*status)(nodes[0].Node).Status(), nodes[1].self.UUID
-		a := reports{call: nodes[0].peers.Call}
-		for _, alive := range []bool{false, true} {
-			m := st.Members[other]
-			m.Alive = alive
-			st.Members[other] = m
-			if has := a.ask(t.Context(), st)[other].report != nil; has != alive {
-				t.Errorf("alive: %t, has reported: %t", alive, has)
 			}
 		}
 	})

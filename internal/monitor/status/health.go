@@ -1,0 +1,124 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"cartwheel/internal/monitor/health"
+	"cartwheel/quorum"
+	"cartwheel/ring"
+	"cartwheel/storage"
+)
+
+// Health evaluates the health of the whole cluster. It requests a report from each member, and waits
+// up to a second for a member that hangs.
+func (m *Monitor) Health(ctx context.Context) health.Verdict {
+	local, now := m.Status(), time.Now()
+	c := health.Cluster{Now: now, Node: local.Name}
+	if local.Fenced == "" { // A read-only store gets its own finding from the local report.
+		c.NotReady = local.NotReady
+	}
+	r := m.Ring()
+	if r == nil {
+		return health.Examine(c)
+	}
+	c.Changing, c.N, c.Uses = !local.Settled, r.N(), m.cfg.Features(r)
+	c.Paused = m.cfg.Membership().Pace.Paused
+	reports := m.collector.collectReports(ctx, local)
+	for _, i := range m.cfg.DataLoss.Unacknowledged() {
+		c.DataLoss = append(c.DataLoss, health.Incident{Member: i.Name, Time: i.Time, What: i.String()})
+	}
+	for _, i := range m.cfg.DataLoss.Open() {
+		c.Unrepaired = append(c.Unrepaired, health.Incident{Member: i.Name, Time: i.Time, What: i.Event()})
+	}
+	c.Members = m.describeMembers(r, local, reports)
+	return health.Examine(c)
+}
+
+// describeMembers combines the ring, the local snapshot and the members' reports, which are keyed by
+// UUID, into the per-member input of the health evaluation.
+func (m *Monitor) describeMembers(r *ring.Ring, local Snapshot, reports map[string]reportResult) (members []health.Member) {
+	replacedBy := map[string]string{}
+	for _, member := range r.Members() {
+		if old := r.Predecessor(member); old != nil {
+			replacedBy[old.UUID] = member.Name
+		}
+	}
+	for _, member := range r.Members() {
+		tracked, current, result := m.members.get(member.Name), local.Members[member.UUID], reports[member.UUID]
+		h := health.Member{
+			Name: member.Name, Zone: member.Zone, Peer: cmp.Or(current.Peer, member.Peer),
+			Dead: member.Dead, ReplacedBy: replacedBy[member.UUID], Older: result.unsupported,
+			Joining: member.Status == ring.StatusJoining,
+			Leaving: member.Status == ring.StatusLeaving || member.Status == ring.StatusLeft,
+			Alive:   current.Alive, Silent: current.Silent, StorageDown: current.StorageDown, AllowMult: current.AllowMult,
+			Since: tracked.since, Unseen: tracked.neverUp,
+		}
+		h.SameName, h.Host = h.ReplacedBy != "" && member.Name == member.UUID, hostOf(h.Peer)
+		if member.UUID == local.UUID {
+			h.Alive, h.Report = true, new(m.localReport(m.cfg.View()))
+		} else {
+			h.Report, h.Ahead, h.Silent = result.report, result.clockOffset, h.Silent || result.unresponsive
+		}
+		if (memberState{down: !h.Alive, unresponsive: h.Silent, readOnly: h.StorageDown}) != tracked.memberState {
+			h.Since = time.Time{} // The state has changed since the tracker last recorded it.
+		}
+		members = append(members, h)
+	}
+	return members
+}
+
+// localReport builds this node's health report, which identifies members by name.
+func (m *Monitor) localReport(view *quorum.View) health.Report {
+	repair, disk := m.Repair(), cmp.Or(m.disk.Load(), &diskSpace{free: -1})
+	r := health.Report{
+		Clock:     time.Now(),
+		FreeBytes: disk.free, FloorBytes: disk.reserve, Unsure: len(repair.Unsure), Counting: repair.Rebuilding,
+		Strays: repair.Strays.Records, StraysWait: repair.Strays.Waiting,
+		Hints: map[string]int64{}, Undelivered: map[string]string{}, Lacking: map[string]int{}, Uncompared: map[string]int{},
+	}
+	r.Heard, r.Unheard = m.classifyPeers(view)
+	r.NameTaken, r.Replacements = m.pendingReplacements(view.Ring)
+	if err, ok := errors.AsType[*storage.ReadOnlyError](m.cfg.Store.Fenced()); ok {
+		// Report only the cause, because the finding adds the consequences and the advice.
+		r.Fenced, r.LowOnSpace, r.TooFull = err.Cause, errors.Is(err, storage.ErrNoSpace), err.TooFull
+	}
+	m.cfg.DescribeSetup(&r, view)
+	if result := m.selfCheck.Load(); result != nil {
+		r.Setup.Commit, r.Setup.Unresolved = result.meanCommitTime, result.unresolved
+	}
+	for _, h := range repair.Hints {
+		owner := memberName(view.Ring, h.Owner)
+		r.Hints[owner] = h.Count
+		if h.Error != "" {
+			r.Undelivered[owner] = h.Error
+		}
+	}
+	for _, d := range repair.Dirty {
+		r.Lacking[memberName(view.Ring, d.Owner)] = len(d.Partitions)
+	}
+	for _, v := range repair.Verified {
+		if v.Never > 0 {
+			r.Uncompared[memberName(view.Ring, v.Peer)] = v.Never
+		}
+	}
+	return r
+}
+
+// pendingReplacements describes the nodes that are waiting to join in place of a member. nameTaken
+// lists the nodes that have a member's name and therefore need an operator. replacements maps the
+// name of a member to the name of the node that will replace it.
+func (m *Monitor) pendingReplacements(r *ring.Ring) (nameTaken []string, replacements map[string]string) {
+	changes, replacements := m.cfg.Membership(), map[string]string{}
+	for _, node := range changes.Joining {
+		if slices.Contains(changes.NameTaken, node.UUID) {
+			nameTaken = append(nameTaken, node.Name)
+		} else if node.Tokens != "" {
+			replacements[memberName(r, node.Tokens)] = node.Name
+		}
+	}
+	return nameTaken, replacements
+}

@@ -1,0 +1,178 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"cartwheel/gossip"
+	"cartwheel/internal/base/worker"
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/monitor/health"
+	"cartwheel/internal/monitor/timeseries"
+	"cartwheel/internal/repair/dataloss"
+	"cartwheel/quorum"
+	"cartwheel/ring"
+	"cartwheel/storage"
+)
+
+// Store is the part of the local store that a [Monitor] reads. *storage.Store implements it.
+type Store interface {
+	// Fenced returns the reason why the store is read-only, or nil if it accepts writes.
+	Fenced() error
+	// Stats returns the store's counters and its free space. It blocks if the disk hangs.
+	Stats() storage.Stats
+}
+
+// DataLoss lists the cluster's data-loss incidents. *dataloss.Tracker implements it.
+type DataLoss interface {
+	// Unacknowledged returns the incidents that no operator has acknowledged, oldest first.
+	Unacknowledged() []dataloss.Incident
+	// Open returns the incidents after which the members have not been in sync yet.
+	Open() []dataloss.Incident
+}
+
+// Config holds the inputs of a [Monitor]. All fields are required, and the functions must be safe
+// for concurrent use.
+type Config struct {
+	Self             cluster.Node
+	Incarnation      uint64   // identifies this process in dots
+	Seeds            []string // the addresses of --join
+	DefaultAllowMult bool     // this node's --default-allow-mult
+
+	Store    Store
+	DataLoss DataLoss
+	Call     cluster.Call
+	Logger   *slog.Logger
+
+	// View returns the current view of the cluster, or nil before the node has a ring.
+	View func() *quorum.View
+	// Peers returns the members as gossip sees them. It is called only once there is a view.
+	Peers func() []gossip.Peer
+	// Membership returns the state of membership changes, which is zero before the node has a ring.
+	Membership func() membership.Status
+	// Ready returns the reason why clients should not send requests to this node, or nil.
+	Ready func() error
+	// QuorumStats returns the coordinator's counters.
+	QuorumStats func() quorum.Stats
+	// Repair returns the node's pending repair work.
+	Repair func() Repair
+	// Features returns the features in use that limit a downgrade.
+	Features func(*ring.Ring) health.Uses
+	// DescribeSetup fills in the fields of a report that describe the node's binary and settings:
+	// Build, Setup, TLS, Auth, Peers and SettingsError.
+	DescribeSetup func(*health.Report, *quorum.View)
+	// Resolve looks up the host name in an address.
+	Resolve func(ctx context.Context, addr string) ([]netip.AddrPort, error)
+	// OnDiskMeasured is called once a second with the store's latest statistics.
+	OnDiskMeasured func(storage.Stats)
+
+	// RecordSample closes a row of the node's time series.
+	RecordSample func(time.Time)
+	// RecordEvent adds an event to the node's time series.
+	RecordEvent func(timeseries.Event)
+}
+
+// Monitor observes the local node and the other members, and evaluates the health of the cluster.
+// It is safe for concurrent use.
+type Monitor struct {
+	cfg       Config
+	collector *Collector
+	members   memberTracker
+	prober    prober
+	disk      atomic.Pointer[diskSpace]       // nil before the first measurement
+	selfCheck atomic.Pointer[selfCheckResult] // nil before the first check
+
+	// mismatched names the members in the last warning of CheckSettings, which alone uses the field.
+	mismatched string
+}
+
+// New returns a monitor. The caller must run its [Monitor.Workers] once the node has a ring.
+func New(cfg Config) *Monitor {
+	m := &Monitor{cfg: cfg}
+	m.collector = &Collector{call: cfg.Call, view: cfg.View, log: cfg.Logger, report: m.localReport}
+	m.members.log, m.members.recordEvent = cfg.Logger, m.RecordEvent
+	m.prober.log, m.prober.call = cfg.Logger, cfg.Call
+	return m
+}
+
+// Collector returns the component that exchanges status messages with the other members.
+func (m *Monitor) Collector() *Collector { return m.collector }
+
+// Workers returns the monitor's background jobs. The disk has a worker of its own, so that a disk
+// that hangs does not stop the watch over the members.
+func (m *Monitor) Workers() []worker.Worker {
+	return []worker.Worker{
+		{Name: "disk-space", Run: m.watchDisk},
+		{Name: "self-check", Run: m.runSelfChecks},
+		{Name: "member-watch", Run: m.watchMembers},
+	}
+}
+
+// watchMembers probes idle members and records the state of all members once a second, until ctx is
+// canceled. It also closes the rows of the time series.
+func (m *Monitor) watchMembers(ctx context.Context) error {
+	defer m.prober.running.Wait()
+	var lastSample time.Time
+	return worker.Every(time.Second, func(ctx context.Context) {
+		now := time.Now()
+		m.prober.probeIdleMembers(ctx, m.cfg.View())
+		m.recordMemberStates(now)
+		if now.Sub(lastSample) >= timeseries.Every-100*time.Millisecond { // A tick may come a little early.
+			lastSample = now
+			m.cfg.RecordSample(now)
+		}
+	})(ctx)
+}
+
+// RecordEvent adds an event about the named member to the history that the web console shows. The
+// console prints text after the member's name.
+func (m *Monitor) RecordEvent(member, kind, text string) {
+	m.cfg.RecordEvent(timeseries.Event{Time: time.Now().UnixMilli(), Node: member, Kind: kind, Text: text})
+}
+
+// Ring returns the current ring, or nil before the node has one.
+func (m *Monitor) Ring() *ring.Ring {
+	if view := m.cfg.View(); view != nil {
+		return view.Ring
+	}
+	return nil
+}
+
+// Repair returns the node's pending repair work.
+func (m *Monitor) Repair() Repair { return m.cfg.Repair() }
+
+// Status returns the current state of the local node. It never blocks.
+func (m *Monitor) Status() Snapshot {
+	s := Snapshot{
+		Name: m.cfg.Self.Name, UUID: m.cfg.Self.UUID,
+		Runs: []string{fmt.Sprintf("%016x", m.cfg.Incarnation)}, Quorum: m.cfg.QuorumStats(),
+	}
+	if err := m.cfg.Store.Fenced(); err != nil {
+		s.Fenced = err.Error()
+	}
+	if err := m.cfg.Ready(); err != nil {
+		s.NotReady = err.Error()
+	}
+	view := m.cfg.View()
+	if view == nil {
+		return s
+	}
+	peers := map[string]gossip.Peer{}
+	for _, p := range m.cfg.Peers() {
+		peers[p.UUID] = p
+	}
+	s.Settled, s.Members = view.Ring.Settled(), map[string]Member{}
+	for i, member := range view.Ring.Members() {
+		p := peers[member.UUID]
+		s.Members[member.UUID] = Member{
+			Alive: p.Alive, StorageDown: p.StorageDown, Silent: !view.Answers(i) || m.prober.isUnresponsive(p.UUID),
+			HTTP: p.HTTP, Peer: p.Peer, AllowMult: decodeAllowMult(p),
+		}
+	}
+	return s
+}

@@ -1,0 +1,108 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"cartwheel/gossip"
+	"cartwheel/internal/base/datadir"
+	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/monitor/health"
+	"cartwheel/internal/monitor/status"
+	"cartwheel/internal/monitor/timeseries"
+	"cartwheel/quorum"
+	"cartwheel/ring"
+	"cartwheel/storage"
+)
+
+// openMonitor connects the status monitor to the components that it observes.
+func (n *Node) openMonitor() error {
+	n.monitor = status.New(status.Config{
+		Self: n.self, Incarnation: n.run, Seeds: n.cfg.Join, DefaultAllowMult: !n.cfg.NoDefaultSiblings,
+		Store: n.store, DataLoss: n.losses, Call: n.peers.Call, Logger: n.log,
+		View: n.view.Load, Peers: func() []gossip.Peer { return n.gossip.Load().Peers() }, Membership: n.membershipStatus,
+		Ready: n.readyForClients, QuorumStats: n.coord.Stats, Repair: n.Repair,
+		Features: n.featuresInUse, DescribeSetup: n.describeSetup,
+		Resolve: n.cfg.Lookup.Advertisable, OnDiskMeasured: n.keepBallast,
+		RecordSample: func(now time.Time) { n.api.Sample(now) },
+		RecordEvent:  func(e timeseries.Event) { n.api.Note(e) },
+	})
+	return nil
+}
+
+// membershipStatus returns the state of membership changes, which is zero before the node has a ring.
+func (n *Node) membershipStatus() membership.Status {
+	if changer := n.changer.Load(); changer != nil {
+		return changer.Status()
+	}
+	return membership.Status{}
+}
+
+// readyForClients is like [Node.Ready], but also fails while the node drains before a shutdown.
+func (n *Node) readyForClients() error {
+	if err := n.Ready(); err != nil {
+		return err
+	}
+	if n.drainer.IsDraining() {
+		return errors.New("stopping")
+	}
+	return nil
+}
+
+// describeSetup adds this node's binary, settings and security state to its health report.
+func (n *Node) describeSetup(r *health.Report, view *quorum.View) {
+	isExposed := func(addr string) bool { return hostOf(addr) != "localhost" && !net.ParseIP(hostOf(addr)).IsLoopback() }
+	reaping := n.repair.reaper.Status()
+	r.Build = &health.Build{Version: n.cfg.Version, Formats: Formats(), Corrected: Patched()}
+	r.Setup = health.Setup{
+		Exposed: isExposed(n.cfg.HTTP) || isExposed(n.cfg.Peer), Unsynced: n.cfg.Durability == storage.OS,
+		Connections: int(n.listener.Open()), MaxConnections: n.cfg.maxConns(), ByMemory: n.cfg.maxConns() < clientConns(),
+		Damaged:  n.repair.scrubber.Status().Found > 0 || n.store.Stats().Corrupt > 0,
+		Expiring: reaping.Expiring > 0, Uncounted: !reaping.Counted,
+	}
+	r.Peers, r.Auth, r.TLS = n.peersReport(view), n.authReport(), n.tls.Report()
+	r.SettingsError = n.reloads.settings.String()
+}
+
+// featuresInUse returns the features that the cluster uses and that version 0.1.0 lacks.
+func (n *Node) featuresInUse(r *ring.Ring) health.Uses {
+	return health.Uses{RingFormat: r.Format(), TTL: n.props.Set().HasTTL(), Reaped: n.repair.ledger.Latest() > 0}
+}
+
+// usage returns how much data this node stores.
+func (n *Node) usage() status.Usage {
+	keys, counted := n.repair.keeper.Keys()
+	if !counted {
+		keys = -1
+	}
+	return status.Usage{Keys: keys, DataBytes: n.store.Stats().DataBytes}
+}
+
+// hostOf returns the host of a "host:port" address, or "" if addr is malformed.
+func hostOf(addr string) string {
+	host, _, _ := net.SplitHostPort(addr)
+	return host
+}
+
+// Formats returns the newest protocol, disk and ring formats that this program supports.
+func Formats() health.Formats {
+	return health.Formats{Protocol: transport.Protocol, Disk: datadir.Format, Ring: ring.NewestFormat}
+}
+
+// Patched reports whether this program was built with the Badger patches.
+func Patched() bool { return storage.Mended() }
+
+// apiNode adapts a Node to httpapi.Node.
+type apiNode Node
+
+func (s *apiNode) Ring() *ring.Ring                           { return s.monitor.Ring() }
+func (s *apiNode) Status() status.Snapshot                    { return s.monitor.Status() }
+func (s *apiNode) Repair() status.Repair                      { return s.monitor.Repair() }
+func (s *apiNode) Verdict(ctx context.Context) health.Verdict { return s.monitor.Health(ctx) }
+
+func (s *apiNode) Ask(ctx context.Context, requests map[string][]byte) map[string][]byte {
+	return s.monitor.Collector().Ask(ctx, requests)
+}
