@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"cartwheel/internal/cluster"
@@ -126,7 +125,7 @@ func (g *Gossip) pull() (waits bool) {
 func (g *Gossip) pullOne(addr, name string, d Document) error {
 	ctx, cancel := context.WithTimeout(g.ctx, pullTimeout)
 	defer cancel()
-	data, err := g.cfg.Call(ctx, addr, cluster.KindDocument, []byte(name))
+	data, err := DocumentEndpoint.Call(ctx, g.cfg.Call, addr, name)
 	if err != nil {
 		return err
 	}
@@ -154,22 +153,20 @@ func (g *Gossip) Broadcast(ctx context.Context, document string, delta []byte) (
 	}
 	// The new digest goes out in any case: a peer that misses the push will see it.
 	g.Publish()
-	var took atomic.Int64
-	var wg sync.WaitGroup
-	for _, p := range g.Peers() {
-		if !p.Alive || g.isSelf(p) {
+	peers := slices.DeleteFunc(slices.Clone(g.Peers()), func(p Peer) bool { return !p.Alive || g.isSelf(p) })
+	addrs := make([]string, len(peers))
+	for i, p := range peers {
+		addrs[i] = p.Peer
+	}
+	accepted := 0
+	for i, r := range pushEndpoint.Broadcast(ctx, g.cfg.Call, addrs, 0, payload) {
+		if r.Err != nil {
+			g.cfg.Logger.Debug("could not push a metadata change to a member", "document", document, "member", peers[i].Name, "err", r.Err)
 			continue
 		}
-		wg.Go(func() {
-			if _, err := g.cfg.Call(ctx, p.Peer, cluster.KindPush, payload); err != nil {
-				g.cfg.Logger.Debug("could not push a metadata change to a member", "document", document, "member", p.Name, "err", err)
-				return
-			}
-			took.Add(1)
-		})
+		accepted++
 	}
-	wg.Wait()
-	return int(took.Load())
+	return accepted
 }
 
 // Serve answers a cluster.KindDocument or cluster.KindPush request of a member. It may wait for the disk.

@@ -134,7 +134,7 @@ func (c *machines) launch(i int, addr string) *machine {
 	}
 	m.wire, err = transport.New(transport.Config{
 		Network: c.network(host), Listen: addr, Node: c.roster[i].UUID, Cluster: c.uuid,
-		Open: []transport.Kind{transport.Kind(cluster.KindHello)}, Handler: m.handle,
+		Open: func(k transport.Kind) bool { return cluster.Kind(k) == cluster.KindHello }, Handler: m.handle,
 	})
 	if err != nil {
 		c.t.Fatal(err)

@@ -34,7 +34,7 @@ func (n *Node) backupConfig() backup.Config {
 	return backup.Config{
 		MaxBlockBytes: backup.BlockLimit(n.cfg.Memory),
 
-		View: n.cluster, Call: n.askForBackup, Store: n.copies, Properties: savedProps{n.clientProps()},
+		View: n.cluster, Call: n.peers.Call, Store: n.copies, Properties: savedProps{n.clientProps()},
 		Sum: k.Sum, Unsure: n.repair.doubtful, Hinted: n.hintedIn, ScanHints: n.scanHints,
 		Missed: k.MarkDirty, Wait: n.repair.throttle.Move,
 		Paced: n.restoreSender(cluster.KindItems), Fast: n.restoreSender(cluster.KindBackupItems),
@@ -49,36 +49,9 @@ func (n *Node) restoreSender(kind cluster.Kind) *transfer.Sender {
 		Version: n.ringVersion,
 		Wait:    func(ctx context.Context, _ int) error { return ctx.Err() },
 		Call: func(ctx context.Context, member string, _ cluster.Kind, payload []byte) ([]byte, error) {
-			return n.askForBackup(ctx, member, kind, payload)
+			return n.peers.Call(ctx, member, kind, payload)
 		},
 	})
-}
-
-// askForBackup asks a member, or this node. As in askPage, this node's disk gets no more time than another one.
-func (n *Node) askForBackup(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
-	if member != n.self.UUID {
-		return n.peers.Call(ctx, member, kind, payload)
-	}
-	type result struct {
-		payload []byte
-		err     error
-	}
-	done := make(chan result, 1)
-	reply := func(payload []byte, err error) { done <- result{payload, err} }
-	switch kind {
-	case cluster.KindItems:
-		n.repair.receiver.Serve(payload, reply)
-	case cluster.KindBackupItems:
-		n.backups.unpaced.Serve(payload, reply)
-	default:
-		n.requests.Go(func() { reply(n.backups.Serve(kind, payload)) })
-	}
-	select {
-	case r := <-done:
-		return r.payload, r.err
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
 }
 
 // hintedIn returns the members for which this node keeps hints of a partition.

@@ -282,7 +282,7 @@ func TestRestoreAfterReaping(t *testing.T) {
 			if kind == cluster.KindBackupCopies && held.Load() == 0 {
 				t.Error("copies are read while reaping goes on")
 			}
-			return m.askForBackup(ctx, member, kind, payload)
+			return m.peers.Call(ctx, member, kind, payload)
 		}
 		m.backups.Service = backup.New(cfg)
 		m.put("reaped", "r")

@@ -10,6 +10,7 @@ import (
 
 	"cartwheel/gossip"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/data/catchup"
 	"cartwheel/internal/data/props"
@@ -78,7 +79,7 @@ func (n *Node) fetchDocuments(ctx context.Context, seeds, members []string, name
 	documents, supplied := n.documents(), make([]atomic.Bool, len(names))
 	fetch := func(addr string) {
 		for i, name := range names {
-			data, err := n.peers.CallAddr(ctx, addr, cluster.KindDocument, []byte(name))
+			data, err := gossip.DocumentEndpoint.Call(ctx, n.peers.CallAddr, addr, name)
 			if err == nil {
 				err = documents[name].Merge(data)
 			}
@@ -177,4 +178,13 @@ func (n *Node) whereOthersAre(doc ring.Document) []string {
 		}
 	}
 	return addrs
+}
+
+// documentBeforeGossip serves a document to another member before this node has started gossip. A
+// node that has lost a document offers no copy of it until it has fetched or reported that document.
+func (n *Node) documentBeforeGossip(name string) ([]byte, error) {
+	if d := n.documents()[name]; d != nil && n.rings.Load() != nil && !n.lostDocument(name) {
+		return d.Encode()
+	}
+	return nil, rpc.ErrNoRing
 }

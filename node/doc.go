@@ -7,7 +7,7 @@
 // # Data flow
 //
 // A request goes one straight road: httpapi -> quorum -> (this node's store | transport ->
-// the peer's store). On the peer it comes in at servePeer. Everything else hangs off it:
+// the peer's store). On the peer it comes in at rpc.Server. Everything else hangs off it:
 // membership finds the ring, gossip says who is up and spreads the bucket properties, and each
 // change of either becomes a new immutable view that the next request uses.
 //

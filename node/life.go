@@ -163,7 +163,6 @@ func (n *Node) release() error {
 		errs = append(errs, n.transport.Close())
 	}
 	// No peer can send a request any more. What their last ones began still uses the store.
-	n.requests.Wait()
 	if n.endpoints != nil {
 		n.endpoints.Wait()
 	}

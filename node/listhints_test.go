@@ -216,7 +216,7 @@ func TestBackupFindsAHintThatIsDeliveredMeanwhile(t *testing.T) {
 					p.store(ring.Key{Bucket: "b", Key: "k"}, written(1, 1, false), nodes[1])
 				})
 			}
-			return m.askForBackup(ctx, member, kind, payload)
+			return m.peers.Call(ctx, member, kind, payload)
 		})
 		if _, got := m.backUp("backup", ""); got.Objects != 1 {
 			t.Errorf("saved %+v", got)

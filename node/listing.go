@@ -2,10 +2,8 @@ package node
 
 import (
 	"context"
-	"time"
 
-	"cartwheel/internal/cluster"
-	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
 	"cartwheel/ring"
@@ -30,7 +28,7 @@ func (n *Node) newLists() *lists {
 func (n *Node) listingConfig() listing.Config {
 	return listing.Config{
 		BufferBytes: n.cfg.budgets().List,
-		View:        n.cluster, Ask: n.askPage, Standings: n.standings, Live: n.shown,
+		View:        n.cluster, Ask: n.fetchPage, Standings: n.standings, Live: n.shown,
 		N: func(typ, bucket string) int { return n.props.Set().Bucket(typ, bucket).NVal },
 	}
 }
@@ -79,33 +77,14 @@ func (w shownNames) Versions() ([]byte, error) {
 	return versionsOf(o), nil
 }
 
-// askPage asks a member, or this node, for a page. It does not wait for this node longer than for another one: if the
-// disk hangs, the list goes on without this node's records.
-func (n *Node) askPage(ctx context.Context, member string, payload []byte) ([]byte, error) {
-	if member != n.self.UUID {
-		return n.peers.Call(ctx, member, cluster.KindPage, payload)
-	}
-	type result struct {
-		page []byte
-		err  error
-	}
-	made := make(chan result, 1)
-	n.requests.Go(func() {
-		page, err := n.lists.pages.Serve(ctx, payload)
-		made <- result{page, err}
+// Register registers the endpoint that serves pages of this node's names.
+func (l *lists) Register(s *rpc.Server) {
+	listing.PageEndpoint.Handle(s, func(ctx context.Context, _ string, request []byte) ([]byte, error) {
+		return l.pages.Serve(ctx, request)
 	})
-	select {
-	case r := <-made:
-		return r.page, r.err
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
 }
 
-// servePage answers a peer's request for a page.
-func (n *Node) servePage(req transport.Request, reply func(transport.Response)) {
-	ctx, cancel := context.WithTimeout(context.Background(), min(req.Budget, time.Minute))
-	defer cancel()
-	payload, err := n.lists.pages.Serve(ctx, req.Payload)
-	answer(reply, payload, err)
+// fetchPage requests a page of names from a member, which may be this node.
+func (n *Node) fetchPage(ctx context.Context, member string, request []byte) ([]byte, error) {
+	return listing.PageEndpoint.Call(ctx, n.peers.Call, member, request)
 }

@@ -101,9 +101,6 @@ type Node struct {
 
 	monitor *status.Monitor
 
-	entering cluster.UnderWay // objects of peers on their way into the store's queue, by the ring that admitted them
-	requests sync.WaitGroup   // peers' requests that may block
-
 	newestRing    atomic.Uint64 // the highest ring version that a member has announced in a handshake
 	fetchedLosses atomic.Bool   // this process has fetched the record of data loss from a member
 
@@ -209,21 +206,13 @@ func (n *Node) openStore() error {
 
 // openPorts takes the ports of peers and clients. From then on the node knows its own addresses.
 func (n *Node) openPorts() (err error) {
-	// Open are the messages that form or join a cluster. All others are served only between members of one.
-	n.transport, err = transport.New(transport.Config{
-		Network: n.cfg.Network, Listen: n.cfg.Peer, Node: n.dir.Node(), Handler: n.servePeer,
-		Open: []transport.Kind{
-			transport.Kind(cluster.KindHello), transport.Kind(cluster.KindForm), transport.Kind(cluster.KindJoin), transport.Kind(cluster.KindReplace),
-		},
-		Logger:    n.log,
-		Advertise: advertised(n.cfg.Advertise, n.cfg.Peer),
-		Position:  n.position, Heard: n.heard, Withhold: n.repair.withhold,
-		Barrier: transport.Kind(cluster.KindReapBarrier),
-		Trust:   n.peerTrust(), Farewell: transport.Kind(cluster.KindHello),
-
+	c := transport.Config{
+		Network: n.cfg.Network, Listen: n.cfg.Peer, Advertise: advertised(n.cfg.Advertise, n.cfg.Peer), Node: n.dir.Node(),
+		Position: n.position, Heard: n.heard, Trust: n.peerTrust(), Logger: n.log,
 		MaxAnswerBytes: n.cfg.budgets().PeerAnswers,
-	})
-	if err != nil {
+	}
+	n.endpoints.Configure(&c)
+	if n.transport, err = transport.New(c); err != nil {
 		return err
 	}
 	n.peers.Transport = n.transport

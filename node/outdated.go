@@ -1,12 +1,8 @@
 package node
 
 import (
-	"cmp"
 	"fmt"
 
-	"cartwheel/internal/cluster"
-	"cartwheel/internal/cluster/transport"
-	"cartwheel/internal/data/replica"
 	"cartwheel/internal/repair/reap"
 	"cartwheel/storage"
 	"cartwheel/vclock"
@@ -51,19 +47,6 @@ func (s current) Put(p storage.Put) {
 // doubtful reports whether the node's own records of a partition count for no read and no list.
 func (r *repair) doubtful(partition uint16) bool {
 	return r.ledger.OutdatedIn(partition) != nil || r.keeper.Unsure(partition)
-}
-
-// withhold returns why a request may not be sent.
-func (r *repair) withhold(req transport.Request) error {
-	switch kind, outdated := cluster.Kind(req.Kind), r.ledger.Outdated(); {
-	case outdated == nil:
-	case kind == cluster.KindItems, kind == cluster.KindBackupItems:
-		return outdated
-	case kind == cluster.KindMerge:
-		partition, err := replica.PartitionOf(req)
-		return cmp.Or(err, r.ledger.OutdatedIn(partition))
-	}
-	return nil
 }
 
 // mergeHint delivers a hint to this node's own records. Damage puts all hints in question, but not all of these records: there

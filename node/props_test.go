@@ -254,7 +254,7 @@ func TestServeWithoutRing(t *testing.T) {
 		n := p.start(p.config("n1", 1, 3))
 		for _, kind := range []transport.Kind{0, transport.Kind(cluster.KindDocument), transport.Kind(cluster.KindPush), 16, 17, 18, 99} {
 			answers := make(chan transport.Response, 2)
-			n.servePeer(transport.Peer{}, transport.Request{Kind: kind, Payload: []byte("?")}, func(r transport.Response) { answers <- r })
+			n.endpoints.Serve(transport.Peer{}, transport.Request{Kind: kind, Payload: []byte("?")}, func(r transport.Response) { answers <- r })
 			time.Sleep(time.Second)
 			if len(answers) != 1 {
 				t.Errorf("kind %d: %d answers", kind, len(answers))

@@ -137,7 +137,7 @@ func (n *Node) newProgressReporter() *rebalance.Reporter {
 	return rebalance.NewReporter(rebalance.Config{
 		View: n.cluster, Store: n.store, AntiEntropy: n.repair.keeper, OpenIncidents: n.losses.OpenDigest,
 		Drained: func(version uint64) bool {
-			return n.coord.Drained(version) && n.repair.sender.Drained(version) && n.entering.Drained(version)
+			return n.coord.Drained(version) && n.repair.sender.Drained(version) && n.endpoints.Drained(version)
 		},
 		Retire: func() bool {
 			drained := n.drainer.Retire(time.Now())

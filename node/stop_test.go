@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/server/httpserver"
 	"cartwheel/quorum"
@@ -116,7 +118,14 @@ func TestCloseWaitsForWhatTheNodeBegan(t *testing.T) {
 			m.http = httpserver.New(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { slow() }), httpserver.Config{Logger: m.log})
 			time.AfterFunc(time.Second, func() { m.ask("GET", "/", "") })
 		},
-		"a member's request": func(m *machine, slow func()) { m.requests.Go(slow) },
+		"a member's request": func(m *machine, slow func()) {
+			const kind = 250
+			rpc.Raw(kind, rpc.NoObjects).Handle(m.endpoints, func(context.Context, string, []byte) ([]byte, error) {
+				slow()
+				return nil, nil
+			})
+			m.endpoints.Serve(transport.Peer{}, transport.Request{Kind: kind}, func(transport.Response) {})
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inPlace(t, func(t *testing.T, p *place) {

@@ -9,9 +9,8 @@ import (
 // Kind says what a request between nodes is about. The numbers are on the wire: they stay, also when their message
 // goes.
 //
-// A new kind gets a number here and a case in node/servepeer.go: in serveQuestion if the answer may wait for a disk or
-// another node, else in serve. Only members may send it, unless servePeer lets it pass. A kind for nodes outside the
-// cluster must also be listed in openPorts (node/node.go). An older node answers an unknown kind with an error.
+// A new kind gets a number here and an endpoint in the package that serves it: see package rpc.
+// An older node rejects a kind that it does not know: see [IsUnknownKind].
 type Kind uint8
 
 // The ring, served by membership, and documents, served by gossip. Hellos, first rings and joins are answered to anybody.

@@ -58,7 +58,7 @@ func (f *Former) findAddress(ctx context.Context) (own netip.AddrPort, shared st
 		texts = append(texts, a.String())
 	}
 	// The request is empty, so that the receiver does not take this node for a candidate.
-	for i, a := range slices.Backward(f.askAll(ctx, texts, cluster.KindHello, struct{}{})) {
+	for i, a := range slices.Backward(f.askAll(ctx, texts, helloEndpoint, struct{}{})) {
 		if errors.Is(a.err, cluster.ErrSelf) {
 			own = addrs[i]
 		} else if a.err == nil {

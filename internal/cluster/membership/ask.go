@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/ring"
 )
 
@@ -23,18 +23,12 @@ type answer struct {
 	err  error
 }
 
-// askAll asks the nodes at these addresses at once. The answers are in the same order.
-func (f *Former) askAll(ctx context.Context, addrs []string, kind cluster.Kind, question any) []answer {
-	payload, answers := encode(question), make([]answer, len(addrs))
-	var wg sync.WaitGroup
-	for i, addr := range addrs {
-		wg.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, callTimeout)
-			defer cancel()
-			answers[i].data, answers[i].err = f.cfg.Call(ctx, addr, kind, payload)
-		})
+// askAll sends a request to the nodes at these addresses in parallel. The responses are in the same order.
+func (f *Former) askAll(ctx context.Context, addrs []string, endpoint rpc.RawEndpoint, request any) []answer {
+	answers := make([]answer, len(addrs))
+	for i, r := range endpoint.Broadcast(ctx, f.cfg.Call, addrs, callTimeout, encode(request)) {
+		answers[i] = answer{r.Response, r.Err}
 	}
-	wg.Wait()
 	return answers
 }
 
@@ -51,7 +45,7 @@ func (f *Former) greetAll(ctx context.Context) (lost bool, gates []gate, err err
 	var foreign error // of the seed at stale
 	stale, anyKin := "", false
 	f.nameTaken = false
-	for i, a := range f.askAll(ctx, addrs, cluster.KindHello, greeting) {
+	for i, a := range f.askAll(ctx, addrs, helloEndpoint, greeting) {
 		addr := addrs[i]
 		kin, err := f.learn(addr, targets[addr], a, given)
 		switch {
@@ -161,7 +155,7 @@ func (f *Former) collect(ctx context.Context, p *proposal) (why string) {
 			names, addrs = append(names, m.Name), append(addrs, m.Peer)
 		}
 	}
-	for i, a := range f.askAll(ctx, addrs, cluster.KindForm, p) {
+	for i, a := range f.askAll(ctx, addrs, formEndpoint, p) {
 		// One that does not promise may promise another ring, so all must. Those that have promised
 		// keep it, and grant it again in the next round.
 		if err := a.granted(); err != nil {

@@ -38,7 +38,7 @@ func (f *Former) join(ctx context.Context, members []gate) error {
 	needsOrder := f.nameTaken && j.Replace == ""
 	j.Staged = j.Staged || needsOrder
 	why, old := "", 0
-	for i, a := range f.askAll(ctx, gates, cluster.KindJoin, j) {
+	for i, a := range f.askAll(ctx, gates, joinEndpoint, j) {
 		var said joinAnswer
 		if a.err == nil {
 			a.err = json.Unmarshal(a.data, &said)

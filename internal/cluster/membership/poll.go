@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/ring"
 )
 
@@ -45,7 +46,7 @@ func (c *Changer) poll(ctx context.Context, looks bool) polled {
 		return encode(q)
 	})
 	answers := askMembers(ctx, c, others(p.doc, c.cfg.Self), func(ctx context.Context, uuid string) (a doneAnswer, err error) {
-		a, err = ask[doneAnswer](ctx, c, uuid, cluster.KindDone, question)
+		a, err = ask[doneAnswer](ctx, c, uuid, doneEndpoint, question)
 		switch {
 		case cluster.IsUnknownKind(err):
 			return doneAnswer{Report: Report{Version: p.doc.Version, Waits: "it runs an older version that does " +
@@ -54,7 +55,7 @@ func (c *Changer) poll(ctx context.Context, looks bool) polled {
 			c.greet(ctx, uuid) // one that has removed this node answers nothing else
 			return a, err
 		case a.Report.Version < p.doc.Version:
-			return ask[doneAnswer](ctx, c, uuid, cluster.KindDone, late())
+			return ask[doneAnswer](ctx, c, uuid, doneEndpoint, late())
 		}
 		return a, nil
 	})
@@ -90,7 +91,7 @@ func (c *Changer) asking() []joiner {
 
 // greet takes the ring of a member, if it is a later one.
 func (c *Changer) greet(ctx context.Context, uuid string) {
-	if h, err := ask[hello](ctx, c, uuid, cluster.KindHello, encode(hello{})); err == nil {
+	if h, err := ask[hello](ctx, c, uuid, helloEndpoint, encode(hello{})); err == nil {
 		c.learn(h.Document)
 	}
 }
@@ -141,14 +142,14 @@ func askMembers[A any](ctx context.Context, c *Changer, uuids []string, ask func
 }
 
 // ask asks one member.
-func ask[A any](ctx context.Context, c *Changer, uuid string, kind cluster.Kind, question []byte) (a A, err error) {
+func ask[A any](ctx context.Context, c *Changer, uuid string, endpoint rpc.RawEndpoint, question []byte) (a A, err error) {
 	within := callTimeout
 	if !c.cfg.Alive(uuid) {
 		within = absentTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	data, err := c.cfg.Call(ctx, uuid, kind, question)
+	data, err := endpoint.Call(ctx, c.cfg.Call, uuid, question)
 	if err == nil {
 		err = json.Unmarshal(data, &a)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"cartwheel/internal/cluster"
 	"cartwheel/paxos"
 	"cartwheel/ring"
 )
@@ -51,7 +50,7 @@ func (c *Changer) hand(ctx context.Context, decided ring.Document, to func(uuid 
 	uuids := slices.DeleteFunc(others(of, c.cfg.Self), func(uuid string) bool { return !to(uuid) })
 	question := encode(doneQuestion{Version: decided.Version, Document: encodeRing(decided)})
 	askMembers(ctx, c, uuids, func(ctx context.Context, uuid string) (doneAnswer, error) {
-		return ask[doneAnswer](ctx, c, uuid, cluster.KindDone, question)
+		return ask[doneAnswer](ctx, c, uuid, doneEndpoint, question)
 	})
 }
 
@@ -62,7 +61,7 @@ func (c *Changer) ballot(ctx context.Context, all []string, need int, step ballo
 		if uuid == c.cfg.Self {
 			return c.serveBallot(step), nil
 		}
-		return ask[ballotAnswer](ctx, c, uuid, cluster.KindBallot, question)
+		return ask[ballotAnswer](ctx, c, uuid, ballotEndpoint, question)
 	})
 	for _, a := range answers {
 		c.mu.Lock()

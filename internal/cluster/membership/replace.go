@@ -41,7 +41,7 @@ func (c *Changer) Replace(ctx context.Context, node ring.Member, name string) er
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	_, err := c.cfg.CallAddr(ctx, node.Peer, cluster.KindReplace, encode(replaceOrder{Node: node.UUID, Member: name}))
+	_, err := replaceEndpoint.Call(ctx, c.cfg.CallAddr, node.Peer, encode(replaceOrder{Node: node.UUID, Member: name}))
 	switch {
 	case cluster.IsUnknownKind(err), errors.Is(err, cluster.ErrRefused):
 		return ReplaceRefusedError(fmt.Sprintf("node %s runs an older version; upgrade it, or restart it with --replace %s", node.Name, name))

@@ -66,11 +66,24 @@ type Endpoint[Req, Resp any] struct {
 	// MaxServeTime, if positive, makes the handler's context expire when a remote caller stops
 	// waiting, or after MaxServeTime if that is sooner. Otherwise that context never expires.
 	MaxServeTime time.Duration
+
+	// HoldGrace makes the server hold the grace period while a blocking handler serves another node.
+	// Reaping and revalidation then wait for the handler. ServesObjects implies a hold.
+	HoldGrace bool
 }
 
-// Raw returns an endpoint for members that leaves the encoding of payloads to its users.
-func Raw(kind cluster.Kind, data DataUse) Endpoint[[]byte, []byte] {
-	return Endpoint[[]byte, []byte]{Kind: kind, Data: data, Request: Bytes(), Response: Bytes()}
+// RawEndpoint is an endpoint that leaves the encoding of payloads to its users.
+type RawEndpoint = Endpoint[[]byte, []byte]
+
+// Raw returns a RawEndpoint that only members may call.
+func Raw(kind cluster.Kind, data DataUse) RawEndpoint {
+	return RawEndpoint{Kind: kind, Data: data, Request: Bytes(), Response: Bytes()}
+}
+
+// WithAccess returns a copy of the endpoint that admits the given callers.
+func (e Endpoint[Req, Resp]) WithAccess(access Access) Endpoint[Req, Resp] {
+	e.Access = access
+	return e
 }
 
 // Caller sends a payload to a node and returns the payload of the response. A [cluster.Call]
@@ -165,6 +178,18 @@ func (e Endpoint[Req, Resp]) Handle(s *Server, handler func(ctx context.Context,
 	s.addRoute(r)
 }
 
+// HandleAll registers one handler for several endpoints, as [Endpoint.Handle] does. It suits a
+// protocol whose messages share their admission checks or their header.
+func HandleAll(s *Server, handler func(ctx context.Context, from string, kind cluster.Kind, payload []byte) ([]byte, error),
+	endpoints ...RawEndpoint,
+) {
+	for _, e := range endpoints {
+		e.Handle(s, func(ctx context.Context, from string, payload []byte) ([]byte, error) {
+			return handler(ctx, from, e.Kind, payload)
+		})
+	}
+}
+
 // HandleAsync is like Handle for a handler in callback form, which costs no goroutine and no
 // allocation. The handler runs on the connection's reader and must not block. It does its own
 // encoding, and calls reply exactly once. The server cannot guard such a handler, so HandleAsync
@@ -176,7 +201,10 @@ func (e Endpoint[Req, Resp]) HandleAsync(s *Server, handler transport.Handler) {
 }
 
 func (e Endpoint[Req, Resp]) newRoute() *route {
-	return &route{kind: e.Kind, access: e.Access, data: e.Data, partition: e.Partition, maxServeTime: e.MaxServeTime}
+	return &route{
+		kind: e.Kind, access: e.Access, data: e.Data, partition: e.Partition,
+		maxServeTime: e.MaxServeTime, holdGrace: e.HoldGrace,
+	}
 }
 
 // Reply passes the outcome of an asynchronous handler to its reply function.

@@ -31,7 +31,8 @@ type ServerConfig struct {
 	// FetchRing fetches a newer ring from a peer, and returns once View has at least that version.
 	FetchRing func(from transport.Peer, version uint64) error
 	Guard     Guard
-	// Grace is held while a request waits for FetchRing, because the request may contain objects.
+	// Grace is held while a request waits for FetchRing, because the request may contain objects,
+	// and for endpoints that set HoldGrace.
 	Grace *cluster.Grace
 }
 
@@ -50,6 +51,7 @@ type route struct {
 	data         DataUse
 	partition    func(transport.Request) (uint16, error)
 	maxServeTime time.Duration
+	holdGrace    bool
 
 	blocking func(ctx context.Context, from string, payload []byte) ([]byte, error)
 	async    transport.Handler
@@ -80,15 +82,23 @@ func (s *Server) Lookup(kind cluster.Kind) (access Access, data DataUse, ok bool
 	return r.access, r.data, true
 }
 
-// IsOpen reports whether nodes without a common cluster may send each other requests of this kind.
-func (s *Server) IsOpen(kind transport.Kind) bool {
+// Configure makes a transport deliver its requests to s, and apply the rules of s's endpoints. The
+// endpoints may be registered later, until the transport starts or sends its first request.
+func (s *Server) Configure(cfg *transport.Config) {
+	cfg.Handler, cfg.Open, cfg.Withhold = s.Serve, s.isOpen, s.checkOutgoing
+	cfg.Barrier = transport.Kind(cluster.KindReapBarrier)
+	cfg.Farewell = transport.Kind(cluster.KindHello) // the response tells a removed node about its removal
+}
+
+// isOpen reports whether nodes without a common cluster may send each other requests of this kind.
+func (s *Server) isOpen(kind transport.Kind) bool {
 	access, _, _ := s.Lookup(cluster.Kind(kind))
 	return access == Anyone || access == MembersOnceJoined
 }
 
-// CheckOutgoing returns an error if a request must not be sent, because it contains objects from a
+// checkOutgoing returns an error if a request must not be sent, because it contains objects from a
 // stale store. The transport calls it just before it writes the request to a connection.
-func (s *Server) CheckOutgoing(req transport.Request) error {
+func (s *Server) checkOutgoing(req transport.Request) error {
 	r := s.routes[req.Kind]
 	if r == nil || r.data != SendsObjects {
 		return nil
@@ -108,7 +118,7 @@ func (s *Server) Serve(from transport.Peer, req transport.Request, reply func(tr
 	access, _, _ := s.Lookup(cluster.Kind(req.Kind))
 	switch v := s.cfg.View(); {
 	case v == nil, access == Anyone, access == SameCluster:
-		s.Dispatch(from, req, reply)
+		s.dispatch(from, req, reply)
 	case req.Ring > v.Ring.Version():
 		hold := s.cfg.Grace.Hold()
 		s.handlers.Go(func() {
@@ -137,7 +147,7 @@ func (s *Server) serveMember(from transport.Peer, req transport.Request, reply f
 		Reply(reply, nil, fmt.Errorf("the request was sent with ring version %d, and this node has version %d", req.Ring, r.Version()))
 		return
 	}
-	s.Dispatch(from, req, reply)
+	s.dispatch(from, req, reply)
 }
 
 // admitUnderCurrentRing counts a request in s.admitted, and returns the ring that it is counted under.
@@ -156,8 +166,8 @@ func (s *Server) admitUnderCurrentRing() *ring.Ring {
 // queue. version must be the current ring version.
 func (s *Server) Drained(version uint64) bool { return s.admitted.Drained(version) }
 
-// Dispatch passes a request to its handler without blocking.
-func (s *Server) Dispatch(from transport.Peer, req transport.Request, reply func(transport.Response)) {
+// dispatch passes a request to its handler without blocking.
+func (s *Server) dispatch(from transport.Peer, req transport.Request, reply func(transport.Response)) {
 	switch r := s.routes[req.Kind]; {
 	case r == nil:
 		Reply(reply, nil, unknownKindError(cluster.Kind(req.Kind)))
@@ -165,16 +175,25 @@ func (s *Server) Dispatch(from transport.Peer, req transport.Request, reply func
 		r.async(from, req, reply)
 	default:
 		s.handlers.Go(func() {
-			ctx := context.Background()
-			if r.maxServeTime > 0 {
-				var cancel context.CancelFunc
-				ctx, cancel = context.WithTimeout(ctx, min(req.Budget, r.maxServeTime))
-				defer cancel()
-			}
-			payload, err := s.runGuarded(ctx, r, from.Node, req.Payload)
+			payload, err := s.runRemote(r, from.Node, req)
 			Reply(reply, payload, err)
 		})
 	}
+}
+
+// runRemote runs a blocking handler for another node, with the deadline and the grace period hold
+// that its endpoint declares.
+func (s *Server) runRemote(r *route, from string, req transport.Request) ([]byte, error) {
+	ctx := context.Background()
+	if r.maxServeTime > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, min(req.Budget, r.maxServeTime))
+		defer cancel()
+	}
+	if r.holdGrace {
+		defer s.cfg.Grace.Hold().Release()
+	}
+	return s.runGuarded(ctx, r, from, req.Payload)
 }
 
 func unknownKindError(kind cluster.Kind) error {

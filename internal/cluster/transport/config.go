@@ -11,15 +11,15 @@ import (
 // Config says how a [Transport] works. Sizes are bytes. A zero field means the
 // default given with it.
 type Config struct {
-	Network   Network      // TCP()
-	Listen    string       // host:port, required; port 0 picks one that is free for TCP and UDP
-	Advertise string       // the address told to peers; where Listen ended up
-	Node      string       // this node's uuid, required, at most 255 bytes
-	Cluster   string       // its cluster's uuid if it has one already, at most 255 bytes; see SetCluster
-	Versions  VersionRange // 1-1
-	Handler   Handler      // answers StatusRefused to everything
-	Open      []Kind       // kinds served without a common cluster; none
-	Logger    *slog.Logger // discards
+	Network   Network         // TCP()
+	Listen    string          // host:port, required; port 0 picks one that is free for TCP and UDP
+	Advertise string          // the address told to peers; where Listen ended up
+	Node      string          // this node's uuid, required, at most 255 bytes
+	Cluster   string          // its cluster's uuid if it has one already, at most 255 bytes; see SetCluster
+	Versions  VersionRange    // 1-1
+	Handler   Handler         // answers StatusRefused to everything
+	Open      func(Kind) bool // reports whether a kind is served without a common cluster; none is
+	Logger    *slog.Logger    // discards
 
 	// Duplicate, if set, is called with the address of another live process that has this node's
 	// uuid. It runs on a connection's goroutine and must not block.
@@ -91,6 +91,9 @@ func (c Config) WithDefaults() Config {
 	}
 	if c.Heard == nil {
 		c.Heard = func(Peer, Position) {}
+	}
+	if c.Open == nil {
+		c.Open = func(Kind) bool { return false }
 	}
 	if c.Withhold == nil {
 		c.Withhold = func(Request) error { return nil }

@@ -40,7 +40,7 @@ func (w world) node(name string, change ...func(*Config)) *Transport {
 		Node:    "uuid-" + name,
 		Cluster: "c",
 		Handler: serveTest,
-		Open:    []Kind{openKind},
+		Open:    func(k Kind) bool { return k == openKind },
 		Seed:    1,
 	}
 	for _, f := range change {

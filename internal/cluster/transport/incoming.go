@@ -122,7 +122,7 @@ func (c *incoming) handleFrame(h header, payload []byte) error {
 		c.answer(h.id, Response{Status: StatusError, Payload: []byte(r.Text)})
 		return nil
 	}
-	if !h.has(flagPart) && !c.member() && !c.t.open[Kind(h.kind)] {
+	if !h.has(flagPart) && !c.member() && !c.t.cfg.Open(Kind(h.kind)) {
 		// Refused at the first part, so that a stranger cannot fill the memory.
 		c.parts.refuse(h.id)
 		c.t.count.refusals.Add(1)

@@ -7,7 +7,7 @@ import (
 )
 
 // Kind says what a request asks for. Its meaning is the handler's affair. The transport only serves
-// the kinds in [Config.Open] to any peer.
+// the kinds that [Config.Open] accepts to any peer.
 type Kind uint8
 
 // Status is the outcome of a request that was answered.

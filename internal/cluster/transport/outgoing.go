@@ -110,7 +110,7 @@ func (c *outgoing) sendLocked(k *call, budget time.Duration) error {
 	switch {
 	case req.Node != "" && req.Node != c.peer.Node:
 		return fmt.Errorf("%w: %s is %s, not %s", ErrWrongNode, c.addr, c.peer.Node, req.Node)
-	case c.mu.stranger != nil && !c.t.open[req.Kind]:
+	case c.mu.stranger != nil && !c.t.cfg.Open(req.Kind):
 		return c.mu.stranger
 	case int64(len(req.Payload)) > c.message:
 		return fmt.Errorf("%w: the message has %d bytes, but %s accepts at most %d", ErrTooLarge, len(req.Payload), c.addr, c.message)

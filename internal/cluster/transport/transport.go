@@ -17,7 +17,6 @@ import (
 type Transport struct {
 	cfg    Config
 	log    *slog.Logger
-	open   [256]bool // by Kind
 	run    uint64
 	clock  awake
 	seed   uint64
@@ -68,9 +67,6 @@ func New(cfg Config) (*Transport, error) {
 	}
 	if t.seed == 0 {
 		t.seed = rand.Uint64()
-	}
-	for _, k := range cfg.Open {
-		t.open[k] = true
 	}
 	if cfg.Trust != nil {
 		t.packets = t.newPacketPort(packets)

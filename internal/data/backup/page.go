@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/backup/archive"
 	"cartwheel/vclock"
 )
@@ -85,7 +84,7 @@ func (s *Service) Page(ctx context.Context, q Query) ([]byte, error) {
 				return archive.Encode(h)
 			}
 		}
-		pages, errs := askAll(ctx, s, v, members, cluster.KindBackupScan, scan, decodeScanned)
+		pages, errs := askAll(ctx, s, v, members, scanEndpoint, scan, decodeScanned)
 		if told.exclude(errs) {
 			continue
 		}

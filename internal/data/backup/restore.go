@@ -198,7 +198,7 @@ func (r *restore) read(ctx context.Context, told *survey, n int, entries []archi
 		if err != nil {
 			return nil, 0, err
 		}
-		copies, errs := askAll(ctx, r.Service, told.v, able, cluster.KindBackupCopies, q, decode)
+		copies, errs := askAll(ctx, r.Service, told.v, able, copiesEndpoint, q, decode)
 		if told.exclude(errs) {
 			continue
 		}

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/data/backup/archive"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -116,24 +116,20 @@ func (t turns) take(ctx context.Context) error {
 func (t turns) give() { <-t }
 
 // askAll puts one question to some members at once. Answers and errors are by member.
-func askAll[T any](ctx context.Context, s *Service, v *cluster.View, members []int, kind cluster.Kind, q question,
+func askAll[T any](ctx context.Context, s *Service, v *cluster.View, members []int, endpoint rpc.RawEndpoint, q question,
 	decode func([]byte) (T, error),
 ) ([]T, []error) {
-	ctx, cancel := context.WithTimeout(ctx, readWithin)
-	defer cancel()
 	q.ring, q.placement = v.Ring.Version(), v.Placement
-	payload := q.encode()
-	answers, errs := make([]T, len(v.Alive)), make([]error, len(v.Alive))
-	var asking sync.WaitGroup
-	for _, m := range members {
-		asking.Go(func() {
-			var b []byte
-			if b, errs[m] = s.cfg.Call(ctx, v.UUID(m), kind, payload); errs[m] == nil {
-				answers[m], errs[m] = decode(b)
-			}
-		})
+	uuids := make([]string, len(members))
+	for i, m := range members {
+		uuids[i] = v.UUID(m)
 	}
-	asking.Wait()
+	// Decoding in the codec keeps it parallel: a response can hold a whole page of objects.
+	typed := rpc.Endpoint[[]byte, T]{Kind: endpoint.Kind, Request: endpoint.Request, Response: rpc.Codec[T]{Decode: decode}}
+	answers, errs := make([]T, len(v.Alive)), make([]error, len(v.Alive))
+	for i, r := range typed.Broadcast(ctx, s.cfg.Call, uuids, readWithin, q.encode()) {
+		answers[members[i]], errs[members[i]] = r.Response, r.Err
+	}
 	return answers, errs
 }
 

@@ -53,7 +53,7 @@ func (s *Service) survey(ctx context.Context, v *cluster.View, partition uint16)
 func (s *Service) askStandings(ctx context.Context, told *survey, members []int) []standing {
 	ctx, cancel := context.WithTimeout(ctx, standingWithin)
 	defer cancel()
-	list, errs := askAll(ctx, s, told.v, members, cluster.KindBackupStanding, question{partition: told.partition}, decodeStanding)
+	list, errs := askAll(ctx, s, told.v, members, standingEndpoint, question{partition: told.partition}, decodeStanding)
 	for m, st := range list {
 		if errs[m] == nil && st.Unfit != "" {
 			errs[m] = errors.New(st.Unfit)
@@ -75,7 +75,7 @@ func (s *Service) readHints(ctx context.Context, told *survey, q question) (page
 		}
 	}
 	q.hints = true
-	responses, errs := askAll(ctx, s, told.v, fallbacks, cluster.KindBackupScan, q, decodeScanned)
+	responses, errs := askAll(ctx, s, told.v, fallbacks, scanEndpoint, q, decodeScanned)
 	for _, m := range fallbacks {
 		if told.unreadHints[m] = errs[m]; errs[m] == nil && (len(responses[m].entries) > 0 || responses[m].next != "") {
 			pages = append(pages, responses[m])

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/ring"
 )
 
@@ -167,4 +168,10 @@ func (s *Server) unfit(r *ring.Ring, self int, q *request) (list []refusal) {
 		}
 	}
 	return list
+}
+
+// PageEndpoint requests one page of a member's names. [Server.Serve] is its handler.
+var PageEndpoint = rpc.RawEndpoint{
+	Kind: cluster.KindPage, Data: rpc.ServesPartitions, MaxServeTime: time.Minute,
+	Request: rpc.Bytes(), Response: rpc.Bytes(),
 }

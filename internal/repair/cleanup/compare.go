@@ -7,6 +7,7 @@ import (
 
 	"cartwheel/internal/base/wire"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -23,10 +24,21 @@ const maxAsked = 256
 
 var errMalformed = errors.New("malformed message about misplaced records")
 
+// hasEndpoint asks an owner which versions it has. The caller deletes its misplaced records on the
+// strength of the response, so a stale store must not respond.
+var hasEndpoint = rpc.Raw(cluster.KindHas, rpc.ServesObjects)
+
+// Register registers [Answer] for the requests of members that have misplaced records.
+func Register(s *rpc.Server, view func() *cluster.View, copies Copies) {
+	hasEndpoint.Handle(s, func(_ context.Context, _ string, request []byte) ([]byte, error) {
+		return Answer(view(), copies, request)
+	})
+}
+
 // Ask returns the [Config].Has that asks owners with cluster.KindHas. [Answer] is the other side.
 func Ask(call cluster.Call) func(ctx context.Context, owner string, items []cluster.Item) ([]bool, error) {
 	return func(ctx context.Context, owner string, items []cluster.Item) ([]bool, error) {
-		answer, err := call(ctx, owner, cluster.KindHas, encodeQuestion(items))
+		answer, err := hasEndpoint.Call(ctx, call, owner, encodeQuestion(items))
 		if err != nil {
 			return nil, err
 		}

@@ -1,0 +1,36 @@
+package membership
+
+import (
+	"context"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
+)
+
+// A node needs the hello, form and join requests to get a ring, so they are open to any node.
+var (
+	helloEndpoint   = rpc.Raw(cluster.KindHello, rpc.NoObjects).WithAccess(rpc.Anyone)
+	formEndpoint    = rpc.Raw(cluster.KindForm, rpc.NoObjects).WithAccess(rpc.Anyone)
+	joinEndpoint    = rpc.Raw(cluster.KindJoin, rpc.NoObjects).WithAccess(rpc.Anyone)
+	replaceEndpoint = rpc.Raw(cluster.KindReplace, rpc.NoObjects).WithAccess(rpc.MembersOnceJoined)
+	ballotEndpoint  = rpc.Raw(cluster.KindBallot, rpc.NoObjects)
+	doneEndpoint    = rpc.Raw(cluster.KindDone, rpc.NoObjects)
+)
+
+// Register registers the endpoints that a node serves before it has a ring.
+func (f *Former) Register(s *rpc.Server) {
+	rpc.HandleAll(s, func(_ context.Context, _ string, kind cluster.Kind, payload []byte) ([]byte, error) {
+		return f.Serve(kind, payload)
+	}, helloEndpoint, formEndpoint, replaceEndpoint)
+}
+
+// RegisterChanger registers the endpoints for membership changes. A node creates its Changer only
+// when it has a ring, and current returns nil until then.
+func RegisterChanger(s *rpc.Server, current func() *Changer) {
+	rpc.HandleAll(s, func(_ context.Context, from string, kind cluster.Kind, payload []byte) ([]byte, error) {
+		if c := current(); c != nil {
+			return c.Serve(from, kind, payload)
+		}
+		return nil, rpc.ErrNoRing
+	}, joinEndpoint, ballotEndpoint, doneEndpoint)
+}

@@ -1,0 +1,30 @@
+package backup
+
+import (
+	"context"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
+)
+
+var (
+	standingEndpoint = readEndpoint(cluster.KindBackupStanding)
+	scanEndpoint     = readEndpoint(cluster.KindBackupScan)
+	copiesEndpoint   = readEndpoint(cluster.KindBackupCopies)
+)
+
+// readEndpoint declares a request that reads one partition. It holds the grace period. Otherwise
+// revalidation could finish after the handler has read a stale record, and the handler's final check
+// would find the partition healthy.
+func readEndpoint(kind cluster.Kind) rpc.RawEndpoint {
+	e := rpc.Raw(kind, rpc.ServesPartitions)
+	e.HoldGrace = true
+	return e
+}
+
+// Register registers [Service.Serve] for the requests of backups and restores.
+func (s *Service) Register(server *rpc.Server) {
+	rpc.HandleAll(server, func(_ context.Context, _ string, kind cluster.Kind, payload []byte) ([]byte, error) {
+		return s.Serve(kind, payload)
+	}, standingEndpoint, scanEndpoint, copiesEndpoint)
+}

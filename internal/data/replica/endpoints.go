@@ -1,0 +1,47 @@
+package replica
+
+import (
+	"time"
+
+	"cartwheel/internal/base/tracing"
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/cluster/transport"
+)
+
+// Register registers the three replica messages and the trace announcement that may precede them.
+// tracer may be nil. recordLatency receives the duration of each read and merge, so that repair slows
+// down when the clients of other nodes wait for this replica.
+//
+// These messages are on the request path, so they use callbacks instead of goroutines. [Local] checks
+// the partition of each read and put.
+func (s *Server) Register(server *rpc.Server, tracer *tracing.Tracer, grace *cluster.Grace, recordLatency func(time.Duration)) {
+	serveTimed := func(from transport.Peer, req transport.Request, reply func(transport.Response)) {
+		start := time.Now()
+		s.ServeTraced(tracer, from, req, func(resp transport.Response) {
+			recordLatency(time.Since(start))
+			reply(resp)
+		})
+	}
+	rpc.Raw(cluster.KindRead, rpc.ServesPartitions).WithAccess(rpc.MembersAnyRing).HandleAsync(server, serveTimed)
+
+	merge := rpc.Raw(cluster.KindMerge, rpc.SendsObjects).WithAccess(rpc.MembersAnyRing)
+	merge.Partition = PartitionOf
+	merge.HandleAsync(server, serveTimed)
+
+	// A forwarded put is not timed, because it waits for other nodes and its sender records that time.
+	forward := rpc.Raw(cluster.KindForward, rpc.ServesPartitions).WithAccess(rpc.MembersAnyRing)
+	forward.HandleAsync(server, func(from transport.Peer, req transport.Request, reply func(transport.Response)) {
+		hold := grace.Hold() // the put takes its own hold only later, on another goroutine
+		s.ServeTraced(tracer, from, req, func(resp transport.Response) {
+			hold.Release()
+			reply(resp)
+		})
+	})
+
+	// This handler must have run before the connection delivers the request that it announces.
+	trace := rpc.Raw(cluster.KindTrace, rpc.NoObjects)
+	trace.HandleAsync(server, func(from transport.Peer, req transport.Request, reply func(transport.Response)) {
+		rpc.Reply(reply, nil, tracer.Hear(from.Node, req.Payload))
+	})
+}

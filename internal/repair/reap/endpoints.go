@@ -1,0 +1,29 @@
+package reap
+
+import (
+	"context"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
+)
+
+// endpoints are the requests for reaping and revalidation. None of them may hold the grace period,
+// because the steps of a round wait for it.
+var endpoints = []rpc.RawEndpoint{
+	rpc.Raw(cluster.KindReapStep, rpc.NoObjects),
+	rpc.Raw(cluster.KindReapBarrier, rpc.NoObjects),
+	// The handler needs no check of its own, because a node with a stale store or a recovering
+	// partition objects to every step of the round.
+	rpc.Raw(cluster.KindReapVouch, rpc.ServesPartitions),
+	rpc.Raw(cluster.KindReapDrop, rpc.NoObjects),
+	rpc.Raw(cluster.KindReapNumbers, rpc.NoObjects),
+	rpc.Raw(cluster.KindReapWitness, rpc.ServesPartitions),
+	rpc.Raw(cluster.KindTombstones, rpc.NoObjects),
+}
+
+// Register registers [Reaper.Serve] for the requests of other members.
+func (r *Reaper) Register(s *rpc.Server) {
+	rpc.HandleAll(s, func(ctx context.Context, _ string, kind cluster.Kind, payload []byte) ([]byte, error) {
+		return r.Serve(ctx, kind, payload)
+	}, endpoints...)
+}
