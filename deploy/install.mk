@@ -51,7 +51,7 @@ package: ## build an archive, a .deb, an .rpm and checksums for Linux in dist/ (
 	$(MAKE) -s install INSTALLED=dist/stage/cartwheel DESTDIR=dist/stage/archive PREFIX=/usr/local
 	$(MAKE) -s install INSTALLED=dist/stage/cartwheel DESTDIR=dist/stage/package PREFIX=/usr
 	arch=$$(go env GOARCH); $(PACKAGING) \
-		go run $(RELEASED) . -version '$(VERSION)' -time $(SOURCE_DATE_EPOCH) -arch "$$arch" -stage ../dist/stage -out ../dist
+		go run $(RELEASE_FLAGS) . -version '$(VERSION)' -time $(SOURCE_DATE_EPOCH) -arch "$$arch" -stage ../dist/stage -out ../dist
 	rm -rf dist/stage
 	@cat dist/SHA256SUMS
 
@@ -66,7 +66,7 @@ image: ## build a container image with Docker (IMAGE=cartwheel:local)
 
 # These binaries keep their symbols. Without them, govulncheck also reports code that is not linked in. It cannot match the
 # patched copy of Badger to a release, so it also scans a plain build.
-WITH_SYMBOLS = CGO_ENABLED=0 go build $(RELEASED) -buildvcs=false -ldflags -w
+WITH_SYMBOLS = CGO_ENABLED=0 go build $(RELEASE_FLAGS) -buildvcs=false -ldflags -w
 vuln: ## check the binary for known vulnerabilities (VULNDB=URL selects another database)
 	$(WITH_SYMBOLS) -o bin/cartwheel-symbols ./cmd/cartwheel
 	GOFLAGS= $(WITH_SYMBOLS) -o bin/cartwheel-unpatched ./cmd/cartwheel
@@ -75,5 +75,5 @@ vuln: ## check the binary for known vulnerabilities (VULNDB=URL selects another 
 # These tests are not part of "make test", because nfpm and the Kubernetes API types take minutes to compile.
 test-install: ## test the packages, the systemd service and the container manifests (needs root)
 	@.ci/packages rpm:rpm systemctl:systemd ip:iproute2 curl:curl
-	$(PACKAGING) go mod tidy -diff && go test $(RELEASED) -vet=off -count=1 .
-	CARTWHEEL_E2E_PACKAGES=1 CGO_ENABLED=0 go test $(RELEASED) -vet=off -count=1 -timeout $(TEST_TIMEOUT) -v -run '^TestInstall' ./internal/testkit/e2e/install
+	$(PACKAGING) go mod tidy -diff && go test $(RELEASE_FLAGS) -vet=off -count=1 .
+	CARTWHEEL_E2E_PACKAGES=1 CGO_ENABLED=0 go test $(RELEASE_FLAGS) -vet=off -count=1 -timeout $(TEST_TIMEOUT) -v -run '^TestInstall' ./internal/testkit/e2e/install
