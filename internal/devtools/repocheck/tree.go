@@ -1,7 +1,6 @@
 package repocheck
 
 import (
-	"bytes"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -13,43 +12,37 @@ import (
 	"strings"
 )
 
-// Tree is one module as its source says it, not as one platform builds it. It is
-// read-only once loaded.
+// Tree holds the source of a module for all platforms. It must not be changed after [Load] returns.
 type Tree struct {
 	Module   string          // module path from go.mod
 	Packages []*Package      // sorted by directory
 	Texts    []Text          // sorted by path; Go files included
-	Paths    map[string]bool // every file and directory, whatever is in it
+	Paths    map[string]bool // the paths of all files and directories
 }
 
 // Package is one directory with Go files. Test files of the external test package
 // (name_test) belong to the package they test.
 type Package struct {
 	Dir   string // relative to the module, slash-separated; "." is the module itself
-	Name  string // of the package clause, without _test
 	Files []*File
 }
 
 // File is one parsed Go file.
 type File struct {
-	Path      string // relative to the module, slash-separated
-	Test      bool   // named *_test.go
-	Generated bool   // carries the standard "Code generated" line
-	Lines     int
-	AST       *ast.File
-	fset      *token.FileSet
+	Path string // relative to the module, slash-separated
+	Test bool   // named *_test.go
+	AST  *ast.File
+	fset *token.FileSet
 }
 
-// Text is a file that people edit by hand.
+// Text is the content of a source file, document or script.
 type Text struct {
 	Path string
 	Data []byte
 }
 
-// Load reads the module at the root of fsys, which must hold go.mod. It leaves out
-// directories that the go tool ignores (testdata, names that begin with "." or
-// "_"), nested modules, and bin and dist, where builds go; the scripts of .ci are
-// read as texts. A Go file that does not parse is an error.
+// Load reads the module at the root of fsys, which must hold go.mod. It skips nested modules, the build output in bin and
+// dist, and the directories that the go command ignores, except for .ci. It returns an error if a Go file does not parse.
 func Load(fsys fs.FS) (*Tree, error) {
 	mod, err := fs.ReadFile(fsys, "go.mod")
 	if err != nil {
@@ -65,7 +58,7 @@ func Load(fsys fs.FS) (*Tree, error) {
 			return err
 		}
 		if d.IsDir() {
-			if leftOut(fsys, name) {
+			if isIgnoredDir(fsys, name) {
 				return fs.SkipDir
 			}
 			t.Paths[name] = true
@@ -95,6 +88,7 @@ func Load(fsys fs.FS) (*Tree, error) {
 	return t, nil
 }
 
+// addFile parses a Go file and adds it to the package of its directory, which it creates if necessary.
 func addFile(packages map[string]*Package, name string, data []byte) error {
 	fset := token.NewFileSet()
 	parsed, err := parser.ParseFile(fset, name, data, parser.ParseComments|parser.SkipObjectResolution)
@@ -102,12 +96,10 @@ func addFile(packages map[string]*Package, name string, data []byte) error {
 		return fmt.Errorf("parse %s: %w", name, err)
 	}
 	f := &File{
-		Path:      name,
-		Test:      strings.HasSuffix(name, "_test.go"),
-		Generated: ast.IsGenerated(parsed),
-		Lines:     bytes.Count(data, []byte("\n")),
-		AST:       parsed,
-		fset:      fset,
+		Path: name,
+		Test: strings.HasSuffix(name, "_test.go"),
+		AST:  parsed,
+		fset: fset,
 	}
 	dir := path.Dir(name)
 	p := packages[dir]
@@ -115,19 +107,12 @@ func addFile(packages map[string]*Package, name string, data []byte) error {
 		p = &Package{Dir: dir}
 		packages[dir] = p
 	}
-	clause := parsed.Name.Name
-	if f.Test {
-		clause = strings.TrimSuffix(clause, "_test")
-	}
-	if p.Name == "" || !f.Test {
-		p.Name = clause
-	}
 	p.Files = append(p.Files, f)
 	return nil
 }
 
-// leftOut reports whether a directory is none of the module's source.
-func leftOut(fsys fs.FS, dir string) bool {
+// isIgnoredDir reports whether a directory is outside the module's source.
+func isIgnoredDir(fsys fs.FS, dir string) bool {
 	if dir == "." || dir == ".ci" {
 		return false
 	}
@@ -139,7 +124,7 @@ func leftOut(fsys fs.FS, dir string) bool {
 	return err == nil
 }
 
-// isText reports whether a file is a text whose words are looked at.
+// isText reports whether a file is source code, a document or a script, whose references are checked.
 func isText(name string) bool {
 	switch path.Ext(name) {
 	case ".go", ".md", ".sh", ".py", ".awk", ".mk":
@@ -148,6 +133,7 @@ func isText(name string) bool {
 	return path.Base(name) == "Makefile" || path.Dir(name) == ".ci"
 }
 
+// modulePath returns the module path in a go.mod file, or "" if the file has none.
 func modulePath(mod []byte) string {
 	for line := range strings.Lines(string(mod)) {
 		if rest, ok := strings.CutPrefix(strings.TrimSpace(line), "module "); ok {
@@ -157,13 +143,12 @@ func modulePath(mod []byte) string {
 	return ""
 }
 
-// at names a place as path:line.
-func (f *File) at(pos token.Pos) string {
+// position formats pos as path:line.
+func (f *File) position(pos token.Pos) string {
 	return f.Path + ":" + strconv.Itoa(f.fset.Position(pos).Line)
 }
 
-// imports returns the import paths of the file in its order.
-func (f *File) imports() []string {
+func (f *File) importPaths() []string {
 	var paths []string
 	for _, spec := range f.AST.Imports {
 		if p, err := strconv.Unquote(spec.Path.Value); err == nil {

@@ -1,6 +1,6 @@
 // Package formattest pins the JSON encoding of peer messages and metadata files.
 //
-// A package lists its encoded types in format_test.go, each with a sample value and the expected
+// A package lists its encoded types in `format_test.go`, each with a sample value and the expected
 // JSON. Other releases read this JSON, so an existing name must never change. When you add a
 // field, add it to both the value and the JSON, and make sure that older nodes can ignore it.
 package formattest
