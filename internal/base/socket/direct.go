@@ -14,12 +14,8 @@ import (
 // most is the most bytes of one call. The collector cannot stop a thread within a call, and waits for it.
 const most = 256 << 10
 
-// Direct returns a cheaper form of a TCP connection, and any other connection as it is. The result has all methods of a
-// net.TCPConn, but is none.
-//
-// Go treats each system call as one that may block. It wakes a thread that watches the call, and that thread gives the processor
-// to a third one if the call takes 20 us. But Go's sockets never block: where one has to wait, so does the goroutine.
-func Direct(nc net.Conn) net.Conn {
+// wrapTCP returns a connection that uses raw system calls, or nc itself if it is not TCP.
+func wrapTCP(nc net.Conn) net.Conn {
 	tcp, ok := nc.(*net.TCPConn)
 	if !ok {
 		return nc

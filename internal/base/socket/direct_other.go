@@ -4,5 +4,5 @@ package socket
 
 import "net"
 
-// Direct returns nc. The system calls are known for Linux on two kinds of processors.
-func Direct(nc net.Conn) net.Conn { return nc }
+// wrapTCP returns nc, because the raw system calls are implemented only for Linux on amd64 and arm64.
+func wrapTCP(nc net.Conn) net.Conn { return nc }

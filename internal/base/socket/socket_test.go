@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"reflect"
 	"strings"
 	"syscall"
 	"testing"
@@ -41,7 +42,7 @@ func mustPair(t *testing.T) (near, far *net.TCPConn) {
 func TestKeepsTheContractOfConn(t *testing.T) {
 	nettest.TestConn(t, func() (_, _ net.Conn, stop func(), err error) {
 		near, far, err := pair()
-		return Direct(near), Direct(far), func() { near.Close(); far.Close() }, err
+		return wrapTCP(near), wrapTCP(far), func() { near.Close(); far.Close() }, err
 	})
 }
 
@@ -78,7 +79,7 @@ func TestResultsAreThoseOfPackageNet(t *testing.T) {
 			}
 			return strings.NewReplacer(near.LocalAddr().String(), "near", far.LocalAddr().String(), "far").Replace(text)
 		}
-		if got, want := results(Direct), results(func(c net.Conn) net.Conn { return c }); got != want {
+		if got, want := results(wrapTCP), results(func(c net.Conn) net.Conn { return c }); got != want {
 			t.Errorf("%s:\n%spackage net:\n%s", name, got, want)
 		}
 	}
@@ -89,7 +90,7 @@ func TestAWriteThatIsCutOffSaysHowFarItCame(t *testing.T) {
 	near, far := mustPair(t)
 	sent := make([]byte, 32<<20) // more than sockets hold
 	_, _ = rand.NewChaCha8([32]byte{}).Read(sent)
-	c, n := Direct(near), 0
+	c, n := wrapTCP(near), 0
 	for wait := time.Millisecond; n == 0; wait *= 2 { // on a busy machine the first deadline may pass before the write
 		err := c.SetWriteDeadline(time.Now().Add(wait))
 		if err == nil {
@@ -107,8 +108,19 @@ func TestAWriteThatIsCutOffSaysHowFarItCame(t *testing.T) {
 		}
 		rest <- errors.Join(err, c.Close())
 	}()
-	got, err := io.ReadAll(Direct(far))
+	got, err := io.ReadAll(wrapTCP(far))
 	if err = errors.Join(err, <-rest); err != nil || !bytes.Equal(got, sent) {
 		t.Errorf("%d of %d bytes, cut off at %d: %v", len(got), len(sent), n, err)
+	}
+}
+
+func TestRaceBuildsUsePackageNet(t *testing.T) {
+	near, _ := mustPair(t)
+	want := wrapTCP(near)
+	if raceEnabled {
+		want = near
+	}
+	if got := Direct(near); reflect.TypeOf(got) != reflect.TypeOf(want) {
+		t.Errorf("Direct returned a %T, want a %T", got, want)
 	}
 }
