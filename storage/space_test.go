@@ -179,6 +179,10 @@ func TestReadOnlyModeFollowsTheFreeSpace(t *testing.T) {
 		d.leave(0)
 		time.Sleep(3 * watchInterval)
 		wantNoSpace(t, "an idle store", s.LowOnSpace())
+		// The health summary of older nodes searches the reason for these words.
+		if err := s.Fenced(); err == nil || !strings.Contains(err.Error(), "too full even for deletes") {
+			t.Errorf("at 0 bytes, Fenced returns %v", err)
+		}
 		_, err = put(s, key("k"), tombstone())
 		wantNoSpace(t, "a delete at 0 bytes", err)
 		_, err = drop(s, key("k"), stored.Digest())
