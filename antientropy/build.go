@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -30,7 +31,7 @@ func (k *Keeper) buildTrees(ctx context.Context) {
 			if err := k.scanPartition(ctx, p); err != nil && ctx.Err() == nil {
 				k.log.Warn("could not build the Merkle tree of a partition; will retry",
 					"partition", p, "err", err)
-				sleep(ctx, scanRetry)
+				_ = timeutil.Sleep(ctx, scanRetry)
 			}
 			continue
 		}
@@ -42,16 +43,6 @@ func (k *Keeper) buildTrees(ctx context.Context) {
 		case scan := <-k.scrubs:
 			scan()
 		}
-	}
-}
-
-// sleep waits for d or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 )
 
@@ -73,7 +74,7 @@ func (x *exchange) compareLeaves(ctx context.Context, open []*comparison) ([]*co
 	}
 	// Example: client writes reach this node some milliseconds before the peer. At any moment a
 	// busy partition has leaves that differ, but other ones a second later.
-	sleep(ctx, x.k.cfg.Pause)
+	_ = timeutil.Sleep(ctx, x.k.cfg.Pause)
 	return x.compareMarkedLeaves(ctx, open)
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 )
 
@@ -213,7 +214,7 @@ func (x *exchange) run(ctx context.Context) error {
 		x.k.noteKeys(x, open)
 		// A write that was on its way has arrived after the pause. A busy partition may differ again, by
 		// another write; its leaves show that.
-		sleep(ctx, x.k.cfg.Pause)
+		_ = timeutil.Sleep(ctx, x.k.cfg.Pause)
 		if open, err = x.compareRoots(ctx, open); err != nil {
 			return err
 		}

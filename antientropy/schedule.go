@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"cartwheel/internal/base/timeutil"
 )
 
 const (
@@ -96,9 +98,6 @@ func (k *Keeper) Wake() {
 	wake(k.jobSignal)
 }
 
-// jitter returns a random duration between half of d and one and a half.
-func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d) }
-
 // peerLocked returns what is known of a member, and makes an empty entry for a new one.
 func (k *Keeper) peerLocked(member string) *peer {
 	s := k.mu.peers[member]
@@ -136,7 +135,7 @@ func (k *Keeper) runJob(ctx context.Context, p *plan, j job) {
 		wait = max(wait, restWhenLow(time.Since(began)))
 	}
 	s.failures++
-	s.retry = time.Now().Add(jitter(wait))
+	s.retry = time.Now().Add(timeutil.Jitter(wait, wait/2))
 	if ctx.Err() == nil {
 		k.log.Debug("anti-entropy with a member failed; will retry", "peer", j.member, "wait", wait, "err", err)
 	}
@@ -201,7 +200,7 @@ func (k *Keeper) chooseJob(p *plan, now time.Time, regular *time.Time) (job, boo
 		return job{}, false
 	}
 	// All that is known to be needed is done. The regular exchange finds what nobody knows of.
-	*regular = now.Add(jitter(k.cfg.Interval))
+	*regular = now.Add(timeutil.Jitter(k.cfg.Interval, k.cfg.Interval/2))
 	return job{member: k.nextRegularPeer(p, peers, now)}, true
 }
 

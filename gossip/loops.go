@@ -3,12 +3,12 @@ package gossip
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 )
 
@@ -79,7 +79,7 @@ func (g *Gossip) rejoinLoop(list *memberlist.Memberlist, joined func()) {
 			return
 		}
 		joined()
-		wait.Reset(jitter(g.cfg.RejoinEvery))
+		wait.Reset(timeutil.Jitter(g.cfg.RejoinEvery, g.cfg.RejoinEvery/2))
 	}
 }
 
@@ -158,6 +158,3 @@ func (g *Gossip) verifyClaims() {
 		g.cfg.Logger.Info("other members still list this node under its previous address", "addr", addr)
 	}
 }
-
-// jitter returns between half of d and one and a half of it.
-func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d) }

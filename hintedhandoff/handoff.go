@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 
 	"github.com/cenkalti/backoff/v5"
@@ -123,7 +123,7 @@ func (h *Handoff) choosePasses(view *cluster.View, now time.Time) (due []*ownerS
 	defer h.mu.Unlock()
 	h.forgetOwners(counts)
 	// The jitter (2 to 4 s by default) keeps the nodes of a cluster from checking in step.
-	next = h.cfg.Every*2/3 + rand.N(h.cfg.Every*2/3)
+	next = timeutil.Jitter(h.cfg.Every, h.cfg.Every/3)
 	for _, c := range counts {
 		if c.Hints == 0 {
 			continue

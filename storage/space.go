@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"cartwheel/internal/base/humanize"
 	"cartwheel/storage/internal/disk"
 )
 
@@ -219,4 +220,4 @@ func tableFiles(dir string) (int64, error) {
 	return n, nil
 }
 
-func megabytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/mib) }
+func megabytes(n int64) string { return humanize.MiB(n, 1) }

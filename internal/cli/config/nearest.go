@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"cartwheel/internal/base/typo"
 )
 
 // Nearest returns the flag that a name differs from by a slip of the fingers, "" if there is none. Its answer
@@ -32,7 +34,7 @@ func nearest(known []string, name string) (found string) {
 			slips = 2
 		}
 		longer := strings.HasPrefix(name, k) && len(name) <= len(k)+2 // expected, peers
-		if len(k) > 3 && (longer || len(name) <= len(k)+slips && edits(name, k) <= slips) {
+		if len(k) > 3 && (longer || typo.WithinEdits(name, k, slips)) {
 			found = k
 		}
 	}
@@ -58,30 +60,4 @@ func meant(known *pflag.FlagSet, name string) string {
 // within reports whether all of the words are among the others.
 func within(words, others []string) bool {
 	return len(words) > 0 && !slices.ContainsFunc(words, func(w string) bool { return !slices.Contains(others, w) })
-}
-
-// edits returns how many letters have to be added, left out, replaced or exchanged with their neighbour to make b
-// of a.
-func edits(a, b string) int {
-	// The rows of the table for the last two letters of a, and for the present one.
-	var before, last []int
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := 1; i <= len(a); i++ {
-		before, last, row = last, row, make([]int, len(b)+1)
-		row[0] = i
-		for j := 1; j <= len(b); j++ {
-			replaced := last[j-1]
-			if a[i-1] != b[j-1] {
-				replaced++
-			}
-			row[j] = min(last[j]+1, row[j-1]+1, replaced)
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				row[j] = min(row[j], before[j-2]+1)
-			}
-		}
-	}
-	return row[len(b)]
 }

@@ -238,17 +238,6 @@ func TestIdleVariablesAreNamed(t *testing.T) {
 	}
 }
 
-func TestEdits(t *testing.T) {
-	for _, c := range []struct {
-		a, b string
-		want int
-	}{{"", "", 0}, {"", "ab", 2}, {"ab", "ab", 0}, {"ab", "ba", 1}, {"abc", "acb", 1}, {"abc", "ab", 1}, {"abc", "xbc", 1}, {"kitten", "sitting", 3}, {"ca", "abc", 3}} {
-		if got, back := edits(c.a, c.b), edits(c.b, c.a); got != c.want || back != c.want {
-			t.Errorf("%q, %q: %d and %d, want %d", c.a, c.b, got, back, c.want)
-		}
-	}
-}
-
 // No file ends the program in another way than by a sentence, and what is taken is taken as a whole.
 func FuzzCheck(f *testing.F) {
 	for _, seed := range []string{Example(), "a: &x [*x]\nname: *x\n", "<<: {name: a}\n", "? [a]\n: b\n", "\xff\xfea\x00", "{\"name\": \"a\"}", "name: |\n  a\n", "---\n---\n", "\t: :\n"} {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"sync"
@@ -17,6 +16,7 @@ import (
 	"github.com/google/uuid"
 
 	"cartwheel/internal/base/hostaddr"
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/plan"
 	"cartwheel/ring"
@@ -216,14 +216,7 @@ func (f *Former) checkMember(doc *ring.Document) error {
 
 // pause waits for half of d to one and a half of it, or until ctx ends: then it returns why.
 func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d/2 + rand.N(d))
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-t.C:
-		return nil
-	}
+	return timeutil.Sleep(ctx, timeutil.Jitter(d, d/2))
 }
 
 // Waiting returns what Run waits for, in words for the operator.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"cartwheel/internal/base/humanize"
 	"cartwheel/ring"
 )
 
@@ -85,11 +86,10 @@ func overfull(members []Member) (list []string) {
 
 // size returns bytes in MiB, with a digit more where there are few.
 func size(bytes int64) string {
-	mib := float64(bytes) / (1 << 20)
-	if mib < 10 {
-		return fmt.Sprintf("%.1f MiB", mib)
+	if bytes < 10<<20 {
+		return humanize.MiB(bytes, 1)
 	}
-	return fmt.Sprintf("%.0f MiB", mib)
+	return humanize.MiB(bytes, 0)
 }
 
 // lastCopies warns of partitions that have only one owner left, because the others are force-removed.

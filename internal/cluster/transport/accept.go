@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"cartwheel/internal/base/timeutil"
 )
 
 // acceptLoop accepts connections until the listener is closed.
@@ -24,10 +26,7 @@ func (t *Transport) acceptLoop() {
 		if err != nil {
 			// Most likely there are no file descriptors left. Without a pause this loop would burn a core.
 			t.log.Warn("could not accept a peer connection", "err", err, "pause", pause)
-			select {
-			case <-time.After(pause):
-			case <-t.ctx.Done():
-			}
+			_ = timeutil.Sleep(t.ctx, pause)
 			pause = min(2*pause, maxPause)
 			continue
 		}

@@ -9,6 +9,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"cartwheel/internal/base/timeutil"
 )
 
 const (
@@ -54,10 +56,7 @@ func (p *packetPort) run() {
 		if failed = err != nil; udp != nil && errors.Is(p.readUDP(udp, buf), os.ErrDeadlineExceeded) {
 			continue
 		}
-		select {
-		case <-p.t.ctx.Done():
-		case <-time.After(p.t.cfg.Heartbeat):
-		}
+		_ = timeutil.Sleep(p.t.ctx, p.t.cfg.Heartbeat)
 	}
 }
 

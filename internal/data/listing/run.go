@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 )
 
@@ -353,7 +354,7 @@ func (s *stream) page(partitions []uint16) (a answer, err error) {
 		if time.Now().After(until) {
 			return a, errors.New("the node is busy with too many other lists")
 		}
-		if err := wait(r.ctx, pause); err != nil {
+		if err := timeutil.Sleep(r.ctx, pause); err != nil {
 			return a, err
 		}
 	}
@@ -371,15 +372,4 @@ func (s *stream) ask(payload []byte, q *request) (answer, error) {
 		return answer{}, err
 	}
 	return decodeAnswer(b, q)
-}
-
-func wait(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

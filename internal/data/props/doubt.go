@@ -3,7 +3,8 @@ package props
 import (
 	"fmt"
 	"slices"
-	"strings"
+
+	"cartwheel/internal/base/typo"
 )
 
 // maxDoubts bounds the sentences of an answer.
@@ -39,53 +40,17 @@ func likely(name string) string {
 }
 
 // synonyms maps names that users know from the Dynamo paper and from other stores to the property with that meaning.
-// The keys are in the form that letters returns.
+// The keys are in the form that typo.Normalize returns.
 var synonyms = map[string]string{"n": "n_val", "replicationfactor": "n_val", "sloppy": "sloppy_quorum", "lww": "last_write_wins"}
 
 // Meant returns the property that a name most likely stands for, or "" if no property is similar.
 func Meant(name string) string {
-	if meant := synonyms[letters(name)]; meant != "" {
+	if meant := synonyms[typo.Normalize(name)]; meant != "" {
 		return meant
 	}
-	return Closest(name, propertyNames(flags.isSettable))
+	return typo.Closest(name, propertyNames(flags.isSettable))
 }
 
 // Closest returns the name in known that name is most likely a misspelling of, or "" if none is similar. It ignores
 // letter case and separators, and allows one typing error in names of more than three letters.
-func Closest(name string, known []string) (meant string) {
-	name = letters(name)
-	for _, candidate := range known {
-		plain := letters(candidate)
-		if plain == name {
-			return candidate
-		}
-		// A short name with one letter changed may be another word.
-		if len(plain) > 3 && slipped(name, plain) && (meant == "" || candidate < meant) {
-			meant = candidate
-		}
-	}
-	return meant
-}
-
-// letters returns a name without separators and capitals: the same for allow_mult, allow-mult and
-// allowMult.
-func letters(name string) string {
-	return strings.ToLower(strings.Map(func(c rune) rune {
-		if strings.ContainsRune("_-. ", c) {
-			return -1
-		}
-		return c
-	}, name))
-}
-
-// slipped reports whether a and b differ by one letter (more, less or another), or by two that have
-// changed places.
-func slipped(a, b string) bool {
-	for a != "" && b != "" && a[0] == b[0] {
-		a, b = a[1:], b[1:]
-	}
-	for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
-		a, b = a[:len(a)-1], b[:len(b)-1]
-	}
-	return len(a) <= 1 && len(b) <= 1 || len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0]
-}
+func Closest(name string, known []string) (meant string) { return typo.Closest(name, known) }

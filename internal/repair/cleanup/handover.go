@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 )
 
@@ -73,12 +73,8 @@ func (h *Handover) Run(ctx context.Context) error {
 	var usable []bool      // by member, whether it could be reached then
 	rest := map[uint16]*remainder{}
 	for {
-		timer := time.NewTimer(h.cfg.Every*2/3 + rand.N(h.cfg.Every*2/3))
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if timeutil.Sleep(ctx, timeutil.Jitter(h.cfg.Every, h.cfg.Every/3)) != nil {
 			return nil
-		case <-timer.C:
 		}
 		found, view := h.cfg.Found(), h.cfg.View()
 		if len(found) == 0 || view == nil {

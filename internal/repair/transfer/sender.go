@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cluster"
 )
 
@@ -206,12 +207,8 @@ func (s *Sender) awaitPause(ctx context.Context, member string) error {
 		if left <= 0 {
 			return ctx.Err()
 		}
-		timer := time.NewTimer(left)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-			return ctx.Err()
+		if err := timeutil.Sleep(ctx, left); err != nil {
+			return err
 		}
 	}
 }

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"cartwheel/internal/base/timeutil"
 )
 
 // Lab has the binary under test and what all tests share. Make it with NewLab; Close it.
@@ -162,9 +164,4 @@ func Until(tb testing.TB, limit time.Duration, what string, check func() error) 
 }
 
 // Sleep waits for the duration, or until the context is canceled.
-func Sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
+func Sleep(ctx context.Context, d time.Duration) { _ = timeutil.Sleep(ctx, d) }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/backup/archive"
 )
@@ -126,10 +127,8 @@ func (j *Job) do(ctx context.Context, r request) error {
 		if e, ok := errors.AsType[*client.StatusError](err); ok {
 			wait = max(pause, min(e.RetryAfter, j.RetryFor))
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := timeutil.Sleep(ctx, wait); err != nil {
+			return err
 		}
 	}
 }
@@ -156,10 +155,8 @@ func (j *Job) tryWatched(ctx context.Context, endpoint string, r request) error 
 	defer cancel(nil)
 	watching.Go(func() {
 		for {
-			select {
-			case <-ctx.Done():
+			if timeutil.Sleep(ctx, pingAfter) != nil {
 				return
-			case <-time.After(pingAfter):
 			}
 			if j.silent(ctx, endpoint) {
 				cancel(errSilent)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/tools/bench/load"
 	"cartwheel/internal/tools/bench/result"
 )
@@ -132,7 +133,7 @@ func (r *Run) awaitNodes(ctx context.Context, condition func(*client.Cluster) bo
 			if v, err := r.cfg.ask(ctx, n.URL); err == nil && condition(v) {
 				break
 			}
-			if sleep(ctx, preparePause) != nil {
+			if timeutil.Sleep(ctx, preparePause) != nil {
 				return
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/tools/bench/result"
 )
 
@@ -57,7 +58,7 @@ func (c Config) surveyOnceSettled(ctx context.Context) (*survey, error) {
 		if err != nil || !c.Local || s.cluster.Problem == "" || time.Now().After(limit) {
 			return s, err
 		}
-		if err := sleep(ctx, preparePause); err != nil {
+		if err := timeutil.Sleep(ctx, preparePause); err != nil {
 			return nil, err
 		}
 	}

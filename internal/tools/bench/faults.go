@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/tools/bench/result"
 	"cartwheel/internal/tools/chaos/control"
 )
@@ -129,7 +130,7 @@ func (f *faults) drive(
 			// Otherwise the probes would blame this fault for the previous one, such as for a node that is still starting.
 			f.awaitRecovery(ctx)
 		}
-		if sleep(ctx, time.Until(from)) != nil {
+		if timeutil.Sleep(ctx, time.Until(from)) != nil {
 			return events, nil
 		}
 		events = append(events, result.Event{Name: fault.kind, Nodes: fault.nodes, Begin: now()})
@@ -137,7 +138,7 @@ func (f *faults) drive(
 		err := f.send(ctx, fault.begin)
 		if err == nil {
 			events[i].Availability = observe(i)
-			err = sleep(ctx, time.Until(from.Add(part)))
+			err = timeutil.Sleep(ctx, time.Until(from.Add(part)))
 		}
 		if err == nil {
 			err = f.send(ctx, fault.end)
@@ -197,15 +198,4 @@ func (f fault) addresses() []string {
 		list[i] = n.HTTP
 	}
 	return list
-}
-
-// sleep waits for d, or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return ctx.Err()
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/tools/bench/availability"
 	"cartwheel/internal/tools/bench/load"
 )
@@ -85,7 +86,7 @@ func (r *Run) awaitKnown(ctx context.Context, target string, s series) error {
 		if err == nil {
 			return nil
 		}
-		if sleep(ctx, preparePause) != nil {
+		if timeutil.Sleep(ctx, preparePause) != nil {
 			return fmt.Errorf("bench: %s has not received the properties of the bucket %s: %w", target, s.bucket, err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/tools/bench/result"
 )
 
@@ -207,7 +208,7 @@ func TestRunWaitsForRepairBetweenConfigurations(t *testing.T) {
 	watcher.Go(func() {
 		defer cancel()
 		for !strings.Contains(r.Progress().Phase, "repair") {
-			if sleep(ctx, time.Millisecond) != nil {
+			if timeutil.Sleep(ctx, time.Millisecond) != nil {
 				return
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/timeutil"
 
 	"github.com/cenkalti/backoff/v5"
 )
@@ -235,10 +236,8 @@ func (m *Importer) retry(ctx context.Context, do func() error) error {
 	// The time counts from the first failure: a list may have run for an hour until then.
 	for until := time.Now().Add(m.RetryFor); mayPass(err) && time.Now().Before(until); err = do() {
 		m.update(func(p *Imported) { p.Waiting = err })
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(pauses.NextBackOff()):
+		if err := timeutil.Sleep(ctx, pauses.NextBackOff()); err != nil {
+			return err
 		}
 	}
 	return cmp.Or(ctx.Err(), err)

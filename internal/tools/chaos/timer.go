@@ -3,6 +3,8 @@ package chaos
 import (
 	"context"
 	"time"
+
+	"cartwheel/internal/base/timeutil"
 )
 
 // timer lets one goroutine sleep. It is created with a context, whose cancellation interrupts the sleep.
@@ -20,10 +22,7 @@ func newRuntimeTimer(ctx context.Context) timer { return runtimeTimer{ctx} }
 
 func (t runtimeTimer) sleepUntil(due time.Time) bool {
 	if wait := time.Until(due); wait > 0 {
-		select {
-		case <-time.After(wait):
-		case <-t.ctx.Done():
-		}
+		_ = timeutil.Sleep(t.ctx, wait)
 	}
 	return t.ctx.Err() == nil
 }

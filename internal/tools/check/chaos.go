@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/tools/chaos/control"
 )
 
@@ -188,7 +189,7 @@ func (c *chaos) drive(ctx context.Context, until time.Time) (err error) {
 	}()
 	for {
 		left := time.Until(until)
-		if left <= 0 || sleep(ctx, min(between(c.rng, minCalm, maxCalm), left)) != nil {
+		if left <= 0 || timeutil.Sleep(ctx, min(between(c.rng, minCalm, maxCalm), left)) != nil {
 			return nil // if ctx has ended, its owner knows why
 		}
 		if left = time.Until(until); left <= 0 {
@@ -212,7 +213,7 @@ func (c *chaos) inflict(ctx context.Context, f fault) error {
 	c.run.setProgress(func(p *Progress) { p.Fault = f.name + " " + strings.Join(f.nodes, " ") })
 	defer c.run.setProgress(func(p *Progress) { p.Fault = "" })
 	err := c.send(ctx, f.begin)
-	if err == nil && sleep(ctx, f.lasts) == nil {
+	if err == nil && timeutil.Sleep(ctx, f.lasts) == nil {
 		err = c.send(ctx, f.end)
 	}
 	op.End = c.run.now()
@@ -229,7 +230,7 @@ func (c *chaos) inflict(ctx context.Context, f fault) error {
 // awaitWhole waits until every node says that it has nothing left to repair, or the load is over.
 func (c *chaos) awaitWhole(ctx context.Context, until time.Time) {
 	for time.Now().Before(until) && ctx.Err() == nil && !c.whole(ctx) {
-		if sleep(ctx, 200*time.Millisecond) != nil {
+		if timeutil.Sleep(ctx, 200*time.Millisecond) != nil {
 			return
 		}
 	}

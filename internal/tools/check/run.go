@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/timeutil"
 )
 
 // Config says what a run does. A zero field means the default that stands with it.
@@ -313,7 +314,7 @@ func (r *Run) prepare(ctx context.Context) error {
 			if err == nil {
 				break
 			}
-			if client.Denied(err) || sleep(ctx, preparePause) != nil {
+			if client.Denied(err) || timeutil.Sleep(ctx, preparePause) != nil {
 				return fmt.Errorf("check: the properties of the test buckets have not reached %s: %w", r.endpoints[i].name, err)
 			}
 		}

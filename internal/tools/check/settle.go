@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"cartwheel/internal/base/timeutil"
 )
 
 const (
@@ -32,7 +34,7 @@ func (r *Run) settle(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if len(open) > 0 && (time.Now().After(deadline) || sleep(ctx, settlePause) != nil) {
+		if len(open) > 0 && (time.Now().After(deadline) || timeutil.Sleep(ctx, settlePause) != nil) {
 			return ctx.Err()
 		}
 	}
@@ -44,7 +46,7 @@ func (r *Run) settle(ctx context.Context) error {
 func (r *Run) awaitReady(ctx context.Context, deadline time.Time) error {
 	for i := range r.clients {
 		for !ready(ctx, r.clients[i]) && time.Now().Before(deadline) {
-			if err := sleep(ctx, preparePause); err != nil {
+			if err := timeutil.Sleep(ctx, preparePause); err != nil {
 				return err
 			}
 		}

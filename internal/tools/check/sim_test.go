@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/timeutil"
 )
 
 // simStore is a cluster of three replicas in memory that keeps what the checker demands, written
@@ -103,7 +104,7 @@ func (e simEndpoint) wait(ctx context.Context) error {
 	e.mu.Lock()
 	d := time.Duration(e.rng.IntN(20_000)) * time.Microsecond
 	e.mu.Unlock()
-	return sleep(ctx, d)
+	return timeutil.Sleep(ctx, d)
 }
 
 func lossyBucket(bucket string) bool { return strings.HasSuffix(bucket, "-lww") }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/timeutil"
 )
 
 // store is one endpoint of the cluster; *client.Client is one. Its methods may be called
@@ -99,22 +100,11 @@ func (w *worker) pace(ctx context.Context, until time.Time) bool {
 	if !w.next.Before(until) {
 		return false
 	}
-	if err := sleep(ctx, time.Until(w.next)); err != nil {
+	if err := timeutil.Sleep(ctx, time.Until(w.next)); err != nil {
 		return false
 	}
 	w.next = w.next.Add(w.run.interval())
 	return true
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return ctx.Err()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // step makes a read, a write, or a read and the write that follows from it. The pair counts as

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/tools/bench/workload"
 )
 
@@ -61,10 +62,8 @@ func insist(ctx context.Context, operate Operate, op workload.Op) error {
 		case time.Since(begun) > patience:
 			return fmt.Errorf("gave up after %v: %w", patience, err)
 		}
-		select {
-		case <-ctx.Done():
+		if timeutil.Sleep(ctx, pause) != nil {
 			return context.Cause(ctx)
-		case <-time.After(pause):
 		}
 	}
 }

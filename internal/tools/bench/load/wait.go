@@ -3,6 +3,8 @@ package load
 import (
 	"context"
 	"time"
+
+	"cartwheel/internal/base/timeutil"
 )
 
 // Waiter returns a function that blocks for a time, and returns false as soon as ctx has ended. On Linux the
@@ -14,12 +16,5 @@ func (a Access) Waiter(ctx context.Context, precise bool) (wait func(time.Durati
 			return wait, free
 		}
 	}
-	return func(d time.Duration) bool {
-		select {
-		case <-time.After(d):
-			return ctx.Err() == nil
-		case <-ctx.Done():
-			return false
-		}
-	}, func() {}
+	return func(d time.Duration) bool { return timeutil.Sleep(ctx, d) == nil }, func() {}
 }
