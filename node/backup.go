@@ -9,6 +9,7 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/props/propsync"
 	"cartwheel/internal/repair/transfer"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -34,7 +35,7 @@ func (n *Node) backupConfig() backup.Config {
 	return backup.Config{
 		MaxBlockBytes: backup.BlockLimit(n.cfg.Memory),
 
-		View: n.cluster, Call: n.peers.Call, Store: n.copies, Properties: savedProps{n.clientProps()},
+		View: n.cluster, Call: n.peers.Call, Store: n.copies, Properties: savedProps{n.propSync},
 		Sum: k.Sum, Unsure: n.repair.doubtful, Hinted: n.hintedIn, ScanHints: n.scanHints,
 		Missed: k.MarkDirty, Wait: n.repair.throttle.Move,
 		Paced: n.restoreSender(cluster.KindItems), Fast: n.restoreSender(cluster.KindBackupItems),
@@ -88,7 +89,9 @@ const (
 )
 
 // savedProps implements backup.Properties.
-type savedProps struct{ clientProps }
+type savedProps struct{ *propsync.Service }
+
+func (p savedProps) Encode() ([]byte, error) { return p.Props.Encode() }
 
 func (p savedProps) Lossy(name string) bool {
 	key, err := ring.ParseName(name)
@@ -135,7 +138,7 @@ func (p savedProps) Restore(ctx context.Context, document []byte, o backup.Optio
 		if batch = append(batch, c); bucket != "" && i < len(changes)-1 && len(batch) < propsBatch && time.Since(began) < propsBatchWithin {
 			continue
 		}
-		if err := p.applyAll(ctx, batch); err != nil {
+		if err := p.ApplyAll(ctx, batch); err != nil {
 			return nil, err
 		}
 		batch = nil

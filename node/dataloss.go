@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"cartwheel/internal/base/datadir"
 	"cartwheel/internal/cluster/membership"
@@ -17,6 +18,9 @@ import (
 const (
 	lossFile     = "data-loss.json"
 	lossDocument = "loss" // its name in gossip, where every byte counts
+
+	// lossPushTimeout limits the push of a new report to the live members. Gossip reaches the rest.
+	lossPushTimeout = 3 * time.Second
 )
 
 // openLosses loads the record of data loss. It comes before the store, which may find corruption
@@ -41,7 +45,7 @@ func (n *Node) openLosses() error {
 
 func (n *Node) publishLosses(ctx context.Context, document []byte) {
 	if g := n.gossip.Load(); g != nil {
-		ctx, cancel := context.WithTimeout(ctx, spreadWithin)
+		ctx, cancel := context.WithTimeout(ctx, lossPushTimeout)
 		defer cancel()
 		g.Broadcast(ctx, lossDocument, document)
 	}

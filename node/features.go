@@ -1,43 +1,102 @@
 package node
 
 import (
-	"context"
+	"fmt"
+	"slices"
 	"time"
 
-	"slices"
-
 	"cartwheel/httpapi"
+	"cartwheel/internal/base/metric"
 	"cartwheel/internal/base/worker"
 	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/cluster/rpc"
 )
 
-// installFeatures lists the background jobs. They start in this order once the node has joined the
-// ring.
+// installFeatures connects the components to the node. A new feature needs one line here, such as
+//
+//	n.install(counter.New(counter.Config{View: n.cluster, Call: n.peers.Call, Store: n.store}))
+//
+// The store, the ports and the coordinator are open at this point, but the ring is not known yet.
+// Workers start in this order once the node has joined the ring.
 func (n *Node) installFeatures() error {
-	n.workers.Add(n.repair.keeper.Worker())
-	n.workers.Add(n.repair.handoff.Worker())
-	n.workers.Add(n.repair.strays.Worker())
-	n.workers.Add(n.repair.reaper.Worker())
+	n.install(n.repair.keeper)
+	n.install(n.repair.handoff)
+	n.install(n.repair.strays)
+	n.install(n.repair.cleanupPeers)
+	n.install(n.repair.reaper)
 	if n.keys != nil {
-		n.workers.Add(n.keys.Worker(func() { n.gossip.Load().Publish() }, n.log))
+		n.install(n.keys.Worker(func() { n.gossip.Load().Publish() }, n.log))
 	}
-	n.workers.Add(n.losses.Worker())
-	n.workers.Add(n.catchUpGate.Worker(n.fetchMetadata))
-	n.workers.Add(n.repair.scrubber.Worker())
-	n.workers.Add(worker.Worker{Name: "membership", Run: n.runMembershipChanges})
-	for _, w := range n.monitor.Workers() {
-		n.workers.Add(w)
-	}
-	n.workers.Add(worker.Worker{Name: "housekeeping", Run: worker.Every(time.Second, func(context.Context) {
-		n.logDedup.FlushExpired(time.Now())
-		n.gossip.Load().PublishStorage()
-	})})
+	n.install(n.losses)
+	n.install(n.catchUpGate.Worker(n.fetchMetadata))
+	n.install(n.repair.scrubber)
+	n.install(worker.Worker{Name: "membership", Run: n.runMembershipChanges})
+	n.install(n.monitor)
+	n.install(worker.Worker{Name: "housekeeping", Run: worker.Every(time.Second, n.housekeep)})
+	n.install(n.monitor.Collector())
+	n.install(n.former)
+	n.install(n.propSync)
+	n.install(n.lists)
+	n.install(n.replicaStates)
+	n.install(n.backups)
+	n.install(n.tls)
 	return nil
 }
 
-// componentSamples returns the metrics that the background jobs and other components define.
+// A component takes part in a node by implementing any of these interfaces.
+type (
+	// endpointProvider serves requests from other nodes.
+	endpointProvider interface{ Register(*rpc.Server) }
+	// workerProvider has a background job.
+	workerProvider interface{ Worker() worker.Worker }
+	// workersProvider has several background jobs.
+	workersProvider interface{ Workers() []worker.Worker }
+	// metricsProvider has metrics that do not belong to a background job.
+	metricsProvider interface{ Metrics() []metric.Sample }
+)
+
+// features holds what the installed components have contributed.
+type features struct {
+	workers worker.Group
+	metrics []metricsProvider
+}
+
+// install registers everything that a component provides. The component may also be a plain
+// worker.Worker. A component that provides nothing is a programming error, such as a method with the
+// wrong signature, so install panics.
+func (n *Node) install(component any) {
+	f, installed := &n.features, false
+	if c, ok := component.(endpointProvider); ok {
+		c.Register(n.endpoints)
+		installed = true
+	}
+	if c, ok := component.(metricsProvider); ok {
+		f.metrics, installed = append(f.metrics, c), true
+	}
+	var workers []worker.Worker
+	switch c := component.(type) {
+	case worker.Worker:
+		workers = append(workers, c)
+	case workerProvider:
+		workers = append(workers, c.Worker())
+	case workersProvider:
+		workers = c.Workers()
+	}
+	for _, w := range workers {
+		f.workers.Add(w)
+	}
+	if !installed && len(workers) == 0 {
+		panic(fmt.Sprintf("node: %T provides nothing to install", component))
+	}
+}
+
+// componentSamples returns the metrics of the installed components, and of rejected peer connections.
 func (n *Node) componentSamples() (samples []httpapi.Sample) {
-	for _, s := range slices.Concat(n.tls.Metrics(), membership.RefusalMetrics(n.transport), n.workers.Metrics()) {
+	all := slices.Concat(n.features.workers.Metrics(), membership.RefusalMetrics(n.transport))
+	for _, c := range n.features.metrics {
+		all = append(all, c.Metrics()...)
+	}
+	for _, s := range all {
 		samples = append(samples, httpapi.Sample(s))
 	}
 	return samples

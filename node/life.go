@@ -38,7 +38,7 @@ func (n *Node) Run(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	})
-	serving.Go(func() { n.poll(ctx) }) // not one of n.workers: a node may need new certificates to join
+	serving.Go(func() { n.poll(ctx) }) // not one of n.features.workers: a node may need new certificates to join
 	// One after the other, so that a stop never meets a node that is just joining.
 	err := n.participate(ctx)
 	n.log.Info("node is shutting down")
@@ -77,10 +77,17 @@ func (n *Node) participate(ctx context.Context) error {
 	if n.Ready() == nil {
 		n.log.Info("ready: the node serves clients", "http", n.self.HTTP)
 	}
-	if err := n.workers.Run(ctx); !errors.Is(err, errLeft) {
+	if err := n.features.workers.Run(ctx); !errors.Is(err, errLeft) {
 		return err
 	}
 	return nil
+}
+
+// housekeep logs the counts of suppressed log lines, and tells the other members if the store has
+// entered or left read-only mode.
+func (n *Node) housekeep(context.Context) {
+	n.logDedup.FlushExpired(time.Now())
+	n.gossip.Load().PublishStorage()
 }
 
 // runMembershipChanges takes part in membership changes until ctx is canceled. It returns errLeft

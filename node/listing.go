@@ -28,7 +28,10 @@ func (n *Node) newLists() *lists {
 func (n *Node) listingConfig() listing.Config {
 	return listing.Config{
 		BufferBytes: n.cfg.budgets().List,
-		View:        n.cluster, Ask: n.fetchPage, Standings: n.standings, Live: n.shown,
+		View:        n.cluster, Ask: n.fetchPage, Standings: n.replicaStates.Collect,
+		Live: func(typ, bucket string, versions []string) (bool, error) {
+			return listing.IsLive(versions, n.props.Set().Bucket(typ, bucket).Lossy())
+		},
 		N: func(typ, bucket string) int { return n.props.Set().Bucket(typ, bucket).NVal },
 	}
 }
@@ -74,7 +77,7 @@ func (w shownNames) Versions() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return versionsOf(o), nil
+	return listing.EncodeVersions(o), nil
 }
 
 // Register registers the endpoint that serves pages of this node's names.
@@ -88,3 +91,20 @@ func (l *lists) Register(s *rpc.Server) {
 func (n *Node) fetchPage(ctx context.Context, member string, request []byte) ([]byte, error) {
 	return listing.PageEndpoint.Call(ctx, n.peers.Call, member, request)
 }
+
+// newReplicaStates returns the service through which listings learn the state of all replicas.
+func (n *Node) newReplicaStates() *listing.StateService {
+	return &listing.StateService{
+		View: n.cluster, Call: n.peers.Call, Sum: n.repair.keeper.Sum, IsRecovering: n.repair.doubtful,
+		NValsHash: n.nValsHash, FetchProps: n.propSync.FetchFrom, Logger: n.log,
+		HintOwners: func() (owners []string) {
+			for _, h := range n.store.Hints() {
+				owners = append(owners, h.Owner)
+			}
+			return owners
+		},
+	}
+}
+
+// nValsHash returns a hash of the current n_vals of all buckets.
+func (n *Node) nValsHash() uint64 { return n.props.Set().Placement() }

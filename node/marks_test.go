@@ -46,7 +46,7 @@ func TestRestartedNodeHoldsRequestsUntilGossipHasJoined(t *testing.T) {
 		for nodes[0].Ready() != nil {
 			time.Sleep(50 * time.Microsecond) // This is shorter than a network delay, so gossip cannot have joined yet.
 		}
-		nodes[0].clientProps().Set() // Every client request starts with this call.
+		nodes[0].propSync.Set() // Every client request starts with this call.
 		if alive := nodes[0].View().Alive; slices.Contains(alive, false) {
 			t.Errorf("a request was admitted while the members that are up were %v", alive)
 		}

@@ -19,7 +19,6 @@ import (
 	"cartwheel/internal/base/datadir"
 	"cartwheel/internal/base/logdedup"
 	"cartwheel/internal/base/tracing"
-	"cartwheel/internal/base/worker"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/plan"
@@ -28,6 +27,7 @@ import (
 	"cartwheel/internal/data/catchup"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/props/propsync"
 	"cartwheel/internal/data/replica"
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/repair/dataloss"
@@ -92,12 +92,13 @@ type Node struct {
 	server   *replica.Server
 
 	// Beside the road.
-	workers worker.Group // the background jobs of a member: see features.go
-	repair  repair
-	lists   *lists
-	buckets *buckets
-	backups *backups
-	tracer  *tracing.Tracer // nil without a collector
+	features      features
+	repair        repair
+	lists         *lists
+	replicaStates *listing.StateService
+	propSync      *propsync.Service
+	backups       *backups
+	tracer        *tracing.Tracer // nil without a collector
 
 	monitor *status.Monitor
 
@@ -126,7 +127,7 @@ func New(cfg Config) (*Node, error) {
 		n.openCerts,                                                                 // first, so that wrong files leave no data directory
 		n.openDir, n.openRPC, n.openLosses, n.openLedger, n.openKeeper, n.openStore, // the disk
 		n.openPorts, n.openFormer, n.openTrust, // the others
-		n.openTraces, n.openRoad, n.openRepair, n.openMonitor, n.installFeatures, n.openAPI, // the requests, and what keeps copies where they belong
+		n.openTraces, n.openRoad, n.openRepair, n.openServices, n.openMonitor, n.installFeatures, n.openAPI, // the requests, and what keeps copies where they belong
 		n.registerEndpoints,
 	} {
 		if err := open(); err != nil {
@@ -185,7 +186,6 @@ func (n *Node) openKeeper() (err error) {
 		return err
 	}
 	r.doubts.renew(r.keeper)
-	r.scrubber = antientropy.NewScrubber(r.keeper, (*scrubDisk)(n), n.loadScrub())
 	return nil
 }
 
@@ -267,20 +267,29 @@ func (n *Node) openRepair() error {
 	c.View, c.N, c.Store, c.Sender, c.Merge = n.cluster, n.props.NVal, hints{n.store, &r.passed}, r.sender, n.mergeHint
 	c.Missed, c.Grace, c.Logger = r.keeper.MarkDirty, &r.grace, n.log
 	r.handoff = hintedhandoff.New(c)
-	r.strays = n.newStrays()
+	n.openCleanup()
+	r.scrubber = antientropy.NewScrubService(r.keeper, n.store, n.dir, func() int { return len(n.losses.Unacknowledged()) })
 	n.progress = n.newProgressReporter()
+	return nil
+}
+
+// openServices creates the services for bucket properties, listings and backups.
+func (n *Node) openServices() error {
+	n.propSync = &propsync.Service{
+		Props: n.props, Gate: n.catchUpGate, Objects: n.store, View: n.cluster, Gossip: n.gossip.Load, Call: n.peers.Call,
+	}
+	n.replicaStates = n.newReplicaStates()
+	n.lists = n.newLists()
+	n.backups = n.newBackups()
 	return nil
 }
 
 // openAPI makes what clients see.
 func (n *Node) openAPI() (err error) {
-	n.buckets = &buckets{store: n.store, view: n.cluster, ask: n.peers.Call}
-	n.lists = n.newLists()
-	n.backups = n.newBackups()
 	b := n.cfg.budgets()
 	n.api, err = httpapi.New(httpapi.Config{
 		Background:  &httpapi.Background{Coordinator: n.coord, Wait: n.repair.throttle.Wait},
-		Coordinator: timed{n.coord, n.repair.throttle}, Changes: (*changes)(n), Properties: n.clientProps(), Node: (*apiNode)(n), Lister: n.lists, Guard: n.guard(), Logger: n.log,
+		Coordinator: timed{n.coord, n.repair.throttle}, Changes: (*changes)(n), Properties: n.propSync, Node: (*apiNode)(n), Lister: n.lists, Guard: n.guard(), Logger: n.log,
 		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.plainContexts,
 		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.scrubOfAll, DataLoss: n.losses, Tracer: n.tracer,
 		Access: n.gate, ClientName: n.certs.ClientName, Usage: n.usage,

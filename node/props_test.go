@@ -5,7 +5,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -116,7 +115,7 @@ func TestPropertiesChangeBesideTheFirstView(t *testing.T) {
 		n.viewing.Lock()
 		first := n.view.Swap(nil)
 		applied := make(chan error)
-		go func() { applied <- n.clientProps().Apply(t.Context(), change) }()
+		go func() { applied <- n.propSync.Apply(t.Context(), change) }()
 		for n.props.Set().Placement() == first.Placement {
 			runtime.Gosched()
 		}
@@ -145,7 +144,7 @@ func TestNoViewWaitsForTheDisk(t *testing.T) {
 		n := p.cluster(1)[0]
 		synctest.Wait()
 		looks := 0
-		n.buckets.store = prefixes(func(string) (bool, error) {
+		n.propSync.Objects = prefixes(func(string) (bool, error) {
 			looks++
 			if !n.viewing.TryLock() {
 				t.Error("the store is asked with the lock that the next view needs")
@@ -194,11 +193,11 @@ func TestAsk(t *testing.T) {
 		bucket := []byte(ring.Key{Bucket: "b"}.Name())
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if got, err := a.peers.CallNodeAt(ctx, b.self.UUID, b.self.Peer, cluster.KindBucketEmpty, bucket); err != nil || string(got) != bucketIsEmpty {
+		if got, err := a.peers.CallNodeAt(ctx, b.self.UUID, b.self.Peer, cluster.KindBucketEmpty, bucket); err != nil || string(got) != "\x01" {
 			t.Errorf("an empty bucket: %q, %v", got, err)
 		}
 		nodes[0].put("k", "v")
-		if got, err := a.peers.CallNodeAt(ctx, "", b.self.Peer, cluster.KindBucketEmpty, bucket); err != nil || string(got) != bucketIsUsed {
+		if got, err := a.peers.CallNodeAt(ctx, "", b.self.Peer, cluster.KindBucketEmpty, bucket); err != nil || string(got) != "\x00" {
 			t.Errorf("a bucket with an object: %q, %v", got, err)
 		}
 		for name, c := range map[string]struct {
@@ -261,37 +260,6 @@ func TestServeWithoutRing(t *testing.T) {
 			} else if r := <-answers; r.Status == transport.StatusOK {
 				t.Errorf("kind %d was served", kind)
 			}
-		}
-	})
-}
-
-func TestAnswerOfAStrangeMember(t *testing.T) {
-	inPlace(t, func(t *testing.T, p *place) {
-		n := p.cluster(1)[0]
-		for _, answer := range []string{"", "\x02", "\x01\x01"} {
-			stranger, err := transport.New(transport.Config{
-				Network: p.net.Host("10.0.0.5"), Listen: "10.0.0.5:7000", Node: "stranger", Cluster: n.View().Ring.Cluster(),
-				Handler: func(_ transport.Peer, _ transport.Request, reply func(transport.Response)) {
-					reply(transport.Response{Payload: []byte(answer)})
-				},
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
-			stranger.Start()
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			asks := buckets{ask: func(ctx context.Context, member string, kind cluster.Kind, payload []byte) ([]byte, error) {
-				return n.Node.peers.CallNodeAt(ctx, member, "10.0.0.5:7000", kind, payload)
-			}}
-			empty, err := asks.emptyAt(ctx, "stranger", ring.Key{Bucket: "b"}.Name())
-			if err == nil {
-				t.Errorf("answer %q means empty=%v", answer, empty)
-			}
-			cancel()
-			if err := stranger.Close(); err != nil {
-				t.Error(fmt.Errorf("close: %w", err))
-			}
-			time.Sleep(10 * time.Second) // the backoff ends
 		}
 	})
 }

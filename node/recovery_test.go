@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/antientropy"
 	"cartwheel/internal/base/datadir"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/data/backup"
@@ -199,7 +200,7 @@ var metadataFaults = map[string]func(path, old string) error{
 //test:heavy
 func TestMetadataFileOfASingleNode(t *testing.T) {
 	for file, wantLoss := range map[string]string{
-		ledgerFile: "", membership.RingFile: "", treesFile: "", censusFile: "", scrubFile: "",
+		ledgerFile: "", membership.RingFile: "", treesFile: "", censusFile: "", antientropy.ScrubFile: "",
 		props.SnapshotFile: "bucket properties", lossFile: "data-loss reports", datadir.StoreInfoFile: "an empty or replaced store",
 	} {
 		for name, fault := range metadataFaults {

@@ -17,14 +17,15 @@ import (
 // repair has the parts that bring copies to where they belong. No request waits for them. They know each other only
 // through the interfaces that they declare.
 type repair struct {
-	throttle *throttle.Throttle
-	sender   *transfer.Sender
-	receiver *transfer.Receiver
-	keeper   *antientropy.Keeper
-	scrubber *antientropy.Scrubber
-	handoff  *hintedhandoff.Handoff
-	strays   *cleanup.Handover
-	doubts   *doubts
+	throttle     *throttle.Throttle
+	sender       *transfer.Sender
+	receiver     *transfer.Receiver
+	keeper       *antientropy.Keeper
+	scrubber     *antientropy.ScrubService
+	handoff      *hintedhandoff.Handoff
+	strays       *cleanup.Handover
+	cleanupPeers *cleanup.PeerService
+	doubts       *doubts
 
 	reaper *reap.Reaper
 	census *reap.Census

@@ -8,7 +8,6 @@ import (
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/rpc"
-	"cartwheel/internal/repair/cleanup"
 )
 
 // openRPC creates the server and the client for requests between nodes. openPorts gives the client
@@ -19,34 +18,16 @@ func (n *Node) openRPC() error {
 	return nil
 }
 
-// registerEndpoints lets each component register the handlers for its requests between nodes.
+// registerEndpoints registers the core endpoints whose handlers need further parts of the node. All
+// other components register their endpoints through installFeatures.
 func (n *Node) registerEndpoints() error {
 	s, r := n.endpoints, &n.repair
-	n.former.Register(s)
 	membership.RegisterChanger(s, n.changer.Load)
 	gossip.Register(s, n.gossip.Load, n.documentBeforeGossip)
 	n.server.Register(s, n.tracer, &r.grace, r.throttle.Foreground)
-	r.keeper.Register(s)
-	r.reaper.Register(s)
 	r.receiver.Register(s, cluster.KindItems)
-	cleanup.Register(s, n.cluster, n.copies)
-	n.lists.Register(s)
-	n.backups.Register(s)
 	n.backups.unpaced.Register(s, cluster.KindBackupItems)
-	n.monitor.Collector().Register(s)
-
-	handle := func(kind cluster.Kind, data rpc.DataUse, serve func(payload []byte) ([]byte, error)) {
-		rpc.Raw(kind, data).Handle(s, func(_ context.Context, _ string, payload []byte) ([]byte, error) { return serve(payload) })
-	}
-
-	handle(cluster.KindBucketEmpty, rpc.ServesPartitions, func(p []byte) ([]byte, error) { return n.buckets.serve(string(p)) })
-	handle(cluster.KindBehind, rpc.ServesPartitions, n.serveBehind)
-	handle(cluster.KindScrub, rpc.NoObjects, func([]byte) ([]byte, error) { return n.serveScrub(cluster.KindScrub) })
-	handle(cluster.KindScrubNow, rpc.NoObjects, func([]byte) ([]byte, error) { return n.serveScrub(cluster.KindScrubNow) })
-	handle(cluster.KindOwners, rpc.NoObjects, func([]byte) ([]byte, error) { return n.serveOwners() })
-
-	handle(cluster.KindTell, rpc.NoObjects, n.api.Tell)
-
+	rpc.Raw(cluster.KindTell, rpc.NoObjects).Handle(s, func(_ context.Context, _ string, p []byte) ([]byte, error) { return n.api.Tell(p) })
 	return nil
 }
 

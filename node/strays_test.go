@@ -40,7 +40,7 @@ func (p *place) narrow(nodes []*machine, at *machine, bucket string) {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	if empty, err := at.clientProps().BucketEmpty(context.Background(), ring.DefaultType, bucket); err != nil || !empty {
+	if empty, err := at.propSync.BucketEmpty(context.Background(), ring.DefaultType, bucket); err != nil || !empty {
 		p.t.Fatalf("the bucket is empty: %v, %v", empty, err)
 	}
 	var others []string
@@ -50,7 +50,7 @@ func (p *place) narrow(nodes []*machine, at *machine, bucket string) {
 		}
 	}
 	p.net.Partition([]string{at.host()}, others)
-	if err := at.clientProps().Apply(context.Background(), change); err != nil {
+	if err := at.propSync.Apply(context.Background(), change); err != nil {
 		p.t.Fatal(err)
 	}
 }
@@ -83,7 +83,7 @@ func TestWritesUnderAnOldNValReachTheOwner(t *testing.T) {
 					if a := m.want(http.StatusOK, "GET", "/buckets/narrow/keys/k?r=all", ""); a.body != "acknowledged" {
 						t.Errorf("%s: %v", m.cfg.Name, a)
 					}
-					empty, err := m.buckets.emptyHere(namePrefix(ring.DefaultType, "narrow"))
+					empty, err := m.propSync.IsEmptyLocally(ring.DefaultType, "narrow")
 					if want := m != owners[0]; empty != want || err != nil {
 						t.Errorf("%s has nothing of the bucket: %v, %v; want %v", m.cfg.Name, empty, err, want)
 					}
@@ -104,7 +104,7 @@ func TestStraysOutliveARestart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := nodes[1].clientProps().Apply(context.Background(), change); err != nil {
+		if err := nodes[1].propSync.Apply(context.Background(), change); err != nil {
 			t.Fatal(err)
 		}
 		for i := 1; i < 3; i++ {
@@ -145,7 +145,7 @@ func TestUncountedStraysAreNotWell(t *testing.T) {
 		}
 		change, err := props.ParseChange(ring.DefaultType, "b", []byte(`{"props":{"n_val":1}}`))
 		must(t, err)
-		must(t, nodes[0].clientProps().Apply(context.Background(), change))
+		must(t, nodes[0].propSync.Apply(context.Background(), change))
 		p.await("the owner to have the key", func() bool {
 			v := nodes[1].monitor.Health(context.Background())
 			lacks := p.lacking(nodes[0], []string{"k"}) > 0

@@ -104,29 +104,3 @@ func TestNValOfATypeChangesOnlyWhileItIsEmpty(t *testing.T) {
 		nodes[0].setType(http.StatusNoContent, "new", `{"r":1}`)
 	})
 }
-
-func TestNamePrefixes(t *testing.T) {
-	for _, c := range []struct {
-		prefix string
-		ok     bool
-	}{
-		{namePrefix("t", ""), true},
-		{namePrefix("t", "b"), true},
-		{namePrefix("default", "\x00"), true},
-		{"", false},
-		{"\x00", false},
-		{"\x02t", false},
-		{"\x01t\x00", false}, // an empty bucket
-		{"\x01t\x80", false},
-		{"\x01t\x01", false}, // a bucket cut short
-		{"\x01t\x00k", false},
-		{"\x01t\x01bk", false},
-	} {
-		if got := isNamePrefix(c.prefix); got != c.ok {
-			t.Errorf("%q: %v", c.prefix, got)
-		}
-	}
-	if got := namePrefix("t", ""); got != "\x01t" {
-		t.Errorf("of a type: %q", got)
-	}
-}

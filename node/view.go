@@ -119,7 +119,7 @@ func (n *Node) countedOtherwise(before, now *props.Set) bool {
 		if looks++; looks > maxLooks {
 			return true
 		}
-		if empty, err := n.buckets.emptyHere(namePrefix(typ, bucket)); err != nil || !empty {
+		if empty, err := n.propSync.IsEmptyLocally(typ, bucket); err != nil || !empty {
 			return true
 		}
 	}

@@ -117,7 +117,7 @@ type Result[Resp any] struct {
 // same order. It waits at most for timeout. With a timeout of 0, only ctx limits the calls.
 func (e Endpoint[Req, Resp]) Broadcast(ctx context.Context, call Caller, nodes []string, timeout time.Duration, req Req) []Result[Resp] {
 	payload, err := e.Request.Encode(req)
-	return fanOut(ctx, nodes, timeout, func(ctx context.Context, node string) (resp Resp, _ error) {
+	return FanOut(ctx, nodes, timeout, func(ctx context.Context, node string) (resp Resp, _ error) {
 		if err != nil {
 			return resp, err
 		}
@@ -130,13 +130,14 @@ func (e Endpoint[Req, Resp]) Broadcast(ctx context.Context, call Caller, nodes [
 func (e Endpoint[Req, Resp]) BroadcastFunc(ctx context.Context, call Caller, nodes []string, timeout time.Duration,
 	requestFor func(node string) Req,
 ) []Result[Resp] {
-	return fanOut(ctx, nodes, timeout, func(ctx context.Context, node string) (Resp, error) {
+	return FanOut(ctx, nodes, timeout, func(ctx context.Context, node string) (Resp, error) {
 		return e.Call(ctx, call, node, requestFor(node))
 	})
 }
 
-// fanOut runs callNode for all nodes in parallel under one timeout, and collects the results.
-func fanOut[Resp any](ctx context.Context, nodes []string, timeout time.Duration,
+// FanOut runs callNode for all nodes in parallel under one timeout, and collects the results as
+// Broadcast does. Use it directly if the response of a node can require a further call to that node.
+func FanOut[Resp any](ctx context.Context, nodes []string, timeout time.Duration,
 	callNode func(ctx context.Context, node string) (Resp, error),
 ) []Result[Resp] {
 	if timeout > 0 {

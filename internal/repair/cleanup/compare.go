@@ -28,13 +28,6 @@ var errMalformed = errors.New("malformed message about misplaced records")
 // strength of the response, so a stale store must not respond.
 var hasEndpoint = rpc.Raw(cluster.KindHas, rpc.ServesObjects)
 
-// Register registers [Answer] for the requests of members that have misplaced records.
-func Register(s *rpc.Server, view func() *cluster.View, copies Copies) {
-	hasEndpoint.Handle(s, func(_ context.Context, _ string, request []byte) ([]byte, error) {
-		return Answer(view(), copies, request)
-	})
-}
-
 // Ask returns the [Config].Has that asks owners with cluster.KindHas. [Answer] is the other side.
 func Ask(call cluster.Call) func(ctx context.Context, owner string, items []cluster.Item) ([]bool, error) {
 	return func(ctx context.Context, owner string, items []cluster.Item) ([]bool, error) {

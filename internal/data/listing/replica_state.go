@@ -1,0 +1,157 @@
+package listing
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
+)
+
+// stateTimeout is how long a listing waits for the members to report the state of their replicas.
+// A member that has not responded by then is not asked for names.
+const stateTimeout = time.Second
+
+// stateRequest asks a member for the state of its replicas. Version 0.1.0 sends an empty payload
+// instead, and ignores the payload that it receives.
+type stateRequest struct {
+	NVals []int `json:"levels"` // the n_vals for which the response should include sums
+}
+
+// stateResponse describes a member's hints and replicas. Version 0.1.0 neither sends nor reads Sums.
+// Older nodes also send the field `dirty`, which is ignored. They merge more replicas if they do not
+// receive that field.
+type stateResponse struct {
+	HintOwners []string       `json:"hints,omitempty"`  // uuids of the owners for which the member stores hints
+	Sums       map[int][]byte `json:"sums,omitempty"`   // by n_val: a Sum of 8 bytes for each partition
+	NValsHash  *uint64        `json:"n_vals,omitempty"` // a hash of all n_vals; nil from earlier versions
+}
+
+var stateEndpoint = rpc.Endpoint[stateRequest, stateResponse]{
+	Kind: cluster.KindBehind, Data: rpc.ServesPartitions,
+	Request:  rpc.Codec[stateRequest]{Encode: rpc.JSON[stateRequest]().Encode, Decode: decodeStateRequest},
+	Response: rpc.Codec[stateResponse]{Encode: rpc.JSON[stateResponse]().Encode, Decode: decodeStateResponse},
+}
+
+func decodeStateRequest(payload []byte) (req stateRequest, err error) {
+	if len(payload) == 0 {
+		return req, nil
+	}
+	if err := json.Unmarshal(payload, &req); err != nil {
+		return req, fmt.Errorf("malformed request: %w", err)
+	}
+	return req, nil
+}
+
+func decodeStateResponse(payload []byte) (resp stateResponse, err error) {
+	if err := json.Unmarshal(payload, &resp); err != nil {
+		return resp, fmt.Errorf("malformed response of %d bytes: %w", len(payload), err)
+	}
+	return resp, nil
+}
+
+// toStanding decodes the sums of a response.
+func (r stateResponse) toStanding() Standing {
+	s := Standing{Plain: r.Sums == nil, HintsFor: r.HintOwners, Sums: make(map[int][]Sum, len(r.Sums))}
+	for nVal, b := range r.Sums {
+		for ; len(b) >= 8; b = b[8:] {
+			s.Sums[nVal] = append(s.Sums[nVal], Sum(binary.BigEndian.Uint64(b)))
+		}
+	}
+	return s
+}
+
+// StateService reports the state of the local replicas to peers, and collects the state of all
+// members for a listing. All fields are required.
+type StateService struct {
+	View func() *cluster.View // returns nil before the ring is known
+	Call cluster.Call
+	// HintOwners returns the uuids of the owners for which this node stores hints.
+	HintOwners func() []string
+	// Sum returns the root hash of the local Merkle tree for a partition and an n_val, if it is known.
+	Sum func(partition uint16, nVal int) (sum uint64, ok bool)
+	// IsRecovering reports whether the local replica of a partition may lack acknowledged writes.
+	IsRecovering func(partition uint16) bool
+	// NValsHash returns a hash of the n_vals of all buckets.
+	NValsHash func() uint64
+	// FetchProps fetches a member's bucket properties and merges them into the local ones.
+	FetchProps func(ctx context.Context, member string) error
+	Logger     *slog.Logger
+}
+
+// Register registers the endpoint that reports the state of the local replicas.
+func (s *StateService) Register(server *rpc.Server) {
+	stateEndpoint.Handle(server, func(_ context.Context, _ string, req stateRequest) (stateResponse, error) {
+		return s.localState(req.NVals), nil
+	})
+}
+
+// localState describes this node's hints, and its replicas for the given n_vals.
+func (s *StateService) localState(nVals []int) stateResponse {
+	resp := stateResponse{HintOwners: s.HintOwners(), NValsHash: new(s.NValsHash())}
+	if v := s.View(); v != nil && len(nVals) > 0 {
+		resp.Sums = make(map[int][]byte, len(nVals))
+		for _, nVal := range nVals {
+			resp.Sums[nVal] = s.encodeSums(v.Ring.Partitions(), nVal)
+		}
+	}
+	return resp
+}
+
+// encodeSums returns the Sum of each local partition, over the buckets that have this n_val.
+func (s *StateService) encodeSums(partitions, nVal int) []byte {
+	b := make([]byte, 0, 8*partitions)
+	for p := range partitions {
+		partition, sum := uint16(p), Unsummed
+		if root, ok := s.Sum(partition, nVal); ok {
+			sum = Sum(root)
+		}
+		// This check comes last, so that it also catches a recovery that started while the sum was read.
+		if s.IsRecovering(partition) {
+			sum = Doubtful
+		}
+		b = binary.BigEndian.AppendUint64(b, uint64(sum))
+	}
+	return b
+}
+
+// Collect asks all reachable members for the state of their replicas, and returns one entry for each
+// member of the ring. It implements [Config.Standings].
+func (s *StateService) Collect(ctx context.Context, v *cluster.View, nVals []int) []Standing {
+	members := v.Ring.Members()
+	states := make([]Standing, len(members))
+	var peers []string
+	for i, m := range members {
+		switch {
+		case i == v.Self:
+			states[i] = s.localState(nVals).toStanding()
+		case v.Usable(i):
+			peers = append(peers, m.UUID)
+		default:
+			states[i].Away = true
+		}
+	}
+	results := rpc.FanOut(ctx, peers, stateTimeout, func(ctx context.Context, member string) (stateResponse, error) {
+		resp, err := stateEndpoint.Call(ctx, s.Call, member, stateRequest{nVals})
+		if err == nil && resp.NValsHash != nil && *resp.NValsHash != s.NValsHash() {
+			// This node may have missed a change of an n_val, for example while it was starting.
+			// Gossip would deliver that change too late for this listing.
+			err = s.FetchProps(ctx, member)
+		}
+		return resp, err
+	})
+	for _, r := range results {
+		i, _ := v.Ring.Index(r.Node)
+		if r.Err != nil {
+			s.Logger.Debug("could not ask a member whether its replicas are up to date", "member", members[i].Name, "err", r.Err)
+			states[i].Silent = true
+			continue
+		}
+		states[i] = r.Response.toStanding()
+	}
+	return states
+}

@@ -1,0 +1,121 @@
+// Package propsync applies a client's change of bucket properties to the whole cluster. It saves the
+// change locally, pushes it to the other members, and checks whether a bucket is empty on all members,
+// because some properties, such as n_val, may change only then.
+package propsync
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"cartwheel/gossip"
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/data/catchup"
+	"cartwheel/internal/data/props"
+)
+
+// DocumentName is the name of the bucket properties in gossip.
+const DocumentName = "props"
+
+// pushTimeout is how long a client waits for the live members to receive its change. Members that
+// take longer learn the change through gossip.
+const pushTimeout = 3 * time.Second
+
+// ObjectStore is the part of the local store that a [Service] needs.
+type ObjectStore interface {
+	// HasPrefix reports whether the name of any stored object starts with prefix.
+	HasPrefix(prefix string) (bool, error)
+}
+
+// Service gives clients access to the bucket properties. It implements httpapi.Properties, and is
+// safe for concurrent use. All fields are required.
+type Service struct {
+	Props   *props.Store
+	Gate    *catchup.Gate
+	Objects ObjectStore
+	View    func() *cluster.View  // returns nil before the ring is known
+	Gossip  func() *gossip.Gossip // returns nil before the ring is known
+	Call    cluster.Call
+}
+
+// Set returns the current properties. If this node may have missed a change, Set first waits briefly
+// for the node to catch up.
+func (s *Service) Set() *props.Set {
+	s.Gate.Wait()
+	return s.Props.Set()
+}
+
+// Apply saves a change and pushes it to the live members. It fails before the ring is known, because
+// the node reopens its properties at that point and would lose the change.
+func (s *Service) Apply(ctx context.Context, c props.Change) error {
+	return s.ApplyAll(ctx, []props.Change{c})
+}
+
+// ApplyAll is like Apply for several changes that [props.Table.Apply] accepts together.
+func (s *Service) ApplyAll(ctx context.Context, changes []props.Change) error {
+	g := s.Gossip()
+	if g == nil {
+		return rpc.ErrNoRing
+	}
+	delta, err := s.Props.Apply(changes...)
+	if err != nil || delta == nil {
+		return err
+	}
+	// The change is durable now, so it is pushed even if the client has disconnected.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Duration(len(changes))*pushTimeout)
+	defer cancel()
+	set := s.Set()
+	reached := pushDelta(ctx, g, delta)
+	// A member that lacks the change, or that runs version 0.1.0, could still write values that never expire.
+	if v := s.View(); v == nil || v.Unmarked || reached < len(v.Ring.Members())-1 {
+		return nil
+	}
+	return s.markAlwaysExpiring(ctx, g, set, changes)
+}
+
+// markAlwaysExpiring records which of the changes have set a ttl on an empty bucket or type. Every
+// value in such a bucket expires (see [props.TTLEver]). All members must already have the changes.
+func (s *Service) markAlwaysExpiring(ctx context.Context, g *gossip.Gossip, set *props.Set, changes []props.Change) error {
+	var onEmptyBuckets []props.Change
+	for _, c := range changes {
+		if c.TTLEver(set) == nil {
+			continue
+		}
+		typ, bucket, _ := c.Target()
+		empty, err := s.BucketEmpty(ctx, typ, bucket)
+		if err != nil {
+			break // The ttl still applies, and ordinary reaping rounds remove the expired records.
+		}
+		if empty {
+			onEmptyBuckets = append(onEmptyBuckets, c)
+		}
+	}
+	delta := props.TTLEver(set, onEmptyBuckets)
+	if delta == nil {
+		return nil
+	}
+	if err := s.Props.Merge(delta); err != nil {
+		return err
+	}
+	pushDelta(ctx, g, delta)
+	return nil
+}
+
+// pushDelta sends a delta of the properties to the live members, and returns how many have received it.
+func pushDelta(ctx context.Context, g *gossip.Gossip, delta []byte) (reached int) {
+	ctx, cancel := context.WithTimeout(ctx, pushTimeout)
+	defer cancel()
+	return g.Broadcast(ctx, DocumentName, delta)
+}
+
+// FetchFrom fetches a member's properties, merges them into the local ones, and announces the result
+// through gossip. The ring must be known.
+func (s *Service) FetchFrom(ctx context.Context, member string) error {
+	document, err := s.Call(ctx, member, cluster.KindDocument, []byte(DocumentName))
+	if err != nil {
+		return fmt.Errorf("fetch the member's n_val settings: %w", err)
+	}
+	defer s.Gossip().Publish()
+	return s.Props.Merge(document)
+}
