@@ -1,0 +1,205 @@
+package benchcmd
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/errmsg"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/tools/bench"
+	reports "cartwheel/internal/tools/bench/report"
+	results "cartwheel/internal/tools/bench/result"
+)
+
+// onStdout is the file name that means the standard output.
+const onStdout = "-"
+
+func newBenchCmd(remote *connect.Remote, version string) *cobra.Command {
+	o := benchOptions{cfg: bench.Config{Version: version}}
+	cmd := &cobra.Command{
+		Use:   "bench",
+		Short: "Compare the latency, stale reads and availability of N, R and W",
+		Long: `Run the same workload once for each configuration of N, R and W. The command prints throughput,
+latency, errors and stale reads, and recommends a configuration.
+
+With --local NODES, bench starts a temporary cluster on this machine, and --latency simulates the
+network of a LAN, of availability zones or of regions. Otherwise bench measures a running cluster.
+List all of its nodes, so that the clients are spread over them.
+
+--n, --r and --w accept lists, and every combination is measured. Alternatively, --matrix lists
+individual configurations, separated by spaces. A configuration is a comma-separated list of
+settings: n, sloppy (true or false), and r, w, pr, pw and dw (a number, one, quorum or all).
+--matrix also accepts these names:
+
+  all      every R and W from 1 to N
+  classic  R=1 W=1, majority quorums, R=1 W=N, and R=N W=1
+  default  requests without quorum parameters
+
+With --r, --w or --local, the defaults change to --workload mixed:0.5, --keys 2000, two clients per
+node, --warm-up 500ms, --for 3s (plus 6s per fault), --staleness for 2s and --matrix classic. During
+a network partition, configurations with R+W>N are then also measured with strict quorums.
+
+With --rate, the load is an open loop. Latency is measured from the scheduled start of each
+operation, so a stall shows in every operation that it delays.
+
+bench creates buckets named PREFIX-RANDOM-nN with allow_mult=false, and drops them at the end unless
+you pass --keep. The exit code is 1 if a configuration had no successful operation.
+
+See docs/measure/benchmark.md.`,
+		Example: `  cartwheel bench --local 3 --latency regions --during kill --report report.html
+  cartwheel bench --local 5 --n 3,5 --r 1,quorum --w 1,quorum --latency zones
+  cartwheel bench --local 5 --r 2 --w 2 --during partition
+
+  export CARTWHEEL_ENDPOINT=http://10.0.0.1:8098,http://10.0.0.2:8098,http://10.0.0.3:8098
+  cartwheel bench --r 1,2,3 --w 1,2,3
+  cartwheel bench --workload ycsb-b --keys 1000000 --value 100-4096 --rate 2000 --for 60s --json run.json
+  cartwheel bench --n 3,5 --matrix "r=1,w=1 r=quorum,w=quorum r=quorum,w=quorum,sloppy=false"`,
+		Args: cmdutil.RangeArgs(0, 0),
+	}
+	f := cmd.Flags()
+	addBenchFlags(f, &o)
+	cmd.SetFlagErrorFunc(benchFlagError)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if err := o.complete(f, remote); err != nil {
+			return err
+		}
+		o.cfg.Command = commandLine(cmd, o.cfg.Seed)
+		if o.cfg.Local {
+			return runLocalBench(cmd, o)
+		}
+		return runBench(cmd, remote.WithEndpoints(o.cfg.Targets), o)
+	}
+	return cmd
+}
+
+// commandLine returns the command that repeats this run. It leaves out what the environment sets.
+func commandLine(cmd *cobra.Command, seed uint64) string {
+	words := []string{cmd.CommandPath()}
+	add := func(name, value string) {
+		words = append(words, "--"+name+"="+output.ShellQuote(value))
+	}
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		switch v := f.Value.(type) {
+		case pflag.SliceValue:
+			// The values of --matrix have commas of their own, and are separated by spaces.
+			add(f.Name, strings.Join(v.GetSlice(), map[bool]string{true: " ", false: ","}[f.Name == "matrix"]))
+		default:
+			add(f.Name, v.String())
+		}
+	})
+	if !cmd.Flags().Changed("seed") {
+		add("seed", fmt.Sprint(seed))
+	}
+	return strings.Join(words, " ")
+}
+
+// runBench measures a cluster, shows the progress, and writes the result, also after an interrupt. It drops its buckets
+// through remote, which may be nil for a local cluster.
+func runBench(cmd *cobra.Command, remote *connect.Remote, o benchOptions) error {
+	run, err := bench.New(o.cfg)
+	if err != nil {
+		return exit.Usagef("%v", errmsg.Plain(err))
+	}
+	stderr := cmd.ErrOrStderr()
+	stop := showBenchProgress(stderr, run.Progress)
+	found, err := run.Do(cmd.Context())
+	stop()
+	if !o.keep && !o.cfg.Local {
+		defer cleanUp(cmd, remote, run.Buckets()) // the result comes first
+	}
+	if found == nil {
+		if errors.Is(err, client.ErrNotNode) && cmd.Flags().Changed("target") {
+			return fmt.Errorf("%s; check the addresses in --target, and any proxy in between", errmsg.Brief(err))
+		}
+		if errors.Is(err, client.ErrUnreachable) && !client.Denied(err) && cmd.Flags().Changed("target") {
+			return fmt.Errorf("no response (%s); start this node, or list only running nodes in --target", errmsg.Cause(err))
+		}
+		return err
+	}
+	if got := len(found.Cluster.Nodes); got < found.Cluster.Members && found.Cluster.Problem == "" {
+		output.Warn(stderr, "requests were sent to only %d of %d members; list all members in --target to spread the load", got, found.Cluster.Members)
+	}
+	if err != nil {
+		output.Warn(stderr, "the benchmark did not finish; these configurations were completed:")
+	}
+	found.Conclusion = reports.Conclude(found)
+	if handErr := handOut(cmd, o, found); handErr != nil {
+		if err == nil {
+			return handErr
+		}
+		output.Warn(stderr, "%s", errmsg.Full(handErr))
+	}
+	switch barren := bench.Barren(found); {
+	case err != nil:
+		return err
+	case barren != nil && o.cfg.Local:
+		return fmt.Errorf("%s; if --for is very short, increase it", errmsg.Plain(barren))
+	case barren != nil:
+		return fmt.Errorf("%s; see \"cartwheel status\", and check that enough nodes are up for these quorums", errmsg.Plain(barren))
+	}
+	return nil
+}
+
+// handOut writes the result to all places that were asked for.
+func handOut(cmd *cobra.Command, o benchOptions, found *results.Run) error {
+	out, stderr := cmd.OutOrStdout(), cmd.ErrOrStderr()
+	asJSON := func(w io.Writer) error {
+		e := json.NewEncoder(w)
+		e.SetIndent("", " ")
+		e.SetEscapeHTML(false) // the conclusion says "R+W>N"
+		return e.Encode(found)
+	}
+	var errs []error
+	wrote := func(path string, err error) {
+		if err == nil {
+			output.Warn(stderr, "wrote %s", path)
+		}
+		errs = append(errs, err)
+	}
+	if o.json == onStdout {
+		errs = append(errs, asJSON(out))
+	} else {
+		errs = append(errs, reports.Table(out, found, output.UseColour(out)))
+	}
+	if o.json != "" && o.json != onStdout {
+		wrote(o.json, writeFile(o.json, asJSON))
+	}
+	if o.html != "" {
+		wrote(o.html, writeFile(o.html, func(w io.Writer) error { return reports.HTML(w, found) }))
+	}
+	if o.png != "" {
+		files, err := makeCharts(o.png, found)
+		wrote(output.Plural(len(files), "chart")+" in "+o.png, err)
+	}
+	return errors.Join(errs...)
+}
+
+func makeCharts(dir string, found *results.Run) ([]string, error) {
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return nil, fmt.Errorf("create the directory for --png: %w", err)
+	}
+	return reports.PNG(dir, found)
+}
+
+// writeFile writes a file. After an error it leaves no incomplete one.
+func writeFile(path string, content func(io.Writer) error) error {
+	f, err := os.Create(path)
+	if err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	if err := errors.Join(content(f), f.Close()); err != nil {
+		return fmt.Errorf("write %s: %w", path, errors.Join(err, os.Remove(path)))
+	}
+	return nil
+}

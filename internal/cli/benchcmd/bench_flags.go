@@ -1,0 +1,79 @@
+package benchcmd
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"cartwheel/internal/cli/exit"
+)
+
+// checkFile reports why no file can be written there.
+func checkFile(f *pflag.FlagSet, flag, path string) error {
+	if !f.Changed(flag) {
+		return nil
+	}
+	if path == "" || path == onStdout || isDirectory(path) {
+		return fmt.Errorf("--%s %q: specify a file name", flag, path)
+	}
+	if dir := filepath.Dir(path); !isDirectory(dir) {
+		return fmt.Errorf("--%s %s: the directory %s does not exist; create it first", flag, path, dir)
+	}
+	return nil
+}
+
+// checkDirectory reports why there can be no such directory: the first of its parents that exists is
+// a file.
+func checkDirectory(f *pflag.FlagSet, flag, path string) error {
+	if !f.Changed(flag) {
+		return nil
+	}
+	if path == "" {
+		return fmt.Errorf("--%s %q: specify a directory", flag, path)
+	}
+	for at := filepath.Clean(path); ; at = filepath.Dir(at) {
+		if _, err := os.Lstat(at); err == nil || at == filepath.Dir(at) {
+			if !isDirectory(at) {
+				return fmt.Errorf("--%s %s: %s is not a directory", flag, path, at)
+			}
+			return nil
+		}
+	}
+}
+
+func isDirectory(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
+// benchFlagSynonyms maps flags that people guess to the ones that exist.
+var benchFlagSynonyms = map[string]string{
+	"nodes": "--local", "replicas": "--n", "strict": "--quorum strict", "sloppy": "--quorum sloppy", "consistency": "--r and --w",
+	"duration": "--for", "time": "--for", "reads": "--workload mixed:0.8", "threads": "--clients", "connections": "--clients",
+	"partition": "--during partition", "kill": "--during kill", "faults": "--during",
+}
+
+// benchFlagError says what a flag takes instead of how its reading failed.
+func benchFlagError(cmd *cobra.Command, err error) error {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		if meant := benchFlagSynonyms[unknown.GetSpecifiedName()]; meant != "" {
+			return exit.Usagef("%v; did you mean %s?", err, meant)
+		}
+	}
+	bad, ok := errors.AsType[*pflag.InvalidValueError](err)
+	if !ok {
+		return cmd.Root().FlagErrorFunc()(cmd, err)
+	}
+	takes := map[string]string{
+		"int": "a whole number", "int64": "a whole number", "uint64": "a whole number of 0 or more", "float64": "a number",
+		"intSlice": "whole numbers separated by commas", "duration": "a duration such as 500ms, 10s or 2m", "bool": "true or false",
+	}[bad.GetFlag().Value.Type()]
+	if takes == "" {
+		return cmd.Root().FlagErrorFunc()(cmd, err)
+	}
+	return exit.Usagef("--%s %q: use %s; see %q", bad.GetFlag().Name, bad.GetValue(), takes, cmd.CommandPath()+" --help")
+}

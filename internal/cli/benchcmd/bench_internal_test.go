@@ -1,0 +1,98 @@
+package benchcmd
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/pflag"
+
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/tools/bench"
+)
+
+// The flags of earlier releases keep their defaults. Only --r, --w and --local choose those for comparing quorums.
+func TestBenchDefaults(t *testing.T) {
+	const twoNodes = "--target a:1,b:1 "
+	for args, want := range map[string]string{
+		twoNodes:                                 "put, 64 clients, 2s+10s, staleness false 5s, matrix default, strict false",
+		twoNodes + "--matrix R=2,W=2 --n 2":      "put, 64 clients, 2s+10s, staleness false 5s, matrix R=2,W=2, strict false",
+		twoNodes + "--r 2":                       "mixed:0.5, 4 clients, 500ms+3s, staleness true 2s, matrix , strict false",
+		twoNodes + "--w 2 --rate 100":            "mixed:0.5, 64 clients, 500ms+3s, staleness true 2s, matrix , strict false",
+		"--target a:1 --w 1,2,3":                 "mixed:0.5, 2 clients, 500ms+3s, staleness false 2s, matrix , strict false",
+		"--local 3 --during kill":                "mixed:0.5, 6 clients, 500ms+9s, staleness true 2s, matrix classic, strict false",
+		"--local 5 --during kill,partition":      "mixed:0.5, 10 clients, 500ms+15s, staleness true 2s, matrix classic, strict true",
+		"--local 5 --during cut --quorum sloppy": "mixed:0.5, 10 clients, 500ms+9s, staleness true 2s, matrix classic, strict false",
+		"--local 3 --matrix all --workload get --clients 9 --for 1s --warm-up 0 --staleness=false": "get, 9 clients, 0s+1s, staleness false 2s, matrix all, strict false",
+	} {
+		var o benchOptions
+		f := pflag.NewFlagSet("bench", pflag.ContinueOnError)
+		addBenchFlags(f, &o)
+		noCredentials := connect.NewRemote(pflag.NewFlagSet("global", pflag.ContinueOnError), func(string) {})
+		if err := errors.Join(f.Parse(strings.Fields(args)), o.complete(f, noCredentials)); err != nil {
+			t.Errorf("%s: %v", args, err)
+		}
+		c := o.cfg
+		got := fmt.Sprintf("%s, %d clients, %v+%v, staleness %v %v, matrix %s, strict %v",
+			c.Workload, c.Clients, c.WarmUp, c.For, c.Staleness, c.StalenessFor, c.Matrix, c.AddStrict)
+		if got != want {
+			t.Errorf("%s:\n got %s\nwant %s", args, got, want)
+		}
+	}
+}
+
+func TestBenchLine(t *testing.T) {
+	cell := bench.Progress{Phase: "measuring", Cell: 3, Cells: 9, Name: "N=3 R=1 W=3", Ops: 10, Rate: 5123.4, P50: 1234567, P99: 89 * time.Millisecond, Errors: 2, Share: .2512, Left: 81234 * time.Millisecond}
+	fault := cell
+	fault.Fault = "kill n3"
+	for want, p := range map[string]bench.Progress{
+		"asking the nodes":                                    {Phase: "asking the nodes", Cells: 9, Left: time.Minute},
+		"writing the keys: 4000 of 10000":                     {Phase: "writing the keys", Filled: 4000, Keys: 10000, Cell: 2},
+		"x (1 of 2), staleness, 50%":                          {Phase: "staleness", Cell: 1, Cells: 2, Name: "x", Share: .5},
+		"x (1 of 2), warm-up: 0/s, p50 –, p99 –, 1 error, 0%": {Phase: "warm-up", Cell: 1, Cells: 2, Name: "x", Errors: 1, Left: 400 * time.Millisecond},
+		"N=3 R=1 W=3 (3 of 9), measuring: 5123/s, p50 1.23 ms, p99 89.0 ms, 2 errors, 25%, about 1m21s left":                cell,
+		"N=3 R=1 W=3 (3 of 9), measuring during kill n3: 5123/s, p50 1.23 ms, p99 89.0 ms, 2 errors, 25%, about 1m21s left": fault,
+	} {
+		if got := benchLine(p, true); got != want {
+			t.Errorf("%s\nwant %s", got, want)
+		}
+	}
+	if benchShare(bench.Progress{Filled: 1, Keys: 4, Share: .9}) != .25 || benchShare(cell) != .2512 {
+		t.Error("wrong share")
+	}
+}
+
+// Every tick writes once, and no line is as long as the terminal is wide: one that wraps scrolls.
+func TestBenchBar(t *testing.T) {
+	p := bench.Progress{Phase: "measuring", Cell: 3, Cells: 9, Name: "N=3 R=1 W=3", Ops: 10, Rate: 5123.4, P50: 123456, P99: 89 * time.Millisecond, Share: .25, Left: time.Minute, Fault: "pause n3"}
+	for _, width := range []int{10, 40, 80, 100, 200} {
+		var w ticks
+		show, finish := benchBar(&w, func() int { return width })
+		for i := range 5 {
+			p.Share = float64(i) / 4
+			show(p)
+		}
+		show(bench.Progress{Phase: "writing the keys", Filled: 1, Keys: 4})
+		finish()
+		for i, text := range w[:min(len(w), 6)] {
+			line := strings.Trim(strings.TrimSuffix(text, "\x1b[0K"), "\r")
+			if n := utf8.RuneCountInString(line); width >= 40 && n >= width || strings.Count(line, "%") != 1 || strings.ContainsAny(line, "\r\n\x1b") {
+				t.Errorf("%d columns, tick %d: %d characters: %q", width, i, n, text)
+			}
+		}
+		if len(w) != 7 || width == 200 && !strings.HasPrefix(w[1], "\r  25% |██        |  N=3 R=1 W=3 (3 of 9), measuring during pause n3: 5123/s, p50 123 µs, p99 89.0 ms, 0 errors, about 1m0s left ") || w[6] != "\x1b[2K\r" {
+			t.Errorf("%d columns: %q", width, w)
+		}
+	}
+}
+
+// ticks are the writes that it gets.
+type ticks []string
+
+func (w *ticks) Write(b []byte) (int, error) {
+	*w = append(*w, string(b))
+	return len(b), nil
+}

@@ -1,0 +1,105 @@
+package benchcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"cartwheel/internal/cli/devcmd"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/tools/chaos/control"
+	"cartwheel/internal/tools/devcluster"
+)
+
+const (
+	// maxLocalNodes is the size of the largest cluster that "bench --local" starts.
+	maxLocalNodes = 16
+	// localReplicas is the default N of that cluster.
+	localReplicas = 3
+)
+
+// prepareLocal checks the flags of a run with its own cluster. It sets placeholders as targets, so that the other flags
+// can be checked before any process is started.
+func (o *benchOptions) prepareLocal(f *pflag.FlagSet) (err error) {
+	if o.local < 1 || o.local > maxLocalNodes {
+		return exit.Usagef("--local %d: choose from 1 to %d nodes", o.local, maxLocalNodes)
+	}
+	for _, flag := range []string{"target", "endpoint", "chaos", "keep"} {
+		if f.Changed(flag) {
+			return exit.Usagef("--%s cannot be combined with --local, which starts its own cluster and removes it afterwards", flag)
+		}
+	}
+	if o.local == 1 && len(o.cfg.During) > 0 {
+		return exit.Usagef("--during needs at least two nodes; use --local 3 or more")
+	}
+	if o.latency, err = control.ParsePreset(o.latency); err != nil {
+		return exit.Usagef("--latency: %v; for other delays, start \"cartwheel dev --chaos\" and use \"cartwheel chaos delay\"", err)
+	}
+	o.cfg.Local = true
+	for i := range o.local {
+		o.cfg.Targets = append(o.cfg.Targets, fmt.Sprintf("http://n%d", i+1))
+	}
+	return nil
+}
+
+// runLocalBench starts a cluster, measures it, and removes it.
+func runLocalBench(cmd *cobra.Command, o benchOptions) error {
+	program, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("locate the cartwheel binary: %w", err)
+	}
+	var logs lastLines
+	output.Warn(cmd.ErrOrStderr(), "starting %s", output.Plural(o.local, "local node"))
+	cluster, err := devcluster.StartCluster(cmd.Context(), devcluster.Config{
+		Program: program, Flags: devcmd.DefaultServeFlags(o.local, localReplicas),
+		Nodes: o.local, Chaos: true, Latency: o.latency, Out: io.Discard, Logs: &logs,
+	})
+	if err != nil {
+		logs.show(cmd.ErrOrStderr(), err)
+		return fmt.Errorf("start the local cluster: %w", err)
+	}
+	o.cfg.Chaos, o.cfg.Targets = cluster.ControlURL, nil
+	for _, n := range cluster.Nodes {
+		o.cfg.Targets = append(o.cfg.Targets, n.URL())
+	}
+	err = runBench(cmd, nil, o)
+	logs.show(cmd.ErrOrStderr(), err) // before the nodes log their shutdown
+	if stopErr := cluster.Stop(); stopErr != nil {
+		err = errors.Join(err, fmt.Errorf("stop the local cluster: %w", stopErr))
+	}
+	return err
+}
+
+// lastLines keeps the end of the nodes' log. Injected faults cause many warnings, which matter only if the run fails.
+// Each write must be one line.
+type lastLines struct {
+	mu    sync.Mutex
+	lines []string
+}
+
+const keptLogLines = 20
+
+func (l *lastLines) Write(line []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lines = append(l.lines, string(line))
+	l.lines = l.lines[max(len(l.lines)-keptLogLines, 0):]
+	return len(line), nil
+}
+
+// show prints the lines if the run has failed for another reason than an interrupt.
+func (l *lastLines) show(w io.Writer, failure error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if failure != nil && !errors.Is(failure, context.Canceled) && len(l.lines) > 0 {
+		output.Warn(w, "the last log messages from the nodes were:\n%s", strings.TrimRight(strings.Join(l.lines, ""), "\n"))
+	}
+}

@@ -1,0 +1,178 @@
+package benchcmd
+
+import (
+	"errors"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"cartwheel/internal/cli/config"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/errmsg"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/tools/bench"
+	"cartwheel/internal/tools/bench/workload"
+	"cartwheel/internal/tools/chaos/control"
+)
+
+// benchOptions are the flags of "bench".
+type benchOptions struct {
+	cfg     bench.Config
+	matrix  []string
+	local   int    // the number of nodes to start
+	latency string // their latency preset
+	json    string // file, "-" for stdout
+	html    string // file
+	png     string // directory
+	keep    bool
+}
+
+func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
+	normal := bench.Config{}.WithDefaults()
+	// People write the quorums in capitals.
+	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		if name == "R" || name == "W" || name == "N" {
+			name = strings.ToLower(name)
+		}
+		return pflag.NormalizedName(name)
+	})
+	f.IntVar(&o.local, "local", 0, "start and measure a temporary cluster with this many `nodes` on this machine")
+	f.StringVar(&o.latency, "latency", "", "latency `preset` for the --local cluster: "+strings.Join(control.Presets(), ", "))
+	f.StringSliceVar(&o.cfg.Targets, "target", nil, "comma-separated `URLs` of the nodes to send requests to (default: --endpoint)")
+
+	f.IntSliceVarP(&o.cfg.N, "n", "n", nil, "replica `counts` (N) to measure, such as 3,5 (default: the cluster's N)")
+	f.StringSliceVarP(&o.cfg.R, "r", "r", nil, "read `quorums` to measure, such as 1,2,3 or one,quorum,all (default: quorum)")
+	f.StringSliceVarP(&o.cfg.W, "w", "w", nil, "write `quorums` to measure, each in combination with every read quorum")
+	f.StringArrayVar(&o.matrix, "matrix", []string{bench.DefaultCell},
+		"`configurations` to measure instead of --r and --w, such as \"r=1,w=1 r=2,w=2\", classic or all")
+	f.StringSliceVar(&o.cfg.Quorums, "quorum", nil, "`kinds` of quorum to measure: sloppy, strict, or sloppy,strict (default: sloppy)")
+
+	workloads := strings.Join(workload.Names(), ", ")
+	f.StringVar(&o.cfg.Workload, "workload", normal.Workload,
+		"workload to run: "+strings.Replace(workloads, "mixed:0.8", "mixed:SHARE (SHARE is the fraction of reads, such as 0.8)", 1))
+	f.Int64Var(&o.cfg.Keys, "keys", normal.Keys, "number of keys")
+	f.StringVar(&o.cfg.Distribution, "distribution", "", "key distribution: "+
+		strings.Join(workload.Distributions(), ", ")+" (default: set by the workload; uniform for put, get and mixed)")
+	f.StringVar(&o.cfg.Value, "value", normal.Value, "value size in bytes, or a range such as 100-4096")
+	f.IntVar(&o.cfg.Clients, "clients", normal.Clients, "number of connections, each with one request in flight")
+	f.Float64Var(&o.cfg.Rate, "rate", 0, "total operations per second, regardless of response times (default: as fast as possible)")
+	f.DurationVar(&o.cfg.WarmUp, "warm-up", bench.DefaultWarmUp, "duration of the unmeasured warm-up before each configuration")
+	f.DurationVar(&o.cfg.For, "for", normal.For, "how long to measure each configuration")
+	f.DurationVar(&o.cfg.Timeout, "timeout", normal.Timeout, "how long a request may take before it counts as an error")
+	f.BoolVar(&o.cfg.Staleness, "staleness", false, "count stale reads after measuring each configuration")
+	f.DurationVar(&o.cfg.StalenessFor, "staleness-for", normal.StalenessFor, "how long to count stale reads")
+	f.StringVar(&o.cfg.Chaos, "chaos", "", "`URL` of the chaos controller of \"cartwheel dev --chaos\", to inject faults and record simulated "+
+		"delays (default with --during: "+config.ChaosVariable+" from the environment)")
+	f.StringSliceVar(&o.cfg.During, "during", nil,
+		"`faults` to inject into each configuration, one after the other: "+strings.Join(bench.Faults(), ", "))
+
+	f.StringVar(&o.cfg.Prefix, "bucket-prefix", normal.Prefix, "prefix for the names of the test buckets")
+	f.BoolVar(&o.keep, "keep", false, "keep the test buckets at the end")
+	f.Uint64Var(&o.cfg.Seed, "seed", 0, "random `seed` (default: a random number, recorded in the result)")
+	f.StringVar(&o.json, "json", "", "write the result as JSON to this `file`; \"-\" prints JSON instead of the table")
+	f.StringVar(&o.html, "report", "", "write an HTML report with charts to this `file`")
+	f.StringVar(&o.png, "png", "", "write the report's charts as PNG files to this `directory`")
+}
+
+// complete fills in the values that do not come from flags, and refuses wrong usage.
+func (o *benchOptions) complete(f *pflag.FlagSet, remote *connect.Remote) (err error) {
+	switch {
+	case f.Changed("local"):
+		err = o.prepareLocal(f)
+	case f.Changed("latency"):
+		err = exit.Usagef("--latency needs --local; to add latency to a running cluster, use \"cartwheel dev --latency\"")
+	default:
+		err = o.prepareRemote(remote)
+		if !f.Changed("chaos") && len(o.cfg.During) > 0 {
+			o.cfg.Chaos = os.Getenv(config.ChaosVariable)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if !f.Changed("seed") {
+		o.cfg.Seed = rand.Uint64()
+	}
+	if f.Changed("matrix") || len(o.cfg.R)+len(o.cfg.W) == 0 {
+		o.cfg.Matrix = strings.Join(o.matrix, " ")
+	}
+	if f.Changed("r") || f.Changed("w") || o.cfg.Local {
+		o.useComparisonDefaults(f)
+	}
+	if err := o.check(f); err != nil {
+		return exit.Usagef("%v", errmsg.Plain(err))
+	}
+	return nil
+}
+
+func (o *benchOptions) prepareRemote(remote *connect.Remote) error {
+	if len(o.cfg.Targets) > 0 {
+		remote = remote.WithEndpoints(o.cfg.Targets)
+	}
+	to, err := remote.ClientConfig()
+	o.cfg.Targets, o.cfg.TLS, o.cfg.Token = to.Endpoints, to.TLS, to.Token
+	return err
+}
+
+// The defaults of a run that compares quorums. They suit latency and stale reads, whereas the other defaults suit
+// throughput: with 64 clients, requests mostly wait for each other.
+const (
+	comparisonWorkload       = "mixed:0.5"
+	comparisonKeys           = 2000
+	comparisonClientsPerNode = 2
+	comparisonWarmUp         = 500 * time.Millisecond
+	comparisonPhase          = 3 * time.Second // of the load, and of each fault and each pause between faults
+	comparisonStalenessFor   = 2 * time.Second
+)
+
+// useComparisonDefaults replaces the defaults of the flags that were not given.
+func (o *benchOptions) useComparisonDefaults(f *pflag.FlagSet) {
+	c := &o.cfg
+	unless := func(flag string, set func()) {
+		if !f.Changed(flag) {
+			set()
+		}
+	}
+	unless("workload", func() { c.Workload = comparisonWorkload })
+	unless("keys", func() { c.Keys = comparisonKeys })
+	unless("warm-up", func() { c.WarmUp = comparisonWarmUp })
+	unless("for", func() { c.For = comparisonPhase * time.Duration(2*len(c.During)+1) })
+	unless("staleness", func() { c.Staleness = len(c.Targets) > 1 })
+	unless("staleness-for", func() { c.StalenessFor = comparisonStalenessFor })
+	if c.Rate == 0 { // an open loop needs many connections to keep its rate
+		unless("clients", func() { c.Clients = comparisonClientsPerNode * len(c.Targets) })
+	}
+	unless("matrix", func() {
+		if len(c.R)+len(c.W) == 0 {
+			c.Matrix = bench.ClassicCells
+		}
+		c.AddStrict = !f.Changed("quorum") && slices.ContainsFunc(c.During, bench.SplitsNetwork)
+	})
+}
+
+// check reports all mistakes that can be found without a cluster.
+func (o *benchOptions) check(f *pflag.FlagSet) error {
+	// The run would take a zero for "the default". On the command line it is a mistake.
+	err := o.cfg.Validate()
+	if err == nil && o.cfg.Local {
+		err = o.cfg.ValidateFor(o.local, localReplicas)
+	}
+	errs := []error{err}
+	for flag, values := range map[string][]string{"r": o.cfg.R, "w": o.cfg.W} {
+		if f.Changed(flag) && len(values) == 0 {
+			errs = append(errs, errors.New("--"+flag+" is empty; specify quorums such as 1,2,3"))
+		}
+	}
+	if f.Changed("staleness-for") && !o.cfg.Staleness {
+		errs = append(errs, errors.New("--staleness-for requires --staleness"))
+	}
+	// A file that cannot be written must be found out before the measurement.
+	if o.json != onStdout {
+		errs = append(errs, checkFile(f, "json", o.json))
+	}
+	return errors.Join(append(errs, checkFile(f, "report", o.html), checkDirectory(f, "png", o.png))...)
+}

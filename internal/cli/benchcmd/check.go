@@ -1,0 +1,178 @@
+package benchcmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/errmsg"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/tools/check"
+)
+
+// checkOptions are the flags of "check" beside those of the run.
+type checkOptions struct {
+	cfg    check.Config
+	judge  string
+	asJSON bool
+	keep   bool
+}
+
+// allWorkloads is the word for every workload.
+const allWorkloads = "all"
+
+func newCheckCmd(remote *connect.Remote) *cobra.Command {
+	var o checkOptions
+	cmd := &cobra.Command{
+		Use:   "check",
+		Short: "Test a cluster for lost writes, stale reads and resurrected values",
+		Long: `Run concurrent clients against all the given endpoints, and record a history of their operations.
+Then wait for the replicas to converge, read every key with r=all, and check the history for
+consistency violations. The workloads are:
+
+  sets      Adds unique elements to sets, and merges siblings by union. No element may be lost.
+  register  Overwrites values, with and without a context. Every value must either survive or
+            have been replaced by a client that had read it.
+  counter   Increments counters by read-modify-write. No increment may be lost.
+  session   Uses strict quorums. A client must always see its own earlier reads and writes.
+  lww       Runs the sets workload on a last-write-wins bucket. Lost elements are counted, but
+            are not violations.
+
+Every workload also sends some requests with strict quorums (pr, pw or sloppy_quorum=false). A
+strict read must return every strict write that was acknowledged before the read started.
+
+check creates buckets named PREFIX-RANDOM-WORKLOAD. It drops them after a run without violations,
+and otherwise keeps them for inspection. The exit code is 1 if there is a violation or a key could
+not be read at the end.
+
+See docs/measure/fault-injection.md.`,
+		Args: cmdutil.RangeArgs(0, 0),
+	}
+	f := cmd.Flags()
+	normal := check.Config{}.WithDefaults()
+	f.DurationVar(&o.cfg.For, "for", normal.For, "how long to run the workloads")
+	f.DurationVar(&o.cfg.Settle, "settle", normal.Settle, "how long to wait at the end for the replicas to converge")
+	f.DurationVar(&o.cfg.Timeout, "timeout", normal.Timeout, "timeout for each operation")
+	f.IntVar(&o.cfg.Clients, "clients", normal.Clients, "number of concurrent clients")
+	f.Float64Var(&o.cfg.Rate, "rate", normal.Rate, "operations per second for each client")
+	f.IntVar(&o.cfg.Keys, "keys", normal.Keys, "number of keys that each workload uses at a time")
+	f.IntVar(&o.cfg.HotKeys, "hot-keys", normal.HotKeys, "number of keys that receive half of all operations")
+	f.Uint64Var(&o.cfg.Seed, "seed", 0, "random `seed` for the clients and the faults (default: a random number, which is printed)")
+	f.StringSliceVar(&o.cfg.Workloads, "workload", []string{allWorkloads}, "comma-separated `workloads` to run: sets, register, counter, "+
+		"session, lww or all")
+	f.StringVar(&o.cfg.Prefix, "bucket-prefix", normal.Prefix, "prefix for the names of the test buckets")
+	f.StringVar(&o.cfg.History, "history", "", "write the history as JSON lines to this `file` (default: a temporary file that is kept after "+
+		"a violation)")
+	f.BoolVar(&o.cfg.Weak, "weak", false, "send some writes with w=1; such a write can be lost if a single disk is lost")
+	f.StringVar(&o.cfg.Chaos, "chaos", "", "`URL` of the chaos controller of \"cartwheel dev --chaos\", to kill, pause and partition nodes "+
+		"during the run")
+	f.BoolVar(&o.cfg.Wipe, "wipe", false, "with --chaos, also wipe the objects of one node at a time")
+	f.StringVar(&o.judge, "judge", "", "check a saved history `file` instead of running against a cluster")
+	f.BoolVar(&o.keep, "keep", false, "keep the test buckets even if there are no violations")
+	cmdutil.AddJSONFlag(cmd, &o.asJSON)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if o.judge != "" {
+			return judgeHistory(cmd, o)
+		}
+		if !f.Changed("seed") {
+			o.cfg.Seed = rand.Uint64()
+		}
+		to, err := remote.ClientConfig()
+		if err != nil {
+			return err
+		}
+		o.cfg.Endpoints, o.cfg.TLS, o.cfg.Token = to.Endpoints, to.TLS, to.Token
+		if slices.Contains(o.cfg.Workloads, allWorkloads) {
+			o.cfg.Workloads = check.Workloads()
+		}
+		// The run would take a zero for "the default". On the command line it is a mistake.
+		if err := o.cfg.Validate(); err != nil {
+			return exit.Usagef("%v", errmsg.Plain(err))
+		}
+		if err := remote.CheckReachable(cmd.Context()); err != nil {
+			return err
+		}
+		return runCheck(cmd, remote, o)
+	}
+	return cmd
+}
+
+// judgeHistory judges a saved history.
+func judgeHistory(cmd *cobra.Command, o checkOptions) error {
+	var clash error
+	for _, name := range []string{"for", "settle", "seed", "workload", "history", "chaos"} {
+		if cmd.Flags().Changed(name) {
+			clash = errors.Join(clash, fmt.Errorf("--%s cannot be combined with --judge", name))
+		}
+	}
+	if clash != nil {
+		return exit.UsageError(clash)
+	}
+	report, err := check.Judge(check.ReadHistory(o.judge))
+	if err != nil {
+		return err
+	}
+	return printReport(cmd, o, report, o.judge)
+}
+
+// runCheck makes a run, showing progress, and prints its report.
+func runCheck(cmd *cobra.Command, remote *connect.Remote, o checkOptions) error {
+	run, err := check.New(o.cfg)
+	if err != nil {
+		return exit.Usagef("%v", errmsg.Plain(err))
+	}
+	stderr := cmd.ErrOrStderr()
+	if !o.asJSON {
+		output.Warn(stderr, "seed %d", o.cfg.Seed)
+	}
+	stop := showCheckProgress(stderr, run.Progress)
+	report, path, err := run.Do(cmd.Context())
+	stop()
+	if err != nil {
+		if path != "" && !errors.Is(err, context.Canceled) {
+			output.Warn(stderr, "the incomplete history is in %s", path)
+		}
+	} else {
+		err = printReport(cmd, o, report, path)
+	}
+	switch {
+	case err == nil && !o.keep:
+		cleanUp(cmd, remote, run.Buckets())
+	case !o.asJSON && (report != nil || path != ""):
+		output.Warn(stderr, `the test buckets were kept; use "cartwheel bucket drop" to remove %s`, strings.Join(run.Buckets(), ", "))
+	}
+	return err
+}
+
+// checkResult is the report as JSON.
+type checkResult struct {
+	*check.Report
+	History string `json:"history,omitempty"` // the file; empty: it was a temporary one
+}
+
+// printReport prints the report; its error is the verdict.
+func printReport(cmd *cobra.Command, o checkOptions, report *check.Report, path string) error {
+	out := cmd.OutOrStdout()
+	var err error
+	if o.asJSON {
+		err = json.NewEncoder(out).Encode(checkResult{report, path})
+	} else {
+		_, err = fmt.Fprint(out, renderCheck(output.NewPalette(out), report, path))
+	}
+	if err != nil {
+		return err
+	}
+	if !report.Clean {
+		return exit.Code(exit.Failed) // all has been said
+	}
+	return nil
+}

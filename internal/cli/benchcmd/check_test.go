@@ -1,0 +1,251 @@
+package benchcmd_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"cartwheel/internal/cli/config"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/testkit/clitest"
+	"cartwheel/internal/testkit/rawhttp"
+	"cartwheel/internal/tools/check"
+)
+
+// checkedNode is a node in memory that keeps siblings, contexts, tags and metadata as check needs
+// them. A context is a number: it covers the writes up to it.
+type checkedNode struct {
+	mu       sync.Mutex
+	keys     map[string][]checkedValue // by path
+	counter  int
+	props    map[string]string // bodies by path
+	loses    int               // one write of so many is acknowledged and not stored; 0: none
+	writes   int
+	lostAdds int      // writes to sets that were not stored
+	dropped  []string // buckets
+}
+
+type checkedValue struct {
+	n      int
+	id     string
+	header http.Header
+	body   []byte
+}
+
+// startChecked serves the node at two endpoints, which commands then talk to.
+func startChecked(t *testing.T) *checkedNode {
+	t.Helper()
+	n := &checkedNode{keys: map[string][]checkedValue{}, props: map[string]string{}}
+	var urls []string
+	for range 2 {
+		srv := httptest.NewServer(rawhttp.AsNode(n.ServeHTTP))
+		t.Cleanup(srv.Close)
+		urls = append(urls, srv.URL)
+	}
+	t.Setenv(config.EndpointVariable, strings.Join(urls, ","))
+	t.Setenv("TMPDIR", t.TempDir())
+	return n
+}
+
+func (n *checkedNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, _ := io.ReadAll(r.Body)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	w.Header().Set("X-Cartwheel-Receipt", clitest.FakeReceipt)
+	switch path := r.URL.Path; {
+	case path == "/ping", path == "/readyz":
+		_, _ = io.WriteString(w, "OK")
+	case r.URL.Query().Has("confirm"):
+		n.dropped = append(n.dropped, r.URL.Query().Get("confirm"))
+		_, _ = io.WriteString(w, `{"done":true}`)
+	case r.Method == http.MethodDelete:
+		w.WriteHeader(http.StatusNoContent)
+	case strings.HasSuffix(path, "/props") && r.Method == http.MethodPut:
+		n.props[path] = string(body)
+		w.WriteHeader(http.StatusNoContent)
+	case strings.HasSuffix(path, "/props"):
+		_, _ = io.WriteString(w, n.props[path])
+	case r.Method == http.MethodPut:
+		n.put(path, r, body)
+		w.WriteHeader(http.StatusNoContent)
+	default:
+		n.get(w, n.keys[path])
+	}
+}
+
+func (n *checkedNode) put(path string, r *http.Request, body []byte) {
+	if n.writes++; n.loses > 0 && n.writes%n.loses == 0 {
+		if strings.Contains(path, "-sets/") {
+			n.lostAdds++
+		}
+		return
+	}
+	covered, _ := strconv.Atoi(r.Header.Get("X-Riak-Vclock"))
+	if strings.Contains(path, "-lww/") {
+		covered = n.counter
+	}
+	var kept []checkedValue
+	for _, v := range n.keys[path] {
+		if v.id == r.Header.Get("X-Cartwheel-Request-Id") {
+			return
+		}
+		if v.n > covered {
+			kept = append(kept, v)
+		}
+	}
+	n.counter++
+	h := http.Header{"Content-Type": r.Header["Content-Type"], "Etag": {fmt.Sprintf(`"t%d"`, n.counter)}, "X-Riak-Meta-Check-Id": r.Header["X-Riak-Meta-Check-Id"]}
+	n.keys[path] = append(kept, checkedValue{n.counter, r.Header.Get("X-Cartwheel-Request-Id"), h, body})
+}
+
+func (n *checkedNode) get(w http.ResponseWriter, values []checkedValue) {
+	if len(values) == 0 {
+		http.Error(w, "not found", http.StatusNotFound)
+		return
+	}
+	w.Header().Set("X-Riak-Vclock", strconv.Itoa(n.counter))
+	if len(values) == 1 {
+		for name, v := range values[0].header {
+			w.Header()[name] = v
+		}
+		_, _ = w.Write(values[0].body)
+		return
+	}
+	w.Header().Set("Content-Type", "multipart/mixed; boundary=XyZ")
+	w.WriteHeader(http.StatusMultipleChoices)
+	for _, v := range values {
+		_, _ = io.WriteString(w, "\r\n--XyZ\r\n")
+		_ = v.header.Write(w)
+		fmt.Fprintf(w, "\r\n%s", v.body)
+	}
+	_, _ = io.WriteString(w, "\r\n--XyZ--\r\n")
+}
+
+// longEnough doubles the length of a load until enough has happened in it: a busy machine may do nothing in a short one.
+// After the longest it leaves the verdict to the test.
+func longEnough(length time.Duration, enough func(length string) bool) {
+	for !enough(length.String()) && length < 30*time.Second {
+		length *= 2
+	}
+}
+
+func TestCheckClean(t *testing.T) {
+	var file string
+	var got clitest.Result
+	onlyIdle := regexp.MustCompile(`not clean: \d+ unverified in `)
+	longEnough(400*time.Millisecond, func(length string) bool {
+		startChecked(t)
+		file = filepath.Join(t.TempDir(), "history.ndjson")
+		got = clitest.Run(t, "", "check", "--for", length, "--timeout", "1m", "--clients", "8", "--rate", "200", "--seed", "7", "--history", file)
+		return !onlyIdle.MatchString(got.Stdout) || !strings.Contains(got.Stdout, "no write was acknowledged")
+	})
+	if got.Code != exit.OK || !strings.HasPrefix(got.Stderr, "seed 7\n") {
+		t.Fatalf("got %+v", got)
+	}
+	for _, want := range []string{
+		"WORKLOAD ", "sets ", "register ", "counter ", "session ", "lww ", "lww: last-write-wins lost ", " acknowledged adds (",
+		"clean: no violations in ", " by 8 clients, 0 faults, seed 7; history in " + file + "\n",
+	} {
+		if !strings.Contains(got.Stdout, want) {
+			t.Errorf("the output lacks %q:\n%s", want, got.Stdout)
+		}
+	}
+	again := clitest.Run(t, "", "check", "--judge", file)
+	again.Expect(t, "judged again", exit.OK, got.Stdout)
+	if _, err := os.Stat(file); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestCheckFindsLoss(t *testing.T) {
+	var n *checkedNode
+	var got clitest.Result
+	longEnough(400*time.Millisecond, func(length string) bool {
+		n = startChecked(t)
+		n.loses = 5
+		got = clitest.Run(t, "", "check", "--for", length, "--timeout", "1m", "--clients", "8", "--rate", "200", "--settle", "10ms",
+			"--workload", "sets,register", "--json")
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		return n.lostAdds >= 3 || got.Stderr != ""
+	})
+	var result struct {
+		Clean      bool `json:"clean"`
+		Violations []check.Violation
+		Kinds      map[string]int `json:"violation_kinds"`
+		Workloads  []check.Workload
+		History    string
+	}
+	if err := json.Unmarshal([]byte(got.Stdout), &result); err != nil {
+		t.Fatalf("%v: %+v", err, got)
+	}
+	if got.Code != exit.Failed || got.Stderr != "" || result.Clean || result.Kinds["lost"] == 0 || len(result.Violations) == 0 || len(result.Workloads) != 2 {
+		t.Errorf("got %+v", got)
+	}
+	if len(n.dropped) > 0 {
+		t.Errorf("the evidence in %v was dropped", n.dropped)
+	}
+	again := clitest.Run(t, "", "check", "--judge", result.History)
+	if again.Code != exit.Failed || !strings.Contains(again.Stdout, "\nlost: ") || !strings.Contains(again.Stdout, "acknowledged with status 204 by http://127.0.0.1:") ||
+		!strings.Contains(again.Stdout, "not clean: ") || !strings.Contains(again.Stdout, "; history in "+result.History) {
+		t.Errorf("judged again: %+v", again)
+	}
+}
+
+// In a store that takes nothing nothing is lost; that does not make it good.
+func TestCheckNeedsAcknowledgements(t *testing.T) {
+	n := startChecked(t)
+	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.URL.Path, "/keys/") {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		n.ServeHTTP(w, r)
+	}))
+	defer srv.Close()
+	got := clitest.Run(t, "", "check", "--for", "100ms", "--settle", "10ms", "--clients", "2", "--workload", "sets", "--endpoint", srv.URL)
+	if got.Code != exit.Failed || !strings.Contains(got.Stdout, "no write was acknowledged") {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestCheckRefuses(t *testing.T) {
+	startChecked(t)
+	missing := filepath.Join(t.TempDir(), "no", "file")
+	for _, c := range []struct {
+		args []string
+		code int
+		says string
+	}{
+		{[]string{"--clients", "0"}, exit.Usage, "--clients 0 is not"},
+		{[]string{"--clients", "2000"}, exit.Usage, "--clients 2000 is not"},
+		{[]string{"--rate", "-1"}, exit.Usage, "--rate -1"},
+		{[]string{"--rate", "0"}, exit.Usage, "--rate 0"},
+		{[]string{"--for", "0"}, exit.Usage, "--for 0s is not"},
+		{[]string{"--bucket-prefix", ""}, exit.Usage, "--bucket-prefix must not be empty"},
+		{[]string{"--for", "-1s"}, exit.Usage, "--for -1s is not"},
+		{[]string{"--workload", "sets,nope"}, exit.Usage, `unknown workload "nope"`},
+		{[]string{"--workload", "sets,sets"}, exit.Usage, "listed twice"},
+		{[]string{"extra"}, exit.Usage, "unexpected argument"},
+		{[]string{"--judge", "x", "--seed", "1"}, exit.Usage, "--seed cannot be combined with --judge"},
+		{[]string{"--judge", missing}, exit.Failed, "no such file"},
+		{[]string{"--history", missing, "--for", "10ms"}, exit.Failed, "create the history"},
+		{[]string{"--endpoint", clitest.RefusingAddress(t)}, exit.Failed, "no node responded"},
+		{[]string{"--chaos", "http://" + clitest.RefusingAddress(t), "--for", "10ms"}, exit.Failed, "query the chaos controller"},
+	} {
+		got := clitest.Run(t, "", append([]string{"check"}, c.args...)...)
+		if got.Code != c.code || !strings.Contains(got.Stderr, c.says) || got.Stdout != "" || strings.Contains(got.Stderr, "check: ") {
+			t.Errorf("%v: %+v", c.args, got)
+		}
+	}
+}

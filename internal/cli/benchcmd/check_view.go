@@ -1,0 +1,130 @@
+package benchcmd
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/schollz/progressbar/v3"
+
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/tools/check"
+)
+
+// shownViolations is how many violations of each kind are printed; --json prints them all.
+const shownViolations = 10
+
+// renderCheck is a report for people.
+func renderCheck(p output.Palette, r *check.Report, path string) string {
+	var b strings.Builder
+	rows := [][]output.Cell{output.HeaderCells(p, "WORKLOAD", "OPERATIONS", "OK", "UNKNOWN", "FAILED", "WRITES", "ACKNOWLEDGED", "KEYS", "VIOLATIONS")}
+	operations := 0
+	for _, w := range r.Workloads {
+		operations += w.Operations
+		row := output.Cells(w.Name, number(w.Operations), number(w.OK), number(w.Unknown), number(w.Failed),
+			number(w.Writes), number(w.Acknowledged), number(w.Keys), number(w.Violations))
+		if w.Violations > 0 {
+			row[len(row)-1].Colour = p.Bad
+		}
+		rows = append(rows, row)
+	}
+	output.AppendTable(&b, rows)
+	for _, w := range r.Workloads {
+		if w.Lossy && w.Acknowledged > 0 {
+			b.WriteString(p.Warn.Sprintf("%s: last-write-wins lost %d of %d acknowledged adds (%.1f%%), which is not a violation",
+				w.Name, w.Lost, w.Acknowledged, 100*float64(w.Lost)/float64(w.Acknowledged)) + "\n")
+		}
+	}
+	appendViolations(&b, r)
+	b.WriteString(checkVerdict(p, r, operations))
+	if path != "" {
+		b.WriteString("; history in " + path)
+	}
+	b.WriteByte('\n')
+	return b.String()
+}
+
+// appendViolations prints the violations by kind: one bad read may repeat itself many times, and
+// must not hide what was lost.
+func appendViolations(b *strings.Builder, r *check.Report) {
+	shown := map[string]int{}
+	for _, v := range r.Violations {
+		if shown[v.Kind]++; shown[v.Kind] <= shownViolations {
+			b.WriteString(output.Printable(v.String()) + "\n")
+		}
+	}
+	for _, kind := range slices.Sorted(maps.Keys(r.Kinds)) {
+		if more := r.Kinds[kind] - shownViolations; more > 0 {
+			fmt.Fprintf(b, "and %s of kind %s; use --json to list them (add --judge FILE to read a saved history)\n",
+				output.Plural(more, "more violation"), kind)
+		}
+	}
+}
+
+func checkVerdict(p output.Palette, r *check.Report, operations int) string {
+	what := fmt.Sprintf(" in %s by %s, %s, seed %d",
+		output.Plural(operations, "operation"), output.Plural(r.Info.Clients, "client"), output.Plural(r.Faults, "fault"), r.Info.Seed)
+	if r.Clean {
+		return p.Good.Sprint("clean: no violations") + what
+	}
+	var kinds []string
+	for _, kind := range slices.Sorted(maps.Keys(r.Kinds)) {
+		kinds = append(kinds, fmt.Sprintf("%d %s", r.Kinds[kind], kind))
+	}
+	return p.Bad.Sprintf("not clean: %s", strings.Join(kinds, ", ")) + what
+}
+
+func number(n int) string { return strconv.Itoa(n) }
+
+// showCheckProgress shows how far a run is until the returned function is called.
+func showCheckProgress(w io.Writer, progress func() check.Progress) (stop func()) {
+	line := func(p check.Progress) { output.Warn(w, "%s", checkLine(p)) }
+	return output.ShowProgress(w, line, func() (func(check.Progress), func()) { return checkBar(w) }, progress)
+}
+
+// checkBar draws a bar over the time of the load, then over the final reads. Errors of drawing do not end the run.
+func checkBar(w io.Writer) (show func(check.Progress), finish func()) {
+	const whole = 1000
+	bar := progressbar.NewOptions64(whole,
+		progressbar.OptionSetWriter(w),
+		progressbar.OptionSetWidth(30),
+		progressbar.OptionSetPredictTime(false),
+		progressbar.OptionSetElapsedTime(false),
+		progressbar.OptionSetSpinnerChangeInterval(0), // or it starts a goroutine of its own
+		progressbar.OptionClearOnFinish(),
+	)
+	show = func(p check.Progress) {
+		bar.Describe(output.Printable(checkLine(p)))
+		_ = bar.Set64(min(int64(whole*checkShare(p)), whole-1)) // a full bar would clear itself
+	}
+	return show, func() { _ = bar.Clear() }
+}
+
+// checkShare is how much of the present phase is done, 0 to 1.
+func checkShare(p check.Progress) float64 {
+	if p.Keys > 0 {
+		return float64(p.Final) / float64(p.Keys)
+	}
+	if p.For <= 0 {
+		return 0
+	}
+	return min(1, float64(p.Took)/float64(p.For))
+}
+
+// checkLine is the progress in one line.
+func checkLine(p check.Progress) string {
+	line := fmt.Sprintf("%s: %d ok, %d unknown, %d failed", p.Phase, p.OK, p.Unknown, p.Failed)
+	if p.Keys > 0 {
+		line += fmt.Sprintf(", %d of %d keys", p.Final, p.Keys)
+	} else if p.Took > 0 {
+		line += fmt.Sprintf(", %v of %v", p.Took.Round(time.Second), p.For)
+	}
+	if p.Fault != "" {
+		line += ", fault: " + p.Fault
+	}
+	return line
+}

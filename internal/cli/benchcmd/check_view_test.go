@@ -1,0 +1,45 @@
+package benchcmd
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/tools/check"
+)
+
+// Many violations of one kind do not hide those of another.
+func TestCheckPrintsEveryKind(t *testing.T) {
+	r := &check.Report{Kinds: map[string]int{"stale": 30, "lost": 1}, Count: 31}
+	for i := range 30 {
+		r.Violations = append(r.Violations, check.Violation{Kind: "stale", Workload: "sets", Key: "k", Text: fmt.Sprintf("number %d", i)})
+	}
+	r.Violations = append(r.Violations, check.Violation{Kind: "lost", Workload: "sets", Key: "k", Text: "the\x1b[31mlast"})
+	got := renderCheck(output.MakePalette(false), r, "")
+	want := []string{"\nstale: sets/k: number 9\n", "\nlost: sets/k: the\\x1b[31mlast\n", "\nand 20 more violations of kind stale; ", "\nnot clean: 1 lost, 30 stale in 0 operations"}
+	for _, w := range want {
+		if !strings.Contains(got, w) {
+			t.Errorf("the output lacks %q:\n%s", w, got)
+		}
+	}
+	if strings.Contains(got, "number 10\n") {
+		t.Errorf("too many are printed:\n%s", got)
+	}
+}
+
+func TestCheckProgressLine(t *testing.T) {
+	p := check.Progress{Phase: "load", Took: 5400 * time.Millisecond, For: time.Minute, Fault: "kill n2"}
+	p.OK, p.Unknown = 12, 3
+	if got, want := checkLine(p), "load: 12 ok, 3 unknown, 0 failed, 5s of 1m0s, fault: kill n2"; got != want || checkShare(p) != 0.09 {
+		t.Errorf("got %q, %v; want %q", got, checkShare(p), want)
+	}
+	p.Keys, p.Final, p.Fault = 40, 10, ""
+	if got, want := checkLine(p), "load: 12 ok, 3 unknown, 0 failed, 10 of 40 keys"; got != want || checkShare(p) != 0.25 {
+		t.Errorf("got %q, %v; want %q", got, checkShare(p), want)
+	}
+	if checkShare(check.Progress{}) != 0 {
+		t.Error("a share of nothing")
+	}
+}

@@ -1,0 +1,208 @@
+package bulkcmd
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/schollz/progressbar/v3"
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/data/backup"
+	"cartwheel/internal/tools/backupjob"
+)
+
+func newBackupCmd(remote *connect.Remote) *cobra.Command {
+	var (
+		j     backupjob.Job
+		since string
+	)
+	cmd := &cobra.Command{
+		Use:   "backup DIR|-",
+		Short: "Back up a running cluster",
+		Long: `Back up all objects, including their vector clocks, siblings and tombstones, and the properties of
+buckets and bucket types. The backup is written to a new directory, or to standard output with "-".
+The address of one node is enough.
+
+A successful backup contains every write that a write quorum had acknowledged when the backup
+started. Later writes may or may not be included. If a backup to a directory fails, run the same
+command again to resume it.
+
+If too few owners of some partitions are up for longer than --retry-for, the backup fails. With
+--partial, the command instead saves the data that it can read, records those partitions as gaps,
+and exits with code 7. While the cluster has unacknowledged data loss, a backup fails, and --partial
+marks every partition as a gap.
+
+See docs/operate/backup.md.`,
+		Example: `  cartwheel backup /backups/monday
+  cartwheel backup /backups/tuesday --since /backups/monday
+  cartwheel backup - --bucket carts > carts.cwb
+  cartwheel backup /backups/outage --partial`,
+		Args: cmdutil.RangeArgs(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			run := func() error { return j.Backup(cmd.Context(), args[0], since) }
+			switch {
+			case args[0] != "-":
+			case since != "":
+				return exit.Usagef("--since requires a backup directory and cannot be used with standard output")
+			case output.IsTerminal(cmd.OutOrStdout()):
+				return exit.Usagef("a backup is binary data and cannot be written to a terminal; redirect the output to a file or a pipe")
+			default:
+				run = func() error { return j.BackupStream(cmd.Context(), output.Unescaped(cmd.OutOrStdout())) }
+			}
+			return runBackupJob(cmd, remote, &j, savedText, run)
+		},
+	}
+	cmd.Flags().StringVar(&since, "since", "", "`directory` of an earlier backup; unchanged partitions are linked or copied from it instead of being downloaded")
+	cmd.Flags().BoolVar(&j.Partial, "partial", false, "save the readable data if too few owners are up, and exit with code 7 if the backup "+
+		"has gaps")
+	addBackupFlags(cmd, &j)
+	return cmd
+}
+
+func newRestoreCmd(remote *connect.Remote) *cobra.Command {
+	var j backupjob.Job
+	cmd := &cobra.Command{
+		Use:   "restore DIR|FILE|-",
+		Short: "Merge a backup into a running cluster",
+		Long: `Merge a backup into a running cluster, which can be the original cluster or another one. A restore
+never overwrites newer writes, and is safe to repeat. Buckets and bucket types that have no
+properties get those from the backup.
+
+Keys that were deleted after the backup stay deleted, and are listed on standard output. Use
+--revive to bring them back.
+
+Files are verified first. If a file is corrupt, nothing is restored unless you pass --skip-damaged.
+A backup from standard input is restored up to the first corruption. For a partial backup, the
+command lists the gaps and exits with code 7, even with --dry-run.
+
+See docs/operate/backup.md.`,
+		Example: `  cartwheel restore /backups/monday --dry-run
+  cartwheel restore /backups/monday --bucket carts --revive
+  cartwheel backup - | cartwheel restore - --fast --endpoint http://other:8098`,
+		Args: cmdutil.RangeArgs(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			out := bufio.NewWriter(cmd.OutOrStdout())
+			j.Listed = func(outcome backup.Outcome, path string) error {
+				_, err := fmt.Fprintln(out, output.Printable(string(outcome)+" "+path))
+				return err
+			}
+			err := runBackupJob(cmd, remote, &j, func(p backupjob.Progress) string { return restoredText(p, j.DryRun) }, func() error {
+				if args[0] == "-" {
+					return firstFailure(j.RestoreStream(cmd.Context(), cmd.InOrStdin()), out.Flush())
+				}
+				return firstFailure(j.Restore(cmd.Context(), args[0]), out.Flush())
+			})
+			finished := err == nil || errors.Is(err, exit.Code(exit.Partial))
+			if c := j.Progress().Counts; finished && c[backup.Deleted]+c[backup.Reaped] > 0 {
+				output.Warn(cmd.ErrOrStderr(), `the keys listed as "deleted" or "reaped" were not restored, because they may have been deleted on purpose; `+
+					"use --revive to bring them back")
+			}
+			return err
+		},
+	}
+	f := cmd.Flags()
+	f.BoolVar(&j.Revive, "revive", false, "also restore keys that were deleted after the backup")
+	f.BoolVar(&j.DryRun, "dry-run", false, "verify the backup and report what would be restored, without writing anything")
+	f.BoolVar(&j.Fast, "fast", false, "restore without throttling, which may slow down clients")
+	f.BoolVar(&j.SkipDamaged, "skip-damaged", false, "restore the intact files even if others are corrupt or missing; the command still fails")
+	addBackupFlags(cmd, &j)
+	return cmd
+}
+
+// firstFailure chooses between the error of a job and that of its output. A partial backup is not
+// a failure, and must not hide one.
+func firstFailure(ofJob, ofOutput error) error {
+	if _, partial := errors.AsType[*backupjob.PartialError](ofJob); partial {
+		return cmp.Or(ofOutput, ofJob)
+	}
+	return cmp.Or(ofJob, ofOutput)
+}
+
+func addBackupFlags(cmd *cobra.Command, j *backupjob.Job) {
+	f := cmd.Flags()
+	f.StringVar(&j.Bucket, "bucket", "", "include only this bucket")
+	f.StringVar(&j.Type, "type", "", `bucket type of --bucket (default: the type "default")`)
+	f.DurationVar(&j.RetryFor, "retry-for", time.Minute, "how long to retry after a temporary failure")
+}
+
+// runBackupJob runs a backup or restore, showing progress, and says how far it came.
+func runBackupJob(cmd *cobra.Command, remote *connect.Remote, j *backupjob.Job, text func(backupjob.Progress) string, run func() error) error {
+	switch {
+	case j.RetryFor < 0:
+		return exit.Usagef("--retry-for %v must not be negative", j.RetryFor)
+	case j.Bucket == "" && (j.Type != "" || cmd.Flags().Changed("bucket")): // an empty variable must not revive all buckets
+		return exit.Usagef("specify a bucket name with --bucket")
+	case len(remote.Endpoints) == 0:
+		return exit.Usagef("--endpoint is empty; specify the URL of a node")
+	}
+	if err := remote.WithClient(func(*client.Client) error { return nil }); err != nil { // checks the endpoints
+		return err
+	}
+	cfg, err := remote.ClientConfig()
+	if err != nil {
+		return err
+	}
+	stderr, began := cmd.ErrOrStderr(), time.Now()
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.MaxIdleConnsPerHost, transport.DisableCompression, transport.TLSClientConfig = 8, true, cfg.TLS.Clone()
+	defer transport.CloseIdleConnections()
+	j.HTTP, j.Endpoints, j.Token = &http.Client{Transport: transport}, cfg.Endpoints, cfg.Token
+	if j.Token != "" { // a redirect could lead it away from TLS
+		j.HTTP.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	}
+	j.Note = func(text string) { output.Warn(stderr, "%s", output.Printable(text)) }
+	trouble := func(p backupjob.Progress) string { return counts{Waiting: p.Waiting}.trouble() }
+	stop := output.ShowProgress(stderr, func(p backupjob.Progress) { output.Warn(stderr, "%s%s", text(p), trouble(p)) }, func() (func(backupjob.Progress), func()) {
+		bar := progressbar.NewOptions(100, progressbar.OptionSetWriter(stderr), progressbar.OptionSetWidth(20), progressbar.OptionClearOnFinish())
+		return func(p backupjob.Progress) {
+			if bar.Describe(fmt.Sprintf("%s%.*s", output.Plural(p.Objects, "object"), len(waiting)+maxWaiting, trouble(p))); p.Total > 0 {
+				_ = bar.Set64(100 * p.Done / p.Total) // see progressBar
+			}
+		}, func() { _ = bar.Clear() }
+	}, j.Progress)
+	err = run()
+	stop()
+	_, partial := errors.AsType[*backupjob.PartialError](err)
+	if p, took := j.Progress(), time.Since(began).Round(10*time.Millisecond); err == nil {
+		output.Warn(stderr, "%s, in %v", text(p), took)
+	} else if partial {
+		output.Warn(stderr, "%s, in %v, but with gaps", text(p), took)
+	} else if p.Objects > 0 {
+		output.Warn(stderr, "%s; the %s is incomplete", text(p), cmd.Name())
+	}
+	if partial {
+		output.Warn(stderr, "cartwheel: %v", err)
+		return exit.Code(exit.Partial)
+	}
+	return err
+}
+
+func savedText(p backupjob.Progress) string {
+	s := fmt.Sprintf("saved %s, %.1f MiB, %d of %s", output.Plural(p.Objects, "object"), float64(p.Bytes)/(1<<20), p.Done, output.Plural(p.Total, "partition"))
+	if p.Reused > 0 {
+		s += fmt.Sprintf(" (%d reused)", p.Reused)
+	}
+	return s
+}
+
+func restoredText(p backupjob.Progress, dry bool) string {
+	s := fmt.Sprintf("%s: %d restored", output.Plural(p.Objects, "object"), p.Counts[backup.Restored])
+	for _, o := range []backup.Outcome{backup.Revived, backup.Unchanged, backup.Deleted, backup.Reaped, backup.Rewritten} {
+		if p.Counts[o] > 0 {
+			s += fmt.Sprintf(", %d %s", p.Counts[o], o)
+		}
+	}
+	if dry {
+		return "dry run of " + s
+	}
+	return s
+}

@@ -1,0 +1,102 @@
+package bulkcmd
+
+import (
+	"bufio"
+	"fmt"
+	"time"
+
+	"github.com/schollz/progressbar/v3"
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/tools/bulk"
+	"cartwheel/internal/tools/recordfile"
+)
+
+func newExportCmd(remote *connect.Remote) *cobra.Command {
+	var (
+		key   client.Key
+		after string
+		e     bulk.Exporter
+	)
+	cmd := &cobra.Command{
+		Use:   "export BUCKET",
+		Short: "Export a bucket as JSON lines",
+		Long: `Write the objects in a bucket to standard output, sorted by key, with one JSON object per line.
+"cartwheel load" reads this format. Each line has the value or siblings, the content type, the
+metadata and the context. Data that is not valid UTF-8 is encoded as base64.
+
+An export is not a snapshot, so it may or may not include keys that are written or deleted while it
+runs. Tombstones, bucket properties and write timestamps are not exported. If an export fails, it
+prints the key after which you can resume with --after.
+
+See docs/develop/import-export.md.`,
+		Example: `  cartwheel export fruit > fruit.jsonl
+  cartwheel export fruit --prefix a | gzip > a.jsonl.gz
+  cartwheel export fruit | cartwheel load fruit - --endpoint http://other:8098`,
+		Args: cmdutil.RangeArgs(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if e.RetryFor < 0 {
+				return exit.Usagef("--retry-for %v must not be negative", e.RetryFor)
+			}
+			e.Bucket = client.Bucket{Type: key.Type, Name: args[0]}
+			if after != "" {
+				e.List.Start = after + "\x00" // the next name there can be
+			}
+			return remote.WithClient(func(c *client.Client) error {
+				e.Client = c
+				return runExport(cmd, &e)
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&e.List.Prefix, "prefix", "", "export only keys that start with this prefix")
+	f.StringVar(&after, "after", "", "export only keys that sort after this key, to resume an export")
+	f.DurationVar(&e.RetryFor, "retry-for", time.Minute, "how long to retry after a temporary failure")
+	cmdutil.AddRequestFlags(f, &key, &e.Read.Quorum)
+	cmdutil.AddReadFlags(f, &e.Read.Quorum)
+	return cmd
+}
+
+// runExport exports, showing progress, and says how far it came.
+func runExport(cmd *cobra.Command, e *bulk.Exporter) error {
+	stderr := cmd.ErrOrStderr()
+	out := bufio.NewWriterSize(output.Unescaped(cmd.OutOrStdout()), 64<<10)
+	e.Out = recordfile.NewWriter(out)
+	stop := func() {}
+	if !output.IsTerminal(cmd.OutOrStdout()) { // or it would stand among the lines
+		stop = output.ShowProgress(stderr, func(p bulk.Exported) { output.Warn(stderr, "%s", exported(p)) }, func() (func(bulk.Exported), func()) {
+			bar := progressbar.NewOptions64(-1, progressbar.OptionSetWriter(stderr), progressbar.OptionClearOnFinish(),
+				progressbar.OptionSetSpinnerChangeInterval(0)) // or it starts a goroutine of its own
+			return func(p bulk.Exported) { bar.Describe(exported(p)); _ = bar.Set64(p.Keys) }, func() { _ = bar.Clear() }
+		}, e.Progress)
+	}
+	err := e.Run(cmd.Context())
+	stop()
+	if failed := out.Flush(); failed != nil { // also that of an earlier write
+		return fmt.Errorf("the export is incomplete because its output could not be written: %w", failed)
+	}
+	p := e.Progress()
+	text := exported(p)
+	if err != nil && !p.Complete {
+		text += "; the export is incomplete"
+		if last := output.Printable(p.Last); last != "" && last == p.Last {
+			text += ". To resume, use --after " + output.ShellQuote(last)
+		}
+	}
+	output.Warn(stderr, "%s", text)
+	return err
+}
+
+// exported says how far an export has come.
+func exported(p bulk.Exported) string {
+	s := "exported " + output.Plural(p.Keys, "key")
+	if p.Siblings > 0 {
+		s += fmt.Sprintf(", %d with siblings", p.Siblings)
+	}
+	return s
+}

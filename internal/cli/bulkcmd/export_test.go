@@ -1,0 +1,114 @@
+package bulkcmd_test
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"cartwheel/internal/cli"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/testkit/clitest"
+)
+
+func manyKeys(n int) (keys []string) {
+	for i := range n {
+		keys = append(keys, fmt.Sprintf("k%04d", i))
+	}
+	return keys
+}
+
+func TestExportWritesKeysInOrder(t *testing.T) {
+	clitest.ServeBucket(t, manyKeys(3000), "siblings", func(key string) string {
+		if key == "k0007" { // deleted since it was listed
+			return `{"key":"k0007","status":404,"error":"not found","deleted":true,"context":"d"}`
+		}
+		return ""
+	})
+	var want bytes.Buffer
+	for _, k := range manyKeys(3000) {
+		if k != "k0007" {
+			fmt.Fprintf(&want, `{"key":%q,"context":"c","value":%q}`+"\n", k, k)
+		}
+	}
+	clitest.Run(t, "", "export", "b").Expect(t, "all", 0, want.String(), "exported 2999 keys\n")
+	clitest.Run(t, "", "export", "b", "--after", "k2998").Expect(t, "the rest", 0, `{"key":"k2999","context":"c","value":"k2999"}`+"\n", "exported 1 key\n")
+}
+
+// An export that fails says how far it came, and what it wrote up to there is whole.
+func TestExportThatFails(t *testing.T) {
+	clitest.ServeBucket(t, manyKeys(1000), "siblings", func(key string) string {
+		if key == "k0500" {
+			return `{"key":"k0500","status":503,"error":"R-value unsatisfied: 1/2"}`
+		}
+		return ""
+	})
+	got := clitest.Run(t, "", "export", "b", "--retry-for", "0")
+	if got.Code != exit.Quorum || strings.Count(got.Stdout, "\n") != 500 || !strings.HasSuffix(got.Stdout, `"value":"k0499"}`+"\n") ||
+		!strings.Contains(got.Stderr, "exported 500 keys; the export is incomplete. To resume, use --after k0499\ncartwheel: quorum not reached: R-value unsatisfied: 1/2") {
+		t.Errorf("%d lines, %+v", strings.Count(got.Stdout, "\n"), clitest.Result{Code: got.Code, Stdout: "", Stderr: got.Stderr})
+	}
+}
+
+// A read that fails for a passing reason is repeated.
+func TestExportRepeats(t *testing.T) {
+	tries := 0
+	clitest.ServeBucket(t, manyKeys(10), "siblings", func(key string) string {
+		if key == "k0003" {
+			if tries++; tries < 3 {
+				return `{"key":"k0003","status":503,"error":"R-value unsatisfied: 1/2"}`
+			}
+		}
+		return ""
+	})
+	if got := clitest.Run(t, "", "export", "b"); got.Code != 0 || strings.Count(got.Stdout, "\n") != 10 || tries != 3 {
+		t.Errorf("%d tries, %+v", tries, got)
+	}
+}
+
+// A key that is still listed has not been deleted, even if a read does not find it yet.
+func TestExportWaitsForAListedKey(t *testing.T) {
+	requests := 0
+	clitest.ServeBucket(t, manyKeys(10), "siblings", func(key string) string {
+		if key == "k0003" {
+			if requests++; requests < 5 {
+				return `{"key":"k0003","status":404,"error":"not found"}`
+			}
+		}
+		return ""
+	})
+	got := clitest.Run(t, "", "export", "b", "--retry-for", "0")
+	if got.Code != exit.Quorum || !strings.Contains(got.Stderr, `the key "k0003" is listed`) {
+		t.Errorf("without retries: %+v", got)
+	}
+	if got := clitest.Run(t, "", "export", "b"); got.Code != 0 || strings.Count(got.Stdout, "\n") != 10 {
+		t.Errorf("with retries: %+v", got)
+	}
+}
+
+// Where a rule of the bucket hides siblings, they are asked for.
+func TestExportOfResolvedSiblings(t *testing.T) {
+	clitest.ServeBucket(t, manyKeys(2), "lww", func(string) string { return "" })
+	got := clitest.Run(t, "", "export", "b")
+	if got.Code != 0 || strings.Count(got.Stdout, `"value":"alone"`) != 2 {
+		t.Errorf("%+v", got)
+	}
+}
+
+type fullDisk struct{ room int }
+
+func (f *fullDisk) Write(p []byte) (int, error) {
+	if f.room -= len(p); f.room < 0 {
+		return 0, fmt.Errorf("no space left on device")
+	}
+	return len(p), nil
+}
+
+func TestExportToFullDisk(t *testing.T) {
+	clitest.ServeBucket(t, manyKeys(5000), "siblings", func(string) string { return "" })
+	var errs bytes.Buffer
+	code := cli.Run(t.Context(), clitest.Version, []string{"export", "b"}, strings.NewReader(""), &fullDisk{room: 100_000}, &errs)
+	if code != exit.Failed || !strings.Contains(errs.String(), "the export is incomplete because its output could not be written: no space left on device") || strings.Contains(errs.String(), "--after") {
+		t.Errorf("exit code %d, %s", code, &errs)
+	}
+}

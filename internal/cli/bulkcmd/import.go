@@ -1,0 +1,181 @@
+package bulkcmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/errmsg"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/tools/bulk"
+)
+
+const maxImportWorkers = 256
+
+// importOptions are the flags of "import".
+type importOptions struct {
+	bulk.Importer
+	address, checkpoint string
+	buckets             []string
+}
+
+func newImportCmd(remote *connect.Remote) *cobra.Command {
+	var o importOptions
+	cmd := &cobra.Command{
+		Use:   "import --from-riak URL",
+		Short: "Import buckets from a running Riak cluster",
+		Long: `Copy buckets from Riak KV over HTTP, including values, siblings, content types and encodings,
+metadata, links and index entries. Nothing is written to Riak. Each run imports one bucket type. If
+the target bucket is empty, it also gets Riak's allow_mult and last_write_wins properties.
+
+An import is safe to repeat, because each key is compared before it is written. Keys that have a
+different value in Cartwheel, or were deleted there, are reported and left unchanged unless you pass
+--replace. The exit code is 0 only if all keys match Riak.
+
+See docs/operate/migrate-from-riak.md.`,
+		Example: `  cartwheel import --from-riak http://riak1:8098 --checkpoint import.state
+  cartwheel import --from-riak http://riak1:8098 --type shop --bucket carts --bucket orders --replace`,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			switch {
+			case o.address == "":
+				return exit.Usagef("specify a Riak node, for example --from-riak http://riak1:8098")
+			case o.Workers < 1 || o.Workers > maxImportWorkers:
+				return exit.Usagef("--clients %d is not between 1 and %d", o.Workers, maxImportWorkers)
+			case o.RetryFor < 0:
+				return exit.Usagef("--retry-for %v must not be negative", o.RetryFor)
+			case slices.Contains(o.buckets, ""):
+				return exit.Usagef("--bucket must not be empty")
+			case slices.Contains(remote.Endpoints, o.address) || slices.Contains(remote.Endpoints, strings.TrimPrefix(o.address, "http://")):
+				return exit.Usagef("%s is both the source and the target; specify a Cartwheel node with --endpoint", o.address)
+			}
+			if o.From, err = bulk.NewRiak(o.address); err != nil {
+				return exit.Usagef("--from-riak: %s", errmsg.Plain(err))
+			}
+			defer o.From.Close()
+			return remote.WithClient(func(c *client.Client) error {
+				o.Client = c
+				return o.run(cmd)
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.address, "from-riak", "", "`URL` of the HTTP interface of a Riak node")
+	f.StringArrayVar(&o.buckets, "bucket", nil, "`name` of a bucket to import; can be repeated (default: all buckets of the type)")
+	f.StringVar(&o.Type, "type", "", `bucket type (default: the type "default")`)
+	f.BoolVar(&o.Replace, "replace", false, "overwrite keys that have a different value in Cartwheel or were deleted there")
+	f.BoolVar(&o.KeepProps, "keep-props", false, "do not copy bucket properties from Riak")
+	f.StringVar(&o.checkpoint, "checkpoint", "", "`file` in which to record progress, so that an interrupted import can resume")
+	f.IntVar(&o.Workers, "clients", 32, "number of keys to import concurrently")
+	f.DurationVar(&o.RetryFor, "retry-for", time.Minute, "how long to retry after a temporary failure")
+	return cmd
+}
+
+func (o *importOptions) run(cmd *cobra.Command) error {
+	// Riak has the same default port and takes the same writes, but has no /cluster.
+	target, err := o.Client.Cluster(cmd.Context())
+	if err != nil {
+		return err
+	}
+	if o.checkpoint != "" {
+		name := fmt.Sprintf("cartwheel import from %q, type %q, to cluster %s, replace %t", o.address, o.Type, target.ID, o.Replace)
+		if o.Checkpoint, err = bulk.OpenCheckpoint(o.checkpoint, name); err != nil {
+			return err
+		}
+	}
+	flawed, err := o.copyAll(cmd)
+	if o.Checkpoint != nil {
+		err = errors.Join(err, o.Checkpoint.Close(err == nil))
+	}
+	if err == nil && flawed > 0 {
+		return fmt.Errorf("the data does not match Riak in %d of %s", flawed, output.Plural(len(o.buckets), "bucket"))
+	}
+	return err
+}
+
+// copyAll imports one bucket after the other, and returns how many are not verified.
+func (o *importOptions) copyAll(cmd *cobra.Command) (flawed int, err error) {
+	stderr, wipe := cmd.ErrOrStderr(), "\r\x1b[K" // takes the progress off its line
+	if !output.IsTerminal(stderr) {
+		stderr, wipe = &sharedWriter{w: stderr}, ""
+	}
+	o.Problem = func(key client.Key, why error) {
+		_, _ = fmt.Fprintf(stderr, "%s%s: %s\n", wipe, output.Printable(key.String()), output.Printable(errmsg.Plain(why)))
+	}
+	if len(o.buckets) == 0 {
+		stop := output.ShowTextProgress(stderr, func() string { return "listing Riak's buckets" + counts{Waiting: o.Progress().Waiting}.trouble() })
+		o.buckets, err = o.Buckets(cmd.Context())
+		stop()
+		if err != nil {
+			return 0, err
+		}
+		output.Warn(stderr, "Riak has %s of type %s; use --type to import other bucket types", output.Plural(len(o.buckets), "bucket"), cmp.Or(o.Type, "default"))
+	}
+	for _, bucket := range o.buckets {
+		name := output.Printable(client.Bucket{Type: o.Type, Name: bucket}.String())
+		stop := output.ShowTextProgress(stderr, func() string {
+			p := o.Progress()
+			return fmt.Sprintf("%s: %d of %d listed keys%.*s", name, p.InRiak()+p.Deleted, p.Listed,
+				len(waiting)+maxWaiting, counts{Waiting: p.Waiting}.trouble())
+		})
+		p, err := o.Run(cmd.Context(), bucket)
+		stop()
+		for _, note := range p.Notes {
+			output.Warn(stderr, "%s: %s", name, output.Printable(note))
+		}
+		if err != nil {
+			output.Warn(stderr, "%s: the import stopped after %s; run the same command again to resume", name, output.Plural(p.InRiak(), "key"))
+			return flawed, cmp.Or(cmd.Context().Err(), err)
+		}
+		if !p.Verified() {
+			flawed++
+		}
+		if _, err := fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", name, imported(p)); err != nil {
+			return flawed, err
+		}
+	}
+	return flawed, nil
+}
+
+// imported says what came of a bucket.
+func imported(p bulk.Imported) string {
+	if p.Refused != nil {
+		return "not imported: " + output.Printable(p.Refused.Error())
+	}
+	text := fmt.Sprintf("%s in Riak, %d in Cartwheel; %d copied", output.Plural(p.InRiak(), "key"), p.Here, p.Copied)
+	for _, part := range []struct {
+		n    int64
+		what string
+	}{
+		{p.Same, "already present"}, {p.Siblings, "with siblings"}, {p.Deleted, "deleted in Riak"}, {p.Failed, "failed"},
+		{p.Differ + p.Gone, "different and left unchanged (--replace overwrites them)"}, {p.Here - p.InRiak() + p.Gone, "only in Cartwheel"},
+	} {
+		if part.n > 0 {
+			text += fmt.Sprintf(", %d %s", part.n, part.what)
+		}
+	}
+	return text
+}
+
+// sharedWriter lets several goroutines write lines.
+type sharedWriter struct {
+	mu sync.Mutex
+	w  io.Writer
+}
+
+func (s *sharedWriter) Write(b []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.w.Write(b)
+}

@@ -1,0 +1,220 @@
+package bulkcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/errmsg"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/tools/backupjob"
+	"cartwheel/internal/tools/bulk"
+	"cartwheel/internal/tools/recordfile"
+)
+
+const (
+	defaultClients = 8  // a node takes 32 batches at a time
+	replaceClients = 32 // as many records, without batches
+	maxClients     = 1024
+	defaultBatch   = 100
+	maxBatch       = 1000 // of the nodes
+
+	heldWithin = 5 * time.Second // what load may take to find out which keys have siblings
+)
+
+func newLoadCmd(remote *connect.Remote) *cobra.Command {
+	var (
+		target client.Key
+		form   recordfile.Options
+		l      = bulk.Loader{Explain: errmsg.Full}
+	)
+	cmd := &cobra.Command{
+		Use:   "load BUCKET FILE|-",
+		Short: "Bulk-load records from a JSON, CSV or TSV file",
+		Long: `Load records from a file, or from standard input with "-". The format is detected automatically. It
+can be JSON lines, a JSON array of objects, or CSV or TSV with a header row, in UTF-8 or UTF-16, and
+can be compressed with gzip or zstd. Each JSON object or row is one record:
+
+  {"key":"k1","value":"text"}                               stored as text/plain
+  {"key":"k2","value":"<p>","content_type":"text/html"}
+  {"key":"k3","value":{"a":1},"meta":{"source":"import"}}   stored as application/json
+  {"key":"k4","value_base64":"AAEC"}                        stored as application/octet-stream
+
+  key,value                                                 a CSV header uses the same names
+  k1,text
+
+Records are written concurrently, in no particular order. If a key already has a value, the new
+value becomes a sibling unless you pass --replace. Records from "cartwheel export" carry a context,
+so they replace the exported value but not a newer one.
+
+Temporary failures are retried without creating duplicates. Records that cannot be stored are listed
+at the end, and the exit code is then 1. The load stops if no record could be stored for the
+duration of --retry-for.
+
+See docs/develop/import-export.md.`,
+		Example: `  cartwheel load fruit fruit.jsonl
+  cartwheel load people people.csv.gz --key id --columns
+  cartwheel export fruit | cartwheel load fruit - --endpoint http://other:8098`,
+		Args: cmdutil.RangeArgs(2, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if l.Clients < 1 || l.Clients > maxClients {
+				return exit.Usagef("--clients %d is not between 1 and %d", l.Clients, maxClients)
+			}
+			if l.Batch < 1 || l.Batch > maxBatch {
+				return exit.Usagef("--batch %d is not between 1 and %d", l.Batch, maxBatch)
+			}
+			if l.RetryFor < 0 {
+				return exit.Usagef("--retry-for %v must not be negative", l.RetryFor)
+			}
+			if form.Columns && form.Value != "" {
+				return exit.Usagef("--columns cannot be combined with --value; use --columns to store all columns, or --value to store one")
+			}
+			file, size, err := openInput(cmd, args[1])
+			if _, other := os.Stat(args[0]); errors.Is(err, fs.ErrNotExist) && other == nil {
+				return exit.Usagef("the file %s does not exist, but %s does, so the arguments may be swapped; usage: %s", args[1], args[0], cmd.UseLine())
+			}
+			if err != nil {
+				return err
+			}
+			defer file.Close()
+			c, err := remote.NewClient()
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			if err := remote.CheckReachable(cmd.Context()); err != nil {
+				return err
+			}
+			l.Client, l.Bucket = c, client.Bucket{Type: target.Type, Name: args[0]}
+			if l.Replace && !cmd.Flags().Changed("clients") {
+				l.Clients = replaceClients
+			}
+			in, err := recordfile.NewReader(file, form)
+			if err != nil {
+				return fmt.Errorf("%s: %w", inputName(args[1]), err)
+			}
+			if !in.Plain() {
+				output.Warn(cmd.ErrOrStderr(), "reading %s as %s", inputName(args[1]), in.Form())
+			}
+			return runLoad(cmd, &l, in, inputName(args[1]), size)
+		},
+	}
+	f := cmd.Flags()
+	f.IntVar(&l.Clients, "clients", defaultClients, "number of concurrent requests; --replace raises the default to 32")
+	f.IntVar(&l.Batch, "batch", defaultBatch, "number of records per request")
+	f.StringVar(&form.Key, "key", "", "column or field that contains the key (default: key)")
+	f.StringVar(&form.Value, "value", "", "column or field that contains the value; other columns are ignored (default: value)")
+	f.BoolVar(&form.Columns, "columns", false, "store all columns except the key as one JSON object")
+	f.StringVar(&form.Encoding, "encoding", "", "character encoding of a file that is not UTF-8 or UTF-16, such as windows-1252")
+	f.BoolVar(&l.Replace, "replace", false, "replace existing values instead of adding siblings; needs two requests per record")
+	f.BoolVar(&l.StopOnError, "stop-on-error", false, "stop at the first record that cannot be stored, after finishing the requests in flight")
+	f.DurationVar(&l.RetryFor, "retry-for", time.Minute, "how long to retry after a temporary failure")
+	cmdutil.AddRequestFlags(f, &target, &l.Put.Quorum)
+	cmdutil.AddWriteFlags(f, &l.Put.Quorum)
+	return cmd
+}
+
+// openInput opens the file, or the standard input for "-". The size is -1 when it is unknown.
+func openInput(cmd *cobra.Command, name string) (io.ReadCloser, int64, error) {
+	if name == "-" {
+		return io.NopCloser(cmdutil.NewInterruptibleReader(cmd.Context(), cmd.InOrStdin())), -1, nil
+	}
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, 0, err
+	}
+	info, err := f.Stat()
+	if err != nil || info.IsDir() {
+		_ = f.Close() // only read from
+		if err == nil {
+			err = directoryError(name)
+		}
+		return nil, 0, err
+	}
+	if !info.Mode().IsRegular() {
+		return f, -1, nil
+	}
+	return f, info.Size(), nil
+}
+
+// directoryError says why a directory cannot be loaded.
+func directoryError(name string) error {
+	if backupjob.IsBackupDir(name) {
+		return fmt.Errorf(`%s is a Cartwheel backup; use "cartwheel restore" for backups`, name)
+	}
+	return fmt.Errorf("%s is a directory", name)
+}
+
+// inputName names the input in messages.
+func inputName(file string) string {
+	if file == "-" {
+		return "standard input"
+	}
+	return file
+}
+
+// runLoad loads, showing progress, and prints the result.
+func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name string, size int64) error {
+	stderr := cmd.ErrOrStderr()
+	stop := showProgress(stderr, size, func() counts { return counts(l.Progress()) })
+	err := l.Run(cmd.Context(), in)
+	stop()
+	s := counts(l.Progress())
+	if _, printErr := fmt.Fprintf(cmd.OutOrStdout(), "stored %d, failed %d (%s)\n", s.Stored, s.Failed, s.pace()); printErr != nil {
+		return printErr
+	}
+	failures, more := l.Failures()
+	for _, f := range failures {
+		output.Warn(stderr, "%s", f)
+	}
+	if more > 0 {
+		output.Warn(stderr, "and %d more", more)
+	}
+	if held := held(cmd.Context(), l); held != "" {
+		output.Warn(stderr, "%s of the keys already had a value, so the load created siblings; use --replace to overwrite existing values", held)
+	}
+	switch {
+	case cmd.Context().Err() != nil:
+		return fmt.Errorf("interrupted after %v", s.Last)
+	case err != nil && s.Last == recordfile.Place{}:
+		return fmt.Errorf("%s: %w", name, err)
+	case err != nil:
+		return fmt.Errorf("%s, after %v: %w%s", name, s.Last, err, s.again())
+	case s.Failed > 0:
+		return fmt.Errorf("%s: %d of %s could not be stored%s", name, s.Failed, output.Plural(s.Stored+s.Failed, "record"), s.again())
+	}
+	return nil
+}
+
+// held says how many of the keys have siblings now; empty: none.
+func held(ctx context.Context, l *bulk.Loader) string {
+	ctx, cancel := context.WithTimeout(ctx, heldWithin)
+	defer cancel()
+	switch n, atLeast := l.Siblings(ctx); {
+	case n == 0:
+		return ""
+	case atLeast:
+		return fmt.Sprintf("at least %d", n)
+	default:
+		return strconv.Itoa(n)
+	}
+}
+
+// again says how to load a file again of which a part is stored.
+func (c counts) again() string {
+	if c.Stored == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; the load stored %s, so use --replace when you load the file again", output.Plural(c.Stored, "record"))
+}

@@ -1,0 +1,152 @@
+package bulkcmd_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/testkit/clitest"
+)
+
+// Load says what a file is, and takes the flags that name its columns.
+func TestLoadTables(t *testing.T) {
+	f := clitest.StartFakeNode(t)
+	file := filepath.Join(t.TempDir(), "people.csv")
+	if err := os.WriteFile(file, []byte("\uFEFFId;Name;Age\r\n1;Zoë;7\r\n2;\"a;b\";8\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	got := clitest.Run(t, "", "load", "b", file, "--key", "id", "--columns")
+	if got.Code != 0 || !strings.HasPrefix(got.Stdout, "stored 2, failed 0 (") || got.Stderr != "reading "+file+" as CSV with semicolons\n" {
+		t.Errorf("%+v", got)
+	}
+	if v := f.Values("/buckets/b/keys/1"); len(v) != 1 || v[0] != `{"Name":"Zoë","Age":"7"}` {
+		t.Errorf("stored %q", v)
+	}
+	got = clitest.Run(t, "", "load", "c", file, "--key", "id", "--value", "name")
+	if v := f.Values("/buckets/c/keys/2"); got.Code != 0 || len(v) != 1 || v[0] != "a;b" {
+		t.Errorf("%+v, stored %q", got, v)
+	}
+	// What is ambiguous is said once, and nothing is stored.
+	puts := len(f.Puts)
+	clitest.Run(t, "", "load", file, "b").Expect(t, "the wrong way round", exit.Usage, "", "the file b does not exist, but "+file+" does, so the arguments may be swapped")
+	clitest.Run(t, "", "load", "b", file).Expect(t, "no key", exit.Failed, "", "cartwheel: "+file+`: line 1: the header has no "key" column, only "Id", "Name", "Age"; choose the key column, for example with --key Id`)
+	clitest.Run(t, "", "load", "b", file, "--columns", "--value", "x").Expect(t, "two ways", exit.Usage, "", "--columns cannot be combined with --value")
+	clitest.Run(t, "", "load", "b", file, "--encoding", "x").Expect(t, "no encoding", exit.Failed, "", `unknown encoding "x"`)
+	if len(f.Puts) != puts {
+		t.Error("something was stored")
+	}
+}
+
+// A file that ends early is loaded as far as it goes, and load says how far that is.
+func TestLoadSaysHowFarItCame(t *testing.T) {
+	clitest.StartFakeNode(t)
+	got := clitest.Run(t, "key,value\na,1\nb,2\nc,\"3\nd,4\n", "load", "b", "-")
+	if got.Code != exit.Failed || !strings.HasPrefix(got.Stdout, "stored 2, failed 0 (") ||
+		!strings.HasSuffix(got.Stderr, "cartwheel: standard input, after line 3: the quoted field on line 4, column \"value\", is not closed: a \" is missing, or the file is truncated; the load stored 2 records, so use --replace when you load the file again\n") {
+		t.Errorf("%+v", got)
+	}
+}
+
+// A key that held something is named, since most who load a file twice do not want siblings.
+func TestLoadSaysThatKeysHeldValues(t *testing.T) {
+	f := clitest.StartFakeNode(t)
+	f.OmitContexts = true
+	in := "key,value\na,1\nb,2\n"
+	if got := clitest.Run(t, in, "load", "b", "-"); got.Code != 0 || strings.Contains(got.Stderr, "sibling") {
+		t.Errorf("into an empty bucket: %+v", got)
+	}
+	if got := clitest.Run(t, in+"c,3\n", "load", "b", "-"); got.Code != 0 || !strings.Contains(got.Stderr, "2 of the keys already had a value, so the load created siblings; use --replace to overwrite existing values\n") {
+		t.Errorf("%+v", got)
+	}
+	if got := clitest.Run(t, in+"c,3\n", "load", "b", "-", "--replace"); got.Code != 0 || strings.Contains(got.Stderr, "sibling") {
+		t.Errorf("%+v", got)
+	}
+}
+
+// With --replace the last of several records with one key stays, alone.
+func TestLoadReplaceKeepsTheLastRecord(t *testing.T) {
+	f := clitest.StartFakeNode(t)
+	var in strings.Builder
+	for i := range 300 {
+		fmt.Fprintf(&in, "{\"key\":\"k%d\",\"value\":\"%d\"}\n", i%3, i)
+	}
+	if got := clitest.Run(t, in.String(), "load", "b", "-", "--replace"); got.Code != 0 || !strings.HasPrefix(got.Stdout, "stored 300, ") {
+		t.Errorf("%+v", got)
+	}
+	for i := range 3 {
+		if v := f.Values(fmt.Sprintf("/buckets/b/keys/k%d", i)); len(v) != 1 || v[0] != fmt.Sprint(297+i) {
+			t.Errorf("k%d holds %q", i, v)
+		}
+	}
+}
+
+// Lines of an export replace what was exported, and nothing that was written since.
+func TestLoadUsesContexts(t *testing.T) {
+	f := clitest.StartFakeNode(t)
+	for _, k := range []string{"same", "changed"} {
+		clitest.Run(t, "", "put", "b", k, "old")
+	}
+	context := f.Objects["/buckets/b/keys/same"].Context
+	clitest.Run(t, "", "put", "b", "changed", "newer", "--context", context)
+	line := `{"key":"%s","context":"` + context + `","value":"loaded"}` + "\n"
+	got := clitest.Run(t, fmt.Sprintf(line+line, "same", "changed"), "load", "b", "-")
+	if v := f.Values("/buckets/b/keys/same"); got.Code != 0 || !slices.Equal(v, []string{"loaded"}) {
+		t.Errorf("%+v, %q", got, v)
+	}
+	if v := f.Values("/buckets/b/keys/changed"); !slices.Equal(v, []string{"newer", "loaded"}) {
+		t.Errorf("%q", v)
+	}
+}
+
+// Contexts of another cluster are left out, after 100 of them without a try.
+func TestLoadWithForeignContexts(t *testing.T) {
+	f := clitest.StartFakeNode(t)
+	refused := 0
+	f.Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
+		foreign := r.Header.Get("X-Riak-Vclock") == "foreign"
+		if foreign {
+			refused++
+			w.WriteHeader(http.StatusBadRequest)
+			_, _ = io.WriteString(w, "X-Riak-Vclock belongs to another key or another cluster; read this key and send back its own")
+		}
+		return foreign
+	}
+	var in strings.Builder
+	for i := range 1000 {
+		fmt.Fprintf(&in, "{\"key\":\"k%d\",\"context\":\"foreign\",\"value\":\"v\"}\n", i)
+	}
+	if got := clitest.Run(t, in.String(), "load", "b", "-", "--clients", "1"); got.Code != 0 || !strings.HasPrefix(got.Stdout, "stored 1000, ") || refused != 100 {
+		t.Errorf("%+v, %d refused", got, refused)
+	}
+}
+
+// Siblings stay siblings, or are refused where the last one would be the only one left.
+func TestLoadSiblings(t *testing.T) {
+	f := clitest.StartFakeNode(t)
+	many := true
+	f.Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
+		props := strings.HasSuffix(r.URL.Path, "/props")
+		if props {
+			_, _ = fmt.Fprintf(w, `{"props":{"allow_mult":%v,"last_write_wins":false}}`, many)
+		}
+		return props
+	}
+	in := `{"key":"k","siblings":[{"value":"x"},{"value":"y"}]}` + "\n" + `{"key":"l","value":"z"}`
+	for _, flags := range [][]string{nil, {"--replace"}} {
+		got := clitest.Run(t, in, append([]string{"load", "b", "-"}, flags...)...)
+		if v := f.Values("/buckets/b/keys/k"); got.Code != 0 || !strings.HasPrefix(got.Stdout, "stored 2, ") || !slices.Equal(v, []string{"x", "y"}) {
+			t.Errorf("%q: %+v, %q", flags, got, v)
+		}
+	}
+	many = false
+	got := clitest.Run(t, in, "load", "c", "-")
+	if v := f.Values("/buckets/c/keys/k"); got.Code != exit.Failed || len(v) != 0 || !strings.HasPrefix(got.Stderr, `line 1: key "k": the key has siblings, but this bucket keeps only one value`) {
+		t.Errorf("%+v, %q", got, v)
+	}
+}

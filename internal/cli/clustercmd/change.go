@@ -1,0 +1,248 @@
+package clustercmd
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/errmsg"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/cluster/plan"
+)
+
+func newPlanCmd(remote *connect.Remote) *cobra.Command {
+	m := &membersChange{remote: remote, only: true}
+	cmd := &cobra.Command{
+		Use:   "plan",
+		Short: "Preview a membership change",
+		Long: `Show what "cluster commit" would do with the same flags, without changing anything. The plan lists
+how much data each member would receive and drop, the expected duration, and any risks. Without
+flags, the plan adds all nodes that are waiting to join.`,
+		Example: `  cartwheel cluster plan
+  cartwheel cluster plan --leave n1 --join n4 --weight n2=2`,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error { return m.run(cmd) },
+	}
+	m.addFlags(cmd)
+	cmdutil.AddJSONFlag(cmd, &m.asJSON)
+	return cmd
+}
+
+func newCommitCmd(remote *connect.Remote) *cobra.Command {
+	m := &membersChange{remote: remote}
+	cmd := &cobra.Command{
+		Use:   "commit",
+		Short: "Start a membership change",
+		Long: `Start one membership change that combines all the given flags, so that data is moved only once.
+Without flags, all nodes that are waiting to join are added.`,
+		Example: `  cartwheel cluster commit
+  cartwheel cluster commit --leave n1 --join n4 --yes`,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error { return m.run(cmd) },
+	}
+	m.addFlags(cmd)
+	m.addBeginFlags(cmd)
+	return cmd
+}
+
+func newLeaveCmd(remote *connect.Remote) *cobra.Command {
+	m := &membersChange{remote: remote}
+	cmd := &cobra.Command{
+		Use:   "leave NODE...",
+		Short: "Decommission running members, which hand off their data first",
+		Long: `Decommission members that are still running. A leaving member serves requests until it has handed
+off all its data. Keep its process running until "cluster status" shows that no membership change is
+in progress.`,
+		Args: cmdutil.RangeArgs(1, plan.MostNodes),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			m.change.Leave = args
+			return m.run(cmd)
+		},
+	}
+	m.addBeginFlags(cmd)
+	return cmd
+}
+
+func newRemoveCmd(remote *connect.Remote) *cobra.Command {
+	m := &membersChange{remote: remote}
+	cmd := &cobra.Command{
+		Use:   "remove NODE...",
+		Short: "Force-remove members that have failed permanently",
+		Long: `Force-remove members that will never come back. The other members re-replicate the data from the
+remaining replicas. Data that existed only on the removed members is lost, and a removed member can
+never rejoin. For a member that is still running, use "cluster leave" instead.
+
+You must pass --force if acknowledged writes may exist only on these members. With the default
+quorums, this is the case when you remove two members at once, remove a member while another member
+is recovering, or remove an owner of a bucket with n_val=1.
+
+--force also lets the cluster continue after it has lost a majority of its members. In that case,
+list all the lost members in one command. Make sure that they are really down and not just
+partitioned, or the cluster will split in two and can never be merged.
+
+See docs/operate/membership.md.`,
+		Args: cmdutil.RangeArgs(1, plan.MostNodes),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			m.change.Remove = args
+			return m.run(cmd)
+		},
+	}
+	m.addBeginFlags(cmd)
+	return cmd
+}
+
+func newCancelCmd(remote *connect.Remote) *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "cancel",
+		Short: "Cancel the membership change in progress",
+		Long: `Cancel the membership change in progress. This is only possible until the members have finished
+copying data. Nodes that were joining must be restarted with an empty data directory. A failed
+member that the change removes or replaces stays removed.`,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return remote.WithClient(func(c *client.Client) error {
+				if err := c.CancelChange(cmd.Context()); err != nil {
+					return ChangeError(cmd, err)
+				}
+				return cmdutil.PrintResult(cmd, asJSON, json.RawMessage(`{"cancelled":true}`), "the membership change was cancelled\n")
+			})
+		},
+	}
+	cmdutil.AddJSONFlag(cmd, &asJSON)
+	return cmd
+}
+
+// membersChange is a change that the command line names.
+type membersChange struct {
+	remote      *connect.Remote
+	change      client.MemberChange
+	weight      map[string]string
+	only        bool // the plan
+	asJSON, yes bool
+}
+
+func (m *membersChange) addFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringSliceVar(&m.change.Join, "join", nil, "comma-separated `nodes` to add, which must be waiting to join")
+	f.StringSliceVar(&m.change.Leave, "leave", nil, "comma-separated running `members` to decommission")
+	f.StringSliceVar(&m.change.Remove, "remove", nil, "comma-separated failed `members` to force-remove")
+	f.StringToStringVar(&m.weight, "weight", nil, "new `weights` for members, such as n1=2")
+	f.StringToStringVar(&m.change.Zone, "zone", nil, "new `zones` for members, such as n1=b")
+	f.Lookup("weight").DefValue, f.Lookup("zone").DefValue = "", "" // instead of "(default [])" in the help
+}
+
+func (m *membersChange) addBeginFlags(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&m.yes, "yes", false, "do not ask for confirmation")
+	cmd.Flags().BoolVar(&m.change.Force, "force", false, "proceed even if a disk may fill up or acknowledged writes may be lost")
+	cmdutil.AddJSONFlag(cmd, &m.asJSON)
+}
+
+// run shows the plan and, unless that is all, asks and begins.
+func (m *membersChange) run(cmd *cobra.Command) error {
+	if !m.only && !m.yes && (m.asJSON || !output.IsTerminal(cmd.InOrStdin())) {
+		return exit.Usagef(`cannot ask for confirmation %s; review the change with "cartwheel cluster plan", then add --yes`, cmdutil.NoPromptReason(m.asJSON))
+	}
+	for name, text := range m.weight {
+		weight, err := strconv.Atoi(text)
+		if err != nil || weight < 1 || weight > 100 {
+			return exit.Usagef("--weight %s=%s: use a whole number from 1 to 100", name, text)
+		}
+		if m.change.Weight == nil {
+			m.change.Weight = map[string]int{}
+		}
+		m.change.Weight[name] = weight
+	}
+	return m.remote.WithClient(func(c *client.Client) error {
+		if err := m.joinWaiting(cmd, c); err != nil {
+			return err
+		}
+		raw, err := c.PlanChange(cmd.Context(), m.change)
+		if err != nil {
+			return ChangeError(cmd, err)
+		}
+		var plan plan.Forecast
+		if err := json.Unmarshal(raw, &plan); err != nil {
+			return fmt.Errorf("parse the plan: %w", err)
+		}
+		if err := cmdutil.PrintResult(cmd, m.asJSON, raw, renderForecast(plan, output.NewPalette(cmd.OutOrStdout()))); err != nil || m.only {
+			return err
+		}
+		if len(plan.Refused) > 0 && !m.change.Force {
+			return fmt.Errorf("nothing was changed: %s; add --force to accept the risk", output.Printable(strings.Join(plan.Refused, "; ")))
+		}
+		if !m.yes && !cmdutil.Confirm(cmd, "Start this membership change?") {
+			return errors.New("nothing was changed")
+		}
+		if err := c.ChangeMembers(cmd.Context(), m.change); err != nil {
+			return ChangeError(cmd, err)
+		}
+		if m.asJSON {
+			return nil
+		}
+		if len(plan.Refused) > 0 && len(m.change.Remove) > 0 {
+			output.Warn(cmd.ErrOrStderr(), "\nKeep your existing backups. If keys turn out to be missing, restore the last one.")
+		}
+		return cmdutil.PrintResult(cmd, false, nil, "\nthe membership change has started; run \"cartwheel cluster status\" to see its progress\n")
+	})
+}
+
+// joinWaiting makes a change that names nothing that of all nodes that wait to join.
+func (m *membersChange) joinWaiting(cmd *cobra.Command, c *client.Client) error {
+	if n := m.change; len(n.Join)+len(n.Leave)+len(n.Remove)+len(n.Weight)+len(n.Zone) > 0 {
+		return nil
+	}
+	now, err := c.Change(cmd.Context())
+	if err != nil {
+		return ChangeError(cmd, err)
+	}
+	for _, w := range now.Waiting {
+		if w.Needs != "replace" {
+			m.change.Join = append(m.change.Join, w.UUID)
+		}
+	}
+	if len(m.change.Join) == 0 && len(now.Waiting) > 0 {
+		return errors.New(waiterText(now.Waiting[0]))
+	}
+	if len(m.change.Join) == 0 {
+		return errors.New(`no node is waiting to join; start a node with "cartwheel serve --join", or specify a change with --leave, --remove, ` +
+			"--weight or --zone")
+	}
+	return nil
+}
+
+// ChangeError turns the client's error into what it means for a change. Without a majority the exit code is that of
+// a missed quorum.
+func ChangeError(cmd *cobra.Command, err error) error {
+	if e, ok := errors.AsType[*client.IndeterminateError](err); ok {
+		const advice = `run "cartwheel cluster status" to see whether the request took effect`
+		if errors.Is(e, client.ErrNotNode) {
+			return fmt.Errorf("%s, then %s", errmsg.DescribeNotNode(e.Err), advice)
+		}
+		return fmt.Errorf("no response was received (%s); %s", errmsg.Cause(e.Err), advice)
+	}
+	if e, ok := errors.AsType[*client.QuorumError](err); ok && !errors.Is(e, client.ErrNotReady) {
+		advice := "try again later"
+		if errmsg.IsMemberDown(e) {
+			advice = `start that member and try again, or force-remove all permanently failed members in one "cartwheel cluster remove"`
+		}
+		output.Warn(cmd.ErrOrStderr(), "cartwheel: %s; %s", output.Printable(errmsg.Plain(errors.New(e.Message))), advice)
+		return exit.Code(exit.Quorum)
+	}
+	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotImplemented {
+		return errors.New(e.Message)
+	}
+	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
+		return errors.New("the node runs an older version that does not support membership changes; upgrade all members first")
+	}
+	return err
+}

@@ -1,0 +1,71 @@
+package clustercmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/cluster/plan"
+)
+
+func newRingCmd() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "ring",
+		Short: "Calculate partition ownership without a running cluster",
+		Args:  cmdutil.NoUnknownCommand,
+		RunE:  cmdutil.RequireSubcommand,
+	}
+	cmd.AddCommand(newSimulateCmd())
+	return cmd
+}
+
+func newSimulateCmd() *cobra.Command {
+	var (
+		s      plan.Simulation
+		asJSON bool
+		svg    string
+	)
+	cmd := &cobra.Command{
+		Use:   "simulate",
+		Short: "Simulate a ring and a membership change",
+		Long: `Calculate the owners of all partitions for up to 1,000 members, with the same algorithm that nodes
+use. The output shows how evenly the data is distributed, how the replicas are spread over zones,
+and how much data a membership change would move. No running node is needed.`,
+		Example: `  cartwheel ring simulate --nodes 12 --zones 3 --partitions 1024 --add 1
+  cartwheel ring simulate --nodes 6 --weights 1,2 --svg shares.svg`,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			f, err := s.Run()
+			if err != nil {
+				return exit.UsageError(err)
+			}
+			if svg != "" {
+				if err := os.WriteFile(svg, f.SVG(), 0o644); err != nil {
+					return fmt.Errorf("write the SVG chart: %w", err)
+				}
+			}
+			raw, err := json.Marshal(f)
+			if err != nil {
+				return err
+			}
+			return cmdutil.PrintResult(cmd, asJSON, raw, renderForecast(f, output.NewPalette(cmd.OutOrStdout())))
+		},
+	}
+	f := cmd.Flags()
+	f.IntVar(&s.Nodes, "nodes", 3, "number of members before the change")
+	f.IntVar(&s.Zones, "zones", 1, "number of zones, to which the members are assigned round-robin")
+	f.IntVar(&s.Partitions, "partitions", 256, "number of partitions, a power of two")
+	f.IntVar(&s.N, "n", 3, "number of replicas of each key")
+	f.IntSliceVar(&s.Weights, "weights", nil, "`weights` to assign to the members round-robin, such as 1,2 (default: 1)")
+	f.IntVar(&s.Add, "add", 0, "number of members to add")
+	f.IntVar(&s.Remove, "remove", 0, "number of members to remove")
+	f.BoolVar(&s.Replace, "replace", false, "replace the first member with a new node")
+	f.StringVar(&svg, "svg", "", "write a chart of each member's share to this SVG `file`")
+	cmdutil.AddJSONFlag(cmd, &asJSON)
+	return cmd
+}

@@ -1,0 +1,121 @@
+package clustercmd
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/output"
+)
+
+func newChangeCmd(remote *connect.Remote) *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show the progress of a membership change, and nodes that are waiting to join",
+		Args:  cmdutil.RangeArgs(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return remote.WithClient(func(c *client.Client) error {
+				s, err := c.Change(cmd.Context())
+				if err != nil {
+					return ChangeError(cmd, err)
+				}
+				return cmdutil.PrintResult(cmd, asJSON, s.Raw, renderChange(s))
+			})
+		},
+	}
+	cmdutil.AddJSONFlag(cmd, &asJSON)
+	return cmd
+}
+
+// stages say what happens in each stage of a change.
+var stages = map[string]string{
+	"beginning": "beginning: the change is being announced to all members",
+	"copying":   "copying: the new owners are receiving their partitions",
+	"switching": "switching: reads are moving to the new owners",
+	"handover":  "handover: leaving members are handing off their remaining data",
+}
+
+func renderChange(s *client.Change) string {
+	var b strings.Builder
+	if !s.Open {
+		b.WriteString("no membership change is in progress\n")
+	} else {
+		b.WriteString(output.Printable(stageText(s.Stage)) + "\n")
+	}
+	joining, leaving := slices.Clone(s.Joining), slices.Clone(s.Leaving)
+	for _, r := range s.Replacing {
+		joining = slices.DeleteFunc(joining, func(name string) bool { return name == r.Node })
+		leaving = slices.DeleteFunc(leaving, func(name string) bool { return name == r.Replaces || name == r.ReplacesUUID })
+		fmt.Fprintf(&b, "%s is replacing %s\n", output.Printable(r.Node), output.Printable(oldName(r.Node, r.Replaces)))
+	}
+	for _, who := range []struct {
+		verb  string
+		names []string
+	}{{"joining", joining}, {"leaving", leaving}} {
+		if len(who.names) > 0 {
+			fmt.Fprintf(&b, "%s: %s\n", who.verb, output.Printable(strings.Join(who.names, ", ")))
+		}
+	}
+	if s.Left != nil {
+		fmt.Fprintf(&b, "%d of %d partition replicas remain to be transferred or verified", *s.Left, s.Copies)
+		if s.Seconds != nil && s.Rate != nil {
+			fmt.Fprintf(&b, ", about %s at %s", took(*s.Seconds), rateText(*s.Rate))
+		}
+		b.WriteByte('\n')
+	}
+	if s.Limit > 0 {
+		b.WriteString(limitText(s.Limit))
+	}
+	if s.Paused {
+		b.WriteString("rebalancing and repair are paused; run \"cartwheel cluster resume\" to continue\n")
+	}
+	if s.Waits != "" {
+		fmt.Fprintf(&b, "waiting: %s\n", output.Printable(s.Waits))
+	}
+	for _, w := range s.Waiting {
+		b.WriteString(waiterText(w) + "\n")
+	}
+	return b.String()
+}
+
+// waiterText describes a node that is waiting to join, and what the operator must do for it.
+func waiterText(w client.Waiter) string {
+	text := w.Name + " is waiting to join"
+	if w.Replaces != "" {
+		text = w.Name + " is waiting to replace " + oldName(w.Name, w.Replaces)
+	}
+	switch w.Needs {
+	case "nothing": // the node proceeds without an operator
+	case "replace":
+		text = fmt.Sprintf(`a new node named %[1]s is waiting; if the data directory of member %[1]s is lost, run "cartwheel cluster replace %[1]s"`, w.Name)
+	default:
+		text += `; see "cartwheel cluster plan"`
+	}
+	return output.Printable(text)
+}
+
+func stageText(stage string) string {
+	if text, ok := stages[stage]; ok {
+		return text
+	}
+	return stage // of a newer node
+}
+
+// rateText takes a longer unit for slow copying: a large partition needs minutes.
+func rateText(perSecond float64) string {
+	if perSecond < 1 {
+		return fmt.Sprintf("%.0f per hour", perSecond*3600)
+	}
+	return fmt.Sprintf("%.0f per second", perSecond)
+}
+
+func took(seconds float64) string {
+	return (time.Duration(seconds+0.5) * time.Second).String()
+}

@@ -1,0 +1,100 @@
+package cmdutil
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"cartwheel/internal/cli/config"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/server/auth"
+)
+
+// RangeArgs checks the number of arguments, as a usage error that shows the right form.
+func RangeArgs(low, high int) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		switch {
+		case len(args) < low:
+			return exit.Usagef("missing arguments; usage: %s", cmd.UseLine())
+		case len(args) > high:
+			return exit.Usagef("unexpected argument %q; usage: %s", args[high], cmd.UseLine())
+		}
+		return nil
+	}
+}
+
+// NoUnknownCommand validates the arguments of a command that only groups subcommands.
+func NoUnknownCommand(cmd *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return UnknownCommand(cmd, args[0])
+	}
+	return nil
+}
+
+// RequireSubcommand prints the help of a command that only groups subcommands, and returns a usage error.
+func RequireSubcommand(cmd *cobra.Command, _ []string) error {
+	if err := cmd.Help(); err != nil {
+		return err
+	}
+	return exit.Usagef("%q needs one of the commands listed above", cmd.CommandPath())
+}
+
+// nodetoolCommands has advice for the commands of Cassandra's nodetool that operators try out of habit.
+var nodetoolCommands = map[string]string{
+	"repair":       `repair is automatic, and "cartwheel status" shows its progress`,
+	"decommission": `use "cartwheel cluster leave NAME"`,
+	"removenode":   `use "cartwheel cluster remove NAME"`,
+}
+
+// UnknownCommand returns a usage error that suggests similar subcommands of parent.
+func UnknownCommand(parent *cobra.Command, name string) error {
+	parent.SuggestionsMinimumDistance = 2
+	problem := fmt.Sprintf("unknown command %q for %q", auth.Redact(name), parent.CommandPath()) // name may be a pasted token
+	if advice, ok := nodetoolCommands[name]; ok {
+		return exit.Usagef("%s; %s", problem, advice)
+	}
+	if near := parent.SuggestionsFor(name); len(near) > 0 {
+		return exit.Usagef(`%s; did you mean "%s"?`, problem, strings.Join(near, `" or "`))
+	}
+	return exit.Usagef("%s; run %q to list the commands", problem, parent.CommandPath()+" --help")
+}
+
+// FlagError turns a mistake in a flag into a usage error, and says which flag may have been meant.
+func FlagError(cmd *cobra.Command, err error) error {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		// One dash takes letters: -endpoint says -e first.
+		name := strings.TrimLeft(unknown.GetSpecifiedShortnames(), "-")
+		if name == "" {
+			name = unknown.GetSpecifiedName()
+		}
+		near := name // as for -r, which is the long flag --r
+		if cmd.Flags().Lookup(name) == nil {
+			near = config.Nearest(cmd.Flags(), name)
+		}
+		if near != "" {
+			return exit.Usagef("%s; did you mean --%s? See %q", describeFlagError(err), near, cmd.CommandPath()+" --help")
+		}
+	}
+	return exit.Usagef("%s; see %q", describeFlagError(err), cmd.CommandPath()+" --help")
+}
+
+// describeFlagError says what is wrong with a flag in the words of the command line, not in those of Go's parsers.
+func describeFlagError(err error) string {
+	invalid, ok := errors.AsType[*pflag.InvalidValueError](err)
+	if !ok {
+		return err.Error()
+	}
+	flag, value := invalid.GetFlag(), invalid.GetValue()
+	wanted := map[string]string{
+		"duration": "a duration such as 500ms, 5s or 2m", "bool": "true or false",
+		"int": "a whole number", "int64": "a whole number", "uint64": "a whole number of 0 or more", "float64": "a number",
+		"intSlice": "a comma-separated list of whole numbers", "stringToString": "a comma-separated list of NAME=VALUE pairs",
+	}[flag.Value.Type()]
+	if wanted == "" {
+		return fmt.Sprintf("--%s %q: %v", flag.Name, value, errors.Unwrap(invalid))
+	}
+	return fmt.Sprintf("--%s %q is not %s", flag.Name, value, wanted)
+}

@@ -1,0 +1,39 @@
+package cmdutil
+
+import (
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"cartwheel/client"
+)
+
+const QuorumHelp = " (a number, one, quorum, all or default)"
+
+// AddRequestFlags adds what reads and writes share.
+func AddRequestFlags(f *pflag.FlagSet, key *client.Key, q *client.Quorum) {
+	f.StringVar(&key.Type, "type", "", `bucket type (default: the type "default")`)
+	f.StringVar(&q.NodeConfirms, "node-confirms", "", "number of distinct nodes that must respond"+QuorumHelp)
+	f.StringVar(&q.Consistency, "consistency", "", "consistency level: fast, default, safe or strict; explicit quorum flags override it")
+	f.DurationVar(&q.Timeout, "timeout", 0, "server-side timeout for each request, such as 500ms")
+}
+
+func AddReadFlags(f *pflag.FlagSet, q *client.Quorum) {
+	f.StringVar(&q.R, "r", "", "read quorum: replicas that must respond"+QuorumHelp)
+	f.StringVar(&q.PR, "pr", "", "primary read quorum: owners, not fallback nodes, that must respond"+QuorumHelp)
+	f.StringVar(&q.NotFoundOK, "notfound-ok", "", `count a replica's "not found" towards the read quorum`)
+	f.StringVar(&q.BasicQuorum, "basic-quorum", "", `return "not found" as soon as a majority of the replicas has not found the key`)
+	f.StringVar(&q.ReadRepair, "read-repair", "", `when to repair stale replicas: "before" or "after" the response`)
+	f.Lookup("notfound-ok").NoOptDefVal = "true"
+	f.Lookup("basic-quorum").NoOptDefVal = "true"
+}
+
+func AddWriteFlags(f *pflag.FlagSet, q *client.Quorum) {
+	f.StringVar(&q.W, "w", "", "write quorum: replicas that must acknowledge the write"+QuorumHelp)
+	f.StringVar(&q.PW, "pw", "", "primary write quorum: owners, not fallback nodes, that must acknowledge the write"+QuorumHelp)
+	f.StringVar(&q.DW, "dw", "", "durable write quorum: replicas that must have stored the write"+QuorumHelp+
+		"; if the bucket does not set dw, the default is w or a majority, whichever is smaller")
+}
+
+func AddJSONFlag(cmd *cobra.Command, to *bool) {
+	cmd.Flags().BoolVar(to, "json", false, "print the output as JSON")
+}

@@ -1,0 +1,29 @@
+package cmdutil
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"testing"
+	"testing/iotest"
+)
+
+func TestInterruptibleReadsEverything(t *testing.T) {
+	want := bytes.Repeat([]byte("0123456789"), 20000)
+	for name, r := range map[string]io.Reader{
+		"whole": bytes.NewReader(want), "by the byte": iotest.OneByteReader(bytes.NewReader(want[:5000])), "error with data": iotest.DataErrReader(bytes.NewReader(want)),
+	} {
+		want := want
+		if name == "by the byte" {
+			want = want[:5000]
+		}
+		got, err := io.ReadAll(NewInterruptibleReader(t.Context(), r))
+		if err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%s: %d bytes, %v; want %d", name, len(got), err, len(want))
+		}
+	}
+	boom := errors.New("boom")
+	if _, err := io.ReadAll(NewInterruptibleReader(t.Context(), iotest.ErrReader(boom))); !errors.Is(err, boom) {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,54 @@
+package datacmd
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/output"
+)
+
+// countJSON is the form of count --json.
+type countJSON struct {
+	Type   string `json:"type"`
+	Bucket string `json:"bucket"`
+	Count  int64  `json:"count"`
+}
+
+func newCountCmd(remote *connect.Remote) *cobra.Command {
+	var (
+		bucket client.Bucket
+		opts   client.ListOptions
+		asJSON bool
+	)
+	cmd := &cobra.Command{
+		Use:   "count BUCKET",
+		Short: "Count the keys in a bucket",
+		Long: `Print the number of keys in a bucket. The nodes scan the bucket but do not transfer the keys. If
+some partitions cannot be counted, the command fails without printing a number.`,
+		Example: `  cartwheel count fruit
+  cartwheel count fruit --prefix a --json`,
+		Args: cmdutil.RangeArgs(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			bucket.Name = args[0]
+			return remote.WithClient(func(c *client.Client) error {
+				n, err := c.Count(cmd.Context(), bucket, opts)
+				if err != nil {
+					return err
+				}
+				if asJSON {
+					return output.PrintJSON(cmd.OutOrStdout(), countJSON{cmp.Or(bucket.Type, "default"), bucket.Name, n})
+				}
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), n)
+				return err
+			})
+		},
+	}
+	cmdutil.AddJSONFlag(cmd, &asJSON)
+	addCountFlags(cmd.Flags(), &bucket.Type, &opts)
+	return cmd
+}

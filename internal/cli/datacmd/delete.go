@@ -1,0 +1,123 @@
+package datacmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/errmsg"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+)
+
+func newDeleteCmd(remote *connect.Remote) *cobra.Command {
+	var (
+		key     client.Key
+		opts    client.DeleteOptions
+		verbose bool
+	)
+	cmd := &cobra.Command{
+		Use:   "delete BUCKET KEY",
+		Short: "Delete a key",
+		Long: `Delete a key. With --context from "get --context-only", only the values that the get returned are
+deleted, and a newer write survives unless the bucket has allow_mult=false.
+
+Without --context, the node reads the key first and deletes the values that it finds. This read
+needs R replicas, so use --rw 1 when only one node is up. A retry with --request-id but without
+--context always reads from a majority.
+
+See docs/develop/expiry-and-deletes.md.`,
+		Example: `  cartwheel delete fruit plum
+  cartwheel delete fruit pear --context "$(cartwheel get fruit pear --context-only)" -v`,
+		Args: cmdutil.RangeArgs(2, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			key.Bucket, key.Key = args[0], args[1]
+			isRepeat := opts.RequestID != ""
+			var err error
+			if opts.RequestID, err = resolveRequestID(opts.RequestID); err != nil {
+				return err
+			}
+			opts.Context = strings.TrimSpace(opts.Context)
+			return remote.WithClient(func(c *client.Client) error {
+				receipt, err := c.Delete(cmd.Context(), key, opts)
+				if short, ok := errors.AsType[*client.QuorumError](err); ok && short.Requirement == "R" && !isRepeat {
+					receipt, err = deleteAtOneReplica(cmd.Context(), c, key, opts, err)
+				}
+				if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
+					return nothingToDelete(cmd, missing)
+				}
+				if short, ok := errors.AsType[*client.QuorumError](err); ok && short.Requirement == "R" && opts.Context == "" {
+					err = errmsg.WithAdvice(err, "use --rw 1 to delete with a single replica (without --request-id, which requires a majority)")
+				}
+				if err != nil {
+					return errmsg.WithRequestID(err, opts.RequestID)
+				}
+				return printReceipt(cmd, verbose, receipt)
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&opts.Context, "context", "", "context from an earlier get; only the values that the get returned are deleted")
+	f.StringVar(&opts.RW, "rw", "", "quorum for both the read and the write of the delete, unless --r or --w is set"+cmdutil.QuorumHelp)
+	f.BoolVarP(&verbose, "verbose", "v", false, "print the receipt, which shows how many replicas acknowledged the write")
+	addRequestIDFlag(f, &opts.RequestID)
+	cmdutil.AddRequestFlags(f, &key, &opts.Quorum)
+	cmdutil.AddReadFlags(f, &opts.Quorum)
+	cmdutil.AddWriteFlags(f, &opts.Quorum)
+	return cmd
+}
+
+// deleteAtOneReplica completes a new delete with R=1 that has failed because it could not read from a majority. A node
+// needs that read to recognize a repeated delete without a context. A delete with a context is safe to repeat anyway, so
+// this function reads the context itself. For any other delete it returns the original error.
+func deleteAtOneReplica(ctx context.Context, c *client.Client, key client.Key, opts client.DeleteOptions, original error) (client.Receipt, error) {
+	if opts.Context != "" || !readsOneReplica(ctx, c, key, opts.Quorum) {
+		return client.Receipt{}, original
+	}
+	read := opts.Quorum
+	read.R = "1"
+	object, err := c.Get(ctx, key, client.GetOptions{Quorum: read})
+	if err != nil {
+		return client.Receipt{}, err
+	}
+	opts.Context = object.Context
+	return c.Delete(ctx, key, opts)
+}
+
+// readsOneReplica reports whether a delete has R=1, because of its flags or the bucket's properties. It returns false if
+// it needs the properties and cannot read them.
+func readsOneReplica(ctx context.Context, c *client.Client, key client.Key, q client.Quorum) bool {
+	isSet := func(value string) bool { return value != "" && value != "default" }
+	name, value := "rw", q.RW
+	if isSet(q.R) || isSet(q.W) {
+		name, value = "r", q.R
+	}
+	switch {
+	case isSet(value):
+	case isSet(q.Consistency):
+		return q.Consistency == client.ConsistencyFast
+	default:
+		props, err := c.Properties(ctx, client.Bucket{Type: key.Type, Name: key.Bucket})
+		if err != nil {
+			return false
+		}
+		value = fmt.Sprint(props[name])
+	}
+	return value == "1" || value == "one"
+}
+
+// nothingToDelete says that the key had no value.
+func nothingToDelete(cmd *cobra.Command, missing *client.NotFoundError) error {
+	why := "was not found"
+	if missing.Deleted {
+		why = "was already deleted"
+	}
+	output.Warn(cmd.ErrOrStderr(), "cartwheel: nothing to delete: %s %s", output.Printable(missing.Key.String()), why)
+	return exit.Code(exit.NotFound)
+}

@@ -1,0 +1,136 @@
+package datacmd
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/errmsg"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+)
+
+func newBucketCmd(remote *connect.Remote) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "bucket",
+		Short: "Manage a bucket as a whole",
+		Args:  cmdutil.NoUnknownCommand,
+		RunE:  cmdutil.RequireSubcommand,
+	}
+	cmd.AddCommand(newDropCmd(remote))
+	return cmd
+}
+
+func newDropCmd(remote *connect.Remote) *cobra.Command {
+	var (
+		bucket      client.Bucket
+		before      string
+		yes, asJSON bool
+	)
+	cmd := &cobra.Command{
+		Use:   "drop BUCKET",
+		Short: "Delete all keys in a bucket",
+		Long: `Delete all keys in a bucket. The bucket's properties are kept, and so are keys that are written
+after the drop has started. The drop is throttled so that it does not slow down clients. Unless you
+pass --yes, you must type the bucket's name to confirm.
+
+Ctrl-C stops the drop, but does not bring back deleted keys. An interrupted drop prints the --before
+value with which you can resume it. If a node fails, the drop continues on another endpoint.`,
+		Example: `  cartwheel bucket drop fruit
+  cartwheel bucket drop fruit --type shop --yes --before 2026-01-31T12:00:00Z`,
+		Args: cmdutil.RangeArgs(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			bucket.Name = args[0]
+			instant, err := time.Parse(time.RFC3339, before)
+			if cmd.Flags().Changed("before") && (err != nil || instant.Unix() < 0) {
+				return exit.Usagef("--before %q is not a valid time; use a time such as 2026-01-31T12:00:00Z", before)
+			}
+			if !yes && !output.IsTerminal(cmd.InOrStdin()) {
+				return exit.Usagef("cannot ask for confirmation because standard input is not a terminal; add --yes to delete all keys in %s", output.Printable(bucket.String()))
+			}
+			return remote.WithClient(func(c *client.Client) error {
+				if !yes {
+					if err := confirmDrop(cmd, c, bucket); err != nil {
+						return err
+					}
+				}
+				return runDrop(cmd, c, bucket, instant, asJSON)
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&bucket.Type, "type", "", `bucket type (default: the type "default")`)
+	f.StringVar(&before, "before", "", "delete only keys that were written before this `time` (default: now)")
+	f.BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	cmdutil.AddJSONFlag(cmd, &asJSON)
+	return cmd
+}
+
+// confirmDrop says what is at stake, and has the operator type the name.
+func confirmDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket) error {
+	n, err := c.Count(cmd.Context(), bucket, client.ListOptions{})
+	if err != nil {
+		return err
+	}
+	name := output.Printable(bucket.String())
+	fmt.Fprintf(cmd.ErrOrStderr(), "%s has %s. Dropping a bucket cannot be undone. Type %s to confirm: ", name, output.Plural(n, "key"), name)
+	typed := make(chan string, 1)
+	go func() { // a read of the terminal cannot be called off: after Ctrl-C it ends with the process
+		answer, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // without one: no
+		typed <- strings.TrimRight(answer, "\r\n")
+	}()
+	select {
+	case <-cmd.Context().Done():
+		return cmd.Context().Err()
+	case answer := <-typed:
+		if answer != name {
+			return errors.New("the name that you typed does not match the bucket; nothing was deleted")
+		}
+		return nil
+	}
+}
+
+// runDrop drops, and says how far it came.
+func runDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, before time.Time, asJSON bool) error {
+	done, err := DropWithProgress(cmd, c, bucket, before)
+	switch {
+	case err != nil && !done.Before.IsZero():
+		output.Warn(cmd.ErrOrStderr(), "dropped at least %s so far; to resume, repeat the command with --before %s",
+			output.Plural(done.Dropped, "key"), done.Before.Format(time.RFC3339Nano))
+		return err
+	case err != nil:
+		return err
+	case asJSON:
+		return output.PrintJSON(cmd.OutOrStdout(), done)
+	}
+	text := fmt.Sprintf("dropped %s from %s", output.Plural(done.Dropped, "key"), output.Printable(bucket.String()))
+	if done.Kept > 0 {
+		text += fmt.Sprintf("; kept %s written after %s", output.Plural(done.Kept, "key"), done.Before.Format(time.RFC3339Nano))
+	}
+	_, err = fmt.Fprintln(cmd.OutOrStdout(), text)
+	return err
+}
+
+// DropWithProgress drops a bucket, and shows the progress.
+func DropWithProgress(cmd *cobra.Command, c *client.Client, bucket client.Bucket, before time.Time) (client.Dropped, error) {
+	var now atomic.Pointer[client.Dropped]
+	now.Store(new(client.Dropped))
+	stop := output.ShowTextProgress(cmd.ErrOrStderr(), func() string {
+		d := now.Load()
+		return fmt.Sprintf("dropping %s: %d of %s", output.Printable(bucket.String()), d.Dropped, output.Plural(d.Total, "key"))
+	})
+	defer stop()
+	done, err := c.DropBucket(cmd.Context(), bucket, client.DropOptions{Before: before, Progress: func(d client.Dropped) { now.Store(&d) }})
+	if e, ok := errors.AsType[*client.StatusError](err); ok && errmsg.IsUnknownRoute(e) {
+		err = fmt.Errorf("%s runs an older version that cannot drop buckets; use --endpoint to connect to an upgraded node", e.Endpoint)
+	}
+	return done, err
+}

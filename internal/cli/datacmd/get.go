@@ -1,0 +1,215 @@
+package datacmd
+
+import (
+	"bytes"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+)
+
+func newGetCmd(remote *connect.Remote) *cobra.Command {
+	var (
+		key  client.Key
+		opts client.GetOptions
+		show getOutput
+	)
+	cmd := &cobra.Command{
+		Use:   "get BUCKET KEY",
+		Short: "Read the value of a key",
+		Long: `Print the value of a key to standard output, unchanged. On a terminal, a missing final newline is
+added.
+
+If concurrent writes have left several values (siblings), get prints each sibling under a header
+line, prints the context (vector clock) to standard error, and exits with code 4. To resolve the
+siblings, write one value with that context:
+
+  cartwheel put BUCKET KEY VALUE --context "$(cartwheel get BUCKET KEY --context-only)"
+
+--context-only also prints the context of a deleted key, with exit code 3. It prints nothing for a
+key that was never written, and put treats an empty context as no context.
+
+See docs/concepts/vector-clocks.md.`,
+		Example: `  cartwheel get fruit apple
+  cartwheel get fruit apple --r all --json
+  cartwheel put fruit apple 'red' --context "$(cartwheel get fruit apple --context-only)"`,
+		Args: cmdutil.RangeArgs(2, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			key.Bucket, key.Key = args[0], args[1]
+			if show.contextOnly && (show.json || opts.VTag != "") {
+				return exit.Usagef("--context-only cannot be combined with --json or --vtag")
+			}
+			show.terminal = output.IsTerminal(cmd.OutOrStdout())
+			return remote.WithClient(func(c *client.Client) error {
+				// A GET also where only the context is wanted: an answer to HEAD cannot say why it failed.
+				obj, err := c.Get(cmd.Context(), key, opts)
+				return show.print(cmd.OutOrStdout(), cmd.ErrOrStderr(), key, obj, err)
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&opts.VTag, "vtag", "", "read only the sibling with this vtag")
+	f.BoolVar(&show.contextOnly, "context-only", false, "print only the context (vector clock), for use with --context")
+	f.BoolVarP(&show.verbose, "verbose", "v", false, "also print the context and the receipt (how many replicas responded) to standard error")
+	cmdutil.AddJSONFlag(cmd, &show.json)
+	cmdutil.AddRequestFlags(f, &key, &opts.Quorum)
+	cmdutil.AddReadFlags(f, &opts.Quorum)
+	return cmd
+}
+
+// getOutput says in which form the result of a read is printed.
+type getOutput struct {
+	json, contextOnly, verbose bool
+	terminal                   bool // the output is a terminal
+}
+
+// print prints what a read returned and returns the error that gives the exit code.
+func (g getOutput) print(stdout, stderr io.Writer, key client.Key, obj *client.Object, err error) error {
+	missing, isMissing := errors.AsType[*client.NotFoundError](err)
+	if err != nil && !isMissing {
+		return err
+	}
+	if isMissing {
+		obj = &client.Object{Context: missing.Context, Receipt: missing.Receipt}
+	}
+	var printErr error
+	switch {
+	case g.json:
+		printErr = printObjectJSON(output.Unescaped(stdout), key, obj, isMissing && missing.Deleted)
+	case g.contextOnly:
+		if obj.Context != "" {
+			_, printErr = fmt.Fprintln(stdout, obj.Context)
+		}
+	case obj.Siblings:
+		output.Warn(stderr, "context: %s", obj.Context)
+		printErr = printSiblings(output.Unescaped(stdout), obj.Values)
+	case !isMissing:
+		body := obj.Values[0].Body
+		if g.terminal && len(body) > 0 && !bytes.HasSuffix(body, []byte("\n")) {
+			body = append(slices.Clip(body), '\n') // so that the prompt gets a line of its own
+		}
+		_, printErr = output.Unescaped(stdout).Write(body)
+	}
+	if g.verbose {
+		if !obj.Siblings {
+			output.Warn(stderr, "context: %s", obj.Context)
+		}
+		output.Warn(stderr, "receipt: %s", obj.Receipt)
+	}
+	switch {
+	case printErr != nil:
+		return printErr
+	case isMissing:
+		return err
+	case obj.Siblings:
+		output.Warn(stderr, "cartwheel: %s has siblings (concurrent values); to resolve them, put one value with --context set to the context above", key)
+		return exit.Code(exit.Siblings)
+	case obj.Values[0].Deleted:
+		output.Warn(stderr, "cartwheel: this sibling of %s is a tombstone (a delete) and has no value", key)
+		return exit.Code(exit.NotFound)
+	}
+	return nil
+}
+
+// printSiblings prints each value after a line about it. A line break is added to a value that
+// does not end with one; the exact bytes are in --json and --vtag.
+func printSiblings(w io.Writer, values []client.Value) error {
+	var b bytes.Buffer
+	p := output.NewPalette(w)
+	for i, v := range values {
+		line := fmt.Sprintf("--- sibling %d of %d: vtag=%s content-type=%q bytes=%d", i+1, len(values), v.VTag, v.ContentType, len(v.Body))
+		if !v.LastModified.IsZero() {
+			line += " last-modified=" + v.LastModified.UTC().Format(time.RFC3339)
+		}
+		if !v.Expires.IsZero() {
+			line += " expires=" + v.Expires.Format(time.RFC3339)
+		}
+		if v.Deleted {
+			line += " deleted"
+		}
+		fmt.Fprintln(&b, p.Head.Sprint(output.Printable(line)))
+		b.Write(v.Body)
+		if len(v.Body) > 0 && !bytes.HasSuffix(v.Body, []byte("\n")) {
+			b.WriteByte('\n')
+		}
+	}
+	_, err := w.Write(b.Bytes())
+	return err
+}
+
+// objectJSON is the form of get --json. Values use the names of load's lines.
+type objectJSON struct {
+	Type     string            `json:"type"`
+	Bucket   string            `json:"bucket"`
+	Key      string            `json:"key"`
+	Context  string            `json:"context"`
+	Deleted  bool              `json:"deleted"` // the key was deleted; there are no values
+	Siblings bool              `json:"siblings"`
+	Values   []valueJSON       `json:"values"`
+	Receipt  map[string]string `json:"receipt"`
+}
+
+// valueJSON has either Value, when the body is UTF-8, or ValueBase64.
+type valueJSON struct {
+	VTag            string            `json:"vtag"`
+	ContentType     string            `json:"content_type"`
+	ContentEncoding string            `json:"content_encoding,omitempty"`
+	LastModified    *time.Time        `json:"last_modified,omitempty"`
+	Expires         time.Time         `json:"expires,omitzero"`
+	Deleted         bool              `json:"deleted"`
+	Meta            map[string]string `json:"meta,omitempty"`
+	Headers         http.Header       `json:"headers,omitempty"` // links and index entries
+	Value           *string           `json:"value,omitempty"`
+	ValueBase64     *string           `json:"value_base64,omitempty"`
+}
+
+func printObjectJSON(w io.Writer, key client.Key, obj *client.Object, deleted bool) error {
+	out := objectJSON{
+		Type: key.Type, Bucket: key.Bucket, Key: key.Key, Context: obj.Context, Deleted: deleted,
+		Siblings: obj.Siblings, Values: []valueJSON{}, Receipt: receiptFields(obj.Receipt),
+	}
+	if out.Type == "" {
+		out.Type = "default"
+	}
+	for _, v := range obj.Values {
+		j := valueJSON{
+			VTag: v.VTag, ContentType: v.ContentType, ContentEncoding: v.ContentEncoding,
+			Expires: v.Expires, Deleted: v.Deleted, Meta: v.Meta, Headers: v.Extra,
+		}
+		if !v.LastModified.IsZero() {
+			j.LastModified = &v.LastModified
+		}
+		if utf8.Valid(v.Body) {
+			text := string(v.Body)
+			j.Value = &text
+		} else {
+			text := base64.StdEncoding.EncodeToString(v.Body)
+			j.ValueBase64 = &text
+		}
+		out.Values = append(out.Values, j)
+	}
+	return output.PrintJSON(w, out)
+}
+
+// receiptFields splits a receipt into its fields, as the server sent them.
+func receiptFields(r client.Receipt) map[string]string {
+	fields := map[string]string{}
+	for field := range strings.FieldsSeq(r.String()) {
+		name, value, _ := strings.Cut(field, "=")
+		fields[name] = value
+	}
+	return fields
+}

@@ -1,0 +1,171 @@
+package datacmd
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"iter"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+)
+
+func newKeysCmd(remote *connect.Remote) *cobra.Command {
+	var (
+		bucket client.Bucket
+		opts   client.ListOptions
+		asJSON bool
+	)
+	cmd := &cobra.Command{
+		Use:   "keys BUCKET",
+		Short: "List the keys in a bucket",
+		Long: `Print the keys in a bucket, one per line. Without --prefix, this scans the whole bucket. If some
+partitions cannot be listed, the command fails and the keys printed so far are an incomplete list.
+
+Keys can contain any bytes, including line breaks. With --json, each key is a string, or an object
+{"base64":"..."} if the key is not valid UTF-8.
+
+See docs/develop/lists-and-batches.md.`,
+		Example: `  cartwheel keys fruit
+  cartwheel keys fruit --prefix a --sort --json
+  cartwheel keys fruit --start b --limit 100`,
+		Args: cmdutil.RangeArgs(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			bucket.Name = args[0]
+			return printList(cmd, remote, opts, asJSON, "keys", func(c *client.Client) iter.Seq2[string, error] {
+				return c.Keys(cmd.Context(), bucket, opts)
+			})
+		},
+	}
+	cmdutil.AddJSONFlag(cmd, &asJSON)
+	addListFlags(cmd.Flags(), &bucket.Type, &opts)
+	return cmd
+}
+
+// addListFlags adds what lists of keys and of buckets share.
+func addListFlags(f *pflag.FlagSet, typ *string, opts *client.ListOptions) {
+	addCountFlags(f, typ, opts)
+	f.IntVar(&opts.Limit, "limit", 0, "sort the names and stop after this many (default: all)")
+	f.BoolVar(&opts.Sorted, "sort", false, "sort the names in byte order")
+}
+
+// addCountFlags adds what chooses the names to list or to count.
+func addCountFlags(f *pflag.FlagSet, typ *string, opts *client.ListOptions) {
+	f.StringVar(typ, "type", "", `bucket type (default: the type "default")`)
+	f.StringVar(&opts.Prefix, "prefix", "", "include only names that start with this prefix")
+	f.StringVar(&opts.Start, "start", "", "include only this name and names that sort after it")
+	f.DurationVar(&opts.Timeout, "timeout", 0, "timeout for the whole scan, such as 30m (default: 8m for keys, 5m for buckets)")
+}
+
+// printList prints the names that from finds; noun is the member that holds them in JSON.
+func printList(cmd *cobra.Command, remote *connect.Remote, opts client.ListOptions, asJSON bool, noun string,
+	from func(*client.Client) iter.Seq2[string, error]) error {
+	if opts.Limit < 0 {
+		return exit.Usagef("--limit %d must not be negative", opts.Limit)
+	}
+	return remote.WithClient(func(c *client.Client) error {
+		p := newNamePrinter(cmd.OutOrStdout(), noun, asJSON)
+		for name, err := range from(c) {
+			if err == nil {
+				err = p.print(name)
+			}
+			if err != nil {
+				// What came so far is printed; a JSON document that does not end is no complete list.
+				_ = p.out.Flush()
+				return err
+			}
+		}
+		return p.end()
+	})
+}
+
+// namePrinter prints names as they come.
+type namePrinter struct {
+	out      *bufio.Writer
+	json     bool
+	terminal bool
+	noun     string
+	count    int64
+	flushed  time.Time
+}
+
+// flushAfter is how long names are kept back to be written together, while more of them come.
+const flushAfter = 100 * time.Millisecond
+
+func newNamePrinter(w io.Writer, noun string, asJSON bool) *namePrinter {
+	if !output.IsTerminal(w) { // A program needs the exact names.
+		w = output.Unescaped(w)
+	}
+	return &namePrinter{out: bufio.NewWriterSize(w, 64<<10), json: asJSON, terminal: output.IsTerminal(w), noun: noun}
+}
+
+func (p *namePrinter) print(name string) error {
+	var err error
+	switch {
+	case p.json:
+		err = p.printJSON(name)
+	case p.terminal:
+		_, err = fmt.Fprintln(p.out, output.Printable(name))
+	default:
+		_, err = p.out.WriteString(name + "\n")
+	}
+	p.count++
+	if now := time.Now(); err == nil && now.Sub(p.flushed) > flushAfter {
+		p.flushed = now
+		err = p.out.Flush()
+	}
+	return err
+}
+
+// printJSON writes one element of the document {"keys":[...]}, each on a line of its own.
+func (p *namePrinter) printJSON(name string) error {
+	before := ",\n  "
+	if p.count == 0 {
+		before = "{\"" + p.noun + "\": [\n  "
+	}
+	if _, err := p.out.WriteString(before); err != nil {
+		return err
+	}
+	text, err := nameJSON(name)
+	if err == nil {
+		_, err = p.out.Write(text)
+	}
+	return err
+}
+
+// nameJSON returns a name as JSON. A string would alter one that is not UTF-8.
+func nameJSON(name string) ([]byte, error) {
+	var v any = name
+	if !utf8.ValidString(name) {
+		v = map[string][]byte{"base64": []byte(name)}
+	}
+	var b bytes.Buffer
+	enc := json.NewEncoder(&b)
+	enc.SetEscapeHTML(false)
+	err := enc.Encode(v)
+	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
+}
+
+// end completes the output.
+func (p *namePrinter) end() error {
+	if p.json {
+		text := "\n]}\n"
+		if p.count == 0 {
+			text = "{\"" + p.noun + "\": []}\n"
+		}
+		if _, err := p.out.WriteString(text); err != nil {
+			return err
+		}
+	}
+	return p.out.Flush()
+}

@@ -1,0 +1,9 @@
+package datacmd_test
+
+import (
+	"testing"
+
+	"cartwheel/internal/testkit/clitest"
+)
+
+func TestMain(m *testing.M) { clitest.Main(m) }

@@ -1,0 +1,117 @@
+package datacmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/config"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+)
+
+func newPropsCmd(remote *connect.Remote) *cobra.Command {
+	var (
+		bucket        client.Bucket
+		reset, asJSON bool
+	)
+	cmd := &cobra.Command{
+		Use:   "props BUCKET [NAME=VALUE ...]",
+		Short: "Show or change the properties of a bucket",
+		Long: `Show the properties of a bucket, or set the given properties and leave the others unchanged. A VALUE
+is JSON or plain text. Buckets do not need to be created, and inherit every property that they do
+not set from their bucket type.
+
+When the command returns, the change has reached all nodes that are up.
+
+See docs/reference/bucket-properties.md.`,
+		Example: `  cartwheel props fruit
+  cartwheel props fruit allow_mult=false w=all
+  cartwheel props fruit --reset`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return exit.Usagef("missing arguments; usage: %s", cmd.UseLine())
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			bucket.Name = args[0]
+			change, err := config.ParseAssignments(args[1:])
+			if err != nil {
+				return exit.UsageError(err)
+			}
+			if reset && len(change) > 0 {
+				return exit.Usagef("--reset cannot be combined with NAME=VALUE; reset the properties first, then set new values")
+			}
+			return remote.WithClient(func(c *client.Client) error {
+				if reset {
+					return c.ResetProperties(cmd.Context(), bucket)
+				}
+				now, err := c.Properties(cmd.Context(), bucket)
+				if err != nil {
+					return err
+				}
+				// A property that the bucket does not have would be stored without an effect.
+				if unknown := config.UnknownProperties(change, now); len(unknown) > 0 {
+					return exit.Usagef("unknown property %s; %s", output.Printable(unknown[0]), suggestProperty(unknown[0], now))
+				}
+				if len(change) > 0 {
+					if err := c.SetProperties(cmd.Context(), bucket, change); err != nil {
+						return err
+					}
+					maps.Copy(now, change)
+					warnOfImpossibleQuorums(cmd.ErrOrStderr(), now)
+					return nil
+				}
+				if asJSON {
+					return output.PrintJSON(cmd.OutOrStdout(), map[string]any{"props": now})
+				}
+				return printProps(cmd.OutOrStdout(), now)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&bucket.Type, "type", "", `bucket type (default: the type "default")`)
+	cmd.Flags().BoolVar(&reset, "reset", false, "reset all properties to those of the bucket type")
+	cmdutil.AddJSONFlag(cmd, &asJSON)
+	return cmd
+}
+
+// warnOfImpossibleQuorums reports each quorum of a bucket that is larger than its n_val. Nodes accept such properties, so
+// that they can be changed in any order, but they reject the requests that use them.
+func warnOfImpossibleQuorums(w io.Writer, properties map[string]any) {
+	number := func(name string) (n int, ok bool) {
+		encoded, err := json.Marshal(properties[name])
+		ok = err == nil && json.Unmarshal(encoded, &n) == nil // A word such as "quorum" is not a number, and always fits.
+		return n, ok
+	}
+	replicas, known := number("n_val")
+	for _, name := range []string{"r", "w", "rw", "dw", "pr", "pw", "node_confirms"} {
+		if quorum, ok := number(name); ok && known && quorum > replicas {
+			output.Warn(w, "warning: %s=%d is larger than the bucket's n_val=%d, so requests that use it will fail", name, quorum, replicas)
+		}
+	}
+}
+
+// propertySynonyms maps the names that the Dynamo paper, other databases and "cartwheel bench" use to bucket properties.
+var propertySynonyms = map[string]string{
+	"n": "n_val", "replicas": "n_val", "replication_factor": "n_val", "rf": "n_val",
+	"sloppy": "sloppy_quorum", "siblings": "allow_mult", "lww": "last_write_wins",
+}
+
+// suggestProperty returns advice about a property name that is not among the known ones.
+func suggestProperty(name string, known map[string]any) string {
+	name = strings.ToLower(name)
+	for _, candidate := range []string{name, propertySynonyms[name]} {
+		if _, ok := known[candidate]; ok {
+			return fmt.Sprintf("did you mean %s?", candidate)
+		}
+	}
+	return config.MeantProperty(name, known)
+}

@@ -1,0 +1,64 @@
+package datacmd_test
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/testkit/clitest"
+)
+
+func TestProps(t *testing.T) {
+	last := clitest.ServeProperties(t)
+	clitest.Run(t, "", "props", "b").Expect(t, "show", 0, "allow_mult  true\nn_val       3\nw           \"quorum\"\n")
+	var shown struct{ Props map[string]any }
+	if got := clitest.Run(t, "", "props", "b", "--json"); json.Unmarshal([]byte(got.Stdout), &shown) != nil || len(shown.Props) != 3 {
+		t.Errorf("%+v", got)
+	}
+	for _, tc := range []struct{ args, want string }{
+		{"b allow_mult=false w=all", `PUT /buckets/b/props {"props":{"allow_mult":false,"w":"all"}}`},
+		{"b n_val=5 --type t", `PUT /types/t/buckets/b/props {"props":{"n_val":5}}`},
+		{`b w="one"`, `PUT /buckets/b/props {"props":{"w":"one"}}`},
+		{"b --reset", "DELETE /buckets/b/props "},
+	} {
+		clitest.Run(t, "", append([]string{"props"}, strings.Fields(tc.args)...)...).Expect(t, tc.args, 0, "")
+		if *last != tc.want {
+			t.Errorf("%s: sent %s, want %s", tc.args, *last, tc.want)
+		}
+	}
+	*last = ""
+	clitest.Run(t, "", "props", "b", "w=1", "alow-mult=false").Expect(t, "typo", exit.Usage, "", "unknown property alow-mult; did you mean allow_mult?")
+	clitest.Run(t, "", "props", "b", "colour=red").Expect(t, "unknown", exit.Usage, "", "unknown property colour", "to list the properties")
+	if *last != "" {
+		t.Errorf("beside a typo this was changed: %s", *last)
+	}
+	clitest.Run(t, "", "type", "create", "new", `{"props":{"n_vall":1}}`).Expect(t, "type", 0, "", "n_vall was stored but has no effect; did you mean n_val?")
+}
+
+func TestPropsSuggestsTheRealName(t *testing.T) {
+	clitest.ServeJSON(t, "/buckets/b/props", `{"props":{"n_val":3,"r":"quorum","w":"quorum","pw":0,"sloppy_quorum":true}}`)
+	for given, want := range map[string]string{"n": "n_val", "N": "n_val", "W": "w", "PW": "pw", "sloppy": "sloppy_quorum"} {
+		clitest.Run(t, "", "props", "b", given+"=1").Expect(t, given, exit.Usage, "", "unknown property "+given+"; did you mean "+want+"?")
+	}
+}
+
+func TestPropsShowsWhetherDWIsSet(t *testing.T) {
+	for follows, want := range map[string]string{"true": "not set (the smaller of w and quorum)", "false": `"quorum"`} {
+		clitest.ServeJSON(t, "/buckets/b/props", `{"props":{"dw":"quorum","dw_follows_w":`+follows+`}}`)
+		clitest.Run(t, "", "props", "b").Expect(t, follows, exit.OK, "dw            "+want+"\ndw_follows_w  "+follows+"\n")
+		if got := clitest.Run(t, "", "props", "b", "--json"); !strings.Contains(got.Stdout, `"dw": "quorum"`) {
+			t.Errorf("--json: %+v", got)
+		}
+	}
+}
+
+func TestPropsWarnsOfAQuorumAboveN(t *testing.T) {
+	clitest.ServeProperties(t)
+	for args, wantWarning := range map[string]bool{"w=9": true, "w=3": false, "w=all": false, "w=5 n_val=5": false} {
+		got := clitest.Run(t, "", append([]string{"props", "b"}, strings.Fields(args)...)...)
+		if got.Code != 0 || strings.Contains(got.Stderr, "is larger than the bucket's n_val=3") != wantWarning {
+			t.Errorf("%s: %+v, want a warning: %t", args, got, wantWarning)
+		}
+	}
+}

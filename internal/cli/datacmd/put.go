@@ -1,0 +1,174 @@
+package datacmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/errmsg"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/data/props"
+)
+
+const (
+	textType   = "text/plain; charset=utf-8"
+	binaryType = "application/octet-stream"
+)
+
+func newPutCmd(remote *connect.Remote) *cobra.Command {
+	var (
+		key     client.Key
+		value   client.Value
+		opts    client.PutOptions
+		meta    []string
+		verbose bool
+	)
+	cmd := &cobra.Command{
+		Use:   "put BUCKET KEY [VALUE|-]",
+		Short: "Write a value to a key",
+		Long: `Write a value to a key. If VALUE is missing or is "-", the value is read from standard input. Put
+"--" before a VALUE that starts with a dash.
+
+To replace an existing value, pass its context (vector clock) from "get --context-only" with
+--context. Without a context, the new value is stored as a sibling of the existing value, and put
+prints a warning.
+
+See docs/concepts/vector-clocks.md.`,
+		Example: `  cartwheel put fruit apple 'green'
+  cartwheel put fruit pear '{"colour":"yellow"}' --content-type application/json --meta origin=garden -v
+  printf 'bytes' | cartwheel put fruit plum --w all`,
+		Args: cmdutil.RangeArgs(2, 3),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			key.Bucket, key.Key = args[0], args[1]
+			var err error
+			if opts.RequestID, err = resolveRequestID(opts.RequestID); err != nil {
+				return err
+			}
+			if value.Meta, err = parsePairs("meta", meta); err != nil {
+				return err
+			}
+			guess := binaryType
+			if len(args) == 3 && args[2] != "-" {
+				value.Body = []byte(args[2])
+				if utf8.ValidString(args[2]) {
+					guess = textType
+				}
+			} else if value.Body, err = cmdutil.ReadInput(cmd); err != nil {
+				return err
+			}
+			if value.ContentType == "" {
+				value.ContentType = guess
+			}
+			opts.Context = strings.TrimSpace(opts.Context)
+			return remote.WithClient(func(c *client.Client) error {
+				obj, err := c.Put(cmd.Context(), key, value, opts)
+				if err != nil {
+					return errmsg.WithRequestID(err, opts.RequestID)
+				}
+				if err := printReceipt(cmd, verbose, obj.Receipt); err != nil {
+					return err
+				}
+				tellSiblings(cmd, c, key)
+				return nil
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&value.ContentType, "content-type", "",
+		"media type of the value (default: "+textType+" for a VALUE argument, "+binaryType+" for standard input)")
+	f.StringVar(&value.ContentEncoding, "content-encoding", "", "encoding of a value that is already compressed, such as gzip")
+	f.Func("ttl", "`time` until the value expires, in seconds or as 30m, 12h or 7d (default: the bucket's ttl, if it has one)",
+		func(text string) error {
+			var ok bool
+			if value.TTL, ok = props.ParseTTL(strings.TrimPrefix(text, "+")); !ok {
+				return errors.New("use a number of seconds, or a duration such as 30m, 12h or 7d, from 1ms to 36500d (100 years)")
+			}
+			return nil
+		})
+	f.StringVar(&opts.Context, "context", "", "context from an earlier get; the write replaces the values that the get returned")
+	f.StringArrayVar(&meta, "meta", nil, "user metadata as `name=value`; can be repeated")
+	f.BoolVarP(&verbose, "verbose", "v", false, "print the receipt, which shows how many replicas acknowledged the write")
+	addRequestIDFlag(f, &opts.RequestID)
+	cmdutil.AddRequestFlags(f, &key, &opts.Quorum)
+	cmdutil.AddWriteFlags(f, &opts.Quorum)
+	return cmd
+}
+
+// siblingsWithin limits each read with which put looks for siblings after the write.
+const siblingsWithin = 2 * time.Second
+
+// hasSiblings reports whether a key has siblings. If the bucket's read quorum is not available, which is likely after a write
+// with --w 1, it reads a single replica. It returns false if that fails too.
+func hasSiblings(ctx context.Context, c *client.Client, key client.Key) bool {
+	for _, quorum := range []client.Quorum{{}, {R: "1", PR: "0", NodeConfirms: "0"}} {
+		attempt, cancel := context.WithTimeout(ctx, siblingsWithin)
+		obj, err := c.Head(attempt, key, client.GetOptions{Quorum: quorum})
+		cancel()
+		if err == nil {
+			return obj.Siblings
+		}
+		if errors.Is(err, client.ErrNotFound) || client.Denied(err) {
+			break
+		}
+	}
+	return false
+}
+
+// tellSiblings warns if the key has siblings after a successful write.
+func tellSiblings(cmd *cobra.Command, c *client.Client, key client.Key) {
+	if hasSiblings(cmd.Context(), c, key) {
+		output.Warn(cmd.ErrOrStderr(), "cartwheel: %s now has siblings, because this write's context was missing or out of date; "+
+			`see "cartwheel get --help" for how to resolve them`, output.Printable(key.String()))
+	}
+}
+
+// printReceipt prints the receipt of a write if it was asked for.
+func printReceipt(cmd *cobra.Command, verbose bool, r client.Receipt) error {
+	if !verbose {
+		return nil
+	}
+	_, err := fmt.Fprintln(cmd.OutOrStdout(), r)
+	return err
+}
+
+// addRequestIDFlag adds the id under which a write can be repeated.
+func addRequestIDFlag(f *pflag.FlagSet, id *string) {
+	f.StringVar(id, "request-id", "", "32 hex digits that identify the write, so that a retry is stored only once (default: random)")
+}
+
+// resolveRequestID returns the id that the flag gave, or a fresh one.
+func resolveRequestID(given string) (string, error) {
+	switch {
+	case given == "":
+		return client.NewRequestID(), nil
+	case len(given) != 32 || strings.Trim(given, "0123456789abcdefABCDEF") != "":
+		return "", exit.Usagef("--request-id %q is not 32 hex digits", given)
+	}
+	return given, nil
+}
+
+// parsePairs turns name=value arguments into a map.
+func parsePairs(flag string, args []string) (map[string]string, error) {
+	if len(args) == 0 {
+		return nil, nil
+	}
+	m := make(map[string]string, len(args))
+	for _, arg := range args {
+		name, value, ok := strings.Cut(arg, "=")
+		if !ok || name == "" {
+			return nil, exit.Usagef("--%s %q is not of the form name=value", flag, arg)
+		}
+		m[name] = value
+	}
+	return m, nil
+}

@@ -1,0 +1,209 @@
+package datacmd
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/config"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+)
+
+func newTypeCmd(remote *connect.Remote) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "type",
+		Short: "Create, update and show bucket types",
+		Long: `A bucket type is a namespace for buckets, with a set of properties that those buckets inherit.
+Select a type with --type, as in "cartwheel put --type TYPE BUCKET KEY VALUE". Without --type,
+commands use the type "default". A bucket's own properties override those of its type, which
+override the cluster's defaults.
+
+When a command returns, the change has reached all nodes that are up. Other nodes receive it soon
+after they come back. A bucket type cannot be removed.
+
+See docs/reference/bucket-properties.md.`,
+		Args: cmdutil.NoUnknownCommand,
+		RunE: cmdutil.RequireSubcommand,
+	}
+	cmd.AddCommand(newTypeCreateCmd(remote), newTypeUpdateCmd(remote), newTypeListCmd(remote), newTypeShowCmd(remote))
+	return cmd
+}
+
+const propsForm = "'" + config.PropertiesForm + "'"
+
+func newTypeCreateCmd(remote *connect.Remote) *cobra.Command {
+	return &cobra.Command{
+		Use:   "create NAME [" + propsForm + "]",
+		Short: "Create a bucket type",
+		Long: `Create a bucket type, optionally with properties. Buckets of the new type keep siblings unless the
+type sets allow_mult to false, regardless of the cluster's default.`,
+		Example: `  cartwheel type create baskets
+  cartwheel type create votes '{"props":{"resolve":"union","pw":1}}'`,
+		Args: cmdutil.RangeArgs(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			props := map[string]any{}
+			var err error
+			if len(args) == 2 {
+				if props, err = config.ParseProperties(args[1]); err != nil {
+					return exit.UsageError(err)
+				}
+			}
+			return setType(cmd, remote, args[0], props, func(exists bool) error {
+				if exists {
+					return fmt.Errorf(`the bucket type %s already exists; change it with "cartwheel type update"`, output.Printable(args[0]))
+				}
+				return nil
+			})
+		},
+	}
+}
+
+func newTypeUpdateCmd(remote *connect.Remote) *cobra.Command {
+	return &cobra.Command{
+		Use:   "update NAME " + propsForm,
+		Short: "Change the properties of a bucket type",
+		Long: `Set the given properties of a bucket type, and leave the others unchanged. A bucket that sets one of
+these properties itself keeps its own value.`,
+		Example: `  cartwheel type update votes '{"props":{"pw":2}}'`,
+		Args:    cmdutil.RangeArgs(2, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			props, err := config.ParseProperties(args[1])
+			if err != nil {
+				return exit.UsageError(err)
+			}
+			return setType(cmd, remote, args[0], props, func(exists bool) error {
+				if !exists {
+					return noType(cmd, args[0])
+				}
+				return nil
+			})
+		},
+	}
+}
+
+func newTypeListCmd(remote *connect.Remote) *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List the bucket types",
+		Example: `  cartwheel type list
+  cartwheel type list --json`,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return remote.WithClient(func(c *client.Client) error {
+				types, err := c.Types(cmd.Context())
+				if err != nil {
+					return err
+				}
+				slices.Sort(types)
+				if asJSON {
+					return output.PrintJSON(cmd.OutOrStdout(), map[string][]string{"types": types})
+				}
+				var b strings.Builder
+				for _, name := range types {
+					b.WriteString(output.Printable(name) + "\n")
+				}
+				_, err = io.WriteString(cmd.OutOrStdout(), b.String())
+				return err
+			})
+		},
+	}
+	cmdutil.AddJSONFlag(cmd, &asJSON)
+	return cmd
+}
+
+func newTypeShowCmd(remote *connect.Remote) *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "show NAME",
+		Short: "Show the properties of a bucket type",
+		Example: `  cartwheel type show votes
+  cartwheel type show votes --json`,
+		Args: cmdutil.RangeArgs(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return remote.WithClient(func(c *client.Client) error {
+				props, err := c.TypeProperties(cmd.Context(), args[0])
+				if status, ok := errors.AsType[*client.StatusError](err); ok && status.Status == http.StatusNotFound {
+					return noType(cmd, args[0])
+				}
+				if err != nil {
+					return err
+				}
+				if asJSON {
+					return output.PrintJSON(cmd.OutOrStdout(), map[string]any{"props": props})
+				}
+				return printProps(cmd.OutOrStdout(), props)
+			})
+		},
+	}
+	cmdutil.AddJSONFlag(cmd, &asJSON)
+	return cmd
+}
+
+// printProps prints properties by name, each value as JSON.
+func printProps(w io.Writer, props map[string]any) error {
+	var rows [][]output.Cell
+	for _, name := range slices.Sorted(maps.Keys(props)) {
+		value, err := json.Marshal(props[name])
+		if err != nil {
+			return err
+		}
+		text := string(value)
+		if name == "dw" && props["dw_follows_w"] == true { // nodes report an unset dw as "quorum", for Riak's clients
+			text = "not set (the smaller of w and quorum)"
+		}
+		rows = append(rows, output.Cells(name, text))
+	}
+	var b strings.Builder
+	output.AppendTable(&b, rows)
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+// setType sets properties of a type, unless may refuses it by whether the type exists.
+func setType(cmd *cobra.Command, remote *connect.Remote, name string, props map[string]any, may func(exists bool) error) error {
+	return remote.WithClient(func(c *client.Client) error {
+		types, err := c.Types(cmd.Context())
+		if err == nil {
+			err = may(slices.Contains(types, name))
+		}
+		if err != nil {
+			return err
+		}
+		if err := c.SetTypeProperties(cmd.Context(), name, props); err != nil {
+			return err
+		}
+		tellUnknown(cmd, c, props)
+		return nil
+	})
+}
+
+// tellUnknown names properties that no node knows. They are stored and shown, as clients may keep some of their own, and
+// have no effect.
+func tellUnknown(cmd *cobra.Command, c *client.Client, props map[string]any) {
+	known, err := c.TypeProperties(cmd.Context(), "default")
+	if err != nil {
+		return // the change is made; this is a remark on it
+	}
+	for _, name := range config.UnknownProperties(props, known) {
+		output.Warn(cmd.ErrOrStderr(), "cartwheel: the unknown property %s was stored but has no effect; %s", output.Printable(name), suggestProperty(name, known))
+	}
+}
+
+// noType says that there is no such type.
+func noType(cmd *cobra.Command, name string) error {
+	output.Warn(cmd.ErrOrStderr(), "cartwheel: the bucket type %s does not exist; "+
+		`list the types with "cartwheel type list", or create it with "cartwheel type create"`, output.Printable(name))
+	return exit.Code(exit.NotFound)
+}

@@ -1,0 +1,240 @@
+package devcmd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/config"
+	"cartwheel/internal/cli/errmsg"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/tools/chaos/control"
+)
+
+// defaultChaosURL is the controller's URL when "dev --chaos" uses its default port.
+const defaultChaosURL = "http://127.0.0.1:8107"
+
+// chaosSynonyms lists, for each subcommand, the names that people try instead.
+var chaosSynonyms = map[string][]string{
+	"cut":    {"partition", "split", "netsplit", "isolate", "disconnect"},
+	"heal":   {"reconnect", "reset", "repair", "uncut"},
+	"kill":   {"crash"},
+	"pause":  {"freeze", "hang"},
+	"resume": {"unpause", "unfreeze"},
+}
+
+func newChaosCmd() *cobra.Command {
+	to := &chaosControl{}
+	cmd := &cobra.Command{
+		Use:   "chaos",
+		Short: `Inject faults into a cluster started with "cartwheel dev --chaos"`,
+		Long: `Inject faults into a local cluster that was started with "cartwheel dev --chaos". You can kill,
+pause and restart nodes, partition the network with "cut", and add latency with "delay", "slow" and
+"latency". A fault is in effect by the time the command returns.
+
+See docs/measure/fault-injection.md.`,
+		Args: cmdutil.NoUnknownCommand,
+		RunE: cmdutil.RequireSubcommand,
+	}
+	cmd.PersistentFlags().StringVar(&to.url, "chaos-url", cmp.Or(os.Getenv(config.ChaosVariable), defaultChaosURL),
+		"`URL` of the chaos controller, which \"cartwheel dev --chaos\" prints (environment: "+config.ChaosVariable+")")
+	cmd.PersistentFlags().Lookup("chaos-url").DefValue = defaultChaosURL
+	for _, c := range []struct{ name, short string }{
+		{"kill", "Kill a node's process (SIGKILL)"},
+		{"stop", "Shut a node down gracefully (SIGTERM)"},
+		{"wipe", "Delete the objects of a stopped node, to simulate a lost disk"},
+		{"start", "Start a stopped or killed node, and wait until it accepts connections"},
+		{"restart", "Shut a node down gracefully if it is running, and start it again"},
+		{"pause", "Freeze a node's process (SIGSTOP), so that its connections stay open but it does not respond"},
+		{"resume", "Unfreeze a paused node (SIGCONT)"},
+	} {
+		cmd.AddCommand(&cobra.Command{
+			Use: c.name + " NODE", Short: c.short, Args: cmdutil.RangeArgs(1, 1), SuggestFor: chaosSynonyms[c.name],
+			RunE: func(cmd *cobra.Command, args []string) error {
+				err := to.post(cmd.Context(), c.name, control.Request{Node: args[0]})
+				if err == nil && (c.name == "start" || c.name == "restart") {
+					return to.awaitListening(cmd.Context(), args[0])
+				}
+				return err
+			},
+		})
+	}
+	cmd.AddCommand(newCutCmd(to), newDelayCmd(to), newSlowCmd(to), newLatencyCmd(to), newHealCmd(to), newChaosStatusCmd(to))
+	return cmd
+}
+
+func newHealCmd(to *chaosControl) *cobra.Command {
+	var keepDelays bool
+	cmd := &cobra.Command{
+		Use: "heal", Short: "Remove all network partitions and added delays, but keep the latency preset", Args: cmdutil.RangeArgs(0, 0),
+		SuggestFor: chaosSynonyms["heal"],
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return to.post(cmd.Context(), "heal", control.Request{KeepDelays: keepDelays})
+		},
+	}
+	cmd.Flags().BoolVar(&keepDelays, "keep-delays", false, "remove only the network partitions")
+	return cmd
+}
+
+func newCutCmd(to *chaosControl) *cobra.Command {
+	var oneWay bool
+	cmd := &cobra.Command{
+		Use: "cut FROM TO", Short: "Create a network partition between two nodes", Args: cmdutil.RangeArgs(2, 2),
+		SuggestFor: chaosSynonyms["cut"],
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return to.post(cmd.Context(), "cut", control.Request{From: args[0], To: args[1], OneWay: oneWay})
+		},
+	}
+	cmd.Flags().BoolVar(&oneWay, "one-way", false, "block only traffic from FROM to TO; TO can still send to FROM over existing connections")
+	return cmd
+}
+
+func newChaosStatusCmd(to *chaosControl) *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use: "status", Short: "Show the state of each node, and all network partitions and delays", Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			c, err := to.client()
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			raw, err := c.Raw(cmd.Context())
+			if err != nil {
+				return chaosFailure(err)
+			}
+			if asJSON {
+				return output.PrintRawJSON(cmd.OutOrStdout(), raw)
+			}
+			var s control.State
+			if err := json.Unmarshal(raw, &s); err != nil {
+				return fmt.Errorf("parse the response from /chaos: %w", err)
+			}
+			_, err = io.WriteString(cmd.OutOrStdout(), renderChaos(output.NewPalette(cmd.OutOrStdout()), s))
+			return err
+		},
+	}
+	cmdutil.AddJSONFlag(cmd, &asJSON)
+	return cmd
+}
+
+func renderChaos(p output.Palette, s control.State) string {
+	rows := [][]output.Cell{output.HeaderCells(p, "NAME", "STATE", "PID", "HTTP", "PEER")}
+	for _, n := range s.Nodes {
+		row := output.Cells(n.Name, n.State, strconv.Itoa(n.PID), n.HTTP, n.Peer)
+		switch n.State {
+		case control.Running:
+			row[1].Colour = p.Good
+		case control.Paused:
+			row[1].Colour = p.Warn
+		default:
+			row[1].Colour, row[2].Text = p.Bad, "-"
+		}
+		rows = append(rows, row)
+	}
+	var b strings.Builder
+	output.AppendTable(&b, rows)
+	if len(s.Cuts) > 0 {
+		b.WriteByte('\n')
+	}
+	for _, c := range s.Cuts {
+		fmt.Fprintf(&b, "%s: traffic from %s to %s is blocked\n", p.Bad.Sprint("cut"), output.Printable(c.From), output.Printable(c.To))
+	}
+	appendLatency(&b, p, s)
+	return b.String()
+}
+
+// chaosControl is the control of a running "dev --chaos".
+type chaosControl struct{ url string }
+
+func (c *chaosControl) client() (*control.Client, error) {
+	made, err := control.New(c.url)
+	if err != nil {
+		return nil, exit.Usagef("--chaos-url %q: use http://HOST:PORT", c.url)
+	}
+	return made, nil
+}
+
+func (c *chaosControl) post(ctx context.Context, operation string, r control.Request) error {
+	to, err := c.client()
+	if err != nil {
+		return err
+	}
+	defer to.Close()
+	return chaosFailure(to.Do(ctx, operation, r))
+}
+
+const (
+	// listeningWithin is how long "chaos start" waits for a node to accept connections.
+	listeningWithin = 30 * time.Second
+	listeningPoll   = 20 * time.Millisecond
+)
+
+// awaitListening waits until a node that was just started accepts connections on its HTTP port. It does not wait for the
+// node to be ready, which a network partition could prevent.
+func (c *chaosControl) awaitListening(ctx context.Context, name string) error {
+	controller, err := c.client()
+	if err != nil {
+		return err
+	}
+	defer controller.Close()
+	dialer := net.Dialer{Timeout: time.Second}
+	for deadline := time.Now().Add(listeningWithin); time.Now().Before(deadline); time.Sleep(listeningPoll) {
+		s, err := controller.State(ctx)
+		if err != nil {
+			return chaosFailure(err)
+		}
+		i := slices.IndexFunc(s.Nodes, func(n control.Node) bool { return n.Name == name })
+		if i < 0 || s.Nodes[i].State == control.Dead {
+			return fmt.Errorf(`%s exited right after it was started; see the output of "cartwheel dev" for the reason`, name)
+		}
+		if conn, err := dialer.DialContext(ctx, "tcp", s.Nodes[i].HTTP); err == nil {
+			return conn.Close()
+		}
+	}
+	return fmt.Errorf(`%s was started, but does not accept connections after %v; see the output of "cartwheel dev"`, name, listeningWithin)
+}
+
+// chaosFailure says what to do about an error of the control.
+func chaosFailure(err error) error {
+	const wayOut = "with --chaos-url or " + config.ChaosVariable
+	if refused, ok := errors.AsType[*control.Error](err); ok {
+		return &chaosRefusal{refused.Status, refused.Text}
+	}
+	switch {
+	case errors.Is(err, control.ErrNoAnswer):
+		return fmt.Errorf("no response from the chaos controller (%s); "+
+			`start a cluster with "cartwheel dev --chaos", or pass the controller URL that dev printed %s`, errmsg.Cause(err), wayOut)
+	case errors.Is(err, control.ErrOther):
+		return fmt.Errorf(`%w; pass the controller URL that dev printed %s`, err, wayOut)
+	}
+	return err
+}
+
+// chaosRefusal is what the control refused, in its own words.
+type chaosRefusal struct {
+	status int
+	text   string
+}
+
+func (r *chaosRefusal) Error() string { return r.text }
+
+// Is makes an unknown node a thing that was not found, with its exit code.
+func (r *chaosRefusal) Is(target error) bool {
+	return target == client.ErrNotFound && r.status == http.StatusNotFound
+}

@@ -1,0 +1,146 @@
+package devcmd
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/internal/base/memlimit"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/config"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/tools/chaos/control"
+	"cartwheel/internal/tools/devcluster"
+	"cartwheel/node"
+)
+
+// devOptions are the flags of "dev".
+type devOptions struct {
+	devcluster.Config
+	partitions, n int
+	durability    string
+	allowMult     bool
+}
+
+func newDevCmd(remote *connect.Remote) *cobra.Command {
+	var o devOptions
+	cmd := &cobra.Command{
+		Use:   "dev",
+		Short: "Run a local cluster for development and testing",
+		Long: `Run a cluster on 127.0.0.1, with one process per node. The nodes are named n1, n2, and so on. Node i
+serves HTTP on PORT+10*(i-1), and uses the next port for traffic between nodes.
+
+Without --data, the data is stored in a temporary directory that is deleted on exit. With --data
+DIR, it is stored in DIR/n1, DIR/n2, and so on, and is reused on the next start. After "dev add" or
+"dev remove", the next start runs the current members and ignores --nodes.
+
+The nodes share the default memory limit of a single node. Set CARTWHEEL_MEMORY to give each node
+its own limit.
+
+With --secure, dev creates a certificate authority (CA) and an admin token in DIR/certs, and prints
+an "export" line that lets the other commands connect.
+
+With --chaos, "cartwheel chaos" can inject faults through a controller on 127.0.0.1, at PORT+9.
+
+With --latency, dev simulates network latency between the nodes.
+` + presetHelp,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if err := o.check(); err != nil {
+				return err
+			}
+			if o.Latency, err = control.ParsePreset(o.Latency); err != nil {
+				return exit.Usagef("--latency: %v", err)
+			}
+			if o.Program, err = os.Executable(); err != nil {
+				return fmt.Errorf("locate the cartwheel binary: %w", err)
+			}
+			o.Flags, o.Restart, o.Export = o.serveFlags(), o.restart, exportLine
+			o.Flags = append(sharedMemory(memlimit.Detect(), o.Nodes), o.Flags...)
+			o.Out, o.Logs = cmd.OutOrStdout(), cmd.ErrOrStderr()
+			return devcluster.Run(cmd.Context(), o.Config)
+		},
+	}
+	cmd.AddCommand(newDevAddCmd(), newDevRemoveCmd(remote))
+	f := cmd.Flags()
+	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes")
+	f.IntVar(&o.Port, "port", 8098, "HTTP port of the first node")
+	f.StringVar(&o.Data, "data", "", "`directory` for the nodes' data (default: a temporary directory)")
+	f.IntVar(&o.partitions, "partitions", 256, "number of partitions in a new cluster, a power of two")
+	f.StringVar(&o.durability, "durability", "fsync", "when a replica acknowledges a write: fsync (on disk) or os (in the page cache)")
+	f.IntVar(&o.n, "n", 3, "number of replicas of each key in a new cluster")
+	f.BoolVar(&o.allowMult, "default-allow-mult", true, "keep concurrent writes as siblings in buckets that do not set allow_mult")
+	f.BoolVar(&o.Chaos, "chaos", false, `allow fault injection with "cartwheel chaos"`)
+	f.StringVar(&o.Latency, "latency", "", "add network latency between the nodes with a `preset`: "+strings.Join(control.Presets(), ", "))
+	f.BoolVar(&o.Secure, "secure", false, "require tokens, and TLS both for clients and between nodes")
+	return cmd
+}
+
+// exportLine returns the line after which the commands of a shell get into a secure cluster.
+func exportLine(url, ca, token string) string {
+	return fmt.Sprintf("export %s=%s %s=%s %s=%s",
+		config.EndpointVariable, url, config.CAVariable, output.ShellQuote(ca), config.TokenFileVariable, output.ShellQuote(token))
+}
+
+// check refuses values before any process is started with them.
+func (o devOptions) check() error {
+	if o.Nodes < 1 || o.Nodes > 99 || o.Port < 1 || o.Port+10*o.Nodes > 65535 {
+		return exit.Usagef("--nodes %d with --port %d: use 1 to 99 nodes on ports up to 65535", o.Nodes, o.Port)
+	}
+	if o.partitions == 0 || o.n == 0 {
+		return exit.Usagef("--partitions %d and --n %d must both be at least 1", o.partitions, o.n)
+	}
+	if _, err := node.ParseDurability(o.durability); err != nil {
+		return exit.UsageError(err)
+	}
+	any := node.Config{Name: "n1", DataDir: "n1", HTTP: "127.0.0.1:1", Peer: "127.0.0.1:2", Partitions: o.partitions, N: o.n}
+	if err := any.WithDefaults().Validate(); err != nil {
+		return exit.UsageError(err)
+	}
+	return nil
+}
+
+// serveFlags are those that every node gets.
+func (o devOptions) serveFlags() []string {
+	flags := []string{"--partitions", strconv.Itoa(o.partitions), "--n", strconv.Itoa(o.n),
+		"--durability", o.durability, "--log-level", "warn", "--drain", "0"}
+	if !o.allowMult { // unsaid, the environment may say it
+		flags = append(flags, "--default-allow-mult=false")
+	}
+	return flags
+}
+
+// restart says how a node that has died is started again.
+func (o devOptions) restart(name string, command []string) string {
+	if o.Chaos {
+		return "cartwheel chaos start " + name
+	}
+	if o.Latency != "" { // the other nodes would reject a node that was started by hand
+		return fmt.Sprintf("cartwheel chaos start %s --chaos-url http://127.0.0.1:%d", name, o.Port+devcluster.ControlOffset)
+	}
+	words := make([]string, len(command))
+	for i, arg := range command {
+		words[i] = output.ShellQuote(arg)
+	}
+	return strings.Join(words, " ") + "\n  dev does not manage a node that you start this way, so you must stop it yourself"
+}
+
+// DefaultServeFlags returns the flags of "serve" for each node of a local cluster with the given size and N, and otherwise
+// with the defaults of "cartwheel dev".
+func DefaultServeFlags(nodes, n int) []string {
+	o := devOptions{partitions: 256, n: n, durability: "fsync", allowMult: true}
+	return append(sharedMemory(memlimit.Detect(), nodes), o.serveFlags()...)
+}
+
+// sharedMemory returns the flags by which the nodes of "dev" share what one node would take, unless the environment says more.
+func sharedMemory(m memlimit.Machine, nodes int) []string {
+	if m.Default() == 0 || os.Getenv(config.Prefix+"MEMORY") != "" {
+		return nil
+	}
+	return []string{"--memory", strconv.FormatInt(max(memlimit.Least, m.Default()/int64(nodes))>>20, 10) + "MiB"}
+}

@@ -1,0 +1,58 @@
+package exit
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/errmsg"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/monitor/health"
+)
+
+// Scripts depend on the exit codes, so their numbers must not change.
+func TestReleasedExitCodes(t *testing.T) {
+	for _, tc := range []struct {
+		name string
+		err  error
+		want int
+	}{
+		{"success", nil, 0},
+		{"healthy", ForHealth(health.Well), 0},
+		{"failure", errors.New("failed"), 1},
+		{"degraded", ForHealth(health.Trouble), 1},
+		{"unreachable", client.ErrUnreachable, 1},
+		{"node not ready", &client.QuorumError{Message: "this node is not ready: starting"}, 1},
+		{"node not ready for a list", &client.ListError{Message: "this node is not ready: starting"}, 1},
+		{"rejected by a node", &client.StatusError{Status: 400}, 1},
+		{"usage", Usagef("invalid"), 2},
+		{"rejected by the client", client.ErrBadRequest, 2},
+		{"not found", &client.NotFoundError{}, 3},
+		{"siblings", Code(Siblings), 4},
+		{"quorum", &client.QuorumError{Message: "R-value unsatisfied: 1/2"}, 5},
+		{"incomplete list", &client.ListError{Message: "too few nodes"}, 5},
+		{"repairing", ForHealth(health.Mending), 6},
+		{"partial backup", Code(Partial), 7},
+	} {
+		if got := Report(io.Discard, tc.err); got != tc.want {
+			t.Errorf("%s: exit code %d, want %d", tc.name, got, tc.want)
+		}
+	}
+}
+
+func TestMessagesEscapeControlCharacters(t *testing.T) {
+	var b strings.Builder
+	output.Warn(&b, "key %s", hostileText)
+	Report(&b, errors.New(hostileText))
+	b.WriteString(errmsg.Brief(errors.New(hostileText)))
+	if want := "key " + escapedText + "\ncartwheel: " + escapedText + "\n" + escapedText; b.String() != want {
+		t.Errorf("got %q, want %q", b.String(), want)
+	}
+}
+
+const (
+	hostileText = "a\x1b]0;title\a\r\u009b\u202e\xffé"
+	escapedText = `a\x1b]0;title\x07\x0d\u009b\u202e\xffé`
+)

@@ -1,0 +1,9 @@
+package cli_test
+
+import (
+	"testing"
+
+	"cartwheel/internal/testkit/clitest"
+)
+
+func TestMain(m *testing.M) { clitest.Main(m) }

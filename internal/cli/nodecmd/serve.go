@@ -1,0 +1,90 @@
+package nodecmd
+
+import (
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/internal/base/memlimit"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/config"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/tools/chaos"
+	"cartwheel/node"
+)
+
+func newServeCmd(version string) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "serve --name NAME --data DIR --http HOST:PORT --peer HOST:PORT",
+		Short: "Run a node",
+		Long: `Run a node until it receives SIGINT or SIGTERM.
+
+Every flag can also be set in the environment (for example, --log-level as ` + config.Prefix + `LOG_LEVEL)
+or in the YAML file given with --config. Flags override the environment, and the environment
+overrides the file. "cartwheel config example" prints an example file.
+
+To bootstrap a new cluster, start --expect nodes that --join each other. They serve requests once
+all of them are up. A node that is already a member rejoins its cluster automatically.
+
+See docs/operate/deploy.md and docs/reference/configuration.md.`,
+		Args: cmdutil.RangeArgs(0, 0),
+	}
+	config.AddFlags(cmd.Flags())
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		again := config.Again(cmd.Flags(), os.Environ())
+		cfg, err := config.Read(cmd.Flags(), os.Environ(), cmd.ErrOrStderr())
+		if err != nil {
+			return exit.UsageError(err)
+		}
+		cfg.Version = version
+		ctx := cmd.Context()
+		if watch, _ := cmd.Flags().GetBool("until-stdin-closes"); watch {
+			var stop context.CancelFunc
+			ctx, stop = context.WithCancel(ctx)
+			defer stop()
+			// Not waited for: a read of stdin cannot be interrupted, and the process ends next.
+			go func() {
+				_, _ = io.Copy(io.Discard, cmd.InOrStdin()) // end or error: the parent has gone
+				stop()
+			}()
+		}
+		if fds, given := os.LookupEnv(chaos.Variable); given { // by "dev --chaos" alone
+			switches, err := chaos.Inherit(fds, cfg.Peer)
+			if err != nil {
+				return exit.UsageError(err)
+			}
+			defer switches.Close()
+			cfg.Network = switches.Network()
+		}
+		cfg.Memory = fitMemory(cfg.Memory, memlimit.Detect(), cfg.Logger)
+		defer limitHeap(cfg.Memory)()
+		var running atomic.Pointer[node.Node]
+		defer outliveTerminal(cfg.Logger, func() {
+			if n := running.Load(); n != nil {
+				reloadNode(n, cfg, cmd.Flag("config").Value.String(), again)
+			}
+		})()
+		if cfg.AwaitAddresses(ctx) != nil {
+			return nil // told to stop meanwhile
+		}
+		n, err := node.New(cfg)
+		if err != nil {
+			return err
+		}
+		running.Store(n)
+		self := n.Self()
+		data, _ := filepath.Abs(cfg.DataDir) // node.New has already resolved it
+		cfg.Logger.Info("node is starting", "name", self.Name, "uuid", self.UUID, "http", self.HTTP, "peer", self.Peer,
+			"durability", cfg.Durability.String(), "version", version, "memory", memlimit.Format(cfg.Memory), "data", data)
+		if cfg.Insecure && !cfg.WithDefaults().Protected() {
+			cfg.Logger.Warn("running with --insecure: anyone who can reach this node's ports can read and write all data")
+		}
+		defer notifyManager(ctx, os.Getenv("NOTIFY_SOCKET"), n.Ready, cfg.Logger)()
+		return n.Run(ctx)
+	}
+	return cmd
+}

@@ -1,0 +1,142 @@
+package securitycmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/config"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/server/auth"
+)
+
+func newTokenCmd() *cobra.Command {
+	var file tokensFile
+	cmd := &cobra.Command{
+		Use:   "token",
+		Short: "Create, remove and list access tokens",
+		Long: `Edit a tokens file, without contacting any node. The file stores the name, role, buckets and hash of
+each token. Copy it to every node. A running node reloads the file within 10 seconds.
+
+  read   Can read objects, lists and properties.
+  write  Can also write and delete objects.
+  admin  Can also change properties and drop buckets. An admin of all buckets can also manage
+         the cluster, and create and restore backups.
+
+See docs/operate/tokens.md.`,
+		Args: cmdutil.NoUnknownCommand,
+		RunE: cmdutil.RequireSubcommand,
+	}
+	cmd.PersistentFlags().StringVar(&file.flag, "tokens", "", "the tokens `FILE` (environment: CARTWHEEL_TOKENS)")
+	cmd.AddCommand(newTokenAddCmd(&file), newTokenRemoveCmd(&file), newTokenListCmd(&file))
+	return cmd
+}
+
+// tokensFile is the file that the flag or the environment names.
+type tokensFile struct{ flag string }
+
+func (f *tokensFile) path() string { return cmp.Or(f.flag, os.Getenv("CARTWHEEL_TOKENS")) }
+
+func (f *tokensFile) named(*cobra.Command, []string) error {
+	if f.path() == "" {
+		return exit.Usagef("specify the tokens file with --tokens FILE, such as the %s in a node's certificate directory", auth.FileName)
+	}
+	if err := config.CheckPath("tokens file", f.path()); err != nil {
+		return exit.UsageError(err)
+	}
+	return nil
+}
+
+func newTokenAddCmd(file *tokensFile) *cobra.Command {
+	var roleName string
+	var buckets []string
+	cmd := &cobra.Command{
+		Use:   "add NAME --role ROLE",
+		Short: "Create a token and print it once",
+		Example: `  cartwheel token add shop --role write --buckets 'carts,orders-*' --tokens tokens.yaml > shop.token
+  cartwheel token add reports --role read --buckets 'sales/*' --tokens tokens.yaml`,
+		Args:    cmdutil.RangeArgs(1, 1),
+		PreRunE: file.named,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			role, err := auth.ParseRole(roleName)
+			if err != nil {
+				return exit.Usagef("--role must be read, write or admin")
+			}
+			if cmd.Flags().Changed("buckets") && len(buckets) == 0 { // a variable of a script that was not set
+				return exit.Usagef("--buckets is empty; omit the flag to allow all buckets")
+			}
+			token, secret, err := auth.NewToken(args[0], role, buckets...)
+			if err != nil {
+				return exit.UsageError(err)
+			}
+			if err := auth.Add(file.path(), token); err != nil {
+				return err
+			}
+			if _, err := fmt.Fprintln(cmd.OutOrStdout(), secret); err != nil {
+				return fmt.Errorf("print the token: %w; remove %s and add it again", err, token.Name)
+			}
+			output.Warn(cmd.ErrOrStderr(), "save the token %s now, because it cannot be shown again; copy %s to every node", token.Name, file.path())
+			return nil
+		},
+	}
+	cmd.Flags().StringVar(&roleName, "role", "", "role of the token: read, write or admin")
+	cmd.Flags().StringSliceVar(&buckets, "buckets", nil,
+		"comma-separated `patterns` of allowed buckets, as BUCKET or TYPE/BUCKET; either part can end in * (default: all)")
+	return cmd
+}
+
+func newTokenRemoveCmd(file *tokensFile) *cobra.Command {
+	return &cobra.Command{
+		Use:     "remove NAME",
+		Short:   "Revoke a token, and the permissions of any client certificate with the same name",
+		Args:    cmdutil.RangeArgs(1, 1),
+		PreRunE: file.named,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := auth.Remove(file.path(), args[0]); err != nil {
+				return err
+			}
+			output.Warn(cmd.ErrOrStderr(), "removed the token %s; copy %s to every node", args[0], file.path())
+			return nil
+		},
+	}
+}
+
+func newTokenListCmd(file *tokensFile) *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:     "list",
+		Short:   "Validate a tokens file and list its tokens",
+		Args:    cmdutil.RangeArgs(0, 0),
+		PreRunE: file.named,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			tokens, err := auth.List(file.path())
+			if err != nil {
+				return err
+			}
+			rows, list := [][]output.Cell{output.Cells("NAME", "ROLE", "BUCKETS")}, []any{}
+			for _, t := range tokens {
+				buckets := t.Patterns()
+				if len(buckets) == 0 {
+					buckets = []string{"*/*"}
+				}
+				rows = append(rows, output.Cells(t.Name, t.Role.String(), strings.Join(buckets, ", ")))
+				list = append(list, map[string]any{"name": t.Name, "role": t.Role.String(), "buckets": buckets})
+			}
+			if asJSON {
+				return output.PrintJSON(cmd.OutOrStdout(), map[string]any{"tokens": list, "digest": auth.Digest(tokens)})
+			}
+			var b strings.Builder
+			output.AppendTable(&b, rows)
+			_, err = io.WriteString(cmd.OutOrStdout(), b.String())
+			return err
+		},
+	}
+	cmdutil.AddJSONFlag(cmd, &asJSON)
+	return cmd
+}

@@ -1,0 +1,148 @@
+package statuscmd
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+)
+
+const afterDataLoss = `
+Next steps:
+  1. Keep your existing backups. "cartwheel backup" fails until the loss is acknowledged.
+  2. Restore the last backup from before the loss: "cartwheel restore DIR". Lost keys that it lists as "reaped"
+     need --revive, which also brings back keys that were deleted on purpose since the backup.
+  3. If metadata is lost, check the properties of your buckets: "cartwheel props BUCKET".
+  4. Acknowledge the loss: "cartwheel data-loss acknowledge". Later backups lack what you have not restored.
+`
+
+func newDataLossCmd(remote *connect.Remote) *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "data-loss",
+		Short: "Show and acknowledge reports of lost data",
+		Long: `List the cluster's data loss reports. The cluster reports data loss when members have lost replicas
+that cannot be rebuilt from any other member.
+
+Until every report is acknowledged, this command exits with code 1, and "status --check", "scrub"
+and "backup" fail. Reads and writes continue.
+
+See docs/operate/data-loss.md.`,
+		Example: `  cartwheel data-loss
+  cartwheel data-loss acknowledge`,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return remote.WithClient(func(c *client.Client) error {
+				loss, err := fetchDataLoss(cmd, c)
+				if err != nil {
+					return err
+				}
+				text, open := renderLossReports(loss.Reports), unacknowledged(loss.Reports)
+				if len(open) > 0 {
+					text += afterDataLoss
+				}
+				if err := cmdutil.PrintResult(cmd, asJSON, loss.Raw, text); err != nil || len(open) == 0 {
+					return err
+				}
+				return exit.Code(exit.Failed)
+			})
+		},
+	}
+	cmdutil.AddJSONFlag(cmd, &asJSON)
+	cmd.AddCommand(newAcknowledgeCmd(remote))
+	return cmd
+}
+
+func newAcknowledgeCmd(remote *connect.Remote) *cobra.Command {
+	var asJSON, yes bool
+	cmd := &cobra.Command{
+		Use:   "acknowledge [ID...]",
+		Short: "Acknowledge reports of lost data, so that health checks and backups succeed again",
+		Long: `Acknowledge data loss reports. This does not restore any data, and later backups will not contain
+the lost data. Without IDs, the command shows all unacknowledged reports and asks for confirmation.`,
+		Example: `  cartwheel data-loss acknowledge
+  cartwheel data-loss acknowledge 3f2a9c01b7de`,
+		RunE: func(cmd *cobra.Command, ids []string) error {
+			if len(ids) == 0 && !yes && (asJSON || !output.IsTerminal(cmd.InOrStdin())) {
+				return exit.Usagef(`cannot ask for confirmation %s; add --yes, or pass the IDs that "cartwheel data-loss" lists`, cmdutil.NoPromptReason(asJSON))
+			}
+			return remote.WithClient(func(c *client.Client) error {
+				loss, err := fetchDataLoss(cmd, c)
+				if err != nil {
+					return err
+				}
+				if open := unacknowledged(loss.Reports); len(ids) == 0 && len(open) > 0 {
+					output.Warn(cmd.ErrOrStderr(), "%s", strings.TrimSuffix(renderLossReports(open), "\n"))
+					if !yes && !cmdutil.Confirm(cmd, "Acknowledge?") {
+						return errors.New("nothing was acknowledged")
+					}
+					for _, r := range open {
+						ids = append(ids, r.ID)
+					}
+				}
+				return acknowledgeLoss(cmd, c, ids, asJSON)
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&yes, "yes", false, "acknowledge all reports without asking")
+	cmdutil.AddJSONFlag(cmd, &asJSON)
+	return cmd
+}
+
+func acknowledgeLoss(cmd *cobra.Command, c *client.Client, ids []string, asJSON bool) error {
+	text := "there is nothing to acknowledge\n"
+	if len(ids) > 0 {
+		if err := c.AcknowledgeDataLoss(cmd.Context(), ids...); err != nil {
+			return err
+		}
+		text = "acknowledged: " + output.Printable(strings.Join(ids, ", ")) + "\n"
+		output.Warn(cmd.ErrOrStderr(), "Acknowledging does not restore any data. Keep the older backups until you have restored the lost data.")
+	}
+	raw, err := json.Marshal(map[string][]string{"acknowledged": append([]string{}, ids...)})
+	if err != nil {
+		return err
+	}
+	return cmdutil.PrintResult(cmd, asJSON, raw, text)
+}
+
+func fetchDataLoss(cmd *cobra.Command, c *client.Client) (*client.DataLoss, error) {
+	loss, err := c.DataLoss(cmd.Context())
+	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
+		return nil, fmt.Errorf("%s runs an older version that does not record data loss; use --endpoint to connect to an upgraded node", e.Endpoint)
+	}
+	return loss, err
+}
+
+func unacknowledged(reports []client.LossReport) []client.LossReport {
+	return slices.DeleteFunc(slices.Clone(reports), func(r client.LossReport) bool { return r.Acknowledged })
+}
+
+func renderLossReports(reports []client.LossReport) string {
+	if len(reports) == 0 {
+		return "no data loss has been reported\n"
+	}
+	var b strings.Builder
+	for _, r := range reports {
+		extent, state := "recent writes may be lost", "NOT ACKNOWLEDGED"
+		if r.Certain {
+			extent = "data is lost"
+		} else if r.Cause == "properties_lost" || r.Cause == "reports_lost" {
+			extent = "metadata is lost"
+		}
+		if r.Acknowledged {
+			state = "acknowledged"
+		}
+		fmt.Fprintf(&b, "%s  %s  %s, %s\n  %s\n", output.Printable(r.ID), r.Time.UTC().Format("2006-01-02 15:04:05 UTC"), extent, state, output.Printable(r.What))
+	}
+	return b.String()
+}

@@ -1,0 +1,110 @@
+package statuscmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/monitor/health"
+)
+
+func newDoctorCmd(remote *connect.Remote) *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "doctor",
+		Short: "List the biggest risks to the cluster and how to fix them",
+		Long: `List the cluster's current problems, and the risks that could cause data loss or an outage later,
+such as unprotected ports, too few machines, writes without fsync and slow disks. The three biggest
+risks come first. The command changes nothing.
+
+The exit code is 1 if the cluster is degraded or no node responds, 6 if the cluster is repairing,
+and 0 otherwise. A warning may describe a deliberate choice, so it does not affect the exit code.`,
+		Example: `  cartwheel doctor
+  cartwheel doctor --json`,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return remote.WithClient(func(c *client.Client) error {
+				view, err := c.Cluster(cmd.Context())
+				if err != nil {
+					return err
+				}
+				d, err := diagnose(view)
+				if err != nil {
+					return err
+				}
+				if out := cmd.OutOrStdout(); asJSON {
+					err = output.PrintJSON(out, d)
+				} else {
+					_, err = io.WriteString(out, d.render(output.NewPalette(out)))
+				}
+				if err != nil {
+					return err
+				}
+				return exit.ForHealth(d.State)
+			})
+		},
+	}
+	cmdutil.AddJSONFlag(cmd, &asJSON)
+	return cmd
+}
+
+// diagnosis is what "doctor" prints.
+type diagnosis struct {
+	State health.State     `json:"state"` // decides the exit code
+	Risks []health.Finding `json:"risks"` // the biggest first
+}
+
+func diagnose(view *client.Cluster) (diagnosis, error) {
+	var said struct {
+		Verdict health.Verdict
+		Risks   []health.Finding
+	}
+	if err := json.Unmarshal(view.Raw, &said); err != nil {
+		return diagnosis{}, fmt.Errorf("parse the node's response: %w", err)
+	}
+	if said.Risks == nil {
+		return diagnosis{}, fmt.Errorf("%s runs an older version that does not report risks; use --endpoint to connect to an upgraded node", output.Printable(view.Node))
+	}
+	d := diagnosis{said.Verdict.State, health.Ranked(said.Verdict.Findings, said.Risks)}
+	if len(d.Risks) > 0 && d.Risks[0].State == health.Trouble {
+		d.State = health.Trouble
+	}
+	return d, nil
+}
+
+// biggestRisks is how many risks stand out.
+const biggestRisks = 3
+
+func (d diagnosis) render(p output.Palette) string {
+	if len(d.Risks) == 0 {
+		return p.Good.Sprint("no risks found") + "\n"
+	}
+	var b strings.Builder
+	for i, r := range d.Risks {
+		paint := p.Warn
+		if r.State == health.Trouble {
+			paint = p.Bad
+		}
+		state := paint.Sprint(healthName(r.State))
+		if i == biggestRisks {
+			b.WriteString("\nother findings:\n")
+		}
+		switch {
+		case i < biggestRisks:
+			fmt.Fprintf(&b, "%d. %s: %s\n   action: %s\n", i+1, state, output.Printable(r.What), output.Printable(r.Do))
+		case i < biggestRisks+maxFindings:
+			fmt.Fprintf(&b, "%s: %s\n", state, output.Printable(r.String()))
+		default:
+			return b.String() + fmt.Sprintf("and %d more; use --json to see all\n", len(d.Risks)-i)
+		}
+	}
+	return b.String()
+}

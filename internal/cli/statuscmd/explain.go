@@ -1,0 +1,224 @@
+package statuscmd
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/monitor/health"
+)
+
+// explanation is the answer of GET /cluster/explain.
+type explanation struct {
+	Type        string         `json:"type"`
+	Bucket      string         `json:"bucket"`
+	Key         string         `json:"key"`
+	Partition   int            `json:"partition"`
+	RingVersion uint64         `json:"ring_version"`
+	NVal        int            `json:"n_val"`
+	N           int            `json:"n"`          // effective: no more than there are members
+	Preference  []string       `json:"preference"` // all members, owners first
+	Owners      []replicaState `json:"owners"`
+}
+
+// replicaState is one owner's copy of the key. With Error the rest is not known; with Missing
+// the owner has no copy.
+type replicaState struct {
+	Name     string         `json:"name"`
+	UUID     string         `json:"uuid"`
+	Alive    bool           `json:"alive"`
+	Error    string         `json:"error"`
+	Missing  bool           `json:"missing"`
+	Digest   string         `json:"digest"`
+	Clock    []clockEntry   `json:"clock"`
+	Siblings []siblingState `json:"siblings"`
+}
+
+// actor is one life of a node's process and a counter within it; it mints dots.
+type actor struct {
+	Run   string `json:"run"` // hexadecimal
+	Epoch uint64 `json:"epoch"`
+}
+
+func (a actor) String() string { return fmt.Sprintf("%s.%d", a.Run, a.Epoch) }
+
+type clockEntry struct {
+	actor
+	Counter uint64 `json:"counter"`
+}
+
+type siblingState struct {
+	VTag        string     `json:"vtag"`
+	Dot         clockEntry `json:"dot"`
+	Time        string     `json:"time"`
+	Deleted     bool       `json:"deleted"`
+	Expires     string     `json:"expires,omitempty"`
+	ContentType string     `json:"content_type"`
+	Bytes       int64      `json:"bytes"`
+}
+
+func newExplainCmd(remote *connect.Remote) *cobra.Command {
+	var (
+		key    client.Key
+		asJSON bool
+	)
+	cmd := &cobra.Command{
+		Use:   "explain BUCKET KEY",
+		Short: "Show which nodes own a key and what each replica stores",
+		Long: `Show a key's partition and preference list, and the vector clock and siblings on each of its
+replicas. Replicas that differ from the others are marked.
+
+A vector clock entry such as 229cb5f0.3:1 has the form run.epoch:counter. The run is an id that a
+node chooses each time its process starts, and is not the node's UUID.
+
+See docs/concepts/vector-clocks.md.`,
+		Example: `  cartwheel explain fruit apple
+  cartwheel explain fruit apple --json`,
+		Args: cmdutil.RangeArgs(2, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var raw json.RawMessage
+			query := url.Values{"type": {key.Type}, "bucket": {args[0]}, "key": {args[1]}}
+			if key.Type == "" {
+				query.Set("type", "default")
+			}
+			if err := remote.GetJSON(cmd, "/cluster/explain", query, &raw); err != nil {
+				return err
+			}
+			if asJSON {
+				return output.PrintRawJSON(cmd.OutOrStdout(), raw)
+			}
+			var e explanation
+			if err := json.Unmarshal(raw, &e); err != nil {
+				return fmt.Errorf("parse the response from /cluster/explain: %w", err)
+			}
+			if len(e.Owners) == 0 {
+				return errors.New("the node reported no owners for this key; use --json to see its full response")
+			}
+			_, err := io.WriteString(cmd.OutOrStdout(), e.render(output.NewPalette(cmd.OutOrStdout())))
+			return err
+		},
+	}
+	cmd.Flags().StringVar(&key.Type, "type", "", `bucket type (default: the type "default")`)
+	cmdutil.AddJSONFlag(cmd, &asJSON)
+	return cmd
+}
+
+func (e explanation) render(p output.Palette) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "key %s in bucket %s of type %s\n", output.Printable(e.Key), output.Printable(e.Bucket), output.Printable(e.Type))
+	fmt.Fprintf(&b, "partition %d, n_val %d, effective n %d, ring version %d\n", e.Partition, e.NVal, e.N, e.RingVersion)
+	fmt.Fprintf(&b, "preference list: %s\n\n", output.Printable(strings.Join(e.Preference, " ")))
+	states := compare(e.Owners)
+	rows := [][]output.Cell{output.HeaderCells(p, "OWNER", "UUID", "STATE", "REPLICA", "VECTOR CLOCK")}
+	for i, r := range e.Owners {
+		rows = append(rows, r.row(p, states[i]))
+	}
+	output.AppendTable(&b, rows)
+	for _, r := range e.Owners {
+		if r.Error != "" {
+			fmt.Fprintf(&b, "\n%s did not respond: %s\n", p.Head.Sprint(output.Printable(r.Name)), output.Printable(r.Error))
+		}
+		if len(r.Siblings) == 0 {
+			continue
+		}
+		fmt.Fprintf(&b, "\nvalues on %s:\n", p.Head.Sprint(output.Printable(r.Name)))
+		rows := [][]output.Cell{}
+		for _, s := range r.Siblings {
+			rows = append(rows, s.row())
+		}
+		output.AppendTable(&b, rows)
+	}
+	fmt.Fprintf(&b, "\n%s\n", conclusion(p, e.Owners, states))
+	return b.String()
+}
+
+func (r replicaState) row(p output.Palette, state health.CopyState) []output.Cell {
+	row := output.Cells(r.Name, output.ShortID(r.UUID), stateUp, string(state), output.OrDash(r.clockText()))
+	row[2].Colour = p.Good
+	if !r.Alive {
+		row[2] = output.Cell{Text: stateDown, Colour: p.Bad}
+	}
+	switch state {
+	case health.CopyDiffers, health.CopyBehind, health.CopyMissing:
+		row[3].Colour = p.Bad
+	case health.CopyUnknown:
+		row[3].Colour = p.Warn
+	}
+	return row
+}
+
+func (r replicaState) clockText() string {
+	var entries []string
+	for _, c := range r.Clock {
+		entries = append(entries, c.String())
+	}
+	return strings.Join(entries, " ")
+}
+
+// String is run.epoch:counter, the run shortened.
+func (c clockEntry) String() string {
+	return fmt.Sprintf("%s.%d:%d", output.ShortID(c.Run), c.Epoch, c.Counter)
+}
+
+func (s siblingState) row() []output.Cell {
+	what := output.OrDash(s.ContentType)
+	switch {
+	case s.Deleted && s.Expires != "":
+		what = "expired " + s.Expires
+	case s.Deleted:
+		what = "deleted"
+	case s.Expires != "":
+		what += ", expires " + s.Expires
+	}
+	return output.Cells("  "+s.VTag, what, output.Plural(s.Bytes, "byte"), s.Time, "dot "+s.Dot.String())
+}
+
+// compare judges the replicas' copies by each other.
+func compare(replicas []replicaState) []health.CopyState {
+	copies := make([]health.Copy, len(replicas))
+	for i, r := range replicas {
+		clock := make(map[string]uint64, len(r.Clock))
+		for _, c := range r.Clock {
+			clock[c.actor.String()] = c.Counter
+		}
+		copies[i] = health.Copy{Silent: r.Error != "", Missing: r.Missing, Digest: r.Digest, Clock: clock}
+	}
+	return health.CompareCopies(copies)
+}
+
+// conclusion says the result in a sentence.
+func conclusion(p output.Palette, replicas []replicaState, states []health.CopyState) string {
+	var off, silent []string
+	held := false
+	for i, v := range states {
+		switch v {
+		case health.CopySame:
+			held = true
+		case health.CopyBehind, health.CopyDiffers, health.CopyMissing:
+			held = true
+			off = append(off, output.Printable(replicas[i].Name))
+		case health.CopyUnknown:
+			silent = append(silent, output.Printable(replicas[i].Name))
+		}
+	}
+	tail := ""
+	if len(silent) > 0 {
+		tail = p.Warn.Sprintf("; no response from %s", strings.Join(silent, ", "))
+	}
+	switch {
+	case len(off) > 0:
+		return p.Bad.Sprintf("replicas out of sync: %s", strings.Join(off, ", ")) + "; read the key with --r all to trigger read repair" + tail
+	case !held:
+		return "none of the replicas that responded has this key" + tail
+	}
+	return p.Good.Sprint("all replicas that responded are in sync") + tail
+}

@@ -1,0 +1,61 @@
+package statuscmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/monitor/health"
+)
+
+// peers says which members still talk to each other without TLS, and who was refused lately.
+func (s clusterStatus) peers(p output.Palette) string {
+	var view struct {
+		Verdict struct{ Peers map[string]health.Peers }
+	}
+	if json.Unmarshal(s.Raw, &view) != nil || len(view.Verdict.Peers) == 0 {
+		return ""
+	}
+	var plain, refused []string
+	for _, member := range slices.Sorted(maps.Keys(view.Verdict.Peers)) {
+		said := view.Verdict.Peers[member]
+		if len(said.Plain) > 0 {
+			plain = append(plain, member+" has connections without TLS to "+strings.Join(said.Plain, ", "))
+		}
+		for _, r := range said.Refusals {
+			verb := "rejected a connection from"
+			if r.Reason == "by_peer" {
+				verb = "was rejected by"
+			}
+			refused = append(refused, fmt.Sprintf("%s %s %s at %s: %s", member, verb, r.Peer, r.Last.Local().Format(time.TimeOnly), r.Why))
+		}
+	}
+	text := fmt.Sprintf("peers: %d of %d members use only TLS between nodes%s\n", len(view.Verdict.Peers)-len(plain), len(s.Members), s.unknownMembers())
+	lines := slices.Concat(plain, refused)
+	if more := len(lines) - maxFindings; more > 0 {
+		lines = append(lines[:maxFindings], fmt.Sprintf("and %d more; use --json to see all", more))
+	}
+	for _, line := range lines {
+		text += "  " + p.Warn.Sprint(output.Printable(line)) + "\n"
+	}
+	return text
+}
+
+// unknownMembers returns a remark for a count of members with a security setting, if some members are not up. Without the
+// remark, those members would seem to be insecure.
+func (s clusterStatus) unknownMembers() string {
+	unknown := 0
+	for _, m := range s.Members {
+		if s.memberState(m) != stateUp {
+			unknown++
+		}
+	}
+	if unknown == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (%d not responding)", unknown)
+}

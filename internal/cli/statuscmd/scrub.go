@@ -1,0 +1,156 @@
+package statuscmd
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/output"
+)
+
+// scrubPoll is how often --wait asks.
+const scrubPoll = time.Second
+
+func newScrubCmd(remote *connect.Remote) *cobra.Command {
+	var now, wait, asJSON bool
+	cmd := &cobra.Command{
+		Use:   "scrub",
+		Short: "Show or start the scan for disk corruption",
+		Long: `Show the progress and the results of the scrub on each member. Every member reads all its data once
+every 7 days, and repairs any corruption from the other replicas.
+
+The exit code is 1 if a member does not respond, cannot continue its scrub or has unrepaired
+corruption, or if the cluster has unacknowledged data loss.
+
+See docs/operate/disk-failures.md.`,
+		Example: `  cartwheel scrub
+  cartwheel scrub --now --wait`,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return remote.WithClient(func(c *client.Client) error {
+				ask := c.Scrub
+				if now {
+					ask = c.ScrubNow
+				}
+				s, err := ask(cmd.Context())
+				if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
+					return errors.New("the node runs an older version that does not report scrubs; upgrade it first")
+				} else if err != nil {
+					return err
+				}
+				// A member that missed the request makes no round, although it may answer later.
+				missed, name := scrubFailed(s)
+				if wait {
+					if s, err = awaitScrub(cmd, c, s); err != nil {
+						return err
+					}
+				}
+				if err := cmdutil.PrintResult(cmd, asJSON, s.Raw, renderScrub(s, output.NewPalette(cmd.OutOrStdout()))); err != nil {
+					return err
+				}
+				if now && missed {
+					return fmt.Errorf("%s did not confirm that it started a scrub; repeat the command when that node responds again", name)
+				}
+				return scrubOutcome(s)
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&now, "now", false, "start a full scrub on all members now, throttled only by client load")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until scrubs started with --now, and their repairs, have finished")
+	cmdutil.AddJSONFlag(cmd, &asJSON)
+	return cmd
+}
+
+// scrubFailed finds a member that tells nothing or cannot go on.
+func scrubFailed(s *client.Scrub) (failed bool, name string) {
+	if i := slices.IndexFunc(s.Members, func(m client.MemberScrub) bool { return m.Error != "" }); i >= 0 {
+		return true, output.Printable(s.Members[i].Name)
+	}
+	return false, ""
+}
+
+func scrubOutcome(s *client.Scrub) error {
+	if slices.ContainsFunc(s.Members, func(m client.MemberScrub) bool { return m.DataLoss > 0 }) {
+		return errors.New(`the cluster has lost data; run "cartwheel data-loss" for the next steps`)
+	}
+	for _, m := range s.Members {
+		if m.Error != "" || m.Unrepaired > 0 {
+			return fmt.Errorf("%s: %s", output.Printable(m.Name), output.Printable(scrubState(m, output.Palette{}).Text))
+		}
+	}
+	return nil
+}
+
+// awaitScrub asks until there is nothing to wait for, and tells of the progress.
+func awaitScrub(cmd *cobra.Command, c *client.Client, s *client.Scrub) (_ *client.Scrub, err error) {
+	for said := ""; err == nil; s, err = c.Scrub(cmd.Context()) {
+		failed, _ := scrubFailed(s)
+		var open []string
+		for _, m := range s.Members {
+			if m.Round.Forced && m.Error == "" {
+				open = append(open, fmt.Sprintf("%s %d%%", m.Name, 100*m.Round.Done/max(1, m.Partitions)))
+			} else if m.Repairing > 0 && !failed { // a repair needs all owners
+				open = append(open, m.Name+" is repairing")
+			}
+		}
+		if len(open) == 0 {
+			return s, nil
+		}
+		if line := strings.Join(open, ", "); line != said {
+			output.Warn(cmd.ErrOrStderr(), "waiting: %s", output.Printable(line))
+			said = line
+		}
+		select {
+		case <-cmd.Context().Done():
+			return nil, errors.New("stopped waiting; the scrub continues on the members")
+		case <-time.After(scrubPoll):
+		}
+	}
+	return nil, err
+}
+
+func renderScrub(s *client.Scrub, p output.Palette) string {
+	rows := [][]output.Cell{output.HeaderCells(p, "NAME", "LAST FULL SCRUB", "RECORDS", "CORRUPTION", "CURRENT SCRUB", "FOUND SO FAR", "STATE")}
+	for _, m := range s.Members {
+		last, this := output.Cells("-", "-", "-"), output.Cells("-", "-")
+		if r := m.Last; !r.Ended.IsZero() {
+			last = output.Cells(r.Ended.UTC().Format("2006-01-02 15:04 UTC"), fmt.Sprint(r.Records), scrubDamage(r))
+		}
+		if r := m.Round; !r.Began.IsZero() {
+			this = output.Cells(fmt.Sprintf("%d of %s", r.Done, output.Plural(m.Partitions, "partition")), scrubDamage(r))
+		}
+		rows = append(rows, slices.Concat(output.Cells(m.Name), last, this, []output.Cell{scrubState(m, p)}))
+	}
+	var b strings.Builder
+	output.AppendTable(&b, rows)
+	return b.String()
+}
+
+func scrubDamage(r client.ScrubRound) string {
+	if r.DamagedTables+r.DamagedRecords == 0 {
+		return "none"
+	}
+	return fmt.Sprintf("tables: %d, records: %d", r.DamagedTables, r.DamagedRecords)
+}
+
+func scrubState(m client.MemberScrub, p output.Palette) output.Cell {
+	switch {
+	case m.Error != "":
+		return output.Cell{Text: m.Error, Colour: p.Bad}
+	case m.Repairing > 0:
+		return output.Cell{Text: "repairing " + output.Partitions(m.Repairing), Colour: p.Warn}
+	case m.Unrepaired > 0:
+		return output.Cell{Text: fmt.Sprintf("%d not repaired; see the node's log", m.Unrepaired), Colour: p.Bad}
+	case m.Round.Forced:
+		return output.Cell{Text: "scrubbing (--now)", Colour: p.Warn}
+	}
+	return output.Cell{Text: "ok", Colour: p.Good}
+}

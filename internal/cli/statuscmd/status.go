@@ -1,0 +1,169 @@
+package statuscmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/cmdutil"
+	"cartwheel/internal/cli/connect"
+	"cartwheel/internal/cli/errmsg"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/monitor/health"
+)
+
+func newStatusCmd(remote *connect.Remote) *cobra.Command {
+	var show statusOutput
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show the health and the members of the cluster",
+		Long: `Show the health of the cluster, its members, and any pending repairs. The health is one of:
+
+  healthy    All members are up, and nothing needs repair.
+  repairing  The cluster is repairing replicas or rebalancing. No action is needed.
+  degraded   A problem needs an operator. Each line names the problem and what to do.
+
+With --check, only the health is printed. The exit code is then 0 for healthy, 6 for repairing, and
+1 for degraded or if no node responds. Without --check, the exit code does not depend on the health.
+Use --check with --watch to wait until the cluster is healthy.
+
+See docs/operate/monitoring.md.`,
+		Example: `  cartwheel status
+  cartwheel status --check --watch && echo 'safe to restart the next node'
+  cartwheel status --json`,
+		Args: cmdutil.RangeArgs(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if show.json && show.watch {
+				return exit.Usagef("--json cannot be combined with --watch")
+			}
+			return remote.WithClient(func(c *client.Client) error {
+				if show.watch {
+					return show.follow(cmd, c)
+				}
+				s, err := show.read(cmd.Context(), c)
+				if err != nil {
+					return err
+				}
+				out := cmd.OutOrStdout()
+				if err := show.print(out, output.NewPalette(out), s); err != nil || !show.check {
+					return err
+				}
+				return s.exit()
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&show.check, "check", false, "print only the health, and exit with 0 (healthy), 6 (repairing) or 1 (degraded)")
+	cmd.Flags().BoolVar(&show.watch, "watch", false, "print the status again whenever it changes; with --check, stop when the cluster is healthy")
+	cmdutil.AddJSONFlag(cmd, &show.json)
+	return cmd
+}
+
+// statusOutput says what of the status is printed, and how often.
+type statusOutput struct{ json, check, watch bool }
+
+// read asks a node for the status. With an error the status may be empty.
+func (o statusOutput) read(ctx context.Context, c *client.Client) (clusterStatus, error) {
+	view, err := c.Cluster(ctx)
+	if err != nil {
+		return clusterStatus{&client.Cluster{}}, err
+	}
+	s := clusterStatus{view}
+	if !s.Ready && len(s.Members) == 0 && !o.json { // there is no ring to show
+		return s, fmt.Errorf("%s is not ready: %s", output.Printable(cmp.Or(s.Node, "the node")),
+			output.Printable(cmp.Or(s.NotReady, "it has not received the ring yet")))
+	}
+	if s.Verdict == nil && o.check {
+		return s, fmt.Errorf("%s runs an older version that does not report the cluster's health; use --endpoint to connect to an upgraded node", output.Printable(cmp.Or(s.Node, "the node")))
+	}
+	return s, nil
+}
+
+func (o statusOutput) print(w io.Writer, p output.Palette, s clusterStatus) error {
+	if o.json {
+		return output.PrintRawJSON(w, s.Raw)
+	}
+	text := s.findings(p)
+	if !o.check {
+		text = s.render(p)
+	}
+	_, err := io.WriteString(w, text)
+	return err
+}
+
+// exit returns the error that ends "status --check".
+func (s clusterStatus) exit() error { return exit.ForHealth(health.State(s.Verdict.State)) }
+
+// watchPause is the time between two looks of "status --watch".
+const watchPause = 2 * time.Second
+
+// follow prints the status again and again. A terminal shows the last one, with the time. Any other output gets a status
+// only if its findings differ from those before. If no node answers, follow prints that and goes on.
+func (o statusOutput) follow(cmd *cobra.Command, c *client.Client) error {
+	out, before := cmd.OutOrStdout(), ""
+	p := output.NewPalette(out)
+	for {
+		s, err := o.read(cmd.Context(), c)
+		if cmd.Context().Err() != nil {
+			return o.interrupted(cmd.Context())
+		}
+		if client.Denied(err) {
+			return err
+		}
+		var text strings.Builder
+		now := s.kinds()
+		if err != nil {
+			now = errmsg.Full(err)
+			fmt.Fprintln(&text, p.Bad.Sprint(now))
+		} else if err := o.print(&text, p, s); err != nil {
+			return err
+		}
+		stamp := time.Now().Format("15:04:05") + "  "
+		switch {
+		case output.IsTerminal(out):
+			err = output.Redraw(out, stamp+"\n"+text.String())
+		case now != before:
+			_, err = io.WriteString(out, stamp+text.String())
+		default:
+			err = nil
+		}
+		if err != nil {
+			return err
+		}
+		if o.check && s.Verdict != nil && s.exit() == nil {
+			return nil
+		}
+		before = now
+		select {
+		case <-cmd.Context().Done():
+			return o.interrupted(cmd.Context())
+		case <-time.After(watchPause):
+		}
+	}
+}
+
+// interrupted returns the error with which watching ends when ctx does. There is none, unless --check waits for the cluster
+// to be well.
+func (o statusOutput) interrupted(ctx context.Context) error {
+	if o.check {
+		return ctx.Err()
+	}
+	return nil
+}
+
+// kinds names what is wrong, without words that change with the time.
+func (s clusterStatus) kinds() string {
+	text := fmt.Sprint(s.RingVersion, len(s.Members))
+	if s.Verdict != nil {
+		for _, f := range s.Verdict.Findings {
+			text += " " + f.Kind + "=" + f.Member
+		}
+	}
+	return text
+}

@@ -1,0 +1,195 @@
+package statuscmd_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"cartwheel/internal/cli"
+	"cartwheel/internal/cli/config"
+	"cartwheel/internal/cli/exit"
+	"cartwheel/internal/testkit/clitest"
+	"cartwheel/internal/testkit/rawhttp"
+)
+
+// The first lines of the status are the verdict, and scripts can tell by the exit code.
+func TestStatusVerdict(t *testing.T) {
+	for name, tc := range map[string]struct {
+		body string
+		code int
+		want string
+	}{
+		"well":    {clitest.HealthyStatus, exit.OK, "healthy: fine\n"},
+		"mending": {clitest.RepairingStatus, exit.Repairing, "repairing: n2 lacks 7 writes; wait\n"},
+		"trouble": {clitest.DegradedStatus, exit.Failed, "degraded: n2 is \\x1b[31maway; start it\nrepairing: n2 lacks 7 writes; wait\n"},
+	} {
+		clitest.ServeJSON(t, "/cluster", tc.body)
+		clitest.Run(t, "", "status", "--check").Expect(t, name, tc.code, tc.want)
+		if got := clitest.Run(t, "", "status", "--check", "--json"); got.Code != tc.code || !strings.Contains(got.Stdout, `"verdict": {`) {
+			t.Errorf("%s as JSON: %+v", name, got)
+		}
+		if got := clitest.Run(t, "", "status"); got.Code != exit.OK || !strings.HasPrefix(got.Stdout, tc.want+"ring version 1, stable; 1 of 1 member up\n") ||
+			strings.Contains(got.Stdout, "full") {
+			t.Errorf("%s without --check: %+v", name, got)
+		}
+	}
+	clitest.ServeJSON(t, "/cluster", `{"ring_version":1,"node":"n1","ready":true,"members":[{"name":"n1","alive":true}]}`)
+	clitest.Run(t, "", "status", "--check").Expect(t, "an older node", exit.Failed, "", "n1 runs an older version")
+	t.Setenv(config.EndpointVariable, clitest.RefusingAddress(t))
+	clitest.Run(t, "", "status", "--check").Expect(t, "no node", exit.Failed, "", "no node responded")
+}
+
+func TestStatusOfManyFindings(t *testing.T) {
+	findings := strings.Repeat(`{"state":"trouble","kind":"away","member":"n","what":"n is away","do":"start it"},`, 40)
+	clitest.ServeJSON(t, "/cluster", `{"ready":true,"members":[{"name":"n1"}],"verdict":{"state":"trouble","text":"t","findings":[`+strings.TrimSuffix(findings, ",")+`]}}`)
+	got := clitest.Run(t, "", "status", "--check")
+	if strings.Count(got.Stdout, "n is away") != 10 || !strings.HasSuffix(got.Stdout, "and 30 more; use --json to see all\n") {
+		t.Errorf("%s", got.Stdout)
+	}
+}
+
+// With --watch the status is printed when it has changed, and with --check it ends once all is well.
+func TestStatusWatch(t *testing.T) {
+	var asked atomic.Int32
+	answers := []string{clitest.DegradedStatus, clitest.DegradedStatus, clitest.RepairingStatus, clitest.HealthyStatus}
+	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/ping" { // a client asks when an answer is late
+			return
+		}
+		n := int(asked.Add(1))
+		_, _ = fmt.Fprint(w, answers[min(n, len(answers))-1])
+	}))
+	t.Cleanup(srv.Close)
+	t.Setenv(config.EndpointVariable, srv.URL)
+	got := clitest.Run(t, "", "status", "--check", "--watch")
+	if got.Code != exit.OK || asked.Load() != 4 || strings.Count(got.Stdout, "degraded") != 1 || strings.Count(got.Stdout, "repairing") != 2 || !strings.HasSuffix(got.Stdout, "healthy: fine\n") {
+		t.Errorf("asked %d times: %+v", asked.Load(), got)
+	}
+	if got := interruptAtOutput(t, "status", "--watch"); got.Code != exit.OK || !strings.Contains(got.Stdout, "NAME") {
+		t.Errorf("interrupted: %+v", got)
+	}
+	answers = []string{clitest.DegradedStatus}
+	if got := interruptAtOutput(t, "status", "--watch", "--check"); got.Code != exit.Failed {
+		t.Errorf("interrupted before all was well: %+v", got)
+	}
+}
+
+// interrupter is an output that interrupts whoever writes to it.
+type interrupter struct {
+	text      strings.Builder
+	interrupt func()
+}
+
+func (i *interrupter) Write(p []byte) (int, error) {
+	i.interrupt()
+	return i.text.Write(p)
+}
+
+// interruptAtOutput runs a command line until it has printed something.
+func interruptAtOutput(t *testing.T, args ...string) clitest.Result {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	out := interrupter{interrupt: cancel}
+	var errs strings.Builder
+	code := cli.Run(ctx, clitest.Version, args, strings.NewReader(""), &out, &errs)
+	return clitest.Result{Code: code, Stdout: out.text.String(), Stderr: errs.String()}
+}
+
+// A node that takes connections and says nothing holds nobody up for long, also if it is the only one that is known.
+func TestSilentNode(t *testing.T) {
+	end := make(chan struct{})
+	silent := httptest.NewServer(rawhttp.AsNode(func(http.ResponseWriter, *http.Request) { <-end }))
+	t.Cleanup(silent.Close)
+	t.Cleanup(func() { close(end) })
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // without giving up it takes 68 s
+	defer cancel()
+	t.Setenv(config.EndpointVariable, silent.URL)
+	clitest.RunContext(ctx, "", "status").Expect(t, "alone", exit.Failed, "", "cartwheel: no node responded ("+silent.URL+": ", "may be hung, paused", "--endpoint")
+	clitest.RunContext(ctx, "", "put", "b", "k", "v").Expect(t, "a write", exit.Failed, "", "may or may not have been stored", "--request-id")
+	clitest.ServeJSON(t, "/cluster", clitest.HealthyStatus)
+	t.Setenv(config.EndpointVariable, silent.URL+","+os.Getenv(config.EndpointVariable))
+	if got := clitest.RunContext(ctx, "", "status", "--check"); got.Code != exit.OK {
+		t.Errorf("beside another node: %+v", got)
+	}
+}
+
+// Right after a crash, only the findings show that a member does not respond.
+func TestStatusCountAgreesWithFindings(t *testing.T) {
+	clitest.ServeJSON(t, "/cluster", `{"ready":true,"members":[{"name":"n1","alive":true,"calls":"ok"},{"name":"n2","alive":true,"calls":"ok"}],
+		"verdict":{"state":"trouble","findings":[{"state":"trouble","kind":"silent","member":"n2","what":"n2 is unresponsive","do":"check it"}]}}`)
+	got := clitest.Run(t, "", "status")
+	if !strings.Contains(got.Stdout, "; 1 of 2 members up\n") || !regexp.MustCompile(`(?m)^n2 +unresponsive `).MatchString(got.Stdout) {
+		t.Errorf("%+v", got)
+	}
+}
+
+// What is left to repair stands below the table.
+func TestStatusOfRepair(t *testing.T) {
+	clitest.ServeJSON(t, "/cluster", `{"ring_version":1,"settled":true,"node":"n1","ready":true,"members":[
+		{"name":"n2","uuid":"2","status":"member","alive":true,"storage":"ok","calls":"open","partitions":16,"share":1}],
+		"repair":{"hints_pending":7,"hints":[{"owner":"n2","uuid":"2","count":7,"bytes":900,"error":"no answer"}],
+		"dirty":[{"owner":"n3","uuid":"3","partitions":[1,9]}],"unsure":[4],"rebuilding":2,"exchanges":0,
+		"verified":[{"peer":"n2","uuid":"2","partitions":16,"never":0,"oldest_seconds":12.4},{"peer":"n3","uuid":"3","partitions":16,"never":3,"oldest_seconds":1}]}}`)
+	want := `ring version 1, stable; 0 of 1 member up
+
+NAME  UUID  MEMBERSHIP  STATE         STORAGE  ZONE  PARTITIONS  SHARE   HTTP
+n2    2     member      unresponsive  -        -     16          100.0%  -
+
+n1 holds 7 hints for n2; the last handoff failed: no answer
+n3 needs repair in 2 partitions, which anti-entropy will check first
+n1 is recovering 1 partition, for which it does not serve reads yet
+n1 is building the Merkle trees of 2 partitions for anti-entropy
+anti-entropy between n1 and n2: all 16 partitions verified within the last 12 s
+anti-entropy between n1 and n3: 13 of 16 partitions verified since a node went down or came back
+`
+	clitest.Run(t, "", "status").Expect(t, "repair", 0, want)
+}
+
+func TestStatus(t *testing.T) {
+	clitest.ServeJSON(t, "/cluster", `{"ring_version":17,"settled":true,"cluster":"c","node":"n1","fenced":"the disk is full","members":[
+		{"name":"node-\u001b[31m2","uuid":"77","status":"leaving","alive":false,"storage":"ok","zone":"","partitions":0,"share":0},
+		{"name":"n1","uuid":"0123456789ab-cdef","status":"member","alive":true,"storage":"down","http":"127.0.0.1:8098","zone":"a","partitions":256,"share":0.3333}]}`)
+	want := `ring version 17, stable; 1 of 2 members up
+
+NAME            UUID      MEMBERSHIP  STATE  STORAGE    ZONE  PARTITIONS  SHARE  HTTP
+n1              01234567  member      up     read-only  a     256         33.3%  127.0.0.1:8098
+node-\x1b[31m2  77        leaving     down   -          -     0           0.0%   -
+
+n1 is read-only: the disk is full
+`
+	clitest.Run(t, "", "status").Expect(t, "status", 0, want)
+	got := clitest.Run(t, "", "status", "--json")
+	if got.Code != 0 || !strings.Contains(got.Stdout, "  \"cluster\": \"c\",\n") {
+		t.Errorf("--json: %+v", got)
+	}
+	clitest.ServeJSON(t, "/cluster", `{"ring_version":18,"settled":false,"members":[{"name":"n1","status":"member","alive":true}]}`)
+	got = clitest.Run(t, "", "status")
+	if !strings.Contains(got.Stdout, "ring version 18, membership change in progress") || strings.Contains(got.Stdout, "read-only") {
+		t.Errorf("not settled: %+v", got)
+	}
+	clitest.ServeJSON(t, "/cluster", `{"node":"n1","ready":false,"not_ready":"it waits for 2 more nodes","members":[]}`)
+	clitest.Run(t, "", "status").Expect(t, "no ring", 1, "", "cartwheel: n1 is not ready: it waits for 2 more nodes\n")
+	clitest.ServeJSON(t, "/cluster", `{"node":"n1","ready":false,"members":[]}`)
+	clitest.Run(t, "", "status").Expect(t, "no ring, no reason", 1, "", "cartwheel: n1 is not ready: it has not received the ring yet\n")
+	clitest.ServeJSON(t, "/elsewhere", ``)
+	clitest.Run(t, "", "status").Expect(t, "no such page", 1, "", "there is no /cluster")
+	clitest.ServeJSON(t, "/cluster", `no JSON`)
+	clitest.Run(t, "", "status").Expect(t, "no JSON", 1, "", "decode the response")
+}
+
+func TestStatusWarnsOfUnpatchedMembers(t *testing.T) {
+	clitest.ServeJSON(t, "/cluster", `{"ring_version":1,"settled":true,"ready":true,"node":"n1","members":[{"name":"n1","status":"member","alive":true}],
+		"verdict":{"state":"well","text":"healthy","findings":[]},
+		"risks":[{"kind":"zones","what":"there is one zone"},{"kind":"uncorrected","what":"n1 lacks the patches","do":"use make"}]}`)
+	got := clitest.Run(t, "", "status")
+	if got.Code != 0 || !strings.HasPrefix(got.Stdout, "healthy\nwarning: n1 lacks the patches; use make\nring version") {
+		t.Errorf("%+v", got)
+	}
+}

@@ -1,0 +1,52 @@
+package statuscmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"cartwheel/client"
+	"cartwheel/internal/cli/output"
+	"cartwheel/internal/monitor/health"
+)
+
+// renderVersions says what the members run, and whether they could go back. An older node says neither.
+func renderVersions(b *strings.Builder, v *client.Versions, p output.Palette) {
+	if v == nil {
+		return
+	}
+	line := "version: " + output.Printable(v.Text)
+	if v.Mixed {
+		line = p.Warn.Sprint("versions differ: " + output.Printable(v.Text))
+	}
+	fmt.Fprintf(b, "\n%s\ndowngrade to %s: %s\n", line, output.Printable(health.VersionNumber(v.Downgrade.To)), downgradeState(v.Downgrade.State))
+	for _, reason := range v.Downgrade.Reasons {
+		fmt.Fprintf(b, "  %s\n", output.Printable(reason))
+	}
+}
+
+// unpatched returns a line of warning if members run a binary without the Badger patches. This is not a finding of the
+// health summary, because a script that waits for a healthy cluster would then never get to replace that binary.
+func (s clusterStatus) unpatched(p output.Palette) string {
+	var response struct{ Risks []client.Finding }
+	_ = json.Unmarshal(s.Raw, &response) // the client has already parsed this response
+	for _, risk := range response.Risks {
+		if risk.Kind == health.UnpatchedKind {
+			return p.Bad.Sprint("warning") + ": " + output.Printable(risk.What+"; "+risk.Do) + "\n"
+		}
+	}
+	return ""
+}
+
+// downgradeState translates the JSON value of a downgrade's state into words for people.
+func downgradeState(state string) string {
+	switch state {
+	case health.DowngradeOpen:
+		return "possible"
+	case health.DowngradeLimited:
+		return "possible with restrictions"
+	case health.DowngradeClosed:
+		return "not possible"
+	}
+	return output.Printable(state)
+}

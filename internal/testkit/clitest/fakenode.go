@@ -1,0 +1,209 @@
+package clitest
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+
+	"cartwheel/internal/cli/config"
+	"cartwheel/internal/testkit/rawhttp"
+)
+
+// FakeNode is a node in memory that keeps values as the interface describes: a write
+// without the present context adds a sibling.
+type FakeNode struct {
+	Mu      sync.Mutex
+	Objects map[string]*FakeObject // by escaped path
+	Puts    []*http.Request        // as they came, without body
+	Batches []int                  // how many lines each had
+	// forwards: the node asked owns no key, so its batches tell no contexts.
+	OmitContexts bool
+	// ping is the status for /ping; 0: 200. A client asks for it whenever an answer is late, so fault does not see it.
+	PingStatus int
+	// fault may answer a request in place of the node; it returns whether it did.
+	Intercept func(w http.ResponseWriter, r *http.Request, body []byte) bool
+}
+
+type FakeObject struct {
+	Context string
+	values  []fakeValue
+}
+
+type fakeValue struct {
+	header http.Header
+	id     string
+	body   []byte
+}
+
+const FakeReceipt = "replicas=2 primaries=2 fallbacks=0 durable=2 n=3 ring=17"
+
+// StartFakeNode serves the cluster and makes it the one that commands talk to.
+func StartFakeNode(t *testing.T) *FakeNode {
+	t.Helper()
+	f := &FakeNode{Objects: map[string]*FakeObject{}}
+	srv := httptest.NewServer(rawhttp.AsNode(f.ServeHTTP))
+	t.Cleanup(srv.Close)
+	t.Setenv(config.EndpointVariable, srv.URL)
+	return f
+}
+
+func (f *FakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, _ := io.ReadAll(r.Body)
+	f.Mu.Lock()
+	defer f.Mu.Unlock()
+	if r.URL.Path == "/ping" {
+		w.WriteHeader(cmp.Or(f.PingStatus, http.StatusOK))
+		return
+	}
+	if root, ok := strings.CutSuffix(r.URL.EscapedPath(), "/batch"); ok && r.Method == http.MethodPost {
+		f.Batches = append(f.Batches, bytes.Count(body, []byte("\n")))
+		for line := range bytes.Lines(body) {
+			f.batched(w, r, root, line)
+		}
+		return
+	}
+	f.serve(w, r, body)
+}
+
+// batched answers the put in one line of a batch as it would answer the put alone.
+func (f *FakeNode) batched(w http.ResponseWriter, r *http.Request, root string, line []byte) {
+	var l struct {
+		Key, Value, Base64, Context string
+		ContentType                 string `json:"content_type"`
+		RequestID                   string `json:"request_id"`
+		Meta                        map[string]string
+	}
+	if err := json.Unmarshal(line, &l); err != nil {
+		panic(err)
+	}
+	body := []byte(l.Value)
+	if l.Base64 != "" {
+		body, _ = base64.StdEncoding.DecodeString(l.Base64)
+	}
+	one := httptest.NewRequest(http.MethodPut, root+"/keys/"+url.PathEscape(l.Key)+"?"+r.URL.RawQuery, nil)
+	one.Header = http.Header{"Content-Type": {l.ContentType}, "X-Riak-Vclock": {l.Context}, "X-Cartwheel-Request-Id": {l.RequestID}}
+	for name, value := range l.Meta {
+		one.Header.Set("X-Riak-Meta-"+name, value)
+	}
+	answer := httptest.NewRecorder()
+	f.serve(answer, one, body)
+	out := map[string]any{"key": l.Key, "status": answer.Code, "error": answer.Body.String(), "receipt": FakeReceipt}
+	if o := f.Objects[one.URL.EscapedPath()]; o != nil && len(o.values) == 1 && !f.OmitContexts {
+		out["context"] = o.Context
+	}
+	err := json.NewEncoder(w).Encode(out)
+	if err != nil {
+		panic(err)
+	}
+}
+
+// serve answers one request for an object. f.mu is held.
+func (f *FakeNode) serve(w http.ResponseWriter, r *http.Request, body []byte) {
+	if f.Intercept != nil && f.Intercept(w, r, body) {
+		return
+	}
+	w.Header().Set("X-Cartwheel-Receipt", FakeReceipt)
+	o := f.Objects[r.URL.EscapedPath()]
+	if o == nil {
+		o = &FakeObject{}
+		f.Objects[r.URL.EscapedPath()] = o
+	}
+	switch r.Method {
+	case http.MethodPut:
+		f.Puts = append(f.Puts, r)
+		o.put(r, body)
+		w.WriteHeader(http.StatusNoContent)
+	case http.MethodDelete:
+		if len(o.values) == 0 {
+			o.notFound(w)
+			return
+		}
+		o.values, o.Context = nil, o.Context+"d"
+		w.WriteHeader(http.StatusNoContent)
+	default:
+		o.get(w, r)
+	}
+}
+
+func (o *FakeObject) put(r *http.Request, body []byte) {
+	id := r.Header.Get("X-Cartwheel-Request-Id")
+	for _, v := range o.values {
+		if v.id == id {
+			return
+		}
+	}
+	if r.Header.Get("X-Riak-Vclock") == o.Context {
+		o.values = nil
+	}
+	h := http.Header{"Content-Type": r.Header["Content-Type"], "Etag": {fmt.Sprintf(`"v%d"`, len(o.values)+1)}}
+	for name, values := range r.Header {
+		if strings.HasPrefix(name, "X-Riak-Meta-") {
+			h[name] = values
+		}
+	}
+	o.values = append(o.values, fakeValue{h, id, body})
+	o.Context += "c"
+}
+
+func (o *FakeObject) notFound(w http.ResponseWriter) {
+	if o.Context != "" {
+		w.Header().Set("X-Riak-Vclock", o.Context)
+		w.Header().Set("X-Riak-Deleted", "true")
+	}
+	w.WriteHeader(http.StatusNotFound)
+	_, _ = io.WriteString(w, "not found\n")
+}
+
+func (o *FakeObject) get(w http.ResponseWriter, r *http.Request) {
+	values := o.values
+	if tag := r.URL.Query().Get("vtag"); tag != "" {
+		values = nil
+		for _, v := range o.values {
+			if v.header.Get("Etag") == `"`+tag+`"` {
+				values = append(values, v)
+			}
+		}
+	}
+	if len(values) == 0 {
+		o.notFound(w)
+		return
+	}
+	w.Header().Set("X-Riak-Vclock", o.Context)
+	if len(values) == 1 {
+		for name, vs := range values[0].header {
+			w.Header()[name] = vs
+		}
+		_, _ = w.Write(values[0].body)
+		return
+	}
+	w.Header().Set("Content-Type", "multipart/mixed; boundary=XyZ")
+	w.WriteHeader(http.StatusMultipleChoices)
+	var b bytes.Buffer
+	for _, v := range values {
+		fmt.Fprintf(&b, "\r\n--XyZ\r\nContent-Type: %s\r\nEtag: %s\r\n\r\n%s", v.header.Get("Content-Type"), v.header.Get("Etag"), v.body)
+	}
+	fmt.Fprintf(&b, "\r\n--XyZ--\r\n")
+	_, _ = w.Write(b.Bytes())
+}
+
+// Values returns what a key holds.
+func (f *FakeNode) Values(path string) []string {
+	f.Mu.Lock()
+	defer f.Mu.Unlock()
+	var out []string
+	if o := f.Objects[path]; o != nil {
+		for _, v := range o.values {
+			out = append(out, string(v.body))
+		}
+	}
+	return out
+}

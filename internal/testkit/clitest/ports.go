@@ -1,0 +1,59 @@
+package clitest
+
+import (
+	"fmt"
+	"os"
+	"syscall"
+	"testing"
+
+	"cartwheel/internal/cli/config"
+)
+
+// Main turns every default address to ports that the tests hold. Without it a test could talk to the cluster that
+// somebody runs on this machine, or take the ports of one.
+func Main(m *testing.M) {
+	for name, scheme := range map[string]string{config.EndpointVariable: "http://", config.ChaosVariable: "http://", "CARTWHEEL_HTTP": "", "CARTWHEEL_PEER": ""} {
+		addr, _, err := holdPort()
+		if err == nil {
+			err = os.Setenv(name, scheme+addr)
+		}
+		if err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+	}
+	for _, name := range []string{"CA", "TOKEN", "TOKEN_FILE", "CERT", "CERT_KEY"} { // those of that cluster
+		_ = os.Unsetenv("CARTWHEEL_" + name) // the name is valid
+	}
+	os.Exit(m.Run())
+}
+
+// RefusingAddress returns an address where connections are refused until the test ends.
+func RefusingAddress(t *testing.T) string {
+	t.Helper()
+	addr, release, err := holdPort()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(release)
+	return addr
+}
+
+// holdPort takes a port of 127.0.0.1 and does not listen there, so that nobody else can.
+func holdPort() (addr string, release func(), err error) {
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	if err != nil {
+		return "", nil, fmt.Errorf("make a socket: %w", err)
+	}
+	release = func() { _ = syscall.Close(fd) } // nothing was sent
+	if err := syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
+		release()
+		return "", nil, fmt.Errorf("take a port: %w", err)
+	}
+	name, err := syscall.Getsockname(fd)
+	if err != nil {
+		release()
+		return "", nil, fmt.Errorf("find the port: %w", err)
+	}
+	return fmt.Sprintf("127.0.0.1:%d", name.(*syscall.SockaddrInet4).Port), release, nil
+}

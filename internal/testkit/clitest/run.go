@@ -1,0 +1,53 @@
+// Package clitest runs cartwheel command lines inside the test process, and provides fake nodes for them to connect
+// to. It imports all commands, so only external test packages (package x_test) of internal/cli can use it.
+package clitest
+
+import (
+	"bytes"
+	"context"
+	"strings"
+	"testing"
+
+	"cartwheel/internal/cli"
+)
+
+// Version is the version that the command line reports in tests.
+const Version = "0.0.0-test"
+
+// Result is what a command line did.
+type Result struct {
+	Code           int
+	Stdout, Stderr string
+}
+
+// Expect fails unless the command line ended with the code, the exact output, and an error
+// output with every one of the words (none: an empty one).
+func (r Result) Expect(t *testing.T, what string, code int, stdout string, words ...string) {
+	t.Helper()
+	if r.Code != code || r.Stdout != stdout {
+		t.Errorf("%s: exit code %d, output %q; want %d, %q\nerrors: %s", what, r.Code, r.Stdout, code, stdout, r.Stderr)
+	}
+	if len(words) == 0 && r.Stderr != "" {
+		t.Errorf("%s: unexpected error output %q", what, r.Stderr)
+	}
+	for _, w := range words {
+		if !strings.Contains(r.Stderr, w) {
+			t.Errorf("%s: the error output %q lacks %q", what, r.Stderr, w)
+		}
+	}
+	if strings.Contains(r.Stdout+r.Stderr, "\x1b[3") {
+		t.Errorf("%s: colours although the output is no terminal: %q", what, r.Stdout+r.Stderr)
+	}
+}
+
+// Run runs a command line in this process.
+func Run(t *testing.T, stdin string, args ...string) Result {
+	t.Helper()
+	return RunContext(t.Context(), stdin, args...)
+}
+
+func RunContext(ctx context.Context, stdin string, args ...string) Result {
+	var out, errs bytes.Buffer
+	code := cli.Run(ctx, Version, args, strings.NewReader(stdin), &out, &errs)
+	return Result{code, out.String(), errs.String()}
+}

@@ -1,0 +1,163 @@
+package clitest
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+
+	"cartwheel/internal/cli/config"
+	"cartwheel/internal/testkit/rawhttp"
+)
+
+// ServeJSON serves one JSON text for a path.
+func ServeJSON(t *testing.T, path, body string) {
+	t.Helper()
+	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		// The timeout and, after it, the type are not looked at.
+		got, _, _ := strings.Cut(r.RequestURI, "&timeout=")
+		if got, _, _ = strings.Cut(got, "?timeout="); got != path {
+			w.WriteHeader(http.StatusNotFound)
+			_, _ = io.WriteString(w, `{"error":"there is no `+got+`"}`)
+			return
+		}
+		_, _ = io.WriteString(w, body)
+	}))
+	t.Cleanup(srv.Close)
+	t.Setenv(config.EndpointVariable, srv.URL)
+}
+
+const (
+	HealthyStatus = `{"ring_version":1,"node":"n1","ready":true,"settled":true,"members":[{"name":"n1","status":"member","alive":true}],
+		"verdict":{"state":"well","text":"healthy: fine","findings":[]}}`
+	RepairingStatus = `{"ring_version":1,"node":"n1","ready":true,"settled":true,"members":[{"name":"n1","status":"member","alive":true}],
+		"verdict":{"state":"mending","text":"n2 lacks 7 writes; wait","findings":[{"state":"mending","kind":"behind","member":"n2","what":"n2 lacks 7 writes","do":"wait"}]}}`
+	DegradedStatus = `{"ring_version":1,"node":"n1","ready":true,"settled":true,"fenced":"full","members":[{"name":"n1","status":"member","alive":true}],
+		"verdict":{"state":"trouble","text":"n2 is \u001b[31maway; start it","findings":[
+		{"state":"trouble","kind":"away","member":"n2","since":"2026-01-01T00:00:00Z","what":"n2 is \u001b[31maway","do":"start it"},
+		{"state":"mending","kind":"behind","member":"n2","what":"n2 lacks 7 writes","do":"wait"}]}}`
+)
+
+const SamplePlan = `{"members":[{"name":"n1","weight":1,"before":16,"after":8,"fair":8,"out":8},{"name":"n4","zone":"b","weight":1,"after":8,"fair":8,"in":8}],
+	"copies":8,"least":8,"zones":[16],"risks":["n4 is \u001b[31mnew"]}`
+
+// ServeChanges serves the resources of changes, and returns what was asked for, without plans.
+func ServeChanges(t *testing.T, status int, answer, change string) *[]string {
+	t.Helper()
+	return ServeChangesWithPlan(t, SamplePlan, status, answer, change)
+}
+
+func ServeChangesWithPlan(t *testing.T, plan string, status int, answer, change string) *[]string {
+	t.Helper()
+	asked := &[]string{}
+	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		w.Header().Set("Content-Type", "application/json")
+		switch {
+		case r.Method == http.MethodGet:
+			_, _ = io.WriteString(w, change)
+		case strings.Contains(string(body), `"plan":true`):
+			_, _ = io.WriteString(w, plan)
+		default:
+			*asked = append(*asked, strings.TrimPrefix(r.URL.Path, "/cluster/change")+string(body))
+			w.WriteHeader(status)
+			_, _ = io.WriteString(w, answer)
+		}
+	}))
+	t.Cleanup(srv.Close)
+	t.Setenv(config.EndpointVariable, srv.URL)
+	return asked
+}
+
+// ServeBucket serves a bucket for reading: the value of a key is the key, unless answer says another line.
+func ServeBucket(t *testing.T, keys []string, props string, answer func(key string) string) {
+	t.Helper()
+	var mu sync.Mutex
+	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(r.Body)
+		if err != nil { // the client is gone
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		switch {
+		case strings.HasSuffix(r.URL.Path, "/props"):
+			_, _ = fmt.Fprintf(w, `{"props":{"resolve":%q}}`, props)
+		case strings.HasSuffix(r.URL.Path, "/keys"):
+			if key := r.URL.Query().Get("prefix"); key != "" { // The export checks whether a key was deleted.
+				if strings.Contains(answer(key), `"deleted":true`) {
+					_, _ = io.WriteString(w, `{"keys":[]}`)
+				} else {
+					_, _ = fmt.Fprintf(w, `{"keys":[%q]}`, key)
+				}
+				return
+			}
+			var rest []string
+			for _, k := range keys {
+				if k >= r.URL.Query().Get("start") {
+					rest = append(rest, k)
+				}
+			}
+			b, err := json.Marshal(map[string][]string{"keys": rest})
+			if err != nil {
+				panic(err)
+			}
+			_, _ = fmt.Fprintf(w, `%s{"keys":[]}`, b)
+		case strings.HasSuffix(r.URL.Path, "/batch"):
+			for line := range bytes.Lines(body) {
+				var op struct{ Key string }
+				if err := json.Unmarshal(line, &op); err != nil {
+					panic(err)
+				}
+				if line := answer(op.Key); line != "" {
+					_, _ = fmt.Fprintln(w, line)
+					continue
+				}
+				_, _ = fmt.Fprintf(w, `{"key":%q,"status":200,"context":"c","content_type":"text/plain; charset=utf-8","value":%q}`+"\n", op.Key, op.Key)
+			}
+		default: // one object
+			if r.URL.Query().Get("resolve") != "siblings" {
+				w.WriteHeader(http.StatusBadRequest)
+				return
+			}
+			w.Header().Set("Content-Type", "text/plain")
+			w.Header().Set("X-Riak-Vclock", "c")
+			_, _ = io.WriteString(w, "alone")
+		}
+	}))
+	t.Cleanup(srv.Close)
+	t.Setenv(config.EndpointVariable, srv.URL)
+}
+
+// ServeProperties answers for the properties of any bucket or type, and keeps what it was last sent.
+func ServeProperties(t *testing.T) (last *string) {
+	last = new(string)
+	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		switch {
+		case r.URL.Path == "/types":
+			_, _ = io.WriteString(w, `{"types":["default","t"]}`)
+		case r.Method == http.MethodGet && r.URL.Query().Has("buckets"):
+			_, _ = io.WriteString(w, `{"buckets":["fig","fruit"]}{"buckets":[]}`)
+		case r.Method == http.MethodGet && r.URL.Path == "/cluster":
+			_, _ = io.WriteString(w, HealthyStatus)
+		case r.Method == http.MethodGet && r.URL.Query().Has("keys"):
+			_, _ = io.WriteString(w, `{"keys":["apple","a%1B"]}{"keys":[]}`)
+		case r.Method == http.MethodGet:
+			_, _ = io.WriteString(w, `{"props":{"allow_mult":true,"n_val":3,"w":"quorum"}}`)
+		default:
+			body, _ := io.ReadAll(r.Body)
+			*last = r.Method + " " + r.URL.Path + " " + string(body)
+			w.WriteHeader(http.StatusNoContent)
+		}
+	}))
+	t.Cleanup(srv.Close)
+	t.Setenv(config.EndpointVariable, srv.URL)
+	return last
+}
