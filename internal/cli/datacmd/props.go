@@ -15,6 +15,7 @@ import (
 	"cartwheel/internal/cli/connect"
 	"cartwheel/internal/cli/exit"
 	"cartwheel/internal/cli/output"
+	"cartwheel/internal/data/props"
 )
 
 func newPropsCmd(remote *connect.Remote) *cobra.Command {
@@ -99,16 +100,10 @@ func warnOfImpossibleQuorums(w io.Writer, properties map[string]any) {
 	}
 }
 
-// propertySynonyms maps the names that the Dynamo paper, other databases and "cartwheel bench" use to bucket properties.
-var propertySynonyms = map[string]string{
-	"n": "n_val", "replicas": "n_val", "replication_factor": "n_val", "rf": "n_val",
-	"sloppy": "sloppy_quorum", "siblings": "allow_mult", "lww": "last_write_wins",
-}
-
 // suggestProperty returns advice about a property name that is not among the known ones.
 func suggestProperty(name string, known map[string]any) string {
 	name = strings.ToLower(name)
-	for _, candidate := range []string{name, propertySynonyms[name]} {
+	for _, candidate := range []string{name, props.Synonym(name)} {
 		if _, ok := known[candidate]; ok {
 			return fmt.Sprintf("did you mean %s?", candidate)
 		}

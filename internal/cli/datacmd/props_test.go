@@ -38,7 +38,7 @@ func TestProps(t *testing.T) {
 
 func TestPropsSuggestsTheRealName(t *testing.T) {
 	clitest.ServeJSON(t, "/buckets/b/props", `{"props":{"n_val":3,"r":"quorum","w":"quorum","pw":0,"sloppy_quorum":true}}`)
-	for given, want := range map[string]string{"n": "n_val", "N": "n_val", "W": "w", "PW": "pw", "sloppy": "sloppy_quorum"} {
+	for given, want := range map[string]string{"n": "n_val", "N": "n_val", "rf": "n_val", "W": "w", "PW": "pw", "sloppy": "sloppy_quorum"} {
 		clitest.Run(t, "", "props", "b", given+"=1").Expect(t, given, exit.Usage, "", "unknown property "+given+"; did you mean "+want+"?")
 	}
 }

@@ -41,12 +41,26 @@ func likely(name string) string {
 
 // synonyms maps names that users know from the Dynamo paper and from other stores to the property with that meaning.
 // The keys are in the form that typo.Normalize returns.
-var synonyms = map[string]string{"n": "n_val", "replicationfactor": "n_val", "sloppy": "sloppy_quorum", "lww": "last_write_wins"}
+var synonyms = map[string]struct {
+	property string
+	warn     bool // whether a node warns a client that sets a property with this name
+}{
+	"n":                 {"n_val", true},
+	"replicationfactor": {"n_val", true},
+	"replicas":          {"n_val", false},
+	"rf":                {"n_val", false},
+	"sloppy":            {"sloppy_quorum", true},
+	"siblings":          {"allow_mult", false},
+	"lww":               {"last_write_wins", true},
+}
+
+// Synonym returns the property for which name is a common synonym, or "" if there is none.
+func Synonym(name string) string { return synonyms[typo.Normalize(name)].property }
 
 // Meant returns the property that a name most likely stands for, or "" if no property is similar.
 func Meant(name string) string {
-	if meant := synonyms[typo.Normalize(name)]; meant != "" {
-		return meant
+	if s := synonyms[typo.Normalize(name)]; s.warn {
+		return s.property
 	}
 	return typo.Closest(name, propertyNames(flags.isSettable))
 }
