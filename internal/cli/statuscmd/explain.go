@@ -190,7 +190,7 @@ func compare(replicas []replicaState) []health.CopyState {
 		for _, c := range r.Clock {
 			clock[c.actor.String()] = c.Counter
 		}
-		copies[i] = health.Copy{Silent: r.Error != "", Missing: r.Missing, Digest: r.Digest, Clock: clock}
+		copies[i] = health.Copy{Unresponsive: r.Error != "", Missing: r.Missing, Digest: r.Digest, Clock: clock}
 	}
 	return health.CompareCopies(copies)
 }

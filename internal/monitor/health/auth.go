@@ -8,54 +8,58 @@ import (
 	"time"
 )
 
-// Auth is what a member says of tokens: what it enforces, which may be less than it was told.
+// Auth is a member's report on token authentication. It describes the rules in force, which may
+// differ from the configured rules after a failed reload.
 type Auth struct {
 	Mode       string     `json:"mode"` // "off", "observe" or "require"
 	Tokens     int        `json:"tokens"`
-	Digest     string     `json:"digest,omitempty"`      // the same where the tokens are
-	Error      string     `json:"error,omitempty"`       // why its tokens file does not hold
-	AuditError string     `json:"audit_error,omitempty"` // why its audit log is not written
-	Observed   []Observed `json:"observed,omitempty"`    // in the last hour, the latest first
+	Digest     string     `json:"digest,omitempty"`      // equal on members that have the same tokens
+	Error      string     `json:"error,omitempty"`       // the reason why the tokens file was rejected
+	AuditError string     `json:"audit_error,omitempty"` // the reason why the audit log cannot be written
+	Observed   []Observed `json:"observed,omitempty"`    // from the last hour, newest first
 }
 
-// Observed is a client that the mode observe serves and require would refuse.
+// Observed describes a client whose requests are served under --auth observe but would be rejected
+// under --auth require.
 type Observed struct {
-	Name     string    `json:"name,omitempty"` // of its token
+	Name     string    `json:"name,omitempty"` // the name of the client's token
 	Address  string    `json:"address"`
 	Why      string    `json:"why"`
 	Requests uint64    `json:"requests"`
 	Last     time.Time `json:"last"`
 }
 
-// AuthOf returns what the members that answer say of tokens, by name; nil if none says anything. A member of an older
-// version says nothing, and lets everybody in.
-func AuthOf(members []Member) map[string]Auth {
-	all, some := map[string]Auth{}, false
+// AuthByMember returns the authentication reports of the responsive members by name, or nil if no
+// member sent one. A member without a report, such as one of an older version, accepts all clients
+// and is listed with mode "off".
+func AuthByMember(members []Member) map[string]Auth {
+	all, anyReported := map[string]Auth{}, false
 	for _, m := range members {
-		if m.Alive && !m.Silent && !m.Dead {
-			said := cmp.Or(m.Report, &Report{}).Auth
-			all[m.Name], some = *cmp.Or(said, &Auth{Mode: "off"}), some || said != nil
+		if m.Alive && !m.Unresponsive && !m.ForceRemoved {
+			reported := cmp.Or(m.Report, &Report{}).Auth
+			all[m.Name], anyReported = *cmp.Or(reported, &Auth{Mode: "off"}), anyReported || reported != nil
 		}
 	}
-	if !some {
+	if !anyReported {
 		return nil
 	}
 	return all
 }
 
-// tokens finds files that are wrong, or differ. Modes that differ are no finding: they do while the members restart one
-// by one, and each restart waits until all is well.
-func (j *judge) tokens() {
-	all, holders := AuthOf(j.Members), map[string][]string{}
+// checkTokens reports invalid tokens files, failing audit logs, and tokens files that differ
+// between members. Different modes are not a finding, because they are normal during a rolling
+// restart, in which each step waits for the cluster to be healthy.
+func (e *evaluator) checkTokens() {
+	all, holders := AuthByMember(e.Members), map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		a := all[name]
 		if a.Error != "" {
-			j.add(Finding{State: Trouble, Kind: Tokens, Member: name,
+			e.add(Finding{State: Trouble, Kind: KindTokens, Member: name,
 				What: name + " could not reload its tokens file and still uses its previous access rules: " + a.Error,
 				Do:   "fix the file, and the node will reload it automatically"})
 		}
 		if a.AuditError != "" {
-			j.add(Finding{State: Trouble, Kind: Audit, Member: name, What: name + " has a problem with its audit log: " + a.AuditError,
+			e.add(Finding{State: Trouble, Kind: KindAuditLog, Member: name, What: name + " has a problem with its audit log: " + a.AuditError,
 				Do: "fix the cause, then rotate the audit log"})
 		}
 		if a.Digest != "" {
@@ -70,6 +74,6 @@ func (j *judge) tokens() {
 		groups = append(groups, strings.Join(names, ", ")+" ("+digest+")")
 	}
 	slices.Sort(groups)
-	j.add(Finding{State: Trouble, Kind: Tokens, What: "the tokens files differ between " + strings.Join(groups, " and "),
+	e.add(Finding{State: Trouble, Kind: KindTokens, What: "the tokens files differ between " + strings.Join(groups, " and "),
 		Do: "copy the same tokens file to all members; a revoked token still works on any member that has the old file"})
 }

@@ -1,7 +1,9 @@
-// Package health says in words how a cluster is: what is wrong, since when, and what to do about it.
+// Package health evaluates the health of a cluster, and describes for operators what is wrong,
+// since when, and what to do about it.
 //
-// [Judge] is a pure function of what a node sees of the members and what they say of themselves. The
-// node that is asked for /cluster applies it, so that every reader of that page, a command, a web page or
-// a script, shows the same verdict. [CompareCopies] does the same for the copies of one key. [Risks] names what
-// works today and is a danger, [VersionsOf] what the members run and how far they could go back.
+// [Evaluate] is a pure function of one node's view of the members and of the members' own reports.
+// The node that serves /cluster calls it, so that the command line, the web console and scripts all
+// show the same result. [Risks] lists the dangers of a setup that works today. [SummarizeVersions]
+// lists the members' versions and says whether a downgrade is possible. [CompareReplicas] compares
+// the replicas of a single key.
 package health

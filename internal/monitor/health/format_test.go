@@ -21,7 +21,7 @@ var jsonFormats = []formattest.Case{
 			},
 			Setup: Setup{
 				Exposed: true, Unsynced: true, Connections: 5, MaxConnections: 6,
-				ByMemory: true, Commit: 7, Unresolved: []string{"unresolved"},
+				ByMemory: true, MeanCommitTime: 7, Unresolved: []string{"unresolved"},
 				Damaged: true, Expiring: true, Uncounted: true,
 			},
 			TLS: &TLS{
@@ -35,12 +35,12 @@ var jsonFormats = []formattest.Case{
 				HTTPValidFrom:      time.Date(2026, 1, 14, 0, 0, 0, 0, time.UTC),
 				HTTPExpires:        time.Date(2026, 1, 15, 0, 0, 0, 0, time.UTC),
 			},
-			SettingsError: "settings_error", Fenced: "fenced", LowOnSpace: true,
-			TooFull: true, FreeBytes: 15, FloorBytes: 16, Unsure: 17, Counting: 18,
-			Strays: 19, StraysWait: "strays_wait", Hints: map[string]int64{"key": 20},
-			Undelivered: map[string]string{"key": "undelivered"},
-			Heard:       []string{"heard"}, Unheard: []string{"unheard"},
-			Lacking: map[string]int{"key": 21}, Uncompared: map[string]int{"key": 22},
+			SettingsError: "settings_error", ReadOnlyReason: "fenced", LowOnSpace: true,
+			TooFull: true, FreeBytes: 15, ReserveBytes: 16, Recovering: 17, Rebuilding: 18,
+			Misplaced: 19, MisplacedDelay: "strays_wait", Hints: map[string]int64{"key": 20},
+			HandoffErrors: map[string]string{"key": "undelivered"},
+			Responsive:    []string{"heard"}, Unresponsive: []string{"unheard"},
+			NeedsRepair: map[string]int{"key": 21}, Unverified: map[string]int{"key": 22},
 			Auth: &Auth{
 				Mode: "mode", Tokens: 23, Digest: "digest", Error: "error",
 				AuditError: "audit_error",

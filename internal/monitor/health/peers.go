@@ -6,23 +6,24 @@ import (
 	"time"
 )
 
-// Peers is what a member says of TLS between nodes. None of it is a finding: any stranger can cause a refusal, and a member
-// that is refused is away: see withRefusal.
+// Peers is a member's report on TLS between nodes. A rejected connection is not a finding by
+// itself, because any host on the network can cause one. A member whose connections are rejected
+// shows up as down, and withRefusal adds the cause to that finding.
 type Peers struct {
-	Plain    []string  `json:"plain,omitempty"`    // members with which it has a connection without TLS
-	Refusals []Refusal `json:"refusals,omitempty"` // of the last minute, the latest first
+	Plain    []string  `json:"plain,omitempty"`    // members to which this member has a connection without TLS
+	Refusals []Refusal `json:"refusals,omitempty"` // from the last minute, newest first
 }
 
-// Refusal says why a member and another node did not connect.
+// Refusal describes a rejected connection between a member and another node.
 type Refusal struct {
-	Peer   string    `json:"peer"`   // an address
-	Reason string    `json:"reason"` // "by_peer" if the other node refused
+	Peer   string    `json:"peer"`   // the other node's address
+	Reason string    `json:"reason"` // "by_peer" if the other node rejected the connection
 	Why    string    `json:"why"`
 	Last   time.Time `json:"last"`
 }
 
-// peersOf returns what the members say of their peers, by name; nil if none says anything.
-func peersOf(members []Member) map[string]Peers {
+// peersByMember returns the members' reports on peer TLS by name, or nil if no member sent one.
+func peersByMember(members []Member) map[string]Peers {
 	all := map[string]Peers{}
 	for _, m := range members {
 		if m.Report != nil && m.Report.Peers != nil {
@@ -35,9 +36,11 @@ func peersOf(members []Member) map[string]Peers {
 	return all
 }
 
-// withRefusal gives a finding about a member that is not reached its cause, if a call to it was refused lately.
-// caller may be "" for any member. Refusals of callers do not count: they have only a host, which strangers may share.
-func (j *judge) withRefusal(f Finding, caller, called string) Finding {
+// withRefusal adds the cause to a finding about an unreachable member, if a connection from the
+// member caller to the member called was recently rejected. An empty caller matches any member.
+// Rejected incoming connections are ignored, because they identify only a host, which other
+// programs may share.
+func (j *evaluator) withRefusal(f Finding, caller, called string) Finding {
 	i := slices.IndexFunc(j.Members, func(m Member) bool { return m.Name == called })
 	for _, m := range j.Members {
 		if i < 0 || caller != "" && m.Name != caller || m.Report == nil || m.Report.Peers == nil {

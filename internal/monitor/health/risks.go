@@ -7,27 +7,33 @@ import (
 	"time"
 )
 
-// Warning is the state of a risk that an operator may have chosen. It is never the state of a verdict.
+// Warning is the state of a risk that an operator may have accepted deliberately. A [Summary] never
+// has this state.
 const Warning State = "warning"
 
-// Setup is how a member runs. It is zero from older versions.
+// Setup describes a member's configuration and environment. It is zero in reports of older
+// versions.
 type Setup struct {
-	Exposed        bool          `json:"exposed,omitempty"`  // it listens beyond loopback
-	Unsynced       bool          `json:"unsynced,omitempty"` // durability os
-	Connections    int           `json:"connections,omitempty"`
-	MaxConnections int           `json:"max_connections,omitempty"` // of clients; follows from the limit of open files
-	ByMemory       bool          `json:"by_memory,omitempty"`       // it follows from --memory instead
-	Commit         time.Duration `json:"commit,omitempty"`          // the recent mean, with its sync; 0: not known
-	Unresolved     []string      `json:"unresolved,omitempty"`      // addresses of peers whose names it cannot look up
-	Damaged        bool          `json:"damaged,omitempty"`         // damage was met since the start
-	Expiring       bool          `json:"expiring,omitempty"`        // it has values with an end
-	Uncounted      bool          `json:"uncounted,omitempty"`       // it does not know that yet
+	Exposed        bool `json:"exposed,omitempty"`  // the member listens on more than loopback
+	Unsynced       bool `json:"unsynced,omitempty"` // the member runs with --durability os
+	Connections    int  `json:"connections,omitempty"`
+	MaxConnections int  `json:"max_connections,omitempty"` // the limit for client connections
+	// the limit derives from --memory, not from the open file limit
+	ByMemory bool `json:"by_memory,omitempty"`
+	// the recent mean commit time, including the sync; 0 if unknown
+	MeanCommitTime time.Duration `json:"commit,omitempty"`
+	Unresolved     []string      `json:"unresolved,omitempty"` // peer addresses whose host names do not resolve
+	Damaged        bool          `json:"damaged,omitempty"`    // corruption was found since the process started
+	Expiring       bool          `json:"expiring,omitempty"`   // the member stores values with an expiry time
+	// the member does not know yet whether it stores such values
+	Uncounted bool `json:"uncounted,omitempty"`
 }
 
 const (
-	// slowCommit is several times what a spinning disk needs.
+	// slowCommit is the commit time above which a disk counts as slow. It is several times what a
+	// spinning disk needs.
 	slowCommit = 50 * time.Millisecond
-	// fewConnections is what a limit of 4096 open files leaves to clients.
+	// fewConnections is the number of client connections that a limit of 4096 open files allows.
 	fewConnections = 2048
 )
 
@@ -39,30 +45,32 @@ const (
 	UnpatchedAdvice = `install a release package, or build the binary with "make"`
 )
 
-// Examine returns the verdict of [Judge] with the risks and the versions of c.
-func Examine(c Cluster) Verdict {
-	v := Judge(c)
+// EvaluateWithRisks returns the result of [Evaluate], with the risks and the versions of c added.
+func EvaluateWithRisks(c Cluster) Verdict {
+	v := Evaluate(c)
 	if v.Risks = Risks(c); len(c.Members) > 0 {
-		v.Versions = new(VersionsOf(c))
+		v.Versions = new(SummarizeVersions(c))
 	}
 	return v
 }
 
-// Risks returns the standing risks of c, the biggest first: what works today, and will cost data or requests on a bad day.
-// They are no findings of [Judge], because scripts wait for those to pass. The result is never nil.
+// Risks returns the weaknesses of a setup that works today but could lose data or fail requests
+// after a fault, most severe first. They are separate from the findings of [Evaluate], because
+// scripts wait for findings to clear. The result is never nil.
 func Risks(c Cluster) []Finding {
-	d := doctor{Cluster: c, risks: []Finding{}}
-	d.access()
-	d.disks()
-	d.spread()
-	d.machines()
-	if v := VersionsOf(c); v.Mixed {
-		d.add(Warning, "versions", "the members run different versions: "+v.Text, "finish the rolling upgrade, one member at a time")
+	rc := riskChecker{Cluster: c, risks: []Finding{}}
+	rc.checkAccessControl()
+	rc.checkDataSafety()
+	rc.checkReplicaPlacement()
+	rc.checkHostResources()
+	if v := SummarizeVersions(c); v.Mixed {
+		rc.add(Warning, "versions", "the members run different versions: "+v.Text, "finish the rolling upgrade, one member at a time")
 	}
-	return Ranked(nil, d.risks)
+	return Ranked(nil, rc.risks)
 }
 
-// Ranked puts findings and risks into one order: trouble, then warnings, then what the cluster mends by itself.
+// MergeBySeverity returns the findings and the risks in one new list: degraded first, then
+// warnings, then problems that the cluster repairs by itself.
 func Ranked(findings, risks []Finding) []Finding {
 	order := []State{Trouble, Warning, Mending}
 	all := append(append([]Finding{}, findings...), risks...)
@@ -70,67 +78,72 @@ func Ranked(findings, risks []Finding) []Finding {
 	return all
 }
 
-// doctor collects the risks of a cluster.
-type doctor struct {
+// riskChecker accumulates the risks of a cluster.
+type riskChecker struct {
 	Cluster
 	risks []Finding
 }
 
-func (d *doctor) add(state State, kind, what, do string) {
-	d.risks = append(d.risks, Finding{State: state, Kind: kind, What: what, Do: do})
+func (d *riskChecker) add(state State, kind, description, do string) {
+	d.risks = append(d.risks, Finding{State: state, Kind: kind, What: description, Do: do})
 }
 
-// where adds one risk for all members whose report fits, so that one cause takes one place. what has a %s for their names.
-func (d *doctor) where(fits func(*Report) bool, state State, kind, what, do string) {
-	if names := d.who(fits); names != "" {
+// addIfAny adds a single risk that names all members whose report matches, if there are any. The
+// description must contain a %s for the names.
+func (d *riskChecker) addIfAny(matches func(*Report) bool, state State, kind, what, do string) {
+	if names := d.namesMatching(matches); names != "" {
 		d.add(state, kind, fmt.Sprintf(what, names), do)
 	}
 }
 
-func (d *doctor) disks() {
-	d.where(func(r *Report) bool { return r.Setup.Damaged }, Trouble, "damage",
+// checkDataSafety adds the risks to data on a member's disk: corruption, a binary without the
+// Badger patches, and writes that are not synced.
+func (d *riskChecker) checkDataSafety() {
+	d.addIfAny(func(r *Report) bool { return r.Setup.Damaged }, Trouble, "damage",
 		"corrupt data was found on the disk of %s",
 		"check the node's log and replace the disk; data that has no other replica can only be restored from a backup")
-	d.where(func(r *Report) bool { return r.Build != nil && !r.Build.Corrected }, Trouble, UnpatchedKind,
+	d.addIfAny(func(r *Report) bool { return r.Build != nil && !r.Build.Corrected }, Trouble, UnpatchedKind,
 		"the binary on %s "+UnpatchedRisk, UnpatchedAdvice)
-	d.where(func(r *Report) bool { return r.Setup.Unsynced }, Warning, "durability",
+	d.addIfAny(func(r *Report) bool { return r.Setup.Unsynced }, Warning, "durability",
 		"writes are not synced to disk on %s, so a power failure can lose recently acknowledged writes",
 		"restart with --durability fsync")
 }
 
-// spread looks for one failure that takes several copies of a key, or a quorum.
-func (d *doctor) spread() {
-	staying := slices.DeleteFunc(d.byName(), func(m Member) bool { return m.Leaving })
+// checkReplicaPlacement adds a risk if the failure of one member, zone or machine would take out
+// several replicas of a key, or a quorum.
+func (d *riskChecker) checkReplicaPlacement() {
+	staying := slices.DeleteFunc(d.membersByName(), func(m Member) bool { return m.Leaving })
 	zones := map[string]bool{}
 	for _, m := range staying {
-		zones[m.zone()] = true
+		zones[m.effectiveZone()] = true
 	}
 	switch {
 	case len(staying) < d.N:
-		d.add(Warning, "members", fmt.Sprintf("the cluster has only %s, too few for %d replicas of each key", count(len(staying), "member"), d.N),
+		d.add(Warning, "members", fmt.Sprintf("the cluster has only %s, too few for %d replicas of each key", pluralize(len(staying), "member"), d.N),
 			"start more nodes with --join")
 	case d.N == 1 || d.N == 2:
 		d.add(Warning, "replicas", fmt.Sprintf("N is %d, so a key loses the majority of its replicas when a single owner is down", d.N),
 			"run at least three members, and set n_val to 3 on each bucket while the bucket is still empty")
 	}
-	if copies := min(d.N, len(staying)); len(zones) < copies {
+	if replicas := min(d.N, len(staying)); len(zones) < replicas {
 		d.add(Warning, "zones", fmt.Sprintf("the %d replicas of each key are in only %s, so a zone failure affects several replicas",
-			copies, count(len(zones), "zone")), fmt.Sprintf("spread the members over %d zones", copies))
-	} else if a, b, found := neighbours(staying); found && d.N > 1 {
+			replicas, pluralize(len(zones), "zone")), fmt.Sprintf("spread the members over %d zones", replicas))
+	} else if a, b, found := findColocatedPair(staying); found && d.N > 1 {
 		d.add(Warning, "machine",
 			"several members, including "+a.Name+" and "+b.Name+", run on the same machine ("+a.Host+"); if it fails, a key can lose several replicas",
 			"run each member on its own machine")
 	}
 }
 
-// zone returns the member's zone. A member without one is a zone of its own.
-func (m Member) zone() string { return cmp.Or(m.Zone, "of "+m.Name) }
+// effectiveZone returns the member's zone. A member without a zone counts as a zone of its own.
+func (m Member) effectiveZone() string { return cmp.Or(m.Zone, "of "+m.Name) }
 
-// neighbours returns two members of one machine that may own the same keys, as they are in different zones.
-func neighbours(members []Member) (a, b Member, found bool) {
+// findColocatedPair returns two members that run on the same host but are in different zones, and
+// may therefore own the same keys.
+func findColocatedPair(members []Member) (a, b Member, found bool) {
 	hosts := map[string]Member{}
 	for _, m := range members {
-		if other, taken := hosts[m.Host]; taken && m.Host != "" && other.zone() != m.zone() {
+		if other, taken := hosts[m.Host]; taken && m.Host != "" && other.effectiveZone() != m.effectiveZone() {
 			return other, m, true
 		}
 		hosts[m.Host] = m
@@ -138,24 +151,26 @@ func neighbours(members []Member) (a, b Member, found bool) {
 	return a, b, false
 }
 
-func (d *doctor) machines() {
-	d.where(func(r *Report) bool { return 10*r.Setup.Connections > 9*r.Setup.MaxConnections }, Trouble, "connections",
+// checkHostResources adds the risks that come from a member's host: the connection limit, failing
+// DNS lookups, a slow disk, and a low open file limit.
+func (d *riskChecker) checkHostResources() {
+	d.addIfAny(func(r *Report) bool { return 10*r.Setup.Connections > 9*r.Setup.MaxConnections }, Trouble, "connections",
 		"more than 90%% of the client connection limit is in use on %s, and connections beyond the limit are rejected",
 		"close idle connections, or raise the open file limit and --memory")
 	var unresolved []string
-	names := d.who(func(r *Report) bool {
+	names := d.namesMatching(func(r *Report) bool {
 		unresolved = append(unresolved, r.Setup.Unresolved...)
 		return len(r.Setup.Unresolved) > 0
 	})
 	if slices.Sort(unresolved); names != "" {
 		d.add(Warning, "names",
-			names+" cannot resolve "+some(slices.Compact(unresolved))+", so members may not find each other after a restart",
+			names+" cannot resolve "+abbreviateList(slices.Compact(unresolved))+", so members may not find each other after a restart",
 			"fix the DNS records, or correct --join or --advertise")
 	}
-	d.where(func(r *Report) bool { return r.Setup.Commit > slowCommit }, Warning, "slow_disk",
+	d.addIfAny(func(r *Report) bool { return r.Setup.MeanCommitTime > slowCommit }, Warning, "slow_disk",
 		"commits take more than "+slowCommit.String()+" on %s, which slows down writes",
 		"move the data directory to a faster or dedicated disk")
-	d.where(func(r *Report) bool {
+	d.addIfAny(func(r *Report) bool {
 		return r.Setup.MaxConnections > 0 && r.Setup.MaxConnections <= fewConnections && !r.Setup.ByMemory
 	}, Warning, "open_files",
 		"the open file limit is 4096 or less on %s, and only half of it is available for client connections",

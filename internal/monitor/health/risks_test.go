@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// sound returns a cluster without any risk. Its members are c, b and a, in this order.
-func sound() Cluster {
-	c := Cluster{N: 3, Uses: Uses{RingFormat: 1}}
+// riskFreeCluster returns a cluster without any risk. Its members are c, b and a, in that order.
+func riskFreeCluster() Cluster {
+	c := Cluster{N: 3, Features: Uses{RingFormat: 1}}
 	for _, name := range []string{"c", "b", "a"} {
 		c.Members = append(c.Members, Member{Name: name, Host: name + ".example", Alive: true, Report: &Report{
 			FreeBytes: -1, Build: &Build{Version: "v2", Corrected: true},
-			Setup: Setup{Connections: 9000, MaxConnections: 10_000, Commit: slowCommit},
+			Setup: Setup{Connections: 9000, MaxConnections: 10_000, MeanCommitTime: slowCommit},
 		}})
 	}
 	return c
@@ -28,76 +28,77 @@ func kindsOfRisks(risks []Finding) string {
 
 func TestRisks(t *testing.T) {
 	for name, tc := range map[string]struct {
-		change      func(c *Cluster, r *Report) // r is that of member c
-		kinds, says string
+		change          func(c *Cluster, r *Report) // r is the report of member c.
+		kinds, wantText string
 	}{
 		"none":    {func(*Cluster, *Report) {}, "", ""},
 		"no ring": {func(c *Cluster, _ *Report) { *c = Cluster{} }, "", ""},
 		"exposed": {func(_ *Cluster, r *Report) { r.Setup.Exposed = true }, "no_tls no_tokens", "on c,"},
-		"half closed": {func(_ *Cluster, r *Report) {
+		"TLS and tokens are optional": {func(_ *Cluster, r *Report) {
 			r.Setup.Exposed, r.TLS, r.Auth = true, &TLS{Mode: "prefer"}, &Auth{Mode: "observe"}
 		}, "no_tls no_tokens", "on c,"},
-		"closed": {func(_ *Cluster, r *Report) {
+		"TLS and tokens are required": {func(_ *Cluster, r *Report) {
 			r.Setup.Exposed, r.TLS, r.Auth = true, &TLS{Mode: "require"}, &Auth{Mode: "require"}
 		}, "", ""},
-		"damage":      {func(_ *Cluster, r *Report) { r.Setup.Damaged = true }, "damage", "disk of c"},
-		"uncorrected": {func(_ *Cluster, r *Report) { r.Build.Corrected = false }, "uncorrected", "on c "},
-		"slow":        {func(_ *Cluster, r *Report) { r.Setup.Commit += time.Millisecond }, "slow_disk", "50ms on c"},
-		"few files":   {func(_ *Cluster, r *Report) { r.Setup = Setup{MaxConnections: 512} }, "open_files", "on c"},
-		"names":       {func(_ *Cluster, r *Report) { r.Setup.Unresolved = []string{"x:1"} }, "names", "c cannot resolve x:1"},
-		"older":       {func(_ *Cluster, r *Report) { *r = Report{} }, "versions", "0.1.0 on c; v2 on a, b"},
-		"given up":    {func(c *Cluster, _ *Report) { c.Members[0].Dead = true }, "members", "2 members"},
-		"n of 2":      {func(c *Cluster, _ *Report) { c.N = 2 }, "replicas", "N is 2"},
-		"two zones":   {func(c *Cluster, _ *Report) { c.Members[0].Zone, c.Members[1].Zone = "x", "x" }, "zones", "in only 2 zones"},
-		"one machine": {func(c *Cluster, _ *Report) { c.Members[0].Host = "a.example" }, "machine", "a and c"},
+		"corruption":    {func(_ *Cluster, r *Report) { r.Setup.Damaged = true }, "damage", "disk of c"},
+		"unpatched":     {func(_ *Cluster, r *Report) { r.Build.Corrected = false }, "uncorrected", "on c "},
+		"slow":          {func(_ *Cluster, r *Report) { r.Setup.MeanCommitTime += time.Millisecond }, "slow_disk", "50ms on c"},
+		"few files":     {func(_ *Cluster, r *Report) { r.Setup = Setup{MaxConnections: 512} }, "open_files", "on c"},
+		"names":         {func(_ *Cluster, r *Report) { r.Setup.Unresolved = []string{"x:1"} }, "names", "c cannot resolve x:1"},
+		"older":         {func(_ *Cluster, r *Report) { *r = Report{} }, "versions", "0.1.0 on c; v2 on a, b"},
+		"force-removed": {func(c *Cluster, _ *Report) { c.Members[0].ForceRemoved = true }, "members", "2 members"},
+		"n of 2":        {func(c *Cluster, _ *Report) { c.N = 2 }, "replicas", "N is 2"},
+		"two zones":     {func(c *Cluster, _ *Report) { c.Members[0].Zone, c.Members[1].Zone = "x", "x" }, "zones", "in only 2 zones"},
+		"one machine":   {func(c *Cluster, _ *Report) { c.Members[0].Host = "a.example" }, "machine", "a and c"},
 		"a machine that is a zone": {func(c *Cluster, _ *Report) {
 			c.Members[0].Zone = "x"
 			c.Members = append(c.Members, Member{Name: "d", Host: "c.example", Zone: "x"})
 		}, "", ""},
 		"one cause on two members": {func(c *Cluster, r *Report) { r.Setup.Unsynced, c.Members[2].Report = true, r }, "durability", "on a, c,"},
 		"an outdated report":       {func(c *Cluster, r *Report) { r.Setup.Unsynced, c.Members[0].Alive = true, false }, "", ""},
-		"trouble first": {func(_ *Cluster, r *Report) { r.Setup.Unsynced, r.Setup.Connections = true, 9001 },
+		"degraded before warnings": {func(_ *Cluster, r *Report) { r.Setup.Unsynced, r.Setup.Connections = true, 9001 },
 			"connections durability", "90% of the client connection limit is in use on c,"},
 	} {
-		c := sound()
+		c := riskFreeCluster()
 		tc.change(&c, c.Members[0].Report)
 		got := Risks(c)
-		if got == nil || kindsOfRisks(got) != tc.kinds || len(got) > 0 && (!strings.Contains(got[0].What, tc.says) || got[0].Do == "") {
-			t.Errorf("%s: %+v, want %q with %q", name, got, tc.kinds, tc.says)
+		if got == nil || kindsOfRisks(got) != tc.kinds || len(got) > 0 && (!strings.Contains(got[0].What, tc.wantText) || got[0].Do == "") {
+			t.Errorf("%s: %+v, want %q with %q", name, got, tc.kinds, tc.wantText)
 		}
 	}
 }
 
-// An upgrade waits for "well" after each member, so a mix of versions must not be in the way.
-func TestMixIsWell(t *testing.T) {
-	c := sound()
-	c.Members[0].Report, c.Members[0].Older = nil, true
-	c.Members[1].Report = nil // it has just come, and was not asked yet
-	if v := Examine(c); v.State != Well || !v.Versions.Mixed || v.Versions.Text != "0.1.0 on c; v2 on a" {
+// A rolling upgrade waits for a healthy cluster after each member, so mixed versions must count as
+// healthy.
+func TestMixedVersionsAreHealthy(t *testing.T) {
+	c := riskFreeCluster()
+	c.Members[0].Report, c.Members[0].PredatesReports = nil, true
+	c.Members[1].Report = nil // This member has just come up and has not been asked yet.
+	if v := EvaluateWithRisks(c); v.State != Well || !v.Versions.Mixed || v.Versions.Text != "0.1.0 on c; v2 on a" {
 		t.Errorf("%+v, %+v", v, v.Versions)
 	}
 }
 
 func TestDowngrade(t *testing.T) {
 	for name, tc := range map[string]struct {
-		change      func(*Cluster)
-		state, says string
+		change          func(*Cluster)
+		state, wantText string
 	}{
-		"nothing new": {func(*Cluster) {}, DowngradeOpen, ""},
-		"half way":    {func(c *Cluster) { c.Members[0].Report, c.Members[0].Older = nil, true }, DowngradeOpen, ""},
-		"changing":    {func(c *Cluster) { c.Changing = true }, DowngradeClosed, "Check again"},
-		"replaced":    {func(c *Cluster) { c.Uses = Uses{RingFormat: 2, TTL: true} }, DowngradeClosed, "format 2"},
-		"ttl":         {func(c *Cluster) { c.Uses.TTL = true }, DowngradeLimited, "expire"},
-		"expiring":    {func(c *Cluster) { c.Members[1].Report.Setup.Expiring = true }, DowngradeLimited, "expire"},
-		"TLS":         {func(c *Cluster) { c.Members[1].Report.TLS = &TLS{Mode: "require"} }, DowngradeLimited, "TLS"},
-		"reaped":      {func(c *Cluster) { c.Uses.Reaped = true }, DowngradeLimited, "reaped"},
-		"away":        {func(c *Cluster) { c.Members[1].Alive = false }, DowngradeLimited, "in use on b"},
-		"counting":    {func(c *Cluster) { c.Members[1].Report.Setup.Uncounted = true }, DowngradeLimited, "in use on b"},
+		"nothing new":           {func(*Cluster) {}, DowngradeOpen, ""},
+		"partly downgraded":     {func(c *Cluster) { c.Members[0].Report, c.Members[0].PredatesReports = nil, true }, DowngradeOpen, ""},
+		"changing":              {func(c *Cluster) { c.Changing = true }, DowngradeClosed, "Check again"},
+		"replaced":              {func(c *Cluster) { c.Features = Uses{RingFormat: 2, TTL: true} }, DowngradeClosed, "format 2"},
+		"ttl":                   {func(c *Cluster) { c.Features.TTL = true }, DowngradeLimited, "expire"},
+		"expiring":              {func(c *Cluster) { c.Members[1].Report.Setup.Expiring = true }, DowngradeLimited, "expire"},
+		"TLS":                   {func(c *Cluster) { c.Members[1].Report.TLS = &TLS{Mode: "require"} }, DowngradeLimited, "TLS"},
+		"reaped":                {func(c *Cluster) { c.Features.Reaped = true }, DowngradeLimited, "reaped"},
+		"a member is down":      {func(c *Cluster) { c.Members[1].Alive = false }, DowngradeLimited, "in use on b"},
+		"expiry use is unknown": {func(c *Cluster) { c.Members[1].Report.Setup.Uncounted = true }, DowngradeLimited, "in use on b"},
 	} {
-		c := sound()
+		c := riskFreeCluster()
 		tc.change(&c)
-		if got := downgrade(c); got.State != tc.state || got.Reasons == nil || !strings.Contains(strings.Join(got.Reasons, "\n"), tc.says) {
-			t.Errorf("%s: %+v, want %s with %q", name, got, tc.state, tc.says)
+		if got := assessDowngrade(c); got.State != tc.state || got.Reasons == nil || !strings.Contains(strings.Join(got.Reasons, "\n"), tc.wantText) {
+			t.Errorf("%s: %+v, want %s with %q", name, got, tc.state, tc.wantText)
 		}
 	}
 }

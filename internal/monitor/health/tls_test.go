@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-func TestExpiryFollowsTheLifetime(t *testing.T) {
+func TestExpiryWarningScalesWithLifetime(t *testing.T) {
 	const day = 24 * time.Hour
 	end := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	later := end.Add(999 * day)
 	for lifetime, notice := range map[time.Duration]time.Duration{time.Hour: 6 * time.Minute, 90 * day: 9 * day, 730 * day: 30 * day, 0: 30 * day} {
-		var from time.Time // as an older release reports it
+		var from time.Time // An older release reports no start.
 		if lifetime > 0 {
 			from = end.Add(-lifetime)
 		}

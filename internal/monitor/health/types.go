@@ -2,138 +2,142 @@ package health
 
 import "time"
 
-// State is how good or bad something is.
+// State is the severity of a finding, or the overall health of a cluster.
 type State string
 
-// The states, from the best to the worst.
+// The states, from best to worst.
 const (
 	Well    State = "well"    // nothing is wrong
-	Mending State = "mending" // the cluster sees to it by itself
-	Trouble State = "trouble" // somebody has to act
+	Mending State = "mending" // the cluster recovers by itself
+	Trouble State = "trouble" // an operator has to act
 )
 
-// Verdict is what [Judge] finds.
+// Summary is the health of a cluster, as [Evaluate] determines it.
 type Verdict struct {
-	State    State     `json:"state"`    // of the worst finding
-	Text     string    `json:"text"`     // the worst finding in a sentence; that all is well if there is none
-	Findings []Finding `json:"findings"` // the worst first; never nil
+	State    State     `json:"state"`    // the state of the most severe finding
+	Text     string    `json:"text"`     // the most severe finding, or a sentence that all is healthy
+	Findings []Finding `json:"findings"` // most severe first; never nil
 
-	TLS map[string]*TLS `json:"-"` // by member; it is shown with the members
+	TLS map[string]*TLS `json:"-"` // by member name; /cluster shows it with each member
 
-	Auth  map[string]Auth  `json:"auth,omitempty"`  // see [AuthOf]
-	Peers map[string]Peers `json:"peers,omitempty"` // by member
+	Auth  map[string]Auth  `json:"auth,omitempty"`  // see [AuthByMember]
+	Peers map[string]Peers `json:"peers,omitempty"` // by member name
 
-	// [Examine] adds these. /cluster shows them beside the verdict.
+	// Only [EvaluateWithRisks] sets these fields. /cluster shows them next to the summary.
 	Risks    []Finding `json:"-"`
 	Versions *Versions `json:"-"` // nil without a ring
 }
 
-// Finding is one thing that is not as it should be.
+// Finding is one problem, with advice for the operator.
 type Finding struct {
 	State  State     `json:"state"`
-	Kind   string    `json:"kind"`             // one of the kinds below
-	Member string    `json:"member,omitempty"` // that it is about; empty: the whole cluster
-	Since  time.Time `json:"since,omitzero"`   // as far as is known
-	What   string    `json:"what"`             // what is wrong, and for how long
-	Do     string    `json:"do"`               // what to do about it
+	Kind   string    `json:"kind"`             // one of the Kind constants, or the name of a risk
+	Member string    `json:"member,omitempty"` // the affected member; empty for the whole cluster
+	Since  time.Time `json:"since,omitzero"`   // zero if unknown
+	What   string    `json:"what"`             // the problem and its duration
+	Do     string    `json:"do"`               // the advice
 }
 
-// The kinds of findings, in the order in which they are told.
+// The kinds of findings. Findings of the same severity are listed in this order.
 const (
-	DataLoss  = "data_loss" // acknowledged writes are lost, or may be
-	NotReady  = "not_ready" // the node that was asked does not serve
-	Away      = "away"      // a member is not there
-	Silent    = "silent"    // a member is there and does not answer
-	Link      = "link"      // two members do not reach each other
-	Fenced    = "fenced"    // a member takes no writes
-	Disk      = "disk"      // a member will soon take no more writes
-	Clock     = "clock"     // the clocks of members differ
-	Defaults  = "defaults"  // members treat siblings in different ways
-	Tokens    = "tokens"    // a member's tokens file is wrong, or not that of the others
-	Audit     = "audit"     // a member cannot write its audit log
-	Paused    = "paused"    // an operator lets members copy nothing
-	Changing  = "changing"  // the ring changes, which explains most of the kinds below
-	Unsure    = "unsure"    // a member may lack acknowledged writes, and does not vote on reads
-	Behind    = "behind"    // a member lacks writes that others have or keep for it
-	Strays    = "strays"    // a member has records that others own
-	Comparing = "comparing" // replicas are not compared yet, so that nobody knows what they lack
+	DataLoss             = "data_loss" // acknowledged writes have been lost, or may have been
+	KindNotReady         = "not_ready" // the evaluating node does not serve clients
+	Away                 = "away"      // gossip reports a member as down
+	Silent               = "silent"    // a member is up but does not respond
+	Link                 = "link"      // two members cannot reach each other
+	KindReadOnly         = "fenced"    // a member's store is read-only
+	KindLowDiskSpace     = "disk"      // a member's disk is nearly full
+	KindClockSkew        = "clock"     // the clocks of members differ
+	KindDefaultsDiffer   = "defaults"  // members differ in --default-allow-mult
+	KindTokens           = "tokens"    // a member's tokens file is invalid or differs from the others
+	KindAuditLog         = "audit"     // a member cannot write its audit log
+	KindPaused           = "paused"    // an operator has paused rebalancing and repair
+	Changing             = "changing"  // a membership change is in progress, which explains most kinds below
+	KindRecovering       = "unsure"    // a member may lack acknowledged writes, and serves no reads for them
+	KindMissedWrites     = "behind"    // a member lacks writes that other members have
+	KindMisplacedRecords = "strays"    // a member stores records that belong to other members
+	KindUnverified       = "comparing" // anti-entropy has not verified some replicas yet
 )
 
-// Cluster is what is judged.
+// Cluster is the input of [Evaluate]: the state of the cluster as one node sees it.
 type Cluster struct {
 	Now      time.Time
-	Node     string // that judges
-	NotReady string // why it does not serve; empty: it does
-	Changing bool   // a change of the ring is under way
-	Paused   bool   // an operator lets members copy nothing, so that nothing is repaired
-	N        int    // copies of a key, unless its bucket says otherwise
-	Uses     Uses
+	Node     string // the name of the evaluating node
+	NotReady string // the reason why that node does not serve clients, or ""
+	Changing bool   // a membership change is in progress
+	Paused   bool   // an operator has paused rebalancing and repair
+	N        int    // the default n_val
+	Features Uses
 	Members  []Member
 
-	DataLoss   []Incident // that no operator has acknowledged, oldest first
-	Unrepaired []Incident // after which the members have not been in sync yet
+	DataLoss   []Incident // incidents that no operator has acknowledged, oldest first
+	Unrepaired []Incident // incidents after which the members have not been in sync yet
 }
 
-// Incident is an event in which a member lost its copies.
+// Incident is an event in which a member lost its replicas.
 type Incident struct {
-	Member string
-	Time   time.Time
-	What   string
+	Member      string
+	Time        time.Time
+	Description string
 }
 
-// Member is what the judging node sees of a member.
+// Member is the state of one member as the evaluating node sees it.
 type Member struct {
-	Name        string
-	Zone, Host  string
-	Peer        string // the address at which the others call it
-	Older       bool   // its version knows no reports
-	Dead        bool   // it was given up: nobody waits for it
-	ReplacedBy  string // name of the joining member that is taking its place
-	SameName    bool   // that member has taken over its name, so Name is its UUID
-	Joining     bool
-	Leaving     bool
-	Alive       bool
-	Silent      bool          // it does not answer, though it seems to be alive
-	StorageDown bool          // it takes no writes
-	Since       time.Time     // it has been as the three fields say; zero: not known
-	Unseen      bool          // it was never seen alive since the judging node started, which is Since
-	Ahead       time.Duration // by how much its clock is ahead of the judging node's; 0 also if that is not known
-	AllowMult   *bool         // it keeps siblings in buckets that do not say; nil: not known
-	Report      *Report       // nil: it says nothing of itself
+	Name            string
+	Zone, Host      string
+	Peer            string // the member's peer address
+	PredatesReports bool   // the member's version does not support health reports
+	ForceRemoved    bool   // the member was force-removed
+	ReplacedBy      string // the name of the joining member that replaces this member
+	SameName        bool   // the replacement has taken over the name, so Name is the UUID
+	Joining         bool
+	Leaving         bool
+	Alive           bool
+	Unresponsive    bool          // the member is up but does not respond
+	ReadOnly        bool          // the member's store is read-only
+	Since           time.Time     // when Alive, Unresponsive or ReadOnly last changed; zero if unknown
+	NeverUp         bool          // the member has been down since the evaluating node started, at Since
+	ClockOffset     time.Duration // how far the member's clock is ahead of the local clock; 0 if unknown
+	AllowMult       *bool         // the member's --default-allow-mult; nil if unknown
+	Report          *Report       // nil if the member did not send one
 }
 
-// Report is what a member says of itself. Members have their names.
+// Report is a member's description of its own state. It is sent between nodes, and identifies other
+// members by name.
 type Report struct {
-	Clock         time.Time `json:"clock,omitzero"`  // as it answers
+	Clock         time.Time `json:"clock,omitzero"`  // the member's time when it built the report
 	Build         *Build    `json:"build,omitempty"` // nil from older versions
 	Setup         Setup     `json:"setup,omitzero"`
 	TLS           *TLS      `json:"tls,omitempty"`            // nil without certificates
-	SettingsError string    `json:"settings_error,omitempty"` // why it has refused its new settings
+	SettingsError string    `json:"settings_error,omitempty"` // the reason why reloaded settings were rejected
 
-	Fenced      string            `json:"fenced,omitempty"`       // why its store takes no writes
-	LowOnSpace  bool              `json:"low_on_space,omitempty"` // the reason is a full disk, which needs no restart
-	TooFull     bool              `json:"too_full,omitempty"`     // the disk is too full even for deletes
-	FreeBytes   int64             `json:"free_bytes"`             // of its disk; negative: not known
-	FloorBytes  int64             `json:"floor_bytes"`            // with less it takes no writes
-	Unsure      int               `json:"unsure,omitempty"`       // partitions in which it may lack acknowledged writes
-	Counting    int               `json:"counting,omitempty"`     // partitions that it has to scan before they can be compared
-	Strays      int64             `json:"strays,omitempty"`       // records that others own
-	StraysWait  string            `json:"strays_wait,omitempty"`  // why they cannot go yet
-	Hints       map[string]int64  `json:"hints,omitempty"`        // writes that it keeps, by owner
-	Undelivered map[string]string `json:"undelivered,omitempty"`  // why they could not be handed over, by owner
-	Heard       []string          `json:"heard,omitempty"`        // members from which something came in the last seconds
-	Unheard     []string          `json:"unheard,omitempty"`      // those that are alive and do not answer it
-	Lacking     map[string]int    `json:"lacking,omitempty"`      // partitions in which others lack writes
-	Uncompared  map[string]int    `json:"uncompared,omitempty"`   // partitions not compared with others since a member came or went
-	Auth        *Auth             `json:"auth,omitempty"`         // nil: it looks at no tokens
-	Peers       *Peers            `json:"peers,omitempty"`        // nil: it has nothing to do with TLS
+	ReadOnlyReason string            `json:"fenced,omitempty"`       // the reason why the store is read-only
+	LowOnSpace     bool              `json:"low_on_space,omitempty"` // that reason is a full disk, which needs no restart
+	TooFull        bool              `json:"too_full,omitempty"`     // the disk is too full even for deletes
+	FreeBytes      int64             `json:"free_bytes"`             // free disk space; negative if unknown
+	ReserveBytes   int64             `json:"floor_bytes"`            // the store is read-only with less free space
+	Recovering     int               `json:"unsure,omitempty"`       // partitions that may lack acknowledged writes
+	Rebuilding     int               `json:"counting,omitempty"`     // partitions whose Merkle tree is being built
+	Misplaced      int64             `json:"strays,omitempty"`       // records that belong to other members
+	MisplacedDelay string            `json:"strays_wait,omitempty"`  // the reason why those records cannot be transferred yet
+	Hints          map[string]int64  `json:"hints,omitempty"`        // the number of stored hints, by owner
+	HandoffErrors  map[string]string `json:"undelivered,omitempty"`  // the error of the last hinted handoff, by owner
+	Responsive     []string          `json:"heard,omitempty"`        // members that have responded in the last few seconds
+	Unresponsive   []string          `json:"unheard,omitempty"`      // members that are up but do not respond
+	NeedsRepair    map[string]int    `json:"lacking,omitempty"`      // the number of partitions that need repair, by owner
+	// partitions not verified since a member went down or came up, by peer
+	Unverified map[string]int `json:"uncompared,omitempty"`
+	Auth       *Auth          `json:"auth,omitempty"`  // nil if tokens are not in use
+	Peers      *Peers         `json:"peers,omitempty"` // nil without certificates or rejected connections
 
-	// The nodes that have asked this member to join.
-	NameTaken    []string          `json:"name_taken,omitempty"`   // names that such a node shares with a member, so that it needs an operator
-	Replacements map[string]string `json:"replacements,omitempty"` // names of the nodes that will replace a member, by that member's name
+	// These fields describe the nodes that have asked this member to join.
+	// waiting nodes that have a member's name and need an operator
+	NameTaken []string `json:"name_taken,omitempty"`
+	// the names of replacement nodes, by the name of the member that each replaces
+	Replacements map[string]string `json:"replacements,omitempty"`
 }
 
 // InSync reports whether the member has nothing left to repair.
 func (r *Report) InSync() bool {
-	return r.Unsure+r.Counting+len(r.Hints)+len(r.Lacking)+len(r.Uncompared) == 0 && r.Strays == 0
+	return r.Recovering+r.Rebuilding+len(r.Hints)+len(r.NeedsRepair)+len(r.Unverified) == 0 && r.Misplaced == 0
 }

@@ -7,17 +7,18 @@ import (
 	"strings"
 )
 
-// FirstVersion is the oldest version that works with this one and opens its data. It knows format 1 of everything.
+// FirstVersion is the oldest version that can run in a cluster with this version and open its data.
+// It supports format 1 of the protocol, the disk and the ring.
 const FirstVersion = "eaa17db"
 
-// Older stands for the version of a member that is too old to tell it.
-const Older = "older"
+// UnreportedVersion is the version shown for a member that is too old to report its version.
+const UnreportedVersion = "older"
 
 // VersionNumber returns a version as people should read it. Releases before 0.3.0 identify themselves by their commit or
 // not at all, and JSON keeps those released values. Any other version is returned unchanged.
 func VersionNumber(reported string) string {
 	switch reported {
-	case FirstVersion, Older:
+	case FirstVersion, UnreportedVersion:
 		return "0.1.0"
 	case "e5a7d18":
 		return "0.2.0"
@@ -25,89 +26,94 @@ func VersionNumber(reported string) string {
 	return reported
 }
 
-// Build is the program that a member runs.
+// Build describes the binary that a member runs.
 type Build struct {
 	Version   string  `json:"version"`
 	Formats   Formats `json:"formats"`
-	Corrected bool    `json:"corrected"` // it has the corrections of Badger
+	Corrected bool    `json:"corrected"` // the binary has the Badger patches
 }
 
-// Formats are the newest ones that a program knows.
+// Formats lists the newest format versions that a binary supports.
 type Formats struct {
-	Protocol int `json:"protocol"` // between nodes
-	Disk     int `json:"disk"`     // of the data directory
-	Ring     int `json:"ring"`     // of the ring document
+	Protocol int `json:"protocol"` // the protocol between nodes
+	Disk     int `json:"disk"`     // the data directory
+	Ring     int `json:"ring"`     // the ring document
 }
 
-// Versions says what the members run, and how far they could go back.
+// Versions lists the versions that the members run, and says whether they can be downgraded.
 type Versions struct {
-	Text      string             `json:"text"`
-	Mixed     bool               `json:"mixed"`
-	Members   map[string]Running `json:"members"` // by name, without those that do not answer
-	Downgrade Downgrade          `json:"downgrade"`
+	Text      string                   `json:"text"`
+	Mixed     bool                     `json:"mixed"`
+	Members   map[string]MemberVersion `json:"members"` // by name, without members that did not respond
+	Downgrade Downgrade                `json:"downgrade"`
 }
 
-// Running is what one member runs. An [Older] one has no formats.
-type Running struct {
+// MemberVersion is the version that one member runs. Formats is zero for [UnreportedVersion].
+type MemberVersion struct {
 	Version string  `json:"version"`
 	Formats Formats `json:"formats,omitzero"`
 }
 
-// VersionsOf says what the members of c run.
-func VersionsOf(c Cluster) Versions {
-	v := Versions{Members: map[string]Running{}, Downgrade: downgrade(c)}
-	who := map[string][]string{}
-	for _, m := range c.byName() {
-		is := Running{Version: Older}
-		switch r := m.says(); {
+// SummarizeVersions returns the versions of the responsive members of c, and the assessment of a
+// downgrade.
+func SummarizeVersions(c Cluster) Versions {
+	v := Versions{Members: map[string]MemberVersion{}, Downgrade: assessDowngrade(c)}
+	namesByVersion := map[string][]string{}
+	for _, m := range c.membersByName() {
+		running := MemberVersion{Version: UnreportedVersion}
+		switch r := m.currentReport(); {
 		case r != nil && r.Build != nil:
-			is = Running{r.Build.Version, r.Build.Formats}
-		case r == nil && !(m.Alive && m.Older):
+			running = MemberVersion{r.Build.Version, r.Build.Formats}
+		case r == nil && !(m.Alive && m.PredatesReports):
 			continue
 		}
-		v.Members[m.Name] = is
-		number := VersionNumber(is.Version)
-		who[number] = append(who[number], m.Name)
+		v.Members[m.Name] = running
+		number := VersionNumber(running.Version)
+		namesByVersion[number] = append(namesByVersion[number], m.Name)
 	}
 	var parts []string
-	for _, version := range slices.Sorted(maps.Keys(who)) {
-		parts = append(parts, version+" on "+some(who[version]))
+	for _, version := range slices.Sorted(maps.Keys(namesByVersion)) {
+		parts = append(parts, version+" on "+abbreviateList(namesByVersion[version]))
 	}
-	v.Text, v.Mixed = strings.Join(parts, "; "), len(who) > 1
+	v.Text, v.Mixed = strings.Join(parts, "; "), len(namesByVersion) > 1
 	return v
 }
 
-// byName returns the members that are not given up, in the order of their names.
-func (c Cluster) byName() []Member {
-	members := slices.DeleteFunc(slices.Clone(c.Members), func(m Member) bool { return m.Dead })
+// membersByName returns a copy of the members, sorted by name and without those that were
+// force-removed.
+func (c Cluster) membersByName() []Member {
+	members := slices.DeleteFunc(slices.Clone(c.Members), func(m Member) bool { return m.ForceRemoved })
 	slices.SortFunc(members, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
 	return members
 }
 
-// says returns the member's report, or nil if there is none that is still true.
-func (m Member) says() *Report {
-	if !m.Alive || m.Silent {
+// currentReport returns the member's report. It returns nil if the member is down or unresponsive,
+// because any report is then out of date.
+func (m Member) currentReport() *Report {
+	if !m.Alive || m.Unresponsive {
 		return nil
 	}
 	return m.Report
 }
 
-// who names the members whose report fits. It returns "" if there is none.
-func (c Cluster) who(fits func(*Report) bool) string {
+// namesMatching returns an abbreviated list of the members whose current report matches, or "" if
+// there are none.
+func (c Cluster) namesMatching(fits func(*Report) bool) string {
 	var names []string
-	for _, m := range c.byName() {
-		if r := m.says(); r != nil && fits(r) {
+	for _, m := range c.membersByName() {
+		if r := m.currentReport(); r != nil && fits(r) {
 			names = append(names, m.Name)
 		}
 	}
-	return some(names)
+	return abbreviateList(names)
 }
 
-// some lists the first names and counts the rest, so that a sentence about a large cluster stays a sentence.
-func some(names []string) string {
-	const most = 5
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+// abbreviateList joins the first five names with commas and counts the rest, so that a message
+// about a large cluster stays short.
+func abbreviateList(names []string) string {
+	const maxNames = 5
+	if len(names) > maxNames {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
 	}
 	return strings.Join(names, ", ")
 }

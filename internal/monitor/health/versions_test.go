@@ -4,8 +4,8 @@ import "testing"
 
 func TestReleasesAreShownByNumber(t *testing.T) {
 	running := func(version string) *Report { return &Report{Build: &Build{Version: version}} }
-	v := VersionsOf(Cluster{Members: []Member{
-		{Name: "a", Alive: true, Older: true},
+	v := SummarizeVersions(Cluster{Members: []Member{
+		{Name: "a", Alive: true, PredatesReports: true},
 		{Name: "b", Alive: true, Report: running("e5a7d18")},
 		{Name: "c", Alive: true, Report: running("0.3.0+68e274e")},
 	}})

@@ -23,19 +23,19 @@ func (m *Monitor) Health(ctx context.Context) health.Verdict {
 	}
 	r := m.Ring()
 	if r == nil {
-		return health.Examine(c)
+		return health.EvaluateWithRisks(c)
 	}
-	c.Changing, c.N, c.Uses = !local.Settled, r.N(), m.cfg.Features(r)
+	c.Changing, c.N, c.Features = !local.Settled, r.N(), m.cfg.Features(r)
 	c.Paused = m.cfg.Membership().Pace.Paused
 	reports := m.collector.collectReports(ctx, local)
 	for _, i := range m.cfg.DataLoss.Unacknowledged() {
-		c.DataLoss = append(c.DataLoss, health.Incident{Member: i.Name, Time: i.Time, What: i.String()})
+		c.DataLoss = append(c.DataLoss, health.Incident{Member: i.Name, Time: i.Time, Description: i.String()})
 	}
 	for _, i := range m.cfg.DataLoss.Open() {
-		c.Unrepaired = append(c.Unrepaired, health.Incident{Member: i.Name, Time: i.Time, What: i.Event()})
+		c.Unrepaired = append(c.Unrepaired, health.Incident{Member: i.Name, Time: i.Time, Description: i.Event()})
 	}
 	c.Members = m.describeMembers(r, local, reports)
-	return health.Examine(c)
+	return health.EvaluateWithRisks(c)
 }
 
 // describeMembers combines the ring, the local snapshot and the members' reports, which are keyed by
@@ -51,19 +51,19 @@ func (m *Monitor) describeMembers(r *ring.Ring, local Snapshot, reports map[stri
 		tracked, current, result := m.members.get(member.Name), local.Members[member.UUID], reports[member.UUID]
 		h := health.Member{
 			Name: member.Name, Zone: member.Zone, Peer: cmp.Or(current.Peer, member.Peer),
-			Dead: member.Dead, ReplacedBy: replacedBy[member.UUID], Older: result.unsupported,
+			ForceRemoved: member.Dead, ReplacedBy: replacedBy[member.UUID], PredatesReports: result.unsupported,
 			Joining: member.Status == ring.StatusJoining,
 			Leaving: member.Status == ring.StatusLeaving || member.Status == ring.StatusLeft,
-			Alive:   current.Alive, Silent: current.Silent, StorageDown: current.StorageDown, AllowMult: current.AllowMult,
-			Since: tracked.since, Unseen: tracked.neverUp,
+			Alive:   current.Alive, Unresponsive: current.Silent, ReadOnly: current.StorageDown, AllowMult: current.AllowMult,
+			Since: tracked.since, NeverUp: tracked.neverUp,
 		}
 		h.SameName, h.Host = h.ReplacedBy != "" && member.Name == member.UUID, hostOf(h.Peer)
 		if member.UUID == local.UUID {
 			h.Alive, h.Report = true, new(m.localReport(m.cfg.View()))
 		} else {
-			h.Report, h.Ahead, h.Silent = result.report, result.clockOffset, h.Silent || result.unresponsive
+			h.Report, h.ClockOffset, h.Unresponsive = result.report, result.clockOffset, h.Unresponsive || result.unresponsive
 		}
-		if (memberState{down: !h.Alive, unresponsive: h.Silent, readOnly: h.StorageDown}) != tracked.memberState {
+		if (memberState{down: !h.Alive, unresponsive: h.Unresponsive, readOnly: h.ReadOnly}) != tracked.memberState {
 			h.Since = time.Time{} // The state has changed since the tracker last recorded it.
 		}
 		members = append(members, h)
@@ -76,33 +76,33 @@ func (m *Monitor) localReport(view *quorum.View) health.Report {
 	repair, disk := m.Repair(), cmp.Or(m.disk.Load(), &diskSpace{free: -1})
 	r := health.Report{
 		Clock:     time.Now(),
-		FreeBytes: disk.free, FloorBytes: disk.reserve, Unsure: len(repair.Unsure), Counting: repair.Rebuilding,
-		Strays: repair.Strays.Records, StraysWait: repair.Strays.Waiting,
-		Hints: map[string]int64{}, Undelivered: map[string]string{}, Lacking: map[string]int{}, Uncompared: map[string]int{},
+		FreeBytes: disk.free, ReserveBytes: disk.reserve, Recovering: len(repair.Unsure), Rebuilding: repair.Rebuilding,
+		Misplaced: repair.Strays.Records, MisplacedDelay: repair.Strays.Waiting,
+		Hints: map[string]int64{}, HandoffErrors: map[string]string{}, NeedsRepair: map[string]int{}, Unverified: map[string]int{},
 	}
-	r.Heard, r.Unheard = m.classifyPeers(view)
+	r.Responsive, r.Unresponsive = m.classifyPeers(view)
 	r.NameTaken, r.Replacements = m.pendingReplacements(view.Ring)
 	if err, ok := errors.AsType[*storage.ReadOnlyError](m.cfg.Store.Fenced()); ok {
 		// Report only the cause, because the finding adds the consequences and the advice.
-		r.Fenced, r.LowOnSpace, r.TooFull = err.Cause, errors.Is(err, storage.ErrNoSpace), err.TooFull
+		r.ReadOnlyReason, r.LowOnSpace, r.TooFull = err.Cause, errors.Is(err, storage.ErrNoSpace), err.TooFull
 	}
 	m.cfg.DescribeSetup(&r, view)
 	if result := m.selfCheck.Load(); result != nil {
-		r.Setup.Commit, r.Setup.Unresolved = result.meanCommitTime, result.unresolved
+		r.Setup.MeanCommitTime, r.Setup.Unresolved = result.meanCommitTime, result.unresolved
 	}
 	for _, h := range repair.Hints {
 		owner := memberName(view.Ring, h.Owner)
 		r.Hints[owner] = h.Count
 		if h.Error != "" {
-			r.Undelivered[owner] = h.Error
+			r.HandoffErrors[owner] = h.Error
 		}
 	}
 	for _, d := range repair.Dirty {
-		r.Lacking[memberName(view.Ring, d.Owner)] = len(d.Partitions)
+		r.NeedsRepair[memberName(view.Ring, d.Owner)] = len(d.Partitions)
 	}
 	for _, v := range repair.Verified {
 		if v.Never > 0 {
-			r.Uncompared[memberName(view.Ring, v.Peer)] = v.Never
+			r.Unverified[memberName(view.Ring, v.Peer)] = v.Never
 		}
 	}
 	return r

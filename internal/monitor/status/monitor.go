@@ -22,7 +22,7 @@ import (
 
 // Store is the part of the local store that a [Monitor] reads. *storage.Store implements it.
 type Store interface {
-	// Fenced returns the reason why the store is read-only, or nil if it accepts writes.
+	// `Fenced` returns the reason why the store is read-only, or nil if it accepts writes.
 	Fenced() error
 	// Stats returns the store's counters and its free space. It blocks if the disk hangs.
 	Stats() storage.Stats

@@ -83,7 +83,7 @@ func (m *Monitor) watchDisk(ctx context.Context) error {
 		stats := m.cfg.Store.Stats()
 		m.disk.Store(&diskSpace{free: stats.FreeBytes, reserve: stats.FloorBytes})
 		m.cfg.OnDiskMeasured(stats)
-		isLow := health.ShortOfSpace(stats.FreeBytes, stats.FloorBytes)
+		isLow := health.IsLowOnSpace(stats.FreeBytes, stats.FloorBytes)
 		if isLow && !wasLow {
 			m.cfg.Logger.Warn("the disk is nearly full; free up space, or the node will become read-only",
 				"free_bytes", stats.FreeBytes, "needed_bytes", stats.FloorBytes)

@@ -13,7 +13,7 @@ var jsonFormats = []formattest.Case{
 	{
 		Name: "sample",
 		Value: Row{
-			End: 1, Took: 2, Reads: 3, Writes: 4, Failed: 5, Missed: 6, Repaired: 7,
+			End: 1, Duration: 2, Reads: 3, Writes: 4, Failed: 5, Missed: 6, Repaired: 7,
 			Hints: 8, Latency: Latency{9},
 		},
 		JSON: `{

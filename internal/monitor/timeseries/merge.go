@@ -8,24 +8,26 @@ import (
 	"time"
 )
 
-// PerPeriod returns what a figure of the row comes to in [Every]: a row takes longer on a busy machine.
+// PerInterval scales the count n from the row's actual duration to one [Interval]. Rows can be
+// longer than that on a busy machine.
 func (r Row) PerPeriod(n int64) float64 {
-	return float64(n) * float64(Every.Milliseconds()) / float64(max(r.Took, 1))
+	return float64(n) * float64(Every.Milliseconds()) / float64(max(r.Duration, 1))
 }
 
-// Merge returns the rows of a whole cluster: for each period of [Every] the sum of what its nodes did. Nodes end
-// their rows at different moments, and clocks differ; a row counts for the period in which it ended.
+// Merge combines the rows of several nodes into cluster-wide rows, one per [Interval]. Nodes close
+// their rows at different times and their clocks differ, so each row is added to the interval in
+// which it ended.
 func Merge(nodes [][]Row) []Row {
 	periods := map[int64]Row{}
 	for _, rows := range nodes {
 		for i, r := range rows {
 			p := r.End / Every.Milliseconds()
 			if i > 0 && p == rows[i-1].End/Every.Milliseconds() {
-				continue // a row that came early: two of one node would look like twice its load
+				continue // This row came early, and counting both would double the node's load.
 			}
 			sum, known := periods[p]
 			if !known {
-				sum = Row{End: (p + 1) * Every.Milliseconds(), Took: Every.Milliseconds()}
+				sum = Row{End: (p + 1) * Every.Milliseconds(), Duration: Every.Milliseconds()}
 			}
 			sum.Reads += int64(math.Round(r.PerPeriod(r.Reads)))
 			sum.Writes += int64(math.Round(r.PerPeriod(r.Writes)))
@@ -44,21 +46,22 @@ func Merge(nodes [][]Row) []Row {
 	return merged
 }
 
-// sameWithin is for how long two nodes may differ in when they noticed something.
-const sameWithin = 10 * time.Second
+// duplicateWindow is the longest time by which two nodes may differ in noticing the same event.
+const duplicateWindow = 10 * time.Second
 
-// Once returns the events of many nodes in their order, each once: several nodes notice the same.
-// The text is not compared, because nodes of different releases describe the same kind of event in different words.
+// DeduplicateEvents sorts the events of several nodes by time, and keeps only the first report of
+// an event that several nodes noticed. It does not compare the text, because different releases
+// describe the same kind of event in different words.
 func Once(events []Event) []Event {
 	events = slices.Clone(events)
 	slices.SortStableFunc(events, func(a, b Event) int { return cmp.Compare(a.Time, b.Time) })
-	var once []Event
+	var unique []Event
 	for _, e := range events {
-		if !slices.ContainsFunc(once, func(o Event) bool {
-			return o.Node == e.Node && o.Kind == e.Kind && e.Time-o.Time < sameWithin.Milliseconds()
+		if !slices.ContainsFunc(unique, func(o Event) bool {
+			return o.Node == e.Node && o.Kind == e.Kind && e.Time-o.Time < duplicateWindow.Milliseconds()
 		}) {
-			once = append(once, e)
+			unique = append(unique, e)
 		}
 	}
-	return once
+	return unique
 }

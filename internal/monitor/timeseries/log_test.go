@@ -8,20 +8,20 @@ import (
 	"time"
 )
 
-func at(seconds float64) time.Time { return time.UnixMilli(int64(seconds * 1000)) }
+func unixSeconds(seconds float64) time.Time { return time.UnixMilli(int64(seconds * 1000)) }
 
 func TestRowsAreDifferences(t *testing.T) {
 	var l Log
-	l.Add(at(10), Totals{Reads: 5, Hints: 9, Latency: Latency{1, 2}})
+	l.Add(unixSeconds(10), Totals{Reads: 5, Hints: 9, Latency: Latency{1, 2}})
 	if rows, _ := l.Since(0); len(rows) != 0 {
 		t.Errorf("the first totals are no row: %+v", rows)
 	}
-	l.Add(at(12), Totals{Reads: 25, Writes: 4, Missed: 1, Repaired: 3, Hints: 2, Latency: Latency{1, 12, 0, 1}})
-	l.Add(at(16), Totals{Reads: 25, Writes: 4, Missed: 1, Repaired: 3, Latency: Latency{1, 12, 0, 1}})
+	l.Add(unixSeconds(12), Totals{Reads: 25, Writes: 4, Missed: 1, Repaired: 3, Hints: 2, Latency: Latency{1, 12, 0, 1}})
+	l.Add(unixSeconds(16), Totals{Reads: 25, Writes: 4, Missed: 1, Repaired: 3, Latency: Latency{1, 12, 0, 1}})
 	rows, _ := l.Since(0)
 	want := []Row{
-		{End: 12000, Took: 2000, Reads: 20, Writes: 4, Missed: 1, Repaired: 3, Hints: 2, Latency: Latency{0, 10, 0, 1}},
-		{End: 16000, Took: 4000},
+		{End: 12000, Duration: 2000, Reads: 20, Writes: 4, Missed: 1, Repaired: 3, Hints: 2, Latency: Latency{0, 10, 0, 1}},
+		{End: 16000, Duration: 4000},
 	}
 	if !reflect.DeepEqual(rows, want) {
 		t.Errorf("rows %+v, want %+v", rows, want)
@@ -31,10 +31,10 @@ func TestRowsAreDifferences(t *testing.T) {
 	}
 }
 
-func TestLogKeepsTheLastMinutes(t *testing.T) {
+func TestLogDropsOldestEntries(t *testing.T) {
 	var l Log
 	for i := range 1000 {
-		l.Add(at(float64(2*i)), Totals{Reads: int64(i)})
+		l.Add(unixSeconds(float64(2*i)), Totals{Reads: int64(i)})
 		l.Note(Event{Time: int64(i), Node: "n1"})
 	}
 	rows, events := l.Since(0)
@@ -55,11 +55,11 @@ func TestQuantile(t *testing.T) {
 	}{
 		{"nothing", nil, 0.5, 0},
 		{"only zeros", Latency{0, 0}, 0.5, 0},
-		{"half of one bound", Latency{10}, 0.5, 0.05},
-		{"the second", Latency{0, 10}, 0.5, 0.15},
-		{"where one ends", Latency{10, 10}, 0.5, 0.1},
+		{"middle of the first bucket", Latency{10}, 0.5, 0.05},
+		{"middle of the second bucket", Latency{0, 10}, 0.5, 0.15},
+		{"at a bucket's upper bound", Latency{10, 10}, 0.5, 0.1},
 		{"the tail", Latency{98, 0, 2}, 0.99, 0.3},
-		{"beyond the last bound", append(make(Latency, Bounds), 1), 0.99, Bound(Bounds - 1)},
+		{"beyond the last bound", append(make(Latency, Bounds), 1), 0.99, UpperBound(Bounds - 1)},
 	} {
 		if got := tc.l.Quantile(tc.share); math.Abs(got-tc.want) > 1e-9 {
 			t.Errorf("%s: %v ms, want %v", tc.name, got, tc.want)
@@ -67,14 +67,15 @@ func TestQuantile(t *testing.T) {
 	}
 }
 
-// Two nodes whose rows end at other moments, one of them slow for a while: the cluster's rows add up to what they did.
+// The merged rows are the sum of two nodes' rates, although the nodes close their rows at different
+// times and one row is late.
 func TestMerge(t *testing.T) {
 	var nodes [2][]Row
 	for i := range int64(10) {
-		nodes[0] = append(nodes[0], Row{End: 2000*i + 100, Took: 2000, Reads: 10, Hints: 1, Latency: Latency{10}})
-		nodes[1] = append(nodes[1], Row{End: 2000*i + 1900, Took: 2000, Reads: 5, Latency: Latency{0, 5}})
+		nodes[0] = append(nodes[0], Row{End: 2000*i + 100, Duration: 2000, Reads: 10, Hints: 1, Latency: Latency{10}})
+		nodes[1] = append(nodes[1], Row{End: 2000*i + 1900, Duration: 2000, Reads: 5, Latency: Latency{0, 5}})
 	}
-	nodes[1][4] = Row{End: 2000*4 + 1900, Took: 4000, Reads: 10} // as much as before, told late
+	nodes[1][4] = Row{End: 2000*4 + 1900, Duration: 4000, Reads: 10} // This row has the same rate over a longer period.
 	merged := Merge(nodes[:])
 	if len(merged) != 10 {
 		t.Fatalf("%d rows", len(merged))
@@ -89,7 +90,7 @@ func TestMerge(t *testing.T) {
 	}
 }
 
-func TestOnce(t *testing.T) {
+func TestDeduplicateEvents(t *testing.T) {
 	away := func(t int64, node string) Event {
 		return Event{Time: t, Node: node, Kind: "away", Text: "stopped answering"}
 	}
