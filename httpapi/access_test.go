@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -53,7 +52,9 @@ func newGuarded(t testing.TB, mode auth.Mode, rate int) *guarded {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g.api.cfg.Access, g.api.cfg.ClientName = gate, func(s *tls.ConnectionState) string { return s.ServerName }
+	g.reconfigure(t, g.api, func(cfg *Config) {
+		cfg.Access, cfg.ClientName = gate, func(s *tls.ConnectionState) string { return s.ServerName }
+	})
 	return g
 }
 
@@ -107,7 +108,8 @@ func TestFormsOfCredentials(t *testing.T) {
 // A browser adds a password or a certificate by itself, also when a foreign page loads a value as a script or an image.
 func TestForeignPagesCannotBorrowCredentials(t *testing.T) {
 	g := newGuarded(t, auth.Require, 0)
-	g.tls, g.api.cfg.Guard.Allowed = &tls.ConnectionState{ServerName: "read"}, []string{"shop.example"}
+	g.tls = &tls.ConnectionState{ServerName: "read"}
+	g.reconfigure(t, g.api, func(cfg *Config) { cfg.Guard.Allowed = []string{"shop.example"} })
 	for _, c := range []struct {
 		site, dest, origin string
 		status             int
@@ -131,7 +133,7 @@ func TestStrangersCannotAskForTraces(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		g.api.cfg.Tracer = tracer
+		g.reconfigure(t, g.api, func(cfg *Config) { cfg.Tracer = tracer })
 		for _, path := range []string{"/ping", "/stats", "/nothing"} {
 			g.as(who, "GET", path, "", "Traceparent", "00-00000000000000000000000000000001-0000000000000001-01")
 		}
@@ -159,7 +161,7 @@ func TestObserveRefusesNobody(t *testing.T) {
 	}
 	g.from = "192.0.2.1:9"
 	want(t, g.as("admin", "GET", "/stats", ""), 200, "-")
-	if s := g.api.cfg.Access.Status(); s.Observed != 5 || len(s.Sightings) != 4 || len(g.puts) != 10 {
+	if s := g.config.Access.Status(); s.Observed != 5 || len(s.Sightings) != 4 || len(g.puts) != 10 {
 		t.Errorf("%d writes, %+v", len(g.puts), s)
 	}
 }
@@ -201,28 +203,4 @@ func TestAClientBeyondItsRateWaits(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		want(t, g.as("write", "GET", "/riak/b", ""), 200, "-")
 	})
-}
-
-func BenchmarkAdmit(b *testing.B) {
-	for _, c := range []struct {
-		name string
-		mode auth.Mode
-		rate int
-	}{{"off", auth.Off, 0}, {"bearer", auth.Require, 0}, {"basic", auth.Require, 0}, {"limited", auth.Require, 1e9}} {
-		b.Run(c.name, func(b *testing.B) {
-			g, r := newGuarded(b, c.mode, c.rate), httptest.NewRequest("GET", "https://node/buckets/b/keys/k", nil)
-			if r.Header.Set("Authorization", "Bearer "+g.secrets["owner"]); c.name == "basic" {
-				r.SetBasicAuth("owner", g.secrets["owner"])
-			}
-			x := g.api.exchanges.Get().(*exchange)
-			x.start, x.match.Vars = time.Now(), map[string]string{"bucket": "b", "key": "k"}
-			b.ReportAllocs()
-			for b.Loop() {
-				x.caller = g.api.identify(r)
-				if f := x.admit(readBucket, r); f != nil {
-					b.Fatal(f.text)
-				}
-			}
-		})
-	}
 }

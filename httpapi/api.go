@@ -1,87 +1,99 @@
 package httpapi
 
 import (
+	_ "embed"
 	"net/http"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/gorilla/mux"
-
+	"cartwheel/httpapi/internal/admin"
+	"cartwheel/httpapi/internal/buckets"
+	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/monitor/timeseries"
+	"cartwheel/internal/server/web"
 )
 
-// API serves the HTTP interface of one node. It is an http.Handler, safe for concurrent use,
-// with no goroutine that outlives its request and nothing to close.
+// openAPI describes the API in OpenAPI 3.1. The tests of this package compare its paths, methods and
+// parameters with the routes, and the tests of package node compare it with real responses.
+//
+//go:embed openapi.yaml
+var openAPI []byte
+
+// API serves the HTTP interface of one node. It is an http.Handler and is safe for concurrent use. No
+// goroutine outlives its request, so there is nothing to close.
 type API struct {
-	cfg         Config
-	routes      *routes
-	metrics     *metrics
-	exposition  http.Handler // of the metrics
-	exchanges   sync.Pool
-	batches     atomic.Int64 // under way
-	bodies      budget
-	answers     budget
-	lists       chan struct{} // one for each list under way
-	compressors *compressors
-	log         timeseries.Log
-	hearsay     hearsay
+	router  *web.Router
+	objects *objects.Group
+	buckets *buckets.Group
+	admin   *admin.Group
 }
 
-// New returns an API over the parts that cfg names.
+// New returns an API with the built-in routes and those of cfg.Groups.
 func New(cfg Config) (*API, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	cfg = cfg.WithDefaults()
-	a := &API{cfg: cfg, metrics: newMetrics(cfg.Node, cfg.Version), lists: make(chan struct{}, maxLists), compressors: newCompressors()}
-	a.bodies.most, a.answers.most = cfg.MaxBodies, cfg.MaxAnswers
-	a.exposition = a.metrics.handler()
-	a.exchanges.New = func() any { return &exchange{api: a, match: mux.RouteMatch{Vars: map[string]string{}}} }
-	a.routes = newRoutes(a)
-	// A new route has its line in the function of its group. The router tries one route after the other, so
-	// objects come first.
-	for _, register := range [...]func(*routes){
-		a.objectRoutes, // object*.go
-		a.batchRoutes,  // batch*.go
-		a.listRoutes,   // list*.go
-		a.dropRoutes,   // drop.go
-		a.propsRoutes,  // props*.go
-		a.oldRoutes,    // oldpaths.go
-		a.clusterRoutes,
-		a.changeRoutes,
-		a.backupRoutes,
-		a.pageRoutes,
-		a.scrubRoutes,
-		a.dataLossRoutes,
-		a.serviceRoutes,
-		a.profileRoutes,
-	} {
-		register(a.routes)
+	a := &API{router: newRouter(cfg), objects: newObjects(cfg), buckets: newBuckets(cfg), admin: newAdmin(cfg)}
+	// The router tries the paths in the order of their registration, so the most frequent ones come first.
+	groups := []web.Group{
+		a.objects,
+		a.buckets,
+		web.GroupFunc(a.objects.RegisterLegacy),
+		web.GroupFunc(a.buckets.RegisterLegacy),
+		a.admin,
+	}
+	for _, group := range append(groups, cfg.Groups...) {
+		group.Register(a.router)
 	}
 	return a, nil
 }
 
-// ServeHTTP answers one request and counts it.
-func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	x := a.exchanges.Get().(*exchange)
-	x.ResponseWriter, x.start, x.head = w, time.Now(), r.Method == http.MethodHead
-	x.unread = unwanted(r)
-	defer x.finish(r)
-	x.cors = len(a.cfg.Guard.CORSOrigins) > 0
-	if x.origin = a.cfg.Guard.CORSOrigin(r); x.origin != "" && isPreflight(r) {
-		x.preflight(r)
-		return
-	}
-	x.caller = a.identify(r)
-	if span := x.beginSpan(r); span != nil {
-		r = r.WithContext(span.Into(r.Context()))
-		defer x.endSpan(span, r.Method)
-	}
-	r, err := canonical(r)
-	if err != nil {
-		x.refuse(bad(badPath, err.Error()))
-		return
-	}
-	a.routes.serve(x, r)
+func newRouter(cfg Config) *web.Router {
+	return web.NewRouter(web.Config{
+		Guard: cfg.Guard, Access: cfg.Access, ClientName: cfg.ClientName, Tracer: cfg.Tracer, Logger: cfg.Logger,
+		HasType:      func(name string) bool { return cfg.Properties.Set().HasType(name) },
+		MaxBodyBytes: cfg.MaxBodies, MaxResponseBytes: cfg.MaxAnswers,
+	})
 }
+
+func newObjects(cfg Config) *objects.Group {
+	return objects.New(objects.Config{
+		Coordinator: cfg.Coordinator, Properties: cfg.Properties, Node: cfg.Node, PlainContexts: cfg.PlainContexts, Logger: cfg.Logger,
+		MaxValueBytes: cfg.MaxValueBytes, MaxMetadataBytes: cfg.MaxMetadataBytes, MaxBatches: cfg.MaxBatches,
+		Timeout: cfg.Timeout, MaxTimeout: cfg.MaxTimeout,
+	})
+}
+
+func newBuckets(cfg Config) *buckets.Group {
+	var background *buckets.Background
+	if cfg.Background != nil {
+		background = &buckets.Background{Coordinator: cfg.Background.Coordinator, Wait: cfg.Background.Wait}
+	}
+	return buckets.New(buckets.Config{
+		Properties: cfg.Properties, Lister: cfg.Lister, Background: background, Logger: cfg.Logger,
+		NotReady: func() string { return cfg.Node.Status().NotReady },
+		Timeout:  min(cfg.Timeout, cfg.MaxTimeout),
+	})
+}
+
+func newAdmin(cfg Config) *admin.Group {
+	return admin.New(admin.Config{
+		Node: cfg.Node, Coordinator: cfg.Coordinator, Properties: cfg.Properties, Changes: cfg.Changes, DataLoss: cfg.DataLoss,
+		Reaper: cfg.Reaper, Backups: cfg.Backups, Scrub: cfg.Scrub, Usage: cfg.Usage, Logger: cfg.Logger,
+		OpenAPI: openAPI, Version: cfg.Version, Durability: cfg.Durability, Memory: cfg.Memory,
+		Timeout: cfg.Timeout, MaxTimeout: cfg.MaxTimeout,
+	})
+}
+
+// ServeHTTP serves one request and records it in the metrics.
+func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.router.ServeHTTP(w, r) }
+
+// Sample appends a row to the time series that the web console shows. The node calls it every
+// [timeseries.Every].
+func (a *API) Sample(now time.Time) { a.admin.Sample(now) }
+
+// Note records an event for the web console.
+func (a *API) Note(e timeseries.Event) { a.admin.Note(e) }
+
+// Tell responds to a status request that another member has sent through [Node.Ask].
+func (a *API) Tell(request []byte) ([]byte, error) { return a.admin.Tell(request) }

@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"cartwheel/httpapi/internal/objects"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -19,16 +21,16 @@ import (
 const batchPath = "/buckets/b/batch"
 
 // sendBatch sends lines and returns the lines of the answer, which must be 200.
-func sendBatch(t testing.TB, h http.Handler, path string, lines ...string) []batchAnswer {
+func sendBatch(t testing.TB, h http.Handler, path string, lines ...string) []objects.Result {
 	t.Helper()
 	r := do(h, "POST", path, strings.Join(lines, "\n"), "Content-Type", "application/x-ndjson")
 	body := text(t, r)
 	if r.StatusCode != 200 || r.Header.Get("Content-Type") != "application/x-ndjson" {
 		t.Fatalf("got %d %v %q", r.StatusCode, r.Header, body)
 	}
-	var answers []batchAnswer
+	var answers []objects.Result
 	for line := range strings.Lines(body) {
-		var b batchAnswer
+		var b objects.Result
 		if err := json.Unmarshal([]byte(line), &b); err != nil || !strings.HasSuffix(line, "\n") {
 			t.Fatalf("line %q: %v", line, err)
 		}
@@ -38,10 +40,10 @@ func sendBatch(t testing.TB, h http.Handler, path string, lines ...string) []bat
 }
 
 // brief is an answer in a form that tables can hold: status, key, value, error.
-func brief(b batchAnswer) string {
+func brief(b objects.Result) string {
 	s := fmt.Sprint(b.Status, " ", b.Key)
 	if b.Status == 200 {
-		b.Siblings = []batchValue{b.batchValue}
+		b.Siblings = []objects.ResultValue{b.ResultValue}
 	}
 	for _, v := range b.Siblings {
 		if v.Value != nil {
@@ -56,7 +58,7 @@ func brief(b batchAnswer) string {
 	return s
 }
 
-func wantBatch(t testing.TB, got []batchAnswer, want ...string) {
+func wantBatch(t testing.TB, got []objects.Result, want ...string) {
 	t.Helper()
 	if len(got) != len(want) {
 		t.Fatalf("%d answers to %d lines", len(got), len(want))
@@ -139,7 +141,7 @@ func TestBatchContextOfAPut(t *testing.T) {
 	if first.Context == "" {
 		t.Fatal("no context of a value that stands alone")
 	}
-	next := func(value, context string) batchAnswer {
+	next := func(value, context string) objects.Result {
 		return sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"`+value+`","context":"`+context+`"}`)[0]
 	}
 	if second := next("2", first.Context); second.Status != 204 || second.Context == "" {
@@ -151,15 +153,6 @@ func TestBatchContextOfAPut(t *testing.T) {
 	retry := sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"1","context":"`+first.Context+`","request_id":"`+strings.Repeat("2", 32)+`"}`)[0]
 	if retry.Context != "" {
 		t.Error("a value beside another has a context")
-	}
-	dot := vclock.Dot{Actor: vclock.Actor{Run: 1, Epoch: 1}, Counter: 2}
-	lone := vclock.Object{Clock: vclock.Clock{dot}, Siblings: []vclock.Sibling{{Dot: dot, RequestID: vclock.RequestID{2}}}}
-	beside := vclock.Object{Clock: lone.Clock, Siblings: []vclock.Sibling{lone.Siblings[0], {}}}
-	if contextAfter(beside, vclock.RequestID{2}, binding{}) != "" || contextAfter(lone, vclock.RequestID{1}, binding{}) != "" || contextAfter(vclock.Object{}, vclock.RequestID{1}, binding{}) != "" {
-		t.Error("a context covers values that the put did not see")
-	}
-	if contextAfter(lone, vclock.RequestID{2}, binding{}) == "" {
-		t.Error("no context of a value that stands alone")
 	}
 	wantBatch(t, sendBatch(t, a, batchPath+"?returnbody=true", `{"op":"put","key":"k","value":"3"}`), "300 k 2 1 3")
 	whole := sendBatch(t, a, batchPath, `{"op":"get","key":"k"}`)[0]
@@ -258,19 +251,30 @@ func TestBatchAsAWholeIsRefused(t *testing.T) {
 	if allow := r.Header.Get("Allow"); allow != "POST" {
 		t.Errorf("Allow: %q", allow)
 	}
-	a.batches.Store(maxBatches)
+	started, release := make(chan struct{}), make(chan struct{})
+	c.delete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) {
+		started <- struct{}{}
+		<-release
+		return quorum.DeleteResult{}, nil
+	}
+	var blocked sync.WaitGroup
+	for range objects.DefaultMaxBatches {
+		blocked.Go(func() { do(a, "POST", batchPath, `{"op":"delete","key":"k"}`, "Content-Type", "application/x-ndjson") })
+		<-started
+	}
 	r = want(t, do(a, "POST", batchPath, line, "Content-Type", "application/x-ndjson"), 503, `{"error":"too many batches are in flight on this node; try again later"}`+"\n")
 	if r.Header.Get("Retry-After") != "1" {
 		t.Error("no Retry-After")
 	}
-	a.batches.Store(0)
+	close(release)
+	blocked.Wait()
 	if len(c.puts) != 0 {
 		t.Errorf("%d puts of refused batches", len(c.puts))
 	}
 	// As many as are allowed, and the count of batches under way is right again.
 	got := sendBatch(t, a, "/types/default/buckets/b/batch", strings.Repeat(line, 1000))
-	if len(got) != 1000 || a.batches.Load() != 0 {
-		t.Errorf("%d answers, %d batches left", len(got), a.batches.Load())
+	if len(got) != 1000 || a.objects.BatchesInFlight() != 0 {
+		t.Errorf("%d answers, %d batches left", len(got), a.objects.BatchesInFlight())
 	}
 }
 
@@ -315,7 +319,7 @@ func TestBatchHoldsToTheBucket(t *testing.T) {
 	first := `{"op":"put","key":"k","value":"1","request_id":"` + strings.Repeat("1", 32) + `"}`
 	wantBatch(t, sendBatch(t, a, batchPath, first, first), "204 k", "204 k") // the repetition is no blind write
 	got := sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"2"}`, `{"op":"get","key":"k"}`)
-	wantBatch(t, got, "428 k ! "+strings.TrimSuffix(contextMissing, "\n"), "200 k 1")
+	wantBatch(t, got, "428 k ! "+strings.TrimSuffix(contextRequiredText, "\n"), "200 k 1")
 	if got[0].Receipt == "" {
 		t.Error("no receipt beside 428")
 	}
@@ -394,47 +398,4 @@ func TestBatchCounts(t *testing.T) {
 			t.Errorf("/metrics lacks %s", line)
 		}
 	}
-}
-
-func FuzzParseBatchLine(f *testing.F) {
-	for _, seed := range []string{`{"op":"put","key":"k","value":"v","meta":{"a":"b"},"indexes":{"a_int":[1,"2"]}}`, `{"op":"get","key":"\ud83d\ude00"}`, `{"op":"put","key":"k","base64":"/w=="}`, `{"key":1}`, "{", `{"a":"\ud800"}`} {
-		f.Add([]byte(seed))
-	}
-	f.Fuzz(func(t *testing.T, b []byte) {
-		l, err := parseBatchLine(b)
-		if err != nil {
-			if err.Error() == "" || strings.ContainsAny(err.Error(), "\n\x00") {
-				t.Errorf("the error is no sentence: %q", err)
-			}
-			return
-		}
-		if l.key == "" || l.op != batchPut && l.value != nil {
-			t.Errorf("%q passes as %+v", b, l)
-		}
-		// encoding/json, which is laxer, must find the same.
-		var lax struct {
-			Op, Key string
-			Value   *string
-			Base64  []byte
-			Meta    map[string]string
-		}
-		if err := json.Unmarshal(b, &lax); err != nil || lax.Op != l.op || lax.Key != l.key {
-			t.Errorf("%q: %+v, encoding/json: %+v %v", b, l, lax, err)
-		}
-		if l.op == batchPut && (lax.Value != nil && *lax.Value != string(l.value) || lax.Value == nil && string(lax.Base64) != string(l.value)) {
-			t.Errorf("%q: value %q, encoding/json: %+v", b, l.value, lax)
-		}
-		for name, value := range lax.Meta {
-			if got := l.header.Values(metaUser + name); len(got) != 1 || got[0] != value {
-				t.Errorf("%q: meta %s is %q, encoding/json: %q", b, name, got, value)
-			}
-		}
-		for name, values := range l.header {
-			for _, v := range values {
-				if strings.ContainsAny(v, "\r\n\x00") || strings.ContainsAny(name, " \r\n:") {
-					t.Errorf("%q makes the header %q: %q", b, name, v)
-				}
-			}
-		}
-	})
 }

@@ -158,7 +158,7 @@ func (c *cluster) asked(named bool) string {
 // A line asks the coordinator for the same as the request for the object alone, the first time and when it
 // is repeated at another node.
 func TestBatchLineIsTheRequestAlone(t *testing.T) {
-	methods := map[string]string{batchGet: "GET", batchPut: "PUT", batchDelete: "DELETE"}
+	methods := map[string]string{"get": "GET", "put": "PUT", "delete": "DELETE"}
 	for op, method := range methods {
 		for _, how := range []struct {
 			name    string
@@ -178,14 +178,14 @@ func TestBatchLineIsTheRequestAlone(t *testing.T) {
 				context := vclock.EncodeContext(c.records[ring.Key{Bucket: "b", Key: "k"}.Name()].Object.Clock, ring.Hash(clusterUUID, ring.Key{Bucket: "b", Key: "k"}.Name()))
 				c.asked(true)
 				var headers, fields []string
-				if how.name != "" && op != batchGet {
+				if how.name != "" && op != "get" {
 					headers = append(headers, "Idempotency-Key", how.name)
 				}
 				line := map[string]string{"op": op, "key": "k"}
-				if op == batchPut {
+				if op == "put" {
 					line["value"], line["content_type"] = "v", "text/css"
 				}
-				if how.context && op != batchGet {
+				if how.context && op != "get" {
 					line["context"] = context
 				}
 				for _, name := range slices.Sorted(maps.Keys(line)) {

@@ -45,8 +45,10 @@ type sink struct {
 	status int
 }
 
-func (s *sink) Header() http.Header         { return s.header }
-func (s *sink) WriteHeader(status int)      { s.status = status }
+func (s *sink) Header() http.Header { return s.header }
+
+func (s *sink) WriteHeader(status int) { s.status = status }
+
 func (s *sink) Write(b []byte) (int, error) { return len(b), nil }
 
 // BenchmarkRequest is what the API adds to net/http and the coordinator for a 1 KiB value:

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -23,7 +22,7 @@ func TestBodiesAreBounded(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				cl := newCluster(t)
 				a := cl.server(t)
-				a.bodies.most = 1 << 20
+				cl.reconfigure(t, a, func(cfg *Config) { cfg.MaxBodies = 1 << 20 })
 				l := serve(t, a)
 				var slow []io.Closer
 				for range 5 { // 192 KiB each, or 200
@@ -51,7 +50,7 @@ func TestBodiesAreBounded(t *testing.T) {
 					c.Close()
 				}
 				synctest.Wait()
-				if left := a.bodies.used.Load(); left != 0 {
+				if left := a.router.BodyBudget.Used(); left != 0 {
 					t.Errorf("%d bytes are counted for requests that are over", left)
 				}
 				if got := status(large); got != http.StatusNoContent {
@@ -65,33 +64,3 @@ func TestBodiesAreBounded(t *testing.T) {
 		})
 	}
 }
-
-// A body that is refused takes no memory while its client sends the rest.
-func TestRefusedBodiesTakeNoMemory(t *testing.T) {
-	const limit = 4 * firstBytes
-	for name, test := range map[string]struct {
-		announced, sent int64
-		room            int64
-	}{
-		"too long":         {-1, 2 * limit, 1 << 30},
-		"broken off":       {limit, limit - 1, 1 << 30},
-		"no room":          {limit, limit, limit / 2},
-		"no room, chunked": {-1, limit, limit / 2},
-	} {
-		a := newCluster(t).server(t)
-		a.bodies.most = test.room
-		r := httptest.NewRequest("PUT", "/", io.LimitReader(zeros{}, test.sent))
-		r.ContentLength = test.announced
-		x := &exchange{api: a}
-		if b, err := readBody(x, r, limit); err == nil || b != nil || x.unread == nil {
-			t.Errorf("%s: %d bytes, %v", name, len(b), err)
-		}
-		if n := a.bodies.used.Load(); n != 0 || x.taken != 0 {
-			t.Errorf("%s: %d bytes are taken", name, n)
-		}
-	}
-}
-
-type zeros struct{}
-
-func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }

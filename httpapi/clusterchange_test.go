@@ -8,10 +8,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/getkin/kin-openapi/openapi3"
 
+	"cartwheel/httpapi/internal/admin"
 	"cartwheel/internal/cluster/plan"
 	"cartwheel/ring"
 )
@@ -117,7 +119,7 @@ func TestChange(t *testing.T) {
 		"no body":           {``, 400, "the body must be a membership change", ring.Change{}},
 		"unknown field":     {`{"leaves":["n3"]}`, 400, `unknown field`, ring.Change{}},
 		"two values":        {`{"leave":["n3"]}{}`, 400, `unexpected data after`, ring.Change{}},
-		"too long":          {`{"leave":["` + strings.Repeat("x", maxWishBytes) + `"]}`, 400, `larger than the limit of 131072 bytes`, ring.Change{}},
+		"too long":          {`{"leave":["` + strings.Repeat("x", maxChangeRequestBytes) + `"]}`, 400, `larger than the limit of 131072 bytes`, ring.Change{}},
 		"unknown member":    {`{"leave":["n9"]}`, 400, `there is no member named \"n9\"`, ring.Change{}},
 		"who does not wait": {`{"join":["n9"]}`, 400, `there is no waiting node named \"n9\"`, ring.Change{}},
 		"twice":             {`{"leave":["n3"],"remove":["n3"]}`, 400, `listed twice`, ring.Change{}},
@@ -200,43 +202,45 @@ func TestChangeIsNotPossible(t *testing.T) {
 
 // Whoever is asked tells what all members know: who acts, who copies, and whom a newcomer has asked.
 func TestProgressOfAll(t *testing.T) {
-	c, a := newChanger(t)
-	c.stage(t, 0, ring.Change{Leave: []string{c.c.ring.Members()[0].UUID}, Join: []ring.Member{{UUID: "five", Name: "n5", Weight: 1}}})
-	c.knows.Left, c.knows.Since = 4, time.Now().Add(-10*time.Second)
-	tells := func(p Progress) func([]byte) []byte {
-		return func([]byte) []byte {
-			answer, err := json.Marshal(told{Change: &p})
-			if err != nil {
-				t.Error(err)
+	synctest.Test(t, func(t *testing.T) {
+		c, a := newChanger(t)
+		c.stage(t, 0, ring.Change{Leave: []string{c.c.ring.Members()[0].UUID}, Join: []ring.Member{{UUID: "five", Name: "n5", Weight: 1}}})
+		c.knows.Left, c.knows.Since = 4, time.Now().Add(-10*time.Second)
+		tells := func(p Progress) func([]byte) []byte {
+			return func([]byte) []byte {
+				answer, err := json.Marshal(peerStatus{Change: &p})
+				if err != nil {
+					t.Error(err)
+				}
+				return answer
 			}
-			return answer
 		}
-	}
-	c.c.others = map[string]func([]byte) []byte{"five": tells(Progress{Left: 2, Waits: "member n5: it copies", Waiting: []ring.Member{{UUID: "six", Name: "n6"}}})}
-	read := func() (v changeView) {
-		a.hearsay.at = time.Time{}
-		body := text(t, do(a, "GET", "/cluster/change", ""))
-		c.described(t, a, "Change", body)
-		if err := json.Unmarshal([]byte(body), &v); err != nil {
-			t.Fatal(err)
+		c.c.others = map[string]func([]byte) []byte{"five": tells(Progress{Left: 2, Waits: "member n5: it copies", Waiting: []ring.Member{{UUID: "six", Name: "n6"}}})}
+		read := func() (v admin.ChangeResponse) {
+			expireStatusCache()
+			body := text(t, do(a, "GET", "/cluster/change", ""))
+			c.described(t, a, "Change", body)
+			if err := json.Unmarshal([]byte(body), &v); err != nil {
+				t.Fatal(err)
+			}
+			return v
 		}
-		return v
-	}
-	if v := read(); v.Left != nil || v.Seconds != nil {
-		t.Errorf("two members say nothing: %+v", v)
-	}
-	for _, m := range c.c.ring.Members()[1:3] {
-		c.c.others[m.UUID] = tells(Progress{})
-	}
-	v := read()
-	if !v.Open || v.Stage != "copying" || v.Left == nil || *v.Left != 6 || v.Copies < 6 || v.Seconds == nil || v.Waits != "member n5: it copies" ||
-		!slices.Equal(v.Joining, []string{"n5"}) || !slices.Equal(v.Leaving, []string{"n1"}) {
-		t.Errorf("%+v", v)
-	}
-	// n5 is a member by now.
-	if len(v.Waiting) != 2 || v.Waiting[0].Name != "n4" || v.Waiting[0].Replaces != "n2" || v.Waiting[1].Name != "n6" {
-		t.Errorf("waiting: %+v", v.Waiting)
-	}
+		if v := read(); v.Left != nil || v.Seconds != nil {
+			t.Errorf("two members say nothing: %+v", v)
+		}
+		for _, m := range c.c.ring.Members()[1:3] {
+			c.c.others[m.UUID] = tells(Progress{})
+		}
+		v := read()
+		if !v.Open || v.Stage != "copying" || v.Left == nil || *v.Left != 6 || v.Copies < 6 || v.Seconds == nil || v.Waits != "member n5: it copies" ||
+			!slices.Equal(v.Joining, []string{"n5"}) || !slices.Equal(v.Leaving, []string{"n1"}) {
+			t.Errorf("%+v", v)
+		}
+		// n5 is a member by now.
+		if len(v.Waiting) != 2 || v.Waiting[0].Name != "n4" || v.Waiting[0].Replaces != "n2" || v.Waiting[1].Name != "n6" {
+			t.Errorf("waiting: %+v", v.Waiting)
+		}
+	})
 }
 
 // /cluster is settled when the last copy has been handed over, and not before.
@@ -244,7 +248,7 @@ func TestClusterDuringChange(t *testing.T) {
 	for steps, want := range []string{"leaving false", "leaving false", "leaving false", " true"} {
 		c, a := newChanger(t)
 		c.stage(t, steps, ring.Change{Leave: []string{c.c.ring.Members()[2].UUID}})
-		var v clusterView
+		var v admin.ClusterResponse
 		if err := json.Unmarshal([]byte(text(t, do(a, "GET", "/cluster", ""))), &v); err != nil {
 			t.Fatal(err)
 		}
@@ -264,7 +268,7 @@ func TestPlanKnowsDisks(t *testing.T) {
 	used, free, floor := 1e9, 5e8, 1e8
 	for _, m := range c.c.ring.Members() {
 		c.c.others = map[string]func([]byte) []byte{m.UUID: func([]byte) []byte {
-			answer, _ := json.Marshal(told{About: about{DiskUsed: &used, DiskFree: &free, DiskFloor: &floor}})
+			answer, _ := json.Marshal(peerStatus{About: peerDisk{DiskUsed: &used, DiskFree: &free, DiskFloor: &floor}})
 			return answer
 		}}
 	}
@@ -294,7 +298,7 @@ func TestRefusedChanges(t *testing.T) {
 		c, a := newChanger(t)
 		used := 1e4
 		c.c.others = map[string]func([]byte) []byte{c.c.ring.Members()[1].UUID: func([]byte) []byte {
-			answer, _ := json.Marshal(told{About: about{DiskUsed: &used}})
+			answer, _ := json.Marshal(peerStatus{About: peerDisk{DiskUsed: &used}})
 			return answer
 		}}
 		c.knows.Room = map[string]int64{"five": 100}
@@ -331,48 +335,5 @@ func TestPace(t *testing.T) {
 	c.err = errors.New("no ring yet")
 	if r := do(a, "POST", "/cluster/change/pause", ""); r.StatusCode != 503 {
 		t.Errorf("without a ring: %d", r.StatusCode)
-	}
-}
-
-// A script that waits until all is settled must not go on before a change that follows of itself.
-func TestStages(t *testing.T) {
-	c := newCluster(t)
-	before := c.ring.Document()
-	uuid := before.Members[0].UUID
-	begun, err := before.Begin(ring.Change{Leave: []string{uuid}, Join: []ring.Member{{UUID: "five", Name: "n5", Weight: 1}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	invited := begun // joiners are members before owners change
-	invited.Stage = ring.StageNone
-	given, err := before.GiveUp(uuid)
-	if err != nil {
-		t.Fatal(err)
-	}
-	switching, _ := begun.Advance()
-	left, _ := switching.Advance()
-	for _, tc := range []struct {
-		doc           ring.Document
-		stage         string
-		open, settled bool
-	}{
-		{before, "none", false, true}, {given, "beginning", false, false}, {invited, "beginning", true, false},
-		{begun, "copying", true, false}, {switching, "switching", true, false}, {left, "handover", true, false},
-	} {
-		r, err := ring.New(tc.doc)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if stageOf(r) != tc.stage || open(r) != tc.open || r.Settled() != tc.settled {
-			t.Errorf("%s: %s, open %t, settled %t", tc.stage, stageOf(r), open(r), r.Settled())
-		}
-	}
-}
-
-func TestGivenUpMemberIsCalledRemoved(t *testing.T) {
-	for _, status := range []ring.Status{ring.StatusMember, ring.StatusLeaving, ring.StatusLeft} {
-		if got := statusOf(ring.Member{Status: status, Dead: true}); got != "removed" {
-			t.Errorf("%s, and given up: %q", status, got)
-		}
 	}
 }

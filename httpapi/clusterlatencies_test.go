@@ -13,6 +13,7 @@ import (
 )
 
 func (c *cluster) Latencies() quorum.Latencies { return c.lately }
+
 func (i *instant) Latencies() quorum.Latencies { return quorum.Latencies{} }
 
 func TestLatencies(t *testing.T) {

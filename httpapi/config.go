@@ -9,12 +9,13 @@ import (
 	"log/slog"
 	"time"
 
+	"cartwheel/httpapi/internal/objects"
 	"cartwheel/internal/base/tracing"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
-	"cartwheel/internal/monitor/health"
 	"cartwheel/internal/server/auth"
 	"cartwheel/internal/server/httpserver"
+	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 )
@@ -50,35 +51,12 @@ type Properties interface {
 	BucketEmpty(ctx context.Context, typ, bucket string) (bool, error)
 }
 
-// Node is the node that serves the API, as far as requests and the pages about the cluster
-// need to know it. Its methods may be called by any number of goroutines.
-type Node interface {
-	// Ring returns the present ring, nil before there is one. It never blocks.
-	Ring() *ring.Ring
-	// Status returns a snapshot for the pages about the node. It never blocks.
-	Status() Status
-	// Samples returns what else the node counts, for /metrics; the same names at every call.
-	// It may ask the disk for its free space.
-	Samples() []Sample
-	// Repair returns what the node knows of copies that are not where they belong. It asks
-	// no other node and no disk.
-	Repair() Repair
-	// Verdict judges the whole cluster. It asks the other members how they are, and waits about a second for
-	// one that hangs.
-	Verdict(context.Context) health.Verdict
-	// Ask puts questions to the APIs of other members, named by their uuids, and returns the answers that came
-	// before ctx ended. A member of an older version answers with nothing.
-	Ask(ctx context.Context, questions map[string][]byte) map[string][]byte
-}
-
-// Sample is one number of /metrics.
-type Sample struct {
-	Name  string // without the prefix "cartwheel_"
-	Help  string
-	Value float64
-	Gauge bool // goes up and down; else a counter
-
-	Labels map[string]string // may be nil; a node has the same ones from its start on
+// Background runs the reads and deletes of a bucket drop at a lower priority than client requests.
+type Background struct {
+	// Coordinator serves the drop. Its requests are not counted as client requests.
+	Coordinator Coordinator
+	// Wait blocks until the repair throttle allows work equivalent to transferring n replicas.
+	Wait func(ctx context.Context, n int) error
 }
 
 // Config is what an API needs. A zero field means its default.
@@ -107,6 +85,8 @@ type Config struct {
 	PlainContexts func() bool
 	// ClientName returns the name that a client has proved by its certificate, or "". Nil: none does.
 	ClientName func(*tls.ConnectionState) string
+	// Groups are additional route groups, which are registered after the built-in ones.
+	Groups []web.Group
 
 	Version          string        // of this program; default "dev"
 	Durability       string        // when a write counts, "fsync" or "os"; for /cluster
@@ -121,10 +101,6 @@ type Config struct {
 	MaxBatches int64 // under way; default 32, more is 503
 }
 
-// maxNameBytes bounds type, bucket and key together: they are part of every record and
-// message. Longer is 414.
-const maxNameBytes = 4096
-
 // WithDefaults returns c with the defaults in place of zero fields.
 func (c Config) WithDefaults() Config {
 	if c.PlainContexts == nil {
@@ -134,9 +110,9 @@ func (c Config) WithDefaults() Config {
 	c.Version = cmp.Or(c.Version, "dev")
 	c.MaxValueBytes = cmp.Or(c.MaxValueBytes, 1<<20)
 	c.MaxMetadataBytes = cmp.Or(c.MaxMetadataBytes, 64<<10)
-	c.MaxBodies = cmp.Or(c.MaxBodies, maxBodies)
-	c.MaxAnswers = cmp.Or(c.MaxAnswers, maxAnswers)
-	c.MaxBatches = cmp.Or(c.MaxBatches, maxBatches)
+	c.MaxBodies = cmp.Or(c.MaxBodies, web.DefaultMaxBodyBytes)
+	c.MaxAnswers = cmp.Or(c.MaxAnswers, web.DefaultMaxResponseBytes)
+	c.MaxBatches = cmp.Or(c.MaxBatches, objects.DefaultMaxBatches)
 	c.Timeout = cmp.Or(c.Timeout, time.Minute)
 	c.MaxTimeout = cmp.Or(c.MaxTimeout, 5*time.Minute)
 	return c

@@ -17,12 +17,15 @@ func fromPage(origin string, more ...string) []string {
 }
 
 func TestCORSAllowsOnlyListedOrigins(t *testing.T) {
-	a := newCluster(t).server(t)
+	c := newCluster(t)
+	a := c.server(t)
 	const key = "/buckets/b/keys/k"
 	if h := want(t, do(a, "OPTIONS", key, "", fromPage(shop, "Access-Control-Request-Method", "PUT")...), 405, "-").Header; h["Vary"] != nil {
 		t.Errorf("CORS is off, but the response has the headers %v", h)
 	}
-	a.cfg.Guard.CORSOrigins, a.cfg.Guard.Allowed = []string{shop}, []string{"proxy.example"}
+	c.reconfigure(t, a, func(cfg *Config) {
+		cfg.Guard.CORSOrigins, cfg.Guard.Allowed = []string{shop}, []string{"proxy.example"}
+	})
 	for origin, status := range map[string]int{
 		shop: 204, "https://proxy.example": 204, "http://shop.example": 403, shop + ":8443": 403, shop + ".evil.example": 403, "null": 403,
 	} {
@@ -40,14 +43,15 @@ func TestCORSAllowsOnlyListedOrigins(t *testing.T) {
 	if got := h.Get("Access-Control-Allow-Headers"); got != "authorization, x-riak-meta-owner, x-riak-vclock" {
 		t.Errorf("the preflight allows the headers %q", got)
 	}
-	a.cfg.Guard.Loopback = true // the host of the test's requests is example.com
+	// The host of the requests is example.com.
+	c.reconfigure(t, a, func(cfg *Config) { cfg.Guard.Loopback = true })
 	want(t, do(a, "OPTIONS", key, "", fromPage(shop, "Access-Control-Request-Method", "PUT")...), 421, "-")
 	want(t, do(a, "GET", key, "", fromPage(shop)...), 421, "-")
 }
 
 func TestCORSNeedsABearerToken(t *testing.T) {
 	g := newGuarded(t, auth.Require, 0)
-	g.api.cfg.Guard.CORSOrigins = []string{shop}
+	g.reconfigure(t, g.api, func(cfg *Config) { cfg.Guard.CORSOrigins = []string{shop} })
 	const key = "/buckets/b/keys/k"
 	want(t, g.as("", "OPTIONS", key, "", fromPage(shop, "Access-Control-Request-Method", "PUT")...), 204, "")
 	want(t, g.as("write", "PUT", key, "v", fromPage(shop)...), 204, "")

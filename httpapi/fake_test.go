@@ -49,6 +49,7 @@ type cluster struct {
 	lately   quorum.Latencies
 	others   map[string]func(question []byte) []byte // of members, by uuid
 	changes  Changes                                 // nil: none
+	config   Config                                  // of the API that was last created
 	panicked bool                                    // the API's last net caught something
 }
 
@@ -79,7 +80,8 @@ func newCluster(t testing.TB) *cluster {
 // server returns an API over the cluster. A panic inside it fails the test.
 func (c *cluster) server(t testing.TB) *API {
 	t.Helper()
-	a, err := New(Config{Coordinator: c, Properties: c, Node: c, Lister: c, Changes: c.changes, Logger: slog.New(panicWatch{slog.DiscardHandler, c}), Durability: "fsync"})
+	c.config = Config{Coordinator: c, Properties: c, Node: c, Lister: c, Changes: c.changes, Logger: slog.New(panicWatch{slog.DiscardHandler, c}), Durability: "fsync"}
+	a, err := New(c.config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,6 +91,18 @@ func (c *cluster) server(t testing.TB) *API {
 		}
 	})
 	return a
+}
+
+// reconfigure replaces a, which must be the last API that c has created, by a new API with a changed
+// configuration. The stored data stays.
+func (c *cluster) reconfigure(t testing.TB, a *API, change func(*Config)) {
+	t.Helper()
+	change(&c.config)
+	changed, err := New(c.config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	*a = *changed
 }
 
 // panicWatch is a log handler that notices the message of the API's last net.
@@ -268,7 +282,7 @@ func do(h http.Handler, method, target, body string, headers ...string) *http.Re
 	answer := w.Result()
 	// net/http counts short bodies by itself, a recorder does not.
 	bodiless := method == http.MethodHead || w.Code == http.StatusNoContent || w.Code == http.StatusNotModified
-	if n := w.Body.Len(); !bodiless && !w.Flushed && n <= countedByServer && answer.Header["Content-Length"] == nil {
+	if n := w.Body.Len(); !bodiless && !w.Flushed && n <= autoContentLengthBytes && answer.Header["Content-Length"] == nil {
 		answer.Header.Set("Content-Length", strconv.Itoa(n))
 	}
 	return answer

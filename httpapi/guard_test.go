@@ -13,8 +13,8 @@ import (
 func TestGuardStandsBeforeEverything(t *testing.T) {
 	c := newCluster(t)
 	a := c.server(t)
-	a.cfg.Guard = httpserver.Guard{Loopback: true}
-	for path := range a.routes.resources {
+	c.reconfigure(t, a, func(cfg *Config) { cfg.Guard = httpserver.Guard{Loopback: true} })
+	for path := range a.router.Routes() {
 		path = strings.NewReplacer("{type}", "default", "{bucket}", "b", "{key}", "k").Replace(path)
 		for _, method := range []string{"GET", "POST", "PUT", "DELETE", "OPTIONS", "PATCH"} {
 			r := do(a, method, path, "x", "Content-Type", "text/plain") // the host is example.com
@@ -23,7 +23,7 @@ func TestGuardStandsBeforeEverything(t *testing.T) {
 			}
 		}
 	}
-	a.cfg.Guard = httpserver.Guard{}
+	c.reconfigure(t, a, func(cfg *Config) { cfg.Guard = httpserver.Guard{} })
 	if r := do(a, "POST", at, "x", "Content-Type", "text/plain", "Origin", "http://foreign.example"); r.StatusCode != 403 ||
 		r.Header.Get("Content-Type") != "text/plain" {
 		t.Errorf("a value of a foreign page: %d %v", r.StatusCode, r.Header)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/listing"
+	"cartwheel/internal/server/web"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -228,7 +229,7 @@ func TestListFailures(t *testing.T) {
 			}
 		}
 	}
-	a.cfg.Lister = nil
+	c.reconfigure(t, a, func(cfg *Config) { cfg.Lister = nil })
 	want(t, do(a, "GET", "/buckets/b/keys?keys=true", ""), 503, "-")
 }
 
@@ -282,7 +283,7 @@ func TestListPages(t *testing.T) {
 	c.fill(keys...)
 	shown := func(keys []string) (s []string) {
 		for _, k := range keys {
-			s = append(s, encodeSegment(k))
+			s = append(s, web.EncodeSegment(k))
 		}
 		return s
 	}
@@ -300,10 +301,10 @@ func TestListPages(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	// A later start counts beside a continuation, an earlier one does not.
-	after := encodeContinuation(listing.Query{Type: "default", Bucket: "b"}, "ab")
+	after := continuationAfter(t, a, "ab")
 	for start, first := range map[string]string{"a": "b", "c": "c"} {
 		want(t, do(a, "GET", "/buckets/b/keys?keys=true&limit=1&start="+start+"&continuation="+after, ""), 200,
-			`{"keys":["`+first+`"],"continuation":"`+encodeContinuation(listing.Query{Type: "default", Bucket: "b"}, first)+`"}`+"\n")
+			`{"keys":["`+first+`"],"continuation":"`+continuationAfter(t, a, first)+`"}`+"\n")
 	}
 	n := 0
 	got := pages(t, a, "/riak/b?keys=true&limit=3&encoding=url", "keys", func() {
@@ -312,106 +313,13 @@ func TestListPages(t *testing.T) {
 		do(a, "DELETE", "/buckets/b/keys/c", "")
 	})
 	for _, k := range keys {
-		if k != "c" && !slices.Contains(got, encodeSegment(k)) {
+		if k != "c" && !slices.Contains(got, web.EncodeSegment(k)) {
 			t.Errorf("%q is missing", k)
 		}
 	}
 	if len(slices.Compact(slices.Sorted(slices.Values(got)))) != len(got) {
 		t.Errorf("a name came twice: %q", got)
 	}
-}
-
-// A continuation works for its own list and for no other, and not when it is damaged.
-func TestContinuation(t *testing.T) {
-	q := listing.Query{Type: "t", Bucket: "b", Prefix: "k"}
-	text := encodeContinuation(q, "k\x00names")
-	if last, ok := decodeContinuation(q, text); !ok || last != "k\x00names" {
-		t.Fatalf("got %q %v", last, ok)
-	}
-	for _, other := range []listing.Query{{Type: "t2", Bucket: "b", Prefix: "k"}, {Type: "t", Bucket: "b"}, {Type: "t", Bucket: "bk"},
-		{Type: "tb", Prefix: "k"}, {Type: "t", Prefix: "bk"}} {
-		if _, ok := decodeContinuation(other, text); ok {
-			t.Errorf("taken for %+v", other)
-		}
-	}
-	for i := range text {
-		for _, b := range []byte("Aa0_-=+/ é") {
-			if damaged := text[:i] + string(rune(b)) + text[i+1:]; damaged != text {
-				if _, ok := decodeContinuation(q, damaged); ok {
-					t.Errorf("%q was taken", damaged)
-				}
-			}
-		}
-		if _, ok := decodeContinuation(q, text[:i]); ok {
-			t.Errorf("%q was taken", text[:i])
-		}
-	}
-	a := newCluster(t).server(t)
-	r := want(t, do(a, "GET", "/buckets/b/keys?keys=true&continuation="+text, ""), 400, "-")
-	if r.Header.Get("Content-Type") != "application/json" {
-		t.Errorf("%v", r.Header)
-	}
-	own := encodeContinuation(listing.Query{Type: "default", Bucket: "b"}, "x")
-	want(t, do(a, "GET", "/buckets/b/keys?keys=true&continuation="+own, ""), 200, `{"keys":[]}`+"\n")
-}
-
-func FuzzContinuation(f *testing.F) {
-	f.Add("b", "k", "name", encodeContinuation(listing.Query{Bucket: "b", Prefix: "k"}, "name"))
-	f.Add("", "", "\x00", "AQ")
-	f.Fuzz(func(t *testing.T, bucket, prefix, last, text string) {
-		q := listing.Query{Type: "default", Bucket: bucket, Prefix: prefix}
-		if got, ok := decodeContinuation(q, text); ok && encodeContinuation(q, got) != text {
-			t.Fatalf("%q is another form of %q", text, got)
-		}
-		if last == "" {
-			return
-		}
-		if got, ok := decodeContinuation(q, encodeContinuation(q, last)); !ok || got != last {
-			t.Fatalf("%q became %q", last, got)
-		}
-	})
-}
-
-// FuzzListQuery: whatever is asked for is a list within its bounds or has a sentence about it.
-func FuzzListQuery(f *testing.F) {
-	f.Add("b", "keys=true&limit=3&timeout=5&sort=true&prefix=a%20&start=b&encoding=url")
-	f.Add("", "buckets=stream&continuation=x&limit=0&timeout=x&sort=maybe&&=&%")
-	f.Fuzz(func(t *testing.T, bucket, raw string) {
-		l, problems := parseList("default", bucket, raw)
-		if problems != nil {
-			if slices.Contains(problems, "") {
-				t.Fatalf("%q", problems)
-			}
-			return
-		}
-		if l.timeout > maxListTimeout || l.limit < 0 || l.limit > 0 && (l.query.Limit != l.limit+1 || !l.query.Sorted) ||
-			len(l.query.Prefix) > maxNameBytes || l.query.Bucket != bucket {
-			t.Fatalf("%q: %+v", raw, l)
-		}
-	})
-}
-
-// FuzzListName: a name is shown as encoding/json would show it, but for what need not be escaped.
-func FuzzListName(f *testing.F) {
-	for _, s := range []string{"plain", "\"\\\n\x7f<>&}", "é\u2028\U0001F600", "\xff\xc3", "\xed\xa0\x80", "\x00\x1f"} {
-		f.Add(s)
-	}
-	f.Fuzz(func(t *testing.T, name string) {
-		reference, err := json.Marshal(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var a, b string
-		if err := errors.Join(json.Unmarshal(reference, &a), json.Unmarshal(appendName(nil, name, false), &b)); err != nil || a != b {
-			t.Fatalf("%q: got %q, want %q, %v", name, b, a, err)
-		}
-		if err := json.Unmarshal(appendName(nil, name, true), &b); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := decodeSegment(b); err != nil || got != name {
-			t.Fatalf("%q: got %q", name, b)
-		}
-	})
 }
 
 // One list more than a node does at once is told to wait; the end of one makes room.
@@ -447,4 +355,28 @@ func TestManyLists(t *testing.T) {
 			t.Errorf("status %d", status)
 		}
 	}
+}
+
+// continuationAfter returns the continuation of a page that ends with key, which must exist in bucket b
+// and must not be the last key.
+func continuationAfter(t *testing.T, a *API, key string) string {
+	t.Helper()
+	var page struct{ Continuation string }
+	getJSON(t, a, "/buckets/b/keys?keys=true&limit=1&start="+key, &page)
+	if page.Continuation == "" {
+		t.Fatalf("no continuation after %q", key)
+	}
+	return page.Continuation
+}
+
+func TestContinuationOfAnotherListIsRejected(t *testing.T) {
+	c := newCluster(t)
+	a := c.server(t)
+	c.fill("x", "y")
+	continuation := continuationAfter(t, a, "x")
+	r := want(t, do(a, "GET", "/buckets/other/keys?keys=true&continuation="+continuation, ""), 400, "-")
+	if r.Header.Get("Content-Type") != "application/json" {
+		t.Errorf("%v", r.Header)
+	}
+	want(t, do(a, "GET", "/buckets/b/keys?keys=true&continuation="+continuation, ""), 200, `{"keys":["y"]}`+"\n")
 }

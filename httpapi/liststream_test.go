@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/listing"
+	"cartwheel/internal/server/web"
 )
 
 // piece is one chunk of an answer and when it came, since the request.
@@ -163,26 +164,8 @@ func TestStreamFailsAtOnce(t *testing.T) {
 // when it comes late.
 func TestStreamTimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		out := &largest{header: http.Header{}}
-		l := listRequest{noun: "keys"}
-		w := stream{page: page{l: &l}, x: &exchange{ResponseWriter: out}, object: []byte(`{"keys":[`), turn: make(chan struct{}, 1)}
-		w.names = append(w.names, w.object...)
-		w.open()
-		if err := w.visit([]string{"k"}); err != nil {
-			t.Fatal(err)
-		}
-		w.tick()
-		time.Sleep(quiet)
-		synctest.Wait()
-		w.stop()
-		time.Sleep(quiet)
-		w.tick()
-		if out.body.String() != `{"keys":["k"]}{` {
-			t.Errorf("got %s", out.body.String())
-		}
-
 		c := newCluster(t)
-		out = &largest{header: http.Header{}, fail: errors.New("planted")}
+		out := &largest{header: http.Header{}, fail: errors.New("planted")}
 		r, err := http.NewRequest("GET", "/buckets/b/keys?keys=stream", nil)
 		if err != nil {
 			t.Fatal(err)
@@ -200,8 +183,8 @@ func TestStreamTimer(t *testing.T) {
 			t.Fatal(err)
 		}
 		want(t, do(a, "GET", "/buckets/b/keys?keys=stream", ""), 500, "-")
-		time.Sleep(quiet) // a timer that still ran would panic now, with an exchange that is nobody's
-		if len(a.lists) != 0 {
+		time.Sleep(time.Minute) // a timer that still ran would panic now, with an exchange that is nobody's
+		if a.buckets.ListsInFlight() != 0 {
 			t.Error("the list takes a place")
 		}
 	})
@@ -240,13 +223,13 @@ func TestListClientGone(t *testing.T) {
 			if _, err := in.Discard(100_000); err != nil {
 				t.Fatal(err)
 			}
-			if len(a.lists) != 1 || ended.Load() {
-				t.Fatalf("%s: %d lists", form, len(a.lists))
+			if a.buckets.ListsInFlight() != 1 || ended.Load() {
+				t.Fatalf("%s: %d lists", form, a.buckets.ListsInFlight())
 			}
 			conn.Close()
 			time.Sleep(200 * time.Millisecond)
 			synctest.Wait()
-			if !ended.Load() || len(a.lists) != 0 {
+			if !ended.Load() || a.buckets.ListsInFlight() != 0 {
 				t.Errorf("%s: the listing goes on", form)
 			}
 
@@ -254,13 +237,13 @@ func TestListClientGone(t *testing.T) {
 			conn = l.Dial()
 			defer conn.Close()
 			request(t, conn, bufio.NewReaderSize(conn, 16), "/buckets/b/keys?keys="+form)
-			time.Sleep(sendTimeout - time.Second)
+			time.Sleep(web.ChunkTimeout - time.Second)
 			if ended.Load() {
 				t.Errorf("%s: a slow client lost its list", form)
 			}
 			time.Sleep(2 * time.Second)
 			synctest.Wait()
-			if !ended.Load() || len(a.lists) != 0 {
+			if !ended.Load() || a.buckets.ListsInFlight() != 0 {
 				t.Errorf("%s: a list for nobody goes on", form)
 			}
 		})
@@ -278,7 +261,7 @@ func TestListClientGone(t *testing.T) {
 		conn.Close()
 		time.Sleep(200 * time.Millisecond)
 		synctest.Wait()
-		if len(a.lists) != 0 {
+		if a.buckets.ListsInFlight() != 0 {
 			t.Error("the listing goes on")
 		}
 	})
@@ -351,7 +334,7 @@ func TestLargeList(t *testing.T) {
 				n++
 			}
 		}
-		if n != names || w.most > wholeBytes+1000 {
+		if n != names || w.most > listBufferBytes+1000 {
 			t.Errorf("%s: %d names, %d bytes in one piece", form, n, w.most)
 		}
 	}
@@ -366,8 +349,11 @@ type largest struct {
 }
 
 func (w *largest) Header() http.Header { return w.header }
-func (w *largest) WriteHeader(int)     {}
-func (w *largest) FlushError() error   { return nil }
+
+func (w *largest) WriteHeader(int) {}
+
+func (w *largest) FlushError() error { return nil }
+
 func (w *largest) Write(b []byte) (int, error) {
 	w.most = max(w.most, len(b))
 	n, _ := w.body.Write(b)
@@ -407,7 +393,10 @@ func BenchmarkList(b *testing.B) {
 
 type discard struct{ header http.Header }
 
-func (w *discard) Header() http.Header         { return w.header }
-func (w *discard) WriteHeader(int)             {}
-func (w *discard) FlushError() error           { return nil }
+func (w *discard) Header() http.Header { return w.header }
+
+func (w *discard) WriteHeader(int) {}
+
+func (w *discard) FlushError() error { return nil }
+
 func (w *discard) Write(b []byte) (int, error) { return len(b), nil }

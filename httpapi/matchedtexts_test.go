@@ -26,7 +26,8 @@ func wantMatch(t *testing.T, r *http.Response, status int, pattern string) {
 	}
 }
 
-func wholeBody(body string) string  { return "^" + regexp.QuoteMeta(body) + "$" }
+func wholeBody(body string) string { return "^" + regexp.QuoteMeta(body) + "$" }
+
 func bodyStart(start string) string { return "^" + regexp.QuoteMeta(start) }
 
 func TestTextsOfRiak(t *testing.T) {

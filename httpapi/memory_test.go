@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 )
 
@@ -19,8 +20,9 @@ import (
 func TestAnswersAreBounded(t *testing.T) {
 	for _, leave := range []string{"they go", "they are cut off"} {
 		synctest.Test(t, func(t *testing.T) {
-			a := newCluster(t).server(t)
-			a.answers.most = 1 << 20
+			cl := newCluster(t)
+			a := cl.server(t)
+			cl.reconfigure(t, a, func(cfg *Config) { cfg.MaxAnswers = 1 << 20 })
 			for key, size := range map[string]int{"large": 300 << 10, "small": 1000} {
 				want(t, do(a, "PUT", "/buckets/b/keys/"+key, strings.Repeat("v", size), "Content-Type", "a/b"), 204, "")
 			}
@@ -40,7 +42,7 @@ func TestAnswersAreBounded(t *testing.T) {
 				slow = append(slow, c)
 			}
 			synctest.Wait()
-			if r, body := get("large"); r.StatusCode != 503 || r.Header.Get("Retry-After") != "1" || r.Header.Get("ETag") != "" || body != noRoom().text {
+			if r, body := get("large"); r.StatusCode != 503 || r.Header.Get("Retry-After") != "1" || r.Header.Get("ETag") != "" || body != web.OutOfMemory().Text {
 				t.Errorf("a further large object: %d %v %q", r.StatusCode, r.Header, body)
 			}
 			if r, _ := get("small"); r.StatusCode != 200 {
@@ -51,9 +53,9 @@ func TestAnswersAreBounded(t *testing.T) {
 					c.Close()
 				}
 			}
-			time.Sleep(timeToRead(300<<10) + time.Millisecond)
+			time.Sleep(web.TimeToRead(300<<10) + time.Millisecond)
 			synctest.Wait()
-			if used := a.answers.used.Load(); used != 0 {
+			if used := a.router.ResponseBudget.Used(); used != 0 {
 				t.Errorf("%s: %d bytes are held for nobody", leave, used)
 			}
 			if r, body := get("large"); r.StatusCode != 200 || len(body) != 300<<10 {
@@ -73,7 +75,7 @@ func batchRequest(query string, n int) string {
 // reads many at once.
 func TestBatchOfLargeObjects(t *testing.T) {
 	for _, tc := range []struct{ size, lines, least, most int }{
-		{1 << 20, 12, 1, batchRoom/firstAnswer + 1}, {1000, 100, batchWindow, batchWindow + 20}, // some fit the buffer
+		{1 << 20, 12, 1, maxLargeBatchLines + 1}, {1000, 100, batchWindow, batchWindow + 20}, // some fit the buffer
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			cl := newCluster(t)
@@ -104,7 +106,7 @@ func TestBatchOfLargeObjects(t *testing.T) {
 				t.Errorf("%d of %d objects came", n, tc.lines)
 			}
 			synctest.Wait()
-			if used := a.answers.used.Load(); used != 0 {
+			if used := a.router.ResponseBudget.Used(); used != 0 {
 				t.Errorf("%d bytes are held at the end", used)
 			}
 		})
@@ -114,22 +116,23 @@ func TestBatchOfLargeObjects(t *testing.T) {
 // What a batch holds for a client that goes away is given back.
 func TestBatchGivesMemoryBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := newCluster(t).server(t)
+		cl := newCluster(t)
+		a := cl.server(t)
 		want(t, do(a, "PUT", "/buckets/b/keys/k", strings.Repeat("v", 500<<10), "Content-Type", "a/b"), 204, "")
-		a.answers.most = 3 * 500 << 10
+		cl.reconfigure(t, a, func(cfg *Config) { cfg.MaxAnswers = 3 * 500 << 10 })
 		lines := strings.Repeat(`{"op":"get","key":"k"}`+"\n", 64)
 		c := serve(t, a).Dial()
 		if _, err := io.WriteString(c, batchRequest("", len(lines))+lines); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if a.answers.used.Load() == 0 {
+		if a.router.ResponseBudget.Used() == 0 {
 			t.Error("nothing is held")
 		}
 		c.Close()
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if used := a.answers.used.Load(); used != 0 {
+		if used := a.router.ResponseBudget.Used(); used != 0 {
 			t.Errorf("%d bytes are held for nobody", used)
 		}
 	})
@@ -146,12 +149,12 @@ func TestBatchThatIsNotReadEnds(t *testing.T) {
 		if _, err := io.WriteString(c, batchRequest("", len(lines))+lines); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(sendTimeout - time.Second)
-		if a.batches.Load() != 1 {
+		time.Sleep(web.ChunkTimeout - time.Second)
+		if a.objects.BatchesInFlight() != 1 {
 			t.Error("a slow client lost its batch")
 		}
 		time.Sleep(2 * time.Second)
-		if a.batches.Load() != 0 {
+		if a.objects.BatchesInFlight() != 0 {
 			t.Error("the batch still has its place")
 		}
 	})
@@ -190,15 +193,15 @@ func TestReadsAreCounted(t *testing.T) {
 	want(t, do(a, "PUT", path, "v", "Content-Type", "text/plain"), 204, "")
 	tag := etagOf(do(a, "GET", path, ""))
 	for _, test := range []struct {
-		room    *budget
+		room    *web.Budget
 		request func() *http.Response
 	}{
-		{&a.answers, func() *http.Response { return do(a, "GET", path, "") }},
-		{&a.answers, func() *http.Response {
+		{&a.router.ResponseBudget, func() *http.Response { return do(a, "GET", path, "") }},
+		{&a.router.ResponseBudget, func() *http.Response {
 			return do(a, "POST", batchPath, `{"op":"get","key":"k"}`, "Content-Type", "application/x-ndjson")
 		}},
 		// Those who read slowly keep nobody from writing.
-		{&a.bodies, func() *http.Response {
+		{&a.router.BodyBudget, func() *http.Response {
 			return do(a, "PUT", path, "w", "Content-Type", "text/plain", "If-Match", tag)
 		}},
 	} {
@@ -209,45 +212,21 @@ func TestReadsAreCounted(t *testing.T) {
 	}
 	do(a, "DELETE", path, "")
 	do(a, "POST", batchPath, `{"op":"delete","key":"k"}`, "Content-Type", "application/x-ndjson")
-	if len(c.deletes) != 2 || c.deletes[0].Room != &a.bodies || c.deletes[1].Room != &a.bodies {
+	if len(c.deletes) != 2 || c.deletes[0].Room != &a.router.BodyBudget || c.deletes[1].Room != &a.router.BodyBudget {
 		t.Errorf("the deletes %+v", c.deletes)
 	}
 	c.get = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, quorum.ErrNoRoom }
-	if r := want(t, do(a, "GET", path, ""), 503, noRoom().text); r.Header.Get("Retry-After") != "1" {
+	if r := want(t, do(a, "GET", path, ""), 503, web.OutOfMemory().Text); r.Header.Get("Retry-After") != "1" {
 		t.Errorf("%v", r.Header)
 	}
 }
 
-func TestOversizedObjectPassesAlone(t *testing.T) {
-	b := budget{most: oversized}
-	if !b.Take(2*oversized) || b.Take(2*oversized) || b.Take(1) {
-		t.Errorf("%d bytes are taken", b.used.Load())
-	}
-}
-
-// The workers of a drop can take all memory for answers by themselves. That must not end the drop.
-func TestDropWaitsForRoom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
-		a := c.server(t)
-		a.cfg.Background = &Background{Coordinator: c}
-		c.get = func(quorum.GetRequest) (quorum.GetResult, error) {
-			if len(c.gets) <= 2*dropTries {
-				return quorum.GetResult{}, quorum.ErrNoRoom
-			}
-			return quorum.GetResult{}, nil
-		}
-		if _, err := (&drop{api: a}).insist(t.Context(), "k"); err != nil {
-			t.Errorf("after %d reads: %v", len(c.gets), err)
-		}
-	})
-}
-
 // A client that took this 503 for a refusal would write again, and make a sibling.
 func TestAnswerWithoutRoomSaysThatTheWriteIsStored(t *testing.T) {
-	a := newCluster(t).server(t)
-	a.answers.most = 1
-	value := strings.Repeat("v", 2*firstBytes)
+	cl := newCluster(t)
+	a := cl.server(t)
+	cl.reconfigure(t, a, func(cfg *Config) { cfg.MaxAnswers = 1 })
+	value := strings.Repeat("v", 2*web.UncountedBytes)
 	for _, r := range []*http.Response{
 		do(a, "PUT", "/buckets/b/keys/j?returnbody=true", value, "Content-Type", "text/plain"),
 		do(a, "POST", batchPath+"?returnbody=true", `{"op":"put","key":"k","value":"`+value+`"}`, "Content-Type", "application/x-ndjson"),

@@ -227,15 +227,6 @@ func TestSameContextTwice(t *testing.T) {
 	}
 }
 
-// A boundary that is part of a value is not used.
-func TestBoundary(t *testing.T) {
-	next := 'a'
-	letters := func() string { next++; return string(next - 1) }
-	if got := newBoundary([]vclock.Sibling{{Value: []byte("xa")}, {Value: []byte("b-c")}, {}}, letters); got != "d" {
-		t.Errorf("got %q, want d", got)
-	}
-}
-
 func TestLossyBucket(t *testing.T) {
 	c := newCluster(t)
 	a := c.server(t)

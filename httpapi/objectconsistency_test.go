@@ -3,48 +3,9 @@ package httpapi
 import (
 	"strings"
 	"testing"
-	"time"
 
-	"cartwheel/internal/data/props"
 	"cartwheel/quorum"
 )
-
-func TestConsistencyLevels(t *testing.T) {
-	const majority = quorum.LevelQuorum
-	bucket := props.Properties{NVal: 5, R: 4, PR: 4, W: 4, PW: 4, DW: 4, RW: 5, NodeConfirms: 2, NotFoundOK: true, SloppyQuorum: true}
-	rest := quorum.Options{N: 5, NodeConfirms: 2, NotFoundOK: true, Lossy: true, Sloppy: true, Timeout: time.Minute}
-	for query, want := range map[string]struct {
-		r, pr, w, pw, dw quorum.Level
-		notSloppy        bool
-		deleteR, deleteW quorum.Level
-	}{
-		"":                                      {4, 4, 4, 4, 4, false, 5, 5},
-		"consistency=default":                   {4, 4, 4, 4, 4, false, 5, 5},
-		"consistency=fast":                      {1, 0, 1, 0, 1, false, 1, 1},
-		"consistency=safe":                      {majority, 1, majority, 1, majority, false, majority, majority},
-		"consistency=strict":                    {majority, majority, majority, majority, majority, true, majority, majority},
-		"r=2&consistency=strict&pw=3":           {2, majority, majority, 3, majority, true, 2, majority},
-		"consistency=fast&dw=all":               {1, 0, 1, 0, quorum.LevelAll, false, 1, 1},
-		"consistency=fast&dw=0&w=0":             {1, 0, 0, 0, 1, false, 1, 0},
-		"consistency=fast&rw=3":                 {1, 0, 1, 0, 1, false, 3, 3},
-		"consistency=strict&r=default":          {majority, majority, majority, majority, majority, true, majority, majority},
-		"consistency=strict&sloppy_quorum=true": {majority, majority, majority, majority, majority, false, majority, majority},
-	} {
-		p, problems := parseParams(query)
-		if problems != nil {
-			t.Fatal(query, problems)
-		}
-		wanted := rest
-		wanted.R, wanted.PR, wanted.W, wanted.PW, wanted.DW, wanted.Sloppy = want.r, want.pr, want.w, want.pw, want.dw, !want.notSloppy
-		if got := fold(&p, bucket, time.Minute, time.Hour); got != wanted {
-			t.Errorf("%q: got %+v, want %+v", query, got, wanted)
-		}
-		wanted.R, wanted.W = want.deleteR, want.deleteW
-		if got := foldDelete(&p, bucket, time.Minute, time.Hour); got != wanted {
-			t.Errorf("%q, delete: got %+v, want %+v", query, got, wanted)
-		}
-	}
-}
 
 func TestConsistencyOverHTTP(t *testing.T) {
 	c := newCluster(t)

@@ -1,61 +1,14 @@
 package httpapi
 
 import (
-	"bytes"
 	"compress/gzip"
 	"fmt"
 	"io"
 	"net/http"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 )
-
-func TestChoosePacking(t *testing.T) {
-	for _, test := range []struct {
-		accept, kind string
-		length       int
-		want         string // the form, "none" if neither is acceptable
-	}{
-		{"", "text/plain", 5000, "plain"},
-		{"gzip", "text/plain", 1024, "gzip"},
-		{"gzip", "text/plain", 1023, "plain"},
-		{"gzip", "image/png", 5000, "plain"},
-		{"gzip", "application/octet-stream", 5000, "plain"},
-		{"gzip, deflate, br", "application/json; charset=utf-8", 5000, "gzip"},
-		{"GZip;q=0.1", "Application/Problem+JSON", 5000, "gzip"},
-		{"gzip;q=0", "text/plain", 5000, "plain"},
-		{"gzip;q=x", "text/plain", 5000, "plain"},
-		{"*", "text/plain", 5000, "plain"},
-		{"br", "text/plain", 5000, "plain"},
-		{"gzip;q=0.5, identity", "text/plain", 5000, "plain"},
-		{"gzip, identity", "text/plain", 5000, "gzip"},
-		{"gzip, identity;q=0.5", "image/svg+xml", 5000, "gzip"},
-		{"identity", "text/plain", 5000, "plain"},
-		{"identity;q=0", "text/plain", 5000, "none"},
-		{"*;q=0", "text/plain", 5000, "none"},
-		{"br, *;q=0", "text/plain", 5000, "none"},
-		{"identity;q=0, *", "image/png", 5, "must"},
-		{"gzip, *;q=0", "image/png", 5, "must"},
-		{"gzip, identity;q=0", "text/plain", 0, "must"},
-		{"gzip;q=0, identity;q=0", "text/plain", 5000, "none"},
-		{"*;q=0, identity", "text/plain", 5000, "plain"},
-		{",;=,;q", "text/plain", 5000, "plain"},
-	} {
-		h := http.Header{}
-		if test.accept != "" {
-			h.Set("Accept-Encoding", test.accept)
-		}
-		got := "none"
-		if p, ok := choosePacking(h, test.kind, test.length); ok {
-			got = [...]string{unpacked: "plain", packed: "gzip", mustPack: "must"}[p]
-		}
-		if got != test.want {
-			t.Errorf("%+v: got %s", test, got)
-		}
-	}
-}
 
 // unzip returns what a body was before it was compressed.
 func unzip(t testing.TB, r *http.Response) string {
@@ -144,80 +97,4 @@ func TestGzipNotForAll(t *testing.T) {
 	if got := unzip(t, do(a, "GET", at+"4", "", "Accept-Encoding", "gzip, identity;q=0")); got != "" {
 		t.Error("another value")
 	}
-}
-
-// When all writers are in use values go as they are, under their own tag, and who takes only
-// the other form waits.
-func TestGzipBusy(t *testing.T) {
-	a := newCluster(t).server(t)
-	long := strings.Repeat("x", 5000)
-	put(t, a, at, long)
-	var taken []*gzip.Writer
-	for range cap(a.compressors.free) {
-		taken = append(taken, <-a.compressors.free)
-	}
-	r := want(t, do(a, "GET", at, "", "Accept-Encoding", "gzip"), 200, long)
-	if etagOf(r) != etagOf(do(a, "GET", at, "")) || r.Header.Get("Content-Encoding") != "" {
-		t.Errorf("headers %v", r.Header)
-	}
-	answer := make(chan *http.Response)
-	go func() { answer <- do(a, "GET", at, "", "Accept-Encoding", "gzip, identity;q=0") }()
-	select {
-	case <-answer:
-		t.Error("did not wait")
-	case a.compressors.free <- taken[0]:
-		if got := unzip(t, <-answer); got != long {
-			t.Error("another value")
-		}
-	}
-}
-
-// Writers and buffers are used again, and never by two at once.
-func TestGzipConcurrently(t *testing.T) {
-	a := newCluster(t).server(t)
-	var wg sync.WaitGroup
-	for i := range 8 {
-		value := strings.Repeat(fmt.Sprint(i, " "), 1000*(i+1))
-		path := at + fmt.Sprint(i)
-		put(t, a, path, value)
-		wg.Go(func() {
-			for range 50 {
-				r := do(a, "GET", path, "", "Accept-Encoding", "gzip")
-				got := ""
-				if r.Header.Get("Content-Encoding") == "gzip" {
-					got = unzip(t, r)
-				} else {
-					got = text(t, r)
-				}
-				if got != value {
-					t.Errorf("%d: another value", i)
-				}
-			}
-		})
-	}
-	wg.Wait()
-	if n := len(a.compressors.free); n != cap(a.compressors.free) {
-		t.Errorf("%d of %d writers came back", n, cap(a.compressors.free))
-	}
-}
-
-// FuzzPack: what is compressed is whole again afterwards, whatever the writer had before.
-func FuzzPack(f *testing.F) {
-	f.Add([]byte("x"), []byte(""))
-	f.Add([]byte("yyyyyyyyyyyyyyyyyyyyyyy"), bytes.Repeat([]byte("ab"), 5000))
-	c := newCompressors()
-	f.Fuzz(func(t *testing.T, one, two []byte) {
-		for _, value := range [][]byte{one, two, one} {
-			out := c.pack(value, true)
-			z, err := gzip.NewReader(bytes.NewReader(out.Bytes()))
-			if err != nil {
-				t.Fatal(err)
-			}
-			got, err := io.ReadAll(z)
-			if err != nil || !bytes.Equal(got, value) {
-				t.Fatalf("got %q, %v", got, err)
-			}
-			c.release(out)
-		}
-	})
 }

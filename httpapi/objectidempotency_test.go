@@ -1,48 +1,16 @@
 package httpapi
 
 import (
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
-
-// The same name gives the same id on every node and in every version; whatever else differs
-// gives another one.
-func TestNamedRequest(t *testing.T) {
-	key := ring.Key{Type: "default", Bucket: "b", Key: "k"}
-	id := namedRequest(namesPut, key, "n")
-	if got := hex.EncodeToString(id[:]); got != "696b68e53f337a039376834b202a6083" {
-		t.Errorf("got %s: retries that meet a node of another version would be stored twice", got)
-	}
-	if got := namedKey(ring.Key{Bucket: "b"}, "n"); got != "EX4MGO4NX52L3YJBWEY3ACSSQK" {
-		t.Errorf("got %s: as above", got)
-	}
-	if namedRequest(namesPut, ring.Key{Bucket: "b", Key: "k"}, "n") != id {
-		t.Error("an empty type is another one than the default")
-	}
-	seen := map[vclock.RequestID]string{}
-	for _, v := range []struct {
-		what       byte
-		key        ring.Key
-		name, text string
-	}{
-		{namesPut, key, "n", "itself"}, {namesDelete, key, "n", "delete"}, {namesPut, key, "m", "name"},
-		{namesPut, ring.Key{Type: "t", Bucket: "b", Key: "k"}, "n", "type"}, {namesPut, ring.Key{Bucket: "c", Key: "k"}, "n", "bucket"},
-		{namesPut, ring.Key{Bucket: "b", Key: "kn"}, "", "no name"}, {namesPut, ring.Key{Bucket: "b", Key: ""}, "kn", "no key"},
-	} {
-		id := namedRequest(v.what, v.key, v.name)
-		if other, ok := seen[id]; ok {
-			t.Errorf("%s and %s have one id", v.text, other)
-		}
-		seen[id] = v.text
-	}
-}
 
 func TestIdempotencyKeyForm(t *testing.T) {
 	c := newCluster(t)
@@ -193,7 +161,7 @@ func TestRetryAfterChange(t *testing.T) {
 			t.Error("no receipt")
 		}
 		want(t, do(second, "PUT", at+"?returnbody=true", "one", one...), 200, "two")
-		want(t, do(second, "PUT", at, "another", one...), 422, otherWrite) // a 204 would say that it is stored
+		want(t, do(second, "PUT", at, "another", one...), 422, web.RequestIDReused) // a 204 would say that it is stored
 		line := text(t, do(second, "POST", "/buckets/b/batch", `{"op":"put","key":"k","value":"another"}`, "Content-Type", "application/x-ndjson", "Idempotency-Key", "1"))
 		if !strings.Contains(line, `"status":422`) {
 			t.Errorf("a line of a batch: %s", line)
@@ -250,7 +218,7 @@ func FuzzIdempotencyKey(f *testing.F) {
 		c := newCluster(t)
 		path := "/buckets/b/keys"
 		if key != "" {
-			path += "/" + encodeSegment(key)
+			path += "/" + web.EncodeSegment(key)
 		}
 		first := do(c.server(t), "POST", path, "x", "Content-Type", "a/b", "Idempotency-Key", name)
 		second := do(c.server(t), "POST", path, "x", "Content-Type", "a/b", "Idempotency-Key", name)

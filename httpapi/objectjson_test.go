@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"cartwheel/httpapi/internal/objects"
+	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/vclock"
 )
@@ -14,9 +16,9 @@ import (
 const asJSONAt = at + "?format=json"
 
 // wantDocument checks the HTTP status and the status in the document, and returns the document.
-func wantDocument(t *testing.T, r *http.Response, httpStatus, status int) batchAnswer {
+func wantDocument(t *testing.T, r *http.Response, httpStatus, status int) objects.Result {
 	t.Helper()
-	var doc batchAnswer
+	var doc objects.Result
 	body := text(t, r)
 	err := json.Unmarshal([]byte(body), &doc)
 	if err != nil || r.StatusCode != httpStatus || doc.Status != status || r.Header.Get("Content-Type") != "application/json" {
@@ -51,7 +53,7 @@ func TestJSONReadEqualsBatchLine(t *testing.T) {
 				want(t, do(a, "GET", path, "", "Accept", "image/png"), 200, line)
 			}
 			want(t, do(a, "HEAD", asJSONAt, ""), 200, "")
-			if used := a.answers.used.Load(); used != 0 {
+			if used := a.router.ResponseBudget.Used(); used != 0 {
 				t.Errorf("%d bytes of the response budget were not released", used)
 			}
 		})
@@ -137,8 +139,9 @@ func TestJSONWriteThatLostAgainstDelete(t *testing.T) {
 }
 
 func TestJSONRespectsTheResponseBudget(t *testing.T) {
-	a := newCluster(t).server(t)
-	put(t, a, at, string(bytes.Repeat([]byte("x"), 2*firstBytes)))
-	a.answers.most = firstBytes
+	cl := newCluster(t)
+	a := cl.server(t)
+	put(t, a, at, string(bytes.Repeat([]byte("x"), 2*web.UncountedBytes)))
+	cl.reconfigure(t, a, func(cfg *Config) { cfg.MaxAnswers = web.UncountedBytes })
 	wantDocument(t, do(a, "GET", asJSONAt, ""), 503, 503)
 }

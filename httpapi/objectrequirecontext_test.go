@@ -18,7 +18,7 @@ func TestRequireContext(t *testing.T) {
 	writes := len(c.puts)
 	refused := func(method string, headers ...string) {
 		t.Helper()
-		r := want(t, do(a, method, at, "x", append(headers, "Content-Type", "text/plain")...), 428, contextMissing)
+		r := want(t, do(a, method, at, "x", append(headers, "Content-Type", "text/plain")...), 428, contextRequiredText)
 		if r.Header.Get("X-Cartwheel-Receipt") == "" || r.Header.Get("X-Riak-Vclock") != "" {
 			t.Errorf("headers %v", r.Header)
 		}

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"cartwheel/internal/data/props"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -205,22 +204,6 @@ func TestResolveParameter(t *testing.T) {
 	writeAll(t, a, `[1]`, `[2]`)
 	want(t, do(a, "GET", "/buckets/b/keys/k?resolve=default", ""), 200, `[1,2]`)
 	want(t, do(a, "PUT", "/buckets/b/props", `{"props":{"resolve":"newest"}}`, "Content-Type", "application/json"), 400, "-")
-}
-
-// TestEveryWordHasItsRule checks that each word of package props means something.
-func TestEveryWordHasItsRule(t *testing.T) {
-	v := view{object: vclock.Object{}, shown: []vclock.Sibling{
-		{ContentType: "application/json", Value: []byte("1")}, {ContentType: "application/json", Value: []byte("2")}}}
-	seen := map[any]string{}
-	for how := range props.ResolveJSONMerge + 1 {
-		if other, ok := seen[rule(how)]; ok {
-			t.Errorf("%s does what %s does", how, other)
-		}
-		seen[rule(how)] = how.String()
-	}
-	if note := v.resolve(props.ResolveJSONMerge + 1); note != "" || len(v.shown) != 2 {
-		t.Errorf("an unknown word: %q, %v", note, v.shown)
-	}
 }
 
 func BenchmarkResolvedRead(b *testing.B) {

@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
-
-	"cartwheel/vclock"
 )
 
 // Old and present paths lead to the same objects; the paths in answers have the form of the
@@ -86,28 +84,4 @@ func TestOldBucket(t *testing.T) {
 	if !json.Valid([]byte(text(t, do(a, "GET", "/riak/b?keys=true", "")))) {
 		t.Error("not JSON")
 	}
-}
-
-// FuzzLinkForms: conversion there and back is the same as conversion alone, and what comes
-// out is a list of links as they are stored.
-func FuzzLinkForms(f *testing.F) {
-	f.Add(`</buckets/b/keys/k>; riaktag="t", </riak/b/k>; riaktag="</riak/"`)
-	f.Add(`</buckets/b/keys/keys>; riaktag="a"`)
-	f.Fuzz(func(t *testing.T, list string) {
-		pairs, refused := addLinks(nil, list)
-		if refused != nil || len(pairs) == 0 {
-			return
-		}
-		stored := pairs[0].Value
-		for _, old := range []bool{false, true} {
-			converted := convertLinks(stored, old)
-			if back := convertLinks(convertLinks(converted, !old), old); back != converted {
-				t.Fatalf("%q became %q", converted, back)
-			}
-			again, refused := addLinks(nil, links("b", &vclock.Sibling{Meta: pairs}, old))
-			if refused != nil || len(again) != 1 || again[0].Value != converted {
-				t.Fatalf("%q is shown as %q", stored, again)
-			}
-		}
-	})
 }

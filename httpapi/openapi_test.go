@@ -26,6 +26,7 @@ func describedAPI(t *testing.T, a *API) *openapi3.T {
 
 func TestOpenAPIHasEveryPathAndMethod(t *testing.T) {
 	a := newCluster(t).server(t)
+	methods := []string{"DELETE", "GET", "HEAD", "POST", "PUT"}
 	described := map[string]string{}
 	for path, item := range describedAPI(t, a).Paths.Map() {
 		var names []string
@@ -49,9 +50,9 @@ func TestOpenAPIHasEveryPathAndMethod(t *testing.T) {
 			t.Errorf("%s: the parameters of the path are %v", path, got)
 		}
 	}
-	for path, s := range a.routes.resources {
-		if described[path] != s.allow {
-			t.Errorf("%s: the API has %s, the document %q", path, s.allow, described[path])
+	for path, routes := range a.router.Routes() {
+		if served := strings.Join(slices.Sorted(maps.Keys(routes)), ", "); described[path] != served {
+			t.Errorf("%s: the API has %s, the document %q", path, served, described[path])
 		}
 		delete(described, path)
 	}
@@ -71,6 +72,15 @@ func parameterNames(list openapi3.Parameters, in string) []string {
 	return names
 }
 
+// declaredParams returns the sorted query parameters that the routes of a path declare.
+func declaredParams(a *API, path string, methods ...string) (names []string) {
+	for _, m := range methods {
+		names = append(names, a.router.Routes()[path][m].Query.Names...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 func TestOpenAPIHasEveryParameter(t *testing.T) {
 	a := newCluster(t).server(t)
 	doc := describedAPI(t, a)
@@ -83,11 +93,7 @@ func TestOpenAPIHasEveryParameter(t *testing.T) {
 		}
 		return slices.Sorted(maps.Keys(all))
 	}
-	object := []string{"format"}
-	for _, p := range parameters {
-		object = append(object, p.name)
-	}
-	slices.Sort(object)
+	object := declaredParams(a, "/buckets/{bucket}/keys/{key}", "GET", "PUT", "DELETE")
 	for _, root := range []string{"/buckets/{bucket}", "/types/{type}/buckets/{bucket}"} {
 		if got := named(root+"/keys/{key}", "GET", "PUT", "POST", "DELETE"); !slices.Equal(got, object) {
 			t.Errorf("objects below %s: %v, the API has %v", root, got, object)
@@ -97,17 +103,11 @@ func TestOpenAPIHasEveryParameter(t *testing.T) {
 			t.Errorf("batches below %s: %v, the API has %v", root, got, want)
 		}
 	}
-	for path, want := range map[string]struct{ noun, without string }{
-		"/buckets/{bucket}/keys": {"keys", "props"}, "/types/{type}/buckets/{bucket}/keys": {"keys", "props"}, "/riak/{bucket}": {"keys", ""},
-		"/buckets": {"buckets", "props"}, "/types/{type}/buckets": {"buckets", "props"}, "/riak": {"buckets", "props"},
+	for _, path := range []string{
+		"/buckets/{bucket}/keys", "/types/{type}/buckets/{bucket}/keys", "/riak/{bucket}", "/buckets", "/types/{type}/buckets", "/riak",
 	} {
-		list := []string{want.noun}
-		for _, name := range listParamNames {
-			if name != "" && name != want.without {
-				list = append(list, name)
-			}
-		}
-		slices.Sort(list)
+		// Only the legacy path of a bucket uses props. The other lists just tolerate it.
+		list := slices.DeleteFunc(declaredParams(a, path, "GET"), func(name string) bool { return name == "props" && path != "/riak/{bucket}" })
 		for _, m := range []string{"GET", "HEAD"} {
 			if got := named(path, m); !slices.Equal(got, list) {
 				t.Errorf("%s %s: %v, the API has %v", m, path, got, list)
@@ -120,10 +120,11 @@ func TestOpenAPIHasEveryParameter(t *testing.T) {
 func TestOpenAPIHasEveryWord(t *testing.T) {
 	a := newCluster(t).server(t)
 	doc := describedAPI(t, a)
+	object := declaredParams(a, "/buckets/{bucket}/keys/{key}", "GET", "PUT", "DELETE")
 	put(t, a, at, "v")
 	for _, p := range doc.Components.Parameters {
 		schema := p.Value.Schema.Value
-		if p.Value.In != "query" || schema.Enum == nil || !slices.ContainsFunc(parameters[:], func(k parameter) bool { return k.name == p.Value.Name }) {
+		if p.Value.In != "query" || schema.Enum == nil || p.Value.Name == "format" || !slices.Contains(object, p.Value.Name) {
 			continue
 		}
 		for _, word := range schema.Enum {

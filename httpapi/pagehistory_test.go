@@ -3,18 +3,19 @@ package httpapi
 import (
 	"encoding/json"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"cartwheel/httpapi/internal/admin"
 	"cartwheel/internal/monitor/timeseries"
 )
 
 func TestRing(t *testing.T) {
 	c := newCluster(t)
 	a := c.server(t)
-	var v ringView
+	var v admin.RingResponse
 	getJSON(t, a, "/cluster/ring", &v)
 	if !slices.Equal(v.Members, []string{"n1", "n2", "n3"}) || v.N != 3 || v.Version != 17 || len(v.Owners) != c.ring.Partitions() {
 		t.Fatalf("%+v", v)
@@ -43,82 +44,84 @@ func tells(t *testing.T, a *API) func([]byte) []byte {
 
 // One node knows what the others say of themselves, and keeps it when they go away.
 func TestNodesTell(t *testing.T) {
-	c, other := newCluster(t), newCluster(t)
-	other.status.Fenced = "full"
-	other.status.Runs = []string{"000000000000002a"}
-	b := other.server(t)
-	a := c.server(t)
-	start := time.Now().Add(-time.Minute).Truncate(timeseries.Every)
-	for i := range 10 {
-		for range 4 {
-			do(b, "PUT", "/buckets/b/keys/k", "x")
-			do(a, "GET", "/buckets/b/keys/none", "")
+	synctest.Test(t, func(t *testing.T) {
+		c, other := newCluster(t), newCluster(t)
+		other.status.Fenced = "full"
+		other.status.Runs = []string{"000000000000002a"}
+		b := other.server(t)
+		a := c.server(t)
+		start := time.Now().Add(-time.Minute).Truncate(timeseries.Every)
+		for i := range 10 {
+			for range 4 {
+				do(b, "PUT", "/buckets/b/keys/k", "x")
+				do(a, "GET", "/buckets/b/keys/none", "")
+			}
+			b.Sample(start.Add(time.Duration(i) * timeseries.Every))
+			a.Sample(start.Add(time.Duration(i) * timeseries.Every))
 		}
-		b.Sample(start.Add(time.Duration(i) * timeseries.Every))
-		a.Sample(start.Add(time.Duration(i) * timeseries.Every))
-	}
-	b.Note(timeseries.Event{Time: start.UnixMilli(), Node: "n3", Kind: "away", Text: "stopped answering"})
-	a.Note(timeseries.Event{Time: start.UnixMilli() + 50, Node: "n3", Kind: "away", Text: "stopped answering"})
-	uuid := c.ring.Members()[1].UUID
-	c.others = map[string]func([]byte) []byte{uuid: tells(t, b)}
-	var nodes nodesView
-	getJSON(t, a, "/cluster/nodes", &nodes)
-	if n := nodes.Nodes; len(n) != 3 || !n[0].Answers || !n[1].Answers || n[2].Answers || n[2].Seen != nil ||
-		n[1].Fenced != "full" || !slices.Equal(n[1].Runs, other.status.Runs) || n[1].Memory == nil || *n[1].Memory < 1<<20 {
-		t.Errorf("nodes %+v", n)
-	}
-	var h struct {
-		Now     float64
-		Columns []string
-		Series  map[string][][]float64
-		Events  []eventView
-	}
-	getJSON(t, a, "/cluster/history", &h)
-	if all := h.Series["all"]; len(all) != 9 || len(h.Series["n2"]) != 9 || len(h.Series["n3"]) != 0 {
-		t.Fatalf("%d rows of all, %d of n2, %d of n3", len(all), len(h.Series["n2"]), len(h.Series["n3"]))
-	} else if r := all[4]; len(r) != len(h.Columns) || r[1] != 2 || r[2] != 2 || r[3] != 0 || r[4] <= 0 || r[5] < r[4] {
-		t.Errorf("row %v", r) // 4 in 2 s
-	}
-	if len(h.Events) != 1 || h.Events[0].Node != "n3" {
-		t.Errorf("events %+v", h.Events)
-	}
-	if body := text(t, do(newCluster(t).server(t), "GET", "/cluster/history", "")); !strings.Contains(body, `"events":[]`) {
-		t.Errorf("without events: %s", body)
-	}
-	last := h.Series["all"][8][0]
-	c.others = nil
-	a.hearsay.at = time.Time{}
-	nodes = nodesView{}
-	getJSON(t, a, "/cluster/nodes", &nodes)
-	if n := nodes.Nodes[1]; n.Answers || n.Seen == nil || n.Fenced != "full" {
-		t.Errorf("a node that went away: %+v", n)
-	}
-	c.others = map[string]func([]byte) []byte{uuid: func([]byte) []byte { return nil }}
-	a.hearsay.at = time.Time{}
-	nodes = nodesView{}
-	getJSON(t, a, "/cluster/nodes", &nodes)
-	if n := nodes.Nodes[1]; !n.Answers || n.Seen != nil || n.Version != "" || n.Fenced != "" {
-		t.Errorf("a node that came back with an older version: %+v", n)
-	}
-	h.Series = nil
-	getJSON(t, a, "/cluster/history?since="+string(must(json.Marshal(last))), &h)
-	if len(h.Series["all"]) != 0 || len(h.Series["n2"]) != 0 || len(h.Events) != 0 {
-		t.Errorf("after the last row: %+v", h)
-	}
-	for _, since := range []string{"x", "NaN", "%zz"} {
-		want(t, do(a, "GET", "/cluster/history?since="+since, ""), 400, "-")
-	}
-	if _, err := a.Tell([]byte("{")); err == nil {
-		t.Error("half a question was answered")
-	}
+		b.Note(timeseries.Event{Time: start.UnixMilli(), Node: "n3", Kind: "away", Text: "stopped answering"})
+		a.Note(timeseries.Event{Time: start.UnixMilli() + 50, Node: "n3", Kind: "away", Text: "stopped answering"})
+		uuid := c.ring.Members()[1].UUID
+		c.others = map[string]func([]byte) []byte{uuid: tells(t, b)}
+		var nodes admin.NodesResponse
+		getJSON(t, a, "/cluster/nodes", &nodes)
+		if n := nodes.Nodes; len(n) != 3 || !n[0].Answers || !n[1].Answers || n[2].Answers || n[2].Seen != nil ||
+			n[1].Fenced != "full" || !slices.Equal(n[1].Runs, other.status.Runs) || n[1].Memory == nil || *n[1].Memory < 1<<20 {
+			t.Errorf("nodes %+v", n)
+		}
+		var h struct {
+			Now     float64
+			Columns []string
+			Series  map[string][][]float64
+			Events  []admin.Event
+		}
+		getJSON(t, a, "/cluster/history", &h)
+		if all := h.Series["all"]; len(all) != 9 || len(h.Series["n2"]) != 9 || len(h.Series["n3"]) != 0 {
+			t.Fatalf("%d rows of all, %d of n2, %d of n3", len(all), len(h.Series["n2"]), len(h.Series["n3"]))
+		} else if r := all[4]; len(r) != len(h.Columns) || r[1] != 2 || r[2] != 2 || r[3] != 0 || r[4] <= 0 || r[5] < r[4] {
+			t.Errorf("row %v", r) // 4 in 2 s
+		}
+		if len(h.Events) != 1 || h.Events[0].Node != "n3" {
+			t.Errorf("events %+v", h.Events)
+		}
+		if body := text(t, do(newCluster(t).server(t), "GET", "/cluster/history", "")); !strings.Contains(body, `"events":[]`) {
+			t.Errorf("without events: %s", body)
+		}
+		last := h.Series["all"][8][0]
+		c.others = nil
+		expireStatusCache()
+		nodes = admin.NodesResponse{}
+		getJSON(t, a, "/cluster/nodes", &nodes)
+		if n := nodes.Nodes[1]; n.Answers || n.Seen == nil || n.Fenced != "full" {
+			t.Errorf("a node that went away: %+v", n)
+		}
+		c.others = map[string]func([]byte) []byte{uuid: func([]byte) []byte { return nil }}
+		expireStatusCache()
+		nodes = admin.NodesResponse{}
+		getJSON(t, a, "/cluster/nodes", &nodes)
+		if n := nodes.Nodes[1]; !n.Answers || n.Seen != nil || n.Version != "" || n.Fenced != "" {
+			t.Errorf("a node that came back with an older version: %+v", n)
+		}
+		h.Series = nil
+		getJSON(t, a, "/cluster/history?since="+string(must(json.Marshal(last))), &h)
+		if len(h.Series["all"]) != 0 || len(h.Series["n2"]) != 0 || len(h.Events) != 0 {
+			t.Errorf("after the last row: %+v", h)
+		}
+		for _, since := range []string{"x", "NaN", "%zz"} {
+			want(t, do(a, "GET", "/cluster/history?since="+since, ""), 400, "-")
+		}
+		if _, err := a.Tell([]byte("{")); err == nil {
+			t.Error("half a question was answered")
+		}
+	})
 }
 
 // Members report how much they store. A figure is null if the member has not counted it yet or runs a release that omits it.
 func TestNodesReportUsage(t *testing.T) {
-	c := newCluster(t)
-	a, b := c.server(t), newCluster(t).server(t)
-	a.cfg.Usage = func() Usage { return Usage{Keys: -1, DataBytes: 1} }
-	b.cfg.Usage = func() Usage { return Usage{Keys: 42, DataBytes: 4096} }
+	c, other := newCluster(t), newCluster(t)
+	a, b := c.server(t), other.server(t)
+	c.reconfigure(t, a, func(cfg *Config) { cfg.Usage = func() Usage { return Usage{Keys: -1, DataBytes: 1} } })
+	other.reconfigure(t, b, func(cfg *Config) { cfg.Usage = func() Usage { return Usage{Keys: 42, DataBytes: 4096} } })
 	c.others = map[string]func([]byte) []byte{
 		c.ring.Members()[1].UUID: tells(t, b),
 		c.ring.Members()[2].UUID: func([]byte) []byte { return []byte(`{"about": {"version": "e5a7d18", "disk_used": 7}}`) },
@@ -152,33 +155,5 @@ func TestPage(t *testing.T) {
 	}
 	if p := do(a, "GET", "/ui/", "").Header.Get("Content-Security-Policy"); !strings.HasPrefix(p, "default-src 'self'") {
 		t.Errorf("policy %q", p)
-	}
-}
-
-// A member whose clock was an hour ahead and is put right is shown at once. One that tells too much costs no memory.
-func TestWhatIsHeard(t *testing.T) {
-	var log timeseries.Log
-	var m heard
-	tell := func() {
-		rows, events := log.Since(m.question().Since)
-		m.hear(told{Rows: rows, Events: events})
-	}
-	now := time.Now().Add(-time.Minute)
-	for i := range 20 {
-		at := now.Add(time.Duration(i) * timeseries.Every)
-		if i < 10 {
-			at = at.Add(time.Hour)
-		}
-		log.Add(at, timeseries.Totals{Reads: int64(i)})
-		tell()
-	}
-	if n := len(m.Rows); n != 10 {
-		t.Errorf("%d rows since the clock is right, want 10", n)
-	}
-	for i := range 3 * mostHeard {
-		m.hear(told{Rows: []timeseries.Row{{End: now.UnixMilli()}}, Events: []timeseries.Event{{Time: now.UnixMilli(), Text: strconv.Itoa(i)}}})
-	}
-	if len(m.Rows) != mostHeard || len(m.Events) != mostHeard {
-		t.Errorf("%d rows and %d events", len(m.Rows), len(m.Events))
 	}
 }

@@ -141,21 +141,6 @@ func naiveDecode(s string) string {
 	return string(out)
 }
 
-// FuzzSegment: what encodeSegment writes is one segment, and decodes to what it was.
-func FuzzSegment(f *testing.F) {
-	f.Add("a/b+c %")
-	f.Add("\x00\xffü")
-	f.Fuzz(func(t *testing.T, s string) {
-		e := encodeSegment(s)
-		if strings.ContainsAny(e, "/+ ?#") {
-			t.Fatalf("%q became %q", s, e)
-		}
-		if d, err := decodeSegment(e); err != nil || d != s {
-			t.Fatalf("%q became %q, and that %q, %v", s, e, d, err)
-		}
-	})
-}
-
 func TestMalformedPath(t *testing.T) {
 	c := newCluster(t)
 	a := c.server(t)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/server/web"
 )
 
 // changeType sends a change of a bucket type as JSON.
@@ -139,7 +140,7 @@ func FuzzTypeProps(f *testing.F) {
 	f.Add("default", `{"props":{}}`)
 	f.Fuzz(func(t *testing.T, typ, body string) {
 		c := newCluster(t)
-		target := "/types/" + encodeSegment(typ) + "/props"
+		target := "/types/" + web.EncodeSegment(typ) + "/props"
 		if typ == "" {
 			return // that is /types/props, which is not there
 		}

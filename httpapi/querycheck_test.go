@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"cartwheel/internal/server/httpserver"
+	"cartwheel/internal/server/web"
 	"cartwheel/internal/testkit/rawhttp"
 )
 
@@ -92,29 +93,18 @@ func TestQueriesWithoutWarning(t *testing.T) {
 	}
 }
 
-// The cached result for a query must not be used for another kind of request.
-func TestQueryCheckDependsOnTheRequest(t *testing.T) {
-	x := &exchange{query: parsedQuery{raw: "w=2"}}
-	for _, rules := range []*queryRules{writeRules, readRules, writeRules} {
-		x.ResponseWriter = &sink{header: http.Header{}}
-		x.checkQuery(rules, "w=2")
-		if got := x.Header().Get(warningHeader); (got != "") != (rules == readRules) {
-			t.Errorf("w=2 on %s: the warning is %q", rules.request, got)
-		}
-	}
-}
-
 // Every query parameter that openapi.yaml documents for a route is in the rules of the route.
 func TestQueryRulesHaveDocumentedParameters(t *testing.T) {
 	a := newCluster(t).server(t)
+	routes := a.router.Routes()
 	for path, item := range describedAPI(t, a).Paths.Map() {
 		for method, operation := range item.Operations() {
-			act := a.routes.resources[path].actions[method]
-			if act.query == nil && (act.op == opProps || act.op == opList) && method != http.MethodDelete {
+			act := routes[path][method]
+			if act.Query == nil && (act.Op == web.OpProps || act.Op == web.OpList) && method != http.MethodDelete {
 				t.Errorf("%s %s has no rules", method, path)
 			}
 			for _, name := range parameterNames(operation.Parameters, "query") {
-				if act.query != nil && !slices.Contains(act.query.names, name) {
+				if act.Query != nil && !slices.Contains(act.Query.Names, name) {
 					t.Errorf("%s %s warns about its parameter %s", method, path, name)
 				}
 			}
@@ -131,18 +121,12 @@ func TestWarningIsBoundedAndPrintable(t *testing.T) {
 	if got == "" || len(got) > maxWarningBytes || strings.ContainsFunc(got, func(r rune) bool { return r < ' ' || r > '~' }) {
 		t.Errorf("the warning has %d bytes: %.2000q", len(got), got)
 	}
-	x := &exchange{ResponseWriter: &sink{header: http.Header{}}}
+	c := &web.Context{ResponseWriter: &sink{header: http.Header{}}}
 	for range 100 {
-		x.warn("This is a sentence.")
+		c.Warn("This is a sentence.")
 	}
-	if n := len(x.Header().Get(warningHeader)); n > maxWarningBytes {
+	if n := len(c.Header().Get(warningHeader)); n > maxWarningBytes {
 		t.Errorf("the warning has %d bytes", n)
-	}
-}
-
-func TestQueryCheckAllocatesNothing(t *testing.T) {
-	if n := testing.AllocsPerRun(10, func() { writeRules.check("w=2&returnbody=true&format=json&timeout=15000") }); n != 0 {
-		t.Errorf("checking a good query takes %v allocations", n)
 	}
 }
 
@@ -151,7 +135,7 @@ func TestWarningAndJSONOnBothHTTPPaths(t *testing.T) {
 	for _, standard := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			a, l := newCluster(t).server(t), rawhttp.Listen()
-			value := strings.Repeat("x", 3*pieceBytes)
+			value := strings.Repeat("x", 3*streamedValueBytes)
 			put(t, a, at, value)
 			rawhttp.Serve(t, httpserver.New(a, httpserver.Config{NoLeanRoad: standard}), httpserver.NewListener(l, 0))
 			conn := l.Dial()

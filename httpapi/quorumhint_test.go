@@ -16,13 +16,14 @@ const sloppyHint = " These quorums are sloppy; the equivalent of Cassandra's QUO
 
 // reachOnly makes the writes of c fail as the coordinator's do if only so many of three owners are up.
 func reachOnly(c *cluster, owners int) {
+	named := map[quorum.Level]int{quorum.LevelQuorum: 2, quorum.LevelAll: 3}
 	c.put = func(r quorum.PutRequest) (quorum.PutResult, error) {
 		receipt := quorum.Receipt{Replicas: owners, Primaries: owners, N: 3, Ring: 17}
 		for _, l := range []struct {
 			name  string
 			level quorum.Level
 		}{{"PW", r.PW}, {"node_confirms", r.NodeConfirms}, {"DW", r.DW}, {"W", r.W}} {
-			if want := replicasFor(l.level, 3); want > owners {
+			if want := cmp.Or(named[l.level], int(l.level)); want > owners {
 				return quorum.PutResult{}, &quorum.UnsatisfiedError{Level: l.name, Got: owners, Want: want, Receipt: receipt,
 					Causes: []error{errors.New("n3 is down")}}
 			}

@@ -3,11 +3,14 @@ package httpapi
 import (
 	"encoding/json"
 	"errors"
+	"net/http"
 	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
+	"cartwheel/httpapi/internal/admin"
+	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/vclock"
@@ -98,7 +101,7 @@ func TestStats(t *testing.T) {
 func TestClusterPage(t *testing.T) {
 	c := newCluster(t)
 	a := c.server(t)
-	var v clusterView
+	var v admin.ClusterResponse
 	getJSON(t, a, "/cluster", &v)
 	if v.RingVersion != 17 || !v.Settled || !v.Ready || len(v.Members) != 3 || v.Cluster != clusterUUID {
 		t.Fatalf("cluster %+v", v)
@@ -119,7 +122,7 @@ func TestClusterPage(t *testing.T) {
 		t.Errorf("members %+v", v.Members)
 	}
 	c.ring = nil
-	v = clusterView{}
+	v = admin.ClusterResponse{}
 	getJSON(t, a, "/cluster", &v)
 	if v.RingVersion != 0 || v.Settled || v.Ready || v.Members == nil {
 		t.Errorf("without a ring: %+v", v)
@@ -148,7 +151,7 @@ func TestExplain(t *testing.T) {
 	a := c.server(t)
 	put(t, a, "/buckets/b/keys/a%2Fb", "x")
 	put(t, a, "/buckets/b/keys/a%2Fb", "y")
-	var v explainView
+	var v admin.ExplainResponse
 	getJSON(t, a, "/cluster/explain?bucket=b&key=a%2Fb", &v)
 	key := ring.Key{Bucket: "b", Key: "a/b"}
 	if v.Key != "a/b" || v.Partition != c.ring.Partition(key.Name()) || v.N != 3 || len(v.Preference) != 3 || len(v.Owners) != 3 {
@@ -170,7 +173,7 @@ func TestExplain(t *testing.T) {
 	c.explain = func() ([]quorum.Copy, error) {
 		return []quorum.Copy{{Member: 1, Err: errors.New("away")}, {Member: 2}, {Member: 99, Object: vclock.Object{}}}, nil
 	}
-	v = explainView{}
+	v = admin.ExplainResponse{}
 	getJSON(t, a, "/cluster/explain?bucket=b&key=k", &v)
 	if len(v.Owners) != 2 || v.Owners[0].Error != "away" || v.Owners[0].Missing || !v.Owners[1].Missing {
 		t.Errorf("owners %+v", v.Owners)
@@ -246,4 +249,19 @@ func TestConfig(t *testing.T) {
 		!strings.Contains(err.Error(), "Timeout is negative: -1") || !strings.Contains(err.Error(), "MaxValueBytes is negative: -2") {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestAdditionalGroupIsServed(t *testing.T) {
+	c := newCluster(t)
+	a := c.server(t)
+	counters := web.GroupFunc(func(rt *web.Router) {
+		rt.Add(web.Route{Method: "GET", Path: "/buckets/{bucket}/counters/{key}", Op: &web.Op{Label: "counter"}, Permission: web.ReadBucket,
+			Handler: func(c *web.Context, _ *http.Request) *web.Error {
+				c.Text(200, c.PathVar("key"))
+				return nil
+			}})
+	})
+	c.reconfigure(t, a, func(cfg *Config) { cfg.Groups = []web.Group{counters} })
+	want(t, do(a, "GET", "/buckets/b/counters/visits", ""), 200, "visits")
+	wantMatch(t, do(a, "GET", "/metrics", ""), 200, `cartwheel_requests_total\{code="200",op="counter"\} 1\n`)
 }

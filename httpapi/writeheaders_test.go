@@ -3,6 +3,8 @@ package httpapi
 import (
 	"strings"
 	"testing"
+
+	"cartwheel/internal/server/web"
 )
 
 func TestPartialWriteIsRejected(t *testing.T) {
@@ -21,9 +23,9 @@ func TestPartialWriteIsRejected(t *testing.T) {
 
 func TestExpiryErrorNamesTheBounds(t *testing.T) {
 	a := newCluster(t).server(t)
-	want(t, do(a, "PUT", "/buckets/b/keys/k", "v", "Content-Type", "text/plain", expiresHeader, "+36500d"), 204, "")
+	want(t, do(a, "PUT", "/buckets/b/keys/k", "v", "Content-Type", "text/plain", web.ExpiresHeader, "+36500d"), 204, "")
 	for expires, bound := range map[string]string{"+36501d": "+36500d", "+1us": "+1ms", "1969-12-31T00:00:00Z": "1970"} {
-		r := do(a, "PUT", "/buckets/b/keys/k", "v", "Content-Type", "text/plain", expiresHeader, expires)
+		r := do(a, "PUT", "/buckets/b/keys/k", "v", "Content-Type", "text/plain", web.ExpiresHeader, expires)
 		if body := text(t, r); r.StatusCode != 400 || !strings.Contains(body, bound) {
 			t.Errorf("%s: got %d %q, want 400 with %s", expires, r.StatusCode, body, bound)
 		}

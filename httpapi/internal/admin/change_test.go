@@ -1,0 +1,79 @@
+package admin
+
+import (
+	"testing"
+	"time"
+
+	"cartwheel/ring"
+)
+
+// A script that waits until all is settled must not go on before a change that follows of itself.
+func TestStages(t *testing.T) {
+	before := newRing(t).Document()
+	uuid := before.Members[0].UUID
+	begun, err := before.Begin(ring.Change{Leave: []string{uuid}, Join: []ring.Member{{UUID: "five", Name: "n5", Weight: 1}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	invited := begun // joiners are members before owners change
+	invited.Stage = ring.StageNone
+	given, err := before.GiveUp(uuid)
+	if err != nil {
+		t.Fatal(err)
+	}
+	switching, _ := begun.Advance()
+	left, _ := switching.Advance()
+	for _, tc := range []struct {
+		doc           ring.Document
+		stage         string
+		open, settled bool
+	}{
+		{before, "none", false, true}, {given, "beginning", false, false}, {invited, "beginning", true, false},
+		{begun, "copying", true, false}, {switching, "switching", true, false}, {left, "handover", true, false},
+	} {
+		r, err := ring.New(tc.doc)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if stageOf(r) != tc.stage || open(r) != tc.open || r.Settled() != tc.settled {
+			t.Errorf("%s: %s, open %t, settled %t", tc.stage, stageOf(r), open(r), r.Settled())
+		}
+	}
+}
+
+func TestGivenUpMemberIsCalledRemoved(t *testing.T) {
+	for _, status := range []ring.Status{ring.StatusMember, ring.StatusLeaving, ring.StatusLeft} {
+		if got := statusOf(ring.Member{Status: status, Dead: true}); got != "removed" {
+			t.Errorf("%s, and given up: %q", status, got)
+		}
+	}
+}
+
+func newRing(t *testing.T) *ring.Ring {
+	t.Helper()
+	doc := ring.Document{Cluster: "6ba7b810-9dad-41d1-80b4-00c04fd430c8", Version: 1, Partitions: 16, N: 3, Tokens: 16}
+	for _, n := range []string{"1", "2", "3"} {
+		doc.Members = append(doc.Members, ring.Member{UUID: "00000000-0000-4000-8000-00000000000" + n, Name: "n" + n, Weight: 1, Status: ring.StatusMember})
+	}
+	r, err := ring.New(doc)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestPausedChangeHasNoEstimate(t *testing.T) {
+	var v ChangeResponse
+	v.progress(10, Progress{Left: 5, Since: time.Unix(1, 0), Pace: Pace{Paused: true}}, time.Unix(9, 0))
+	if v.Left == nil || v.Seconds != nil {
+		t.Errorf("paused: %+v", v)
+	}
+}
+
+func TestPlanUsesTheLowerOfRepairRateAndThrottle(t *testing.T) {
+	for limit, want := range map[float64]float64{0: 1000, 50: 50, 5000: 1000} {
+		if got := (Pace{Rate: limit}).apply(1000); got != want {
+			t.Errorf("limit %v: %v objects per second, want %v", limit, got, want)
+		}
+	}
+}

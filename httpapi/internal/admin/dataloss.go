@@ -1,0 +1,94 @@
+package admin
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"time"
+
+	"cartwheel/internal/repair/dataloss"
+	"cartwheel/internal/server/web"
+)
+
+// DataLoss is the cluster's record of data loss; *dataloss.Tracker implements it.
+type DataLoss interface {
+	// Losses returns all recorded data loss, oldest first. It never blocks.
+	Losses() []dataloss.Incident
+	// Acknowledge marks data loss as acknowledged. It returns a [dataloss.UnknownIDError] if an ID is unknown.
+	Acknowledge(ctx context.Context, ids []string) error
+}
+
+// lossView is one report in the response of /cluster/data-loss.
+type lossView struct {
+	ID           string    `json:"id"`
+	Time         time.Time `json:"time"`
+	Member       string    `json:"member"`
+	Cause        string    `json:"cause"`
+	Certain      bool      `json:"certain"`
+	What         string    `json:"what"`
+	Acknowledged bool      `json:"acknowledged"`
+}
+
+func (g *Group) dataLossRoutes(rt *web.Router) {
+	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/data-loss", Handler: g.getDataLoss,
+		Op: web.OpCluster, Permission: web.AnyToken})
+	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/data-loss/acknowledge", Handler: g.acknowledgeDataLoss,
+		Op: web.OpCluster, Permission: web.AdminCluster})
+}
+
+// dataLossReady fails until the node has joined the ring, because only then has it assessed its incidents.
+func (g *Group) dataLossReady() *web.Error {
+	if g.cfg.DataLoss == nil {
+		return &web.Error{Status: http.StatusNotImplemented, Text: "this node does not keep data loss reports\n"}
+	}
+	if g.cfg.Node.Ring() == nil {
+		return web.NotReady()
+	}
+	return nil
+}
+
+func (g *Group) getDataLoss(c *web.Context, _ *http.Request) *web.Error {
+	if e := g.dataLossReady(); e != nil {
+		return e
+	}
+	reports := []lossView{}
+	for _, i := range g.cfg.DataLoss.Losses() {
+		reports = append(reports, lossView{
+			ID: i.ID, Time: i.Time, Member: i.Name, Cause: string(i.Cause), Certain: i.Risk.Severity == dataloss.Certain,
+			What: i.String(), Acknowledged: !i.Unacknowledged(),
+		})
+	}
+	c.JSON(http.StatusOK, map[string]any{"reports": reports})
+	return nil
+}
+
+// acknowledgeDataLoss takes explicit IDs, so that an operator never acknowledges a loss that was found
+// after the list was read.
+func (g *Group) acknowledgeDataLoss(c *web.Context, r *http.Request) *web.Error {
+	body, e := readWanted(c, r)
+	if e != nil {
+		return e
+	}
+	var request struct {
+		IDs []string `json:"ids"`
+	}
+	d := json.NewDecoder(bytes.NewReader(body))
+	d.DisallowUnknownFields()
+	if err := d.Decode(&request); err != nil || d.More() || len(request.IDs) == 0 {
+		return web.BadRequest(web.BadBody, `the body must name the reports to acknowledge, such as {"ids": ["3f2a9c01b7de"]}; GET /cluster/data-loss lists them`)
+	}
+	if e := g.dataLossReady(); e != nil {
+		return e
+	}
+	err := g.cfg.DataLoss.Acknowledge(r.Context(), request.IDs)
+	if _, unknown := errors.AsType[dataloss.UnknownIDError](err); unknown {
+		return web.BadRequest(web.BadBody, err.Error())
+	}
+	if err != nil {
+		return web.TryLater(web.Unavailable, "the acknowledgement is in effect, but this node could not save it yet: "+err.Error())
+	}
+	c.Send(http.StatusNoContent)
+	return nil
+}

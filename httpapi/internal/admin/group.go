@@ -1,0 +1,73 @@
+// Package admin serves the HTTP routes for operators: cluster status, membership changes, backups,
+// scrubs, data loss reports, health checks, metrics, profiles and the web console.
+package admin
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/monitor/status"
+	"cartwheel/internal/monitor/timeseries"
+	"cartwheel/internal/server/web"
+	"cartwheel/quorum"
+	"cartwheel/ring"
+)
+
+// Coordinator inspects replicas for /cluster/explain and /cluster/latencies. httpapi.Coordinator
+// documents the methods.
+type Coordinator interface {
+	Explain(ctx context.Context, key ring.Key, n int) ([]quorum.Copy, error)
+	Outlook(key ring.Key, read, write quorum.Options, replicas []quorum.Copy) (r, w quorum.Outlook, err error)
+	Latencies() quorum.Latencies
+}
+
+// Config holds the dependencies of the admin routes. httpapi.Config documents the fields of the same
+// names, and says which of them may be nil.
+type Config struct {
+	Node        Node
+	Coordinator Coordinator
+	Properties  interface{ Set() *props.Set }
+	Changes     Changes
+	DataLoss    DataLoss
+	Reaper      Reaper
+	Backups     Backups
+	Scrub       func(ctx context.Context, now bool) []MemberScrub
+	Usage       func() status.Usage
+	Logger      *slog.Logger
+
+	OpenAPI    []byte // the document that /openapi.yaml serves
+	Version    string
+	Durability string
+	Memory     int64
+	Timeout    time.Duration
+	MaxTimeout time.Duration
+}
+
+// Group serves the admin routes. It implements web.Group.
+type Group struct {
+	cfg        Config
+	router     *web.Router  // set by Register
+	exposition http.Handler // serves /metrics
+	log        timeseries.Log
+	hearsay    hearsay
+}
+
+// New returns the group of admin routes.
+func New(cfg Config) *Group { return &Group{cfg: cfg} }
+
+// Register adds the admin routes, and the collectors for the metrics of the node and its process.
+func (g *Group) Register(rt *web.Router) {
+	g.router = rt
+	g.registerCollectors(rt.Metrics.Registry)
+	g.clusterRoutes(rt)
+	g.changeRoutes(rt)
+	g.backupRoutes(rt)
+	g.pageRoutes(rt)
+	g.scrubRoutes(rt)
+	g.dataLossRoutes(rt)
+	g.serviceRoutes(rt)
+	g.profileRoutes(rt)
+}

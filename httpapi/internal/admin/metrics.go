@@ -1,0 +1,85 @@
+package admin
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+)
+
+func (g *Group) registerCollectors(registry *prometheus.Registry) {
+	build := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "cartwheel_build_info", Help: "Always 1. The version label is the version of the binary.",
+		ConstLabels: prometheus.Labels{"version": g.cfg.Version}})
+	build.Set(1)
+	registry.MustRegister(build, nodeCollector{g.cfg.Node},
+		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	g.exposition = promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
+}
+
+// nodeCollector turns the node's snapshot into samples whenever it is asked.
+type nodeCollector struct{ node Node }
+
+var (
+	descReadRepairs = prometheus.NewDesc("cartwheel_read_repairs_total", "Replicas updated by read repair.", nil, nil)
+	descInFlight    = prometheus.NewDesc("cartwheel_requests_in_flight", "Object requests that are currently in flight.", nil, nil)
+	descRing        = prometheus.NewDesc("cartwheel_ring_version", "Version of the ring, "+
+		"or 0 if this node has not joined a cluster yet.", nil, nil)
+	descOwned   = prometheus.NewDesc("cartwheel_partitions_owned", "Partitions that this node owns.", nil, nil)
+	descFenced  = prometheus.NewDesc("cartwheel_storage_fenced", "1 if the store is in read-only mode, otherwise 0.", nil, nil)
+	descMembers = prometheus.NewDesc("cartwheel_members", "Cluster members, by state.", []string{"state"}, nil)
+)
+
+// Describe names the samples.
+func (c nodeCollector) Describe(ch chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{descReadRepairs, descInFlight, descRing, descOwned, descFenced, descMembers} {
+		ch <- d
+	}
+	for _, s := range c.node.Samples() {
+		ch <- s.desc()
+	}
+}
+
+func (s Sample) desc() *prometheus.Desc {
+	return prometheus.NewDesc("cartwheel_"+s.Name, s.Help, nil, s.Labels)
+}
+
+// Collect reads the node once.
+func (c nodeCollector) Collect(ch chan<- prometheus.Metric) {
+	status, ring := c.node.Status(), c.node.Ring()
+	var version uint64
+	var owned, alive, dead int
+	if ring != nil {
+		version = ring.Version()
+		if self, ok := ring.Index(status.UUID); ok {
+			owned = ring.Replicas(self)
+		}
+		for _, m := range ring.Members() {
+			if status.Members[m.UUID].Alive {
+				alive++
+			} else {
+				dead++
+			}
+		}
+	}
+	fenced := 0
+	if status.Fenced != "" {
+		fenced = 1
+	}
+	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
+		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
+	}
+	ch <- prometheus.MustNewConstMetric(descReadRepairs, prometheus.CounterValue, float64(status.Quorum.ReadRepairs))
+	gauge(descInFlight, float64(status.Quorum.InFlight))
+	gauge(descRing, float64(version))
+	gauge(descOwned, float64(owned))
+	gauge(descFenced, float64(fenced))
+	gauge(descMembers, float64(alive), "alive")
+	gauge(descMembers, float64(dead), "unreachable")
+	for _, s := range c.node.Samples() {
+		kind := prometheus.CounterValue
+		if s.Gauge {
+			kind = prometheus.GaugeValue
+		}
+		ch <- prometheus.MustNewConstMetric(s.desc(), kind, s.Value)
+	}
+}

@@ -1,0 +1,53 @@
+package admin
+
+import (
+	"net/http"
+	"net/http/pprof"
+	"slices"
+	"strconv"
+	"strings"
+
+	"cartwheel/internal/server/web"
+)
+
+// profiles are those of the Go runtime that a node collects. The command line is none: it may hold a URL with a password.
+var profiles = []string{"allocs", "goroutine", "heap", "profile", "threadcreate", "trace"}
+
+// maxProfileSeconds bounds how long a profile slows the node; more is 400.
+const maxProfileSeconds = 300
+
+// profileRoutes are what "go tool pprof" reads.
+func (g *Group) profileRoutes(rt *web.Router) {
+	rt.Add(web.Route{Method: http.MethodGet, Path: "/debug/pprof", Handler: getProfiles,
+		Op: web.OpService, Permission: web.AdminProcess})
+	rt.Add(web.Route{Method: http.MethodGet, Path: "/debug/pprof/{profile}", Handler: getProfile,
+		Op: web.OpService, Permission: web.AdminProcess})
+}
+
+func getProfiles(c *web.Context, _ *http.Request) *web.Error {
+	c.Text(http.StatusOK, strings.Join(profiles, "\n")+"\n")
+	return nil
+}
+
+func getProfile(c *web.Context, r *http.Request) *web.Error {
+	name := c.PathVar("profile")
+	if !slices.Contains(profiles, name) {
+		return &web.Error{Status: http.StatusNotFound, Text: "unknown profile; the available profiles are " + strings.Join(profiles, ", ")}
+	}
+	r.Form = r.URL.Query() // pprof would look into the body as well
+	if n, err := strconv.Atoi(r.Form.Get("seconds")); r.Form.Has("seconds") && (err != nil || n < 1 || n > maxProfileSeconds) {
+		return web.BadRequest(web.BadParameter, "seconds must be between 1 and "+strconv.Itoa(maxProfileSeconds))
+	}
+	switch {
+	case c.Head:
+		c.Header()["Content-Type"] = []string{"application/octet-stream"}
+		c.WriteHeader(http.StatusOK)
+	case name == "profile":
+		pprof.Profile(c, r)
+	case name == "trace":
+		pprof.Trace(c, r)
+	default:
+		pprof.Handler(name).ServeHTTP(c, r)
+	}
+	return nil
+}

@@ -1,0 +1,103 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"cartwheel/internal/server/web"
+	"cartwheel/ring"
+)
+
+// replacement describes a node that is replacing a member. It is the response of /cluster/change/replace.
+type replacement struct {
+	Node     string `json:"node"`
+	Replaces string `json:"replaces"`
+	// ReplacesUUID is set only in changeView. The list of leaving members has this UUID if the node has taken over the name.
+	ReplacesUUID string `json:"replaces_uuid,omitempty"`
+	Risk         string `json:"risk,omitempty"` // the possible data loss for which the members will delay the replacement
+}
+
+// postReplace tells a waiting node to replace a dead member. The names are query parameters, so that they appear in the
+// audit log.
+func (g *Group) postReplace(c *web.Context, r *http.Request) *web.Error {
+	query := r.URL.Query()
+	name := query.Get("member")
+	if name == "" {
+		return web.BadRequest(web.BadParameter, "the parameter member must be the name of the dead member")
+	}
+	present, e := g.changeable()
+	if e != nil {
+		return e
+	}
+	members := present.Members()
+	i := slices.IndexFunc(members, func(m ring.Member) bool { return m.Name == name || m.UUID == name })
+	if i < 0 {
+		return web.BadRequest(web.BadParameter, fmt.Sprintf("there is no member %.80q", name))
+	}
+	old := members[i]
+	if older := g.membersWithoutReplace(r.Context(), present); len(older) > 0 {
+		return web.NewError(http.StatusConflict, web.Unavailable, fmt.Sprintf("these members run an older version that does not support this request: %s; "+
+			"upgrade them, or start the new node with --replace %s", strings.Join(older, ", "), old.Name))
+	}
+	progress, with := g.progress(r.Context(), present), cmp.Or(query.Get("with"), old.Name)
+	named := func(m ring.Member) bool { return m.Name == with || m.UUID == with }
+	nodes := slices.DeleteFunc(slices.Clone(progress.Waiting), func(m ring.Member) bool { return !named(m) })
+	if len(nodes) == 0 {
+		// A repeated request succeeds while the replacement is in progress.
+		for _, m := range members {
+			if was := present.Predecessor(m); was != nil && named(m) && (m.UUID == old.UUID || was.UUID == old.UUID) {
+				c.JSON(http.StatusAccepted, replacement{Node: m.Name, Replaces: old.Name})
+				return nil
+			}
+		}
+		if g.cfg.Node.Status().Members[old.UUID].Alive {
+			return web.NewError(http.StatusConflict, web.Unavailable, fmt.Sprintf("member %s is up, and no node is waiting to replace it", old.Name))
+		}
+		return web.NewError(http.StatusConflict, web.Unavailable, fmt.Sprintf("no node named %.80q is waiting to join; "+
+			"start that node with an empty data directory, or check its log", with))
+	}
+	if len(nodes) > 1 {
+		return web.NewError(http.StatusConflict, web.Unavailable, fmt.Sprintf("%d waiting nodes are named %s; stop all but one and wait 10 seconds, "+
+			"or specify the node by its UUID, such as %s", len(nodes), with, nodes[0].UUID))
+	}
+	if err := g.cfg.Changes.Replace(r.Context(), nodes[0], old.Name); err != nil {
+		if _, refused := errors.AsType[ReplaceRefusedError](err); refused {
+			return web.NewError(http.StatusConflict, web.Unavailable, err.Error())
+		}
+		return web.TryLater(web.Unavailable, err.Error())
+	}
+	risk := g.cfg.Changes.RemovalRisk(present, toBeReplaced(members, old, progress.Waiting))
+	c.JSON(http.StatusAccepted, replacement{Node: nodes[0].Name, Replaces: old.Name, Risk: risk})
+	return nil
+}
+
+// toBeReplaced returns the UUIDs of the members with data that will be force-removed if old is replaced, and if the
+// waiting nodes take the places that they have asked for.
+func toBeReplaced(members []ring.Member, old ring.Member, waiting []ring.Member) (uuids []string) {
+	for _, m := range members {
+		wanted := m.UUID == old.UUID || slices.ContainsFunc(waiting, func(w ring.Member) bool { return w.Tokens == m.UUID })
+		if wanted && !m.Dead && m.Status != ring.StatusJoining {
+			uuids = append(uuids, m.UUID)
+		}
+	}
+	return uuids
+}
+
+// membersWithoutReplace names the responding members that predate /cluster/change/replace. Any member may carry out a
+// replacement, and the released versions do so without checking for data loss.
+func (g *Group) membersWithoutReplace(ctx context.Context, present *ring.Ring) (names []string) {
+	g.listen(ctx, present, func(members []*heard) {
+		for i, m := range present.Members() {
+			if h := members[i]; !m.Dead && h.answers && (h.Change == nil || !h.Change.CanReplace) {
+				names = append(names, m.Name)
+			}
+		}
+	})
+	slices.Sort(names)
+	return names
+}

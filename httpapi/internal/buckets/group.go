@@ -1,0 +1,83 @@
+// Package buckets serves the HTTP routes that list keys and buckets, read and change the properties
+// of buckets and bucket types, and drop buckets. The bucket type "default" always exists. Any other
+// type exists once its properties have been set.
+//
+// # Lists
+//
+// Names are sent as the [listing.Lister] produces them, so a long list needs no more memory than a
+// short one.
+//
+//   - keys=true responds with one JSON object. The first 256 KiB are buffered, so a list that fails
+//     early gets a 503. After a later failure the connection is closed in mid-response, so that the
+//     client cannot mistake the list for a complete one.
+//   - keys=stream starts within 1.5 s and sends a sequence of objects, each in its own chunk. The
+//     last object has no names, or is {"error": "..."}.
+//   - A limit makes the list sorted. The continuation is the last name with a checksum.
+//
+// Names are JSON strings, in which invalid UTF-8 becomes U+FFFD. With encoding=url, names are
+// percent-encoded and keep all their bytes.
+package buckets
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"cartwheel/internal/data/listing"
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/server/web"
+)
+
+// Properties reads and changes bucket properties. httpapi.Properties documents the methods.
+type Properties interface {
+	Set() *props.Set
+	Apply(context.Context, props.Change) error
+	BucketEmpty(ctx context.Context, typ, bucket string) (bool, error)
+}
+
+// Config holds the dependencies of the bucket routes.
+type Config struct {
+	Properties Properties
+	// Lister lists keys and buckets. If it is nil, lists and drops fail with 503.
+	Lister listing.Lister
+	// Background deletes the keys of dropped buckets. If it is nil, drops fail with 503.
+	Background *Background
+	// NotReady returns why the node cannot serve object requests, or "" if it can.
+	NotReady func() string
+	// Timeout limits each read and delete of a drop.
+	Timeout time.Duration
+	Logger  *slog.Logger
+}
+
+// Group serves lists, properties and drops. It implements web.Group.
+type Group struct {
+	cfg    Config
+	router *web.Router   // set by Register
+	lists  chan struct{} // a semaphore for the lists and drops in flight
+}
+
+// New returns the group of bucket routes.
+func New(cfg Config) *Group { return &Group{cfg: cfg, lists: make(chan struct{}, maxLists)} }
+
+var (
+	pagingParams = []string{"timeout", "prefix", "start", "limit", "continuation", "sort", "encoding"}
+
+	// Riak's clients send props with lists and with requests for properties, and the Go client always sends timeout.
+	keyListRules    = &web.QueryRules{Request: "a list of keys", Names: slices.Concat(pagingParams, []string{"keys", "props"})}
+	bucketListRules = &web.QueryRules{Request: "a list of buckets", Names: slices.Concat(pagingParams, []string{"buckets", "props"})}
+	typeListRules   = &web.QueryRules{Request: "a list of bucket types", Names: []string{"timeout"}}
+	propsRules      = &web.QueryRules{Request: "a request for properties", Names: []string{"timeout", "props"},
+		Advice: "to change a property, send it in the JSON body of a PUT."}
+)
+
+// Register adds the routes for lists, drops and properties.
+func (g *Group) Register(rt *web.Router) {
+	g.router = rt
+	g.listRoutes(rt)
+	g.dropRoutes(rt)
+	g.propsRoutes(rt)
+}
+
+// ListsInFlight returns the number of lists and drops that are being served.
+func (g *Group) ListsInFlight() int { return len(g.lists) }

@@ -1,0 +1,38 @@
+package buckets
+
+import (
+	"net/http"
+
+	"cartwheel/internal/server/web"
+)
+
+// RegisterLegacy adds Riak's legacy paths for the default bucket type: /riak/BUCKET for the properties
+// and keys of a bucket, and /riak for the list of buckets. It must be called after Register.
+func (g *Group) RegisterLegacy(rt *web.Router) {
+	rt.Add(web.Route{Method: http.MethodGet, Path: "/riak/{bucket}", Handler: g.getOldBucket,
+		Op: web.OpProps, Permission: web.ReadBucket, Query: keyListRules})
+	rt.Add(web.Route{Method: http.MethodPut, Path: "/riak/{bucket}", Handler: g.putProps,
+		Op: web.OpProps, Permission: web.AdminBucket, Query: propsRules})
+	rt.Add(web.Route{Method: http.MethodGet, Path: "/riak", Handler: g.getBuckets,
+		Op: web.OpList, Permission: web.ReadType, Query: bucketListRules})
+}
+
+// getOldBucket answers with the properties of a bucket, its keys, or both.
+func (g *Group) getOldBucket(c *web.Context, r *http.Request) *web.Error {
+	l, e := g.listRequest(c, r)
+	switch {
+	case e != nil:
+		return e
+	case l.form != listNone:
+		c.Op = web.OpList
+		l.props = !l.noProps
+		return g.list(c, r, l)
+	case l.noProps:
+		warnNoList(c, &l)
+		c.JSON(http.StatusOK, struct{}{})
+		return nil
+	case l.query.Prefix != "" || l.query.Start != "" || l.query.Sorted || l.escaped:
+		warnNoList(c, &l) // Only a list uses these parameters.
+	}
+	return g.getProps(c, r)
+}

@@ -1,0 +1,322 @@
+package objects
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"cartwheel/internal/server/web"
+)
+
+// The operations of a batch.
+const (
+	batchGet    = "get"
+	batchPut    = "put"
+	batchDelete = "delete"
+)
+
+// batchLine is one operation of a batch. Context, request id and metadata are kept as the
+// headers that a request for the object alone would have, so that they are judged by the
+// same functions.
+type batchLine struct {
+	op, key     string
+	value       []byte
+	contentType string
+	header      http.Header
+}
+
+// batchFields are the fields of a line before they are judged. Those not given are nil.
+type batchFields struct {
+	op, key, value, base64, contentType, context, requestID, link, coding, expires *string
+	meta                                                                           members[string]
+	indexes                                                                        members[indexValues]
+}
+
+// members are those of a JSON object whose names are header names: in lower case, each once. A
+// null in the place of the object is none.
+type members[T any] map[string]T
+
+func (m *members[T]) UnmarshalJSON(b []byte) error {
+	if string(b) == "null" {
+		return nil
+	}
+	*m = members[T]{}
+	return eachMember(json.NewDecoder(bytes.NewReader(b)), func(d *json.Decoder, name string) error {
+		var v *T
+		if err := d.Decode(&v); err != nil {
+			return err
+		}
+		if v == nil {
+			return errors.New("null is not allowed")
+		}
+		(*m)[strings.ToLower(name)] = *v
+		return nil
+	})
+}
+
+// indexValues are the values of one index field: a string, a whole number, or a list of these.
+type indexValues []string
+
+// UnmarshalJSON takes numbers digit by digit: as floats the larger ones would change.
+func (v *indexValues) UnmarshalJSON(b []byte) error {
+	var list []json.RawMessage
+	if json.Unmarshal(b, &list) != nil {
+		list = []json.RawMessage{b}
+	}
+	*v = nil
+	for _, raw := range list {
+		var text string
+		var number json.Number
+		switch {
+		case json.Unmarshal(raw, &number) == nil && number != "" && raw[0] != '"':
+			text = number.String()
+		case raw[0] != '"' || json.Unmarshal(raw, &text) != nil:
+			return errors.New("expected a string, a number or a list of them")
+		}
+		*v = append(*v, text)
+	}
+	return nil
+}
+
+// parseBatchLine reads one line, the JSON object of one operation. Unlike encoding/json it
+// is strict: whatever it let pass, a field spelled wrong or given twice, text that is not
+// UTF-8, would be stored as something else than what was meant. (encoding/json/v2 is strict, too; Go 1.26 has it as an
+// experiment only.) After an error the line has its key, if that could be read; the error is one sentence.
+func parseBatchLine(b []byte) (batchLine, error) {
+	f, err := batchObject(b)
+	l := batchLine{}
+	if f.key != nil {
+		l.key = *f.key
+	}
+	if err != nil {
+		return l, err
+	}
+	switch {
+	case f.op == nil:
+		return l, errors.New(`the line has no "op": use get, put or delete`)
+	case l.key == "":
+		return l, errors.New(`the line has no "key"`)
+	}
+	l.op = *f.op
+	return l, f.fill(&l)
+}
+
+// fill checks that the fields fit the operation and moves them to the line.
+func (f *batchFields) fill(l *batchLine) error {
+	plain := f.value == nil && f.base64 == nil && f.contentType == nil && f.link == nil && f.coding == nil &&
+		f.expires == nil && f.meta == nil && f.indexes == nil
+	var err error
+	switch l.op {
+	case batchGet:
+		if !plain || f.context != nil || f.requestID != nil {
+			err = errors.New("a get must not have a value, metadata, context or request_id")
+		}
+	case batchDelete:
+		if !plain {
+			err = errors.New("a delete must not have a value or metadata")
+		}
+	case batchPut:
+		err = f.fillValue(l)
+	default:
+		err = fmt.Errorf("unknown op %s: use get, put or delete", strconv.Quote(l.op))
+	}
+	if err != nil {
+		return err
+	}
+	return f.fillHeader(l)
+}
+
+func (f *batchFields) fillValue(l *batchLine) error {
+	switch {
+	case (f.value == nil) == (f.base64 == nil):
+		return errors.New(`a put must have exactly one of "value" and "base64"`)
+	case f.value != nil:
+		l.value, l.contentType = []byte(*f.value), "text/plain; charset=utf-8"
+	default:
+		var err error
+		if l.value, err = base64.StdEncoding.DecodeString(*f.base64); err != nil {
+			return errors.New(`the field "base64" is not valid base64 (standard alphabet, with padding)`)
+		}
+		l.contentType = "application/octet-stream"
+	}
+	if f.contentType != nil {
+		stored, ok := web.ParseContentType(*f.contentType)
+		if !ok {
+			return fmt.Errorf("%s is not a valid media type", strconv.Quote(*f.contentType))
+		}
+		l.contentType = stored
+	}
+	return nil
+}
+
+// fillHeader makes the headers. A name or value that could not travel in one is refused:
+// readers of the object alone would get something else.
+func (f *batchFields) fillHeader(l *batchLine) error {
+	l.header = http.Header{}
+	var err error
+	set := func(name, field, value string) {
+		if strings.ContainsFunc(value, func(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }) || strings.TrimSpace(value) != value {
+			err = fmt.Errorf("%s contains a control character, or starts or ends with whitespace", field)
+		}
+		l.header[name] = append(l.header[name], value)
+	}
+	for _, one := range [...]struct {
+		name, field string
+		value       *string
+	}{
+		{"X-Riak-Vclock", "context", f.context}, {"X-Cartwheel-Request-Id", "request_id", f.requestID},
+		{"Link", "link", f.link}, {"Content-Encoding", "content_encoding", f.coding}, {web.ExpiresHeader, "expires", f.expires},
+	} {
+		if one.value != nil && *one.value != "" {
+			set(one.name, one.field, *one.value)
+		}
+	}
+	for name, value := range f.meta {
+		if !web.IsToken(name) {
+			return fmt.Errorf("%s is not a valid metadata name: use letters, digits and dashes", strconv.Quote(name))
+		}
+		set(http.CanonicalHeaderKey(metaUser+name), "meta."+name, value)
+	}
+	for name, values := range f.indexes {
+		if !web.IsToken(name) {
+			return fmt.Errorf("%s is not a valid index name: use letters and digits, followed by _bin or _int", strconv.Quote(name))
+		}
+		for _, v := range values {
+			set(http.CanonicalHeaderKey(metaIndex+name), "indexes."+name, v)
+		}
+	}
+	return err
+}
+
+// batchObject reads the fields of a line.
+func batchObject(b []byte) (f batchFields, err error) {
+	if !utf8.Valid(b) {
+		return f, errors.New(`the line is not valid UTF-8; send binary values in the field "base64"`)
+	}
+	if hasLoneSurrogate(b) {
+		return f, errors.New(`the line contains an unpaired surrogate in a \u escape; send binary values in the field "base64"`)
+	}
+	d := json.NewDecoder(bytes.NewReader(b))
+	if err := eachMember(d, f.decode); err != nil {
+		return f, err
+	}
+	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+		return f, errors.New("unexpected data after the JSON object; each line must contain exactly one object")
+	}
+	return f, nil
+}
+
+// twiceError is a name that occurs twice in an object.
+type twiceError string
+
+func (e twiceError) Error() string { return "the field " + strconv.Quote(string(e)) + " occurs twice" }
+
+// eachMember reads an object and calls member for each name, to decode the value. A name that
+// occurs twice, or in another case, is an error: encoding/json would take the last one.
+func eachMember(d *json.Decoder, member func(d *json.Decoder, name string) error) error {
+	if t, err := d.Token(); err != nil || t != json.Delim('{') {
+		return errors.New("the line is not a JSON object")
+	}
+	seen := map[string]bool{}
+	for d.More() {
+		t, err := d.Token()
+		name, ok := t.(string)
+		if err != nil || !ok {
+			return errors.New("the line is not a complete, valid JSON object")
+		}
+		folded := strings.ToLower(name)
+		if seen[folded] {
+			return twiceError(name)
+		}
+		seen[folded] = true
+		if err := member(d, name); err != nil {
+			return err
+		}
+	}
+	if _, err := d.Token(); err != nil {
+		return errors.New("the line is not a complete, valid JSON object")
+	}
+	return nil
+}
+
+// decode reads the value of one field.
+func (f *batchFields) decode(d *json.Decoder, name string) error {
+	kind, to := "a string", any(nil)
+	switch name {
+	case "op":
+		to = &f.op
+	case "key":
+		to = &f.key
+	case "value":
+		to = &f.value
+	case "base64":
+		to = &f.base64
+	case "content_type":
+		to = &f.contentType
+	case "context":
+		to = &f.context
+	case "request_id":
+		to = &f.requestID
+	case "link":
+		to = &f.link
+	case "content_encoding":
+		to = &f.coding
+	case "expires":
+		to = &f.expires
+	case "meta":
+		kind, to = "an object of strings", &f.meta
+	case "indexes":
+		kind, to = "an object whose values are strings, integers or lists of them", &f.indexes
+	default:
+		return fmt.Errorf("unknown field %s", strconv.Quote(name))
+	}
+	switch err := d.Decode(to); err.(type) {
+	case nil, twiceError:
+		return err
+	case *json.SyntaxError:
+		return errors.New("the line is not a complete, valid JSON object")
+	default:
+		if errors.Is(err, io.ErrUnexpectedEOF) {
+			return errors.New("the line is not a complete, valid JSON object")
+		}
+		return fmt.Errorf("%s must be %s", name, kind)
+	}
+}
+
+// hasLoneSurrogate reports whether JSON text has a \u escape that is half of a character.
+// encoding/json would put another character in its place.
+func hasLoneSurrogate(b []byte) bool {
+	for {
+		i := bytes.IndexByte(b, '\\')
+		if i < 0 {
+			return false
+		}
+		half, size := escape(b[i:])
+		b = b[i+size:]
+		if !utf16.IsSurrogate(half) {
+			continue
+		}
+		other, size := escape(b)
+		if utf16.DecodeRune(half, other) == utf8.RuneError {
+			return true
+		}
+		b = b[size:]
+	}
+}
+
+// escape returns what the \u escape at the front of b stands for, 0 if there is another one or none, and its length.
+func escape(b []byte) (r rune, size int) {
+	if len(b) >= 6 && b[0] == '\\' && b[1] == 'u' {
+		code, _ := strconv.ParseUint(string(b[2:6]), 16, 16) // 0 after an error: no JSON anyway
+		return rune(code), 6
+	}
+	return 0, min(2, len(b))
+}

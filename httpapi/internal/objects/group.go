@@ -1,0 +1,113 @@
+package objects
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/server/web"
+	"cartwheel/quorum"
+	"cartwheel/ring"
+)
+
+// Coordinator reads and writes objects on their replicas. *quorum.Coordinator implements it.
+type Coordinator interface {
+	Get(context.Context, quorum.GetRequest) (quorum.GetResult, error)
+	Put(context.Context, quorum.PutRequest) (quorum.PutResult, error)
+	Delete(context.Context, quorum.DeleteRequest) (quorum.DeleteResult, error)
+}
+
+// Config holds the dependencies and limits of the object routes. All fields are required.
+// httpapi.Config documents the fields of the same names.
+type Config struct {
+	Coordinator   Coordinator
+	Properties    interface{ Set() *props.Set }
+	Node          interface{ Ring() *ring.Ring }
+	PlainContexts func() bool
+	Logger        *slog.Logger
+
+	MaxValueBytes    int64
+	MaxMetadataBytes int64
+	MaxBatches       int64
+	Timeout          time.Duration
+	MaxTimeout       time.Duration
+}
+
+// Group serves objects and batches. It implements web.Group.
+type Group struct {
+	cfg         Config
+	router      *web.Router  // set by Register
+	batches     atomic.Int64 // the number of batches in flight
+	compressors *compressors
+	siblings    prometheus.Histogram
+}
+
+// New returns the group of object routes.
+func New(cfg Config) *Group {
+	return &Group{cfg: cfg, compressors: newCompressors(), siblings: prometheus.NewHistogram(prometheus.HistogramOpts{
+		Name: "cartwheel_siblings", Help: "Number of values (siblings) per object that was read.",
+		Buckets: []float64{1, 2, 3, 5, 10, 20, 50, 100},
+	})}
+}
+
+var (
+	quorumParams = []string{"timeout", "consistency", "sloppy_quorum", "node_confirms"}
+	readParams   = []string{"r", "pr", "notfound_ok", "basic_quorum", "read_repair"}
+	writeParams  = []string{"w", "dw", "pw", "sync_on_write", "asis"}
+
+	// QuorumParams lists the query parameters that control the quorums of reads and writes.
+	QuorumParams = slices.Concat(writeParams, quorumParams, readParams)
+
+	readRules = &web.QueryRules{Request: "a read", Counterparts: map[string]string{"w": "r", "dw": "r", "pw": "pr"},
+		Names: slices.Concat(readParams, quorumParams, []string{"vtag", "resolve", "format"})}
+	// Writes accept the read parameters, because some writes read the object first. For the other
+	// writes, warnUnusedByWrite reports these parameters.
+	writeRules = &web.QueryRules{Request: "a write", FormatNeedsReturnBody: true,
+		Names: slices.Concat(QuorumParams, []string{"returnbody", "resolve", "format"})}
+	deleteRules = &web.QueryRules{Request: "a delete", Names: slices.Concat(QuorumParams, []string{"rw"})}
+	batchRules  = &web.QueryRules{Request: "a batch", Names: slices.Concat(QuorumParams, []string{"rw", "returnbody", "resolve"})}
+)
+
+// Register adds the routes for objects and batches.
+func (g *Group) Register(rt *web.Router) {
+	g.router = rt
+	rt.Metrics.Registry.MustRegister(g.siblings)
+	g.addObjectRoutes(rt.AddTyped, "/buckets/{bucket}/keys")
+	// The handler checks WriteBucket for each line that writes.
+	rt.AddTyped(web.Route{Method: http.MethodPost, Path: "/buckets/{bucket}/batch", Handler: g.postBatch,
+		Op: web.OpBatch, Permission: web.ReadBucket, Query: batchRules})
+}
+
+// RegisterLegacy adds Riak's legacy paths, /riak/BUCKET/KEY, for the objects of the default bucket
+// type. It must be called after Register.
+func (g *Group) RegisterLegacy(rt *web.Router) { g.addObjectRoutes(rt.Add, "/riak/{bucket}") }
+
+// addObjectRoutes adds the routes for the objects below the path keys.
+func (g *Group) addObjectRoutes(add func(web.Route), keys string) {
+	path := keys + "/{key}"
+	add(web.Route{Method: http.MethodGet, Path: path, Handler: g.getObject,
+		Op: web.OpGet, Permission: web.ReadBucket, Query: readRules})
+	add(web.Route{Method: http.MethodPut, Path: path, Handler: g.putObject,
+		Op: web.OpPut, Permission: web.WriteBucket, Query: writeRules})
+	add(web.Route{Method: http.MethodPost, Path: path, Handler: g.putObject,
+		Op: web.OpPut, Permission: web.WriteBucket, Query: writeRules})
+	add(web.Route{Method: http.MethodDelete, Path: path, Handler: g.deleteObject,
+		Op: web.OpDelete, Permission: web.WriteBucket, Query: deleteRules})
+	// For a POST without a key, the node generates the key.
+	add(web.Route{Method: http.MethodPost, Path: keys, Handler: g.putObject,
+		Op: web.OpPut, Permission: web.WriteBucket, Query: writeRules})
+}
+
+// isLegacy reports whether the request uses a legacy path. The paths in the Link and Location headers
+// of the response must then have the legacy form too.
+func isLegacy(c *web.Context) bool { return strings.HasPrefix(c.Pattern(), "/riak/") }
+
+// BatchesInFlight returns the number of batch requests that are being served.
+func (g *Group) BatchesInFlight() int64 { return g.batches.Load() }

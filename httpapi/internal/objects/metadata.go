@@ -1,0 +1,107 @@
+package objects
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"cartwheel/internal/server/web"
+	"cartwheel/vclock"
+)
+
+// Metadata is stored as pairs whose names are lower-case header names. Lower case is also
+// how user metadata is sent: clients compare names without case, except for one (rhc, the
+// Erlang HTTP client) that knows only the lower-case prefix.
+const (
+	metaCoding = "content-encoding"
+	metaLink   = "link"
+	metaIndex  = "x-riak-index-" // one pair per value
+	metaUser   = "x-riak-meta-"  // one pair per header line
+)
+
+// maxMetaLines bounds the header lines that metadata becomes in an answer. Python's clients and
+// HAProxy take 100 of them, and some 12 are the server's own; others are added by proxies.
+const maxMetaLines = 80
+
+// metadata collects what a write keeps besides its value, sorted by name, the values of one
+// name in the order of the request. limit bounds names and values together, in bytes.
+func metadata(h http.Header, limit int64) ([]vclock.Pair, *web.Error) {
+	var pairs []vclock.Pair
+	for name, lines := range h {
+		var e *web.Error
+		switch {
+		case strings.HasPrefix(name, "X-Riak-Meta-") && len(name) > len(metaUser):
+			name = strings.ToLower(name)
+			for _, v := range lines {
+				pairs = append(pairs, vclock.Pair{Name: name, Value: v})
+			}
+		case strings.HasPrefix(name, "X-Riak-Index-"):
+			pairs, e = addIndex(pairs, strings.ToLower(name), lines)
+		case name == "Content-Encoding":
+			pairs = append(pairs, vclock.Pair{Name: metaCoding, Value: web.HeaderValue(h, name)})
+		case name == "Link":
+			pairs, e = addLinks(pairs, web.HeaderValue(h, name))
+		}
+		if e != nil {
+			return nil, e
+		}
+	}
+	var size int64
+	for _, p := range pairs {
+		size += int64(len(p.Name) + len(p.Value))
+	}
+	if size > limit {
+		return nil, web.NewError(http.StatusRequestHeaderFieldsTooLarge, web.MetadataTooLarge,
+			"the metadata is "+strconv.FormatInt(size, 10)+" bytes, but the limit is "+strconv.FormatInt(limit, 10)+"\n")
+	}
+	if len(pairs) > 1 {
+		slices.SortStableFunc(pairs, func(a, b vclock.Pair) int { return cmp.Compare(a.Name, b.Name) })
+	}
+	if len(pairs) > maxMetaLines {
+		if n := metaLines(pairs); n > maxMetaLines {
+			return nil, web.NewError(http.StatusRequestHeaderFieldsTooLarge, web.MetadataTooLarge,
+				"the metadata has "+strconv.Itoa(n)+" fields, but the limit is "+strconv.Itoa(maxMetaLines)+", "+
+					"because many HTTP clients cannot read a response with more headers\n")
+		}
+	}
+	return pairs, nil
+}
+
+// metaLines returns how many header lines sorted pairs become: the values of an index share one.
+func metaLines(pairs []vclock.Pair) (n int) {
+	for i, p := range pairs {
+		if i == 0 || p.Name != pairs[i-1].Name || !strings.HasPrefix(p.Name, metaIndex) {
+			n++
+		}
+	}
+	return n
+}
+
+// addIndex adds the values of one index field. They are only stored and returned.
+func addIndex(pairs []vclock.Pair, name string, lines []string) ([]vclock.Pair, *web.Error) {
+	field := name[len(metaIndex):]
+	number := strings.HasSuffix(field, "_int")
+	if !number && !strings.HasSuffix(field, "_bin") {
+		return nil, web.BadRequest(web.BadHeader, "Unknown field type for field: '"+field+"'.")
+	}
+	for _, line := range lines {
+		for v := range strings.SplitSeq(line, ",") {
+			v = strings.TrimSpace(v)
+			if number && !isInteger(v) {
+				return nil, web.BadRequest(web.BadHeader, "Could not parse field '"+field+"', value '"+v+"'.")
+			}
+			pairs = append(pairs, vclock.Pair{Name: name, Value: v})
+		}
+	}
+	return pairs, nil
+}
+
+// isInteger takes any number of digits, as Riak does.
+func isInteger(s string) bool {
+	if strings.HasPrefix(s, "-") || strings.HasPrefix(s, "+") {
+		s = s[1:]
+	}
+	return s != "" && strings.Trim(s, "0123456789") == ""
+}

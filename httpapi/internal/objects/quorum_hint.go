@@ -1,0 +1,87 @@
+package objects
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"cartwheel/internal/server/web"
+	"cartwheel/quorum"
+)
+
+// withWriteHint attaches advice to the error of a put or delete whose quorum was invalid or was not reached.
+// Only failed writes get here.
+func (g *Group) withWriteHint(err error, as *web.Op, o *object, options quorum.Options) error {
+	usesRW := as == web.OpDelete && !o.params.r.Set && !o.params.w.Set
+	if invalid, ok := errors.AsType[*quorum.LevelError](err); ok && usesRW && (invalid.Level == "R" || invalid.Level == "W") {
+		return web.WithHint(err, "For a delete, rw sets both r and w.\n")
+	}
+	if invalid, ok := errors.AsType[*quorum.LevelError](err); ok && fromProperties(o, invalid.Level) {
+		return web.WithHint(err, "The request does not set this quorum, so it is a property of the bucket or its type; correct that property.\n")
+	}
+	missed, ok := errors.AsType[*quorum.UnsatisfiedError](err)
+	if ok && usesRW && missed.R1Suffices {
+		// The read before the delete failed. With r=1 that read would succeed, but the write would still need the bucket's w.
+		missed.R1Suffices = false
+		return web.WithHint(err, strings.Replace(web.TryR1, "r=1", "rw=1", 1))
+	}
+	if !ok || !smallerWSuffices(missed, options) {
+		return err
+	}
+	n, got := missed.Receipt.N, missed.Got
+	var hint string
+	var lower []string // the parameters to send
+	if replicasFor(options.W, n) > got {
+		name := "w"
+		if usesRW {
+			name = "rw"
+		}
+		lower = append(lower, fmt.Sprintf("%s=%d", name, got))
+	}
+	if source := g.dwSource(o); source != "" && replicasFor(options.DW, n) > got {
+		hint = fmt.Sprintf("%s sets dw=%v explicitly, so lowering only w does not help.\n", source, options.DW)
+		lower = append(lower, fmt.Sprintf("dw=%d", got))
+	}
+	if len(lower) == 0 {
+		return err
+	}
+	return web.WithHint(err, hint+"With "+strings.Join(lower, " and ")+" the request can succeed, "+
+		"but a write on fewer replicas is more easily lost or missed by a read.\n")
+}
+
+// fromProperties reports whether the W, DW or PW of a write is the bucket's, because the request does not set it.
+func fromProperties(o *object, level string) bool {
+	p := &o.params
+	return p.consistency <= asBucketSays && (level == "W" && !p.w.Set && !p.rw.Set || level == "DW" && !p.dw.Set || level == "PW" && !p.pw.Set)
+}
+
+// smallerWSuffices reports whether the replicas that a failed write reached satisfy everything except W and DW.
+func smallerWSuffices(e *quorum.UnsatisfiedError, o quorum.Options) bool {
+	n := e.Receipt.N
+	return (e.Level == "W" || e.Level == "DW") && e.Got > 0 &&
+		replicasFor(o.PW, n) <= e.Receipt.Primaries && replicasFor(o.NodeConfirms, n) <= e.Got
+}
+
+// replicasFor returns how many of n replicas a quorum requires.
+func replicasFor(l quorum.Level, n int) int {
+	switch l {
+	case quorum.LevelQuorum:
+		return n/2 + 1
+	case quorum.LevelAll:
+		return n
+	}
+	return int(l)
+}
+
+// dwSource names what sets the dw of a write explicitly. It returns "" if dw follows w.
+func (g *Group) dwSource(o *object) string {
+	switch named := o.params.consistency; {
+	case o.params.dw.Set:
+		return "The request"
+	case named > asBucketSays:
+		return "The parameter consistency=" + consistencyNames[named]
+	case !g.cfg.Properties.Set().Bucket(o.key.Type, o.key.Bucket).DWFollowsW:
+		return "A property of the bucket or its type"
+	}
+	return ""
+}

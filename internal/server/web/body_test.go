@@ -1,0 +1,43 @@
+package web
+
+import (
+	"io"
+	"net/http/httptest"
+	"testing"
+)
+
+// A body that is refused takes no memory while its client sends the rest.
+func TestRefusedBodiesTakeNoMemory(t *testing.T) {
+	const limit = 4 * UncountedBytes
+	for name, test := range map[string]struct {
+		announced, sent int64
+		room            int64
+	}{
+		"too long":         {-1, 2 * limit, 1 << 30},
+		"broken off":       {limit, limit - 1, 1 << 30},
+		"no room":          {limit, limit, limit / 2},
+		"no room, chunked": {-1, limit, limit / 2},
+	} {
+		a := NewRouter(Config{MaxBodyBytes: test.room})
+		r := httptest.NewRequest("PUT", "/", io.LimitReader(zeros{}, test.sent))
+		r.ContentLength = test.announced
+		x := &Context{router: a}
+		if b, err := ReadBody(x, r, limit); err == nil || b != nil || x.unread == nil {
+			t.Errorf("%s: %d bytes, %v", name, len(b), err)
+		}
+		if n := a.BodyBudget.used.Load(); n != 0 || x.taken != 0 {
+			t.Errorf("%s: %d bytes are taken", name, n)
+		}
+	}
+}
+
+type zeros struct{}
+
+func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
+
+func TestOversizedObjectPassesAlone(t *testing.T) {
+	b := Budget{limit: OversizedBytes}
+	if !b.Take(2*OversizedBytes) || b.Take(2*OversizedBytes) || b.Take(1) {
+		t.Errorf("%d bytes are taken", b.used.Load())
+	}
+}

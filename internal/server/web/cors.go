@@ -1,0 +1,59 @@
+package web
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+)
+
+var (
+	// exposedHeaders are those that a page may read. The wildcard covers user metadata and index entries.
+	exposedHeaders = []string{"X-Riak-Vclock, ETag, X-Cartwheel-Receipt, *"}
+
+	// corsHeaders are those that a page may send, besides X-Riak-* and X-Cartwheel-*. Headers that proxies set must stay out
+	// of this list, because the guard trusts X-Forwarded-Host and the check of tokens trusts X-Forwarded-Proto.
+	corsHeaders = []string{
+		"accept", "accept-language", "authorization", "baggage", "cache-control", "content-encoding", "content-type",
+		"idempotency-key", "if-match", "if-modified-since", "if-none-match", "if-unmodified-since", "link", "pragma",
+		"traceparent", "tracestate", "x-request-id", "x-requested-with",
+	}
+)
+
+// isPreflight reports whether a browser asks whether a page may send a request.
+func isPreflight(r *http.Request) bool {
+	return r.Method == http.MethodOptions && len(r.Header["Access-Control-Request-Method"]) > 0
+}
+
+// preflight responds to the preflight request of an allowed origin. It needs no token, because browsers send none, so the
+// response is the same for every path.
+func (c *Context) preflight(r *http.Request) {
+	if e := c.router.guard(r); e != nil {
+		c.sendJSONError(e)
+		return
+	}
+	c.crowdedOut(r) // only to close a spare connection
+	var allowed []string
+	for name := range strings.SplitSeq(strings.Join(r.Header["Access-Control-Request-Headers"], ","), ",") {
+		name = strings.ToLower(strings.TrimSpace(name))
+		if slices.Contains(corsHeaders, name) || strings.HasPrefix(name, "x-riak-") || strings.HasPrefix(name, "x-cartwheel-") {
+			allowed = append(allowed, name)
+		}
+	}
+	h := c.Header()
+	h.Set("Access-Control-Allow-Methods", strings.Join(methods[:], ", "))
+	if len(allowed) > 0 {
+		h.Set("Access-Control-Allow-Headers", strings.Join(allowed, ", "))
+	}
+	h.Set("Access-Control-Max-Age", "600")
+	c.Send(http.StatusNoContent)
+}
+
+// addCORS adds the headers that let a page of an allowed origin read the response. It never allows credentials, so a page
+// cannot use a password or certificate that the browser has stored.
+func (c *Context) addCORS(h http.Header) {
+	h["Vary"] = append(slices.Clip(h["Vary"]), "Origin") // for every origin, or a cache could reuse the wrong response
+	if c.origin != "" {
+		h["Access-Control-Allow-Origin"] = []string{c.origin}
+		h["Access-Control-Expose-Headers"] = exposedHeaders
+	}
+}

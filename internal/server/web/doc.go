@@ -1,0 +1,29 @@
+// Package web is the framework under a node's HTTP API. It routes requests, authenticates and
+// authorizes callers, limits memory and request rates, checks query parameters, formats errors and
+// counts requests. It defines no routes itself. Package httpserver handles the connections.
+//
+// # Adding routes
+//
+// A feature implements [Group], and the node passes the group to httpapi.Config.Groups. Each
+// [Route] declares its permission, query parameters and metric label, so no central table changes:
+//
+//	var opCounter = &web.Op{Label: "counter"}
+//
+//	func (g *Group) Register(rt *web.Router) {
+//		rt.AddTyped(web.Route{
+//			Method: http.MethodGet, Path: "/buckets/{bucket}/counters/{key}", Handler: g.getCounter,
+//			Op: opCounter, Permission: web.ReadBucket,
+//			Query: &web.QueryRules{Request: "a counter", Names: []string{"r", "timeout"}},
+//		})
+//	}
+//
+// A [Handler] either responds through its [Context], or returns an [Error] that the router sends.
+// Describe each new route in httpapi/openapi.yaml.
+//
+// # Paths
+//
+// The router splits a path at its slashes before it decodes anything, and ignores empty segments.
+// [PathKey] then percent-decodes each segment once, and reads a plus sign as a space. A key may
+// therefore contain any byte, including a slash written as "%2F", and "." and ".." are ordinary
+// keys. The router never redirects.
+package web

@@ -1,0 +1,61 @@
+package web
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"cartwheel/ring"
+)
+
+// QueryKey reads the key from the query.
+func QueryKey(r *http.Request) (ring.Key, *Error) {
+	q, err := url.ParseQuery(r.URL.RawQuery)
+	key := ring.Key{Type: cmp.Or(q.Get("type"), ring.DefaultType), Bucket: q.Get("bucket"), Key: q.Get("key")}
+	if err != nil || key.Bucket == "" || key.Key == "" {
+		return key, BadRequest(BadParameter, "bucket and key are required: use ?bucket=BUCKET&key=KEY")
+	}
+	return key, CheckKeyLength(key)
+}
+
+// MaxNameBytes bounds type, bucket and key together: they are part of every record and
+// message. Longer is 414.
+const MaxNameBytes = 4096
+
+// PathKey reads type, bucket and key ("" where the path has none) from the path.
+func PathKey(c *Context) (ring.Key, *Error) {
+	k := ring.Key{Type: ring.DefaultType}
+	for _, part := range [...]struct {
+		name string
+		to   *string
+	}{{"type", &k.Type}, {"bucket", &k.Bucket}, {"key", &k.Key}} {
+		escaped, ok := c.match.Vars[part.name]
+		if !ok {
+			continue
+		}
+		s, err := DecodeSegment(escaped)
+		if err != nil {
+			return k, BadRequest(BadPath, err.Error())
+		}
+		*part.to = s
+	}
+	return k, CheckKeyLength(k)
+}
+
+// CheckKeyLength refuses names that are too long.
+func CheckKeyLength(k ring.Key) *Error {
+	if len(k.Type)+len(k.Bucket)+len(k.Key) <= MaxNameBytes {
+		return nil
+	}
+	return NewError(http.StatusRequestURITooLong, NameTooLong,
+		"the bucket type, bucket and key together are longer than the limit of "+strconv.Itoa(MaxNameBytes)+" bytes\n")
+}
+
+// CheckType refuses bucket types that do not exist.
+func (rt *Router) CheckType(k ring.Key) *Error {
+	if k.Type == ring.DefaultType || rt.cfg.HasType != nil && rt.cfg.HasType(k.Type) {
+		return nil
+	}
+	return NewError(http.StatusNotFound, UnknownType, "Unknown bucket type: "+k.Type)
+}

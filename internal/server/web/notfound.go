@@ -1,0 +1,37 @@
+package web
+
+import (
+	"net/http"
+	"strings"
+)
+
+// absent answers a path that leads to no resource.
+func (c *Context) absent(r *http.Request) {
+	status, text := explainAbsent(r.URL.EscapedPath())
+	c.jsonError(status, text)
+}
+
+// explainAbsent says why there is nothing at a path that is canonical. What Riak has there and this program has
+// not is 501: clients take a 404 for an empty result, or for a counter that stands at 0.
+func explainAbsent(path string) (status int, text string) {
+	s := strings.Split(path[1:], "/")
+	if len(s) > 2 && s[0] == "types" {
+		s = s[2:]
+	}
+	switch {
+	case s[0] == "mapred":
+		return http.StatusNotImplemented, "MapReduce is not supported; list the keys and read them in batches instead"
+	case s[0] == "solr", s[0] == "search":
+		return http.StatusNotImplemented, "search is not supported"
+	case len(s) < 3 || s[0] != "buckets" && s[0] != "riak":
+		return http.StatusNotFound, "there is no such resource"
+	case s[0] == "buckets" && s[2] == "index":
+		return http.StatusNotImplemented, "indexes_not_supported: index entries are stored with their object, but index queries are not supported"
+	case s[0] == "buckets" && (s[2] == "counters" || s[2] == "datatypes"):
+		return http.StatusNotImplemented, "Riak's counters and data types are not supported; " +
+			"to merge siblings automatically, set the bucket property resolve"
+	case strings.Count(s[len(s)-1], ",") == 2:
+		return http.StatusNotImplemented, "link walking is not supported; links are only stored and returned with their object"
+	}
+	return http.StatusNotFound, "there is no such resource; objects are at /buckets/BUCKET/keys/KEY, and a slash in a name must be encoded as %2F"
+}

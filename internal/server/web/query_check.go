@@ -1,0 +1,154 @@
+package web
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+
+	"cartwheel/internal/data/props"
+)
+
+// maxQueryWarnings bounds the work that a query with many unknown parameters causes.
+const maxQueryWarnings = 5
+
+// queryCheck is the result of comparing a query with the rules of its route.
+type queryCheck struct {
+	rules    *QueryRules
+	warnings []string
+	asJSON   bool // the response is the document of format=json
+}
+
+// cachedQueryCheck is the result for the previous query, which the next request usually repeats. The
+// query is copied into an array, because a string would allocate or keep the request's buffer alive.
+type cachedQueryCheck struct {
+	raw    [128]byte
+	length int
+	check  queryCheck
+}
+
+// checkQuery warns about parameters that the request does not use, and finds out whether the response is the document
+// of format=json. It runs before the handler, so that both also apply to requests that are rejected early.
+func (c *Context) checkQuery(rules *QueryRules, raw string) {
+	if rules == nil || raw == "" {
+		return
+	}
+	last := &c.lastQuery
+	check := last.check
+	if check.rules != rules || string(last.raw[:last.length]) != raw {
+		check = rules.check(raw, c.router.params)
+		if len(raw) <= len(last.raw) {
+			last.check, last.length = check, copy(last.raw[:], raw)
+		}
+	}
+	c.FormatJSON = check.asJSON
+	for _, sentence := range check.warnings {
+		c.Warn(sentence)
+	}
+}
+
+// check examines a raw query. It allocates nothing for a query without escapes that causes no warning.
+func (r *QueryRules) check(raw string, known knownParams) queryCheck {
+	c := queryCheck{rules: r}
+	var seen uint64 // by index in r.names
+	var returnBody bool
+	for pair := range strings.SplitSeq(raw, "&") {
+		name, value, _ := strings.Cut(pair, "=")
+		name = unescapeOrKeep(name)
+		switch i := slices.Index(r.Names, name); {
+		case name == "":
+		case i < 0:
+			if c.hasRoom() && !isHarmless(name, value, known) {
+				c.add(r.unusedWarning(name, known))
+			}
+		case seen&(1<<i) != 0:
+			if c.hasRoom() {
+				c.add(quoteInput(name) + " is given more than once; only the first value is used.")
+			}
+		default:
+			seen |= 1 << i
+			switch name {
+			case "format":
+				c.asJSON = c.checkFormat(unescapeOrKeep(value))
+			case "returnbody":
+				returnBody = c.checkReturnBody(unescapeOrKeep(value))
+			}
+		}
+	}
+	if c.asJSON && r.FormatNeedsReturnBody && !returnBody {
+		c.asJSON = false
+		c.add(`"format" has no effect on a write without returnbody=true.`)
+	}
+	return c
+}
+
+// unescapeOrKeep decodes a part of a query. A malformed part stays as it is, and the handler rejects it.
+func unescapeOrKeep(s string) string {
+	if !strings.ContainsAny(s, "%+") {
+		return s
+	}
+	if decoded, err := url.QueryUnescape(s); err == nil {
+		return decoded
+	}
+	return s
+}
+
+func (c *queryCheck) hasRoom() bool { return len(c.warnings) < maxQueryWarnings }
+
+func (c *queryCheck) add(sentence string) {
+	if c.hasRoom() && !slices.Contains(c.warnings, sentence) {
+		c.warnings = append(c.warnings, sentence)
+	}
+}
+
+// checkFormat reports whether the format is JSON. Another format is no error, because earlier releases ignored it.
+func (c *queryCheck) checkFormat(value string) bool {
+	if value != "json" {
+		c.add("The format " + quoteInput(value) + " is unknown and was ignored; did you mean format=json?")
+	}
+	return value == "json"
+}
+
+// checkReturnBody reports whether the value asks for the body.
+func (c *queryCheck) checkReturnBody(value string) bool {
+	if !IsTrue(value) && !isDenied(value) {
+		c.add("The returnbody value " + quoteInput(value) + " is treated as false; did you mean returnbody=true?")
+	}
+	return IsTrue(value)
+}
+
+// unusedWarning returns the warning about a parameter that is not in the rules.
+func (r *QueryRules) unusedWarning(name string, known knownParams) string {
+	quoted := quoteInput(name)
+	if known[name] {
+		sentence := quoted + " has no effect on " + r.Request
+		switch other := r.Counterparts[name]; {
+		case slices.Contains(r.Names, other):
+			return sentence + "; did you mean " + other + "?"
+		case r.Advice != "":
+			return sentence + "; " + r.Advice
+		}
+		return sentence + "."
+	}
+	sentence := quoted + " is not a parameter and was ignored"
+	if advice := parameterAdvice(name); advice != "" {
+		return sentence + "; " + advice
+	}
+	if meant := r.likely(name); meant != "" {
+		return sentence + "; did you mean " + meant + "?"
+	}
+	return sentence + "."
+}
+
+// likely returns the parameter that an unknown name most likely stands for, or "".
+func (r *QueryRules) likely(name string) string {
+	if len(name) > maxQuotedBytes {
+		return ""
+	}
+	if meant := parameterSynonyms[strings.ToLower(name)]; slices.Contains(r.Names, meant) {
+		return meant
+	}
+	if meant := r.Counterparts[strings.ToLower(name)]; meant != "" {
+		return meant
+	}
+	return props.Closest(name, r.Names)
+}

@@ -1,0 +1,128 @@
+package web
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// Group is a set of related routes with their own dependencies.
+type Group interface {
+	// Register adds the group's routes to the router. It is called once, before the first request.
+	Register(*Router)
+}
+
+// GroupFunc adapts a function to the Group interface.
+type GroupFunc func(*Router)
+
+// Register calls f.
+func (f GroupFunc) Register(rt *Router) { f(rt) }
+
+// Handler serves a request. It either responds and returns nil, or returns an error without
+// responding, in which case the router sends the error.
+type Handler func(*Context, *http.Request) *Error
+
+// Route describes how one method is served on one path. All fields except Query are required.
+type Route struct {
+	// Method is the HTTP method. A GET route also serves HEAD.
+	Method string
+	// Path is a template such as "/buckets/{bucket}/keys/{key}". A variable in braces matches any
+	// non-empty segment. PathKey and the permission check read the variables type, bucket and key.
+	Path string
+	// Op is the kind of operation, which labels the route's metrics.
+	Op *Op
+	// Permission is checked before Handler runs.
+	Permission Permission
+	// Query lists the route's query parameters. Any other parameter causes a warning header. If
+	// Query is nil, the router does not check the query.
+	Query   *QueryRules
+	Handler Handler
+}
+
+// Op is a kind of operation. Routes may share the predefined kinds or declare their own. An Op must
+// not be modified after a route has been added with it.
+type Op struct {
+	// Label is the value of the label "op" in the request metrics.
+	Label string
+	// TextErrors makes the router send errors as plain text, which Riak's clients expect for
+	// objects. Otherwise errors are sent as {"error": "..."}.
+	TextErrors bool
+	// Writes lets a request continue after the client has half-closed its connection.
+	Writes bool
+	// Operational lets a request use a spare connection when the connection limit is reached, so
+	// that an overloaded node can still be monitored and administered.
+	Operational bool
+}
+
+// The operations of the built-in routes.
+var (
+	OpGet     = &Op{Label: "get", TextErrors: true}
+	OpPut     = &Op{Label: "put", TextErrors: true, Writes: true}
+	OpDelete  = &Op{Label: "delete", TextErrors: true, Writes: true}
+	OpBatch   = &Op{Label: "batch", Writes: true} // each line also counts as a get, put or delete
+	OpList    = &Op{Label: "list"}
+	OpProps   = &Op{Label: "props"}
+	OpCluster = &Op{Label: "cluster", Operational: true}
+	OpService = &Op{Label: "service", Operational: true}
+
+	// opOther counts the requests that match no route.
+	opOther = &Op{Label: "other"}
+)
+
+// methods lists the methods that a route may have, in the order of the Allow header.
+var methods = [...]string{http.MethodHead, http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete}
+
+// Add registers a route. Several groups may add different methods to one path. The router tries the
+// paths in the order in which they were first added, so frequent paths should come first. Add must
+// not be called while the router serves requests. It panics if the route is incomplete or a
+// duplicate.
+func (rt *Router) Add(route Route) {
+	if route.Op == nil || route.Permission == 0 || route.Handler == nil || !slices.Contains(methods[:], route.Method) {
+		panic("web: incomplete route " + route.Method + " " + route.Path)
+	}
+	res := rt.resources[route.Path]
+	if res == nil {
+		res = &resource{router: rt, path: route.Path, routes: map[string]*Route{}}
+		rt.resources[route.Path] = res
+		if strings.Contains(route.Path, "{") {
+			rt.mux.MatcherFunc(newTemplate(route.Path).matcher).Handler(res)
+		} else {
+			rt.mux.Handle(route.Path, res)
+		}
+	}
+	if res.routes[route.Method] != nil {
+		panic("web: duplicate route " + route.Method + " " + route.Path)
+	}
+	res.routes[route.Method] = &route
+	if route.Method == http.MethodGet {
+		res.routes[http.MethodHead] = &route
+	}
+	var allowed []string
+	for _, m := range methods {
+		if res.routes[m] != nil {
+			allowed = append(allowed, m)
+		}
+	}
+	res.allow = strings.Join(allowed, ", ")
+	rt.Metrics.addOp(route.Op)
+	rt.params.add(route.Query)
+}
+
+// AddTyped registers a route twice: at its path, and below "/types/{type}".
+func (rt *Router) AddTyped(route Route) {
+	rt.Add(route)
+	route.Path = "/types/{type}" + route.Path
+	rt.Add(route)
+}
+
+// Routes returns all registered routes by path and method, including HEAD for each GET route.
+func (rt *Router) Routes() map[string]map[string]Route {
+	all := map[string]map[string]Route{}
+	for path, res := range rt.resources {
+		all[path] = map[string]Route{}
+		for method, route := range res.routes {
+			all[path][method] = *route
+		}
+	}
+	return all
+}

@@ -1,0 +1,198 @@
+package web
+
+import (
+	"cmp"
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/gorilla/mux"
+
+	"cartwheel/internal/base/tracing"
+	"cartwheel/internal/server/auth"
+	"cartwheel/internal/server/httpserver"
+	"cartwheel/ring"
+)
+
+// Config holds the dependencies and limits of a Router.
+type Config struct {
+	// Guard rejects requests that come from untrusted web pages.
+	Guard httpserver.Guard
+	// Access checks tokens and rate limits, and writes the audit log. Nil allows every request.
+	Access *auth.Gate
+	// ClientName returns the name in a verified client certificate, or "". It may be nil.
+	ClientName func(*tls.ConnectionState) string
+	// Tracer creates the spans of requests. Nil disables tracing.
+	Tracer *tracing.Tracer
+	// Logger receives panics and internal errors. Nil discards them.
+	Logger *slog.Logger
+	// HasType reports whether a bucket type exists. If it is nil, only the default type exists.
+	HasType func(name string) bool
+	// MaxBodyBytes and MaxResponseBytes are the sizes of the two memory budgets. Zero selects
+	// DefaultMaxBodyBytes and DefaultMaxResponseBytes.
+	MaxBodyBytes, MaxResponseBytes int64
+}
+
+// Router is an http.Handler that passes each request to the handler of its route. Once all routes
+// have been added, it is safe for concurrent use. It starts no goroutines and needs no Close.
+type Router struct {
+	// BodyBudget limits the memory of request bodies, and of the objects that writes read first.
+	BodyBudget Budget
+	// ResponseBudget limits the memory of responses that have not been sent yet.
+	ResponseBudget Budget
+	Metrics        *Metrics
+
+	cfg       Config
+	mux       *mux.Router
+	resources map[string]*resource // by path template
+	params    knownParams
+	contexts  sync.Pool
+}
+
+// NewRouter returns a router without routes.
+func NewRouter(cfg Config) *Router {
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	rt := &Router{cfg: cfg, Metrics: newMetrics(), resources: map[string]*resource{}, params: knownParams{}}
+	rt.BodyBudget.limit = cmp.Or(cfg.MaxBodyBytes, DefaultMaxBodyBytes)
+	rt.ResponseBudget.limit = cmp.Or(cfg.MaxResponseBytes, DefaultMaxResponseBytes)
+	rt.contexts.New = func() any { return &Context{router: rt, match: mux.RouteMatch{Vars: map[string]string{}}} }
+	// The mux must match the encoded path without cleaning it, because a segment may contain any byte.
+	rt.mux = mux.NewRouter().UseEncodedPath().SkipClean(true)
+	rt.mux.NotFoundHandler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.(*Context).absent(r) })
+	return rt
+}
+
+// ServeHTTP serves one request and records it in the metrics.
+func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	c := rt.contexts.Get().(*Context)
+	c.ResponseWriter, c.start, c.Head, c.Op = w, time.Now(), r.Method == http.MethodHead, opOther
+	c.unread = unwanted(r)
+	defer c.finish(r)
+	c.cors = len(rt.cfg.Guard.CORSOrigins) > 0
+	if c.origin = rt.cfg.Guard.CORSOrigin(r); c.origin != "" && isPreflight(r) {
+		c.preflight(r)
+		return
+	}
+	c.caller = rt.identify(r)
+	if span := c.beginSpan(r); span != nil {
+		r = r.WithContext(span.Into(r.Context()))
+		defer c.endSpan(span, r.Method)
+	}
+	r, err := canonical(r)
+	if err != nil {
+		c.SendError(BadRequest(BadPath, err.Error()))
+		return
+	}
+	// The ServeHTTP method of the mux would copy the request twice to pass on the path variables.
+	if rt.mux.Match(r, &c.match) {
+		c.match.Handler.ServeHTTP(c, r)
+	}
+}
+
+// resource holds the routes of one path template, and selects one by the request's method.
+type resource struct {
+	router *Router
+	path   string
+	routes map[string]*Route // by method
+	allow  string            // the value of the Allow header
+}
+
+// ServeHTTP runs the checks that all routes share, and then the route's handler. w must be the
+// request's *Context.
+func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	c := w.(*Context)
+	route := s.routes[r.Method]
+	if route != nil {
+		c.Op = route.Op
+		c.checkQuery(route.Query, r.URL.RawQuery)
+	}
+	c.warnWeakIfMatch(r.Header)
+	if e := s.router.guard(r); e != nil {
+		c.sendErrorAs(c.hasKey(), e)
+		return
+	}
+	if route == nil {
+		s.refuseMethod(c, r)
+		return
+	}
+	if c.crowdedOut(r) {
+		c.SendError(TryLater(Overloaded, httpserver.Crowded))
+		return
+	}
+	asText := route.Op.TextErrors
+	if e := c.admit(route.Permission, r); e != nil {
+		c.sendErrorAs(asText, e)
+		return
+	}
+	if route.Permission.audited() && c.caller.policy != nil {
+		defer c.audit(r)
+	}
+	// RFC 9110, section 14.5: a server that ignored this header would store a part of a value as the whole.
+	if (r.Method == http.MethodPut || r.Method == http.MethodPost) && len(r.Header["Content-Range"]) > 0 {
+		c.sendErrorAs(asText, BadRequest(BadHeader, "partial writes are not supported; send the whole value without a Content-Range header"))
+		return
+	}
+	httpserver.Finish(r, route.Op.Writes)
+	if e := route.Handler(c, r); e != nil {
+		c.sendErrorAs(asText, e)
+	}
+}
+
+// refuseMethod answers a method that the resource does not have.
+func (s *resource) refuseMethod(c *Context, r *http.Request) {
+	if !known(r.Method) {
+		c.sendErrorAs(c.hasKey(), &Error{Status: http.StatusNotImplemented, Text: fmt.Sprintf("the HTTP method "+
+			"%.32s is not supported\n", r.Method)})
+		return
+	}
+	// Below a bucket type that does not exist nothing does. Not everybody may learn which do.
+	if key, e := PathKey(c); e == nil && key.Type != ring.DefaultType {
+		if e = cmp.Or(c.admit(ReadType, r), s.router.CheckType(key)); e != nil {
+			c.SendError(e)
+			return
+		}
+	}
+	c.Header()["Allow"] = []string{s.allow}
+	text := "the method " + r.Method + " is not allowed for this resource\n"
+	if r.Method == http.MethodOptions && HeaderValue(r.Header, "Access-Control-Request-Method") != "" {
+		text += "To allow requests from a web page, add its origin to the node's --cors-origin.\n"
+	}
+	c.sendErrorAs(c.hasKey(), &Error{Status: http.StatusMethodNotAllowed, Text: text})
+}
+
+// hasKey reports whether the path is that of an object.
+func (c *Context) hasKey() bool {
+	_, ok := c.match.Vars["key"]
+	return ok
+}
+
+// known reports whether a method is one of HTTP itself. Others are 501 everywhere.
+func known(method string) bool {
+	switch method {
+	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodDelete,
+		http.MethodOptions, http.MethodTrace, http.MethodConnect:
+		return true
+	}
+	return false
+}
+
+// guard refuses a request that a web page is behind, or may be.
+func (rt *Router) guard(r *http.Request) *Error {
+	if status, why := rt.cfg.Guard.Check(r); status != 0 {
+		return NewError(status, ForeignOrigin, why)
+	}
+	return nil
+}
+
+// crowdedOut reports whether a request is not served as all connections for data are taken. What is asked about
+// the node itself is answered on a spare one, which is closed then.
+func (c *Context) crowdedOut(r *http.Request) bool {
+	if !httpserver.Spare(r) {
+		return false
+	}
+	c.Header()["Connection"] = []string{"close"}
+	return !c.Op.Operational
+}

@@ -1,0 +1,43 @@
+package web
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+)
+
+const (
+	warningHeader = "X-Cartwheel-Warning"
+	// maxWarningBytes bounds the header. Proxies reject responses whose headers exceed a few KiB.
+	maxWarningBytes = 1024
+	// maxQuotedBytes bounds how much of a client's text a warning repeats.
+	maxQuotedBytes = 40
+)
+
+// Warn adds a sentence to the warning header of the response. It must be called before the response begins. The
+// sentence must be printable ASCII, so pass any text from the client through quoteInput. A sentence that would make
+// the header longer than maxWarningBytes is dropped.
+func (c *Context) Warn(sentence string) {
+	h := c.Header()
+	if earlier := h[warningHeader]; len(earlier) > 0 {
+		sentence = earlier[0] + " " + sentence
+	}
+	if len(sentence) <= maxWarningBytes {
+		h[warningHeader] = []string{sentence}
+	}
+}
+
+// quoteInput returns the beginning of a client's text as a quoted string of printable ASCII.
+func quoteInput(text string) string {
+	if len(text) > maxQuotedBytes {
+		text = text[:maxQuotedBytes] + "..."
+	}
+	return fmt.Sprintf("%+q", text)
+}
+
+// warnWeakIfMatch explains a 412 that would otherwise look like a conflict, and that no retry can resolve.
+func (c *Context) warnWeakIfMatch(h http.Header) {
+	if strings.HasPrefix(HeaderValue(h, "If-Match"), "W/") {
+		c.Warn("A weak ETag never matches If-Match; use the ETag of a read without format=json, or the etag field of the JSON response.")
+	}
+}
