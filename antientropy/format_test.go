@@ -12,6 +12,25 @@ func TestJSONFormats(t *testing.T) { formattest.Check(t, jsonFormats) }
 // jsonFormats pins the encodings that other releases read and write.
 var jsonFormats = []formattest.Case{
 	{
+		Name: "scrub report",
+		Value: ScrubReport{
+			Name: "n1", Error: "error", Partitions: 1, Round: Round{Done: 2}, Last: Round{Done: 3},
+			Repairing: 4, Unrepaired: 5, DataLoss: 6,
+		},
+		JSON: `{
+				"name": "n1", "error": "error", "partitions": 1,
+				"round": {
+					"began": "0001-01-01T00:00:00Z", "forced": false, "done": 2, "records": 0,
+					"damaged_records": 0, "damaged_tables": 0, "tables_left": 0
+				},
+				"last": {
+					"began": "0001-01-01T00:00:00Z", "forced": false, "done": 3, "records": 0,
+					"damaged_records": 0, "damaged_tables": 0, "tables_left": 0
+				},
+				"repairing": 4, "unrepaired": 5, "data_loss": 6
+			}`,
+	},
+	{
 		Name: "scrub state",
 		Value: ScrubState{
 			Round: Round{
