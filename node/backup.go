@@ -2,16 +2,12 @@ package node
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"time"
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/data/backup"
-	"cartwheel/internal/data/props"
 	"cartwheel/internal/data/props/propsync"
 	"cartwheel/internal/repair/transfer"
-	"cartwheel/ring"
 	"cartwheel/storage"
 )
 
@@ -35,7 +31,7 @@ func (n *Node) backupConfig() backup.Config {
 	return backup.Config{
 		MaxBlockBytes: backup.BlockLimit(n.cfg.Memory),
 
-		View: n.cluster, Call: n.peers.Call, Store: n.copies, Properties: savedProps{n.propSync},
+		View: n.cluster, Call: n.peers.Call, Store: n.copies, Properties: propsync.BackupProperties{Service: n.propSync},
 		Sum: k.Sum, Unsure: n.repair.doubtful, Hinted: n.hintedIn, ScanHints: n.scanHints,
 		Missed: k.MarkDirty, Wait: n.repair.throttle.Move,
 		Paced: n.restoreSender(cluster.KindItems), Fast: n.restoreSender(cluster.KindBackupItems),
@@ -79,69 +75,4 @@ func (n *Node) scanHints(owner string, partition uint16, after string, visit bac
 	}
 	_, err := n.repair.giveAway(func() ([]byte, error) { return nil, n.store.Scan(scan) })
 	return err
-}
-
-// A restore applies bucket properties in batches, because applying takes time in proportion to the number of all buckets, on
-// every member. The limit in time keeps the check that a bucket is empty close to the change that relies on it.
-const (
-	propsBatch       = 1000
-	propsBatchWithin = 100 * time.Millisecond
-)
-
-// savedProps implements backup.Properties.
-type savedProps struct{ *propsync.Service }
-
-func (p savedProps) Encode() ([]byte, error) { return p.Props.Encode() }
-
-func (p savedProps) Lossy(name string) bool {
-	key, err := ring.ParseName(name)
-	return err == nil && p.Set().Bucket(key.Type, key.Bucket).Lossy()
-}
-
-func (p savedProps) Restore(ctx context.Context, document []byte, o backup.Options) (told []string, err error) {
-	var only ring.Key
-	if o.Bucket != "" {
-		if only, err = ring.ParseName(o.Bucket); err != nil {
-			return nil, fmt.Errorf("%w: %w", backup.ErrRequest, err)
-		}
-	}
-	changes, told, err := p.Set().Lacking(document, only.Type, only.Bucket, o.Revive)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", backup.ErrRequest, err)
-	}
-	var (
-		batch []props.Change
-		began time.Time
-	)
-	for i, c := range changes {
-		if len(batch) == 0 {
-			began = time.Now()
-		}
-		if ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
-		typ, bucket, text := c.Target()
-		text += ": properties restored from the backup"
-		if harmless, left := c.Harmless(p.Set()); len(left) > 0 {
-			empty, err := p.BucketEmpty(ctx, typ, bucket)
-			if err != nil {
-				return nil, err
-			}
-			if !empty {
-				c, text = harmless, fmt.Sprintf("%s, except %s, because it is not empty", text, strings.Join(left, ", "))
-			}
-		}
-		if told = append(told, text); o.DryRun {
-			continue
-		}
-		// A type is applied at once, because the changes of its buckets are compared with its properties.
-		if batch = append(batch, c); bucket != "" && i < len(changes)-1 && len(batch) < propsBatch && time.Since(began) < propsBatchWithin {
-			continue
-		}
-		if err := p.ApplyAll(ctx, batch); err != nil {
-			return nil, err
-		}
-		batch = nil
-	}
-	return told, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"cartwheel/internal/data/backup"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/data/props/propsync"
 )
 
 // Each write of the properties costs time in proportion to all buckets, so one write for each bucket would be quadratic.
@@ -43,7 +44,7 @@ func TestRestoreAppliesPropertiesInBatches(t *testing.T) {
 		nodes[0].want(204, "PUT", "/buckets/7/keys/k", "value", asText...)
 		nodes[0].props.SetTable(newTable())
 		writes.Store(0)
-		told, err := savedProps{nodes[0].propSync}.Restore(t.Context(), saved.Set().Encode(), backup.Options{})
+		told, err := propsync.BackupProperties{Service: nodes[0].propSync}.Restore(t.Context(), saved.Set().Encode(), backup.Options{})
 		if err != nil || len(told) != len(changes) || writes.Load() > 3 {
 			t.Errorf("restored %d of %d entries in %d writes: %v", len(told), len(changes), writes.Load(), err)
 		}

@@ -8,6 +8,7 @@ import (
 	"cartwheel/hintedhandoff"
 	"cartwheel/httpapi"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/repair/cleanup"
 	"cartwheel/internal/repair/reap"
 	"cartwheel/internal/repair/throttle"
@@ -49,33 +50,7 @@ func (n *Node) Repair() httpapi.Repair {
 	for _, h := range n.repair.handoff.Status() {
 		r.Hints = append(r.Hints, httpapi.Hints{Owner: h.Owner, Count: h.Hints, Bytes: h.Bytes, Error: h.LastError})
 	}
-	now := time.Now()
-	byPeer := map[string]int{}
-	for _, p := range st.Verified {
-		at, ok := byPeer[p.Member]
-		if !ok {
-			at = len(r.Verified)
-			byPeer[p.Member] = at
-			r.Verified = append(r.Verified, httpapi.Verified{Peer: p.Member})
-		}
-		v := &r.Verified[at]
-		v.Partitions++
-		if p.At.IsZero() {
-			v.Never++
-		} else {
-			v.Oldest = max(v.Oldest, now.Sub(p.At))
-		}
-	}
-	byOwner := map[string]int{}
-	for _, p := range st.Dirty {
-		at, ok := byOwner[p.Member]
-		if !ok {
-			at = len(r.Dirty)
-			byOwner[p.Member] = at
-			r.Dirty = append(r.Dirty, httpapi.Dirty{Owner: p.Member})
-		}
-		r.Dirty[at].Partitions = append(r.Dirty[at].Partitions, p.Partition)
-	}
+	r.Verified, r.Dirty = status.GroupVerified(st.Verified, time.Now()), status.GroupDirty(st.Dirty)
 	return r
 }
 

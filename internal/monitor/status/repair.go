@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"cartwheel/antientropy"
 	"cartwheel/ring"
 )
 
@@ -95,4 +96,40 @@ func memberName(r *ring.Ring, uuid string) string {
 		}
 	}
 	return uuid
+}
+
+// GroupVerified summarizes the verification times of [antientropy.Status] by peer.
+func GroupVerified(replicas []antientropy.Pair, now time.Time) (peers []VerifiedReplicas) {
+	index := map[string]int{}
+	for _, replica := range replicas {
+		i, ok := index[replica.Member]
+		if !ok {
+			i = len(peers)
+			index[replica.Member] = i
+			peers = append(peers, VerifiedReplicas{Peer: replica.Member})
+		}
+		peer := &peers[i]
+		peer.Partitions++
+		if replica.At.IsZero() {
+			peer.Never++
+		} else {
+			peer.Oldest = max(peer.Oldest, now.Sub(replica.At))
+		}
+	}
+	return peers
+}
+
+// GroupDirty groups the replicas that need repair by their owner.
+func GroupDirty(replicas []antientropy.Pair) (owners []DirtyReplicas) {
+	index := map[string]int{}
+	for _, replica := range replicas {
+		i, ok := index[replica.Member]
+		if !ok {
+			i = len(owners)
+			index[replica.Member] = i
+			owners = append(owners, DirtyReplicas{Owner: replica.Member})
+		}
+		owners[i].Partitions = append(owners[i].Partitions, replica.Partition)
+	}
+	return owners
 }

@@ -1,0 +1,83 @@
+package propsync
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"cartwheel/internal/data/backup"
+	"cartwheel/internal/data/props"
+	"cartwheel/ring"
+)
+
+// A restore applies bucket properties in batches, because each change costs every member time in
+// proportion to the total number of buckets. The time limit keeps the check that a bucket is empty
+// close to the change that relies on it.
+const (
+	restoreBatchSize = 1000
+	restoreBatchTime = 100 * time.Millisecond
+)
+
+// BackupProperties implements [backup.Properties].
+type BackupProperties struct{ *Service }
+
+// Encode returns the properties of all buckets and types, for a backup.
+func (p BackupProperties) Encode() ([]byte, error) { return p.Props.Encode() }
+
+// Lossy reports whether an object's name belongs to a last-write-wins bucket.
+func (p BackupProperties) Lossy(name string) bool {
+	key, err := ring.ParseName(name)
+	return err == nil && p.Set().Bucket(key.Type, key.Bucket).Lossy()
+}
+
+// Restore applies the properties in a backup's document that the cluster lacks, and returns messages
+// for the operator. For a bucket that is not empty, it skips the properties that may change only while
+// the bucket is empty.
+func (p BackupProperties) Restore(ctx context.Context, document []byte, o backup.Options) (messages []string, err error) {
+	var only ring.Key // zero for all buckets
+	if o.Bucket != "" {
+		if only, err = ring.ParseName(o.Bucket); err != nil {
+			return nil, fmt.Errorf("%w: %w", backup.ErrRequest, err)
+		}
+	}
+	changes, messages, err := p.Set().Lacking(document, only.Type, only.Bucket, o.Revive)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", backup.ErrRequest, err)
+	}
+	var (
+		batch      []props.Change
+		batchStart time.Time
+	)
+	for i, c := range changes {
+		if len(batch) == 0 {
+			batchStart = time.Now()
+		}
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		typ, bucket, text := c.Target()
+		text += ": properties restored from the backup"
+		if harmless, skipped := c.Harmless(p.Set()); len(skipped) > 0 {
+			empty, err := p.BucketEmpty(ctx, typ, bucket)
+			if err != nil {
+				return nil, err
+			}
+			if !empty {
+				c, text = harmless, fmt.Sprintf("%s, except %s, because it is not empty", text, strings.Join(skipped, ", "))
+			}
+		}
+		if messages = append(messages, text); o.DryRun {
+			continue
+		}
+		// A type is applied at once, because the changes of its buckets are compared with its properties.
+		if batch = append(batch, c); bucket != "" && i < len(changes)-1 && len(batch) < restoreBatchSize && time.Since(batchStart) < restoreBatchTime {
+			continue
+		}
+		if err := p.ApplyAll(ctx, batch); err != nil {
+			return nil, err
+		}
+		batch = nil
+	}
+	return messages, nil
+}
