@@ -55,7 +55,7 @@ func occupied(t *testing.T, dir string) (n int64) {
 
 // onFakeDisks is inPlace for a test that needs the store to reclaim space.
 func onFakeDisks(t *testing.T, test func(t *testing.T, p *place, disks fakeDisks)) {
-	if !storage.Mended() {
+	if !storage.Patched() {
 		t.Skip("Badger without the patches of internal/devtools/badgerpatch cannot reclaim space on request")
 	}
 	inPlace(t, func(t *testing.T, p *place) { test(t, p, fakeDisks{}) })

@@ -93,7 +93,7 @@ func Formats() health.Formats {
 }
 
 // Patched reports whether this program was built with the Badger patches.
-func Patched() bool { return storage.Mended() }
+func Patched() bool { return storage.Patched() }
 
 // apiNode adapts a Node to httpapi.Node.
 type apiNode Node

@@ -55,7 +55,7 @@ func (m *machine) flipInTable(text string) {
 
 //test:heavy
 func TestScrubRepairsAFlippedBit(t *testing.T) {
-	if !storage.Mended() {
+	if !storage.Patched() {
 		t.Skip("replacing a corrupt table needs the Badger patches (internal/devtools/badgerpatch); make test runs this test with them")
 	}
 	inPlace(t, func(t *testing.T, p *place) {
@@ -89,7 +89,7 @@ func TestScrubRepairsAFlippedBit(t *testing.T) {
 
 // The compaction that replaces one corrupt table also replaces its neighbours, before the scrub reaches them.
 func TestScrubCountsEveryCorruptTable(t *testing.T) {
-	if !storage.Mended() {
+	if !storage.Patched() {
 		t.Skip("replacing a corrupt table needs the Badger patches (internal/devtools/badgerpatch); make test runs this test with them")
 	}
 	inPlace(t, func(t *testing.T, p *place) {
@@ -112,7 +112,7 @@ func TestScrubCountsEveryCorruptTable(t *testing.T) {
 // Where a bucket has one replica, the corrupt table is all that its records could still be saved from. The operator
 // restores the corrupt key, and neither the scrub nor a restart then finds anything wrong.
 func TestCorruptOnlyCopyIsKeptAndRestored(t *testing.T) {
-	if !storage.Mended() {
+	if !storage.Patched() {
 		t.Skip("finding a corrupt block needs the Badger patches (internal/devtools/badgerpatch); make test runs this test with them")
 	}
 	inPlace(t, func(t *testing.T, p *place) {
@@ -157,7 +157,7 @@ func TestScrubReadsHints(t *testing.T) {
 		if err := <-stored; err != nil {
 			t.Fatal(err)
 		}
-		if !storage.Mended() {
+		if !storage.Patched() {
 			// Without the Badger patches a scrub cannot flush the memtable, but a restart also writes the hint to a table.
 			nodes[0].stop()
 			p.restart(nodes, 0)

@@ -2,17 +2,18 @@ package storage
 
 import "cartwheel/vclock"
 
-// admit decides, before anything is minted, whether a put may happen: the value and the object
-// after the put must be within the limits. Merges may have built an object beyond the limits. A put
-// that does not make such an object worse is admitted, or nobody could shrink it.
-func (s *Store) admit(o vclock.Object, w *vclock.Write) error {
+// checkPutLimits returns an error if the value of w, or the object that w would make of o, exceeds
+// a configured limit. It runs before a dot is assigned. Merges can grow an object beyond the
+// limits, so a put that does not make such an object larger is accepted. Otherwise no client could
+// shrink it.
+func (s *Store) checkPutLimits(o vclock.Object, w *vclock.Write) error {
 	if n := int64(len(w.Value)); n > s.cfg.MaxValueBytes {
 		return &TooLargeError{Size: n, Limit: s.cfg.MaxValueBytes}
 	}
 	if len(o.Siblings) < s.cfg.MaxSiblings && int64(o.Size())+writeSize(w) <= s.cfg.MaxObjectBytes {
-		return nil // within the limits even if the put replaces no sibling
+		return nil // The put fits even if it replaces no sibling.
 	}
-	after := preview(o, w)
+	after := previewPut(o, w)
 	if n := len(after.Siblings); n > s.cfg.MaxSiblings && n > len(o.Siblings) {
 		return &TooManySiblingsError{Count: n, Limit: s.cfg.MaxSiblings}
 	}
@@ -22,13 +23,14 @@ func (s *Store) admit(o vclock.Object, w *vclock.Write) error {
 	return nil
 }
 
-// preview returns the object that a put would leave, with a dot that is never used. This dot has
-// the longest encoding and an actor of its own, so no real object is larger.
-func preview(o vclock.Object, w *vclock.Write) vclock.Object {
+// previewPut returns the object that applying w to o would produce, for use in size checks. The new
+// sibling has a placeholder dot with its own actor and the longest possible encoding, so the real
+// object is never larger.
+func previewPut(o vclock.Object, w *vclock.Write) vclock.Object {
 	context := w.Context
 	if w.TakeLocal {
-		// This bucket keeps one value. The write replaces all that is here, read by its client or
-		// not.
+		// The bucket keeps a single value, so the write replaces all local siblings, whether or not
+		// the client has read them.
 		context = context.Join(o.Clock)
 	}
 	const largest = ^uint64(0)

@@ -6,35 +6,37 @@ import (
 	"cartwheel/vclock"
 )
 
-// recordOverheadBytes is more than what a record takes in memory besides its object and name.
+// recordOverheadBytes is an upper bound on the memory of a record, not counting its object and
+// name.
 const recordOverheadBytes = 64
 
-// applyOp runs one operation on the records in memory and stores its answer in the op. If the batch
-// has failed already, the operation only joins it, to be answered with the batch's error.
+// applyOp adds o to the batch, applies it to the batch's in-memory records, and stores the outcome
+// in o. If the batch has already failed, the operation is not applied and later completes with the
+// batch's error.
 func (s *Store) applyOp(b *batch, o *op) {
 	b.ops = append(b.ops, o)
 	b.sync = b.sync || o.sync
 	if b.err != nil {
 		return
 	}
-	if o.kind == opReapNumber {
-		s.applyReapNumber(b, o)
+	if o.kind == opReapEpoch {
+		s.applyReapEpoch(b, o)
 		return
 	}
 	r := b.records[o.key]
 	if r == nil {
 		r = s.loadRecord(b, o.key)
 	}
-	// The store may have failed while the record was read. Then the guard may have answered the
-	// operation already, and nothing must be minted for it.
-	if b.err = s.queue.reason(); b.err != nil {
+	// The store may have failed while the record was being read. In that case the watchdog may
+	// already have failed the operation, so no dot must be assigned to it.
+	if b.err = s.queue.failureErr(); b.err != nil {
 		return
 	}
 	r.cold = o.cold
 	switch o.kind {
 	case opPut:
 		s.applyPut(b, r, o)
-		b.minted += o.result.ValueBytes()
+		b.putResultBytes += o.result.ValueBytes()
 	case opMerge:
 		s.applyMerge(b, r, o)
 	case opDrop:
@@ -42,130 +44,135 @@ func (s *Store) applyOp(b *batch, o *op) {
 	}
 }
 
-// loadRecord returns the record of k as the previous batch leaves it. If the previous batch does
-// not change it, the record comes from the database. Either way the record becomes part of b.
+// loadRecord adds the record of k to b and returns it. The record comes from the previous batch if
+// that batch changes it, and from the database otherwise.
 //
-// A corrupt record counts as missing: a merge replaces it with the object that arrived, a put with
-// the new value under a fresh actor. Refusing instead would leave the key unwritable on a single
-// node, and would block the merge that repairs it. The damaged bytes go to quarantine
-// (writer.retire). This replica may lack acknowledged values from then on, so noteDamage tells the
-// node before the write is acknowledged.
+// A corrupt record is treated as missing: a merge replaces it with the incoming object, and a put
+// replaces it with the new value under a fresh actor. Rejecting the write would leave the key
+// unwritable on a single node, and would block the merge that repairs it. The corrupt bytes are
+// quarantined (see writer.retireRecord). This replica may have lost acknowledged values, so
+// reportIfCorrupt notifies the observers before the write is acknowledged.
 func (s *Store) loadRecord(b *batch, k Key) *batchRecord {
 	r := b.fromPrevious(k)
 	if r == nil {
-		// What a batch reads is counted, as a batch of many small writes to large objects would
-		// otherwise hold all of these in memory at once (batch.full).
-		r = s.readStored(k)
-		b.read += int64(r.before.size)
-		s.noteDamage(k, r.before)
+		// Count the bytes that the batch reads (see batch.isFull). Otherwise a batch of many small
+		// writes to large objects would hold all those objects in memory at once.
+		r = s.readBatchRecord(k)
+		b.readBytes += int64(r.before.size)
+		s.reportIfCorrupt(k, r.before)
 	}
 	b.records[k] = r
 	return r
 }
 
-// readStored returns the record of k as it is in the database.
-func (s *Store) readStored(k Key) *batchRecord {
+// readBatchRecord reads the committed record of k from the cache or the database, and returns it as
+// an unmodified batchRecord.
+func (s *Store) readBatchRecord(k Key) *batchRecord {
 	r := &batchRecord{key: k, before: s.readCached(k)}
-	// The cache does not have the record, or its copy is damaged, or there is none.
+	// A size of 0 means that the cache has no valid copy of the record.
 	if r.before.size == 0 {
 		at, ok := s.snapshots.acquire()
-		if !ok { // never: Close ends the committer first
+		if !ok { // This cannot happen, because Close stops the committer first.
 			r.before.err = ErrClosed
 			return r
 		}
 		defer s.snapshots.release(at)
 		txn := s.db.NewTransactionAt(at, false)
 		defer txn.Discard()
-		began := time.Now()
+		start := time.Now()
 		s.hooks.lookup(k)
 		r.before = readRecord(txn, k)
-		s.slowReads.note(s.stats.lookedUp(began), r.before.size)
+		s.slowReads.recordRead(s.stats.recordLookup(start), r.before.size)
 	}
-	r.record, r.charge = r.before.record, storedCharge(k, r.before)
-	if s.blocks.some.Load() {
-		// With a damaged block the database may show an older version of the record. Its actor could
-		// mint a dot a second time, so the record gets a fresh one.
+	r.record, r.hintBytes = r.before.record, storedHintSpace(k, r.before)
+	if s.corruptBlocks.found.Load() {
+		// When a block is corrupt, the database may return an older version of the record. That
+		// version's actor could assign the same dot twice, so the record gets a fresh actor.
 		r.record.Actor = vclock.Actor{}
 	}
 	return r
 }
 
-// applyPut mints a write and tells the coordinator at once (Put.Minted), which sends the object to
-// the other replicas while this one waits for the disk.
+// applyPut assigns a dot to a client write, applies the write to r, and calls Put.Minted. The
+// coordinator then sends the object to the other replicas while this replica is still waiting for
+// its disk.
 //
 // The order of the steps matters:
-//
-//   - known before admit: the retry of a write that has filled its object up to the limit gets the
-//     answer of the first try, and no refusal.
-//   - admit before tellMinted: that sends the object to the other replicas, and a refused write must
-//     not get there.
+//   - isRetry comes before checkPutLimits. If a write has filled its object up to a limit, its retry
+//     must succeed like the first attempt.
+//   - All checks come before notifyMinted, because a rejected write must not reach the other
+//     replicas.
 func (s *Store) applyPut(b *batch, r *batchRecord, o *op) {
 	s.stats.puts.Add(1)
-	if s.known(r.record.Object, o) {
-		// A retry mints nothing. Its first try is durable already, or will be before this batch is
-		// answered: it is in this batch or in the previous one.
+	if s.isRetry(r.record.Object, o) {
+		// A retry gets no new dot. The first attempt is already durable, or it is in this batch or
+		// the previous one, and so will be durable before the retry is acknowledged.
 		s.stats.replays.Add(1)
 		o.result = r.record.Object
-		o.tellMinted()
+		o.notifyMinted()
 		return
 	}
 	record := r.record
-	if o.err = s.admit(record.Object, &o.write); o.err != nil {
-		// What no reader sees must not keep a write out. Only then values expire by this node's word: its clock may be ahead.
+	if o.err = s.checkPutLimits(record.Object, &o.write); o.err != nil {
+		// Siblings that no reader can see must not cause a write to be rejected. This node removes
+		// expired values on its own only in this case, because its clock may be ahead.
 		record.Object = record.Object.WithoutHidden(s.cfg.Now())
-		o.err = s.admit(record.Object, &o.write)
+		o.err = s.checkPutLimits(record.Object, &o.write)
 	}
 	if o.err != nil {
 		s.stats.refused.Add(1)
 		return
 	}
-	if !b.hasRoom(r, o) {
-		after := preview(record.Object, &o.write)
-		if o.err = s.admitLowOnSpace(b, classify(r.record.Object, after), batchBytes(r.key, after)); o.err != nil {
+	if !b.fitsWithoutReserve(r, o) {
+		after := previewPut(record.Object, &o.write)
+		if o.err = s.admitLowOnSpace(b, classifyWrite(r.record.Object, after), batchBytes(r.key, after)); o.err != nil {
 			return
 		}
 	}
 	if o.key.Hint != "" {
-		if o.err = s.admitHint(b, r, previewSize(record.Object, &o.write)); o.err != nil {
+		if o.err = s.admitHint(b, r, maxRecordSizeAfterPut(record.Object, &o.write)); o.err != nil {
 			return
 		}
 	}
-	// The client may have read what this process wrote before it was set back. Its context then covers dots that the process
-	// has used again since, for values that the client has not read.
-	if read := o.write.Context; s.setBack(record, vclock.Object{Clock: read}) {
+	// The client may have read values that this process wrote before it was rolled back. The
+	// client's context then covers dots that the process has since reused for values that the
+	// client has not read.
+	if read := o.write.Context; s.detectRollback(record, vclock.Object{Clock: read}) {
 		record = record.MergeAfterSetBack(vclock.Object{Clock: read.Unmarked()}, s.actors)
 	}
-	// In a bucket where the last write wins, the siblings' times decide. This write is the last one
-	// even if a sibling comes from a node whose clock runs ahead.
+	// In a last-write-wins bucket, the timestamps decide between siblings. This write must win even
+	// if an existing sibling comes from a node whose clock is ahead.
 	o.write.Time = s.clock.Now(r.record.Object.LatestTime())
 	s.setRecord(b, r, record.Put(o.write, s.actors))
 	o.result = r.record.Object
-	o.tellMinted()
+	o.notifyMinted()
 }
 
-// known reports whether a put was applied before: its value is a sibling now, or was replaced
-// since.
-func (s *Store) known(object vclock.Object, o *op) bool {
-	return s.Did(o.key, o.write.RequestID, object) || s.recent.has(o.key, &o.write, object)
+// isRetry reports whether the put o has already been applied to object. That is the case if its
+// value is a current sibling or is known to have been replaced.
+func (s *Store) isRetry(object vclock.Object, o *op) bool {
+	return s.Did(o.key, o.write.RequestID, object) || s.recentWrites.wasReplaced(o.key, &o.write, object)
 }
 
-// noteReplaced remembers the writes of those siblings that are no longer part of now.
-func (s *Store) noteReplaced(k Key, siblings []vclock.Sibling, now vclock.Object) {
-	s.replaced.note(k, siblings, now)
-	s.recent.note(k, siblings, now)
+// rememberReplacedWrites records the request ids of those siblings that are absent from the current
+// object now, so that retries of those writes can be recognized.
+func (s *Store) rememberReplacedWrites(k Key, siblings []vclock.Sibling, now vclock.Object) {
+	s.idempotencyKeys.recordReplaced(k, siblings, now)
+	s.recentWrites.recordReplaced(k, siblings, now)
 }
 
-// applyMerge joins a replicated object into the record. It mints only to keep a value that the join would lose.
+// applyMerge merges the replicated object of o into r. It assigns a new dot only to preserve a
+// value that the merge would otherwise lose.
 func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 	s.stats.merges.Add(1)
 	record, changed := r.record, true
-	if s.setBack(record, o.object) {
+	if s.detectRollback(record, o.object) {
 		record = record.MergeAfterSetBack(o.object, s.actors)
 	} else {
 		record, changed = record.MergeOrMint(o.object, s.actors)
 	}
-	if changed && !b.hasRoom(r, o) {
-		class := classify(r.record.Object, record.Object)
+	if changed && !b.fitsWithoutReserve(r, o) {
+		class := classifyWrite(r.record.Object, record.Object)
 		if o.recovery {
 			class = max(class, classRecovery)
 		}
@@ -173,9 +180,10 @@ func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 			return
 		}
 	}
-	s.noteReplaced(o.key, o.object.Siblings, record.Object) // siblings that arrived too late count as replaced
-	// An unchanged record needs no write. The merge is still answered with the batch: the write that
-	// brought the record to this state may be in this batch or in the previous one.
+	s.rememberReplacedWrites(o.key, o.object.Siblings, record.Object) // Incoming siblings that are already superseded count as replaced.
+	// An unchanged record needs no write. The merge still completes with the batch, because the
+	// write that produced this state may be in this batch or the previous one, and may not be
+	// durable yet.
 	if !changed {
 		s.stats.unchanged.Add(1)
 		return
@@ -186,8 +194,8 @@ func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 		}
 	}
 	if n := record.Object.Conflicts(); n > r.record.Object.Conflicts() {
-		// This should never happen (I1 in docs/internals/design.md). Dots cannot tell which of the two values
-		// is newer, so neither is given up.
+		// This should never happen (invariant I1 in docs/internals/design.md). The dots cannot show
+		// which of the two values is newer, so both are kept.
 		s.stats.conflicts.Add(1)
 		s.log.Error("two different values have the same version (dot); keeping both as siblings",
 			"partition", o.key.Partition, "key", o.key.Name, "count", n)
@@ -195,42 +203,44 @@ func (s *Store) applyMerge(b *batch, r *batchRecord, o *op) {
 	s.setRecord(b, r, record)
 }
 
-// setBack reports whether o proves that this process was set back. At the first proof the store goes on under a run that nobody
-// has seen.
+// detectRollback reports whether o proves that this process was rolled back to an earlier state. On
+// the first such proof, the store switches to a new run id and reports that all partitions may have
+// lost writes.
 //
-// Example: a virtual machine is returned to its snapshot of 10:00. What it minted until 10:05 is still at the other replicas, and
-// the process would now use the same dots for other writes.
-func (s *Store) setBack(r vclock.Record, o vclock.Object) bool {
+// For example, a virtual machine is restored to a snapshot from 10:00. The other replicas still
+// have the writes that it made until 10:05, and the process would now reuse their dots for
+// different writes.
+func (s *Store) detectRollback(r vclock.Record, o vclock.Object) bool {
 	back, known := r.SetBack(o, s.actors)
 	if back && !known {
-		s.actors.Renew(drawRun())
+		s.actors.Renew(randomRunID())
 		s.log.Error("other nodes have writes that this process made but has no record of, probably because a virtual machine snapshot " +
 			"was restored; continuing with a new id in vector clocks")
-		s.doubtAll("")
+		s.reportStoreCorrupt("")
 	}
 	return back
 }
 
-// applyDrop deletes the record if it still has the digest that the drop names. The actor goes with
-// the record, so a later put mints under a fresh actor. If the actor stayed without its clock, it
-// would mint its first dot a second time.
+// applyDrop deletes the record if its digest equals the drop's digest. The actor is deleted with
+// the record, so a later put uses a fresh actor. An actor that outlived its clock would assign its
+// first dot again.
 //
-//	record        digest of the drop   outcome
-//	corrupt       0                    deleted; its bytes go to quarantine
-//	corrupt       any other            error: the caller has never seen this content
-//	sound         that of the object   deleted
-//	sound         any other            stays: it was written since the caller read it
-//	missing       any                  nothing to do, counts as dropped
+//	record    digest of the drop   outcome
+//	corrupt   0                    deleted, and its bytes are quarantined
+//	corrupt   any other            error, because the caller has not seen this content
+//	valid     that of the object   deleted
+//	valid     any other            kept, because it changed after the caller read it
+//	missing   any                  counts as dropped
 func (s *Store) applyDrop(b *batch, r *batchRecord, o *op) {
 	s.stats.drops.Add(1)
-	// If this batch has written the record already, the damage is in the past.
+	// If this batch has already overwritten the record, the record is no longer corrupt.
 	corrupt := r.before.err != nil && !r.dirty
 	switch {
 	case corrupt && o.digest != 0:
 		o.err = r.before.err
-	case corrupt, digest(r.record.Object) == o.digest && o.digest != 0:
+	case corrupt, objectDigest(r.record.Object) == o.digest && o.digest != 0:
 		marker := int64(keyBytes(r.key) + entryOverheadBytes)
-		if b.readOnly || b.bytes+marker > b.valueRoom {
+		if b.readOnly || b.bytes+marker > b.valueBudget {
 			if o.err = s.admitLowOnSpace(b, classDrop, marker); o.err != nil {
 				return
 			}
@@ -243,25 +253,25 @@ func (s *Store) applyDrop(b *batch, r *batchRecord, o *op) {
 	}
 }
 
-// batchBytes returns how much a record with the object adds to the size of a batch.
+// batchBytes returns how many bytes a record with the key k and the object o adds to a batch.
 func batchBytes(k Key, o vclock.Object) int64 {
 	return int64(o.Size() + keyBytes(k) + recordOverheadBytes)
 }
 
-// setRecord makes record the present state of r and adds r to the records that the batch writes. A
-// zero record deletes.
+// setRecord makes record the current state of r, and marks r to be written with the batch. A zero
+// record deletes the key.
 func (s *Store) setRecord(b *batch, r *batchRecord, record vclock.Record) {
-	s.noteReplaced(r.key, r.record.Object.Siblings, record.Object)
+	s.rememberReplacedWrites(r.key, r.record.Object.Siblings, record.Object)
 	var size, charge int64
 	if !record.Object.Missing() {
 		size = batchBytes(r.key, record.Object)
-		charge = s.hintCharge(r.key, recordSize(record))
+		charge = s.hintSpaceFor(r.key, recordSize(record))
 	}
-	// The batch may have changed the record before. Only the last state is written, so only the
-	// difference counts.
+	// The batch may have changed the record before. Only the final state is written, so count only
+	// the difference.
 	b.bytes += size - r.size
-	b.hints += charge - r.charge
-	r.record, r.size, r.charge = record, size, charge
+	b.hintBytes += charge - r.hintBytes
+	r.record, r.size, r.hintBytes = record, size, charge
 	if !r.dirty {
 		r.dirty = true
 		b.dirty = append(b.dirty, r)

@@ -40,7 +40,7 @@ func TestUnreadableTableCostsNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openMarkerStore(t, twoTables(t, func(table []byte) { clear(table[:32]) }))
 		s.write("zz")
-		s.flush(s)
+		s.flushMemTable(s)
 		s.mustCompact(0, 0)
 		s.expect("m", true)
 	})
@@ -52,7 +52,7 @@ func TestDamagedLastKeyCostsNoOther(t *testing.T) {
 			table[bytes.Index(table, recordKeyspace.appendKey(nil, key("a")))+1] ^= 1
 		}))
 		s.write("zz")
-		s.flush(s)
+		s.flushMemTable(s)
 		s.mustCompact(0, 0)
 		s.expect("m", true)
 		s.expect("zz", true)
@@ -70,7 +70,7 @@ func TestNoReaderPassesUnreportedBlock(t *testing.T) {
 	var readers sync.WaitGroup
 	for range 2 {
 		readers.Go(func() {
-			if s.lostBlock(blockID{1, 1}, nil, nil, ErrCorrupt); !reported.Load() {
+			if s.reportCorruptBlock(blockID{1, 1}, nil, nil, ErrCorrupt); !reported.Load() {
 				t.Error("a reader goes on before the report")
 			}
 		})

@@ -12,106 +12,119 @@ import (
 	"cartwheel/storage/internal/disk"
 )
 
-// The shape of the Badger database. Memory and the free-space reserve follow from these.
+// These constants shape the Badger database. They determine its memory use and the free-space
+// reserve.
 const (
-	// memTables is how many full memtables may wait for their flush. With the memtable that is
-	// being filled and the one being flushed there are at most memTables+2.
+	// memTables is how many full memtables may wait to be flushed. With the active memtable and the
+	// one being flushed, at most memTables+2 exist.
 	memTables = 2
-	// defaultMemTableBytes is small because a flush is a burst: it takes a processor, then the
-	// disk, and writes wait meanwhile. With 32 MiB they waited for 0.3 s (docs/decisions/0002).
+	// defaultMemTableBytes is small because a flush is a burst of CPU and disk work that delays
+	// writes. With 32 MiB, writes waited for 0.3 s (docs/decisions/0002).
 	defaultMemTableBytes = 8 * mib
-	// memTableSpread bounds how much larger than its least size a memtable may be: by this part of
-	// it. Replicas take the same writes. With equal memtables all of them would flush at the same
-	// moment, and no quorum would hide it. So each owner's store has a size of its own. It is the
-	// same in all lives, as logs of another size make a start slower (replayOddLogs).
-	memTableSpread = 2
-	// A compaction starts at level0Tables tables in level 0, each of them a flushed memtable.
-	// Flushes stop at level0Stall until the compaction is done. There are so many because a
-	// compaction should bring as much as the base level holds: rewriting tables costs more than all
-	// other work of a write. A read pays 0.1 us per table, for its bloom filter.
+	// memTableJitterDivisor limits the jitter of the memtable size to this fraction (1/2) of the
+	// configured size. Replicas receive the same writes, so with equal memtables they would all
+	// flush at the same moment, and no quorum could hide the delay. Each node therefore uses its
+	// own size. The size is the same after a restart, because logs of another size slow down the
+	// start (see replayMismatchedLogs).
+	memTableJitterDivisor = 2
+	// A compaction starts when level 0 has level0Tables tables, each of which is a flushed
+	// memtable. At level0Stall tables, flushes stop until the compaction has finished. The numbers
+	// are high so that a compaction brings in about as much data as the base level holds, because
+	// rewriting tables costs more than all the other work of a write. Each table adds 0.1 us to a
+	// read, for its bloom filter.
 	level0Tables = 20
 	level0Stall  = 40
-	compactors   = 2 // the least that Badger accepts
+	compactors   = 2 // Badger's minimum
 
-	// bloomSetting gives filters of 14 bits a key, which err once in 1,000 times. Badger takes the number of hash functions for
-	// that of bits: with its default of 0.01 they err once in 27 times, so most reads would search a wrong table of level 0.
-	bloomSetting = 0.0001
+	// bloomFalsePositive yields filters of 14 bits per key, with one false positive in 1,000
+	// lookups. Badger mistakes the number of hash functions for the number of bits, so its default
+	// of 0.01 really gives one false positive in 27 lookups. Most reads would then search a wrong
+	// table in level 0.
+	bloomFalsePositive = 0.0001
 
 	levelMultiplier = 10
 	tableMultiplier = 2
-	// The least size of tables and of the base level, for small memtables.
+	// These are the minimum sizes of a table and of the base level. They apply when memtables are
+	// small.
 	minTableBytes = 2 * mib
 	minLevelBytes = 10 * mib
 
-	// badgerTxnPercent is Badger's limit of a transaction in percent of a memtable.
+	// badgerTxnPercent is Badger's limit on the size of a transaction, as a percentage of a
+	// memtable.
 	badgerTxnPercent = 15
-	// Badger bounds the entries of a transaction by its bytes divided by the size of a skip list
-	// node. badgerNodeBytes is that size, rounded up.
+	// badgerNodeBytes is the size of a skip list node, rounded up. Badger limits the entries of a
+	// transaction to its byte limit divided by that size.
 	badgerNodeBytes = 128
-	// entryOverheadBytes is more than what Badger counts per entry besides key and value.
+	// entryOverheadBytes is an upper bound on what Badger counts per entry in addition to the key
+	// and value.
 	entryOverheadBytes = 32
-	// maxInlineBytes is the largest value of one entry; larger records are stored in chunks. Badger
-	// would move values of 1 MiB to its value log, where it only logs a failed sync.
+	// maxInlineBytes is the largest value of a single entry. Larger records are split into chunks.
+	// Badger would move values of 1 MiB to its value log, and it only logs a failed sync of that
+	// file instead of returning the error.
 	maxInlineBytes = 512 << 10
 )
 
-// limits are the sizes that follow from the size of a memtable.
-//
-// With memtables of 8 MiB a transaction has up to 983 KiB and 7,864 entries, and a value up to 327
-// KiB.
+// limits holds the size limits that are derived from the memtable size. With memtables of 8 MiB, a
+// transaction has at most 983 KiB and 7,864 entries, and a value has at most 327 KiB.
 type limits struct {
-	txnBytes   int64 // of one transaction, under Badger's limit
+	txnBytes   int64 // maximum size of a transaction
 	txnEntries int
-	inline     int // largest value of one entry
+	inline     int // maximum size of one entry's value
 }
 
-// newLimits stays below Badger's own limits by a fifth, so that no transaction is ever too large.
+// newLimits returns limits that are 20% below Badger's own, so that Badger never rejects a
+// transaction as too large.
 func newLimits(memTableBytes int64) limits {
-	badgers := memTableBytes * badgerTxnPercent / 100
-	txn := badgers * 8 / 10
+	badgerLimit := memTableBytes * badgerTxnPercent / 100
+	txn := badgerLimit * 8 / 10
 	return limits{
 		txnBytes:   txn,
-		txnEntries: int(badgers / badgerNodeBytes * 8 / 10),
-		// A third, so that a transaction has room for a chunk beside names of the largest size.
+		txnEntries: int(badgerLimit / badgerNodeBytes * 8 / 10),
+		// Use a third, so that a transaction can hold a chunk together with keys of the maximum
+		// length.
 		inline: int(min(maxInlineBytes, txn/3)),
 	}
 }
 
-// tableBytes returns the size of tables of the base level. Small tables are dear, as Badger takes 3
-// MiB to build the index of any table. Large ones take memory and, for compactions, disk space.
+// tableBytes returns the target size of a table in the base level. Small tables are expensive,
+// because Badger allocates 3 MiB to build the index of any table. Large tables need more memory,
+// and more disk space during compactions.
 func tableBytes(memTableBytes int64) int64 { return max(minTableBytes, memTableBytes/2) }
 
-// levelBytes returns the size of the base level, into which level 0 is compacted. It is about what
-// one compaction of level 0 brings, so half of what the compaction writes is new. With a smaller
-// base level there would be one more level below, and each level rewrites all data once.
+// levelBytes returns the target size of the base level, into which level 0 is compacted. It is
+// about the size of one level 0 compaction, so half of that compaction's output is new data. A
+// smaller base level would add another level below, and each level rewrites all data once.
 func levelBytes(memTableBytes int64) int64 { return max(minLevelBytes, memTableBytes*16) }
 
-// spreadMemTable returns the size of the memtables in the store of an owner: memTableBytes or up to
-// half more. Without an owner it is memTableBytes.
-func spreadMemTable(memTableBytes int64, owner string) int64 {
+// jitteredMemTableSize returns memTableBytes plus up to 50%, chosen by a hash of the owning node's
+// name, so that replicas flush at different times. If owner is empty, it returns memTableBytes.
+func jitteredMemTableSize(memTableBytes int64, owner string) int64 {
 	if owner == "" {
 		return memTableBytes
 	}
 	h := fnv.New64a()
-	h.Write([]byte(owner)) // never fails
-	return memTableBytes + int64(h.Sum64()%uint64(memTableBytes/memTableSpread))
+	h.Write([]byte(owner)) // This never fails.
+	return memTableBytes + int64(h.Sum64()%uint64(memTableBytes/memTableJitterDivisor))
 }
 
-// largestMemTable returns the size below which spreadMemTable stays.
-func largestMemTable(memTableBytes int64) int64 { return memTableBytes + memTableBytes/memTableSpread }
+// maxJitteredMemTableSize returns the upper bound of jitteredMemTableSize over all owners.
+func maxJitteredMemTableSize(memTableBytes int64) int64 {
+	return memTableBytes + memTableBytes/memTableJitterDivisor
+}
 
-// badgerOptions sets every size of Badger.
+// badgerOptions returns the options with which the store opens Badger.
 func badgerOptions(cfg Config, logger badger.Logger) badger.Options {
 	o := badger.DefaultOptions(cfg.Dir)
-	// Where disk.OwnSync holds, the disk.LogWatch syncs the log instead, at half the cost.
+	// On systems with disk.OwnSync, disk.LogWatch syncs the log instead of Badger, at half the
+	// cost.
 	o.SyncWrites = cfg.Durability == Fsync && !disk.OwnSync
-	// Besides the newest version Badger keeps those that open snapshots need (SetDiscardTs).
+	// Badger also keeps the older versions that open snapshots need (see SetDiscardTs).
 	o.NumVersionsToKeep = 1
-	o.DetectConflicts = false // there is one writer
+	o.DetectConflicts = false // There is only one writer.
 	o.MetricsEnabled = false
 	o.Logger = logger
 
-	o.MemTableSize = spreadMemTable(cfg.MemTableBytes, cfg.Owner)
+	o.MemTableSize = jitteredMemTableSize(cfg.MemTableBytes, cfg.Owner)
 	o.NumMemtables = memTables
 	o.NumLevelZeroTables = level0Tables
 	o.NumLevelZeroTablesStall = level0Stall
@@ -124,27 +137,28 @@ func badgerOptions(cfg Config, logger badger.Logger) badger.Options {
 	o.CompactL0OnClose = false
 	o.LmaxCompaction = false
 
-	// A compaction that finds a block unreadable drops the rest of the table without an error, so one
-	// flipped bit would cost megabytes. So nothing here makes a block unreadable as a whole: there is
-	// no compression, and Badger verifies no checksums. Each record has a checksum of its own, and
-	// the mended Badger reports damaged blocks (damage.go).
+	// When an unpatched compaction meets an unreadable block, it silently drops the rest of the
+	// table, so one flipped bit would lose megabytes. These options ensure that a block never
+	// becomes unreadable as a whole: there is no compression, and Badger verifies no checksums.
+	// Instead, each record has its own checksum, and the patched Badger reports corrupt blocks (see
+	// corruption.go).
 	o.Compression = options.None
 	o.ChecksumVerificationMode = options.NoVerification
 	o.BlockSize = 4 << 10
-	o.BloomFalsePositive = bloomSetting
-	o.BlockCacheSize = 0 // without compression blocks are read in place from the mapped file
-	o.IndexCacheSize = 0 // indices are read in place from the mapped tables
+	o.BloomFalsePositive = bloomFalsePositive
+	o.BlockCacheSize = 0 // Uncompressed blocks are read directly from the mapped file.
+	o.IndexCacheSize = 0 // Indexes are read directly from the mapped file.
 
-	// The value log exists but stays empty: every value is below the threshold.
+	// The value log exists but stays empty, because every value is below this threshold.
 	o.ValueThreshold = min(1*mib, cfg.MemTableBytes*badgerTxnPercent/100)
 	o.ValueLogFileSize = 1 * mib
 	o.ValueLogMaxEntries = 1 << 20
 	return o
 }
 
-// badgerLogger passes Badger's messages on to the log, and its errors also to failed. Badger
-// retries a failing flush for ever and ignores a failing sync of its value log: an error message is
-// the only sign.
+// badgerLogger forwards Badger's messages to the store's logger, and also passes errors to failed.
+// Badger retries a failing flush forever and ignores a failing sync of its value log, so a logged
+// error is the only sign of those failures.
 type badgerLogger struct {
 	logger *slog.Logger
 	failed func(error)
@@ -153,8 +167,9 @@ type badgerLogger struct {
 func (b badgerLogger) Errorf(format string, args ...any) {
 	text := strings.TrimSpace(fmt.Sprintf(format, args...))
 	b.logger.Error("Badger reported an error", "text", text)
-	// A flipped bit can mark a value as one in the value log. Badger reports that twice and returns no
-	// bytes, so the record counts as corrupt. Failing the store would prevent its repair, in each life.
+	// A flipped bit can make a value look like a pointer into the value log. Badger logs these two
+	// messages and returns no bytes, so the record is treated as corrupt. Failing the store would
+	// prevent the record's repair, again after every restart.
 	if strings.HasPrefix(format, "Unable to read: Key: ") || strings.HasPrefix(format, "Key: ") {
 		return
 	}
@@ -169,4 +184,4 @@ func (b badgerLogger) Infof(format string, args ...any) {
 	b.logger.Debug("badger", "text", strings.TrimSpace(fmt.Sprintf(format, args...)))
 }
 
-func (b badgerLogger) Debugf(format string, args ...any) {} // several per transaction
+func (b badgerLogger) Debugf(format string, args ...any) {} // Badger logs several debug messages per transaction.

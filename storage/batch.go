@@ -2,91 +2,93 @@ package storage
 
 import "cartwheel/vclock"
 
-// batchRecord is one record in a batch, which changes it or only looked at it.
+// batchRecord is a record that a batch has read or changed.
 //
-// A key that is written without a pause is in two batches at once. Here v2 is on its way to the disk
+// A key that is written continuously is in two batches at once. Here v2 is being written to disk
 // while v3 is applied on top of it:
 //
-//	                     batch 1 (being written)    batch 2 (open)
-//	                     before v1, record v2  <--  previous, record v3
-//	batch 1 is durable   after v2              -->  before v2               (detach)
+//	                      batch 1 (being written)     batch 2 (open)
+//	                      before v1, record v2   <--  previous, record v3
+//	batch 1 is durable    after v2               -->  before v2 (detachFromPrevious)
 //
-// The batch writer needs before, to clean up what it replaces: the chunks of a large record, the
-// bytes of a corrupt one, the digest in the trees.
+// The batch writer needs before to clean up after the old record: to delete its chunks, to
+// quarantine its bytes if it is corrupt, and to remove its digest from the Merkle trees.
 type batchRecord struct {
-	key    Key
-	record vclock.Record // the present state; zero if the object is missing
-	dirty  bool          // the batch changes the record
-	cold   bool          // its last operation was a cold merge
-	size   int64         // of record, if dirty
-	charge int64         // bytes that record takes of the space for hints; 0 for an own record
+	key       Key
+	record    vclock.Record // current state; zero if the object is missing
+	dirty     bool          // whether the batch changes the record
+	cold      bool          // whether the last operation had Merge.Cold set
+	size      int64         // size of record, if dirty
+	hintBytes int64         // hint space that record uses; 0 for a local record
 
-	// previous is the same record in the previous batch, if that one changes it and is not durable yet.
+	// previous is the same record in the previous batch, if that batch changes it and is not
+	// durable yet.
 	previous *batchRecord
-	// before is what the database has before this batch. While previous is set, before is not known
-	// yet.
-	before stored
-	// after is what the database has after this batch, if dirty. The batch writer sets it.
-	after stored
-	// digest is that of after, 0 if the object is missing.
+	// before is the stored record before this batch. It is not known yet while previous is set.
+	before storedRecord
+	// after is the stored record after this batch. The batch writer sets it for dirty records.
+	after storedRecord
+	// digest is the digest of after, or 0 if the object is missing.
 	digest uint64
 }
 
-// batch is a set of operations that become durable together, with the records that they changed.
+// batch is a group of operations that become durable together, with the records that they use.
 type batch struct {
-	ops     []*op // in the order of the queue
-	records map[Key]*batchRecord
-	dirty   []*batchRecord // in the order of their first change
-	bytes   int64          // size of the dirty records, and of the markers of dropped ones
-	read    int64          // size of the records as they were read
-	minted  int64          // size of the objects that its puts have told of
-	sync    bool           // an operation asks for a sync, also with Durability OS
-	err     error          // why the batch failed; then the outcome of all its operations is unknown
+	ops            []*op // in queue order
+	records        map[Key]*batchRecord
+	dirty          []*batchRecord // changed records, in the order of their first change
+	bytes          int64          // size of the dirty records and of the delete markers
+	readBytes      int64          // size of the records read from the cache or database
+	putResultBytes int64          // size of the objects that the batch's puts return
+	sync           bool           // whether an operation requires a sync even with Durability OS
+	err            error          // cause of failure; if set, the outcome of every operation is unknown
 
-	disk      diskState // when the batch was opened
-	valueRoom int64     // how far bytes may grow without the reserve
-	readOnly  bool      // the batch admits only operations that may use the reserve
+	disk        diskState // measured when the batch was opened
+	valueBudget int64     // limit up to which bytes may grow without using the reserve
+	readOnly    bool      // whether the batch accepts only operations that may use the reserve
 
-	reapNumber uint64 // is stored after the records, if it is a higher one
+	reapEpoch uint64 // written after the records, if it exceeds the stored epoch
 
-	previous      *batch // the previous batch, if it was not durable when this one was opened
-	hints         int64  // bytes of hints that this batch adds
-	previousHints int64  // bytes of hints that the previous batch adds, until they are counted in hintSpace
-	previousBytes int64  // bytes of the previous batch, which disk may not reflect yet
+	previous          *batch // the previous batch, if it was not durable when this batch was opened
+	hintBytes         int64  // hint space that this batch adds
+	previousHintBytes int64  // hint space that the previous batch adds, until hintSpace includes it
+	previousBytes     int64  // size of the previous batch, which disk may not include yet
 }
 
-// newBatch returns an empty batch that follows previous, nil if every batch before is durable. It
-// measures the free space, which decides what the batch admits. It has memory for like operations.
-func (s *Store) newBatch(previous *batch, like int) *batch {
+// newBatch returns an empty batch with capacity for expectedOps operations. previous is the batch
+// that is being written, or nil if all earlier batches are durable. newBatch also measures the free
+// disk space, which determines the operations that the batch accepts.
+func (s *Store) newBatch(previous *batch, expectedOps int) *batch {
 	b := &batch{
-		ops: make([]*op, 0, like), records: make(map[Key]*batchRecord, like), dirty: make([]*batchRecord, 0, like), previous: previous,
+		ops: make([]*op, 0, expectedOps), records: make(map[Key]*batchRecord, expectedOps), dirty: make([]*batchRecord, 0, expectedOps), previous: previous,
 	}
 	if previous != nil {
-		b.previousHints, b.previousBytes = previous.hints, previous.bytes
+		b.previousHintBytes, b.previousBytes = previous.hintBytes, previous.bytes
 	}
-	// An error here makes a batch that only collects operations, to answer all of them with it.
-	if b.err = s.queue.reason(); b.err == nil {
+	// After an error here, the batch only collects operations in order to fail them with that
+	// error.
+	if b.err = s.queue.failureErr(); b.err == nil {
 		b.disk, b.err = s.measureDisk()
 	}
-	b.valueRoom, b.readOnly = b.disk.room(classValue)-b.previousBytes, s.lowSpace.Load() != nil
+	b.valueBudget, b.readOnly = b.disk.budgetFor(classValue)-b.previousBytes, s.lowSpace.Load() != nil
 	return b
 }
 
-// mintedPerTxn bounds the puts to one large object in a batch. The batch writes the object once, but the coordinator of each put
-// encodes a copy and holds it until the answer.
-const mintedPerTxn = 8
+// maxPutResultsPerTxn limits the total size of a batch's put results, as a multiple of the
+// transaction size. This matters for many puts to one large object: the batch writes the object
+// only once, but the coordinator of each put encodes a copy and holds it until the put completes.
+const maxPutResultsPerTxn = 8
 
-// full reports whether the batch takes no more operations. A failed batch takes all: they only wait
-// for its error.
-func (b *batch) full(txnBytes int64) bool {
-	// The bytes have a bound as one transaction has: a batch that needs several costs several
-	// syncs.
-	return b.err == nil && (len(b.ops) >= maxBatchOps || b.bytes >= txnBytes || b.read >= txnBytes || b.minted >= mintedPerTxn*txnBytes)
+// isFull reports whether the batch can take no more operations. A failed batch is never full,
+// because its operations only wait to receive its error.
+func (b *batch) isFull(txnBytes int64) bool {
+	// Limit the bytes to one transaction, because each further transaction costs another sync.
+	return b.err == nil && (len(b.ops) >= maxBatchOps || b.bytes >= txnBytes || b.readBytes >= txnBytes || b.putResultBytes >= maxPutResultsPerTxn*txnBytes)
 }
 
-// fromPrevious returns the record of k as the previous batch leaves it, or nil if that batch does not
-// change it. A record that the previous batch only read is read again: it may have been found
-// damaged since.
+// fromPrevious returns a new batchRecord with the state in which the previous batch leaves k, or
+// nil if that batch does not change k. A record that the previous batch has only read must be read
+// again, because it may have been found corrupt since.
 func (b *batch) fromPrevious(k Key) *batchRecord {
 	if b.previous == nil {
 		return nil
@@ -95,19 +97,19 @@ func (b *batch) fromPrevious(k Key) *batchRecord {
 	if previous == nil || !previous.dirty {
 		return nil
 	}
-	// before stays empty: what the previous batch leaves in the database is known when that batch
-	// is durable.
-	return &batchRecord{key: k, previous: previous, record: previous.record, charge: previous.charge}
+	// Leave before empty. The stored form of the record is known only when the previous batch is
+	// durable.
+	return &batchRecord{key: k, previous: previous, record: previous.record, hintBytes: previous.hintBytes}
 }
 
-// detach is called when the previous batch is durable. Now it is known what that batch left in the
-// database, which the batch writer has to replace.
-func (b *batch) detach() {
+// detachFromPrevious fills in the before state of the records that b took from the previous batch,
+// and drops all references to that batch. The previous batch must be durable.
+func (b *batch) detachFromPrevious() {
 	for _, r := range b.records {
 		if r.previous != nil {
 			r.before, r.previous = r.previous.after, nil
 		}
 	}
-	// Without this each batch would keep all batches before it in memory.
+	// Otherwise each batch would keep all earlier batches in memory.
 	b.previous = nil
 }

@@ -7,7 +7,8 @@ import (
 	"cartwheel/storage/internal/disk"
 )
 
-// runBatchWriter is the batch writer's goroutine. It ends when batches is closed.
+// runBatchWriter is the batch writer's goroutine. It writes batches and runs the tasks from s.tasks
+// between them, until batches is closed.
 func (s *Store) runBatchWriter(batches <-chan *batch) {
 	for {
 		select {
@@ -15,77 +16,80 @@ func (s *Store) runBatchWriter(batches <-chan *batch) {
 			if !open {
 				return
 			}
-			s.takeBatch(b)
-		case chore := <-s.chores:
-			chore()
+			s.processBatch(b)
+		case task := <-s.tasks:
+			task()
 		}
 	}
 }
 
-// takeBatch writes a batch, tells the committer, and rests.
-func (s *Store) takeBatch(b *batch) {
+// processBatch writes b to disk and notifies the committer. It then deletes replaced chunks, waits
+// for the next batch to grow, and signals that it is ready. An error fails the store.
+func (s *Store) processBatch(b *batch) {
 	began := time.Now()
-	s.committing.start(s.opened)
+	s.committing.start(s.openedAt)
 	if b.err == nil {
-		b.err = s.write(b)
+		b.err = s.writeBatch(b)
 	}
 	if b.err != nil {
-		// Badger may have applied a part of the batch, or all of it. Nothing in this process
-		// can find out which, so nothing more is written on top of it.
+		// Badger may have applied some or all of the batch. This process cannot find out which, so
+		// it must not write anything on top.
 		s.markFailed(b.err, false)
-		// The store may have failed for another reason before. All operations get the same
-		// one.
-		b.err = s.queue.reason()
+		// The store may have failed earlier for another reason. All operations get the first error.
+		b.err = s.queue.failureErr()
 	}
 	s.committing.stop()
-	// The writers are told first. Nobody waits for garbage, and while this goroutine rests the
-	// next batch grows.
+	// Notify the committer first, so that clients do not wait for the garbage deletion. The next
+	// batch grows in the meantime.
 	s.queue.notify(writerEvents{done: true})
 	if err := s.deleteGarbage(); err != nil {
 		s.markFailed(err, false)
 	}
-	s.restAfter(began, len(b.ops))
-	s.queue.notify(writerEvents{rested: true})
+	s.delayNextBatch(began, len(b.ops))
+	s.queue.notify(writerEvents{ready: true})
 }
 
-// A commit costs about 100 us of processor time, for one write as for twenty. So the batch writer
-// rests after a batch: the next one begins no sooner than restPerOp for each operation, at most
-// maxRest, after the last one began. With many writers batches grow, and the processor has time for
-// the writers. Few writers never wait: the commit itself took that long.
+// A commit costs about 100 us of CPU time, whether it has one write or twenty. The batch writer
+// therefore starts the next batch no sooner than batchDelayPerOp per operation, and at most
+// maxBatchDelay, after it started the last batch. With many clients this makes batches larger and
+// leaves CPU time for their requests. With few clients there is no added wait, because the commit
+// itself takes that long.
 const (
-	restPerOp = 100 * time.Microsecond
-	maxRest   = 2 * time.Millisecond
+	batchDelayPerOp = 100 * time.Microsecond
+	maxBatchDelay   = 2 * time.Millisecond
 )
 
-// restAfter waits until the next batch may begin, after a batch of n operations.
-func (s *Store) restAfter(began time.Time, n int) {
+// delayNextBatch sleeps until the next batch may start. The last batch had n operations and was
+// started at start.
+func (s *Store) delayNextBatch(began time.Time, n int) {
 	if s.cfg.Durability == OS || n == 1 {
-		// A lone writer sends its next write only after this answer: a rest would make the writer
-		// slower, and no batch larger.
-		return // without a sync a commit is cheap
+		// A single client sends its next write only after this one is acknowledged, so a delay
+		// would slow it down without making the batch larger.
+		return // With Durability OS, a commit is cheap because it has no sync.
 	}
-	time.Sleep(min(time.Duration(n)*restPerOp, maxRest) - time.Since(began))
+	time.Sleep(min(time.Duration(n)*batchDelayPerOp, maxBatchDelay) - time.Since(began))
 }
 
-// write makes a batch durable and reports its changes. After an error the outcome of every
-// operation is unknown.
-func (s *Store) write(b *batch) error {
-	if err := s.queue.reason(); err != nil {
+// writeBatch makes b durable and reports its changes to the observers. After an error, the outcome
+// of every operation in b is unknown.
+func (s *Store) writeBatch(b *batch) error {
+	if err := s.queue.failureErr(); err != nil {
 		return err
 	}
-	w := writer{s: s, own: make([]entry, 0, len(b.dirty))}
+	w := writer{s: s, cacheUpdates: make([]entry, 0, len(b.dirty))}
 	defer w.discard()
 	var deleted int64
-	// A batch takes several transactions if it has large objects. A crash between them leaves some
-	// records new and others old, which is fine: no operation of the batch was answered.
+	// A batch with large objects needs several transactions. A crash between them leaves some
+	// records new and others old. That is safe, because no operation of the batch has been
+	// acknowledged.
 	for _, r := range b.dirty {
 		if err := w.writeRecord(r); err != nil {
 			return err
 		}
-		deleted += deletedBytes(r)
+		deleted += bytesFreedByDelete(r)
 	}
 	if deleted > 0 {
-		if err := w.countDeleted(deleted); err != nil {
+		if err := w.addDeletedBytes(deleted); err != nil {
 			return err
 		}
 	}
@@ -93,23 +97,24 @@ func (s *Store) write(b *batch) error {
 		return err
 	}
 	if b.sync {
-		// With Durability OS a commit is in the page cache only. An operation asks for a sync when
-		// somebody is about to delete another copy, as in the delivery of a hint.
+		// With Durability OS, a commit is only in the page cache. An operation requires a sync when
+		// its sender will delete its own copy afterwards, as in hinted handoff.
 		if err := s.syncAll(); err != nil {
 			return err
 		}
 	}
-	if err := s.writeReapNumber(&w, b.reapNumber); err != nil {
+	if err := s.writeReapEpoch(&w, b.reapEpoch); err != nil {
 		return err
 	}
 	s.stats.batches.Add(1)
-	// Before the answer: whoever sees a write acknowledged must find it in the digest trees, too.
+	// Notify the observers before acknowledging, so that the Merkle trees include every
+	// acknowledged write.
 	s.reportChanges(b)
 	s.hooks.synced()
 	return nil
 }
 
-// syncAll syncs every commit so far. With Durability Fsync each commit was synced already.
+// syncAll syncs all commits so far. It does nothing with Durability Fsync, which syncs each commit.
 func (s *Store) syncAll() error {
 	if s.cfg.Durability == Fsync {
 		return nil
@@ -122,25 +127,25 @@ func (s *Store) syncAll() error {
 	return s.wals.SyncAll()
 }
 
-// deleteGarbage deletes the chunks that the last batch replaced. After a failure it leaves them: the
-// batch may have failed, and then they are still in use.
+// deleteGarbage deletes the chunks that the last batch has replaced. It does nothing once the store
+// has failed, because the batch may not have been written and the chunks may still be in use.
 //
-// This is a transaction of its own, so that the writers of that batch do not wait for it. Readers
-// with an older snapshot still find the chunks: Badger keeps them until the last such reader has
-// ended.
+// The deletion is a separate transaction, so that the batch's clients do not wait for it. Readers
+// with an older snapshot still find the chunks, because Badger keeps them until the last such
+// reader has finished.
 func (s *Store) deleteGarbage() error {
-	if len(s.trash) == 0 || s.queue.reason() != nil {
+	if len(s.pendingGarbage) == 0 || s.queue.failureErr() != nil {
 		return nil
 	}
-	s.committing.start(s.opened)
+	s.committing.start(s.openedAt)
 	defer s.committing.stop()
 	w := writer{s: s}
 	defer w.discard()
-	for _, g := range s.trash {
-		if err := w.remove(g); err != nil {
+	for _, g := range s.pendingGarbage {
+		if err := w.deleteChunks(g); err != nil {
 			return err
 		}
 	}
-	s.trash = nil
+	s.pendingGarbage = nil
 	return w.commit()
 }

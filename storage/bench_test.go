@@ -138,7 +138,7 @@ func BenchmarkReport(b *testing.B) {
 				record = vclock.Record{Object: record.Object}.Put(w, vclock.NewActors(uint64(i+1)))
 			}
 			ids := vclock.NewActors(99)
-			p := &batchRecord{key: benchKey(1), before: stored{record: record, size: 1},
+			p := &batchRecord{key: benchKey(1), before: storedRecord{record: record, size: 1},
 				record: record.Put(vclock.Write{TakeLocal: true}, ids)}
 			var folded uint64
 			s := &Store{observers: observers{{Committed: func(c Change, _, _ vclock.Object) { folded ^= c.Old ^ c.New }}}}

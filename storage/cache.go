@@ -6,75 +6,78 @@ import (
 )
 
 const (
-	// cacheShards lets readers on several processors look things up at once.
+	// cacheShards is the number of independently locked shards, which lets readers on several CPUs
+	// use the cache at once.
 	cacheShards = 16
-	// cacheEntryBytes is the memory of an entry besides its value.
+	// cacheEntryBytes is the memory overhead of one entry, not counting its value.
 	cacheEntryBytes = 80
-	// cachePresized bounds the map that a generation begins with, as a commit makes it under all locks. Go grows a larger map
-	// in small steps.
-	cachePresized = 1024
+	// cacheMaxPresize limits the initial size of a new generation's map, because a commit allocates
+	// that map while holding all shard locks. Go grows a map beyond this size incrementally.
+	cacheMaxPresize = 1024
 )
 
-// cache has the sealed values of the own records that were written or read last. Badger would
-// search every level for them and copy them several times. The cache has only values that are
-// durable, and each is checked (unseal) every time it is used. Values are shared and never changed.
+// cache holds the sealed values of recently read or written local records. It saves Badger from
+// searching every level and copying the value several times. All cached values are durable, and
+// unseal verifies a value on every use. Values are shared and never modified.
 //
-// The cache keeps only the hash of a key, so the collector has one pointer to follow for each value. Two keys with the same hash
-// share a place. The checksum covers the key, so the value of the other one fails the check and counts as absent.
+// The cache stores only the hash of a key, so the garbage collector has just one pointer to follow
+// per value. Two keys with the same hash share a slot. The checksum covers the key, so the other
+// key's value fails verification and counts as a miss.
 //
-// Each shard has two generations. A value that is used in the older one moves to the younger one.
-// When the younger one is full it becomes the older one, whose values are forgotten.
+// Each shard approximates LRU with two generations. A hit in the older generation copies the value
+// to the younger one. When the younger generation is full, it replaces the older one.
 //
-// The cache also has the digests of many more records. Most replicas of a read are asked for nothing else.
+// The cache also holds the digests of many more records, because a quorum read asks most replicas
+// only for a digest.
 //
-// The cache never returns an older value than a new snapshot of the database would. For this, a
-// commit becomes visible and its values enter the cache under all locks at once (replace), and a
-// value that a reader found enters only if nothing was committed since the reader's snapshot
-// (fill).
+// The cache never returns an older value than a new database snapshot would. Two rules ensure this.
+// A commit becomes visible and updates the cache while all shard locks are held (applyCommit). A
+// reader adds a value only if nothing was committed after the reader's snapshot (addIfCurrent).
 type cache struct {
-	// A seed per process: nobody can choose keys that all fall into one shard.
-	seed   maphash.Seed
-	limit  int64  // bytes of one generation of one shard
-	last   uint64 // timestamp of the newest commit; written under all locks, read under any of them
-	shards [cacheShards]cacheShard
+	// The seed is random, so that clients cannot choose keys that all fall into one shard.
+	seed         maphash.Seed
+	limit        int64  // byte limit of one generation of one shard
+	lastCommitTS uint64 // written under all shard locks, read under any of them
+	shards       [cacheShards]cacheShard
 }
 
-// A cacheShard has the values whose keys have the same hash, modulo cacheShards.
+// cacheShard holds the values whose key hashes are equal modulo cacheShards.
 type cacheShard struct {
 	mu             sync.Mutex
-	younger, older map[uint64][]byte // by hash; nil when the cache is closed
-	bytes          int64             // of younger
+	younger, older map[uint64][]byte // values by key hash; nil after close
+	bytes          int64             // size of younger
 	digests        digestTable
-	_              [64]byte // keeps the next shard out of this one's processor cache line
+	_              [64]byte // padding that keeps shards in separate CPU cache lines
 }
 
-// newCache returns a cache with so many bytes for values and for digests.
+// newCache returns a cache with the given memory limits, in bytes, for values and for digests.
 func newCache(values, digests int64) *cache {
 	c := &cache{seed: maphash.MakeSeed(), limit: values / cacheShards / 2}
 	for i := range c.shards {
 		c.shards[i].younger = map[uint64][]byte{}
-		c.shards[i].digests.most = int(digests / cacheShards / digestSlotBytes)
+		c.shards[i].digests.maxSlots = int(digests / cacheShards / digestSlotBytes)
 	}
 	return c
 }
 
-// shard returns the shard of a database key, and the key's hash there, which is not 0.
-func (c *cache) shard(key []byte) (*cacheShard, uint64) {
+// shardFor returns the shard of a database key, and the key's hash, which is never 0.
+func (c *cache) shardFor(key []byte) (*cacheShard, uint64) {
 	hash := maphash.Bytes(c.seed, key)
 	return &c.shards[hash%cacheShards], hash | 1
 }
 
-// digest returns the digest of the object under a database key, 0 if the cache does not have it.
-func (c *cache) digest(key []byte) uint64 {
-	s, hash := c.shard(key)
+// getDigest returns the cached object digest for a database key, or 0 on a miss.
+func (c *cache) getDigest(key []byte) uint64 {
+	s, hash := c.shardFor(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.digests.get(hash)
 }
 
-// get returns the value of a database key, nil if the cache does not have it. The caller must unseal it.
+// get returns the cached value for a database key, or nil on a miss. The caller must verify the
+// value with unseal.
 func (c *cache) get(key []byte) []byte {
-	s, hash := c.shard(key)
+	s, hash := c.shardFor(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if value, ok := s.younger[hash]; ok {
@@ -82,29 +85,31 @@ func (c *cache) get(key []byte) []byte {
 	}
 	value, ok := s.older[hash]
 	if ok {
-		// The value is in use, so it goes into the next generation, too.
+		// The value is in use, so copy it to the younger generation.
 		s.set(hash, value, c.limit)
 	}
 	return value
 }
 
-// fill adds a value that a reader found at snapshot at.
-func (c *cache) fill(e entry, at uint64) {
-	s, hash := c.shard(e.key)
+// addIfCurrent caches an entry that a reader found at the snapshot timestamp at, unless there has
+// been a later commit.
+func (c *cache) addIfCurrent(e entry, at uint64) {
+	s, hash := c.shardFor(e.key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// Example: a reader finds v1 at snapshot 7. Before the reader comes here, commit 8 brings v2
-	// into the cache. v1 must not take its place.
-	if at >= c.last {
-		s.set(hash, e.cached(), c.limit)
+	// For example, a reader finds v1 at snapshot 7, and commit 8 caches v2 before the reader gets
+	// here. v1 must not replace v2.
+	if at >= c.lastCommitTS {
+		s.set(hash, e.cacheableValue(), c.limit)
 		s.digests.set(hash, e.digest)
 	}
 }
 
-// replace calls publish, which makes a commit visible, and takes over the values of that commit.
-func (c *cache) replace(changes []entry, at uint64, publish func()) {
-	// With a lock less, a reader could find the new value in the database, and then the old one
-	// here.
+// applyCommit atomically calls publish, which makes the commit with timestamp at visible to
+// readers, and updates the cache with that commit's changes.
+func (c *cache) applyCommit(changes []entry, at uint64, publish func()) {
+	// Without all the locks, a reader could find the new value in the database and then the old
+	// value in the cache.
 	for i := range c.shards {
 		c.shards[i].mu.Lock()
 	}
@@ -114,24 +119,24 @@ func (c *cache) replace(changes []entry, at uint64, publish func()) {
 		}
 	}()
 	publish()
-	c.last = at
+	c.lastCommitTS = at
 	for _, e := range changes {
-		s, hash := c.shard(e.key)
-		s.set(hash, e.cached(), c.limit)
+		s, hash := c.shardFor(e.key)
+		s.set(hash, e.cacheableValue(), c.limit)
 		s.digests.set(hash, e.digest)
 	}
 }
 
-// forget removes a key.
-func (c *cache) forget(key []byte) {
-	s, hash := c.shard(key)
+// remove evicts the value and the digest of a database key.
+func (c *cache) remove(key []byte) {
+	s, hash := c.shardFor(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.set(hash, nil, c.limit)
 	s.digests.set(hash, 0)
 }
 
-// clear removes everything.
+// clear evicts all values and digests.
 func (c *cache) clear() {
 	for i := range c.shards {
 		s := &c.shards[i]
@@ -144,15 +149,18 @@ func (c *cache) clear() {
 	}
 }
 
-// cached returns the value of e, or nil if it is none to keep: hints leave soon, and heads are of no use without their chunks.
-func (e entry) cached() []byte {
+// cacheableValue returns the value of e, or nil if it should not be cached. Only complete local
+// records are cached, because hints are short-lived and a chunk header is useless without its
+// chunks.
+func (e entry) cacheableValue() []byte {
 	if e.key[0] != recordKeyspace.prefix || len(e.value) < sealBytes || e.value[4] != formRecord {
 		return nil
 	}
 	return e.value
 }
 
-// set stores a value under a hash. A nil value, or one that is too large, removes the hash. The caller holds the lock.
+// set stores value under hash in the younger generation, which may hold limit bytes. If value is
+// nil or exceeds limit, set removes the hash instead. The caller must hold s.mu.
 func (s *cacheShard) set(hash uint64, value []byte, limit int64) {
 	if s.younger == nil {
 		return
@@ -167,17 +175,18 @@ func (s *cacheShard) set(hash uint64, value []byte, limit int64) {
 		return
 	}
 	if s.bytes+size > limit {
-		// The younger generation is full. What nobody has asked for since the last change of
-		// generations is forgotten here, with the map older.
-		s.older, s.younger, s.bytes = s.younger, make(map[uint64][]byte, min(len(s.younger), cachePresized)), 0
+		// The younger generation is full and replaces the older one. This evicts every value that
+		// has not been used since the last rotation.
+		s.older, s.younger, s.bytes = s.younger, make(map[uint64][]byte, min(len(s.younger), cacheMaxPresize)), 0
 	}
 	s.bytes += size
 	s.younger[hash] = value
 }
 
+// cacheCharge returns how many bytes value counts toward the cache's limit.
 func cacheCharge(value []byte) int64 { return int64(len(value) + cacheEntryBytes) }
 
-// close empties the cache for good.
+// close empties the cache permanently. Later updates are ignored.
 func (c *cache) close() {
 	for i := range c.shards {
 		s := &c.shards[i]

@@ -49,8 +49,8 @@ func TestCacheAgainstAMap(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	c := newCache(64<<10, 0)
 	model := map[string][]byte{}
-	forms := []byte{formRecord, formRecord, formRecord, formHead}
-	c.last = 1
+	forms := []byte{formRecord, formRecord, formRecord, formChunkHeader}
+	c.lastCommitTS = 1
 	hits := 0
 	for at := uint64(2); at < 20_000; at++ {
 		k := Key{Partition: uint16(random.IntN(4)), Name: fmt.Sprint(random.IntN(60))}
@@ -60,12 +60,12 @@ func TestCacheAgainstAMap(t *testing.T) {
 			if random.IntN(8) == 0 {
 				e.value = nil
 			}
-			c.replace([]entry{e}, at, func() { model[string(e.key)] = e.value })
+			c.applyCommit([]entry{e}, at, func() { model[string(e.key)] = e.value })
 		case 1: // as of a snapshot that is too old
-			c.fill(e, c.last-1)
+			c.addIfCurrent(e, c.lastCommitTS-1)
 		case 2: // what is there
 			if v := model[string(e.key)]; v != nil {
-				c.fill(entry{key: e.key, value: v}, c.last)
+				c.addIfCurrent(entry{key: e.key, value: v}, c.lastCommitTS)
 			}
 		case 3:
 			if got := c.get(e.key); got != nil {
@@ -92,7 +92,7 @@ func TestKeysWithOneHashDoNotMix(t *testing.T) {
 	s := mustOpen(t, small(t.TempDir()))
 	mustPut(t, s, key("a"), blind("of a"))
 	mustPut(t, s, key("b"), blind("of b"))
-	shard, hash := s.cache.shard(recordKey(key("a")))
+	shard, hash := s.cache.shardFor(recordKey(key("a")))
 	other := s.cache.get(recordKey(key("b")))
 	shard.mu.Lock()
 	shard.set(hash, other, s.cache.limit)
@@ -110,9 +110,9 @@ func TestCacheKeepsWhatIsUsed(t *testing.T) {
 	c := newCache(64<<10, 0)
 	used := cacheEntry(key("used"), formRecord, "value")
 	unused := cacheEntry(key("unused"), formRecord, "value")
-	c.replace([]entry{used, unused}, 1, func() {})
+	c.applyCommit([]entry{used, unused}, 1, func() {})
 	for i := range 5000 {
-		c.replace([]entry{cacheEntry(key(fmt.Sprint(i)), formRecord, "value")}, uint64(i+2), func() {})
+		c.applyCommit([]entry{cacheEntry(key(fmt.Sprint(i)), formRecord, "value")}, uint64(i+2), func() {})
 		if c.get(used.key) == nil {
 			t.Fatalf("gone after %d others", i)
 		}
@@ -130,13 +130,13 @@ func TestCacheRefuses(t *testing.T) {
 	hint.Hint = "owner"
 	for name, e := range map[string]entry{
 		"hint":   cacheEntry(hint, formRecord, "value"),
-		"head":   cacheEntry(key("head"), formHead, "value"),
+		"head":   cacheEntry(key("head"), formChunkHeader, "value"),
 		"short":  {key: recordKey(key("short")), value: []byte("1234")},
 		"large":  cacheEntry(key("large"), formRecord, strings.Repeat("v", 64<<10)),
 		"delete": {key: recordKey(key("delete"))},
 	} {
-		c.replace([]entry{e}, 1, func() {})
-		c.fill(e, 1)
+		c.applyCommit([]entry{e}, 1, func() {})
+		c.addIfCurrent(e, 1)
 		if c.get(e.key) != nil {
 			t.Errorf("%s is in the cache", name)
 		}
@@ -192,7 +192,7 @@ func TestCacheNeverGoesBack(t *testing.T) {
 					at := snapshot()
 					got = read(string(recordKey(k)), at)
 					if e := body(k, got); got > 0 {
-						c.fill(e, at)
+						c.addIfCurrent(e, at)
 					}
 				}
 				if got < least {
@@ -211,7 +211,7 @@ func TestCacheNeverGoesBack(t *testing.T) {
 		// All versions stay, because a reader can be descheduled for any number of commits.
 		database[string(e.key)] = append(database[string(e.key)], version{at, at})
 		mu.Unlock()
-		c.replace([]entry{e}, at, func() {
+		c.applyCommit([]entry{e}, at, func() {
 			mu.Lock()
 			defer mu.Unlock()
 			visible = at
@@ -243,7 +243,7 @@ func TestCacheMakesNoDifference(t *testing.T) {
 		for n, s := range stores {
 			known, _ := s.CachedDigest(k)
 			o := mustGet(t, s, k)
-			if digests[n] = digest(o); known != digests[n] {
+			if digests[n] = objectDigest(o); known != digests[n] {
 				t.Fatalf("step %d: the digest in memory is %x, that of the object %x", i, known, digests[n])
 			}
 			switch {
@@ -316,7 +316,7 @@ func TestCacheOpensEmptyAndCloses(t *testing.T) {
 func TestCommitIsVisibleUnderAllLocks(t *testing.T) {
 	c := newCache(64<<10, 0)
 	e := cacheEntry(key("k"), formRecord, "value")
-	c.replace([]entry{e}, 1, func() {
+	c.applyCommit([]entry{e}, 1, func() {
 		for i := range c.shards {
 			if c.shards[i].mu.TryLock() {
 				c.shards[i].mu.Unlock()
@@ -344,7 +344,7 @@ func TestCacheDoesNotHideDamage(t *testing.T) {
 	object := mustPut(t, s, key("k"), blind("value"))
 	good := bytes.Clone(rawValue(t, s, recordKey(key("k"))))
 	flipBit(t, s, recordKey(key("k")))
-	s.cache.fill(entry{key: recordKey(key("k")), value: good}, s.last)
+	s.cache.addIfCurrent(entry{key: recordKey(key("k")), value: good}, s.lastCommitTS)
 	corrupt := func() (n int) {
 		err := s.Scan(Scan{Partition: key("k").Partition, Visit: func(i Item) bool {
 			if i.Err != nil {

@@ -2,32 +2,33 @@ package storage
 
 import "cartwheel/vclock"
 
-// Change says what a batch did to one own record. Observer.Committed gets the changes in the order of
-// batches. A Scan with Began reads a snapshot at a known place in that order, so the snapshot plus
-// the later changes is the present state, and whoever sums up digests (antientropy does) needs no
-// lock against writers.
+// Change describes what a batch did to one local record. Observer.Committed receives the changes in
+// batch order. A Scan with Began reads a snapshot at a known position in that order, so the
+// snapshot plus the later changes equals the current state. Anti-entropy can therefore maintain its
+// Merkle trees without locking out writers.
 //
-// After a failed batch no further change comes, as the store has failed. Whether the changes of that
-// batch are there is known after the next start only.
+// A failed batch fails the store, so no further changes are reported. Whether that batch was
+// written is known only after the next start.
 type Change struct {
 	Key Key
 	// Old and New are the digests ([vclock.Object.Digest]) of the object before and after the
-	// batch; 0 is a missing object.
+	// batch. A missing object has the digest 0.
 	Old, New uint64
-	// Lost means that the record was corrupt before: Old is 0, and the former digest is not known.
+	// Lost means that the old record was corrupt. Its digest is then unknown, and Old is 0.
 	Lost bool
 }
 
-// digest returns the digest of o, 0 if it is missing.
-func digest(o vclock.Object) uint64 {
+// objectDigest returns the digest of o, or 0 if o is missing.
+func objectDigest(o vclock.Object) uint64 {
 	if o.Missing() {
 		return 0
 	}
 	return o.Digest()
 }
 
-// reportChanges tells Observer.Committed which records a durable batch has changed. Every write waits
-// for this, so it allocates nothing; the old record is at hand, as the batch keeps what it read.
+// reportChanges calls Observer.Committed for each local record that the durable batch b has
+// changed. Every write waits for this function, so it allocates nothing, and takes the old records
+// from the batch instead of reading them again.
 func (s *Store) reportChanges(b *batch) {
 	if !s.observers.wantCommits() {
 		return
@@ -38,16 +39,17 @@ func (s *Store) reportChanges(b *batch) {
 		}
 		c := Change{
 			Key: r.key, Lost: r.before.err != nil,
-			Old: digest(r.before.record.Object), New: r.digest,
+			Old: objectDigest(r.before.record.Object), New: r.digest,
 		}
-		if c.Old != c.New || c.Lost { // else the batch made and dropped the record, or left it as it was
+		if c.Old != c.New || c.Lost { // Otherwise the batch created and dropped the record, or left it unchanged.
 			s.observers.notifyCommitted(c, r.before.record.Object, r.record.Object)
 		}
 	}
 }
 
-// countWrittenHints counts the hints that a durable batch has changed. The committer calls it,
-// since it adds what open batches take to what is counted: no change may be in both sums.
+// countWrittenHints adds the hint changes of the durable batch b to s.hints. It must run on the
+// committer, which adds the hints of unfinished batches to those totals when it admits a hint. On
+// another goroutine, a change could be counted twice.
 func (s *Store) countWrittenHints(b *batch) {
 	for _, r := range b.dirty {
 		if r.key.Hint != "" {
@@ -56,10 +58,10 @@ func (s *Store) countWrittenHints(b *batch) {
 	}
 }
 
-// countWrittenHint counts the change of one hint.
+// countWrittenHint updates its owner's hint count and bytes for the written hint r.
 func (s *Store) countWrittenHint(r *batchRecord) {
-	// A new hint counts 1, a dropped one -1. A hint that was replaced, or made and dropped in one
-	// batch, counts 0.
+	// A new hint counts as 1 and a dropped hint as -1. A hint that was replaced, or created and
+	// dropped in one batch, counts as 0.
 	var count int64
 	if r.before.size == 0 && r.before.err == nil {
 		count++
@@ -67,7 +69,7 @@ func (s *Store) countWrittenHint(r *batchRecord) {
 	if r.record.Object.Missing() {
 		count--
 	}
-	if bytes := r.charge - storedCharge(r.key, r.before); count != 0 || bytes != 0 {
+	if bytes := r.hintBytes - storedHintSpace(r.key, r.before); count != 0 || bytes != 0 {
 		s.hints.add(r.key.Hint, count, bytes)
 	}
 }

@@ -23,8 +23,8 @@ func TestChangedSaysWhatABatchDid(t *testing.T) {
 	cfg.Changed = func(c Change) {
 		changes = append(changes, c)
 		events = append(events, "changed "+c.Key.Name)
-		if o, err := s.Get(c.Key); err != nil || digest(o) != c.New {
-			t.Errorf("%s: told of %x, read %x, %v", c.Key.Name, c.New, digest(o), err)
+		if o, err := s.Get(c.Key); err != nil || objectDigest(o) != c.New {
+			t.Errorf("%s: told of %x, read %x, %v", c.Key.Name, c.New, objectDigest(o), err)
 		}
 	}
 	s = mustOpenHooked(t, cfg, hold.hooks)
@@ -95,8 +95,8 @@ func TestChangedIsSilentAboutAFailedBatch(t *testing.T) {
 func TestDamageIsToldBeforeTheAnswer(t *testing.T) {
 	elsewhere := vclock.Record{}.Put(blind("elsewhere"), vclock.NewActors(3)).Object
 	for name, write := range map[string]func(s *Store, k Key) (uint64, error){
-		"put":   func(s *Store, k Key) (uint64, error) { o, err := put(s, k, blind("new")); return digest(o), err },
-		"merge": func(s *Store, k Key) (uint64, error) { return digest(elsewhere), merge(s, k, elsewhere) },
+		"put":   func(s *Store, k Key) (uint64, error) { o, err := put(s, k, blind("new")); return objectDigest(o), err },
+		"merge": func(s *Store, k Key) (uint64, error) { return objectDigest(elsewhere), merge(s, k, elsewhere) },
 		"drop":  func(s *Store, k Key) (uint64, error) { _, err := drop(s, k, 0); return 0, err },
 		"get": func(s *Store, k Key) (uint64, error) {
 			if _, err := s.Get(k); !errors.Is(err, ErrCorrupt) {
@@ -178,7 +178,7 @@ func TestSnapshotAndChangesAreTheTruth(t *testing.T) {
 				case 1:
 					var o vclock.Object
 					if o, err = s.Get(k); err == nil {
-						_, err = drop(s, k, digest(o))
+						_, err = drop(s, k, objectDigest(o))
 					}
 				default:
 					_, err = put(s, k, w)
@@ -199,7 +199,7 @@ func TestSnapshotAndChangesAreTheTruth(t *testing.T) {
 			}
 			f.err = s.Scan(Scan{
 				Partition: f.partition, Began: func() { f.from = len(log) },
-				Visit: func(item Item) bool { f.state[item.Key] = digest(item.Object); return true },
+				Visit: func(item Item) bool { f.state[item.Key] = objectDigest(item.Object); return true },
 			})
 		})
 	}
@@ -238,10 +238,10 @@ func checkFollower(t *testing.T, s *Store, i int, f follower, log []Change) {
 	}
 	items := collectScan(t, s, Scan{Partition: f.partition})
 	for _, item := range items {
-		if f.state[item.Key] != digest(item.Object) {
-			t.Errorf("scan %d: %s is %x, the store has %x", i, item.Key.Name, f.state[item.Key], digest(item.Object))
+		if f.state[item.Key] != objectDigest(item.Object) {
+			t.Errorf("scan %d: %s is %x, the store has %x", i, item.Key.Name, f.state[item.Key], objectDigest(item.Object))
 		}
-		folded ^= foldDigest(item.Key, digest(item.Object))
+		folded ^= foldDigest(item.Key, objectDigest(item.Object))
 	}
 	if len(items) != len(f.state) || folded != 0 {
 		t.Errorf("scan %d: %d keys and %x left over, the store has %d", i, len(f.state), folded, len(items))

@@ -295,8 +295,8 @@ func TestLargeObjectsAreReadInTurn(t *testing.T) {
 		value := large(2*s.limits.inline, "v")
 		mustPut(t, s, key("large"), blind(value))
 		mustPut(t, s, key("small"), blind("v"))
-		for range largeReads {
-			s.large <- struct{}{}
+		for range defaultLargeReads {
+			s.largeReadSem <- struct{}{}
 		}
 		read := make(chan string, 1)
 		go func() {
@@ -312,8 +312,8 @@ func TestLargeObjectsAreReadInTurn(t *testing.T) {
 		}
 		mustGet(t, s, key("small"))
 		mustPut(t, s, key("large"), blind("w")) // reads what is there
-		for range largeReads {
-			<-s.large
+		for range defaultLargeReads {
+			<-s.largeReadSem
 		}
 		if got := <-read; got != value {
 			t.Errorf("%d bytes, want %d", len(got), len(value))

@@ -42,9 +42,9 @@ func TestOverwrittenSpaceComesBack(t *testing.T) {
 					c.size = 1 << 10
 				}
 				c.write(s)
-				if db := any(s.db).(compactor); name == "kept for a reader" && s.flush(db) {
+				if db := any(s.db).(patchedDB); name == "kept for a reader" && s.flushMemTable(db) {
 					for s.db.Levels()[0].NumTables > 0 {
-						s.compact(t.Context(), db, 0, 0)
+						s.runCompaction(t.Context(), db, 0, 0)
 					}
 				}
 				s.snapshots.release(at)
@@ -58,7 +58,9 @@ func TestOverwrittenSpaceComesBack(t *testing.T) {
 					})
 					c.records = 0
 				case "earlier version":
-					s.commitBetweenBatches(func(w *writer) error { return w.add(entry{key: metadataKeyspace.appendKey(nil, Key{Name: staleNote})}) })
+					s.commitBetweenBatches(func(w *writer) error {
+						return w.add(entry{key: metadataKeyspace.appendKey(nil, Key{Name: obsoleteBytesKey})})
+					})
 				case "crash":
 					synctest.Wait()
 					cfg.Dir = t.TempDir()
@@ -78,8 +80,8 @@ func TestOverwrittenSpaceComesBack(t *testing.T) {
 					t.Errorf("the space has not come back in one round: %d rounds", rounds)
 				}
 				mustClose(t, s)
-				if s = mustOpen(t, cfg); s.stale.Load() != 0 {
-					t.Errorf("%d bytes count as stale in the next life", s.stale.Load())
+				if s = mustOpen(t, cfg); s.obsoleteBytes.Load() != 0 {
+					t.Errorf("%d bytes count as stale in the next life", s.obsoleteBytes.Load())
 				}
 				for i := range c.records {
 					if o := mustGet(t, s, c.key(i)); len(o.Siblings) != 1 || len(o.Siblings[0].Value) != c.size {
@@ -115,7 +117,7 @@ func TestReclaimYields(t *testing.T) {
 		if time.Sleep(90 * time.Second); s.Stats().Reclaims != 1 {
 			t.Error("the round was forgotten")
 		}
-		pace := s.pacer()
+		pace := s.newCompactionThrottle()
 		for _, used := range []bool{false, true} {
 			began := time.Now()
 			if pace(mib); time.Since(began) > 0 != used {
@@ -149,11 +151,11 @@ func TestLatencyWhileReclaiming(t *testing.T) {
 		go func() { defer close(done); during() }()
 		gets, puts := c.latencies(s, done)
 		t.Logf("%-10s %4.1f s  get p50 %8v p99 %8v  put p50 %8v p99 %8v  tables %s", what, time.Since(began).Seconds(),
-			gets[len(gets)/2], gets[len(gets)*99/100], puts[len(puts)/2], puts[len(puts)*99/100], megabytes(s.tables.Load()))
+			gets[len(gets)/2], gets[len(gets)*99/100], puts[len(puts)/2], puts[len(puts)*99/100], megabytes(s.tableBytes.Load()))
 	}
 	calm := func() { time.Sleep(8 * time.Second) } // sleep-ok: a measurement
 	measure("calm", calm)
-	measure("reclaiming", func() { s.reclaim(any(s.db).(compactor)) })
+	measure("reclaiming", func() { s.reclaimSpace(any(s.db).(patchedDB)) })
 	measure("calm again", calm)
 }
 

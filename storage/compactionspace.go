@@ -12,12 +12,13 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// compactionSpace counts the disk space of the running compactions. Only the patched Badger reports them.
+// compactionSpace tracks the disk space of the running compactions. Only the patched Badger reports
+// them.
 type compactionSpace struct {
-	starting sync.Mutex   // held while a compaction is admitted, so that two do not count on the same space
-	promised atomic.Int64 // bytes that they may still write
-	written  atomic.Int64 // bytes that they have written
-	vetoed   atomic.Bool  // a compaction did not fit since the flag was last cleared
+	admitMu  sync.Mutex   // held during admission, so that two compactions do not count on the same space
+	reserved atomic.Int64 // bytes that the compactions may still write
+	written  atomic.Int64 // bytes that the compactions have written
+	vetoed   atomic.Bool  // whether a compaction was rejected for lack of space since this flag was cleared
 }
 
 // startCompaction admits a compaction if the disk has room for a copy of its input. Badger calls wrote with the
@@ -25,36 +26,37 @@ type compactionSpace struct {
 // compaction again 20 times a second.
 func (s *Store) startCompaction(input int64) (wrote func(int64), done func(), ok bool) {
 	c := &s.compactions
-	c.starting.Lock()
-	defer c.starting.Unlock()
+	c.admitMu.Lock()
+	defer c.admitMu.Unlock()
 	d, err := s.measureDisk()
 	if err != nil {
-		s.noteFailure(err)
+		s.reportFailure(err)
 		return nil, nil, false
 	}
-	if input > d.spare() {
+	if input > d.spareBytes() {
 		c.vetoed.Store(true)
 		return nil, nil, false
 	}
-	c.promised.Add(input)
+	c.reserved.Add(input)
 	var output atomic.Int64
 	wrote = func(n int64) {
 		output.Add(n)
 		c.written.Add(n)
-		c.promised.Add(-n)
+		c.reserved.Add(-n)
 	}
 	done = func() {
 		c.written.Add(-output.Load())
-		c.promised.Add(output.Load() - input)
+		c.reserved.Add(output.Load() - input)
 	}
 	return wrote, done, true
 }
 
-// diskFull reports whether Badger could not write a table only because another program has filled the disk. Badger
-// has deleted the incomplete table and will try again, so the store need not fail. If the file system reports free
-// space and still refuses to write, the free space says nothing, and the error counts as a failure.
-func (s *Store) diskFull(badgerErr error) bool {
-	// Badger wraps its errors as text.
+// isDiskFullError reports whether badgerErr only means that another program has filled the disk
+// while Badger was writing a table. Badger has then deleted the incomplete table and will retry, so
+// the store need not fail. If the file system reports enough free space and still refuses to write,
+// its figure is unreliable, and the error counts as a failure.
+func (s *Store) isDiskFullError(badgerErr error) bool {
+	// Badger flattens wrapped errors into text, so errors.Is does not work.
 	if !strings.Contains(badgerErr.Error(), syscall.ENOSPC.Error()) {
 		return false
 	}
@@ -62,17 +64,18 @@ func (s *Store) diskFull(badgerErr error) bool {
 	return err == nil && d.free < d.reserve()
 }
 
-// maxOverlap is how many tables of the next level a table may overlap before splitWideTables splits it. Badger
-// ends a table when it overlaps ten.
+// maxOverlap is how many tables of the next level a table may overlap before splitWideTables splits
+// it. Badger's compactions start a new table at an overlap of ten.
 const maxOverlap = 12
 
 // splitWideTables rewrites the tables that span too much of the level below. Scattered deletes make such tables:
 // compacting a single one may rewrite the whole next level, for which a full disk has no room. Rewriting a table
 // in place needs room only for that table, and Badger cuts the output into narrow tables.
-func (s *Store) splitWideTables(db compactor) {
+func (s *Store) splitWideTables(db patchedDB) {
 	for _, t := range wideTables(s.db.Tables()) {
-		// If the table is busy or does not fit either, the next vetoed compaction leads here again.
-		s.compact(context.Background(), db, t.Level, t.ID)
+		// If the table is busy or does not fit either, the next vetoed compaction triggers another
+		// attempt.
+		s.runCompaction(context.Background(), db, t.Level, t.ID)
 	}
 }
 
@@ -82,7 +85,7 @@ func wideTables(tables []badger.TableInfo) (wide []badger.TableInfo) {
 	for _, t := range tables {
 		levels[t.Level] = append(levels[t.Level], t)
 	}
-	// Keys end with a timestamp of 8 bytes.
+	// Ignore the 8-byte timestamp at the end of each key.
 	compare := func(a, b []byte) int { return bytes.Compare(a[:len(a)-8], b[:len(b)-8]) }
 	for _, level := range levels {
 		slices.SortFunc(level, func(a, b badger.TableInfo) int { return compare(a.Left, b.Left) })

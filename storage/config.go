@@ -10,14 +10,14 @@ import (
 	"cartwheel/vclock"
 )
 
-// Durability says when a write is acknowledged.
+// Durability determines when a write is acknowledged.
 type Durability uint8
 
 const (
 	// Fsync acknowledges a write when it is on the disk. It is the default.
 	Fsync Durability = iota
-	// OS acknowledges a write when it is in the operating system's page cache: it survives a
-	// crash of the process, not one of the machine.
+	// OS acknowledges a write when it is in the operating system's page cache. The write survives a
+	// crash of the process, but not a crash of the machine.
 	OS
 )
 
@@ -32,68 +32,76 @@ func (d Durability) String() string {
 const (
 	mib = 1 << 20
 
-	// minMemTableBytes keeps a Badger transaction (15 % of it) large enough for a name and a chunk.
+	// minMemTableBytes keeps a Badger transaction, which is 15% of a memtable, large enough for a
+	// name and a chunk.
 	minMemTableBytes = 1 * mib
-	// maxMemTableBytes keeps a table and a write-ahead log (twice as long) within 32-bit offsets.
+	// maxMemTableBytes keeps a table, and a write-ahead log of twice this size, within 32-bit
+	// offsets.
 	maxMemTableBytes = 512 * mib
 )
 
 // Config configures a Store. A zero field means its default.
 type Config struct {
-	// Dir is the directory of the database; it is created. Required.
+	// Dir is the database directory, which Open creates if necessary. It is required.
 	Dir string
 	// Durability is Fsync by default.
 	Durability Durability
-	// Run names this life of the process in the dots that it mints: 64 random bits. 0 draws them.
-	// Open refuses the run of the directory's former life. It cannot recognize an even older run,
-	// which would repeat dots.
+	// Run is the run id, a random 64-bit number that identifies this process incarnation in the
+	// dots that it assigns. If Run is 0, Open chooses one. Open rejects the run id of the
+	// directory's previous incarnation. It cannot recognize an even older run id, which would cause
+	// duplicate dots.
 	Run uint64
 
-	// Owner names the node whose objects these are. The database remembers the owner and refuses
-	// another one. "" is any owner.
+	// Owner identifies the node that owns the store. The database records its owner, and Open
+	// rejects a different one. An empty Owner skips this check.
 	Owner string
-	// MustExist refuses a directory without a database of Owner. The node sets it when it knows
-	// that it has stored something there.
+	// MustExist makes Open fail with ErrEmptied if Dir contains no database of Owner. A node sets
+	// it when it knows that it has stored data there before.
 	MustExist bool
 
-	// MemTableBytes is the least size of one Badger memtable, 8 MiB by default; each owner's store
-	// has up to half more. Most memory scales with it: at most 4 memtables at 2 times this, two
-	// batches and the buffers that build tables. So do the largest transaction (15 % of it), the
-	// sizes of tables and levels, and the free-space reserve. Each life may have another
-	// value.
+	// MemTableBytes is the minimum size of a Badger memtable, 8 MiB by default. The store adds up
+	// to 50%, depending on Owner. Most memory use scales with this size: up to 4 memtables of twice
+	// the size each, two batches, and the buffers for building tables. So do the largest
+	// transaction (15% of the size), the tables and levels, and the free-space reserve. The value
+	// may change between restarts.
 	MemTableBytes int64
-	// CacheBytes bounds the memory for records that were written or read last: 32 MiB by default.
+	// CacheBytes limits the memory for recently read or written records. The default is 32 MiB.
 	CacheBytes int64
-	// DigestBytes bounds the memory for digests, of which each takes 19 to 24 bytes: 16 MiB by default.
+	// DigestBytes limits the memory for cached digests, which take 19 to 24 bytes each. The default
+	// is 16 MiB.
 	DigestBytes int64
-	// LargeReads is how many records in chunks Get puts together at once: 8 by default. Further ones wait.
+	// LargeReads limits how many chunked records Get assembles concurrently. Further reads wait.
+	// The default is 8.
 	LargeReads int
 	// MinFreeBytes raises the free-space reserve (Stats.FloorBytes), below which the store is in
 	// read-only mode. It does not limit deletes and compactions.
 	MinFreeBytes int64
-	// ReleaseSpace, if not nil, frees up to so many bytes on the disk, for example by shrinking a
-	// ballast file of BallastBytes. The store calls it when another program has filled the disk, and
-	// there is no room to start, to finish a commit or to close. Any goroutine may call it.
+	// ReleaseSpace, if not nil, frees up to the given number of bytes on the disk, for example by
+	// shrinking a ballast file of BallastBytes. The store calls it when another program has filled
+	// the disk, and there is no space to start, to finish a commit or to close. It may be called
+	// from any goroutine.
 	ReleaseSpace func(bytes int64) error
 
-	// MaxValueBytes, MaxObjectBytes (encoded, with all siblings) and MaxSiblings limit puts:
-	// 1 MiB, 16 MiB and 100 by default. Merges are never refused for size.
+	// MaxValueBytes, MaxObjectBytes and MaxSiblings limit puts. MaxObjectBytes applies to the
+	// encoded object with all its siblings. The defaults are 1 MiB, 16 MiB and 100. Merges are
+	// never rejected for their size.
 	MaxValueBytes  int64
 	MaxObjectBytes int64
 	MaxSiblings    int
 
-	// MaxHintBytes bounds the hints of all owners together, counted as in Hints: 1 GiB by default.
-	// A Put or Merge that would make them grow beyond it fails with ErrHintsFull.
+	// MaxHintBytes limits the total size of the hints for all owners, as reported by Store.Hints. A
+	// Put or Merge that would exceed the limit fails with ErrHintsFull. The default is 1 GiB.
 	MaxHintBytes int64
 
-	// MaxQueueOps and MaxQueueBytes bound the operations that wait or are being committed, and
-	// their memory: 16384 and 32 MiB by default. Beyond, operations fail with ErrBusy; merges only beyond twice the bytes. One
-	// operation of more than half of MaxQueueBytes does not count, however large.
+	// MaxQueueOps and MaxQueueBytes limit the number and the memory of the operations that are
+	// queued or being committed. The defaults are 16384 and 32 MiB. Operations beyond a limit fail
+	// with ErrBusy, but merges may use twice MaxQueueBytes. One operation larger than half of
+	// MaxQueueBytes is exempt from the byte limit, whatever its size.
 	MaxQueueOps   int
 	MaxQueueBytes int64
 
-	// CommitTimeout is how long one batch may take before the disk counts as hung and the store
-	// fails; 30 s by default.
+	// CommitTimeout is how long one batch may take before the disk is considered hung and the store
+	// fails. The default is 30 s.
 	CommitTimeout time.Duration
 
 	// Observers are notified of commits and of corruption.
@@ -120,24 +128,25 @@ type Config struct {
 	// Deprecated: Use Observer.Reverted.
 	Reverted func(partitions []uint16, all bool)
 
-	// Commit, FreeBytes and Now, if not nil, replace the machine in simulations. The batch writer
-	// calls Commit for each transaction; Commit makes the transaction durable by calling store, and
-	// may take its time, or fail before or after that. FreeBytes returns the free space of the
-	// disk, Now the time.
+	// Commit, FreeBytes and Now, if not nil, replace the disk and the clock in simulations. The
+	// batch writer calls Commit for each transaction. Commit makes the transaction durable by
+	// calling store, and may add a delay, or fail before or after that call. FreeBytes returns the
+	// free disk space, and Now returns the current time.
 	Commit    func(store func() error) error
 	FreeBytes func() int64
 	Now       func() time.Time
 
-	// Logger receives changes of state and damage found; nil discards them.
+	// Logger receives state changes and reports of corruption. If it is nil, they are discarded.
 	Logger *slog.Logger
 }
 
-// WithDefaults returns the configuration with every zero field set to its default. Run stays.
+// WithDefaults returns a copy of c in which zero fields have their defaults. It does not choose a
+// Run.
 func (c Config) WithDefaults() Config {
 	c.MemTableBytes = cmp.Or(c.MemTableBytes, defaultMemTableBytes)
 	c.CacheBytes = cmp.Or(c.CacheBytes, 32*mib)
 	c.DigestBytes = cmp.Or(c.DigestBytes, 16*mib)
-	c.LargeReads = cmp.Or(c.LargeReads, largeReads)
+	c.LargeReads = cmp.Or(c.LargeReads, defaultLargeReads)
 	c.MaxValueBytes = cmp.Or(c.MaxValueBytes, 1*mib)
 	c.MaxObjectBytes = cmp.Or(c.MaxObjectBytes, 16*mib)
 	c.MaxSiblings = cmp.Or(c.MaxSiblings, 100)
@@ -158,7 +167,7 @@ func (c Config) WithDefaults() Config {
 // flight, and then to start after a crash.
 func (c Config) BallastBytes() int64 { return 3 * c.WithDefaults().MemTableBytes }
 
-// Validate reports every problem of a configuration that has its defaults.
+// Validate returns an error that lists every invalid field of c. Call WithDefaults first.
 func (c Config) Validate() error {
 	var errs []error
 	check := func(ok bool, format string, args ...any) {

@@ -50,10 +50,10 @@ func TestCorruptRecordIsFound(t *testing.T) {
 		"unknown form":  seal(recordKey(key("k")), newValue(99, 0)),
 		"chunk":         seal(recordKey(key("k")), append(newValue(formChunk, 1), 1)),
 		"no record":     seal(recordKey(key("k")), append(newValue(formRecord, 1), 1)),
-		"short head":    seal(recordKey(key("k")), append(newValue(formHead, 1), 1)),
-		"head of zeros": seal(recordKey(key("k")), head{}.append(newValue(formHead, headBytes))),
+		"short head":    seal(recordKey(key("k")), append(newValue(formChunkHeader, 1), 1)),
+		"head of zeros": seal(recordKey(key("k")), chunkHeader{}.append(newValue(formChunkHeader, chunkHeaderBytes))),
 		"head of nobody": seal(recordKey(key("k")),
-			head{generation: 1, count: 1 << 31, length: 1 << 62}.append(newValue(formHead, headBytes))),
+			chunkHeader{generation: 1, count: 1 << 31, length: 1 << 62}.append(newValue(formChunkHeader, chunkHeaderBytes))),
 	}
 	for i := range good {
 		flipped := bytes.Clone(good)

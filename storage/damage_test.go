@@ -94,11 +94,11 @@ func damageCount(t *testing.T, cfg Config) (*Store, *atomic.Int64) {
 // mustCompact compacts a level.
 func mustCompact(t *testing.T, s *Store, level int) {
 	t.Helper()
-	db, mended := any(s.db).(compactor)
+	db, mended := any(s.db).(patchedDB)
 	if !mended {
 		t.Skip("this build lacks the corrections of Badger")
 	}
-	if !s.flush(db) || !s.compact(t.Context(), db, level, 0) {
+	if !s.flushMemTable(db) || !s.runCompaction(t.Context(), db, level, 0) {
 		t.Fatal("no compaction: ", s.Fenced())
 	}
 }

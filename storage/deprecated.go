@@ -2,6 +2,11 @@ package storage
 
 import "cartwheel/vclock"
 
+// Mended reports whether this program was built with the Badger patches.
+//
+// Deprecated: Use Patched.
+func Mended() bool { return Patched() }
+
 // deprecatedObserver returns an Observer that calls the deprecated callbacks of c.
 func (c Config) deprecatedObserver() Observer {
 	o := Observer{RecordCorrupt: c.Damaged, HintCorrupt: c.DamagedHint, StoreCorrupt: c.DamagedAll, Reverted: c.Reverted}

@@ -12,7 +12,7 @@ import (
 func TestDigestsAgainstAMap(t *testing.T) {
 	const keys = 1000
 	for _, most := range []int{0, 1, 2, 7, 64, 500, 2 * keys} {
-		random, table, model := rand.New(rand.NewPCG(1, uint64(most))), digestTable{most: most}, map[uint64]uint64{}
+		random, table, model := rand.New(rand.NewPCG(1, uint64(most))), digestTable{maxSlots: most}, map[uint64]uint64{}
 		hashes := make([]uint64, keys)
 		for i := range hashes {
 			hashes[i] = random.Uint64() | 1
@@ -29,7 +29,7 @@ func TestDigestsAgainstAMap(t *testing.T) {
 }
 
 func TestDigestsTakeLittleMemory(t *testing.T) {
-	random, table := rand.New(rand.NewPCG(2, 2)), digestTable{most: 1 << 30}
+	random, table := rand.New(rand.NewPCG(2, 2)), digestTable{maxSlots: 1 << 30}
 	for keys := 1; keys < 50_000; keys++ {
 		gone := random.Uint64() | 1
 		table.set(gone, 1)
@@ -42,7 +42,7 @@ func TestDigestsTakeLittleMemory(t *testing.T) {
 }
 
 func TestFullDigestsTakeNewKeys(t *testing.T) {
-	random, table, known := rand.New(rand.NewPCG(3, 3)), digestTable{most: 100}, uint64(0)
+	random, table, known := rand.New(rand.NewPCG(3, 3)), digestTable{maxSlots: 100}, uint64(0)
 	for range 10_000 {
 		hash := random.Uint64() | 1
 		table.set(hash, 1)
@@ -61,8 +61,8 @@ func TestDigestFollowsTheRecord(t *testing.T) {
 			s, k, w := mustOpen(t, cfg), key("k"), vclock.Write{Value: make([]byte, size)}
 			want := func(after string, o vclock.Object) {
 				t.Helper()
-				if got, ok := s.CachedDigest(k); got != digest(o) || ok == o.Missing() {
-					t.Errorf("after %s: %x, %v; want %x", after, got, ok, digest(o))
+				if got, ok := s.CachedDigest(k); got != objectDigest(o) || ok == o.Missing() {
+					t.Errorf("after %s: %x, %v; want %x", after, got, ok, objectDigest(o))
 				}
 			}
 			want("a put", mustPut(t, s, k, w))
@@ -70,12 +70,12 @@ func TestDigestFollowsTheRecord(t *testing.T) {
 			want("a second put", o)
 			mustPut(t, s, Key{Partition: k.Partition, Name: k.Name, Hint: "other"}, w)
 			want("a hint", o)
-			s.lostBlock(blockID{}, nil, nil, ErrCorrupt)
+			s.reportCorruptBlock(blockID{}, nil, nil, ErrCorrupt)
 			want("a damaged block", vclock.Object{})
-			s.cache.fill(entry{key: recordKey(k), digest: 1}, s.last-1)
+			s.cache.addIfCurrent(entry{key: recordKey(k), digest: 1}, s.lastCommitTS-1)
 			want("a late read", vclock.Object{})
 			want("a read", mustGet(t, s, k))
-			s.noteDamage(k, stored{err: ErrCorrupt})
+			s.reportIfCorrupt(k, storedRecord{err: ErrCorrupt})
 			want("a damaged record", vclock.Object{})
 			if ok, err := drop(s, k, mustGet(t, s, k).Digest()); !ok || err != nil {
 				t.Fatal(ok, err)

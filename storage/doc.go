@@ -1,58 +1,62 @@
-// Package storage keeps one node's objects on disk and never loses a write that it acknowledged.
+// Package storage keeps one node's objects in a Badger database, and never loses a write that it
+// has acknowledged.
 //
-// # How a write becomes durable
+// # The write path
 //
-//	Put, Merge, Drop -> queue -> committer -> batch writer -> committer -> Done
-//	                             applies the  writes and      answers
-//	                             operation    syncs a batch
+//	Put, Merge, Drop -> queue -> committer  -> batch writer  -> committer -> Done
+//	                             applies the   writes and       completes the
+//	                             operation     syncs a batch    operation
 //
-// One goroutine, the committer, applies all operations in the order of the queue, so writes of one
-// key never race and need no lock. The batch writer makes many operations durable with one sync
-// (group commit). committer.go has a drawing of the batches that are on their way at once.
+// A single goroutine, the committer, applies all operations in queue order, so writes to a key
+// never race and need no lock. The batch writer makes many operations durable with one sync (group
+// commit). committer.go describes the pipeline.
 //
-// # Where to read
+// # Files
 //
-//	store.go, config.go       the interface; register.go, prepare.go: what Open does
-//	queue.go, committer.go    the way of a write: apply.go, prefetch.go, batch.go, batchwriter.go, writer.go
-//	read.go, cache.go         the way of a read; scan.go, names.go: many records
-//	key.go, record.go         the format of keys and values in the database
-//	hints.go                  the space for hints; replaced.go, recent.go: which retries are known
-//	failure.go                when writes stop until a restart; stall.go: when they are refused as busy
-//	reserve.go, space.go      read-only mode on a full disk; compactionspace.go: room for compactions
-//	reclaim.go, compact.go    how space comes back; verify.go: tables are read from the disk again
-//	damage.go, salvage.go     damaged records and files; inspect.go: Badger's formats
-//	badger.go, internal/disk  how Badger is used, and how its log is synced
+//	store.go, config.go       the API; prepare.go, metadata.go, replay.go: the work of Open
+//	queue.go, committer.go    the write path; then apply.go, batch.go, batchwriter.go, writer.go
+//	read.go, cache.go         the read path; scan.go, names.go: range reads
+//	keyspace.go, record.go    the format of database keys and values
+//	observer.go, change.go    notifications of commits and corruption
+//	hints.go, dedup_*.go      the space limit for hints; the detection of retried writes
+//	failure.go, stall.go      disk failures; back pressure when compactions fall behind
+//	reserve.go, space.go      read-only mode on a full disk; also compactionspace.go
+//	reclaim.go, compact.go    manual compactions that reclaim disk space
+//	corruption.go, verify.go  corrupt table blocks; the scrub of tables
+//	salvage.go, inspect.go    the repair of corrupt files; Badger's file formats
+//	badger.go, internal/disk  Badger's options; syncing its write-ahead log
 //
-// # Promises
+// To store a new kind of entry, declare a [Keyspace]. To follow commits, add an [Observer].
 //
-//   - An acknowledged write is on the disk (Durability Fsync), and every later Get reads it. After
-//     a crash each object is as it was before or after a write, never in between.
-//   - No dot is minted twice, whatever was lost, restored or copied: each life of the process mints
-//     under a run of its own, and a record without its history under a fresh actor.
-//   - Merges of own copies are never refused for size, or replicas could not converge. Only puts
-//     are limited, before anything is minted.
-//   - A record leaves only by a Drop that names the digest of its object. Whatever changed
-//     meanwhile stays.
-//   - A put that is tried again with the same request id mints nothing and answers the stored
-//     object, as long as the store remembers the id: see [Store.Did].
-//   - Every record has a checksum. A corrupt one is never returned: Get answers ErrCorrupt.
-//   - When the disk fails or hangs, the store fails: writes get ErrFenced with the reason until the
-//     process restarts, and reads go on.
-//   - When the free space falls below the reserve, the store is in read-only mode until there is space
-//     again. New values get ErrNoSpace, while deletes and drops may use the reserve.
+// # Guarantees
+//   - With Durability Fsync, an acknowledged write is on disk, and every later Get sees it. After a
+//     crash, each object is in its state before or after a write, never in between.
+//   - No dot is assigned twice, even if data is lost, restored or copied. Each process incarnation
+//     has its own run id, and a record that has lost its history gets a fresh actor.
+//   - Merges into local records are never rejected for their size, because replicas could not
+//     converge otherwise. Only puts are limited, before a dot is assigned.
+//   - A record is removed only by a Drop with the digest of its current object, so a concurrent
+//     write is never dropped.
+//   - A put that is retried with the same request id gets no new dot and returns the stored object,
+//     as long as the store remembers the id. See [Store.Did].
+//   - Every record has a checksum. Get returns ErrCorrupt instead of a corrupt record.
+//   - When the disk fails or hangs, the store fails: writes return ErrFenced with the cause until
+//     the process restarts. Reads continue.
+//   - While the free space is below the reserve, the store is in read-only mode. New values fail
+//     with ErrNoSpace, but deletes and drops may use the reserve.
 //
 // # Concurrency
 //
-// All methods are safe for concurrent use. Put, Merge and Drop return at once. Their callbacks run
-// on the committer's goroutine, as does Scan.Began; Observer.Committed runs on the batch writer's,
-// Observer.RecordCorrupt on the committer's or a reader's. When the store fails, the operations
-// that wait are answered on the goroutine that noticed the failure. No callback may block.
+// All methods are safe for concurrent use. Put, Merge and Drop return immediately. Their callbacks
+// and Scan.Began run on the committer's goroutine. When the store fails, the callbacks of waiting
+// operations run on the goroutine that detected the failure. [Observer] describes where its
+// callbacks run. No callback may block.
 //
-// Objects that Get returns, and those that Minted and Done get, are shared and must not be changed.
-// Objects that a Scan visits are the caller's.
+// Objects that Get returns, or that are passed to Minted and Done, are shared and must not be
+// modified. Objects that a Scan visits belong to the caller.
 //
 //	s, err := storage.Open(storage.Config{Dir: dir})
 //	if err != nil { return err }
 //	defer s.Close()
-//	s.Put(storage.Put{Key: k, Write: w, Done: func(o vclock.Object, err error) { answer <- err }})
+//	s.Put(storage.Put{Key: k, Write: w, Done: func(o vclock.Object, err error) { result <- err }})
 package storage

@@ -6,34 +6,35 @@ import (
 )
 
 var (
-	// ErrFenced is wrapped by the error of a write that the store refuses because it has failed or is
-	// in read-only mode. The text says why and what to do. Unless the error also wraps ErrNoSpace, the
-	// outcome of a write that was in flight is unknown.
+	// ErrFenced is wrapped by the error of a write that is rejected because the store has failed or
+	// is in read-only mode. The error text gives the cause and the remedy. Unless the error also
+	// wraps ErrNoSpace, the outcome of a write that was in flight is unknown.
 	ErrFenced = errors.New("storage: the node is read-only")
-	// ErrNoSpace is wrapped by the error of an operation that the disk has no room for. Nothing was
-	// written and no dot was assigned. The error also wraps ErrBusy if the store is reclaiming space
-	// for the operation, and ErrFenced otherwise.
+	// ErrNoSpace is wrapped by the error of an operation for which the disk has no space. Nothing
+	// was written and no dot was assigned. The error also wraps ErrBusy if the store is reclaiming
+	// space for the operation, and ErrFenced otherwise.
 	ErrNoSpace = errors.New("storage: the disk is full")
 	// ErrClosed is the error of operations after Close.
 	ErrClosed = errors.New("storage: closed")
-	// ErrBusy is the error of writes that find the queue full, or compactions far behind. Nothing
-	// was written.
+	// ErrBusy means that a write was rejected because the queue is full or compactions are far
+	// behind. Nothing was written.
 	ErrBusy = errors.New("storage: too many writes are waiting")
-	// ErrHintsFull is wrapped by the error of a Put or Merge of a hint that Config.MaxHintBytes has no
-	// room for. Nothing was written and no dot was minted.
+	// ErrHintsFull is wrapped by the error of a Put or Merge of a hint that would exceed
+	// Config.MaxHintBytes. Nothing was written and no dot was assigned.
 	ErrHintsFull = errors.New("storage: the hint space is full")
 	// ErrEmptied is wrapped by the error of Open when MustExist finds no database of the owner.
 	ErrEmptied = errors.New("storage: the store is missing or empty")
 	// ErrOwner is wrapped by the error of Open when the database belongs to another owner.
 	ErrOwner = errors.New("storage: the store belongs to another node")
-	// ErrCorrupt is wrapped by the error of a read whose record fails its checksum or its decoding.
+	// ErrCorrupt is wrapped by the error of a read whose record has a wrong checksum or cannot be
+	// decoded.
 	ErrCorrupt = errors.New("storage: corrupt record")
 )
 
 // ReadOnlyError is the error of [Store.Fenced]. It lets a caller show the cause without the advice that follows it.
 type ReadOnlyError struct {
 	Cause   string // why the store is read-only
-	TooFull bool   // the disk is too full even for deletes
+	TooFull bool   // whether the disk is too full even for deletes
 
 	err error
 }
@@ -42,7 +43,7 @@ func (e *ReadOnlyError) Error() string { return e.err.Error() }
 
 func (e *ReadOnlyError) Unwrap() error { return e.err }
 
-// noSpaceError is described at ErrNoSpace.
+// noSpaceError wraps ErrNoSpace. It also wraps ErrBusy if busy is set, and ErrFenced otherwise.
 type noSpaceError struct {
 	text string
 	busy bool
@@ -57,8 +58,8 @@ func (e *noSpaceError) Unwrap() []error {
 	return []error{ErrNoSpace, ErrFenced}
 }
 
-// TooLargeError refuses a put: its value, or the object with it, exceeds a limit. Nothing was
-// written and no dot was minted.
+// TooLargeError means that a put was rejected because its value, or the resulting object, exceeds a
+// size limit. Nothing was written and no dot was assigned.
 type TooLargeError struct {
 	Size, Limit int64 // bytes
 }
@@ -67,8 +68,8 @@ func (e *TooLargeError) Error() string {
 	return fmt.Sprintf("storage: %d bytes exceed the limit of %d", e.Size, e.Limit)
 }
 
-// TooManySiblingsError refuses a put that would leave an object with more siblings than the
-// limit. Nothing was written and no dot was minted.
+// TooManySiblingsError means that a put was rejected because the object would have too many
+// siblings. Nothing was written and no dot was assigned.
 type TooManySiblingsError struct {
 	Count, Limit int
 }

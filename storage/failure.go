@@ -10,22 +10,25 @@ import (
 )
 
 const (
-	// watchInterval is how often the guard looks for a hanging commit and at the free space.
-	watchInterval = time.Second
-	// hungCloseWait is how long Close waits for a hanging commit after all.
+	// monitorInterval is how often the monitor goroutines check for a hung commit and measure the
+	// free space.
+	monitorInterval = time.Second
+	// hungCloseWait is how long Close waits for a hung commit beyond CommitTimeout.
 	hungCloseWait = 5 * time.Second
 )
 
-// markFailed stops all writes until the process restarts. It answers the waiting operations.
-// Operations that are in a batch are answered by the committer, or here as well if the committer hangs.
+// markFailed rejects all writes until the process restarts, and fails the queued operations. The
+// committer fails the operations that are already in a batch. If hung is set, the committer may be
+// stuck, so markFailed fails those too.
 //
-//	cause                                    noticed by
-//	a commit or a sync fails                 the batch writer
-//	Badger logs an error                     noteFailure, for watchCommits
-//	a batch takes longer than CommitTimeout  watchCommits; only then hung is set
-//	the free space cannot be measured        watchSpace, and each batch and transaction before it begins
+//	cause                                     detected by
+//	a commit or a sync fails                  the batch writer
+//	Badger logs an error                      reportFailure, which passes it to watchCommits
+//	a batch takes longer than CommitTimeout   watchCommits; the only case that sets hung
+//	the free space cannot be measured         watchSpace, and the start of each batch and transaction
 //
-// A full disk is no failure: see space.go. docs/decisions/0007 explains why a failure lasts until a restart.
+// A full disk is not a failure (see space.go). docs/decisions/0007 explains why a failure lasts
+// until a restart.
 func (s *Store) markFailed(cause error, hung bool) {
 	err := &ReadOnlyError{Cause: cause.Error(),
 		err: fmt.Errorf("%w: %w; it serves reads but rejects writes until it is restarted", ErrFenced, cause)}
@@ -38,106 +41,109 @@ func (s *Store) markFailed(cause error, hung bool) {
 	}
 }
 
-// Fenced returns nil, or why the store refuses new values: the error of Failed or that of LowOnSpace.
-// The error wraps ErrFenced.
+// Fenced returns the reason why the store is read-only, or nil if it accepts new values. The reason
+// is the error of Failed or of LowOnSpace, and wraps ErrFenced.
 func (s *Store) Fenced() error { return cmp.Or(s.Failed(), s.LowOnSpace()) }
 
 // Failed returns the error that has stopped all writes until the process restarts, or nil. The error
 // wraps ErrFenced.
-func (s *Store) Failed() error { return s.queue.reason() }
+func (s *Store) Failed() error { return s.queue.failureErr() }
 
-// noteFailure receives errors that Badger reports. Badger may call it with locks held, and markFailed
-// calls back into the node: so the guard makes that call.
-func (s *Store) noteFailure(err error) {
+// reportFailure asks the watchdog to fail the store with err, and never blocks. Badger reports
+// errors while it holds locks, so it cannot call markFailed directly, which calls back into the
+// node.
+func (s *Store) reportFailure(err error) {
 	select {
 	case s.failures <- err:
-	default: // one error is enough to fail the store
+	default: // One pending error is enough to fail the store.
 	}
 }
 
-// watchCommits is the guard's first goroutine: it fails the store when a batch hangs. It uses
-// neither disk nor database, so it still works when both hang.
+// watchCommits is the watchdog goroutine. It fails the store when a batch hangs or reportFailure
+// passes it an error. It uses neither the disk nor the database, so it keeps working when they
+// hang.
 func (s *Store) watchCommits() {
-	tick := time.NewTicker(watchInterval)
+	tick := time.NewTicker(monitorInterval)
 	defer tick.Stop()
 	for {
 		select {
-		case <-s.stopGuard:
+		case <-s.stopMonitors:
 			return
 		case err := <-s.failures:
 			s.markFailed(err, false)
 		case <-tick.C:
-			// While the disk hangs this is true every second. Only the first call of markFailed finds
-			// operations to answer.
-			if took := s.busyFor(); took >= s.cfg.CommitTimeout {
+			// This condition is true every second while the disk hangs, but only the first call of
+			// markFailed finds operations to fail.
+			if elapsed := s.timeWithoutProgress(); elapsed >= s.cfg.CommitTimeout {
 				s.markFailed(fmt.Errorf("a write to the disk of %s has not completed after %v",
-					s.cfg.Dir, took.Round(time.Second)), true)
+					s.cfg.Dir, elapsed.Round(time.Second)), true)
 			}
 		}
 	}
 }
 
-// watchSpace is the guard's second goroutine. It measures the database, and enters and leaves
-// read-only mode as the free space changes.
+// watchSpace is a monitor goroutine. Every monitorInterval it measures the database, tracks the
+// progress of compactions, and enters or leaves read-only mode according to the free space.
 func (s *Store) watchSpace() {
-	tick := time.NewTicker(watchInterval)
+	tick := time.NewTicker(monitorInterval)
 	defer tick.Stop()
-	advised := int64(-1) // size of all tables when the kernel was last advised about them
+	advised := int64(-1) // total table size when read-ahead was last disabled
 	var seen tableState
 	for {
 		select {
-		case <-s.stopGuard:
+		case <-s.stopMonitors:
 			return
 		case <-tick.C:
 			s.measureTables()
-			seen = s.followStall(seen)
-			if size := s.tables.Load(); size != advised {
-				// New tables have new mappings, which the kernel reads ahead in until it is told.
-				s.adviseTables()
+			seen = s.trackCompactionProgress(seen)
+			if size := s.tableBytes.Load(); size != advised {
+				// New tables have new memory mappings, in which the kernel reads ahead by default.
+				s.disableTableReadAhead()
 				advised = size
 			}
-			if err := s.updateMode(); err != nil {
+			if err := s.updateReadOnlyMode(); err != nil {
 				s.markFailed(err, false)
 			}
 		}
 	}
 }
 
-// adviseTables stops the kernel from reading ahead in tables (see disk.NoReadAhead). Without that
-// all works, only slower.
-func (s *Store) adviseTables() {
+// disableTableReadAhead stops the kernel from reading ahead in table files (see disk.NoReadAhead).
+// An error is only logged, because it merely makes reads slower.
+func (s *Store) disableTableReadAhead() {
 	if err := disk.NoReadAhead(s.cfg.Dir, disk.TableSuffix); err != nil {
 		s.log.Warn("could not disable read-ahead for the table files; disk reads may be slower than necessary", "err", err)
 	}
 }
 
-// Close refuses further operations, waits until the waiting ones are durable and answered, and
-// closes the database. It may be called twice; each call waits.
+// Close rejects further operations, waits until the queued operations are durable and have
+// completed, and closes the database. It may be called more than once, and every call waits.
 //
-// After a commit hung or a table could not be written, Close leaves the
-// database as a crash would, and its error says so. Nothing durable is lost, but some goroutines
-// and the lock of the directory stay until the process ends.
+// If a commit has hung or a table could not be written, Close leaves the database as a crash would,
+// and returns an error. No durable data is lost, but some goroutines and the directory lock remain
+// until the process exits.
 func (s *Store) Close() error {
-	s.closing.Do(func() { s.closeErr = s.shutdown() })
+	s.closeOnce.Do(func() { s.closeErr = s.shutdown() })
 	return s.closeErr
 }
 
-// shutdown ends committer, guard and readers, in this order, and then closes the database.
+// shutdown implements Close. It stops the committer, then the monitors, then the readers, and
+// finally closes the database.
 func (s *Store) shutdown() error {
 	s.queue.close()
-	// The guard still runs: the last batch can hang, too.
+	// Keep the watchdog running, because the last batch can hang too.
 	if err := s.awaitCommitter(); err != nil {
-		close(s.stopGuard)
-		s.guards.Wait()
+		close(s.stopMonitors)
+		s.monitors.Wait()
 		return err
 	}
-	close(s.stopGuard)
-	s.guards.Wait()
-	// From here on every read needs a snapshot, and gets none once the next line has begun.
+	close(s.stopMonitors)
+	s.monitors.Wait()
+	// Without the cache, every read needs a snapshot, and snapshots.close denies new ones.
 	s.cache.close()
-	// Readers that are under way come to their end: Badger must not unmap tables that they read.
+	// Wait for the reads in flight, because Badger must not unmap tables that they are using.
 	s.snapshots.close()
-	if err := s.checkRoomToClose(); err != nil {
+	if err := s.checkSpaceToClose(); err != nil {
 		return errors.Join(err, s.wals.Close())
 	}
 	if err := errors.Join(unmarkOpen(s.cfg.Dir), s.closeBadger(s.db), s.wals.Close()); err != nil {
@@ -146,9 +152,10 @@ func (s *Store) shutdown() error {
 	return nil
 }
 
-// awaitCommitter waits until committer and batch writer have ended. It gives up when they hang.
+// awaitCommitter waits until the committer and the batch writer have exited. It returns an error if
+// they hang.
 func (s *Store) awaitCommitter() error {
-	tick := time.NewTicker(watchInterval)
+	tick := time.NewTicker(monitorInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -156,7 +163,7 @@ func (s *Store) awaitCommitter() error {
 			return nil
 		case <-tick.C:
 		}
-		if s.busyFor() >= s.cfg.CommitTimeout+hungCloseWait {
+		if s.timeWithoutProgress() >= s.cfg.CommitTimeout+hungCloseWait {
 			err := fmt.Errorf("storage: the disk of %s is not responding; the database was not closed cleanly, "+
 				"and the next start will recover it", s.cfg.Dir)
 			return errors.Join(err, s.Failed())

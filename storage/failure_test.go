@@ -86,7 +86,7 @@ func TestBadgersErrorsFence(t *testing.T) {
 	s := mustOpen(t, small(t.TempDir()))
 	mustPut(t, s, key("acknowledged"), blind("v"))
 	for range 3 { // more than the channel holds must not block
-		badgerLogger{s.log, s.noteFailure}.Errorf("error flushing memtable to disk: %v, retrying", syscall.EIO)
+		badgerLogger{s.log, s.reportFailure}.Errorf("error flushing memtable to disk: %v, retrying", syscall.EIO)
 	}
 	for s.Fenced() == nil {
 		if _, err := put(s, key("k"), blind("v")); err != nil && !errors.Is(err, ErrFenced) {

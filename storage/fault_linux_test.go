@@ -58,11 +58,11 @@ func TestUnreadableLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	var lost []string
-	v := salvager{dir: dir, lost: func(file string, _ error) { lost = append(lost, file) }}
-	if err := v.cutLog("1.mem"); err != nil || len(lost) != 1 {
+	v := salvager{dir: dir, reportLoss: func(file string, _ error) { lost = append(lost, file) }}
+	if err := v.repairLog("1.mem"); err != nil || len(lost) != 1 {
 		t.Errorf("%v, told of %v", err, lost)
 	}
-	if _, err := os.Lstat(filepath.Join(dir, damagedDir, "1.mem")); err != nil {
+	if _, err := os.Lstat(filepath.Join(dir, quarantineDir, "1.mem")); err != nil {
 		t.Error(err)
 	}
 }

@@ -2,8 +2,8 @@ package storage
 
 import "golang.org/x/sys/unix"
 
-// blockBytes returns the unit of the counts in st. Bsize is how much is best read at once, which virtiofs says to be
-// a MiB; older file systems leave Frsize empty and count in Bsize.
+// blockBytes returns the unit of the block counts in st. Bsize is the preferred I/O size, which is
+// 1 MiB on virtiofs. It is the unit only on older file systems that leave Frsize zero.
 func blockBytes(st *unix.Statfs_t) int64 {
 	if st.Frsize > 0 {
 		return int64(st.Frsize)

@@ -12,7 +12,7 @@ import (
 
 // Level 0 is at its limit, the disk has no room to compact it, and all memtables wait for their flush.
 func TestVetoedCompactionBlocksNeitherCloseNorOpen(t *testing.T) {
-	if !Mended() {
+	if !Patched() {
 		t.Skip("only the patched Badger lets the store veto compactions")
 	}
 	full := small(t.TempDir())
@@ -43,8 +43,8 @@ func TestVetoedCompactionBlocksNeitherCloseNorOpen(t *testing.T) {
 		// One memtable is stuck in its flush, and the others fill the queue.
 		for range level0Tables + 1 - s.db.Levels()[0].NumTables + 1 + memTables {
 			if !s.commitBetweenBatches(func(w *writer) error {
-				any(s.db).(compactor).FlushSoon()
-				return w.countDeleted(0)
+				any(s.db).(patchedDB).FlushSoon()
+				return w.addDeletedBytes(0)
 			}) {
 				t.Fatal("the commit was refused")
 			}
@@ -64,14 +64,14 @@ func TestVetoedCompactionBlocksNeitherCloseNorOpen(t *testing.T) {
 
 // The index of a table repeats the first key of each block, which counts if keys are long and values are short.
 func TestTableWithLongKeysFitsItsRoom(t *testing.T) {
-	if !Mended() {
+	if !Patched() {
 		t.Skip("without the patches the index can be as large as the data")
 	}
 	for _, length := range []int{500, 1400, 2100, 4096, maxNameBytes} {
 		cfg := small(t.TempDir())
 		cfg.Durability = OS
 		s := mustOpen(t, cfg)
-		db, random := any(s.db).(compactor), rand.NewChaCha8([32]byte{})
+		db, random := any(s.db).(patchedDB), rand.NewChaCha8([32]byte{})
 		for db.MemTableBytes() < cfg.MemTableBytes*3/4 {
 			name := make([]byte, length/2)
 			random.Read(name)
@@ -79,7 +79,7 @@ func TestTableWithLongKeysFitsItsRoom(t *testing.T) {
 		}
 		memTable := db.MemTableBytes()
 		mustClose(t, s)
-		if table, err := tableFiles(cfg.Dir); err != nil || table > memTable*5/4 {
+		if table, err := tableFilesSize(cfg.Dir); err != nil || table > memTable*5/4 {
 			t.Errorf("keys of %d bytes: a memtable of %d bytes became a table of %d bytes: %v", length, memTable, table, err)
 		}
 	}

@@ -12,27 +12,27 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// HintCount says how much is stored for one owner.
+// HintCount is the number and size of the hints that are stored for one owner.
 type HintCount struct {
 	Owner string
-	Count int64 // objects
-	Bytes int64 // keys and encoded records in the database
+	Count int64 // number of objects
+	Bytes int64 // size of the database keys and encoded records
 }
 
-// hintSpace counts the hints. A hint is a record like any other, under the key of the owner that it
-// waits for (Dynamo §4.6). All hints together may take Config.MaxHintBytes. When they do, a Put or
-// Merge that needs more fails with ErrHintsFull before anything is minted, and the caller has to
-// note that the owner missed a write. Hints never make room by age: they go by Drop alone, when
-// their owner has them.
+// hintSpace tracks the number and size of the stored hints. A hint is an ordinary record whose key
+// includes the owner to which it must be delivered (Dynamo §4.6). A Put or Merge that would grow
+// the hints beyond Config.MaxHintBytes fails with ErrHintsFull before a dot is assigned, and the
+// caller must then record that the owner has missed a write. Old hints are never evicted to make
+// space. Only a Drop removes a hint, after its delivery.
 //
-// The committer counts a batch when it answers that batch.
+// The committer counts a batch's hints when it completes the batch.
 type hintSpace struct {
 	mu     sync.Mutex
 	owners map[string]HintCount // only owners that have hints
-	used   int64                // bytes of all hints; only the committer writes, and may read without the lock
+	used   int64                // total bytes; only the committer writes it, and so may read it without mu
 }
 
-// add changes the count of one owner's hints.
+// add adjusts the number and size of one owner's hints by the given deltas.
 func (h *hintSpace) add(owner string, count, bytes int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -40,9 +40,8 @@ func (h *hintSpace) add(owner string, count, bytes int64) {
 	c := h.owners[owner]
 	c.Owner, c.Count, c.Bytes = owner, c.Count+count, c.Bytes+bytes
 	if c.Count == 0 {
-		// Bytes may be left of a record that could not be read when it was counted.
-		// Without this the space of that record would stay taken, and the sum would never return to
-		// 0.
+		// Bytes can remain from a record that was unreadable when it was counted. Release them with
+		// the last hint, or the total would never return to 0.
 		h.used -= c.Bytes
 		delete(h.owners, owner)
 		return
@@ -50,8 +49,8 @@ func (h *hintSpace) add(owner string, count, bytes int64) {
 	h.owners[owner] = c
 }
 
-// Hints returns the stored hints per owner, sorted by owner. Owners without hints are left out. A
-// batch is counted when its operations are answered.
+// Hints returns the number and size of the stored hints per owner, sorted by owner. Owners without
+// hints are omitted. A batch is included once its operations complete.
 func (s *Store) Hints() []HintCount {
 	s.hints.mu.Lock()
 	defer s.hints.mu.Unlock()
@@ -59,12 +58,13 @@ func (s *Store) Hints() []HintCount {
 	return slices.SortedFunc(maps.Values(s.hints.owners), byOwner)
 }
 
-// admitHint decides, before anything is minted or changed, whether the record of r may grow to n
-// bytes. An own record always may.
+// admitHint returns an error that wraps ErrHintsFull if growing the record r to n bytes would
+// exceed Config.MaxHintBytes. It must be called before a dot is assigned or anything is changed. It
+// always accepts a local record.
 func (s *Store) admitHint(b *batch, r *batchRecord, n int) error {
-	growth := s.hintCharge(r.key, n) - r.charge
-	// Hints that are counted, those that the previous batch is writing, and those of this batch.
-	used := s.hints.used + b.previousHints + b.hints
+	growth := s.hintSpaceFor(r.key, n) - r.hintBytes
+	// Add up the stored hints, those that the previous batch is writing, and those of this batch.
+	used := s.hints.used + b.previousHintBytes + b.hintBytes
 	if growth <= 0 || used+growth <= s.cfg.MaxHintBytes {
 		return nil
 	}
@@ -76,61 +76,65 @@ func (s *Store) admitHint(b *batch, r *batchRecord, n int) error {
 // recordSize returns the length of a record's encoding.
 func recordSize(r vclock.Record) int { return 8 + uvarintBytes(r.Actor.Epoch) + r.Object.Size() }
 
-// previewSize returns the largest size that a put can give the record.
-func previewSize(o vclock.Object, w *vclock.Write) int {
-	// The real actor is drawn later. This one has the longest encoding, so the space is enough for
-	// any.
+// maxRecordSizeAfterPut returns an upper bound on the encoded size of the record after w is applied
+// to o.
+func maxRecordSizeAfterPut(o vclock.Object, w *vclock.Write) int {
+	// The real actor is chosen later, so assume the longest encoding.
 	const largest = ^uint64(0)
-	return recordSize(vclock.Record{Actor: vclock.Actor{Run: largest, Epoch: largest}, Object: preview(o, w)})
+	return recordSize(vclock.Record{Actor: vclock.Actor{Run: largest, Epoch: largest}, Object: previewPut(o, w)})
 }
 
-// hintCharge returns how much of the space for hints a record of n bytes takes under k; 0 for an
-// own record.
-func (s *Store) hintCharge(k Key, n int) int64 {
+// hintSpaceFor returns how many bytes a record of n bytes under k counts toward
+// Config.MaxHintBytes. The result is 0 for a local record.
+func (s *Store) hintSpaceFor(k Key, n int) int64 {
 	if k.Hint == "" {
 		return 0
 	}
 	if n+sealBytes <= s.limits.inline {
-		return inlineCharge(k, n+sealBytes)
+		return inlineRecordSpace(k, n+sealBytes)
 	}
-	return chunkedCharge(k, chunkCount(n, s.limits.inline), uint64(n))
+	return chunkedRecordSpace(k, chunkCount(n, s.limits.inline), uint64(n))
 }
 
-// storedCharge returns how much of the space for hints a stored record takes. For a corrupt record
-// this is an estimate. What it took before and takes no longer stays counted until the next Open.
-func storedCharge(k Key, st stored) int64 {
+// storedHintSpace is like hintSpaceFor, but for a record that was read from the database. For a
+// corrupt record the result is an estimate, and any shortfall stays counted until the next Open.
+func storedHintSpace(k Key, st storedRecord) int64 {
 	switch {
 	case k.Hint == "":
 		return 0
-	// This comes before the errors: if a chunk is damaged, the head still tells the size.
+	// Check this before the errors, because the header gives the size even if a chunk is corrupt.
 	case st.head.count > 0:
-		return chunkedCharge(k, st.head.count, st.head.length)
+		return chunkedRecordSpace(k, st.head.count, st.head.length)
 	case st.err != nil && st.raw == nil, st.err == nil && st.size == 0:
-		return 0 // unreadable, or missing
+		return 0 // The record is unreadable or missing.
 	case st.err != nil:
-		return inlineCharge(k, len(st.raw))
+		return inlineRecordSpace(k, len(st.raw))
 	}
-	return inlineCharge(k, st.size+sealBytes)
+	return inlineRecordSpace(k, st.size+sealBytes)
 }
 
-func inlineCharge(k Key, valueBytes int) int64 { return int64(keyBytes(k) + valueBytes) }
+// inlineRecordSpace returns the size of a database entry with the key k and a value of valueBytes.
+func inlineRecordSpace(k Key, valueBytes int) int64 { return int64(keyBytes(k) + valueBytes) }
 
-func chunkedCharge(k Key, count uint32, length uint64) int64 {
+// chunkedRecordSpace returns the total size of the header and chunk entries of a record of length
+// bytes that is split into count chunks.
+func chunkedRecordSpace(k Key, count uint32, length uint64) int64 {
 	perChunk := int64(keyBytes(k) + chunkKeyspace.suffixBytes + sealBytes)
-	return inlineCharge(k, sealBytes+headBytes) + int64(count)*perChunk + int64(length)
+	return inlineRecordSpace(k, sealBytes+chunkHeaderBytes) + int64(count)*perChunk + int64(length)
 }
 
-// countHints fills s.hints when the store opens. It reads the keys and sizes of all hints, and the
-// heads of those in chunks.
+// countHints initializes s.hints during Open. It reads the key and size of every hint, and the
+// headers of chunked hints.
 func (s *Store) countHints() {
 	s.hints.owners = map[string]HintCount{}
-	// See recoverRead. The store starts all the same: the count is too small until the next start.
+	// Badger can panic on a corrupt block (see recoverRead). The store starts anyway, with a count
+	// that is too low until the next start.
 	defer func() {
 		if p := recover(); p != nil {
 			s.log.Error("could not count all hints; hints may use more space than their limit", "err", fmt.Sprint(p))
 		}
 	}()
-	txn := s.db.NewTransactionAt(s.last, false)
+	txn := s.db.NewTransactionAt(s.lastCommitTS, false)
 	defer txn.Discard()
 	it := txn.NewIterator(badger.IteratorOptions{Prefix: recordKeyspace.hintPrefix()})
 	defer it.Close()
@@ -142,28 +146,29 @@ func (s *Store) countHints() {
 				"key", fmt.Sprintf("%q", it.Item().Key()))
 			continue
 		}
-		charge := inlineCharge(k, int(it.Item().ValueSize()))
-		// A value of this length may be a head. Only then it is worth reading.
-		if it.Item().ValueSize() == sealBytes+headBytes {
-			if h, err := readHead(it.Item()); err == nil {
-				charge = chunkedCharge(k, h.count, h.length)
+		charge := inlineRecordSpace(k, int(it.Item().ValueSize()))
+		// Only a value of this length can be a chunk header, so other values need not be read.
+		if it.Item().ValueSize() == sealBytes+chunkHeaderBytes {
+			if h, err := readChunkHeader(it.Item()); err == nil {
+				charge = chunkedRecordSpace(k, h.count, h.length)
 			}
 		}
 		s.hints.add(k.Hint, 1, charge)
 	}
 }
 
-func readHead(item *badger.Item) (head, error) {
+// readChunkHeader verifies the value of item and decodes it as a chunk header.
+func readChunkHeader(item *badger.Item) (chunkHeader, error) {
 	value, err := item.ValueCopy(nil)
 	if err != nil {
-		return head{}, err
+		return chunkHeader{}, err
 	}
 	form, body, err := unseal(item.Key(), value)
-	if err == nil && form != formHead {
+	if err == nil && form != formChunkHeader {
 		err = fmt.Errorf("%w: expected a chunk header, found entry type %d", ErrCorrupt, form)
 	}
 	if err != nil {
-		return head{}, err
+		return chunkHeader{}, err
 	}
-	return decodeHead(body)
+	return decodeChunkHeader(body)
 }

@@ -16,7 +16,7 @@ func checkHints(t *testing.T, s *Store) {
 	t.Helper()
 	settle(t, s) // the committer is idle after this
 	got := s.Hints()
-	again := &Store{cfg: s.cfg, log: s.log, db: s.db, last: s.last}
+	again := &Store{cfg: s.cfg, log: s.log, db: s.db, lastCommitTS: s.lastCommitTS}
 	again.countHints()
 	if want := again.Hints(); !slices.Equal(got, want) {
 		t.Errorf("counted %+v\n    there is %+v", got, want)
@@ -230,11 +230,11 @@ func TestCrashedHintLeavesNoChunks(t *testing.T) {
 
 func TestOwnersOfHints(t *testing.T) {
 	s := mustOpen(t, small(t.TempDir()))
-	if _, err := put(s, hint(large(maxHintBytes+1, "o"), "k"), blind("v")); err == nil {
+	if _, err := put(s, hint(large(maxHintOwnerBytes+1, "o"), "k"), blind("v")); err == nil {
 		t.Error("an owner of 65 bytes was accepted")
 	}
-	mustPut(t, s, hint(large(maxHintBytes, "o"), large(maxNameBytes, "n")), blind(large(100_000, "v")))
-	if got := mustGet(t, s, hint(large(maxHintBytes, "o"), large(maxNameBytes, "n"))); len(got.Siblings) != 1 {
+	mustPut(t, s, hint(large(maxHintOwnerBytes, "o"), large(maxNameBytes, "n")), blind(large(100_000, "v")))
+	if got := mustGet(t, s, hint(large(maxHintOwnerBytes, "o"), large(maxNameBytes, "n"))); len(got.Siblings) != 1 {
 		t.Errorf("the longest key has %d siblings", len(got.Siblings))
 	}
 	checkHints(t, s)

@@ -169,8 +169,8 @@ func (f *traffic) drop(name string, k Key, digest uint64) {
 // mark queues the begin of a scan; see gets the snapshot.
 func (f *traffic) mark(name string, see func(txn *badger.Txn)) {
 	answer := f.begun(name)
-	f.s.submit(&op{kind: opMark, size: opOverheadBytes, began: func() { f.note("began", nil) },
-		doneMark: func(at uint64, err error) {
+	f.s.submit(&op{kind: opSnapshot, size: opOverheadBytes, onSnapshot: func() { f.note("began", nil) },
+		doneSnapshot: func(at uint64, err error) {
 			if err == nil {
 				txn := f.s.db.NewTransactionAt(at, false)
 				see(txn)

@@ -45,8 +45,8 @@ func TestDamagedIndexHidesNoRecordSilently(t *testing.T) {
 	outcomes := map[string]int{}
 	for bit := 8 * begin; bit < 8*end; bit++ {
 		flipInPlace(t, path, bit/8, 1<<(bit%8))
-		for how, read := range map[string]func(*badger.Txn, []Key) []stored{"gets": getEach, "a walk": walkAll} {
-			doubted, doubtsAll, s.blocks.known = nil, false, nil
+		for how, read := range map[string]func(*badger.Txn, []Key) []storedRecord{"gets": getEach, "a walk": walkAll} {
+			doubted, doubtsAll, s.corruptBlocks.errors = nil, false, nil
 			txn := s.db.NewTransactionAt(math.MaxUint64, false)
 			for i, st := range read(txn, keys) {
 				switch got := values(st.record.Object); {
@@ -79,7 +79,7 @@ func indexOf(t *testing.T, path string) (begin, end int) {
 	return end - int(binary.BigEndian.Uint32(table[end:])), end
 }
 
-func getEach(txn *badger.Txn, keys []Key) (found []stored) {
+func getEach(txn *badger.Txn, keys []Key) (found []storedRecord) {
 	for _, k := range keys {
 		found = append(found, readRecord(txn, k))
 	}
@@ -87,11 +87,11 @@ func getEach(txn *badger.Txn, keys []Key) (found []stored) {
 }
 
 // walkAll reads as a compaction does. A panic would end the process, before anything is dropped.
-func walkAll(txn *badger.Txn, keys []Key) (found []stored) {
-	found = make([]stored, len(keys))
+func walkAll(txn *badger.Txn, keys []Key) (found []storedRecord) {
+	found = make([]storedRecord, len(keys))
 	defer func() {
 		if recover() != nil {
-			found = slices.Repeat([]stored{{err: ErrCorrupt}}, len(keys))
+			found = slices.Repeat([]storedRecord{{err: ErrCorrupt}}, len(keys))
 		}
 	}()
 	it := txn.NewIterator(badger.IteratorOptions{})

@@ -10,88 +10,91 @@ import (
 	"github.com/dgraph-io/badger/v4/fb"
 )
 
-// This file knows what Badger's files look like, as far as damage must be found before Badger reads
-// them: some damage would end the process there, and some would make Badger delete sound files. All
-// functions here are pure.
+// This file parses Badger's file formats far enough to find corruption before Badger reads the
+// files. Some corruption would make Badger exit the process, and some would make it delete valid
+// files. All functions in this file are pure.
 
 const (
-	// logHeadBytes is the length of a log's head: the number of an encryption key, 0 here, and 12
-	// random bytes.
-	logHeadBytes = 20
+	// logHeaderBytes is the length of a write-ahead log's header. The header has an encryption key
+	// id, which is always 0 here, and 12 random bytes.
+	logHeaderBytes = 20
 	// entryCommit is set in the first byte of the last entry of a transaction.
 	entryCommit = 1 << 7
 	// maxLogKeyBytes is the longest key that Badger accepts.
 	maxLogKeyBytes = 1 << 16
-	// sector is the least that a disk writes as a whole.
-	sector = 512
+	// sectorBytes is the smallest unit that a disk writes atomically.
+	sectorBytes = 512
 )
 
-// commitKey is the key of an entry that ends a transaction.
+// commitKey is the key of the entry that commits a transaction.
 var commitKey = []byte("!badger!txn")
 
-// soundLog returns how many bytes of a log are whole transactions, and whether the bytes after them
-// are damaged. Otherwise they are unused space, or a commit that a crash has cut off, which was
-// never acknowledged.
+// validLogLength returns the length of the prefix of a write-ahead log that consists of complete
+// transactions, and whether the remaining bytes are corrupt. If they are not corrupt, they are
+// unused space, or a commit that a crash interrupted and that was never acknowledged.
 //
-//	head | entry entry commit | entry commit | entry ent~~~~ 0000000
-//	                                         └ end
+//	header | entry entry commit | entry commit | entry ent~~~~ 0000000
+//	                                           └ end
 //
-// What comes after end tells what has happened:
+// The bytes after end show what has happened:
 //
-//	only zeros                          unused space
-//	a part of one commit                the process was killed, or the power cut, while it was written
-//	one commit with a blank sector      the power was cut before its sync had ended
-//	a part of one commit, and no zeros  damaged: a log has unused space until it is replayed, so the file was cut
-//	one whole commit, but a wrong sum   damaged: it was written, and has changed since
-//	several commits                     damaged: the first was synced before the second began, unless
-//	                                    Durability is OS, and then acknowledged writes are lost as well
-func soundLog(log []byte) (end int, damaged bool) {
-	if len(log) < logHeadBytes {
+//	only zeros                         unused space
+//	part of one commit                 the process was killed or lost power during the write
+//	one commit with a zero sector      power was lost before the sync finished
+//	part of one commit, and no zeros   corrupt: the file was truncated, because a log
+//	                                   has unused space until it is replayed
+//	one full commit, wrong checksum    corrupt: the commit has changed since it was written
+//	several commits                    corrupt: the first was synced before the second began,
+//	                                   or Durability is OS and acknowledged writes are lost
+func validLogLength(log []byte) (end int, damaged bool) {
+	if len(log) < logHeaderBytes {
 		return 0, true
 	}
-	at := logHeadBytes
+	at := logHeaderBytes
 	end = at
 	for {
-		n, sound := logEntry(log[at:])
+		n, sound := parseLogEntry(log[at:])
 		if !sound {
-			// A commit is synced before the next one begins, so a crash can only cut off the last one. After
-			// a killed process an entry ends in the middle. After a power cut some sectors are blank.
+			// Each commit is synced before the next one starts, so a crash can tear only the last
+			// commit. A killed process leaves an incomplete entry, and a power failure leaves some
+			// sectors zero.
 			commits := countCommits(log[at:])
-			whole := n > 0 && !blank(log[at+n-crc32.Size:at+n])
-			short := !blank(log[max(end, len(log)-sector):])
+			whole := n > 0 && !isAllZero(log[at+n-crc32.Size:at+n])
+			short := !isAllZero(log[max(end, len(log)-sectorBytes):])
 			if n > 0 && tornInChecksum(log, at, n) {
 				return end, short
 			}
 			return end, short || commits > 1 || (commits == 1 || whole) && !hasHole(log, at)
 		}
 		commits := log[at]&entryCommit != 0
-		// Entries without the one that commits them do not count.
+		// Entries count only once their commit entry follows.
 		if at += n; commits {
 			end = at
 		}
 	}
 }
 
-// tornInChecksum reports whether the log ends at a sector boundary inside the checksum of the entry of n bytes at this offset,
-// and has the correct bytes of the checksum up to there.
+// tornInChecksum reports whether the n-byte entry at offset at was torn at a sector boundary inside
+// its checksum. In that case the checksum is correct up to the boundary, and the rest of the log is
+// zero.
 func tornInChecksum(log []byte, at, n int) bool {
 	from := at + n - crc32.Size
-	written := -from & (sector - 1)
+	written := -from & (sectorBytes - 1)
 	want := binary.BigEndian.AppendUint32(nil, crc32.Checksum(log[at:from], castagnoli))
-	return written < crc32.Size && bytes.HasPrefix(log[from:], want[:written]) && blank(log[from+written:])
+	return written < crc32.Size && bytes.HasPrefix(log[from:], want[:written]) && isAllZero(log[from+written:])
 }
 
-// logEntry returns the length of the first entry in log, 0 if it is longer than log, and whether it
-// is sound.
+// parseLogEntry returns the length of the first entry in log, and whether its checksum is correct.
+// The length is 0 if the entry is malformed or extends beyond log.
 //
-//	flags (2) | lengths of key and value, expiry (varints) | key | value | CRC-32C (4)
-func logEntry(log []byte) (n int, sound bool) {
+//	flags (2) | key length, value length, expiry (varints) | key | value | CRC-32C (4)
+func parseLogEntry(log []byte) (n int, sound bool) {
 	const fixed = 2 // flags
 	if len(log) < fixed {
 		return 0, false
 	}
 	at := fixed
-	var numbers [3]uint64 // length of key, length of value, expiry
+	var numbers [3]uint64 // key length, value length, expiry
 	for i := range numbers {
 		v, size := binary.Uvarint(log[at:])
 		if size <= 0 {
@@ -111,8 +114,9 @@ func logEntry(log []byte) (n int, sound bool) {
 	return n, crc32.Checksum(log[:n-crc32.Size], castagnoli) == sum
 }
 
-// countCommits returns how many transactions end in log, sound or not. An end that is itself cut
-// off does not count: key and timestamp are followed by the digits of a number and the checksum.
+// countCommits returns the number of commit entries in log, whether or not their checksums are
+// correct. A torn commit entry does not count. In a complete one, the key and timestamp are
+// followed by a decimal number and a checksum.
 func countCommits(log []byte) (n int) {
 	for {
 		_, after, found := bytes.Cut(log, commitKey)
@@ -121,68 +125,70 @@ func countCommits(log []byte) (n int) {
 		}
 		log = after
 		sum := bytes.TrimLeft(after[min(8, len(after)):], "0123456789")
-		if len(sum) >= crc32.Size && !blank(sum[:crc32.Size]) {
+		if len(sum) >= crc32.Size && !isAllZero(sum[:crc32.Size]) {
 			n++
 		}
 	}
 }
 
-// hasHole reports whether a whole sector is blank between from and the last used byte of a log.
+// hasHole reports whether log has a sector of only zeros between the offset from and its last
+// nonzero byte. For the sector that contains from, only the bytes starting at from are checked.
 func hasHole(log []byte, from int) bool {
-	// The unused rest of a log is blank, too, and is no hole.
+	// The unused end of a log is also zero, but is not a hole.
 	used := len(bytes.TrimRight(log, "\x00"))
 	for at := from; ; {
-		next := (at/sector + 1) * sector
+		next := (at/sectorBytes + 1) * sectorBytes
 		if next > used {
 			return false
 		}
-		if blank(log[at:next]) {
+		if isAllZero(log[at:next]) {
 			return true
 		}
 		at = next
 	}
 }
 
-func blank(b []byte) bool { return !slices.ContainsFunc(b, func(c byte) bool { return c != 0 }) }
+func isAllZero(b []byte) bool { return !slices.ContainsFunc(b, func(c byte) bool { return c != 0 }) }
 
-var errTableEnd = errors.New("the table footer is invalid")
+var errTableFooter = errors.New("the table footer is invalid")
 
-// tableEnd is where the index of a table lies and what its checksum should be.
-type tableEnd struct {
+// tableFooter gives the position, length and expected checksum of a table's index.
+type tableFooter struct {
 	index, length int64
 	sum           []byte
 }
 
-// maxTableEnd is how many bytes parseTableEnd needs: length of the index, checksum, length of the
-// checksum.
-const maxTableEnd = 4 + (1 + binary.MaxVarintLen64) + 4
+// maxTableFooterBytes is how many bytes parseTableFooter needs: the index length, the checksum and
+// the checksum length.
+const maxTableFooterBytes = 4 + (1 + binary.MaxVarintLen64) + 4
 
-// parseTableEnd reads the last bytes of a table that is size bytes long.
+// parseTableFooter parses the footer from last, which holds the final bytes of a table file of the
+// given size.
 //
-//	blocks | index | length of index (4) | its checksum | length of checksum (4)
-func parseTableEnd(last []byte, size int64) (e tableEnd, err error) {
+//	blocks | index | index length (4) | index checksum | checksum length (4)
+func parseTableFooter(last []byte, size int64) (e tableFooter, err error) {
 	at := len(last) - 4
 	if at < 0 {
-		return e, errTableEnd
+		return e, errTableFooter
 	}
 	sum := int(binary.BigEndian.Uint32(last[at:]))
 	if sum > at-4 {
-		return e, errTableEnd
+		return e, errTableFooter
 	}
 	e.sum = last[at-sum : at]
 	e.length = int64(binary.BigEndian.Uint32(last[at-sum-4:]))
 	e.index = size - int64(len(last)-at) - int64(sum) - 4 - e.length
 	if e.index <= 0 || e.length == 0 {
-		return e, errTableEnd
+		return e, errTableFooter
 	}
 	return e, nil
 }
 
-// newestIn returns the highest timestamp in a table, according to its index. The index must have
-// the checksum sum.
-func newestIn(index, sum []byte) (uint64, error) {
-	// Badger stores a protobuf message. Field 2 is the CRC. Field 1, the kind of checksum, is 0 and
-	// left out.
+// indexMaxVersion returns the highest commit timestamp in a table, as recorded in the table's
+// index. It returns an error if the index does not match the checksum sum.
+func indexMaxVersion(index, sum []byte) (uint64, error) {
+	// Badger stores the checksum as a protobuf message. Field 2 is the CRC. Field 1, the algorithm,
+	// is 0 and therefore omitted.
 	want := binary.AppendUvarint([]byte{2 << 3}, uint64(crc32.Checksum(index, castagnoli)))
 	if !bytes.Equal(sum, want) {
 		return 0, errors.New("the table index does not match its checksum")
@@ -190,17 +196,19 @@ func newestIn(index, sum []byte) (uint64, error) {
 	return fb.GetRootAsTableIndex(index, 0).MaxVersion(), nil
 }
 
-// manifestHead begins every MANIFEST: a text, the version of the user's format, and that of
-// Badger's.
-var manifestHead = []byte{'B', 'd', 'g', 'r', 0, 0, 0, 8}
+// manifestHeader starts every MANIFEST. It has a magic string, the application's format version and
+// Badger's format version.
+var manifestHeader = []byte{'B', 'd', 'g', 'r', 0, 0, 0, 8}
 
-// soundManifest returns how many bytes of a MANIFEST can be read: the head and whole records, or 0.
-func soundManifest(manifest []byte) int {
-	if !bytes.HasPrefix(manifest, manifestHead) {
+// validManifestLength returns the length of the valid prefix of a MANIFEST, which consists of the
+// header and complete records. It returns 0 if the header is invalid.
+func validManifestLength(manifest []byte) int {
+	if !bytes.HasPrefix(manifest, manifestHeader) {
 		return 0
 	}
-	at := len(manifestHead)
-	// Each record is: length (4), CRC-32C (4), changes. A crash may cut off the last one.
+	at := len(manifestHeader)
+	// Each record has a length (4 bytes), a CRC-32C (4 bytes) and the changes. A crash may tear the
+	// last record.
 	for len(manifest)-at >= 8 {
 		length, sum := int64(binary.BigEndian.Uint32(manifest[at:])), binary.BigEndian.Uint32(manifest[at+4:])
 		if int64(len(manifest)-at-8) < length || crc32.Checksum(manifest[at+8:at+8+int(length)], castagnoli) != sum {
@@ -211,11 +219,12 @@ func soundManifest(manifest []byte) int {
 	return at
 }
 
-// newManifest returns a MANIFEST that names these tables, each with its level.
+// newManifest encodes a MANIFEST from a map of table ids to levels.
 func newManifest(levels map[uint64]uint8) []byte {
 	var changes []byte
 	for id, level := range levels {
-		// A protobuf message: field 1 is the table, 2 the change (0: created), 3 the level.
+		// Each change is a protobuf message. Field 1 is the table id, field 2 the operation (0
+		// means create), and field 3 the level.
 		change := binary.AppendUvarint([]byte{1 << 3}, id)
 		if level > 0 {
 			change = append(change, 3<<3, level)
@@ -223,7 +232,7 @@ func newManifest(levels map[uint64]uint8) []byte {
 		changes = append(changes, 1<<3|2, byte(len(change)))
 		changes = append(changes, change...)
 	}
-	b := slices.Clone(manifestHead)
+	b := slices.Clone(manifestHeader)
 	b = binary.BigEndian.AppendUint32(b, uint32(len(changes)))
 	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(changes, castagnoli))
 	return append(b, changes...)

@@ -102,7 +102,7 @@ func (ks *Keyspace) parseKey(b []byte) (k Key, suffix []byte, ok bool) {
 		n, size := binary.Uvarint(rest)
 		// Accept only the shortest encoding of the length. Otherwise two database keys could stand
 		// for the same Key.
-		if !ks.hasHints || size <= 0 || n == 0 || n > maxHintBytes || size != uvarintBytes(n) || uint64(len(rest)-size) < n {
+		if !ks.hasHints || size <= 0 || n == 0 || n > maxHintOwnerBytes || size != uvarintBytes(n) || uint64(len(rest)-size) < n {
 			return Key{}, nil, false
 		}
 		k.Hint, rest = string(rest[size:size+int(n)]), rest[size+int(n):]

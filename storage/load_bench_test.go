@@ -157,7 +157,7 @@ func benchmarkBare(b *testing.B, keys int64) {
 	defer s.Close()
 	value := append(loadValue(), make([]byte, 130)...) // as large as a record
 	rng := rand.New(rand.NewPCG(1, 2))
-	at := s.last
+	at := s.lastCommitTS
 	b.ReportAllocs()
 	b.ResetTimer()
 	start, cpu := time.Now(), cpuTime(b)

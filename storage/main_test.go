@@ -18,7 +18,7 @@ const mendedTest = "CARTWHEEL_MENDED_TEST"
 // TestMain runs the tests on the mended source of Badger. "make test" builds them so; a plain "go test"
 // does not, and then builds them again and goes on as the result.
 func TestMain(m *testing.M) {
-	if !Mended() {
+	if !Patched() {
 		fmt.Fprintln(os.Stderr, "storage: cannot run with the mended source of Badger:", becomeMended())
 		os.Exit(1)
 	}

@@ -101,7 +101,7 @@ func stalled(t *testing.T, cfg Config) (s markerStore, slow chan struct{}) {
 	h.options = func(o *badger.Options) { o.NumLevelZeroTables, o.NumLevelZeroTablesStall = stall-1, stall }
 	s = markerStoreOf(t, mustOpenHooked(t, cfg, h))
 	s.write("k")
-	s.flush(s)
+	s.flushMemTable(s)
 	slow = make(chan struct{})
 	s.CompactSoon(0, 0, 1<<40, func(int) { <-slow })
 	time.Sleep(2 * time.Second)

@@ -15,7 +15,7 @@ import (
 // markerStore is a store whose tables a test lays out. It runs in a bubble.
 type markerStore struct {
 	*Store
-	compactor
+	patchedDB
 	t *testing.T
 }
 
@@ -24,7 +24,7 @@ func openMarkerStore(t *testing.T, cfg Config) markerStore {
 }
 
 func markerStoreOf(t *testing.T, s *Store) markerStore {
-	return markerStore{s, any(s.db).(compactor), t}
+	return markerStore{s, any(s.db).(patchedDB), t}
 }
 
 func (s markerStore) write(name string) { mustPut(s.t, s.Store, key(name), blind("v")) }
@@ -39,7 +39,7 @@ func (s markerStore) remove(name string) {
 
 func (s markerStore) mustCompact(level int, table uint64) {
 	s.t.Helper()
-	if synctest.Wait(); !s.compact(s.t.Context(), s, level, table) {
+	if synctest.Wait(); !s.runCompaction(s.t.Context(), s, level, table) {
 		s.t.Fatal("no compaction")
 	}
 }
@@ -58,13 +58,13 @@ func TestLevel0IsNotMergedInItself(t *testing.T) {
 		time.Sleep(200 * 365 * 24 * time.Hour) // Badger merges only old files, and their times are real
 		s := openMarkerStore(t, small(t.TempDir()))
 		s.write("k")
-		s.flush(s)
+		s.flushMemTable(s)
 		slow := make(chan struct{})
 		done := s.CompactSoon(0, 0, 1<<40, func(int) { <-slow })
 		time.Sleep(2 * time.Second)
 		s.remove("k")
 		for range level0Tables {
-			s.flush(s)
+			s.flushMemTable(s)
 		}
 		if time.Sleep(time.Second); s.db.Levels()[0].NumTables <= level0Tables {
 			t.Error("level 0 was merged")
@@ -102,16 +102,16 @@ func TestMarkerDoesNotOvertakeValue(t *testing.T) {
 func dropUnderReader(t *testing.T, inTable bool) string {
 	s := openMarkerStore(t, small(t.TempDir()))
 	if s.write("k"); inTable {
-		s.flush(s)
+		s.flushMemTable(s)
 	}
 	at, _ := s.snapshots.acquire()
 	defer s.snapshots.release(at)
 	txn := s.db.NewTransactionAt(at, false)
 	defer txn.Discard()
 	defer txn.NewIterator(badger.IteratorOptions{}).Close()
-	s.flush(s)
+	s.flushMemTable(s)
 	s.remove("k")
-	s.flush(s)
+	s.flushMemTable(s)
 	s.mustCompact(0, 0)
 	return copyDir(t, s.cfg.Dir)
 }
@@ -147,11 +147,11 @@ func TestCompactionLeavesTheListOfLevel0Alone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openMarkerStore(t, small(t.TempDir()))
 		s.write("k")
-		s.flush(s)
+		s.flushMemTable(s)
 		s.mustCompact(0, 0)
 		for range 3 {
 			s.write("k")
-			s.flush(s)
+			s.flushMemTable(s)
 			synctest.Wait()
 		}
 		if <-s.CompactSoon(0, 0, 0, func(int) {}) {

@@ -11,62 +11,69 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// Names walks over the names of the node's own records at one snapshot, and can tell which objects
-// live. Only the function that [Store.Names] calls may use it, on its goroutine.
+// Names iterates over the names of the local records, or of one owner's hints, at one snapshot. It
+// can also report whether each object is live. It may be used only by the function that is passed
+// to [Store.Names], on that function's goroutine.
 type Names struct {
 	s         *Store
 	txn       *badger.Txn
 	it        *badger.Iterator
-	now       time.Time // by which values have expired
-	hint      string    // the owner whose hints are walked, or "" for the node's own records
-	header    int       // length of a database key before the name
+	now       time.Time // time against which expiry is checked
+	hint      string    // owner whose hints are iterated, or "" for local records
+	prefixLen int       // length of a database key before the name
 	partition uint16
-	key       []byte // of the present record, owned by the iterator; nil at the end
-	seek      []byte // buffer for Seek
+	key       []byte // database key of the current record, owned by it; nil at the end
+	seekBuf   []byte
 	err       error
 }
 
-// Names opens a walk, calls read and returns its error, or ErrClosed when Close had begun. As long
-// as read runs, the database keeps every version that was replaced since the snapshot, so read
-// should take no more than seconds. Close waits for read, and ends the walk at its next step.
+// Names calls read with an iterator over the local records, and returns read's error. It returns
+// ErrClosed if Close has been called. While read runs, the database keeps every version that was
+// replaced after the snapshot, so read should return within seconds. Close stops the iterator at
+// its next step, and waits for read.
 //
-// With settled the snapshot has all writes that were given to the store before this call. Then
-// Names waits in the queue of writes, and a callback of the store must not call it. If the store
-// takes no writes, it is read as it is.
-func (s *Store) Names(settled bool, read func(*Names) error) error { return s.names("", settled, read) }
-
-// HintNames is like [Store.Names], but walks over the hints that are stored for one owner. The
-// snapshot contains every hint that the store acknowledged before the call and has not dropped.
-func (s *Store) HintNames(owner string, read func(*Names) error) error {
-	if owner == "" || len(owner) > maxHintBytes {
-		return fmt.Errorf("storage: the owner of a hint must have 1 to %d bytes, not %d", maxHintBytes, len(owner))
-	}
-	return s.names(owner, false, read)
+// If settled is true, the snapshot includes all writes that were submitted before this call. Names
+// then waits in the write queue, so it must not be called from a callback of the store. If the
+// store has failed, Names reads the current state without waiting.
+func (s *Store) Names(settled bool, read func(*Names) error) error {
+	return s.iterateNames("", settled, read)
 }
 
-func (s *Store) names(hint string, settled bool, read func(*Names) error) error {
-	var began func()
-	if settled {
-		began = func() {}
+// HintNames is like [Store.Names], but iterates over the hints that are stored for one owner. The
+// snapshot contains every hint that the store acknowledged before the call and has not dropped.
+func (s *Store) HintNames(owner string, read func(*Names) error) error {
+	if owner == "" || len(owner) > maxHintOwnerBytes {
+		return fmt.Errorf("storage: the owner of a hint must have 1 to %d bytes, not %d", maxHintOwnerBytes, len(owner))
 	}
-	at, err := s.snapshotFor(began)
+	return s.iterateNames(owner, false, read)
+}
+
+// iterateNames implements Names and HintNames. hint is the owner whose hints are read, or "" for
+// the local records.
+func (s *Store) iterateNames(hint string, settled bool, read func(*Names) error) error {
+	var onSnapshot func()
+	if settled {
+		onSnapshot = func() {}
+	}
+	at, err := s.acquireSnapshot(onSnapshot)
 	if errors.Is(err, ErrFenced) {
-		// The store takes no writes, so there is none to wait for.
-		at, err = s.snapshotFor(nil)
+		// The store accepts no writes, so there are none to wait for.
+		at, err = s.acquireSnapshot(nil)
 	}
 	if err != nil {
 		return err
 	}
 	defer s.snapshots.release(at)
 	txn := s.db.NewTransactionAt(at, false)
-	defer discard(txn)
-	n := &Names{s: s, txn: txn, now: s.cfg.Now(), hint: hint, header: keyBytes(Key{Hint: hint})}
+	defer discardTxn(txn)
+	n := &Names{s: s, txn: txn, now: s.cfg.Now(), hint: hint, prefixLen: keyBytes(Key{Hint: hint})}
 	defer n.close()
 	return read(n)
 }
 
-// Seek goes to the first record of a partition whose name is not below name, and reports whether
-// there is one. If not, Err says whether damage is the reason.
+// Seek moves to the first record of the partition whose name is greater than or equal to name, and
+// reports whether there is one. If there is none, Err distinguishes the end of the partition from
+// an error.
 func (n *Names) Seek(partition uint16, name string) bool {
 	if n.hint != "" && partition != n.partition {
 		// Hints get an iterator for each partition. With a shared iterator, every seek in an empty
@@ -75,74 +82,77 @@ func (n *Names) Seek(partition uint16, name string) bool {
 		n.it = nil
 	}
 	n.partition = partition
-	n.seek = append(recordKeyspace.appendPartitionPrefix(n.seek[:0], n.hint, partition), name...)
-	return n.move(func() {
+	n.seekBuf = append(recordKeyspace.appendPartitionPrefix(n.seekBuf[:0], n.hint, partition), name...)
+	return n.advance(func() {
 		if n.it == nil {
 			prefix := recordKeyspace.localPrefix()
 			if n.hint != "" {
 				prefix = recordKeyspace.appendPartitionPrefix(nil, n.hint, partition)
 			}
-			// Without prefetching; see cursor.
+			// Prefetching must stay off (see cursor).
 			n.it = n.txn.NewIterator(badger.IteratorOptions{Prefix: prefix})
 		}
-		n.it.Seek(n.seek)
+		n.it.Seek(n.seekBuf)
 	})
 }
 
-// Next goes to the next record of the partition; see Seek. It must not be called after Seek or Next
-// returned false.
-func (n *Names) Next() bool { return n.move(func() { n.it.Next() }) }
+// Next moves to the next record of the partition, and reports whether there is one. It must not be
+// called after Seek or Next has returned false.
+func (n *Names) Next() bool { return n.advance(func() { n.it.Next() }) }
 
-// Name returns the name of the present record, valid until the next step. It is not empty.
-func (n *Names) Name() []byte { return n.key[n.header:] }
+// Name returns the name of the current record. The slice is never empty, and is valid until the
+// next Seek or Next.
+func (n *Names) Name() []byte { return n.key[n.prefixLen:] }
 
 // keyOf returns the key of the record with this name in the current partition.
 func (n *Names) keyOf(name string) Key { return Key{Partition: n.partition, Name: name, Hint: n.hint} }
 
-// Err returns why the walk cannot go on: ErrClosed, or an error that wraps ErrCorrupt. It is nil at
-// the end of a partition. Damage was counted and given to Observer.RecordCorrupt.
+// Err returns the error that stopped the iterator, or nil at the end of a partition. The error is
+// ErrClosed or wraps ErrCorrupt. Corruption has already been counted and reported to the observers.
 func (n *Names) Err() error { return n.err }
 
-// move makes one step of the iterator and checks where it has come to.
-func (n *Names) move(step func()) bool {
+// advance calls step, which moves Badger's iterator, and reports whether the new position is a
+// valid record of the current partition. It sets n.err if the store is closing or the position is
+// corrupt.
+func (n *Names) advance(step func()) bool {
 	n.key = nil
-	if n.err == nil && n.s.snapshots.closing() {
+	if n.err == nil && n.s.snapshots.isClosed() {
 		n.err = ErrClosed
 	}
 	if n.err != nil {
 		return false
 	}
-	if err := n.guard(step); err != nil {
+	if err := n.catchPanic(step); err != nil {
 		return n.fail("", fmt.Errorf("the scan stopped at a corrupt block: %w", err))
 	}
 	if n.it == nil || !n.it.Valid() {
 		return false
 	}
 	key := n.it.Item().Key()
-	if len(key) < n.header {
+	if len(key) < n.prefixLen {
 		return n.fail("", fmt.Errorf("%w: invalid key %q", ErrCorrupt, key))
 	}
-	if binary.BigEndian.Uint16(key[n.header-2:]) != n.partition {
-		// The walk has come to the next partition.
+	if binary.BigEndian.Uint16(key[n.prefixLen-2:]) != n.partition {
+		// The iterator has reached a later partition.
 		return false
 	}
-	if name := len(key) - n.header; name < 1 || name > maxNameBytes {
+	if name := len(key) - n.prefixLen; name < 1 || name > maxNameBytes {
 		return n.fail("", fmt.Errorf("%w: invalid key %q", ErrCorrupt, key))
 	}
 	n.key = key
 	return true
 }
 
-// fail ends the walk with an error.
+// fail stops the iterator with err, reports the named record as corrupt, and returns false.
 func (n *Names) fail(name string, err error) bool {
 	n.key, n.err = nil, err
-	n.s.noteDamage(n.keyOf(name), stored{err: err})
+	n.s.reportIfCorrupt(n.keyOf(name), storedRecord{err: err})
 	return false
 }
 
-// guard runs one step of Badger's iterator, and returns a panic on a damaged block as an error; see
-// recoverRead.
-func (n *Names) guard(step func()) (err error) {
+// catchPanic calls step, and converts a panic into an error that wraps ErrCorrupt. Badger panics on
+// some corrupt blocks (see recoverRead).
+func (n *Names) catchPanic(step func()) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%w: badger panicked: %v", ErrCorrupt, p)
@@ -152,39 +162,40 @@ func (n *Names) guard(step func()) (err error) {
 	return nil
 }
 
-// Live reports whether readers see the object of the present record: see [vclock.Object.Lives].
-// lossy reports whether the last write wins in the bucket of a name. lossy is called only for an object with
-// several siblings, and may be nil.
+// Live reports whether the current record's object is visible to readers, as defined by
+// [vclock.Object.Lives]. lossy reports whether the bucket of a name is last-write-wins. It is
+// called only for an object with several siblings, and may be nil.
 //
-// Live reads no more than the first chunk of a large object, if that is enough. The error wraps
-// ErrCorrupt. The damage was counted and given to Observer.RecordCorrupt, and the walk can go on.
+// Of a large object, Live reads only the first chunk if that is enough. An error wraps ErrCorrupt.
+// The corruption has then been counted and reported to the observers, and the iteration can
+// continue.
 func (n *Names) Live(lossy func(name []byte) bool) (live bool, err error) {
-	if e := n.guard(func() { live, err = n.live(lossy) }); e != nil {
+	if e := n.catchPanic(func() { live, err = n.isCurrentLive(lossy) }); e != nil {
 		err = e
 	}
 	if err != nil {
-		n.s.noteDamage(n.keyOf(string(n.Name())), stored{err: err})
+		n.s.reportIfCorrupt(n.keyOf(string(n.Name())), storedRecord{err: err})
 		return false, err
 	}
 	return live, nil
 }
 
-// live reads the record's value in place: most records are decided without a copy.
-func (n *Names) live(lossy func([]byte) bool) (live bool, err error) {
-	var large head
-	// The iterator owns value, so nothing of it may be kept after this function.
+// isCurrentLive implements Live. It reads the value in place, so most records need no copy.
+func (n *Names) isCurrentLive(lossy func([]byte) bool) (live bool, err error) {
+	var large chunkHeader
+	// The iterator owns value, so no part of it may be retained after this function returns.
 	verr := n.it.Item().Value(func(value []byte) error {
 		form, body, err := unseal(n.key, value)
 		switch {
 		case err != nil:
 			return err
-		case form == formHead:
-			large, err = decodeHead(body)
+		case form == formChunkHeader:
+			large, err = decodeChunkHeader(body)
 			return err
 		case form != formRecord:
 			return fmt.Errorf("%w: expected a record, found entry type %d", ErrCorrupt, form)
 		}
-		live, err = n.liveIn(body, lossy)
+		live, err = n.isRecordLive(body, lossy)
 		return err
 	})
 	if verr != nil && !errors.Is(verr, ErrCorrupt) {
@@ -193,12 +204,12 @@ func (n *Names) live(lossy func([]byte) bool) (live bool, err error) {
 	if verr != nil || large.count == 0 {
 		return live, verr
 	}
-	return n.liveChunks(n.keyOf(string(n.Name())), large, lossy)
+	return n.isChunkedRecordLive(n.keyOf(string(n.Name())), large, lossy)
 }
 
-// liveIn is Live for an encoded record. If body is only the beginning of a record, an error may
-// mean that it is too short to tell.
-func (n *Names) liveIn(body []byte, lossy func([]byte) bool) (bool, error) {
+// isRecordLive is like Live, but for the encoded record in body. If body is only a prefix of the
+// record, an error may just mean that the prefix is too short.
+func (n *Names) isRecordLive(body []byte, lossy func([]byte) bool) (bool, error) {
 	live, err := vclock.RecordLives(body, n.now, func() bool { return lossy != nil && lossy(n.Name()) })
 	if err != nil {
 		return false, fmt.Errorf("%w: %w", ErrCorrupt, err)
@@ -206,10 +217,10 @@ func (n *Names) liveIn(body []byte, lossy func([]byte) bool) (bool, error) {
 	return live, nil
 }
 
-// liveChunks is Live for a record in chunks. Tombstones are small, so the first chunk is enough in
-// most cases. The whole record is read when it has several siblings of which the last wins, and for
-// objects of other programs.
-func (n *Names) liveChunks(k Key, h head, lossy func([]byte) bool) (bool, error) {
+// isChunkedRecordLive is like Live, but for a chunked record. Tombstones are small, so the first
+// chunk is usually enough. The whole record is read if it has several siblings in a last-write-wins
+// bucket, and for objects that another program has written.
+func (n *Names) isChunkedRecordLive(k Key, h chunkHeader, lossy func([]byte) bool) (bool, error) {
 	key := chunkKey(k, h.generation, 0)
 	value, err := getCopy(n.txn, key)
 	if err != nil {
@@ -219,34 +230,34 @@ func (n *Names) liveChunks(k Key, h head, lossy func([]byte) bool) (bool, error)
 	if err != nil || form != formChunk {
 		return false, fmt.Errorf("%w: chunk 0 of %d is unreadable", ErrCorrupt, h.count)
 	}
-	// An error here says only that the first chunk was not enough.
-	if live, err := n.liveIn(body, lossy); err == nil && live {
+	// An error here only means that the first chunk was not enough.
+	if live, err := n.isRecordLive(body, lossy); err == nil && live {
 		return true, nil
 	}
 	whole, err := readChunks(n.txn, k, h)
 	if err != nil {
 		return false, err
 	}
-	return n.liveIn(whole, lossy)
+	return n.isRecordLive(whole, lossy)
 }
 
-// Object returns the object of the present record, to compare it with other copies. Errors are as
-// those of Live.
+// Object reads and returns the current record's object. It handles corruption as Live does.
 func (n *Names) Object() (vclock.Object, error) {
 	k := n.keyOf(string(n.Name()))
 	st := readItem(n.txn, k, n.it.Item(), nil)
-	n.s.noteDamage(k, st)
+	n.s.reportIfCorrupt(k, st)
 	return st.record.Object, st.err
 }
 
-// Bytes returns the size of the present record with its chunks, which is about what Object reads. Live may read less.
+// Bytes returns the size of the current record including its chunks, which is about what Object
+// reads. Live may read less.
 func (n *Names) Bytes() int64 {
 	size := n.it.Item().ValueSize()
-	if size == sealBytes+headBytes {
-		// Damage is left to Live and Object, which tell of it.
+	if size == sealBytes+chunkHeaderBytes {
+		// Ignore corruption here, because Live and Object report it.
 		_ = n.it.Item().Value(func(value []byte) error {
-			if form, body, err := unseal(n.key, value); err == nil && form == formHead {
-				h, _ := decodeHead(body)
+			if form, body, err := unseal(n.key, value); err == nil && form == formChunkHeader {
+				h, _ := decodeChunkHeader(body)
 				size += int64(h.length)
 			}
 			return nil
@@ -256,7 +267,7 @@ func (n *Names) Bytes() int64 {
 }
 
 func (n *Names) close() {
-	_ = n.guard(func() { // see discard
+	_ = n.catchPanic(func() { // See discardTxn.
 		if n.it != nil {
 			n.it.Close()
 		}

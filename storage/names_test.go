@@ -157,7 +157,7 @@ func TestNamesEndWithClose(t *testing.T) {
 			s.Close()
 			close(closed)
 		}()
-		for !s.snapshots.closing() {
+		for !s.snapshots.isClosed() {
 		}
 		if n.Next() || n.Seek(7, "") {
 			t.Error("the walk goes on")

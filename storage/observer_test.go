@@ -42,9 +42,9 @@ func TestObserversAreCalledInOrder(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	s.noteDamage(key("k"), stored{err: ErrCorrupt})
-	s.noteDamage(Key{Name: "h", Hint: "owner"}, stored{err: ErrCorrupt})
-	s.doubtAll("x")
+	s.reportIfCorrupt(key("k"), storedRecord{err: ErrCorrupt})
+	s.reportIfCorrupt(Key{Name: "h", Hint: "owner"}, storedRecord{err: ErrCorrupt})
+	s.reportStoreCorrupt("x")
 
 	want := []string{
 		"a: committed k, 0 -> 1 siblings", "b: committed k, 0 -> 1 siblings",

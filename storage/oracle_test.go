@@ -101,7 +101,7 @@ func (m *oracle) check(s *Store) {
 	own := map[Key]uint64{}
 	for k, o := range m.objects {
 		if k.Hint == "" {
-			own[k] = digest(o)
+			own[k] = objectDigest(o)
 		}
 	}
 	if !maps.Equal(own, m.digests) {
@@ -155,12 +155,12 @@ func playAgainstMap(t *testing.T, seed uint64) {
 				m.objects[k] = merged
 			}
 		case 6, 7, 8:
-			want := digest(m.objects[k])
+			want := objectDigest(m.objects[k])
 			if len(collected) > 0 && random.IntN(3) == 0 {
-				want = digest(collected[random.IntN(len(collected))])
+				want = objectDigest(collected[random.IntN(len(collected))])
 			}
 			_, there := m.objects[k]
-			same := there && want == digest(m.objects[k])
+			same := there && want == objectDigest(m.objects[k])
 			mustDrop(t, s, k, want, !there || same)
 			if same {
 				delete(m.objects, k)
@@ -218,7 +218,7 @@ func TestBurstsAgainstAMap(t *testing.T) {
 				if follow == 0 {
 					s.Drop(Drop{Key: k, Digest: o.Digest(), Done: func(dropped bool, err error) {
 						now, there := m.objects[k]
-						if same := digest(now) == o.Digest(); err != nil || dropped != (same || !there) {
+						if same := objectDigest(now) == o.Digest(); err != nil || dropped != (same || !there) {
 							t.Errorf("drop: %t, %v", dropped, err)
 						} else if same {
 							delete(m.objects, k)

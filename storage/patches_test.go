@@ -107,11 +107,11 @@ func TestRequestedCompactionDropsDeletedRecords(t *testing.T) {
 		for i := range 50 {
 			s.write(fmt.Sprint(i))
 		}
-		s.flush(s)
+		s.flushMemTable(s)
 		for i := range 50 {
 			s.remove(fmt.Sprint(i))
 		}
-		s.flush(s)
+		s.flushMemTable(s)
 		before := entries()
 		if s.mustCompact(0, 0); entries() > before-50 {
 			t.Errorf("the tables have %d entries after the compaction, and had %d before", entries(), before)
@@ -127,7 +127,7 @@ func TestVersionKeptForAReaderCountsAsStale(t *testing.T) {
 		at, _ := s.snapshots.acquire()
 		defer s.snapshots.release(at)
 		s.write("k")
-		s.flush(s)
+		s.flushMemTable(s)
 		s.mustCompact(0, 0)
 		if tables := s.db.Tables(); len(tables) != 1 || tables[0].StaleDataSize < valueBytes {
 			t.Errorf("want one table with at least %d stale bytes, got %+v", valueBytes, tables)

@@ -7,16 +7,16 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// HasPrefix reports whether any partition has an own record whose name begins with prefix, be it a
-// tombstone or corrupt. It costs one seek per partition that has records. Errors are ErrClosed, and
-// ErrCorrupt (wrapped) if damage hides the answer.
+// HasPrefix reports whether any partition has a local record whose name starts with prefix.
+// Tombstones and corrupt records count. It costs one seek for each partition that has records. The
+// error is ErrClosed, or wraps ErrCorrupt if corruption prevents the search.
 func (s *Store) HasPrefix(prefix string) (found bool, err error) {
 	at, ok := s.snapshots.acquire()
 	if !ok {
 		return false, ErrClosed
 	}
 	defer s.snapshots.release(at)
-	defer func() { // see recoverRead; this runs after the deferred closing, which can panic as well
+	defer func() { // See recoverRead. This runs after the deferred it.Close, which can also panic.
 		if p := recover(); p != nil {
 			found, err = false, fmt.Errorf("%w: badger panicked: %v", ErrCorrupt, p)
 		}
@@ -26,8 +26,8 @@ func (s *Store) HasPrefix(prefix string) (found bool, err error) {
 	it := txn.NewIterator(badger.IteratorOptions{Prefix: recordKeyspace.localPrefix()})
 	defer it.Close()
 	for partition := 0; partition <= 0xffff; partition++ {
-		// Example: the bucket of "photos" may have keys in any partition, so there is a look into
-		// each of them.
+		// Names with the prefix, such as the keys of a bucket, can be in any partition, so each
+		// partition needs a seek.
 		want := recordKeyspace.appendKey(nil, Key{Partition: uint16(partition), Name: prefix})
 		it.Seek(want)
 		if !it.Valid() {
@@ -37,8 +37,8 @@ func (s *Store) HasPrefix(prefix string) (found bool, err error) {
 		if bytes.HasPrefix(key, want) {
 			return true, nil
 		}
-		// The next record lies beyond the prefix, in this partition or a later one: no
-		// partition before that one has anything.
+		// The seek has found a record without the prefix, in this partition or a later one. The
+		// partitions in between are empty, so skip them.
 		if p := int(key[1])<<8 | int(key[2]); p > partition {
 			partition = p - 1
 		}

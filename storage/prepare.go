@@ -12,15 +12,16 @@ import (
 	"cartwheel/storage/internal/disk"
 )
 
-// prepareDir makes the database directory, or repairs the one of a former life as far as Badger
-// needs it.
+// prepareDir creates the database directory if necessary. In an existing directory, it removes
+// empty logs and disposable files, which could stop Badger from starting, and syncs the logs and
+// the MANIFEST.
 func prepareDir(dir string) error {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return fmt.Errorf("create database directory: %w", err)
 		}
-		// A new directory can vanish in a power cut, with all that is in it, until its parent is
-		// synced.
+		// Until its parent is synced, a new directory and its contents can vanish in a power
+		// failure.
 		if err := disk.Sync(filepath.Dir(dir)); err != nil {
 			return err
 		}
@@ -37,15 +38,15 @@ func prepareDir(dir string) error {
 		}
 		isLog := filepath.Ext(path) == disk.LogSuffix
 		switch {
-		case isLog && info.Size() == 0, needless(e.Name()):
-			// A crash while Badger makes or removes a log leaves an empty file, and Badger refuses to
-			// start with one.
+		case isLog && info.Size() == 0, isDisposableFile(e.Name()):
+			// A crash while Badger creates or removes a log leaves an empty file, and Badger
+			// refuses to start with such a file.
 			err = os.Remove(path)
 		case isLog, e.Name() == badger.ManifestFilename:
-			// After a killed process the page cache may hold log entries that were never synced. Badger
-			// would replay them, and a merge of the same object would be acknowledged without a write,
-			// although a power cut could still take the entries away. The list of tables is synced as
-			// Badger deletes every table that the list does not name.
+			// After the process was killed, the page cache may hold log entries that were never
+			// synced. Badger would replay them, and a merge of the same object would then be
+			// acknowledged without a write, although a power failure could still lose the entries.
+			// The MANIFEST is synced because Badger deletes every table that it does not list.
 			err = disk.Sync(path)
 		}
 		if err != nil {
@@ -55,11 +56,11 @@ func prepareDir(dir string) error {
 	return disk.Sync(dir)
 }
 
-// needless reports whether a file holds nothing of the store. Badger makes these files anew, but
-// does not start if one is damaged. They are the value log, which stays empty, its statistics, and
-// the registry of encryption keys, which are not used. Files that a salvager was writing are
-// needless, too.
-func needless(name string) bool {
+// isDisposableFile reports whether the named file holds none of the store's data and can be deleted
+// before Open. Such files are the value log (which stays empty), its statistics, and the unused
+// registry of encryption keys. Badger recreates them, but does not start if one is corrupt. A
+// salvager's temporary files are also disposable.
+func isDisposableFile(name string) bool {
 	switch filepath.Ext(name) {
 	case disk.ValueLogSuffix, salvageSuffix:
 		return true
@@ -67,31 +68,35 @@ func needless(name string) bool {
 	return name == badger.KeyRegistryFileName || name == "DISCARD"
 }
 
-// prepareToCommit brings an open database to the state from which the committer goes on.
-func (s *Store) prepareToCommit() (err error) {
-	s.last = s.db.MaxVersion()
-	s.snapshots = newSnapshots(s.last)
-	// No reader of a former life is left, so compactions may drop all versions but the newest.
-	s.db.SetDiscardTs(s.last)
+// initialize prepares the newly opened database for the committer. It checks and updates the
+// store's metadata, deletes chunks that a crash left behind, counts the hints, and measures the
+// free space.
+func (s *Store) initialize() (err error) {
+	s.lastCommitTS = s.db.MaxVersion()
+	s.snapshots = newSnapshots(s.lastCommitTS)
+	// No reader from before the restart exists, so compactions may drop all but the newest version
+	// of each key.
+	s.db.SetDiscardTs(s.lastCommitTS)
 	if s.wals, err = disk.WatchLogs(s.cfg.Dir, s.cfg.Durability == OS, s.log); err != nil {
 		return err
 	}
-	// The logs are watched now, so this write is synced like any other.
-	if err := s.register(); err != nil {
+	// s.wals is set now, so this write is synced like any other.
+	if err := s.initMetadata(); err != nil {
 		return err
 	}
-	txn := s.db.NewTransactionAt(s.last, false)
-	defer discard(txn)
-	// A damaged note only delays the return of some space.
-	if deleted, known, _ := readNote(txn, deletedNote); known {
-		s.deleted.Store(int64(deleted))
+	txn := s.db.NewTransactionAt(s.lastCommitTS, false)
+	defer discardTxn(txn)
+	// A corrupt counter only delays the reclaiming of some space.
+	if deleted, known, _ := readMetadata(txn, deletedBytesKey); known {
+		s.deletedBytes.Store(int64(deleted))
 	}
-	if s.trash, err = s.findGarbage(txn); err != nil {
+	if s.pendingGarbage, err = s.findGarbage(txn); err != nil {
 		return err
 	}
-	for _, g := range s.trash {
-		// These chunks may be of a write that a crash cut off. No record has counted them.
-		if !s.commitAlone(func(w *writer) error { return w.countStale(int64(g.head.count) * int64(s.limits.inline)) }) {
+	for _, g := range s.pendingGarbage {
+		// These chunks may belong to a write that a crash interrupted, so they have not been
+		// counted as obsolete yet.
+		if !s.commitStandalone(func(w *writer) error { return w.addObsoleteBytes(int64(g.head.count) * int64(s.limits.inline)) }) {
 			return s.Failed()
 		}
 	}
@@ -100,7 +105,7 @@ func (s *Store) prepareToCommit() (err error) {
 	}
 	s.countHints()
 	s.measureTables()
-	if err := s.updateMode(); err != nil {
+	if err := s.updateReadOnlyMode(); err != nil {
 		return err
 	}
 	return markOpen(s.cfg.Dir)

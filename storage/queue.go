@@ -7,100 +7,103 @@ import (
 	"cartwheel/vclock"
 )
 
-// Put is one client write for the committer.
+// Put is a client write, to which the store assigns a new dot.
 type Put struct {
 	Key Key
-	// Write belongs to the store from now on: its slices become part of the object and must not
-	// change. The store sets its Time.
+	// Write is owned by the store after the call. Its slices become part of the object and must not
+	// be modified. The store sets its Time.
 	Write vclock.Write
-	// Minted, if not nil, is called once with the object after the put, before it is durable. The
-	// coordinator sends it to the other replicas then, so that they and this node write at the same
-	// time. It must not count the object as stored here yet.
+	// Minted, if not nil, is called once with the resulting object, after the dot is assigned and
+	// before the object is durable. The coordinator sends the object to the other replicas at that
+	// point, so that all replicas write concurrently. It must not count the local write as stored
+	// yet.
 	//
-	// If the request id is known, nothing is minted, and Minted gets the object as it is: the first
-	// try may not have reached every replica. Minted is not called when the put is refused. It runs
-	// on the committer's goroutine, so every write of this node waits for it.
+	// For a retry with a known request id, no dot is assigned and Minted gets the current object,
+	// because the first attempt may not have reached every replica. Minted is not called if the put
+	// is rejected. It runs on the committer's goroutine, so it delays every write on this node.
 	Minted func(vclock.Object)
-	// Done is called once: with the object after the put when it is durable, or with an error.
+	// Done is called exactly once, either with the resulting object when it is durable, or with an
+	// error.
 	Done func(vclock.Object, error)
 }
 
-// Merge is one replicated object for the committer.
+// Merge is an object from another replica, which the store merges into its record.
 type Merge struct {
 	Key Key
-	// Object is kept until Done is called and must not change.
+	// Object must not be modified. The store holds it until Done is called.
 	Object vclock.Object
-	// Sync makes everything in Object durable with Durability OS, too.
+	// Sync makes the merge durable on disk even with Durability OS.
 	Sync bool
-	// Cold keeps the record out of the cache: no client has asked for it, and it would push out what clients use.
+	// Cold keeps the record out of the cache. Background repair sets it, so that it does not evict
+	// the records that clients use.
 	Cold bool
 	// Recovery lets the merge use a part of the free-space reserve. It is for objects that this node must
 	// have before it can serve their partition, or before a membership change can go on.
 	Recovery bool
-	// Done is called once, with nil when everything in Object is durable here.
+	// Done is called exactly once, with nil when everything in Object is durable in this store.
 	Done func(error)
 }
 
 // Drop deletes one record if it has not changed since the caller read it.
 type Drop struct {
 	Key Key
-	// Digest is the digest of the object that may go. 0 deletes a record that cannot be read (its
-	// bytes stay in quarantine), and never a sound one.
+	// Digest is the digest that the object must have to be deleted. A digest of 0 deletes only a
+	// corrupt record, whose bytes are then quarantined.
 	Digest uint64
-	// Done is called once. dropped is true when the deletion is durable, or if there was no record.
-	// It is false if the object is another one, which stays, and on an error. The error is
-	// ErrCorrupt if the record is corrupt and Digest is not 0; others are those of a Put. After
-	// ErrFenced without ErrNoSpace the outcome is unknown.
+	// Done is called exactly once. dropped is true when the deletion is durable, or if there was no
+	// record. It is false if the object has a different digest and was kept, and on an error. The
+	// error wraps ErrCorrupt if the record is corrupt and Digest is not 0. Other errors are those
+	// of a Put. After ErrFenced without ErrNoSpace, the outcome is unknown.
 	Done func(dropped bool, err error)
 }
 
-// opKind says what an op does.
 type opKind uint8
 
 const (
 	opPut opKind = iota
 	opMerge
 	opDrop
-	opMark // takes a snapshot between two batches, for a Scan
-	opReapNumber
+	opSnapshot // takes a snapshot between two batches, for a Scan
+	opReapEpoch
 )
 
-// op is one operation on its way through the committer. The fields below the callbacks belong to
-// the committer's goroutine.
+// op is an operation in the write queue. The fields after the callbacks belong to the committer's
+// goroutine.
 type op struct {
-	kind     opKind
-	key      Key
-	size     int64         // bytes it counts in the queue
-	write    vclock.Write  // of a put
-	object   vclock.Object // of a merge
-	digest   uint64        // of a drop
-	number   uint64        // of a reap number
-	sync     bool          // of a merge
-	cold     bool          // of a merge
-	recovery bool          // of a merge
+	kind      opKind
+	key       Key
+	size      int64         // bytes that count toward the queue's limit
+	write     vclock.Write  // for opPut
+	object    vclock.Object // for opMerge
+	digest    uint64        // for opDrop
+	reapEpoch uint64        // for opReapEpoch
+	sync      bool          // for opMerge
+	cold      bool          // for opMerge
+	recovery  bool          // for opMerge
 
-	minted    func(vclock.Object)
-	donePut   func(vclock.Object, error)
-	doneMerge func(error)
-	doneDrop  func(bool, error)
-	began     func()              // of a mark
-	doneMark  func(uint64, error) // gets the snapshot, and releases it
+	minted       func(vclock.Object)
+	donePut      func(vclock.Object, error)
+	doneMerge    func(error)
+	doneDrop     func(bool, error)
+	onSnapshot   func()              // for opSnapshot
+	doneSnapshot func(uint64, error) // receives the snapshot, and must release it
 
-	result  vclock.Object // of a put
-	dropped bool
-	touched bool   // its record was prefetched
-	at      uint64 // of a mark: the snapshot that it holds; 0 if none
-	err     error
+	result     vclock.Object // for opPut
+	dropped    bool
+	prefetched bool
+	snapshotTS uint64 // for opSnapshot: the snapshot that it holds, or 0
+	err        error
 }
 
-func (o *op) tellMinted() {
+func (o *op) notifyMinted() {
 	if o.minted != nil {
 		o.minted(o.result)
 	}
 }
 
-// succeed answers with the outcome that the committer stored in the op.
-func (o *op) succeed() {
+// complete calls the operation's Done callback with the result or error that the committer has
+// stored in o.
+func (o *op) complete() {
 	if o.err != nil {
 		o.fail(o.err)
 		return
@@ -108,33 +111,34 @@ func (o *op) succeed() {
 	switch o.kind {
 	case opPut:
 		o.donePut(o.result, nil)
-	case opMerge, opReapNumber:
+	case opMerge, opReapEpoch:
 		o.doneMerge(nil)
 	case opDrop:
 		o.doneDrop(o.dropped, nil)
-	case opMark:
-		o.doneMark(o.at, nil)
+	case opSnapshot:
+		o.doneSnapshot(o.snapshotTS, nil)
 	}
 }
 
-// fail answers with err, whatever outcome is stored.
+// fail calls the operation's Done callback with err, ignoring any stored result.
 func (o *op) fail(err error) {
 	switch o.kind {
 	case opPut:
 		o.donePut(vclock.Object{}, err)
-	case opMerge, opReapNumber:
+	case opMerge, opReapEpoch:
 		o.doneMerge(err)
 	case opDrop:
 		o.doneDrop(false, err)
-	case opMark:
-		o.doneMark(0, err)
+	case opSnapshot:
+		o.doneSnapshot(0, err)
 	}
 }
 
-// opOverheadBytes is the memory of an operation besides its values: the op, closures, slices.
+// opOverheadBytes estimates the memory of an operation without its values: the op itself, closures
+// and slices.
 const opOverheadBytes = 512
 
-// writeSize estimates the memory of a waiting put.
+// writeSize estimates the memory of a queued put, in bytes.
 func writeSize(w *vclock.Write) int64 {
 	n := opOverheadBytes + len(w.Value) + len(w.ContentType) + 32*len(w.Context)
 	for _, p := range w.Meta {
@@ -143,27 +147,27 @@ func writeSize(w *vclock.Write) int64 {
 	return int64(n)
 }
 
-// queue holds the operations between the callers and the committer, in order. The committer answers
-// them, or the guard (failure.go) does when it fails the store.
+// queue is the FIFO of operations between the callers and the committer. Normally the committer
+// completes the operations. When the store fails, markFailed completes them with the error.
 //
-//	push ──> pending ──> inflight ──> the committer answers (removeInflight)
+//	push ──> pending ──> inflight ──> completed by the committer (removeInflight)
 //	            │            │
-//	            │            └──────> the guard answers if the disk hangs
-//	            └───────────────────> whoever fails the store answers (fail)
+//	            │            └──────> failed by the watchdog if the disk hangs
+//	            └───────────────────> failed by the goroutine that fails the store (fail)
 //
-// An operation leaves both lists before it is answered, under the lock. So it is answered once, also
-// when a commit that hung for a minute comes to its end after all.
+// An operation is removed from both lists, under the lock, before its callback runs. It therefore
+// completes exactly once, even if a commit that has hung for a minute finally returns.
 type queue struct {
-	mu       sync.Mutex
-	filled   sync.Cond    // signalled when the committer has work: operations, events, or the end
-	pending  []*op        // accepted, oldest first
-	inflight []*op        // taken by the committer and not answered
-	bytes    int64        // size of pending and inflight
-	large    *op          // one of these that does not count against maxBytes; may be nil
-	news     writerEvents // that the committer does not know yet
-	failure  error        // set once; no operation is accepted afterwards
-	closed   bool
-	refusing bool // compactions are far behind: writes are refused
+	mu        sync.Mutex
+	hasWork   sync.Cond    // signaled on new operations, writer events and close
+	pending   []*op        // accepted operations, oldest first
+	inflight  []*op        // taken by the committer and not yet completed
+	bytes     int64        // size of pending and inflight
+	oversized *op          // one queued operation that is exempt from maxBytes, or nil
+	events    writerEvents // events that the committer has not received yet
+	failure   error        // set once; no operation is accepted afterwards
+	closed    bool
+	stalled   bool // set while compactions are far behind; writes are then rejected
 
 	maxOps   int
 	maxBytes int64
@@ -171,11 +175,12 @@ type queue struct {
 
 func newQueue(maxOps int, maxBytes int64) *queue {
 	q := &queue{maxOps: maxOps, maxBytes: maxBytes}
-	q.filled.L = &q.mu
+	q.hasWork.L = &q.mu
 	return q
 }
 
-// push accepts an operation, or returns why it is refused.
+// push appends o to the queue without blocking. It returns ErrClosed, the store's failure or
+// ErrBusy if it cannot accept o.
 func (q *queue) push(o *op) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -185,152 +190,161 @@ func (q *queue) push(o *op) error {
 		return ErrClosed
 	case q.failure != nil:
 		return q.failure
-	case o.kind == opMark:
-		// A mark writes nothing, and its caller blocks, which bounds the marks. A refused caller could
-		// not wait for the writes in a full queue.
-	case q.refusing, n >= q.maxOps:
+	case o.kind == opSnapshot:
+		// Always accept a snapshot. It writes nothing, and its caller blocks, which limits the
+		// number of such operations. If it were rejected, the caller could not wait for the writes
+		// in a full queue.
+	case q.stalled, n >= q.maxOps:
 		return ErrBusy
-	case q.large == nil && o.size > q.maxBytes/2:
-		// A busy queue would never have room for this one. And once inside, it would leave none for others.
-		q.large = o
-	case o.kind != opMerge && q.countedLocked()+o.size > q.maxBytes, q.countedLocked()+o.size > 2*q.maxBytes:
-		// A refused put is stored nowhere. A refused merge leaves its write half stored, so merges have more room.
+	case q.oversized == nil && o.size > q.maxBytes/2:
+		// A busy queue would never have space for this operation. If the operation counted, it
+		// would also leave no space for others.
+		q.oversized = o
+	case o.kind != opMerge && q.countedBytesLocked()+o.size > q.maxBytes, q.countedBytesLocked()+o.size > 2*q.maxBytes:
+		// A rejected put is stored nowhere, but a rejected merge leaves a write on only some
+		// replicas. Merges therefore get a higher limit.
 		return ErrBusy
 	}
 	q.pending = append(q.pending, o)
 	q.bytes += o.size
-	// With more pending the committer has been woken up already, or takes nothing until the batch
-	// writer calls notify.
+	// If more operations are pending, the committer has already been woken, or takes none until the
+	// batch writer calls notify.
 	if len(q.pending) == 1 {
-		q.filled.Signal()
+		q.hasWork.Signal()
 	}
 	return nil
 }
 
-// countedLocked returns the bytes that maxBytes bounds.
-func (q *queue) countedLocked() int64 {
-	if q.large == nil {
+// countedBytesLocked returns the size of the queued operations that count toward maxBytes.
+func (q *queue) countedBytesLocked() int64 {
+	if q.oversized == nil {
 		return q.bytes
 	}
-	return q.bytes - q.large.size
+	return q.bytes - q.oversized.size
 }
 
-// uncountLocked gives back the room of operations that leave.
-func (q *queue) uncountLocked(ops []*op) {
+// releaseBytesLocked subtracts ops, which are leaving the queue, from its byte count.
+func (q *queue) releaseBytesLocked(ops []*op) {
 	for _, o := range ops {
-		if q.bytes -= o.size; o == q.large {
-			q.large = nil
+		if q.bytes -= o.size; o == q.oversized {
+			q.oversized = nil
 		}
 	}
 }
 
-// writerEvents tell the committer what the batch writer has done since it last asked.
+// writerEvents are the batch writer's notifications to the committer.
 type writerEvents struct {
-	done   bool // the batch is durable, or has failed
-	rested bool // the batch writer takes another batch
+	done  bool // the batch is durable or has failed
+	ready bool // the batch writer can take another batch
 }
 
-// waitForWork waits for operations or events, and moves up to n operations to inflight. It returns
-// false once the queue is closed and empty and the committer is idle. Only the committer calls it.
+// waitForWork blocks until there are operations or writer events, and returns them. It moves up to
+// n operations to inflight. open is false once the queue is closed and empty, and idle is true.
+// Only the committer calls it.
 func (q *queue) waitForWork(n int, idle bool) (ops []*op, events writerEvents, open bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for {
 		switch {
-		// Events come first: whoever waits for a durable batch is answered before more is applied.
-		case q.news != writerEvents{}:
-			events, q.news = q.news, writerEvents{}
-			return q.moveLocked(n), events, true
+		// Check for events first, so that a durable batch is acknowledged before more operations
+		// are applied.
+		case q.events != writerEvents{}:
+			events, q.events = q.events, writerEvents{}
+			return q.takeLocked(n), events, true
 		case n > 0 && len(q.pending) > 0:
-			return q.moveLocked(n), writerEvents{}, true
+			return q.takeLocked(n), writerEvents{}, true
 		case q.closed && idle && len(q.pending) == 0:
 			return nil, writerEvents{}, false
 		}
-		q.filled.Wait()
+		q.hasWork.Wait()
 	}
 }
 
-// takeNow is waitForWork without waiting: it returns up to n operations that are there.
-func (q *queue) takeNow(n int) []*op {
+// takePending moves up to n pending operations to inflight and returns them. Unlike waitForWork, it
+// does not block.
+func (q *queue) takePending(n int) []*op {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.moveLocked(n)
+	return q.takeLocked(n)
 }
 
-// moveLocked moves up to n operations from pending to inflight.
-func (q *queue) moveLocked(n int) []*op {
+// takeLocked moves up to n operations from pending to inflight, and returns them.
+func (q *queue) takeLocked(n int) []*op {
 	n = max(0, min(n, len(q.pending)))
 	ops := slices.Clone(q.pending[:n])
-	clear(q.pending[:n]) // the array stays in use, and would keep the operations in memory
+	clear(q.pending[:n]) // The array stays in use and would keep the operations in memory.
 	q.pending = q.pending[n:]
 	q.inflight = append(q.inflight, ops...)
 	return ops
 }
 
-// notify tells the committer what the batch writer has done.
+// notify records the batch writer's events and wakes the committer.
 func (q *queue) notify(n writerEvents) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.news.done = q.news.done || n.done
-	q.news.rested = q.news.rested || n.rested
-	q.filled.Signal()
+	q.events.done = q.events.done || n.done
+	q.events.ready = q.events.ready || n.ready
+	q.hasWork.Signal()
 }
 
-// removeInflight takes the first n operations out of inflight, before the committer answers them.
-// It returns false if the guard has answered them already, because the disk hung.
+// removeInflight removes the first n operations from inflight, so that the committer may complete
+// them. It returns false if the watchdog has already failed them because the disk hung.
 func (q *queue) removeInflight(n int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	// Only fail sets inflight to nil. Otherwise it has at least these n operations.
+	// Only fail sets inflight to nil. Otherwise inflight has at least n operations.
 	if q.inflight == nil {
 		return false
 	}
-	q.uncountLocked(q.inflight[:n])
+	q.releaseBytesLocked(q.inflight[:n])
 	q.inflight = slices.Delete(q.inflight, 0, n)
 	return true
 }
 
-// fail makes err the answer to every later operation. It returns the operations that the caller
-// must answer with reason: the waiting ones, and if the disk hangs also those that the committer
-// holds. If the queue has failed before, first is false and the first reason stays.
+// fail makes the queue reject all later operations with err. It removes and returns the operations
+// that the caller must fail with reason: the pending operations and, if hung is set, those in
+// flight. If the queue has failed before, first is false and reason is the earlier error.
 func (q *queue) fail(err error, hung bool) (orphans []*op, reason error, first bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if first = q.failure == nil; first {
 		q.failure = err
 	}
-	// Otherwise the committer is alive and answers these itself, with the error of their batch.
+	// Unless the disk hangs, the committer is running and fails these operations itself, with their
+	// batch's error.
 	if hung {
 		orphans, q.inflight = q.inflight, nil
 	}
 	orphans = append(orphans[:len(orphans):len(orphans)], q.pending...)
 	q.pending = nil
-	q.uncountLocked(orphans)
+	q.releaseBytesLocked(orphans)
 	return orphans, q.failure, first
 }
 
-// refuseWrites sets whether writes get ErrBusy for now.
-func (q *queue) refuseWrites(crowded bool) {
+// setStalled sets whether push rejects writes with ErrBusy because compactions are behind.
+func (q *queue) setStalled(stalled bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.refusing = crowded
+	q.stalled = stalled
 }
 
-func (q *queue) reason() error {
+// failureErr returns the error with which the queue has failed, or nil.
+func (q *queue) failureErr() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.failure
 }
 
-// close refuses further operations.
+// close rejects further operations and wakes the committer. Queued operations are still processed.
 func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed = true
-	q.filled.Broadcast()
+	q.hasWork.Broadcast()
 }
 
-func (q *queue) load() (ops int, bytes int64) {
+// size returns the number and total size of the pending and in-flight operations.
+func (q *queue) size() (ops int, bytes int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.pending) + len(q.inflight), q.bytes

@@ -11,63 +11,63 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// stored is what the database has under one key at one snapshot. The zero stored is a missing
+// storedRecord is the result of reading one record at one snapshot. The zero value is a missing
 // record.
 //
-// Who reads records, and how:
+// The readers differ as follows:
 //
-//	             looks into the cache   a large record     a damaged record
-//	Get          yes                    waits for a turn   is an error
-//	committer    yes                    at once            counts as missing, see loadRecord
-//	Scan         no                     at once            is an Item with Err
-//	Names.Live   no                     mostly one chunk   is an error, and the walk can go on
+//	             uses the cache   a chunked record          a corrupt record
+//	Get          yes              waits for the semaphore   is an error
+//	committer    yes              is read immediately       counts as missing (see loadRecord)
+//	Scan         no               is read immediately       is an Item with Err
+//	Names.Live   no               usually only one chunk    is an error; iteration continues
 //
-// Scans leave the cache alone, as they are to find what the disk does to records.
-type stored struct {
+// Scans bypass the cache, because they must detect corruption in the database.
+type storedRecord struct {
 	record vclock.Record
-	size   int    // length of the record's encoding; 0 if the record is missing or corrupt
-	sealed []byte // the database value that holds the whole record, which aliases it
-	head   head   // of a record in chunks
-	raw    []byte // the database value of a corrupt record, nil if it could not be read
-	err    error  // wraps ErrCorrupt if the record is corrupt; then record is zero
+	size   int         // length of the record's encoding; 0 if the record is missing or corrupt
+	sealed []byte      // database value of an unchunked record; record aliases it
+	head   chunkHeader // set for a chunked record
+	raw    []byte      // database value of a corrupt record; nil if it was unreadable
+	err    error       // wraps ErrCorrupt if the record is corrupt; record is then zero
 }
 
-// readCached returns the record of k if the cache has it. Otherwise, or if the cached value is
-// damaged, the size of the result is 0.
-func (s *Store) readCached(k Key) stored {
+// readCached returns the record of k from the cache. On a miss, or if the cached value fails
+// verification, the result's size is 0.
+func (s *Store) readCached(k Key) storedRecord {
 	if k.Hint != "" {
-		return stored{}
+		return storedRecord{}
 	}
-	var buf [128]byte // most keys fit
+	var buf [128]byte // large enough for most keys
 	key := recordKeyspace.appendKey(buf[:0], k)
 	value := s.cache.get(key)
 	if value == nil {
-		return stored{}
+		return storedRecord{}
 	}
 	_, body, err := unseal(key, value)
 	if err != nil {
-		return stored{}
+		return storedRecord{}
 	}
 	record, err := vclock.DecodeRecord(body)
 	if err != nil {
-		return stored{}
+		return storedRecord{}
 	}
-	return stored{record: record, size: len(body)}
+	return storedRecord{record: record, size: len(body)}
 }
 
 // readRecord reads the record of k at a snapshot. The result is a copy that belongs to the caller.
-func readRecord(txn *badger.Txn, k Key) stored { return readInTurn(txn, k, nil) }
+func readRecord(txn *badger.Txn, k Key) storedRecord { return readRecordLimited(txn, k, nil) }
 
-// turns bounds how many large records are put together at once. Each takes up to 16 MiB; more at
-// once would not be finished earlier, and a record that waits takes no memory. A nil turns has no
-// bound.
-type turns chan struct{}
+// semaphore limits concurrency to its capacity. A nil semaphore imposes no limit.
+type semaphore chan struct{}
 
-// largeReads is the default of Config.LargeReads. The committer and scans need no turn.
-const largeReads = 8
+// defaultLargeReads is the default of Config.LargeReads. Assembling a chunked record takes up to 16
+// MiB. More concurrent reads would not finish sooner, and a waiting read takes no memory. The limit
+// does not apply to the committer or to scans.
+const defaultLargeReads = 8
 
-// readChunks waits for a turn and calls readChunks.
-func (t turns) readChunks(txn *badger.Txn, k Key, h head) ([]byte, error) {
+// readChunks calls the function readChunks while holding the semaphore.
+func (t semaphore) readChunks(txn *badger.Txn, k Key, h chunkHeader) ([]byte, error) {
 	if t != nil {
 		t <- struct{}{}
 		defer func() { <-t }()
@@ -75,47 +75,49 @@ func (t turns) readChunks(txn *badger.Txn, k Key, h head) ([]byte, error) {
 	return readChunks(txn, k, h)
 }
 
-// readInTurn is readRecord, but a large record waits for its turn.
-func readInTurn(txn *badger.Txn, k Key, t turns) (st stored) {
+// readRecordLimited is like readRecord, but holds the semaphore t while it assembles a chunked
+// record.
+func readRecordLimited(txn *badger.Txn, k Key, t semaphore) (st storedRecord) {
 	defer recoverRead(&st)
 	item, err := txn.Get(recordKey(k))
-	// Only this error means that there is no record. After any other one the record may exist, and
-	// a write must not take it for missing without a word.
+	// Only this error means that there is no record. After any other error the record may exist,
+	// and a write must not silently treat it as missing.
 	if errors.Is(err, badger.ErrKeyNotFound) {
-		return stored{}
+		return storedRecord{}
 	}
 	if err != nil {
-		return stored{err: fmt.Errorf("%w: %w", ErrCorrupt, err)}
+		return storedRecord{err: fmt.Errorf("%w: %w", ErrCorrupt, err)}
 	}
 	return readItem(txn, k, item, t)
 }
 
-// recoverRead is deferred by reads. Badger panics on some damaged blocks, where its index points
-// outside of them. One damaged record must not end the process, so the panic becomes ErrCorrupt.
-// This is safe as only reads are under way.
-func recoverRead(st *stored) {
+// recoverRead must be deferred by a read. It converts a panic into an ErrCorrupt in st. Badger
+// panics on a corrupt block whose offsets point outside the block, and one corrupt record must not
+// crash the process. Recovering is safe because the panic interrupts only a read.
+func recoverRead(st *storedRecord) {
 	if p := recover(); p != nil {
-		*st = stored{err: fmt.Errorf("%w: badger panicked: %v", ErrCorrupt, p)}
+		*st = storedRecord{err: fmt.Errorf("%w: badger panicked: %v", ErrCorrupt, p)}
 	}
 }
 
-// readItem is readRecord for an item that was found under the key of k.
-func readItem(txn *badger.Txn, k Key, item *badger.Item, t turns) (st stored) {
+// readItem verifies and decodes the record in item, which was found under k's key. If the record is
+// chunked, readItem reads the chunks while holding the semaphore t, which may be nil.
+func readItem(txn *badger.Txn, k Key, item *badger.Item, t semaphore) (st storedRecord) {
 	defer recoverRead(&st)
 	value, err := item.ValueCopy(nil)
 	if err != nil {
-		return stored{err: fmt.Errorf("%w: %w", ErrCorrupt, err)}
+		return storedRecord{err: fmt.Errorf("%w: %w", ErrCorrupt, err)}
 	}
-	// Kept until the record is known to be sound: a write over a corrupt record puts raw in
-	// quarantine.
+	// Keep the raw bytes until the record has proved valid, because a write over a corrupt record
+	// quarantines them.
 	st.raw = value
 	form, body, err := unseal(item.Key(), value)
 	switch {
 	case err != nil:
 		st.err = err
 		return st
-	case form == formHead:
-		if st.head, st.err = decodeHead(body); st.err != nil {
+	case form == formChunkHeader:
+		if st.head, st.err = decodeChunkHeader(body); st.err != nil {
 			return st
 		}
 		if body, st.err = t.readChunks(txn, k, st.head); st.err != nil {
@@ -130,17 +132,18 @@ func readItem(txn *badger.Txn, k Key, item *badger.Item, t turns) (st stored) {
 		st.err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 		return st
 	}
-	// The record is sound, so nobody needs its raw bytes.
+	// The record is valid, so the raw bytes are not needed.
 	if st.raw, st.size = nil, len(body); form == formRecord {
 		st.sealed = value
 	}
 	return st
 }
 
-// readChunks puts a record together from its chunks. Head and chunks come from one snapshot, so a
-// missing chunk or a wrong length is damage and never a write under way.
-func readChunks(txn *badger.Txn, k Key, h head) ([]byte, error) {
-	var whole bytes.Buffer // grows with the chunks: h.length may be damaged, and ask for any memory
+// readChunks reads, verifies and concatenates the chunks that h describes, and returns the encoded
+// record. The header and the chunks come from the same snapshot, so a missing chunk or a wrong
+// length always means corruption, never a concurrent write.
+func readChunks(txn *badger.Txn, k Key, h chunkHeader) ([]byte, error) {
+	var buf bytes.Buffer // Do not preallocate h.length, which may be corrupt and arbitrarily large.
 	for i := range h.count {
 		key := chunkKey(k, h.generation, i)
 		value, err := getCopy(txn, key)
@@ -154,20 +157,21 @@ func readChunks(txn *badger.Txn, k Key, h head) ([]byte, error) {
 		if form != formChunk {
 			return nil, fmt.Errorf("%w: chunk %d of %d has the wrong entry type %d", ErrCorrupt, i, h.count, form)
 		}
-		// All chunks but the last have the length of the first one. A head that claims more is
-		// damaged.
+		// All chunks except the last have the length of the first. A header that claims a greater
+		// total is corrupt.
 		if i == 0 && h.length <= uint64(len(body))*uint64(h.count) {
-			whole.Grow(int(h.length))
+			buf.Grow(int(h.length))
 		}
-		whole.Write(body)
+		buf.Write(body)
 	}
-	b := whole.Bytes()
+	b := buf.Bytes()
 	if uint64(len(b)) != h.length || crc32.Checksum(b, castagnoli) != h.sum {
 		return nil, fmt.Errorf("%w: %d bytes in %d chunks do not match the chunk header", ErrCorrupt, len(b), h.count)
 	}
 	return b, nil
 }
 
+// getCopy returns a copy of the value under a database key, or badger.ErrKeyNotFound.
 func getCopy(txn *badger.Txn, key []byte) ([]byte, error) {
 	item, err := txn.Get(key)
 	if err != nil {

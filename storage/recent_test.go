@@ -15,14 +15,14 @@ func TestRecentKnowsTheVeryWrite(t *testing.T) {
 		clock := vclock.HybridClock{Wall: func() time.Time { return start.Add(d) }}
 		return before.Put(vclock.Write{TakeLocal: true, Time: clock.Now(0)}, ids).Object
 	}
-	now, r := replacedAfter(time.Second), newRecent(2)
-	r.note(k, before.Object.Siblings, before.Object)
-	r.note(k, before.Object.Siblings, replacedAfter(2*underWayAtMost))
-	if r.has(k, &first, now) {
+	now, r := replacedAfter(time.Second), newRecentWrites(2)
+	r.recordReplaced(k, before.Object.Siblings, before.Object)
+	r.recordReplaced(k, before.Object.Siblings, replacedAfter(2*retryWindow))
+	if r.wasReplaced(k, &first, now) {
 		t.Error("a write is remembered that is still there, or was old when it was replaced")
 	}
-	r.note(k, before.Object.Siblings, now)
-	if !r.has(k, &first, now) || r.has(key("other"), &first, now) || r.has(k, &first, vclock.Record{}.Put(vclock.Write{}, ids).Object) {
+	r.recordReplaced(k, before.Object.Siblings, now)
+	if !r.wasReplaced(k, &first, now) || r.wasReplaced(key("other"), &first, now) || r.wasReplaced(k, &first, vclock.Record{}.Put(vclock.Write{}, ids).Object) {
 		t.Error("the write must be known, of its key and record alone")
 	}
 	for what, change := range map[string]func(*vclock.Write){
@@ -33,12 +33,12 @@ func TestRecentKnowsTheVeryWrite(t *testing.T) {
 		"kind":     func(w *vclock.Write) { w.Deleted = true },
 	} {
 		other := first
-		if change(&other); r.has(k, &other, now) {
+		if change(&other); r.wasReplaced(k, &other, now) {
 			t.Errorf("a write with another %s passes for a retry", what)
 		}
 	}
 	for i, name := range []string{"a", "b", "c", "d"} {
-		if r.note(key(name), before.Object.Siblings, now); r.has(k, &first, now) != (i < 3) {
+		if r.recordReplaced(key(name), before.Object.Siblings, now); r.wasReplaced(k, &first, now) != (i < 3) {
 			t.Errorf("after %d more writes in generations of 2 it is known: %v", i+1, i == 3)
 		}
 	}

@@ -10,33 +10,39 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// A write or a deletion only adds an entry to Badger's memtable. The space of the former record comes
-// back when compactions have carried that entry down to it. Badger compacts only levels that are full.
-// So the store counts the bytes that it has replaced, and asks for these compactions itself
-// (docs/decisions/0027).
+// A write or a delete only adds an entry to Badger's memtable. The space of the old record is freed
+// when compactions have moved the new entry down to the old record's level. Badger compacts only
+// levels that are full. The store therefore counts the bytes that it has replaced, and runs a round
+// of manual compactions when the counts are high (docs/decisions/0027).
 //
-//	count     has                                    begins a round
-//	stale     all that was overwritten or deleted    when the store is quiet: further writes fill levels
-//	deleted   the part of it that was deleted        also under load: markers fill no level
+//	counter    includes                         triggers a round
+//	obsolete   overwritten and deleted bytes    only when idle, because further writes fill levels
+//	deleted    only the deleted bytes           also under load, because delete markers fill no level
 const (
-	// reclaimInterval is how often the store looks at the counts.
+	// reclaimInterval is how often the store checks the counters.
 	reclaimInterval = 10 * time.Second
-	// A round may rewrite all tables. So it waits until this part of them is deleted, or that part stale.
-	reclaimPart, stalePart = 8, 5
-	// A round also waits while the deleted bytes grow by more than this part between two looks.
-	reclaimGrowth = 16
-	// The store is quiet after quietLooks looks that each found at most staleStep further stale bytes.
-	quietLooks = 6
-	// The note of the stale bytes is rounded up to staleStep, so that few commits have to change it.
-	staleStep = 256 << 10
-	// A table of the last level is rewritten if more than this part of it was kept for readers.
-	keptPart = 16
-	// These notes keep the counts over a restart.
-	deletedNote, staleNote = "deleted", "stale"
+	// A round may rewrite all tables, so it waits until 1/deletedDivisor of their bytes are deleted
+	// or 1/obsoleteDivisor are obsolete.
+	deletedDivisor, obsoleteDivisor = 8, 5
+	// A round also waits while the deleted bytes grow by more than 1/growthDivisor between two
+	// checks.
+	growthDivisor = 16
+	// The store counts as idle after quietIntervals consecutive checks that each found at most
+	// obsoleteStep new obsolete bytes.
+	quietIntervals = 6
+	// The stored count of obsolete bytes is rounded up to a multiple of obsoleteStep, so that few
+	// commits have to update it.
+	obsoleteStep = 256 << 10
+	// A table in the last level is rewritten if more than 1/retainedDivisor of it consists of old
+	// versions that were retained for readers.
+	retainedDivisor = 16
+	// These metadata entries preserve the counters across a restart.
+	deletedBytesKey, obsoleteBytesKey = "deleted", "stale"
 )
 
-// deletedBytes returns how many bytes the written record r has freed, if it has no value left.
-func deletedBytes(r *batchRecord) int64 {
+// bytesFreedByDelete returns by how many bytes the written record r has shrunk, if r was dropped or
+// now contains only tombstones. Otherwise it returns 0.
+func bytesFreedByDelete(r *batchRecord) int64 {
 	switch o := r.record.Object; {
 	case r.before.size == 0, slices.ContainsFunc(o.Siblings, func(s vclock.Sibling) bool { return !s.Deleted }):
 		return 0
@@ -46,13 +52,15 @@ func deletedBytes(r *batchRecord) int64 {
 	return int64(max(0, r.before.size-r.after.size))
 }
 
-// countDeleted changes the count of deleted bytes, in memory and in the present transaction.
-func (w *writer) countDeleted(n int64) error {
-	return addNote(w, deletedNote, uint64(w.s.deleted.Add(n)))
+// addDeletedBytes adds n to the counter of deleted bytes, both in memory and in the current
+// transaction.
+func (w *writer) addDeletedBytes(n int64) error {
+	return putMetadata(w, deletedBytesKey, uint64(w.s.deletedBytes.Add(n)))
 }
 
-// staleBytes returns how many bytes are of no use once r is written: the former record, and a marker.
-func staleBytes(r *batchRecord) int64 {
+// bytesMadeObsolete returns how many bytes become obsolete when r is written. These are the old
+// record and, for a drop, the delete marker.
+func bytesMadeObsolete(r *batchRecord) int64 {
 	if r.before.size == 0 {
 		return 0
 	}
@@ -63,127 +71,138 @@ func staleBytes(r *batchRecord) int64 {
 	return int64(r.before.size + entry)
 }
 
-// countStale changes the count of stale bytes. The note is never below the count.
-func (w *writer) countStale(n int64) error {
-	roundUp := func(n int64) int64 { return (n + staleStep - 1) / staleStep * staleStep }
-	if now := w.s.stale.Add(n); roundUp(now) != roundUp(now-n) {
-		return addNote(w, staleNote, uint64(roundUp(now)))
+// addObsoleteBytes adds n to the counter of obsolete bytes. It updates the stored counter in the
+// current transaction only if the rounded value changes. The stored value is never below the real
+// one.
+func (w *writer) addObsoleteBytes(n int64) error {
+	roundUp := func(n int64) int64 { return (n + obsoleteStep - 1) / obsoleteStep * obsoleteStep }
+	if now := w.s.obsoleteBytes.Add(n); roundUp(now) != roundUp(now-n) {
+		return putMetadata(w, obsoleteBytesKey, uint64(roundUp(now)))
 	}
 	return nil
 }
 
-// registerStale reads the count of stale bytes. If an earlier version kept none, or the note is
-// damaged, anything may be stale.
-func (s *Store) registerStale(txn *badger.Txn, w *writer) error {
-	stale, known, _ := readNote(txn, staleNote)
+// loadObsoleteBytes initializes the counter of obsolete bytes from the database. If the entry is
+// corrupt, or an older version did not write it, all tables count as obsolete, and that value is
+// stored through w.
+func (s *Store) loadObsoleteBytes(txn *badger.Txn, w *writer) error {
+	stale, known, _ := readMetadata(txn, obsoleteBytesKey)
 	if known {
-		s.stale.Store(int64(stale))
+		s.obsoleteBytes.Store(int64(stale))
 		return nil
 	}
-	s.stale.Store(s.tables.Load())
-	return addNote(w, staleNote, uint64(s.stale.Load()))
+	s.obsoleteBytes.Store(s.tableBytes.Load())
+	return putMetadata(w, obsoleteBytesKey, uint64(s.obsoleteBytes.Load()))
 }
 
-// reclaimDue decides whether deletions begin a round. before is the count at the last look.
-func reclaimDue(deleted, before, tables, memTable int64) bool {
-	return deleted >= max(memTable, tables/reclaimPart) && deleted-before <= deleted/reclaimGrowth
+// needsReclaim reports whether deletes should trigger a reclaim round. That is the case when the
+// deleted bytes are a large enough part of the tables and have nearly stopped growing. before is
+// their count at the previous check. All arguments are in bytes.
+func needsReclaim(deleted, before, tables, memTable int64) bool {
+	return deleted >= max(memTable, tables/deletedDivisor) && deleted-before <= deleted/growthDivisor
 }
 
-// watchDeleted is the guard's third goroutine: it brings the space of deleted and overwritten records back.
-func (s *Store) watchDeleted() {
-	db, ok := any(s.db).(compactor)
+// runReclaimer is a monitor goroutine that reclaims the space of deleted and overwritten records,
+// until the store closes or fails. It does nothing without the Badger patches.
+func (s *Store) runReclaimer() {
+	db, ok := any(s.db).(patchedDB)
 	if !ok {
 		return
 	}
 	for quiet := 0; ; {
-		deletedBefore, staleBefore := s.deleted.Load(), s.stale.Load()
-		for range reclaimInterval / watchInterval {
-			if !s.watchFullDisk(db) {
+		deletedBefore, staleBefore := s.deletedBytes.Load(), s.obsoleteBytes.Load()
+		for range reclaimInterval / monitorInterval {
+			if !s.sleepAndRelieveDisk(db) {
 				return
 			}
 		}
-		deleted, stale, tables := s.deleted.Load(), s.stale.Load(), s.tables.Load()
-		if quiet++; stale-staleBefore > staleStep {
+		deleted, stale, tables := s.deletedBytes.Load(), s.obsoleteBytes.Load(), s.tableBytes.Load()
+		if quiet++; stale-staleBefore > obsoleteStep {
 			quiet = 0
 		}
-		if reclaimDue(deleted, deletedBefore, tables, s.cfg.MemTableBytes) ||
-			quiet >= quietLooks && stale >= max(2*mib, tables/stalePart) {
-			s.reclaim(db)
+		if needsReclaim(deleted, deletedBefore, tables, s.cfg.MemTableBytes) ||
+			quiet >= quietIntervals && stale >= max(2*mib, tables/obsoleteDivisor) {
+			s.reclaimSpace(db)
 			quiet = 0
 		}
 	}
 }
 
-// watchFullDisk waits for watchInterval, and then does what a full disk cannot wait for. It returns false if the
-// store is closed or has failed.
-func (s *Store) watchFullDisk(db compactor) bool {
-	before := s.stale.Load()
-	if !s.pause(watchInterval) {
+// sleepAndRelieveDisk sleeps for monitorInterval, and then does the work that is urgent on a full
+// disk. It splits wide tables if a compaction was vetoed, and runs a reclaim round if the store is
+// in read-only mode and needs one. It returns false if the store is closed or has failed.
+func (s *Store) sleepAndRelieveDisk(db patchedDB) bool {
+	before := s.obsoleteBytes.Load()
+	if !s.sleep(monitorInterval) {
 		return false
 	}
 	if s.compactions.vetoed.Swap(false) {
 		s.splitWideTables(db)
 	}
-	if s.lowSpace.Load() != nil && urgentReclaimDue(s.stale.Load(), before) {
-		s.reclaim(db)
+	if s.lowSpace.Load() != nil && needsUrgentReclaim(s.obsoleteBytes.Load(), before) {
+		s.reclaimSpace(db)
 	}
 	return true
 }
 
-// urgentReclaimDue decides whether a store in read-only mode starts a round. before is the count of stale bytes
-// one second ago. Any amount is worth a round once it has nearly stopped growing. It also stops growing when
-// deletes have used up their part of the reserve.
-func urgentReclaimDue(stale, before int64) bool {
-	return stale >= staleStep && stale-before <= stale/reclaimGrowth
+// needsUrgentReclaim reports whether a store in read-only mode should start a reclaim round. stale
+// and before are the obsolete bytes now and one second ago. Even a small amount is worth a round
+// once it has nearly stopped growing. It also stops growing when deletes have used up their part of
+// the reserve.
+func needsUrgentReclaim(stale, before int64) bool {
+	return stale >= obsoleteStep && stale-before <= stale/growthDivisor
 }
 
-// reclaim is one round. The counts fall only at its end, so a restart before that repeats what is left.
-func (s *Store) reclaim(db compactor) {
+// reclaimSpace runs one reclaim round, which compacts all existing entries down to the last level.
+// It lowers the counters only at the end, so an interrupted round is repeated after a restart.
+func (s *Store) reclaimSpace(db patchedDB) {
 	s.reclaiming.Store(true)
 	defer s.reclaiming.Store(false)
 	var deleted, stale int64
-	// Between two batches all that is counted is committed.
+	// Read the counters between two batches, when everything that they include has been committed.
 	begin := func(*writer) error {
-		deleted, stale = s.deleted.Load(), s.stale.Load()
+		deleted, stale = s.deletedBytes.Load(), s.obsoleteBytes.Load()
 		return nil
 	}
 	end := func(w *writer) error {
-		if err := w.countStale(-stale); err != nil {
+		if err := w.addObsoleteBytes(-stale); err != nil {
 			return err
 		}
-		return w.countDeleted(-deleted)
+		return w.addDeletedBytes(-deleted)
 	}
-	if s.commitBetweenBatches(begin) && s.carryDown(db) && s.rewriteKept(db) && s.commitBetweenBatches(end) {
+	if s.commitBetweenBatches(begin) && s.compactToLastLevel(db) && s.rewriteRetainedVersions(db) && s.commitBetweenBatches(end) {
 		s.stats.reclaims.Add(1)
 		s.log.Info("reclaimed the disk space of deleted and overwritten records", "records", megabytes(stale))
 	}
 }
 
-// carryDown carries all entries that exist now to the last level. It returns false if the store is
-// closed or fails first.
-func (s *Store) carryDown(db compactor) bool {
-	// A compaction keeps what an older reader sees.
-	_, now := s.snapshots.span()
-	if !s.pauseWhile(func() bool { oldest, _ := s.snapshots.span(); return oldest < now }) {
+// compactToLastLevel flushes the memtable and compacts all entries that exist now down to the last
+// level. It returns false if the store closes or fails first, or if the disk has no space for the
+// flush.
+func (s *Store) compactToLastLevel(db patchedDB) bool {
+	// Wait for older readers, because a compaction retains the versions that they can see.
+	_, now := s.snapshots.timestampRange()
+	if !s.sleepWhile(func() bool { oldest, _ := s.snapshots.timestampRange(); return oldest < now }) {
 		return false
 	}
-	// If the flush filled level 0, Badger would compact it at full speed.
+	// If the flush filled level 0, Badger would start its own, unthrottled compaction.
 	if s.db.Levels()[0].NumTables == level0Tables-1 {
-		s.compact(context.Background(), db, 0, 0)
+		s.runCompaction(context.Background(), db, 0, 0)
 	}
-	// The commit of the flush also tells Badger that those readers have ended.
-	if !s.flush(db) {
+	// The flush's commit also informs Badger that the older readers have finished.
+	if !s.flushMemTable(db) {
 		return false
 	}
-	_, flushed := s.snapshots.span()
+	_, flushed := s.snapshots.timestampRange()
 	early := func(t badger.TableInfo) bool { return t.Level == 0 && t.MaxVersion <= flushed }
 	for level := range len(s.db.Levels()) - 1 {
 		tables := func() int { return s.db.Levels()[level].NumTables }
-		// Tables that come later do not count, or a round under load would never end.
+		// Ignore tables that are added later. Otherwise a round would never finish under load.
 		for left := tables(); left > 0; left = min(left, tables()) {
-			if s.compact(context.Background(), db, level, 0) {
+			if s.runCompaction(context.Background(), db, level, 0) {
 				left--
-				// One compaction takes many tables of level 0. Each further one would rewrite the level below.
+				// One compaction takes many level 0 tables. Stop when the old tables are gone,
+				// because each further compaction would rewrite the next level.
 				if level == 0 && !slices.ContainsFunc(s.db.Tables(), early) {
 					break
 				}
@@ -194,7 +213,7 @@ func (s *Store) carryDown(db compactor) bool {
 				s.splitWideTables(db)
 				left += max(0, tables()-before)
 			}
-			if !s.pause(watchInterval) {
+			if !s.sleep(monitorInterval) {
 				return false
 			}
 		}
@@ -202,47 +221,51 @@ func (s *Store) carryDown(db compactor) bool {
 	return true
 }
 
-// rewriteKept frees the versions that reached the last level while a reader needed them. No entry
-// above leads a compaction to them. It returns false if the store is closed or fails first.
-func (s *Store) rewriteKept(db compactor) bool {
+// rewriteRetainedVersions rewrites the tables of the last level that contain many old versions,
+// which were retained because a reader needed them. No entry in a higher level would cause a
+// compaction of those tables. It returns false if the store closes or fails first.
+func (s *Store) rewriteRetainedVersions(db patchedDB) bool {
 	last := len(s.db.Levels()) - 1
 	for _, t := range s.db.Tables() {
-		waits := func() bool { return s.hasTable(t.ID) && !s.compact(context.Background(), db, last, t.ID) }
-		if t.Level == last && t.StaleDataSize > t.OnDiskSize/keptPart && !s.pauseWhile(waits) {
+		waits := func() bool { return s.hasTable(t.ID) && !s.runCompaction(context.Background(), db, last, t.ID) }
+		if t.Level == last && t.StaleDataSize > t.OnDiskSize/retainedDivisor && !s.sleepWhile(waits) {
 			return false
 		}
 	}
 	return true
 }
 
-// commitBetweenBatches has the batch writer commit what add adds, and reports whether it did. It does not wait
-// for disk space.
+// commitBetweenBatches makes the batch writer call add and commit the added entries between two
+// batches. It waits, and reports whether the commit succeeded. If the disk has too little space, it
+// returns false immediately.
 func (s *Store) commitBetweenBatches(add func(*writer) error) bool {
 	if !s.canFlush() {
 		return false
 	}
 	done := make(chan bool, 1)
-	// The disk may hang. Then the store has failed.
-	for chores := s.chores; s.Failed() == nil; {
+	// Poll for a failure of the store, because the batch writer never responds if the disk hangs.
+	for tasks := s.tasks; s.Failed() == nil; {
 		select {
-		case chores <- func() { done <- s.commitAlone(add) }:
-			chores = nil
+		case tasks <- func() { done <- s.commitStandalone(add) }:
+			tasks = nil
 		case ok := <-done:
 			return ok
-		case <-s.stopGuard:
+		case <-s.stopMonitors:
 			return false
-		case <-time.After(watchInterval):
+		case <-time.After(monitorInterval):
 		}
 	}
 	return false
 }
 
-// commitAlone runs on the batch writer's goroutine. A failure fails the store.
-func (s *Store) commitAlone(add func(*writer) error) bool {
+// commitStandalone calls add and commits the added entries outside any batch. It reports whether
+// that succeeded, and an error fails the store. It must run on the batch writer's goroutine, or
+// during Open.
+func (s *Store) commitStandalone(add func(*writer) error) bool {
 	if s.Failed() != nil {
 		return false
 	}
-	s.committing.start(s.opened)
+	s.committing.start(s.openedAt)
 	defer s.committing.stop()
 	w := writer{s: s}
 	defer w.discard()
@@ -256,20 +279,22 @@ func (s *Store) commitAlone(add func(*writer) error) bool {
 	return err == nil
 }
 
-// pause waits for d. It returns false if the store is closed or has failed.
-func (s *Store) pause(d time.Duration) bool {
+// sleep waits for d, or until the store closes. It returns false if the store is closed or has
+// failed.
+func (s *Store) sleep(d time.Duration) bool {
 	select {
 	case <-time.After(d):
 		return s.Failed() == nil
-	case <-s.stopGuard:
+	case <-s.stopMonitors:
 		return false
 	}
 }
 
-// pauseWhile is pause for as long as a condition holds.
-func (s *Store) pauseWhile(holds func() bool) bool {
+// sleepWhile polls holds every monitorInterval until it returns false. sleepWhile returns false if
+// the store closes or fails first.
+func (s *Store) sleepWhile(holds func() bool) bool {
 	for holds() {
-		if !s.pause(watchInterval) {
+		if !s.sleep(monitorInterval) {
 			return false
 		}
 	}

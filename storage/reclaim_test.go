@@ -85,8 +85,8 @@ func (c stock) shrinks(s *Store, full int64) {
 	time.Sleep(time.Minute) // sleep-ok: in a bubble
 	now, live := onDisk(c.t, s.cfg.Dir), int64(c.records*c.size)*3/5
 	c.t.Logf("%s before, %s after, %s of values", megabytes(full), megabytes(now), megabytes(live))
-	if now > live*13/10 || s.deleted.Load() != 0 {
-		c.t.Errorf("the space has not come back; %d bytes count as deleted", s.deleted.Load())
+	if now > live*13/10 || s.deletedBytes.Load() != 0 {
+		c.t.Errorf("the space has not come back; %d bytes count as deleted", s.deletedBytes.Load())
 	}
 	mustClose(c.t, s)
 	s = mustOpen(c.t, small(s.cfg.Dir))
@@ -99,7 +99,7 @@ func (c stock) shrinks(s *Store, full int64) {
 
 //test:heavy
 func TestSpaceComesBack(t *testing.T) {
-	if !Mended() {
+	if !Patched() {
 		t.Skip("this Badger makes no compactions on request (internal/devtools/badgerpatch)")
 	}
 	for _, name := range []string{"level 0", "several levels", "chunks", "tombstones", "restart", "old reader", "no room"} {
@@ -130,7 +130,7 @@ func TestSpaceComesBack(t *testing.T) {
 					mustClose(t, s)
 					s = mustOpenHooked(t, cfg, h)
 				case "no room":
-					free.Store(minimumRoom(cfg.MemTableBytes) + mib)
+					free.Store(minimumSpace(cfg.MemTableBytes) + mib)
 					time.Sleep(time.Minute)
 					if now := onDisk(t, cfg.Dir); now < full*8/10 {
 						t.Errorf("tables were rewritten without room for them: %s", megabytes(now))
@@ -155,7 +155,7 @@ func TestReclaimDue(t *testing.T) {
 		{"deletions go on", 200, 100, 1000, false},
 		{"deletions trickle", 200, 195, 1000, true},
 	} {
-		if got := reclaimDue(c.deleted, c.before, c.tables, 8); got != c.want {
+		if got := needsReclaim(c.deleted, c.before, c.tables, 8); got != c.want {
 			t.Errorf("%s: %t", c.name, got)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 func FuzzSeal(f *testing.F) {
 	f.Add([]byte("key"), formRecord, []byte("body"), uint(3))
-	f.Add([]byte(""), formHead, []byte(""), uint(0))
+	f.Add([]byte(""), formChunkHeader, []byte(""), uint(0))
 	f.Fuzz(func(t *testing.T, key []byte, form byte, body []byte, flip uint) {
 		value := seal(key, append(newValue(form, len(body)), body...))
 		gotForm, gotBody, err := unseal(key, value)
@@ -35,14 +35,14 @@ func FuzzSeal(f *testing.F) {
 func FuzzDecode(f *testing.F) {
 	record := vclock.Record{}.Put(vclock.Write{Value: []byte("v")}, vclock.NewActors(1)).Append(nil)
 	f.Add([]byte("k"), record)
-	f.Add([]byte("k"), head{generation: 1, count: 2, length: 3, sum: 4}.append(nil))
-	f.Add([]byte("k"), newNote([]byte("k"), 7))
+	f.Add([]byte("k"), chunkHeader{generation: 1, count: 2, length: 3, sum: 4}.append(nil))
+	f.Add([]byte("k"), encodeMetadata([]byte("k"), 7))
 	f.Add(garbageKey(Key{Partition: 3, Name: "name"}, 9), []byte{})
 	f.Fuzz(func(t *testing.T, key, b []byte) {
-		if h, err := decodeHead(b); err == nil && !bytes.Equal(h.append(nil), b) {
+		if h, err := decodeChunkHeader(b); err == nil && !bytes.Equal(h.append(nil), b) {
 			t.Errorf("head %v has two encodings", h)
 		}
-		if n, err := decodeNote(key, b); err == nil && !bytes.Equal(newNote(key, n), b) {
+		if n, err := decodeMetadata(key, b); err == nil && !bytes.Equal(encodeMetadata(key, n), b) {
 			t.Errorf("note %d has two encodings", n)
 		}
 		if _, body, err := unseal(key, b); err == nil && len(body)+sealBytes != len(b) {
@@ -77,7 +77,7 @@ func TestKeysAreWhatIsOnDisks(t *testing.T) {
 
 func FuzzParseKey(f *testing.F) {
 	for _, k := range []Key{{Name: "n"}, {Partition: 3, Name: "n", Hint: "owner"},
-		{Name: "n", Hint: strings.Repeat("o", maxHintBytes)}} {
+		{Name: "n", Hint: strings.Repeat("o", maxHintOwnerBytes)}} {
 		f.Add(recordKey(k))
 		f.Add(chunkKey(k, 1, 2))
 		f.Add(garbageKey(k, 1))
@@ -94,7 +94,7 @@ func FuzzParseKey(f *testing.F) {
 			if back := append(ks.appendKey(nil, k), suffix...); !bytes.Equal(back, b) {
 				t.Errorf("%q is read as %+v with suffix %q, which is %q", b, k, suffix, back)
 			}
-			if len(suffix) != ks.suffixBytes || checkOp(&op{kind: opDrop, key: k}) != nil ||
+			if len(suffix) != ks.suffixBytes || validateOp(&op{kind: opDrop, key: k}) != nil ||
 				len(ks.appendKey(nil, k)) != keyBytes(k) {
 				t.Errorf("%q is read as %+v with suffix %q", b, k, suffix)
 			}
@@ -149,8 +149,8 @@ func TestMemTablesDifferByOwner(t *testing.T) {
 	seen := map[int64]bool{}
 	for i := range 1000 {
 		owner := fmt.Sprint("node ", i)
-		n := spreadMemTable(defaultMemTableBytes, owner)
-		if n < defaultMemTableBytes || n >= largestMemTable(defaultMemTableBytes) {
+		n := jitteredMemTableSize(defaultMemTableBytes, owner)
+		if n < defaultMemTableBytes || n >= maxJitteredMemTableSize(defaultMemTableBytes) {
 			t.Fatalf("%s has memtables of %s", owner, megabytes(n))
 		}
 		seen[n/mib] = true

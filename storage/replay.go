@@ -13,35 +13,35 @@ import (
 	"cartwheel/storage/internal/disk"
 )
 
-// logFactor is Badger's: the log of a memtable has twice the memtable's size.
+// logFactor is the ratio in Badger between the size of a write-ahead log and the size of its
+// memtable.
 const logFactor = 2
 
-// maxReplayBytes bounds the memtable for a replay, so that the log of that memtable stays within
-// 32-bit offsets.
+// maxReplayBytes limits the memtable for a replay, so that its log stays within 32-bit offsets.
 const maxReplayBytes = 1 << 30
 
-// replayOddLogs writes logs into tables that a life with memtables of another size has left after
-// an unclean stop. Badger replays a log into one memtable of the configured size, and ends the
-// process if the log does not fit. So the database is opened once with a memtable that is large
-// enough, which Badger writes out as a table, and closed again.
-func (s *Store) replayOddLogs() error {
-	// A log is made with twice the size of its memtable, so its size tells how large that was.
-	own := spreadMemTable(s.cfg.MemTableBytes, s.cfg.Owner)
-	largest, err := largestOddLog(s.cfg.Dir, logFactor*own)
+// replayMismatchedLogs flushes write-ahead logs that a crashed process with a different memtable
+// size has left behind. Badger replays a log into one memtable of the configured size, and exits
+// the process if the log does not fit. This function therefore opens the database once with a
+// memtable that is large enough, and closes it again, which writes the memtable to a table.
+func (s *Store) replayMismatchedLogs() error {
+	own := jitteredMemTableSize(s.cfg.MemTableBytes, s.cfg.Owner)
+	largest, err := largestMismatchedLog(s.cfg.Dir, logFactor*own)
 	if err != nil || largest == 0 {
 		return err
 	}
-	// The size of a log tells the size of its memtable, unless the log was replayed before: then
-	// Badger has cut it to its content. Such a memtable can be some times as large as the log, as
-	// each small record needs a node of the skip list. Memory that stays unused costs nothing.
+	// A log is created with twice the size of its memtable. If the log was replayed before,
+	// however, Badger has truncated it to its content. The memtable can then be several times as
+	// large as the log, because each small record needs a skip list node. Choose a generous size,
+	// since unused memory costs nothing.
 	size := max(own, min(logFactor*largest, maxReplayBytes))
-	if err := s.checkRoomToStart(tableRoom(max(s.cfg.MemTableBytes, largest/logFactor))); err != nil {
+	if err := s.checkSpaceToStart(tableSpace(max(s.cfg.MemTableBytes, largest/logFactor))); err != nil {
 		return err
 	}
 	s.log.Info("replaying write-ahead logs that were written with a different memtable size", "largest_log", largest)
 	db, err := s.openBadger(size)
 	if err == nil {
-		err = s.closeBadger(db) // a log that stays would not fit the next opening
+		err = s.closeBadger(db) // A log that remains would not fit when the database is opened next.
 	}
 	if err != nil {
 		return fmt.Errorf("replay old logs in %s: %w", s.cfg.Dir, err)
@@ -49,8 +49,9 @@ func (s *Store) replayOddLogs() error {
 	return nil
 }
 
-// largestOddLog returns the size of the largest log in dir whose size is not the usual one, or 0.
-func largestOddLog(dir string, usual int64) (int64, error) {
+// largestMismatchedLog returns the size of the largest write-ahead log in dir whose size differs
+// from usual, or 0 if there is none.
+func largestMismatchedLog(dir string, usual int64) (int64, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return 0, fmt.Errorf("read database directory: %w", err)
@@ -73,16 +74,17 @@ func largestOddLog(dir string, usual int64) (int64, error) {
 
 // openBadger opens the database with memtables of the given size.
 func (s *Store) openBadger(memTable int64) (*badger.DB, error) {
-	// The store manages the timestamps: with Badger's own, every read waits for the commit under way.
-	o := badgerOptions(s.cfg, badgerEvents{badgerLogger{s.log, s.noteFailure}, s})
+	// Use managed mode, in which the store assigns the timestamps. With Badger's own timestamps,
+	// every read waits for the commit in flight.
+	o := badgerOptions(s.cfg, badgerEvents{badgerLogger{s.log, s.reportFailure}, s})
 	o.MemTableSize = memTable
 	if s.hooks.options != nil {
 		s.hooks.options(&o)
 	}
 	db, err := badger.OpenManaged(o)
-	// Badger has only a text for tables that overlap within a level.
+	// Badger has no typed error for tables that overlap within a level.
 	if err != nil && strings.Contains(err.Error(), "Level validation") {
-		if err = s.salvager().flatten(); err == nil {
+		if err = s.newSalvager().moveAllToLevel0(); err == nil {
 			db, err = badger.OpenManaged(o)
 		}
 	}
@@ -92,7 +94,8 @@ func (s *Store) openBadger(memTable int64) (*badger.DB, error) {
 	return db, nil
 }
 
-// closeBadger closes the database. Badger reports a flush that fails meanwhile, but does not return the error.
+// closeBadger closes db, and also returns an error if the final flush failed. Badger only logs that
+// failure.
 func (s *Store) closeBadger(db *badger.DB) error {
 	err := db.Close()
 	select {
@@ -100,7 +103,7 @@ func (s *Store) closeBadger(db *badger.DB) error {
 		return errors.Join(err, fmt.Errorf("the database was not closed cleanly, because the memtables could not be flushed: %w", failed))
 	default:
 	}
-	if patched, ok := any(db).(compactor); ok && patched.Flushing() {
+	if patched, ok := any(db).(patchedDB); ok && patched.Flushing() {
 		return errors.Join(err, errors.New("not enough disk space to flush the memtable at shutdown; the next start will replay the write-ahead log"))
 	}
 	return err

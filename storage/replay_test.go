@@ -47,7 +47,7 @@ func TestLogsOfLargerMemTables(t *testing.T) {
 					t.Fatalf("%d has %d siblings", i, len(o.Siblings))
 				}
 			}
-			if odd, err := largestOddLog(dir, logFactor*mib); err != nil || odd != 0 {
+			if odd, err := largestMismatchedLog(dir, logFactor*mib); err != nil || odd != 0 {
 				t.Errorf("a log of %s is left: %v", megabytes(odd), err)
 			}
 		})

@@ -9,22 +9,23 @@ import (
 // This file has the rules of the free-space reserve as pure functions. space.go applies them, and
 // docs/decisions/0007 explains them.
 //
-// Badger writes its logs through sparse memory-mapped files. On a full disk such a write returns no
-// error: it raises SIGBUS, which ends the process. Deleting also needs space, first for the tombstones
-// and then for the compaction that removes the old values. The store therefore keeps a reserve, and
-// divides it so that no class of operations can use up the space that a more urgent class needs:
+// Badger writes its logs through sparse memory-mapped files. On a full disk such a write does not
+// return an error, but raises SIGBUS, which kills the process. Deleting also needs space, first for
+// the tombstones and then for the compaction that removes the old values. The store therefore keeps
+// a reserve, and divides it so that no class of operations can use up the space that a more urgent
+// class needs:
 //
-//	free space is at least        the store accepts
-//	the whole reserve             all writes
-//	halfway to the next line      tombstones that replace no value
-//	reclaimRoom + 2 tables        objects for recovering partitions
-//	reclaimRoom + 1 table         tombstones that replace a value
-//	reclaimRoom + half a table    drops and reap numbers
+//	free space is at least              the store accepts
+//	the whole reserve                   all writes
+//	halfway to the next line            tombstones that replace no value
+//	compactionHeadroom + 2 tables       objects for recovering partitions
+//	compactionHeadroom + 1 table        tombstones that replace a value
+//	compactionHeadroom + half a table   drops and reap epochs
 //
-// Each line includes minimumRoom. A "table" is tableRoom, 15 MiB by default. The reserve exceeds
-// reclaimRoom by at least four tables.
+// Each line includes minimumSpace. A "table" is tableSpace, 15 MiB by default. The reserve exceeds
+// compactionHeadroom by at least four tables.
 
-// A writeClass says how much of the reserve an operation may use. Later classes may use more.
+// writeClass determines how much of the reserve an operation may use. Later classes may use more.
 type writeClass uint8
 
 const (
@@ -32,11 +33,11 @@ const (
 	classTombstone                   // neither adds nor removes a value, like a delete of an absent key
 	classRecovery                    // a merge with Merge.Recovery set
 	classDelete                      // removes a value and adds none
-	classDrop                        // removes a record, or stores the reap number that permits this
+	classDrop                        // removes a record, or stores the reap epoch that permits this
 )
 
-// classify returns the class of a change of an object from before to after.
-func classify(before, after vclock.Object) writeClass {
+// classifyWrite returns the writeClass of an operation that changes an object from before to after.
+func classifyWrite(before, after vclock.Object) writeClass {
 	switch {
 	case hasValueNotIn(after, before):
 		return classValue
@@ -46,7 +47,7 @@ func classify(before, after vclock.Object) writeClass {
 	return classTombstone
 }
 
-// hasValueNotIn reports whether a has a sibling that is no tombstone and that b lacks.
+// hasValueNotIn reports whether a has a sibling that is not a tombstone and is absent from b.
 func hasValueNotIn(a, b vclock.Object) bool {
 	for i := range a.Siblings {
 		s := &a.Siblings[i]
@@ -58,16 +59,17 @@ func hasValueNotIn(a, b vclock.Object) bool {
 	return false
 }
 
-// txnRoom is the disk space that one transaction can take in the log.
-func txnRoom(memTable int64) int64 { return newLimits(memTable).txnBytes * 5 / 4 }
+// txnSpace returns the disk space that one transaction can take in the log, for the given memtable
+// size.
+func txnSpace(memTable int64) int64 { return newLimits(memTable).txnBytes * 5 / 4 }
 
-// tableRoom is the disk space that the table of one memtable can take. Badger fills a memtable up to one
-// transaction beyond its size, and the index and the bloom filter add up to about an eighth.
-func tableRoom(memTable int64) int64 { return largestMemTable(memTable) * 5 / 4 }
+// tableSpace returns the disk space that one flushed memtable can take. Badger fills a memtable up
+// to one transaction beyond its size, and the index and the bloom filter add up to about an eighth.
+func tableSpace(memTable int64) int64 { return maxJitteredMemTableSize(memTable) * 5 / 4 }
 
-// minimumRoom is the space for one transaction and one flush. Flushing many memtables needs no more, because
-// each flush deletes its log. Compactions never use this space.
-func minimumRoom(memTable int64) int64 { return txnRoom(memTable) + tableRoom(memTable) }
+// minimumSpace returns the disk space for one transaction and one flush. Flushing many memtables
+// needs no more, because each flush deletes its log. Compactions never use this space.
+func minimumSpace(memTable int64) int64 { return txnSpace(memTable) + tableSpace(memTable) }
 
 // largestCompactions estimates the input of the largest compactions that can run at once in a large database:
 //
@@ -82,34 +84,35 @@ func largestCompactions(data, memTable int64) int64 {
 		// Each further level is ten times larger, and its tables are twice as large.
 		lowest *= tableMultiplier
 	}
-	return 2*level0Stall*tableRoom(memTable) + baseLevel + compactors*(1+overlap)*lowest
+	return 2*level0Stall*tableSpace(memTable) + baseLevel + compactors*(1+overlap)*lowest
 }
 
-// reserveFor returns the size of the whole reserve for a database with so many bytes of data. The output of a
-// compaction exists beside its input for a while, and is no larger. A small database therefore needs its own
-// size again: 76 MiB more than its data with memtables of 8 MiB.
+// reserveFor returns the size of the whole reserve for a database with data bytes. The input and
+// output of a compaction coexist for a while, and the output is no larger than the input. A small
+// database therefore needs a reserve of its own size, plus 76 MiB with memtables of 8 MiB.
 func reserveFor(data, memTable int64) int64 {
-	data += (memTables + 2) * tableRoom(memTable)
-	return minimumRoom(memTable) + min(data, largestCompactions(data, memTable))
+	data += (memTables + 2) * tableSpace(memTable)
+	return minimumSpace(memTable) + min(data, largestCompactions(data, memTable))
 }
 
-// reclaimRoom is the free space with which the store can still reclaim space, one compaction at a time.
-func reclaimRoom(data, memTable int64) int64 {
-	return minimumRoom(memTable) + min(data, largestCompactions(data, memTable)/compactors)
+// compactionHeadroom returns the minimum free space with which the store can still reclaim space,
+// by running one compaction at a time.
+func compactionHeadroom(data, memTable int64) int64 {
+	return minimumSpace(memTable) + min(data, largestCompactions(data, memTable)/compactors)
 }
 
 // minFreeFor returns the free space that must remain after an operation of the class.
 func minFreeFor(class writeClass, data, memTable int64) int64 {
-	table := tableRoom(memTable)
+	table := tableSpace(memTable)
 	switch class {
 	case classTombstone:
 		return (reserveFor(data, memTable) + minFreeFor(classRecovery, data, memTable)) / 2
 	case classRecovery:
-		return reclaimRoom(data, memTable) + 2*table
+		return compactionHeadroom(data, memTable) + 2*table
 	case classDelete:
-		return reclaimRoom(data, memTable) + table
+		return compactionHeadroom(data, memTable) + table
 	case classDrop:
-		return reclaimRoom(data, memTable) + table/2
+		return compactionHeadroom(data, memTable) + table/2
 	}
 	return reserveFor(data, memTable)
 }
@@ -117,9 +120,10 @@ func minFreeFor(class writeClass, data, memTable int64) int64 {
 // diskState is one measurement of the disk and the database, in bytes.
 type diskState struct {
 	free int64 // as the file system reports it
-	data int64 // in tables and memtables
-	// Running compactions have written compacted bytes so far, and may write up to promised bytes more.
-	compacted, promised int64
+	data int64 // size of the tables and memtables
+	// Running compactions have written compacted bytes so far, and may write up to reserved bytes
+	// more.
+	compacted, reserved int64
 
 	memTable int64 // Config.MemTableBytes
 	minFree  int64 // Config.MinFreeBytes
@@ -128,31 +132,35 @@ type diskState struct {
 // reserve returns the free space below which the store is in read-only mode.
 func (d diskState) reserve() int64 { return max(reserveFor(d.data, d.memTable), d.minFree) }
 
-// resumeAt returns the free space at which the store leaves read-only mode. It lies above the reserve, so
-// that the first few writes do not bring the mode back.
+// resumeAt returns the free space at which the store leaves read-only mode. It is higher than the
+// reserve, so that the first few writes do not make the store read-only again.
 func (d diskState) resumeAt() int64 { return d.reserve() + d.memTable }
 
-// settledFree returns the least free space that there will be when the running compactions have deleted their
-// input. Decisions use this figure, so that a compaction does not switch the store to read-only mode.
-func (d diskState) settledFree() int64 { return d.free + d.compacted }
+// freeAfterCompactions returns a lower bound on the free space after the running compactions have
+// deleted their input. Decisions use this figure, so that a compaction does not switch the store to
+// read-only mode.
+func (d diskState) freeAfterCompactions() int64 { return d.free + d.compacted }
 
-// spare returns the free space that neither the log, nor a flush, nor a running compaction may need.
-func (d diskState) spare() int64 { return d.free - d.promised - minimumRoom(d.memTable) }
+// spareBytes returns the free space that is not needed for the log, a flush or the running
+// compactions. It may be negative.
+func (d diskState) spareBytes() int64 { return d.free - d.reserved - minimumSpace(d.memTable) }
 
-// room returns how many bytes the operations of a class may write. It is negative below their limit.
-func (d diskState) room(class writeClass) int64 {
+// budgetFor returns how many bytes the operations of a class may still write. It is negative if the
+// free space is below the limit of that class.
+func (d diskState) budgetFor(class writeClass) int64 {
 	limit := d.reserve()
 	if class != classValue {
 		limit = minFreeFor(class, d.data, d.memTable)
 	}
 	// Each byte counts twice: it takes free space, and it raises the limit, because it has to be compacted.
-	return min((d.settledFree()-limit)/2, d.spare())
+	return min((d.freeAfterCompactions()-limit)/2, d.spareBytes())
 }
 
-// lowOnSpace decides whether the store is in read-only mode, given whether it was so far.
+// lowOnSpace reports whether the store should be in read-only mode. was says whether it is in that
+// mode now, in which case the higher threshold resumeAt applies.
 func (d diskState) lowOnSpace(was bool) bool {
 	if was {
-		return d.settledFree() < d.resumeAt()
+		return d.freeAfterCompactions() < d.resumeAt()
 	}
-	return d.settledFree() < d.reserve()
+	return d.freeAfterCompactions() < d.reserve()
 }

@@ -18,54 +18,56 @@ import (
 	"cartwheel/storage/internal/disk"
 )
 
-// damagedDir is where damaged files are kept, in case somebody can still make use of them.
-const damagedDir = "damaged"
+// quarantineDir is the subdirectory in which corrupt files are kept for inspection.
+const quarantineDir = "damaged"
 
-// salvageSuffix ends the names of files that are being written. After a crash they are deleted.
+// salvageSuffix is the suffix of the salvager's temporary files. Open deletes any that a crash has
+// left.
 const salvageSuffix = ".new"
 
-// openMark is an empty file that is there while the database is open, and so after a crash. An open
-// database always has a log, and a closed one has none: only the mark tells a lost log from an orderly stop.
-const openMark = "OPEN"
+// openMarkerFile is an empty file that exists while the database is open, and therefore also after
+// a crash. An open database always has a log and a closed one has none, so only this marker
+// distinguishes a lost log from a clean shutdown.
+const openMarkerFile = "OPEN"
 
-// markOpen makes the mark. The first log must be durable by then.
+// markOpen durably creates openMarkerFile in dir. The first log must already be durable.
 func markOpen(dir string) error {
-	if err := os.WriteFile(filepath.Join(dir, openMark), nil, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, openMarkerFile), nil, 0o600); err != nil {
 		return fmt.Errorf("mark the database as open: %w", err)
 	}
 	return disk.Sync(dir)
 }
 
-// unmarkOpen removes the mark, if it is there. That must be durable before Badger deletes its last log.
+// unmarkOpen removes openMarkerFile if it exists, and syncs dir. The removal must be durable before
+// Badger deletes its last log.
 func unmarkOpen(dir string) error {
-	if err := os.Remove(filepath.Join(dir, openMark)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(filepath.Join(dir, openMarkerFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("mark the database as closed: %w", err)
 	}
 	return disk.Sync(dir)
 }
 
-// salvager repairs the files of a closed database as far as Badger needs it to start:
-//
-//   - A table whose index is damaged, and a log that is damaged before its end, are moved to
-//     damagedDir.
-//   - The list of tables (MANIFEST) is written anew if it is missing, damaged or older than the
+// salvager repairs the files of a closed database far enough for Badger to open it:
+//   - A table with a corrupt index, and a log that is corrupt before its end, are moved to
+//     quarantineDir. The log's valid prefix is kept.
+//   - The MANIFEST, which lists the tables, is rewritten if it is missing, corrupt or older than the
 //     tables.
 //
-// Damage is reported before anything is changed. Afterwards the store may have older versions of
-// its records, so they get fresh actors. Lost hints are only logged: exchanges between the owners
-// bring the same objects.
+// The salvager reports corruption before it changes anything. Afterwards the store may have older
+// versions of its records, so the records get fresh actors. Lost hints are only logged, because
+// anti-entropy between the owners delivers the same objects.
 //
-// Badger itself would end the process on some of this damage, and silently delete sound tables on
-// other damage.
+// Without these repairs, Badger would exit the process on some corruption, and silently delete
+// valid tables on other corruption.
 type salvager struct {
 	dir string
-	// lost is called with each file from which records may be missing.
-	lost func(file string, why error)
+	// reportLoss is called for each file from which records may have been lost.
+	reportLoss func(file string, why error)
 }
 
-// setAside moves a damaged file to damagedDir.
-func (v salvager) setAside(name string) error {
-	to, err := v.keptPath(name)
+// moveToQuarantine moves the named file to quarantineDir.
+func (v salvager) moveToQuarantine(name string) error {
+	to, err := v.quarantinePath(name)
 	if err == nil {
 		err = os.Rename(filepath.Join(v.dir, name), to)
 	}
@@ -75,13 +77,14 @@ func (v salvager) setAside(name string) error {
 	return nil
 }
 
-// keepCopy copies a corrupt file to damagedDir, up to the first place that the disk cannot read.
-func (v salvager) keepCopy(name string) error {
+// copyToQuarantine copies the named file to quarantineDir, up to the first byte that the disk
+// cannot read.
+func (v salvager) copyToQuarantine(name string) error {
 	data, err := os.ReadFile(filepath.Join(v.dir, name))
 	if err != nil && !errors.Is(err, syscall.EIO) {
 		return err
 	}
-	to, err := v.keptPath(name)
+	to, err := v.quarantinePath(name)
 	if err != nil {
 		return err
 	}
@@ -91,10 +94,10 @@ func (v salvager) keepCopy(name string) error {
 	return disk.Sync(to)
 }
 
-// keptPath returns where a damaged file is kept. Badger uses file names again, so the name gets a
-// number if it is taken.
-func (v salvager) keptPath(name string) (string, error) {
-	dir := filepath.Join(v.dir, damagedDir)
+// quarantinePath creates quarantineDir and returns an unused path in it for the named file. Badger
+// reuses file names, so a number is appended if the name is taken.
+func (v salvager) quarantinePath(name string) (string, error) {
+	dir := filepath.Join(v.dir, quarantineDir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", err
 	}
@@ -109,13 +112,14 @@ func (v salvager) keptPath(name string) (string, error) {
 	}
 }
 
-// replace writes data to a damaged file and keeps the damaged content elsewhere. The directory
-// always has the old or the new file: without a list of tables, Badger would delete all tables.
-func (v salvager) replace(name string, damaged, data []byte) error {
-	kept, err := v.keptPath(name)
-	// A link costs no space, and the name of the file never points to nothing.
+// replaceFile atomically replaces the named file with data, and quarantines the old content, which
+// the caller passes as damaged (nil if the file is missing). The directory always contains the old
+// or the new file, because without a MANIFEST Badger would delete all tables.
+func (v salvager) replaceFile(name string, damaged, data []byte) error {
+	kept, err := v.quarantinePath(name)
+	// A hard link takes no space, and leaves the original name in place.
 	if err == nil && damaged != nil && os.Link(filepath.Join(v.dir, name), kept) != nil {
-		err = os.WriteFile(kept, damaged, 0o600) // this file system has no hard links
+		err = os.WriteFile(kept, damaged, 0o600) // This file system has no hard links.
 	}
 	temp := filepath.Join(v.dir, name+salvageSuffix)
 	if err == nil {
@@ -133,161 +137,169 @@ func (v salvager) replace(name string, damaged, data []byte) error {
 	return nil
 }
 
-// salvaged reports whether a file was ever moved to damagedDir, also by a start that failed later.
-func (s *Store) salvaged() bool {
-	_, err := os.Stat(filepath.Join(s.cfg.Dir, damagedDir))
+// hasQuarantinedFiles reports whether a file has ever been quarantined, even by a start that later
+// failed.
+func (s *Store) hasQuarantinedFiles() bool {
+	_, err := os.Stat(filepath.Join(s.cfg.Dir, quarantineDir))
 	return err == nil
 }
 
-func (s *Store) salvager() salvager {
-	return salvager{dir: s.cfg.Dir, lost: func(file string, why error) {
+// newSalvager returns a salvager for the store's directory, which logs each loss and reports it to
+// the observers.
+func (s *Store) newSalvager() salvager {
+	return salvager{dir: s.cfg.Dir, reportLoss: func(file string, why error) {
 		s.log.Error("a database file is corrupt; lost records will be fetched from other replicas, or must be "+
 			"restored from a backup if there are none",
-			"file", filepath.Join(s.cfg.Dir, file), "err", why, "kept_in", damagedDir)
+			"file", filepath.Join(s.cfg.Dir, file), "err", why, "kept_in", quarantineDir)
 		s.stats.corrupt.Add(1)
-		s.doubtAll("")
+		s.reportStoreCorrupt("")
 	}}
 }
 
-// salvage repairs logs, then tables and their list.
-func (s *Store) salvage() error {
-	v := s.salvager()
+// salvageFiles repairs the write-ahead logs, and then the tables and the MANIFEST, before Badger
+// opens them. It reports any data loss to the observers.
+func (s *Store) salvageFiles() error {
+	v := s.newSalvager()
 	entries, err := os.ReadDir(s.cfg.Dir)
 	if err != nil {
 		return fmt.Errorf("read database directory: %w", err)
 	}
 	var wasOpen, hasLog bool
 	for _, e := range entries {
-		wasOpen = wasOpen || e.Name() == openMark
+		wasOpen = wasOpen || e.Name() == openMarkerFile
 		if filepath.Ext(e.Name()) == disk.LogSuffix {
 			hasLog = true
-			if err := v.cutLog(e.Name()); err != nil {
+			if err := v.repairLog(e.Name()); err != nil {
 				return err
 			}
 		}
 	}
 	if wasOpen && !hasLog {
-		v.lost("*"+disk.LogSuffix, errors.New("the database was not closed cleanly, and its write-ahead log is missing or empty"))
+		v.reportLoss("*"+disk.LogSuffix, errors.New("the database was not closed cleanly, and its write-ahead log is missing or empty"))
 	}
-	// A table can only be judged when the list of tables is known, and the list only with all
-	// tables.
+	// Tables and MANIFEST are repaired together, because each can be judged only with the other.
 	if err := v.repairTables(); err != nil {
 		return err
 	}
-	return unmarkOpen(s.cfg.Dir) // syncs the repairs as well
+	return unmarkOpen(s.cfg.Dir) // This also syncs the repairs.
 }
 
-// cutLog removes the part of a log that Badger could not read.
-func (v salvager) cutLog(name string) error {
+// repairLog truncates a corrupt write-ahead log to its valid transactions, resets a corrupt
+// encryption key id, and quarantines the original file. It does not change a valid log.
+func (v salvager) repairLog(name string) error {
 	data, err := os.ReadFile(filepath.Join(v.dir, name))
 	if err != nil && !errors.Is(err, syscall.EIO) {
 		return fmt.Errorf("read log: %w", err)
 	}
-	end, damaged := soundLog(data)
-	damaged = damaged || err != nil // the disk could not read the rest
-	// The log names an encryption key. Nothing is encrypted here, so the number is damaged.
-	locked := len(data) >= 8 && !blank(data[:8])
-	if !damaged && !locked {
+	end, damaged := validLogLength(data)
+	damaged = damaged || err != nil // The disk could not read the rest.
+	// Logs are never encrypted, so a nonzero encryption key id is corrupt.
+	hasKeyID := len(data) >= 8 && !isAllZero(data[:8])
+	if !damaged && !hasKeyID {
 		return nil
 	}
-	whole := data
-	if locked {
-		// No log here has a key, so the number is set back to 0. Badger would look for that key.
+	original := data
+	if hasKeyID {
+		// Reset the id to 0, or Badger would look for that key.
 		data = slices.Clone(data)
 		clear(data[:8])
 	}
 	if damaged {
-		v.lost(name, fmt.Errorf("only the first %d bytes of the file are readable", end))
+		v.reportLoss(name, fmt.Errorf("only the first %d bytes of the file are readable", end))
 	}
-	if end <= logHeadBytes {
-		// No transaction is left. Badger makes a new log.
-		return v.setAside(name)
+	if end <= logHeaderBytes {
+		// No transaction is left. Badger creates a new log.
+		return v.moveToQuarantine(name)
 	}
-	return v.replace(name, whole, data[:end])
+	return v.replaceFile(name, original, data[:end])
 }
 
-// repairTables moves damaged tables away and makes the MANIFEST name the sound ones, all of them:
-// Badger would delete a table that the MANIFEST does not name.
+// repairTables quarantines corrupt tables, and rewrites the MANIFEST if it does not list exactly
+// the tables that chooseTables selects. Badger would delete any table that the MANIFEST does not
+// list.
 func (v salvager) repairTables() error {
 	data, err := os.ReadFile(filepath.Join(v.dir, badger.ManifestFilename))
 	if errors.Is(err, fs.ErrNotExist) {
-		if used, err := holdsRecords(v.dir); err != nil || !used {
+		if used, err := hasDatabaseFiles(v.dir); err != nil || !used {
 			// A new directory has no MANIFEST and needs none.
 			return err
 		}
 	} else if err != nil && !errors.Is(err, syscall.EIO) {
 		return fmt.Errorf("read the table manifest: %w", err)
 	}
-	// The file is missing, or the disk could not read all of it. What could be read is used.
+	// An error here means that the file is missing or only partly readable. Use the part that was
+	// read.
 	unread := err != nil
-	listed, whole, err := v.readManifest(data)
+	listed, intact, err := v.readManifest(data)
 	if err != nil {
 		return err
 	}
-	whole = whole && !unread
+	intact = intact && !unread
 	found, err := v.inspectTables()
 	if err != nil {
 		return err
 	}
-	levels, err := v.chooseTables(listed, whole, found)
-	if err != nil || whole && maps.Equal(levels, listed) {
+	levels, err := v.chooseTables(listed, intact, found)
+	if err != nil || intact && maps.Equal(levels, listed) {
 		return err
 	}
-	return v.replace(badger.ManifestFilename, data, newManifest(levels))
+	return v.replaceFile(badger.ManifestFilename, data, newManifest(levels))
 }
 
-// flatten moves all tables to level 0, where they may overlap. Tables of another level overlap if one
-// was taken for shorter than it is, while its last block could not be read.
-func (v salvager) flatten() error {
+// moveAllToLevel0 rewrites the MANIFEST to put all tables in level 0, where they may overlap, and
+// reports possible data loss. Tables in another level can come to overlap if one table's key range
+// was underestimated while its last block was unreadable.
+func (v salvager) moveAllToLevel0() error {
 	data, err := os.ReadFile(filepath.Join(v.dir, badger.ManifestFilename))
 	if err != nil {
 		return fmt.Errorf("read the table manifest: %w", err)
 	}
-	levels, whole, err := v.readManifest(data)
+	levels, intact, err := v.readManifest(data)
 	if err != nil {
 		return err
 	}
-	if !whole {
+	if !intact {
 		return errors.New("the table manifest became corrupt during startup; start the node again")
 	}
 	for id := range levels {
 		levels[id] = 0
 	}
-	v.lost(badger.ManifestFilename, errors.New("tables in the same level overlap"))
-	return v.replace(badger.ManifestFilename, data, newManifest(levels))
+	v.reportLoss(badger.ManifestFilename, errors.New("tables in the same level overlap"))
+	return v.replaceFile(badger.ManifestFilename, data, newManifest(levels))
 }
 
-// chooseTables returns the tables that the MANIFEST must name, with their levels. listed are those
-// that it names now, whole says whether all of it could be read, and found are the tables in the
-// directory. Damaged ones are moved away.
+// chooseTables returns the ids and levels of the tables that the MANIFEST must list, and
+// quarantines corrupt tables. listed holds the tables that the MANIFEST lists now, intact says
+// whether the whole MANIFEST was readable, and found holds the tables in the directory.
 //
-// If the MANIFEST cannot be trusted, sound tables that it does not name join level 0, where tables
-// may overlap.
+// If the MANIFEST cannot be trusted, valid tables that it does not list are added to level 0, where
+// tables may overlap.
 //
-//	table     in the MANIFEST   which is trusted   which is not
-//	sound     yes               stays              stays
-//	sound     no                Badger deletes it  joins level 0
-//	damaged   yes               set aside          set aside
-//	damaged   no                Badger deletes it  set aside
+//	table     listed   trusted MANIFEST    untrusted MANIFEST
+//	valid     yes      stays               stays
+//	valid     no       Badger deletes it   added to level 0
+//	corrupt   yes      quarantined         quarantined
+//	corrupt   no       Badger deletes it   quarantined
 //
-// A table that a trusted MANIFEST does not name is what a finished compaction has read. There is one
-// exception: if the table is newer than all that are named, the end of the MANIFEST may be lost, and
-// the table joins level 0. The same holds for any MANIFEST whose tables are all there and sound. An older
-// table adds nothing to them, and in level 0 its values would outlive their delete markers.
+// A table that a trusted MANIFEST does not list is the leftover input of a finished compaction.
+// There is one exception: if the table is newer than all listed tables, the end of the MANIFEST may
+// have been lost, so the table is added to level 0. The same rule applies to an untrusted MANIFEST
+// whose tables are all present and valid. An older table would add nothing to those tables, and in
+// level 0 its values would outlive their delete markers.
 func (v salvager) chooseTables(
-	listed map[uint64]uint8, whole bool, found map[uint64]tableFile,
+	listed map[uint64]uint8, intact bool, found map[uint64]tableFile,
 ) (levels map[uint64]uint8, err error) {
-	newest, trusted := uint64(0), whole
+	newest, trusted := uint64(0), intact
 	levels = maps.Clone(listed)
 	why := errors.New("the manifest is missing, corrupt, or older than the tables")
 	for id := range listed {
 		t, ok := found[id]
-		if !ok && whole {
+		if !ok && intact {
 			why = fmt.Errorf("the manifest lists %06d%s, which is missing; either that table is lost, or the "+
 				"manifest is older than the tables", id, disk.TableSuffix)
 		}
 		if !ok || t.err != nil {
-			// A named table that is not there: this MANIFEST is older than the last compactions.
+			// If a listed table is missing, the MANIFEST may be older than the last compactions.
 			trusted = trusted && ok
 			delete(levels, id)
 		}
@@ -295,22 +307,23 @@ func (v salvager) chooseTables(
 	}
 	incomplete := !trusted && len(levels) < len(listed)
 	if !trusted {
-		v.lost(badger.ManifestFilename, why)
+		v.reportLoss(badger.ManifestFilename, why)
 	}
 	older := false
 	for id, t := range found {
 		_, isListed := listed[id]
 		switch {
 		case t.err != nil && (isListed || !trusted):
-			v.lost(t.name, t.err)
-			if err := v.setAside(t.name); err != nil {
+			v.reportLoss(t.name, t.err)
+			if err := v.moveToQuarantine(t.name); err != nil {
 				return nil, err
 			}
 		case t.err == nil && !isListed && (incomplete || t.newest > newest):
 			levels[id], older = 0, older || t.newest <= newest
 		}
 	}
-	// A delete marker goes when no lower level has its key. So no table may lie below one that is older.
+	// A compaction drops a delete marker when no lower level has its key. A table must therefore
+	// never be in a lower level than an older table.
 	if older {
 		for id := range levels {
 			levels[id] = 0
@@ -319,8 +332,9 @@ func (v salvager) chooseTables(
 	return levels, nil
 }
 
-// holdsRecords reports whether a database directory was ever used: Badger makes the MANIFEST first.
-func holdsRecords(dir string) (bool, error) {
+// hasDatabaseFiles reports whether dir contains a MANIFEST, a table or a write-ahead log, which
+// means that Badger has used it before.
+func hasDatabaseFiles(dir string) (bool, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -334,15 +348,15 @@ func holdsRecords(dir string) (bool, error) {
 	}), nil
 }
 
-// readManifest returns the level of each table that a MANIFEST names, as far as it can be read, and
-// whether all of it could be read.
-func (v salvager) readManifest(data []byte) (levels map[uint64]uint8, whole bool, err error) {
+// readManifest parses the valid prefix of the MANIFEST in data, and returns the level of each
+// listed table. intact reports whether all of data was valid.
+func (v salvager) readManifest(data []byte) (levels map[uint64]uint8, intact bool, err error) {
 	levels = map[uint64]uint8{}
-	end := soundManifest(data)
+	end := validManifestLength(data)
 	if end == 0 {
 		return levels, false, nil
 	}
-	// Badger reads a MANIFEST only from a file.
+	// Badger can read a MANIFEST only from a file.
 	f, err := os.CreateTemp(v.dir, "read-*"+salvageSuffix)
 	if err != nil {
 		return nil, false, fmt.Errorf("read the table manifest: %w", err)
@@ -357,8 +371,8 @@ func (v salvager) readManifest(data []byte) (levels map[uint64]uint8, whole bool
 	}
 	m, _, err := badger.ReplayManifestFile(f, 0, badger.DefaultOptions(v.dir).WithLogger(nil))
 	if err != nil {
-		// The result is an untrusted, empty list: all sound tables join level 0.
-		return levels, false, nil // the records contradict each other
+		// Return an empty, untrusted list, so that all valid tables are added to level 0.
+		return levels, false, nil // The MANIFEST's records contradict each other.
 	}
 	for id, t := range m.Tables {
 		levels[id] = t.Level
@@ -366,15 +380,15 @@ func (v salvager) readManifest(data []byte) (levels map[uint64]uint8, whole bool
 	return levels, end == len(data), nil
 }
 
-// tableFile is what is known of one table in the directory.
+// tableFile is the result of inspecting one table file.
 type tableFile struct {
 	name   string
 	newest uint64 // highest timestamp in the table
 	err    error  // why the table cannot be used
 }
 
-// inspectTables checks the end and the index of each table. Badger does the same, but for some
-// damage it ends the process.
+// inspectTables verifies the footer and the index of each table in the directory, and returns the
+// results by table id. Badger makes the same checks, but exits the process on some corruption.
 func (v salvager) inspectTables() (map[uint64]tableFile, error) {
 	entries, err := os.ReadDir(v.dir)
 	if err != nil {
@@ -396,7 +410,9 @@ func (v salvager) inspectTables() (map[uint64]tableFile, error) {
 	return found, nil
 }
 
-// inspectTable returns the newest timestamp in a table, or what is damaged.
+// inspectTable verifies the footer and the index of a table file, and returns the table's highest
+// commit timestamp. damage is set if the table is corrupt or the disk cannot read it. err is set
+// for any other I/O error.
 func inspectTable(path string) (newest uint64, damage, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -407,15 +423,14 @@ func inspectTable(path string) (newest uint64, damage, err error) {
 	if err != nil {
 		return 0, nil, fmt.Errorf("inspect table: %w", err)
 	}
-	last := make([]byte, min(maxTableEnd, info.Size()))
+	last := make([]byte, min(maxTableFooterBytes, info.Size()))
 	if _, err := f.ReadAt(last, info.Size()-int64(len(last))); errors.Is(err, syscall.EIO) {
-		// The disk cannot read this place. That is damage of one table, and no reason to refuse the
-		// start.
+		// An unreadable sector corrupts only this table, and must not prevent the start.
 		return 0, err, nil
 	} else if err != nil {
 		return 0, nil, fmt.Errorf("inspect table: %w", err)
 	}
-	end, damage := parseTableEnd(last, info.Size())
+	end, damage := parseTableFooter(last, info.Size())
 	if damage != nil {
 		return 0, damage, nil
 	}
@@ -425,6 +440,6 @@ func inspectTable(path string) (newest uint64, damage, err error) {
 	} else if err != nil {
 		return 0, nil, fmt.Errorf("inspect table: %w", err)
 	}
-	newest, damage = newestIn(index, end.sum)
+	newest, damage = indexMaxVersion(index, end.sum)
 	return newest, damage, nil
 }

@@ -120,11 +120,11 @@ func TestDamagedFilesAreAllKept(t *testing.T) {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := v.setAside("1.mem"); err != nil {
+		if err := v.moveToQuarantine("1.mem"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := v.replace("1.mem", []byte("c"), []byte("sound")); err != nil {
+	if err := v.replaceFile("1.mem", []byte("c"), []byte("sound")); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{"1.mem": "sound", "damaged/1.mem": "a", "damaged/1.mem.2": "b",
@@ -153,7 +153,7 @@ func TestTornLogIsNoDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	used := len(bytes.TrimRight(log, "\x00"))
-	whole, _ := soundLog(log)
+	whole, _ := validLogLength(log)
 	last := bytes.LastIndex(log[:used-100], commitKey) // of the commit before the last one
 	for _, c := range []struct {
 		what    string
@@ -172,7 +172,7 @@ func TestTornLogIsNoDamage(t *testing.T) {
 	} {
 		changed := bytes.Clone(log)
 		c.change(changed)
-		if end, damaged := soundLog(changed); damaged != c.damaged || (end == whole) != (c.what == "untouched") {
+		if end, damaged := validLogLength(changed); damaged != c.damaged || (end == whole) != (c.what == "untouched") {
 			t.Errorf("%s: damaged: %t, %d of %d bytes are sound", c.what, damaged, end, whole)
 		}
 	}
@@ -268,7 +268,7 @@ func TestMissingTableIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	var said string
-	v := salvager{dir: cfg.Dir, lost: func(_ string, why error) { said += why.Error() }}
+	v := salvager{dir: cfg.Dir, reportLoss: func(_ string, why error) { said += why.Error() }}
 	if err := v.repairTables(); err != nil || !strings.Contains(said, filepath.Base(path)) {
 		t.Errorf("said %q: %v", said, err)
 	}
@@ -290,13 +290,13 @@ func TestLogThatEndsAtAnySectorIsNoDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	used, inChecksum := len(bytes.TrimRight(log, "\x00")), 0
-	for at := logHeadBytes; at < used; {
-		n, _ := logEntry(log[at:])
-		if cut := (at + n - 1) / sector * sector; cut > at {
+	for at := logHeaderBytes; at < used; {
+		n, _ := parseLogEntry(log[at:])
+		if cut := (at + n - 1) / sectorBytes * sectorBytes; cut > at {
 			if cut > at+n-crc32.Size {
 				inChecksum++
 			}
-			if _, damaged := soundLog(slices.Concat(log[:cut], make([]byte, 4*sector))); damaged {
+			if _, damaged := validLogLength(slices.Concat(log[:cut], make([]byte, 4*sectorBytes))); damaged {
 				t.Errorf("a log that ends %d bytes before the end of an entry counts as corrupt", at+n-cut)
 			}
 		}

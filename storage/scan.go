@@ -9,64 +9,67 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// Scan names a range of records to read at one snapshot.
+// Scan describes a range of records to read at one snapshot.
 type Scan struct {
-	// Hint and Partition name the range: the node's own records of a partition (Hint ""), or the
-	// hints of one partition for an owner. With AllPartitions, all hints for the owner, by
-	// partition; own records have no such scan.
+	// Hint and Partition select the range. If Hint is empty, the range is the local records of the
+	// partition. Otherwise it is the partition's hints for that owner. AllPartitions selects that
+	// owner's hints in all partitions, and is not allowed for local records.
 	Hint          string
 	Partition     uint16
 	AllPartitions bool
-	// After, if not zero, is a key of the range after which the scan begins, be it there or not.
+	// After, if not zero, makes the scan start after this key. The key must be in the range, but
+	// need not exist.
 	After Key
-	// Began, if not nil, is called on the committer's goroutine at the snapshot, between two
-	// batches. The scan has every change that Observer.Committed got before, and none that it gets
-	// later. Began must not block. It may have been called even if Scan returns an error.
+	// Began, if not nil, is called on the committer's goroutine when the snapshot is taken, between
+	// two batches. The scan includes every change that Observer.Committed received before that
+	// call, and none that it receives later. Began must not block. It may have been called even if
+	// Scan returns an error.
 	Began func()
-	// Visit gets the items by partition and name, ascending, and returns false to end the scan.
-	// While a scan runs, the database keeps every version that was replaced since the snapshot,
-	// which costs disk space and memory. So callers end a scan after some seconds, and go on with
-	// After in another one.
+	// Visit is called for each item in ascending order of partition and name, and returns false to
+	// stop the scan. While a scan runs, the database keeps every version that was replaced after
+	// the snapshot, which costs disk space and memory. Callers should therefore stop after a few
+	// seconds, and continue in a new scan with After.
 	Visit func(Item) bool
 }
 
 // Item is one record that a Scan found.
 type Item struct {
-	Key    Key // without Name if not even that can be read
+	Key    Key // Name is empty if the key itself is corrupt.
 	Object vclock.Object
-	// Err wraps ErrCorrupt if the record is damaged; then Object is zero. The scan goes on.
+	// Err wraps ErrCorrupt if the record is corrupt. Object is then zero, and the scan continues.
 	Err error
 }
 
-// Scan reads a range and blocks until it has read all of it or Visit ended it; both return nil.
-// Corrupt records are counted and given to Observer.RecordCorrupt before Visit gets them.
+// Scan calls r.Visit for each record in a range. It returns nil at the end of the range, or when
+// Visit returns false. Corrupt records are counted and reported to the observers before Visit
+// receives them.
 //
-// Scan returns ErrClosed when Close begins meanwhile; Close waits only for the Visit under way. It
-// returns an error that wraps ErrCorrupt when damage keeps the scan from going on.
+// Scan returns ErrClosed if Close is called during the scan, so Close waits only for the current
+// Visit. It returns an error that wraps ErrCorrupt if corruption prevents the scan from continuing.
 //
-// With Began the scan waits in the queue of writes: it may also return ErrFenced (wrapped),
-// and a callback of the store must not call it, as it would wait for itself. Without Began
-// it reads a failed store, too.
+// If r.Began is set, the scan waits in the write queue. It may then also return an error that wraps
+// ErrFenced, and calling it from a callback of the store would deadlock. Without Began, Scan can
+// also read a failed store.
 func (s *Store) Scan(r Scan) error {
-	if err := r.check(); err != nil {
+	if err := r.validate(); err != nil {
 		return err
 	}
-	at, err := s.snapshotFor(r.Began)
+	at, err := s.acquireSnapshot(r.Began)
 	if err != nil {
 		return err
 	}
 	defer s.snapshots.release(at)
 	txn := s.db.NewTransactionAt(at, false)
-	defer discard(txn)
+	defer discardTxn(txn)
 	c := cursor{txn: txn, scan: r}
 	defer c.close()
-	// Close waits for this reader, so a long scan has to notice it.
-	for !s.snapshots.closing() {
+	// Close waits for this reader, so a long scan must check for it.
+	for !s.snapshots.isClosed() {
 		k, st, ok := c.next()
 		if !ok && st.err == nil {
 			return nil
 		}
-		s.noteDamage(k, st)
+		s.reportIfCorrupt(k, st)
 		if !ok {
 			return st.err
 		}
@@ -77,13 +80,13 @@ func (s *Store) Scan(r Scan) error {
 	return ErrClosed
 }
 
-// check refuses ranges that do not exist.
-func (r *Scan) check() error {
+// validate returns an error if r does not describe a valid range.
+func (r *Scan) validate() error {
 	switch {
 	case r.AllPartitions && r.Hint == "":
 		return errors.New("storage: only hints can be scanned across all partitions")
-	case len(r.Hint) > maxHintBytes:
-		return fmt.Errorf("storage: the owner of a hint must have at most %d bytes, not %d", maxHintBytes, len(r.Hint))
+	case len(r.Hint) > maxHintOwnerBytes:
+		return fmt.Errorf("storage: the owner of a hint must have at most %d bytes, not %d", maxHintOwnerBytes, len(r.Hint))
 	case r.After == (Key{}):
 		return nil
 	case r.After.Hint != r.Hint, !r.AllPartitions && r.After.Partition != r.Partition:
@@ -92,18 +95,19 @@ func (r *Scan) check() error {
 	return nil
 }
 
-// prefix returns the common beginning of the database keys of the range.
-func (r *Scan) prefix() []byte {
+// keyPrefix returns the common prefix of the database keys in the range.
+func (r *Scan) keyPrefix() []byte {
 	if r.AllPartitions {
 		return recordKeyspace.appendOwnerPrefix(nil, r.Hint)
 	}
 	return recordKeyspace.appendPartitionPrefix(nil, r.Hint, r.Partition)
 }
 
-// snapshotFor returns a timestamp to read at, which the caller releases. With began the committer
-// takes the snapshot.
-func (s *Store) snapshotFor(began func()) (uint64, error) {
-	if began == nil {
+// acquireSnapshot returns a snapshot timestamp, which the caller must release. If onSnapshot is not
+// nil, acquireSnapshot waits until all previously queued writes are durable. The committer then
+// takes the snapshot and calls onSnapshot before it applies further writes.
+func (s *Store) acquireSnapshot(onSnapshot func()) (uint64, error) {
+	if onSnapshot == nil {
 		at, ok := s.snapshots.acquire()
 		if !ok {
 			return 0, ErrClosed
@@ -114,57 +118,57 @@ func (s *Store) snapshotFor(began func()) (uint64, error) {
 		at  uint64
 		err error
 	}
-	// The mark stands in the queue behind all writes that came before. The committer takes the
-	// snapshot when these are durable and reported.
-	answer := make(chan snapshot, 1)
+	// The operation is queued behind all earlier writes. The committer takes the snapshot when
+	// those writes are durable and have been reported to the observers.
+	result := make(chan snapshot, 1)
 	s.submit(&op{
-		kind: opMark, size: opOverheadBytes, began: began,
-		doneMark: func(at uint64, err error) { answer <- snapshot{at, err} },
+		kind: opSnapshot, size: opOverheadBytes, onSnapshot: onSnapshot,
+		doneSnapshot: func(at uint64, err error) { result <- snapshot{at, err} },
 	})
-	a := <-answer
+	a := <-result
 	return a.at, a.err
 }
 
-// beginScan takes the snapshot of a scan with Began. Only the committer calls it, when every visible
-// change was reported.
-func (s *Store) beginScan(o *op) error {
-	if err := s.queue.reason(); err != nil {
+// takeSnapshot executes an opSnapshot: it acquires a snapshot for o and calls o.onSnapshot. Only
+// the committer calls it, at a point where every visible change has been reported to the observers.
+func (s *Store) takeSnapshot(o *op) error {
+	if err := s.queue.failureErr(); err != nil {
 		return err
 	}
-	// There is no batch under way. So the snapshot has exactly the changes that Observer.Committed was
-	// told of.
+	// No batch is in flight, so the snapshot has exactly the changes that Observer.Committed has
+	// received.
 	at, ok := s.snapshots.acquire()
-	if !ok { // never: Close ends the committer first
+	if !ok { // This cannot happen, because Close stops the committer first.
 		o.err = ErrClosed
 		return nil
 	}
-	o.at = at
-	o.began()
+	o.snapshotTS = at
+	o.onSnapshot()
 	return nil
 }
 
-// cursor walks over the records of a range. Badger must not prefetch: it would decode blocks on
-// goroutines of its own, where a panic on a damaged block ends the process.
+// cursor iterates over the records of a Scan's range. Badger's prefetching must stay off, because
+// it decodes blocks on other goroutines, where a panic on a corrupt block would crash the process.
 type cursor struct {
 	txn  *badger.Txn
 	scan Scan
 	it   *badger.Iterator
 }
 
-// next returns the next record. ok is false at the end of the range. If damage stopped the
-// iterator, ok is false and st has the error; next must not be called again.
-func (c *cursor) next() (k Key, st stored, ok bool) {
+// next returns the next record. ok is false at the end of the range. If corruption has stopped the
+// iterator, ok is false and st.err is set, and next must not be called again.
+func (c *cursor) next() (k Key, st storedRecord, ok bool) {
 	k = Key{Partition: c.scan.Partition, Hint: c.scan.Hint}
-	defer func() { // see recoverRead
+	defer func() { // See recoverRead.
 		if p := recover(); p != nil {
 			err := fmt.Errorf("%w: the scan stopped at a corrupt block: badger panicked: %v", ErrCorrupt, p)
-			st, ok = stored{err: err}, false
+			st, ok = storedRecord{err: err}, false
 		}
 	}()
 	if c.it == nil {
-		c.it = c.txn.NewIterator(badger.IteratorOptions{Prefix: c.scan.prefix()})
+		c.it = c.txn.NewIterator(badger.IteratorOptions{Prefix: c.scan.keyPrefix()})
 		if after := c.scan.After; after != (Key{}) {
-			// The key with a zero byte behind it is the very next possible key.
+			// Appending a zero byte gives the smallest key that is greater than after.
 			c.it.Seek(append(recordKey(after), 0))
 		} else {
 			c.it.Rewind()
@@ -173,30 +177,31 @@ func (c *cursor) next() (k Key, st stored, ok bool) {
 		c.it.Next()
 	}
 	if !c.it.Valid() {
-		return k, stored{}, false
+		return k, storedRecord{}, false
 	}
 	key := c.it.Item().Key()
-	// A damaged key is told as damage of the partition, and the scan goes on behind it.
+	// A corrupt key is reported as an unknown record of the partition, and the scan continues after
+	// it.
 	parsed, _, ok := recordKeyspace.parseKey(key)
 	if !ok {
-		return k, stored{err: fmt.Errorf("%w: invalid key %q", ErrCorrupt, key)}, true
+		return k, storedRecord{err: fmt.Errorf("%w: invalid key %q", ErrCorrupt, key)}, true
 	}
 	return parsed, readItem(c.txn, parsed, c.it.Item(), nil), true
 }
 
-// discard ends a transaction that had iterators. Badger panics if one of them was not closed. That
-// happens when an iterator panicked on a damaged table while it was made or closed; then there is
-// nothing left to close.
-func discard(txn *badger.Txn) {
+// discardTxn discards a transaction that had iterators, and ignores a panic. Badger panics if an
+// iterator was not closed. That happens when the iterator itself panicked on a corrupt table while
+// it was being created or closed, and then nothing is left to close.
+func discardTxn(txn *badger.Txn) {
 	defer func() {
-		_ = recover() // the damage was reported already
+		_ = recover() // The corruption has already been reported.
 	}()
 	txn.Discard()
 }
 
 func (c *cursor) close() {
 	defer func() {
-		_ = recover() // see discard
+		_ = recover() // See discardTxn.
 	}()
 	if c.it != nil {
 		c.it.Close()

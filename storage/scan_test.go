@@ -41,7 +41,7 @@ func TestScanRanges(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, small(dir))
 	// Owners of which one begins like the other, partitions whose bytes look like a name's.
-	owners := []string{"", "a", "aa", "b", strings.Repeat("o", maxHintBytes)}
+	owners := []string{"", "a", "aa", "b", strings.Repeat("o", maxHintOwnerBytes)}
 	partitions := []uint16{0, 1, 7, 0x0161, 65535}
 	names := []string{"\x00", "a", "a\x00", "aa", "b", "\xff\xff"}
 	for _, owner := range owners {
@@ -287,7 +287,7 @@ func TestBeganStandsBetweenBatches(t *testing.T) {
 	scans := make([][]string, 3)
 	scan := func(n int) {
 		wg.Add(1)
-		before, _ := s.queue.load()
+		before, _ := s.queue.size()
 		go func() {
 			defer wg.Done()
 			r := Scan{Partition: 7, Began: func() { events = append(events, fmt.Sprint("scan", n)) }}
@@ -295,7 +295,7 @@ func TestBeganStandsBetweenBatches(t *testing.T) {
 				scans[n] = append(scans[n], i.Key.Name)
 			}
 		}()
-		for now := before; now == before; now, _ = s.queue.load() {
+		for now := before; now == before; now, _ = s.queue.size() {
 			time.Sleep(time.Millisecond) // sleep-ok: the scan's place in the queue is the point, and nothing tells of it
 		}
 	}
@@ -382,11 +382,11 @@ func TestScanBehindAHungCommit(t *testing.T) {
 // release the snapshot.
 func TestSnapshotOfAnAbandonedScanIsReleased(t *testing.T) {
 	s := &Store{queue: newQueue(1, 1), snapshots: newSnapshots(5)}
-	o := &op{kind: opMark, began: func() {}, doneMark: func(uint64, error) { t.Error("answered twice") }}
-	if err := s.beginScan(o); err != nil || o.at != 5 {
-		t.Fatalf("snapshot %d, %v", o.at, err)
+	o := &op{kind: opSnapshot, onSnapshot: func() {}, doneSnapshot: func(uint64, error) { t.Error("answered twice") }}
+	if err := s.takeSnapshot(o); err != nil || o.snapshotTS != 5 {
+		t.Fatalf("snapshot %d, %v", o.snapshotTS, err)
 	}
-	s.answerOps([]*op{o}, nil) // nothing is in flight any more
+	s.completeOps([]*op{o}, nil) // nothing is in flight any more
 	if n := len(s.snapshots.open); n != 0 {
 		t.Errorf("%d snapshots are in use", n)
 	}
@@ -397,20 +397,20 @@ func TestScanReadsTheSnapshotOfBegan(t *testing.T) {
 	s := &Store{queue: newQueue(1, 1), snapshots: newSnapshots(5)}
 	got := make(chan uint64, 1)
 	go func() {
-		at, err := s.snapshotFor(func() {})
+		at, err := s.acquireSnapshot(func() {})
 		if err != nil {
 			t.Error(err)
 		}
 		got <- at
 	}()
 	ops, _, _ := s.queue.waitForWork(1, true)
-	if err := s.beginScan(ops[0]); err != nil {
+	if err := s.takeSnapshot(ops[0]); err != nil {
 		t.Error(err)
 	}
 	if oldest := s.snapshots.publish(6); oldest != 5 { // as the next batch would
 		t.Errorf("compaction may drop what is older than %d", oldest)
 	}
-	s.answerOps(ops, nil)
+	s.completeOps(ops, nil)
 	if at := <-got; at != 5 {
 		t.Errorf("reads at %d, Began was called at 5", at)
 	}

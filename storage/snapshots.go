@@ -6,21 +6,21 @@ import (
 	"sync"
 )
 
-// snapshots hands out the timestamps that readers read at and knows which are in use, so that
-// compactions keep the versions that readers may still need. Badger can do the same, but there a
-// reader waits for every commit under way: reads would hang on a hung disk.
+// snapshots hands out read timestamps and tracks those in use, so that compactions keep the
+// versions that readers may still need. Badger can do this itself, but then a reader waits for
+// every commit in flight, so reads would hang on a hung disk.
 //
-//	commits    5      6      7      8     visible is 8: new readers read there
-//	readers    2             1            open is {5, 2}, {7, 1}
+//	commits    5    6    7    8        visible is 8, so new readers read at 8
+//	readers    2         1             open is {5, 2}, {7, 1}
 //
-// Compactions keep what a reader at 5 sees. When both readers there have ended, they keep what one at
-// 7 sees.
+// In this example, compactions keep the versions that are visible at 5. When both of those readers
+// have finished, compactions keep the versions that are visible at 7.
 type snapshots struct {
 	mu      sync.Mutex
-	idle    sync.Cond // signalled when the last reader has released after close
+	idle    sync.Cond // signaled when the last reader finishes after close
 	visible uint64    // the newest committed timestamp
-	// open counts the readers of each timestamp that has some, oldest first. As visible only grows,
-	// a new reader belongs to the last entry. The list is never longer than the number of readers.
+	// open counts the readers of each timestamp in use, oldest first. Since visible only increases,
+	// a new reader always belongs at the end. The list is never longer than the number of readers.
 	open   []readers
 	closed bool
 }
@@ -36,7 +36,8 @@ func newSnapshots(visible uint64) *snapshots {
 	return s
 }
 
-// acquire returns the timestamp to read at; ok is false after close. The caller calls release.
+// acquire registers a reader at the newest visible timestamp and returns that timestamp. The caller
+// must pass it to release. ok is false after close.
 func (s *snapshots) acquire() (at uint64, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -44,17 +45,18 @@ func (s *snapshots) acquire() (at uint64, ok bool) {
 		return 0, false
 	}
 	if n := len(s.open); n == 0 || s.open[n-1].at != s.visible {
-		// The first reader since the latest commit begins a new entry.
+		// The first reader after a commit starts a new entry.
 		s.open = append(s.open, readers{at: s.visible})
 	}
 	s.open[len(s.open)-1].n++
 	return s.visible, true
 }
 
+// release unregisters a reader that acquire has registered at the timestamp at.
 func (s *snapshots) release(at uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// The entry is there: acquire has made it, and it stays as long as it has readers.
+	// The entry exists, because acquire has created it and it remains while it has readers.
 	i, _ := slices.BinarySearchFunc(s.open, at, func(r readers, at uint64) int { return cmp.Compare(r.at, at) })
 	if s.open[i].n--; s.open[i].n == 0 {
 		s.open = slices.Delete(s.open, i, i+1)
@@ -64,21 +66,23 @@ func (s *snapshots) release(at uint64) {
 	}
 }
 
-// publish makes a commit visible to new readers. It returns the oldest timestamp in use: of each
-// key, only the newest version at or before it is still needed.
+// publish makes the commit with timestamp at visible to new readers. It returns the oldest
+// timestamp in use. Of the versions of a key at or before that timestamp, only the newest is still
+// needed.
 func (s *snapshots) publish(at uint64) (oldest uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.visible = at
-	// The list is in the order of commits, so the oldest reader is the first.
+	// The list is in commit order, so the oldest reader comes first.
 	if len(s.open) > 0 {
 		return s.open[0].at
 	}
 	return at
 }
 
-// span returns the oldest timestamp in use and the newest one.
-func (s *snapshots) span() (oldest, visible uint64) {
+// timestampRange returns the timestamp of the oldest reader and the newest visible timestamp. They
+// are equal if there are no readers.
+func (s *snapshots) timestampRange() (oldest, visible uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.open) > 0 {
@@ -87,14 +91,14 @@ func (s *snapshots) span() (oldest, visible uint64) {
 	return s.visible, s.visible
 }
 
-// closing reports whether readers should end.
-func (s *snapshots) closing() bool {
+// isClosed reports whether close has been called, in which case readers should stop.
+func (s *snapshots) isClosed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.closed
 }
 
-// close refuses further readers and waits for those that are reading.
+// close rejects new readers and waits for the current readers to finish.
 func (s *snapshots) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

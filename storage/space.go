@@ -13,12 +13,13 @@ import (
 )
 
 const (
-	// startRoom is the space for the small files that a start writes.
-	startRoom = 512 << 10
-	// createRoom is the free space that a file system may need to create a file, however small the file is.
-	createRoom = 512 << 10
-	// roomRetry is how often a transaction that waits for disk space checks again.
-	roomRetry = 100 * time.Millisecond
+	// startupSpace is the disk space for the small files that Open writes.
+	startupSpace = 512 << 10
+	// fileCreationSpace is the free space that a file system may need to create a file, however
+	// small the file is.
+	fileCreationSpace = 512 << 10
+	// spaceRetryInterval is how often a transaction that waits for disk space checks again.
+	spaceRetryInterval = 100 * time.Millisecond
 )
 
 // LowOnSpace returns an error that wraps ErrNoSpace while the store is in read-only mode for lack of disk
@@ -31,14 +32,14 @@ func (s *Store) LowOnSpace() error {
 	return nil
 }
 
-// measureDisk asks the file system for its free space. The state is valid apart from that figure even
-// after an error.
+// measureDisk returns the current free space and database size. After an error, all fields of d
+// except free are still valid.
 func (s *Store) measureDisk() (d diskState, err error) {
 	d = diskState{
-		// Measuring the database costs more than a transaction, so that is done once a second. The bytes
-		// written since then are added.
-		data:      s.unmeasured.Load() + s.unflushed.Load() + s.tables.Load(),
-		compacted: s.compactions.written.Load(), promised: s.compactions.promised.Load(),
+		// Measuring the database costs more than a transaction, so measureTables runs only once a
+		// second. Add the bytes that were written since then.
+		data:      s.unmeasuredBytes.Load() + s.unflushedBytes.Load() + s.tableBytes.Load(),
+		compacted: s.compactions.written.Load(), reserved: s.compactions.reserved.Load(),
 		memTable: s.cfg.MemTableBytes, minFree: s.cfg.MinFreeBytes,
 	}
 	if d.free, err = s.hooks.free(s.cfg.Dir); err != nil {
@@ -47,25 +48,26 @@ func (s *Store) measureDisk() (d diskState, err error) {
 	return d, nil
 }
 
-// measureTables asks Badger for the size of its memtables and tables. The database must be open.
+// measureTables updates the store's cached sizes of Badger's memtables and tables. The database
+// must be open.
 func (s *Store) measureTables() {
 	// Data moves from commits to memtables to tables. Reading in the same order may count some data twice,
 	// but misses none.
-	written := s.unmeasured.Load()
+	written := s.unmeasuredBytes.Load()
 	var unflushed, tables int64
-	if db, ok := any(s.db).(compactor); ok {
+	if db, ok := any(s.db).(patchedDB); ok {
 		unflushed = db.MemTableBytes()
 	}
 	for _, level := range s.db.Levels() {
 		tables += level.Size
 	}
-	s.tables.Store(tables)
-	s.unflushed.Store(unflushed)
-	s.unmeasured.Add(-written)
+	s.tableBytes.Store(tables)
+	s.unflushedBytes.Store(unflushed)
+	s.unmeasuredBytes.Add(-written)
 }
 
-// updateMode enters or leaves read-only mode according to the free space.
-func (s *Store) updateMode() error {
+// updateReadOnlyMode measures the free space, and enters or leaves read-only mode accordingly.
+func (s *Store) updateReadOnlyMode() error {
 	d, err := s.measureDisk()
 	switch {
 	case err != nil:
@@ -80,7 +82,7 @@ func (s *Store) updateMode() error {
 
 // enterReadOnly switches to read-only mode, or updates the figures in its error.
 func (s *Store) enterReadOnly(d diskState) {
-	state, tooFull := "full", d.settledFree() < reclaimRoom(d.data, d.memTable)
+	state, tooFull := "full", d.freeAfterCompactions() < compactionHeadroom(d.data, d.memTable)
 	if tooFull {
 		state = "too full even for deletes"
 	}
@@ -92,36 +94,39 @@ func (s *Store) enterReadOnly(d diskState) {
 	}
 }
 
-// hasRoom reports whether the batch can take the operation whatever its class is. This is the only check of
-// space that a write pays for while the disk has room.
-func (b *batch) hasRoom(r *batchRecord, o *op) bool {
-	return !b.readOnly && b.bytes-r.size+int64(r.record.Object.Size())+o.size <= b.valueRoom
+// fitsWithoutReserve reports whether the batch can apply o to r without using the free-space
+// reserve. While the disk has enough space, this is the only space check that a write pays for.
+func (b *batch) fitsWithoutReserve(r *batchRecord, o *op) bool {
+	return !b.readOnly && b.bytes-r.size+int64(r.record.Object.Size())+o.size <= b.valueBudget
 }
 
-// admitLowOnSpace decides whether an operation for which hasRoom is false may use the reserve. The operation
-// would add size bytes to the batch. The decision comes before a dot is assigned or anything is changed.
+// admitLowOnSpace decides whether an operation for which fitsWithoutReserve is false may use the
+// reserve, and returns an error that wraps ErrNoSpace if not. The operation would add size bytes to
+// the batch. In either case the store enters read-only mode. It must be called before a dot is
+// assigned or anything is changed.
 func (s *Store) admitLowOnSpace(b *batch, class writeClass, size int64) error {
 	if !b.readOnly {
-		// The free space may still be a little above the reserve. Without read-only mode the store would
-		// then refuse writes for ever and look healthy.
+		// The free space may still be slightly above the reserve. Without read-only mode, the store
+		// would then reject writes forever and still look healthy.
 		b.readOnly = true
 		s.enterReadOnly(b.disk)
 	}
-	if class != classValue && b.previousBytes+b.bytes+size <= b.disk.room(class) {
+	if class != classValue && b.previousBytes+b.bytes+size <= b.disk.budgetFor(class) {
 		return nil
 	}
-	// These texts contain no figures, because peers log each different error.
+	// These messages contain no figures, because peers log every distinct error.
 	switch {
 	case class < classDelete:
 		return &noSpaceError{text: "the disk of " + s.cfg.Dir + " is full; delete data, add nodes or enlarge the disk"}
-	case Mended() && s.stale.Load() >= staleStep && b.disk.settledFree() >= reclaimRoom(b.disk.data, b.disk.memTable):
+	case Patched() && s.obsoleteBytes.Load() >= obsoleteStep && b.disk.freeAfterCompactions() >= compactionHeadroom(b.disk.data, b.disk.memTable):
 		return &noSpaceError{busy: true, text: "the disk of " + s.cfg.Dir +
 			" is full, and the node is reclaiming the space of earlier deletes; try again shortly"}
 	}
 	return &noSpaceError{text: "the disk of " + s.cfg.Dir + " is too full even for deletes; remove other files from it or enlarge it"}
 }
 
-// ensureFree tries to have need bytes free on the disk, with the help of Config.ReleaseSpace.
+// ensureFree calls Config.ReleaseSpace if fewer than need bytes are free, and returns the resulting
+// disk state. The caller must check whether the space is now sufficient.
 func (s *Store) ensureFree(need int64) (diskState, error) {
 	d, err := s.measureDisk()
 	if err != nil || d.free >= need || s.cfg.ReleaseSpace == nil {
@@ -133,45 +138,47 @@ func (s *Store) ensureFree(need int64) (diskState, error) {
 	return s.measureDisk()
 }
 
-// awaitRoomToCommit returns when the log has room for one transaction. The operations were admitted with far
-// more free space, so it waits only if another program has filled the disk since. They cannot be refused any
-// more, because other replicas may have their dots already. After half of CommitTimeout the commit fails.
-func (s *Store) awaitRoomToCommit() error {
-	need := txnRoom(s.cfg.MemTableBytes)
-	for waited := time.Duration(0); ; waited += roomRetry {
+// awaitSpaceToCommit blocks until the disk has space for one transaction. The operations were
+// admitted with far more free space, so it waits only if another program has filled the disk since.
+// They can no longer be rejected, because other replicas may already have their dots. It returns an
+// error after half of CommitTimeout.
+func (s *Store) awaitSpaceToCommit() error {
+	need := txnSpace(s.cfg.MemTableBytes)
+	for waited := time.Duration(0); ; waited += spaceRetryInterval {
 		d, err := s.ensureFree(need)
-		if err != nil || d.free-d.promised >= need {
+		if err != nil || d.free-d.reserved >= need {
 			return err
 		}
 		if waited >= s.cfg.CommitTimeout/2 {
 			return fmt.Errorf("the disk of %s filled up during a write, and has only %s free", s.cfg.Dir, megabytes(d.free))
 		}
-		time.Sleep(roomRetry)
+		time.Sleep(spaceRetryInterval)
 	}
 }
 
-// canFlush reports whether the disk has room to commit a note of the store and to flush the memtable.
+// canFlush reports whether the disk has space to commit a metadata entry and to flush the memtable.
+// If the space cannot be measured, the store fails.
 func (s *Store) canFlush() bool {
 	d, err := s.measureDisk()
 	if err != nil {
-		s.noteFailure(err)
+		s.reportFailure(err)
 	}
-	return err == nil && d.spare() >= 0
+	return err == nil && d.spareBytes() >= 0
 }
 
-// checkRoomToStart returns an error if the disk has no room to open the database. flush is the space that
-// replaying its logs takes.
-func (s *Store) checkRoomToStart(flush int64) error {
-	tables, err := tableFiles(s.cfg.Dir)
+// checkSpaceToStart returns an error if the disk has too little space to open the database, even
+// after Config.ReleaseSpace. flush is the space that is needed to replay the logs.
+func (s *Store) checkSpaceToStart(flush int64) error {
+	tables, err := tableFilesSize(s.cfg.Dir)
 	if err != nil {
 		return err
 	}
 	// The database is not open, so the files are measured instead of Badger's levels.
-	s.tables.Store(tables)
-	need := startRoom + txnRoom(s.cfg.MemTableBytes) + flush
-	if !Mended() {
+	s.tableBytes.Store(tables)
+	need := startupSpace + txnSpace(s.cfg.MemTableBytes) + flush
+	if !Patched() {
 		// Without the patches Badger starts compactions whether or not they fit.
-		need += reclaimRoom(tables, s.cfg.MemTableBytes)
+		need += compactionHeadroom(tables, s.cfg.MemTableBytes)
 	}
 	d, err := s.ensureFree(need)
 	if err == nil && d.free < need {
@@ -181,24 +188,26 @@ func (s *Store) checkRoomToStart(flush int64) error {
 	return err
 }
 
-// checkRoomToClose returns an error if it is not safe to let Badger flush its last memtable. The patched Badger
-// reports a full disk as an error, but without the patches the process would end.
-func (s *Store) checkRoomToClose() error {
-	need := tableRoom(s.cfg.MemTableBytes)
-	if db, ok := any(s.db).(compactor); ok {
-		// What is released now may be gone at the next start, so this asks for no more than is needed.
-		need = min(need, createRoom+db.MemTableBytes()*5/4)
+// checkSpaceToClose tries to free the space for Badger's final flush, and returns an error if it is
+// not safe to attempt that flush. The patched Badger reports a full disk as an error, but the
+// unpatched Badger would crash the process.
+func (s *Store) checkSpaceToClose() error {
+	need := tableSpace(s.cfg.MemTableBytes)
+	if db, ok := any(s.db).(patchedDB); ok {
+		// Space that is released now may be taken before the next start, so release no more than is
+		// needed.
+		need = min(need, fileCreationSpace+db.MemTableBytes()*5/4)
 	}
 	d, err := s.ensureFree(need)
-	if err == nil && d.free < need && !Mended() {
+	if err == nil && d.free < need && !Patched() {
 		err = fmt.Errorf("storage: the disk of %s has %s free, too little to flush the memtable at shutdown; "+
 			"the next start replays the log", s.cfg.Dir, megabytes(d.free))
 	}
 	return err
 }
 
-// tableFiles returns the size of the table files in dir.
-func tableFiles(dir string) (int64, error) {
+// tableFilesSize returns the total size of the table files in dir, in bytes.
+func tableFilesSize(dir string) (int64, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return 0, fmt.Errorf("read database directory: %w", err)
@@ -209,7 +218,7 @@ func tableFiles(dir string) (int64, error) {
 			continue
 		}
 		info, err := e.Info()
-		if errors.Is(err, fs.ErrNotExist) { // a compaction has just deleted it
+		if errors.Is(err, fs.ErrNotExist) { // A compaction has just deleted the file.
 			continue
 		}
 		if err != nil {
@@ -220,4 +229,5 @@ func tableFiles(dir string) (int64, error) {
 	return n, nil
 }
 
+// megabytes formats n bytes as MiB, for messages.
 func megabytes(n int64) string { return humanize.MiB(n, 1) }

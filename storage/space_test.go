@@ -87,7 +87,7 @@ func fillUp(t *testing.T, s *Store, from int, w vclock.Write) (next int) {
 		if next += len(errs); errs[len(errs)-1] == nil {
 			continue
 		}
-		time.Sleep(3 * watchInterval)
+		time.Sleep(3 * monitorInterval)
 		if _, err := put(s, numbered(next), w); errors.Is(err, ErrNoSpace) {
 			return next
 		}
@@ -120,7 +120,7 @@ func TestClassesOfWrites(t *testing.T) {
 		"delete of an absent key":  {vclock.Record{}, deleted, classTombstone},
 		"second delete":            {deleted, deleted.Put(tombstone(), actors), classTombstone},
 	} {
-		if got := classify(c.before.Object, c.after.Object); got != c.want {
+		if got := classifyWrite(c.before.Object, c.after.Object); got != c.want {
 			t.Errorf("%s: class %d, want %d", name, got, c.want)
 		}
 	}
@@ -134,9 +134,9 @@ func TestEachClassHasItsOwnPartOfTheReserve(t *testing.T) {
 			above := reserveFor(data, memTable)
 			for _, limit := range []int64{
 				minFreeFor(classTombstone, data, memTable), minFreeFor(classRecovery, data, memTable),
-				minFreeFor(classDelete, data, memTable), minFreeFor(classDrop, data, memTable), reclaimRoom(data, memTable),
+				minFreeFor(classDelete, data, memTable), minFreeFor(classDrop, data, memTable), compactionHeadroom(data, memTable),
 			} {
-				if above-limit < tableRoom(memTable)/2 {
+				if above-limit < tableSpace(memTable)/2 {
 					t.Fatalf("%s of data, memtables of %s: the limit %s follows %s", megabytes(data), megabytes(memTable),
 						megabytes(limit), megabytes(above))
 				}
@@ -169,15 +169,15 @@ func TestReadOnlyModeFollowsTheFreeSpace(t *testing.T) {
 		mustPut(t, s, key("k"), vclock.Write{Value: []byte("v"), RequestID: vclock.RequestID{1}})
 
 		d.leave(s.Stats().FloorBytes + 100_000)
-		time.Sleep(3 * watchInterval)
+		time.Sleep(3 * monitorInterval)
 		_, err := put(s, key("new"), blind("v"))
 		wantNoSpace(t, "just above the reserve", err)
 		d.leave(s.Stats().FloorBytes + 2*mib)
-		time.Sleep(3 * watchInterval)
+		time.Sleep(3 * monitorInterval)
 		mustPut(t, s, key("new"), blind("v"))
 
 		d.leave(0)
-		time.Sleep(3 * watchInterval)
+		time.Sleep(3 * monitorInterval)
 		wantNoSpace(t, "an idle store", s.LowOnSpace())
 		// The health summary of older nodes searches the reason for these words.
 		if err := s.Fenced(); err == nil || !strings.Contains(err.Error(), "too full even for deletes") {
@@ -192,7 +192,7 @@ func TestReadOnlyModeFollowsTheFreeSpace(t *testing.T) {
 			t.Errorf("waiting for the queue at 0 bytes: %v, and the reap number is %d", err, s.ReapNumber())
 		}
 		d.leave(1 << 40)
-		time.Sleep(3 * watchInterval)
+		time.Sleep(3 * monitorInterval)
 		mustPut(t, s, key("later"), blind("v"))
 		if got := values(mustGet(t, s, key("k"))); got != "v" {
 			t.Errorf("refused operations have changed the value to %q", got)
@@ -210,7 +210,7 @@ func TestReserveFollowsWrites(t *testing.T) {
 			if grown := s.Stats().FloorBytes - empty; grown < 500_000 || grown > 600_000 {
 				t.Errorf("%s the next measurement, the reserve has grown by %d bytes", when, grown)
 			}
-			time.Sleep(2 * watchInterval)
+			time.Sleep(2 * monitorInterval)
 		}
 	})
 }
@@ -377,7 +377,7 @@ func TestCompactionsNeedRoom(t *testing.T) {
 		}
 		d.size.Add(-10 * mib)
 		wrote(10 * mib)
-		time.Sleep(3 * watchInterval)
+		time.Sleep(3 * monitorInterval)
 		mustPut(t, s, key("during the compaction"), blind("v"))
 		done()
 	})
@@ -399,7 +399,7 @@ func TestOnlyATableOnAFullDiskIsNoFailure(t *testing.T) {
 		h := defaultHooks()
 		h.free = func(string) (int64, error) { return c.free, nil }
 		s := newStore(small("unused").WithDefaults(), h)
-		badgerEvents{badgerLogger{s.log, s.noteFailure}, s}.Errorf(flush, c.err)
+		badgerEvents{badgerLogger{s.log, s.reportFailure}, s}.Errorf(flush, c.err)
 		if fails := len(s.failures) > 0; fails != c.fails {
 			t.Errorf("%s: fails the store: %t", name, fails)
 		}
@@ -414,13 +414,13 @@ func TestScatteredDeletesAreCompactedInParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFakeDisk(t, 1<<40)
 		s := d.open(d.config())
-		db := any(s.db).(compactor)
+		db := any(s.db).(patchedDB)
 		c := stock{t, 5000, 16 << 10}
 		c.fill(s)
-		s.reclaim(db)
+		s.reclaimSpace(db)
 		c.remove(s, true)
 		// The table must come from a compaction that does not look at the overlap, as Badger's own rarely do.
-		if !s.flush(db) || !<-db.CompactSoon(0, 0, 1<<40, nil) {
+		if !s.flushMemTable(db) || !<-db.CompactSoon(0, 0, 1<<40, nil) {
 			t.Fatal("the tombstones were not compacted")
 		}
 		if len(wideTables(s.db.Tables())) == 0 {
@@ -429,11 +429,11 @@ func TestScatteredDeletesAreCompactedInParts(t *testing.T) {
 		before := d.used()
 		d.leave(before * 2 / 3)
 		// No round may start: its compaction of level 0 would happen to split this table as well.
-		s.stale.Store(0)
-		s.deleted.Store(0)
+		s.obsoleteBytes.Store(0)
+		s.deletedBytes.Store(0)
 		for range 20 {
-			s.compact(t.Context(), db, 5, 0)
-			time.Sleep(2 * watchInterval)
+			s.runCompaction(t.Context(), db, 5, 0)
+			time.Sleep(2 * monitorInterval)
 		}
 		if after := d.used(); after > before*7/10 {
 			t.Errorf("two fifths of %s were deleted, and %s are left", megabytes(before), megabytes(after))

@@ -48,7 +48,7 @@ func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
 				s.snapshots.release(open[0].at)
 				open = open[1:]
 			case dice == 9, dice == 10:
-				s.flush(s)
+				s.flushMemTable(s)
 			case dice == 11 && s.db.Levels()[0].NumTables > 1:
 				s.mustCompact(0, 0)
 			default:
@@ -57,7 +57,7 @@ func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
 				w.Context = mustGet(t, s.Store, k).Clock
 				now.values[i] = values(mustPut(t, s.Store, k, w))
 			}
-			_, now.at = s.snapshots.span()
+			_, now.at = s.snapshots.timestampRange()
 			for _, v := range append(slices.Clone(open), now) {
 				check(step, v)
 			}
@@ -72,7 +72,7 @@ func TestFlushLeavesOldVersionsOut(t *testing.T) {
 		for range 50 {
 			s.write("k")
 		}
-		s.flush(s)
+		s.flushMemTable(s)
 		if tables := s.db.Tables(); len(tables) != 1 || tables[0].KeyCount > 10 { // the store has some notes
 			t.Errorf("tables: %+v", tables)
 		}

@@ -73,7 +73,7 @@ func TestWaitForCompactionsIsNoHang(t *testing.T) {
 		s.Put(Put{Key: key("k"), Write: blind("v"), Done: func(_ vclock.Object, err error) { answer <- err }})
 		for range 10 {
 			time.Sleep(s.cfg.CommitTimeout / 2)
-			s.progress.start(s.opened) // as followStall does
+			s.sinceCompactionProgress.start(s.openedAt) // as trackCompactionProgress does
 		}
 		if s.Fenced() != nil {
 			t.Error(s.Fenced())

@@ -5,41 +5,41 @@ import (
 	"time"
 )
 
-// Stats are counters since Open and the present state.
+// Stats holds the store's counters since Open, and its current state.
 type Stats struct {
-	Gets, Puts, Merges, Drops int64 // operations that reached the database, without refused ones
+	Gets, Puts, Merges, Drops int64 // operations that the store has processed
 
-	Replays         int64 // puts whose request id was known: nothing was minted
-	UnchangedMerges int64 // merges that brought nothing new: nothing was written
-	Refused         int64 // puts over a limit of size or siblings
-	Busy            int64 // operations refused because the queue was full
-	Corrupt         int64 // times a corrupt record was met
-	Conflicts       int64 // merges that met two values under one dot
-	HintsRefused    int64 // puts and merges of hints that there was no room for
+	Replays         int64 // retried puts whose request id was known, which got no new dot
+	UnchangedMerges int64 // merges that changed nothing and needed no write
+	Refused         int64 // puts that exceeded a size or sibling limit
+	Busy            int64 // operations rejected with ErrBusy by the queue
+	Corrupt         int64 // times that corruption was found
+	Conflicts       int64 // merges that found two values with the same dot
+	HintsRefused    int64 // puts and merges of hints that exceeded the hint space
 
-	Lookups    int64         // records that a get or a write read from the database, as the cache did not have them
-	LookupTime time.Duration // that they took
+	Lookups    int64         // database reads by gets and writes after a cache miss
+	LookupTime time.Duration // their total duration
 
 	Batches      int64         // groups of operations that became durable together
-	Transactions int64         // syncs, in effect
-	CommitTime   time.Duration // that they took
+	Transactions int64         // Badger transactions, which roughly equals the syncs
+	CommitTime   time.Duration // their total duration
 
 	HintCount int64 // hints stored for all owners
-	HintBytes int64 // what they take, see Config.MaxHintBytes
+	HintBytes int64 // their size, as limited by Config.MaxHintBytes
 
 	QueueOps   int   // operations waiting or being committed
 	QueueBytes int64 // their size
 
-	TableBytes int64 // of the tables on disk, without logs; up to a second old
+	TableBytes int64 // size of the table files; up to a second old
 	DataBytes  int64 // TableBytes plus the recent writes that are only in the write-ahead log
-	FreeBytes  int64 // of the file system; -1 if it cannot be known
+	FreeBytes  int64 // free space of the file system; -1 if unknown
 	FloorBytes int64 // the free-space reserve: with less free space the store is in read-only mode
 	// RecoveryBytes is how much of the reserve is left for recovering partitions (Merge.Recovery).
 	RecoveryBytes int64
 	Fenced        bool // the store has failed or is in read-only mode
 
-	Reclaims   int64 // rounds that brought space back
-	Reclaiming bool  // one is under way
+	Reclaims   int64 // completed rounds of reclaiming disk space
+	Reclaiming bool  // whether such a round is running
 }
 
 type counters struct {
@@ -50,16 +50,16 @@ type counters struct {
 	commitTime, lookupTime                                atomic.Int64 // nanoseconds
 }
 
-// lookedUp counts a read of the database, and returns how long it took.
-func (c *counters) lookedUp(began time.Time) time.Duration {
+// recordLookup counts a database read that began at start, and returns its duration.
+func (c *counters) recordLookup(began time.Time) time.Duration {
 	took := time.Since(began)
 	c.lookups.Add(1)
 	c.lookupTime.Add(int64(took))
 	return took
 }
 
-// Stats returns the counters; they are not one snapshot. It blocks only to ask the disk for its
-// free space.
+// Stats returns the current statistics, which are not an atomic snapshot. It blocks only to ask the
+// file system for its free space.
 func (s *Store) Stats() Stats {
 	st := Stats{
 		Gets: s.stats.gets.Load(), Puts: s.stats.puts.Load(),
@@ -69,14 +69,14 @@ func (s *Store) Stats() Stats {
 		Batches: s.stats.batches.Load(), Transactions: s.stats.transactions.Load(),
 		HintsRefused: s.stats.hintsRefused.Load(), CommitTime: time.Duration(s.stats.commitTime.Load()),
 		Lookups: s.stats.lookups.Load(), LookupTime: time.Duration(s.stats.lookupTime.Load()),
-		TableBytes: s.tables.Load(), FreeBytes: -1, Fenced: s.Fenced() != nil,
+		TableBytes: s.tableBytes.Load(), FreeBytes: -1, Fenced: s.Fenced() != nil,
 	}
 	for _, h := range s.Hints() {
 		st.HintCount += h.Count
 		st.HintBytes += h.Bytes
 	}
 	st.Reclaims, st.Reclaiming = s.stats.reclaims.Load(), s.reclaiming.Load()
-	st.QueueOps, st.QueueBytes = s.queue.load()
+	st.QueueOps, st.QueueBytes = s.queue.size()
 	d, err := s.measureDisk()
 	st.DataBytes = d.data
 	if st.FloorBytes = d.reserve(); err == nil {

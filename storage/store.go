@@ -17,7 +17,8 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// Store is one node's object store. All methods are safe for concurrent use. It ends with Close.
+// Store is one node's object store. All methods are safe for concurrent use. It must be closed with
+// Close.
 type Store struct {
 	cfg    Config
 	log    *slog.Logger
@@ -28,60 +29,61 @@ type Store struct {
 
 	observers observers // Config.Observers, followed by the deprecated callbacks
 
-	former     uint64 // run of the life before this one
-	reapNumber atomic.Uint64
+	previousRun uint64 // run id of the previous incarnation
+	reapEpoch   atomic.Uint64
 
-	// Only the committer's goroutine uses these once it runs.
+	// After Open, only the committer's goroutine uses these fields.
 	actors    *vclock.Actors
 	clock     vclock.HybridClock
 	slowReads slowReads
-	hints     hintSpace // written by the committer, read by all
+	hints     hintSpace // written by the committer, read by any goroutine
 
-	replaced *replaced
-	recent   *recent
+	idempotencyKeys *idempotencyKeys
+	recentWrites    *recentWrites
 
-	// Only the batch writer's goroutine uses these once it runs.
-	last  uint64    // the newest commit's timestamp
-	trash []garbage // chunks that were replaced and are to be deleted
-	wals  *disk.LogWatch
+	// After Open, only the batch writer's goroutine uses these fields.
+	lastCommitTS   uint64
+	pendingGarbage []garbage // replaced chunks that have yet to be deleted
+	wals           *disk.LogWatch
 
-	chores  chan func()  // the batch writer runs these between two batches
-	deleted atomic.Int64 // bytes of deleted records that may still be on the disk (reclaim.go)
-	stale   atomic.Int64 // the same with overwritten records
+	tasks         chan func()  // functions that the batch writer runs between two batches
+	deletedBytes  atomic.Int64 // size of the deleted records that may still be on disk (see reclaim.go)
+	obsoleteBytes atomic.Int64 // like deletedBytes, but including overwritten records
 
-	reclaiming atomic.Bool // a round is under way
-	compacting turns       // Badger takes one wish for a compaction at a time
+	reclaiming atomic.Bool // whether a reclaim round is running
+	// compactionSem serializes manual compactions, because Badger keeps only one pending request.
+	compactionSem semaphore
 
-	snapshots *snapshots
-	large     turns // bounds the large records that Get reads at once
-	cache     *cache
-	blocks    damagedBlocks
-	tables    atomic.Int64 // size of Badger's tables when they were last measured
-	unflushed atomic.Int64 // size of its memtables at that time
-	// unmeasured counts the bytes written since the tables were measured.
-	unmeasured  atomic.Int64
-	compactions compactionSpace
-	lowSpace    atomic.Pointer[ReadOnlyError] // set while the store is in read-only mode for lack of space
+	snapshots      *snapshots
+	largeReadSem   semaphore // limits the chunked records that Get reads concurrently
+	cache          *cache
+	corruptBlocks  corruptBlockSet
+	tableBytes     atomic.Int64 // size of Badger's tables at the last measurement
+	unflushedBytes atomic.Int64 // size of Badger's memtables at the last measurement
+	// unmeasuredBytes counts the bytes written since the last measurement.
+	unmeasuredBytes atomic.Int64
+	compactions     compactionSpace
+	lowSpace        atomic.Pointer[ReadOnlyError] // set while the store is in read-only mode for lack of space
 
-	opened     time.Time  // the stopwatches count from here
-	applying   stopwatch  // runs while the committer works
-	committing stopwatch  // runs while the batch writer works
-	progress   stopwatch  // runs since a compaction was last seen to make progress during a stall
-	failures   chan error // errors that Badger reported; room for one, others only go to the log
-	stats      counters
+	openedAt                time.Time  // reference time of the stopwatches
+	applying                stopwatch  // runs while the committer works
+	committing              stopwatch  // runs while the batch writer works
+	sinceCompactionProgress stopwatch  // restarted whenever a compaction makes progress during a stall
+	failures                chan error // errors for the watchdog; holds one, and further errors are dropped
+	stats                   counters
 
-	done      chan struct{} // closed when the committer and the batch writer have ended
-	stopGuard chan struct{}
-	guards    sync.WaitGroup
-	closing   sync.Once
-	closeErr  error
+	done         chan struct{} // closed when the committer and the batch writer have exited
+	stopMonitors chan struct{}
+	monitors     sync.WaitGroup
+	closeOnce    sync.Once
+	closeErr     error
 }
 
-// hooks are the places where tests inject faults.
+// hooks are the points at which tests inject faults.
 type hooks struct {
 	commit func(txn *badger.Txn, at uint64) error // makes a transaction durable
-	synced func()                                 // a batch is durable and not yet answered
-	lookup func(Key)                              // a write is about to read the database
+	synced func()                                 // called when a batch is durable but not yet acknowledged
+	lookup func(Key)                              // called before a write reads the database
 	free   func(dir string) (int64, error)
 	// options, if not nil, changes Badger's options before the database is opened.
 	options func(*badger.Options)
@@ -96,14 +98,14 @@ func defaultHooks() hooks {
 	}
 }
 
-// Open opens the database in cfg.Dir, making it if there is none, and starts the committer. It
-// blocks while logs of an unclean stop are replayed. It refuses a configuration that does not
-// validate, a directory that another process uses, a disk without room to replay the logs
-// (ErrNoSpace), and a run that the directory has already seen. On a disk with less free space than the
-// reserve, the store starts in read-only mode.
+// Open opens or creates the database in cfg.Dir, and starts the store's goroutines. After a crash,
+// it blocks while the write-ahead logs are replayed. It returns an error if cfg is invalid, if
+// another process uses the directory, if the disk has no space to replay the logs (ErrNoSpace), or
+// if cfg.Run is the directory's previous run id. If the free space is below the reserve, the store
+// starts in read-only mode.
 func Open(cfg Config) (*Store, error) {
 	h := defaultHooks()
-	// Simulations put a disk of their own between the store and Badger, which may be slow or fail.
+	// Simulations wrap the commit in a simulated disk, which may be slow or fail.
 	if commit := h.commit; cfg.Commit != nil {
 		h.commit = func(txn *badger.Txn, at uint64) error {
 			return cfg.Commit(func() error { return commit(txn, at) })
@@ -115,123 +117,125 @@ func Open(cfg Config) (*Store, error) {
 	return open(cfg, h)
 }
 
+// open is like Open, but takes the fault injection hooks.
 func open(cfg Config, h hooks) (*Store, error) {
 	cfg = cfg.WithDefaults()
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	if cfg.Run == 0 {
-		cfg.Run = drawRun()
+		cfg.Run = randomRunID()
 	}
 	s := newStore(cfg, h)
 	if err := s.repairFiles(); err != nil {
 		return nil, err
 	}
 	var err error
-	// From here on an error must close what is open, or the directory stays locked.
-	if s.db, err = s.openBadger(spreadMemTable(cfg.MemTableBytes, cfg.Owner)); err != nil {
+	// From here on, an error path must close the database, or the directory stays locked.
+	if s.db, err = s.openBadger(jitteredMemTableSize(cfg.MemTableBytes, cfg.Owner)); err != nil {
 		return nil, err
 	}
-	if err := s.prepareToCommit(); err != nil {
+	if err := s.initialize(); err != nil {
 		return nil, errors.Join(err, s.db.Close(), s.wals.Close())
 	}
 	s.start()
 	return s, nil
 }
 
-// newStore returns a store without its database.
+// newStore returns a store whose database is not open yet.
 func newStore(cfg Config, h hooks) *Store {
 	return &Store{
 		cfg: cfg, log: cfg.Logger, hooks: h,
-		observers: append(slices.Clone(cfg.Observers), cfg.deprecatedObserver()),
-		limits:    newLimits(cfg.MemTableBytes),
-		queue:     newQueue(cfg.MaxQueueOps, cfg.MaxQueueBytes),
-		opened:    time.Now(),
-		actors:    vclock.NewActors(cfg.Run),
-		clock:     vclock.HybridClock{Wall: cfg.Now},
-		replaced:  newReplaced(replacedPerGeneration),
-		recent:    newRecent(recentPerGeneration),
-		cache:     newCache(cfg.CacheBytes, cfg.DigestBytes),
-		large:     make(turns, cfg.LargeReads),
-		chores:    make(chan func()),
-		failures:  make(chan error, 1),
-		done:      make(chan struct{}),
-		stopGuard: make(chan struct{}),
+		observers:       append(slices.Clone(cfg.Observers), cfg.deprecatedObserver()),
+		limits:          newLimits(cfg.MemTableBytes),
+		queue:           newQueue(cfg.MaxQueueOps, cfg.MaxQueueBytes),
+		openedAt:        time.Now(),
+		actors:          vclock.NewActors(cfg.Run),
+		clock:           vclock.HybridClock{Wall: cfg.Now},
+		idempotencyKeys: newIdempotencyKeys(idempotencyKeysPerGeneration),
+		recentWrites:    newRecentWrites(recentWritesPerGeneration),
+		cache:           newCache(cfg.CacheBytes, cfg.DigestBytes),
+		largeReadSem:    make(semaphore, cfg.LargeReads),
+		tasks:           make(chan func()),
+		failures:        make(chan error, 1),
+		done:            make(chan struct{}),
+		stopMonitors:    make(chan struct{}),
 
-		compacting: make(turns, 1),
+		compactionSem: make(semaphore, 1),
 	}
 }
 
-// repairFiles brings the directory to a state from which Badger can open it.
+// repairFiles brings the directory into a state in which Badger can open it.
 //
-// The order matters. Logs are synced before anything reads them, damaged files go before Badger would
-// stumble over them, and the space is checked before the first byte is written.
+// The order matters. Logs are synced before anything reads them, the free space is checked before
+// any data is written, and corrupt files are quarantined before Badger reads them.
 func (s *Store) repairFiles() error {
 	if s.cfg.MustExist {
-		// Checked before anything is made there: the disk of this directory may not be mounted.
-		if used, err := holdsRecords(s.cfg.Dir); err != nil {
+		// Check this before creating anything, because the directory's disk may not be mounted.
+		if used, err := hasDatabaseFiles(s.cfg.Dir); err != nil {
 			return err
 		} else if !used {
-			return s.emptied()
+			return s.emptyStoreError()
 		}
 	}
 	if err := prepareDir(s.cfg.Dir); err != nil {
 		return err
 	}
-	warnOfFaults(s.log)
-	largestLog, err := largestOddLog(s.cfg.Dir, 0)
+	warnIfUnpatched(s.log)
+	largestLog, err := largestMismatchedLog(s.cfg.Dir, 0)
 	if err != nil {
 		return err
 	}
-	var flush int64 // a clean shutdown leaves no log, and then there is nothing to flush
+	var flush int64 // A clean shutdown leaves no log, and therefore nothing to flush.
 	if largestLog > 0 {
-		flush = tableRoom(s.cfg.MemTableBytes)
+		flush = tableSpace(s.cfg.MemTableBytes)
 	}
-	if err := s.checkRoomToStart(flush); err != nil {
+	if err := s.checkSpaceToStart(flush); err != nil {
 		return err
 	}
-	if err := s.salvage(); err != nil {
+	if err := s.salvageFiles(); err != nil {
 		return err
 	}
-	return s.replayOddLogs()
+	return s.replayMismatchedLogs()
 }
 
-// start starts the committer and the guard. Close ends both.
+// start starts the store's goroutines, which Close stops. The last three are called the monitors.
 //
-//	goroutine       function         work
-//	committer       runCommitter     applies operations and answers them
-//	batch writer    runBatchWriter   writes and syncs a batch at a time
-//	guard           watchCommits     fails the store when the disk hangs; uses no disk itself
-//	guard           watchSpace       measures the database, and enters and leaves read-only mode
-//	guard           watchDeleted     brings the space of deleted records back
+//	goroutine       function         job
+//	committer       runCommitter     applies and completes operations
+//	batch writer    runBatchWriter   writes and syncs one batch at a time
+//	watchdog        watchCommits     fails the store when the disk hangs
+//	space monitor   watchSpace       enters and leaves read-only mode
+//	reclaimer       runReclaimer     reclaims the space of deleted and overwritten records
 //
-// Badger has goroutines of its own, for flushes and compactions.
+// Badger has its own goroutines for flushes and compactions.
 func (s *Store) start() {
-	// Not one of the guards: Close must be able to give this goroutine up when the disk hangs.
+	// This goroutine is not in s.monitors, because Close must be able to abandon it when the disk
+	// hangs.
 	go func() {
 		defer close(s.done)
 		s.runCommitter()
 	}()
-	s.adviseTables()
-	s.guards.Go(s.watchCommits)
-	s.guards.Go(s.watchSpace)
-	s.guards.Go(s.watchDeleted)
+	s.disableTableReadAhead()
+	s.monitors.Go(s.watchCommits)
+	s.monitors.Go(s.watchSpace)
+	s.monitors.Go(s.runReclaimer)
 }
 
-// drawRun returns a random run, which is never 0.
-func drawRun() (run uint64) {
-	// 0 stands for "no run" in a configuration and in FormerRun.
+// randomRunID returns a random, nonzero run id.
+func randomRunID() (run uint64) {
+	// Zero means "no run id" in Config and in FormerRun.
 	for run == 0 {
 		var b [8]byte
-		rand.Read(b[:]) // never fails
+		rand.Read(b[:]) // This never fails.
 		run = binary.BigEndian.Uint64(b[:])
 	}
 	return run
 }
 
 // Get returns the object of k as of the last committed batch, or the zero Object if there is none.
-// The object may be shared with other readers and must not be changed. It blocks for disk reads only,
-// also while a commit hangs. Errors are ErrCorrupt (wrapped) and ErrClosed.
+// The object may be shared with other readers and must not be modified. Get blocks only for disk
+// reads, and does not wait for a hung commit. The error is ErrClosed or wraps ErrCorrupt.
 func (s *Store) Get(k Key) (vclock.Object, error) {
 	if o, ok := s.GetCached(k); ok {
 		return o, nil
@@ -244,16 +248,16 @@ func (s *Store) Get(k Key) (vclock.Object, error) {
 	txn := s.db.NewTransactionAt(at, false)
 	defer txn.Discard()
 	s.stats.gets.Add(1)
-	// A record in chunks is put together in memory, so it may have to wait for its turn.
-	damages, began := s.stats.corrupt.Load(), time.Now()
-	st := readInTurn(txn, k, s.large)
-	s.stats.lookedUp(began)
-	s.noteDamage(k, st)
-	// A record in chunks has no sealed value: only its digest is worth keeping in memory.
+	// A chunked record is assembled in memory, so the read may wait for the semaphore.
+	corruptBefore, began := s.stats.corrupt.Load(), time.Now()
+	st := readRecordLimited(txn, k, s.largeReadSem)
+	s.stats.recordLookup(began)
+	s.reportIfCorrupt(k, st)
+	// A chunked record has no sealed value, so only its digest is cached.
 	if st.size > 0 && k.Hint == "" {
-		s.cache.fill(entry{key: recordKey(k), value: st.sealed, digest: digest(st.record.Object)}, at)
-		if s.stats.corrupt.Load() != damages {
-			s.cache.forget(recordKey(k)) // the disk may have lost this very record meanwhile
+		s.cache.addIfCurrent(entry{key: recordKey(k), value: st.sealed, digest: objectDigest(st.record.Object)}, at)
+		if s.stats.corrupt.Load() != corruptBefore {
+			s.cache.remove(recordKey(k)) // The newly found corruption may affect this very record.
 		}
 	}
 	return st.record.Object, st.err
@@ -270,21 +274,23 @@ func (s *Store) GetCached(k Key) (o vclock.Object, ok bool) {
 	return st.record.Object, true
 }
 
-// CachedDigest returns the digest of an object if that is in memory. It never blocks. It does not meet damage on the disk:
-// Get, writes and scans do, and then the digest is forgotten.
+// CachedDigest returns the digest of k's object if the digest is cached. It never blocks, and
+// therefore cannot detect corruption on disk. When a Get, write or scan finds the record corrupt,
+// the digest is evicted.
 func (s *Store) CachedDigest(k Key) (digest uint64, ok bool) {
-	var buf [128]byte // most keys fit
-	if digest = s.cache.digest(recordKeyspace.appendKey(buf[:0], k)); digest != 0 {
+	var buf [128]byte // large enough for most keys
+	if digest = s.cache.getDigest(recordKeyspace.appendKey(buf[:0], k)); digest != 0 {
 		s.stats.gets.Add(1)
 	}
 	return digest, digest != 0
 }
 
-// Put queues a client write and returns at once. The outcome goes to p.Done, on the committer's
-// goroutine. If the write is refused with ErrClosed, ErrFenced or ErrBusy, Done is called before
-// Put returns; if the store fails while the write waits, Done is called on another
-// goroutine. Later outcomes are *TooLargeError, *TooManySiblingsError, ErrHintsFull, ErrNoSpace and
-// ErrFenced (all three wrapped). The callbacks must not block and must not call Close.
+// Put queues a client write and returns immediately. The outcome is passed to p.Done, normally on
+// the committer's goroutine. If the queue rejects the write with ErrClosed, ErrFenced or ErrBusy,
+// Done is called before Put returns. If the store fails while the write is queued, Done is called
+// on another goroutine. After queuing, the possible errors are *TooLargeError,
+// *TooManySiblingsError, and errors that wrap ErrHintsFull, ErrNoSpace or ErrFenced. The callbacks
+// must not block or call Close.
 func (s *Store) Put(p Put) {
 	s.submit(&op{
 		kind: opPut, key: p.Key, write: p.Write, minted: p.Minted, donePut: p.Done,
@@ -292,8 +298,8 @@ func (s *Store) Put(p Put) {
 	})
 }
 
-// Merge queues a replicated object and returns at once; see Put. An own copy is never refused for
-// its size. A hint may find no room (ErrHintsFull).
+// Merge queues the merge of a replicated object and returns immediately. Put describes when m.Done
+// is called. A local record is never rejected for its size, but a hint may fail with ErrHintsFull.
 func (s *Store) Merge(m Merge) {
 	s.submit(&op{
 		kind: opMerge, key: m.Key, object: m.Object, sync: m.Sync, cold: m.Cold, recovery: m.Recovery, doneMerge: m.Done,
@@ -301,9 +307,9 @@ func (s *Store) Merge(m Merge) {
 	})
 }
 
-// Drop queues the deletion of a record and returns at once; see Put for when d.Done is called.
-// Drops take their place in the queue, so nothing can change the record between the comparison and
-// the deletion.
+// Drop queues the conditional deletion of a record and returns immediately. Put describes when
+// d.Done is called. Drops go through the write queue, so no write can change the record between the
+// digest comparison and the deletion.
 func (s *Store) Drop(d Drop) {
 	s.submit(&op{
 		kind: opDrop, key: d.Key, digest: d.Digest, doneDrop: d.Done,
@@ -311,9 +317,10 @@ func (s *Store) Drop(d Drop) {
 	})
 }
 
-// submit puts an operation into the queue, or answers it with the reason why not.
+// submit validates o and adds it to the queue. If either step fails, it calls o's Done callback
+// with the error.
 func (s *Store) submit(o *op) {
-	if err := checkOp(o); err != nil {
+	if err := validateOp(o); err != nil {
 		o.fail(err)
 		return
 	}
@@ -325,26 +332,27 @@ func (s *Store) submit(o *op) {
 	}
 }
 
-// checkOp refuses operations that would store a record that nobody could read again.
-func checkOp(o *op) error {
-	if o.kind == opMark || o.kind == opReapNumber {
+// validateOp returns an error if o would store a record that could not be read back.
+func validateOp(o *op) error {
+	if o.kind == opSnapshot || o.kind == opReapEpoch {
 		return nil
 	}
 	if n := len(o.key.Name); n == 0 || n > maxNameBytes {
 		return fmt.Errorf("storage: a key name must have 1 to %d bytes, not %d", maxNameBytes, n)
 	}
-	if n := len(o.key.Hint); n > maxHintBytes {
-		return fmt.Errorf("storage: the owner of a hint must have at most %d bytes, not %d", maxHintBytes, n)
+	if n := len(o.key.Hint); n > maxHintOwnerBytes {
+		return fmt.Errorf("storage: the owner of a hint must have at most %d bytes, not %d", maxHintOwnerBytes, n)
 	}
-	// Every decoder refuses such a sibling, so the stored record would count as corrupt.
+	// Every decoder rejects such a sibling, so the stored record would count as corrupt.
 	if w := &o.write; w.Expiry < 0 || w.Deleted && len(w.Value) > 0 {
 		return errors.New("storage: a write must not have a negative expiry, and a tombstone must not have a value")
 	}
 	return nil
 }
 
-// noteDamage counts and logs a record that was found corrupt, and tells the node (Observer.RecordCorrupt).
-func (s *Store) noteDamage(k Key, st stored) {
+// reportIfCorrupt does nothing unless st.err is set. Otherwise it counts and logs the corrupt
+// record k, evicts it from the cache, and notifies the observers.
+func (s *Store) reportIfCorrupt(k Key, st storedRecord) {
 	if st.err == nil {
 		return
 	}
@@ -354,8 +362,8 @@ func (s *Store) noteDamage(k Key, st stored) {
 		s.observers.notifyHintCorrupt(k.Name)
 		return
 	}
-	// The cache may have a sound copy. Then the merge that brings the object back would change
-	// nothing, and the record on the disk would stay corrupt.
-	s.cache.forget(recordKey(k))
+	// The cache may have a valid copy. The merge that repairs the object would then seem to change
+	// nothing, and the record on disk would stay corrupt.
+	s.cache.remove(recordKey(k))
 	s.observers.notifyRecordCorrupt(k)
 }

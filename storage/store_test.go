@@ -472,7 +472,7 @@ func TestPreviewIsAnUpperBound(t *testing.T) {
 		if len(r.Object.Siblings) > 0 && random.IntN(2) == 0 {
 			w.Context = vclock.Clock{r.Object.Siblings[random.IntN(len(r.Object.Siblings))].Dot}
 		}
-		bound := preview(r.Object, &w)
+		bound := previewPut(r.Object, &w)
 		if random.IntN(3) == 0 {
 			r, _ = r.Merge(vclock.Record{}.Put(w, other).Object)
 			continue
@@ -590,7 +590,7 @@ func TestQueueBoundsBytesBesideOneOfAnySize(t *testing.T) {
 		push(39, nil)
 		push(1000, ErrBusy)
 		push(60, nil)
-		ops := q.takeNow(10)
+		ops := q.takePending(10)
 		push(1, ErrBusy)
 		q.removeInflight(len(ops))
 	}

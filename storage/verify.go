@@ -21,35 +21,41 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 )
 
-// Verify names tables that are to be read from the disk. A Scan cannot do that: the page cache and the
-// memtable answer it, and they may be sound for months while the disk is not.
+// Verify selects the tables that Store.Verify reads from disk. A Scan cannot check the disk,
+// because it reads from the page cache and the memtable, which can stay valid for months while the
+// disk is corrupt.
 type Verify struct {
-	// The tables are divided into Parts parts, at least 1. Part 0 first makes a table of the memtable. So
-	// after all parts, each record of before was read, or a compaction has written it anew.
+	// The tables are divided into Parts groups, at least 1, and Part selects one group. Part 0
+	// first flushes the memtable. After all parts, every record that existed at the start has
+	// therefore been read, or rewritten by a compaction.
 	Part, Parts int
-	// Keep makes a copy of each corrupt table in the directory "damaged" before the table is replaced, because
-	// no other member has its records. A table that cannot be copied stays.
+	// Keep copies each corrupt table to the directory "damaged" before the table is replaced. It is
+	// for records of which no other member has a replica. A table that cannot be copied is not
+	// replaced.
 	Keep bool
-	// Wait is called before each read. Its error ends the work.
+	// Wait is called with the size of each read before the read, and may throttle it. An error from
+	// Wait stops the verification.
 	Wait func(bytes int) error
 }
 
 const (
-	directAlign = 4 << 10   // of offset, length and memory of a direct read
-	directBytes = 256 << 10 // the least that is read at once
-	// replaceTries bounds the seconds that a damaged table waits for room, or for other compactions.
-	replaceTries = 60
+	directAlign     = 4 << 10   // alignment of the offset, length and buffer of a direct read
+	directReadBytes = 256 << 10 // minimum size of a read
+	// maxReplaceAttempts limits how often, at one attempt per second, the rewrite of a corrupt
+	// table is tried while it waits for disk space or for other compactions.
+	maxReplaceAttempts = 60
 )
 
-// errIndex is damage with which no compaction may read a table. The next start sets the table aside.
-var errIndex = errors.New("restart the node to replace the table")
+// errCorruptIndex marks a table that no compaction may read, because its index is corrupt or its
+// file is missing. The next start quarantines the table.
+var errCorruptIndex = errors.New("restart the node to replace the table")
 
-// Verify compares tables on the disk with their checksums, and replaces corrupt ones. Records that cannot be read go to
-// Observer.RecordCorrupt. It returns how many tables were corrupt, and how many of these are left.
-// It blocks, and must have returned before Close is called.
-func (s *Store) Verify(ctx context.Context, v Verify) (damaged, left int, err error) {
-	db, mended := any(s.db).(compactor)
-	if mended && v.Part == 0 && !s.flush(db) {
+// Verify reads tables from disk, checks their checksums, and rewrites the corrupt tables.
+// Unreadable records are reported to the observers. Verify returns how many tables were corrupt,
+// and how many of those could not be rewritten. It blocks, and must return before Close is called.
+func (s *Store) Verify(ctx context.Context, v Verify) (corrupt, left int, err error) {
+	db, patched := any(s.db).(patchedDB)
+	if patched && v.Part == 0 && !s.flushMemTable(db) {
 		return 0, 0, cmp.Or(s.Fenced(), ErrClosed)
 	}
 	for _, t := range s.db.Tables() {
@@ -58,40 +64,40 @@ func (s *Store) Verify(ctx context.Context, v Verify) (damaged, left int, err er
 		}
 		path := table.NewFilename(t.ID, s.cfg.Dir)
 		err := verifyTable(path, v.Wait)
-		if err == nil || !s.hasTable(t.ID) { // a compaction empties the files that it has replaced
+		if err == nil || !s.hasTable(t.ID) { // A compaction truncates the files that it has replaced.
 			continue
 		}
 		switch {
-		case errors.Is(err, fs.ErrNotExist): // the mapping still has its content
-			err = fmt.Errorf("the table file is missing: %w", errIndex)
-		case errors.Is(err, errIndex): // reads use the index unchecked, and may have missed records
-			s.doubtAll(fmt.Sprintf("(index of table %d)", t.ID))
+		case errors.Is(err, fs.ErrNotExist): // The memory mapping still has the content.
+			err = fmt.Errorf("the table file is missing: %w", errCorruptIndex)
+		case errors.Is(err, errCorruptIndex): // Reads use the index unchecked, and may have missed records.
+			s.reportStoreCorrupt(fmt.Sprintf("(index of table %d)", t.ID))
 		case !errors.Is(err, ErrCorrupt):
-			return damaged, left, fmt.Errorf("verify %s: %w", path, err)
+			return corrupt, left, fmt.Errorf("verify %s: %w", path, err)
 		}
-		damaged++
+		corrupt++
 		s.stats.corrupt.Add(1)
 		replaced := false
-		if mended && !errors.Is(err, errIndex) {
-			neighbours, err := s.corruptNeighbours(t, v.Wait)
+		if patched && !errors.Is(err, errCorruptIndex) {
+			neighbours, err := s.findCorruptNeighbors(t, v.Wait)
 			if err != nil {
-				return damaged, left, err
+				return corrupt, left, err
 			}
-			replaced = (!v.Keep || s.keepTables(append(neighbours, t.ID))) && s.replaceTable(ctx, db, t)
-			// A neighbour that is still there is counted when its own turn comes.
-			damaged += len(slices.DeleteFunc(neighbours, s.hasTable))
+			replaced = (!v.Keep || s.quarantineTables(append(neighbours, t.ID))) && s.replaceTable(ctx, db, t)
+			// A neighbor that still exists is counted when it is verified itself.
+			corrupt += len(slices.DeleteFunc(neighbours, s.hasTable))
 		}
 		if !replaced {
 			left++
 		}
 		s.log.Error("a table file is corrupt", "file", path, "err", err, "replaced", replaced)
 	}
-	return damaged, left, ctx.Err()
+	return corrupt, left, ctx.Err()
 }
 
-// corruptNeighbours verifies the tables that a compaction of t would rewrite along with it, and returns
-// the IDs of the corrupt ones. After the compaction, a scrub could no longer count them.
-func (s *Store) corruptNeighbours(t badger.TableInfo, wait func(int) error) (ids []uint64, err error) {
+// findCorruptNeighbors verifies the tables that a compaction of t would rewrite along with it, and
+// returns the IDs of the corrupt ones. After the compaction, a scrub could no longer count them.
+func (s *Store) findCorruptNeighbors(t badger.TableInfo, wait func(int) error) (ids []uint64, err error) {
 	tables, below := s.db.Tables(), math.MaxInt
 	for _, o := range tables {
 		if o.Level > t.Level {
@@ -116,14 +122,14 @@ func (s *Store) corruptNeighbours(t badger.TableInfo, wait func(int) error) (ids
 	return ids, nil
 }
 
-// keepTables copies corrupt tables to damagedDir, and reports whether that has succeeded. A hard link would not do,
-// because Badger truncates a table before it deletes the file.
-func (s *Store) keepTables(ids []uint64) bool {
+// quarantineTables copies corrupt tables to quarantineDir, and reports whether that has succeeded.
+// A hard link would not work, because Badger truncates a table before it deletes the file.
+func (s *Store) quarantineTables(ids []uint64) bool {
 	for _, id := range ids {
 		path := table.NewFilename(id, s.cfg.Dir)
 		err := s.LowOnSpace()
 		if err == nil {
-			err = s.salvager().keepCopy(filepath.Base(path))
+			err = s.newSalvager().copyToQuarantine(filepath.Base(path))
 		}
 		if err != nil && s.hasTable(id) {
 			s.log.Error("cannot replace a corrupt table, because saving a quarantine copy of it failed", "file", path, "err", err)
@@ -133,21 +139,24 @@ func (s *Store) keepTables(ids []uint64) bool {
 	return true
 }
 
-// replaceTable has a table written anew. If the page cache still has its blocks, nothing is lost.
-// Otherwise the compaction meets the damage, and reports it (lostBlock).
-func (s *Store) replaceTable(ctx context.Context, db compactor, t badger.TableInfo) bool {
-	for try := 0; try < replaceTries && s.hasTable(t.ID); try++ {
-		if !s.compact(ctx, db, t.Level, t.ID) && (ctx.Err() != nil || !s.pause(watchInterval)) {
+// replaceTable rewrites t with a manual compaction, and reports whether t is gone. If the page
+// cache still has valid copies of the blocks, nothing is lost. Otherwise the compaction finds the
+// corruption and calls reportCorruptBlock.
+func (s *Store) replaceTable(ctx context.Context, db patchedDB, t badger.TableInfo) bool {
+	for try := 0; try < maxReplaceAttempts && s.hasTable(t.ID); try++ {
+		if !s.runCompaction(ctx, db, t.Level, t.ID) && (ctx.Err() != nil || !s.sleep(monitorInterval)) {
 			break
 		}
 	}
 	return !s.hasTable(t.ID)
 }
 
-// verifyTable reads a table up to its first damage, for which the error wraps ErrCorrupt.
+// verifyTable reads a table file, bypassing the page cache where possible, and verifies its index
+// and blocks. It stops at the first corruption with an error that wraps ErrCorrupt. wait is called
+// before each read.
 func verifyTable(path string, wait func(int) error) error {
 	f, err := os.OpenFile(path, os.O_RDONLY|openDirect, 0)
-	if errors.Is(err, syscall.EINVAL) { // this file system has no direct reads
+	if errors.Is(err, syscall.EINVAL) { // This file system does not support direct I/O.
 		f, err = os.Open(path)
 	}
 	if err != nil {
@@ -155,9 +164,9 @@ func verifyTable(path string, wait func(int) error) error {
 	}
 	defer f.Close()
 	r := directReader{file: f, wait: wait}
-	index, err := r.index()
+	index, err := r.readIndex()
 	if errors.Is(err, ErrCorrupt) {
-		return fmt.Errorf("%w; %w", err, errIndex)
+		return fmt.Errorf("%w; %w", err, errCorruptIndex)
 	} else if err != nil {
 		return err
 	}
@@ -168,70 +177,72 @@ func verifyTable(path string, wait func(int) error) error {
 		if err != nil {
 			return err
 		}
-		if !soundBlock(block) {
+		if !isValidBlock(block) {
 			return fmt.Errorf("%w: block %d does not match its checksum", ErrCorrupt, i)
 		}
 	}
 	return nil
 }
 
-// soundBlock reports whether a block matches its checksum, which is encoded as in newestIn.
+// isValidBlock reports whether a table block matches its checksum, which is encoded as described in
+// indexMaxVersion.
 //
-//	entries | checksum | length of checksum (4)
-func soundBlock(b []byte) bool {
+//	entries | checksum | checksum length (4)
+func isValidBlock(b []byte) bool {
 	end := int64(len(b)) - 4
 	sum := end - int64(binary.BigEndian.Uint32(b[end:]))
 	if sum <= 0 {
 		return false
 	}
 	crc := crc32.Checksum(b[:sum], castagnoli)
-	// Protobuf leaves a field out if it is 0.
+	// Protobuf omits a field whose value is 0.
 	return crc == 0 && sum == end || bytes.Equal(b[sum:end], binary.AppendUvarint([]byte{2 << 3}, uint64(crc)))
 }
 
-// directReader reads a file in large, aligned pieces.
+// directReader reads a file in large, aligned pieces, as direct I/O requires.
 type directReader struct {
-	file  *os.File
-	wait  func(int) error
-	from  int64 // where piece begins in the file
-	piece []byte
+	file      *os.File
+	wait      func(int) error
+	bufOffset int64 // offset of buf in the file
+	buf       []byte
 }
 
-// read returns n bytes of the file. They are valid until the next call.
+// read returns n bytes of the file, starting at offset at. The slice is valid until the next call.
 func (r *directReader) read(at, n int64) ([]byte, error) {
-	if at < r.from || at+n > r.from+int64(len(r.piece)) {
-		r.from = at / directAlign * directAlign
-		size := max(directBytes, int(at+n-r.from+directAlign-1)/directAlign*directAlign)
-		if cap(r.piece) < size {
-			r.piece = make([]byte, size) // Go begins an object of this size at a page
+	if at < r.bufOffset || at+n > r.bufOffset+int64(len(r.buf)) {
+		r.bufOffset = at / directAlign * directAlign
+		size := max(directReadBytes, int(at+n-r.bufOffset+directAlign-1)/directAlign*directAlign)
+		if cap(r.buf) < size {
+			r.buf = make([]byte, size) // Go aligns an allocation of this size to a page.
 		}
 		if err := r.wait(size); err != nil {
 			return nil, err
 		}
-		// At the end of the file there is an error beside the bytes.
-		got, err := r.file.ReadAt(r.piece[:size], r.from)
-		if r.piece = r.piece[:got]; at+n > r.from+int64(got) {
+		// At the end of the file, ReadAt returns both bytes and an error.
+		got, err := r.file.ReadAt(r.buf[:size], r.bufOffset)
+		if r.buf = r.buf[:got]; at+n > r.bufOffset+int64(got) {
 			if errors.Is(err, syscall.EIO) {
 				err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 			}
 			return nil, err
 		}
 	}
-	return r.piece[at-r.from:][:n], nil
+	return r.buf[at-r.bufOffset:][:n], nil
 }
 
-// index returns the index of a table, if it is sound.
-func (r *directReader) index() (*fb.TableIndex, error) {
+// readIndex reads and verifies the table's index. The error wraps ErrCorrupt if the footer or the
+// index is corrupt.
+func (r *directReader) readIndex() (*fb.TableIndex, error) {
 	info, err := r.file.Stat()
 	if err != nil {
 		return nil, err
 	}
-	n := min(info.Size(), maxTableEnd)
+	n := min(info.Size(), maxTableFooterBytes)
 	last, err := r.read(info.Size()-n, n)
 	if err != nil {
 		return nil, err
 	}
-	end, err := parseTableEnd(bytes.Clone(last), info.Size())
+	end, err := parseTableFooter(bytes.Clone(last), info.Size())
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
@@ -239,7 +250,7 @@ func (r *directReader) index() (*fb.TableIndex, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := newestIn(index, end.sum); err != nil {
+	if _, err := indexMaxVersion(index, end.sum); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return fb.GetRootAsTableIndex(bytes.Clone(index), 0), nil

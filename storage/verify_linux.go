@@ -2,5 +2,5 @@ package storage
 
 import "syscall"
 
-// openDirect makes reads of a file go to the disk, past the page cache.
+// openDirect is the open flag that makes reads bypass the page cache.
 const openDirect = syscall.O_DIRECT

@@ -2,5 +2,5 @@
 
 package storage
 
-// openDirect does nothing here: the page cache may answer.
+// openDirect has no effect on this system, so reads may come from the page cache.
 const openDirect = 0

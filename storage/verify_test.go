@@ -39,7 +39,7 @@ func TestVerify(t *testing.T) {
 					t.Fatalf("%d damaged of %d sound tables", damaged, len(s.db.Tables()))
 				}
 				if name == "last level" {
-					s.reclaim(any(s.db).(compactor))
+					s.reclaimSpace(any(s.db).(patchedDB))
 				}
 				path := table.NewFilename(s.db.Tables()[0].ID, cfg.Dir)
 				data, err := os.ReadFile(path)
@@ -66,7 +66,7 @@ func TestVerify(t *testing.T) {
 				if damaged != 1 || left != tc.left || len(d.partitions) > 0 != tc.reported {
 					t.Errorf("%d damaged, %d left, partitions %v reported", damaged, left, d.partitions)
 				}
-				if kept, _ := os.ReadFile(filepath.Join(cfg.Dir, damagedDir, filepath.Base(path))); bytes.Equal(kept, data) != (name == "no copies") {
+				if kept, _ := os.ReadFile(filepath.Join(cfg.Dir, quarantineDir, filepath.Base(path))); bytes.Equal(kept, data) != (name == "no copies") {
 					t.Errorf("the copy of the corrupt table has %d of %d bytes", len(kept), len(data))
 				}
 				if damaged, _ := mustVerify(t, s, false); damaged != tc.left {
@@ -98,9 +98,9 @@ func TestVerifyReadsTheDisk(t *testing.T) {
 		before := fromDisk()
 		if f, err := os.OpenFile(table.NewFilename(s.db.Tables()[0].ID, s.cfg.Dir), os.O_RDONLY|openDirect, 0); err == nil {
 			defer f.Close()
-			_, _ = f.Read(make([]byte, directBytes)) // the count tells
+			_, _ = f.Read(make([]byte, directReadBytes)) // the count tells
 		}
-		if fromDisk()-before < directBytes {
+		if fromDisk()-before < directReadBytes {
 			t.Skip("this file system has no direct reads, or does not count them")
 		}
 		before = fromDisk()

@@ -8,28 +8,28 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// entry is one change of the database. A nil value deletes the key.
+// entry is one write to the database. A nil value deletes the key.
 type entry struct {
 	key, value []byte
-	digest     uint64 // of a record's object, for the cache
-	cold       bool   // the cache takes the digest, and forgets the record
+	digest     uint64 // digest of the record's object, for the cache
+	cold       bool   // whether to cache only the digest and evict the value
 }
 
-// writer collects changes into Badger transactions and commits them in order. Only the batch writer
-// uses it.
+// writer collects entries into Badger transactions and commits them in order. After Open, only the
+// batch writer uses it.
 //
-// Most batches are one transaction. A batch with large objects takes several, each with a sync of its
-// own.
+// Most batches fit in one transaction. A batch with large objects needs several, and each has its
+// own sync.
 type writer struct {
-	s    *Store
-	txn  *badger.Txn
-	size int64
-	n    int
-	own  []entry // the changes of own records, for the cache
+	s            *Store
+	txn          *badger.Txn
+	size         int64
+	n            int
+	cacheUpdates []entry // the transaction's changes to local records
 }
 
-// add puts entries into the present transaction, all of them into the same one. If they do not fit,
-// it commits that transaction first and begins another.
+// add adds all of entries to the same transaction. If they do not fit in the current transaction,
+// add first commits it and starts another.
 func (w *writer) add(entries ...entry) error {
 	var size int64
 	for _, e := range entries {
@@ -40,9 +40,10 @@ func (w *writer) add(entries ...entry) error {
 			return err
 		}
 	}
-	// Each transaction begins at the newest commit. Nobody else writes, so there are no conflicts.
+	// Each transaction starts at the newest commit. There is no other writer, so there are no
+	// conflicts.
 	if w.txn == nil {
-		w.txn = w.s.db.NewTransactionAt(w.s.last, true)
+		w.txn = w.s.db.NewTransactionAt(w.s.lastCommitTS, true)
 	}
 	for _, e := range entries {
 		var err error
@@ -54,12 +55,12 @@ func (w *writer) add(entries ...entry) error {
 		if err != nil {
 			return fmt.Errorf("add to transaction: %w", err)
 		}
-		// Hints, chunks and notes are of no use in the cache.
+		// Only local records are cached, not hints, chunks or metadata.
 		if e.key[0] == recordKeyspace.prefix {
 			if e.cold {
 				e.value = nil
 			}
-			w.own = append(w.own, e)
+			w.cacheUpdates = append(w.cacheUpdates, e)
 		}
 	}
 	w.size += size
@@ -67,170 +68,176 @@ func (w *writer) add(entries ...entry) error {
 	return nil
 }
 
-// commit makes every added entry durable and visible.
+// commit makes the current transaction durable and then visible, in these steps:
 //
-//	hooks.commit    the log has the entries, but perhaps only in the page cache
-//	wals.Sync       the log is on the disk
-//	cache.replace   readers see the commit
+//	hooks.commit        the entries are in the log, but perhaps only in the page cache
+//	wals.Sync           the log is on disk
+//	cache.applyCommit   readers see the commit
 //
-// In any other order a reader could see a value that a power cut then takes back.
+// In any other order, a reader could see a value that a power failure then loses.
 func (w *writer) commit() error {
 	if w.txn == nil {
 		return nil
 	}
-	txn, size, own := w.txn, w.size, w.own
-	w.txn, w.size, w.n, w.own = nil, 0, 0, nil
+	txn, size, cacheUpdates := w.txn, w.size, w.cacheUpdates
+	w.txn, w.size, w.n, w.cacheUpdates = nil, 0, 0, nil
 	defer txn.Discard()
-	if err := w.s.awaitRoomToCommit(); err != nil {
+	if err := w.s.awaitSpaceToCommit(); err != nil {
 		return err
 	}
-	// Counted before the commit: a commit that fails may have taken the space as well.
-	w.s.unmeasured.Add(size)
-	at, began := w.s.last+1, time.Now()
+	// Count the bytes before the commit, because a failed commit may also have used the space.
+	w.s.unmeasuredBytes.Add(size)
+	at, began := w.s.lastCommitTS+1, time.Now()
 	if err := w.s.hooks.commit(txn, at); err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
-	w.s.last = at
+	w.s.lastCommitTS = at
 	logs := w.s.wals.Switches()
 	if err := w.s.wals.Sync(); err != nil {
 		return err
 	}
 	w.s.stats.commitTime.Add(int64(time.Since(began)))
-	if w.s.wals.Switches() != logs { // a new log: the memtable of the old one is on its way to level 0
+	if w.s.wals.Switches() != logs { // A new log means that a memtable is being flushed to level 0.
 		w.s.checkLevel0()
 	}
-	// publish returns the oldest snapshot in use. Compactions may drop what no reader from there on
-	// sees.
-	w.s.cache.replace(own, at, func() { w.s.db.SetDiscardTs(w.s.snapshots.publish(at)) })
+	// publish returns the oldest snapshot in use. Compactions may drop the versions that no reader
+	// at or after that snapshot can see.
+	w.s.cache.applyCommit(cacheUpdates, at, func() { w.s.db.SetDiscardTs(w.s.snapshots.publish(at)) })
 	w.s.stats.transactions.Add(1)
 	return nil
 }
 
-// discard forgets the entries that were not committed.
+// discard drops the entries that have not been committed.
 func (w *writer) discard() {
 	if w.txn != nil {
 		w.txn.Discard()
-		w.txn, w.size, w.n, w.own = nil, 0, 0, nil
+		w.txn, w.size, w.n, w.cacheUpdates = nil, 0, 0, nil
 	}
 }
 
-// writeRecord adds the changes that bring the database from r.before to r.record.
+// writeRecord adds the entries that replace or delete the stored record r.before. Unless the record
+// is deleted, it also sets r.after and r.digest.
 func (w *writer) writeRecord(r *batchRecord) error {
-	// The count goes first: a crash between two transactions must not leave it too low.
-	if err := w.countStale(staleBytes(r)); err != nil {
+	// Write the counter first, so that a crash between two transactions cannot leave it too low.
+	if err := w.addObsoleteBytes(bytesMadeObsolete(r)); err != nil {
 		return err
 	}
 	if r.record.Object.Missing() {
 		return w.deleteRecord(r.key, r.before)
 	}
-	r.after = stored{record: r.record, size: recordSize(r.record)}
+	r.after = storedRecord{record: r.record, size: recordSize(r.record)}
 	r.digest = r.record.Object.Digest()
 	return w.saveRecord(r)
 }
 
-// retire returns the changes that must be in the same transaction as the replacement of the record
-// old. Corrupt bytes go to quarantine, so that no write destroys the only copy. Chunks of a large
-// record become garbage: they are deleted after the batch, or at the next Open.
-func (w *writer) retire(k Key, old stored) []entry {
+// retireRecord returns the cleanup entries that must be in the same transaction as the replacement
+// or deletion of the record old. Corrupt bytes are quarantined, so that a write never destroys the
+// only copy. The chunks of a large record are marked as garbage, and are deleted after the batch or
+// at the next Open.
+func (w *writer) retireRecord(k Key, old storedRecord) []entry {
 	var changes []entry
 	if old.err != nil && old.raw != nil {
-		// Only the latest damaged bytes of a key are kept.
+		// Only the most recent corrupt value of a key is kept.
 		changes = append(changes, entry{key: quarantineKeyspace.appendKey(nil, k), value: old.raw})
 	}
 	if old.err == nil && old.head.count > 0 {
-		// Chunks of a corrupt record stay, as its head is in quarantine.
+		// The chunks of a corrupt record are kept, because its header is in quarantine.
 		g := garbage{key: k, head: old.head}
-		changes = append(changes, g.entry())
-		w.s.trash = append(w.s.trash, g)
+		changes = append(changes, g.markerEntry())
+		w.s.pendingGarbage = append(w.s.pendingGarbage, g)
 	}
 	return changes
 }
 
 // deleteRecord adds the deletion of the record old, if there is one.
-func (w *writer) deleteRecord(k Key, old stored) error {
+func (w *writer) deleteRecord(k Key, old storedRecord) error {
 	if old.err == nil && old.size == 0 {
-		return nil // the record was made and dropped in one batch
+		return nil // The record was created and dropped in the same batch.
 	}
-	return w.add(append(w.retire(k, old), entry{key: recordKey(k)})...)
+	return w.add(append(w.retireRecord(k, old), entry{key: recordKey(k)})...)
 }
 
-// saveRecord adds the changes that replace r.before by r.after. If the record is stored in chunks, it sets
-// r.after.head.
+// saveRecord adds the entries that replace r.before with r.after. If the record has to be split
+// into chunks, saveRecord sets r.after.head.
 func (w *writer) saveRecord(r *batchRecord) error {
 	k, n := r.key, r.after.size
 	key := recordKey(k)
-	var room [2]entry
-	head := append(room[:0], w.retire(k, r.before)...)
+	var buf [2]entry
+	entries := append(buf[:0], w.retireRecord(k, r.before)...)
 	if n+sealBytes <= w.s.limits.inline {
 		value := seal(key, r.record.Append(newValue(formRecord, n)))
-		return w.add(append(head, entry{key, value, r.digest, r.cold})...)
+		return w.add(append(entries, entry{key, value, r.digest, r.cold})...)
 	}
 	h, err := w.saveChunks(k, r.record.Append(make([]byte, 0, n)))
 	if err != nil {
 		return err
 	}
 	r.after.head = h
-	value := seal(key, h.append(newValue(formHead, headBytes)))
-	// One transaction makes the new chunks the record, and the former chunks garbage.
-	head = append(head, entry{key: garbageKey(k, h.generation)}, entry{key, value, r.digest, r.cold})
-	return w.add(head...)
+	value := seal(key, h.append(newValue(formChunkHeader, chunkHeaderBytes)))
+	// A single transaction switches the record to the new chunks and marks the old chunks as
+	// garbage.
+	entries = append(entries, entry{key: garbageKey(k, h.generation)}, entry{key, value, r.digest, r.cold})
+	return w.add(entries...)
 }
 
-// saveChunks adds the chunks of a large record b and returns their head, which the caller adds
-// after them. The chunks may take several transactions. Until the head is durable they are garbage,
-// and the first transaction says so: after a crash in between the old object is intact, and the
-// next Open deletes the chunks.
+// saveChunks adds the chunks of the large encoded record b, and returns their header, which the
+// caller must add afterwards. The chunks may take several transactions. The first transaction marks
+// them as garbage until the header is durable. After a crash in between, the old object is
+// therefore intact, and the next Open deletes the chunks.
 //
-//	a crash after            leaves as record   and the next Open deletes
-//	the garbage entry        the old one        that entry
-//	some or all chunks       the old one        the new chunks
-//	the head                 the new one        the old chunks
-func (w *writer) saveChunks(k Key, b []byte) (head, error) {
+//	crash after          current record   the next Open deletes
+//	the garbage marker   old              that marker
+//	some or all chunks   old              the new chunks
+//	the header           new              the old chunks
+func (w *writer) saveChunks(k Key, b []byte) (chunkHeader, error) {
 	size := w.s.limits.inline - sealBytes
-	h := head{
-		// This timestamp is higher than that of every durable commit, also after a restart. So no other
-		// generation of this key has the number.
-		generation: w.s.last + 1,
+	h := chunkHeader{
+		// This timestamp is higher than that of every durable commit, even after a restart, so no
+		// other generation of this key has the same number.
+		generation: w.s.lastCommitTS + 1,
 		count:      chunkCount(len(b), w.s.limits.inline),
 		length:     uint64(len(b)),
 		sum:        crc32.Checksum(b, castagnoli),
 	}
-	if err := w.add(garbage{key: k, head: h}.entry()); err != nil {
-		return head{}, err
+	if err := w.add(garbage{key: k, head: h}.markerEntry()); err != nil {
+		return chunkHeader{}, err
 	}
 	for i := range h.count {
 		part := b[:min(size, len(b))]
 		b = b[len(part):]
 		key := chunkKey(k, h.generation, i)
 		if err := w.add(entry{key: key, value: seal(key, append(newValue(formChunk, len(part)), part...))}); err != nil {
-			return head{}, err
+			return chunkHeader{}, err
 		}
 	}
 	return h, nil
 }
 
-// chunkCount returns how many chunks a record of n bytes takes when a value has at most inline bytes.
+// chunkCount returns how many chunks a record of n bytes needs if each sealed value has at most
+// inline bytes.
 func chunkCount(n, inline int) uint32 {
 	size := inline - sealBytes
 	return uint32((n + size - 1) / size)
 }
 
-// garbage is a generation of chunks that no head names.
+// garbage is a generation of chunks that no chunk header refers to.
 type garbage struct {
 	key  Key
-	head head // only generation and count are set
+	head chunkHeader // only generation and count are set
 }
 
-func (g garbage) entry() entry {
+// markerEntry returns the database entry that marks g's chunks as garbage. Its value is the number
+// of chunks.
+func (g garbage) markerEntry() entry {
 	key := garbageKey(g.key, g.head.generation)
-	return entry{key: key, value: newNote(key, uint64(g.head.count))}
+	return entry{key: key, value: encodeMetadata(key, uint64(g.head.count))}
 }
 
-// remove adds the deletion of the chunks, and after the last of them that of the garbage entry.
+// deleteChunks adds the deletion of g's chunks, followed by the deletion of their garbage marker.
 //
-// This order matters where the deletion takes several transactions: after a crash between them the
-// next Open finds the entry, and deletes the rest.
-func (w *writer) remove(g garbage) error {
+// The order matters if the deletion takes several transactions. After a crash between them, the
+// next Open still finds the marker and deletes the remaining chunks.
+func (w *writer) deleteChunks(g garbage) error {
 	for i := range g.head.count {
 		if err := w.add(entry{key: chunkKey(g.key, g.head.generation, i)}); err != nil {
 			return err
@@ -239,11 +246,11 @@ func (w *writer) remove(g garbage) error {
 	return w.add(entry{key: garbageKey(g.key, g.head.generation)})
 }
 
-// findGarbage returns the chunks that a crash left behind. It only reads garbage entries: there is
-// one for each large object that was being written.
+// findGarbage returns the unreferenced chunks that a crash has left behind. It scans only the
+// garbage markers, of which there is one for each large object that was being written.
 func (s *Store) findGarbage(txn *badger.Txn) (found []garbage, err error) {
 	for _, prefix := range [][]byte{garbageKeyspace.localPrefix(), garbageKeyspace.hintPrefix()} {
-		some, err := s.garbageOf(txn, prefix)
+		some, err := s.findGarbageUnder(txn, prefix)
 		if err != nil {
 			return nil, err
 		}
@@ -252,9 +259,10 @@ func (s *Store) findGarbage(txn *badger.Txn) (found []garbage, err error) {
 	return found, nil
 }
 
-// garbageOf returns the garbage of own copies, or of hints.
-func (s *Store) garbageOf(txn *badger.Txn, prefix []byte) (found []garbage, err error) {
-	// See recoverRead. The store starts all the same: some chunks are never deleted.
+// findGarbageUnder is like findGarbage, but reads only the markers with the given key prefix.
+func (s *Store) findGarbageUnder(txn *badger.Txn, prefix []byte) (found []garbage, err error) {
+	// Badger can panic on a corrupt block (see recoverRead). The store starts anyway, and some
+	// chunks are never deleted.
 	defer func() {
 		if p := recover(); p != nil {
 			s.log.Error("could not find all the pieces of large objects that a crash left behind; their disk space is not reclaimed",
@@ -269,16 +277,16 @@ func (s *Store) garbageOf(txn *badger.Txn, prefix []byte) (found []garbage, err 
 		if err != nil {
 			return nil, fmt.Errorf("read garbage entry: %w", err)
 		}
-		// The entry has all that is needed to name the chunks: their key, generation and number.
+		// The marker identifies all the chunks by their key, generation and count.
 		k, generation, ok := parseGarbageKey(key)
-		n, err := decodeNote(key, value)
+		n, err := decodeMetadata(key, value)
 		if !ok || err != nil {
-			continue // the entry is damaged: better keep the chunks than delete wrong ones
+			continue // The marker is corrupt. Keeping the chunks is safer than deleting the wrong ones.
 		}
 		if st := readRecord(txn, k); st.head.generation == generation {
-			continue // the head names these chunks, so they are in use
+			continue // The record's header refers to these chunks, so they are in use.
 		}
-		found = append(found, garbage{key: k, head: head{generation: generation, count: uint32(n)}})
+		found = append(found, garbage{key: k, head: chunkHeader{generation: generation, count: uint32(n)}})
 	}
 	return found, nil
 }

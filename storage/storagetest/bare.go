@@ -15,33 +15,33 @@ import (
 	"cartwheel/storage/internal/disk"
 )
 
-// The bounds of a Bare. A batch fits into one transaction.
+// These are the limits of a Bare. A batch always fits in one transaction.
 const (
-	bareBatch   = 1024
-	bareBytes   = 900 << 10
-	bareWaiting = 16384
+	bareMaxBatchWrites = 1024
+	bareMaxBatchBytes  = 900 << 10
+	bareMaxQueued      = 16384
 )
 
-// errBareClosed and errBareFull are the errors of refused writes.
 var (
 	errBareClosed = errors.New("storagetest: the bare store is closed")
-	errBareFull   = fmt.Errorf("storagetest: %d writes wait; let some of them finish first", bareWaiting)
+	errBareFull   = fmt.Errorf("storagetest: %d writes wait; let some of them finish first", bareMaxQueued)
 )
 
-// Bare is the least that a store on Badger can be: one goroutine commits the waiting writes in one
-// transaction, and syncs the log as a store does. It reads no key before it writes it, and has no
-// objects, clocks, checksums, cache or limits, so what a store costs more than a Bare is the
-// store's own cost. It is for benchmarks, not for data. All methods are safe for concurrent use.
+// Bare is a minimal store on Badger, which serves as the baseline in benchmarks and must not hold
+// real data. One goroutine commits the queued writes in one transaction, and syncs the log as the
+// real store does. Bare reads no key before writing it, and has no objects, clocks, checksums,
+// cache or limits. The difference from Bare is therefore the real store's own cost. All methods are
+// safe for concurrent use.
 type Bare struct {
 	db   *badger.DB
 	logs *disk.LogWatch
 
 	mu      sync.Mutex
-	filled  sync.Cond // signalled when waiting is not empty, or closed
+	filled  sync.Cond // signaled when waiting becomes non-empty, and on Close
 	waiting []bareWrite
 	closed  bool
 
-	done    chan struct{} // closed when the committing goroutine has ended
+	done    chan struct{} // closed when the committing goroutine has exited
 	closing sync.Once
 }
 
@@ -50,8 +50,8 @@ type bareWrite struct {
 	done       func(error)
 }
 
-// OpenBare opens a bare store in a directory, with the sizes that a store has by default. Its memtables have spread
-// bytes more, so that replicas need not flush at the same moment.
+// OpenBare opens a Bare in dir, with the real store's default sizes. It adds spread bytes to the
+// memtable size, so that replicas can avoid flushing at the same moment.
 func OpenBare(dir string, spread int64) (*Bare, error) {
 	o := BareOptions(dir)
 	o.MemTableSize += spread
@@ -67,13 +67,14 @@ func OpenBare(dir string, spread int64) (*Bare, error) {
 	b.filled.L = &b.mu
 	go func() {
 		defer close(b.done)
-		b.commitAll()
+		b.runCommitter()
 	}()
 	return b, nil
 }
 
-// BareOptions returns every option of Badger that a store sets by default, but the logger. Package
-// storage cannot be imported here, as its own tests import this package; one of them compares.
+// BareOptions returns the Badger options that the real store uses by default, except for the
+// logger. They are duplicated here because the tests of package storage import this package. One of
+// those tests checks that the options match.
 func BareOptions(dir string) badger.Options {
 	const mib = 1 << 20
 	o := badger.DefaultOptions(dir)
@@ -109,22 +110,24 @@ func BareOptions(dir string) badger.Options {
 	return o
 }
 
-// Put queues a write and returns at once. done is called once, on the committing goroutine, when the
-// value is on the disk or the batch has failed; it must not block. Before Put returns it is called
-// with an error if the store is closed or too many writes wait. The slices are kept until then.
+// Put queues a write and returns immediately. done is called once on the committing goroutine, when
+// the value is on disk or its batch has failed, and must not block. If the store is closed or the
+// queue is full, done is called with an error before Put returns. The store holds key and value
+// until it calls done.
 func (b *Bare) Put(key, value []byte, done func(error)) {
 	if err := b.push(bareWrite{key, value, done}); err != nil {
 		done(err)
 	}
 }
 
+// push queues w, or returns an error if the store is closed or the queue is full.
 func (b *Bare) push(w bareWrite) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
 	case b.closed:
 		return errBareClosed
-	case len(b.waiting) >= bareWaiting:
+	case len(b.waiting) >= bareMaxQueued:
 		return errBareFull
 	}
 	if b.waiting = append(b.waiting, w); len(b.waiting) == 1 {
@@ -133,8 +136,8 @@ func (b *Bare) push(w bareWrite) error {
 	return nil
 }
 
-// waitForBatch waits for writes and moves up to a batch of them to batch. It returns none once the
-// store is closed.
+// waitForBatch blocks until writes are queued, and returns up to one batch of them, reusing the
+// memory of batch. It returns an empty batch once the store is closed and the queue is drained.
 func (b *Bare) waitForBatch(batch []bareWrite) []bareWrite {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -142,8 +145,8 @@ func (b *Bare) waitForBatch(batch []bareWrite) []bareWrite {
 		b.filled.Wait()
 	}
 	n := 0
-	for bytes := 0; n < min(len(b.waiting), bareBatch); n++ {
-		if bytes += len(b.waiting[n].key) + len(b.waiting[n].value); n > 0 && bytes > bareBytes {
+	for bytes := 0; n < min(len(b.waiting), bareMaxBatchWrites); n++ {
+		if bytes += len(b.waiting[n].key) + len(b.waiting[n].value); n > 0 && bytes > bareMaxBatchBytes {
 			break
 		}
 	}
@@ -154,21 +157,22 @@ func (b *Bare) waitForBatch(batch []bareWrite) []bareWrite {
 	return batch
 }
 
-// commitAll commits batches. Each has the writes that wait when the one before is answered.
-func (b *Bare) commitAll() {
+// runCommitter commits batches until the store is closed. Each batch has the writes that are queued
+// when the previous batch has completed.
+func (b *Bare) runCommitter() {
 	var batch []bareWrite
 	for at := b.db.MaxVersion() + 1; ; at++ {
-		runtime.Gosched() // as in a store: callers that were just answered may write again
+		runtime.Gosched() // Yield like the real store, so that acknowledged callers can write again.
 		if batch = b.waitForBatch(batch); len(batch) == 0 {
 			return
 		}
-		began := time.Now()
+		start := time.Now()
 		err := b.commit(batch, at)
 		for _, w := range batch {
 			w.done(err)
 		}
-		if n := time.Duration(len(batch)); n > 1 { // a store rests as long, so that batches grow
-			time.Sleep(min(n*100*time.Microsecond, 2*time.Millisecond) - time.Since(began))
+		if n := time.Duration(len(batch)); n > 1 { // Wait as long as the real store does, so that batches grow.
+			time.Sleep(min(n*100*time.Microsecond, 2*time.Millisecond) - time.Since(start))
 		}
 	}
 }
@@ -185,12 +189,12 @@ func (b *Bare) commit(batch []bareWrite, at uint64) error {
 	if err := txn.CommitAt(at, nil); err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
-	b.db.SetDiscardTs(at) // no reader looks for an older version: see Get
+	b.db.SetDiscardTs(at) // Get never reads an older version.
 	return b.logs.Sync()
 }
 
-// Get returns a copy of the newest value of a key, nil if it has none. It does not wait for writes;
-// one that is not durable yet may be seen.
+// Get returns a copy of the newest value of key, or nil if there is none. It does not wait for
+// writes, and may return a value that is not durable yet.
 func (b *Bare) Get(key []byte) ([]byte, error) {
 	txn := b.db.NewTransactionAt(math.MaxUint64, false)
 	defer txn.Discard()
@@ -204,8 +208,8 @@ func (b *Bare) Get(key []byte) ([]byte, error) {
 	return item.ValueCopy(nil)
 }
 
-// Close waits for the writes that were accepted and closes the database. It may be called again, with
-// no error then; no Get may be under way.
+// Close waits for the accepted writes and closes the database. Further calls return nil. No Get may
+// be in flight.
 func (b *Bare) Close() (err error) {
 	b.closing.Do(func() {
 		b.mu.Lock()

@@ -14,34 +14,37 @@ import (
 const (
 	logSuffix   = ".mem"
 	pageBytes   = 4096
-	sectorBytes = 512 // a disk writes a sector entirely or not at all
-	// folioPages is how many aligned pages may become dirty together, where the kernel has read ahead.
+	sectorBytes = 512 // the unit that a disk writes atomically
+	// folioPages is how many aligned pages may become dirty together after the kernel has read
+	// ahead.
 	folioPages = 4
-	// copyTries bounds how often a copy begins again because tables came or went meanwhile.
-	copyTries = 100
+	// maxCopyAttempts limits how often a copy is restarted because tables were created or deleted
+	// during it.
+	maxCopyAttempts = 100
 )
 
-// CrashCopy copies the database directory src, which this process has open, to dst as a power cut
-// at this moment would leave it; dst is made if it does not exist and must be empty. The same seed
-// on the same state makes the same copy. Errors wrap errors.ErrUnsupported where the kernel cannot
-// tell what is synced.
+// CrashCopy copies the database directory src, which this process has open, to dst in the state in
+// which a power failure at this moment would leave it. dst is created if necessary, and must be
+// empty. The same seed and state produce the same copy. The error wraps errors.ErrUnsupported if
+// the kernel cannot report which pages are synced.
 func CrashCopy(src, dst string, seed uint64) error {
-	return copyWhole(src, dst, func() error {
+	return copyConsistently(src, dst, func() error {
 		random := rand.New(rand.NewPCG(seed, seed))
-		// Asked before the logs are read. Writes that are synced in between then count as unsynced. That
-		// does no harm: they were acknowledged after the caller noted its acknowledged writes.
+		// Get the dirty pages before reading the logs. Writes that are synced in between then count
+		// as unsynced. That is harmless, because they were acknowledged after the caller recorded
+		// its acknowledged writes.
 		dirty, err := dirtyPages(src)
 		if err != nil {
 			return err
 		}
-		return copyFiles(src, dst, func(path string, log []byte) []byte { return cut(log, dirty[path], random) })
+		return copyFiles(src, dst, func(path string, log []byte) []byte { return applyPowerLoss(log, dirty[path], random) })
 	})
 }
 
-// KillCopy is CrashCopy for a killed process instead of a power cut: everything that was written is
-// there, synced or not. It works on every system.
+// KillCopy is like CrashCopy, but simulates a killed process. The copy has everything that was
+// written, whether or not it was synced. KillCopy works on every system.
 func KillCopy(src, dst string) error {
-	return copyWhole(src, dst, func() error {
+	return copyConsistently(src, dst, func() error {
 		return copyFiles(src, dst, func(_ string, log []byte) []byte { return log })
 	})
 }
@@ -62,20 +65,20 @@ func Unsynced(src string) (int64, error) {
 	return int64(pages) * pageBytes, nil
 }
 
-// copyWhole calls copy until dst has one state of src: Badger makes and deletes tables, and names
-// them in its manifest, at any time.
-func copyWhole(src, dst string, copy func() error) error {
+// copyConsistently calls copy, and clears dst and retries until the files of src have not changed
+// during the copy. Badger creates and deletes tables, and updates its manifest, at any time.
+func copyConsistently(src, dst string, copy func() error) error {
 	if err := os.MkdirAll(dst, 0o755); err != nil {
 		return err
 	}
-	for range copyTries {
-		before, err := listing(src)
+	for range maxCopyAttempts {
+		before, err := fingerprintDir(src)
 		if err == nil {
 			err = copy()
 		}
 		after := ""
 		if err == nil {
-			after, err = listing(src)
+			after, err = fingerprintDir(src)
 		}
 		switch {
 		case err == nil && after == before:
@@ -83,20 +86,22 @@ func copyWhole(src, dst string, copy func() error) error {
 		case err != nil && !errors.Is(err, fs.ErrNotExist):
 			return err
 		}
-		if err := empty(dst); err != nil {
+		if err := clearDir(dst); err != nil {
 			return err
 		}
 	}
-	return fmt.Errorf("copy %s: tables came and went at each of %d tries", src, copyTries)
+	return fmt.Errorf("copy %s: tables came and went at each of %d tries", src, maxCopyAttempts)
 }
 
+// copyFiles copies the files in src to dst, and passes the content of each write-ahead log through
+// edit.
 func copyFiles(src, dst string, edit func(path string, log []byte) []byte) error {
 	entries, err := os.ReadDir(src)
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
-		if e.IsDir() { // what was damaged and set aside, which no start reads
+		if e.IsDir() { // This is the quarantine directory, which Open does not read.
 			continue
 		}
 		path := filepath.Join(src, e.Name())
@@ -108,7 +113,7 @@ func copyFiles(src, dst string, edit func(path string, log []byte) []byte) error
 		if strings.HasSuffix(e.Name(), logSuffix) {
 			data = edit(path, data)
 		}
-		data = bytes.TrimRight(data, "\x00") // logs are sparse, and so are their copies
+		data = bytes.TrimRight(data, "\x00") // Logs are sparse files, so keep their copies sparse.
 		to := filepath.Join(dst, e.Name())
 		if err := errors.Join(os.WriteFile(to, data, 0o644), os.Truncate(to, int64(size))); err != nil {
 			return err
@@ -117,15 +122,16 @@ func copyFiles(src, dst string, edit func(path string, log []byte) []byte) error
 	return nil
 }
 
-// cut returns of a log what a power cut leaves when its last dirty pages are not synced.
-func cut(log []byte, dirty int, random *rand.Rand) []byte {
+// applyPowerLoss modifies log in place as a power failure could, and returns it. dirty is the
+// number of unsynced pages at the end of the log's content.
+func applyPowerLoss(log []byte, dirty int, random *rand.Rand) []byte {
 	if len(log) < logHeaderBytes {
 		return log
 	}
 	lastTxn, end := scanLog(log)
 	if dirty == 0 {
-		// All is synced. The next batch may have begun to reach the disk: a part of it, without
-		// its end, follows. An older part of the log stands for it.
+		// Everything is synced, but the next batch may have started to reach the disk. Simulate an
+		// incomplete transaction by appending a copy of the start of the log.
 		torn := random.IntN(min(end, 2*pageBytes))
 		if fits := (end+min(torn, end-logHeaderBytes, len(log)-end))/sectorBytes*sectorBytes - end; fits > 0 {
 			copy(log[end:], log[logHeaderBytes:logHeaderBytes+fits])
@@ -133,7 +139,7 @@ func cut(log []byte, dirty int, random *rand.Rand) []byte {
 		return log
 	}
 	border := lastTxn
-	last := (end + entryHeadBytes - 1) / pageBytes // Badger clears the head of the next entry, maybe in another page
+	last := (end + entryHeadBytes - 1) / pageBytes // Badger clears the header of the next entry, which may be in another page.
 	if folios := last/folioPages - lastTxn/pageBytes/folioPages + 1; folios*folioPages < dirty {
 		border = max(logHeaderBytes, (last-dirty+1)*pageBytes)
 	}
@@ -147,8 +153,9 @@ func cut(log []byte, dirty int, random *rand.Rand) []byte {
 	return log
 }
 
-// listing describes the files of a directory so that a change of tables or manifest shows.
-func listing(dir string) (string, error) {
+// fingerprintDir returns the names and sizes of the files in dir. The result changes when the
+// tables or the manifest change.
+func fingerprintDir(dir string) (string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return "", err
@@ -164,7 +171,8 @@ func listing(dir string) (string, error) {
 	return text.String(), nil
 }
 
-func empty(dir string) error {
+// clearDir removes all files in dir.
+func clearDir(dir string) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		err = errors.Join(err, os.Remove(filepath.Join(dir, e.Name())))

@@ -27,7 +27,7 @@ func TestCutKeepsWhatWasSynced(t *testing.T) {
 	}
 	for seed := range uint64(20) {
 		dirty := []int{2, 4}[seed%2] // its pages, or their whole folio
-		got := cut(bytes.Clone(log), dirty, rand.New(rand.NewPCG(seed, seed)))
+		got := applyPowerLoss(bytes.Clone(log), dirty, rand.New(rand.NewPCG(seed, seed)))
 		if !bytes.Equal(got[:synced], log[:synced]) {
 			t.Fatal("a synced transaction was cut")
 		}

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dirtyPages returns, for each file in dir that this process maps, how many pages of the map are
-// written and not stored.
+// dirtyPages returns, for each file in dir that this process has mapped, the number of modified
+// pages that have not been written to disk.
 func dirtyPages(dir string) (map[string]int, error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {

@@ -1,35 +1,36 @@
-// Package storagetest copies a running store's directory as a power cut, or the kill of the
-// process, would leave it. It also has [Bare], the least that a store on Badger can be, which
-// benchmarks compare the store with.
+// Package storagetest copies a running store's directory in the state in which a power failure or a
+// killed process would leave it. It also provides [Bare], a minimal store on Badger that is the
+// baseline for benchmarks.
 //
-// # What a power cut leaves
+// # Simulating a power failure
 //
-// Badger writes its logs through shared memory maps. Reading such a file shows everything that was
-// written, synced or not. So a plain copy is what a killed process leaves, but not what a power cut
-// leaves: a store that never syncs would pass every test. The kernel knows the difference: a page
-// is dirty from the write until it is stored, and /proc/self/smaps counts the dirty pages of every
-// map. A log is only appended to, so its dirty pages are the last ones.
+// Badger writes its logs through shared memory mappings, so reading a log shows all writes, synced
+// or not. A plain copy therefore simulates a killed process but not a power failure, and a store
+// that never syncs would pass every test. The kernel knows the difference: a page is dirty from its
+// modification until it is written to disk, and /proc/self/smaps counts the dirty pages of every
+// mapping. A log is append-only, so its dirty pages are the last ones.
 //
-// CrashCopy copies every file, but of each log only the pages that are surely on the disk. Each of
-// the others is copied or left out by a seeded coin, as the disk may have stored them in any order.
+// CrashCopy copies every file, but from each log it reliably copies only the pages that are
+// certainly on disk. It keeps or drops each other page at random, because the disk may have written
+// them in any order.
 //
-// The first dirty page may hold both synced and unsynced entries. Then the copy ends before the
-// last transaction if that alone explains the dirty pages, as it does in a store that syncs each
-// transaction. Otherwise it ends at the begin of the page, which may take more than a power cut
-// would.
+// The first dirty page may hold both synced and unsynced entries. If the last transaction alone
+// explains the dirty pages, as in a store that syncs each transaction, the reliable part ends
+// before that transaction. Otherwise it ends at the start of the page, which may lose more than a
+// power failure would.
 //
-// Directory entries and file sizes count as durable. So does what the kernel has stored by itself,
-// some seconds after a write.
+// Directory entries and file sizes count as durable. So do pages that the kernel has written back
+// by itself, some seconds after a write.
 //
-// # Use
+// # Usage
 //
-// The store may go on writing meanwhile. Note the acknowledged writes first, then make the copy,
-// open it and look for each of them:
+// The store may keep writing during the copy. First record the acknowledged writes, then make the
+// copy, open it, and check each recorded write:
 //
 //	want := maps.Clone(acknowledged) // under its lock
 //	err := storagetest.CrashCopy(dir, crashed, seed)
 //	s, err := storage.Open(storage.Config{Dir: crashed})
 //
-// CrashCopy needs Linux and a file system on a disk: a tmpfs is never clean. Elsewhere its error
-// wraps errors.ErrUnsupported. It may run inside a synctest bubble.
+// CrashCopy needs Linux and a disk-backed file system, because the pages of a tmpfs are always
+// dirty. Elsewhere its error wraps errors.ErrUnsupported. It may run inside a synctest bubble.
 package storagetest

@@ -5,23 +5,25 @@ import (
 	"hash/crc32"
 )
 
-// Layout of a Badger v4 log, as Badger's own sources have it: a header, then entries of
-// meta (1 byte) | user meta (1) | key length (uvarint) | value length (uvarint) | expiry (uvarint) |
-// key | value | CRC-32C (4). A transaction is a run of entries that ends with one marked bitFinTxn.
+// A Badger v4 write-ahead log has a header, followed by entries of this form:
+//
+//	meta (1) | user meta (1) | key length, value length, expiry (uvarints) | key | value | CRC-32C (4)
+//
+// A transaction is a sequence of entries, of which the last has bitFinTxn set.
 const (
 	logHeaderBytes = 20
-	entryHeadBytes = 22 // at most, as Badger counts
+	entryHeadBytes = 22 // Badger's maximum size of an entry header
 	bitFinTxn      = 1 << 7
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// scanLog returns where the whole entries of a log end and where the last transaction begins,
-// complete or not.
+// scanLog returns the offset at which the log's last transaction starts, whether or not it is
+// complete, and the offset at which the valid entries end.
 func scanLog(log []byte) (lastTxn, end int) {
 	at := min(logHeaderBytes, len(log))
 	lastTxn = at
-	finished := false // the entry before at ended a transaction
+	finished := false // whether the previous entry ended a transaction
 	for {
 		n, meta := scanEntry(log[at:])
 		if n == 0 {
@@ -35,7 +37,8 @@ func scanLog(log []byte) (lastTxn, end int) {
 	}
 }
 
-// scanEntry returns the length of the entry that b begins with, 0 if there is no whole one.
+// scanEntry returns the length and the meta byte of the entry at the start of b. The length is 0 if
+// there is no complete, valid entry.
 func scanEntry(b []byte) (n int, meta byte) {
 	if len(b) < 2 {
 		return 0, 0

@@ -24,7 +24,7 @@ type edit struct {
 // patches are applied in this order.
 var patches = slices.Concat(failurePatches, corruptionPatches, deletePatches, resourcePatches, speedups)
 
-// marker adds the method by which storage.Mended recognizes the patched copy.
+// marker adds the method by which storage.Patched recognizes the patched copy.
 var marker = patch{name: "marker", edits: []edit{{"db.go", "func (db *DB) IsClosed() bool {\n", `func (db *DB) Mended() {}
 
 func (db *DB) IsClosed() bool {

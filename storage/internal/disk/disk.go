@@ -1,5 +1,5 @@
-// Package disk makes Badger's files durable and tells the kernel how they are read. The store uses it, and so does the bare
-// Badger that benchmarks compare the store with.
+// Package disk makes Badger's files durable, and advises the kernel on how they are read. It is
+// used by the store, and by the bare Badger baseline of the benchmarks.
 package disk
 
 import (
@@ -7,11 +7,11 @@ import (
 	"os"
 )
 
-// How the names of Badger's files end.
+// These are the suffixes of Badger's file names.
 const (
 	LogSuffix      = ".mem" // write-ahead logs, one per memtable: 00001.mem, 00002.mem, ...
 	TableSuffix    = ".sst"
-	ValueLogSuffix = ".vlog" // Badger makes them, but never fills them here
+	ValueLogSuffix = ".vlog" // value logs, which Badger creates but which stay empty
 )
 
 // Sync makes a file's content or a directory's entries durable.

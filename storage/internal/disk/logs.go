@@ -11,35 +11,36 @@ import (
 	"strings"
 )
 
-// LogWatch makes commits durable: it syncs the log that Badger writes.
+// LogWatch makes commits durable by syncing Badger's current write-ahead log.
 //
-// Badger could do it, but it syncs the mappings of its files. That also writes the inode, for its
-// time of change, and syncs the empty value log, where a failure is only logged. Where the system
-// can sync a mapped file through another descriptor (OwnSync), the LogWatch has one, and a sync
-// costs half.
+// Badger could do this itself, but it syncs the memory mappings of its files. That also writes the
+// inode's modification time, and syncs the empty value log, for which Badger only logs a failure.
+// On systems that can sync a mapped file through another descriptor (OwnSync), LogWatch opens such
+// a descriptor, which halves the cost of a sync.
 //
-// A new log is durable only when its directory entry is. Most file systems store the entry with the
-// content, but POSIX does not promise that, so the directory is synced as well. The LogWatch
-// notices a new log by its name: the numbers rise by one. The directory's time of change would not
-// do, as it may stay the same for two changes within one clock tick.
+// A new log is durable only when its directory entry is. Most file systems store the entry together
+// with the content, but POSIX does not guarantee that, so LogWatch also syncs the directory. It
+// detects a new log by its name, because the log numbers increase by one. The directory's
+// modification time would not work, because it can stay the same across two changes within one
+// clock tick.
 type LogWatch struct {
 	dir      string
 	log      *slog.Logger
-	off      bool     // commits are not synced
-	next     int      // number of the log that Badger makes next
-	path     string   // path of that log
-	file     *os.File // the log that Badger writes now; nil if Badger syncs it
-	switches int      // how often a new log has appeared
+	noSync   bool     // whether Sync does nothing
+	next     int      // number of the next log that Badger will create
+	nextPath string   // path of that log
+	file     *os.File // Badger's current log; nil if Badger syncs it
+	switches int      // number of times that a new log has appeared
 }
 
-// WatchLogs begins to watch an open database, and syncs the files that Badger made when it opened. If off is set,
-// only SyncAll syncs commits.
-func WatchLogs(dir string, off bool, log *slog.Logger) (*LogWatch, error) {
+// WatchLogs returns a LogWatch for the open database in dir, and syncs the files that Badger
+// created when it opened. If noSync is set, only SyncAll syncs commits.
+func WatchLogs(dir string, noSync bool, log *slog.Logger) (*LogWatch, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, fmt.Errorf("list logs: %w", err)
 	}
-	w := &LogWatch{dir: dir, log: log, off: off}
+	w := &LogWatch{dir: dir, log: log, noSync: noSync}
 	for _, e := range entries {
 		number, isLog := strings.CutSuffix(e.Name(), LogSuffix)
 		if n, err := strconv.Atoi(number); isLog && err == nil {
@@ -52,27 +53,27 @@ func WatchLogs(dir string, off bool, log *slog.Logger) (*LogWatch, error) {
 		}
 	}
 	if w.next == 0 {
-		// Badger makes a log when it opens. Without one its files have other names than this code
-		// knows.
+		// Badger creates a log when it opens. If there is none, Badger's file names have changed.
 		return nil, fmt.Errorf("storage: the open database in %s has no log", dir)
 	}
 	w.expectNext()
-	if w.off {
+	if w.noSync {
 		return w, Sync(dir)
 	}
 	return w, w.switchLog()
 }
 
-// Sync makes the last commit durable. It looks for a new log first, which costs one failing stat.
+// Sync makes the last commit durable. It first checks for a new log, which costs one failing stat
+// call.
 func (w *LogWatch) Sync() error {
-	if w.off {
+	if w.noSync {
 		return nil
 	}
-	// Example: Badger writes 00007.mem, and path is 00008.mem. If that file is missing, the commit
-	// is in log 7, which is open here. If it is there, Badger has gone on to it: look for
-	// 00009.mem, and when that is missing, 00008.mem is the log to sync from now on.
+	// For example, Badger is writing 00007.mem, so nextPath is 00008.mem. If that file does not
+	// exist, the commit is in log 7, which is open. If it exists, Badger has switched logs. Then
+	// check for 00009.mem, and if that does not exist, sync 00008.mem from now on.
 	for grown := false; ; grown = true {
-		_, err := os.Lstat(w.path)
+		_, err := os.Lstat(w.nextPath)
 		switch {
 		case errors.Is(err, fs.ErrNotExist) && grown:
 			w.switches++
@@ -86,9 +87,9 @@ func (w *LogWatch) Sync() error {
 	}
 }
 
-// SyncAll makes every commit so far durable, also if syncs are off. Without a sync after each
-// commit they may be in several logs. A log that disappears meanwhile has become a table, which
-// Badger has synced.
+// SyncAll makes all commits so far durable, even if noSync is set. Unsynced commits may be in
+// several logs, so it syncs every log. A log that disappears in the meantime has become a table,
+// which Badger has synced.
 func (w *LogWatch) SyncAll() error {
 	logs, err := filepath.Glob(filepath.Join(w.dir, "*"+LogSuffix))
 	if err != nil {
@@ -103,29 +104,29 @@ func (w *LogWatch) SyncAll() error {
 	return Sync(w.dir)
 }
 
-// Switches returns how often a new log has appeared.
+// Switches returns how many times Sync has found that Badger switched to a new log.
 func (w *LogWatch) Switches() int { return w.switches }
 
-// expectNext sets next and path to the log after the next one.
+// expectNext advances next and nextPath by one log.
 func (w *LogWatch) expectNext() {
 	w.next++
-	w.path = w.name(w.next)
+	w.nextPath = w.logPath(w.next)
 }
 
-func (w *LogWatch) name(number int) string {
+func (w *LogWatch) logPath(number int) string {
 	return filepath.Join(w.dir, fmt.Sprintf("%05d%s", number, LogSuffix))
 }
 
-// switchLog goes over to the newest log, which is the one before next. It makes durable what the
-// log has already, and its directory entry. Every commit in the log before was synced, and no
-// commit is in two logs.
+// switchLog makes the newest log, number next-1, the one that Sync syncs. It syncs that log's
+// current content and its directory entry. The previous log needs no sync, because each of its
+// commits was synced and no commit spans two logs.
 func (w *LogWatch) switchLog() error {
-	w.adviseLogs()
+	w.disableReadAhead()
 	if OwnSync {
 		if err := w.Close(); err != nil {
 			return err
 		}
-		file, err := os.OpenFile(w.name(w.next-1), os.O_RDWR, 0)
+		file, err := os.OpenFile(w.logPath(w.next-1), os.O_RDWR, 0)
 		if err != nil {
 			return fmt.Errorf("open the new log: %w", err)
 		}
@@ -137,10 +138,10 @@ func (w *LogWatch) switchLog() error {
 	return Sync(w.dir)
 }
 
-// syncFile makes the commits in the present log durable.
+// syncFile makes the commits in the current log durable.
 func (w *LogWatch) syncFile() error {
 	if w.file == nil {
-		return nil // Badger has synced its log itself
+		return nil // Badger has synced the log itself.
 	}
 	if err := syncData(w.file); err != nil {
 		return fmt.Errorf("sync the log %s: %w", w.file.Name(), err)
@@ -148,9 +149,9 @@ func (w *LogWatch) syncFile() error {
 	return nil
 }
 
-// adviseLogs stops the kernel from reading ahead in logs (see NoReadAhead). Without that all
-// works, but syncs write more.
-func (w *LogWatch) adviseLogs() {
+// disableReadAhead stops the kernel from reading ahead in the logs (see NoReadAhead). An error is
+// only logged, because it merely makes syncs write more data.
+func (w *LogWatch) disableReadAhead() {
 	if err := NoReadAhead(w.dir, LogSuffix); err != nil {
 		w.log.Warn("could not disable read-ahead for the write-ahead log; syncs may write more data than necessary",
 			"err", err)

@@ -12,22 +12,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// NoReadAhead tells the kernel not to read ahead in the mapped files of a directory whose
-// names end in suffix.
+// NoReadAhead disables the kernel's read-ahead for this process's memory mappings of the files in
+// dir whose names end in suffix.
 //
-// For logs this makes syncs cheaper. Badger writes a log through a mapping of a sparse file, page
-// after page, and a page is read before its first write. The kernel takes that for a sequential
-// reader and reads ever larger pieces, up to 2 MiB where the file system has large folios (ext4
-// since Linux 6.16). A piece becomes dirty as a whole, so a sync of a few KiB would write up to a
-// MiB.
+// For logs, this makes syncs cheaper. Badger writes a log sequentially through a mapping of a
+// sparse file, and each page is read before its first write. The kernel sees a sequential reader
+// and reads ever larger ranges, up to 2 MiB on file systems with large folios (ext4 since Linux
+// 6.16). Such a range becomes dirty as a whole, so syncing a few KiB would write up to a MiB.
 //
-// For tables larger than the memory it makes reads cheaper. A get reads one block, and the kernel
-// would read far more around it (128 KiB often, 8 MiB on some virtual machines) and push other
-// blocks out of memory. With two thirds of the tables in memory, gets were 20 times slower. A
-// compaction or scan asks for the pages ahead of it itself (internal/devtools/badgerpatch).
+// For tables that do not fit in memory, it makes reads cheaper. A get needs one block, but the
+// kernel would read much more around it (often 128 KiB, and 8 MiB on some virtual machines) and
+// evict other blocks. With two thirds of the tables in memory, gets were 20 times slower.
+// Compactions and scans request their own read-ahead (see internal/devtools/badgerpatch).
 //
-// Badger does not tell where its mappings are, so they are read from /proc. If one of them has gone
-// meanwhile and another has its place, that one is read ahead less; no content changes.
+// Badger does not expose its mappings, so they are read from /proc. If another mapping has replaced
+// one of them in the meantime, that mapping only gets less read-ahead, and no content changes.
 func NoReadAhead(dir, suffix string) error {
 	dir, err := filepath.EvalSymlinks(dir)
 	if err != nil {
@@ -43,7 +42,7 @@ func NoReadAhead(dir, suffix string) error {
 	defer f.Close()
 	lines := bufio.NewScanner(f)
 	for lines.Scan() {
-		// 7f00-7f40 rw-s 00000000 fe:00 1234    /data/objects/00001.mem
+		// A line looks like this: 7f00-7f40 rw-s 00000000 fe:00 1234 /data/objects/00001.mem
 		span, rest, _ := strings.Cut(lines.Text(), " ")
 		at := strings.Index(rest, dir+"/")
 		if at < 0 || !strings.HasSuffix(rest, suffix) || filepath.Dir(rest[at:]) != dir {
@@ -56,7 +55,7 @@ func NoReadAhead(dir, suffix string) error {
 			continue
 		}
 		_, _, errno := unix.Syscall(unix.SYS_MADVISE, uintptr(begin), uintptr(end-begin), unix.MADV_RANDOM)
-		if errno != 0 && errno != unix.ENOMEM { // the mapping has gone
+		if errno != 0 && errno != unix.ENOMEM { // ENOMEM means that the mapping no longer exists.
 			return fmt.Errorf("advise on %s: %w", rest[at:], errno)
 		}
 	}
@@ -66,12 +65,11 @@ func NoReadAhead(dir, suffix string) error {
 	return nil
 }
 
-// OwnSync says whether a sync through another descriptor of a file covers what was written through
-// its mappings. On Linux it does.
+// OwnSync says whether syncing a file through another descriptor also covers the writes through its
+// memory mappings. On Linux it does.
 const OwnSync = true
 
-// syncData makes the content of a file durable, and the part of its inode that is needed to read
-// it.
+// syncData makes a file's content durable, along with the metadata that is needed to read it.
 func syncData(f *os.File) error {
 	for {
 		if err := unix.Fdatasync(int(f.Fd())); !errors.Is(err, unix.EINTR) {

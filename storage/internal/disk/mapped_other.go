@@ -4,7 +4,7 @@ package disk
 
 import "os"
 
-// OwnSync is false: Badger syncs its logs itself. POSIX promises a sync of mapped writes only
+// OwnSync is false, so Badger syncs its logs itself. POSIX guarantees a sync of mapped writes only
 // through the mapping.
 const OwnSync = false
 

@@ -1,0 +1,113 @@
+package storage
+
+import (
+	"hash/maphash"
+	"math/bits"
+	"sync"
+
+	"cartwheel/vclock"
+)
+
+// idempotencyKeysPerGeneration limits a generation to a few megabytes, at 48 bytes per entry.
+const idempotencyKeysPerGeneration = 32 << 10
+
+// idempotencyKeys remembers the writes with an idempotency key (see vclock.RequestID.IsLasting)
+// whose values have been replaced in this store, regardless of which node coordinated them. An
+// object remembers its own latest writes, but for a busy key that history is too short.
+//
+// For example, a client writes "a" with id 7 and gets no response. Another client reads "a" and
+// replaces it with "b". If the first client now retries and the store has forgotten id 7, "a"
+// returns as a sibling of "b".
+//
+// There are two generations. When the younger generation is full, it replaces the older one. An id
+// is stored together with its key, so that a client's use of the same id for another key is not
+// mistaken for a retry. It is safe for readers to query idempotencyKeys while the committer adds to
+// it.
+type idempotencyKeys struct {
+	seed  maphash.Seed
+	limit int
+
+	mu                     sync.Mutex
+	younger, older         map[idempotencyEntry]vclock.Dot // the dot of each write
+	youngerKeys, olderKeys map[uint64]bool                 // hashes of the keys in each generation
+}
+
+type idempotencyEntry struct {
+	id  vclock.RequestID
+	key uint64
+}
+
+func newIdempotencyKeys(limit int) *idempotencyKeys {
+	return &idempotencyKeys{seed: maphash.MakeSeed(), limit: limit, younger: map[idempotencyEntry]vclock.Dot{}, youngerKeys: map[uint64]bool{}}
+}
+
+// entryFor returns the map key for a write with this id to k. It hashes k to keep the entry small.
+func (r *idempotencyKeys) entryFor(k Key, id vclock.RequestID) idempotencyEntry {
+	h := maphash.String(r.seed, k.Name) ^ uint64(k.Partition)
+	if k.Hint != "" {
+		// Rotate the hash, so that an owner and an equal name do not cancel out.
+		h ^= bits.RotateLeft64(maphash.String(r.seed, k.Hint), 1)
+	}
+	return idempotencyEntry{id: id, key: h}
+}
+
+// recordReplaced remembers those siblings that have an idempotency key and are absent from the
+// current object now.
+func (r *idempotencyKeys) recordReplaced(k Key, siblings []vclock.Sibling, now vclock.Object) {
+	if now.Missing() {
+		return // A dropped record still exists on its owners, which remember its writes.
+	}
+	for i := range siblings {
+		if s := &siblings[i]; s.RequestID.IsLasting() && !now.HasRequest(s.RequestID) {
+			r.add(r.entryFor(k, s.RequestID), s.Dot)
+		}
+	}
+}
+
+// add remembers the dot of a write, and first rotates the generations if the younger one is full.
+func (r *idempotencyKeys) add(e idempotencyEntry, dot vclock.Dot) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.younger) >= r.limit {
+		r.older, r.younger = r.younger, make(map[idempotencyEntry]vclock.Dot, r.limit)
+		r.olderKeys, r.youngerKeys = r.youngerKeys, map[uint64]bool{}
+	}
+	r.younger[e], r.youngerKeys[e.key] = dot, true
+}
+
+// wasReplaced reports whether the write with this id to k is remembered and is in the history of o.
+// A remembered write can be missing from that history if the record was corrupt or a commit failed.
+// Such a write is lost, so its retry must not be acknowledged as already applied.
+func (r *idempotencyKeys) wasReplaced(k Key, id vclock.RequestID, o vclock.Object) bool {
+	if !id.IsLasting() {
+		return false
+	}
+	e := r.entryFor(k, id)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	dot, ok := r.younger[e]
+	if !ok {
+		dot, ok = r.older[e]
+	}
+	// The clock covers the dot of every write that the object has ever included.
+	return ok && o.Clock.Covers(dot)
+}
+
+// Did reports whether the write with this request id has been applied to o, the object that was
+// read under k. That is the case if its value is a current sibling or is known to have been
+// replaced. The object remembers its latest writes. In addition, the store remembers the last
+// 32,000 to 64,000 writes with an idempotency key that were replaced since Open. Did does not
+// block.
+func (s *Store) Did(k Key, id vclock.RequestID, o vclock.Object) bool {
+	return o.HasRequest(id) || o.Replaced(id) || s.idempotencyKeys.wasReplaced(k, id, o)
+}
+
+// Remembers reports whether the store remembers any replaced write to k that had an idempotency
+// key. That knowledge is useful only while k's record exists. Remembers does not block.
+func (s *Store) Remembers(k Key) bool {
+	r := s.idempotencyKeys
+	key := r.entryFor(k, vclock.RequestID{}).key
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.youngerKeys[key] || r.olderKeys[key]
+}
