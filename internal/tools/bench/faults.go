@@ -17,23 +17,11 @@ func Faults() []string { return []string{"kill", "pause", "cut", "partition"} }
 // SplitsNetwork reports whether a kind of fault is a network partition.
 func SplitsNetwork(kind string) bool { return kind == "cut" || kind == "partition" }
 
-// undoWithin limits the time to undo all faults after an error.
-const undoWithin = 2 * time.Minute
-
-// step is one request to the chaos control.
-type step struct {
-	operation string
-	control.Request
-}
-
-// healCuts is the operation of a step that ends all cuts and keeps the simulated delays.
-const healCuts = "heal"
-
 // fault is a kind of fault, applied to the nodes of one cluster.
 type fault struct {
 	kind       string
 	nodes      []string // that are killed, paused, or separated from the others
-	begin, end []step
+	begin, end []control.Step
 	reachable  []control.Node // that still serve clients
 }
 
@@ -45,24 +33,19 @@ func planFault(kind string, cluster control.State) fault {
 	if kind == "partition" {
 		hit = max((len(all)-1)/2, 1)
 	}
-	rest := all[:len(all)-hit]
-	f := fault{kind: kind, reachable: rest}
-	for _, n := range all[len(rest):] {
-		f.nodes = append(f.nodes, n.Name)
+	var names []string
+	for _, n := range all {
+		names = append(names, n.Name)
 	}
-	one := control.Request{Node: f.nodes[0]}
+	others := names[:len(all)-hit]
+	f := fault{kind: kind, nodes: names[len(others):], reachable: all[:len(others)]}
 	switch kind {
 	case "kill":
-		f.begin, f.end = []step{{"kill", one}}, []step{{"start", one}}
+		f.begin, f.end = control.NodeSteps("kill", f.nodes...), control.NodeSteps("start", f.nodes...)
 	case "pause":
-		f.begin, f.end = []step{{"pause", one}}, []step{{"resume", one}}
+		f.begin, f.end = control.NodeSteps("pause", f.nodes...), control.NodeSteps("resume", f.nodes...)
 	default:
-		for _, node := range f.nodes {
-			for _, other := range rest {
-				f.begin = append(f.begin, step{"cut", control.Request{From: node, To: other.Name}})
-			}
-		}
-		f.end, f.reachable = []step{{operation: healCuts}}, all
+		f.begin, f.end, f.reachable = control.PartitionSteps(f.nodes, others), control.HealSteps(), all
 	}
 	return f
 }
@@ -157,9 +140,7 @@ func (f *faults) drive(
 
 // undo restores the cluster after err, even if ctx has ended. It returns the error to report.
 func (f *faults) undo(ctx context.Context, err error) error {
-	long, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoWithin)
-	defer cancel()
-	if failed := f.control.Restore(long); failed != nil {
+	if failed := f.control.RestoreDetached(ctx); failed != nil {
 		return fmt.Errorf("bench: undo the faults: %w", failed)
 	}
 	if ctx.Err() != nil {
@@ -168,17 +149,9 @@ func (f *faults) undo(ctx context.Context, err error) error {
 	return err
 }
 
-func (f *faults) send(ctx context.Context, steps []step) error {
-	for _, s := range steps {
-		var err error
-		if s.operation == healCuts {
-			err = f.control.HealCuts(ctx)
-		} else {
-			err = f.control.Do(ctx, s.operation, s.Request)
-		}
-		if err != nil {
-			return fmt.Errorf("bench: inject a fault: %s: %w", s.operation, err)
-		}
+func (f *faults) send(ctx context.Context, steps []control.Step) error {
+	if applied, err := f.control.Apply(ctx, steps); err != nil {
+		return fmt.Errorf("bench: inject a fault: %s: %w", steps[applied].Operation, err)
 	}
 	return nil
 }

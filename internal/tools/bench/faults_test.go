@@ -31,7 +31,7 @@ func TestPlanFault(t *testing.T) {
 		f := planFault(tc.kind, cluster)
 		cuts := 0
 		for _, s := range f.begin {
-			if s.operation == "cut" && slices.Contains(f.nodes, s.From) && !slices.Contains(f.nodes, s.To) {
+			if s.Operation == "cut" && slices.Contains(f.nodes, s.From) && !slices.Contains(f.nodes, s.To) {
 				cuts++
 			}
 		}

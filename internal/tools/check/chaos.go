@@ -13,19 +13,13 @@ import (
 	"cartwheel/internal/tools/chaos/control"
 )
 
-// command is an operation of the control of "cartwheel dev --chaos".
-type command struct {
-	operation string
-	control.Request
-}
-
 // fault is one thing that goes wrong for a while.
 type fault struct {
 	name       string
-	nodes      []string      // concerned
-	begin, end []command     // what makes it, and what undoes it
-	lasts      time.Duration // between the two
-	costly     bool          // it takes a durable copy: none other may follow before all copies are back
+	nodes      []string       // concerned
+	begin, end []control.Step // what makes it, and what undoes it
+	lasts      time.Duration  // between the two
+	costly     bool           // it takes a durable copy: none other may follow before all copies are back
 }
 
 // faultKind makes faults of one kind among at least two nodes.
@@ -51,8 +45,8 @@ var faultKinds = [...]faultKind{
 // wiped kills a node and loses its objects.
 func wiped(rng *rand.Rand, nodes []string) fault {
 	one := some(rng, nodes)
-	return fault{name: "wipe", nodes: []string{one}, begin: []command{node("kill", one), node("wipe", one)},
-		end: []command{node("start", one)}, costly: true}
+	return fault{name: "wipe", nodes: []string{one}, begin: append(control.NodeSteps("kill", one), control.NodeSteps("wipe", one)...),
+		end: control.NodeSteps("start", one), costly: true}
 }
 
 // kinds are the faults of a run: with wipe also lost disks, which come often, as they are what it is for.
@@ -65,56 +59,40 @@ func kinds(wipe bool) []faultKind {
 
 func some(rng *rand.Rand, nodes []string) string { return nodes[rng.IntN(len(nodes))] }
 
-func node(operation, name string) command {
-	return command{operation, control.Request{Node: name}}
-}
-
 func oneNode(name, begin, end, who string) fault { return everyNode(name, begin, end, []string{who}) }
 
 func everyNode(name, begin, end string, who []string) fault {
-	f := fault{name: name, nodes: who}
-	for _, n := range who {
-		f.begin = append(f.begin, node(begin, n))
-		if end != "" {
-			f.end = append(f.end, node(end, n))
-		}
+	f := fault{name: name, nodes: who, begin: control.NodeSteps(begin, who...)}
+	if end != "" {
+		f.end = control.NodeSteps(end, who...)
 	}
 	return f
 }
-
-func cut(from, to string, oneway bool) command {
-	return command{"cut", control.Request{From: from, To: to, OneWay: oneway}}
-}
-
-var heal = command{operation: "heal"}
 
 // link cuts the link between two nodes.
 func link(name string, rng *rand.Rand, nodes []string, oneway bool) fault {
 	order := rng.Perm(len(nodes))
 	from, to := nodes[order[0]], nodes[order[1]]
-	return fault{name: name, nodes: []string{from, to}, begin: []command{cut(from, to, oneway)}, end: []command{heal}}
+	cut := control.Step{Operation: "cut", Request: control.Request{From: from, To: to, OneWay: oneway}}
+	return fault{name: name, nodes: []string{from, to}, begin: []control.Step{cut}, end: control.HealSteps()}
 }
 
 // split cuts the cluster in two: one node or several from all others. Where several are together,
 // they acknowledge also what others own.
 func split(rng *rand.Rand, nodes []string) fault {
-	order := rng.Perm(len(nodes))
-	small := 1 + rng.IntN(len(nodes)/2)
-	f := fault{name: "split", end: []command{heal}}
-	for _, one := range order[:small] {
-		f.nodes = append(f.nodes, nodes[one])
-		for _, other := range order[small:] {
-			f.begin = append(f.begin, cut(nodes[one], nodes[other], false))
-		}
+	var shuffled []string
+	for _, i := range rng.Perm(len(nodes)) {
+		shuffled = append(shuffled, nodes[i])
 	}
-	return f
+	small := 1 + rng.IntN(len(nodes)/2)
+	minority, majority := shuffled[:small], shuffled[small:]
+	return fault{name: "split", nodes: minority, begin: control.PartitionSteps(minority, majority), end: control.HealSteps()}
 }
 
 // Times of a schedule.
 const (
 	minFault, maxFault = time.Second, 8 * time.Second
 	minCalm, maxCalm   = time.Second, 4 * time.Second // before each fault
-	undoWithin         = 2 * time.Minute              // everything at the end
 )
 
 func between(rng *rand.Rand, low, high time.Duration) time.Duration {
@@ -181,12 +159,7 @@ func newChaos(ctx context.Context, r *Run) (*chaos, error) {
 // has ended before.
 func (c *chaos) drive(ctx context.Context, until time.Time) (err error) {
 	defer c.control.Close()
-	defer func() {
-		// The caller's end must not leave the cluster broken.
-		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoWithin)
-		defer cancel()
-		err = errors.Join(err, c.undo(undo))
-	}()
+	defer func() { err = errors.Join(err, c.undo(ctx)) }()
 	for {
 		left := time.Until(until)
 		if left <= 0 || timeutil.Sleep(ctx, min(between(c.rng, minCalm, maxCalm), left)) != nil {
@@ -212,9 +185,9 @@ func (c *chaos) inflict(ctx context.Context, f fault) error {
 	op := &Op{Type: typeFault, Client: chaosClient, Seq: c.seq, Fault: f.name, Nodes: f.nodes, Start: c.run.now()}
 	c.run.setProgress(func(p *Progress) { p.Fault = f.name + " " + strings.Join(f.nodes, " ") })
 	defer c.run.setProgress(func(p *Progress) { p.Fault = "" })
-	err := c.send(ctx, f.begin)
+	_, err := c.control.Apply(ctx, f.begin)
 	if err == nil && timeutil.Sleep(ctx, f.lasts) == nil {
-		err = c.send(ctx, f.end)
+		_, err = c.control.Apply(ctx, f.end)
 	}
 	op.End = c.run.now()
 	if err != nil {
@@ -247,25 +220,10 @@ func (c *chaos) whole(ctx context.Context) bool {
 	return true
 }
 
-// undo brings everything back.
+// undo restores all nodes and links, even if ctx is canceled.
 func (c *chaos) undo(ctx context.Context) error {
-	if err := c.control.Restore(ctx); err != nil {
+	if err := c.control.RestoreDetached(ctx); err != nil {
 		return fmt.Errorf("check: undo the faults: %w", err)
-	}
-	return nil
-}
-
-func (c *chaos) send(ctx context.Context, commands []command) error {
-	for _, cmd := range commands {
-		var err error
-		if cmd == heal {
-			err = c.control.HealCuts(ctx) // delays that the user has set stay in force
-		} else {
-			err = c.control.Do(ctx, cmd.operation, cmd.Request)
-		}
-		if err != nil {
-			return err
-		}
 	}
 	return nil
 }

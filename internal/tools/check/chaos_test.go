@@ -179,7 +179,7 @@ func TestChaosLeavesNothingBehind(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		c.killed = cancel
-		if err := driver.inflict(ctx, fault{name: "kill", nodes: []string{"n1"}, begin: []command{node("kill", "n1")}, lasts: time.Hour}); err != nil || !c.down["n1"] {
+		if err := driver.inflict(ctx, fault{name: "kill", nodes: []string{"n1"}, begin: control.NodeSteps("kill", "n1"), lasts: time.Hour}); err != nil || !c.down["n1"] {
 			t.Errorf("%v, down %v", err, c.down)
 		}
 		if err := driver.undo(t.Context()); err != nil {
