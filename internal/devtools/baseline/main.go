@@ -1,14 +1,11 @@
-// Command floor is the least that a node can be. "make bench-peers" runs three of them beside the real stores: what Cartwheel
-// costs more is the price of its own work. It is no store, and understands only the load generator.
+// Command baseline is a minimal replicated server that shows how cheap a Cartwheel node could be at best. "make bench-peers" runs
+// three of these servers under the name `floor-versions`. It is not a usable store, and it handles only the load generator's requests.
 //
-// The lower floor, "bare", has only sockets and Badger. A PUT goes to the two other nodes and into three Badgers, and is answered after two
-// syncs. Nobody reads the key first. Every GET is answered with the first value that was written, after one other node was asked for
-// eight bytes.
+// The server does only the work that no store with Cartwheel's API can avoid: HTTP with deadlines, the response headers, version
+// vectors, digests, checksums, and synced writes to three Badger databases. It has no ring, routing, quorum rules, timeouts, hints,
+// Merkle trees, limits or metrics.
 //
-// The upper floor, "versions", adds what no store with this API can drop: an HTTP server with deadlines, the headers of the answers,
-// version vectors, digests and checksums. It still has no ring, routes, quorum rules, timeouts, hints, trees, limits or metrics.
-//
-//	floor bare|versions DIR HTTP-ADDRESS PEER-ADDRESS OTHER-PEER OTHER-PEER
+//	baseline DIR HTTP-ADDRESS PEER-ADDRESS OTHER-PEER OTHER-PEER
 package main
 
 import (
@@ -30,42 +27,28 @@ func main() {
 		return
 	}
 	timerslack.Relax()
-	fmt.Fprintln(os.Stderr, "floor:", run(os.Args[1:]))
+	fmt.Fprintln(os.Stderr, "baseline:", run(os.Args[1:]))
 	os.Exit(1)
 }
 
-// run serves until the process is ended by a signal, which also ends all goroutines. Nobody reads the directory afterwards.
+// run serves until a signal kills the process. It closes nothing, because the data directory is never read again.
 func run(args []string) (err error) {
-	if len(args) != 6 || args[0] != "bare" && args[0] != "versions" {
-		return errors.New("usage: floor bare|versions DIR HTTP-ADDRESS PEER-ADDRESS OTHER-PEER OTHER-PEER")
+	if len(args) != 5 {
+		return errors.New("usage: baseline DIR HTTP-ADDRESS PEER-ADDRESS OTHER-PEER OTHER-PEER")
 	}
-	bare, args := args[0] == "bare", args[1:]
-	n := &node{peers: args[3:]}
-	v := &versioned{node: n, actors: vclock.NewActors(rand.Uint64() | 1), records: map[string]kept{}}
-	servePeer := v.servePeer
-	if bare {
-		servePeer = n.servePeer
-	}
-	if n.store, err = storagetest.OpenBare(args[0], rand.Int64N(4<<20)); err != nil {
+	dir, httpAddr, peerAddr := args[0], args[1], args[2]
+	n := &node{peers: args[3:], actors: vclock.NewActors(rand.Uint64() | 1), records: map[string]cachedRecord{}}
+	if n.store, err = storagetest.OpenBare(dir, rand.Int64N(4<<20)); err != nil {
 		return err
 	}
-	n.transport, err = transport.New(transport.Config{Listen: args[2], Node: args[2], Cluster: "floor", Handler: servePeer})
+	n.transport, err = transport.New(transport.Config{Listen: peerAddr, Node: peerAddr, Cluster: "baseline", Handler: n.servePeer})
 	if err != nil {
 		return err
 	}
 	n.transport.Start()
-	listener, err := transport.TCP().Listen(args[1]) // as a node does
+	listener, err := transport.TCP().Listen(httpAddr) // the same sockets as a real node
 	if err != nil {
 		return err
 	}
-	if !bare {
-		return httpserver.New(v, httpserver.Config{}).Serve(httpserver.NewListener(listener, 0))
-	}
-	for {
-		conn, err := listener.Accept()
-		if err != nil {
-			return err
-		}
-		go n.serveClient(conn)
-	}
+	return httpserver.New(n, httpserver.Config{}).Serve(httpserver.NewListener(listener, 0))
 }

@@ -1,117 +1,155 @@
 package main
 
 import (
-	"bufio"
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
 	"io"
-	"net"
-	"strconv"
-	"sync/atomic"
+	"net/http"
+	"sync"
 	"time"
 
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/storage/storagetest"
+	"cartwheel/vclock"
 )
 
-// node is the lower floor.
+const (
+	kindWrite transport.Kind = 1 // the payload is the length of the path (1 byte), the path, and an encoded object
+	kindRead  transport.Kind = 2 // the payload is the path, and the response is the object's digest
+)
+
+// node is one baseline server. It keeps all records decoded in an unbounded map, so it never reads from the disk. A read fetches
+// a digest from one peer, but neither compares it nor repairs anything.
 type node struct {
 	store     *storagetest.Bare
 	transport *transport.Transport
 	peers     []string
-	found     atomic.Pointer[[]byte] // the answer to every GET; nil before the first write
+
+	mu      sync.Mutex // guards actors and records
+	actors  *vclock.Actors
+	records map[string]cachedRecord // by URL path
 }
 
-const (
-	kindWrite transport.Kind = 1 // the payload is the length of a key (1 byte), the key and a value
-	kindRead  transport.Kind = 2
-)
+type cachedRecord struct {
+	vclock.Record
+	digest uint64
+}
 
-// receiptLine is the header by which the load generator recognises the response of a node.
-const receiptLine = "X-Cartwheel-Receipt: n=3\r\n"
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+// These header values are the same in every response.
 var (
-	stored  = []byte("HTTP/1.1 204 No Content\r\n" + receiptLine + "\r\n")
-	missing = []byte("HTTP/1.1 404 Not Found\r\n" + receiptLine + "Content-Length: 0\r\n\r\n")
-	digest  = make([]byte, 8)
+	octets   = []string{"application/octet-stream"}
+	vary     = []string{"Accept-Encoding"}
+	nosniff  = []string{"nosniff"}
+	receipt  = []string{"replicas=2 primaries=2 fallbacks=0 durable=2 n=3 ring=1"}
+	link     = []string{`</buckets/peers>; rel="up"`}
+	modified = []string{"Thu, 01 Jan 2026 00:00:00 GMT"}
+	policy   = []string{"default-src 'none'; style-src 'unsafe-inline'; sandbox"}
 )
 
-// serveClient answers requests until the first error. The generator reports a connection that ends.
-func (n *node) serveClient(conn net.Conn) {
-	defer conn.Close()
-	for r := bufio.NewReader(conn); ; {
-		answer, err := n.serve(r)
-		if err == nil {
-			_, err = conn.Write(answer)
-		}
-		if err != nil {
-			return
-		}
+func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h := w.Header()
+	h["Content-Type"], h["Vary"], h["X-Content-Type-Options"], h["X-Cartwheel-Receipt"] = octets, vary, nosniff, receipt
+	serve := n.serveGet
+	if r.Method == http.MethodPut {
+		serve = n.servePut
+	}
+	if err := serve(w, r); err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	}
 }
 
-// serve reads one request and returns its answer.
-func (n *node) serve(r *bufio.Reader) ([]byte, error) {
-	line, err := r.ReadSlice('\n')
-	if err != nil {
-		return nil, err
-	}
-	var room [64]byte
-	path, _, _ := bytes.Cut(line, []byte("?"))
-	path, isPut := bytes.CutPrefix(append(room[:0], path...), []byte("PUT "))
-	length := 0
-	for len(line) > len("\r\n") && err == nil {
-		line, err = r.ReadSlice('\n')
-		if number, ok := bytes.CutPrefix(line, []byte("Content-Length: ")); ok && err == nil {
-			length, err = strconv.Atoi(string(bytes.TrimSpace(number)))
-		}
-	}
-	switch {
-	case err != nil:
-		return nil, err
-	case isPut:
-		return stored, n.put(path, r, length)
-	}
+func (n *node) serveGet(w http.ResponseWriter, r *http.Request) error {
 	done := make(chan error, 1)
-	n.call(n.peers[0], kindRead, digest, done)
-	err = <-done
-	if found := n.found.Load(); found != nil {
-		return *found, err
-	}
-	return missing, err
-}
-
-// put returns when two nodes have synced the value.
-func (n *node) put(path []byte, body io.Reader, length int) error {
-	record := appendKey(append(make([]byte, 0, 3+len(path)+length), byte(2+len(path))), path)
-	if _, err := io.ReadFull(body, record[len(record):cap(record)]); err != nil {
+	n.callPeer(n.peers[0], kindRead, []byte(r.URL.Path), done)
+	object := n.lookupRecord(r.URL.Path).Object
+	if err := <-done; err != nil {
 		return err
 	}
-	record = record[:cap(record)]
-	done := make(chan error, 3)
-	n.write(record, func(err error) { done <- err })
-	return n.replicate(record, done)
+	s, found := object.Winner()
+	if !found {
+		w.WriteHeader(http.StatusNotFound)
+		return nil
+	}
+	texts := []string{vclock.EncodeContext(object.Context(), 0), `"` + s.Dot.Tag() + `"`}
+	h := w.Header()
+	h["X-Riak-Vclock"], h["ETag"], h["Last-Modified"], h["Link"] = texts[:1], texts[1:], modified, link
+	_, err := w.Write(s.Value)
+	return err
 }
 
-// appendKey begins a key with its partition, as a store does. So new keys are spread over all tables.
-func appendKey(b, path []byte) []byte {
-	at := len(b)
+func (n *node) servePut(w http.ResponseWriter, r *http.Request) error {
+	value := make([]byte, r.ContentLength)
+	if _, err := io.ReadFull(r.Body, value); err != nil {
+		return err
+	}
+	write := vclock.Write{TakeLocal: true, Time: vclock.TimeOf(time.Now()), ContentType: r.Header.Get("Content-Type"), Value: value}
+	done := make(chan error, 3)
+	object := n.updateRecord(r.URL.Path, func(old vclock.Record) vclock.Record { return old.Put(write, n.actors) }, func(err error) { done <- err })
+	payload := append(make([]byte, 0, 1+len(r.URL.Path)+object.Size()), byte(len(r.URL.Path)))
+	payload = object.Append(append(payload, r.URL.Path...))
+	if err := n.replicate(payload, done); err != nil {
+		return err
+	}
+	w.Header()["Content-Security-Policy"] = policy
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+func (n *node) servePeer(_ transport.Peer, req transport.Request, reply func(transport.Response)) {
+	if req.Kind == kindRead {
+		reply(transport.Response{Payload: binary.BigEndian.AppendUint64(nil, n.lookupRecord(string(req.Payload)).digest)})
+		return
+	}
+	pathEnd := 1 + int(req.Payload[0])
+	path, encoded := req.Payload[1:pathEnd], req.Payload[pathEnd:]
+	object, err := vclock.DecodeObject(encoded)
+	if err != nil {
+		reply(writeResponse(err))
+		return
+	}
+	n.updateRecord(string(path), func(old vclock.Record) vclock.Record {
+		merged, _ := old.Merge(object)
+		return merged
+	}, func(err error) { reply(writeResponse(err)) })
+}
+
+func (n *node) lookupRecord(path string) cachedRecord {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.records[path]
+}
+
+// updateRecord replaces the record at path with next(record), and returns the new object. It calls done once the write is synced.
+func (n *node) updateRecord(path string, next func(vclock.Record) vclock.Record, done func(error)) vclock.Object {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	record := next(n.records[path].Record)
+	n.records[path] = cachedRecord{record, record.Object.Digest()}
+	b := appendStorageKey(make([]byte, 0, len(path)+record.Object.Size()+32), path)
+	keyLen := len(b)
+	b = record.Append(b)
+	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	n.store.Put(b[:keyLen], b[keyLen:], done)
+	return record.Object
+}
+
+// appendStorageKey appends the path with a two-byte partition prefix. Like the prefix in the real store, it spreads new keys over
+// all of Badger's tables.
+func appendStorageKey(b []byte, path string) []byte {
+	start := len(b)
 	b = append(append(b, 0, 0), path...)
-	binary.BigEndian.PutUint16(b[at:], uint16(crc32.ChecksumIEEE(b[at+2:])%256))
+	binary.BigEndian.PutUint16(b[start:], uint16(crc32.ChecksumIEEE(b[start+2:])%256))
 	return b
 }
 
-// split returns the parts of the payload of a write.
-func split(payload []byte) (key, value []byte) {
-	return payload[1 : 1+payload[0]], payload[1+payload[0]:]
-}
-
-// replicate sends a write to both peers, and waits for two of three syncs. The own one comes on done.
+// replicate sends a write to both peers, and waits until two of the three replicas have synced it or two have failed. The result
+// of the local write must also arrive on done.
 func (n *node) replicate(payload []byte, done chan error) error {
 	for _, peer := range n.peers {
-		n.call(peer, kindWrite, payload, done)
+		n.callPeer(peer, kindWrite, payload, done)
 	}
 	first, second := <-done, <-done
 	if (first == nil) != (second == nil) {
@@ -120,38 +158,20 @@ func (n *node) replicate(payload []byte, done chan error) error {
 	return first
 }
 
-func (n *node) write(record []byte, done func(error)) {
-	key, value := split(record)
-	if n.found.Load() == nil {
-		n.found.Store(new(fmt.Appendf(nil, "HTTP/1.1 200 OK\r\n"+receiptLine+"Content-Length: %d\r\n\r\n%s", len(value), value)))
-	}
-	n.store.Put(key, value, done)
-}
-
-func (n *node) servePeer(_ transport.Peer, req transport.Request, reply func(transport.Response)) {
-	if req.Kind == kindRead {
-		reply(transport.Response{Payload: digest})
-		return
-	}
-	n.write(req.Payload, acknowledge(reply))
-}
-
-// acknowledge returns what answers a peer's write.
-func acknowledge(reply func(transport.Response)) func(error) {
-	return func(err error) {
-		if err != nil {
-			reply(transport.Response{Status: transport.StatusError, Payload: []byte(err.Error())})
-			return
-		}
-		reply(transport.Response{})
-	}
-}
-
-func (n *node) call(peer string, kind transport.Kind, payload []byte, done chan<- error) {
+// callPeer sends a request without blocking, and delivers its outcome on done.
+func (n *node) callPeer(peer string, kind transport.Kind, payload []byte, done chan<- error) {
 	n.transport.Call(peer, transport.Request{Kind: kind, Budget: time.Minute, Payload: payload}, func(res transport.Response, err error) {
 		if err == nil && res.Status != transport.StatusOK {
 			err = fmt.Errorf("%s: status %d: %s", peer, res.Status, res.Payload)
 		}
 		done <- err
 	})
+}
+
+// writeResponse converts the result of a write into the response for the peer that sent it.
+func writeResponse(err error) transport.Response {
+	if err != nil {
+		return transport.Response{Status: transport.StatusError, Payload: []byte(err.Error())}
+	}
+	return transport.Response{}
 }

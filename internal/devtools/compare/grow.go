@@ -26,11 +26,7 @@ const (
 
 // grow writes the keys from first up to end, and lets the servers finish the work that this leaves behind.
 func (p *plan) grow(ctx context.Context, c *cluster, first, end int) error {
-	fill := p.fillInBulk
-	if c.putMany == nil {
-		fill = p.fill
-	}
-	if err := fill(ctx, c, first, end); err != nil {
+	if err := p.fillInBulk(ctx, c, first, end); err != nil {
 		return err
 	}
 	return c.awaitCalm(ctx, calmAfterLoad)

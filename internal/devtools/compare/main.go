@@ -44,7 +44,7 @@ func parse(args []string, stderr io.Writer) (*options, error) {
 	f.StringVar(&o.cartwheel, "cartwheel", "", "Cartwheel's binary (default: build it from this source)")
 	f.IntVar(&o.clients, "clients", 64, "clients, each with one request outstanding")
 	f.IntVar(&o.keys, "keys", 10_000, "keys, drawn uniformly")
-	grow := f.String("grow", "60000,160000,1000000,1600000", "larger numbers of keys, at which cartwheel, cartwheel-512m, etcd-shared and floor are measured again")
+	grow := f.String("grow", "60000,160000,1000000,1600000", "larger numbers of keys, at which cartwheel, cartwheel-512m and etcd-shared are measured again")
 	f.IntVar(&o.bytes, "bytes", 1024, "size of a value")
 	f.DurationVar(&o.warmUp, "warm-up", 300*time.Millisecond, "length of the warm-up before each trial")
 	f.DurationVar(&o.measure, "for", time.Second, "length of each trial")

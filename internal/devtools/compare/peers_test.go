@@ -65,7 +65,7 @@ func TestComparison(t *testing.T) {
 	// On a busy machine a short phase may end before any of its operations does. Then all get more time.
 	for _, length := range []string{"300ms", "1500ms", "4s"} {
 		var args []string
-		dir, args = arguments(t, "--systems", "cartwheel,cartwheel-go,etcd-shared,redis,floor,floor-versions", "--for", length, "--tail", length, "--json", file, "--markdown", file+".md")
+		dir, args = arguments(t, "--systems", "cartwheel,cartwheel-go,etcd-shared,redis,floor-versions", "--for", length, "--tail", length, "--json", file, "--markdown", file+".md")
 		var stderr bytes.Buffer
 		stdout.Reset()
 		if code := run(t.Context(), args, &stdout, &stderr); code != 0 {
@@ -94,7 +94,7 @@ func TestComparison(t *testing.T) {
 		}
 	}
 	for _, s := range r.Systems {
-		want := map[string]int{"cartwheel": 7, "cartwheel-go": 3, "cartwheel-os": 3, "etcd": 5, "etcd-shared": 7, "redis": 4, "floor": 3, "floor-versions": 4}[s.Name]
+		want := map[string]int{"cartwheel": 7, "cartwheel-go": 3, "cartwheel-os": 3, "etcd": 5, "etcd-shared": 7, "redis": 4, "floor-versions": 4}[s.Name]
 		if samples[s.Name] != want || len(s.Commands) != 3 || s.Version == "" {
 			t.Errorf("%+v has %d samples, want %d", s, samples[s.Name], want)
 		}

@@ -85,7 +85,7 @@ func (p *plan) grownSteps(s *system) (all []step) {
 	for _, keys := range p.larger {
 		for round := range p.rounds {
 			for _, o := range s.ops {
-				if o.name == put || o.name == getQuorum && !s.storesOnly {
+				if o.name == put || o.name == getQuorum {
 					all = append(all, step{o, s, phaseGrown, p.measure * time.Duration(p.turns), keys, round, 0})
 				}
 			}

@@ -106,7 +106,7 @@ func TestLargeSizesAreLoadedOnceAndAlone(t *testing.T) {
 			}
 		}
 	}
-	if len(got) != 4 || !slices.Equal(got["grown etcd-shared"], []int{0, 1, 2}) {
+	if len(got) != 3 || !slices.Equal(got["grown etcd-shared"], []int{0, 1, 2}) {
 		t.Errorf("measured for the rounds %v", got)
 	}
 }

@@ -36,17 +36,16 @@ type op struct {
 
 // system is one store to compare.
 type system struct {
-	name       string
-	setting    string // what is not a default, in a few words
-	program    string // its server
-	debian     string // the package that has it; empty if it is built here
-	source     string // the Go package of such a program
-	version    string // as its program says
-	tail       bool   // it also gets the tail phase
-	grows      bool   // it is also measured with more keys
-	storesOnly bool   // its reads do not depend on the keys, so with more of them only writes are measured
-	ops        []op
-	start      func(ctx context.Context, c *cluster) error // starts the servers, waits until they serve, and sets connect
+	name    string
+	setting string // what is not a default, in a few words
+	program string // its server
+	debian  string // the package that has it; empty if it is built here
+	source  string // the Go package of such a program
+	version string // as its program says
+	tail    bool   // it also gets the tail phase
+	grows   bool   // it is also measured with more keys
+	ops     []op
+	start   func(ctx context.Context, c *cluster) error // starts the servers, waits until they serve, and sets connect
 }
 
 func systems() []*system {
@@ -55,7 +54,7 @@ func systems() []*system {
 		cartwheel("cartwheel-512m", nodes{durability: "fsync", memory: "512MiB"}),
 		cartwheel("cartwheel-go", nodes{durability: "fsync", memory: sharedMemory, goClient: true}),
 		cartwheel("cartwheel-os", nodes{durability: "os", memory: sharedMemory}),
-		etcd("etcd", false), etcd("etcd-shared", true), redisSystem(), floorSystem(), versionsFloor(),
+		etcd("etcd", false), etcd("etcd-shared", true), redisSystem(), baselineSystem(),
 	}
 }
 
