@@ -120,13 +120,16 @@ func writeRecords(t *testing.T, n *e2e.Node, r e2e.Records, first, end int) {
 	p := e2e.Pipeline{Addr: n.HTTP, Lanes: 8, Depth: 8, Limit: e2e.LongTimeout}
 	err := p.Each(end-first,
 		func(dst []byte, i int) []byte { return e2e.AppendPut(dst, r.Path(first+i), r.Value(nil, first+i)) },
-		func(i int, a e2e.Answer) error {
-			if a.Status != http.StatusNoContent {
-				return fmt.Errorf("status %d: %.200s", a.Status, a.Body)
-			}
-			return nil
-		})
+		expectStored)
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// expectStored returns an error unless the response acknowledges a write.
+func expectStored(_ int, a e2e.Answer) error {
+	if a.Status != http.StatusNoContent {
+		return fmt.Errorf("status %d: %.200s", a.Status, a.Body)
+	}
+	return nil
 }

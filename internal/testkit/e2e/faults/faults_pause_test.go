@@ -3,10 +3,9 @@ package faults
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
-	"strings"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -58,28 +57,18 @@ func steady(t *testing.T, client *http.Client, nodes []*e2e.Node, bucket string,
 
 // steadyRequest reads one of the keys that are there, or writes a new one.
 func steadyRequest(client *http.Client, n *e2e.Node, bucket string, i int) error {
-	method, path, want := http.MethodGet, fmt.Sprintf("/buckets/%s/keys/%d?r=2", bucket, i%steadyKeys), http.StatusOK
-	var body io.Reader
+	o := e2e.Object{Bucket: bucket, Key: strconv.Itoa(i % steadyKeys), Client: client}
+	method, query, want := http.MethodGet, "?r=2", http.StatusOK
 	if i%2 == 1 {
-		method, path, want = http.MethodPut, fmt.Sprintf("/buckets/%s-new/keys/%d?w=2", bucket, i), http.StatusNoContent
-		body = strings.NewReader("v")
+		o.Bucket, o.Key = bucket+"-new", strconv.Itoa(i)
+		method, query, want = http.MethodPut, "?w=2", http.StatusNoContent
 	}
-	req, err := http.NewRequest(method, "http://"+n.HTTP+path, body)
+	reply, err := o.Ask(n, method, query, "", "v")
 	if err != nil {
 		return err
 	}
-	req.Header.Set("Content-Type", "text/plain")
-	resp, err := client.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return err
-	}
-	if resp.StatusCode != want {
-		return fmt.Errorf("%s %s at %s: %d %s", method, path, n.Name, resp.StatusCode, text)
+	if reply.Status != want {
+		return fmt.Errorf("%s %s/%s at %s: %d %s", method, o.Bucket, o.Key, n.Name, reply.Status, reply.Body)
 	}
 	return nil
 }

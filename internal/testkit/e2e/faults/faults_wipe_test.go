@@ -178,12 +178,7 @@ func writeSmall(t *testing.T, nodes []*e2e.Node, first, end int) {
 					var room [128]byte
 					return e2e.AppendPut(dst, smallPath(from+i), smallValue(room[:0], from+i))
 				},
-				func(i int, a e2e.Answer) error {
-					if a.Status != http.StatusNoContent {
-						return fmt.Errorf("status %d: %.200s", a.Status, a.Body)
-					}
-					return nil
-				})
+				expectStored)
 		})
 	}
 	wg.Wait()

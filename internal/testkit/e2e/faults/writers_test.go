@@ -67,18 +67,10 @@ func (w *writers) run(ctx context.Context, writer int) {
 	records := w.records(writer)
 	for k := 0; ctx.Err() == nil; k++ {
 		record := writer*perWriter + k
-		url := "http://" + w.nodes[(writer/2+k)%len(w.nodes)].HTTP + records.Path(record) + w.query(writer)
-		// Not with ctx: a write that was begun is seen to its end.
-		req, err := http.NewRequest(http.MethodPut, url, bytes.NewReader(records.Value(nil, record)))
-		if err != nil {
-			panic(err) // the URL is built from constants and ports
-		}
-		req.Header.Set("Content-Type", "text/plain")
-		resp, err := web.Do(req)
-		if err == nil {
-			resp.Body.Close()
-		}
-		if err != nil || resp.StatusCode != http.StatusNoContent {
+		o := e2e.Object{Bucket: records.Bucket, Key: records.Key(record), Client: web}
+		// The request does not use ctx, so that the outcome of the last write is known.
+		reply, err := o.Ask(w.nodes[(writer/2+k)%len(w.nodes)], http.MethodPut, w.query(writer), "", string(records.Value(nil, record)))
+		if err != nil || reply.Status != http.StatusNoContent {
 			w.refused.Add(1)
 			e2e.Sleep(ctx, 5*time.Millisecond) // a dead node refuses at once: leave the cores to the others
 			continue
