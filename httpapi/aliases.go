@@ -1,6 +1,9 @@
 package httpapi
 
-import "cartwheel/httpapi/internal/admin"
+import (
+	"cartwheel/antientropy"
+	"cartwheel/httpapi/internal/admin"
+)
 
 // These aliases let programs outside the module name the types that [Config] uses.
 type (
@@ -17,7 +20,7 @@ type (
 	// MemberScrub is the scrub status of one member.
 	MemberScrub = admin.MemberScrub
 	// ScrubRound is one pass of a scrub over all the data of a member.
-	ScrubRound = admin.ScrubRound
+	ScrubRound = antientropy.Round
 	// Changes starts, cancels and throttles membership changes.
 	Changes = admin.Changes
 	// Progress is one node's view of the current membership change.

@@ -43,7 +43,7 @@ func New(cfg Config) (*API, error) {
 		a.admin,
 	}
 	for _, group := range append(groups, cfg.Groups...) {
-		group.Register(a.router)
+		group.RegisterRoutes(a.router)
 	}
 	return a, nil
 }

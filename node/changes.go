@@ -94,13 +94,3 @@ func (c *changes) Progress() httpapi.Progress {
 }
 
 func (c *changes) Sizes() (object, partition float64) { return c.progress.EstimateSizes() }
-
-func (n *Node) scrubOfAll(ctx context.Context, now bool) (all []httpapi.MemberScrub) {
-	for _, r := range n.repair.scrubber.CollectReports(ctx, now) {
-		all = append(all, httpapi.MemberScrub{
-			Name: r.Name, Error: r.Error, Partitions: r.Partitions, Round: httpapi.ScrubRound(r.Round), Last: httpapi.ScrubRound(r.Last),
-			Repairing: r.Repairing, Unrepaired: r.Unrepaired, DataLoss: r.DataLoss,
-		})
-	}
-	return all
-}

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"cartwheel/httpapi"
 	"cartwheel/internal/base/metric"
 	"cartwheel/internal/base/worker"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/server/web"
 )
 
 // installFeatures connects the components to the node. A new feature needs one line here, such as
@@ -45,6 +45,8 @@ func (n *Node) installFeatures() error {
 
 // A component takes part in a node by implementing any of these interfaces.
 type (
+	// routeProvider serves HTTP requests, with the method RegisterRoutes.
+	routeProvider = web.Group
 	// endpointProvider serves requests from other nodes.
 	endpointProvider interface{ Register(*rpc.Server) }
 	// workerProvider has a background job.
@@ -57,6 +59,7 @@ type (
 
 // features holds what the installed components have contributed.
 type features struct {
+	routes  []web.Group
 	workers worker.Group
 	metrics []metricsProvider
 }
@@ -66,6 +69,9 @@ type features struct {
 // wrong signature, so install panics.
 func (n *Node) install(component any) {
 	f, installed := &n.features, false
+	if c, ok := component.(routeProvider); ok {
+		f.routes, installed = append(f.routes, c), true
+	}
 	if c, ok := component.(endpointProvider); ok {
 		c.Register(n.endpoints)
 		installed = true
@@ -91,13 +97,10 @@ func (n *Node) install(component any) {
 }
 
 // componentSamples returns the metrics of the installed components, and of rejected peer connections.
-func (n *Node) componentSamples() (samples []httpapi.Sample) {
-	all := slices.Concat(n.features.workers.Metrics(), membership.RefusalMetrics(n.transport))
+func (n *Node) componentSamples() []metric.Sample {
+	samples := slices.Concat(n.features.workers.Metrics(), membership.RefusalMetrics(n.transport))
 	for _, c := range n.features.metrics {
-		all = append(all, c.Metrics()...)
-	}
-	for _, s := range all {
-		samples = append(samples, httpapi.Sample(s))
+		samples = append(samples, c.Metrics()...)
 	}
 	return samples
 }

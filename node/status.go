@@ -5,6 +5,7 @@ import (
 
 	"cartwheel/gossip"
 	"cartwheel/httpapi"
+	"cartwheel/internal/base/metric"
 )
 
 // plainContexts reports whether clients get contexts that the first version takes. It is asked for every request.
@@ -20,98 +21,90 @@ func firstVersionAmong(peers []gossip.Peer, self string) bool {
 }
 
 // Samples are the counters of the parts that /metrics has no other way to.
-func (s *apiNode) Samples() []httpapi.Sample {
+func (s *apiNode) Samples() []metric.Sample {
 	return slices.Concat(s.storeSamples(), s.repairSamples(), (*Node)(s).componentSamples())
 }
 
-func counter(name, help string, v float64) httpapi.Sample {
-	return httpapi.Sample{Name: name, Help: help, Value: v}
-}
-
-func gauge(name, help string, v float64) httpapi.Sample {
-	return httpapi.Sample{Name: name, Help: help, Value: v, Gauge: true}
-}
-
 // storeSamples are the metrics of the request path, from client connections to the store.
-func (s *apiNode) storeSamples() []httpapi.Sample {
+func (s *apiNode) storeSamples() []metric.Sample {
 	q, st, tr := s.coord.Stats(), s.store.Stats(), s.transport.Stats()
 	gate := s.gate.Status()
-	return []httpapi.Sample{
-		gauge("memory_limit_bytes", "Memory limit of this node, from --memory or its default.", float64(s.cfg.Memory)),
-		gauge("client_connections", "Open client connections.", float64(s.listener.Open())),
-		gauge("client_connections_lean", "Open client connections that use the HTTP fast path.", float64(s.http.Lean())),
-		counter("client_connections_refused_total", "Client connections rejected because the connection limit was reached.",
+	return []metric.Sample{
+		metric.Gauge("memory_limit_bytes", "Memory limit of this node, from --memory or its default.", float64(s.cfg.Memory)),
+		metric.Gauge("client_connections", "Open client connections.", float64(s.listener.Open())),
+		metric.Gauge("client_connections_lean", "Open client connections that use the HTTP fast path.", float64(s.http.Lean())),
+		metric.Counter("client_connections_refused_total", "Client connections rejected because the connection limit was reached.",
 			float64(s.listener.Refused())),
-		counter("requests_without_token_total", "Requests that were served under --auth observe but would be rejected under --auth require.",
+		metric.Counter("requests_without_token_total", "Requests that were served under --auth observe but would be rejected under --auth require.",
 			float64(gate.Observed)),
-		gauge("tokens_reload_failing", "1 if the tokens file is invalid and the node still uses the previous tokens, otherwise 0.",
-			map[bool]float64{true: 1}[gate.TokensError != ""]),
-		counter("peer_connections_rejected_total",
+		metric.Gauge("tokens_reload_failing", "1 if the tokens file is invalid and the node still uses the previous tokens, otherwise 0.",
+			metric.Bool(gate.TokensError != "")),
+		metric.Counter("peer_connections_rejected_total",
 			"Peer port connections rejected because of the connection limit, a failed handshake, or an unknown protocol or version.",
 			float64(tr.Rejected)),
-		counter("peer_connections_malformed_total", "Peer port connections closed because of a malformed or corrupt frame.", float64(tr.Malformed)),
-		counter("peer_calls_total", "Requests sent to peers.", float64(tr.Calls)),
-		counter("peer_calls_unreachable_total", "Requests to peers that failed because there was no connection or the connection was lost.",
+		metric.Counter("peer_connections_malformed_total", "Peer port connections closed because of a malformed or corrupt frame.", float64(tr.Malformed)),
+		metric.Counter("peer_calls_total", "Requests sent to peers.", float64(tr.Calls)),
+		metric.Counter("peer_calls_unreachable_total", "Requests to peers that failed because there was no connection or the connection was lost.",
 			float64(tr.Unreachable)),
-		counter("peer_calls_timeout_total", "Requests to peers that timed out.", float64(tr.Timeouts)),
-		counter("peer_bytes_sent_total", "Bytes sent to peers, excluding gossip.", float64(tr.BytesOut)),
-		counter("forwarded_puts_total", "Writes that this node forwarded to an owner of the key for coordination.", float64(q.Forwarded)),
-		counter("quorum_unsatisfied_total", "Requests that failed to reach their quorum.", float64(q.Unsatisfied)),
-		counter("quorum_timeouts_total", "Requests that timed out before reaching their quorum.", float64(q.Timeouts)),
-		counter("read_hedges_total", "Hedged reads: requests to an additional replica because another replica was slow.", float64(q.Hedges)),
-		counter("read_repairs_failed_total", "Read repairs that were not acknowledged.", float64(q.RepairsFailed)),
-		counter("read_repairs_dropped_total", "Read repairs skipped because too many were already in flight.", float64(q.RepairsDropped)),
-		counter("storage_corrupt_records_total", "Number of times that the store encountered a corrupt record.", float64(st.Corrupt)),
-		counter("storage_dot_conflicts_total", "Merges that found two different values with the same version (dot).", float64(st.Conflicts)),
-		counter("storage_batches_total", "Batches of writes that were made durable together (group commits).", float64(st.Batches)),
-		counter("storage_commits_total", "Database commits. With --durability fsync, each commit syncs to disk.", float64(st.Transactions)),
-		counter("storage_commit_seconds_total", "Total time spent in database commits.", st.CommitTime.Seconds()),
-		counter("storage_writes_total", "Puts and merges that reached the store.", float64(st.Puts+st.Merges)),
-		counter("storage_reads_total", "Reads of records and digests that reached the store.", float64(st.Gets)),
-		counter("storage_lookups_total", "Database lookups for reads and writes whose record was not in the cache.", float64(st.Lookups)),
-		counter("storage_lookup_seconds_total", "Total time spent in database lookups.", st.LookupTime.Seconds()),
-		gauge("hints_pending", "Hints stored on this node for owners that were unavailable.", float64(st.HintCount)),
-		gauge("hints_bytes", "Size of the hints stored on this node.", float64(st.HintBytes)),
-		counter("hints_refused_total", "Hints that this node rejected because its hint space was full.", float64(st.HintsRefused)),
-		counter("hints_sent_total", "Writes sent to other nodes as hints.", float64(q.HintsSent)),
-		counter("writes_missed_total", "Writes that an owner missed and for which no node stored a hint.", float64(q.Missed)),
-		counter("fallback_reads_total", "Reads sent to fallback nodes instead of owners.", float64(q.FallbackReads)),
-		counter("fallback_mints_total", "Writes that this node coordinated as a fallback node for an owner.", float64(q.FallbackMints)),
+		metric.Counter("peer_calls_timeout_total", "Requests to peers that timed out.", float64(tr.Timeouts)),
+		metric.Counter("peer_bytes_sent_total", "Bytes sent to peers, excluding gossip.", float64(tr.BytesOut)),
+		metric.Counter("forwarded_puts_total", "Writes that this node forwarded to an owner of the key for coordination.", float64(q.Forwarded)),
+		metric.Counter("quorum_unsatisfied_total", "Requests that failed to reach their quorum.", float64(q.Unsatisfied)),
+		metric.Counter("quorum_timeouts_total", "Requests that timed out before reaching their quorum.", float64(q.Timeouts)),
+		metric.Counter("read_hedges_total", "Hedged reads: requests to an additional replica because another replica was slow.", float64(q.Hedges)),
+		metric.Counter("read_repairs_failed_total", "Read repairs that were not acknowledged.", float64(q.RepairsFailed)),
+		metric.Counter("read_repairs_dropped_total", "Read repairs skipped because too many were already in flight.", float64(q.RepairsDropped)),
+		metric.Counter("storage_corrupt_records_total", "Number of times that the store encountered a corrupt record.", float64(st.Corrupt)),
+		metric.Counter("storage_dot_conflicts_total", "Merges that found two different values with the same version (dot).", float64(st.Conflicts)),
+		metric.Counter("storage_batches_total", "Batches of writes that were made durable together (group commits).", float64(st.Batches)),
+		metric.Counter("storage_commits_total", "Database commits. With --durability fsync, each commit syncs to disk.", float64(st.Transactions)),
+		metric.Counter("storage_commit_seconds_total", "Total time spent in database commits.", st.CommitTime.Seconds()),
+		metric.Counter("storage_writes_total", "Puts and merges that reached the store.", float64(st.Puts+st.Merges)),
+		metric.Counter("storage_reads_total", "Reads of records and digests that reached the store.", float64(st.Gets)),
+		metric.Counter("storage_lookups_total", "Database lookups for reads and writes whose record was not in the cache.", float64(st.Lookups)),
+		metric.Counter("storage_lookup_seconds_total", "Total time spent in database lookups.", st.LookupTime.Seconds()),
+		metric.Gauge("hints_pending", "Hints stored on this node for owners that were unavailable.", float64(st.HintCount)),
+		metric.Gauge("hints_bytes", "Size of the hints stored on this node.", float64(st.HintBytes)),
+		metric.Counter("hints_refused_total", "Hints that this node rejected because its hint space was full.", float64(st.HintsRefused)),
+		metric.Counter("hints_sent_total", "Writes sent to other nodes as hints.", float64(q.HintsSent)),
+		metric.Counter("writes_missed_total", "Writes that an owner missed and for which no node stored a hint.", float64(q.Missed)),
+		metric.Counter("fallback_reads_total", "Reads sent to fallback nodes instead of owners.", float64(q.FallbackReads)),
+		metric.Counter("fallback_mints_total", "Writes that this node coordinated as a fallback node for an owner.", float64(q.FallbackMints)),
 	}
 }
 
 // repairSamples are the metrics of transfers, listings, tracing and disk space. Workers report their own metrics.
-func (s *apiNode) repairSamples() []httpapi.Sample {
+func (s *apiNode) repairSamples() []metric.Sample {
 	ae, sent, got := s.repair.keeper.Stats(), s.repair.sender.Stats(), s.repair.receiver.Stats()
 	st, listed, pages := s.store.Stats(), s.lists.Stats(), s.lists.pages.Stats()
-	return []httpapi.Sample{
-		gauge("partitions_unsure",
+	return []metric.Sample{
+		metric.Gauge("partitions_unsure",
 			"Partitions that this node is recovering and does not serve reads for, because acknowledged writes may be missing.",
 			float64(len((*Node)(s).unsure()))),
-		gauge("repair_rate", "Current rate limit for repair and rebalancing, in objects per second.", s.repair.throttle.Rate()),
-		counter("transfer_bytes_total", "Bytes of objects that this node sent for rebalancing and repair.", float64(sent.Bytes+ae.Served)),
-		counter("transfer_items_sent_total", "Objects that this node sent for rebalancing and repair and that peers acknowledged.",
+		metric.Gauge("repair_rate", "Current rate limit for repair and rebalancing, in objects per second.", s.repair.throttle.Rate()),
+		metric.Counter("transfer_bytes_total", "Bytes of objects that this node sent for rebalancing and repair.", float64(sent.Bytes+ae.Served)),
+		metric.Counter("transfer_items_sent_total", "Objects that this node sent for rebalancing and repair and that peers acknowledged.",
 			float64(sent.Acked)),
-		counter("transfer_items_stored_total", "Objects that peers sent for rebalancing and repair and that this node stored.",
+		metric.Counter("transfer_items_stored_total", "Objects that peers sent for rebalancing and repair and that this node stored.",
 			float64(got.Stored)),
-		counter("lists_total", "Key listings, bucket listings and key counts coordinated by this node.", float64(listed.Started)),
-		counter("lists_failed_total", "Listings that failed because they timed out or too few owners responded.", float64(listed.Failed)),
-		counter("list_pages_total", "Listing pages that this node produced, for any coordinator.", float64(pages.Pages)),
-		counter("list_pages_busy_total", "Requests for a listing page that were rejected because too many were in progress.", float64(pages.Busy)),
-		counter("spans_sent_total", "Trace spans accepted by the collector.", float64(s.tracer.Stats().Sent)),
-		counter("spans_dropped_total", "Trace spans dropped because the queue was full or the collector failed.",
+		metric.Counter("lists_total", "Key listings, bucket listings and key counts coordinated by this node.", float64(listed.Started)),
+		metric.Counter("lists_failed_total", "Listings that failed because they timed out or too few owners responded.", float64(listed.Failed)),
+		metric.Counter("list_pages_total", "Listing pages that this node produced, for any coordinator.", float64(pages.Pages)),
+		metric.Counter("list_pages_busy_total", "Requests for a listing page that were rejected because too many were in progress.", float64(pages.Busy)),
+		metric.Counter("spans_sent_total", "Trace spans accepted by the collector.", float64(s.tracer.Stats().Sent)),
+		metric.Counter("spans_dropped_total", "Trace spans dropped because the queue was full or the collector failed.",
 			float64(s.tracer.Stats().Dropped)),
-		counter("storage_reclaims_total", "Compaction rounds that reclaimed the disk space of deleted and overwritten records.",
+		metric.Counter("storage_reclaims_total", "Compaction rounds that reclaimed the disk space of deleted and overwritten records.",
 			float64(st.Reclaims)),
-		gauge("storage_reclaiming", "1 while the store is reclaiming disk space, otherwise 0.", map[bool]float64{true: 1}[st.Reclaiming]),
-		gauge("storage_queue_operations", "Writes that are queued or being committed.", float64(st.QueueOps)),
-		gauge("storage_table_bytes", "Size of the database tables on disk.", float64(st.TableBytes)),
-		gauge("storage_free_bytes", "Free space on the file system of the data directory, or -1 if unknown.", float64(st.FreeBytes)),
-		gauge("storage_floor_bytes", "Free-space reserve. The node becomes read-only when the free space falls below this value.",
+		metric.Gauge("storage_reclaiming", "1 while the store is reclaiming disk space, otherwise 0.", metric.Bool(st.Reclaiming)),
+		metric.Gauge("storage_queue_operations", "Writes that are queued or being committed.", float64(st.QueueOps)),
+		metric.Gauge("storage_table_bytes", "Size of the database tables on disk.", float64(st.TableBytes)),
+		metric.Gauge("storage_free_bytes", "Free space on the file system of the data directory, or -1 if unknown.", float64(st.FreeBytes)),
+		metric.Gauge("storage_floor_bytes", "Free-space reserve. The node becomes read-only when the free space falls below this value.",
 			float64(st.FloorBytes)),
-		gauge("storage_recovery_reserve_bytes", "Bytes of the free-space reserve that the node can still use for partitions that it recovers or takes over.",
+		metric.Gauge("storage_recovery_reserve_bytes", "Bytes of the free-space reserve that the node can still use for partitions that it recovers or takes over.",
 			float64(st.RecoveryBytes)),
-		gauge("storage_unpatched", "1 if the binary was built without the Badger patches and can lose or resurrect data, otherwise 0.", unpatched()),
+		metric.Gauge("storage_unpatched", "1 if the binary was built without the Badger patches and can lose or resurrect data, otherwise 0.", unpatched()),
 	}
 }
 

@@ -49,7 +49,7 @@ type Config struct {
 // Group serves the admin routes. It implements web.Group.
 type Group struct {
 	cfg        Config
-	router     *web.Router  // set by Register
+	router     *web.Router  // set by RegisterRoutes
 	exposition http.Handler // serves /metrics
 	log        timeseries.Log
 	hearsay    hearsay
@@ -58,8 +58,8 @@ type Group struct {
 // New returns the group of admin routes.
 func New(cfg Config) *Group { return &Group{cfg: cfg} }
 
-// Register adds the admin routes, and the collectors for the metrics of the node and its process.
-func (g *Group) Register(rt *web.Router) {
+// RegisterRoutes adds the admin routes, and the collectors for the metrics of the node and its process.
+func (g *Group) RegisterRoutes(rt *web.Router) {
 	g.router = rt
 	g.registerCollectors(rt.Metrics.Registry)
 	g.clusterRoutes(rt)

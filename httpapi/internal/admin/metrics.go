@@ -35,11 +35,11 @@ func (c nodeCollector) Describe(ch chan<- *prometheus.Desc) {
 		ch <- d
 	}
 	for _, s := range c.node.Samples() {
-		ch <- s.desc()
+		ch <- describeSample(s)
 	}
 }
 
-func (s Sample) desc() *prometheus.Desc {
+func describeSample(s Sample) *prometheus.Desc {
 	return prometheus.NewDesc("cartwheel_"+s.Name, s.Help, nil, s.Labels)
 }
 
@@ -80,6 +80,6 @@ func (c nodeCollector) Collect(ch chan<- prometheus.Metric) {
 		if s.Gauge {
 			kind = prometheus.GaugeValue
 		}
-		ch <- prometheus.MustNewConstMetric(s.desc(), kind, s.Value)
+		ch <- prometheus.MustNewConstMetric(describeSample(s), kind, s.Value)
 	}
 }

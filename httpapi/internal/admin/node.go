@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 
+	"cartwheel/internal/base/metric"
 	"cartwheel/internal/monitor/health"
 	"cartwheel/internal/monitor/status"
 	"cartwheel/ring"
@@ -29,12 +30,5 @@ type Node interface {
 	Ask(ctx context.Context, questions map[string][]byte) map[string][]byte
 }
 
-// Sample is one number of /metrics.
-type Sample struct {
-	Name  string // without the prefix "cartwheel_"
-	Help  string
-	Value float64
-	Gauge bool // goes up and down; else a counter
-
-	Labels map[string]string // may be nil; a node has the same ones from its start on
-}
+// Sample is one value of /metrics.
+type Sample = metric.Sample

@@ -7,35 +7,15 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/antientropy"
 	"cartwheel/internal/server/web"
 )
 
 // scrubWithin is how long a member has to tell of its scrub, and to save a forced round before that.
 const scrubWithin = 5 * time.Second
 
-// MemberScrub is what a member tells of its scrub. docs/reference/admin-api.md explains the fields.
-type MemberScrub struct {
-	Name       string     `json:"name"`
-	Error      string     `json:"error,omitempty"`
-	Partitions int        `json:"partitions"`
-	Round      ScrubRound `json:"round,omitzero"`
-	Last       ScrubRound `json:"last,omitzero"`
-	Repairing  int        `json:"repairing"`
-	Unrepaired int        `json:"unrepaired"`
-	DataLoss   int        `json:"data_loss"`
-}
-
-// ScrubRound is one reading of all that a member stores.
-type ScrubRound struct {
-	Began          time.Time `json:"began"`
-	Ended          time.Time `json:"ended,omitzero"`
-	Forced         bool      `json:"forced"`
-	Done           int       `json:"done"`
-	Records        int64     `json:"records"`
-	DamagedRecords int       `json:"damaged_records"`
-	DamagedTables  int       `json:"damaged_tables"`
-	TablesLeft     int       `json:"tables_left"`
-}
+// MemberScrub is the state of one member's scrub.
+type MemberScrub = antientropy.ScrubReport
 
 // scrubRoutes show the scrubs of the members, and force a round.
 func (g *Group) scrubRoutes(rt *web.Router) {

@@ -28,7 +28,7 @@ func TestDropWaitsForMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &outOfMemoryCoordinator{}
 		g := New(Config{Background: &Background{Coordinator: c}})
-		g.Register(web.NewRouter(web.Config{}))
+		g.RegisterRoutes(web.NewRouter(web.Config{}))
 		if _, err := (&drop{group: g}).insist(t.Context(), "k"); err != nil {
 			t.Errorf("after %d reads: %v", c.reads, err)
 		}

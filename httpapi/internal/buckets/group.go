@@ -53,7 +53,7 @@ type Config struct {
 // Group serves lists, properties and drops. It implements web.Group.
 type Group struct {
 	cfg    Config
-	router *web.Router   // set by Register
+	router *web.Router   // set by RegisterRoutes
 	lists  chan struct{} // a semaphore for the lists and drops in flight
 }
 
@@ -71,8 +71,8 @@ var (
 		Advice: "to change a property, send it in the JSON body of a PUT."}
 )
 
-// Register adds the routes for lists, drops and properties.
-func (g *Group) Register(rt *web.Router) {
+// RegisterRoutes adds the routes for lists, drops and properties.
+func (g *Group) RegisterRoutes(rt *web.Router) {
 	g.router = rt
 	g.listRoutes(rt)
 	g.dropRoutes(rt)

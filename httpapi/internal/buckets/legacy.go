@@ -7,7 +7,7 @@ import (
 )
 
 // RegisterLegacy adds Riak's legacy paths for the default bucket type: /riak/BUCKET for the properties
-// and keys of a bucket, and /riak for the list of buckets. It must be called after Register.
+// and keys of a bucket, and /riak for the list of buckets. It must be called after RegisterRoutes.
 func (g *Group) RegisterLegacy(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/riak/{bucket}", Handler: g.getOldBucket,
 		Op: web.OpProps, Permission: web.ReadBucket, Query: keyListRules})

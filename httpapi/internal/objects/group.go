@@ -43,7 +43,7 @@ type Config struct {
 // Group serves objects and batches. It implements web.Group.
 type Group struct {
 	cfg         Config
-	router      *web.Router  // set by Register
+	router      *web.Router  // set by RegisterRoutes
 	batches     atomic.Int64 // the number of batches in flight
 	compressors *compressors
 	siblings    prometheus.Histogram
@@ -75,8 +75,8 @@ var (
 	batchRules  = &web.QueryRules{Request: "a batch", Names: slices.Concat(QuorumParams, []string{"rw", "returnbody", "resolve"})}
 )
 
-// Register adds the routes for objects and batches.
-func (g *Group) Register(rt *web.Router) {
+// RegisterRoutes adds the routes for objects and batches.
+func (g *Group) RegisterRoutes(rt *web.Router) {
 	g.router = rt
 	rt.Metrics.Registry.MustRegister(g.siblings)
 	g.addObjectRoutes(rt.AddTyped, "/buckets/{bucket}/keys")
@@ -86,7 +86,7 @@ func (g *Group) Register(rt *web.Router) {
 }
 
 // RegisterLegacy adds Riak's legacy paths, /riak/BUCKET/KEY, for the objects of the default bucket
-// type. It must be called after Register.
+// type. It must be called after RegisterRoutes.
 func (g *Group) RegisterLegacy(rt *web.Router) { g.addObjectRoutes(rt.Add, "/riak/{bucket}") }
 
 // addObjectRoutes adds the routes for the objects below the path keys.

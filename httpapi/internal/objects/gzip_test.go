@@ -119,7 +119,7 @@ func serveFixedValues(t *testing.T) (*Group, func(key int, acceptEncoding string
 	}
 	f, rt := fixedValues{props: table, ring: r}, web.NewRouter(web.Config{})
 	g := New(Config{Coordinator: f, Properties: f, Node: f})
-	g.Register(rt)
+	g.RegisterRoutes(rt)
 	return g, func(key int, acceptEncoding string) *httptest.ResponseRecorder {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", fmt.Sprint("/buckets/b/keys/", key), nil)
 		r.Header.Set("Accept-Encoding", acceptEncoding)

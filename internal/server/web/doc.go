@@ -9,7 +9,7 @@
 //
 //	var opCounter = &web.Op{Label: "counter"}
 //
-//	func (g *Group) Register(rt *web.Router) {
+//	func (g *Group) RegisterRoutes(rt *web.Router) {
 //		rt.AddTyped(web.Route{
 //			Method: http.MethodGet, Path: "/buckets/{bucket}/counters/{key}", Handler: g.getCounter,
 //			Op: opCounter, Permission: web.ReadBucket,

@@ -8,15 +8,15 @@ import (
 
 // Group is a set of related routes with their own dependencies.
 type Group interface {
-	// Register adds the group's routes to the router. It is called once, before the first request.
-	Register(*Router)
+	// RegisterRoutes adds the group's routes to the router. It is called once, before the first request.
+	RegisterRoutes(*Router)
 }
 
 // GroupFunc adapts a function to the Group interface.
 type GroupFunc func(*Router)
 
-// Register calls f.
-func (f GroupFunc) Register(rt *Router) { f(rt) }
+// RegisterRoutes calls f.
+func (f GroupFunc) RegisterRoutes(rt *Router) { f(rt) }
 
 // Handler serves a request. It either responds and returns nil, or returns an error without
 // responding, in which case the router sends the error.
