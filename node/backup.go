@@ -32,7 +32,7 @@ func (n *Node) backupConfig() backup.Config {
 		MaxBlockBytes: backup.BlockLimit(n.cfg.Memory),
 
 		View: n.cluster, Call: n.peers.Call, Store: n.copies, Properties: propsync.BackupProperties{Service: n.propSync},
-		Sum: k.Sum, Unsure: n.repair.doubtful, Hinted: n.hintedIn, ScanHints: n.scanHints,
+		Sum: k.Sum, Unsure: n.repair.recovery.IsUnavailable, Hinted: n.hintedIn, ScanHints: n.scanHints,
 		Missed: k.MarkDirty, Wait: n.repair.throttle.Move,
 		Paced: n.restoreSender(cluster.KindItems), Fast: n.restoreSender(cluster.KindBackupItems),
 		DataLoss: n.describeLoss, ErrCorrupt: storage.ErrCorrupt,
@@ -73,6 +73,5 @@ func (n *Node) scanHints(owner string, partition uint16, after string, visit bac
 	if after != "" {
 		scan.After = storage.Key{Hint: owner, Partition: partition, Name: after}
 	}
-	_, err := n.repair.giveAway(func() ([]byte, error) { return nil, n.store.Scan(scan) })
-	return err
+	return n.repair.recovery.IfCurrent(func() error { return n.store.Scan(scan) })
 }

@@ -68,24 +68,7 @@ func (r *repair) storeObservers() []storage.Observer {
 		Committed: func(c storage.Change, before, after vclock.Object) {
 			r.census.Change(c.Key.Partition, c.Key.Name, before, after)
 		},
-		Reverted: r.reverted,
+		Reverted: r.recovery.MarkReverted,
 	}
 	return []storage.Observer{trees, reaping}
-}
-
-// damaged takes the news of a corrupt record. The store calls it before it answers the request that found the record.
-func (r *repair) damaged(k storage.Key) {
-	r.keeper.MarkCorrupt(k.Partition, k.Name)
-	if r.keeper.Unsure(k.Partition) {
-		r.doubts.add(k.Partition)
-	}
-}
-
-// damagedAll is damaged for all partitions. It is called when the damage may be anywhere.
-func (r *repair) damagedAll() {
-	r.keeper.MarkAllUnsure()
-	if err := r.doubts.all(); err != nil {
-		r.doubts.log.Error("could not record on disk that all partitions are recovering; after a restart the node could serve incomplete data",
-			"err", err)
-	}
 }

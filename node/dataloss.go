@@ -80,7 +80,7 @@ func (n *Node) allInSync(ctx context.Context) bool {
 
 // recoverAll marks all partitions as recovering, and records why.
 func (n *Node) recoverAll(cause dataloss.Cause, name string) {
-	n.repair.damagedAll()
+	n.repair.recovery.MarkAllRecovering()
 	n.losses.ReportStore(cause, name)
 }
 
@@ -93,7 +93,7 @@ func (n *Node) storeIncident() string { return fmt.Sprint("store of run ", n.run
 // then only compares its data with the other members.
 func (n *Node) forgotStart() {
 	if n.lostDocument(lossDocument) {
-		n.repair.damagedAll()
+		n.repair.recovery.MarkAllRecovering()
 		return
 	}
 	n.rolledBack()
@@ -132,7 +132,7 @@ func (n *Node) corruptionObserver() (o storage.Observer) {
 	o.StoreCorrupt = func(name string) {
 		switch {
 		case name != "":
-			n.repair.damagedAll()
+			n.repair.recovery.MarkAllRecovering()
 			n.losses.ReportCorruption(name, dataloss.Scope{All: true})
 		case n.rings.Load() == nil: // while the store opens, all corrupt files are one incident
 			n.recoverAll(dataloss.Corruption, n.storeIncident())
@@ -141,7 +141,7 @@ func (n *Node) corruptionObserver() (o storage.Observer) {
 		}
 	}
 	o.RecordCorrupt = func(k storage.Key) {
-		n.repair.damaged(k)
+		n.repair.recovery.MarkCorrupt(k.Partition, k.Name)
 		n.losses.ReportCorruption(k.Name, dataloss.Scope{Partitions: []uint16{k.Partition}, NVal: n.nValOf(k.Name)})
 	}
 	o.HintCorrupt = func(name string) {

@@ -154,7 +154,7 @@ func TestQuarantinedHintIsReported(t *testing.T) {
 		nodes[1].stop()
 		fallback := nodes[3]
 		fallback.receive("k", nodes[1].self.UUID, value)
-		fallback.repair.reverted([]uint16{fallback.keyOf("k").Partition}, false)
+		fallback.repair.recovery.MarkReverted([]uint16{fallback.keyOf("k").Partition}, false)
 		p.await("the quarantine", func() bool { return fallback.Reaping().SetAside > 0 })
 		p.restart(nodes, 1)
 		p.settled(nodes...)

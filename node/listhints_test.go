@@ -238,7 +238,7 @@ func TestUnreadableHintsAreNotIgnored(t *testing.T) {
 			m.repair.ledger.Promised(1)
 		}
 		nodes[3].repair.ledger.Hear(1)
-		nodes[3].repair.reverted(nil, false)
+		nodes[3].repair.recovery.MarkReverted(nil, false)
 		if nodes[3].repair.ledger.Outdated() == nil {
 			t.Fatal("the store is not stale, so the test proves nothing")
 		}

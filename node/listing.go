@@ -20,7 +20,7 @@ func (n *Node) newLists() *lists {
 	return &lists{
 		Coordinator: listing.New(n.listingConfig()),
 		pages: listing.NewServer(listing.ServerConfig{
-			View: n.cluster, Unsure: n.repair.doubtful, Store: recordNames{n.store, n.props.Set}, Hints: n.hintNames,
+			View: n.cluster, Unsure: n.repair.recovery.IsUnavailable, Store: recordNames{n.store, n.props.Set}, Hints: n.hintNames,
 		}),
 	}
 }
@@ -49,10 +49,7 @@ func (s recordNames) Names(settled bool, read func(listing.Walker) error) error 
 // hintNames gives package listing the names of the hints that this node stores for an owner. A stale
 // store serves no hints, because they could contain values whose tombstones have been reaped.
 func (n *Node) hintNames(owner string, read func(listing.Walker) error) error {
-	_, err := n.repair.giveAway(func() ([]byte, error) {
-		return nil, n.store.HintNames(owner, withProps(n.props.Set(), read))
-	})
-	return err
+	return n.repair.recovery.IfCurrent(func() error { return n.store.HintNames(owner, withProps(n.props.Set(), read)) })
 }
 
 // withProps adapts read to a walk of the store. The bucket properties decide which objects are live.
@@ -95,7 +92,7 @@ func (n *Node) fetchPage(ctx context.Context, member string, request []byte) ([]
 // newReplicaStates returns the service through which listings learn the state of all replicas.
 func (n *Node) newReplicaStates() *listing.StateService {
 	return &listing.StateService{
-		View: n.cluster, Call: n.peers.Call, Sum: n.repair.keeper.Sum, IsRecovering: n.repair.doubtful,
+		View: n.cluster, Call: n.peers.Call, Sum: n.repair.keeper.Sum, IsRecovering: n.repair.recovery.IsUnavailable,
 		NValsHash: n.nValsHash, FetchProps: n.propSync.FetchFrom, Logger: n.log,
 		HintOwners: func() (owners []string) {
 			for _, h := range n.store.Hints() {

@@ -32,6 +32,7 @@ import (
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/internal/repair/rebalance"
+	"cartwheel/internal/repair/recovery"
 	"cartwheel/internal/repair/throttle"
 	"cartwheel/internal/repair/transfer"
 	"cartwheel/internal/server/auth"
@@ -123,9 +124,9 @@ func New(cfg Config) (*Node, error) {
 	n.reloads.cfg, n.catchUpGate = cfg, catchup.New()
 	// Each step uses what those before it have made. What comes in from outside waits for Run.
 	for _, open := range []func() error{
-		n.openAccess,                                                                // first: a typo should not wait for the store
-		n.openCerts,                                                                 // first, so that wrong files leave no data directory
-		n.openDir, n.openRPC, n.openLosses, n.openLedger, n.openKeeper, n.openStore, // the disk
+		n.openAccess,                                                                                // first: a typo should not wait for the store
+		n.openCerts,                                                                                 // first, so that wrong files leave no data directory
+		n.openDir, n.openLosses, n.openLedger, n.openRecovery, n.openRPC, n.openKeeper, n.openStore, // the disk
 		n.openPorts, n.openFormer, n.openTrust, // the others
 		n.openTraces, n.openRoad, n.openRepair, n.openServices, n.openMonitor, n.installFeatures, n.openAPI, // the requests, and what keeps copies where they belong
 		n.registerEndpoints,
@@ -145,7 +146,7 @@ func (n *Node) openDir() (err error) {
 	}
 	n.inventory, err = datadir.OpenInventory(n.dir, datadir.InventoryConfig{
 		// The other metadata files are checked against the store, or can be rebuilt.
-		Tracked:  []string{props.SnapshotFile, props.LogFile, unsureFile, lossFile},
+		Tracked:  []string{props.SnapshotFile, props.LogFile, recovery.StateFile, lossFile},
 		RingFile: membership.RingFile, Logger: n.log,
 		DecodeRing: func(data []byte) (string, uint64, error) {
 			doc, err := ring.DecodeDocument(data)
@@ -170,22 +171,20 @@ func (n *Node) openDir() (err error) {
 // openKeeper makes what has to know of every commit, before the store makes the first.
 func (n *Node) openKeeper() (err error) {
 	r := &n.repair
-	if r.doubts, err = loadDoubts(n.inventory, n.log); err != nil {
-		return err
-	}
 	r.throttle = throttle.New(n.cfg.Pace)
-	r.throttle.AbandonIf(r.ledger.Outdated) // sifting waits for the objects that they hold
+	// Revalidation waits for all objects in flight, so a throttled transfer would block it.
+	r.throttle.AbandonIf(r.recovery.CheckStore)
 	r.sender = transfer.NewSender(transfer.SenderConfig{Call: n.peers.Call, Version: n.ringVersion, Wait: r.throttle.Move})
 	n.copies = &copies{repair: r}
 	c := n.cfg.AntiEntropy
 	c.Grace = &r.grace
 	c.View, c.N, c.Run, c.Store, c.Fenced = n.cluster, n.props.NVal, n.run, n.copies, n.copies.fenced
 	c.LowOnSpace = n.copies.lowOnSpace
-	c.Call, c.Sender, c.Throttle, c.UnsureChanged, c.Logger = n.peers.Call, r.sender, r.throttle, r.doubts.set, n.log
+	c.Call, c.Sender, c.Throttle, c.UnsureChanged, c.Logger = n.peers.Call, r.sender, r.throttle, r.recovery.SaveRecovering, n.log
 	if r.keeper, err = antientropy.New(c); err != nil {
 		return err
 	}
-	r.doubts.renew(r.keeper)
+	r.recovery.Attach(r.keeper)
 	return nil
 }
 
@@ -249,7 +248,7 @@ func (n *Node) openFormer() (err error) {
 
 // openRoad makes what a request passes between the API and the stores of its replicas.
 func (n *Node) openRoad() error {
-	n.local = replica.NewLocal(current{n.store, n.repair.ledger}, n.cfg.Durability == storage.Fsync, n.repair.doubtful)
+	n.local = replica.NewLocal(n.repair.recovery.WrapStore(n.store), n.cfg.Durability == storage.Fsync, n.repair.recovery.IsUnavailable)
 	c := n.cfg.Quorum
 	c.Missed, c.Grace, c.Trace = n.repair.keeper.MarkDirty, &n.repair.grace, n.tracedView
 	n.coord = quorum.New(c, n.view.Load)
@@ -264,7 +263,7 @@ func (n *Node) openRepair() error {
 		View: n.cluster, Store: n.copies, Pause: r.throttle.Pause, MaxBytes: n.cfg.budgets().Transfers,
 	})
 	c := n.cfg.Handoff
-	c.View, c.N, c.Store, c.Sender, c.Merge = n.cluster, n.props.NVal, hints{n.store, &r.passed}, r.sender, n.mergeHint
+	c.View, c.N, c.Store, c.Sender, c.Merge = n.cluster, n.props.NVal, hints{n.store, &r.passed}, r.sender, r.recovery.WrapHintMerge(n.copies.Merge)
 	c.Missed, c.Grace, c.Logger = r.keeper.MarkDirty, &r.grace, n.log
 	r.handoff = hintedhandoff.New(c)
 	n.openCleanup()

@@ -5,6 +5,7 @@ import (
 
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/internal/repair/reap"
+	"cartwheel/internal/repair/recovery"
 	"cartwheel/ring"
 )
 
@@ -62,7 +63,7 @@ func (n *Node) newReaper() *reap.Reaper {
 	r := &n.repair
 	return reap.New(reap.Config{
 		View: n.cluster, Call: n.peers.Call, Store: n.store, Census: r.census, Ledger: r.ledger, Grace: &r.grace,
-		Copies: misplaced{n}, Wait: r.throttle.Wait, SetAside: (&aside{n: n}).add,
+		Copies: misplaced{n}, Wait: r.throttle.Wait, SetAside: recovery.NewQuarantine(n.dir.Path(), n.cluster, n.log).Add,
 		After: n.cfg.ReapAfter, Now: n.cfg.Storage.Now, Logger: n.log,
 	})
 }
@@ -80,18 +81,15 @@ func (m misplaced) Elsewhere() (why string, passed uint64) {
 	return why, m.n.repair.passed.Load()
 }
 
-func (m misplaced) Unsure(partition uint16) bool { return m.n.repair.keeper.Unsure(partition) }
+func (m misplaced) Unsure(partition uint16) bool { return m.n.repair.recovery.IsRecovering(partition) }
 
-func (m misplaced) Recover(partition uint16) {
-	m.n.repair.keeper.MarkUnsure(partition)
-	m.n.repair.doubts.add(partition)
-}
+func (m misplaced) Recover(partition uint16) { m.n.repair.recovery.MarkRecovering(partition) }
 
 // RolledBack is called only after other members have confirmed the ring. The other ways of finding an old
 // copy cannot exempt a joining member, because the copy may be from the time when the node was joining.
 func (m misplaced) RolledBack() {
 	if isJoining(m.n.rings.Load().now, m.n.dir.Node()) {
-		m.n.repair.damagedAll() // an empty store looks old, but a new member has lost nothing
+		m.n.repair.recovery.MarkAllRecovering() // an empty store looks old, but a new member has lost nothing
 		return
 	}
 	m.n.rolledBack()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"cartwheel/internal/data/backup"
+	"cartwheel/internal/repair/recovery"
 	"cartwheel/ring"
 	"cartwheel/storage"
 	"cartwheel/vclock"
@@ -267,7 +268,7 @@ func TestOldDirectoryBringsNothingBack(t *testing.T) {
 					m.get("anew", "new")
 					m.get("apart", "new")
 				}
-				files, err := filepath.Glob(filepath.Join(nodes[2].cfg.DataDir, asideDir, "*"))
+				files, err := filepath.Glob(filepath.Join(nodes[2].cfg.DataDir, recovery.QuarantineDir, "*"))
 				if got := nodes[2].Reaping().SetAside; err != nil || got != 3 || len(files) != 1 {
 					t.Fatalf("%d records were set aside, in %q, %v; want 3 in one file", got, files, err)
 				}
@@ -313,7 +314,7 @@ func TestDamageUncoversNothing(t *testing.T) {
 		nodes[0].delete("k")
 		p.reaped(nodes, "k")
 		reading := nodes[0].repair.grace.Hold()
-		nodes[0].repair.reverted([]uint16{nodes[0].keyOf("k").Partition}, false)
+		nodes[0].repair.recovery.MarkReverted([]uint16{nodes[0].keyOf("k").Partition}, false)
 		nodes[0].receive("k", "", value)
 		nodes[0].receive("k", nodes[1].self.UUID, value)
 		time.Sleep(25 * time.Second) // exchanges and deliveries are tried
@@ -356,7 +357,7 @@ func TestDamageLeavesOtherPartitionsInService(t *testing.T) {
 		nodes[0].delete("k")
 		p.reaped(nodes, "k")
 		defer nodes[0].repair.grace.Hold().Release() // the sifting does not end
-		nodes[0].repair.reverted([]uint16{nodes[0].keyOf("k").Partition ^ 1}, false)
+		nodes[0].repair.recovery.MarkReverted([]uint16{nodes[0].keyOf("k").Partition ^ 1}, false)
 		nodes[0].want(http.StatusNoContent, "PUT", "/buckets/b/keys/k?pw=all", "new", "Content-Type", "text/plain")
 		nodes[0].want(http.StatusOK, "GET", "/buckets/b/keys/k?pr=all", "")
 	})
@@ -371,7 +372,7 @@ func TestSiftingEndsWhileCopyingIsPaused(t *testing.T) {
 		nodes[3].repair.throttle.Hold(true, 0)
 		nodes[3].receive("k", nodes[1].self.UUID, value)
 		time.Sleep(someRounds) // a delivery waits with the hint
-		nodes[3].repair.reverted(nil, false)
+		nodes[3].repair.recovery.MarkReverted(nil, false)
 		p.await("the sifting", func() bool { return nodes[3].repair.ledger.Outdated() == nil })
 		nodes[3].repair.throttle.Hold(false, 0)
 		time.Sleep(someRounds)

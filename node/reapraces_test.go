@@ -52,11 +52,11 @@ func TestConfirmedReadLeavesNoHold(t *testing.T) {
 func (m *machine) uncover(older vclock.Object) {
 	defer m.repair.grace.Hold().Release()
 	k, done := m.keyOf("k"), make(chan error, 1)
-	m.repair.reverted([]uint16{k.Partition}, false)
+	m.repair.recovery.MarkReverted([]uint16{k.Partition}, false)
 	m.store.Drop(storage.Drop{Key: k, Digest: m.copy("k").Digest(), Done: func(_ bool, err error) { done <- err }})
 	must(m.p.t, <-done)
 	m.receive("k", "", older)
-	m.repair.damaged(storage.Key{Partition: k.Partition, Name: "(a block)"})
+	m.repair.recovery.MarkCorrupt(k.Partition, "(a block)")
 }
 
 // The witnesses still have the tombstone when they are asked, so the value is not set aside. Then they must keep it.
@@ -94,7 +94,7 @@ func TestDamageElsewhereSilencesNoWitness(t *testing.T) {
 		nodes[0].delete("k")
 		p.reaped(nodes, "k")
 		request := nodes[1].repair.grace.Hold()
-		nodes[1].repair.reverted([]uint16{nodes[1].keyOf("k").Partition ^ 1}, false)
+		nodes[1].repair.recovery.MarkReverted([]uint16{nodes[1].keyOf("k").Partition ^ 1}, false)
 		nodes[0].uncover(value)
 		p.await("the sifting", func() bool { return nodes[0].repair.ledger.Outdated() == nil })
 		request.Release()

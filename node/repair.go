@@ -11,6 +11,7 @@ import (
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/repair/cleanup"
 	"cartwheel/internal/repair/reap"
+	"cartwheel/internal/repair/recovery"
 	"cartwheel/internal/repair/throttle"
 	"cartwheel/internal/repair/transfer"
 )
@@ -26,7 +27,7 @@ type repair struct {
 	handoff      *hintedhandoff.Handoff
 	strays       *cleanup.Handover
 	cleanupPeers *cleanup.PeerService
-	doubts       *doubts
+	recovery     *recovery.Guard
 
 	reaper *reap.Reaper
 	census *reap.Census
@@ -42,7 +43,7 @@ func (n *Node) Repair() httpapi.Repair {
 		Rebuilding: st.Rebuilding, Exchanges: len(st.Active),
 		Rate: n.repair.throttle.Rate(), Yielding: n.repair.throttle.Yielding(),
 	}
-	r.Unsure = n.unsure()
+	r.Unsure = n.unavailablePartitions()
 	mended := n.repair.keeper.Stats()
 	r.Mended = int64(mended.RepairedHere+mended.RepairedThere) + int64(n.repair.handoff.Stats().Delivered)
 	stray := n.repair.strays.Status()
@@ -54,16 +55,13 @@ func (n *Node) Repair() httpapi.Repair {
 	return r
 }
 
-// unsure returns the partitions whose copies here may lack acknowledged data, ascending.
-func (n *Node) unsure() (list []uint16) {
-	if v := n.view.Load(); v != nil {
-		for p := range v.Ring.Partitions() {
-			if n.repair.doubtful(uint16(p)) {
-				list = append(list, uint16(p))
-			}
-		}
+// unavailablePartitions returns the partitions that are recovering or stale, in ascending order.
+func (n *Node) unavailablePartitions() []uint16 {
+	v := n.view.Load()
+	if v == nil {
+		return nil
 	}
-	return list
+	return n.repair.recovery.UnavailablePartitions(v.Ring.Partitions())
 }
 
 // Whole reports whether this node knows of nothing that is left to repair:

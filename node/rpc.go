@@ -13,7 +13,7 @@ import (
 // openRPC creates the server and the client for requests between nodes. openPorts gives the client
 // its transport.
 func (n *Node) openRPC() error {
-	n.endpoints = rpc.NewServer(rpc.ServerConfig{View: n.cluster, FetchRing: n.catchUp, Guard: &n.repair, Grace: &n.repair.grace})
+	n.endpoints = rpc.NewServer(rpc.ServerConfig{View: n.cluster, FetchRing: n.catchUp, Guard: n.repair.recovery, Grace: &n.repair.grace})
 	n.peers = rpc.Client{Self: n.dir.Node(), Local: n.endpoints, Resolve: n.peerAddress, RingVersion: n.ringVersion}
 	return nil
 }

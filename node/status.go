@@ -80,7 +80,7 @@ func (s *apiNode) repairSamples() []metric.Sample {
 	return []metric.Sample{
 		metric.Gauge("partitions_unsure",
 			"Partitions that this node is recovering and does not serve reads for, because acknowledged writes may be missing.",
-			float64(len((*Node)(s).unsure()))),
+			float64(len((*Node)(s).unavailablePartitions()))),
 		metric.Gauge("repair_rate", "Current rate limit for repair and rebalancing, in objects per second.", s.repair.throttle.Rate()),
 		metric.Counter("transfer_bytes_total", "Bytes of objects that this node sent for rebalancing and repair.", float64(sent.Bytes+ae.Served)),
 		metric.Counter("transfer_items_sent_total", "Objects that this node sent for rebalancing and repair and that peers acknowledged.",

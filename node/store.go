@@ -7,21 +7,24 @@ import (
 
 	"cartwheel/internal/base/datadir"
 	"cartwheel/internal/cluster/membership"
-	"cartwheel/internal/repair/dataloss"
+	"cartwheel/internal/repair/recovery"
 	"cartwheel/ring"
 	"cartwheel/storage"
 )
 
-// openObjects opens the store, and doubts all partitions if the store may lack acknowledged writes. It refuses the store
-// of another node. It also refuses an empty store where there were objects, if no other member has copies: the disk may
-// just not be mounted.
-//
-//	what the small documents say                  what is in objects/        the node
-//	there never was a store                       nothing                    begins, and is sure
-//	run 7 used it last                            run 7's objects            is sure
-//	run 7 used it last, under os, and was killed  run 7's objects            doubts all partitions
-//	run 7 used it last                            run 5's: a restored copy   doubts all partitions
-//	run 7 used it last                            nothing                    doubts all, or refuses to start
+// treesFile holds the Merkle trees that were saved at the last clean shutdown.
+const treesFile = "trees"
+
+// openRecovery creates the guard that decides whether local data may be served.
+func (n *Node) openRecovery() (err error) {
+	r := &n.repair
+	r.recovery, err = recovery.NewGuard(recovery.Config{Files: n.inventory, Epochs: r.ledger, Grace: &r.grace, Logger: n.log})
+	return err
+}
+
+// openObjects opens the store, and starts the recovery of all partitions if the store may lack
+// acknowledged writes. It refuses the store of another node. It also refuses a store that has become
+// empty if no other member has replicas, because the disk may just not be mounted.
 func (n *Node) openObjects(cfg storage.Config) (err error) {
 	before := n.inventory.Previous()
 	cfg.Owner, cfg.MustExist = n.dir.Node(), before != nil
@@ -43,25 +46,15 @@ func (n *Node) openObjects(cfg storage.Config) (err error) {
 	if err != nil {
 		return err
 	}
-	why, cause := storeDoubt(before, n.store.FormerRun(), clean), dataloss.StoreLost
-	switch {
-	case emptied:
-		why = "the store is missing or empty"
-	case why != "" && before.IsCurrentStore(n.store.FormerRun()):
-		cause = dataloss.UncleanStop
-	case why == "" && n.inventory.WasLost(unsureFile):
-		// The store is intact, and the incidents that made partitions recover are still recorded.
-		why, cause = unsureFile+" is missing or outdated, so the node cannot tell which partitions were still recovering when it last stopped", ""
+	cause, err := n.repair.recovery.CheckStartup(recovery.Startup{
+		Expected: before, LastRun: n.store.FormerRun(), CleanShutdown: clean, Emptied: emptied,
+		StateFileLost: n.inventory.WasLost(recovery.StateFile),
+	})
+	if err != nil {
+		return err
 	}
-	if why != "" {
-		n.log.Warn("recovering all partitions; the node serves no reads for a partition until anti-entropy has verified it", "why", why)
-		if err := n.repair.doubts.all(); err != nil {
-			return err
-		}
-		n.repair.keeper.MarkAllUnsure()
-		if cause != "" {
-			n.losses.ReportStore(cause, n.storeIncident())
-		}
+	if cause != "" {
+		n.losses.ReportStore(cause, n.storeIncident())
 	}
 	if err := n.repair.ledger.Opened(n.store.ReapNumber()); err != nil {
 		return fmt.Errorf("save the tombstone reaping history: %w", err)

@@ -14,7 +14,7 @@ const readsPerMove = 16
 // openCleanup creates the components that transfer misplaced records to their owners.
 func (n *Node) openCleanup() {
 	n.repair.cleanupPeers = &cleanup.PeerService{
-		View: n.cluster, Call: n.peers.Call, Replicas: n.copies, NValsHash: n.nValsHash, Recovering: n.unsure,
+		View: n.cluster, Call: n.peers.Call, Replicas: n.copies, NValsHash: n.nValsHash, Recovering: n.unavailablePartitions,
 	}
 	n.repair.strays = cleanup.New(cleanup.Config{
 		View: n.cluster, Found: n.straysFound, Store: strayRecords{n.store, &n.repair.passed}, Grace: &n.repair.grace,

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -15,33 +14,9 @@ import (
 	"cartwheel/internal/base/datadir"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/repair/recovery"
 	"cartwheel/storage"
 )
-
-func TestDoubt(t *testing.T) {
-	fsync, osOnly := &datadir.StoreInfo{Run: 7, Durability: storage.Fsync.String()}, &datadir.StoreInfo{Run: 7, Durability: storage.OS.String()}
-	for _, c := range []struct {
-		what    string
-		before  *datadir.StoreInfo
-		former  uint64
-		clean   bool
-		doubted bool
-	}{
-		{"the first start", nil, 0, false, false},
-		{"a directory that is older than these documents", nil, 5, false, false},
-		{"stopped in order", fsync, 7, true, false},
-		{"killed", fsync, 7, false, false},
-		{"an older copy", fsync, 5, true, true},
-		{"emptied, or the note of the run is damaged", fsync, 0, false, true},
-		{"os, stopped in order", osOnly, 7, true, false},
-		{"os, killed", osOnly, 7, false, true},
-		{"os, an older copy", osOnly, 5, true, true},
-	} {
-		if why := storeDoubt(c.before, c.former, c.clean); (why != "") != c.doubted {
-			t.Errorf("%s: doubted: %q", c.what, why)
-		}
-	}
-}
 
 // A start can end, by a crash or a full disk, between the store's opening, which leaves the new run
 // in it, and the noting of the doubt. The next one must not take the store for the one it was.
@@ -72,7 +47,7 @@ func TestDoubtSurvivesACrashAtTheStart(t *testing.T) {
 			t.Fatal(err)
 		}
 		// As it was when the store had just been opened.
-		for _, made := range []string{unsureFile, treesFile} {
+		for _, made := range []string{recovery.StateFile, treesFile} {
 			if err := os.Remove(filepath.Join(dir, made)); err != nil {
 				t.Fatal(err)
 			}
@@ -130,9 +105,7 @@ func TestDamagedDocuments(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(3)
 		nodes[1].setProps(http.StatusNoContent, "b", `{"r":1}`)
-		if err := nodes[1].repair.doubts.all(); err != nil {
-			t.Fatal(err)
-		}
+		must(t, nodes[1].inventory.Save(recovery.StateFile, []byte(`{"all":true}`+"\n")))
 		nodes[1].stop()
 		cfg := nodes[1].cfg
 		if !noticesDamage(t, filepath.Join(p.disks, "probe")) {
@@ -142,7 +115,7 @@ func TestDamagedDocuments(t *testing.T) {
 			file            string
 			refused, unsure bool
 		}{
-			{unsureFile, false, true}, {datadir.StoreInfoFile, false, true}, {treesFile, false, false}, {"roster.json", false, false},
+			{recovery.StateFile, false, true}, {datadir.StoreInfoFile, false, true}, {treesFile, false, false}, {"roster.json", false, false},
 			{membership.RingFile, true, false}, {props.SnapshotFile, true, false}, {"cartwheel.json", true, false},
 		} {
 			path := filepath.Join(cfg.DataDir, c.file)
@@ -177,7 +150,7 @@ func TestDamagedDocuments(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				if c.file != unsureFile {
+				if c.file != recovery.StateFile {
 					markInSync(t, cfg.DataDir)
 				}
 			}
@@ -194,7 +167,7 @@ func markInSync(t *testing.T, path string) {
 	l, err := datadir.LoadJSON[datadir.StoreInfo](dir, datadir.StoreInfoFile)
 	must(t, err)
 	l.Files = nil
-	must(t, errors.Join(datadir.SaveJSON(dir, datadir.StoreInfoFile, l), dir.Save(unsureFile, []byte("{}"))))
+	must(t, errors.Join(datadir.SaveJSON(dir, datadir.StoreInfoFile, l), dir.Save(recovery.StateFile, []byte("{}"))))
 }
 
 // noticesDamage reports whether the file system keeps checksums of documents.
@@ -210,45 +183,6 @@ func noticesDamage(t *testing.T, path string) bool {
 	}
 	_, err = dir.Load("a")
 	return errors.Is(err, datadir.ErrDamaged)
-}
-
-// A partition that is met while all are doubtful stays, although those that are left of all were
-// counted before.
-func TestDoubtOfOneAmongAll(t *testing.T) {
-	dir, err := datadir.Open(filepath.Join(t.TempDir(), "d"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer dir.Close()
-	d, err := loadDoubts(dir, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := d.all(); err != nil {
-		t.Fatal(err)
-	}
-	d.add(7)
-	if d, err = loadDoubts(dir, d.log); err != nil || !d.known.All {
-		t.Fatalf("%+v, %v", d, err)
-	}
-	// The keeper had counted before all became unsure.
-	d.unsure = func(uint16) bool { return true }
-	d.set([]uint16{3})
-	if d, err = loadDoubts(dir, d.log); err != nil || !d.known.All {
-		t.Fatalf("%+v, %v", d, err)
-	}
-	unsure := map[uint16]bool{3: true, 7: true}
-	d.unsure = func(p uint16) bool { return unsure[p] }
-	d.set([]uint16{3})
-	if d, err = loadDoubts(dir, d.log); err != nil || d.known.All || !slices.Equal(d.known.Partitions, []uint16{3, 7}) {
-		t.Errorf("%+v, %v", d.known, err)
-	}
-	unsure = nil
-	d.unsure = func(p uint16) bool { return unsure[p] }
-	d.set(nil)
-	if d, err = loadDoubts(dir, d.log); err != nil || d.known.All || len(d.known.Partitions) != 0 {
-		t.Errorf("%+v, %v", d.known, err)
-	}
 }
 
 // Two owners acknowledged a write. One has lost its disk, the other is away: the third, which was down at the time,
@@ -300,7 +234,7 @@ func TestRecoveryWaitsUntilADeadOwnerIsRemoved(t *testing.T) {
 		time.Sleep(time.Minute) // sleep-ok: inPlace runs it in a bubble
 		nodes[2].want(http.StatusServiceUnavailable, "GET", "/buckets/b/keys/k", "")
 		nodes[0].stop()
-		if err := os.Remove(filepath.Join(nodes[0].cfg.DataDir, unsureFile)); err != nil {
+		if err := os.Remove(filepath.Join(nodes[0].cfg.DataDir, recovery.StateFile)); err != nil {
 			t.Fatal(err)
 		}
 		p.restart(nodes, 0)

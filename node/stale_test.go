@@ -17,7 +17,7 @@ func TestUncoveredHintStaysOutOfOwnRecords(t *testing.T) {
 		nodes[0].delete("k")
 		p.reaped(nodes, "k")
 		hold := nodes[0].repair.grace.Hold() // the delivery comes before the sifting
-		nodes[0].repair.reverted(nil, false)
+		nodes[0].repair.recovery.MarkReverted(nil, false)
 		nodes[0].receive("k", nodes[3].self.UUID, value)
 		time.Sleep(someRounds)
 		hold.Release()
