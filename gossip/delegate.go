@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"cartwheel/internal/base/hostaddr"
+	"cartwheel/internal/cluster"
 )
 
 // sighting is the last that memberlist said of a member.
@@ -30,6 +31,9 @@ type metadata struct {
 	Life     uint32            `json:"l,omitempty"` // another one for each process
 	Settings string            `json:"s,omitempty"`
 	Digests  map[string]string `json:"g"` // of each document, hexadecimal; never changed once made
+
+	// Capabilities is a bit set. Releases that do not know the field ignore it.
+	Capabilities cluster.Capabilities `json:"c,omitempty"`
 }
 
 func decodeMetadata(b []byte) (m metadata, err error) {
@@ -52,6 +56,7 @@ func (g *Gossip) metadata() metadata {
 	m := metadata{
 		Name: g.cfg.Self.Name, HTTP: g.cfg.Self.HTTP, Peer: g.cfg.Self.Peer, Zone: g.cfg.Self.Zone,
 		Ring: g.cfg.RingVersion(), Down: g.cfg.StorageDown(), Life: g.process, Settings: g.cfg.Settings, Digests: map[string]string{},
+		Capabilities: g.cfg.Capabilities,
 	}
 	for name, d := range g.cfg.Documents {
 		m.Digests[name] = digest(d)

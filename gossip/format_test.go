@@ -14,11 +14,11 @@ var jsonFormats = []formattest.Case{
 		Name: "node metadata",
 		Value: metadata{
 			Name: "n", HTTP: "h", Peer: "p", Zone: "z", Ring: 1, Down: true, Life: 2,
-			Settings: "s", Digests: map[string]string{"key": "g"},
+			Settings: "s", Capabilities: 8, Digests: map[string]string{"key": "g"},
 		},
 		JSON: `{
 				"n": "n", "h": "h", "p": "p", "z": "z", "r": 1, "d": true, "l": 2,
-				"s": "s", "g": {"key": "g"}
+				"s": "s", "g": {"key": "g"}, "c": 8
 			}`,
 	},
 	{

@@ -49,22 +49,23 @@ type Document interface {
 // other fields are required, except Address, Lookup, Settings, Documents, Changed, Conflict and Logger. The functions
 // must not block, Call excepted.
 type Config struct {
-	Self        cluster.Node
-	Address     netip.AddrPort  // of Self.Peer; zero: Start looks it up
-	Lookup      hostaddr.Lookup // resolves names; nil: the system's resolver
-	Cluster     string          // uuid; memberlist's label
-	Roster      []ring.Member   // members of the ring document; see SetRoster
-	Seeds       []string        // further addresses to find members at, while any is not alive
-	Settings    string          // a letter or two on what all nodes should have alike; not told beside very long names
-	RingVersion func() uint64
-	Wire        Wire
-	Store       Store
-	Call        cluster.CallAddr
-	Documents   map[string]Document // by name, the same names on all nodes
-	StorageDown func() bool         // the node's store has failed or is in read-only mode
-	Changed     func()              // Peers answers differently now
-	Conflict    func(addr string)   // another live process, at addr, uses this node's uuid; told again while it does
-	Logger      *slog.Logger        // discards
+	Self         cluster.Node
+	Address      netip.AddrPort       // of Self.Peer; zero: Start looks it up
+	Lookup       hostaddr.Lookup      // resolves names; nil: the system's resolver
+	Cluster      string               // uuid; memberlist's label
+	Roster       []ring.Member        // members of the ring document; see SetRoster
+	Seeds        []string             // further addresses to find members at, while any is not alive
+	Settings     string               // a letter or two on what all nodes should have alike; not told beside very long names
+	Capabilities cluster.Capabilities // optional; announced to the other members if the metadata has space
+	RingVersion  func() uint64
+	Wire         Wire
+	Store        Store
+	Call         cluster.CallAddr
+	Documents    map[string]Document // by name, the same names on all nodes
+	StorageDown  func() bool         // the node's store has failed or is in read-only mode
+	Changed      func()              // Peers answers differently now
+	Conflict     func(addr string)   // another live process, at addr, uses this node's uuid; told again while it does
+	Logger       *slog.Logger        // discards
 
 	// ProbeInterval is between two probes of one node's choice; 1 s. A probe waits half of it
 	// for a direct answer, and the other half for answers through others and over a stream.
@@ -118,6 +119,10 @@ type Peer struct {
 	RingVersion                  uint64 // it said so last; 0 if never seen
 	Settings                     string // as in its Config; "" if it has not said
 	Life                         uint32 // a random number of its process; 0 if it has not said
+
+	// Announced holds the capabilities that another member lists in its metadata. [cluster.PeerCapabilities]
+	// adds the implied ones.
+	Announced cluster.Capabilities
 }
 
 // Gossip is this node's part in the gossip. Make it with New, Start it, Close it. Its methods
@@ -168,6 +173,11 @@ func New(cfg Config) (*Gossip, error) {
 	// zone are left out first, because every release takes them from the ring document.
 	if g.longestMetadata() > memberlist.MetaMaxSize {
 		g.cfg.Self.Name, g.cfg.Self.Zone = "", ""
+	}
+	if g.cfg.Capabilities != 0 && g.longestMetadata() > memberlist.MetaMaxSize {
+		g.cfg.Logger.Warn("this node's addresses are too long for it to announce its capabilities, " +
+			"so the other members will not use the newest features; use shorter addresses")
+		g.cfg.Capabilities = 0
 	}
 	if g.longestMetadata() > memberlist.MetaMaxSize {
 		g.cfg.Settings = ""
@@ -349,6 +359,7 @@ func (g *Gossip) snapshot() (changed bool) {
 			p.HTTP = s.meta.HTTP
 		}
 		p.Alive, p.StorageDown, p.RingVersion, p.Life, p.Settings = s.alive, s.meta.Down, s.meta.Ring, s.meta.Life, s.meta.Settings
+		p.Announced = s.meta.Capabilities
 		peers = append(peers, p)
 	}
 	g.mu.Unlock()

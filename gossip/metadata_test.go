@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/ring"
 )
 
 // Each document takes room in the metadata. A node must still start after an upgrade that adds a document.
@@ -25,7 +26,7 @@ func TestLongNamesStillFitWithAnotherDocument(t *testing.T) {
 			return
 		}
 		g, err := New(Config{
-			Self: self, Settings: "ab", Store: newStore(),
+			Self: self, Settings: "ab", Capabilities: 1 << 63, Store: newStore(),
 			RingVersion: func() uint64 { return 1<<64 - 1 }, StorageDown: func() bool { return true },
 			Documents: map[string]Document{"ring": fullDigest{}, "props": fullDigest{}, "keys": fullDigest{}, "loss": fullDigest{}},
 		})
@@ -36,5 +37,29 @@ func TestLongNamesStillFitWithAnotherDocument(t *testing.T) {
 		if err != nil || m.HTTP != self.HTTP || m.Peer != self.Peer || m.Life == 0 || m.Settings == "" || len(m.Digests) != 4 {
 			t.Fatalf("a host name of %d bytes gives the metadata %+v: %v", length, m, err)
 		}
+	}
+}
+
+func TestCapabilitiesReachOtherMembers(t *testing.T) {
+	const announced = cluster.Capabilities(1 << 40)
+	roster := []ring.Member{{UUID: "a"}, {UUID: "b"}}
+	newMember := func(uuid string, capabilities cluster.Capabilities) *Gossip {
+		g, err := New(Config{
+			Self: cluster.Node{UUID: uuid}, Roster: roster, Capabilities: capabilities, Store: newStore(),
+			RingVersion: func() uint64 { return 1 }, StorageDown: func() bool { return false },
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return g
+	}
+	a, b := newMember("a", 0), newMember("b", announced)
+	if meta := string(a.metadata().encode()); strings.Contains(meta, `"c"`) {
+		t.Errorf("a node with nothing to announce has the metadata %s", meta)
+	}
+	(*delegate)(a).NotifyJoin(&memberlist.Node{Name: "b", Meta: b.metadata().encode()})
+	a.snapshot()
+	if got := a.Peers()[1].Announced; got != announced {
+		t.Errorf("got the capabilities %b, want %b", got, announced)
 	}
 }

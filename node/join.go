@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"cartwheel/gossip"
+	"cartwheel/internal/cluster"
 	"cartwheel/ring"
 )
 
@@ -36,6 +37,7 @@ func (n *Node) join(ctx context.Context, doc ring.Document) error {
 	cfg.Self, cfg.Address, cfg.Cluster, cfg.Roster = n.self, n.former.Address(), doc.Cluster, living(doc.Members)
 	cfg.RingVersion, cfg.Seeds, cfg.Lookup, cfg.Settings = n.ringVersion, n.cfg.Join, n.cfg.Lookup, n.monitor.GossipSettings()
 	cfg.Wire, cfg.Store, cfg.Call, cfg.Logger = n.transport.Gossip(), n.dir, n.peers.CallAddr, n.log
+	cfg.Capabilities = cluster.AnnouncedCapabilities
 	cfg.Documents = n.documents()
 	cfg.StorageDown = func() bool { return n.store.Fenced() != nil }
 	cfg.Changed = n.membersChanged

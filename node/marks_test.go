@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cartwheel/gossip"
+	"cartwheel/internal/cluster"
 )
 
 // Writes leave marks in clocks, unless a member that is alive runs the first version, which keeps them for ever.
@@ -16,7 +17,7 @@ func TestMarksWaitForTheFirstVersion(t *testing.T) {
 		nodes := p.cluster(3)
 		p.await("all to write marks", func() bool {
 			for _, n := range nodes {
-				if n.View().Unmarked {
+				if !n.View().Supports(cluster.CapRequestMarkers) {
 					return false
 				}
 			}
@@ -31,7 +32,7 @@ func TestMarksWaitForTheFirstVersion(t *testing.T) {
 		{[]gossip.Peer{{UUID: "self", Alive: true}, {UUID: "old", Alive: true}}, true},
 		{[]gossip.Peer{{UUID: "self", Alive: true}, {UUID: "old"}}, false},
 	} {
-		if got := firstVersionAmong(tc.peers, "self"); got != tc.want {
+		if got := unsupportedCapabilities(tc.peers, "self").Has(cluster.CapRequestMarkers); got != tc.want {
 			t.Errorf("%+v: %v", tc.peers, got)
 		}
 	}

@@ -3,22 +3,9 @@ package node
 import (
 	"slices"
 
-	"cartwheel/gossip"
 	"cartwheel/httpapi"
 	"cartwheel/internal/base/metric"
 )
-
-// plainContexts reports whether clients get contexts that the first version takes. It is asked for every request.
-func (n *Node) plainContexts() bool {
-	v := n.view.Load()
-	return v != nil && v.Unmarked
-}
-
-// firstVersionAmong reports whether a member that is alive runs the first version, which does not tell its process
-// from others.
-func firstVersionAmong(peers []gossip.Peer, self string) bool {
-	return slices.ContainsFunc(peers, func(p gossip.Peer) bool { return p.Alive && p.Life == 0 && p.UUID != self })
-}
 
 // Samples are the counters of the parts that /metrics has no other way to.
 func (s *apiNode) Samples() []metric.Sample {

@@ -69,7 +69,10 @@ func (n *Node) makeView(rings *rings, known []gossip.Peer, set *props.Set) *quor
 		peers[p.UUID] = p
 	}
 	v := &quorum.View{Local: n.local}
-	v.Ring, v.Before, v.Self, v.Unmarked = rings.now, rings.before, -1, firstVersionAmong(known, n.self.UUID)
+	v.Ring, v.Before, v.Self = rings.now, rings.before, -1
+	v.Unsupported = unsupportedCapabilities(known, n.self.UUID)
+	//lint:ignore SA1019 Programs outside this module may still read the field.
+	v.Unmarked = v.Unsupported.Has(cluster.CapRequestMarkers)
 	v.Levels, v.Placement = set.Levels(), set.Placement()
 	v.N = func(name string) int { return n.props.NValIn(set, name) }
 	// A function and no list like Alive: a breaker opens and closes without a new view.
@@ -90,6 +93,23 @@ func (n *Node) makeView(rings *rings, known []gossip.Peer, set *props.Set) *quor
 		v.Lives = append(v.Lives, uint64(p.Life))
 	}
 	return v
+}
+
+// unsupportedCapabilities returns the capabilities of this node that at least one other live member lacks.
+func unsupportedCapabilities(peers []gossip.Peer, self string) (unsupported cluster.Capabilities) {
+	for _, p := range peers {
+		if p.Alive && p.UUID != self {
+			unsupported |= cluster.AllCapabilities &^ cluster.PeerCapabilities(p.Life != 0, p.Announced)
+		}
+	}
+	return unsupported
+}
+
+// needsPlainContexts reports whether clients must get contexts in the format of release 0.1.0,
+// because a member would reject the current format. It runs for every object request.
+func (n *Node) needsPlainContexts() bool {
+	v := n.view.Load()
+	return v != nil && !v.Supports(cluster.CapBoundContexts)
 }
 
 // breaker returns the breaker of the calls to a member, the same in all views.

@@ -25,8 +25,8 @@ type testCluster struct {
 	nodes []*node
 	wg    sync.WaitGroup // forwarded puts
 
-	unmarked bool         // of all views
-	behind   map[int]bool // members that have too much to do, as all others see them
+	unsupported cluster.Capabilities // of all views
+	behind      map[int]bool         // members that have too much to do, as all others see them
 
 	mu     sync.Mutex
 	missed []string // owners that coordinators reported, by uuid
@@ -126,7 +126,7 @@ func (c *testCluster) close() {
 
 func (n *node) view() *View {
 	v := &View{
-		View:  cluster.View{Unmarked: n.cluster.unmarked, Ring: n.cluster.ring, Self: n.index, Alive: n.alive},
+		View:  cluster.View{Unsupported: n.cluster.unsupported, Ring: n.cluster.ring, Self: n.index, Alive: n.alive},
 		Local: local{n.links[n.index], n.store},
 	}
 	if b := n.believed.Load(); b != nil {

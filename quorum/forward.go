@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/cluster"
 	"cartwheel/vclock"
 )
 
@@ -110,7 +111,7 @@ func (f *forward) ask(member int, first bool) {
 	// The marks of a repeated request go in the context: the one asked counts the attempts from
 	// one.
 	r.Context = r.write().Context
-	if route.view.Unmarked {
+	if !route.view.Supports(cluster.CapRequestMarkers) {
 		r.Context = r.Context.Unmarked() // the one asked may be who keeps them
 	}
 	if member == route.view.Self {

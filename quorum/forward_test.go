@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"cartwheel/internal/cluster"
 	"cartwheel/vclock"
 )
 
@@ -322,7 +323,7 @@ func TestForwardToStoppingOwner(t *testing.T) {
 func TestFirstVersionGetsNoMarks(t *testing.T) {
 	bubble(t, 4, 3, func(t *testing.T, c *testCluster) {
 		owners := c.owners(testKey)
-		c.unmarked = true
+		c.unsupported = cluster.AllCapabilities
 		var read vclock.Object
 		for i := range 6 {
 			r := putOf("v", sloppy(3), read.Context())
@@ -343,9 +344,9 @@ func TestFirstVersionGetsNoMarks(t *testing.T) {
 func TestFirstVersionIsForwardedNoMarks(t *testing.T) {
 	bubble(t, 4, 3, func(t *testing.T, c *testCluster) {
 		n, owners := c.outside()
-		c.unmarked = true
+		c.unsupported = cluster.AllCapabilities
 		v := n.view()
-		c.unmarked = false // an owner of the first version does not know of it
+		c.unsupported = 0 // an owner of the first version does not know of it
 		co := New(Config{}, func() *View { return v })
 		defer co.Close()
 		r := putOf("v", sloppy(3), nil)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/cluster"
 	"cartwheel/ring"
 	"cartwheel/vclock"
 )
@@ -183,7 +184,7 @@ func (p *put) minterSlot() int {
 // write returns what is to be minted.
 func (p *put) write() vclock.Write {
 	w := p.request.write()
-	w.Unmarked = p.core.route.view.Unmarked
+	w.Unmarked = !p.core.route.view.Supports(cluster.CapRequestMarkers)
 	return w
 }
 

@@ -10,15 +10,25 @@ type View struct {
 	Before *ring.Ring // of the version before, nil if this node never had it: members change one after the other
 	Self   int        // this node, -1 if it is no member
 
-	Alive    []bool                // as gossip has it, and gossip may be wrong
-	Answers  func(member int) bool // whether calls to the member are worth a try now; nil: to all
-	Lives    []uint64              // another number once the member's process is another one; nil or 0: not known
-	Unmarked bool                  // some member keeps every mark of a clock for ever, as the first version does: writes add none
+	Alive   []bool                // as gossip has it, and gossip may be wrong
+	Answers func(member int) bool // whether calls to the member are worth a try now; nil: to all
+	Lives   []uint64              // another number once the member's process is another one; nil or 0: not known
+
+	// Unsupported holds the capabilities that at least one live member lacks. Use Supports to read it.
+	Unsupported Capabilities
+	// Unmarked is true if a live member runs release 0.1.0, which has no capabilities.
+	//
+	// Deprecated: Use Supports and Unsupported.
+	Unmarked bool
 
 	Levels    []int                 // every n_val in use, ascending
 	N         func(name string) int // the n_val of the bucket of a key; nil: the cluster's for all
 	Placement uint64                // a hash of all n_vals: nodes with the same one, and the same ring, agree who owns what
 }
+
+// Supports reports whether every member that is up has the capability. Members that are down are not
+// considered, so a feature must also cope with an old node that returns later.
+func (v *View) Supports(c Capability) bool { return !v.Unsupported.Has(c) && !v.Unmarked }
 
 // UUID returns the identity of a member.
 func (v *View) UUID(member int) string { return v.Ring.Members()[member].UUID }

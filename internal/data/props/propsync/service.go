@@ -68,7 +68,7 @@ func (s *Service) ApplyAll(ctx context.Context, changes []props.Change) error {
 	set := s.Set()
 	reached := pushDelta(ctx, g, delta)
 	// A member that lacks the change, or that runs version 0.1.0, could still write values that never expire.
-	if v := s.View(); v == nil || v.Unmarked || reached < len(v.Ring.Members())-1 {
+	if v := s.View(); v == nil || !v.Supports(cluster.CapExpiry) || reached < len(v.Ring.Members())-1 {
 		return nil
 	}
 	return s.markAlwaysExpiring(ctx, g, set, changes)

@@ -1,0 +1,43 @@
+package cluster
+
+// Capability names a feature that a node may use only when the other members support it too. During
+// a rolling upgrade, [View.Supports] keeps the feature off until the old nodes are gone.
+//
+// To add a capability, add one line above capabilityCount. Gossip announces it from then on. The
+// values are bit positions on the wire, so never reorder or remove them.
+type Capability uint8
+
+const (
+	CapRequestMarkers Capability = iota // prunes old request markers from vector clocks instead of keeping them forever
+	CapBoundContexts                    // accepts client contexts that are bound to their key and cluster
+	CapExpiry                           // gives new values the expiry time that the bucket's TTL requires
+
+	capabilityCount
+)
+
+// Capabilities is a set of capabilities.
+type Capabilities uint64
+
+// AllCapabilities are the capabilities of this binary. The constant overflows, and stops compiling,
+// if there are more than 64.
+const AllCapabilities Capabilities = 1<<capabilityCount - 1
+
+// impliedCapabilities are those of release 0.2.0, which announces no capabilities. Its gossip
+// metadata differs from that of release 0.1.0, which has none of them, by containing an incarnation.
+const impliedCapabilities Capabilities = 1<<CapRequestMarkers | 1<<CapBoundContexts | 1<<CapExpiry
+
+// AnnouncedCapabilities are the capabilities that this node lists in its gossip metadata. The
+// implied ones are left out, because the metadata is limited to 512 bytes.
+const AnnouncedCapabilities = AllCapabilities &^ impliedCapabilities
+
+// PeerCapabilities returns the capabilities of a node, given whether its gossip metadata contains an
+// incarnation and which capabilities the metadata lists.
+func PeerCapabilities(hasIncarnation bool, announced Capabilities) Capabilities {
+	if !hasIncarnation {
+		return 0
+	}
+	return announced | impliedCapabilities
+}
+
+// Has reports whether the set contains c.
+func (s Capabilities) Has(c Capability) bool { return s&(1<<c) != 0 }
