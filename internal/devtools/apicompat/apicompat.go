@@ -96,14 +96,14 @@ func (c *Checker) newTree(source fs.FS) *tree {
 
 // Import implements types.Importer.
 func (t *tree) Import(name string) (*types.Package, error) {
-	dir, own := strings.CutPrefix(name, modulePrefix)
-	if !own {
+	dir, inModule := strings.CutPrefix(name, modulePrefix)
+	if !inModule {
 		return t.checker.importExternal(name)
 	}
 	if pkg := t.packages[name]; pkg != nil {
 		return pkg, nil
 	}
-	files, err := t.parse(dir)
+	files, err := t.parsePackage(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -116,8 +116,8 @@ func (t *tree) Import(name string) (*types.Package, error) {
 	return pkg, nil
 }
 
-// parse parses the files of a package that a build for this platform would use.
-func (t *tree) parse(dir string) ([]*ast.File, error) {
+// parsePackage parses the files in dir that a build for this platform would use, without the tests.
+func (t *tree) parsePackage(dir string) ([]*ast.File, error) {
 	entries, err := fs.ReadDir(t.source, dir)
 	if err != nil {
 		return nil, err

@@ -48,8 +48,8 @@ func TestReleasedAPI(t *testing.T) {
 	}
 }
 
-// module returns a module whose package p has the source, and may import a package internal/q.
-func module(source string) fstest.MapFS {
+// testModule returns a module whose package p has the source, and may import a package internal/q.
+func testModule(source string) fstest.MapFS {
 	return fstest.MapFS{
 		"p/p.go":          {Data: []byte("package p\n" + source)},
 		"p/p_test.go":     {Data: []byte("package p_test")},
@@ -74,7 +74,7 @@ func TestIncompatible(t *testing.T) {
 		{"changed constant", `import "cartwheel/internal/q"; const C = q.Size`, "const C = 9", "C: value changed"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			changes, err := checker.Incompatible(module(c.before), module(c.after), "p")
+			changes, err := checker.Incompatible(testModule(c.before), testModule(c.after), "p")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -91,14 +91,14 @@ func TestUnloadableAPI(t *testing.T) {
 	for name, broken := range map[string]fstest.MapFS{
 		"missing package":         {},
 		"no Go files":             {"p/README": {}},
-		"syntax error":            module("func {"),
-		"missing internal import": module(`import "cartwheel/internal/missing"; var V missing.T`),
-		"type of missing library": module(`import "library.invalid/x"; var V x.T`),
+		"syntax error":            testModule("func {"),
+		"missing internal import": testModule(`import "cartwheel/internal/missing"; var V missing.T`),
+		"type of missing library": testModule(`import "library.invalid/x"; var V x.T`),
 	} {
-		if _, err := checker.Incompatible(broken, module(""), "p"); err == nil {
+		if _, err := checker.Incompatible(broken, testModule(""), "p"); err == nil {
 			t.Errorf("%s in the release: no error", name)
 		}
-		if _, err := checker.Incompatible(module(""), broken, "p"); err == nil {
+		if _, err := checker.Incompatible(testModule(""), broken, "p"); err == nil {
 			t.Errorf("%s in the current source: no error", name)
 		}
 	}

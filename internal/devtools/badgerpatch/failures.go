@@ -73,7 +73,8 @@ var failurePatches = []patch{
 		reason: "A failed compaction is retried 20 times per second, and writes all its tables each time.",
 		tests:  []string{"TestCloseAfterAStallThatCannotEnd"},
 		edits: []edit{
-			// A compaction that failed on a full disk may be retried, because compaction-space delays it until there is room.
+			// A compaction that failed on a full disk may be retried, because compaction-space
+			// delays it until there is enough free space.
 			{"levels.go", "\tnewTables, decr, err := s.compactBuildTables(l, cd)\n\tif err != nil {\n",
 				"\tnewTables, decr, err := s.compactBuildTables(l, cd)\n\tif err != nil {\n" +
 					"\t\tif guard, ok := s.kv.opt.Logger.(interface{ DiskFull(error) bool }); !ok || !guard.DiskFull(err) {\n\t\t\ts.rest(err)\n\t\t}\n"},

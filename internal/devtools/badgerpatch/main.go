@@ -1,13 +1,15 @@
-// Command mend writes a patched copy of Badger's source to .patched/ in the module's root, and prints the flags that make
-// the go command build with that copy:
+// Command badgerpatch writes a patched copy of Badger's source to .patched/ in the module's root,
+// and prints the flags that make the go command build with that copy:
 //
 //	GOFLAGS=$(go run ./internal/devtools/badgerpatch) go build ./cmd/cartwheel
 //
-// The Makefile does this for everything that it builds and tests. If the module has a vendor directory, mend reads Badger
-// from there and needs neither the network nor the module cache. With -without NAME, mend leaves out one patch, so that
-// you can test or measure its effect.
+// The Makefile does this for everything that it builds and tests. If the module has a vendor
+// directory, the command reads Badger from there and needs neither the network nor the module
+// cache. With -without NAME, the command leaves out one patch, so that you can test or measure its
+// effect.
 //
-// docs/internals/badger-patches.md describes the patches, and docs/decisions/0022 explains why they are applied this way.
+// docs/internals/badger-patches.md describes the patches, and docs/decisions/0022 explains why they
+// are applied this way.
 package main
 
 import (
@@ -29,16 +31,17 @@ const badger = "github.com/dgraph-io/badger/v4"
 func main() {
 	without := flag.String("without", "", "leave out the patch with this name, and the patches that need it")
 	flag.Parse()
-	flags, err := mend(*without)
+	flags, err := writePatchedCopy(*without)
 	if err != nil {
-		fmt.Fprintf(os.Stderr, "mend: cannot prepare the patched copy of Badger: %v\n", err)
+		fmt.Fprintf(os.Stderr, "badgerpatch: cannot prepare the patched copy of Badger: %v\n", err)
 		os.Exit(1)
 	}
 	fmt.Println(flags)
 }
 
-// mend writes the patched copy and returns the flags for the go command.
-func mend(without string) (flags string, err error) {
+// writePatchedCopy writes the patched copy of Badger, and returns the flags that make the go
+// command use it. If without is not empty, it names a patch to leave out.
+func writePatchedCopy(without string) (flags string, err error) {
 	// The binary records this path, so it must be relative and the same on every machine.
 	list, copyPath := patches, "./.patched/badger"
 	if without != "" {
@@ -47,7 +50,7 @@ func mend(without string) (flags string, err error) {
 		}
 		copyPath += "-without-" + without
 	}
-	goMod, err := goTool("env", "GOMOD")
+	goMod, err := runGo("env", "GOMOD")
 	if err != nil {
 		return "", err
 	}
@@ -60,7 +63,7 @@ func mend(without string) (flags string, err error) {
 	if err != nil {
 		return "", fmt.Errorf("read %s: %w", source, err)
 	}
-	changed, err := apply(files, list)
+	changed, err := applyPatches(files, list)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", source, err)
 	}
@@ -73,7 +76,7 @@ func mend(without string) (flags string, err error) {
 	if err != nil {
 		return "", err
 	}
-	return flags, write(dir, files)
+	return flags, writeDirAtomically(dir, files)
 }
 
 // findBadger returns the directory of Badger's source. It downloads the module unless it is vendored.
@@ -82,7 +85,7 @@ func findBadger(root string) (dir string, vendored bool, err error) {
 		return filepath.Join(root, "vendor", badger), true, nil
 	}
 	var module struct{ Dir, Error string }
-	out, err := goTool("mod", "download", "-json", badger)
+	out, err := runGo("mod", "download", "-json", badger)
 	if out != "" { // the output also describes a failure
 		err = json.Unmarshal([]byte(out), &module)
 	}
@@ -100,7 +103,7 @@ func addOverlay(files map[string][]byte, changed []string, source, dir string) (
 		replace[filepath.Join(source, name)] = filepath.Join(dir, name)
 	}
 	files["overlay.json"], err = json.Marshal(map[string]any{"Replace": replace})
-	return "-mod=vendor " + quote("-overlay="+filepath.Join(dir, "overlay.json")), err
+	return "-mod=vendor " + quoteFlag("-overlay="+filepath.Join(dir, "overlay.json")), err
 }
 
 // addModFile adds a copy of go.mod that replaces Badger, and returns the flag that selects it. An overlay would not work
@@ -112,11 +115,11 @@ func addModFile(files map[string][]byte, root, copyPath string) (flags string, e
 	}
 	files["cartwheel.mod"] = fmt.Appendf(requirements, "\nreplace %s => %s\n", badger, copyPath)
 	files["cartwheel.sum"], err = os.ReadFile(filepath.Join(root, "go.sum"))
-	return quote("-modfile=" + filepath.Join(root, copyPath, "cartwheel.mod")), err
+	return quoteFlag("-modfile=" + filepath.Join(root, copyPath, "cartwheel.mod")), err
 }
 
-// goTool runs the go command without the flags of an earlier run, and returns its output.
-func goTool(args ...string) (string, error) {
+// runGo runs the go command without the flags of an earlier run, and returns its output.
+func runGo(args ...string) (string, error) {
 	cmd := exec.Command("go", args...)
 	cmd.Env = append(os.Environ(), "GOFLAGS=", "GOWORK=off")
 	cmd.Stderr = os.Stderr
@@ -142,10 +145,11 @@ func readSource(module fs.FS) (map[string][]byte, error) {
 	return files, err
 }
 
-// write creates dir with the files in one step. It keeps an existing directory that has the same files, so that other builds
-// can use the directory meanwhile, and replaces an outdated or incomplete one.
-func write(dir string, files map[string][]byte) error {
-	if holds(dir, files) {
+// writeDirAtomically creates dir with the files by renaming a temporary directory. It keeps an
+// existing directory that has the same files, so that concurrent builds can continue to use it, and
+// replaces an outdated or incomplete one.
+func writeDirAtomically(dir string, files map[string][]byte) error {
+	if dirContains(dir, files) {
 		return nil
 	}
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
@@ -169,7 +173,7 @@ func write(dir string, files map[string][]byte) error {
 		}
 	}
 	err = os.Rename(temp, dir)
-	if errors.Is(err, fs.ErrExist) && !holds(dir, files) { // otherwise a concurrent run has written it
+	if errors.Is(err, fs.ErrExist) && !dirContains(dir, files) { // otherwise a concurrent run has written it
 		if err := os.RemoveAll(dir); err != nil {
 			return err
 		}
@@ -181,8 +185,8 @@ func write(dir string, files map[string][]byte) error {
 	return nil
 }
 
-// holds reports whether dir has all files as they should be.
-func holds(dir string, files map[string][]byte) bool {
+// dirContains reports whether dir contains each of the files with the given content.
+func dirContains(dir string, files map[string][]byte) bool {
 	for name, want := range files {
 		if data, err := os.ReadFile(filepath.Join(dir, filepath.FromSlash(name))); err != nil || !bytes.Equal(data, want) {
 			return false
@@ -191,8 +195,8 @@ func holds(dir string, files map[string][]byte) bool {
 	return true
 }
 
-// quote makes one word of a path for GOFLAGS.
-func quote(s string) string {
+// quoteFlag quotes a flag that contains white space, so that it is a single word in GOFLAGS.
+func quoteFlag(s string) string {
 	if strings.ContainsAny(s, " \t") {
 		return `"` + s + `"`
 	}

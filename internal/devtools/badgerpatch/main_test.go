@@ -66,7 +66,7 @@ func TestEachPatchIsNeeded(t *testing.T) {
 	}
 	for _, p := range patches {
 		t.Run(p.name, func(t *testing.T) {
-			flags, err := mend(p.name)
+			flags, err := writePatchedCopy(p.name)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -96,29 +96,30 @@ func TestChangedSourceIsRefused(t *testing.T) {
 		for _, changed := range []string{strings.Replace(string(source[e.file]), e.old, "", 1), string(source[e.file]) + e.old} {
 			files := maps.Clone(source)
 			files[e.file] = []byte(changed)
-			if _, err := apply(files, []patch{p}); err == nil || !strings.Contains(err.Error(), p.name+" does not apply to "+e.file) {
+			if _, err := applyPatches(files, []patch{p}); err == nil || !strings.Contains(err.Error(), p.name+" does not apply to "+e.file) {
 				t.Errorf("%s: %v", p.name, err)
 			}
 		}
 	}
 }
 
-// moduleWith makes a module in a directory whose name has a space, and enters one of its subdirectories.
-func moduleWith(t *testing.T, files map[string][]byte) (root string) {
+// enterTestModule creates a module with the files in a directory whose name has a space, and
+// changes into one of its subdirectories.
+func enterTestModule(t *testing.T, files map[string][]byte) (root string) {
 	t.Helper()
 	root = filepath.Join(t.TempDir(), "my module")
 	files["sub/sub.go"] = []byte("package sub\n")
-	if err := write(root, files); err != nil {
+	if err := writeDirAtomically(root, files); err != nil {
 		t.Fatal(err)
 	}
 	t.Chdir(filepath.Join(root, "sub"))
 	return root
 }
 
-// listBadger runs mend, and then go list with the flags from mend.
+// listBadger writes the patched copy, and returns the output of go list with the resulting flags.
 func listBadger(t *testing.T, args ...string) string {
 	t.Helper()
-	flags, err := mend("")
+	flags, err := writePatchedCopy("")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,9 +132,10 @@ func listBadger(t *testing.T, args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// The binary records the path of the replacement.
+// The binary records the path of the replacement, so a path that depends on the machine would make
+// builds irreproducible.
 func TestReplacementHasAFixedRelativePath(t *testing.T) {
-	moduleWith(t, map[string][]byte{"go.mod": []byte(readFile(t, "../../../go.mod")), "go.sum": []byte(readFile(t, "../../../go.sum"))})
+	enterTestModule(t, map[string][]byte{"go.mod": []byte(readFile(t, "../../../go.mod")), "go.sum": []byte(readFile(t, "../../../go.sum"))})
 	path, dir, _ := strings.Cut(listBadger(t, "-m", "-f", "{{.Replace.Path}} {{.Dir}}", badger), " ")
 	if path != "./.patched/badger" {
 		t.Errorf("Badger is replaced by %s", path)
@@ -151,7 +153,7 @@ func TestVendoredBadgerIsPatchedOffline(t *testing.T) {
 	for name, data := range badgerSource(t) {
 		files["vendor/"+badger+"/"+name] = data
 	}
-	root := moduleWith(t, files)
+	root := enterTestModule(t, files)
 	t.Setenv("GOPROXY", "off")
 	t.Setenv("GOMODCACHE", t.TempDir())
 	if imports := listBadger(t, "-e", "-f", "{{.Imports}}", badger+"/table"); !strings.Contains(imports, "runtime/debug") {
@@ -163,7 +165,7 @@ func TestVendoredBadgerIsPatchedOffline(t *testing.T) {
 }
 
 // Writing the copy again changes nothing, unless one of its files is missing or empty.
-func TestWriteTwice(t *testing.T) {
+func TestWriteDirRepairsIncompleteCopy(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "cache", "copy")
 	files := map[string][]byte{"a/b.go": []byte("text"), "c.mod": []byte("more")}
 	path := filepath.Join(dir, "a", "b.go")
@@ -176,14 +178,14 @@ func TestWriteTwice(t *testing.T) {
 		if err := spoil(); err != nil {
 			t.Fatal(err)
 		}
-		if err := write(dir, files); err != nil {
+		if err := writeDirAtomically(dir, files); err != nil {
 			t.Fatal(err)
 		}
-		if !holds(dir, files) {
-			t.Error("the copy is not whole")
+		if !dirContains(dir, files) {
+			t.Error("the copy is incomplete")
 		}
 		if left, err := os.ReadDir(filepath.Dir(dir)); err != nil || len(left) != 1 {
-			t.Errorf("left beside it: %v, %v", left, err)
+			t.Errorf("leftover temporary directories: %v, %v", left, err)
 		}
 	}
 }

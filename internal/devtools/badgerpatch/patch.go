@@ -42,8 +42,8 @@ func patchesWithout(name string) ([]patch, error) {
 // modifiedNotice ends each changed file, as Badger's licence requires.
 const modifiedNotice = "\n// This file was modified by Cartwheel's Badger patches (internal/devtools/badgerpatch).\n"
 
-// apply patches the files in place, and returns the names of the files that it changed.
-func apply(files map[string][]byte, list []patch) (changed []string, err error) {
+// applyPatches patches the files in place, and returns the names of the files that it changed.
+func applyPatches(files map[string][]byte, list []patch) (changed []string, err error) {
 	for _, p := range append([]patch{marker}, list...) {
 		for _, e := range p.edits {
 			if n := bytes.Count(files[e.file], []byte(e.old)); n != 1 {

@@ -12,7 +12,7 @@ import (
 // with larger numbers of keys.
 func baselineSystem() *system {
 	return &system{
-		name: "floor-versions", source: "./internal/devtools/baseline", tail: true,
+		name: "floor-versions", source: "./internal/devtools/baseline", measureTail: true,
 		setting: "3 servers; one plain HTTP/1.1 connection per client",
 		ops: []op{
 			{put, "PUT W=2", "a new version, fsynced by 2 of 3 Badgers; nothing is retried, handed off or repaired"},
@@ -30,12 +30,12 @@ func startBaseline(ctx context.Context, c *cluster) error {
 	web, peers := ports[:3], ports[3:]
 	for i := range web {
 		name := fmt.Sprintf("n%d", i+1)
-		if err := c.launch(name, c.dir+"/"+name, web[i], peers[i], peers[(i+1)%3], peers[(i+2)%3]); err != nil {
+		if err := c.startServer(name, c.dir+"/"+name, web[i], peers[i], peers[(i+1)%3], peers[(i+2)%3]); err != nil {
 			return err
 		}
 	}
 	for _, address := range web {
-		if err := c.await(ctx, func(ctx context.Context) error {
+		if err := c.retryUntilSuccess(ctx, func(ctx context.Context) error {
 			conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 			if err != nil {
 				return err
@@ -45,7 +45,7 @@ func startBaseline(ctx context.Context, c *cluster) error {
 			return err
 		}
 	}
-	c.connect = func(l *load.Config, _ string) {
+	c.configureLoad = func(l *load.Config, _ string) {
 		l.Access = load.Access{Targets: web, Bucket: "peers", PutQuery: "w=2", GetQuery: "r=2"}
 	}
 	return nil

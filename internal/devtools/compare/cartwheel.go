@@ -10,16 +10,19 @@ import (
 
 const cartwheelSource = "./cmd/cartwheel"
 
-// sharedMemory lets three nodes take together what one would take alone.
+// sharedMemory is the memory budget of each node, chosen so that three nodes together use as much
+// as one node would by default.
 const sharedMemory = "17%"
 
-// nodes says how Cartwheel is run and reached.
-type nodes struct {
+// cartwheelConfig selects the settings of the Cartwheel nodes, and the client that connects to
+// them.
+type cartwheelConfig struct {
 	durability, memory string
-	goClient           bool // one Go client for all, instead of a plain HTTP/1.1 connection for each client
+	goClient           bool // use one shared Go client instead of a plain HTTP/1.1 connection per client
 }
 
-func cartwheel(name string, n nodes) *system {
+// cartwheelSystem returns a three-node Cartwheel cluster with the given settings.
+func cartwheelSystem(name string, n cartwheelConfig) *system {
 	clients := "one plain HTTP/1.1 connection per client"
 	if n.goClient {
 		clients = "its Go client, shared by all clients"
@@ -29,7 +32,7 @@ func cartwheel(name string, n nodes) *system {
 		acked = "in the page cache of 2 of 3 replicas, so a power cut can lose it"
 	}
 	return &system{
-		name: name, source: cartwheelSource, tail: name == "cartwheel", grows: n.durability == "fsync" && !n.goClient,
+		name: name, source: cartwheelSource, measureTail: name == "cartwheel", measureLargeData: n.durability == "fsync" && !n.goClient,
 		setting: "3 nodes, N=3, durability=" + n.durability + ", memory=" + n.memory + ", bucket with allow_mult=false; " + clients,
 		ops: []op{
 			{put, "PUT W=2", acked + "; eventually consistent, not linearizable; of concurrent writes the last one wins " +
@@ -42,7 +45,9 @@ func cartwheel(name string, n nodes) *system {
 	}
 }
 
-func (n nodes) start(ctx context.Context, c *cluster) error {
+// start launches three nodes, configures the benchmark's bucket, and sets the cluster's
+// configureLoad and putMany.
+func (n cartwheelConfig) start(ctx context.Context, c *cluster) error {
 	ports, err := freePorts(6)
 	if err != nil {
 		return err
@@ -55,7 +60,7 @@ func (n nodes) start(ctx context.Context, c *cluster) error {
 		if i > 0 {
 			args = append(args, "--join", peers[0])
 		}
-		if err := c.launch(name, args...); err != nil {
+		if err := c.startServer(name, args...); err != nil {
 			return err
 		}
 	}
@@ -66,8 +71,9 @@ func (n nodes) start(ctx context.Context, c *cluster) error {
 			return err
 		}
 		defer one.Close()
-		// It keeps one value per key, so that objects keep their size. Every node has to know that before the first write.
-		if err := c.await(ctx, func(ctx context.Context) error {
+		// The bucket keeps one value per key, so that objects do not grow by siblings. Every node
+		// must have received this property before the first write.
+		if err := c.retryUntilSuccess(ctx, func(ctx context.Context) error {
 			if i == 0 {
 				return one.SetProperties(ctx, bucket, map[string]any{"allow_mult": false})
 			}
@@ -89,16 +95,16 @@ func (n nodes) start(ctx context.Context, c *cluster) error {
 		return putBatch(ctx, shared, bucket, values)
 	}
 	if !n.goClient {
-		c.connect = func(l *load.Config, op string) {
+		c.configureLoad = func(l *load.Config, op string) {
 			l.Access = load.Access{Targets: web, Bucket: bucket.Name, PutQuery: "w=2",
 				GetQuery: map[string]string{getQuorum: "r=2", getOne: "r=1"}[op]}
 		}
 		return nil
 	}
-	c.connect = func(l *load.Config, op string) {
+	c.configureLoad = func(l *load.Config, op string) {
 		read := client.GetOptions{Quorum: client.Quorum{R: map[string]string{getQuorum: "2", getOne: "1"}[op]}}
 		l.Connect = func(context.Context, int) (load.Operate, error) {
-			return c.note(func(ctx context.Context, key string, value []byte) (err error) {
+			return c.wrapOperation(func(ctx context.Context, key string, value []byte) (err error) {
 				at := client.Key{Bucket: bucket.Name, Key: key}
 				if op == put {
 					_, err = shared.Put(ctx, at, client.Value{Body: value}, client.PutOptions{Quorum: client.Quorum{W: "2"}})
@@ -112,7 +118,8 @@ func (n nodes) start(ctx context.Context, c *cluster) error {
 	return nil
 }
 
-// putBatch waits for all replicas, so that a bulk load leaves no hints.
+// putBatch writes the values in one batch. It waits for all replicas, so that a bulk load leaves no
+// hints.
 func putBatch(ctx context.Context, to *client.Client, bucket client.Bucket, values map[string][]byte) error {
 	var ops []client.BatchOp
 	for key, value := range values {

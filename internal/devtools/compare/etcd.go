@@ -13,15 +13,16 @@ import (
 	"cartwheel/internal/tools/bench/load"
 )
 
-// etcd returns the system etcd. With shared, all clients of a member use one Go client and so one connection. That is how
-// applications use etcd, and it is cheaper for both sides than a connection for each client.
-func etcd(name string, shared bool) *system {
+// etcdSystem returns a three-member etcd cluster. If shared is set, all clients of a member use one
+// Go client, and therefore one connection. Applications use etcd that way, and it is cheaper for
+// both sides than a connection per client.
+func etcdSystem(name string, shared bool) *system {
 	clients := "its Go client, one connection per client"
 	if shared {
 		clients = "its Go client, one connection per member, shared by the clients and used equally"
 	}
 	return &system{
-		name: name, program: "etcd", debian: "etcd-server", tail: true, grows: shared, setting: "3 members; " + clients,
+		name: name, program: "etcd", debianPackage: "etcd-server", measureTail: true, measureLargeData: shared, setting: "3 members; " + clients,
 		ops: []op{
 			{put, "put", "fsynced in the raft log of 2 of 3 members and applied; linearizable, one order for all keys; needs a leader"},
 			{getQuorum, "get (linearizable)", "linearizable: a majority has confirmed that nothing newer is committed"},
@@ -31,8 +32,9 @@ func etcd(name string, shared bool) *system {
 	}
 }
 
-// dial gives etcd's client the sockets that the generator has for Cartwheel.
-func dial(ctx context.Context, address string) (net.Conn, error) {
+// dialEtcd gives etcd's client the same optimized sockets that the load generator uses for
+// Cartwheel.
+func dialEtcd(ctx context.Context, address string) (net.Conn, error) {
 	return socket.Dial(ctx, "tcp", address)
 }
 
@@ -48,7 +50,7 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 	}
 	for i := range web {
 		name := fmt.Sprintf("e%d", i+1)
-		if err := c.launch(name, "--name", name, "--data-dir", c.dir+"/"+name,
+		if err := c.startServer(name, "--name", name, "--data-dir", c.dir+"/"+name,
 			"--listen-client-urls", "http://"+web[i], "--advertise-client-urls", "http://"+web[i],
 			"--listen-peer-urls", "http://"+peers[i], "--initial-advertise-peer-urls", "http://"+peers[i],
 			"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", "new",
@@ -56,15 +58,15 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 			return err
 		}
 	}
-	var opened []*clientv3.Client // kept, so that only the first operation has to connect
+	var opened []*clientv3.Client // reused between trials, so that only the first trial has to connect
 	open := func(i int) (*clientv3.Client, error) {
 		if shared {
 			i %= len(web)
 		}
 		for len(opened) <= i {
 			one, err := clientv3.New(clientv3.Config{
-				Endpoints: []string{"http://" + web[len(opened)%len(web)]}, DialTimeout: answerWithin,
-				DialOptions: []grpc.DialOption{grpc.WithContextDialer(dial)},
+				Endpoints: []string{"http://" + web[len(opened)%len(web)]}, DialTimeout: requestTimeout,
+				DialOptions: []grpc.DialOption{grpc.WithContextDialer(dialEtcd)},
 			})
 			if err != nil {
 				return nil, err
@@ -79,7 +81,7 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 		if err != nil {
 			return err
 		}
-		if err := c.await(ctx, func(ctx context.Context) error { _, err := one.Get(ctx, "ready"); return err }); err != nil {
+		if err := c.retryUntilSuccess(ctx, func(ctx context.Context) error { _, err := one.Get(ctx, "ready"); return err }); err != nil {
 			return err
 		}
 	}
@@ -91,7 +93,7 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 		_, err := opened[0].Txn(ctx).Then(ops...).Commit()
 		return err
 	}
-	c.connect = func(l *load.Config, op string) {
+	c.configureLoad = func(l *load.Config, op string) {
 		clients := make([]*clientv3.Client, l.Clients)
 		var failed error
 		for i := range clients {
@@ -104,7 +106,7 @@ func startEtcd(ctx context.Context, c *cluster, shared bool) error {
 			options = append(options, clientv3.WithSerializable())
 		}
 		l.Connect = func(_ context.Context, i int) (load.Operate, error) {
-			return c.note(func(ctx context.Context, key string, value []byte) error {
+			return c.wrapOperation(func(ctx context.Context, key string, value []byte) error {
 				if op == put {
 					_, err := clients[i].Put(ctx, key, string(value))
 					return err

@@ -12,49 +12,51 @@ import (
 )
 
 const (
-	// One request of a bulk load stays within what etcd allows a transaction.
+	// These limits keep each request of a bulk load within the size of an etcd transaction.
 	bulkKeys    = 128
 	bulkBytes   = 1 << 20
 	bulkWriters = 6
 
-	// Servers are calm when together they take less than calmCores for some time.
-	calmCores     = 0.2
-	calmAfterLoad = 500 * time.Millisecond
-	calmAfterTurn = 100 * time.Millisecond
-	calmWithin    = time.Minute
+	// The servers are idle once they together use less than idleCores for the given period.
+	idleCores      = 0.2
+	idleAfterLoad  = 500 * time.Millisecond
+	idleAfterTrial = 100 * time.Millisecond
+	idleTimeout    = time.Minute
 )
 
-// grow writes the keys from first up to end, and lets the servers finish the work that this leaves behind.
-func (p *plan) grow(ctx context.Context, c *cluster, first, end int) error {
+// addKeys bulk-loads the keys in [first, end), and waits until the servers have finished the
+// resulting background work.
+func (p *plan) addKeys(ctx context.Context, c *cluster, first, end int) error {
 	if err := p.fillInBulk(ctx, c, first, end); err != nil {
 		return err
 	}
-	return c.awaitCalm(ctx, calmAfterLoad)
+	return c.waitUntilIdle(ctx, idleAfterLoad)
 }
 
-// fill writes each key with a request of its own.
-func (p *plan) fill(ctx context.Context, c *cluster, first, end int) error {
-	config, err := p.load(c, put, end)
+// fillOneByOne writes the keys in [first, end), each with its own request.
+func (p *plan) fillOneByOne(ctx context.Context, c *cluster, first, end int) error {
+	config, err := p.loadConfig(c, put, end)
 	if err != nil {
 		return err
 	}
 	return load.FillFrom(ctx, config, int64(first), new(atomic.Int64))
 }
 
+// fillInBulk writes the keys in [first, end) in concurrent batches, and retries batches that fail.
 func (p *plan) fillInBulk(ctx context.Context, c *cluster, first, end int) error {
-	values := workload.Sizes{Min: p.bytes, Max: p.bytes}.Values(p.seed)
-	each := min(bulkKeys, bulkBytes/p.bytes)
+	values := workload.Sizes{Min: p.valueBytes, Max: p.valueBytes}.Values(p.seed)
+	batchSize := min(bulkKeys, bulkBytes/p.valueBytes)
 	errs := make([]error, bulkWriters)
 	var writers sync.WaitGroup
 	for i := range bulkWriters {
 		writers.Go(func() {
 			random := workload.Rand(p.seed, i)
-			for at := first + i*each; at < end && errs[i] == nil; at += bulkWriters * each {
-				some := map[string][]byte{}
-				for key := at; key < min(at+each, end); key++ {
-					some[load.KeyName(int64(key))] = values.Next(random)
+			for at := first + i*batchSize; at < end && errs[i] == nil; at += bulkWriters * batchSize {
+				batch := map[string][]byte{}
+				for key := at; key < min(at+batchSize, end); key++ {
+					batch[load.KeyName(int64(key))] = values.Next(random)
 				}
-				errs[i] = c.await(ctx, func(ctx context.Context) error { return c.putMany(ctx, some) })
+				errs[i] = c.retryUntilSuccess(ctx, func(ctx context.Context) error { return c.putMany(ctx, batch) })
 			}
 		})
 	}
@@ -62,16 +64,18 @@ func (p *plan) fillInBulk(ctx context.Context, c *cluster, first, end int) error
 	return errors.Join(errs...)
 }
 
-// awaitCalm gives up after calmWithin: what servers still do by then counts as the cost of their operations.
-func (c *cluster) awaitCalm(ctx context.Context, calmFor time.Duration) error {
-	for range calmWithin / calmFor {
-		before := c.cpu()
+// waitUntilIdle blocks until the servers have used almost no CPU time for one period. It gives up
+// without an error after idleTimeout, and any remaining background work then counts as the cost of
+// later operations.
+func (c *cluster) waitUntilIdle(ctx context.Context, period time.Duration) error {
+	for range idleTimeout / period {
+		before := c.serverCPUSeconds()
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-time.After(calmFor):
+		case <-time.After(period):
 		}
-		if c.cpu()-before < calmCores*calmFor.Seconds() {
+		if c.serverCPUSeconds()-before < idleCores*period.Seconds() {
 			break
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// fileSystem is the type of the file system that holds dir, "" where df does not say.
+// fileSystem returns the type of the file system that holds dir, or "" if df cannot report it.
 func fileSystem(ctx context.Context, dir string) string {
 	out, err := exec.CommandContext(ctx, "df", "--output=fstype", dir).Output()
 	if err != nil {
@@ -36,5 +36,5 @@ func fsyncMicros(dir string) (micros float64, err error) {
 		}
 		took = append(took, float64(time.Since(begin).Nanoseconds())/1000)
 	}
-	return spread(took).Median, nil
+	return spreadOf(took).Median, nil
 }

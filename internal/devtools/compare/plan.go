@@ -9,84 +9,91 @@ import (
 	"time"
 )
 
-// plan is what a comparison does.
+// plan describes the systems, the load and the schedule of a comparison.
 type plan struct {
-	systems []*system
-	clients int
-	keys    int
-	larger  []int // further numbers of keys, ascending
-	bytes   int
-	warmUp  time.Duration
-	measure time.Duration // of a turn
-	tailFor time.Duration // 0: no tail phase
-	rounds  int
-	turns   int    // of each operation in a round
-	dir     string // below which each system gets a directory
-	seed    uint64
-	log     io.Writer // one line per step
+	systems         []*system
+	clients         int
+	keys            int
+	largerKeyCounts []int // the additional numbers of keys to measure, ascending
+	valueBytes      int
+	warmUp          time.Duration
+	trialDuration   time.Duration
+	tailDuration    time.Duration // 0 skips the tail phase
+	rounds          int
+	trials          int    // per operation and round
+	dir             string // the parent of the systems' data directories
+	seed            uint64
+	log             io.Writer // receives one progress line per trial
 }
 
-// visit is the life of some clusters, which run at the same time.
-type visit struct {
+// session is a set of clusters that run at the same time, and the trials to run on them.
+type session struct {
 	name    string
 	systems []*system
-	steps   []step
+	trials  []trial
 }
 
-// step is one turn: one operation of one system.
-type step struct {
+// trial is one measurement of one operation on one system.
+type trial struct {
 	op
-	system      *system
-	phase       string
-	take        time.Duration
-	keys        int
-	round, turn int // from 0; steps of other systems with the same numbers are compared with it
+	system   *system
+	phase    string
+	duration time.Duration
+	keys     int
+	// round and index count from 0. Ratios compare the trials of different systems that have the
+	// same round and index.
+	round, index int
 }
 
-// visits returns the rounds, and then a visit for each system that gets more keys. Those would not fit into memory together.
-func (p *plan) visits() (all []visit) {
+// sessions returns one session for each round, followed by one session for each system that is
+// measured with more keys. Those systems run alone because their data would not fit into memory
+// together.
+func (p *plan) sessions() (all []session) {
 	for round := range p.rounds {
-		all = append(all, visit{fmt.Sprint("round", round+1), p.systems, p.roundSteps(round)})
+		all = append(all, session{fmt.Sprint("round", round+1), p.systems, p.roundTrials(round)})
 	}
 	for _, s := range p.systems {
-		if s.grows && len(p.larger) > 0 {
-			all = append(all, visit{"grown", []*system{s}, p.grownSteps(s)})
+		if s.measureLargeData && len(p.largerKeyCounts) > 0 {
+			all = append(all, session{"grown", []*system{s}, p.largeDataTrials(s)})
 		}
 	}
 	return all
 }
 
-// roundSteps lets the systems take short turns, as the speed of a machine changes within seconds. Each turn has another
-// order. The tail is asked of writes and of the freshest reads.
-func (p *plan) roundSteps(round int) (all []step) {
+// roundTrials returns the trials of one round. The systems alternate in short trials and in random
+// order, because the speed of a machine changes within seconds. The tail phase covers only writes
+// and quorum reads.
+func (p *plan) roundTrials(round int) (all []trial) {
 	random := rand.New(rand.NewPCG(p.seed, uint64(round)))
-	add := func(name, phase string, take time.Duration, turn int) {
+	add := func(name, phase string, duration time.Duration, index int) {
 		for _, i := range random.Perm(len(p.systems)) {
 			s := p.systems[i]
-			if at := slices.IndexFunc(s.ops, func(o op) bool { return o.name == name }); at >= 0 && (phase == phaseMax || s.tail) {
-				all = append(all, step{s.ops[at], s, phase, take, p.keys, round, turn})
+			if at := slices.IndexFunc(s.ops, func(o op) bool { return o.name == name }); at >= 0 && (phase == phaseMax || s.measureTail) {
+				all = append(all, trial{s.ops[at], s, phase, duration, p.keys, round, index})
 			}
 		}
 	}
 	for _, name := range []string{put, getQuorum, getOne} {
-		for turn := range p.turns {
-			add(name, phaseMax, p.measure, turn)
+		for turn := range p.trials {
+			add(name, phaseMax, p.trialDuration, turn)
 		}
 	}
-	if p.tailFor > 0 {
-		add(put, phaseTail, p.tailFor, 0)
-		add(getQuorum, phaseTail, p.tailFor, 0)
+	if p.tailDuration > 0 {
+		add(put, phaseTail, p.tailDuration, 0)
+		add(getQuorum, phaseTail, p.tailDuration, 0)
 	}
 	return all
 }
 
-// grownSteps loads each number of keys once. Writes and the freshest reads then alternate, each for as long as it has in a round.
-func (p *plan) grownSteps(s *system) (all []step) {
-	for _, keys := range p.larger {
+// largeDataTrials returns the trials of s for each larger number of keys, in ascending order, so
+// that each key is loaded only once. Writes and quorum reads alternate, and each trial lasts as
+// long as all trials of that operation in a round.
+func (p *plan) largeDataTrials(s *system) (all []trial) {
+	for _, keys := range p.largerKeyCounts {
 		for round := range p.rounds {
 			for _, o := range s.ops {
 				if o.name == put || o.name == getQuorum {
-					all = append(all, step{o, s, phaseGrown, p.measure * time.Duration(p.turns), keys, round, 0})
+					all = append(all, trial{o, s, phaseGrown, p.trialDuration * time.Duration(p.trials), keys, round, 0})
 				}
 			}
 		}
@@ -94,30 +101,30 @@ func (p *plan) grownSteps(s *system) (all []step) {
 	return all
 }
 
-// takes is about how long a comparison takes.
-func (p *plan) takes() (all time.Duration) {
-	const perSystem, perKey = 4 * time.Second, 120 * time.Microsecond // to start and stop; to load in bulk
-	for _, v := range p.visits() {
+// estimateDuration returns roughly how long the comparison will take.
+func (p *plan) estimateDuration() (all time.Duration) {
+	const perSystem, perKey = 4 * time.Second, 120 * time.Microsecond // to start and stop a system, and to bulk-load a key
+	for _, v := range p.sessions() {
 		keys := 0
-		for _, s := range v.steps {
-			all, keys = all+p.warmUp+s.take+calmAfterTurn, s.keys
+		for _, s := range v.trials {
+			all, keys = all+p.warmUp+s.duration+idleAfterTrial, s.keys
 		}
 		all += time.Duration(len(v.systems)) * (perSystem + perKey*time.Duration(keys))
 	}
 	return all
 }
 
-// skeleton lists the rows of the final table.
-func (p *plan) skeleton() (all []Row) {
-	for _, v := range p.visits() {
-		for _, s := range v.steps {
-			if s.round == 0 && s.turn == 0 {
-				all = append(all, Row{System: s.system.name, Op: s.name, Label: s.label, Promises: s.promises, Phase: s.phase, Keys: s.keys})
+// emptyRows returns the rows of the final table in their order, without measurements.
+func (p *plan) emptyRows() (all []Row) {
+	for _, v := range p.sessions() {
+		for _, s := range v.trials {
+			if s.round == 0 && s.index == 0 {
+				all = append(all, Row{System: s.system.name, Op: s.name, Label: s.label, Guarantee: s.guarantee, Phase: s.phase, Keys: s.keys})
 			}
 		}
 	}
 	phases, ops := []string{phaseMax, phaseTail, phaseGrown}, []string{put, getQuorum, getOne}
-	systems := names(p.systems)
+	systems := systemNames(p.systems)
 	slices.SortFunc(all, func(a, b Row) int {
 		return cmp.Or(slices.Index(phases, a.Phase)-slices.Index(phases, b.Phase), slices.Index(ops, a.Op)-slices.Index(ops, b.Op), a.Keys-b.Keys,
 			slices.Index(systems, a.System)-slices.Index(systems, b.System))

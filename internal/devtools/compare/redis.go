@@ -16,13 +16,13 @@ import (
 	"cartwheel/internal/tools/bench/load"
 )
 
-// waitFor is how long WAIT may take for the replicas' acknowledgement. On a disk that others keep busy one
-// fsync took more than 100 ms.
-const waitFor = time.Second
+// replicaAckTimeout limits how long Redis's WAIT command waits for the replicas. On a busy disk, a
+// single fsync has taken more than 100 ms.
+const replicaAckTimeout = time.Second
 
 func redisSystem() *system {
 	return &system{
-		name: "redis", program: "redis-server", debian: "redis-server", tail: true,
+		name: "redis", program: "redis-server", debianPackage: "redis-server", measureTail: true,
 		setting: "1 primary, 2 replicas, appendonly yes, appendfsync always; its Go client, one connection per client",
 		ops: []op{
 			{put, "SET + WAIT 1", "fsynced by the primary and, with appendfsync always, by 1 replica; a failover can still lose " +
@@ -50,29 +50,31 @@ func startRedis(ctx context.Context, c *cluster) error {
 		}
 		args := []string{"--bind", host, "--port", strings.TrimPrefix(addr, host+":"), "--dir", dir, "--appendonly", "yes",
 			"--appendfsync", "always",
-			"--repl-diskless-sync-delay", "0"} // of the start alone: replicas need not wait for each other
+			// This setting affects only the start: the first replica does not wait for the second.
+			"--repl-diskless-sync-delay", "0"}
 		if i > 0 {
 			args = append(args, "--replicaof", host, primaryPort)
 		}
-		if err := c.launch(name, args...); err != nil {
+		if err := c.startServer(name, args...); err != nil {
 			return err
 		}
 	}
-	open := func(addr string) *redis.Client { // with one connection, which never repeats a request by itself
+	// Each client has one connection and never retries a request.
+	open := func(addr string) *redis.Client {
 		one := redis.NewClient(&redis.Options{Addr: addr, PoolSize: 1, MaxRetries: -1, Dialer: socket.Dial})
 		c.closers = append(c.closers, one.Close)
 		return one
 	}
 	servers := []*redis.Client{open(addrs[0]), open(addrs[1]), open(addrs[2])}
 	var clients []*redis.Client
-	c.connect = func(l *load.Config, op string) {
+	c.configureLoad = func(l *load.Config, op string) {
 		for len(clients) < l.Clients {
 			clients = append(clients, open(addrs[0]))
 		}
 		l.Connect = func(_ context.Context, i int) (load.Operate, error) {
-			return c.note(func(ctx context.Context, key string, value []byte) error {
+			return c.wrapOperation(func(ctx context.Context, key string, value []byte) error {
 				if op == put {
-					return set(ctx, clients[i], key, value, 1)
+					return setAndWait(ctx, clients[i], key, value, 1)
 				}
 				err := clients[i].Get(ctx, key).Err()
 				if errors.Is(err, redis.Nil) {
@@ -82,8 +84,9 @@ func startRedis(ctx context.Context, c *cluster) error {
 			}), nil
 		}
 	}
-	return c.await(ctx, func(ctx context.Context) error {
-		// A replica that has just copied its primary rewrites its log, and fsyncs nothing else meanwhile.
+	return c.retryUntilSuccess(ctx, func(ctx context.Context) error {
+		// After its initial sync, a replica rewrites its log and does not fsync other writes until
+		// it has finished.
 		for _, s := range servers {
 			info, err := s.Info(ctx, "persistence").Result()
 			if err != nil {
@@ -94,16 +97,17 @@ func startRedis(ctx context.Context, c *cluster) error {
 				return errors.New("a server is still loading or rewriting its log")
 			}
 		}
-		return set(ctx, servers[0], "ready", nil, 2)
+		return setAndWait(ctx, servers[0], "ready", nil, 2)
 	})
 }
 
-// set writes a key and waits for so many replicas, in one round trip, as users would.
-func set(ctx context.Context, to *redis.Client, key string, value []byte, replicas int) error {
-	both := to.Pipeline()
-	both.Set(ctx, key, value, 0)
-	acknowledged := both.Do(ctx, "wait", replicas, waitFor.Milliseconds())
-	if _, err := both.Exec(ctx); err != nil {
+// setAndWait writes a key and waits until the given number of replicas acknowledge it. It pipelines
+// both commands in one round trip, as an application would.
+func setAndWait(ctx context.Context, to *redis.Client, key string, value []byte, replicas int) error {
+	pipeline := to.Pipeline()
+	pipeline.Set(ctx, key, value, 0)
+	acknowledged := pipeline.Do(ctx, "wait", replicas, replicaAckTimeout.Milliseconds())
+	if _, err := pipeline.Exec(ctx); err != nil {
 		return err
 	}
 	if n, err := acknowledged.Int(); err != nil || n < replicas {

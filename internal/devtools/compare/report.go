@@ -7,29 +7,29 @@ import (
 	"cartwheel/internal/tools/bench/result"
 )
 
-// reportSchema names the layout of the JSON. Within one schema, fields are added and never
-// renamed, removed or given another meaning.
+// reportSchema identifies the JSON format of the report. Within one schema, fields may be added,
+// but are never renamed, removed or given another meaning.
 const reportSchema = "cartwheel-peers/2"
 
-// Report is all of a comparison.
+// Report holds the settings and results of a comparison.
 type Report struct {
 	Schema     string         `json:"schema"`
-	Began      time.Time      `json:"began"`
+	StartedAt  time.Time      `json:"began"`
 	Seconds    float64        `json:"seconds"`
 	Command    string         `json:"command"`
 	Machine    result.Machine `json:"machine"`
-	FileSystem string         `json:"file_system"` // of the data directories
-	// FsyncMicros is how long one fsync took there before the first round, with nothing else
-	// running: the median of some.
+	FileSystem string         `json:"file_system"` // the file system of the data directories
+	// FsyncMicros is the median duration of an fsync on that file system, measured before any
+	// server started.
 	FsyncMicros float64        `json:"fsync_us"`
 	Load        Settings       `json:"load"`
 	Systems     []SystemReport `json:"systems"`
 	Rows        []Row          `json:"rows"`
-	Samples     []Sample       `json:"samples"` // what the rows were made from
+	Samples     []Sample       `json:"samples"` // the measurements from which Rows is computed
 	Missing     []string       `json:"missing,omitempty"`
 }
 
-// Settings are the same for all systems.
+// Settings describes the load, which is the same for all systems.
 type Settings struct {
 	Clients int     `json:"clients"`
 	Keys    int     `json:"keys"`
@@ -38,59 +38,61 @@ type Settings struct {
 	For     float64 `json:"for_seconds"`
 	Tail    float64 `json:"tail_seconds"`
 	Rounds  int     `json:"rounds"`
-	Turns   int     `json:"turns"`
+	Trials  int     `json:"turns"`
 }
 
-// SystemReport says what a system is and how it was run.
+// SystemReport describes a system's version and how it was run.
 type SystemReport struct {
-	Name     string   `json:"name"`
-	Version  string   `json:"version"`
-	Setting  string   `json:"setting"`
-	Commands []string `json:"commands"` // of the servers in the last round; DIR: the data directory
+	Name    string `json:"name"`
+	Version string `json:"version"`
+	Setting string `json:"setting"`
+	// Commands holds the command lines of the servers in the last round, with DIR in place of the
+	// data directory.
+	Commands []string `json:"commands"`
 }
 
-// Phases of a sample.
+// These are the phases to which a sample can belong.
 const (
-	phaseMax   = "max"   // closed loop: as many as the clients can
+	phaseMax   = "max"   // closed loop at the highest rate that the clients reach
 	phaseTail  = "tail"  // open loop at half of what the closed loop reached in the same round
 	phaseGrown = "grown" // closed loop with more keys
 )
 
-// Sample is one operation of one system in one turn.
+// Sample is the result of one trial.
 type Sample struct {
 	Round        int     `json:"round"` // from 1
-	Turn         int     `json:"turn"`  // of the round, from 1
+	Trial        int     `json:"turn"`  // within the round, from 1
 	System       string  `json:"system"`
 	Op           string  `json:"op"`
 	Label        string  `json:"label"`
 	Phase        string  `json:"phase"`
 	Keys         int     `json:"keys"`
-	Wanted       float64 `json:"wanted_rate,omitempty"` // of the open loop
+	Wanted       float64 `json:"wanted_rate,omitempty"` // the target rate of an open loop
 	Rate         float64 `json:"rate"`                  // successful operations per second
 	Count        int64   `json:"count"`
 	Errors       int64   `json:"errors"`
-	Error        string  `json:"error,omitempty"` // the first one
+	Error        string  `json:"error,omitempty"` // the first error
 	Unfinished   int64   `json:"unfinished"`
 	P50          float64 `json:"p50_us"`
 	P99          float64 `json:"p99_us"`
 	P999         float64 `json:"p999_us"`
-	ServerCPU    float64 `json:"server_cpu_us"`    // processor time per operation, all server processes
-	GeneratorCPU float64 `json:"generator_cpu_us"` // processor time per operation, the client side
+	ServerCPU    float64 `json:"server_cpu_us"`    // CPU time per operation of all server processes
+	GeneratorCPU float64 `json:"generator_cpu_us"` // CPU time per operation of the load generator
 }
 
-// Spread is what the turns found: the median, the least and the most.
+// Spread is the median, minimum and maximum of a value over the trials.
 type Spread struct {
 	Median float64 `json:"median"`
 	Min    float64 `json:"min"`
 	Max    float64 `json:"max"`
 }
 
-// Row is one operation of one system over all rounds.
+// Row summarizes one operation of one system over all rounds.
 type Row struct {
 	System       string `json:"system"`
 	Op           string `json:"op"`
 	Label        string `json:"label"`
-	Promises     string `json:"promises"`
+	Guarantee    string `json:"promises"`
 	Phase        string `json:"phase"`
 	Keys         int    `json:"keys"`
 	Rounds       int    `json:"rounds"`
@@ -102,39 +104,42 @@ type Row struct {
 	P999         Spread `json:"p999_us"`
 	ServerCPU    Spread `json:"server_cpu_us"`
 	GeneratorCPU Spread `json:"generator_cpu_us"`
-	// Against the base systems that have the same operation, in the order of bases.
-	Against []Against `json:"against,omitempty"`
+	// Comparisons has an entry for each reference system that has the same operation, in the order
+	// of referenceSystems.
+	Comparisons []Comparison `json:"against,omitempty"`
 }
 
-// Against is a row divided by the row of another system: turn by turn, since the machine's
-// other work changes, and then over the turns.
-type Against struct {
+// Comparison holds the ratios of a row's values to those of another system. The ratios are computed
+// for each trial and then summarized, because the load on the machine changes over time.
+type Comparison struct {
 	System    string `json:"system"`
 	Rate      Spread `json:"rate"`
 	P99       Spread `json:"p99"`
 	P999      Spread `json:"p999"`
-	ServerCPU Spread `json:"server_cpu"` // zero: not known
+	ServerCPU Spread `json:"server_cpu"` // zero if unknown
 }
 
-// bases are the systems that the others are compared with. The documents quote the first.
-func bases() []string { return []string{"etcd-shared", "etcd"} }
+// referenceSystems returns the systems with which the others are compared. The manual quotes the
+// ratios to the first one.
+func referenceSystems() []string { return []string{"etcd-shared", "etcd"} }
 
-// names returns the different names of systems, in their order.
-func names[T interface{ owner() string }](of []T) (all []string) {
-	for _, one := range of {
-		if !slices.Contains(all, one.owner()) {
-			all = append(all, one.owner())
+// systemNames returns the distinct system names of the items, in the order of their first
+// appearance.
+func systemNames[T interface{ systemName() string }](items []T) (all []string) {
+	for _, item := range items {
+		if !slices.Contains(all, item.systemName()) {
+			all = append(all, item.systemName())
 		}
 	}
 	return all
 }
 
-func (s *system) owner() string { return s.name }
-func (r Row) owner() string     { return r.System }
+func (s *system) systemName() string { return s.name }
+func (r Row) systemName() string     { return r.System }
 
-// spread returns the zero Spread for no values. The median of an even number is the mean of
-// the two in the middle.
-func spread(values []float64) Spread {
+// spreadOf returns the median, minimum and maximum of the values, or the zero Spread if there are
+// none. The median of an even number of values is the mean of the middle two.
+func spreadOf(values []float64) Spread {
 	if len(values) == 0 {
 		return Spread{}
 	}
@@ -143,8 +148,9 @@ func spread(values []float64) Spread {
 	return Spread{(v[(n-1)/2] + v[n/2]) / 2, v[0], v[n-1]}
 }
 
-// rows fills in the rows of which there are samples, and leaves out the others.
-func rows(samples []Sample, order []Row) (all []Row) {
+// computeRows fills in the rows of order with the statistics of their samples, and omits the rows
+// that have no samples.
+func computeRows(samples []Sample, order []Row) (all []Row) {
 	pick := func(system string, row Row) (found []Sample) {
 		for _, s := range samples {
 			if s.System == system && s.Op == row.Op && s.Phase == row.Phase && s.Keys == row.Keys {
@@ -154,29 +160,29 @@ func rows(samples []Sample, order []Row) (all []Row) {
 		return found
 	}
 	for _, row := range order {
-		mine := pick(row.System, row)
-		if len(mine) == 0 {
+		rowSamples := pick(row.System, row)
+		if len(rowSamples) == 0 {
 			continue
 		}
-		over := func(value func(Sample) float64) Spread {
+		summarize := func(value func(Sample) float64) Spread {
 			var values []float64
-			for _, s := range mine {
+			for _, s := range rowSamples {
 				values = append(values, value(s))
 			}
-			return spread(values)
+			return spreadOf(values)
 		}
-		for _, s := range mine {
-			if s.Turn <= 1 {
+		for _, s := range rowSamples {
+			if s.Trial <= 1 {
 				row.Rounds++
 			}
 			row.Errors, row.Unfinished = row.Errors+s.Errors, row.Unfinished+s.Unfinished
 		}
-		row.Rate, row.P50, row.P99, row.P999 = over(rate), over(func(s Sample) float64 { return s.P50 }), over(p99), over(p999)
-		row.ServerCPU, row.GeneratorCPU = over(serverCPU), over(func(s Sample) float64 { return s.GeneratorCPU })
-		for _, base := range bases() {
+		row.Rate, row.P50, row.P99, row.P999 = summarize(sampleRate), summarize(func(s Sample) float64 { return s.P50 }), summarize(sampleP99), summarize(sampleP999)
+		row.ServerCPU, row.GeneratorCPU = summarize(sampleServerCPU), summarize(func(s Sample) float64 { return s.GeneratorCPU })
+		for _, base := range referenceSystems() {
 			if against := pick(base, row); base != row.System && len(against) > 0 {
-				row.Against = append(row.Against, Against{
-					base, ratio(mine, against, rate), ratio(mine, against, p99), ratio(mine, against, p999), ratio(mine, against, serverCPU)})
+				row.Comparisons = append(row.Comparisons, Comparison{
+					base, trialRatios(rowSamples, against, sampleRate), trialRatios(rowSamples, against, sampleP99), trialRatios(rowSamples, against, sampleP999), trialRatios(rowSamples, against, sampleServerCPU)})
 			}
 		}
 		all = append(all, row)
@@ -184,20 +190,22 @@ func rows(samples []Sample, order []Row) (all []Row) {
 	return all
 }
 
-func rate(s Sample) float64      { return s.Rate }
-func p99(s Sample) float64       { return s.P99 }
-func p999(s Sample) float64      { return s.P999 }
-func serverCPU(s Sample) float64 { return s.ServerCPU }
+func sampleRate(s Sample) float64      { return s.Rate }
+func sampleP99(s Sample) float64       { return s.P99 }
+func sampleP999(s Sample) float64      { return s.P999 }
+func sampleServerCPU(s Sample) float64 { return s.ServerCPU }
 
-// ratio compares within turns; it is zero if no turn has both.
-func ratio(mine, against []Sample, value func(Sample) float64) Spread {
+// trialRatios divides the value of each sample by that of the reference sample from the same round
+// and trial, and returns the spread of these ratios. It returns the zero Spread if no trial has
+// both samples.
+func trialRatios(samples, reference []Sample, value func(Sample) float64) Spread {
 	var ratios []float64
-	for _, m := range mine {
-		for _, a := range against {
-			if a.Round == m.Round && a.Turn == m.Turn && value(a) > 0 {
+	for _, m := range samples {
+		for _, a := range reference {
+			if a.Round == m.Round && a.Trial == m.Trial && value(a) > 0 {
 				ratios = append(ratios, value(m)/value(a))
 			}
 		}
 	}
-	return spread(ratios)
+	return spreadOf(ratios)
 }

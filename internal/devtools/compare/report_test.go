@@ -13,55 +13,58 @@ func TestSpread(t *testing.T) {
 		values []float64
 		want   Spread
 	}{{nil, Spread{}}, {[]float64{3}, Spread{3, 3, 3}}, {[]float64{3, 1}, Spread{2, 1, 3}}, {[]float64{9, 1, 4}, Spread{4, 1, 9}}, {[]float64{4, 3, 2, 1}, Spread{2.5, 1, 4}}} {
-		if got := spread(c.values); got != c.want {
+		if got := spreadOf(c.values); got != c.want {
 			t.Errorf("%v: %v, want %v", c.values, got, c.want)
 		}
 	}
 }
 
-// Each system has each turn once, and no system always follows the same one.
+// Each system runs each trial once, and does not always follow the same other system.
 func TestOrderVaries(t *testing.T) {
-	p := plan{systems: systems(), turns: 10}
-	turns, before := map[string][]int{}, map[string][]*system{}
-	steps := p.roundSteps(0)
+	p := plan{systems: allSystems(), trials: 10}
+	indexes, before := map[string][]int{}, map[string][]*system{}
+	steps := p.roundTrials(0)
 	for i, s := range steps {
 		if s.name == put {
-			turns[s.system.name] = append(turns[s.system.name], s.turn)
+			indexes[s.system.name] = append(indexes[s.system.name], s.index)
 			before[s.system.name] = append(before[s.system.name], steps[max(i-1, 0)].system)
 		}
 	}
-	for _, name := range names(p.systems) {
-		if !slices.Equal(turns[name], []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}) || len(names(before[name])) < 3 {
-			t.Errorf("%s has the turns %v, after %v", name, turns[name], names(before[name]))
+	for _, name := range systemNames(p.systems) {
+		if !slices.Equal(indexes[name], []int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}) || len(systemNames(before[name])) < 3 {
+			t.Errorf("%s has the trials %v, after %v", name, indexes[name], systemNames(before[name]))
 		}
 	}
 }
 
-// sampled is a report of three rounds in which the machine gets slower: within each round, Cartwheel does
-// three times as much as etcd, which no ratio of medians over different rounds would show.
-func sampled() *Report {
+// slowingMachineReport returns a report of three rounds during which the machine gets slower.
+// Within each round, Cartwheel is three times as fast as etcd, which a ratio between different
+// rounds would not show.
+func slowingMachineReport() *Report {
 	r := &Report{Command: "peers --rounds 3", Missing: []string{"redis: redis-server is not installed"}}
 	add := func(round int, name, op, phase string, rate float64) {
 		r.Samples = append(r.Samples, Sample{Round: round, System: name, Op: op, Phase: phase, Rate: rate, P99: 2e6 / rate, ServerCPU: 1e5 / rate, Errors: int64(round / 4)})
 	}
-	for i, pace := range []float64{1000, 500, 100} {
-		add(i+1, "cartwheel", put, phaseMax, 3*pace)
-		add(i+1, "etcd", put, phaseMax, pace)
-		add(i+1, "cartwheel", put, phaseTail, pace)
-		add(i+1, "cartwheel", getOne, phaseMax, 10*pace)
+	for i, speed := range []float64{1000, 500, 100} {
+		add(i+1, "cartwheel", put, phaseMax, 3*speed)
+		add(i+1, "etcd", put, phaseMax, speed)
+		add(i+1, "cartwheel", put, phaseTail, speed)
+		add(i+1, "cartwheel", getOne, phaseMax, 10*speed)
 	}
-	add(4, "cartwheel", put, phaseMax, 1) // a round in which only Cartwheel was measured counts for its own figures alone
-	p := plan{systems: systems(), rounds: 1, turns: 1, tailFor: time.Second}
-	r.Rows = rows(r.Samples, p.skeleton())
+	// A round in which only Cartwheel was measured counts for its own figures, but not for the
+	// ratios.
+	add(4, "cartwheel", put, phaseMax, 1)
+	p := plan{systems: allSystems(), rounds: 1, trials: 1, tailDuration: time.Second}
+	r.Rows = computeRows(r.Samples, p.emptyRows())
 	return r
 }
 
 func TestRowsCompareWithinRounds(t *testing.T) {
-	got := sampled().Rows
-	if len(got) != 4 || got[0].System != "cartwheel" || got[0].Rounds != 4 || got[0].Rate != (Spread{900, 1, 3000}) || len(got[0].Against) != 1 {
+	got := slowingMachineReport().Rows
+	if len(got) != 4 || got[0].System != "cartwheel" || got[0].Rounds != 4 || got[0].Rate != (Spread{900, 1, 3000}) || len(got[0].Comparisons) != 1 {
 		t.Fatalf("%+v", got)
 	}
-	a := got[0].Against[0]
+	a := got[0].Comparisons[0]
 	for _, c := range []struct {
 		got  Spread
 		want float64
@@ -73,34 +76,34 @@ func TestRowsCompareWithinRounds(t *testing.T) {
 }
 
 func TestRowsCompareEqualSizes(t *testing.T) {
-	p := plan{systems: systems(), rounds: 1, turns: 1, larger: []int{10, 100}}
-	got := rows([]Sample{
+	p := plan{systems: allSystems(), rounds: 1, trials: 1, largerKeyCounts: []int{10, 100}}
+	got := computeRows([]Sample{
 		{System: "cartwheel", Op: put, Phase: phaseGrown, Keys: 100, Rate: 6},
 		{System: "cartwheel", Op: put, Phase: phaseGrown, Keys: 10, Rate: 8},
 		{System: "etcd-shared", Op: put, Phase: phaseGrown, Keys: 10, Rate: 4},
 		{System: "etcd-shared", Op: put, Phase: phaseGrown, Keys: 100, Rate: 2},
-	}, p.skeleton())
-	if len(got) != 4 || got[0].Against[0].Rate != (Spread{2, 2, 2}) || got[2].Against[0].Rate != (Spread{3, 3, 3}) {
+	}, p.emptyRows())
+	if len(got) != 4 || got[0].Comparisons[0].Rate != (Spread{2, 2, 2}) || got[2].Comparisons[0].Rate != (Spread{3, 3, 3}) {
 		t.Errorf("%+v", got)
 	}
 }
 
-func TestRowsCompareWithinTurns(t *testing.T) {
-	p := plan{systems: systems(), rounds: 1, turns: 2}
-	got := rows([]Sample{
-		{System: "cartwheel", Op: put, Phase: phaseMax, Turn: 1, Rate: 6}, {System: "etcd", Op: put, Phase: phaseMax, Turn: 1, Rate: 2},
-		{System: "cartwheel", Op: put, Phase: phaseMax, Turn: 2, Rate: 3}, {System: "etcd", Op: put, Phase: phaseMax, Turn: 2, Rate: 1},
-	}, p.skeleton())
-	if len(got) != 2 || got[0].Rounds != 1 || got[0].Against[0].Rate != (Spread{3, 3, 3}) {
+func TestRowsCompareWithinTrials(t *testing.T) {
+	p := plan{systems: allSystems(), rounds: 1, trials: 2}
+	got := computeRows([]Sample{
+		{System: "cartwheel", Op: put, Phase: phaseMax, Trial: 1, Rate: 6}, {System: "etcd", Op: put, Phase: phaseMax, Trial: 1, Rate: 2},
+		{System: "cartwheel", Op: put, Phase: phaseMax, Trial: 2, Rate: 3}, {System: "etcd", Op: put, Phase: phaseMax, Trial: 2, Rate: 1},
+	}, p.emptyRows())
+	if len(got) != 2 || got[0].Rounds != 1 || got[0].Comparisons[0].Rate != (Spread{3, 3, 3}) {
 		t.Errorf("%+v", got)
 	}
 }
 
 func TestLargeSizesAreLoadedOnceAndAlone(t *testing.T) {
-	p := plan{systems: systems(), rounds: 3, turns: 2, larger: []int{100}}
+	p := plan{systems: allSystems(), rounds: 3, trials: 2, largerKeyCounts: []int{100}}
 	got := map[string][]int{}
-	for _, v := range p.visits() {
-		for _, s := range v.steps {
+	for _, v := range p.sessions() {
+		for _, s := range v.trials {
 			if s.keys == 100 && s.name == put && len(v.systems) == 1 {
 				got[v.name+" "+s.system.name] = append(got[v.name+" "+s.system.name], s.round)
 			}
@@ -112,7 +115,7 @@ func TestLargeSizesAreLoadedOnceAndAlone(t *testing.T) {
 }
 
 func TestTable(t *testing.T) {
-	table := string(sampled().table())
+	table := string(slowingMachineReport().renderMarkdown())
 	for _, want := range []string{"- made by: peers --rounds 3", "| operation ", "| PUT W=2   | cartwheel | 900 (1-3000) ", "x etcd: rate", " 3.00 ", " 0.33 ", "open loop",
 		"fsynced by 2 of 3 replicas", "cartwheel, PUT W=2, max: 1 errors", "- redis: redis-server is not installed"} {
 		if !strings.Contains(table, want) {

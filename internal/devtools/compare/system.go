@@ -20,71 +20,72 @@ import (
 	"cartwheel/internal/tools/devcluster"
 )
 
-// Names of operations. Systems that have no different kinds of reads have no getOne.
+// These are the names of the operations. A system with only one kind of read has no getOne.
 const (
 	put       = "put"
-	getQuorum = "get-quorum" // as fresh as the store can
-	getOne    = "get-one"    // from one server's copy
+	getQuorum = "get-quorum" // the most consistent read that the store offers
+	getOne    = "get-one"    // a read from a single replica
 )
 
-// op is one operation of a system at one setting.
+// op is an operation of a system at one consistency level.
 type op struct {
-	name     string // put and so on: the same name is compared
-	label    string // as the system's users call it
-	promises string // what an acknowledgement or an answer means
+	name      string // put, getQuorum or getOne; operations with the same name are compared
+	label     string // the system's own name for the operation
+	guarantee string // what a successful response guarantees
 }
 
 // system is one store to compare.
 type system struct {
-	name    string
-	setting string // what is not a default, in a few words
-	program string // its server
-	debian  string // the package that has it; empty if it is built here
-	source  string // the Go package of such a program
-	version string // as its program says
-	tail    bool   // it also gets the tail phase
-	grows   bool   // it is also measured with more keys
-	ops     []op
-	start   func(ctx context.Context, c *cluster) error // starts the servers, waits until they serve, and sets connect
+	name             string
+	setting          string // a short description of the non-default settings
+	program          string // the server binary
+	debianPackage    string // the package that provides program; empty if program is built from source
+	source           string // the Go package from which program is built
+	version          string // as reported by program
+	measureTail      bool   // whether the system takes part in the tail phase
+	measureLargeData bool   // whether the system is also measured with more keys
+	ops              []op
+	// start launches the servers, waits until they are ready, and sets c.configureLoad.
+	start func(ctx context.Context, c *cluster) error
 }
 
-func systems() []*system {
+func allSystems() []*system {
 	return []*system{
-		cartwheel("cartwheel", nodes{durability: "fsync", memory: sharedMemory}),
-		cartwheel("cartwheel-512m", nodes{durability: "fsync", memory: "512MiB"}),
-		cartwheel("cartwheel-go", nodes{durability: "fsync", memory: sharedMemory, goClient: true}),
-		cartwheel("cartwheel-os", nodes{durability: "os", memory: sharedMemory}),
-		etcd("etcd", false), etcd("etcd-shared", true), redisSystem(), baselineSystem(),
+		cartwheelSystem("cartwheel", cartwheelConfig{durability: "fsync", memory: sharedMemory}),
+		cartwheelSystem("cartwheel-512m", cartwheelConfig{durability: "fsync", memory: "512MiB"}),
+		cartwheelSystem("cartwheel-go", cartwheelConfig{durability: "fsync", memory: sharedMemory, goClient: true}),
+		cartwheelSystem("cartwheel-os", cartwheelConfig{durability: "os", memory: sharedMemory}),
+		etcdSystem("etcd", false), etcdSystem("etcd-shared", true), redisSystem(), baselineSystem(),
 	}
 }
 
 // cluster is a running system.
 type cluster struct {
 	*system
-	dir      string
-	commands []string // of the servers; DIR: their directory
-	servers  []*server
-	connect  func(l *load.Config, op string)                           // sets how an operation reaches the servers
-	putMany  func(ctx context.Context, values map[string][]byte) error // nil: there is no bulk load
-	closers  []func() error
-	stored   int                   // keys
-	rates    map[string][]float64  // of the closed loops so far, by operation
-	first    atomic.Pointer[error] // of an operation
+	dir           string
+	commands      []string // the servers' command lines, with DIR in place of dir
+	servers       []*server
+	configureLoad func(l *load.Config, op string)                           // directs a load to these servers
+	putMany       func(ctx context.Context, values map[string][]byte) error // nil if the system has no bulk load
+	closers       []func() error
+	storedKeys    int
+	rates         map[string][]float64  // the closed-loop rates measured so far, by operation
+	firstErr      atomic.Pointer[error] // the first failed operation since takeFirstError
 }
 
 const (
-	answerWithin = 10 * time.Second
-	// stopWithin is how long a server may take to end in order before it is killed.
-	stopWithin = 15 * time.Second
-	// readyWithin is how long a system may take until it serves. Redis alone waits five
-	// seconds before it copies to its replicas.
-	readyWithin = 60 * time.Second
-	pollEvery   = 50 * time.Millisecond
+	requestTimeout = 10 * time.Second
+	// stopTimeout is how long a server may take to shut down before it is killed.
+	stopTimeout = 15 * time.Second
+	// readyTimeout is how long a system may take to become ready. By default, Redis alone waits
+	// five seconds before it syncs its replicas.
+	readyTimeout = 60 * time.Second
+	pollInterval = 50 * time.Millisecond
 )
 
-// begin starts the system's servers with their files in dir, and returns when they serve. Also after an error what
-// it returns is to be closed.
-func (s *system) begin(ctx context.Context, dir string) (*cluster, error) {
+// startCluster starts the system's servers with their data in dir, and waits until they are ready.
+// The caller must close the returned cluster, even after an error.
+func (s *system) startCluster(ctx context.Context, dir string) (*cluster, error) {
 	c := &cluster{system: s, dir: dir, rates: map[string][]float64{}}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return c, err
@@ -92,37 +93,41 @@ func (s *system) begin(ctx context.Context, dir string) (*cluster, error) {
 	return c, s.start(ctx, c)
 }
 
-// note makes one client's operation of a function, and keeps the first error.
-func (c *cluster) note(do func(ctx context.Context, key string, value []byte) error) load.Operate {
+// wrapOperation adapts a function that performs one request to the load generator's interface. The
+// wrapper records the first error for takeFirstError.
+func (c *cluster) wrapOperation(do func(ctx context.Context, key string, value []byte) error) load.Operate {
 	return func(ctx context.Context, op workload.Op) error {
 		err := do(ctx, load.KeyName(op.Key), op.Value)
 		if err != nil && ctx.Err() == nil {
-			c.first.CompareAndSwap(nil, &err)
+			c.firstErr.CompareAndSwap(nil, &err)
 		}
 		return err
 	}
 }
 
-func (c *cluster) trouble() string {
-	if err := c.first.Swap(nil); err != nil {
+// takeFirstError returns and clears the message of the first error that wrapOperation has recorded,
+// or returns "" if there is none.
+func (c *cluster) takeFirstError() string {
+	if err := c.firstErr.Swap(nil); err != nil {
 		return (*err).Error()
 	}
 	return ""
 }
 
-// cpu is the processor time in seconds that the servers have used so far; 0: not known.
-func (c *cluster) cpu() (sum float64) {
+// serverCPUSeconds returns the CPU time that the servers have used so far, or 0 if it is unknown.
+func (c *cluster) serverCPUSeconds() (sum float64) {
 	for _, p := range c.servers {
 		sum += cpuSeconds(p.Pid())
 	}
 	return sum
 }
 
-// cpuSeconds is the processor time of a process and of its ended children (Redis forks to write its files); 0 where
-// there is no /proc.
+// cpuSeconds returns the CPU time of a process and its exited children, or 0 on a system without
+// /proc. The children count because Redis forks to write its files.
 func cpuSeconds(pid int) (sum float64) {
 	line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	// The second field is the program's name in parentheses, which may hold spaces and parentheses itself.
+	// The second field is the program's name in parentheses, and the name itself may contain spaces
+	// and parentheses.
 	fields := bytes.Fields(line[bytes.LastIndexByte(line, ')')+1:])
 	if len(fields) < 15 {
 		return 0
@@ -135,25 +140,26 @@ func cpuSeconds(pid int) (sum float64) {
 	return sum
 }
 
-// died returns an error if a server has ended by itself.
-func (c *cluster) died() error {
+// checkServersRunning returns an error if a server has exited. The error includes the end of the
+// server's output.
+func (c *cluster) checkServersRunning() error {
 	for _, p := range c.servers {
 		if !p.Running() {
-			text, _ := os.ReadFile(p.log) // without it the error is still one
+			text, _ := os.ReadFile(p.log) // the exit is reported even if the log cannot be read
 			return fmt.Errorf("%s exited: %s; the end of its output:\n%s", p.log, p.Ended(), bytes.TrimSpace(text[max(0, len(text)-1500):]))
 		}
 	}
 	return nil
 }
 
-// close ends clients and servers.
+// close closes the clients and stops the servers.
 func (c *cluster) close() error {
 	var all []error
-	for _, end := range c.closers {
-		all = append(all, end())
+	for _, closeClient := range c.closers {
+		all = append(all, closeClient())
 	}
 	for _, p := range c.servers {
-		p.stop(stopWithin)
+		p.stop(stopTimeout)
 	}
 	return errors.Join(all...)
 }
@@ -161,12 +167,12 @@ func (c *cluster) close() error {
 // server is one process of a system.
 type server struct {
 	*devcluster.Process
-	log string // file with its output
+	log string // the path of the file with the server's output
 }
 
-// launch starts a server in a process group of its own, so that Ctrl-C reaches only this program, which stops the
-// servers in order.
-func (c *cluster) launch(name string, args ...string) error {
+// startServer starts a server in its own process group, so that Ctrl-C reaches only this program,
+// which then stops the servers gracefully.
+func (c *cluster) startServer(name string, args ...string) error {
 	log := filepath.Join(c.dir, name+".log")
 	out, err := os.Create(log)
 	if err != nil {
@@ -174,7 +180,8 @@ func (c *cluster) launch(name string, args ...string) error {
 	}
 	cmd := exec.Command(c.program, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = c.dir, out, out, &syscall.SysProcAttr{Setpgid: true}
-	for _, v := range os.Environ() { // without the settings that servers would take from it
+	// The servers must not inherit settings from the environment.
+	for _, v := range os.Environ() {
 		if !strings.HasPrefix(v, "CARTWHEEL_") && !strings.HasPrefix(v, "ETCD_") {
 			cmd.Env = append(cmd.Env, v)
 		}
@@ -188,43 +195,43 @@ func (c *cluster) launch(name string, args ...string) error {
 	return nil
 }
 
-// stop ends the process, in order if that takes no longer than within, and returns when it
-// is gone.
-func (s *server) stop(within time.Duration) {
-	if s.AskToStop(); !s.EndsWithin(within) {
+// stop asks the process to shut down, kills it if it is still running after the timeout, and
+// returns once it has exited.
+func (s *server) stop(timeout time.Duration) {
+	if s.AskToStop(); !s.EndsWithin(timeout) {
 		s.Kill()
 	}
 }
 
-// await polls until ready returns nil. It gives up when a process has ended, ctx ends, or
-// after readyWithin, with the last reason.
-func (c *cluster) await(ctx context.Context, ready func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, readyWithin)
+// retryUntilSuccess calls attempt repeatedly until it returns nil. It gives up with an error if a
+// server exits, if ctx is canceled, or after readyTimeout.
+func (c *cluster) retryUntilSuccess(ctx context.Context, attempt func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	for {
-		err := ready(ctx)
+		err := attempt(ctx)
 		if err == nil {
 			return nil
 		}
-		if died := c.died(); died != nil {
-			return died
+		if exitErr := c.checkServersRunning(); exitErr != nil {
+			return exitErr
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("wait for the servers, at most %v: %w, %w", readyWithin, context.Cause(ctx), err)
-		case <-time.After(pollEvery):
+			return fmt.Errorf("wait for the servers, at most %v: %w, %w", readyTimeout, context.Cause(ctx), err)
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
-// freePorts returns n loopback addresses that nobody listens on at this moment.
+// freePorts returns n loopback addresses whose ports are currently unused.
 func freePorts(n int) (addresses []string, err error) {
 	for range n {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			return nil, fmt.Errorf("find a free port: %w", err)
 		}
-		defer l.Close() // only at the end, so that all are different
+		defer l.Close() // keep all listeners open until the end, so that the ports differ
 		addresses = append(addresses, l.Addr().String())
 	}
 	return addresses, nil

@@ -1,7 +1,7 @@
-// Platforms checks that the module's packages, tests included, compile for each of the given
-// platforms: it checks the types of their source, and of the source of all that they import. That
-// takes seconds where building everything again for each platform takes minutes. What is left out
-// are linking and assembly, neither of which this module has of its own.
+// Command platforms checks that the module's packages and tests compile for each of the given
+// platforms. It type-checks their source and the source of their dependencies, which takes seconds,
+// whereas go build or go vet would take minutes for each platform. It does not check assembly or
+// linking, and this module has no assembly of its own.
 //
 //	go run ./internal/devtools/platforms linux/arm64 darwin/arm64
 package main
@@ -28,20 +28,21 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: platforms GOOS/GOARCH...")
 		os.Exit(2)
 	}
-	if err := check(".", os.Args[1:]); err != nil {
+	if err := checkPlatforms(".", os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-// check returns what is wrong with the module in dir on each of the platforms.
-func check(dir string, platforms []string) error {
-	s := &source{files: token.NewFileSet(), parsed: map[string]func() (*ast.File, error){}}
+// checkPlatforms type-checks the module in dir for all platforms concurrently, and returns the
+// joined errors.
+func checkPlatforms(dir string, platforms []string) error {
+	s := &checker{files: token.NewFileSet(), parsed: map[string]func() (*ast.File, error){}}
 	errs := make([]error, len(platforms))
 	var wg sync.WaitGroup
 	for i, platform := range platforms {
 		wg.Go(func() {
-			if err := s.check(dir, platform); err != nil {
+			if err := s.checkPlatform(dir, platform); err != nil {
 				errs[i] = fmt.Errorf("%s:\n%w", platform, err)
 			}
 		})
@@ -50,15 +51,16 @@ func check(dir string, platforms []string) error {
 	return errors.Join(errs...)
 }
 
-// source has every file parsed once, for all platforms. It is safe for concurrent use.
-type source struct {
+// checker type-checks packages, and parses each file only once for all platforms. It is safe for
+// concurrent use.
+type checker struct {
 	files *token.FileSet
 
 	mu     sync.Mutex
 	parsed map[string]func() (*ast.File, error) // guarded by mu, by path
 }
 
-func (s *source) parse(path string) (*ast.File, error) {
+func (s *checker) parseFile(path string) (*ast.File, error) {
 	s.mu.Lock()
 	once := s.parsed[path]
 	if once == nil {
@@ -71,13 +73,13 @@ func (s *source) parse(path string) (*ast.File, error) {
 	return once()
 }
 
-// listed is a package as "go list -json" prints it.
-type listed struct {
+// listedPackage is a package as "go list -json" prints it.
+type listedPackage struct {
 	ImportPath string
 	Dir        string
 	GoFiles    []string
-	ImportMap  map[string]string // from paths in the source to those of other listed packages
-	ForTest    string            // not empty: the package as a test sees it
+	ImportMap  map[string]string // maps the import paths in the source to the paths of listed packages
+	ForTest    string            // if not empty, the package under test for which this variant is compiled
 	Standard   bool
 	Module     *struct {
 		Main      bool
@@ -86,42 +88,44 @@ type listed struct {
 	Error *struct{ Err string }
 }
 
-// check checks the types of all packages for one platform.
-func (s *source) check(dir, platform string) error {
-	system, arch, found := strings.Cut(platform, "/")
+// checkPlatform type-checks all packages of the module in dir, with their tests, for one
+// GOOS/GOARCH.
+func (s *checker) checkPlatform(dir, platform string) error {
+	goos, arch, found := strings.Cut(platform, "/")
 	sizes := types.SizesFor("gc", arch)
 	if !found || sizes == nil {
 		return errors.New("not of the form GOOS/GOARCH, or unknown")
 	}
 	list := exec.Command("go", "list", "-deps", "-test", "-json=ImportPath,Dir,GoFiles,ImportMap,ForTest,Standard,Module,Error", "./...")
 	list.Dir = dir
-	list.Env = append(os.Environ(), "GOOS="+system, "GOARCH="+arch, "CGO_ENABLED=0")
+	list.Env = append(os.Environ(), "GOOS="+goos, "GOARCH="+arch, "CGO_ENABLED=0")
 	var stderr bytes.Buffer
 	list.Stderr = &stderr
 	out, err := list.Output()
 	if err != nil {
 		return fmt.Errorf("list the packages: %w\n%s", err, stderr.String())
 	}
-	done := map[string]*types.Package{"unsafe": types.Unsafe}
+	checked := map[string]*types.Package{"unsafe": types.Unsafe}
 	var errs []error
-	for packages := json.NewDecoder(bytes.NewReader(out)); ; { // each after all that it imports
-		var p listed
+	// go list prints each package after its dependencies.
+	for packages := json.NewDecoder(bytes.NewReader(out)); ; {
+		var p listedPackage
 		if err := packages.Decode(&p); errors.Is(err, io.EOF) {
 			return errors.Join(errs...)
 		} else if err != nil {
 			return fmt.Errorf("read the list of packages: %w", err)
 		}
-		// The main packages that go makes of tests have no source.
+		// The main packages that go test generates have no source files.
 		if p.ImportPath == "unsafe" || p.ForTest == "" && strings.HasSuffix(p.ImportPath, ".test") {
 			continue
 		}
-		errs = append(errs, s.types(p, sizes, done)...)
+		errs = append(errs, s.checkPackage(p, sizes, checked)...)
 	}
 }
 
-// types checks one package and adds it to those that are done. Of packages of others only the
-// declarations are looked at.
-func (s *source) types(p listed, sizes types.Sizes, done map[string]*types.Package) (errs []error) {
+// checkPackage type-checks one package and adds it to checked, which must already hold its
+// dependencies. It skips the function bodies of packages outside the main module.
+func (s *checker) checkPackage(p listedPackage, sizes types.Sizes, checked map[string]*types.Package) (errs []error) {
 	if p.Error != nil {
 		return []error{errors.New(p.Error.Err)}
 	}
@@ -130,7 +134,7 @@ func (s *source) types(p listed, sizes types.Sizes, done map[string]*types.Packa
 		if !filepath.IsAbs(name) {
 			name = filepath.Join(p.Dir, name)
 		}
-		f, err := s.parse(name)
+		f, err := s.parseFile(name)
 		if err != nil {
 			return []error{err}
 		}
@@ -144,7 +148,7 @@ func (s *source) types(p listed, sizes types.Sizes, done map[string]*types.Packa
 			if mapped := p.ImportMap[path]; mapped != "" {
 				path = mapped
 			}
-			if imported := done[path]; imported != nil {
+			if imported := checked[path]; imported != nil {
 				return imported, nil
 			}
 			return nil, fmt.Errorf("%s is not among the listed packages", path)
@@ -153,8 +157,10 @@ func (s *source) types(p listed, sizes types.Sizes, done map[string]*types.Packa
 	if p.Module != nil && p.Module.GoVersion != "" {
 		config.GoVersion = "go" + p.Module.GoVersion
 	}
-	path, _, _ := strings.Cut(p.ImportPath, " ")                    // "a [a.test]" is a with its tests
-	done[p.ImportPath], _ = config.Check(path, s.files, files, nil) // its error is the first of errs
+	// "a [a.test]" is package a together with its test files.
+	path, _, _ := strings.Cut(p.ImportPath, " ")
+	// config.Error has already collected the error that Check returns.
+	checked[p.ImportPath], _ = config.Check(path, s.files, files, nil)
 	return errs
 }
 

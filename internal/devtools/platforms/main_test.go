@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestCheck plants mistakes that only some platforms have, one of them in a test.
-func TestCheck(t *testing.T) {
+// The test module has compile errors that affect only some platforms, one of them in a test file.
+func TestPlatformSpecificErrorsAreFound(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"go.mod":           "module m\n\ngo 1.26\n",
@@ -22,7 +22,7 @@ func TestCheck(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for platform, wrong := range map[string]string{
+	for platform, wantErr := range map[string]string{
 		"linux/amd64":   "",
 		"darwin/amd64":  "m_darwin_test.go:3:16",
 		"linux/arm64":   "m_arm64.go:3:12",
@@ -30,9 +30,9 @@ func TestCheck(t *testing.T) {
 		"linux/none":    "linux/none",
 		"linux":         "linux:",
 	} {
-		err := check(dir, []string{platform})
-		if wrong == "" && err != nil || wrong != "" && (err == nil || !strings.Contains(err.Error(), wrong)) {
-			t.Errorf("%s: %v, want %q", platform, err, wrong)
+		err := checkPlatforms(dir, []string{platform})
+		if wantErr == "" && err != nil || wantErr != "" && (err == nil || !strings.Contains(err.Error(), wantErr)) {
+			t.Errorf("%s: %v, want %q", platform, err, wantErr)
 		}
 	}
 }

@@ -1,16 +1,16 @@
-// Report reads the output of "go test -json" and prints what a reader needs: go
-// test's own line for each package as it finishes, before it the tests that were
-// skipped with their reasons and the attributes that tests set (T.Attr, for
-// example how many histories a simulation ran), and of a package that fails
-// everything its failing tests said.
+// Command testreport summarizes the output of "go test -json". When a package finishes, it prints
+// the skipped tests with their reasons, the attributes that tests have set with T.Attr, and go
+// test's result line. For a failed package, it also prints the output of the failed tests.
 //
-// It exits with status 1 if anything failed, if no package was tested, or if one of those was not that -want names: a go
-// test that could not even begin says so to nobody else.
+// The exit status is 1 if a package failed, if no package was tested, or if a package in -want was
+// not tested. The last check detects a call of go test that could not start, because such a call
+// prints no events.
 //
-// With -crashed FILE, a package whose process died in the race detector's own runtime, without
-// any test having failed, is not a failure: its name goes to FILE, so that it can be tested again.
-// Go 1.26's detector does that in about one of a hundred processes that run several synctest
-// bubbles: by a SIGSEGV below internal/synctest.Run, or by a failed check of its own state. Without it they never die.
+// Go 1.26's race detector crashes in about 1% of the processes that run several synctest bubbles,
+// with a SIGSEGV below internal/synctest.Run or with a failed internal check. The same tests never
+// crash without the detector. With -crashed FILE, such a crash does not count as a failure unless a
+// test had already failed. The package's name is written to FILE instead, so that the caller can
+// test the package again.
 //
 //	go test -json ./... | go run ./internal/devtools/testreport -crashed FILE
 package main
@@ -32,12 +32,12 @@ func main() {
 	file := flag.String("crashed", "", "file for the names of packages that are to be tested again, one per line")
 	want := flag.String("want", "", "packages that must be tested, as often as they are named; separated by commas")
 	flag.Parse()
-	ok, crashed, err := report(os.Stdin, os.Stdout, *file != "", strings.FieldsFunc(*want, func(r rune) bool { return r == ',' }))
+	ok, crashed, err := summarize(os.Stdin, os.Stdout, *file != "", strings.FieldsFunc(*want, func(r rune) bool { return r == ',' }))
 	if err == nil && *file != "" {
 		err = os.WriteFile(*file, []byte(strings.Join(crashed, "\n")), 0o644)
 	}
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "report:", err)
+		fmt.Fprintln(os.Stderr, "testreport:", err)
 	}
 	if err != nil || !ok {
 		os.Exit(1)
@@ -50,39 +50,40 @@ type event struct {
 	Package string
 	Test    string
 	Output  string
-	Key     string // of an attribute
+	Key     string // the key of an attribute
 	Value   string
 }
 
-// run is one package that is being tested.
-type run struct {
-	name    string
-	lines   []event           // output, in order
-	results map[string]string // test name to pass, fail or skip
-	ended   []string          // tests in the order in which they ended
-	attrs   []event
+// packageRun collects the events of one package until the package finishes.
+type packageRun struct {
+	name     string
+	lines    []event           // output, in order
+	results  map[string]string // "pass", "fail" or "skip", by test name
+	finished []string          // test names, in the order in which the tests finished
+	attrs    []event
 }
 
-// report copies what matters from in to out until in ends. ok is false if a
-// package failed; that nothing was tested is an error. With forgive, packages whose
-// detector crashed are returned and are no failures. That a wanted package was not tested is an error, too.
-func report(in io.Reader, out io.Writer, forgive bool, want []string) (ok bool, crashed []string, err error) {
-	runs := map[string]*run{}
+// summarize reads the events of "go test -json" from in until EOF, and writes the summary to out.
+// ok is false if a package failed. If allowDetectorCrash is set, the packages in which the race
+// detector crashed are returned in crashed, and do not count as failed. It returns an error if no
+// package was tested, or if a package was tested less often than want lists it.
+func summarize(in io.Reader, out io.Writer, allowDetectorCrash bool, want []string) (ok bool, crashed []string, err error) {
+	runs := map[string]*packageRun{}
 	tested, failed := map[string]int{}, false
 	w := bufio.NewWriter(out)
 	r := bufio.NewReader(in)
 	for {
 		line, readErr := r.ReadString('\n')
 		if line != "" {
-			ended, bad := step(w, runs, line)
-			if ended != nil {
-				tested[ended.name]++
+			finished, lineFailed := processLine(w, runs, line)
+			if finished != nil {
+				tested[finished.name]++
 			}
-			if bad && forgive && ended != nil && ended.detectorCrashed() {
-				crashed, bad = append(crashed, ended.name), false
-				fmt.Fprintf(w, "%s: the race detector itself crashed; no test of the package has failed, it is tested again\n", ended.name)
+			if lineFailed && allowDetectorCrash && finished != nil && finished.detectorCrashed() {
+				crashed, lineFailed = append(crashed, finished.name), false
+				fmt.Fprintf(w, "%s: the race detector itself crashed; no test has failed, so the package is tested again\n", finished.name)
 			}
-			failed = failed || bad
+			failed = failed || lineFailed
 			if err := w.Flush(); err != nil {
 				return false, nil, fmt.Errorf("write the report: %w", err)
 			}
@@ -103,20 +104,23 @@ func report(in io.Reader, out io.Writer, forgive bool, want []string) (ok bool, 
 	return !failed, crashed, nil
 }
 
-// step takes one line. ended is the package that ended with it, if any. bad: something failed.
-func step(w io.Writer, runs map[string]*run, line string) (ended *run, bad bool) {
+// processLine records one line of events in runs. If the line finishes a package, processLine
+// prints the package's summary, and returns the package and whether it failed.
+func processLine(w io.Writer, runs map[string]*packageRun, line string) (finished *packageRun, failed bool) {
 	var e event
 	if err := json.Unmarshal([]byte(line), &e); err != nil {
-		fmt.Fprint(w, line) // not an event: something else wrote to the same pipe
+		// The line is not an event, so another program has written it to the same pipe.
+		fmt.Fprint(w, line)
 		return nil, false
 	}
-	if e.Package == "" { // a build, which has an import path instead; its package fails by itself
+	// Build events have no package. A failed build is reported again as the failure of its package.
+	if e.Package == "" {
 		fmt.Fprint(w, e.Output)
 		return nil, false
 	}
 	r := runs[e.Package]
 	if r == nil {
-		r = &run{name: e.Package, results: map[string]string{}}
+		r = &packageRun{name: e.Package, results: map[string]string{}}
 		runs[e.Package] = r
 	}
 	switch e.Action {
@@ -129,10 +133,10 @@ func step(w io.Writer, runs map[string]*run, line string) (ended *run, bad bool)
 	case "pass", "fail", "skip":
 		if e.Test != "" {
 			r.results[e.Test] = e.Action
-			r.ended = append(r.ended, e.Test)
+			r.finished = append(r.finished, e.Test)
 			break
 		}
-		r.print(w, e.Action == "fail")
+		r.printSummary(w, e.Action == "fail")
 		delete(runs, e.Package)
 		return r, e.Action == "fail"
 	}
@@ -141,7 +145,7 @@ func step(w io.Writer, runs map[string]*run, line string) (ended *run, bad bool)
 
 // detectorCrashed reports whether the package's process died in the race detector's runtime and
 // no test had failed before.
-func (r *run) detectorCrashed() bool {
+func (r *packageRun) detectorCrashed() bool {
 	for _, result := range r.results {
 		if result == "fail" {
 			return false
@@ -158,11 +162,12 @@ func (r *run) detectorCrashed() bool {
 	return signal && bubble
 }
 
-// print writes the account of a package that has ended.
-func (r *run) print(w io.Writer, failed bool) {
-	for _, test := range r.ended {
+// printSummary prints a finished package's skipped tests, attributes and result. If the package
+// failed, it also prints the output of the tests that did not pass.
+func (r *packageRun) printSummary(w io.Writer, failed bool) {
+	for _, test := range r.finished {
 		if r.results[test] == "skip" {
-			fmt.Fprintf(w, "skipped %s: %s\n", test, r.reason(test))
+			fmt.Fprintf(w, "skipped %s: %s\n", test, r.skipReason(test))
 		}
 	}
 	for _, a := range r.attrs {
@@ -179,23 +184,25 @@ func (r *run) print(w io.Writer, failed bool) {
 	}
 }
 
-// place is the file and line that testing puts before a logged text.
-var place = regexp.MustCompile(`^\s*\S+\.go:\d+: `)
+// logPrefix matches the file name and line number that package testing puts before a logged
+// message.
+var logPrefix = regexp.MustCompile(`^\s*\S+\.go:\d+: `)
 
-// reason joins what a skipped test said. Benchmarks also print their own name.
-func (r *run) reason(test string) string {
-	var said []string
+// skipReason joins the messages that a skipped test logged. It leaves out the line in which a
+// benchmark prints its own name.
+func (r *packageRun) skipReason(test string) string {
+	var messages []string
 	for _, e := range r.lines {
-		text := strings.TrimSpace(place.ReplaceAllString(e.Output, ""))
+		text := strings.TrimSpace(logPrefix.ReplaceAllString(e.Output, ""))
 		if e.Test != test || text == "" || text == test || strings.HasPrefix(text, "--- ") {
 			continue
 		}
-		said = append(said, text)
+		messages = append(messages, text)
 	}
-	if len(said) == 0 {
+	if len(messages) == 0 {
 		return "no reason given"
 	}
-	return strings.Join(said, " ")
+	return strings.Join(messages, " ")
 }
 
 func isPackageLine(s string) bool {

@@ -31,7 +31,7 @@ func TestReport(t *testing.T) {
 			want: "skipped TestB: needs a small filesystem\nTestA: histories 62\nok  \tm/a\t0.015s\n",
 		},
 		{
-			name: "a package that fails: all that failing tests said, nothing of the others",
+			name: "a package that fails: only the output of the failed tests",
 			events: `{"Action":"output","Package":"m/a","Test":"TestGood","Output":"    a_test.go:1: fine\n"}
 {"Action":"pass","Package":"m/a","Test":"TestGood"}
 {"Action":"output","Package":"m/a","Test":"TestAway","Output":"    a_test.go:8: no disk\n"}
@@ -69,7 +69,7 @@ func TestReport(t *testing.T) {
 			want: "skipped BenchmarkA: one core\n",
 		},
 		{
-			name: "a package without tests, and a line that is no event",
+			name: "a package without tests, and a line that is not an event",
 			ok:   true,
 			events: `warning: something
 {"Action":"output","Package":"m/a","Output":"?   \tm/a\t[no test files]\n"}
@@ -80,7 +80,7 @@ func TestReport(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var out strings.Builder
-			ok, _, err := report(strings.NewReader(c.events), &out, false, nil)
+			ok, _, err := summarize(strings.NewReader(c.events), &out, false, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -91,15 +91,15 @@ func TestReport(t *testing.T) {
 	}
 }
 
-func TestReportOfNothing(t *testing.T) {
-	if ok, _, err := report(strings.NewReader("go: no such tool\n"), new(strings.Builder), true, nil); ok || err == nil {
+func TestReportFailsIfNothingWasTested(t *testing.T) {
+	if ok, _, err := summarize(strings.NewReader("go: no such tool\n"), new(strings.Builder), true, nil); ok || err == nil {
 		t.Errorf("ok = %v, err = %v: a run that tested nothing must not pass", ok, err)
 	}
 }
 
-// A package whose detector crashed is tested again; one with a failed test, or that crashed
-// elsewhere, is not.
-func TestCrashedDetector(t *testing.T) {
+// A package is tested again only if the race detector crashed, and not if a test failed or the
+// process crashed for another reason.
+func TestOnlyDetectorCrashesAreRetried(t *testing.T) {
 	const died = `{"Action":"output","Package":"m/a","Test":"TestA","Output":"SIGSEGV: segmentation violation\n"}
 {"Action":"output","Package":"m/a","Test":"TestA","Output":"PC=0x437870 m=0 sigcode=2 addr=0x7f\n"}
 {"Action":"output","Package":"m/a","Test":"TestA","Output":"internal/synctest.Run(0xc0000b4ce0)\n"}
@@ -108,32 +108,33 @@ func TestCrashedDetector(t *testing.T) {
 {"Action":"fail","Package":"m/a"}
 `
 	for _, c := range []struct {
-		name, events string
-		forgive, ok  bool
+		name, events   string
+		allowCrash, ok bool
 	}{
 		{"the detector", died + end, true, true},
-		{"the detector, at the second time", died + end, false, false},
-		{"its own check", strings.Replace(died, "SIGSEGV", "ThreadSanitizer: CHECK failed", 1) + end, true, true},
+		{"the detector, during the retry", died + end, false, false},
+		{"an internal check of the detector", strings.Replace(died, "SIGSEGV", "ThreadSanitizer: CHECK failed", 1) + end, true, true},
 		{"a failed test before", `{"Action":"fail","Package":"m/a","Test":"TestB"}` + "\n" + died + end, true, false},
 		{"a panic in a bubble", strings.Replace(died, "SIGSEGV", "panic", 1) + end, true, false},
 		{"a crash outside a bubble", strings.Replace(died, "internal/synctest", "main", 1) + end, true, false},
 	} {
-		ok, crashed, err := report(strings.NewReader(c.events), new(strings.Builder), c.forgive, nil)
+		ok, crashed, err := summarize(strings.NewReader(c.events), new(strings.Builder), c.allowCrash, nil)
 		if err != nil || ok != c.ok || (len(crashed) == 1) != c.ok {
 			t.Errorf("%s: %v, %v, %v", c.name, ok, crashed, err)
 		}
 	}
 }
 
-// A go test that could not begin leaves no line. Beside others nobody would miss it.
-func TestReportMissesPackages(t *testing.T) {
+// A call of go test that cannot start prints no events, so the results of the other calls would
+// hide the failure.
+func TestReportFailsIfWantedPackageIsMissing(t *testing.T) {
 	const events = `{"Action":"output","Package":"m/a","Output":"ok  \tm/a\t0.015s\n"}
 {"Action":"pass","Package":"m/a"}
 `
-	if ok, _, err := report(strings.NewReader(events), new(strings.Builder), true, []string{"m/a"}); !ok || err != nil {
+	if ok, _, err := summarize(strings.NewReader(events), new(strings.Builder), true, []string{"m/a"}); !ok || err != nil {
 		t.Errorf("all were tested: %v, %v", ok, err)
 	}
-	if ok, _, err := report(strings.NewReader(events), new(strings.Builder), true, []string{"m/a", "m/b"}); ok || err == nil || !strings.Contains(err.Error(), "m/b") {
+	if ok, _, err := summarize(strings.NewReader(events), new(strings.Builder), true, []string{"m/a", "m/b"}); ok || err == nil || !strings.Contains(err.Error(), "m/b") {
 		t.Errorf("m/b was not tested: %v, %v", ok, err)
 	}
 }

@@ -15,13 +15,13 @@ import (
 	"time"
 )
 
-// scratch is a directory for all tests; TestMain makes and removes it.
+// scratch is a temporary directory that all tests share. TestMain creates and removes it.
 var scratch string
 
-// binary returns a Cartwheel binary, made once, when the first test wants it.
-var binary = sync.OnceValues(func() (string, error) {
+// cartwheelBinary builds Cartwheel on its first call, and returns the binary's path.
+var cartwheelBinary = sync.OnceValues(func() (string, error) {
 	o := options{plan: plan{dir: scratch, log: os.Stderr}}
-	return o.build(context.Background(), cartwheelSource)
+	return o.buildBinary(context.Background(), cartwheelSource)
 })
 
 func TestMain(m *testing.M) {
@@ -35,13 +35,14 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// arguments are those of a short comparison in an own directory.
-func arguments(t *testing.T, more ...string) (dir string, args []string) {
+// shortRunArgs returns the flags for a short comparison, and the temporary directory that the
+// comparison uses.
+func shortRunArgs(t *testing.T, more ...string) (dir string, args []string) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("-short: real servers take seconds to start")
 	}
-	cartwheel, err := binary()
+	cartwheel, err := cartwheelBinary()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,23 +50,25 @@ func arguments(t *testing.T, more ...string) (dir string, args []string) {
 	return dir, append([]string{"--cartwheel", cartwheel, "--rounds", "1", "--turns", "1", "--warm-up", "50ms", "--clients", "4", "--keys", "50", "--grow", "1000", "--bytes", "100", "--dir", dir}, more...)
 }
 
-// lacksFigures reports whether too little was done in a sample for a rate, or for a tick of the servers' processor time.
+// lacksFigures reports whether a sample has too few operations to yield a rate, or one tick of the
+// servers' CPU time.
 func lacksFigures(s Sample) bool {
 	_, noProc := os.Stat("/proc/self/stat")
 	return s.Count == 0 || s.Rate <= 0 || noProc == nil && s.Phase == phaseMax && s.Op == put && s.ServerCPU <= 0
 }
 
-// A short comparison with the real servers: every operation of every system has figures,
-// without errors, and nothing is left behind.
+// TestComparison runs a short comparison with real servers. Every operation of every system must
+// have results without errors, and no files may remain.
 func TestComparison(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "peers.json")
 	var dir string
 	var stdout bytes.Buffer
 	var r Report
-	// On a busy machine a short phase may end before any of its operations does. Then all get more time.
+	// On a busy machine, a short trial may finish before any of its operations does. The comparison
+	// is then repeated with longer trials.
 	for _, length := range []string{"300ms", "1500ms", "4s"} {
 		var args []string
-		dir, args = arguments(t, "--systems", "cartwheel,cartwheel-go,etcd-shared,redis,floor-versions", "--for", length, "--tail", length, "--json", file, "--markdown", file+".md")
+		dir, args = shortRunArgs(t, "--systems", "cartwheel,cartwheel-go,etcd-shared,redis,floor-versions", "--for", length, "--tail", length, "--json", file, "--markdown", file+".md")
 		var stderr bytes.Buffer
 		stdout.Reset()
 		if code := run(t.Context(), args, &stdout, &stderr); code != 0 {
@@ -99,25 +102,24 @@ func TestComparison(t *testing.T) {
 			t.Errorf("%+v has %d samples, want %d", s, samples[s.Name], want)
 		}
 	}
-	for _, m := range r.Missing { // as etcd on a machine that has none
+	for _, m := range r.Missing { // a system that is not installed is acceptable
 		if !strings.Contains(m, "is not installed; on Debian: apt-get install ") {
 			t.Error(m)
 		}
 	}
 	if table, err := os.ReadFile(file + ".md"); err != nil || !bytes.Equal(table, stdout.Bytes()) {
-		t.Errorf("another table in the file: %v", err)
+		t.Errorf("the file differs from the printed table: %v", err)
 	}
-	empty(t, dir)
+	expectEmptyDir(t, dir)
 }
 
-// When the program is interrupted, servers end and directories go.
-func TestInterrupted(t *testing.T) {
-	dir, args := arguments(t, "--systems", "cartwheel", "--for", "1m")
+func TestInterruptStopsServersAndRemovesData(t *testing.T) {
+	dir, args := shortRunArgs(t, "--systems", "cartwheel", "--for", "1m")
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	ended := make(chan int, 1)
+	exitCode := make(chan int, 1)
 	var log bytes.Buffer
-	go func() { ended <- run(ctx, args, &log, &log) }()
+	go func() { exitCode <- run(ctx, args, &log, &log) }()
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for started := false; !started; {
@@ -125,40 +127,40 @@ func TestInterrupted(t *testing.T) {
 		case <-tick.C:
 			files, err := filepath.Glob(filepath.Join(dir, "cartwheel-peers-*", "round1", "cartwheel", "n3", "*"))
 			started = err != nil || len(files) > 0
-		case code := <-ended:
-			t.Fatalf("ended by itself with %d\n%s", code, log.String())
+		case code := <-exitCode:
+			t.Fatalf("exited early with %d\n%s", code, log.String())
 		}
 	}
 	cancel()
-	if code := <-ended; code != 1 || !strings.Contains(log.String(), "not complete: context canceled") {
+	if code := <-exitCode; code != 1 || !strings.Contains(log.String(), "not complete: context canceled") {
 		t.Errorf("code %d\n%s", code, log.String())
 	}
-	empty(t, dir)
+	expectEmptyDir(t, dir)
 	if out, err := exec.Command("pgrep", "-f", dir).Output(); err == nil && len(out) > 0 {
 		t.Errorf("servers are left: %s", out)
 	}
 }
 
-func empty(t *testing.T, dir string) {
+func expectEmptyDir(t *testing.T, dir string) {
 	t.Helper()
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("left in the data directory: %v, %v", left, err)
 	}
 }
 
-// A server that ends by itself is an error that says what it said; one that does not stop is killed; and none has the
-// settings of whoever runs the comparison.
-func TestServers(t *testing.T) {
+// TestServerProcesses checks that the error for an exited server includes its output, that a server
+// that ignores SIGTERM is killed, and that servers do not inherit settings from the environment.
+func TestServerProcesses(t *testing.T) {
 	t.Setenv("ETCD_UNSAFE_NO_FSYNC", "true")
 	c := &cluster{system: &system{program: "sh"}, dir: t.TempDir()}
-	if err := c.launch("s1", "-c", "echo trouble$ETCD_UNSAFE_NO_FSYNC. >&2; exit 3", c.dir+"/x"); err != nil {
+	if err := c.startServer("s1", "-c", "echo trouble$ETCD_UNSAFE_NO_FSYNC. >&2; exit 3", c.dir+"/x"); err != nil {
 		t.Skip("no shell on this system: ", err)
 	}
-	err := c.await(t.Context(), func(context.Context) error { return os.ErrNotExist })
+	err := c.retryUntilSuccess(t.Context(), func(context.Context) error { return os.ErrNotExist })
 	if err == nil || !strings.Contains(err.Error(), "trouble.") || !strings.Contains(err.Error(), "exit status 3") || !strings.HasSuffix(c.commands[0], " DIR/x") {
 		t.Errorf("%v of %q", err, c.commands)
 	}
-	if err := c.launch("s2", "-c", "trap '' TERM; echo up; while :; do sleep 0.1; done"); err != nil {
+	if err := c.startServer("s2", "-c", "trap '' TERM; echo up; while :; do sleep 0.1; done"); err != nil {
 		t.Fatal(err)
 	}
 	p := c.servers[1]
@@ -169,18 +171,18 @@ func TestServers(t *testing.T) {
 		}
 	}
 	if p.stop(50 * time.Millisecond); p.Ended() != "signal: killed" {
-		t.Errorf("it ended by %s", p.Ended())
+		t.Errorf("the server exited with %s", p.Ended())
 	}
 }
 
-func TestWrongUse(t *testing.T) {
+func TestUsageErrors(t *testing.T) {
 	for _, args := range []string{"--rounds 0", "--turns 0", "--clients -1", "--for 0s", "--tail -1s", "--grow many", "extra", "--nonsense"} {
 		if code := run(t.Context(), strings.Fields(args), &bytes.Buffer{}, &bytes.Buffer{}); code != 2 {
 			t.Errorf("%s: code %d", args, code)
 		}
 	}
 	for _, only := range []string{"mysql", "etcd,etcd", ""} {
-		if _, err := (&options{only: only}).find(t.Context()); err == nil {
+		if _, err := (&options{systemNames: only}).selectSystems(t.Context()); err == nil {
 			t.Errorf("--systems %q: no error", only)
 		}
 	}
