@@ -48,8 +48,8 @@ func Rules() []Rule {
 			Reason: "examples show what a user's program can do"},
 
 		{Packages: []string{"internal/testkit/e2e/..."},
-			Imports:     []string{"client", "internal/tools/...", "internal/testkit/e2e"},
-			TestImports: slices.Concat(base, testkit, []string{"ring", "vclock", "internal/data/backup/archive"}),
+			Imports:     slices.Concat(base, []string{"client", "internal/tools/...", "internal/testkit/e2e"}),
+			TestImports: slices.Concat(testkit, []string{"ring", "vclock", "internal/data/backup/archive"}),
 			Reason:      "end-to-end tests use the binary and the client as a user does"},
 		{Packages: testkit, Imports: everything,
 			Reason: "test support must not depend on the development tools"},
