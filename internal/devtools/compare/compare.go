@@ -55,7 +55,7 @@ func (p *plan) runSession(ctx context.Context, v session, report *Report) {
 		c, err := s.startCluster(ctx, filepath.Join(dir, s.name))
 		defer func() { failed("stop "+s.name, c.close()) }()
 		report.Systems[slices.Index(p.systems, s)].Commands = c.commands
-		if !failed("start "+s.name, err) && !failed("fill "+s.name, p.fillOneByOne(ctx, c, 0, p.keys)) {
+		if !failed("start "+s.name, err) && !failed("fill "+s.name, p.fillOneByOne(ctx, c, p.keys)) {
 			healthy[s], c.storedKeys = c, p.keys
 		}
 	}

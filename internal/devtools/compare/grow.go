@@ -33,13 +33,13 @@ func (p *plan) addKeys(ctx context.Context, c *cluster, first, end int) error {
 	return c.waitUntilIdle(ctx, idleAfterLoad)
 }
 
-// fillOneByOne writes the keys in [first, end), each with its own request.
-func (p *plan) fillOneByOne(ctx context.Context, c *cluster, first, end int) error {
-	config, err := p.loadConfig(c, put, end)
+// fillOneByOne writes the given number of keys, each with its own request.
+func (p *plan) fillOneByOne(ctx context.Context, c *cluster, keys int) error {
+	config, err := p.loadConfig(c, put, keys)
 	if err != nil {
 		return err
 	}
-	return load.FillFrom(ctx, config, int64(first), new(atomic.Int64))
+	return load.Fill(ctx, config, new(atomic.Int64))
 }
 
 // fillInBulk writes the keys in [first, end) in concurrent batches, and retries batches that fail.

@@ -19,15 +19,11 @@ const patience = 30 * time.Second
 // Fill writes each key of a load once, as fast as the store takes them, and blocks until all are written. What fails
 // is tried again, with pauses; a status other than 503 and 429, or a key that cannot be written for half a minute, ends
 // it with an error, and so does ctx. Done counts the keys written so far.
-func Fill(ctx context.Context, c Config, done *atomic.Int64) error { return FillFrom(ctx, c, 0, done) }
-
-// FillFrom is Fill without the keys before first.
-func FillFrom(ctx context.Context, c Config, first int64, done *atomic.Int64) error {
+func Fill(ctx context.Context, c Config, done *atomic.Int64) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	values := c.Sizes.Values(c.Seed)
 	var next atomic.Int64
-	next.Store(first)
 	var wg sync.WaitGroup
 	for i := range min(c.Clients, int(c.Keys.Len())) {
 		wg.Go(func() {
