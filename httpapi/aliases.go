@@ -3,6 +3,8 @@ package httpapi
 import (
 	"cartwheel/antientropy"
 	"cartwheel/httpapi/internal/admin"
+	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/monitor/status"
 )
 
 // These aliases let programs outside the module name the types that [Config] uses.
@@ -24,9 +26,9 @@ type (
 	// Changes starts, cancels and throttles membership changes.
 	Changes = admin.Changes
 	// Progress is one node's view of the current membership change.
-	Progress = admin.Progress
+	Progress = status.Progress
 	// Pace is the throttle that an operator has set for rebalancing and repair.
-	Pace = admin.Pace
+	Pace = membership.Pace
 	// DataAtRiskError rejects a membership change that could lose acknowledged writes.
 	DataAtRiskError = admin.DataAtRiskError
 	// ReplaceRefusedError explains why a waiting node cannot replace a member.

@@ -3,11 +3,11 @@ package httpapi
 import (
 	_ "embed"
 	"net/http"
-	"time"
 
 	"cartwheel/httpapi/internal/admin"
 	"cartwheel/httpapi/internal/buckets"
 	"cartwheel/httpapi/internal/objects"
+	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/monitor/timeseries"
 	"cartwheel/internal/server/web"
 )
@@ -25,6 +25,8 @@ type API struct {
 	objects *objects.Group
 	buckets *buckets.Group
 	admin   *admin.Group
+
+	collector *status.Collector // only for the methods in deprecated.go
 }
 
 // New returns an API with the built-in routes and those of cfg.Groups.
@@ -33,7 +35,10 @@ func New(cfg Config) (*API, error) {
 		return nil, err
 	}
 	cfg = cfg.WithDefaults()
-	a := &API{router: newRouter(cfg), objects: newObjects(cfg), buckets: newBuckets(cfg), admin: newAdmin(cfg)}
+	if cfg.Collector == nil {
+		cfg.Collector = newDefaultCollector(cfg)
+	}
+	a := &API{router: newRouter(cfg), objects: newObjects(cfg), buckets: newBuckets(cfg), admin: newAdmin(cfg), collector: cfg.Collector}
 	// The router tries the paths in the order of their registration, so the most frequent ones come first.
 	groups := []web.Group{
 		a.objects,
@@ -79,7 +84,7 @@ func newBuckets(cfg Config) *buckets.Group {
 func newAdmin(cfg Config) *admin.Group {
 	return admin.New(admin.Config{
 		Node: cfg.Node, Coordinator: cfg.Coordinator, Properties: cfg.Properties, Changes: cfg.Changes, DataLoss: cfg.DataLoss,
-		Reaper: cfg.Reaper, Backups: cfg.Backups, Scrub: cfg.Scrub, Usage: cfg.Usage, Logger: cfg.Logger,
+		Reaper: cfg.Reaper, Backups: cfg.Backups, Scrub: cfg.Scrub, Collector: cfg.Collector, Logger: cfg.Logger,
 		OpenAPI: openAPI, Version: cfg.Version, Durability: cfg.Durability, Memory: cfg.Memory,
 		Timeout: cfg.Timeout, MaxTimeout: cfg.MaxTimeout,
 	})
@@ -88,12 +93,6 @@ func newAdmin(cfg Config) *admin.Group {
 // ServeHTTP serves one request and records it in the metrics.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.router.ServeHTTP(w, r) }
 
-// Sample appends a row to the time series that the web console shows. The node calls it every
-// [timeseries.Every].
-func (a *API) Sample(now time.Time) { a.admin.Sample(now) }
-
-// Note records an event for the web console.
-func (a *API) Note(e timeseries.Event) { a.admin.Note(e) }
-
-// Tell responds to a status request that another member has sent through [Node.Ask].
-func (a *API) Tell(request []byte) ([]byte, error) { return a.admin.Tell(request) }
+// RequestTotals returns the counters and latencies of the HTTP requests since the start, for the time
+// series of the web console.
+func (a *API) RequestTotals() timeseries.Totals { return a.router.Metrics.Totals() }

@@ -13,6 +13,7 @@ import (
 	"cartwheel/internal/base/tracing"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/data/props"
+	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/server/auth"
 	"cartwheel/internal/server/httpserver"
 	"cartwheel/internal/server/web"
@@ -76,7 +77,10 @@ type Config struct {
 	// Scrub asks all members about their scrubs, until ctx ends. With now each begins a round first. Nil answers such
 	// requests 501.
 	Scrub func(ctx context.Context, now bool) []MemberScrub
+	// Collector gathers the status of all members. If it is nil, the API makes one that uses Node.Ask.
+	Collector *status.Collector
 	// Usage returns how much this node stores. If it is nil, /cluster/nodes reports these figures as unknown.
+	// It is used only if Collector is nil.
 	Usage func() Usage
 	// Tracer makes the spans of requests. Nil traces none.
 	Tracer *tracing.Tracer

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"cartwheel/httpapi/internal/admin"
+	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/monitor/timeseries"
 )
 
@@ -63,17 +64,17 @@ func TestNodesTell(t *testing.T) {
 		a.Note(timeseries.Event{Time: start.UnixMilli() + 50, Node: "n3", Kind: "away", Text: "stopped answering"})
 		uuid := c.ring.Members()[1].UUID
 		c.others = map[string]func([]byte) []byte{uuid: tells(t, b)}
-		var nodes admin.NodesResponse
+		var nodes status.NodeList
 		getJSON(t, a, "/cluster/nodes", &nodes)
-		if n := nodes.Nodes; len(n) != 3 || !n[0].Answers || !n[1].Answers || n[2].Answers || n[2].Seen != nil ||
-			n[1].Fenced != "full" || !slices.Equal(n[1].Runs, other.status.Runs) || n[1].Memory == nil || *n[1].Memory < 1<<20 {
+		if n := nodes.Nodes; len(n) != 3 || !n[0].Responsive || !n[1].Responsive || n[2].Responsive || n[2].LastSeen != nil ||
+			n[1].ReadOnlyReason != "full" || !slices.Equal(n[1].Incarnations, other.status.Runs) || n[1].Memory == nil || *n[1].Memory < 1<<20 {
 			t.Errorf("nodes %+v", n)
 		}
 		var h struct {
 			Now     float64
 			Columns []string
 			Series  map[string][][]float64
-			Events  []admin.Event
+			Events  []status.HistoryEvent
 		}
 		getJSON(t, a, "/cluster/history", &h)
 		if all := h.Series["all"]; len(all) != 9 || len(h.Series["n2"]) != 9 || len(h.Series["n3"]) != 0 {
@@ -90,16 +91,16 @@ func TestNodesTell(t *testing.T) {
 		last := h.Series["all"][8][0]
 		c.others = nil
 		expireStatusCache()
-		nodes = admin.NodesResponse{}
+		nodes = status.NodeList{}
 		getJSON(t, a, "/cluster/nodes", &nodes)
-		if n := nodes.Nodes[1]; n.Answers || n.Seen == nil || n.Fenced != "full" {
+		if n := nodes.Nodes[1]; n.Responsive || n.LastSeen == nil || n.ReadOnlyReason != "full" {
 			t.Errorf("a node that went away: %+v", n)
 		}
 		c.others = map[string]func([]byte) []byte{uuid: func([]byte) []byte { return nil }}
 		expireStatusCache()
-		nodes = admin.NodesResponse{}
+		nodes = status.NodeList{}
 		getJSON(t, a, "/cluster/nodes", &nodes)
-		if n := nodes.Nodes[1]; !n.Answers || n.Seen != nil || n.Version != "" || n.Fenced != "" {
+		if n := nodes.Nodes[1]; !n.Responsive || n.LastSeen != nil || n.Version != "" || n.ReadOnlyReason != "" {
 			t.Errorf("a node that came back with an older version: %+v", n)
 		}
 		h.Series = nil

@@ -64,7 +64,7 @@ func (c *changes) Steer(ctx context.Context, change func(*httpapi.Pace)) error {
 	if changer == nil {
 		return rpc.ErrNoRing
 	}
-	changer.Steer(ctx, func(p *membership.Pace) { change((*httpapi.Pace)(p)) })
+	changer.Steer(ctx, change)
 	return nil
 }
 
@@ -88,7 +88,7 @@ func (c *changes) Progress() httpapi.Progress {
 	}
 	s := changer.Status()
 	return httpapi.Progress{
-		Waits: s.Waits, Waiting: s.Joining, Room: s.Room, Pace: httpapi.Pace(s.Pace), Since: rings.since,
+		Waits: s.Waits, Waiting: s.Joining, Room: s.Room, Pace: s.Pace, Since: rings.since,
 		Left: c.repair.keeper.Copying().Partitions, Staged: s.Staged, NameTaken: s.NameTaken, CanReplace: true,
 	}
 }

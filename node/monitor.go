@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"time"
 
 	"cartwheel/gossip"
 	"cartwheel/internal/base/datadir"
@@ -21,14 +20,14 @@ import (
 // openMonitor connects the status monitor to the components that it observes.
 func (n *Node) openMonitor() error {
 	n.monitor = status.New(status.Config{
-		Self: n.self, Incarnation: n.run, Seeds: n.cfg.Join, DefaultAllowMult: !n.cfg.NoDefaultSiblings,
+		Self: n.self, Version: n.cfg.Version, Incarnation: n.run, Seeds: n.cfg.Join, DefaultAllowMult: !n.cfg.NoDefaultSiblings,
 		Store: n.store, DataLoss: n.losses, Call: n.peers.Call, Logger: n.log,
 		View: n.view.Load, Peers: func() []gossip.Peer { return n.gossip.Load().Peers() }, Membership: n.membershipStatus,
 		Ready: n.readyForClients, QuorumStats: n.coord.Stats, Repair: n.Repair,
 		Features: n.featuresInUse, DescribeSetup: n.describeSetup,
 		Resolve: n.cfg.Lookup.Advertisable, OnDiskMeasured: n.keepBallast,
-		RecordSample: func(now time.Time) { n.api.Sample(now) },
-		RecordEvent:  func(e timeseries.Event) { n.api.Note(e) },
+		RequestTotals: func() timeseries.Totals { return n.api.RequestTotals() }, // The API is opened later.
+		Usage:         n.usage, Reaping: n.repair.reaper.Status, Progress: (*changes)(n).Progress,
 	})
 	return nil
 }
@@ -103,6 +102,5 @@ func (s *apiNode) Status() status.Snapshot                    { return s.monitor
 func (s *apiNode) Repair() status.Repair                      { return s.monitor.Repair() }
 func (s *apiNode) Verdict(ctx context.Context) health.Verdict { return s.monitor.Health(ctx) }
 
-func (s *apiNode) Ask(ctx context.Context, requests map[string][]byte) map[string][]byte {
-	return s.monitor.Collector().Ask(ctx, requests)
-}
+// Ask is deprecated in httpapi.Node, and is never called because the API has the monitor's collector.
+func (s *apiNode) Ask(context.Context, map[string][]byte) map[string][]byte { return nil }

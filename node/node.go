@@ -291,7 +291,7 @@ func (n *Node) openAPI() (err error) {
 		Coordinator: timed{n.coord, n.repair.throttle}, Changes: (*changes)(n), Properties: n.propSync, Node: (*apiNode)(n), Lister: n.lists, Guard: n.guard(), Logger: n.log,
 		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.needsPlainContexts,
 		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.repair.scrubber.CollectReports, DataLoss: n.losses, Tracer: n.tracer,
-		Groups: n.features.routes, Access: n.gate, ClientName: n.certs.ClientName, Usage: n.usage,
+		Groups: n.features.routes, Access: n.gate, ClientName: n.certs.ClientName, Collector: n.monitor.Collector(),
 		Memory: n.cfg.Memory, MaxBodies: b.Bodies, MaxAnswers: b.Answers, MaxBatches: int64(b.Batches),
 	})
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/data/props"
 	"cartwheel/ring"
@@ -221,12 +222,13 @@ func TestAsk(t *testing.T) {
 			}
 		}
 
-		if _, there := (*apiNode)(a).Ask(ctx, map[string][]byte{b.self.UUID: []byte("{")})[b.self.UUID]; !there {
-			t.Error("a member that does not know a question, as an older one, seems to be away")
+		if _, err := a.peers.Call(ctx, b.self.UUID, cluster.KindTell, []byte("{")); err == nil || rpc.IsUnresponsive(err) {
+			t.Errorf("a member that rejects a request, as an older version does, must count as responsive: %v", err)
 		}
 
 		p.net.Pause("10.0.0.2")
-		if _, there := (*apiNode)(a).Ask(ctx, map[string][]byte{b.self.UUID: []byte("{}")})[b.self.UUID]; there {
+		current := a.View().Ring
+		if i, _ := current.Index(b.self.UUID); a.monitor.Collector().Nodes(ctx, current).Nodes[i].Responsive {
 			t.Error("a silent member seems to answer")
 		}
 		short, stop := context.WithTimeout(t.Context(), 300*time.Millisecond)

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"fmt"
 
 	"cartwheel/gossip"
@@ -27,7 +26,6 @@ func (n *Node) registerEndpoints() error {
 	n.server.Register(s, n.tracer, &r.grace, r.throttle.Foreground)
 	r.receiver.Register(s, cluster.KindItems)
 	n.backups.unpaced.Register(s, cluster.KindBackupItems)
-	rpc.Raw(cluster.KindTell, rpc.NoObjects).Handle(s, func(_ context.Context, _ string, p []byte) ([]byte, error) { return n.api.Tell(p) })
 	return nil
 }
 

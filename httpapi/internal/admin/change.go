@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cartwheel/internal/cluster/plan"
+	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/server/web"
 	"cartwheel/ring"
 )
@@ -101,7 +102,7 @@ type waiter struct {
 	Weight   int    `json:"weight"`
 	HTTP     string `json:"http"`
 	Replaces string `json:"replaces,omitempty"` // name of the member whose place it takes
-	Needs    string `json:"needs,omitempty"`    // see Progress.needs
+	Needs    string `json:"needs,omitempty"`    // see status.Progress.RequiredAction
 }
 
 func (g *Group) getChange(c *web.Context, r *http.Request) *web.Error {
@@ -109,11 +110,11 @@ func (g *Group) getChange(c *web.Context, r *http.Request) *web.Error {
 	if e != nil {
 		return e
 	}
-	c.JSON(http.StatusOK, viewOfChange(present, g.progress(r.Context(), present), time.Now()))
+	c.JSON(http.StatusOK, viewOfChange(present, g.cfg.Collector.ClusterProgress(r.Context(), present), time.Now()))
 	return nil
 }
 
-func viewOfChange(r *ring.Ring, p Progress, now time.Time) ChangeResponse {
+func viewOfChange(r *ring.Ring, p status.Progress, now time.Time) ChangeResponse {
 	v := ChangeResponse{RingVersion: r.Version(), Open: !r.Settled(), Stage: stageOf(r), Waits: p.Waits, Paused: p.Pace.Paused, Limit: p.Pace.Rate,
 		Joining: []string{}, Leaving: []string{}, Waiting: []waiter{}}
 	for _, m := range r.Members() {
@@ -132,7 +133,7 @@ func viewOfChange(r *ring.Ring, p Progress, now time.Time) ChangeResponse {
 		}
 	}
 	for _, m := range p.Waiting {
-		w := waiter{Name: m.Name, UUID: m.UUID, Zone: m.Zone, Weight: m.Weight, HTTP: m.HTTP, Needs: p.needs(m.UUID)}
+		w := waiter{Name: m.Name, UUID: m.UUID, Zone: m.Zone, Weight: m.Weight, HTTP: m.HTTP, Needs: p.RequiredAction(m.UUID)}
 		if i, ok := r.Index(m.Tokens); ok {
 			w.Replaces = r.Members()[i].Name
 		}
@@ -145,7 +146,7 @@ func viewOfChange(r *ring.Ring, p Progress, now time.Time) ChangeResponse {
 }
 
 // progress says how far the copying is, and when it ends if it goes on so.
-func (v *ChangeResponse) progress(all int, p Progress, now time.Time) {
+func (v *ChangeResponse) progress(all int, p status.Progress, now time.Time) {
 	v.Copies = all
 	if p.Left < 0 {
 		return
@@ -185,7 +186,7 @@ func (g *Group) postChange(c *web.Context, r *http.Request) *web.Error {
 		return e
 	}
 	doc := present.Document()
-	progress := g.progress(r.Context(), present)
+	progress := g.cfg.Collector.ClusterProgress(r.Context(), present)
 	change, err := wish.change(doc, progress.Waiting)
 	if err != nil {
 		return web.BadRequest(web.BadBody, err.Error())
@@ -256,27 +257,25 @@ func notChanged(err error) *web.Error {
 }
 
 // known asks the members how full their disks are. Those who wait to join have said it.
-func (g *Group) known(ctx context.Context, present *ring.Ring, p Progress) plan.Known {
+func (g *Group) known(ctx context.Context, present *ring.Ring, p status.Progress) plan.Known {
 	known := plan.Known{Disks: map[string]plan.Disk{}}
 	for uuid, room := range p.Room {
 		known.Disks[uuid] = plan.Disk{Room: room}
 	}
-	g.listen(ctx, present, func(members []*heard) {
-		for i, m := range members {
-			if m.About.DiskUsed == nil {
-				continue
-			}
-			d := plan.Disk{Used: int64(*m.About.DiskUsed), Room: -1}
-			if free, floor := m.About.DiskFree, m.About.DiskFloor; free != nil && floor != nil {
-				d.Room = int64(max(0, *free-*floor))
-			}
-			if reserve := m.About.DiskReserve; reserve != nil {
-				d.Reserve = int64(*reserve)
-			}
-			known.Disks[present.Members()[i].UUID] = d
+	for i, m := range g.cfg.Collector.Nodes(ctx, present).Nodes {
+		if m.DiskUsed == nil {
+			continue
 		}
-	})
-	rate := p.Pace.apply(g.cfg.Node.Repair().Rate)
+		d := plan.Disk{Used: int64(*m.DiskUsed), Room: -1}
+		if free, floor := m.DiskFree, m.DiskReserve; free != nil && floor != nil {
+			d.Room = int64(max(0, *free-*floor))
+		}
+		if reserve := m.DiskRecoveryReserve; reserve != nil {
+			d.Reserve = int64(*reserve)
+		}
+		known.Disks[present.Members()[i].UUID] = d
+	}
+	rate := applyThrottle(p.Pace, g.cfg.Node.Repair().Rate)
 	object, partition := g.cfg.Changes.Sizes()
 	known.Rate, known.PartitionBytes = object*rate, partition
 	return known

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/monitor/status"
 	"cartwheel/ring"
 )
 
@@ -64,7 +66,7 @@ func newRing(t *testing.T) *ring.Ring {
 
 func TestPausedChangeHasNoEstimate(t *testing.T) {
 	var v ChangeResponse
-	v.progress(10, Progress{Left: 5, Since: time.Unix(1, 0), Pace: Pace{Paused: true}}, time.Unix(9, 0))
+	v.progress(10, status.Progress{Left: 5, Since: time.Unix(1, 0), Pace: membership.Pace{Paused: true}}, time.Unix(9, 0))
 	if v.Left == nil || v.Seconds != nil {
 		t.Errorf("paused: %+v", v)
 	}
@@ -72,7 +74,7 @@ func TestPausedChangeHasNoEstimate(t *testing.T) {
 
 func TestPlanUsesTheLowerOfRepairRateAndThrottle(t *testing.T) {
 	for limit, want := range map[float64]float64{0: 1000, 50: 50, 5000: 1000} {
-		if got := (Pace{Rate: limit}).apply(1000); got != want {
+		if got := applyThrottle(membership.Pace{Rate: limit}, 1000); got != want {
 			t.Errorf("limit %v: %v objects per second, want %v", limit, got, want)
 		}
 	}

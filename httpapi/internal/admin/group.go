@@ -10,7 +10,6 @@ import (
 
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/monitor/status"
-	"cartwheel/internal/monitor/timeseries"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -35,7 +34,7 @@ type Config struct {
 	Reaper      Reaper
 	Backups     Backups
 	Scrub       func(ctx context.Context, now bool) []MemberScrub
-	Usage       func() status.Usage
+	Collector   *status.Collector
 	Logger      *slog.Logger
 
 	OpenAPI    []byte // the document that /openapi.yaml serves
@@ -51,8 +50,6 @@ type Group struct {
 	cfg        Config
 	router     *web.Router  // set by RegisterRoutes
 	exposition http.Handler // serves /metrics
-	log        timeseries.Log
-	hearsay    hearsay
 }
 
 // New returns the group of admin routes.

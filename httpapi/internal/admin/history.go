@@ -5,11 +5,8 @@ import (
 	"math"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
-	"time"
 
-	"cartwheel/internal/monitor/timeseries"
 	"cartwheel/internal/server/web"
 )
 
@@ -38,70 +35,21 @@ func (g *Group) getRing(c *web.Context, _ *http.Request) *web.Error {
 	return nil
 }
 
-// NodesResponse is the answer of /cluster/nodes.
-type NodesResponse struct {
-	Now   float64    `json:"now"` // unix seconds
-	Nodes []nodeView `json:"nodes"`
-}
-
-// nodeView is what a member last said of itself.
-type nodeView struct {
-	Name    string   `json:"name"`
-	Answers bool     `json:"answers"`
-	Seen    *float64 `json:"seen"` // when it answered last, unix seconds; null if this node has not heard it
-	about
-}
-
+// getNodes serves each member's last description of itself.
 func (g *Group) getNodes(c *web.Context, r *http.Request) *web.Error {
-	present := g.cfg.Node.Ring()
-	if present == nil {
+	current := g.cfg.Node.Ring()
+	if current == nil {
 		return web.NotReady()
 	}
-	v := NodesResponse{Nodes: []nodeView{}}
-	g.listen(r.Context(), present, func(members []*heard) {
-		for _, m := range members {
-			one := nodeView{Name: m.name, Answers: m.answers, about: m.About}
-			if !m.seen.IsZero() {
-				at := seconds(m.seen.UnixMilli())
-				one.Seen = &at
-			}
-			v.Nodes = append(v.Nodes, one)
-		}
-	})
-	v.Now = seconds(time.Now().UnixMilli())
-	c.JSON(http.StatusOK, v)
+	c.JSON(http.StatusOK, g.cfg.Collector.Nodes(r.Context(), current))
 	return nil
 }
 
-// historyView is the answer of /cluster/history. Rates are per second.
-type historyView struct {
-	Now     float64              `json:"now"`   // unix seconds
-	Every   float64              `json:"every"` // seconds from one row to the next
-	Columns []string             `json:"columns"`
-	Series  map[string][][]*cell `json:"series"` // "all", and the members by name
-	Events  []Event              `json:"events"`
-}
-
-// cell is a figure with three digits after the point.
-type cell float64
-
-func (c cell) MarshalJSON() ([]byte, error) {
-	return strconv.AppendFloat(nil, math.Round(float64(c)*1000)/1000, 'f', -1, 64), nil
-}
-
-type Event struct {
-	Time float64 `json:"t"`
-	Node string  `json:"node"`
-	Kind string  `json:"kind"`
-	Text string  `json:"text"`
-}
-
-var historyColumns = []string{"t", "reads", "writes", "failed", "p50", "p99", "misses", "hints", "repaired"}
-
-// getHistory shows the last minutes. With ?since=T, a time of an earlier answer, only what came after it.
+// getHistory serves the members' recent time series and events. With ?since=T, where T is a time from
+// an earlier response, it returns only the newer entries.
 func (g *Group) getHistory(c *web.Context, r *http.Request) *web.Error {
-	present := g.cfg.Node.Ring()
-	if present == nil {
+	current := g.cfg.Node.Ring()
+	if current == nil {
 		return web.NotReady()
 	}
 	q, err := url.ParseQuery(r.URL.RawQuery)
@@ -109,47 +57,6 @@ func (g *Group) getHistory(c *web.Context, r *http.Request) *web.Error {
 	if err != nil || notNumber != nil || math.IsNaN(since) {
 		return web.BadRequest(web.BadParameter, "since must be a time in Unix seconds, such as the value of \"now\" in an earlier response")
 	}
-	now := time.Now()
-	v := historyView{Now: seconds(now.UnixMilli()), Every: timeseries.Every.Seconds(), Columns: historyColumns,
-		Series: map[string][][]*cell{}, Events: []Event{}}
-	g.listen(r.Context(), present, func(members []*heard) {
-		var all [][]timeseries.Row
-		var events []timeseries.Event
-		for _, m := range members {
-			all, events = append(all, m.Rows), append(events, m.Events...)
-			v.Series[m.name] = rowsSince(m.Rows, since, now)
-		}
-		v.Series["all"] = rowsSince(timeseries.Merge(all), since, now)
-		for _, e := range timeseries.Once(events) {
-			if t := seconds(e.Time); t > since {
-				v.Events = append(v.Events, Event{t, e.Node, e.Kind, e.Text})
-			}
-		}
-	})
-	c.JSON(http.StatusOK, v)
+	c.JSON(http.StatusOK, g.cfg.Collector.History(r.Context(), current, since))
 	return nil
 }
-
-// rowsSince returns the rows that ended after since and before now: of a period that has not ended some nodes
-// have not told yet.
-func rowsSince(rows []timeseries.Row, since float64, now time.Time) [][]*cell {
-	out := [][]*cell{}
-	for _, r := range rows {
-		t := seconds(r.End)
-		if t <= since || r.End > now.UnixMilli() {
-			continue
-		}
-		rate := func(n int64) *cell { return figure(r.PerPeriod(n) / timeseries.Every.Seconds()) }
-		row := []*cell{figure(t), rate(r.Reads), rate(r.Writes), rate(r.Failed), nil, nil, rate(r.Missed),
-			figure(float64(r.Hints)), rate(r.Repaired)}
-		if slices.Max(append(r.Latency, 0)) > 0 {
-			row[4], row[5] = figure(r.Latency.Quantile(0.5)), figure(r.Latency.Quantile(0.99))
-		}
-		out = append(out, row)
-	}
-	return out
-}
-
-func figure(v float64) *cell { return (*cell)(&v) }
-
-func seconds(milliseconds int64) float64 { return float64(milliseconds) / 1000 }

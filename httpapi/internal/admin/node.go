@@ -25,8 +25,10 @@ type Node interface {
 	// Verdict judges the whole cluster. It asks the other members how they are, and waits about a second for
 	// one that hangs.
 	Verdict(context.Context) health.Verdict
-	// Ask puts questions to the APIs of other members, named by their uuids, and returns the answers that came
-	// before ctx ended. A member of an older version answers with nothing.
+	// Ask sends status requests to members, keyed by UUID, and returns the responses that arrive before
+	// ctx is done. A member of an older version has a nil response.
+	//
+	// Deprecated: Set httpapi.Config.Collector. Ask is called only if that field is nil.
 	Ask(ctx context.Context, questions map[string][]byte) map[string][]byte
 }
 

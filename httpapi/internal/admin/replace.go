@@ -44,7 +44,7 @@ func (g *Group) postReplace(c *web.Context, r *http.Request) *web.Error {
 		return web.NewError(http.StatusConflict, web.Unavailable, fmt.Sprintf("these members run an older version that does not support this request: %s; "+
 			"upgrade them, or start the new node with --replace %s", strings.Join(older, ", "), old.Name))
 	}
-	progress, with := g.progress(r.Context(), present), cmp.Or(query.Get("with"), old.Name)
+	progress, with := g.cfg.Collector.ClusterProgress(r.Context(), present), cmp.Or(query.Get("with"), old.Name)
 	named := func(m ring.Member) bool { return m.Name == with || m.UUID == with }
 	nodes := slices.DeleteFunc(slices.Clone(progress.Waiting), func(m ring.Member) bool { return !named(m) })
 	if len(nodes) == 0 {
@@ -91,13 +91,12 @@ func toBeReplaced(members []ring.Member, old ring.Member, waiting []ring.Member)
 // membersWithoutReplace names the responding members that predate /cluster/change/replace. Any member may carry out a
 // replacement, and the released versions do so without checking for data loss.
 func (g *Group) membersWithoutReplace(ctx context.Context, present *ring.Ring) (names []string) {
-	g.listen(ctx, present, func(members []*heard) {
-		for i, m := range present.Members() {
-			if h := members[i]; !m.Dead && h.answers && (h.Change == nil || !h.Change.CanReplace) {
-				names = append(names, m.Name)
-			}
+	nodes := g.cfg.Collector.Nodes(ctx, present).Nodes
+	for i, m := range present.Members() {
+		if node := nodes[i]; !m.Dead && node.Responsive && (node.Change == nil || !node.Change.CanReplace) {
+			names = append(names, m.Name)
 		}
-	})
+	}
 	slices.Sort(names)
 	return names
 }

@@ -5,17 +5,12 @@ import (
 	"encoding/json"
 	"net/http"
 
+	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/server/web"
 )
 
-// Pace is what operators allow all members to copy, for changes of the ring and to mend copies.
-type Pace struct {
-	Paused bool    // nothing
-	Rate   float64 // objects per second of each member, once it is not paused; 0: no limit
-}
-
-// apply returns rate, or the operator's limit if that is lower. Both are in objects per second.
-func (p Pace) apply(rate float64) float64 {
+// applyThrottle returns rate, or the operator's limit if that is lower. Both are in objects per second.
+func applyThrottle(p membership.Pace, rate float64) float64 {
 	if p.Rate > 0 {
 		return min(rate, p.Rate)
 	}
@@ -26,7 +21,7 @@ func (p Pace) apply(rate float64) float64 {
 func (g *Group) paceRoutes(rt *web.Router) {
 	pause := func(paused bool) func(*web.Context, *http.Request) *web.Error {
 		return func(c *web.Context, r *http.Request) *web.Error {
-			return g.steer(r.Context(), c, func(p *Pace) { p.Paused = paused })
+			return g.steer(r.Context(), c, func(p *membership.Pace) { p.Paused = paused })
 		}
 	}
 	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/change/pause", Handler: pause(true),
@@ -51,10 +46,10 @@ func (g *Group) throttle(c *web.Context, r *http.Request) *web.Error {
 	if err := json.Unmarshal(body, &asked); err != nil || asked.Rate == nil || *asked.Rate != 0 && !(*asked.Rate >= 1 && *asked.Rate <= mostThrottle) {
 		return web.BadRequest(web.BadBody, `the body must be a rate limit such as {"objects_per_second": 500}; use 1 to 1e9, or 0 for no limit`)
 	}
-	return g.steer(r.Context(), c, func(p *Pace) { p.Rate = *asked.Rate })
+	return g.steer(r.Context(), c, func(p *membership.Pace) { p.Rate = *asked.Rate })
 }
 
-func (g *Group) steer(ctx context.Context, c *web.Context, change func(*Pace)) *web.Error {
+func (g *Group) steer(ctx context.Context, c *web.Context, change func(*membership.Pace)) *web.Error {
 	if _, e := g.changeable(); e != nil {
 		return e
 	}

@@ -1,178 +1,170 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
-	"slices"
-	"sync"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/monitor/health"
-	"cartwheel/quorum"
+	"cartwheel/internal/monitor/timeseries"
+	"cartwheel/internal/repair/reap"
+	"cartwheel/ring"
+	"cartwheel/storage"
 )
 
-// Collector exchanges status messages with the other members. It is safe for concurrent use.
+// CacheTTL is the time for which the members' responses are reused, so that many open consoles cause
+// no more requests than one.
+const CacheTTL = time.Second
+
+// LocalNode is the state of the node that a [Collector] runs on. [Monitor] implements it.
+type LocalNode interface {
+	Ring() *ring.Ring
+	Status() Snapshot
+	Repair() Repair
+}
+
+// CollectorConfig holds the inputs of a [Collector]. The functions must be safe for concurrent use.
+type CollectorConfig struct {
+	Node    LocalNode
+	Version string // the version of the binary; "dev" if empty
+	Call    cluster.Call
+	Logger  *slog.Logger
+
+	// IsUp reports whether a member is up, and is therefore worth a status request.
+	IsUp func(uuid string) bool
+	// Report returns the local health report. Only [Collector.Register] needs it.
+	Report func() (health.Report, error)
+
+	// The remaining functions are optional. Without one, its figures are reported as unknown.
+	Usage    func() Usage
+	Disk     func() storage.Stats
+	Reaping  func() reap.Status
+	Progress func() Progress
+}
+
+// Collector serves this node's status to the other members, and collects and caches theirs. It also
+// holds the local time series. It is safe for concurrent use, and has no goroutine of its own.
 type Collector struct {
-	call    cluster.Call
-	view    func() *quorum.View
-	report  func(*quorum.View) health.Report
-	log     *slog.Logger
-	reports reportCache
+	cfg      CollectorConfig
+	series   timeseries.Log
+	process  *prometheus.Registry // reads the start time and the memory of this process
+	reports  reportCache
+	statuses statusCache
 }
 
-// reportEndpoint returns a member's health report.
-var reportEndpoint = rpc.Endpoint[rpc.None, health.Report]{
-	Kind: cluster.KindReport, Data: rpc.NoObjects, Request: rpc.Empty(), Response: rpc.JSON[health.Report](),
+// NewCollector returns a collector with empty caches. A node uses the one from [Monitor.Collector].
+func NewCollector(cfg CollectorConfig) *Collector {
+	cfg.Version = cmp.Or(cfg.Version, "dev")
+	c := &Collector{cfg: cfg, process: prometheus.NewRegistry()}
+	c.process.MustRegister(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return c
 }
 
-// Register makes s serve the other members' requests for this node's status.
-func (c *Collector) Register(s *rpc.Server) { reportEndpoint.Handle(s, c.serveReport) }
+// Register makes s serve the other members' requests for this node's health report and status.
+func (c *Collector) Register(s *rpc.Server) {
+	reportEndpoint.Handle(s, func(context.Context, string, rpc.None) (health.Report, error) {
+		return c.cfg.Report()
+	})
+	statusEndpoint.Handle(s, func(_ context.Context, _ string, req statusRequest) (statusResponse, error) {
+		return c.localStatus(req), nil
+	})
+}
 
-func (c *Collector) serveReport(context.Context, string, rpc.None) (health.Report, error) {
-	view := c.view()
-	if view == nil {
-		return health.Report{}, rpc.ErrNoRing
+// ServeStatus responds to an encoded status request, for a caller that has no [rpc.Server].
+func (c *Collector) ServeStatus(payload []byte) ([]byte, error) {
+	req, err := statusEndpoint.Request.Decode(payload)
+	if err != nil {
+		return nil, err
 	}
-	return c.report(view), nil
+	return statusEndpoint.Response.Encode(c.localStatus(req))
 }
 
-// Ask sends a status request to each given member that is up, and returns the responses by UUID.
-func (c *Collector) Ask(ctx context.Context, requests map[string][]byte) map[string][]byte {
-	view := c.view()
-	responses := make(map[string][]byte, len(requests))
-	if view == nil {
-		return responses
+// RecordSample closes a row of the local time series. totals holds the counters of the HTTP requests,
+// to which RecordSample adds those of the coordinator and of repair.
+func (c *Collector) RecordSample(now time.Time, totals timeseries.Totals) {
+	stats, repair := c.cfg.Node.Status().Quorum, c.cfg.Node.Repair()
+	totals.Missed = int64(stats.Unsatisfied + stats.Timeouts)
+	totals.Repaired = int64(stats.ReadRepairs) + repair.Mended
+	totals.Hints = repair.countHints()
+	c.series.Add(now, totals)
+}
+
+// RecordEvent adds an event to the local time series.
+func (c *Collector) RecordEvent(e timeseries.Event) { c.series.Note(e) }
+
+// localStatus builds this node's response to a status request.
+func (c *Collector) localStatus(req statusRequest) statusResponse {
+	resp := statusResponse{Info: c.localInfo()}
+	if c.cfg.Progress != nil {
+		resp.Change = new(c.cfg.Progress())
 	}
-	var mu sync.Mutex
-	var calls sync.WaitGroup
-	for i, m := range view.Ring.Members() {
-		request, wanted := requests[m.UUID]
-		if !wanted || i == view.Self || !view.Alive[i] {
-			continue
-		}
-		calls.Go(func() {
-			payload, err := c.call(ctx, m.UUID, cluster.KindTell, request)
-			if err != nil {
-				c.log.Debug("could not get the status of a member", "member", m.Name, "err", err)
-				if rpc.IsUnresponsive(err) {
-					return
-				}
-				payload = nil // The member responds, but its version does not support the request.
+	resp.Rows, resp.Events = c.series.Since(req.Since)
+	return resp
+}
+
+// localInfo describes this node's process, disk and data. It blocks if the disk hangs.
+func (c *Collector) localInfo() NodeInfo {
+	local, r := c.cfg.Node.Status(), c.cfg.Node.Ring()
+	info := NodeInfo{
+		Version: c.cfg.Version, ReadOnlyReason: local.Fenced, Incarnations: local.Runs,
+		Unresponsive: []string{}, Repair: c.cfg.Node.Repair().ForDisplay(r),
+	}
+	if r != nil {
+		for _, m := range r.Members() {
+			if current := local.Members[m.UUID]; current.Alive && current.Silent {
+				info.Unresponsive = append(info.Unresponsive, m.Name)
 			}
-			mu.Lock()
-			responses[m.UUID] = payload
-			mu.Unlock()
-		})
-	}
-	calls.Wait()
-	return responses
-}
-
-const (
-	// reportTimeout is the time that a member has to return its health report.
-	reportTimeout = time.Second
-	// CacheTTL is the time for which the members' responses are reused, so that many open consoles
-	// cause no more requests than one.
-	CacheTTL = time.Second
-)
-
-// reportCache holds the latest health reports of the other members.
-type reportCache struct {
-	mu        sync.Mutex // held during a round of requests, so that concurrent callers share it
-	fetchedAt time.Time
-	results   map[string]reportResult // by UUID; replaced and never modified, because callers keep it
-}
-
-// reportResult is the outcome of requesting one member's health report.
-type reportResult struct {
-	report       *health.Report // nil if the member did not return one
-	unresponsive bool
-	unsupported  bool          // the member's version does not know the request
-	clockOffset  time.Duration // see estimateClockOffset
-}
-
-// collectReports returns, by UUID, the health reports of the other members that are up and
-// responsive according to local. The caller must not modify the result.
-func (c *Collector) collectReports(ctx context.Context, local Snapshot) map[string]reportResult {
-	cache := &c.reports
-	cache.mu.Lock()
-	defer cache.mu.Unlock()
-	var members []string
-	fresh := !cache.fetchedAt.IsZero() && time.Since(cache.fetchedAt) < CacheTTL
-	for uuid, m := range local.Members {
-		if uuid != local.UUID && m.Alive && !m.Silent {
-			members = append(members, uuid)
-			// A member that has just come back is not in the cache, and would count as healthy
-			// without a report.
-			_, cached := cache.results[uuid]
-			fresh = fresh && cached
 		}
 	}
-	if fresh {
-		return cache.results
+	if c.cfg.Usage != nil {
+		usage := c.cfg.Usage()
+		info.Keys, info.DataBytes = nilIfNegative(usage.Keys), &usage.DataBytes
 	}
-	// Other callers share the results, so this caller's cancellation must not abort the requests.
-	cache.results = c.fetchReports(context.WithoutCancel(ctx), members)
-	cache.fetchedAt = time.Now()
-	return cache.results
-}
-
-// fetchReports requests the health reports of the given members in parallel, bypassing the cache.
-// It returns a result for every UUID.
-func (c *Collector) fetchReports(ctx context.Context, uuids []string) map[string]reportResult {
-	// The clock comparison needs the times at which each request was sent and answered.
-	times := make([]struct{ sent, received time.Time }, len(uuids))
-	timedCall := func(ctx context.Context, uuid string, kind cluster.Kind, payload []byte) ([]byte, error) {
-		t := &times[slices.Index(uuids, uuid)]
-		t.sent = time.Now()
-		defer func() { t.received = time.Now() }()
-		return c.call(ctx, uuid, kind, payload)
-	}
-	results := make(map[string]reportResult, len(uuids))
-	for i, r := range reportEndpoint.Broadcast(ctx, timedCall, uuids, reportTimeout, rpc.None{}) {
-		if r.Err != nil {
-			results[r.Node] = reportResult{unresponsive: rpc.IsUnresponsive(r.Err), unsupported: cluster.IsUnknownKind(r.Err)}
-			continue
-		}
-		offset := estimateClockOffset(r.Response.Clock, times[i].sent, times[i].received)
-		results[r.Node] = reportResult{report: &r.Response, clockOffset: offset}
-	}
-	return results
-}
-
-// AreInSync asks the members with the given UUIDs, one after the other, whether they have nothing left
-// to repair. It returns false as soon as one has repairs pending or does not respond, and takes at most
-// reportTimeout. A member of version 0.1.0 sends no reports and counts as in sync, so only the other
-// members' anti-entropy sessions with that member matter.
-func (c *Collector) AreInSync(ctx context.Context, uuids []string) bool {
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
-	defer cancel()
-	for _, uuid := range uuids {
-		report, err := reportEndpoint.Call(ctx, c.call, uuid, rpc.None{})
-		if !cluster.IsUnknownKind(err) && (err != nil || !report.InSync()) {
-			return false
+	if c.cfg.Reaping != nil {
+		if reaping := c.cfg.Reaping(); reaping.Counted {
+			info.Tombstones = &reaping.Tombstones
 		}
 	}
-	return true
+	if c.cfg.Disk != nil {
+		disk := c.cfg.Disk()
+		info.DiskUsed, info.DiskFree = nilIfNegative(float64(disk.TableBytes)), nilIfNegative(float64(disk.FreeBytes))
+		info.DiskReserve = nilIfNegative(float64(disk.FloorBytes))
+		info.DiskRecoveryReserve = nilIfNegative(float64(disk.RecoveryBytes))
+	}
+	info.Started, info.Memory = c.readProcessStats()
+	return info
 }
 
-// estimateClockOffset returns the least amount by which a member's clock is ahead of the local clock,
-// or a negative amount if it is behind. The member read its clock as remote at some time between sent
-// and received. The result is 0 if the clocks may agree, or if remote is zero, as it is in reports of
-// older versions.
-//
-// For example, a request is sent at 10:00:00 and its response is received at 10:00:01. A remote time of
-// 10:00:05 is at least 4 s ahead, while 10:00:00.7 may be correct.
-func estimateClockOffset(remote, sent, received time.Time) time.Duration {
-	switch {
-	case remote.IsZero():
-		return 0
-	case remote.Before(sent):
-		return remote.Sub(sent)
-	case remote.After(received):
-		return remote.Sub(received)
+// readProcessStats returns the start time of this process in Unix seconds, and its resident memory in
+// bytes. A result is nil if the platform does not provide it.
+func (c *Collector) readProcessStats() (started, memory *float64) {
+	families, err := c.process.Gather()
+	if err != nil {
+		c.cfg.Logger.Warn("cannot read this node's metrics", "err", err)
 	}
-	return 0
+	for _, family := range families {
+		for _, m := range family.GetMetric() {
+			switch family.GetName() {
+			case "process_start_time_seconds":
+				started = nilIfNegative(m.GetGauge().GetValue())
+			case "process_resident_memory_bytes":
+				memory = nilIfNegative(m.GetGauge().GetValue())
+			}
+		}
+	}
+	return started, memory
+}
+
+// nilIfNegative returns a pointer to v, or nil if v is negative, which components use for "unknown".
+func nilIfNegative[T int64 | float64](v T) *T {
+	if v < 0 {
+		return nil
+	}
+	return &v
 }

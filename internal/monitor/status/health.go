@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/monitor/health"
 	"cartwheel/quorum"
 	"cartwheel/ring"
@@ -69,6 +70,16 @@ func (m *Monitor) describeMembers(r *ring.Ring, local Snapshot, reports map[stri
 		members = append(members, h)
 	}
 	return members
+}
+
+// currentReport returns this node's health report for another member. It fails before the node has a
+// ring.
+func (m *Monitor) currentReport() (health.Report, error) {
+	view := m.cfg.View()
+	if view == nil {
+		return health.Report{}, rpc.ErrNoRing
+	}
+	return m.localReport(view), nil
 }
 
 // localReport builds this node's health report, which identifies members by name.

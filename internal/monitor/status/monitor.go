@@ -15,6 +15,7 @@ import (
 	"cartwheel/internal/monitor/health"
 	"cartwheel/internal/monitor/timeseries"
 	"cartwheel/internal/repair/dataloss"
+	"cartwheel/internal/repair/reap"
 	"cartwheel/quorum"
 	"cartwheel/ring"
 	"cartwheel/storage"
@@ -41,6 +42,7 @@ type DataLoss interface {
 type Config struct {
 	Self             cluster.Node
 	Incarnation      uint64   // identifies this process in dots
+	Version          string   // the version of the binary
 	Seeds            []string // the addresses of --join
 	DefaultAllowMult bool     // this node's --default-allow-mult
 
@@ -70,11 +72,14 @@ type Config struct {
 	Resolve func(ctx context.Context, addr string) ([]netip.AddrPort, error)
 	// OnDiskMeasured is called once a second with the store's latest statistics.
 	OnDiskMeasured func(storage.Stats)
-
-	// RecordSample closes a row of the node's time series.
-	RecordSample func(time.Time)
-	// RecordEvent adds an event to the node's time series.
-	RecordEvent func(timeseries.Event)
+	// RequestTotals returns the counters and latencies of the HTTP requests since the start.
+	RequestTotals func() timeseries.Totals
+	// Usage returns the amount of data that the node stores.
+	Usage func() Usage
+	// Reaping returns the local state of tombstone reaping.
+	Reaping func() reap.Status
+	// Progress returns the node's view of the current membership change.
+	Progress func() Progress
 }
 
 // Monitor observes the local node and the other members, and evaluates the health of the cluster.
@@ -94,7 +99,10 @@ type Monitor struct {
 // New returns a monitor. The caller must run its [Monitor.Workers] once the node has a ring.
 func New(cfg Config) *Monitor {
 	m := &Monitor{cfg: cfg}
-	m.collector = &Collector{call: cfg.Call, view: cfg.View, log: cfg.Logger, report: m.localReport}
+	m.collector = NewCollector(CollectorConfig{
+		Node: m, Version: cfg.Version, Call: cfg.Call, Logger: cfg.Logger,
+		IsUp: m.isMemberUp, Report: m.currentReport, Usage: cfg.Usage, Disk: cfg.Store.Stats, Reaping: cfg.Reaping, Progress: cfg.Progress,
+	})
 	m.members.log, m.members.recordEvent = cfg.Logger, m.RecordEvent
 	m.prober.log, m.prober.call = cfg.Logger, cfg.Call
 	return m
@@ -124,7 +132,7 @@ func (m *Monitor) watchMembers(ctx context.Context) error {
 		m.recordMemberStates(now)
 		if now.Sub(lastSample) >= timeseries.Every-100*time.Millisecond { // A tick may come a little early.
 			lastSample = now
-			m.cfg.RecordSample(now)
+			m.collector.RecordSample(now, m.cfg.RequestTotals())
 		}
 	})(ctx)
 }
@@ -132,7 +140,7 @@ func (m *Monitor) watchMembers(ctx context.Context) error {
 // RecordEvent adds an event about the named member to the history that the web console shows. The
 // console prints text after the member's name.
 func (m *Monitor) RecordEvent(member, kind, text string) {
-	m.cfg.RecordEvent(timeseries.Event{Time: time.Now().UnixMilli(), Node: member, Kind: kind, Text: text})
+	m.collector.RecordEvent(timeseries.Event{Time: time.Now().UnixMilli(), Node: member, Kind: kind, Text: text})
 }
 
 // Ring returns the current ring, or nil before the node has one.
@@ -141,6 +149,16 @@ func (m *Monitor) Ring() *ring.Ring {
 		return view.Ring
 	}
 	return nil
+}
+
+// isMemberUp reports whether the current view has a member with the given UUID, and shows it as up.
+func (m *Monitor) isMemberUp(uuid string) bool {
+	view := m.cfg.View()
+	if view == nil {
+		return false
+	}
+	i, isMember := view.Ring.Index(uuid)
+	return isMember && view.Alive[i]
 }
 
 // Repair returns the node's pending repair work.

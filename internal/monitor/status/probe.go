@@ -54,7 +54,7 @@ func (p *prober) probeIdleMembers(ctx context.Context, view *quorum.View) {
 			callCtx, cancel := context.WithTimeout(ctx, probeTimeout)
 			defer cancel()
 			// An older version rejects the request, which also counts as a response.
-			_, err := p.call(callCtx, m.UUID, cluster.KindTell, []byte(`{}`))
+			_, err := p.call(callCtx, m.UUID, statusEndpoint.Kind, []byte(`{}`))
 			if p.recordResult(m.UUID, rpc.IsUnresponsive(err) && ctx.Err() == nil, time.Now()) {
 				p.log.Warn("a member is unresponsive although gossip reports it as up; check the network between the two nodes", "member", m.Name)
 			}

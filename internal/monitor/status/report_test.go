@@ -29,7 +29,9 @@ func TestEstimateClockOffset(t *testing.T) {
 
 // Without a report, a member that has just come back would count as healthy.
 func TestReportCacheIsBypassedWhenMemberComesBack(t *testing.T) {
-	c := &Collector{call: func(context.Context, string, cluster.Kind, []byte) ([]byte, error) { return []byte(`{}`), nil }}
+	c := NewCollector(CollectorConfig{
+		Call: func(context.Context, string, cluster.Kind, []byte) ([]byte, error) { return []byte(`{}`), nil },
+	})
 	for _, alive := range []bool{false, true} {
 		local := Snapshot{UUID: "local", Members: map[string]Member{"local": {Alive: true}, "other": {Alive: alive}}}
 		if hasReport := c.collectReports(t.Context(), local)["other"].report != nil; hasReport != alive {
