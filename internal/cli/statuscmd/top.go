@@ -18,6 +18,7 @@ import (
 	"cartwheel/internal/cli/connect"
 	"cartwheel/internal/cli/errmsg"
 	"cartwheel/internal/cli/output"
+	"cartwheel/internal/monitor/status"
 )
 
 func newTopCmd(remote *connect.Remote) *cobra.Command {
@@ -66,30 +67,11 @@ that the node holds for other nodes.`,
 	return cmd
 }
 
-// topNodes is what top reads of /cluster/nodes.
-type topNodes struct {
-	Nodes []topNode `json:"nodes"`
-}
-
-type topNode struct {
-	Name     string   `json:"name"`
-	Answers  bool     `json:"answers"`
-	Memory   *float64 `json:"memory"`
-	DiskFree *float64 `json:"disk_free"`
-	Fenced   string   `json:"fenced"`
-}
-
-// topHistory is what top reads of /cluster/history.
-type topHistory struct {
-	Columns []string              `json:"columns"`
-	Series  map[string][]topCells `json:"series"`
-}
-
-// topCells are the figures of a row; nil is one that is not known.
-type topCells []*float64
+// topHistory adds the lookups that top needs to the response of /cluster/history.
+type topHistory struct{ status.History }
 
 // get returns a column of a row, or nil if the figure is not known.
-func (h topHistory) get(row topCells, column string) *float64 {
+func (h topHistory) get(row status.HistoryRow, column string) *float64 {
 	if i := slices.Index(h.Columns, column); i >= 0 && i < len(row) {
 		return row[i]
 	}
@@ -97,7 +79,7 @@ func (h topHistory) get(row topCells, column string) *float64 {
 }
 
 // total returns the cluster's row for the last complete period, or nil if there is none yet.
-func (h topHistory) total() topCells {
+func (h topHistory) total() status.HistoryRow {
 	if rows := h.Series["all"]; len(rows) > 0 {
 		return rows[len(rows)-1]
 	}
@@ -105,7 +87,7 @@ func (h topHistory) total() topCells {
 }
 
 // row returns the latest row of a node, except for rows that are too recent to be part of [topHistory.total].
-func (h topHistory) row(node string) topCells {
+func (h topHistory) row(node string) status.HistoryRow {
 	end := h.get(h.total(), "t")
 	for _, row := range slices.Backward(h.Series[node]) {
 		if t := h.get(row, "t"); end == nil || t == nil || *t < *end {
@@ -116,7 +98,7 @@ func (h topHistory) row(node string) topCells {
 }
 
 // sum adds up a column. It returns nil if no row has a figure in that column.
-func (h topHistory) sum(rows []topCells, column string) (sum *float64) {
+func (h topHistory) sum(rows []status.HistoryRow, column string) (sum *float64) {
 	for _, row := range rows {
 		if v := h.get(row, column); v != nil {
 			sum = cmp.Or(sum, new(float64))
@@ -144,7 +126,7 @@ func readTop(ctx context.Context, c *client.Client, p output.Palette) (string, e
 	if err != nil {
 		return "", err
 	}
-	var nodes topNodes
+	var nodes status.NodeList
 	var history topHistory
 	if err := c.GetJSON(ctx, "/cluster/nodes", nil, &nodes); err != nil {
 		return "", err
@@ -155,7 +137,7 @@ func readTop(ctx context.Context, c *client.Client, p output.Palette) (string, e
 	return renderTop(s, nodes, history, p), nil
 }
 
-func renderTop(s clusterStatus, nodes topNodes, history topHistory, p output.Palette) string {
+func renderTop(s clusterStatus, nodes status.NodeList, history topHistory, p output.Palette) string {
 	var b strings.Builder
 	b.WriteString(s.findings(p))
 	b.WriteByte('\n')
@@ -171,20 +153,20 @@ func renderTop(s clusterStatus, nodes topNodes, history topHistory, p output.Pal
 		}
 		rows = append(rows, append(row, output.Cells(memory, disk)...))
 	}
-	slices.SortFunc(nodes.Nodes, func(a, b topNode) int { return strings.Compare(a.Name, b.Name) })
-	var shown []topCells
+	slices.SortFunc(nodes.Nodes, func(a, b status.NodeStatus) int { return strings.Compare(a.Name, b.Name) })
+	var shown []status.HistoryRow
 	for _, n := range nodes.Nodes {
 		state := output.Cell{Text: stateUp, Colour: p.Good}
 		switch {
-		case !n.Answers && slices.ContainsFunc(s.Members, func(m client.Member) bool { return m.Name == n.Name && s.memberState(m) != stateDown }):
+		case !n.Responsive && slices.ContainsFunc(s.Members, func(m client.Member) bool { return m.Name == n.Name && s.memberState(m) != stateDown }):
 			state = output.Cell{Text: stateUnresponsive, Colour: p.Warn}
-		case !n.Answers:
+		case !n.Responsive:
 			state = output.Cell{Text: stateDown, Colour: p.Bad}
-		case n.Fenced != "":
+		case n.ReadOnlyReason != "":
 			state = output.Cell{Text: "read-only", Colour: p.Bad}
 		}
 		row := history.row(n.Name)
-		if !n.Answers { // its last figures are out of date
+		if !n.Responsive { // its last figures are out of date
 			row, n.Memory, n.DiskFree = nil, nil, nil
 		}
 		shown = append(shown, row)
