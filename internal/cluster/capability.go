@@ -22,8 +22,9 @@ type Capabilities uint64
 // if there are more than 64.
 const AllCapabilities Capabilities = 1<<capabilityCount - 1
 
-// impliedCapabilities are those of release 0.2.0, which announces no capabilities. Its gossip
-// metadata differs from that of release 0.1.0, which has none of them, by containing an incarnation.
+// impliedCapabilities are the capabilities that releases 0.2.0 and 0.3.0 have without announcing
+// them. Release 0.1.0 has none of them, and can be recognized by the lack of an incarnation in its
+// gossip metadata.
 const impliedCapabilities Capabilities = 1<<CapRequestMarkers | 1<<CapBoundContexts | 1<<CapExpiry
 
 // AnnouncedCapabilities are the capabilities that this node lists in its gossip metadata. The

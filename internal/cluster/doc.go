@@ -1,6 +1,9 @@
-// Package cluster has the words that the parts of a node share, so that they need not know each other: who is in the
-// cluster and can be asked ([View], [Node]), an object on its way ([Item], [Sender]), and what nodes say to each other
-// ([Kind], [Call], [CallAddr]).
+// Package cluster defines the types that the components of a node share, so that the components
+// need not import each other:
+//   - the members and their state ([View], [Node], [Capability])
+//   - objects in transit between nodes ([Item], [Sender])
+//   - requests between nodes ([Kind], [Call], [CallAddr])
+//   - counters of work in flight ([Grace], [InFlight])
 //
-// It decides nothing and starts nothing.
+// The package contains no protocol logic and starts no goroutines.
 package cluster

@@ -6,19 +6,22 @@ import (
 	"time"
 )
 
-// Grace tells when all the work that was under way at some moment has ended, like the grace period of RCU. Whatever keeps
-// an object in memory, to store it somewhere later, has a Hold from before it reads the object.
+// Grace implements a grace period, as in read-copy-update (RCU): Wait returns when all work that
+// was in flight at the time of the call has finished. Code that keeps an object in memory in order
+// to store it later must take a Hold before it reads the object. Tombstone reaping relies on this
+// to know that no copy of a deleted value is still in transit.
 //
-// The zero Grace is ready. A nil Grace counts nothing.
+// The zero Grace is ready to use. Hold may be called on a nil Grace, and then counts nothing.
 type Grace struct {
 	era    atomic.Uint64
-	counts [2]atomic.Int64 // holds, by the parity of their era
+	counts [2]atomic.Int64 // unreleased holds, indexed by the parity of their era
 }
 
-// Hold is one piece of work under way. It is released once.
+// Hold represents one operation that [Grace.Wait] has to wait for. It must be released exactly
+// once.
 type Hold struct{ count *atomic.Int64 }
 
-// Hold begins a piece of work. It never blocks.
+// Hold registers an operation in flight. It never blocks.
 func (g *Grace) Hold() Hold {
 	if g == nil {
 		return Hold{}
@@ -26,7 +29,8 @@ func (g *Grace) Hold() Hold {
 	return Hold{&g.counts[g.era.Load()%2]}.Again()
 }
 
-// Again returns a further hold that is as old as h, which must not have been released.
+// Again returns an additional hold that belongs to the same grace period as h, for handing the
+// operation on to another goroutine or callback. h must not have been released yet.
 func (h Hold) Again() Hold {
 	if h.count != nil {
 		h.count.Add(1)
@@ -34,20 +38,23 @@ func (h Hold) Again() Hold {
 	return h
 }
 
-// Release ends the piece of work.
+// Release marks the operation as finished.
 func (h Hold) Release() {
 	if h.count != nil {
 		h.count.Add(-1)
 	}
 }
 
-// gracePoll is how often Wait looks. Polling keeps Release, which every request calls, at one addition.
-const gracePoll = 10 * time.Millisecond
+// gracePollInterval is how often Wait checks the counters. Polling keeps Release, which every
+// request calls, down to one atomic addition.
+const gracePollInterval = 10 * time.Millisecond
 
-// Wait returns when every hold from before the call was released, or with the error of ctx.
+// Wait blocks until every hold that was taken before the call has been released, or until ctx is
+// done.
 //
-// An era ends when the other counter is 0. The first one may end by what another caller saw before this call. The next
-// two then prove that each counter was 0 since.
+// The era advances whenever the counter of the previous era is 0. Wait needs three advances,
+// because the first one may be based on a value that another caller read before this call. The next
+// two prove that each of the two counters has been 0 since the call.
 func (g *Grace) Wait(ctx context.Context) error {
 	for target := g.era.Load() + 3; ; {
 		era := g.era.Load()
@@ -61,7 +68,7 @@ func (g *Grace) Wait(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(gracePoll):
+		case <-time.After(gracePollInterval):
 		}
 	}
 }

@@ -10,12 +10,12 @@ import (
 func TestGraceWaitsForEarlierHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var g Grace
-		over := func() bool {
+		waitFinishes := func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			return g.Wait(ctx) == nil
 		}
-		// At no moment is nothing under way.
+		// Overlapping holds keep at least one operation in flight at all times.
 		go func() {
 			for h := g.Hold(); t.Context().Err() == nil; {
 				next := g.Hold()
@@ -29,15 +29,15 @@ func TestGraceWaitsForEarlierHolds(t *testing.T) {
 		}()
 		for range 3 {
 			first := g.Hold()
-			if over() {
-				t.Fatal("it is over with a hold")
+			if waitFinishes() {
+				t.Fatal("Wait returned although a hold was not released")
 			}
 			second := first.Again()
-			if first.Release(); over() {
-				t.Fatal("it is over with a hold that was passed on")
+			if first.Release(); waitFinishes() {
+				t.Fatal("Wait returned although an additional hold was not released")
 			}
-			if second.Release(); !over() {
-				t.Fatal("later holds keep it from ending")
+			if second.Release(); !waitFinishes() {
+				t.Fatal("Wait was blocked by holds taken after the call")
 			}
 		}
 	})

@@ -8,15 +8,16 @@ import (
 	"cartwheel/vclock"
 )
 
-// Item is one object on its way to an owner of its key.
+// Item is an object that is being transferred to an owner of its key.
 type Item struct {
 	Partition uint16
-	N         int // n_val of the key's bucket, which decides who owns it; 0: the cluster's
+	N         int // n_val of the key's bucket, which determines the owners; 0 means the cluster's default
 	Name      string
 	Object    vclock.Object
 }
 
-// ReadObject reads an object from a field of its own.
+// ReadObject decodes field, which the caller has just read from r, as an object. It reports a
+// decoding error through r, and returns the zero object if r has already failed.
 func ReadObject(r *wire.Reader, field []byte) vclock.Object {
 	if r.Err() != nil {
 		return vclock.Object{}
@@ -28,20 +29,24 @@ func ReadObject(r *wire.Reader, field []byte) vclock.Object {
 	return o
 }
 
-// Sender moves objects to a member, named by its uuid, which merges them.
+// Sender transfers objects to a member, which merges them into its store. Members are identified by
+// UUID.
 type Sender interface {
-	// Send blocks until the member has answered for all items, or no longer can, at a pace that it sets. acked is
-	// aligned with items: true where the member has the item durably. err is nil if all are. A [RefusedError] says
-	// that the member looked at every item; after any other error it is of no use to ask it again soon.
+	// Send blocks until the member has responded for all items or the transfer fails. The member
+	// can throttle the transfer. acked[i] is true if the member has stored items[i] durably, and
+	// err is nil if that holds for all items. A [RefusedError] means that the member has processed
+	// every item. After any other error, the caller should back off before it sends to that member
+	// again.
 	Send(ctx context.Context, member string, items []Item) (acked []bool, err error)
 }
 
-// RefusedError says that a member answered, and has not taken some of the items. Others may fare better.
+// RefusedError means that a member responded but did not store some of the items. Sending it other
+// items may still succeed.
 type RefusedError struct {
 	Member  string
-	Refused int    // items that it does not own
-	Failed  int    // items that its store did not take
-	Text    string // its words for the first of them
+	Refused int    // number of items that the member does not own
+	Failed  int    // number of items that the member's store rejected
+	Text    string // the member's error message for the first such item
 }
 
 func (e *RefusedError) Error() string {

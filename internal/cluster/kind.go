@@ -6,107 +6,112 @@ import (
 	"strings"
 )
 
-// Kind says what a request between nodes is about. The numbers are on the wire: they stay, also when their message
-// goes.
+// Kind identifies the type of a request between nodes. The numbers are part of the wire protocol,
+// so a number must never be changed or reused, even if its message is removed.
 //
-// A new kind gets a number here and an endpoint in the package that serves it: see package rpc.
-// An older node rejects a kind that it does not know: see [IsUnknownKind].
+// A new kind gets a number here and an endpoint in the package that serves it: see package rpc. An
+// older node rejects a kind that it does not know: see [IsUnknownKind].
 type Kind uint8
 
-// The ring, served by membership, and documents, served by gossip. Hellos, first rings and joins are answered to anybody.
+// Membership requests, served by package membership, and metadata documents, served by package
+// gossip.
 const (
-	KindHello    Kind = 1 // who are you, and what do you know?
-	KindForm     Kind = 2 // promise a first ring
-	KindDocument Kind = 3 // a whole document: the ring, or the bucket properties
-	KindPush     Kind = 4 // a change of a document
-	KindJoin     Kind = 5 // a node wants to be a member
-	KindBallot   Kind = 6 // a step of the decision which ring comes next
-	KindDone     Kind = 7 // what does the next ring wait for?
-	KindReplace  Kind = 8 // a member tells a waiting node which member to replace
+	KindHello    Kind = 1 // exchanges identities, known nodes and rings
+	KindForm     Kind = 2 // requests a promise to adopt the proposed initial ring
+	KindDocument Kind = 3 // fetches a whole document, such as the ring or the bucket properties
+	KindPush     Kind = 4 // delivers a change to a document
+	KindJoin     Kind = 5 // asks for admission to the cluster
+	KindBallot   Kind = 6 // runs one Paxos phase of the decision on the next ring
+	KindDone     Kind = 7 // polls a member's progress in a membership change
+	KindReplace  Kind = 8 // instructs a waiting node to replace a member
 )
 
-// Requests of clients, served by replica.
+// Requests on behalf of clients, served by package replica.
 const (
-	KindRead    Kind = 16 // a replica's copy, or its digest
-	KindMerge   Kind = 17 // an object for a replica
-	KindForward Kind = 18 // a put that the receiver is to coordinate
+	KindRead    Kind = 16 // reads an object or its digest from a replica
+	KindMerge   Kind = 17 // merges an object into a replica
+	KindForward Kind = 18 // forwards a put for the receiver to coordinate
 )
 
-// Questions of one node to another, served by node.
+// Queries about the state of a member.
 const (
-	KindBucketEmpty Kind = 32
-	KindBehind      Kind = 33 // who lacks writes, and how do your copies stand?
-	KindOwners      Kind = 34 // who owns what?
-	KindReport      Kind = 35 // how are you?
-	KindTell        Kind = 36 // what did you do lately? For the page
+	KindBucketEmpty Kind = 32 // asks whether a bucket has no objects, for package propsync
+	KindBehind      Kind = 33 // fetches replica checksums and pending hints, for package listing
+	KindOwners      Kind = 34 // fetches hashes of the ring and the n_vals, for package cleanup
+	KindReport      Kind = 35 // fetches a health report, for package status
+	KindTell        Kind = 36 // fetches recent metrics and events for the web console
 )
 
-// An exchange between two owners, served by antientropy.
+// Requests of an anti-entropy session between two owners, served by package antientropy.
 const (
-	KindRoots    Kind = 40 // compare roots: begins an exchange
-	KindBranches Kind = 41 // hashes of all branches
-	KindLeaves   Kind = 42 // hashes of the leaves of some branches
-	KindKeys     Kind = 43 // a page of keys with their digests or objects
-	KindFetch    Kind = 44 // objects by name
-	KindRescan   Kind = 45 // a difference that no key shows: scan these partitions again
-	KindDirty    Kind = 46 // marks handed over to an owner
-	KindEnd      Kind = 47 // the exchange is over
+	KindRoots    Kind = 40 // compares the roots of Merkle trees, which starts a session
+	KindBranches Kind = 41 // fetches the hashes of all branches of some trees
+	KindLeaves   Kind = 42 // fetches the leaf hashes of some branches
+	KindKeys     Kind = 43 // fetches a page of keys with their digests or objects
+	KindFetch    Kind = 44 // fetches objects by name
+	KindRescan   Kind = 45 // requests a rescan of trees that differ although all keys match
+	KindDirty    Kind = 46 // reports replicas that need repair to an owner
+	KindEnd      Kind = 47 // closes the session
 )
 
+// Requests that move, check and list objects in bulk.
 const (
-	KindItems Kind = 48 // a batch of objects, served by transfer
-	KindHas   Kind = 49 // which of these versions does an owner have? Served by strays
-	KindPage  Kind = 56 // a page of a list, served by listing
+	KindItems Kind = 48 // delivers a batch of objects; served by package transfer
+	KindHas   Kind = 49 // asks an owner which of some versions it has; served by package cleanup
+	KindPage  Kind = 56 // fetches a page of a key or bucket list; served by package listing
 )
 
-// Reaping, served by reap.
+// Requests for tombstone reaping and revalidation, served by package reap.
 const (
-	KindReapStep    Kind = 57 // a step of a round that all members take
-	KindReapBarrier Kind = 58 // comes after all earlier requests of its sender
-	KindReapVouch   Kind = 59 // does an owner have these very records?
-	KindReapDrop    Kind = 60 // they may go
-	KindReapNumbers Kind = 61 // the reap numbers of all partitions
-	KindReapWitness Kind = 62 // what does an owner know of these keys?
-	KindTombstones  Kind = 63 // how many are there?
+	KindReapStep    Kind = 57 // runs one step of a reaping round on a member
+	KindReapBarrier Kind = 58 // ensures that no abandoned request of the sender arrives later
+	KindReapVouch   Kind = 59 // asks whether an owner has identical records that are due for reaping
+	KindReapDrop    Kind = 60 // instructs an owner to drop records
+	KindReapNumbers Kind = 61 // fetches the reap epochs of all partitions
+	KindReapWitness Kind = 62 // fetches an owner's vector clocks to revalidate a stale store
+	KindTombstones  Kind = 63 // fetches a member's tombstone counts
 )
 
-// Backups and restores, served by backup.
+// Requests for backups and restores, served by packages backup and transfer.
 const (
-	KindBackupStanding Kind = 64 // how does your copy of a partition stand, and for whom do you keep hints of it?
-	KindBackupScan     Kind = 65 // the next objects of a partition
-	KindBackupCopies   Kind = 66 // objects by name
-	KindBackupItems    Kind = 67 // as KindItems, without a pace
+	KindBackupStanding Kind = 64 // fetches a partition's checksums and pending hints
+	KindBackupScan     Kind = 65 // fetches the next objects of a partition
+	KindBackupCopies   Kind = 66 // fetches objects by name
+	KindBackupItems    Kind = 67 // delivers a batch like KindTransfer, but without throttling
 )
 
-// The scrub, served by node. Both are answered with its state.
+// Scrub requests, served by package antientropy. Both return the progress of the member's scrub.
 const (
-	KindScrub    Kind = 72 // how far are you?
-	KindScrubNow Kind = 73 // make a round now
+	KindScrub    Kind = 72 // only fetches the progress
+	KindScrubNow Kind = 73 // starts a scrub round now
 )
 
-// KindTrace says which span a request that follows belongs to. It is served by tracing.
+// KindTrace announces the tracing span of a request that follows it. Package replica serves it.
 const KindTrace Kind = 80
 
-// Call asks a member, named by its uuid, and waits for the answer until ctx ends. Neither side changes the payload
-// afterwards.
+// Call sends a request to the member with the given UUID, and waits for the response until ctx is
+// done. Neither the caller nor the implementation may modify the payload afterwards.
 type Call func(ctx context.Context, member string, kind Kind, payload []byte) ([]byte, error)
 
-// CallAddr asks the node whose peer port is at addr, whichever that is, and waits for its answer, at most until ctx
-// ends. Its error wraps [ErrDuplicate] if another process with this node's uuid listens there, [ErrSelf] if the
-// address leads back to this process, and [ErrRefused] if the node there answers this kind only to its own cluster.
+// CallAddr sends a request to the node whose peer port is at addr, and waits for the response until
+// ctx is done. The error wraps [ErrDuplicate] if another process with this node's UUID listens
+// there, [ErrSelf] if the address leads back to this process, and [ErrRefused] if that node serves
+// this kind only to its own cluster.
 type CallAddr func(ctx context.Context, addr string, kind Kind, payload []byte) ([]byte, error)
 
 // ErrUnknownKind is wrapped by the error with which a node rejects a [Kind] that it does not serve. Its text is part of
 // the protocol: releases 0.1.0 and 0.2.0 send it, and 0.2.0 searches responses for it.
 var ErrUnknownKind = errors.New("unknown request kind")
 
-// IsUnknownKind reports whether a call failed because the other node is too old to serve its kind. The error of another node
-// arrives only as text, so this is the one place that compares the text.
+// IsUnknownKind reports whether a call failed because the other node is too old to serve the
+// request's kind. Errors of other nodes arrive only as text, and this is the only place that
+// compares that text.
 func IsUnknownKind(err error) bool {
 	return err != nil && strings.Contains(err.Error(), ErrUnknownKind.Error())
 }
 
-// ErrDuplicate ends a node. The texts begin with what they began with in the first version.
+// Errors of a [CallAddr]. ErrDuplicate makes the node exit. The texts keep the prefixes that they
+// had in release 0.1.0.
 var (
 	ErrDuplicate = errors.New("gossip: another live process has this node's uuid, probably because the data directory was copied; " +
 		"stop that process, or give this node an empty data directory")

@@ -18,35 +18,35 @@ func testRing(t *testing.T) *ring.Ring {
 	return r
 }
 
-func TestUsable(t *testing.T) {
+func TestUsableRequiresAMemberThatIsUpAndResponds(t *testing.T) {
 	r := testRing(t)
-	answers := func(member int) bool { return member == 1 }
+	responds := func(member int) bool { return member == 1 }
 	for _, c := range []struct {
-		what   string
+		desc   string
 		view   View
 		member int
 		want   bool
 	}{
-		{"alive and answers", View{Ring: r, Alive: []bool{true, true, true}, Answers: answers}, 1, true},
-		{"alive and does not answer", View{Ring: r, Alive: []bool{true, true, true}, Answers: answers}, 2, false},
-		{"answers, and gossip has lost it", View{Ring: r, Alive: []bool{true, false, true}, Answers: answers}, 1, false},
-		{"nobody knows whether it answers", View{Ring: r, Alive: []bool{true, true, true}}, 2, true},
-		{"this node", View{Ring: r, Alive: []bool{false, false, false}, Answers: answers}, 0, true},
+		{"up and responding", View{Ring: r, Alive: []bool{true, true, true}, Answers: responds}, 1, true},
+		{"up but unresponsive", View{Ring: r, Alive: []bool{true, true, true}, Answers: responds}, 2, false},
+		{"responding, but down according to gossip", View{Ring: r, Alive: []bool{true, false, true}, Answers: responds}, 1, false},
+		{"up, without a circuit breaker", View{Ring: r, Alive: []bool{true, true, true}}, 2, true},
+		{"this node", View{Ring: r, Alive: []bool{false, false, false}, Answers: responds}, 0, true},
 	} {
 		if got := c.view.Usable(c.member); got != c.want {
-			t.Errorf("%s: %v", c.what, got)
+			t.Errorf("%s: %v", c.desc, got)
 		}
 	}
 }
 
-// What is taken for a partition is what its keys are looked for in, on an owner.
-func TestHolds(t *testing.T) {
+// A node accepts a key only if it is an owner and reads would look for the key in that partition.
+func TestHoldsRequiresOwnershipAndTheKeysPartition(t *testing.T) {
 	r := testRing(t)
 	name := ring.Key{Type: "default", Bucket: "b", Key: "k"}.Name()
 	p := r.Partition(name)
 	owners := r.Preference(p)
 	for _, c := range []struct {
-		what      string
+		desc      string
 		self      int
 		partition uint16
 		name      string
@@ -55,20 +55,20 @@ func TestHolds(t *testing.T) {
 	}{
 		{"the first owner", owners[0], p, name, 2, true},
 		{"the second owner", owners[1], p, name, 0, true},
-		{"the second of one", owners[1], p, name, 1, false},
-		{"no owner", owners[2], p, name, 2, false},
-		{"no member", -1, p, name, 2, false},
+		{"the second node with n_val 1", owners[1], p, name, 1, false},
+		{"not an owner", owners[2], p, name, 2, false},
+		{"not a member", -1, p, name, 2, false},
 		{"another partition", owners[0], p ^ 1, name, 3, false},
-		{"no name of a key", owners[0], r.Partition("x"), "x", 3, false},
+		{"not a key name", owners[0], r.Partition("x"), "x", 3, false},
 	} {
 		v := View{Ring: r, Self: c.self}
 		if got := v.Holds(r, c.partition, c.name, c.n); got != c.want {
-			t.Errorf("%s: %v", c.what, got)
+			t.Errorf("%s: %v", c.desc, got)
 		}
 	}
 }
 
-func TestAt(t *testing.T) {
+func TestAtReturnsOnlyTheCurrentOrPreviousRing(t *testing.T) {
 	first := testRing(t)
 	next, err := first.Document().GiveUp("c")
 	if err != nil {
@@ -80,6 +80,6 @@ func TestAt(t *testing.T) {
 	}
 	v := View{Ring: second, Before: first}
 	if v.At(1) != first || v.At(2) != second || v.At(3) != nil || (&View{Ring: second}).At(1) != nil {
-		t.Error("a request is judged by another ring than that of its version")
+		t.Error("At returned a ring with the wrong version")
 	}
 }
