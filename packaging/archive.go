@@ -11,8 +11,9 @@ import (
 	"path/filepath"
 )
 
-// writeArchive writes what belongs below /usr/local. It has no entries for directories, as tar would give their modes to
-// those of the machine.
+// writeArchive writes a tar.gz archive of the files that belong below /usr/local, and returns the
+// archive's file name. The archive has no directory entries, because tar would apply their modes to
+// the existing directories of the target machine.
 func (r release) writeArchive(w io.Writer) (string, error) {
 	top := "cartwheel_" + r.version + "_linux_" + r.arch
 	tree := os.DirFS(filepath.Join(r.stage, "archive/usr/local"))
@@ -26,7 +27,7 @@ func (r release) writeArchive(w io.Writer) (string, error) {
 		if err != nil {
 			return err
 		}
-		header := tar.Header{Name: path.Join(top, name), Size: int64(len(data)), Mode: int64(modeOf(name, entry)), ModTime: r.time}
+		header := tar.Header{Name: path.Join(top, name), Size: int64(len(data)), Mode: int64(fileMode(name, entry)), ModTime: r.time}
 		if err := archive.WriteHeader(&header); err != nil {
 			return err
 		}
@@ -36,8 +37,9 @@ func (r release) writeArchive(w io.Writer) (string, error) {
 	return top + ".tar.gz", errors.Join(err, archive.Close(), compressed.Close())
 }
 
-// modeOf returns the mode of a name below the prefix, whatever the builder's umask is.
-func modeOf(name string, entry fs.DirEntry) fs.FileMode {
+// fileMode returns the mode of a file or directory below the installation prefix, independently of
+// the builder's umask.
+func fileMode(name string, entry fs.DirEntry) fs.FileMode {
 	if entry.IsDir() || path.Dir(name) == "bin" {
 		return 0o755
 	}

@@ -14,8 +14,9 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// decode reads a manifest as an API server does: a field that is unknown, in another case, or there twice is an error.
-func decode[T any](t *testing.T, file, kind string) (object T) {
+// decodeManifest parses a manifest as strictly as an API server does: an unknown, wrongly
+// capitalized or duplicate field is an error.
+func decodeManifest[T any](t *testing.T, file, kind string) (object T) {
 	t.Helper()
 	data, err := os.ReadFile("../deploy/kubernetes/" + file)
 	if err != nil {
@@ -35,11 +36,11 @@ func decode[T any](t *testing.T, file, kind string) (object T) {
 }
 
 func TestKubernetesManifests(t *testing.T) {
-	set := decode[apps.StatefulSet](t, "statefulset.yaml", "apps/v1 StatefulSet").Spec
-	peers := decode[core.Service](t, "peers.yaml", "v1 Service")
-	clients := decode[core.Service](t, "service.yaml", "v1 Service").Spec
-	budget := decode[policy.PodDisruptionBudget](t, "budget.yaml", "policy/v1 PodDisruptionBudget").Spec
-	decode[apps.StatefulSet](t, "cert-manager/statefulset.yaml", "apps/v1 StatefulSet")
+	set := decodeManifest[apps.StatefulSet](t, "statefulset.yaml", "apps/v1 StatefulSet").Spec
+	peers := decodeManifest[core.Service](t, "peers.yaml", "v1 Service")
+	clients := decodeManifest[core.Service](t, "service.yaml", "v1 Service").Spec
+	budget := decodeManifest[policy.PodDisruptionBudget](t, "budget.yaml", "policy/v1 PodDisruptionBudget").Spec
+	decodeManifest[apps.StatefulSet](t, "cert-manager/statefulset.yaml", "apps/v1 StatefulSet")
 	for _, selector := range []labels.Set{set.Selector.MatchLabels, peers.Spec.Selector, clients.Selector, budget.Selector.MatchLabels} {
 		if !labels.Equals(selector, set.Template.Labels) {
 			t.Errorf("%v does not select the pods", selector)

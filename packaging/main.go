@@ -1,7 +1,9 @@
-// Command packaging makes the archive, the .deb and the .rpm of what "make install" has put below a directory. The same
-// files give the same bytes: every time in them is the commit's, and every owner is root.
+// Command packaging builds the archive, the .deb and the .rpm from the files that "make install"
+// has staged in a directory. The output is reproducible, because every timestamp is the commit time
+// and every file is owned by root.
 //
-// It is a module of its own, so that nobody needs nfpm to build Cartwheel. "make package" runs it in this directory.
+// The command is a separate module, so that building Cartwheel does not require nfpm. "make
+// package" runs it in this directory.
 package main
 
 import (
@@ -15,12 +17,12 @@ import (
 	"time"
 )
 
-// release is one version for one architecture.
+// release describes the packages of one version for one architecture.
 type release struct {
-	version string // as package managers order it
-	arch    string // as Go names it
+	version string // in the form that package managers can order
+	arch    string // a GOARCH value
 	time    time.Time
-	stage   string // has archive/usr/local and package/usr
+	stage   string // the directory that contains archive/usr/local and package/usr
 }
 
 func main() {
@@ -39,7 +41,7 @@ func main() {
 	}
 }
 
-// writeAll writes the three files and their checksums.
+// writeAll writes the archive, both packages and SHA256SUMS to dir.
 func (r release) writeAll(dir string) error {
 	var sums []byte
 	for _, write := range []func(io.Writer) (name string, err error){r.writeArchive, r.writeDeb, r.writeRPM} {

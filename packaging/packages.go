@@ -25,14 +25,15 @@ func (r release) writePackage(w io.Writer, format nfpm.Packager) (name string, e
 	info.RPM.BuildHost = "localhost"
 	info.Scripts = nfpm.Scripts{PostInstall: "postinstall.sh", PreRemove: "preremove.sh", PostRemove: "postremove.sh"}
 	name = format.ConventionalFileName(info)
-	if info.Contents, err = r.contents(); err != nil {
+	if info.Contents, err = r.packageContents(); err != nil {
 		return name, err
 	}
 	return name, format.Package(info, w)
 }
 
-// contents lists what a package owns, and so what its removal deletes. The data directory is not in it.
-func (r release) contents() (list files.Contents, err error) {
+// packageContents lists the files and directories that the package owns. Removing the package
+// deletes them, so the list must not include the data directory.
+func (r release) packageContents() (list files.Contents, err error) {
 	add := func(kind, from, to string, mode fs.FileMode) {
 		info := &files.ContentFileInfo{Mode: mode, MTime: r.time}
 		list = append(list, &files.Content{Type: kind, Source: from, Destination: to, FileInfo: info})
@@ -45,9 +46,10 @@ func (r release) contents() (list files.Contents, err error) {
 		case err != nil:
 			return err
 		case !entry.IsDir():
-			add(files.TypeFile, filepath.Join(usr, name), "/usr/"+name, modeOf(name, entry))
-		case strings.Contains(name, "cartwheel"): // the other directories are the system's
-			add(files.TypeDir, "", "/usr/"+name, modeOf(name, entry))
+			add(files.TypeFile, filepath.Join(usr, name), "/usr/"+name, fileMode(name, entry))
+		// The other directories belong to the system.
+		case strings.Contains(name, "cartwheel"):
+			add(files.TypeDir, "", "/usr/"+name, fileMode(name, entry))
 		}
 		return nil
 	})

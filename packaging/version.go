@@ -6,16 +6,17 @@ import (
 )
 
 var (
-	// tagged is a tag's numbers, its pre-release, and what git adds for later commits and changed files.
-	tagged  = regexp.MustCompile(`^v?(\d+\.\d+\.\d+)(?:-((?:alpha|beta|rc)[.\d]*))?(?:[-+](.+))?$`)
-	refused = regexp.MustCompile(`[^A-Za-z0-9]+`)
+	// tagPattern captures a tag's version number, its pre-release, and the suffix that git adds for
+	// later commits and uncommitted changes.
+	tagPattern          = regexp.MustCompile(`^v?(\d+\.\d+\.\d+)(?:-((?:alpha|beta|rc)[.\d]*))?(?:[-+](.+))?$`)
+	invalidVersionChars = regexp.MustCompile(`[^A-Za-z0-9]+`)
 )
 
-// packageVersion returns a version by which dpkg and rpm take a later commit for an upgrade. Hashes have no order, so the
-// commit's time stands before them.
+// packageVersion converts a version to a form in which dpkg and rpm treat a later commit as an
+// upgrade. Commit hashes have no order, so the commit time precedes the hash.
 func packageVersion(described string, committed time.Time) string {
 	version, rest := "0.0.0", described
-	if m := tagged.FindStringSubmatch(described); m != nil {
+	if m := tagPattern.FindStringSubmatch(described); m != nil {
 		version, rest = m[1], m[3]
 		if m[2] != "" {
 			version += "~" + m[2]
@@ -24,5 +25,5 @@ func packageVersion(described string, committed time.Time) string {
 	if rest == "" {
 		return version
 	}
-	return version + "+" + committed.Format("20060102150405") + "." + refused.ReplaceAllString(rest, ".")
+	return version + "+" + committed.Format("20060102150405") + "." + invalidVersionChars.ReplaceAllString(rest, ".")
 }

@@ -22,7 +22,8 @@ func main() {
 		stderr = logs
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	// The first signal asks the command to end; the next one ends the process.
+	// The first signal cancels the command. Restoring the default handling lets a second signal
+	// terminate the process.
 	context.AfterFunc(ctx, stop)
 	code := cli.Run(ctx, version, os.Args[1:], os.Stdin, os.Stdout, stderr)
 	logs.Flush()

@@ -24,14 +24,14 @@ func init() {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		module = info.Main
 	}
-	version = builtVersion(strings.TrimSpace(versionFile), module)
+	version = versionFromBuildInfo(strings.TrimSpace(versionFile), module)
 }
 
 // pseudoVersion matches the end of the module version that the go command derives from an untagged commit.
 var pseudoVersion = regexp.MustCompile(`\d{14}-([0-9a-f]{7})[0-9a-f]{5}(?:\+(dirty))?$`)
 
-// builtVersion returns the version of a binary that was built without the Makefile, in the form that the Makefile uses.
-func builtVersion(number string, module debug.Module) string {
+// versionFromBuildInfo returns the version of a binary that was built without the Makefile, in the form that the Makefile uses.
+func versionFromBuildInfo(number string, module debug.Module) string {
 	if module.Replace != nil {
 		module = *module.Replace
 	}

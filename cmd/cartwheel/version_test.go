@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestBuiltVersion(t *testing.T) {
+func TestVersionFromBuildInfo(t *testing.T) {
 	const pseudo = "v0.0.0-20261226190000-68e274e01234"
 	for _, c := range []struct {
 		module debug.Module
@@ -22,7 +22,7 @@ func TestBuiltVersion(t *testing.T) {
 		{debug.Module{Version: "v0.0.0", Replace: &debug.Module{Version: pseudo}}, "1.2.3+68e274e"},
 		{debug.Module{Version: "v0.0.0", Replace: &debug.Module{Version: "(devel)"}}, "1.2.3"},
 	} {
-		if got := builtVersion("1.2.3", c.module); got != c.want {
+		if got := versionFromBuildInfo("1.2.3", c.module); got != c.want {
 			t.Errorf("%+v: %s, want %s", c.module, got, c.want)
 		}
 	}

@@ -1,6 +1,6 @@
-// Command cart is the shopping cart of the Dynamo paper: several devices put items into one cart
-// at the same time, each through another node if several endpoints are given, and at the end
-// every item is there. Concurrent writes leave siblings; whoever reads them merges them.
+// Command cart implements the shopping cart from the Dynamo paper. Several devices add items to one
+// cart concurrently, each through a different node if several endpoints are given, and no item is
+// lost. Concurrent writes create siblings, which the next reader merges.
 //
 //	CARTWHEEL_ENDPOINT=http://127.0.0.1:8098 go run ./examples/cart
 package main
@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	devices = 3
-	each    = 5 // items of one device
+	devices        = 3
+	itemsPerDevice = 5
 )
 
 func main() {
@@ -51,20 +51,20 @@ func run() error {
 	}
 	key := client.Key{Bucket: "carts", Key: "go-" + client.NewRequestID()}
 
-	fmt.Printf("%d devices each add %d items to one cart\n", devices, each)
+	fmt.Printf("%d devices each add %d items to one cart\n", devices, itemsPerDevice)
 	var merged atomic.Int64
-	if err := fill(ctx, clients, key, &merged); err != nil {
+	if err := fillCart(ctx, clients, key, &merged); err != nil {
 		return err
 	}
 
-	items, found, err := read(ctx, clients[0], key)
+	items, found, err := readCart(ctx, clients[0], key)
 	if err != nil {
 		return err
 	}
 	fmt.Printf("the cart contains %d items: %s\n", len(items), strings.Join(items, " "))
 	fmt.Printf("the devices merged siblings %d times, and the last read found %d values\n", merged.Load(), len(found.Values))
-	if len(items) != devices*each {
-		return fmt.Errorf("%d items were added, but the cart contains %d", devices*each, len(items))
+	if len(items) != devices*itemsPerDevice {
+		return fmt.Errorf("%d items were added, but the cart contains %d", devices*itemsPerDevice, len(items))
 	}
 	if _, err := clients[0].Delete(ctx, key, client.DeleteOptions{Context: found.Context}); err != nil {
 		return err
@@ -73,15 +73,15 @@ func run() error {
 	return nil
 }
 
-// fill has all devices add their items at the same time.
-func fill(ctx context.Context, clients []*client.Client, key client.Key, merged *atomic.Int64) error {
+// fillCart makes all devices add their items concurrently. It counts the sibling merges in merged.
+func fillCart(ctx context.Context, clients []*client.Client, key client.Key, merged *atomic.Int64) error {
 	var wg sync.WaitGroup
 	errs := make([]error, len(clients))
 	for i, c := range clients {
 		wg.Go(func() {
-			for n := range each {
+			for n := range itemsPerDevice {
 				item := fmt.Sprintf("device%d-item%d", i+1, n+1)
-				if errs[i] = add(ctx, c, key, item, merged); errs[i] != nil {
+				if errs[i] = addItem(ctx, c, key, item, merged); errs[i] != nil {
 					return
 				}
 			}
@@ -96,9 +96,9 @@ func fill(ctx context.Context, clients []*client.Client, key client.Key, merged 
 	return nil
 }
 
-// add puts one item into the cart. Update reads, merges what siblings it finds, and writes with
-// the context of the read: so the new value replaces what was read, and nothing else.
-func add(ctx context.Context, c *client.Client, key client.Key, item string, merged *atomic.Int64) error {
+// addItem adds one item to the cart. Update reads the key, merges any siblings, and writes with the
+// context of that read, so the new value replaces exactly the values that were read.
+func addItem(ctx context.Context, c *client.Client, key client.Key, item string, merged *atomic.Int64) error {
 	_, err := c.Update(ctx, key, func(current client.Value, exists bool) (client.Value, error) {
 		items := []string{item}
 		if exists {
@@ -110,10 +110,12 @@ func add(ctx context.Context, c *client.Client, key client.Key, item string, mer
 		}
 		return encode(items)
 	}, client.UpdateOptions{
-		Unguarded: true, // a cart takes every write; without this Update would try again instead
+		// A cart accepts every write. Without Unguarded, Update would make a conditional write and
+		// retry on a conflict.
+		Unguarded: true,
 		Merge: func(siblings []client.Value) (client.Value, error) {
 			merged.Add(1)
-			items, err := unite(siblings)
+			items, err := mergeSiblings(siblings)
 			if err != nil {
 				return client.Value{}, err
 			}
@@ -123,18 +125,18 @@ func add(ctx context.Context, c *client.Client, key client.Key, item string, mer
 	return err
 }
 
-// read returns the items of the cart and the object as it was found.
-func read(ctx context.Context, c *client.Client, key client.Key) ([]string, *client.Object, error) {
+// readCart returns the merged items of the cart, and the object that was read.
+func readCart(ctx context.Context, c *client.Client, key client.Key) ([]string, *client.Object, error) {
 	found, err := c.Get(ctx, key, client.GetOptions{})
 	if err != nil {
 		return nil, nil, err
 	}
-	items, err := unite(found.Values)
+	items, err := mergeSiblings(found.Values)
 	return items, found, err
 }
 
-// unite returns what any of the siblings holds.
-func unite(siblings []client.Value) ([]string, error) {
+// mergeSiblings returns the union of the items in all siblings, ignoring tombstones.
+func mergeSiblings(siblings []client.Value) ([]string, error) {
 	var items []string
 	for _, s := range siblings {
 		if s.Deleted {
@@ -149,7 +151,8 @@ func unite(siblings []client.Value) ([]string, error) {
 	return items, nil
 }
 
-// union returns the items of both lists, each once, sorted: so the order of siblings is all one.
+// union returns the distinct items of both lists. The result is sorted, so it does not depend on
+// the order of the siblings.
 func union(a, b []string) []string {
 	set := map[string]bool{}
 	for _, item := range slices.Concat(a, b) {

@@ -12,8 +12,8 @@ import (
 	"cartwheel/client"
 )
 
-// entries says how much each writer has added so far. Only the writer itself changes its entry,
-// and only upwards.
+// entries is a grow-only counter: it maps each writer to the total that the writer has added. A
+// writer changes only its own entry, and never decreases it.
 type entries map[string]int
 
 func (e entries) sum() (n int) {
@@ -23,8 +23,8 @@ func (e entries) sum() (n int) {
 	return n
 }
 
-// mergeAll returns the greatest entry of each writer, which is its newest. Order and repetition of
-// the siblings do not matter.
+// mergeAll merges siblings by taking each writer's largest entry, which is its newest. The result
+// does not depend on the order or repetition of the siblings.
 func mergeAll(siblings []client.Value) (entries, error) {
 	merged := entries{}
 	for _, s := range siblings {
@@ -42,13 +42,13 @@ func mergeAll(siblings []client.Value) (entries, error) {
 	return merged, nil
 }
 
-func (e entries) value() (client.Value, error) {
+func (e entries) encode() (client.Value, error) {
 	body, err := json.Marshal(e)
 	return client.Value{ContentType: "application/json", Body: body}, err
 }
 
-// set makes the counter say that the writer has added n so far. To repeat it does no harm.
-func set(ctx context.Context, c *client.Client, key client.Key, writer string, n int) error {
+// setEntry raises the writer's entry to n. It is idempotent, so it is safe to retry.
+func setEntry(ctx context.Context, c *client.Client, key client.Key, writer string, n int) error {
 	_, err := c.Update(ctx, key, func(current client.Value, exists bool) (client.Value, error) {
 		e := entries{}
 		if exists {
@@ -58,36 +58,39 @@ func set(ctx context.Context, c *client.Client, key client.Key, writer string, n
 			}
 		}
 		e[writer] = max(e[writer], n)
-		return e.value()
+		return e.encode()
 	}, client.UpdateOptions{
-		Unguarded: true, // a concurrent write is a sibling that the next one merges
+		// A concurrent write creates a sibling, which the next update merges.
+		Unguarded: true,
 		Merge: func(siblings []client.Value) (client.Value, error) {
 			e, err := mergeAll(siblings)
 			if err != nil {
 				return client.Value{}, err
 			}
-			return e.value()
+			return e.encode()
 		},
 	})
 	return err
 }
 
-// twoWithEntries is twoAddOne with an entry per writer: the two values that remain can be merged.
-func twoWithEntries(ctx context.Context, c *client.Client, key client.Key) error {
-	if err := set(ctx, c, key, "start", 10); err != nil {
+// incrementTwiceWithEntries is like incrementTwice, but keeps one entry per writer, so the two
+// resulting siblings can be merged into the correct total.
+func incrementTwiceWithEntries(ctx context.Context, c *client.Client, key client.Key) error {
+	if err := setEntry(ctx, c, key, "start", 10); err != nil {
 		return err
 	}
 	read, err := c.Get(ctx, key, client.GetOptions{})
 	if err != nil {
 		return err
 	}
-	for _, writer := range []string{"alice", "bob"} { // both go on from the same read
+	// Both writers start from the same read.
+	for _, writer := range []string{"alice", "bob"} {
 		e, err := mergeAll(read.Values)
 		if err != nil {
 			return err
 		}
 		e[writer] = 1
-		v, err := e.value()
+		v, err := e.encode()
 		if err != nil {
 			return err
 		}
@@ -111,20 +114,20 @@ func twoWithEntries(ctx context.Context, c *client.Client, key client.Key) error
 	if e.sum() != 12 || len(last.Values) != 2 {
 		return fmt.Errorf("found %d siblings with the sum %d, but expected 2 siblings with the sum 12", len(last.Values), e.sum())
 	}
-	return remove(ctx, c, key, last.Context)
+	return deleteKey(ctx, c, key, last.Context)
 }
 
 const (
-	workers = 4
-	each    = 25
+	workers             = 4
+	incrementsPerWorker = 25
 )
 
-// countTogether has all workers count at the same time.
-func countTogether(ctx context.Context, endpoints []string, key client.Key) error {
+// countConcurrently runs all workers concurrently, and verifies that no increment was lost.
+func countConcurrently(ctx context.Context, endpoints []string, key client.Key) error {
 	var wg sync.WaitGroup
 	errs := make([]error, workers)
 	for i := range workers {
-		wg.Go(func() { errs[i] = work(ctx, endpoints[i%len(endpoints):], key, fmt.Sprintf("worker%d", i+1)) })
+		wg.Go(func() { errs[i] = runWorker(ctx, endpoints[i%len(endpoints):], key, fmt.Sprintf("worker%d", i+1)) })
 	}
 	wg.Wait()
 	for _, err := range errs {
@@ -145,22 +148,23 @@ func countTogether(ctx context.Context, endpoints []string, key client.Key) erro
 	if err != nil {
 		return err
 	}
-	if e.sum() != workers*each {
-		return fmt.Errorf("%d workers added %d each, but the sum is %d", workers, each, e.sum())
+	if e.sum() != workers*incrementsPerWorker {
+		return fmt.Errorf("%d workers added %d each, but the sum is %d", workers, incrementsPerWorker, e.sum())
 	}
-	fmt.Printf("%d workers added %d each, and the sum is %d: nothing was lost\n", workers, each, e.sum())
-	return remove(ctx, c, key, last.Context)
+	fmt.Printf("%d workers added %d each, and the sum is %d: nothing was lost\n", workers, incrementsPerWorker, e.sum())
+	return deleteKey(ctx, c, key, last.Context)
 }
 
-// work adds one as often as a worker does. Its own entry it knows without reading it.
-func work(ctx context.Context, endpoints []string, key client.Key, writer string) error {
+// runWorker increments the counter incrementsPerWorker times. A worker does not need to read its
+// own entry, because no other worker changes it.
+func runWorker(ctx context.Context, endpoints []string, key client.Key, writer string) error {
 	c, err := client.New(client.Config{Endpoints: endpoints})
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	for n := range each {
-		if err := set(ctx, c, key, writer, n+1); err != nil {
+	for n := range incrementsPerWorker {
+		if err := setEntry(ctx, c, key, writer, n+1); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,6 @@
-// Command counter adds to a number from several writers at once: in a bucket that keeps one value,
-// with siblings but without contexts, with contexts, and in the way that counts right. README.md
-// says what each of them shows.
+// Command counter increments a number from several concurrent writers in four ways: in a
+// last-write-wins bucket, with siblings but without contexts, with contexts, and with one entry per
+// writer. Only the last way counts correctly. README.md explains each result.
 //
 //	CARTWHEEL_ENDPOINT=http://127.0.0.1:8098 go run ./examples/counter
 package main
@@ -32,7 +32,8 @@ func run() error {
 		list = "http://127.0.0.1:8098"
 	}
 	endpoints := strings.Split(list, ",")
-	// One node for what follows: the others hear of the bucket's properties a moment later.
+	// Use a single node for the first steps, because the other nodes may receive the bucket's
+	// properties slightly later.
 	c, err := client.New(client.Config{Endpoints: endpoints[:1]})
 	if err != nil {
 		return err
@@ -42,7 +43,7 @@ func run() error {
 	if err := c.SetProperties(ctx, one, map[string]any{"last_write_wins": true}); err != nil {
 		return err
 	}
-	name := client.NewRequestID() // so that each run has keys of its own
+	name := client.NewRequestID() // gives each run its own keys
 	for _, step := range []struct {
 		title    string
 		key      client.Key
@@ -54,7 +55,7 @@ func run() error {
 		{"siblings, no context", many.Key("b-" + name), false, []int{10, 11, 11}, "the values are 10 11 11"},
 		{"siblings, with context", many.Key("c-" + name), true, []int{11, 11}, "the values are 11 11"},
 	} {
-		got, err := twoAddOne(ctx, c, step.key, step.contexts)
+		got, err := incrementTwice(ctx, c, step.key, step.contexts)
 		if err != nil {
 			return err
 		}
@@ -63,16 +64,16 @@ func run() error {
 		}
 		fmt.Printf("%s: %s\n", step.title, step.lesson)
 	}
-	if err := twoWithEntries(ctx, c, many.Key("d-"+name)); err != nil {
+	if err := incrementTwiceWithEntries(ctx, c, many.Key("d-"+name)); err != nil {
 		return err
 	}
-	return countTogether(ctx, endpoints, many.Key("e-"+name))
+	return countConcurrently(ctx, endpoints, many.Key("e-"+name))
 }
 
-// twoAddOne writes 10, has two writers read it before either writes one more, and returns what
-// the key holds then, sorted. It deletes the key in the end.
-func twoAddOne(ctx context.Context, c *client.Client, key client.Key, contexts bool) ([]int, error) {
-	if _, err := c.Put(ctx, key, number(10), client.PutOptions{}); err != nil {
+// incrementTwice writes 10, and then lets two writers read the key before either of them writes the
+// incremented value. It returns the resulting values in sorted order, and deletes the key.
+func incrementTwice(ctx context.Context, c *client.Client, key client.Key, useContext bool) ([]int, error) {
+	if _, err := c.Put(ctx, key, intValue(10), client.PutOptions{}); err != nil {
 		return nil, err
 	}
 	var reads [2]*client.Object
@@ -88,10 +89,10 @@ func twoAddOne(ctx context.Context, c *client.Client, key client.Key, contexts b
 			return nil, err
 		}
 		var opts client.PutOptions
-		if contexts {
+		if useContext {
 			opts.Context = read.Context
 		}
-		if _, err := c.Put(ctx, key, number(n+1), opts); err != nil {
+		if _, err := c.Put(ctx, key, intValue(n+1), opts); err != nil {
 			return nil, err
 		}
 	}
@@ -108,15 +109,15 @@ func twoAddOne(ctx context.Context, c *client.Client, key client.Key, contexts b
 		values = append(values, n)
 	}
 	slices.Sort(values)
-	return values, remove(ctx, c, key, last.Context)
+	return values, deleteKey(ctx, c, key, last.Context)
 }
 
-func number(n int) client.Value {
+func intValue(n int) client.Value {
 	return client.Value{ContentType: "text/plain", Body: strconv.AppendInt(nil, int64(n), 10)}
 }
 
-// remove deletes what was read with the context.
-func remove(ctx context.Context, c *client.Client, key client.Key, seen string) error {
-	_, err := c.Delete(ctx, key, client.DeleteOptions{Context: seen})
+// deleteKey deletes the values that readContext covers.
+func deleteKey(ctx context.Context, c *client.Client, key client.Key, readContext string) error {
+	_, err := c.Delete(ctx, key, client.DeleteOptions{Context: readContext})
 	return err
 }

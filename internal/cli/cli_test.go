@@ -91,9 +91,9 @@ func TestUsageErrors(t *testing.T) {
 	}
 }
 
-// What the environment says is no default of the program.
+// The help must show the built-in defaults, even if the environment overrides them.
 func TestHelpShowsDefaults(t *testing.T) {
-	node, control := os.Getenv(config.EndpointVariable), os.Getenv(config.ChaosVariable) // see TestMain
+	node, control := os.Getenv(config.EndpointVariable), os.Getenv(config.ChaosVariable) // set by clitest.Main
 	for _, args := range []string{"--help", "chaos --help"} {
 		if got := clitest.Run(t, "", strings.Fields(args)...); strings.Contains(got.Stdout, node) || strings.Contains(got.Stdout, control) || !strings.Contains(got.Stdout, "http://127.0.0.1:8098") {
 			t.Errorf("%s:\n%s", args, got.Stdout)
@@ -131,7 +131,7 @@ func TestCommandsEscapeTextButNotData(t *testing.T) {
 	}
 }
 
-// A command that waits for its input ends at the first signal.
+// A command that is waiting for input must exit at the first signal.
 func TestCommandsThatReadCanBeInterrupted(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	for _, args := range [][]string{{"put", "b", "k"}, {"load", "b", "-"}} {
@@ -140,7 +140,8 @@ func TestCommandsThatReadCanBeInterrupted(t *testing.T) {
 		var out, errs bytes.Buffer
 		code := make(chan int, 1)
 		go func() { code <- cli.Run(ctx, clitest.Version, args, r, &out, &errs) }()
-		if _, err := w.Write([]byte("\n")); err != nil { // taken: the command reads its input
+		// The write returns once the command is reading its input.
+		if _, err := w.Write([]byte("\n")); err != nil {
 			t.Fatal(err)
 		}
 		cancel()

@@ -15,70 +15,73 @@ import (
 )
 
 const (
-	// completeWithin is how long a shell may wait for names.
-	completeWithin = 2 * time.Second
-	// completeNames bounds how many names a shell gets; more letters bring others.
-	completeNames = 100
+	// completionTimeout limits how long a shell waits for the cluster.
+	completionTimeout = 2 * time.Second
+	// maxCompletions limits the number of suggested names. The user reaches other names by typing a
+	// longer prefix.
+	maxCompletions = 100
 )
 
-// completeArguments lets shells complete what the usage lines of the commands name, such as BUCKET, from the cluster.
-func completeArguments(cmd *cobra.Command, remote *connect.Remote) {
+// registerCompletions adds shell completion to all commands below cmd. The placeholders in a
+// command's usage line, such as BUCKET, determine which names are fetched from the cluster.
+func registerCompletions(cmd *cobra.Command, remote *connect.Remote) {
 	for _, c := range cmd.Commands() {
-		completeArguments(c, remote)
+		registerCompletions(c, remote)
 		if c.ValidArgsFunction != nil || c.HasSubCommands() || len(c.ValidArgs) > 0 {
 			continue
 		}
-		wanted := argumentNames(c)
-		c.ValidArgsFunction = func(cmd *cobra.Command, args []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
-			what := ""
-			if len(args) < len(wanted) {
-				what = wanted[len(args)]
-			} else if len(wanted) > 0 && strings.HasPrefix(wanted[len(wanted)-1], "NAME=") {
-				what = wanted[len(wanted)-1] // it may be repeated
+		argNames := argumentNames(c)
+		c.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
+			kind := ""
+			if len(args) < len(argNames) {
+				kind = argNames[len(args)]
+			} else if len(argNames) > 0 && strings.HasPrefix(argNames[len(argNames)-1], "NAME=") {
+				kind = argNames[len(argNames)-1] // NAME=VALUE can be repeated
 			}
-			if strings.HasPrefix(what, "FILE") || strings.HasPrefix(what, "DIR") {
+			if strings.HasPrefix(kind, "FILE") || strings.HasPrefix(kind, "DIR") {
 				return nil, cobra.ShellCompDirectiveDefault
 			}
 			directive := cobra.ShellCompDirectiveNoFileComp
-			if strings.HasPrefix(what, "NAME=") {
+			if strings.HasPrefix(kind, "NAME=") {
 				directive |= cobra.ShellCompDirectiveNoSpace
 			}
-			return completeFromCluster(cmd, remote, what, args, begun), directive
+			return completeFromCluster(cmd, remote, kind, args, prefix), directive
 		}
 		if c.Flags().Lookup("type") != nil {
 			types := func(cmd *cobra.Command, _ []string, begun string) ([]cobra.Completion, cobra.ShellCompDirective) {
 				return completeFromCluster(cmd, remote, "TYPE", nil, begun), cobra.ShellCompDirectiveNoFileComp
 			}
-			_ = c.RegisterFlagCompletionFunc("type", types) // fails for a flag that is missing or has one, and neither is so
+			_ = c.RegisterFlagCompletionFunc("type", types) // cannot fail: the flag exists and has no completion yet
 		}
 	}
 }
 
-var argument = regexp.MustCompile(`[A-Z]+(=VALUE|\|-)?`)
+var argumentPattern = regexp.MustCompile(`[A-Z]+(=VALUE|\|-)?`)
 
 // argumentNames returns the names of the arguments in a command's usage line.
 func argumentNames(cmd *cobra.Command) []string {
 	_, rest, _ := strings.Cut(cmd.Use, " ")
-	rest, _, _ = strings.Cut(rest, "'") // a value by example
+	rest, _, _ = strings.Cut(rest, "'") // drop an example value
 	if strings.HasPrefix(rest, "-") {
-		return nil // flags
+		return nil // the usage line has only flags
 	}
-	names := argument.FindAllString(rest, -1)
+	names := argumentPattern.FindAllString(rest, -1)
 	if strings.HasPrefix(cmd.CommandPath(), "cartwheel type ") && len(names) > 0 {
 		names[0] = "TYPE"
 	}
 	return names
 }
 
-// completeFromCluster returns what the cluster has of a kind that begins so. Without an answer in time there is nothing.
+// completeFromCluster returns the cluster's names of the given kind, such as "BUCKET", that start
+// with prefix. It ignores errors and timeouts, and then returns only the names received so far.
 func completeFromCluster(cmd *cobra.Command, remote *connect.Remote, what string, args []string, begun string) (names []cobra.Completion) {
-	ctx, cancel := context.WithTimeout(cmd.Context(), completeWithin)
+	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 	defer cancel()
 	typ := ""
 	if f := cmd.Flags().Lookup("type"); f != nil {
 		typ = f.Value.String()
 	}
-	opts := client.ListOptions{Prefix: begun, Limit: completeNames, Timeout: completeWithin}
+	opts := client.ListOptions{Prefix: begun, Limit: maxCompletions, Timeout: completionTimeout}
 	add := func(name string) {
 		if strings.HasPrefix(name, begun) && output.Printable(name) == name {
 			names = append(names, name)
@@ -92,7 +95,7 @@ func completeFromCluster(cmd *cobra.Command, remote *connect.Remote, what string
 			add(name)
 		}
 	}
-	_ = remote.WithClient(func(c *client.Client) error { // there is nobody to tell
+	_ = remote.WithClient(func(c *client.Client) error { // a completion has no way to report an error
 		switch what {
 		case "BUCKET":
 			all(c.Buckets(ctx, typ, opts))

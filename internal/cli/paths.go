@@ -11,8 +11,9 @@ import (
 	"cartwheel/internal/cli/config"
 )
 
-// checkPaths applies [settings.CheckPath] to every flag and argument that the command's help calls a file, directory or
-// path. Credentials and the settings of a node can also come from the environment, so they are checked where they are read.
+// checkPaths applies [config.CheckPath] to every flag and argument that the command's help calls a
+// file, directory or path. Credentials and the settings of a node can also come from the
+// environment, so they are checked where they are read.
 func checkPaths(cmd *cobra.Command, args []string) error {
 	isPath := func(name string) bool {
 		return slices.Contains([]string{"file", "dir", "directory", "path"}, strings.TrimSuffix(strings.ToLower(name), "|-"))

@@ -58,14 +58,14 @@ func newRootCmd(version string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "cartwheel",
 		Short: "An always-writable, leaderless key-value store",
-		// Gives the flag --version.
+		// Setting Version makes cobra add the flag --version.
 		Version: version,
 		Long: `Cartwheel is a distributed key-value store in the style of Amazon's Dynamo. This command runs nodes,
 reads and writes data, and manages a cluster. To start a local cluster, run "cartwheel dev".
 
 Help texts refer to the manual in docs/, which is installed in share/doc/cartwheel. For all commands
 and flags, see docs/reference/commands.md. For exit codes, see docs/reference/exit-codes.md.`,
-		SilenceErrors: true, // reported once, by report
+		SilenceErrors: true, // exit.Report prints the error
 		SilenceUsage:  true,
 		Args:          cmdutil.NoUnknownCommand,
 		RunE:          cmdutil.RequireSubcommand,
@@ -84,11 +84,11 @@ and flags, see docs/reference/commands.md. For exit codes, see docs/reference/ex
 	root.SetVersionTemplate("cartwheel {{.Version}}\n")
 	rejectUnknownHelpTopics(root)
 	root.InitDefaultCompletionCmd()
-	completeArguments(root, remote)
+	registerCompletions(root, remote)
 	return root
 }
 
-// rejectUnknownHelpTopics makes "help nope" a usage error like "nope".
+// rejectUnknownHelpTopics makes "cartwheel help nope" a usage error, like "cartwheel nope".
 func rejectUnknownHelpTopics(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
 	for _, c := range root.Commands() {

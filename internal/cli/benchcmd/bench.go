@@ -22,8 +22,8 @@ import (
 	results "cartwheel/internal/tools/bench/result"
 )
 
-// onStdout is the file name that means the standard output.
-const onStdout = "-"
+// stdoutPath is the file name that stands for standard output.
+const stdoutPath = "-"
 
 func newBenchCmd(remote *connect.Remote, version string) *cobra.Command {
 	o := benchOptions{cfg: bench.Config{Version: version}}
@@ -83,7 +83,8 @@ See docs/measure/benchmark.md.`,
 	return cmd
 }
 
-// commandLine returns the command that repeats this run. It leaves out what the environment sets.
+// commandLine returns a shell command that repeats this run with the same seed. It omits settings
+// that come from the environment.
 func commandLine(cmd *cobra.Command, seed uint64) string {
 	words := []string{cmd.CommandPath()}
 	add := func(name, value string) {
@@ -92,7 +93,7 @@ func commandLine(cmd *cobra.Command, seed uint64) string {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		switch v := f.Value.(type) {
 		case pflag.SliceValue:
-			// The values of --matrix have commas of their own, and are separated by spaces.
+			// The values of --matrix contain commas, so they are separated by spaces.
 			add(f.Name, strings.Join(v.GetSlice(), map[bool]string{true: " ", false: ","}[f.Name == "matrix"]))
 		default:
 			add(f.Name, v.String())
@@ -104,8 +105,9 @@ func commandLine(cmd *cobra.Command, seed uint64) string {
 	return strings.Join(words, " ")
 }
 
-// runBench measures a cluster, shows the progress, and writes the result, also after an interrupt. It drops its buckets
-// through remote, which may be nil for a local cluster.
+// runBench runs the benchmark with a progress display and writes the results, which are partial if
+// the run was interrupted. It uses remote to drop the test buckets afterwards; remote may be nil
+// for a local cluster.
 func runBench(cmd *cobra.Command, remote *connect.Remote, o benchOptions) error {
 	run, err := bench.New(o.cfg)
 	if err != nil {
@@ -113,12 +115,12 @@ func runBench(cmd *cobra.Command, remote *connect.Remote, o benchOptions) error 
 	}
 	stderr := cmd.ErrOrStderr()
 	stop := showBenchProgress(stderr, run.Progress)
-	found, err := run.Do(cmd.Context())
+	result, err := run.Do(cmd.Context())
 	stop()
 	if !o.keep && !o.cfg.Local {
-		defer cleanUp(cmd, remote, run.Buckets()) // the result comes first
+		defer dropTestBuckets(cmd, remote, run.Buckets()) // deferred so that the results are printed first
 	}
-	if found == nil {
+	if result == nil {
 		if errors.Is(err, client.ErrNotNode) && cmd.Flags().Changed("target") {
 			return fmt.Errorf("%s; check the addresses in --target, and any proxy in between", errmsg.Brief(err))
 		}
@@ -127,38 +129,39 @@ func runBench(cmd *cobra.Command, remote *connect.Remote, o benchOptions) error 
 		}
 		return err
 	}
-	if got := len(found.Cluster.Nodes); got < found.Cluster.Members && found.Cluster.Problem == "" {
-		output.Warn(stderr, "requests were sent to only %d of %d members; list all members in --target to spread the load", got, found.Cluster.Members)
+	if got := len(result.Cluster.Nodes); got < result.Cluster.Members && result.Cluster.Problem == "" {
+		output.Warn(stderr, "requests were sent to only %d of %d members; list all members in --target to spread the load", got, result.Cluster.Members)
 	}
 	if err != nil {
 		output.Warn(stderr, "the benchmark did not finish; these configurations were completed:")
 	}
-	found.Conclusion = reports.Conclude(found)
-	if handErr := handOut(cmd, o, found); handErr != nil {
+	result.Conclusion = reports.Conclude(result)
+	if writeErr := writeResults(cmd, o, result); writeErr != nil {
 		if err == nil {
-			return handErr
+			return writeErr
 		}
-		output.Warn(stderr, "%s", errmsg.Full(handErr))
+		output.Warn(stderr, "%s", errmsg.Full(writeErr))
 	}
-	switch barren := bench.Barren(found); {
+	switch noSuccess := bench.Barren(result); {
 	case err != nil:
 		return err
-	case barren != nil && o.cfg.Local:
-		return fmt.Errorf("%s; if --for is very short, increase it", errmsg.Plain(barren))
-	case barren != nil:
-		return fmt.Errorf("%s; see \"cartwheel status\", and check that enough nodes are up for these quorums", errmsg.Plain(barren))
+	case noSuccess != nil && o.cfg.Local:
+		return fmt.Errorf("%s; if --for is very short, increase it", errmsg.Plain(noSuccess))
+	case noSuccess != nil:
+		return fmt.Errorf("%s; see \"cartwheel status\", and check that enough nodes are up for these quorums", errmsg.Plain(noSuccess))
 	}
 	return nil
 }
 
-// handOut writes the result to all places that were asked for.
-func handOut(cmd *cobra.Command, o benchOptions, found *results.Run) error {
+// writeResults prints the results as a table or as JSON, and writes the JSON file, HTML report and
+// charts that the flags request. A failure of one output does not prevent the others.
+func writeResults(cmd *cobra.Command, o benchOptions, result *results.Run) error {
 	out, stderr := cmd.OutOrStdout(), cmd.ErrOrStderr()
 	asJSON := func(w io.Writer) error {
 		e := json.NewEncoder(w)
 		e.SetIndent("", " ")
-		e.SetEscapeHTML(false) // the conclusion says "R+W>N"
-		return e.Encode(found)
+		e.SetEscapeHTML(false) // the conclusion contains "R+W>N"
+		return e.Encode(result)
 	}
 	var errs []error
 	wrote := func(path string, err error) {
@@ -167,32 +170,33 @@ func handOut(cmd *cobra.Command, o benchOptions, found *results.Run) error {
 		}
 		errs = append(errs, err)
 	}
-	if o.json == onStdout {
+	if o.json == stdoutPath {
 		errs = append(errs, asJSON(out))
 	} else {
-		errs = append(errs, reports.Table(out, found, output.UseColour(out)))
+		errs = append(errs, reports.Table(out, result, output.UseColour(out)))
 	}
-	if o.json != "" && o.json != onStdout {
+	if o.json != "" && o.json != stdoutPath {
 		wrote(o.json, writeFile(o.json, asJSON))
 	}
 	if o.html != "" {
-		wrote(o.html, writeFile(o.html, func(w io.Writer) error { return reports.HTML(w, found) }))
+		wrote(o.html, writeFile(o.html, func(w io.Writer) error { return reports.HTML(w, result) }))
 	}
 	if o.png != "" {
-		files, err := makeCharts(o.png, found)
+		files, err := writeCharts(o.png, result)
 		wrote(output.Plural(len(files), "chart")+" in "+o.png, err)
 	}
 	return errors.Join(errs...)
 }
 
-func makeCharts(dir string, found *results.Run) ([]string, error) {
+func writeCharts(dir string, result *results.Run) ([]string, error) {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return nil, fmt.Errorf("create the directory for --png: %w", err)
 	}
-	return reports.PNG(dir, found)
+	return reports.PNG(dir, result)
 }
 
-// writeFile writes a file. After an error it leaves no incomplete one.
+// writeFile creates the file and fills it by calling content. It removes the incomplete file if
+// writing fails.
 func writeFile(path string, content func(io.Writer) error) error {
 	f, err := os.Create(path)
 	if err != nil {

@@ -12,12 +12,13 @@ import (
 	"cartwheel/internal/cli/exit"
 )
 
-// checkFile reports why no file can be written there.
-func checkFile(f *pflag.FlagSet, flag, path string) error {
+// checkOutputFile returns an error if the flag was given and its path is not a file name in an
+// existing directory.
+func checkOutputFile(f *pflag.FlagSet, flag, path string) error {
 	if !f.Changed(flag) {
 		return nil
 	}
-	if path == "" || path == onStdout || isDirectory(path) {
+	if path == "" || path == stdoutPath || isDirectory(path) {
 		return fmt.Errorf("--%s %q: specify a file name", flag, path)
 	}
 	if dir := filepath.Dir(path); !isDirectory(dir) {
@@ -26,9 +27,9 @@ func checkFile(f *pflag.FlagSet, flag, path string) error {
 	return nil
 }
 
-// checkDirectory reports why there can be no such directory: the first of its parents that exists is
-// a file.
-func checkDirectory(f *pflag.FlagSet, flag, path string) error {
+// checkOutputDirectory returns an error if the flag was given and its path cannot be a directory,
+// because the path or its closest existing parent is a file.
+func checkOutputDirectory(f *pflag.FlagSet, flag, path string) error {
 	if !f.Changed(flag) {
 		return nil
 	}
@@ -50,30 +51,31 @@ func isDirectory(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// benchFlagSynonyms maps flags that people guess to the ones that exist.
+// benchFlagSynonyms maps flag names that users often guess to the real flags.
 var benchFlagSynonyms = map[string]string{
 	"nodes": "--local", "replicas": "--n", "strict": "--quorum strict", "sloppy": "--quorum sloppy", "consistency": "--r and --w",
 	"duration": "--for", "time": "--for", "reads": "--workload mixed:0.8", "threads": "--clients", "connections": "--clients",
 	"partition": "--during partition", "kill": "--during kill", "faults": "--during",
 }
 
-// benchFlagError says what a flag takes instead of how its reading failed.
+// benchFlagError turns a flag parsing error into a usage error that suggests the right flag or
+// describes the expected value.
 func benchFlagError(cmd *cobra.Command, err error) error {
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
-		if meant := benchFlagSynonyms[unknown.GetSpecifiedName()]; meant != "" {
-			return exit.Usagef("%v; did you mean %s?", err, meant)
+		if suggestion := benchFlagSynonyms[unknown.GetSpecifiedName()]; suggestion != "" {
+			return exit.Usagef("%v; did you mean %s?", err, suggestion)
 		}
 	}
 	bad, ok := errors.AsType[*pflag.InvalidValueError](err)
 	if !ok {
 		return cmd.Root().FlagErrorFunc()(cmd, err)
 	}
-	takes := map[string]string{
+	expected := map[string]string{
 		"int": "a whole number", "int64": "a whole number", "uint64": "a whole number of 0 or more", "float64": "a number",
 		"intSlice": "whole numbers separated by commas", "duration": "a duration such as 500ms, 10s or 2m", "bool": "true or false",
 	}[bad.GetFlag().Value.Type()]
-	if takes == "" {
+	if expected == "" {
 		return cmd.Root().FlagErrorFunc()(cmd, err)
 	}
-	return exit.Usagef("--%s %q: use %s; see %q", bad.GetFlag().Name, bad.GetValue(), takes, cmd.CommandPath()+" --help")
+	return exit.Usagef("--%s %q: use %s; see %q", bad.GetFlag().Name, bad.GetValue(), expected, cmd.CommandPath()+" --help")
 }

@@ -44,7 +44,7 @@ func TestBenchDefaults(t *testing.T) {
 	}
 }
 
-func TestBenchLine(t *testing.T) {
+func TestFormatBenchProgress(t *testing.T) {
 	cell := bench.Progress{Phase: "measuring", Cell: 3, Cells: 9, Name: "N=3 R=1 W=3", Ops: 10, Rate: 5123.4, P50: 1234567, P99: 89 * time.Millisecond, Errors: 2, Share: .2512, Left: 81234 * time.Millisecond}
 	fault := cell
 	fault.Fault = "kill n3"
@@ -56,21 +56,22 @@ func TestBenchLine(t *testing.T) {
 		"N=3 R=1 W=3 (3 of 9), measuring: 5123/s, p50 1.23 ms, p99 89.0 ms, 2 errors, 25%, about 1m21s left":                cell,
 		"N=3 R=1 W=3 (3 of 9), measuring during kill n3: 5123/s, p50 1.23 ms, p99 89.0 ms, 2 errors, 25%, about 1m21s left": fault,
 	} {
-		if got := benchLine(p, true); got != want {
+		if got := formatBenchProgress(p, true); got != want {
 			t.Errorf("%s\nwant %s", got, want)
 		}
 	}
-	if benchShare(bench.Progress{Filled: 1, Keys: 4, Share: .9}) != .25 || benchShare(cell) != .2512 {
+	if benchFractionDone(bench.Progress{Filled: 1, Keys: 4, Share: .9}) != .25 || benchFractionDone(cell) != .2512 {
 		t.Error("wrong share")
 	}
 }
 
-// Every tick writes once, and no line is as long as the terminal is wide: one that wraps scrolls.
+// Each update must be a single write, and must be narrower than the terminal, because a line that
+// wraps makes the terminal scroll.
 func TestBenchBar(t *testing.T) {
 	p := bench.Progress{Phase: "measuring", Cell: 3, Cells: 9, Name: "N=3 R=1 W=3", Ops: 10, Rate: 5123.4, P50: 123456, P99: 89 * time.Millisecond, Share: .25, Left: time.Minute, Fault: "pause n3"}
 	for _, width := range []int{10, 40, 80, 100, 200} {
-		var w ticks
-		show, finish := benchBar(&w, func() int { return width })
+		var w recordedWrites
+		show, finish := newBenchBar(&w, func() int { return width })
 		for i := range 5 {
 			p.Share = float64(i) / 4
 			show(p)
@@ -89,10 +90,10 @@ func TestBenchBar(t *testing.T) {
 	}
 }
 
-// ticks are the writes that it gets.
-type ticks []string
+// recordedWrites is an io.Writer that records each write separately.
+type recordedWrites []string
 
-func (w *ticks) Write(b []byte) (int, error) {
+func (w *recordedWrites) Write(b []byte) (int, error) {
 	*w = append(*w, string(b))
 	return len(b), nil
 }

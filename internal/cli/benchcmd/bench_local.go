@@ -26,8 +26,8 @@ const (
 	localReplicas = 3
 )
 
-// prepareLocal checks the flags of a run with its own cluster. It sets placeholders as targets, so that the other flags
-// can be checked before any process is started.
+// prepareLocal validates the flags of a run with --local. It sets placeholder targets, so that the
+// remaining flags can be validated before any process is started.
 func (o *benchOptions) prepareLocal(f *pflag.FlagSet) (err error) {
 	if o.local < 1 || o.local > maxLocalNodes {
 		return exit.Usagef("--local %d: choose from 1 to %d nodes", o.local, maxLocalNodes)
@@ -50,20 +50,21 @@ func (o *benchOptions) prepareLocal(f *pflag.FlagSet) (err error) {
 	return nil
 }
 
-// runLocalBench starts a cluster, measures it, and removes it.
+// runLocalBench starts a temporary local cluster, runs the benchmark against it, and removes the
+// cluster.
 func runLocalBench(cmd *cobra.Command, o benchOptions) error {
 	program, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("locate the cartwheel binary: %w", err)
 	}
-	var logs lastLines
+	var logs logTail
 	output.Warn(cmd.ErrOrStderr(), "starting %s", output.Plural(o.local, "local node"))
 	cluster, err := devcluster.StartCluster(cmd.Context(), devcluster.Config{
 		Program: program, Flags: devcmd.DefaultServeFlags(o.local, localReplicas),
 		Nodes: o.local, Chaos: true, Latency: o.latency, Out: io.Discard, Logs: &logs,
 	})
 	if err != nil {
-		logs.show(cmd.ErrOrStderr(), err)
+		logs.printOnFailure(cmd.ErrOrStderr(), err)
 		return fmt.Errorf("start the local cluster: %w", err)
 	}
 	o.cfg.Chaos, o.cfg.Targets = cluster.ControlURL, nil
@@ -71,23 +72,23 @@ func runLocalBench(cmd *cobra.Command, o benchOptions) error {
 		o.cfg.Targets = append(o.cfg.Targets, n.URL())
 	}
 	err = runBench(cmd, nil, o)
-	logs.show(cmd.ErrOrStderr(), err) // before the nodes log their shutdown
+	logs.printOnFailure(cmd.ErrOrStderr(), err) // before the nodes log their shutdown
 	if stopErr := cluster.Stop(); stopErr != nil {
 		err = errors.Join(err, fmt.Errorf("stop the local cluster: %w", stopErr))
 	}
 	return err
 }
 
-// lastLines keeps the end of the nodes' log. Injected faults cause many warnings, which matter only if the run fails.
-// Each write must be one line.
-type lastLines struct {
+// logTail keeps the last keptLogLines lines that the nodes log. Injected faults cause many
+// warnings, which matter only if the run fails. Each write must be one line.
+type logTail struct {
 	mu    sync.Mutex
 	lines []string
 }
 
 const keptLogLines = 20
 
-func (l *lastLines) Write(line []byte) (int, error) {
+func (l *logTail) Write(line []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lines = append(l.lines, string(line))
@@ -95,8 +96,8 @@ func (l *lastLines) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// show prints the lines if the run has failed for another reason than an interrupt.
-func (l *lastLines) show(w io.Writer, failure error) {
+// printOnFailure prints the kept lines to w, unless failure is nil or an interrupt.
+func (l *logTail) printOnFailure(w io.Writer, failure error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if failure != nil && !errors.Is(failure, context.Canceled) && len(l.lines) > 0 {

@@ -24,16 +24,16 @@ type benchOptions struct {
 	cfg     bench.Config
 	matrix  []string
 	local   int    // the number of nodes to start
-	latency string // their latency preset
-	json    string // file, "-" for stdout
-	html    string // file
-	png     string // directory
+	latency string // the latency preset of the local cluster
+	json    string // the JSON output file, or "-" for standard output
+	html    string // the HTML report file
+	png     string // the directory for the charts
 	keep    bool
 }
 
 func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
-	normal := bench.Config{}.WithDefaults()
-	// People write the quorums in capitals.
+	defaults := bench.Config{}.WithDefaults()
+	// Accept --N, --R and --W, because these names are usually written in capitals.
 	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if name == "R" || name == "W" || name == "N" {
 			name = strings.ToLower(name)
@@ -52,25 +52,25 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 	f.StringSliceVar(&o.cfg.Quorums, "quorum", nil, "`kinds` of quorum to measure: sloppy, strict, or sloppy,strict (default: sloppy)")
 
 	workloads := strings.Join(workload.Names(), ", ")
-	f.StringVar(&o.cfg.Workload, "workload", normal.Workload,
+	f.StringVar(&o.cfg.Workload, "workload", defaults.Workload,
 		"workload to run: "+strings.Replace(workloads, "mixed:0.8", "mixed:SHARE (SHARE is the fraction of reads, such as 0.8)", 1))
-	f.Int64Var(&o.cfg.Keys, "keys", normal.Keys, "number of keys")
+	f.Int64Var(&o.cfg.Keys, "keys", defaults.Keys, "number of keys")
 	f.StringVar(&o.cfg.Distribution, "distribution", "", "key distribution: "+
 		strings.Join(workload.Distributions(), ", ")+" (default: set by the workload; uniform for put, get and mixed)")
-	f.StringVar(&o.cfg.Value, "value", normal.Value, "value size in bytes, or a range such as 100-4096")
-	f.IntVar(&o.cfg.Clients, "clients", normal.Clients, "number of connections, each with one request in flight")
+	f.StringVar(&o.cfg.Value, "value", defaults.Value, "value size in bytes, or a range such as 100-4096")
+	f.IntVar(&o.cfg.Clients, "clients", defaults.Clients, "number of connections, each with one request in flight")
 	f.Float64Var(&o.cfg.Rate, "rate", 0, "total operations per second, regardless of response times (default: as fast as possible)")
 	f.DurationVar(&o.cfg.WarmUp, "warm-up", bench.DefaultWarmUp, "duration of the unmeasured warm-up before each configuration")
-	f.DurationVar(&o.cfg.For, "for", normal.For, "how long to measure each configuration")
-	f.DurationVar(&o.cfg.Timeout, "timeout", normal.Timeout, "how long a request may take before it counts as an error")
+	f.DurationVar(&o.cfg.For, "for", defaults.For, "how long to measure each configuration")
+	f.DurationVar(&o.cfg.Timeout, "timeout", defaults.Timeout, "how long a request may take before it counts as an error")
 	f.BoolVar(&o.cfg.Staleness, "staleness", false, "count stale reads after measuring each configuration")
-	f.DurationVar(&o.cfg.StalenessFor, "staleness-for", normal.StalenessFor, "how long to count stale reads")
+	f.DurationVar(&o.cfg.StalenessFor, "staleness-for", defaults.StalenessFor, "how long to count stale reads")
 	f.StringVar(&o.cfg.Chaos, "chaos", "", "`URL` of the chaos controller of \"cartwheel dev --chaos\", to inject faults and record simulated "+
 		"delays (default with --during: "+config.ChaosVariable+" from the environment)")
 	f.StringSliceVar(&o.cfg.During, "during", nil,
 		"`faults` to inject into each configuration, one after the other: "+strings.Join(bench.Faults(), ", "))
 
-	f.StringVar(&o.cfg.Prefix, "bucket-prefix", normal.Prefix, "prefix for the names of the test buckets")
+	f.StringVar(&o.cfg.Prefix, "bucket-prefix", defaults.Prefix, "prefix for the names of the test buckets")
 	f.BoolVar(&o.keep, "keep", false, "keep the test buckets at the end")
 	f.Uint64Var(&o.cfg.Seed, "seed", 0, "random `seed` (default: a random number, recorded in the result)")
 	f.StringVar(&o.json, "json", "", "write the result as JSON to this `file`; \"-\" prints JSON instead of the table")
@@ -78,7 +78,8 @@ func addBenchFlags(f *pflag.FlagSet, o *benchOptions) {
 	f.StringVar(&o.png, "png", "", "write the report's charts as PNG files to this `directory`")
 }
 
-// complete fills in the values that do not come from flags, and refuses wrong usage.
+// complete fills in the targets, credentials, seed and mode-dependent defaults, and then validates
+// the options. It returns a usage error for invalid flags.
 func (o *benchOptions) complete(f *pflag.FlagSet, remote *connect.Remote) (err error) {
 	switch {
 	case f.Changed("local"):
@@ -103,12 +104,14 @@ func (o *benchOptions) complete(f *pflag.FlagSet, remote *connect.Remote) (err e
 	if f.Changed("r") || f.Changed("w") || o.cfg.Local {
 		o.useComparisonDefaults(f)
 	}
-	if err := o.check(f); err != nil {
+	if err := o.validate(f); err != nil {
 		return exit.Usagef("%v", errmsg.Plain(err))
 	}
 	return nil
 }
 
+// prepareRemote sets the targets and credentials for a running cluster. The targets default to the
+// global endpoints.
 func (o *benchOptions) prepareRemote(remote *connect.Remote) error {
 	if len(o.cfg.Targets) > 0 {
 		remote = remote.WithEndpoints(o.cfg.Targets)
@@ -118,18 +121,20 @@ func (o *benchOptions) prepareRemote(remote *connect.Remote) error {
 	return err
 }
 
-// The defaults of a run that compares quorums. They suit latency and stale reads, whereas the other defaults suit
-// throughput: with 64 clients, requests mostly wait for each other.
+// These are the defaults of a run that compares quorums. They suit the measurement of latency and
+// stale reads. The ordinary defaults suit throughput instead: with 64 clients, requests mostly wait
+// for each other.
 const (
 	comparisonWorkload       = "mixed:0.5"
 	comparisonKeys           = 2000
 	comparisonClientsPerNode = 2
 	comparisonWarmUp         = 500 * time.Millisecond
-	comparisonPhase          = 3 * time.Second // of the load, and of each fault and each pause between faults
+	comparisonPhase          = 3 * time.Second // the length of the load, of each fault, and of each pause between faults
 	comparisonStalenessFor   = 2 * time.Second
 )
 
-// useComparisonDefaults replaces the defaults of the flags that were not given.
+// useComparisonDefaults applies the defaults for comparing quorums to every flag that was not
+// given.
 func (o *benchOptions) useComparisonDefaults(f *pflag.FlagSet) {
 	c := &o.cfg
 	unless := func(flag string, set func()) {
@@ -143,7 +148,9 @@ func (o *benchOptions) useComparisonDefaults(f *pflag.FlagSet) {
 	unless("for", func() { c.For = comparisonPhase * time.Duration(2*len(c.During)+1) })
 	unless("staleness", func() { c.Staleness = len(c.Targets) > 1 })
 	unless("staleness-for", func() { c.StalenessFor = comparisonStalenessFor })
-	if c.Rate == 0 { // an open loop needs many connections to keep its rate
+	// With --rate, keep the larger default, because an open loop needs many connections to sustain
+	// its rate.
+	if c.Rate == 0 {
 		unless("clients", func() { c.Clients = comparisonClientsPerNode * len(c.Targets) })
 	}
 	unless("matrix", func() {
@@ -154,9 +161,10 @@ func (o *benchOptions) useComparisonDefaults(f *pflag.FlagSet) {
 	})
 }
 
-// check reports all mistakes that can be found without a cluster.
-func (o *benchOptions) check(f *pflag.FlagSet) error {
-	// The run would take a zero for "the default". On the command line it is a mistake.
+// validate reports all errors in the options that can be detected without a cluster.
+func (o *benchOptions) validate(f *pflag.FlagSet) error {
+	// Validate before the run applies its defaults, which would silently replace a zero that the
+	// user has typed.
 	err := o.cfg.Validate()
 	if err == nil && o.cfg.Local {
 		err = o.cfg.ValidateFor(o.local, localReplicas)
@@ -170,9 +178,9 @@ func (o *benchOptions) check(f *pflag.FlagSet) error {
 	if f.Changed("staleness-for") && !o.cfg.Staleness {
 		errs = append(errs, errors.New("--staleness-for requires --staleness"))
 	}
-	// A file that cannot be written must be found out before the measurement.
-	if o.json != onStdout {
-		errs = append(errs, checkFile(f, "json", o.json))
+	// Check the output paths now, so that a bad path does not waste the measurement.
+	if o.json != stdoutPath {
+		errs = append(errs, checkOutputFile(f, "json", o.json))
 	}
-	return errors.Join(append(errs, checkFile(f, "report", o.html), checkDirectory(f, "png", o.png))...)
+	return errors.Join(append(errs, checkOutputFile(f, "report", o.html), checkOutputDirectory(f, "png", o.png))...)
 }

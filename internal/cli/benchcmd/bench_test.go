@@ -20,9 +20,10 @@ import (
 	results "cartwheel/internal/tools/bench/result"
 )
 
-// startBenched serves a cluster of one node that takes all writes and finds everything, and makes
-// it the one that commands talk to. It answers objects with the status, unless that is 0.
-func startBenched(t *testing.T, status int) *atomic.Int64 {
+// startBenchNode starts a fake one-node cluster that accepts every write and finds every key, and
+// makes it the endpoint. If status is not 0, object requests get that status instead. The result
+// counts the object requests.
+func startBenchNode(t *testing.T, status int) *atomic.Int64 {
 	t.Helper()
 	objects := &atomic.Int64{}
 	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
@@ -55,10 +56,11 @@ func startBenched(t *testing.T, status int) *atomic.Int64 {
 	return objects
 }
 
-// benchSome runs bench for so long that every cell has an operation, and returns that length, too.
-func benchSome(t *testing.T, args ...string) (r clitest.Result, length string) {
+// runShortBench runs bench just long enough for every configuration to complete an operation. It
+// also returns the duration that it used.
+func runShortBench(t *testing.T, args ...string) (r clitest.Result, length string) {
 	t.Helper()
-	longEnough(100*time.Millisecond, func(l string) bool {
+	retryWithLongerLoad(100*time.Millisecond, func(l string) bool {
 		r, length = clitest.Run(t, "", append([]string{"bench", "--for", l, "--warm-up", "0s"}, args...)...), l
 		return !strings.Contains(r.Stderr, "no operation was sent") && !strings.Contains(r.Stderr, "errors: unfinished ")
 	})
@@ -66,10 +68,10 @@ func benchSome(t *testing.T, args ...string) (r clitest.Result, length string) {
 }
 
 func TestBenchOutputs(t *testing.T) {
-	objects := startBenched(t, 0)
+	objects := startBenchNode(t, 0)
 	dir := t.TempDir()
 	file, page, charts := filepath.Join(dir, "run.json"), filepath.Join(dir, "r.html"), filepath.Join(dir, "png", "s")
-	r, length := benchSome(t, "--clients", "2", "--keys", "10", "--seed", "5", "--json", file, "--report", page, "--png", charts)
+	r, length := runShortBench(t, "--clients", "2", "--keys", "10", "--seed", "5", "--json", file, "--report", page, "--png", charts)
 	r.Expect(t, "bench", exit.OK, r.Stdout, "wrote "+file, "wrote "+page, " charts in "+charts)
 	if !strings.Contains(r.Stdout, "N=1 default") || objects.Load() == 0 {
 		t.Errorf("%d requests, table\n%s", objects.Load(), r.Stdout)
@@ -97,10 +99,10 @@ func TestBenchOutputs(t *testing.T) {
 	}
 }
 
-// What is on the standard output is JSON and nothing else.
+// With "--json -", standard output must contain only JSON.
 func TestBenchJSON(t *testing.T) {
-	startBenched(t, 0)
-	r, _ := benchSome(t, "--clients", "1", "--keys", "5", "--workload", "get", "--matrix", "r=1", "--matrix", "w=1", "--json", "-")
+	startBenchNode(t, 0)
+	r, _ := runShortBench(t, "--clients", "1", "--keys", "5", "--workload", "get", "--matrix", "r=1", "--matrix", "w=1", "--json", "-")
 	var run results.Run
 	if err := json.Unmarshal([]byte(r.Stdout), &run); err != nil || r.Code != exit.OK || len(run.Cells) != 2 {
 		t.Errorf("exit code %d, %v:\n%s%s", r.Code, err, r.Stdout, r.Stderr)
@@ -110,10 +112,9 @@ func TestBenchJSON(t *testing.T) {
 	}
 }
 
-// A cell in which nothing succeeded is no measurement.
-func TestBenchBarren(t *testing.T) {
-	startBenched(t, http.StatusServiceUnavailable)
-	r, _ := benchSome(t, "--clients", "1")
+func TestBenchFailsIfNoOperationSucceeds(t *testing.T) {
+	startBenchNode(t, http.StatusServiceUnavailable)
+	r, _ := runShortBench(t, "--clients", "1")
 	r.Expect(t, "barren", exit.Failed, r.Stdout, "cartwheel: no operation succeeded for N=1 default; errors: 503 ", `); see "cartwheel status"`)
 	if !strings.Contains(r.Stdout, "N=1 default") {
 		t.Errorf("no table:\n%s", r.Stdout)
@@ -122,7 +123,7 @@ func TestBenchBarren(t *testing.T) {
 
 func TestBenchUsage(t *testing.T) {
 	t.Setenv(config.ChaosVariable, "")
-	objects := startBenched(t, 0)
+	objects := startBenchNode(t, 0)
 	dir := t.TempDir()
 	missing, file := filepath.Join(dir, "no", "run.json"), filepath.Join(dir, "file")
 	if err := os.WriteFile(file, nil, 0o666); err != nil {
@@ -181,7 +182,8 @@ func TestBenchUsage(t *testing.T) {
 	if objects.Load() > 0 {
 		t.Errorf("%d requests were sent all the same", objects.Load())
 	}
-	// Only the cluster knows that there are no three members.
+	// This error cannot be a usage error, because the size of the cluster is known only after
+	// connecting.
 	clitest.Run(t, "", "bench", "--n", "3").Expect(t, "--n 3", exit.Failed, "", "cartwheel: N=3 needs at least 3 nodes, and the cluster has 1")
 	clitest.Run(t, "", "bench", "--target", "http://127.0.0.1:1").Expect(t, "nobody", exit.Failed, "", "cartwheel: no response (dial tcp 127.0.0.1:1: ", "list only running nodes in --target")
 }

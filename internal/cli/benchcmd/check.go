@@ -19,7 +19,7 @@ import (
 	"cartwheel/internal/tools/check"
 )
 
-// checkOptions are the flags of "check" beside those of the run.
+// checkOptions are the flags of "check".
 type checkOptions struct {
 	cfg    check.Config
 	judge  string
@@ -27,7 +27,7 @@ type checkOptions struct {
 	keep   bool
 }
 
-// allWorkloads is the word for every workload.
+// allWorkloads is the value of --workload that selects every workload.
 const allWorkloads = "all"
 
 func newCheckCmd(remote *connect.Remote) *cobra.Command {
@@ -81,7 +81,7 @@ See docs/measure/fault-injection.md.`,
 	cmdutil.AddJSONFlag(cmd, &o.asJSON)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if o.judge != "" {
-			return judgeHistory(cmd, o)
+			return checkSavedHistory(cmd, o)
 		}
 		if !f.Changed("seed") {
 			o.cfg.Seed = rand.Uint64()
@@ -94,7 +94,8 @@ See docs/measure/fault-injection.md.`,
 		if slices.Contains(o.cfg.Workloads, allWorkloads) {
 			o.cfg.Workloads = check.Workloads()
 		}
-		// The run would take a zero for "the default". On the command line it is a mistake.
+		// Validate before the run applies its defaults, which would silently replace a zero that
+		// the user has typed.
 		if err := o.cfg.Validate(); err != nil {
 			return exit.Usagef("%v", errmsg.Plain(err))
 		}
@@ -106,16 +107,16 @@ See docs/measure/fault-injection.md.`,
 	return cmd
 }
 
-// judgeHistory judges a saved history.
-func judgeHistory(cmd *cobra.Command, o checkOptions) error {
-	var clash error
+// checkSavedHistory checks the history file given with --judge, and prints the report.
+func checkSavedHistory(cmd *cobra.Command, o checkOptions) error {
+	var conflicts error
 	for _, name := range []string{"for", "settle", "seed", "workload", "history", "chaos"} {
 		if cmd.Flags().Changed(name) {
-			clash = errors.Join(clash, fmt.Errorf("--%s cannot be combined with --judge", name))
+			conflicts = errors.Join(conflicts, fmt.Errorf("--%s cannot be combined with --judge", name))
 		}
 	}
-	if clash != nil {
-		return exit.UsageError(clash)
+	if conflicts != nil {
+		return exit.UsageError(conflicts)
 	}
 	report, err := check.Judge(check.ReadHistory(o.judge))
 	if err != nil {
@@ -124,7 +125,8 @@ func judgeHistory(cmd *cobra.Command, o checkOptions) error {
 	return printReport(cmd, o, report, o.judge)
 }
 
-// runCheck makes a run, showing progress, and prints its report.
+// runCheck runs the workloads with a progress display, and prints the report. It drops the test
+// buckets after a clean run, unless --keep is set.
 func runCheck(cmd *cobra.Command, remote *connect.Remote, o checkOptions) error {
 	run, err := check.New(o.cfg)
 	if err != nil {
@@ -146,20 +148,21 @@ func runCheck(cmd *cobra.Command, remote *connect.Remote, o checkOptions) error 
 	}
 	switch {
 	case err == nil && !o.keep:
-		cleanUp(cmd, remote, run.Buckets())
+		dropTestBuckets(cmd, remote, run.Buckets())
 	case !o.asJSON && (report != nil || path != ""):
 		output.Warn(stderr, `the test buckets were kept; use "cartwheel bucket drop" to remove %s`, strings.Join(run.Buckets(), ", "))
 	}
 	return err
 }
 
-// checkResult is the report as JSON.
+// checkResult is the output of "check --json".
 type checkResult struct {
 	*check.Report
-	History string `json:"history,omitempty"` // the file; empty: it was a temporary one
+	History string `json:"history,omitempty"` // the history file, or empty if it was temporary
 }
 
-// printReport prints the report; its error is the verdict.
+// printReport prints the report of the history at path. It returns the exit code Failed as an error
+// if the report has violations.
 func printReport(cmd *cobra.Command, o checkOptions, report *check.Report, path string) error {
 	out := cmd.OutOrStdout()
 	var err error
@@ -172,7 +175,7 @@ func printReport(cmd *cobra.Command, o checkOptions, report *check.Report, path 
 		return err
 	}
 	if !report.Clean {
-		return exit.Code(exit.Failed) // all has been said
+		return exit.Code(exit.Failed) // the report already explains the failure
 	}
 	return nil
 }

@@ -22,30 +22,30 @@ import (
 	"cartwheel/internal/tools/check"
 )
 
-// checkedNode is a node in memory that keeps siblings, contexts, tags and metadata as check needs
-// them. A context is a number: it covers the writes up to it.
-type checkedNode struct {
-	mu       sync.Mutex
-	keys     map[string][]checkedValue // by path
-	counter  int
-	props    map[string]string // bodies by path
-	loses    int               // one write of so many is acknowledged and not stored; 0: none
-	writes   int
-	lostAdds int      // writes to sets that were not stored
-	dropped  []string // buckets
+// siblingStore is an in-memory fake node with the siblings, contexts, vtags and metadata that check
+// needs. A context is a number, and covers all writes up to that number.
+type siblingStore struct {
+	mu        sync.Mutex
+	keys      map[string][]storedValue // by path
+	counter   int
+	props     map[string]string // request bodies by path
+	loseEvery int               // if not 0, every nth write is acknowledged but not stored
+	writes    int
+	lostAdds  int      // writes to sets that were not stored
+	dropped   []string // the names of the dropped buckets
 }
 
-type checkedValue struct {
+type storedValue struct {
 	n      int
 	id     string
 	header http.Header
 	body   []byte
 }
 
-// startChecked serves the node at two endpoints, which commands then talk to.
-func startChecked(t *testing.T) *checkedNode {
+// startSiblingStore serves a new siblingStore at two addresses, and makes them the endpoints.
+func startSiblingStore(t *testing.T) *siblingStore {
 	t.Helper()
-	n := &checkedNode{keys: map[string][]checkedValue{}, props: map[string]string{}}
+	n := &siblingStore{keys: map[string][]storedValue{}, props: map[string]string{}}
 	var urls []string
 	for range 2 {
 		srv := httptest.NewServer(rawhttp.AsNode(n.ServeHTTP))
@@ -57,7 +57,7 @@ func startChecked(t *testing.T) *checkedNode {
 	return n
 }
 
-func (n *checkedNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (n *siblingStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -83,8 +83,8 @@ func (n *checkedNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (n *checkedNode) put(path string, r *http.Request, body []byte) {
-	if n.writes++; n.loses > 0 && n.writes%n.loses == 0 {
+func (n *siblingStore) put(path string, r *http.Request, body []byte) {
+	if n.writes++; n.loseEvery > 0 && n.writes%n.loseEvery == 0 {
 		if strings.Contains(path, "-sets/") {
 			n.lostAdds++
 		}
@@ -94,7 +94,7 @@ func (n *checkedNode) put(path string, r *http.Request, body []byte) {
 	if strings.Contains(path, "-lww/") {
 		covered = n.counter
 	}
-	var kept []checkedValue
+	var kept []storedValue
 	for _, v := range n.keys[path] {
 		if v.id == r.Header.Get("X-Cartwheel-Request-Id") {
 			return
@@ -105,10 +105,10 @@ func (n *checkedNode) put(path string, r *http.Request, body []byte) {
 	}
 	n.counter++
 	h := http.Header{"Content-Type": r.Header["Content-Type"], "Etag": {fmt.Sprintf(`"t%d"`, n.counter)}, "X-Riak-Meta-Check-Id": r.Header["X-Riak-Meta-Check-Id"]}
-	n.keys[path] = append(kept, checkedValue{n.counter, r.Header.Get("X-Cartwheel-Request-Id"), h, body})
+	n.keys[path] = append(kept, storedValue{n.counter, r.Header.Get("X-Cartwheel-Request-Id"), h, body})
 }
 
-func (n *checkedNode) get(w http.ResponseWriter, values []checkedValue) {
+func (n *siblingStore) get(w http.ResponseWriter, values []storedValue) {
 	if len(values) == 0 {
 		http.Error(w, "not found", http.StatusNotFound)
 		return
@@ -131,20 +131,21 @@ func (n *checkedNode) get(w http.ResponseWriter, values []checkedValue) {
 	_, _ = io.WriteString(w, "\r\n--XyZ--\r\n")
 }
 
-// longEnough doubles the length of a load until enough has happened in it: a busy machine may do nothing in a short one.
-// After the longest it leaves the verdict to the test.
-func longEnough(length time.Duration, enough func(length string) bool) {
+// retryWithLongerLoad calls enough with a doubling duration until it returns true, because a busy
+// machine may complete no operation in a short run. It gives up at 30 seconds, and leaves the
+// failure to the test's assertions.
+func retryWithLongerLoad(length time.Duration, enough func(length string) bool) {
 	for !enough(length.String()) && length < 30*time.Second {
 		length *= 2
 	}
 }
 
-func TestCheckClean(t *testing.T) {
+func TestCheckPassesOnACorrectStore(t *testing.T) {
 	var file string
 	var got clitest.Result
 	onlyIdle := regexp.MustCompile(`not clean: \d+ unverified in `)
-	longEnough(400*time.Millisecond, func(length string) bool {
-		startChecked(t)
+	retryWithLongerLoad(400*time.Millisecond, func(length string) bool {
+		startSiblingStore(t)
 		file = filepath.Join(t.TempDir(), "history.ndjson")
 		got = clitest.Run(t, "", "check", "--for", length, "--timeout", "1m", "--clients", "8", "--rate", "200", "--seed", "7", "--history", file)
 		return !onlyIdle.MatchString(got.Stdout) || !strings.Contains(got.Stdout, "no write was acknowledged")
@@ -168,11 +169,11 @@ func TestCheckClean(t *testing.T) {
 }
 
 func TestCheckFindsLoss(t *testing.T) {
-	var n *checkedNode
+	var n *siblingStore
 	var got clitest.Result
-	longEnough(400*time.Millisecond, func(length string) bool {
-		n = startChecked(t)
-		n.loses = 5
+	retryWithLongerLoad(400*time.Millisecond, func(length string) bool {
+		n = startSiblingStore(t)
+		n.loseEvery = 5
 		got = clitest.Run(t, "", "check", "--for", length, "--timeout", "1m", "--clients", "8", "--rate", "200", "--settle", "10ms",
 			"--workload", "sets,register", "--json")
 		n.mu.Lock()
@@ -202,9 +203,9 @@ func TestCheckFindsLoss(t *testing.T) {
 	}
 }
 
-// In a store that takes nothing nothing is lost; that does not make it good.
+// A store that accepts no writes cannot lose any, but it must not pass the check.
 func TestCheckNeedsAcknowledgements(t *testing.T) {
-	n := startChecked(t)
+	n := startSiblingStore(t)
 	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(r.URL.Path, "/keys/") {
 			w.WriteHeader(http.StatusServiceUnavailable)
@@ -219,8 +220,8 @@ func TestCheckNeedsAcknowledgements(t *testing.T) {
 	}
 }
 
-func TestCheckRefuses(t *testing.T) {
-	startChecked(t)
+func TestCheckRejectsInvalidInput(t *testing.T) {
+	startSiblingStore(t)
 	missing := filepath.Join(t.TempDir(), "no", "file")
 	for _, c := range []struct {
 		args []string

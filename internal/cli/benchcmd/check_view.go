@@ -15,10 +15,11 @@ import (
 	"cartwheel/internal/tools/check"
 )
 
-// shownViolations is how many violations of each kind are printed; --json prints them all.
-const shownViolations = 10
+// maxViolationsPerKind limits the violations of each kind in the text report. --json prints all of
+// them.
+const maxViolationsPerKind = 10
 
-// renderCheck is a report for people.
+// renderCheck formats the report as text. path is the history file, and may be empty.
 func renderCheck(p output.Palette, r *check.Report, path string) string {
 	var b strings.Builder
 	rows := [][]output.Cell{output.HeaderCells(p, "WORKLOAD", "OPERATIONS", "OK", "UNKNOWN", "FAILED", "WRITES", "ACKNOWLEDGED", "KEYS", "VIOLATIONS")}
@@ -40,7 +41,7 @@ func renderCheck(p output.Palette, r *check.Report, path string) string {
 		}
 	}
 	appendViolations(&b, r)
-	b.WriteString(checkVerdict(p, r, operations))
+	b.WriteString(checkSummary(p, r, operations))
 	if path != "" {
 		b.WriteString("; history in " + path)
 	}
@@ -48,24 +49,25 @@ func renderCheck(p output.Palette, r *check.Report, path string) string {
 	return b.String()
 }
 
-// appendViolations prints the violations by kind: one bad read may repeat itself many times, and
-// must not hide what was lost.
+// appendViolations lists the violations, with a separate limit for each kind. One bad read can be
+// repeated many times, and must not hide a lost write.
 func appendViolations(b *strings.Builder, r *check.Report) {
 	shown := map[string]int{}
 	for _, v := range r.Violations {
-		if shown[v.Kind]++; shown[v.Kind] <= shownViolations {
+		if shown[v.Kind]++; shown[v.Kind] <= maxViolationsPerKind {
 			b.WriteString(output.Printable(v.String()) + "\n")
 		}
 	}
 	for _, kind := range slices.Sorted(maps.Keys(r.Kinds)) {
-		if more := r.Kinds[kind] - shownViolations; more > 0 {
+		if more := r.Kinds[kind] - maxViolationsPerKind; more > 0 {
 			fmt.Fprintf(b, "and %s of kind %s; use --json to list them (add --judge FILE to read a saved history)\n",
 				output.Plural(more, "more violation"), kind)
 		}
 	}
 }
 
-func checkVerdict(p output.Palette, r *check.Report, operations int) string {
+// checkSummary returns the last line of the report, which states whether the run was clean.
+func checkSummary(p output.Palette, r *check.Report, operations int) string {
 	what := fmt.Sprintf(" in %s by %s, %s, seed %d",
 		output.Plural(operations, "operation"), output.Plural(r.Info.Clients, "client"), output.Plural(r.Faults, "fault"), r.Info.Seed)
 	if r.Clean {
@@ -80,32 +82,33 @@ func checkVerdict(p output.Palette, r *check.Report, operations int) string {
 
 func number(n int) string { return strconv.Itoa(n) }
 
-// showCheckProgress shows how far a run is until the returned function is called.
+// showCheckProgress displays the progress of a check on w until stop is called.
 func showCheckProgress(w io.Writer, progress func() check.Progress) (stop func()) {
-	line := func(p check.Progress) { output.Warn(w, "%s", checkLine(p)) }
-	return output.ShowProgress(w, line, func() (func(check.Progress), func()) { return checkBar(w) }, progress)
+	line := func(p check.Progress) { output.Warn(w, "%s", formatCheckProgress(p)) }
+	return output.ShowProgress(w, line, func() (func(check.Progress), func()) { return newCheckBar(w) }, progress)
 }
 
-// checkBar draws a bar over the time of the load, then over the final reads. Errors of drawing do not end the run.
-func checkBar(w io.Writer) (show func(check.Progress), finish func()) {
+// newCheckBar returns the functions that update and clear a progress bar. The bar covers the
+// duration of the load, and then the final reads. Drawing errors are ignored.
+func newCheckBar(w io.Writer) (show func(check.Progress), finish func()) {
 	const whole = 1000
 	bar := progressbar.NewOptions64(whole,
 		progressbar.OptionSetWriter(w),
 		progressbar.OptionSetWidth(30),
 		progressbar.OptionSetPredictTime(false),
 		progressbar.OptionSetElapsedTime(false),
-		progressbar.OptionSetSpinnerChangeInterval(0), // or it starts a goroutine of its own
+		progressbar.OptionSetSpinnerChangeInterval(0), // otherwise the bar starts its own goroutine
 		progressbar.OptionClearOnFinish(),
 	)
 	show = func(p check.Progress) {
-		bar.Describe(output.Printable(checkLine(p)))
-		_ = bar.Set64(min(int64(whole*checkShare(p)), whole-1)) // a full bar would clear itself
+		bar.Describe(output.Printable(formatCheckProgress(p)))
+		_ = bar.Set64(min(int64(whole*checkFractionDone(p)), whole-1)) // a full bar would clear itself
 	}
 	return show, func() { _ = bar.Clear() }
 }
 
-// checkShare is how much of the present phase is done, 0 to 1.
-func checkShare(p check.Progress) float64 {
+// checkFractionDone returns the completed fraction of the current phase, from 0 to 1.
+func checkFractionDone(p check.Progress) float64 {
 	if p.Keys > 0 {
 		return float64(p.Final) / float64(p.Keys)
 	}
@@ -115,8 +118,8 @@ func checkShare(p check.Progress) float64 {
 	return min(1, float64(p.Took)/float64(p.For))
 }
 
-// checkLine is the progress in one line.
-func checkLine(p check.Progress) string {
+// formatCheckProgress describes the progress in one line.
+func formatCheckProgress(p check.Progress) string {
 	line := fmt.Sprintf("%s: %d ok, %d unknown, %d failed", p.Phase, p.OK, p.Unknown, p.Failed)
 	if p.Keys > 0 {
 		line += fmt.Sprintf(", %d of %d keys", p.Final, p.Keys)

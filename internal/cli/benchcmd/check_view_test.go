@@ -10,7 +10,7 @@ import (
 	"cartwheel/internal/tools/check"
 )
 
-// Many violations of one kind do not hide those of another.
+// Many violations of one kind must not hide those of another kind.
 func TestCheckPrintsEveryKind(t *testing.T) {
 	r := &check.Report{Kinds: map[string]int{"stale": 30, "lost": 1}, Count: 31}
 	for i := range 30 {
@@ -32,14 +32,14 @@ func TestCheckPrintsEveryKind(t *testing.T) {
 func TestCheckProgressLine(t *testing.T) {
 	p := check.Progress{Phase: "load", Took: 5400 * time.Millisecond, For: time.Minute, Fault: "kill n2"}
 	p.OK, p.Unknown = 12, 3
-	if got, want := checkLine(p), "load: 12 ok, 3 unknown, 0 failed, 5s of 1m0s, fault: kill n2"; got != want || checkShare(p) != 0.09 {
-		t.Errorf("got %q, %v; want %q", got, checkShare(p), want)
+	if got, want := formatCheckProgress(p), "load: 12 ok, 3 unknown, 0 failed, 5s of 1m0s, fault: kill n2"; got != want || checkFractionDone(p) != 0.09 {
+		t.Errorf("got %q, %v; want %q", got, checkFractionDone(p), want)
 	}
 	p.Keys, p.Final, p.Fault = 40, 10, ""
-	if got, want := checkLine(p), "load: 12 ok, 3 unknown, 0 failed, 10 of 40 keys"; got != want || checkShare(p) != 0.25 {
-		t.Errorf("got %q, %v; want %q", got, checkShare(p), want)
+	if got, want := formatCheckProgress(p), "load: 12 ok, 3 unknown, 0 failed, 10 of 40 keys"; got != want || checkFractionDone(p) != 0.25 {
+		t.Errorf("got %q, %v; want %q", got, checkFractionDone(p), want)
 	}
-	if checkShare(check.Progress{}) != 0 {
+	if checkFractionDone(check.Progress{}) != 0 {
 		t.Error("a share of nothing")
 	}
 }

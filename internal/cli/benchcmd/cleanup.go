@@ -16,17 +16,18 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
-// cleanUp drops the buckets that a run has made under random names. It names those that stay. The exit code remains
-// that of the run.
-func cleanUp(cmd *cobra.Command, remote *connect.Remote, buckets []string) {
+// dropTestBuckets drops the temporary buckets of a run. If that fails, it only prints a warning
+// with the remaining buckets, so that the exit code stays that of the run.
+func dropTestBuckets(cmd *cobra.Command, remote *connect.Remote, buckets []string) {
 	err := remote.WithClient(func(c *client.Client) error {
 		for ; len(buckets) > 0; buckets = buckets[1:] {
 			bucket := client.Bucket{Name: buckets[0]}
-			// Nothing is to be spared, whatever the nodes' clocks say.
+			// Use a cutoff in the future, so that all keys are dropped even if the nodes' clocks
+			// are ahead.
 			if _, err := datacmd.DropWithProgress(cmd, c, bucket, time.Now().AddDate(1, 0, 0)); err != nil {
 				return err
 			}
-			if err := forgetProperties(cmd.Context(), c, bucket); err != nil {
+			if err := resetProperties(cmd.Context(), c, bucket); err != nil {
 				return err
 			}
 		}
@@ -37,8 +38,9 @@ func cleanUp(cmd *cobra.Command, remote *connect.Remote, buckets []string) {
 	}
 }
 
-// forgetProperties resets the properties, unless the bucket has an n_val of its own: that stays while it has tombstones.
-func forgetProperties(ctx context.Context, c *client.Client, bucket client.Bucket) error {
+// resetProperties resets a bucket's properties. It ignores a conflict, which means that the bucket
+// has its own n_val: n_val cannot change while the bucket has tombstones.
+func resetProperties(ctx context.Context, c *client.Client, bucket client.Bucket) error {
 	err := c.ResetProperties(ctx, bucket)
 	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusConflict {
 		return nil

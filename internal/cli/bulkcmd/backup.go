@@ -58,7 +58,7 @@ See docs/operate/backup.md.`,
 			default:
 				run = func() error { return j.BackupStream(cmd.Context(), output.Unescaped(cmd.OutOrStdout())) }
 			}
-			return runBackupJob(cmd, remote, &j, savedText, run)
+			return runBackupJob(cmd, remote, &j, formatBackupProgress, run)
 		},
 	}
 	cmd.Flags().StringVar(&since, "since", "", "`directory` of an earlier backup; unchanged partitions are linked or copied from it instead of being downloaded")
@@ -95,7 +95,7 @@ See docs/operate/backup.md.`,
 				_, err := fmt.Fprintln(out, output.Printable(string(outcome)+" "+path))
 				return err
 			}
-			err := runBackupJob(cmd, remote, &j, func(p backupjob.Progress) string { return restoredText(p, j.DryRun) }, func() error {
+			err := runBackupJob(cmd, remote, &j, func(p backupjob.Progress) string { return formatRestoreProgress(p, j.DryRun) }, func() error {
 				if args[0] == "-" {
 					return firstFailure(j.RestoreStream(cmd.Context(), cmd.InOrStdin()), out.Flush())
 				}
@@ -118,13 +118,13 @@ See docs/operate/backup.md.`,
 	return cmd
 }
 
-// firstFailure chooses between the error of a job and that of its output. A partial backup is not
-// a failure, and must not hide one.
-func firstFailure(ofJob, ofOutput error) error {
-	if _, partial := errors.AsType[*backupjob.PartialError](ofJob); partial {
-		return cmp.Or(ofOutput, ofJob)
+// firstFailure chooses between the error of a job and the error of writing its output. The job's
+// error wins, unless it only reports a partial backup, which must not hide a real failure.
+func firstFailure(jobErr, outputErr error) error {
+	if _, partial := errors.AsType[*backupjob.PartialError](jobErr); partial {
+		return cmp.Or(outputErr, jobErr)
 	}
-	return cmp.Or(ofJob, ofOutput)
+	return cmp.Or(jobErr, outputErr)
 }
 
 func addBackupFlags(cmd *cobra.Command, j *backupjob.Job) {
@@ -134,50 +134,54 @@ func addBackupFlags(cmd *cobra.Command, j *backupjob.Job) {
 	f.DurationVar(&j.RetryFor, "retry-for", time.Minute, "how long to retry after a temporary failure")
 }
 
-// runBackupJob runs a backup or restore, showing progress, and says how far it came.
-func runBackupJob(cmd *cobra.Command, remote *connect.Remote, j *backupjob.Job, text func(backupjob.Progress) string, run func() error) error {
+// runBackupJob validates the flags, configures j's connection to the cluster, and calls run with a
+// progress display. It prints a summary that format produces, and returns the exit code Partial as
+// an error if the backup has gaps.
+func runBackupJob(cmd *cobra.Command, remote *connect.Remote, j *backupjob.Job, format func(backupjob.Progress) string, run func() error) error {
 	switch {
 	case j.RetryFor < 0:
 		return exit.Usagef("--retry-for %v must not be negative", j.RetryFor)
-	case j.Bucket == "" && (j.Type != "" || cmd.Flags().Changed("bucket")): // an empty variable must not revive all buckets
+	// An unset shell variable in --bucket must not select, and possibly revive, all buckets.
+	case j.Bucket == "" && (j.Type != "" || cmd.Flags().Changed("bucket")):
 		return exit.Usagef("specify a bucket name with --bucket")
 	case len(remote.Endpoints) == 0:
 		return exit.Usagef("--endpoint is empty; specify the URL of a node")
 	}
-	if err := remote.WithClient(func(*client.Client) error { return nil }); err != nil { // checks the endpoints
+	if err := remote.WithClient(func(*client.Client) error { return nil }); err != nil { // only validates the endpoints
 		return err
 	}
 	cfg, err := remote.ClientConfig()
 	if err != nil {
 		return err
 	}
-	stderr, began := cmd.ErrOrStderr(), time.Now()
+	stderr, start := cmd.ErrOrStderr(), time.Now()
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.MaxIdleConnsPerHost, transport.DisableCompression, transport.TLSClientConfig = 8, true, cfg.TLS.Clone()
 	defer transport.CloseIdleConnections()
 	j.HTTP, j.Endpoints, j.Token = &http.Client{Transport: transport}, cfg.Endpoints, cfg.Token
-	if j.Token != "" { // a redirect could lead it away from TLS
+	// Do not follow redirects, which could send the token over a connection without TLS.
+	if j.Token != "" {
 		j.HTTP.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
 	j.Note = func(text string) { output.Warn(stderr, "%s", output.Printable(text)) }
-	trouble := func(p backupjob.Progress) string { return counts{Waiting: p.Waiting}.trouble() }
-	stop := output.ShowProgress(stderr, func(p backupjob.Progress) { output.Warn(stderr, "%s%s", text(p), trouble(p)) }, func() (func(backupjob.Progress), func()) {
+	retrySuffix := func(p backupjob.Progress) string { return loadProgress{Waiting: p.Waiting}.retrySuffix() }
+	stop := output.ShowProgress(stderr, func(p backupjob.Progress) { output.Warn(stderr, "%s%s", format(p), retrySuffix(p)) }, func() (func(backupjob.Progress), func()) {
 		bar := progressbar.NewOptions(100, progressbar.OptionSetWriter(stderr), progressbar.OptionSetWidth(20), progressbar.OptionClearOnFinish())
 		return func(p backupjob.Progress) {
-			if bar.Describe(fmt.Sprintf("%s%.*s", output.Plural(p.Objects, "object"), len(waiting)+maxWaiting, trouble(p))); p.Total > 0 {
-				_ = bar.Set64(100 * p.Done / p.Total) // see progressBar
+			if bar.Describe(fmt.Sprintf("%s%.*s", output.Plural(p.Objects, "object"), len(retryPrefix)+maxRetryErrorLen, retrySuffix(p))); p.Total > 0 {
+				_ = bar.Set64(100 * p.Done / p.Total) // a drawing error must not stop the job
 			}
 		}, func() { _ = bar.Clear() }
 	}, j.Progress)
 	err = run()
 	stop()
 	_, partial := errors.AsType[*backupjob.PartialError](err)
-	if p, took := j.Progress(), time.Since(began).Round(10*time.Millisecond); err == nil {
-		output.Warn(stderr, "%s, in %v", text(p), took)
+	if p, elapsed := j.Progress(), time.Since(start).Round(10*time.Millisecond); err == nil {
+		output.Warn(stderr, "%s, in %v", format(p), elapsed)
 	} else if partial {
-		output.Warn(stderr, "%s, in %v, but with gaps", text(p), took)
+		output.Warn(stderr, "%s, in %v, but with gaps", format(p), elapsed)
 	} else if p.Objects > 0 {
-		output.Warn(stderr, "%s; the %s is incomplete", text(p), cmd.Name())
+		output.Warn(stderr, "%s; the %s is incomplete", format(p), cmd.Name())
 	}
 	if partial {
 		output.Warn(stderr, "cartwheel: %v", err)
@@ -186,7 +190,7 @@ func runBackupJob(cmd *cobra.Command, remote *connect.Remote, j *backupjob.Job, 
 	return err
 }
 
-func savedText(p backupjob.Progress) string {
+func formatBackupProgress(p backupjob.Progress) string {
 	s := fmt.Sprintf("saved %s, %.1f MiB, %d of %s", output.Plural(p.Objects, "object"), float64(p.Bytes)/(1<<20), p.Done, output.Plural(p.Total, "partition"))
 	if p.Reused > 0 {
 		s += fmt.Sprintf(" (%d reused)", p.Reused)
@@ -194,7 +198,7 @@ func savedText(p backupjob.Progress) string {
 	return s
 }
 
-func restoredText(p backupjob.Progress, dry bool) string {
+func formatRestoreProgress(p backupjob.Progress, dry bool) string {
 	s := fmt.Sprintf("%s: %d restored", output.Plural(p.Objects, "object"), p.Counts[backup.Restored])
 	for _, o := range []backup.Outcome{backup.Revived, backup.Unchanged, backup.Deleted, backup.Reaped, backup.Rewritten} {
 		if p.Counts[o] > 0 {

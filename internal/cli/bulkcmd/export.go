@@ -45,7 +45,7 @@ See docs/develop/import-export.md.`,
 			}
 			e.Bucket = client.Bucket{Type: key.Type, Name: args[0]}
 			if after != "" {
-				e.List.Start = after + "\x00" // the next name there can be
+				e.List.Start = after + "\x00" // the smallest name that sorts after it
 			}
 			return remote.WithClient(func(c *client.Client) error {
 				e.Client = c
@@ -62,26 +62,28 @@ See docs/develop/import-export.md.`,
 	return cmd
 }
 
-// runExport exports, showing progress, and says how far it came.
+// runExport runs the export with a progress display, and prints a summary. After a failure, the
+// summary says how to resume.
 func runExport(cmd *cobra.Command, e *bulk.Exporter) error {
 	stderr := cmd.ErrOrStderr()
 	out := bufio.NewWriterSize(output.Unescaped(cmd.OutOrStdout()), 64<<10)
 	e.Out = recordfile.NewWriter(out)
 	stop := func() {}
-	if !output.IsTerminal(cmd.OutOrStdout()) { // or it would stand among the lines
-		stop = output.ShowProgress(stderr, func(p bulk.Exported) { output.Warn(stderr, "%s", exported(p)) }, func() (func(bulk.Exported), func()) {
+	// On a terminal, the progress display would be mixed with the exported lines.
+	if !output.IsTerminal(cmd.OutOrStdout()) {
+		stop = output.ShowProgress(stderr, func(p bulk.Exported) { output.Warn(stderr, "%s", formatExportProgress(p)) }, func() (func(bulk.Exported), func()) {
 			bar := progressbar.NewOptions64(-1, progressbar.OptionSetWriter(stderr), progressbar.OptionClearOnFinish(),
-				progressbar.OptionSetSpinnerChangeInterval(0)) // or it starts a goroutine of its own
-			return func(p bulk.Exported) { bar.Describe(exported(p)); _ = bar.Set64(p.Keys) }, func() { _ = bar.Clear() }
+				progressbar.OptionSetSpinnerChangeInterval(0)) // otherwise the bar starts its own goroutine
+			return func(p bulk.Exported) { bar.Describe(formatExportProgress(p)); _ = bar.Set64(p.Keys) }, func() { _ = bar.Clear() }
 		}, e.Progress)
 	}
 	err := e.Run(cmd.Context())
 	stop()
-	if failed := out.Flush(); failed != nil { // also that of an earlier write
+	if failed := out.Flush(); failed != nil { // Flush also returns the error of an earlier write
 		return fmt.Errorf("the export is incomplete because its output could not be written: %w", failed)
 	}
 	p := e.Progress()
-	text := exported(p)
+	text := formatExportProgress(p)
 	if err != nil && !p.Complete {
 		text += "; the export is incomplete"
 		if last := output.Printable(p.Last); last != "" && last == p.Last {
@@ -92,8 +94,8 @@ func runExport(cmd *cobra.Command, e *bulk.Exporter) error {
 	return err
 }
 
-// exported says how far an export has come.
-func exported(p bulk.Exported) string {
+// formatExportProgress describes how many keys have been exported.
+func formatExportProgress(p bulk.Exported) string {
 	s := "exported " + output.Plural(p.Keys, "key")
 	if p.Siblings > 0 {
 		s += fmt.Sprintf(", %d with siblings", p.Siblings)

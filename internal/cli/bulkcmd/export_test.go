@@ -20,7 +20,7 @@ func manyKeys(n int) (keys []string) {
 
 func TestExportWritesKeysInOrder(t *testing.T) {
 	clitest.ServeBucket(t, manyKeys(3000), "siblings", func(key string) string {
-		if key == "k0007" { // deleted since it was listed
+		if key == "k0007" { // deleted after it was listed
 			return `{"key":"k0007","status":404,"error":"not found","deleted":true,"context":"d"}`
 		}
 		return ""
@@ -35,8 +35,8 @@ func TestExportWritesKeysInOrder(t *testing.T) {
 	clitest.Run(t, "", "export", "b", "--after", "k2998").Expect(t, "the rest", 0, `{"key":"k2999","context":"c","value":"k2999"}`+"\n", "exported 1 key\n")
 }
 
-// An export that fails says how far it came, and what it wrote up to there is whole.
-func TestExportThatFails(t *testing.T) {
+// A failed export must write only complete lines, and report the last exported key.
+func TestFailedExportReportsWhereToResume(t *testing.T) {
 	clitest.ServeBucket(t, manyKeys(1000), "siblings", func(key string) string {
 		if key == "k0500" {
 			return `{"key":"k0500","status":503,"error":"R-value unsatisfied: 1/2"}`
@@ -50,8 +50,7 @@ func TestExportThatFails(t *testing.T) {
 	}
 }
 
-// A read that fails for a passing reason is repeated.
-func TestExportRepeats(t *testing.T) {
+func TestExportRetriesTemporaryFailures(t *testing.T) {
 	tries := 0
 	clitest.ServeBucket(t, manyKeys(10), "siblings", func(key string) string {
 		if key == "k0003" {
@@ -86,7 +85,7 @@ func TestExportWaitsForAListedKey(t *testing.T) {
 	}
 }
 
-// Where a rule of the bucket hides siblings, they are asked for.
+// If the bucket's resolve property hides siblings, the export must request them explicitly.
 func TestExportOfResolvedSiblings(t *testing.T) {
 	clitest.ServeBucket(t, manyKeys(2), "lww", func(string) string { return "" })
 	got := clitest.Run(t, "", "export", "b")
@@ -95,10 +94,10 @@ func TestExportOfResolvedSiblings(t *testing.T) {
 	}
 }
 
-type fullDisk struct{ room int }
+type fullDisk struct{ free int }
 
 func (f *fullDisk) Write(p []byte) (int, error) {
-	if f.room -= len(p); f.room < 0 {
+	if f.free -= len(p); f.free < 0 {
 		return 0, fmt.Errorf("no space left on device")
 	}
 	return len(p), nil
@@ -107,7 +106,7 @@ func (f *fullDisk) Write(p []byte) (int, error) {
 func TestExportToFullDisk(t *testing.T) {
 	clitest.ServeBucket(t, manyKeys(5000), "siblings", func(string) string { return "" })
 	var errs bytes.Buffer
-	code := cli.Run(t.Context(), clitest.Version, []string{"export", "b"}, strings.NewReader(""), &fullDisk{room: 100_000}, &errs)
+	code := cli.Run(t.Context(), clitest.Version, []string{"export", "b"}, strings.NewReader(""), &fullDisk{free: 100_000}, &errs)
 	if code != exit.Failed || !strings.Contains(errs.String(), "the export is incomplete because its output could not be written: no space left on device") || strings.Contains(errs.String(), "--after") {
 		t.Errorf("exit code %d, %s", code, &errs)
 	}

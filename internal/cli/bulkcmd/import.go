@@ -82,8 +82,11 @@ See docs/operate/migrate-from-riak.md.`,
 	return cmd
 }
 
+// run imports the selected buckets, using the checkpoint file if there is one. It returns an error
+// if any bucket does not match Riak afterwards.
 func (o *importOptions) run(cmd *cobra.Command) error {
-	// Riak has the same default port and takes the same writes, but has no /cluster.
+	// Verify that the target is Cartwheel. Riak has the same default port and accepts the same
+	// writes, but has no /cluster.
 	target, err := o.Client.Cluster(cmd.Context())
 	if err != nil {
 		return err
@@ -94,27 +97,30 @@ func (o *importOptions) run(cmd *cobra.Command) error {
 			return err
 		}
 	}
-	flawed, err := o.copyAll(cmd)
+	mismatched, err := o.importBuckets(cmd)
 	if o.Checkpoint != nil {
 		err = errors.Join(err, o.Checkpoint.Close(err == nil))
 	}
-	if err == nil && flawed > 0 {
-		return fmt.Errorf("the data does not match Riak in %d of %s", flawed, output.Plural(len(o.buckets), "bucket"))
+	if err == nil && mismatched > 0 {
+		return fmt.Errorf("the data does not match Riak in %d of %s", mismatched, output.Plural(len(o.buckets), "bucket"))
 	}
 	return err
 }
 
-// copyAll imports one bucket after the other, and returns how many are not verified.
-func (o *importOptions) copyAll(cmd *cobra.Command) (flawed int, err error) {
-	stderr, wipe := cmd.ErrOrStderr(), "\r\x1b[K" // takes the progress off its line
+// importBuckets imports the buckets one at a time, or all buckets of the type if none were named.
+// It returns the number of buckets that could not be verified to match Riak.
+func (o *importOptions) importBuckets(cmd *cobra.Command) (flawed int, err error) {
+	stderr, clearLine := cmd.ErrOrStderr(), "\r\x1b[K" // erases the progress bar from the line
 	if !output.IsTerminal(stderr) {
-		stderr, wipe = &sharedWriter{w: stderr}, ""
+		stderr, clearLine = &lockedWriter{w: stderr}, ""
 	}
-	o.Problem = func(key client.Key, why error) {
-		_, _ = fmt.Fprintf(stderr, "%s%s: %s\n", wipe, output.Printable(key.String()), output.Printable(errmsg.Plain(why)))
+	o.Problem = func(key client.Key, cause error) {
+		_, _ = fmt.Fprintf(stderr, "%s%s: %s\n", clearLine, output.Printable(key.String()), output.Printable(errmsg.Plain(cause)))
 	}
 	if len(o.buckets) == 0 {
-		stop := output.ShowTextProgress(stderr, func() string { return "listing Riak's buckets" + counts{Waiting: o.Progress().Waiting}.trouble() })
+		stop := output.ShowTextProgress(stderr, func() string {
+			return "listing Riak's buckets" + loadProgress{Waiting: o.Progress().Waiting}.retrySuffix()
+		})
 		o.buckets, err = o.Buckets(cmd.Context())
 		stop()
 		if err != nil {
@@ -127,7 +133,7 @@ func (o *importOptions) copyAll(cmd *cobra.Command) (flawed int, err error) {
 		stop := output.ShowTextProgress(stderr, func() string {
 			p := o.Progress()
 			return fmt.Sprintf("%s: %d of %d listed keys%.*s", name, p.InRiak()+p.Deleted, p.Listed,
-				len(waiting)+maxWaiting, counts{Waiting: p.Waiting}.trouble())
+				len(retryPrefix)+maxRetryErrorLen, loadProgress{Waiting: p.Waiting}.retrySuffix())
 		})
 		p, err := o.Run(cmd.Context(), bucket)
 		stop()
@@ -141,15 +147,15 @@ func (o *importOptions) copyAll(cmd *cobra.Command) (flawed int, err error) {
 		if !p.Verified() {
 			flawed++
 		}
-		if _, err := fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", name, imported(p)); err != nil {
+		if _, err := fmt.Fprintf(cmd.OutOrStdout(), "%s: %s\n", name, formatImportResult(p)); err != nil {
 			return flawed, err
 		}
 	}
 	return flawed, nil
 }
 
-// imported says what came of a bucket.
-func imported(p bulk.Imported) string {
+// formatImportResult summarizes the import of one bucket.
+func formatImportResult(p bulk.Imported) string {
 	if p.Refused != nil {
 		return "not imported: " + output.Printable(p.Refused.Error())
 	}
@@ -168,13 +174,13 @@ func imported(p bulk.Imported) string {
 	return text
 }
 
-// sharedWriter lets several goroutines write lines.
-type sharedWriter struct {
+// lockedWriter serializes the writes of several goroutines.
+type lockedWriter struct {
 	mu sync.Mutex
 	w  io.Writer
 }
 
-func (s *sharedWriter) Write(b []byte) (int, error) {
+func (s *lockedWriter) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.w.Write(b)

@@ -24,19 +24,19 @@ import (
 )
 
 const (
-	defaultClients = 8  // a node takes 32 batches at a time
-	replaceClients = 32 // as many records, without batches
+	defaultClients = 8  // a node processes 32 batches at a time
+	replaceClients = 32 // the default with --replace, which does not use batches
 	maxClients     = 1024
 	defaultBatch   = 100
-	maxBatch       = 1000 // of the nodes
+	maxBatch       = 1000 // the limit that nodes enforce
 
-	heldWithin = 5 * time.Second // what load may take to find out which keys have siblings
+	siblingCountTimeout = 5 * time.Second // limits the search for siblings after a load
 )
 
 func newLoadCmd(remote *connect.Remote) *cobra.Command {
 	var (
 		target client.Key
-		form   recordfile.Options
+		format recordfile.Options
 		l      = bulk.Loader{Explain: errmsg.Full}
 	)
 	cmd := &cobra.Command{
@@ -77,7 +77,7 @@ See docs/develop/import-export.md.`,
 			if l.RetryFor < 0 {
 				return exit.Usagef("--retry-for %v must not be negative", l.RetryFor)
 			}
-			if form.Columns && form.Value != "" {
+			if format.Columns && format.Value != "" {
 				return exit.Usagef("--columns cannot be combined with --value; use --columns to store all columns, or --value to store one")
 			}
 			file, size, err := openInput(cmd, args[1])
@@ -100,7 +100,7 @@ See docs/develop/import-export.md.`,
 			if l.Replace && !cmd.Flags().Changed("clients") {
 				l.Clients = replaceClients
 			}
-			in, err := recordfile.NewReader(file, form)
+			in, err := recordfile.NewReader(file, format)
 			if err != nil {
 				return fmt.Errorf("%s: %w", inputName(args[1]), err)
 			}
@@ -113,10 +113,10 @@ See docs/develop/import-export.md.`,
 	f := cmd.Flags()
 	f.IntVar(&l.Clients, "clients", defaultClients, "number of concurrent requests; --replace raises the default to 32")
 	f.IntVar(&l.Batch, "batch", defaultBatch, "number of records per request")
-	f.StringVar(&form.Key, "key", "", "column or field that contains the key (default: key)")
-	f.StringVar(&form.Value, "value", "", "column or field that contains the value; other columns are ignored (default: value)")
-	f.BoolVar(&form.Columns, "columns", false, "store all columns except the key as one JSON object")
-	f.StringVar(&form.Encoding, "encoding", "", "character encoding of a file that is not UTF-8 or UTF-16, such as windows-1252")
+	f.StringVar(&format.Key, "key", "", "column or field that contains the key (default: key)")
+	f.StringVar(&format.Value, "value", "", "column or field that contains the value; other columns are ignored (default: value)")
+	f.BoolVar(&format.Columns, "columns", false, "store all columns except the key as one JSON object")
+	f.StringVar(&format.Encoding, "encoding", "", "character encoding of a file that is not UTF-8 or UTF-16, such as windows-1252")
 	f.BoolVar(&l.Replace, "replace", false, "replace existing values instead of adding siblings; needs two requests per record")
 	f.BoolVar(&l.StopOnError, "stop-on-error", false, "stop at the first record that cannot be stored, after finishing the requests in flight")
 	f.DurationVar(&l.RetryFor, "retry-for", time.Minute, "how long to retry after a temporary failure")
@@ -125,7 +125,8 @@ See docs/develop/import-export.md.`,
 	return cmd
 }
 
-// openInput opens the file, or the standard input for "-". The size is -1 when it is unknown.
+// openInput opens the named file, or standard input for "-". It also returns the size in bytes, or
+// -1 if the size is unknown.
 func openInput(cmd *cobra.Command, name string) (io.ReadCloser, int64, error) {
 	if name == "-" {
 		return io.NopCloser(cmdutil.NewInterruptibleReader(cmd.Context(), cmd.InOrStdin())), -1, nil
@@ -136,7 +137,7 @@ func openInput(cmd *cobra.Command, name string) (io.ReadCloser, int64, error) {
 	}
 	info, err := f.Stat()
 	if err != nil || info.IsDir() {
-		_ = f.Close() // only read from
+		_ = f.Close() // the file was only read
 		if err == nil {
 			err = directoryError(name)
 		}
@@ -148,7 +149,8 @@ func openInput(cmd *cobra.Command, name string) (io.ReadCloser, int64, error) {
 	return f, info.Size(), nil
 }
 
-// directoryError says why a directory cannot be loaded.
+// directoryError returns the error for loading a directory, which points to "cartwheel restore" if
+// the directory is a backup.
 func directoryError(name string) error {
 	if backupjob.IsBackupDir(name) {
 		return fmt.Errorf(`%s is a Cartwheel backup; use "cartwheel restore" for backups`, name)
@@ -156,7 +158,7 @@ func directoryError(name string) error {
 	return fmt.Errorf("%s is a directory", name)
 }
 
-// inputName names the input in messages.
+// inputName returns the name of the input for use in messages.
 func inputName(file string) string {
 	if file == "-" {
 		return "standard input"
@@ -164,14 +166,15 @@ func inputName(file string) string {
 	return file
 }
 
-// runLoad loads, showing progress, and prints the result.
+// runLoad runs the load with a progress display, and prints the totals and the failed records. name
+// and size describe the input; size is -1 if it is unknown.
 func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name string, size int64) error {
 	stderr := cmd.ErrOrStderr()
-	stop := showProgress(stderr, size, func() counts { return counts(l.Progress()) })
+	stop := showLoadProgress(stderr, size, func() loadProgress { return loadProgress(l.Progress()) })
 	err := l.Run(cmd.Context(), in)
 	stop()
-	s := counts(l.Progress())
-	if _, printErr := fmt.Fprintf(cmd.OutOrStdout(), "stored %d, failed %d (%s)\n", s.Stored, s.Failed, s.pace()); printErr != nil {
+	s := loadProgress(l.Progress())
+	if _, printErr := fmt.Fprintf(cmd.OutOrStdout(), "stored %d, failed %d (%s)\n", s.Stored, s.Failed, s.formatSpeed()); printErr != nil {
 		return printErr
 	}
 	failures, more := l.Failures()
@@ -181,8 +184,8 @@ func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name str
 	if more > 0 {
 		output.Warn(stderr, "and %d more", more)
 	}
-	if held := held(cmd.Context(), l); held != "" {
-		output.Warn(stderr, "%s of the keys already had a value, so the load created siblings; use --replace to overwrite existing values", held)
+	if count := formatSiblingCount(cmd.Context(), l); count != "" {
+		output.Warn(stderr, "%s of the keys already had a value, so the load created siblings; use --replace to overwrite existing values", count)
 	}
 	switch {
 	case cmd.Context().Err() != nil:
@@ -190,16 +193,17 @@ func runLoad(cmd *cobra.Command, l *bulk.Loader, in *recordfile.Reader, name str
 	case err != nil && s.Last == recordfile.Place{}:
 		return fmt.Errorf("%s: %w", name, err)
 	case err != nil:
-		return fmt.Errorf("%s, after %v: %w%s", name, s.Last, err, s.again())
+		return fmt.Errorf("%s, after %v: %w%s", name, s.Last, err, s.reloadAdvice())
 	case s.Failed > 0:
-		return fmt.Errorf("%s: %d of %s could not be stored%s", name, s.Failed, output.Plural(s.Stored+s.Failed, "record"), s.again())
+		return fmt.Errorf("%s: %d of %s could not be stored%s", name, s.Failed, output.Plural(s.Stored+s.Failed, "record"), s.reloadAdvice())
 	}
 	return nil
 }
 
-// held says how many of the keys have siblings now; empty: none.
-func held(ctx context.Context, l *bulk.Loader) string {
-	ctx, cancel := context.WithTimeout(ctx, heldWithin)
+// formatSiblingCount returns the number of loaded keys that now have siblings, such as "3" or "at
+// least 3". It returns "" if there are none.
+func formatSiblingCount(ctx context.Context, l *bulk.Loader) string {
+	ctx, cancel := context.WithTimeout(ctx, siblingCountTimeout)
 	defer cancel()
 	switch n, atLeast := l.Siblings(ctx); {
 	case n == 0:
@@ -211,8 +215,9 @@ func held(ctx context.Context, l *bulk.Loader) string {
 	}
 }
 
-// again says how to load a file again of which a part is stored.
-func (c counts) again() string {
+// reloadAdvice returns the end of an error message that says how to load a partly stored file
+// again. It returns "" if nothing was stored.
+func (c loadProgress) reloadAdvice() string {
 	if c.Stored == 0 {
 		return ""
 	}

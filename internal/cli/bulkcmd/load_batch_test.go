@@ -12,7 +12,7 @@ import (
 	"cartwheel/internal/testkit/clitest"
 )
 
-// Lines go in batches, and each has an outcome of its own.
+// Records are sent in batches, but each record succeeds or fails individually.
 func TestLoadStoresBatches(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	f.Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
@@ -42,8 +42,8 @@ func TestLoadStoresBatches(t *testing.T) {
 	clitest.Run(t, "", "load", "b", "-", "--batch", "0").Expect(t, "--batch", exit.Usage, "", "--batch 0 is not between 1 and 1000")
 }
 
-// Of a batch only the lines that failed for a passing reason are sent again, under their request ids.
-func TestLoadRepeatsOnlyWhatFailed(t *testing.T) {
+// Only the records that failed temporarily are sent again, with their original request ids.
+func TestLoadRetriesOnlyFailedRecords(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	tries, ids := map[string]int{}, map[string]string{}
 	f.Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
@@ -72,7 +72,7 @@ func TestLoadRepeatsOnlyWhatFailed(t *testing.T) {
 	}
 }
 
-// A line that no batch can carry keeps the others from nothing.
+// A record that cannot be encoded must not prevent the rest of its batch from being stored.
 func TestLoadWithLineThatCannotBeSent(t *testing.T) {
 	clitest.StartFakeNode(t)
 	in := `{"key":"a","value":"1"}

@@ -14,8 +14,8 @@ import (
 	"cartwheel/internal/testkit/clitest"
 )
 
-// Load says what a file is, and takes the flags that name its columns.
-func TestLoadTables(t *testing.T) {
+// load reports the detected format, and accepts flags that select the columns.
+func TestLoadCSV(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	file := filepath.Join(t.TempDir(), "people.csv")
 	if err := os.WriteFile(file, []byte("\uFEFFId;Name;Age\r\n1;Zoë;7\r\n2;\"a;b\";8\r\n"), 0o600); err != nil {
@@ -32,7 +32,7 @@ func TestLoadTables(t *testing.T) {
 	if v := f.Values("/buckets/c/keys/2"); got.Code != 0 || len(v) != 1 || v[0] != "a;b" {
 		t.Errorf("%+v, stored %q", got, v)
 	}
-	// What is ambiguous is said once, and nothing is stored.
+	// Ambiguous input is rejected before anything is stored.
 	puts := len(f.Puts)
 	clitest.Run(t, "", "load", file, "b").Expect(t, "the wrong way round", exit.Usage, "", "the file b does not exist, but "+file+" does, so the arguments may be swapped")
 	clitest.Run(t, "", "load", "b", file).Expect(t, "no key", exit.Failed, "", "cartwheel: "+file+`: line 1: the header has no "key" column, only "Id", "Name", "Age"; choose the key column, for example with --key Id`)
@@ -43,8 +43,7 @@ func TestLoadTables(t *testing.T) {
 	}
 }
 
-// A file that ends early is loaded as far as it goes, and load says how far that is.
-func TestLoadSaysHowFarItCame(t *testing.T) {
+func TestLoadReportsWhereATruncatedFileEnds(t *testing.T) {
 	clitest.StartFakeNode(t)
 	got := clitest.Run(t, "key,value\na,1\nb,2\nc,\"3\nd,4\n", "load", "b", "-")
 	if got.Code != exit.Failed || !strings.HasPrefix(got.Stdout, "stored 2, failed 0 (") ||
@@ -53,8 +52,8 @@ func TestLoadSaysHowFarItCame(t *testing.T) {
 	}
 }
 
-// A key that held something is named, since most who load a file twice do not want siblings.
-func TestLoadSaysThatKeysHeldValues(t *testing.T) {
+// Users who load a file twice rarely want siblings.
+func TestLoadWarnsOfCreatedSiblings(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	f.OmitContexts = true
 	in := "key,value\na,1\nb,2\n"
@@ -69,7 +68,7 @@ func TestLoadSaysThatKeysHeldValues(t *testing.T) {
 	}
 }
 
-// With --replace the last of several records with one key stays, alone.
+// With --replace, only the last of several records with the same key is kept.
 func TestLoadReplaceKeepsTheLastRecord(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	var in strings.Builder
@@ -86,7 +85,7 @@ func TestLoadReplaceKeepsTheLastRecord(t *testing.T) {
 	}
 }
 
-// Lines of an export replace what was exported, and nothing that was written since.
+// An exported record replaces the exported value, but not a value that was written later.
 func TestLoadUsesContexts(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	for _, k := range []string{"same", "changed"} {
@@ -104,7 +103,8 @@ func TestLoadUsesContexts(t *testing.T) {
 	}
 }
 
-// Contexts of another cluster are left out, after 100 of them without a try.
+// load omits a context that belongs to another cluster. After 100 rejections, it stops sending
+// contexts.
 func TestLoadWithForeignContexts(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	refused := 0
@@ -126,7 +126,8 @@ func TestLoadWithForeignContexts(t *testing.T) {
 	}
 }
 
-// Siblings stay siblings, or are refused where the last one would be the only one left.
+// Exported siblings are stored as siblings. They are rejected if the bucket would keep only the
+// last one.
 func TestLoadSiblings(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	many := true

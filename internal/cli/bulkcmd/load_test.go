@@ -50,16 +50,16 @@ func TestLoadStoresEveryLine(t *testing.T) {
 	clitest.Run(t, "", "load", "b", t.TempDir()).Expect(t, "directory", 1, "", "is a directory")
 }
 
-// Without any node load ends before it reads a line; with one that answers it goes on.
+// load fails immediately if no node is reachable, and proceeds if any node responds.
 func TestLoadNeedsOneNode(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	node := os.Getenv(config.EndpointVariable)
-	away := strings.Join([]string{clitest.RefusingAddress(t), clitest.RefusingAddress(t), clitest.RefusingAddress(t), clitest.RefusingAddress(t), clitest.RefusingAddress(t)}, ",")
+	unreachable := strings.Join([]string{clitest.RefusingAddress(t), clitest.RefusingAddress(t), clitest.RefusingAddress(t), clitest.RefusingAddress(t), clitest.RefusingAddress(t)}, ",")
 	line := `{"key":"k","value":"v"}`
-	t.Setenv(config.EndpointVariable, away)
+	t.Setenv(config.EndpointVariable, unreachable)
 	got := clitest.Run(t, line, "load", "b", "-")
 	got.Expect(t, "no node", 1, "", "cartwheel: no node responded (", `start a cluster with "cartwheel dev"`)
-	t.Setenv(config.EndpointVariable, away+","+node)
+	t.Setenv(config.EndpointVariable, unreachable+","+node)
 	if got := clitest.Run(t, line, "load", "b", "-"); got.Code != 0 {
 		t.Errorf("one node of six: %+v", got)
 	}
@@ -72,7 +72,7 @@ func TestLoadNeedsOneNode(t *testing.T) {
 	}
 }
 
-func TestLoadNamesFailedLines(t *testing.T) {
+func TestLoadReportsFailedLines(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	f.Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
 		refuse := strings.HasSuffix(r.URL.Path, "/refused")
@@ -99,16 +99,16 @@ line 4: the record is longer than 24 MiB, which is the limit for one record
 line 5: key "c": unknown field "valeu"; use --value valeu to store it as the value, or --columns to store all fields as one JSON object
 cartwheel: standard input: 4 of 6 records could not be stored; the load stored 2 records, so use --replace when you load the file again
 `
-	progress := regexp.MustCompile(`(?m)^\d+ stored, \d+ failed.*\n`) // a slow machine shows some
+	progress := regexp.MustCompile(`(?m)^\d+ stored, \d+ failed.*\n`) // progress lines appear on a slow machine
 	if errs := progress.ReplaceAllString(got.Stderr, ""); errs != want {
 		t.Errorf("errors:\n%s\nwant:\n%s", errs, want)
 	}
-	// One reason is said once.
+	// Records that fail for the same reason are reported together.
 	got = clitest.Run(t, in+strings.Repeat("no\n", 25), "load", "again", "-")
 	if !strings.Contains(got.Stderr, "\nline 7: each line must be one JSON object (also line 8, line 9, line 10, line 11, 20 more)\n") {
 		t.Errorf("got %+v", got)
 	}
-	// Of many reasons the first ones.
+	// Only the first reasons are listed if there are many.
 	in = ""
 	for i := range 25 {
 		in += fmt.Sprintf("{\"key\":\"k\",\"v%d\":1}\n", i)
@@ -127,14 +127,13 @@ func TestLoadStopsOnError(t *testing.T) {
 	if got.Code != exit.Failed || !strings.Contains(got.Stderr, "stopped at line 2") {
 		t.Errorf("got %+v", got)
 	}
-	// One more line may have been on its way.
+	// One more record may have been in flight.
 	if n := len(f.Puts); n > 2 {
 		t.Errorf("%d lines were stored after the failure", n-1)
 	}
 }
 
-// A write that fails half way is repeated under its request id and stored once.
-func TestLoadRepeatsUnderOneRequestID(t *testing.T) {
+func TestLoadRetriesWithTheSameRequestID(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	ids := map[string]map[string]bool{}
 	tries := map[string]int{}

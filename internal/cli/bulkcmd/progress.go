@@ -12,80 +12,84 @@ import (
 	"cartwheel/internal/tools/bulk"
 )
 
-// counts are the progress of a load in words.
-type counts bulk.Loaded
+// loadProgress adds formatting methods to the counters of a load.
+type loadProgress bulk.Loaded
 
-// maxWaiting is how many characters of an error stand beside the bar, which has one line.
-const maxWaiting = 40
+// maxRetryErrorLen limits the characters of an error next to the progress bar, which must fit on
+// one line.
+const maxRetryErrorLen = 40
 
-// showProgress shows the progress of a load on w until the returned function is called. The size
-// of the input is -1 when it is unknown.
-func showProgress(w io.Writer, size int64, progress func() counts) (stop func()) {
-	return output.ShowProgress(w, plainLines(w, size), func() (func(counts), func()) { return progressBar(w, size) }, progress)
+// showLoadProgress displays the progress of a load on w until stop is called. size is the size of
+// the input in bytes, or -1 if it is unknown.
+func showLoadProgress(w io.Writer, size int64, progress func() loadProgress) (stop func()) {
+	return output.ShowProgress(w, loadLinePrinter(w, size), func() (func(loadProgress), func()) { return newLoadBar(w, size) }, progress)
 }
 
-func plainLines(w io.Writer, size int64) func(counts) {
-	return func(c counts) { output.Warn(w, "%s", c.line(size)) }
+func loadLinePrinter(w io.Writer, size int64) func(loadProgress) {
+	return func(c loadProgress) { output.Warn(w, "%s", c.formatLine(size)) }
 }
 
-// progressBar draws a bar over the bytes of the input. A bar that cannot be drawn is no reason
-// to end a load, so its errors are dropped.
-func progressBar(w io.Writer, size int64) (show func(counts), finish func()) {
+// newLoadBar returns the functions that update and clear a progress bar over the bytes of the
+// input. Drawing errors are ignored, because they must not stop the load.
+func newLoadBar(w io.Writer, size int64) (show func(loadProgress), finish func()) {
 	bar := progressbar.NewOptions64(size,
 		progressbar.OptionSetWriter(w),
 		progressbar.OptionSetWidth(30),
 		progressbar.OptionSetPredictTime(true),
 		progressbar.OptionShowBytes(true),
-		progressbar.OptionSetSpinnerChangeInterval(0), // or it starts a goroutine of its own
+		progressbar.OptionSetSpinnerChangeInterval(0), // otherwise the bar starts its own goroutine
 		progressbar.OptionClearOnFinish(),
 	)
-	show = func(c counts) {
-		bar.Describe(fmt.Sprintf("%s%.*s", c.summary(), len(waiting)+maxWaiting, c.trouble()))
-		if c.Stored > 0 { // or the bar would guess the time left from lines that wait
+	show = func(c loadProgress) {
+		bar.Describe(fmt.Sprintf("%s%.*s", c.summary(), len(retryPrefix)+maxRetryErrorLen, c.retrySuffix()))
+		// Until a record is stored, the bytes read are only queued, and would give a wrong estimate
+		// of the remaining time.
+		if c.Stored > 0 {
 			_ = bar.Set64(c.Bytes)
 		}
 	}
 	return show, func() { _ = bar.Clear() }
 }
 
-// rate returns the lines stored per second.
-func (c counts) rate() float64 {
+func (c loadProgress) linesPerSecond() float64 {
 	if c.Took <= 0 {
 		return 0
 	}
 	return float64(c.Stored) / c.Took.Seconds()
 }
 
-// pace says how long it took and how fast it was.
-func (c counts) pace() string {
-	return fmt.Sprintf("%v, %.0f lines/s", c.Took.Round(10*time.Millisecond), c.rate())
+// formatSpeed returns the elapsed time and the rate.
+func (c loadProgress) formatSpeed() string {
+	return fmt.Sprintf("%v, %.0f lines/s", c.Took.Round(10*time.Millisecond), c.linesPerSecond())
 }
 
-// summary says what was done, with the rate once there is one.
-func (c counts) summary() string {
+// summary returns the numbers of stored and failed records, and the rate once a record has been
+// stored.
+func (c loadProgress) summary() string {
 	s := fmt.Sprintf("%d stored, %d failed", c.Stored, c.Failed)
 	if c.Stored == 0 {
 		return s
 	}
-	return fmt.Sprintf("%s, %.0f lines/s", s, c.rate())
+	return fmt.Sprintf("%s, %.0f lines/s", s, c.linesPerSecond())
 }
 
-const waiting = ", retrying: "
+const retryPrefix = ", retrying: "
 
-// trouble says what lines wait for, if any do.
-func (c counts) trouble() string {
+// retrySuffix returns the end of a progress line that names the error being retried, or "" if there
+// is none.
+func (c loadProgress) retrySuffix() string {
 	if c.Waiting == nil {
 		return ""
 	}
-	return waiting + errmsg.Brief(c.Waiting)
+	return retryPrefix + errmsg.Brief(c.Waiting)
 }
 
-// line is the progress in one line, with the time left when the size is known. Before anything
-// was stored the time left is not known: what was read only waits.
-func (c counts) line(size int64) string {
+// formatLine describes the progress in one line. It estimates the remaining time if the input's
+// size is known and a record has been stored; before that, the bytes read are only queued.
+func (c loadProgress) formatLine(size int64) string {
 	if size <= 0 || c.Bytes <= 0 || c.Stored == 0 {
-		return c.summary() + c.trouble()
+		return c.summary() + c.retrySuffix()
 	}
 	left := time.Duration(float64(c.Took) * float64(size-c.Bytes) / float64(c.Bytes))
-	return fmt.Sprintf("%s, %d%%, about %v left%s", c.summary(), 100*c.Bytes/size, left.Round(time.Second), c.trouble())
+	return fmt.Sprintf("%s, %d%%, about %v left%s", c.summary(), 100*c.Bytes/size, left.Round(time.Second), c.retrySuffix())
 }

@@ -14,49 +14,49 @@ import (
 )
 
 func TestProgressLines(t *testing.T) {
-	c := counts{Stored: 900, Failed: 100, Bytes: 2500, Took: 10 * time.Second}
+	c := loadProgress{Stored: 900, Failed: 100, Bytes: 2500, Took: 10 * time.Second}
 	for size, want := range map[int64]string{
 		-1:    "900 stored, 100 failed, 90 lines/s",
 		10000: "900 stored, 100 failed, 90 lines/s, 25%, about 30s left",
 		2500:  "900 stored, 100 failed, 90 lines/s, 100%, about 0s left",
 	} {
-		if got := c.line(size); got != want {
+		if got := c.formatLine(size); got != want {
 			t.Errorf("size %d: %q, want %q", size, got, want)
 		}
 	}
-	for want, c := range map[string]counts{
+	for want, c := range map[string]loadProgress{
 		"0 stored, 0 failed":                                               {},
 		"0 stored, 7 failed, retrying: why":                                {Failed: 7, Bytes: 50, Took: time.Second, Waiting: errors.New("why")},
 		"2 stored, 0 failed, 2 lines/s, 50%, about 1s left, retrying: why": {Stored: 2, Bytes: 50, Took: time.Second, Waiting: errors.New("why")},
 		"0 stored, 0 failed, retrying: no node responded (nobody home)":    {Waiting: fmt.Errorf("%w: nobody home", client.ErrUnreachable)},
 	} {
-		if got := c.line(100); got != want {
+		if got := c.formatLine(100); got != want {
 			t.Errorf("%+v: %q, want %q", c, got, want)
 		}
 	}
-	if got := (counts{Stored: 10, Failed: 90, Took: time.Second}).pace(); got != "1s, 10 lines/s" {
+	if got := (loadProgress{Stored: 10, Failed: 90, Took: time.Second}).formatSpeed(); got != "1s, 10 lines/s" {
 		t.Errorf("pace: %q", got)
 	}
 	synctest.Test(t, func(t *testing.T) {
 		var b bytes.Buffer
-		stop := showProgress(&b, 10000, func() counts { return c })
+		stop := showLoadProgress(&b, 10000, func() loadProgress { return c })
 		time.Sleep(2*output.LineInterval + time.Second)
 		stop()
 		if got := strings.Count(b.String(), "about 30s left\n"); got != 2 {
 			t.Errorf("in 11 s: %q", b.String())
 		}
 		b.Reset()
-		show, finish := progressBar(&b, 10000)
+		show, finish := newLoadBar(&b, 10000)
 		show(c)
 		finish()
 		if !strings.Contains(b.String(), "900 stored, 100 failed, 90 lines/s") || !strings.Contains(b.String(), "25%") {
 			t.Errorf("bar: %q", b.String())
 		}
 		b.Reset()
-		show, finish = progressBar(&b, 10000)
-		show(counts{Bytes: 2500, Took: time.Second, Waiting: errors.New(strings.Repeat("x", 2*maxWaiting))})
+		show, finish = newLoadBar(&b, 10000)
+		show(loadProgress{Bytes: 2500, Took: time.Second, Waiting: errors.New(strings.Repeat("x", 2*maxRetryErrorLen))})
 		finish()
-		if s := b.String(); !strings.Contains(s, "0 failed, retrying: "+strings.Repeat("x", maxWaiting)+" ") || strings.Contains(s, "25%") {
+		if s := b.String(); !strings.Contains(s, "0 failed, retrying: "+strings.Repeat("x", maxRetryErrorLen)+" ") || strings.Contains(s, "25%") {
 			t.Errorf("bar that waits: %q", s)
 		}
 	})

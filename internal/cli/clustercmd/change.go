@@ -20,7 +20,7 @@ import (
 )
 
 func newPlanCmd(remote *connect.Remote) *cobra.Command {
-	m := &membersChange{remote: remote, only: true}
+	m := &changeOptions{remote: remote, planOnly: true}
 	cmd := &cobra.Command{
 		Use:   "plan",
 		Short: "Preview a membership change",
@@ -38,7 +38,7 @@ flags, the plan adds all nodes that are waiting to join.`,
 }
 
 func newCommitCmd(remote *connect.Remote) *cobra.Command {
-	m := &membersChange{remote: remote}
+	m := &changeOptions{remote: remote}
 	cmd := &cobra.Command{
 		Use:   "commit",
 		Short: "Start a membership change",
@@ -50,12 +50,12 @@ Without flags, all nodes that are waiting to join are added.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return m.run(cmd) },
 	}
 	m.addFlags(cmd)
-	m.addBeginFlags(cmd)
+	m.addCommitFlags(cmd)
 	return cmd
 }
 
 func newLeaveCmd(remote *connect.Remote) *cobra.Command {
-	m := &membersChange{remote: remote}
+	m := &changeOptions{remote: remote}
 	cmd := &cobra.Command{
 		Use:   "leave NODE...",
 		Short: "Decommission running members, which hand off their data first",
@@ -68,12 +68,12 @@ in progress.`,
 			return m.run(cmd)
 		},
 	}
-	m.addBeginFlags(cmd)
+	m.addCommitFlags(cmd)
 	return cmd
 }
 
 func newRemoveCmd(remote *connect.Remote) *cobra.Command {
-	m := &membersChange{remote: remote}
+	m := &changeOptions{remote: remote}
 	cmd := &cobra.Command{
 		Use:   "remove NODE...",
 		Short: "Force-remove members that have failed permanently",
@@ -96,7 +96,7 @@ See docs/operate/membership.md.`,
 			return m.run(cmd)
 		},
 	}
-	m.addBeginFlags(cmd)
+	m.addCommitFlags(cmd)
 	return cmd
 }
 
@@ -122,34 +122,38 @@ member that the change removes or replaces stays removed.`,
 	return cmd
 }
 
-// membersChange is a change that the command line names.
-type membersChange struct {
+// changeOptions holds the flags and arguments of the commands that plan or start a membership
+// change.
+type changeOptions struct {
 	remote      *connect.Remote
 	change      client.MemberChange
 	weight      map[string]string
-	only        bool // the plan
+	planOnly    bool // show the plan, but do not start the change
 	asJSON, yes bool
 }
 
-func (m *membersChange) addFlags(cmd *cobra.Command) {
+// addFlags adds the flags that describe a change, such as --join and --leave.
+func (m *changeOptions) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringSliceVar(&m.change.Join, "join", nil, "comma-separated `nodes` to add, which must be waiting to join")
 	f.StringSliceVar(&m.change.Leave, "leave", nil, "comma-separated running `members` to decommission")
 	f.StringSliceVar(&m.change.Remove, "remove", nil, "comma-separated failed `members` to force-remove")
 	f.StringToStringVar(&m.weight, "weight", nil, "new `weights` for members, such as n1=2")
 	f.StringToStringVar(&m.change.Zone, "zone", nil, "new `zones` for members, such as n1=b")
-	f.Lookup("weight").DefValue, f.Lookup("zone").DefValue = "", "" // instead of "(default [])" in the help
+	f.Lookup("weight").DefValue, f.Lookup("zone").DefValue = "", "" // otherwise the help shows "(default [])"
 }
 
-func (m *membersChange) addBeginFlags(cmd *cobra.Command) {
+// addCommitFlags adds the flags of the commands that start a change.
+func (m *changeOptions) addCommitFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&m.yes, "yes", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&m.change.Force, "force", false, "proceed even if a disk may fill up or acknowledged writes may be lost")
 	cmdutil.AddJSONFlag(cmd, &m.asJSON)
 }
 
-// run shows the plan and, unless that is all, asks and begins.
-func (m *membersChange) run(cmd *cobra.Command) error {
-	if !m.only && !m.yes && (m.asJSON || !output.IsTerminal(cmd.InOrStdin())) {
+// run prints the plan of the change. Unless planOnly is set, it then asks for confirmation and
+// starts the change.
+func (m *changeOptions) run(cmd *cobra.Command) error {
+	if !m.planOnly && !m.yes && (m.asJSON || !output.IsTerminal(cmd.InOrStdin())) {
 		return exit.Usagef(`cannot ask for confirmation %s; review the change with "cartwheel cluster plan", then add --yes`, cmdutil.NoPromptReason(m.asJSON))
 	}
 	for name, text := range m.weight {
@@ -163,7 +167,7 @@ func (m *membersChange) run(cmd *cobra.Command) error {
 		m.change.Weight[name] = weight
 	}
 	return m.remote.WithClient(func(c *client.Client) error {
-		if err := m.joinWaiting(cmd, c); err != nil {
+		if err := m.defaultToWaitingNodes(cmd, c); err != nil {
 			return err
 		}
 		raw, err := c.PlanChange(cmd.Context(), m.change)
@@ -174,7 +178,7 @@ func (m *membersChange) run(cmd *cobra.Command) error {
 		if err := json.Unmarshal(raw, &plan); err != nil {
 			return fmt.Errorf("parse the plan: %w", err)
 		}
-		if err := cmdutil.PrintResult(cmd, m.asJSON, raw, renderForecast(plan, output.NewPalette(cmd.OutOrStdout()))); err != nil || m.only {
+		if err := cmdutil.PrintResult(cmd, m.asJSON, raw, renderPlan(plan, output.NewPalette(cmd.OutOrStdout()))); err != nil || m.planOnly {
 			return err
 		}
 		if len(plan.Refused) > 0 && !m.change.Force {
@@ -196,22 +200,23 @@ func (m *membersChange) run(cmd *cobra.Command) error {
 	})
 }
 
-// joinWaiting makes a change that names nothing that of all nodes that wait to join.
-func (m *membersChange) joinWaiting(cmd *cobra.Command, c *client.Client) error {
+// defaultToWaitingNodes fills an empty change with all nodes that are waiting to join, except those
+// that need "cluster replace". It returns an error if there are none.
+func (m *changeOptions) defaultToWaitingNodes(cmd *cobra.Command, c *client.Client) error {
 	if n := m.change; len(n.Join)+len(n.Leave)+len(n.Remove)+len(n.Weight)+len(n.Zone) > 0 {
 		return nil
 	}
-	now, err := c.Change(cmd.Context())
+	current, err := c.Change(cmd.Context())
 	if err != nil {
 		return ChangeError(cmd, err)
 	}
-	for _, w := range now.Waiting {
+	for _, w := range current.Waiting {
 		if w.Needs != "replace" {
 			m.change.Join = append(m.change.Join, w.UUID)
 		}
 	}
-	if len(m.change.Join) == 0 && len(now.Waiting) > 0 {
-		return errors.New(waiterText(now.Waiting[0]))
+	if len(m.change.Join) == 0 && len(current.Waiting) > 0 {
+		return errors.New(describeWaitingNode(current.Waiting[0]))
 	}
 	if len(m.change.Join) == 0 {
 		return errors.New(`no node is waiting to join; start a node with "cartwheel serve --join", or specify a change with --leave, --remove, ` +
@@ -220,8 +225,9 @@ func (m *membersChange) joinWaiting(cmd *cobra.Command, c *client.Client) error 
 	return nil
 }
 
-// ChangeError turns the client's error into what it means for a change. Without a majority the exit code is that of
-// a missed quorum.
+// ChangeError converts the error of a membership request into an error with advice for the
+// operator. If the cluster lacks a majority, it prints the message itself and returns the exit code
+// Quorum.
 func ChangeError(cmd *cobra.Command, err error) error {
 	if e, ok := errors.AsType[*client.IndeterminateError](err); ok {
 		const advice = `run "cartwheel cluster status" to see whether the request took effect`

@@ -28,7 +28,7 @@ change that could fill a disk or lose acknowledged writes, unless you pass --for
 
 See docs/operate/membership.md.`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 && slices.Contains([]string{"join", "add"}, args[0]) { // as other stores have them
+			if len(args) > 0 && slices.Contains([]string{"join", "add"}, args[0]) { // other databases have these commands
 				return exit.Usagef(`unknown command %q for "cartwheel cluster"; `+
 					`to add a node, start it with "cartwheel serve --join", and add --replace NAME if it replaces a failed member`, args[0])
 			}
@@ -37,8 +37,8 @@ See docs/operate/membership.md.`,
 		RunE: cmdutil.RequireSubcommand,
 	}
 	cmd.AddCommand(newMembersCmd(remote), newPlanCmd(remote), newCommitCmd(remote), newLeaveCmd(remote), newRemoveCmd(remote), newReplaceCmd(remote))
-	cmd.AddCommand(newCancelCmd(remote), newChangeCmd(remote))
-	cmd.AddCommand(newPaceCmds(remote)...)
+	cmd.AddCommand(newCancelCmd(remote), newStatusCmd(remote))
+	cmd.AddCommand(newThrottleCmds(remote)...)
 	return cmd
 }
 

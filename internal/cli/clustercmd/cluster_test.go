@@ -14,12 +14,12 @@ import (
 func TestClusterChanges(t *testing.T) {
 	const waiting = `{"waiting":[{"name":"n4","uuid":"four"}]}`
 	for name, tc := range map[string]struct {
-		args   string
-		status int
-		answer string
-		code   int
-		asked  string
-		words  string // of what is printed or said
+		args     string
+		status   int
+		answer   string
+		code     int
+		requests string
+		words    string // expected in standard output or standard error
 	}{
 		"plan":              {"plan", 202, clitest.SamplePlan, exit.OK, "", "transfer: 8 of 16 partition replicas (50.0%, minimum possible: 8)"},
 		"a risk":            {"plan --leave n1", 202, clitest.SamplePlan, exit.OK, "", `risk: n4 is \x1b[31mnew`},
@@ -55,7 +55,7 @@ func TestClusterChanges(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			asked := clitest.ServeChanges(t, tc.status, tc.answer, waiting)
 			got := clitest.Run(t, "", append([]string{"cluster"}, strings.Fields(tc.args)...)...)
-			if got.Code != tc.code || !strings.Contains(got.Stdout+got.Stderr, tc.words) || strings.Join(*asked, " ") != tc.asked {
+			if got.Code != tc.code || !strings.Contains(got.Stdout+got.Stderr, tc.words) || strings.Join(*asked, " ") != tc.requests {
 				t.Errorf("%+v, asked %q", got, *asked)
 			}
 		})

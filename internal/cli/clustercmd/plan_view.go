@@ -10,16 +10,17 @@ import (
 	"cartwheel/internal/cluster/plan"
 )
 
-// renderForecast shows what a change does. Members for which nothing changes are counted once there are many.
-func renderForecast(f plan.Forecast, p output.Palette) string {
+// renderPlan formats the plan of a membership change: a table of members, the balance, the data to
+// transfer, and the risks.
+func renderPlan(f plan.Forecast, p output.Palette) string {
 	head := []string{"NAME", "ZONE", "WEIGHT", "PARTITIONS", "AFTER", "RECEIVES", "DROPS"}
-	if worthSizes(f) {
+	if hasVisibleSizes(f) {
 		head = append(head, "RECEIVES MIB", "DROPS MIB", "PEAK MIB")
 	}
-	rows, still := [][]output.Cell{output.HeaderCells(p, head...)}, 0
+	rows, unchanged := [][]output.Cell{output.HeaderCells(p, head...)}, 0
 	for _, m := range f.Members {
-		if len(f.Members) > manyMembers && m.In+m.Out == 0 {
-			still++
+		if len(f.Members) > maxListedMembers && m.In+m.Out == 0 {
+			unchanged++
 			continue
 		}
 		weight := strconv.Itoa(m.Weight)
@@ -27,7 +28,7 @@ func renderForecast(f plan.Forecast, p output.Palette) string {
 			weight = "-"
 		}
 		row := []string{m.Name, output.OrDash(m.Zone), weight, strconv.Itoa(m.Before), strconv.Itoa(m.After), strconv.Itoa(m.In), strconv.Itoa(m.Out)}
-		if worthSizes(f) {
+		if hasVisibleSizes(f) {
 			for _, bytes := range []int64{m.BytesIn, m.BytesOut, m.Peak} {
 				row = append(row, strconv.FormatInt(bytes>>20, 10))
 			}
@@ -38,11 +39,11 @@ func renderForecast(f plan.Forecast, p output.Palette) string {
 	if len(rows) > 1 {
 		output.AppendTable(&b, rows)
 	}
-	if still > 0 {
-		fmt.Fprintf(&b, "no change for %s\n", output.Plural(still, "member"))
+	if unchanged > 0 {
+		fmt.Fprintf(&b, "no change for %s\n", output.Plural(unchanged, "member"))
 	}
 	if len(f.Members) > 0 {
-		b.WriteString("\n" + balance(f) + movement(f))
+		b.WriteString("\n" + formatBalance(f) + formatTransfer(f))
 	} else {
 		b.WriteString("the membership change in progress will continue without these members\n")
 	}
@@ -64,11 +65,13 @@ func renderForecast(f plan.Forecast, p output.Palette) string {
 	return b.String()
 }
 
-// manyMembers is how many members a plan shows one by one, whatever they do.
-const manyMembers = 30
+// maxListedMembers is the largest cluster for which a plan lists every member. For larger clusters,
+// it only counts the members that neither receive nor drop data.
+const maxListedMembers = 30
 
-// balance says how far the members are from the shares that their weights give them.
-func balance(f plan.Forecast) string {
+// formatBalance describes how far the members deviate from the ideal shares for their weights after
+// the change.
+func formatBalance(f plan.Forecast) string {
 	least, most := 0.0, 0.0
 	for _, m := range f.Members {
 		if m.Weight > 0 && m.Fair > 0 {
@@ -82,7 +85,8 @@ func balance(f plan.Forecast) string {
 	return fmt.Sprintf("balance: each member is at most %.1f%% below or %.1f%% above the ideal share for its weight\n", math.Abs(least), most)
 }
 
-func movement(f plan.Forecast) string {
+// formatTransfer describes how much data the change transfers, and how long that takes at least.
+func formatTransfer(f plan.Forecast) string {
 	if f.Copies == 0 {
 		return "no data needs to be transferred\n"
 	}
@@ -91,14 +95,15 @@ func movement(f plan.Forecast) string {
 		all += m.After
 	}
 	text := fmt.Sprintf("transfer: %d of %d partition replicas (%.1f%%, minimum possible: %d)", f.Copies, all, 100*float64(f.Copies)/float64(all), f.Least)
-	if worthSizes(f) {
+	if hasVisibleSizes(f) {
 		text += fmt.Sprintf(", %d MiB", f.Bytes>>20)
 	}
 	if f.Seconds > 0 {
-		text += ", at least " + took(max(1, f.Seconds)) + " at the current rate"
+		text += ", at least " + formatSeconds(max(1, f.Seconds)) + " at the current rate"
 	}
 	return text + "\n"
 }
 
-// worthSizes reports whether a plan moves enough to say it in MiB. With less, each size would be 0.
-func worthSizes(f plan.Forecast) bool { return f.Bytes >= 1<<20 }
+// hasVisibleSizes reports whether a plan transfers at least 1 MiB. Below that, every size would be
+// printed as 0.
+func hasVisibleSizes(f plan.Forecast) bool { return f.Bytes >= 1<<20 }

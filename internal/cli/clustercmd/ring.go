@@ -53,7 +53,7 @@ and how much data a membership change would move. No running node is needed.`,
 			if err != nil {
 				return err
 			}
-			return cmdutil.PrintResult(cmd, asJSON, raw, renderForecast(f, output.NewPalette(cmd.OutOrStdout())))
+			return cmdutil.PrintResult(cmd, asJSON, raw, renderPlan(f, output.NewPalette(cmd.OutOrStdout())))
 		},
 	}
 	f := cmd.Flags()

@@ -14,7 +14,7 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
-func newChangeCmd(remote *connect.Remote) *cobra.Command {
+func newStatusCmd(remote *connect.Remote) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "status",
@@ -34,20 +34,22 @@ func newChangeCmd(remote *connect.Remote) *cobra.Command {
 	return cmd
 }
 
-// stages say what happens in each stage of a change.
-var stages = map[string]string{
+// stageDescriptions explains each stage of a membership change.
+var stageDescriptions = map[string]string{
 	"beginning": "beginning: the change is being announced to all members",
 	"copying":   "copying: the new owners are receiving their partitions",
 	"switching": "switching: reads are moving to the new owners",
 	"handover":  "handover: leaving members are handing off their remaining data",
 }
 
+// renderChange formats the progress of the current membership change, and the nodes that are
+// waiting to join.
 func renderChange(s *client.Change) string {
 	var b strings.Builder
 	if !s.Open {
 		b.WriteString("no membership change is in progress\n")
 	} else {
-		b.WriteString(output.Printable(stageText(s.Stage)) + "\n")
+		b.WriteString(output.Printable(describeStage(s.Stage)) + "\n")
 	}
 	joining, leaving := slices.Clone(s.Joining), slices.Clone(s.Leaving)
 	for _, r := range s.Replacing {
@@ -55,23 +57,23 @@ func renderChange(s *client.Change) string {
 		leaving = slices.DeleteFunc(leaving, func(name string) bool { return name == r.Replaces || name == r.ReplacesUUID })
 		fmt.Fprintf(&b, "%s is replacing %s\n", output.Printable(r.Node), output.Printable(oldName(r.Node, r.Replaces)))
 	}
-	for _, who := range []struct {
+	for _, group := range []struct {
 		verb  string
 		names []string
 	}{{"joining", joining}, {"leaving", leaving}} {
-		if len(who.names) > 0 {
-			fmt.Fprintf(&b, "%s: %s\n", who.verb, output.Printable(strings.Join(who.names, ", ")))
+		if len(group.names) > 0 {
+			fmt.Fprintf(&b, "%s: %s\n", group.verb, output.Printable(strings.Join(group.names, ", ")))
 		}
 	}
 	if s.Left != nil {
 		fmt.Fprintf(&b, "%d of %d partition replicas remain to be transferred or verified", *s.Left, s.Copies)
 		if s.Seconds != nil && s.Rate != nil {
-			fmt.Fprintf(&b, ", about %s at %s", took(*s.Seconds), rateText(*s.Rate))
+			fmt.Fprintf(&b, ", about %s at %s", formatSeconds(*s.Seconds), formatRate(*s.Rate))
 		}
 		b.WriteByte('\n')
 	}
 	if s.Limit > 0 {
-		b.WriteString(limitText(s.Limit))
+		b.WriteString(describeThrottle(s.Limit))
 	}
 	if s.Paused {
 		b.WriteString("rebalancing and repair are paused; run \"cartwheel cluster resume\" to continue\n")
@@ -80,13 +82,13 @@ func renderChange(s *client.Change) string {
 		fmt.Fprintf(&b, "waiting: %s\n", output.Printable(s.Waits))
 	}
 	for _, w := range s.Waiting {
-		b.WriteString(waiterText(w) + "\n")
+		b.WriteString(describeWaitingNode(w) + "\n")
 	}
 	return b.String()
 }
 
-// waiterText describes a node that is waiting to join, and what the operator must do for it.
-func waiterText(w client.Waiter) string {
+// describeWaitingNode describes a node that is waiting to join, and what the operator must do for it.
+func describeWaitingNode(w client.Waiter) string {
 	text := w.Name + " is waiting to join"
 	if w.Replaces != "" {
 		text = w.Name + " is waiting to replace " + oldName(w.Name, w.Replaces)
@@ -101,21 +103,22 @@ func waiterText(w client.Waiter) string {
 	return output.Printable(text)
 }
 
-func stageText(stage string) string {
-	if text, ok := stages[stage]; ok {
+func describeStage(stage string) string {
+	if text, ok := stageDescriptions[stage]; ok {
 		return text
 	}
-	return stage // of a newer node
+	return stage // a stage that only a newer node knows
 }
 
-// rateText takes a longer unit for slow copying: a large partition needs minutes.
-func rateText(perSecond float64) string {
+// formatRate formats a transfer rate. It uses hours for rates below one per second, because a large
+// partition takes minutes.
+func formatRate(perSecond float64) string {
 	if perSecond < 1 {
 		return fmt.Sprintf("%.0f per hour", perSecond*3600)
 	}
 	return fmt.Sprintf("%.0f per second", perSecond)
 }
 
-func took(seconds float64) string {
+func formatSeconds(seconds float64) string {
 	return (time.Duration(seconds+0.5) * time.Second).String()
 }

@@ -14,21 +14,22 @@ import (
 	"cartwheel/internal/cli/exit"
 )
 
-// newPaceCmds returns the commands that hold copying up.
-func newPaceCmds(remote *connect.Remote) []*cobra.Command {
-	pause := newSteerCmd(remote, (*client.Client).PauseCopying, `{"paused":true}`, "rebalancing and repair are paused until you run "+
+// newThrottleCmds returns the commands that pause, resume and throttle rebalancing and repair.
+func newThrottleCmds(remote *connect.Remote) []*cobra.Command {
+	pause := newActionCmd(remote, (*client.Client).PauseCopying, `{"paused":true}`, "rebalancing and repair are paused until you run "+
 		"\"cartwheel cluster resume\"\n")
 	pause.Use, pause.Short = "pause", "Pause rebalancing and repair"
 	pause.Long = `Pause rebalancing and background repair on all members. Client requests are served as usual.
 Remember to run "cluster resume", because lost replicas are not rebuilt and hints are not delivered
 during the pause.`
-	resume := newSteerCmd(remote, (*client.Client).ResumeCopying, `{"paused":false}`, "rebalancing and repair have resumed\n")
+	resume := newActionCmd(remote, (*client.Client).ResumeCopying, `{"paused":false}`, "rebalancing and repair have resumed\n")
 	resume.Use, resume.Short = "resume", "Resume rebalancing and repair"
 	return []*cobra.Command{pause, resume, newThrottleCmd(remote)}
 }
 
-// newSteerCmd returns a command without arguments that does one thing.
-func newSteerCmd(remote *connect.Remote, do func(*client.Client, context.Context) error, raw, text string) *cobra.Command {
+// newActionCmd returns a command without arguments that calls do, and then prints text, or raw with
+// --json. The caller sets the command's name and help.
+func newActionCmd(remote *connect.Remote, do func(*client.Client, context.Context) error, raw, text string) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Args: cmdutil.RangeArgs(0, 0),
@@ -58,7 +59,7 @@ automatically when client latency rises.`,
 		Args: cmdutil.RangeArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			rate, err := strconv.ParseFloat(args[0], 64)
-			text := limitText(rate)
+			text := describeThrottle(rate)
 			if args[0] == "off" {
 				rate, text = 0, "the throttle is off; rebalancing and repair still slow down when client latency rises\n"
 			} else if err != nil || !(rate >= 1 && rate <= 1e9) {
@@ -76,7 +77,7 @@ automatically when client latency rises.`,
 	return cmd
 }
 
-func limitText(rate float64) string {
+func describeThrottle(rate float64) string {
 	objects := strconv.FormatFloat(rate, 'f', -1, 64) + " objects"
 	if rate == 1 {
 		objects = "1 object"

@@ -13,7 +13,8 @@ import (
 	"cartwheel/internal/server/auth"
 )
 
-// RangeArgs checks the number of arguments, as a usage error that shows the right form.
+// RangeArgs returns a validator that accepts between low and high arguments, inclusive. Otherwise
+// it returns a usage error that includes the command's usage line.
 func RangeArgs(low, high int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
@@ -62,39 +63,42 @@ func UnknownCommand(parent *cobra.Command, name string) error {
 	return exit.Usagef("%s; run %q to list the commands", problem, parent.CommandPath()+" --help")
 }
 
-// FlagError turns a mistake in a flag into a usage error, and says which flag may have been meant.
+// FlagError turns a flag parsing error into a usage error, and suggests a similar flag if the flag
+// is unknown.
 func FlagError(cmd *cobra.Command, err error) error {
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
-		// One dash takes letters: -endpoint says -e first.
+		// The parser treats a single dash as a group of short flags, so it reports -endpoint as an
+		// unknown -e.
 		name := strings.TrimLeft(unknown.GetSpecifiedShortnames(), "-")
 		if name == "" {
 			name = unknown.GetSpecifiedName()
 		}
-		near := name // as for -r, which is the long flag --r
+		suggestion := name // an exact match, such as -r for --r
 		if cmd.Flags().Lookup(name) == nil {
-			near = config.Nearest(cmd.Flags(), name)
+			suggestion = config.SuggestFlag(cmd.Flags(), name)
 		}
-		if near != "" {
-			return exit.Usagef("%s; did you mean --%s? See %q", describeFlagError(err), near, cmd.CommandPath()+" --help")
+		if suggestion != "" {
+			return exit.Usagef("%s; did you mean --%s? See %q", describeFlagError(err), suggestion, cmd.CommandPath()+" --help")
 		}
 	}
 	return exit.Usagef("%s; see %q", describeFlagError(err), cmd.CommandPath()+" --help")
 }
 
-// describeFlagError says what is wrong with a flag in the words of the command line, not in those of Go's parsers.
+// describeFlagError describes a flag parsing error by the expected kind of value, instead of by the
+// message of Go's parser.
 func describeFlagError(err error) string {
 	invalid, ok := errors.AsType[*pflag.InvalidValueError](err)
 	if !ok {
 		return err.Error()
 	}
 	flag, value := invalid.GetFlag(), invalid.GetValue()
-	wanted := map[string]string{
+	expected := map[string]string{
 		"duration": "a duration such as 500ms, 5s or 2m", "bool": "true or false",
 		"int": "a whole number", "int64": "a whole number", "uint64": "a whole number of 0 or more", "float64": "a number",
 		"intSlice": "a comma-separated list of whole numbers", "stringToString": "a comma-separated list of NAME=VALUE pairs",
 	}[flag.Value.Type()]
-	if wanted == "" {
+	if expected == "" {
 		return fmt.Sprintf("--%s %q: %v", flag.Name, value, errors.Unwrap(invalid))
 	}
-	return fmt.Sprintf("--%s %q is not %s", flag.Name, value, wanted)
+	return fmt.Sprintf("--%s %q is not %s", flag.Name, value, expected)
 }

@@ -7,9 +7,10 @@ import (
 	"cartwheel/client"
 )
 
+// QuorumHelp lists the valid quorum values, for the end of a flag's help text.
 const QuorumHelp = " (a number, one, quorum, all or default)"
 
-// AddRequestFlags adds what reads and writes share.
+// AddRequestFlags adds the flags that reads and writes have in common.
 func AddRequestFlags(f *pflag.FlagSet, key *client.Key, q *client.Quorum) {
 	f.StringVar(&key.Type, "type", "", `bucket type (default: the type "default")`)
 	f.StringVar(&q.NodeConfirms, "node-confirms", "", "number of distinct nodes that must respond"+QuorumHelp)
@@ -17,6 +18,7 @@ func AddRequestFlags(f *pflag.FlagSet, key *client.Key, q *client.Quorum) {
 	f.DurationVar(&q.Timeout, "timeout", 0, "server-side timeout for each request, such as 500ms")
 }
 
+// AddReadFlags adds the read quorum and read repair flags.
 func AddReadFlags(f *pflag.FlagSet, q *client.Quorum) {
 	f.StringVar(&q.R, "r", "", "read quorum: replicas that must respond"+QuorumHelp)
 	f.StringVar(&q.PR, "pr", "", "primary read quorum: owners, not fallback nodes, that must respond"+QuorumHelp)
@@ -27,6 +29,7 @@ func AddReadFlags(f *pflag.FlagSet, q *client.Quorum) {
 	f.Lookup("basic-quorum").NoOptDefVal = "true"
 }
 
+// AddWriteFlags adds the write quorum flags.
 func AddWriteFlags(f *pflag.FlagSet, q *client.Quorum) {
 	f.StringVar(&q.W, "w", "", "write quorum: replicas that must acknowledge the write"+QuorumHelp)
 	f.StringVar(&q.PW, "pw", "", "primary write quorum: owners, not fallback nodes, that must acknowledge the write"+QuorumHelp)

@@ -13,11 +13,12 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
-// maxInputBytes bounds a value read from the standard input. Nodes accept less; this only keeps
-// an endless input from filling the memory.
+// maxInputBytes limits a value that is read from standard input. Nodes have a lower limit; this one
+// only keeps an endless input from exhausting memory.
 const maxInputBytes = 64 << 20
 
-// ReadInput reads a value from the command's input.
+// ReadInput reads all of standard input, up to maxInputBytes. It returns early if the command is
+// interrupted.
 func ReadInput(cmd *cobra.Command) ([]byte, error) {
 	in := cmd.InOrStdin()
 	if output.IsTerminal(in) {
@@ -30,10 +31,12 @@ func ReadInput(cmd *cobra.Command) ([]byte, error) {
 	return data, err
 }
 
-// NewInterruptibleReader returns a reader of r whose Read returns when ctx ends. It is not safe for concurrent use.
+// NewInterruptibleReader wraps r so that Read returns when ctx is cancelled. The reader is not safe
+// for concurrent use.
 //
-// Nothing ends a read of a terminal or a pipe, so that read runs on a goroutine of its own. After the end of ctx the
-// goroutine stays until r yields. That does no harm in a command that is about to exit.
+// A read from a terminal or a pipe cannot be interrupted, so each read runs in its own goroutine.
+// After a cancellation, that goroutine remains until r returns, which is harmless in a command that
+// is about to exit.
 func NewInterruptibleReader(ctx context.Context, r io.Reader) io.Reader {
 	return &interruptibleReader{ctx: ctx, r: r, read: make(chan readResult, 1)}
 }
@@ -51,8 +54,8 @@ type readResult struct {
 	err  error
 }
 
-// readChunk is the size of one read: large enough for the goroutine to cost nothing.
-const readChunk = 64 << 10
+// readChunkSize is large enough to make the cost of one goroutine per read negligible.
+const readChunkSize = 64 << 10
 
 func (i *interruptibleReader) Read(p []byte) (int, error) {
 	if len(i.rest) == 0 && i.err == nil {
@@ -60,7 +63,7 @@ func (i *interruptibleReader) Read(p []byte) (int, error) {
 			return 0, err
 		}
 		go func() {
-			buf := make([]byte, readChunk)
+			buf := make([]byte, readChunkSize)
 			n, err := i.r.Read(buf)
 			i.read <- readResult{buf[:n], err}
 		}()
@@ -79,15 +82,16 @@ func (i *interruptibleReader) Read(p []byte) (int, error) {
 	return n, i.err
 }
 
-// Confirm asks the operator.
+// Confirm prints a yes-or-no prompt to standard error, and reports whether the user typed "y" or
+// "yes".
 func Confirm(cmd *cobra.Command, question string) bool {
 	fmt.Fprintf(cmd.ErrOrStderr(), "\n%s [y/N] ", question)
-	answer, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // without one: no
+	answer, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // a read error counts as an empty reply
 	answer = strings.ToLower(strings.TrimSpace(answer))
 	return answer == "y" || answer == "yes"
 }
 
-// NoPromptReason completes "cannot ask for confirmation".
+// NoPromptReason returns the words that follow "cannot ask for confirmation" in a usage error.
 func NoPromptReason(asJSON bool) string {
 	if asJSON {
 		return "with --json"

@@ -9,7 +9,7 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
-// PrintResult prints what was done.
+// PrintResult prints raw as indented JSON if asJSON is set, and otherwise prints text.
 func PrintResult(cmd *cobra.Command, asJSON bool, raw json.RawMessage, text string) error {
 	if asJSON {
 		return output.PrintRawJSON(cmd.OutOrStdout(), raw)

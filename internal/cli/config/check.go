@@ -13,39 +13,41 @@ import (
 	"cartwheel/node"
 )
 
-// Check finds all mistakes of a configuration file, which holds data; its error has a line for each. missing are the
-// flags that a node needs beside the file, idle its settings that have no effect.
-func Check(path string, data []byte) (missing, idle []string, err error) {
+// Check validates data, the content of the configuration file at path. The error has one line for
+// each problem. missing lists the flags that a node would need in addition to the file, and ignored
+// lists the file's settings that have no effect.
+func Check(path string, data []byte) (missing, ignored []string, err error) {
 	f, from := newFlags(), origins{}
-	given, idle, mistakes := parseFile(path, data)
-	mistyped := given.fill(f, from)
+	given, ignored, mistakes := parseFile(path, data)
+	typeErrs := given.applyTo(f, from)
 	for _, name := range []string{"name", "data"} {
 		if !f.Changed(name) {
 			missing = append(missing, "--"+name)
-			_ = f.Set(name, "any") // a text
+			_ = f.Set(name, "any") // a string flag accepts any value
 		}
 	}
-	cfg, err := nodeConfig(values{f}, io.Discard)
+	cfg, err := nodeConfig(flagValues{f}, io.Discard)
 	if err != nil && !f.Changed("insecure") {
 		_ = f.Set("insecure", "true")
-		_, trusted := nodeConfig(values{f}, io.Discard)
-		if trusted == nil || trusted.Error() != err.Error() {
-			missing, err = append(missing, lackToListen(cfg)), trusted
+		_, insecureErr := nodeConfig(flagValues{f}, io.Discard)
+		if insecureErr == nil || insecureErr.Error() != err.Error() {
+			missing, err = append(missing, missingSecurityFlag(cfg)), insecureErr
 		}
 	}
-	return missing, idle, errors.Join(mistakes, mistyped, from.name(err))
+	return missing, ignored, errors.Join(mistakes, typeErrs, from.annotate(err))
 }
 
-// lackToListen names what a node lacks that may not listen beyond loopback. One that is meant to be secure lacks its tokens.
-func lackToListen(given node.Config) string {
+// missingSecurityFlag returns the flag that a node needs before it may listen on a non-loopback
+// address. That is --tokens if the configuration is otherwise secure, and --insecure if it is not.
+func missingSecurityFlag(given node.Config) string {
 	if given.Certs != "" && given.Auth == "" && (given.TLS == "" || given.TLS == certs.Require) {
 		return "--tokens (there is no tokens.yaml in " + given.Certs + ")"
 	}
 	return "--insecure"
 }
 
-// examples are values for settings whose default is nothing. Those that a node needs are in force in the example.
-var examples = map[string]string{
+// exampleValues holds the values that [Example] shows for settings without a default.
+var exampleValues = map[string]string{
 	"name": "n1", "data": "/var/lib/cartwheel", "advertise": "n1.example.com", "join": "[10.0.0.2:8099, 10.0.0.3:8099]", "zone": "rack-1",
 	"allow-host": "[store.example.com]", "drain": "10s", "replace": "n2", "traces": "http://127.0.0.1:4318",
 	"cors-origin": `["https://shop.example"]`,
@@ -54,7 +56,8 @@ var examples = map[string]string{
 	"http-cert": "/etc/cartwheel/https/fullchain.pem", "http-key": "/etc/cartwheel/https/privkey.pem",
 }
 
-// Example returns a configuration file with every setting, its default and what it does.
+// Example returns a configuration file that describes every setting and its default. Only the
+// required settings are not commented out.
 func Example() string {
 	var b strings.Builder
 	b.WriteString(`# Configuration file for one Cartwheel node. Use it with "cartwheel serve --config FILE", and validate it with
@@ -62,11 +65,11 @@ func Example() string {
 # To change a setting, remove the # and edit the value. Flags and CARTWHEEL_* environment variables override this file.
 `)
 	newFlags().VisitAll(func(flag *pflag.Flag) {
-		if flag.Hidden || slices.Contains(idleInFile, flag.Name) {
+		if flag.Hidden || slices.Contains(ignoredInFile, flag.Name) {
 			return
 		}
 		value, mark := flag.DefValue, "#"
-		if example, ok := examples[flag.Name]; ok {
+		if example, ok := exampleValues[flag.Name]; ok {
 			value = example
 		}
 		if flag.Name == "name" || flag.Name == "data" {

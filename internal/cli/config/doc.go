@@ -1,20 +1,15 @@
-// Package config reads what operators say. A node's configuration comes from flags of "cartwheel serve", environment
-// variables, and a YAML file. Properties of buckets and types come from arguments of "cartwheel props" and "cartwheel
-// type".
+// Package config parses what operators configure. A node's configuration comes from the flags of
+// "cartwheel serve", environment variables and a YAML file. The properties of buckets and bucket
+// types come from the arguments of "cartwheel props" and "cartwheel type".
 //
-// # Model
+// Every setting is a flag. The variable CARTWHEEL_NAME and a key in the file both set the flag with
+// that name. A flag overrides the environment, and the environment overrides the file. [Read]
+// combines the three sources, [Check] validates a file on its own, and [Example] generates a file.
 //
-// Every setting is a flag. A variable CARTWHEEL_NAME and a key of the file mean the flag of that name; a flag beats the
-// environment, the environment beats the file. [Read] folds the three together, [Check] judges a file alone, and
-// [Example] writes one.
+// Errors are reported together, each with its variable or its file and line, and with the expected
+// value. A value is kept exactly as it was written, even if YAML would convert it to a number or a
+// boolean. A name that looks like a misspelled setting is an error, because a node without the
+// intended setting might still report that it is ready.
 //
-// # Promises
-//
-// All mistakes are named at once, each with its variable, or with file and line, and with what to write instead. A text
-// stays what somebody wrote, also where YAML would make a number or a truth of it. A name that is nearly that of a
-// setting is refused, as a node that went without it might still say that it is ready.
-//
-// # Concurrency
-//
-// No state is kept between calls.
+// The package keeps no state between calls.
 package config

@@ -21,26 +21,27 @@ import (
 	"cartwheel/internal/server/auth"
 )
 
-// idleInFile are flags of "serve" that have no effect in the file. Earlier versions accepted them there, so they are a
-// warning and no mistake.
-var idleInFile = []string{"config", "endpoint", "help", "until-stdin-closes"}
+// ignoredInFile lists the flags of "serve" that have no effect in the file. Earlier versions
+// accepted them there, so they cause a warning instead of an error.
+var ignoredInFile = []string{"config", "endpoint", "help", "until-stdin-closes"}
 
-// maxConfigBytes bounds a configuration file. A larger one is something else, and is refused unread.
+// maxConfigBytes limits the size of a configuration file. A larger file is probably the wrong file,
+// and is rejected without being parsed.
 const maxConfigBytes = 1 << 20
 
 // maxValueBytes limits one value with its aliases expanded, which could otherwise be far larger than the file.
 const maxValueBytes = 64 << 10
 
-// maxMistakes is the number of mistakes after which the rest of a file is not checked.
-const maxMistakes = 100
+// maxFileErrors is the number of errors after which the rest of a file is not checked.
+const maxFileErrors = 100
 
-// mistake is one thing that is wrong in a configuration file; line 0 means the whole of it.
-type mistake struct {
+// fileError is one problem in a configuration file. Line 0 refers to the file as a whole.
+type fileError struct {
 	line int
 	text string
 }
 
-// ReadFile returns what is in a configuration file, for [Check].
+// ReadFile returns the content of a configuration file, for use with [Check].
 func ReadFile(path string) ([]byte, error) {
 	data, err := smallfile.Read(path, maxConfigBytes)
 	if err != nil {
@@ -49,9 +50,10 @@ func ReadFile(path string) ([]byte, error) {
 	return data, nil
 }
 
-// parseFile returns the settings in data, the content of path. Values are texts exactly as they stand there: YAML itself
-// would turn the zone 1.10 into 1.1. idle are settings that have no effect. The error has a line for each mistake, and does
-// not hide the other settings.
+// parseFile returns the valid settings in data, which is the content of the file at path. Values
+// are kept exactly as written, because YAML would turn the zone 1.10 into 1.1. ignored lists the
+// settings that have no effect. The error has one line for each problem, and the valid settings are
+// returned even with an error.
 func parseFile(path string, data []byte) (given layer, idle []string, err error) {
 	given, idle, mistakes := parseSettings(data)
 	origin := func(line int) string {
@@ -74,64 +76,65 @@ func parseFile(path string, data []byte) (given layer, idle []string, err error)
 	return given, idle, errors.Join(errs...)
 }
 
-// parseSettings reads a flat YAML mapping in UTF-8, or in UTF-16 that says so. What is wrong with one setting does
-// not hide the others.
-func parseSettings(data []byte) (given layer, idle []string, mistakes []mistake) {
-	text, m := textOf(data)
+// parseSettings parses a flat YAML mapping in UTF-8, or in UTF-16 with a byte order mark. It
+// continues after an invalid setting, so that all errors are reported.
+func parseSettings(data []byte) (given layer, idle []string, mistakes []fileError) {
+	text, m := decodeText(data)
 	if m != nil {
-		return nil, nil, []mistake{*m}
+		return nil, nil, []fileError{*m}
 	}
 	var document yaml.Node
 	decoder := yaml.NewDecoder(strings.NewReader(text))
 	err := decoder.Decode(&document)
 	if errors.Is(err, io.EOF) || err == nil && document.Content[0].Tag == "!!null" {
-		return nil, nil, nil // nothing but comments
+		return nil, nil, nil // the file has only comments
 	}
 	if err != nil || document.Content[0].Kind != yaml.MappingNode {
-		return nil, nil, []mistake{stumble(text, err)}
+		return nil, nil, []fileError{locateSyntaxError(text, err)}
 	}
 	if err := decoder.Decode(new(yaml.Node)); !errors.Is(err, io.EOF) {
 		idle = append(idle, `everything after the second "---"`)
 	}
-	known, seen := newFlags(), map[string]int{} // the line of each
+	known, seen := newFlags(), map[string]int{} // seen maps each name to its line
 	given = layer{}
 	pairs := document.Content[0].Content
 	for i := 0; i+1 < len(pairs); i += 2 {
 		name, line := pairs[i].Value, pairs[i].Line
-		refuse := func(format string, args ...any) {
-			mistakes = append(mistakes, mistake{line, fmt.Sprintf(format, args...)})
+		reject := func(format string, args ...any) {
+			mistakes = append(mistakes, fileError{line, fmt.Sprintf(format, args...)})
 		}
-		if len(mistakes) == maxMistakes {
-			refuse("stopped checking after %d errors", maxMistakes)
+		if len(mistakes) == maxFileErrors {
+			reject("stopped checking after %d errors", maxFileErrors)
 			break
 		}
 		earlier, twice := seen[name]
 		seen[name] = line
 		switch flag := known.Lookup(name); {
 		case twice:
-			refuse("%.100s is already set on line %d; remove one of the two lines", name, earlier)
-		case slices.Contains(idleInFile, name):
+			reject("%.100s is already set on line %d; remove one of the two lines", name, earlier)
+		case slices.Contains(ignoredInFile, name):
 			idle = append(idle, name)
 		case flag == nil:
-			refuse("unknown setting %.100q; %s", name, meant(known, name[:min(len(name), 100)]))
+			reject("unknown setting %.100q; %s", name, suggestSetting(known, name[:min(len(name), 100)]))
 		default:
-			if text, problem := valueOf(pairs[i+1], flag); problem == "" {
+			if text, problem := flagValueFromYAML(pairs[i+1], flag); problem == "" {
 				given[name] = setting{text: text, line: line}
 			} else {
-				refuse("%s %s", name, problem)
+				reject("%s %s", name, problem)
 			}
 		}
 	}
 	return given, idle, mistakes
 }
 
-// valueOf returns a value as the flag would be given it, or what is wrong with it.
-func valueOf(v *yaml.Node, flag *pflag.Flag) (text, problem string) {
+// flagValueFromYAML converts a YAML value to the text that would set the flag on the command line.
+// If the value does not fit the flag, problem explains why.
+func flagValueFromYAML(v *yaml.Node, flag *pflag.Flag) (text, problem string) {
 	if v.Kind == yaml.AliasNode {
 		v = v.Alias
 	}
 	_, list := flag.Value.(pflag.SliceValue)
-	wanted := wantedBy(flag)
+	wanted := valueAdvice(flag)
 	tooLong := fmt.Sprintf("is longer than %d KiB, which is the limit for one setting", maxValueBytes>>10)
 	switch {
 	case len(v.Value) > maxValueBytes:
@@ -165,13 +168,14 @@ func valueOf(v *yaml.Node, flag *pflag.Flag) (text, problem string) {
 	return "", "must not contain nested settings: " + wanted
 }
 
-// textOf returns data as UTF-8 without a mark, or in which line it stops being text.
-func textOf(data []byte) (string, *mistake) {
+// decodeText converts data to UTF-8 without a byte order mark. It returns an error if the file is
+// too large, has a forbidden YAML directive, or is not text.
+func decodeText(data []byte) (string, *fileError) {
 	if len(data) > maxConfigBytes {
-		return "", &mistake{0, fmt.Sprintf("the file is larger than %d MiB, which is the limit for a configuration file", maxConfigBytes>>20)}
+		return "", &fileError{0, fmt.Sprintf("the file is larger than %d MiB, which is the limit for a configuration file", maxConfigBytes>>20)}
 	}
 	if err := auth.CheckDirectives(data); err != nil {
-		return "", &mistake{0, err.Error()}
+		return "", &fileError{0, err.Error()}
 	}
 	for mark, order := range map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian} {
 		if bytes.HasPrefix(data, []byte(mark)) {
@@ -183,11 +187,11 @@ func textOf(data []byte) (string, *mistake) {
 		}
 	}
 	if bytes.IndexByte(data, 0) >= 0 {
-		return "", &mistake{0, "the file is not UTF-8 text (it may be UTF-16 without a byte order mark); save it as UTF-8"}
+		return "", &fileError{0, "the file is not UTF-8 text (it may be UTF-16 without a byte order mark); save it as UTF-8"}
 	}
 	for i, line := range bytes.Split(data, []byte("\n")) {
 		if !utf8.Valid(line) {
-			return "", &mistake{i + 1, "the line is not valid UTF-8; save the file as UTF-8"}
+			return "", &fileError{i + 1, "the line is not valid UTF-8; save the file as UTF-8"}
 		}
 	}
 	return strings.TrimPrefix(string(data), "\ufeff"), nil
@@ -197,28 +201,29 @@ func textOf(data []byte) (string, *mistake) {
 // file that would need more, the message is the parser's own.
 const maxReparsedBytes = 4 << 20
 
-// stumble says why text is no mapping. err is the parser's error, or nil if the text is YAML of another kind.
-func stumble(text string, err error) mistake {
-	why, line := "the file contains no settings", 1
+// locateSyntaxError explains why text is not a YAML mapping, and finds the line to correct. err is
+// the parser's error, or nil if text is valid YAML of another kind.
+func locateSyntaxError(text string, err error) fileError {
+	reason, line := "the file contains no settings", 1
 	if err != nil {
 		place := yamlLine.FindStringSubmatch(err.Error())
-		why = "invalid YAML: " + strings.TrimPrefix(err.Error(), place[0]) + "; look for an unclosed quote or bracket"
-		line, _ = strconv.Atoi(cmp.Or(place[1], "1")) // digits
+		reason = "invalid YAML: " + strings.TrimPrefix(err.Error(), place[0]) + "; look for an unclosed quote or bracket"
+		line, _ = strconv.Atoi(cmp.Or(place[1], "1")) // the pattern matches only digits
 	}
 	lines := strings.Split(strings.TrimRight(text, "\r\n"), "\n")
-	if len(lines)*len(text) > maxReparsedBytes || strings.HasPrefix(text, "{") { // of JSON no part is valid
-		return mistake{line, why}
+	if len(lines)*len(text) > maxReparsedBytes || strings.HasPrefix(text, "{") { // no prefix of a JSON document is valid
+		return fileError{line, reason}
 	}
-	// The parser names the line where it gave up, which may be any. The one to correct is that
-	// without which, and without all after it, there are settings.
+	// The parser reports the line at which it gave up, which can be far from the error. The line to
+	// correct is the first one after the longest prefix that is a valid mapping.
 	line = len(lines)
 	for line > 1 && !isMapping(strings.Join(lines[:line-1], "\n")) {
 		line--
 	}
-	return mistake{line, cmp.Or(usualMistake(strings.TrimRight(lines[line-1], " \r")), why)}
+	return fileError{line, cmp.Or(explainSyntaxError(strings.TrimRight(lines[line-1], " \r")), reason)}
 }
 
-// isMapping reports whether text is settings or nothing.
+// isMapping reports whether text is a valid YAML mapping or is empty.
 func isMapping(text string) bool {
 	var document yaml.Node
 	err := yaml.Unmarshal([]byte(text), &document)
@@ -227,12 +232,14 @@ func isMapping(text string) bool {
 
 var (
 	yamlLine = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
-	// settingLine is a setting as it should be written, but for what precedes it.
+	// settingLine matches a line of the form NAME: VALUE with any indentation, and captures the
+	// value.
 	settingLine = regexp.MustCompile(`^\s*["']?[A-Za-z_-]+["']?\s*:(?:\s+(.*))?$`)
 )
 
-// usualMistake explains a line that YAML does not take, "" if it is none of the usual ones.
-func usualMistake(line string) string {
+// explainSyntaxError describes a common mistake in a line that YAML rejects. It returns "" if it
+// recognizes none.
+func explainSyntaxError(line string) string {
 	body := strings.TrimLeft(line, " \t")
 	setting := settingLine.FindStringSubmatch(line)
 	switch {
@@ -243,7 +250,7 @@ func usualMistake(line string) string {
 	case setting != nil && body != line:
 		return "the setting is indented; remove the indentation"
 	case setting != nil && strings.ContainsAny(setting[1][:min(1, len(setting[1]))], "@`%*"),
-		setting != nil && openColon.MatchString(setting[1]):
+		setting != nil && unquotedColon.MatchString(setting[1]):
 		return "the value contains characters that are special in YAML; put it in quotes"
 	case setting != nil || body != line:
 		return ""
@@ -253,5 +260,6 @@ func usualMistake(line string) string {
 	return fmt.Sprintf("%.60q is not a setting: use NAME: VALUE, with a space after the colon", line)
 }
 
-// openColon is a value without quotes and brackets that has a colon as if it were a setting.
-var openColon = regexp.MustCompile(`^[^"'\[{].*:(\s|$)`)
+// unquotedColon matches a value without quotes or brackets that contains a colon, which YAML would
+// parse as another mapping.
+var unquotedColon = regexp.MustCompile(`^[^"'\[{].*:(\s|$)`)

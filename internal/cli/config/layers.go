@@ -12,10 +12,10 @@ import (
 	"cartwheel/internal/tools/chaos"
 )
 
-// Prefix is before every setting's name as an environment variable.
+// Prefix is the prefix of all of Cartwheel's environment variables.
 const Prefix = "CARTWHEEL_"
 
-// Variables with the prefix that the commands read. They are no settings of a node.
+// These variables configure the client commands. They are not settings of a node.
 const (
 	EndpointVariable  = Prefix + "ENDPOINT"
 	ChaosVariable     = Prefix + "CHAOS"
@@ -26,52 +26,52 @@ const (
 	CertKeyVariable   = Prefix + "CERT_KEY"
 )
 
-// ofCommands are the variables that a node passes over in silence.
-var ofCommands = []string{
+// clientVariables lists the variables that a node ignores without a warning.
+var clientVariables = []string{
 	EndpointVariable, ChaosVariable, chaos.Variable, CAVariable, TokenVariable, TokenFileVariable, CertVariable, CertKeyVariable,
 }
 
-// setting is what the environment or the file gives to a flag.
+// setting is the value that the environment or the file gives to a flag.
 type setting struct {
 	text   string
-	origin string // for the operator
-	line   int    // in the file
+	origin string // the variable, or the file and line, for error messages
+	line   int    // the line in the file
 }
 
-// layer is what one place says, by flag.
+// layer holds the settings from one source, by flag name.
 type layer map[string]setting
 
-// origins says for each setting that no flag gave which variable or line did.
+// origins maps the name of each flag that was set from a layer to the variable or line that set it.
 type origins map[string]string
 
-// readLayers fills the flags that the command line did not give, from the environment and then from the file. idle names
-// what was given and has no effect.
+// readLayers sets the flags that the command line did not set, first from the environment and then
+// from the configuration file. ignored lists the variables and settings that have no effect.
 func readLayers(f *pflag.FlagSet, environment []string) (from origins, idle []string, err error) {
 	inEnvironment, idle, err := readEnvironment(environment)
 	if err != nil {
 		return nil, nil, err
 	}
 	from = origins{}
-	if err := inEnvironment.fill(f, from); err != nil {
+	if err := inEnvironment.applyTo(f, from); err != nil {
 		return nil, nil, err
 	}
-	path := values{f}.String("config")
+	path := flagValues{f}.String("config")
 	if path == "" {
 		return from, idle, nil
 	}
 	if err := CheckPath("config", path); err != nil {
-		return nil, nil, from.name(err)
+		return nil, nil, from.annotate(err)
 	}
 	data, err := ReadFile(path)
 	if err != nil {
 		return nil, nil, err
 	}
 	inFile, more, err := parseFile(path, data)
-	return from, append(idle, more...), errors.Join(err, inFile.fill(f, from))
+	return from, append(idle, more...), errors.Join(err, inFile.applyTo(f, from))
 }
 
-// fill sets the flags that nothing stronger has set.
-func (l layer) fill(f *pflag.FlagSet, from origins) error {
+// applyTo sets each of the layer's flags that is not set yet, and records its origin in from.
+func (l layer) applyTo(f *pflag.FlagSet, from origins) error {
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(l)) {
 		if f.Changed(name) {
@@ -84,15 +84,16 @@ func (l layer) fill(f *pflag.FlagSet, from origins) error {
 		}
 		flag := f.Lookup(name)
 		if _, list := flag.Value.(pflag.SliceValue); !list {
-			_ = flag.Value.Set(flag.DefValue) // it has become zero, which is a mistake of its own
+			// The failed Set has left a zero value, which would cause a second, misleading error.
+			_ = flag.Value.Set(flag.DefValue)
 		}
-		errs = append(errs, fmt.Errorf("%s: %s %q: %s", s.origin, name, s.text, wantedBy(flag)))
+		errs = append(errs, fmt.Errorf("%s: %s %q: %s", s.origin, name, s.text, valueAdvice(flag)))
 	}
 	return errors.Join(errs...)
 }
 
-// wantedBy says what to write for a flag.
-func wantedBy(flag *pflag.Flag) string {
+// valueAdvice describes the kind of value that a flag expects, such as "use an integer".
+func valueAdvice(flag *pflag.Flag) string {
 	switch flag.Value.Type() {
 	case "int":
 		return "use an integer"
@@ -104,25 +105,26 @@ func wantedBy(flag *pflag.Flag) string {
 	return "use a single value"
 }
 
-// readEnvironment returns the settings among the variables, as os.Environ has them. A name that is nearly one is
-// refused: a cluster of one node where three were meant says that it is ready, too. idle are other names with the prefix.
-// They end no node, as not everybody chooses them: Kubernetes puts CARTWHEEL_PORT=tcp://... into the pods beside a
-// service that is called cartwheel.
+// readEnvironment extracts the settings from environment, which has the format of os.Environ. A
+// misspelled setting is an error, because otherwise a cluster of one node could report that it is
+// ready when three nodes were intended. Other unknown variables with the prefix are only listed in
+// ignored, because the operator may not control them: Kubernetes sets CARTWHEEL_PORT=tcp://... in
+// pods if a service is named cartwheel.
 func readEnvironment(environment []string) (given layer, idle []string, err error) {
 	known, given := newFlags(), layer{}
 	var errs []error
 	for _, variable := range environment {
 		name, value, _ := strings.Cut(variable, "=")
 		short, ours := strings.CutPrefix(name, Prefix)
-		if !ours || slices.Contains(ofCommands, name) {
+		if !ours || slices.Contains(clientVariables, name) {
 			continue
 		}
 		key := strings.ReplaceAll(strings.ToLower(short), "_", "-")
 		if flag := known.Lookup(key); flag != nil && !flag.Hidden {
 			given[key] = setting{text: value, origin: name}
-		} else if near := Nearest(known, key); near != "" {
+		} else if near := SuggestFlag(known, key); near != "" {
 			errs = append(errs, fmt.Errorf("%s is not a known setting; "+
-				"did you mean %s? Correct the variable, or unset it", name, variableOf(near)))
+				"did you mean %s? Correct the variable, or unset it", name, variableName(near)))
 		} else {
 			idle = append(idle, name)
 		}
@@ -130,13 +132,14 @@ func readEnvironment(environment []string) (given layer, idle []string, err erro
 	return given, idle, errors.Join(errs...)
 }
 
-// variableOf returns the environment variable of a flag.
-func variableOf(flag string) string {
+// variableName returns the name of the environment variable for a flag.
+func variableName(flag string) string {
 	return Prefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// name puts the origin of the setting that a line of err begins with before that line.
-func (o origins) name(err error) error {
+// annotate prefixes each line of err that starts with the name of a setting with that setting's
+// origin.
+func (o origins) annotate(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -150,8 +153,9 @@ func (o origins) name(err error) error {
 	return errors.New(strings.Join(lines, "\n"))
 }
 
-// values reads flags by name. It panics for a name that they do not have.
-type values struct{ f *pflag.FlagSet }
+// flagValues reads the values of flags by name. Its methods panic if the flag does not exist or has
+// another type.
+type flagValues struct{ f *pflag.FlagSet }
 
 func must[T any](v T, err error) T {
 	if err != nil {
@@ -160,10 +164,10 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func (v values) String(name string) string { return must(v.f.GetString(name)) }
+func (v flagValues) String(name string) string { return must(v.f.GetString(name)) }
 
-// Strings takes away the spaces that people write after commas.
-func (v values) Strings(name string) []string {
+// Strings returns the items of a list flag, without the spaces that users write after commas.
+func (v flagValues) Strings(name string) []string {
 	texts := slices.Clone(must(v.f.GetStringSlice(name)))
 	for i := range texts {
 		texts[i] = strings.TrimSpace(texts[i])
@@ -171,5 +175,5 @@ func (v values) Strings(name string) []string {
 	return texts
 }
 
-func (v values) Int(name string) int   { return must(v.f.GetInt(name)) }
-func (v values) Bool(name string) bool { return must(v.f.GetBool(name)) }
+func (v flagValues) Int(name string) int   { return must(v.f.GetInt(name)) }
+func (v flagValues) Bool(name string) bool { return must(v.f.GetBool(name)) }

@@ -21,28 +21,28 @@ import (
 )
 
 // tracesAreOff reports whether --traces disables tracing regardless of the environment.
-func tracesAreOff(k values) bool {
+func tracesAreOff(k flagValues) bool {
 	return strings.EqualFold(strings.TrimSpace(k.String("traces")), "off")
 }
 
-// otel reads the standard variables of OpenTelemetry. A platform often sets them for all its programs, so an unusable
+// otelEnv reads the standard variables of OpenTelemetry. A platform often sets them for all its programs, so an unusable
 // variable causes a warning and never stops the node. Warnings do not quote values, which may be secret.
-type otel struct {
-	variables map[string]string // without empty ones, which count as unset
+type otelEnv struct {
+	variables map[string]string // omits empty variables, which count as unset
 	log       *slog.Logger
 }
 
 // withOTel completes the tracing settings from the environment. The node's own settings take precedence.
 func withOTel(c tracing.Config, shareIsSet bool, environment []string, log *slog.Logger) tracing.Config {
-	o := otel{map[string]string{}, log}
+	o := otelEnv{map[string]string{}, log}
 	for _, variable := range environment {
 		if name, value, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "OTEL_") && strings.TrimSpace(value) != "" {
 			o.variables[name] = strings.TrimSpace(value)
 		}
 	}
-	name, endpoint := o.endpoint()
+	name, endpoint := o.collectorURL()
 	if c.URL == "" {
-		if endpoint == "" || !o.enabled(name, endpoint) {
+		if endpoint == "" || !o.isEnabled(name, endpoint) {
 			return c
 		}
 		c.URL, c.ExactURL = endpoint, true
@@ -54,11 +54,11 @@ func withOTel(c tracing.Config, shareIsSet bool, environment []string, log *slog
 		log.Warn("ignoring the OTEL_EXPORTER_OTLP_* variables, because --traces names a different collector than " + name)
 	}
 	if !shareIsSet {
-		c.Share = o.share(c.Share)
+		c.Share = o.samplingRate(c.Share)
 	}
 	var valid bool
-	if c.Resource, valid = o.pairs("OTEL_RESOURCE_ATTRIBUTES"); !valid { // the specification discards the whole list
-		o.ignore("OTEL_RESOURCE_ATTRIBUTES", usePairs)
+	if c.Resource, valid = o.parsePairs("OTEL_RESOURCE_ATTRIBUTES"); !valid { // the specification discards the whole list
+		o.warnIgnored("OTEL_RESOURCE_ATTRIBUTES", pairsAdvice)
 		clear(c.Resource)
 	}
 	if service := o.variables["OTEL_SERVICE_NAME"]; service != "" {
@@ -66,7 +66,7 @@ func withOTel(c tracing.Config, shareIsSet bool, environment []string, log *slog
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.variables)) {
 		if unsupportedOTel.MatchString(name) {
-			o.ignore(name, "Cartwheel does not support it")
+			o.warnIgnored(name, "Cartwheel does not support it")
 		}
 	}
 	return c
@@ -74,19 +74,19 @@ func withOTel(c tracing.Config, shareIsSet bool, environment []string, log *slog
 
 var unsupportedOTel = regexp.MustCompile(`^OTEL_(BSP_|SPAN_|ATTRIBUTE_|PROPAGATORS$|(EXPERIMENTAL_)?CONFIG_FILE$)`)
 
-func (o otel) ignore(name, why string) { o.log.Warn("ignoring " + name + ": " + why) }
+func (o otelEnv) warnIgnored(name, reason string) { o.log.Warn("ignoring " + name + ": " + reason) }
 
-// option returns an option of the exporter, preferring the variable for traces to the one for all signals.
-func (o otel) option(suffix string) (name, value string) {
+// exporterOption returns an option of the exporter, preferring the variable for traces to the one for all signals.
+func (o otelEnv) exporterOption(suffix string) (name, value string) {
 	if name = "OTEL_EXPORTER_OTLP_TRACES_" + suffix; o.variables[name] == "" {
 		name = "OTEL_EXPORTER_OTLP_" + suffix
 	}
 	return name, o.variables[name]
 }
 
-// endpoint returns the collector's URL. The variable for all signals is a base URL, and the one for traces is complete.
-func (o otel) endpoint() (name, endpoint string) {
-	name, endpoint = o.option("ENDPOINT")
+// collectorURL returns the collector's URL. The variable for all signals is a base URL, and the one for traces is complete.
+func (o otelEnv) collectorURL() (name, endpoint string) {
+	name, endpoint = o.exporterOption("ENDPOINT")
 	if u, err := url.Parse(endpoint); err == nil && u.Host != "" && name == "OTEL_EXPORTER_OTLP_ENDPOINT" {
 		endpoint = u.JoinPath("v1/traces").String()
 	}
@@ -101,11 +101,11 @@ func hostOf(endpoint string) string {
 	return strings.ToLower(u.Hostname())
 }
 
-// enabled reports whether the variables ask for traces in a form that the node can send.
-func (o otel) enabled(name, endpoint string) bool {
+// isEnabled reports whether the variables ask for traces in a form that the node can send.
+func (o otelEnv) isEnabled(name, endpoint string) bool {
 	word := func(name string) string { return strings.ToLower(o.variables[name]) }
 	exporters := strings.Split(strings.ReplaceAll(cmp.Or(word("OTEL_TRACES_EXPORTER"), "otlp"), " ", ""), ",")
-	protocol, _ := o.option("PROTOCOL")
+	protocol, _ := o.exporterOption("PROTOCOL")
 	switch {
 	case word("OTEL_SDK_DISABLED") == "true" || word("OTEL_TRACES_EXPORTER") == "none" || word("OTEL_TRACES_SAMPLER") == "always_off":
 	case !slices.Contains(exporters, "otlp"):
@@ -124,48 +124,48 @@ func (o otel) enabled(name, endpoint string) bool {
 var headerName = regexp.MustCompile("^[A-Za-z0-9!#$%&'*+.^_`|~-]+$")
 
 // readExporter reads the options for the connection to the collector.
-func (o otel) readExporter(c *tracing.Config) {
-	name, _ := o.option("HEADERS")
+func (o otelEnv) readExporter(c *tracing.Config) {
+	name, _ := o.exporterOption("HEADERS")
 	c.Header = http.Header{}
-	headers, valid := o.pairs(name)
+	headers, valid := o.parsePairs(name)
 	if !valid { // the other headers may contain the credentials, so they are still sent
-		o.ignore("the malformed entries of "+name, usePairs)
+		o.warnIgnored("the malformed entries of "+name, pairsAdvice)
 	}
 	for key, value := range headers {
 		if !headerName.MatchString(key) || strings.ContainsFunc(value, unicode.IsControl) {
-			o.ignore("one entry of "+name, "it is not a valid HTTP header; check for stray quotes")
+			o.warnIgnored("one entry of "+name, "it is not a valid HTTP header; check for stray quotes")
 			continue
 		}
 		c.Header.Set(key, value)
 	}
-	if name, value := o.option("TIMEOUT"); value != "" {
+	if name, value := o.exporterOption("TIMEOUT"); value != "" {
 		if ms, err := strconv.ParseInt(value, 10, 32); err != nil || ms < 0 {
-			o.ignore(name, "use a number of milliseconds")
+			o.warnIgnored(name, "use a number of milliseconds")
 		} else {
 			c.Timeout = cmp.Or(time.Duration(ms)*time.Millisecond, time.Hour) // 0 means no limit, and the tracer has its own
 		}
 	}
-	name, value := o.option("COMPRESSION")
+	name, value := o.exporterOption("COMPRESSION")
 	if c.Gzip = strings.EqualFold(value, "gzip"); !c.Gzip && value != "" && !strings.EqualFold(value, "none") {
-		o.ignore(name, "use gzip or none")
+		o.warnIgnored(name, "use gzip or none")
 	}
-	if name, value := o.option("PROTOCOL"); value != "" && !strings.EqualFold(value, "http/json") {
+	if name, value := o.exporterOption("PROTOCOL"); value != "" && !strings.EqualFold(value, "http/json") {
 		o.log.Info("sending traces as http/json, the only supported protocol, regardless of " + name)
 	}
-	c.TLS = o.tls()
+	c.TLS = o.tlsConfig()
 }
 
-func (o otel) tls() *tls.Config {
+func (o otelEnv) tlsConfig() *tls.Config {
 	config := &tls.Config{}
-	if name, file := o.option("CERTIFICATE"); file != "" {
+	if name, file := o.exporterOption("CERTIFICATE"); file != "" {
 		if authorities, err := certs.ReadCertificates(file); err != nil {
-			o.ignore(name, cmp.Or(CheckPath("file", file), err).Error())
+			o.warnIgnored(name, cmp.Or(CheckPath("file", file), err).Error())
 		} else {
 			config.RootCAs = certs.Bundle{Authorities: authorities}.Pool()
 		}
 	}
-	name, certificate := o.option("CLIENT_CERTIFICATE")
-	keyName, key := o.option("CLIENT_KEY")
+	name, certificate := o.exporterOption("CLIENT_CERTIFICATE")
+	keyName, key := o.exporterOption("CLIENT_KEY")
 	if certificate == "" && key == "" {
 		return config
 	}
@@ -174,15 +174,15 @@ func (o otel) tls() *tls.Config {
 		err = errors.New("set both variables")
 	}
 	if err != nil {
-		o.ignore(name+" and "+keyName, cmp.Or(CheckPath("file", certificate), CheckPath("file", key), err).Error())
+		o.warnIgnored(name+" and "+keyName, cmp.Or(CheckPath("file", certificate), CheckPath("file", key), err).Error())
 	} else {
 		config.Certificates = []tls.Certificate{pair.Certificate()}
 	}
 	return config
 }
 
-// share returns the sampling rate of OTEL_TRACES_SAMPLER, or the given default.
-func (o otel) share(otherwise float64) float64 {
+// samplingRate returns the sampling rate of OTEL_TRACES_SAMPLER, or the given default.
+func (o otelEnv) samplingRate(defaultRate float64) float64 {
 	const sampler, argument = "OTEL_TRACES_SAMPLER", "OTEL_TRACES_SAMPLER_ARG"
 	switch strings.TrimPrefix(strings.ToLower(o.variables[sampler]), "parentbased_") {
 	case "":
@@ -194,18 +194,18 @@ func (o otel) share(otherwise float64) float64 {
 		if share, err := strconv.ParseFloat(cmp.Or(o.variables[argument], "1"), 64); err == nil && share >= 0 && share <= 1 {
 			return share
 		}
-		o.ignore(argument, fmt.Sprintf("use a number from 0 to 1; the sampling rate stays %v", otherwise))
+		o.warnIgnored(argument, fmt.Sprintf("use a number from 0 to 1; the sampling rate stays %v", defaultRate))
 	default:
-		o.ignore(sampler, "use parentbased_traceidratio, parentbased_always_on or parentbased_always_off")
+		o.warnIgnored(sampler, "use parentbased_traceidratio, parentbased_always_on or parentbased_always_off")
 	}
-	return otherwise
+	return defaultRate
 }
 
-const usePairs = "use key=value pairs separated by commas, with percent-encoded values"
+const pairsAdvice = "use key=value pairs separated by commas, with percent-encoded values"
 
-// pairs reads a list of the form key=value,key=value with percent-encoded values. It skips malformed entries, and reports
+// parsePairs reads a list of the form key=value,key=value with percent-encoded values. It skips malformed entries, and reports
 // whether all entries were valid.
-func (o otel) pairs(name string) (pairs map[string]string, valid bool) {
+func (o otelEnv) parsePairs(name string) (pairs map[string]string, valid bool) {
 	pairs, valid = map[string]string{}, true
 	for entry := range strings.SplitSeq(o.variables[name], ",") {
 		if strings.TrimSpace(entry) == "" {

@@ -35,7 +35,7 @@ func TestOTelVariables(t *testing.T) {
 		{"", endpoint + otlp + "TIMEOUT=1500 " + otlp + "COMPRESSION=gzip OTEL_BSP_MAX_QUEUE_SIZE=1", "1.5s true", "ignoring OTEL_BSP"},
 		{"", endpoint + otlp + "CERTIFICATE=~/ca.crt", "url=http", "starts with ~"},
 	} {
-		cfg, logs := configOf(t, "name: a\ndata: d\n"+c.file, strings.Fields(c.variables)...)
+		cfg, logs := readConfig(t, "name: a\ndata: d\n"+c.file, strings.Fields(c.variables)...)
 		tr := cfg.Traces
 		got := fmt.Sprintf("url=%s share=%v %v %v %v %v", tr.URL, tr.Share, tr.Header, tr.Resource, tr.Timeout, tr.Gzip)
 		if !strings.Contains(got, c.want) || !strings.Contains(logs, c.logged) || c.logged == "" && logs != "" || strings.Contains(logs, "secret") {
@@ -52,7 +52,7 @@ func TestOTelCertificates(t *testing.T) {
 	file := func(option, name string) string {
 		return "OTEL_EXPORTER_OTLP_" + option + "=" + filepath.Join(dir, "a", name)
 	}
-	cfg, logs := configOf(t, "name: a\ndata: d\ntraces: https://c.test",
+	cfg, logs := readConfig(t, "name: a\ndata: d\ntraces: https://c.test",
 		file("CERTIFICATE", "ca.crt"), file("CLIENT_CERTIFICATE", "node.crt"), file("CLIENT_KEY", "node.key"))
 	if c := cfg.Traces.TLS; c.RootCAs == nil || len(c.Certificates) != 1 {
 		t.Errorf("the certificates were not loaded: %s", logs)

@@ -62,7 +62,7 @@ func CheckPath(source, path string) error {
 
 // checkPaths checks the path settings of a node. It only warns about an oddly named path that exists, because an earlier
 // release may have stored the node's data there. log may be nil.
-func checkPaths(k values, log *slog.Logger) (errs []error) {
+func checkPaths(k flagValues, log *slog.Logger) (errs []error) {
 	for _, name := range pathSettings {
 		path := k.String(name)
 		errs = append(errs, CheckPath(name, path))

@@ -36,7 +36,7 @@ func TestOddlyNamedDataDirectoryStaysInUse(t *testing.T) {
 		if err := os.MkdirAll(path, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		cfg, logs := configOf(t, "name: a", "CARTWHEEL_DATA="+path)
+		cfg, logs := readConfig(t, "name: a", "CARTWHEEL_DATA="+path)
 		if cfg.DataDir != path || !strings.Contains(logs, "to keep the data, stop the node, move") {
 			t.Errorf("%q: data %q, log %q", path, cfg.DataDir, logs)
 		}

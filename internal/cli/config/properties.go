@@ -14,8 +14,8 @@ import (
 // PropertiesForm is the form of the properties that ParseProperties reads.
 const PropertiesForm = `{"props":{"n_val":3, ...}}`
 
-// ParseProperties reads properties in the form of the HTTP interface. Each value is a json.RawMessage, so that numbers
-// keep their digits.
+// ParseProperties parses properties in the JSON format of the HTTP API. Each value is a
+// json.RawMessage, so that numbers keep all their digits.
 func ParseProperties(text string) (map[string]any, error) {
 	var body map[string]map[string]json.RawMessage
 	if err := json.Unmarshal([]byte(text), &body); err != nil || len(body) != 1 || body["props"] == nil {
@@ -28,8 +28,8 @@ func ParseProperties(text string) (map[string]any, error) {
 	return props, nil
 }
 
-// ParseAssignments reads properties of the form NAME=VALUE. A value that is JSON is a json.RawMessage, any other is a
-// string.
+// ParseAssignments parses arguments of the form NAME=VALUE into properties. A value that is valid
+// JSON becomes a json.RawMessage, and any other value becomes a string.
 func ParseAssignments(args []string) (map[string]any, error) {
 	props := make(map[string]any, len(args))
 	for _, arg := range args {
@@ -39,7 +39,7 @@ func ParseAssignments(args []string) (map[string]any, error) {
 		}
 		if _, twice := props[name]; twice {
 			quoted := strconv.Quote(name)
-			return nil, fmt.Errorf("%s is given twice", quoted[1:len(quoted)-1]) // nothing that a terminal would obey
+			return nil, fmt.Errorf("%s is given twice", quoted[1:len(quoted)-1]) // quoted to escape control characters
 		}
 		if props[name] = value; json.Valid([]byte(value)) {
 			props[name] = json.RawMessage(value)
@@ -48,7 +48,7 @@ func ParseAssignments(args []string) (map[string]any, error) {
 	return props, nil
 }
 
-// UnknownProperties returns the names in props that are not among the known ones, in order.
+// UnknownProperties returns the sorted names that are in props but not in known.
 func UnknownProperties(props, known map[string]any) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(props)), func(name string) bool {
 		_, ok := known[name]
@@ -56,11 +56,12 @@ func UnknownProperties(props, known map[string]any) []string {
 	})
 }
 
-// MeantProperty says which known property an unknown name may stand for.
-func MeantProperty(name string, known map[string]any) string {
+// SuggestProperty returns advice for an unknown property name: a similar known property, or how to
+// list the properties.
+func SuggestProperty(name string, known map[string]any) string {
 	near := properties.Meant(name)
 	if _, exists := known[near]; !exists { // an older node may lack the property
-		near = nearest(slices.Sorted(maps.Keys(known)), strings.ReplaceAll(name, "-", "_"))
+		near = closestName(slices.Sorted(maps.Keys(known)), strings.ReplaceAll(name, "-", "_"))
 	}
 	if near != "" {
 		return fmt.Sprintf("did you mean %s?", near)

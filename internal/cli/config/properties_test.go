@@ -10,7 +10,7 @@ func TestProperties(t *testing.T) {
 	one := func(arg string) (map[string]any, error) { return ParseAssignments([]string{arg}) }
 	for _, tc := range []struct {
 		parse       func(string) (map[string]any, error)
-		given, want string // "" if refused
+		given, want string // want is "" if the input is rejected
 	}{
 		{ParseProperties, `{"props":{}}`, `{}`},
 		{ParseProperties, ` {"props": {"big": 12345678901234567890, "x": [1, null], "w": "all"}} `, `{"big":12345678901234567890,"w":"all","x":[1,null]}`},
@@ -52,16 +52,16 @@ func TestUnknownProperties(t *testing.T) {
 	}
 	const listed = `run "cartwheel props BUCKET" to list the properties`
 	for i, want := range []string{"did you mean allow_mult?", listed, "did you mean n_val?", listed} {
-		if got := MeantProperty(names[i], known); got != want {
+		if got := SuggestProperty(names[i], known); got != want {
 			t.Errorf("%s: %s, want %s", names[i], got, want)
 		}
 	}
 }
 
-func TestMeantPropertyKnowsCommonNames(t *testing.T) {
+func TestSuggestPropertyKnowsSynonyms(t *testing.T) {
 	known := map[string]any{"n_val": 3, "w": "quorum", "sloppy_quorum": true}
 	for name, meant := range map[string]string{"n": "n_val", "N": "n_val", "W": "w", "sloppy": "sloppy_quorum"} {
-		if got, want := MeantProperty(name, known), "did you mean "+meant+"?"; got != want {
+		if got, want := SuggestProperty(name, known), "did you mean "+meant+"?"; got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
 	}

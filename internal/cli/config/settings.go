@@ -18,7 +18,7 @@ import (
 	"cartwheel/node"
 )
 
-// AddFlags adds the flags of a node, each a setting but for the hidden ones.
+// AddFlags adds the flags of "serve". All flags except the hidden ones are settings of a node.
 func AddFlags(f *pflag.FlagSet) {
 	f.String("name", "", "name of this node, which must be unique in the cluster")
 	f.String("data", "", "data directory, which is created if it does not exist")
@@ -65,10 +65,10 @@ func AddFlags(f *pflag.FlagSet) {
 	f.String("log-level", "info", "log level: debug, info, warn or error")
 	f.String("config", "", "YAML configuration file whose keys are the names of these flags")
 	f.Bool("until-stdin-closes", false, "shut down when standard input is closed")
-	_ = f.MarkHidden("until-stdin-closes") // for "dev", whose nodes must not outlive it
+	_ = f.MarkHidden("until-stdin-closes") // used by "dev", whose nodes must not outlive it
 }
 
-// newFlags returns the flags of a node by themselves, in the order in which they are explained.
+// newFlags returns a new flag set with the flags of [AddFlags], in the order of their definition.
 func newFlags() *pflag.FlagSet {
 	f := pflag.NewFlagSet("serve", pflag.ContinueOnError)
 	f.SortFlags = false
@@ -76,33 +76,36 @@ func newFlags() *pflag.FlagSet {
 	return f
 }
 
-// Read folds flags, environment and file together. f has the flags of [AddFlags] as the command line gave them;
-// environment is what os.Environ returns. The node logs to logs, and so does Read what was given and has no effect. The
-// error has a line for each mistake and says where that was made.
+// Read combines the flags, the environment and the configuration file into a node's configuration.
+// f must have the flags of [AddFlags], parsed from the command line, and environment has the format
+// of os.Environ. The returned configuration logs to logs, where Read also warns of settings without
+// effect. The error has one line for each problem, with its origin.
 func Read(f *pflag.FlagSet, environment []string, logs io.Writer) (node.Config, error) {
 	from, idle, err := readLayers(f, environment)
 	if err != nil {
 		return node.Config{}, err
 	}
-	cfg, err := nodeConfig(values{f}, logs)
+	cfg, err := nodeConfig(flagValues{f}, logs)
 	if cfg.Logger != nil && len(idle) > 0 {
-		// Before an error, as one of them may be what was meant for a setting that is missing.
+		// Log this even if there is an error, because one of these names may have been intended for
+		// a missing setting.
 		cfg.Logger.Warn("ignoring unknown or unused settings", "names", strings.Join(idle, ", "))
 	}
 	if err != nil {
-		return node.Config{}, from.name(err)
+		return node.Config{}, from.annotate(err)
 	}
-	if !tracesAreOff(values{f}) {
+	if !tracesAreOff(flagValues{f}) {
 		cfg.Traces = withOTel(cfg.Traces, f.Changed("trace-share"), environment, cfg.Logger)
 	}
 	return cfg, nil
 }
 
-// nodeConfig makes the node's configuration of the flags. Each line of its error begins with a flag's name; the
-// configuration has a logger unless the level is what is wrong.
-func nodeConfig(k values, logs io.Writer) (node.Config, error) {
+// nodeConfig builds and validates a node's configuration from the flags. Each line of the error
+// starts with the name of a flag. The configuration has a logger even with an error, unless the log
+// level is invalid.
+func nodeConfig(k flagValues, logs io.Writer) (node.Config, error) {
 	var errs []error
-	// A zero in the node's configuration means its default; said by the operator it is a mistake.
+	// In node.Config, zero selects the default. An explicit zero from the operator is an error.
 	for _, key := range []string{"expect", "weight", "partitions", "n"} {
 		if k.Int(key) == 0 {
 			errs = append(errs, fmt.Errorf("%s 0: use at least 1", key))
@@ -155,8 +158,8 @@ func nodeConfig(k values, logs io.Writer) (node.Config, error) {
 	return cfg, errors.Join(errs...)
 }
 
-// parseDrain reads how long a node drains. Nothing is the node's default; 0 is none at all, which its configuration
-// has as a negative time.
+// parseDrain converts --drain to the form of node.Config: an empty text becomes 0, which selects
+// the default, and a zero duration becomes -1, which disables draining.
 func parseDrain(text string) (time.Duration, error) {
 	if text == "" {
 		return 0, nil
@@ -171,7 +174,8 @@ func parseDrain(text string) (time.Duration, error) {
 	return d, nil
 }
 
-// parseReapAfter reads how long records stay after their end. The node's configuration has "never" as a negative time.
+// parseReapAfter parses the minimum time for which tombstones are kept. It returns -1 for "never",
+// as node.Config expects.
 func parseReapAfter(text string) (time.Duration, error) {
 	if text == "never" {
 		return -1, nil

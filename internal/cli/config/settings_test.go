@@ -17,8 +17,8 @@ import (
 	"cartwheel/node"
 )
 
-// utf16Of returns text as PowerShell and old editors write it.
-func utf16Of(text string, order binary.AppendByteOrder) string {
+// encodeUTF16 encodes text as PowerShell and old editors do.
+func encodeUTF16(text string, order binary.AppendByteOrder) string {
 	var b []byte
 	for _, unit := range utf16.Encode([]rune(text)) {
 		b = order.AppendUint16(b, unit)
@@ -35,8 +35,9 @@ func configFile(t *testing.T, text string) string {
 	return path
 }
 
-// configOf returns what a node is started with that has this file and these variables.
-func configOf(t *testing.T, yaml string, environment ...string) (cfg node.Config, logs string) {
+// readConfig returns the configuration and the log output for a node with the given file content
+// and environment.
+func readConfig(t *testing.T, yaml string, environment ...string) (cfg node.Config, logs string) {
 	t.Helper()
 	f, log := newFlags(), new(strings.Builder)
 	if err := f.Parse([]string{"--config", configFile(t, yaml)}); err != nil {
@@ -49,40 +50,41 @@ func configOf(t *testing.T, yaml string, environment ...string) (cfg node.Config
 	return cfg, log.String()
 }
 
-// What YAML would make a number, a date or a truth of stays what somebody wrote.
-func TestFileTextsStayTexts(t *testing.T) {
+// A value that YAML would convert to a number, date or boolean must be kept as written.
+func TestFileValuesAreNotConverted(t *testing.T) {
 	for _, text := range []string{"012", "1.10", "on", "no", "true", "2026-12-18", "1e3", "0x10", "1_000"} {
-		cfg, _ := configOf(t, fmt.Sprintf("name: %s\ndata: %s\nzone: %s\n", text, text, text))
+		cfg, _ := readConfig(t, fmt.Sprintf("name: %s\ndata: %s\nzone: %s\n", text, text, text))
 		if cfg.Name != text || cfg.DataDir != text || cfg.Zone != text {
 			t.Errorf("%s: name %q, data %q, zone %q", text, cfg.Name, cfg.DataDir, cfg.Zone)
 		}
 	}
 }
 
-func TestFileForms(t *testing.T) {
+func TestFileEncodingsAndSyntaxVariants(t *testing.T) {
 	const want = "n1 d [a:1 b:2] 3 true"
 	const plain = "name: n1\ndata: d\njoin: [a:1, b:2]\nexpect: 3\ninsecure: true\n"
 	for name, yaml := range map[string]string{
 		"plain":           plain,
 		"mark":            "\ufeff" + plain,
 		"CRLF":            strings.ReplaceAll(plain, "\n", "\r\n"),
-		"UTF-16LE":        utf16Of("\ufeff"+plain, binary.LittleEndian),
-		"UTF-16BE, CRLF":  utf16Of("\ufeff"+strings.ReplaceAll(plain, "\n", "\r\n"), binary.BigEndian),
+		"UTF-16LE":        encodeUTF16("\ufeff"+plain, binary.LittleEndian),
+		"UTF-16BE, CRLF":  encodeUTF16("\ufeff"+strings.ReplaceAll(plain, "\n", "\r\n"), binary.BigEndian),
 		"JSON":            `{"name": "n1", "data": "d", "join": ["a:1", "b:2"], "expect": 3, "insecure": true}`,
 		"join as text":    "name: n1\ndata: d\njoin: a:1, b:2\nexpect: '3'\ninsecure: True\n",
 		"join with lines": "name: n1\ndata: d\njoin:\n- a:1\n- b:2\nexpect: 3\ninsecure: true\nzone:\nadvertise: ~\n",
 		"alias":           "name: &n n1\ndata: d\njoin: [a:1, b:2]\nexpect: 3\ninsecure: true\nzone: *n\n",
 	} {
-		cfg, logs := configOf(t, yaml)
+		cfg, logs := readConfig(t, yaml)
 		if got := fmt.Sprint(cfg.Name, " ", cfg.DataDir, " ", cfg.Join, " ", cfg.Expect, " ", cfg.Insecure); got != want || logs != "" {
 			t.Errorf("%s: got %s, want %s; log: %s", name, got, want, logs)
 		}
 	}
 }
 
-// Every mistake is named with file, line, setting and what to write, and Read refuses what Check does.
+// Each error names the file, the line, the setting and the expected value. Read rejects the same
+// files as Check.
 func TestCheck(t *testing.T) {
-	for _, c := range []struct{ name, yaml, want string }{ // want: "line N: ...", one for each line of the answer
+	for _, c := range []struct{ name, yaml, want string }{ // want has the start of each expected line
 		{"a list for a number", "name: a\nweight: [1, 2]\n", "line 2: weight must not be a list: use an integer"},
 		{"a group for a text", "zone: {a: b}\n", "line 1: zone must not contain nested settings: use a single value"},
 		{"nothing for a number", "weight:\n", "line 1: weight has no value: use an integer, or remove the line"},
@@ -98,7 +100,7 @@ func TestCheck(t *testing.T) {
 		{"unknown, far from all", "colour: x\n", `line 1: unknown setting "colour"; run "cartwheel config example" to see all settings`},
 		{"tab", "name: a\n\tweight: 3\n", "line 2: the line starts with a tab"},
 		{"tab in the first line", "\tweight: 3\n", "line 1: the line starts with a tab"},
-		{"tab in UTF-16", utf16Of("\ufeffname: a\n\tweight: 3\n", binary.LittleEndian), "line 2: the line starts with a tab"},
+		{"tab in UTF-16", encodeUTF16("\ufeffname: a\n\tweight: 3\n", binary.LittleEndian), "line 2: the line starts with a tab"},
 		{"indented", "name: a\n  weight: 3\n", "line 2: the setting is indented"},
 		{"no space", "name: a\nweight:3\nzone: b\n", `line 2: "weight:3" is not a setting: use NAME: VALUE, with a space after the colon`},
 		{"no space, one line", "weight:3\n", `line 1: "weight:3" is not a setting`},
@@ -109,7 +111,7 @@ func TestCheck(t *testing.T) {
 		{"no end of a list", "name: a\njoin: [a:1\nzone: b\n", "line 2: invalid YAML: did not find expected ',' or ']'; look for an unclosed quote or bracket"},
 		{"broken JSON", "{\n  \"name\": \"a\"\n  \"zone\": \"b\"\n}\n", "line 2: invalid YAML: "},
 		{"Latin-1", "name: a\nzone: caf\xe9\n", "line 2: the line is not valid UTF-8; save the file as UTF-8"},
-		{"UTF-16 without a mark", utf16Of("name: a\n", binary.LittleEndian), "the file is not UTF-8 text (it may be UTF-16 without a byte order mark); save it as UTF-8"},
+		{"UTF-16 without a mark", encodeUTF16("name: a\n", binary.LittleEndian), "the file is not UTF-8 text (it may be UTF-16 without a byte order mark); save it as UTF-8"},
 		{"another file", strings.Repeat("# a log line\n", 1<<17), "the file is larger than 1 MiB, which is the limit for a configuration file"},
 		{"three mistakes", "nmae: x\nweight: x\npartitions: 3\n", "line 1: unknown setting\nline 2: weight\nline 3: partitions 3: use a power of two"},
 	} {
@@ -147,15 +149,15 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-func TestIdleSettings(t *testing.T) {
-	_, logs := configOf(t, "name: a\ndata: d\nendpoint: http://a\n")
+func TestIgnoredSettingsAreLogged(t *testing.T) {
+	_, logs := readConfig(t, "name: a\ndata: d\nendpoint: http://a\n")
 	if !strings.Contains(logs, "level=WARN") || !strings.Contains(logs, "endpoint") {
 		t.Errorf("a setting without effect was taken without a word: %q", logs)
 	}
 }
 
-// settingsOf returns the flags of "serve" that are settings of a node.
-func settingsOf(t *testing.T) (flags []*pflag.Flag) {
+// nodeSettings returns the flags of "serve" that are settings of a node.
+func nodeSettings(t *testing.T) (flags []*pflag.Flag) {
 	t.Helper()
 	newFlags().VisitAll(func(f *pflag.Flag) {
 		if !f.Hidden && f.Name != "config" {
@@ -168,7 +170,8 @@ func settingsOf(t *testing.T) (flags []*pflag.Flag) {
 	return flags
 }
 
-// The example has every setting with its default, and a node takes it as it is and with every line in force.
+// The example must contain every setting with its default, and must be valid both as printed and
+// with all settings uncommented.
 func TestConfigExample(t *testing.T) {
 	example := Example()
 	inForce := regexp.MustCompile(`(?m)^#([a-z-]+: )`).ReplaceAllString(example, "$1")
@@ -178,18 +181,18 @@ func TestConfigExample(t *testing.T) {
 		}
 	}
 	given, _, _ := parseSettings([]byte(inForce))
-	for _, f := range settingsOf(t) {
+	for _, f := range nodeSettings(t) {
 		got, ok := given[f.Name]
-		if _, made := examples[f.Name]; !ok || !made && got.text != f.DefValue {
+		if _, made := exampleValues[f.Name]; !ok || !made && got.text != f.DefValue {
 			t.Errorf("%s: %q, %t in the example, the default is %q", f.Name, got.text, ok, f.DefValue)
 		}
 	}
-	if len(given) != len(settingsOf(t)) {
+	if len(given) != len(nodeSettings(t)) {
 		t.Errorf("%d settings in the example", len(given))
 	}
 }
 
-// The table of settings for operators has every flag with its default.
+// The manual's table of settings must list every flag with its default.
 func TestSettingsAreDocumented(t *testing.T) {
 	document, err := os.ReadFile("../../../docs/reference/configuration.md")
 	if err != nil {
@@ -199,21 +202,22 @@ func TestSettingsAreDocumented(t *testing.T) {
 	for _, row := range regexp.MustCompile("(?m)^\\| `--([a-z-]+)` \\| ([^|]*) \\|").FindAllStringSubmatch(string(document), -1) {
 		rows[row[1]] = strings.TrimSpace(row[2])
 	}
-	for _, f := range settingsOf(t) {
+	for _, f := range nodeSettings(t) {
 		shown, ok := rows[f.Name]
-		if _, none := examples[f.Name]; !ok || !none && shown != f.DefValue {
+		if _, none := exampleValues[f.Name]; !ok || !none && shown != f.DefValue {
 			t.Errorf("--%s: the table has %q, %t; the default is %q", f.Name, shown, ok, f.DefValue)
 		}
 	}
 }
 
 func TestEnvironmentNames(t *testing.T) {
-	for _, c := range []struct{ variable, near string }{ // near: refused, with this name
+	for _, c := range []struct{ variable, near string }{ // if near is set, the variable is rejected with that suggestion
 		{"CARTWHEEL_EXPCT=3", "CARTWHEEL_EXPECT"}, {"CARTWHEEL_EXPECTED=3", "CARTWHEEL_EXPECT"}, {"CARTWHEEL_EXEPCT=3", "CARTWHEEL_EXPECT"},
 		{"CARTWHEEL_PEERS=a:1", "CARTWHEEL_PEER"}, {"CARTWHEEL_LOGLEVEL=warn", "CARTWHEEL_LOG_LEVEL"}, {"CARTWHEEL_JION=a:1", "CARTWHEEL_JOIN"},
 		{"CARTWHEEL_DEFAULT_ALOW_MULT=false", "CARTWHEEL_DEFAULT_ALLOW_MULT"},
 		{"CARTWHEEL_DATA_DIR=/data", ""}, {"CARTWHEEL_NODE=a", ""}, {"CARTWHEEL_VERSION=1", ""}, {"CARTWHEEL_UNTIL_STDIN_CLOSES=true", ""},
-		// What Kubernetes sets for services that are called cartwheel, cartwheel-http and cartwheel-peer.
+		// Kubernetes sets these variables for services named cartwheel, cartwheel-http and
+		// cartwheel-peer.
 		{"CARTWHEEL_PORT=tcp://10.0.0.1:8098", ""}, {"CARTWHEEL_SERVICE_HOST=10.0.0.1", ""}, {"CARTWHEEL_SERVICE_PORT=8098", ""},
 		{"CARTWHEEL_SERVICE_PORT_HTTP=8098", ""}, {"CARTWHEEL_PORT_8098_TCP_ADDR=10.0.0.1", ""}, {"CARTWHEEL_HTTP_PORT=tcp://10.0.0.1:8098", ""},
 		{"CARTWHEEL_PEER_SERVICE_HOST=10.0.0.1", ""},
@@ -232,13 +236,13 @@ func TestEnvironmentNames(t *testing.T) {
 	}
 }
 
-func TestIdleVariablesAreNamed(t *testing.T) {
-	if cfg, logs := configOf(t, "name: a\ndata: d\n", "CARTWHEEL_PORT=tcp://10.0.0.1:8098"); cfg.Name != "a" || !strings.Contains(logs, "CARTWHEEL_PORT") || strings.Count(logs, "\n") != 1 {
+func TestUnknownVariablesAreLogged(t *testing.T) {
+	if cfg, logs := readConfig(t, "name: a\ndata: d\n", "CARTWHEEL_PORT=tcp://10.0.0.1:8098"); cfg.Name != "a" || !strings.Contains(logs, "CARTWHEEL_PORT") || strings.Count(logs, "\n") != 1 {
 		t.Errorf("node %q, log %q", cfg.Name, logs)
 	}
 }
 
-// No file ends the program in another way than by a sentence, and what is taken is taken as a whole.
+// No file may cause a panic, and every error must name the file.
 func FuzzCheck(f *testing.F) {
 	for _, seed := range []string{Example(), "a: &x [*x]\nname: *x\n", "<<: {name: a}\n", "? [a]\n: b\n", "\xff\xfea\x00", "{\"name\": \"a\"}", "name: |\n  a\n", "---\n---\n", "\t: :\n"} {
 		f.Add([]byte(seed))
@@ -250,8 +254,8 @@ func FuzzCheck(f *testing.F) {
 		}
 		g := newFlags()
 		given, _, err := parseFile("f", data)
-		if err == nil && given.fill(g, origins{}) == nil {
-			_, _ = nodeConfig(values{g}, io.Discard)
+		if err == nil && given.applyTo(g, origins{}) == nil {
+			_, _ = nodeConfig(flagValues{g}, io.Discard)
 		}
 	})
 }

@@ -23,12 +23,13 @@ import (
 	"cartwheel/internal/cli/exit"
 )
 
-// credentialFiles are the global flags for TLS and tokens. No flag takes a secret itself: all users see a command line.
+// credentialFiles holds the global flags for TLS and tokens. The flags name files instead of taking
+// secrets, because every user of a machine can see a command line.
 type credentialFiles struct{ ca, token, cert, key string }
 
-// credentials say whom a command trusts, and who it is.
+// credentials holds the trusted CA, the client certificate and the token of a command.
 type credentials struct {
-	tls   *tls.Config // nil: neither an authority nor a certificate was named
+	tls   *tls.Config // nil if neither a CA nor a client certificate was given
 	token string
 }
 
@@ -40,7 +41,8 @@ func (c *credentialFiles) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&c.key, "cert-key", "", "`file` with the private key for --cert (environment: "+config.CertKeyVariable+")")
 }
 
-// rejectForServers keeps "serve --cert ..." from starting a node that only seems to be protected.
+// rejectForServers returns a usage error if "serve" or "dev" is given client credentials. Otherwise
+// "serve --cert ..." would start a node that only seems to be protected.
 func (c credentialFiles) rejectForServers(cmd *cobra.Command) error {
 	instead := map[string]string{"cartwheel serve": "--certs DIR and --tokens FILE", "cartwheel dev": "--secure"}[cmd.CommandPath()]
 	if instead == "" || c == (credentialFiles{}) {
@@ -49,33 +51,36 @@ func (c credentialFiles) rejectForServers(cmd *cobra.Command) error {
 	return exit.Usagef("--ca, --cert, --cert-key and --token-file are only for commands that connect to a node; for %s, use %s", cmd.Name(), instead)
 }
 
-// read reads what the flags name, or else the environment.
-func (c *credentialFiles) read() (found credentials, err error) {
+// read loads the credentials that the flags name. For each flag that is not set, it falls back to
+// the environment.
+func (c *credentialFiles) read() (creds credentials, err error) {
 	variable := func(name string) string { return strings.TrimSpace(os.Getenv(name)) }
 	if c.token == "" {
-		found.token = variable(config.TokenVariable)
+		creds.token = variable(config.TokenVariable)
 	}
-	if file := cmp.Or(c.token, variable(config.TokenFileVariable)); file != "" && found.token == "" {
-		if found.token, err = readToken(file); err != nil {
+	if file := cmp.Or(c.token, variable(config.TokenFileVariable)); file != "" && creds.token == "" {
+		if creds.token, err = readToken(file); err != nil {
 			return credentials{}, err
 		}
 	}
-	found.tls, err = readTLS(cmp.Or(c.ca, variable(config.CAVariable)),
+	creds.tls, err = readTLS(cmp.Or(c.ca, variable(config.CAVariable)),
 		cmp.Or(c.cert, variable(config.CertVariable)), cmp.Or(c.key, variable(config.CertKeyVariable)))
-	return found, err
+	return creds, err
 }
 
-// warnOfClientCertificate lets warn say, once, what a node will find wrong with the client's certificate: the node's alert has no name
-// and no date. The certificate is shown all the same, since the node's clock decides, and its log should name the holder.
+// warnOfClientCertificate arranges for warn to be called once if a node is likely to reject the
+// client certificate, because the node's TLS alert includes neither a name nor a date. The
+// certificate is still presented: the node's clock decides whether it is valid, and the node's log
+// should name its holder.
 func (c credentials) warnOfClientCertificate(warn func(text string)) {
 	if c.tls == nil || c.tls.GetClientCertificate == nil {
 		return
 	}
 	var once sync.Once
-	own := c.tls.GetClientCertificate
-	c.tls.GetClientCertificate = func(asked *tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		pair, err := own(asked)
-		if fault := clientCertificateFault(pair, asked, time.Now()); fault != "" {
+	getCertificate := c.tls.GetClientCertificate
+	c.tls.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		pair, err := getCertificate(request)
+		if fault := clientCertificateFault(pair, request, time.Now()); fault != "" {
 			once.Do(func() { warn("the certificate of " + certs.Holder(pair.Leaf) + " " + fault) })
 		}
 		return pair, err
@@ -94,6 +99,8 @@ func readToken(file string) (string, error) {
 	return words[0], nil
 }
 
+// readTLS builds a TLS configuration from the named PEM files, each of which may be empty. It
+// returns nil if all three are empty.
 func readTLS(ca, cert, key string) (*tls.Config, error) {
 	if ca == "" && cert == "" && key == "" {
 		return nil, nil
@@ -113,7 +120,8 @@ func readTLS(ca, cert, key string) (*tls.Config, error) {
 		if err != nil {
 			return nil, err
 		}
-		// With Certificates, crypto/tls would silently hold back one of another authority.
+		// With the Certificates field, crypto/tls would silently withhold a certificate from a CA
+		// that the node does not list.
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
 	return config, nil
@@ -135,6 +143,8 @@ func readKeyPair(cert, key string) (tls.Certificate, error) {
 	return pair, nil
 }
 
+// readPEM reads and tidies a PEM file, and returns an error if the file is truncated. what names
+// the content in error messages.
 func readPEM(what, file string) ([]byte, error) {
 	text, err := readCredential(what, file)
 	if err != nil {
@@ -144,18 +154,20 @@ func readPEM(what, file string) ([]byte, error) {
 	return text, certs.CheckWhole(file, text)
 }
 
-// maxCredentialBytes is several times a system's bundle of authorities. A longer file is refused.
+// maxCredentialBytes limits the size of a credential file. It is several times the size of a
+// system's CA bundle.
 const maxCredentialBytes = 4 << 20
 
-// readCredential returns the ASCII characters of a file. Tokens and PEM have no others, so that undoes UTF-16 and
-// byte-order marks.
+// readCredential reads a file and keeps only its ASCII characters other than NUL. Tokens and PEM
+// are ASCII, so this decodes UTF-16 and removes byte order marks. what names the content in error
+// messages.
 func readCredential(what, file string) (text []byte, err error) {
 	if err := config.CheckPath(what+" file", file); err != nil {
 		return nil, err
 	}
 	text, err = smallfile.Read(file, maxCredentialBytes)
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
-		name, _, _ := strings.Cut(file, "\n") // a key may stand in place of its file's name
+		name, _, _ := strings.Cut(file, "\n") // a private key may have been pasted in place of its file name
 		return nil, fmt.Errorf("read the %s from the file %s: %w", what, name, e.Err)
 	}
 	if len(text) > maxCredentialBytes {
@@ -169,10 +181,11 @@ func readCredential(what, file string) (text []byte, err error) {
 	}, text), err
 }
 
-// clientCertificateFault returns what is wrong with the client's own certificate for the node that asks for it, or "".
+// clientCertificateFault explains why the node that sent request will reject the client
+// certificate. It returns "" if it finds no reason.
 func clientCertificateFault(pair *tls.Certificate, asked *tls.CertificateRequestInfo, now time.Time) string {
 	switch c := pair.Leaf; {
-	case c == nil: // GODEBUG may have it so
+	case c == nil: // a GODEBUG setting can leave Leaf unset
 	case now.Before(c.NotBefore) || now.After(c.NotAfter):
 		fault, advice := errmsg.CertificateFault(x509.CertificateInvalidError{Cert: c, Reason: x509.Expired}, now)
 		return fault + "; " + advice

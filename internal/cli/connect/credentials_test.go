@@ -9,7 +9,7 @@ import (
 	"cartwheel/internal/cli/config"
 )
 
-func TestTokenAsPeopleSaveIt(t *testing.T) {
+func TestTokenFileEncodings(t *testing.T) {
 	t.Setenv(config.TokenFileVariable, writeTempFile(t, "third"))
 	t.Setenv(config.TokenVariable, "second\r\n")
 	for _, text := range []string{"ab", " ab \r\n\r\n", "\ufeffab\n", "\xff\xfea\x00b\x00\r\x00\n\x00", "\xfe\xff\x00a\x00b"} {
@@ -31,8 +31,8 @@ func writeTempFile(t *testing.T, content string) string {
 	return path
 }
 
-// Half a file would work until the nodes have certificates of the authority that it lacks.
-func TestCredentialFilesThatAreCutOff(t *testing.T) {
+// A truncated CA file would work only until the nodes get certificates from the missing CA.
+func TestTruncatedCredentialFilesAreRejected(t *testing.T) {
 	a, err := certs.NewAuthority("c", certs.Days(9))
 	if err != nil {
 		t.Fatal(err)

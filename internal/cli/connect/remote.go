@@ -20,11 +20,11 @@ import (
 	"cartwheel/internal/server/auth"
 )
 
-// Remote is the cluster that the global flags name.
+// Remote describes how to connect to the cluster that the global flags select.
 type Remote struct {
 	Endpoints   []string
 	files       credentialFiles
-	credentials func() (credentials, error) // reads the files once: they may be pipes
+	credentials func() (credentials, error) // reads the files only once, because they may be pipes
 	warn        func(text string)
 }
 
@@ -33,9 +33,9 @@ type Remote struct {
 func NewRemote(flags *pflag.FlagSet, warn func(text string)) *Remote {
 	r := &Remote{warn: warn}
 	r.credentials = sync.OnceValues(func() (credentials, error) {
-		found, err := r.files.read()
-		found.warnOfClientCertificate(warn)
-		return found, err
+		creds, err := r.files.read()
+		creds.warnOfClientCertificate(warn)
+		return creds, err
 	})
 	flags.StringSliceVar(&r.Endpoints, "endpoint", defaultEndpoints(),
 		"comma-separated `URLs` of the nodes to connect to (environment: "+config.EndpointVariable+")")
@@ -55,20 +55,21 @@ func (r *Remote) Prepare(cmd *cobra.Command) error {
 	return r.files.rejectForServers(cmd)
 }
 
-// WithEndpoints returns the same cluster at other endpoints.
+// WithEndpoints returns a Remote with the same credentials and different endpoints.
 func (r *Remote) WithEndpoints(endpoints []string) *Remote {
 	return &Remote{Endpoints: endpoints, credentials: r.credentials, warn: r.warn}
 }
 
-// ClientConfig returns where the cluster is and how to get in. An endpoint without a scheme gets https if an authority or a
-// certificate was named.
+// ClientConfig returns the endpoints and credentials as a client configuration. An endpoint without
+// a scheme uses https if a CA or a client certificate was given, and http otherwise.
 func (r *Remote) ClientConfig() (client.Config, error) {
-	found, err := r.credentials()
+	creds, err := r.credentials()
 	if err != nil {
-		return client.Config{}, exit.Usagef("%s", auth.Redact(err.Error())) // a token may stand in place of its file's name
+		// a token may have been pasted in place of its file name
+		return client.Config{}, exit.Usagef("%s", auth.Redact(err.Error()))
 	}
-	cfg, scheme := client.Config{TLS: found.tls, Token: found.token}, "http://"
-	if found.tls != nil {
+	cfg, scheme := client.Config{TLS: creds.tls, Token: creds.token}, "http://"
+	if creds.tls != nil {
 		scheme = "https://"
 	}
 	for _, e := range r.Endpoints {
@@ -80,7 +81,7 @@ func (r *Remote) ClientConfig() (client.Config, error) {
 	return cfg, nil
 }
 
-// WithClient calls do with a client of the cluster, and returns its error.
+// WithClient creates a client, calls do with it, closes the client, and returns the error of do.
 func (r *Remote) WithClient(do func(*client.Client) error) error {
 	c, err := r.NewClient()
 	if err != nil {
@@ -90,11 +91,11 @@ func (r *Remote) WithClient(do func(*client.Client) error) error {
 	return do(c)
 }
 
-// hedgeAfter is how long a command waits for one node before it asks another one as well. People notice more, and
-// to read twice now and then costs little.
+// hedgeAfter is how long a command waits for one node before it also sends the request to another
+// node. Users notice a longer delay, and an occasional duplicate read is cheap.
 const hedgeAfter = 300 * time.Millisecond
 
-// NewClient returns a client of the cluster; the caller closes it.
+// NewClient returns a client for the cluster. The caller must close it.
 func (r *Remote) NewClient() (*client.Client, error) {
 	cfg, err := r.ClientConfig()
 	if err != nil {
@@ -108,8 +109,9 @@ func (r *Remote) NewClient() (*client.Client, error) {
 	return c, nil
 }
 
-// CheckReachable fails if no endpoint answers at all: the load would repeat its first lines in vain. Any answer will do, as the load
-// finds all other faults itself.
+// CheckReachable returns an error if no endpoint responds at all, so that a long job fails at once
+// instead of retrying. Any response counts, including an error status, because the job reports
+// other failures itself.
 func (r *Remote) CheckReachable(ctx context.Context) error {
 	cfg, err := r.ClientConfig()
 	if err != nil {
@@ -122,20 +124,21 @@ func (r *Remote) CheckReachable(ctx context.Context) error {
 	}
 	defer c.Close()
 	err = c.GetJSON(ctx, "/ping", nil, new(any))
-	if _, answered := errors.AsType[*client.StatusError](err); !answered && errors.Is(err, client.ErrUnreachable) {
+	if _, responded := errors.AsType[*client.StatusError](err); !responded && errors.Is(err, client.ErrUnreachable) {
 		return err
 	}
 	return nil
 }
 
-// GetJSON reads one of the cluster's JSON resources.
+// GetJSON requests path from a node and decodes the JSON response into v.
 func (r *Remote) GetJSON(cmd *cobra.Command, path string, query map[string][]string, v any) error {
 	return r.WithClient(func(c *client.Client) error { return c.GetJSON(cmd.Context(), path, query, v) })
 }
 
+// defaultEndpoints returns the endpoints from the environment, or otherwise the built-in default.
 func defaultEndpoints() []string {
 	if v := os.Getenv(config.EndpointVariable); v != "" {
 		return strings.Split(v, ",")
 	}
-	return []string{strings.TrimPrefix(client.DefaultEndpoint, "http://")} // remote.config chooses the scheme
+	return []string{strings.TrimPrefix(client.DefaultEndpoint, "http://")} // ClientConfig chooses the scheme
 }

@@ -47,15 +47,16 @@ func writeTempFile(t *testing.T, content string) string {
 	return path
 }
 
-// askers are commands with a way of their own to a node, or with a loop that repeats.
-func askers(t *testing.T) []string {
+// networkCommands returns the command lines that have their own way of connecting to a node, or
+// their own retry loop.
+func networkCommands(t *testing.T) []string {
 	return []string{"get b k", "put b k v", "keys b", "count b", "status --watch", "top", "load b -", "export b", "bench", "check",
 		"backup " + filepath.Join(t.TempDir(), "new")}
 }
 
-func expectAllSay(t *testing.T, flags, want string) {
+func expectAllCommandsFail(t *testing.T, flags, want string) {
 	t.Helper()
-	for _, line := range askers(t) {
+	for _, line := range networkCommands(t) {
 		r := clitest.Run(t, `{"key":"k","value":"v"}`+"\n", strings.Fields(line+" "+flags)...)
 		if r.Code != exit.Failed || !strings.Contains(r.Stderr, want) || strings.Contains(r.Stderr, "may or may not") {
 			t.Errorf("%s: exit code %d, want %q in:\n%s", line, r.Code, want, r.Stderr)
@@ -63,19 +64,19 @@ func expectAllSay(t *testing.T, flags, want string) {
 	}
 }
 
-func TestRefusalsEndEveryCommand(t *testing.T) {
+func TestDeniedAccessFailsEveryCommand(t *testing.T) {
 	for status, want := range map[int]string{401: "pass a valid token with --token-file", 403: "permission denied: why", 426: "use https://"} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(status)
 			_, _ = io.WriteString(w, `{"error": "why"}`)
 		}))
-		expectAllSay(t, "--endpoint "+s.URL, want)
+		expectAllCommandsFail(t, "--endpoint "+s.URL, want)
 		s.Close()
 	}
 }
 
-func TestBackupWaitsItsTurn(t *testing.T) {
+func TestBackupHonoursRetryAfter(t *testing.T) {
 	var requests atomic.Int64
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		requests.Add(1)
@@ -90,7 +91,7 @@ func TestBackupWaitsItsTurn(t *testing.T) {
 	}
 }
 
-func TestWrongCertificatesAreNamed(t *testing.T) {
+func TestInvalidServerCertificatesAreExplained(t *testing.T) {
 	issue := func(v certs.Validity) (certs.Bundle, string) {
 		a, err := certs.NewAuthority("00000000-0000-4000-8000-000000000000", certs.Days(9))
 		if err != nil {
@@ -107,22 +108,23 @@ func TestWrongCertificatesAreNamed(t *testing.T) {
 		s.Config.ErrorLog, s.TLS = log.New(io.Discard, "", 0), &tls.Config{Certificates: []tls.Certificate{b.Certificate()}}
 		s.StartTLS()
 		t.Cleanup(s.Close)
-		return "--ca " + ca + " --endpoint " + s.Listener.Addr().String() // --ca makes it https
+		return "--ca " + ca + " --endpoint " + s.Listener.Addr().String() // --ca selects https
 	}
 	now := time.Now()
 	good, _ := issue(certs.Days(1))
 	old, other := issue(certs.Validity{From: now.Add(-time.Hour), Until: now.Add(-time.Minute)})
-	expectAllSay(t, serve(good, other), "is signed by an unknown CA (")
-	expectAllSay(t, serve(old, other), "expired on "+certs.Date(now.Add(-time.Minute)))
-	expectAllSay(t, serve(issue(certs.Validity{From: now.AddDate(0, 0, 1), Until: now.AddDate(0, 0, 2)})), "check the clocks")
+	expectAllCommandsFail(t, serve(good, other), "is signed by an unknown CA (")
+	expectAllCommandsFail(t, serve(old, other), "expired on "+certs.Date(now.Add(-time.Minute)))
+	expectAllCommandsFail(t, serve(issue(certs.Validity{From: now.AddDate(0, 0, 1), Until: now.AddDate(0, 0, 2)})), "check the clocks")
 	got := describeFault(good.Certificate().Leaf.VerifyHostname("b.example"), now)
 	if !strings.Contains(got, "a.example") || !strings.Contains(got, "not for b.example") {
 		t.Errorf("of a wrong name: %s", got)
 	}
 }
 
-// The node's alert has no name and no date, and says "expired" also of a certificate that is not valid yet.
-func TestRefusedClientCertificateIsNamed(t *testing.T) {
+// The node's TLS alert includes neither a name nor a date, and also says "expired" for a
+// certificate that is not valid yet.
+func TestRejectedClientCertificateIsExplained(t *testing.T) {
 	now := time.Now()
 	issue := func(from, until int) (certs.Bundle, string) {
 		a, err := certs.NewAuthority("c", certs.Days(9))
@@ -142,7 +144,7 @@ func TestRefusedClientCertificateIsNamed(t *testing.T) {
 	other, otherFlags := issue(-1, 1)
 	s := httptest.NewUnstartedServer(http.NotFoundHandler())
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
-	// With TLS 1.3 a client may notice the end of the connection before the alert.
+	// With TLS 1.3, a client may see the connection close before it reads the alert.
 	s.TLS = &tls.Config{ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: good.Pool(), MaxVersion: tls.VersionTLS12}
 	s.TLS.ClientCAs.AddCert(old.Authorities[0])
 	s.TLS.ClientCAs.AddCert(early.Authorities[0])
@@ -164,7 +166,8 @@ func TestRefusedClientCertificateIsNamed(t *testing.T) {
 }
 
 func TestPeerPortAsEndpoint(t *testing.T) {
-	for _, answer := range []string{"", "\x00\x20no HTTP at all\n"} { // a plain peer port resets, one with TLS sends its refusal
+	// A peer port without TLS resets the connection, and a peer port with TLS sends a rejection.
+	for _, answer := range []string{"", "\x00\x20no HTTP at all\n"} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			c, _, _ := http.NewResponseController(w).Hijack()
 			defer c.Close()
@@ -182,7 +185,7 @@ func describeFault(err error, now time.Time) string {
 	return errmsg.Message{Problem: fault, Advice: advice}.String()
 }
 
-func TestEndpointFlagBeatsEnvironment(t *testing.T) {
+func TestEndpointFlagOverridesEnvironment(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	f.Intercept = func(http.ResponseWriter, *http.Request, []byte) bool {
 		t.Error("the environment's node was asked")
@@ -191,8 +194,8 @@ func TestEndpointFlagBeatsEnvironment(t *testing.T) {
 	clitest.Run(t, "", "get", "b", "k", "--endpoint", clitest.RefusingAddress(t), "--endpoint", clitest.RefusingAddress(t)+","+clitest.RefusingAddress(t)).Expect(t, "get", 1, "", "no node responded")
 }
 
-// Addresses as people have them at hand.
-func TestEndpointSlips(t *testing.T) {
+// Users paste addresses in many forms, including the URL of the web console.
+func TestEndpointIsNormalized(t *testing.T) {
 	clitest.StartFakeNode(t)
 	node := os.Getenv(config.EndpointVariable)
 	clitest.Run(t, "", "put", "b", "k", "v").Expect(t, "put", 0, "")

@@ -12,7 +12,7 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
-// countJSON is the form of count --json.
+// countJSON is the output of "count --json".
 type countJSON struct {
 	Type   string `json:"type"`
 	Bucket string `json:"bucket"`

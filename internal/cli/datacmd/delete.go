@@ -38,7 +38,7 @@ See docs/develop/expiry-and-deletes.md.`,
 		Args: cmdutil.RangeArgs(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			key.Bucket, key.Key = args[0], args[1]
-			isRepeat := opts.RequestID != ""
+			isRetry := opts.RequestID != ""
 			var err error
 			if opts.RequestID, err = resolveRequestID(opts.RequestID); err != nil {
 				return err
@@ -46,11 +46,11 @@ See docs/develop/expiry-and-deletes.md.`,
 			opts.Context = strings.TrimSpace(opts.Context)
 			return remote.WithClient(func(c *client.Client) error {
 				receipt, err := c.Delete(cmd.Context(), key, opts)
-				if short, ok := errors.AsType[*client.QuorumError](err); ok && short.Requirement == "R" && !isRepeat {
+				if quorumErr, ok := errors.AsType[*client.QuorumError](err); ok && quorumErr.Requirement == "R" && !isRetry {
 					receipt, err = deleteAtOneReplica(cmd.Context(), c, key, opts, err)
 				}
 				if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
-					return nothingToDelete(cmd, missing)
+					return reportNothingToDelete(cmd, missing)
 				}
 				if short, ok := errors.AsType[*client.QuorumError](err); ok && short.Requirement == "R" && opts.Context == "" {
 					err = errmsg.WithAdvice(err, "use --rw 1 to delete with a single replica (without --request-id, which requires a majority)")
@@ -112,12 +112,12 @@ func readsOneReplica(ctx context.Context, c *client.Client, key client.Key, q cl
 	return value == "1" || value == "one"
 }
 
-// nothingToDelete says that the key had no value.
-func nothingToDelete(cmd *cobra.Command, missing *client.NotFoundError) error {
-	why := "was not found"
+// reportNothingToDelete prints that the key had no value, and returns the exit code NotFound.
+func reportNothingToDelete(cmd *cobra.Command, missing *client.NotFoundError) error {
+	reason := "was not found"
 	if missing.Deleted {
-		why = "was already deleted"
+		reason = "was already deleted"
 	}
-	output.Warn(cmd.ErrOrStderr(), "cartwheel: nothing to delete: %s %s", output.Printable(missing.Key.String()), why)
+	output.Warn(cmd.ErrOrStderr(), "cartwheel: nothing to delete: %s %s", output.Printable(missing.Key.String()), reason)
 	return exit.Code(exit.NotFound)
 }

@@ -74,7 +74,8 @@ value with which you can resume it. If a node fails, the drop continues on anoth
 	return cmd
 }
 
-// confirmDrop says what is at stake, and has the operator type the name.
+// confirmDrop prints the number of keys in the bucket, and asks the operator to type the bucket's
+// name. It returns an error unless the name matches.
 func confirmDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket) error {
 	n, err := c.Count(cmd.Context(), bucket, client.ListOptions{})
 	if err != nil {
@@ -83,9 +84,11 @@ func confirmDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket) err
 	name := output.Printable(bucket.String())
 	fmt.Fprintf(cmd.ErrOrStderr(), "%s has %s. Dropping a bucket cannot be undone. Type %s to confirm: ", name, output.Plural(n, "key"), name)
 	typed := make(chan string, 1)
-	go func() { // a read of the terminal cannot be called off: after Ctrl-C it ends with the process
-		answer, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // without one: no
-		typed <- strings.TrimRight(answer, "\r\n")
+	// A read from the terminal cannot be interrupted. After Ctrl-C, this goroutine runs until the
+	// process exits.
+	go func() {
+		reply, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n') // a read error counts as an empty reply
+		typed <- strings.TrimRight(reply, "\r\n")
 	}()
 	select {
 	case <-cmd.Context().Done():
@@ -98,7 +101,8 @@ func confirmDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket) err
 	}
 }
 
-// runDrop drops, and says how far it came.
+// runDrop drops the keys that were written before the given time, and prints the result. After a
+// failure, it prints how to resume.
 func runDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, before time.Time, asJSON bool) error {
 	done, err := DropWithProgress(cmd, c, bucket, before)
 	switch {
@@ -119,16 +123,17 @@ func runDrop(cmd *cobra.Command, c *client.Client, bucket client.Bucket, before 
 	return err
 }
 
-// DropWithProgress drops a bucket, and shows the progress.
+// DropWithProgress deletes the bucket's keys that were written before the given time, and displays
+// the progress on standard error. A zero time means now.
 func DropWithProgress(cmd *cobra.Command, c *client.Client, bucket client.Bucket, before time.Time) (client.Dropped, error) {
-	var now atomic.Pointer[client.Dropped]
-	now.Store(new(client.Dropped))
+	var progress atomic.Pointer[client.Dropped]
+	progress.Store(new(client.Dropped))
 	stop := output.ShowTextProgress(cmd.ErrOrStderr(), func() string {
-		d := now.Load()
+		d := progress.Load()
 		return fmt.Sprintf("dropping %s: %d of %s", output.Printable(bucket.String()), d.Dropped, output.Plural(d.Total, "key"))
 	})
 	defer stop()
-	done, err := c.DropBucket(cmd.Context(), bucket, client.DropOptions{Before: before, Progress: func(d client.Dropped) { now.Store(&d) }})
+	done, err := c.DropBucket(cmd.Context(), bucket, client.DropOptions{Before: before, Progress: func(d client.Dropped) { progress.Store(&d) }})
 	if e, ok := errors.AsType[*client.StatusError](err); ok && errmsg.IsUnknownRoute(e) {
 		err = fmt.Errorf("%s runs an older version that cannot drop buckets; use --endpoint to connect to an upgraded node", e.Endpoint)
 	}

@@ -54,7 +54,8 @@ See docs/concepts/vector-clocks.md.`,
 			}
 			show.terminal = output.IsTerminal(cmd.OutOrStdout())
 			return remote.WithClient(func(c *client.Client) error {
-				// A GET also where only the context is wanted: an answer to HEAD cannot say why it failed.
+				// Use GET even for --context-only, because the response to a HEAD request cannot
+				// explain a failure.
 				obj, err := c.Get(cmd.Context(), key, opts)
 				return show.print(cmd.OutOrStdout(), cmd.ErrOrStderr(), key, obj, err)
 			})
@@ -70,13 +71,14 @@ See docs/concepts/vector-clocks.md.`,
 	return cmd
 }
 
-// getOutput says in which form the result of a read is printed.
+// getOutput selects the format in which "get" prints its result.
 type getOutput struct {
 	json, contextOnly, verbose bool
-	terminal                   bool // the output is a terminal
+	terminal                   bool // whether standard output is a terminal
 }
 
-// print prints what a read returned and returns the error that gives the exit code.
+// print prints the result (obj, err) of a read. It returns the error that determines the exit code,
+// which is also not nil for siblings and missing keys.
 func (g getOutput) print(stdout, stderr io.Writer, key client.Key, obj *client.Object, err error) error {
 	missing, isMissing := errors.AsType[*client.NotFoundError](err)
 	if err != nil && !isMissing {
@@ -99,7 +101,7 @@ func (g getOutput) print(stdout, stderr io.Writer, key client.Key, obj *client.O
 	case !isMissing:
 		body := obj.Values[0].Body
 		if g.terminal && len(body) > 0 && !bytes.HasSuffix(body, []byte("\n")) {
-			body = append(slices.Clip(body), '\n') // so that the prompt gets a line of its own
+			body = append(slices.Clip(body), '\n') // so that the shell's prompt starts on a new line
 		}
 		_, printErr = output.Unescaped(stdout).Write(body)
 	}
@@ -124,8 +126,8 @@ func (g getOutput) print(stdout, stderr io.Writer, key client.Key, obj *client.O
 	return nil
 }
 
-// printSiblings prints each value after a line about it. A line break is added to a value that
-// does not end with one; the exact bytes are in --json and --vtag.
+// printSiblings prints each value below a header line, and adds a final newline to a value that
+// lacks one. Users get the exact bytes with --json or --vtag.
 func printSiblings(w io.Writer, values []client.Value) error {
 	var b bytes.Buffer
 	p := output.NewPalette(w)
@@ -150,19 +152,21 @@ func printSiblings(w io.Writer, values []client.Value) error {
 	return err
 }
 
-// objectJSON is the form of get --json. Values use the names of load's lines.
+// objectJSON is the output of "get --json". Its values use the same field names as the records of
+// "cartwheel load".
 type objectJSON struct {
 	Type     string            `json:"type"`
 	Bucket   string            `json:"bucket"`
 	Key      string            `json:"key"`
 	Context  string            `json:"context"`
-	Deleted  bool              `json:"deleted"` // the key was deleted; there are no values
+	Deleted  bool              `json:"deleted"` // the key was deleted and has no values
 	Siblings bool              `json:"siblings"`
 	Values   []valueJSON       `json:"values"`
 	Receipt  map[string]string `json:"receipt"`
 }
 
-// valueJSON has either Value, when the body is UTF-8, or ValueBase64.
+// valueJSON is one value of an objectJSON. Value is set if the body is valid UTF-8, and ValueBase64
+// otherwise.
 type valueJSON struct {
 	VTag            string            `json:"vtag"`
 	ContentType     string            `json:"content_type"`
@@ -204,7 +208,7 @@ func printObjectJSON(w io.Writer, key client.Key, obj *client.Object, deleted bo
 	return output.PrintJSON(w, out)
 }
 
-// receiptFields splits a receipt into its fields, as the server sent them.
+// receiptFields splits a receipt into its name=value fields.
 func receiptFields(r client.Receipt) map[string]string {
 	fields := map[string]string{}
 	for field := range strings.FieldsSeq(r.String()) {

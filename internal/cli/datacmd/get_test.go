@@ -25,7 +25,7 @@ const (
 	escapedText = `a\x1b]0;title\x07\x0d\u009b\u202e\xffé`
 )
 
-// At a terminal the prompt gets a line of its own; files and pipes get the value byte for byte.
+// A final newline is added only on a terminal. Files and pipes get the value unchanged.
 func TestGetAtTerminal(t *testing.T) {
 	for _, tc := range []struct {
 		terminal    bool

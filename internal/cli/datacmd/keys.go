@@ -52,14 +52,14 @@ See docs/develop/lists-and-batches.md.`,
 	return cmd
 }
 
-// addListFlags adds what lists of keys and of buckets share.
+// addListFlags adds the flags that "keys" and "buckets" have in common.
 func addListFlags(f *pflag.FlagSet, typ *string, opts *client.ListOptions) {
 	addCountFlags(f, typ, opts)
 	f.IntVar(&opts.Limit, "limit", 0, "sort the names and stop after this many (default: all)")
 	f.BoolVar(&opts.Sorted, "sort", false, "sort the names in byte order")
 }
 
-// addCountFlags adds what chooses the names to list or to count.
+// addCountFlags adds the flags that select the names to list or count.
 func addCountFlags(f *pflag.FlagSet, typ *string, opts *client.ListOptions) {
 	f.StringVar(typ, "type", "", `bucket type (default: the type "default")`)
 	f.StringVar(&opts.Prefix, "prefix", "", "include only names that start with this prefix")
@@ -67,29 +67,31 @@ func addCountFlags(f *pflag.FlagSet, typ *string, opts *client.ListOptions) {
 	f.DurationVar(&opts.Timeout, "timeout", 0, "timeout for the whole scan, such as 30m (default: 8m for keys, 5m for buckets)")
 }
 
-// printList prints the names that from finds; noun is the member that holds them in JSON.
+// printList prints the names that list yields, as they arrive. With asJSON, it prints a JSON object
+// whose field noun holds the names.
 func printList(cmd *cobra.Command, remote *connect.Remote, opts client.ListOptions, asJSON bool, noun string,
-	from func(*client.Client) iter.Seq2[string, error]) error {
+	list func(*client.Client) iter.Seq2[string, error]) error {
 	if opts.Limit < 0 {
 		return exit.Usagef("--limit %d must not be negative", opts.Limit)
 	}
 	return remote.WithClient(func(c *client.Client) error {
 		p := newNamePrinter(cmd.OutOrStdout(), noun, asJSON)
-		for name, err := range from(c) {
+		for name, err := range list(c) {
 			if err == nil {
 				err = p.print(name)
 			}
 			if err != nil {
-				// What came so far is printed; a JSON document that does not end is no complete list.
+				// Print the names received so far. Leave a JSON document unterminated, so that it
+				// cannot be mistaken for a complete list.
 				_ = p.out.Flush()
 				return err
 			}
 		}
-		return p.end()
+		return p.finish()
 	})
 }
 
-// namePrinter prints names as they come.
+// namePrinter streams a list of keys or buckets as lines or as JSON.
 type namePrinter struct {
 	out      *bufio.Writer
 	json     bool
@@ -99,8 +101,8 @@ type namePrinter struct {
 	flushed  time.Time
 }
 
-// flushAfter is how long names are kept back to be written together, while more of them come.
-const flushAfter = 100 * time.Millisecond
+// flushInterval is how long names are buffered while more names keep arriving.
+const flushInterval = 100 * time.Millisecond
 
 func newNamePrinter(w io.Writer, noun string, asJSON bool) *namePrinter {
 	if !output.IsTerminal(w) { // A program needs the exact names.
@@ -120,14 +122,14 @@ func (p *namePrinter) print(name string) error {
 		_, err = p.out.WriteString(name + "\n")
 	}
 	p.count++
-	if now := time.Now(); err == nil && now.Sub(p.flushed) > flushAfter {
+	if now := time.Now(); err == nil && now.Sub(p.flushed) > flushInterval {
 		p.flushed = now
 		err = p.out.Flush()
 	}
 	return err
 }
 
-// printJSON writes one element of the document {"keys":[...]}, each on a line of its own.
+// printJSON writes one name of the document {"keys":[...]} on its own line.
 func (p *namePrinter) printJSON(name string) error {
 	before := ",\n  "
 	if p.count == 0 {
@@ -143,7 +145,8 @@ func (p *namePrinter) printJSON(name string) error {
 	return err
 }
 
-// nameJSON returns a name as JSON. A string would alter one that is not UTF-8.
+// nameJSON encodes a name as a JSON string. A name that is not valid UTF-8 becomes an object with
+// base64 data, because a string would alter it.
 func nameJSON(name string) ([]byte, error) {
 	var v any = name
 	if !utf8.ValidString(name) {
@@ -156,8 +159,8 @@ func nameJSON(name string) ([]byte, error) {
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
 }
 
-// end completes the output.
-func (p *namePrinter) end() error {
+// finish terminates the JSON document, if any, and flushes the output.
+func (p *namePrinter) finish() error {
 	if p.json {
 		text := "\n]}\n"
 		if p.count == 0 {

@@ -12,8 +12,9 @@ import (
 	"cartwheel/internal/testkit/clitest"
 )
 
-// listNames makes the cluster answer every list with names, and returns the queries that it saw.
-func listNames(f *clitest.FakeNode, ending string, names ...string) *[]string {
+// serveList makes the node respond to every list request with names, followed by ending. It returns
+// the requests that the node receives.
+func serveList(f *clitest.FakeNode, ending string, names ...string) *[]string {
 	var queries []string
 	f.Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {
 		queries = append(queries, r.URL.Path+"?"+r.URL.RawQuery)
@@ -38,9 +39,9 @@ func listNames(f *clitest.FakeNode, ending string, names ...string) *[]string {
 	return &queries
 }
 
-func TestKeysPrintsALineForEach(t *testing.T) {
+func TestKeysPrintsOneKeyPerLine(t *testing.T) {
 	f := clitest.StartFakeNode(t)
-	seen := listNames(f, "", "a", "b%20c", "%FF", "<d>%0A")
+	seen := serveList(f, "", "a", "b%20c", "%FF", "<d>%0A")
 	clitest.Run(t, "", "keys", "b").Expect(t, "keys", 0, "a\nb c\n\xff\n<d>\n\n")
 	clitest.Run(t, "", "keys", "b", "--json").Expect(t, "JSON", 0, "{\"keys\": [\n  \"a\",\n  \"b c\",\n  {\"base64\":\"/w==\"},\n  \"<d>\\n\"\n]}\n")
 	clitest.Run(t, "", strings.Fields("keys b --type t --prefix p+ --start s --limit 3 --sort --timeout 30m")...).Expect(t, "flags", 0, "a\nb c\n\xff\n")
@@ -60,27 +61,27 @@ func TestKeysPrintsALineForEach(t *testing.T) {
 
 func TestBucketsAndEmptyLists(t *testing.T) {
 	f := clitest.StartFakeNode(t)
-	seen := listNames(f, "", "x", "y")
+	seen := serveList(f, "", "x", "y")
 	clitest.Run(t, "", "buckets").Expect(t, "buckets", 0, "x\ny\n")
 	clitest.Run(t, "", "buckets", "--type=t", "--json").Expect(t, "JSON", 0, "{\"buckets\": [\n  \"x\",\n  \"y\"\n]}\n")
 	if want := []string{"/buckets?buckets=stream&encoding=url&timeout=300000", "/types/t/buckets?buckets=stream&encoding=url&timeout=300000"}; !slices.Equal(*seen, want) {
 		t.Errorf("requests %q", *seen)
 	}
-	listNames(f, "")
+	serveList(f, "")
 	clitest.Run(t, "", "keys", "b").Expect(t, "no key", 0, "")
 	clitest.Run(t, "", "keys", "b", "--json").Expect(t, "no key in JSON", 0, "{\"keys\": []}\n")
 	clitest.Run(t, "", "count", "b").Expect(t, "count of none", 0, "0\n")
 }
 
-// What is not the whole list never looks like one.
-func TestListsThatAreNotComplete(t *testing.T) {
+// An incomplete list must never look like a complete one.
+func TestIncompleteListsFail(t *testing.T) {
 	f := clitest.StartFakeNode(t)
-	listNames(f, `{"error":"no member can list partition 7 of 256 completely now"}`, "a", "c")
+	serveList(f, `{"error":"no member can list partition 7 of 256 completely now"}`, "a", "c")
 	clitest.Run(t, "", "keys", "b").Expect(t, "error at the end", 5, "a\nc\n", "incomplete after 2 names", "partition 7", "cartwheel status")
 	clitest.Run(t, "", "keys", "b", "--json").Expect(t, "error at the end, JSON", 5, "{\"keys\": [\n  \"a\",\n  \"c\"", "partition 7")
-	listNames(f, `{"error":"timeout"}`, "a")
+	serveList(f, `{"error":"timeout"}`, "a")
 	clitest.Run(t, "", "keys", "b").Expect(t, "timeout", 5, "a\n", "timed out", "--timeout")
-	listNames(f, "{", "a")
+	serveList(f, "{", "a")
 	clitest.Run(t, "", "keys", "b").Expect(t, "broken off", 1, "a\n", "truncated")
 	for _, tc := range []struct {
 		status int
@@ -107,7 +108,7 @@ func TestListsThatAreNotComplete(t *testing.T) {
 	}
 }
 
-func TestListsAreUsedRightly(t *testing.T) {
+func TestListUsageErrors(t *testing.T) {
 	clitest.StartFakeNode(t)
 	for _, args := range []string{"keys", "keys a b", "buckets a", "count", "keys b --limit=-1", "keys b --limit x", "count b --limit 3", "keys b --timeout 5"} {
 		if got := clitest.Run(t, "", strings.Fields(args)...); got.Code != 2 || got.Stdout != "" || got.Stderr == "" {

@@ -34,7 +34,7 @@ func TestPutGetDelete(t *testing.T) {
 	clitest.Run(t, "", "get", "b", "k", "--type=carts").Expect(t, "empty value", 0, "")
 }
 
-// Values from the standard input go through byte for byte.
+// Values from standard input are stored byte for byte.
 func TestPutFromStandardInput(t *testing.T) {
 	clitest.StartFakeNode(t)
 	value := "a\r\n\x00\xff\n"
@@ -123,8 +123,7 @@ func TestGetJSON(t *testing.T) {
 	}
 }
 
-// Every way to fail has its exit code and says what to do.
-func TestFailures(t *testing.T) {
+func TestFailuresHaveExitCodesAndAdvice(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	for name, tc := range map[string]struct {
 		status int
@@ -166,8 +165,8 @@ func TestFailures(t *testing.T) {
 	clitest.Run(t, "", "put", "b", "k", "v").Expect(t, "no node", 1, "", "no node responded", "refused", `"cartwheel dev"`, "--endpoint")
 }
 
-// A write that may have been stored names the id under which it can be repeated.
-func TestWritesCanBeRepeated(t *testing.T) {
+// If a write may have been stored, the error includes the request id for a safe retry.
+func TestFailedWritesPrintTheirRequestID(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	var sent []string
 	refused := func(text string) func(http.ResponseWriter, *http.Request, []byte) bool {
@@ -192,7 +191,7 @@ func TestWritesCanBeRepeated(t *testing.T) {
 			"":                           {exit.Failed, "so the write may or may not have been stored; "},
 			"W-value unsatisfied: 1/2\n": {exit.Quorum, "quorum not reached: W-value unsatisfied: 1/2; check \"cartwheel status\", or "},
 		} {
-			f.Mu.Lock() // a handler whose connection broke may still be ending
+			f.Mu.Lock() // a handler whose connection broke may still be running
 			f.Intercept, sent = refused(text), nil
 			f.Mu.Unlock()
 			clitest.Run(t, "", append(args, "--request-id", id)...).Expect(t, args[0]+" "+text, tc.code, "", tc.says+"retry safely with --request-id "+id+"\n")
@@ -212,8 +211,8 @@ func TestWritesCanBeRepeated(t *testing.T) {
 	clitest.Run(t, "", "get", "b", "k").Expect(t, "get", exit.Quorum, "", "try again in 2s, or check \"cartwheel status\"\n")
 }
 
-// A node that refuses the repetition knows nothing of the first attempt, whose answer is missing.
-func TestRefusedRepetition(t *testing.T) {
+// A node that rejects the retry does not know about the first attempt, whose response was lost.
+func TestRejectedRetryLeavesTheOutcomeUnknown(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	attempts := 0
 	f.Intercept = func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {
@@ -229,8 +228,8 @@ func TestRefusedRepetition(t *testing.T) {
 	}
 }
 
-// The reasons of replicas stand apart, below the sentence.
-func TestQuorumReasons(t *testing.T) {
+// The errors of the individual replicas are printed on separate lines below the message.
+func TestQuorumErrorListsReplicaErrors(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	text := "R-value unsatisfied: 1/2\nBecause: transport: peer unreachable: 127.0.0.1:1\nBecause: the disk is full\n"
 	f.Intercept = func(w http.ResponseWriter, _ *http.Request, _ []byte) bool {
@@ -248,8 +247,8 @@ func TestQuorumReasons(t *testing.T) {
 	}
 }
 
-// A node without a ring has missed no quorum.
-func TestNotReady(t *testing.T) {
+// A node without a ring has not contacted any replica.
+func TestNodeNotReadyIsNotAQuorumError(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	const text = "this node is not ready: it has no ring yet; wait until /readyz answers 200"
 	f.Intercept = func(w http.ResponseWriter, r *http.Request, _ []byte) bool {

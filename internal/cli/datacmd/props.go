@@ -55,26 +55,26 @@ See docs/reference/bucket-properties.md.`,
 				if reset {
 					return c.ResetProperties(cmd.Context(), bucket)
 				}
-				now, err := c.Properties(cmd.Context(), bucket)
+				current, err := c.Properties(cmd.Context(), bucket)
 				if err != nil {
 					return err
 				}
-				// A property that the bucket does not have would be stored without an effect.
-				if unknown := config.UnknownProperties(change, now); len(unknown) > 0 {
-					return exit.Usagef("unknown property %s; %s", output.Printable(unknown[0]), suggestProperty(unknown[0], now))
+				// Reject an unknown property, because the node would store it without any effect.
+				if unknown := config.UnknownProperties(change, current); len(unknown) > 0 {
+					return exit.Usagef("unknown property %s; %s", output.Printable(unknown[0]), suggestProperty(unknown[0], current))
 				}
 				if len(change) > 0 {
 					if err := c.SetProperties(cmd.Context(), bucket, change); err != nil {
 						return err
 					}
-					maps.Copy(now, change)
-					warnOfImpossibleQuorums(cmd.ErrOrStderr(), now)
+					maps.Copy(current, change)
+					warnOfImpossibleQuorums(cmd.ErrOrStderr(), current)
 					return nil
 				}
 				if asJSON {
-					return output.PrintJSON(cmd.OutOrStdout(), map[string]any{"props": now})
+					return output.PrintJSON(cmd.OutOrStdout(), map[string]any{"props": current})
 				}
-				return printProps(cmd.OutOrStdout(), now)
+				return printProps(cmd.OutOrStdout(), current)
 			})
 		},
 	}
@@ -108,5 +108,5 @@ func suggestProperty(name string, known map[string]any) string {
 			return fmt.Sprintf("did you mean %s?", candidate)
 		}
 	}
-	return config.MeantProperty(name, known)
+	return config.SuggestProperty(name, known)
 }

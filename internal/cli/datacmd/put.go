@@ -78,7 +78,7 @@ See docs/concepts/vector-clocks.md.`,
 				if err := printReceipt(cmd, verbose, obj.Receipt); err != nil {
 					return err
 				}
-				tellSiblings(cmd, c, key)
+				warnOfSiblings(cmd, c, key)
 				return nil
 			})
 		},
@@ -104,14 +104,14 @@ See docs/concepts/vector-clocks.md.`,
 	return cmd
 }
 
-// siblingsWithin limits each read with which put looks for siblings after the write.
-const siblingsWithin = 2 * time.Second
+// siblingCheckTimeout limits each read with which put checks for siblings after the write.
+const siblingCheckTimeout = 2 * time.Second
 
 // hasSiblings reports whether a key has siblings. If the bucket's read quorum is not available, which is likely after a write
 // with --w 1, it reads a single replica. It returns false if that fails too.
 func hasSiblings(ctx context.Context, c *client.Client, key client.Key) bool {
 	for _, quorum := range []client.Quorum{{}, {R: "1", PR: "0", NodeConfirms: "0"}} {
-		attempt, cancel := context.WithTimeout(ctx, siblingsWithin)
+		attempt, cancel := context.WithTimeout(ctx, siblingCheckTimeout)
 		obj, err := c.Head(attempt, key, client.GetOptions{Quorum: quorum})
 		cancel()
 		if err == nil {
@@ -124,15 +124,15 @@ func hasSiblings(ctx context.Context, c *client.Client, key client.Key) bool {
 	return false
 }
 
-// tellSiblings warns if the key has siblings after a successful write.
-func tellSiblings(cmd *cobra.Command, c *client.Client, key client.Key) {
+// warnOfSiblings warns if the key has siblings after a successful write.
+func warnOfSiblings(cmd *cobra.Command, c *client.Client, key client.Key) {
 	if hasSiblings(cmd.Context(), c, key) {
 		output.Warn(cmd.ErrOrStderr(), "cartwheel: %s now has siblings, because this write's context was missing or out of date; "+
 			`see "cartwheel get --help" for how to resolve them`, output.Printable(key.String()))
 	}
 }
 
-// printReceipt prints the receipt of a write if it was asked for.
+// printReceipt prints the receipt of a write if verbose is set.
 func printReceipt(cmd *cobra.Command, verbose bool, r client.Receipt) error {
 	if !verbose {
 		return nil
@@ -141,12 +141,13 @@ func printReceipt(cmd *cobra.Command, verbose bool, r client.Receipt) error {
 	return err
 }
 
-// addRequestIDFlag adds the id under which a write can be repeated.
+// addRequestIDFlag adds --request-id, with which a write can be retried safely.
 func addRequestIDFlag(f *pflag.FlagSet, id *string) {
 	f.StringVar(id, "request-id", "", "32 hex digits that identify the write, so that a retry is stored only once (default: random)")
 }
 
-// resolveRequestID returns the id that the flag gave, or a fresh one.
+// resolveRequestID validates and returns the given request id, or returns a random one if none was
+// given.
 func resolveRequestID(given string) (string, error) {
 	switch {
 	case given == "":
@@ -157,7 +158,7 @@ func resolveRequestID(given string) (string, error) {
 	return given, nil
 }
 
-// parsePairs turns name=value arguments into a map.
+// parsePairs parses the name=value arguments of the named flag into a map.
 func parsePairs(flag string, args []string) (map[string]string, error) {
 	if len(args) == 0 {
 		return nil, nil

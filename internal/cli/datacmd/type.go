@@ -84,7 +84,7 @@ these properties itself keeps its own value.`,
 			}
 			return setType(cmd, remote, args[0], props, func(exists bool) error {
 				if !exists {
-					return noType(cmd, args[0])
+					return reportMissingType(cmd, args[0])
 				}
 				return nil
 			})
@@ -135,7 +135,7 @@ func newTypeShowCmd(remote *connect.Remote) *cobra.Command {
 			return remote.WithClient(func(c *client.Client) error {
 				props, err := c.TypeProperties(cmd.Context(), args[0])
 				if status, ok := errors.AsType[*client.StatusError](err); ok && status.Status == http.StatusNotFound {
-					return noType(cmd, args[0])
+					return reportMissingType(cmd, args[0])
 				}
 				if err != nil {
 					return err
@@ -151,7 +151,7 @@ func newTypeShowCmd(remote *connect.Remote) *cobra.Command {
 	return cmd
 }
 
-// printProps prints properties by name, each value as JSON.
+// printProps prints a table of properties, sorted by name, with each value as JSON.
 func printProps(w io.Writer, props map[string]any) error {
 	var rows [][]output.Cell
 	for _, name := range slices.Sorted(maps.Keys(props)) {
@@ -171,12 +171,13 @@ func printProps(w io.Writer, props map[string]any) error {
 	return err
 }
 
-// setType sets properties of a type, unless may refuses it by whether the type exists.
-func setType(cmd *cobra.Command, remote *connect.Remote, name string, props map[string]any, may func(exists bool) error) error {
+// setType sets properties of a bucket type. It first calls precondition with whether the type
+// exists, and changes nothing if that returns an error.
+func setType(cmd *cobra.Command, remote *connect.Remote, name string, props map[string]any, precondition func(exists bool) error) error {
 	return remote.WithClient(func(c *client.Client) error {
 		types, err := c.Types(cmd.Context())
 		if err == nil {
-			err = may(slices.Contains(types, name))
+			err = precondition(slices.Contains(types, name))
 		}
 		if err != nil {
 			return err
@@ -184,25 +185,26 @@ func setType(cmd *cobra.Command, remote *connect.Remote, name string, props map[
 		if err := c.SetTypeProperties(cmd.Context(), name, props); err != nil {
 			return err
 		}
-		tellUnknown(cmd, c, props)
+		warnOfUnknownProperties(cmd, c, props)
 		return nil
 	})
 }
 
-// tellUnknown names properties that no node knows. They are stored and shown, as clients may keep some of their own, and
-// have no effect.
-func tellUnknown(cmd *cobra.Command, c *client.Client, props map[string]any) {
+// warnOfUnknownProperties prints a warning for each property that the node does not know. Nodes
+// store such properties, because clients may keep their own data in them, but the properties have
+// no effect.
+func warnOfUnknownProperties(cmd *cobra.Command, c *client.Client, props map[string]any) {
 	known, err := c.TypeProperties(cmd.Context(), "default")
 	if err != nil {
-		return // the change is made; this is a remark on it
+		return // the change has succeeded, and the warning is optional
 	}
 	for _, name := range config.UnknownProperties(props, known) {
 		output.Warn(cmd.ErrOrStderr(), "cartwheel: the unknown property %s was stored but has no effect; %s", output.Printable(name), suggestProperty(name, known))
 	}
 }
 
-// noType says that there is no such type.
-func noType(cmd *cobra.Command, name string) error {
+// reportMissingType prints that the bucket type does not exist, and returns the exit code NotFound.
+func reportMissingType(cmd *cobra.Command, name string) error {
 	output.Warn(cmd.ErrOrStderr(), "cartwheel: the bucket type %s does not exist; "+
 		`list the types with "cartwheel type list", or create it with "cartwheel type create"`, output.Printable(name))
 	return exit.Code(exit.NotFound)

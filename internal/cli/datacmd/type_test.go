@@ -11,7 +11,8 @@ import (
 	"cartwheel/internal/testkit/clitest"
 )
 
-// serveTypes makes the cluster know bucket types: their properties as they were sent last.
+// serveTypes makes the node serve bucket types. types maps each name to the last properties that
+// were set.
 func serveTypes(f *clitest.FakeNode, types map[string]string) {
 	f.Intercept = func(w http.ResponseWriter, r *http.Request, body []byte) bool {
 		w.Header().Set("Content-Type", "application/json")
@@ -70,7 +71,7 @@ func TestTypeCommands(t *testing.T) {
 	}
 }
 
-func TestTypeCommandsAreUsedRightly(t *testing.T) {
+func TestTypeUsageErrors(t *testing.T) {
 	serveTypes(clitest.StartFakeNode(t), map[string]string{})
 	for _, args := range [][]string{
 		{"type"}, {"type", "nope"}, {"type", "create"}, {"type", "update", "t"}, {"type", "show"}, {"type", "list", "x"},

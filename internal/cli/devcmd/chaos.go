@@ -39,7 +39,7 @@ var chaosSynonyms = map[string][]string{
 }
 
 func newChaosCmd() *cobra.Command {
-	to := &chaosControl{}
+	controller := &chaosController{}
 	cmd := &cobra.Command{
 		Use:   "chaos",
 		Short: `Inject faults into a cluster started with "cartwheel dev --chaos"`,
@@ -51,7 +51,7 @@ See docs/measure/fault-injection.md.`,
 		Args: cmdutil.NoUnknownCommand,
 		RunE: cmdutil.RequireSubcommand,
 	}
-	cmd.PersistentFlags().StringVar(&to.url, "chaos-url", cmp.Or(os.Getenv(config.ChaosVariable), defaultChaosURL),
+	cmd.PersistentFlags().StringVar(&controller.url, "chaos-url", cmp.Or(os.Getenv(config.ChaosVariable), defaultChaosURL),
 		"`URL` of the chaos controller, which \"cartwheel dev --chaos\" prints (environment: "+config.ChaosVariable+")")
 	cmd.PersistentFlags().Lookup("chaos-url").DefValue = defaultChaosURL
 	for _, c := range []struct{ name, short string }{
@@ -66,19 +66,19 @@ See docs/measure/fault-injection.md.`,
 		cmd.AddCommand(&cobra.Command{
 			Use: c.name + " NODE", Short: c.short, Args: cmdutil.RangeArgs(1, 1), SuggestFor: chaosSynonyms[c.name],
 			RunE: func(cmd *cobra.Command, args []string) error {
-				err := to.post(cmd.Context(), c.name, control.Request{Node: args[0]})
+				err := controller.post(cmd.Context(), c.name, control.Request{Node: args[0]})
 				if err == nil && (c.name == "start" || c.name == "restart") {
-					return to.awaitListening(cmd.Context(), args[0])
+					return controller.waitUntilListening(cmd.Context(), args[0])
 				}
 				return err
 			},
 		})
 	}
-	cmd.AddCommand(newCutCmd(to), newDelayCmd(to), newSlowCmd(to), newLatencyCmd(to), newHealCmd(to), newChaosStatusCmd(to))
+	cmd.AddCommand(newCutCmd(controller), newDelayCmd(controller), newSlowCmd(controller), newLatencyCmd(controller), newHealCmd(controller), newChaosStatusCmd(controller))
 	return cmd
 }
 
-func newHealCmd(to *chaosControl) *cobra.Command {
+func newHealCmd(to *chaosController) *cobra.Command {
 	var keepDelays bool
 	cmd := &cobra.Command{
 		Use: "heal", Short: "Remove all network partitions and added delays, but keep the latency preset", Args: cmdutil.RangeArgs(0, 0),
@@ -91,7 +91,7 @@ func newHealCmd(to *chaosControl) *cobra.Command {
 	return cmd
 }
 
-func newCutCmd(to *chaosControl) *cobra.Command {
+func newCutCmd(to *chaosController) *cobra.Command {
 	var oneWay bool
 	cmd := &cobra.Command{
 		Use: "cut FROM TO", Short: "Create a network partition between two nodes", Args: cmdutil.RangeArgs(2, 2),
@@ -104,19 +104,19 @@ func newCutCmd(to *chaosControl) *cobra.Command {
 	return cmd
 }
 
-func newChaosStatusCmd(to *chaosControl) *cobra.Command {
+func newChaosStatusCmd(to *chaosController) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show the state of each node, and all network partitions and delays", Args: cmdutil.RangeArgs(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := to.client()
+			c, err := to.newClient()
 			if err != nil {
 				return err
 			}
 			defer c.Close()
 			raw, err := c.Raw(cmd.Context())
 			if err != nil {
-				return chaosFailure(err)
+				return chaosError(err)
 			}
 			if asJSON {
 				return output.PrintRawJSON(cmd.OutOrStdout(), raw)
@@ -159,45 +159,46 @@ func renderChaos(p output.Palette, s control.State) string {
 	return b.String()
 }
 
-// chaosControl is the control of a running "dev --chaos".
-type chaosControl struct{ url string }
+// chaosController is the address of the chaos controller of a running "dev --chaos".
+type chaosController struct{ url string }
 
-func (c *chaosControl) client() (*control.Client, error) {
-	made, err := control.New(c.url)
+func (c *chaosController) newClient() (*control.Client, error) {
+	conn, err := control.New(c.url)
 	if err != nil {
 		return nil, exit.Usagef("--chaos-url %q: use http://HOST:PORT", c.url)
 	}
-	return made, nil
+	return conn, nil
 }
 
-func (c *chaosControl) post(ctx context.Context, operation string, r control.Request) error {
-	to, err := c.client()
+// post sends one operation, such as "kill", to the controller.
+func (c *chaosController) post(ctx context.Context, operation string, r control.Request) error {
+	to, err := c.newClient()
 	if err != nil {
 		return err
 	}
 	defer to.Close()
-	return chaosFailure(to.Do(ctx, operation, r))
+	return chaosError(to.Do(ctx, operation, r))
 }
 
 const (
-	// listeningWithin is how long "chaos start" waits for a node to accept connections.
-	listeningWithin = 30 * time.Second
-	listeningPoll   = 20 * time.Millisecond
+	// listenTimeout is how long "chaos start" waits for a node to accept connections.
+	listenTimeout      = 30 * time.Second
+	listenPollInterval = 20 * time.Millisecond
 )
 
-// awaitListening waits until a node that was just started accepts connections on its HTTP port. It does not wait for the
+// waitUntilListening waits until a node that was just started accepts connections on its HTTP port. It does not wait for the
 // node to be ready, which a network partition could prevent.
-func (c *chaosControl) awaitListening(ctx context.Context, name string) error {
-	controller, err := c.client()
+func (c *chaosController) waitUntilListening(ctx context.Context, name string) error {
+	controller, err := c.newClient()
 	if err != nil {
 		return err
 	}
 	defer controller.Close()
 	dialer := net.Dialer{Timeout: time.Second}
-	for deadline := time.Now().Add(listeningWithin); time.Now().Before(deadline); time.Sleep(listeningPoll) {
+	for deadline := time.Now().Add(listenTimeout); time.Now().Before(deadline); time.Sleep(listenPollInterval) {
 		s, err := controller.State(ctx)
 		if err != nil {
-			return chaosFailure(err)
+			return chaosError(err)
 		}
 		i := slices.IndexFunc(s.Nodes, func(n control.Node) bool { return n.Name == name })
 		if i < 0 || s.Nodes[i].State == control.Dead {
@@ -207,34 +208,35 @@ func (c *chaosControl) awaitListening(ctx context.Context, name string) error {
 			return conn.Close()
 		}
 	}
-	return fmt.Errorf(`%s was started, but does not accept connections after %v; see the output of "cartwheel dev"`, name, listeningWithin)
+	return fmt.Errorf(`%s was started, but does not accept connections after %v; see the output of "cartwheel dev"`, name, listenTimeout)
 }
 
-// chaosFailure says what to do about an error of the control.
-func chaosFailure(err error) error {
-	const wayOut = "with --chaos-url or " + config.ChaosVariable
+// chaosError converts an error of the controller's client into an error with advice. It returns nil
+// for nil.
+func chaosError(err error) error {
+	const howToSet = "with --chaos-url or " + config.ChaosVariable
 	if refused, ok := errors.AsType[*control.Error](err); ok {
-		return &chaosRefusal{refused.Status, refused.Text}
+		return &rejectedError{refused.Status, refused.Text}
 	}
 	switch {
 	case errors.Is(err, control.ErrNoAnswer):
 		return fmt.Errorf("no response from the chaos controller (%s); "+
-			`start a cluster with "cartwheel dev --chaos", or pass the controller URL that dev printed %s`, errmsg.Cause(err), wayOut)
+			`start a cluster with "cartwheel dev --chaos", or pass the controller URL that dev printed %s`, errmsg.Cause(err), howToSet)
 	case errors.Is(err, control.ErrOther):
-		return fmt.Errorf(`%w; pass the controller URL that dev printed %s`, err, wayOut)
+		return fmt.Errorf(`%w; pass the controller URL that dev printed %s`, err, howToSet)
 	}
 	return err
 }
 
-// chaosRefusal is what the control refused, in its own words.
-type chaosRefusal struct {
+// rejectedError is the controller's rejection of a request. Its text is the controller's message.
+type rejectedError struct {
 	status int
 	text   string
 }
 
-func (r *chaosRefusal) Error() string { return r.text }
+func (r *rejectedError) Error() string { return r.text }
 
-// Is makes an unknown node a thing that was not found, with its exit code.
-func (r *chaosRefusal) Is(target error) bool {
+// Is makes a 404 for an unknown node match client.ErrNotFound, so that the exit code is NotFound.
+func (r *rejectedError) Is(target error) bool {
 	return target == client.ErrNotFound && r.status == http.StatusNotFound
 }

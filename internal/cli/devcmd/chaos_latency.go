@@ -25,7 +25,7 @@ to site 2; n3, n6, ... to site 3) and adds these round-trip times between them:
   regions  20 ms between sites 1 and 2, 60 ms between 1 and 3, 70 ms between 2 and 3,
            1 ms within a site`
 
-func newDelayCmd(to *chaosControl) *cobra.Command {
+func newDelayCmd(to *chaosController) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delay NODE NODE DURATION", Short: "Add latency to the link between two nodes", Args: cmdutil.RangeArgs(3, 3),
 		Long: `Add DURATION to the round-trip time between two nodes, half in each direction, without limiting
@@ -39,7 +39,7 @@ The limit is ` + control.MaxDelay.String() + ".",
 	return withDelayArgument(cmd, to, func(args []string) control.Request { return control.Request{From: args[0], To: args[1]} })
 }
 
-func newSlowCmd(to *chaosControl) *cobra.Command {
+func newSlowCmd(to *chaosController) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "slow NODE DURATION", Short: "Add latency to all links of a node", Args: cmdutil.RangeArgs(2, 2),
 		Long: `Add DURATION to the round-trip time between a node and every other node, including nodes that
@@ -54,7 +54,7 @@ The limit is ` + control.MaxDelay.String() + ".",
 }
 
 // withDelayArgument completes a command whose last argument is a delay. nodes builds a request from the other arguments.
-func withDelayArgument(cmd *cobra.Command, to *chaosControl, nodes func(args []string) control.Request) *cobra.Command {
+func withDelayArgument(cmd *cobra.Command, to *chaosController, nodes func(args []string) control.Request) *cobra.Command {
 	jitter := cmd.Flags().String("jitter", "", "vary each round trip by up to this `duration` in either direction (at most DURATION)")
 	cmd.SetFlagErrorFunc(negativeDelayError)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -80,7 +80,7 @@ func negativeDelayError(cmd *cobra.Command, err error) error {
 	return cmdutil.FlagError(cmd, err)
 }
 
-func newLatencyCmd(to *chaosControl) *cobra.Command {
+func newLatencyCmd(to *chaosController) *cobra.Command {
 	choices := append([]string{control.NoPreset}, control.Presets()...)
 	return &cobra.Command{
 		Use: "latency " + strings.Join(choices, "|"), Short: "Change the latency preset of the cluster",

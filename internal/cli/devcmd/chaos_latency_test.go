@@ -10,7 +10,7 @@ import (
 )
 
 func TestChaosLatencyCommands(t *testing.T) {
-	last := chaosControlAt(t, http.StatusOK, `{"nodes":[],"cuts":[]}`)
+	last := startFakeController(t, http.StatusOK, `{"nodes":[],"cuts":[]}`)
 	for command, want := range map[string]string{
 		"delay n1 n2 20ms":           `delay {"from":"n1","to":"n2","delay":"20ms"}`,
 		"delay n1 n2 0":              `delay {"from":"n1","to":"n2","delay":"0"}`,
@@ -26,7 +26,7 @@ func TestChaosLatencyCommands(t *testing.T) {
 }
 
 func TestLatencyUsageErrors(t *testing.T) {
-	last := chaosControlAt(t, http.StatusOK, `{}`)
+	last := startFakeController(t, http.StatusOK, `{}`)
 	for command, want := range map[string]string{
 		"chaos delay n1 n2 -5ms":          `the delay "-5ms" is negative`,
 		"chaos slow n1 -.5s":              `the delay "-.5s" is negative`,
@@ -46,7 +46,7 @@ func TestLatencyUsageErrors(t *testing.T) {
 }
 
 func TestChaosStatusShowsDelays(t *testing.T) {
-	chaosControlAt(t, http.StatusOK, `{"nodes":[{"name":"n1","state":"running","pid":1,"http":"h:1","peer":"h:2"}],"cuts":[],"latency":"lan",
+	startFakeController(t, http.StatusOK, `{"nodes":[{"name":"n1","state":"running","pid":1,"http":"h:1","peer":"h:2"}],"cuts":[],"latency":"lan",
 		"delays":[{"from":"n1","to":"n2","round_trip_ms":20}],"slow":[{"node":"n3","round_trip_ms":100,"jitter_ms":2.5}],
 		"links":[{"from":"n1","to":"n2","round_trip_ms":20.3},{"from":"n1","to":"n3","round_trip_ms":100.3,"jitter_ms":2.5}]}`)
 	clitest.Run(t, "", "chaos", "status").Expect(t, "status", exit.OK, `NAME  STATE    PID  HTTP  PEER

@@ -16,19 +16,19 @@ import (
 	"cartwheel/internal/tools/chaos/control"
 )
 
-// chaosControlAt starts a control that answers every request so, and makes it the one that commands talk to. It returns
-// what the last request was.
-func chaosControlAt(t *testing.T, status int, answer string) (last *string) {
+// startFakeController starts a chaos controller that gives the same response to every request, and
+// points the environment to it. last records the most recent request.
+func startFakeController(t *testing.T, status int, response string) (last *string) {
 	t.Helper()
 	last = new(string)
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)                                        // what is missing the test will see
+		body, _ := io.ReadAll(r.Body)                                        // a short body fails the test's comparison
 		if r.Method != http.MethodGet || !strings.HasPrefix(*last, "POST") { // "chaos start" polls the state afterwards
 			*last = strings.TrimSpace(r.Method + " " + r.URL.Path + " " + string(body))
 		}
 		w.Header().Set("Server", control.Server)
 		w.WriteHeader(status)
-		_, _ = io.WriteString(w, answer)
+		_, _ = io.WriteString(w, response)
 	}))
 	t.Cleanup(srv.Close)
 	t.Setenv(config.ChaosVariable, srv.URL)
@@ -38,7 +38,7 @@ func chaosControlAt(t *testing.T, status int, answer string) (last *string) {
 func TestChaosCommands(t *testing.T) {
 	node := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(node.Close)
-	last := chaosControlAt(t, http.StatusOK, fmt.Sprintf(`{"nodes":[{"name":"n1","state":"running","http":%q}]}`, node.Listener.Addr()))
+	last := startFakeController(t, http.StatusOK, fmt.Sprintf(`{"nodes":[{"name":"n1","state":"running","http":%q}]}`, node.Listener.Addr()))
 	for command, want := range map[string]string{
 		"kill n1": `kill {"node":"n1"}`, "stop n1": `stop {"node":"n1"}`, "wipe n1": `wipe {"node":"n1"}`, "start n1": `start {"node":"n1"}`,
 		"restart n1": `restart {"node":"n1"}`, "pause n1": `pause {"node":"n1"}`, "resume n1": `resume {"node":"n1"}`,
@@ -51,10 +51,11 @@ func TestChaosCommands(t *testing.T) {
 	}
 }
 
-// The control's own words are passed on, and its status becomes an exit code.
-func TestChaosRefused(t *testing.T) {
+// The command prints the controller's message unchanged, and derives the exit code from the HTTP
+// status.
+func TestChaosRejectionSetsExitCode(t *testing.T) {
 	for status, code := range map[int]int{400: exit.Failed, 404: exit.NotFound, 409: exit.Failed, 500: exit.Failed} {
-		chaosControlAt(t, status, `{"error":"n1 is as it is"}`)
+		startFakeController(t, status, `{"error":"n1 is as it is"}`)
 		r := clitest.Run(t, "", "chaos", "kill", "n1")
 		if r.Expect(t, fmt.Sprint(status), code, "", "cartwheel: "); r.Stderr != "cartwheel: n1 is as it is\n" {
 			t.Errorf("status %d: %s", status, r.Stderr)
@@ -64,7 +65,7 @@ func TestChaosRefused(t *testing.T) {
 
 func TestChaosStatus(t *testing.T) {
 	const answer = `{"nodes":[{"name":"n1","state":"running","pid":4711,"http":"h:1","peer":"h:2"},{"name":"n2","state":"dead","http":"h:11","peer":"h:12"}],"cuts":[{"from":"n1","to":"n2"}],"news":1}`
-	last := chaosControlAt(t, http.StatusOK, answer)
+	last := startFakeController(t, http.StatusOK, answer)
 	clitest.Run(t, "", "chaos", "status").Expect(t, "status", exit.OK, `NAME  STATE    PID   HTTP  PEER
 n1    running  4711  h:1   h:2
 n2    dead     -     h:11  h:12
@@ -100,7 +101,7 @@ func TestChaosUsage(t *testing.T) {
 	if r := clitest.Run(t, "", "chaos"); r.Code != exit.Usage || !strings.Contains(r.Stdout, "(default \"http://127.0.0.1:8107\")") {
 		t.Errorf("exit code %d:\n%s", r.Code, r.Stdout)
 	}
-	// A node in its place is told apart.
+	// Another HTTP server, such as a node, is not mistaken for the controller.
 	srv := httptest.NewServer(http.NotFoundHandler())
 	defer srv.Close()
 	clitest.Run(t, "", "chaos", "kill", "n1", "--chaos-url", srv.URL).Expect(t, "a node", exit.Failed, "", "responded with status 404, but is not the chaos controller")

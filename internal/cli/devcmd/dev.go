@@ -51,7 +51,7 @@ With --latency, dev simulates network latency between the nodes.
 ` + presetHelp,
 		Args: cmdutil.RangeArgs(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if err := o.check(); err != nil {
+			if err := o.validate(); err != nil {
 				return err
 			}
 			if o.Latency, err = control.ParsePreset(o.Latency); err != nil {
@@ -60,8 +60,8 @@ With --latency, dev simulates network latency between the nodes.
 			if o.Program, err = os.Executable(); err != nil {
 				return fmt.Errorf("locate the cartwheel binary: %w", err)
 			}
-			o.Flags, o.Restart, o.Export = o.serveFlags(), o.restart, exportLine
-			o.Flags = append(sharedMemory(memlimit.Detect(), o.Nodes), o.Flags...)
+			o.Flags, o.Restart, o.Export = o.serveFlags(), o.restartAdvice, exportLine
+			o.Flags = append(memoryFlags(memlimit.Detect(), o.Nodes), o.Flags...)
 			o.Out, o.Logs = cmd.OutOrStdout(), cmd.ErrOrStderr()
 			return devcluster.Run(cmd.Context(), o.Config)
 		},
@@ -81,14 +81,15 @@ With --latency, dev simulates network latency between the nodes.
 	return cmd
 }
 
-// exportLine returns the line after which the commands of a shell get into a secure cluster.
+// exportLine returns the shell command that sets the environment variables for connecting to a
+// secure cluster.
 func exportLine(url, ca, token string) string {
 	return fmt.Sprintf("export %s=%s %s=%s %s=%s",
 		config.EndpointVariable, url, config.CAVariable, output.ShellQuote(ca), config.TokenFileVariable, output.ShellQuote(token))
 }
 
-// check refuses values before any process is started with them.
-func (o devOptions) check() error {
+// validate checks the options before any process is started.
+func (o devOptions) validate() error {
 	if o.Nodes < 1 || o.Nodes > 99 || o.Port < 1 || o.Port+10*o.Nodes > 65535 {
 		return exit.Usagef("--nodes %d with --port %d: use 1 to 99 nodes on ports up to 65535", o.Nodes, o.Port)
 	}
@@ -98,25 +99,27 @@ func (o devOptions) check() error {
 	if _, err := node.ParseDurability(o.durability); err != nil {
 		return exit.UsageError(err)
 	}
-	any := node.Config{Name: "n1", DataDir: "n1", HTTP: "127.0.0.1:1", Peer: "127.0.0.1:2", Partitions: o.partitions, N: o.n}
-	if err := any.WithDefaults().Validate(); err != nil {
+	sample := node.Config{Name: "n1", DataDir: "n1", HTTP: "127.0.0.1:1", Peer: "127.0.0.1:2", Partitions: o.partitions, N: o.n}
+	if err := sample.WithDefaults().Validate(); err != nil {
 		return exit.UsageError(err)
 	}
 	return nil
 }
 
-// serveFlags are those that every node gets.
+// serveFlags returns the flags of "serve" that all nodes have in common.
 func (o devOptions) serveFlags() []string {
 	flags := []string{"--partitions", strconv.Itoa(o.partitions), "--n", strconv.Itoa(o.n),
 		"--durability", o.durability, "--log-level", "warn", "--drain", "0"}
-	if !o.allowMult { // unsaid, the environment may say it
+	// Pass the flag only if it differs from the default, so that the environment can still set it.
+	if !o.allowMult {
 		flags = append(flags, "--default-allow-mult=false")
 	}
 	return flags
 }
 
-// restart says how a node that has died is started again.
-func (o devOptions) restart(name string, command []string) string {
+// restartAdvice returns the command with which the user can restart the named node after it has
+// exited. command is the node's original command line.
+func (o devOptions) restartAdvice(name string, command []string) string {
 	if o.Chaos {
 		return "cartwheel chaos start " + name
 	}
@@ -134,11 +137,13 @@ func (o devOptions) restart(name string, command []string) string {
 // with the defaults of "cartwheel dev".
 func DefaultServeFlags(nodes, n int) []string {
 	o := devOptions{partitions: 256, n: n, durability: "fsync", allowMult: true}
-	return append(sharedMemory(memlimit.Detect(), nodes), o.serveFlags()...)
+	return append(memoryFlags(memlimit.Detect(), nodes), o.serveFlags()...)
 }
 
-// sharedMemory returns the flags by which the nodes of "dev" share what one node would take, unless the environment says more.
-func sharedMemory(m memlimit.Machine, nodes int) []string {
+// memoryFlags returns the --memory flag that divides the default memory limit of one node among the
+// given number of nodes. It returns nil if the environment sets the limit, or if the machine's
+// memory is unknown.
+func memoryFlags(m memlimit.Machine, nodes int) []string {
 	if m.Default() == 0 || os.Getenv(config.Prefix+"MEMORY") != "" {
 		return nil
 	}

@@ -36,7 +36,7 @@ when dev exits. Run "cartwheel cluster status" to see the progress of the rebala
 			if cmd.Flags().Changed("weight") && (weight < 1 || weight > 100) {
 				return exit.Usagef("--weight %d: use 1 to 100", weight)
 			}
-			return withDev(cmd, port, func(c *control.Client) error {
+			return withDevController(cmd, port, func(c *control.Client) error {
 				if err := c.Do(cmd.Context(), "add", control.Request{Weight: weight}); err != nil {
 					return err
 				}
@@ -69,7 +69,7 @@ If dev was started with --secure, this command needs --ca and the admin token.`,
 		Example: `  cartwheel dev remove n2`,
 		Args:    cmdutil.RangeArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return withDev(cmd, port, func(c *control.Client) error { return removeFromDev(cmd, remote, c, args[0], force) })
+			return withDevController(cmd, port, func(c *control.Client) error { return removeFromDev(cmd, remote, c, args[0], force) })
 		},
 	}
 	addDevPortFlag(cmd, &port)
@@ -81,9 +81,10 @@ func addDevPortFlag(cmd *cobra.Command, port *int) {
 	cmd.Flags().IntVar(port, "port", 8098, `the --port of the running "cartwheel dev"; overrides a controller URL in `+config.ChaosVariable)
 }
 
-// withDev calls do with the control of the "cartwheel dev" whose first node has that port. If --port was not given, the
-// environment can name the control, as for "cartwheel chaos".
-func withDev(cmd *cobra.Command, port int, do func(*control.Client) error) error {
+// withDevController calls do with a client for the controller of the "cartwheel dev" whose first
+// node has the given port. If --port was not given, the environment can name the controller, as for
+// "cartwheel chaos".
+func withDevController(cmd *cobra.Command, port int, do func(*control.Client) error) error {
 	if port < 1 || port+devcluster.ControlOffset > 65535 {
 		return exit.Usagef(`--port %d is out of range; use the port of the running "cartwheel dev"`, port)
 	}
@@ -108,7 +109,8 @@ func withDev(cmd *cobra.Command, port int, do func(*control.Client) error) error
 	return err
 }
 
-// removeFromDev asks the other nodes to let one go, and tells its supervisor.
+// removeFromDev asks the other running nodes to decommission the named node, or to force-remove it
+// if it is dead. It then notifies the controller, which supervises the node's process.
 func removeFromDev(cmd *cobra.Command, remote *connect.Remote, c *control.Client, name string, force bool) error {
 	s, err := c.State(cmd.Context())
 	if err != nil {
@@ -127,7 +129,7 @@ func removeFromDev(cmd *cobra.Command, remote *connect.Remote, c *control.Client
 		return fmt.Errorf("cannot remove %s, because no other node is running to take over its data", name)
 	}
 	change.Force = force
-	if err := changeAt(cmd.Context(), remote.WithEndpoints(others), change); err != nil {
+	if err := requestChange(cmd.Context(), remote.WithEndpoints(others), change); err != nil {
 		return clustercmd.ChangeError(cmd, err)
 	}
 	if err := c.Do(cmd.Context(), "remove", control.Request{Node: name}); err != nil {
@@ -137,7 +139,9 @@ func removeFromDev(cmd *cobra.Command, remote *connect.Remote, c *control.Client
 	return err
 }
 
-func changeAt(ctx context.Context, remote *connect.Remote, change client.MemberChange) error {
+// requestChange starts a membership change. Unlike Remote.WithClient, it uses the client's default
+// settings.
+func requestChange(ctx context.Context, remote *connect.Remote, change client.MemberChange) error {
 	cfg, err := remote.ClientConfig()
 	if err != nil {
 		return err

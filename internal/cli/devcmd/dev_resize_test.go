@@ -18,14 +18,14 @@ import (
 	"cartwheel/internal/tools/devcluster"
 )
 
-// The cluster decides who leaves, and "dev" is told once that is decided.
+// The controller is notified only after the cluster has accepted the membership change.
 func TestDevResize(t *testing.T) {
-	var asked []string
+	var requests []string
 	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		w.Header().Set("Server", control.Server)
 		if r.Method == http.MethodPost {
-			asked = append(asked, r.URL.Path+string(body))
+			requests = append(requests, r.URL.Path+string(body))
 		}
 		_, _ = fmt.Fprintf(w, `{"nodes":[{"name":"n1","state":"running","http":%q},{"name":"n2","state":"dead","http":"x:1"},{"name":"n3","state":"running","http":%q,"pid":7}]}`, r.Host, r.Host)
 	}))
@@ -43,8 +43,8 @@ func TestDevResize(t *testing.T) {
 	clitest.Run(t, "", "dev", "remove", at, "n3").Expect(t, "remove", exit.OK, "n3 is leaving the cluster\n")
 	clitest.Run(t, "", "dev", "remove", at, "n2").Expect(t, "remove a dead one", exit.OK, "n2 is leaving the cluster\n")
 	want := []string{`/chaos/add{"weight":2}`, `/cluster/change{"leave":["n3"]}`, `/chaos/remove{"node":"n3"}`, `/cluster/change{"remove":["n2"]}`, `/chaos/remove{"node":"n2"}`}
-	if !slices.Equal(asked, want) {
-		t.Errorf("asked %q, want %q", asked, want)
+	if !slices.Equal(requests, want) {
+		t.Errorf("asked %q, want %q", requests, want)
 	}
 	clitest.Run(t, "", "dev", "add", at, "--weight", "0").Expect(t, "no weight", exit.Usage, "", "use 1 to 100")
 	t.Setenv(config.ChaosVariable, srv.URL)

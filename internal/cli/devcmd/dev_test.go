@@ -5,22 +5,22 @@ import (
 	"testing"
 )
 
-// A death comes with the command that brings the node back, alone and ready to paste.
-func TestDevNamesTheRestart(t *testing.T) {
+// When a node exits, dev prints a restart command on its own line, quoted for a shell.
+func TestDevPrintsRestartCommand(t *testing.T) {
 	command := []string{"/opt/a b/cartwheel", "serve", "--name", "n2", "--data", "/d/it's/n2", "--http", "127.0.0.1:1", "--join", ""}
 	var o devOptions
 	want := `'/opt/a b/cartwheel' serve --name n2 --data '/d/it'\''s/n2' --http 127.0.0.1:1 --join ''
   dev does not manage a node that you start this way, so you must stop it yourself`
-	if got := o.restart("n2", command); got != want {
+	if got := o.restartAdvice("n2", command); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	o.Chaos = true
-	if got := o.restart("n2", command); got != "cartwheel chaos start n2" {
+	if got := o.restartAdvice("n2", command); got != "cartwheel chaos start n2" {
 		t.Errorf("with the control: %s", got)
 	}
 }
 
-// The nodes are told of the cluster's default only if it is not the program's.
+// dev passes --default-allow-mult to the nodes only if it differs from the default.
 func TestDevPassesOnAllowMult(t *testing.T) {
 	cmd := newDevCmd(nil)
 	if v := cmd.Flags().Lookup("default-allow-mult").DefValue; v != "true" {
@@ -34,11 +34,11 @@ func TestDevPassesOnAllowMult(t *testing.T) {
 	}
 }
 
-func TestDevWithLatencyRestartsNodesThroughTheControl(t *testing.T) {
+func TestDevWithLatencyRestartsNodesThroughTheController(t *testing.T) {
 	var o devOptions
 	o.Latency, o.Port = "lan", 9000
 	const want = "cartwheel chaos start n2 --chaos-url http://127.0.0.1:9009"
-	if got := o.restart("n2", []string{"cartwheel", "serve"}); got != want {
+	if got := o.restartAdvice("n2", []string{"cartwheel", "serve"}); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

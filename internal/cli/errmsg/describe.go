@@ -17,7 +17,7 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
-// writeError is a failed write, which its request id makes safe to repeat.
+// writeError is the error of a failed write, together with the request id that makes a retry safe.
 type writeError struct {
 	error
 	requestID string
@@ -28,7 +28,8 @@ func WithRequestID(err error, requestID string) error { return writeError{err, r
 
 func (e writeError) Unwrap() error { return e.error }
 
-// advisedError is a missed quorum with its own advice, because repeating the command unchanged is not the best way out.
+// advisedError is a quorum error with specific advice, for cases in which an unchanged retry is not
+// the best remedy.
 type advisedError struct {
 	error
 	advice string
@@ -39,7 +40,7 @@ func WithAdvice(err error, advice string) error { return advisedError{err, advic
 
 func (e advisedError) Unwrap() error { return e.error }
 
-// retryAdvice says how to repeat the write.
+// retryAdvice tells the user how to retry the write safely.
 func (e writeError) retryAdvice() string { return "retry safely with --request-id " + e.requestID }
 
 // Message is the description of an error for a user.
@@ -139,7 +140,9 @@ func describeUnreachable(err error, advice string) Message {
 	}
 }
 
-// describeQuorum passes on the node's explanation, which includes whether a write may still become visible.
+// describeQuorum describes the quorum error e with the node's explanation, which says whether a
+// write may still become visible. err is the whole error chain, which may carry advice or a request
+// id.
 func describeQuorum(e *client.QuorumError, err error) Message {
 	if errors.Is(e, client.ErrNotReady) { // the node did not contact any replica, so no quorum was missed
 		return Message{Problem: Plain(errors.New(e.Message))}
@@ -167,17 +170,17 @@ func retryAdvice(after time.Duration) string {
 
 // describeList says how many names were listed, and why the list stopped.
 func describeList(e *client.ListError) Message {
-	why, advice := Plain(errors.New(e.Message)), retryAdvice(e.RetryAfter)
+	reason, advice := Plain(errors.New(e.Message)), retryAdvice(e.RetryAfter)
 	if errors.Is(e, client.ErrNotReady) {
-		return Message{Problem: why}
+		return Message{Problem: reason}
 	}
 	if errors.Is(e, client.ErrServerTimeout) || errors.Is(e.Err, context.DeadlineExceeded) {
-		why, advice = "the request timed out", "increase --timeout"
+		reason, advice = "the request timed out", "increase --timeout"
 	}
 	if e.Names == 0 {
-		return Message{Problem: "the list is incomplete: " + why, Advice: advice}
+		return Message{Problem: "the list is incomplete: " + reason, Advice: advice}
 	}
-	return Message{Problem: fmt.Sprintf("the list is incomplete after %s: %s", output.Plural(e.Names, "name"), why), Advice: advice}
+	return Message{Problem: fmt.Sprintf("the list is incomplete after %s: %s", output.Plural(e.Names, "name"), reason), Advice: advice}
 }
 
 func describeStatus(e *client.StatusError) Message {
@@ -197,7 +200,8 @@ func describeStatus(e *client.StatusError) Message {
 	}
 }
 
-// Cause returns the innermost words about why there was no answer, with the address.
+// Cause returns the underlying reason why an HTTP request got no response, including the address.
+// For other errors it is the same as Plain.
 func Cause(err error) string {
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		text := u.Err.Error()
@@ -209,12 +213,12 @@ func Cause(err error) string {
 	return Plain(err)
 }
 
-// packageNames matches the names of packages that begin the texts of errors. They help readers of the code, and not users.
-// It does not match the same words within a text, as in "another node: " or "/srv/node: ".
+// packageNames matches the package prefixes of error texts, which help developers but not users. It
+// does not match the same words elsewhere in a text, as in "another node: " or "/srv/node: ".
 var packageNames = regexp.MustCompile(`(^|\n|[:;,] |\()` +
 	`(?:(?:bench|check|client|datadir|gossip|membership|node|props|quorum|replica|ring|storage|transport|vclock): )+`)
 
-// Plain returns an error's text without the names of the packages it came from, on one line.
+// Plain returns an error's text on one line and without package prefixes such as "storage: ".
 func Plain(err error) string {
 	return strings.NewReplacer("?\n", "? ", "\n", "; ").Replace(packageNames.ReplaceAllString(err.Error(), "$1"))
 }

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// Names of packages go, and the same words in a sentence or a path stay.
-func TestPlain(t *testing.T) {
+// The same words must be kept if they are part of a sentence or a path.
+func TestPlainRemovesPackagePrefixes(t *testing.T) {
 	for text, want := range map[string]string{
 		"storage: the objects are gone":                                   "the objects are gone",
 		"open the store: node: storage: it is full":                       "open the store: it is full",

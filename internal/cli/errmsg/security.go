@@ -29,7 +29,7 @@ func describeTLS(err error, now time.Time) (Message, bool) {
 		return Message{Problem: "the node does not use TLS", Advice: "use http:// instead of https:// in its address"}, true
 	case errors.Is(err, client.ErrTLS):
 		why := Cause(err)
-		if alert, ok := errors.AsType[*net.OpError](err); ok { // without the inner words of net/http
+		if alert, ok := errors.AsType[*net.OpError](err); ok { // omits the wrapping text of net/http
 			why = requestHost(err) + ": " + alert.Error()
 		}
 		return Message{
@@ -40,7 +40,8 @@ func describeTLS(err error, now time.Time) (Message, bool) {
 	return Message{}, false
 }
 
-// isNonHTTPResponse reports whether something took the connection and gave no HTTP answer, as the peer port of a node does.
+// isNonHTTPResponse reports whether the server accepted the connection but did not respond with
+// HTTP, as the peer port of a node does.
 func isNonHTTPResponse(err error) bool {
 	return errors.Is(err, syscall.ECONNRESET) || isMalformedHTTP(err)
 }
@@ -56,14 +57,14 @@ func CertificateFault(err error, now time.Time) (fault, advice string) {
 	}
 	if e, ok := errors.AsType[x509.CertificateInvalidError](err); ok && e.Reason == x509.Expired {
 		date := certs.Date
-		whose, renew := "", "renew the certificate"
+		subject, renew := "", "renew the certificate"
 		if e.Cert.IsCA {
-			whose, renew = "is signed by a CA that ", "replace the CA"
+			subject, renew = "is signed by a CA that ", "replace the CA"
 		}
 		if now.Before(e.Cert.NotBefore) {
-			return fmt.Sprintf("%sis not valid before %s (this machine's time is %s)", whose, date(e.Cert.NotBefore), date(now)), "check the clocks"
+			return fmt.Sprintf("%sis not valid before %s (this machine's time is %s)", subject, date(e.Cert.NotBefore), date(now)), "check the clocks"
 		}
-		return fmt.Sprintf("%sexpired on %s (this machine's time is %s)", whose, date(e.Cert.NotAfter), date(now)), renew
+		return fmt.Sprintf("%sexpired on %s (this machine's time is %s)", subject, date(e.Cert.NotAfter), date(now)), renew
 	}
 	return fmt.Sprintf("cannot be verified (%v)", err), "check --ca"
 }

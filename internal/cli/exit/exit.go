@@ -12,7 +12,7 @@ import (
 	"cartwheel/internal/monitor/health"
 )
 
-// The exit codes of every command.
+// These are the exit codes of all commands. Scripts depend on them, so they must not change.
 const (
 	OK        = 0
 	Failed    = 1
@@ -20,11 +20,11 @@ const (
 	NotFound  = 3
 	Siblings  = 4
 	Quorum    = 5
-	Repairing = 6 // not all is well, and the cluster sees to it: "status --check"
+	Repairing = 6 // "status --check" or "doctor" found that the cluster is repairing
 	Partial   = 7 // the backup that was written or restored has gaps
 )
 
-// usageError is a command line that makes no sense.
+// usageError marks an error in the command line.
 type usageError struct{ error }
 
 // UsageError marks err as a mistake in the command line, which gives the exit code Usage.
@@ -33,11 +33,14 @@ func UsageError(err error) error { return usageError{err} }
 // Usagef is like UsageError, but formats the error as fmt.Errorf does.
 func Usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// Code ends the command with a code although there is nothing left to say.
+// Code is an error that only sets the exit code. A command returns it when it has already printed
+// its own message.
 type Code int
 
 func (e Code) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
+// ForHealth returns nil for a healthy cluster, the code Repairing for a repairing one, and the code
+// Failed otherwise.
 func ForHealth(state health.State) error {
 	switch state {
 	case health.Well:
@@ -48,8 +51,8 @@ func ForHealth(state health.State) error {
 	return Code(Failed)
 }
 
-// Report says on w what went wrong and what to do, in one sentence and the nodes' own reasons below it, and
-// returns the exit code.
+// Report prints the message for err to w, and returns the exit code for err. It prints nothing if
+// err is nil or a Code.
 func Report(w io.Writer, err error) int {
 	if err == nil {
 		return OK
@@ -68,14 +71,14 @@ func Report(w io.Writer, err error) int {
 		return Quorum
 	}
 	if e, ok := errors.AsType[*client.ListError](err); ok && e.Err == nil && !errors.Is(e, client.ErrNotReady) {
-		return Quorum // too few nodes for the whole list
+		return Quorum // too few nodes were up for a complete list
 	}
 	return Failed
 }
 
-// isRejectedByClient reports whether the client refused what the command line asks for, such as an
-// empty name, before it asked a node.
+// isRejectedByClient reports whether the client library rejected the request without sending it,
+// for example because a name is empty.
 func isRejectedByClient(err error) bool {
-	_, answered := errors.AsType[*client.StatusError](err)
-	return errors.Is(err, client.ErrBadRequest) && !answered
+	_, responded := errors.AsType[*client.StatusError](err)
+	return errors.Is(err, client.ErrBadRequest) && !responded
 }

@@ -44,19 +44,19 @@ The exit code is 0 if the file is valid, 1 if it has errors, and 2 if it cannot 
 			if err != nil {
 				return exit.UsageError(err)
 			}
-			missing, idle, err := config.Check(args[0], data)
-			for _, name := range idle {
+			missing, ignored, err := config.Check(args[0], data)
+			for _, name := range ignored {
 				output.Warn(cmd.ErrOrStderr(), "warning: %s has no effect", name)
 			}
 			if err != nil {
 				output.Warn(cmd.ErrOrStderr(), "%v", err)
 				return exit.Code(exit.Failed)
 			}
-			verdict := args[0] + " is valid"
+			summary := args[0] + " is valid"
 			if len(missing) > 0 {
-				verdict += "; these settings must come from flags or the environment: " + strings.Join(missing, ", ")
+				summary += "; these settings must come from flags or the environment: " + strings.Join(missing, ", ")
 			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), verdict)
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), summary)
 			return err
 		},
 	}

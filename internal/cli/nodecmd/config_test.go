@@ -19,7 +19,7 @@ func configFile(t *testing.T, text string) string {
 	return path
 }
 
-func TestConfigCheckRefuses(t *testing.T) {
+func TestConfigCheckRejectsInvalidFile(t *testing.T) {
 	path := configFile(t, "nmae: x\nweight: x\n")
 	const mistake = `line 1: unknown setting "nmae"; did you mean name?`
 	got := clitest.Run(t, "", "config", "check", path)

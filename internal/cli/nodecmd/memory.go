@@ -8,12 +8,14 @@ import (
 	"cartwheel/internal/base/memlimit"
 )
 
-// fitMemory returns the memory of a node that was given so much, or 0 for nothing.
-func fitMemory(given int64, m memlimit.Machine, log *slog.Logger) int64 {
-	total := cmp.Or(given, m.Default())
-	if whole := m.Whole(); whole > 0 && total > whole {
-		log.Warn("--memory exceeds the memory of this machine or container; using the available memory as the limit", "given", memlimit.Format(total), "available", memlimit.Format(whole))
-		total = whole
+// effectiveMemoryLimit returns the node's memory limit in bytes: the requested limit, or the
+// machine's default if that is 0, capped at the available memory. It returns 0 if no limit can be
+// determined, and logs a warning for an unknown, capped or low limit.
+func effectiveMemoryLimit(requested int64, m memlimit.Machine, log *slog.Logger) int64 {
+	total := cmp.Or(requested, m.Default())
+	if available := m.Whole(); available > 0 && total > available {
+		log.Warn("--memory exceeds the memory of this machine or container; using the available memory as the limit", "given", memlimit.Format(total), "available", memlimit.Format(available))
+		total = available
 	}
 	switch {
 	case total == 0:
@@ -24,7 +26,8 @@ func fitMemory(given int64, m memlimit.Machine, log *slog.Logger) int64 {
 	return total
 }
 
-// limitHeap makes Go's collector keep to a node's memory, unless the operator has told it otherwise.
+// limitHeap makes the garbage collector keep the heap within its share of total bytes, until stop
+// is called. It does nothing if total is 0 or if the operator has set GOMEMLIMIT.
 func limitHeap(total int64) (stop func()) {
 	if total == 0 || os.Getenv("GOMEMLIMIT") != "" {
 		return func() {}

@@ -10,17 +10,18 @@ import (
 	"time"
 )
 
-// notifyManager tells the service manager at socket, if there is one, that the node has started, and from then on how it is
-// (sd_notify). A node has started when it listens: the first of three cannot serve before somebody starts the others. The
-// returned function ends it.
-func notifyManager(ctx context.Context, socket string, ready func() error, log *slog.Logger) (end func()) {
+// startSystemdNotifier reports the node's status to the service manager at socket with the
+// sd_notify protocol, until stop is called. It does nothing if socket is empty. The node reports
+// READY as soon as it listens, because the first node of a new cluster cannot serve requests until
+// the other nodes have been started.
+func startSystemdNotifier(ctx context.Context, socket string, ready func() error, log *slog.Logger) (stop func()) {
 	if socket == "" {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	var teller sync.WaitGroup
-	teller.Go(func() {
-		tellStates(ctx, ready, func(state string) {
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		reportStates(ctx, ready, func(state string) {
 			if err := sendState(socket, state); err != nil {
 				log.Warn("could not send the node's status to the service manager", "err", err)
 			}
@@ -28,30 +29,32 @@ func notifyManager(ctx context.Context, socket string, ready func() error, log *
 	})
 	return func() {
 		cancel()
-		teller.Wait()
+		wg.Wait()
 	}
 }
 
-// tellStates tells each new state until ctx ends.
-func tellStates(ctx context.Context, ready func() error, tell func(state string)) {
-	for told := ""; ctx.Err() == nil; {
+// reportStates polls ready once a second, and calls send with an sd_notify message whenever the
+// status changes. When ctx is cancelled, it sends STOPPING and returns.
+func reportStates(ctx context.Context, ready func() error, send func(state string)) {
+	for lastStatus := ""; ctx.Err() == nil; {
 		status := "serving"
 		if err := ready(); err != nil {
 			status = strings.ReplaceAll(err.Error(), "\n", "; ")
 		}
-		if status != told {
-			tell("READY=1\nSTATUS=" + status)
-			told = status
+		if status != lastStatus {
+			send("READY=1\nSTATUS=" + status)
+			lastStatus = status
 		}
 		select {
 		case <-ctx.Done():
 		case <-time.After(time.Second):
 		}
 	}
-	tell("STOPPING=1\nSTATUS=stopping")
+	send("STOPPING=1\nSTATUS=stopping")
 }
 
-// sendState connects for each state, as the manager may have been executed anew since the last one.
+// sendState sends one sd_notify message. It connects each time, because the service manager may
+// have been re-executed since the last message.
 func sendState(socket, state string) error {
 	conn, err := net.Dial("unixgram", socket)
 	if err != nil {

@@ -9,22 +9,22 @@ import (
 	"time"
 )
 
-func TestManagerHearsEachStateOnce(t *testing.T) {
+func TestEachStateIsReportedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		began := time.Now()
+		start := time.Now()
 		ready := func() error {
-			if time.Since(began) < 10*time.Second {
+			if time.Since(start) < 10*time.Second {
 				return errors.New("no ring\n1 of 3")
 			}
 			return nil
 		}
-		var told []string
-		tellStates(ctx, ready, func(state string) { told = append(told, state) })
+		var sent []string
+		reportStates(ctx, ready, func(state string) { sent = append(sent, state) })
 		want := []string{"READY=1\nSTATUS=no ring; 1 of 3", "READY=1\nSTATUS=serving", "STOPPING=1\nSTATUS=stopping"}
-		if !slices.Equal(told, want) {
-			t.Errorf("told %q, want %q", told, want)
+		if !slices.Equal(sent, want) {
+			t.Errorf("told %q, want %q", sent, want)
 		}
 	})
 }

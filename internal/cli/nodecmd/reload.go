@@ -10,11 +10,11 @@ import (
 	"cartwheel/node"
 )
 
-// outliveTerminal lets a node go on when its terminal closes, when a service manager reloads it, and when the reader of its
-// log goes away. Without it the node would end at once, and not in order. Each SIGHUP calls reload. The returned
-// function undoes it.
-func outliveTerminal(log *slog.Logger, reload func()) (end func()) {
-	signal.Ignore(syscall.SIGPIPE) // the write fails, as to any other file
+// handleHangups calls reload for each SIGHUP until stop is called, and ignores SIGPIPE. By default,
+// these signals would terminate the node without a graceful shutdown when its terminal closes, a
+// service manager reloads it, or the reader of its log exits.
+func handleHangups(log *slog.Logger, reload func()) (end func()) {
+	signal.Ignore(syscall.SIGPIPE) // the write returns an error instead
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	var listener sync.WaitGroup
@@ -31,13 +31,15 @@ func outliveTerminal(log *slog.Logger, reload func()) (end func()) {
 	}
 }
 
-// reloadNode gives a node its settings anew. A file that is a pipe can be read only once, so the first settings stand then.
-func reloadNode(n *node.Node, cfg node.Config, file string, again func() (node.Config, error)) {
+// reloadNode reads the settings again with reread, and applies them to n. If the configuration file
+// is not a regular file, such as a pipe that can be read only once, it applies the original cfg
+// instead.
+func reloadNode(n *node.Node, cfg node.Config, file string, reread func() (node.Config, error)) {
 	if info, err := os.Stat(file); err != nil || info.Mode().IsRegular() {
-		if cfg, err = again(); err != nil {
+		if cfg, err = reread(); err != nil {
 			n.ReloadFailed(err)
 			return
 		}
 	}
-	_ = n.Reload(cfg) // the node logs it
+	_ = n.Reload(cfg) // the node logs the error
 }

@@ -35,7 +35,7 @@ See docs/operate/deploy.md and docs/reference/configuration.md.`,
 	}
 	config.AddFlags(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		again := config.Again(cmd.Flags(), os.Environ())
+		again := config.NewReloader(cmd.Flags(), os.Environ())
 		cfg, err := config.Read(cmd.Flags(), os.Environ(), cmd.ErrOrStderr())
 		if err != nil {
 			return exit.UsageError(err)
@@ -46,13 +46,14 @@ See docs/operate/deploy.md and docs/reference/configuration.md.`,
 			var stop context.CancelFunc
 			ctx, stop = context.WithCancel(ctx)
 			defer stop()
-			// Not waited for: a read of stdin cannot be interrupted, and the process ends next.
+			// Nothing waits for this goroutine, because a read of standard input cannot be
+			// interrupted and the process exits next.
 			go func() {
-				_, _ = io.Copy(io.Discard, cmd.InOrStdin()) // end or error: the parent has gone
+				_, _ = io.Copy(io.Discard, cmd.InOrStdin()) // EOF or an error means that the parent has exited
 				stop()
 			}()
 		}
-		if fds, given := os.LookupEnv(chaos.Variable); given { // by "dev --chaos" alone
+		if fds, given := os.LookupEnv(chaos.Variable); given { // only "dev --chaos" sets this variable
 			switches, err := chaos.Inherit(fds, cfg.Peer)
 			if err != nil {
 				return exit.UsageError(err)
@@ -60,16 +61,16 @@ See docs/operate/deploy.md and docs/reference/configuration.md.`,
 			defer switches.Close()
 			cfg.Network = switches.Network()
 		}
-		cfg.Memory = fitMemory(cfg.Memory, memlimit.Detect(), cfg.Logger)
+		cfg.Memory = effectiveMemoryLimit(cfg.Memory, memlimit.Detect(), cfg.Logger)
 		defer limitHeap(cfg.Memory)()
 		var running atomic.Pointer[node.Node]
-		defer outliveTerminal(cfg.Logger, func() {
+		defer handleHangups(cfg.Logger, func() {
 			if n := running.Load(); n != nil {
 				reloadNode(n, cfg, cmd.Flag("config").Value.String(), again)
 			}
 		})()
 		if cfg.AwaitAddresses(ctx) != nil {
-			return nil // told to stop meanwhile
+			return nil // a signal arrived during the wait
 		}
 		n, err := node.New(cfg)
 		if err != nil {
@@ -83,7 +84,7 @@ See docs/operate/deploy.md and docs/reference/configuration.md.`,
 		if cfg.Insecure && !cfg.WithDefaults().Protected() {
 			cfg.Logger.Warn("running with --insecure: anyone who can reach this node's ports can read and write all data")
 		}
-		defer notifyManager(ctx, os.Getenv("NOTIFY_SOCKET"), n.Ready, cfg.Logger)()
+		defer startSystemdNotifier(ctx, os.Getenv("NOTIFY_SOCKET"), n.Ready, cfg.Logger)()
 		return n.Run(ctx)
 	}
 	return cmd

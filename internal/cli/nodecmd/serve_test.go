@@ -10,12 +10,11 @@ import (
 	"cartwheel/internal/testkit/clitest"
 )
 
-// A value that makes no sense is blamed on the variable or the file that it came from.
-func TestSettingsNameTheirOrigin(t *testing.T) {
+func TestInvalidSettingsNameTheirSource(t *testing.T) {
 	for _, tc := range []struct {
 		name, variable, value, yaml string
 		args                        []string
-		want                        string // after the name of the command; FILE stands for the file
+		want                        string // the message after "cartwheel: "; FILE stands for the file's path
 	}{
 		{"variable", "CARTWHEEL_WEIGHT", "x", "", nil, `CARTWHEEL_WEIGHT: weight "x": `},
 		{"variable, out of range", "CARTWHEEL_WEIGHT", "101", "", nil, "CARTWHEEL_WEIGHT: weight 101: use a number from 1 to 100"},
@@ -48,8 +47,9 @@ func TestSettingsNameTheirOrigin(t *testing.T) {
 	}
 }
 
-// What "dev --chaos" gives its nodes shows nowhere else, and is never taken up by mistake.
-func TestServeHasNoSwitches(t *testing.T) {
+// The fault injection of "dev --chaos" must not appear in the help, and must never be enabled by
+// accident.
+func TestServeRejectsFaultInjectionOutsideDev(t *testing.T) {
 	help := clitest.Run(t, "", "serve", "--help")
 	if help.Code != exit.OK || strings.Contains(strings.ToLower(help.Stdout), "chaos") {
 		t.Errorf("exit code %d; the help speaks of chaos:\n%s", help.Code, help.Stdout)

@@ -47,12 +47,14 @@ type EscapingWriter struct {
 	colours bool // let the colours of the palette through
 
 	mu      sync.Mutex
-	partial string // the beginning of a character whose end is expected in the next write
+	partial string // the first bytes of a character that the next write will complete
 }
 
 // colourCodes matches the sequences that set and reset bold, red, green and yellow text.
 var colourCodes = regexp.MustCompile(`\x1b\[(?:0|1|22|3[1-3])(?:;(?:0|1|22))*m`)
 
+// NewEscapingWriter returns an EscapingWriter for raw. It lets colours through only if
+// UseColour(raw) is true.
 func NewEscapingWriter(raw io.Writer) *EscapingWriter {
 	return &EscapingWriter{raw: raw, colours: UseColour(raw)}
 }

@@ -6,7 +6,7 @@ import (
 	"io"
 )
 
-// PrintJSON prints v indented and with nothing escaped beyond what JSON needs.
+// PrintJSON prints v as indented JSON, without escaping HTML characters.
 func PrintJSON(w io.Writer, v any) error {
 	enc := json.NewEncoder(w)
 	enc.SetEscapeHTML(false)
@@ -14,7 +14,8 @@ func PrintJSON(w io.Writer, v any) error {
 	return enc.Encode(v)
 }
 
-// PrintRawJSON prints the server's JSON as it is, with what this program does not know, indented.
+// PrintRawJSON prints a node's JSON response with indentation. It does not decode the response, so
+// fields that this binary does not know are kept.
 func PrintRawJSON(w io.Writer, raw json.RawMessage) error {
 	var b bytes.Buffer
 	if err := json.Indent(&b, bytes.TrimSpace(raw), "", "  "); err != nil {

@@ -9,12 +9,14 @@ import (
 )
 
 const (
-	barInterval  = 200 * time.Millisecond
+	barInterval = 200 * time.Millisecond
+	// LineInterval is the time between progress lines if the output is not a terminal.
 	LineInterval = 5 * time.Second
 )
 
-// ShowProgress shows a progress on w until the returned function is called: by a bar on a terminal,
-// otherwise by a line every few seconds.
+// ShowProgress polls progress and displays the result until stop is called. If w is a terminal, it
+// calls bar once to create a progress bar, and updates that bar. Otherwise it calls line every
+// LineInterval. stop waits for the last update and clears the bar.
 func ShowProgress[T any](w io.Writer, line func(T), bar func() (show func(T), finish func()), progress func() T) (stop func()) {
 	show, finish, interval := line, func() {}, LineInterval
 	if IsTerminal(w) {
@@ -42,11 +44,12 @@ func ShowProgress[T any](w io.Writer, line func(T), bar func() (show func(T), fi
 	}
 }
 
-// ShowTextProgress is follow for a progress in words.
+// ShowTextProgress is like ShowProgress for a job without a known total. It displays the result of
+// text next to a spinner.
 func ShowTextProgress(w io.Writer, text func() string) (stop func()) {
 	return ShowProgress(w, func(s string) { Warn(w, "%s", s) }, func() (func(string), func()) {
 		bar := progressbar.NewOptions64(-1, progressbar.OptionSetWriter(w), progressbar.OptionClearOnFinish(),
-			progressbar.OptionSetSpinnerChangeInterval(0)) // or it starts a goroutine of its own
+			progressbar.OptionSetSpinnerChangeInterval(0)) // otherwise the bar starts its own goroutine
 		return bar.Describe, func() { _ = bar.Clear() }
 	}, text)
 }

@@ -8,30 +8,32 @@ import (
 	"github.com/fatih/color"
 )
 
-// Palette holds the colours for one output. On anything but a terminal, or when NO_COLOR is
-// set, they change nothing.
+// Palette holds the colours for table headers and for good, warning and bad states. If colours are
+// disabled, they leave text unchanged.
 type Palette struct{ Head, Good, Warn, Bad *color.Color }
 
+// NewPalette returns the palette for w, which has colours only if UseColour(w) is true.
 func NewPalette(w io.Writer) Palette { return MakePalette(UseColour(w)) }
 
+// MakePalette returns a palette with colours enabled or disabled.
 func MakePalette(on bool) Palette {
-	paint := func(a ...color.Attribute) *color.Color {
+	newColour := func(a ...color.Attribute) *color.Color {
 		c := color.New(a...)
 		if c.DisableColor(); on {
 			c.EnableColor()
 		}
 		return c
 	}
-	return Palette{Head: paint(color.Bold), Good: paint(color.FgGreen), Warn: paint(color.FgYellow), Bad: paint(color.FgRed, color.Bold)}
+	return Palette{Head: newColour(color.Bold), Good: newColour(color.FgGreen), Warn: newColour(color.FgYellow), Bad: newColour(color.FgRed, color.Bold)}
 }
 
-// Cell is one field of a table; paint may be nil.
+// Cell is one field of a table. Colour may be nil.
 type Cell struct {
 	Text   string
 	Colour *color.Color
 }
 
-// Cells makes a row without colours.
+// Cells returns a table row without colours.
 func Cells(texts ...string) []Cell {
 	row := make([]Cell, len(texts))
 	for i, t := range texts {
@@ -40,8 +42,8 @@ func Cells(texts ...string) []Cell {
 	return row
 }
 
-// AppendTable appends rows with aligned columns. Widths are counted before colours are added,
-// whose codes have no width.
+// AppendTable writes rows to b in aligned columns, and escapes each cell with Printable. It
+// measures the widths before it adds colours, because colour codes take no space.
 func AppendTable(b *strings.Builder, rows [][]Cell) {
 	var widths []int
 	for _, row := range rows {
@@ -68,6 +70,7 @@ func AppendTable(b *strings.Builder, rows [][]Cell) {
 	}
 }
 
+// HeaderCells returns a table row in the header colour.
 func HeaderCells(p Palette, texts ...string) []Cell {
 	head := Cells(texts...)
 	for i := range head {

@@ -19,7 +19,7 @@ func IsTerminal(w any) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// TerminalWidth is how many characters a line of the terminal has.
+// TerminalWidth returns the number of columns of the terminal w, or 80 if that is unknown.
 func TerminalWidth(w io.Writer) int {
 	const usual = 80
 	if f, ok := w.(*os.File); ok {
@@ -30,6 +30,8 @@ func TerminalWidth(w io.Writer) int {
 	return usual
 }
 
+// UseColour reports whether w is a terminal on which neither NO_COLOR nor TERM=dumb disables
+// colours.
 func UseColour(w io.Writer) bool {
 	return IsTerminal(w) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 }
@@ -39,7 +41,7 @@ func Warn(w io.Writer, format string, args ...any) {
 	_, _ = fmt.Fprintln(w, EscapeControls(fmt.Sprintf(format, args...)))
 }
 
-// clearScreen puts the cursor into the first line of an empty terminal.
+// clearScreen moves the cursor to the top left corner and erases the terminal.
 const clearScreen = "\x1b[H\x1b[2J"
 
 // Redraw replaces the content of a terminal with text.

@@ -16,8 +16,10 @@ func Plural[N int | int64 | uint64](n N, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
+// Partitions returns a count such as "1 partition" or "2 partitions".
 func Partitions(n int) string { return Plural(n, "partition") }
 
+// OrDash returns s, or "-" if s is empty.
 func OrDash(s string) string {
 	if s == "" {
 		return "-"
@@ -25,16 +27,18 @@ func OrDash(s string) string {
 	return s
 }
 
-// ShortID returns the beginning of a long identifier.
+// ShortID returns the first eight bytes of an identifier such as a UUID.
 func ShortID(id string) string {
-	const enough = 8
-	if len(id) <= enough {
+	const maxLen = 8
+	if len(id) <= maxLen {
 		return id
 	}
-	return id[:enough]
+	return id[:maxLen]
 }
 
-// Printable escapes what would change the terminal's state: names come from other people.
+// Printable escapes all unprintable characters in s, including newlines and tabs, as in a Go string
+// literal. Use it for names from untrusted sources, which must stay on one line and must not
+// control the terminal.
 func Printable(s string) string {
 	if !strings.ContainsFunc(s, isUnprintable) && utf8.ValidString(s) {
 		return s
@@ -45,12 +49,12 @@ func Printable(s string) string {
 
 func isUnprintable(r rune) bool { return !unicode.IsPrint(r) }
 
-// ShellQuote quotes what a shell would cut or change.
+// ShellQuote returns s as one word for a POSIX shell. It adds quotes only if they are needed.
 func ShellQuote(s string) string {
-	plainRune := func(r rune) bool {
+	isSafe := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-_./:,=@%+", r)
 	}
-	if s != "" && strings.TrimFunc(s, plainRune) == "" {
+	if s != "" && strings.TrimFunc(s, isSafe) == "" {
 		return s
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"

@@ -17,7 +17,7 @@ import (
 )
 
 func newCertsCmd() *cobra.Command {
-	cmd := certsGroup("certs", "Create, renew and inspect TLS certificates",
+	cmd := newParentCmd("certs", "Create, renew and inspect TLS certificates",
 		`Manage a cluster's certificates in a local directory, without contacting any node. The subdirectory
 ca/ holds the certificate authority (CA), and each node and client has a subdirectory with its name.
 Copy each node's subdirectory to that node. A running node loads changed files within 10 seconds.
@@ -27,8 +27,8 @@ See docs/operate/tls.md.`)
 	return cmd
 }
 
-// certsGroup returns a command that only has others below it.
-func certsGroup(name, short, long string) *cobra.Command {
+// newParentCmd returns a command that only groups subcommands.
+func newParentCmd(name, short, long string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: short, Long: long,
 		Args: cmdutil.NoUnknownCommand,
@@ -36,10 +36,11 @@ func certsGroup(name, short, long string) *cobra.Command {
 	}
 }
 
-func addTreeFlag(cmd *cobra.Command) *string {
+func addDirFlag(cmd *cobra.Command) *string {
 	return cmd.Flags().String("dir", ".", "`directory` that contains ca/ and the subdirectories of the nodes and clients")
 }
 
+// addDaysFlag adds --days, and sets cmd.PreRunE to validate it.
 func addDaysFlag(cmd *cobra.Command, days *int) {
 	cmd.Flags().IntVar(days, "days", certs.HolderDays, "number of days for which a certificate is valid")
 	cmd.PreRunE = func(*cobra.Command, []string) error {
@@ -63,7 +64,7 @@ For an existing cluster, set --cluster to the "cluster" field of "cartwheel stat
 		Args:    cmdutil.RangeArgs(1, 1024),
 	}
 	var plan certs.Plan
-	dir := addTreeFlag(cmd)
+	dir := addDirFlag(cmd)
 	addDaysFlag(cmd, &plan.Days)
 	cmd.Flags().StringVar(&plan.Cluster, "cluster", "", "`UUID` of an existing cluster (default: a new cluster)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -77,7 +78,7 @@ For an existing cluster, set --cluster to the "cluster" field of "cartwheel stat
 			}
 			plan.Nodes = append(plan.Nodes, n)
 		}
-		cluster, err := initWithAdmin(*dir, plan)
+		cluster, err := initWithAdminToken(*dir, plan)
 		if err != nil {
 			return err
 		}
@@ -87,29 +88,30 @@ For an existing cluster, set --cluster to the "cluster" field of "cartwheel stat
 	return cmd
 }
 
-// parseCertsNode reads NAME=ADDR,ADDR and further addresses.
+// parseCertsNode parses an argument of the form NAME=ADDR,ADDR, and appends the addresses in more.
 func parseCertsNode(first string, more ...string) certs.Node {
 	name, hosts, _ := strings.Cut(first, "=")
 	hosts += "," + strings.Join(more, ",")
 	return certs.Node{Name: strings.TrimSpace(name), Hosts: strings.Fields(strings.ReplaceAll(hosts, ",", " "))}
 }
 
-// initWithAdmin is certs.Init with a new token named admin.
-func initWithAdmin(dir string, plan certs.Plan) (cluster string, err error) {
+// initWithAdminToken calls certs.Init with a new token named admin, and returns the cluster's UUID.
+func initWithAdminToken(dir string, plan certs.Plan) (cluster string, err error) {
 	token, secret, err := auth.NewToken("admin", auth.Admin)
 	if err != nil {
 		return "", err
 	}
-	// Package access writes only files. The draft lies in dir, as an image from scratch has no /tmp.
+	// Package auth can write tokens only to a file. Put the temporary file in dir, because a
+	// container image built from scratch has no /tmp.
 	if err := os.MkdirAll(filepath.Clean(dir), 0o755); err != nil {
 		return "", err
 	}
-	draft, err := os.MkdirTemp(filepath.Clean(dir), ".new-*")
+	tempDir, err := os.MkdirTemp(filepath.Clean(dir), ".new-*")
 	if err != nil {
 		return "", err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(draft)) }()
-	file := filepath.Join(draft, auth.FileName)
+	defer func() { err = errors.Join(err, os.RemoveAll(tempDir)) }()
+	file := filepath.Join(tempDir, auth.FileName)
 	if err := auth.Add(file, token); err != nil {
 		return "", err
 	}
@@ -120,6 +122,7 @@ func initWithAdmin(dir string, plan certs.Plan) (cluster string, err error) {
 	return certs.Init(dir, plan)
 }
 
+// renderInit lists the files that "certs init" has created, and what to do with each.
 func renderInit(dir, cluster string, nodes []certs.Node) string {
 	var rows [][]output.Cell
 	for _, n := range nodes {

@@ -14,7 +14,7 @@ import (
 )
 
 func newCertsNodeCmd() *cobra.Command {
-	return issuing(certs.RoleNode, &cobra.Command{
+	return configureIssueCmd(certs.RoleNode, &cobra.Command{
 		Use:   "node NAME [ADDR...]",
 		Short: "Create or renew a node certificate",
 		Long: `Create the certificate directory for an additional node, or renew an existing certificate with
@@ -26,7 +26,7 @@ old ones, so repeat any that you want to keep.`,
 }
 
 func newCertsClientCmd() *cobra.Command {
-	return issuing(certs.RoleClient, &cobra.Command{
+	return configureIssueCmd(certs.RoleClient, &cobra.Command{
 		Use:   "client NAME",
 		Short: "Create or renew a client certificate",
 		Long: `Create a directory with client.crt, client.key and ca.crt. The client has the same permissions as
@@ -36,9 +36,10 @@ the token with the same name.`,
 	})
 }
 
-// issuing completes a command that makes one certificate.
-func issuing(role certs.Role, cmd *cobra.Command) *cobra.Command {
-	o, dir := certs.Order{Role: role}, addTreeFlag(cmd)
+// configureIssueCmd adds the flags and the action that create or renew a certificate with the given
+// role, and returns cmd.
+func configureIssueCmd(role certs.Role, cmd *cobra.Command) *cobra.Command {
+	o, dir := certs.Order{Role: role}, addDirFlag(cmd)
 	addDaysFlag(cmd, &o.Days)
 	cmd.Flags().BoolVar(&o.Renew, "renew", false, "renew an existing certificate")
 	cmd.Flags().BoolVar(&o.NewKey, "new-key", false, "with --renew, also generate a new private key")
@@ -49,12 +50,14 @@ func issuing(role certs.Role, cmd *cobra.Command) *cobra.Command {
 				return exit.Usagef("specify an address that clients use to reach the new node, or pass --renew to renew an existing certificate")
 			}
 		}
-		return issue(cmd.OutOrStdout(), *dir, o)
+		return issueCertificate(cmd.OutOrStdout(), *dir, o)
 	}
 	return cmd
 }
 
-func issue(out io.Writer, dir string, o certs.Order) error {
+// issueCertificate creates or renews a certificate with the CA in dir, and prints which files to
+// copy. For a new node, it also copies the tokens file into the node's directory.
+func issueCertificate(out io.Writer, dir string, o certs.Order) error {
 	tree, err := certs.OpenTree(dir)
 	if err != nil {
 		return err
@@ -89,7 +92,7 @@ func issue(out io.Writer, dir string, o certs.Order) error {
 }
 
 func newCertsAuthorityCmd() *cobra.Command {
-	cmd := certsGroup("authority", "Rotate the certificate authority (CA) without downtime",
+	cmd := newParentCmd("authority", "Rotate the certificate authority (CA) without downtime",
 		`Rotate the certificate authority (CA) in three steps. After each step, wait until "cartwheel status"
 shows that all nodes have loaded the new files.
 
@@ -103,7 +106,7 @@ shows that all nodes have loaded the new files.
 See docs/operate/tls.md.`)
 	step := func(name, short string, do func(*certs.Tree) error, done string) {
 		sub := &cobra.Command{Use: name, Short: short, Example: "  cartwheel certs authority " + name, Args: cmdutil.RangeArgs(0, 0)}
-		dir := addTreeFlag(sub)
+		dir := addDirFlag(sub)
 		sub.RunE = func(cmd *cobra.Command, _ []string) error {
 			tree, err := certs.OpenTree(*dir)
 			if err == nil {

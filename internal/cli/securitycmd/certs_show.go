@@ -25,7 +25,7 @@ issuing CA. The exit code is 1 if a check fails.`,
 		Example: "  cartwheel certs show /etc/cartwheel/certs",
 		Args:    cmdutil.RangeArgs(0, 1),
 	}
-	path := addTreeFlag(cmd)
+	path := addDirFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 && cmd.Flags().Changed("dir") {
 			return exit.Usagef("specify either PATH or --dir, but not both")
@@ -51,9 +51,9 @@ issuing CA. The exit code is 1 if a check fails.`,
 
 func renderCertificate(f certs.Found) string {
 	text := output.Printable(f.Path) + "\n"
-	line := func(what, is string) {
-		if is != "" {
-			text += fmt.Sprintf("  %-10s %s\n", what, output.Printable(is))
+	line := func(label, value string) {
+		if value != "" {
+			text += fmt.Sprintf("  %-10s %s\n", label, output.Printable(value))
 		}
 	}
 	if c := f.Certificate; c != nil {

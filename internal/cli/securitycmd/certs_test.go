@@ -9,7 +9,7 @@ import (
 	"cartwheel/internal/testkit/clitest"
 )
 
-func TestCertsRefusals(t *testing.T) {
+func TestCertsErrors(t *testing.T) {
 	dir := t.TempDir()
 	run := func(line string) clitest.Result {
 		return clitest.Run(t, "", append(strings.Fields("certs "+line), "--dir", dir)...)
@@ -30,7 +30,7 @@ func TestCertsRefusals(t *testing.T) {
 	}
 }
 
-func TestRenewalTellsTheAddresses(t *testing.T) {
+func TestRenewalPrintsTheAddresses(t *testing.T) {
 	dir := t.TempDir()
 	clitest.Run(t, "", "certs", "init", "a=10.0.0.1", "--dir", dir)
 	r := clitest.Run(t, "", "certs", "node", "a", "a.example", "--renew", "--dir", dir)
@@ -39,7 +39,7 @@ func TestRenewalTellsTheAddresses(t *testing.T) {
 	}
 }
 
-func TestMissingCertificatesAreNamed(t *testing.T) {
+func TestMissingCertificateDirectoryIsReported(t *testing.T) {
 	dir := t.TempDir()
 	file, missing := filepath.Join(dir, "cartwheel.yaml"), filepath.Join(dir, "certs")
 	if err := os.WriteFile(file, []byte("name: a\ndata: a\nhttp: 10.0.0.1:8098\ncerts: "+missing), 0o600); err != nil {
@@ -47,7 +47,7 @@ func TestMissingCertificatesAreNamed(t *testing.T) {
 	}
 	for _, args := range [][]string{{"config", "check", file}, {"serve", "--config", file}} {
 		r := clitest.Run(t, "", args...)
-		if said := r.Stdout + r.Stderr; !strings.Contains(said, missing) || strings.Contains(said, "--insecure") {
+		if printed := r.Stdout + r.Stderr; !strings.Contains(printed, missing) || strings.Contains(printed, "--insecure") {
 			t.Errorf("%v: %+v", args, r)
 		}
 	}

@@ -38,12 +38,14 @@ See docs/operate/tokens.md.`,
 	return cmd
 }
 
-// tokensFile is the file that the flag or the environment names.
+// tokensFile is the path of the tokens file, which comes from --tokens or from CARTWHEEL_TOKENS.
 type tokensFile struct{ flag string }
 
 func (f *tokensFile) path() string { return cmp.Or(f.flag, os.Getenv("CARTWHEEL_TOKENS")) }
 
-func (f *tokensFile) named(*cobra.Command, []string) error {
+// validate returns a usage error if the path is missing or malformed. It has the signature of a
+// PreRunE function.
+func (f *tokensFile) validate(*cobra.Command, []string) error {
 	if f.path() == "" {
 		return exit.Usagef("specify the tokens file with --tokens FILE, such as the %s in a node's certificate directory", auth.FileName)
 	}
@@ -62,13 +64,13 @@ func newTokenAddCmd(file *tokensFile) *cobra.Command {
 		Example: `  cartwheel token add shop --role write --buckets 'carts,orders-*' --tokens tokens.yaml > shop.token
   cartwheel token add reports --role read --buckets 'sales/*' --tokens tokens.yaml`,
 		Args:    cmdutil.RangeArgs(1, 1),
-		PreRunE: file.named,
+		PreRunE: file.validate,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			role, err := auth.ParseRole(roleName)
 			if err != nil {
 				return exit.Usagef("--role must be read, write or admin")
 			}
-			if cmd.Flags().Changed("buckets") && len(buckets) == 0 { // a variable of a script that was not set
+			if cmd.Flags().Changed("buckets") && len(buckets) == 0 { // probably an unset variable in a script
 				return exit.Usagef("--buckets is empty; omit the flag to allow all buckets")
 			}
 			token, secret, err := auth.NewToken(args[0], role, buckets...)
@@ -96,7 +98,7 @@ func newTokenRemoveCmd(file *tokensFile) *cobra.Command {
 		Use:     "remove NAME",
 		Short:   "Revoke a token, and the permissions of any client certificate with the same name",
 		Args:    cmdutil.RangeArgs(1, 1),
-		PreRunE: file.named,
+		PreRunE: file.validate,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := auth.Remove(file.path(), args[0]); err != nil {
 				return err
@@ -113,7 +115,7 @@ func newTokenListCmd(file *tokensFile) *cobra.Command {
 		Use:     "list",
 		Short:   "Validate a tokens file and list its tokens",
 		Args:    cmdutil.RangeArgs(0, 0),
-		PreRunE: file.named,
+		PreRunE: file.validate,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			tokens, err := auth.List(file.path())
 			if err != nil {

@@ -17,7 +17,7 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
-const afterDataLoss = `
+const dataLossNextSteps = `
 Next steps:
   1. Keep your existing backups. "cartwheel backup" fails until the loss is acknowledged.
   2. Restore the last backup from before the loss: "cartwheel restore DIR". Lost keys that it lists as "reaped"
@@ -47,9 +47,9 @@ See docs/operate/data-loss.md.`,
 				if err != nil {
 					return err
 				}
-				text, open := renderLossReports(loss.Reports), unacknowledged(loss.Reports)
+				text, open := renderLossReports(loss.Reports), unacknowledgedReports(loss.Reports)
 				if len(open) > 0 {
-					text += afterDataLoss
+					text += dataLossNextSteps
 				}
 				if err := cmdutil.PrintResult(cmd, asJSON, loss.Raw, text); err != nil || len(open) == 0 {
 					return err
@@ -81,7 +81,7 @@ the lost data. Without IDs, the command shows all unacknowledged reports and ask
 				if err != nil {
 					return err
 				}
-				if open := unacknowledged(loss.Reports); len(ids) == 0 && len(open) > 0 {
+				if open := unacknowledgedReports(loss.Reports); len(ids) == 0 && len(open) > 0 {
 					output.Warn(cmd.ErrOrStderr(), "%s", strings.TrimSuffix(renderLossReports(open), "\n"))
 					if !yes && !cmdutil.Confirm(cmd, "Acknowledge?") {
 						return errors.New("nothing was acknowledged")
@@ -123,7 +123,7 @@ func fetchDataLoss(cmd *cobra.Command, c *client.Client) (*client.DataLoss, erro
 	return loss, err
 }
 
-func unacknowledged(reports []client.LossReport) []client.LossReport {
+func unacknowledgedReports(reports []client.LossReport) []client.LossReport {
 	return slices.DeleteFunc(slices.Clone(reports), func(r client.LossReport) bool { return r.Acknowledged })
 }
 

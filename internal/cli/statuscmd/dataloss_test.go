@@ -37,12 +37,12 @@ func TestDataLoss(t *testing.T) {
 		"acknowledge, for JSON": {"acknowledge --yes --json", open, 204, exit.OK, `"bb"`, sent},
 	} {
 		t.Run(name, func(t *testing.T) {
-			asked := clitest.ServeChanges(t, tc.status, `{"error":"no such report"}`, tc.reports)
+			requests := clitest.ServeChanges(t, tc.status, `{"error":"no such report"}`, tc.reports)
 			got := clitest.Run(t, "", strings.Fields("data-loss "+tc.args)...)
 			if text := got.Stdout + got.Stderr; got.Code != tc.code || !strings.Contains(text, tc.words) || strings.Contains(text, "\x1b") {
 				t.Errorf("%+v", got)
 			}
-			if all := strings.TrimSpace(strings.Join(*asked, "")); all != tc.asked {
+			if all := strings.TrimSpace(strings.Join(*requests, "")); all != tc.asked {
 				t.Errorf("the command has sent %q, want %q", all, tc.asked)
 			}
 		})

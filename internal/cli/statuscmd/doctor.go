@@ -56,32 +56,34 @@ and 0 otherwise. A warning may describe a deliberate choice, so it does not affe
 	return cmd
 }
 
-// diagnosis is what "doctor" prints.
+// diagnosis is the result of "doctor".
 type diagnosis struct {
 	State health.State     `json:"state"` // decides the exit code
-	Risks []health.Finding `json:"risks"` // the biggest first
+	Risks []health.Finding `json:"risks"` // sorted by severity, the most severe first
 }
 
+// diagnose ranks the cluster's findings and risks together. The result is degraded if the most
+// severe of them is. It returns an error if the node is too old to report risks.
 func diagnose(view *client.Cluster) (diagnosis, error) {
-	var said struct {
+	var response struct {
 		Verdict health.Verdict
 		Risks   []health.Finding
 	}
-	if err := json.Unmarshal(view.Raw, &said); err != nil {
+	if err := json.Unmarshal(view.Raw, &response); err != nil {
 		return diagnosis{}, fmt.Errorf("parse the node's response: %w", err)
 	}
-	if said.Risks == nil {
+	if response.Risks == nil {
 		return diagnosis{}, fmt.Errorf("%s runs an older version that does not report risks; use --endpoint to connect to an upgraded node", output.Printable(view.Node))
 	}
-	d := diagnosis{said.Verdict.State, health.Ranked(said.Verdict.Findings, said.Risks)}
+	d := diagnosis{response.Verdict.State, health.Ranked(response.Verdict.Findings, response.Risks)}
 	if len(d.Risks) > 0 && d.Risks[0].State == health.Trouble {
 		d.State = health.Trouble
 	}
 	return d, nil
 }
 
-// biggestRisks is how many risks stand out.
-const biggestRisks = 3
+// numTopRisks is the number of risks that are shown in detail.
+const numTopRisks = 3
 
 func (d diagnosis) render(p output.Palette) string {
 	if len(d.Risks) == 0 {
@@ -94,13 +96,13 @@ func (d diagnosis) render(p output.Palette) string {
 			paint = p.Bad
 		}
 		state := paint.Sprint(healthName(r.State))
-		if i == biggestRisks {
+		if i == numTopRisks {
 			b.WriteString("\nother findings:\n")
 		}
 		switch {
-		case i < biggestRisks:
+		case i < numTopRisks:
 			fmt.Fprintf(&b, "%d. %s: %s\n   action: %s\n", i+1, state, output.Printable(r.What), output.Printable(r.Do))
-		case i < biggestRisks+maxFindings:
+		case i < numTopRisks+maxFindings:
 			fmt.Fprintf(&b, "%s: %s\n", state, output.Printable(r.String()))
 		default:
 			return b.String() + fmt.Sprintf("and %d more; use --json to see all\n", len(d.Risks)-i)

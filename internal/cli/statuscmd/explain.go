@@ -17,7 +17,7 @@ import (
 	"cartwheel/internal/monitor/health"
 )
 
-// explanation is the answer of GET /cluster/explain.
+// explanation is the response of GET /cluster/explain.
 type explanation struct {
 	Type        string         `json:"type"`
 	Bucket      string         `json:"bucket"`
@@ -25,13 +25,13 @@ type explanation struct {
 	Partition   int            `json:"partition"`
 	RingVersion uint64         `json:"ring_version"`
 	NVal        int            `json:"n_val"`
-	N           int            `json:"n"`          // effective: no more than there are members
+	N           int            `json:"n"`          // the effective N, which is at most the number of members
 	Preference  []string       `json:"preference"` // all members, owners first
 	Owners      []replicaState `json:"owners"`
 }
 
-// replicaState is one owner's copy of the key. With Error the rest is not known; with Missing
-// the owner has no copy.
+// replicaState is one owner's replica of the key. If Error is set, the other details are unknown.
+// Missing means that the owner does not have the key.
 type replicaState struct {
 	Name     string         `json:"name"`
 	UUID     string         `json:"uuid"`
@@ -43,7 +43,8 @@ type replicaState struct {
 	Siblings []siblingState `json:"siblings"`
 }
 
-// actor is one life of a node's process and a counter within it; it mints dots.
+// actor identifies the writer of a dot: one incarnation of a node's process, and an epoch within
+// it.
 type actor struct {
 	Run   string `json:"run"` // hexadecimal
 	Epoch uint64 `json:"epoch"`
@@ -117,10 +118,10 @@ func (e explanation) render(p output.Palette) string {
 	fmt.Fprintf(&b, "key %s in bucket %s of type %s\n", output.Printable(e.Key), output.Printable(e.Bucket), output.Printable(e.Type))
 	fmt.Fprintf(&b, "partition %d, n_val %d, effective n %d, ring version %d\n", e.Partition, e.NVal, e.N, e.RingVersion)
 	fmt.Fprintf(&b, "preference list: %s\n\n", output.Printable(strings.Join(e.Preference, " ")))
-	states := compare(e.Owners)
+	states := compareReplicas(e.Owners)
 	rows := [][]output.Cell{output.HeaderCells(p, "OWNER", "UUID", "STATE", "REPLICA", "VECTOR CLOCK")}
 	for i, r := range e.Owners {
-		rows = append(rows, r.row(p, states[i]))
+		rows = append(rows, r.tableRow(p, states[i]))
 	}
 	output.AppendTable(&b, rows)
 	for _, r := range e.Owners {
@@ -133,15 +134,15 @@ func (e explanation) render(p output.Palette) string {
 		fmt.Fprintf(&b, "\nvalues on %s:\n", p.Head.Sprint(output.Printable(r.Name)))
 		rows := [][]output.Cell{}
 		for _, s := range r.Siblings {
-			rows = append(rows, s.row())
+			rows = append(rows, s.tableRow())
 		}
 		output.AppendTable(&b, rows)
 	}
-	fmt.Fprintf(&b, "\n%s\n", conclusion(p, e.Owners, states))
+	fmt.Fprintf(&b, "\n%s\n", summarizeReplicas(p, e.Owners, states))
 	return b.String()
 }
 
-func (r replicaState) row(p output.Palette, state health.CopyState) []output.Cell {
+func (r replicaState) tableRow(p output.Palette, state health.CopyState) []output.Cell {
 	row := output.Cells(r.Name, output.ShortID(r.UUID), stateUp, string(state), output.OrDash(r.clockText()))
 	row[2].Colour = p.Good
 	if !r.Alive {
@@ -164,12 +165,12 @@ func (r replicaState) clockText() string {
 	return strings.Join(entries, " ")
 }
 
-// String is run.epoch:counter, the run shortened.
+// String formats the entry as run.epoch:counter, with the run shortened.
 func (c clockEntry) String() string {
 	return fmt.Sprintf("%s.%d:%d", output.ShortID(c.Run), c.Epoch, c.Counter)
 }
 
-func (s siblingState) row() []output.Cell {
+func (s siblingState) tableRow() []output.Cell {
 	what := output.OrDash(s.ContentType)
 	switch {
 	case s.Deleted && s.Expires != "":
@@ -182,8 +183,9 @@ func (s siblingState) row() []output.Cell {
 	return output.Cells("  "+s.VTag, what, output.Plural(s.Bytes, "byte"), s.Time, "dot "+s.Dot.String())
 }
 
-// compare judges the replicas' copies by each other.
-func compare(replicas []replicaState) []health.CopyState {
+// compareReplicas returns the state of each replica relative to the others, in the same order as
+// replicas.
+func compareReplicas(replicas []replicaState) []health.CopyState {
 	copies := make([]health.Copy, len(replicas))
 	for i, r := range replicas {
 		clock := make(map[string]uint64, len(r.Clock))
@@ -195,29 +197,30 @@ func compare(replicas []replicaState) []health.CopyState {
 	return health.CompareCopies(copies)
 }
 
-// conclusion says the result in a sentence.
-func conclusion(p output.Palette, replicas []replicaState, states []health.CopyState) string {
-	var off, silent []string
-	held := false
+// summarizeReplicas returns one line that states whether the replicas are in sync, and which owners
+// did not respond.
+func summarizeReplicas(p output.Palette, replicas []replicaState, states []health.CopyState) string {
+	var outOfSync, unresponsive []string
+	found := false
 	for i, v := range states {
 		switch v {
 		case health.CopySame:
-			held = true
+			found = true
 		case health.CopyBehind, health.CopyDiffers, health.CopyMissing:
-			held = true
-			off = append(off, output.Printable(replicas[i].Name))
+			found = true
+			outOfSync = append(outOfSync, output.Printable(replicas[i].Name))
 		case health.CopyUnknown:
-			silent = append(silent, output.Printable(replicas[i].Name))
+			unresponsive = append(unresponsive, output.Printable(replicas[i].Name))
 		}
 	}
 	tail := ""
-	if len(silent) > 0 {
-		tail = p.Warn.Sprintf("; no response from %s", strings.Join(silent, ", "))
+	if len(unresponsive) > 0 {
+		tail = p.Warn.Sprintf("; no response from %s", strings.Join(unresponsive, ", "))
 	}
 	switch {
-	case len(off) > 0:
-		return p.Bad.Sprintf("replicas out of sync: %s", strings.Join(off, ", ")) + "; read the key with --r all to trigger read repair" + tail
-	case !held:
+	case len(outOfSync) > 0:
+		return p.Bad.Sprintf("replicas out of sync: %s", strings.Join(outOfSync, ", ")) + "; read the key with --r all to trigger read repair" + tail
+	case !found:
 		return "none of the replicas that responded has this key" + tail
 	}
 	return p.Good.Sprint("all replicas that responded are in sync") + tail

@@ -12,8 +12,9 @@ import (
 	"cartwheel/internal/monitor/health"
 )
 
-// peers says which members still talk to each other without TLS, and who was refused lately.
-func (s clusterStatus) peers(p output.Palette) string {
+// renderPeerTLS lists the members that still have peer connections without TLS, and the recently
+// rejected peer connections. It returns "" if the node does not report them.
+func (s clusterStatus) renderPeerTLS(p output.Palette) string {
 	var view struct {
 		Verdict struct{ Peers map[string]health.Peers }
 	}
@@ -22,11 +23,11 @@ func (s clusterStatus) peers(p output.Palette) string {
 	}
 	var plain, refused []string
 	for _, member := range slices.Sorted(maps.Keys(view.Verdict.Peers)) {
-		said := view.Verdict.Peers[member]
-		if len(said.Plain) > 0 {
-			plain = append(plain, member+" has connections without TLS to "+strings.Join(said.Plain, ", "))
+		report := view.Verdict.Peers[member]
+		if len(report.Plain) > 0 {
+			plain = append(plain, member+" has connections without TLS to "+strings.Join(report.Plain, ", "))
 		}
-		for _, r := range said.Refusals {
+		for _, r := range report.Refusals {
 			verb := "rejected a connection from"
 			if r.Reason == "by_peer" {
 				verb = "was rejected by"
@@ -34,7 +35,7 @@ func (s clusterStatus) peers(p output.Palette) string {
 			refused = append(refused, fmt.Sprintf("%s %s %s at %s: %s", member, verb, r.Peer, r.Last.Local().Format(time.TimeOnly), r.Why))
 		}
 	}
-	text := fmt.Sprintf("peers: %d of %d members use only TLS between nodes%s\n", len(view.Verdict.Peers)-len(plain), len(s.Members), s.unknownMembers())
+	text := fmt.Sprintf("peers: %d of %d members use only TLS between nodes%s\n", len(view.Verdict.Peers)-len(plain), len(s.Members), s.notRespondingSuffix())
 	lines := slices.Concat(plain, refused)
 	if more := len(lines) - maxFindings; more > 0 {
 		lines = append(lines[:maxFindings], fmt.Sprintf("and %d more; use --json to see all", more))
@@ -45,9 +46,9 @@ func (s clusterStatus) peers(p output.Palette) string {
 	return text
 }
 
-// unknownMembers returns a remark for a count of members with a security setting, if some members are not up. Without the
+// notRespondingSuffix returns a remark for a count of members with a security setting, if some members are not up. Without the
 // remark, those members would seem to be insecure.
-func (s clusterStatus) unknownMembers() string {
+func (s clusterStatus) notRespondingSuffix() string {
 	unknown := 0
 	for _, m := range s.Members {
 		if s.memberState(m) != stateUp {

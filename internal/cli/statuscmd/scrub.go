@@ -16,8 +16,8 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
-// scrubPoll is how often --wait asks.
-const scrubPoll = time.Second
+// scrubPollInterval is how often --wait requests the progress.
+const scrubPollInterval = time.Second
 
 func newScrubCmd(remote *connect.Remote) *cobra.Command {
 	var now, wait, asJSON bool
@@ -36,20 +36,21 @@ See docs/operate/disk-failures.md.`,
 		Args: cmdutil.RangeArgs(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return remote.WithClient(func(c *client.Client) error {
-				ask := c.Scrub
+				request := c.Scrub
 				if now {
-					ask = c.ScrubNow
+					request = c.ScrubNow
 				}
-				s, err := ask(cmd.Context())
+				s, err := request(cmd.Context())
 				if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
 					return errors.New("the node runs an older version that does not report scrubs; upgrade it first")
 				} else if err != nil {
 					return err
 				}
-				// A member that missed the request makes no round, although it may answer later.
-				missed, name := scrubFailed(s)
+				// A member that missed this request does not start a scrub, even if it responds to
+				// later requests.
+				missed, name := findFailedMember(s)
 				if wait {
-					if s, err = awaitScrub(cmd, c, s); err != nil {
+					if s, err = waitForScrub(cmd, c, s); err != nil {
 						return err
 					}
 				}
@@ -59,7 +60,7 @@ See docs/operate/disk-failures.md.`,
 				if now && missed {
 					return fmt.Errorf("%s did not confirm that it started a scrub; repeat the command when that node responds again", name)
 				}
-				return scrubOutcome(s)
+				return scrubError(s)
 			})
 		},
 	}
@@ -69,15 +70,17 @@ See docs/operate/disk-failures.md.`,
 	return cmd
 }
 
-// scrubFailed finds a member that tells nothing or cannot go on.
-func scrubFailed(s *client.Scrub) (failed bool, name string) {
+// findFailedMember returns the first member that did not respond or cannot continue its scrub.
+func findFailedMember(s *client.Scrub) (failed bool, name string) {
 	if i := slices.IndexFunc(s.Members, func(m client.MemberScrub) bool { return m.Error != "" }); i >= 0 {
 		return true, output.Printable(s.Members[i].Name)
 	}
 	return false, ""
 }
 
-func scrubOutcome(s *client.Scrub) error {
+// scrubError returns an error if the cluster has lost data, or if a member has failed or has
+// unrepaired corruption.
+func scrubError(s *client.Scrub) error {
 	if slices.ContainsFunc(s.Members, func(m client.MemberScrub) bool { return m.DataLoss > 0 }) {
 		return errors.New(`the cluster has lost data; run "cartwheel data-loss" for the next steps`)
 	}
@@ -89,29 +92,30 @@ func scrubOutcome(s *client.Scrub) error {
 	return nil
 }
 
-// awaitScrub asks until there is nothing to wait for, and tells of the progress.
-func awaitScrub(cmd *cobra.Command, c *client.Client, s *client.Scrub) (_ *client.Scrub, err error) {
-	for said := ""; err == nil; s, err = c.Scrub(cmd.Context()) {
-		failed, _ := scrubFailed(s)
-		var open []string
+// waitForScrub polls until the scrubs started with --now, and their repairs, have finished. It
+// prints the progress whenever that changes, and returns the last status.
+func waitForScrub(cmd *cobra.Command, c *client.Client, s *client.Scrub) (_ *client.Scrub, err error) {
+	for lastLine := ""; err == nil; s, err = c.Scrub(cmd.Context()) {
+		failed, _ := findFailedMember(s)
+		var pending []string
 		for _, m := range s.Members {
 			if m.Round.Forced && m.Error == "" {
-				open = append(open, fmt.Sprintf("%s %d%%", m.Name, 100*m.Round.Done/max(1, m.Partitions)))
+				pending = append(pending, fmt.Sprintf("%s %d%%", m.Name, 100*m.Round.Done/max(1, m.Partitions)))
 			} else if m.Repairing > 0 && !failed { // a repair needs all owners
-				open = append(open, m.Name+" is repairing")
+				pending = append(pending, m.Name+" is repairing")
 			}
 		}
-		if len(open) == 0 {
+		if len(pending) == 0 {
 			return s, nil
 		}
-		if line := strings.Join(open, ", "); line != said {
+		if line := strings.Join(pending, ", "); line != lastLine {
 			output.Warn(cmd.ErrOrStderr(), "waiting: %s", output.Printable(line))
-			said = line
+			lastLine = line
 		}
 		select {
 		case <-cmd.Context().Done():
 			return nil, errors.New("stopped waiting; the scrub continues on the members")
-		case <-time.After(scrubPoll):
+		case <-time.After(scrubPollInterval):
 		}
 	}
 	return nil, err
@@ -122,10 +126,10 @@ func renderScrub(s *client.Scrub, p output.Palette) string {
 	for _, m := range s.Members {
 		last, this := output.Cells("-", "-", "-"), output.Cells("-", "-")
 		if r := m.Last; !r.Ended.IsZero() {
-			last = output.Cells(r.Ended.UTC().Format("2006-01-02 15:04 UTC"), fmt.Sprint(r.Records), scrubDamage(r))
+			last = output.Cells(r.Ended.UTC().Format("2006-01-02 15:04 UTC"), fmt.Sprint(r.Records), formatCorruption(r))
 		}
 		if r := m.Round; !r.Began.IsZero() {
-			this = output.Cells(fmt.Sprintf("%d of %s", r.Done, output.Plural(m.Partitions, "partition")), scrubDamage(r))
+			this = output.Cells(fmt.Sprintf("%d of %s", r.Done, output.Plural(m.Partitions, "partition")), formatCorruption(r))
 		}
 		rows = append(rows, slices.Concat(output.Cells(m.Name), last, this, []output.Cell{scrubState(m, p)}))
 	}
@@ -134,13 +138,14 @@ func renderScrub(s *client.Scrub, p output.Palette) string {
 	return b.String()
 }
 
-func scrubDamage(r client.ScrubRound) string {
+func formatCorruption(r client.ScrubRound) string {
 	if r.DamagedTables+r.DamagedRecords == 0 {
 		return "none"
 	}
 	return fmt.Sprintf("tables: %d, records: %d", r.DamagedTables, r.DamagedRecords)
 }
 
+// scrubState returns the STATE cell of a member's row.
 func scrubState(m client.MemberScrub, p output.Palette) output.Cell {
 	switch {
 	case m.Error != "":

@@ -45,9 +45,9 @@ See docs/operate/monitoring.md.`,
 			}
 			return remote.WithClient(func(c *client.Client) error {
 				if show.watch {
-					return show.follow(cmd, c)
+					return show.watchStatus(cmd, c)
 				}
-				s, err := show.read(cmd.Context(), c)
+				s, err := show.fetchStatus(cmd.Context(), c)
 				if err != nil {
 					return err
 				}
@@ -55,7 +55,7 @@ See docs/operate/monitoring.md.`,
 				if err := show.print(out, output.NewPalette(out), s); err != nil || !show.check {
 					return err
 				}
-				return s.exit()
+				return s.exitError()
 			})
 		},
 	}
@@ -65,11 +65,12 @@ See docs/operate/monitoring.md.`,
 	return cmd
 }
 
-// statusOutput says what of the status is printed, and how often.
+// statusOutput holds the flags of "status".
 type statusOutput struct{ json, check, watch bool }
 
-// read asks a node for the status. With an error the status may be empty.
-func (o statusOutput) read(ctx context.Context, c *client.Client) (clusterStatus, error) {
+// fetchStatus requests the cluster's status from a node. It returns an error if the status lacks
+// what the flags need. The status is usable even with an error, but may be empty.
+func (o statusOutput) fetchStatus(ctx context.Context, c *client.Client) (clusterStatus, error) {
 	view, err := c.Cluster(ctx)
 	if err != nil {
 		return clusterStatus{&client.Cluster{}}, err
@@ -89,7 +90,7 @@ func (o statusOutput) print(w io.Writer, p output.Palette, s clusterStatus) erro
 	if o.json {
 		return output.PrintRawJSON(w, s.Raw)
 	}
-	text := s.findings(p)
+	text := s.renderHealth(p)
 	if !o.check {
 		text = s.render(p)
 	}
@@ -97,27 +98,29 @@ func (o statusOutput) print(w io.Writer, p output.Palette, s clusterStatus) erro
 	return err
 }
 
-// exit returns the error that ends "status --check".
-func (s clusterStatus) exit() error { return exit.ForHealth(health.State(s.Verdict.State)) }
+// exitError returns the error that gives "status --check" its exit code. s.Verdict must not be nil.
+func (s clusterStatus) exitError() error { return exit.ForHealth(health.State(s.Verdict.State)) }
 
-// watchPause is the time between two looks of "status --watch".
-const watchPause = 2 * time.Second
+// watchInterval is the time between two requests of "status --watch" and "top".
+const watchInterval = 2 * time.Second
 
-// follow prints the status again and again. A terminal shows the last one, with the time. Any other output gets a status
-// only if its findings differ from those before. If no node answers, follow prints that and goes on.
-func (o statusOutput) follow(cmd *cobra.Command, c *client.Client) error {
+// watchStatus prints the status repeatedly until the command is interrupted or, with --check, until
+// the cluster is healthy. A terminal is redrawn each time, and any other output gets a new status
+// only when its changeKey differs. An error is printed in place of the status and does not stop the
+// loop, unless access was denied.
+func (o statusOutput) watchStatus(cmd *cobra.Command, c *client.Client) error {
 	out, before := cmd.OutOrStdout(), ""
 	p := output.NewPalette(out)
 	for {
-		s, err := o.read(cmd.Context(), c)
+		s, err := o.fetchStatus(cmd.Context(), c)
 		if cmd.Context().Err() != nil {
-			return o.interrupted(cmd.Context())
+			return o.interruptError(cmd.Context())
 		}
 		if client.Denied(err) {
 			return err
 		}
 		var text strings.Builder
-		now := s.kinds()
+		now := s.changeKey()
 		if err != nil {
 			now = errmsg.Full(err)
 			fmt.Fprintln(&text, p.Bad.Sprint(now))
@@ -136,29 +139,30 @@ func (o statusOutput) follow(cmd *cobra.Command, c *client.Client) error {
 		if err != nil {
 			return err
 		}
-		if o.check && s.Verdict != nil && s.exit() == nil {
+		if o.check && s.Verdict != nil && s.exitError() == nil {
 			return nil
 		}
 		before = now
 		select {
 		case <-cmd.Context().Done():
-			return o.interrupted(cmd.Context())
-		case <-time.After(watchPause):
+			return o.interruptError(cmd.Context())
+		case <-time.After(watchInterval):
 		}
 	}
 }
 
-// interrupted returns the error with which watching ends when ctx does. There is none, unless --check waits for the cluster
-// to be well.
-func (o statusOutput) interrupted(ctx context.Context) error {
+// interruptError returns the result of an interrupted watch. That is an error only with --check,
+// because the cluster did not become healthy.
+func (o statusOutput) interruptError(ctx context.Context) error {
 	if o.check {
 		return ctx.Err()
 	}
 	return nil
 }
 
-// kinds names what is wrong, without words that change with the time.
-func (s clusterStatus) kinds() string {
+// changeKey returns a string that changes when the ring or the set of findings changes. It omits
+// the texts of the findings, which change over time.
+func (s clusterStatus) changeKey() string {
 	text := fmt.Sprint(s.RingVersion, len(s.Members))
 	if s.Verdict != nil {
 		for _, f := range s.Verdict.Findings {

@@ -19,8 +19,8 @@ import (
 	"cartwheel/internal/testkit/rawhttp"
 )
 
-// The first lines of the status are the verdict, and scripts can tell by the exit code.
-func TestStatusVerdict(t *testing.T) {
+// The status starts with the health, which --check also reports in the exit code.
+func TestStatusCheckReportsHealth(t *testing.T) {
 	for name, tc := range map[string]struct {
 		body string
 		code int
@@ -46,7 +46,7 @@ func TestStatusVerdict(t *testing.T) {
 	clitest.Run(t, "", "status", "--check").Expect(t, "no node", exit.Failed, "", "no node responded")
 }
 
-func TestStatusOfManyFindings(t *testing.T) {
+func TestStatusLimitsFindings(t *testing.T) {
 	findings := strings.Repeat(`{"state":"trouble","kind":"away","member":"n","what":"n is away","do":"start it"},`, 40)
 	clitest.ServeJSON(t, "/cluster", `{"ready":true,"members":[{"name":"n1"}],"verdict":{"state":"trouble","text":"t","findings":[`+strings.TrimSuffix(findings, ",")+`]}}`)
 	got := clitest.Run(t, "", "status", "--check")
@@ -55,16 +55,17 @@ func TestStatusOfManyFindings(t *testing.T) {
 	}
 }
 
-// With --watch the status is printed when it has changed, and with --check it ends once all is well.
+// --watch prints the status only when it changes, and --check stops watching once the cluster is
+// healthy.
 func TestStatusWatch(t *testing.T) {
 	var asked atomic.Int32
-	answers := []string{clitest.DegradedStatus, clitest.DegradedStatus, clitest.RepairingStatus, clitest.HealthyStatus}
+	responses := []string{clitest.DegradedStatus, clitest.DegradedStatus, clitest.RepairingStatus, clitest.HealthyStatus}
 	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/ping" { // a client asks when an answer is late
+		if r.URL.Path == "/ping" { // the client pings when a response is late
 			return
 		}
 		n := int(asked.Add(1))
-		_, _ = fmt.Fprint(w, answers[min(n, len(answers))-1])
+		_, _ = fmt.Fprint(w, responses[min(n, len(responses))-1])
 	}))
 	t.Cleanup(srv.Close)
 	t.Setenv(config.EndpointVariable, srv.URL)
@@ -75,46 +76,47 @@ func TestStatusWatch(t *testing.T) {
 	if got := interruptAtOutput(t, "status", "--watch"); got.Code != exit.OK || !strings.Contains(got.Stdout, "NAME") {
 		t.Errorf("interrupted: %+v", got)
 	}
-	answers = []string{clitest.DegradedStatus}
+	responses = []string{clitest.DegradedStatus}
 	if got := interruptAtOutput(t, "status", "--watch", "--check"); got.Code != exit.Failed {
 		t.Errorf("interrupted before all was well: %+v", got)
 	}
 }
 
-// interrupter is an output that interrupts whoever writes to it.
-type interrupter struct {
+// interruptingWriter records its output, and calls interrupt on every write.
+type interruptingWriter struct {
 	text      strings.Builder
 	interrupt func()
 }
 
-func (i *interrupter) Write(p []byte) (int, error) {
+func (i *interruptingWriter) Write(p []byte) (int, error) {
 	i.interrupt()
 	return i.text.Write(p)
 }
 
-// interruptAtOutput runs a command line until it has printed something.
+// interruptAtOutput runs a command line, and interrupts it as soon as it prints something.
 func interruptAtOutput(t *testing.T, args ...string) clitest.Result {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	out := interrupter{interrupt: cancel}
+	out := interruptingWriter{interrupt: cancel}
 	var errs strings.Builder
 	code := cli.Run(ctx, clitest.Version, args, strings.NewReader(""), &out, &errs)
 	return clitest.Result{Code: code, Stdout: out.text.String(), Stderr: errs.String()}
 }
 
-// A node that takes connections and says nothing holds nobody up for long, also if it is the only one that is known.
-func TestSilentNode(t *testing.T) {
+// A node that accepts connections but never responds must not block a command for long, even if it
+// is the only endpoint.
+func TestUnresponsiveNodeTimesOut(t *testing.T) {
 	end := make(chan struct{})
-	silent := httptest.NewServer(rawhttp.AsNode(func(http.ResponseWriter, *http.Request) { <-end }))
-	t.Cleanup(silent.Close)
+	unresponsive := httptest.NewServer(rawhttp.AsNode(func(http.ResponseWriter, *http.Request) { <-end }))
+	t.Cleanup(unresponsive.Close)
 	t.Cleanup(func() { close(end) })
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // without giving up it takes 68 s
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // the command would take 68 s if it did not give up
 	defer cancel()
-	t.Setenv(config.EndpointVariable, silent.URL)
-	clitest.RunContext(ctx, "", "status").Expect(t, "alone", exit.Failed, "", "cartwheel: no node responded ("+silent.URL+": ", "may be hung, paused", "--endpoint")
+	t.Setenv(config.EndpointVariable, unresponsive.URL)
+	clitest.RunContext(ctx, "", "status").Expect(t, "alone", exit.Failed, "", "cartwheel: no node responded ("+unresponsive.URL+": ", "may be hung, paused", "--endpoint")
 	clitest.RunContext(ctx, "", "put", "b", "k", "v").Expect(t, "a write", exit.Failed, "", "may or may not have been stored", "--request-id")
 	clitest.ServeJSON(t, "/cluster", clitest.HealthyStatus)
-	t.Setenv(config.EndpointVariable, silent.URL+","+os.Getenv(config.EndpointVariable))
+	t.Setenv(config.EndpointVariable, unresponsive.URL+","+os.Getenv(config.EndpointVariable))
 	if got := clitest.RunContext(ctx, "", "status", "--check"); got.Code != exit.OK {
 		t.Errorf("beside another node: %+v", got)
 	}
@@ -130,8 +132,7 @@ func TestStatusCountAgreesWithFindings(t *testing.T) {
 	}
 }
 
-// What is left to repair stands below the table.
-func TestStatusOfRepair(t *testing.T) {
+func TestStatusShowsPendingRepairs(t *testing.T) {
 	clitest.ServeJSON(t, "/cluster", `{"ring_version":1,"settled":true,"node":"n1","ready":true,"members":[
 		{"name":"n2","uuid":"2","status":"member","alive":true,"storage":"ok","calls":"open","partitions":16,"share":1}],
 		"repair":{"hints_pending":7,"hints":[{"owner":"n2","uuid":"2","count":7,"bytes":900,"error":"no answer"}],

@@ -14,14 +14,15 @@ import (
 	"cartwheel/internal/monitor/health"
 )
 
-// clusterStatus is a cluster as it is printed.
+// clusterStatus adds formatting methods to the response of GET /cluster.
 type clusterStatus struct{ *client.Cluster }
 
-// maxFindings bounds what is said of a large cluster; --json has all.
+// maxFindings limits the lines of each list in the text output. --json prints all entries.
 const maxFindings = 10
 
-// findings is the verdict: that all is well, or a line for each thing that is not.
-func (s clusterStatus) findings(p output.Palette) string {
+// renderHealth returns one line for a healthy cluster, and otherwise one line for each finding. It
+// returns "" if the node is too old to report the health.
+func (s clusterStatus) renderHealth(p output.Palette) string {
 	if s.Verdict == nil {
 		return ""
 	}
@@ -45,10 +46,10 @@ func (s clusterStatus) findings(p output.Palette) string {
 
 func (s clusterStatus) render(p output.Palette) string {
 	var b strings.Builder
-	b.WriteString(s.findings(p))
-	b.WriteString(s.unpatched(p))
-	b.WriteString(s.peers(p))
-	b.WriteString(s.auth(p))
+	b.WriteString(s.renderHealth(p))
+	b.WriteString(s.renderUnpatchedWarning(p))
+	b.WriteString(s.renderPeerTLS(p))
+	b.WriteString(s.renderAuth(p))
 	up := 0
 	for _, m := range s.Members {
 		if s.memberState(m) == stateUp {
@@ -63,7 +64,7 @@ func (s clusterStatus) render(p output.Palette) string {
 	b.WriteString(RenderMembers(s.Cluster, p))
 	renderVersions(&b, s.Versions, p)
 	b.WriteString(renderTLS(s.Members, p))
-	renderRepair(&b, s.withoutReplaced(), output.Printable(s.Node), p)
+	renderRepair(&b, s.repairsWithoutReplaced(), output.Printable(s.Node), p)
 	if s.MemoryLimit > 0 {
 		fmt.Fprintf(&b, "memory limit of %s: %s\n", output.Printable(s.Node), memlimit.Format(s.MemoryLimit))
 	}
@@ -73,14 +74,15 @@ func (s clusterStatus) render(p output.Palette) string {
 	return b.String()
 }
 
-// renderRepair says what is not where it belongs, as the node knows it, and how fresh that knowledge is.
+// renderRepair writes the pending hints, repairs and recoveries that the named node knows of, and
+// how recently anti-entropy has verified its partitions. It sorts the slices of r in place.
 func renderRepair(b *strings.Builder, r client.Repair, node string, p output.Palette) {
-	// The ring has members by uuid; people look for names.
+	// The node sorts members by UUID, but users look for names.
 	slices.SortFunc(r.Hints, func(a, b client.Hints) int { return strings.Compare(a.Owner, b.Owner) })
 	slices.SortFunc(r.Dirty, func(a, b client.Dirty) int { return strings.Compare(a.Owner, b.Owner) })
 	slices.SortFunc(r.Verified, func(a, b client.Verified) int { return strings.Compare(a.Peer, b.Peer) })
 	lines := 0
-	say := func(format string, args ...any) {
+	addLine := func(format string, args ...any) {
 		if lines == 0 {
 			b.WriteByte('\n')
 		}
@@ -92,23 +94,23 @@ func renderRepair(b *strings.Builder, r client.Repair, node string, p output.Pal
 		if h.Error != "" {
 			text += "; the last handoff failed: " + output.Printable(h.Error)
 		}
-		say("%s", p.Warn.Sprint(text))
+		addLine("%s", p.Warn.Sprint(text))
 	}
 	for _, d := range r.Dirty {
-		say("%s", p.Warn.Sprintf("%s needs repair in %s, which anti-entropy will check first", output.Printable(d.Owner), output.Partitions(len(d.Partitions))))
+		addLine("%s", p.Warn.Sprintf("%s needs repair in %s, which anti-entropy will check first", output.Printable(d.Owner), output.Partitions(len(d.Partitions))))
 	}
 	if n := len(r.Unsure); n > 0 {
-		say("%s", p.Bad.Sprintf("%s is recovering %s, for which it does not serve reads yet", node, output.Partitions(n)))
+		addLine("%s", p.Bad.Sprintf("%s is recovering %s, for which it does not serve reads yet", node, output.Partitions(n)))
 	}
 	if r.Rebuilding > 0 {
-		say("%s is building the Merkle trees of %s for anti-entropy", node, output.Partitions(r.Rebuilding))
+		addLine("%s is building the Merkle trees of %s for anti-entropy", node, output.Partitions(r.Rebuilding))
 	}
 	for _, v := range r.Verified {
 		progress := fmt.Sprintf("all %d partitions verified within the last %.0f s", v.Partitions, max(1, v.OldestSeconds))
 		if v.Never > 0 {
 			progress = fmt.Sprintf("%d of %d partitions verified since a node went down or came back", v.Partitions-v.Never, v.Partitions)
 		}
-		say("anti-entropy between %s and %s: %s", node, output.Printable(v.Peer), progress)
+		addLine("anti-entropy between %s and %s: %s", node, output.Printable(v.Peer), progress)
 	}
 }
 
@@ -186,8 +188,8 @@ func displayName(m client.Member) string {
 	return m.Name
 }
 
-// withoutReplaced returns the node's repairs without those for members that are being replaced, which will never take place.
-func (s clusterStatus) withoutReplaced() client.Repair {
+// repairsWithoutReplaced returns the node's repairs without those for members that are being replaced, which will never take place.
+func (s clusterStatus) repairsWithoutReplaced() client.Repair {
 	replaced := func(name string) bool {
 		return slices.ContainsFunc(s.Members, func(m client.Member) bool { return m.Name == name && m.ReplacedBy != "" })
 	}

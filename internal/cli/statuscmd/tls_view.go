@@ -12,7 +12,8 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
-// renderTLS says what the members enforce, when a certificate ends, and which clients still come without TLS.
+// renderTLS describes the members' TLS modes, the earliest certificate expiry, the clients that
+// still connect without TLS, and any CA rotation. It returns "" if no member reports TLS details.
 func renderTLS(all []client.Member, p output.Palette) string {
 	members := slices.DeleteFunc(slices.Clone(all), func(m client.Member) bool { return m.TLS == nil })
 	if len(members) == 0 {
@@ -29,9 +30,9 @@ func renderTLS(all []client.Member, p output.Palette) string {
 	}
 	text := fmt.Sprintf("\nTLS: %s of %s; %s\n", strings.Join(parts, ", "), output.Plural(len(all), "member"), firstExpiry(members, time.Now()))
 	if modes["prefer"] > 0 {
-		text += p.Warn.Sprint(`TLS: the mode "prefer" still accepts unencrypted connections; `+plainClients(members, time.Now())) + "\n"
+		text += p.Warn.Sprint(`TLS: the mode "prefer" still accepts unencrypted connections; `+describePlaintextClients(members, time.Now())) + "\n"
 	}
-	return text + authorityLines(members, len(all))
+	return text + renderCARotation(members, len(all))
 }
 
 // firstExpiry names the node or HTTP certificate that expires first. It includes the time of day if the expiry is near.
@@ -52,7 +53,8 @@ func firstExpiry(members []client.Member, now time.Time) string {
 	return fmt.Sprintf("the %s of %s expires first, on %s", what, output.Printable(name), date)
 }
 
-func plainClients(members []client.Member, now time.Time) string {
+// describePlaintextClients lists the hosts that have recently connected to any member without TLS.
+func describePlaintextClients(members []client.Member, now time.Time) string {
 	last := map[string]time.Time{}
 	for _, m := range members {
 		for host, at := range m.TLS.PlainClients {
@@ -74,8 +76,10 @@ func plainClients(members []client.Member, now time.Time) string {
 	return "clients without TLS: " + strings.Join(hosts, ", ")
 }
 
-// authorityLines shows how far a change of the authority is. With one authority it says nothing.
-func authorityLines(members []client.Member, all int) (text string) {
+// renderCARotation describes, for each CA, how many members trust it and how many have a
+// certificate from it. It returns "" unless the members trust several CAs. all is the total number
+// of members.
+func renderCARotation(members []client.Member, all int) (text string) {
 	trusted, signed := map[string]int{}, map[string]int{}
 	for _, m := range members {
 		signed[m.TLS.Issuer]++

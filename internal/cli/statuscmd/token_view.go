@@ -13,8 +13,9 @@ import (
 	"cartwheel/internal/monitor/health"
 )
 
-// auth says which members require tokens, and whom the others would refuse if they did.
-func (s clusterStatus) auth(p output.Palette) string {
+// renderAuth describes which members require tokens, and which clients the members in observe mode
+// would reject. It returns "" if the node does not report this.
+func (s clusterStatus) renderAuth(p output.Palette) string {
 	var view struct {
 		Verdict struct{ Auth map[string]health.Auth }
 	}
@@ -31,7 +32,7 @@ func (s clusterStatus) auth(p output.Palette) string {
 				member, cmp.Or(c.Name, "a client"), c.Address, c.Why, c.Requests, c.Last.Local().Format(time.TimeOnly))))
 		}
 	}
-	parts := []string{fmt.Sprintf("tokens: required by %d of %s%s", len(modes["require"]), output.Plural(len(s.Members), "member"), s.unknownMembers())}
+	parts := []string{fmt.Sprintf("tokens: required by %d of %s%s", len(modes["require"]), output.Plural(len(s.Members), "member"), s.notRespondingSuffix())}
 	for _, mode := range [...]string{"observe", "off"} {
 		if names := modes[mode]; len(names) > 0 {
 			parts = append(parts, p.Warn.Sprintf("auth=%s on %s, so requests without a token are accepted there", mode, strings.Join(names, ", ")))

@@ -38,7 +38,7 @@ See docs/operate/tombstones.md.`,
 				if err != nil {
 					return err
 				}
-				return cmdutil.PrintResult(cmd, asJSON, t.Raw, tombstonesText(t, time.Now()))
+				return cmdutil.PrintResult(cmd, asJSON, t.Raw, renderTombstones(t, time.Now()))
 			})
 		},
 	}
@@ -46,7 +46,7 @@ See docs/operate/tombstones.md.`,
 	return cmd
 }
 
-func tombstonesText(t *client.Tombstones, now time.Time) string {
+func renderTombstones(t *client.Tombstones, now time.Time) string {
 	var b strings.Builder
 	b.WriteString("tombstones: ")
 	if !t.Complete {
@@ -57,8 +57,8 @@ func tombstonesText(t *client.Tombstones, now time.Time) string {
 		fmt.Fprintf(&b, ", the oldest is %v old", max(0, now.Sub(t.Oldest)).Round(time.Second))
 	}
 	b.WriteString("\n")
-	for _, why := range t.Waits {
-		fmt.Fprintf(&b, "not reaped yet: %s\n", output.Printable(why))
+	for _, reason := range t.Waits {
+		fmt.Fprintf(&b, "not reaped yet: %s\n", output.Printable(reason))
 	}
 	rows := [][]output.Cell{output.Cells("MEMBER", "TOMBSTONES", "EXPIRING", "REAPED")}
 	for _, m := range t.Members {

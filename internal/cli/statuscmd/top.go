@@ -37,7 +37,7 @@ that the node holds for other nodes.`,
 			return remote.WithClient(func(c *client.Client) error {
 				out := cmd.OutOrStdout()
 				for {
-					text, err := readTop(cmd.Context(), c, output.NewPalette(out))
+					text, err := fetchAndRenderTop(cmd.Context(), c, output.NewPalette(out))
 					switch {
 					case cmd.Context().Err() != nil:
 						return nil
@@ -57,7 +57,7 @@ that the node holds for other nodes.`,
 					select {
 					case <-cmd.Context().Done():
 						return nil
-					case <-time.After(watchPause):
+					case <-time.After(watchInterval):
 					}
 				}
 			})
@@ -70,37 +70,39 @@ that the node holds for other nodes.`,
 // topHistory adds the lookups that top needs to the response of /cluster/history.
 type topHistory struct{ status.History }
 
-// get returns a column of a row, or nil if the figure is not known.
-func (h topHistory) get(row status.HistoryRow, column string) *float64 {
+// columnValue returns the row's value in the named column, or nil if the value is unknown.
+func (h topHistory) columnValue(row status.HistoryRow, column string) *float64 {
 	if i := slices.Index(h.Columns, column); i >= 0 && i < len(row) {
 		return row[i]
 	}
 	return nil
 }
 
-// total returns the cluster's row for the last complete period, or nil if there is none yet.
-func (h topHistory) total() status.HistoryRow {
+// latestTotal returns the cluster-wide row of the last complete period, or nil if there is none
+// yet.
+func (h topHistory) latestTotal() status.HistoryRow {
 	if rows := h.Series["all"]; len(rows) > 0 {
 		return rows[len(rows)-1]
 	}
 	return nil
 }
 
-// row returns the latest row of a node, except for rows that are too recent to be part of [topHistory.total].
-func (h topHistory) row(node string) status.HistoryRow {
-	end := h.get(h.total(), "t")
+// latestRow returns a node's latest row that is not too recent to be included in
+// [topHistory.latestTotal], or nil if there is none.
+func (h topHistory) latestRow(node string) status.HistoryRow {
+	end := h.columnValue(h.latestTotal(), "t")
 	for _, row := range slices.Backward(h.Series[node]) {
-		if t := h.get(row, "t"); end == nil || t == nil || *t < *end {
+		if t := h.columnValue(row, "t"); end == nil || t == nil || *t < *end {
 			return row
 		}
 	}
 	return nil
 }
 
-// sum adds up a column. It returns nil if no row has a figure in that column.
-func (h topHistory) sum(rows []status.HistoryRow, column string) (sum *float64) {
+// sumColumn returns the sum of a column over rows, or nil if no row has a value in that column.
+func (h topHistory) sumColumn(rows []status.HistoryRow, column string) (sum *float64) {
 	for _, row := range rows {
-		if v := h.get(row, column); v != nil {
+		if v := h.columnValue(row, column); v != nil {
 			sum = cmp.Or(sum, new(float64))
 			*sum += *v
 		}
@@ -108,8 +110,9 @@ func (h topHistory) sum(rows []status.HistoryRow, column string) (sum *float64) 
 	return sum
 }
 
-// figure has as many digits after the point as say something.
-func figure(v float64) string {
+// formatNumber formats v with two decimals below 1, one decimal below 10, and otherwise none. Whole
+// numbers have no decimals.
+func formatNumber(v float64) string {
 	digits := 0
 	switch {
 	case v == math.Trunc(v):
@@ -121,8 +124,8 @@ func figure(v float64) string {
 	return strconv.FormatFloat(v, 'f', digits, 64)
 }
 
-func readTop(ctx context.Context, c *client.Client, p output.Palette) (string, error) {
-	s, err := statusOutput{}.read(ctx, c)
+func fetchAndRenderTop(ctx context.Context, c *client.Client, p output.Palette) (string, error) {
+	s, err := statusOutput{}.fetchStatus(ctx, c)
 	if err != nil {
 		return "", err
 	}
@@ -139,7 +142,7 @@ func readTop(ctx context.Context, c *client.Client, p output.Palette) (string, e
 
 func renderTop(s clusterStatus, nodes status.NodeList, history topHistory, p output.Palette) string {
 	var b strings.Builder
-	b.WriteString(s.findings(p))
+	b.WriteString(s.renderHealth(p))
 	b.WriteByte('\n')
 	rows := [][]output.Cell{output.Cells("NODE", "STATE", "READS/S", "WRITES/S", "FAILED/S", "P50 MS", "P99 MS", "NO QUORUM/S", "HINTS", "MEMORY", "DISK FREE")}
 	add := func(name string, state output.Cell, value func(column string) *float64, memory, disk string) {
@@ -147,7 +150,7 @@ func renderTop(s clusterStatus, nodes status.NodeList, history topHistory, p out
 		for _, column := range []string{"reads", "writes", "failed", "p50", "p99", "misses", "hints"} {
 			text := "-"
 			if v := value(column); v != nil {
-				text = figure(*v)
+				text = formatNumber(*v)
 			}
 			row = append(row, output.Cell{Text: text})
 		}
@@ -165,24 +168,24 @@ func renderTop(s clusterStatus, nodes status.NodeList, history topHistory, p out
 		case n.ReadOnlyReason != "":
 			state = output.Cell{Text: "read-only", Colour: p.Bad}
 		}
-		row := history.row(n.Name)
-		if !n.Responsive { // its last figures are out of date
+		row := history.latestRow(n.Name)
+		if !n.Responsive { // its last values are stale
 			row, n.Memory, n.DiskFree = nil, nil, nil
 		}
 		shown = append(shown, row)
-		add(n.Name, state, func(column string) *float64 { return history.get(row, column) }, mebibytes(n.Memory), mebibytes(n.DiskFree))
+		add(n.Name, state, func(column string) *float64 { return history.columnValue(row, column) }, formatMiB(n.Memory), formatMiB(n.DiskFree))
 	}
 	add("all", output.Cell{}, func(column string) *float64 {
 		if column == "p50" || column == "p99" { // percentiles cannot be added up
-			return history.get(history.total(), column)
+			return history.columnValue(history.latestTotal(), column)
 		}
-		return history.sum(shown, column)
+		return history.sumColumn(shown, column)
 	}, "", "")
 	output.AppendTable(&b, rows)
 	return b.String()
 }
 
-func mebibytes(bytes *float64) string {
+func formatMiB(bytes *float64) string {
 	if bytes == nil {
 		return "-"
 	}

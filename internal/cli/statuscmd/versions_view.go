@@ -10,7 +10,8 @@ import (
 	"cartwheel/internal/monitor/health"
 )
 
-// renderVersions says what the members run, and whether they could go back. An older node says neither.
+// renderVersions writes the versions that the members run, and whether they can be downgraded. v is
+// nil for an older node.
 func renderVersions(b *strings.Builder, v *client.Versions, p output.Palette) {
 	if v == nil {
 		return
@@ -25,9 +26,9 @@ func renderVersions(b *strings.Builder, v *client.Versions, p output.Palette) {
 	}
 }
 
-// unpatched returns a line of warning if members run a binary without the Badger patches. This is not a finding of the
+// renderUnpatchedWarning returns a line of warning if members run a binary without the Badger patches. This is not a finding of the
 // health summary, because a script that waits for a healthy cluster would then never get to replace that binary.
-func (s clusterStatus) unpatched(p output.Palette) string {
+func (s clusterStatus) renderUnpatchedWarning(p output.Palette) string {
 	var response struct{ Risks []client.Finding }
 	_ = json.Unmarshal(s.Raw, &response) // the client has already parsed this response
 	for _, risk := range response.Risks {

@@ -10,10 +10,10 @@ import (
 	"cartwheel/internal/cli/output"
 )
 
-func TestStatusNamesPlainAndRefusedPeers(t *testing.T) {
+func TestStatusShowsPlaintextAndRejectedPeers(t *testing.T) {
 	s := clusterStatus{&client.Cluster{Members: make([]client.Member, 3), Raw: []byte(`{"verdict": {"peers": {"a": {"plain": ["c"]},
 		"b": {"refusals": [{"peer": "10.0.0.9", "reason": "date", "why": "expired"}, {"peer": "d:1", "reason": "by_peer"}]}}}}`)}}
-	got := s.peers(output.NewPalette(io.Discard))
+	got := s.renderPeerTLS(output.NewPalette(io.Discard))
 	for _, want := range []string{"1 of 3 members", "a has connections without TLS to c", "b rejected a connection from 10.0.0.9", ": expired", "b was rejected by d:1"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
@@ -21,9 +21,9 @@ func TestStatusNamesPlainAndRefusedPeers(t *testing.T) {
 	}
 }
 
-func TestTombstonesSayWhatIsNotKnown(t *testing.T) {
+func TestTombstonesShowUnknownCounts(t *testing.T) {
 	now := time.Now()
-	got := tombstonesText(&client.Tombstones{
+	got := renderTombstones(&client.Tombstones{
 		Keys: 12, Oldest: now.Add(-time.Hour), Waits: []string{"member n2 is away"},
 		Members: []client.MemberTombstones{{Name: "n1", Counted: true, Records: 20, Reaped: 3, SetAside: 2}, {Name: "n2"}},
 	}, now)
@@ -63,8 +63,7 @@ func TestFirstExpiryIncludesHTTPCertificates(t *testing.T) {
 	}
 }
 
-// The sentence below the table of copies.
-func TestConclusion(t *testing.T) {
+func TestSummarizeReplicas(t *testing.T) {
 	here := func(digest string, counter uint64) replicaState {
 		return replicaState{Name: digest, Digest: digest, Clock: []clockEntry{{actor{"a", 1}, counter}}}
 	}
@@ -80,13 +79,13 @@ func TestConclusion(t *testing.T) {
 		{[]replicaState{silent}, "none of the replicas that responded has this key; no response from z"},
 		{nil, "none of the replicas that responded has this key"},
 	} {
-		if got := conclusion(output.MakePalette(false), tc.replicas, compare(tc.replicas)); got != tc.want {
+		if got := summarizeReplicas(output.MakePalette(false), tc.replicas, compareReplicas(tc.replicas)); got != tc.want {
 			t.Errorf("%+v: %q, want %q", tc.replicas, got, tc.want)
 		}
 	}
 }
 
-// Colours stand around the text and do not move the columns.
+// Colour codes must not change the alignment of the columns.
 func TestColours(t *testing.T) {
 	s := clusterStatus{&client.Cluster{Members: []client.Member{{Name: "n1", Status: "member"}, {Name: "a-long-name", Status: "member", Alive: true}}}}
 	plain, coloured := s.render(output.MakePalette(false)), s.render(output.MakePalette(true))

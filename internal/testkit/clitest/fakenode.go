@@ -18,18 +18,21 @@ import (
 	"cartwheel/internal/testkit/rawhttp"
 )
 
-// FakeNode is a node in memory that keeps values as the interface describes: a write
-// without the present context adds a sibling.
+// FakeNode is an in-memory node that stores objects as the HTTP API specifies: a write without the
+// current context adds a sibling. Mu guards the other fields.
 type FakeNode struct {
 	Mu      sync.Mutex
 	Objects map[string]*FakeObject // by escaped path
-	Puts    []*http.Request        // as they came, without body
-	Batches []int                  // how many lines each had
-	// forwards: the node asked owns no key, so its batches tell no contexts.
+	Puts    []*http.Request        // the PUT requests received, without their bodies
+	Batches []int                  // the number of lines in each batch
+	// OmitContexts makes batch responses omit the contexts, as a node does that owns none of the
+	// keys.
 	OmitContexts bool
-	// ping is the status for /ping; 0: 200. A client asks for it whenever an answer is late, so fault does not see it.
+	// PingStatus is the status for /ping, where 0 means 200. A client pings whenever a response is
+	// late, so pings bypass Intercept.
 	PingStatus int
-	// fault may answer a request in place of the node; it returns whether it did.
+	// Intercept, if set, may respond to a request instead of the node, and reports whether it did.
+	// It is called with Mu held.
 	Intercept func(w http.ResponseWriter, r *http.Request, body []byte) bool
 }
 
@@ -44,9 +47,10 @@ type fakeValue struct {
 	body   []byte
 }
 
+// FakeReceipt is the receipt in every response of a FakeNode.
 const FakeReceipt = "replicas=2 primaries=2 fallbacks=0 durable=2 n=3 ring=17"
 
-// StartFakeNode serves the cluster and makes it the one that commands talk to.
+// StartFakeNode starts a FakeNode, and makes it the endpoint until the test finishes.
 func StartFakeNode(t *testing.T) *FakeNode {
 	t.Helper()
 	f := &FakeNode{Objects: map[string]*FakeObject{}}
@@ -67,15 +71,15 @@ func (f *FakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if root, ok := strings.CutSuffix(r.URL.EscapedPath(), "/batch"); ok && r.Method == http.MethodPost {
 		f.Batches = append(f.Batches, bytes.Count(body, []byte("\n")))
 		for line := range bytes.Lines(body) {
-			f.batched(w, r, root, line)
+			f.serveBatchLine(w, r, root, line)
 		}
 		return
 	}
-	f.serve(w, r, body)
+	f.serveObject(w, r, body)
 }
 
-// batched answers the put in one line of a batch as it would answer the put alone.
-func (f *FakeNode) batched(w http.ResponseWriter, r *http.Request, root string, line []byte) {
+// serveBatchLine handles one line of a batch as if it were a single PUT. f.Mu must be held.
+func (f *FakeNode) serveBatchLine(w http.ResponseWriter, r *http.Request, root string, line []byte) {
 	var l struct {
 		Key, Value, Base64, Context string
 		ContentType                 string `json:"content_type"`
@@ -94,9 +98,9 @@ func (f *FakeNode) batched(w http.ResponseWriter, r *http.Request, root string, 
 	for name, value := range l.Meta {
 		one.Header.Set("X-Riak-Meta-"+name, value)
 	}
-	answer := httptest.NewRecorder()
-	f.serve(answer, one, body)
-	out := map[string]any{"key": l.Key, "status": answer.Code, "error": answer.Body.String(), "receipt": FakeReceipt}
+	response := httptest.NewRecorder()
+	f.serveObject(response, one, body)
+	out := map[string]any{"key": l.Key, "status": response.Code, "error": response.Body.String(), "receipt": FakeReceipt}
 	if o := f.Objects[one.URL.EscapedPath()]; o != nil && len(o.values) == 1 && !f.OmitContexts {
 		out["context"] = o.Context
 	}
@@ -106,8 +110,8 @@ func (f *FakeNode) batched(w http.ResponseWriter, r *http.Request, root string, 
 	}
 }
 
-// serve answers one request for an object. f.mu is held.
-func (f *FakeNode) serve(w http.ResponseWriter, r *http.Request, body []byte) {
+// serveObject handles one request for an object. f.Mu must be held.
+func (f *FakeNode) serveObject(w http.ResponseWriter, r *http.Request, body []byte) {
 	if f.Intercept != nil && f.Intercept(w, r, body) {
 		return
 	}
@@ -195,7 +199,7 @@ func (o *FakeObject) get(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(b.Bytes())
 }
 
-// Values returns what a key holds.
+// Values returns the bodies of all siblings of the object at the escaped URL path.
 func (f *FakeNode) Values(path string) []string {
 	f.Mu.Lock()
 	defer f.Mu.Unlock()

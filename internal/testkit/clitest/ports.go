@@ -9,8 +9,9 @@ import (
 	"cartwheel/internal/cli/config"
 )
 
-// Main turns every default address to ports that the tests hold. Without it a test could talk to the cluster that
-// somebody runs on this machine, or take the ports of one.
+// Main runs the tests of a package; call it from TestMain. It points every default address to a
+// reserved port. Otherwise a test could connect to a real cluster on this machine, or take that
+// cluster's ports.
 func Main(m *testing.M) {
 	for name, scheme := range map[string]string{config.EndpointVariable: "http://", config.ChaosVariable: "http://", "CARTWHEEL_HTTP": "", "CARTWHEEL_PEER": ""} {
 		addr, _, err := holdPort()
@@ -22,13 +23,13 @@ func Main(m *testing.M) {
 			os.Exit(1)
 		}
 	}
-	for _, name := range []string{"CA", "TOKEN", "TOKEN_FILE", "CERT", "CERT_KEY"} { // those of that cluster
+	for _, name := range []string{"CA", "TOKEN", "TOKEN_FILE", "CERT", "CERT_KEY"} { // the credentials for a real cluster
 		_ = os.Unsetenv("CARTWHEEL_" + name) // the name is valid
 	}
 	os.Exit(m.Run())
 }
 
-// RefusingAddress returns an address where connections are refused until the test ends.
+// RefusingAddress returns a loopback address that refuses connections until the test finishes.
 func RefusingAddress(t *testing.T) string {
 	t.Helper()
 	addr, release, err := holdPort()
@@ -39,7 +40,8 @@ func RefusingAddress(t *testing.T) string {
 	return addr
 }
 
-// holdPort takes a port of 127.0.0.1 and does not listen there, so that nobody else can.
+// holdPort binds a port on 127.0.0.1 without listening, so that no other process can listen there
+// until release is called.
 func holdPort() (addr string, release func(), err error) {
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	if err != nil {

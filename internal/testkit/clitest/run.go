@@ -14,14 +14,15 @@ import (
 // Version is the version that the command line reports in tests.
 const Version = "0.0.0-test"
 
-// Result is what a command line did.
+// Result is the exit code and the output of a command line.
 type Result struct {
 	Code           int
 	Stdout, Stderr string
 }
 
-// Expect fails unless the command line ended with the code, the exact output, and an error
-// output with every one of the words (none: an empty one).
+// Expect fails the test unless the command exited with code, printed exactly stdout, and printed
+// all of words to standard error. If no words are given, standard error must be empty. what names
+// the case in failure messages.
 func (r Result) Expect(t *testing.T, what string, code int, stdout string, words ...string) {
 	t.Helper()
 	if r.Code != code || r.Stdout != stdout {
@@ -40,12 +41,13 @@ func (r Result) Expect(t *testing.T, what string, code int, stdout string, words
 	}
 }
 
-// Run runs a command line in this process.
+// Run runs a command line in this process, with stdin as its standard input.
 func Run(t *testing.T, stdin string, args ...string) Result {
 	t.Helper()
 	return RunContext(t.Context(), stdin, args...)
 }
 
+// RunContext is like Run, but the command is interrupted when ctx is cancelled.
 func RunContext(ctx context.Context, stdin string, args ...string) Result {
 	var out, errs bytes.Buffer
 	code := cli.Run(ctx, Version, args, strings.NewReader(stdin), &out, &errs)

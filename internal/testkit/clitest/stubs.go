@@ -15,12 +15,13 @@ import (
 	"cartwheel/internal/testkit/rawhttp"
 )
 
-// ServeJSON serves one JSON text for a path.
+// ServeJSON starts a node that responds to path with body and to all other paths with 404, and
+// makes it the endpoint.
 func ServeJSON(t *testing.T, path, body string) {
 	t.Helper()
 	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		// The timeout and, after it, the type are not looked at.
+		// Ignore the timeout parameter and the type parameter that follows it.
 		got, _, _ := strings.Cut(r.RequestURI, "&timeout=")
 		if got, _, _ = strings.Cut(got, "?timeout="); got != path {
 			w.WriteHeader(http.StatusNotFound)
@@ -34,6 +35,7 @@ func ServeJSON(t *testing.T, path, body string) {
 }
 
 const (
+	// HealthyStatus is a response of GET /cluster for a healthy cluster.
 	HealthyStatus = `{"ring_version":1,"node":"n1","ready":true,"settled":true,"members":[{"name":"n1","status":"member","alive":true}],
 		"verdict":{"state":"well","text":"healthy: fine","findings":[]}}`
 	RepairingStatus = `{"ring_version":1,"node":"n1","ready":true,"settled":true,"members":[{"name":"n1","status":"member","alive":true}],
@@ -44,18 +46,22 @@ const (
 		{"state":"mending","kind":"behind","member":"n2","what":"n2 lacks 7 writes","do":"wait"}]}}`
 )
 
+// SamplePlan is the plan of a membership change in which n4 joins.
 const SamplePlan = `{"members":[{"name":"n1","weight":1,"before":16,"after":8,"fair":8,"out":8},{"name":"n4","zone":"b","weight":1,"after":8,"fair":8,"in":8}],
 	"copies":8,"least":8,"zones":[16],"risks":["n4 is \u001b[31mnew"]}`
 
-// ServeChanges serves the resources of changes, and returns what was asked for, without plans.
+// ServeChanges is ServeChangesWithPlan with SamplePlan.
 func ServeChanges(t *testing.T, status int, answer, change string) *[]string {
 	t.Helper()
 	return ServeChangesWithPlan(t, SamplePlan, status, answer, change)
 }
 
+// ServeChangesWithPlan starts a node and makes it the endpoint. The node responds to a GET with
+// change, to a request for a plan with plan, and to any other request with status and response. The
+// result records those other requests.
 func ServeChangesWithPlan(t *testing.T, plan string, status int, answer, change string) *[]string {
 	t.Helper()
-	asked := &[]string{}
+	requests := &[]string{}
 	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		w.Header().Set("Content-Type", "application/json")
@@ -65,23 +71,25 @@ func ServeChangesWithPlan(t *testing.T, plan string, status int, answer, change 
 		case strings.Contains(string(body), `"plan":true`):
 			_, _ = io.WriteString(w, plan)
 		default:
-			*asked = append(*asked, strings.TrimPrefix(r.URL.Path, "/cluster/change")+string(body))
+			*requests = append(*requests, strings.TrimPrefix(r.URL.Path, "/cluster/change")+string(body))
 			w.WriteHeader(status)
 			_, _ = io.WriteString(w, answer)
 		}
 	}))
 	t.Cleanup(srv.Close)
 	t.Setenv(config.EndpointVariable, srv.URL)
-	return asked
+	return requests
 }
 
-// ServeBucket serves a bucket for reading: the value of a key is the key, unless answer says another line.
+// ServeBucket starts a node that serves the keys for an export, and makes it the endpoint. props is
+// the bucket's resolve property. The value of each key is the key itself, unless response returns a
+// batch line for that key.
 func ServeBucket(t *testing.T, keys []string, props string, answer func(key string) string) {
 	t.Helper()
 	var mu sync.Mutex
 	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
-		if err != nil { // the client is gone
+		if err != nil { // the client has disconnected
 			return
 		}
 		mu.Lock()
@@ -121,7 +129,7 @@ func ServeBucket(t *testing.T, keys []string, props string, answer func(key stri
 				}
 				_, _ = fmt.Fprintf(w, `{"key":%q,"status":200,"context":"c","content_type":"text/plain; charset=utf-8","value":%q}`+"\n", op.Key, op.Key)
 			}
-		default: // one object
+		default: // a read of a single object
 			if r.URL.Query().Get("resolve") != "siblings" {
 				w.WriteHeader(http.StatusBadRequest)
 				return
@@ -135,7 +143,8 @@ func ServeBucket(t *testing.T, keys []string, props string, answer func(key stri
 	t.Setenv(config.EndpointVariable, srv.URL)
 }
 
-// ServeProperties answers for the properties of any bucket or type, and keeps what it was last sent.
+// ServeProperties starts a node that serves the properties of any bucket or type, and a few lists,
+// and makes it the endpoint. last records the most recent write.
 func ServeProperties(t *testing.T) (last *string) {
 	last = new(string)
 	srv := httptest.NewServer(rawhttp.AsNode(func(w http.ResponseWriter, r *http.Request) {
