@@ -41,7 +41,7 @@ func (partlyStaleStore) CheckPartition(partition uint16) error {
 func newTestServer(t *testing.T, guard Guard) *Server {
 	t.Helper()
 	r, err := ring.New(ring.Document{
-		Cluster: "c", Version: 5, Partitions: 16, N: 1, Tokens: 16,
+		Cluster: "c", Version: 5, Parent: strings.Repeat("0", 64), Partitions: 16, N: 1, Tokens: 16,
 		Members: []ring.Member{{UUID: "member", Name: "member", Weight: 1, Status: ring.StatusMember}},
 	})
 	if err != nil {
