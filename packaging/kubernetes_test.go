@@ -55,7 +55,7 @@ func TestKubernetesManifests(t *testing.T) {
 		"volumes outlive the pods":              len(set.VolumeClaimTemplates) == 1 && set.PersistentVolumeClaimRetentionPolicy == nil,
 	} {
 		if !kept {
-			t.Errorf("not so: %s", promise)
+			t.Errorf("violated: %s", promise)
 		}
 	}
 }

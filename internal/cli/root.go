@@ -70,7 +70,9 @@ and flags, see docs/reference/commands.md. For exit codes, see docs/reference/ex
 		Args:          cmdutil.NoUnknownCommand,
 		RunE:          cmdutil.RequireSubcommand,
 	}
-	remote := connect.NewRemote(root.PersistentFlags(), func(text string) { output.Warn(root.ErrOrStderr(), "cartwheel: %s", output.Printable(text)) })
+	remote := connect.NewRemote(root.PersistentFlags(), func(text string) {
+		output.Warn(root.ErrOrStderr(), "cartwheel: %s", output.Printable(text))
+	})
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
 		if err := checkPaths(cmd, args); err != nil {
 			return exit.UsageError(err)

@@ -130,7 +130,8 @@ func runBench(cmd *cobra.Command, remote *connect.Remote, o benchOptions) error 
 		return err
 	}
 	if got := len(result.Cluster.Nodes); got < result.Cluster.Members && result.Cluster.Problem == "" {
-		output.Warn(stderr, "requests were sent to only %d of %d members; list all members in --target to spread the load", got, result.Cluster.Members)
+		output.Warn(stderr, "requests were sent to only %d of %d members; list all members in --target to spread the load",
+			got, result.Cluster.Members)
 	}
 	if err != nil {
 		output.Warn(stderr, "the benchmark did not finish; these configurations were completed:")

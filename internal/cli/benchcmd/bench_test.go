@@ -115,7 +115,7 @@ func TestBenchJSON(t *testing.T) {
 func TestBenchFailsIfNoOperationSucceeds(t *testing.T) {
 	startBenchNode(t, http.StatusServiceUnavailable)
 	r, _ := runShortBench(t, "--clients", "1")
-	r.Expect(t, "barren", exit.Failed, r.Stdout, "cartwheel: no operation succeeded for N=1 default; errors: 503 ", `); see "cartwheel status"`)
+	r.Expect(t, "no success", exit.Failed, r.Stdout, "cartwheel: no operation succeeded for N=1 default; errors: 503 ", `); see "cartwheel status"`)
 	if !strings.Contains(r.Stdout, "N=1 default") {
 		t.Errorf("no table:\n%s", r.Stdout)
 	}
@@ -180,10 +180,10 @@ func TestBenchUsage(t *testing.T) {
 		r.Expect(t, tc.args, exit.Usage, "", "cartwheel: ", tc.words)
 	}
 	if objects.Load() > 0 {
-		t.Errorf("%d requests were sent all the same", objects.Load())
+		t.Errorf("%d requests were sent despite the usage errors", objects.Load())
 	}
 	// This error cannot be a usage error, because the size of the cluster is known only after
 	// connecting.
 	clitest.Run(t, "", "bench", "--n", "3").Expect(t, "--n 3", exit.Failed, "", "cartwheel: N=3 needs at least 3 nodes, and the cluster has 1")
-	clitest.Run(t, "", "bench", "--target", "http://127.0.0.1:1").Expect(t, "nobody", exit.Failed, "", "cartwheel: no response (dial tcp 127.0.0.1:1: ", "list only running nodes in --target")
+	clitest.Run(t, "", "bench", "--target", "http://127.0.0.1:1").Expect(t, "no node", exit.Failed, "", "cartwheel: no response (dial tcp 127.0.0.1:1: ", "list only running nodes in --target")
 }

@@ -40,6 +40,6 @@ func TestCheckProgressLine(t *testing.T) {
 		t.Errorf("got %q, %v; want %q", got, checkFractionDone(p), want)
 	}
 	if checkFractionDone(check.Progress{}) != 0 {
-		t.Error("a share of nothing")
+		t.Error("the fraction of an empty run is not 0")
 	}
 }

@@ -34,7 +34,8 @@ func dropTestBuckets(cmd *cobra.Command, remote *connect.Remote, buckets []strin
 		return nil
 	})
 	if err != nil {
-		output.Warn(cmd.ErrOrStderr(), `could not drop the test buckets (%s); use "cartwheel bucket drop" to remove %s`, errmsg.Brief(err), strings.Join(buckets, ", "))
+		output.Warn(cmd.ErrOrStderr(), `could not drop the test buckets (%s); use "cartwheel bucket drop" to remove %s`,
+			errmsg.Brief(err), strings.Join(buckets, ", "))
 	}
 }
 

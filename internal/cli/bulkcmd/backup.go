@@ -61,7 +61,8 @@ See docs/operate/backup.md.`,
 			return runBackupJob(cmd, remote, &j, formatBackupProgress, run)
 		},
 	}
-	cmd.Flags().StringVar(&since, "since", "", "`directory` of an earlier backup; unchanged partitions are linked or copied from it instead of being downloaded")
+	cmd.Flags().StringVar(&since, "since", "",
+		"`directory` of an earlier backup; unchanged partitions are linked or copied from it instead of being downloaded")
 	cmd.Flags().BoolVar(&j.Partial, "partial", false, "save the readable data if too few owners are up, and exit with code 7 if the backup "+
 		"has gaps")
 	addBackupFlags(cmd, &j)
@@ -165,7 +166,8 @@ func runBackupJob(cmd *cobra.Command, remote *connect.Remote, j *backupjob.Job, 
 	}
 	j.Note = func(text string) { output.Warn(stderr, "%s", output.Printable(text)) }
 	retrySuffix := func(p backupjob.Progress) string { return loadProgress{Waiting: p.Waiting}.retrySuffix() }
-	stop := output.ShowProgress(stderr, func(p backupjob.Progress) { output.Warn(stderr, "%s%s", format(p), retrySuffix(p)) }, func() (func(backupjob.Progress), func()) {
+	printLine := func(p backupjob.Progress) { output.Warn(stderr, "%s%s", format(p), retrySuffix(p)) }
+	stop := output.ShowProgress(stderr, printLine, func() (func(backupjob.Progress), func()) {
 		bar := progressbar.NewOptions(100, progressbar.OptionSetWriter(stderr), progressbar.OptionSetWidth(20), progressbar.OptionClearOnFinish())
 		return func(p backupjob.Progress) {
 			if bar.Describe(fmt.Sprintf("%s%.*s", output.Plural(p.Objects, "object"), len(retryPrefix)+maxRetryErrorLen, retrySuffix(p))); p.Total > 0 {
@@ -191,7 +193,8 @@ func runBackupJob(cmd *cobra.Command, remote *connect.Remote, j *backupjob.Job, 
 }
 
 func formatBackupProgress(p backupjob.Progress) string {
-	s := fmt.Sprintf("saved %s, %.1f MiB, %d of %s", output.Plural(p.Objects, "object"), float64(p.Bytes)/(1<<20), p.Done, output.Plural(p.Total, "partition"))
+	s := fmt.Sprintf("saved %s, %.1f MiB, %d of %s",
+		output.Plural(p.Objects, "object"), float64(p.Bytes)/(1<<20), p.Done, output.Plural(p.Total, "partition"))
 	if p.Reused > 0 {
 		s += fmt.Sprintf(" (%d reused)", p.Reused)
 	}

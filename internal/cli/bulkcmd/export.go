@@ -71,7 +71,8 @@ func runExport(cmd *cobra.Command, e *bulk.Exporter) error {
 	stop := func() {}
 	// On a terminal, the progress display would be mixed with the exported lines.
 	if !output.IsTerminal(cmd.OutOrStdout()) {
-		stop = output.ShowProgress(stderr, func(p bulk.Exported) { output.Warn(stderr, "%s", formatExportProgress(p)) }, func() (func(bulk.Exported), func()) {
+		printLine := func(p bulk.Exported) { output.Warn(stderr, "%s", formatExportProgress(p)) }
+		stop = output.ShowProgress(stderr, printLine, func() (func(bulk.Exported), func()) {
 			bar := progressbar.NewOptions64(-1, progressbar.OptionSetWriter(stderr), progressbar.OptionClearOnFinish(),
 				progressbar.OptionSetSpinnerChangeInterval(0)) // otherwise the bar starts its own goroutine
 			return func(p bulk.Exported) { bar.Describe(formatExportProgress(p)); _ = bar.Set64(p.Keys) }, func() { _ = bar.Clear() }

@@ -126,7 +126,8 @@ func (o *importOptions) importBuckets(cmd *cobra.Command) (flawed int, err error
 		if err != nil {
 			return 0, err
 		}
-		output.Warn(stderr, "Riak has %s of type %s; use --type to import other bucket types", output.Plural(len(o.buckets), "bucket"), cmp.Or(o.Type, "default"))
+		output.Warn(stderr, "Riak has %s of type %s; use --type to import other bucket types",
+			output.Plural(len(o.buckets), "bucket"), cmp.Or(o.Type, "default"))
 	}
 	for _, bucket := range o.buckets {
 		name := output.Printable(client.Bucket{Type: o.Type, Name: bucket}.String())

@@ -82,7 +82,8 @@ See docs/develop/import-export.md.`,
 			}
 			file, size, err := openInput(cmd, args[1])
 			if _, other := os.Stat(args[0]); errors.Is(err, fs.ErrNotExist) && other == nil {
-				return exit.Usagef("the file %s does not exist, but %s does, so the arguments may be swapped; usage: %s", args[1], args[0], cmd.UseLine())
+				return exit.Usagef("the file %s does not exist, but %s does, so the arguments may be swapped; usage: %s",
+					args[1], args[0], cmd.UseLine())
 			}
 			if err != nil {
 				return err

@@ -34,7 +34,7 @@ func TestLoadCSV(t *testing.T) {
 	}
 	// Ambiguous input is rejected before anything is stored.
 	puts := len(f.Puts)
-	clitest.Run(t, "", "load", file, "b").Expect(t, "the wrong way round", exit.Usage, "", "the file b does not exist, but "+file+" does, so the arguments may be swapped")
+	clitest.Run(t, "", "load", file, "b").Expect(t, "swapped arguments", exit.Usage, "", "the file b does not exist, but "+file+" does, so the arguments may be swapped")
 	clitest.Run(t, "", "load", "b", file).Expect(t, "no key", exit.Failed, "", "cartwheel: "+file+`: line 1: the header has no "key" column, only "Id", "Name", "Age"; choose the key column, for example with --key Id`)
 	clitest.Run(t, "", "load", "b", file, "--columns", "--value", "x").Expect(t, "two ways", exit.Usage, "", "--columns cannot be combined with --value")
 	clitest.Run(t, "", "load", "b", file, "--encoding", "x").Expect(t, "no encoding", exit.Failed, "", `unknown encoding "x"`)

@@ -154,7 +154,8 @@ func (m *changeOptions) addCommitFlags(cmd *cobra.Command) {
 // starts the change.
 func (m *changeOptions) run(cmd *cobra.Command) error {
 	if !m.planOnly && !m.yes && (m.asJSON || !output.IsTerminal(cmd.InOrStdin())) {
-		return exit.Usagef(`cannot ask for confirmation %s; review the change with "cartwheel cluster plan", then add --yes`, cmdutil.NoPromptReason(m.asJSON))
+		return exit.Usagef(`cannot ask for confirmation %s; review the change with "cartwheel cluster plan", then add --yes`,
+			cmdutil.NoPromptReason(m.asJSON))
 	}
 	for name, text := range m.weight {
 		weight, err := strconv.Atoi(text)

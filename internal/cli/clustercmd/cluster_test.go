@@ -21,42 +21,42 @@ func TestClusterChanges(t *testing.T) {
 		requests string
 		words    string // expected in standard output or standard error
 	}{
-		"plan":              {"plan", 202, clitest.SamplePlan, exit.OK, "", "transfer: 8 of 16 partition replicas (50.0%, minimum possible: 8)"},
-		"a risk":            {"plan --leave n1", 202, clitest.SamplePlan, exit.OK, "", `risk: n4 is \x1b[31mnew`},
-		"plan as JSON":      {"plan --json", 202, clitest.SamplePlan, exit.OK, "", `"copies": 8`},
-		"commit":            {"commit --yes", 202, clitest.SamplePlan, exit.OK, `{"join":["four"]}`, "the membership change has started"},
-		"several at once":   {"commit --yes --leave n1,n2 --weight n3=2 --zone n3=b", 202, clitest.SamplePlan, exit.OK, `{"leave":["n1","n2"],"weight":{"n3":2},"zone":{"n3":"b"}}`, "has started"},
-		"leave":             {"leave n1 --yes", 202, clitest.SamplePlan, exit.OK, `{"leave":["n1"]}`, "has started"},
-		"remove":            {"remove n1 --yes", 202, clitest.SamplePlan, exit.OK, `{"remove":["n1"]}`, "has started"},
-		"remove several":    {"remove n1 n2 --yes --force", 202, clitest.SamplePlan, exit.OK, `{"remove":["n1","n2"],"force":true}`, "has started"},
-		"as JSON":           {"leave n1 --yes --json", 202, clitest.SamplePlan, exit.OK, `{"leave":["n1"]}`, `"copies": 8`},
-		"cancel":            {"cancel", 204, "", exit.OK, "/cancel{}", "the membership change was cancelled"},
-		"cancel as JSON":    {"cancel --json", 204, "", exit.OK, "/cancel{}", `"cancelled": true`},
-		"pause":             {"pause", 204, "", exit.OK, "/pause{}", "rebalancing and repair are paused"},
-		"resume as JSON":    {"resume --json", 204, "", exit.OK, "/resume{}", `"paused": false`},
-		"throttle":          {"throttle 500", 204, "", exit.OK, `/throttle{"objects_per_second":500}`, "throttle: each member transfers at most 500 objects per second"},
-		"no throttle":       {"throttle off", 204, "", exit.OK, `/throttle{"objects_per_second":0}`, "the throttle is off"},
-		"bad throttle":      {"throttle 0", 204, "", exit.Usage, "", "is not a valid rate"},
-		"nobody to ask":     {"leave n1", 202, clitest.SamplePlan, exit.Usage, "", "add --yes"},
-		"bad weight":        {"commit --yes --weight n1=x", 202, clitest.SamplePlan, exit.Usage, "", "whole number from 1 to 100"},
-		"another is open":   {"leave n1 --yes", 409, `{"error":"another change is open"}`, exit.Failed, `{"leave":["n1"]}`, "the node rejected the request: another change is open"},
-		"an older cluster":  {"leave n1 --yes", 501, `{"error":"this node cannot"}`, exit.Failed, `{"leave":["n1"]}`, "this node cannot"},
-		"leave several":     {"leave n1 n2 --yes", 202, clitest.SamplePlan, exit.OK, `{"leave":["n1","n2"]}`, "has started"},
-		"too heavy":         {"plan --weight n1=101", 202, clitest.SamplePlan, exit.Usage, "", "whole number from 1 to 100"},
-		"the first version": {"pause", 404, `{"error":"there is no such resource"}`, exit.Failed, "/pause{}", "upgrade all members first"},
-		"as Riak has it":    {"add n1", 202, "", exit.Usage, "", "cartwheel serve --join"},
-		"replace":           {"replace n1 --yes", 202, `{"node":"n1","replaces":"n1"}`, exit.OK, "/replace", "n1 is replacing the old n1"},
-		"replace at risk":   {"replace n1 --with n4 --yes", 202, `{"node":"n4","replaces":"n1","risk":"x"}`, exit.OK, "/replace", "n4 is waiting to replace n1, because"},
-		"replace unasked":   {"replace n1", 202, "", exit.Usage, "", "add --yes"},
-		"replace, older":    {"replace n1 --yes", 404, `{"error":"there is no such resource"}`, exit.Failed, "/replace", "start the new node with --replace n1"},
-		"no such command":   {"join", 202, "", exit.Usage, "", "unknown command"},
-		"without a command": {"", 202, "", exit.Usage, "", "needs one of the commands"},
+		"plan":                       {"plan", 202, clitest.SamplePlan, exit.OK, "", "transfer: 8 of 16 partition replicas (50.0%, minimum possible: 8)"},
+		"a risk":                     {"plan --leave n1", 202, clitest.SamplePlan, exit.OK, "", `risk: n4 is \x1b[31mnew`},
+		"plan as JSON":               {"plan --json", 202, clitest.SamplePlan, exit.OK, "", `"copies": 8`},
+		"commit":                     {"commit --yes", 202, clitest.SamplePlan, exit.OK, `{"join":["four"]}`, "the membership change has started"},
+		"several at once":            {"commit --yes --leave n1,n2 --weight n3=2 --zone n3=b", 202, clitest.SamplePlan, exit.OK, `{"leave":["n1","n2"],"weight":{"n3":2},"zone":{"n3":"b"}}`, "has started"},
+		"leave":                      {"leave n1 --yes", 202, clitest.SamplePlan, exit.OK, `{"leave":["n1"]}`, "has started"},
+		"remove":                     {"remove n1 --yes", 202, clitest.SamplePlan, exit.OK, `{"remove":["n1"]}`, "has started"},
+		"remove several":             {"remove n1 n2 --yes --force", 202, clitest.SamplePlan, exit.OK, `{"remove":["n1","n2"],"force":true}`, "has started"},
+		"as JSON":                    {"leave n1 --yes --json", 202, clitest.SamplePlan, exit.OK, `{"leave":["n1"]}`, `"copies": 8`},
+		"cancel":                     {"cancel", 204, "", exit.OK, "/cancel{}", "the membership change was cancelled"},
+		"cancel as JSON":             {"cancel --json", 204, "", exit.OK, "/cancel{}", `"cancelled": true`},
+		"pause":                      {"pause", 204, "", exit.OK, "/pause{}", "rebalancing and repair are paused"},
+		"resume as JSON":             {"resume --json", 204, "", exit.OK, "/resume{}", `"paused": false`},
+		"throttle":                   {"throttle 500", 204, "", exit.OK, `/throttle{"objects_per_second":500}`, "throttle: each member transfers at most 500 objects per second"},
+		"no throttle":                {"throttle off", 204, "", exit.OK, `/throttle{"objects_per_second":0}`, "the throttle is off"},
+		"bad throttle":               {"throttle 0", 204, "", exit.Usage, "", "is not a valid rate"},
+		"no terminal":                {"leave n1", 202, clitest.SamplePlan, exit.Usage, "", "add --yes"},
+		"bad weight":                 {"commit --yes --weight n1=x", 202, clitest.SamplePlan, exit.Usage, "", "whole number from 1 to 100"},
+		"another is open":            {"leave n1 --yes", 409, `{"error":"another change is open"}`, exit.Failed, `{"leave":["n1"]}`, "the node rejected the request: another change is open"},
+		"an older cluster":           {"leave n1 --yes", 501, `{"error":"this node cannot"}`, exit.Failed, `{"leave":["n1"]}`, "this node cannot"},
+		"leave several":              {"leave n1 n2 --yes", 202, clitest.SamplePlan, exit.OK, `{"leave":["n1","n2"]}`, "has started"},
+		"too heavy":                  {"plan --weight n1=101", 202, clitest.SamplePlan, exit.Usage, "", "whole number from 1 to 100"},
+		"the first version":          {"pause", 404, `{"error":"there is no such resource"}`, exit.Failed, "/pause{}", "upgrade all members first"},
+		"as Riak has it":             {"add n1", 202, "", exit.Usage, "", "cartwheel serve --join"},
+		"replace":                    {"replace n1 --yes", 202, `{"node":"n1","replaces":"n1"}`, exit.OK, "/replace", "n1 is replacing the old n1"},
+		"replace at risk":            {"replace n1 --with n4 --yes", 202, `{"node":"n4","replaces":"n1","risk":"x"}`, exit.OK, "/replace", "n4 is waiting to replace n1, because"},
+		"replace without a terminal": {"replace n1", 202, "", exit.Usage, "", "add --yes"},
+		"replace, older":             {"replace n1 --yes", 404, `{"error":"there is no such resource"}`, exit.Failed, "/replace", "start the new node with --replace n1"},
+		"no such command":            {"join", 202, "", exit.Usage, "", "unknown command"},
+		"without a command":          {"", 202, "", exit.Usage, "", "needs one of the commands"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			asked := clitest.ServeChanges(t, tc.status, tc.answer, waiting)
 			got := clitest.Run(t, "", append([]string{"cluster"}, strings.Fields(tc.args)...)...)
 			if got.Code != tc.code || !strings.Contains(got.Stdout+got.Stderr, tc.words) || strings.Join(*asked, " ") != tc.requests {
-				t.Errorf("%+v, asked %q", got, *asked)
+				t.Errorf("%+v, sent %q", got, *asked)
 			}
 		})
 	}
@@ -69,10 +69,10 @@ func TestClusterChanges(t *testing.T) {
 		t.Errorf("refused: %+v", got)
 	}
 	if got := clitest.Run(t, "", "cluster", "commit", "--yes", "--force"); got.Code != exit.OK || strings.Join(*asked, " ") != `{"join":["four"],"force":true}` {
-		t.Errorf("forced: %+v, asked %q", got, *asked)
+		t.Errorf("forced: %+v, sent %q", got, *asked)
 	}
 	clitest.ServeChanges(t, 202, clitest.SamplePlan, `{"waiting":[]}`)
-	clitest.Run(t, "", "cluster", "plan").Expect(t, "nobody waits", exit.Failed, "", "no node is waiting to join")
+	clitest.Run(t, "", "cluster", "plan").Expect(t, "no waiting node", exit.Failed, "", "no node is waiting to join")
 	clitest.ServeChanges(t, 503, `{"error":"member n2 does not answer"}`, waiting)
 	if got := clitest.Run(t, "", "cluster", "leave", "n1", "--yes"); got.Code != exit.Quorum || !strings.Contains(got.Stderr, "cartwheel: member n2 does not answer") {
 		t.Errorf("no majority: %+v", got)

@@ -94,7 +94,8 @@ func formatTransfer(f plan.Forecast) string {
 	for _, m := range f.Members {
 		all += m.After
 	}
-	text := fmt.Sprintf("transfer: %d of %d partition replicas (%.1f%%, minimum possible: %d)", f.Copies, all, 100*float64(f.Copies)/float64(all), f.Least)
+	text := fmt.Sprintf("transfer: %d of %d partition replicas (%.1f%%, minimum possible: %d)",
+		f.Copies, all, 100*float64(f.Copies)/float64(all), f.Least)
 	if hasVisibleSizes(f) {
 		text += fmt.Sprintf(", %d MiB", f.Bytes>>20)
 	}

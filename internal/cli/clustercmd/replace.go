@@ -37,7 +37,8 @@ See docs/operate/membership.md.`,
 			if !yes && (asJSON || !output.IsTerminal(cmd.InOrStdin())) {
 				return exit.Usagef("cannot ask for confirmation without a terminal or with --json; add --yes if the member's data directory is permanently lost")
 			}
-			if !yes && !cmdutil.Confirm(cmd, fmt.Sprintf("The old %s can never rejoin, even if you find its data directory. Replace it?", output.Printable(args[0]))) {
+			prompt := fmt.Sprintf("The old %s can never rejoin, even if you find its data directory. Replace it?", output.Printable(args[0]))
+			if !yes && !cmdutil.Confirm(cmd, prompt) {
 				return errors.New("nothing was changed")
 			}
 			return remote.WithClient(func(c *client.Client) error {

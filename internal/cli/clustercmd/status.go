@@ -96,7 +96,8 @@ func describeWaitingNode(w client.Waiter) string {
 	switch w.Needs {
 	case "nothing": // the node proceeds without an operator
 	case "replace":
-		text = fmt.Sprintf(`a new node named %[1]s is waiting; if the data directory of member %[1]s is lost, run "cartwheel cluster replace %[1]s"`, w.Name)
+		text = fmt.Sprintf(`a new node named %[1]s is waiting; if the data directory of member %[1]s is lost, run "cartwheel cluster replace %[1]s"`,
+			w.Name)
 	default:
 		text += `; see "cartwheel cluster plan"`
 	}

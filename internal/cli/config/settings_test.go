@@ -86,10 +86,10 @@ func TestFileEncodingsAndSyntaxVariants(t *testing.T) {
 func TestCheck(t *testing.T) {
 	for _, c := range []struct{ name, yaml, want string }{ // want has the start of each expected line
 		{"a list for a number", "name: a\nweight: [1, 2]\n", "line 2: weight must not be a list: use an integer"},
-		{"a group for a text", "zone: {a: b}\n", "line 1: zone must not contain nested settings: use a single value"},
+		{"a mapping for a string", "zone: {a: b}\n", "line 1: zone must not contain nested settings: use a single value"},
 		{"nothing for a number", "weight:\n", "line 1: weight has no value: use an integer, or remove the line"},
 		{"a word for a number", "weight: many\n", `line 1: weight "many": use an integer`},
-		{"a word for a truth", "insecure: yes\n", `line 1: insecure "yes": use true or false`},
+		{"a word for a boolean", "insecure: yes\n", `line 1: insecure "yes": use true or false`},
 		{"out of range", "\nweight: 101\n", "line 2: weight 101: use a number from 1 to 100"},
 		{"zero", "n: 0\n", "line 1: n 0: use at least 1"},
 		{"a space in an address", "join:\n- 10.0.0.1: 8099\n", "line 1: join has an item on line 2 that is not a string: use HOST:PORT without spaces"},
@@ -152,7 +152,7 @@ func TestCheck(t *testing.T) {
 func TestIgnoredSettingsAreLogged(t *testing.T) {
 	_, logs := readConfig(t, "name: a\ndata: d\nendpoint: http://a\n")
 	if !strings.Contains(logs, "level=WARN") || !strings.Contains(logs, "endpoint") {
-		t.Errorf("a setting without effect was taken without a word: %q", logs)
+		t.Errorf("a setting without effect was accepted without a warning: %q", logs)
 	}
 }
 

@@ -188,7 +188,7 @@ func describeFault(err error, now time.Time) string {
 func TestEndpointFlagOverridesEnvironment(t *testing.T) {
 	f := clitest.StartFakeNode(t)
 	f.Intercept = func(http.ResponseWriter, *http.Request, []byte) bool {
-		t.Error("the environment's node was asked")
+		t.Error("the node from the environment got a request")
 		return false
 	}
 	clitest.Run(t, "", "get", "b", "k", "--endpoint", clitest.RefusingAddress(t), "--endpoint", clitest.RefusingAddress(t)+","+clitest.RefusingAddress(t)).Expect(t, "get", 1, "", "no node responded")

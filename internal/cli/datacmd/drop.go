@@ -54,7 +54,8 @@ value with which you can resume it. If a node fails, the drop continues on anoth
 				return exit.Usagef("--before %q is not a valid time; use a time such as 2026-01-31T12:00:00Z", before)
 			}
 			if !yes && !output.IsTerminal(cmd.InOrStdin()) {
-				return exit.Usagef("cannot ask for confirmation because standard input is not a terminal; add --yes to delete all keys in %s", output.Printable(bucket.String()))
+				return exit.Usagef("cannot ask for confirmation because standard input is not a terminal; add --yes to delete all keys in %s",
+					output.Printable(bucket.String()))
 			}
 			return remote.WithClient(func(c *client.Client) error {
 				if !yes {

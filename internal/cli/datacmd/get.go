@@ -117,7 +117,8 @@ func (g getOutput) print(stdout, stderr io.Writer, key client.Key, obj *client.O
 	case isMissing:
 		return err
 	case obj.Siblings:
-		output.Warn(stderr, "cartwheel: %s has siblings (concurrent values); to resolve them, put one value with --context set to the context above", key)
+		output.Warn(stderr, "cartwheel: %s has siblings (concurrent values); to resolve them, put one value with --context set to the context above",
+			key)
 		return exit.Code(exit.Siblings)
 	case obj.Values[0].Deleted:
 		output.Warn(stderr, "cartwheel: this sibling of %s is a tombstone (a delete) and has no value", key)

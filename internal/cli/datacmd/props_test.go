@@ -31,7 +31,7 @@ func TestProps(t *testing.T) {
 	clitest.Run(t, "", "props", "b", "w=1", "alow-mult=false").Expect(t, "typo", exit.Usage, "", "unknown property alow-mult; did you mean allow_mult?")
 	clitest.Run(t, "", "props", "b", "colour=red").Expect(t, "unknown", exit.Usage, "", "unknown property colour", "to list the properties")
 	if *last != "" {
-		t.Errorf("beside a typo this was changed: %s", *last)
+		t.Errorf("a change with a typo was sent: %s", *last)
 	}
 	clitest.Run(t, "", "type", "create", "new", `{"props":{"n_vall":1}}`).Expect(t, "type", 0, "", "n_vall was stored but has no effect; did you mean n_val?")
 }

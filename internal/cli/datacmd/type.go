@@ -199,7 +199,8 @@ func warnOfUnknownProperties(cmd *cobra.Command, c *client.Client, props map[str
 		return // the change has succeeded, and the warning is optional
 	}
 	for _, name := range config.UnknownProperties(props, known) {
-		output.Warn(cmd.ErrOrStderr(), "cartwheel: the unknown property %s was stored but has no effect; %s", output.Printable(name), suggestProperty(name, known))
+		output.Warn(cmd.ErrOrStderr(), "cartwheel: the unknown property %s was stored but has no effect; %s",
+			output.Printable(name), suggestProperty(name, known))
 	}
 }
 

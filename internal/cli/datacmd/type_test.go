@@ -56,7 +56,7 @@ func TestTypeCommands(t *testing.T) {
 	clitest.Run(t, "", "type", "create", "logs").Expect(t, "create again", 1, "", "exists", "type update")
 	clitest.Run(t, "", "type", "create", "default").Expect(t, "create default", 1, "", "exists")
 	clitest.Run(t, "", "type", "update", "logs", `{"props":{"n_val":2}}`).Expect(t, "update", 0, "")
-	clitest.Run(t, "", "type", "update", "logs", `{"props":{"nval":2}}`).Expect(t, "a slip", 0, "", `"nval" has no effect; did you mean n_val?`)
+	clitest.Run(t, "", "type", "update", "logs", `{"props":{"nval":2}}`).Expect(t, "a typo", 0, "", `"nval" has no effect; did you mean n_val?`)
 	clitest.Run(t, "", "type", "update", "nope", `{"props":{"n_val":2}}`).Expect(t, "update of nothing", 3, "", "the bucket type nope does not exist")
 	clitest.Run(t, "", "type", "update", "logs", `{"props":{"w":"foo"}}`).Expect(t, "bad value", 1, "", "w must be a number of replicas, one, quorum or all (not_valid_quorum)")
 	clitest.Run(t, "", "type", "show", "carts").Expect(t, "show", 0, "allow_mult  true\nn_val       3\nw           \"quorum\"\n")

@@ -74,7 +74,8 @@ See docs/measure/fault-injection.md.`,
 			},
 		})
 	}
-	cmd.AddCommand(newCutCmd(controller), newDelayCmd(controller), newSlowCmd(controller), newLatencyCmd(controller), newHealCmd(controller), newChaosStatusCmd(controller))
+	cmd.AddCommand(newCutCmd(controller), newDelayCmd(controller), newSlowCmd(controller),
+		newLatencyCmd(controller), newHealCmd(controller), newChaosStatusCmd(controller))
 	return cmd
 }
 
@@ -172,12 +173,12 @@ func (c *chaosController) newClient() (*control.Client, error) {
 
 // post sends one operation, such as "kill", to the controller.
 func (c *chaosController) post(ctx context.Context, operation string, r control.Request) error {
-	to, err := c.newClient()
+	controller, err := c.newClient()
 	if err != nil {
 		return err
 	}
-	defer to.Close()
-	return chaosError(to.Do(ctx, operation, r))
+	defer controller.Close()
+	return chaosError(controller.Do(ctx, operation, r))
 }
 
 const (

@@ -124,7 +124,8 @@ func appendLatency(b *strings.Builder, p output.Palette, s control.State) {
 			output.Printable(d.From), output.Printable(d.To))
 	}
 	for _, n := range s.Slow {
-		fmt.Fprintf(b, "%s: %s added to every link of %s\n", p.Warn.Sprint("slow"), formatDelay(n.RoundTripMS, n.JitterMS), output.Printable(n.Node))
+		fmt.Fprintf(b, "%s: %s added to every link of %s\n",
+			p.Warn.Sprint("slow"), formatDelay(n.RoundTripMS, n.JitterMS), output.Printable(n.Node))
 	}
 	if len(s.Links) == 0 {
 		return

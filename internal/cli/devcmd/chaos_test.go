@@ -73,12 +73,12 @@ n2    dead     -     h:11  h:12
 cut: traffic from n1 to n2 is blocked
 `)
 	if *last != "GET /chaos" {
-		t.Errorf("asked by %s", *last)
+		t.Errorf("the request was %s", *last)
 	}
 	r := clitest.Run(t, "", "chaos", "status", "--json")
 	var got, want any
 	if json.Unmarshal([]byte(r.Stdout), &got) != nil || json.Unmarshal([]byte(answer), &want) != nil || fmt.Sprint(got) != fmt.Sprint(want) {
-		t.Errorf("--json has not all that was answered:\n%s", r.Stdout)
+		t.Errorf("--json omits part of the response:\n%s", r.Stdout)
 	}
 }
 

@@ -44,11 +44,11 @@ func TestDevResize(t *testing.T) {
 	clitest.Run(t, "", "dev", "remove", at, "n2").Expect(t, "remove a dead one", exit.OK, "n2 is leaving the cluster\n")
 	want := []string{`/chaos/add{"weight":2}`, `/cluster/change{"leave":["n3"]}`, `/chaos/remove{"node":"n3"}`, `/cluster/change{"remove":["n2"]}`, `/chaos/remove{"node":"n2"}`}
 	if !slices.Equal(requests, want) {
-		t.Errorf("asked %q, want %q", requests, want)
+		t.Errorf("sent %q, want %q", requests, want)
 	}
 	clitest.Run(t, "", "dev", "add", at, "--weight", "0").Expect(t, "no weight", exit.Usage, "", "use 1 to 100")
 	t.Setenv(config.ChaosVariable, srv.URL)
-	clitest.Run(t, "", "dev", "remove", "n3").Expect(t, "the control in the environment", exit.OK, "n3 is leaving the cluster\n")
+	clitest.Run(t, "", "dev", "remove", "n3").Expect(t, "the controller in the environment", exit.OK, "n3 is leaving the cluster\n")
 	srv.Close()
 	clitest.Run(t, "", "dev", "add", at).Expect(t, "no dev", exit.Failed, "", `"cartwheel dev" is not responding at`)
 }

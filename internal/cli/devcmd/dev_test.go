@@ -16,7 +16,7 @@ func TestDevPrintsRestartCommand(t *testing.T) {
 	}
 	o.Chaos = true
 	if got := o.restartAdvice("n2", command); got != "cartwheel chaos start n2" {
-		t.Errorf("with the control: %s", got)
+		t.Errorf("with the controller: %s", got)
 	}
 }
 

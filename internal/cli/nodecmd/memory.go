@@ -14,14 +14,16 @@ import (
 func effectiveMemoryLimit(requested int64, m memlimit.Machine, log *slog.Logger) int64 {
 	total := cmp.Or(requested, m.Default())
 	if available := m.Whole(); available > 0 && total > available {
-		log.Warn("--memory exceeds the memory of this machine or container; using the available memory as the limit", "given", memlimit.Format(total), "available", memlimit.Format(available))
+		log.Warn("--memory exceeds the memory of this machine or container; using the available memory as the limit",
+			"given", memlimit.Format(total), "available", memlimit.Format(available))
 		total = available
 	}
 	switch {
 	case total == 0:
 		log.Warn("cannot detect how much memory this machine has; set --memory")
 	case total < memlimit.Safe:
-		log.Warn("the memory limit is low, so the node may exceed it under heavy load", "memory", memlimit.Format(total), "safe", memlimit.Format(memlimit.Safe))
+		log.Warn("the memory limit is low, so the node may exceed it under heavy load",
+			"memory", memlimit.Format(total), "safe", memlimit.Format(memlimit.Safe))
 	}
 	return total
 }

@@ -24,7 +24,7 @@ func TestEachStateIsReportedOnce(t *testing.T) {
 		reportStates(ctx, ready, func(state string) { sent = append(sent, state) })
 		want := []string{"READY=1\nSTATUS=no ring; 1 of 3", "READY=1\nSTATUS=serving", "STOPPING=1\nSTATUS=stopping"}
 		if !slices.Equal(sent, want) {
-			t.Errorf("told %q, want %q", sent, want)
+			t.Errorf("sent %q, want %q", sent, want)
 		}
 	})
 }

@@ -19,7 +19,7 @@ func TestInvalidSettingsNameTheirSource(t *testing.T) {
 		{"variable", "CARTWHEEL_WEIGHT", "x", "", nil, `CARTWHEEL_WEIGHT: weight "x": `},
 		{"variable, out of range", "CARTWHEEL_WEIGHT", "101", "", nil, "CARTWHEEL_WEIGHT: weight 101: use a number from 1 to 100"},
 		{"variable, zero", "CARTWHEEL_N", "0", "", nil, "CARTWHEEL_N: n 0: use at least 1"},
-		{"variable, a slip", "CARTWHEEL_EXPCT", "3", "", nil, "CARTWHEEL_EXPCT is not a known setting; did you mean CARTWHEEL_EXPECT?"},
+		{"variable, misspelled", "CARTWHEEL_EXPCT", "3", "", nil, "CARTWHEEL_EXPCT is not a known setting; did you mean CARTWHEEL_EXPECT?"},
 		{"variable, a word", "CARTWHEEL_LOG_LEVEL", "loud", "", nil, `CARTWHEEL_LOG_LEVEL: log-level "loud": `},
 		{"file", "", "", "weight: many", nil, `configuration file FILE, line 1: weight "many": `},
 		{"file, a time", "", "", "drain: 10", nil, `configuration file FILE, line 1: drain "10": use a duration such as 10s, or 0`},
@@ -52,7 +52,7 @@ func TestInvalidSettingsNameTheirSource(t *testing.T) {
 func TestServeRejectsFaultInjectionOutsideDev(t *testing.T) {
 	help := clitest.Run(t, "", "serve", "--help")
 	if help.Code != exit.OK || strings.Contains(strings.ToLower(help.Stdout), "chaos") {
-		t.Errorf("exit code %d; the help speaks of chaos:\n%s", help.Code, help.Stdout)
+		t.Errorf("exit code %d; the help mentions chaos:\n%s", help.Code, help.Stdout)
 	}
 	for _, fds := range []string{"", "7", "9998,9999", "three,four"} {
 		t.Run(fds, func(t *testing.T) {
@@ -61,7 +61,7 @@ func TestServeRejectsFaultInjectionOutsideDev(t *testing.T) {
 			clitest.Run(t, "", "serve", "--name", "n1", "--data", data).Expect(t, fds, exit.Usage, "",
 				"cartwheel: CARTWHEEL_CHAOS_FD="+fds+" was not set by \"cartwheel dev --chaos\" and must be unset: ")
 			if _, err := os.Stat(data); err == nil {
-				t.Error("the node has begun")
+				t.Error("the node has started")
 			}
 		})
 	}

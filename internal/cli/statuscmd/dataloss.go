@@ -74,7 +74,8 @@ the lost data. Without IDs, the command shows all unacknowledged reports and ask
   cartwheel data-loss acknowledge 3f2a9c01b7de`,
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			if len(ids) == 0 && !yes && (asJSON || !output.IsTerminal(cmd.InOrStdin())) {
-				return exit.Usagef(`cannot ask for confirmation %s; add --yes, or pass the IDs that "cartwheel data-loss" lists`, cmdutil.NoPromptReason(asJSON))
+				return exit.Usagef(`cannot ask for confirmation %s; add --yes, or pass the IDs that "cartwheel data-loss" lists`,
+					cmdutil.NoPromptReason(asJSON))
 			}
 			return remote.WithClient(func(c *client.Client) error {
 				loss, err := fetchDataLoss(cmd, c)
@@ -118,7 +119,8 @@ func acknowledgeLoss(cmd *cobra.Command, c *client.Client, ids []string, asJSON 
 func fetchDataLoss(cmd *cobra.Command, c *client.Client) (*client.DataLoss, error) {
 	loss, err := c.DataLoss(cmd.Context())
 	if e, ok := errors.AsType[*client.StatusError](err); ok && e.Status == http.StatusNotFound {
-		return nil, fmt.Errorf("%s runs an older version that does not record data loss; use --endpoint to connect to an upgraded node", e.Endpoint)
+		return nil, fmt.Errorf("%s runs an older version that does not record data loss; use --endpoint to connect to an upgraded node",
+			e.Endpoint)
 	}
 	return loss, err
 }

@@ -73,7 +73,8 @@ func diagnose(view *client.Cluster) (diagnosis, error) {
 		return diagnosis{}, fmt.Errorf("parse the node's response: %w", err)
 	}
 	if response.Risks == nil {
-		return diagnosis{}, fmt.Errorf("%s runs an older version that does not report risks; use --endpoint to connect to an upgraded node", output.Printable(view.Node))
+		return diagnosis{}, fmt.Errorf("%s runs an older version that does not report risks; use --endpoint to connect to an upgraded node",
+			output.Printable(view.Node))
 	}
 	d := diagnosis{response.Verdict.State, health.Ranked(response.Verdict.Findings, response.Risks)}
 	if len(d.Risks) > 0 && d.Risks[0].State == health.Trouble {

@@ -19,10 +19,10 @@ func TestDoctor(t *testing.T) {
 		code          int
 		want          string
 	}{
-		"nothing":         {clitest.HealthyStatus, "", exit.OK, "no risks found\n"},
-		"a warning":       {clitest.HealthyStatus, warning, exit.OK, "1. warning: not synced\n   action: sync\n"},
-		"a standing risk": {clitest.HealthyStatus, trouble, exit.Failed, "1. degraded: open\n   action: close\n"},
-		"mending":         {clitest.RepairingStatus, "", exit.Repairing, "1. repairing: n2 lacks 7 writes\n   action: wait\n"},
+		"nothing":       {clitest.HealthyStatus, "", exit.OK, "no risks found\n"},
+		"a warning":     {clitest.HealthyStatus, warning, exit.OK, "1. warning: not synced\n   action: sync\n"},
+		"a severe risk": {clitest.HealthyStatus, trouble, exit.Failed, "1. degraded: open\n   action: close\n"},
+		"repairing":     {clitest.RepairingStatus, "", exit.Repairing, "1. repairing: n2 lacks 7 writes\n   action: wait\n"},
 		"more than three": {clitest.DegradedStatus, trouble + "," + warning, exit.Failed, "1. degraded: n2 is \\x1b[31maway\n   action: start it\n" +
 			"2. degraded: open\n   action: close\n3. warning: not synced\n   action: sync\n\nother findings:\nrepairing: n2 lacks 7 writes; wait\n"},
 	} {

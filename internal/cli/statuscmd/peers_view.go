@@ -35,7 +35,8 @@ func (s clusterStatus) renderPeerTLS(p output.Palette) string {
 			refused = append(refused, fmt.Sprintf("%s %s %s at %s: %s", member, verb, r.Peer, r.Last.Local().Format(time.TimeOnly), r.Why))
 		}
 	}
-	text := fmt.Sprintf("peers: %d of %d members use only TLS between nodes%s\n", len(view.Verdict.Peers)-len(plain), len(s.Members), s.notRespondingSuffix())
+	text := fmt.Sprintf("peers: %d of %d members use only TLS between nodes%s\n",
+		len(view.Verdict.Peers)-len(plain), len(s.Members), s.notRespondingSuffix())
 	lines := slices.Concat(plain, refused)
 	if more := len(lines) - maxFindings; more > 0 {
 		lines = append(lines[:maxFindings], fmt.Sprintf("and %d more; use --json to see all", more))

@@ -21,14 +21,14 @@ func TestScrub(t *testing.T) {
 		code        int
 		words       string
 	}{
-		"show":             {"", 200, "", ended, exit.OK, "2026-01-02 03:04 UTC"},
-		"as JSON":          {"--json", 200, "", ended, exit.OK, `"damaged_tables": 1`},
-		"force":            {"--now", 200, forced, ended, exit.OK, "2 of 8 partitions"},
-		"wait":             {"--now --wait", 200, forced, ended, exit.OK, "tables: 1, records: 0"},
-		"a member is away": {"--wait", 200, "", away, exit.Failed, "n2: it does not answer"},
-		"it missed that":   {"--now", 200, away, ended, exit.Failed, "n2 did not confirm"},
-		"damage is left":   {"", 200, "", `{"members":[{"name":"n1","unrepaired":2}]}`, exit.Failed, "n1: 2 not repaired"},
-		"an older node":    {"--now", 404, `{"error":"there is no such resource"}`, "", exit.Failed, "upgrade it first"},
+		"show":                        {"", 200, "", ended, exit.OK, "2026-01-02 03:04 UTC"},
+		"as JSON":                     {"--json", 200, "", ended, exit.OK, `"damaged_tables": 1`},
+		"force":                       {"--now", 200, forced, ended, exit.OK, "2 of 8 partitions"},
+		"wait":                        {"--now --wait", 200, forced, ended, exit.OK, "tables: 1, records: 0"},
+		"a member is down":            {"--wait", 200, "", away, exit.Failed, "n2: it does not answer"},
+		"a member missed the request": {"--now", 200, away, ended, exit.Failed, "n2 did not confirm"},
+		"unrepaired corruption":       {"", 200, "", `{"members":[{"name":"n1","unrepaired":2}]}`, exit.Failed, "n1: 2 not repaired"},
+		"an older node":               {"--now", 404, `{"error":"there is no such resource"}`, "", exit.Failed, "upgrade it first"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			clitest.ServeChanges(t, tc.status, tc.posted, tc.got)

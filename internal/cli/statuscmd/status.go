@@ -81,7 +81,8 @@ func (o statusOutput) fetchStatus(ctx context.Context, c *client.Client) (cluste
 			output.Printable(cmp.Or(s.NotReady, "it has not received the ring yet")))
 	}
 	if s.Verdict == nil && o.check {
-		return s, fmt.Errorf("%s runs an older version that does not report the cluster's health; use --endpoint to connect to an upgraded node", output.Printable(cmp.Or(s.Node, "the node")))
+		return s, fmt.Errorf("%s runs an older version that does not report the cluster's health; use --endpoint to connect to an upgraded node",
+			output.Printable(cmp.Or(s.Node, "the node")))
 	}
 	return s, nil
 }

@@ -26,9 +26,9 @@ func TestStatusCheckReportsHealth(t *testing.T) {
 		code int
 		want string
 	}{
-		"well":    {clitest.HealthyStatus, exit.OK, "healthy: fine\n"},
-		"mending": {clitest.RepairingStatus, exit.Repairing, "repairing: n2 lacks 7 writes; wait\n"},
-		"trouble": {clitest.DegradedStatus, exit.Failed, "degraded: n2 is \\x1b[31maway; start it\nrepairing: n2 lacks 7 writes; wait\n"},
+		"healthy":   {clitest.HealthyStatus, exit.OK, "healthy: fine\n"},
+		"repairing": {clitest.RepairingStatus, exit.Repairing, "repairing: n2 lacks 7 writes; wait\n"},
+		"degraded":  {clitest.DegradedStatus, exit.Failed, "degraded: n2 is \\x1b[31maway; start it\nrepairing: n2 lacks 7 writes; wait\n"},
 	} {
 		clitest.ServeJSON(t, "/cluster", tc.body)
 		clitest.Run(t, "", "status", "--check").Expect(t, name, tc.code, tc.want)
@@ -71,14 +71,14 @@ func TestStatusWatch(t *testing.T) {
 	t.Setenv(config.EndpointVariable, srv.URL)
 	got := clitest.Run(t, "", "status", "--check", "--watch")
 	if got.Code != exit.OK || asked.Load() != 4 || strings.Count(got.Stdout, "degraded") != 1 || strings.Count(got.Stdout, "repairing") != 2 || !strings.HasSuffix(got.Stdout, "healthy: fine\n") {
-		t.Errorf("asked %d times: %+v", asked.Load(), got)
+		t.Errorf("%d requests: %+v", asked.Load(), got)
 	}
 	if got := interruptAtOutput(t, "status", "--watch"); got.Code != exit.OK || !strings.Contains(got.Stdout, "NAME") {
 		t.Errorf("interrupted: %+v", got)
 	}
 	responses = []string{clitest.DegradedStatus}
 	if got := interruptAtOutput(t, "status", "--watch", "--check"); got.Code != exit.Failed {
-		t.Errorf("interrupted before all was well: %+v", got)
+		t.Errorf("interrupted before the cluster was healthy: %+v", got)
 	}
 }
 

@@ -91,7 +91,8 @@ func renderCARotation(members []client.Member, all int) (text string) {
 		return ""
 	}
 	for _, name := range slices.Sorted(maps.Keys(trusted)) {
-		text += fmt.Sprintf("TLS: the CA %q is trusted by %d of %s, and signed the certificates of %d\n", name, trusted[name], output.Plural(all, "member"), signed[name])
+		text += fmt.Sprintf("TLS: the CA %q is trusted by %d of %s, and signed the certificates of %d\n",
+			name, trusted[name], output.Plural(all, "member"), signed[name])
 	}
 	return text
 }

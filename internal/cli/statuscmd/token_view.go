@@ -32,7 +32,8 @@ func (s clusterStatus) renderAuth(p output.Palette) string {
 				member, cmp.Or(c.Name, "a client"), c.Address, c.Why, c.Requests, c.Last.Local().Format(time.TimeOnly))))
 		}
 	}
-	parts := []string{fmt.Sprintf("tokens: required by %d of %s%s", len(modes["require"]), output.Plural(len(s.Members), "member"), s.notRespondingSuffix())}
+	parts := []string{fmt.Sprintf("tokens: required by %d of %s%s",
+		len(modes["require"]), output.Plural(len(s.Members), "member"), s.notRespondingSuffix())}
 	for _, mode := range [...]string{"observe", "off"} {
 		if names := modes[mode]; len(names) > 0 {
 			parts = append(parts, p.Warn.Sprintf("auth=%s on %s, so requests without a token are accepted there", mode, strings.Join(names, ", ")))

@@ -67,7 +67,8 @@ func renderTombstones(t *client.Tombstones, now time.Time) string {
 			row = output.Cells(m.Name, "?", "?", "?")
 		}
 		if rows = append(rows, row); m.SetAside > 0 {
-			fmt.Fprintf(&b, "%s quarantined %s that no other owner has; see set-aside/ in its data directory\n", m.Name, output.Plural(m.SetAside, "key"))
+			fmt.Fprintf(&b, "%s quarantined %s that no other owner has; see set-aside/ in its data directory\n",
+				m.Name, output.Plural(m.SetAside, "key"))
 		}
 	}
 	output.AppendTable(&b, rows)

@@ -144,7 +144,8 @@ func renderTop(s clusterStatus, nodes status.NodeList, history topHistory, p out
 	var b strings.Builder
 	b.WriteString(s.renderHealth(p))
 	b.WriteByte('\n')
-	rows := [][]output.Cell{output.Cells("NODE", "STATE", "READS/S", "WRITES/S", "FAILED/S", "P50 MS", "P99 MS", "NO QUORUM/S", "HINTS", "MEMORY", "DISK FREE")}
+	rows := [][]output.Cell{output.Cells("NODE", "STATE", "READS/S", "WRITES/S", "FAILED/S",
+		"P50 MS", "P99 MS", "NO QUORUM/S", "HINTS", "MEMORY", "DISK FREE")}
 	add := func(name string, state output.Cell, value func(column string) *float64, memory, disk string) {
 		row := append(output.Cells(name), state)
 		for _, column := range []string{"reads", "writes", "failed", "p50", "p99", "misses", "hints"} {
