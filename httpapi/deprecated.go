@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"cartwheel/internal/cluster"
+	peers "cartwheel/internal/cluster"
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/monitor/timeseries"
 	"cartwheel/storage"
@@ -32,7 +32,7 @@ func newDefaultCollector(cfg Config) *status.Collector {
 		Node: cfg.Node, Version: cfg.Version, Logger: cfg.Logger, Usage: cfg.Usage,
 		IsUp: func(string) bool { return true }, // Node.Ask skips the members that are down.
 		Disk: func() storage.Stats { return diskStatsFromSamples(cfg.Node.Samples()) },
-		Call: func(ctx context.Context, uuid string, _ cluster.Kind, request []byte) ([]byte, error) {
+		Call: func(ctx context.Context, uuid string, _ peers.Kind, request []byte) ([]byte, error) {
 			response, ok := cfg.Node.Ask(ctx, map[string][]byte{uuid: request})[uuid]
 			if !ok {
 				return nil, context.DeadlineExceeded
