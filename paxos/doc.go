@@ -1,20 +1,24 @@
-// Package paxos decides one value among several nodes, once and for good, while any majority of them is there (Lamport,
-// "Paxos Made Simple", 2001). Nobody leads: whoever wants a decision proposes, and all who propose learn the same value.
+// Package paxos implements single-decree Paxos (Lamport, "Paxos Made Simple", 2001). A set of nodes
+// agrees on one value, which never changes afterwards, as long as a majority of them is reachable.
+// There is no leader: any node may propose, and all proposers learn the same value. Cartwheel uses
+// it to agree on the next version of the ring.
 //
-// An [Acceptor] is what a node has promised and accepted. It is a plain value: whoever keeps it makes it durable after
-// each change, before it answers. A proposer needs no state. With three acceptors:
+// An [Acceptor] is the state of one node. It is a plain value, and the caller must make it durable
+// after each change, before responding. A proposer needs no durable state. This is an example with
+// three acceptors:
 //
-//	p proposes "x"                 n1                n2                n3
-//	Prepare(1)  ─────────────────> promises          promises          is away
-//	Choose: nobody has accepted anything, so it is "x"
-//	Accept(1, "x")  ─────────────> accepts           accepts
-//	two of three: "x" is decided, also if p dies now
+//	p proposes "x"      n1         n2                n3
+//	Prepare(1)          promises   promises          is down
+//	Choose returns "x", because no acceptor has accepted a value.
+//	Accept(1, "x")      accepts    accepts
+//	A majority has accepted "x", so it is decided even if p crashes now.
 //
 //	q proposes "y"
-//	Prepare(2)  ─────────────────> is away           promises, and    promises
-//	                                                 has accepted "x"
-//	Choose: it is "x"
-//	Accept(2, "x")  ─────────────>                   accepts           accepts
+//	Prepare(2)          is down    promises, and     promises
+//	                               reports "x"
+//	Choose returns "x".
+//	Accept(2, "x")                 accepts           accepts
 //
-// Nothing here knows a clock, a lock or a network. The tests search all ways in which messages can be late, doubled or lost.
+// The package uses no clock, lock or network. Its tests explore all ways in which messages can be
+// delayed, duplicated or lost.
 package paxos

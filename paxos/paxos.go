@@ -5,29 +5,33 @@ import (
 	"math/rand/v2"
 )
 
-// Ballot orders proposals. The zero Ballot comes before all others.
+// Ballot is a proposal number. The zero Ballot is lower than all others.
 type Ballot struct {
 	Round uint64 `json:"round"`
-	By    uint64 `json:"by"` // random, so that no two proposals have one ballot, not even of one node before and after a restart
+	// By is random, so that no two proposals share a ballot, even if one node makes them before and
+	// after a restart.
+	By uint64 `json:"by"`
 }
 
-// Next returns a new ballot above b.
+// Next returns a new, unique ballot that is higher than b.
 func (b Ballot) Next() Ballot { return Ballot{b.Round + 1, rand.Uint64()} }
 
-// Compare orders ballots.
+// Compare returns -1, 0 or +1 as b is lower than, equal to or higher than c.
 func (b Ballot) Compare(c Ballot) int {
 	return cmp.Or(cmp.Compare(b.Round, c.Round), cmp.Compare(b.By, c.By))
 }
 
-// Acceptor is what one node has promised and accepted about one decision. The zero value has done neither.
+// Acceptor is one node's state for one decision: its promise, and the last proposal that it
+// accepted. The zero value has promised and accepted nothing.
 type Acceptor struct {
-	Promised Ballot `json:"promised"` // it takes part in no lower ballot
-	Accepted Ballot `json:"accepted"` // of Value; zero: none
+	Promised Ballot `json:"promised"` // lower ballots are rejected
+	Accepted Ballot `json:"accepted"` // the ballot of Value; zero if no value was accepted
 	Value    []byte `json:"value,omitempty"`
 }
 
-// Prepare promises to take part in no lower ballot than b, and reports whether it does. What it has accepted goes back to
-// the proposer with the promise.
+// Prepare handles phase 1. It promises to reject all ballots lower than b and returns true, unless
+// the acceptor has already promised a higher ballot. The caller must send the accepted ballot and
+// value back to the proposer with the promise.
 func (a *Acceptor) Prepare(b Ballot) bool {
 	if b.Compare(a.Promised) < 0 {
 		return false
@@ -36,7 +40,8 @@ func (a *Acceptor) Prepare(b Ballot) bool {
 	return true
 }
 
-// Accept accepts a value, and reports whether it does.
+// Accept handles phase 2. It accepts the value and returns true, unless the acceptor has promised a
+// ballot higher than b.
 func (a *Acceptor) Accept(b Ballot, value []byte) bool {
 	if b.Compare(a.Promised) < 0 {
 		return false
@@ -45,11 +50,12 @@ func (a *Acceptor) Accept(b Ballot, value []byte) bool {
 	return true
 }
 
-// Majority returns how many of so many acceptors have to promise, and then to accept.
+// Majority returns the quorum size of both phases for the given number of acceptors.
 func Majority(acceptors int) int { return acceptors/2 + 1 }
 
-// Choose returns the value to be accepted after a majority has promised a ballot: want, unless one of them has accepted
-// another. That one may be decided already.
+// Choose returns the value that a proposer must send in phase 2, given the states of the majority
+// that promised its ballot. That is the accepted value with the highest ballot, because it may
+// already be decided. If no acceptor has accepted a value, it is want.
 func Choose(want []byte, promised []Acceptor) []byte {
 	latest := Ballot{}
 	for _, a := range promised {

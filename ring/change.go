@@ -6,34 +6,36 @@ import (
 	"slices"
 )
 
-// A Change is what an operator wants of the members. Members are named by uuid.
+// A Change describes a membership change that an operator has requested. It identifies members by
+// UUID.
 type Change struct {
-	Join  []Member         // with their addresses, weights and zones; one with Tokens takes the place of that member
-	Leave []string         // they hand over what they have
-	Dead  []string         // an operator gives them up: see [Member]
+	Join  []Member         // new members; a member with Tokens set replaces the member with that UUID
+	Leave []string         // members that leave after handing over their data
+	Dead  []string         // members to force-remove; see [Member]
 	Place map[string]Place // new weights and zones
 }
 
-// Begin returns the document with which the change begins. d must have no stage, and no member that has left. Members
-// that were given up before leave as well.
+// Begin returns the next version of d, which starts the membership change c. It fails if d has a
+// stage or a member with StatusLeft. Members that were force-removed earlier also leave with this
+// change.
 //
-// The documents of a change:
+// A change in which n4 joins and n1 leaves goes through these documents:
 //
-//	version   stage       n4 joins   n1 leaves   reads ask   writes go to
-//	7         none        -          member      n1 n2 n3    n1 n2 n3
-//	8         copying     joining    leaving     n1 n2 n3    n1 n2 n3 n4
-//	9         switching   joining    leaving     n2 n3 n4    n1 n2 n3 n4
-//	10        none        member     left        n2 n3 n4    n2 n3 n4
-//	11        none        member     removed     n2 n3 n4    n2 n3 n4
+//	version  stage      n4       n1       reads go to  writes go to
+//	7        none       -        member   n1 n2 n3     n1 n2 n3
+//	8        copying    joining  leaving  n1 n2 n3     n1 n2 n3 n4
+//	9        switching  joining  leaving  n2 n3 n4     n1 n2 n3 n4
+//	10       none       member   left     n2 n3 n4     n2 n3 n4
+//	11       none       member   removed  n2 n3 n4     n2 n3 n4
 func (d Document) Begin(c Change) (Document, error) {
-	if d.Stage != StageNone || d.hasLeft() {
+	if d.Stage != StageNone || d.hasLeftMember() {
 		return Document{}, fmt.Errorf("ring: another membership change is in progress")
 	}
-	next := d.child()
+	next := d.nextVersion()
 	next.Stage = StageCopying
 	for _, uuids := range [][]string{c.Leave, c.Dead, slices.Sorted(maps.Keys(c.Place))} {
 		for _, uuid := range uuids {
-			m := next.member(uuid)
+			m := next.findMember(uuid)
 			if m == nil {
 				return Document{}, fmt.Errorf("ring: there is no member %.80q", uuid)
 			}
@@ -44,7 +46,7 @@ func (d Document) Begin(c Change) (Document, error) {
 			}
 		}
 	}
-	next.remove(func(m Member) bool { return m.Dead && m.Status == StatusJoining })
+	next.removeMembers(func(m Member) bool { return m.Dead && m.Status == StatusJoining })
 	for i := range next.Members {
 		if m := &next.Members[i]; m.Dead {
 			m.Status = StatusLeaving
@@ -56,16 +58,18 @@ func (d Document) Begin(c Change) (Document, error) {
 	if err := next.Validate(); err != nil {
 		return Document{}, fmt.Errorf("ring: the change would produce an invalid ring: %w", err)
 	}
-	return next.canonical(), nil
+	return next.canonicalCopy(), nil
 }
 
-// addJoining adds a member that joins. If m.Tokens names a member, m takes that member's place.
+// addJoining adds m as a joining member. If m.Tokens is the UUID of a member, m inherits that
+// member's tokens.
 func (d *Document) addJoining(m Member) {
 	m.Status, m.Next, m.Dead = StatusJoining, Place{}, false
-	if old := d.member(m.Tokens); old != nil {
+	if old := d.findMember(m.Tokens); old != nil {
 		m.Tokens = old.tokenUUID()
 	}
-	// The new member may take the name as well. The dead member goes by its uuid until it has left.
+	// A replacement may reuse the name of the force-removed member. Names must be unique, so the
+	// old member is renamed to its UUID until it has left.
 	for i, old := range d.Members {
 		if old.Dead && old.Name == m.Name && old.tokenUUID() == m.Tokens {
 			d.Members[i].Name = old.UUID
@@ -74,121 +78,132 @@ func (d *Document) addJoining(m Member) {
 	d.Members = append(d.Members, m)
 }
 
-// Substitute returns the document in which m takes the place of a joining member that is lost. The
-// open change continues with m, which gets the tokens of the lost member. This is possible until reads
-// rely on the next owners.
+// Substitute returns the next version of d, in which m replaces the joining member with the UUID
+// lost and inherits its tokens. The change in progress continues with m. Substitute fails in
+// StageSwitching, because reads then rely on the next owners.
 func (d Document) Substitute(lost string, m Member) (Document, error) {
-	next := d.child()
-	old := next.member(lost)
+	next := d.nextVersion()
+	old := next.findMember(lost)
 	if old == nil || old.Status != StatusJoining || d.Stage == StageSwitching {
 		return Document{}, fmt.Errorf("ring: there is no joining member %.80q that can be replaced at this stage", lost)
 	}
 	m.Tokens = old.tokenUUID()
-	next.remove(func(m Member) bool { return m.UUID == lost })
+	next.removeMembers(func(m Member) bool { return m.UUID == lost })
 	next.addJoining(m)
-	return next.canonical(), next.Validate()
+	return next.canonicalCopy(), next.Validate()
 }
 
-// Invite returns the document before the one with which a change begins, if members join by it. Owners stay as they are, so that
-// nothing needs the new members until they have it. Then Begin follows, with an empty Change.
+// Invite is like Begin, but returns a document without a stage, which only announces the joining
+// members. The owners do not change, so no request depends on the new members before they have
+// received the ring. Call Begin with an empty Change afterwards.
 func (d Document) Invite(c Change) (Document, error) {
 	next, err := d.Begin(c)
 	next.Stage = StageNone
 	return next, err
 }
 
-// Invites reports whether d comes from Invite.
+// Invites reports whether d has joining members but no stage, like a document that Invite returned.
 func (d Document) Invites() bool {
 	return d.Stage == StageNone && slices.ContainsFunc(d.Members, func(m Member) bool { return m.Status == StatusJoining })
 }
 
-// Advance returns the document that follows d in an open change, and false if no change is open.
+// Advance returns the next document of the membership change in progress, or false if there is no
+// such change. See [Document.Begin] for the sequence.
 func (d Document) Advance() (next Document, open bool) {
 	switch {
-	case d.Stage != StageNone && !d.lives(Member.stays):
-		// All next owners were given up. The present ones have got every write in both stages, so they stay.
-		return d.undone(), true
+	case d.Stage != StageNone && !d.hasLiveMember(Member.isNextOwner):
+		// All next owners were force-removed, so roll the change back. That is safe because the
+		// current owners have received every write in both stages.
+		return d.rolledBack(), true
 	case d.Stage == StageCopying:
-		next = d.child()
+		next = d.nextVersion()
 		next.Stage = StageSwitching
 		return next, true
 	case d.Stage == StageSwitching:
-		next = d.child().settled()
+		next = d.nextVersion().withChangeApplied()
 		next.Stage = StageNone
-		// Nobody waits for what the dead have.
-		next.remove(func(m Member) bool { return m.Status == StatusLeft && m.Dead })
+		// Force-removed members have no data to hand over, so remove them immediately.
+		next.removeMembers(func(m Member) bool { return m.Status == StatusLeft && m.Dead })
 		return next, true
-	case d.hasLeft():
-		next = d.child()
-		next.remove(func(m Member) bool { return m.Status == StatusLeft })
+	case d.hasLeftMember():
+		next = d.nextVersion()
+		next.removeMembers(func(m Member) bool { return m.Status == StatusLeft })
 		return next, true
 	}
 	return Document{}, false
 }
 
-// GiveUp returns the document in which these members are dead. It is possible at any time, since reads ask nobody else by it.
-// The dead leave with the next change, and until then another node can take their place. Only those who were joining are gone
-// at once, if nobody relies on their copies yet.
+// GiveUp returns the next version of d, in which the given members are force-removed (Dead). It is
+// allowed in any stage, because it does not send reads to different owners.
+//
+// A force-removed member leaves with the next change, and until then another node can replace it. A
+// joining member is removed immediately in StageCopying, because no read relies on its replicas
+// yet.
 func (d Document) GiveUp(uuids ...string) (Document, error) {
-	next := d.child()
+	next := d.nextVersion()
 	for _, uuid := range uuids {
-		m := next.member(uuid)
+		m := next.findMember(uuid)
 		if m == nil {
 			return Document{}, fmt.Errorf("ring: there is no member %.80q", uuid)
 		}
 		m.Dead = true
 	}
-	if !next.lives(Member.owns) && !next.lives(Member.stays) {
+	if !next.hasLiveMember(Member.isOwner) && !next.hasLiveMember(Member.isNextOwner) {
 		return Document{}, fmt.Errorf("ring: cannot force-remove all owners, because no member would be left to own the data")
 	}
 	if d.Stage == StageCopying {
-		next.remove(func(m Member) bool { return m.Dead && m.Status == StatusJoining })
+		next.removeMembers(func(m Member) bool { return m.Dead && m.Status == StatusJoining })
 	}
 	return next, next.Validate()
 }
 
-// Cancel returns the document that gives an open change up, and false if that is not possible: from switching on
-// reads rely on the next owners. Those who were joining may not come back with what they have copied.
+// Cancel returns the next version of d, in which the change in progress is rolled back. It returns
+// false if there is no change, if all current owners are force-removed, or if the change has
+// reached StageSwitching, where reads rely on the next owners. The joining members are removed
+// permanently, so they cannot come back with the data that they have copied.
 func (d Document) Cancel() (next Document, possible bool) {
-	if d.Stage != StageCopying && !d.Invites() || !d.lives(Member.owns) {
+	if d.Stage != StageCopying && !d.Invites() || !d.hasLiveMember(Member.isOwner) {
 		return Document{}, false
 	}
-	return d.undone(), true
+	return d.rolledBack(), true
 }
 
-// undone returns the next document, with the owners from before the open change.
-func (d Document) undone() Document {
-	next := d.child()
+// rolledBack returns the next version of d, with the owners that it had before the change in
+// progress.
+func (d Document) rolledBack() Document {
+	next := d.nextVersion()
 	next.Stage = StageNone
-	next.remove(func(m Member) bool { return m.Status == StatusJoining })
+	next.removeMembers(func(m Member) bool { return m.Status == StatusJoining })
 	for i := range next.Members {
 		next.Members[i].Status, next.Members[i].Next = StatusMember, Place{}
-		// Who is dead stays so, and leaves with the next change.
+		// A force-removed member stays Dead, and leaves with the next change.
 	}
 	return next
 }
 
-// lives reports whether d has such a member that was not given up.
-func (d Document) lives(such func(Member) bool) bool {
-	return slices.ContainsFunc(d.Members, func(m Member) bool { return !m.Dead && such(m) })
+// hasLiveMember reports whether d has a member that satisfies matches and is not force-removed.
+func (d Document) hasLiveMember(matches func(Member) bool) bool {
+	return slices.ContainsFunc(d.Members, func(m Member) bool { return !m.Dead && matches(m) })
 }
 
-// child returns a copy of d as the next version.
-func (d Document) child() Document {
-	next := d.canonical()
+// nextVersion returns a deep copy of d with the next version number, and with d as its parent.
+func (d Document) nextVersion() Document {
+	next := d.canonicalCopy()
 	next.Version, next.Parent = d.Version+1, d.Hash()
 	return next
 }
 
-// settled returns d as it is when its change is over: the next owners are the only ones, and those that go have left.
-func (d Document) settled() Document {
-	d = d.canonical()
+// withChangeApplied returns a copy of d with the members as they are after the change: joining
+// members have joined, leaving members have left, and new weights and zones apply. The version and
+// the stage are unchanged.
+func (d Document) withChangeApplied() Document {
+	d = d.canonicalCopy()
 	for i := range d.Members {
 		m := &d.Members[i]
 		if m.Next != (Place{}) {
 			m.Weight, m.Zone, m.Next = m.Next.Weight, m.Next.Zone, Place{}
 		}
-		if m.stays() {
+		if m.isNextOwner() {
 			m.Status = StatusMember
 		} else {
 			m.Status = StatusLeft
@@ -197,12 +212,13 @@ func (d Document) settled() Document {
 	return d
 }
 
-func (d Document) hasLeft() bool {
+// hasLeftMember reports whether any member has StatusLeft.
+func (d Document) hasLeftMember() bool {
 	return slices.ContainsFunc(d.Members, func(m Member) bool { return m.Status == StatusLeft })
 }
 
-// member returns the record of a member, nil if there is none.
-func (d *Document) member(uuid string) *Member {
+// findMember returns a pointer into d.Members for the member with the given UUID, or nil.
+func (d *Document) findMember(uuid string) *Member {
 	for i := range d.Members {
 		if d.Members[i].UUID == uuid {
 			return &d.Members[i]
@@ -211,13 +227,14 @@ func (d *Document) member(uuid string) *Member {
 	return nil
 }
 
-// remove removes members for ever.
-func (d *Document) remove(gone func(Member) bool) {
+// removeMembers deletes the matching members and adds their UUIDs to d.Removed, so that they can
+// never rejoin.
+func (d *Document) removeMembers(shouldRemove func(Member) bool) {
 	for _, m := range d.Members {
-		if gone(m) {
+		if shouldRemove(m) {
 			d.Removed = append(d.Removed, m.UUID)
 		}
 	}
-	d.Members = slices.DeleteFunc(d.Members, gone)
+	d.Members = slices.DeleteFunc(d.Members, shouldRemove)
 	slices.Sort(d.Removed)
 }

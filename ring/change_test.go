@@ -77,7 +77,7 @@ func TestChange(t *testing.T) {
 			}
 			before = r
 			next, open = next.Advance()
-			if !open && !slices.EqualFunc(placed(r, r.asked), promised, slices.Equal) {
+			if !open && !slices.EqualFunc(placed(r, r.readPlacement), promised, slices.Equal) {
 				t.Fatalf("seed %d: other owners than the change had promised", seed)
 			}
 		}
@@ -96,7 +96,7 @@ func TestReplace(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := mustNew(t, next)
-	now, then := placed(r, r.asked), placed(r, r.Also())
+	now, then := placed(r, r.readPlacement), placed(r, r.Also())
 	for p := range now {
 		for i, uuid := range now[p] {
 			if uuid == gone {
@@ -122,7 +122,7 @@ func TestCancelAndGiveUp(t *testing.T) {
 	if err != nil || dead.Stage != StageCopying {
 		t.Errorf("given up: %+v, %v", dead, err)
 	}
-	for _, list := range placed(mustNew(t, dead), mustNew(t, dead).also) {
+	for _, list := range placed(mustNew(t, dead), mustNew(t, dead).otherPlacement) {
 		if slices.Contains(list, "fresh") {
 			t.Fatalf("it is a next owner: %v", list)
 		}
@@ -131,7 +131,7 @@ func TestCancelAndGiveUp(t *testing.T) {
 	if !ok || back.Version != 3 || len(back.Members) != 4 || !slices.Equal(back.Removed, []string{"fresh"}) {
 		t.Errorf("cancelled: %+v", back)
 	}
-	if a, b := mustNew(t, d), mustNew(t, back); !slices.EqualFunc(placed(a, a.asked), placed(b, b.asked), slices.Equal) {
+	if a, b := mustNew(t, d), mustNew(t, back); !slices.EqualFunc(placed(a, a.readPlacement), placed(b, b.readPlacement), slices.Equal) {
 		t.Error("other owners after a change that was given up")
 	}
 	switching, _ := next.Advance()
@@ -151,7 +151,7 @@ func TestInvite(t *testing.T) {
 	if err != nil || !invited.Invites() || d.Invites() {
 		t.Fatalf("%+v, %v", invited, err)
 	}
-	if r := mustNew(t, invited); r.Also() != nil || !slices.EqualFunc(placed(r, r.asked), placed(mustNew(t, d), mustNew(t, d).asked), slices.Equal) {
+	if r := mustNew(t, invited); r.Also() != nil || !slices.EqualFunc(placed(r, r.readPlacement), placed(mustNew(t, d), mustNew(t, d).readPlacement), slices.Equal) {
 		t.Error("an invitation changes owners")
 	}
 	given, err := invited.GiveUp("lost")

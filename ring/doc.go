@@ -1,87 +1,90 @@
-// Package ring places keys on members. A Ring is an immutable value computed
-// from a Document, the agreed description of a cluster: equal documents give
-// equal rings on every node, whatever the order of their members. Nothing here
-// does I/O, reads a clock or draws a random number.
+// Package ring implements consistent hashing: it maps keys to partitions, and partitions to the
+// members that own them.
 //
-// # Model
+// A [Ring] is an immutable value that is computed from a [Document], the description of the cluster
+// that all members have agreed on. Equal documents give equal rings on every node, regardless of
+// the order of their members. The package does no I/O, and uses no clock and no random numbers.
 //
-// The hash space (xxhash64 of [Key.Name]) is cut into Q equal partitions, Q a
-// power of two fixed when the cluster is created. A key belongs to the
-// partition that the top bits of its hash name. A member has tokens: points of
-// the same space, derived from its uuid, Document.Tokens of them for each unit
-// of weight. The distance of a member from a partition is measured clockwise,
-// from the end of the partition to the member's first token.
+// # Placement
 //
-// Owners are chosen by a capped match. All (partition, member) pairs are taken
-// nearest first; a pair is passed over if the partition has its N owners, or if
-// the member is full: it already owns its share of the Q*N replicas by weight
-// plus 5 %, rounded down. A slot that nobody with room can take then goes to
-// the nearest member that lacks the partition, full or not.
+// The hash space (xxhash64 of [Key.Name]) is divided into Q equal partitions. Q is a power of two
+// that is fixed when the cluster is created, and the top bits of a key's hash select its partition.
+// Each member has tokens, which are points in the same space that derive from its UUID. It has
+// Document.Tokens of them per unit of weight. The distance from a partition to a member is measured
+// clockwise, from the end of the partition to the member's next token.
 //
-// Zones: a member is passed over if its zone already holds a replica of the
-// partition and all slots that are left are needed for zones that hold none.
-// Because a slot once needed stays needed, one walk over the pairs is enough. A
-// member without a zone counts as a zone of its own; so with no zone
-// configured, or one zone for all, the rule changes nothing, and a cluster whose
-// members get their zones one at a time never sees "no zone" as a place.
+// Owners are chosen by a greedy matching with a cap on each member's load. The algorithm visits all
+// (partition, member) pairs, nearest first. It skips a pair if the partition already has N owners
+// or if the member is full. A member is full when it owns its weighted share of the Q*N replicas
+// plus 5%, rounded down. A second pass gives each remaining slot to the nearest member that does
+// not own the partition yet, even if that member is full.
 //
-// Members with status member or leaving own partitions, joining ones do not:
-// the owners of a document are those that hold the data while it is in force. A
-// leaving member still holds its copies, a joining one has none yet. The owners
-// that a transition leads to are those of the document that follows it, with
-// the joining as members and the leaving gone.
+// The algorithm also skips a member if its zone already has a replica of the partition and all
+// remaining slots are needed for zones that have none. A slot that is reserved in this way stays
+// reserved, so such a pair never has to be reconsidered. A member without a zone counts as a zone
+// of its own. The rule therefore has no effect if no member has a zone or all have the same one,
+// and a cluster whose members get their zones one at a time never treats "no zone" as one failure
+// domain.
 //
-// The preference list of a partition names every member once: the N owners,
-// then the others that may own, which stand in for them, then the joining and
-// those that have left, each group nearest first. A bucket with its own n_val takes the
-// first n entries; so that these too lie in distinct zones, each group is
-// ordered in rounds, the k-th entry of every zone before the (k+1)-th of any.
-// That differs from nearest first only where zones repeat within a group.
+// The owners under a document are the members that hold the data while that document is in force.
+// Members with the status member or leaving own partitions, because a leaving member still has its
+// replicas. A joining member has none yet. The next owners of a membership change are those of the
+// document after the change, in which the joining members have joined and the leaving members are
+// gone.
 //
-// # Promises
+// # Preference lists
 //
-// In this order, each before the next:
-//   - every partition has min(N, members that may own) distinct owners;
-//   - they lie in as many distinct zones as N and the existing zones allow,
-//     also when a small zone must then carry more than its share;
-//   - no member owns more than its share by weight plus 5 %, as far as the
-//     greedy walk finds room. It may not where shares are few partitions each,
-//     where a zone is too small for its part or its fair share comes near to
-//     every partition (up to 30 % above the mean was seen, at sizes 3, 3, 2, 1),
-//     or where a weight asks for more than all partitions. The overflow follows
-//     the tokens, and so again the weights. There is no such bound from below:
-//     a member may own a third less than its share.
-//   - a member that joins or leaves moves little more than its own share: 1.0
-//     to 1.2 times the ideal with 4 to 32 members and 1024 partitions.
+// The preference list of a partition contains every member once, in three groups: the N owners,
+// then the other members that may own partitions, which serve as fallback nodes, and then the
+// members that are joining or have left. Each group is ordered nearest first.
 //
-// Not promised: the same balance for buckets whose n_val is not the cluster's
-// N; for them nearness decides alone which n of the list hold the data.
+// A bucket with its own n_val uses the first n_val entries. To spread those over distinct zones
+// too, each group is ordered in rounds: the k-th entry of every zone comes before the (k+1)-th
+// entry of any zone. This differs from nearest first only if a zone occurs more than once in a
+// group.
+//
+// # Guarantees
+//
+// In order of priority:
+//
+//   - Every partition has min(N, members that may own partitions) distinct owners.
+//   - The owners are in as many distinct zones as possible, even if a small zone must then carry
+//     more than its share.
+//   - No member owns more than its weighted share plus 5%, as long as the greedy matching finds
+//     members with spare capacity. It may not find any if each share is only a few partitions, if a
+//     zone is too small for its part or its share approaches all partitions (up to 30% above the
+//     mean was measured with zones of 3, 3, 2 and 1 members), or if a weight asks for more than all
+//     partitions. The overflow is distributed by the tokens, and therefore also by weight. There is
+//     no lower bound: a member may own a third less than its share.
+//   - A member that joins or leaves moves little more than its own share: 1.0 to 1.2 times the
+//     ideal, with 4 to 32 members and 1024 partitions.
+//
+// The balance is not guaranteed for buckets whose n_val differs from the cluster's N, because the
+// cap applies only to the first N entries of a preference list.
 //
 // # Documents
 //
-// Documents form a chain: each version carries the hash of its parent, the
-// SHA-256 of its canonical encoding. The encoding carries a format number that
-// stands for the encoding and for the placement rule above; nodes that would
-// compute different owners from one document must refuse it instead, so any
-// change of the rule raises the number.
+// Documents form a chain: each version contains the SHA-256 of its parent's canonical encoding. The
+// encoding has a format number, which covers both the encoding and the placement algorithm. A node
+// that would compute different owners from a document must reject that document, so any change to
+// the algorithm requires a new format number.
 //
 // # Concurrency
 //
-// A Ring is never written after New and may be read by any number of
-// goroutines. Slices it hands out are shared and must not be written to. Users
-// keep the present one behind an atomic.Pointer and use one snapshot for the
-// whole of a request.
+// A Ring is never modified after New, so any number of goroutines may read it. The slices that it
+// returns are shared and must not be modified. Callers keep the current ring in an atomic.Pointer,
+// and use one snapshot for a whole request.
 //
-// # Departures from the paper
+// # Differences from Dynamo
 //
-// DeCandia et al., "Dynamo", SOSP 2007, §4.2, §4.3 and strategy 3 of §6.2:
-//   - the paper gives each of S nodes Q/S tokens that are partitions at once,
-//     redistributed at random when a node leaves and stolen when one joins, so
-//     that placement depends on history and must itself be replicated. Here
-//     placement is a function of the membership alone: tokens only express
-//     nearness, and the cap provides the balance that Q/S tokens provide there.
-//   - the paper walks the ring and skips positions to get distinct physical
-//     nodes (§4.3); here also full members and zones already used are skipped.
-//   - the paper hashes with MD5; xxhash64 is faster and not meant to resist
-//     chosen keys: who can write keys at will can fill one partition.
+// Compare DeCandia et al., "Dynamo", SOSP 2007, §4.2, §4.3 and strategy 3 of §6.2:
+//
+//   - Dynamo gives each of S nodes Q/S tokens, which are also the partitions. They are redistributed
+//     at random when a node leaves and stolen when a node joins, so the placement depends on history
+//     and must itself be replicated. Here the placement is a function of the membership alone.
+//     Tokens only define distances, and the cap provides the balance.
+//   - Dynamo walks the ring and skips positions to get distinct physical nodes (§4.3). This package
+//     also skips full members and zones that already have a replica.
+//   - Dynamo hashes with MD5. xxhash64 is faster, but does not resist chosen keys: a client that can
+//     write arbitrary keys can overload one partition.
 package ring

@@ -11,109 +11,118 @@ import (
 	"strings"
 )
 
-// Defaults for the Document of a new cluster. Documents spell all values out;
-// zero is not read as a default there.
+// The defaults for the Document of a new cluster. A Document must state all values explicitly,
+// because zero does not select a default.
 const (
 	DefaultPartitions = 256
 	DefaultN          = 3
 	DefaultTokens     = 256
 )
 
-// Each format stands for an encoding and for the placement rule. A node that knows other rules would compute other
-// owners, so it must refuse the document. A document has the lowest format that can say it, so that an older program
-// reads what it would understand.
+// A format number covers the encoding and the placement algorithm. A node with a different
+// algorithm would compute different owners, so it must reject the document. A document is encoded
+// in the lowest format that can represent it, so that older versions can read every document that
+// they understand.
 const (
-	firstFormat    = 1
-	changingFormat = 2 // with stages, and with members whose owners change
+	basicFormat    = 1
+	extendedFormat = 2 // adds stages, replaced and force-removed members, Realm and Label
 )
 
-// NewestFormat is the highest format of documents that this package reads.
-const NewestFormat = changingFormat
+// NewestFormat is the highest document format that this package can read.
+const NewestFormat = extendedFormat
 
-// Status is a member's place in its life in the ring.
+// Status is the lifecycle state of a member.
 type Status string
 
-// A member that is joining owns no partitions yet; one that is leaving still
-// owns its own.
+// A joining member owns no partitions yet, and a leaving member still owns its partitions.
 const (
 	StatusJoining Status = "joining"
 	StatusMember  Status = "member"
 	StatusLeaving Status = "leaving"
-	StatusLeft    Status = "left" // owns nothing any more, and may still have copies to hand over
+	StatusLeft    Status = "left" // owns no partitions, but may still have data to hand over
 )
 
-// Stage says how far the change from the present owners to the next ones is. See [Ring] for who owns what meanwhile.
+// Stage is the phase of a membership change, which moves partitions from the current owners to the
+// next owners. See [Ring] for the placement in each stage.
 type Stage string
 
-// In all stages but the first, writes go to the present and to the next owners.
+// In StageCopying and StageSwitching, writes go to both the current and the next owners.
 const (
-	StageNone      Stage = ""          // there are no next owners
-	StageCopying   Stage = "copying"   // the next owners get what they lack; reads ask the present ones
-	StageSwitching Stage = "switching" // reads ask the next owners
+	StageNone      Stage = ""          // no partitions are moving
+	StageCopying   Stage = "copying"   // the next owners copy their data; reads go to the current owners
+	StageSwitching Stage = "switching" // reads go to the next owners
 )
 
-// Place is what decides, beside its tokens, how much of the data a member has and where.
+// Place is a member's weight and zone. Together with its tokens, they determine which partitions
+// the member owns.
 type Place struct {
 	Weight int    `json:"weight"`
 	Zone   string `json:"zone,omitempty"`
 }
 
-// A Member is one node as the ring document records it.
+// A Member is a node's entry in the ring document.
 type Member struct {
-	UUID   string `json:"uuid"`           // identity, for ever; the tokens derive from it
-	Name   string `json:"name"`           // what people call it; unique within a document
-	HTTP   string `json:"http,omitempty"` // addresses when the record was made; nodes may have moved since
+	UUID string `json:"uuid"` // permanent identity, from which the tokens derive
+	Name string `json:"name"` // display name; unique within a document
+	// HTTP and Peer are the node's addresses when the entry was created. The node may have moved
+	// since.
+	HTTP   string `json:"http,omitempty"`
 	Peer   string `json:"peer,omitempty"`
-	Zone   string `json:"zone,omitempty"` // "" counts as a zone of its own
-	Weight int    `json:"weight"`         // 1..100, share of the data relative to the others
+	Zone   string `json:"zone,omitempty"` // a member without a zone counts as a zone of its own
+	Weight int    `json:"weight"`         // relative share of the data, 1 to 100
 	Status Status `json:"status"`
-	Tokens string `json:"tokens,omitempty"` // the uuid that the tokens derive from instead, of the member that this one replaced
-	Next   Place  `json:"next,omitzero"`    // its weight and zone among the next owners, if they change
-	Dead   bool   `json:"dead,omitempty"`   // an operator has given it up: nobody asks it, answers it or waits for it
+	Tokens string `json:"tokens,omitempty"` // if set, the UUID of a replaced member, from which the tokens derive instead
+	Next   Place  `json:"next,omitzero"`    // the weight and zone after the change in progress; zero if unchanged
+	Dead   bool   `json:"dead,omitempty"`   // force-removed: other nodes do not call it, serve it or wait for it
 }
 
-// owns says whether the member owns partitions under the document it is in.
-func (m Member) owns() bool { return m.Status != StatusJoining && m.Status != StatusLeft }
+// isOwner reports whether the member may own partitions in the current placement.
+func (m Member) isOwner() bool { return m.Status != StatusJoining && m.Status != StatusLeft }
 
-// stays says whether the member is among the next owners.
-func (m Member) stays() bool { return m.Status == StatusJoining || m.Status == StatusMember }
+// isNextOwner reports whether the member may own partitions after the change in progress.
+func (m Member) isNextOwner() bool { return m.Status == StatusJoining || m.Status == StatusMember }
 
-// tokenUUID is the uuid that the member's tokens derive from.
+// tokenUUID returns the UUID from which the member's tokens derive.
 func (m Member) tokenUUID() string { return cmp.Or(m.Tokens, m.UUID) }
 
-// A Document is one version of the agreed description of a cluster. The order
-// of Members and Removed has no meaning: Encode and Hash sort both by uuid.
+// A Document is one version of the cluster's agreed configuration: its members and the parameters
+// of the placement. The order of Members and Removed is irrelevant, because Encode and Hash sort
+// both by UUID.
 type Document struct {
-	Cluster    string   `json:"cluster"`          // uuid, the same in all versions
-	Version    uint64   `json:"version"`          // 1 for the first
-	Parent     string   `json:"parent,omitempty"` // Hash of version-1; "" for the first
-	Partitions int      `json:"partitions"`       // Q, a power of two, 1..65536, the same in all versions
-	N          int      `json:"n"`                // replicas per key, 1..64, unless the bucket says otherwise
-	Tokens     int      `json:"tokens"`           // per unit of weight, 1..4096
+	Cluster    string   `json:"cluster"`          // UUID, the same in all versions
+	Version    uint64   `json:"version"`          // starts at 1
+	Parent     string   `json:"parent,omitempty"` // Hash of the previous version; empty in version 1
+	Partitions int      `json:"partitions"`       // Q, a power of two from 1 to 65536, the same in all versions
+	N          int      `json:"n"`                // default replication factor, 1 to 64
+	Tokens     int      `json:"tokens"`           // tokens per unit of weight, 1 to 4096
 	Members    []Member `json:"members"`
-	Removed    []string `json:"removed,omitempty"` // uuids that may never be members again
+	Removed    []string `json:"removed,omitempty"` // UUIDs of former members, which can never rejoin
 	Stage      Stage    `json:"stage,omitempty"`
-	Realm      string   `json:"realm,omitempty"` // uuid that contexts of clients and backups are bound to; "": Cluster
-	Label      string   `json:"label,omitempty"` // tells a part that formed or went on alone from the rest of its cluster; "": Cluster
+	// Realm is the UUID to which client contexts and backups are bound. It defaults to Cluster.
+	Realm string `json:"realm,omitempty"`
+	// Label distinguishes a part of the cluster that bootstrapped separately, or that continued
+	// without the other members, from the rest of the cluster. It defaults to Cluster.
+	Label string `json:"label,omitempty"`
 }
 
-// Part names the part of the cluster that has this ring: all of it, unless a part went on alone. Members of two parts are
-// strangers.
+// Part returns Label, or Cluster if there is no label. Nodes whose rings have different parts treat
+// each other as members of different clusters.
 func (d Document) Part() string { return cmp.Or(d.Label, d.Cluster) }
 
-// format returns the lowest format that can say d.
-func (d Document) format() int {
-	changes := func(m Member) bool {
+// minFormat returns the lowest format that can represent d.
+func (d Document) minFormat() int {
+	needsExtendedFormat := func(m Member) bool {
 		return m.Tokens != "" || m.Next != Place{} || m.Dead || m.Status == StatusLeft
 	}
-	if d.Stage != StageNone || d.Realm != "" || d.Label != "" || slices.ContainsFunc(d.Members, changes) {
-		return changingFormat
+	if d.Stage != StageNone || d.Realm != "" || d.Label != "" || slices.ContainsFunc(d.Members, needsExtendedFormat) {
+		return extendedFormat
 	}
-	return firstFormat
+	return basicFormat
 }
 
-// canonical returns a copy of d, sharing no memory with it, in the order that is encoded.
-func (d Document) canonical() Document {
+// canonicalCopy returns a deep copy of d with Members and Removed sorted by UUID, which is the
+// order of the encoding.
+func (d Document) canonicalCopy() Document {
 	d.Members = slices.Clone(d.Members)
 	slices.SortStableFunc(d.Members, func(a, b Member) int { return strings.Compare(a.UUID, b.UUID) })
 	d.Removed = slices.Clone(d.Removed)
@@ -121,23 +130,24 @@ func (d Document) canonical() Document {
 	return d
 }
 
-// encoded is the JSON form of a document.
-type encoded struct {
+// encodedDocument is the JSON form of a document.
+type encodedDocument struct {
 	Format int `json:"format"`
 	Document
 }
 
+// marshal returns the canonical encoding of d without validating it.
 func (d Document) marshal() []byte {
-	b, err := json.Marshal(encoded{Format: d.format(), Document: d.canonical()})
+	b, err := json.Marshal(encodedDocument{Format: d.minFormat(), Document: d.canonicalCopy()})
 	if err != nil {
-		// Only strings and integers: there is nothing that JSON cannot hold.
+		// This cannot happen, because a document has only fields that JSON can represent.
 		panic(fmt.Sprintf("ring: encode document: %v", err))
 	}
 	return b
 }
 
-// Encode returns the canonical encoding of d: one line of JSON, the same bytes
-// for equal documents. It returns the error of Validate if d is not valid.
+// Encode returns the canonical encoding of d, which is one line of JSON. Equal documents have equal
+// encodings. If d is not valid, Encode returns the error of Validate.
 func (d Document) Encode() ([]byte, error) {
 	if err := d.Validate(); err != nil {
 		return nil, fmt.Errorf("ring: encode document: %w", err)
@@ -145,30 +155,29 @@ func (d Document) Encode() ([]byte, error) {
 	return d.marshal(), nil
 }
 
-// Hash returns the SHA-256 of the canonical encoding in lower-case hex, 64
-// characters; the next version carries it as Parent.
+// Hash returns the SHA-256 of the canonical encoding as 64 lower-case hex digits. The next version
+// stores it in Parent.
 func (d Document) Hash() string {
 	sum := sha256.Sum256(d.marshal())
 	return hex.EncodeToString(sum[:])
 }
 
-// DecodeDocument is the inverse of Encode. It accepts exactly what Encode
-// returns, so that bytes, document and hash determine each other, and the
-// result is valid. It keeps no reference to b. A document of another format,
-// made by another version of the program, is refused by name.
+// DecodeDocument is the inverse of Encode. It accepts only the canonical encoding of a valid
+// document, so the bytes, the document and its hash determine each other. It keeps no reference to
+// b. The error for a document from a newer version names the unsupported format.
 func DecodeDocument(b []byte) (Document, error) {
-	// The format first, and leniently: of a newer format nothing else is known.
+	// Decode only the format first, because a newer format may have unknown fields.
 	var probe struct {
 		Format int `json:"format"`
 	}
 	if err := json.Unmarshal(b, &probe); err != nil {
 		return Document{}, fmt.Errorf("ring: decode document: %w", err)
 	}
-	if probe.Format < firstFormat || probe.Format > changingFormat {
+	if probe.Format < basicFormat || probe.Format > extendedFormat {
 		return Document{}, fmt.Errorf("ring: decode document: format %d is not supported; this binary supports formats %d to %d",
-			probe.Format, firstFormat, changingFormat)
+			probe.Format, basicFormat, extendedFormat)
 	}
-	var e encoded
+	var e encodedDocument
 	dec := json.NewDecoder(bytes.NewReader(b))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(&e); err != nil {
@@ -177,8 +186,9 @@ func DecodeDocument(b []byte) (Document, error) {
 	if err := e.Validate(); err != nil {
 		return Document{}, fmt.Errorf("ring: decode document: %w", err)
 	}
-	// Spelled in any other way (spaces, order, repeated or oddly cased fields)
-	// it would have two encodings and, for a careless reader, two hashes.
+	// Reject other spellings, such as extra spaces or reordered, repeated or differently cased
+	// fields. Otherwise one document would have two encodings, and a caller that hashes the bytes
+	// would get two hashes.
 	if !bytes.Equal(b, e.marshal()) {
 		return Document{}, fmt.Errorf("ring: decode document: version %d is not in canonical form", e.Version)
 	}

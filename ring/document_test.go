@@ -45,7 +45,7 @@ func TestDocumentRoundTrip(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := DecodeDocument(b)
-		if want := d.canonical(); err != nil || !reflect.DeepEqual(got, want) {
+		if want := d.canonicalCopy(); err != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("decode(encode(d)) = %+v, %v\nwant %+v", got, err, want)
 		}
 		shuffled := d

@@ -52,7 +52,7 @@ func TestFigures(t *testing.T) {
 		for _, members := range []int{3, 5, 12, 32} {
 			d := cluster("figures", 1024, 3, members)
 			before := mustNew(t, d)
-			d = d.canonical()
+			d = d.canonicalCopy()
 			gone := d.Members[0].UUID
 			d.Members[0].UUID, d.Members[0].Tokens = uuidOf("newcomer", members), gone
 			if count, share := moved(before, mustNew(t, d)), before.Replicas(0); count != share {

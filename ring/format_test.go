@@ -12,7 +12,7 @@ func TestJSONFormats(t *testing.T) { formattest.Check(t, jsonFormats) }
 var jsonFormats = []formattest.Case{
 	{
 		Name: "ring document",
-		Value: encoded{
+		Value: encodedDocument{
 			Format: 1,
 			Document: Document{
 				Cluster: "cluster", Version: 2, Parent: "parent", Partitions: 3, N: 4,

@@ -97,7 +97,7 @@ func moved(a, b *Ring) int {
 func fullest(r *Ring) (most, mean float64) {
 	weights := 0
 	for i, m := range r.Members() {
-		if m.owns() {
+		if m.isOwner() {
 			weights += m.Weight
 			most = max(most, float64(r.Replicas(i))/float64(m.Weight))
 		}

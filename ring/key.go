@@ -9,24 +9,26 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// DefaultType is the bucket type of keys that name none.
+// DefaultType is the bucket type of keys that do not specify one.
 const DefaultType = "default"
 
-// A Key names one object. The strings are arbitrary bytes. An empty Type means
-// DefaultType; ParseName always returns it spelled out.
+// A Key identifies one object. The strings may contain arbitrary bytes. An empty Type means
+// DefaultType, but ParseName never returns an empty Type.
 type Key struct {
 	Type, Bucket, Key string
 }
 
-// Name returns the canonical byte string of k, which is what is hashed, stored
-// and sent: uvarint(len(type)) type uvarint(len(bucket)) bucket key. Different
-// keys have different names, except that an empty Type is DefaultType.
+// Name returns the canonical encoding of k, which is the form that nodes hash, store and send:
+//
+//	uvarint(len(type)) type uvarint(len(bucket)) bucket key
+//
+// Different keys have different names, except that an empty Type equals DefaultType.
 func (k Key) Name() string {
 	if k.Type == "" {
 		k.Type = DefaultType
 	}
 	var length [binary.MaxVarintLen64]byte
-	var b strings.Builder // hands its bytes over without copying them
+	var b strings.Builder // String does not copy the bytes
 	b.Grow(2*binary.MaxVarintLen16 + len(k.Type) + len(k.Bucket) + len(k.Key))
 	b.Write(length[:binary.PutUvarint(length[:], uint64(len(k.Type)))])
 	b.WriteString(k.Type)
@@ -36,9 +38,8 @@ func (k Key) Name() string {
 	return b.String()
 }
 
-// ParseName is the inverse of Key.Name. It accepts exactly the strings that
-// Name returns; the parts of the key share the memory of name. Limits on the
-// length of names are the caller's.
+// ParseName is the inverse of [Key.Name], and accepts exactly the strings that Name returns. The
+// fields of the result alias name. The caller is responsible for length limits.
 func ParseName(name string) (Key, error) {
 	typ, rest, err := cutPrefixed(name)
 	if err != nil {
@@ -54,7 +55,8 @@ func ParseName(name string) (Key, error) {
 	return Key{Type: typ, Bucket: bucket, Key: key}, nil
 }
 
-// cutPrefixed splits a string that begins with the uvarint length of its first part.
+// cutPrefixed splits s into a first part, which is prefixed with its length as a uvarint, and the
+// rest.
 func cutPrefixed(s string) (part, rest string, err error) {
 	length, n := binary.Uvarint([]byte(s[:min(len(s), binary.MaxVarintLen64)]))
 	switch {
@@ -63,8 +65,8 @@ func cutPrefixed(s string) (part, rest string, err error) {
 	case n < 0:
 		return "", "", errors.New("the length prefix exceeds 64 bits")
 	case n > 1 && s[n-1] == 0:
-		// A trailing zero group adds nothing: the same length has a shorter
-		// form, and one object would have two names.
+		// A varint that ends in a zero byte has a shorter form. Accepting it would give one object
+		// two names.
 		return "", "", errors.New("the length prefix is not in its shortest form")
 	}
 	s = s[n:]
@@ -74,11 +76,11 @@ func cutPrefixed(s string) (part, rest string, err error) {
 	return s[:length], s[length:], nil
 }
 
-// Hash returns the 64 bits that bind a context to an object of one cluster:
-// equal for the same cluster uuid and name, otherwise different except by a
-// chance of 2^-64. It guards against mistakes, not against forgery.
+// Hash returns a 64-bit hash of a cluster UUID and a key's name, which binds a context to one
+// object of one cluster. Different inputs collide with a probability of 2^-64. The hash guards
+// against mistakes, not against forgery.
 func Hash(cluster, name string) uint64 {
-	// The length in front keeps ("ab", "c") and ("a", "bc") apart.
+	// The length prefix distinguishes ("ab", "c") from ("a", "bc").
 	var length [8]byte
 	binary.BigEndian.PutUint64(length[:], uint64(len(cluster)))
 	var d xxhash.Digest

@@ -248,7 +248,7 @@ func forced(r *Ring, m, n int, load []int, limit func(int) int) int {
 // The comparison with the naive match is of small rings; that nearest comes
 // first also holds where the distances lie close together.
 func TestPairsAreNearestFirst(t *testing.T) {
-	d := cluster("pairs", 1024, 3, 32).canonical()
+	d := cluster("pairs", 1024, 3, 32).canonicalCopy()
 	pairs, v := pairsByDistance(d), naive{d: d}
 	seen := make(map[[2]uint16]bool)
 	for i, pr := range pairs {

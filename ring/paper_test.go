@@ -16,7 +16,7 @@ const seeds = 5
 // plainWalk counts what each member would own without caps: strategy 1 of §6.2,
 // the first N distinct members clockwise, here from the end of each partition.
 func plainWalk(d Document) []int {
-	d = d.canonical()
+	d = d.canonicalCopy()
 	load, taken := make([]int, len(d.Members)), make([]int, d.Partitions)
 	for _, pr := range pairsByDistance(d) {
 		if taken[pr.partition] < d.N {
@@ -56,9 +56,9 @@ func TestDynamo62BalanceAndMovement(t *testing.T) {
 			join = append(join, float64(moved(small, large))/ideal)
 			leave = append(leave, float64(moved(large, small))/ideal)
 		}
-		for what, v := range map[string][]float64{"joins": join, "leaves": leave} {
+		for field, v := range map[string][]float64{"joins": join, "leaves": leave} {
 			if mean := average(v); mean > 1.25 || slices.Max(v) > 1.3 {
-				t.Errorf("%d members: when one %s, %.3f of the ideal moves on average, %.3f at worst, want <= 1.25, 1.3", members, what, mean, slices.Max(v))
+				t.Errorf("%d members: when one %s, %.3f of the ideal moves on average, %.3f at worst, want <= 1.25, 1.3", members, field, mean, slices.Max(v))
 			}
 		}
 		fmt.Fprintf(&table, "%7d  %s    %s     %s       %s\n", members, show(plain), show(balance), show(join), show(leave))

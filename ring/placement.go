@@ -5,23 +5,24 @@ import (
 	"slices"
 )
 
-// A Placement says which members own which partitions. Members are indices into [Ring.Members]. It is immutable.
+// A Placement is an immutable assignment of partitions to members. It identifies members by their
+// index in [Ring.Members].
 type Placement struct {
-	n        int     // replicas of buckets that say no other number
-	owning   int     // members that may own partitions
-	lists    [][]int // preference list of each partition
-	replicas []int   // partitions that each member owns
+	n          int     // default replication factor
+	ownerCount int     // number of members that may own partitions
+	lists      [][]int // preference list of each partition
+	replicas   []int   // number of partitions that each member owns
 }
 
-// newPlacement places the partitions of d, which is valid and canonical, on the members that own under it. pairs are those
-// of d, nearest first.
+// newPlacement assigns the partitions of d to its members. d must be valid and canonical, and pairs
+// must be the result of pairsByDistance.
 func newPlacement(d Document, pairs []pair) *Placement {
 	zones := zoneNumbers(d.Members)
-	owners := runMatch(d, zones, pairs)
+	owners := chooseOwners(d, zones, pairs)
 	p := &Placement{n: d.N, lists: preferenceLists(d, zones, pairs, owners), replicas: make([]int, len(d.Members))}
 	for _, m := range d.Members {
-		if m.owns() {
-			p.owning++
+		if m.isOwner() {
+			p.ownerCount++
 		}
 	}
 	for _, os := range owners {
@@ -37,7 +38,7 @@ func (p *Placement) EffectiveN(n int) int {
 	if n <= 0 {
 		n = p.n
 	}
-	return min(n, p.owning)
+	return min(n, p.ownerCount)
 }
 
 // Preference is [Ring.Preference] for this placement.
@@ -48,28 +49,30 @@ func (p *Placement) Preference(partition uint16) []int {
 	return p.lists[partition]
 }
 
-// Owners returns the owners of a partition for buckets with n_val n, nearest first. Shared, read-only.
+// Owners returns the owners of a partition for buckets with n_val n, in the order of the preference
+// list. The caller must not modify the slice.
 func (p *Placement) Owners(partition uint16, n int) []int {
 	list := p.Preference(partition)
 	return list[:min(len(list), p.EffectiveN(n))]
 }
 
-// Owns says whether the member is one of them.
+// Owns reports whether the member is among Owners(partition, n).
 func (p *Placement) Owns(member int, partition uint16, n int) bool {
 	return slices.Contains(p.Owners(partition, n), member)
 }
 
-// Replicas returns how many partitions the member owns, counted at the cluster's N.
+// Replicas returns how many partitions the member owns at the cluster's default N.
 func (p *Placement) Replicas(member int) int { return p.replicas[member] }
 
-// An entry of a preference list under construction, with what orders it:
-// owners, others that may own, joining; within a group by round, the number of
-// entries of the same zone before it; then clockwise.
-type entry struct {
+// A preferenceEntry is a member with its sort keys in a preference list. group is 0 for owners, 1
+// for other members that may own partitions, and 2 for the rest. round is the number of earlier
+// entries in the same zone. Entries with equal keys stay in clockwise order.
+type preferenceEntry struct {
 	member, group, round int
 }
 
-// preferenceLists orders all members for each partition. pairs are nearest first.
+// preferenceLists returns the preference list of each partition, given its owners. pairs must be
+// sorted nearest first.
 func preferenceLists(d Document, zones []int, pairs []pair, owners [][]uint16) [][]int {
 	size := len(d.Members)
 	clockwise := make([][]int, d.Partitions)
@@ -80,27 +83,27 @@ func preferenceLists(d Document, zones []int, pairs []pair, owners [][]uint16) [
 	for _, pr := range pairs {
 		clockwise[pr.partition] = append(clockwise[pr.partition], int(pr.member))
 	}
-	entries := make([]entry, size)
+	entries := make([]preferenceEntry, size)
 	inZone := make([]int, size) // there are at most as many zones as members
 	for p, list := range clockwise {
 		for i, m := range list {
 			group := 1
 			switch {
-			case !d.Members[m].owns():
+			case !d.Members[m].isOwner():
 				group = 2
 			case slices.Contains(owners[p], uint16(m)):
 				group = 0
 			}
-			entries[i] = entry{member: m, group: group}
+			entries[i] = preferenceEntry{member: m, group: group}
 		}
-		slices.SortStableFunc(entries, func(a, b entry) int { return cmp.Compare(a.group, b.group) })
+		slices.SortStableFunc(entries, func(a, b preferenceEntry) int { return cmp.Compare(a.group, b.group) })
 		clear(inZone)
 		for i := range entries {
 			z := zones[entries[i].member]
 			entries[i].round = inZone[z]
 			inZone[z]++
 		}
-		slices.SortStableFunc(entries, func(a, b entry) int {
+		slices.SortStableFunc(entries, func(a, b preferenceEntry) int {
 			return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.round, b.round))
 		})
 		for i, e := range entries {

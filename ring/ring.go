@@ -8,44 +8,48 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// A Ring answers where keys live under one document. It is immutable and safe
-// for concurrent use; it holds no resource and needs no closing.
+// A Ring maps keys to members under one version of the document. It is immutable and safe for
+// concurrent use, and does not need to be closed.
 //
-// While owners change there are two placements. [Ring.Preference] and [Ring.EffectiveN] tell the one that reads ask.
-// Writes go to the owners in both: [Ring.Owners] has them all, and [Ring.Also] has the other placement.
+// During a membership change there are two placements. [Ring.Preference] and [Ring.EffectiveN]
+// describe the placement that reads use, and [Ring.Also] returns the other one. Writes go to the
+// owners in both placements, which [Ring.Owners] returns.
 //
-//	stage       Preference          Also
-//	none        present owners      nil
-//	copying     present owners      next owners
-//	switching   next owners         present owners
+//	stage       Preference       Also
+//	none        current owners   nil
+//	copying     current owners   next owners
+//	switching   next owners      current owners
 type Ring struct {
-	doc   Document // canonical: members by uuid
-	shift int      // of a hash, to its partition
-	asked *Placement
-	also  *Placement // nil unless owners change
-	index map[string]int
+	doc            Document // canonical, so the members are sorted by UUID
+	shift          int      // right shift from a hash to its partition
+	readPlacement  *Placement
+	otherPlacement *Placement // nil in StageNone
+	index          map[string]int
 }
 
-// New computes the ring of d, which it does not keep. It returns the error of
-// d.Validate if d is not valid. The cost grows with partitions times members:
-// some 10 ms for 1024 times 32, a second for the largest documents that are valid; up to twice that while owners change.
+// New computes the ring of d, and keeps no reference to d. If d is not valid, New returns the error
+// of Validate.
+//
+// The cost is proportional to partitions times members: about 10 ms for 1024 partitions and 32
+// members, and a second for the largest valid documents. It is up to twice as high during a
+// membership change.
 func New(d Document) (*Ring, error) {
 	if err := d.Validate(); err != nil {
 		return nil, fmt.Errorf("ring: document version %d: %w", d.Version, err)
 	}
-	d = d.canonical()
+	d = d.canonicalCopy()
 	pairs := pairsByDistance(d)
-	r := &Ring{doc: d, shift: hashShift(d.Partitions), asked: newPlacement(d, pairs), index: make(map[string]int, len(d.Members))}
+	r := &Ring{doc: d, shift: hashShift(d.Partitions), readPlacement: newPlacement(d, pairs), index: make(map[string]int, len(d.Members))}
 	if d.Stage != StageNone {
-		next := d.settled()
-		// Most of the cost is in the pairs. Only other weights change them.
+		next := d.withChangeApplied()
+		// Computing the pairs is most of the cost, so reuse them unless a weight may have changed.
 		if slices.ContainsFunc(d.Members, func(m Member) bool { return m.Next != Place{} }) {
 			pairs = pairsByDistance(next)
 		}
-		r.also = newPlacement(next, pairs)
+		r.otherPlacement = newPlacement(next, pairs)
 	}
 	if d.Stage == StageSwitching {
-		r.asked, r.also = r.also, r.asked
+		r.readPlacement, r.otherPlacement = r.otherPlacement, r.readPlacement
 	}
 	for i, m := range d.Members {
 		r.index[m.UUID] = i
@@ -53,36 +57,37 @@ func New(d Document) (*Ring, error) {
 	return r, nil
 }
 
-// Document returns the document that the ring was computed from, in canonical
-// order. The copy is the caller's.
-func (r *Ring) Document() Document { return r.doc.canonical() }
+// Document returns a copy of the ring's document, in canonical order.
+func (r *Ring) Document() Document { return r.doc.canonicalCopy() }
 
 // Version returns the version of the document.
 func (r *Ring) Version() uint64 { return r.doc.Version }
 
-// Format returns the format of the document. A program that knows only lower ones refuses it.
-func (r *Ring) Format() int { return r.doc.format() }
+// Format returns the format number of the document. A version that supports only lower formats
+// rejects the document.
+func (r *Ring) Format() int { return r.doc.minFormat() }
 
-// Settled reports whether no change of the members is open, and none follows of itself: one that was given up goes soon.
+// Settled reports whether no membership change is in progress or pending. A force-removed member
+// counts as a pending change, because it will leave automatically.
 func (r *Ring) Settled() bool {
 	return r.doc.Stage == StageNone &&
 		!slices.ContainsFunc(r.doc.Members, func(m Member) bool { return m.Status != StatusMember || m.Dead })
 }
 
-// Stage says how far a change of owners is.
+// Stage returns the stage of the membership change in progress, or StageNone.
 func (r *Ring) Stage() Stage { return r.doc.Stage }
 
-// Cluster returns the uuid of the cluster.
+// Cluster returns the cluster's UUID.
 func (r *Ring) Cluster() string { return r.doc.Cluster }
 
-// Realm returns the uuid that contexts of clients are bound to: see [Hash].
+// Realm returns the UUID to which client contexts are bound; see [Hash].
 func (r *Ring) Realm() string { return cmp.Or(r.doc.Realm, r.doc.Cluster) }
 
-// N returns the cluster's number of replicas as configured; see EffectiveN.
+// N returns the cluster's default replication factor as configured. See also [Ring.EffectiveN].
 func (r *Ring) N() int { return r.doc.N }
 
-// Members returns all members, also joining ones, sorted by uuid. Indices into
-// this slice stand for members in all other methods. Shared, read-only.
+// Members returns all members, including joining ones, sorted by UUID. The other methods identify
+// members by their index in this slice. The caller must not modify it.
 func (r *Ring) Members() []Member { return r.doc.Members }
 
 // Predecessor returns the force-removed member that m is replacing, or nil if m is not replacing a member.
@@ -98,7 +103,8 @@ func (r *Ring) Predecessor(m Member) *Member {
 	return nil
 }
 
-// Index returns the place in Members of the member with that uuid, and false if there is none.
+// Index returns the index in Members of the member with the given UUID, or false if there is no
+// such member.
 func (r *Ring) Index(uuid string) (int, bool) {
 	i, ok := r.index[uuid]
 	return i, ok
@@ -107,34 +113,36 @@ func (r *Ring) Index(uuid string) (int, bool) {
 // Partitions returns the number of partitions, Q.
 func (r *Ring) Partitions() int { return r.doc.Partitions }
 
-// Partition returns the partition, below Partitions, of the key with that Key.Name.
+// Partition returns the partition of the key whose [Key.Name] is name.
 func (r *Ring) Partition(name string) uint16 {
 	return uint16(xxhash.Sum64String(name) >> r.shift)
 }
 
-// Also returns the placement that writes need as well while owners change, nil if none do.
-func (r *Ring) Also() *Placement { return r.also }
+// Also returns the second placement of a membership change, which receives writes but no reads. It
+// returns nil in StageNone.
+func (r *Ring) Also() *Placement { return r.otherPlacement }
 
-// EffectiveN returns how many replicas keys of a bucket with n_val n have: n, or
-// the number of members that may own (member or leaving) if that is smaller. An
-// n of 0 or less stands for N.
-func (r *Ring) EffectiveN(n int) int { return r.asked.EffectiveN(n) }
+// EffectiveN returns the actual number of replicas in a bucket with n_val n. That is n, or the
+// number of members that may own partitions if there are fewer. An n of 0 or less selects the
+// cluster's N.
+func (r *Ring) EffectiveN(n int) int { return r.readPlacement.EffectiveN(n) }
 
-// Preference returns the preference list of partition p: each member once, as an
-// index into Members; first the EffectiveN(0) owners, then the others that may
-// own, then those that may not. The first EffectiveN(n) entries hold the keys of a
-// bucket with n_val n. Shared, read-only; nil if there is no partition p.
-func (r *Ring) Preference(p uint16) []int { return r.asked.Preference(p) }
+// Preference returns the preference list of partition p as indices into Members, or nil if there is
+// no such partition. It contains each member once: first the EffectiveN(0) owners, then the
+// fallback nodes, and then the members that may not own partitions. The first EffectiveN(n) entries
+// store the keys of a bucket with n_val n. The caller must not modify the slice.
+func (r *Ring) Preference(p uint16) []int { return r.readPlacement.Preference(p) }
 
-// Owners returns the members that have the keys of partition p in buckets with n_val n, those first that reads ask.
-// While owners change these are the owners in both placements. Shared, read-only.
+// Owners returns the owners of partition p for buckets with n_val n. During a membership change it
+// returns the owners in both placements, starting with those that serve reads. The caller must not
+// modify the slice.
 func (r *Ring) Owners(p uint16, n int) []int {
-	owners := r.asked.Owners(p, n)
-	if r.also == nil {
+	owners := r.readPlacement.Owners(p, n)
+	if r.otherPlacement == nil {
 		return owners
 	}
 	owners = slices.Clone(owners)
-	for _, m := range r.also.Owners(p, n) {
+	for _, m := range r.otherPlacement.Owners(p, n) {
 		if !slices.Contains(owners, m) {
 			owners = append(owners, m)
 		}
@@ -142,7 +150,7 @@ func (r *Ring) Owners(p uint16, n int) []int {
 	return owners
 }
 
-// Holders returns the owners that were not given up: those that can have the keys and keep them. Shared, read-only.
+// Holders is like Owners, but omits force-removed members. The caller must not modify the slice.
 func (r *Ring) Holders(p uint16, n int) []int {
 	owners := r.Owners(p, n)
 	dead := func(m int) bool { return r.doc.Members[m].Dead }
@@ -152,17 +160,18 @@ func (r *Ring) Holders(p uint16, n int) []int {
 	return slices.DeleteFunc(slices.Clone(owners), dead)
 }
 
-// Gains says whether the member gets keys of partition p in buckets with n_val n that it does not have yet, as owners
-// change.
+// Gains reports whether the member must copy partition p for buckets with n_val n. That is the case
+// in StageCopying for a next owner that is not a current owner.
 func (r *Ring) Gains(member int, p uint16, n int) bool {
-	return r.doc.Stage == StageCopying && r.also.Owns(member, p, n) && !r.asked.Owns(member, p, n)
+	return r.doc.Stage == StageCopying && r.otherPlacement.Owns(member, p, n) && !r.readPlacement.Owns(member, p, n)
 }
 
-// Owns says whether the member is one of Owners(p, n). False if there is no such member or partition.
+// Owns reports whether the member is among Owners(p, n). It returns false if there is no such
+// member or partition.
 func (r *Ring) Owns(member int, p uint16, n int) bool {
-	return r.asked.Owns(member, p, n) || r.also != nil && r.also.Owns(member, p, n)
+	return r.readPlacement.Owns(member, p, n) || r.otherPlacement != nil && r.otherPlacement.Owns(member, p, n)
 }
 
-// Replicas returns how many partitions the member owns in the placement that reads ask, counted at the cluster's
-// N. All members together own Partitions() * EffectiveN(0).
-func (r *Ring) Replicas(member int) int { return r.asked.Replicas(member) }
+// Replicas returns how many partitions the member owns at the cluster's default N, in the placement
+// that reads use. The sum over all members is Partitions() * EffectiveN(0).
+func (r *Ring) Replicas(member int) int { return r.readPlacement.Replicas(member) }

@@ -7,37 +7,37 @@ import (
 	"unicode/utf8"
 )
 
-// Bounds of a document. They keep the work of New, which every node does for
-// every version it learns of, within about a second and 100 MiB.
+// The limits of a document. Every node calls New for every version that it receives, and the limits
+// keep that call within about a second and 100 MiB.
 const (
 	maxPartitions = 1 << 16 // a partition number is two bytes in storage keys
 	maxN          = 64
 	maxTokens     = 4096
 	maxWeight     = 100
 	maxMembers    = 4096
-	maxPairs      = 1 << 22 // partitions times members, each 16 bytes while matching, 8 in lists
+	maxPairs      = 1 << 22 // partitions times members; a pair takes 16 bytes while matching and 8 in the lists
 	maxAllTokens  = 1 << 22 // tokens of all members together
 	maxIDBytes    = 64
 	maxTextBytes  = 255
 	hashBytes     = 64 // SHA-256 in hex
 )
 
-// problems collects what is wrong, so that it can be reported at once.
+// problems collects validation errors, so that Validate can report all of them at once.
 type problems []error
 
 func (p *problems) addf(format string, args ...any) {
 	*p = append(*p, fmt.Errorf(format, args...))
 }
 
-func (p *problems) between(what string, v, low, high int) {
+func (p *problems) checkRange(what string, v, low, high int) {
 	if v < low || v > high {
 		p.addf("%s is %d, but must be %d to %d", what, v, low, high)
 	}
 }
 
-// id checks an identity: short, plain ASCII, so that it is the same bytes in
-// JSON, logs, file names and URLs.
-func (p *problems) id(what, s string) {
+// checkID records an error unless s is a short ASCII identifier, which needs no escaping in JSON,
+// logs, file names or URLs.
+func (p *problems) checkID(what, s string) {
 	ok := s != "" && len(s) <= maxIDBytes
 	for _, c := range []byte(s) {
 		ok = ok && (c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c == '-' || c == '_' || c == '.')
@@ -47,8 +47,9 @@ func (p *problems) id(what, s string) {
 	}
 }
 
-// text checks a string for people: JSON must keep its bytes, a log line its shape.
-func (p *problems) text(what, s string, low, high int) {
+// checkText records an error unless s is printable UTF-8 of low to high bytes. JSON would alter
+// invalid UTF-8, and control characters would break log lines.
+func (p *problems) checkText(what, s string, low, high int) {
 	if len(s) < low || len(s) > high {
 		p.addf("%s %.80q has %d bytes, but must have %d to %d", what, s, len(s), low, high)
 		return
@@ -65,24 +66,24 @@ func (p *problems) text(what, s string, low, high int) {
 	}
 }
 
-// Validate returns nil or all that is wrong with d, joined by errors.Join, with
-// the values. It looks at this version alone, not at its parent.
+// Validate returns all problems of d, joined with errors.Join, or nil. Each error includes the
+// offending value. Validate checks this version alone, and does not compare it with its parent.
 func (d Document) Validate() error {
 	var p problems
-	p.id("cluster", d.Cluster)
+	p.checkID("cluster", d.Cluster)
 	d.validateParent(&p)
-	p.between("partitions", d.Partitions, 1, maxPartitions)
+	p.checkRange("partitions", d.Partitions, 1, maxPartitions)
 	if d.Partitions > 0 && d.Partitions&(d.Partitions-1) != 0 {
 		p.addf("partitions is %d, but must be a power of two", d.Partitions)
 	}
-	p.between("n", d.N, 1, maxN)
-	p.between("tokens", d.Tokens, 1, maxTokens)
+	p.checkRange("n", d.N, 1, maxN)
+	p.checkRange("tokens", d.Tokens, 1, maxTokens)
 	if d.Stage != StageNone && d.Stage != StageCopying && d.Stage != StageSwitching {
 		p.addf("stage is %.80q, but must be copying, switching or none", d.Stage)
 	}
 	for _, id := range []struct{ what, value string }{{"realm", d.Realm}, {"label", d.Label}} {
 		if id.value != "" {
-			p.id(id.what, id.value)
+			p.checkID(id.what, id.value)
 		}
 	}
 	d.validateMembers(&p)
@@ -115,36 +116,36 @@ func (d Document) validateMembers(p *problems) {
 	uuids, names := make(map[string]bool), make(map[string]bool)
 	owners, next := 0, 0
 	for i, m := range d.Members {
-		at := fmt.Sprintf("member %d (%.80q): ", i, m.Name)
-		p.id(at+"uuid", m.UUID)
-		p.text(at+"name", m.Name, 1, maxIDBytes)
-		p.text(at+"http", m.HTTP, 0, maxTextBytes)
-		p.text(at+"peer", m.Peer, 0, maxTextBytes)
-		p.text(at+"zone", m.Zone, 0, maxIDBytes)
-		p.between(at+"weight", m.Weight, 1, maxWeight)
+		prefix := fmt.Sprintf("member %d (%.80q): ", i, m.Name)
+		p.checkID(prefix+"uuid", m.UUID)
+		p.checkText(prefix+"name", m.Name, 1, maxIDBytes)
+		p.checkText(prefix+"http", m.HTTP, 0, maxTextBytes)
+		p.checkText(prefix+"peer", m.Peer, 0, maxTextBytes)
+		p.checkText(prefix+"zone", m.Zone, 0, maxIDBytes)
+		p.checkRange(prefix+"weight", m.Weight, 1, maxWeight)
 		switch m.Status {
 		case StatusJoining, StatusMember, StatusLeaving, StatusLeft:
 		default:
-			p.addf("%sstatus is %.80q, but must be joining, member, leaving or left", at, m.Status)
+			p.addf("%sstatus is %.80q, but must be joining, member, leaving or left", prefix, m.Status)
 		}
 		if m.Tokens != "" {
-			p.id(at+"tokens", m.Tokens)
+			p.checkID(prefix+"tokens", m.Tokens)
 		}
 		if m.Next != (Place{}) {
-			p.between(at+"next weight", m.Next.Weight, 1, maxWeight)
-			p.text(at+"next zone", m.Next.Zone, 0, maxIDBytes)
+			p.checkRange(prefix+"next weight", m.Next.Weight, 1, maxWeight)
+			p.checkText(prefix+"next zone", m.Next.Zone, 0, maxIDBytes)
 		}
 		if uuids[m.UUID] {
-			p.addf("%suuid %.80q is used twice", at, m.UUID)
+			p.addf("%suuid %.80q is used twice", prefix, m.UUID)
 		}
 		if names[m.Name] {
-			p.addf("%sname is used twice", at)
+			p.addf("%sname is used twice", prefix)
 		}
 		uuids[m.UUID], names[m.Name] = true, true
-		if m.owns() {
+		if m.isOwner() {
 			owners++
 		}
-		if m.stays() {
+		if m.isNextOwner() {
 			next++
 		}
 	}
@@ -157,14 +158,15 @@ func (d Document) validateMembers(p *problems) {
 }
 
 func (d Document) validateSize(p *problems) {
-	p.between("number of members", len(d.Members), 1, maxMembers)
+	p.checkRange("number of members", len(d.Members), 1, maxMembers)
 	if d.Partitions > 0 && len(d.Members) > maxPairs/d.Partitions {
 		p.addf("%d members are too many for %d partitions; the limit is %d members",
 			len(d.Members), d.Partitions, maxPairs/d.Partitions)
 	}
 	total := 0
 	for _, m := range d.Members {
-		// Values out of bounds are reported where they stand and would overflow here.
+		// Skip values that are out of range. They are reported elsewhere, and could overflow the
+		// sum.
 		if w := max(m.Weight, m.Next.Weight); w > 0 && w <= maxWeight && d.Tokens <= maxTokens {
 			total += w * d.Tokens
 		}
@@ -180,7 +182,7 @@ func (d Document) validateRemoved(p *problems) {
 		members[m.UUID] = true
 	}
 	for i, uuid := range d.Removed {
-		p.id(fmt.Sprintf("removed %d", i), uuid)
+		p.checkID(fmt.Sprintf("removed %d", i), uuid)
 		if seen[uuid] {
 			p.addf("removed %d: uuid %.80q is listed twice", i, uuid)
 		}

@@ -7,11 +7,12 @@ import (
 	"slices"
 )
 
-// Actor is who mints dots: one life of a process (Run, random) and one use within it (Epoch,
-// counting from 1). The zero Actor means none.
+// Actor is the identity under which a replica assigns dots. Run is a random number that identifies
+// one incarnation of a process, and Epoch numbers the actors of that run, starting at 1. The zero
+// Actor means none.
 type Actor struct{ Run, Epoch uint64 }
 
-// IsZero reports whether a is no actor.
+// IsZero reports whether a is the zero Actor.
 func (a Actor) IsZero() bool { return a == Actor{} }
 
 // Compare orders actors by run, then epoch.
@@ -22,7 +23,7 @@ func (a Actor) Compare(b Actor) int {
 	return cmp.Compare(a.Epoch, b.Epoch)
 }
 
-// Dot names one event: the Counter-th write of Actor. Counters begin at 1.
+// Dot is the unique version of one write: the Counter-th write of Actor. Counters start at 1.
 type Dot struct {
 	Actor   Actor
 	Counter uint64
@@ -36,8 +37,8 @@ func (d Dot) Compare(e Dot) int {
 	return cmp.Compare(d.Counter, e.Counter)
 }
 
-// Tag returns the dot as short text of letters, digits, '-' and '_': the name by which
-// clients tell siblings apart.
+// Tag encodes the dot as a short string of letters, digits, '-' and '_'. Clients use the tag to
+// identify a sibling.
 func (d Dot) Tag() string {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 28), d.Actor.Run)
 	b = binary.AppendUvarint(b, d.Actor.Epoch)
@@ -45,17 +46,17 @@ func (d Dot) Tag() string {
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
-// Clock is a version vector: for each actor the highest counter seen, which stands for all
-// counters up to it. It is sorted by actor, names each actor once, and has no zero counter.
-// nil is the empty clock. Clocks are immutable by convention.
+// Clock is a version vector. It has the highest counter seen for each actor, which implies all
+// lower counters of that actor. It is sorted by actor, has one entry per actor, and has no zero
+// counters. nil is the empty clock. Clocks are immutable by convention.
 //
-// Below, A and B are actors, and A3 is the dot of A's third write. The clock {A:3, B:1} has seen
-// A1, A2, A3 and B1. It has not seen B2.
+// In the examples of this package, A and B are actors, and A3 is the dot of A's third write. The
+// clock {A:3, B:1} has seen A1, A2, A3 and B1, but not B2.
 type Clock []Dot
 
-// find returns where a's entry is, or where it would have to go.
+// find returns the index of a's entry and true, or the index at which to insert it and false.
 func (c Clock) find(a Actor) (int, bool) {
-	// Most clocks have one to four entries: a scan beats a binary search there.
+	// Most clocks have one to four entries, for which a scan is faster than a binary search.
 	if len(c) <= 8 {
 		for i := range c {
 			switch o := c[i].Actor.Compare(a); {
@@ -70,7 +71,7 @@ func (c Clock) find(a Actor) (int, bool) {
 	return slices.BinarySearchFunc(c, a, func(d Dot, a Actor) int { return d.Actor.Compare(a) })
 }
 
-// Get returns the counter of a, 0 if the clock has not seen it.
+// Get returns the counter of a, or 0 if the clock has no entry for a.
 func (c Clock) Get(a Actor) uint64 {
 	if i, ok := c.find(a); ok {
 		return c[i].Counter
@@ -78,14 +79,12 @@ func (c Clock) Get(a Actor) uint64 {
 	return 0
 }
 
-// Covers reports whether the clock has seen d.
-//
-// An actor that the clock does not know counts as 0, and counters begin at 1, so that no dot of
-// this actor is covered.
+// Covers reports whether the clock has seen d. A clock covers no dot of an actor for which it has
+// no entry, because counters start at 1.
 func (c Clock) Covers(d Dot) bool { return d.Counter <= c.Get(d.Actor) }
 
-// Descends reports whether c has seen every dot that o has seen. Every clock descends itself
-// and the empty clock. Marks do not matter: a clock gives up old ones.
+// Descends reports whether c has seen every dot that o has seen. Every clock descends itself and
+// the empty clock. Request markers are ignored, because clocks drop old markers.
 func (c Clock) Descends(o Clock) bool {
 	for _, d := range o {
 		if !d.IsMark() && !c.Covers(d) {
@@ -95,10 +94,9 @@ func (c Clock) Descends(o Clock) bool {
 	return true
 }
 
-// has reports whether o adds nothing to c.
-//
-// Unlike Descends it looks at marks as well: Join must not lose one.
-func (c Clock) has(o Clock) bool {
+// coversAll reports whether c covers every entry of o. Unlike Descends it includes request markers,
+// because Join must not lose them.
+func (c Clock) coversAll(o Clock) bool {
 	for _, d := range o {
 		if !c.Covers(d) {
 			return false
@@ -107,22 +105,22 @@ func (c Clock) has(o Clock) bool {
 	return true
 }
 
-// Equal reports whether both clocks have seen the same.
+// Equal reports whether both clocks have the same entries.
 func (c Clock) Equal(o Clock) bool { return slices.Equal(c, o) }
 
-// Join returns the least clock that descends both. It returns c or o itself where that is
-// the answer.
+// Join returns the least clock that descends both c and o, which is their pointwise maximum. It
+// returns c or o itself if that clock already covers the other.
 func (c Clock) Join(o Clock) Clock {
-	// Mostly one side knows all that the other one does: a client writes with the context that it
-	// has just read, or a replica is sent what it has already. Then no new clock is made.
-	if c.has(o) {
+	// Avoid an allocation in the common cases: a client writes with the context that it has just
+	// read, or a replica receives an object that it already has.
+	if c.coversAll(o) {
 		return c
 	}
-	if o.has(c) {
+	if o.coversAll(c) {
 		return o
 	}
-	// Both are sorted by actor, so one walk through both joins them: {A:3, B:1} and {B:2, C:1} make
-	// {A:3, B:2, C:1}.
+	// Both clocks are sorted by actor, so one pass merges them. For example, {A:3, B:1} and {B:2,
+	// C:1} give {A:3, B:2, C:1}.
 	j := make(Clock, 0, len(c)+len(o))
 	for len(c) > 0 && len(o) > 0 {
 		switch a := c[0].Actor.Compare(o[0].Actor); {
@@ -139,9 +137,9 @@ func (c Clock) Join(o Clock) Clock {
 	return append(append(j, c...), o...)
 }
 
-// with returns a copy of c in which d's actor has d's counter.
-// c itself stays as it is: readers, and copies on their way to other nodes, share it.
-func (c Clock) with(d Dot) Clock {
+// withDot returns a copy of c in which the entry for d's actor is d. It must not modify c, which is
+// shared with readers and with objects that are being sent to other nodes.
+func (c Clock) withDot(d Dot) Clock {
 	i, ok := c.find(d.Actor)
 	if ok {
 		n := slices.Clone(c)

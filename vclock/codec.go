@@ -22,32 +22,34 @@ const (
 	flagsKnown = flagDeleted | flagExpiry | flagRequest
 )
 
-// The layout, integers as unsigned varints unless sized:
+// An object has the following binary layout. Integers are unsigned varints, unless a size in bytes
+// is given.
 //
 //	object  = 0x01 clock count sibling*
-//	clock   = count (run[8] epoch counter)*        sorted by actor
+//	clock   = count (run[8] epoch counter)*              sorted by actor
 //	sibling = entry-index (counter-of-entry - counter) content
 //	content = flags[1] request-id[16]? time[8] expiry? type meta-count (name value)* value
 //
-// A sibling's dot is given relative to its actor's clock entry, which every dot must have:
-// it costs two bytes, and a dot beyond the clock cannot be written down.
+// A sibling's dot is encoded relative to its actor's clock entry. The dot therefore usually takes
+// two bytes, and a dot that the clock does not cover cannot be represented.
 //
-// For example, the object with clock {A:3, B:1} and siblings A3 and B1, where A is the entry 0 and
-// B the entry 1, names the dots as (0, 0) and (1, 0). A sibling A2 beside A3 would be (0, 1).
+// For example, in an object with the clock {A:3, B:1}, A is entry 0 and B is entry 1. The dots A3
+// and B1 are encoded as (0, 0) and (1, 0), and A2 would be (0, 1).
 
-// Size returns the length of the encoding.
+// Size returns the length of the object's encoding in bytes.
 func (o Object) Size() int {
 	n := 1 + uvarintLen(uint64(len(o.Clock))) + uvarintLen(uint64(len(o.Siblings)))
 	for _, d := range o.Clock {
 		n += 8 + uvarintLen(d.Actor.Epoch) + uvarintLen(d.Counter)
 	}
 	for i := range o.Siblings {
-		n += o.Siblings[i].size(o.Clock)
+		n += o.Siblings[i].encodedSize(o.Clock)
 	}
 	return n
 }
 
-func (s *Sibling) size(c Clock) int {
+// encodedSize returns the length of the sibling's encoding in an object with the clock c.
+func (s *Sibling) encodedSize(c Clock) int {
 	i, _ := c.find(s.Dot.Actor)
 	n := uvarintLen(uint64(i)) + uvarintLen(c.Get(s.Dot.Actor)-s.Dot.Counter) + 1 + 8
 	if s.RequestID != (RequestID{}) {
@@ -63,27 +65,28 @@ func (s *Sibling) size(c Clock) int {
 	return n + bytesLen(len(s.Value))
 }
 
-// bytesLen returns the length of a text of n bytes with its own length in front.
+// bytesLen returns the encoded length of a string of n bytes, including its length prefix.
 func bytesLen(n int) int { return uvarintLen(uint64(n)) + n }
 
-// uvarintLen returns how many bytes a varint takes: each has 7 bits of it, and 0 takes one as well.
+// uvarintLen returns the encoded length of v. A varint has 7 bits per byte, and 0 takes one byte.
 func uvarintLen(v uint64) int { return (bits.Len64(v|1) + 6) / 7 }
 
-// Append appends the encoding to dst. There is exactly one encoding per object.
+// Append appends the object's encoding to dst. Every object has exactly one encoding. Append panics
+// if the clock does not cover a sibling's dot.
 func (o Object) Append(dst []byte) []byte {
 	dst = append(dst, formatObject)
 	dst = appendClock(dst, o.Clock)
 	dst = binary.AppendUvarint(dst, uint64(len(o.Siblings)))
 	for i := range o.Siblings {
 		s := &o.Siblings[i]
-		// See [Object]. No input leads here, as no encoding can say such a thing: it is a fault of
-		// this program.
-		at, ok := o.Clock.find(s.Dot.Actor)
-		if !ok || s.Dot.Counter > o.Clock[at].Counter {
+		// The encoding cannot represent an uncovered dot, so no input can cause this panic. It
+		// would be a bug that has broken the invariant of [Object].
+		index, ok := o.Clock.find(s.Dot.Actor)
+		if !ok || s.Dot.Counter > o.Clock[index].Counter {
 			panic("vclock: a sibling's dot is not covered by its object's clock")
 		}
-		dst = binary.AppendUvarint(dst, uint64(at))
-		dst = binary.AppendUvarint(dst, o.Clock[at].Counter-s.Dot.Counter)
+		dst = binary.AppendUvarint(dst, uint64(index))
+		dst = binary.AppendUvarint(dst, o.Clock[index].Counter-s.Dot.Counter)
 		dst = s.appendContent(dst)
 	}
 	return dst
@@ -99,6 +102,7 @@ func appendClock(dst []byte, c Clock) []byte {
 	return dst
 }
 
+// appendContent appends the encoding of all fields of s except the dot.
 func (s *Sibling) appendContent(dst []byte) []byte {
 	var flags byte
 	if s.Deleted {
@@ -127,40 +131,42 @@ func (s *Sibling) appendContent(dst []byte) []byte {
 	return wire.AppendBytes(dst, s.Value)
 }
 
-// DecodeObject decodes the whole of b. It accepts only what Append writes, so bytes and
-// objects match one to one. The siblings' values alias b. Errors wrap [ErrDecode].
+// DecodeObject decodes an object that occupies all of b. It accepts only the encoding that Append
+// produces. The siblings' values alias b. Errors wrap [ErrDecode].
 func DecodeObject(b []byte) (Object, error) {
-	d := decode(b)
-	o := d.object()
+	d := newDecoder(b)
+	o := d.readObject()
 	if err := d.End(); err != nil {
 		return Object{}, err
 	}
 	return o, nil
 }
 
-// DecodeObjectWithin is [DecodeObject] for input of unknown origin. Clock entries, siblings and metadata pairs take up to
-// 16 times more memory than their encoding, so it subtracts their number from *budget. If that makes *budget negative, it
-// fails without allocating them.
+// DecodeObjectWithin is like [DecodeObject], but limits the memory that untrusted input can
+// allocate. Clock entries, siblings and metadata pairs take up to 16 times more memory than their
+// encoding, so it subtracts their number from *budget. If *budget becomes negative, it fails
+// without allocating them.
 func DecodeObjectWithin(b []byte, budget *int) (Object, error) {
-	d := decode(b)
+	d := newDecoder(b)
 	d.budget = budget
-	o := d.object()
+	o := d.readObject()
 	if err := d.End(); err != nil {
 		return Object{}, err
 	}
 	return o, nil
 }
 
-// Append appends the encoding of the record: the actor, then the object.
+// Append appends the record's encoding to dst: the actor, followed by the object.
 func (r Record) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, r.Actor.Run)
 	dst = binary.AppendUvarint(dst, r.Actor.Epoch)
 	return r.Object.Append(dst)
 }
 
-// DecodeRecord decodes the whole of b, as strictly as [DecodeObject] and aliasing b alike.
+// DecodeRecord decodes a record that occupies all of b. Like [DecodeObject], it is strict and its
+// result aliases b.
 func DecodeRecord(b []byte) (Record, error) {
-	d := decode(b)
+	d := newDecoder(b)
 	r := Record{Actor: Actor{Run: d.Uint64(), Epoch: d.Uint(math.MaxUint64)}}
 	if d.Err() == nil && (r.Actor.Run == 0) != (r.Actor.Epoch == 0) {
 		d.Fail("incomplete actor id")
@@ -179,10 +185,11 @@ type decoder struct {
 	budget *int // see DecodeObjectWithin; nil means no limit
 }
 
-func decode(b []byte) decoder { return decoder{Reader: wire.Read(b, ErrDecode)} }
+func newDecoder(b []byte) decoder { return decoder{Reader: wire.Read(b, ErrDecode)} }
 
-// count reads the length of a list whose elements take at least size bytes each.
-func (d *decoder) count(size int) int {
+// readCount reads the length of a list whose elements take at least size bytes each, and charges
+// the length to the budget.
+func (d *decoder) readCount(size int) int {
 	n := d.Count(size)
 	if d.budget != nil {
 		if *d.budget -= n; *d.budget < 0 {
@@ -194,13 +201,13 @@ func (d *decoder) count(size int) int {
 }
 
 const (
-	minEntry   = 8 + 1 + 1             // run, epoch, counter
-	minSibling = 1 + 1 + 1 + 8 + 1 + 1 // dot, flags, time, type, meta count
-	minPair    = 1 + 1
+	minEntryBytes   = 8 + 1 + 1             // run, epoch, counter
+	minSiblingBytes = 1 + 1 + 1 + 8 + 1 + 1 // dot, flags, time, type, meta count
+	minPairBytes    = 1 + 1
 )
 
-func (d *decoder) clock() Clock {
-	n := d.count(minEntry)
+func (d *decoder) readClock() Clock {
+	n := d.readCount(minEntryBytes)
 	if n == 0 {
 		return nil
 	}
@@ -214,8 +221,8 @@ func (d *decoder) clock() Clock {
 			d.Fail("empty clock entry")
 			return nil
 		}
-		// Sorted, and each actor once: there must be one encoding per clock, as digests and find
-		// depend on the order.
+		// Require sorted, distinct actors. Each clock must have only one encoding, and Digest and
+		// find depend on the order.
 		if len(c) > 0 && c[len(c)-1].Actor.Compare(e.Actor) >= 0 {
 			d.Fail("clock out of order")
 			return nil
@@ -225,18 +232,18 @@ func (d *decoder) clock() Clock {
 	return c
 }
 
-func (d *decoder) object() Object {
+func (d *decoder) readObject() Object {
 	if f := d.Take(1); f == nil || f[0] != formatObject {
 		d.Fail("unknown format")
 		return Object{}
 	}
-	o := Object{Clock: d.clock()}
-	n := d.count(minSibling)
+	o := Object{Clock: d.readClock()}
+	n := d.readCount(minSiblingBytes)
 	if n > 0 {
 		o.Siblings = make([]Sibling, 0, n)
 	}
 	for range n {
-		s := d.sibling(o.Clock)
+		s := d.readSibling(o.Clock)
 		if d.Err() != nil {
 			return Object{}
 		}
@@ -249,17 +256,17 @@ func (d *decoder) object() Object {
 	return o
 }
 
-func (d *decoder) sibling(c Clock) Sibling {
-	at, back := d.Uint(math.MaxUint64), d.Uint(math.MaxUint64)
+func (d *decoder) readSibling(c Clock) Sibling {
+	index, offset := d.Uint(math.MaxUint64), d.Uint(math.MaxUint64)
 	if d.Err() != nil {
 		return Sibling{}
 	}
-	// back is below the entry's counter, or the dot's own counter would be 0 or less.
-	if at >= uint64(len(c)) || back >= c[at].Counter {
+	// The offset must be below the entry's counter, because the dot's counter is at least 1.
+	if index >= uint64(len(c)) || offset >= c[index].Counter {
 		d.Fail("dot is not covered by the clock")
 		return Sibling{}
 	}
-	s := Sibling{Dot: Dot{Actor: c[at].Actor, Counter: c[at].Counter - back}}
+	s := Sibling{Dot: Dot{Actor: c[index].Actor, Counter: c[index].Counter - offset}}
 	flags := d.Take(1)
 	if flags == nil || flags[0]&^flagsKnown != 0 {
 		d.Fail("unknown flags")
@@ -279,8 +286,8 @@ func (d *decoder) sibling(c Clock) Sibling {
 			d.Fail("bad expiry")
 		}
 	}
-	s.ContentType = contentType(d.Bytes())
-	if n := d.count(minPair); n > 0 {
+	s.ContentType = internContentType(d.Bytes())
+	if n := d.readCount(minPairBytes); n > 0 {
 		s.Meta = make([]Pair, 0, n)
 		for range n {
 			s.Meta = append(s.Meta, Pair{Name: d.Text(), Value: d.Text()})
@@ -293,8 +300,8 @@ func (d *decoder) sibling(c Clock) Sibling {
 	return s
 }
 
-// contentType is string(b), without an allocation for the commonest types.
-func contentType(b []byte) string {
+// internContentType returns string(b), without allocating for the most common content types.
+func internContentType(b []byte) string {
 	for _, common := range [...]string{"application/json", "application/octet-stream", "text/plain"} {
 		if string(b) == common {
 			return common

@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// Errors of [DecodeContext]. A context that cannot be used is refused, never taken as an
-// empty one: an empty or foreign context would silently cover or duplicate other values.
+// The errors of [DecodeContext]. An unusable context is rejected and never treated as empty,
+// because an empty context would silently create siblings, and another key's context could silently
+// replace values.
 var (
 	ErrContextDamaged = errors.New("vclock: the context is corrupt or has an unknown format; send the context exactly as a read returned it")
 	ErrContextForeign = errors.New("vclock: the context belongs to another key or another cluster; " +
@@ -21,35 +22,37 @@ const formatContext = 1
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// EncodeContext returns the opaque text that a client sends back with its next write: a
-// version, bind, the clock and a checksum, in base64 of the standard alphabet, with padding. Some
-// clients decode it and encode it again, and know no other form. bind is 64 bits that name the cluster
-// and the key.
+// EncodeContext encodes a clock as the opaque context that a client sends back with its next write.
+// bind is a hash that identifies the cluster and the key.
+//
+// The context consists of a format version, bind, the clock and a checksum. It uses standard base64
+// with padding, because some clients decode and re-encode it and support no other form.
 func EncodeContext(c Clock, bind uint64) string {
 	b := append(make([]byte, 0, 32+24*len(c)), formatContext)
 	b = binary.BigEndian.AppendUint64(b, bind)
 	b = appendClock(b, c)
 	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
-	var text [256]byte // most contexts fit, and then only the string is allocated
+	var text [256]byte // Most contexts fit, so that only the string is allocated.
 	return string(base64.StdEncoding.AppendEncode(text[:0], b))
 }
 
 var (
-	urlSafe  = strings.NewReplacer("+", "-", "/", "_", "=", "")
-	standard = strings.NewReplacer("-", "+", "_", "/")
+	toURLAlphabet      = strings.NewReplacer("+", "-", "/", "_", "=", "")
+	toStandardAlphabet = strings.NewReplacer("-", "+", "_", "/")
 )
 
-// PlainContext returns a context in the URL-safe alphabet without padding. That is how the first
-// version wrote contexts, and the only form that it takes. Two contexts say the same if they are equal
-// in this form.
-func PlainContext(text string) string { return urlSafe.Replace(text) }
+// PlainContext converts a context to the URL-safe base64 alphabet without padding, which is the
+// only form that version 0.1.0 writes and accepts. Two contexts are equivalent if they are equal in
+// this form.
+func PlainContext(text string) string { return toURLAlphabet.Replace(text) }
 
-// DecodeContext returns the clock of a context that was made with the same bind, in either alphabet,
-// with padding or without. It returns [ErrContextDamaged] or [ErrContextForeign].
+// DecodeContext returns the clock of a context that was encoded with the same bind. It accepts both
+// base64 alphabets, with or without padding. The error is [ErrContextDamaged] or
+// [ErrContextForeign].
 func DecodeContext(text string, bind uint64) (Clock, error) {
-	// Strict refuses stray trailing bits; line ends, which the decoder would skip, are no
-	// part of a context either.
-	b, err := base64.RawStdEncoding.Strict().DecodeString(strings.TrimRight(standard.Replace(text), "="))
+	// Strict rejects non-zero trailing bits. Line breaks need a separate check, because the base64
+	// decoder skips them.
+	b, err := base64.RawStdEncoding.Strict().DecodeString(strings.TrimRight(toStandardAlphabet.Replace(text), "="))
 	if err != nil || strings.ContainsAny(text, "\r\n") || len(b) < 1+8+1+4 || b[0] != formatContext {
 		return nil, ErrContextDamaged
 	}
@@ -60,8 +63,8 @@ func DecodeContext(text string, bind uint64) (Clock, error) {
 	if binary.BigEndian.Uint64(body[1:]) != bind {
 		return nil, ErrContextForeign
 	}
-	d := decode(body[9:])
-	c := d.clock()
+	d := newDecoder(body[9:])
+	c := d.readClock()
 	if d.End() != nil {
 		return nil, ErrContextDamaged
 	}

@@ -1,54 +1,59 @@
-// Package vclock holds an object's values together with their causal history and merges
-// replicas of it.
+// Package vclock implements vector clocks and siblings. It stores an object's values together with
+// their causal history, and merges the replicas of an object.
 //
 // # Model
 //
-// An [Object] is a version vector and a set of siblings. Each sibling is named by the [Dot]
-// of the write that made it: one event (actor, counter). The version vector, a [Clock], says
-// which dots this replica has seen. A dot that the clock covers and that names no sibling
-// was seen and replaced. This is the dotted version vector set of Preguiça, Baquero et al.
-// (arXiv 1011.5808, "Dotted Version Vectors", and its successor DVVSet), in the place of
-// Dynamo's vector clocks (§4.4): a clock alone cannot tell two writes apart that went
-// through one coordinator with the same context; a dot beside each value can.
+// An [Object] is a version vector and a set of siblings. Each sibling is identified by the [Dot] of
+// the write that created it, which is a pair of actor and counter. The version vector, a [Clock],
+// says which dots the replica has seen. If the clock covers a dot and no sibling has that dot, the
+// write was seen and replaced.
+//
+// This is the dotted version vector set of Preguiça, Baquero et al. (arXiv 1011.5808, "Dotted
+// Version Vectors", and its successor DVVSet). It replaces Dynamo's plain vector clocks (§4.4),
+// which cannot distinguish two writes that went through one coordinator with the same context.
 //
 // Three operations change an object:
 //
-//   - [Record.Put] drops the siblings that the writer had read (its context covers their
-//     dots), adds the new value under a fresh dot, and joins the context into the clock. A
-//     put without context drops nothing: its value becomes a sibling.
-//   - [Merge] joins two replicas. A sibling survives if both have it, or if the other
-//     replica's clock does not cover its dot. Merge is commutative, associative and
-//     idempotent, and looks at nothing but clocks and dots: no wall clock, no properties.
+//   - [Record.Put] drops the siblings that the client has read, which are those that its context
+//     covers. It adds the new value under a new dot, and joins the context into the clock. A put
+//     without a context drops nothing, so its value becomes another sibling.
+//   - [Merge] combines two replicas. A sibling survives if both replicas have it, or if the other
+//     replica has not seen it. Merge is commutative, associative and idempotent. It depends on
+//     neither the wall clock nor bucket properties.
 //   - A delete is a put whose sibling is a tombstone.
 //
-// One request may be minted twice, by two replicas under two dots. So a clock also has marks,
-// which name requests: what replaces a write replaces it under every dot. See [Object.Context]
-// and [Write.Repeated].
+// A retried request may be applied by two replicas under two dots. A clock therefore also contains
+// request markers ("marks" in exported names), so that a write that replaces a value replaces it
+// under every dot. See [Object.Context] and [Write.Repeated].
 //
-// A clock may only travel together with every sibling whose dot it covers; what is sent,
-// hinted or transferred is therefore always a whole object.
+// A clock must always be sent together with all of its object's siblings, because a missing sibling
+// would look replaced. Replication, hints and transfers therefore always carry whole objects.
 //
 // # Actors
 //
-// Dots must never be used twice, or an acknowledged value would look replaced. An [Actor]
-// is a pair (run, epoch): 64 random bits drawn at every process start and a counter in
-// memory. A replica opens an actor for a record when it first mints there and keeps it in
-// the [Record], outside the replicated object. Whatever breaks the rule "this replica's copy
-// knows every dot that the actor made for this key" (a crash, a restored disk, a copy that
-// was lost and came back from elsewhere) also breaks the use of the old actor: the run
-// differs, the record has no actor, or [Record.Merge] cleared it. No lease and no proof of a
-// clean stop is needed; the price is one clock entry per key and coordinator restart.
+// A dot must never be used twice, or an acknowledged value would look replaced. An [Actor] is a
+// pair of a run, which is 64 random bits chosen at every process start, and an epoch, which is a
+// counter in memory. A replica allocates an actor for a key when it first assigns a dot for that
+// key, and keeps the actor in the [Record], outside the replicated object.
 //
-// Entries are never pruned by size or age: an entry may be forgotten only when no replica
-// can still send the values that it covers out.
+// An actor may be used only while the local record knows every dot that the actor assigned for the
+// key. Each event that could break this rule, such as a crash, a restored disk, or a record that
+// was lost and fetched from another replica, also retires the actor: the run differs, the record
+// has no actor, or [Record.Merge] has cleared it. The scheme needs no lease and no proof of a clean
+// shutdown. It costs one clock entry per key for each restart of a coordinator.
 //
-// # Promises
+// Actor entries are never pruned by size or age. An entry may be forgotten only when no replica can
+// still send the replaced values that it covers.
 //
-// Values are immutable by convention: no function changes its arguments, results may share
-// memory with them. Decoding is strict (one encoding per object) and aliases its input.
-// Every function is safe for concurrent use except those of [Actors], which the one
-// committer of a node owns. Nothing in the package reads the wall clock but [HybridClock],
-// which orders values only where a bucket explicitly asked for last-write-wins.
+// # Guarantees
+//
+// Values are immutable by convention: no function modifies its arguments, and results may share
+// memory with them. Decoding is strict, so that each object has one encoding, and its result
+// aliases the input.
+//
+// All functions are safe for concurrent use, except those that use an [Actors], which belongs to
+// the node's committer goroutine. Only [HybridClock] reads the wall clock, and its times order
+// values only in buckets that are configured for last-write-wins.
 //
 //	ids := vclock.NewActors(run)
 //	rec = rec.Put(vclock.Write{Context: read.Context(), Value: v}, ids)

@@ -5,15 +5,16 @@ import (
 	"time"
 )
 
-// RecordLives is [Object.Lives] for an encoded record. It decides most records by their first value, and allocates nothing
-// for them. b may be the beginning of the encoding, as for [RecordLive]. lastWins is called only if there are siblings.
+// RecordLives is like [Object.Lives] for an encoded record. For most records it reads only up to
+// the first value, and does not allocate. b may be a prefix of the encoding, as for [RecordLive].
+// lastWins is called only if the record has several siblings.
 func RecordLives(b []byte, now time.Time, lastWins func() bool) (bool, error) {
-	d := decode(b)
-	flags, live, alone := d.firstValue()
+	d := newDecoder(b)
+	flags, live, alone := d.seekFirstValue()
 	if !live {
 		return false, d.Err()
 	}
-	expiry := d.expiry(flags)
+	expiry := d.readExpiry(flags)
 	switch {
 	case d.Err() != nil:
 		return false, d.Err()
@@ -26,26 +27,28 @@ func RecordLives(b []byte, now time.Time, lastWins func() bool) (bool, error) {
 	return err == nil && r.Object.Lives(now, lastWins()), err
 }
 
-// RecordLive reports whether the object of an encoded record has a sibling that is no tombstone, and if so
-// whether that is its only sibling. It
-// allocates nothing and stops at the first one, so that b may be the beginning of the encoding: an
-// error, which wraps [ErrDecode], says that b is malformed or ends before that can be told. What
-// comes after that sibling's flags is not checked.
+// RecordLive reports whether an encoded record has a sibling that is not a tombstone, and if so,
+// whether that is its only sibling. It ignores expiry and does not allocate.
+//
+// It stops at the flags of the first such sibling and does not check the rest, so b may be a prefix
+// of the encoding. An error wraps [ErrDecode], and means that b is malformed or too short to
+// decide.
 func RecordLive(b []byte) (live, alone bool, err error) {
-	d := decode(b)
-	_, live, alone = d.firstValue()
+	d := newDecoder(b)
+	_, live, alone = d.seekFirstValue()
 	return live, alone, d.Err()
 }
 
-// firstValue reads a record up to the flags of the first sibling that is no tombstone.
-func (d *decoder) firstValue() (flags byte, found, alone bool) {
-	// The actor that the record has outside of the object.
+// seekFirstValue reads an encoded record up to and including the flags of its first sibling that is
+// not a tombstone. alone says that the record has no other sibling.
+func (d *decoder) seekFirstValue() (flags byte, found, alone bool) {
+	// Skip the record's actor.
 	d.Uint64()
 	d.Uint(math.MaxUint64)
 	if f := d.Take(1); f == nil || f[0] != formatObject {
 		d.Fail("unknown format")
 	}
-	// The clock is skipped, entry by entry: only its end matters, where the siblings begin.
+	// Skip the clock.
 	for range d.Uint(math.MaxUint64) {
 		d.Uint64()
 		d.Uint(math.MaxUint64)
@@ -66,7 +69,7 @@ func (d *decoder) firstValue() (flags byte, found, alone bool) {
 			return 0, false, false
 		}
 		if flags[0]&flagDeleted == 0 {
-			// The value itself may be long and may lie beyond b: nobody needs it to tell.
+			// Do not read the value, which may be large and may extend beyond the input.
 			return flags[0], true, siblings == 1
 		}
 		d.skipTombstone(flags[0])
@@ -74,8 +77,8 @@ func (d *decoder) firstValue() (flags byte, found, alone bool) {
 	return 0, false, false
 }
 
-// expiry reads a sibling whose flags were read, up to its expiry.
-func (d *decoder) expiry(flags byte) int64 {
+// readExpiry continues a sibling after its flags, and returns its expiry time, or 0 if it has none.
+func (d *decoder) readExpiry(flags byte) int64 {
 	if flags&flagRequest != 0 {
 		d.Take(len(RequestID{}))
 	}
@@ -86,10 +89,10 @@ func (d *decoder) expiry(flags byte) int64 {
 	return int64(d.Uint(math.MaxUint64))
 }
 
-// skipTombstone goes to the end of a sibling without a value whose flags were read.
+// skipTombstone skips the rest of a tombstone whose flags have been read.
 func (d *decoder) skipTombstone(flags byte) {
-	d.expiry(flags)
-	d.Bytes() // the type
+	d.readExpiry(flags)
+	d.Bytes() // the content type
 	for range d.Uint(math.MaxUint64) {
 		d.Bytes()
 		d.Bytes()
@@ -97,5 +100,5 @@ func (d *decoder) skipTombstone(flags byte) {
 			return
 		}
 	}
-	d.Bytes() // no value
+	d.Bytes() // the empty value
 }

@@ -1,59 +1,59 @@
 package vclock
 
-// saw reports whether a replica that has not got the sibling has seen it: under its dot, or its request
-// under another one.
-func (o Object) saw(s *Sibling) bool { return o.Clock.Covers(s.Dot) || o.Replaced(s.RequestID) }
+// hasSeen reports whether o has seen and replaced a sibling that it does not contain, either under
+// the same dot or as the same request under another dot.
+func (o Object) hasSeen(s *Sibling) bool { return o.Clock.Covers(s.Dot) || o.Replaced(s.RequestID) }
 
-// Merge joins two replicas of one key. A sibling survives if its dot is in both, or if the
-// other replica has not seen it; the clocks join. Two siblings with one dot but different
-// content (a corruption) are both kept and show in [Object.Conflicts].
+// Merge combines two replicas of one key. A sibling survives if both replicas have its dot, or if
+// the other replica has not seen it. The clocks are joined. Two siblings with the same dot but
+// different content, which indicates corruption, are both kept and are counted by
+// [Object.Conflicts].
 //
-// Merge is commutative, associative and idempotent. changed reports whether m differs from
-// a. The result may share memory with both.
+// Merge is commutative, associative and idempotent. changed reports whether m differs from a. The
+// result may share memory with both arguments.
 //
-// What becomes of a sibling:
+// A sibling of a is treated as follows:
 //
-//	in a   in b   seen by b   result
-//	yes    yes                stays
-//	yes    no     no          stays: the write has not reached b yet
-//	yes    no     yes         goes: b had it, and replaced it
+//	in b   seen by b   result
+//	yes                kept
+//	no     no          kept, because the write has not reached b yet
+//	no     yes         dropped, because b has replaced it
 //
-// For example, a is {A:2} with A2 "milk", and b is {A:2, B:1} with B1 "bread". b has seen A2 and
-// does not have it any more, so "bread" replaced "milk". The result is b.
+// For example, a is {A:2} with A2 "milk", and b is {A:2, B:1} with B1 "bread". b has seen A2 and no
+// longer has it, so "bread" replaced "milk". The result is b.
 func Merge(a, b Object) (m Object, changed bool) {
-	clock := a.Clock.Join(b.Clock).trimmed()
+	clock := a.Clock.Join(b.Clock).trimMarkers()
 	changed = len(clock) != len(a.Clock) || !clock.Equal(a.Clock)
 	if len(b.Siblings) == 0 && len(a.Siblings) == 0 {
 		return Object{Clock: clock}, changed
 	}
 	out := make([]Sibling, 0, len(a.Siblings)+len(b.Siblings))
-	// Both lists are sorted by dot: one walk meets every dot once, like the merging in a merge
-	// sort.
+	// Both lists are sorted by dot, so one pass visits every dot once, as in a merge sort.
 	as, bs := a.Siblings, b.Siblings
 	for len(as) > 0 || len(bs) > 0 {
 		switch {
 		case len(bs) == 0 || len(as) > 0 && as[0].Dot.Compare(bs[0].Dot) < 0:
-			// Only in a. Siblings that share a dot stand or fall together.
-			if !b.saw(&as[0]) {
+			// The dot is only in a. Siblings that share a dot are kept or dropped together.
+			if !b.hasSeen(&as[0]) {
 				out = append(out, as[0])
 			} else {
 				changed = true
 			}
 			as = as[1:]
 		case len(as) == 0 || bs[0].Dot.Compare(as[0].Dot) < 0:
-			// Only in b.
-			if !a.saw(&bs[0]) {
+			// The dot is only in b.
+			if !a.hasSeen(&bs[0]) {
 				out = append(out, bs[0])
 				changed = true
 			}
 			bs = bs[1:]
 		default:
-			// In both. Two siblings are equal here unless bytes were damaged or a dot was used
-			// twice.
+			// The dot is in both. The two siblings are equal, unless data was corrupted or a dot
+			// was used twice.
 			n := len(out)
 			out, as, bs = mergeDot(out, as, bs)
-			// a had exactly the siblings of this dot that are not new.
-			if len(out)-n != sameDot(a.Siblings, out[n].Dot) {
+			// The result differs from a if b contributed another sibling with this dot.
+			if len(out)-n != countWithDot(a.Siblings, out[n].Dot) {
 				changed = true
 			}
 		}
@@ -64,10 +64,10 @@ func Merge(a, b Object) (m Object, changed bool) {
 	return Object{Clock: clock, Siblings: out}, true
 }
 
-// mergeDot appends the union of the siblings that as and bs hold under their common first
-// dot and returns what is left of both.
+// mergeDot appends to out the union of the leading siblings of as and bs that share a dot, and
+// returns the rest of both lists. Both lists must start with the same dot.
 func mergeDot(out, as, bs []Sibling) (o, restA, restB []Sibling) {
-	// Siblings of one dot are sorted by content. So this is the same walk again, by content.
+	// Siblings with the same dot are sorted by content, so this is another merge of sorted lists.
 	d := as[0].Dot
 	for {
 		inA := len(as) > 0 && as[0].Dot == d
@@ -80,7 +80,7 @@ func mergeDot(out, as, bs []Sibling) (o, restA, restB []Sibling) {
 			} else {
 				out = append(out, bs[0])
 			}
-			// Equal siblings leave both lists, and are in out once.
+			// Equal siblings are consumed from both lists, and appended only once.
 			if c >= 0 {
 				bs = bs[1:]
 			}
@@ -94,8 +94,8 @@ func mergeDot(out, as, bs []Sibling) (o, restA, restB []Sibling) {
 	}
 }
 
-// sameDot returns how many siblings have the dot: 1, unless bytes were damaged.
-func sameDot(s []Sibling, d Dot) int {
+// countWithDot returns how many siblings have the dot d. More than one indicates corruption.
+func countWithDot(s []Sibling, d Dot) int {
 	n := 0
 	for i := range s {
 		if s[i].Dot == d {

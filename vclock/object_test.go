@@ -142,7 +142,7 @@ func TestClock(t *testing.T) {
 	for _, n := range []uint64{0, 1, 3, 8, 9, 40} {
 		var c Clock
 		for i := range n {
-			c = c.with(Dot{actor(2*i + 2), i + 1})
+			c = c.withDot(Dot{actor(2*i + 2), i + 1})
 		}
 		for i := range 2*n + 3 {
 			want := uint64(0)

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// Time is a hybrid time: unix milliseconds in the upper 48 bits, a counter in the lower 16.
-// It orders writes only in last-write-wins buckets and property registers; elsewhere it is
-// shown and decides nothing.
+// Time is a hybrid timestamp, with Unix milliseconds in the upper 48 bits and a logical counter in
+// the lower 16. It orders writes only in last-write-wins buckets and in bucket properties.
+// Elsewhere it is informational.
 //
-// The counter orders up to 65,536 writes of one millisecond. After these the next millisecond
-// begins early.
+// The counter orders up to 65,536 writes within a millisecond, and then overflows into the next
+// millisecond.
 type Time uint64
 
 const counterBits = 16
@@ -21,16 +21,16 @@ func TimeOf(t time.Time) Time { return Time(max(t.UnixMilli(), 0)) << counterBit
 // Wall returns the wall-clock part, in UTC with millisecond resolution.
 func (t Time) Wall() time.Time { return time.UnixMilli(int64(t >> counterBits)).UTC() }
 
-// HybridClock gives out increasing hybrid times. The zero HybridClock is ready; it is safe
-// for concurrent use.
+// HybridClock generates increasing hybrid timestamps. The zero value is ready to use, and it is
+// safe for concurrent use.
 type HybridClock struct {
-	Wall func() time.Time // time.Now if nil; not to be changed after the first Now
+	Wall func() time.Time // defaults to time.Now; must not change after the first call of Now
 	last atomic.Uint64
 }
 
-// Now returns a time that is later than every time this clock returned without a floor and
-// later than atLeast. A floor that lies ahead of the clock raises only this answer, not the
-// clock: a node whose wall clock runs ahead cannot drag the others along.
+// Now returns a time that is later than atLeast, and later than every earlier result that atLeast
+// did not raise. An atLeast that is ahead of the clock raises only this result and not the clock,
+// so a node whose wall clock runs fast cannot drag the other nodes' clocks along.
 func (h *HybridClock) Now(atLeast Time) Time {
 	now := time.Now
 	if h.Wall != nil {
@@ -39,10 +39,9 @@ func (h *HybridClock) Now(atLeast Time) Time {
 	wall := uint64(TimeOf(now()))
 	for {
 		last := h.last.Load()
-		// A wall clock that was set back does not set the answers back: they go on by one from the
-		// last until the wall clock has caught up.
+		// If the wall clock has moved backwards, count up from the last result until it catches up.
 		next := max(wall, last+1)
-		// Another goroutine may have taken this time meanwhile: then try the next one.
+		// Retry if another goroutine has taken this time.
 		if h.last.CompareAndSwap(last, next) {
 			return max(Time(next), atLeast+1)
 		}

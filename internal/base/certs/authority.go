@@ -16,36 +16,37 @@ import (
 	"time"
 )
 
-// How long certificates last by default.
+// The default lifetimes, in days, of a CA certificate and of a node or client certificate.
 const (
 	AuthorityDays = 3650
 	HolderDays    = 730
 )
 
-// Validity is the time in which a certificate counts.
+// Validity is the period in which a certificate is valid.
 type Validity struct{ From, Until time.Time }
 
-// Days returns a validity of so many days from now. It begins an hour ago, for clocks that are a little behind.
+// Days returns a validity period that ends the given number of days from now. The period starts an
+// hour ago, so that machines whose clocks are slightly behind accept the certificate.
 func Days(days int) Validity {
 	now := time.Now()
 	return Validity{now.Add(-time.Hour), now.AddDate(0, 0, days)}
 }
 
-// Authority signs the certificates of one cluster.
+// Authority is the certificate authority (CA) of one cluster.
 type Authority struct {
 	Cluster     string
 	Certificate *x509.Certificate
 	key         crypto.Signer
 }
 
-// NewAuthority makes an authority for the cluster with this uuid.
+// NewAuthority creates a self-signed CA with a new key, for the cluster with the given UUID.
 func NewAuthority(cluster string, v Validity) (*Authority, error) {
 	key, err := newKey()
 	if err != nil {
 		return nil, err
 	}
-	// The name tells two authorities of one cluster apart.
-	t := template(Identity{cluster, RoleAuthority, strings.ToLower(rand.Text()[:8])}, v)
+	// The random name distinguishes the old and the new CA of a cluster during a rotation.
+	t := newTemplate(Identity{cluster, RoleAuthority, strings.ToLower(rand.Text()[:8])}, v)
 	t.IsCA, t.MaxPathLenZero, t.KeyUsage = true, true, x509.KeyUsageCertSign
 	a := &Authority{Cluster: cluster, Certificate: t, key: key}
 	if a.Certificate, err = a.sign(t, key); err != nil {
@@ -54,17 +55,19 @@ func NewAuthority(cluster string, v Validity) (*Authority, error) {
 	return a, nil
 }
 
-// Issue makes a key and a certificate. That of a node is good for hosts, and for its own machine's loopback.
+// Issue creates a new key and a certificate for a node or client. A node certificate is valid for
+// the given hosts and for the loopback addresses.
 func (a *Authority) Issue(role Role, name string, v Validity, hosts ...string) (Bundle, error) {
 	key, err := newKey()
 	if err != nil {
 		return Bundle{}, err
 	}
-	return a.certify(key, role, name, v, hosts)
+	return a.issueForKey(key, role, name, v, hosts)
 }
 
-func (a *Authority) certify(key crypto.Signer, role Role, name string, v Validity, hosts []string) (Bundle, error) {
-	t := template(Identity{a.Cluster, role, name}, v)
+// issueForKey is like Issue, but certifies an existing key.
+func (a *Authority) issueForKey(key crypto.Signer, role Role, name string, v Validity, hosts []string) (Bundle, error) {
+	t := newTemplate(Identity{a.Cluster, role, name}, v)
 	t.KeyUsage, t.ExtKeyUsage = x509.KeyUsageDigitalSignature, []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
 	if role == RoleNode {
 		t.ExtKeyUsage = append(t.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
@@ -81,10 +84,12 @@ func (a *Authority) certify(key crypto.Signer, role Role, name string, v Validit
 	return Bundle{Chain: []*x509.Certificate{c}, Key: key, Authorities: []*x509.Certificate{a.Certificate}}, nil
 }
 
-// hostNames end in a label that is no number, so that a mistyped address is not taken for a name.
-var hostNames = regexp.MustCompile(`^(\*\.)?([a-z0-9_-]{1,63}\.)*[0-9]*[a-z_-][a-z0-9_-]*$`)
+// hostNameRegexp matches DNS names. The last label must not be a number, so that a mistyped IP
+// address is not accepted as a name.
+var hostNameRegexp = regexp.MustCompile(`^(\*\.)?([a-z0-9_-]{1,63}\.)*[0-9]*[a-z_-][a-z0-9_-]*$`)
 
-// addHost takes a name or an address as people have it at hand: also with a port, or as a URL.
+// addHost adds a host name or IP address to the subject alternative names of a certificate
+// template, unless it is already there. The input may also have a port or be a URL.
 func addHost(t *x509.Certificate, given string) error {
 	host := strings.ToLower(strings.TrimSpace(given))
 	if u, err := url.Parse(host); err == nil && u.Host != "" {
@@ -94,7 +99,7 @@ func addHost(t *x509.Certificate, given string) error {
 	}
 	host = strings.TrimSuffix(strings.Trim(host, "[]"), ".")
 	switch ip := net.ParseIP(host); {
-	case ip.IsUnspecified() || ip == nil && !hostNames.MatchString(host):
+	case ip.IsUnspecified() || ip == nil && !hostNameRegexp.MatchString(host):
 		return fmt.Errorf("invalid address %q: use the host name or IP address at which clients reach the node", given)
 	case ip != nil && !slices.ContainsFunc(t.IPAddresses, ip.Equal):
 		t.IPAddresses = append(t.IPAddresses, ip)
@@ -104,7 +109,8 @@ func addHost(t *x509.Certificate, given string) error {
 	return nil
 }
 
-func template(id Identity, v Validity) *x509.Certificate {
+// newTemplate returns a certificate template that names id in its subject and its URI.
+func newTemplate(id Identity, v Validity) *x509.Certificate {
 	return &x509.Certificate{
 		Subject: pkix.Name{CommonName: fmt.Sprintf("Cartwheel %s %.40s", id.Role, id.Name)}, URIs: []*url.URL{id.uri()},
 		NotBefore: v.From, NotAfter: v.Until, BasicConstraintsValid: true,

@@ -14,7 +14,8 @@ import (
 	"time"
 )
 
-// The files in the directory of a node. That of a client has client.crt and client.key.
+// The files in a node's certificate directory. A client's directory has client.crt and client.key
+// instead of the node's files.
 const (
 	AuthorityFile = "ca.crt"
 	NodeFile      = "node.crt"
@@ -22,22 +23,24 @@ const (
 	TokensFile    = "tokens.yaml"
 )
 
-// Permissions of files.
+// The permissions of certificates, and of keys and tokens.
 const (
-	public = 0o644
-	secret = 0o600
+	publicFileMode = 0o644
+	secretFileMode = 0o600
 )
 
-// Bundle is what a node or a client needs for TLS: the content of its directory.
+// Bundle is the content of a certificate directory: everything that a node or a client needs for
+// TLS.
 type Bundle struct {
-	Chain       []*x509.Certificate // its own certificate, then any intermediate authorities
+	Chain       []*x509.Certificate // the leaf certificate, then any intermediate CAs
 	Key         crypto.Signer
-	Authorities []*x509.Certificate // that it trusts
+	Authorities []*x509.Certificate // the trusted CAs
 }
 
-// paths returns the certificate and key files in dir. A node's files may also have the names of a Kubernetes TLS secret.
-func paths(dir string, role Role) (certificate, key string) {
-	present := func(base string) bool { return exists(base+".crt") || exists(base+".key") }
+// keyPairPaths returns the paths of the certificate and the key in dir. For a node, it falls back
+// to tls.crt and tls.key, the names in a Kubernetes TLS secret.
+func keyPairPaths(dir string, role Role) (certificate, key string) {
+	present := func(base string) bool { return pathExists(base+".crt") || pathExists(base+".key") }
 	base := filepath.Join(dir, string(role))
 	if secret := filepath.Join(dir, "tls"); role == RoleNode && !present(base) && present(secret) {
 		base = secret
@@ -45,7 +48,8 @@ func paths(dir string, role Role) (certificate, key string) {
 	return base + ".crt", base + ".key"
 }
 
-// ReadKeyPair reads a certificate chain and its private key, and checks that they match. The bundle has no authorities.
+// ReadKeyPair reads a certificate chain and its private key, and checks that they match. The
+// returned bundle has no CAs.
 func ReadKeyPair(certificate, key string) (b Bundle, err error) {
 	if b.Chain, err = ReadCertificates(certificate); err != nil {
 		return Bundle{}, err
@@ -53,18 +57,19 @@ func ReadKeyPair(certificate, key string) (b Bundle, err error) {
 	if b.Key, err = readKey(key); err != nil {
 		return Bundle{}, err
 	}
-	if !fits(b.Key, b.Chain[0]) {
+	if !keyMatchesCertificate(b.Key, b.Chain[0]) {
 		return Bundle{}, fmt.Errorf("the private key %s does not match %s, the certificate of %s", key, certificate, Holder(b.Chain[0]))
 	}
-	if !suitsTLS(b.Key) {
+	if !isUsableForTLS(b.Key) {
 		return Bundle{}, fmt.Errorf("%s contains a key that TLS 1.3 cannot use; use ECDSA P-256, or RSA with 2048 to 8192 bits", key)
 	}
 	return b, nil
 }
 
-// ReadBundle reads the directory of a node or a client, and checks that the key fits the certificate.
+// ReadBundle reads the certificate directory of a node or a client, and checks that the key matches
+// the certificate. It does not verify the chain.
 func ReadBundle(dir string, role Role) (b Bundle, err error) {
-	if b, err = ReadKeyPair(paths(dir, role)); err != nil {
+	if b, err = ReadKeyPair(keyPairPaths(dir, role)); err != nil {
 		return Bundle{}, err
 	}
 	if b.Authorities, err = ReadCertificates(filepath.Join(dir, AuthorityFile)); err != nil {
@@ -77,13 +82,14 @@ func ReadBundle(dir string, role Role) (b Bundle, err error) {
 	return b, nil
 }
 
-func fits(key crypto.Signer, c *x509.Certificate) bool {
-	own, ok := key.Public().(interface{ Equal(crypto.PublicKey) bool })
-	return ok && own.Equal(c.PublicKey)
+func keyMatchesCertificate(key crypto.Signer, c *x509.Certificate) bool {
+	publicKey, ok := key.Public().(interface{ Equal(crypto.PublicKey) bool })
+	return ok && publicKey.Equal(c.PublicKey)
 }
 
-// suitsTLS has the limits of package tls. Beyond them a certificate is valid, and every handshake fails.
-func suitsTLS(key crypto.Signer) bool {
+// isUsableForTLS reports whether the key size is within the limits of crypto/tls. With any other
+// size the certificate is valid, but every handshake fails.
+func isUsableForTLS(key crypto.Signer) bool {
 	switch k := key.Public().(type) {
 	case *rsa.PublicKey:
 		return k.N.BitLen() >= 1024 && k.N.BitLen() <= 8192
@@ -93,19 +99,20 @@ func suitsTLS(key crypto.Signer) bool {
 	return true
 }
 
-// Write makes dir the directory of a node or a client. It replaces the files that are there.
+// Write saves the bundle in the certificate directory of a node or a client, replacing any existing
+// files.
 func (b Bundle) Write(dir string, role Role) error {
-	certificate, key := paths(dir, role)
-	if err := writeFile(filepath.Join(dir, AuthorityFile), PEM(b.Authorities...), public); err != nil {
+	certificate, key := keyPairPaths(dir, role)
+	if err := writeFileAtomic(filepath.Join(dir, AuthorityFile), PEM(b.Authorities...), publicFileMode); err != nil {
 		return err
 	}
 	if err := writeKey(key, b.Key); err != nil {
 		return err
 	}
-	return writeFile(certificate, PEM(b.Chain...), public)
+	return writeFileAtomic(certificate, PEM(b.Chain...), publicFileMode)
 }
 
-// Certificate returns certificate and key for package tls.
+// Certificate returns the chain and the key in the form that crypto/tls uses.
 func (b Bundle) Certificate() tls.Certificate {
 	pair := tls.Certificate{PrivateKey: b.Key, Leaf: b.Chain[0]}
 	for _, c := range b.Chain {
@@ -114,21 +121,22 @@ func (b Bundle) Certificate() tls.Certificate {
 	return pair
 }
 
-// Pool returns the authorities for package tls.
-func (b Bundle) Pool() *x509.CertPool { return poolOf(b.Authorities) }
+// Pool returns the trusted CAs as a certificate pool.
+func (b Bundle) Pool() *x509.CertPool { return newCertPool(b.Authorities) }
 
 func (b Bundle) equal(other Bundle) bool {
 	same := (*x509.Certificate).Equal
 	return slices.EqualFunc(b.Chain, other.Chain, same) && slices.EqualFunc(b.Authorities, other.Authorities, same)
 }
 
-// vouchedUntil verifies the bundle's certificate. It returns the validity of the CA certificate whose expiry breaks the
-// last path to an authority.
-func (b Bundle) vouchedUntil(now time.Time, use x509.ExtKeyUsage) (v Validity, err error) {
-	found, err := verify(b.Chain, b.Authorities, now, use)
-	for _, path := range found {
-		above := path[min(1, len(path)-1):]
-		first := slices.MinFunc(above, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+// verifyChain verifies the bundle's certificate against the bundle's CAs. It returns the validity
+// period of the CA certificate that limits the chain's lifetime: when that certificate expires, no
+// valid chain is left.
+func (b Bundle) verifyChain(now time.Time, use x509.ExtKeyUsage) (v Validity, err error) {
+	chains, err := buildChains(b.Chain, b.Authorities, now, use)
+	for _, path := range chains {
+		issuers := path[min(1, len(path)-1):]
+		first := slices.MinFunc(issuers, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 		if first.NotAfter.After(v.Until) {
 			v = Validity{first.NotBefore, first.NotAfter}
 		}
@@ -136,8 +144,9 @@ func (b Bundle) vouchedUntil(now time.Time, use x509.ExtKeyUsage) (v Validity, e
 	return v, err
 }
 
-// writeFile replaces a file in one step, since a running node may read it. It makes the directory.
-func writeFile(path string, data []byte, mode os.FileMode) error {
+// writeFileAtomic replaces a file by renaming a temporary file, because a running node may read the
+// file at any time. It creates missing directories.
+func writeFileAtomic(path string, data []byte, mode os.FileMode) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ func TestKeyThatTLSCannotUseIsRefused(t *testing.T) {
 	a := must(NewAuthority(ours, Days(9)))
 	s, dir := nodeA(t, a, "")
 	key := must(ecdsa.GenerateKey(elliptic.P224(), rand.Reader))
-	check(must(a.certify(key, RoleNode, "a", Days(9), nil)).Write(dir, RoleNode))
+	check(must(a.issueForKey(key, RoleNode, "a", Days(9), nil)).Write(dir, RoleNode))
 	_, err := s.Reload()
 	wantError(t, err, "TLS 1.3 cannot use")
 }

@@ -11,7 +11,7 @@ import (
 
 // hostBundle returns a certificate without a cartwheel:// name, as another CA would issue it.
 func hostBundle(a *Authority, v Validity, uses []x509.ExtKeyUsage, hosts ...string) Bundle {
-	c, key := template(Identity{}, v), must(newKey())
+	c, key := newTemplate(Identity{}, v), must(newKey())
 	c.URIs, c.DNSNames, c.ExtKeyUsage = nil, hosts, uses
 	return Bundle{Chain: []*x509.Certificate{must(a.sign(c, key))}, Key: key, Authorities: []*x509.Certificate{a.Certificate}}
 }

@@ -10,19 +10,19 @@ import (
 	"strings"
 )
 
-// Role is what the holder of a certificate is to its cluster.
+// Role says whether a certificate belongs to a node, a client or the CA.
 type Role string
 
-// The roles, as they stand in certificates.
+// The roles, as they are spelled in a certificate's URI.
 const (
 	RoleNode      Role = "node"
 	RoleClient    Role = "client"
 	RoleAuthority Role = "authority"
 )
 
-// Identity is the holder of a certificate.
+// Identity identifies the holder of a certificate.
 type Identity struct {
-	Cluster string // uuid; empty for a node that is known by --peer-names
+	Cluster string // cluster UUID; empty for a node that is identified by --peer-names
 	Role    Role
 	Name    string
 }
@@ -40,7 +40,8 @@ func (id Identity) uri() *url.URL {
 	return &url.URL{Scheme: scheme, Host: id.Cluster, Path: "/" + string(id.Role) + "/" + id.Name}
 }
 
-// IdentityOf returns the holder that a certificate names by a cartwheel:// URI. It does not verify the certificate.
+// IdentityOf parses the cartwheel:// URI of a certificate, and returns false if there is none. It
+// does not verify the certificate.
 func IdentityOf(c *x509.Certificate) (Identity, bool) {
 	for _, u := range c.URIs {
 		role, name, _ := strings.Cut(strings.TrimPrefix(u.Path, "/"), "/")
@@ -51,9 +52,10 @@ func IdentityOf(c *x509.Certificate) (Identity, bool) {
 	return Identity{}, false
 }
 
-// Holder names the holder of any certificate for a message. The text is short and printable, also that of a stranger.
+// Holder describes the holder of a certificate for use in a message. The result is short and
+// printable even for an untrusted certificate.
 func Holder(c *x509.Certificate) string {
-	if id, ok := IdentityOf(c); ok && names.MatchString(id.Name) && names.MatchString(string(id.Role)) && names.MatchString(id.Cluster) {
+	if id, ok := IdentityOf(c); ok && nameRegexp.MatchString(id.Name) && nameRegexp.MatchString(string(id.Role)) && nameRegexp.MatchString(id.Cluster) {
 		return id.String()
 	}
 	if len(c.DNSNames) > 0 {
@@ -63,47 +65,50 @@ func Holder(c *x509.Certificate) string {
 }
 
 var (
-	names    = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
-	patterns = regexp.MustCompile(`^[A-Za-z0-9*_-]+(\.[A-Za-z0-9*_-]+)*$`)
+	nameRegexp      = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
+	peerNamesRegexp = regexp.MustCompile(`^[A-Za-z0-9*_-]+(\.[A-Za-z0-9*_-]+)*$`)
 )
 
-// CheckPeerNames reports what is wrong with a pattern of --peer-names. The empty one matches nothing.
+// CheckPeerNames validates a pattern for --peer-names. The empty pattern is valid and matches
+// nothing.
 func CheckPeerNames(pattern string) error {
-	if pattern != "" && !patterns.MatchString(pattern) {
+	if pattern != "" && !peerNamesRegexp.MatchString(pattern) {
 		return fmt.Errorf("peer-names %q: use a host name with * as a wildcard, such as db-*.shop.example", pattern)
 	}
 	return nil
 }
 
-// nodeHosts returns the host names that match a pattern of --peer-names, in lower case. A star in the pattern stays within
-// one label. A wildcard certificate names no node.
-func nodeHosts(hosts []string, pattern string) (matching []string) {
+// matchPeerNames returns the host names that match a --peer-names pattern, in lower case. A star in
+// the pattern matches within one label. A wildcard host name never matches, because it does not
+// identify one node.
+func matchPeerNames(hosts []string, pattern string) (matching []string) {
 	labels := func(host string) string { return strings.ReplaceAll(strings.ToLower(host), ".", "/") }
 	for _, host := range hosts {
 		first, _, _ := strings.Cut(host, ".")
-		if fits, err := path.Match(labels(pattern), labels(host)); err == nil && fits && names.MatchString(first) {
+		if matched, err := path.Match(labels(pattern), labels(host)); err == nil && matched && nameRegexp.MatchString(first) {
 			matching = append(matching, strings.ToLower(host))
 		}
 	}
 	return matching
 }
 
-// Identifies reports whether a certificate was issued for the node with this name. It does not verify the certificate.
-// Without a cartwheel:// name, the node's name must be a host name that matches --peer-names, or its first labels.
+// Identifies reports whether a certificate was issued for the node with the given name. It does not
+// verify the certificate. If the certificate has no cartwheel:// URI, the name must equal one of
+// its host names that match --peer-names, or the leading labels of such a host name.
 func (s *Store) Identifies(c *x509.Certificate, name string) bool {
-	return identifies(c, name, s.cfg.PeerNames)
+	return identifiesNode(c, name, s.cfg.PeerNames)
 }
 
-func identifies(c *x509.Certificate, name, peerNames string) bool {
+func identifiesNode(c *x509.Certificate, name, peerNames string) bool {
 	if id, ok := IdentityOf(c); ok {
 		return id.Role == RoleNode && id.Name == name
 	}
-	return slices.ContainsFunc(nodeHosts(c.DNSNames, peerNames), func(host string) bool {
+	return slices.ContainsFunc(matchPeerNames(c.DNSNames, peerNames), func(host string) bool {
 		return strings.HasPrefix(host+".", strings.ToLower(name)+".")
 	})
 }
 
-// Hosts returns the names and addresses under which clients accept a certificate.
+// Hosts returns the DNS names and IP addresses for which a certificate is valid.
 func Hosts(c *x509.Certificate) []string {
 	hosts := append([]string(nil), c.DNSNames...)
 	for _, ip := range c.IPAddresses {

@@ -12,48 +12,50 @@ import (
 	"strings"
 )
 
-// What Init makes beside the directories of the nodes.
+// The entries that Init creates in addition to the nodes' directories.
 const (
-	AuthorityDir   = "ca"
-	AdminTokenFile = "admin.token"
-	authorityKey   = "ca.key"
+	AuthorityDir     = "ca"
+	AdminTokenFile   = "admin.token"
+	authorityKeyFile = "ca.key"
 )
 
-// Plan says what Init makes.
+// Plan describes the files that [Init] creates.
 type Plan struct {
-	Cluster    string // uuid of a cluster that exists; default a new one
+	Cluster    string // UUID of an existing cluster; empty for a new cluster
 	Nodes      []Node
-	Days       int    // that the nodes' certificates last; HolderDays
-	Tokens     []byte // content of each node's TokensFile; none if empty
-	AdminToken string // goes into AdminTokenFile, if there are Tokens
+	Days       int    // lifetime of the node certificates; 0 means HolderDays
+	Tokens     []byte // content of each node's TokensFile; if empty, no token files are written
+	AdminToken string // content of AdminTokenFile, which is written only if Tokens is set
 }
 
-// Node is a node's name with the hosts at which clients reach it.
+// Node is a node's name, with the host names or addresses at which clients reach the node.
 type Node struct {
 	Name  string
 	Hosts []string
 }
 
-var uuids = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+var uuidRegexp = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
-// Init makes an authority in dir/ca, and a directory for each node beside it. It returns the cluster's uuid. Init replaces
-// nothing, and leaves nothing after an error.
+// Init creates a CA in dir/ca and a certificate directory dir/NAME for each node, and returns the
+// cluster's UUID. It never overwrites a file, and after an error it removes the entries that it has
+// created.
 func Init(dir string, p Plan) (cluster string, err error) {
 	cluster = cmp.Or(strings.ToLower(strings.TrimSpace(p.Cluster)), newUUID())
-	if !uuids.MatchString(cluster) {
+	if !uuidRegexp.MatchString(cluster) {
 		return "", fmt.Errorf(`cluster %q: use the UUID from the "cluster" field of "cartwheel status --json"`, p.Cluster)
 	}
-	entries, err := p.entries(dir)
+	entries, err := p.checkEntries(dir)
 	if err != nil {
 		return "", err
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	if err := os.Mkdir(filepath.Join(dir, AuthorityDir), 0o755); err != nil { // of two calls at once, one ends here
+	// If two calls run concurrently, one of them fails here.
+	if err := os.Mkdir(filepath.Join(dir, AuthorityDir), 0o755); err != nil {
 		return "", err
 	}
-	if err := p.write(dir, cluster); err != nil {
+	if err := p.writeFiles(dir, cluster); err != nil {
 		for _, name := range entries {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, name)))
 		}
@@ -62,8 +64,9 @@ func Init(dir string, p Plan) (cluster string, err error) {
 	return cluster, nil
 }
 
-// entries returns the names that the plan takes in dir. They must be free.
-func (p Plan) entries(dir string) ([]string, error) {
+// checkEntries returns the names that the plan creates in dir. It fails if a name is invalid, is
+// listed twice or already exists.
+func (p Plan) checkEntries(dir string) ([]string, error) {
 	entries := []string{AuthorityDir, AdminTokenFile}
 	for _, n := range p.Nodes {
 		if err := checkName(n.Name); err != nil {
@@ -75,7 +78,7 @@ func (p Plan) entries(dir string) ([]string, error) {
 		entries = append(entries, n.Name)
 	}
 	for _, name := range entries {
-		if path := filepath.Join(dir, name); exists(path) {
+		if path := filepath.Join(dir, name); pathExists(path) {
 			return nil, fmt.Errorf("%s already exists and will not be overwritten; "+
 				`use another --dir, or add a node with "cartwheel certs node"`, path)
 		}
@@ -83,14 +86,14 @@ func (p Plan) entries(dir string) ([]string, error) {
 	return entries, nil
 }
 
-func (p Plan) write(dir, cluster string) error {
+func (p Plan) writeFiles(dir, cluster string) error {
 	a, err := NewAuthority(cluster, Days(AuthorityDays))
 	if err != nil {
 		return err
 	}
 	errs := []error{
-		writeKey(filepath.Join(dir, AuthorityDir, authorityKey), a.key),
-		writeFile(filepath.Join(dir, AuthorityDir, AuthorityFile), PEM(a.Certificate), public),
+		writeKey(filepath.Join(dir, AuthorityDir, authorityKeyFile), a.key),
+		writeFileAtomic(filepath.Join(dir, AuthorityDir, AuthorityFile), PEM(a.Certificate), publicFileMode),
 	}
 	for _, n := range p.Nodes {
 		b, err := a.Issue(RoleNode, n.Name, Days(cmp.Or(p.Days, HolderDays)), n.Hosts...)
@@ -99,18 +102,19 @@ func (p Plan) write(dir, cluster string) error {
 		}
 		errs = append(errs, b.Write(filepath.Join(dir, n.Name), RoleNode))
 		if len(p.Tokens) > 0 {
-			errs = append(errs, writeFile(filepath.Join(dir, n.Name, TokensFile), p.Tokens, secret))
+			errs = append(errs, writeFileAtomic(filepath.Join(dir, n.Name, TokensFile), p.Tokens, secretFileMode))
 		}
 	}
 	if len(p.Tokens) > 0 {
-		errs = append(errs, writeFile(filepath.Join(dir, AdminTokenFile), []byte(p.AdminToken+"\n"), secret))
+		errs = append(errs, writeFileAtomic(filepath.Join(dir, AdminTokenFile), []byte(p.AdminToken+"\n"), secretFileMode))
 	}
 	return cmp.Or(errs...)
 }
 
-// checkName refuses a name that cannot be that of a holder and of its directory.
+// checkName rejects a name that cannot serve both as a certificate holder's name and as the name of
+// its directory.
 func checkName(name string) error {
-	if !names.MatchString(name) || strings.Trim(name, ".") == "" {
+	if !nameRegexp.MatchString(name) || strings.Trim(name, ".") == "" {
 		return fmt.Errorf("name %q: use 1 to 64 letters, digits, dots, dashes or underscores", name)
 	}
 	if strings.EqualFold(name, AuthorityDir) || strings.EqualFold(name, AdminTokenFile) {
@@ -119,12 +123,12 @@ func checkName(name string) error {
 	return nil
 }
 
-func exists(path string) bool {
+func pathExists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
 }
 
-// newUUID returns a random one, version 4.
+// newUUID returns a random (version 4) UUID.
 func newUUID() string {
 	var b [16]byte
 	rand.Read(b[:]) // never fails

@@ -9,15 +9,16 @@ import (
 	"time"
 )
 
-// Found is a certificate that [Inspect] has met.
+// Found is the result of [Inspect] for one certificate.
 type Found struct {
 	Path        string
 	Certificate *x509.Certificate // nil if the file cannot be read
-	Paired      bool              // its key and its authority were checked too
-	Err         error             // why it is of no use
+	Paired      bool              // whether the private key and the chain were checked too
+	Err         error             // why the certificate is unusable, or nil
 }
 
-// Inspect judges the certificates at a path: a file, the directory of a holder, or a tree.
+// Inspect finds and checks the certificates at a path. The path may be a PEM file, the directory of
+// a node or client, or a directory that [Init] created.
 func Inspect(path string, now time.Time) (found []Found, err error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -27,7 +28,7 @@ func Inspect(path string, now time.Time) (found []Found, err error) {
 		return inspectFile(path, now), nil
 	}
 	found = inspectHolder(path, now)
-	if authorities := filepath.Join(path, AuthorityFile); exists(authorities) {
+	if authorities := filepath.Join(path, AuthorityFile); pathExists(authorities) {
 		found = append(found, inspectFile(authorities, now)...)
 	}
 	if len(found) > 0 {
@@ -37,7 +38,7 @@ func Inspect(path string, now time.Time) (found []Found, err error) {
 	for _, e := range entries {
 		found = append(found, inspectHolder(filepath.Join(path, e.Name()), now)...)
 	}
-	if authorities := filepath.Join(path, AuthorityDir, AuthorityFile); exists(authorities) {
+	if authorities := filepath.Join(path, AuthorityDir, AuthorityFile); pathExists(authorities) {
 		found = append(found, inspectFile(authorities, now)...)
 	}
 	if err == nil && len(found) == 0 {
@@ -46,6 +47,7 @@ func Inspect(path string, now time.Time) (found []Found, err error) {
 	return found, err
 }
 
+// inspectFile checks the validity period of each certificate in a PEM file.
 func inspectFile(path string, now time.Time) (found []Found) {
 	list, err := ReadCertificates(path)
 	if err != nil {
@@ -57,28 +59,31 @@ func inspectFile(path string, now time.Time) (found []Found) {
 	return found
 }
 
+// inspectHolder checks the certificate, the key and the chain in the directory of a node or client.
+// It returns nil for any other directory.
 func inspectHolder(dir string, now time.Time) []Found {
-	role, ok := roleIn(dir)
+	role, ok := detectRole(dir)
 	if !ok {
 		return nil
 	}
-	path, _ := paths(dir, role)
+	path, _ := keyPairPaths(dir, role)
 	found := inspectFile(path, now)
 	b, err := ReadBundle(dir, role)
 	if err == nil {
-		_, err = b.vouchedUntil(now, x509.ExtKeyUsageClientAuth)
+		_, err = b.verifyChain(now, x509.ExtKeyUsageClientAuth)
 	}
 	if err == nil && role == RoleNode {
-		_, err = b.vouchedUntil(now, x509.ExtKeyUsageServerAuth)
+		_, err = b.verifyChain(now, x509.ExtKeyUsageServerAuth)
 	}
 	found[0].Paired, found[0].Err = true, cmp.Or(found[0].Err, err)
 	return found
 }
 
-// roleIn returns the kind of holder whose directory dir is.
-func roleIn(dir string) (Role, bool) {
+// detectRole reports whether dir contains the files of a node or of a client. It returns false if
+// dir contains neither.
+func detectRole(dir string) (Role, bool) {
 	for _, role := range []Role{RoleNode, RoleClient} {
-		if certificate, key := paths(dir, role); exists(certificate) || exists(key) {
+		if certificate, key := keyPairPaths(dir, role); pathExists(certificate) || pathExists(key) {
 			return role, true
 		}
 	}

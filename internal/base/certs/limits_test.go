@@ -16,6 +16,6 @@ func TestFileAndKeyLimits(t *testing.T) {
 	wantError(t, CheckWhole("f", key), "larger than 8 KiB")
 	a := must(NewAuthority(ours, Days(9)))
 	huge := &rsa.PublicKey{N: new(big.Int).Lsh(big.NewInt(1), maxRSABits), E: 65537}
-	der := must(x509.CreateCertificate(rand.Reader, template(Identity{ours, RoleNode, "a"}, Days(9)), a.Certificate, huge, a.key))
+	der := must(x509.CreateCertificate(rand.Reader, newTemplate(Identity{ours, RoleNode, "a"}, Days(9)), a.Certificate, huge, a.key))
 	wantError(t, CheckWhole("f", PEM(&x509.Certificate{Raw: der})), "more than 16384 bits")
 }

@@ -5,17 +5,18 @@ import (
 	"strings"
 )
 
-// Mode says whether a node speaks TLS, on both of its ports.
+// Mode says whether a node uses TLS. It applies to both the HTTP port and the peer port.
 type Mode string
 
-// The modes, in the order in which a running cluster passes them.
+// The modes, in the order in which a running cluster goes through them to enable TLS.
 const (
 	Plain   Mode = "plain"   // no TLS
-	Prefer  Mode = "prefer"  // TLS with all who speak it; this keeps nobody out
-	Require Mode = "require" // nothing but TLS
+	Prefer  Mode = "prefer"  // TLS where the other side supports it; plaintext is still accepted
+	Require Mode = "require" // TLS only
 )
 
-// ParseMode returns the mode that a setting names. An empty word gives the empty mode, which stands for the default.
+// ParseMode parses the value of the tls setting. An empty value gives the empty Mode, which selects
+// the default.
 func ParseMode(word string) (Mode, error) {
 	switch m := Mode(strings.ToLower(strings.TrimSpace(word))); m {
 	case "", Plain, Prefer, Require:

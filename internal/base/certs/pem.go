@@ -13,20 +13,22 @@ import (
 	"strings"
 )
 
-// maxFile has room for all public authorities several times. A larger file is refused.
-const maxFile = 1 << 20
+// maxPEMFileBytes limits the size of a PEM file. It is several times the size of a bundle of all
+// public CAs.
+const maxPEMFileBytes = 1 << 20
 
 // Arithmetic on an RSA key takes more than linear time, so the size of keys is limited as well.
 const (
-	maxKeyBytes = 8 << 10 // of an encoded private key; an 8192-bit key needs less than 5 KiB
-	maxRSABits  = 16384   // of the public key in a certificate
+	maxKeyBytes = 8 << 10 // size of an encoded private key; an 8192-bit key needs less than 5 KiB
+	maxRSABits  = 16384   // size of the public key in a certificate
 )
 
-// maxTokensFile is the limit of package access.
-const maxTokensFile = 4 << 20
+// maxTokensFileBytes equals the limit that package auth sets for a tokens file.
+const maxTokensFileBytes = 4 << 20
 
 func readFile(path string, limit int64) ([]byte, error) {
-	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > limit) { // a pipe would block
+	// Opening a named pipe would block.
+	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > limit) {
 		return nil, fmt.Errorf("%s must be a regular file of at most %d MiB", path, limit>>20)
 	}
 	f, err := os.Open(path)
@@ -37,8 +39,8 @@ func readFile(path string, limit int64) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, limit))
 }
 
-// Tidy undoes what editors do to a PEM file: indentation, byte order marks, UTF-16, CR line endings.
-// PEM is ASCII, so other bytes can go.
+// Tidy repairs the changes that editors make to a PEM file: indentation, byte order marks, UTF-16
+// and CR line endings. PEM is ASCII, so Tidy can drop all NUL and non-ASCII bytes.
 func Tidy(data []byte) []byte {
 	if !bytes.Contains(data, []byte("\n")) {
 		data = bytes.ReplaceAll(data, []byte("\r"), []byte("\n"))
@@ -53,18 +55,19 @@ func Tidy(data []byte) []byte {
 	return clean
 }
 
-// CheckWhole returns an error if a marker in the content of a PEM file belongs to no block. Package pem passes over a
-// damaged block, and half a list of authorities would then look whole. It also rejects oversized keys.
+// CheckPEM returns an error if the content of a PEM file has a truncated or corrupt block, or an
+// oversized key. encoding/pem silently skips a corrupt block, so without this check a partial list
+// of CAs would look complete. The path is used only in the error.
 func CheckWhole(path string, data []byte) error {
-	whole := 0
+	blockCount := 0
 	block, rest := pem.Decode(data)
 	for ; block != nil; block, rest = pem.Decode(rest) {
-		whole++
+		blockCount++
 		if err := checkKeySize(path, block); err != nil {
 			return err
 		}
 	}
-	if whole != bytes.Count(data, []byte("-----BEGIN")) || bytes.HasPrefix(bytes.TrimSpace(rest), []byte("-")) {
+	if blockCount != bytes.Count(data, []byte("-----BEGIN")) || bytes.HasPrefix(bytes.TrimSpace(rest), []byte("-")) {
 		return fmt.Errorf("%s is truncated or corrupt", path)
 	}
 	return nil
@@ -85,9 +88,9 @@ func checkKeySize(path string, block *pem.Block) error {
 	return nil
 }
 
-// readBlocks returns the blocks of a PEM file whose type ends in kind.
+// readBlocks returns the blocks of a PEM file whose type ends in kind. It fails if there are none.
 func readBlocks(path, kind string) ([]*pem.Block, error) {
-	data, err := readFile(path, maxFile)
+	data, err := readFile(path, maxPEMFileBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +117,7 @@ func readBlocks(path, kind string) ([]*pem.Block, error) {
 	return wanted, nil
 }
 
-// ReadCertificates returns the certificates of a PEM file, at least one.
+// ReadCertificates returns the certificates of a PEM file. It fails if there are none.
 func ReadCertificates(path string) ([]*x509.Certificate, error) {
 	blocks, err := readBlocks(path, "CERTIFICATE")
 	if err != nil {
@@ -129,6 +132,7 @@ func ReadCertificates(path string) ([]*x509.Certificate, error) {
 	return list, nil
 }
 
+// readKey reads the first private key of a PEM file, in PKCS #1, SEC 1 or PKCS #8 form.
 func readKey(path string) (crypto.Signer, error) {
 	blocks, err := readBlocks(path, "PRIVATE KEY")
 	if err != nil {
@@ -155,7 +159,7 @@ func readKey(path string) (crypto.Signer, error) {
 	return signer, nil
 }
 
-// PEM returns the content of a file with these certificates.
+// PEM encodes certificates as the content of a PEM file.
 func PEM(list ...*x509.Certificate) []byte {
 	var data []byte
 	for _, c := range list {
@@ -169,5 +173,5 @@ func writeKey(path string, key crypto.Signer) error {
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", path, err)
 	}
-	return writeFile(path, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), secret)
+	return writeFileAtomic(path, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), secretFileMode)
 }

@@ -9,66 +9,71 @@ import (
 	"strings"
 )
 
-// AddAuthority makes a new authority, which signs from now on. Every ca.crt in the tree then has both. The old key stays
-// beside the new one.
+// AddAuthority starts a CA rotation. It creates a new CA, which signs all further certificates, and
+// adds that CA to every ca.crt in the tree. The old CA stays trusted, and its key is kept in a
+// separate file.
 func (t *Tree) AddAuthority() error {
-	if slices.ContainsFunc(t.trusted, t.replaces) {
+	if slices.ContainsFunc(t.trusted, t.isOldAuthority) {
 		return errors.New(`a CA rotation is already in progress; finish it with "cartwheel certs authority retire"`)
 	}
 	next, err := NewAuthority(t.signer.Cluster, Days(AuthorityDays))
 	if err != nil {
 		return err
 	}
-	if err := writeKey(t.own(fmt.Sprintf("old-%.8s.key", Serial(t.signer.Certificate))), t.signer.key); err != nil {
+	if err := writeKey(t.caPath(fmt.Sprintf("old-%.8s.key", Serial(t.signer.Certificate))), t.signer.key); err != nil {
 		return err
 	}
-	// The key comes last. Until then the old authority signs, and the tree works.
-	if err := t.trust(append([]*x509.Certificate{next.Certificate}, t.trusted...)); err != nil {
+	// The new key is written last. If an earlier step fails, the old CA still signs and the tree
+	// stays usable.
+	if err := t.writeTrustedCAs(append([]*x509.Certificate{next.Certificate}, t.trusted...)); err != nil {
 		return err
 	}
 	t.signer = next
-	return writeKey(t.own(authorityKey), next.key)
+	return writeKey(t.caPath(authorityKeyFile), next.key)
 }
 
-// RetireAuthority takes the old authority out of every ca.crt in the tree. It refuses while a holder there depends on it.
+// RetireAuthority finishes a CA rotation by removing the old CA from every ca.crt in the tree. It
+// fails if a certificate in the tree is not yet signed by the new CA.
 func (t *Tree) RetireAuthority() error {
-	if !slices.ContainsFunc(t.trusted, t.replaces) {
+	if !slices.ContainsFunc(t.trusted, t.isOldAuthority) {
 		return errors.New(`there is no old CA to retire; start a CA rotation with "cartwheel certs authority new"`)
 	}
-	holders, err := t.holders()
+	holders, err := t.listHolders()
 	if err != nil {
 		return err
 	}
-	var behind []string
+	var notRenewed []string
 	for _, h := range holders {
 		if h.certificate.CheckSignatureFrom(t.signer.Certificate) != nil {
-			behind = append(behind, filepath.Base(h.dir))
+			notRenewed = append(notRenewed, filepath.Base(h.dir))
 		}
 	}
-	if len(behind) > 0 {
+	if len(notRenewed) > 0 {
 		return fmt.Errorf("the certificates of %s are still signed by the old CA; "+
-			"renew each certificate, or delete its directory to revoke its access", strings.Join(behind, ", "))
+			"renew each certificate, or delete its directory to revoke its access", strings.Join(notRenewed, ", "))
 	}
-	return t.trust(slices.DeleteFunc(slices.Clone(t.trusted), t.replaces))
+	return t.writeTrustedCAs(slices.DeleteFunc(slices.Clone(t.trusted), t.isOldAuthority))
 }
 
-// replaces reports whether c is another authority of this cluster. A company's one that the operator has added is none.
-func (t *Tree) replaces(c *x509.Certificate) bool {
+// isOldAuthority reports whether c is a CA of this cluster other than the signing CA. It returns
+// false for a company CA that the operator has added.
+func (t *Tree) isOldAuthority(c *x509.Certificate) bool {
 	id, _ := IdentityOf(c)
 	return id.Cluster == t.signer.Cluster && !c.Equal(t.signer.Certificate)
 }
 
-// trust writes the authority's own list last, so that a step that has failed can be repeated.
-func (t *Tree) trust(list []*x509.Certificate) error {
-	holders, err := t.holders()
+// writeTrustedCAs replaces every ca.crt in the tree with the given list. The file in the CA's
+// directory is written last, so that the command can be repeated after a failure.
+func (t *Tree) writeTrustedCAs(list []*x509.Certificate) error {
+	holders, err := t.listHolders()
 	if err != nil {
 		return err
 	}
 	for _, h := range holders {
-		if err := writeFile(filepath.Join(h.dir, AuthorityFile), PEM(list...), public); err != nil {
+		if err := writeFileAtomic(filepath.Join(h.dir, AuthorityFile), PEM(list...), publicFileMode); err != nil {
 			return err
 		}
 	}
 	t.trusted = list
-	return writeFile(t.own(AuthorityFile), PEM(list...), public)
+	return writeFileAtomic(t.caPath(AuthorityFile), PEM(list...), publicFileMode)
 }

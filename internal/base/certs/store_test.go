@@ -42,7 +42,7 @@ func nodeA(t *testing.T, a *Authority, peerNames string) (*Store, string) {
 }
 
 func edit(path string, change func([]byte) []byte) {
-	check(os.WriteFile(path, change(must(os.ReadFile(path))), secret))
+	check(os.WriteFile(path, change(must(os.ReadFile(path))), secretFileMode))
 }
 
 func TestWrongFilesKeepTheOldState(t *testing.T) {
@@ -54,7 +54,7 @@ func TestWrongFilesKeepTheOldState(t *testing.T) {
 			return func() { check(must(a.Issue(role, name, v)).Write(dir, RoleNode)) }
 		}
 		file := func(name string, data []byte) func() {
-			return func() { check(os.WriteFile(filepath.Join(dir, name), data, secret)) }
+			return func() { check(os.WriteFile(filepath.Join(dir, name), data, secretFileMode)) }
 		}
 		past := Validity{now.AddDate(0, 0, -9), now.AddDate(0, 0, -1)}
 		for words, spoil := range map[string]func(){
@@ -111,7 +111,7 @@ func TestVerifyPeer(t *testing.T) {
 	a := must(NewAuthority(ours, Days(9)))
 	s, _ := nodeA(t, a, "db-*.shop.example")
 	company := func(host string) []*x509.Certificate {
-		c := template(Identity{}, Days(9))
+		c := newTemplate(Identity{}, Days(9))
 		c.URIs, c.DNSNames = nil, []string{host}
 		return []*x509.Certificate{must(a.sign(c, must(newKey())))}
 	}

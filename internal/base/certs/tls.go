@@ -7,25 +7,27 @@ import (
 	"time"
 )
 
-// VerifyPeer returns the node of this cluster that a chain of certificates names. The error is a [*Refusal].
+// VerifyPeer verifies that a certificate chain belongs to a node of this cluster, and returns that
+// node's identity. The error is a [*Refusal].
 func (s *Store) VerifyPeer(chain []*x509.Certificate) (Identity, error) {
-	st := s.now.Load()
-	if _, err := verify(chain, st.Authorities, time.Now(), x509.ExtKeyUsageClientAuth); err != nil {
+	st := s.current.Load()
+	if _, err := buildChains(chain, st.Authorities, time.Now(), x509.ExtKeyUsageClientAuth); err != nil {
 		return Identity{}, err
 	}
-	return nodeOf(chain[0], st.cluster, s.cfg.PeerNames)
+	return nodeIdentity(chain[0], st.cluster, s.cfg.PeerNames)
 }
 
-// PeerTLS returns a new configuration for both ends of connections between nodes. It follows reloads. A caller that
-// replaces its VerifyConnection must call VerifyPeer itself: nothing else checks the other end.
+// PeerTLS returns a new TLS configuration for both ends of a connection between nodes. It always
+// uses the most recently loaded certificates. A caller that replaces VerifyConnection must call
+// VerifyPeer itself, because nothing else verifies the peer.
 func (s *Store) PeerTLS() *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
-		SessionTicketsDisabled: true, // every connection shows a certificate
+		SessionTicketsDisabled: true, // so that every connection presents a certificate
 		ClientAuth:             tls.RequestClientCert,
-		InsecureSkipVerify:     true, // of host names, which say nothing about a node
-		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &s.now.Load().pair, nil },
-		GetClientCertificate:   func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &s.now.Load().pair, nil },
+		InsecureSkipVerify:     true, // VerifyConnection checks the peer's identity instead of its host name.
+		GetCertificate:         func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &s.current.Load().keyPair, nil },
+		GetClientCertificate:   func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &s.current.Load().keyPair, nil },
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			_, err := s.VerifyPeer(cs.PeerCertificates)
 			return err
@@ -33,13 +35,15 @@ func (s *Store) PeerTLS() *tls.Config {
 	}
 }
 
-// HTTPTLS returns the configuration for the next connection of a client. The caller must not change it.
-func (s *Store) HTTPTLS() *tls.Config { return s.now.Load().http }
+// HTTPTLS returns the TLS configuration for the next connection to the HTTP port. The caller must
+// not modify it.
+func (s *Store) HTTPTLS() *tls.Config { return s.current.Load().httpConfig }
 
-// httpTLS offers no protocols, so all clients speak HTTP/1. With HTTP/2 their requests would pass the bound on connections.
-func httpTLS(b, forHTTP Bundle) *tls.Config {
+// newHTTPConfig builds the TLS configuration of the HTTP port. It offers no ALPN protocols, so all
+// clients use HTTP/1. With HTTP/2, multiplexed requests would bypass the connection limit.
+func newHTTPConfig(b, forHTTP Bundle) *tls.Config {
 	config := &tls.Config{
-		MinVersion:   tls.VersionTLS12, // older clients of Riak have no 1.3
+		MinVersion:   tls.VersionTLS12, // older Riak clients lack TLS 1.3
 		Certificates: []tls.Certificate{b.Certificate()},
 		ClientAuth:   tls.VerifyClientCertIfGiven, ClientCAs: b.Pool(),
 		DynamicRecordSizingDisabled: true, // small records cost a system call each
@@ -50,13 +54,14 @@ func httpTLS(b, forHTTP Bundle) *tls.Config {
 	return config
 }
 
-// ClientName returns the client of this cluster that showed its certificate on a connection, or "". Both s and cs may be
-// nil. A connection can outlast its certificate and its authority, so each call checks those again.
+// ClientName returns the name in the client certificate of a connection, or "" if the connection
+// has no valid certificate of a client of this cluster. Both s and cs may be nil. A connection can
+// outlive its certificate or the trust in its CA, so every call checks both again.
 func (s *Store) ClientName(cs *tls.ConnectionState) string {
 	if s == nil || cs == nil {
 		return ""
 	}
-	st := s.now.Load()
+	st := s.current.Load()
 	for _, path := range cs.VerifiedChains {
 		id, _ := IdentityOf(path[0])
 		trusted := slices.ContainsFunc(st.Authorities, path[len(path)-1].Equal)

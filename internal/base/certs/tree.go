@@ -11,47 +11,51 @@ import (
 	"slices"
 )
 
-// Tree is what [Init] has made: the authority's directory, and one for each holder beside it.
+// Tree is the operator's certificate directory, as created by [Init]. It has one subdirectory for
+// the CA, and one for each node and client.
 type Tree struct {
 	dir     string
-	signer  *Authority          // the one whose key is there
-	trusted []*x509.Certificate // it, and the old one during a change
+	signer  *Authority          // the CA whose private key is in the tree
+	trusted []*x509.Certificate // the content of ca.crt; includes the old CA during a rotation
 }
 
-// OpenTree reads the authority below dir.
+// OpenTree loads the CA of the tree in dir.
 func OpenTree(dir string) (*Tree, error) {
 	t := &Tree{dir: dir}
-	key, err := readKey(t.own(authorityKey))
+	key, err := readKey(t.caPath(authorityKeyFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf(`%s does not exist; set --dir to the directory that "cartwheel certs init" created`, t.own(authorityKey))
+		return nil, fmt.Errorf(`%s does not exist; set --dir to the directory that "cartwheel certs init" created`, t.caPath(authorityKeyFile))
 	} else if err != nil {
 		return nil, err
 	}
-	if t.trusted, err = ReadCertificates(t.own(AuthorityFile)); err != nil {
+	if t.trusted, err = ReadCertificates(t.caPath(AuthorityFile)); err != nil {
 		return nil, err
 	}
 	for _, c := range t.trusted {
-		if id, _ := IdentityOf(c); id.Role == RoleAuthority && fits(key, c) {
+		if id, _ := IdentityOf(c); id.Role == RoleAuthority && keyMatchesCertificate(key, c) {
 			t.signer = &Authority{Cluster: id.Cluster, Certificate: c, key: key}
 			return t, nil
 		}
 	}
-	return nil, fmt.Errorf("the private key %s does not match any Cartwheel CA in %s", t.own(authorityKey), t.own(AuthorityFile))
+	return nil, fmt.Errorf("the private key %s does not match any Cartwheel CA in %s", t.caPath(authorityKeyFile), t.caPath(AuthorityFile))
 }
 
-func (t *Tree) own(file string) string { return filepath.Join(t.dir, AuthorityDir, file) }
+func (t *Tree) caPath(file string) string { return filepath.Join(t.dir, AuthorityDir, file) }
 
-// Order asks a tree for a certificate.
+// IssueRequest describes the certificate that [Tree.Issue] creates or renews.
 type Order struct {
-	Role   Role
-	Name   string
-	Hosts  []string // of a node; none: a renewal keeps those that it has
-	Days   int
-	Renew  bool // the holder exists. It keeps its key, so that a running node gets one new file and never half a pair.
-	NewKey bool // with Renew: it does not
+	Role  Role
+	Name  string
+	Hosts []string // a node's hosts; if empty, a renewal keeps the existing hosts
+	Days  int
+	// Renew replaces an existing certificate. The key is kept, so that only one file changes and a
+	// running node never sees a mismatched pair.
+	Renew  bool
+	NewKey bool // with Renew, replace the key as well
 }
 
-// Issue writes the directory of a holder, and returns the certificate.
+// Issue creates or renews the certificate directory of a node or client, and returns the new
+// certificate.
 func (t *Tree) Issue(o Order) (*x509.Certificate, error) {
 	v := Days(o.Days)
 	if v.From.After(t.signer.Certificate.NotAfter) {
@@ -61,7 +65,7 @@ func (t *Tree) Issue(o Order) (*x509.Certificate, error) {
 		return nil, err
 	}
 	dir := filepath.Join(t.dir, o.Name)
-	old, err := t.before(dir, o)
+	old, err := t.loadExisting(dir, o)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +77,7 @@ func (t *Tree) Issue(o Order) (*x509.Certificate, error) {
 			return nil, err
 		}
 	}
-	b, err := t.signer.certify(old.Key, o.Role, o.Name, v, o.Hosts)
+	b, err := t.signer.issueForKey(old.Key, o.Role, o.Name, v, o.Hosts)
 	if err != nil {
 		return nil, err
 	}
@@ -81,17 +85,19 @@ func (t *Tree) Issue(o Order) (*x509.Certificate, error) {
 	return b.Chain[0], b.Write(dir, o.Role)
 }
 
-// before returns what a renewal builds on. For a new holder it checks that there is nothing to lose.
-func (t *Tree) before(dir string, o Order) (b Bundle, err error) {
-	certificate, _ := paths(dir, o.Role)
+// loadExisting returns the bundle that a renewal replaces, after checking that it belongs to the
+// requested holder. For a new certificate it returns an empty bundle, after checking that nothing
+// would be overwritten.
+func (t *Tree) loadExisting(dir string, o Order) (b Bundle, err error) {
+	certificate, _ := keyPairPaths(dir, o.Role)
 	switch {
-	case !o.Renew && exists(certificate):
+	case !o.Renew && pathExists(certificate):
 		return b, fmt.Errorf("%s already exists; use --renew to replace it", certificate)
-	case !o.Renew && exists(dir):
+	case !o.Renew && pathExists(dir):
 		return b, fmt.Errorf("%s already exists and is not a %s certificate directory; choose another name, or move it elsewhere", dir, o.Role)
 	case !o.Renew:
 		return b, nil
-	case !exists(certificate):
+	case !pathExists(certificate):
 		return b, fmt.Errorf("cannot renew %s, because it does not exist; omit --renew to create a new certificate", certificate)
 	case o.NewKey:
 		b.Chain, err = ReadCertificates(certificate)
@@ -108,21 +114,21 @@ func (t *Tree) before(dir string, o Order) (b Bundle, err error) {
 	return b, nil
 }
 
-// holder is the directory of a node or a client of the tree's cluster.
+// holder is the certificate directory of a node or client that belongs to the tree's cluster.
 type holder struct {
 	dir         string
 	certificate *x509.Certificate
 }
 
-func (t *Tree) holders() (found []holder, err error) {
+func (t *Tree) listHolders() (found []holder, err error) {
 	entries, err := os.ReadDir(t.dir)
 	for _, e := range entries {
 		dir := filepath.Join(t.dir, e.Name())
-		role, ok := roleIn(dir)
+		role, ok := detectRole(dir)
 		if !ok {
 			continue
 		}
-		path, _ := paths(dir, role)
+		path, _ := keyPairPaths(dir, role)
 		chain, err := ReadCertificates(path)
 		if err != nil {
 			return nil, err
@@ -134,16 +140,17 @@ func (t *Tree) holders() (found []holder, err error) {
 	return found, err
 }
 
-// ShareTokens gives a new node the tokens file of the other nodes in the tree, and reports whether it did. If theirs
-// differ it gives none: one of them may hold a token that was removed.
+// ShareTokens copies the tokens file of the other nodes in the tree to a new node's directory, and
+// reports whether it did. It copies nothing if those files differ, because one of them may still
+// contain a revoked token.
 func (t *Tree) ShareTokens(node string) (bool, error) {
-	holders, err := t.holders()
+	holders, err := t.listHolders()
 	if err != nil {
 		return false, err
 	}
 	var files [][]byte
 	for _, h := range holders {
-		if data, err := readFile(filepath.Join(h.dir, TokensFile), maxTokensFile); err == nil {
+		if data, err := readFile(filepath.Join(h.dir, TokensFile), maxTokensFileBytes); err == nil {
 			files = append(files, data)
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return false, err
@@ -152,5 +159,5 @@ func (t *Tree) ShareTokens(node string) (bool, error) {
 	if files = slices.CompactFunc(files, bytes.Equal); len(files) != 1 {
 		return false, nil
 	}
-	return true, writeFile(filepath.Join(t.dir, node, TokensFile), files[0], secret)
+	return true, writeFileAtomic(filepath.Join(t.dir, node, TokensFile), files[0], secretFileMode)
 }

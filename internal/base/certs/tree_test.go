@@ -44,8 +44,8 @@ func TestKeysGoOnlyOnRequest(t *testing.T) {
 	for _, newKey := range []bool{false, true} {
 		c := must(tree.Issue(Order{Role: RoleNode, Name: "a", Days: 1, Renew: true, NewKey: newKey}))
 		id, _ := IdentityOf(c)
-		if fits(first.Key, c) == newKey || id.Cluster != ours || strings.Join(Hosts(c), " ") != "a.example localhost 10.0.0.1 ::1 127.0.0.1" {
-			t.Errorf("new key %t: the old one fits: %t; %v for %v", newKey, fits(first.Key, c), id, Hosts(c))
+		if keyMatchesCertificate(first.Key, c) == newKey || id.Cluster != ours || strings.Join(Hosts(c), " ") != "a.example localhost 10.0.0.1 ::1 127.0.0.1" {
+			t.Errorf("new key %t: the old one fits: %t; %v for %v", newKey, keyMatchesCertificate(first.Key, c), id, Hosts(c))
 		}
 	}
 	must(tree.Issue(Order{Role: RoleNode, Name: "b", Days: 1}))
@@ -71,11 +71,11 @@ func TestChangeOfAuthority(t *testing.T) {
 		check(err)
 		for _, s := range []*Store{a, b} {
 			must(s.Reload())
-			must(a.VerifyPeer(b.now.Load().Chain))
-			must(b.VerifyPeer(a.now.Load().Chain))
+			must(a.VerifyPeer(b.current.Load().Chain))
+			must(b.VerifyPeer(a.current.Load().Chain))
 		}
 	}
-	old := b.now.Load().Chain
+	old := b.current.Load().Chain
 	wantError(t, tree().RetireAuthority(), "no old CA")
 	step(nil, tree().AddAuthority())
 	wantError(t, tree().AddAuthority(), "already in progress")

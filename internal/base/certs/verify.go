@@ -10,15 +10,15 @@ import (
 	"time"
 )
 
-// Refusal is the error for a certificate that is not accepted. Its text has the name or date that is wrong.
+// Refusal is the error for a rejected certificate. Its text includes the offending name or date.
 type Refusal struct {
-	Reason string // one of the constants below, fit for the label of a metric
+	Reason string // one of the Reason constants, usable as a metric label
 	Fault  string // what is wrong with the certificate; unlike the full text, it does not change with the time
 
 	now time.Time // the time of the check, if Reason is ReasonDate
 }
 
-// The reasons of a Refusal.
+// The values of Refusal.Reason.
 const (
 	ReasonMissing   = "no_certificate"
 	ReasonDate      = "date"
@@ -34,11 +34,11 @@ func (r *Refusal) Error() string {
 	return r.Fault + " (the current time is " + Date(r.now) + ")"
 }
 
-func refuse(reason, format string, args ...any) error {
+func newRefusal(reason, format string, args ...any) error {
 	return &Refusal{Reason: reason, Fault: fmt.Sprintf(format, args...)}
 }
 
-// Date formats a time of a certificate for people.
+// Date formats a certificate's start or expiry time for messages.
 func Date(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
 
 func checkDates(c *x509.Certificate, now time.Time) error {
@@ -51,7 +51,7 @@ func checkDates(c *x509.Certificate, now time.Time) error {
 	return nil
 }
 
-func poolOf(list []*x509.Certificate) *x509.CertPool {
+func newCertPool(list []*x509.Certificate) *x509.CertPool {
 	pool := x509.NewCertPool()
 	for _, c := range list {
 		pool.AddCert(c)
@@ -59,14 +59,15 @@ func poolOf(list []*x509.Certificate) *x509.CertPool {
 	return pool
 }
 
-// verify returns the paths from the first certificate of a chain to the authorities.
-func verify(chain, authorities []*x509.Certificate, now time.Time, use x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
+// buildChains verifies the first certificate of chain for the given time and key usage, and returns
+// all valid chains from that certificate to one of the trusted CAs. The error is a [*Refusal].
+func buildChains(chain, authorities []*x509.Certificate, now time.Time, use x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
 	if len(chain) == 0 {
-		return nil, refuse(ReasonMissing, "no certificate was presented")
+		return nil, newRefusal(ReasonMissing, "no certificate was presented")
 	}
 	leaf := chain[0]
 	paths, err := leaf.Verify(x509.VerifyOptions{
-		Roots: poolOf(authorities), Intermediates: poolOf(chain[1:]), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{use},
+		Roots: newCertPool(authorities), Intermediates: newCertPool(chain[1:]), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{use},
 	})
 	if err == nil {
 		return paths, nil
@@ -74,42 +75,46 @@ func verify(chain, authorities []*x509.Certificate, now time.Time, use x509.ExtK
 	invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](err)
 	switch _, unknown := errors.AsType[x509.UnknownAuthorityError](err); {
 	case unknown:
-		return nil, unknownSigner(chain, authorities)
+		return nil, unknownIssuerError(chain, authorities)
 	case isInvalid && checkDates(invalid.Cert, now) != nil:
 		return nil, checkDates(invalid.Cert, now)
 	case isInvalid && invalid.Reason == x509.IncompatibleUsage:
-		return nil, refuse(ReasonRole, "the certificate of %s lacks a required key usage: "+
+		return nil, newRefusal(ReasonRole, "the certificate of %s lacks a required key usage: "+
 			"nodes need both serverAuth and clientAuth; a certificate with only serverAuth can be used as --http-cert", Holder(leaf))
 	}
-	return nil, refuse(ReasonAuthority, "the certificate of %s is not valid: %.200q", Holder(leaf), err)
+	return nil, newRefusal(ReasonAuthority, "the certificate of %s is not valid: %.200q", Holder(leaf), err)
 }
 
-// unknownSigner names the authority at the end of a chain, since that one belongs into the file.
-func unknownSigner(chain, authorities []*x509.Certificate) error {
-	last, lack := chain[len(chain)-1], "which is not in "+AuthorityFile
+// unknownIssuerError returns the refusal for a chain that leads to no trusted CA. It names the
+// issuer of the chain's last certificate, because that is the CA that the operator must add to
+// ca.crt.
+func unknownIssuerError(chain, authorities []*x509.Certificate) error {
+	last, problem := chain[len(chain)-1], "which is not in "+AuthorityFile
 	if slices.ContainsFunc(authorities, func(a *x509.Certificate) bool { return bytes.Equal(a.RawSubject, last.RawIssuer) }) {
-		lack = "but the CA with that name in " + AuthorityFile + " has a different key, or the chain is incomplete or uses SHA-1"
+		problem = "but the CA with that name in " + AuthorityFile + " has a different key, or the chain is incomplete or uses SHA-1"
 	}
-	return refuse(ReasonAuthority, "the certificate of %s is signed by %.100q, %s", Holder(chain[0]), last.Issuer.CommonName, lack)
+	return newRefusal(ReasonAuthority, "the certificate of %s is signed by %.100q, %s", Holder(chain[0]), last.Issuer.CommonName, problem)
 }
 
-// nodeOf returns the node that a verified certificate names. An empty cluster accepts the nodes of any.
-// A certificate with host names may identify further nodes; see [Store.Identifies].
-func nodeOf(c *x509.Certificate, cluster, peerNames string) (Identity, error) {
+// nodeIdentity returns the identity in a verified certificate, or a [*Refusal] if the certificate
+// does not belong to a node of the given cluster. An empty cluster accepts the nodes of any
+// cluster. A certificate with several host names may identify further nodes; see
+// [Store.Identifies].
+func nodeIdentity(c *x509.Certificate, cluster, peerNames string) (Identity, error) {
 	id, ok := IdentityOf(c)
-	if hosts := nodeHosts(c.DNSNames, peerNames); !ok && len(hosts) > 0 {
+	if hosts := matchPeerNames(c.DNSNames, peerNames); !ok && len(hosts) > 0 {
 		name, _, _ := strings.Cut(hosts[0], ".")
 		id, ok = Identity{Role: RoleNode, Name: name}, true
 	}
 	switch {
 	case !ok && peerNames == "":
-		return Identity{}, refuse(ReasonRole, "the certificate of %s has no cartwheel:// name, and --peer-names is not set", Holder(c))
+		return Identity{}, newRefusal(ReasonRole, "the certificate of %s has no cartwheel:// name, and --peer-names is not set", Holder(c))
 	case !ok:
-		return Identity{}, refuse(ReasonRole, "the certificate of %s has no host name that matches --peer-names %s", Holder(c), peerNames)
+		return Identity{}, newRefusal(ReasonRole, "the certificate of %s has no host name that matches --peer-names %s", Holder(c), peerNames)
 	case id.Role != RoleNode:
-		return Identity{}, refuse(ReasonRole, "the certificate was issued for %s, not for a node", Holder(c))
+		return Identity{}, newRefusal(ReasonRole, "the certificate was issued for %s, not for a node", Holder(c))
 	case id.Cluster != "" && cluster != "" && id.Cluster != cluster:
-		return Identity{}, refuse(ReasonCluster, "the certificate was issued for %s, but this is cluster %s", Holder(c), cluster)
+		return Identity{}, newRefusal(ReasonCluster, "the certificate was issued for %s, but this is cluster %s", Holder(c), cluster)
 	}
 	return id, nil
 }

@@ -10,23 +10,25 @@ import (
 	"syscall"
 )
 
-// ballastFile holds no data. It occupies disk space that the node can fall back on when another program has
-// filled the disk.
+// ballastFile holds no data. It reserves disk space that the node can release when another program
+// has filled the disk.
 const ballastFile = "ballast"
 
 const (
-	// ballastPiece is how much is allocated at once. Btrfs frees an extent only when the file uses no part of it.
-	ballastPiece = 128 << 10
-	// ballastSlack is released in addition to the requested bytes. It covers a piece that stays partly in use, and
-	// the file system's own structures: XFS needs up to about 256 KiB to create a file.
+	// ballastChunkBytes is the size of one allocation. It is small because Btrfs frees an extent
+	// only when the file uses no part of it.
+	ballastChunkBytes = 128 << 10
+	// ballastSlack is released in addition to the requested bytes. It covers a chunk that stays
+	// partly in use, and the file system's own structures: XFS needs up to about 256 KiB to create
+	// a file.
 	ballastSlack = 512 << 10
 )
 
 // FillBallast grows the ballast file to size bytes, and creates it if needed. It does nothing if the file is
 // that large already and has no holes.
 func (d *Dir) FillBallast(size int64) (err error) {
-	d.ballast.Lock()
-	defer d.ballast.Unlock()
+	d.ballastMu.Lock()
+	defer d.ballastMu.Unlock()
 	f, err := os.OpenFile(filepath.Join(d.path, ballastFile), os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("open the ballast file: %w", err)
@@ -44,7 +46,8 @@ func (d *Dir) FillBallast(size int64) (err error) {
 	return nil
 }
 
-// growWithoutHoles grows a file to size bytes, and makes sure that all of it takes disk space.
+// growWithoutHoles grows a file to size bytes, and makes sure that disk blocks are allocated for
+// all of it.
 func growWithoutHoles(f *os.File, before fs.FileInfo, size int64) error {
 	from := before.Size()
 	if hasHoles(before) { // as in a sparse copy of the data directory
@@ -62,11 +65,11 @@ func growWithoutHoles(f *os.File, before fs.FileInfo, size int64) error {
 
 func hasHoles(info fs.FileInfo) bool { return info.Sys().(*syscall.Stat_t).Blocks*512 < info.Size() }
 
-// ReleaseBallast shrinks the ballast file by at least n bytes, or to nothing if it is smaller. A missing file is
-// no error: the caller finds out that the disk is still full.
+// ReleaseBallast shrinks the ballast file by at least n bytes, or empties it if it is smaller. A
+// missing file is not an error, because the caller's next write shows that the disk is still full.
 func (d *Dir) ReleaseBallast(n int64) error {
-	d.ballast.Lock()
-	defer d.ballast.Unlock()
+	d.ballastMu.Lock()
+	defer d.ballastMu.Unlock()
 	path := filepath.Join(d.path, ballastFile)
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -83,26 +86,26 @@ func (d *Dir) ReleaseBallast(n int64) error {
 	return nil
 }
 
-// withBallast runs write, which needs n bytes. If the disk is full, it releases them from the ballast and runs
-// write once more.
+// withBallast calls write, which needs n bytes of disk space. If the disk is full, it releases that
+// space from the ballast file and calls write once more.
 func (d *Dir) withBallast(n int, write func() error) error {
 	err := write()
 	if !errors.Is(err, syscall.ENOSPC) {
 		return err
 	}
-	if released := d.ReleaseBallast(int64(n)); released != nil {
-		return errors.Join(err, released)
+	if releaseErr := d.ReleaseBallast(int64(n)); releaseErr != nil {
+		return errors.Join(err, releaseErr)
 	}
 	return write()
 }
 
-// writeRandom allocates a range of a file where there is no faster way. Zeros would take no space on a file system
-// that compresses.
+// writeRandom allocates a range of a file by filling it with random bytes, for file systems without
+// a working fallocate. Zeros would take no space on a file system that compresses.
 func writeRandom(f *os.File, from, to int64) error {
-	piece := make([]byte, ballastPiece)
-	for ; from < to; from += ballastPiece {
-		rand.Read(piece) // never fails
-		if _, err := f.WriteAt(piece[:min(ballastPiece, to-from)], from); err != nil {
+	chunk := make([]byte, ballastChunkBytes)
+	for ; from < to; from += ballastChunkBytes {
+		rand.Read(chunk) // never fails
+		if _, err := f.WriteAt(chunk[:min(ballastChunkBytes, to-from)], from); err != nil {
 			return err
 		}
 	}

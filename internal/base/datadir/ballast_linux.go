@@ -7,10 +7,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// allocate gives a range of the file real blocks on the disk.
+// allocate allocates disk blocks for the byte range [from, to) of a file.
 func allocate(f *os.File, from, to int64) error {
-	for ; from < to; from += ballastPiece {
-		err := unix.Fallocate(int(f.Fd()), 0, from, min(ballastPiece, to-from))
+	for ; from < to; from += ballastChunkBytes {
+		err := unix.Fallocate(int(f.Fd()), 0, from, min(ballastChunkBytes, to-from))
 		if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EINTR) {
 			return writeRandom(f, from, to)
 		}
@@ -21,8 +21,8 @@ func allocate(f *os.File, from, to int64) error {
 	return nil
 }
 
-// commitFreedSpace makes the space that was cut off a file count as free. Btrfs does so only when it commits its
-// transaction, which can take 30 s and which fsync does not force.
+// commitFreedSpace makes the space that a truncation released available for new writes. Btrfs does
+// so only when it commits its transaction, which can take 30 s and which fsync does not force.
 func commitFreedSpace(path string) error {
 	f, err := os.Open(path)
 	if err != nil {

@@ -4,7 +4,7 @@ package datadir
 
 import "os"
 
-// allocate gives a range of the file real blocks on the disk.
+// allocate allocates disk blocks for the byte range [from, to) of a file.
 func allocate(f *os.File, from, to int64) error { return writeRandom(f, from, to) }
 
 // commitFreedSpace has work to do only on Linux.

@@ -19,8 +19,8 @@ import (
 	"cartwheel/internal/base/dirsync"
 )
 
-// Format is the version of the directory's layout that this program writes. It cannot read a higher
-// one.
+// Format is the version of the directory layout that this binary writes. Open rejects a higher
+// version.
 const Format = 1
 
 const (
@@ -32,7 +32,7 @@ const (
 var (
 	// ErrClosed is returned by Save and Load after Close.
 	ErrClosed = errors.New("datadir: the directory is closed")
-	// ErrDamaged is returned by Load for a document that is not as it was saved.
+	// ErrDamaged is returned by Load for a metadata file that does not match its checksum.
 	ErrDamaged = errors.New("datadir: a metadata file is corrupt")
 )
 
@@ -42,44 +42,44 @@ type identity struct {
 	Node   string `json:"node"`
 }
 
-// Dir is an open data directory. It is safe for concurrent use and ends with Close.
+// Dir is an open, locked data directory. It is safe for concurrent use and must be closed.
 type Dir struct {
 	path   string
 	node   string
-	lock   *os.File // holds the flock; closing it releases the directory
+	lock   *os.File // holds the flock; closing the file unlocks the directory
 	closed atomic.Bool
 
-	ballast        sync.Mutex // held while the size of the ballast file changes
-	ballastChecked bool       // this process has checked the ballast file for holes; guarded by ballast
+	ballastMu      sync.Mutex // held while the size of the ballast file changes
+	ballastChecked bool       // whether this process has checked the ballast file for holes; guarded by ballastMu
 }
 
 // Open locks the data directory at path for this process. It creates the directory and the node's
-// identity if there is none. The returned error is a sentence for the operator.
+// identity if they do not exist. The text of an error is suitable for the operator.
 func Open(path string) (*Dir, error) {
 	given := path
 	path, err := filepath.Abs(given)
 	if err != nil {
 		return nil, fmt.Errorf("find data directory %s: %w", given, err)
 	}
-	if err := create(path); err != nil {
+	if err := createDir(path); err != nil {
 		return nil, err
 	}
 	if err := syncDir(path); dirsync.Unsupported(err) { // Other errors, such as a full disk, may be temporary.
 		return nil, err
 	}
 	d := &Dir{path: path}
-	if err := d.withBallast(0, func() (err error) { d.lock, err = acquire(path); return err }); err != nil {
+	if err := d.withBallast(0, func() (err error) { d.lock, err = lockDir(path); return err }); err != nil {
 		return nil, err
 	}
-	if err := d.withBallast(0, d.prepare); err != nil {
+	if err := d.withBallast(0, d.loadOrCreateIdentity); err != nil {
 		d.lock.Close()
 		return nil, err
 	}
 	return d, nil
 }
 
-// create makes the directory and its missing parents, durably.
-func create(path string) error {
+// createDir durably creates a directory and its missing parents.
+func createDir(path string) error {
 	info, err := os.Stat(path)
 	if err == nil && !info.IsDir() {
 		return fmt.Errorf("data directory %s is not a directory", path)
@@ -95,28 +95,29 @@ func create(path string) error {
 	}
 	parent := filepath.Dir(path)
 	if parent != path {
-		if err := create(parent); err != nil {
+		if err := createDir(parent); err != nil {
 			return err
 		}
 	}
 	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("data directory %s cannot be created: %w", path, err)
 	}
-	// The entry of a directory is in its parent.
+	// Sync the parent, because it holds the new directory's entry.
 	return syncDir(parent)
 }
 
-// acquire locks the directory. The lock belongs to the open file, so the kernel releases it however
-// the process ends. The process id in the file is only for the text of a refusal.
-func acquire(path string) (*os.File, error) {
+// lockDir takes an exclusive lock on the directory, and returns the open lock file. The kernel
+// releases the lock when the process exits, even after a crash. The process id in the file is used
+// only for the error message of a second process.
+func lockDir(path string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(path, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, notWritable(path, err)
+		return nil, notWritableError(path, err)
 	}
 	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	if errors.Is(err, unix.EWOULDBLOCK) {
 		owner := make([]byte, 32)
-		n, _ := f.ReadAt(owner, 0) // the id may be missing: the text works without it
+		n, _ := f.ReadAt(owner, 0) // The message works without the process id.
 		f.Close()
 		by := "another process"
 		if pid := strings.TrimSpace(string(owner[:n])); pid != "" {
@@ -137,8 +138,9 @@ func acquire(path string) (*os.File, error) {
 	return f, nil
 }
 
-// prepare removes temporary files of a crashed process, and reads or makes the identity.
-func (d *Dir) prepare() error {
+// loadOrCreateIdentity reads the node's identity, or creates it if the directory is empty. It first
+// removes the temporary files that a crash may have left behind.
+func (d *Dir) loadOrCreateIdentity() error {
 	entries, err := os.ReadDir(d.path)
 	if err != nil {
 		return fmt.Errorf("read data directory %s: %w", d.path, err)
@@ -148,19 +150,19 @@ func (d *Dir) prepare() error {
 		switch name := e.Name(); {
 		case strings.HasPrefix(name, tempPrefix):
 			if err := os.Remove(filepath.Join(d.path, name)); err != nil {
-				return notWritable(d.path, err)
+				return notWritableError(d.path, err)
 			}
-		case name != lockFile && !ofVolume(name):
+		case name != lockFile && !isSystemFile(name):
 			foreign = name
 		}
 	}
-	data, sound, err := read(filepath.Join(d.path, identityFile))
+	data, intact, err := readAndVerify(filepath.Join(d.path, identityFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		if foreign != "" {
 			return fmt.Errorf("data directory %s contains files (such as %s) but no %s; use an empty directory, or restore that file",
 				d.path, foreign, identityFile)
 		}
-		return d.initialize()
+		return d.createIdentity()
 	}
 	if err != nil {
 		return fmt.Errorf("read the node identity in data directory %s: %w", d.path, err)
@@ -168,19 +170,20 @@ func (d *Dir) prepare() error {
 	if err := d.checkWritable(); err != nil {
 		return err
 	}
-	return d.useIdentity(data, sound)
+	return d.parseIdentity(data, intact)
 }
 
-// ofVolume reports whether a file comes from the volume, its snapshots or a desktop, and not from a
-// program that uses the directory: lost+found, .snapshots, .gitkeep, .DS_Store, @eaDir, #recycle.
-// Documents begin with a letter or digit.
-func ofVolume(name string) bool {
+// isSystemFile reports whether a file was created by the file system, a snapshot tool or a desktop,
+// and not by a program that stores its data in the directory. Examples are lost+found, .snapshots,
+// .gitkeep, .DS_Store, @eaDir and #recycle. The names of metadata files start with a letter or
+// digit.
+func isSystemFile(name string) bool {
 	first, _ := utf8.DecodeRuneInString(name)
 	return name == "lost+found" || !unicode.IsLetter(first) && !unicode.IsDigit(first)
 }
 
-// initialize gives the directory a new identity.
-func (d *Dir) initialize() error {
+// createIdentity generates the node's UUID and saves it in cartwheel.json.
+func (d *Dir) createIdentity() error {
 	node, err := uuid.NewRandom()
 	if err != nil {
 		return fmt.Errorf("create the node identity in data directory %s: %w", d.path, err)
@@ -190,11 +193,12 @@ func (d *Dir) initialize() error {
 		return fmt.Errorf("create the node identity in data directory %s: %w", d.path, err)
 	}
 	d.node = node.String()
-	return d.write(identityFile, append(data, '\n'))
+	return d.writeAtomic(identityFile, append(data, '\n'))
 }
 
-// useIdentity checks the identity that the directory has, and uses it.
-func (d *Dir) useIdentity(data []byte, sound bool) error {
+// parseIdentity validates the content of cartwheel.json and sets d.node from it. intact says
+// whether the content matched its checksum.
+func (d *Dir) parseIdentity(data []byte, sound bool) error {
 	var id identity
 	if err := json.Unmarshal(data, &id); err != nil || id.Format < 1 {
 		return fmt.Errorf("data directory %s: %s is corrupt; restore it from a backup", d.path, identityFile)
@@ -211,16 +215,16 @@ func (d *Dir) useIdentity(data []byte, sound bool) error {
 	return nil
 }
 
-// checkWritable makes a file and removes it, so that a directory that is not writable is noticed at
-// the start and not at the first save.
+// checkWritable creates and removes a file, so that an unwritable directory is detected at startup
+// and not at the first save.
 func (d *Dir) checkWritable() error {
 	f, err := os.CreateTemp(d.path, tempPrefix+"probe-*")
 	if err != nil {
-		return notWritable(d.path, err)
+		return notWritableError(d.path, err)
 	}
 	f.Close()
 	if err := os.Remove(f.Name()); err != nil {
-		return notWritable(d.path, err)
+		return notWritableError(d.path, err)
 	}
 	return nil
 }
@@ -244,7 +248,7 @@ func (d *Dir) CheckPath() error {
 // Node returns the node's UUID in its canonical text form.
 func (d *Dir) Node() string { return d.node }
 
-// Close releases the directory for other processes. It may be called twice.
+// Close unlocks the directory. It may be called more than once.
 func (d *Dir) Close() error {
 	if d.closed.Swap(true) {
 		return nil
@@ -252,6 +256,6 @@ func (d *Dir) Close() error {
 	return d.lock.Close()
 }
 
-func notWritable(path string, err error) error {
+func notWritableError(path string, err error) error {
 	return fmt.Errorf("data directory %s is not writable: %w", path, err)
 }

@@ -192,7 +192,7 @@ func TestDamagedDocument(t *testing.T) {
 		t.Fatal(err)
 	}
 	file := filepath.Join(path, "ring.json")
-	if _, err := unix.Getxattr(file, sumAttribute, nil); err != nil {
+	if _, err := unix.Getxattr(file, checksumAttribute, nil); err != nil {
 		t.Skipf("the file system keeps no attributes: %v", err)
 	}
 	for i := range saved {

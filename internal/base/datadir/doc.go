@@ -1,24 +1,29 @@
-// Package datadir owns a node's data directory: which process may use it, which format it has, which
-// node it belongs to, and the small documents that are kept in it.
+// Package datadir manages a node's data directory: its lock, its format version, the node's
+// identity, and the small metadata files such as the ring document.
 //
-// A directory has the file cartwheel.json with its format version and the node's UUID, a file LOCK
-// that the owning process keeps locked, and one file per document. Other packages keep their files in
-// sub-directories, such as the object store's objects/.
+// A data directory contains cartwheel.json with the format version and the node's UUID, a file LOCK
+// that the running node keeps locked, and the metadata files. Other packages keep their files in
+// subdirectories, such as objects/ for the object store. An [Inventory] detects metadata files that
+// were lost or replaced while the node was stopped.
 //
-// # Promises
+// # Guarantees
 //
-//   - Open refuses a directory that another process uses, that a newer Cartwheel wrote, that is not
-//     writable, or that has files but no identity: with a new UUID there, an old member's data would
-//     look like a new member's. Each refusal is a sentence that names the directory.
-//   - Save is atomic and durable: after a power cut the document is as it was before or after.
-//   - Load returns what was saved, or that it is damaged, where the file system keeps the checksum.
-//   - Append, for logs, is durable but not atomic.
-//   - On a full disk, Open, Save and Append take the space that they need from the ballast file
-//     (FillBallast).
+//   - Open rejects a directory that another process uses, that a newer version wrote, that is not
+//     writable, or that has files but no identity. In the last case, a new UUID would make an old
+//     member's data look like that of a new member. Each error names the directory.
+//   - Save is atomic and durable: after a power failure, the file has either its old or its new
+//     content.
+//   - Load returns the saved content or [ErrDamaged], provided that the file system supports the
+//     extended attribute that holds the checksum.
+//   - Append, which is meant for logs, is durable but not atomic.
+//   - On a full disk, Open, Save and Append take the space that they need from the ballast file; see
+//     [Dir.FillBallast].
 //
-// A program that ignores the lock is not kept out, and some network file systems have no locks.
+// The lock is advisory, so it does not stop a program that ignores it. Some network file systems
+// have no locks.
 //
-// A Dir is safe for concurrent use. Of concurrent saves of one name, one stays.
+// A Dir is safe for concurrent use. If several saves of one file run concurrently, one of them
+// wins.
 //
 //	dir, err := datadir.Open("/var/lib/cartwheel")
 //	if err != nil { return err }

@@ -36,7 +36,7 @@ func explainOwnership(path string, err error, uid int, denied func(file string) 
 		if walkErr != nil {
 			return nil
 		}
-		if file != root && ofVolume(entry.Name()) {
+		if file != root && isSystemFile(entry.Name()) {
 			if entry.IsDir() {
 				return fs.SkipDir
 			}

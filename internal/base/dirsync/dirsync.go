@@ -1,5 +1,6 @@
-// Package dirsync syncs directories on file systems that may not support it, such as CIFS and some FUSE mounts.
-// It tells missing support from a failed sync. Without the sync, a power failure can lose the names of new files.
+// Package dirsync syncs directories on file systems that may not support it, such as CIFS and some
+// FUSE mounts. It distinguishes missing support from a failed sync. Without the sync, a power
+// failure can lose the directory entries of new files.
 package dirsync
 
 import (

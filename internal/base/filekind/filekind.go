@@ -30,7 +30,8 @@ type Kind struct {
 	Name  string // completes the sentence "the file is ..."
 }
 
-// signatures are long enough that no table header begins with one. The first match counts.
+// signatures lists the magic bytes of the known formats. Each signature is long enough that no CSV
+// header starts with it. The first match wins.
 var signatures = []struct {
 	offset int
 	magic  string
@@ -67,8 +68,8 @@ var signatures = []struct {
 	{0, "\xff\xd8\xff", Kind{Document, "a JPEG image"}},
 }
 
-// Detect returns the format of a file that begins with head. It returns the zero Kind for JSON, tables, other plain text
-// and unknown formats.
+// Detect returns the format of a file that starts with head. It returns the zero Kind for JSON,
+// CSV, other plain text and unknown formats.
 func Detect(head []byte) Kind {
 	for _, s := range signatures {
 		if len(head) > s.offset && bytes.HasPrefix(head[s.offset:], []byte(s.magic)) {
@@ -81,7 +82,8 @@ func Detect(head []byte) Kind {
 	return markupKind(head)
 }
 
-// zipKind tells spreadsheets, which are zip archives, from other zip archives by the names of their first entries.
+// zipKind distinguishes spreadsheets, which are zip archives, from other zip archives by the names
+// of their first entries.
 func zipKind(head []byte) Kind {
 	has := func(name string) bool { return bytes.Contains(head, []byte(name)) }
 	switch {
@@ -95,7 +97,8 @@ func zipKind(head []byte) Kind {
 	return Kind{Archive, "a zip archive"}
 }
 
-// markupKind needs more than a leading "<", because some tables have headers such as <TICKER>,<DATE>.
+// markupKind recognises HTML and XML. A leading "<" is not enough, because some CSV files have
+// headers such as <TICKER>,<DATE>.
 func markupKind(head []byte) Kind {
 	text := bytes.TrimLeft(head[:min(len(head), HeadBytes)], "\uFEFF \t\r\n")
 	if !bytes.HasPrefix(text, []byte("<")) {

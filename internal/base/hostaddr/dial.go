@@ -37,15 +37,15 @@ func (l Lookup) Dial(ctx context.Context, network, addr string, dial DialFunc) (
 		winner   net.Conn
 	)
 	for _, a := range addrs {
-		ended := make(chan struct{})
+		done := make(chan struct{})
 		attempts.Go(func() {
-			defer close(ended)
-			conn, failure := dial(ctx, network, a)
+			defer close(done)
+			conn, dialErr := dial(ctx, network, a)
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
-			case failure != nil:
-				err = cmp.Or(err, failure)
+			case dialErr != nil:
+				err = cmp.Or(err, dialErr)
 			case winner != nil:
 				conn.Close()
 			default:
@@ -54,7 +54,7 @@ func (l Lookup) Dial(ctx context.Context, network, addr string, dial DialFunc) (
 			}
 		})
 		select {
-		case <-ended:
+		case <-done:
 		case <-time.After(delay):
 		case <-ctx.Done():
 		}

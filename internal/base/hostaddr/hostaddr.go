@@ -68,7 +68,7 @@ func (l Lookup) Resolve(ctx context.Context, addr string) ([]netip.AddrPort, err
 	if err != nil {
 		return nil, err
 	}
-	ips, err := l.ips(ctx, host)
+	ips, err := l.lookupIPs(ctx, host)
 	if err != nil {
 		return nil, err
 	}
@@ -81,16 +81,18 @@ func (l Lookup) Resolve(ctx context.Context, addr string) ([]netip.AddrPort, err
 		}
 	}
 	if len(addrs) == 0 {
-		return nil, unusable(addr)
+		return nil, unusableAddressError(addr)
 	}
-	return sample(addrs, time.Now()), nil
+	return sampleAddresses(addrs, time.Now()), nil
 }
 
-func unusable(addr string) error {
+func unusableAddressError(addr string) error {
 	return fmt.Errorf("the address must have a host and port that other nodes can reach, got %q", addr)
 }
 
-func (l Lookup) ips(ctx context.Context, host string) ([]netip.Addr, error) {
+// lookupIPs returns the IP addresses of a host, which may itself be an IP address. It returns none
+// for an empty host.
+func (l Lookup) lookupIPs(ctx context.Context, host string) ([]netip.Addr, error) {
 	switch ip, err := netip.ParseAddr(host); {
 	case err == nil:
 		return []netip.Addr{ip}, nil
@@ -102,9 +104,10 @@ func (l Lookup) ips(ctx context.Context, host string) ([]netip.Addr, error) {
 	return l(ctx, host)
 }
 
-// sample keeps at most MaxAddresses of addrs. The choice depends on the minute and not on the order of addrs, because callers
-// keep state for every address that they have tried recently.
-func sample(addrs []netip.AddrPort, now time.Time) []netip.AddrPort {
+// sampleAddresses keeps at most MaxAddresses of addrs, in their original order. The choice depends
+// on the current minute and not on the order of addrs, because callers keep state for every address
+// that they have tried recently.
+func sampleAddresses(addrs []netip.AddrPort, now time.Time) []netip.AddrPort {
 	if len(addrs) <= MaxAddresses {
 		return addrs
 	}
@@ -138,7 +141,7 @@ func (l Lookup) Each(ctx context.Context, addrs []string, visit func(addr string
 				visit(addr, err)
 			}
 			for _, a := range expanded {
-				if _, again := visited.LoadOrStore(a, true); !again {
+				if _, seen := visited.LoadOrStore(a, true); !seen {
 					running.Go(func() { visit(a, nil) })
 				}
 			}
@@ -156,7 +159,7 @@ func (l Lookup) Advertisable(ctx context.Context, addr string) ([]netip.AddrPort
 	}
 	addrs = slices.DeleteFunc(addrs, func(a netip.AddrPort) bool { return a.Addr().IsUnspecified() || a.Port() == 0 })
 	if len(addrs) == 0 {
-		return nil, unusable(addr)
+		return nil, unusableAddressError(addr)
 	}
 	scope := func(ip netip.Addr) int {
 		switch {

@@ -2,7 +2,7 @@ package memlimit
 
 import "golang.org/x/sys/unix"
 
-// Detect returns the memory around this process.
+// Detect returns the memory that is available to this process.
 func Detect() Machine {
 	bytes, err := unix.SysctlUint64("hw.memsize")
 	if err != nil {

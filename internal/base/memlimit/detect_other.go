@@ -4,5 +4,5 @@ package memlimit
 
 import "os"
 
-// Detect returns the memory around this process.
+// Detect returns the memory that is available to this process.
 func Detect() Machine { return ReadLinux(os.DirFS("/")) }

@@ -1,5 +1,6 @@
-// Package memlimit decides how much memory a node takes, and for what.
+// Package memlimit determines a node's memory limit and divides it among the node's components.
 //
-// [Detect] finds what the machine has, [Parse] reads what an operator says, and [Divide] turns the amount into the budgets of
-// the node's parts. The budgets bound what is held. [LimitHeap] bounds the garbage beside it.
+// [Detect] finds the memory of the machine or container, [Parse] parses the operator's setting, and
+// [Divide] turns the limit into [Budgets]. The budgets bound the live data, and [LimitHeap] bounds
+// the garbage that accumulates on top of it.
 package memlimit

@@ -7,35 +7,37 @@ import (
 	"time"
 )
 
-// LimitHeap sets the soft memory limit of the whole process, until stop is called.
+// LimitHeap sets the Go runtime's soft memory limit for the whole process, until stop is called.
 //
-// With more live memory than its limit, the collector would run without a pause and free nothing. So the limit stays a quarter
-// above what lives.
+// If the live memory exceeded the limit, the garbage collector would run continuously without
+// freeing anything. A goroutine therefore checks every second, and keeps the limit at least 25%
+// above the live memory.
 func LimitHeap(limit int64) (stop func()) {
 	before, done := debug.SetMemoryLimit(limit), make(chan struct{})
-	var following sync.WaitGroup
-	following.Go(func() {
-		for tick, present := time.Tick(time.Second), limit; ; {
+	var adjuster sync.WaitGroup
+	adjuster.Go(func() {
+		for tick, current := time.Tick(time.Second), limit; ; {
 			select {
 			case <-done:
 				return
 			case <-tick:
 			}
-			if next := max(limit, live()/4*5); next != present {
-				present = next
+			if next := max(limit, liveBytes()/4*5); next != current {
+				current = next
 				debug.SetMemoryLimit(next) // stops the world
 			}
 		}
 	})
 	return func() {
 		close(done)
-		following.Wait()
+		adjuster.Wait()
 		debug.SetMemoryLimit(before)
 	}
 }
 
-// live returns the memory that the last collection could not free.
-func live() (bytes int64) {
+// liveBytes returns the size of the goroutine stacks plus the heap that survived the last garbage
+// collection.
+func liveBytes() (bytes int64) {
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
 	metrics.Read(samples)
 	for _, s := range samples {

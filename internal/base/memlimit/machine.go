@@ -8,45 +8,52 @@ import (
 	"strings"
 )
 
-// Machine is the memory around a process, in bytes. A zero is not known, or no limit.
+// Machine is the physical memory and the cgroup limit of a process, in bytes. Zero means unknown or
+// unlimited.
 type Machine struct{ Physical, Cgroup int64 }
 
-// Whole returns how much the process can have.
-func (m Machine) Whole() int64 { return lower(m.Physical, m.Cgroup) }
+// Available returns the lower of the physical memory and the cgroup limit, or 0 if neither is
+// known.
+func (m Machine) Whole() int64 { return minLimit(m.Physical, m.Cgroup) }
 
-// Default returns what a node takes unless it is told. A cgroup is meant for the node. A machine has other programs too.
-func (m Machine) Default() int64 { return lower(m.Physical/2, m.Cgroup/10*9) }
+// Default returns the memory limit of a node without a --memory setting: half of the physical
+// memory or 90% of the cgroup limit, whichever is lower. A cgroup is usually dedicated to the node,
+// whereas a machine also runs other programs.
+func (m Machine) Default() int64 { return minLimit(m.Physical/2, m.Cgroup/10*9) }
 
-// lower returns the lower of two limits, where 0 is none.
-func lower(a, b int64) int64 {
+// minLimit returns the lower of two limits, where 0 means unlimited.
+func minLimit(a, b int64) int64 {
 	if a == 0 || b == 0 {
 		return a + b
 	}
 	return min(a, b)
 }
 
-// ReadLinux finds the memory in the files of Linux below root. A file that cannot be read sets no limit.
+// ReadLinux reads the physical memory and the cgroup limit from /proc and the cgroup files under
+// root. A file that cannot be read sets no limit.
 func ReadLinux(root fs.FS) (m Machine) {
-	m.Physical = numberAfter(read(root, "/proc/meminfo"), "MemTotal:") << 10
+	m.Physical = numberAfter(readOrEmpty(root, "/proc/meminfo"), "MemTotal:") << 10
 	for _, dir := range Cgroups(root) {
-		m.Cgroup = lower(m.Cgroup, numberAfter(read(root, dir+"/memory.stat"), "hierarchical_memory_limit")) // of hidden parents too
+		// includes the limits of parents that are not visible
+		m.Cgroup = minLimit(m.Cgroup, numberAfter(readOrEmpty(root, dir+"/memory.stat"), "hierarchical_memory_limit"))
 		for _, name := range []string{"/memory.max", "/memory.high", "/memory.limit_in_bytes"} {
-			m.Cgroup = lower(m.Cgroup, numberAfter(read(root, dir+name), ""))
+			m.Cgroup = minLimit(m.Cgroup, numberAfter(readOrEmpty(root, dir+name), ""))
 		}
 	}
 	return m
 }
 
-// Cgroups returns the directory of the process's memory cgroup, and then those of its parents.
+// Cgroups returns the directory of the process's memory cgroup, followed by the directories of its
+// parents.
 func Cgroups(root fs.FS) (dirs []string) {
-	own, kind := ownCgroup(read(root, "/proc/self/cgroup"))
-	for line := range strings.Lines(read(root, "/proc/self/mountinfo")) {
+	cgroup, fsType := parseMemoryCgroup(readOrEmpty(root, "/proc/self/cgroup"))
+	for line := range strings.Lines(readOrEmpty(root, "/proc/self/mountinfo")) {
 		// 40 36 0:36 /docker/a1 /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory
 		f := strings.Fields(line)
-		if len(f) < 10 || f[len(f)-3] != kind || kind == "cgroup" && !namesMemory(f[len(f)-1]) {
+		if len(f) < 10 || f[len(f)-3] != fsType || fsType == "cgroup" && !hasMemoryController(f[len(f)-1]) {
 			continue
 		}
-		below, visible := strings.CutPrefix(own+"/", strings.TrimSuffix(f[3], "/")+"/")
+		below, visible := strings.CutPrefix(cgroup+"/", strings.TrimSuffix(f[3], "/")+"/")
 		if !visible {
 			continue
 		}
@@ -58,28 +65,32 @@ func Cgroups(root fs.FS) (dirs []string) {
 	return dirs
 }
 
-// ownCgroup returns the name of the memory cgroup, and the type of its file system. Where both are mounted, v1 has the limit.
-func ownCgroup(list string) (name, kind string) {
+// parseMemoryCgroup returns the path of the memory cgroup and the type of its file system, given
+// the content of /proc/self/cgroup. If both cgroup versions are mounted, v1 holds the limit.
+func parseMemoryCgroup(list string) (name, fsType string) {
 	for line := range strings.Lines(list) {
 		switch f := strings.SplitN(strings.TrimSpace(line), ":", 3); {
 		case len(f) < 3:
-		case namesMemory(f[1]):
+		case hasMemoryController(f[1]):
 			return f[2], "cgroup"
 		case f[1] == "":
-			name, kind = f[2], "cgroup2"
+			name, fsType = f[2], "cgroup2"
 		}
 	}
-	return name, kind
+	return name, fsType
 }
 
-func namesMemory(list string) bool { return slices.Contains(strings.Split(list, ","), "memory") }
+func hasMemoryController(list string) bool {
+	return slices.Contains(strings.Split(list, ","), "memory")
+}
 
-func read(root fs.FS, name string) string {
-	data, _ := fs.ReadFile(root, strings.TrimPrefix(name, "/")) // most exist in one version of cgroups only
+func readOrEmpty(root fs.FS, name string) string {
+	data, _ := fs.ReadFile(root, strings.TrimPrefix(name, "/")) // Most of the files exist in only one cgroup version.
 	return string(data)
 }
 
-// numberAfter returns the number behind a label, or 0. For no limit v2 says "max", and v1 nearly the largest number.
+// numberAfter returns the number that follows label in text, or 0 if there is none. It also returns
+// 0 for an unlimited cgroup, for which v2 writes "max" and v1 writes a number near the maximum.
 func numberAfter(text, label string) int64 {
 	_, rest, _ := strings.Cut(text, label)
 	if words := strings.Fields(rest); len(words) > 0 {

@@ -39,7 +39,7 @@ func TestDivide(t *testing.T) {
 		released.MemTable, released.SocketBuffer, released.Queue, released.LargeReads = 0, 0, 32*mib, 8
 		released.Connections, released.Batches, released.Bodies, released.Answers = 10_000, 32, 512*mib, 256*mib
 		released.List, released.PeerCalls, released.Transfers = 8*mib, 64*mib, 64*mib
-		if total >= plenty && (b != released || b.Cache < total/10) {
+		if total >= largeTotal && (b != released || b.Cache < total/10) {
 			t.Errorf("%s: %+v", Format(total), b)
 		}
 	}

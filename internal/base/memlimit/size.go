@@ -9,23 +9,26 @@ import (
 	"strings"
 )
 
-var amount = regexp.MustCompile(`^(\d*\.?\d+)[\s\p{Zs}]*(?:([kmgt])(ib|i|b)?|(%)|b?)$`)
+var amountRegexp = regexp.MustCompile(`^(\d*\.?\d+)[\s\p{Zs}]*(?:([kmgt])(ib|i|b)?|(%)|b?)$`)
 
-// Parse reads an amount such as 512MiB, 2G, 1.5 GB or 25%, which is a share of whole. MB and GB are powers of 1000. M and G are
-// powers of 1024, as Docker and systemd have them.
-func Parse(text string, whole int64) (int64, error) {
-	parts := amount.FindStringSubmatch(strings.ToLower(strings.TrimSpace(text)))
+// Parse parses an amount of memory such as 512MiB, 2G, 1.5 GB or 25%, and returns it in bytes. A
+// percentage refers to available. MB and GB are powers of 1000. M and G are powers of 1024, as in
+// Docker and systemd.
+func Parse(text string, available int64) (int64, error) {
+	parts := amountRegexp.FindStringSubmatch(strings.ToLower(strings.TrimSpace(text)))
 	if parts == nil {
 		return 0, errors.New("use an amount such as 512MiB, 1.5GB or 25%")
 	}
 	n, err := strconv.ParseFloat(parts[1], 64)
-	switch prefix, share := parts[2], parts[4] != ""; {
-	case share && (n == 0 || n > 100):
+	switch prefix, isPercent := parts[2], parts[4] != ""; {
+	case isPercent && (n == 0 || n > 100):
 		return 0, errors.New("use a percentage above 0% and up to 100%")
-	case share && whole == 0:
+	case isPercent && available == 0:
 		return 0, errors.New("cannot determine how much memory this machine has; use an amount such as 512MiB")
-	case share:
-		return max(Least, int64(float64(whole)*n/100)), nil // one file of settings fits machines of any size
+	case isPercent:
+		// Raise a small result instead of failing, so that one configuration file suits machines of
+		// any size.
+		return max(Least, int64(float64(available)*n/100)), nil
 	case parts[3] == "b":
 		n *= math.Pow(1000, float64(strings.Index(" kmgt", prefix)))
 	default:

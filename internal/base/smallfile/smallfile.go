@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	writerWithin = 3 * time.Second // for a process to open a named pipe for writing
-	endWithin    = time.Minute     // for a pipe or terminal to end; its writer may be asking for a passphrase
-	pollEvery    = 2 * time.Millisecond
+	writerTimeout = 3 * time.Second // for a process to open a named pipe for writing
+	readTimeout   = time.Minute     // for a pipe or terminal to reach EOF; its writer may be prompting for a passphrase
+	pollInterval  = 2 * time.Millisecond
 )
 
 // Read returns the content of a file, but at most limit+1 bytes, so that the caller can detect and reject a larger file.
@@ -34,16 +34,18 @@ func Read(path string, limit int) ([]byte, error) {
 		return nil, err
 	}
 	inherited := path == "/dev/stdin" || strings.HasPrefix(path, "/dev/fd/") || strings.HasPrefix(path, "/proc/")
-	data, err := read(int(f.Fd()), limit, info.Mode()&fs.ModeNamedPipe != 0 && !inherited)
+	data, err := pollRead(int(f.Fd()), limit, info.Mode()&fs.ModeNamedPipe != 0 && !inherited)
 	if err != nil {
 		return nil, &fs.PathError{Op: "read", Path: path, Err: err}
 	}
 	return data, nil
 }
 
-// read polls, because Go has no read deadlines for named pipes on macOS. A named pipe reads as empty until its writer arrives.
-func read(fd, limit int, awaitWriter bool) (data []byte, err error) {
-	began, chunk := time.Now(), make([]byte, 32<<10)
+// pollRead reads up to limit+1 bytes from a non-blocking descriptor. It polls because Go has no
+// read deadlines for named pipes on macOS. A named pipe returns EOF until a writer opens it, so
+// awaitWriter makes pollRead wait for a writer first.
+func pollRead(fd, limit int, awaitWriter bool) (data []byte, err error) {
+	start, chunk := time.Now(), make([]byte, 32<<10)
 	for len(data) <= limit {
 		n, err := syscall.Read(fd, chunk[:min(len(chunk), limit+1-len(data))])
 		switch {
@@ -54,13 +56,13 @@ func read(fd, limit int, awaitWriter bool) (data []byte, err error) {
 			awaitWriter = false
 		case err != nil || !awaitWriter:
 			return data, err
-		case time.Since(began) > writerWithin:
-			return nil, fmt.Errorf("no process opened this named pipe for writing within %v; use a regular file", writerWithin)
+		case time.Since(start) > writerTimeout:
+			return nil, fmt.Errorf("no process opened this named pipe for writing within %v; use a regular file", writerTimeout)
 		}
-		if time.Since(began) > endWithin {
-			return nil, fmt.Errorf("this pipe or device did not end within %.0fs; use a regular file", endWithin.Seconds())
+		if time.Since(start) > readTimeout {
+			return nil, fmt.Errorf("this pipe or device did not end within %.0fs; use a regular file", readTimeout.Seconds())
 		}
-		time.Sleep(pollEvery)
+		time.Sleep(pollInterval)
 	}
 	return data, nil
 }

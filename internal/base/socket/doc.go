@@ -1,4 +1,5 @@
-// Package socket reads and writes TCP connections without telling Go's scheduler (docs/decisions/0034).
+// Package socket reads and writes TCP connections with raw system calls, which bypass the
+// bookkeeping of Go's scheduler and save CPU time (docs/decisions/0034).
 //
-// It changes speed only: results, errors and deadlines are those of package net.
+// Only the performance differs: results, errors and deadlines are the same as in package net.
 package socket

@@ -21,7 +21,7 @@ func Direct(nc net.Conn) net.Conn {
 	return wrapTCP(nc)
 }
 
-// Dial is DialContext of a zero [net.Dialer], and then [Direct].
+// Dial connects with a default [net.Dialer], and passes the connection to [Direct].
 func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	nc, err := new(net.Dialer).DialContext(ctx, network, address)
 	return Direct(nc), err

@@ -1,4 +1,6 @@
-// Package timerslack lets the kernel wake the threads of a server less often (docs/decisions/0016).
+// Package timerslack raises the Linux timer slack of a node's process, so that the kernel wakes its
+// threads less often (docs/decisions/0016).
 //
-// Relax may execute the program anew, so main calls it first. It changes speed only, and does nothing where it is not allowed.
+// Relax may re-execute the binary, so main must call it first. It affects only performance, and
+// does nothing where it is not permitted.
 package timerslack

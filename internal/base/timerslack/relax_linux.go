@@ -11,23 +11,23 @@ import (
 )
 
 const (
-	// timerSlack is how late the kernel may end a wait of a node's thread, to serve several at
-	// once. Go's scheduler keeps a thread that looks around every 20 us while anything runs; with
-	// the usual 50 us of slack its wake-ups alone took a tenth of a busy node's processor time.
-	// Nothing in a node depends on less: Go's own timers are rounded to a millisecond by epoll.
+	// timerSlack is how long the kernel may delay a thread's timer in order to combine several
+	// wake-ups. The Go runtime's monitor thread wakes every 20 µs while the process is busy. With
+	// the default slack of 50 µs, those wake-ups alone took a tenth of a busy node's CPU time. A
+	// node needs no finer timers, because epoll already rounds Go's timers to a millisecond.
 	timerSlack = time.Millisecond
 
-	// slackMark stands in the environment of a process that has been started anew.
-	slackMark = "CARTWHEEL_TIMER_SLACK=set"
+	// reexecMarker is in the environment of a process that Relax has re-executed.
+	reexecMarker = "CARTWHEEL_TIMER_SLACK=set"
 )
 
-// Relax gives all threads of this process the slack. A thread inherits it from the thread that made it, and the
-// scheduler's thread is older than main. So the process executes the program anew. Where that is not allowed, the node runs
-// without the slack, and slower.
+// Relax sets the timer slack for all threads of this process. A thread inherits the slack from its
+// creator, and the runtime's monitor thread starts before main, so Relax has to re-execute the
+// binary. If that is not permitted, Relax returns and the node uses somewhat more CPU time.
 func Relax() {
 	environ := os.Environ()
-	if i := slices.Index(environ, slackMark); i >= 0 {
-		_ = os.Unsetenv("CARTWHEEL_TIMER_SLACK") // the name is valid; not for children
+	if i := slices.Index(environ, reexecMarker); i >= 0 {
+		_ = os.Unsetenv("CARTWHEEL_TIMER_SLACK") // Child processes must not inherit the marker.
 		return
 	}
 	runtime.LockOSThread()
@@ -40,5 +40,5 @@ func Relax() {
 	if err != nil || unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(timerSlack), 0, 0, 0) != nil {
 		return
 	}
-	_ = syscall.Exec(self, os.Args, append(environ, slackMark)) // returns only if it is refused
+	_ = syscall.Exec(self, os.Args, append(environ, reexecMarker)) // returns only on failure
 }

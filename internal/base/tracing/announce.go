@@ -11,66 +11,74 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// A traced request between nodes has the same bytes as any other. An announcement goes just before it on the same
-// connection, and says which span the request with a certain fingerprint belongs to. Nobody waits for its answer. So a node
-// that knows no traces serves the request as ever, and no request is repeated or changes its place.
+// A traced request between nodes has the same bytes as an untraced one. The sender precedes it with
+// an announcement on the same connection, which maps the request's fingerprint to a span, and does
+// not wait for the announcement's response. A node without tracing therefore serves the request as
+// usual, and no request is repeated or reordered. An announcement has this layout:
 //
-//	trace id, 16 bytes | span id, 8 | fingerprint, 4 | what later versions add
+//	trace id, 16 bytes | span id, 8 | fingerprint, 4 | extensions of later versions
 //
-// Two equal requests that one node sends at the same instant may get each other's span.
+// Two identical requests that one node sends at the same time may get each other's span.
 const (
-	spanAt        = 16
-	fingerprintAt = 24
-	announceBytes = 28
+	spanOffset        = 16
+	fingerprintOffset = 24
+	announceBytes     = 28
 
-	maxUnanswered = 128  // announcements to one member; further requests go without, as they need the room themselves
-	maxHeard      = 1024 // announcements that wait for their request; the oldest gives way
-	heardFor      = 5 * time.Second
+	// maxInFlight limits the announcements in flight to one member. Further requests are sent
+	// untraced, so that announcements do not take up their space in the queue.
+	maxInFlight = 128
+	// maxPending limits the received announcements that wait for their request. The oldest is
+	// dropped first.
+	maxPending = 1024
+	pendingTTL = 5 * time.Second
 )
 
-// fingerprint tells requests apart by their beginning, which has the key.
+// fingerprint hashes the length and the first 4 KiB of a request, which include the key.
 func fingerprint(request []byte) uint32 {
 	return crc32.ChecksumIEEE(request[:min(len(request), 4096)]) + uint32(len(request))
 }
 
-// told counts announcements without an answer, by member.
-type told struct {
-	mu         sync.Mutex
-	unanswered map[string]int
+// inFlightCounts counts the announcements that this node has sent and that have no response yet.
+type inFlightCounts struct {
+	mu       sync.Mutex
+	byMember map[string]int
 }
 
-// add changes a count, unless that would pass the bound.
-func (t *told) add(member string, n int) bool {
+// add adds n to a member's count. It returns false, and changes nothing, if the count would exceed
+// maxInFlight.
+func (t *inFlightCounts) add(member string, n int) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch n += t.unanswered[member]; {
-	case n > maxUnanswered:
+	switch n += t.byMember[member]; {
+	case n > maxInFlight:
 		return false
 	case n == 0:
-		delete(t.unanswered, member)
+		delete(t.byMember, member)
 	default:
-		t.unanswered[member] = n
+		t.byMember[member] = n
 	}
 	return true
 }
 
-// Announce returns the announcement of a request to a member, and what is called when its call has ended. It returns nil
-// if the member has too many to answer.
-func (s *Span) Announce(member string, request []byte) (announcement []byte, ended func()) {
-	if !s.tracer.told.add(member, 1) {
+// Announce returns the announcement that links a request to s. The caller sends it to the member
+// just before the request, and calls done when the announcement's call has completed. Announce
+// returns nil if too many announcements to the member are in flight.
+func (s *Span) Announce(member string, request []byte) (announcement []byte, done func()) {
+	if !s.tracer.inFlight.add(member, 1) {
 		return nil, nil
 	}
 	announcement = binary.BigEndian.AppendUint32(slices.Concat(s.trace[:], s.id[:]), fingerprint(request))
-	return announcement, func() { s.tracer.told.add(member, -1) }
+	return announcement, func() { s.tracer.inFlight.add(member, -1) }
 }
 
-// heard has the announcements whose requests have not come, oldest first. Mostly there is one or none.
-type heard struct {
+// pendingAnnouncements holds the received announcements whose requests have not arrived yet, oldest
+// first. There is usually at most one.
+type pendingAnnouncements struct {
 	mu      sync.Mutex
-	waiting []announced
+	waiting []receivedAnnouncement
 }
 
-type announced struct {
+type receivedAnnouncement struct {
 	member      string
 	at          time.Time
 	trace       trace.TraceID
@@ -78,7 +86,8 @@ type announced struct {
 	fingerprint uint32
 }
 
-// Hear takes a member's announcement. A nil Tracer ignores it.
+// Hear stores a member's announcement until the request arrives. A nil Tracer
+// ignores it.
 func (t *Tracer) Hear(member string, b []byte) error {
 	if t == nil {
 		return nil
@@ -86,28 +95,29 @@ func (t *Tracer) Hear(member string, b []byte) error {
 	if len(b) < announceBytes {
 		return fmt.Errorf("tracing: the span announcement has %d bytes, but needs at least %d", len(b), announceBytes)
 	}
-	h := &t.heard
+	h := &t.pending
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(h.waiting) == maxHeard {
+	if len(h.waiting) == maxPending {
 		h.waiting = h.waiting[1:]
 	}
-	h.waiting = append(h.waiting, announced{
+	h.waiting = append(h.waiting, receivedAnnouncement{
 		member: member, at: time.Now(),
-		trace: trace.TraceID(b), span: trace.SpanID(b[spanAt:]), fingerprint: binary.BigEndian.Uint32(b[fingerprintAt:]),
+		trace: trace.TraceID(b), span: trace.SpanID(b[spanOffset:]), fingerprint: binary.BigEndian.Uint32(b[fingerprintOffset:]),
 	})
 	return nil
 }
 
-// Serve begins the span of a member's request. It returns nil if that was not announced, or t is nil.
+// Serve starts the server span for a request from a member. It returns nil if the request was not
+// announced, or if t is nil.
 func (t *Tracer) Serve(member string, request []byte) *Span {
 	if t == nil {
 		return nil
 	}
-	h := &t.heard
+	h := &t.pending
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for len(h.waiting) > 0 && time.Since(h.waiting[0].at) > heardFor {
+	for len(h.waiting) > 0 && time.Since(h.waiting[0].at) > pendingTTL {
 		h.waiting = h.waiting[1:]
 	}
 	if len(h.waiting) == 0 {
@@ -117,7 +127,7 @@ func (t *Tracer) Serve(member string, request []byte) *Span {
 	for i, a := range h.waiting {
 		if a.fingerprint == sum && a.member == member {
 			h.waiting = slices.Delete(h.waiting, i, i+1)
-			return t.begin(trace.SpanKindServer, a.trace, a.span)
+			return t.startSpan(trace.SpanKindServer, a.trace, a.span)
 		}
 	}
 	return nil

@@ -15,34 +15,36 @@ import (
 
 // Config says which requests are traced, and where their spans go.
 type Config struct {
-	URL   string  // of the collector; without a path, /v1/traces unless ExactURL is set
-	Share float64 // of the requests without a traceparent, 0 to 1
+	URL   string  // the collector's URL; the path defaults to /v1/traces unless ExactURL is set
+	Share float64 // sampling rate for requests without a traceparent header, 0 to 1
 
-	ExactURL bool              // a URL without a path is used as it is
+	ExactURL bool              // do not add the default path to URL
 	Header   http.Header       // sent with every export request
 	Resource map[string]string // attributes of the process, which override the default ones
-	Timeout  time.Duration     // of one export request; 0 means 5 seconds
+	Timeout  time.Duration     // for one export request; 0 means 5 seconds
 	Gzip     bool              // compress export requests
 	TLS      *tls.Config       // nil trusts the system's CAs
 
-	Node, Version string // of the process that makes the spans
+	Node, Version string // the name and version of this node
 	Logger        *slog.Logger
-	Dial          func(ctx context.Context, network, addr string) (net.Conn, error) // nil: sockets
+	Dial          func(ctx context.Context, network, addr string) (net.Conn, error) // nil uses TCP
 }
 
-// Validate reports what is wrong with the URL, if there is one, and the share. Each line begins with a setting's name.
+// Validate checks the URL, if there is one, and the sampling rate. Each line of the error starts
+// with the name of a setting.
 func (c Config) Validate() (err error) {
 	if c.URL != "" {
-		_, err = c.endpoint()
+		_, err = c.collectorURL()
 	}
-	if !(c.Share >= 0 && c.Share <= 1) { // NaN too
+	if !(c.Share >= 0 && c.Share <= 1) { // also rejects NaN
 		err = errors.Join(err, fmt.Errorf("trace-share %v: use a number from 0 to 1, such as 0.01", c.Share))
 	}
 	return err
 }
 
-// endpoint returns where spans are posted. Its error does not quote the URL, which may have a password.
-func (c Config) endpoint() (*url.URL, error) {
+// collectorURL returns the URL to which spans are posted. Its error does not quote the URL, which
+// may contain a password.
+func (c Config) collectorURL() (*url.URL, error) {
 	u, err := url.Parse(c.URL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
 		return nil, errors.New("traces: use the URL of an OTLP/HTTP collector, such as http://127.0.0.1:4318")

@@ -1,10 +1,12 @@
-// Package tracing records spans of requests and sends them to an OpenTelemetry collector, by OTLP/HTTP in JSON.
+// Package tracing records the spans of requests and exports them to an OpenTelemetry collector,
+// using OTLP/HTTP with JSON.
 //
 //	Tracer.Request, Span.Child ─> Span.End ─> queue ─> one goroutine ─> collector
 //
-// No request waits for the collector. A span that finds the queue full, or that the collector does not take, is dropped
-// and counted. A trace reaches another node by an announcement: see announce.go.
+// Requests never wait for the collector. A span is dropped and counted if the queue is full or the
+// collector does not accept it. A trace is propagated to another node by an announcement; see
+// announce.go.
 //
-// Ids and the traceparent header are the work of OpenTelemetry's API. Its SDK is left out: it reads the environment and
-// reports errors to one handler per process, and its exporter links gRPC.
+// The package uses OpenTelemetry's API for ids and the traceparent header. It avoids the SDK, which
+// reads environment variables, has one error handler per process, and links gRPC into its exporter.
 package tracing

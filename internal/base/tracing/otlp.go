@@ -14,13 +14,13 @@ import (
 	"slices"
 )
 
-// maxAnswer is how many bytes of a collector's answer are read.
-const maxAnswer = 64 << 10
+// maxResponseBytes limits how much of a collector's response is read.
+const maxResponseBytes = 64 << 10
 
 // statusError is OTLP's code for a span that failed.
 const statusError = 2
 
-// OTLP's JSON has ids in hex, and numbers of 64 bits as strings.
+// These types follow OTLP's JSON encoding, which has ids in hex and 64-bit numbers as strings.
 type (
 	encodedSpan struct {
 		Trace      string      `json:"traceId"`
@@ -45,7 +45,8 @@ type (
 	}
 )
 
-func encode(cfg Config, batch []*Span) ([]byte, error) {
+// encodeBatch returns the JSON body of an OTLP export request for the spans.
+func encodeBatch(cfg Config, batch []*Span) ([]byte, error) {
 	spans := make([]encodedSpan, len(batch))
 	for i, s := range batch {
 		spans[i] = encodedSpan{
@@ -72,16 +73,17 @@ func encode(cfg Config, batch []*Span) ([]byte, error) {
 	}}})
 }
 
-// post sends a batch, and returns how many spans the collector took. The error says why it did not take all.
-func (t *Tracer) post(ctx context.Context, batch []*Span) (taken int, err error) {
-	body, err := encode(t.cfg, batch)
+// postBatch sends one export request, and returns how many spans the collector accepted. The error
+// is nil only if it accepted all of them.
+func (t *Tracer) postBatch(ctx context.Context, batch []*Span) (accepted int, err error) {
+	body, err := encodeBatch(t.cfg, batch)
 	if err != nil {
 		return 0, fmt.Errorf("encode spans: %w", err)
 	}
 	if t.cfg.Gzip {
-		body = compress(body)
+		body = gzipBytes(body)
 	}
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(t.cfg.Timeout, sendWithin))
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(t.cfg.Timeout, exportTimeout))
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, t.endpoint.String(), bytes.NewReader(body))
 	if err != nil {
@@ -103,15 +105,15 @@ func (t *Tracer) post(ctx context.Context, batch []*Span) (taken int, err error)
 		return 0, classifyConnection(err)
 	}
 	defer resp.Body.Close()
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	response, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err != nil && resp.StatusCode/100 == 2 {
 		return 0, fmt.Errorf("read the response: %w", err)
 	}
-	taken, err = takenOf(len(batch), resp.StatusCode, answer)
-	return taken, classifyStatus(resp, err)
+	accepted, err = countAccepted(len(batch), resp.StatusCode, response)
+	return accepted, classifyStatus(resp, err)
 }
 
-func compress(data []byte) []byte {
+func gzipBytes(data []byte) []byte {
 	var b bytes.Buffer
 	w := gzip.NewWriter(&b)
 	_, _ = w.Write(data) // writing to a buffer cannot fail
@@ -119,8 +121,9 @@ func compress(data []byte) []byte {
 	return b.Bytes()
 }
 
-// takenOf reads a collector's answer to so many spans.
-func takenOf(spans, status int, answer []byte) (int, error) {
+// countAccepted returns how many of the exported spans the collector accepted, according to the
+// status and body of its response. The error is nil only if it accepted all of them.
+func countAccepted(spans, status int, answer []byte) (int, error) {
 	if status/100 != 2 {
 		return 0, fmt.Errorf("the collector responded with %d %s", status, http.StatusText(status))
 	}

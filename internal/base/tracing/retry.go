@@ -12,25 +12,25 @@ import (
 )
 
 const (
-	maxAttempts = 5
-	firstPause  = time.Second      // doubles with each retry, before jitter
-	retryWithin = 30 * time.Second // for all attempts of one batch; meanwhile, new spans fill the queue
+	maxAttempts    = 5
+	initialBackoff = time.Second      // doubles with each retry, before jitter
+	retryTimeout   = 30 * time.Second // for all attempts of one batch; meanwhile, new spans fill the queue
 )
 
-// retryable is a failure that OTLP calls transient.
-type retryable struct {
+// retryableError is an export failure that the OTLP specification considers transient.
+type retryableError struct {
 	error
 	after time.Duration // from Retry-After; 0 without one
 }
 
-// classifyStatus marks err as retryable if the collector's response is.
+// classifyStatus wraps err in a retryableError if the response's status code is transient.
 func classifyStatus(resp *http.Response, err error) error {
 	switch resp.StatusCode {
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 	default:
 		return err
 	}
-	r, header := retryable{error: err}, resp.Header.Get("Retry-After")
+	r, header := retryableError{error: err}, resp.Header.Get("Retry-After")
 	if seconds, err := strconv.ParseUint(header, 10, 32); err == nil {
 		r.after = time.Duration(seconds) * time.Second
 	} else if date, err := http.ParseTime(header); err == nil {
@@ -39,21 +39,22 @@ func classifyStatus(resp *http.Response, err error) error {
 	return r
 }
 
-// classifyConnection marks err as retryable if the connection failed, or was closed without a response.
+// classifyConnection wraps err in a retryableError if the connection failed or was closed without a
+// response.
 func classifyConnection(err error) error {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op != "remote error" || errors.Is(err, io.EOF) {
-		return retryable{error: err}
+		return retryableError{error: err}
 	}
 	return err
 }
 
 // postWithRetries sends a batch like post, and retries transient failures. It does not retry once the tracer is stopping.
 func (t *Tracer) postWithRetries(ctx context.Context, batch []*Span) (taken int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, retryWithin)
+	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
 	defer cancel()
-	for attempt, pause := 1, firstPause; ; attempt, pause = attempt+1, 2*pause {
-		taken, err = t.post(ctx, batch)
-		r, again := errors.AsType[retryable](err)
+	for attempt, pause := 1, initialBackoff; ; attempt, pause = attempt+1, 2*pause {
+		taken, err = t.postBatch(ctx, batch)
+		r, again := errors.AsType[retryableError](err)
 		if !again || attempt == maxAttempts {
 			return taken, err
 		}

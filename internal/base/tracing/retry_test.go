@@ -43,7 +43,7 @@ func exportOne(t *testing.T, cfg Config, inspect func(*http.Request), responses 
 	}
 	defer tracer.Close()
 	tracer.Request(nil).End("GET", false)
-	time.Sleep(retryWithin + 2*sendEvery)
+	time.Sleep(retryTimeout + 2*exportInterval)
 	synctest.Wait()
 	return attempts, tracer.Stats()
 }

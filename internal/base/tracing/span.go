@@ -13,7 +13,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// maxChildren bounds the children of a span, since one request may drop a million keys.
+// maxChildren limits the child spans of a span, because one request may delete a million keys.
 const maxChildren = 256
 
 // Span is one step of a traced request. Child and Full are safe for concurrent use, also after End.
@@ -31,17 +31,18 @@ type Span struct {
 
 type spanKey struct{}
 
-// From returns the span of a context, nil if its request is not traced.
+// From returns the span in ctx, or nil if the request is not traced.
 func From(ctx context.Context) *Span {
 	s, _ := ctx.Value(spanKey{}).(*Span)
 	return s
 }
 
-// Into returns ctx with s as its span.
+// Into returns a copy of ctx that carries s.
 func (s *Span) Into(ctx context.Context) context.Context { return context.WithValue(ctx, spanKey{}, s) }
 
-// Request begins the span of a client's request, or returns nil if that is not traced. A valid traceparent decides, else
-// chance does. A nil Tracer traces nothing.
+// Request starts the span of a client request, or returns nil if the request is not traced. A valid
+// traceparent header decides whether to trace; without one, requests are sampled at the rate
+// Config.Share. A nil Tracer traces nothing.
 func (t *Tracer) Request(h http.Header) *Span {
 	if t == nil {
 		return nil
@@ -50,7 +51,7 @@ func (t *Tracer) Request(h http.Header) *Span {
 		client := trace.SpanContextFromContext(propagation.TraceContext{}.Extract(context.Background(), propagation.HeaderCarrier(h)))
 		switch {
 		case client.IsSampled():
-			return t.begin(trace.SpanKindServer, client.TraceID(), client.SpanID())
+			return t.startSpan(trace.SpanKindServer, client.TraceID(), client.SpanID())
 		case client.IsValid():
 			return nil
 		}
@@ -59,43 +60,44 @@ func (t *Tracer) Request(h http.Header) *Span {
 		return nil
 	}
 	high, low := newID(), newID()
-	return t.begin(trace.SpanKindServer, trace.TraceID(append(high[:], low[:]...)), trace.SpanID{})
+	return t.startSpan(trace.SpanKindServer, trace.TraceID(append(high[:], low[:]...)), trace.SpanID{})
 }
 
-func (t *Tracer) begin(kind trace.SpanKind, id trace.TraceID, parent trace.SpanID) *Span {
+func (t *Tracer) startSpan(kind trace.SpanKind, id trace.TraceID, parent trace.SpanID) *Span {
 	return &Span{tracer: t, trace: id, id: newID(), parent: parent, kind: kind, start: time.Now()}
 }
 
 func newID() (id trace.SpanID) {
-	binary.BigEndian.PutUint64(id[:], max(1, rand.Uint64())) // 0 means none
+	binary.BigEndian.PutUint64(id[:], max(1, rand.Uint64())) // 0 is not a valid id
 	return id
 }
 
-// Child begins the span of a call, to another node if remote.
+// Child starts a child span of s. remote says that the child is a call to another node.
 func (s *Span) Child(remote bool) *Span {
 	s.children.Add(1)
 	if remote {
-		return s.tracer.begin(trace.SpanKindClient, s.trace, s.id)
+		return s.tracer.startSpan(trace.SpanKindClient, s.trace, s.id)
 	}
-	return s.tracer.begin(trace.SpanKindInternal, s.trace, s.id)
+	return s.tracer.startSpan(trace.SpanKindInternal, s.trace, s.id)
 }
 
-// Full reports whether the request has made so many calls that its further keys are not to be traced.
+// Full reports whether s has reached maxChildren, so that the caller should not trace the request's
+// further keys.
 func (s *Span) Full() bool { return s.children.Load() >= maxChildren }
 
-// Set adds an attribute. The text leaves the cluster, so it must hold nothing that a client has sent.
+// Set adds a string attribute. The text leaves the cluster, so it must not contain client data.
 func (s *Span) Set(key, text string) {
 	s.attributes = append(s.attributes, attribute{key, value{Text: text}})
 }
 
-// SetInt adds an attribute that is a number.
+// SetInt adds an integer attribute.
 func (s *Span) SetInt(key string, n int) {
 	s.attributes = append(s.attributes, attribute{key, value{Int: strconv.Itoa(n)}})
 }
 
-// End names the span and queues it. It is called once, and does not block.
+// End names the span and queues it for export. It must be called only once, and does not block.
 func (s *Span) End(name string, failed bool) {
-	// By the monotonic clock, so that no span ends before its start.
+	// Use the monotonic clock, so that a span never ends before its start.
 	s.name, s.failed, s.end = name, failed, s.start.Add(time.Since(s.start))
 	s.tracer.enqueue(s)
 }

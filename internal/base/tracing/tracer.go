@@ -11,29 +11,30 @@ import (
 )
 
 const (
-	maxQueued   = 8192 // spans; further ones are dropped
-	maxBatch    = 512
-	sendEvery   = time.Second
-	sendWithin  = 5 * time.Second
-	flushWithin = 2 * time.Second
-	// warnAfter is for how long no span must be lost before a loss is logged again.
-	warnAfter = 10 * time.Minute
+	maxQueued      = 8192 // spans; further ones are dropped
+	maxBatch       = 512
+	exportInterval = time.Second
+	exportTimeout  = 5 * time.Second
+	flushTimeout   = 2 * time.Second
+	// warnQuietPeriod is how long no span must have been lost before another loss is logged.
+	warnQuietPeriod = 10 * time.Minute
 )
 
-var errSlow = errors.New("spans are produced faster than the collector accepts them")
+var errQueueOverflow = errors.New("spans are produced faster than the collector accepts them")
 
-// Tracer makes the spans of one node and sends them. It is safe for concurrent use, and must be closed.
+// Tracer creates the spans of one node and exports them. It is safe for concurrent use, and must be
+// closed.
 type Tracer struct {
 	cfg      Config
 	endpoint *url.URL
 	http     *http.Transport
-	heard    heard
-	told     told
+	pending  pendingAnnouncements
+	inFlight inFlightCounts
 
 	queue         chan *Span
 	overflowed    atomic.Bool
 	sent, dropped atomic.Uint64
-	lastLoss      time.Time // the sender's own
+	lastLoss      time.Time // used only by the sender goroutine
 
 	sender   sync.WaitGroup
 	stopping chan struct{}
@@ -41,21 +42,22 @@ type Tracer struct {
 	abort    context.CancelFunc
 }
 
-// Stats counts spans that have ended and left the queue, or found it full.
+// Stats counts the spans that the collector accepted and the spans that were dropped.
 type Stats struct{ Sent, Dropped uint64 }
 
-// New returns a tracer. It does not look whether the collector is there.
+// New returns a Tracer and starts its sender goroutine. It does not check that the collector is
+// reachable.
 func New(cfg Config) (*Tracer, error) {
-	endpoint, err := cfg.endpoint()
+	endpoint, err := cfg.collectorURL()
 	if err != nil {
 		return nil, err
 	}
 	ctx, abort := context.WithCancel(context.Background())
 	t := &Tracer{
 		cfg: cfg, endpoint: endpoint, queue: make(chan *Span, maxQueued), stopping: make(chan struct{}), abort: abort,
-		http: &http.Transport{DialContext: cfg.Dial, TLSClientConfig: cfg.TLS, TLSHandshakeTimeout: sendWithin, MaxResponseHeaderBytes: maxAnswer},
+		http: &http.Transport{DialContext: cfg.Dial, TLSClientConfig: cfg.TLS, TLSHandshakeTimeout: exportTimeout, MaxResponseHeaderBytes: maxResponseBytes},
 	}
-	t.told.unanswered = map[string]int{}
+	t.inFlight.byMember = map[string]int{}
 	t.sender.Go(func() { t.run(ctx) })
 	return t, nil
 }
@@ -68,10 +70,11 @@ func (t *Tracer) Stats() Stats {
 	return Stats{Sent: t.sent.Load(), Dropped: t.dropped.Load()}
 }
 
-// Close sends what is queued, and drops what is left after two seconds. It may be called again.
+// Close exports the queued spans, and drops those that are still unsent after two seconds. It may
+// be called more than once.
 func (t *Tracer) Close() {
 	t.closing.Do(func() {
-		defer time.AfterFunc(flushWithin, t.abort).Stop()
+		defer time.AfterFunc(flushTimeout, t.abort).Stop()
 		close(t.stopping)
 		t.sender.Wait()
 		t.abort()
@@ -91,15 +94,16 @@ func (t *Tracer) enqueue(s *Span) {
 func (t *Tracer) run(ctx context.Context) {
 	for last := false; !last; {
 		var batch []*Span
-		if batch, last = t.collect(); len(batch) > 0 {
-			t.send(ctx, batch)
+		if batch, last = t.nextBatch(); len(batch) > 0 {
+			t.exportBatch(ctx, batch)
 		}
 	}
 }
 
-// collect waits until a batch is full or due. last says that the tracer stops and the queue is empty.
-func (t *Tracer) collect() (batch []*Span, last bool) {
-	due := time.After(sendEvery)
+// nextBatch collects queued spans until the batch is full or exportInterval has passed. last is
+// true if the tracer is stopping and the queue is empty.
+func (t *Tracer) nextBatch() (batch []*Span, last bool) {
+	due := time.After(exportInterval)
 	for len(batch) < maxBatch {
 		select {
 		case s := <-t.queue:
@@ -115,18 +119,18 @@ func (t *Tracer) collect() (batch []*Span, last bool) {
 	return batch, false
 }
 
-// send exports a batch, and counts and logs the spans that are lost.
-func (t *Tracer) send(ctx context.Context, batch []*Span) {
+// exportBatch sends a batch to the collector, and counts and logs the spans that are lost.
+func (t *Tracer) exportBatch(ctx context.Context, batch []*Span) {
 	taken, err := t.postWithRetries(ctx, batch)
 	t.sent.Add(uint64(taken))
 	t.dropped.Add(uint64(len(batch) - taken))
 	if t.overflowed.Swap(false) && err == nil {
-		err = errSlow
+		err = errQueueOverflow
 	}
 	if err == nil {
 		return
 	}
-	if time.Since(t.lastLoss) > warnAfter {
+	if time.Since(t.lastLoss) > warnQuietPeriod {
 		t.cfg.Logger.Warn("dropping trace spans; check the collector, or lower --trace-share", "collector", t.endpoint.Host, "err", err)
 	}
 	t.lastLoss = time.Now()

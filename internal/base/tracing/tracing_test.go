@@ -62,7 +62,7 @@ func TestEachSpanIsSentOrCountedAsDropped(t *testing.T) {
 		{ok + `{"partialSuccess":{}}`, "", 9},
 		{ok + `{"partialSuccess":{"rejectedSpans":"1"}}`, "rejected 1 of 3", 6},
 		{ok + `{"partialSuccess":{"rejectedSpans":99}}`, "rejected 99", 0},
-		{ok + strings.Repeat("<p>", maxAnswer), "not a valid OTLP", 0},
+		{ok + strings.Repeat("<p>", maxResponseBytes), "not a valid OTLP", 0},
 		{"HTTP/1.0 307 Go\r\nLocation: /elsewhere\r\n\r\n", "307", 0},
 		{"HTTP/1.0 503 No\r\n\r\n", "503", 0},
 		{"\x00\x00\x06\x04\n", "malformed", 0},
@@ -100,7 +100,7 @@ func TestSilentCollectorHoldsNeitherRequestsNorTheStop(t *testing.T) {
 			t.Errorf("%+v after %v", got, time.Since(began))
 		}
 		tracer.Close()
-		if got := tracer.Stats(); got.Dropped != 2*maxQueued || time.Since(began) > flushWithin {
+		if got := tracer.Stats(); got.Dropped != 2*maxQueued || time.Since(began) > flushTimeout {
 			t.Errorf("closed with %+v after %v", got, time.Since(began))
 		}
 	})
@@ -138,11 +138,11 @@ func TestAnnouncementIsForOneRequest(t *testing.T) {
 		if s := tracer.Serve("n1", request); s == nil || s.trace != span.trace || s.parent != span.id || tracer.Serve("n1", request) != nil {
 			t.Errorf("the request got %+v, or its repetition a span", s)
 		}
-		for i := range 2 * maxHeard {
+		for i := range 2 * maxPending {
 			tracer.Hear(fmt.Sprint(i%2), announcement)
 		}
-		time.Sleep(2 * heardFor)
-		if kept := len(tracer.heard.waiting); kept != maxHeard || tracer.Serve("1", request) != nil {
+		time.Sleep(2 * pendingTTL)
+		if kept := len(tracer.pending.waiting); kept != maxPending || tracer.Serve("1", request) != nil {
 			t.Errorf("%d announcements were kept, or an old one counts", kept)
 		}
 	})
@@ -152,7 +152,7 @@ func TestSilentMemberGetsFewAnnouncements(t *testing.T) {
 	tracer, _ := start(t, 1, "down")
 	span := tracer.Request(nil)
 	var ended func()
-	for range maxUnanswered {
+	for range maxInFlight {
 		_, ended = span.Announce("n2", nil)
 	}
 	over, _ := span.Announce("n2", nil)

@@ -15,22 +15,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxNameBytes bounds a document's name. It is well below the limits of file systems.
+// maxNameBytes limits the name of a metadata file. It is well below the limits of file systems.
 const maxNameBytes = 64
 
-// sumAttribute is a file attribute with the CRC-32C of the saved document. One flipped bit in a
-// ring document would give partitions other owners, and one in a property would spread to all
-// nodes. The checksum is not part of the content, since other programs read and write these files,
-// too. So such files have none, nor have logs and copied files.
-const sumAttribute = "user.cartwheel.crc32c"
+// checksumAttribute is the extended attribute that holds the CRC-32C of a metadata file. Without a
+// checksum, one flipped bit in the ring document would reassign partitions, and one in a bucket
+// property would spread to all nodes.
+//
+// The checksum is not part of the content, because other programs also read and write these files.
+// Files that they wrote or copied have no checksum, and neither have logs.
+const checksumAttribute = "user.cartwheel.crc32c"
 
 func checksum(data []byte) []byte {
 	return binary.BigEndian.AppendUint32(nil, crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)))
 }
 
-// read returns the content of a file. sound is false if it differs from what was saved; without a
-// checksum it is true.
-func read(path string) (data []byte, sound bool, err error) {
+// readAndVerify returns the content of a file and whether it matches its checksum. A file without a
+// checksum counts as intact.
+func readAndVerify(path string) (data []byte, sound bool, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, false, err
@@ -40,28 +42,32 @@ func read(path string) (data []byte, sound bool, err error) {
 		return nil, false, err
 	}
 	sum := make([]byte, crc32.Size)
-	n, err := unix.Fgetxattr(int(f.Fd()), sumAttribute, sum)
+	n, err := unix.Fgetxattr(int(f.Fd()), checksumAttribute, sum)
 	return data, err != nil || bytes.Equal(sum[:n], checksum(data)), nil
 }
 
-// Save stores data as the document name, atomically and durably. It blocks for two syncs. A name
-// has 1 to 64 characters of a-z, 0-9, '.', '_' and '-', and begins with a letter or digit. It is
-// neither cartwheel.json, ballast nor a sub-directory. After an error the old content is still there, or the
-// new content is there but might not survive a power cut.
+// Save atomically and durably replaces the named metadata file with data. It blocks for two syncs.
+// After an error, the file has either its old content, or the new content without a guarantee of
+// durability.
+//
+// A name has 1 to 64 characters from a-z, 0-9, '.', '_' and '-', and starts with a letter or digit.
+// It must not be cartwheel.json, ballast or the name of a subdirectory.
 func (d *Dir) Save(name string, data []byte) error {
-	if err := d.check(name); err != nil {
+	if err := d.checkAccess(name); err != nil {
 		return err
 	}
-	return d.withBallast(len(data), func() error { return d.write(name, data) })
+	return d.withBallast(len(data), func() error { return d.writeAtomic(name, data) })
 }
 
-// Append adds data to the end of the document name, durably, and makes the document if there is
-// none. It blocks for one sync, or two. It is not atomic: after an error or a power cut any part of
-// data may be there. It must not run beside a Save of the same document. Data can be appended only
-// to a document that was never saved, or last saved empty: any other has a checksum, which would no
-// longer match.
+// Append durably appends data to the named metadata file, and creates the file if necessary. It
+// blocks for one or two syncs. It is not atomic: after an error or a power failure, any part of
+// data may have been written.
+//
+// Append must not run concurrently with a Save of the same file. The file must never have been
+// saved, or must have been empty when it was last saved. Any other file has a checksum, which would
+// no longer match.
 func (d *Dir) Append(name string, data []byte) error {
-	if err := d.check(name); err != nil {
+	if err := d.checkAccess(name); err != nil {
 		return err
 	}
 	var f *os.File
@@ -89,19 +95,20 @@ func (d *Dir) Append(name string, data []byte) error {
 	if err != nil {
 		return fmt.Errorf("append to metadata file %s: %w", name, err)
 	}
-	if info.Size() == 0 { // the file may be new, and its directory entry not durable
+	if info.Size() == 0 { // The file may be new, so its directory entry must be synced too.
 		return syncDir(d.path)
 	}
 	return nil
 }
 
-// Load returns the document name; the slice is the caller's. The error is fs.ErrNotExist if the
-// document was never saved, and ErrDamaged if it is not what was saved.
+// Load returns the content of the named metadata file in a new slice. The error matches
+// fs.ErrNotExist if the file was never saved, and ErrDamaged if the content does not match its
+// checksum.
 func (d *Dir) Load(name string) ([]byte, error) {
-	if err := d.check(name); err != nil {
+	if err := d.checkAccess(name); err != nil {
 		return nil, err
 	}
-	data, sound, err := read(filepath.Join(d.path, name))
+	data, sound, err := readAndVerify(filepath.Join(d.path, name))
 	if err != nil {
 		return nil, fmt.Errorf("load metadata file: %w", err)
 	}
@@ -112,35 +119,38 @@ func (d *Dir) Load(name string) ([]byte, error) {
 	return data, nil
 }
 
-func (d *Dir) check(name string) error {
+// checkAccess returns an error if the directory is closed or name is not a valid name for a
+// metadata file.
+func (d *Dir) checkAccess(name string) error {
 	if d.closed.Load() {
 		return ErrClosed
 	}
-	if !validName(name) {
+	if !isValidName(name) {
 		return fmt.Errorf("datadir: %q is not a valid name for a metadata file", name)
 	}
 	return nil
 }
 
-// validName accepts only names that need no escaping anywhere, cannot leave the directory and
-// cannot collide with its own files: LOCK has capitals, and temporary files begin with a dot.
-func validName(name string) bool {
+// isValidName reports whether name may be used for a metadata file. A valid name needs no escaping,
+// cannot refer to another directory, and cannot collide with this package's own files: LOCK is in
+// upper case, and temporary files start with a dot.
+func isValidName(name string) bool {
 	const chars = "abcdefghijklmnopqrstuvwxyz0123456789._-"
 	return name != "" && len(name) <= maxNameBytes && name != identityFile && name != ballastFile &&
 		!strings.ContainsRune("._-", rune(name[0])) &&
 		!strings.ContainsFunc(name, func(r rune) bool { return !strings.ContainsRune(chars, r) })
 }
 
-// write replaces the file name. It syncs the data before the rename: otherwise a power cut could
-// leave the new name with old or no content. It syncs the directory after it: otherwise the rename
-// itself could be lost.
-func (d *Dir) write(name string, data []byte) error {
+// writeAtomic replaces the named file by renaming a temporary file. It syncs the data before the
+// rename, or a power failure could leave the file with old or no content. It syncs the directory
+// afterwards, or the rename itself could be lost.
+func (d *Dir) writeAtomic(name string, data []byte) error {
 	f, err := os.CreateTemp(d.path, tempPrefix+name+"-*")
 	if err != nil {
 		return fmt.Errorf("save metadata file %s: %w", name, err)
 	}
-	if len(data) > 0 { // an empty document may become a log, which has no checksum
-		_ = unix.Fsetxattr(int(f.Fd()), sumAttribute, checksum(data), 0) // some file systems have no attributes
+	if len(data) > 0 { // An empty file may become a log, which must have no checksum.
+		_ = unix.Fsetxattr(int(f.Fd()), checksumAttribute, checksum(data), 0) // some file systems have no extended attributes
 	}
 	_, err = f.Write(data)
 	if err == nil {

@@ -15,7 +15,7 @@ func TestCrossedWritesLeaveAValue(t *testing.T) {
 		actors := [3]*Actors{NewActors(1), NewActors(2), NewActors(3)}
 		merge := func(to, from int) {
 			a, b := copies[to].Object, copies[from].Object
-			if lawful, _ := Merge(a, b); crossed(a, b, lawful) {
+			if lawful, _ := Merge(a, b); isMutualOverwrite(a, b, lawful) {
 				crossings++
 			}
 			read, _ := MergeOrLater(a, b)
