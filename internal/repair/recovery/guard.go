@@ -21,7 +21,7 @@ type Epochs interface {
 // Tracker keeps the set of recovering partitions in memory, and removes a partition from the set
 // when it has been repaired. Package antientropy implements it.
 type Tracker interface {
-	// Unsure reports whether a partition is recovering.
+	// `Unsure` reports whether a partition is recovering.
 	Unsure(partition uint16) bool
 	// MarkUnsure starts the recovery of a partition.
 	MarkUnsure(partition uint16)
