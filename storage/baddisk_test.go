@@ -13,10 +13,11 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// twoTables makes two tables of one block in the last level, with the records "a" and "m". It damages the first.
-func twoTables(t *testing.T, damage func(table []byte)) Config {
-	cfg := small(t.TempDir())
-	s := openMarkerStore(t, cfg)
+// twoTablesFirstCorrupt creates two single-block tables in the last level, with the records "a" and
+// "m", and applies damage to the first table.
+func twoTablesFirstCorrupt(t *testing.T, damage func(table []byte)) Config {
+	cfg := smallConfig(t.TempDir())
+	s := openLayoutStore(t, cfg)
 	s.write("a")
 	for _, name := range []string{"m", "z"} {
 		s.FlushSoon()
@@ -36,9 +37,9 @@ func twoTables(t *testing.T, damage func(table []byte)) Config {
 	return cfg
 }
 
-func TestUnreadableTableCostsNoOther(t *testing.T) {
+func TestUnreadableTableDoesNotAffectOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openMarkerStore(t, twoTables(t, func(table []byte) { clear(table[:32]) }))
+		s := openLayoutStore(t, twoTablesFirstCorrupt(t, func(table []byte) { clear(table[:32]) }))
 		s.write("zz")
 		s.flushMemTable(s)
 		s.mustCompact(0, 0)
@@ -46,9 +47,9 @@ func TestUnreadableTableCostsNoOther(t *testing.T) {
 	})
 }
 
-func TestDamagedLastKeyCostsNoOther(t *testing.T) {
+func TestCorruptLastKeyDoesNotAffectOtherTables(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openMarkerStore(t, twoTables(t, func(table []byte) {
+		s := openLayoutStore(t, twoTablesFirstCorrupt(t, func(table []byte) {
 			table[bytes.Index(table, recordKeyspace.appendKey(nil, key("a")))+1] ^= 1
 		}))
 		s.write("zz")
@@ -59,10 +60,10 @@ func TestDamagedLastKeyCostsNoOther(t *testing.T) {
 	})
 }
 
-func TestNoReaderPassesUnreportedBlock(t *testing.T) {
+func TestReadersWaitForCorruptBlockReport(t *testing.T) {
 	var reported atomic.Bool
-	cfg := small(t.TempDir())
-	cfg.Reverted = func([]uint16, bool) {
+	cfg := smallConfig(t.TempDir())
+	observerOf(&cfg).Reverted = func([]uint16, bool) {
 		time.Sleep(50 * time.Millisecond) // sleep-ok: a bubble does not see who waits for a mutex
 		reported.Store(true)
 	}
@@ -78,10 +79,10 @@ func TestNoReaderPassesUnreportedBlock(t *testing.T) {
 	readers.Wait()
 }
 
-func TestVerifyEndsWhenCommitHangs(t *testing.T) {
+func TestVerifyReturnsWhenCommitHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var hangs, ended atomic.Bool
-		cfg, h, disk := small(t.TempDir()), defaultHooks(), make(chan struct{})
+		cfg, h, disk := smallConfig(t.TempDir()), defaultHooks(), make(chan struct{})
 		h.commit = func(txn *badger.Txn, at uint64) error {
 			if hangs.Load() {
 				<-disk
@@ -96,7 +97,7 @@ func TestVerifyEndsWhenCommitHangs(t *testing.T) {
 			ended.Store(errors.Is(err, ErrFenced))
 		})
 		if time.Sleep(2 * s.cfg.CommitTimeout); !ended.Load() {
-			t.Error("Verify has not ended with the fence")
+			t.Error("Verify has not ended with read-only mode")
 		}
 		close(disk)
 		verify.Wait()

@@ -8,9 +8,8 @@ import (
 	"cartwheel/storage/storagetest"
 )
 
-// TestBareIsSizedAlike checks that the bare Badger, to which benchmarks compare the store, has the
-// store's options.
-func TestBareIsSizedAlike(t *testing.T) {
+// The benchmarks compare the store with Bare, so both must use the same Badger options.
+func TestBareUsesTheStoresOptions(t *testing.T) {
 	cfg := Config{Dir: "dir"}.WithDefaults()
 	want := badgerOptions(cfg, badgerLogger{slog.New(slog.DiscardHandler), nil})
 	got := storagetest.BareOptions("dir")

@@ -26,7 +26,7 @@ func (s *Store) runBatchWriter(batches <-chan *batch) {
 // processBatch writes b to disk and notifies the committer. It then deletes replaced chunks, waits
 // for the next batch to grow, and signals that it is ready. An error fails the store.
 func (s *Store) processBatch(b *batch) {
-	began := time.Now()
+	start := time.Now()
 	s.committing.start(s.openedAt)
 	if b.err == nil {
 		b.err = s.writeBatch(b)
@@ -45,7 +45,7 @@ func (s *Store) processBatch(b *batch) {
 	if err := s.deleteGarbage(); err != nil {
 		s.markFailed(err, false)
 	}
-	s.delayNextBatch(began, len(b.ops))
+	s.delayNextBatch(start, len(b.ops))
 	s.queue.notify(writerEvents{ready: true})
 }
 

@@ -88,7 +88,7 @@ func benchmarkCommitter(b *testing.B, value []byte, single float64, hook bool) {
 	cfg := Config{Dir: b.TempDir()}
 	var folded uint64
 	if hook {
-		cfg.Changed = func(c Change) { folded ^= c.Old ^ c.New }
+		observerOf(&cfg).Committed = func(c Change, _, _ vclock.Object) { folded ^= c.Old ^ c.New }
 	}
 	s, err := Open(cfg)
 	if err != nil {
@@ -109,7 +109,7 @@ func benchmarkCommitter(b *testing.B, value []byte, single float64, hook bool) {
 		}
 	})
 	rate := float64(b.N) / time.Since(start).Seconds()
-	// The processor time is comparable on a machine that has other things to do.
+	// Unlike throughput, CPU time is comparable on a shared machine.
 	b.ReportMetric(float64((cpuTime(b)-cpu).Nanoseconds())/float64(b.N), "cpu-ns/op")
 	b.ReportMetric(rate, "writes/s")
 	b.ReportMetric(float64(b.N)/float64(s.Stats().Batches), "writes/batch")
@@ -118,7 +118,7 @@ func benchmarkCommitter(b *testing.B, value []byte, single float64, hook bool) {
 	}
 }
 
-// cpuTime returns what this process has used of the processors.
+// cpuTime returns the CPU time that this process has used.
 func cpuTime(b *testing.B) time.Duration {
 	var u unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {
@@ -127,8 +127,8 @@ func cpuTime(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkReport measures what following the changes adds to a commit of one record, whoever follows
-// left out: two digests and a call. The limit is 500 ns and no allocation.
+// BenchmarkReport measures what notifying an observer adds to the commit of one record, without the
+// observer's own work: two digests and a call. The goal is at most 500 ns and no allocation.
 func BenchmarkReport(b *testing.B) {
 	for _, actors := range []int{1, 3, 10} {
 		b.Run(fmt.Sprintf("actors=%d", actors), func(b *testing.B) {

@@ -14,8 +14,8 @@ import (
 	"cartwheel/vclock"
 )
 
-// contents returns what a cache holds, and checks each shard's sums.
-func contents(t *testing.T, c *cache) map[uint64][]byte {
+// cacheContents returns the values in a cache by hash, and checks each shard's byte counts.
+func cacheContents(t *testing.T, c *cache) map[uint64][]byte {
 	t.Helper()
 	all := map[uint64][]byte{}
 	for i := range c.shards {
@@ -41,8 +41,8 @@ func cacheEntry(k Key, form byte, body string) entry {
 	return entry{key: key, value: seal(key, append(newValue(form, len(body)), body...))}
 }
 
-// Whatever the operations, the cache stays within its limit, and has the newest value of a key or
-// none.
+// After any sequence of operations, the cache is within its limit, and has either the newest value
+// of a key or none.
 //
 //test:heavy
 func TestCacheAgainstAMap(t *testing.T) {
@@ -61,9 +61,9 @@ func TestCacheAgainstAMap(t *testing.T) {
 				e.value = nil
 			}
 			c.applyCommit([]entry{e}, at, func() { model[string(e.key)] = e.value })
-		case 1: // as of a snapshot that is too old
+		case 1: // a read at an outdated snapshot
 			c.addIfCurrent(e, c.lastCommitTS-1)
-		case 2: // what is there
+		case 2: // a read of the current value
 			if v := model[string(e.key)]; v != nil {
 				c.addIfCurrent(entry{key: e.key, value: v}, c.lastCommitTS)
 			}
@@ -76,9 +76,9 @@ func TestCacheAgainstAMap(t *testing.T) {
 			}
 		}
 	}
-	contents(t, c)
+	cacheContents(t, c)
 	for k := range model {
-		if got := c.get([]byte(k)); got != nil && !bytes.Equal(got, model[k]) { // looking moves others out
+		if got := c.get([]byte(k)); got != nil && !bytes.Equal(got, model[k]) { // A get can evict other values.
 			t.Errorf("%q: the cache has %q, the database %q", k, got, model[k])
 		}
 	}
@@ -87,11 +87,11 @@ func TestCacheAgainstAMap(t *testing.T) {
 	}
 }
 
-// A key does not show the object of another key that has its hash.
+// A key never returns the object of another key with the same hash.
 func TestKeysWithOneHashDoNotMix(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
-	mustPut(t, s, key("a"), blind("of a"))
-	mustPut(t, s, key("b"), blind("of b"))
+	s := mustOpen(t, smallConfig(t.TempDir()))
+	mustPut(t, s, key("a"), blindWrite("of a"))
+	mustPut(t, s, key("b"), blindWrite("of b"))
 	shard, hash := s.cache.shardFor(recordKey(key("a")))
 	other := s.cache.get(recordKey(key("b")))
 	shard.mu.Lock()
@@ -100,13 +100,13 @@ func TestKeysWithOneHashDoNotMix(t *testing.T) {
 	if o, ok := s.GetCached(key("a")); ok {
 		t.Errorf("a has %q", values(o))
 	}
-	if got := values(mustPut(t, s, key("a"), blind("second"))); !strings.Contains(got, "of a") || strings.Contains(got, "of b") {
+	if got := values(mustPut(t, s, key("a"), blindWrite("second"))); !strings.Contains(got, "of a") || strings.Contains(got, "of b") {
 		t.Errorf("a has %q after a write", got)
 	}
 }
 
-// Values that are used stay while many others come and go.
-func TestCacheKeepsWhatIsUsed(t *testing.T) {
+// A value that is read regularly stays cached while many others are evicted.
+func TestCacheKeepsRecentlyUsedValues(t *testing.T) {
 	c := newCache(64<<10, 0)
 	used := cacheEntry(key("used"), formRecord, "value")
 	unused := cacheEntry(key("unused"), formRecord, "value")
@@ -120,11 +120,11 @@ func TestCacheKeepsWhatIsUsed(t *testing.T) {
 	if c.get(unused.key) != nil {
 		t.Error("what was not used is still there")
 	}
-	contents(t, c)
+	cacheContents(t, c)
 }
 
-// Hints, heads of large objects and values over the limit stay outside.
-func TestCacheRefuses(t *testing.T) {
+// Hints, chunk headers and oversized values are not cached.
+func TestCacheSkipsUncacheableValues(t *testing.T) {
 	c := newCache(64<<10, 0)
 	hint := key("hint")
 	hint.Hint = "owner"
@@ -141,17 +141,18 @@ func TestCacheRefuses(t *testing.T) {
 			t.Errorf("%s is in the cache", name)
 		}
 	}
-	if n := len(contents(t, c)); n != 0 {
+	if n := len(cacheContents(t, c)); n != 0 {
 		t.Errorf("%d entries", n)
 	}
 }
 
-// Readers run beside a writer. After a commit was answered, every reader sees its value or a later
-// one, from the cache or from the database. No reader sees an older value than before.
-func TestCacheNeverGoesBack(t *testing.T) {
+// Readers run concurrently with a writer. After a commit is acknowledged, every reader sees its
+// value or a later one, from the cache or from the database. No reader sees an older value than it
+// saw before.
+func TestCacheReadsAreMonotonic(t *testing.T) {
 	const keys, commits = 40, 8_000
-	c := newCache(8<<10, 0) // holds some of them
-	var mu sync.Mutex       // stands for the database and its snapshots
+	c := newCache(8<<10, 0) // too small for all keys
+	var mu sync.Mutex       // guards the fake database and its snapshots
 	type version struct{ at, number uint64 }
 	database, visible := map[string][]version{}, uint64(0)
 	snapshot := func() uint64 { mu.Lock(); defer mu.Unlock(); return visible }
@@ -222,11 +223,11 @@ func TestCacheNeverGoesBack(t *testing.T) {
 	wg.Wait()
 }
 
-// A store answers the same with a cache that has everything and with one that has nothing.
+// A store behaves the same whether its cache holds everything or nothing.
 //
 //test:heavy
 func TestCacheMakesNoDifference(t *testing.T) {
-	cached, bare := small(t.TempDir()), small(t.TempDir())
+	cached, bare := smallConfig(t.TempDir()), smallConfig(t.TempDir())
 	bare.CacheBytes, cached.Run, bare.Run = 1, 7, 7
 	stores := []*Store{mustOpen(t, cached), mustOpen(t, bare)}
 	random := rand.New(rand.NewPCG(5, 5))
@@ -261,18 +262,19 @@ func TestCacheMakesNoDifference(t *testing.T) {
 			t.Fatalf("step %d: the stores differ in %v", i, k)
 		}
 	}
-	if n := len(contents(t, stores[0].cache)); n == 0 {
+	if n := len(cacheContents(t, stores[0].cache)); n == 0 {
 		t.Error("nothing is in the cache")
 	}
-	if n := len(contents(t, stores[1].cache)); n != 0 {
+	if n := len(cacheContents(t, stores[1].cache)); n != 0 {
 		t.Errorf("%d entries are in the cache that should hold nothing", n)
 	}
 }
 
-// A cached value is checked like one from the disk, and the disk is asked when it fails.
-func TestDamagedMemoryIsNotRead(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
-	mustPut(t, s, key("k"), blind("value"))
+// A cached value is verified like a value from disk, and the store falls back to the disk if that
+// fails.
+func TestCorruptCacheEntryIsNotReturned(t *testing.T) {
+	s := mustOpen(t, smallConfig(t.TempDir()))
+	mustPut(t, s, key("k"), blindWrite("value"))
 	if o, ok := s.GetCached(key("k")); !ok || values(o) != "value" {
 		t.Fatalf("a written object is not in memory: %v", o)
 	}
@@ -289,11 +291,11 @@ func TestDamagedMemoryIsNotRead(t *testing.T) {
 	}
 }
 
-// After Close the cache answers nothing and accepts nothing.
+// The cache is empty after Open, and is unusable after Close.
 func TestCacheOpensEmptyAndCloses(t *testing.T) {
-	cfg := small(t.TempDir())
+	cfg := smallConfig(t.TempDir())
 	s := mustOpen(t, cfg)
-	mustPut(t, s, key("k"), blind("value"))
+	mustPut(t, s, key("k"), blindWrite("value"))
 	mustClose(t, s)
 	if _, ok := s.GetCached(key("k")); ok {
 		t.Error("the closed store has it in memory")
@@ -332,20 +334,20 @@ func TestCommitIsVisibleUnderAllLocks(t *testing.T) {
 	}
 }
 
-// TestCacheDoesNotHideDamage damages a record on the disk while the cache has a sound copy. After a
-// scan has found the damage, the merge that brings the object back must write it, report the
-// change, and survive a restart.
-func TestCacheDoesNotHideDamage(t *testing.T) {
-	cfg := small(t.TempDir())
-	var damaged, changed int
-	cfg.Damaged = func(Key) { damaged++ }
-	cfg.Changed = func(Change) { changed++ }
+// A record is corrupted on disk while the cache has a valid copy. After a scan has found the
+// corruption, the merge that repairs the object must write it, report the change, and survive a
+// restart.
+func TestCacheDoesNotHideCorruption(t *testing.T) {
+	cfg := smallConfig(t.TempDir())
+	var corrupt, changed int
+	observerOf(&cfg).RecordCorrupt = func(Key) { corrupt++ }
+	observerOf(&cfg).Committed = func(Change, vclock.Object, vclock.Object) { changed++ }
 	s := mustOpen(t, cfg)
-	object := mustPut(t, s, key("k"), blind("value"))
+	object := mustPut(t, s, key("k"), blindWrite("value"))
 	good := bytes.Clone(rawValue(t, s, recordKey(key("k"))))
 	flipBit(t, s, recordKey(key("k")))
 	s.cache.addIfCurrent(entry{key: recordKey(key("k")), value: good}, s.lastCommitTS)
-	corrupt := func() (n int) {
+	countCorrupt := func() (n int) {
 		err := s.Scan(Scan{Partition: key("k").Partition, Visit: func(i Item) bool {
 			if i.Err != nil {
 				n++
@@ -357,13 +359,13 @@ func TestCacheDoesNotHideDamage(t *testing.T) {
 		}
 		return n
 	}
-	if n := corrupt(); n != 1 || damaged != 1 {
-		t.Fatalf("%d corrupt records, told of %d; want one", n, damaged)
+	if n := countCorrupt(); n != 1 || corrupt != 1 {
+		t.Fatalf("%d corrupt records, reported %d; want one", n, corrupt)
 	}
 	changed = 0
 	mustMerge(t, s, key("k"), object)
-	if n := corrupt(); n != 0 || changed != 1 {
-		t.Errorf("after the repair %d corrupt records, told of %d changes; want none and one", n, changed)
+	if n := countCorrupt(); n != 0 || changed != 1 {
+		t.Errorf("after the repair %d corrupt records, reported %d changes; want none and one", n, changed)
 	}
 	mustClose(t, s)
 	s = mustOpen(t, cfg)
@@ -373,12 +375,12 @@ func TestCacheDoesNotHideDamage(t *testing.T) {
 	mustClose(t, s)
 }
 
-// A cold merge takes no room among the records, leaves no older one there, and its digest is known.
+// A cold merge evicts the old value from the cache, and caches only the new digest.
 func TestColdMergeStaysOutOfTheCache(t *testing.T) {
-	s, k := mustOpen(t, small(t.TempDir())), key("k")
-	mustPut(t, s, k, blind("old"))
+	s, k := mustOpen(t, smallConfig(t.TempDir())), key("k")
+	mustPut(t, s, k, blindWrite("old"))
 	done := make(chan error, 1)
-	other := vclock.Record{}.Put(blind("new"), vclock.NewActors(1)).Object
+	other := vclock.Record{}.Put(blindWrite("new"), vclock.NewActors(1)).Object
 	s.Merge(Merge{Key: k, Object: other, Cold: true, Done: func(err error) { done <- err }})
 	if err := <-done; err != nil {
 		t.Fatal(err)
@@ -395,15 +397,15 @@ func TestColdMergeStaysOutOfTheCache(t *testing.T) {
 	}
 }
 
-// An operator sees by the lookups whether the cache is large enough.
-func TestLookupsCountWhatMissesTheCache(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
+// Operators use the lookup count to see whether the cache is large enough.
+func TestLookupsCountCacheMisses(t *testing.T) {
+	s := mustOpen(t, smallConfig(t.TempDir()))
 	for i, step := range []struct {
 		do      func()
 		lookups int64
 	}{
-		{func() { mustPut(t, s, key("k"), blind("a")) }, 1},
-		{func() { mustPut(t, s, key("k"), blind("b")); mustGet(t, s, key("k")) }, 1},
+		{func() { mustPut(t, s, key("k"), blindWrite("a")) }, 1},
+		{func() { mustPut(t, s, key("k"), blindWrite("b")); mustGet(t, s, key("k")) }, 1},
 		{func() { s.cache.clear(); mustGet(t, s, key("k")) }, 2},
 		{func() { mustGet(t, s, key("k")) }, 2},
 	} {

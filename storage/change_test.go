@@ -12,37 +12,37 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// TestChangedSaysWhatABatchDid: Changed gets one change for each own record that a batch has
-// changed, when readers see the record and before the operations are answered.
-func TestChangedSaysWhatABatchDid(t *testing.T) {
-	hold := newHold()
-	cfg := small(t.TempDir())
+// Observer.Committed is called once for each local record that a batch has changed, after readers
+// can see the record and before the operations complete.
+func TestCommittedReportsEachChangedRecord(t *testing.T) {
+	hold := newBatchGate()
+	cfg := smallConfig(t.TempDir())
 	var events []string
 	var changes []Change
 	var s *Store
-	cfg.Changed = func(c Change) {
+	observerOf(&cfg).Committed = func(c Change, _, _ vclock.Object) {
 		changes = append(changes, c)
 		events = append(events, "changed "+c.Key.Name)
 		if o, err := s.Get(c.Key); err != nil || objectDigest(o) != c.New {
-			t.Errorf("%s: told of %x, read %x, %v", c.Key.Name, c.New, objectDigest(o), err)
+			t.Errorf("%s: reported %x, read %x, %v", c.Key.Name, c.New, objectDigest(o), err)
 		}
 	}
 	s = mustOpenHooked(t, cfg, hold.hooks)
-	first := mustPutHeld(t, s, hold, key("k"), blind("1"))
+	first := mustPutHeld(t, s, hold, key("k"), blindWrite("1"))
 	events, changes = nil, nil
 	var wg sync.WaitGroup
 	var seen [3]vclock.Object
 	answered := func(name string) { events = append(events, name); wg.Done() }
 	wg.Add(7)
-	s.Put(Put{Key: key("k"), Write: blind("2"), Done: func(vclock.Object, error) { answered("put") }})
-	s.Put(Put{Key: key("k"), Write: blind("3"),
+	s.Put(Put{Key: key("k"), Write: blindWrite("2"), Done: func(vclock.Object, error) { answered("put") }})
+	s.Put(Put{Key: key("k"), Write: blindWrite("3"),
 		Done: func(o vclock.Object, err error) { seen[0] = o; answered("put") }})
-	s.Put(Put{Key: hint("owner", "k"), Write: blind("4"), Done: func(vclock.Object, error) { answered("hint") }})
-	// Known already: no change.
+	s.Put(Put{Key: hint("owner", "k"), Write: blindWrite("4"), Done: func(vclock.Object, error) { answered("hint") }})
+	// These merges change nothing.
 	s.Merge(Merge{Key: key("k"), Object: first, Done: func(error) { answered("merge") }})
 	s.Merge(Merge{Key: key("none"), Done: func(error) { answered("merge") }})
-	// Made and dropped in one batch: no change.
-	other := vclock.Record{}.Put(blind("brief"), vclock.NewActors(9)).Object
+	// A record that is created and dropped in one batch is not reported.
+	other := vclock.Record{}.Put(blindWrite("brief"), vclock.NewActors(9)).Object
 	s.Merge(Merge{Key: key("brief"), Object: other, Done: func(error) { answered("merge") }})
 	s.Drop(Drop{Key: key("brief"), Digest: other.Digest(), Done: func(dropped bool, err error) {
 		if !dropped {
@@ -70,7 +70,7 @@ func TestChangedSaysWhatABatchDid(t *testing.T) {
 
 // A failed batch reports no change: neither when its only transaction fails, nor when a part of it
 // is durable.
-func TestChangedIsSilentAboutAFailedBatch(t *testing.T) {
+func TestFailedBatchReportsNoChanges(t *testing.T) {
 	for size, succeeding := range map[int]int{10: 0, 500_000: 1} {
 		h := defaultHooks()
 		commit, left := h.commit, 100
@@ -80,22 +80,25 @@ func TestChangedIsSilentAboutAFailedBatch(t *testing.T) {
 			}
 			return commit(txn, at)
 		}
-		cfg := small(t.TempDir())
-		cfg.Changed = func(c Change) { t.Errorf("%d bytes: told of %+v", size, c) }
+		cfg := smallConfig(t.TempDir())
+		observerOf(&cfg).Committed = func(c Change, _, _ vclock.Object) { t.Errorf("%d bytes: reported %+v", size, c) }
 		s := mustOpenHooked(t, cfg, h)
 		left = succeeding
-		if _, err := put(s, key("k"), blind(large(size, "v"))); !errors.Is(err, ErrFenced) || left != -1 {
+		if _, err := put(s, key("k"), blindWrite(repeated(size, "v"))); !errors.Is(err, ErrFenced) || left != -1 {
 			t.Errorf("%d bytes: %v, %d transactions left", size, err, left)
 		}
 	}
 }
 
-// Damaged is called before the reader gets its answer. Lost comes with the write that replaces the
-// corrupt record.
-func TestDamageIsToldBeforeTheAnswer(t *testing.T) {
-	elsewhere := vclock.Record{}.Put(blind("elsewhere"), vclock.NewActors(3)).Object
+// Observer.RecordCorrupt is called before the operation completes. The write that replaces the
+// corrupt record is reported with Change.Lost.
+func TestCorruptionIsReportedBeforeCompletion(t *testing.T) {
+	elsewhere := vclock.Record{}.Put(blindWrite("elsewhere"), vclock.NewActors(3)).Object
 	for name, write := range map[string]func(s *Store, k Key) (uint64, error){
-		"put":   func(s *Store, k Key) (uint64, error) { o, err := put(s, k, blind("new")); return objectDigest(o), err },
+		"put": func(s *Store, k Key) (uint64, error) {
+			o, err := put(s, k, blindWrite("new"))
+			return objectDigest(o), err
+		},
 		"merge": func(s *Store, k Key) (uint64, error) { return objectDigest(elsewhere), merge(s, k, elsewhere) },
 		"drop":  func(s *Store, k Key) (uint64, error) { _, err := drop(s, k, 0); return 0, err },
 		"get": func(s *Store, k Key) (uint64, error) {
@@ -106,16 +109,16 @@ func TestDamageIsToldBeforeTheAnswer(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg := small(t.TempDir())
+			cfg := smallConfig(t.TempDir())
 			var mu sync.Mutex
 			var damaged []Key
 			var changes []Change
-			cfg.Damaged = func(k Key) { mu.Lock(); damaged = append(damaged, k); mu.Unlock() }
-			cfg.Changed = func(c Change) { changes = append(changes, c) }
+			observerOf(&cfg).RecordCorrupt = func(k Key) { mu.Lock(); damaged = append(damaged, k); mu.Unlock() }
+			observerOf(&cfg).Committed = func(c Change, _, _ vclock.Object) { changes = append(changes, c) }
 			s := mustOpen(t, cfg)
 			for _, k := range []Key{key("k"), hint("owner", "k")} {
-				mustPut(t, s, k, blind("v"))
-				settle(t, s)
+				mustPut(t, s, k, blindWrite("v"))
+				awaitGarbageDeleted(t, s)
 				flipBit(t, s, recordKey(k))
 				changes = nil
 				want, err := write(s, k)
@@ -129,7 +132,7 @@ func TestDamageIsToldBeforeTheAnswer(t *testing.T) {
 					continue
 				}
 				if len(damaged) != 1 || damaged[0] != k {
-					t.Errorf("told of %v when the answer came", damaged)
+					t.Errorf("reported %v when the operation completed", damaged)
 				}
 				if name != "get" && (len(changes) != 1 || changes[0] != Change{Key: k, New: want, Lost: true}) {
 					t.Errorf("changes %+v, want lost and now %x", changes, want)
@@ -139,26 +142,26 @@ func TestDamageIsToldBeforeTheAnswer(t *testing.T) {
 	}
 }
 
-// follower follows the changes as a digest tree does: from a scan that began at a known place in
-// the stream of changes, and the changes after it.
+// follower tracks the store's state as a Merkle tree does, from a scan at a known position in the
+// stream of changes plus the later changes.
 type follower struct {
 	partition uint16
-	from      int // changes before it are in the scan
+	from      int // index of the first change that the scan does not include
 	state     map[Key]uint64
 	err       error
 }
 
-// TestSnapshotAndChangesAreTheTruth: each scan with Began, together with the changes after it, is
-// what the store has in the end, whatever is written meanwhile. Many records are large, so that
-// batches take several transactions: a snapshot between two of them would be noticed.
-func TestSnapshotAndChangesAreTheTruth(t *testing.T) {
+// Under concurrent writes, each scan with Began plus the later changes equals the store's final
+// state. Many records are large, so that batches need several transactions, and a snapshot between
+// two of them would be detected.
+func TestSnapshotPlusChangesEqualsCurrentState(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	const writers, scans, rounds = 8, 12, 40
 	var log []Change // only the batch writer appends; the committer reads its length in Began
-	cfg := small(t.TempDir())
+	cfg := smallConfig(t.TempDir())
 	cfg.MaxSiblings = 1000
-	cfg.Changed = func(c Change) { log = append(log, c) }
+	observerOf(&cfg).Committed = func(c Change, _, _ vclock.Object) { log = append(log, c) }
 	s := mustOpen(t, cfg)
 	var wg sync.WaitGroup
 	for g := range writers {
@@ -194,7 +197,7 @@ func TestSnapshotAndChangesAreTheTruth(t *testing.T) {
 		f := &followers[i]
 		f.partition, f.state = uint16(i%2), map[Key]uint64{}
 		wg.Go(func() {
-			for range i { // some later than others
+			for range i { // Stagger the scans.
 				merge(s, key("wait"), vclock.Object{})
 			}
 			f.err = s.Scan(Scan{
@@ -204,7 +207,7 @@ func TestSnapshotAndChangesAreTheTruth(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	mustMerge(t, s, key("wait"), vclock.Object{}) // the log is complete and ours
+	mustMerge(t, s, key("wait"), vclock.Object{}) // After this merge, the log is complete and safe to read.
 	began := map[int]bool{}
 	for i, f := range followers {
 		began[f.from] = true
@@ -248,7 +251,7 @@ func checkFollower(t *testing.T, s *Store, i int, f follower, log []Change) {
 	}
 }
 
-// foldDigest stands for the hash of a tree's entry; a missing record has none.
+// foldDigest simulates the hash of a Merkle tree entry. It is 0 for a missing record.
 func foldDigest(k Key, d uint64) uint64 {
 	if d == 0 {
 		return 0

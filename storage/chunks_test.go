@@ -14,15 +14,15 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// readTxn returns a transaction at the newest snapshot; the committer may be at work.
+// readTxn returns a transaction at the newest snapshot. It is safe while the committer is running.
 func readTxn(s *Store) *badger.Txn {
 	s.snapshots.mu.Lock()
 	defer s.snapshots.mu.Unlock()
 	return s.db.NewTransactionAt(s.snapshots.visible, false)
 }
 
-// countKind returns how many database keys of a kind are there.
-func countKind(s *Store, kind byte) int {
+// countKeysWithPrefix returns the number of database keys that start with the byte kind.
+func countKeysWithPrefix(s *Store, kind byte) int {
 	txn := readTxn(s)
 	defer txn.Discard()
 	it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{kind}})
@@ -34,14 +34,15 @@ func countKind(s *Store, kind byte) int {
 	return n
 }
 
-// settle waits until the chunks that the last write replaced are deleted. The batch writer does
-// that before it takes the next batch.
-func settle(t *testing.T, s *Store) {
+// awaitGarbageDeleted waits until the chunks that the last write has replaced are deleted. It
+// submits an empty merge, because the batch writer deletes the chunks before it takes the next
+// batch.
+func awaitGarbageDeleted(t *testing.T, s *Store) {
 	t.Helper()
 	mustMerge(t, s, key("settle"), vclock.Object{})
 }
 
-func large(n int, c string) string { return strings.Repeat(c, n) }
+func repeated(n int, c string) string { return strings.Repeat(c, n) }
 
 //test:heavy
 func TestLargeObjects(t *testing.T) {
@@ -67,30 +68,30 @@ func TestLargeObjects(t *testing.T) {
 				t.Helper()
 				mustPut(t, s, key(name), vclock.Write{TakeLocal: true, Value: []byte(value)})
 			}
-			rewrite("under", large(inline-200, "a"))
-			check("under", large(inline-200, "a"), false)
-			rewrite("over", large(inline, "b"))
-			check("over", large(inline, "b"), true)
-			rewrite("k", large(1*mib, "c"))
-			check("k", large(1*mib, "c"), true)
-			rewrite("k", large(700_000, "d"))
-			check("k", large(700_000, "d"), true)
-			settle(t, s)
-			if n, want := countKind(s, chunkKeyspace.prefix), chunks(inline, inline)+chunks(700_000, inline); n != want {
+			rewrite("under", repeated(inline-200, "a"))
+			check("under", repeated(inline-200, "a"), false)
+			rewrite("over", repeated(inline, "b"))
+			check("over", repeated(inline, "b"), true)
+			rewrite("k", repeated(1*mib, "c"))
+			check("k", repeated(1*mib, "c"), true)
+			rewrite("k", repeated(700_000, "d"))
+			check("k", repeated(700_000, "d"), true)
+			awaitGarbageDeleted(t, s)
+			if n, want := countKeysWithPrefix(s, chunkKeyspace.prefix), expectedChunks(inline, inline)+expectedChunks(700_000, inline); n != want {
 				t.Errorf("%d chunks, want the %d of two live records", n, want)
 			}
 			rewrite("k", "small")
 			check("k", "small", false)
 			rewrite("over", "small")
-			settle(t, s)
-			if n := countKind(s, chunkKeyspace.prefix) + countKind(s, garbageKeyspace.prefix); n != 0 {
+			awaitGarbageDeleted(t, s)
+			if n := countKeysWithPrefix(s, chunkKeyspace.prefix) + countKeysWithPrefix(s, garbageKeyspace.prefix); n != 0 {
 				t.Errorf("%d chunks and garbage entries are left", n)
 			}
 
-			// An object larger than several transactions, by merging.
+			// Merge an object that is larger than several transactions.
 			var whole vclock.Object
 			for i := range 20 {
-				o := vclock.Record{}.Put(blind(large(1*mib, fmt.Sprint(i%10))), vclock.NewActors(uint64(i+1))).Object
+				o := vclock.Record{}.Put(blindWrite(repeated(1*mib, fmt.Sprint(i%10))), vclock.NewActors(uint64(i+1))).Object
 				whole, _ = vclock.Merge(whole, o)
 			}
 			mustMerge(t, s, key("whole"), whole)
@@ -103,17 +104,19 @@ func TestLargeObjects(t *testing.T) {
 	}
 }
 
-// chunks returns how many chunks a value of n bytes takes, with the record's own bytes around it.
-func chunks(n, inline int) int { return (n + 100 + inline - sealBytes - 1) / (inline - sealBytes) }
+// expectedChunks returns how many chunks a value of n bytes needs, including the record's overhead.
+func expectedChunks(n, inline int) int {
+	return (n + 100 + inline - sealBytes - 1) / (inline - sealBytes)
+}
 
-// The process dies before the n-th transaction of a large write, for every n. The next life finds
-// the whole old object or the whole new one, and no chunks without a head.
+// The process crashes before the n-th transaction of a large write, for every n. After the restart,
+// the store has the complete old object or the complete new one, and no orphaned chunks.
 //
 //test:heavy
 func TestCrashBetweenChunkTransactions(t *testing.T) {
 	t.Parallel()
 	const size = 600_000 // about 15 chunks, 3 in a transaction
-	old, replacement := large(size, "o"), large(size+1, "n")
+	old, replacement := repeated(size, "o"), repeated(size+1, "n")
 	sawOld, sawNew := false, false
 	for _, first := range []string{"", "small", old} {
 		for crashAt := 1; ; crashAt++ {
@@ -129,15 +132,15 @@ func TestCrashBetweenChunkTransactions(t *testing.T) {
 				}
 				return commit(txn, at)
 			}
-			s := mustOpenHooked(t, small(dir), h)
+			s := mustOpenHooked(t, smallConfig(dir), h)
 			if first != "" {
-				mustPut(t, s, key("k"), blind(first))
-				settle(t, s)
+				mustPut(t, s, key("k"), blindWrite(first))
+				awaitGarbageDeleted(t, s)
 			}
 			countdown = crashAt
 			_, err := put(s, key("k"), vclock.Write{TakeLocal: true, Value: []byte(replacement)})
 			if err == nil {
-				settleOrFence(s)
+				awaitGarbageDeletedOrFailure(s)
 			}
 			mustClose(t, s)
 			if crashed == "" {
@@ -146,7 +149,7 @@ func TestCrashBetweenChunkTransactions(t *testing.T) {
 				}
 				break
 			}
-			s = mustOpen(t, small(crashed))
+			s = mustOpen(t, smallConfig(crashed))
 			got := values(mustGet(t, s, key("k")))
 			switch {
 			case got == replacement:
@@ -158,11 +161,11 @@ func TestCrashBetweenChunkTransactions(t *testing.T) {
 			}
 			want := 0
 			if len(got) > 1000 {
-				want = chunks(len(got), s.limits.inline)
+				want = expectedChunks(len(got), s.limits.inline)
 			}
-			if n := countKind(s, chunkKeyspace.prefix); n != want || countKind(s, garbageKeyspace.prefix) != 0 {
+			if n := countKeysWithPrefix(s, chunkKeyspace.prefix); n != want || countKeysWithPrefix(s, garbageKeyspace.prefix) != 0 {
 				t.Errorf("crash at %d after %d bytes: %d chunks, want %d; %d garbage entries", crashAt, len(first),
-					n, want, countKind(s, garbageKeyspace.prefix))
+					n, want, countKeysWithPrefix(s, garbageKeyspace.prefix))
 			}
 			mustPut(t, s, key("k"), vclock.Write{TakeLocal: true, Value: []byte(old)})
 			if got := values(mustGet(t, s, key("k"))); got != old {
@@ -176,13 +179,13 @@ func TestCrashBetweenChunkTransactions(t *testing.T) {
 	}
 }
 
-func settleOrFence(s *Store) { merge(s, key("settle"), vclock.Object{}) }
+func awaitGarbageDeletedOrFailure(s *Store) { merge(s, key("settle"), vclock.Object{}) }
 
-// Readers beside a writer of one large object see one version of it, whole.
+// While a large object is being overwritten, readers always see one complete version of it.
 func TestReadersSeeOneVersionOfALargeObject(t *testing.T) {
 	t.Parallel()
-	s := mustOpen(t, small(t.TempDir()))
-	mustPut(t, s, key("k"), blind(large(300_000, "0")))
+	s := mustOpen(t, smallConfig(t.TempDir()))
+	mustPut(t, s, key("k"), blindWrite(repeated(300_000, "0")))
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	for range 2 {
@@ -207,20 +210,20 @@ func TestReadersSeeOneVersionOfALargeObject(t *testing.T) {
 		})
 	}
 	for i := range 15 {
-		mustPut(t, s, key("k"), vclock.Write{TakeLocal: true, Value: []byte(large(300_000, fmt.Sprint(i%10)))})
+		mustPut(t, s, key("k"), vclock.Write{TakeLocal: true, Value: []byte(repeated(300_000, fmt.Sprint(i%10)))})
 	}
 	close(stop)
 	wg.Wait()
 }
 
-// A reader that is slower than compaction still reads its version.
+// A reader still sees its snapshot after a compaction.
 func TestSnapshotsOutliveCompaction(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
-	mustPut(t, s, key("k"), blind("first"))
+	s := mustOpen(t, smallConfig(t.TempDir()))
+	mustPut(t, s, key("k"), blindWrite("first"))
 	at, _ := s.snapshots.acquire()
 	for i := range 60 {
 		mustPut(t, s, key("k"), vclock.Write{TakeLocal: true, Value: []byte("later")})
-		mustPut(t, s, key(fmt.Sprint("fill", i)), blind(large(200_000, "f")))
+		mustPut(t, s, key(fmt.Sprint("fill", i)), blindWrite(repeated(200_000, "f")))
 	}
 	if err := s.db.Flatten(2); err != nil {
 		t.Fatal(err)
@@ -261,40 +264,40 @@ func TestSnapshots(t *testing.T) {
 		s.release(at)
 		synctest.Wait()
 		if !closed {
-			t.Error("close waits for nobody")
+			t.Error("close still blocks after the last reader")
 		}
 	})
 }
 
-// The records that a failed batch was to replace stay, with their chunks.
+// A failed batch leaves the old records and their chunks intact.
 func TestFailedBatchDeletesNoChunks(t *testing.T) {
 	dir := t.TempDir()
-	f := newTraffic(t, small(dir))
-	o := mustPut(t, f.s, key("k"), blind(large(200_000, "v")))
-	settle(t, f.s)
-	held := place(f.before)
+	f := newPipelineDriver(t, smallConfig(dir))
+	o := mustPut(t, f.s, key("k"), blindWrite(repeated(200_000, "v")))
+	awaitGarbageDeleted(t, f.s)
+	held := setBreakpoint(f.before)
 	f.put("replaced", key("k"), vclock.Write{TakeLocal: true})
-	held.verdict <- syscall.EIO
-	f.under.Wait()
+	held.resume <- syscall.EIO
+	f.inFlight.Wait()
 	for range 2 {
 		if got := mustGet(t, f.s, key("k")); !got.Equal(o) {
 			t.Errorf("reads %d bytes, want %d", got.Size(), o.Size())
 		}
 		mustClose(t, f.s)
-		f.s = mustOpen(t, small(dir))
+		f.s = mustOpen(t, smallConfig(dir))
 	}
 }
 
-// Only a few large objects are read at once, as each takes its size in memory. Small ones and
+// Only a few large objects are read at once, because each takes its size in memory. Small reads and
 // writes do not wait.
-func TestLargeObjectsAreReadInTurn(t *testing.T) {
+func TestConcurrentLargeReadsAreLimited(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		s := mustOpen(t, small(dir))
+		s := mustOpen(t, smallConfig(dir))
 		defer mustClose(t, s)
-		value := large(2*s.limits.inline, "v")
-		mustPut(t, s, key("large"), blind(value))
-		mustPut(t, s, key("small"), blind("v"))
+		value := repeated(2*s.limits.inline, "v")
+		mustPut(t, s, key("large"), blindWrite(value))
+		mustPut(t, s, key("small"), blindWrite("v"))
 		for range defaultLargeReads {
 			s.largeReadSem <- struct{}{}
 		}
@@ -311,7 +314,7 @@ func TestLargeObjectsAreReadInTurn(t *testing.T) {
 			t.Error("a large object was read out of turn")
 		}
 		mustGet(t, s, key("small"))
-		mustPut(t, s, key("large"), blind("w")) // reads what is there
+		mustPut(t, s, key("large"), blindWrite("w")) // This write reads the large object.
 		for range defaultLargeReads {
 			<-s.largeReadSem
 		}

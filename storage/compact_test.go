@@ -14,24 +14,24 @@ import (
 	"cartwheel/vclock"
 )
 
-func replacing(size int) vclock.Write {
+func overwriteOfSize(size int) vclock.Write {
 	return vclock.Write{Value: []byte(strings.Repeat("w", size)), TakeLocal: true}
 }
 
-// write replaces all values.
-func (c stock) write(s *Store) {
-	w := replacing(c.size)
-	c.each(func(i int, done func(error)) {
+// write overwrites every record of the set.
+func (c recordSet) write(s *Store) {
+	w := overwriteOfSize(c.size)
+	c.forEach(func(i int, done func(error)) {
 		s.Put(Put{Key: c.key(i), Write: w, Done: func(_ vclock.Object, err error) { done(err) }})
 	})
 }
 
 //test:heavy
-func TestOverwrittenSpaceComesBack(t *testing.T) {
+func TestOverwrittenSpaceIsReclaimed(t *testing.T) {
 	for _, name := range []string{"an hour", "chunks", "smaller", "reaped", "restart", "crash", "earlier version", "kept for a reader"} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, cfg, idle := stock{t, 300, 10 << 10}, small(t.TempDir()), 90*time.Second
+				c, cfg, idle := recordSet{t, 300, 10 << 10}, smallConfig(t.TempDir()), 90*time.Second
 				if name == "chunks" {
 					c.records, c.size = 20, 160<<10
 				}
@@ -52,7 +52,7 @@ func TestOverwrittenSpaceComesBack(t *testing.T) {
 				case "an hour":
 					idle = time.Hour
 				case "reaped":
-					c.each(func(i int, done func(error)) {
+					c.forEach(func(i int, done func(error)) {
 						o := mustPut(t, s, c.key(i), vclock.Write{Deleted: true, TakeLocal: true})
 						s.Drop(Drop{Key: c.key(i), Digest: o.Digest(), Done: func(_ bool, err error) { done(err) }})
 					})
@@ -81,7 +81,7 @@ func TestOverwrittenSpaceComesBack(t *testing.T) {
 				}
 				mustClose(t, s)
 				if s = mustOpen(t, cfg); s.obsoleteBytes.Load() != 0 {
-					t.Errorf("%d bytes count as stale in the next life", s.obsoleteBytes.Load())
+					t.Errorf("%d bytes count as stale after a restart", s.obsoleteBytes.Load())
 				}
 				for i := range c.records {
 					if o := mustGet(t, s, c.key(i)); len(o.Siblings) != 1 || len(o.Siblings[0].Value) != c.size {
@@ -93,10 +93,11 @@ func TestOverwrittenSpaceComesBack(t *testing.T) {
 	}
 }
 
-// Overwrites that go on begin no round. A round goes slowly while somebody reads, and a stop in its middle forgets nothing.
-func TestReclaimYields(t *testing.T) {
+// Continuing overwrites do not trigger a reclaim round. A round is throttled while clients are
+// reading, and is repeated if a restart interrupts it.
+func TestReclaimIsThrottledAndResumed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, cfg := stock{t, 40, 10 << 10}, small(t.TempDir())
+		c, cfg := recordSet{t, 40, 10 << 10}, smallConfig(t.TempDir())
 		s := mustOpen(t, cfg)
 		for range 20 {
 			c.write(s)
@@ -128,12 +129,12 @@ func TestReclaimYields(t *testing.T) {
 	})
 }
 
-// TestLatencyWhileReclaiming prints what clients notice of a round. It takes a minute.
+// TestLatencyWhileReclaiming prints the latencies during a reclaim round. It takes a minute.
 func TestLatencyWhileReclaiming(t *testing.T) {
 	if os.Getenv("CARTWHEEL_E2E_LONG") == "" {
 		t.Skip("a measurement: set CARTWHEEL_E2E_LONG=1")
 	}
-	c, w := stock{t, 100_000, 1 << 10}, replacing(1<<10)
+	c, w := recordSet{t, 100_000, 1 << 10}, overwriteOfSize(1<<10)
 	s := mustOpen(t, Config{Dir: t.TempDir()})
 	var open sync.WaitGroup
 	for first := range 500 {
@@ -159,12 +160,12 @@ func TestLatencyWhileReclaiming(t *testing.T) {
 	measure("calm again", calm)
 }
 
-// latencies makes 500 gets and 500 puts per second until done, and returns their sorted times. Each counts from the moment
-// when it was due, so that a stall counts for all that it holds up.
-func (c stock) latencies(s *Store, done <-chan struct{}) (gets, puts []time.Duration) {
+// latencies issues 500 gets and 500 puts per second until done is closed, and returns their sorted
+// latencies. Each latency is measured from the scheduled time, to avoid coordinated omission.
+func (c recordSet) latencies(s *Store, done <-chan struct{}) (gets, puts []time.Duration) {
 	var mu sync.Mutex
 	var open sync.WaitGroup
-	w := replacing(c.size)
+	w := overwriteOfSize(c.size)
 	for due := time.Now(); ; due = due.Add(2 * time.Millisecond) {
 		select {
 		case <-done:

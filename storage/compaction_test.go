@@ -21,52 +21,55 @@ import (
 	"cartwheel/storage/internal/disk"
 )
 
-// fillLevel0 makes a database that has a compaction to do as soon as it is open, and returns how many records
-// are in it: those of scattered(0) and so on.
+// fillLevel0 creates a database whose level 0 needs a compaction as soon as it is opened. It
+// returns the number of records, whose keys are scatteredKey(0), scatteredKey(1) and so on.
 func fillLevel0(t *testing.T, cfg Config) (writes int) {
 	t.Helper()
-	cfg.Durability = OS // which is faster
+	cfg.Durability = OS // Skipping syncs makes the test faster.
 	h := defaultHooks()
 	h.options = func(o *badger.Options) { o.NumCompactors = 0 }
 	s := mustOpenHooked(t, cfg, h)
 	for ; s.db.Levels()[0].NumTables < level0Tables; writes++ {
-		mustPut(t, s, scattered(writes), blind(strings.Repeat("v", 8<<10)))
+		mustPut(t, s, scatteredKey(writes), blindWrite(strings.Repeat("v", 8<<10)))
 	}
 	mustClose(t, s)
 	return writes
 }
 
-// compactAll has level 0 compacted as soon as there is something in it.
+// compactAll makes Badger compact level 0 as soon as it has a table.
 func compactAll(o *badger.Options) { o.NumLevelZeroTables = 1 }
 
-// scattered returns the i-th key of a sequence that covers the whole range again and again, so that
-// all tables overlap.
-func scattered(i int) Key { return key(fmt.Sprintf("k%06d", i*7919%100003)) }
+// scatteredKey returns the i-th key of a sequence that repeatedly covers the whole key range, so
+// that all tables overlap.
+func scatteredKey(i int) Key { return key(fmt.Sprintf("k%06d", i*7919%100003)) }
 
-// await waits until something has happened in the background.
+// await polls until happened returns true, and fails the test after three minutes.
 func await(t *testing.T, what string, happened func() bool) {
 	t.Helper()
-	for begun := time.Now(); !happened(); {
-		if time.Since(begun) > 3*time.Minute {
-			t.Fatalf("waited in vain for %s", what)
+	for start := time.Now(); !happened(); {
+		if time.Since(start) > 3*time.Minute {
+			t.Fatalf("timed out waiting for %s", what)
 		}
 		time.Sleep(10 * time.Millisecond) // sleep-ok: Badger does not tell when it is done
 	}
 }
 
-// whenBadgerSays returns a logger that calls do when Badger logs a message.
-func whenBadgerSays(text string, do func()) *slog.Logger { return slog.New(listener{text, do}) }
+// loggerWithTrigger returns a logger that calls do whenever Badger logs a message that contains
+// text.
+func loggerWithTrigger(text string, do func()) *slog.Logger {
+	return slog.New(triggerHandler{text, do})
+}
 
-type listener struct {
+type triggerHandler struct {
 	text string
 	do   func()
 }
 
-func (l listener) Enabled(context.Context, slog.Level) bool { return true }
-func (l listener) WithAttrs([]slog.Attr) slog.Handler       { return l }
-func (l listener) WithGroup(string) slog.Handler            { return l }
+func (l triggerHandler) Enabled(context.Context, slog.Level) bool { return true }
+func (l triggerHandler) WithAttrs([]slog.Attr) slog.Handler       { return l }
+func (l triggerHandler) WithGroup(string) slog.Handler            { return l }
 
-func (l listener) Handle(_ context.Context, r slog.Record) error {
+func (l triggerHandler) Handle(_ context.Context, r slog.Record) error {
 	r.Attrs(func(a slog.Attr) bool {
 		if a.Key == "text" && strings.Contains(a.Value.String(), l.text) {
 			l.do()
@@ -98,34 +101,34 @@ func tablePath(dir string, id uint64) string {
 	return filepath.Join(dir, fmt.Sprintf("%06d%s", id, disk.TableSuffix))
 }
 
-// missing counts the records of fillLevel0 that are not there, without an error.
-func missing(s *Store, writes int) (n int) {
+// countMissing returns how many of fillLevel0's records are silently missing, which means without
+// an error.
+func countMissing(s *Store, writes int) (n int) {
 	for i := range writes {
-		if o, err := s.Get(scattered(i)); err == nil && o.Missing() {
+		if o, err := s.Get(scatteredKey(i)); err == nil && o.Missing() {
 			n++
 		}
 	}
 	return n
 }
 
-// A compaction that cannot write one of its tables keeps those that it has read. (The names of the
-// next tables are taken, which is like a disk that fails now and then, or too few file
-// descriptors.)
+// A compaction that cannot write one of its tables keeps its input tables. The test occupies the
+// names of the next tables, which simulates an unreliable disk or a lack of file descriptors.
 //
 //test:heavy
 func TestFailedCompactionKeepsItsInput(t *testing.T) {
-	full := small(t.TempDir())
+	full := smallConfig(t.TempDir())
 	writes := fillLevel0(t, full)
 	for _, every := range []uint64{1, 2, 3} {
 		t.Run(fmt.Sprint("every ", every), func(t *testing.T) {
-			cfg := small(copyDir(t, full.Dir))
+			cfg := smallConfig(copyDir(t, full.Dir))
 			last := uint64(0)
 			for _, id := range tableIDs(t, cfg.Dir) {
 				last = max(last, id)
 			}
 			broken := cfg
-			// By then the start has removed what does not belong there, and no compaction has begun.
-			broken.Logger = whenBadgerSays("tables opened in", func() {
+			// At this point Open has removed unknown files, and no compaction has started.
+			broken.Logger = loggerWithTrigger("tables opened in", func() {
 				for id := last + every; id <= last+12; id += every {
 					if err := os.WriteFile(tablePath(cfg.Dir, id), nil, 0o600); err != nil {
 						t.Error(err)
@@ -133,34 +136,35 @@ func TestFailedCompactionKeepsItsInput(t *testing.T) {
 				}
 			})
 			s := mustOpen(t, broken)
-			await(t, "the fence", func() bool { return s.Fenced() != nil })
+			await(t, "read-only mode", func() bool { return s.Fenced() != nil })
 			if err := s.Fenced(); !strings.Contains(err.Error(), "compaction failed") {
 				t.Error(err)
 			}
-			if n := missing(s, writes); n != 0 {
+			if n := countMissing(s, writes); n != 0 {
 				t.Errorf("%d of %d acknowledged writes are gone", n, writes)
 			}
-			// the last table may meet a taken name
+			// The final flush may also hit an occupied name.
 			if err := s.Close(); err != nil && !strings.Contains(err.Error(), "not closed cleanly") {
 				t.Error(err)
 			}
 			s = mustOpen(t, cfg)
 			await(t, "the next compaction", func() bool { return s.db.Levels()[0].NumTables < level0Tables })
-			if n := missing(s, writes); n != 0 {
+			if n := countMissing(s, writes); n != 0 {
 				t.Errorf("%d of %d acknowledged writes are gone after a restart", n, writes)
 			}
 		})
 	}
 }
 
-// A bit that flips in what Badger keeps at the end of a block costs at most the records of that block, and is
-// noticed before a compaction deletes anything.
+// A flipped bit in a block's trailer loses at most the records of that block, and is reported
+// before a compaction deletes anything.
 //
 //test:heavy
-func TestDamagedBlockCostsNoOther(t *testing.T) {
-	// A block of one entry ends so: its offset 0, the count 1, the checksum, the length of that.
+func TestCorruptBlockDoesNotAffectOthers(t *testing.T) {
+	// A block with one entry ends with the entry's offset 0, the count 1, the checksum and the
+	// checksum's length.
 	frame := []byte{0, 0, 0, 0, 0, 0, 0, 1}
-	full := small(t.TempDir())
+	full := smallConfig(t.TempDir())
 	writes := fillLevel0(t, full)
 	for name, damage := range map[string]func(end []byte){
 		"offset":             func(end []byte) { end[1] ^= 0x20 },
@@ -169,7 +173,7 @@ func TestDamagedBlockCostsNoOther(t *testing.T) {
 		"length of checksum": func(end []byte) { end[8+bytes.Index(end[8:], []byte{0, 0, 0})+1] ^= 0x20 },
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg := small(copyDir(t, full.Dir))
+			cfg := smallConfig(copyDir(t, full.Dir))
 			path := tablePath(cfg.Dir, tableIDs(t, cfg.Dir)[5])
 			data, err := os.ReadFile(path)
 			if err != nil {
@@ -179,25 +183,25 @@ func TestDamagedBlockCostsNoOther(t *testing.T) {
 			if err := os.WriteFile(path, data, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			var told atomic.Int64
-			cfg.Damaged = func(k Key) {
+			var reports atomic.Int64
+			observerOf(&cfg).RecordCorrupt = func(k Key) {
 				if k.Partition == 7 {
-					told.Add(1)
+					reports.Add(1)
 				}
 			}
 			s := mustOpen(t, cfg)
 			await(t, "the compaction", func() bool { return s.db.Levels()[0].NumTables < level0Tables })
-			if n, told := missing(s, writes), told.Load(); n > 1 || told != 1 || s.Fenced() != nil {
-				t.Errorf("%d of %d acknowledged writes are gone; told of %d times; %v", n, writes, told, s.Fenced())
+			if n, told := countMissing(s, writes), reports.Load(); n > 1 || told != 1 || s.Fenced() != nil {
+				t.Errorf("%d of %d acknowledged writes are gone; reported %d times; %v", n, writes, told, s.Fenced())
 			}
 		})
 	}
 }
 
-// When the next log cannot be made, writes end and reads go on. (The directory is gone for a while,
-// which stands for any other reason.)
-func TestFailedLogLeavesReads(t *testing.T) {
-	cfg := small(t.TempDir() + "/objects")
+// When the next log cannot be created, writes fail and reads continue. The test causes the error by
+// moving the directory for a while.
+func TestReadsContinueAfterLogCreationFails(t *testing.T) {
+	cfg := smallConfig(t.TempDir() + "/objects")
 	h := defaultHooks()
 	h.free = func(string) (int64, error) { return 1 << 40, nil }
 	s := mustOpenHooked(t, cfg, h)
@@ -206,7 +210,7 @@ func TestFailedLogLeavesReads(t *testing.T) {
 	}
 	writes := 0
 	for ; ; writes++ {
-		_, err := put(s, scattered(writes), blind(strings.Repeat("v", 8<<10)))
+		_, err := put(s, scatteredKey(writes), blindWrite(strings.Repeat("v", 8<<10)))
 		if errors.Is(err, ErrFenced) {
 			break
 		}
@@ -221,7 +225,7 @@ func TestFailedLogLeavesReads(t *testing.T) {
 		t.Helper()
 		s.cache.clear()
 		for i := range writes {
-			if o, err := s.Get(scattered(i)); err != nil || o.Missing() {
+			if o, err := s.Get(scatteredKey(i)); err != nil || o.Missing() {
 				t.Fatalf("read %d of %d: missing: %t, %v", i, writes, o.Missing(), err)
 			}
 		}
@@ -232,18 +236,19 @@ func TestFailedLogLeavesReads(t *testing.T) {
 	check()
 }
 
-// A store whose last tables cannot be written closes all the same, says so, and has lost nothing.
+// If the last memtables cannot be flushed, Close returns an error instead of hanging, and no data
+// is lost.
 func TestCloseDoesNotWaitForFailingFlush(t *testing.T) {
-	cfg := small(t.TempDir())
+	cfg := smallConfig(t.TempDir())
 	h := defaultHooks()
-	h.free = func(string) (int64, error) { return 1 << 40, nil } // it does not ask for a directory that is gone
+	h.free = func(string) (int64, error) { return 1 << 40, nil } // The directory will be gone, so fake the free space.
 	s := mustOpenHooked(t, cfg, h)
 	const writes = 100
 	for i := range writes {
-		mustPut(t, s, scattered(i), blind("v"))
+		mustPut(t, s, scatteredKey(i), blindWrite("v"))
 	}
 	kept := cfg.Dir + "-kept"
-	if err := os.Rename(cfg.Dir, kept); err != nil { // no file can be made any more
+	if err := os.Rename(cfg.Dir, kept); err != nil { // Now no file can be created.
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(kept) })
@@ -251,13 +256,13 @@ func TestCloseDoesNotWaitForFailingFlush(t *testing.T) {
 		t.Errorf("closed with %v", err)
 	}
 	cfg.Dir = kept
-	if n := missing(mustOpen(t, cfg), writes); n != 0 {
+	if n := countMissing(mustOpen(t, cfg), writes); n != 0 {
 		t.Errorf("%d of %d records are gone", n, writes)
 	}
 }
 
-// With many processors a compaction has several parts, each with its own range of keys. If one of them cannot write a table,
-// all input stays.
+// With many CPUs, a compaction runs in several parts, each with its own key range. If one part
+// cannot write a table, all input tables are kept.
 //
 //test:heavy
 func TestCompactionInParts(t *testing.T) {
@@ -268,7 +273,7 @@ func TestCompactionInParts(t *testing.T) {
 	const records = 1500
 	s := mustOpenHooked(t, cfg, h)
 	for i := range records {
-		if mustPut(t, s, scattered(i), blind(strings.Repeat("v", 1000))); i == records*2/3 {
+		if mustPut(t, s, scatteredKey(i), blindWrite(strings.Repeat("v", 1000))); i == records*2/3 {
 			mustCompact(t, s, 0)
 		}
 	}
@@ -279,17 +284,17 @@ func TestCompactionInParts(t *testing.T) {
 		again := cfg
 		again.Dir = copyDir(t, cfg.Dir)
 		failing := again
-		failing.Logger = whenBadgerSays("tables opened in", func() {
+		failing.Logger = loggerWithTrigger("tables opened in", func() {
 			if err := os.WriteFile(tablePath(again.Dir, last+nth), nil, 0o600); err != nil {
 				t.Error(err)
 			}
 		})
 		s := mustOpenHooked(t, failing, h)
-		await(t, "the fence", func() bool { return s.Fenced() != nil })
-		_ = s.Close() // it may tell of the fence
+		await(t, "read-only mode", func() bool { return s.Fenced() != nil })
+		_ = s.Close() // Close may return the store's failure.
 		s = mustOpenHooked(t, again, h)
 		await(t, "the compaction", func() bool { return s.db.Levels()[0].NumTables == 0 })
-		if n := missing(s, records); n > 0 {
+		if n := countMissing(s, records); n > 0 {
 			t.Errorf("table %d could not be written: %d of %d records are gone", nth, n, records)
 		}
 		mustClose(t, s)

@@ -38,9 +38,9 @@ func flipBit(t *testing.T, s *Store, key []byte) {
 }
 
 func TestCorruptRecordIsFound(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
-	mustPut(t, s, key("k"), blind("value"))
-	mustPut(t, s, key("moved"), blind("value"))
+	s := mustOpen(t, smallConfig(t.TempDir()))
+	mustPut(t, s, key("k"), blindWrite("value"))
+	mustPut(t, s, key("moved"), blindWrite("value"))
 	good := rawValue(t, s, recordKey(key("k")))
 	cases := map[string][]byte{
 		"another key's": rawValue(t, s, recordKey(key("moved"))),
@@ -72,16 +72,16 @@ func TestCorruptRecordIsFound(t *testing.T) {
 	}
 	overwrite(t, s, recordKey(key("k")), good)
 	if got := values(mustGet(t, s, key("k"))); got != "value" {
-		t.Errorf("the sound record reads %q", got)
+		t.Errorf("the valid record reads %q", got)
 	}
 }
 
-// Writes to a corrupt record replace it and keep the damaged bytes; see Store.loadRecord.
+// A write replaces a corrupt record and quarantines its bytes (see Store.loadRecord).
 func TestWritesReplaceACorruptRecord(t *testing.T) {
-	elsewhere := vclock.Record{}.Put(blind("elsewhere"), vclock.NewActors(3)).Object
+	elsewhere := vclock.Record{}.Put(blindWrite("elsewhere"), vclock.NewActors(3)).Object
 	writes := map[string]func(t *testing.T, s *Store) string{
 		"put": func(t *testing.T, s *Store) string {
-			o := mustPut(t, s, key("k"), blind("new"))
+			o := mustPut(t, s, key("k"), blindWrite("new"))
 			if n := o.Siblings[0].Dot.Actor.Epoch; n != 2 {
 				t.Errorf("minted with epoch %d, want a fresh actor", n)
 			}
@@ -92,8 +92,8 @@ func TestWritesReplaceACorruptRecord(t *testing.T) {
 	for name, write := range writes {
 		for _, size := range []int{10, 100_000} {
 			t.Run(fmt.Sprint(name, size), func(t *testing.T) {
-				s := mustOpen(t, small(t.TempDir()))
-				mustPut(t, s, key("k"), blind(strings.Repeat("v", size)))
+				s := mustOpen(t, smallConfig(t.TempDir()))
+				mustPut(t, s, key("k"), blindWrite(strings.Repeat("v", size)))
 				if size == 10 {
 					flipBit(t, s, recordKey(key("k")))
 				} else {
@@ -116,18 +116,18 @@ func TestWritesReplaceACorruptRecord(t *testing.T) {
 	}
 }
 
-// The memory of request ids is kept when a record is lost. A write counts as a retry only as long
-// as the object has what the first try wrote, or what replaced it.
+// The store still remembers request ids after a record is lost. A write counts as a retry only
+// while the object has the first attempt's value, or a value that replaced it.
 func TestRetryOfALostWriteIsAWrite(t *testing.T) {
 	id := vclock.RequestID{1}
 	for _, replaced := range []bool{false, true} {
 		t.Run(fmt.Sprint("replaced=", replaced), func(t *testing.T) {
-			s := mustOpen(t, small(t.TempDir()))
+			s := mustOpen(t, smallConfig(t.TempDir()))
 			w := vclock.Write{RequestID: id, Value: []byte("v")}
 			mustPut(t, s, key("k"), w)
 			flipBit(t, s, recordKey(key("k")))
 			if replaced {
-				mustPut(t, s, key("k"), blind("other"))
+				mustPut(t, s, key("k"), blindWrite("other"))
 			}
 			if o := mustPut(t, s, key("k"), w); !o.HasRequest(id) {
 				t.Errorf("acknowledged with %q", values(o))
@@ -140,9 +140,9 @@ func TestRetryOfALostWriteIsAWrite(t *testing.T) {
 }
 
 func TestCorruptChunks(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
+	s := mustOpen(t, smallConfig(t.TempDir()))
 	value := strings.Repeat("0123456789", 20_000)
-	mustPut(t, s, key("k"), blind(value))
+	mustPut(t, s, key("k"), blindWrite(value))
 	txn := readTxn(s)
 	h := readRecord(txn, key("k")).head
 	txn.Discard()
@@ -150,7 +150,7 @@ func TestCorruptChunks(t *testing.T) {
 	good, other := rawValue(t, s, first), rawValue(t, s, second)
 	resealed := seal(first, append(append(newValue(formChunk, 0), good[sealBytes:]...), 'x'))
 	altered := bytes.Clone(good)
-	altered[len(altered)-1]++ // in the value: the record decodes all the same
+	altered[len(altered)-1]++ // This byte is in the value, so the record still decodes.
 	altered = seal(first, altered)
 	cases := map[string][]byte{
 		"another version of it": altered,
@@ -165,6 +165,6 @@ func TestCorruptChunks(t *testing.T) {
 	}
 	overwrite(t, s, first, good)
 	if got := values(mustGet(t, s, key("k"))); got != value {
-		t.Errorf("the sound record reads %d bytes", len(got))
+		t.Errorf("the valid record reads %d bytes", len(got))
 	}
 }

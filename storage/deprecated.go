@@ -2,7 +2,7 @@ package storage
 
 import "cartwheel/vclock"
 
-// Mended reports whether this program was built with the Badger patches.
+// `Mended` reports whether this program was built with the Badger patches.
 //
 // Deprecated: Use Patched.
 func Mended() bool { return Patched() }

@@ -8,7 +8,8 @@ import (
 	"cartwheel/vclock"
 )
 
-// A table has the latest digest of a key or none. With room for all keys it has each.
+// The table has either the latest digest of a key or none. If it has enough slots, it has every
+// digest.
 func TestDigestsAgainstAMap(t *testing.T) {
 	const keys = 1000
 	for _, most := range []int{0, 1, 2, 7, 64, 500, 2 * keys} {
@@ -28,7 +29,7 @@ func TestDigestsAgainstAMap(t *testing.T) {
 	}
 }
 
-func TestDigestsTakeLittleMemory(t *testing.T) {
+func TestDigestTableUsesLittleMemory(t *testing.T) {
 	random, table := rand.New(rand.NewPCG(2, 2)), digestTable{maxSlots: 1 << 30}
 	for keys := 1; keys < 50_000; keys++ {
 		gone := random.Uint64() | 1
@@ -41,7 +42,7 @@ func TestDigestsTakeLittleMemory(t *testing.T) {
 	}
 }
 
-func TestFullDigestsTakeNewKeys(t *testing.T) {
+func TestFullDigestTableAcceptsNewKeys(t *testing.T) {
 	random, table, known := rand.New(rand.NewPCG(3, 3)), digestTable{maxSlots: 100}, uint64(0)
 	for range 10_000 {
 		hash := random.Uint64() | 1
@@ -54,9 +55,9 @@ func TestFullDigestsTakeNewKeys(t *testing.T) {
 }
 
 func TestDigestFollowsTheRecord(t *testing.T) {
-	for _, size := range []int{10, 200_000} { // whole, and in chunks
+	for _, size := range []int{10, 200_000} { // inline and chunked
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
-			cfg := small(t.TempDir())
+			cfg := smallConfig(t.TempDir())
 			cfg.CacheBytes = 1
 			s, k, w := mustOpen(t, cfg), key("k"), vclock.Write{Value: make([]byte, size)}
 			want := func(after string, o vclock.Object) {

@@ -10,14 +10,15 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// dotLog fails the test when a dot is minted for a second time.
+// dotLog fails the test if a dot is assigned twice.
 type dotLog struct {
 	t    *testing.T
 	seen map[Key]map[vclock.Dot]string
 }
 
-// mint makes a blind write and notes its dot, whether or not the write is acknowledged.
-func (l *dotLog) mint(s *Store, k Key, value string) vclock.Object {
+// putAndRecordDot makes a blind write and records its dot, whether or not the write is
+// acknowledged.
+func (l *dotLog) putAndRecordDot(s *Store, k Key, value string) vclock.Object {
 	l.t.Helper()
 	var minted vclock.Object
 	done := make(chan error, 1)
@@ -48,7 +49,7 @@ func (l *dotLog) mint(s *Store, k Key, value string) vclock.Object {
 func copyDir(t *testing.T, dir string) string {
 	t.Helper()
 	to := t.TempDir()
-	// Not Fatal: this may run on the committer's goroutine.
+	// Do not call Fatal, because this may run on the committer's goroutine.
 	if err := storagetest.KillCopy(dir, to); err != nil {
 		t.Error(err)
 	}
@@ -58,23 +59,23 @@ func copyDir(t *testing.T, dir string) string {
 func TestNoDotTwiceOverRestarts(t *testing.T) {
 	log := &dotLog{t: t, seen: map[Key]map[vclock.Dot]string{}}
 	dir := t.TempDir()
-	for _, life := range []string{"a", "b", "c"} {
-		s := mustOpen(t, small(dir))
+	for _, incarnation := range []string{"a", "b", "c"} {
+		s := mustOpen(t, smallConfig(dir))
 		for _, n := range []string{"1", "2", "3"} {
-			log.mint(s, key("k"), life+n)
+			log.putAndRecordDot(s, key("k"), incarnation+n)
 		}
-		log.mint(s, key(life), life)
+		log.putAndRecordDot(s, key(incarnation), incarnation)
 		mustClose(t, s)
 	}
-	s := mustOpen(t, small(dir))
+	s := mustOpen(t, smallConfig(dir))
 	o := mustGet(t, s, key("k"))
 	if len(o.Siblings) != 9 || len(o.Clock) != 3 {
-		t.Errorf("%d siblings and %d clock entries after three lives", len(o.Siblings), len(o.Clock))
+		t.Errorf("%d siblings and %d clock entries after three restarts", len(o.Siblings), len(o.Clock))
 	}
 }
 
-// A commit fails after the dot was sent to other replicas. The next life finds the record as it was
-// before and mints again.
+// A commit fails after its dot was sent to other replicas. After a restart the record is unchanged,
+// and the next write must get a different dot.
 func TestNoDotTwiceAfterAFailedCommit(t *testing.T) {
 	log := &dotLog{t: t, seen: map[Key]map[vclock.Dot]string{}}
 	dir := t.TempDir()
@@ -86,34 +87,34 @@ func TestNoDotTwiceAfterAFailedCommit(t *testing.T) {
 		}
 		return commit(txn, at)
 	}
-	s := mustOpenHooked(t, small(dir), h)
-	log.mint(s, key("k"), "before")
+	s := mustOpenHooked(t, smallConfig(dir), h)
+	log.putAndRecordDot(s, key("k"), "before")
 	fail = true
-	log.mint(s, key("k"), "lost")
+	log.putAndRecordDot(s, key("k"), "lost")
 	fail = false
-	log.mint(s, key("k"), "refused") // fenced: nothing is minted
+	log.putAndRecordDot(s, key("k"), "refused") // The store has failed, so no dot is assigned.
 	mustClose(t, s)
-	s = mustOpen(t, small(dir))
-	log.mint(s, key("k"), "after")
+	s = mustOpen(t, smallConfig(dir))
+	log.putAndRecordDot(s, key("k"), "after")
 	if got := values(mustGet(t, s, key("k"))); got != "before,after" {
 		t.Errorf("stored %q", got)
 	}
 	if n := len(log.seen[key("k")]); n != 3 {
-		t.Errorf("%d dots minted, want 3: the fenced store minted, or a retry reused one", n)
+		t.Errorf("%d dots minted, want 3: read-only moded store minted, or a retry reused one", n)
 	}
 }
 
-// A data directory is copied, and both copies go on: two nodes that believe they are one.
+// A data directory is copied, and two nodes with the same identity then use the two copies.
 func TestNoDotTwiceInAClone(t *testing.T) {
 	log := &dotLog{t: t, seen: map[Key]map[vclock.Dot]string{}}
 	dir := t.TempDir()
-	s := mustOpen(t, small(dir))
-	log.mint(s, key("k"), "before")
+	s := mustOpen(t, smallConfig(dir))
+	log.putAndRecordDot(s, key("k"), "before")
 	mustClose(t, s)
-	one, two := mustOpen(t, small(dir)), mustOpen(t, small(copyDir(t, dir)))
+	one, two := mustOpen(t, smallConfig(dir)), mustOpen(t, smallConfig(copyDir(t, dir)))
 	for _, n := range []string{"1", "2"} {
-		log.mint(one, key("k"), "one"+n)
-		log.mint(two, key("k"), "two"+n)
+		log.putAndRecordDot(one, key("k"), "one"+n)
+		log.putAndRecordDot(two, key("k"), "two"+n)
 	}
 	mustMerge(t, one, key("k"), mustGet(t, two, key("k")))
 	if o := mustGet(t, one, key("k")); len(o.Siblings) != 5 {
@@ -121,31 +122,31 @@ func TestNoDotTwiceInAClone(t *testing.T) {
 	}
 }
 
-// A backup is restored under the running node. The record's history is gone, and its actor with it.
+// A node's directory is restored from a backup, so the record loses its recent history.
 func TestNoDotTwiceAfterRestoringABackup(t *testing.T) {
 	log := &dotLog{t: t, seen: map[Key]map[vclock.Dot]string{}}
 	dir := t.TempDir()
-	s := mustOpen(t, small(dir))
-	log.mint(s, key("k"), "before")
+	s := mustOpen(t, smallConfig(dir))
+	log.putAndRecordDot(s, key("k"), "before")
 	mustClose(t, s)
 	backup := copyDir(t, dir)
-	s = mustOpen(t, small(dir))
-	peer := log.mint(s, key("k"), "after the backup")
+	s = mustOpen(t, smallConfig(dir))
+	peer := log.putAndRecordDot(s, key("k"), "after the backup")
 	mustClose(t, s)
-	s = mustOpen(t, small(backup))
-	log.mint(s, key("k"), "restored")
+	s = mustOpen(t, smallConfig(backup))
+	log.putAndRecordDot(s, key("k"), "restored")
 	mustMerge(t, s, key("k"), peer)
-	log.mint(s, key("k"), "merged")
+	log.putAndRecordDot(s, key("k"), "merged")
 	if o := mustGet(t, s, key("k")); len(o.Siblings) != 4 {
 		t.Errorf("stored %q, want all four", values(o))
 	}
 }
 
-// A replica loses its copy of k, whose last dot was a:500; another replica still has the value.
-// The blind write that comes next must not cover it: both values are siblings in the end.
+// A replica loses its record of k, whose last dot was a:500, while another replica still has the
+// value. The next blind write must not supersede that value, so both end up as siblings.
 //
 //test:heavy
-func TestLostCopyDoesNotCoverSurvivors(t *testing.T) {
+func TestWriteAfterDataLossKeepsSurvivingValues(t *testing.T) {
 	lose := map[string]func(t *testing.T, s *Store){
 		"record deleted": func(t *testing.T, s *Store) {
 			w := writer{s: s}
@@ -159,7 +160,7 @@ func TestLostCopyDoesNotCoverSurvivors(t *testing.T) {
 		for _, restart := range []bool{false, true} {
 			t.Run(name, func(t *testing.T) {
 				dir := t.TempDir()
-				s := mustOpen(t, small(dir))
+				s := mustOpen(t, smallConfig(dir))
 				for range 499 {
 					mustPut(t, s, key("k"), vclock.Write{TakeLocal: true, Value: []byte("old")})
 				}
@@ -169,7 +170,7 @@ func TestLostCopyDoesNotCoverSurvivors(t *testing.T) {
 				}
 				if restart {
 					mustClose(t, s)
-					s = mustOpen(t, small(dir))
+					s = mustOpen(t, smallConfig(dir))
 				}
 				lose(t, s)
 				mustPut(t, s, key("k"), vclock.Write{TakeLocal: true, Value: []byte("new")})
@@ -177,7 +178,7 @@ func TestLostCopyDoesNotCoverSurvivors(t *testing.T) {
 				if got := values(mustGet(t, s, key("k"))); got != "a:500,new" {
 					t.Errorf("after the merge: %q, want both values", got)
 				}
-				// And the other way round, at the surviving replica.
+				// Merge in the other direction, as the surviving replica would.
 				if m, _ := vclock.Merge(survivor, mustGet(t, s, key("k"))); len(m.Siblings) != 2 {
 					t.Errorf("at the survivor: %q", values(m))
 				}

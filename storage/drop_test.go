@@ -11,12 +11,12 @@ import (
 )
 
 func drop(s *Store, k Key, digest uint64) (bool, error) {
-	type answer struct {
+	type result struct {
 		dropped bool
 		err     error
 	}
-	done := make(chan answer, 1)
-	s.Drop(Drop{Key: k, Digest: digest, Done: func(dropped bool, err error) { done <- answer{dropped, err} }})
+	done := make(chan result, 1)
+	s.Drop(Drop{Key: k, Digest: digest, Done: func(dropped bool, err error) { done <- result{dropped, err} }})
 	a := <-done
 	return a.dropped, a.err
 }
@@ -28,7 +28,7 @@ func mustDrop(t testing.TB, s *Store, k Key, digest uint64, want bool) {
 	}
 }
 
-// hint returns the key of the copy of key(name) that waits for owner.
+// hint returns the key of the hint for owner that corresponds to key(name).
 func hint(owner, name string) Key { return Key{Partition: 7, Name: name, Hint: owner} }
 
 func TestDropComparesAndDeletes(t *testing.T) {
@@ -36,14 +36,14 @@ func TestDropComparesAndDeletes(t *testing.T) {
 		for _, size := range []int{10, 300_000} { // inline, and in chunks
 			t.Run(fmt.Sprint(k.Hint, size), func(t *testing.T) {
 				dir := t.TempDir()
-				s := mustOpen(t, small(dir))
-				mustDrop(t, s, k, 1, true) // there is none: nothing is left to drop
-				seen := mustPut(t, s, k, blind(large(size, "a")))
-				now := mustPut(t, s, k, blind("meanwhile"))
-				settle(t, s)
+				s := mustOpen(t, smallConfig(dir))
+				mustDrop(t, s, k, 1, true) // A missing record counts as dropped.
+				seen := mustPut(t, s, k, blindWrite(repeated(size, "a")))
+				now := mustPut(t, s, k, blindWrite("meanwhile"))
+				awaitGarbageDeleted(t, s)
 				before := s.Stats().Transactions
 				mustDrop(t, s, k, seen.Digest(), false)
-				mustDrop(t, s, k, 0, false) // sound, so 0 does not name it
+				mustDrop(t, s, k, 0, false) // The digest 0 does not match a valid record.
 				if got := mustGet(t, s, k); !got.Equal(now) || s.Stats().Transactions != before {
 					t.Errorf("what was not seen is gone: %d siblings, %d transactions", len(got.Siblings),
 						s.Stats().Transactions-before)
@@ -54,16 +54,17 @@ func TestDropComparesAndDeletes(t *testing.T) {
 					t.Errorf("still there: %d siblings", len(got.Siblings))
 				}
 				mustClose(t, s)
-				s = mustOpen(t, small(dir))
+				s = mustOpen(t, smallConfig(dir))
 				if got := mustGet(t, s, k); !got.Missing() {
 					t.Errorf("it came back: %d siblings", len(got.Siblings))
 				}
 				for _, kind := range []byte{recordKeyspace.prefix, chunkKeyspace.prefix, garbageKeyspace.prefix, quarantineKeyspace.prefix} {
-					if n := countKind(s, kind) + countKind(s, kind|hintFlag); n != 0 {
+					if n := countKeysWithPrefix(s, kind) + countKeysWithPrefix(s, kind|hintFlag); n != 0 {
 						t.Errorf("%d keys of kind %d are left", n, kind)
 					}
 				}
-				// What was dropped can be merged again, e.g. by a late message of another replica.
+				// A dropped object can be merged again, for example from a late message of another
+				// replica.
 				mustMerge(t, s, k, now)
 				if got := mustGet(t, s, k); !got.Equal(now) {
 					t.Errorf("merged %d siblings", len(got.Siblings))
@@ -73,11 +74,11 @@ func TestDropComparesAndDeletes(t *testing.T) {
 	}
 }
 
-// A drop of one copy does not change those of other owners, nor the own one.
-func TestDropTakesOneCopy(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
+// Dropping one hint affects neither the hints for other owners nor the local record.
+func TestDropAffectsOnlyItsKey(t *testing.T) {
+	s := mustOpen(t, smallConfig(t.TempDir()))
 	copies := []Key{key("k"), hint("a", "k"), hint("b", "k"), {Partition: 8, Name: "k", Hint: "a"}}
-	o := mustPut(t, s, copies[0], blind("v"))
+	o := mustPut(t, s, copies[0], blindWrite("v"))
 	for _, k := range copies[1:] {
 		mustMerge(t, s, k, o)
 	}
@@ -91,16 +92,16 @@ func TestDropTakesOneCopy(t *testing.T) {
 
 // In one batch a drop sees the operations before it, and those after it see the drop.
 func TestDropInABatch(t *testing.T) {
-	hold := newHold()
-	s := mustOpenHooked(t, small(t.TempDir()), hold.hooks)
-	first := mustPutHeld(t, s, hold, key("k"), blind("first"))
+	hold := newBatchGate()
+	s := mustOpenHooked(t, smallConfig(t.TempDir()), hold.hooks)
+	first := mustPutHeld(t, s, hold, key("k"), blindWrite("first"))
 	var wg sync.WaitGroup
 	var order []string
 	wg.Add(6)
 	var minted []vclock.Object
 	submit := func(value string) {
 		s.Put(Put{
-			Key: key("k"), Write: blind(value), Minted: func(o vclock.Object) { minted = append(minted, o) },
+			Key: key("k"), Write: blindWrite(value), Minted: func(o vclock.Object) { minted = append(minted, o) },
 			Done: func(o vclock.Object, err error) { order = append(order, fmt.Sprint(values(o), err)); wg.Done() },
 		})
 	}
@@ -112,7 +113,7 @@ func TestDropInABatch(t *testing.T) {
 	}
 	dropIt(first.Digest())
 	submit("second")
-	dropIt(first.Digest()) // another object now
+	dropIt(first.Digest()) // The object has changed by now.
 	submit("third")
 	dropIt(0)
 	dropIt(99)
@@ -139,16 +140,16 @@ func TestDropInABatch(t *testing.T) {
 	}
 }
 
-// A dropped record takes its actor along. Otherwise the next put would mint the dots of the dropped
-// copy again, and a replica that still has them would take the new value for the old one.
+// A record's actor is dropped with the record. Otherwise the next put would reuse the dropped
+// record's dots, and a replica that still has them would mistake the new value for the old one.
 func TestNoDotTwiceAfterDrop(t *testing.T) {
 	for _, k := range []Key{key("k"), hint("owner", "k")} {
 		log := &dotLog{t: t, seen: map[Key]map[vclock.Dot]string{}}
 		dir := t.TempDir()
-		s := mustOpen(t, small(dir))
-		var all vclock.Object // what another replica has collected
+		s := mustOpen(t, smallConfig(dir))
+		var all vclock.Object // the object at another replica
 		for i := range 12 {
-			o := log.mint(s, k, fmt.Sprint(i))
+			o := log.putAndRecordDot(s, k, fmt.Sprint(i))
 			all, _ = vclock.Merge(all, o)
 			switch i % 4 {
 			case 1:
@@ -158,7 +159,7 @@ func TestNoDotTwiceAfterDrop(t *testing.T) {
 			case 3:
 				mustDrop(t, s, k, mustGet(t, s, k).Digest(), true)
 				mustClose(t, s)
-				s = mustOpen(t, small(dir))
+				s = mustOpen(t, smallConfig(dir))
 			}
 		}
 		if len(all.Siblings) != 12 {
@@ -167,10 +168,10 @@ func TestNoDotTwiceAfterDrop(t *testing.T) {
 	}
 }
 
-// A retry after its first try was dropped is a new write: it must not be acknowledged without a
-// value.
+// A retry of a write that has since been dropped is a new write. It must not be acknowledged
+// without being stored.
 func TestRetryOfADroppedWriteIsAWrite(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
+	s := mustOpen(t, smallConfig(t.TempDir()))
 	w := vclock.Write{RequestID: vclock.RequestID{1}, Value: []byte("v")}
 	k := hint("owner", "k")
 	first := mustPut(t, s, k, w)
@@ -180,7 +181,7 @@ func TestRetryOfADroppedWriteIsAWrite(t *testing.T) {
 	if o := mustPut(t, s, hint("other", "k"), w); o.Equal(first) {
 		t.Error("another owner's hint was taken for a retry")
 	}
-	// Its own memory is not overwritten by that.
+	// The other owner's hint does not affect the request ids that are remembered for this hint.
 	replaced := mustPut(t, s, k, vclock.Write{TakeLocal: true, Value: []byte("w")})
 	if o := mustPut(t, s, k, w); !o.Equal(replaced) {
 		t.Errorf("a late retry brought back %q", values(o))
@@ -193,13 +194,13 @@ func TestRetryOfADroppedWriteIsAWrite(t *testing.T) {
 
 func TestDropOfACorruptRecord(t *testing.T) {
 	for _, size := range []int{10, 100_000} {
-		s := mustOpen(t, small(t.TempDir()))
+		s := mustOpen(t, smallConfig(t.TempDir()))
 		k := hint("owner", "k")
-		o := mustPut(t, s, k, blind(large(size, "v")))
+		o := mustPut(t, s, k, blindWrite(repeated(size, "v")))
 		flipBit(t, s, recordKey(k))
 		damaged := rawValue(t, s, recordKey(k))
 		if dropped, err := drop(s, k, o.Digest()); dropped || !errors.Is(err, ErrCorrupt) {
-			t.Errorf("dropped %t, %v: nobody knows what it is", dropped, err)
+			t.Errorf("dropped %t, %v, want ErrCorrupt", dropped, err)
 		}
 		mustDrop(t, s, k, 0, true)
 		if o := mustGet(t, s, k); !o.Missing() {

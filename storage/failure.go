@@ -41,7 +41,7 @@ func (s *Store) markFailed(cause error, hung bool) {
 	}
 }
 
-// Fenced returns the reason why the store is read-only, or nil if it accepts new values. The reason
+// `Fenced` returns the reason why the store is read-only, or nil if it accepts new values. The reason
 // is the error of Failed or of LowOnSpace, and wraps ErrFenced.
 func (s *Store) Fenced() error { return cmp.Or(s.Failed(), s.LowOnSpace()) }
 

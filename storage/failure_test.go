@@ -16,15 +16,15 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// checkFenced checks that writes are refused with the reason, and that reads go on.
-func checkFenced(t *testing.T, s *Store, reason string) {
+// checkReadOnly checks that writes are rejected with the given reason, and that reads still work.
+func checkReadOnly(t *testing.T, s *Store, reason string) {
 	t.Helper()
-	_, putErr := put(s, key("later"), blind("v"))
+	_, putErr := put(s, key("later"), blindWrite("v"))
 	for what, err := range map[string]error{"put": putErr, "merge": merge(s, key("later"), vclock.Object{}),
 		"Fenced": s.Fenced()} {
 		if !errors.Is(err, ErrFenced) || !strings.Contains(err.Error(), reason) ||
 			!strings.Contains(err.Error(), "restart") {
-			t.Errorf("%s: %v, want a fence that names %q and says what to do", what, err, reason)
+			t.Errorf("%s: %v, want a read-only error that names %q and says what to do", what, err, reason)
 		}
 	}
 	if got := values(mustGet(t, s, key("acknowledged"))); got != "v" {
@@ -35,38 +35,38 @@ func checkFenced(t *testing.T, s *Store, reason string) {
 	}
 }
 
-func TestFailedCommitFences(t *testing.T) {
+func TestFailedCommitMakesStoreReadOnly(t *testing.T) {
 	for _, cause := range []error{syscall.EIO, syscall.EROFS, syscall.ENOSPC, badger.ErrTxnTooBig} {
 		t.Run(cause.Error(), func(t *testing.T) {
 			h := defaultHooks()
 			commit, fail := h.commit, false
 			h.commit = func(txn *badger.Txn, at uint64) error {
 				if fail {
-					fail = false // the disk would work again: the fence must stay all the same
+					fail = false // The disk works again, but the store must stay failed.
 					return cause
 				}
 				return commit(txn, at)
 			}
 			dir := t.TempDir()
-			s := mustOpenHooked(t, small(dir), h)
-			mustPut(t, s, key("acknowledged"), blind("v"))
+			s := mustOpenHooked(t, smallConfig(dir), h)
+			mustPut(t, s, key("acknowledged"), blindWrite("v"))
 			if s.Fenced() != nil {
 				t.Fatal(s.Fenced())
 			}
 			fail = true
-			if o, err := put(s, key("failed"), blind("v")); !errors.Is(err, ErrFenced) || !errors.Is(err, cause) ||
+			if o, err := put(s, key("failed"), blindWrite("v")); !errors.Is(err, ErrFenced) || !errors.Is(err, cause) ||
 				!o.Missing() {
 				t.Errorf("the write: %v, %v", o, err)
 			}
-			checkFenced(t, s, cause.Error())
+			checkReadOnly(t, s, cause.Error())
 			mustClose(t, s)
-			s = mustOpen(t, small(dir))
-			mustPut(t, s, key("later"), blind("v"))
+			s = mustOpen(t, smallConfig(dir))
+			mustPut(t, s, key("later"), blindWrite("v"))
 		})
 	}
 }
 
-func TestUnknownFreeSpaceFences(t *testing.T) {
+func TestUnknownFreeSpaceMakesStoreReadOnly(t *testing.T) {
 	h := defaultHooks()
 	var fail atomic.Bool
 	h.free = func(dir string) (int64, error) {
@@ -75,31 +75,31 @@ func TestUnknownFreeSpaceFences(t *testing.T) {
 		}
 		return freeBytes(dir)
 	}
-	s := mustOpenHooked(t, small(t.TempDir()), h)
-	mustPut(t, s, key("acknowledged"), blind("v"))
+	s := mustOpenHooked(t, smallConfig(t.TempDir()), h)
+	mustPut(t, s, key("acknowledged"), blindWrite("v"))
 	fail.Store(true)
-	checkFenced(t, s, syscall.EIO.Error())
+	checkReadOnly(t, s, syscall.EIO.Error())
 	fail.Store(false)
 }
 
-func TestBadgersErrorsFence(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
-	mustPut(t, s, key("acknowledged"), blind("v"))
-	for range 3 { // more than the channel holds must not block
+func TestBadgerErrorMakesStoreReadOnly(t *testing.T) {
+	s := mustOpen(t, smallConfig(t.TempDir()))
+	mustPut(t, s, key("acknowledged"), blindWrite("v"))
+	for range 3 { // Reporting more errors than the channel holds must not block.
 		badgerLogger{s.log, s.reportFailure}.Errorf("error flushing memtable to disk: %v, retrying", syscall.EIO)
 	}
 	for s.Fenced() == nil {
-		if _, err := put(s, key("k"), blind("v")); err != nil && !errors.Is(err, ErrFenced) {
+		if _, err := put(s, key("k"), blindWrite("v")); err != nil && !errors.Is(err, ErrFenced) {
 			t.Fatal(err)
 		}
 	}
-	checkFenced(t, s, "flushing memtable")
+	checkReadOnly(t, s, "flushing memtable")
 }
 
-// A commit hangs. After the timeout every waiting operation is answered, and reads go on all the
-// while. Close gives up after a time. When the commit comes back, nothing is answered a second
-// time.
-func TestHungCommitFences(t *testing.T) {
+// A commit hangs. After the timeout every waiting operation fails, and reads keep working
+// throughout. Close eventually returns an error. When the commit finally returns, no operation
+// completes a second time.
+func TestHungCommitMakesStoreReadOnly(t *testing.T) {
 	for _, comesBack := range []bool{true, false} {
 		t.Run(fmt.Sprint("comes back=", comesBack), func(t *testing.T) {
 			dir := t.TempDir()
@@ -114,13 +114,13 @@ func TestHungCommitFences(t *testing.T) {
 					}
 					return commit(txn, at)
 				}
-				s := mustOpenHooked(t, small(dir), h)
-				mustPut(t, s, key("acknowledged"), blind("v"))
+				s := mustOpenHooked(t, smallConfig(dir), h)
+				mustPut(t, s, key("acknowledged"), blindWrite("v"))
 				hanging.Store(true)
-				answers := make(chan error, 10)
+				results := make(chan error, 10)
 				submit := func(name string) {
-					s.Put(Put{Key: key(name), Write: blind("v"),
-						Done: func(_ vclock.Object, err error) { answers <- err }})
+					s.Put(Put{Key: key(name), Write: blindWrite("v"),
+						Done: func(_ vclock.Object, err error) { results <- err }})
 				}
 				start := time.Now()
 				submit("hanging")
@@ -130,18 +130,18 @@ func TestHungCommitFences(t *testing.T) {
 				if got := values(mustGet(t, s, key("acknowledged"))); got != "v" {
 					t.Errorf("a read beside the hanging commit: %q", got)
 				}
-				if len(answers) != 0 {
-					t.Fatalf("answered after %v: %v", time.Since(start), <-answers)
+				if len(results) != 0 {
+					t.Fatalf("answered after %v: %v", time.Since(start), <-results)
 				}
 				for range 2 {
-					if err := <-answers; !errors.Is(err, ErrFenced) {
+					if err := <-results; !errors.Is(err, ErrFenced) {
 						t.Errorf("got %v", err)
 					}
 				}
 				if took := time.Since(start); took < 30*time.Second || took > 32*time.Second {
 					t.Errorf("fenced after %v", took)
 				}
-				checkFenced(t, s, "has not completed after")
+				checkReadOnly(t, s, "has not completed after")
 				if comesBack {
 					close(hang)
 					mustClose(t, s)
@@ -149,35 +149,37 @@ func TestHungCommitFences(t *testing.T) {
 					if err := s.Close(); err == nil || !strings.Contains(err.Error(), "is not responding") {
 						t.Errorf("close: %v", err)
 					}
-					// Only so that the bubble can end; a real disk would keep these goroutines.
+					// This only lets the synctest bubble finish. With a real hung disk, these
+					// goroutines would remain.
 					close(hang)
 					<-s.done
 					s.db.Close()
 				}
 				synctest.Wait()
-				if n := len(answers); n != 0 {
-					t.Errorf("%d operations were answered twice", n)
+				if n := len(results); n != 0 {
+					t.Errorf("%d operations were completed twice", n)
 				}
 			})
 		})
 	}
 }
 
-// The store fails for another reason while a batch is being written. That batch ends well, and the open one fails.
+// The store fails for another reason while a batch is being written. That batch succeeds, and the
+// open batch fails.
 func TestFailureBetweenTwoBatches(t *testing.T) {
-	cfg := small(t.TempDir())
-	f := newTraffic(t, cfg)
-	held := place(f.before)
-	f.put("first", key("k"), blind("v"))
-	<-held.met
-	f.put("second", key("k"), blind("w"))
+	cfg := smallConfig(t.TempDir())
+	f := newPipelineDriver(t, cfg)
+	held := setBreakpoint(f.before)
+	f.put("first", key("k"), blindWrite("v"))
+	<-held.reached
+	f.put("second", key("k"), blindWrite("w"))
 	f.s.markFailed(syscall.EIO, false)
-	held.verdict <- nil
-	f.under.Wait()
+	held.resume <- nil
+	f.inFlight.Wait()
 	mustClose(t, f.s)
-	slices.Sort(f.notes) // if it was in no batch yet, the second may be told first
-	f.want("changed k", "durable", "first", "second: fenced")
-	if got := values(mustGet(t, mustOpen(t, small(cfg.Dir)), key("k"))); got != "v" {
+	slices.Sort(f.events) // The second put may fail first if it was not in a batch yet.
+	f.expectEvents("changed k", "durable", "first", "second: fenced")
+	if got := values(mustGet(t, mustOpen(t, smallConfig(cfg.Dir)), key("k"))); got != "v" {
 		t.Errorf("reads %q", got)
 	}
 }

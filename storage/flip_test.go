@@ -14,59 +14,59 @@ import (
 	"cartwheel/storage/internal/disk"
 )
 
-// flips returns how many copies of the directory TestFlippedBitIsNoticed makes. The test flips one random bit in each copy
-// except the first two.
-func flips() int {
+// flipRounds returns how many copies of the directory TestFlippedBitIsNoticed makes. The test flips
+// one random bit in each copy except the first two.
+func flipRounds() int {
 	if os.Getenv("CARTWHEEL_E2E_LONG") != "" {
 		return 40
 	}
 	return 16
 }
 
-// doubted has what a store has reported of damage.
-type doubted struct {
+// corruptionReports collects the corruption that a store reports to its observers.
+type corruptionReports struct {
 	mu         sync.Mutex
 	all        bool
 	partitions map[uint16]bool
 }
 
-func (d *doubted) watch(cfg *Config) {
+func (d *corruptionReports) observe(cfg *Config) {
 	d.partitions = map[uint16]bool{}
-	cfg.Damaged = func(k Key) {
+	observerOf(cfg).RecordCorrupt = func(k Key) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.partitions[k.Partition] = true
 	}
 	var reverted atomic.Bool
-	cfg.Reverted = func([]uint16, bool) { reverted.Store(true) }
-	cfg.DamagedAll = func(string) {
+	observerOf(cfg).Reverted = func([]uint16, bool) { reverted.Store(true) }
+	observerOf(cfg).StoreCorrupt = func(string) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.all = reverted.Load() // older versions may show as well
+		d.all = reverted.Load() // Reverted must have been called first, because older versions may reappear.
 	}
 }
 
-func (d *doubted) has(partition uint16) bool {
+func (d *corruptionReports) has(partition uint16) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.all || d.partitions[partition]
 }
 
-// One bit flips anywhere in the directory of a store that was stopped or killed. The store starts.
-// Each acknowledged record is there, or the store reports that it may be missing. No compaction
-// makes it worse.
+// One bit is flipped anywhere in the directory of a store that was closed or killed. The store must
+// start, and each acknowledged record must be present or be reported as possibly lost, also after a
+// compaction.
 //
 //test:heavy
 func TestFlippedBitIsNoticed(t *testing.T) {
 	const partitions = 8
 	want := map[Key]string{}
-	cfg := small(t.TempDir())
+	cfg := smallConfig(t.TempDir())
 	cfg.Durability, cfg.Owner = OS, "n1"
 	s := mustOpen(t, cfg)
 	for i := range 3000 {
-		k := Key{Partition: uint16(i % partitions), Name: fmt.Sprintf("k%04d", i*7919%1500)} // each twice
+		k := Key{Partition: uint16(i % partitions), Name: fmt.Sprintf("k%04d", i*7919%1500)} // Each key is written twice.
 		o := mustGet(t, s, k)
-		w := blind(strings.Repeat(fmt.Sprint(i, " "), 20+i%200))
+		w := blindWrite(strings.Repeat(fmt.Sprint(i, " "), 20+i%200))
 		w.Context = o.Clock
 		mustPut(t, s, k, w)
 		want[k] = string(w.Value)
@@ -77,7 +77,7 @@ func TestFlippedBitIsNoticed(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
-	for i := range flips() {
+	for i := range flipRounds() {
 		dir, where := copyDir(t, []string{cfg.Dir, killed}[i%2]), "nothing"
 		if i >= 2 {
 			where = flipAnywhere(t, random, dir)
@@ -85,8 +85,8 @@ func TestFlippedBitIsNoticed(t *testing.T) {
 		t.Run(fmt.Sprint(i, " ", where), func(t *testing.T) {
 			cfg := cfg
 			cfg.Dir, cfg.MustExist = dir, true
-			var told doubted
-			told.watch(&cfg)
+			var told corruptionReports
+			told.observe(&cfg)
 			h := defaultHooks()
 			h.options = compactAll
 			s := mustOpenHooked(t, cfg, h)
@@ -102,7 +102,7 @@ func TestFlippedBitIsNoticed(t *testing.T) {
 					}
 				}
 				if silent > 0 {
-					t.Errorf("%s: %d of %d records are missing or old without a word", when, silent, len(want))
+					t.Errorf("%s: %d of %d records are missing or old without a report", when, silent, len(want))
 				}
 			}
 			check("after the start")
@@ -113,7 +113,7 @@ func TestFlippedBitIsNoticed(t *testing.T) {
 				t.Error(err)
 			}
 			if where == "nothing" && (told.all || len(told.partitions) > 0) {
-				t.Errorf("told of damage: %v, all: %t", told.partitions, told.all)
+				t.Errorf("corruption reported: %v, all: %t", told.partitions, told.all)
 			}
 			mustClose(t, s)
 		})
@@ -121,8 +121,9 @@ func TestFlippedBitIsNoticed(t *testing.T) {
 	}
 }
 
-// flipAnywhere flips a bit of one of the files in dir and returns where. Each kind of file has the
-// same chance. The first and last bytes of a file, which hold its structure, have more than others.
+// flipAnywhere flips a random bit in one of the files in dir, and returns a description of the
+// position. It first chooses a kind of file. The first and last bytes of a file, which hold its
+// structure, are more likely to be chosen.
 func flipAnywhere(t *testing.T, random *rand.Rand, dir string) string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
@@ -148,7 +149,7 @@ func flipAnywhere(t *testing.T, random *rand.Rand, dir string) string {
 		}
 		kinds[kind] = append(kinds[kind], e.Name())
 	}
-	for _, kind := range []string{disk.TableSuffix, disk.LogSuffix, "MANIFEST"} { // what records depend on counts more
+	for _, kind := range []string{disk.TableSuffix, disk.LogSuffix, "MANIFEST"} { // Prefer the files that records depend on.
 		if kinds[kind] != nil {
 			order = append(order, kind, kind)
 		}
@@ -161,7 +162,7 @@ func flipAnywhere(t *testing.T, random *rand.Rand, dir string) string {
 		t.Fatal(err)
 	}
 	used := len(data)
-	for used > 1 && data[used-1] == 0 { // the rest of a log
+	for used > 1 && data[used-1] == 0 { // Skip the unused end of a log.
 		used--
 	}
 	at := random.IntN(used)

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Free space is counted in the size of a fragment, as virtiofs shows: there it is 4 KiB, and Bsize a MiB.
+// Free space is counted in fragments. On virtiofs a fragment has 4 KiB, while Bsize is 1 MiB.
 func TestBlockBytes(t *testing.T) {
 	for _, c := range []struct{ bsize, frsize, want int64 }{{4096, 4096, 4096}, {1 << 20, 4096, 4096},
 		{4096, 0, 4096}} {

@@ -10,12 +10,13 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// Level 0 is at its limit, the disk has no room to compact it, and all memtables wait for their flush.
+// Level 0 is at its limit, the disk has no space to compact it, and all memtables are waiting to be
+// flushed.
 func TestVetoedCompactionBlocksNeitherCloseNorOpen(t *testing.T) {
 	if !Patched() {
 		t.Skip("only the patched Badger lets the store veto compactions")
 	}
-	full := small(t.TempDir())
+	full := smallConfig(t.TempDir())
 	fillLevel0(t, full)
 	synctest.Test(t, func(t *testing.T) {
 		openOn := func(d *fakeDisk) (*Store, error) {
@@ -26,7 +27,7 @@ func TestVetoedCompactionBlocksNeitherCloseNorOpen(t *testing.T) {
 		}
 		// finishes frees the disk if the call hangs, so that the test can end.
 		finishes := func(what string, d *fakeDisk, call func() error) {
-			rescue := time.AfterFunc(time.Minute, func() { d.leave(1 << 40) })
+			rescue := time.AfterFunc(time.Minute, func() { d.setFree(1 << 40) })
 			if err := call(); err != nil {
 				t.Fatalf("%s: %v", what, err)
 			}
@@ -35,7 +36,7 @@ func TestVetoedCompactionBlocksNeitherCloseNorOpen(t *testing.T) {
 			}
 		}
 		d := &fakeDisk{t: t, dir: full.Dir}
-		d.leave(5 * mib)
+		d.setFree(5 * mib)
 		s, err := openOn(d)
 		if err != nil {
 			t.Fatal(err)
@@ -53,29 +54,30 @@ func TestVetoedCompactionBlocksNeitherCloseNorOpen(t *testing.T) {
 		crashed := &fakeDisk{t: t, dir: copyDir(t, d.dir)}
 		finishes("Close", d, s.Close)
 
-		crashed.leave(5 * mib)
+		crashed.setFree(5 * mib)
 		finishes("Open", crashed, func() (err error) { s, err = openOn(crashed); return err })
-		if mustGet(t, s, scattered(0)).Missing() {
+		if mustGet(t, s, scatteredKey(0)).Missing() {
 			t.Error("a record is missing after the crash")
 		}
 		finishes("Close after the crash", crashed, s.Close)
 	})
 }
 
-// The index of a table repeats the first key of each block, which counts if keys are long and values are short.
-func TestTableWithLongKeysFitsItsRoom(t *testing.T) {
+// A table's index repeats the first key of each block, which matters if keys are long and values
+// are short.
+func TestTableWithLongKeysFitsItsEstimate(t *testing.T) {
 	if !Patched() {
 		t.Skip("without the patches the index can be as large as the data")
 	}
 	for _, length := range []int{500, 1400, 2100, 4096, maxNameBytes} {
-		cfg := small(t.TempDir())
+		cfg := smallConfig(t.TempDir())
 		cfg.Durability = OS
 		s := mustOpen(t, cfg)
 		db, random := any(s.db).(patchedDB), rand.NewChaCha8([32]byte{})
 		for db.MemTableBytes() < cfg.MemTableBytes*3/4 {
 			name := make([]byte, length/2)
 			random.Read(name)
-			mustPut(t, s, key(fmt.Sprintf("%x", name)), blind("v"))
+			mustPut(t, s, key(fmt.Sprintf("%x", name)), blindWrite("v"))
 		}
 		memTable := db.MemTableBytes()
 		mustClose(t, s)
@@ -90,9 +92,9 @@ func TestCloseReleasesSpaceToCreateAFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newFakeDisk(t, 1<<40)
 		cfg, released := d.config(), int64(0)
-		cfg.ReleaseSpace = func(n int64) error { released += n; d.leave(d.free() + n); return nil }
+		cfg.ReleaseSpace = func(n int64) error { released += n; d.setFree(d.free() + n); return nil }
 		s := d.open(cfg)
-		d.leave(20 << 10)
+		d.setFree(20 << 10)
 		mustClose(t, s)
 		if released < 256<<10 {
 			t.Errorf("Close released %d bytes, too little to create a file on XFS", released)

@@ -16,11 +16,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The full disk is a small tmpfs. A child process fills it (this test binary again), since without
-// a reserve a full disk ends the process.
+// The full disk is a small tmpfs. A child process, which runs this test binary again, fills it,
+// because without a reserve a full disk kills the process.
 const (
 	fullDiskDir     = "CARTWHEEL_TEST_FULL_DISK"         // set in the child: the directory
-	fullDiskReserve = "CARTWHEEL_TEST_FULL_DISK_RESERVE" // set in the child: "off" plants the missing reserve
+	fullDiskReserve = "CARTWHEEL_TEST_FULL_DISK_RESERVE" // set in the child: "off" disables the reserve
 	fullDiskBytes   = 96 * mib
 )
 
@@ -39,8 +39,8 @@ func mountSmallDisk(t *testing.T) string {
 	return dir
 }
 
-// fillInChild runs the child and returns which keys it acknowledged, why its last write was refused,
-// its other output, and how it ended.
+// fillInChild runs the child process. It returns the keys that the child has acknowledged, the
+// error of its last write, its other output, and its exit error.
 func fillInChild(t *testing.T, dir, reserve string) (acknowledged []string, refusal, output string, err error) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestFullDiskChild$", "-test.timeout=10m")
@@ -61,8 +61,8 @@ func fillInChild(t *testing.T, dir, reserve string) (acknowledged []string, refu
 	return acknowledged, refusal, errs.String(), err
 }
 
-// The child fills the disk, deletes its way out, fills the disk again, and exits without closing the store. Then
-// another program takes the last byte.
+// The child fills the disk, frees space by deleting, fills the disk again, and exits without
+// closing the store. Another program then takes the last free byte.
 //
 //test:heavy
 func TestFullDisk(t *testing.T) {
@@ -71,7 +71,7 @@ func TestFullDisk(t *testing.T) {
 		t.Skip("fills a file system")
 	}
 	dir := mountSmallDisk(t)
-	cfg := small(filepath.Join(dir, "objects"))
+	cfg := smallConfig(filepath.Join(dir, "objects"))
 	acknowledged, refusal, output, err := fillInChild(t, cfg.Dir, "on")
 	if err != nil {
 		t.Fatalf("the child process failed: %v\n%s", err, output)
@@ -102,17 +102,18 @@ func TestFullDisk(t *testing.T) {
 			t.Fatalf("acknowledged write %s is lost", name)
 		}
 	}
-	_, err = put(s, key("again"), blind("v"))
+	_, err = put(s, key("again"), blindWrite("v"))
 	wantNoSpace(t, "a write on the full disk", err)
 	if err := unix.Mount("", dir, "", unix.MS_REMOUNT, fmt.Sprint("size=", 3*fullDiskBytes)); err != nil {
 		t.Fatal(err)
 	}
 	await(t, "the end of read-only mode", func() bool { return s.Fenced() == nil })
-	mustPut(t, s, key("again"), blind("v"))
+	mustPut(t, s, key("again"), blindWrite("v"))
 	mustClose(t, s)
 }
 
-// The test above can fail: without the reserve the child process dies of its log, unless a table meets the full disk first.
+// This shows that TestFullDisk can fail. Without the reserve, a write to the log kills the child
+// process, unless a table write hits the full disk first.
 //
 //test:heavy
 func TestFullDiskWithoutReserveKills(t *testing.T) {
@@ -141,11 +142,11 @@ func TestFullDiskChild(t *testing.T) {
 	if os.Getenv(fullDiskReserve) == "off" {
 		h.free = func(string) (int64, error) { return 1 << 50, nil }
 	}
-	s, err := open(small(dir), h)
+	s, err := open(smallConfig(dir), h)
 	if err != nil {
 		t.Fatal(err)
 	}
-	fmt.Println() // ends the line that the testing package has begun
+	fmt.Println() // Finish the line that the testing package has started.
 	names, refusal := writeUntilRefused(s, "first")
 	if errors.Is(refusal, ErrNoSpace) {
 		for _, name := range names {

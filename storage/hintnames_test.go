@@ -8,14 +8,14 @@ import (
 	"cartwheel/vclock"
 )
 
-// A walk over hints finds the hints of one owner and partition, with their objects, and no other record.
+// HintNames finds the hints of one owner and partition, with their objects, and no other records.
 func TestHintNames(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
+	s := mustOpen(t, smallConfig(t.TempDir()))
 	for _, owner := range []string{"", "a", "ab"} {
 		for _, p := range []uint16{0, 2} {
 			for i, size := range []int{10, 120_000, 10} { // The second value is stored in chunks.
 				k := Key{Partition: p, Hint: owner, Name: fmt.Sprint(owner, p, "-", i)}
-				mustPut(t, s, k, vclock.Write{Value: []byte(large(size, "v"))})
+				mustPut(t, s, k, vclock.Write{Value: []byte(repeated(size, "v"))})
 			}
 		}
 	}

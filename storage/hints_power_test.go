@@ -16,11 +16,11 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// hintState is what a writer knows of a hint: its value after the last acknowledged operation, and
-// after the one under way; "" is none.
+// hintState holds a hint's value after the last acknowledged operation, and after the operation in
+// flight. "" means that there is no hint.
 type hintState struct{ acknowledged, next string }
 
-// hintWriters puts and drops hints until stop is closed. Keys are a writer's own.
+// hintWriters puts and drops hints until stop is closed. Each writer has its own keys.
 type hintWriters struct {
 	s     *Store
 	mu    sync.Mutex
@@ -29,7 +29,7 @@ type hintWriters struct {
 	group sync.WaitGroup
 }
 
-func (w *hintWriters) note(k Key, change func(*hintState)) {
+func (w *hintWriters) updateState(k Key, change func(*hintState)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	st := w.state[k]
@@ -51,7 +51,7 @@ func (w *hintWriters) write(g int) error {
 			return err
 		}
 		if !o.Missing() && random.IntN(2) == 0 {
-			w.note(k, func(st *hintState) { st.next = "" })
+			w.updateState(k, func(st *hintState) { st.next = "" })
 			if dropped, err := drop(w.s, k, o.Digest()); err != nil || !dropped {
 				return fmt.Errorf("drop: %t, %w", dropped, err)
 			}
@@ -61,17 +61,18 @@ func (w *hintWriters) write(g int) error {
 				size = 100_000
 			}
 			value := fmt.Sprint(i, ":", strings.Repeat("x", size))
-			w.note(k, func(st *hintState) { st.next = value })
+			w.updateState(k, func(st *hintState) { st.next = value })
 			if _, err := put(w.s, k, vclock.Write{TakeLocal: true, Value: []byte(value)}); err != nil {
 				return err
 			}
 		}
-		w.note(k, func(st *hintState) { st.acknowledged = st.next })
+		w.updateState(k, func(st *hintState) { st.acknowledged = st.next })
 	}
 }
 
-// hintPowerCuts is powerCuts for hints that come and go. It returns how many hints are neither
-// what was acknowledged nor what was being written: lost, or back after they were dropped.
+// hintPowerCuts is like powerCuts, but for hints that are written and dropped. wrong counts the
+// hints that have neither their acknowledged state nor the state in flight, which means that they
+// were lost or resurrected.
 func hintPowerCuts(t *testing.T, durability Durability, cuts int) (checked, wrong int) {
 	t.Helper()
 	type copied struct {
@@ -105,7 +106,7 @@ func hintPowerCuts(t *testing.T, durability Durability, cuts int) (checked, wron
 		}
 		return err
 	}
-	cfg := small(dir)
+	cfg := smallConfig(dir)
 	cfg.Durability = durability
 	w.s = mustOpenHooked(t, cfg, h)
 	for g := range 8 {
@@ -124,7 +125,7 @@ func hintPowerCuts(t *testing.T, durability Durability, cuts int) (checked, wron
 	}
 	mustClose(t, w.s)
 	for _, c := range copies {
-		s := mustOpen(t, small(c.dir))
+		s := mustOpen(t, smallConfig(c.dir))
 		for k, st := range c.state {
 			checked++
 			o, err := s.Get(k)
@@ -136,7 +137,7 @@ func hintPowerCuts(t *testing.T, durability Durability, cuts int) (checked, wron
 			}
 		}
 		checkHints(t, s)
-		if n := countKind(s, garbageKeyspace.prefix|hintFlag); n != 0 {
+		if n := countKeysWithPrefix(s, garbageKeyspace.prefix|hintFlag); n != 0 {
 			t.Errorf("%d garbage entries are left", n)
 		}
 		mustClose(t, s)
@@ -152,8 +153,8 @@ func TestPowerCutKeepsHintsAndDrops(t *testing.T) {
 	}
 }
 
-// The test above can fail: without syncs it does.
-func TestPowerCutTakesHintsWithoutSync(t *testing.T) {
+// This shows that TestPowerCutKeepsHintsAndDrops can fail.
+func TestPowerCutLosesHintsWithoutSync(t *testing.T) {
 	if _, wrong := hintPowerCuts(t, OS, 4); wrong == 0 {
 		t.Error("nothing was lost without syncs")
 	}

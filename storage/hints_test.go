@@ -11,10 +11,10 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// checkHints compares what the store counts with a count of everything, as Open makes it.
+// checkHints compares the store's incremental hint counts with a full recount, as Open makes it.
 func checkHints(t *testing.T, s *Store) {
 	t.Helper()
-	settle(t, s) // the committer is idle after this
+	awaitGarbageDeleted(t, s) // the committer is idle after this
 	got := s.Hints()
 	again := &Store{cfg: s.cfg, log: s.log, db: s.db, lastCommitTS: s.lastCommitTS}
 	again.countHints()
@@ -34,26 +34,26 @@ func checkHints(t *testing.T, s *Store) {
 
 func TestHintsAreCounted(t *testing.T) {
 	dir := t.TempDir()
-	s := mustOpen(t, small(dir))
+	s := mustOpen(t, smallConfig(dir))
 	if n := len(s.Hints()); n != 0 {
 		t.Errorf("%d owners in an empty store", n)
 	}
-	mustPut(t, s, key("own"), blind("does not count"))
+	mustPut(t, s, key("own"), blindWrite("does not count"))
 	steps := []func(){
-		func() { mustPut(t, s, hint("b", "k"), blind("v")) },
-		func() { mustPut(t, s, hint("a", "k"), blind(large(200_000, "v"))) }, // in chunks
-		func() { mustPut(t, s, hint("a", "k2"), blind("v")) },
-		func() { mustPut(t, s, hint("a", "k2"), blind("sibling")) },
+		func() { mustPut(t, s, hint("b", "k"), blindWrite("v")) },
+		func() { mustPut(t, s, hint("a", "k"), blindWrite(repeated(200_000, "v"))) }, // in chunks
+		func() { mustPut(t, s, hint("a", "k2"), blindWrite("v")) },
+		func() { mustPut(t, s, hint("a", "k2"), blindWrite("sibling")) },
 		func() { mustMerge(t, s, hint("a", "k2"), mustGet(t, s, hint("b", "k"))) },
 		func() { mustMerge(t, s, hint("a", "k2"), mustGet(t, s, hint("b", "k"))) }, // unchanged
 		func() {
-			mustPut(t, s, hint("a", "k"), vclock.Write{TakeLocal: true, Value: []byte(large(90_000, "v"))})
+			mustPut(t, s, hint("a", "k"), vclock.Write{TakeLocal: true, Value: []byte(repeated(90_000, "v"))})
 		},
 		func() { mustDrop(t, s, hint("b", "k"), 1, false) },
 		func() { mustDrop(t, s, hint("b", "k"), mustGet(t, s, hint("b", "k")).Digest(), true) },
 		func() { mustDrop(t, s, hint("b", "k"), 1, true) },
-		// Corrupt, whole and in chunks, replaced and dropped.
-		func() { flipBit(t, s, recordKey(hint("a", "k2"))); mustPut(t, s, hint("a", "k2"), blind("new")) },
+		// Replace a corrupt inline hint, and drop a corrupt chunked hint.
+		func() { flipBit(t, s, recordKey(hint("a", "k2"))); mustPut(t, s, hint("a", "k2"), blindWrite("new")) },
 		func() {
 			txn := readTxn(s)
 			defer txn.Discard()
@@ -71,20 +71,20 @@ func TestHintsAreCounted(t *testing.T) {
 	if h := s.Hints(); len(h) != 1 || h[0].Owner != "a" || h[0].Count != 2 {
 		t.Errorf("hints %+v", h)
 	}
-	// The head of a hint in chunks is damaged: nobody knows its chunks any more. They stay counted
-	// while the store runs.
-	mustPut(t, s, hint("a", "k"), vclock.Write{TakeLocal: true, Value: []byte(large(100_000, "w"))})
+	// If a hint's chunk header is corrupt, its chunks are orphaned. They stay counted until a
+	// restart.
+	mustPut(t, s, hint("a", "k"), vclock.Write{TakeLocal: true, Value: []byte(repeated(100_000, "w"))})
 	flipBit(t, s, recordKey(hint("a", "k")))
-	mustPut(t, s, hint("a", "k"), blind("v"))
+	mustPut(t, s, hint("a", "k"), blindWrite("v"))
 	if n := s.Stats().HintBytes; n < 100_000 || n > 101_000 {
-		t.Errorf("%d bytes counted, want the chunks that nobody knows among them", n)
+		t.Errorf("%d bytes counted, want the orphaned chunks to be included", n)
 	}
 	mustClose(t, s)
-	s = mustOpen(t, small(dir))
+	s = mustOpen(t, smallConfig(dir))
 	checkHints(t, s)
 	want := s.Hints()
 	mustClose(t, s)
-	s = mustOpen(t, small(dir))
+	s = mustOpen(t, smallConfig(dir))
 	if got := s.Hints(); !slices.Equal(got, want) {
 		t.Errorf("after reopening %+v, want %+v", got, want)
 	}
@@ -93,7 +93,7 @@ func TestHintsAreCounted(t *testing.T) {
 
 func TestHintSpaceIsBounded(t *testing.T) {
 	dir := t.TempDir()
-	cfg := small(dir)
+	cfg := smallConfig(dir)
 	cfg.MaxHintBytes = 300_000
 	s := mustOpen(t, cfg)
 	objects := map[Key]vclock.Object{}
@@ -105,11 +105,11 @@ func TestHintSpaceIsBounded(t *testing.T) {
 		done := make(chan error, 1)
 		if n%2 == 0 {
 			s.Put(Put{
-				Key: k, Write: blind(large(size, "v")), Minted: func(vclock.Object) { minted = true },
+				Key: k, Write: blindWrite(repeated(size, "v")), Minted: func(vclock.Object) { minted = true },
 				Done: func(_ vclock.Object, err error) { done <- err },
 			})
 		} else {
-			o := vclock.Record{}.Put(blind(large(size, "v")), vclock.NewActors(uint64(n)+1)).Object
+			o := vclock.Record{}.Put(blindWrite(repeated(size, "v")), vclock.NewActors(uint64(n)+1)).Object
 			s.Merge(Merge{Key: k, Object: o, Done: func(err error) { done <- err }})
 		}
 		err := <-done
@@ -140,20 +140,21 @@ func TestHintSpaceIsBounded(t *testing.T) {
 	if n := s.Stats().HintCount; n != int64(len(objects)) {
 		t.Errorf("%d hints counted, %d stored", n, len(objects))
 	}
-	// Full, but what is there can be written anew as long as it does not grow, own records always.
+	// The hint space is full, but existing hints can be rewritten if they do not grow, and local
+	// records can always be written.
 	before := refused
 	for k, o := range objects {
 		mustMerge(t, s, k, o)
-		mustPut(t, s, k, vclock.Write{TakeLocal: true, Value: []byte(large(10_000, "v"))})
+		mustPut(t, s, k, vclock.Write{TakeLocal: true, Value: []byte(repeated(10_000, "v"))})
 		objects[k] = mustGet(t, s, k)
 		break
 	}
-	mustPut(t, s, key("own"), blind(large(400_000, "v")))
+	mustPut(t, s, key("own"), blindWrite(repeated(400_000, "v")))
 	mustMerge(t, s, key("own2"), mustGet(t, s, key("own")))
 	if refused != before {
 		t.Errorf("%d refused", refused-before)
 	}
-	// The bound outlives a restart, and drops make room.
+	// The limit still applies after a restart, and drops free space.
 	mustClose(t, s)
 	s = mustOpen(t, cfg)
 	refused = 0
@@ -173,14 +174,15 @@ func TestHintSpaceIsBounded(t *testing.T) {
 	checkHints(t, s)
 }
 
-// The bound holds within one batch: each operation sees what those before it take.
+// The limit also holds within one batch, where each operation sees the space that earlier
+// operations have taken.
 func TestHintSpaceIsBoundedWithinABatch(t *testing.T) {
-	hold := newHold()
-	cfg := small(t.TempDir())
+	hold := newBatchGate()
+	cfg := smallConfig(t.TempDir())
 	cfg.MaxHintBytes = 10_000
 	s := mustOpenHooked(t, cfg, hold.hooks)
-	mustPutHeld(t, s, hold, key("k"), blind("v"))
-	o := vclock.Record{}.Put(blind(large(3000, "v")), vclock.NewActors(1)).Object
+	mustPutHeld(t, s, hold, key("k"), blindWrite("v"))
+	o := vclock.Record{}.Put(blindWrite(repeated(3000, "v")), vclock.NewActors(1)).Object
 	answers := make(chan error, 10)
 	for i := range 6 {
 		s.Merge(Merge{Key: hint("a", fmt.Sprint(i)), Object: o, Done: func(err error) { answers <- err }})
@@ -202,8 +204,8 @@ func TestHintSpaceIsBoundedWithinABatch(t *testing.T) {
 	checkHints(t, s)
 }
 
-// One crash between the transactions of a large hint: see TestCrashBetweenChunkTransactions for own
-// records. Its chunks are found by the garbage entries of hints.
+// The process crashes between the transactions of a large hint, and Open finds the chunks through
+// the hint's garbage marker. TestCrashBetweenChunkTransactions covers local records.
 func TestCrashedHintLeavesNoChunks(t *testing.T) {
 	dir := t.TempDir()
 	h := defaultHooks()
@@ -215,48 +217,48 @@ func TestCrashedHintLeavesNoChunks(t *testing.T) {
 		}
 		return commit(txn, at)
 	}
-	s := mustOpenHooked(t, small(dir), h)
+	s := mustOpenHooked(t, smallConfig(dir), h)
 	left = 3
-	if err := merge(s, hint("a", "k"), vclock.Record{}.Put(blind(large(600_000, "v")),
+	if err := merge(s, hint("a", "k"), vclock.Record{}.Put(blindWrite(repeated(600_000, "v")),
 		vclock.NewActors(1)).Object); !errors.Is(err, ErrFenced) {
 		t.Fatal(err)
 	}
 	mustClose(t, s)
-	s = mustOpen(t, small(crashed))
-	if n := countKind(s, chunkKeyspace.prefix|hintFlag) + countKind(s, garbageKeyspace.prefix|hintFlag); n != 0 || len(s.Hints()) != 0 {
+	s = mustOpen(t, smallConfig(crashed))
+	if n := countKeysWithPrefix(s, chunkKeyspace.prefix|hintFlag) + countKeysWithPrefix(s, garbageKeyspace.prefix|hintFlag); n != 0 || len(s.Hints()) != 0 {
 		t.Errorf("%d chunks and garbage entries are left, hints %+v", n, s.Hints())
 	}
 }
 
 func TestOwnersOfHints(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
-	if _, err := put(s, hint(large(maxHintOwnerBytes+1, "o"), "k"), blind("v")); err == nil {
+	s := mustOpen(t, smallConfig(t.TempDir()))
+	if _, err := put(s, hint(repeated(maxHintOwnerBytes+1, "o"), "k"), blindWrite("v")); err == nil {
 		t.Error("an owner of 65 bytes was accepted")
 	}
-	mustPut(t, s, hint(large(maxHintOwnerBytes, "o"), large(maxNameBytes, "n")), blind(large(100_000, "v")))
-	if got := mustGet(t, s, hint(large(maxHintOwnerBytes, "o"), large(maxNameBytes, "n"))); len(got.Siblings) != 1 {
+	mustPut(t, s, hint(repeated(maxHintOwnerBytes, "o"), repeated(maxNameBytes, "n")), blindWrite(repeated(100_000, "v")))
+	if got := mustGet(t, s, hint(repeated(maxHintOwnerBytes, "o"), repeated(maxNameBytes, "n"))); len(got.Siblings) != 1 {
 		t.Errorf("the longest key has %d siblings", len(got.Siblings))
 	}
 	checkHints(t, s)
 }
 
-func TestRuns(t *testing.T) {
-	cfg := small(t.TempDir())
+func TestRunIDsAreRecorded(t *testing.T) {
+	cfg := smallConfig(t.TempDir())
 	former := uint64(0)
 	for i := range 3 {
 		s := mustOpen(t, cfg)
 		if s.FormerRun() != former || s.Run() == former || s.Run() == 0 {
-			t.Errorf("life %d: run %x after %x, want after %x", i, s.Run(), s.FormerRun(), former)
+			t.Errorf("start %d: run %x after %x, want after %x", i, s.Run(), s.FormerRun(), former)
 		}
 		former = s.Run()
 		mustClose(t, s)
 	}
-	// A damaged note is none.
+	// A corrupt entry counts as missing.
 	s := mustOpen(t, cfg)
 	overwrite(t, s, metadataKeyspace.appendKey(nil, Key{Name: "run"}), []byte("damaged"))
 	mustClose(t, s)
 	s = mustOpen(t, cfg)
 	if s.FormerRun() != 0 {
-		t.Errorf("run %x from a damaged note", s.FormerRun())
+		t.Errorf("run %x from a corrupt metadata entry", s.FormerRun())
 	}
 }

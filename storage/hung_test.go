@@ -10,9 +10,9 @@ import (
 	"cartwheel/vclock"
 )
 
-// The disk hangs before an operation is applied, and its caller is told that it failed. When the
-// disk comes back, the operation must not be minted.
-func TestNothingIsMintedAfterAHang(t *testing.T) {
+// The disk hangs before an operation is applied, and the operation fails. When the disk recovers,
+// the operation must not get a dot.
+func TestNoDotIsAssignedAfterAHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := defaultHooks()
 		hang := make(chan struct{})
@@ -23,11 +23,11 @@ func TestNothingIsMintedAfterAHang(t *testing.T) {
 			}
 			return freeBytes(dir)
 		}
-		s := mustOpenHooked(t, small(t.TempDir()), h)
+		s := mustOpenHooked(t, smallConfig(t.TempDir()), h)
 		hanging.Store(true)
 		done := make(chan error, 2)
 		s.Put(Put{
-			Key: key("k"), Write: blind("v"), Minted: func(vclock.Object) { minted.Store(true) },
+			Key: key("k"), Write: blindWrite("v"), Minted: func(vclock.Object) { minted.Store(true) },
 			Done: func(_ vclock.Object, err error) { done <- err },
 		})
 		if err := <-done; !errors.Is(err, ErrFenced) {
@@ -40,32 +40,32 @@ func TestNothingIsMintedAfterAHang(t *testing.T) {
 			t.Error("minted after the writer was told that the write failed")
 		}
 		if len(done) != 0 {
-			t.Error("answered twice")
+			t.Error("completed twice")
 		}
 	})
 }
 
-// Operations that read large objects and change nothing count toward the size of a batch, too: the
-// batch keeps what it read.
-func TestBatchBoundsWhatItReads(t *testing.T) {
+// Operations that read large objects but change nothing also count toward the size of a batch,
+// because the batch keeps the records that it reads.
+func TestBatchLimitsBytesRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stalled := make(chan struct{})
 		var stall atomic.Bool
-		cfg := small(t.TempDir())
+		cfg := smallConfig(t.TempDir())
 		cfg.Commit = func(store func() error) error {
 			if stall.Load() {
 				<-stalled
 			}
 			return store()
 		}
-		s := mustOpenAs(t, cfg)
+		s := mustOpenUnhooked(t, cfg)
 		objects := map[string]vclock.Object{}
 		for _, name := range []string{"a", "b", "c", "d", "e"} {
-			objects[name] = mustPut(t, s, key(name), blind(large(300_000, name)))
+			objects[name] = mustPut(t, s, key(name), blindWrite(repeated(300_000, name)))
 		}
 		stall.Store(true)
 		done := make(chan error, 10)
-		s.Put(Put{Key: key("first"), Write: blind("v"), Done: func(_ vclock.Object, err error) { done <- err }})
+		s.Put(Put{Key: key("first"), Write: blindWrite("v"), Done: func(_ vclock.Object, err error) { done <- err }})
 		synctest.Wait()
 		before := s.Stats().Batches
 		for name, o := range objects {
@@ -85,7 +85,7 @@ func TestBatchBoundsWhatItReads(t *testing.T) {
 	})
 }
 
-func mustOpenAs(t *testing.T, cfg Config) *Store {
+func mustOpenUnhooked(t *testing.T, cfg Config) *Store {
 	t.Helper()
 	s, err := Open(cfg)
 	if err != nil {

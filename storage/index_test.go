@@ -12,31 +12,31 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// Badger verifies the index of a table when it opens it, and reads it from the disk again and again afterwards. If a damaged
-// one hid a record without a word, a put would find an older version, and mint the dot of the hidden one a second time. A
-// compaction would drop the record, and nobody would ask for it.
+// Badger verifies a table's index when it opens the table, but keeps reading the index from disk
+// afterwards. If a corrupt index silently hid a record, a put would find an older version and reuse
+// the hidden version's dot. A compaction would drop the record, and nothing would repair it.
 //
 //test:heavy
-func TestDamagedIndexHidesNoRecordSilently(t *testing.T) {
+func TestCorruptIndexHidesNoRecordSilently(t *testing.T) {
 	var keys []Key
 	for i := range uint16(40) {
 		keys = append(keys, Key{Partition: i + 1, Name: "k"})
 	}
-	cfg := small(t.TempDir())
-	cfg.Durability = OS // which is faster
+	cfg := smallConfig(t.TempDir())
+	cfg.Durability = OS // Skipping syncs makes the test faster.
 	for _, version := range []string{"old", "new"} {
 		s := mustOpen(t, cfg)
 		for _, k := range keys {
-			w := blind(version + strings.Repeat(".", 1000))
+			w := blindWrite(version + strings.Repeat(".", 1000))
 			w.TakeLocal = true
 			mustPut(t, s, k, w)
 		}
 		mustClose(t, s)
 	}
 	var doubted []uint16
-	var doubtsAll bool
-	cfg.Reverted = func(partitions []uint16, all bool) {
-		doubted, doubtsAll = append(doubted, partitions...), doubtsAll || all
+	var reportedAll bool
+	observerOf(&cfg).Reverted = func(partitions []uint16, all bool) {
+		doubted, reportedAll = append(doubted, partitions...), reportedAll || all
 	}
 	s := mustOpen(t, cfg)
 	path := tablePath(cfg.Dir, 2)
@@ -46,13 +46,13 @@ func TestDamagedIndexHidesNoRecordSilently(t *testing.T) {
 	for bit := 8 * begin; bit < 8*end; bit++ {
 		flipInPlace(t, path, bit/8, 1<<(bit%8))
 		for how, read := range map[string]func(*badger.Txn, []Key) []storedRecord{"gets": getEach, "a walk": walkAll} {
-			doubted, doubtsAll, s.corruptBlocks.errors = nil, false, nil
+			doubted, reportedAll, s.corruptBlocks.errors = nil, false, nil
 			txn := s.db.NewTransactionAt(math.MaxUint64, false)
 			for i, st := range read(txn, keys) {
 				switch got := values(st.record.Object); {
 				case strings.HasPrefix(got, "new"):
 					outcomes["found"]++
-				case st.err != nil, doubtsAll, slices.Contains(doubted, keys[i].Partition):
+				case st.err != nil, reportedAll, slices.Contains(doubted, keys[i].Partition):
 					outcomes["reported"]++
 				default:
 					if outcomes["hidden"]++; outcomes["hidden"] < 5 {
@@ -69,7 +69,8 @@ func TestDamagedIndexHidesNoRecordSilently(t *testing.T) {
 	}
 }
 
-// indexOf returns where the index of a table lies. After it come its length, a checksum, and the length of that.
+// indexOf returns the offsets of a table's index. The index is followed by its length, a checksum
+// and the checksum's length.
 func indexOf(t *testing.T, path string) (begin, end int) {
 	table, err := os.ReadFile(path)
 	if err != nil {
@@ -86,7 +87,8 @@ func getEach(txn *badger.Txn, keys []Key) (found []storedRecord) {
 	return found
 }
 
-// walkAll reads as a compaction does. A panic would end the process, before anything is dropped.
+// walkAll reads the records as a compaction does. A panic counts as reported corruption, because it
+// would crash the process before anything is dropped.
 func walkAll(txn *badger.Txn, keys []Key) (found []storedRecord) {
 	found = make([]storedRecord, len(keys))
 	defer func() {

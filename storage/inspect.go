@@ -46,7 +46,7 @@ var commitKey = []byte("!badger!txn")
 //	one full commit, wrong checksum    corrupt: the commit has changed since it was written
 //	several commits                    corrupt: the first was synced before the second began,
 //	                                   or Durability is OS and acknowledged writes are lost
-func validLogLength(log []byte) (end int, damaged bool) {
+func validLogLength(log []byte) (end int, corrupt bool) {
 	if len(log) < logHeaderBytes {
 		return 0, true
 	}

@@ -18,10 +18,10 @@ import (
 // loadBatch is how many writes of 64 clients one commit takes in a cluster of three.
 const loadBatch = 25
 
-// BenchmarkLoad is what a node of a cluster of three does for writes of 1 KiB over random keys: one
-// in three is a put, two are merges of what the other nodes minted, and objects know three actors.
-// Beside it the parts alone: Badger, reading each key and writing it in batches, and what the
-// benchmark itself costs.
+// BenchmarkLoad simulates one node of a three-node cluster that receives 1 KiB writes to random
+// keys. One in three is a put, the others are merges from the other nodes, and objects have three
+// actors. For comparison, it also measures Badger alone, reading each key and writing in batches,
+// and the load generator alone.
 func BenchmarkLoad(b *testing.B) {
 	for _, keys := range []int64{10_000, 1_000_000} {
 		b.Run(fmt.Sprintf("store/keys=%d", keys), func(b *testing.B) { benchmarkLoad(b, keys, false) })
@@ -78,7 +78,8 @@ func (g *loadGen) do(s *Store, done chan error) error {
 	return <-done
 }
 
-// reportCPU tells the processor time per operation, comparable on a machine that has other things to do.
+// reportCPU reports the throughput and the CPU time per operation. CPU time is comparable on a
+// shared machine.
 func reportCPU(b *testing.B, start time.Time, cpu time.Duration) {
 	b.StopTimer()
 	b.ReportMetric(float64((cpuTime(b)-cpu).Nanoseconds())/float64(b.N), "cpu-ns/op")
@@ -94,7 +95,7 @@ func loadValue() []byte {
 }
 
 func benchmarkLoad(b *testing.B, keys int64, get bool) {
-	s, err := Open(Config{Dir: b.TempDir(), Changed: func(Change) {}})
+	s, err := Open(Config{Dir: b.TempDir(), Observers: []Observer{{Committed: func(Change, vclock.Object, vclock.Object) {}}}})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -12,18 +12,19 @@ import (
 	"testing"
 )
 
-// mendedTest names, in the environment, the file of a test that this one has built and become.
-const mendedTest = "CARTWHEEL_MENDED_TEST"
+// patchedTestEnv is the environment variable with the path of the rebuilt test binary, which
+// TestMain deletes afterwards.
+const patchedTestEnv = "CARTWHEEL_PATCHED_TEST"
 
-// TestMain runs the tests on the mended source of Badger. "make test" builds them so; a plain "go test"
-// does not, and then builds them again and goes on as the result.
+// TestMain runs the tests with the patched Badger. "make test" builds them that way. A plain "go
+// test" does not, so TestMain then rebuilds the test binary and executes it.
 func TestMain(m *testing.M) {
 	if !Patched() {
-		fmt.Fprintln(os.Stderr, "storage: cannot run with the mended source of Badger:", becomeMended())
+		fmt.Fprintln(os.Stderr, "storage: cannot run with the patched Badger:", execPatchedTests())
 		os.Exit(1)
 	}
-	built := os.Getenv(mendedTest)
-	os.Unsetenv(mendedTest) // not for the children of tests
+	built := os.Getenv(patchedTestEnv)
+	os.Unsetenv(patchedTestEnv) // Child processes of tests must not inherit the variable.
 	code := m.Run()
 	if built != "" {
 		os.RemoveAll(filepath.Dir(built))
@@ -31,11 +32,12 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// becomeMended returns only if it fails.
-func becomeMended() error {
+// execPatchedTests builds the tests with the patched Badger, and replaces this process with the
+// result. It returns only on an error.
+func execPatchedTests() error {
 	flag, err := exec.Command("go", "run", "../internal/devtools/badgerpatch").Output()
 	if err != nil {
-		return fmt.Errorf("mend: %w", err)
+		return fmt.Errorf("patch Badger: %w", err)
 	}
 	dir, err := os.MkdirTemp("", "cartwheel-storage-")
 	if err != nil {
@@ -53,5 +55,5 @@ func becomeMended() error {
 		os.RemoveAll(dir)
 		return fmt.Errorf("build: %w\n%s", err, out)
 	}
-	return syscall.Exec(built, append([]string{built}, os.Args[1:]...), append(os.Environ(), mendedTest+"="+built))
+	return syscall.Exec(built, append([]string{built}, os.Args[1:]...), append(os.Environ(), patchedTestEnv+"="+built))
 }

@@ -12,24 +12,25 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// markerStore is a store whose tables a test lays out. It runs in a bubble.
-type markerStore struct {
+// layoutStore is a store whose tables a test arranges with manual flushes and compactions. It must
+// run in a synctest bubble.
+type layoutStore struct {
 	*Store
 	patchedDB
 	t *testing.T
 }
 
-func openMarkerStore(t *testing.T, cfg Config) markerStore {
-	return markerStoreOf(t, mustOpen(t, cfg))
+func openLayoutStore(t *testing.T, cfg Config) layoutStore {
+	return newLayoutStore(t, mustOpen(t, cfg))
 }
 
-func markerStoreOf(t *testing.T, s *Store) markerStore {
-	return markerStore{s, any(s.db).(patchedDB), t}
+func newLayoutStore(t *testing.T, s *Store) layoutStore {
+	return layoutStore{s, any(s.db).(patchedDB), t}
 }
 
-func (s markerStore) write(name string) { mustPut(s.t, s.Store, key(name), blind("v")) }
+func (s layoutStore) write(name string) { mustPut(s.t, s.Store, key(name), blindWrite("v")) }
 
-func (s markerStore) remove(name string) {
+func (s layoutStore) remove(name string) {
 	done := make(chan error, 1)
 	s.Drop(Drop{Key: key(name), Digest: mustGet(s.t, s.Store, key(name)).Digest(), Done: func(_ bool, err error) { done <- err }})
 	if err := <-done; err != nil {
@@ -37,14 +38,14 @@ func (s markerStore) remove(name string) {
 	}
 }
 
-func (s markerStore) mustCompact(level int, table uint64) {
+func (s layoutStore) mustCompact(level int, table uint64) {
 	s.t.Helper()
 	if synctest.Wait(); !s.runCompaction(s.t.Context(), s, level, table) {
 		s.t.Fatal("no compaction")
 	}
 }
 
-func (s markerStore) expect(name string, there bool) {
+func (s layoutStore) expect(name string, there bool) {
 	s.t.Helper()
 	s.cache.clear()
 	if mustGet(s.t, s.Store, key(name)).Missing() == there {
@@ -52,11 +53,12 @@ func (s markerStore) expect(name string, there bool) {
 	}
 }
 
-// While a slow compaction has the table with the value, Badger would merge the rest of level 0, in memory.
+// While a slow compaction is using the table with the value, the unpatched Badger would merge the
+// rest of level 0 in memory.
 func TestLevel0IsNotMergedInItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(200 * 365 * 24 * time.Hour) // Badger merges only old files, and their times are real
-		s := openMarkerStore(t, small(t.TempDir()))
+		time.Sleep(200 * 365 * 24 * time.Hour) // Badger merges only old files, and file times come from the real clock.
+		s := openLayoutStore(t, smallConfig(t.TempDir()))
 		s.write("k")
 		s.flushMemTable(s)
 		slow := make(chan struct{})
@@ -75,11 +77,11 @@ func TestLevel0IsNotMergedInItself(t *testing.T) {
 	})
 }
 
-// An earlier version's merge within level 0 gives old values a table with a high number.
+// In an older release, a merge within level 0 could put old values in a table with a high id.
 func TestMarkerDoesNotOvertakeValue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cfg := small(t.TempDir())
-		s := openMarkerStore(t, cfg)
+		cfg := smallConfig(t.TempDir())
+		s := openLayoutStore(t, cfg)
 		s.write("k")
 		s.FlushSoon()
 		s.remove("k")
@@ -90,17 +92,18 @@ func TestMarkerDoesNotOvertakeValue(t *testing.T) {
 			os.WriteFile(filepath.Join(cfg.Dir, badger.ManifestFilename), newManifest(map[uint64]uint8{2: 0, 3: 0, 4: 0}), 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		s = openMarkerStore(t, cfg)
+		s = openLayoutStore(t, cfg)
 		s.expect("k", false)
 		s.mustCompact(0, 0)
 		s.expect("k", false)
 	})
 }
 
-// dropUnderReader leaves a value and its marker in the last level, and returns the directory as a crash leaves it
-// while a reader is open. The reader has begun in the memtable, or in a table.
+// dropUnderReader leaves a value and its delete marker in the last level, and returns the directory
+// as a crash would leave it while a reader is open. inTable says whether the value was in a table
+// or in the memtable when the reader started.
 func dropUnderReader(t *testing.T, inTable bool) string {
-	s := openMarkerStore(t, small(t.TempDir()))
+	s := openLayoutStore(t, smallConfig(t.TempDir()))
 	if s.write("k"); inTable {
 		s.flushMemTable(s)
 	}
@@ -117,7 +120,7 @@ func dropUnderReader(t *testing.T, inTable bool) string {
 }
 
 func staysDropped(t *testing.T, dir string) {
-	s := openMarkerStore(t, small(dir))
+	s := openLayoutStore(t, smallConfig(dir))
 	s.expect("k", false)
 	tables := s.db.Tables()
 	last := tables[len(tables)-1]
@@ -141,11 +144,12 @@ func TestMarkerOutlivesTornManifest(t *testing.T) {
 	})
 }
 
-// Badger appends to the list of a compaction's tables, also when it gives the compaction up. If that is the list of level 0
-// itself, it overwrites the tables that were flushed meanwhile. No hook lies in that moment, so the test looks at the list.
+// Badger appends to a compaction's list of tables, even if it then abandons the compaction. If that
+// list aliases level 0's own list, the append overwrites tables that were flushed in the meantime.
+// There is no hook at that point, so the test inspects the list.
 func TestCompactionLeavesTheListOfLevel0Alone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openMarkerStore(t, small(t.TempDir()))
+		s := openLayoutStore(t, smallConfig(t.TempDir()))
 		s.write("k")
 		s.flushMemTable(s)
 		s.mustCompact(0, 0)

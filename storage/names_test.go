@@ -10,8 +10,8 @@ import (
 	"cartwheel/vclock"
 )
 
-// walkNames returns the names of a partition from a name on, those of live objects, and those that
-// are damaged.
+// walkNames returns all names in a partition starting at from, the names of the live objects, and
+// the names of the corrupt records.
 func walkNames(s *Store, partition uint16, from string) (all, live, damaged []string, err error) {
 	err = s.Names(false, func(n *Names) error {
 		for ok := n.Seek(partition, from); ok; ok = n.Next() {
@@ -34,10 +34,10 @@ func walkNames(s *Store, partition uint16, from string) (all, live, damaged []st
 	return all, live, damaged, err
 }
 
-// A walk over names finds what a scan finds, from every place on; hints and chunks are none of it.
+// From any start position, Names finds the same records as Scan, and no hints or chunks.
 func TestNamesEqualScan(t *testing.T) {
 	dir := t.TempDir()
-	s := mustOpen(t, small(dir))
+	s := mustOpen(t, smallConfig(dir))
 	rnd := rand.New(rand.NewPCG(1, 1))
 	sizes := []int{10, 10, 10, 1000, 60_000, 120_000} // the last ones go in chunks
 	for i := range 200 {
@@ -45,10 +45,10 @@ func TestNamesEqualScan(t *testing.T) {
 		if i%7 == 0 {
 			k.Hint = "owner"
 		}
-		w := vclock.Write{TakeLocal: rnd.IntN(2) == 0, Value: []byte(large(sizes[rnd.IntN(len(sizes))], "v"))}
+		w := vclock.Write{TakeLocal: rnd.IntN(2) == 0, Value: []byte(repeated(sizes[rnd.IntN(len(sizes))], "v"))}
 		if rnd.IntN(3) == 0 {
 			w.Value, w.Deleted = nil, true
-			w.Meta = []vclock.Pair{{Name: "a", Value: large(rnd.IntN(2)*60_000, "m")}} // tombstones in chunks, too
+			w.Meta = []vclock.Pair{{Name: "a", Value: repeated(rnd.IntN(2)*60_000, "m")}} // Some tombstones are chunked too.
 		}
 		mustPut(t, s, k, w)
 	}
@@ -73,14 +73,14 @@ func TestNamesEqualScan(t *testing.T) {
 			}
 		}
 		mustClose(t, s)
-		s = mustOpen(t, small(dir)) // and again from tables
+		s = mustOpen(t, smallConfig(dir)) // The second round reads from tables.
 	}
 }
 
-// A walk returns the objects that reads return, large and deleted ones, too.
+// Names.Object returns the same objects as Get, including large and deleted objects.
 func TestNamesHaveObjects(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
-	for i, w := range []vclock.Write{{Value: []byte("v")}, {Value: []byte(large(120_000, "v"))}, {Deleted: true}} {
+	s := mustOpen(t, smallConfig(t.TempDir()))
+	for i, w := range []vclock.Write{{Value: []byte("v")}, {Value: []byte(repeated(120_000, "v"))}, {Deleted: true}} {
 		mustPut(t, s, Key{Partition: 3, Name: fmt.Sprint("k", i)}, w)
 	}
 	found := 0
@@ -100,14 +100,14 @@ func TestNamesHaveObjects(t *testing.T) {
 	}
 }
 
-// A damaged record is reported, and the walk goes on after it.
-func TestNamesTellOfDamage(t *testing.T) {
+// A corrupt record is reported, and the iteration continues after it.
+func TestNamesReportCorruption(t *testing.T) {
 	var told []Key
-	cfg := small(t.TempDir())
-	cfg.Damaged = func(k Key) { told = append(told, k) }
+	cfg := smallConfig(t.TempDir())
+	observerOf(&cfg).RecordCorrupt = func(k Key) { told = append(told, k) }
 	s := mustOpen(t, cfg)
 	for _, name := range []string{"a", "b", "c", "d", "e"} {
-		mustPut(t, s, key(name), blind(map[bool]string{true: large(100_000, "v"), false: "v"}[name > "c"]))
+		mustPut(t, s, key(name), blindWrite(map[bool]string{true: repeated(100_000, "v"), false: "v"}[name > "c"]))
 	}
 	flipBit(t, s, recordKey(key("b")))
 	h := readRecord(readTxn(s), key("d")).head
@@ -119,15 +119,15 @@ func TestNamesTellOfDamage(t *testing.T) {
 		t.Errorf("all %q, live %q, damaged %q, %v", all, live, damaged, err)
 	}
 	if !slices.Equal(told, []Key{key("b"), key("d")}) || s.Stats().Corrupt != 2 {
-		t.Errorf("told of %v, %d counted", told, s.Stats().Corrupt)
+		t.Errorf("reported %v, %d counted", told, s.Stats().Corrupt)
 	}
 }
 
-// Lists bound their pages by Bytes, so it counts chunks, too.
-func TestNamesKnowTheSizeOfChunks(t *testing.T) {
+// Lists limit their pages with Names.Bytes, so it must include chunks.
+func TestNamesBytesIncludesChunks(t *testing.T) {
 	const size = 100_000
-	s := mustOpen(t, small(t.TempDir()))
-	mustPut(t, s, key("a"), blind(large(size, "v")))
+	s := mustOpen(t, smallConfig(t.TempDir()))
+	mustPut(t, s, key("a"), blindWrite(repeated(size, "v")))
 	err := s.Names(false, func(n *Names) error {
 		if !n.Seek(7, "") {
 			t.Fatal("no record")
@@ -142,11 +142,11 @@ func TestNamesKnowTheSizeOfChunks(t *testing.T) {
 	}
 }
 
-// Close lets a walk end at its next step and waits for it.
-func TestNamesEndWithClose(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
+// Close stops an iteration at its next step, and waits for it.
+func TestCloseStopsNames(t *testing.T) {
+	s := mustOpen(t, smallConfig(t.TempDir()))
 	for i := range 10 {
-		mustPut(t, s, key(fmt.Sprint(i)), blind("v"))
+		mustPut(t, s, key(fmt.Sprint(i)), blindWrite("v"))
 	}
 	closed := make(chan struct{})
 	err := s.Names(false, func(n *Names) error {
@@ -160,7 +160,7 @@ func TestNamesEndWithClose(t *testing.T) {
 		for !s.snapshots.isClosed() {
 		}
 		if n.Next() || n.Seek(7, "") {
-			t.Error("the walk goes on")
+			t.Error("the iteration continues after Close")
 		}
 		select {
 		case <-closed:
@@ -181,7 +181,7 @@ func TestNamesEndWithClose(t *testing.T) {
 func BenchmarkNames(b *testing.B) {
 	s := mustOpen(b, Config{Dir: b.TempDir(), Durability: OS})
 	for i := range 5000 {
-		mustPut(b, s, key(fmt.Sprintf("key-%09d", i)), blind(large(100, "v")))
+		mustPut(b, s, key(fmt.Sprintf("key-%09d", i)), blindWrite(repeated(100, "v")))
 	}
 	b.ReportAllocs()
 	for b.Loop() {
@@ -191,13 +191,13 @@ func BenchmarkNames(b *testing.B) {
 	}
 }
 
-// A settled walk has the writes that were given to the store before it, which may still wait for their
-// commit. A store that takes no writes is walked as it is.
-func TestSettledNamesHaveWhatWasGiven(t *testing.T) {
-	h := newHold()
-	s := mustOpenHooked(t, small(t.TempDir()), h.hooks)
-	mustPutHeld(t, s, h, key("first"), blind("v"))
-	s.Put(Put{Key: key("second"), Write: blind("v"), Done: func(_ vclock.Object, err error) {
+// With settled, Names includes all writes that were submitted earlier, even if they were not
+// committed yet. A failed store is read in its current state.
+func TestSettledNamesIncludeQueuedWrites(t *testing.T) {
+	h := newBatchGate()
+	s := mustOpenHooked(t, smallConfig(t.TempDir()), h.hooks)
+	mustPutHeld(t, s, h, key("first"), blindWrite("v"))
+	s.Put(Put{Key: key("second"), Write: blindWrite("v"), Done: func(_ vclock.Object, err error) {
 		if err != nil {
 			t.Error(err)
 		}
@@ -230,10 +230,10 @@ func TestSettledNamesHaveWhatWasGiven(t *testing.T) {
 	mustClose(t, s)
 }
 
-// Where the last write wins, a key that was last deleted is not live, however large its siblings
-// are. Elsewhere it is.
-func TestNamesWhereTheLastWins(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
+// In a last-write-wins bucket, a key whose latest sibling is a tombstone is not live, however large
+// its other siblings are. In other buckets it is live.
+func TestNamesInLastWriteWinsBuckets(t *testing.T) {
+	s := mustOpen(t, smallConfig(t.TempDir()))
 	at := func(run uint64, time vclock.Time, value string) vclock.Object {
 		w := vclock.Write{Time: time, Deleted: value == "", Value: []byte(value)}
 		return vclock.Record{}.Put(w, vclock.NewActors(run)).Object
@@ -241,9 +241,9 @@ func TestNamesWhereTheLastWins(t *testing.T) {
 	for name, o := range map[string][2]vclock.Object{
 		"alone":           {at(9, 1, "v"), vclock.Object{}},
 		"deleted":         {at(1, 10, "v"), at(2, 20, "")},
-		"deleted-large":   {at(1, 10, large(120_000, "v")), at(2, 20, "")},
+		"deleted-large":   {at(1, 10, repeated(120_000, "v")), at(2, 20, "")},
 		"kept":            {at(1, 30, "v"), at(2, 20, "")},
-		"kept-large":      {at(2, 30, large(120_000, "v")), at(1, 20, "")},
+		"kept-large":      {at(2, 30, repeated(120_000, "v")), at(1, 20, "")},
 		"tombstones":      {at(1, 30, ""), at(2, 20, "")},
 		"values":          {at(1, 30, "v"), at(2, 20, "v")},
 		"deleted-by-dot":  {at(1, 10, "v"), at(2, 10, "")},
@@ -252,7 +252,7 @@ func TestNamesWhereTheLastWins(t *testing.T) {
 		whole, _ := vclock.Merge(o[0], o[1])
 		mustMerge(t, s, key(name), whole)
 	}
-	asked := 0
+	calls := 0
 	live := func(lossy func([]byte) bool) (names []string) {
 		err := s.Names(true, func(n *Names) error {
 			for ok := n.Seek(key("").Partition, ""); ok; ok = n.Next() {
@@ -277,10 +277,10 @@ func TestNamesWhereTheLastWins(t *testing.T) {
 		t.Errorf("got %q, want %q", got, all)
 	}
 	want := []string{"alone", "kept", "kept-by-the-dot", "kept-large", "values"}
-	if got := live(func(name []byte) bool { asked++; return string(name) != "alone" }); !slices.Equal(got, want) {
+	if got := live(func(name []byte) bool { calls++; return string(name) != "alone" }); !slices.Equal(got, want) {
 		t.Errorf("where the last write wins: %q, want %q", got, want)
 	}
-	if asked < 7 {
-		t.Errorf("asked about %d records", asked)
+	if calls < 7 {
+		t.Errorf("asked about %d records", calls)
 	}
 }

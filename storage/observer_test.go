@@ -8,6 +8,15 @@ import (
 	"cartwheel/vclock"
 )
 
+// observerOf returns cfg's only observer, so that a test can set its callbacks. It first gives cfg
+// its own copy of the observer, because tests copy configurations.
+func observerOf(cfg *Config) *Observer {
+	own := make([]Observer, 1)
+	copy(own, cfg.Observers)
+	cfg.Observers = own
+	return &own[0]
+}
+
 // Each event reaches the observers in list order and then the deprecated callbacks, and all of them
 // are called before the write is acknowledged.
 func TestObserversAreCalledInOrder(t *testing.T) {
@@ -24,7 +33,7 @@ func TestObserversAreCalledInOrder(t *testing.T) {
 			Reverted:      func(_ []uint16, all bool) { record("%s: reverted %t", id, all) },
 		}
 	}
-	cfg := small(t.TempDir())
+	cfg := smallConfig(t.TempDir())
 	cfg.Observers = []Observer{observer("a"), {}, observer("b")}
 	old := observer("deprecated")
 	cfg.Damaged, cfg.DamagedHint, cfg.DamagedAll, cfg.Reverted = old.RecordCorrupt, old.HintCorrupt, old.StoreCorrupt, old.Reverted

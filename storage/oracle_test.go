@@ -13,16 +13,16 @@ import (
 	"cartwheel/vclock"
 )
 
-// oracle is the naive store: a map. It says what each operation must answer and leave; only the dots
-// of puts come from the store, and must be new.
+// oracle is a naive model of the store, based on a map. It predicts the result of each operation.
+// Only the dots of puts come from the store, and they must be new.
 type oracle struct {
 	t       *testing.T
 	objects map[Key]vclock.Object
-	dots    map[string]map[vclock.Dot]bool // by partition and name: copies of one object must not share dots
-	digests map[Key]uint64                 // as Observer.Committed tells
+	dots    map[string]map[vclock.Dot]bool // by partition and name, because a record and its hints must not share dots
+	digests map[Key]uint64                 // as reported to Observer.Committed
 }
 
-func (m *oracle) change(c Change) {
+func (m *oracle) change(c Change, _, _ vclock.Object) {
 	if c.Lost || c.Key.Hint != "" || m.digests[c.Key] != c.Old || c.Old == c.New {
 		m.t.Errorf("change %+v of a record with digest %x", c, m.digests[c.Key])
 	}
@@ -31,7 +31,8 @@ func (m *oracle) change(c Change) {
 	}
 }
 
-// put checks the object that a put left against the rules of vclock, with the values for the dots.
+// put checks the object that a put has produced against the rules of package vclock. It identifies
+// siblings by their values.
 func (m *oracle) put(k Key, w vclock.Write, got vclock.Object) {
 	before := m.objects[k]
 	context := w.Context
@@ -105,7 +106,7 @@ func (m *oracle) check(s *Store) {
 		}
 	}
 	if !maps.Equal(own, m.digests) {
-		m.t.Errorf("the changes tell of %d own records, there are %d", len(m.digests), len(own))
+		m.t.Errorf("the changes imply %d local records, there are %d", len(m.digests), len(own))
 	}
 	checkHints(m.t, s)
 }
@@ -123,10 +124,10 @@ func playAgainstMap(t *testing.T, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	m := &oracle{t: t, objects: map[Key]vclock.Object{}, dots: map[string]map[vclock.Dot]bool{},
 		digests: map[Key]uint64{}}
-	cfg := small(t.TempDir())
-	cfg.Changed = m.change
+	cfg := smallConfig(t.TempDir())
+	observerOf(&cfg).Committed = m.change
 	s := mustOpen(t, cfg)
-	var collected []vclock.Object // what other replicas may send, and what was seen to be dropped
+	var collected []vclock.Object // earlier objects, whose digests outdated drops use
 	for step := range 300 {
 		k := Key{
 			Partition: uint16(random.IntN(2)), Name: fmt.Sprint("k", random.IntN(3)),
@@ -136,7 +137,7 @@ func playAgainstMap(t *testing.T, seed uint64) {
 		case 0, 1, 2, 3:
 			w := vclock.Write{TakeLocal: random.IntN(3) == 0, Value: []byte(fmt.Sprint(step))}
 			if random.IntN(10) == 0 {
-				w.Value = append(w.Value, large(60_000+random.IntN(100_000), "v")...)
+				w.Value = append(w.Value, repeated(60_000+random.IntN(100_000), "v")...)
 			}
 			if len(m.objects[k].Siblings) > 0 && random.IntN(3) == 0 {
 				w.Context = m.objects[k].Clock
@@ -144,7 +145,7 @@ func playAgainstMap(t *testing.T, seed uint64) {
 			m.put(k, w, mustPut(t, s, k, w))
 			collected = append(collected, m.objects[k])
 		case 4, 5:
-			// Objects of the same name only: a dot belongs to one.
+			// Merge only objects of the same name, because a dot belongs to one object.
 			o := vclock.Record{}.Put(vclock.Write{Value: []byte(fmt.Sprint(step))},
 				vclock.NewActors(random.Uint64()|1)).Object
 			if other := (Key{Partition: k.Partition, Name: k.Name, Hint: "a"}); random.IntN(2) == 0 {
@@ -189,31 +190,31 @@ func playAgainstMap(t *testing.T, seed uint64) {
 	}
 }
 
-// TestBurstsAgainstAMap is TestAgainstAMap with many operations under way.
+// TestBurstsAgainstAMap is like TestAgainstAMap, but with many operations in flight.
 func TestBurstsAgainstAMap(t *testing.T) {
 	t.Parallel()
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
-	// The answers come one after the other, in the order of the operations: no lock is needed.
+	// The callbacks run one at a time, in the order of the operations, so the oracle needs no lock.
 	m := &oracle{t: t, objects: map[Key]vclock.Object{}, dots: map[string]map[vclock.Dot]bool{},
 		digests: map[Key]uint64{}}
-	cfg := small(t.TempDir())
-	cfg.Changed = m.change
+	cfg := smallConfig(t.TempDir())
+	observerOf(&cfg).Committed = m.change
 	s := mustOpen(t, cfg)
 	for round := range 20 {
-		var under sync.WaitGroup
+		var inFlight sync.WaitGroup
 		for i := range 60 {
-			under.Add(2)
+			inFlight.Add(2)
 			k := Key{Partition: uint16(random.IntN(2)), Name: fmt.Sprint("k", random.IntN(3)),
 				Hint: []string{"", "a", "b"}[random.IntN(3)]}
 			w := vclock.Write{TakeLocal: random.IntN(2) == 0, Value: []byte(fmt.Sprint(round, i))}
 			if random.IntN(10) == 0 {
-				w.Value = append(w.Value, large(30_000+random.IntN(50_000), "v")...)
+				w.Value = append(w.Value, repeated(30_000+random.IntN(50_000), "v")...)
 			}
 			follow := random.IntN(3)
-			// The second operation follows when the first is minted: it is in the same batch, in the next one or in
-			// a later one, and knows what may not be durable yet.
+			// The second operation is submitted when the first gets its dot. It lands in the same
+			// batch or a later one, and depends on state that may not be durable yet.
 			minted := func(o vclock.Object) {
 				if follow == 0 {
 					s.Drop(Drop{Key: k, Digest: o.Digest(), Done: func(dropped bool, err error) {
@@ -223,7 +224,7 @@ func TestBurstsAgainstAMap(t *testing.T) {
 						} else if same {
 							delete(m.objects, k)
 						}
-						under.Done()
+						inFlight.Done()
 					}})
 					return
 				}
@@ -235,19 +236,19 @@ func TestBurstsAgainstAMap(t *testing.T) {
 					if m.objects[k], _ = vclock.Merge(m.objects[k], o); err != nil {
 						t.Error(err)
 					}
-					under.Done()
+					inFlight.Done()
 				}})
 			}
 			s.Put(Put{Key: k, Write: w, Minted: minted, Done: func(o vclock.Object, err error) {
 				if m.put(k, w, o); err != nil {
 					t.Error(err)
 				}
-				under.Done()
+				inFlight.Done()
 			}})
 		}
-		under.Wait()
+		inFlight.Wait()
 		m.check(s)
-		if n := countKind(s, garbageKeyspace.prefix) + countKind(s, garbageKeyspace.prefix|hintFlag); n != 0 {
+		if n := countKeysWithPrefix(s, garbageKeyspace.prefix) + countKeysWithPrefix(s, garbageKeyspace.prefix|hintFlag); n != 0 {
 			t.Errorf("%d garbage entries are left", n)
 		}
 		if t.Failed() {

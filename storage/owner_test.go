@@ -8,12 +8,12 @@ import (
 	"cartwheel/storage/storagetest"
 )
 
-// A store that is not the one its node left must not open without an error: the node would answer
-// "not found" for values that it has acknowledged.
-func TestOpenKnowsItsOwner(t *testing.T) {
+// Open must reject a missing store or another node's store. Otherwise the node would respond "not
+// found" for values that it has acknowledged.
+func TestOpenChecksTheOwner(t *testing.T) {
 	dir := t.TempDir()
 	open := func(owner string, must bool) error {
-		cfg := small(dir)
+		cfg := smallConfig(dir)
 		cfg.Owner, cfg.MustExist = owner, must
 		s, err := Open(cfg)
 		if err == nil {
@@ -46,13 +46,13 @@ func TestOpenKnowsItsOwner(t *testing.T) {
 	}
 }
 
-// A damaged block may have had the note of the owner. The other records are still there, so the
-// store must open.
-func TestLostOwnerIsNoEmptyStore(t *testing.T) {
-	cfg := small(t.TempDir())
+// A corrupt block may have contained the owner entry. The other records still exist, so the store
+// must open.
+func TestStoreWithLostOwnerEntryOpens(t *testing.T) {
+	cfg := smallConfig(t.TempDir())
 	cfg.Owner = "n1"
 	s := mustOpen(t, cfg)
-	mustPut(t, s, key("k"), blind("v"))
+	mustPut(t, s, key("k"), blindWrite("v"))
 	overwrite(t, s, metadataKeyspace.appendKey(nil, Key{Name: "owner"}), nil)
 	mustClose(t, s)
 	cfg.MustExist = true
@@ -61,10 +61,10 @@ func TestLostOwnerIsNoEmptyStore(t *testing.T) {
 	}
 }
 
-// The node notes durably that it has a store as soon as Open returns. Without its owner after a power cut, the store would
-// look like a disk that is not mounted.
+// As soon as Open returns, the node durably records that it has a store. If a power failure then
+// lost the owner entry, the store would look like an unmounted disk.
 func TestOwnerIsSyncedUnderOS(t *testing.T) {
-	cfg := small(t.TempDir())
+	cfg := smallConfig(t.TempDir())
 	cfg.Owner, cfg.Durability = "a", OS
 	s, err := Open(cfg)
 	if err != nil {

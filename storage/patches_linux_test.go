@@ -17,8 +17,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// waits returns how often this thread has blocked, for example for the disk.
-func waits(b *testing.B) int64 {
+// voluntarySwitches returns how often this thread has blocked, for example on the disk.
+func voluntarySwitches(b *testing.B) int64 {
 	var used unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_THREAD, &used); err != nil {
 		b.Fatal(err)
@@ -108,7 +108,7 @@ func BenchmarkPatches(b *testing.B) {
 			if strings.HasPrefix(name, "cold") {
 				runtime.LockOSThread()
 				defer runtime.UnlockOSThread()
-				defer func(before int64) { b.ReportMetric(float64(waits(b)-before)/float64(b.N), "waits/op") }(waits(b))
+				defer func(before int64) { b.ReportMetric(float64(voluntarySwitches(b)-before)/float64(b.N), "waits/op") }(voluntarySwitches(b))
 			}
 			b.ReportAllocs()
 			cpu := cpuTime(b)

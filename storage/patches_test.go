@@ -19,8 +19,8 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 )
 
-// allocated returns how many bytes and objects the process allocates during f.
-func allocated(f func()) (bytes, objects uint64) {
+// measureAllocs returns how many bytes and objects the process allocates during f.
+func measureAllocs(f func()) (bytes, objects uint64) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	f()
@@ -97,7 +97,7 @@ func plainTable() table.Options {
 
 func TestRequestedCompactionDropsDeletedRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openMarkerStore(t, small(t.TempDir()))
+		s := openLayoutStore(t, smallConfig(t.TempDir()))
 		entries := func() (n uint32) {
 			for _, info := range s.db.Tables() {
 				n += info.KeyCount
@@ -122,8 +122,8 @@ func TestRequestedCompactionDropsDeletedRecords(t *testing.T) {
 func TestVersionKeptForAReaderCountsAsStale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const valueBytes = 20 << 10
-		s := openMarkerStore(t, small(t.TempDir()))
-		mustPut(t, s.Store, key("k"), blind(strings.Repeat("v", valueBytes)))
+		s := openLayoutStore(t, smallConfig(t.TempDir()))
+		mustPut(t, s.Store, key("k"), blindWrite(strings.Repeat("v", valueBytes)))
 		at, _ := s.snapshots.acquire()
 		defer s.snapshots.release(at)
 		s.write("k")
@@ -139,7 +139,7 @@ func TestLargeValueIsBufferedOnce(t *testing.T) {
 	value := y.ValueStruct{Value: make([]byte, mib)}
 	builder := table.NewTableBuilder(plainTable())
 	defer builder.Close()
-	bytes, _ := allocated(func() {
+	bytes, _ := measureAllocs(func() {
 		builder.Add(y.KeyWithTs(numberedKey(1), 1), value, 0)
 		builder.Add(y.KeyWithTs(numberedKey(2), 1), y.ValueStruct{}, 0) // finishes the first block
 	})
@@ -151,7 +151,7 @@ func TestLargeValueIsBufferedOnce(t *testing.T) {
 func TestTableBuildersAllocateOnDemand(t *testing.T) {
 	large := plainTable()
 	large.TableSize = 16 * mib
-	if bytes, _ := allocated(func() { table.NewTableBuilder(large).Close() }); bytes > mib {
+	if bytes, _ := measureAllocs(func() { table.NewTableBuilder(large).Close() }); bytes > mib {
 		t.Errorf("an empty builder allocated %d bytes", bytes)
 	}
 }
@@ -181,7 +181,7 @@ func TestCompactionHasOnePartPerFourCPUs(t *testing.T) {
 
 // Searching a table allocates an iterator, so the allocations count the tables that were searched.
 func TestGetSkipsOlderTables(t *testing.T) {
-	db, k := openBareDB(t, small(t.TempDir()), nil), numberedKey(0)
+	db, k := openBareDB(t, smallConfig(t.TempDir()), nil), numberedKey(0)
 	var allocations []float64
 	for range 4 {
 		db.set(nil, k)
@@ -195,9 +195,9 @@ func TestGetSkipsOlderTables(t *testing.T) {
 
 func TestGetCopiesItsValueOnce(t *testing.T) {
 	const valueBytes, gets = 64 << 10, 20
-	db := openBareDB(t, small(t.TempDir()), nil)
+	db := openBareDB(t, smallConfig(t.TempDir()), nil)
 	db.fill(1, valueBytes)
-	bytes, _ := allocated(func() {
+	bytes, _ := measureAllocs(func() {
 		for range gets {
 			db.get(numberedKey(0))
 		}
@@ -222,7 +222,7 @@ func (w memTableWatcher) Debugf(format string, _ ...any) {
 
 func TestCommitWritesOnItsOwnGoroutine(t *testing.T) {
 	var stack string
-	db := openBareDB(t, small(t.TempDir()), func(o *badger.Options) { o.Logger = memTableWatcher{&stack} })
+	db := openBareDB(t, smallConfig(t.TempDir()), func(o *badger.Options) { o.Logger = memTableWatcher{&stack} })
 	if db.fill(1, 1); !strings.Contains(stack, t.Name()) {
 		t.Errorf("another goroutine wrote to the memtable:\n%s", stack)
 	}
@@ -230,12 +230,12 @@ func TestCommitWritesOnItsOwnGoroutine(t *testing.T) {
 
 func TestLogEntriesAreEncodedWithoutAllocating(t *testing.T) {
 	const entries = 500
-	db := openBareDB(t, small(t.TempDir()), nil)
+	db := openBareDB(t, smallConfig(t.TempDir()), nil)
 	txn := db.NewTransactionAt(0, true)
 	for i := range entries {
 		db.must(txn.Set(numberedKey(i), nil))
 	}
-	_, objects := allocated(func() { db.must(txn.CommitAt(1, nil)) })
+	_, objects := measureAllocs(func() { db.must(txn.CommitAt(1, nil)) })
 	if objects > 2*entries {
 		t.Errorf("committing %d entries allocated %d objects", entries, objects)
 	}
@@ -247,7 +247,7 @@ func TestMemTableInsertDoesNotAllocate(t *testing.T) {
 	for i := range keys {
 		keys[i] = y.KeyWithTs(numberedKey(i), 1)
 	}
-	_, objects := allocated(func() {
+	_, objects := measureAllocs(func() {
 		for _, k := range keys {
 			list.Put(k, y.ValueStruct{})
 		}

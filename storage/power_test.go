@@ -16,17 +16,18 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// powerCut is a directory as a power cut would have left it.
+// powerCut is a copy of a directory in the state that a power failure would leave.
 type powerCut struct {
 	dir  string
-	acks map[Key]string // by key, the value of the last write that was acknowledged before
+	acks map[Key]string // last value of each key that was acknowledged before the copy
 }
 
-// powerCuts lets many writers run, takes copies of the directory as power cuts in the middle of
-// commits would leave them, opens each, and returns how many acknowledged writes are missing in them.
+// powerCuts runs many writers, and copies the directory as power failures during commits would
+// leave it. It opens each copy, and returns how many acknowledged writes it has checked and how
+// many of them are missing.
 //
-// What counts as lost in a power cut is not what the store says but what the kernel says: see
-// package storagetest. So the same run without syncs must lose writes, and does: the test below it.
+// The kernel, not the store, decides which pages count as lost (see package storagetest). The same
+// run without syncs must therefore lose writes, as TestPowerCutLosesWritesWithoutSync checks.
 func powerCuts(t *testing.T, durability Durability, cuts int) (acknowledged, lost int) {
 	t.Helper()
 	var (
@@ -49,7 +50,7 @@ func powerCuts(t *testing.T, durability Durability, cuts int) (acknowledged, los
 		mu.Lock()
 		c := powerCut{dir: filepath.Join(t.TempDir(), "cut"), acks: maps.Clone(acks)}
 		mu.Unlock()
-		// Beside the commit: some copies have none, some a part, some all of it.
+		// Copy concurrently with the commit, so that copies have none, part or all of it.
 		copying := make(chan error, 1)
 		go func() { copying <- storagetest.CrashCopy(dir, c.dir, seed+uint64(count)) }()
 		err := commit(txn, at)
@@ -59,7 +60,7 @@ func powerCuts(t *testing.T, durability Durability, cuts int) (acknowledged, los
 		}
 		return err
 	}
-	cfg := small(dir)
+	cfg := smallConfig(dir)
 	cfg.Durability = durability
 	s := mustOpenHooked(t, cfg, h)
 	var writers sync.WaitGroup
@@ -87,8 +88,8 @@ func powerCuts(t *testing.T, durability Durability, cuts int) (acknowledged, los
 	return acknowledged, lost
 }
 
-// writeUntil writes to keys of its own until stop is closed. So the order of the acknowledgements of a
-// key is that of its writes. Many keys are overwritten, some values are large.
+// writeUntil writes until stop is closed. Each writer has its own keys, so a key's writes are
+// acknowledged in order. Many keys are overwritten, and some values are large.
 func writeUntil(t *testing.T, s *Store, writer int, stop chan struct{}, acknowledged func(Key, string)) {
 	random := rand.New(rand.NewPCG(uint64(writer), 0))
 	for i := 0; ; i++ {
@@ -114,8 +115,8 @@ func writeUntil(t *testing.T, s *Store, writer int, stop chan struct{}, acknowle
 // lost opens the directory and returns how many acknowledged writes it lacks.
 func (c powerCut) lost(t *testing.T, durability Durability) (n int) {
 	t.Helper()
-	cfg := small(c.dir)
-	cfg.DamagedAll = func(string) {
+	cfg := smallConfig(c.dir)
+	observerOf(&cfg).StoreCorrupt = func(string) {
 		if durability == Fsync {
 			t.Errorf("a commit that was cut off in %s counts as damage", c.dir)
 		}
@@ -126,7 +127,7 @@ func (c powerCut) lost(t *testing.T, durability Durability) (n int) {
 		if err != nil {
 			t.Fatalf("%s: %v", k.Name, err)
 		}
-		if o.Missing() || older(values(o), want) {
+		if o.Missing() || isOlderValue(values(o), want) {
 			n++
 		}
 	}
@@ -134,8 +135,9 @@ func (c powerCut) lost(t *testing.T, durability Durability) (n int) {
 	return n
 }
 
-// older reports whether value a was written before value b: both begin with their number.
-func older(a, b string) bool {
+// isOlderValue reports whether value a was written before value b. Both start with their sequence
+// number.
+func isOlderValue(a, b string) bool {
 	var i, j int
 	fmt.Sscan(strings.SplitN(a, ":", 2)[0], &i)
 	fmt.Sscan(strings.SplitN(b, ":", 2)[0], &j)
@@ -151,8 +153,8 @@ func TestPowerCutLosesNothingAcknowledged(t *testing.T) {
 	}
 }
 
-// The test above can fail: without syncs, power cuts lose acknowledged writes. That is what
-// durability "os" says it does.
+// This shows that TestPowerCutLosesNothingAcknowledged can fail. With Durability OS, a power
+// failure loses acknowledged writes, as documented.
 func TestPowerCutLosesWritesWithoutSync(t *testing.T) {
 	if _, lost := powerCuts(t, OS, 4); lost == 0 {
 		t.Error("nothing was lost without syncs: the power cut cuts nothing")
@@ -169,9 +171,9 @@ func TestAcknowledgedMeansSynced(t *testing.T) {
 		n, err := storagetest.Unsynced(dir)
 		unsynced, failed, checks = unsynced+n, errors.Join(failed, err), checks+1
 	}
-	s := mustOpenHooked(t, small(dir), h)
+	s := mustOpenHooked(t, smallConfig(dir), h)
 	for i := range 40 {
-		mustPut(t, s, key(fmt.Sprint(i)), blind(large(60_000, "v")))
+		mustPut(t, s, key(fmt.Sprint(i)), blindWrite(repeated(60_000, "v")))
 	}
 	if errors.Is(failed, errors.ErrUnsupported) {
 		t.Skip(failed)
@@ -181,17 +183,17 @@ func TestAcknowledgedMeansSynced(t *testing.T) {
 	}
 }
 
-// TestPowerCutLeavesWhatAskedForTheDisk: a merge with Sync is durable on a node that otherwise does with the page
-// cache, also if it finds nothing new, and in whichever of several logs it is.
-func TestPowerCutLeavesWhatAskedForTheDisk(t *testing.T) {
+// With Durability OS, a merge with Sync is on disk when it completes, even if it changes nothing
+// and the object is in an older log.
+func TestMergeWithSyncSurvivesPowerCut(t *testing.T) {
 	dir := t.TempDir()
-	cfg := small(dir)
+	cfg := smallConfig(dir)
 	cfg.Durability = OS
 	s := mustOpen(t, cfg)
 	defer mustClose(t, s)
-	o := mustPut(t, s, key("k"), blind("v"))
+	o := mustPut(t, s, key("k"), blindWrite("v"))
 	for i := range 40 { // more than two memtables
-		mustPut(t, s, key(fmt.Sprint(i)), blind(strings.Repeat("v", 64<<10)))
+		mustPut(t, s, key(fmt.Sprint(i)), blindWrite(strings.Repeat("v", 64<<10)))
 	}
 	done := make(chan error, 1)
 	s.Merge(Merge{Key: key("k"), Object: o, Sync: true, Done: func(err error) { done <- err }})

@@ -11,14 +11,15 @@ import (
 	"cartwheel/vclock"
 )
 
-// Waiting writes share their waits for a slow disk. With a fast one no record is looked up twice.
-func TestWritesReadASlowDiskAtOnce(t *testing.T) {
+// On a slow disk, queued writes read their records concurrently. On a fast disk, no record is
+// looked up twice.
+func TestWritesPrefetchOnASlowDisk(t *testing.T) {
 	const writes = 340
 	for _, c := range []struct {
 		name    string
 		read    time.Duration
-		every   int64 // of so many first lookups one goes to the disk
-		again   bool  // so do later ones
+		every   int64 // one in this many lookups is slow
+		again   bool  // whether repeated lookups are also slow
 		within  time.Duration
 		lookups int64
 	}{
@@ -37,10 +38,10 @@ func TestWritesReadASlowDiskAtOnce(t *testing.T) {
 						time.Sleep(c.read)
 					}
 				}
-				s := mustOpenHooked(t, small(t.TempDir()), h)
+				s := mustOpenHooked(t, smallConfig(t.TempDir()), h)
 				began, done := time.Now(), make(chan error, writes)
 				for i := range writes {
-					s.Put(Put{Key: key(fmt.Sprint(i)), Write: blind(fmt.Sprint("v", i)), Done: func(_ vclock.Object, err error) { done <- err }})
+					s.Put(Put{Key: key(fmt.Sprint(i)), Write: blindWrite(fmt.Sprint("v", i)), Done: func(_ vclock.Object, err error) { done <- err }})
 				}
 				for range writes {
 					if err := <-done; err != nil {

@@ -13,22 +13,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What a killed process had written and not synced must be durable before it is read again: else a
-// merge would be acknowledged on the strength of bytes that a power cut can take away.
+// A killed process's unsynced log must be synced before it is replayed. Otherwise a merge could be
+// acknowledged based on bytes that a power failure can still lose.
 func TestLogsOfAKilledProcessAreSyncedBeforeReplay(t *testing.T) {
 	dir := t.TempDir()
-	cfg := small(dir)
+	cfg := smallConfig(dir)
 	cfg.Durability = OS
 	s := mustOpen(t, cfg)
-	mustPut(t, s, key("k"), blind(large(10_000, "v")))
-	killed := copyDir(t, dir) // written just now, so in the page cache only
+	mustPut(t, s, key("k"), blindWrite(repeated(10_000, "v")))
+	killed := copyDir(t, dir) // The copy is only in the page cache.
 	entries, err := os.ReadDir(killed)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), disk.LogSuffix) {
-			touch(t, filepath.Join(killed, e.Name()))
+			mapAndRead(t, filepath.Join(killed, e.Name()))
 		}
 	}
 	unsynced := func() int64 {
@@ -52,8 +52,8 @@ func TestLogsOfAKilledProcessAreSyncedBeforeReplay(t *testing.T) {
 	}
 }
 
-// touch maps a file and reads it, so that the kernel reports on its pages.
-func touch(t *testing.T, path string) {
+// mapAndRead maps a file and reads it, so that the kernel reports on its pages.
+func mapAndRead(t *testing.T, path string) {
 	t.Helper()
 	f, err := os.Open(path)
 	if err != nil {
@@ -73,5 +73,5 @@ func touch(t *testing.T, path string) {
 	for at := 0; at < len(data); at += os.Getpagesize() {
 		sum ^= data[at]
 	}
-	t.Logf("%s sums to %d", path, sum) // or the compiler would leave out the reading
+	t.Logf("%s sums to %d", path, sum) // Use the sum, so that the compiler keeps the reads.
 }

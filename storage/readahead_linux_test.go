@@ -17,16 +17,16 @@ import (
 	"cartwheel/storage/internal/disk"
 )
 
-// TestLogsAreNotReadAhead: the kernel knows of every mapped log, the first and those that come with
-// full memtables, that it is not read in order.
+// Read-ahead is disabled for every mapped log, both the first and those that are created when a
+// memtable is full.
 func TestLogsAreNotReadAhead(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
+	s := mustOpen(t, smallConfig(t.TempDir()))
 	defer mustClose(t, s)
-	first := adviceOf(t, s.cfg.Dir, disk.LogSuffix)
+	first := readAheadDisabled(t, s.cfg.Dir, disk.LogSuffix)
 	for i := range 40 { // 2.5 MiB, more than two memtables
-		mustPut(t, s, key(fmt.Sprint(i)), blind(strings.Repeat("v", 64<<10)))
+		mustPut(t, s, key(fmt.Sprint(i)), blindWrite(strings.Repeat("v", 64<<10)))
 	}
-	later := adviceOf(t, s.cfg.Dir, disk.LogSuffix)
+	later := readAheadDisabled(t, s.cfg.Dir, disk.LogSuffix)
 	if len(first) == 0 || len(later) == 0 {
 		t.Fatalf("no mapped logs: %v, then %v", first, later)
 	}
@@ -45,21 +45,21 @@ func TestLogsAreNotReadAhead(t *testing.T) {
 	}
 }
 
-// The kernel knows the same of tables, those that Open finds and those that come later: of a database
-// larger than the memory each read would bring in megabytes, and drive out what others need.
+// Read-ahead is also disabled for existing and new tables. Otherwise, in a database larger than
+// memory, each read would load megabytes and evict other pages.
 func TestTablesAreNotReadAhead(t *testing.T) {
 	dir := t.TempDir()
 	fill := func(s *Store, from int) {
 		for i := range 40 { // more than two memtables
-			mustPut(t, s, key(fmt.Sprint(from+i)), blind(strings.Repeat("v", 64<<10)))
+			mustPut(t, s, key(fmt.Sprint(from+i)), blindWrite(strings.Repeat("v", 64<<10)))
 		}
 	}
-	s := mustOpen(t, small(dir))
+	s := mustOpen(t, smallConfig(dir))
 	fill(s, 0)
 	mustClose(t, s)
-	s = mustOpen(t, small(dir))
+	s = mustOpen(t, smallConfig(dir))
 	defer mustClose(t, s)
-	first := adviceOf(t, dir, disk.TableSuffix)
+	first := readAheadDisabled(t, dir, disk.TableSuffix)
 	for path, random := range first {
 		if !random {
 			t.Errorf("%s, found by Open, is read ahead", path)
@@ -67,7 +67,7 @@ func TestTablesAreNotReadAhead(t *testing.T) {
 	}
 	fill(s, 40)
 	for begun := time.Now(); ; <-time.After(20 * time.Millisecond) {
-		later := adviceOf(t, dir, disk.TableSuffix)
+		later := readAheadDisabled(t, dir, disk.TableSuffix)
 		random := 0
 		for _, r := range later {
 			if r {
@@ -83,8 +83,9 @@ func TestTablesAreNotReadAhead(t *testing.T) {
 	}
 }
 
-// adviceOf returns for each mapped file in dir whose name ends so whether the kernel was told not to read ahead.
-func adviceOf(t *testing.T, dir, suffix string) map[string]bool {
+// readAheadDisabled reports, for each mapped file in dir with the given suffix, whether read-ahead
+// is disabled.
+func readAheadDisabled(t *testing.T, dir, suffix string) map[string]bool {
 	t.Helper()
 	maps, err := os.ReadFile("/proc/self/smaps")
 	if err != nil {
@@ -105,13 +106,13 @@ func adviceOf(t *testing.T, dir, suffix string) map[string]bool {
 	return advice
 }
 
-// Who walks through a table that is not in memory waits for few of its pages.
-func TestScansAskForPagesAhead(t *testing.T) {
+// A scan of a table that is not in memory waits for only a few of its pages.
+func TestScansReadAhead(t *testing.T) {
 	const values, valueBytes = 4000, 1 << 10
 	cfg := Config{Dir: t.TempDir(), Durability: OS}
 	s := mustOpen(t, cfg)
 	for i := range values {
-		mustPut(t, s, key(fmt.Sprint(i)), blind(strings.Repeat("v", valueBytes)))
+		mustPut(t, s, key(fmt.Sprint(i)), blindWrite(strings.Repeat("v", valueBytes)))
 	}
 	mustClose(t, s)
 	s = mustOpen(t, cfg)
@@ -162,7 +163,7 @@ func adviseMappings(t testing.TB, path string, advice uintptr) {
 	}
 }
 
-// evict takes a mapped file out of memory.
+// evict removes a mapped file from the page cache.
 func evict(t testing.TB, path string) {
 	adviseMappings(t, path, unix.MADV_DONTNEED)
 	f, err := os.Open(path)

@@ -86,9 +86,9 @@ func (w *writer) addObsoleteBytes(n int64) error {
 // corrupt, or an older version did not write it, all tables count as obsolete, and that value is
 // stored through w.
 func (s *Store) loadObsoleteBytes(txn *badger.Txn, w *writer) error {
-	stale, known, _ := readMetadata(txn, obsoleteBytesKey)
+	obsolete, known, _ := readMetadata(txn, obsoleteBytesKey)
 	if known {
-		s.obsoleteBytes.Store(int64(stale))
+		s.obsoleteBytes.Store(int64(obsolete))
 		return nil
 	}
 	s.obsoleteBytes.Store(s.tableBytes.Load())
@@ -110,14 +110,14 @@ func (s *Store) runReclaimer() {
 		return
 	}
 	for quiet := 0; ; {
-		deletedBefore, staleBefore := s.deletedBytes.Load(), s.obsoleteBytes.Load()
+		deletedBefore, obsoleteBefore := s.deletedBytes.Load(), s.obsoleteBytes.Load()
 		for range reclaimInterval / monitorInterval {
 			if !s.sleepAndRelieveDisk(db) {
 				return
 			}
 		}
 		deleted, stale, tables := s.deletedBytes.Load(), s.obsoleteBytes.Load(), s.tableBytes.Load()
-		if quiet++; stale-staleBefore > obsoleteStep {
+		if quiet++; stale-obsoleteBefore > obsoleteStep {
 			quiet = 0
 		}
 		if needsReclaim(deleted, deletedBefore, tables, s.cfg.MemTableBytes) ||
@@ -145,10 +145,10 @@ func (s *Store) sleepAndRelieveDisk(db patchedDB) bool {
 	return true
 }
 
-// needsUrgentReclaim reports whether a store in read-only mode should start a reclaim round. stale
-// and before are the obsolete bytes now and one second ago. Even a small amount is worth a round
-// once it has nearly stopped growing. It also stops growing when deletes have used up their part of
-// the reserve.
+// needsUrgentReclaim reports whether a store in read-only mode should start a reclaim round.
+// obsolete and before are the obsolete bytes now and one second ago. Even a small amount is worth a
+// round once it has nearly stopped growing. It also stops growing when deletes have used up their
+// part of the reserve.
 func needsUrgentReclaim(stale, before int64) bool {
 	return stale >= obsoleteStep && stale-before <= stale/growthDivisor
 }

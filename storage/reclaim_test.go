@@ -14,7 +14,8 @@ import (
 	"cartwheel/vclock"
 )
 
-// onDisk returns the space that the files of dir take. Logs are sparse.
+// onDisk returns the disk space that the files in dir occupy, which for sparse logs is less than
+// their size.
 func onDisk(t *testing.T, dir string) (n int64) {
 	synctest.Wait()
 	entries, err := os.ReadDir(dir)
@@ -29,18 +30,20 @@ func onDisk(t *testing.T, dir string) (n int64) {
 	return n
 }
 
-// stock is records in 250 partitions. Two of five partitions go.
-type stock struct {
+// recordSet describes equally sized records in 250 partitions. Its remove method deletes two fifths
+// of the partitions.
+type recordSet struct {
 	t       *testing.T
 	records int
 	size    int
 }
 
-func (stock) key(i int) Key   { return Key{Partition: uint16(i % 250), Name: fmt.Sprint("key", i)} }
-func (stock) goes(i int) bool { return i%5 < 2 }
+func (recordSet) key(i int) Key        { return Key{Partition: uint16(i % 250), Name: fmt.Sprint("key", i)} }
+func (recordSet) isRemoved(i int) bool { return i%5 < 2 }
 
-// each runs an operation for each record, a hundred at once.
-func (c stock) each(do func(i int, done func(error))) {
+// forEach runs an asynchronous operation for each record, in bursts of a hundred, and waits for all
+// of them.
+func (c recordSet) forEach(do func(i int, done func(error))) {
 	var open sync.WaitGroup
 	for i := range c.records {
 		open.Add(1)
@@ -57,20 +60,20 @@ func (c stock) each(do func(i int, done func(error))) {
 	open.Wait()
 }
 
-// fill returns the size of the directory.
-func (c stock) fill(s *Store) int64 {
-	w := blind(strings.Repeat("v", c.size))
-	c.each(func(i int, done func(error)) {
+// fill writes all records and returns the size of the directory.
+func (c recordSet) fill(s *Store) int64 {
+	w := blindWrite(strings.Repeat("v", c.size))
+	c.forEach(func(i int, done func(error)) {
 		s.Put(Put{Key: c.key(i), Write: w, Done: func(_ vclock.Object, err error) { done(err) }})
 	})
 	time.Sleep(5 * time.Second) // sleep-ok: in a bubble
 	return onDisk(c.t, s.cfg.Dir)
 }
 
-func (c stock) remove(s *Store, tombstones bool) {
-	c.each(func(i int, done func(error)) {
+func (c recordSet) remove(s *Store, tombstones bool) {
+	c.forEach(func(i int, done func(error)) {
 		switch k := c.key(i); {
-		case !c.goes(i):
+		case !c.isRemoved(i):
 			done(nil)
 		case tombstones:
 			s.Put(Put{Key: k, Write: vclock.Write{Deleted: true, TakeLocal: true}, Done: func(_ vclock.Object, err error) { done(err) }})
@@ -80,8 +83,9 @@ func (c stock) remove(s *Store, tombstones bool) {
 	})
 }
 
-// shrinks checks that the directory shrinks while the store is idle, and that the right values are left.
-func (c stock) shrinks(s *Store, full int64) {
+// checkShrinks checks that the directory shrinks while the store is idle, and that the right values
+// remain.
+func (c recordSet) checkShrinks(s *Store, full int64) {
 	time.Sleep(time.Minute) // sleep-ok: in a bubble
 	now, live := onDisk(c.t, s.cfg.Dir), int64(c.records*c.size)*3/5
 	c.t.Logf("%s before, %s after, %s of values", megabytes(full), megabytes(now), megabytes(live))
@@ -89,23 +93,23 @@ func (c stock) shrinks(s *Store, full int64) {
 		c.t.Errorf("the space has not come back; %d bytes count as deleted", s.deletedBytes.Load())
 	}
 	mustClose(c.t, s)
-	s = mustOpen(c.t, small(s.cfg.Dir))
+	s = mustOpen(c.t, smallConfig(s.cfg.Dir))
 	for i := range c.records {
-		if o := mustGet(c.t, s, c.key(i)); (o.Missing() || o.Siblings[0].Deleted) != c.goes(i) {
+		if o := mustGet(c.t, s, c.key(i)); (o.Missing() || o.Siblings[0].Deleted) != c.isRemoved(i) {
 			c.t.Fatalf("record %d has %d siblings", i, len(o.Siblings))
 		}
 	}
 }
 
 //test:heavy
-func TestSpaceComesBack(t *testing.T) {
+func TestDeletedSpaceIsReclaimed(t *testing.T) {
 	if !Patched() {
 		t.Skip("this Badger makes no compactions on request (internal/devtools/badgerpatch)")
 	}
 	for _, name := range []string{"level 0", "several levels", "chunks", "tombstones", "restart", "old reader", "no room"} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := stock{t, 500, 16 << 10}
+				c := recordSet{t, 500, 16 << 10}
 				switch name {
 				case "several levels":
 					c.records = 3500
@@ -116,7 +120,7 @@ func TestSpaceComesBack(t *testing.T) {
 				free.Store(1 << 40)
 				h := defaultHooks()
 				h.free = func(string) (int64, error) { return free.Load(), nil }
-				cfg := small(t.TempDir())
+				cfg := smallConfig(t.TempDir())
 				s := mustOpenHooked(t, cfg, h)
 				full := c.fill(s)
 				at, _ := s.snapshots.acquire()
@@ -137,13 +141,13 @@ func TestSpaceComesBack(t *testing.T) {
 					}
 					free.Store(1 << 40)
 				}
-				c.shrinks(s, full)
+				c.checkShrinks(s, full)
 			})
 		})
 	}
 }
 
-func TestReclaimDue(t *testing.T) {
+func TestNeedsReclaim(t *testing.T) {
 	for _, c := range []struct {
 		name                    string
 		deleted, before, tables int64

@@ -54,8 +54,8 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// The layout is on users' disks: it must not change.
-func TestKeysAreWhatIsOnDisks(t *testing.T) {
+// This layout is on users' disks, so it must not change.
+func TestKeysMatchTheDiskFormat(t *testing.T) {
 	own := Key{Partition: 0x0102, Name: "name"}
 	hint := Key{Partition: 0x0102, Name: "name", Hint: "owner"}
 	for want, got := range map[string][]byte{
@@ -83,7 +83,7 @@ func FuzzParseKey(f *testing.F) {
 		f.Add(garbageKey(k, 1))
 	}
 	f.Add([]byte("\x82\x85\x00owner\x00\x01n")) // a length with two encodings
-	f.Add([]byte("\x82\x00\x00\x01n"))          // a hint for nobody
+	f.Add([]byte("\x82\x00\x00\x01n"))          // a hint with an empty owner
 	f.Add([]byte("\x82\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for _, ks := range keyspaces {
@@ -126,7 +126,7 @@ func TestKeysAreOneToOne(t *testing.T) {
 	}
 }
 
-func TestRoomGrowsWithTheDatabase(t *testing.T) {
+func TestReserveGrowsWithTheDatabase(t *testing.T) {
 	cases := []struct{ tables, least, most int64 }{
 		{0, 70 * mib, 80 * mib},           // five tables of 15 MiB and a transaction
 		{100 * mib, 170 * mib, 180 * mib}, // and one copy of a small database
@@ -144,7 +144,8 @@ func TestRoomGrowsWithTheDatabase(t *testing.T) {
 	}
 }
 
-// Replicas that flush at the same moment stop all of a quorum: each owner has a size of memtables.
+// If all replicas flushed at the same moment, the whole quorum would stall, so each node has its
+// own memtable size.
 func TestMemTablesDifferByOwner(t *testing.T) {
 	seen := map[int64]bool{}
 	for i := range 1000 {

@@ -11,22 +11,22 @@ import (
 	"cartwheel/vclock"
 )
 
-// Badger replays a log into one memtable and ends the process ("Arena too small") if that is smaller
-// than the log's was. Found by a simulated history, when each life drew a size. Records are as small
-// as they get: a memtable takes the most beside its log.
+// Badger replays a log into one memtable, and exits the process ("Arena too small") if that
+// memtable is smaller than the one that wrote the log. The records are as small as possible,
+// because a memtable is then largest relative to its log.
 //
 //test:heavy
 func TestLogsOfLargerMemTables(t *testing.T) {
 	const writes, atOnce = 30000, 1000
 	name := func(i int) Key { return key(fmt.Sprint(i)) }
 	dir := t.TempDir()
-	cfg := small(dir)
+	cfg := smallConfig(dir)
 	cfg.MemTableBytes = 16 * mib
 	s := mustOpen(t, cfg)
 	done := make(chan error, atOnce)
 	for i := 0; i < writes; i += atOnce {
 		for j := range atOnce {
-			s.Put(Put{Key: name(i + j), Write: blind(""), Done: func(_ vclock.Object, err error) { done <- err }})
+			s.Put(Put{Key: name(i + j), Write: blindWrite(""), Done: func(_ vclock.Object, err error) { done <- err }})
 		}
 		for range atOnce {
 			if err := <-done; err != nil {
@@ -39,9 +39,9 @@ func TestLogsOfLargerMemTables(t *testing.T) {
 		t.Run(fmt.Sprint("cut by a former replay=", cut), func(t *testing.T) {
 			dir := copyDir(t, killed)
 			if cut {
-				cutLogs(t, dir)
+				truncateLogs(t, dir)
 			}
-			s := mustOpen(t, small(dir))
+			s := mustOpen(t, smallConfig(dir))
 			for i := range writes {
 				if o := mustGet(t, s, name(i)); len(o.Siblings) != 1 {
 					t.Fatalf("%d has %d siblings", i, len(o.Siblings))
@@ -54,8 +54,8 @@ func TestLogsOfLargerMemTables(t *testing.T) {
 	}
 }
 
-// cutLogs cuts each log to its content, as Badger does once it has replayed it.
-func cutLogs(t *testing.T, dir string) {
+// truncateLogs truncates each log to its content, as Badger does after replaying it.
+func truncateLogs(t *testing.T, dir string) {
 	t.Helper()
 	logs, err := filepath.Glob(filepath.Join(dir, "*"+disk.LogSuffix))
 	if err != nil || len(logs) == 0 {

@@ -112,14 +112,14 @@ func (v salvager) quarantinePath(name string) (string, error) {
 	}
 }
 
-// replaceFile atomically replaces the named file with data, and quarantines the old content, which
-// the caller passes as damaged (nil if the file is missing). The directory always contains the old
-// or the new file, because without a MANIFEST Badger would delete all tables.
-func (v salvager) replaceFile(name string, damaged, data []byte) error {
+// replaceFile atomically replaces the named file with data, and quarantines its previous content
+// old, which is nil if the file is missing. The directory always contains the old or the new file,
+// because without a MANIFEST Badger would delete all tables.
+func (v salvager) replaceFile(name string, old, data []byte) error {
 	kept, err := v.quarantinePath(name)
 	// A hard link takes no space, and leaves the original name in place.
-	if err == nil && damaged != nil && os.Link(filepath.Join(v.dir, name), kept) != nil {
-		err = os.WriteFile(kept, damaged, 0o600) // This file system has no hard links.
+	if err == nil && old != nil && os.Link(filepath.Join(v.dir, name), kept) != nil {
+		err = os.WriteFile(kept, old, 0o600) // This file system has no hard links.
 	}
 	temp := filepath.Join(v.dir, name+salvageSuffix)
 	if err == nil {
@@ -191,11 +191,11 @@ func (v salvager) repairLog(name string) error {
 	if err != nil && !errors.Is(err, syscall.EIO) {
 		return fmt.Errorf("read log: %w", err)
 	}
-	end, damaged := validLogLength(data)
-	damaged = damaged || err != nil // The disk could not read the rest.
+	end, corrupt := validLogLength(data)
+	corrupt = corrupt || err != nil // The disk could not read the rest.
 	// Logs are never encrypted, so a nonzero encryption key id is corrupt.
 	hasKeyID := len(data) >= 8 && !isAllZero(data[:8])
-	if !damaged && !hasKeyID {
+	if !corrupt && !hasKeyID {
 		return nil
 	}
 	original := data
@@ -204,7 +204,7 @@ func (v salvager) repairLog(name string) error {
 		data = slices.Clone(data)
 		clear(data[:8])
 	}
-	if damaged {
+	if corrupt {
 		v.reportLoss(name, fmt.Errorf("only the first %d bytes of the file are readable", end))
 	}
 	if end <= logHeaderBytes {
@@ -411,9 +411,9 @@ func (v salvager) inspectTables() (map[uint64]tableFile, error) {
 }
 
 // inspectTable verifies the footer and the index of a table file, and returns the table's highest
-// commit timestamp. damage is set if the table is corrupt or the disk cannot read it. err is set
-// for any other I/O error.
-func inspectTable(path string) (newest uint64, damage, err error) {
+// commit timestamp. corruption is set if the table is corrupt or the disk cannot read it. err is
+// set for any other I/O error.
+func inspectTable(path string) (newest uint64, corruption, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return 0, nil, fmt.Errorf("inspect table: %w", err)
@@ -430,9 +430,9 @@ func inspectTable(path string) (newest uint64, damage, err error) {
 	} else if err != nil {
 		return 0, nil, fmt.Errorf("inspect table: %w", err)
 	}
-	end, damage := parseTableFooter(last, info.Size())
-	if damage != nil {
-		return 0, damage, nil
+	end, corruption := parseTableFooter(last, info.Size())
+	if corruption != nil {
+		return 0, corruption, nil
 	}
 	index := make([]byte, end.length)
 	if _, err := f.ReadAt(index, end.index); errors.Is(err, syscall.EIO) {
@@ -440,6 +440,6 @@ func inspectTable(path string) (newest uint64, damage, err error) {
 	} else if err != nil {
 		return 0, nil, fmt.Errorf("inspect table: %w", err)
 	}
-	newest, damage = indexMaxVersion(index, end.sum)
-	return newest, damage, nil
+	newest, corruption = indexMaxVersion(index, end.sum)
+	return newest, corruption, nil
 }

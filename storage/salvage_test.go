@@ -15,12 +15,12 @@ import (
 	"cartwheel/storage/internal/disk"
 )
 
-// A list of tables that is older than the tables costs nothing: neither those that it does not know yet, nor the
-// content of those that a compaction has replaced since.
+// A MANIFEST that is older than the tables loses no data, neither from tables that it does not list
+// yet nor from tables that a compaction has since replaced.
 func TestOlderManifest(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		t.Run(fmt.Sprint("compacted since=", compacted), func(t *testing.T) {
-			cfg := small(t.TempDir())
+			cfg := smallConfig(t.TempDir())
 			cfg.Durability = OS
 			manifest := filepath.Join(cfg.Dir, badger.ManifestFilename)
 			const records = 600
@@ -32,7 +32,7 @@ func TestOlderManifest(t *testing.T) {
 				}
 				s := mustOpenHooked(t, cfg, h)
 				for i := range records / 2 {
-					mustPut(t, s, scattered(life*records/2+i), blind(strings.Repeat("v", 8<<10)))
+					mustPut(t, s, scatteredKey(life*records/2+i), blindWrite(strings.Repeat("v", 8<<10)))
 				}
 				if life == 1 && compacted {
 					await(t, "the compaction", func() bool { return s.db.Levels()[0].NumTables == 0 })
@@ -48,26 +48,27 @@ func TestOlderManifest(t *testing.T) {
 			if err := os.WriteFile(manifest, older, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			var told doubted
-			told.watch(&cfg)
+			var told corruptionReports
+			told.observe(&cfg)
 			s := mustOpen(t, cfg)
-			if n := missing(s, records); n != 0 || told.all != compacted {
-				t.Errorf("%d of %d records are gone; told of damage: %t", n, records, told.all)
+			if n := countMissing(s, records); n != 0 || told.all != compacted {
+				t.Errorf("%d of %d records are gone; corruption reported: %t", n, records, told.all)
 			}
 		})
 	}
 }
 
-// Without its list of tables Badger would delete them all, and the store count as one whose disk is not mounted.
+// Without a MANIFEST, Badger would delete all tables, and the store would look like an unmounted
+// disk.
 func TestMissingManifest(t *testing.T) {
 	for _, flushed := range []bool{false, true} {
 		t.Run(fmt.Sprint("flushed=", flushed), func(t *testing.T) {
-			cfg := small(t.TempDir())
+			cfg := smallConfig(t.TempDir())
 			cfg.Owner = "n1"
 			s := mustOpen(t, cfg)
 			const records = 30
 			for i := range records {
-				mustPut(t, s, scattered(i), blind("v"))
+				mustPut(t, s, scatteredKey(i), blindWrite("v"))
 			}
 			if flushed {
 				mustClose(t, s)
@@ -78,20 +79,20 @@ func TestMissingManifest(t *testing.T) {
 				t.Fatal(err)
 			}
 			cfg.MustExist = true
-			var told doubted
-			told.watch(&cfg)
+			var told corruptionReports
+			told.observe(&cfg)
 			s = mustOpen(t, cfg)
-			if n := missing(s, records); n != 0 || !told.all {
-				t.Errorf("%d of %d records are gone; told of damage: %t", n, records, told.all)
+			if n := countMissing(s, records); n != 0 || !told.all {
+				t.Errorf("%d of %d records are gone; corruption reported: %t", n, records, told.all)
 			}
 		})
 	}
 }
 
-// The table that says whose the objects are is damaged, and the start that sets it aside ends
-// before it has written that anew. The next one must not take the database for one that is empty.
+// The table with the owner entry is corrupt, and a start fails before it has written that entry
+// again. The next start must not mistake the database for an empty one.
 func TestStartAfterInterruptedSalvage(t *testing.T) {
-	cfg := small(t.TempDir())
+	cfg := smallConfig(t.TempDir())
 	cfg.Owner = "n1"
 	mustClose(t, mustOpen(t, cfg))
 	path := tablePath(cfg.Dir, tableIDs(t, cfg.Dir)[0])
@@ -112,8 +113,9 @@ func TestStartAfterInterruptedSalvage(t *testing.T) {
 	mustOpen(t, cfg)
 }
 
-// What was set aside may be the only copy, and Badger gives names again: all of it is kept.
-func TestDamagedFilesAreAllKept(t *testing.T) {
+// A quarantined file may be the only copy, and Badger reuses file names, so every version must be
+// kept.
+func TestQuarantineNeverOverwritesAFile(t *testing.T) {
 	v := salvager{dir: t.TempDir()}
 	path := filepath.Join(v.dir, "1.mem")
 	for _, content := range []string{"a", "b"} {
@@ -135,14 +137,14 @@ func TestDamagedFilesAreAllKept(t *testing.T) {
 	}
 }
 
-// A commit that a crash has cut off was not acknowledged, and must not look like damage: after a
-// power cut of all nodes none would answer reads. What was synced and cannot be read is damage,
-// also in the last commit.
-func TestTornLogIsNoDamage(t *testing.T) {
-	cfg := small(t.TempDir())
+// A commit that a crash has torn was never acknowledged, and must not count as corruption.
+// Otherwise no node would serve reads after a cluster-wide power failure. Synced data that cannot
+// be read is corruption, even in the last commit.
+func TestTornLogIsNotCorruption(t *testing.T) {
+	cfg := smallConfig(t.TempDir())
 	s := mustOpen(t, cfg)
 	for i := range 5 {
-		mustPut(t, s, scattered(i), blind(strings.Repeat("v", 20_000)))
+		mustPut(t, s, scatteredKey(i), blindWrite(strings.Repeat("v", 20_000)))
 	}
 	logs, err := filepath.Glob(filepath.Join(cfg.Dir, "*"+disk.LogSuffix))
 	if err != nil || len(logs) != 1 {
@@ -154,7 +156,7 @@ func TestTornLogIsNoDamage(t *testing.T) {
 	}
 	used := len(bytes.TrimRight(log, "\x00"))
 	whole, _ := validLogLength(log)
-	last := bytes.LastIndex(log[:used-100], commitKey) // of the commit before the last one
+	last := bytes.LastIndex(log[:used-100], commitKey) // the end of the second-to-last commit
 	for _, c := range []struct {
 		what    string
 		change  func(log []byte)
@@ -180,12 +182,12 @@ func TestTornLogIsNoDamage(t *testing.T) {
 
 // Badger does not open a database with tables that overlap below level 0.
 func TestOverlappingTables(t *testing.T) {
-	cfg := small(t.TempDir())
+	cfg := smallConfig(t.TempDir())
 	const records = 20
 	for life := range 2 {
 		s := mustOpen(t, cfg)
 		for i := life; i < records; i += 2 {
-			mustPut(t, s, scattered(i), blind("v"))
+			mustPut(t, s, scatteredKey(i), blindWrite("v"))
 		}
 		mustClose(t, s)
 	}
@@ -196,20 +198,20 @@ func TestOverlappingTables(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(cfg.Dir, badger.ManifestFilename), newManifest(levels), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	var told doubted
-	told.watch(&cfg)
-	if n := missing(mustOpen(t, cfg), records); n != 0 || !told.all {
-		t.Errorf("%d of %d records are gone; told of damage: %t", n, records, told.all)
+	var told corruptionReports
+	told.observe(&cfg)
+	if n := countMissing(mustOpen(t, cfg), records); n != 0 || !told.all {
+		t.Errorf("%d of %d records are gone; corruption reported: %t", n, records, told.all)
 	}
 }
 
 // killedWithLog returns the configuration of a store that was killed with records in its only log, and the path of that log.
 func killedWithLog(t *testing.T) (cfg Config, log string) {
 	t.Helper()
-	cfg = small(t.TempDir())
+	cfg = smallConfig(t.TempDir())
 	s := mustOpen(t, cfg)
 	for i := range 5 {
-		mustPut(t, s, scattered(i), blind(strings.Repeat("v", 20_000)))
+		mustPut(t, s, scatteredKey(i), blindWrite(strings.Repeat("v", 20_000)))
 	}
 	cfg.Dir = copyDir(t, cfg.Dir)
 	logs, err := filepath.Glob(filepath.Join(cfg.Dir, "*"+disk.LogSuffix))
@@ -219,7 +221,7 @@ func killedWithLog(t *testing.T) (cfg Config, log string) {
 	return cfg, logs[0]
 }
 
-// A store that was killed has a log. If it has none, acknowledged writes went with it.
+// A killed store always has a log. If the log is missing, acknowledged writes were lost with it.
 func TestLostLogIsNoticed(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(log string) error
@@ -234,52 +236,53 @@ func TestLostLogIsNoticed(t *testing.T) {
 			if err := c.change(log); err != nil {
 				t.Fatal(err)
 			}
-			for _, want := range []bool{c.lost, false} { // an orderly stop leaves no log, and loses nothing
-				var told doubted
-				told.watch(&cfg)
+			for _, want := range []bool{c.lost, false} { // A clean shutdown leaves no log and loses nothing.
+				var told corruptionReports
+				told.observe(&cfg)
 				mustClose(t, mustOpen(t, cfg))
 				if told.all != want {
-					t.Errorf("told of damage: %t, want %t", told.all, want)
+					t.Errorf("corruption reported: %t, want %t", told.all, want)
 				}
 			}
 		})
 	}
 }
 
-// A crash leaves a log its length. One that ends within a commit was cut by something else, as by a copy that broke off.
-func TestShortLogIsDamage(t *testing.T) {
+// A crash does not change a log's length. A log that ends within a commit was truncated by
+// something else, such as an interrupted copy.
+func TestTruncatedLogIsCorruption(t *testing.T) {
 	cfg, log := killedWithLog(t)
 	if err := os.Truncate(log, 64<<10); err != nil {
 		t.Fatal(err)
 	}
-	var told doubted
-	told.watch(&cfg)
-	if n := missing(mustOpen(t, cfg), 5); n != 2 || !told.all {
-		t.Errorf("%d of 5 records are gone; told of damage: %t", n, told.all)
+	var told corruptionReports
+	told.observe(&cfg)
+	if n := countMissing(mustOpen(t, cfg), 5); n != 2 || !told.all {
+		t.Errorf("%d of 5 records are gone; corruption reported: %t", n, told.all)
 	}
 }
 
-// The log names the table that is gone, and not only the list that has it.
+// The error names the missing table, and not only the MANIFEST.
 func TestMissingTableIsNamed(t *testing.T) {
-	cfg := small(t.TempDir())
+	cfg := smallConfig(t.TempDir())
 	mustClose(t, mustOpen(t, cfg))
 	path := tablePath(cfg.Dir, tableIDs(t, cfg.Dir)[0])
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	var said string
-	v := salvager{dir: cfg.Dir, reportLoss: func(_ string, why error) { said += why.Error() }}
-	if err := v.repairTables(); err != nil || !strings.Contains(said, filepath.Base(path)) {
-		t.Errorf("said %q: %v", said, err)
+	var message string
+	v := salvager{dir: cfg.Dir, reportLoss: func(_ string, why error) { message += why.Error() }}
+	if err := v.repairTables(); err != nil || !strings.Contains(message, filepath.Base(path)) {
+		t.Errorf("said %q: %v", message, err)
 	}
 }
 
-// A crash ends a log at a sector boundary, which can lie anywhere in the last commit.
-func TestLogThatEndsAtAnySectorIsNoDamage(t *testing.T) {
-	cfg := small(t.TempDir())
+// A crash tears a log at a sector boundary, which can lie anywhere in the last commit.
+func TestLogTornAtAnySectorIsNotCorruption(t *testing.T) {
+	cfg := smallConfig(t.TempDir())
 	s := mustOpen(t, cfg)
 	for i := range 400 {
-		mustPut(t, s, scattered(i), blind(strings.Repeat("v", 300+i)))
+		mustPut(t, s, scatteredKey(i), blindWrite(strings.Repeat("v", 300+i)))
 	}
 	logs, err := filepath.Glob(filepath.Join(cfg.Dir, "*"+disk.LogSuffix))
 	if err != nil || len(logs) != 1 {

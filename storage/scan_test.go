@@ -39,8 +39,8 @@ func scanKeys(items []Item) []Key {
 
 func TestScanRanges(t *testing.T) {
 	dir := t.TempDir()
-	s := mustOpen(t, small(dir))
-	// Owners of which one begins like the other, partitions whose bytes look like a name's.
+	s := mustOpen(t, smallConfig(dir))
+	// Use owners that are prefixes of each other, and partitions whose bytes look like names.
 	owners := []string{"", "a", "aa", "b", strings.Repeat("o", maxHintOwnerBytes)}
 	partitions := []uint16{0, 1, 7, 0x0161, 65535}
 	names := []string{"\x00", "a", "a\x00", "aa", "b", "\xff\xff"}
@@ -49,9 +49,9 @@ func TestScanRanges(t *testing.T) {
 			for _, name := range names {
 				value := fmt.Sprint(owner, p, name)
 				if name == "aa" {
-					value += large(100_000, "x") // in chunks
+					value += repeated(100_000, "x") // in chunks
 				}
-				mustPut(t, s, Key{Partition: p, Name: name, Hint: owner}, blind(value))
+				mustPut(t, s, Key{Partition: p, Name: name, Hint: owner}, blindWrite(value))
 			}
 		}
 	}
@@ -96,7 +96,7 @@ func TestScanRanges(t *testing.T) {
 		}
 		check(Scan{Hint: "nobody", AllPartitions: true}, nil)
 		mustClose(t, s)
-		s = mustOpen(t, small(dir)) // and again from tables
+		s = mustOpen(t, smallConfig(dir)) // The second round reads from tables.
 	}
 	for prefix, want := range map[string]bool{"a": true, "zz": false} {
 		if got, err := s.HasPrefix(prefix); err != nil || got != want {
@@ -105,16 +105,16 @@ func TestScanRanges(t *testing.T) {
 	}
 }
 
-func TestHasPrefixLooksAtOwnRecordsOnly(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
-	mustPut(t, s, hint("owner", "bucket/k"), blind("v"))
+func TestHasPrefixIgnoresHints(t *testing.T) {
+	s := mustOpen(t, smallConfig(t.TempDir()))
+	mustPut(t, s, hint("owner", "bucket/k"), blindWrite("v"))
 	if got, err := s.HasPrefix("bucket/"); got || err != nil {
 		t.Errorf("a hint counts as the node's own: %t, %v", got, err)
 	}
 }
 
-func TestScanRefuses(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
+func TestScanRejectsInvalidRanges(t *testing.T) {
+	s := mustOpen(t, smallConfig(t.TempDir()))
 	visit := func(Item) bool { t.Error("visited"); return true }
 	for name, r := range map[string]Scan{
 		"all own records":       {AllPartitions: true},
@@ -132,15 +132,15 @@ func TestScanRefuses(t *testing.T) {
 }
 
 func TestScanStopsAndReadsOneSnapshot(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
+	s := mustOpen(t, smallConfig(t.TempDir()))
 	for i := range 5 {
-		mustPut(t, s, key(fmt.Sprint(i)), blind("old"))
+		mustPut(t, s, key(fmt.Sprint(i)), blindWrite("old"))
 	}
 	var got []string
 	err := s.Scan(Scan{Partition: 7, Visit: func(i Item) bool {
 		got = append(got, i.Key.Name+values(i.Object))
 		mustPut(t, s, key("3"), vclock.Write{TakeLocal: true, Value: []byte("new")})
-		mustPut(t, s, key("2"+i.Key.Name), blind("between"))
+		mustPut(t, s, key("2"+i.Key.Name), blindWrite("between"))
 		return i.Key.Name != "3"
 	}})
 	if err != nil || fmt.Sprint(got) != "[0old 1old 2old 3old]" {
@@ -151,23 +151,23 @@ func TestScanStopsAndReadsOneSnapshot(t *testing.T) {
 	}
 }
 
-func TestScanDeliversDamage(t *testing.T) {
+func TestScanDeliversCorruptItems(t *testing.T) {
 	var damaged []Key
-	cfg := small(t.TempDir())
-	cfg.Damaged = func(k Key) { damaged = append(damaged, k) }
+	cfg := smallConfig(t.TempDir())
+	observerOf(&cfg).RecordCorrupt = func(k Key) { damaged = append(damaged, k) }
 	s := mustOpen(t, cfg)
 	for _, owner := range []string{"", "owner"} {
 		for _, name := range []string{"a", "b", "c", "d"} {
-			mustPut(t, s, hint(owner, name), blind(large(100_000, name)))
+			mustPut(t, s, hint(owner, name), blindWrite(repeated(100_000, name)))
 		}
-		mustPut(t, s, hint(owner, "e"), blind("e"))
-		flipBit(t, s, recordKey(hint(owner, "b"))) // a head
+		mustPut(t, s, hint(owner, "e"), blindWrite("e"))
+		flipBit(t, s, recordKey(hint(owner, "b"))) // a chunk header
 		txn := readTxn(s)
 		h := readRecord(txn, hint(owner, "c")).head
 		txn.Discard()
 		flipBit(t, s, chunkKey(hint(owner, "c"), h.generation, 1))
 		flipBit(t, s, recordKey(hint(owner, "e")))
-		// A key that the store never writes.
+		// The store never writes such a key.
 		overwrite(t, s, recordKey(hint(owner, strings.Repeat("n", maxNameBytes+1))), []byte("x"))
 
 		before := s.Stats().Corrupt
@@ -187,18 +187,18 @@ func TestScanDeliversDamage(t *testing.T) {
 		}
 	}
 	if want := []Key{key("b"), key("c"), key("e"), {Partition: 7}}; !slices.Equal(damaged, want) {
-		t.Errorf("told of %v, want the own ones %v", damaged, want)
+		t.Errorf("reported %v, want the own ones %v", damaged, want)
 	}
 }
 
-// Damage on the disk below Badger. Opening (which looks for garbage and counts hints), scanning and looking for a
-// prefix go on, and what is left out was told.
-func TestScanSurvivesDamagedBlocks(t *testing.T) {
+// Table blocks are corrupted on disk. Open, which looks for garbage and counts hints, Scan and
+// HasPrefix all keep working, and any skipped records are reported.
+func TestScanSurvivesCorruptBlocks(t *testing.T) {
 	dir := t.TempDir()
-	s := mustOpen(t, small(dir))
+	s := mustOpen(t, smallConfig(dir))
 	for i := range 200 {
 		for _, owner := range []string{"", "owner"} {
-			mustPut(t, s, hint(owner, fmt.Sprintf("%s%03d", strings.Repeat("k", i%7), i)), blind(large(200, "v")))
+			mustPut(t, s, hint(owner, fmt.Sprintf("%s%03d", strings.Repeat("k", i%7), i)), blindWrite(repeated(200, "v")))
 		}
 	}
 	mustClose(t, s)
@@ -206,10 +206,10 @@ func TestScanSurvivesDamagedBlocks(t *testing.T) {
 	leftOut, delivered := 0, 0
 	for range 15 {
 		damaged := copyDir(t, dir)
-		damageTables(t, damaged, random)
+		corruptTables(t, damaged, random)
 		var told atomic.Int64
-		cfg := small(damaged)
-		cfg.Damaged = func(k Key) { told.Add(1) }
+		cfg := smallConfig(damaged)
+		observerOf(&cfg).RecordCorrupt = func(k Key) { told.Add(1) }
 		s, err := Open(cfg)
 		if err != nil {
 			t.Fatal(err)
@@ -231,7 +231,7 @@ func TestScanSurvivesDamagedBlocks(t *testing.T) {
 			if items < 200 {
 				leftOut++
 				if told.Load() == 0 {
-					t.Errorf("nobody was told of the damage that left %d items of 200", items)
+					t.Errorf("no corruption was reported, but the scan found only %d items of 200", items)
 				}
 			}
 			if items > 1000 {
@@ -249,8 +249,8 @@ func TestScanSurvivesDamagedBlocks(t *testing.T) {
 	}
 }
 
-// damageTables overwrites some bytes in the blocks of each table, and leaves the index behind them.
-func damageTables(t *testing.T, dir string, random *rand.Rand) {
+// corruptTables overwrites some bytes in the blocks of each table, but leaves the index intact.
+func corruptTables(t *testing.T, dir string, random *rand.Rand) {
 	t.Helper()
 	tables, err := filepath.Glob(filepath.Join(dir, "*.sst"))
 	if err != nil || len(tables) == 0 {
@@ -270,19 +270,19 @@ func damageTables(t *testing.T, dir string, random *rand.Rand) {
 	}
 }
 
-// Began has its place among the writes: what is queued before it is in the scan and was reported,
-// what is queued after it is neither. All of them wait in one queue here.
-func TestBeganStandsBetweenBatches(t *testing.T) {
-	hold := newHold()
-	cfg := small(t.TempDir())
+// Began is ordered with the writes. Writes that are queued before it are in the scan and have been
+// reported, and later writes are neither. In this test they all wait in the queue together.
+func TestBeganIsOrderedWithWrites(t *testing.T) {
+	hold := newBatchGate()
+	cfg := smallConfig(t.TempDir())
 	var events []string
-	cfg.Changed = func(c Change) { events = append(events, c.Key.Name) }
+	observerOf(&cfg).Committed = func(c Change, _, _ vclock.Object) { events = append(events, c.Key.Name) }
 	s := mustOpenHooked(t, cfg, hold.hooks)
-	mustPutHeld(t, s, hold, key("0"), blind("v"))
+	mustPutHeld(t, s, hold, key("0"), blindWrite("v"))
 	var wg sync.WaitGroup
 	submit := func(name string) {
 		wg.Add(1)
-		s.Put(Put{Key: key(name), Write: blind(name), Done: func(vclock.Object, error) { wg.Done() }})
+		s.Put(Put{Key: key(name), Write: blindWrite(name), Done: func(vclock.Object, error) { wg.Done() }})
 	}
 	scans := make([][]string, 3)
 	scan := func(n int) {
@@ -319,9 +319,9 @@ func TestBeganStandsBetweenBatches(t *testing.T) {
 	}
 }
 
-func TestScanOfAFencedStore(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
-	mustPut(t, s, key("acknowledged"), blind("v"))
+func TestScanOfAFailedStore(t *testing.T) {
+	s := mustOpen(t, smallConfig(t.TempDir()))
+	mustPut(t, s, key("acknowledged"), blindWrite("v"))
 	s.markFailed(errors.New("the disk is on fire"), false)
 	if items := collectScan(t, s, Scan{Partition: 7}); len(items) != 1 {
 		t.Errorf("%d items", len(items))
@@ -342,8 +342,8 @@ func TestScanOfAFencedStore(t *testing.T) {
 	}
 }
 
-// A scan with Began waits behind a batch that hangs. Its caller is told when the store fences, and
-// when the disk comes back the scan does not begin after all.
+// A scan with Began waits behind a hung batch. It returns an error when the store fails, and does
+// not start when the disk recovers.
 func TestScanBehindAHungCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := defaultHooks()
@@ -356,12 +356,12 @@ func TestScanBehindAHungCommit(t *testing.T) {
 			return commit(txn, at)
 		}
 		var changes atomic.Int64
-		cfg := small(t.TempDir())
-		cfg.Changed = func(Change) { changes.Add(1) }
+		cfg := smallConfig(t.TempDir())
+		observerOf(&cfg).Committed = func(Change, vclock.Object, vclock.Object) { changes.Add(1) }
 		s := mustOpenHooked(t, cfg, h)
 		hanging.Store(true)
 		done := make(chan error, 1)
-		s.Put(Put{Key: key("k"), Write: blind("v"), Done: func(_ vclock.Object, err error) { done <- err }})
+		s.Put(Put{Key: key("k"), Write: blindWrite("v"), Done: func(_ vclock.Object, err error) { done <- err }})
 		err := s.Scan(Scan{Partition: 7, Began: func() { began.Store(true) }, Visit: func(Item) bool { return true }})
 		if !errors.Is(err, ErrFenced) || !errors.Is(<-done, ErrFenced) || changes.Load() != 0 {
 			t.Errorf("got %v, %d changes", err, changes.Load())
@@ -371,18 +371,18 @@ func TestScanBehindAHungCommit(t *testing.T) {
 		if began.Load() || len(s.snapshots.open) != 0 {
 			t.Errorf("began: %t, %d snapshots in use", began.Load(), len(s.snapshots.open))
 		}
-		// The record is there after all, so who follows the changes was told.
+		// The record has become durable after all, so the observers were notified.
 		if changes.Load() != 1 {
 			t.Errorf("%d changes reported, want the one that became durable late", changes.Load())
 		}
 	})
 }
 
-// The guard has fenced the store just when a scan began: the caller has its answer, so nobody would
-// release the snapshot.
+// The watchdog fails the store just as a scan takes its snapshot. The caller has already received
+// an error, so the committer must release the snapshot.
 func TestSnapshotOfAnAbandonedScanIsReleased(t *testing.T) {
 	s := &Store{queue: newQueue(1, 1), snapshots: newSnapshots(5)}
-	o := &op{kind: opSnapshot, onSnapshot: func() {}, doneSnapshot: func(uint64, error) { t.Error("answered twice") }}
+	o := &op{kind: opSnapshot, onSnapshot: func() {}, doneSnapshot: func(uint64, error) { t.Error("completed twice") }}
 	if err := s.takeSnapshot(o); err != nil || o.snapshotTS != 5 {
 		t.Fatalf("snapshot %d, %v", o.snapshotTS, err)
 	}
@@ -392,7 +392,8 @@ func TestSnapshotOfAnAbandonedScanIsReleased(t *testing.T) {
 	}
 }
 
-// A scan reads the snapshot that the committer took when it called Began, however late it comes to it.
+// A scan reads the snapshot that the committer took when it called Began, however late the scan's
+// goroutine runs.
 func TestScanReadsTheSnapshotOfBegan(t *testing.T) {
 	s := &Store{queue: newQueue(1, 1), snapshots: newSnapshots(5)}
 	got := make(chan uint64, 1)
@@ -416,13 +417,13 @@ func TestScanReadsTheSnapshotOfBegan(t *testing.T) {
 	}
 }
 
-// Close ends a scan at its next item, and waits for it.
-func TestCloseEndsScans(t *testing.T) {
+// Close stops a scan at its next item, and waits for it.
+func TestCloseStopsScans(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		s := mustOpen(t, small(dir))
+		s := mustOpen(t, smallConfig(dir))
 		for i := range 10 {
-			mustPut(t, s, key(fmt.Sprint(i)), blind("v"))
+			mustPut(t, s, key(fmt.Sprint(i)), blindWrite("v"))
 		}
 		visits, closed := 0, false
 		resume, ended := make(chan struct{}), make(chan error, 1)
@@ -450,9 +451,9 @@ func TestCloseEndsScans(t *testing.T) {
 	})
 }
 
-// While a scan takes long, other readers come and go at many timestamps. The registry must not grow
-// by them: every later release would search it.
-func TestSnapshotsStayFewBesideALongReader(t *testing.T) {
+// During a long scan, short readers use many timestamps. Their entries must not accumulate, because
+// every later release searches the list.
+func TestSnapshotListStaysShortDuringALongRead(t *testing.T) {
 	s := newSnapshots(1)
 	long, _ := s.acquire()
 	for at := uint64(2); at < 1000; at++ {
@@ -473,21 +474,21 @@ func TestSnapshotsStayFewBesideALongReader(t *testing.T) {
 	}
 }
 
-// A disk that goes away leaves Badger without a memtable once it needs the next one: making an
-// iterator panics then, and so does discarding the transaction that counts it.
+// If the disk disappears, Badger can be left without a memtable when it needs the next one.
+// Creating an iterator then panics, and so does discarding its transaction.
 func TestReadsAfterTheDiskIsGone(t *testing.T) {
 	parent := t.TempDir()
 	dir := filepath.Join(parent, "objects")
-	cfg := small(dir)
-	cfg.FreeBytes = func() int64 { return 1 << 40 } // or the question for it would fence the store
-	cfg.CommitTimeout = 10 * time.Second            // the first put must not run into it
-	s := mustOpenAs(t, cfg)
-	mustPut(t, s, key("a"), blind("v"))
+	cfg := smallConfig(dir)
+	cfg.FreeBytes = func() int64 { return 1 << 40 } // Otherwise measuring the free space would fail the store.
+	cfg.CommitTimeout = 10 * time.Second            // long enough for the first put
+	s := mustOpenUnhooked(t, cfg)
+	mustPut(t, s, key("a"), blindWrite("v"))
 	if err := os.Rename(dir, filepath.Join(parent, "gone")); err != nil {
 		t.Fatal(err)
 	}
 	for i := 0; s.Fenced() == nil && i < 100; i++ {
-		_, _ = put(s, key(fmt.Sprint("b", i)), blind(large(200_000, "v"))) // one of them must fail
+		_, _ = put(s, key(fmt.Sprint("b", i)), blindWrite(repeated(200_000, "v"))) // one of them must fail
 	}
 	if s.Fenced() == nil {
 		t.Fatal("the store goes on without its disk")
@@ -509,5 +510,5 @@ func TestReadsAfterTheDiskIsGone(t *testing.T) {
 	if err := os.Rename(filepath.Join(parent, "gone"), dir); err != nil {
 		t.Fatal(err)
 	}
-	_ = s.Close() // of a store that failed
+	_ = s.Close() // The store has failed, so Close may return an error.
 }

@@ -8,10 +8,10 @@ import (
 	"cartwheel/vclock"
 )
 
-// A change of the ring and a list rely on this wait, and a full queue has the most to wait for.
+// Ring changes and lists rely on this wait, which matters most when the queue is full.
 func TestSettledNamesWaitForAFullQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cfg := small(t.TempDir())
+		cfg := smallConfig(t.TempDir())
 		cfg.MaxQueueOps = 1
 		cfg.Commit = func(store func() error) error {
 			time.Sleep(time.Second)
@@ -22,7 +22,7 @@ func TestSettledNamesWaitForAFullQueue(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer mustClose(t, s)
-		s.Put(Put{Key: key("k"), Write: blind("v"), Done: func(vclock.Object, error) {}})
+		s.Put(Put{Key: key("k"), Write: blindWrite("v"), Done: func(vclock.Object, error) {}})
 		if err := s.Names(true, func(n *Names) error {
 			if !n.Seek(7, "") {
 				t.Error("the walk lacks a write that the store had accepted")

@@ -47,11 +47,11 @@ func (d *fakeDisk) used() (n int64) {
 
 func (d *fakeDisk) free() int64 { return max(0, d.size.Load()-d.used()) }
 
-// leave resizes the disk so that so many bytes are free.
-func (d *fakeDisk) leave(free int64) { d.size.Store(d.used() + free) }
+// setFree resizes the disk so that it has the given free space.
+func (d *fakeDisk) setFree(free int64) { d.size.Store(d.used() + free) }
 
 func (d *fakeDisk) config() Config {
-	cfg := small(d.dir)
+	cfg := smallConfig(d.dir)
 	cfg.FreeBytes, cfg.Durability = d.free, OS // syncs would only make the tests slow
 	return cfg
 }
@@ -63,7 +63,7 @@ func (d *fakeDisk) open(cfg Config) *Store {
 	return mustOpenHooked(d.t, cfg, h)
 }
 
-func numbered(i int) Key { return Key{Partition: uint16(i % 16), Name: fmt.Sprint("key", i)} }
+func partitionedKey(i int) Key { return Key{Partition: uint16(i % 16), Name: fmt.Sprint("key", i)} }
 
 func tombstone() vclock.Write { return vclock.Write{Deleted: true, TakeLocal: true} }
 
@@ -72,14 +72,15 @@ func putAll(s *Store, from int, w vclock.Write) (errs [50]error) {
 	var open sync.WaitGroup
 	for i := range errs {
 		open.Add(1)
-		s.Put(Put{Key: numbered(from + i), Write: w, Done: func(_ vclock.Object, err error) { errs[i] = err; open.Done() }})
+		s.Put(Put{Key: partitionedKey(from + i), Write: w, Done: func(_ vclock.Object, err error) { errs[i] = err; open.Done() }})
 	}
 	open.Wait()
 	time.Sleep(10 * time.Millisecond)
 	return errs
 }
 
-// fillUp stores the write under numbered keys until the store refuses it even after a pause. It returns the next number.
+// fillUp stores the write under numbered keys until the store rejects it even after a pause. It
+// returns the next unused number.
 func fillUp(t *testing.T, s *Store, from int, w vclock.Write) (next int) {
 	t.Helper()
 	for next = from; next < from+200_000; {
@@ -88,7 +89,7 @@ func fillUp(t *testing.T, s *Store, from int, w vclock.Write) (next int) {
 			continue
 		}
 		time.Sleep(3 * monitorInterval)
-		if _, err := put(s, numbered(next), w); errors.Is(err, ErrNoSpace) {
+		if _, err := put(s, partitionedKey(next), w); errors.Is(err, ErrNoSpace) {
 			return next
 		}
 	}
@@ -105,8 +106,8 @@ func wantNoSpace(t *testing.T, what string, err error) {
 
 func TestClassesOfWrites(t *testing.T) {
 	actors := vclock.NewActors(1)
-	value := vclock.Record{}.Put(blind("v"), actors)
-	siblings := value.Put(blind("w"), actors)
+	value := vclock.Record{}.Put(blindWrite("v"), actors)
+	siblings := value.Put(blindWrite("w"), actors)
 	deleted := value.Put(tombstone(), actors)
 	for name, c := range map[string]struct {
 		before, after vclock.Record
@@ -151,10 +152,10 @@ func TestReadOnlyModeFollowsTheFreeSpace(t *testing.T) {
 		d := newFakeDisk(t, 1<<40)
 		s := d.open(d.config())
 		stored := mustPut(t, s, key("k"), vclock.Write{Value: []byte("v"), RequestID: vclock.RequestID{1}})
-		d.leave(s.Stats().FloorBytes - 100_000)
+		d.setFree(s.Stats().FloorBytes - 100_000)
 		done := make(chan error, 1)
 		s.Put(Put{
-			Key: key("new"), Write: blind("v"), Done: func(_ vclock.Object, err error) { done <- err },
+			Key: key("new"), Write: blindWrite("v"), Done: func(_ vclock.Object, err error) { done <- err },
 			Minted: func(vclock.Object) { t.Error("a refused write was given a dot") },
 		})
 		wantNoSpace(t, "put", <-done)
@@ -168,15 +169,15 @@ func TestReadOnlyModeFollowsTheFreeSpace(t *testing.T) {
 		mustMerge(t, s, key("k"), stored)
 		mustPut(t, s, key("k"), vclock.Write{Value: []byte("v"), RequestID: vclock.RequestID{1}})
 
-		d.leave(s.Stats().FloorBytes + 100_000)
+		d.setFree(s.Stats().FloorBytes + 100_000)
 		time.Sleep(3 * monitorInterval)
-		_, err := put(s, key("new"), blind("v"))
+		_, err := put(s, key("new"), blindWrite("v"))
 		wantNoSpace(t, "just above the reserve", err)
-		d.leave(s.Stats().FloorBytes + 2*mib)
+		d.setFree(s.Stats().FloorBytes + 2*mib)
 		time.Sleep(3 * monitorInterval)
-		mustPut(t, s, key("new"), blind("v"))
+		mustPut(t, s, key("new"), blindWrite("v"))
 
-		d.leave(0)
+		d.setFree(0)
 		time.Sleep(3 * monitorInterval)
 		wantNoSpace(t, "an idle store", s.LowOnSpace())
 		// The health summary of older nodes searches the reason for these words.
@@ -191,9 +192,9 @@ func TestReadOnlyModeFollowsTheFreeSpace(t *testing.T) {
 		if err := s.RaiseReapNumber(0); err != nil || s.ReapNumber() != 0 {
 			t.Errorf("waiting for the queue at 0 bytes: %v, and the reap number is %d", err, s.ReapNumber())
 		}
-		d.leave(1 << 40)
+		d.setFree(1 << 40)
 		time.Sleep(3 * monitorInterval)
-		mustPut(t, s, key("later"), blind("v"))
+		mustPut(t, s, key("later"), blindWrite("v"))
 		if got := values(mustGet(t, s, key("k"))); got != "v" {
 			t.Errorf("refused operations have changed the value to %q", got)
 		}
@@ -203,9 +204,9 @@ func TestReadOnlyModeFollowsTheFreeSpace(t *testing.T) {
 // The disk can fill up faster than the database is measured, and data in a memtable counts as well.
 func TestReserveFollowsWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := mustOpen(t, small(t.TempDir()))
+		s := mustOpen(t, smallConfig(t.TempDir()))
 		empty := s.Stats().FloorBytes
-		mustPut(t, s, key("k"), blind(large(500_000, "v")))
+		mustPut(t, s, key("k"), blindWrite(repeated(500_000, "v")))
 		for _, when := range []string{"before", "after"} {
 			if grown := s.Stats().FloorBytes - empty; grown < 500_000 || grown > 600_000 {
 				t.Errorf("%s the next measurement, the reserve has grown by %d bytes", when, grown)
@@ -215,12 +216,12 @@ func TestReserveFollowsWrites(t *testing.T) {
 	})
 }
 
-// A write that is larger than the space above the reserve is refused whole.
+// A write that is larger than the space above the reserve is rejected completely.
 func TestLargeWriteDoesNotEatTheReserve(t *testing.T) {
 	d := newFakeDisk(t, 1<<40)
 	s := d.open(d.config())
-	d.leave(s.Stats().FloorBytes + mib)
-	_, err := put(s, key("large"), blind(large(900_000, "v")))
+	d.setFree(s.Stats().FloorBytes + mib)
+	_, err := put(s, key("large"), blindWrite(repeated(900_000, "v")))
 	wantNoSpace(t, "put", err)
 	wantNoSpace(t, "the mode", s.LowOnSpace())
 }
@@ -235,7 +236,7 @@ func TestFullStoreFreesItsSpace(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				d := newFakeDisk(t, 22*mib)
 				s := d.open(d.config())
-				keys := fillUp(t, s, 0, blind(large(size, "v")))
+				keys := fillUp(t, s, 0, blindWrite(repeated(size, "v")))
 				absent := fillUp(t, s, 1<<20, tombstone()) - 1<<20
 				recovered := recoverUntilRefused(t, s)
 				if absent < 1000 || recovered < 10 {
@@ -254,7 +255,7 @@ func TestFullStoreFreesItsSpace(t *testing.T) {
 					t.Error("the reserve was never used up, so the test shows too little")
 				}
 				time.Sleep(time.Minute)
-				mustPut(t, s, key("again"), blind("v"))
+				mustPut(t, s, key("again"), blindWrite("v"))
 			})
 		})
 	}
@@ -262,7 +263,7 @@ func TestFullStoreFreesItsSpace(t *testing.T) {
 
 // recoverUntilRefused merges objects for a recovering partition, and returns how many were accepted.
 func recoverUntilRefused(t *testing.T, s *Store) (n int) {
-	o := vclock.Record{}.Put(blind(large(20_000, "v")), vclock.NewActors(1)).Object
+	o := vclock.Record{}.Put(blindWrite(repeated(20_000, "v")), vclock.NewActors(1)).Object
 	for done := make(chan error, 1); n < 1000; n++ {
 		s.Merge(Merge{Key: key(fmt.Sprint("recovered", n)), Object: o, Recovery: true, Done: func(err error) { done <- err }})
 		if err := <-done; err != nil {
@@ -280,7 +281,7 @@ func removeAll(t *testing.T, s *Store, from int, dropThem bool) bool {
 	var errs [50]error
 	var open sync.WaitGroup
 	for i := range errs {
-		k := numbered(from + i)
+		k := partitionedKey(from + i)
 		o := mustGet(t, s, k)
 		if !o.Lives(time.Now(), false) {
 			continue
@@ -306,13 +307,13 @@ func TestStartOnAFullDisk(t *testing.T) {
 		d := newFakeDisk(t, 1<<40)
 		cfg := d.config()
 		s := d.open(cfg)
-		mustPut(t, s, key("k"), blind("v"))
-		d.leave(0)
+		mustPut(t, s, key("k"), blindWrite("v"))
+		d.setFree(0)
 		mustClose(t, s)
 		if _, err := Open(cfg); !errors.Is(err, ErrNoSpace) || !strings.Contains(err.Error(), "cannot start") {
 			t.Fatalf("a start at 0 bytes without a ballast: %v", err)
 		}
-		cfg.ReleaseSpace = func(n int64) error { d.leave(d.free() + n); return nil }
+		cfg.ReleaseSpace = func(n int64) error { d.setFree(d.free() + n); return nil }
 		s = d.open(cfg)
 		wantNoSpace(t, "after the start", s.LowOnSpace())
 		if got := values(mustGet(t, s, key("k"))); got != "v" {
@@ -329,12 +330,12 @@ func TestDiskFillsUpDuringAWrite(t *testing.T) {
 				d := newFakeDisk(t, 1<<40)
 				cfg := d.config()
 				if relief == "ballast" {
-					cfg.ReleaseSpace = func(n int64) error { d.leave(d.free() + n); return nil }
+					cfg.ReleaseSpace = func(n int64) error { d.setFree(d.free() + n); return nil }
 				}
 				s := d.open(cfg)
 				done := make(chan error, 1)
 				s.Put(Put{
-					Key: key("k"), Write: blind("v"), Minted: func(vclock.Object) { d.leave(0) },
+					Key: key("k"), Write: blindWrite("v"), Minted: func(vclock.Object) { d.setFree(0) },
 					Done: func(_ vclock.Object, err error) { done <- err },
 				})
 				time.Sleep(5 * time.Second)
@@ -342,7 +343,7 @@ func TestDiskFillsUpDuringAWrite(t *testing.T) {
 					t.Errorf("the write waits: %t", waits)
 				}
 				if relief == "space returns" {
-					d.leave(1 << 40)
+					d.setFree(1 << 40)
 				}
 				if err, fails := <-done, relief == "none"; (err != nil) != fails || (s.Failed() != nil) != fails {
 					t.Errorf("the write ends with %v, and Failed returns %v", err, s.Failed())
@@ -352,21 +353,22 @@ func TestDiskFillsUpDuringAWrite(t *testing.T) {
 	}
 }
 
-// Badger's own compactions wait for room, and their output does not switch the store to read-only mode.
+// Badger's own compactions wait for disk space, and their output does not switch the store to
+// read-only mode.
 //
 //test:heavy
-func TestCompactionsNeedRoom(t *testing.T) {
-	full := small(t.TempDir())
+func TestCompactionsWaitForDiskSpace(t *testing.T) {
+	full := smallConfig(t.TempDir())
 	fillLevel0(t, full)
 	synctest.Test(t, func(t *testing.T) {
 		d := &fakeDisk{t: t, dir: full.Dir}
-		d.leave(5 * mib)
+		d.setFree(5 * mib)
 		s := d.open(d.config())
 		time.Sleep(time.Minute)
 		if n := s.db.Levels()[0].NumTables; n < level0Tables {
 			t.Fatalf("level 0 was compacted without room, and has %d tables", n)
 		}
-		d.leave(s.Stats().FloorBytes + 2*mib)
+		d.setFree(s.Stats().FloorBytes + 2*mib)
 		time.Sleep(time.Minute)
 		if n := s.db.Levels()[0].NumTables; n >= level0Tables {
 			t.Errorf("level 0 still has %d tables", n)
@@ -378,12 +380,12 @@ func TestCompactionsNeedRoom(t *testing.T) {
 		d.size.Add(-10 * mib)
 		wrote(10 * mib)
 		time.Sleep(3 * monitorInterval)
-		mustPut(t, s, key("during the compaction"), blind("v"))
+		mustPut(t, s, key("during the compaction"), blindWrite("v"))
 		done()
 	})
 }
 
-func TestOnlyATableOnAFullDiskIsNoFailure(t *testing.T) {
+func TestOnlyTableWritesTolerateAFullDisk(t *testing.T) {
 	const flush = "error flushing memtable to disk: %v, retrying"
 	table := func(cause error) error { return fmt.Errorf("error while creating table err: %w", cause) }
 	for name, c := range map[string]struct {
@@ -398,7 +400,7 @@ func TestOnlyATableOnAFullDiskIsNoFailure(t *testing.T) {
 	} {
 		h := defaultHooks()
 		h.free = func(string) (int64, error) { return c.free, nil }
-		s := newStore(small("unused").WithDefaults(), h)
+		s := newStore(smallConfig("unused").WithDefaults(), h)
 		badgerEvents{badgerLogger{s.log, s.reportFailure}, s}.Errorf(flush, c.err)
 		if fails := len(s.failures) > 0; fails != c.fails {
 			t.Errorf("%s: fails the store: %t", name, fails)
@@ -406,8 +408,8 @@ func TestOnlyATableOnAFullDiskIsNoFailure(t *testing.T) {
 	}
 }
 
-// Scattered deletes make one small table that overlaps the whole last level. The disk has no room to rewrite that
-// level in one compaction.
+// Scattered deletes produce one small table that overlaps the whole last level. The disk has no
+// space to rewrite that level in one compaction.
 //
 //test:heavy
 func TestScatteredDeletesAreCompactedInParts(t *testing.T) {
@@ -415,7 +417,7 @@ func TestScatteredDeletesAreCompactedInParts(t *testing.T) {
 		d := newFakeDisk(t, 1<<40)
 		s := d.open(d.config())
 		db := any(s.db).(patchedDB)
-		c := stock{t, 5000, 16 << 10}
+		c := recordSet{t, 5000, 16 << 10}
 		c.fill(s)
 		s.reclaimSpace(db)
 		c.remove(s, true)
@@ -427,7 +429,7 @@ func TestScatteredDeletesAreCompactedInParts(t *testing.T) {
 			t.Fatalf("no table is wide, so nothing is tested: %s", s.db.LevelsToString())
 		}
 		before := d.used()
-		d.leave(before * 2 / 3)
+		d.setFree(before * 2 / 3)
 		// No round may start: its compaction of level 0 would happen to split this table as well.
 		s.obsoleteBytes.Store(0)
 		s.deletedBytes.Store(0)

@@ -13,15 +13,16 @@ import (
 	"cartwheel/storage/internal/disk"
 )
 
-// A table that is not in memory fetches its blocks by system calls (internal/devtools/badgerpatch). Blocks begin and end anywhere in a page.
+// The patched Badger reads the blocks of an uncached table with system calls. Blocks can start and
+// end anywhere in a page.
 func TestTablesAreReadFromTheDisk(t *testing.T) {
 	const records = 300
 	value := func(i int) string { return fmt.Sprint(i, strings.Repeat("v", i*i%9000)) }
-	cfg := small(t.TempDir())
-	cfg.Durability = OS // which is faster
+	cfg := smallConfig(t.TempDir())
+	cfg.Durability = OS // Skipping syncs makes the test faster.
 	s := mustOpen(t, cfg)
 	for i := range records {
-		mustPut(t, s, scattered(i), blind(value(i)))
+		mustPut(t, s, scatteredKey(i), blindWrite(value(i)))
 	}
 	mustClose(t, s)
 	tables, err := filepath.Glob(filepath.Join(cfg.Dir, "*"+disk.TableSuffix))
@@ -29,7 +30,7 @@ func TestTablesAreReadFromTheDisk(t *testing.T) {
 		t.Fatalf("tables: %v, %v", tables, err)
 	}
 	s = mustOpen(t, cfg)
-	for _, path := range tables { // after the start, which reads ahead
+	for _, path := range tables { // Evict after Open, which reads ahead.
 		f, err := os.Open(path)
 		if err != nil {
 			t.Fatal(err)
@@ -39,7 +40,7 @@ func TestTablesAreReadFromTheDisk(t *testing.T) {
 		}
 	}
 	for i := range records {
-		if got := values(mustGet(t, s, scattered(i))); got != value(i) {
+		if got := values(mustGet(t, s, scatteredKey(i))); got != value(i) {
 			t.Fatalf("record %d has %d bytes, want %d", i, len(got), len(value(i)))
 		}
 	}

@@ -11,10 +11,11 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 )
 
-// Gets pass over tables, and flushes leave versions out (internal/devtools/badgerpatch). Each open snapshot still shows what it showed first.
+// The patched Badger skips tables in gets, and omits old versions from flushes. Every open snapshot
+// must still see its original values.
 func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openMarkerStore(t, small(t.TempDir()))
+		s := openLayoutStore(t, smallConfig(t.TempDir()))
 		type view struct {
 			at     uint64
 			values [8]string
@@ -53,7 +54,7 @@ func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
 				s.mustCompact(0, 0)
 			default:
 				k := key(fmt.Sprint(i))
-				w := blind(fmt.Sprint("v", step))
+				w := blindWrite(fmt.Sprint("v", step))
 				w.Context = mustGet(t, s.Store, k).Clock
 				now.values[i] = values(mustPut(t, s.Store, k, w))
 			}
@@ -65,22 +66,22 @@ func TestSnapshotsOutliveFlushesAndCompactions(t *testing.T) {
 	})
 }
 
-// A key that is written again and again takes one entry of a table.
+// A key that is overwritten many times takes only one entry in the flushed table.
 func TestFlushLeavesOldVersionsOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := openMarkerStore(t, small(t.TempDir()))
+		s := openLayoutStore(t, smallConfig(t.TempDir()))
 		for range 50 {
 			s.write("k")
 		}
 		s.flushMemTable(s)
-		if tables := s.db.Tables(); len(tables) != 1 || tables[0].KeyCount > 10 { // the store has some notes
+		if tables := s.db.Tables(); len(tables) != 1 || tables[0].KeyCount > 10 { // The table also has the store's metadata.
 			t.Errorf("tables: %+v", tables)
 		}
 	})
 }
 
-// With level 0 at its fullest, at most one read in ten searches a table in vain.
-func TestBloomFiltersSeldomErr(t *testing.T) {
+// Even when level 0 is full, at most one read in ten searches a table because of a false positive.
+func TestBloomFiltersHaveFewFalsePositives(t *testing.T) {
 	const keys, others = 8000, 100_000
 	errs := func(o badger.Options) (n int) {
 		hash := func(i int) uint32 {
@@ -98,7 +99,7 @@ func TestBloomFiltersSeldomErr(t *testing.T) {
 		}
 		return n
 	}
-	ours := errs(badgerOptions(small("").WithDefaults(), nil))
+	ours := errs(badgerOptions(smallConfig("").WithDefaults(), nil))
 	t.Logf("wrong for %d of %d keys; with Badger's default for %d", ours, others, errs(badger.DefaultOptions("")))
 	if ours*level0Stall > others/10 {
 		t.Error("the filters are too small")

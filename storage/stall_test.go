@@ -14,10 +14,10 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// When compactions do not keep up, writes are refused as long as that lasts, before any has to wait, and nothing is
-// fenced. (Here there are no compactions at all.)
+// While compactions are behind, writes are rejected before any of them has to block, and the store
+// does not fail. This test disables compactions completely.
 func TestWritesAreRefusedBeforeAStall(t *testing.T) {
-	cfg := small(t.TempDir())
+	cfg := smallConfig(t.TempDir())
 	h := defaultHooks()
 	h.options = func(o *badger.Options) { o.NumCompactors = 0 }
 	s := mustOpenHooked(t, cfg, h)
@@ -27,7 +27,7 @@ func TestWritesAreRefusedBeforeAStall(t *testing.T) {
 		for range 16 {
 			number := i
 			writers.Go(func() {
-				if _, err := put(s, scattered(number), blind(strings.Repeat("v", 30<<10))); errors.Is(err, ErrBusy) {
+				if _, err := put(s, scatteredKey(number), blindWrite(strings.Repeat("v", 30<<10))); errors.Is(err, ErrBusy) {
 					busy.Store(true)
 				} else if err != nil {
 					t.Error(err)
@@ -50,13 +50,14 @@ func TestWritesAreRefusedBeforeAStall(t *testing.T) {
 	s = mustOpen(t, cfg)
 	await(t, "the compaction", func() bool { return s.db.Levels()[0].NumTables < level0Busy })
 	await(t, "a write", func() bool {
-		_, err := put(s, key("later"), blind("v"))
+		_, err := put(s, key("later"), blindWrite("v"))
 		return err == nil
 	})
 }
 
-// A commit may wait for compactions for as long as these go on; if they stop as well, the disk hangs.
-func TestWaitForCompactionsIsNoHang(t *testing.T) {
+// A commit may wait as long as compactions make progress. If they stop too, the disk counts as
+// hung.
+func TestWaitingForCompactionsIsNotAHang(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		h := defaultHooks()
@@ -68,9 +69,9 @@ func TestWaitForCompactionsIsNoHang(t *testing.T) {
 			}
 			return commit(txn, at)
 		}
-		s := mustOpenHooked(t, small(dir), h)
+		s := mustOpenHooked(t, smallConfig(dir), h)
 		answer := make(chan error, 1)
-		s.Put(Put{Key: key("k"), Write: blind("v"), Done: func(_ vclock.Object, err error) { answer <- err }})
+		s.Put(Put{Key: key("k"), Write: blindWrite("v"), Done: func(_ vclock.Object, err error) { answer <- err }})
 		for range 10 {
 			time.Sleep(s.cfg.CommitTimeout / 2)
 			s.sinceCompactionProgress.start(s.openedAt) // as trackCompactionProgress does

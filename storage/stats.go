@@ -52,10 +52,10 @@ type counters struct {
 
 // recordLookup counts a database read that began at start, and returns its duration.
 func (c *counters) recordLookup(began time.Time) time.Duration {
-	took := time.Since(began)
+	elapsed := time.Since(began)
 	c.lookups.Add(1)
-	c.lookupTime.Add(int64(took))
-	return took
+	c.lookupTime.Add(int64(elapsed))
+	return elapsed
 }
 
 // Stats returns the current statistics, which are not an atomic snapshot. It blocks only to ask the

@@ -21,8 +21,8 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// small is a configuration whose memtables rotate after a megabyte.
-func small(dir string) Config {
+// smallConfig returns a configuration with memtables of 1 MiB.
+func smallConfig(dir string) Config {
 	return Config{Dir: dir, MemTableBytes: 1 * mib}
 }
 
@@ -33,7 +33,8 @@ func mustOpen(t testing.TB, cfg Config) *Store {
 
 func mustOpenHooked(t testing.TB, cfg Config, h hooks) *Store {
 	t.Helper()
-	// Between fork and exec the child of another test holds the lock of a directory that was just closed.
+	// Between fork and exec, another test's child process holds the lock of a directory that was
+	// just closed.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	s, err := open(cfg, h)
@@ -51,7 +52,7 @@ func mustClose(t testing.TB, s *Store) {
 	}
 }
 
-// put writes and waits.
+// put submits a write and waits for its result.
 func put(s *Store, k Key, w vclock.Write) (vclock.Object, error) {
 	type answer struct {
 		o   vclock.Object
@@ -113,11 +114,11 @@ func values(o vclock.Object) string {
 
 func key(name string) Key { return Key{Partition: 7, Name: name} }
 
-func blind(value string) vclock.Write { return vclock.Write{Value: []byte(value)} }
+func blindWrite(value string) vclock.Write { return vclock.Write{Value: []byte(value)} }
 
 func TestPutGetRoundTrip(t *testing.T) {
 	dir := t.TempDir()
-	s := mustOpen(t, small(dir))
+	s := mustOpen(t, smallConfig(dir))
 	w := vclock.Write{
 		RequestID: vclock.RequestID{1}, Expiry: 17, ContentType: "text/plain",
 		Meta: []vclock.Pair{{Name: "a", Value: "b"}}, Value: []byte("v"),
@@ -139,15 +140,15 @@ func TestPutGetRoundTrip(t *testing.T) {
 		t.Errorf("time is %v", want.Siblings[0].Time.Wall())
 	}
 	mustClose(t, s)
-	s = mustOpen(t, small(dir))
+	s = mustOpen(t, smallConfig(dir))
 	if got := mustGet(t, s, key("k")); !got.Equal(want) {
 		t.Fatalf("read %v after reopening, wrote %v", got, want)
 	}
 }
 
 func TestGetReturnsCallersOwnCopy(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
-	mustPut(t, s, key("k"), blind("value"))
+	s := mustOpen(t, smallConfig(t.TempDir()))
+	mustPut(t, s, key("k"), blindWrite("value"))
 	o := mustGet(t, s, key("k"))
 	copy(o.Siblings[0].Value, "other")
 	if got := values(mustGet(t, s, key("k"))); got != "value" {
@@ -155,8 +156,8 @@ func TestGetReturnsCallersOwnCopy(t *testing.T) {
 	}
 }
 
-// Several operations of one key in one batch see each other, in the order they were queued: put
-// i names in its context what put i-1 made, so any other order leaves a second sibling.
+// Operations on one key in one batch are applied in queue order, and each sees the results of the
+// earlier ones.
 func TestOperationsOfOneKeyInOneBatchAreApplied(t *testing.T) {
 	entered, held := make(chan struct{}), make(chan struct{})
 	h := defaultHooks()
@@ -167,7 +168,7 @@ func TestOperationsOfOneKeyInOneBatchAreApplied(t *testing.T) {
 			<-held
 		}
 	}
-	s := mustOpenHooked(t, small(t.TempDir()), h)
+	s := mustOpenHooked(t, smallConfig(t.TempDir()), h)
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var order []string
@@ -212,10 +213,10 @@ func TestOperationsOfOneKeyInOneBatchAreApplied(t *testing.T) {
 	}
 }
 
-// Every acknowledged blind write must be a sibling in the end, under its own dot.
+// Every acknowledged blind write must end up as a sibling with its own dot.
 func TestConcurrentWritersLoseNothing(t *testing.T) {
 	const writers, keys, each = 16, 4, 24
-	cfg := small(t.TempDir())
+	cfg := smallConfig(t.TempDir())
 	cfg.MaxSiblings = writers * each
 	s := mustOpen(t, cfg)
 	var wg sync.WaitGroup
@@ -223,7 +224,7 @@ func TestConcurrentWritersLoseNothing(t *testing.T) {
 		wg.Go(func() {
 			for i := range each {
 				k := key(fmt.Sprint("k", (g+i)%keys))
-				if i%3 == 2 { // what another replica would send back
+				if i%3 == 2 { // Merge the object, as another replica would send it back.
 					o, err := s.Get(k)
 					if err == nil {
 						err = merge(s, k, o)
@@ -232,7 +233,7 @@ func TestConcurrentWritersLoseNothing(t *testing.T) {
 						t.Error(err)
 					}
 				}
-				if _, err := put(s, k, blind(fmt.Sprintf("%d-%d", g, i))); err != nil {
+				if _, err := put(s, k, blindWrite(fmt.Sprintf("%d-%d", g, i))); err != nil {
 					t.Error(err)
 				}
 			}
@@ -270,13 +271,13 @@ func TestMintedComesBeforeCommit(t *testing.T) {
 	}
 	commit := h.commit
 	h.commit = func(txn *badger.Txn, at uint64) error { note("commit"); return commit(txn, at) }
-	s := mustOpenHooked(t, small(t.TempDir()), h)
+	s := mustOpenHooked(t, smallConfig(t.TempDir()), h)
 	mu.Lock()
-	events = nil // the run's registration
+	events = nil // Ignore the commit during Open.
 	mu.Unlock()
 	done := make(chan struct{})
 	s.Put(Put{
-		Key: key("k"), Write: blind("v"),
+		Key: key("k"), Write: blindWrite("v"),
 		Minted: func(o vclock.Object) { note("minted " + values(o)) },
 		Done:   func(o vclock.Object, err error) { note(fmt.Sprint("done ", values(o), " ", err)); close(done) },
 	})
@@ -287,8 +288,8 @@ func TestMintedComesBeforeCommit(t *testing.T) {
 }
 
 func TestUnchangedMergeWritesNothing(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
-	o := mustPut(t, s, key("k"), blind("v"))
+	s := mustOpen(t, smallConfig(t.TempDir()))
+	o := mustPut(t, s, key("k"), blindWrite("v"))
 	before := s.Stats().Transactions
 	mustMerge(t, s, key("k"), o)
 	mustMerge(t, s, key("missing"), vclock.Object{})
@@ -298,15 +299,16 @@ func TestUnchangedMergeWritesNothing(t *testing.T) {
 	}
 }
 
-// An unchanged merge must not be answered before what, in its own batch, made it so is durable.
-func TestUnchangedMergeWaitsForWhatItFound(t *testing.T) {
+// A merge that changes nothing must not be acknowledged before the earlier write of the same object
+// in its batch is durable.
+func TestUnchangedMergeWaitsForItsBatch(t *testing.T) {
 	h := defaultHooks()
 	commit := h.commit
 	entered, held := make(chan struct{}), make(chan struct{})
 	commits := 0
 	h.commit = func(txn *badger.Txn, at uint64) error {
 		switch commits++; commits {
-		case 2: // the first after the run's registration
+		case 2: // the first commit after Open
 			close(entered)
 			<-held
 		case 3:
@@ -314,10 +316,10 @@ func TestUnchangedMergeWaitsForWhatItFound(t *testing.T) {
 		}
 		return commit(txn, at)
 	}
-	s := mustOpenHooked(t, small(t.TempDir()), h)
-	s.Put(Put{Key: key("other"), Write: blind("v"), Done: func(vclock.Object, error) {}})
+	s := mustOpenHooked(t, smallConfig(t.TempDir()), h)
+	s.Put(Put{Key: key("other"), Write: blindWrite("v"), Done: func(vclock.Object, error) {}})
 	<-entered // the committer is held, so the next two share a batch
-	o := vclock.Record{}.Put(blind("v"), vclock.NewActors(3)).Object
+	o := vclock.Record{}.Put(blindWrite("v"), vclock.NewActors(3)).Object
 	answers := make(chan error, 2)
 	for range 2 {
 		s.Merge(Merge{Key: key("k"), Object: o, Done: func(err error) { answers <- err }})
@@ -335,7 +337,7 @@ func TestUnchangedMergeWaitsForWhatItFound(t *testing.T) {
 
 func TestRequestIDs(t *testing.T) {
 	dir := t.TempDir()
-	s := mustOpen(t, small(dir))
+	s := mustOpen(t, smallConfig(dir))
 	id := vclock.RequestID{7}
 	w := vclock.Write{RequestID: id, Value: []byte("v")}
 	first := mustPut(t, s, key("k"), w)
@@ -353,14 +355,15 @@ func TestRequestIDs(t *testing.T) {
 		})
 		return <-done
 	}
-	// Minted is called all the same: what the first try did not reach must be sent again.
+	// Minted is also called for a retry, because the first attempt may not have reached every
+	// replica.
 	if o := again(s, key("k")); !o.Equal(first) || !minted {
 		t.Errorf("a retry minted %v, or was not passed on: %v", values(o), minted)
 	}
 	if o := again(s, key("other")); values(o) != "v" {
 		t.Errorf("the same id under another key was taken for a retry: %v", o)
 	}
-	// Replaced by a later write: only the memory knows it.
+	// A retry is still recognized after a later write has replaced its value.
 	second := mustPut(t, s, key("k"), vclock.Write{Context: first.Clock, Value: []byte("w")})
 	if o := again(s, key("k")); !o.Equal(second) {
 		t.Errorf("a late retry brought back %q", values(o))
@@ -368,37 +371,37 @@ func TestRequestIDs(t *testing.T) {
 	if n := s.Stats().Replays; n != 2 {
 		t.Errorf("%d replays counted", n)
 	}
-	// After a restart only the siblings tell.
+	// After a restart, the object itself identifies the retry.
 	third := mustPut(t, s, key("k"), vclock.Write{Context: second.Clock, RequestID: vclock.RequestID{8},
 		Value: []byte("x")})
 	mustClose(t, s)
-	s = mustOpen(t, small(dir))
+	s = mustOpen(t, smallConfig(dir))
 	w.RequestID = vclock.RequestID{8}
 	if o := again(s, key("k")); !o.Equal(third) {
 		t.Errorf("a retry after a restart left %q", values(o))
 	}
-	// No id is never a retry.
-	mustPut(t, s, key("z"), blind("1"))
-	if o := mustPut(t, s, key("z"), blind("2")); len(o.Siblings) != 2 {
+	// A write without a request id is never a retry.
+	mustPut(t, s, key("z"), blindWrite("1"))
+	if o := mustPut(t, s, key("z"), blindWrite("2")); len(o.Siblings) != 2 {
 		t.Errorf("writes without id were taken for retries: %q", values(o))
 	}
 }
 
 func TestLimitsOfPuts(t *testing.T) {
-	cfg := small(t.TempDir())
+	cfg := smallConfig(t.TempDir())
 	cfg.MaxValueBytes, cfg.MaxObjectBytes, cfg.MaxSiblings = 1000, 5000, 4
 	s := mustOpen(t, cfg)
 	big := strings.Repeat("x", 1001)
 	var large *TooLargeError
-	if _, err := put(s, key("value"), blind(big)); !errors.As(err, &large) || large.Size != 1001 ||
+	if _, err := put(s, key("value"), blindWrite(big)); !errors.As(err, &large) || large.Size != 1001 ||
 		large.Limit != 1000 {
 		t.Errorf("value of 1001 bytes: %v", err)
 	}
 	for i := range 4 {
-		mustPut(t, s, key("siblings"), blind(fmt.Sprint(i)))
+		mustPut(t, s, key("siblings"), blindWrite(fmt.Sprint(i)))
 	}
 	var many *TooManySiblingsError
-	if _, err := put(s, key("siblings"), blind("5")); !errors.As(err, &many) || many.Count != 5 || many.Limit != 4 {
+	if _, err := put(s, key("siblings"), blindWrite("5")); !errors.As(err, &many) || many.Count != 5 || many.Limit != 4 {
 		t.Errorf("fifth sibling: %v", err)
 	}
 	o := mustGet(t, s, key("siblings"))
@@ -406,14 +409,14 @@ func TestLimitsOfPuts(t *testing.T) {
 		t.Errorf("resolved to %q", values(o))
 	}
 
-	// Tombstones, which no reader sees and none can resolve, keep no write out.
+	// Tombstones do not count toward the sibling limit, because no reader can see or resolve them.
 	for range 6 {
 		mustPut(t, s, key("deleted"), vclock.Write{Deleted: true})
 	}
 
-	// Refusals mint nothing: the next dot follows the last one.
-	before := mustPut(t, s, key("dot"), blind("a")).Siblings[0].Dot
-	if _, err := put(s, key("dot"), blind(big)); err == nil {
+	// A rejected put uses no dot, so the next dot follows the last one.
+	before := mustPut(t, s, key("dot"), blindWrite("a")).Siblings[0].Dot
+	if _, err := put(s, key("dot"), blindWrite(big)); err == nil {
 		t.Error("too large and accepted")
 	}
 	after := mustPut(t, s, key("dot"), vclock.Write{TakeLocal: true}).Siblings[0].Dot
@@ -421,17 +424,17 @@ func TestLimitsOfPuts(t *testing.T) {
 		t.Errorf("dot %v, then %v", before, after)
 	}
 
-	// Objects: merges pass, puts that would make it worse do not, puts that shrink it do.
+	// Merges may exceed the limits. Puts may then shrink the object, but not grow it.
 	value := strings.Repeat("y", 900)
 	var heavy vclock.Record
 	for range 7 {
-		heavy = heavy.Put(blind(value), vclock.NewActors(rand.Uint64()|1))
+		heavy = heavy.Put(blindWrite(value), vclock.NewActors(rand.Uint64()|1))
 	}
 	mustMerge(t, s, key("heavy"), heavy.Object)
 	if o := mustGet(t, s, key("heavy")); len(o.Siblings) != 7 {
 		t.Fatalf("merge left %d siblings", len(o.Siblings))
 	}
-	if _, err := put(s, key("heavy"), blind("z")); !errors.As(err, &many) {
+	if _, err := put(s, key("heavy"), blindWrite("z")); !errors.As(err, &many) {
 		t.Errorf("eighth sibling of four: %v", err)
 	}
 	two := vclock.Clock{heavy.Object.Siblings[0].Dot}.Join(vclock.Clock{heavy.Object.Siblings[1].Dot})
@@ -439,7 +442,7 @@ func TestLimitsOfPuts(t *testing.T) {
 		t.Errorf("a put that shrinks left %d siblings", len(o.Siblings))
 	}
 	for i := range 4 {
-		_, err := put(s, key("object"), blind(strings.Repeat("y", 1000)))
+		_, err := put(s, key("object"), blindWrite(strings.Repeat("y", 1000)))
 		if i < 4 && err != nil {
 			t.Fatal(err)
 		}
@@ -448,9 +451,9 @@ func TestLimitsOfPuts(t *testing.T) {
 	cfg2.Dir, cfg2.MaxSiblings = t.TempDir(), 100
 	s2 := mustOpen(t, cfg2)
 	for range 4 {
-		mustPut(t, s2, key("object"), blind(strings.Repeat("y", 1000)))
+		mustPut(t, s2, key("object"), blindWrite(strings.Repeat("y", 1000)))
 	}
-	if _, err := put(s2, key("object"), blind(strings.Repeat("y", 1000))); !errors.As(err, &large) ||
+	if _, err := put(s2, key("object"), blindWrite(strings.Repeat("y", 1000))); !errors.As(err, &large) ||
 		large.Limit != 5000 || large.Size <= 5000 {
 		t.Errorf("object over 5000 bytes: %v", err)
 	}
@@ -460,7 +463,7 @@ func TestLimitsOfPuts(t *testing.T) {
 	}
 }
 
-// The preview is never smaller than the object that the put really leaves.
+// The result of previewPut is never smaller than the object that the put really produces.
 func TestPreviewIsAnUpperBound(t *testing.T) {
 	ids := vclock.NewActors(5)
 	other := vclock.NewActors(6)
@@ -486,23 +489,24 @@ func TestPreviewIsAnUpperBound(t *testing.T) {
 	}
 }
 
-func TestNames(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
+func TestKeyNameLimits(t *testing.T) {
+	s := mustOpen(t, smallConfig(t.TempDir()))
 	for _, name := range []string{"", strings.Repeat("n", maxNameBytes+1)} {
-		if _, err := put(s, key(name), blind("v")); err == nil {
+		if _, err := put(s, key(name), blindWrite("v")); err == nil {
 			t.Errorf("a name of %d bytes was accepted", len(name))
 		}
 	}
 	longest := strings.Repeat("n", maxNameBytes)
-	mustPut(t, s, key(longest), blind("v"))
+	mustPut(t, s, key(longest), blindWrite("v"))
 	if got := values(mustGet(t, s, key(longest))); got != "v" {
 		t.Errorf("got %q", got)
 	}
 }
 
-// What could not be decoded again must not be stored: it would be acknowledged and then be corrupt.
+// A write that could not be decoded again must be rejected. Otherwise it would be acknowledged and
+// then count as corrupt.
 func TestMalformedWritesAreRefused(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
+	s := mustOpen(t, smallConfig(t.TempDir()))
 	for name, w := range map[string]vclock.Write{
 		"a tombstone with a value": {Deleted: true, Value: []byte("v")},
 		"a negative expiry":        {Expiry: -1, Value: []byte("v")},
@@ -514,9 +518,9 @@ func TestMalformedWritesAreRefused(t *testing.T) {
 	}
 }
 
-// The queue's array is reused: it must not keep what was answered.
-func TestQueueForgetsWhatWasAnswered(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
+// The queue reuses its array, which must not keep completed operations alive.
+func TestQueueReleasesCompletedOps(t *testing.T) {
+	s := mustOpen(t, smallConfig(t.TempDir()))
 	const n = 8
 	forgotten := make(chan struct{}, n)
 	var answered sync.WaitGroup
@@ -529,10 +533,10 @@ func TestQueueForgetsWhatWasAnswered(t *testing.T) {
 	}
 	answered.Wait()
 	for start := time.Now(); len(forgotten) < n && time.Since(start) < 2*time.Minute; {
-		runtime.GC() // again and again: the committer has only just answered, and cleanups run later
+		runtime.GC() // Repeat, because cleanups run asynchronously.
 	}
 	if got := len(forgotten); got != n {
-		t.Errorf("%d values of writes that were answered are still reachable", n-got)
+		t.Errorf("%d values of writes that were completed are still reachable", n-got)
 	}
 }
 
@@ -547,7 +551,7 @@ func TestFullQueueIsBusyAtOnce(t *testing.T) {
 		}
 		return commit(txn, at)
 	}
-	cfg := small(t.TempDir())
+	cfg := smallConfig(t.TempDir())
 	cfg.MaxQueueOps, cfg.MaxQueueBytes = 10, 8*mib
 	cfg.MaxValueBytes = 16 * mib
 	s := mustOpenHooked(t, cfg, h)
@@ -575,8 +579,9 @@ func TestFullQueueIsBusyAtOnce(t *testing.T) {
 	}
 }
 
-// The queue of a busy node is never empty. A large operation must get in all the same, and keep no small one out.
-func TestQueueBoundsBytesBesideOneOfAnySize(t *testing.T) {
+// The queue of a busy node is never empty. A large operation must still be accepted, and must not
+// block small ones.
+func TestQueueExemptsOneOversizedOp(t *testing.T) {
 	q := newQueue(10, 100)
 	push := func(size int64, want error) {
 		t.Helper()
@@ -584,7 +589,7 @@ func TestQueueBoundsBytesBesideOneOfAnySize(t *testing.T) {
 			t.Errorf("%d bytes beside %d: %v, want %v", size, q.bytes, err, want)
 		}
 	}
-	for range 2 { // what leaves makes room again
+	for range 2 { // The second round checks that completed operations free their space.
 		push(1, nil)
 		push(1000, nil)
 		push(39, nil)
@@ -596,8 +601,9 @@ func TestQueueBoundsBytesBesideOneOfAnySize(t *testing.T) {
 	}
 }
 
-// Puts that fill the queues of all owners must leave room for their own copies.
-func TestQueueKeepsRoomForMerges(t *testing.T) {
+// When puts fill the queues of all owners, there must still be space for the merges that replicate
+// them.
+func TestQueueReservesSpaceForMerges(t *testing.T) {
 	q := newQueue(10, 100)
 	for i, step := range []struct {
 		kind opKind
@@ -620,17 +626,17 @@ func TestCloseDrainsAndRefuses(t *testing.T) {
 			<-held
 		}
 	}
-	s := mustOpenHooked(t, small(dir), h)
+	s := mustOpenHooked(t, smallConfig(dir), h)
 	answers := make(chan error, 101)
 	submit := func(name string) {
-		s.Put(Put{Key: key(name), Write: blind("v"), Done: func(_ vclock.Object, err error) { answers <- err }})
+		s.Put(Put{Key: key(name), Write: blindWrite("v"), Done: func(_ vclock.Object, err error) { answers <- err }})
 	}
 	submit("first")
 	<-entered // the committer is held while the others queue
 	for i := range 100 {
 		submit(fmt.Sprint(i))
 	}
-	s.queue.close() // as Close begins
+	s.queue.close() // This is the first step of Close.
 	close(held)
 	mustClose(t, s)
 	mustClose(t, s)
@@ -641,10 +647,10 @@ func TestCloseDrainsAndRefuses(t *testing.T) {
 				t.Error(err)
 			}
 		default:
-			t.Fatal("Close returned before a waiting write was answered")
+			t.Fatal("Close returned before a waiting write was completed")
 		}
 	}
-	if _, err := put(s, key("k"), blind("v")); !errors.Is(err, ErrClosed) {
+	if _, err := put(s, key("k"), blindWrite("v")); !errors.Is(err, ErrClosed) {
 		t.Errorf("put: %v", err)
 	}
 	if err := merge(s, key("k"), vclock.Object{}); !errors.Is(err, ErrClosed) {
@@ -654,7 +660,7 @@ func TestCloseDrainsAndRefuses(t *testing.T) {
 		t.Errorf("get: %v", err)
 	}
 	s.Stats()
-	s = mustOpen(t, small(dir))
+	s = mustOpen(t, smallConfig(dir))
 	for i := range 100 {
 		if got := values(mustGet(t, s, key(fmt.Sprint(i)))); got != "v" {
 			t.Errorf("key %d has %q", i, got)
@@ -664,17 +670,17 @@ func TestCloseDrainsAndRefuses(t *testing.T) {
 
 func TestOpenRefuses(t *testing.T) {
 	dir := t.TempDir()
-	cfg := small(dir)
+	cfg := smallConfig(dir)
 	cfg.Run = 42
 	s := mustOpen(t, cfg)
-	if _, err := Open(small(dir)); err == nil {
+	if _, err := Open(smallConfig(dir)); err == nil {
 		t.Error("opened twice at once")
 	}
 	mustClose(t, s)
 	if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), "needs a new run id") {
 		t.Errorf("same run again: %v", err)
 	}
-	mustClose(t, mustOpen(t, small(dir)))
+	mustClose(t, mustOpen(t, smallConfig(dir)))
 	_, err := Open(Config{MemTableBytes: 1, MaxSiblings: -1})
 	for _, part := range []string{"directory", "memtable", "sibling"} {
 		if err == nil || !strings.Contains(err.Error(), part) {
@@ -683,35 +689,35 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
-// A process killed while Badger makes or removes a log leaves an empty one, over which Badger would
-// refuse to start.
+// A process that is killed while Badger creates or removes a log leaves an empty log, with which
+// Badger would refuse to start.
 func TestOpensOverEmptyLogs(t *testing.T) {
 	dir := t.TempDir()
-	s := mustOpen(t, small(dir))
-	mustPut(t, s, key("k"), blind("v"))
+	s := mustOpen(t, smallConfig(dir))
+	mustPut(t, s, key("k"), blindWrite("v"))
 	crashed := copyDir(t, dir)
 	for _, name := range []string{"00000.mem", "00007.mem", "000007.vlog"} {
 		if err := os.WriteFile(filepath.Join(crashed, name), nil, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s = mustOpen(t, small(crashed))
+	s = mustOpen(t, smallConfig(crashed))
 	if got := values(mustGet(t, s, key("k"))); got != "v" {
 		t.Errorf("read %q", got)
 	}
 }
 
-// Badger's goroutines and ours live on the bubble's clock and end with Close; the bubble fails the
-// test if one does not. A hung commit is found by the guard's ticks.
+// Badger's and the store's goroutines run on the synctest clock, and exit on Close. The bubble
+// fails the test if one remains.
 func TestInBubble(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		s, err := Open(small(dir))
+		s, err := Open(smallConfig(dir))
 		if err != nil {
 			t.Fatal(err)
 		}
 		for i := range 100 {
-			mustPut(t, s, key(fmt.Sprint(i)), blind(strings.Repeat("v", 50_000)))
+			mustPut(t, s, key(fmt.Sprint(i)), blindWrite(strings.Repeat("v", 50_000)))
 			time.Sleep(time.Second)
 		}
 		if n := s.wals.Switches(); n < 2 {
@@ -726,13 +732,13 @@ func TestInBubble(t *testing.T) {
 	})
 }
 
-func TestLoggerGetsDamageAndFences(t *testing.T) {
+func TestDotConflictIsCountedAndLogged(t *testing.T) {
 	var text bytes.Buffer
-	cfg := small(t.TempDir())
+	cfg := smallConfig(t.TempDir())
 	cfg.Logger = slog.New(slog.NewTextHandler(&text, nil))
 	s := mustOpen(t, cfg)
-	a := vclock.Record{}.Put(blind("one"), vclock.NewActors(3)).Object
-	b := vclock.Record{}.Put(blind("two"), vclock.NewActors(3)).Object
+	a := vclock.Record{}.Put(blindWrite("one"), vclock.NewActors(3)).Object
+	b := vclock.Record{}.Put(blindWrite("two"), vclock.NewActors(3)).Object
 	mustMerge(t, s, key("k"), a)
 	mustMerge(t, s, key("k"), b)
 	if o := mustGet(t, s, key("k")); len(o.Siblings) != 2 {
@@ -741,7 +747,7 @@ func TestLoggerGetsDamageAndFences(t *testing.T) {
 	if n := s.Stats().Conflicts; n != 1 {
 		t.Errorf("%d conflicts counted", n)
 	}
-	mustMerge(t, s, key("k"), b) // known already
+	mustMerge(t, s, key("k"), b) // The store already has this object.
 	if n := s.Stats().Conflicts; n != 1 {
 		t.Errorf("%d conflicts counted after a repetition", n)
 	}

@@ -30,9 +30,9 @@ func TestVerify(t *testing.T) {
 	}{"level 0": {0, true}, "last level": {0, true}, "sound in memory": {0, false}, "index": {1, false}, "no copies": {0, true}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c, cfg := stock{t, 50, 10 << 10}, small(t.TempDir())
-				var d doubted
-				d.watch(&cfg)
+				c, cfg := recordSet{t, 50, 10 << 10}, smallConfig(t.TempDir())
+				var d corruptionReports
+				d.observe(&cfg)
 				s := mustOpen(t, cfg)
 				c.write(s)
 				if damaged, _ := mustVerify(t, s, true); damaged != 0 || len(s.db.Tables()) != 1 {
@@ -74,7 +74,7 @@ func TestVerify(t *testing.T) {
 				}
 				for i := range c.records {
 					if o, err := s.Get(c.key(i)); (err != nil || o.Missing()) && !d.has(c.key(i).Partition) {
-						t.Errorf("record %d is lost without a word: %v", i, err)
+						t.Errorf("record %d is lost without a report: %v", i, err)
 					}
 				}
 			})
@@ -85,7 +85,7 @@ func TestVerify(t *testing.T) {
 // The table was just written, so the page cache has all of it.
 func TestVerifyReadsTheDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, s := stock{t, 50, 10 << 10}, mustOpen(t, small(t.TempDir()))
+		c, s := recordSet{t, 50, 10 << 10}, mustOpen(t, smallConfig(t.TempDir()))
 		c.write(s)
 		mustVerify(t, s, false)
 		fromDisk := func() int64 {
@@ -98,7 +98,7 @@ func TestVerifyReadsTheDisk(t *testing.T) {
 		before := fromDisk()
 		if f, err := os.OpenFile(table.NewFilename(s.db.Tables()[0].ID, s.cfg.Dir), os.O_RDONLY|openDirect, 0); err == nil {
 			defer f.Close()
-			_, _ = f.Read(make([]byte, directReadBytes)) // the count tells
+			_, _ = f.Read(make([]byte, directReadBytes)) // Only the I/O count matters.
 		}
 		if fromDisk()-before < directReadBytes {
 			t.Skip("this file system has no direct reads, or does not count them")

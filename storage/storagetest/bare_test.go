@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestBare: concurrent writers of many keys; what was acknowledged is read at once and after another
-// opening, the last value of each key. A store that the others are measured by must not cheat.
+// The baseline must be a correct store. With concurrent writers, each key's last acknowledged value
+// is readable immediately and after reopening.
 func TestBare(t *testing.T) {
 	dir := t.TempDir()
 	b, err := OpenBare(dir, 0)
@@ -36,7 +36,7 @@ func TestBare(t *testing.T) {
 							return
 						}
 					case <-time.After(2 * time.Minute):
-						t.Errorf("the write of %s has no answer", key(w, k))
+						t.Errorf("the write of %s has not completed", key(w, k))
 						return
 					}
 					if got, err := b.Get(key(w, k)); err != nil || !bytes.Equal(got, value(w, k, round)) {
@@ -70,7 +70,7 @@ func TestBare(t *testing.T) {
 	}
 }
 
-// TestBareSyncs: when a write is answered, no page of the log is dirty. Without syncs it would be.
+// When a write is acknowledged, no page of the log is dirty.
 func TestBareSyncs(t *testing.T) {
 	dir := t.TempDir()
 	b, err := OpenBare(dir, 0)
@@ -96,8 +96,7 @@ func TestBareSyncs(t *testing.T) {
 	}
 }
 
-// TestBareRefuses: after Close a write is answered with an error, once.
-func TestBareRefuses(t *testing.T) {
+func TestBareRejectsWritesAfterClose(t *testing.T) {
 	b, err := OpenBare(t.TempDir(), 0)
 	if err != nil {
 		t.Fatal(err)

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// A transaction that ends right before a page's end has touched the next page, too. That is no reason to take a page
-// of the transaction before it, which was synced.
-func TestCutKeepsWhatWasSynced(t *testing.T) {
+// A transaction that ends just before a page boundary also dirties the next page. That must not
+// cost a page of the previous transaction, which was synced.
+func TestPowerLossKeepsSyncedTransactions(t *testing.T) {
 	log := make([]byte, 8*pageBytes)
 	add := func(at, end int) { // one entry, which is a whole transaction
 		b := []byte{bitFinTxn, 0, 1}
@@ -26,7 +26,7 @@ func TestCutKeepsWhatWasSynced(t *testing.T) {
 		t.Fatalf("the log has %d and %d, want %d and %d", last, whole, synced, end)
 	}
 	for seed := range uint64(20) {
-		dirty := []int{2, 4}[seed%2] // its pages, or their whole folio
+		dirty := []int{2, 4}[seed%2] // the transaction's pages, or their whole folio
 		got := applyPowerLoss(bytes.Clone(log), dirty, rand.New(rand.NewPCG(seed, seed)))
 		if !bytes.Equal(got[:synced], log[:synced]) {
 			t.Fatal("a synced transaction was cut")

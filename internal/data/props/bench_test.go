@@ -21,10 +21,10 @@ func TestBucketAllocatesNothing(t *testing.T) {
 	}
 }
 
-func filled(b *testing.B, buckets int) *Table {
+func tableWithBuckets(b *testing.B, buckets int) *Table {
 	states := make(map[bucketKey]state, buckets)
 	for i := range buckets {
-		states[newKey("", fmt.Sprint("bucket", i))] = joined([]op{{5, "z", "r", "1"}, {5, "z", "allow_mult", "false"}})
+		states[newKey("", fmt.Sprint("bucket", i))] = mergeOps([]op{{5, "z", "r", "1"}, {5, "z", "allow_mult", "false"}})
 	}
 	set, _ := newSet(Defaults{N: 3}).merge(states)
 	table, err := NewTable(config("n1", nil), set.Encode())
@@ -37,7 +37,7 @@ func filled(b *testing.B, buckets int) *Table {
 func BenchmarkBucket(b *testing.B) {
 	for _, bucket := range []string{"bucket5", "none"} {
 		b.Run("buckets=10000/"+bucket, func(b *testing.B) {
-			table := filled(b, 10_000)
+			table := tableWithBuckets(b, 10_000)
 			b.ReportAllocs()
 			for b.Loop() {
 				if table.Set().Bucket("default", bucket).NVal != 3 {
@@ -51,7 +51,7 @@ func BenchmarkBucket(b *testing.B) {
 func BenchmarkApply(b *testing.B) {
 	for _, n := range []int{100, 10_000} {
 		b.Run(fmt.Sprintf("buckets=%d", n), func(b *testing.B) {
-			table := filled(b, n)
+			table := tableWithBuckets(b, n)
 			c := parse(b, "bucket5", `{"props":{"w":1}}`)
 			b.ReportAllocs()
 			for b.Loop() {
@@ -64,7 +64,7 @@ func BenchmarkApply(b *testing.B) {
 }
 
 func BenchmarkMergeDocument(b *testing.B) {
-	table := filled(b, 10_000)
+	table := tableWithBuckets(b, 10_000)
 	document := table.Set().Encode()
 	b.SetBytes(int64(len(document)))
 	b.ReportAllocs()
@@ -76,7 +76,7 @@ func BenchmarkMergeDocument(b *testing.B) {
 }
 
 func BenchmarkJSON(b *testing.B) {
-	set := filled(b, 100).Set()
+	set := tableWithBuckets(b, 100).Set()
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := json.Marshal(set.JSON("", "bucket5")); err != nil {
@@ -85,11 +85,11 @@ func BenchmarkJSON(b *testing.B) {
 	}
 }
 
-// manyTyped is a document with one type and n buckets of it.
-func manyTyped(b *testing.B, n int) *Table {
-	states := map[bucketKey]state{typeKey("t"): joined([]op{{5, "z", "active", "true"}, {5, "z", "w", "1"}})}
+// tableWithTypedBuckets returns a table with one bucket type and n buckets of that type.
+func tableWithTypedBuckets(b *testing.B, n int) *Table {
+	states := map[bucketKey]state{typeKey("t"): mergeOps([]op{{5, "z", "active", "true"}, {5, "z", "w", "1"}})}
 	for i := range n {
-		states[newKey("t", fmt.Sprint("bucket", i))] = joined([]op{{5, "z", "r", "1"}, {5, "z", "pw", "1"}})
+		states[newKey("t", fmt.Sprint("bucket", i))] = mergeOps([]op{{5, "z", "r", "1"}, {5, "z", "pw", "1"}})
 	}
 	set, _ := newSet(Defaults{N: 3}).merge(states)
 	table, err := NewTable(config("n1", nil), set.Encode())
@@ -100,7 +100,7 @@ func manyTyped(b *testing.B, n int) *Table {
 }
 
 func BenchmarkTypedBucket(b *testing.B) {
-	table := manyTyped(b, 10_000)
+	table := tableWithTypedBuckets(b, 10_000)
 	for _, bucket := range []string{"bucket5", "none"} {
 		b.Run("buckets=10000/"+bucket, func(b *testing.B) {
 			b.ReportAllocs()
@@ -113,10 +113,10 @@ func BenchmarkTypedBucket(b *testing.B) {
 	}
 }
 
-// BenchmarkApplyType changes a type with many buckets of their own properties: all of them are
-// derived anew.
+// BenchmarkApplyType changes a type that has many buckets with their own properties, all of which
+// must be recomputed.
 func BenchmarkApplyType(b *testing.B) {
-	table := manyTyped(b, 10_000)
+	table := tableWithTypedBuckets(b, 10_000)
 	c, err := ParseTypeChange("t", []byte(`{"props":{"w":1}}`))
 	if err != nil {
 		b.Fatal(err)

@@ -12,25 +12,27 @@ import (
 	"unicode/utf8"
 )
 
-// defaultType is the bucket type that always exists and has no document: its properties are
-// the cluster's defaults.
+// defaultType is the bucket type that always exists. It has no stored properties, and uses the
+// cluster's defaults.
 const defaultType = "default"
 
-// maxTypeName bounds the name of a bucket type in bytes: it is part of every name below it.
+// maxTypeName limits the length of a bucket type's name in bytes, because that name is part of
+// every key's name in the type.
 const maxTypeName = 255
 
-// activeName is the property that every change of a type sets. So a type exists even if no other
-// property was ever set.
+// activeName is the property that every change of a type sets, so that the type exists even if no
+// other property was ever set.
 const activeName = "active"
 
-// typeKey returns the key of a type's own document. No bucket has an empty name.
+// typeKey returns the key under which a bucket type's own properties are stored. It cannot collide
+// with a bucket, because no bucket has an empty name.
 func typeKey(typ string) bucketKey { return newKey(typ, "") }
 
-// isType reports whether k is the key of a type's document. A document of the type "default" can
-// only come from another program. It is kept like any other and has no effect.
+// isType reports whether k identifies a bucket type other than "default". An entry for the type
+// "default" can only come from another program. It is kept like any other entry, but has no effect.
 func (k bucketKey) isType() bool { return k.bucket == "" && k.typ != defaultType }
 
-// String names the bucket or type in messages.
+// String describes the bucket or type for messages.
 func (k bucketKey) String() string {
 	switch {
 	case k.isType():
@@ -41,32 +43,32 @@ func (k bucketKey) String() string {
 	return fmt.Sprintf("bucket %.300q", k.bucket)
 }
 
-// validTypeName reports whether a type can have this name: 1 to 255 bytes of printable UTF-8
-// without a slash, so that it can stand in paths, logs and tables. "." and ".." are refused, as
-// most clients remove them from a path.
+// validTypeName reports whether name is valid for a bucket type. A name has 1 to 255 bytes of
+// printable UTF-8 without a slash, so that it can appear in paths, logs and tables. "." and ".."
+// are rejected, because most clients remove them from a path.
 func validTypeName(name string) bool {
 	unfit := func(r rune) bool { return r == '/' || !unicode.IsPrint(r) }
 	return name != "" && name != "." && name != ".." && len(name) <= maxTypeName &&
 		utf8.ValidString(name) && !strings.ContainsFunc(name, unfit)
 }
 
-// exists reports whether the type exists, given its entry: it needs a property, not only a reset
-// mark.
-func (e *entry) exists() bool { return e != nil && len(e.props) > 0 }
+// definesType reports whether e, which may be nil, makes its bucket type exist. That requires at
+// least one property. A reset marker alone is not enough.
+func (e *entry) definesType() bool { return e != nil && len(e.props) > 0 }
 
-// HasType reports whether a bucket type exists; "" is "default", which always does. It
-// allocates nothing.
+// HasType reports whether a bucket type exists. An empty name means "default", which always exists.
+// HasType does not allocate.
 func (s *Set) HasType(typ string) bool {
 	k := typeKey(typ)
-	return k.typ == defaultType || s.buckets[k].exists()
+	return k.typ == defaultType || s.buckets[k].definesType()
 }
 
-// Types returns the names of all bucket types in order, "default" among them. The slice is
-// the caller's.
+// Types returns the sorted names of all bucket types, including "default". The caller owns the
+// slice.
 func (s *Set) Types() []string {
 	names := []string{defaultType}
 	for k, e := range s.buckets {
-		if k.isType() && e.exists() {
+		if k.isType() && e.definesType() {
 			names = append(names, k.typ)
 		}
 	}
@@ -74,74 +76,77 @@ func (s *Set) Types() []string {
 	return names
 }
 
-// TypeJSON returns the shown properties of a bucket type, which its buckets have unless they set
-// others. A type that does not exist has the defaults. The map is the caller's; the values are
-// shared and read-only.
+// TypeJSON returns a bucket type's properties as clients see them. Its buckets inherit these values
+// unless they override them. A type that does not exist has the defaults. The caller owns the map,
+// but the values are shared and must not be modified.
 func (s *Set) TypeJSON(typ string) map[string]json.RawMessage {
 	typ = cmp.Or(typ, defaultType)
-	shown := maps.Clone(s.shown)
+	shown := maps.Clone(s.defaultsJSON)
 	if typ == defaultType {
 		return shown
 	}
 	shown["allow_mult"] = json.RawMessage("true")
 	if e := s.buckets[typeKey(typ)]; e != nil {
-		maps.Insert(shown, e.effective)
+		maps.Insert(shown, e.effectiveValues)
 		delete(shown, ttlInForce)
 		e.parsed.showDWFollowsW(shown)
 	}
 	return shown
 }
 
-// typed returns the properties that buckets of a type have by default.
-func (s *Set) typed(typ string) Properties {
+// typeProperties returns the properties that the buckets of a type inherit.
+func (s *Set) typeProperties(typ string) Properties {
 	if typ == defaultType {
-		return s.base
+		return s.defaults
 	}
 	if e := s.buckets[bucketKey{typ: typ}]; e != nil {
 		return e.parsed
 	}
-	return s.typeBase
+	return s.typeDefaults
 }
 
-// parent returns the properties that k has where its own document says nothing.
-func (s *Set) parent(k bucketKey) Properties {
+// inheritedProperties returns the properties that k has unless it overrides them. A bucket inherits
+// from its type, and a type inherits the defaults.
+func (s *Set) inheritedProperties(k bucketKey) Properties {
 	if k.isType() {
-		return s.typeBase
+		return s.typeDefaults
 	}
-	return s.typed(k.typ)
+	return s.typeProperties(k.typ)
 }
 
-// derive computes the fields of e that depend on its own document and on its parent's.
-func (s *Set) derive(k bucketKey, e *entry) {
-	e.parsed = s.parent(k)
+// computeDerivedFields sets e.parsed and e.nValHash from e's own values and the properties that k
+// inherits.
+func (s *Set) computeDerivedFields(k bucketKey, e *entry) {
+	e.parsed = s.inheritedProperties(k)
 	if k.bucket == "" && !k.isType() {
 		return
 	}
-	for name, value := range e.effective {
+	for name, value := range e.effectiveValues {
 		e.parsed.setValue(name, value)
 		if name == dwName {
 			e.parsed.DWFollowsW = false
 		}
 	}
-	e.placed = 0
-	if e.parsed.NVal != s.parent(k).NVal {
+	e.nValHash = 0
+	if e.parsed.NVal != s.inheritedProperties(k).NVal {
 		h := fnv.New64a()
-		fmt.Fprintf(h, "%d %d %s%s", e.parsed.NVal, len(k.typ), k.typ, k.bucket) // never fails
-		e.placed = h.Sum64()
+		fmt.Fprintf(h, "%d %d %s%s", e.parsed.NVal, len(k.typ), k.typ, k.bucket) // This never fails.
+		e.nValHash = h.Sum64()
 	}
 }
 
-// inherit derives all buckets of the changed types anew. No other goroutine may have seen the set
-// yet. Older sets share its entries, so they are copied and not changed.
-func (s *Set) inherit(changed map[string]bool) {
+// refreshBucketsOfTypes recomputes the inherited properties of all buckets whose type is in
+// changed. s must not be visible to other goroutines yet. The entries are shared with older sets,
+// so they are copied instead of modified.
+func (s *Set) refreshBucketsOfTypes(changed map[string]bool) {
 	if len(changed) == 0 {
 		return
 	}
 	for k, e := range s.buckets {
 		if k.bucket != "" && changed[k.typ] {
-			renewed := *e
-			s.derive(k, &renewed)
-			s.buckets[k] = &renewed
+			updated := *e
+			s.computeDerivedFields(k, &updated)
+			s.buckets[k] = &updated
 		}
 	}
 }

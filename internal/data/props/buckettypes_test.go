@@ -64,13 +64,14 @@ func TestTypesExist(t *testing.T) {
 	table = again
 	check("opened again", "a", "default", "zoo")
 
-	// A reset mark makes no type, and what a foreign program gave to the type default means nothing.
+	// A reset marker does not create a type, and properties that another program has stored for the
+	// type "default" have no effect.
 	table, _ = newTable(t, "n1")
 	merge(t, table, encodeDocument([][]byte{
-		encodeBucket(typeKey(""), joined([]op{{5, "z", "r", "1"}, {5, "z", "n_val", "5"}})),
-		encodeBucket(typeKey("zoo"), joined([]op{{5, "z", "", ""}}))}))
+		encodeBucket(typeKey(""), mergeOps([]op{{5, "z", "r", "1"}, {5, "z", "n_val", "5"}})),
+		encodeBucket(typeKey("zoo"), mergeOps([]op{{5, "z", "", ""}}))}))
 	check("a mark", "default")
-	if got := table.Set().Bucket("", "b"); got != table.Set().base {
+	if got := table.Set().Bucket("", "b"); got != table.Set().defaults {
 		t.Errorf("the type default was changed: %+v", got)
 	}
 	if got := table.Set().Levels(); !slices.Equal(got, []int{3}) {
@@ -116,9 +117,9 @@ func TestParseTypeChangeRefuses(t *testing.T) {
 	}
 }
 
-// TestTypesShowThrough: a bucket has its own properties, else its type's, else the defaults,
-// whatever came first.
-func TestTypesShowThrough(t *testing.T) {
+// A bucket's own properties override its type's, which override the defaults, regardless of the
+// order in which they were set.
+func TestBucketsInheritFromTheirType(t *testing.T) {
 	cfg := config("n1", nil)
 	cfg.Defaults = Defaults{AllowMult: false, N: 3}
 	table, err := NewTable(cfg, nil)
@@ -167,7 +168,7 @@ func TestTypesShowThrough(t *testing.T) {
 	if got := table.Set().TypeJSON("t"); string(got["pw"]) != "3" {
 		t.Error("the map returned by TypeJSON is shared with the set")
 	}
-	if got, want := string(mustMarshal(table.Set().TypeJSON(""))), string(mustMarshal(table.Set().shown)); got != want {
+	if got, want := string(mustMarshal(table.Set().TypeJSON(""))), string(mustMarshal(table.Set().defaultsJSON)); got != want {
 		t.Errorf("shown of the type default: %s, want %s", got, want)
 	}
 	body := string(mustMarshal(map[string]any{"props": table.Set().TypeJSON("t")}))
@@ -196,15 +197,14 @@ func TestTypeLimits(t *testing.T) {
 	applyType(t, table, "b", `{"props":{}}`)
 	refused(ErrFull, "2 bucket types", "c", `{"props":{}}`)
 	applyType(t, table, "b", `{"props":{"r":1}}`)
-	applyIn(t, table, "a", "b", `{"props":{"r":1}}`) // types are no buckets
-	// Merges pass the limit, and what exists may still change.
-	merge(t, table, encodeDocument([][]byte{encodeBucket(typeKey("c"), joined([]op{{5, "z", "r", "1"}}))}))
+	applyIn(t, table, "a", "b", `{"props":{"r":1}}`) // Types do not count toward the bucket limit.
+	// Merges may exceed the limit, and existing types can still be changed.
+	merge(t, table, encodeDocument([][]byte{encodeBucket(typeKey("c"), mergeOps([]op{{5, "z", "r", "1"}}))}))
 	applyType(t, table, "c", `{"props":{"r":2}}`)
 	refused(ErrFull, "3 bucket types", "d", `{"props":{}}`)
 }
 
-// FuzzParseTypeChange: no name and no body panics, and what is accepted makes the type
-// everywhere.
+// No name or body causes a panic, and an accepted change creates the type on every node.
 func FuzzParseTypeChange(f *testing.F) {
 	f.Add("t", "b", []byte(`{"props":{"r":"one","n_val":5,"resolve":"max","require_context":true}}`))
 	f.Add("\u00e4 %", "\xff", []byte(`{"props":{"active":null}}`))

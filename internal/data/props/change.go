@@ -11,37 +11,36 @@ import (
 	"strings"
 )
 
-// ErrForm means that the body of a change is no properties object. Its text is the answer that
-// clients expect. An error that wraps it says in a further line what is wrong.
+// ErrForm means that a request body is not a properties object. Clients expect this exact text in
+// the response. An error that wraps ErrForm adds a line that describes the mistake.
 var ErrForm = errors.New("bucket PUT must be a JSON object of the form:\n" +
 	"{\"props\":{...bucket properties...}}")
 
-// ErrTypeForm is ErrForm for a change of a bucket type.
+// ErrTypeForm is like ErrForm, but for a change of a bucket type.
 var ErrTypeForm = errors.New("bucket type PUT must be a JSON object of the form:\n" +
 	"{\"props\":{...bucket properties...}}")
 
-// ErrTypeName means that a bucket type cannot have this name. Its text says which names are
-// possible.
+// ErrTypeName means that a name is not valid for a bucket type.
 var ErrTypeName = errors.New("the name of a bucket type must be 1 to 255 bytes of printable UTF-8, must not contain a slash, " +
 	`and must not be "." or ".."`)
 
-// ErrDefaultType means that the properties of the type "default" were to be changed.
+// ErrDefaultType means that a client tried to change the properties of the type "default".
 var ErrDefaultType = errors.New(`the properties of the bucket type "default" are the cluster's defaults and cannot be changed; ` +
 	"set properties on individual buckets, or create a new bucket type")
 
-// ErrTooLarge means that a change, or the bucket after it, exceeds the limit per bucket.
+// ErrTooLarge means that a change, or the resulting properties, would exceed the size limit per
+// bucket.
 var ErrTooLarge = errors.New("the bucket properties are too large")
 
-// ErrFull means that the whole document has no room for the change. Resetting buckets that need no
-// properties of their own makes room.
+// ErrFull means that a change would exceed a cluster-wide limit on properties. Resetting buckets
+// that do not need their own properties frees space.
 var ErrFull = errors.New("the cluster's limit for bucket properties is reached")
 
-// InvalidError lists the properties with refused values.
+// InvalidError lists the properties whose values were rejected.
 type InvalidError struct {
-	Messages map[string]string // property -> what is wrong, such as not_boolean
+	Messages map[string]string // error code by property name, such as not_boolean
 }
 
-// Error names the properties in order.
 func (e *InvalidError) Error() string {
 	var b strings.Builder
 	b.WriteString("props: invalid")
@@ -51,28 +50,29 @@ func (e *InvalidError) Error() string {
 	return b.String()
 }
 
-// Change is a checked change of one bucket or bucket type that is not applied yet: values for some
-// properties, or the reset of all. It is an immutable value.
+// Change is a validated change of one bucket or bucket type that has not been applied yet. It
+// either sets some properties or resets all of them. A Change is immutable.
 type Change struct {
 	key    bucketKey
 	reset  bool
 	values map[string]json.RawMessage // a nil value resets the property
-	// outlived says that values are to be restored which may live longer than the ttl.
-	outlived bool
+	// mayOutliveTTL is set for a restore whose objects may live longer than the ttl. Such a change
+	// must not set TTLEver.
+	mayOutliveTTL bool
 	// echoesUnsetDW says that dw is reset only because the client has sent dw_follows_w=true with dw=quorum.
 	echoesUnsetDW bool
 }
 
-// ParseChange checks the body of a client's change of a bucket, whose name is not empty:
-// {"props":{...}}. Its error wraps ErrForm or ErrTooLarge, or is an *InvalidError that names every
-// refused property. A change may be empty.
+// ParseChange validates a client's request body, of the form {"props":{...}}, as a change of a
+// bucket. The bucket name must not be empty, but the change may be. The error wraps ErrForm or
+// ErrTooLarge, or is an *InvalidError that lists every rejected property.
 func ParseChange(typ, bucket string, body []byte) (Change, error) {
 	return parseChange(newKey(typ, bucket), body, ErrForm)
 }
 
-// ParseTypeChange checks the body of a client's change of a bucket type. The change makes the type
-// if there is none of this name, also if the body has no properties. It returns ErrTypeName,
-// ErrDefaultType, ErrTypeForm, or the errors of ParseChange.
+// ParseTypeChange is like ParseChange, but for a bucket type. The change creates the type if it
+// does not exist, even if the body has no properties. The error can also be ErrTypeName or
+// ErrDefaultType, and wraps ErrTypeForm instead of ErrForm.
 func ParseTypeChange(typ string, body []byte) (Change, error) {
 	switch {
 	case typ == defaultType:
@@ -88,6 +88,8 @@ func ParseTypeChange(typ string, body []byte) (Change, error) {
 	return c, nil
 }
 
+// parseChange validates body as a change of the bucket or type key. form is the error to wrap if
+// the body is malformed.
 func parseChange(key bucketKey, body []byte, form error) (Change, error) {
 	if len(body) > maxBucketBytes {
 		return Change{}, fmt.Errorf("%w: %d bytes, but the limit is %d", ErrTooLarge, len(body), maxBucketBytes)
@@ -126,7 +128,7 @@ func parseChange(key bucketKey, body []byte, form error) (Change, error) {
 	return c, nil
 }
 
-// normalizeRaw is normalize for a value that is valid JSON.
+// normalizeRaw decodes raw and passes the value to normalize. It panics if raw is not valid JSON.
 func normalizeRaw(normalize normalizer, raw []byte) (stored json.RawMessage, problem string) {
 	dec := json.NewDecoder(bytes.NewReader(raw))
 	dec.UseNumber()
@@ -137,8 +139,8 @@ func normalizeRaw(normalize normalizer, raw []byte) (stored json.RawMessage, pro
 	return normalize(v)
 }
 
-// ResetChange returns the change that resets all properties of a bucket, whose name is not empty,
-// to those of its type, or to the defaults.
+// ResetChange returns a change that resets all properties of a bucket to those of its type, or to
+// the defaults. The bucket name must not be empty.
 func ResetChange(typ, bucket string) Change {
 	return Change{key: newKey(typ, bucket), reset: true}
 }
@@ -162,18 +164,19 @@ func (c Change) valueAfter(s *Set, name string) any {
 	after := s.Bucket(c.key.typ, c.key.bucket)
 	switch value, given := c.values[name]; {
 	case c.reset, given && value == nil:
-		after = s.parent(c.key)
+		after = s.inheritedProperties(c.key)
 	case given:
 		after.setValue(name, value)
 	}
 	return schema[name].get(after)
 }
 
-// compare orders changes as a document orders their buckets.
+// compare orders changes by bucket type and bucket, which is the order of an encoded document.
 func (c Change) compare(o Change) int { return c.key.compare(o.key) }
 
-// stamped returns the delta of the change: a document with only the changed registers.
-func (c Change) stamped(at stamp) state {
+// toState returns the change as a state that can be merged. The state has only the changed
+// registers or the reset, with the stamp at.
+func (c Change) toState(at stamp) state {
 	if c.reset {
 		return state{reset: at}
 	}

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestParseChangeValues lists, per kind of property, what is taken (as stored, "" for "back
-// to the default") and what is refused.
+// The cases list, for each type of property, the accepted values with their stored form ("" means a
+// reset to the default) and the rejected values.
 func TestParseChangeValues(t *testing.T) {
 	const huge = "99999999999999999999"
 	cases := []struct{ name, value, stored, problem string }{
@@ -156,8 +156,8 @@ func TestParseChangeForm(t *testing.T) {
 	}
 }
 
-// TestInvalidErrorNamesAll: one bad value refuses the change, and every bad one is named.
-func TestInvalidErrorNamesAll(t *testing.T) {
+// One invalid value rejects the whole change, and the error lists every invalid value.
+func TestInvalidErrorListsEveryProperty(t *testing.T) {
 	c, err := ParseChange("", "b", []byte(`{"props":{"r":"x","n_val":0,"w":1}}`))
 	invalid, ok := errors.AsType[*InvalidError](err)
 	if !ok || len(invalid.Messages) != 2 {
@@ -175,7 +175,7 @@ func TestChangeNVal(t *testing.T) {
 	table, _ := newTable(t, "n1")
 	apply(t, table, "five", `{"props":{"n_val":5}}`)
 	for _, c := range []struct {
-		bucket, body string // body "" is a reset
+		bucket, body string // An empty body means a reset.
 		n            int
 		changed      bool
 	}{
@@ -211,8 +211,8 @@ func TestParseQuorum(t *testing.T) {
 	}
 }
 
-// TestSchemaDefaults: each default is valid for its own property and spelled as it would be
-// stored, so that what is shown of a fresh bucket can be sent back.
+// Each default is valid for its property and is in its stored form, so that a client can send back
+// the properties of a new bucket.
 func TestSchemaDefaults(t *testing.T) {
 	for name, p := range schema {
 		if p.defaultJSON == "" {
@@ -235,8 +235,8 @@ func TestSchemaDefaults(t *testing.T) {
 	}
 }
 
-// A value that only the document around it makes too deep for a decoder must not get into the
-// document: no node could read it again.
+// A value that is too deeply nested for a decoder only when it is inside the document must be
+// rejected, because no node could read the document again.
 func TestDeepValuesStayOutOfTheDocument(t *testing.T) {
 	for _, nest := range [][2]string{{"[", "]"}, {`{"a":`, "}"}, {`{"a":1,"b":`, `,"c":[]}`}} {
 		for depth, taken := range map[int]bool{1: true, maxDepth - 1: true, maxDepth + 1: false, 3000: false,

@@ -13,14 +13,14 @@ import (
 	"cartwheel/vclock"
 )
 
-// ErrDamaged means that bytes are not a document or delta of this package.
-var ErrDamaged = errors.New("props: corrupt document")
+// ErrCorrupt means that data is not a valid properties document, delta or log.
+var ErrCorrupt = errors.New("props: corrupt document")
 
 // formatVersion is the version of the encoding that this program writes and reads.
 const formatVersion = 1
 
-// maxTime bounds hybrid times, far beyond any real one. Otherwise a damaged stamp could be so high
-// that no later change could replace it.
+// maxTime is the highest valid timestamp, far beyond any real one. Without this limit, a corrupt
+// stamp could be so high that no later change could replace it.
 const maxTime = vclock.Time(1) << 63
 
 type (
@@ -28,7 +28,8 @@ type (
 		Version int               `json:"version"`
 		Buckets []json.RawMessage `json:"buckets"`
 	}
-	// Type and bucket are percent-encoded, as they may have bytes that no JSON string can hold.
+	// Type and Bucket are percent-encoded, because they may contain bytes that a JSON string cannot
+	// hold.
 	wireBucket struct {
 		Type   string         `json:"type"`
 		Bucket string         `json:"bucket"`
@@ -39,7 +40,7 @@ type (
 		Time vclock.Time `json:"time"`
 		Node string      `json:"node"`
 	}
-	// A register without a value stands for the default. The value null is a value.
+	// A register without a Value stands for the default. JSON null is an ordinary value.
 	wireRegister struct {
 		Name  string          `json:"name"`
 		Time  vclock.Time     `json:"time"`
@@ -48,7 +49,8 @@ type (
 	}
 )
 
-// encodeBucket returns the canonical form of one bucket: names in order, no white space.
+// encodeBucket returns the canonical encoding of one bucket's state, with sorted names and no white
+// space.
 func encodeBucket(k bucketKey, s state) []byte {
 	w := wireBucket{Type: url.PathEscape(k.typ), Bucket: url.PathEscape(k.bucket)}
 	if s.reset != (stamp{}) {
@@ -61,7 +63,7 @@ func encodeBucket(k bucketKey, s state) []byte {
 	return mustMarshal(w)
 }
 
-// encodeDocument joins encoded buckets, which are sorted by their keys.
+// encodeDocument builds a document from encoded buckets, which must be sorted by their keys.
 func encodeDocument(buckets [][]byte) []byte {
 	b := fmt.Appendf(nil, `{"version":%d,"buckets":[`, formatVersion)
 	for i, encoded := range buckets {
@@ -73,19 +75,20 @@ func encodeDocument(buckets [][]byte) []byte {
 	return append(b, "]}"...)
 }
 
-// decodeDocument reads a document or delta. For each content exactly one encoding is valid; any
-// other is damaged. A newer version has an error of its own.
+// decodeDocument decodes a whole document or a delta. It accepts only the canonical encoding, and
+// returns an error that wraps ErrCorrupt for any other. A newer format version gives a different
+// error.
 func decodeDocument(data []byte) (map[bucketKey]state, error) {
 	var doc wireDocument
 	if err := json.Unmarshal(data, &doc); err != nil {
-		return nil, fmt.Errorf("%w: %v", ErrDamaged, err)
+		return nil, fmt.Errorf("%w: %v", ErrCorrupt, err)
 	}
 	if doc.Version > formatVersion {
 		return nil, fmt.Errorf("props: the document has format version %d, but this binary supports only versions up to %d",
 			doc.Version, formatVersion)
 	}
 	if !utf8.Valid(data) {
-		return nil, fmt.Errorf("%w: not UTF-8", ErrDamaged)
+		return nil, fmt.Errorf("%w: not UTF-8", ErrCorrupt)
 	}
 	states := make(map[bucketKey]state, len(doc.Buckets))
 	encoded := make([][]byte, 0, len(doc.Buckets))
@@ -93,17 +96,17 @@ func decodeDocument(data []byte) (map[bucketKey]state, error) {
 	for i, raw := range doc.Buckets {
 		k, s, err := decodeBucket(raw)
 		if err != nil {
-			return nil, fmt.Errorf("%w: bucket %d: %w", ErrDamaged, i, err)
+			return nil, fmt.Errorf("%w: bucket %d: %w", ErrCorrupt, i, err)
 		}
 		if i > 0 && last.compare(k) >= 0 {
-			return nil, fmt.Errorf("%w: bucket %d is out of order", ErrDamaged, i)
+			return nil, fmt.Errorf("%w: bucket %d is out of order", ErrCorrupt, i)
 		}
 		last = k
 		states[k] = s
 		encoded = append(encoded, encodeBucket(k, s))
 	}
 	if !bytes.Equal(encodeDocument(encoded), data) {
-		return nil, fmt.Errorf("%w: not in canonical form", ErrDamaged)
+		return nil, fmt.Errorf("%w: not in canonical form", ErrCorrupt)
 	}
 	return states, nil
 }
@@ -126,14 +129,14 @@ func decodeBucket(raw []byte) (k bucketKey, s state, err error) {
 	}
 	if w.Reset != nil {
 		s.reset = stamp{w.Reset.Time, w.Reset.Node}
-		if !s.reset.valid() {
+		if !s.reset.isValid() {
 			return k, s, errors.New("invalid timestamp on the reset")
 		}
 	}
 	s.props = make(map[string]register, len(w.Props))
 	for _, p := range w.Props {
 		r := register{stamp{p.Time, p.Node}, p.Value}
-		if !r.valid() || r.stamp.compare(s.reset) <= 0 {
+		if !r.isValid() || r.stamp.compare(s.reset) <= 0 {
 			return k, s, fmt.Errorf("invalid timestamp on property %q", p.Name)
 		}
 		s.props[p.Name] = r
@@ -141,4 +144,4 @@ func decodeBucket(raw []byte) (k bucketKey, s state, err error) {
 	return newKey(typ, bucket), s, nil
 }
 
-func (s stamp) valid() bool { return s.time > 0 && s.time <= maxTime && s.node != "" }
+func (s stamp) isValid() bool { return s.time > 0 && s.time <= maxTime && s.node != "" }

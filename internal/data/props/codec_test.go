@@ -10,7 +10,7 @@ import (
 	"cartwheel/vclock"
 )
 
-func sample(t testing.TB) *Set {
+func sampleSet(t testing.TB) *Set {
 	t.Helper()
 	table, _ := newTable(t, "n1")
 	apply(t, table, "b", `{"props":{"r":"one","x":null,"y":{"<":1.50}}}`)
@@ -23,7 +23,7 @@ func sample(t testing.TB) *Set {
 }
 
 func TestEncodeKeepsEverything(t *testing.T) {
-	set := sample(t)
+	set := sampleSet(t)
 	encoded := set.Encode()
 	again, err := NewTable(config("n2", nil), encoded)
 	if err != nil {
@@ -46,8 +46,7 @@ func TestEncodeKeepsEverything(t *testing.T) {
 	}
 }
 
-// TestEncodedForm pins the format: documents on disk and deltas between nodes of different
-// builds depend on it.
+// This pins the format, on which documents on disk and deltas between different releases depend.
 func TestEncodedForm(t *testing.T) {
 	k := newKey("", "a b")
 	s := state{reset: stamp{7, "n"}, props: map[string]register{
@@ -103,20 +102,20 @@ func TestDecodeRefuses(t *testing.T) {
 			reg("r", 5, "n") + `]}`),
 		"not UTF-8": doc(bucket("a", `{"name":"x","time":5,"node":"n","value":"`+"\xff"+`"}`)),
 	} {
-		if s, err := decodeDocument([]byte(bad)); !errors.Is(err, ErrDamaged) {
+		if s, err := decodeDocument([]byte(bad)); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: got %v, %v, want ErrDamaged for %q", what, s, err, bad)
 		}
 	}
 	_, err := decodeDocument([]byte(`{"version":2,"buckets":[{"new":true}],"more":1}`))
-	if err == nil || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "version 2") {
+	if err == nil || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "version 2") {
 		t.Errorf("newer format: got %v, want an error that names it", err)
 	}
 }
 
-// FuzzDecode: no input panics, what is accepted encodes to the same bytes, and merging it
-// twice is merging it once.
+// No input causes a panic, an accepted input encodes to the same bytes, and merging it is
+// idempotent.
 func FuzzDecode(f *testing.F) {
-	f.Add(sample(f).Encode())
+	f.Add(sampleSet(f).Encode())
 	f.Add([]byte(`{"version":1,"buckets":[]}`))
 	f.Add([]byte(`{"version":1,"buckets":[{"type":"default","bucket":"b","props":[{"name":"r","time":5,"node":"n","value":"most"}]}]}`))
 	f.Add([]byte(`{"version":9}`))
@@ -141,7 +140,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// FuzzParseChange: no body panics, and what is accepted survives being stored.
+// No body causes a panic, and an accepted change survives being saved and loaded.
 func FuzzParseChange(f *testing.F) {
 	f.Add("b", []byte(`{"props":{"r":"one","n_val":5,"x":{"a":[1,null,"<"]}}}`))
 	f.Add("\xff%/", []byte(`{"props":{"name":1,"":0}}`))

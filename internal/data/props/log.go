@@ -9,18 +9,18 @@ import (
 	"slices"
 )
 
-// The log has the changes since the whole document was saved. Each change is a line: the CRC-32C of
-// a document of the changed buckets, hexadecimal, a space, and that document. Merging a line twice
-// does no harm, so the saved document may have some of the changes already.
+// The log holds the changes since the whole document was last saved. Each line has the hexadecimal
+// CRC-32C of a document of the changed buckets, a space, and that document. Merging is idempotent,
+// so the saved document may already include some of these changes.
 
-// minLogBytes is how long the log may become beside a small document. Beside a larger one it may
-// become as long as the document. So saving the whole document now and then only doubles the
+// minLogBytes is the log's size limit for a small document. For a larger document, the limit is the
+// document's size. Saving the whole document whenever the log is full therefore only doubles the
 // average cost of a change.
 const minLogBytes = 64 << 10
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// logLine returns the line for a change of these buckets.
+// logLine returns a log line with the state in s of the changed buckets. It sorts changed in place.
 func logLine(s *Set, changed []bucketKey) []byte {
 	slices.SortFunc(changed, bucketKey.compare)
 	encoded := make([][]byte, len(changed))
@@ -31,9 +31,9 @@ func logLine(s *Set, changed []bucketKey) []byte {
 	return fmt.Appendf(nil, "%08x %s\n", crc32.Checksum(document, castagnoli), document)
 }
 
-// decodeLog returns all that a log has. The last line may lack its end or have blank parts: the process or
-// the machine stopped while it was written, and its change was not acknowledged. Any other damage
-// is an error.
+// decodeLog decodes and merges all lines of a log. It ignores a last line that is incomplete or
+// contains zero bytes, because a crash interrupted that write and its change was never
+// acknowledged. Any other corruption is an error.
 func decodeLog(data []byte) (map[bucketKey]state, error) {
 	all := make(map[bucketKey]state)
 	for number := 1; len(data) > 0; number++ {
@@ -53,11 +53,12 @@ func decodeLog(data []byte) (map[bucketKey]state, error) {
 	return all, nil
 }
 
+// decodeLine verifies the checksum of one log line and decodes its document.
 func decodeLine(line []byte) (map[bucketKey]state, error) {
 	sum, document, _ := bytes.Cut(line, []byte{' '})
 	want, err := hex.DecodeString(string(sum))
 	if err != nil || len(want) != 4 || binary.BigEndian.Uint32(want) != crc32.Checksum(document, castagnoli) {
-		return nil, fmt.Errorf("%w: checksum mismatch", ErrDamaged)
+		return nil, fmt.Errorf("%w: checksum mismatch", ErrCorrupt)
 	}
 	return decodeDocument(document)
 }

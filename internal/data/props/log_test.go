@@ -8,16 +8,16 @@ import (
 	"testing"
 )
 
-// disk is what a table has saved.
-type disk struct {
+// fakeDisk holds the document and the log that a table has saved.
+type fakeDisk struct {
 	document, log []byte
 	written       int
-	torn          int // bytes of the next line that are written before an error; -1 none
+	torn          int // bytes of the next line that are written before an error; -1 for no error
 }
 
 var errDisk = errors.New("disk error")
 
-func (d *disk) config(node string) Config {
+func (d *fakeDisk) config(node string) Config {
 	cfg := config(node, func(document []byte) error {
 		d.document, d.log, d.written = document, nil, d.written+len(document)
 		return nil
@@ -37,7 +37,7 @@ func (d *disk) config(node string) Config {
 	return cfg
 }
 
-func (d *disk) open(t testing.TB) *Table {
+func (d *fakeDisk) open(t testing.TB) *Table {
 	t.Helper()
 	table, err := NewTable(d.config("n1"), d.document)
 	if err != nil {
@@ -46,12 +46,13 @@ func (d *disk) open(t testing.TB) *Table {
 	return table
 }
 
-// Whatever was changed, merged, folded or interrupted: what is on the disk is what readers see.
+// After any sequence of changes, merges, checkpoints and failed writes, the saved state equals the
+// state that readers see.
 //
 //test:heavy
-func TestLogAndDocumentAreTheSet(t *testing.T) {
+func TestSavedStateMatchesVisibleSet(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
-	d := &disk{torn: -1}
+	d := &fakeDisk{torn: -1}
 	table := d.open(t)
 	other, _ := newTable(t, "n2")
 	appended, folded := 0, 0
@@ -76,7 +77,7 @@ func TestLogAndDocumentAreTheSet(t *testing.T) {
 				t.Fatal(err)
 			}
 			if err != nil && rnd.IntN(2) == 0 {
-				table = d.open(t) // the change may be there: nobody was told
+				table = d.open(t) // The unacknowledged change may or may not be there.
 			} else {
 				apply(t, table, bucket, `{"props":{"pw":1}}`)
 			}
@@ -104,9 +105,9 @@ func TestLogAndDocumentAreTheSet(t *testing.T) {
 	}
 }
 
-// A change among many buckets writes little more than its own bucket.
+// With many buckets, a change writes little more than its own bucket.
 func TestChangesDoNotWriteEverything(t *testing.T) {
-	d := &disk{torn: -1}
+	d := &fakeDisk{torn: -1}
 	table := d.open(t)
 	for i := range 2000 {
 		apply(t, table, fmt.Sprint("bucket", i), `{"props":{"w":1,"r":1,"pw":1}}`)
@@ -116,9 +117,10 @@ func TestChangesDoNotWriteEverything(t *testing.T) {
 	}
 }
 
-// The last line may be torn at any place. Other damage is no accident of a power cut, and refused.
-func TestDamagedLog(t *testing.T) {
-	d := &disk{torn: -1}
+// The last line may be torn at any position. A power failure cannot cause other corruption, which
+// is rejected.
+func TestTornAndCorruptLog(t *testing.T) {
+	d := &fakeDisk{torn: -1}
 	table := d.open(t)
 	apply(t, table, "a", `{"props":{"w":1}}`)
 	first, one := len(d.log), table.Set().Digest()
@@ -136,10 +138,10 @@ func TestDamagedLog(t *testing.T) {
 			}
 		}
 	}
-	for i := range len(whole) - 1 { // without its end, the last line is torn
+	for i := range len(whole) - 1 { // Skip the final newline, without which the last line counts as torn.
 		d.log = bytes.Clone(whole)
 		d.log[i] ^= 4
-		if _, err := NewTable(d.config("n1"), nil); !errors.Is(err, ErrDamaged) {
+		if _, err := NewTable(d.config("n1"), nil); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("a flipped bit at %d: %v", i, err)
 		}
 	}

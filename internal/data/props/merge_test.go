@@ -11,7 +11,8 @@ import (
 	"cartwheel/vclock"
 )
 
-// op is one change as the naive oracle sees it: name "" is a reset, value "" the default.
+// op is one change as the oracle sees it. An empty name means a reset, and an empty value means the
+// default.
 type op struct {
 	time              vclock.Time
 	node, name, value string
@@ -29,7 +30,7 @@ func (o op) state() state {
 	return state{props: map[string]register{o.name: r}}
 }
 
-// after says whether o is ordered after p, value last.
+// after reports whether o is ordered after p by time, then node, then value.
 func (o op) after(p op) bool {
 	if o.time != p.time {
 		return o.time > p.time
@@ -70,7 +71,7 @@ func values(s state) map[string]string {
 	return m
 }
 
-// randomOps makes changes from a small space, so that stamps tie and orders cross.
+// randomOps draws changes from a small range, so that stamps often tie or arrive out of order.
 func randomOps(r *rand.Rand, n int) []op {
 	ops := make([]op, n)
 	for i := range ops {
@@ -84,7 +85,7 @@ func randomOps(r *rand.Rand, n int) []op {
 	return ops
 }
 
-func joined(ops []op) state {
+func mergeOps(ops []op) state {
 	var s state
 	for _, o := range ops {
 		s, _ = s.merge(o.state())
@@ -92,7 +93,7 @@ func joined(ops []op) state {
 	return s
 }
 
-// equal compares contents: a nil map is an empty one.
+// equal compares two states, and treats a nil map as empty.
 func equal(a, b state) bool {
 	return a.reset == b.reset && maps.EqualFunc(a.props, b.props, func(x, y register) bool {
 		return x.stamp == y.stamp && bytes.Equal(x.value, y.value) && (x.value == nil) == (y.value == nil)
@@ -106,7 +107,7 @@ func TestMergeAgreesWithOracle(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		ops := randomOps(r, 1+r.IntN(12))
 		want := oracle(ops)
-		first := joined(ops)
+		first := mergeOps(ops)
 		if got := values(first); !maps.Equal(got, want) {
 			t.Fatalf("seed %d: %v\n got %v\nwant %v", seed, ops, got, want)
 		}
@@ -114,7 +115,7 @@ func TestMergeAgreesWithOracle(t *testing.T) {
 		shuffled = append(shuffled, ops[:r.IntN(len(ops))]...)
 		r.Shuffle(len(shuffled), func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
 		cut := r.IntN(len(shuffled))
-		second, _ := joined(shuffled[:cut]).merge(joined(shuffled[cut:]))
+		second, _ := mergeOps(shuffled[:cut]).merge(mergeOps(shuffled[cut:]))
 		if !equal(first, second) {
 			t.Fatalf("seed %d: %v\nin order %v\nshuffled %v", seed, ops, first, second)
 		}
@@ -124,7 +125,7 @@ func TestMergeAgreesWithOracle(t *testing.T) {
 func TestMergeLaws(t *testing.T) {
 	for seed := range uint64(3000) {
 		r := rand.New(rand.NewPCG(seed, 2))
-		checkLaws(t, joined(randomOps(r, r.IntN(8))), joined(randomOps(r, r.IntN(8))), joined(randomOps(r, r.IntN(8))))
+		checkLaws(t, mergeOps(randomOps(r, r.IntN(8))), mergeOps(randomOps(r, r.IntN(8))), mergeOps(randomOps(r, r.IntN(8))))
 	}
 }
 
@@ -160,7 +161,7 @@ func checkLaws(t *testing.T, a, b, c state) {
 
 func clone(s state) state { return state{s.reset, maps.Clone(s.props)} }
 
-// FuzzMerge takes byte strings as changes on three nodes.
+// FuzzMerge interprets its byte strings as the changes on three nodes.
 func FuzzMerge(f *testing.F) {
 	f.Add([]byte{1, 2, 3}, []byte{4, 5, 6}, []byte{0, 255})
 	f.Add([]byte{}, []byte{0x11, 0x31}, []byte{0x13})
@@ -172,7 +173,7 @@ func FuzzMerge(f *testing.F) {
 				ops = append(ops, op{vclock.Time(1 + x&3), string('m' + rune(x>>2&1)),
 					[]string{"", "a", "b", "c"}[x>>3&3], []string{"", "1", "2", "null"}[x>>5&3]})
 			}
-			states[i] = joined(ops)
+			states[i] = mergeOps(ops)
 		}
 		checkLaws(t, states[0], states[1], states[2])
 	})

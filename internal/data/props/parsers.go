@@ -56,7 +56,7 @@ var (
 	}
 
 	// resolveMode accepts the name of a Resolve strategy.
-	resolveMode = parser[Resolve]{oneOf(notResolve, resolveWords[:]...).normalize, ParseResolve}
+	resolveMode = parser[Resolve]{oneOf(notResolve, resolveNames[:]...).normalize, ParseResolve}
 
 	// emptyList accepts only []. It is for commit hooks, which are not supported.
 	emptyList = parser[string]{normalizeEmptyList, decodeText}

@@ -6,18 +6,18 @@ import (
 	"time"
 )
 
-// Quorum is how many replicas an operation needs: a number from 0, or a word that depends on the N
-// of the request. The word "one" is the number 1.
+// Quorum is the number of replicas that an operation needs. It is either a non-negative count, or
+// one of the symbolic values Majority and All. The name "one" stands for the count 1.
 type Quorum int
 
-// The quorums that depend on N.
+// These symbolic quorums depend on the request's N.
 const (
-	Majority Quorum = -1 // the word quorum: floor(N/2) + 1
-	All      Quorum = -2 // the word all: N
+	Majority Quorum = -1 // "quorum": floor(N/2) + 1
+	All      Quorum = -2 // "all": N
 )
 
-// ParseQuorum reads a decimal number from 0 or one of the words one, quorum and all. It returns
-// false for anything else, also for "default", which has no value of its own.
+// ParseQuorum parses a non-negative decimal number, or "one", "quorum" or "all". It returns false
+// for anything else, including "default", which has no value of its own.
 func ParseQuorum(s string) (Quorum, bool) {
 	switch s {
 	case "one":
@@ -31,10 +31,9 @@ func ParseQuorum(s string) (Quorum, bool) {
 	return Quorum(n), err == nil
 }
 
-// Resolve says how the siblings of an object become the one value that is shown.
+// Resolve is the strategy with which the server combines an object's siblings into one value.
 type Resolve uint8
 
-// The ways to resolve siblings.
 const (
 	ResolveSiblings  Resolve = iota // all siblings are shown
 	ResolveLWW                      // the latest value
@@ -43,31 +42,31 @@ const (
 	ResolveJSONMerge                // the fields of all JSON objects
 )
 
-// resolveWords are the names of the ways, in the same order.
-var resolveWords = [...]string{"siblings", "lww", "union", "max", "json_merge"}
+// resolveNames holds the name of each Resolve strategy, indexed by its value.
+var resolveNames = [...]string{"siblings", "lww", "union", "max", "json_merge"}
 
-// String returns the word for r.
+// String returns the strategy's name, as used in the resolve property.
 func (r Resolve) String() string {
-	if int(r) < len(resolveWords) {
-		return resolveWords[r]
+	if int(r) < len(resolveNames) {
+		return resolveNames[r]
 	}
 	return "Resolve(" + strconv.Itoa(int(r)) + ")"
 }
 
-// ParseResolve reads one of the words siblings, lww, union, max and json_merge.
+// ParseResolve parses "siblings", "lww", "union", "max" or "json_merge".
 func ParseResolve(s string) (Resolve, bool) {
-	i := slices.Index(resolveWords[:], s)
+	i := slices.Index(resolveNames[:], s)
 	return Resolve(max(i, 0)), i >= 0
 }
 
-// Defaults are the properties whose defaults are configured. They are not part of the document, so
-// all nodes need the same configuration.
+// Defaults holds the default values that come from the node's configuration. They are not
+// replicated with the document, so all nodes need the same configuration.
 type Defaults struct {
-	AllowMult bool // keep concurrent writes as siblings; in types other than "default" it is always true
+	AllowMult bool // keep concurrent writes as siblings; types other than "default" always default to true
 	N         int  // replicas of each object; at least 1
 }
 
-// Properties has what requests need to know of a bucket.
+// Properties holds the decoded properties of one bucket. It is comparable.
 type Properties struct {
 	NVal             int  // replicas of each object; at least 1
 	AllowMult        bool // concurrent writes are kept as siblings
@@ -75,14 +74,14 @@ type Properties struct {
 	NotFoundOK       bool // "not found" counts toward R
 	BasicQuorum      bool // give up once a majority has not found the key
 	SloppyQuorum     bool // fallbacks count toward R and W
-	ReadRepairBefore bool // read repair ends before the answer
-	RequireContext   bool // a write without a context is refused where an object exists
+	ReadRepairBefore bool // read repair finishes before the response is sent
+	RequireContext   bool // a write without a context is rejected if the object exists
 	Resolve          Resolve
-	TTL              time.Duration // how long a value lives at most after its write; 0 for ever
+	TTL              time.Duration // maximum lifetime of a value after its write; 0 for no limit
 	TTLEver          bool          // every value that the bucket has ever had was written under this TTL
-	R, W, DW, RW     Quorum        // DW may be 0, the others not
+	R, W, DW, RW     Quorum        // only DW may be 0
 	DWFollowsW       bool          // neither the bucket nor its type sets dw; see EffectiveDW
-	PR, PW           Quorum        // primaries; 0 for no requirement
+	PR, PW           Quorum        // required owners (primaries); 0 for no requirement
 	NodeConfirms     Quorum        // distinct nodes; 0 for no requirement
 
 	// extra holds the values of the properties that have no field, as a list of extraValue. Read
@@ -90,5 +89,6 @@ type Properties struct {
 	extra any
 }
 
-// Lossy reports whether the bucket shows one value per key and drops concurrent ones.
+// Lossy reports whether the bucket is last-write-wins, which means that it keeps one value per key
+// and discards concurrent values.
 func (p Properties) Lossy() bool { return p.LastWriteWins || !p.AllowMult }

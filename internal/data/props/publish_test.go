@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// TestSavedBeforeSeen: a reader never sees what is not saved, and a failed save changes nothing.
-func TestSavedBeforeSeen(t *testing.T) {
+// A reader never sees an unsaved change, and a failed save changes nothing.
+func TestChangesAreSavedBeforeTheyAreVisible(t *testing.T) {
 	var table *Table
 	var fail error
 	var seen []Quorum
@@ -39,7 +39,7 @@ func TestSavedBeforeSeen(t *testing.T) {
 	if delta, err := table.Apply(parse(t, "b", `{"props":{"r":2}}`)); !errors.Is(err, fail) || delta != nil {
 		t.Errorf("failed save: got %s, %v", delta, err)
 	}
-	foreign := encodeDocument([][]byte{encodeBucket(newKey("", "c"), joined([]op{{5, "z", "r", "1"}}))})
+	foreign := encodeDocument([][]byte{encodeBucket(newKey("", "c"), mergeOps([]op{{5, "z", "r", "1"}}))})
 	if changed, err := table.Merge(foreign); !errors.Is(err, fail) || changed {
 		t.Errorf("failed save of a merge: got %v, %v", changed, err)
 	}
@@ -56,8 +56,8 @@ func TestSavedBeforeSeen(t *testing.T) {
 	}
 }
 
-// TestOldSetStays: a set in use by a request does not change under it.
-func TestOldSetStays(t *testing.T) {
+// A Set that a request is using never changes.
+func TestSetIsImmutable(t *testing.T) {
 	table, _ := newTable(t, "n1")
 	apply(t, table, "b", `{"props":{"r":1,"x":1}}`)
 	old := table.Set()
@@ -99,10 +99,11 @@ func TestLimits(t *testing.T) {
 	}
 	apply(t, table, "c", long(100))
 
-	// Merges pass every limit; then a change may shrink, not grow.
+	// Merges may exceed every limit. A client's change may then shrink the document, but not grow
+	// it.
 	states := make(map[bucketKey]state)
 	for i := range 3 {
-		states[newKey("", fmt.Sprint("m", i))] = joined([]op{{5, "z", "x", `"` + strings.Repeat("z", 600) + `"`}})
+		states[newKey("", fmt.Sprint("m", i))] = mergeOps([]op{{5, "z", "x", `"` + strings.Repeat("z", 600) + `"`}})
 	}
 	foreign, _ := newSet(Defaults{N: 1}).merge(states)
 	if !merge(t, table, foreign.Encode()) {
@@ -136,17 +137,17 @@ func TestNewTableRefuses(t *testing.T) {
 			t.Errorf("%s: accepted", what)
 		}
 	}
-	if _, err := NewTable(good, []byte("{}")); !errors.Is(err, ErrDamaged) {
+	if _, err := NewTable(good, []byte("{}")); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("damaged document: got %v", err)
 	}
 	table, _ := newTable(t, "n1")
-	if _, err := table.Merge([]byte("{}")); !errors.Is(err, ErrDamaged) {
+	if _, err := table.Merge([]byte("{}")); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("damaged delta: got %v", err)
 	}
 }
 
-// TestConcurrentUse is for the race detector: no change is lost, none is saved at the same
-// time as another, readers see whole sets.
+// This test is mainly for the race detector. No change is lost, saves never overlap, and readers
+// never see half a change.
 func TestConcurrentUse(t *testing.T) {
 	var saving atomic.Int32
 	table, err := NewTable(config("n1", func([]byte) error {

@@ -10,16 +10,17 @@ import (
 	"strings"
 )
 
-// Limits for the document in a backup. They are far above what a cluster accepts from its clients.
+// These limits apply to the properties document in a backup. They are far above what a cluster
+// accepts from its clients.
 const (
 	maxSavedEntries    = 500_000
 	maxSavedEntryBytes = 1 << 20
 )
 
-// sizedEntry checks the size of an entry. It takes no memory itself.
-type sizedEntry struct{}
+// entrySizeChecker is a JSON unmarshaler that only checks the size of an entry. It takes no memory.
+type entrySizeChecker struct{}
 
-func (*sizedEntry) UnmarshalJSON(text []byte) error {
+func (*entrySizeChecker) UnmarshalJSON(text []byte) error {
 	if len(text) > maxSavedEntryBytes {
 		return errEntryTooLarge
 	}
@@ -28,10 +29,11 @@ func (*sizedEntry) UnmarshalJSON(text []byte) error {
 
 var errEntryTooLarge = errors.New("the backup has more than 1 MiB of properties for one bucket or type, which is the limit")
 
-// checkSavedSize refuses a document that would take too much memory to decode. It leaves other faults to the decoder.
+// checkSavedSize returns an error if a backup's document would take too much memory to decode. It
+// leaves all other errors to decodeDocument.
 func checkSavedSize(document []byte) error {
 	var doc struct {
-		Buckets []sizedEntry `json:"buckets"`
+		Buckets []entrySizeChecker `json:"buckets"`
 	}
 	if err := json.Unmarshal(document, &doc); errors.Is(err, errEntryTooLarge) {
 		return err
@@ -42,10 +44,13 @@ func checkSavedSize(document []byte) error {
 	return nil
 }
 
-// Lacking returns the changes that give buckets and types the properties that they have in a saved document, where s has
-// none. Properties that were reset count as none only with reset. A type comes before its buckets. If a bucket is named, only it
-// and its type are looked at.
-// kept has a sentence for each that keeps other properties.
+// Lacking returns the changes that restore the properties in a backup's document, for
+// those buckets and types that have no properties in s. A bucket whose properties were reset is
+// restored only if reset is true. The change of a type comes before those of its buckets. If bucket
+// is not empty, only that bucket and its type typ are considered.
+//
+// kept has a message for each bucket or type that keeps current properties that differ from the
+// backup's.
 func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes []Change, kept []string, err error) {
 	if err := checkSavedSize(document); err != nil {
 		return nil, nil, err
@@ -55,20 +60,20 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 		return nil, nil, err
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(saved), bucketKey.compare) {
-		if saved[k].own() == 0 || bucket != "" && k != newKey(typ, bucket) && k != typeKey(typ) {
+		if saved[k].countExplicit() == 0 || bucket != "" && k != newKey(typ, bucket) && k != typeKey(typ) {
 			continue
 		}
-		if e := s.buckets[k]; e != nil && (e.own() > 0 || !reset) {
-			if list := s.differing(k, saved[k]); len(list) > 0 {
+		if e := s.buckets[k]; e != nil && (e.countExplicit() > 0 || !reset) {
+			if list := s.listDifferences(k, saved[k]); len(list) > 0 {
 				kept = append(kept, fmt.Sprintf("%v keeps its current properties; the backup has %s", k, strings.Join(list, ", ")))
 			}
 			continue
 		}
-		values := maps.Collect(saved[k].effective)
+		values := maps.Collect(saved[k].effectiveValues)
 		if values[ttlInForce] == nil {
-			delete(values, ttlName) // a note of an earlier version, which must end no values
+			delete(values, ttlName) // An older version stored this ttl without effect, so it must not expire values.
 		}
-		// They are checked as a client's change is.
+		// Validate the values like a client's change.
 		body := mustMarshal(map[string]any{"props": values})
 		var c Change
 		if k.bucket == "" {
@@ -79,35 +84,41 @@ func (s *Set) Lacking(document []byte, typ, bucket string, reset bool) (changes 
 		if err != nil {
 			return nil, nil, fmt.Errorf("%v: %w", k, err)
 		}
-		c.outlived = values[ttlEver] == nil
+		c.mayOutliveTTL = values[ttlEver] == nil
 		changes = append(changes, c)
 	}
 	return changes, kept, nil
 }
 
-// Target returns what the change is of, and words for it. The bucket is empty for a type.
-func (c Change) Target() (typ, bucket, words string) { return c.key.typ, c.key.bucket, c.key.String() }
+// Target returns the bucket type and bucket that c changes, and a description of them for messages.
+// bucket is empty for a change of a type.
+func (c Change) Target() (typ, bucket, description string) {
+	return c.key.typ, c.key.bucket, c.key.String()
+}
 
-// Harmless returns the change without what would move, hide or end objects that are there in s, and the names of that.
-func (c Change) Harmless(s *Set) (_ Change, left []string) {
+// Harmless returns a copy of c that is safe to apply to a non-empty bucket. It leaves
+// out the properties whose change from their value in s would move, hide or expire existing
+// objects. omitted lists each such property with its value.
+func (c Change) Harmless(s *Set) (_ Change, omitted []string) {
 	c.values = maps.Clone(c.values)
 	now := s.JSON(c.key.typ, c.key.bucket)
 	for _, name := range append(propertyNames(flags.needsEmptyBucket), "allow_mult", "last_write_wins", "resolve", ttlName) {
 		if value := c.values[name]; value != nil && !bytes.Equal(value, now[name]) {
-			left = append(left, name+" "+string(value))
+			omitted = append(omitted, name+" "+string(value))
 			delete(c.values, name)
 		}
 	}
 	if c.values[ttlName] == nil {
 		delete(c.values, ttlInForce)
 	}
-	return c, left
+	return c, omitted
 }
 
-// differing returns the saved properties that s has otherwise.
-func (s *Set) differing(k bucketKey, saved state) (list []string) {
+// listDifferences returns "name value" for each property in saved that differs from k's value in s,
+// in sorted order.
+func (s *Set) listDifferences(k bucketKey, saved state) (list []string) {
 	now := s.JSON(k.typ, k.bucket)
-	for name, value := range saved.effective {
+	for name, value := range saved.effectiveValues {
 		// An unset dw is shown as "quorum", but differs from an explicit one.
 		unsetDW := name == dwName && string(now[dwFollowsWName]) == "true"
 		if !isHidden(name) && (unsetDW || !bytes.Equal(value, now[name])) {

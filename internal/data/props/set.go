@@ -11,9 +11,10 @@ import (
 	"strconv"
 )
 
-// bucketKey names a bucket, or a type if bucket is empty. typ is never empty.
+// bucketKey identifies a bucket, or a bucket type if bucket is empty. typ is never empty.
 type bucketKey struct{ typ, bucket string }
 
+// newKey returns the key of a bucket. An empty typ means the type "default".
 func newKey(typ, bucket string) bucketKey {
 	return bucketKey{cmp.Or(typ, defaultType), bucket}
 }
@@ -22,68 +23,68 @@ func (k bucketKey) compare(o bucketKey) int {
 	return cmp.Or(cmp.Compare(k.typ, o.typ), cmp.Compare(k.bucket, o.bucket))
 }
 
-// entry is one bucket or type of a Set, with everything that is derived from its state and that of
-// its type.
+// entry is the state of one bucket or type in a Set, with the values that are derived from that
+// state and from the type's state.
 type entry struct {
 	state
-	parsed  Properties
-	encoded []byte
-	sum     uint64 // of encoded
-	placed  uint64 // its part of Placement; 0 if its n_val is that of its parent
+	parsed   Properties
+	encoded  []byte
+	sum      uint64 // hash of encoded
+	nValHash uint64 // contribution to the Set's n_val fingerprint; 0 if the n_val equals the inherited one
 }
 
-// Set is the whole document at one moment: the properties of all buckets and bucket types. It
-// is immutable and safe for concurrent use.
+// Set is a snapshot of the properties of all buckets and bucket types. It is immutable and safe for
+// concurrent use.
 type Set struct {
-	shown    map[string]json.RawMessage // the defaults, as JSON
-	base     Properties                 // the defaults of buckets in the type "default"
-	typeBase Properties                 // the defaults of buckets in other types
-	buckets  map[bucketKey]*entry
-	owners   int    // buckets that have a property of their own
-	types    int    // bucket types that have a document
-	bytes    int    // sum of the lengths of the encoded buckets
-	digest   uint64 // XOR of the sums
+	defaultsJSON  map[string]json.RawMessage
+	defaults      Properties // the defaults of buckets in the type "default"
+	typeDefaults  Properties // the defaults of buckets in other types
+	buckets       map[bucketKey]*entry
+	customBuckets int    // number of buckets with properties of their own
+	types         int    // number of bucket types that exist
+	bytes         int    // sum of the lengths of the encoded buckets
+	digest        uint64 // XOR of the entries' sums
 }
 
 // Stats describes the size of a document.
 type Stats struct {
 	Buckets int // buckets with properties of their own
-	Types   int // bucket types, "default" not counted
-	Entries int // all entries of the document, also of buckets and types that were reset
-	Bytes   int // length of the encoded document without its frame
+	Types   int // bucket types, not counting "default"
+	Entries int // all entries, including buckets and types that were reset
+	Bytes   int // total length of the encoded entries
 }
 
 func newSet(d Defaults) *Set {
-	s := &Set{shown: make(map[string]json.RawMessage, len(schema)), buckets: make(map[bucketKey]*entry)}
+	s := &Set{defaultsJSON: make(map[string]json.RawMessage, len(schema)), buckets: make(map[bucketKey]*entry)}
 	for name, p := range schema {
 		if p.defaultJSON != "" {
-			s.shown[name] = json.RawMessage(p.defaultJSON)
+			s.defaultsJSON[name] = json.RawMessage(p.defaultJSON)
 		}
 	}
-	s.shown["n_val"] = json.RawMessage(strconv.Itoa(d.N))
-	s.shown["allow_mult"] = json.RawMessage(strconv.FormatBool(d.AllowMult))
-	for name, value := range s.shown {
-		s.base.setValue(name, value)
+	s.defaultsJSON["n_val"] = json.RawMessage(strconv.Itoa(d.N))
+	s.defaultsJSON["allow_mult"] = json.RawMessage(strconv.FormatBool(d.AllowMult))
+	for name, value := range s.defaultsJSON {
+		s.defaults.setValue(name, value)
 	}
-	s.typeBase = s.base
-	s.typeBase.AllowMult = true
+	s.typeDefaults = s.defaults
+	s.typeDefaults.AllowMult = true
 	return s
 }
 
-// Bucket returns the properties of a bucket: its own, else those of its type, else the
-// defaults. It allocates nothing.
+// Bucket returns the effective properties of a bucket. Its own values override those of its type,
+// which override the defaults. Bucket does not allocate.
 func (s *Set) Bucket(typ, bucket string) Properties {
 	k := newKey(typ, bucket)
 	if e := s.buckets[k]; e != nil {
 		return e.parsed
 	}
-	return s.typed(k.typ)
+	return s.typeProperties(k.typ)
 }
 
-// Levels returns the different n_vals in use, ascending: the default's and those of types and
-// buckets that have one of their own. The slice is the caller's.
+// Levels returns the distinct n_val values of the default, the types and the buckets, in ascending
+// order. The caller owns the slice.
 func (s *Set) Levels() []int {
-	levels := []int{s.base.NVal}
+	levels := []int{s.defaults.NVal}
 	for _, e := range s.buckets {
 		if !slices.Contains(levels, e.parsed.NVal) {
 			levels = append(levels, e.parsed.NVal)
@@ -93,45 +94,46 @@ func (s *Set) Levels() []int {
 	return levels
 }
 
-// InUse returns the distinct properties of all buckets and types, and the defaults, in no order.
+// InUse returns the distinct Properties of all buckets and types, and the defaults, in no
+// particular order.
 func (s *Set) InUse() []Properties {
-	distinct := map[Properties]bool{s.base: true}
+	distinct := map[Properties]bool{s.defaults: true}
 	for _, e := range s.buckets {
 		distinct[e.parsed] = true
 	}
 	return slices.Collect(maps.Keys(distinct))
 }
 
-// Narrow returns the buckets that have a smaller n_val than their type, with this n_val. The map is
-// the caller's.
+// Narrow maps each bucket of the type typ whose n_val is lower than the type's to
+// that n_val. The caller owns the map.
 func (s *Set) Narrow(typ string) map[string]int {
 	narrow := make(map[string]int)
-	of := s.Bucket(typ, "").NVal
+	typeNVal := s.Bucket(typ, "").NVal
 	for k, e := range s.buckets {
-		if k.bucket != "" && k.typ == cmp.Or(typ, defaultType) && e.parsed.NVal < of {
+		if k.bucket != "" && k.typ == cmp.Or(typ, defaultType) && e.parsed.NVal < typeNVal {
 			narrow[k.bucket] = e.parsed.NVal
 		}
 	}
 	return narrow
 }
 
-// Placement is a hash of all n_vals that differ from the default: those of types, and those of
-// buckets that differ from their type. As long as it stays the same, so does every key's number of
-// replicas.
+// Placement returns a hash of all n_val overrides, which are the types that differ from the
+// default and the buckets that differ from their type. While the hash is unchanged, so is the
+// number of replicas of every key.
 func (s *Set) Placement() (sum uint64) {
 	for _, e := range s.buckets {
-		sum ^= e.placed
+		sum ^= e.nValHash
 	}
 	return sum
 }
 
-// Moved yields the buckets, by type and name, whose n_val differs between s and o. An empty name
-// stands for a type whose buckets have another n_val.
+// Moved yields the type and name of each bucket whose n_val differs between s and o. An
+// empty name stands for the type itself, and so for all buckets that inherit its n_val.
 func (s *Set) Moved(o *Set) iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
 		for k, e := range s.buckets {
 			if old := o.buckets[k]; old != nil && old.parsed.NVal == e.parsed.NVal {
-				continue // the usual case, decided with one look-up
+				continue // This is the common case, which needs only one lookup.
 			}
 			if e.parsed.NVal != o.nVal(k) && !yield(k.typ, k.bucket) {
 				return
@@ -149,15 +151,15 @@ func (s *Set) nVal(k bucketKey) int {
 	if e := s.buckets[k]; e != nil {
 		return e.parsed.NVal
 	}
-	return s.parent(k).NVal
+	return s.inheritedProperties(k).NVal
 }
 
-// JSON returns the shown properties of a bucket, defaults and unknown names included. The map is
-// the caller's; the values are shared and read-only.
+// JSON returns a bucket's properties as clients see them, including defaults and unknown
+// properties. The caller owns the map, but the values are shared and must not be modified.
 func (s *Set) JSON(typ, bucket string) map[string]json.RawMessage {
 	shown := s.TypeJSON(typ)
 	if e := s.buckets[newKey(typ, bucket)]; e != nil {
-		maps.Insert(shown, e.effective)
+		maps.Insert(shown, e.effectiveValues)
 		delete(shown, ttlInForce)
 		delete(shown, ttlEver)
 		e.parsed.showDWFollowsW(shown)
@@ -166,11 +168,12 @@ func (s *Set) JSON(typ, bucket string) map[string]json.RawMessage {
 	return shown
 }
 
-// Digest returns a hash of the document, 0 if it is empty. Two sets with equal digests have the
-// same document, in whatever order the changes came. Defaults are not part of it.
+// Digest returns a hash of the document, or 0 if the document is empty. The hash does not depend on
+// the order in which changes arrived, or on the defaults, so nodes compare it to detect
+// differences.
 func (s *Set) Digest() uint64 { return s.digest }
 
-// Encode returns the whole document in its canonical form. The bytes are the caller's.
+// Encode returns the whole document in its canonical encoding. The caller owns the bytes.
 func (s *Set) Encode() []byte {
 	keys := slices.SortedFunc(maps.Keys(s.buckets), bucketKey.compare)
 	encoded := make([][]byte, len(keys))
@@ -182,14 +185,16 @@ func (s *Set) Encode() []byte {
 
 // Stats returns the size of the document.
 func (s *Set) Stats() Stats {
-	return Stats{Buckets: s.owners, Types: s.types, Entries: len(s.buckets), Bytes: s.bytes}
+	return Stats{Buckets: s.customBuckets, Types: s.types, Entries: len(s.buckets), Bytes: s.bytes}
 }
 
-// effective yields the values that are in force. A value that this program would refuse, as a newer
-// node wrote it, stays in the document and counts as the default.
-func (s state) effective(yield func(string, json.RawMessage) bool) {
+// effectiveValues yields the name and value of each property that s sets and that is in effect. It
+// skips a value from a newer node that this version would reject. Such a value stays in the
+// document, but counts as unset.
+func (s state) effectiveValues(yield func(string, json.RawMessage) bool) {
 	for name, r := range s.props {
-		// A node of an earlier version changes the shown ttl alone. Then none is in force.
+		// An older node changes only the visible ttl. The hidden properties then have a different
+		// stamp, and no ttl is in effect.
 		if r.value == nil || isHidden(name) && r.stamp != s.props[ttlName].stamp {
 			continue
 		}
@@ -204,8 +209,8 @@ func (s state) effective(yield func(string, json.RawMessage) bool) {
 	}
 }
 
-// merge returns a set that also has the given states, and the buckets that this changed. If there
-// are none, it returns the receiver.
+// merge returns a new Set with the given states merged in, and the keys of the entries that
+// changed. If nothing changed, it returns s itself.
 func (s *Set) merge(states map[bucketKey]state) (m *Set, changed []bucketKey) {
 	m = s
 	types := make(map[string]bool) // types that changed
@@ -224,40 +229,41 @@ func (s *Set) merge(states map[bucketKey]state) (m *Set, changed []bucketKey) {
 			copied.buckets = maps.Clone(s.buckets)
 			m = &copied
 		}
-		m.replace(k, e, m.newEntry(k, joined))
+		m.putEntry(k, e, m.newEntry(k, joined))
 		if k.isType() {
 			types[k.typ] = true
 		}
 	}
-	m.inherit(types)
+	m.refreshBucketsOfTypes(types)
 	return m, changed
 }
 
 func (s *Set) newEntry(k bucketKey, st state) *entry {
 	e := &entry{state: st, encoded: encodeBucket(k, st)}
-	s.derive(k, e)
+	s.computeDerivedFields(k, e)
 	sum := sha256.Sum256(e.encoded)
 	e.sum = binary.BigEndian.Uint64(sum[:])
 	return e
 }
 
-// replace puts an entry into a set that no other goroutine has seen yet.
-func (s *Set) replace(k bucketKey, old, e *entry) {
+// putEntry replaces old, which may be nil, with e and updates the totals. s must not be visible to
+// other goroutines yet.
+func (s *Set) putEntry(k bucketKey, old, e *entry) {
 	if old != nil {
-		s.count(k, old, -1)
+		s.addToTotals(k, old, -1)
 	}
-	s.count(k, e, 1)
+	s.addToTotals(k, e, 1)
 	s.buckets[k] = e
 }
 
-// count adds e to the totals, or subtracts it if sign is -1.
-func (s *Set) count(k bucketKey, e *entry, sign int) {
+// addToTotals adds e to the Set's counts, size and digest, or subtracts it if sign is -1.
+func (s *Set) addToTotals(k bucketKey, e *entry, sign int) {
 	s.bytes += sign * len(e.encoded)
 	s.digest ^= e.sum
 	switch {
-	case k.isType() && e.exists():
+	case k.isType() && e.definesType():
 		s.types += sign
-	case e.own() > 0:
-		s.owners += sign
+	case e.countExplicit() > 0:
+		s.customBuckets += sign
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"cartwheel/vclock"
 )
 
-// stamp orders changes: by hybrid time, then by the uuid of the node that made the change.
-// The zero stamp is before every other.
+// stamp orders changes by hybrid logical time, and then by the uuid of the node that made the
+// change. The zero stamp precedes all others.
 type stamp struct {
 	time vclock.Time
 	node string
@@ -19,31 +19,32 @@ func (s stamp) compare(o stamp) int {
 	return cmp.Or(cmp.Compare(s.time, o.time), cmp.Compare(s.node, o.node))
 }
 
-// register has the last change of one property. A nil value is the default.
+// register is a last-write-wins register that holds the last change of one property. A nil value
+// means the default.
 type register struct {
 	stamp
 	value json.RawMessage
 }
 
-// compare orders registers. A node never uses a stamp twice, but a restored or cloned one might.
-// Then the values decide, so that all nodes still agree.
+// compare orders registers by stamp, and then by value. A node never uses a stamp twice, but a
+// restored or cloned node might. The values then break the tie, so that all nodes still converge.
 func (r register) compare(o register) int {
 	return cmp.Or(r.stamp.compare(o.stamp), bytes.Compare(r.value, o.value))
 }
 
-// state is the document of one bucket. It is immutable once it is part of a Set.
+// state is the replicated state of one bucket or type. It is immutable once it is part of a Set.
 //
-// reset is the stamp of the last reset. It covers every register that is not later, also one that
-// the node which made the reset did not know yet. The mark stays for good (about 130 bytes), as a
-// node that was away may still have older registers.
+// reset is the stamp of the last reset. It erases every register that is not newer, even one that
+// the resetting node had not seen. This marker (about 130 bytes) is kept forever, because a node
+// that was down may still have older registers.
 type state struct {
 	reset stamp
 	props map[string]register
 }
 
-// merge joins what two nodes know of a bucket: the later reset, and of each property the later
-// register. The result is the same in any order and with repetitions. changed says that it differs
-// from s. Neither argument is modified; the result may share s's map.
+// merge combines two states of a bucket by taking the later reset, and the later register of each
+// property. It is commutative, associative and idempotent. changed reports whether the result
+// differs from s. Neither input is modified, but the result may share s's map.
 func (s state) merge(o state) (m state, changed bool) {
 	m.reset = s.reset
 	if o.reset.compare(s.reset) > 0 {
@@ -71,8 +72,8 @@ func (s state) merge(o state) (m state, changed bool) {
 	return m, true
 }
 
-// latest returns the latest time in the state.
-func (s state) latest() vclock.Time {
+// latestTime returns the highest timestamp of the reset and the registers.
+func (s state) latestTime() vclock.Time {
 	t := s.reset.time
 	for _, r := range s.props {
 		t = max(t, r.time)
@@ -80,8 +81,8 @@ func (s state) latest() vclock.Time {
 	return t
 }
 
-// own counts the properties that have a value of their own.
-func (s state) own() int {
+// countExplicit returns the number of properties that s sets to a value, as opposed to the default.
+func (s state) countExplicit() int {
 	n := 0
 	for _, r := range s.props {
 		if r.value != nil {

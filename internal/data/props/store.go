@@ -9,7 +9,7 @@ import (
 	"cartwheel/ring"
 )
 
-// The metadata files of the bucket properties.
+// These are the metadata files of the bucket properties.
 const (
 	SnapshotFile = "props.json" // the whole document
 	LogFile      = "props.log"  // the changes since the snapshot was saved

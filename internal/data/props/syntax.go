@@ -9,10 +9,10 @@ import (
 	"unicode/utf8"
 )
 
-// parseBody returns the members of "props", the only member of a body that matters. An error wraps
-// form and adds a line that says where the mistake is.
+// parseBody returns the fields of the "props" object in a JSON request body, and ignores the body's
+// other fields. An error wraps form, and adds a line that locates the mistake.
 func parseBody(body []byte, form error) (map[string]json.RawMessage, error) {
-	body = bytes.TrimPrefix(body, []byte("\ufeff")) // some editors begin files with it
+	body = bytes.TrimPrefix(body, []byte("\ufeff")) // Some editors write a byte order mark.
 	wrong := func(format string, args ...any) (map[string]json.RawMessage, error) {
 		return nil, fmt.Errorf("%w\n"+format, append([]any{form}, args...)...)
 	}
@@ -21,13 +21,13 @@ func parseBody(body []byte, form error) (map[string]json.RawMessage, error) {
 		for r, n := utf8.DecodeRune(body); r != utf8.RuneError || n != 1; r, n = utf8.DecodeRune(body[at:]) {
 			at += n
 		}
-		return wrong("%s: invalid UTF-8", position(body, at))
+		return wrong("%s: invalid UTF-8", lineAndColumn(body, at))
 	}
-	// Maps, not structs: the decoder would take "Props" for a field called props.
+	// Decode into maps, because a struct field would also match "Props".
 	var top, given map[string]json.RawMessage
 	err := json.Unmarshal(body, &top)
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return wrong("%s", explain(body, syntax))
+		return wrong("%s", describeSyntaxError(body, syntax))
 	}
 	switch props, ok := top["props"]; {
 	case err != nil || top == nil:
@@ -40,16 +40,16 @@ func parseBody(body []byte, form error) (map[string]json.RawMessage, error) {
 	return given, nil
 }
 
-// position describes the place of a character in the body.
-func position(body []byte, at int) string {
+// lineAndColumn formats the byte offset at in body as "line L, column C".
+func lineAndColumn(body []byte, at int) string {
 	before := body[:at]
 	line := bytes.Count(before, []byte{'\n'}) + 1
 	return fmt.Sprintf("line %d, column %d", line, utf8.RuneCount(before[bytes.LastIndexByte(before, '\n')+1:])+1)
 }
 
-// expectations say what was missing, by the words in which encoding/json reports a syntax error.
-// The first match counts.
-var expectations = [...]struct{ words, missing string }{
+// expectedTokens maps phrases in encoding/json's syntax errors to a description of what was
+// expected. The first match applies.
+var expectedTokens = [...]struct{ words, missing string }{
 	{"beginning of value", "a value"},
 	{"beginning of object key", "a name in double quotes"},
 	{"after object key:value pair", "a comma or }"},
@@ -63,24 +63,25 @@ var expectations = [...]struct{ words, missing string }{
 	{"in literal", "true, false or null"},
 }
 
-// explain says where a body stops being valid JSON, and what was expected there.
-func explain(body []byte, err *json.SyntaxError) string {
+// describeSyntaxError returns a message that says where body stops being valid JSON, and what was
+// expected there.
+func describeSyntaxError(body []byte, err *json.SyntaxError) string {
 	text := err.Error()
 	if len(bytes.TrimSpace(body)) == 0 {
 		return "the body is empty"
 	}
 	if strings.Contains(text, "unexpected end") {
-		return position(body, len(body)) + ": unexpected end of the JSON"
+		return lineAndColumn(body, len(body)) + ": unexpected end of the JSON"
 	}
 	at := max(int(err.Offset)-1, 0)
 	if strings.Contains(text, "max depth") {
-		return position(body, at) + ": the JSON is nested too deeply"
+		return lineAndColumn(body, at) + ": the JSON is nested too deeply"
 	}
 	found, _ := utf8.DecodeRune(body[at:])
-	for _, e := range expectations {
+	for _, e := range expectedTokens {
 		if strings.Contains(text, e.words) {
-			return fmt.Sprintf("%s: expected %s, found %q", position(body, at), e.missing, found)
+			return fmt.Sprintf("%s: expected %s, found %q", lineAndColumn(body, at), e.missing, found)
 		}
 	}
-	return position(body, at) + ": " + text
+	return lineAndColumn(body, at) + ": " + text
 }

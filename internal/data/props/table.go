@@ -10,49 +10,50 @@ import (
 	"cartwheel/vclock"
 )
 
-// maxBucketBytes bounds the encoded properties of one bucket or type, stamps included, as every
-// node has them in memory.
+// maxBucketBytes limits the encoded properties of one bucket or type, including stamps, because
+// every node keeps them in memory.
 const maxBucketBytes = 64 << 10
 
-// limits bound the changes of clients. They do not bound merges, or nodes would disagree.
+// limits restricts the changes that clients can make. It does not apply to merges, because the
+// nodes would then diverge.
 type limits struct {
-	buckets     int // with properties of their own
+	buckets     int // buckets with properties of their own
 	types       int
 	bucketBytes int
-	totalBytes  int // of the document, which is saved as a whole and sent in one message
+	totalBytes  int // size of the document, which is saved as a whole and sent in one message
 }
 
 var clientLimits = limits{buckets: 10_000, types: 1000, bucketBytes: maxBucketBytes, totalBytes: 8 << 20}
 
-// Config configures a Table. Clock, Append and Log may be left out. Save and Append are called by
-// one goroutine at a time.
+// Config configures a Table. Clock, Append and Log are optional. Save and Append are never called
+// concurrently.
 type Config struct {
 	Node     string // uuid of this node, part of every stamp
 	Defaults Defaults
 	Save     func(document []byte) error // replaces the saved document durably, and empties the log
 	Append   func(line []byte) error     // appends a line to the log durably; if nil, each change calls Save
-	Log      []byte                      // the present log; only NewTable reads it
-	Clock    *vclock.HybridClock         // if nil, the table has its own
+	Log      []byte                      // the log's current content; only NewTable reads it
+	Clock    *vclock.HybridClock         // if nil, the table creates its own clock
 }
 
-// Table has the current Set of a node and changes it. It is safe for concurrent use, has no
-// goroutine and needs no closing. Save and Append run on the goroutine of the caller.
+// Table holds a node's current Set, and durably applies changes to it. It is safe for concurrent
+// use, starts no goroutines and needs no closing. Save and Append run on the caller's goroutine.
 type Table struct {
 	cfg     Config
 	limits  limits
 	current atomic.Pointer[Set]
-	// writer serializes changes. It is locked while Save runs, since the next change must not begin
-	// from a set that may not become durable. Readers never lock it.
-	writer sync.Mutex
-	// room is how many more bytes the log may take. It is 0 if the log must not be appended to:
-	// after a failed append its end is not known. logged says that the log has changes that the
-	// saved document may lack. writer guards both.
-	room   int
-	logged bool
+	// writeMu serializes changes. It is held while Save runs, because the next change must not
+	// build on a Set that might not become durable. Readers never take it.
+	writeMu sync.Mutex
+	// logSpace is how many more bytes may be appended to the log. It is 0 if appending is unsafe,
+	// because the log's end is unknown after a failed append. logDirty means that the log has
+	// changes that the saved document may lack. writeMu guards both fields.
+	logSpace int
+	logDirty bool
 }
 
-// NewTable returns a table with a saved document, or an empty one. It refuses a damaged document
-// and one of a newer format.
+// NewTable returns a table that is loaded from a saved document, which may be empty, and from
+// cfg.Log. It returns an error if either is corrupt or has a newer format.
 func NewTable(cfg Config, document []byte) (*Table, error) {
 	switch {
 	case cfg.Node == "":
@@ -77,28 +78,29 @@ func NewTable(cfg Config, document []byte) (*Table, error) {
 		return nil, err
 	}
 	set, _ = set.merge(log)
-	t := &Table{cfg: cfg, limits: clientLimits, logged: len(cfg.Log) > 0}
-	if !t.logged { // nothing is appended to a log of a former life: its last line may be incomplete
-		t.room = max(minLogBytes, set.bytes)
+	t := &Table{cfg: cfg, limits: clientLimits, logDirty: len(cfg.Log) > 0}
+	if !t.logDirty { // Never append to a log from before a restart, because its last line may be incomplete.
+		t.logSpace = max(minLogBytes, set.bytes)
 	}
 	t.cfg.Log = nil
 	t.current.Store(set)
 	return t, nil
 }
 
-// Set returns the current document. A request should use one Set from its begin to its end.
+// Set returns the current properties. A request should use the same Set from start to finish.
 func (t *Table) Set() *Set { return t.current.Load() }
 
-// Apply makes a client's change durable here, and returns the delta to send to the other nodes; nil
-// if the change was empty. The delta is the caller's. It returns ErrTooLarge or ErrFull (wrapped)
-// when a limit is reached, or the error of Save or Append. Then the current set has not changed.
+// Apply durably applies clients' changes on this node. It returns the delta to send to the other
+// nodes, which the caller owns, or nil if the changes were empty. The error wraps ErrTooLarge or
+// ErrFull if a limit is reached, or else the error of Save or Append. After an error, the current
+// Set is unchanged.
 //
-// Each call copies the set, so many changes should be passed together. They must be for different buckets, and a type must
-// not be changed in the same call as its buckets.
+// Each call copies the Set, so pass many changes in one call. They must be for different buckets,
+// and a type must not be changed in the same call as its buckets.
 func (t *Table) Apply(changes ...Change) (delta []byte, err error) {
 	var effective []Change
 	for _, c := range changes {
-		if c = c.withoutEcho(t.Set()).keepingExplicitDW(t.Set()); c.reset || len(c.values) > 0 {
+		if c = c.withoutRepeatedTTL(t.Set()).keepingExplicitDW(t.Set()); c.reset || len(c.values) > 0 {
 			effective = append(effective, c)
 		}
 	}
@@ -106,24 +108,24 @@ func (t *Table) Apply(changes ...Change) (delta []byte, err error) {
 		return nil, nil
 	}
 	slices.SortFunc(effective, Change.compare)
-	t.writer.Lock()
-	defer t.writer.Unlock()
+	t.writeMu.Lock()
+	defer t.writeMu.Unlock()
 	set := t.Set()
 	states, encoded := make(map[bucketKey]state, len(effective)), make([][]byte, len(effective))
 	for i, c := range effective {
 		var latest vclock.Time
 		if old := set.buckets[c.key]; old != nil {
-			latest = old.latest()
+			latest = old.latestTime()
 		}
 		if latest >= maxTime {
 			return nil, fmt.Errorf("props: the properties of %v have the highest possible timestamp and cannot be changed", c.key)
 		}
-		states[c.key] = c.stamped(stamp{t.cfg.Clock.Now(latest), t.cfg.Node})
+		states[c.key] = c.toState(stamp{t.cfg.Clock.Now(latest), t.cfg.Node})
 		encoded[i] = encodeBucket(c.key, states[c.key])
 	}
 	next, changed := set.merge(states)
 	for _, c := range effective {
-		if err := t.limits.check(set, next, c.key); err != nil {
+		if err := t.limits.checkChange(set, next, c.key); err != nil {
 			return nil, err
 		}
 	}
@@ -133,16 +135,16 @@ func (t *Table) Apply(changes ...Change) (delta []byte, err error) {
 	return encodeDocument(encoded), nil
 }
 
-// Merge merges a delta or a whole document of another node, durably, and reports whether it had
-// anything new. It returns ErrDamaged (wrapped) for other bytes, an error that says so for a newer
-// format, or the error of Save or Append. Then nothing was merged.
-func (t *Table) Merge(document []byte) (news bool, err error) {
+// Merge durably merges a delta or a whole document from another node, and reports whether it
+// contained anything new. It returns an error if the data is corrupt (ErrCorrupt) or has a newer
+// format, or if Save or Append fails. After an error, nothing has been merged.
+func (t *Table) Merge(document []byte) (merged bool, err error) {
 	states, err := decodeDocument(document)
 	if err != nil {
 		return false, err
 	}
-	t.writer.Lock()
-	defer t.writer.Unlock()
+	t.writeMu.Lock()
+	defer t.writeMu.Unlock()
 	next, changed := t.Set().merge(states)
 	if len(changed) == 0 {
 		return false, nil
@@ -153,26 +155,27 @@ func (t *Table) Merge(document []byte) (news bool, err error) {
 	return true, nil
 }
 
-// Fold saves the whole document if the log may have changes that the document lacks. It is called
-// at an orderly stop, so that programs which do not know the log find everything in the document.
+// Checkpoint saves the whole document and empties the log, if the log has any changes. A node calls
+// it during a clean shutdown, so that versions that do not know the log find everything in the
+// document.
 func (t *Table) Fold() error {
-	t.writer.Lock()
-	defer t.writer.Unlock()
-	if !t.logged {
+	t.writeMu.Lock()
+	defer t.writeMu.Unlock()
+	if !t.logDirty {
 		return nil
 	}
 	return t.saveLocked(t.Set())
 }
 
-// publishLocked makes a set durable, then visible to readers. changed are the buckets in which it
-// differs from the current one.
+// publishLocked makes s durable, and then makes it the current Set. changed lists the entries in
+// which s differs from the current Set.
 func (t *Table) publishLocked(s *Set, changed []bucketKey) error {
 	line := []byte(nil)
-	if t.room > 0 && t.cfg.Append != nil {
+	if t.logSpace > 0 && t.cfg.Append != nil {
 		line = logLine(s, changed)
 	}
 	var err error
-	if len(line) > 0 && len(line) <= t.room {
+	if len(line) > 0 && len(line) <= t.logSpace {
 		err = t.appendLocked(line)
 	} else {
 		err = t.saveLocked(s)
@@ -184,32 +187,33 @@ func (t *Table) publishLocked(s *Set, changed []bucketKey) error {
 	return nil
 }
 
-// appendLocked appends a line to the log. After an error the end of the log is unknown, so room
+// appendLocked appends a line to the log. After an error the log's end is unknown, so logSpace
 // stays 0 and the next change saves the whole document.
 func (t *Table) appendLocked(line []byte) error {
-	t.logged = true
-	left := t.room - len(line)
-	t.room = 0
+	t.logDirty = true
+	left := t.logSpace - len(line)
+	t.logSpace = 0
 	if err := t.cfg.Append(line); err != nil {
 		return err
 	}
-	t.room = left
+	t.logSpace = left
 	return nil
 }
 
-// saveLocked saves the whole document, which makes the log empty again.
+// saveLocked saves the whole document, which empties the log.
 func (t *Table) saveLocked(s *Set) error {
-	t.room = 0
+	t.logSpace = 0
 	if err := t.cfg.Save(s.Encode()); err != nil {
 		return err
 	}
-	t.room, t.logged = max(minLogBytes, s.bytes), false
+	t.logSpace, t.logDirty = max(minLogBytes, s.bytes), false
 	return nil
 }
 
-// check refuses a client's change of bucket k that grows something beyond its limit. Merges may
-// have exceeded a limit already; then changes that shrink it are accepted.
-func (l limits) check(before, after *Set, k bucketKey) error {
+// checkChange returns an error if a client's change of k, which turned before into after, grows a
+// quantity beyond its limit. Merges may already have exceeded a limit, so a change that does not
+// grow the quantity is accepted.
+func (l limits) checkChange(before, after *Set, k bucketKey) error {
 	oldSize := 0
 	if e := before.buckets[k]; e != nil {
 		oldSize = len(e.encoded)
@@ -218,8 +222,8 @@ func (l limits) check(before, after *Set, k bucketKey) error {
 	switch {
 	case size > l.bucketBytes && size > oldSize:
 		return fmt.Errorf("%w: the properties of %v would take %d bytes, but the limit is %d", ErrTooLarge, k, size, l.bucketBytes)
-	case after.owners > l.buckets && after.owners > before.owners:
-		return fmt.Errorf("%w: %d buckets have their own properties, and the limit is %d", ErrFull, before.owners, l.buckets)
+	case after.customBuckets > l.buckets && after.customBuckets > before.customBuckets:
+		return fmt.Errorf("%w: %d buckets have their own properties, and the limit is %d", ErrFull, before.customBuckets, l.buckets)
 	case after.types > l.types && after.types > before.types:
 		return fmt.Errorf("%w: there are %d bucket types, and the limit is %d", ErrFull, before.types, l.types)
 	case after.bytes > l.totalBytes && after.bytes > before.bytes:

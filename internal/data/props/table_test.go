@@ -15,7 +15,7 @@ func config(node string, save func([]byte) error) Config {
 	return Config{Node: node, Defaults: Defaults{AllowMult: true, N: 3}, Save: save}
 }
 
-// newTable returns an empty table and what it saved last.
+// newTable returns an empty table, and a pointer to the document that it saved last.
 func newTable(t testing.TB, node string) (*Table, *[]byte) {
 	t.Helper()
 	saved := new([]byte)
@@ -82,7 +82,7 @@ func TestDefaults(t *testing.T) {
 	}
 }
 
-func TestApplySteersEveryField(t *testing.T) {
+func TestApplySetsEveryField(t *testing.T) {
 	table, _ := newTable(t, "n1")
 	apply(t, table, "b", `{"props":{"n_val":5,"allow_mult":false,"last_write_wins":true,"notfound_ok":false,"basic_quorum":true,
 		"sloppy_quorum":false,"read_repair":"before","require_context":true,"resolve":"max","r":"one","w":2,"dw":0,"rw":"all","pr":"quorum","pw":3,"node_confirms":"all"}}`)
@@ -92,10 +92,10 @@ func TestApplySteersEveryField(t *testing.T) {
 	if got := table.Set().Bucket("", "b"); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	if got, base := table.Set().Bucket("", "c"), table.Set().base; got != base {
+	if got, base := table.Set().Bucket("", "c"), table.Set().defaults; got != base {
 		t.Errorf("another bucket: got %+v, want %+v", got, base)
 	}
-	if got := table.Set().Bucket("type", "b"); got != table.Set().base {
+	if got := table.Set().Bucket("type", "b"); got != table.Set().defaults {
 		t.Errorf("the bucket of another type: got %+v", got)
 	}
 	shown := table.Set().JSON("", "b")
@@ -107,8 +107,7 @@ func TestApplySteersEveryField(t *testing.T) {
 	}
 }
 
-// TestResetAndDefault: a reset erases all, "default" one; both are a change that later
-// changes replace.
+// A reset erases all properties, and the value "default" erases one. Later changes override both.
 func TestResetAndDefault(t *testing.T) {
 	table, _ := newTable(t, "n1")
 	fresh := mustMarshal(table.Set().JSON("", "b"))
@@ -135,9 +134,9 @@ func TestResetAndDefault(t *testing.T) {
 	}
 }
 
-// TestResetCoversUnknown: a reset made by a node that has not heard of a property erases it.
-func TestResetCoversUnknown(t *testing.T) {
-	clock := new(vclock.HybridClock) // one clock for both: the reset is later
+// A reset also erases a property that the resetting node has not received yet.
+func TestResetErasesUnseenProperties(t *testing.T) {
+	clock := new(vclock.HybridClock) // A shared clock makes the reset later than the first change.
 	a, _ := newTable(t, "a")
 	b, _ := newTable(t, "b")
 	a.cfg.Clock, b.cfg.Clock = clock, clock
@@ -160,8 +159,8 @@ func TestResetCoversUnknown(t *testing.T) {
 	}
 }
 
-// TestTablesConverge: nodes that exchange deltas badly and whole documents at the end agree,
-// and their digests agree exactly when their documents do.
+// Nodes that lose deltas converge after they exchange whole documents. Their digests are equal
+// exactly when their documents are.
 func TestTablesConverge(t *testing.T) {
 	tables := make([]*Table, 3)
 	for i := range tables {
@@ -205,24 +204,24 @@ func TestTablesConverge(t *testing.T) {
 	}
 }
 
-// TestTotalsAreKept recomputes what a Set counts along.
-func TestTotalsAreKept(t *testing.T) {
-	set := sample(t)
+// This test recomputes the totals that a Set maintains incrementally.
+func TestIncrementalTotalsAreCorrect(t *testing.T) {
+	set := sampleSet(t)
 	var want Set
 	for k, e := range set.buckets {
-		want.count(k, e, 1)
+		want.addToTotals(k, e, 1)
 	}
-	if set.owners != want.owners || set.bytes != want.bytes || set.digest != want.digest {
-		t.Errorf("got %d %d %x, want %d %d %x", set.owners, set.bytes, set.digest, want.owners, want.bytes, want.digest)
+	if set.customBuckets != want.customBuckets || set.bytes != want.bytes || set.digest != want.digest {
+		t.Errorf("got %d %d %x, want %d %d %x", set.customBuckets, set.bytes, set.digest, want.customBuckets, want.bytes, want.digest)
 	}
 }
 
-// TestFarAheadStamp: what a node with a clock far ahead has written can be replaced, and
-// does not drag the stamps of other buckets along.
-func TestFarAheadStamp(t *testing.T) {
+// A value from a node whose clock is far ahead can be replaced, and does not advance the stamps of
+// other buckets.
+func TestChangeOverridesFutureTimestamp(t *testing.T) {
 	const ahead = vclock.Time(9_000_000_000_000) << 16
 	foreign := func(time vclock.Time) []byte {
-		return encodeDocument([][]byte{encodeBucket(newKey("", "b"), joined([]op{{time, "z", "r", "1"}}))})
+		return encodeDocument([][]byte{encodeBucket(newKey("", "b"), mergeOps([]op{{time, "z", "r", "1"}}))})
 	}
 	table, _ := newTable(t, "a")
 	merge(t, table, foreign(ahead))
@@ -240,7 +239,7 @@ func TestFarAheadStamp(t *testing.T) {
 		t.Errorf("change over a reset far ahead: r is %d", p.R)
 	}
 	apply(t, table, "c", `{"props":{"r":7}}`)
-	if got := table.Set().buckets[newKey("", "c")].latest(); got >= ahead {
+	if got := table.Set().buckets[newKey("", "c")].latestTime(); got >= ahead {
 		t.Errorf("another bucket was stamped %d, far ahead", got)
 	}
 	last, _ := newTable(t, "a")
@@ -250,11 +249,10 @@ func TestFarAheadStamp(t *testing.T) {
 	}
 }
 
-// TestForeignValue: a value that only a newer program understands is kept and passed on, and
-// reads as the default.
-func TestForeignValue(t *testing.T) {
+// A value that only a newer version understands is kept and replicated, but reads as the default.
+func TestUnknownValueIsKeptButIgnored(t *testing.T) {
 	doc := encodeDocument([][]byte{encodeBucket(newKey("", "b"),
-		joined([]op{{5, "z", "r", `"most"`}, {5, "z", "w", "2"}, {5, "z", "n_val", "0"}}))})
+		mergeOps([]op{{5, "z", "r", `"most"`}, {5, "z", "w", "2"}, {5, "z", "n_val", "0"}}))})
 	table, _ := newTable(t, "a")
 	merge(t, table, doc)
 	if p := table.Set().Bucket("", "b"); p.R != Majority || p.W != 2 || p.NVal != 3 {
@@ -268,7 +266,7 @@ func TestForeignValue(t *testing.T) {
 	}
 }
 
-func TestLevelsAndPlacement(t *testing.T) {
+func TestNValFingerprint(t *testing.T) {
 	table, _ := newTable(t, "n1")
 	none := table.Set().Placement()
 	check := func(step string, same bool, want ...int) {
@@ -293,7 +291,7 @@ func TestLevelsAndPlacement(t *testing.T) {
 	}
 	apply(t, table, "b", `{"props":{"n_val":3}}`)
 	check("n_val as the default's", true, 3)
-	merge(t, table, encodeDocument([][]byte{encodeBucket(newKey("", "c"), joined([]op{{5, "z", "n_val", "100000"}}))}))
+	merge(t, table, encodeDocument([][]byte{encodeBucket(newKey("", "c"), mergeOps([]op{{5, "z", "n_val", "100000"}}))}))
 	check("n_val beyond what nodes can compare", true, 3)
 }
 

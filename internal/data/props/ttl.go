@@ -10,22 +10,25 @@ import (
 	"time"
 )
 
-// Earlier versions kept a "ttl" like any unknown property, without effect. Such a note must not begin to end values with an
-// upgrade. So each change of ttlName also writes ttlInForce, which is never shown, and only that one counts.
+// Older versions stored "ttl" like any unknown property, without effect. An upgrade must not make
+// such a value start to expire objects. Each change of ttlName therefore also writes the hidden
+// property ttlInForce, and only that property takes effect.
 const (
 	ttlName    = "ttl"
 	ttlInForce = "cartwheel:ttl"
-	// ttlEver says that all members had the ttl while the bucket was empty. It holds until the ttl changes.
+	// ttlEver records that all members had the ttl while the bucket was still empty, so that every
+	// value was written under that ttl. It is valid until the ttl changes.
 	ttlEver = "cartwheel:ttl-ever"
 )
 
-// isHidden reports whether a register goes with ttlName: clients neither see nor set it, and it counts only with the same
-// stamp.
+// isHidden reports whether name is one of the hidden companions of ttlName. Clients can neither see
+// nor set them, and they are valid only while they have the same stamp as ttlName.
 func isHidden(name string) bool { return name == ttlInForce || name == ttlEver }
 
-// withoutEcho returns c without a ttl that only repeats the one in s. Programs send back the properties that they have
-// read, or set theirs at every start. That must neither put an old note in force nor end ttlEver.
-func (c Change) withoutEcho(s *Set) Change {
+// withoutRepeatedTTL returns c without its ttl if that ttl only repeats the value shown in s, and
+// applying it would activate an older version's ttl or invalidate ttlEver. This matters because
+// programs send back the properties that they have read, or set them at every start.
+func (c Change) withoutRepeatedTTL(s *Set) Change {
 	ttl := c.values[ttlName]
 	if ttl == nil || !bytes.Equal(ttl, s.JSON(c.key.typ, c.key.bucket)[ttlName]) {
 		return c
@@ -39,9 +42,10 @@ func (c Change) withoutEcho(s *Set) Change {
 	return c
 }
 
-// TTLEver returns the delta that sets [Properties].TTLEver, if c has given a bucket of s the ttl that it has; else nil. The
-// caller merges it once all members have that ttl, and the bucket is still empty. The delta has the stamp of the ttl, so it
-// is void after any later change of that.
+// TTLEver returns the delta that sets [Properties].TTLEver for c's bucket, or nil unless c has set
+// the ttl that the bucket has in s. The caller merges the delta once all members have that ttl,
+// provided that the bucket is still empty. The delta carries the ttl's stamp, so any later change
+// of the ttl invalidates it.
 func (c Change) TTLEver(s *Set) (delta []byte) { return TTLEver(s, []Change{c}) }
 
 // TTLEver is [Change.TTLEver] for several changes, with one delta for all of them.
@@ -58,9 +62,11 @@ func TTLEver(s *Set, changes []Change) (delta []byte) {
 	return encodeDocument(encoded)
 }
 
+// encodeTTLEver returns the encoded entry for c's bucket in the delta of TTLEver, or nil if the
+// bucket needs none.
 func (c Change) encodeTTLEver(s *Set) []byte {
 	e := s.buckets[c.key]
-	if c.key.bucket == "" || c.outlived || e == nil || e.parsed.TTLEver || e.parsed.TTL == 0 || c.values[ttlName] == nil {
+	if c.key.bucket == "" || c.mayOutliveTTL || e == nil || e.parsed.TTLEver || e.parsed.TTL == 0 || c.values[ttlName] == nil {
 		return nil
 	}
 	ttl := e.props[ttlInForce]
@@ -71,7 +77,7 @@ func (c Change) encodeTTLEver(s *Set) []byte {
 	return encodeBucket(c.key, ever)
 }
 
-// HasTTL reports whether a ttl is in force for any bucket or type.
+// HasTTL reports whether a ttl is in effect for any bucket or type.
 func (s *Set) HasTTL() bool {
 	for _, e := range s.buckets {
 		if e.parsed.TTL > 0 {
@@ -81,13 +87,13 @@ func (s *Set) HasTTL() bool {
 	return false
 }
 
-// maxTTL keeps sums of times far from an overflow.
+// maxTTL is low enough that adding it to a timestamp cannot overflow.
 const maxTTL = 100 * 365 * day
 
 const day = 24 * time.Hour
 
-// ParseTTL reads how long a value lives: whole seconds ("90"), whole days ("7d"), or a duration ("30m", "1h30m", "500ms").
-// The result is 0, or between a millisecond and 100 years.
+// ParseTTL parses a time to live, given as whole seconds ("90"), whole days ("7d"), or a Go
+// duration ("30m", "1h30m", "500ms"). It accepts 0, and durations from a millisecond to 100 years.
 func ParseTTL(s string) (ttl time.Duration, ok bool) {
 	unit := time.Second
 	number, days := strings.CutSuffix(s, "d")
@@ -101,7 +107,8 @@ func ParseTTL(s string) (ttl time.Duration, ok bool) {
 	return ttl, err == nil && (ttl == 0 || ttl >= time.Millisecond && ttl <= maxTTL)
 }
 
-// normalizeTTL keeps a number or a string as it was given, so that its client reads back what it has set.
+// normalizeTTL validates a ttl with ParseTTL, and also accepts "default". It keeps the number or
+// string as given, so that a client reads back what it has set.
 func normalizeTTL(v any) (stored json.RawMessage, problem string) {
 	text, _ := v.(string)
 	if n, isNumber := v.(json.Number); isNumber {

@@ -21,16 +21,16 @@ func TestParseTTL(t *testing.T) {
 	}
 }
 
-func TestTTLOfAnEarlierVersionEndsNothing(t *testing.T) {
+func TestLegacyTTLExpiresNothing(t *testing.T) {
 	k := newKey("", "b")
 	apply := func(s *Set, c Change, at stamp) *Set {
-		s, _ = s.merge(map[bucketKey]state{k: c.stamped(at)})
+		s, _ = s.merge(map[bucketKey]state{k: c.toState(at)})
 		return s
 	}
 	for _, note := range []string{`60`, `"a while"`} {
 		s := apply(newSet(Defaults{N: 3}), Change{key: k, values: map[string]json.RawMessage{ttlName: []byte(note)}}, stamp{1, "old"})
 		if ttl, shown := s.Bucket("", "b").TTL, s.JSON("", "b")[ttlName]; ttl != 0 || string(shown) != note {
-			t.Errorf("the note %s is shown as %s, and ends values after %v", note, shown, ttl)
+			t.Errorf("the legacy ttl %s is shown as %s, and expires values after %v", note, shown, ttl)
 		}
 		c, err := ParseChange("", "b", []byte(`{"props":{"ttl":"30m"}}`))
 		if err != nil {
@@ -38,27 +38,27 @@ func TestTTLOfAnEarlierVersionEndsNothing(t *testing.T) {
 		}
 		s = apply(s, c, stamp{2, "new"})
 		if ttl, shown := s.Bucket("", "b").TTL, s.JSON("", "b"); ttl != 30*time.Minute || shown[ttlInForce] != nil {
-			t.Errorf("set anew, the ttl is %v, and clients see %s", ttl, shown)
+			t.Errorf("when set again, the ttl is %v, and clients see %s", ttl, shown)
 		}
 		s = apply(s, Change{key: k, values: map[string]json.RawMessage{ttlName: []byte("0")}}, stamp{3, "old"})
 		if ttl := s.Bucket("", "b").TTL; ttl != 0 {
-			t.Errorf("clients see a ttl of 0, and values end after %v", ttl)
+			t.Errorf("clients see a ttl of 0, and values expire after %v", ttl)
 		}
 	}
 }
 
-func TestSendingBackANoteLeavesItANote(t *testing.T) {
+func TestEchoedLegacyTTLStaysWithoutEffect(t *testing.T) {
 	for _, k := range []bucketKey{newKey("t", "b"), typeKey("t")} {
 		note := Change{key: k, values: map[string]json.RawMessage{ttlName: []byte("60"), activeName: []byte("true")}}
-		s, _ := newSet(Defaults{N: 3}).merge(map[bucketKey]state{k: note.stamped(stamp{1, "old"})})
+		s, _ := newSet(Defaults{N: 3}).merge(map[bucketKey]state{k: note.toState(stamp{1, "old"})})
 		for ttl, want := range map[string]time.Duration{`60`: 0, `"60s"`: time.Minute} {
 			c, err := ParseChange("t", "b", []byte(`{"props":{"r":1,"ttl":`+ttl+`}}`))
 			if err != nil {
 				t.Fatal(err)
 			}
-			next, _ := s.merge(map[bucketKey]state{c.key: c.withoutEcho(s).stamped(stamp{2, "new"})})
+			next, _ := s.merge(map[bucketKey]state{c.key: c.withoutRepeatedTTL(s).toState(stamp{2, "new"})})
 			if got := next.Bucket("t", "b"); got.TTL != want || got.R != 1 {
-				t.Errorf("after %s over the note of %v: %+v", ttl, k, got)
+				t.Errorf("after %s over the legacy ttl of %v: %+v", ttl, k, got)
 			}
 		}
 	}

@@ -6,7 +6,7 @@ var corruptionPatches = []patch{
 		name: "corrupt-block",
 		reason: "A corrupt or unreadable block crashes the process, or silently ends its table, so that a compaction drops all " +
 			"later records.",
-		tests: []string{"TestDamagedBlockCostsNoOther", "TestUnreadableTableCostsNoOther", "TestUnreadableSector", "TestFlakyBlockIsToldAgain"},
+		tests: []string{"TestCorruptBlockDoesNotAffectOthers", "TestUnreadableTableDoesNotAffectOthers", "TestUnreadableSector", "TestFlakyBlockIsReportedAgain"},
 		edits: []edit{
 			{"db.go", "// Open returns a new DB object.\n", `// damaged returns who wants to know of damaged blocks, or nil.
 func (db *DB) damaged() func(id uint64, block int, from, to []byte, why error) {
@@ -187,7 +187,7 @@ func (itr *Iterator) pass() {
 	{
 		name:   "corrupt-last-key",
 		reason: "A corrupt last key can overlap the next table, and then the database does not open.",
-		tests:  []string{"TestDamagedLastKeyCostsNoOther"},
+		tests:  []string{"TestCorruptLastKeyDoesNotAffectOtherTables"},
 		needs:  "corrupt-block",
 		edits: []edit{
 			{"util.go", "\t\tif y.CompareKeys(s.tables[j-1].Biggest(), ",
@@ -211,7 +211,7 @@ func (t *Table) EndBefore(key []byte) {
 		name: "corrupt-index",
 		reason: "An index is verified only when its table is opened. If a bit flips later, a get silently returns an older " +
 			"version, and the store assigns a dot twice.",
-		tests: []string{"TestDamagedIndexHidesNoRecordSilently"},
+		tests: []string{"TestCorruptIndexHidesNoRecordSilently"},
 		needs: "corrupt-block",
 		edits: []edit{
 			// Reads recover from this panic. In a compaction, the panic stops the process before any record is dropped.

@@ -138,7 +138,7 @@ func (mf *manifestFile) addChanges(changesParam []*pb.ManifestChange, opt Option
 	{
 		name:   "log-creation",
 		reason: "Every read panics after the log of a new memtable could not be created.",
-		tests:  []string{"TestFailedLogLeavesReads"},
+		tests:  []string{"TestReadsContinueAfterLogCreationFails"},
 		edits: []edit{
 			{"db.go", "isFull() {\n\t\treturn nil\n\t}\n", `isFull() {
 		return nil

@@ -6,7 +6,7 @@ var resourcePatches = []patch{
 		name: "compaction-space",
 		reason: "Badger starts compactions regardless of free space, so their output can fill the disk. The store needs to delay " +
 			"them (storage/compactionspace.go).",
-		tests: []string{"TestCompactionsNeedRoom"},
+		tests: []string{"TestCompactionsWaitForDiskSpace"},
 		edits: []edit{
 			{"db.go", "// Size returns the size of lsm and value log files in bytes.", `// spaceGuard is an optional interface of the logger.
 type spaceGuard interface {
@@ -61,7 +61,7 @@ func (db *DB) MemTableBytes() (n int64) {
 		name: "long-keys",
 		reason: "The index repeats the first key of each block, so long keys make a table twice as large as the free-space " +
 			"reserve assumes.",
-		tests: []string{"TestTableWithLongKeysFitsItsRoom"},
+		tests: []string{"TestTableWithLongKeysFitsItsEstimate"},
 		edits: []edit{
 			{"table/builder.go", "\treturn estimatedSize > uint32(b.opts.BlockSize)\n",
 				"\treturn estimatedSize > uint32(b.opts.BlockSize) && b.curBlock.end >= 8*len(b.curBlock.baseKey)\n"},

@@ -105,7 +105,7 @@ func (s *Arena) take(end *atomic.Uint32, l uint32) uint32 {
 	{
 		name:   "scan-read-ahead",
 		reason: "The store turns off the kernel's read-ahead for tables, so a scan would wait for each page separately.",
-		tests:  []string{"TestScansAskForPagesAhead"},
+		tests:  []string{"TestScansReadAhead"},
 		edits: []edit{
 			{"table/iterator.go", "\t\"sort\"\n", "\t\"sort\"\n\n\t\"golang.org/x/sys/unix\"\n"},
 			{"table/iterator.go", "func (itr *Iterator) next() {\n", `// readAhead asks for the pieces of the table that follow those which a block begins.

@@ -7,17 +7,17 @@ import (
 	"cartwheel/vclock"
 )
 
-// A virtual machine returns to a snapshot with its memory: the process goes on with the run and the
-// counters that it had then, and mints dots that other nodes have seen. (Two stores of one run stand for
-// the process before and after.)
-func TestProcessSetBack(t *testing.T) {
+// A virtual machine is restored to a snapshot that includes its memory. The process continues with
+// its old run id and counters, and assigns dots that other nodes have already seen. Two stores with
+// the same run id simulate the process before and after the rollback.
+func TestProcessRollbackIsDetected(t *testing.T) {
 	k := key("k")
 	write := func(s *Store, before vclock.Object, value string) vclock.Object {
 		return mustPut(t, s, k, vclock.Write{Context: before.Context(), Value: []byte(value)})
 	}
 	open := func(told func()) *Store {
-		cfg := small(t.TempDir())
-		cfg.Run, cfg.DamagedAll = 7, func(string) { told() }
+		cfg := smallConfig(t.TempDir())
+		cfg.Run, observerOf(&cfg).StoreCorrupt = 7, func(string) { told() }
 		return mustOpen(t, cfg)
 	}
 	first := open(nil)
@@ -30,9 +30,10 @@ func TestProcessSetBack(t *testing.T) {
 	o := mustGet(t, again, k)
 	if got := values(o); !slices.Contains(siblings(o), "acknowledged") || !slices.Contains(siblings(o), "three") ||
 		told != 1 {
-		t.Errorf("%q, told %d times", got, told)
+		t.Errorf("%q, reported %d times", got, told)
 	}
-	// Its next writes are new to everybody, and the other node takes what was acknowledged.
+	// Later writes get dots that no node has seen, and the other node accepts the acknowledged
+	// value.
 	last := write(again, o, "last")
 	if peers.Clock.Covers(last.Siblings[0].Dot) || after.Clock.Covers(last.Siblings[0].Dot) {
 		t.Error("a dot was used twice")
@@ -43,14 +44,14 @@ func TestProcessSetBack(t *testing.T) {
 	}
 	mustMerge(t, again, k, peers)
 	if told != 1 {
-		t.Errorf("told %d times", told)
+		t.Errorf("reported %d times", told)
 	}
 }
 
-// What was acknowledged between the return of a process to a snapshot and the moment at which it notices
-// survives under all keys, not only under the one by which it notices; also if a peer that took the dot
-// for known has kept the mark of the request.
-func TestProcessSetBackKeepsAllKeys(t *testing.T) {
+// Writes that are acknowledged between a rollback and its detection survive under all keys, not
+// only under the key that reveals the rollback. This holds even if a peer has discarded the write
+// as known and kept only its request marker.
+func TestProcessRollbackKeepsAllKeys(t *testing.T) {
 	for _, how := range []string{"plain", "repeated"} {
 		t.Run(how, func(t *testing.T) {
 			write := func(s *Store, k Key, before vclock.Object, value string) vclock.Object {
@@ -62,7 +63,7 @@ func TestProcessSetBackKeepsAllKeys(t *testing.T) {
 				return mustPut(t, s, k, w)
 			}
 			open := func() *Store {
-				cfg := small(t.TempDir())
+				cfg := smallConfig(t.TempDir())
 				cfg.Run = 7
 				return mustOpen(t, cfg)
 			}
@@ -75,7 +76,7 @@ func TestProcessSetBackKeepsAllKeys(t *testing.T) {
 			}
 			for _, k := range keys {
 				after := write(again, k, write(again, k, vclock.Object{}, "one"), "acknowledged")
-				mustMerge(t, first, k, after) // acknowledged, and kept by nobody
+				mustMerge(t, first, k, after) // The other node discards this acknowledged write.
 				peers[k.Name] = mustGet(t, first, k)
 			}
 			for _, k := range keys {
@@ -93,13 +94,13 @@ func TestProcessSetBackKeepsAllKeys(t *testing.T) {
 	}
 }
 
-// The proof may come in the context of a client that has read a write of the lost life at another node. The context covers the
-// dot of a value that its client has not read.
-func TestProcessSetBackIsProvedByAContext(t *testing.T) {
+// A rollback can also be revealed by the context of a client that has read a lost write from
+// another node. That context covers the reused dot of a value that the client has not read.
+func TestProcessRollbackIsDetectedFromAContext(t *testing.T) {
 	k, told := key("k"), 0
 	open := func() *Store {
-		cfg := small(t.TempDir())
-		cfg.Run, cfg.DamagedAll = 7, func(string) { told++ }
+		cfg := smallConfig(t.TempDir())
+		cfg.Run, observerOf(&cfg).StoreCorrupt = 7, func(string) { told++ }
 		return mustOpen(t, cfg)
 	}
 	write := func(s *Store, read vclock.Object, value string) vclock.Object {
@@ -110,7 +111,7 @@ func TestProcessSetBackIsProvedByAContext(t *testing.T) {
 	write(again, write(again, vclock.Object{}, "one"), "acknowledged")
 	everywhere, _ := vclock.Merge(three, write(again, three, "four"))
 	if got := slices.Sorted(slices.Values(siblings(everywhere))); !slices.Equal(got, []string{"acknowledged", "four"}) || told != 1 {
-		t.Errorf("%q, told %d times", got, told)
+		t.Errorf("%q, reported %d times", got, told)
 	}
 }
 

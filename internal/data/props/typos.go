@@ -7,32 +7,32 @@ import (
 	"cartwheel/internal/base/typo"
 )
 
-// maxDoubts bounds the sentences of an answer.
-const maxDoubts = 5
+// maxTypoWarnings limits the warnings in one response.
+const maxTypoWarnings = 5
 
-// Doubts returns a sentence for each name that looks like a misspelled property. Such a property is
-// stored like any unknown one, since clients send back what they read, but it has no effect.
-func Doubts(names []string) (doubts []string) {
+// TypoWarnings returns a warning for each name that looks like a misspelled property, up to
+// maxTypoWarnings. Such a property has no effect, but is stored like any unknown property, because
+// clients send back what they have read.
+func TypoWarnings(names []string) (warnings []string) {
 	for _, name := range slices.Sorted(slices.Values(names)) {
-		if meant := likely(name); meant != "" && len(doubts) < maxDoubts {
-			doubts = append(doubts, fmt.Sprintf("%+.60q has no effect; did you mean %s?", name, meant))
+		if meant := suggestForUnknown(name); meant != "" && len(warnings) < maxTypoWarnings {
+			warnings = append(warnings, fmt.Sprintf("%+.60q has no effect; did you mean %s?", name, meant))
 		}
 	}
-	return doubts
+	return warnings
 }
 
-// Doubts returns the sentences about the names in the change.
+// `Doubts` returns warnings for the property names in c that look misspelled.
 func (c Change) Doubts() []string {
 	names := make([]string, 0, len(c.values))
 	for name := range c.values {
 		names = append(names, name)
 	}
-	return Doubts(names)
+	return TypoWarnings(names)
 }
 
-// likely returns the known property that was most likely meant by an unknown name, "" if there is
-// none.
-func likely(name string) string {
+// suggestForUnknown is like SuggestProperty, but returns "" if name is a known property.
+func suggestForUnknown(name string) string {
 	if _, known := schema[name]; known {
 		return ""
 	}
@@ -57,7 +57,8 @@ var synonyms = map[string]struct {
 // Synonym returns the property for which name is a common synonym, or "" if there is none.
 func Synonym(name string) string { return synonyms[typo.Normalize(name)].property }
 
-// Meant returns the property that a name most likely stands for, or "" if no property is similar.
+// SuggestProperty returns the property of which name is most likely a misspelling or synonym, or ""
+// if no property is similar.
 func Meant(name string) string {
 	if s := synonyms[typo.Normalize(name)]; s.warn {
 		return s.property

@@ -42,11 +42,12 @@ func findInFile(t *testing.T, path, text string) int {
 	return at
 }
 
-// One bit makes Badger look for a value in its value log. The record is corrupt, and can be repaired.
-func TestFalseValuePointerDoesNotFence(t *testing.T) {
-	cfg := small(t.TempDir())
+// A flipped bit makes Badger look for a value in its value log. The record counts as corrupt, and
+// can be repaired.
+func TestFalseValuePointerDoesNotFailTheStore(t *testing.T) {
+	cfg := smallConfig(t.TempDir())
 	s := mustOpen(t, cfg)
-	o := mustPut(t, s, key("victim"), blind("v"))
+	o := mustPut(t, s, key("victim"), blindWrite("v"))
 	mustClose(t, s)
 	path := tablePath(cfg.Dir, tableIDs(t, cfg.Dir)[0])
 	const timestamp, pointer = 8, 1 << 1
@@ -62,81 +63,84 @@ func TestFalseValuePointerDoesNotFence(t *testing.T) {
 	}
 }
 
-// A block is reported again when its damage grows. The first repair has left its sound records there.
-func TestWorseBlockIsToldAgain(t *testing.T) {
-	cfg := small(t.TempDir())
+// A block is reported again when its corruption gets worse, because the first repair has left its
+// valid records in place.
+func TestWorseningBlockIsReportedAgain(t *testing.T) {
+	cfg := smallConfig(t.TempDir())
 	s := mustOpen(t, cfg)
 	const writes = 100
 	for i := range writes {
-		mustPut(t, s, scattered(i), blind(strings.Repeat("v", 100)))
+		mustPut(t, s, scatteredKey(i), blindWrite(strings.Repeat("v", 100)))
 	}
 	mustClose(t, s)
-	s, told := damageCount(t, cfg)
+	s, told := openCountingReverts(t, cfg)
 	path := tablePath(cfg.Dir, tableIDs(t, cfg.Dir)[0])
 	flipInPlace(t, path, findInFile(t, path, "vvvv"), 1)
-	if n := missing(s, writes); n != 0 || told.Load() != 1 {
-		t.Fatalf("%d records are gone; told %d times", n, told.Load())
+	if n := countMissing(s, writes); n != 0 || told.Load() != 1 {
+		t.Fatalf("%d records are gone; reported %d times", n, told.Load())
 	}
 	flipInPlace(t, path, 3, 0x80) // the length of the first key
 	s.cache.clear()
-	if n := missing(s, writes); n == 0 || told.Load() != 2 {
-		t.Errorf("%d records are gone; told %d times", n, told.Load())
+	if n := countMissing(s, writes); n == 0 || told.Load() != 2 {
+		t.Errorf("%d records are gone; reported %d times", n, told.Load())
 	}
 }
 
-// damageCount opens a store that counts its reports of damaged blocks.
-func damageCount(t *testing.T, cfg Config) (*Store, *atomic.Int64) {
+// openCountingReverts opens a store, and returns a counter of its calls of Observer.Reverted.
+func openCountingReverts(t *testing.T, cfg Config) (*Store, *atomic.Int64) {
 	told := new(atomic.Int64)
-	cfg.Reverted = func([]uint16, bool) { told.Add(1) }
+	observerOf(&cfg).Reverted = func([]uint16, bool) { told.Add(1) }
 	return mustOpen(t, cfg), told
 }
 
-// mustCompact compacts a level.
+// mustCompact flushes the memtable and compacts a level.
 func mustCompact(t *testing.T, s *Store, level int) {
 	t.Helper()
-	db, mended := any(s.db).(patchedDB)
-	if !mended {
-		t.Skip("this build lacks the corrections of Badger")
+	db, patched := any(s.db).(patchedDB)
+	if !patched {
+		t.Skip("this build lacks the Badger patches")
 	}
 	if !s.flushMemTable(db) || !s.runCompaction(t.Context(), db, level, 0) {
 		t.Fatal("no compaction: ", s.Fenced())
 	}
 }
 
-// A block cannot be read, then it can, so that repair finds nothing to do. Then a compaction cannot read it.
-func TestFlakyBlockIsToldAgain(t *testing.T) {
-	cfg := small(t.TempDir())
+// A block is unreadable, and then readable again, so that repair finds nothing to do. When a
+// compaction later cannot read the block, it must be reported again.
+func TestFlakyBlockIsReportedAgain(t *testing.T) {
+	cfg := smallConfig(t.TempDir())
 	s := mustOpen(t, cfg)
 	const writes = 100
 	for i := range writes {
-		mustPut(t, s, scattered(i), blind(strings.Repeat("v", 100)))
+		mustPut(t, s, scatteredKey(i), blindWrite(strings.Repeat("v", 100)))
 	}
 	mustClose(t, s)
-	s, told := damageCount(t, cfg)
+	s, told := openCountingReverts(t, cfg)
 	path := tablePath(cfg.Dir, tableIDs(t, cfg.Dir)[0])
 	for _, readable := range []bool{false, true} {
 		flipInPlace(t, path, 3, 0x80) // the length of the first key
 		s.cache.clear()
-		if n := missing(s, writes); (n == 0) != readable || told.Load() != 1 {
-			t.Fatalf("%d records are gone; told %d times", n, told.Load())
+		if n := countMissing(s, writes); (n == 0) != readable || told.Load() != 1 {
+			t.Fatalf("%d records are gone; reported %d times", n, told.Load())
 		}
 	}
 	flipInPlace(t, path, 3, 0x80)
 	if mustCompact(t, s, 0); told.Load() != 2 {
-		t.Errorf("told %d times", told.Load())
+		t.Errorf("reported %d times", told.Load())
 	}
 }
 
-// The last block of a table cannot be read at the start, so the table is taken for shorter than it is. Later it can be read.
-// A compaction must not write it over the range of other tables.
+// The last block of a table is unreadable at startup, so Badger underestimates the table's key
+// range. Later the block is readable. A compaction must not write it over the range of other
+// tables.
 func TestFlakyLastBlockHidesNoOtherTable(t *testing.T) {
-	cfg := small(t.TempDir())
+	cfg := smallConfig(t.TempDir())
 	cfg.Durability = OS
 	const writes = 1200
-	large := blind(strings.Repeat("v", 8<<10))
+	large := blindWrite(strings.Repeat("v", 8<<10))
 	s := mustOpen(t, cfg)
 	for i := range writes {
-		mustPut(t, s, scattered(i), large)
+		mustPut(t, s, scatteredKey(i), large)
 	}
 	mustCompact(t, s, 0)
 	mustPut(t, s, key("a"), large)
@@ -148,28 +152,29 @@ func TestFlakyLastBlockHidesNoOtherTable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A table ends with its index, the length of that, a checksum, and the length of that.
+	// A table ends with its index, the index's length, a checksum and the checksum's length.
 	end := len(data)
 	for range 2 {
 		end -= 4 + int(binary.BigEndian.Uint32(data[end-4:]))
 	}
 	flipInPlace(t, path, end-4, 0x40) // the length of the last block's checksum
-	s, told := damageCount(t, cfg)
+	s, told := openCountingReverts(t, cfg)
 	flipInPlace(t, path, end-4, 0x40)
-	mustPut(t, s, scattered(0), blind("w"))
-	mustPut(t, s, scattered(6), blind("w")) // in the middle of the range
+	mustPut(t, s, scatteredKey(0), blindWrite("w"))
+	mustPut(t, s, scatteredKey(6), blindWrite("w")) // in the middle of the range
 	mustCompact(t, s, 0)
 	s.cache.clear()
-	if n := missing(s, writes); n > 0 || told.Load() == 0 {
-		t.Errorf("%d of %d records of other tables are gone; told %d times", n, writes, told.Load())
+	if n := countMissing(s, writes); n > 0 || told.Load() == 0 {
+		t.Errorf("%d of %d records of other tables are gone; reported %d times", n, writes, told.Load())
 	}
 }
 
-// The list of tables is not to be trusted, and an old table that it does not name has a record that was dropped since.
-func TestSalvagedTableBringsNothingBack(t *testing.T) {
-	cfg, k := small(t.TempDir()), key("k")
+// The MANIFEST is untrusted, and an old, unlisted table has a record that was dropped later. The
+// record must not reappear.
+func TestSalvagedTableResurrectsNothing(t *testing.T) {
+	cfg, k := smallConfig(t.TempDir()), key("k")
 	s := mustOpen(t, cfg)
-	o := mustPut(t, s, k, blind("dropped"))
+	o := mustPut(t, s, k, blindWrite("dropped"))
 	mustClose(t, s)
 	s = mustOpen(t, cfg)
 	if dropped, err := drop(s, k, o.Digest()); !dropped {
@@ -192,14 +197,15 @@ func TestSalvagedTableBringsNothingBack(t *testing.T) {
 	}
 }
 
-// The scrub goes on past a table whose file is gone, and doubts all records if an index is damaged.
-func TestVerifyAsksForARestart(t *testing.T) {
+// Verify continues past a table whose file is missing, and reports the whole store as corrupt if an
+// index is corrupt. Both tables remain until a restart.
+func TestVerifyLeavesMissingTableAndCorruptIndex(t *testing.T) {
 	for _, removed := range []bool{false, true} {
-		cfg, doubted := small(t.TempDir()), false
+		cfg, reported := smallConfig(t.TempDir()), false
 		s := mustOpen(t, cfg)
-		mustPut(t, s, key("k"), blind("v"))
+		mustPut(t, s, key("k"), blindWrite("v"))
 		mustClose(t, s)
-		cfg.DamagedAll = func(string) { doubted = true }
+		observerOf(&cfg).StoreCorrupt = func(string) { reported = true }
 		s = mustOpen(t, cfg)
 		id := tableIDs(t, cfg.Dir)[0]
 		info, err := os.Stat(tablePath(cfg.Dir, id))
@@ -212,8 +218,8 @@ func TestVerifyAsksForARestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		damaged, left, err := s.Verify(t.Context(), Verify{Parts: 1, Wait: func(int) error { return nil }})
-		if damaged != 1 || left != 1 || err != nil || doubted == removed {
-			t.Errorf("removed %t: %d damaged, %d left, doubted %t, %v", removed, damaged, left, doubted, err)
+		if damaged != 1 || left != 1 || err != nil || reported == removed {
+			t.Errorf("removed %t: %d damaged, %d left, whole store reported %t, %v", removed, damaged, left, reported, err)
 		}
 	}
 }

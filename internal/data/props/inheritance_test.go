@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// layered is the naive reading of a bucket's property: the last change of the bucket, else of
-// the type, else the default.
-func layered(docs map[bucketKey][]op, k bucketKey, name, byDefault string) string {
+// expectedValue computes a bucket's property naively. It is the bucket's last change, or else the
+// type's last change, or else the default.
+func expectedValue(docs map[bucketKey][]op, k bucketKey, name, byDefault string) string {
 	if v, ok := oracle(docs[k])[name]; ok {
 		return v
 	}
@@ -19,10 +19,9 @@ func layered(docs map[bucketKey][]op, k bucketKey, name, byDefault string) strin
 	return byDefault
 }
 
-// TestLayersAgreeWithOracle gives the changes of types and buckets in different orders and
-// groups to two nodes. Both must read as the naive computation says, at every step, and a set
-// read before must stay as it was.
-func TestLayersAgreeWithOracle(t *testing.T) {
+// Two nodes receive the changes of types and buckets in different orders and groupings. Both must
+// agree with the naive computation, and a Set that was read earlier must not change.
+func TestInheritanceAgreesWithOracle(t *testing.T) {
 	keys := []bucketKey{typeKey("t"), typeKey("u"), newKey("t", "b"), newKey("t", "c"), newKey("u", "b"),
 		newKey("", "b")}
 	for seed := range uint64(300) {
@@ -50,11 +49,11 @@ func TestLayersAgreeWithOracle(t *testing.T) {
 			for _, k := range keys[2:] {
 				shown, p := table.Set().JSON(k.typ, k.bucket), table.Set().Bucket(k.typ, k.bucket)
 				for name, byDefault := range map[string]string{"r": `"quorum"`, "pw": "0", "x": ""} {
-					if got, want := string(shown[name]), layered(given, k, name, byDefault); got != want {
+					if got, want := string(shown[name]), expectedValue(given, k, name, byDefault); got != want {
 						t.Fatalf("seed %d: %s of %v is %s, want %s after %v", seed, name, k, got, want, given)
 					}
 				}
-				if want := layered(given, k, "pw", "0"); fmt.Sprint(int(p.PW)) != want {
+				if want := expectedValue(given, k, "pw", "0"); fmt.Sprint(int(p.PW)) != want {
 					t.Fatalf("seed %d: pw of %v is %d, want %s", seed, k, p.PW, want)
 				}
 			}
@@ -82,7 +81,7 @@ func TestTypesChangeNVal(t *testing.T) {
 	applyType(t, table, "five", `{"props":{"n_val":5}}`)
 	applyIn(t, table, "five", "two", `{"props":{"n_val":2}}`)
 	for _, c := range []struct {
-		typ, bucket, body string // bucket "" is the type, body "" a reset
+		typ, bucket, body string // An empty bucket means the type, and an empty body means a reset.
 		n                 int
 		changed           bool
 	}{
@@ -114,7 +113,8 @@ func TestTypesChangeNVal(t *testing.T) {
 	}
 }
 
-// checkMoved compares what Moved names with what buckets have, some of them without a document.
+// checkMoved checks the reported n_val changes between two sets against the n_val of several
+// buckets, some of which have no properties of their own.
 func checkMoved(t *testing.T, now, before *Set) {
 	t.Helper()
 	moved := map[bucketKey]bool{}
@@ -133,11 +133,12 @@ func checkMoved(t *testing.T, now, before *Set) {
 	}
 }
 
-func TestTypesLevelsAndPlacement(t *testing.T) {
+func TestNValFingerprintWithTypes(t *testing.T) {
 	table, _ := newTable(t, "n1")
 	seen := map[uint64]string{table.Set().Placement(): "empty"}
 	sets := []*Set{table.Set()}
-	// same names the step whose placement this one has; "" is one that was never there.
+	// same names the earlier step that has the same fingerprint, or is "" if the fingerprint must
+	// be new.
 	check := func(step, same string, want ...int) {
 		t.Helper()
 		if got := table.Set().Levels(); !slices.Equal(got, want) {

@@ -11,16 +11,17 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// Every replica remembers the writes with a lasting id whose values were replaced there, whoever
-// minted them and in whatever order it heard of them; and a put of such a write mints nothing.
+// Every replica remembers the writes with an idempotency key whose values were replaced, regardless
+// of which node coordinated them and of the order in which they arrived. A retry of such a write
+// gets no new dot.
 func TestReplacedWritesAreRemembered(t *testing.T) {
-	minter := mustOpen(t, small(t.TempDir()))
+	minter := mustOpen(t, smallConfig(t.TempDir()))
 	k, id := key("k"), vclock.RequestID{2: 7}.Lasting()
 	w := vclock.Write{RequestID: id, Value: []byte("one")}
 	first := mustPut(t, minter, k, w)
 	second := mustPut(t, minter, k, vclock.Write{Context: first.Clock, Value: []byte("two")})
 	for name, how := range map[string]struct {
-		before, after []vclock.Object // a restart of the store
+		before, after []vclock.Object // objects that are merged before and after a restart
 		want          bool
 	}{
 		"in order":         {after: []vclock.Object{first, second}, want: true},
@@ -31,12 +32,12 @@ func TestReplacedWritesAreRemembered(t *testing.T) {
 		"before a restart": {before: []vclock.Object{first, second}, want: true},
 	} {
 		dir := t.TempDir()
-		s := mustOpen(t, small(dir))
+		s := mustOpen(t, smallConfig(dir))
 		for _, o := range how.before {
 			mustMerge(t, s, k, o)
 		}
 		mustClose(t, s)
-		s = mustOpen(t, small(dir))
+		s = mustOpen(t, smallConfig(dir))
 		for _, o := range how.after {
 			mustMerge(t, s, k, o)
 		}
@@ -51,7 +52,7 @@ func TestReplacedWritesAreRemembered(t *testing.T) {
 	}
 }
 
-func TestReplacedForgetsTheOldestFirst(t *testing.T) {
+func TestIdempotencyKeysEvictTheOldestFirst(t *testing.T) {
 	r := newIdempotencyKeys(10)
 	id := func(i int) vclock.RequestID { return vclock.RequestID{2: byte(i)}.Lasting() }
 	now := vclock.Object{Clock: vclock.Clock{{Actor: vclock.Actor{Run: 1, Epoch: 1}, Counter: 200}}}
@@ -75,14 +76,14 @@ func TestReplacedForgetsTheOldestFirst(t *testing.T) {
 }
 
 func TestDid(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
+	s := mustOpen(t, smallConfig(t.TempDir()))
 	k, id := key("k"), vclock.RequestID{2: 7}.Lasting()
 	first := mustPut(t, s, k, vclock.Write{RequestID: id, Value: []byte("one")})
 	if !s.Did(k, id, first) || s.Did(k, vclock.RequestID{2: 8}.Lasting(), first) ||
 		s.Did(k, vclock.RequestID{}, first) {
 		t.Error("a sibling was not found, or found under another id")
 	}
-	mustPut(t, s, k, blind("beside"))
+	mustPut(t, s, k, blindWrite("beside"))
 	mustMerge(t, s, k, first)
 	if n := len(s.idempotencyKeys.younger); n != 0 {
 		t.Errorf("%d siblings take room among the replaced ones", n)
@@ -90,9 +91,9 @@ func TestDid(t *testing.T) {
 	second := mustPut(t, s, k, vclock.Write{Context: first.Clock, RequestID: vclock.RequestID{9}, Value: []byte("two")})
 	third := mustPut(t, s, k, vclock.Write{Context: second.Clock, Value: []byte("three")})
 	if !s.Did(k, id, third) || !s.Did(k, vclock.RequestID{9}, third) {
-		t.Error("the object does not tell")
+		t.Error("a replaced write was not recognized")
 	}
-	third.Clock = slices.DeleteFunc(slices.Clone(third.Clock), vclock.Dot.IsMark) // as after many more writes
+	third.Clock = slices.DeleteFunc(slices.Clone(third.Clock), vclock.Dot.IsMark) // Simulate many later writes.
 	if !s.Did(k, id, third) || s.Did(k, vclock.RequestID{9}, third) {
 		t.Error("other ids than the lasting ones are remembered")
 	}
@@ -102,7 +103,7 @@ func TestDid(t *testing.T) {
 	if s.Did(k, id, vclock.Object{}) {
 		t.Error("known to an object that lacks it")
 	}
-	// A hint that has gone home takes its memory along.
+	// Once a hint is dropped, its writes no longer count as applied.
 	kept := hint("owner", k.Name)
 	mustMerge(t, s, kept, first)
 	mustMerge(t, s, kept, third)
@@ -115,7 +116,7 @@ func TestDid(t *testing.T) {
 	}
 }
 
-// What a commit that failed would have replaced is not taken for replaced.
+// A write whose commit has failed does not count as applied, and the earlier write still does.
 func TestDidAfterFailedCommit(t *testing.T) {
 	k, id, other := key("k"), vclock.RequestID{2: 1}.Lasting(), vclock.RequestID{2: 2}.Lasting()
 	h, fails := defaultHooks(), false
@@ -126,9 +127,9 @@ func TestDidAfterFailedCommit(t *testing.T) {
 		}
 		return commit(txn, at)
 	}
-	s := mustOpenHooked(t, small(t.TempDir()), h)
+	s := mustOpenHooked(t, smallConfig(t.TempDir()), h)
 	first := mustPut(t, s, k, vclock.Write{RequestID: id, Value: []byte("one")})
-	fails = true // the batch writer sees it: the put comes after
+	fails = true // This is not a race, because the put is submitted afterwards.
 	if _, err := put(s, k, vclock.Write{Context: first.Clock, RequestID: other,
 		Value: []byte("two")}); !errors.Is(err, ErrFenced) {
 		t.Fatal(err)
@@ -139,7 +140,7 @@ func TestDidAfterFailedCommit(t *testing.T) {
 }
 
 func TestDidWhileWritten(t *testing.T) {
-	s := mustOpen(t, small(t.TempDir()))
+	s := mustOpen(t, smallConfig(t.TempDir()))
 	k := key("k")
 	var wg sync.WaitGroup
 	defer wg.Wait()

@@ -7,7 +7,7 @@ import (
 	"cartwheel/vclock"
 )
 
-func TestRecentKnowsTheVeryWrite(t *testing.T) {
+func TestRecentWritesMatchOnlyIdenticalWrites(t *testing.T) {
 	k, ids, start := key("k"), vclock.NewActors(1), time.Now()
 	first := vclock.Write{RequestID: vclock.RequestID{1}, Value: []byte("a"), Time: (&vclock.HybridClock{Wall: func() time.Time { return start }}).Now(0)}
 	before := vclock.Record{}.Put(first, ids)

@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// A slip is noticed, and what somebody may mean is left alone: names of Riak and of its extensions above all.
-func TestDoubts(t *testing.T) {
+// Typos cause a warning. Names that may be intentional do not, especially those of Riak and its
+// extensions.
+func TestTypoWarnings(t *testing.T) {
 	for name, meant := range map[string]string{
 		"alow_mult": "allow_mult", "allow_mutl": "allow_mult", "allowMult": "allow_mult",
 		"Allow-Mult": "allow_mult", "allow_multi": "allow_mult",
@@ -23,7 +24,7 @@ func TestDoubts(t *testing.T) {
 		if meant != "" {
 			want = fmt.Sprintf("[%q has no effect; did you mean %s?]", name, meant)
 		}
-		if got := fmt.Sprint(Doubts([]string{name})); got != want {
+		if got := fmt.Sprint(TypoWarnings([]string{name})); got != want {
 			t.Errorf("%s: got %s, want %s", name, got, want)
 		}
 	}
@@ -39,14 +40,14 @@ func TestDoubts(t *testing.T) {
 	for i := range 100 {
 		many = append(many, "allow"+strings.Repeat("_", i+2)+"mult")
 	}
-	if got := Doubts(many); len(got) != maxDoubts || len(strings.Join(got, "")) > 120*maxDoubts {
-		t.Errorf("%d doubts: %q", len(got), got)
+	if got := TypoWarnings(many); len(got) != maxTypoWarnings || len(strings.Join(got, "")) > 120*maxTypoWarnings {
+		t.Errorf("%d warnings: %q", len(got), got)
 	}
 }
 
-// The order in which a module and a function are shown is the one that Riak's Erlang client can read, also after a
-// client has sent back what it read in another one.
-func TestFunctionsBeginWithTheirModule(t *testing.T) {
+// Riak's Erlang client can read a function reference only with "mod" first, so that order must hold
+// even after another client has sent the fields in a different order.
+func TestErlangFunctionsListModuleFirst(t *testing.T) {
 	for given, want := range map[string]string{
 		`{"fun":"f","mod":"m"}`:       `{"mod":"m","fun":"f"}`,
 		`{"mod":"m","fun":"f"}`:       `{"mod":"m","fun":"f"}`,
