@@ -23,33 +23,42 @@ import (
 )
 
 const (
-	dropWorkers = 64                     // keys of one drop that are under way: enough to share a sync of the disk
-	dropTells   = 500 * time.Millisecond // between two lines of the answer
-	dropCost    = 3                      // a key is read and written at its owners, which is worth moving so many copies
-	// A key gets dropTries, with dropPause between them. That outlasts the moment in which an owner dies.
-	dropTries = 3
-	dropPause = time.Second
-	// A key that stays listed is checked dropRechecks times, which outlasts several rounds of hinted handoff.
+	// dropWorkers is how many keys a drop deletes concurrently. It is large enough for the deletes
+	// to share disk syncs.
+	dropWorkers = 64
+	// dropReportInterval is the time between two progress lines.
+	dropReportInterval = 500 * time.Millisecond
+	// dropCost is what one key costs at the repair throttle, in transferred replicas. It covers the
+	// read and the write on the key's owners.
+	dropCost = 3
+	// A key gets dropAttempts attempts, dropRetryDelay apart, which is long enough to survive the
+	// failure of an owner.
+	dropAttempts   = 3
+	dropRetryDelay = time.Second
+	// dropRechecks is how often a key that is still listed is deleted again. The rechecks span
+	// several rounds of hinted handoff.
 	dropRechecks = 30
-	// dropPatience is how long a key waits for busy owners. An owner with a full disk is busy while it reclaims the space
-	// of the keys that were deleted so far.
-	dropPatience = 5 * time.Minute
+	// dropBusyTimeout is how long a key waits for busy owners. An owner with a full disk is busy
+	// while it reclaims the space of the keys that have been deleted so far.
+	dropBusyTimeout = 5 * time.Minute
 )
 
-// Background is for work that gives way to clients.
+// Background runs the reads and deletes of a drop at a lower priority than client requests.
 type Background struct {
-	Coordinator objects.Coordinator                    // whose requests do not count as those of clients
-	Wait        func(ctx context.Context, n int) error // blocks until n more copies may be moved
+	Coordinator objects.Coordinator                    // its requests are not counted as client requests
+	Wait        func(ctx context.Context, n int) error // blocks until the repair throttle allows n more replicas
 }
 
-// dropRoutes are the drops of buckets. A drop counts as a list, and takes the place of one.
-func (g *Group) dropRoutes(rt *web.Router) {
+// addDropRoute adds the route that drops a bucket. A drop counts as a list, both in the metrics and
+// for the limit maxLists.
+func (g *Group) addDropRoute(rt *web.Router) {
 	rt.AddTyped(web.Route{Method: http.MethodDelete, Path: "/buckets/{bucket}", Handler: g.dropBucket,
 		Op: web.OpList, Permission: web.AdminBucket})
 }
 
-// drop deletes the keys of a bucket that were not written after an instant. The instant is all its state: lists leave out
-// what is deleted, so any node that is told the instant goes on with the rest.
+// drop is a job that deletes the keys of a bucket that were not written after a cutoff time. The
+// cutoff is its only state. Lists omit deleted keys, so any node can resume the job if it is given
+// the same cutoff.
 type drop struct {
 	group                *Group
 	bucket               ring.Key
@@ -58,8 +67,8 @@ type drop struct {
 	total, dropped, kept atomic.Int64
 }
 
-// dropLine is a line of the answer. The last one has Done or Error.
-type dropLine struct {
+// dropProgress is one line of a drop's response. The last line has Done or Error set.
+type dropProgress struct {
 	Before  time.Time `json:"before"`
 	Total   int64     `json:"total"`
 	Dropped int64     `json:"dropped"`
@@ -68,9 +77,10 @@ type dropLine struct {
 	Error   string    `json:"error,omitempty"`
 }
 
-// dropBucket answers DELETE of a bucket. The drop ends when its client goes away.
+// dropBucket serves DELETE of a bucket, and streams the progress. The drop stops if the client
+// disconnects.
 func (g *Group) dropBucket(c *web.Context, r *http.Request) *web.Error {
-	d, e := g.drop(c, r)
+	d, e := g.newDrop(c, r)
 	if e != nil {
 		return e
 	}
@@ -84,24 +94,24 @@ func (g *Group) dropBucket(c *web.Context, r *http.Request) *web.Error {
 	c.Header()["Content-Type"] = []string{"application/x-ndjson"}
 	c.Header()["X-Accel-Buffering"] = []string{"no"}
 	c.WriteHeader(http.StatusOK)
-	// The client is told the instant before anything is deleted.
-	if d.line().send(c) != nil {
+	// Send the cutoff before deleting anything, so that the client can resume the drop.
+	if d.currentProgress().send(c) != nil {
 		return nil
 	}
 	log := g.cfg.Logger.With("type", d.bucket.Type, "bucket", d.bucket.Bucket, "before", d.before)
 	log.Info("bucket drop started", "client", r.RemoteAddr)
-	err := d.follow(r.Context(), c)
-	last := d.line()
+	err := d.runWithProgress(r.Context(), c)
+	last := d.currentProgress()
 	if last.Done = err == nil; !last.Done {
-		last.Error = listFailure(err).Text
+		last.Error = listError(err).Text
 	}
 	log.Info("bucket drop ended", "dropped", last.Dropped, "kept", last.Kept, "err", err)
-	_ = last.send(c) // an error means that the client is gone
+	_ = last.send(c) // An error means that the client has disconnected.
 	return nil
 }
 
-// drop reads the request.
-func (g *Group) drop(c *web.Context, r *http.Request) (*drop, *web.Error) {
+// newDrop validates a drop request and returns the job, without starting it.
+func (g *Group) newDrop(c *web.Context, r *http.Request) (*drop, *web.Error) {
 	bucket, e := web.PathKey(c)
 	if e != nil {
 		return nil, e
@@ -117,7 +127,8 @@ func (g *Group) drop(c *web.Context, r *http.Request) (*drop, *web.Error) {
 		return nil, web.BadRequest(web.BadParameter, "this request deletes all keys in the bucket; "+
 			"to confirm, set the confirm query parameter to the bucket's name")
 	}
-	// To ignore a prefix, a dry_run or a misspelled before would delete more than was meant.
+	// Ignoring a prefix, a dry_run or a misspelled "before" would delete more than the client
+	// intended.
 	for name := range q {
 		if name != "confirm" && name != "before" && name != "timeout" {
 			return nil, web.BadRequest(web.BadParameter, fmt.Sprintf("unknown query parameter %.40q: a drop applies to the whole bucket, "+
@@ -134,27 +145,28 @@ func (g *Group) drop(c *web.Context, r *http.Request) (*drop, *web.Error) {
 	if g.cfg.Lister == nil || g.cfg.Background == nil {
 		return nil, web.NotReady()
 	}
-	if err := d.ready(); err != nil {
+	if err := d.checkReady(); err != nil {
 		return nil, web.TryLater(web.Unavailable, err.Error())
 	}
-	// With the bucket's own levels a read could miss what the list has found.
+	// With the bucket's own quorums, a read could miss a key that the list has found.
 	d.options = objects.StrictDeleteOptions(g.cfg.Properties.Set().Bucket(bucket.Type, bucket.Bucket), g.cfg.Timeout)
 	return d, nil
 }
 
-// ready returns why this node should leave the drop to another one, for example because it stops.
-func (d *drop) ready() error {
-	if why := d.group.cfg.NotReady(); why != "" {
-		return errors.New("this node is not ready: " + why)
+// checkReady returns an error if the drop should be resumed on another node, for example because
+// this node is shutting down.
+func (d *drop) checkReady() error {
+	if reason := d.group.cfg.NotReady(); reason != "" {
+		return errors.New("this node is not ready: " + reason)
 	}
 	return nil
 }
 
-func (d *drop) line() dropLine {
-	return dropLine{Before: d.before, Total: d.total.Load(), Dropped: d.dropped.Load(), Kept: d.kept.Load()}
+func (d *drop) currentProgress() dropProgress {
+	return dropProgress{Before: d.before, Total: d.total.Load(), Dropped: d.dropped.Load(), Kept: d.kept.Load()}
 }
 
-func (l dropLine) send(c *web.Context) error {
+func (l dropProgress) send(c *web.Context) error {
 	text, err := json.Marshal(l)
 	if err != nil {
 		return err
@@ -162,35 +174,37 @@ func (l dropLine) send(c *web.Context) error {
 	return c.SendChunk(append(text, '\n'))
 }
 
-// follow runs the drop, and tells the client how far it is.
-func (d *drop) follow(ctx context.Context, c *web.Context) error {
+// runWithProgress runs the drop and sends a progress line every dropReportInterval. It stops the
+// drop if the client disconnects or the node is no longer ready.
+func (d *drop) runWithProgress(ctx context.Context, c *web.Context) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	ended := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
-		defer close(ended)
+		defer close(done)
 		d.run(ctx, stop)
 	}()
-	tick := time.NewTicker(dropTells)
+	tick := time.NewTicker(dropReportInterval)
 	defer tick.Stop()
 	for {
 		select {
-		case <-ended:
+		case <-done:
 			return context.Cause(ctx)
 		case <-tick.C:
-			if err := errors.Join(d.ready(), d.line().send(c)); err != nil {
+			if err := errors.Join(d.checkReady(), d.currentProgress().send(c)); err != nil {
 				stop(err)
 			}
 		}
 	}
 }
 
-// run deletes what the list has. It hands errors to stop, which ends ctx.
+// run deletes the keys that the bucket's list contains. It passes errors to stop, which must cancel
+// ctx.
 //
-// A list also sees writes that exist only as hints, and a read does not. A second pass therefore
-// checks the keys that are still listed after the first.
+// A list also sees writes that exist only as hints, but a read does not. A second pass therefore
+// rechecks the keys that are still listed after the first.
 func (d *drop) run(ctx context.Context, stop func(error)) {
-	total, err := d.group.count(ctx, d.query())
+	total, err := d.group.countKeys(ctx, d.listQuery())
 	if err != nil {
 		stop(err)
 	}
@@ -198,24 +212,25 @@ func (d *drop) run(ctx context.Context, stop func(error)) {
 		return
 	}
 	d.total.Store(total)
-	d.pass(ctx, stop, func(ctx context.Context, key string) error {
-		kept, err := d.insist(ctx, key)
+	d.forEachKey(ctx, stop, func(ctx context.Context, key string) error {
+		kept, err := d.deleteWithRetries(ctx, key)
 		if kept {
 			d.kept.Add(1)
 		}
 		return err
 	})
 	if ctx.Err() == nil {
-		d.pass(ctx, stop, d.recheck)
+		d.forEachKey(ctx, stop, d.deleteUntilUnlisted)
 	}
 }
 
-func (d *drop) query() listing.Query {
+func (d *drop) listQuery() listing.Query {
 	return listing.Query{Type: d.bucket.Type, Bucket: d.bucket.Bucket}
 }
 
-// pass calls do for every key of the bucket, on several goroutines.
-func (d *drop) pass(ctx context.Context, stop func(error), do func(ctx context.Context, key string) error) {
+// forEachKey calls do for every key of the bucket, on dropWorkers goroutines, and waits for them.
+// It passes errors to stop.
+func (d *drop) forEachKey(ctx context.Context, stop func(error), do func(ctx context.Context, key string) error) {
 	keys := make(chan string)
 	var workers sync.WaitGroup
 	for range dropWorkers {
@@ -227,7 +242,7 @@ func (d *drop) pass(ctx context.Context, stop func(error), do func(ctx context.C
 			}
 		})
 	}
-	if err := d.list(ctx, keys); err != nil {
+	if err := d.produceKeys(ctx, keys); err != nil {
 		stop(err)
 	}
 	close(keys)
@@ -237,30 +252,31 @@ func (d *drop) pass(ctx context.Context, stop func(error), do func(ctx context.C
 var errStillListed = errors.New("the key's latest write has not reached a majority of its owners yet; " +
 	"repeat the drop when hinted handoff has finished")
 
-// recheck deletes a key until it is no longer listed, unless it was written after the drop began.
-func (d *drop) recheck(ctx context.Context, key string) error {
-	q := d.query()
+// deleteUntilUnlisted deletes a key repeatedly until lists no longer show it, and gives up after
+// dropRechecks tries. It keeps a key that was written after the cutoff.
+func (d *drop) deleteUntilUnlisted(ctx context.Context, key string) error {
+	q := d.listQuery()
 	q.Prefix, q.Limit = key, 1
 	for range dropRechecks {
-		if kept, err := d.insist(ctx, key); kept || err != nil {
+		if kept, err := d.deleteWithRetries(ctx, key); kept || err != nil {
 			return err
 		}
 		listed := false
-		err := d.group.names(ctx, q, func(names []string) error { listed = names[0] == key; return nil })
+		err := d.group.listNames(ctx, q, func(names []string) error { listed = names[0] == key; return nil })
 		if err != nil || !listed {
 			return err
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(dropPause):
+		case <-time.After(dropRetryDelay):
 		}
 	}
 	return errStillListed
 }
 
-// dropCause returns, in one line, what a client would be told of an error of the coordinator: the error itself and the
-// first reason that a replica gave.
+// dropCause formats an error of the coordinator as one line for the client. For a missed quorum, it
+// includes the first replica's error.
 func dropCause(err error) string {
 	if missed, ok := errors.AsType[*quorum.UnsatisfiedError](err); ok {
 		if len(missed.Causes) == 0 {
@@ -276,14 +292,15 @@ func dropCause(err error) string {
 	return line
 }
 
-// list sends the keys at the pace of the node.
-func (d *drop) list(ctx context.Context, keys chan<- string) error {
-	return d.group.names(ctx, d.query(), func(names []string) error {
-		for some := range slices.Chunk(names, dropWorkers) {
-			if err := d.group.cfg.Background.Wait(ctx, dropCost*len(some)); err != nil {
+// produceKeys sends all keys of the bucket to the channel, at the rate that the repair throttle
+// allows.
+func (d *drop) produceKeys(ctx context.Context, keys chan<- string) error {
+	return d.group.listNames(ctx, d.listQuery(), func(names []string) error {
+		for chunk := range slices.Chunk(names, dropWorkers) {
+			if err := d.group.cfg.Background.Wait(ctx, dropCost*len(chunk)); err != nil {
 				return err
 			}
-			for _, key := range some {
+			for _, key := range chunk {
 				keys <- key
 			}
 		}
@@ -291,30 +308,34 @@ func (d *drop) list(ctx context.Context, keys chan<- string) error {
 	})
 }
 
-// insist deletes a key, with several tries. kept says that the key is newer than the drop, and stays.
-func (d *drop) insist(ctx context.Context, name string) (kept bool, err error) {
+// deleteWithRetries deletes a key, and retries after errors. kept is true if the key was written
+// after the cutoff and was therefore not deleted.
+func (d *drop) deleteWithRetries(ctx context.Context, name string) (kept bool, err error) {
 	key := d.bucket
 	key.Key = name
-	for began, failures, again := time.Now(), 0, false; ; {
-		kept, err := d.delete(ctx, key, again)
-		if !errors.Is(err, quorum.ErrNoRoom) { // the other workers may have the room, and give it back
-			again = true
-			if !ownerIsBusy(err) || time.Since(began) >= dropPatience {
+	for start, failures, isRetry := time.Now(), 0, false; ; {
+		kept, err := d.deleteIfOld(ctx, key, isRetry)
+		// An exhausted memory budget is no failure, because the other workers will release their
+		// memory.
+		if !errors.Is(err, quorum.ErrNoRoom) {
+			isRetry = true
+			if !ownerIsBusy(err) || time.Since(start) >= dropBusyTimeout {
 				failures++
 			}
 		}
-		if err == nil || failures == dropTries {
+		if err == nil || failures == dropAttempts {
 			return kept, err
 		}
 		select {
 		case <-ctx.Done():
 			return false, err
-		case <-time.After(dropPause):
+		case <-time.After(dropRetryDelay):
 		}
 	}
 }
 
-// ownerIsBusy reports whether a request missed its quorum, and an owner has asked to try again later.
+// ownerIsBusy reports whether err is a missed quorum for which at least one owner has reported that
+// it is busy.
 func ownerIsBusy(err error) bool {
 	missed, ok := errors.AsType[*quorum.UnsatisfiedError](err)
 	return ok && slices.ContainsFunc(missed.Causes, func(cause error) bool {
@@ -323,12 +344,13 @@ func ownerIsBusy(err error) bool {
 	})
 }
 
-// delete writes a tombstone over what it reads, unless some of that is newer than the drop. again says that an earlier
-// try may have left its tombstone on too few owners.
-func (d *drop) delete(ctx context.Context, key ring.Key, again bool) (kept bool, err error) {
+// deleteIfOld reads a key and replaces its values by a tombstone, unless one of them was written
+// after the cutoff. If isRetry is true, it also rewrites an existing tombstone, which the earlier
+// attempt may have left on too few owners.
+func (d *drop) deleteIfOld(ctx context.Context, key ring.Key, isRetry bool) (kept bool, err error) {
 	c := d.group.cfg.Background.Coordinator
 	got, err := c.Get(ctx, quorum.GetRequest{Key: key, Room: &d.group.router.ResponseBudget, Options: d.options})
-	if err != nil || got.Object.Missing() || !again && !got.Object.Lives(time.Now(), false) {
+	if err != nil || got.Object.Missing() || !isRetry && !got.Object.Lives(time.Now(), false) {
 		return false, err
 	}
 	if slices.ContainsFunc(got.Object.Siblings, func(s vclock.Sibling) bool { return !s.Deleted && s.Time.Wall().After(d.before) }) {

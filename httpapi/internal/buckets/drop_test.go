@@ -17,7 +17,7 @@ type outOfMemoryCoordinator struct {
 }
 
 func (c *outOfMemoryCoordinator) Get(context.Context, quorum.GetRequest) (quorum.GetResult, error) {
-	if c.reads++; c.reads <= 2*dropTries {
+	if c.reads++; c.reads <= 2*dropAttempts {
 		return quorum.GetResult{}, quorum.ErrNoRoom
 	}
 	return quorum.GetResult{}, nil
@@ -29,7 +29,7 @@ func TestDropWaitsForMemory(t *testing.T) {
 		c := &outOfMemoryCoordinator{}
 		g := New(Config{Background: &Background{Coordinator: c}})
 		g.RegisterRoutes(web.NewRouter(web.Config{}))
-		if _, err := (&drop{group: g}).insist(t.Context(), "k"); err != nil {
+		if _, err := (&drop{group: g}).deleteWithRetries(t.Context(), "k"); err != nil {
 			t.Errorf("after %d reads: %v", c.reads, err)
 		}
 	})

@@ -74,9 +74,9 @@ var (
 // RegisterRoutes adds the routes for lists, drops and properties.
 func (g *Group) RegisterRoutes(rt *web.Router) {
 	g.router = rt
-	g.listRoutes(rt)
-	g.dropRoutes(rt)
-	g.propsRoutes(rt)
+	g.addListRoutes(rt)
+	g.addDropRoute(rt)
+	g.addPropsRoutes(rt)
 }
 
 // ListsInFlight returns the number of lists and drops that are being served.

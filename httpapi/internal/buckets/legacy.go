@@ -9,7 +9,7 @@ import (
 // RegisterLegacy adds Riak's legacy paths for the default bucket type: /riak/BUCKET for the properties
 // and keys of a bucket, and /riak for the list of buckets. It must be called after RegisterRoutes.
 func (g *Group) RegisterLegacy(rt *web.Router) {
-	rt.Add(web.Route{Method: http.MethodGet, Path: "/riak/{bucket}", Handler: g.getOldBucket,
+	rt.Add(web.Route{Method: http.MethodGet, Path: "/riak/{bucket}", Handler: g.getLegacyBucket,
 		Op: web.OpProps, Permission: web.ReadBucket, Query: keyListRules})
 	rt.Add(web.Route{Method: http.MethodPut, Path: "/riak/{bucket}", Handler: g.putProps,
 		Op: web.OpProps, Permission: web.AdminBucket, Query: propsRules})
@@ -17,16 +17,16 @@ func (g *Group) RegisterLegacy(rt *web.Router) {
 		Op: web.OpList, Permission: web.ReadType, Query: bucketListRules})
 }
 
-// getOldBucket answers with the properties of a bucket, its keys, or both.
-func (g *Group) getOldBucket(c *web.Context, r *http.Request) *web.Error {
-	l, e := g.listRequest(c, r)
+// getLegacyBucket serves /riak/BUCKET, which returns the bucket's properties, its keys, or both.
+func (g *Group) getLegacyBucket(c *web.Context, r *http.Request) *web.Error {
+	l, e := g.parseListRequest(c, r)
 	switch {
 	case e != nil:
 		return e
 	case l.form != listNone:
 		c.Op = web.OpList
 		l.props = !l.noProps
-		return g.list(c, r, l)
+		return g.serveList(c, r, l)
 	case l.noProps:
 		warnNoList(c, &l)
 		c.JSON(http.StatusOK, struct{}{})

@@ -13,47 +13,47 @@ import (
 )
 
 const (
-	// maxLists bounds the lists under way in one node; more are 503. Each costs the members a
-	// scan of all that they have.
+	// maxLists limits the lists and drops in flight on one node, because each list makes the
+	// members scan their data. Further requests fail with 503.
 	maxLists = 8
 
-	keysTimeout    = 8 * time.Minute // of lists that name none
+	keysTimeout    = 8 * time.Minute // the default timeouts of the two kinds of list
 	bucketsTimeout = 5 * time.Minute
-	maxListTimeout = time.Hour // upper bound of the timeout parameter: a slow client may take that long
+	maxListTimeout = time.Hour // the limit of the timeout parameter; a slow client may need this long
 )
 
-// listRoutes are the lists of keys and buckets, and their counts.
-func (g *Group) listRoutes(rt *web.Router) {
+func (g *Group) addListRoutes(rt *web.Router) {
 	rt.AddTyped(web.Route{Method: http.MethodGet, Path: "/buckets/{bucket}/keys", Handler: g.getKeys,
 		Op: web.OpList, Permission: web.ReadBucket, Query: keyListRules})
 	rt.AddTyped(web.Route{Method: http.MethodGet, Path: "/buckets", Handler: g.getBuckets,
 		Op: web.OpList, Permission: web.ReadType, Query: bucketListRules})
 }
 
-// listForm is how names are answered.
+// listForm is the format of a list response.
 type listForm uint8
 
 const (
-	listNone   listForm = iota // no list was asked for
-	listWhole                  // one object
-	listStream                 // one object after the other, as the names come
-	listCount                  // their number
+	listNone   listForm = iota // no list was requested
+	listWhole                  // one JSON object with all names
+	listStream                 // a sequence of JSON objects, sent as the names arrive
+	listCount                  // only the number of names
 )
 
-// listRequest is a list as a client asks for it.
+// listRequest holds the parsed parameters of a list.
 type listRequest struct {
-	noun     string // what is listed, the name in queries and answers: "keys" or "buckets"
+	noun     string // "keys" or "buckets", as used in the query and the response
 	form     listForm
-	query    listing.Query // without N, and with Limit one above limit
-	limit    int           // names in the response, 0 for all
-	escaped  bool          // names come percent-encoded
-	declined bool          // the client has said keys=false or buckets=false
-	noProps  bool          // what old paths put before the keys is not wanted
-	props    bool          // the properties come before the keys
+	query    listing.Query // N is not set yet, and Limit is limit+1
+	limit    int           // the maximum number of names, or 0 for all
+	escaped  bool          // percent-encode the names
+	declined bool          // the query has keys=false or buckets=false
+	noProps  bool          // the query has props=false, which only the legacy path uses
+	props    bool          // send the properties before the keys
 	timeout  time.Duration
 }
 
-// What a list may be asked for. The last parameter has the name of what is listed, and chooses the form.
+// These constants index listParamNames. The name of paramForm is "keys" or "buckets", depending on
+// the list.
 const (
 	paramTimeout = iota
 	paramPrefix
@@ -69,8 +69,8 @@ const (
 
 var listParamNames = [listParams]string{"timeout", "prefix", "start", "limit", "continuation", "sort", "encoding", "props", ""}
 
-// parseList reads the raw query of a list of the keys of a bucket, or of buckets if bucket is
-// "". problems has one sentence for each malformed parameter; unknown ones are ignored.
+// parseList parses the raw query of a list of keys, or of a list of buckets if bucket is "".
+// problems has one message for each invalid parameter. Unknown parameters are ignored.
 func parseList(typ, bucket, raw string) (l listRequest, problems []string) {
 	l = listRequest{noun: "keys", timeout: keysTimeout, query: listing.Query{Type: typ, Bucket: bucket}}
 	if bucket == "" {
@@ -82,42 +82,43 @@ func parseList(typ, bucket, raw string) (l listRequest, problems []string) {
 	if !web.QueryValues(raw, names[:], values[:]) {
 		return l, []string{web.MalformedQuery}
 	}
-	complain := func(text string) {
+	addProblem := func(text string) {
 		if text != "" {
 			problems = append(problems, text)
 		}
 	}
-	complain(l.setForm(values[paramForm]))
+	addProblem(l.setForm(values[paramForm]))
 	l.noProps = strings.EqualFold(values[paramProps].Value, "false")
 	var timeout web.Optional[time.Duration]
 	if v := values[paramTimeout]; v.Set {
-		complain(web.SetTimeout(&timeout, v.Value))
+		addProblem(web.SetTimeout(&timeout, v.Value))
 		l.timeout = min(timeout.Value, maxListTimeout)
 	}
 	l.query.Prefix, l.query.Start = values[paramPrefix].Value, values[paramStart].Value
 	for _, p := range [...]int{paramPrefix, paramStart} {
 		if len(values[p].Value) > web.MaxNameBytes {
-			complain(listParamNames[p] + " query parameter is longer than the maximum name length of " + strconv.Itoa(web.MaxNameBytes) + " bytes")
+			addProblem(listParamNames[p] + " query parameter is longer than the maximum name length of " + strconv.Itoa(web.MaxNameBytes) + " bytes")
 		}
 	}
 	var sorted web.Optional[bool]
 	if v := values[paramSort]; v.Set {
-		complain(web.SetBool(&sorted, "sort", v.Value))
+		addProblem(web.SetBool(&sorted, "sort", v.Value))
 	}
 	l.query.Sorted = sorted.Value
-	complain(l.setEncoding(values[paramEncoding]))
-	complain(l.setLimit(values[paramLimit]))
-	complain(l.setContinuation(values[paramContinuation]))
+	addProblem(l.setEncoding(values[paramEncoding]))
+	addProblem(l.setLimit(values[paramLimit]))
+	addProblem(l.setContinuation(values[paramContinuation]))
 	return l, problems
 }
 
-// setForm reads keys= or buckets=. Clients that want no list say so with "false", in any case.
+// setForm parses the parameter keys or buckets, ignoring case. Like the other setters, it returns
+// an error message, or "" if the value is valid.
 func (l *listRequest) setForm(v web.Optional[string]) string {
 	switch strings.ToLower(v.Value) {
 	case "":
 	case "false":
 		l.declined = true
-	case "true", l.noun: // riak-js asks for keys=keys
+	case "true", l.noun: // riak-js sends keys=keys.
 		l.form = listWhole
 	case "stream":
 		l.form = listStream
@@ -129,6 +130,7 @@ func (l *listRequest) setForm(v web.Optional[string]) string {
 	return ""
 }
 
+// setEncoding parses the parameter encoding, and returns an error message or "".
 func (l *listRequest) setEncoding(v web.Optional[string]) string {
 	if v.Set && v.Value != "url" {
 		return "encoding query parameter must be 'url'"
@@ -137,8 +139,9 @@ func (l *listRequest) setEncoding(v web.Optional[string]) string {
 	return ""
 }
 
-// setLimit makes a list with a limit a sorted one: only then is there a place where the next
-// page begins. One name more is asked for, to know whether there is a next page.
+// setLimit parses the parameter limit, and returns an error message or "". A limit makes the list
+// sorted, because paging needs an order. The lister is asked for one extra name, which shows
+// whether there is a next page.
 func (l *listRequest) setLimit(v web.Optional[string]) string {
 	if !v.Set {
 		return ""
@@ -154,7 +157,9 @@ func (l *listRequest) setLimit(v web.Optional[string]) string {
 	return ""
 }
 
-// setContinuation comes after everything that a continuation is checked against.
+// setContinuation makes the list start after the name in the continuation, and returns an error
+// message or "". It must be called last, because it validates the continuation against the rest of
+// the query.
 func (l *listRequest) setContinuation(v web.Optional[string]) string {
 	if !v.Set {
 		return ""
@@ -171,9 +176,9 @@ func (l *listRequest) setContinuation(v web.Optional[string]) string {
 	return ""
 }
 
-// getKeys answers GET of the keys of a bucket.
+// getKeys serves the list of a bucket's keys.
 func (g *Group) getKeys(c *web.Context, r *http.Request) *web.Error {
-	l, e := g.listRequest(c, r)
+	l, e := g.parseListRequest(c, r)
 	if e != nil {
 		return e
 	}
@@ -182,12 +187,12 @@ func (g *Group) getKeys(c *web.Context, r *http.Request) *web.Error {
 		c.JSON(http.StatusOK, struct{}{})
 		return nil
 	}
-	return g.list(c, r, l)
+	return g.serveList(c, r, l)
 }
 
-// getBuckets answers GET of the buckets of a type.
+// getBuckets serves the list of a type's buckets.
 func (g *Group) getBuckets(c *web.Context, r *http.Request) *web.Error {
-	l, e := g.listRequest(c, r)
+	l, e := g.parseListRequest(c, r)
 	if e != nil {
 		return e
 	}
@@ -196,11 +201,11 @@ func (g *Group) getBuckets(c *web.Context, r *http.Request) *web.Error {
 		c.JSON(http.StatusOK, map[string][]string{l.noun: {}})
 		return nil
 	}
-	return g.list(c, r, l)
+	return g.serveList(c, r, l)
 }
 
-// listRequest reads path and query of a list.
-func (g *Group) listRequest(c *web.Context, r *http.Request) (listRequest, *web.Error) {
+// parseListRequest parses the path and query of a list, and checks that the bucket type exists.
+func (g *Group) parseListRequest(c *web.Context, r *http.Request) (listRequest, *web.Error) {
 	key, e := web.PathKey(c)
 	if e != nil {
 		return listRequest{}, e
@@ -212,15 +217,16 @@ func (g *Group) listRequest(c *web.Context, r *http.Request) (listRequest, *web.
 	return l, g.router.CheckType(key)
 }
 
-// list answers with names. A HEAD request gets the header of a list and causes no scan.
-func (g *Group) list(c *web.Context, r *http.Request, l listRequest) *web.Error {
+// serveList sends the list in the requested form, subject to maxLists and the list's timeout. A
+// HEAD request gets only the headers and causes no scan.
+func (g *Group) serveList(c *web.Context, r *http.Request, l listRequest) *web.Error {
 	c.Header()["Content-Type"] = []string{"application/json"}
 	if c.Head {
 		c.WriteHeader(http.StatusOK)
 		return nil
 	}
 	if g.cfg.Lister == nil {
-		return failedList(c, listing.ErrNoRing)
+		return earlyListError(c, listing.ErrNoRing)
 	}
 	select {
 	case g.lists <- struct{}{}:
@@ -232,31 +238,31 @@ func (g *Group) list(c *web.Context, r *http.Request, l listRequest) *web.Error 
 	defer cancel()
 	switch l.form {
 	case listCount:
-		return g.listCount(ctx, c, l)
+		return g.sendCount(ctx, c, l)
 	case listStream:
-		return g.listStream(ctx, c, l)
+		return g.sendListStream(ctx, c, l)
 	}
-	return g.listWhole(ctx, c, l)
+	return g.sendWholeList(ctx, c, l)
 }
 
-func (g *Group) listCount(ctx context.Context, c *web.Context, l listRequest) *web.Error {
+func (g *Group) sendCount(ctx context.Context, c *web.Context, l listRequest) *web.Error {
 	n, err := g.visibleCount(c, ctx, l.query)
 	if err != nil {
-		return failedList(c, err)
+		return earlyListError(c, err)
 	}
 	c.ExtendWriteDeadline()
 	c.JSON(http.StatusOK, map[string]int64{"count": n})
 	return nil
 }
 
-// listFailure is the answer to an error of the lister.
-func listFailure(err error) *web.Error {
+// listError converts an error of the lister into a response error.
+func listError(err error) *web.Error {
 	if incomplete, ok := errors.AsType[*listing.IncompleteError](err); ok {
 		return web.TryLater(web.Unavailable, incomplete.Error())
 	}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return &web.Error{Status: http.StatusServiceUnavailable, Text: "timeout"} // the original's word
+		return &web.Error{Status: http.StatusServiceUnavailable, Text: "timeout"} // Clients match Riak's text.
 	case errors.Is(err, context.Canceled):
 		return &web.Error{Status: web.StatusClientClosed, Text: "the client closed the connection"}
 	case errors.Is(err, listing.ErrNoRing):
@@ -267,10 +273,11 @@ func listFailure(err error) *web.Error {
 	return web.TryLater(web.Unavailable, err.Error())
 }
 
-// failedList is the answer to an error of the lister when nothing of the list was sent yet.
-func failedList(c *web.Context, err error) *web.Error {
+// earlyListError returns the response error for a list that failed before anything was sent. It
+// extends the write deadline, which may have passed during the scan.
+func earlyListError(c *web.Context, err error) *web.Error {
 	c.ExtendWriteDeadline()
-	return listFailure(err)
+	return listError(err)
 }
 
 // warnNoList warns that a request lists nothing because it lacks keys=true or buckets=true.

@@ -13,107 +13,118 @@ import (
 	"cartwheel/internal/server/web"
 )
 
-// names lists as the lister does. Buckets are listed although members are away that could have keys of some:
-// a bucket with a smaller n_val than its type's, whose keys cannot all be looked for now, is listed as one that
-// may have keys. To leave it out would be a short list, and to fail would make every list depend on every
-// member, for a bucket that is most likely not there or in the list anyway.
-func (g *Group) names(ctx context.Context, q listing.Query, visit func([]string) error) error {
+// listNames passes the keys or buckets that q selects to visit, in batches. It sets q.N from the
+// bucket properties.
+//
+// A list of buckets succeeds even if the owners of a bucket with a smaller n_val than its type are
+// down. Such a bucket is then listed although it may be empty. Omitting it could make the list
+// incomplete, and failing would make every list depend on every member.
+func (g *Group) listNames(ctx context.Context, q listing.Query, visit func([]string) error) error {
 	if q.Bucket != "" {
 		q.N = g.cfg.Properties.Set().Bucket(q.Type, q.Bucket).NVal
 		return g.cfg.Lister.List(ctx, q, visit)
 	}
-	// Every owner at the smallest n_val has all keys of its partitions; with a larger one more members can be
-	// asked, who lack the buckets below it. Other buckets than these are not known by name.
+	// Start with the smallest n_val, whose owners have the keys of all buckets. If they are not
+	// available, try the next larger n_val. Its additional owners lack the buckets with a smaller
+	// n_val, but the properties name all those buckets.
 	var err error
 	for tried := 0; ; tried = q.N {
-		set := g.cfg.Properties.Set() // anew for each try: the one before may have fetched n_vals
+		// Reload the properties for each attempt, because the previous attempt may have fetched
+		// newer ones.
+		set := g.cfg.Properties.Set()
 		narrow := set.Narrow(q.Type)
-		levels := append(slices.Sorted(maps.Values(narrow)), set.Bucket(q.Type, "").NVal)
-		next := slices.IndexFunc(levels, func(n int) bool { return n > tried })
+		nVals := append(slices.Sorted(maps.Values(narrow)), set.Bucket(q.Type, "").NVal)
+		next := slices.IndexFunc(nVals, func(n int) bool { return n > tried })
 		if next < 0 {
 			return err
 		}
-		q.N = levels[next]
-		m := merged{q: q, visit: visit}
+		q.N = nVals[next]
+		m := bucketMerger{q: q, visit: visit}
 		for name, n := range narrow {
 			if n < q.N && strings.HasPrefix(name, q.Prefix) && name >= q.Start {
-				m.unseen = append(m.unseen, name)
+				m.assumed = append(m.assumed, name)
 			}
 		}
-		slices.SortFunc(m.unseen, m.compare)
-		err = m.list(ctx, g.cfg.Lister)
+		slices.SortFunc(m.assumed, m.compare)
+		err = m.listMerged(ctx, g.cfg.Lister)
 		if _, incomplete := errors.AsType[*listing.IncompleteError](err); !incomplete || m.visited {
 			return err
 		}
 	}
 }
 
-// count returns how many keys a bucket has.
-func (g *Group) count(ctx context.Context, q listing.Query) (int64, error) {
+// countKeys returns the number of keys that q selects in one bucket.
+func (g *Group) countKeys(ctx context.Context, q listing.Query) (int64, error) {
 	q.N = g.cfg.Properties.Set().Bucket(q.Type, q.Bucket).NVal
 	return g.cfg.Lister.Count(ctx, q)
 }
 
-// visibleCount returns how many names the caller would get.
+// visibleCount returns the number of names that visibleNames would list.
 func (g *Group) visibleCount(c *web.Context, ctx context.Context, q listing.Query) (n int64, err error) {
 	if q.Bucket != "" {
-		return g.count(ctx, q)
+		return g.countKeys(ctx, q)
 	}
 	err = g.visibleNames(c, ctx, q, func(names []string) error { n += int64(len(names)); return nil })
 	return n, err
 }
 
-// merged is a list with buckets in it that may not have been seen.
-type merged struct {
+// bucketMerger merges the lister's buckets with assumed buckets, whose n_val is too small for the
+// lister to find them reliably.
+type bucketMerger struct {
 	q       listing.Query
 	visit   func([]string) error
-	unseen  []string // in the order of the list; those that are not visited yet
+	assumed []string // the assumed buckets that are still to be visited, in list order
 	visited bool
 }
 
-func (m *merged) list(ctx context.Context, l listing.Lister) error {
-	if len(m.unseen) == 0 {
-		return l.List(ctx, m.q, m.give)
+// listMerged runs the lister, and visits its names and the assumed buckets in order and without
+// duplicates.
+func (m *bucketMerger) listMerged(ctx context.Context, l listing.Lister) error {
+	if len(m.assumed) == 0 {
+		return l.List(ctx, m.q, m.visitBatch)
 	}
-	known := m.unseen
+	known := m.assumed
 	listed, last := 0, ""
 	err := l.List(ctx, m.q, func(names []string) error {
 		var batch []string
 		for _, name := range names {
-			batch = append(batch, m.before(name)...)
+			batch = append(batch, m.popBefore(name)...)
 			if _, found := slices.BinarySearchFunc(known, name, m.compare); !found {
 				batch = append(batch, name)
 			}
 		}
 		listed, last = listed+len(names), names[len(names)-1]
-		return m.give(batch)
+		return m.visitBatch(batch)
 	})
 	switch {
 	case err != nil:
 		return err
-	case m.q.Limit > 0 && listed >= m.q.Limit: // there may be others after it
-		return m.give(m.before(last + "\x00"))
+	case m.q.Limit > 0 && listed >= m.q.Limit: // The page is full, so later assumed buckets belong to a later page.
+		return m.visitBatch(m.popBefore(last + "\x00"))
 	}
-	return m.give(m.unseen)
+	return m.visitBatch(m.assumed)
 }
 
-// compare is the order of the list: by name, or else by the length of the name first.
-func (m *merged) compare(a, b string) int {
+// compare orders names as the lister does: lexically in a sorted list, and otherwise by length
+// first.
+func (m *bucketMerger) compare(a, b string) int {
 	if m.q.Sorted {
 		return strings.Compare(a, b)
 	}
 	return cmp.Or(cmp.Compare(len(a), len(b)), strings.Compare(a, b))
 }
 
-// before takes the unseen buckets below a name.
-func (m *merged) before(name string) []string {
-	n, _ := slices.BinarySearchFunc(m.unseen, name, m.compare)
-	taken := m.unseen[:n]
-	m.unseen = m.unseen[n:]
+// popBefore removes and returns the assumed buckets that sort before name.
+func (m *bucketMerger) popBefore(name string) []string {
+	n, _ := slices.BinarySearchFunc(m.assumed, name, m.compare)
+	taken := m.assumed[:n]
+	m.assumed = m.assumed[n:]
 	return taken
 }
 
-func (m *merged) give(names []string) error {
+// visitBatch passes names to the visitor unless they are empty, and records that output has
+// started.
+func (m *bucketMerger) visitBatch(names []string) error {
 	if len(names) == 0 {
 		return nil
 	}
@@ -121,14 +132,16 @@ func (m *merged) give(names []string) error {
 	return m.visit(names)
 }
 
-// visibleNames lists what the caller may see. Limits, counts and continuations come after it, so they tell of nothing else.
+// visibleNames is like listNames, but omits the buckets that the caller may not read. Limits,
+// counts and continuations apply to the filtered names, so they reveal nothing about hidden
+// buckets.
 func (g *Group) visibleNames(c *web.Context, ctx context.Context, q listing.Query, visit func([]string) error) error {
 	t := c.RestrictedToken()
 	if t == nil || q.Bucket != "" {
-		return g.names(ctx, q, visit)
+		return g.listNames(ctx, q, visit)
 	}
-	q.Limit = 0 // hidden names would use it up; the visitor ends the list
-	return g.names(ctx, q, func(names []string) error {
+	q.Limit = 0 // Hidden names would use up the limit, so let the visitor stop the list.
+	return g.listNames(ctx, q, func(names []string) error {
 		var visible []string
 		for _, name := range names {
 			if t.Allows(auth.Read, q.Type, name) {

@@ -8,10 +8,10 @@ import (
 	"cartwheel/internal/data/listing"
 )
 
-// A continuation says after which name a list with a limit stopped: a version, the name, and
-// a checksum over the name and over what the list is of. Clients give it back as it is. It is
-// no secret: the checksum is there for damage, and for continuations of another list, which
-// would leave out names without a word.
+// A continuation is an opaque token that tells where the next page of a list starts. It encodes a
+// version, the last name of the page, and a checksum of that name and the query. The checksum is
+// not a signature. It only detects corruption and continuations of other lists, which would
+// silently skip names.
 const (
 	continuationVersion = 1
 	checksumBytes       = 8
@@ -19,15 +19,16 @@ const (
 
 var continuationCoding = base64.RawURLEncoding.Strict()
 
-// encodeContinuation returns the continuation of the list q whose last name was last.
+// encodeContinuation returns the continuation for a page of the list q that ends with the name
+// last.
 func encodeContinuation(q listing.Query, last string) string {
 	b := make([]byte, 0, 1+len(last)+checksumBytes)
 	b = append(append(b, continuationVersion), last...)
 	return continuationCoding.EncodeToString(binary.BigEndian.AppendUint64(b, continuationSum(q, last)))
 }
 
-// decodeContinuation returns the last name of the page before. ok is false for a text that
-// encodeContinuation never wrote for this list.
+// decodeContinuation returns the last name of the previous page. ok is false if text is not a valid
+// continuation of the list q.
 func decodeContinuation(q listing.Query, text string) (last string, ok bool) {
 	b, err := continuationCoding.DecodeString(text)
 	if err != nil || len(b) <= 1+checksumBytes || b[0] != continuationVersion {
@@ -38,12 +39,13 @@ func decodeContinuation(q listing.Query, text string) (last string, ok bool) {
 	return last, binary.BigEndian.Uint64(b[end:]) == continuationSum(q, last)
 }
 
-// continuationSum is the checksum. Where the list began and how long its pages are is not
-// part of it: a client may change its mind about the latter.
+// continuationSum returns the checksum of a continuation. It excludes the start and the limit, so a
+// client may change the page size between pages.
 func continuationSum(q listing.Query, last string) uint64 {
 	h := fnv.New64a()
 	for _, s := range [...]string{q.Type, q.Bucket, q.Prefix, last} {
-		// The length in front keeps ("ab", "c") and ("a", "bc") apart. Writes never fail.
+		// The length prefix distinguishes ("ab", "c") from ("a", "bc"). Writes to a hash never
+		// fail.
 		var length [4]byte
 		binary.BigEndian.PutUint32(length[:], uint32(len(s)))
 		_, _ = h.Write(length[:])

@@ -12,53 +12,54 @@ import (
 )
 
 const (
-	// wholeBytes of a list in one object are held back: as long as nothing was sent, a list
-	// that turns out to be incomplete is 503 and no broken answer.
-	wholeBytes = 256 << 10
+	// listBufferBytes is how much of a non-streamed list is buffered. While nothing has been sent,
+	// a failed list can still get a 503 instead of a truncated response.
+	listBufferBytes = 256 << 10
 )
 
-// errEnough ends a listing that has found as many names as were asked for.
-var errEnough = errors.New("the list has reached its limit")
+// errPageFull stops the lister once the page is full.
+var errPageFull = errors.New("the list has reached its limit")
 
-// page counts names up to the limit of a request.
+// page applies the limit of a list request, and remembers where the next page starts.
 type page struct {
-	l    *listRequest
-	seen int    // names taken
-	last string // of them, if there is a limit
+	req  *listRequest
+	seen int    // the number of names on the page, if there is a limit
+	last string // the last name on the page, if there is a limit
 	more bool   // there are names beyond the limit
 }
 
-// clip returns those of names that belong to the page.
-func (p *page) clip(names []string) []string {
-	if p.l.limit == 0 {
+// takeNames adds as many of the names to the page as its limit allows, and returns them.
+func (p *page) takeNames(names []string) []string {
+	if p.req.limit == 0 {
 		return names
 	}
-	if room := p.l.limit - p.seen; len(names) > room {
-		names, p.more = names[:room], true
+	if remaining := p.req.limit - p.seen; len(names) > remaining {
+		names, p.more = names[:remaining], true
 	}
 	if p.seen += len(names); len(names) > 0 {
-		p.last = strings.Clone(names[len(names)-1]) // so that it does not keep the rest of its batch
+		p.last = strings.Clone(names[len(names)-1]) // The clone lets the rest of the batch be freed.
 	}
 	return names
 }
 
-// enough ends the listing when the page is full and known not to be the last one.
-func (p *page) enough() error {
+// errIfFull returns errPageFull once a name beyond the limit has been seen.
+func (p *page) errIfFull() error {
 	if p.more {
-		return errEnough
+		return errPageFull
 	}
 	return nil
 }
 
-// appendTail appends the continuation, if there is one, as a further member of an object.
-func (p *page) appendTail(b []byte) []byte {
+// appendContinuation appends the JSON field "continuation", with a leading comma, if there is a
+// next page.
+func (p *page) appendContinuation(b []byte) []byte {
 	if p.more {
-		b = append(append(append(b, `,"continuation":"`...), encodeContinuation(p.l.query, p.last)...), '"')
+		b = append(append(append(b, `,"continuation":"`...), encodeContinuation(p.req.query, p.last)...), '"')
 	}
 	return b
 }
 
-// appendProps appends the properties that come with the keys.
+// appendProps appends the JSON field "props" with the properties of the listed bucket.
 func (g *Group) appendProps(b []byte, l *listRequest) []byte {
 	shown, err := json.Marshal(g.cfg.Properties.Set().JSON(l.query.Type, l.query.Bucket))
 	if err != nil {
@@ -67,70 +68,71 @@ func (g *Group) appendProps(b []byte, l *listRequest) []byte {
 	return append(append(b, `"props":`...), shown...)
 }
 
-// listWhole answers with one object. When the listing fails after a part of it was sent, the
-// answer ends in a way that no client takes for a list: it is no JSON, and it is cut off.
-func (g *Group) listWhole(ctx context.Context, c *web.Context, l listRequest) *web.Error {
-	p := page{l: &l}
+// sendWholeList sends the list as one JSON object. If the list fails after part of it was sent, the
+// response ends with invalid JSON and the connection is closed, so that no client mistakes it for a
+// complete list.
+func (g *Group) sendWholeList(ctx context.Context, c *web.Context, l listRequest) *web.Error {
+	p := page{req: &l}
 	b := []byte{'{'}
 	if l.props {
 		b = append(g.appendProps(b, &l), ',')
 	}
 	b = append(append(append(b, '"'), l.noun...), `":[`...)
 	first, sent := true, false
-	var gone error
+	var sendErr error
 	err := g.visibleNames(c, ctx, l.query, func(names []string) error {
-		for _, name := range p.clip(names) {
+		for _, name := range p.takeNames(names) {
 			if !first {
 				b = append(b, ',')
 			}
 			first = false
 			b = appendName(b, name, l.escaped)
-			if len(b) >= wholeBytes {
+			if len(b) >= listBufferBytes {
 				sent = true
-				if gone = c.SendChunk(b); gone != nil {
-					return gone
+				if sendErr = c.SendChunk(b); sendErr != nil {
+					return sendErr
 				}
 				b = b[:0]
 			}
 		}
-		return p.enough()
+		return p.errIfFull()
 	})
-	failed := err != nil && !errors.Is(err, errEnough)
+	failed := err != nil && !errors.Is(err, errPageFull)
 	switch {
-	case gone != nil:
+	case sendErr != nil:
 		return nil
 	case failed && !sent:
-		return failedList(c, err)
+		return earlyListError(c, err)
 	case failed:
-		e := listFailure(err)
-		_ = c.SendChunk(append(appendError(append(b, '\n'), e), '\n')) // the client may be gone, too
+		e := listError(err)
+		_ = c.SendChunk(append(appendError(append(b, '\n'), e), '\n')) // The client may have disconnected too.
 		c.Abort(e.Status)
 	}
-	b = append(p.appendTail(append(b, ']')), "}\n"...)
+	b = append(p.appendContinuation(append(b, ']')), "}\n"...)
 	c.ExtendWriteDeadline()
 	if sent {
-		_, _ = c.Write(b) // an error means that the client is gone
+		_, _ = c.Write(b) // An error means that the client has disconnected.
 	} else {
 		c.Send(http.StatusOK, b)
 	}
 	return nil
 }
 
-// appendError appends the object that ends a list that is not complete.
+// appendError appends the JSON object {"error": ...} that ends an incomplete list.
 func appendError(b []byte, e *web.Error) []byte {
 	b = append(b, `{"error":`...)
 	return append(appendName(b, strings.TrimSuffix(e.Text, "\n"), false), '}')
 }
 
-// appendName appends a name as a JSON string, with nothing escaped that need not be. A byte
-// that is not part of UTF-8 becomes U+FFFD, as JSON has no form for it; percent-encoded
-// names keep it.
+// appendName appends a name as a JSON string with minimal escaping. Invalid UTF-8 becomes U+FFFD,
+// because JSON cannot represent it. If escaped is true, the name is percent-encoded first, which
+// preserves all bytes.
 func appendName(b []byte, name string, escaped bool) []byte {
 	if escaped {
 		name = web.EncodeSegment(name)
 	}
 	b = append(b, '"')
-	done := 0 // bytes of name that are in b
+	done := 0 // the number of bytes of name that have been appended
 	for i := 0; i < len(name); {
 		c := name[i]
 		if c >= ' ' && c < utf8.RuneSelf && c != '"' && c != '\\' {
@@ -156,7 +158,7 @@ func appendName(b []byte, name string, escaped bool) []byte {
 	return append(append(b, name[done:]...), '"')
 }
 
-// appendEscape appends a quote, a backslash or a control character.
+// appendEscape appends the JSON escape for a quote, a backslash or a control character.
 func appendEscape(b []byte, c byte) []byte {
 	const hex = "0123456789abcdef"
 	switch c {

@@ -9,170 +9,178 @@ import (
 )
 
 const (
-	// streamBytes is how large an object of a stream may become, and flushEvery how long its
-	// names may wait for more.
-	streamBytes = 64 << 10
-	flushEvery  = 100 * time.Millisecond
-	// firstSign is how long a stream waits for its first name before it begins without one. Until
-	// then a failure has a status. Later it is an object in the stream, and some clients take what
-	// they have by then for the whole list: riak-js and the Ruby client do. Members that do not
-	// answer are known within a second; clients give up an endpoint that says nothing after two.
-	firstSign = 1500 * time.Millisecond
-	// quiet is how long a stream may be silent before showLife shows that the list goes on.
-	quiet = 10 * time.Second
+	// A stream sends its buffered names when they reach streamChunkBytes, or after maxFlushDelay.
+	streamChunkBytes = 64 << 10
+	maxFlushDelay    = 100 * time.Millisecond
+	// firstByteTimeout is how long a stream waits for its first name before it starts the response
+	// anyway. Until then, a failure can set the HTTP status. Later it is only an object in the
+	// stream, and riak-js and the Ruby client then treat the partial list as complete. Unresponsive
+	// members are detected within one second, and clients abandon an endpoint that sends nothing
+	// for two.
+	firstByteTimeout = 1500 * time.Millisecond
+	// keepAliveInterval is how long a stream may be idle before it sends a keep-alive.
+	keepAliveInterval = 10 * time.Second
 )
 
-// listStream answers with one object after the other as the names come, each in a chunk of
-// its own; the last one, and no other, has no names, or is an error.
-func (g *Group) listStream(ctx context.Context, c *web.Context, l listRequest) *web.Error {
-	w := stream{page: page{l: &l}, c: c, object: []byte(`{"` + l.noun + `":[`), turn: make(chan struct{}, 1)}
+// sendListStream sends the list as a sequence of JSON objects, one per chunk, as the names arrive.
+// Only the last object is empty or is an error.
+func (g *Group) sendListStream(ctx context.Context, c *web.Context, l listRequest) *web.Error {
+	w := stream{page: page{req: &l}, c: c, prefix: []byte(`{"` + l.noun + `":[`), lock: make(chan struct{}, 1)}
 	if l.props {
 		w.head = append(g.appendProps([]byte{'{'}, &l), '}')
 	}
-	w.names = append(w.names, w.object...)
-	c.Header()["X-Accel-Buffering"] = []string{"no"} // nginx would keep the names until they are many
-	w.open()
+	w.names = append(w.names, w.prefix...)
+	c.Header()["X-Accel-Buffering"] = []string{"no"} // This stops nginx from buffering the stream.
+	w.startTimer()
 	defer w.stop()
-	return w.end(g.visibleNames(c, ctx, l.query, w.visit))
+	return w.finishList(g.visibleNames(c, ctx, l.query, w.addNames))
 }
 
-// stream is an answer that is sent piece by piece: by visit, and by a timer where the names
-// come slowly. The timer does nothing once stop has returned.
+// stream writes a streamed list. The lister writes through addNames, and a timer flushes names and
+// sends keep-alives. The timer does nothing once stop has returned.
 type stream struct {
 	c      *web.Context
-	head   []byte // an object to send first
-	object []byte // how each of the others begins
+	head   []byte // an object to send before the names, or nil
+	prefix []byte // the start of each object with names
 
-	turn   chan struct{} // a lock (of which synctest knows, unlike a mutex): full while someone uses what follows
-	page   page
-	names  []byte // the object that is being made
-	some   bool   // it has names
-	sent   bool   // something was
-	begun  bool   // the brace of the next object was sent
-	closed bool
-	gone   error // the error of sending, which ends the listing
-	timer  *time.Timer
-	due    time.Time // when it shall fire
+	// lock guards the fields below, and is held while the channel is full. It is not a sync.Mutex,
+	// because synctest does not treat a goroutine that waits for a mutex as blocked.
+	lock      chan struct{}
+	page      page
+	names     []byte // the object that is being built
+	hasNames  bool   // the object contains at least one name
+	sent      bool   // the response has started
+	braceSent bool   // the opening brace of the next object has been sent
+	closed    bool
+	sendErr   error // the first write error, which stops the list
+	timer     *time.Timer
+	due       time.Time // when the timer should fire
 }
 
-// open starts the timer: the client learns that there is an answer, also if no name has been found yet.
-func (w *stream) open() {
-	w.turn <- struct{}{}
-	defer func() { <-w.turn }()
-	w.due = time.Now().Add(firstSign)
-	w.timer = time.AfterFunc(firstSign, w.tick)
+// startTimer arms the timer, which starts the response after firstByteTimeout even if no name has
+// arrived.
+func (w *stream) startTimer() {
+	w.lock <- struct{}{}
+	defer func() { <-w.lock }()
+	w.due = time.Now().Add(firstByteTimeout)
+	w.timer = time.AfterFunc(firstByteTimeout, w.onTimer)
 }
 
-// tick is what the timer does.
-func (w *stream) tick() {
-	w.turn <- struct{}{}
-	defer func() { <-w.turn }()
-	// Whoever held the lock meanwhile may have sent all there was, and set the timer anew.
+// onTimer flushes the stream if the flush is still due.
+func (w *stream) onTimer() {
+	w.lock <- struct{}{}
+	defer func() { <-w.lock }()
+	// While this call waited for the lock, addNames may have flushed and reset the timer.
 	if !w.closed && !time.Now().Before(w.due) {
 		w.flush()
 	}
 }
 
-// visit takes names from the lister.
-func (w *stream) visit(names []string) error {
-	w.turn <- struct{}{}
-	defer func() { <-w.turn }()
-	for _, name := range w.page.clip(names) {
-		if w.some {
+// addNames is the lister's callback. It buffers the names, and flushes the first names and full
+// chunks at once. It returns an error to stop the lister if the page is full or a write has failed.
+func (w *stream) addNames(names []string) error {
+	w.lock <- struct{}{}
+	defer func() { <-w.lock }()
+	for _, name := range w.page.takeNames(names) {
+		if w.hasNames {
 			w.names = append(w.names, ',')
 		}
-		w.some = true
-		w.names = appendName(w.names, name, w.page.l.escaped)
-		if len(w.names) >= streamBytes {
+		w.hasNames = true
+		w.names = appendName(w.names, name, w.page.req.escaped)
+		if len(w.names) >= streamChunkBytes {
 			w.flush()
 		}
 	}
 	switch {
-	case w.some && !w.sent:
+	case w.hasNames && !w.sent:
 		w.flush()
-	case w.some && time.Until(w.due) > flushEvery:
-		w.wait(flushEvery)
+	case w.hasNames && time.Until(w.due) > maxFlushDelay:
+		w.resetTimer(maxFlushDelay)
 	}
-	if w.gone != nil {
-		return w.gone
+	if w.sendErr != nil {
+		return w.sendErr
 	}
-	return w.page.enough()
+	return w.page.errIfFull()
 }
 
-// wait sets the timer. w.turn is taken.
-func (w *stream) wait(d time.Duration) {
+// resetTimer makes the timer fire after d. The caller must hold w.lock.
+func (w *stream) resetTimer(d time.Duration) {
 	w.due = time.Now().Add(d)
 	w.timer.Reset(d)
 }
 
-// flush sends the names that have come, or shows that the list goes on. w.turn is taken.
+// flush sends the buffered names, or a keep-alive if there are none. The caller must hold w.lock.
 func (w *stream) flush() {
-	if w.some {
-		w.push(append(w.names, "]}"...))
-		w.names, w.some = append(w.names[:0], w.object...), false
+	if w.hasNames {
+		w.sendObject(append(w.names, "]}"...))
+		w.names, w.hasNames = append(w.names[:0], w.prefix...), false
 	} else {
-		w.showLife()
+		w.sendKeepAlive()
 	}
-	w.wait(quiet)
+	w.resetTimer(keepAliveInterval)
 }
 
-// showLife sends the beginning of the next object, and then line ends. A whole object without names would
-// mean the end: a list that breaks off after one could be taken for a complete one, as HTTP/1.0, which
-// proxies speak, does not tell how long an answer is. And between two objects there can be nothing, as the
-// Ruby client and riak-js cut the stream where a brace follows a brace.
-func (w *stream) showLife() {
-	if w.begun {
-		w.send([]byte{'\n'})
+// sendKeepAlive sends the opening brace of the next object, or a newline if that brace has been
+// sent already.
+//
+// An empty object cannot serve as a keep-alive, because it marks the end of the list, and a proxy
+// that speaks HTTP/1.0 would hide a disconnect after it. Whitespace between objects does not work
+// either, because the Ruby client and riak-js split the stream at "}{".
+func (w *stream) sendKeepAlive() {
+	if w.braceSent {
+		w.sendChunk([]byte{'\n'})
 		return
 	}
-	w.begun = true
-	w.send([]byte{'{'})
+	w.braceSent = true
+	w.sendChunk([]byte{'{'})
 }
 
-// push sends one object.
-func (w *stream) push(object []byte) {
-	if w.begun {
-		object, w.begun = object[1:], false
+// sendObject sends one JSON object, without its opening brace if a keep-alive has sent that.
+func (w *stream) sendObject(object []byte) {
+	if w.braceSent {
+		object, w.braceSent = object[1:], false
 	}
-	w.send(object)
+	w.sendChunk(object)
 }
 
-// send sends one piece, after the head. w.turn is taken, or the timer stopped.
-func (w *stream) send(piece []byte) {
+// sendChunk sends one chunk, preceded by w.head if it is the first. It records a write error in
+// w.sendErr. The caller must hold w.lock or have stopped the timer.
+func (w *stream) sendChunk(piece []byte) {
 	if !w.sent && w.head != nil {
-		w.gone = w.c.SendChunk(w.head)
+		w.sendErr = w.c.SendChunk(w.head)
 	}
 	w.sent = true
-	if w.gone == nil {
-		w.gone = w.c.SendChunk(piece)
+	if w.sendErr == nil {
+		w.sendErr = w.c.SendChunk(piece)
 	}
 }
 
-// stop ends the timer's part in the answer.
+// stop stops the timer, and waits for any flush that the timer is running.
 func (w *stream) stop() {
-	w.turn <- struct{}{}
-	defer func() { <-w.turn }()
+	w.lock <- struct{}{}
+	defer func() { <-w.lock }()
 	w.closed = true
 	w.timer.Stop()
 }
 
-// end sends what is left of a listing that ended with err. If nothing was sent yet, it returns the failure.
-func (w *stream) end(err error) *web.Error {
+// finishList sends the remaining names and the final object, given the lister's result err. If the
+// list failed before anything was sent, it returns the error instead.
+func (w *stream) finishList(err error) *web.Error {
 	w.stop()
-	failed := err != nil && !errors.Is(err, errEnough)
+	failed := err != nil && !errors.Is(err, errPageFull)
 	switch {
-	case w.gone != nil:
+	case w.sendErr != nil:
 		return nil
 	case failed && !w.sent:
-		return failedList(w.c, err)
-	case w.some:
-		w.push(append(w.names, "]}"...))
-		w.names = append(w.names[:0], w.object...)
+		return earlyListError(w.c, err)
+	case w.hasNames:
+		w.sendObject(append(w.names, "]}"...))
+		w.names = append(w.names[:0], w.prefix...)
 	}
 	if failed {
-		w.push(appendError(nil, listFailure(err)))
+		w.sendObject(appendError(nil, listError(err)))
 		return nil
 	}
-	w.push(append(w.page.appendTail(append(w.names, ']')), '}'))
+	w.sendObject(append(w.page.appendContinuation(append(w.names, ']')), '}'))
 	return nil
 }

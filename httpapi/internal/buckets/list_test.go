@@ -104,18 +104,18 @@ func TestStreamIgnoresStaleTimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := httptest.NewRecorder()
 		l := listRequest{noun: "keys"}
-		w := stream{page: page{l: &l}, c: &web.Context{ResponseWriter: out}, object: []byte(`{"keys":[`), turn: make(chan struct{}, 1)}
-		w.names = append(w.names, w.object...)
-		w.open()
-		if err := w.visit([]string{"k"}); err != nil {
+		w := stream{page: page{req: &l}, c: &web.Context{ResponseWriter: out}, prefix: []byte(`{"keys":[`), lock: make(chan struct{}, 1)}
+		w.names = append(w.names, w.prefix...)
+		w.startTimer()
+		if err := w.addNames([]string{"k"}); err != nil {
 			t.Fatal(err)
 		}
-		w.tick()
-		time.Sleep(quiet)
+		w.onTimer()
+		time.Sleep(keepAliveInterval)
 		synctest.Wait()
 		w.stop()
-		time.Sleep(quiet)
-		w.tick()
+		time.Sleep(keepAliveInterval)
+		w.onTimer()
 		if out.Body.String() != `{"keys":["k"]}{` {
 			t.Errorf("got %s", out.Body.String())
 		}

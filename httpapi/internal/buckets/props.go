@@ -11,12 +11,11 @@ import (
 	"cartwheel/ring"
 )
 
-// maxPropsBytes bounds the body of a change. Package props has a limit of its own below it,
-// with a better explanation.
+// maxPropsBytes limits the body of a property change. Package props has a lower limit with a more
+// helpful message.
 const maxPropsBytes = 128 << 10
 
-// propsRoutes are the properties of buckets and of bucket types.
-func (g *Group) propsRoutes(rt *web.Router) {
+func (g *Group) addPropsRoutes(rt *web.Router) {
 	rt.AddTyped(web.Route{Method: http.MethodGet, Path: "/buckets/{bucket}/props", Handler: g.getProps,
 		Op: web.OpProps, Permission: web.ReadBucket, Query: propsRules})
 	rt.AddTyped(web.Route{Method: http.MethodPut, Path: "/buckets/{bucket}/props", Handler: g.putProps,
@@ -31,9 +30,9 @@ func (g *Group) propsRoutes(rt *web.Router) {
 		Op: web.OpProps, Permission: web.AdminCluster, Query: propsRules})
 }
 
-// getProps answers GET and HEAD of a bucket's properties.
+// getProps serves the properties of a bucket.
 func (g *Group) getProps(c *web.Context, _ *http.Request) *web.Error {
-	key, e := g.bucket(c)
+	key, e := g.bucketFromPath(c)
 	if e != nil {
 		return e
 	}
@@ -42,8 +41,8 @@ func (g *Group) getProps(c *web.Context, _ *http.Request) *web.Error {
 	return nil
 }
 
-// bucket reads type and bucket from the path.
-func (g *Group) bucket(c *web.Context) (ring.Key, *web.Error) {
+// bucketFromPath returns the type and bucket in the path, and checks that the type exists.
+func (g *Group) bucketFromPath(c *web.Context) (ring.Key, *web.Error) {
 	key, e := web.PathKey(c)
 	if e != nil {
 		return key, e
@@ -51,25 +50,25 @@ func (g *Group) bucket(c *web.Context) (ring.Key, *web.Error) {
 	return key, g.router.CheckType(key)
 }
 
-// putProps changes some properties of a bucket.
+// putProps changes the bucket properties that the request body names.
 func (g *Group) putProps(c *web.Context, r *http.Request) *web.Error {
-	key, e := g.bucket(c)
+	key, e := g.bucketFromPath(c)
 	if e != nil {
 		return e
 	}
-	body, e := propsBody(c, r)
+	body, e := readPropsBody(c, r)
 	if e != nil {
 		return e
 	}
 	change, err := props.ParseChange(key.Type, key.Bucket, body)
 	if err != nil {
-		return g.failedProps(c, key, err)
+		return g.handlePropsError(c, key, err)
 	}
 	return g.changeProps(c, r, key, change)
 }
 
-// propsBody reads the body of a change.
-func propsBody(c *web.Context, r *http.Request) ([]byte, *web.Error) {
+// readPropsBody checks the content type of a property change, and reads its body.
+func readPropsBody(c *web.Context, r *http.Request) ([]byte, *web.Error) {
 	if stored, _ := web.ParseContentType(web.HeaderValue(r.Header, "Content-Type")); !strings.EqualFold(strings.SplitN(stored, ";", 2)[0], "application/json") {
 		return nil, web.NewError(http.StatusUnsupportedMediaType, web.BadHeader, "Content-Type must be application/json")
 	}
@@ -87,22 +86,23 @@ func propsTooLarge(err error) *web.Error {
 	return web.NewError(http.StatusRequestEntityTooLarge, web.BadProperties, err.Error())
 }
 
-// deleteProps puts all properties of a bucket back to the defaults.
+// deleteProps resets all properties of a bucket to their defaults.
 func (g *Group) deleteProps(c *web.Context, r *http.Request) *web.Error {
-	key, e := g.bucket(c)
+	key, e := g.bucketFromPath(c)
 	if e != nil {
 		return e
 	}
 	return g.changeProps(c, r, key, props.ResetChange(key.Type, key.Bucket))
 }
 
-// changeProps applies a change and answers.
+// changeProps applies a property change and responds with 204, adding a warning for each suspected
+// typo.
 func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, change props.Change) *web.Error {
-	if e := g.mayChange(r, key, change); e != nil {
+	if e := g.checkEmptyIfRequired(r, key, change); e != nil {
 		return e
 	}
 	if err := g.cfg.Properties.Apply(r.Context(), change); err != nil {
-		return g.failedProps(c, key, err)
+		return g.handlePropsError(c, key, err)
 	}
 	for _, sentence := range change.Doubts() {
 		c.Warn(sentence)
@@ -111,8 +111,9 @@ func (g *Group) changeProps(c *web.Context, r *http.Request, key ring.Key, chang
 	return nil
 }
 
-// failedProps answers an error of package props. Two of them have a form of their own.
-func (g *Group) failedProps(c *web.Context, key ring.Key, err error) *web.Error {
+// handlePropsError converts an error of package props into a response error. Invalid properties and
+// malformed bodies have their own response formats, so it sends those itself and returns nil.
+func (g *Group) handlePropsError(c *web.Context, key ring.Key, err error) *web.Error {
 	if invalid, ok := errors.AsType[*props.InvalidError](err); ok {
 		c.RecordError(&web.Error{Reason: web.BadProperties})
 		c.JSON(http.StatusBadRequest, invalid.Messages)
@@ -131,10 +132,11 @@ func (g *Group) failedProps(c *web.Context, key ring.Key, err error) *web.Error 
 	return web.TryLater(web.Unavailable, err.Error())
 }
 
-// mayChange refuses another n_val for a bucket, or a bucket type, that is not empty: its
-// objects would lie on the replicas of the old one, where requests of the new one do not look
-// for them. That holds also for a type that is new here: other nodes may know it already.
-func (g *Group) mayChange(r *http.Request, key ring.Key, change props.Change) *web.Error {
+// checkEmptyIfRequired rejects a change of a property such as n_val if the bucket or type contains
+// objects. With a new n_val, requests would look for the existing objects on the wrong replicas.
+// The check also applies to a type that is new to this node, because other nodes may know it
+// already.
+func (g *Group) checkEmptyIfRequired(r *http.Request, key ring.Key, change props.Change) *web.Error {
 	property, needed := change.NeedsEmptyBucket(g.cfg.Properties.Set())
 	if !needed {
 		return nil

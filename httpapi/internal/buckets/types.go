@@ -10,15 +10,15 @@ import (
 	"cartwheel/ring"
 )
 
-// getTypes answers with the names of all bucket types that this node knows and the caller may see.
+// getTypes serves the names of the bucket types that the caller may see.
 func (g *Group) getTypes(c *web.Context, _ *http.Request) *web.Error {
 	c.JSON(http.StatusOK, map[string][]string{"types": g.visibleTypes(c)})
 	return nil
 }
 
-// getTypeProps answers GET and HEAD of a bucket type's properties.
+// getTypeProps serves the properties of a bucket type.
 func (g *Group) getTypeProps(c *web.Context, _ *http.Request) *web.Error {
-	key, e := g.bucket(c)
+	key, e := g.bucketFromPath(c)
 	if e != nil {
 		return e
 	}
@@ -27,19 +27,18 @@ func (g *Group) getTypeProps(c *web.Context, _ *http.Request) *web.Error {
 	return nil
 }
 
-// putTypeProps changes some properties of a bucket type, and makes the type if there is none
-// of this name.
+// putTypeProps changes the properties of a bucket type, and creates the type if it does not exist.
 func (g *Group) putTypeProps(c *web.Context, r *http.Request) *web.Error {
 	key, e := web.PathKey(c)
 	if e != nil {
 		return e
 	}
 	if key.Type == ring.DefaultType {
-		// The resource exists and has no such method, unlike its siblings.
+		// The default type exists but cannot be changed, so it lacks the method PUT.
 		c.Header()["Allow"] = []string{"HEAD, GET"}
 		return &web.Error{Status: http.StatusMethodNotAllowed, Text: props.ErrDefaultType.Error()}
 	}
-	body, e := propsBody(c, r)
+	body, e := readPropsBody(c, r)
 	if e != nil {
 		return e
 	}
@@ -48,12 +47,12 @@ func (g *Group) putTypeProps(c *web.Context, r *http.Request) *web.Error {
 		return web.BadRequest(web.BadPath, err.Error())
 	}
 	if err != nil {
-		return g.failedProps(c, key, err)
+		return g.handlePropsError(c, key, err)
 	}
 	return g.changeProps(c, r, key, change)
 }
 
-// visibleTypes returns the types in which the caller may read something.
+// visibleTypes returns the bucket types in which the caller may read at least one bucket.
 func (g *Group) visibleTypes(c *web.Context) []string {
 	t, visible := c.RestrictedToken(), []string{}
 	for _, name := range g.cfg.Properties.Set().Types() {

@@ -17,55 +17,54 @@ import (
 	"cartwheel/ring"
 )
 
-// Bounds of batches. Those of values, names and metadata hold for every line as well.
+// These constants limit batches. The limits on values, names and metadata also apply to each line.
 const (
-	maxBatchLines = 1000    // more is 413, before anything is done
-	maxBatchBytes = 8 << 20 // of the body; likewise
-	// batchWindow is how many lines of one batch are under way, or done and waiting for an
-	// earlier one to be answered, since they leave in the order of the lines. Of those that show
-	// values there are fewer, if as many as large as the last ones would take more than batchRoom
-	// bytes; the first answer is taken to be as large as firstAnswer.
-	batchWindow = 64
-	batchRoom   = 4 << 20
-	firstAnswer = 1 << 20
-	// maxBatches is how many batches a node has under way by default; further ones are 503. With all
-	// of them half of the places for requests are left to others, and the bodies take 256 MiB.
+	maxBatchLines = 1000    // A batch with more lines gets 413 before any line runs.
+	maxBatchBytes = 8 << 20 // A larger body gets 413 too.
+	// batchWindow limits the lines of one batch that are running, or are finished and waiting for
+	// an earlier result to be sent. Fewer lines that return values are started if their results
+	// would exceed batchWindowBytes. Their size is estimated from recent results, starting with
+	// initialResultBytes.
+	batchWindow        = 64
+	batchWindowBytes   = 4 << 20
+	initialResultBytes = 1 << 20
+	// DefaultMaxBatches is the default limit on the batches in flight on one node. At this limit,
+	// batches use half of the coordinator's request slots, and their bodies use at most 256 MiB.
 	DefaultMaxBatches = 32
 )
 
-// batch is a batch of operations on one bucket on its way.
+// batch is the state of one batch request, whose lines are operations on one bucket.
 type batch struct {
-	group    *Group
-	object   object // of no key; its name is that of each line, as the key makes part of request ids
-	put      quorum.Options
-	delete   quorum.Options
-	blind    bool   // puts need no context
-	notes    string // for all receipts
-	cluster  string // uuid, part of what a context is bound to
-	attempt  int    // how often the client sends the lines; 0 if it does not say
-	deadline time.Time
-	lines    [][]byte // of the request, without blank ones
-	started  int
-	next     *parsedLine              // the line after those started, once somebody has looked at it
-	showing  int                      // lines that show values, started and not sent
-	size     int                      // of their answers, as the last ones were; 0 before the first
-	answers  []chan batchReply        // for the lines from the one that is answered next to started, at their index modulo batchWindow
-	last     map[string]chan struct{} // of each key, closed when the last line started for it is done
-	written  map[string]bool          // keys, under an Idempotency-Key
-	mayWrite func() *web.Error        // checks the write permission of the caller
-	wg       sync.WaitGroup
+	group             *Group
+	template          objectRequest // the request that each line copies and adds its key to
+	putOptions        quorum.Options
+	deleteOptions     quorum.Options
+	allowBlind        bool   // the bucket accepts puts without a context
+	notes             string // appended to every receipt
+	realm             string // the cluster identity to which contexts are bound
+	attempt           int    // the client's attempt number, or 0 if it sent none
+	deadline          time.Time
+	lines             [][]byte // the non-blank lines of the request
+	started           int
+	next              *parsedLine              // the next line to start, if peekLine has parsed it
+	pendingValues     int                      // started lines that return values and have not been sent
+	recentResultBytes int                      // the size of recent results with values, or 0 before the first
+	replies           []chan batchReply        // the unsent replies, by line number modulo batchWindow
+	lastDone          map[string]chan struct{} // by key; closed when the key's most recently started line finishes
+	written           map[string]bool          // the keys written so far, if the batch has an Idempotency-Key
+	mayWrite          func() *web.Error        // checks the write permission of the caller
+	wg                sync.WaitGroup
 }
 
-// postBatch answers a batch: each line of the body is an operation of its own, and the
-// answer has a line for each in the same order. Lines of one key are done one after the
-// other, all others as they come. What one line does or fails to do changes nothing for
-// the others.
+// postBatch serves a batch. Each line of the body is an independent operation, and the response has
+// one result line for each, in the same order. Lines for the same key run in sequence, and all
+// other lines run concurrently. A failed line does not affect the other lines.
 func (g *Group) postBatch(c *web.Context, r *http.Request) *web.Error {
 	defer g.batches.Add(-1)
 	if g.batches.Add(1) > g.cfg.MaxBatches {
 		return web.TryLater(web.Overloaded, "too many batches are in flight on this node; try again later")
 	}
-	b, e := g.batch(c, r)
+	b, e := g.newBatch(c, r)
 	if e != nil {
 		return e
 	}
@@ -74,8 +73,9 @@ func (g *Group) postBatch(c *web.Context, r *http.Request) *web.Error {
 	return nil
 }
 
-// batch reads everything of a batch but its lines' content.
-func (g *Group) batch(c *web.Context, r *http.Request) (*batch, *web.Error) {
+// newBatch validates the headers and query of a batch and reads its body. It does not parse the
+// lines.
+func (g *Group) newBatch(c *web.Context, r *http.Request) (*batch, *web.Error) {
 	media, _, _ := strings.Cut(web.HeaderValue(r.Header, "Content-Type"), ";")
 	if !strings.EqualFold(strings.TrimSpace(media), "application/x-ndjson") {
 		return nil, web.NewError(http.StatusUnsupportedMediaType, web.BadHeader, "Content-Type must be application/x-ndjson")
@@ -84,11 +84,11 @@ func (g *Group) batch(c *web.Context, r *http.Request) (*batch, *web.Error) {
 		return nil, web.NewError(http.StatusUnsupportedMediaType, web.BadHeader, "Content-Encoding is not supported for batches; "+
 			"send the batch uncompressed")
 	}
-	o, e := g.object(c, r)
+	o, e := g.parseObjectRequest(c, r)
 	if e != nil {
 		return nil, e
 	}
-	if o.name, e = batchName(r.Header); e != nil {
+	if o.idempotencyKey, e = parseBatchHeaders(r.Header); e != nil {
 		return nil, e
 	}
 	if e := g.router.CheckType(o.key); e != nil {
@@ -97,21 +97,23 @@ func (g *Group) batch(c *web.Context, r *http.Request) (*batch, *web.Error) {
 	if e := g.bindContexts(&o); e != nil {
 		return nil, e
 	}
-	b := &batch{group: g, put: g.options(&o), delete: g.deleteOptions(&o), notes: c.ReceiptNotes,
-		cluster: g.cfg.Node.Ring().Realm(), attempt: attempts(r.Header),
-		answers: make([]chan batchReply, batchWindow), last: map[string]chan struct{}{}, written: map[string]bool{}}
-	b.blind = !g.cfg.Properties.Set().Bucket(o.key.Type, o.key.Bucket).RequireContext
-	b.object = o
+	b := &batch{group: g, putOptions: g.quorumOptions(&o), deleteOptions: g.deleteOptions(&o), notes: c.ReceiptNotes,
+		realm: g.cfg.Node.Ring().Realm(), attempt: parseAttempt(r.Header),
+		replies: make([]chan batchReply, batchWindow), lastDone: map[string]chan struct{}{}, written: map[string]bool{}}
+	b.allowBlind = !g.cfg.Properties.Set().Bucket(o.key.Type, o.key.Bucket).RequireContext
+	b.template = o
 	b.mayWrite = func() *web.Error { return c.Authorize(web.WriteBucket, r) }
-	if b.lines, e = batchLines(c, r); e != nil {
+	if b.lines, e = readBatchLines(c, r); e != nil {
 		return nil, e
 	}
-	b.deadline = time.Now().Add(b.put.Timeout) // only now: what the client takes to send is bounded by the server
+	// The timeout starts only now, because the server separately limits the time for sending the
+	// body.
+	b.deadline = time.Now().Add(b.putOptions.Timeout)
 	return b, nil
 }
 
-// batchLines reads the body.
-func batchLines(c *web.Context, r *http.Request) (lines [][]byte, e *web.Error) {
+// readBatchLines reads the body of a batch and returns its non-blank lines.
+func readBatchLines(c *web.Context, r *http.Request) (lines [][]byte, e *web.Error) {
 	body, err := web.ReadBody(c, r, maxBatchBytes)
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return nil, web.NewError(http.StatusRequestEntityTooLarge, web.ValueTooLarge, fmt.Sprintf("the batch is larger than "+
@@ -121,7 +123,7 @@ func batchLines(c *web.Context, r *http.Request) (lines [][]byte, e *web.Error) 
 		return nil, c.BodyError(err)
 	}
 	for line := range bytes.Lines(body) {
-		// Editors and PowerShell begin a file with a byte-order mark.
+		// Some editors and PowerShell start a file with a byte-order mark.
 		if line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte("\ufeff"))); len(line) > 0 {
 			lines = append(lines, line)
 		}
@@ -133,9 +135,9 @@ func batchLines(c *web.Context, r *http.Request) (lines [][]byte, e *web.Error) 
 	return lines, nil
 }
 
-// batchName returns the Idempotency-Key of a batch, "" without one, and refuses headers that speak
-// of one object: to leave them aside would be to do what they were to prevent.
-func batchName(h http.Header) (string, *web.Error) {
+// parseBatchHeaders returns the Idempotency-Key of a batch, or "". It rejects headers that apply to
+// a single object, because ignoring them could cause the very overwrite that they should prevent.
+func parseBatchHeaders(h http.Header) (string, *web.Error) {
 	for _, name := range [...]string{"If-Match", "If-None-Match", "If-Modified-Since", "If-Unmodified-Since",
 		"X-Riak-If-Not-Modified", "X-Riak-Vclock", "X-Cartwheel-Request-Id"} {
 		if len(h[name]) > 0 {
@@ -146,30 +148,30 @@ func batchName(h http.Header) (string, *web.Error) {
 	if len(h[web.ExpiresHeader]) > 0 {
 		return "", web.BadRequest(web.BadHeader, "the header "+web.ExpiresHeader+` is not allowed on a batch; use the field "expires" in each line instead`)
 	}
-	return idempotencyKey(h)
+	return parseIdempotencyKey(h)
 }
 
-// batchReply is the answer to a line.
+// batchReply is the result of one line, ready to be sent.
 type batchReply struct {
-	text  []byte
-	large *Result // in place of text: see pieceBytes
-	held  int64   // bytes of API.answers, until it is sent
-	shows bool    // the line shows values
+	text         []byte
+	large        *Result // replaces text if the values must be streamed
+	reserved     int64   // bytes of the response budget, released after sending
+	returnsValue bool
 }
 
-// parsedLine is a line, or why it is not carried out.
+// parsedLine is a parsed line, with the error that rejects it if it is invalid.
 type parsedLine struct {
 	batchLine
-	failure *web.Error
+	err *web.Error
 }
 
-// shows reports whether the answer may have a value.
-func (b *batch) shows(l *parsedLine) bool {
-	return l.failure == nil && (l.op == batchGet || l.op == batchPut && b.object.params.returnBody)
+// returnsValue reports whether the result of a line may contain a value.
+func (b *batch) returnsValue(l *parsedLine) bool {
+	return l.err == nil && (l.op == batchGet || l.op == batchPut && b.template.params.returnBody)
 }
 
-// run does the lines and sends their answers. It returns when all lines that were started are
-// done; when the client goes away no more are.
+// run executes the lines and sends their results in order. If the client disconnects, it starts no
+// further lines. It returns when all started lines have finished.
 func (b *batch) run(c *web.Context, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	sent := 0
@@ -177,106 +179,110 @@ func (b *batch) run(c *web.Context, r *http.Request) {
 		cancel()
 		b.wg.Wait()
 		for ; sent < b.started; sent++ {
-			b.group.router.ResponseBudget.Give((<-b.answers[sent%batchWindow]).held)
+			b.group.router.ResponseBudget.Give((<-b.replies[sent%batchWindow]).reserved)
 		}
 	}()
 	c.Header()["Content-Type"] = []string{"application/x-ndjson"}
 	c.WriteHeader(http.StatusOK)
 	out := bufio.NewWriterSize(c, 16<<10)
 	for sent < len(b.lines) {
-		for b.started < min(len(b.lines), sent+batchWindow) && (b.started == sent || b.fits()) {
-			b.start(ctx)
+		for b.started < min(len(b.lines), sent+batchWindow) && (b.started == sent || b.hasMemoryForNext()) {
+			b.startNextLine(ctx)
 		}
-		reply := <-b.answers[sent%batchWindow]
+		reply := <-b.replies[sent%batchWindow]
 		sent++
 		err := reply.send(c, out)
-		b.group.router.ResponseBudget.Give(reply.held)
+		b.group.router.ResponseBudget.Give(reply.reserved)
 		if err != nil {
 			return
 		}
-		if reply.shows {
-			b.showing--
-			b.size = max(reply.size(), b.size-b.size/8)
+		if reply.returnsValue {
+			b.pendingValues--
+			b.recentResultBytes = max(reply.encodedSize(), b.recentResultBytes-b.recentResultBytes/8)
 		}
 	}
-	_ = out.Flush() // an error means that the client is gone
+	_ = out.Flush() // An error means that the client has disconnected.
 }
 
-// send writes the answer. The client has a time for each, as few batches may be under way.
+// send writes the reply with a fresh write deadline. The deadline keeps a slow client from
+// occupying one of the few batch slots for long.
 func (r *batchReply) send(c *web.Context, out *bufio.Writer) error {
-	if r.size() <= web.UncountedBytes {
+	if r.encodedSize() <= web.UncountedBytes {
 		c.ExtendWriteDeadline()
 		return r.write(out)
 	}
-	c.SetWriteTimeout(web.TimeToRead(int64(r.size())))
+	c.SetWriteTimeout(web.TimeToRead(int64(r.encodedSize())))
 	defer c.ExtendWriteDeadline()
 	return errors.Join(r.write(out), out.Flush())
 }
 
 func (r *batchReply) write(out *bufio.Writer) error {
 	if r.large != nil {
-		return r.large.stream(out)
+		return r.large.writeStreamed(out)
 	}
 	_, err := out.Write(r.text)
 	return err
 }
 
-// size returns about how long the answer is. Values count as in base64.
-func (r *batchReply) size() int {
+// encodedSize estimates the length of the reply in bytes, assuming base64 for streamed values.
+func (r *batchReply) encodedSize() int {
 	if r.large != nil {
-		return int(r.large.bytes / 3 * 4)
+		return int(r.large.valueBytes / 3 * 4)
 	}
 	return len(r.text)
 }
 
-// peek returns the next line to start.
-func (b *batch) peek() *parsedLine {
+// peekLine parses and returns the next line, without starting it.
+func (b *batch) peekLine() *parsedLine {
 	if b.next == nil {
 		b.next = new(parsedLine)
-		b.next.batchLine, b.next.failure = b.parse(b.started)
+		b.next.batchLine, b.next.err = b.parseLine(b.started)
 	}
 	return b.next
 }
 
-// fits reports whether the next line may be started though earlier ones are not answered.
-func (b *batch) fits() bool {
-	return !b.shows(b.peek()) || b.showing < batchRoom/cmp.Or(b.size, firstAnswer)
+// hasMemoryForNext reports whether the result of the next line would probably fit into
+// batchWindowBytes, together with the pending results.
+func (b *batch) hasMemoryForNext() bool {
+	return !b.returnsValue(b.peekLine()) || b.pendingValues < batchWindowBytes/cmp.Or(b.recentResultBytes, initialResultBytes)
 }
 
-// start begins the next line.
-func (b *batch) start(ctx context.Context) {
-	line := b.peek()
-	reply := batchReply{shows: b.shows(line)}
-	answer := make(chan batchReply, 1)
-	b.answers[b.started%batchWindow] = answer
+// startNextLine runs the next line on its own goroutine, after any earlier line for the same key.
+// An invalid line gets its reply at once.
+func (b *batch) startNextLine(ctx context.Context) {
+	line := b.peekLine()
+	reply := batchReply{returnsValue: b.returnsValue(line)}
+	replyCh := make(chan batchReply, 1)
+	b.replies[b.started%batchWindow] = replyCh
 	b.started++
 	b.next = nil
-	if reply.shows {
-		b.showing++
+	if reply.returnsValue {
+		b.pendingValues++
 	}
-	if line.failure != nil {
-		refused := b.refuse(line.key, line.failure)
-		reply.text = refused.encode()
-		answer <- reply
+	if line.err != nil {
+		rejected := b.rejectLine(line.key, line.err)
+		reply.text = rejected.encode()
+		replyCh <- reply
 		return
 	}
-	before, done := b.last[line.key], make(chan struct{})
-	b.last[line.key] = done
+	before, done := b.lastDone[line.key], make(chan struct{})
+	b.lastDone[line.key] = done
 	b.wg.Go(func() {
 		defer close(done)
 		if before != nil {
 			<-before
 		}
-		b.do(ctx, &line.batchLine, &reply)
-		answer <- reply
+		b.executeLine(ctx, &line.batchLine, &reply)
+		replyCh <- reply
 	})
 }
 
-// parse reads a line and checks its bounds.
-func (b *batch) parse(i int) (batchLine, *web.Error) {
+// parseLine parses line i, and checks its size limits and the caller's write permission. It must be
+// called once for each line, in order.
+func (b *batch) parseLine(i int) (batchLine, *web.Error) {
 	g, raw := b.group, b.lines[i]
-	// Whatever fits its own bound does so as well if each of its bytes is escaped (\u0020), as some
-	// programs write all that is not ASCII.
+	// Allow six bytes per byte, because some encoders write every non-ASCII character as a \u
+	// escape.
 	if limit := 6 * (g.cfg.MaxValueBytes + g.cfg.MaxMetadataBytes + web.MaxNameBytes); int64(len(raw)) > limit {
 		return batchLine{}, web.NewError(http.StatusRequestEntityTooLarge, web.ValueTooLarge, fmt.Sprintf("the line is longer than "+
 			"the limit of %d bytes", limit))
@@ -294,21 +300,22 @@ func (b *batch) parse(i int) (batchLine, *web.Error) {
 		return line, web.NewError(http.StatusRequestEntityTooLarge, web.ValueTooLarge,
 			fmt.Sprintf("the value is larger than the limit of %d bytes", g.cfg.MaxValueBytes))
 	}
-	if b.object.name != "" && line.op != batchGet {
+	if b.template.idempotencyKey != "" && line.op != batchGet {
 		if len(line.header["X-Cartwheel-Request-Id"]) > 0 {
 			return line, web.BadRequest(web.BadHeader, "request_id cannot be combined with the Idempotency-Key header; send only one of them")
 		}
-		// Of two writes the repetition would find only the later one, and do the earlier again.
+		// If a key were written twice, a retry would recognize only the later write and repeat the
+		// earlier one.
 		if b.written[line.key] {
 			return line, web.BadRequest(web.BadBody, "a batch with an Idempotency-Key may write each key only once")
 		}
 		b.written[line.key] = true
 	}
-	return line, web.CheckKeyLength(b.key(&line))
+	return line, web.CheckKeyLength(b.keyOf(&line))
 }
 
-func (b *batch) key(l *batchLine) ring.Key {
-	k := b.object.key
+func (b *batch) keyOf(l *batchLine) ring.Key {
+	k := b.template.key
 	k.Key = l.key
 	return k
 }

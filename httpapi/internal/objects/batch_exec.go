@@ -12,204 +12,210 @@ import (
 	"cartwheel/ring"
 )
 
-// do carries out one line and puts its answer into reply. A
-// panic is a bug and ends no more than the line, as in exchange.finish.
-func (b *batch) do(ctx context.Context, l *batchLine, reply *batchReply) {
+// executeLine runs one line, stores its result in reply, and records it in the metrics. A panic is
+// logged and fails only this line.
+func (b *batch) executeLine(ctx context.Context, l *batchLine, reply *batchReply) {
 	start := time.Now()
-	as, act := web.OpGet, b.doGet
+	op, act := web.OpGet, b.doGet
 	switch l.op {
 	case batchPut:
-		as, act = web.OpPut, b.doPut
+		op, act = web.OpPut, b.doPut
 	case batchDelete:
-		as, act = web.OpDelete, b.doDelete
+		op, act = web.OpDelete, b.doDelete
 	}
 	status := http.StatusInternalServerError
 	defer func() {
 		if v := recover(); v != nil {
 			b.group.cfg.Logger.Error("panic", "method", l.op, "key", l.key, "err", fmt.Sprint(v), "stack", string(debug.Stack()))
-			broken := refused(l.key, &web.Error{Status: status, Text: "Error:\ninternal error\n"})
+			broken := errorResult(l.key, &web.Error{Status: status, Text: "Error:\ninternal error\n"})
 			reply.text = broken.encode()
 		}
-		b.group.router.Metrics.Count(as, status, time.Since(start))
+		b.group.router.Metrics.Count(op, status, time.Since(start))
 	}()
-	o := b.object
-	o.key = b.key(l)
-	o.bind.to = ring.Hash(b.cluster, o.key.Name())
+	o := b.template
+	o.key = b.keyOf(l)
+	o.bind.keyHash = ring.Hash(b.realm, o.key.Name())
 	result := act(ctx, &o, l)
-	reply.held, status = result.held, result.Status
-	if result.values != nil {
+	reply.reserved, status = result.reserved, result.Status
+	if result.streamed != nil {
 		reply.large = &result
 	} else {
 		reply.text = result.encode()
 	}
 }
 
-// options are those of a line that begins now: the batch has one timeout for all.
-func (b *batch) options(of quorum.Options) quorum.Options {
-	of.Timeout = time.Until(b.deadline)
-	return of
+// withRemainingTimeout returns the options with the time that is left until the batch's deadline.
+func (b *batch) withRemainingTimeout(options quorum.Options) quorum.Options {
+	options.Timeout = time.Until(b.deadline)
+	return options
 }
 
-func (b *batch) doGet(ctx context.Context, o *object, _ *batchLine) Result {
-	options := b.options(b.put)
+func (b *batch) doGet(ctx context.Context, o *objectRequest, _ *batchLine) Result {
+	options := b.withRemainingTimeout(b.putOptions)
 	got, err := b.group.cfg.Coordinator.Get(ctx, quorum.GetRequest{Key: o.key, Room: &b.group.router.ResponseBudget, Options: options})
 	if err != nil {
-		return b.failed(o, web.OpGet, err, got.Receipt, false)
+		return b.coordinatorErrorResult(o, web.OpGet, err, got.Receipt, false)
 	}
 	v := newView(o.key, got.Object, options.Lossy, o.bind, got.Receipt)
 	if v.exists() {
-		b.group.siblings.Observe(float64(len(v.shown)))
+		b.group.siblings.Observe(float64(len(v.visible)))
 	}
-	return b.show(o, &v)
+	return b.valueResult(o, &v)
 }
 
-// show is the answer to a get, or to a put that returns its body. A large one holds its memory.
-func (b *batch) show(o *object, v *view) Result {
-	notes, held := b.notes+v.expiredNote()+v.resolve(o.how), v.bytes()
-	if held <= web.UncountedBytes {
-		held = 0
-	} else if !b.group.router.ResponseBudget.Take(held) {
-		return b.refuse(o.key.Key, web.OutOfMemory())
+// valueResult returns the result of a get, or of a put with returnbody. For a large object it
+// reserves memory from the response budget, and returns a 503 result if the budget is exhausted.
+func (b *batch) valueResult(o *objectRequest, v *view) Result {
+	notes, reserved := b.notes+v.expiredNote()+v.mergeSiblings(o.resolve), v.valueBytes()
+	if reserved <= web.UncountedBytes {
+		reserved = 0
+	} else if !b.group.router.ResponseBudget.Take(reserved) {
+		return b.rejectLine(o.key.Key, web.OutOfMemory())
 	}
-	answer := shownValue(v, notes)
-	answer.held = held
-	return answer
+	result := resultFromView(v, notes)
+	result.reserved = reserved
+	return result
 }
 
-func (b *batch) doPut(ctx context.Context, o *object, l *batchLine) Result {
+func (b *batch) doPut(ctx context.Context, o *objectRequest, l *batchLine) Result {
 	put := quorum.PutRequest{Key: o.key, Attempt: b.attempt, ContentType: l.contentType, Value: l.value,
-		ReturnBody: o.params.returnBody, Options: b.options(b.put)}
-	if e := b.group.readHeader(&put, l.header, o); e != nil {
-		return b.refuse(o.key.Key, e)
+		ReturnBody: o.params.returnBody, Options: b.withRemainingTimeout(b.putOptions)}
+	if e := b.group.applyLineHeaders(&put, l.header, o); e != nil {
+		return b.rejectLine(o.key.Key, e)
 	}
-	if o.name != "" {
-		put.RequestID = namedRequest(namesPut, o.key, o.name)
+	if o.idempotencyKey != "" {
+		put.RequestID = deriveRequestID(purposePut, o.key, o.idempotencyKey)
 	}
-	n := need{named: o.name != "", context: !b.blind && len(put.Context) == 0}
-	found, refusal, got := b.precheck(ctx, o, web.OpPut, intent{n, put.RequestID, &put.Options})
-	switch found {
-	case answered:
-		return refusal
-	case overtaken:
-		if e := anotherWrite(got.Object, &put); e != nil {
-			return b.refuse(o.key.Key, e)
+	n := precheckReasons{idempotent: o.idempotencyKey != "", contextMissing: !b.allowBlind && len(put.Context) == 0}
+	outcome, rejection, got := b.precheckLine(ctx, o, web.OpPut, pendingWrite{n, put.RequestID, &put.Options})
+	switch outcome {
+	case writeRejected:
+		return rejection
+	case writeSuperseded:
+		if e := checkRequestIDReuse(got.Object, &put); e != nil {
+			return b.rejectLine(o.key.Key, e)
 		}
-		done, err := b.group.doneBefore(ctx, &put, got.Receipt)
+		done, err := b.group.supersededPutResult(ctx, &put, got.Receipt)
 		if err != nil {
-			return b.failed(o, web.OpPut, err, done.Receipt, false)
+			return b.coordinatorErrorResult(o, web.OpPut, err, done.Receipt, false)
 		}
-		return b.stored(o, &put, done)
+		return b.putResult(o, &put, done)
 	}
-	if n := keptBytes(got.Object); n > 0 {
+	if n := precheckReservation(got.Object); n > 0 {
 		if !b.group.router.BodyBudget.Take(n) {
-			return b.refuse(o.key.Key, web.OutOfMemory())
+			return b.rejectLine(o.key.Key, web.OutOfMemory())
 		}
 		defer b.group.router.BodyBudget.Give(n)
 	}
 	done, err := b.group.cfg.Coordinator.Put(ctx, put)
 	if err != nil {
-		return b.failed(o, web.OpPut, b.group.withWriteHint(err, web.OpPut, o, put.Options), done.Receipt, put.Timeout > 0)
+		return b.coordinatorErrorResult(o, web.OpPut, b.group.withWriteHint(err, web.OpPut, o, put.Options), done.Receipt, put.Timeout > 0)
 	}
-	answer := b.stored(o, &put, done)
-	answer.Receipt += expiresNote(&put, got.Object, done.Object)
-	return answer
+	result := b.putResult(o, &put, done)
+	result.Receipt += expiresNote(&put, got.Object, done.Object)
+	return result
 }
 
-// readHeader reads what the header of a line says of a put.
-func (g *Group) readHeader(put *quorum.PutRequest, h http.Header, o *object) (e *web.Error) {
-	if put.Meta, e = metadata(h, g.cfg.MaxMetadataBytes); e != nil {
+// applyLineHeaders sets the metadata, request id, expiry and context of a put from the headers of a
+// batch line.
+func (g *Group) applyLineHeaders(put *quorum.PutRequest, h http.Header, o *objectRequest) (e *web.Error) {
+	if put.Meta, e = parseMetadata(h, g.cfg.MaxMetadataBytes); e != nil {
 		return e
 	}
-	if put.RequestID, e = requestID(h); e != nil {
+	if put.RequestID, e = parseRequestID(h); e != nil {
 		return e
 	}
-	if put.Expiry, e = expiry(h, o.ttl); e != nil {
+	if put.Expiry, e = computeExpiry(h, o.ttl); e != nil {
 		return e
 	}
-	put.Context, _, e = causalContext(h, o.bind)
+	put.Context, _, e = parseContext(h, o.bind)
 	return e
 }
 
-// precheck is API.precheck for a line. If the write must not be done, refusal is the answer to the line.
-func (b *batch) precheck(ctx context.Context, o *object, as *web.Op, w intent) (found standing, refusal Result, got quorum.GetResult) {
-	if w.need == (need{}) {
-		return unhindered, refusal, got
+// precheckLine is the equivalent of precheckWrite for a batch line. If the outcome is
+// writeRejected, rejection is the result of the line.
+func (b *batch) precheckLine(ctx context.Context, o *objectRequest, op *web.Op, w pendingWrite) (outcome precheckResult, rejection Result, got quorum.GetResult) {
+	if w.precheckReasons == (precheckReasons{}) {
+		return writeAllowed, rejection, got
 	}
-	found, got, err := b.group.readFirst(ctx, o, w)
+	outcome, got, err := b.group.readBeforeWrite(ctx, o, w)
 	if err != nil {
-		return found, b.failed(o, as, err, got.Receipt, false), got
+		return outcome, b.coordinatorErrorResult(o, op, err, got.Receipt, false), got
 	}
-	if found != unhindered {
-		return found, refusal, got
+	if outcome != writeAllowed {
+		return outcome, rejection, got
 	}
 	v := newView(o.key, got.Object, w.options.Lossy, o.bind, got.Receipt)
-	switch w.against(&v) {
+	switch w.rejectionStatus(&v) {
 	case http.StatusNotFound:
-		return answered, b.show(o, &v), got
+		return writeRejected, b.valueResult(o, &v), got
 	case http.StatusPreconditionRequired:
-		refusal = b.refuse(o.key.Key, refuseBlind())
-		refusal.attest(got.Receipt, b.notes)
-		return answered, refusal, got
+		rejection = b.rejectLine(o.key.Key, contextRequiredError())
+		rejection.setReceipt(got.Receipt, b.notes)
+		return writeRejected, rejection, got
 	}
-	return unhindered, refusal, got
+	return writeAllowed, rejection, got
 }
 
-// stored is the answer to a put that was acknowledged.
-func (b *batch) stored(o *object, put *quorum.PutRequest, done quorum.PutResult) Result {
+// putResult returns the result of an acknowledged put.
+func (b *batch) putResult(o *objectRequest, put *quorum.PutRequest, done quorum.PutResult) Result {
 	if put.ReturnBody {
 		v := newView(o.key, done.Object, put.Lossy, o.bind, done.Receipt)
-		if v.exists() { // else a concurrent delete won in a bucket that shows one value; stored it is all the same
-			answer := b.show(o, &v)
-			if answer.Status == http.StatusServiceUnavailable {
-				answer.Error += "\n" + isStored
+		// Without a live value the put has still succeeded, although the value has expired or lost
+		// against a concurrent delete.
+		if v.exists() {
+			result := b.valueResult(o, &v)
+			if result.Status == http.StatusServiceUnavailable {
+				result.Error += "\n" + writeWasStored
 			}
-			return answer
+			return result
 		}
 	}
-	answer := Result{Key: o.key.Key, Status: http.StatusNoContent, Context: contextAfter(done.Object, put.RequestID, o.bind)}
-	answer.attest(done.Receipt, b.notes)
+	answer := Result{Key: o.key.Key, Status: http.StatusNoContent, Context: contextAfterPut(done.Object, put.RequestID, o.bind)}
+	answer.setReceipt(done.Receipt, b.notes)
 	return answer
 }
 
-func (b *batch) doDelete(ctx context.Context, o *object, l *batchLine) Result {
-	del, n, e := b.group.deletion(o, l.header, b.options(b.delete))
+func (b *batch) doDelete(ctx context.Context, o *objectRequest, l *batchLine) Result {
+	del, n, e := b.group.parseDelete(o, l.header, b.withRemainingTimeout(b.deleteOptions))
 	if e != nil {
-		return b.refuse(o.key.Key, e)
+		return b.rejectLine(o.key.Key, e)
 	}
 	del.Attempt = b.attempt
-	answer := Result{Key: o.key.Key, Status: http.StatusNoContent}
-	found, refusal, got := b.precheck(ctx, o, web.OpDelete, intent{n, del.RequestID, &del.Options})
-	switch found {
-	case answered:
-		return refusal
-	case overtaken:
-		answer.attest(got.Receipt, b.notes)
-		return answer
-	case unhindered:
-		del.Context = writeContext(http.MethodDelete, l.header, del.Context, got.Object.Context())
+	result := Result{Key: o.key.Key, Status: http.StatusNoContent}
+	outcome, rejection, got := b.precheckLine(ctx, o, web.OpDelete, pendingWrite{n, del.RequestID, &del.Options})
+	switch outcome {
+	case writeRejected:
+		return rejection
+	case writeSuperseded:
+		result.setReceipt(got.Receipt, b.notes)
+		return result
+	case writeAllowed:
+		del.Context = effectiveContext(http.MethodDelete, l.header, del.Context, got.Object.Context())
 	}
-	del.HasContext = del.HasContext || n.target
+	del.HasContext = del.HasContext || n.deletesCurrent
 	done, err := b.group.cfg.Coordinator.Delete(ctx, del)
 	if err != nil {
-		return b.failed(o, web.OpDelete, b.group.withWriteHint(err, web.OpDelete, o, del.Options), done.Receipt, del.Timeout > 0)
+		return b.coordinatorErrorResult(o, web.OpDelete, b.group.withWriteHint(err, web.OpDelete, o, del.Options), done.Receipt, del.Timeout > 0)
 	}
-	if v, ok := foundNothing(o, del.Lossy, n.target && found == unhindered, got, done); ok {
-		return b.show(o, &v)
+	if v, ok := viewIfNothingDeleted(o, del.Lossy, n.deletesCurrent && outcome == writeAllowed, got, done); ok {
+		return b.valueResult(o, &v)
 	}
-	answer.attest(done.Receipt, b.notes)
-	return answer
+	result.setReceipt(done.Receipt, b.notes)
+	return result
 }
 
-// refuse is the answer to a line that was not begun.
-func (b *batch) refuse(key string, e *web.Error) Result {
+// rejectLine counts e as a rejection and returns it as the result of a line.
+func (b *batch) rejectLine(key string, e *web.Error) Result {
 	b.group.router.CountRejection(e)
-	return refused(key, e)
+	return errorResult(key, e)
 }
 
-// failed is the answer to a line that the coordinator did not fulfill.
-func (b *batch) failed(o *object, as *web.Op, err error, receipt quorum.Receipt, written bool) Result {
-	e, receipt := b.group.router.CoordinatorError(as, err, receipt, written)
-	answer := b.refuse(o.key.Key, e)
-	answer.attest(receipt, b.notes)
-	return answer
+// coordinatorErrorResult returns the result of a line for which the coordinator returned err.
+// written must be true if the write may have been sent to replicas.
+func (b *batch) coordinatorErrorResult(o *objectRequest, op *web.Op, err error, receipt quorum.Receipt, written bool) Result {
+	e, receipt := b.group.router.CoordinatorError(op, err, receipt, written)
+	result := b.rejectLine(o.key.Key, e)
+	result.setReceipt(receipt, b.notes)
+	return result
 }

@@ -16,16 +16,15 @@ import (
 	"cartwheel/internal/server/web"
 )
 
-// The operations of a batch.
+// These are the values of a line's field "op".
 const (
 	batchGet    = "get"
 	batchPut    = "put"
 	batchDelete = "delete"
 )
 
-// batchLine is one operation of a batch. Context, request id and metadata are kept as the
-// headers that a request for the object alone would have, so that they are judged by the
-// same functions.
+// batchLine is one operation of a batch. Its context, request id and metadata are stored as the
+// headers of the equivalent single request, so that the same functions validate both.
 type batchLine struct {
 	op, key     string
 	value       []byte
@@ -33,22 +32,22 @@ type batchLine struct {
 	header      http.Header
 }
 
-// batchFields are the fields of a line before they are judged. Those not given are nil.
+// batchFields holds the decoded fields of a line before validation. Missing fields are nil.
 type batchFields struct {
 	op, key, value, base64, contentType, context, requestID, link, coding, expires *string
-	meta                                                                           members[string]
-	indexes                                                                        members[indexValues]
+	meta                                                                           headerMap[string]
+	indexes                                                                        headerMap[indexValues]
 }
 
-// members are those of a JSON object whose names are header names: in lower case, each once. A
-// null in the place of the object is none.
-type members[T any] map[string]T
+// headerMap is a JSON object whose names become header names. Decoding converts the names to lower
+// case and rejects duplicates. JSON null leaves the map nil.
+type headerMap[T any] map[string]T
 
-func (m *members[T]) UnmarshalJSON(b []byte) error {
+func (m *headerMap[T]) UnmarshalJSON(b []byte) error {
 	if string(b) == "null" {
 		return nil
 	}
-	*m = members[T]{}
+	*m = headerMap[T]{}
 	return eachMember(json.NewDecoder(bytes.NewReader(b)), func(d *json.Decoder, name string) error {
 		var v *T
 		if err := d.Decode(&v); err != nil {
@@ -62,10 +61,11 @@ func (m *members[T]) UnmarshalJSON(b []byte) error {
 	})
 }
 
-// indexValues are the values of one index field: a string, a whole number, or a list of these.
+// indexValues holds the values of one index. In JSON it is a string, an integer, or a list of
+// these.
 type indexValues []string
 
-// UnmarshalJSON takes numbers digit by digit: as floats the larger ones would change.
+// UnmarshalJSON keeps numbers as text, because float64 would round large integers.
 func (v *indexValues) UnmarshalJSON(b []byte) error {
 	var list []json.RawMessage
 	if json.Unmarshal(b, &list) != nil {
@@ -86,12 +86,12 @@ func (v *indexValues) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// parseBatchLine reads one line, the JSON object of one operation. Unlike encoding/json it
-// is strict: whatever it let pass, a field spelled wrong or given twice, text that is not
-// UTF-8, would be stored as something else than what was meant. (encoding/json/v2 is strict, too; Go 1.26 has it as an
-// experiment only.) After an error the line has its key, if that could be read; the error is one sentence.
+// parseBatchLine parses the JSON object of one operation. Unlike encoding/json, it rejects unknown
+// fields, duplicate fields and invalid UTF-8, which would silently store something that the client
+// did not intend. (encoding/json/v2 is strict too, but is experimental in Go 1.26.) After an error,
+// the line still has its key if the key could be read.
 func parseBatchLine(b []byte) (batchLine, error) {
-	f, err := batchObject(b)
+	f, err := decodeBatchFields(b)
 	l := batchLine{}
 	if f.key != nil {
 		l.key = *f.key
@@ -106,11 +106,11 @@ func parseBatchLine(b []byte) (batchLine, error) {
 		return l, errors.New(`the line has no "key"`)
 	}
 	l.op = *f.op
-	return l, f.fill(&l)
+	return l, f.fillLine(&l)
 }
 
-// fill checks that the fields fit the operation and moves them to the line.
-func (f *batchFields) fill(l *batchLine) error {
+// fillLine checks that the fields are valid for the operation l.op, and copies them into l.
+func (f *batchFields) fillLine(l *batchLine) error {
 	plain := f.value == nil && f.base64 == nil && f.contentType == nil && f.link == nil && f.coding == nil &&
 		f.expires == nil && f.meta == nil && f.indexes == nil
 	var err error
@@ -134,6 +134,7 @@ func (f *batchFields) fill(l *batchLine) error {
 	return f.fillHeader(l)
 }
 
+// fillValue sets the value and content type of a put from the field "value" or "base64".
 func (f *batchFields) fillValue(l *batchLine) error {
 	switch {
 	case (f.value == nil) == (f.base64 == nil):
@@ -157,8 +158,8 @@ func (f *batchFields) fillValue(l *batchLine) error {
 	return nil
 }
 
-// fillHeader makes the headers. A name or value that could not travel in one is refused:
-// readers of the object alone would get something else.
+// fillHeader converts the fields into l.header. It rejects names and values that are invalid in an
+// HTTP header, because a single GET could not return them unchanged.
 func (f *batchFields) fillHeader(l *batchLine) error {
 	l.header = http.Header{}
 	var err error
@@ -196,8 +197,8 @@ func (f *batchFields) fillHeader(l *batchLine) error {
 	return err
 }
 
-// batchObject reads the fields of a line.
-func batchObject(b []byte) (f batchFields, err error) {
+// decodeBatchFields decodes a line, which must be exactly one JSON object in valid UTF-8.
+func decodeBatchFields(b []byte) (f batchFields, err error) {
 	if !utf8.Valid(b) {
 		return f, errors.New(`the line is not valid UTF-8; send binary values in the field "base64"`)
 	}
@@ -205,7 +206,7 @@ func batchObject(b []byte) (f batchFields, err error) {
 		return f, errors.New(`the line contains an unpaired surrogate in a \u escape; send binary values in the field "base64"`)
 	}
 	d := json.NewDecoder(bytes.NewReader(b))
-	if err := eachMember(d, f.decode); err != nil {
+	if err := eachMember(d, f.decodeField); err != nil {
 		return f, err
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
@@ -214,13 +215,15 @@ func batchObject(b []byte) (f batchFields, err error) {
 	return f, nil
 }
 
-// twiceError is a name that occurs twice in an object.
-type twiceError string
+// duplicateFieldError reports a name that occurs twice in a JSON object.
+type duplicateFieldError string
 
-func (e twiceError) Error() string { return "the field " + strconv.Quote(string(e)) + " occurs twice" }
+func (e duplicateFieldError) Error() string {
+	return "the field " + strconv.Quote(string(e)) + " occurs twice"
+}
 
-// eachMember reads an object and calls member for each name, to decode the value. A name that
-// occurs twice, or in another case, is an error: encoding/json would take the last one.
+// eachMember reads a JSON object and calls member for each name, which must decode the value. Names
+// that are equal except for case are an error, whereas encoding/json would use the last one.
 func eachMember(d *json.Decoder, member func(d *json.Decoder, name string) error) error {
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
 		return errors.New("the line is not a JSON object")
@@ -234,7 +237,7 @@ func eachMember(d *json.Decoder, member func(d *json.Decoder, name string) error
 		}
 		folded := strings.ToLower(name)
 		if seen[folded] {
-			return twiceError(name)
+			return duplicateFieldError(name)
 		}
 		seen[folded] = true
 		if err := member(d, name); err != nil {
@@ -247,8 +250,8 @@ func eachMember(d *json.Decoder, member func(d *json.Decoder, name string) error
 	return nil
 }
 
-// decode reads the value of one field.
-func (f *batchFields) decode(d *json.Decoder, name string) error {
+// decodeField decodes the value of the named field into f, and rejects unknown names.
+func (f *batchFields) decodeField(d *json.Decoder, name string) error {
 	kind, to := "a string", any(nil)
 	switch name {
 	case "op":
@@ -279,7 +282,7 @@ func (f *batchFields) decode(d *json.Decoder, name string) error {
 		return fmt.Errorf("unknown field %s", strconv.Quote(name))
 	}
 	switch err := d.Decode(to); err.(type) {
-	case nil, twiceError:
+	case nil, duplicateFieldError:
 		return err
 	case *json.SyntaxError:
 		return errors.New("the line is not a complete, valid JSON object")
@@ -291,20 +294,20 @@ func (f *batchFields) decode(d *json.Decoder, name string) error {
 	}
 }
 
-// hasLoneSurrogate reports whether JSON text has a \u escape that is half of a character.
-// encoding/json would put another character in its place.
+// hasLoneSurrogate reports whether JSON text contains a \u escape for an unpaired UTF-16 surrogate,
+// which encoding/json would silently replace by U+FFFD.
 func hasLoneSurrogate(b []byte) bool {
 	for {
 		i := bytes.IndexByte(b, '\\')
 		if i < 0 {
 			return false
 		}
-		half, size := escape(b[i:])
+		half, size := parseUnicodeEscape(b[i:])
 		b = b[i+size:]
 		if !utf16.IsSurrogate(half) {
 			continue
 		}
-		other, size := escape(b)
+		other, size := parseUnicodeEscape(b)
 		if utf16.DecodeRune(half, other) == utf8.RuneError {
 			return true
 		}
@@ -312,10 +315,11 @@ func hasLoneSurrogate(b []byte) bool {
 	}
 }
 
-// escape returns what the \u escape at the front of b stands for, 0 if there is another one or none, and its length.
-func escape(b []byte) (r rune, size int) {
+// parseUnicodeEscape returns the code unit and the length of the \u escape at the start of b. For
+// anything else it returns 0 and the length of a two-byte escape.
+func parseUnicodeEscape(b []byte) (r rune, size int) {
 	if len(b) >= 6 && b[0] == '\\' && b[1] == 'u' {
-		code, _ := strconv.ParseUint(string(b[2:6]), 16, 16) // 0 after an error: no JSON anyway
+		code, _ := strconv.ParseUint(string(b[2:6]), 16, 16) // An error yields 0, and the decoder rejects the line later.
 		return rune(code), 6
 	}
 	return 0, min(2, len(b))

@@ -12,28 +12,28 @@ import (
 	"cartwheel/vclock"
 )
 
-// Result is the line that answers one line of a batch.
+// Result is the JSON result of one batch line. It is also the response document of format=json.
 type Result struct {
-	Key     string `json:"key,omitempty"` // "" if the line had none that could be read
-	Status  int    `json:"status"`        // of the request for the object alone
+	Key     string `json:"key,omitempty"` // "" if the line has no readable key
+	Status  int    `json:"status"`        // the HTTP status that a single request would have
 	Error   string `json:"error,omitempty"`
 	Context string `json:"context,omitempty"`
-	Receipt string `json:"receipt,omitempty"` // as in the header
-	Deleted bool   `json:"deleted,omitempty"` // beside 404: there was a value
-	ETag    string `json:"etag,omitempty"`    // as in the header, quotes included
+	Receipt string `json:"receipt,omitempty"` // formatted as in the HTTP header
+	Deleted bool   `json:"deleted,omitempty"` // with status 404: the key has a tombstone
+	ETag    string `json:"etag,omitempty"`    // formatted as in the HTTP header, with quotes
 	ResultValue
-	Siblings []ResultValue `json:"siblings,omitempty"` // of a 300
+	Siblings []ResultValue `json:"siblings,omitempty"` // with status 300
 
-	held   int64    // bytes of API.answers
-	bytes  int64    // of the object
-	values [][]byte // of a large object, in place of Value and Base64: see stream
+	reserved   int64    // bytes reserved from the response budget
+	valueBytes int64    // the size of all values of the object
+	streamed   [][]byte // replaces Value and Base64 for a large object; see writeStreamed
 }
 
-// ResultValue is one value: Value if it is UTF-8, else Base64. Metadata that is not UTF-8
-// comes with U+FFFD in it.
+// ResultValue is one value with its metadata. The value is in Value if it is valid UTF-8, and
+// otherwise in Base64. Invalid UTF-8 in metadata becomes U+FFFD.
 type ResultValue struct {
-	VTag            string              `json:"vtag,omitempty"`          // none of a value that was made of siblings
-	LastModified    string              `json:"last_modified,omitempty"` // as in the header
+	VTag            string              `json:"vtag,omitempty"`          // empty for a value that was merged from siblings
+	LastModified    string              `json:"last_modified,omitempty"` // formatted as in the HTTP header
 	Expires         string              `json:"expires,omitempty"`
 	ContentType     string              `json:"content_type,omitempty"`
 	ContentEncoding string              `json:"content_encoding,omitempty"`
@@ -44,9 +44,11 @@ type ResultValue struct {
 	Base64          []byte              `json:"base64,omitempty"`
 }
 
-// encode returns the answer as one line.
+// encode returns the result as one line of JSON. A result with streamed values needs writeStreamed
+// instead.
 func (b *Result) encode() []byte { return jsonLine(b) }
 
+// jsonLine encodes v as one line of JSON without HTML escaping. It panics if v cannot be encoded.
 func jsonLine(v any) []byte {
 	var line bytes.Buffer
 	enc := json.NewEncoder(&line)
@@ -57,45 +59,46 @@ func jsonLine(v any) []byte {
 	return line.Bytes()
 }
 
-// refused is the answer to a line that failed.
-func refused(key string, e *web.Error) Result {
+// errorResult returns e as the result of a line.
+func errorResult(key string, e *web.Error) Result {
 	return Result{Key: key, Status: e.Status, Error: strings.TrimSuffix(e.Text, "\n")}
 }
 
-// attest adds the receipt, if the request got as far as its owners.
-func (b *Result) attest(r quorum.Receipt, notes string) {
+// setReceipt sets the receipt, unless the request failed before it reached the replicas.
+func (b *Result) setReceipt(r quorum.Receipt, notes string) {
 	if r.N > 0 {
 		b.Receipt = web.FormatReceipt(r) + notes
 	}
 }
 
-// shownValue is the answer that shows an object.
-func shownValue(v *view, notes string) Result {
-	b := Result{Key: v.key.Key, Status: http.StatusOK, Context: v.context, bytes: v.bytes()}
-	b.attest(v.receipt, notes)
+// resultFromView returns the result of a read: 200 with a value, 300 with siblings, or 404.
+func resultFromView(v *view, notes string) Result {
+	b := Result{Key: v.key.Key, Status: http.StatusOK, Context: v.context, valueBytes: v.valueBytes()}
+	b.setReceipt(v.receipt, notes)
 	switch {
 	case !v.exists():
 		b.Status, b.Error, b.Deleted = http.StatusNotFound, "not found", v.context != ""
-	case len(v.shown) == 1:
-		b.ETag, b.ResultValue = v.etag(), b.value(&v.shown[0])
-		if v.tag != "" {
+	case len(v.visible) == 1:
+		b.ETag, b.ResultValue = v.etag(), b.convertSibling(&v.visible[0])
+		if v.mergedETag != "" {
 			b.VTag = ""
 		}
 	default:
 		b.Status, b.ETag = http.StatusMultipleChoices, v.etag()
-		for i := range v.shown {
-			b.Siblings = append(b.Siblings, b.value(&v.shown[i]))
+		for i := range v.visible {
+			b.Siblings = append(b.Siblings, b.convertSibling(&v.visible[i]))
 		}
 	}
 	return b
 }
 
-// value returns a sibling as the answer shows it. The values of a large object are put aside.
-func (b *Result) value(s *vclock.Sibling) ResultValue {
-	v := newBatchValue(s)
+// convertSibling returns a sibling in the form of a result. If the object is large, it appends the
+// value to b.streamed instead of including it.
+func (b *Result) convertSibling(s *vclock.Sibling) ResultValue {
+	v := siblingMetadata(s)
 	switch {
-	case b.bytes > pieceBytes:
-		b.values = append(b.values, s.Value)
+	case b.valueBytes > streamPieceBytes:
+		b.streamed = append(b.streamed, s.Value)
 	case utf8.Valid(s.Value):
 		v.Value = new(string(s.Value))
 	default:
@@ -104,9 +107,9 @@ func (b *Result) value(s *vclock.Sibling) ResultValue {
 	return v
 }
 
-// newBatchValue returns all of a sibling but its value.
-func newBatchValue(s *vclock.Sibling) ResultValue {
-	b := ResultValue{VTag: s.Dot.Tag(), LastModified: httpDate(s.Time.Wall()), Expires: FormatExpiry(s.Expiry), ContentType: typeOf(s)}
+// siblingMetadata returns a ResultValue with everything except the value itself.
+func siblingMetadata(s *vclock.Sibling) ResultValue {
+	b := ResultValue{VTag: s.Dot.Tag(), LastModified: httpDate(s.Time.Wall()), Expires: FormatExpiry(s.Expiry), ContentType: contentTypeOf(s)}
 	for _, p := range s.Meta {
 		name, user := strings.CutPrefix(p.Name, metaUser)
 		field, index := strings.CutPrefix(p.Name, metaIndex)
@@ -133,10 +136,10 @@ func newBatchValue(s *vclock.Sibling) ResultValue {
 	return b
 }
 
-// contextAfter returns what a further write may send as its context after the put with this
-// request id, "" if that cannot be told: the value stands beside others or was
-// replaced already, and a write with that context would hide what the client never saw.
-func contextAfter(o vclock.Object, id vclock.RequestID, bind binding) string {
+// contextAfterPut returns the context for the client's next write, given the object that resulted
+// from the put with this request id. It returns "" unless the put's value is the only sibling,
+// because the context would otherwise overwrite values that the client has not seen.
+func contextAfterPut(o vclock.Object, id vclock.RequestID, bind contextBinding) string {
 	if len(o.Siblings) != 1 || o.Siblings[0].RequestID != id || o.Siblings[0].Deleted {
 		return ""
 	}

@@ -7,23 +7,25 @@ import (
 	"unicode/utf8"
 )
 
-// pieceBytes is how much of an answer's values is JSON at one time. JSON takes up to six bytes for one, and its encoder makes
-// copies. So larger values stay as they are until they are sent.
-const pieceBytes = 8 << 10
+// streamPieceBytes limits how many bytes of values are encoded as JSON at once. Escaping can make a
+// value six times as long, and the encoder copies it, so larger values are encoded piece by piece
+// while they are sent.
+const streamPieceBytes = 8 << 10
 
-// stream writes the line that encode would return with the values in it. out keeps its first error, so the last write tells.
-func (b Result) stream(out *bufio.Writer) error {
+// writeStreamed writes the result as one line of JSON, and encodes the values in b.streamed piece
+// by piece. Only the last write is checked, because a bufio.Writer keeps its first error.
+func (b Result) writeStreamed(out *bufio.Writer) error {
 	siblings := b.Siblings
 	b.Siblings = nil
-	writeOpen(out, b)
+	writeUnclosedObject(out, b)
 	if siblings == nil {
-		writeValue(out, b.values[0])
+		writeValueField(out, b.streamed[0])
 	} else {
 		before := `,"siblings":[`
 		for i, s := range siblings {
 			out.WriteString(before)
-			writeOpen(out, s)
-			writeValue(out, b.values[i])
+			writeUnclosedObject(out, s)
+			writeValueField(out, b.streamed[i])
 			before = "},"
 		}
 		out.WriteString("}]")
@@ -32,13 +34,15 @@ func (b Result) stream(out *bufio.Writer) error {
 	return err
 }
 
-// writeOpen writes an object without its closing brace.
-func writeOpen(out *bufio.Writer, object any) {
+// writeUnclosedObject writes a JSON object without its closing brace, so that more fields can
+// follow.
+func writeUnclosedObject(out *bufio.Writer, object any) {
 	out.Write(bytes.TrimSuffix(jsonLine(object), []byte("}\n")))
 }
 
-// writeValue writes the field of a value.
-func writeValue(out *bufio.Writer, value []byte) {
+// writeValueField writes a comma and the JSON field "value", or "base64" if the value is not valid
+// UTF-8.
+func writeValueField(out *bufio.Writer, value []byte) {
 	defer out.WriteByte('"')
 	if !utf8.Valid(value) {
 		out.WriteString(`,"base64":"`)
@@ -49,7 +53,7 @@ func writeValue(out *bufio.Writer, value []byte) {
 	}
 	_, err := out.WriteString(`,"value":"`)
 	for len(value) > 0 && err == nil {
-		n := min(len(value), pieceBytes)
+		n := min(len(value), streamPieceBytes)
 		for n < len(value) && !utf8.RuneStart(value[n]) {
 			n++
 		}

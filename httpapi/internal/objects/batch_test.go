@@ -53,12 +53,12 @@ func FuzzParseBatchLine(f *testing.F) {
 }
 
 func TestStreamedLineEqualsEncodedOne(t *testing.T) {
-	text := strings.Repeat("€\x00<\"\u2028😀", pieceBytes)
+	text := strings.Repeat("€\x00<\"\u2028😀", streamPieceBytes)
 	for _, values := range [][]string{{text}, {text + "\xff"}, {"", text, "\xff"}} {
 		answer := func(bytes int64) *Result {
-			b := &Result{Key: "k", bytes: bytes}
+			b := &Result{Key: "k", valueBytes: bytes}
 			for _, v := range values {
-				b.Siblings = append(b.Siblings, b.value(&vclock.Sibling{Value: []byte(v)}))
+				b.Siblings = append(b.Siblings, b.convertSibling(&vclock.Sibling{Value: []byte(v)}))
 			}
 			if len(values) == 1 {
 				b.ResultValue, b.Siblings = b.Siblings[0], nil
@@ -67,7 +67,7 @@ func TestStreamedLineEqualsEncodedOne(t *testing.T) {
 		}
 		var got strings.Builder
 		out := bufio.NewWriter(&got)
-		if answer(pieceBytes+1).stream(out) != nil || out.Flush() != nil || got.String() != string(answer(0).encode()) {
+		if answer(streamPieceBytes+1).writeStreamed(out) != nil || out.Flush() != nil || got.String() != string(answer(0).encode()) {
 			t.Errorf("%d values: %.200s", len(values), got.String())
 		}
 	}
@@ -77,10 +77,10 @@ func TestContextAfterPutCoversOnlyItsOwnValue(t *testing.T) {
 	dot := vclock.Dot{Actor: vclock.Actor{Run: 1, Epoch: 1}, Counter: 2}
 	lone := vclock.Object{Clock: vclock.Clock{dot}, Siblings: []vclock.Sibling{{Dot: dot, RequestID: vclock.RequestID{2}}}}
 	beside := vclock.Object{Clock: lone.Clock, Siblings: []vclock.Sibling{lone.Siblings[0], {}}}
-	if contextAfter(beside, vclock.RequestID{2}, binding{}) != "" || contextAfter(lone, vclock.RequestID{1}, binding{}) != "" || contextAfter(vclock.Object{}, vclock.RequestID{1}, binding{}) != "" {
+	if contextAfterPut(beside, vclock.RequestID{2}, contextBinding{}) != "" || contextAfterPut(lone, vclock.RequestID{1}, contextBinding{}) != "" || contextAfterPut(vclock.Object{}, vclock.RequestID{1}, contextBinding{}) != "" {
 		t.Error("a context covers values that the put did not see")
 	}
-	if contextAfter(lone, vclock.RequestID{2}, binding{}) == "" {
+	if contextAfterPut(lone, vclock.RequestID{2}, contextBinding{}) == "" {
 		t.Error("no context of a value that stands alone")
 	}
 }

@@ -11,59 +11,62 @@ import (
 	"cartwheel/vclock"
 )
 
-// validators are what conditional headers are compared with. The zero value is a missing or
-// deleted object.
+// validators holds the attributes of an object with which conditional headers are compared. exists
+// is false for a missing or deleted object.
 type validators struct {
-	exists   bool
-	etag     string   // quoted
-	others   []string // tags under which the same version is shown in other forms; only for writes
-	sent     string   // the tag of the form in which a read would be answered, see gzipTag; "" for etag itself
-	modified time.Time
-	context  string // as the client gets it; also of a deleted object
+	exists        bool
+	etag          string   // with quotes
+	resolvedETags []string // the ETags of the same siblings when they are merged; only for writes
+	gzipETag      string   // the ETag of the response if it is compressed, and otherwise ""
+	modified      time.Time
+	context       string // the encoded context, which a deleted object has too
 }
 
-// conditional reports whether a write carries a condition, so that the object must be read
-// first.
-func conditional(method string, h http.Header) bool {
+// isConditional reports whether a write has conditional headers, which require a read before the
+// write.
+func isConditional(method string, h http.Header) bool {
 	return len(h["If-Match"]) > 0 || len(h["If-None-Match"]) > 0 || len(h["If-Unmodified-Since"]) > 0 ||
 		method == http.MethodPut && len(h["X-Riak-If-Not-Modified"]) > 0
 }
 
-// Conditions follow RFC 9110, 13.1: If-Match compares strongly, so that a weak tag never matches, If-None-Match weakly,
-// and If-Unmodified-Since is not looked at beside If-Match. Proxies that compress make tags weak.
+// Conditions follow RFC 9110, section 13.1. If-Match uses strong comparison, so a weak ETag never
+// matches. If-None-Match uses weak comparison, which matters because compressing proxies make ETags
+// weak. If-Unmodified-Since is ignored if If-Match is present.
 
-// readStatus returns 412, 304, or 0 when nothing speaks against answering a read of an
-// object that exists.
-func readStatus(h http.Header, v validators, now func() time.Time) int {
+// checkReadConditions evaluates the conditional headers of a read of an existing object. It returns
+// 412 or 304, or 0 if the read should proceed.
+func checkReadConditions(h http.Header, v validators, now func() time.Time) int {
 	if tags := web.HeaderValue(h, "If-Match"); tags != "" {
-		if !listed(tags, v.etag) {
+		if !containsETag(tags, v.etag) {
 			return http.StatusPreconditionFailed
 		}
-	} else if since, ok := httpTime(h, "If-Unmodified-Since"); ok && v.modified.After(since) {
+	} else if since, ok := parseDateHeader(h, "If-Unmodified-Since"); ok && v.modified.After(since) {
 		return http.StatusPreconditionFailed
 	}
-	if tags := weakly(web.HeaderValue(h, "If-None-Match")); tags != "" {
-		// A client that has the other form of the value has something else than it asks for now.
-		if listedExactly(tags, cmp.Or(v.sent, v.etag)) {
+	if tags := stripWeakPrefixes(web.HeaderValue(h, "If-None-Match")); tags != "" {
+		// The ETag must match exactly, because a cached value in the other encoding is not what the
+		// client requests now.
+		if containsExactETag(tags, cmp.Or(v.gzipETag, v.etag)) {
 			return http.StatusNotModified
 		}
-		return 0 // RFC 9110: If-Modified-Since is not looked at beside it
+		return 0 // If-Modified-Since is ignored if If-None-Match is present.
 	}
-	if since, ok := httpTime(h, "If-Modified-Since"); ok && !since.After(now()) && !v.modified.After(since) {
+	if since, ok := parseDateHeader(h, "If-Modified-Since"); ok && !since.After(now()) && !v.modified.After(since) {
 		return http.StatusNotModified
 	}
 	return 0
 }
 
-// writeStatus returns 412, 409, 404, or 0 when nothing speaks against a write.
-func writeStatus(r *http.Request, v validators) int {
+// checkWriteConditions evaluates the conditional headers of a write. It returns 412, 409 or 404, or
+// 0 if the write should proceed.
+func checkWriteConditions(r *http.Request, v validators) int {
 	h := r.Header
-	// An empty guard, as an unset variable makes it, matches nothing.
+	// An empty If-Match, which an unset variable in a script produces, matches nothing.
 	if len(h["If-Match"]) > 0 {
-		if !v.exists || !v.named(web.HeaderValue(h, "If-Match")) {
+		if !v.exists || !v.matchesAnyForm(web.HeaderValue(h, "If-Match")) {
 			return http.StatusPreconditionFailed
 		}
-	} else if since, ok := httpTime(h, "If-Unmodified-Since"); ok {
+	} else if since, ok := parseDateHeader(h, "If-Unmodified-Since"); ok {
 		if v.exists && v.modified.After(since) {
 			return http.StatusPreconditionFailed
 		}
@@ -71,7 +74,7 @@ func writeStatus(r *http.Request, v validators) int {
 			return http.StatusNotFound
 		}
 	}
-	if tags := weakly(web.HeaderValue(h, "If-None-Match")); tags != "" && v.exists && v.named(tags) {
+	if tags := stripWeakPrefixes(web.HeaderValue(h, "If-None-Match")); tags != "" && v.exists && v.matchesAnyForm(tags) {
 		return http.StatusPreconditionFailed
 	}
 	if r.Method != http.MethodPut {
@@ -84,38 +87,40 @@ func writeStatus(r *http.Request, v validators) int {
 	return 0
 }
 
-// named reports whether a list of entity tags names the object as it is, in whatever form its reader
-// asked for: a write replaces the version, not the form.
-func (v *validators) named(tags string) bool {
-	return listed(tags, v.etag) || slices.ContainsFunc(v.others, func(tag string) bool { return listed(tags, tag) })
+// matchesAnyForm reports whether a list of ETags matches the object's current version. The ETags of
+// the compressed and merged representations match too, because a write replaces the version
+// regardless of how it was read.
+func (v *validators) matchesAnyForm(tags string) bool {
+	return containsETag(tags, v.etag) || slices.ContainsFunc(v.resolvedETags, func(tag string) bool { return containsETag(tags, tag) })
 }
 
-// writeContext returns the context of a write whose conditions hold, which is what it replaces or
-// deletes. context is the client's own, found that of the object that the conditions were
-// compared with: anything newer stays.
+// effectiveContext returns the context for a write whose conditions hold, which determines the
+// values that it replaces. context is what the client sent, and current belongs to the object that
+// the conditions were checked against. Values written since that check survive as siblings.
 //
-// A version that a condition names has been read by its client, whatever else it sends. A date
-// names none, as two writes may share its second: a put that has only that stays blind.
-func writeContext(method string, h http.Header, context, found vclock.Clock) vclock.Clock {
+// A client whose condition names a version has read that version, so the write replaces it. A date
+// does not identify a version, because two writes can share a second, so a put with only a date
+// remains a blind write.
+func effectiveContext(method string, h http.Header, context, current vclock.Clock) vclock.Clock {
 	match := web.HeaderValue(h, "If-Match")
 	switch {
 	case match != "" && !strings.Contains(match, "*"):
-		return context.Join(found)
+		return context.Join(current)
 	case len(context) > 0:
 		return context
 	case match != "", method == http.MethodDelete:
-		return found // whatever there is
+		return current // This replaces all current values.
 	case method == http.MethodPut && web.HeaderValue(h, "X-Riak-If-Not-Modified") != "":
-		return found
+		return current
 	case strings.Contains(web.HeaderValue(h, "If-None-Match"), "*"):
-		return found // a tombstone
+		return current // This replaces the tombstone, if there is one.
 	}
 	return nil
 }
 
-// listed reports whether a list of entity tags names etag, in whatever form the value was
-// sent, or is "*". Tags are compared to the letter, and none of ours has a comma in it.
-func listed(tags, etag string) bool {
+// containsETag reports whether a comma-separated list contains "*", etag, or the gzip variant of
+// etag. Splitting at commas is safe, because Cartwheel's ETags contain none.
+func containsETag(tags, etag string) bool {
 	for tag := range strings.SplitSeq(tags, ",") {
 		if tag = strings.TrimSpace(tag); tag == etag || tag == "*" || isGzipTag(tag, etag) {
 			return true
@@ -124,8 +129,8 @@ func listed(tags, etag string) bool {
 	return false
 }
 
-// weakly returns a list of entity tags as if none were weak.
-func weakly(tags string) string {
+// stripWeakPrefixes removes the prefix "W/" from each ETag in a comma-separated list.
+func stripWeakPrefixes(tags string) string {
 	if !strings.Contains(tags, "W/") {
 		return tags
 	}
@@ -136,8 +141,8 @@ func weakly(tags string) string {
 	return strings.Join(list, ",")
 }
 
-// listedExactly is listed for one form.
-func listedExactly(tags, etag string) bool {
+// containsExactETag reports whether a comma-separated list contains "*" or exactly etag.
+func containsExactETag(tags, etag string) bool {
 	for tag := range strings.SplitSeq(tags, ",") {
 		if tag = strings.TrimSpace(tag); tag == etag || tag == "*" {
 			return true
@@ -146,8 +151,9 @@ func listedExactly(tags, etag string) bool {
 	return false
 }
 
-// httpTime returns a date header. One that cannot be read counts as not there.
-func httpTime(h http.Header, name string) (t time.Time, ok bool) {
+// parseDateHeader returns the time in the named header. ok is false if the header is missing or
+// malformed.
+func parseDateHeader(h http.Header, name string) (t time.Time, ok bool) {
 	v := web.HeaderValue(h, name)
 	if v == "" {
 		return time.Time{}, false

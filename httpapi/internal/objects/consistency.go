@@ -6,38 +6,39 @@ import (
 	"cartwheel/internal/data/props"
 )
 
-// consistency is a set of levels with a name, for those who do not want to think in numbers.
-// A parameter that is given beside it wins over its part of the set.
+// consistency is a named preset of quorums, selected by the query parameter consistency. An
+// explicit parameter such as r or w overrides its part of the preset.
 type consistency uint8
 
 const (
-	unnamed       consistency = iota
-	asBucketSays              // "default"
-	fast                      // one replica is enough
-	safe                      // majorities, and an owner among them
-	strict                    // majorities of owners: a read sees every earlier write that was strict too
-	consistencies             // how many there are
+	consistencyUnset   consistency = iota
+	consistencyDefault             // the bucket's own quorums
+	consistencyFast                // one replica
+	consistencySafe                // a majority that includes at least one owner
+	consistencyStrict              // a majority of the owners, so a read sees every earlier strict write
+	numConsistencies
 )
 
-var consistencyNames = [consistencies]string{asBucketSays: "default", fast: "fast", safe: "safe", strict: "strict"}
+var consistencyNames = [numConsistencies]string{consistencyDefault: "default", consistencyFast: "fast", consistencySafe: "safe", consistencyStrict: "strict"}
 
-// consistencyNotes are what the names add to receipts.
-var consistencyNotes = [consistencies]string{asBucketSays: " consistency=default", fast: " consistency=fast",
-	safe: " consistency=safe", strict: " consistency=strict"}
+// consistencyNotes holds the text that each preset adds to the receipt.
+var consistencyNotes = [numConsistencies]string{consistencyDefault: " consistency=default", consistencyFast: " consistency=fast",
+	consistencySafe: " consistency=safe", consistencyStrict: " consistency=strict"}
 
-// note is the name as receipts show it, with a space before it; "" without a name.
-func (c consistency) note() string { return consistencyNotes[c] }
+// receiptNote returns the text that the preset adds to the receipt, with a leading space, or "" if
+// c is unset.
+func (c consistency) receiptNote() string { return consistencyNotes[c] }
 
-// levels puts the levels that the name stands for in place of the bucket's.
-func (c consistency) levels(b props.Properties) props.Properties {
+// applyTo returns the bucket's properties with their quorums replaced by those of the preset.
+func (c consistency) applyTo(b props.Properties) props.Properties {
 	switch c {
-	case fast:
+	case consistencyFast:
 		b.R, b.W, b.DW, b.RW = 1, 1, 1, 1
 		b.PR, b.PW = 0, 0
-	case safe:
+	case consistencySafe:
 		b.R, b.W, b.DW, b.RW = props.Majority, props.Majority, props.Majority, props.Majority
 		b.PR, b.PW = 1, 1
-	case strict:
+	case consistencyStrict:
 		b.R, b.W, b.DW, b.RW = props.Majority, props.Majority, props.Majority, props.Majority
 		b.PR, b.PW = props.Majority, props.Majority
 		b.SloppyQuorum = false
@@ -48,8 +49,10 @@ func (c consistency) levels(b props.Properties) props.Properties {
 	return b
 }
 
+// setConsistency parses the parameter consistency into c. It returns an error message, or "" if the
+// value is valid.
 func setConsistency(c *consistency, name, value string) string {
-	for i := asBucketSays; i < consistencies; i++ {
+	for i := consistencyDefault; i < numConsistencies; i++ {
 		if consistencyNames[i] == value {
 			*c = i
 			return ""

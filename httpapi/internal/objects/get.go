@@ -20,9 +20,10 @@ const (
 	conditionFailed = "precondition failed: the stored object does not satisfy the request's conditional headers\n"
 )
 
-// getObject answers GET and HEAD of an object. If several things are wrong, the first step that finds one answers.
+// getObject serves GET and HEAD of an object. If the request has several problems, the first
+// failing step determines the error.
 func (g *Group) getObject(c *web.Context, r *http.Request) *web.Error {
-	o, e := g.object(c, r)
+	o, e := g.parseObjectRequest(c, r)
 	if e != nil {
 		return e
 	}
@@ -32,7 +33,7 @@ func (g *Group) getObject(c *web.Context, r *http.Request) *web.Error {
 	if e := g.bindContexts(&o); e != nil {
 		return e
 	}
-	options := g.options(&o)
+	options := g.quorumOptions(&o)
 	got, err := g.cfg.Coordinator.Get(r.Context(), quorum.GetRequest{Key: o.key, Room: &g.router.ResponseBudget, Options: options})
 	if err != nil {
 		return c.CoordinatorError(err, got.Receipt, false)
@@ -40,101 +41,104 @@ func (g *Group) getObject(c *web.Context, r *http.Request) *web.Error {
 	v := newView(o.key, got.Object, options.Lossy, o.bind, got.Receipt)
 	c.ReceiptNotes += v.expiredNote()
 	if v.exists() {
-		g.siblings.Observe(float64(len(v.shown)))
+		g.siblings.Observe(float64(len(v.visible)))
 		if !o.params.vtag.Set {
-			c.ReceiptNotes += v.resolve(o.how)
+			c.ReceiptNotes += v.mergeSiblings(o.resolve)
 		}
 	}
 	switch {
 	case c.FormatJSON:
 		return readAsJSON(c, r, &v, o.params.vtag)
 	case !v.exists():
-		notFound(c, &v)
+		sendNotFound(c, &v)
 		return nil
 	}
-	return g.show(c, r, &v, o.params.vtag)
+	return g.sendReadResponse(c, r, &v, o.params.vtag)
 }
 
-// show answers a read of an object that exists.
-func (g *Group) show(c *web.Context, r *http.Request, v *view, vtag web.Optional[string]) *web.Error {
-	picked, etag := &v.shown[0], v.etag()
+// sendReadResponse responds to a read of an existing object. It selects the sibling that vtag
+// names, negotiates the format, evaluates the conditional headers, and sends the value or the
+// siblings.
+func (g *Group) sendReadResponse(c *web.Context, r *http.Request, v *view, vtag web.Optional[string]) *web.Error {
+	picked, etag := &v.visible[0], v.etag()
 	if vtag.Set {
-		if picked = v.find(vtag.Value); picked != nil {
+		if picked = v.findByVTag(vtag.Value); picked != nil {
 			etag = quotedTag(picked)
 		}
 	}
-	several := len(v.shown) > 1 && !vtag.Set
-	form, packing, acceptable := asText, unpacked, true
+	several := len(v.visible) > 1 && !vtag.Set
+	form, mode, acceptable := asText, gzipNever, true
 	if several {
-		form, acceptable = siblingForm(web.HeaderValue(r.Header, "Accept"), asText)
-	} else if one := cmp.Or(picked, v.only()); one != nil {
-		packing, acceptable = chooseForm(r.Header, one)
+		form, acceptable = negotiateSiblings(web.HeaderValue(r.Header, "Accept"), asText)
+	} else if one := cmp.Or(picked, v.singleValue()); one != nil {
+		mode, acceptable = negotiateValue(r.Header, one)
 	}
 	switch {
 	case !acceptable && several:
-		plain(c, v, http.StatusNotAcceptable, siblingsNotAcceptable)
+		sendTextWithReceipt(c, v, http.StatusNotAcceptable, siblingsNotAcceptable)
 		return nil
 	case !acceptable:
-		plain(c, v, http.StatusNotAcceptable, valueNotAcceptable)
+		sendTextWithReceipt(c, v, http.StatusNotAcceptable, valueNotAcceptable)
 		return nil
 	case picked == nil:
-		plain(c, v, http.StatusNotFound, noSuchVTag)
+		sendTextWithReceipt(c, v, http.StatusNotFound, noSuchVTag)
 		return nil
 	}
-	validators := validators{exists: true, etag: etag, modified: v.modified()}
-	if packing != unpacked {
-		validators.sent = gzipTag(etag)
+	validators := validators{exists: true, etag: etag, modified: v.lastModified()}
+	if mode != gzipNever {
+		validators.gzipETag = gzipTag(etag)
 	}
-	switch status := readStatus(r.Header, validators, time.Now); {
+	switch status := checkReadConditions(r.Header, validators, time.Now); {
 	case status == http.StatusNotModified:
 		h := web.NewHeaders(c)
 		h.SetReceipt(v.receipt)
-		h.Set("ETag", cmp.Or(validators.sent, etag))
+		h.Set("ETag", cmp.Or(validators.gzipETag, etag))
 		h.Set("Vary", "Accept-Encoding")
 		c.Send(status)
 	case status != 0:
-		plain(c, v, status, conditionFailed)
+		sendTextWithReceipt(c, v, status, conditionFailed)
 	case several:
 		return sendSiblings(c, v, form)
 	default:
-		return g.sendValue(c, http.StatusOK, v, picked, etag, packing)
+		return g.sendValue(c, http.StatusOK, v, picked, etag, mode)
 	}
 	return nil
 }
 
-// find returns the sibling with a vtag, or nil. Clients may take the vtag from an ETag, so a suffix for gzip does not matter.
-func (v *view) find(vtag string) (found *vclock.Sibling) {
+// findByVTag returns the sibling with the given vtag, or nil. It ignores the gzip suffix, because
+// clients may take the vtag from an ETag.
+func (v *view) findByVTag(vtag string) (found *vclock.Sibling) {
 	tag := strings.TrimSuffix(vtag, gzipSuffix)
-	for i := range v.shown {
-		if v.shown[i].Dot.Tag() == tag {
-			found = &v.shown[i]
+	for i := range v.visible {
+		if v.visible[i].Dot.Tag() == tag {
+			found = &v.visible[i]
 		}
 	}
 	return found
 }
 
-// only returns the one value of an object, nil if it has several.
-func (v *view) only() *vclock.Sibling {
-	if len(v.shown) == 1 {
-		return &v.shown[0]
+// singleValue returns the object's only value, or nil if the object has siblings.
+func (v *view) singleValue() *vclock.Sibling {
+	if len(v.visible) == 1 {
+		return &v.visible[0]
 	}
 	return nil
 }
 
-// chooseForm says how a value is sent, and whether the request takes it so.
-func chooseForm(h http.Header, s *vclock.Sibling) (p packing, acceptable bool) {
-	coding := meta(s, metaCoding)
-	if !acceptsValue(h, typeOf(s), coding) {
-		return unpacked, false
+// negotiateValue decides whether a value is compressed for the response, and reports whether the
+// Accept headers allow the value at all.
+func negotiateValue(h http.Header, s *vclock.Sibling) (p gzipMode, acceptable bool) {
+	coding := metaValue(s, metaCoding)
+	if !acceptsValue(h, contentTypeOf(s), coding) {
+		return gzipNever, false
 	}
 	if coding != "" {
-		return unpacked, true
+		return gzipNever, true
 	}
-	return choosePacking(h, typeOf(s), len(s.Value))
+	return chooseGzipMode(h, contentTypeOf(s), len(s.Value))
 }
 
-// plain answers with a sentence and the receipt.
-func plain(c *web.Context, v *view, status int, text string) {
+func sendTextWithReceipt(c *web.Context, v *view, status int, text string) {
 	c.SetReceipt(v.receipt)
 	c.Text(status, text)
 }

@@ -42,16 +42,16 @@ type Config struct {
 
 // Group serves objects and batches. It implements web.Group.
 type Group struct {
-	cfg         Config
-	router      *web.Router  // set by RegisterRoutes
-	batches     atomic.Int64 // the number of batches in flight
-	compressors *compressors
-	siblings    prometheus.Histogram
+	cfg      Config
+	router   *web.Router  // set by RegisterRoutes
+	batches  atomic.Int64 // the number of batches in flight
+	gzipPool *gzipPool
+	siblings prometheus.Histogram
 }
 
 // New returns the group of object routes.
 func New(cfg Config) *Group {
-	return &Group{cfg: cfg, compressors: newCompressors(), siblings: prometheus.NewHistogram(prometheus.HistogramOpts{
+	return &Group{cfg: cfg, gzipPool: newGzipPool(), siblings: prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name: "cartwheel_siblings", Help: "Number of values (siblings) per object that was read.",
 		Buckets: []float64{1, 2, 3, 5, 10, 20, 50, 100},
 	})}

@@ -10,33 +10,32 @@ import (
 	"cartwheel/internal/server/web"
 )
 
-// gzipSuffix ends the tag of a value that is sent compressed. The same value as it is has the
-// tag without it, since two forms that differ in bytes must not have one strong tag. No tag
-// of a value or of siblings ends so.
+// gzipSuffix ends the ETag of a compressed response. Two representations with different bytes must
+// not share a strong ETag. No other ETag ends with this suffix.
 const gzipSuffix = ".gzip"
 
-// gzipTag returns the quoted tag of a value's compressed form.
+// gzipTag returns the ETag of the compressed representation, given the quoted ETag of a value.
 func gzipTag(etag string) string { return etag[:len(etag)-1] + gzipSuffix + `"` }
 
-// isGzipTag reports whether tag is that of the compressed form of etag.
+// isGzipTag reports whether tag equals gzipTag(etag), without allocating.
 func isGzipTag(tag, etag string) bool {
 	const end = gzipSuffix + `"`
 	at := len(tag) - len(end)
 	return at > 0 && len(etag) == at+1 && tag[at:] == end && tag[:at] == etag[:at]
 }
 
-// compressors hands out gzip writers. There are as many as can make headway at once: each
-// takes some hundred KiB and, while it is in use, a processor.
-type compressors struct {
-	free    chan *gzip.Writer // nil ones are yet to be made
+// gzipPool holds a fixed number of gzip writers, twice the number of processors. More would not
+// help, because each writer takes several hundred KiB and occupies a processor while in use.
+type gzipPool struct {
+	free    chan *gzip.Writer // a nil entry is a writer that has not been created yet
 	buffers sync.Pool         // *bytes.Buffer
 }
 
-// maxPooledBuffer bounds the buffers that are kept for the next value.
+// maxPooledBuffer is the capacity of the largest buffer that is kept for reuse.
 const maxPooledBuffer = 256 << 10
 
-func newCompressors() *compressors {
-	c := &compressors{free: make(chan *gzip.Writer, 2*runtime.GOMAXPROCS(0))}
+func newGzipPool() *gzipPool {
+	c := &gzipPool{free: make(chan *gzip.Writer, 2*runtime.GOMAXPROCS(0))}
 	for range cap(c.free) {
 		c.free <- nil
 	}
@@ -44,10 +43,10 @@ func newCompressors() *compressors {
 	return c
 }
 
-// pack compresses a value. It returns nil if every writer is in use, unless must is set: then
-// it waits for one, which is held no longer than it takes to compress one value. The buffer
-// goes back by release.
-func (c *compressors) pack(value []byte, must bool) *bytes.Buffer {
+// compress returns the gzip encoding of value in a buffer, which the caller must pass to
+// releaseBuffer. If all writers are busy, it returns nil, or waits for a writer if must is true.
+// Each writer is busy only for the time needed to compress one value.
+func (c *gzipPool) compress(value []byte, must bool) *bytes.Buffer {
 	var z *gzip.Writer
 	if must {
 		z = <-c.free
@@ -62,38 +61,39 @@ func (c *compressors) pack(value []byte, must bool) *bytes.Buffer {
 	out := c.buffers.Get().(*bytes.Buffer)
 	out.Reset()
 	if z == nil {
-		// Values are compressed for one reader each time, so speed counts for more than the last percent.
-		z, _ = gzip.NewWriterLevel(out, gzip.BestSpeed) // an error only for another level
+		// Each response is compressed separately, so speed matters more than size.
+		z, _ = gzip.NewWriterLevel(out, gzip.BestSpeed) // Only an invalid level is an error.
 	} else {
 		z.Reset(out)
 	}
-	_, _ = z.Write(value) // a buffer takes everything
+	_, _ = z.Write(value) // Writes to a bytes.Buffer cannot fail.
 	_ = z.Close()
-	z.Reset(io.Discard) // keeps no buffer
+	z.Reset(io.Discard) // The pooled writer must not keep the buffer alive.
 	return out
 }
 
-func (c *compressors) release(b *bytes.Buffer) {
+func (c *gzipPool) releaseBuffer(b *bytes.Buffer) {
 	if b.Cap() <= maxPooledBuffer {
 		c.buffers.Put(b)
 	}
 }
 
-// sendValueBody sends a value as x.packing says. h has all headers of the value
-// as it is, etag its tag. When there is no time to compress, the value goes
-// as it is. The answer to a HEAD says no length of a compressed value, which is not known.
-func (g *Group) sendValueBody(c *web.Context, status int, h *web.Headers, etag string, value []byte, p packing) {
-	if p == unpacked {
+// sendValueBody sends a value, compressed if p says so. h must already hold the headers of the
+// uncompressed value, whose ETag is etag. With gzipIfIdle, the value is sent uncompressed if all
+// writers are busy. A compressed response to HEAD has no Content-Length, because the length is
+// unknown.
+func (g *Group) sendValueBody(c *web.Context, status int, h *web.Headers, etag string, value []byte, p gzipMode) {
+	if p == gzipNever {
 		c.Send(status, value)
 		return
 	}
 	var out *bytes.Buffer
 	if !c.Head {
-		if out = g.compressors.pack(value, p == mustPack); out == nil {
+		if out = g.gzipPool.compress(value, p == gzipAlways); out == nil {
 			c.Send(status, value)
 			return
 		}
-		defer g.compressors.release(out)
+		defer g.gzipPool.releaseBuffer(out)
 	}
 	h.Set("ETag", gzipTag(etag))
 	h.Set("Content-Encoding", "gzip")

@@ -57,8 +57,8 @@ func TestChoosePacking(t *testing.T) {
 			h.Set("Accept-Encoding", test.accept)
 		}
 		got := "none"
-		if p, ok := choosePacking(h, test.kind, test.length); ok {
-			got = [...]string{unpacked: "plain", packed: "gzip", mustPack: "must"}[p]
+		if p, ok := chooseGzipMode(h, test.kind, test.length); ok {
+			got = [...]string{gzipNever: "plain", gzipIfIdle: "gzip", gzipAlways: "must"}[p]
 		}
 		if got != test.want {
 			t.Errorf("%+v: got %s", test, got)
@@ -70,10 +70,10 @@ func TestChoosePacking(t *testing.T) {
 func FuzzPack(f *testing.F) {
 	f.Add([]byte("x"), []byte(""))
 	f.Add([]byte("yyyyyyyyyyyyyyyyyyyyyyy"), bytes.Repeat([]byte("ab"), 5000))
-	c := newCompressors()
+	c := newGzipPool()
 	f.Fuzz(func(t *testing.T, one, two []byte) {
 		for _, value := range [][]byte{one, two, one} {
-			out := c.pack(value, true)
+			out := c.compress(value, true)
 			z, err := gzip.NewReader(bytes.NewReader(out.Bytes()))
 			if err != nil {
 				t.Fatal(err)
@@ -82,7 +82,7 @@ func FuzzPack(f *testing.F) {
 			if err != nil || !bytes.Equal(got, value) {
 				t.Fatalf("got %q, %v", got, err)
 			}
-			c.release(out)
+			c.releaseBuffer(out)
 		}
 	})
 }
@@ -149,8 +149,8 @@ func decodedBody(t *testing.T, w *httptest.ResponseRecorder) string {
 func TestGzipWhenAllWritersAreBusy(t *testing.T) {
 	g, get := serveFixedValues(t)
 	var taken []*gzip.Writer
-	for range cap(g.compressors.free) {
-		taken = append(taken, <-g.compressors.free)
+	for range cap(g.gzipPool.free) {
+		taken = append(taken, <-g.gzipPool.free)
 	}
 	w := get(1, "gzip")
 	if w.Body.String() != valueOf(1) || !slices.Equal(w.Header()["ETag"], get(1, "").Header()["ETag"]) || w.Header().Get("Content-Encoding") != "" {
@@ -161,7 +161,7 @@ func TestGzipWhenAllWritersAreBusy(t *testing.T) {
 	select {
 	case <-response:
 		t.Error("the request did not wait")
-	case g.compressors.free <- taken[0]:
+	case g.gzipPool.free <- taken[0]:
 		if w := <-response; w.Header().Get("Content-Encoding") != "gzip" || decodedBody(t, w) != valueOf(1) {
 			t.Errorf("wrong value, or wrong headers %v", w.Header())
 		}
@@ -182,7 +182,7 @@ func TestGzipConcurrently(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if n := len(g.compressors.free); n != cap(g.compressors.free) {
-		t.Errorf("%d of %d writers were returned", n, cap(g.compressors.free))
+	if n := len(g.gzipPool.free); n != cap(g.gzipPool.free) {
+		t.Errorf("%d of %d writers were returned", n, cap(g.gzipPool.free))
 	}
 }

@@ -21,18 +21,18 @@ func FuzzAccept(f *testing.F) {
 		if !(q >= 0 && q <= 1) || fit < web.MatchNone || fit > web.MatchExact || fit == web.MatchNone && q != 0 {
 			t.Fatalf("%q for %q: weight %v, fit %d", accept, kind, q, fit)
 		}
-		if chosen, ok := siblingForm(accept, asMultipart); ok && accept != "" {
-			name := map[form]string{asText: "text/plain", asMultipart: "multipart/mixed"}[chosen]
+		if chosen, ok := negotiateSiblings(accept, asMultipart); ok && accept != "" {
+			name := map[siblingFormat]string{asText: "text/plain", asMultipart: "multipart/mixed"}[chosen]
 			if q, _ := web.MediaQuality(accept, name); q == 0 {
 				t.Fatalf("%q: %s was chosen", accept, name)
 			}
 		}
 		h := http.Header{"Accept-Encoding": {coding}, "Accept-Charset": {accept}}
-		p, ok := choosePacking(h, kind, 5000)
-		if again, okAgain := choosePacking(h, kind, 5000); p != again || ok != okAgain {
+		p, ok := chooseGzipMode(h, kind, 5000)
+		if again, okAgain := chooseGzipMode(h, kind, 5000); p != again || ok != okAgain {
 			t.Fatalf("%q: two choices", coding)
 		}
-		if ok && p != unpacked && web.TokenQuality(coding, "gzip") == 0 {
+		if ok && p != gzipNever && web.TokenQuality(coding, "gzip") == 0 {
 			t.Fatalf("%q: gzip was chosen", coding)
 		}
 		acceptsValue(h, kind, coding)
@@ -51,7 +51,7 @@ func FuzzMetadata(f *testing.F) {
 		h := http.Header{}
 		h.Add(name, value)
 		h.Add(other, value)
-		pairs, refused := metadata(h, 1000)
+		pairs, refused := parseMetadata(h, 1000)
 		if refused != nil {
 			if refused.Status != 400 && refused.Status != 431 || refused.Text == "" {
 				t.Fatalf("%q: %+v", h, refused)
@@ -66,7 +66,7 @@ func FuzzMetadata(f *testing.F) {
 			}
 			back.Add(p.Name, p.Value)
 		}
-		again, refused := metadata(back, 1000)
+		again, refused := parseMetadata(back, 1000)
 		if size > 1000 || refused != nil || !slices.Equal(again, pairs) {
 			t.Fatalf("%q: kept %q, then %q", h, pairs, again)
 		}
@@ -82,7 +82,7 @@ func FuzzConditions(f *testing.F) {
 	f.Fuzz(func(t *testing.T, tags, date, context string) {
 		there := validators{exists: true, etag: `"e"`, modified: at, context: "ctx"}
 		zipped := there
-		zipped.sent = `"e.gzip"`
+		zipped.gzipETag = `"e.gzip"`
 		for _, name := range []string{"If-Match", "If-None-Match", "If-Modified-Since", "If-Unmodified-Since", "X-Riak-If-Not-Modified", "Other"} {
 			h := http.Header{name: {map[bool]string{true: tags, false: date}[strings.HasSuffix(name, "Match")]}}
 			if name == "X-Riak-If-Not-Modified" {
@@ -91,12 +91,12 @@ func FuzzConditions(f *testing.F) {
 			for _, method := range []string{"GET", "PUT", "POST", "DELETE"} {
 				r := &http.Request{Method: method, Header: h}
 				for _, v := range []validators{there, zipped, {}} {
-					got := writeStatus(r, v)
+					got := checkWriteConditions(r, v)
 					if method == "GET" {
-						got = readStatus(h, v, at.UTC)
+						got = checkReadConditions(h, v, at.UTC)
 					}
 					allowed := []int{0, 304, 412, 409, 404}
-					if name == "Other" || !conditional(method, r.Header) && method != "GET" {
+					if name == "Other" || !isConditional(method, r.Header) && method != "GET" {
 						allowed = allowed[:1]
 					}
 					if !slices.Contains(allowed, got) {
@@ -124,7 +124,7 @@ func FuzzLinkForms(f *testing.F) {
 			if back := convertLinks(convertLinks(converted, !old), old); back != converted {
 				t.Fatalf("%q became %q", converted, back)
 			}
-			again, refused := addLinks(nil, links("b", &vclock.Sibling{Meta: pairs}, old))
+			again, refused := addLinks(nil, linkHeader("b", &vclock.Sibling{Meta: pairs}, old))
 			if refused != nil || len(again) != 1 || again[0].Value != converted {
 				t.Fatalf("%q is shown as %q", stored, again)
 			}

@@ -76,10 +76,10 @@ func TestSiblingForm(t *testing.T) {
 		{"application/json", "none", "none"},
 		{"text/plain;q=0", "none", "none"},
 	} {
-		for wildcard, want := range map[form]string{asText: test.onRead, asMultipart: test.onPut} {
+		for wildcard, want := range map[siblingFormat]string{asText: test.onRead, asMultipart: test.onPut} {
 			got := "none"
-			if f, ok := siblingForm(test.accept, wildcard); ok {
-				got = map[form]string{asText: "text", asMultipart: "multi"}[f]
+			if f, ok := negotiateSiblings(test.accept, wildcard); ok {
+				got = map[siblingFormat]string{asText: "text", asMultipart: "multi"}[f]
 			}
 			if got != want {
 				t.Errorf("%q, wildcard %d: got %s, want %s", test.accept, wildcard, got, want)
@@ -125,9 +125,9 @@ func TestConditions(t *testing.T) {
 			return r
 		}
 		got := []int{
-			readStatus(request("GET").Header, there, at.Add(time.Minute).UTC),
-			writeStatus(request("PUT"), there), writeStatus(request("PUT"), deleted), writeStatus(request("POST"), there),
-			writeStatus(request("DELETE"), there), writeStatus(request("DELETE"), validators{}),
+			checkReadConditions(request("GET").Header, there, at.Add(time.Minute).UTC),
+			checkWriteConditions(request("PUT"), there), checkWriteConditions(request("PUT"), deleted), checkWriteConditions(request("POST"), there),
+			checkWriteConditions(request("DELETE"), there), checkWriteConditions(request("DELETE"), validators{}),
 		}
 		wanted := []int{test.read, test.put, test.putNone, test.post, test.delete, test.delMissing}
 		if !slices.Equal(got, wanted) {
@@ -143,7 +143,7 @@ func TestDateBesideTag(t *testing.T) {
 	for tags, want := range map[string]int{`"e"`: 0, `"x"`: 412} {
 		h := http.Header{"If-Match": {tags}, "If-Unmodified-Since": {httpDate(at.Add(-time.Hour))}}
 		r := &http.Request{Method: "PUT", Header: h}
-		if read, write := readStatus(h, there, at.UTC), writeStatus(r, there); read != want || write != want {
+		if read, write := checkReadConditions(h, there, at.UTC), checkWriteConditions(r, there); read != want || write != want {
 			t.Errorf("If-Match: %s beside an older date: %d, %d, want %d", tags, read, write, want)
 		}
 	}
@@ -161,12 +161,12 @@ func TestMetadata(t *testing.T) {
 	h.Set("Content-Encoding", "gzip")
 	h.Set("Link", `</buckets/b>; rel="up", </buckets/b/keys/k>; riaktag="next, \"?", </riak/b/k>;riaktag="x"`)
 	h.Set("Accept", "*/*")
-	got, f := metadata(h, 1000)
+	got, f := parseMetadata(h, 1000)
 	if f == nil {
 		t.Fatalf("a tag with a quote in it was taken: %v", got)
 	}
 	h.Set("Link", `</buckets/b>; rel="up", </buckets/b/keys/k>; riaktag="next, ;", </riak/b/k>;riaktag="x"`)
-	got, f = metadata(h, 1000)
+	got, f = parseMetadata(h, 1000)
 	if f != nil {
 		t.Fatal(f.Text)
 	}
@@ -187,7 +187,7 @@ func TestMetadata(t *testing.T) {
 		"Link":               {"nonsense", "Invalid Link header. Links must be of the form\n</buckets/BUCKET/keys/KEY>; riaktag=\"TAG\"\n", 400},
 		"X-Riak-Meta-Big":    {strings.Repeat("x", 1000), "the metadata is 1015 bytes, but the limit is 1000\n", 431},
 	} {
-		_, f := metadata(http.Header{http.CanonicalHeaderKey(name): {test.value}}, 1000)
+		_, f := parseMetadata(http.Header{http.CanonicalHeaderKey(name): {test.value}}, 1000)
 		if f == nil || f.Status != test.status || f.Text != test.text {
 			t.Errorf("%s: got %+v", name, f)
 		}
@@ -217,7 +217,7 @@ func FuzzLinks(f *testing.F) {
 		if refused != nil || len(pairs) == 0 {
 			return
 		}
-		again, refused := addLinks(nil, up("b")+", "+pairs[0].Value)
+		again, refused := addLinks(nil, bucketLink("b")+", "+pairs[0].Value)
 		if refused != nil || !slices.Equal(again, pairs) {
 			t.Fatalf("%q: kept %q, then %q", list, pairs, again)
 		}
@@ -242,7 +242,7 @@ func TestMetadataFieldsAreBounded(t *testing.T) {
 		if fields == maxMetaLines {
 			h.Del("X-Riak-Meta-F0")
 		}
-		pairs, f := metadata(h, 64<<10)
+		pairs, f := parseMetadata(h, 64<<10)
 		if status == 204 && (f != nil || len(pairs) != fields-1+200) || status != 204 && (f == nil || f.Status != status || !strings.Contains(f.Text, "the limit is 80")) {
 			t.Errorf("%d fields: %d pairs, %+v", fields, len(pairs), f)
 		}

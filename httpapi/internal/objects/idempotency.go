@@ -11,11 +11,11 @@ import (
 	"cartwheel/vclock"
 )
 
-// maxIdempotencyBytes bounds an Idempotency-Key.
+// maxIdempotencyBytes limits the length of an Idempotency-Key.
 const maxIdempotencyBytes = 255
 
-// idempotencyKey returns the name that a client gave to a write, "" if it gave none.
-func idempotencyKey(h http.Header) (string, *web.Error) {
+// parseIdempotencyKey validates and returns the header Idempotency-Key, or "" if it is absent.
+func parseIdempotencyKey(h http.Header) (string, *web.Error) {
 	lines, ok := h["Idempotency-Key"]
 	if !ok {
 		return "", nil
@@ -29,32 +29,34 @@ func idempotencyKey(h http.Header) (string, *web.Error) {
 	return lines[0], nil
 }
 
-// What an Idempotency-Key is turned into. The kind of the write takes part: a client that uses
-// one name for a put and a delete of a key means two writes.
+// These bytes separate the hashes that are derived from one Idempotency-Key, so that a put and a
+// delete with the same key are different writes. They must not change, because all releases must
+// derive the same ids.
 const (
-	namesPut    = 'p'
-	namesDelete = 'd'
-	namesKey    = 'k' // of an object that the node chooses a key for
+	purposePut    = 'p'
+	purposeDelete = 'd'
+	purposeKey    = 'k' // the generated key of an object
 )
 
-// named returns the hash of what names a write: any node comes to the same one, also after a
-// restart, and nothing has to be kept for that.
-func named(what byte, key ring.Key, name string) [sha256.Size]byte {
+// hashIdempotencyKey hashes an Idempotency-Key together with its purpose and the object's key.
+// Every node computes the same hash, so no state is needed to recognize a retry.
+func hashIdempotencyKey(purpose byte, key ring.Key, idempotencyKey string) [sha256.Size]byte {
 	object := key.Name()
-	b := make([]byte, 0, 1+binary.MaxVarintLen64+len(object)+len(name))
-	b = binary.AppendUvarint(append(b, what), uint64(len(object)))
-	return sha256.Sum256(append(append(b, object...), name...))
+	b := make([]byte, 0, 1+binary.MaxVarintLen64+len(object)+len(idempotencyKey))
+	b = binary.AppendUvarint(append(b, purpose), uint64(len(object)))
+	return sha256.Sum256(append(append(b, object...), idempotencyKey...))
 }
 
-// namedRequest is the request id of a write with an Idempotency-Key.
-func namedRequest(what byte, key ring.Key, name string) vclock.RequestID {
-	sum := named(what, key, name)
+// deriveRequestID returns the request id for a write with an Idempotency-Key. Replicas remember
+// such an id for a while after its value has been replaced.
+func deriveRequestID(purpose byte, key ring.Key, idempotencyKey string) vclock.RequestID {
+	sum := hashIdempotencyKey(purpose, key, idempotencyKey)
 	return vclock.RequestID(sum[:16]).Lasting()
 }
 
-// namedKey is the key that a node chooses for an object stored under an Idempotency-Key. It
-// looks like those chosen at random.
-func namedKey(bucket ring.Key, name string) string {
-	sum := named(namesKey, bucket, name)
+// deriveObjectKey returns the generated key for an object that is posted with an Idempotency-Key.
+// It has the same format as a random key.
+func deriveObjectKey(bucket ring.Key, idempotencyKey string) string {
+	sum := hashIdempotencyKey(purposeKey, bucket, idempotencyKey)
 	return base32.StdEncoding.EncodeToString(sum[:])[:26]
 }

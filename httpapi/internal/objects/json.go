@@ -20,24 +20,24 @@ func readAsJSON(c *web.Context, r *http.Request, v *view, vtag web.Optional[stri
 	if !v.exists() {
 		return sendObjectJSON(c, http.StatusOK, v)
 	}
-	conditions := validators{exists: true, modified: v.modified()}
+	conditions := validators{exists: true, modified: v.lastModified()}
 	if vtag.Set {
-		picked := v.find(vtag.Value)
+		picked := v.findByVTag(vtag.Value)
 		if picked == nil {
-			plain(c, v, http.StatusNotFound, noSuchVTag)
+			sendTextWithReceipt(c, v, http.StatusNotFound, noSuchVTag)
 			return nil
 		}
-		v.shown = []vclock.Sibling{*picked}
+		v.visible = []vclock.Sibling{*picked}
 	}
 	conditions.etag = v.etag()
-	switch status := readStatus(r.Header, conditions, time.Now); status {
+	switch status := checkReadConditions(r.Header, conditions, time.Now); status {
 	case 0:
 		return sendObjectJSON(c, http.StatusOK, v)
 	case http.StatusNotModified:
 		setObjectJSONHeaders(c, v)
 		c.Send(status)
 	default:
-		plain(c, v, status, conditionFailed)
+		sendTextWithReceipt(c, v, status, conditionFailed)
 	}
 	return nil
 }
@@ -53,7 +53,7 @@ func storedAsJSON(c *web.Context, v *view, created bool) *web.Error {
 	}
 	// The value has already expired or has lost against a concurrent delete. The write still succeeded, so this is no error.
 	doc := Result{Key: v.key.Key, Status: http.StatusNoContent, Context: v.context, Deleted: true}
-	doc.attest(v.receipt, c.ReceiptNotes)
+	doc.setReceipt(v.receipt, c.ReceiptNotes)
 	setObjectJSONHeaders(c, v)
 	sendJSONLine(c, status, &doc)
 	return nil
@@ -61,11 +61,11 @@ func storedAsJSON(c *web.Context, v *view, created bool) *web.Error {
 
 func sendObjectJSON(c *web.Context, status int, v *view) *web.Error {
 	if v.exists() {
-		if e := hold(c, v); e != nil {
+		if e := reserveResponseMemory(c, v); e != nil {
 			return e
 		}
 	}
-	doc := shownValue(v, c.ReceiptNotes)
+	doc := resultFromView(v, c.ReceiptNotes)
 	setObjectJSONHeaders(c, v)
 	sendJSONLine(c, status, &doc)
 	return nil
@@ -88,7 +88,7 @@ func setObjectJSONHeaders(c *web.Context, v *view) {
 // sendJSONLine sends a document. Large values are streamed, so that they are never in memory in their escaped form.
 func sendJSONLine(c *web.Context, status int, doc *Result) {
 	c.Header()["Content-Type"] = []string{"application/json"}
-	if doc.values == nil {
+	if doc.streamed == nil {
 		c.Send(status, doc.encode())
 		return
 	}
@@ -96,9 +96,10 @@ func sendJSONLine(c *web.Context, status int, doc *Result) {
 	if c.Head {
 		return
 	}
-	// As in exchange.send, a write error means that the client is gone, which the server notices by itself.
+	// As in Context.Send, a write error means that the client has disconnected, and needs no
+	// handling.
 	out := bufio.NewWriterSize(c, 16<<10)
-	if doc.stream(out) == nil {
+	if doc.writeStreamed(out) == nil {
 		_ = out.Flush()
 	}
 }

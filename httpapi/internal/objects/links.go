@@ -9,50 +9,55 @@ import (
 	"cartwheel/vclock"
 )
 
-// objectPath is the path of an object of the default type in one of the two forms.
-func objectPath(k ring.Key, old bool) string {
-	if old {
+// objectPath returns the path of an object without its bucket type, in the legacy form if legacy is
+// true.
+func objectPath(k ring.Key, legacy bool) string {
+	if legacy {
 		return "/riak/" + web.EncodeSegment(k.Bucket) + "/" + web.EncodeSegment(k.Key)
 	}
 	return "/buckets/" + web.EncodeSegment(k.Bucket) + "/keys/" + web.EncodeSegment(k.Key)
 }
 
-// up is the link to the bucket. Paths below /types use it too, without the type, as clients
-// expect it.
-func up(bucket string) string { return "</buckets/" + web.EncodeSegment(bucket) + `>; rel="up"` }
+// bucketLink returns the rel="up" link to a bucket. It omits the bucket type even for typed paths,
+// as Riak's clients expect.
+func bucketLink(bucket string) string {
+	return "</buckets/" + web.EncodeSegment(bucket) + `>; rel="up"`
+}
 
-// links is the whole Link header of one value. All of its paths have the form of the
-// request's, whatever the writer used.
-func links(bucket string, s *vclock.Sibling, old bool) string {
-	own := meta(s, metaLink)
-	first, other := up(bucket), "</riak/"
+// linkHeader returns the Link header of a value: the link to its bucket, followed by its stored
+// links. All paths get the legacy form if legacy is true, and otherwise the current form.
+func linkHeader(bucket string, s *vclock.Sibling, old bool) string {
+	stored := metaValue(s, metaLink)
+	first, other := bucketLink(bucket), "</riak/"
 	if old {
 		first, other = "</riak/"+web.EncodeSegment(bucket)+`>; rel="up"`, "</buckets/"
 	}
 	switch {
-	case own == "":
+	case stored == "":
 		return first
-	case strings.Contains(own, other):
-		own = convertLinks(own, old)
+	case strings.Contains(stored, other):
+		stored = convertLinks(stored, old)
 	}
-	return first + ", " + own
+	return first + ", " + stored
 }
 
-// convertLinks brings the targets of stored links, see addLinks, into one of the two forms.
+// convertLinks rewrites the targets of links that addLinks has stored into the legacy or the
+// current path form.
 func convertLinks(stored string, old bool) string {
 	var converted []string
 	for rest := stored; rest != ""; rest = strings.TrimPrefix(rest, ", ") {
 		var l link
 		var ok bool
 		if l, rest, ok = cutLink(rest); !ok {
-			return stored // nothing that was written here
+			return stored // addLinks did not write this text, so leave it unchanged.
 		}
 		converted = append(converted, "<"+convertTarget(l.target, old)+`>; riaktag="`+l.tag+`"`)
 	}
 	return strings.Join(converted, ", ")
 }
 
-// convertTarget converts one path, whose segments stay encoded as they are.
+// convertTarget rewrites one object path into the legacy or the current form, without re-encoding
+// its segments.
 func convertTarget(target string, old bool) string {
 	s := strings.Split(target, "/")
 	switch {
@@ -64,8 +69,8 @@ func convertTarget(target string, old bool) string {
 	return target
 }
 
-// addLinks adds the links of a request as one pair. Those to the bucket are not kept: each
-// answer has them, and clients send back what they got.
+// addLinks validates a Link header and appends its links to pairs as one pair. It drops rel="up"
+// links, because every response includes one and clients send back what they received.
 func addLinks(pairs []vclock.Pair, list string) ([]vclock.Pair, *web.Error) {
 	var kept []string
 	for rest := strings.TrimLeft(list, ", "); rest != ""; rest = strings.TrimLeft(rest, ", ") {
@@ -75,7 +80,7 @@ func addLinks(pairs []vclock.Pair, list string) ([]vclock.Pair, *web.Error) {
 		switch {
 		case ok && l.rel == "up":
 		case ok && l.tag != "" && pointsToKey(l.target):
-			// Some clients cut the list at every comma.
+			// Escape commas, because some clients split the header at every comma.
 			kept = append(kept, "<"+strings.ReplaceAll(l.target, ",", "%2C")+">; riaktag=\""+l.tag+"\"")
 		default:
 			return nil, web.BadRequest(web.BadHeader, "Invalid Link header. Links must be of the form\n</buckets/BUCKET/keys/KEY>; riaktag=\"TAG\"")
@@ -89,8 +94,8 @@ func addLinks(pairs []vclock.Pair, list string) ([]vclock.Pair, *web.Error) {
 
 type link struct{ target, rel, tag string }
 
-// cutLink reads one link, <target>; name="value"..., from the front of s. Commas and
-// semicolons may be part of the target and of quoted values.
+// cutLink parses one link of the form <target>; name="value"... at the start of s, and returns the
+// rest. The target and quoted values may contain commas and semicolons.
 func cutLink(s string) (l link, rest string, ok bool) {
 	if !strings.HasPrefix(s, "<") {
 		return l, "", false
@@ -119,7 +124,8 @@ func cutLink(s string) (l link, rest string, ok bool) {
 	return l, "", false
 }
 
-// pointsToKey reports whether a link's target has the form of an object's path, old or new.
+// pointsToKey reports whether a link's target is the path of an object, in the legacy or the
+// current form.
 func pointsToKey(target string) bool {
 	s := strings.Split(target, "/")
 	if slices.Contains(s[1:], "") || s[0] != "" {

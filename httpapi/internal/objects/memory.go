@@ -5,31 +5,35 @@ import (
 	"cartwheel/vclock"
 )
 
-// isStored follows the refusal to show the object of a put.
-const isStored = "The write was stored."
+// writeWasStored is appended to the error of a put that succeeded but whose body cannot be
+// returned. Without it, the client might repeat the write and create a sibling.
+const writeWasStored = "The write was stored."
 
-// hold reserves memory for an object that is about to be sent. exchange.finish gives it back.
-func hold(c *web.Context, v *view) *web.Error {
-	n := v.bytes()
+// reserveResponseMemory reserves the size of a large object from the response budget until the
+// request finishes. It returns a 503 error if the budget is exhausted.
+func reserveResponseMemory(c *web.Context, v *view) *web.Error {
+	n := v.valueBytes()
 	if n <= web.UncountedBytes || c.Head {
 		return nil
 	}
 	if !c.ReserveResponse(n) {
 		e := web.OutOfMemory()
 		if c.Op == web.OpPut {
-			e.Text += isStored + "\n"
+			e.Text += writeWasStored + "\n"
 		}
 		return e
 	}
 	return nil
 }
 
-// bytes returns the size of all values of v. Those that are not shown count as well: all lie in one piece of memory.
-func (v *view) bytes() int64 { return v.object.ValueBytes() }
+// valueBytes returns the size of all values of the object. Hidden values count too, because all
+// values share one buffer.
+func (v *view) valueBytes() int64 { return v.object.ValueBytes() }
 
-// keptBytes returns what a put takes of API.bodies for the object that was read before it. An oversized object leaves room for
-// the value that replaces it.
-func keptBytes(o vclock.Object) int64 {
+// precheckReservation returns how many bytes of the body budget a put reserves for the object that
+// its precheck has read. The result is capped, so that an oversized object leaves memory for the
+// value that replaces it.
+func precheckReservation(o vclock.Object) int64 {
 	if n := o.ValueBytes(); n > web.UncountedBytes {
 		return min(n, web.OversizedBytes)
 	}

@@ -11,9 +11,9 @@ import (
 	"cartwheel/vclock"
 )
 
-// Metadata is stored as pairs whose names are lower-case header names. Lower case is also
-// how user metadata is sent: clients compare names without case, except for one (rhc, the
-// Erlang HTTP client) that knows only the lower-case prefix.
+// Metadata is stored as pairs whose names are lower-case header names. User metadata is also sent
+// in lower case. Most clients ignore case, but rhc, the Erlang HTTP client, recognizes only the
+// lower-case prefix.
 const (
 	metaCoding = "content-encoding"
 	metaLink   = "link"
@@ -21,13 +21,14 @@ const (
 	metaUser   = "x-riak-meta-"  // one pair per header line
 )
 
-// maxMetaLines bounds the header lines that metadata becomes in an answer. Python's clients and
-// HAProxy take 100 of them, and some 12 are the server's own; others are added by proxies.
+// maxMetaLines limits the header lines that metadata adds to a response. Python's clients and
+// HAProxy accept 100 lines, of which the server needs about 12 and proxies add more.
 const maxMetaLines = 80
 
-// metadata collects what a write keeps besides its value, sorted by name, the values of one
-// name in the order of the request. limit bounds names and values together, in bytes.
-func metadata(h http.Header, limit int64) ([]vclock.Pair, *web.Error) {
+// parseMetadata collects the headers that are stored with a value: user metadata, index entries,
+// links and Content-Encoding. The pairs are sorted by name, and pairs with the same name keep the
+// order of the request. limit is the maximum size of all names and values in bytes.
+func parseMetadata(h http.Header, limit int64) ([]vclock.Pair, *web.Error) {
 	var pairs []vclock.Pair
 	for name, lines := range h {
 		var e *web.Error
@@ -69,7 +70,8 @@ func metadata(h http.Header, limit int64) ([]vclock.Pair, *web.Error) {
 	return pairs, nil
 }
 
-// metaLines returns how many header lines sorted pairs become: the values of an index share one.
+// metaLines returns how many header lines the sorted pairs need in a response. All values of one
+// index share a line.
 func metaLines(pairs []vclock.Pair) (n int) {
 	for i, p := range pairs {
 		if i == 0 || p.Name != pairs[i-1].Name || !strings.HasPrefix(p.Name, metaIndex) {
@@ -79,7 +81,8 @@ func metaLines(pairs []vclock.Pair) (n int) {
 	return n
 }
 
-// addIndex adds the values of one index field. They are only stored and returned.
+// addIndex validates the values of one index header and appends them to pairs. Index entries are
+// only stored and returned, and cannot be queried.
 func addIndex(pairs []vclock.Pair, name string, lines []string) ([]vclock.Pair, *web.Error) {
 	field := name[len(metaIndex):]
 	number := strings.HasSuffix(field, "_int")
@@ -98,7 +101,7 @@ func addIndex(pairs []vclock.Pair, name string, lines []string) ([]vclock.Pair, 
 	return pairs, nil
 }
 
-// isInteger takes any number of digits, as Riak does.
+// isInteger reports whether s is a decimal integer. Like Riak, it accepts any number of digits.
 func isInteger(s string) bool {
 	if strings.HasPrefix(s, "-") || strings.HasPrefix(s, "+") {
 		s = s[1:]

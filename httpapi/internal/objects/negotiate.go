@@ -7,8 +7,8 @@ import (
 	"cartwheel/internal/server/web"
 )
 
-// acceptsValue reports whether the request takes a value of this content type (with charset)
-// and coding ("" for none).
+// acceptsValue reports whether the Accept headers allow a value with this content type, which may
+// include a charset, and this stored Content-Encoding, which may be "".
 func acceptsValue(h http.Header, contentType, coding string) bool {
 	media, rest, _ := strings.Cut(contentType, ";")
 	if accept := web.HeaderValue(h, "Accept"); accept != "" {
@@ -22,48 +22,49 @@ func acceptsValue(h http.Header, contentType, coding string) bool {
 			return false
 		}
 	}
-	if coding != "" && !strings.EqualFold(coding, "identity") { // identity: no coding, which all can read
+	if coding != "" && !strings.EqualFold(coding, "identity") { // Every client can read "identity".
 		return web.TokenQuality(web.HeaderValue(h, "Accept-Encoding"), coding) > 0
 	}
 	return true
 }
 
-// minGzipBytes is the length from which a value is worth to be compressed: below it hardly a
-// packet is saved.
+// minGzipBytes is the size of the smallest value worth compressing. For a smaller value,
+// compression rarely saves a packet.
 const minGzipBytes = 1 << 10
 
-// packing is whether a value is sent compressed.
-type packing uint8
+// gzipMode says whether a value is compressed for a response.
+type gzipMode uint8
 
 const (
-	unpacked packing = iota
-	packed           // if there is time for it
-	mustPack         // the client takes it in no other form
+	gzipNever  gzipMode = iota
+	gzipIfIdle          // only if a gzip writer is free
+	gzipAlways          // the client accepts no other encoding
 )
 
-// choosePacking says how a value without a coding of its own is sent, by an Accept-Encoding
-// header. That depends on nothing but the header, the content type and the length, so that
-// the entity tag can be told without compressing. ok is false if the client takes neither form.
-func choosePacking(h http.Header, contentType string, length int) (p packing, ok bool) {
+// chooseGzipMode decides whether to compress a value that is stored without a Content-Encoding. The
+// decision depends only on Accept-Encoding, the content type and the length, so the ETag is known
+// without compressing. ok is false if the client accepts neither gzip nor identity.
+func chooseGzipMode(h http.Header, contentType string, length int) (p gzipMode, ok bool) {
 	list := web.HeaderValue(h, "Accept-Encoding")
 	if list == "" {
-		return unpacked, true
+		return gzipNever, true
 	}
 	plain, plainFit := web.CodingQuality(list, "identity")
 	zipped, zippedFit := web.CodingQuality(list, "gzip")
 	if plainFit != web.MatchNone && plain == 0 {
-		return mustPack, zipped > 0
+		return gzipAlways, zipped > 0
 	}
-	// A mere wildcard is no wish, and who names both says which one is better.
-	wished := zippedFit == web.MatchExact && zipped > 0 && !(plainFit == web.MatchExact && plain > zipped)
-	if wished && length >= minGzipBytes && compressible(contentType) {
-		return packed, true
+	// A wildcard alone does not ask for gzip. If the client names both encodings, their q-values
+	// decide.
+	preferred := zippedFit == web.MatchExact && zipped > 0 && !(plainFit == web.MatchExact && plain > zipped)
+	if preferred && length >= minGzipBytes && isCompressible(contentType) {
+		return gzipIfIdle, true
 	}
-	return unpacked, true
+	return gzipNever, true
 }
 
-// compressible reports whether values of a content type are text, by its name.
-func compressible(contentType string) bool {
+// isCompressible reports whether a content type denotes text, which compresses well.
+func isCompressible(contentType string) bool {
 	media, _, _ := strings.Cut(contentType, ";")
 	major, minor, _ := strings.Cut(strings.ToLower(strings.TrimSpace(media)), "/")
 	switch {
@@ -79,18 +80,19 @@ func compressible(contentType string) bool {
 	return false
 }
 
-// form is how siblings are shown.
-type form uint8
+// siblingFormat is the format of a response with siblings.
+type siblingFormat uint8
 
 const (
-	asText      form = iota // a list of vtags
-	asMultipart             // all values
+	asText      siblingFormat = iota // a list of vtags
+	asMultipart                      // all values, as multipart/mixed
 )
 
-// siblingForm chooses the form of siblings by an Accept header. What is named with a higher
-// weight wins; of equal ones multipart if it is named itself, as only clients that can read
-// it do so; a mere wildcard gets the form given. ok is false if neither is acceptable.
-func siblingForm(accept string, wildcard form) (f form, ok bool) {
+// negotiateSiblings chooses the format for siblings from an Accept header. The higher q-value wins.
+// On a tie, multipart wins if it is named explicitly, because only clients that can parse it name
+// it. If both formats match only through wildcards, the result is wildcard. ok is false if neither
+// format is acceptable.
+func negotiateSiblings(accept string, wildcard siblingFormat) (f siblingFormat, ok bool) {
 	if accept == "" {
 		return asText, true
 	}

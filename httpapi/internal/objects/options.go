@@ -8,8 +8,8 @@ import (
 	"cartwheel/quorum"
 )
 
-// level turns a quorum as properties and parameters spell it into the coordinator's.
-func level(q props.Quorum) quorum.Level {
+// toLevel converts a quorum from the representation of package props to that of package quorum.
+func toLevel(q props.Quorum) quorum.Level {
 	switch q {
 	case props.Majority:
 		return quorum.LevelQuorum
@@ -19,8 +19,8 @@ func level(q props.Quorum) quorum.Level {
 	return quorum.Level(q)
 }
 
-// propsQuorum is the inverse of level.
-func propsQuorum(l quorum.Level) props.Quorum {
+// fromLevel is the inverse of toLevel.
+func fromLevel(l quorum.Level) props.Quorum {
 	switch l {
 	case quorum.LevelQuorum:
 		return props.Majority
@@ -30,21 +30,21 @@ func propsQuorum(l quorum.Level) props.Quorum {
 	return props.Quorum(l)
 }
 
-// fold resolves what a request asks for against its bucket's properties: a parameter that is
-// not given is what the named consistency says, if there is one, else the bucket's; a timeout
-// that is not given is the API's. Levels beyond n_val are the coordinator's to refuse, since it
-// knows which of them the request uses.
-func fold(p *params, b props.Properties, timeout, maxTimeout time.Duration) quorum.Options {
-	b = p.consistency.levels(b)
-	w := p.w.Or(level(b.W))
+// resolveOptions computes the coordinator's options. An explicit parameter takes precedence over
+// the consistency preset, and the preset over the bucket's properties. timeout is the default, and
+// maxTimeout is the limit. Quorums above n_val are left for the coordinator to reject, because only
+// the coordinator knows which quorums the request uses.
+func resolveOptions(p *params, b props.Properties, timeout, maxTimeout time.Duration) quorum.Options {
+	b = p.consistency.applyTo(b)
+	w := p.w.Or(toLevel(b.W))
 	return quorum.Options{
 		N:            b.NVal,
-		R:            p.r.Or(level(b.R)),
-		PR:           p.pr.Or(level(b.PR)),
+		R:            p.r.Or(toLevel(b.R)),
+		PR:           p.pr.Or(toLevel(b.PR)),
 		W:            w,
-		PW:           p.pw.Or(level(b.PW)),
+		PW:           p.pw.Or(toLevel(b.PW)),
 		DW:           durableWrites(p, b, w),
-		NodeConfirms: p.nodeConfirms.Or(level(b.NodeConfirms)),
+		NodeConfirms: p.nodeConfirms.Or(toLevel(b.NodeConfirms)),
 		NotFoundOK:   p.notFoundOK.Or(b.NotFoundOK),
 		BasicQuorum:  p.basicQuorum.Or(b.BasicQuorum),
 		RepairBefore: p.repairBefore.Or(b.ReadRepairBefore),
@@ -54,12 +54,13 @@ func fold(p *params, b props.Properties, timeout, maxTimeout time.Duration) quor
 	}
 }
 
-// foldDelete is fold for a delete, whose R and W are its rw unless r or w is given.
-func foldDelete(p *params, b props.Properties, timeout, maxTimeout time.Duration) quorum.Options {
-	o := fold(p, b, timeout, maxTimeout)
+// resolveDeleteOptions is like resolveOptions, but sets both R and W from rw unless the request has
+// r or w.
+func resolveDeleteOptions(p *params, b props.Properties, timeout, maxTimeout time.Duration) quorum.Options {
+	o := resolveOptions(p, b, timeout, maxTimeout)
 	if !p.r.Set && !p.w.Set {
-		b = p.consistency.levels(b)
-		rw := p.rw.Or(level(b.RW))
+		b = p.consistency.applyTo(b)
+		rw := p.rw.Or(toLevel(b.RW))
 		o.R, o.W, o.DW = rw, rw, durableWrites(p, b, rw)
 	}
 	return o
@@ -69,9 +70,9 @@ func foldDelete(p *params, b props.Properties, timeout, maxTimeout time.Duration
 // coordinator of an earlier release applies the same value to a forwarded write.
 func durableWrites(p *params, b props.Properties, w quorum.Level) quorum.Level {
 	if p.dw.Set {
-		b.DW, b.DWFollowsW = propsQuorum(p.dw.Value), false
+		b.DW, b.DWFollowsW = fromLevel(p.dw.Value), false
 	}
-	return level(b.EffectiveDW(propsQuorum(w)))
+	return toLevel(b.EffectiveDW(fromLevel(w)))
 }
 
 // ParseOptions returns the quorum options of a read or write that has this raw query, in a bucket
@@ -81,11 +82,11 @@ func ParseOptions(query string, bucket props.Properties, timeout, maxTimeout tim
 	if problems != nil {
 		return quorum.Options{}, web.BadRequest(web.BadParameter, web.JoinProblems(problems))
 	}
-	return fold(&p, bucket, timeout, maxTimeout), nil
+	return resolveOptions(&p, bucket, timeout, maxTimeout), nil
 }
 
 // StrictDeleteOptions returns the quorum options of a delete with consistency=strict, in a bucket with
 // these properties.
 func StrictDeleteOptions(bucket props.Properties, timeout time.Duration) quorum.Options {
-	return foldDelete(&params{consistency: strict}, bucket, timeout, timeout)
+	return resolveDeleteOptions(&params{consistency: consistencyStrict}, bucket, timeout, timeout)
 }

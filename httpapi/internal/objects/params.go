@@ -9,7 +9,8 @@ import (
 	"cartwheel/quorum"
 )
 
-// params are the query parameters of an object request. Unset means "as the bucket says".
+// params holds the query parameters of an object request. An unset parameter defaults to the
+// bucket's property.
 type params struct {
 	r, pr, w, dw, pw, rw, nodeConfirms web.Optional[quorum.Level]
 	basicQuorum, notFoundOK            web.Optional[bool]
@@ -21,15 +22,16 @@ type params struct {
 	resolve                            web.Optional[props.Resolve]
 }
 
-// parameter is a known query parameter: apply checks the value and keeps it, or returns one
-// sentence about what is wrong with it.
+// parameter describes one query parameter. apply parses the value into p, and returns an error
+// message, or "" if the value is valid.
 type parameter struct {
 	name  string
 	apply func(p *params, name, value string) (problem string)
 }
 
-// parameters are checked on every object request, used there or not, and complained about
-// in this order. exchange.checkQuery reads format, and warns about all others.
+// parameters lists the parameters that are validated on every object request, even if the request
+// does not use them. Errors are reported in this order. A new parameter must also be added to the
+// query rules in group.go. The router handles "format".
 var parameters = [...]parameter{
 	{"timeout", func(p *params, _, v string) string { return web.SetTimeout(&p.timeout, v) }},
 	{"r", func(p *params, n, v string) string { return setLevel(&p.r, n, v) }},
@@ -41,7 +43,7 @@ var parameters = [...]parameter{
 	{"node_confirms", func(p *params, n, v string) string { return setLevel(&p.nodeConfirms, n, v) }},
 	{"basic_quorum", func(p *params, n, v string) string { return web.SetBool(&p.basicQuorum, n, v) }},
 	{"notfound_ok", func(p *params, n, v string) string { return web.SetBool(&p.notFoundOK, n, v) }},
-	{"asis", func(_ *params, n, v string) string { return refuseAsis(n, v) }},
+	{"asis", func(_ *params, n, v string) string { return checkAsis(n, v) }},
 	{"sloppy_quorum", func(p *params, n, v string) string { return web.SetBool(&p.sloppy, n, v) }},
 	{"sync_on_write", func(_ *params, n, v string) string { return checkSync(n, v) }},
 	{"read_repair", func(p *params, n, v string) string { return setRepair(&p.repairBefore, n, v) }},
@@ -58,43 +60,44 @@ var objectParamNames = func() (names [len(parameters)]string) {
 	return names
 }()
 
-// parsedQuery is a good query with its parameters. It outlives its request, as the next one mostly has the same.
-type parsedQuery struct {
+// queryCache holds the most recent valid query and its parameters, because the next request usually
+// has the same query.
+type queryCache struct {
 	raw    string
 	params params
 }
 
 // queryCacheOf returns the parsed query that the pooled Context has kept from its previous request.
-func queryCacheOf(c *web.Context) *parsedQuery {
-	q, ok := c.Cache.(*parsedQuery)
+func queryCacheOf(c *web.Context) *queryCache {
+	q, ok := c.Cache.(*queryCache)
 	if !ok {
-		q = new(parsedQuery)
+		q = new(queryCache)
 		c.Cache = q
 	}
 	return q
 }
 
-// maxKeptQuery bounds what a parsedQuery holds.
-const maxKeptQuery = 128
+// maxCachedQueryBytes is the length of the longest query that is cached.
+const maxCachedQueryBytes = 128
 
-// parse is parseParams.
-func (q *parsedQuery) parse(raw string) (params, []string) {
+// parse returns the result of parseParams, from the cache if possible.
+func (q *queryCache) parse(raw string) (params, []string) {
 	switch {
 	case raw == "":
 		return params{}, nil
 	case raw == q.raw:
 		return q.params, nil
 	}
-	raw = strings.Clone(raw) // it would keep the whole head of its request
+	raw = strings.Clone(raw) // Without the clone, the cache would keep the request's whole header alive.
 	p, problems := parseParams(raw)
-	if problems == nil && len(raw) <= maxKeptQuery {
-		*q = parsedQuery{raw: raw, params: p}
+	if problems == nil && len(raw) <= maxCachedQueryBytes {
+		*q = queryCache{raw: raw, params: p}
 	}
 	return p, problems
 }
 
-// parseParams reads a raw query. problems has one sentence for each malformed parameter, in
-// a fixed order; it is nil if the query is good.
+// parseParams parses the raw query of an object request. problems has one message for each invalid
+// parameter, in a fixed order, and is nil if the query is valid.
 func parseParams(raw string) (p params, problems []string) {
 	var values [len(parameters)]web.Optional[string]
 	if !web.QueryValues(raw, objectParamNames[:], values[:]) {
@@ -105,14 +108,14 @@ func parseParams(raw string) (p params, problems []string) {
 			continue
 		}
 		if problem := parameters[i].apply(&p, parameters[i].name, v.Value); problem != "" {
-			problems = append(problems, parameters[i].explain(problem, v.Value))
+			problems = append(problems, parameters[i].withCaseHint(problem, v.Value))
 		}
 	}
 	return p, problems
 }
 
-// explain adds a line to the problem with a value if the same value is valid in lower case.
-func (param parameter) explain(problem, value string) string {
+// withCaseHint appends a hint to the error message if the value would be valid in lower case.
+func (param parameter) withCaseHint(problem, value string) string {
 	lower := strings.ToLower(value)
 	if lower == value || param.apply(new(params), param.name, lower) != "" {
 		return problem
@@ -120,6 +123,8 @@ func (param parameter) explain(problem, value string) string {
 	return problem + "\nThe value must be in lower case: " + param.name + "=" + lower + "."
 }
 
+// setLevel parses a quorum parameter such as r or w into o. The value "default" leaves o unset.
+// setLevel returns an error message, or "" if the value is valid.
 func setLevel(o *web.Optional[quorum.Level], name, value string) string {
 	if value == "default" {
 		return ""
@@ -128,10 +133,12 @@ func setLevel(o *web.Optional[quorum.Level], name, value string) string {
 	if !ok {
 		return name + " query parameter must be an integer or one of the following words: 'one', 'quorum' or 'all'"
 	}
-	*o = web.Optional[quorum.Level]{level(q), true}
+	*o = web.Optional[quorum.Level]{toLevel(q), true}
 	return ""
 }
 
+// setRepair parses read_repair, and sets o to true for "before". It returns an error message, or ""
+// if the value is valid.
 func setRepair(o *web.Optional[bool], name, value string) string {
 	switch value {
 	case "before", "after":
@@ -143,9 +150,9 @@ func setRepair(o *web.Optional[bool], name, value string) string {
 	return ""
 }
 
-// refuseAsis lets only the harmless values pass. To store under the clock that the client
-// gives, without a new dot, would give two values one dot.
-func refuseAsis(name, value string) string {
+// checkAsis returns an error message unless Riak's parameter asis is false. Storing a value under
+// the client's clock without a new dot would give two values the same dot.
+func checkAsis(name, value string) string {
 	var asis web.Optional[bool]
 	if problem := web.SetBool(&asis, name, value); problem != "" {
 		return problem
@@ -156,8 +163,9 @@ func refuseAsis(name, value string) string {
 	return ""
 }
 
-// checkSync accepts the words of sync_on_write. Whether an acknowledged write is on disk is
-// the node's durability setting; the receipt shows it.
+// checkSync returns an error message if the value of Riak's parameter sync_on_write is invalid. A
+// valid value has no effect, because the node's durability setting decides whether writes are
+// synced.
 func checkSync(name, value string) string {
 	for _, word := range [...]string{"default", "backend", "one", "all"} {
 		if strings.EqualFold(value, word) {

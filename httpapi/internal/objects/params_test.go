@@ -135,9 +135,9 @@ func TestFold(t *testing.T) {
 			test.bucket(&b)
 		}
 		test.want(&wanted)
-		got := fold(&p, b, time.Minute, 5*time.Minute)
+		got := resolveOptions(&p, b, time.Minute, 5*time.Minute)
 		if test.delete {
-			got = foldDelete(&p, b, time.Minute, 5*time.Minute)
+			got = resolveDeleteOptions(&p, b, time.Minute, 5*time.Minute)
 		}
 		if got != wanted {
 			t.Errorf("%s: got %+v, want %+v", test.name, got, wanted)
@@ -146,13 +146,13 @@ func TestFold(t *testing.T) {
 }
 
 func TestARememberedQueryMakesNoDifference(t *testing.T) {
-	queries := []string{"", "r=2", "r=3", "r=x", "vtag=a&w=1", "%", "r=1&pad=" + strings.Repeat("x", maxKeptQuery)}
+	queries := []string{"", "r=2", "r=3", "r=x", "vtag=a&w=1", "%", "r=1&pad=" + strings.Repeat("x", maxCachedQueryBytes)}
 	for _, first := range queries {
 		for _, second := range queries {
-			var q parsedQuery
+			var q queryCache
 			q.parse(first)
 			got, problems := q.parse(second)
-			if want, wantProblems := parseParams(second); got != want || !slices.Equal(problems, wantProblems) || len(q.raw) > maxKeptQuery {
+			if want, wantProblems := parseParams(second); got != want || !slices.Equal(problems, wantProblems) || len(q.raw) > maxCachedQueryBytes {
 				t.Errorf("%q after %q: %+v, %q", second, first, got, problems)
 			}
 		}
@@ -186,11 +186,11 @@ func TestConsistencyLevels(t *testing.T) {
 		}
 		wanted := rest
 		wanted.R, wanted.PR, wanted.W, wanted.PW, wanted.DW, wanted.Sloppy = want.r, want.pr, want.w, want.pw, want.dw, !want.notSloppy
-		if got := fold(&p, bucket, time.Minute, time.Hour); got != wanted {
+		if got := resolveOptions(&p, bucket, time.Minute, time.Hour); got != wanted {
 			t.Errorf("%q: got %+v, want %+v", query, got, wanted)
 		}
 		wanted.R, wanted.W = want.deleteR, want.deleteW
-		if got := foldDelete(&p, bucket, time.Minute, time.Hour); got != wanted {
+		if got := resolveDeleteOptions(&p, bucket, time.Minute, time.Hour); got != wanted {
 			t.Errorf("%q, delete: got %+v, want %+v", query, got, wanted)
 		}
 	}

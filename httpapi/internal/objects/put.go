@@ -17,55 +17,56 @@ import (
 	"cartwheel/vclock"
 )
 
-// putObject answers PUT and POST to a key, and POST to the keys of a bucket:
+// putObject serves PUT and POST of a key, and POST without a key, in these steps:
 //
-//	prepare   reads path, parameters and headers, and folds in the bucket's properties
-//	precheck  reads the object, if the write depends on it: conditions, Idempotency-Key, require_context
-//	body      reads the value
-//	Put       lets the coordinator write
-//	stored    answers
+//	preparePut       parses the path, query and headers, and applies the bucket's properties
+//	precheckWrite    reads the object for conditions, an Idempotency-Key or require_context
+//	readValue        reads the body
+//	Coordinator.Put  writes the value to the replicas
+//	sendPutResponse  responds
 //
-// If several things are wrong, the first step that finds one answers.
+// If the request has several problems, the first failing step determines the error.
 func (g *Group) putObject(c *web.Context, r *http.Request) *web.Error {
-	o, put, e := g.prepare(c, r)
+	o, put, e := g.preparePut(c, r)
 	if e != nil {
 		return e
 	}
-	n := g.needs(r, &o, len(put.Context) == 0)
-	warnUnusedByWrite(c, &o.params, n != need{})
-	found, got, e := g.precheck(c, r, &o, intent{n, put.RequestID, &put.Options})
-	if e != nil || found == answered {
+	n := g.precheckReasonsForPut(r, &o, len(put.Context) == 0)
+	warnUnusedByWrite(c, &o.params, n != precheckReasons{})
+	outcome, got, e := g.precheckWrite(c, r, &o, pendingWrite{n, put.RequestID, &put.Options})
+	if e != nil || outcome == writeRejected {
 		return e
 	}
-	if found == unhindered {
-		put.Context = writeContext(r.Method, r.Header, put.Context, got.Object.Context())
+	if outcome == writeAllowed {
+		put.Context = effectiveContext(r.Method, r.Header, put.Context, got.Object.Context())
 	}
-	if n := keptBytes(got.Object); n > 0 && c.ReserveBody(int(n)) != nil {
+	if n := precheckReservation(got.Object); n > 0 && c.ReserveBody(int(n)) != nil {
 		return web.OutOfMemory()
 	}
-	if put.Value, e = g.body(c, r); e != nil {
+	if put.Value, e = g.readValue(c, r); e != nil {
 		return e
 	}
-	if found == overtaken {
-		if e := anotherWrite(got.Object, &put); e != nil {
+	if outcome == writeSuperseded {
+		if e := checkRequestIDReuse(got.Object, &put); e != nil {
 			return e
 		}
-		done, err := g.doneBefore(r.Context(), &put, got.Receipt)
+		done, err := g.supersededPutResult(r.Context(), &put, got.Receipt)
 		if err != nil {
 			return c.CoordinatorError(err, done.Receipt, false)
 		}
-		return g.stored(c, r, &o, &put, done)
+		return g.sendPutResponse(c, r, &o, &put, done)
 	}
 	done, err := g.cfg.Coordinator.Put(r.Context(), put)
 	if err != nil {
 		return c.CoordinatorError(g.withWriteHint(err, web.OpPut, &o, put.Options), done.Receipt, put.Timeout > 0)
 	}
 	c.ReceiptNotes += expiresNote(&put, got.Object, done.Object)
-	return g.stored(c, r, &o, &put, done)
+	return g.sendPutResponse(c, r, &o, &put, done)
 }
 
-// anotherWrite refuses a put whose Idempotency-Key belongs to another write, as far as the object shows that.
-func anotherWrite(o vclock.Object, put *quorum.PutRequest) *web.Error {
+// checkRequestIDReuse returns a 422 error if the object shows that the put's request id was used
+// for a different write.
+func checkRequestIDReuse(o vclock.Object, put *quorum.PutRequest) *web.Error {
 	w := vclock.Write{RequestID: put.RequestID, ContentType: put.ContentType, Meta: put.Meta, Value: put.Value}
 	if !o.Contradicts(&w) {
 		return nil
@@ -73,9 +74,10 @@ func anotherWrite(o vclock.Object, put *quorum.PutRequest) *web.Error {
 	return web.NewError(http.StatusUnprocessableEntity, web.BadHeader, web.RequestIDReused)
 }
 
-// doneBefore returns the result of a put whose first try was stored, and replaced since. To write it again would bring the
-// old value back. receipt is that of the read that found this.
-func (g *Group) doneBefore(ctx context.Context, put *quorum.PutRequest, receipt quorum.Receipt) (quorum.PutResult, error) {
+// supersededPutResult returns the result for the retry of a put whose value has since been
+// replaced. It writes nothing, because that would resurrect the old value. It reads the current
+// object only for returnbody, and otherwise returns the precheck's receipt.
+func (g *Group) supersededPutResult(ctx context.Context, put *quorum.PutRequest, receipt quorum.Receipt) (quorum.PutResult, error) {
 	if !put.ReturnBody {
 		return quorum.PutResult{Receipt: receipt}, nil
 	}
@@ -83,38 +85,39 @@ func (g *Group) doneBefore(ctx context.Context, put *quorum.PutRequest, receipt 
 	return quorum.PutResult{Object: got.Object, Receipt: got.Receipt}, err
 }
 
-// prepare reads everything of a write but its body.
-func (g *Group) prepare(c *web.Context, r *http.Request) (o object, put quorum.PutRequest, e *web.Error) {
+// preparePut builds the coordinator's request from the path, query and headers of a put. It does
+// not read the body.
+func (g *Group) preparePut(c *web.Context, r *http.Request) (o objectRequest, put quorum.PutRequest, e *web.Error) {
 	given := web.HeaderValue(r.Header, "Content-Type")
 	if given == "" {
 		return o, put, web.NewError(http.StatusBadRequest, web.BadHeader, "Missing Content-Type request header")
 	}
-	if o, e = g.object(c, r); e != nil {
+	if o, e = g.parseObjectRequest(c, r); e != nil {
 		return o, put, e
 	}
-	if put.Meta, e = metadata(r.Header, g.cfg.MaxMetadataBytes); e != nil {
+	if put.Meta, e = parseMetadata(r.Header, g.cfg.MaxMetadataBytes); e != nil {
 		return o, put, e
 	}
-	if o.name, e = idempotencyKey(r.Header); e != nil {
+	if o.idempotencyKey, e = parseIdempotencyKey(r.Header); e != nil {
 		return o, put, e
 	}
-	if put.RequestID, e = requestID(r.Header); e != nil {
+	if put.RequestID, e = parseRequestID(r.Header); e != nil {
 		return o, put, e
 	}
 	if e = g.router.CheckType(o.key); e != nil {
 		return o, put, e
 	}
 	if o.key.Key == "" {
-		o.key.Key, o.chosen = chosenKey(o.key, o.name), true
+		o.key.Key, o.keyGenerated = generateKey(o.key, o.idempotencyKey), true
 	}
-	if o.name != "" {
-		put.RequestID = namedRequest(namesPut, o.key, o.name)
+	if o.idempotencyKey != "" {
+		put.RequestID = deriveRequestID(purposePut, o.key, o.idempotencyKey)
 	}
-	put.Attempt = attempts(r.Header)
+	put.Attempt = parseAttempt(r.Header)
 	if e = g.bindContexts(&o); e != nil {
 		return o, put, e
 	}
-	if put.Context, _, e = causalContext(r.Header, o.bind); e != nil {
+	if put.Context, _, e = parseContext(r.Header, o.bind); e != nil {
 		return o, put, e
 	}
 	stored, ok := web.ParseContentType(given)
@@ -122,15 +125,16 @@ func (g *Group) prepare(c *web.Context, r *http.Request) (o object, put quorum.P
 		return o, put, web.NewError(http.StatusUnsupportedMediaType, web.BadHeader,
 			strconv.Quote(given)+" is not a valid media type for the Content-type header.\n")
 	}
-	put.Key, put.ContentType, put.ReturnBody, put.Options = o.key, stored, o.params.returnBody, g.options(&o)
-	put.Expiry, e = expiry(r.Header, o.ttl)
+	put.Key, put.ContentType, put.ReturnBody, put.Options = o.key, stored, o.params.returnBody, g.quorumOptions(&o)
+	put.Expiry, e = computeExpiry(r.Header, o.ttl)
 	return o, put, e
 }
 
-// stored answers a write that was acknowledged.
-func (g *Group) stored(c *web.Context, r *http.Request, o *object, put *quorum.PutRequest, done quorum.PutResult) *web.Error {
-	if o.chosen {
-		c.Header()["Location"] = []string{location(c, o.key)}
+// sendPutResponse responds to an acknowledged put, and includes the resulting object if returnbody
+// is set.
+func (g *Group) sendPutResponse(c *web.Context, r *http.Request, o *objectRequest, put *quorum.PutRequest, done quorum.PutResult) *web.Error {
+	if o.keyGenerated {
+		c.Header()["Location"] = []string{locationHeader(c, o.key)}
 	}
 	if !put.ReturnBody {
 		h := web.NewHeaders(c)
@@ -138,43 +142,44 @@ func (g *Group) stored(c *web.Context, r *http.Request, o *object, put *quorum.P
 		h.Set("Content-Type", put.ContentType)
 		h.Set("Vary", "Accept-Encoding")
 		status := http.StatusNoContent
-		if o.chosen {
+		if o.keyGenerated {
 			status = http.StatusCreated
 		}
 		c.Send(status)
 		return nil
 	}
 	v := newView(o.key, done.Object, put.Lossy, o.bind, done.Receipt)
-	c.ReceiptNotes += v.resolve(o.how)
+	c.ReceiptNotes += v.mergeSiblings(o.resolve)
 	switch {
 	case c.FormatJSON:
-		return storedAsJSON(c, &v, o.chosen)
-	case !v.exists(): // the value is stored, but has expired, or has lost against a concurrent delete
+		return storedAsJSON(c, &v, o.keyGenerated)
+	case !v.exists(): // The value was stored, but has expired or lost against a concurrent delete.
 		h := web.NewHeaders(c)
 		h.SetReceipt(v.receipt)
 		h.Set("X-Riak-Vclock", v.context)
 		h.Set("X-Riak-Deleted", "true")
 		c.Send(http.StatusNoContent)
 		return nil
-	case len(v.shown) > 1:
-		form, _ := siblingForm(web.HeaderValue(r.Header, "Accept"), asMultipart)
+	case len(v.visible) > 1:
+		form, _ := negotiateSiblings(web.HeaderValue(r.Header, "Accept"), asMultipart)
 		return sendSiblings(c, &v, form)
-	case o.chosen:
-		return g.sendValue(c, http.StatusCreated, &v, &v.shown[0], v.etag(), unpacked)
-	case len(v.shown[0].Value) == 0:
-		return g.sendValue(c, http.StatusNoContent, &v, &v.shown[0], v.etag(), unpacked)
+	case o.keyGenerated:
+		return g.sendValue(c, http.StatusCreated, &v, &v.visible[0], v.etag(), gzipNever)
+	case len(v.visible[0].Value) == 0:
+		return g.sendValue(c, http.StatusNoContent, &v, &v.visible[0], v.etag(), gzipNever)
 	}
-	return g.sendValue(c, http.StatusOK, &v, &v.shown[0], v.etag(), unpacked)
+	return g.sendValue(c, http.StatusOK, &v, &v.visible[0], v.etag(), gzipNever)
 }
 
-// causalContext reads the context that a client sends back. It refuses a damaged one: the write would make siblings
-// without it, and could hide values with it.
-func causalContext(h http.Header, bind binding) (clock vclock.Clock, has bool, e *web.Error) {
+// parseContext decodes the header X-Riak-Vclock. has is false if the header is absent. A corrupt
+// context or one of another key is an error: ignoring it would create siblings, and using it could
+// overwrite unseen values.
+func parseContext(h http.Header, bind contextBinding) (clock vclock.Clock, has bool, e *web.Error) {
 	text := web.HeaderValue(h, "X-Riak-Vclock")
 	if text == "" {
 		return nil, false, nil
 	}
-	clock, err := vclock.DecodeContext(text, bind.to)
+	clock, err := vclock.DecodeContext(text, bind.keyHash)
 	switch {
 	case err == nil:
 		return clock, true, nil
@@ -185,8 +190,9 @@ func causalContext(h http.Header, bind binding) (clock vclock.Clock, has bool, e
 	return nil, false, web.BadRequest(web.BadContext, "X-Riak-Vclock is corrupt; send the header exactly as a read returned it")
 }
 
-// requestID is the client's own name of the write, by which a retry is recognized; zero without one.
-func requestID(h http.Header) (id vclock.RequestID, e *web.Error) {
+// parseRequestID decodes the header X-Cartwheel-Request-Id, by which replicas recognize a retry.
+// The id is zero if the header is absent.
+func parseRequestID(h http.Header) (id vclock.RequestID, e *web.Error) {
 	text := web.HeaderValue(h, "X-Cartwheel-Request-Id")
 	if text == "" {
 		return id, nil
@@ -199,11 +205,11 @@ func requestID(h http.Header) (id vclock.RequestID, e *web.Error) {
 	return id, web.BadRequest(web.BadHeader, "X-Cartwheel-Request-Id must be 32 hexadecimal digits, not all of them zero")
 }
 
-// attempts returns the number of this try, as the client counts them. It is 0 if the client does not; then the write may
-// have been sent before.
-func attempts(h http.Header) int {
+// parseAttempt returns the client's attempt number from the header X-Cartwheel-Attempt. It returns
+// 0 if the header is missing or invalid, in which case the write may be a retry.
+func parseAttempt(h http.Header) int {
 	text := web.HeaderValue(h, "X-Cartwheel-Attempt")
-	if text == "" { // by far the most frequent, and an error costs memory
+	if text == "" { // This is the common case, in which Atoi would allocate an error.
 		return 0
 	}
 	n, err := strconv.Atoi(text)
@@ -213,17 +219,17 @@ func attempts(h http.Header) int {
 	return max(n, 0)
 }
 
-// chosenKey returns the key of an object that comes without one: 26 random letters and digits. With an Idempotency-Key each
-// try gets the same key.
-func chosenKey(bucket ring.Key, name string) string {
-	if name != "" {
-		return namedKey(bucket, name)
+// generateKey returns a key of 26 letters and digits for an object that is posted without one. The
+// key is random, unless an Idempotency-Key makes it the same for every retry.
+func generateKey(bucket ring.Key, idempotencyKey string) string {
+	if idempotencyKey != "" {
+		return deriveObjectKey(bucket, idempotencyKey)
 	}
 	return rand.Text()
 }
 
-// location is the path of a key chosen here, with the type if the request had one.
-func location(c *web.Context, k ring.Key) string {
+// locationHeader returns the path of a newly generated key, in the same form as the request's path.
+func locationHeader(c *web.Context, k ring.Key) string {
 	path := objectPath(k, isLegacy(c))
 	if c.PathVar("type") != "" {
 		return "/types/" + web.EncodeSegment(k.Type) + path
@@ -231,9 +237,10 @@ func location(c *web.Context, k ring.Key) string {
 	return path
 }
 
-// body reads the value. One that is too long is refused without taking memory for it.
-func (g *Group) body(c *web.Context, r *http.Request) ([]byte, *web.Error) {
-	// HTTP/1.0 has no chunks, and net/http takes whatever comes without a length for an empty body.
+// readValue reads the body of a put and verifies Content-MD5 if it is present. If the declared
+// length exceeds the limit, it fails without allocating memory for the value.
+func (g *Group) readValue(c *web.Context, r *http.Request) ([]byte, *web.Error) {
+	// HTTP/1.0 has no chunked encoding, and net/http would treat a body without a length as empty.
 	if !r.ProtoAtLeast(1, 1) && len(r.Header["Content-Length"]) == 0 {
 		return nil, web.BadRequest(web.BadBody, "an HTTP/1.0 write must have a Content-Length header")
 	}

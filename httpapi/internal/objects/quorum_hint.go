@@ -9,14 +9,14 @@ import (
 	"cartwheel/quorum"
 )
 
-// withWriteHint attaches advice to the error of a put or delete whose quorum was invalid or was not reached.
-// Only failed writes get here.
-func (g *Group) withWriteHint(err error, as *web.Op, o *object, options quorum.Options) error {
-	usesRW := as == web.OpDelete && !o.params.r.Set && !o.params.w.Set
+// withWriteHint attaches advice to the error of a put or delete whose quorum was invalid or was not
+// reached. It returns other errors unchanged.
+func (g *Group) withWriteHint(err error, op *web.Op, o *objectRequest, options quorum.Options) error {
+	usesRW := op == web.OpDelete && !o.params.r.Set && !o.params.w.Set
 	if invalid, ok := errors.AsType[*quorum.LevelError](err); ok && usesRW && (invalid.Level == "R" || invalid.Level == "W") {
 		return web.WithHint(err, "For a delete, rw sets both r and w.\n")
 	}
-	if invalid, ok := errors.AsType[*quorum.LevelError](err); ok && fromProperties(o, invalid.Level) {
+	if invalid, ok := errors.AsType[*quorum.LevelError](err); ok && isBucketQuorum(o, invalid.Level) {
 		return web.WithHint(err, "The request does not set this quorum, so it is a property of the bucket or its type; correct that property.\n")
 	}
 	missed, ok := errors.AsType[*quorum.UnsatisfiedError](err)
@@ -49,10 +49,11 @@ func (g *Group) withWriteHint(err error, as *web.Op, o *object, options quorum.O
 		"but a write on fewer replicas is more easily lost or missed by a read.\n")
 }
 
-// fromProperties reports whether the W, DW or PW of a write is the bucket's, because the request does not set it.
-func fromProperties(o *object, level string) bool {
+// isBucketQuorum reports whether the named quorum (W, DW or PW) comes from the bucket's properties,
+// because the request does not set it.
+func isBucketQuorum(o *objectRequest, level string) bool {
 	p := &o.params
-	return p.consistency <= asBucketSays && (level == "W" && !p.w.Set && !p.rw.Set || level == "DW" && !p.dw.Set || level == "PW" && !p.pw.Set)
+	return p.consistency <= consistencyDefault && (level == "W" && !p.w.Set && !p.rw.Set || level == "DW" && !p.dw.Set || level == "PW" && !p.pw.Set)
 }
 
 // smallerWSuffices reports whether the replicas that a failed write reached satisfy everything except W and DW.
@@ -74,11 +75,11 @@ func replicasFor(l quorum.Level, n int) int {
 }
 
 // dwSource names what sets the dw of a write explicitly. It returns "" if dw follows w.
-func (g *Group) dwSource(o *object) string {
+func (g *Group) dwSource(o *objectRequest) string {
 	switch named := o.params.consistency; {
 	case o.params.dw.Set:
 		return "The request"
-	case named > asBucketSays:
+	case named > consistencyDefault:
 		return "The parameter consistency=" + consistencyNames[named]
 	case !g.cfg.Properties.Set().Bucket(o.key.Type, o.key.Bucket).DWFollowsW:
 		return "A property of the bucket or its type"

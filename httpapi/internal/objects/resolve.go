@@ -10,9 +10,9 @@ import (
 	"cartwheel/vclock"
 )
 
-// rule turns a bucket's way to resolve siblings into the function of package resolve.
-func rule(how props.Resolve) resolve.How {
-	switch how {
+// resolveRule maps a value of the property resolve to the corresponding rule of package resolve.
+func resolveRule(mode props.Resolve) resolve.How {
+	switch mode {
 	case props.ResolveLWW:
 		return resolve.LWW
 	case props.ResolveUnion:
@@ -25,57 +25,62 @@ func rule(how props.Resolve) resolve.How {
 	return resolve.ShowAll
 }
 
-// resolve puts one value in the place of siblings, if the rule fits them, and returns what the
-// receipt says of it, "" if all are shown as before. The context still covers all siblings, so
-// that the next write with it replaces them. The entity tag is one of rule and set: it changes
-// when a sibling comes or goes, even if the value stays.
-func (v *view) resolve(how props.Resolve) (note string) {
-	if how == props.ResolveSiblings || len(v.shown) < 2 || how != props.ResolveLWW && anyCoded(v.shown) {
+// mergeSiblings replaces the view's siblings by one merged value, if the mode can merge them. It
+// returns the receipt note, or "" if the view is unchanged. The context still covers all siblings,
+// so the next write replaces them. The ETag changes whenever the set of siblings changes, even if
+// the merged value does not.
+func (v *view) mergeSiblings(how props.Resolve) (note string) {
+	if how == props.ResolveSiblings || len(v.visible) < 2 || how != props.ResolveLWW && hasEncodedValue(v.visible) {
 		return ""
 	}
-	one, ok := resolve.Siblings(rule(how), v.shown)
+	one, ok := resolve.Siblings(resolveRule(how), v.visible)
 	if !ok {
 		return ""
 	}
-	for i := range v.shown { // Last-Modified does not go back when the greatest value is an old one
-		one.Time = max(one.Time, v.shown[i].Time)
+	// Use the latest time, so that Last-Modified does not go back if an old value wins.
+	for i := range v.visible {
+		one.Time = max(one.Time, v.visible[i].Time)
 	}
 	if how == props.ResolveUnion || how == props.ResolveJSONMerge {
-		one.Expiry = lastExpiry(v.shown) // a part of it lives until then
+		one.Expiry = lastExpiry(v.visible) // Part of the merged value lives until then.
 	}
-	v.shown = []vclock.Sibling{one}
-	v.tag = resolvedTag(how, v.digest())
+	v.visible = []vclock.Sibling{one}
+	v.mergedETag = resolvedTag(how, v.siblingsDigest())
 	return " resolved=" + how.String()
 }
 
+// resolvedTag returns the quoted ETag of a merged value, given the digest of its siblings.
 func resolvedTag(how props.Resolve, digest uint64) string {
 	return `"` + how.String() + "." + strconv.FormatUint(digest, 16) + `"`
 }
 
-// resolvedTags are those of all values that a rule could make of these siblings. Whether it fits them does
-// not matter: where it does not, nobody was shown its tag.
+// resolvedTags returns the ETag of the merged value for every mode, or nil without siblings.
+// Including modes that cannot merge these siblings is harmless, because no client has received
+// their ETags.
 func (v *view) resolvedTags() (tags []string) {
-	if len(v.shown) < 2 {
+	if len(v.visible) < 2 {
 		return nil
 	}
-	digest := v.digest()
+	digest := v.siblingsDigest()
 	for how := props.ResolveSiblings + 1; how <= props.ResolveJSONMerge; how++ {
 		tags = append(tags, resolvedTag(how, digest))
 	}
 	return tags
 }
 
-// anyCoded reports whether a value is stored compressed, so that its bytes are not the text that
-// its content type names.
-func anyCoded(s []vclock.Sibling) bool {
+// hasEncodedValue reports whether any sibling is stored with a Content-Encoding, so that its bytes
+// cannot be parsed as its content type.
+func hasEncodedValue(s []vclock.Sibling) bool {
 	for i := range s {
-		if coding := meta(&s[i], metaCoding); coding != "" && !strings.EqualFold(coding, "identity") {
+		if coding := metaValue(&s[i], metaCoding); coding != "" && !strings.EqualFold(coding, "identity") {
 			return true
 		}
 	}
 	return false
 }
 
+// setResolve parses the parameter resolve into o. It returns an error message, or "" if the value
+// is valid.
 func setResolve(o *web.Optional[props.Resolve], name, value string) string {
 	if value == "default" {
 		return ""

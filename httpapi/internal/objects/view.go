@@ -15,73 +15,79 @@ import (
 	"cartwheel/vclock"
 )
 
-// view is an object as one request sees it.
+// view is an object as one response presents it, after expiry and last-write-wins have been
+// applied.
 type view struct {
-	key     ring.Key
-	object  vclock.Object
-	shown   []vclock.Sibling // one tombstone alone means deleted; none means missing
-	context string           // "" if the object is missing
-	tag     string           // of a value that was resolved, quoted; else ""
-	receipt quorum.Receipt
-	expired int         // values that are hidden, as they have ended
-	ended   vclock.Time // when the last of them did
+	key        ring.Key
+	object     vclock.Object
+	visible    []vclock.Sibling // empty if the object is missing, and one tombstone if it is deleted
+	context    string           // the encoded context, or "" if the object is missing
+	mergedETag string           // the quoted ETag if siblings were merged, and otherwise ""
+	receipt    quorum.Receipt
+	expired    int         // the number of values that are hidden because they have expired
+	expiredAt  vclock.Time // when the last of those values expired
 }
 
-// newView picks the siblings that are shown. bind ties the context to cluster and key.
-func newView(key ring.Key, o vclock.Object, lossy bool, bind binding, receipt quorum.Receipt) view {
+// newView selects the siblings of o that a response shows. It hides expired values, and keeps only
+// the winner if lastWriteWins is true.
+func newView(key ring.Key, o vclock.Object, lastWriteWins bool, bind contextBinding, receipt quorum.Receipt) view {
 	v := view{key: key, object: o, receipt: receipt}
 	if !o.Missing() {
 		v.context = bind.encode(o.Context())
 	}
 	o = v.hideExpired()
-	v.shown = o.Siblings
-	if lossy && len(o.Siblings) > 1 {
+	v.visible = o.Siblings
+	if lastWriteWins && len(o.Siblings) > 1 {
 		winner, _ := o.Winner()
-		v.shown, v.ended = []vclock.Sibling{winner}, 0 // the end of a loser changes nothing
-	} else if !lossy {
-		v.shown = o.Shown()
+		// The expiry of a losing sibling does not modify the visible value.
+		v.visible, v.expiredAt = []vclock.Sibling{winner}, 0
+	} else if !lastWriteWins {
+		v.visible = o.Shown()
 	}
 	return v
 }
 
-// exists reports whether there is a live value.
-func (v *view) exists() bool { return len(v.shown) > 0 && !v.shown[0].Deleted }
+// exists reports whether the view has a live value.
+func (v *view) exists() bool { return len(v.visible) > 0 && !v.visible[0].Deleted }
 
-// etag is the quoted tag of the one value, or of the whole set. The dot in the latter keeps
-// it apart from every sibling's.
+// etag returns the quoted ETag of the single value, the merged value or the set of siblings. The
+// prefix "set." keeps the last kind distinct from the ETag of any sibling.
 func (v *view) etag() string {
 	switch {
-	case v.tag != "":
-		return v.tag
-	case len(v.shown) == 1:
-		return quotedTag(&v.shown[0])
+	case v.mergedETag != "":
+		return v.mergedETag
+	case len(v.visible) == 1:
+		return quotedTag(&v.visible[0])
 	}
-	return `"set.` + strconv.FormatUint(v.digest(), 16) + `"`
+	return `"set.` + strconv.FormatUint(v.siblingsDigest(), 16) + `"`
 }
 
-// digest names the set of values. It changes when one of them ends, though the object does not.
-func (v *view) digest() uint64 { return v.object.Digest() + uint64(v.expired) }
+// siblingsDigest returns a hash that identifies the set of values. It also changes when a value
+// expires, although the stored object does not.
+func (v *view) siblingsDigest() uint64 { return v.object.Digest() + uint64(v.expired) }
 
 func quotedTag(s *vclock.Sibling) string { return `"` + s.Dot.Tag() + `"` }
 
-// modified is when a value was last written or ended, in whole seconds, as the header can say it.
-func (v *view) modified() time.Time {
-	t := v.ended
-	for i := range v.shown {
-		t = max(t, v.shown[i].Time)
+// lastModified returns when a value was last written or expired, truncated to seconds as in an HTTP
+// date.
+func (v *view) lastModified() time.Time {
+	t := v.expiredAt
+	for i := range v.visible {
+		t = max(t, v.visible[i].Time)
 	}
 	return t.Wall().Truncate(time.Second)
 }
 
-// validators are those that a write is judged by.
-func (v *view) validators() validators {
+// writeValidators returns the attributes with which the conditional headers of a write are
+// compared.
+func (v *view) writeValidators() validators {
 	if !v.exists() {
 		return validators{context: v.context}
 	}
-	return validators{exists: true, etag: v.etag(), others: v.resolvedTags(), modified: v.modified(), context: v.context}
+	return validators{exists: true, etag: v.etag(), resolvedETags: v.resolvedTags(), modified: v.lastModified(), context: v.context}
 }
 
-// httpDate is t.Format(http.TimeFormat), which would parse its layout for every answer.
+// httpDate is a faster t.Format(http.TimeFormat), which would parse its layout for every response.
 func httpDate(t time.Time) string {
 	year, month, day := t.Date()
 	if year < 0 || year > 9999 {
@@ -97,8 +103,8 @@ func httpDate(t time.Time) string {
 	return string(b)
 }
 
-// meta returns the value of the first pair with that name, "" without one.
-func meta(s *vclock.Sibling, name string) string {
+// metaValue returns the value of the sibling's first metadata pair with this name, or "".
+func metaValue(s *vclock.Sibling, name string) string {
 	for i := range s.Meta {
 		if s.Meta[i].Name == name {
 			return s.Meta[i].Value
@@ -107,13 +113,14 @@ func meta(s *vclock.Sibling, name string) string {
 	return ""
 }
 
-func typeOf(s *vclock.Sibling) string {
+// contentTypeOf returns the sibling's content type, which defaults to application/octet-stream.
+func contentTypeOf(s *vclock.Sibling) string {
 	return cmp.Or(s.ContentType, "application/octet-stream")
 }
 
-// notFound answers for a missing or deleted object. The context of a deleted one lets a new
-// write replace the tombstone.
-func notFound(c *web.Context, v *view) {
+// sendNotFound responds with 404 for a missing or deleted object. For a deleted object it includes
+// the context, with which a new write can replace the tombstone.
+func sendNotFound(c *web.Context, v *view) {
 	h := web.NewHeaders(c)
 	h.SetReceipt(v.receipt)
 	if v.context != "" {
@@ -123,25 +130,26 @@ func notFound(c *web.Context, v *view) {
 	c.Text(http.StatusNotFound, "not found\n")
 }
 
-// sendValue answers with one sibling of v under the entity tag that it has there.
-func (g *Group) sendValue(c *web.Context, status int, v *view, s *vclock.Sibling, etag string, packing packing) *web.Error {
+// sendValue responds with the sibling s of v, its metadata and the given ETag. It returns an error
+// only if the response budget is exhausted.
+func (g *Group) sendValue(c *web.Context, status int, v *view, s *vclock.Sibling, etag string, mode gzipMode) *web.Error {
 	if status != http.StatusNoContent {
-		if e := hold(c, v); e != nil {
+		if e := reserveResponseMemory(c, v); e != nil {
 			return e
 		}
 	}
 	h := web.NewHeaders(c)
-	c.Inert = web.IsInert(typeOf(s))
+	c.Inert = web.IsInert(contentTypeOf(s))
 	h.SetReceipt(v.receipt)
 	h.Set("X-Riak-Vclock", v.context)
 	h.Set("ETag", etag)
-	h.Set("Last-Modified", httpDate(max(s.Time, v.ended).Wall()))
+	h.Set("Last-Modified", httpDate(max(s.Time, v.expiredAt).Wall()))
 	if s.Expiry != 0 {
 		h.Set(web.ExpiresHeader, FormatExpiry(s.Expiry))
 	}
-	h.Set("Content-Type", typeOf(s))
+	h.Set("Content-Type", contentTypeOf(s))
 	h.Set("Vary", "Accept-Encoding")
-	h.Set("Link", links(v.key.Bucket, s, isLegacy(c)))
+	h.Set("Link", linkHeader(v.key.Bucket, s, isLegacy(c)))
 	header := c.Header()
 	for _, p := range s.Meta {
 		switch {
@@ -156,14 +164,15 @@ func (g *Group) sendValue(c *web.Context, status int, v *view, s *vclock.Sibling
 			h.Set(p.Name, p.Value)
 		}
 	}
-	g.sendValueBody(c, status, &h, etag, s.Value, packing)
+	g.sendValueBody(c, status, &h, etag, s.Value, mode)
 	return nil
 }
 
-// sendSiblings answers with all values of v, or their tags.
-func sendSiblings(c *web.Context, v *view, as form) *web.Error {
-	if as != asText {
-		if e := hold(c, v); e != nil {
+// sendSiblings responds with 300 and either all values of v or their vtags. It returns an error
+// only if the response budget is exhausted.
+func sendSiblings(c *web.Context, v *view, format siblingFormat) *web.Error {
+	if format != asText {
+		if e := reserveResponseMemory(c, v); e != nil {
 			return e
 		}
 	}
@@ -171,25 +180,25 @@ func sendSiblings(c *web.Context, v *view, as form) *web.Error {
 	h.SetReceipt(v.receipt)
 	h.Set("X-Riak-Vclock", v.context)
 	h.Set("ETag", v.etag())
-	h.Set("Last-Modified", httpDate(v.modified()))
+	h.Set("Last-Modified", httpDate(v.lastModified()))
 	h.Set("Vary", "Accept, Accept-Encoding")
-	if as == asText {
+	if format == asText {
 		b := []byte("Siblings:\n")
-		for i := range v.shown {
-			b = append(append(b, v.shown[i].Dot.Tag()...), '\n')
+		for i := range v.visible {
+			b = append(append(b, v.visible[i].Dot.Tag()...), '\n')
 		}
 		h.Set("Content-Type", "text/plain")
 		c.Send(http.StatusMultipleChoices, b)
 		return nil
 	}
-	boundary := newBoundary(v.shown, rand.Text)
+	boundary := newBoundary(v.visible, rand.Text)
 	h.Set("Content-Type", "multipart/mixed; boundary="+boundary)
-	c.Send(http.StatusMultipleChoices, parts(v, boundary, isLegacy(c))...)
+	c.Send(http.StatusMultipleChoices, multipartBody(v, boundary, isLegacy(c))...)
 	return nil
 }
 
-// newBoundary returns a boundary that occurs in none of the values: they are sent as they
-// are, so nothing else would keep them apart. random returns another text at each call.
+// newBoundary returns a multipart boundary that occurs in none of the values, which are sent
+// unescaped. random must return a different string on each call.
 func newBoundary(shown []vclock.Sibling, random func() string) string {
 	for {
 		boundary := random()
@@ -203,15 +212,15 @@ func newBoundary(shown []vclock.Sibling, random func() string) string {
 	}
 }
 
-// parts returns a multipart body in pieces; the values are not copied. old says which form
-// its paths have.
-func parts(v *view, boundary string, old bool) [][]byte {
-	pieces := make([][]byte, 0, 2*len(v.shown)+1)
-	for i := range v.shown {
-		s := &v.shown[i]
+// multipartBody returns the siblings of v as the pieces of a multipart body, without copying the
+// values. legacy selects the path form of the links.
+func multipartBody(v *view, boundary string, legacy bool) [][]byte {
+	pieces := make([][]byte, 0, 2*len(v.visible)+1)
+	for i := range v.visible {
+		s := &v.visible[i]
 		b := append(make([]byte, 0, 256), "\r\n--"+boundary+"\r\n"...)
-		b = appendField(b, "Content-Type", typeOf(s))
-		b = appendField(b, "Link", links(v.key.Bucket, s, old))
+		b = appendField(b, "Content-Type", contentTypeOf(s))
+		b = appendField(b, "Link", linkHeader(v.key.Bucket, s, legacy))
 		b = appendField(b, "Etag", s.Dot.Tag())
 		b = appendField(b, "Last-Modified", httpDate(s.Time.Wall()))
 		if s.Expiry != 0 {
@@ -234,7 +243,8 @@ func parts(v *view, boundary string, old bool) [][]byte {
 	return append(pieces, []byte("\r\n--"+boundary+"--\r\n"))
 }
 
-// appendField appends one header line. Line ends inside the value would start a new one.
+// appendField appends one header line of a multipart part. It replaces line breaks in the value by
+// spaces, because they would start a new header.
 func appendField(b []byte, name, value string) []byte {
 	b = append(append(b, name...), ": "...)
 	for i := range len(value) {

@@ -20,17 +20,17 @@ func TestBoundary(t *testing.T) {
 
 // TestEveryWordHasItsRule checks that each word of package props means something.
 func TestEveryWordHasItsRule(t *testing.T) {
-	v := view{object: vclock.Object{}, shown: []vclock.Sibling{
+	v := view{object: vclock.Object{}, visible: []vclock.Sibling{
 		{ContentType: "application/json", Value: []byte("1")}, {ContentType: "application/json", Value: []byte("2")}}}
 	seen := map[any]string{}
 	for how := range props.ResolveJSONMerge + 1 {
-		if other, ok := seen[rule(how)]; ok {
+		if other, ok := seen[resolveRule(how)]; ok {
 			t.Errorf("%s does what %s does", how, other)
 		}
-		seen[rule(how)] = how.String()
+		seen[resolveRule(how)] = how.String()
 	}
-	if note := v.resolve(props.ResolveJSONMerge + 1); note != "" || len(v.shown) != 2 {
-		t.Errorf("an unknown word: %q, %v", note, v.shown)
+	if note := v.mergeSiblings(props.ResolveJSONMerge + 1); note != "" || len(v.visible) != 2 {
+		t.Errorf("an unknown word: %q, %v", note, v.visible)
 	}
 }
 

@@ -9,27 +9,31 @@ import (
 	"cartwheel/internal/server/auth"
 )
 
-// caller is who has sent a request. It is zero if the node checks nothing.
+// caller identifies the sender of a request. It is the zero value if the node checks neither tokens
+// nor rate limits.
 type caller struct {
 	auth.Client
 	policy *auth.Policy
-	token  *auth.Token // nil if the caller has proved nothing
-	denial *denial     // why it has not; nil also if the mode is off
+	token  *auth.Token // nil if the caller is not authenticated
+	denial *denial     // why token is nil; also nil if authentication is off
 
-	observed bool // the request is counted as one that require would refuse
+	observed bool // the request has already been logged in observe mode
 }
 
-func (cl *caller) enforced() bool { return cl.policy != nil && cl.policy.Mode == auth.Require }
+// isEnforced reports whether the node rejects requests that lack a permission, rather than only
+// logging them.
+func (cl *caller) isEnforced() bool { return cl.policy != nil && cl.policy.Mode == auth.Require }
 
-// stranger reports whether the caller lacks a token where one is required.
-func (cl *caller) stranger() bool { return cl.enforced() && cl.token == nil }
+// isAnonymous reports whether the node requires a token and the caller has no valid one.
+func (cl *caller) isAnonymous() bool { return cl.isEnforced() && cl.token == nil }
 
-// denial is why a request is not let in. Its texts never repeat what the client has sent, which may be a secret.
+// denial describes why a request is rejected. Its texts never quote the client's input, because the
+// input may contain a secret.
 type denial struct {
-	status int
-	reason Reason
-	why    string // for the operator
-	text   string // for the client
+	status    int
+	reason    Reason
+	logReason string // for the audit log
+	text      string // for the response
 }
 
 var (
@@ -52,37 +56,43 @@ var (
 		"this node does not require tokens, so it serves Go profiles (pprof) only to clients on the same machine\n"}
 )
 
-func (rt *Router) identify(r *http.Request) caller {
+// identifyCaller authenticates the sender of a request under the current policy. It rejects
+// nothing: a failure is recorded in the result, and admitRequest decides whether the failure
+// matters.
+func (rt *Router) identifyCaller(r *http.Request) caller {
 	p := rt.cfg.Access.Policy()
 	if p == nil {
 		return caller{}
 	}
 	cl := caller{policy: p}
-	cl.Address = address(r)
+	cl.Address = remoteHost(r)
 	if p.Mode == auth.Off {
 		return cl
 	}
-	if cl.token, cl.denial = rt.credentials(p, r); cl.token != nil {
+	if cl.token, cl.denial = rt.findToken(p, r); cl.token != nil {
 		cl.Name = cl.token.Name
 	}
-	if len(r.Header["Authorization"]) > 0 && !private(r) {
-		cl.token, cl.denial = nil, plainToken // the name stays: the operator must learn which token to replace
+	if len(r.Header["Authorization"]) > 0 && !isSecureChannel(r) {
+		// The name is kept, because the operator needs to know which token was exposed.
+		cl.token, cl.denial = nil, plainToken
 	}
 	return cl
 }
 
-// credentials finds the token of a request. The header wins over a certificate, which may be that of a proxy.
-func (rt *Router) credentials(p *auth.Policy, r *http.Request) (*auth.Token, *denial) {
+// findToken returns the token that a request presents, or why it presents no valid one. The
+// Authorization header takes precedence over a client certificate, because the certificate may
+// belong to a proxy.
+func (rt *Router) findToken(p *auth.Policy, r *http.Request) (*auth.Token, *denial) {
 	values := r.Header["Authorization"]
 	switch {
 	case len(values) > 1:
 		return nil, malformedToken
 	case len(values) == 0 && rt.cfg.Guard.CORSOrigin(r) != "" && rt.cfg.Guard.Embedded(r):
-		return nil, noToken // the browser's client certificate does not count
+		return nil, noToken // A browser's client certificate does not authenticate a CORS request.
 	case rt.cfg.Guard.Embedded(r) && !strings.HasPrefix(strings.ToLower(HeaderValue(r.Header, "Authorization")), "bearer "):
-		return nil, foreignPage // a browser adds all other credentials by itself
+		return nil, foreignPage // A browser adds any credential except a bearer token automatically.
 	case len(values) == 1:
-		return authorization(p, r, values[0])
+		return tokenFromHeader(p, r, values[0])
 	case r.TLS != nil && rt.cfg.ClientName != nil:
 		if name := rt.cfg.ClientName(r.TLS); name != "" {
 			return tokenOr(p.ByName(name), unknownCertificate)
@@ -91,7 +101,8 @@ func (rt *Router) credentials(p *auth.Policy, r *http.Request) (*auth.Token, *de
 	return nil, noToken
 }
 
-func authorization(p *auth.Policy, r *http.Request, value string) (*auth.Token, *denial) {
+// tokenFromHeader looks up the token in the value of a Bearer or Basic Authorization header.
+func tokenFromHeader(p *auth.Policy, r *http.Request, value string) (*auth.Token, *denial) {
 	if scheme, secret, _ := strings.Cut(value, " "); strings.EqualFold(scheme, "Bearer") {
 		return tokenOr(p.BySecret(strings.TrimSpace(secret)), unknownToken)
 	}
@@ -99,13 +110,14 @@ func authorization(p *auth.Policy, r *http.Request, value string) (*auth.Token, 
 	if !ok {
 		return nil, malformedToken
 	}
-	t := p.BySecret(strings.TrimSpace(secret)) // "echo | base64" adds a newline
+	t := p.BySecret(strings.TrimSpace(secret)) // "echo | base64" appends a newline to the secret.
 	if t != nil && t.Name != user {
 		return nil, wrongUser
 	}
 	return tokenOr(t, unknownToken)
 }
 
+// tokenOr returns t, or the given denial if t is nil.
 func tokenOr(t *auth.Token, otherwise *denial) (*auth.Token, *denial) {
 	if t == nil {
 		return nil, otherwise
@@ -113,39 +125,42 @@ func tokenOr(t *auth.Token, otherwise *denial) (*auth.Token, *denial) {
 	return t, nil
 }
 
-// address is that of the connection. Anybody can write X-Forwarded-For.
-func address(r *http.Request) string {
+// remoteHost returns the address of the connection without its port. It ignores X-Forwarded-For,
+// which any client can forge.
+func remoteHost(r *http.Request) string {
 	if host, _, err := net.SplitHostPort(r.RemoteAddr); err == nil {
 		return host
 	}
 	return r.RemoteAddr
 }
 
-func loopback(r *http.Request) bool {
-	ip, err := netip.ParseAddr(address(r))
+func isFromLoopback(r *http.Request) bool {
+	ip, err := netip.ParseAddr(remoteHost(r))
 	return err == nil && ip.IsLoopback()
 }
 
-// private reports whether a secret may come this way. The word of a proxy that has ended TLS is enough: a client that
-// forges it gains nothing but leave to expose its own token.
-func private(r *http.Request) bool {
-	if r.TLS != nil || loopback(r) {
+// isSecureChannel reports whether a request may carry a secret, because it uses TLS or the loopback
+// interface. X-Forwarded-Proto from a proxy that terminates TLS is trusted, since a client that
+// forges the header only exposes its own token.
+func isSecureChannel(r *http.Request) bool {
+	if r.TLS != nil || isFromLoopback(r) {
 		return true
 	}
 	first, _, _ := strings.Cut(HeaderValue(r.Header, "X-Forwarded-Proto"), ",")
 	return strings.EqualFold(strings.TrimSpace(first), "https")
 }
 
-// local reports whether a program on this machine has sent a request, and no proxy that shows itself. HTTP/1.0 is how nginx does.
-func local(r *http.Request) bool {
+// isDirectLocal reports whether a request comes from this machine and shows no sign of a proxy.
+// HTTP/1.0 counts as such a sign, because nginx uses it by default.
+func isDirectLocal(r *http.Request) bool {
 	for _, name := range [...]string{"Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Proto", "X-Real-Ip"} {
 		if len(r.Header[name]) > 0 {
 			return false
 		}
 	}
-	return loopback(r) && r.ProtoAtLeast(1, 1)
+	return isFromLoopback(r) && r.ProtoAtLeast(1, 1)
 }
 
 // IsAnonymous reports whether the node requires tokens and the caller has no valid one. Only the
 // handlers of Public routes see such callers.
-func (c *Context) IsAnonymous() bool { return c.caller.stranger() }
+func (c *Context) IsAnonymous() bool { return c.caller.isAnonymous() }

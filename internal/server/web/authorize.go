@@ -12,90 +12,100 @@ import (
 	"cartwheel/internal/server/ui"
 )
 
-// admit is the one place where a request is let in. It comes before every handler, so a refusal tells nothing of what
+// admitRequest checks the caller's permission and, for requests about buckets, the rate limit. The
+// router calls it before every handler, so a rejection does not reveal whether a bucket or key
 // exists.
-func (c *Context) admit(need Permission, r *http.Request) *Error {
-	if need == AdminProcess && !c.caller.enforced() && (!local(r) || c.router.cfg.Guard.Embedded(r)) {
-		return c.deny(notLocal, r)
+func (c *Context) admitRequest(perm Permission, r *http.Request) *Error {
+	if perm == AdminProcess && !c.caller.isEnforced() && (!isDirectLocal(r) || c.router.cfg.Guard.Embedded(r)) {
+		return c.denyRequest(notLocal, r)
 	}
-	// A browser that asks for "/" is only led to the page, which asks for the token itself.
-	if c.caller.policy == nil || need == Public || r.URL.Path == "/" && ui.Wanted(r) {
+	// A browser that requests "/" is only redirected to the web console, which asks for the token.
+	if c.caller.policy == nil || perm == Public || r.URL.Path == "/" && ui.Wanted(r) {
 		return nil
 	}
-	if e := c.Authorize(need, r); e != nil || !need.aboutBuckets() {
+	if e := c.Authorize(perm, r); e != nil || !perm.isBucketScoped() {
 		return e
 	}
-	return c.limit(r)
+	return c.checkRateLimit(r)
 }
 
-// Authorize refuses a caller that lacks a right. In the mode observe it only takes note.
+// Authorize returns an error if the caller lacks the permission for the request's bucket. In
+// observe mode it logs the violation and returns nil. The router has already checked the route's
+// own permission, so a handler calls Authorize only if it needs a further one.
 func (c *Context) Authorize(need Permission, r *http.Request) *Error {
 	cl := &c.caller
 	d := cl.denial
-	if cl.token != nil && !need.heldBy(cl.token, need.subject(c, r)) {
-		d = &denial{http.StatusForbidden, Forbidden, "beyond its role or buckets", need.lackedBy(cl.token)}
+	if cl.token != nil && !need.isGrantedTo(cl.token, need.targetKey(c, r)) {
+		d = &denial{http.StatusForbidden, Forbidden, "beyond its role or buckets", need.deniedMessage(cl.token)}
 	}
 	if d == nil {
 		return nil
 	}
-	if cl.enforced() {
-		return c.deny(d, r)
+	if cl.isEnforced() {
+		return c.denyRequest(d, r)
 	}
-	if !cl.observed { // a batch asks again for each write
+	if !cl.observed { // A batch calls Authorize for each write, but is logged only once.
 		cl.observed = true
-		c.router.cfg.Access.Observed(cl.Client, d.why, c.start)
-		c.router.cfg.Access.Refused(c.event(r, "observed", d.why, d.status))
+		c.router.cfg.Access.Observed(cl.Client, d.logReason, c.start)
+		c.router.cfg.Access.Refused(c.auditEvent(r, "observed", d.logReason, d.status))
 	}
 	return nil
 }
 
-func (c *Context) limit(r *http.Request) *Error {
+// checkRateLimit counts the request against the caller's rate limit, and returns a 429 error if the
+// limit is exceeded.
+func (c *Context) checkRateLimit(r *http.Request) *Error {
 	wait := c.router.cfg.Access.Admit(c.caller.Client, c.start)
 	if wait == 0 {
 		return nil
 	}
 	c.Header()["Retry-After"] = []string{strconv.Itoa(int(math.Ceil(wait.Seconds())))}
 	text := fmt.Sprintf("rate limit exceeded: this node allows each client %d requests per second; try again later\n", c.caller.policy.Rate)
-	return c.deny(&denial{http.StatusTooManyRequests, RateLimited, "too many requests", text}, r)
+	return c.denyRequest(&denial{http.StatusTooManyRequests, RateLimited, "too many requests", text}, r)
 }
 
-// Charge counts further operations of an admitted request against the caller's limit.
+// Charge counts additional operations of an admitted request, such as the lines of a batch, against
+// the caller's rate limit.
 func (c *Context) Charge(operations int) {
 	if c.caller.policy != nil {
 		c.router.cfg.Access.Charge(c.caller.Client, time.Now(), operations)
 	}
 }
 
-func (c *Context) deny(d *denial, r *http.Request) *Error {
+// denyRequest sets the response headers that a denial requires, writes the denial to the audit log,
+// and returns it as an error.
+func (c *Context) denyRequest(d *denial, r *http.Request) *Error {
 	switch d.status {
 	case http.StatusUnauthorized:
-		c.Header().Set("WWW-Authenticate", challenge(r))
+		c.Header().Set("WWW-Authenticate", authChallenge(r))
 	case http.StatusUpgradeRequired:
 		c.Header().Set("Upgrade", "TLS/1.2, HTTP/1.1")
 		c.Header().Add("Connection", "Upgrade")
 	}
 	if c.caller.policy != nil {
-		c.router.cfg.Access.Refused(c.event(r, "refused", d.why, d.status))
+		c.router.cfg.Access.Refused(c.auditEvent(r, "refused", d.logReason, d.status))
 	}
 	return NewError(d.status, d.reason, d.text)
 }
 
-// challenge is Riak's, which makes browsers and libraries send a password. Neither the node's page wants that, nor
-// anybody on a connection that others can read.
-func challenge(r *http.Request) string {
-	if len(r.Header["X-Requested-With"]) > 0 || !private(r) {
+// authChallenge returns the WWW-Authenticate header of a 401 response. Riak's Basic challenge makes
+// browsers and libraries send a password. The web console and clients on insecure connections get a
+// Bearer challenge instead, which has no such effect.
+func authChallenge(r *http.Request) string {
+	if len(r.Header["X-Requested-With"]) > 0 || !isSecureChannel(r) {
 		return `Bearer realm="cartwheel"`
 	}
 	return `Basic realm="Riak"`
 }
 
-// audit records an admin's request after its answer. One that has none has panicked.
-func (c *Context) audit(r *http.Request) {
-	c.router.cfg.Access.Acted(c.event(r, "allowed", "", cmp.Or(c.status, http.StatusInternalServerError)))
+// auditAdminRequest writes a completed admin request to the audit log. A request without a status
+// has panicked, and is logged as 500.
+func (c *Context) auditAdminRequest(r *http.Request) {
+	c.router.cfg.Access.Acted(c.auditEvent(r, "allowed", "", cmp.Or(c.status, http.StatusInternalServerError)))
 }
 
-func (c *Context) event(r *http.Request, outcome, why string, status int) auth.Event {
+func (c *Context) auditEvent(r *http.Request, outcome, reason string, status int) auth.Event {
 	return auth.Event{Client: c.caller.Client, Time: c.start, Method: r.Method, Target: r.URL.RequestURI(),
 		RequestID: cmp.Or(HeaderValue(r.Header, "X-Cartwheel-Request-Id"), HeaderValue(r.Header, "X-Request-Id")),
-		Outcome:   outcome, Why: why, Status: status}
+		Outcome:   outcome, Why: reason, Status: status}
 }

@@ -9,38 +9,41 @@ import (
 	"strconv"
 )
 
-// maxDropped is how much of an unwanted body is read. The server closes the connection of a client that sends more, most
-// likely before the client has read the answer.
-const maxDropped = 64 << 20
+// maxDiscardBytes limits how much of an unused request body is read and discarded. If a client
+// sends more, the server closes the connection, probably before the client has read the response.
+const maxDiscardBytes = 64 << 20
 
-// unwanted returns the body if it is to be read to its end before the answer. Many clients send the whole request before
-// they read, and would see a broken pipe instead of a refusal.
+// discardableBody returns the request body if it must be read to its end before the response is
+// sent. Many clients send the whole request before they read, and would otherwise see a broken pipe
+// instead of the error.
 //
-// It returns nil if the client gets its answer at once: there is no body, the client waits for leave to send it (Expect), or
-// the body is longer than maxDropped.
-func unwanted(r *http.Request) io.Reader {
-	if r.ContentLength == 0 || r.ContentLength > maxDropped || len(r.Header["Expect"]) > 0 {
+// It returns nil if there is no body, if the client waits for "100 Continue", or if the body is
+// longer than maxDiscardBytes.
+func discardableBody(r *http.Request) io.Reader {
+	if r.ContentLength == 0 || r.ContentLength > maxDiscardBytes || len(r.Header["Expect"]) > 0 {
 		return nil
 	}
 	return r.Body
 }
 
-// dropBody reads what is left of the body. It takes no longer than the server lets any body take.
-func (c *Context) dropBody() {
+// discardBody reads and discards the rest of the request body. The server's timeout for bodies
+// limits how long this takes.
+func (c *Context) discardBody() {
 	if c.unread != nil {
-		_, _ = io.CopyN(io.Discard, c.unread, maxDropped) // the server meets the same error, and closes
+		_, _ = io.CopyN(io.Discard, c.unread, maxDiscardBytes) // After an error, the server fails too and closes the connection.
 		c.unread = nil
 	}
 }
 
-// BodyError answers for a body that could not be read.
+// BodyError converts an error of ReadBody into a response error. If the body is truncated,
+// malformed or too slow, it also marks the connection for closing.
 func (c *Context) BodyError(err error) *Error {
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return NewError(http.StatusRequestEntityTooLarge, ValueTooLarge,
 			"the value is larger than the limit of "+strconv.FormatInt(tooLarge.Limit, 10)+" bytes\n")
 	}
 	switch {
-	case errors.Is(err, errNoRoom):
+	case errors.Is(err, errBodyBudgetExhausted):
 		return TryLater(Overloaded, "this node's memory budget for request bodies is used up by other requests; try again later\n")
 	case errors.Is(err, context.Canceled):
 		return NewError(StatusClientClosed, BadBody, "the client closed the connection\n")
@@ -52,7 +55,9 @@ func (c *Context) BodyError(err error) *Error {
 	return BadRequest(BadBody, "the request body is truncated or malformed")
 }
 
-// ReadBody returns the whole body, or *http.MaxBytesError if it is longer than limit.
+// ReadBody reads the whole request body, and counts a large body against the body budget until the
+// request finishes. It returns an *http.MaxBytesError if the body is longer than limit. Pass any
+// error to Context.BodyError.
 func ReadBody(c *Context, r *http.Request, limit int64) (b []byte, err error) {
 	n := r.ContentLength
 	switch {
@@ -61,55 +66,61 @@ func ReadBody(c *Context, r *http.Request, limit int64) (b []byte, err error) {
 	case n == 0:
 		return nil, nil
 	}
-	c.unread = r.Body // reading gives a client with Expect leave to send, so the rest may have to be dropped
+	// Reading sends "100 Continue" to a client that waits for it, so the rest may have to be
+	// discarded.
+	c.unread = r.Body
 	if n > 0 {
-		b, err = c.readLength(r.Body, int(n))
+		b, err = c.readKnownLength(r.Body, int(n))
 	} else {
 		b, err = io.ReadAll(chunkedBody{http.MaxBytesReader(nil, r.Body, limit), c})
 	}
 	if err != nil {
-		c.dropTaken() // the client may take a minute for the rest, which is dropped
+		// Release the memory now, because discarding the rest of the body can take a minute.
+		c.releaseBodyBudget()
 		return nil, err
 	}
 	c.unread = nil
 	return b, nil
 }
 
-var errNoRoom = errors.New("the memory budget for request bodies is used up")
+var errBodyBudgetExhausted = errors.New("the memory budget for request bodies is used up")
 
-// ReserveBody counts n bytes of a body.
+// ReserveBody reserves n bytes of the body budget until the request finishes. It returns an error
+// if the budget is exhausted.
 func (c *Context) ReserveBody(n int) error {
 	if !c.router.BodyBudget.Take(int64(n)) {
-		return errNoRoom
+		return errBodyBudgetExhausted
 	}
-	c.taken += int64(n)
+	c.bodyBytes += int64(n)
 	return nil
 }
 
-// dropTaken gives back what reserve has taken.
-func (c *Context) dropTaken() {
-	if c.taken > 0 {
-		c.router.BodyBudget.Give(c.taken)
-		c.taken = 0
+// releaseBodyBudget returns everything that ReserveBody has reserved.
+func (c *Context) releaseBodyBudget() {
+	if c.bodyBytes > 0 {
+		c.router.BodyBudget.Give(c.bodyBytes)
+		c.bodyBytes = 0
 	}
 }
 
-// chunkedBody is a body of unknown length, counted as it comes.
+// chunkedBody reads a body of unknown length, and reserves the bytes from the body budget as they
+// arrive.
 type chunkedBody struct {
 	io.Reader
-	x *Context
+	ctx *Context
 }
 
 func (b chunkedBody) Read(p []byte) (int, error) {
 	n, err := b.Reader.Read(p)
-	if full := b.x.ReserveBody(n); full != nil {
+	if full := b.ctx.ReserveBody(n); full != nil {
 		return n, full
 	}
 	return n, err
 }
 
-// readLength reads n bytes.
-func (c *Context) readLength(r io.Reader, n int) ([]byte, error) {
+// readKnownLength reads a body of exactly n bytes. It reserves everything beyond the first
+// UncountedBytes from the body budget.
+func (c *Context) readKnownLength(r io.Reader, n int) ([]byte, error) {
 	b := make([]byte, min(n, UncountedBytes))
 	for at := 0; ; {
 		got, err := io.ReadFull(r, b[at:])
@@ -117,7 +128,8 @@ func (c *Context) readLength(r io.Reader, n int) ([]byte, error) {
 		if err != nil || at == n {
 			return b[:at], err
 		}
-		// The buffer grows with the bytes that have come, so a false Content-Length takes little memory.
+		// The buffer grows only as data arrives, so a false Content-Length cannot waste much
+		// memory.
 		size := min(n, 4*at)
 		if err := c.ReserveBody(size - len(b)); err != nil {
 			return nil, err

@@ -25,7 +25,7 @@ func TestRefusedBodiesTakeNoMemory(t *testing.T) {
 		if b, err := ReadBody(x, r, limit); err == nil || b != nil || x.unread == nil {
 			t.Errorf("%s: %d bytes, %v", name, len(b), err)
 		}
-		if n := a.BodyBudget.used.Load(); n != 0 || x.taken != 0 {
+		if n := a.BodyBudget.used.Load(); n != 0 || x.bodyBytes != 0 {
 			t.Errorf("%s: %d bytes are taken", name, n)
 		}
 	}

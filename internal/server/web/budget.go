@@ -9,34 +9,40 @@ import (
 )
 
 const (
-	// maxBodies by default bounds the memory of all bodies whose requests are not answered yet. A request whose body finds no room
-	// is 503.
+	// DefaultMaxBodyBytes is the default size of the body budget, which limits the memory of all
+	// request bodies in flight. A request whose body does not fit fails with 503.
 	DefaultMaxBodyBytes = 512 << 20
-	// maxAnswers bounds the memory of answers that are not sent yet. It is apart from maxBodies, so that slow readers do
-	// not stop writers.
+	// DefaultMaxResponseBytes is the default size of the response budget, which limits the memory
+	// of unsent responses. The two budgets are separate so that slow readers cannot block writers.
 	DefaultMaxResponseBytes = 256 << 20
-	// firstBytes of each body and answer are not counted, as the number of connections bounds them. So small requests cost
-	// nothing here. A body gets more memory only when its first bytes have come.
+	// UncountedBytes is how much memory a body or response may use without a reservation. The
+	// connection limit already bounds that memory, and small requests avoid the cost of the
+	// budgets.
 	UncountedBytes = 64 << 10
-	// Only merges make an object beyond oversized. It may have a budget to itself, however small, or nobody could read it.
+	// OversizedBytes is the size that an object can only exceed through the merging of siblings. A
+	// larger object may exceed a budget if nothing else is reserved, because it could otherwise
+	// never be read.
 	OversizedBytes = 16 << 20
 
-	// A client has answerTime for a large answer, and a second more for each slowestReader bytes. Then it is cut off.
-	answerTime    = 10 * time.Second
-	slowestReader = 128 << 10
+	// A client has baseReadTime to read a large response, plus one second for each
+	// minReadBytesPerSecond bytes. After that, the server closes the connection.
+	baseReadTime          = 10 * time.Second
+	minReadBytesPerSecond = 128 << 10
 
 	// ChunkTimeout is how long a client may take to read one chunk of a list or batch. It replaces the
 	// server's timeout for the whole response, which a long list would exceed.
 	ChunkTimeout = time.Minute
 )
 
-// Budget is memory that requests share. It implements quorum.Room.
+// Budget is a limit on memory that concurrent requests share. It is also the memory quota that the
+// coordinator charges for the objects it reads. It is safe for concurrent use.
 type Budget struct {
 	used  atomic.Int64
 	limit int64
 }
 
-// Take takes n bytes, or reports that they are not there.
+// Take reserves n bytes. It reserves nothing and returns false if they would exceed the limit,
+// unless n is larger than OversizedBytes and nothing else is reserved.
 func (b *Budget) Take(n int64) bool {
 	if used := b.used.Add(n); used > b.limit && (used > n || n <= OversizedBytes) {
 		b.used.Add(-n)
@@ -45,23 +51,25 @@ func (b *Budget) Take(n int64) bool {
 	return true
 }
 
+// Give releases n bytes that Take has reserved.
 func (b *Budget) Give(n int64) { b.used.Add(-n) }
 
-// TimeToRead is how long a client may take to read n bytes.
+// TimeToRead returns how long a client may take to read a response of n bytes.
 func TimeToRead(n int64) time.Duration {
-	return min(answerTime+time.Duration(n)*(time.Second/slowestReader), httpserver.AnswerTime)
+	return min(baseReadTime+time.Duration(n)*(time.Second/minReadBytesPerSecond), httpserver.AnswerTime)
 }
 
-// SetWriteTimeout moves the deadline of what is sent next.
+// SetWriteTimeout sets the connection's write deadline to d from now.
 func (c *Context) SetWriteTimeout(d time.Duration) {
-	// An error means that the writer has no deadline, as in a test.
+	// An error means that the writer does not support deadlines, as in tests.
 	_ = http.NewResponseController(c.ResponseWriter).SetWriteDeadline(time.Now().Add(d))
 }
 
-// ExtendWriteDeadline moves the deadline of what is sent next.
+// ExtendWriteDeadline gives the client ChunkTimeout from now to read the next part of the response.
 func (c *Context) ExtendWriteDeadline() { c.SetWriteTimeout(ChunkTimeout) }
 
-// SendChunk sends b at once, as one chunk.
+// SendChunk writes b and flushes it as one chunk. An error means that the client has disconnected
+// or is too slow.
 func (c *Context) SendChunk(b []byte) error {
 	c.ExtendWriteDeadline()
 	if _, err := c.Write(b); err != nil {
@@ -79,7 +87,7 @@ func (c *Context) ReserveResponse(n int64) bool {
 	if !c.router.ResponseBudget.Take(n) {
 		return false
 	}
-	c.held += n
+	c.responseBytes += n
 	c.SetWriteTimeout(TimeToRead(n))
 	return true
 }

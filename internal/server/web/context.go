@@ -35,20 +35,20 @@ type Context struct {
 	// the next request is likely to need, but must expect to find a value of another type.
 	Cache any
 
-	router *Router
-	match  mux.RouteMatch // its Vars are never nil
-	start  time.Time
-	caller caller
-	cors   bool      // CORS is enabled
-	origin string    // the origin of the requesting page, if CORS allows it
-	status int       // 0 until the header is written
-	unread io.Reader // the rest of the body, if it must be discarded before the response
-	taken  int64     // bytes reserved from Router.BodyBudget
-	held   int64     // bytes reserved from Router.ResponseBudget
+	router        *Router
+	match         mux.RouteMatch // its Vars are never nil
+	start         time.Time
+	caller        caller
+	cors          bool      // CORS is enabled
+	origin        string    // the origin of the requesting page, if CORS allows it
+	status        int       // 0 until the header is written
+	unread        io.Reader // the rest of the body, if it must be discarded before the response
+	bodyBytes     int64     // bytes reserved from Router.BodyBudget
+	responseBytes int64     // bytes reserved from Router.ResponseBudget
 
 	// These caches survive when the Context returns to the pool.
-	last      spelledReceipt
-	lastQuery cachedQueryCheck
+	lastReceipt cachedReceipt
+	lastQuery   cachedQueryCheck
 }
 
 // Pattern returns the path template that the request matched, or "" if it matched none.
@@ -84,72 +84,79 @@ func (c *Context) sendErrorDocument(status int, text string) {
 	c.JSON(status, doc)
 }
 
-// finish counts the request and gives x back. It logs a panic, and answers if nothing was sent yet. The process lives on:
-// other requests need its data.
+// finish releases the request's memory, records the request in the metrics, and returns c to the
+// pool. It must be deferred, because it also recovers from a handler's panic, which it logs and
+// turns into a 500 if possible. The process keeps running, since other requests need its data.
 func (c *Context) finish(r *http.Request) {
-	c.dropTaken()
-	if c.held > 0 {
-		c.router.ResponseBudget.Give(c.held)
+	c.releaseBodyBudget()
+	if c.responseBytes > 0 {
+		c.router.ResponseBudget.Give(c.responseBytes)
 	}
-	if v := recover(); v == http.ErrAbortHandler { // net/http cuts the connection, so that the answer is not taken for a whole one
+	// On this panic net/http closes the connection, so that the client cannot mistake the response
+	// for a complete one.
+	if v := recover(); v == http.ErrAbortHandler {
 		c.router.Metrics.Count(c.Op, c.status, time.Since(c.start))
 		panic(v)
 	} else if v != nil {
 		c.router.cfg.Logger.Error("panic", "method", r.Method, "path", r.URL.EscapedPath(), "err", fmt.Sprint(v), "stack", string(debug.Stack()))
 		if c.status != 0 {
 			c.router.Metrics.Count(c.Op, http.StatusInternalServerError, time.Since(c.start))
-			panic(http.ErrAbortHandler) // part of the answer is out: only a cut connection says that it is not whole
+			// Part of the response has been sent, so only a closed connection shows that it is
+			// incomplete.
+			panic(http.ErrAbortHandler)
 		}
 		c.Header()["Connection"] = []string{"close"}
 		c.Text(http.StatusInternalServerError, "Error:\ninternal error\n")
 	}
 	c.router.Metrics.Count(c.Op, c.status, time.Since(c.start))
-	c.release()
+	c.returnToPool()
 }
 
-// release gives x back, empty but for its map, its last receipt and its last query.
-func (c *Context) release() {
+// returnToPool resets c, except for its caches, and puts it back into the pool.
+func (c *Context) returnToPool() {
 	vars := c.match.Vars
 	clear(vars)
-	*c = Context{router: c.router, Cache: c.Cache, match: mux.RouteMatch{Vars: vars}, last: c.last, lastQuery: c.lastQuery}
+	*c = Context{router: c.router, Cache: c.Cache, match: mux.RouteMatch{Vars: vars}, lastReceipt: c.lastReceipt, lastQuery: c.lastQuery}
 	c.router.contexts.Put(c)
 }
 
-// WriteHeader notes the first status and passes it on, once the request has come to its end.
+// WriteHeader discards the rest of the request body, adds the security headers, and sends the
+// status.
 func (c *Context) WriteHeader(status int) {
-	c.dropBody()
-	c.begin(status)
+	c.discardBody()
+	c.startResponse(status)
 	c.ResponseWriter.WriteHeader(status)
 }
 
-// Write notes that the answer has begun and passes b on.
+// Write sends b as part of the response body. If no status has been set, the status is 200.
 func (c *Context) Write(b []byte) (int, error) {
-	c.begin(http.StatusOK)
+	c.startResponse(http.StatusOK)
 	return c.ResponseWriter.Write(b)
 }
 
-// Unwrap gives http.ResponseController the server's own writer.
+// Unwrap returns the server's own writer, for http.ResponseController.
 func (c *Context) Unwrap() http.ResponseWriter { return c.ResponseWriter }
 
-// countedByServer is up to which length of a body net/http sets Content-Length by itself. A header less is worth it: a map
-// with more than eight entries is slower.
-const countedByServer = 2000
+// maxAutoContentLength is the largest body for which net/http sets Content-Length itself. Omitting
+// the header is worthwhile, because a map with more than eight entries is slower.
+const maxAutoContentLength = 2000
 
-// Send writes header and body. A write error means that the client is gone, which the
-// server notices by itself.
+// Send writes the status and a body that consists of the given parts. It omits the body for HEAD.
+// It ignores write errors, which mean that the client has disconnected.
 func (c *Context) Send(status int, body ...[]byte) {
 	if status != http.StatusNoContent && status != http.StatusNotModified {
 		n := 0
 		for _, b := range body {
 			n += len(b)
 		}
-		// The server counts bodies that fit its buffer, and none of the answers to HEAD.
-		if n > countedByServer || c.Head {
+		// The server does not set the length of a larger body, or of any response to HEAD.
+		if n > maxAutoContentLength || c.Head {
 			c.Header()["Content-Length"] = []string{strconv.Itoa(n)}
 		}
 	}
 	if status == http.StatusNoContent && len(c.Header()["Content-Type"]) == 0 {
-		c.Header()["Content-Type"] = []string{"text/plain"} // of nothing: some clients look at it first
+		// Some clients read the content type before they check whether there is a body.
+		c.Header()["Content-Type"] = []string{"text/plain"}
 	}
 	c.WriteHeader(status)
 	if c.Head {
@@ -173,11 +180,12 @@ func (c *Context) Text(status int, text string) {
 	c.Send(status, []byte(text))
 }
 
-// JSON answers with v. It must be a value that encoding/json can encode.
+// JSON responds with v encoded as JSON. It panics if v cannot be encoded.
 func (c *Context) JSON(status int, v any) {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false) // addresses and arrows stay readable; nothing here is put into pages
+	// The output is never embedded in HTML, and is more readable without these escapes.
+	enc.SetEscapeHTML(false)
 	if err := enc.Encode(v); err != nil {
 		panic("httpapi: encode a response: " + err.Error())
 	}
@@ -185,32 +193,35 @@ func (c *Context) JSON(status int, v any) {
 	c.Send(status, b.Bytes())
 }
 
-// jsonError answers with {"error": text}, the form of everything that is not the object API.
+// jsonError responds with {"error": text}, which is the error format of all routes except objects.
 func (c *Context) jsonError(status int, text string) {
 	c.JSON(status, map[string]string{"error": text})
 }
 
-// SendError answers with a failure and counts it: in plain text, as clients of objects read it.
+// SendError counts e and sends it as plain text, which is the error format of objects. A handler
+// normally returns its error instead.
 func (c *Context) SendError(e *Error) {
 	c.RecordError(e)
 	c.Text(e.Status, e.Text)
 }
 
-// sendJSONError is refuse for the other resources.
+// sendJSONError counts e and sends it as {"error": "..."}.
 func (c *Context) sendJSONError(e *Error) {
 	c.RecordError(e)
 	c.jsonError(e.Status, strings.TrimSuffix(e.Text, "\n"))
 }
 
-// sendErrorAs is refuse if the request is about an object, else refuseJSON.
-func (c *Context) sendErrorAs(object bool, e *Error) {
-	if object {
+// sendErrorAs counts e and sends it as plain text or as JSON.
+func (c *Context) sendErrorAs(asText bool, e *Error) {
+	if asText {
 		c.SendError(e)
 	} else {
 		c.sendJSONError(e)
 	}
 }
 
+// RecordError counts e as a rejection, and sets Retry-After if the request may be retried. It is
+// for a handler that sends its own error response.
 func (c *Context) RecordError(e *Error) {
 	c.router.CountRejection(e)
 	if e.Retry {
@@ -218,6 +229,7 @@ func (c *Context) RecordError(e *Error) {
 	}
 }
 
+// CountRejection increments cartwheel_rejected_total for the reason of e, if e has one.
 func (rt *Router) CountRejection(e *Error) {
 	if e.Reason != 0 {
 		rt.Metrics.rejected[e.Reason].Inc()
@@ -226,17 +238,18 @@ func (rt *Router) CountRejection(e *Error) {
 
 const policyHeader = "Content-Security-Policy"
 
-// These protect every answer. Values are whatever a writer sent: opened in a browser they are shown, but no
-// script runs, nothing is loaded, and they are not of the node's origin. Nor is text taken for a page. Values of inert
-// types go without the first.
+// These header values protect users who open a stored value in a browser. The sandbox policy stops
+// the value from running scripts, loading resources or sharing the node's origin. nosniff stops the
+// browser from treating text as HTML. Values of inert types omit the policy.
 var (
 	// The Go client recognizes a node by this text, so it must not change.
 	sandbox = []string{"default-src 'none'; style-src 'unsafe-inline'; sandbox"}
 	nosniff = []string{"nosniff"}
 )
 
-// begin notes the first status and protects the answer. A page of the node's own keeps the policy that it has set.
-func (c *Context) begin(status int) {
+// startResponse records the status and adds the security and CORS headers. Only its first call has
+// an effect. It keeps a policy that the handler has set, as the web console does.
+func (c *Context) startResponse(status int) {
 	if c.status != 0 {
 		return
 	}
@@ -251,8 +264,9 @@ func (c *Context) begin(status int) {
 	}
 }
 
-// IsInert reports whether browsers that guess no types show or save such a value, and never run it. Parameters may change
-// that, so only whole texts count.
+// IsInert reports whether a browser only displays or saves a value of this content type, and never
+// executes it, provided that sniffing is disabled. Parameters could change that, so the whole
+// string must match.
 func IsInert(contentType string) bool {
 	switch contentType {
 	case "application/octet-stream", "application/json", "text/plain", "text/plain; charset=utf-8":

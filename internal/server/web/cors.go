@@ -7,11 +7,13 @@ import (
 )
 
 var (
-	// exposedHeaders are those that a page may read. The wildcard covers user metadata and index entries.
+	// exposedHeaders lists the response headers that a page may read. The wildcard covers user
+	// metadata and index entries.
 	exposedHeaders = []string{"X-Riak-Vclock, ETag, X-Cartwheel-Receipt, *"}
 
-	// corsHeaders are those that a page may send, besides X-Riak-* and X-Cartwheel-*. Headers that proxies set must stay out
-	// of this list, because the guard trusts X-Forwarded-Host and the check of tokens trusts X-Forwarded-Proto.
+	// corsHeaders lists the request headers that a page may send, besides X-Riak-* and
+	// X-Cartwheel-*. Headers that proxies set must stay out of this list, because the guard trusts
+	// X-Forwarded-Host and authentication trusts X-Forwarded-Proto.
 	corsHeaders = []string{
 		"accept", "accept-language", "authorization", "baggage", "cache-control", "content-encoding", "content-type",
 		"idempotency-key", "if-match", "if-modified-since", "if-none-match", "if-unmodified-since", "link", "pragma",
@@ -19,19 +21,19 @@ var (
 	}
 )
 
-// isPreflight reports whether a browser asks whether a page may send a request.
+// isPreflight reports whether r is a CORS preflight request.
 func isPreflight(r *http.Request) bool {
 	return r.Method == http.MethodOptions && len(r.Header["Access-Control-Request-Method"]) > 0
 }
 
-// preflight responds to the preflight request of an allowed origin. It needs no token, because browsers send none, so the
+// servePreflight responds to the preflight request of an allowed origin. It needs no token, because browsers send none, so the
 // response is the same for every path.
-func (c *Context) preflight(r *http.Request) {
-	if e := c.router.guard(r); e != nil {
+func (c *Context) servePreflight(r *http.Request) {
+	if e := c.router.checkOrigin(r); e != nil {
 		c.sendJSONError(e)
 		return
 	}
-	c.crowdedOut(r) // only to close a spare connection
+	c.exceedsConnLimit(r) // The result is ignored. The call only marks a spare connection for closing.
 	var allowed []string
 	for name := range strings.SplitSeq(strings.Join(r.Header["Access-Control-Request-Headers"], ","), ",") {
 		name = strings.ToLower(strings.TrimSpace(name))
@@ -51,7 +53,8 @@ func (c *Context) preflight(r *http.Request) {
 // addCORS adds the headers that let a page of an allowed origin read the response. It never allows credentials, so a page
 // cannot use a password or certificate that the browser has stored.
 func (c *Context) addCORS(h http.Header) {
-	h["Vary"] = append(slices.Clip(h["Vary"]), "Origin") // for every origin, or a cache could reuse the wrong response
+	// Every response needs this header, or a cache could reuse the response for another origin.
+	h["Vary"] = append(slices.Clip(h["Vary"]), "Origin")
 	if c.origin != "" {
 		h["Access-Control-Allow-Origin"] = []string{c.origin}
 		h["Access-Control-Expose-Headers"] = exposedHeaders

@@ -2,15 +2,15 @@ package web
 
 import "net/http"
 
-// Error is an answer that is not what was asked for.
+// Error describes an error response. A handler returns it, and the router counts and sends it.
 type Error struct {
 	Status int
-	Reason Reason // under which it is counted as rejected; 0 not at all
-	Text   string // ends in a newline where the object API wants one
-	Retry  bool   // the same request may succeed soon: say so in Retry-After
+	Reason Reason // the label in cartwheel_rejected_total; 0 is not counted
+	Text   string // the message; JSON responses omit a final newline
+	Retry  bool   // adds Retry-After, because the same request may succeed soon
 }
 
-// Reason is why a request was rejected, the label of a counter.
+// Reason says why a request was rejected. It labels the metric cartwheel_rejected_total.
 type Reason uint8
 
 const (
@@ -43,28 +43,29 @@ var reasonNames = [numReasons]string{
 	Unavailable: "unavailable", Unauthenticated: "unauthenticated", Forbidden: "forbidden", RateLimited: "rate",
 }
 
-// StatusClientClosed counts requests whose client went away before the answer. Nobody sees it.
+// StatusClientClosed is the status in the metrics for a request whose client disconnected before
+// the response.
 const StatusClientClosed = 499
 
-// BadRequest is a malformed request.
+// BadRequest returns a 400 error for a malformed request. It appends a newline to text.
 func BadRequest(r Reason, text string) *Error { return NewError(http.StatusBadRequest, r, text+"\n") }
 
-// NewError is a request that is not served, and would not be if it were sent again.
+// NewError returns an error for a request that would fail again if it were retried unchanged.
 func NewError(status int, r Reason, text string) *Error {
 	return &Error{Status: status, Reason: r, Text: text}
 }
 
-// TryLater is a request that cannot be served now.
+// TryLater returns a 503 error with Retry-After, for a request that may succeed later.
 func TryLater(r Reason, text string) *Error {
 	return &Error{Status: http.StatusServiceUnavailable, Reason: r, Text: text, Retry: true}
 }
 
-// NotReady answers object requests of a node without a ring.
+// NotReady returns the error for a request that needs the ring before the node has one.
 func NotReady() *Error {
 	return TryLater(Unavailable, "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200\n")
 }
 
-// OutOfMemory answers a read for which there is no memory.
+// OutOfMemory returns the error for a request whose object does not fit into the memory budget.
 func OutOfMemory() *Error {
 	return TryLater(Overloaded, "this node's memory budget for responses is used up by other requests; try again later\n")
 }

@@ -9,7 +9,7 @@ import (
 	"cartwheel/ring"
 )
 
-// QueryKey reads the key from the query.
+// QueryKey reads the query parameters type, bucket and key. Only type is optional.
 func QueryKey(r *http.Request) (ring.Key, *Error) {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	key := ring.Key{Type: cmp.Or(q.Get("type"), ring.DefaultType), Bucket: q.Get("bucket"), Key: q.Get("key")}
@@ -19,11 +19,12 @@ func QueryKey(r *http.Request) (ring.Key, *Error) {
 	return key, CheckKeyLength(key)
 }
 
-// MaxNameBytes bounds type, bucket and key together: they are part of every record and
-// message. Longer is 414.
+// MaxNameBytes limits the combined length of bucket type, bucket and key, because they are part of
+// every record and message.
 const MaxNameBytes = 4096
 
-// PathKey reads type, bucket and key ("" where the path has none) from the path.
+// PathKey decodes the path variables type, bucket and key. A missing type is the default type, and
+// a missing bucket or key is "". PathKey does not check that the type exists.
 func PathKey(c *Context) (ring.Key, *Error) {
 	k := ring.Key{Type: ring.DefaultType}
 	for _, part := range [...]struct {
@@ -43,7 +44,7 @@ func PathKey(c *Context) (ring.Key, *Error) {
 	return k, CheckKeyLength(k)
 }
 
-// CheckKeyLength refuses names that are too long.
+// CheckKeyLength returns a 414 error if the names in k exceed MaxNameBytes.
 func CheckKeyLength(k ring.Key) *Error {
 	if len(k.Type)+len(k.Bucket)+len(k.Key) <= MaxNameBytes {
 		return nil
@@ -52,7 +53,7 @@ func CheckKeyLength(k ring.Key) *Error {
 		"the bucket type, bucket and key together are longer than the limit of "+strconv.Itoa(MaxNameBytes)+" bytes\n")
 }
 
-// CheckType refuses bucket types that do not exist.
+// CheckType returns a 404 error if the bucket type of k does not exist.
 func (rt *Router) CheckType(k ring.Key) *Error {
 	if k.Type == ring.DefaultType || rt.cfg.HasType != nil && rt.cfg.HasType(k.Type) {
 		return nil

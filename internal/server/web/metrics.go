@@ -82,7 +82,7 @@ func (m *Metrics) Totals() timeseries.Totals {
 			if counter == nil {
 				continue
 			}
-			n := int64(measure(*counter).GetCounter().GetValue())
+			n := int64(readMetric(*counter).GetCounter().GetValue())
 			switch label {
 			case OpGet.Label:
 				t.Reads += n
@@ -95,21 +95,21 @@ func (m *Metrics) Totals() timeseries.Totals {
 		}
 	}
 	for _, op := range []*Op{OpGet, OpPut, OpDelete} {
-		t.Latency = t.Latency.Plus(latencyOf(measure(m.ops[op.Label].seconds).GetHistogram()))
+		t.Latency = t.Latency.Plus(latencyOf(readMetric(m.ops[op.Label].seconds).GetHistogram()))
 	}
 	return t
 }
 
-// measure reads an instrument of the Prometheus library.
-func measure(v any) *dto.Metric {
+// readMetric returns the current value of a Prometheus counter or histogram.
+func readMetric(v any) *dto.Metric {
 	var d dto.Metric
 	if err := v.(interface{ Write(*dto.Metric) error }).Write(&d); err != nil {
-		panic("httpapi: cannot read a metric: " + err.Error()) // it has no label that could be wrong
+		panic("httpapi: cannot read a metric: " + err.Error()) // Write fails only for invalid labels.
 	}
 	return &d
 }
 
-// latencyOf takes the counts out of a histogram, which has them added up.
+// latencyOf converts the cumulative buckets of a Prometheus histogram into one count per bucket.
 func latencyOf(h *dto.Histogram) timeseries.Latency {
 	l := make(timeseries.Latency, 0, timeseries.Bounds+1)
 	below := uint64(0)

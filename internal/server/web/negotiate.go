@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// HeaderValue returns all lines of a header as one list; "" without it. name is canonical.
+// HeaderValue returns all lines of a header joined by commas, or "" if the header is absent. name
+// must be in canonical form.
 func HeaderValue(h http.Header, name string) string {
 	switch v := h[name]; len(v) {
 	case 0:
@@ -18,7 +19,7 @@ func HeaderValue(h http.Header, name string) string {
 	}
 }
 
-// How closely an item of an Accept list fits.
+// These constants rank how specifically an entry of an Accept header matches a value.
 const (
 	MatchNone = iota
 	MatchWildcard
@@ -26,10 +27,10 @@ const (
 	MatchExact
 )
 
-// quality returns the weight, 0 to 1, that a list such as Accept gives to a value, and how
-// closely its best item fits. fit(item) says the latter. An empty list takes anything;
-// malformed weights count as 0.
-func quality(list string, fit func(item string) int) (q float64, closest int) {
+// bestQuality returns the q-value (0 to 1) of the most specific matching entry in a header such as
+// Accept, and that entry's rank. fit returns the rank of one entry. An empty list accepts
+// everything.
+func bestQuality(list string, fit func(item string) int) (q float64, closest int) {
 	if list == "" {
 		return 1, MatchWildcard
 	}
@@ -39,13 +40,14 @@ func quality(list string, fit func(item string) int) (q float64, closest int) {
 		if f <= closest {
 			continue
 		}
-		q, closest = weight(rest), f
+		q, closest = parseQValue(rest), f
 	}
 	return q, closest
 }
 
-// weight returns the q parameter of a list entry, 1 without one.
-func weight(parameters string) float64 {
+// parseQValue returns the q parameter of a list entry. It returns 1 if the parameter is missing,
+// and 0 if it is malformed.
+func parseQValue(parameters string) float64 {
 	for p := range strings.SplitSeq(parameters, ";") {
 		name, value, _ := strings.Cut(p, "=")
 		if !strings.EqualFold(strings.TrimSpace(name), "q") {
@@ -60,13 +62,14 @@ func weight(parameters string) float64 {
 	return 1
 }
 
-// MediaQuality is quality of a media type in an Accept header.
+// MediaQuality returns the q-value that an Accept header gives to a media type, and how
+// specifically the header matches the type.
 func MediaQuality(accept, media string) (q float64, closest int) {
-	if accept == "*/*" { // by far the most frequent
+	if accept == "*/*" { // This is by far the most common value.
 		return 1, MatchWildcard
 	}
 	major, _, _ := strings.Cut(media, "/")
-	return quality(accept, func(item string) int {
+	return bestQuality(accept, func(item string) int {
 		switch a, b, _ := strings.Cut(item, "/"); {
 		case strings.EqualFold(item, media):
 			return MatchExact
@@ -79,15 +82,17 @@ func MediaQuality(accept, media string) (q float64, closest int) {
 	})
 }
 
-// TokenQuality is quality of a charset or content coding.
+// TokenQuality returns the q-value that an Accept-Charset or Accept-Encoding header gives to a
+// token.
 func TokenQuality(list, token string) float64 {
 	q, _ := CodingQuality(list, token)
 	return q
 }
 
-// CodingQuality is tokenQuality with how closely the list names the token.
+// CodingQuality is like TokenQuality, but also returns how specifically the header matches the
+// token.
 func CodingQuality(list, token string) (q float64, closest int) {
-	return quality(list, func(item string) int {
+	return bestQuality(list, func(item string) int {
 		switch {
 		case strings.EqualFold(item, token):
 			return MatchExact
@@ -98,8 +103,8 @@ func CodingQuality(list, token string) (q float64, closest int) {
 	})
 }
 
-// ParseContentType brings a Content-Type into the form that is stored, "type/subtype" or
-// "type/subtype; charset=x". Other parameters are dropped.
+// ParseContentType normalizes a Content-Type header to "type/subtype" or "type/subtype; charset=x",
+// dropping other parameters. ok is false if v is not a valid media type.
 func ParseContentType(v string) (stored string, ok bool) {
 	media, rest, more := strings.Cut(v, ";")
 	media = strings.TrimSpace(media)
@@ -119,7 +124,8 @@ func ParseContentType(v string) (stored string, ok bool) {
 	return media, true
 }
 
-// IsToken reports whether s is a token of RFC 9110: not empty, no separators.
+// IsToken reports whether s is a token as defined by RFC 9110, which is non-empty and has no
+// separators.
 func IsToken(s string) bool {
 	for i := range len(s) {
 		if c := s[i]; c <= ' ' || c >= 0x7f || strings.IndexByte(`()<>@,;:\"/[]?={}`, c) >= 0 {

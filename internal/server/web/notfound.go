@@ -5,15 +5,16 @@ import (
 	"strings"
 )
 
-// absent answers a path that leads to no resource.
-func (c *Context) absent(r *http.Request) {
-	status, text := explainAbsent(r.URL.EscapedPath())
+// serveNotFound responds to a request whose path matches no route.
+func (c *Context) serveNotFound(r *http.Request) {
+	status, text := explainNotFound(r.URL.EscapedPath())
 	c.jsonError(status, text)
 }
 
-// explainAbsent says why there is nothing at a path that is canonical. What Riak has there and this program has
-// not is 501: clients take a 404 for an empty result, or for a counter that stands at 0.
-func explainAbsent(path string) (status int, text string) {
+// explainNotFound returns the status and message for a canonical path that matches no route. Riak
+// features that Cartwheel lacks get 501, because clients would interpret a 404 as an empty result
+// or as a counter of 0.
+func explainNotFound(path string) (status int, text string) {
 	s := strings.Split(path[1:], "/")
 	if len(s) > 2 && s[0] == "types" {
 		s = s[2:]

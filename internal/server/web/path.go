@@ -9,22 +9,23 @@ import (
 
 var errEscape = errors.New("malformed percent-encoding in the path")
 
-// canonical returns r with a path that the router can match segment by segment: it begins
-// with a slash, has no empty segments (they mean nothing) and is validly escaped. Escapes
-// stay: "%2F" is part of a key, never a separator, and "." and ".." are keys like others.
-// It returns r itself, which is the common case, or a shallow copy.
-func canonical(r *http.Request) (*http.Request, error) {
+// withCanonicalPath returns r with a path that the router can match segment by segment: it starts
+// with a slash, has no empty segments, and is validly escaped. Escapes are preserved, so "%2F" is
+// never a separator, and "." and ".." are ordinary segments. The result is usually r itself, and
+// otherwise a shallow copy.
+func withCanonicalPath(r *http.Request) (*http.Request, error) {
 	raw := r.URL.RawPath
 	if raw == "" {
 		raw = r.URL.EscapedPath()
 	}
-	// A raw path that net/url finds wrongly escaped (say, with a quote or with bytes above
-	// 127) is replaced by one made from the decoded path, where "%2F" is lost already.
+	// If net/url considers the raw path wrongly escaped, for example because it contains a quote or
+	// a byte above 127, EscapedPath re-encodes the decoded path. That would turn "%2F" into a
+	// slash.
 	valid := r.URL.RawPath == "" || r.URL.EscapedPath() == raw
 	if valid && strings.HasPrefix(raw, "/") && !strings.Contains(raw, "//") && (len(raw) == 1 || raw[len(raw)-1] != '/') {
 		return r, nil
 	}
-	path, err := rebuild(raw)
+	path, err := reencodePath(raw)
 	if err != nil {
 		return nil, err
 	}
@@ -39,8 +40,8 @@ func canonical(r *http.Request) (*http.Request, error) {
 	return &c, nil
 }
 
-// rebuild writes a path anew from its segments, without the empty ones.
-func rebuild(raw string) (string, error) {
+// reencodePath drops the empty segments of a raw path and re-encodes the remaining ones.
+func reencodePath(raw string) (string, error) {
 	var b strings.Builder
 	for segment := range strings.SplitSeq(raw, "/") {
 		if segment == "" {
@@ -59,8 +60,8 @@ func rebuild(raw string) (string, error) {
 	return b.String(), nil
 }
 
-// DecodeSegment decodes one path segment, once. A plus sign means a space, as Riak's
-// clients expect.
+// DecodeSegment percent-decodes one path segment. A plus sign means a space, as Riak's clients
+// expect.
 func DecodeSegment(s string) (string, error) {
 	if strings.IndexByte(s, '%') < 0 && strings.IndexByte(s, '+') < 0 {
 		return s, nil
@@ -72,12 +73,12 @@ func DecodeSegment(s string) (string, error) {
 	return d, nil
 }
 
-// EncodeSegment escapes everything but letters, digits and "-_.~", so that the result is one
-// segment for every client. decodeSegment is its inverse.
+// EncodeSegment percent-encodes everything except letters, digits and "-_.~", so that every client
+// treats the result as one segment. DecodeSegment is its inverse.
 func EncodeSegment(s string) string {
 	n := 0
 	for i := range len(s) {
-		if !unreserved(s[i]) {
+		if !isUnreserved(s[i]) {
 			n++
 		}
 	}
@@ -87,7 +88,7 @@ func EncodeSegment(s string) string {
 	const hex = "0123456789ABCDEF"
 	b := make([]byte, 0, len(s)+2*n)
 	for i := range len(s) {
-		if c := s[i]; unreserved(c) {
+		if c := s[i]; isUnreserved(c) {
 			b = append(b, c)
 		} else {
 			b = append(b, '%', hex[c>>4], hex[c&15])
@@ -96,6 +97,6 @@ func EncodeSegment(s string) string {
 	return string(b)
 }
 
-func unreserved(c byte) bool {
+func isUnreserved(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '-' || c == '_' || c == '.' || c == '~'
 }

@@ -34,7 +34,7 @@ func TestTemplate(t *testing.T) {
 	matched := 0
 	for _, pattern := range patterns {
 		own, theirs := mux.NewRouter().UseEncodedPath().SkipClean(true), mux.NewRouter().UseEncodedPath().SkipClean(true)
-		own.MatcherFunc(newTemplate(pattern).matcher).Handler(http.NotFoundHandler())
+		own.MatcherFunc(newTemplate(pattern).matchRequest).Handler(http.NotFoundHandler())
 		theirs.Handle(pattern, http.NotFoundHandler())
 		for range 5000 {
 			parts := strings.Split(pattern, "/")

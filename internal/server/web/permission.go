@@ -8,40 +8,55 @@ import (
 	"cartwheel/ring"
 )
 
-// Permission is what a route needs of its caller. Every route names one.
+// Permission is the access that a route requires of its caller. The order of the constants matters
+// to isBucketScoped and isAudited.
 type Permission uint8
 
 const (
-	Public            Permission = iota + 1
-	AnyToken                     // the answer names no bucket and no key
-	ReadType                     // some bucket of the path's type; the handler leaves out the others
-	ReadBucket                   // of the path
-	ReadQueriedBucket            // the bucket that the query names
-	WriteBucket                  // of the path
-	AdminBucket                  // of the path
-	AdminCluster                 // an admin of all buckets
-	AdminProcess                 // the same, and where no tokens are required, a caller on this machine
+	// Public needs no token.
+	Public Permission = iota + 1
+	// AnyToken needs a token of any role. The response must not reveal bucket names or keys.
+	AnyToken
+	// ReadType needs read access to at least one bucket of the path's type. The handler must omit
+	// the other buckets; see Context.RestrictedToken.
+	ReadType
+	// ReadBucket needs the read role for the bucket in the path.
+	ReadBucket
+	// ReadQueriedBucket needs the read role for the bucket that QueryKey finds in the query.
+	ReadQueriedBucket
+	// WriteBucket needs the write role for the bucket in the path.
+	WriteBucket
+	// AdminBucket needs the admin role for the bucket in the path.
+	AdminBucket
+	// AdminCluster needs the admin role for all buckets.
+	AdminCluster
+	// AdminProcess is like AdminCluster, but if the node requires no tokens, the caller must be on
+	// the same machine.
+	AdminProcess
 )
 
-// aboutBuckets reports whether the request names a type or a bucket. Only such requests are limited.
-func (need Permission) aboutBuckets() bool { return ReadType <= need && need <= AdminBucket }
+// isBucketScoped reports whether the permission applies to a bucket or bucket type. Only requests
+// with such a permission are rate limited.
+func (need Permission) isBucketScoped() bool { return ReadType <= need && need <= AdminBucket }
 
-// audited reports whether the request is recorded even if it is allowed.
-func (need Permission) audited() bool { return need >= AdminBucket }
+// isAudited reports whether requests with this permission are written to the audit log even if they
+// are allowed.
+func (need Permission) isAudited() bool { return need >= AdminBucket }
 
-// subject returns the key that a request is about. The handlers call the same functions, so no spelling can name one
-// bucket to the check and another to them. They also refuse what is malformed.
-func (need Permission) subject(c *Context, r *http.Request) (key ring.Key) {
+// targetKey returns the type and bucket that the permission is checked for. It uses the same
+// parsers as the handlers, so no encoding can make the check and the handler see different buckets.
+// Parse errors are left for the handler to report.
+func (need Permission) targetKey(c *Context, r *http.Request) (key ring.Key) {
 	if need == ReadQueriedBucket {
 		key, _ = QueryKey(r)
-	} else if need.aboutBuckets() {
+	} else if need.isBucketScoped() {
 		key, _ = PathKey(c)
 	}
 	return key
 }
 
-// heldBy is the rule.
-func (need Permission) heldBy(t *auth.Token, key ring.Key) bool {
+// isGrantedTo reports whether the token has this permission for the type and bucket of key.
+func (need Permission) isGrantedTo(t *auth.Token, key ring.Key) bool {
 	switch need {
 	case Public, AnyToken:
 		return true
@@ -59,8 +74,9 @@ func (need Permission) heldBy(t *auth.Token, key ring.Key) bool {
 	return false
 }
 
-// lackedBy tells a caller what its token has, and what it would need.
-func (need Permission) lackedBy(t *auth.Token) string {
+// deniedMessage returns the text of a 403 response, which compares the token's role with the
+// required one.
+func (need Permission) deniedMessage(t *auth.Token) string {
 	has, wanted := "all buckets", "the admin role for all buckets"
 	if len(t.Buckets) > 0 {
 		has = fmt.Sprint(t.Patterns())
@@ -78,9 +94,10 @@ func (need Permission) lackedBy(t *auth.Token) string {
 	return fmt.Sprintf("Permission denied: the token %s has the %s role for %s, but this request requires %s\n", t.Name, t.Role, has, wanted)
 }
 
-// RestrictedToken returns the caller's token if answers must leave out the names of buckets that it may not read, else nil.
+// RestrictedToken returns the caller's token if the response must omit the buckets that the token
+// may not read. It returns nil if the caller may see all buckets.
 func (c *Context) RestrictedToken() *auth.Token {
-	if !c.caller.enforced() || c.caller.token.AllowsAll(auth.Read) {
+	if !c.caller.isEnforced() || c.caller.token.AllowsAll(auth.Read) {
 		return nil
 	}
 	return c.caller.token

@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// Optional is a value that a request may leave out.
+// Optional is a value that a request may omit.
 type Optional[T any] struct {
 	Value T
 	Set   bool
 }
 
-// Or returns the value if it is set, else the other one.
+// Or returns the value if it is set, and otherwise other.
 func (o Optional[T]) Or(other T) T {
 	if o.Set {
 		return o.Value
@@ -23,11 +23,11 @@ func (o Optional[T]) Or(other T) T {
 	return other
 }
 
-// MalformedQuery is the problem of a query of which queryValues makes nothing.
+// MalformedQuery is the error message for a query that QueryValues cannot decode.
 const MalformedQuery = "Malformed percent-encoding in the query"
 
-// QueryValues finds the parameters with these names in a raw query, and puts their values at the same places. Of a
-// repeated parameter the first counts, others are ignored. ok is false if an escape is malformed.
+// QueryValues decodes a raw query, and stores the value of names[i] in values[i]. It ignores other
+// parameters, and uses the first value of a repeated one. ok is false if an escape is malformed.
 func QueryValues(raw string, names []string, values []Optional[string]) (ok bool) {
 	for raw != "" {
 		var pair string
@@ -47,7 +47,8 @@ func QueryValues(raw string, names []string, values []Optional[string]) (ok bool
 	return true
 }
 
-// JoinProblems joins problems for an error in JSON. A problem may have a second line with a hint.
+// JoinProblems joins the messages about invalid parameters into one line for a JSON error. A
+// message may have a second line with a hint.
 func JoinProblems(problems []string) string {
 	lines := make([]string, len(problems))
 	for i, problem := range problems {
@@ -56,6 +57,8 @@ func JoinProblems(problems []string) string {
 	return strings.Join(lines, "; ")
 }
 
+// SetBool parses the Boolean query parameter name into o. The value "default" leaves o unset.
+// SetBool returns an error message, or "" if the value is valid.
 func SetBool(o *Optional[bool], name, value string) string {
 	switch {
 	case strings.EqualFold(value, "true"):
@@ -69,14 +72,16 @@ func SetBool(o *Optional[bool], name, value string) string {
 	return ""
 }
 
-// IsTrue reports whether a value says yes, as programs write it: Python's True, PHP's 1. What else
-// there may be means no.
+// IsTrue reports whether a parameter's value means yes. It accepts the spellings of common
+// languages, such as Python's True and PHP's 1.
 func IsTrue(value string) bool {
 	return strings.EqualFold(value, "true") || value == "1" || strings.EqualFold(value, "yes")
 }
 
+// SetTimeout parses a timeout in milliseconds into o. It returns an error message, or "" if the
+// value is valid.
 func SetTimeout(o *Optional[time.Duration], value string) string {
-	// 32 bits of milliseconds are 24 days, which no request takes.
+	// A 32-bit number of milliseconds allows 24 days, which is more than any request needs.
 	ms, err := strconv.ParseInt(value, 10, 32)
 	if err != nil {
 		problem := "Bad timeout value " + strconv.Quote(value)

@@ -35,7 +35,7 @@ func (c *Context) checkQuery(rules *QueryRules, raw string) {
 	last := &c.lastQuery
 	check := last.check
 	if check.rules != rules || string(last.raw[:last.length]) != raw {
-		check = rules.check(raw, c.router.params)
+		check = rules.checkRawQuery(raw, c.router.params)
 		if len(raw) <= len(last.raw) {
 			last.check, last.length = check, copy(last.raw[:], raw)
 		}
@@ -46,10 +46,11 @@ func (c *Context) checkQuery(rules *QueryRules, raw string) {
 	}
 }
 
-// check examines a raw query. It allocates nothing for a query without escapes that causes no warning.
-func (r *QueryRules) check(raw string, known knownParams) queryCheck {
+// checkRawQuery compares a raw query with the rules. It does not allocate if the query has no
+// escapes and causes no warning.
+func (r *QueryRules) checkRawQuery(raw string, known knownParams) queryCheck {
 	c := queryCheck{rules: r}
-	var seen uint64 // by index in r.names
+	var seen uint64 // a bit for each index in r.Names
 	var returnBody bool
 	for pair := range strings.SplitSeq(raw, "&") {
 		name, value, _ := strings.Cut(pair, "=")
@@ -57,12 +58,12 @@ func (r *QueryRules) check(raw string, known knownParams) queryCheck {
 		switch i := slices.Index(r.Names, name); {
 		case name == "":
 		case i < 0:
-			if c.hasRoom() && !isHarmless(name, value, known) {
-				c.add(r.unusedWarning(name, known))
+			if c.canAddWarning() && !isHarmless(name, value, known) {
+				c.addWarning(r.unusedWarning(name, known))
 			}
 		case seen&(1<<i) != 0:
-			if c.hasRoom() {
-				c.add(quoteInput(name) + " is given more than once; only the first value is used.")
+			if c.canAddWarning() {
+				c.addWarning(quoteInput(name) + " is given more than once; only the first value is used.")
 			}
 		default:
 			seen |= 1 << i
@@ -76,7 +77,7 @@ func (r *QueryRules) check(raw string, known knownParams) queryCheck {
 	}
 	if c.asJSON && r.FormatNeedsReturnBody && !returnBody {
 		c.asJSON = false
-		c.add(`"format" has no effect on a write without returnbody=true.`)
+		c.addWarning(`"format" has no effect on a write without returnbody=true.`)
 	}
 	return c
 }
@@ -92,10 +93,10 @@ func unescapeOrKeep(s string) string {
 	return s
 }
 
-func (c *queryCheck) hasRoom() bool { return len(c.warnings) < maxQueryWarnings }
+func (c *queryCheck) canAddWarning() bool { return len(c.warnings) < maxQueryWarnings }
 
-func (c *queryCheck) add(sentence string) {
-	if c.hasRoom() && !slices.Contains(c.warnings, sentence) {
+func (c *queryCheck) addWarning(sentence string) {
+	if c.canAddWarning() && !slices.Contains(c.warnings, sentence) {
 		c.warnings = append(c.warnings, sentence)
 	}
 }
@@ -103,15 +104,15 @@ func (c *queryCheck) add(sentence string) {
 // checkFormat reports whether the format is JSON. Another format is no error, because earlier releases ignored it.
 func (c *queryCheck) checkFormat(value string) bool {
 	if value != "json" {
-		c.add("The format " + quoteInput(value) + " is unknown and was ignored; did you mean format=json?")
+		c.addWarning("The format " + quoteInput(value) + " is unknown and was ignored; did you mean format=json?")
 	}
 	return value == "json"
 }
 
 // checkReturnBody reports whether the value asks for the body.
 func (c *queryCheck) checkReturnBody(value string) bool {
-	if !IsTrue(value) && !isDenied(value) {
-		c.add("The returnbody value " + quoteInput(value) + " is treated as false; did you mean returnbody=true?")
+	if !IsTrue(value) && !isFalse(value) {
+		c.addWarning("The returnbody value " + quoteInput(value) + " is treated as false; did you mean returnbody=true?")
 	}
 	return IsTrue(value)
 }
@@ -133,14 +134,15 @@ func (r *QueryRules) unusedWarning(name string, known knownParams) string {
 	if advice := parameterAdvice(name); advice != "" {
 		return sentence + "; " + advice
 	}
-	if meant := r.likely(name); meant != "" {
+	if meant := r.guessParam(name); meant != "" {
 		return sentence + "; did you mean " + meant + "?"
 	}
 	return sentence + "."
 }
 
-// likely returns the parameter that an unknown name most likely stands for, or "".
-func (r *QueryRules) likely(name string) string {
+// guessParam returns the declared parameter that the client most likely meant by an unknown name,
+// or "".
+func (r *QueryRules) guessParam(name string) string {
 	if len(name) > maxQuotedBytes {
 		return ""
 	}

@@ -28,6 +28,7 @@ type QueryRules struct {
 // knownParams is the set of query parameters that at least one route declares.
 type knownParams map[string]bool
 
+// add records the parameters of a route's rules, which may be nil. It panics if there are too many.
 func (k knownParams) add(rules *QueryRules) {
 	if rules == nil {
 		return
@@ -42,22 +43,22 @@ func (k knownParams) add(rules *QueryRules) {
 	}
 }
 
-// isHarmless reports whether a parameter that a request does not use deserves no warning. These are the parameters that
-// clients add by themselves, and values that ask for nothing.
+// isHarmless reports whether an unused parameter needs no warning, because client libraries add it
+// automatically or because its value has no effect anyway.
 func isHarmless(name, value string, known knownParams) bool {
 	switch name {
 	case "chunked", "_": // riak-js sends the first, and jQuery the second to bypass caches
 		return true
 	case "keys", "buckets", "props", "returnbody", "asis":
-		if isDenied(value) {
+		if isFalse(value) {
 			return true
 		}
 	}
 	return value == "default" && known[name]
 }
 
-// isDenied reports whether a value clearly says no.
-func isDenied(value string) bool {
+// isFalse reports whether a parameter's value clearly means no.
+func isFalse(value string) bool {
 	return value == "" || value == "0" || strings.EqualFold(value, "false") || strings.EqualFold(value, "no")
 }
 

@@ -12,14 +12,17 @@ import (
 	"cartwheel/quorum"
 )
 
-// CoordinatorError returns the answer to an error of the coordinator, whose receipt is in the header already. written says
-// that replicas may have been asked to write.
+// CoordinatorError converts an error of the coordinator into a response error, and sets the receipt
+// header. written must be true if the write may have been sent to replicas.
 func (c *Context) CoordinatorError(err error, receipt quorum.Receipt, written bool) *Error {
 	e, receipt := c.router.CoordinatorError(c.Op, err, receipt, written)
 	c.SetReceipt(receipt)
 	return e
 }
 
+// CoordinatorError converts an error of the coordinator into a response error, and logs it if it is
+// an internal error. It also returns the receipt that err carries, or else the given one. written
+// must be true if the write may have been sent to replicas.
 func (rt *Router) CoordinatorError(op *Op, err error, receipt quorum.Receipt, written bool) (*Error, quorum.Receipt) {
 	e, own := ClassifyError(err)
 	if written && errors.Is(err, quorum.ErrTimeout) {
@@ -31,19 +34,21 @@ func (rt *Router) CoordinatorError(op *Op, err error, receipt quorum.Receipt, wr
 	return e, cmp.Or(own, receipt)
 }
 
-// ClassifyError is the one place where errors of the coordinator become answers. The receipt is
-// zero unless the error carries one.
+// ClassifyError converts any error of the coordinator into a response error. The receipt is zero
+// unless err reports a missed quorum.
 func ClassifyError(err error) (*Error, quorum.Receipt) {
-	// First, as its causes are errors of the other kinds.
+	// Check for a missed quorum first, because that error wraps errors of the other kinds.
 	if unsatisfied, ok := errors.AsType[*quorum.UnsatisfiedError](err); ok {
-		return unsatisfiedFailure(unsatisfied, hintOf(err)), unsatisfied.Receipt
+		return missedQuorumError(unsatisfied, hintOf(err)), unsatisfied.Receipt
 	}
 	return ExplainError(err), quorum.Receipt{}
 }
 
+// ExplainError converts an error of the coordinator other than a missed quorum into a response
+// error. An unknown error becomes a 500.
 func ExplainError(err error) *Error {
 	if level, ok := errors.AsType[*quorum.LevelError](err); ok {
-		// The first line is Riak's, also for reads.
+		// The first line is Riak's text, which Riak also uses for reads.
 		return NewError(http.StatusBadRequest, BadParameter, fmt.Sprintf(
 			"Specified w/dw/pw/node_confirms values invalid for bucket n value of %d\n"+
 				"The quorum %s=%d is larger than the bucket's number of replicas (n_val=%[1]d).\n%[4]s",
@@ -64,14 +69,14 @@ func ExplainError(err error) *Error {
 		return TryLater(Unavailable, "the node is shutting down\n")
 	}
 	if refused, ok := errors.AsType[*quorum.RefusedError](err); ok {
-		return refusedFailure(refused)
+		return replicaRefusalError(refused)
 	}
 	return &Error{Status: http.StatusInternalServerError, Text: "Error:\n" + err.Error() + "\n"}
 }
 
-// unsatisfiedFailure says what was reached. A write that some replica has taken is not
-// undone, and the client must not think it is.
-func unsatisfiedFailure(e *quorum.UnsatisfiedError, hint string) *Error {
+// missedQuorumError returns the 503 error for a missed quorum. A write that reached some replicas
+// is not rolled back, so the text warns that it may still become visible.
+func missedQuorumError(e *quorum.UnsatisfiedError, hint string) *Error {
 	text := UnsatisfiedLine(e) + "\n"
 	if e.Written {
 		text += "The write may have been stored on fewer replicas than requested and may still become visible.\n"
@@ -79,7 +84,7 @@ func unsatisfiedFailure(e *quorum.UnsatisfiedError, hint string) *Error {
 	if e.R1Suffices {
 		text += TryR1
 	}
-	return &Error{Status: http.StatusServiceUnavailable, Text: text + hint + causes(e.Causes), Retry: true}
+	return &Error{Status: http.StatusServiceUnavailable, Text: text + hint + formatCauses(e.Causes), Retry: true}
 }
 
 // UnsatisfiedLine returns Riak's text for a missed quorum, which clients match.
@@ -90,15 +95,15 @@ func UnsatisfiedLine(e *quorum.UnsatisfiedError) string {
 // OneLine returns the text of an error without line breaks.
 func OneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
 
-// TryR1 follows the first line of an error, which clients match. It precedes the causes, because the
-// Go client truncates long messages.
+// TryR1 is the hint for a read that could succeed with r=1. It follows the first line of the error,
+// which clients match. It precedes the causes, because the Go client truncates long messages.
 const TryR1 = "With r=1 the request can succeed, but a single replica may return an old value or miss a key that exists.\n"
 
-// maxCauses bounds how many replicas' reasons an answer gives.
+// maxCauses limits how many replica errors a response lists.
 const maxCauses = 5
 
-// causes returns a line for each different reason that replicas gave.
-func causes(errs []error) string {
+// formatCauses returns one line for each distinct replica error, up to maxCauses lines.
+func formatCauses(errs []error) string {
 	var lines []string
 	for _, err := range errs {
 		line := "Because: " + OneLine(err) + "\n"
@@ -109,13 +114,15 @@ func causes(errs []error) string {
 	return strings.Join(lines, "")
 }
 
-// RequestIDReused is the answer to a write whose name another one of the key has, with another value.
+// RequestIDReused is the error message for a write whose request id was already used for a
+// different write to the same key.
 const RequestIDReused = "this X-Cartwheel-Request-Id or Idempotency-Key was already used to write a different value, " +
 	"content type or metadata to this key; use a new id for each write\n"
 
-// refusedFailure answers a replica's refusal. Too many siblings is 409: the request is well
-// formed and clashes with the state of the object, which the client can mend.
-func refusedFailure(e *quorum.RefusedError) *Error {
+// replicaRefusalError converts a replica's rejection into a response error. Too many siblings is a
+// 409, because the request is valid but conflicts with a state of the object that the client can
+// fix.
+func replicaRefusalError(e *quorum.RefusedError) *Error {
 	switch e.Reason {
 	case quorum.TooLarge:
 		return NewError(http.StatusRequestEntityTooLarge, ValueTooLarge, "the object would be too large: "+e.Text+"\n")
@@ -140,7 +147,7 @@ type hintedError struct {
 
 func (e hintedError) Unwrap() error { return e.error }
 
-// hintOf returns the advice that withWriteHint has attached to err, or "".
+// hintOf returns the advice that WithHint has attached to err, or "".
 func hintOf(err error) string {
 	hinted, _ := errors.AsType[hintedError](err)
 	return hinted.hint

@@ -7,48 +7,55 @@ import (
 	"cartwheel/quorum"
 )
 
-// spelledReceipt is a receipt with its text. It outlives its request, as the next one mostly has the same.
-type spelledReceipt struct {
-	of   quorum.Receipt
-	text string
+// cachedReceipt is a receipt with its formatted text. It is kept between requests, because
+// consecutive requests usually have the same receipt.
+type cachedReceipt struct {
+	receipt quorum.Receipt
+	text    string
 }
 
-// SetReceipt puts a receipt into the header of an answer that has few others.
+// SetReceipt sets the receipt header. A handler that sets several headers should use
+// Headers.SetReceipt, which saves an allocation.
 func (c *Context) SetReceipt(r quorum.Receipt) {
-	h := Headers{h: c.Header(), notes: c.ReceiptNotes, last: &c.last}
+	h := Headers{header: c.Header(), notes: c.ReceiptNotes, lastReceipt: &c.lastReceipt}
 	h.SetReceipt(r)
 }
 
-// Headers sets single-valued headers by their spelling as given. All values share one array,
-// so that a reply costs one allocation for them instead of one each.
+// Headers sets single-valued response headers without changing the case of their names. All values
+// share one array, so a response needs one allocation for them instead of one each.
 type Headers struct {
-	h      http.Header
-	values []string
-	notes  string // for the receipt
-	last   *spelledReceipt
+	header      http.Header
+	values      []string
+	notes       string // appended to the receipt
+	lastReceipt *cachedReceipt
 }
 
+// NewHeaders returns a Headers for the response of c. It copies c.ReceiptNotes, so add all notes
+// first.
 func NewHeaders(c *Context) Headers {
-	return Headers{h: c.Header(), values: make([]string, 0, 8), notes: c.ReceiptNotes, last: &c.last}
+	return Headers{header: c.Header(), values: make([]string, 0, 8), notes: c.ReceiptNotes, lastReceipt: &c.lastReceipt}
 }
 
+// Set sets a header, replacing any value that it has under exactly this name.
 func (s *Headers) Set(name, value string) {
 	s.values = append(s.values, value)
 	n := len(s.values)
-	s.h[name] = s.values[n-1 : n : n]
+	s.header[name] = s.values[n-1 : n : n]
 }
 
-// SetReceipt says what was met; nothing if the request did not get as far as its owners.
+// SetReceipt sets the receipt header. It does nothing if the request failed before it reached the
+// replicas.
 func (s *Headers) SetReceipt(r quorum.Receipt) {
 	if r.N <= 0 {
 		return
 	}
-	if s.last.of != r {
-		*s.last = spelledReceipt{r, FormatReceipt(r)}
+	if s.lastReceipt.receipt != r {
+		*s.lastReceipt = cachedReceipt{r, FormatReceipt(r)}
 	}
-	s.Set("X-Cartwheel-Receipt", s.last.text+s.notes)
+	s.Set("X-Cartwheel-Receipt", s.lastReceipt.text+s.notes)
 }
 
+// FormatReceipt returns r in the format of the header X-Cartwheel-Receipt.
 func FormatReceipt(r quorum.Receipt) string {
 	b := make([]byte, 0, 96)
 	b = strconv.AppendInt(append(b, "replicas="...), int64(r.Replicas), 10)

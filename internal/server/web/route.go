@@ -85,7 +85,7 @@ func (rt *Router) Add(route Route) {
 		res = &resource{router: rt, path: route.Path, routes: map[string]*Route{}}
 		rt.resources[route.Path] = res
 		if strings.Contains(route.Path, "{") {
-			rt.mux.MatcherFunc(newTemplate(route.Path).matcher).Handler(res)
+			rt.mux.MatcherFunc(newTemplate(route.Path).matchRequest).Handler(res)
 		} else {
 			rt.mux.Handle(route.Path, res)
 		}

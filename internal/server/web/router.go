@@ -61,7 +61,7 @@ func NewRouter(cfg Config) *Router {
 	rt.contexts.New = func() any { return &Context{router: rt, match: mux.RouteMatch{Vars: map[string]string{}}} }
 	// The mux must match the encoded path without cleaning it, because a segment may contain any byte.
 	rt.mux = mux.NewRouter().UseEncodedPath().SkipClean(true)
-	rt.mux.NotFoundHandler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.(*Context).absent(r) })
+	rt.mux.NotFoundHandler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.(*Context).serveNotFound(r) })
 	return rt
 }
 
@@ -69,19 +69,19 @@ func NewRouter(cfg Config) *Router {
 func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := rt.contexts.Get().(*Context)
 	c.ResponseWriter, c.start, c.Head, c.Op = w, time.Now(), r.Method == http.MethodHead, opOther
-	c.unread = unwanted(r)
+	c.unread = discardableBody(r)
 	defer c.finish(r)
 	c.cors = len(rt.cfg.Guard.CORSOrigins) > 0
 	if c.origin = rt.cfg.Guard.CORSOrigin(r); c.origin != "" && isPreflight(r) {
-		c.preflight(r)
+		c.servePreflight(r)
 		return
 	}
-	c.caller = rt.identify(r)
-	if span := c.beginSpan(r); span != nil {
+	c.caller = rt.identifyCaller(r)
+	if span := c.startSpan(r); span != nil {
 		r = r.WithContext(span.Into(r.Context()))
 		defer c.endSpan(span, r.Method)
 	}
-	r, err := canonical(r)
+	r, err := withCanonicalPath(r)
 	if err != nil {
 		c.SendError(BadRequest(BadPath, err.Error()))
 		return
@@ -110,27 +110,28 @@ func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		c.checkQuery(route.Query, r.URL.RawQuery)
 	}
 	c.warnWeakIfMatch(r.Header)
-	if e := s.router.guard(r); e != nil {
+	if e := s.router.checkOrigin(r); e != nil {
 		c.sendErrorAs(c.hasKey(), e)
 		return
 	}
 	if route == nil {
-		s.refuseMethod(c, r)
+		s.rejectMethod(c, r)
 		return
 	}
-	if c.crowdedOut(r) {
+	if c.exceedsConnLimit(r) {
 		c.SendError(TryLater(Overloaded, httpserver.Crowded))
 		return
 	}
 	asText := route.Op.TextErrors
-	if e := c.admit(route.Permission, r); e != nil {
+	if e := c.admitRequest(route.Permission, r); e != nil {
 		c.sendErrorAs(asText, e)
 		return
 	}
-	if route.Permission.audited() && c.caller.policy != nil {
-		defer c.audit(r)
+	if route.Permission.isAudited() && c.caller.policy != nil {
+		defer c.auditAdminRequest(r)
 	}
-	// RFC 9110, section 14.5: a server that ignored this header would store a part of a value as the whole.
+	// A server that ignored this header would store part of a value as the whole value (RFC 9110,
+	// section 14.5).
 	if (r.Method == http.MethodPut || r.Method == http.MethodPost) && len(r.Header["Content-Range"]) > 0 {
 		c.sendErrorAs(asText, BadRequest(BadHeader, "partial writes are not supported; send the whole value without a Content-Range header"))
 		return
@@ -141,16 +142,17 @@ func (s *resource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// refuseMethod answers a method that the resource does not have.
-func (s *resource) refuseMethod(c *Context, r *http.Request) {
-	if !known(r.Method) {
+// rejectMethod responds to a method for which the resource has no route.
+func (s *resource) rejectMethod(c *Context, r *http.Request) {
+	if !isStandardMethod(r.Method) {
 		c.sendErrorAs(c.hasKey(), &Error{Status: http.StatusNotImplemented, Text: fmt.Sprintf("the HTTP method "+
 			"%.32s is not supported\n", r.Method)})
 		return
 	}
-	// Below a bucket type that does not exist nothing does. Not everybody may learn which do.
+	// Every path below an unknown bucket type is a 404. Check the permission first, because the
+	// response reveals whether the type exists.
 	if key, e := PathKey(c); e == nil && key.Type != ring.DefaultType {
-		if e = cmp.Or(c.admit(ReadType, r), s.router.CheckType(key)); e != nil {
+		if e = cmp.Or(c.admitRequest(ReadType, r), s.router.CheckType(key)); e != nil {
 			c.SendError(e)
 			return
 		}
@@ -163,14 +165,15 @@ func (s *resource) refuseMethod(c *Context, r *http.Request) {
 	c.sendErrorAs(c.hasKey(), &Error{Status: http.StatusMethodNotAllowed, Text: text})
 }
 
-// hasKey reports whether the path is that of an object.
+// hasKey reports whether the request's path names an object.
 func (c *Context) hasKey() bool {
 	_, ok := c.match.Vars["key"]
 	return ok
 }
 
-// known reports whether a method is one of HTTP itself. Others are 501 everywhere.
-func known(method string) bool {
+// isStandardMethod reports whether RFC 9110 defines the method. Any other method gets 501 on every
+// route.
+func isStandardMethod(method string) bool {
 	switch method {
 	case http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodDelete,
 		http.MethodOptions, http.MethodTrace, http.MethodConnect:
@@ -179,17 +182,18 @@ func known(method string) bool {
 	return false
 }
 
-// guard refuses a request that a web page is behind, or may be.
-func (rt *Router) guard(r *http.Request) *Error {
+// checkOrigin returns an error if the request comes, or may come, from an untrusted web page.
+func (rt *Router) checkOrigin(r *http.Request) *Error {
 	if status, why := rt.cfg.Guard.Check(r); status != 0 {
 		return NewError(status, ForeignOrigin, why)
 	}
 	return nil
 }
 
-// crowdedOut reports whether a request is not served as all connections for data are taken. What is asked about
-// the node itself is answered on a spare one, which is closed then.
-func (c *Context) crowdedOut(r *http.Request) bool {
+// exceedsConnLimit reports whether the request must be rejected because it arrived on a spare
+// connection, beyond the connection limit. Operational requests are still served there. In both
+// cases it marks the spare connection for closing.
+func (c *Context) exceedsConnLimit(r *http.Request) bool {
 	if !httpserver.Spare(r) {
 		return false
 	}

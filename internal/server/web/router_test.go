@@ -38,7 +38,7 @@ func TestRouteBringsItsOwnMetricLabelAndParameters(t *testing.T) {
 	if got := serve(rt, "GET", "/counters/k?R=1").Header().Get(warningHeader); !strings.Contains(got, "did you mean r?") {
 		t.Errorf("a misspelled parameter: the warning is %q", got)
 	}
-	if n := measure(rt.Metrics.requests.WithLabelValues("counter", "200")).GetCounter().GetValue(); n != 2 {
+	if n := readMetric(rt.Metrics.requests.WithLabelValues("counter", "200")).GetCounter().GetValue(); n != 2 {
 		t.Errorf("%v requests were counted, want 2", n)
 	}
 }
@@ -118,8 +118,8 @@ func BenchmarkAdmit(b *testing.B) {
 			c.match.Vars = map[string]string{"bucket": "b", "key": "k"}
 			b.ReportAllocs()
 			for b.Loop() {
-				c.caller = rt.identify(r)
-				if e := c.admit(ReadBucket, r); e != nil {
+				c.caller = rt.identifyCaller(r)
+				if e := c.admitRequest(ReadBucket, r); e != nil {
 					b.Fatal(e.Text)
 				}
 			}

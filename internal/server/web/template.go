@@ -7,18 +7,17 @@ import (
 	"github.com/gorilla/mux"
 )
 
-// template is a path such as "/buckets/{bucket}/keys/{key}", one entry per segment; those in
-// braces are variables, which match any segment that is not empty.
+// template is a path such as "/buckets/{bucket}/keys/{key}", split into segments. A segment in
+// braces is a variable, which matches any non-empty segment.
 type template []string
 
 func newTemplate(path string) template { return strings.Split(path[1:], "/") }
 
-// matcher makes template a condition of a route. It is what the router's own Path does, for
-// a tenth of the price: that runs a regular expression to match and another one to get at
-// the variables.
-func (t template) matcher(r *http.Request, m *mux.RouteMatch) bool {
+// matchRequest is a mux.MatcherFunc that matches the path of r and stores its variables in m. It
+// costs a tenth of the mux's own path matching, which runs two regular expressions.
+func (t template) matchRequest(r *http.Request, m *mux.RouteMatch) bool {
 	path := r.URL.EscapedPath()
-	if !t.matches(path) {
+	if !t.matchesPath(path) {
 		return false
 	}
 	if m.Vars == nil {
@@ -34,7 +33,7 @@ func (t template) matcher(r *http.Request, m *mux.RouteMatch) bool {
 	return true
 }
 
-func (t template) matches(path string) bool {
+func (t template) matchesPath(path string) bool {
 	for _, name := range t {
 		var segment string
 		if segment, path = firstSegment(path); segment == "" || name[0] != '{' && segment != name {
@@ -44,7 +43,8 @@ func (t template) matches(path string) bool {
 	return path == ""
 }
 
-// firstSegment cuts "/segment" from the front of path; "" if it does not begin so.
+// firstSegment splits the leading "/segment" from path. segment is "" if path does not start with a
+// slash.
 func firstSegment(path string) (segment, rest string) {
 	if path == "" || path[0] != '/' {
 		return "", path

@@ -7,20 +7,22 @@ import (
 	"cartwheel/internal/base/tracing"
 )
 
-// beginSpan returns nil if the request is not traced. A stranger's is not: it could crowd out the spans of others, or add
-// to their traces.
-func (c *Context) beginSpan(r *http.Request) *tracing.Span {
-	if c.caller.stranger() {
+// startSpan starts the request's span, or returns nil if the request is not traced. Anonymous
+// requests are never traced, because they could displace the spans of other clients or add to their
+// traces.
+func (c *Context) startSpan(r *http.Request) *tracing.Span {
+	if c.caller.isAnonymous() {
 		return nil
 	}
 	return c.router.cfg.Tracer.Request(r.Header)
 }
 
-// endSpan ends the span of a request. The span gets the route and not the path, which has bucket and key.
+// endSpan ends the request's span. The span records the path template rather than the path, which
+// would reveal the bucket and key.
 func (c *Context) endSpan(span *tracing.Span, method string) {
 	name := method
-	if !known(method) {
-		name, method = "HTTP", "_OTHER" // OpenTelemetry's words for it
+	if !isStandardMethod(method) {
+		name, method = "HTTP", "_OTHER" // These are OpenTelemetry's names for an unknown method.
 	}
 	span.Set("http.request.method", method)
 	route := c.Pattern()
@@ -28,7 +30,7 @@ func (c *Context) endSpan(span *tracing.Span, method string) {
 		span.Set("http.route", route)
 	}
 	status := c.status
-	if status == 0 { // the handler has panicked
+	if status == 0 { // The handler has panicked.
 		status = http.StatusInternalServerError
 	}
 	span.SetInt("http.response.status_code", status)

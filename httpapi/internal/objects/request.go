@@ -1,0 +1,83 @@
+package objects
+
+import (
+	"net/http"
+	"strings"
+	"time"
+
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/server/web"
+	"cartwheel/quorum"
+	"cartwheel/ring"
+	"cartwheel/vclock"
+)
+
+// objectRequest holds the parsed path, parameters and bucket settings that all operations on an
+// object need.
+type objectRequest struct {
+	key            ring.Key
+	params         params
+	keyGenerated   bool   // the node has generated the key
+	idempotencyKey string // "" if the request has none
+	bind           contextBinding
+	resolve        props.Resolve // how siblings are merged for the response
+	ttl            time.Duration // the bucket's ttl property
+}
+
+// contextBinding ties encoded contexts to one cluster and key, so that a context of another key is
+// rejected.
+type contextBinding struct {
+	keyHash uint64 // the hash of the cluster and the key
+	// plain reports whether a member runs version 0.1.0, which accepts only the original form of contexts. It is called when
+	// the response is written, because a node that has just started learns the versions while the request waits.
+	plain func() bool
+}
+
+// encode returns a vector clock as the context that clients receive.
+func (b contextBinding) encode(c vclock.Clock) string {
+	if b.plain != nil && b.plain() {
+		return vclock.PlainContext(vclock.EncodeContext(c.Unmarked(), b.keyHash))
+	}
+	return vclock.EncodeContext(c, b.keyHash)
+}
+
+// parseObjectRequest parses the path and query of an object request, and adds the consistency
+// preset to the receipt notes.
+func (g *Group) parseObjectRequest(c *web.Context, r *http.Request) (objectRequest, *web.Error) {
+	key, e := web.PathKey(c)
+	if e != nil {
+		return objectRequest{}, e
+	}
+	params, problems := queryCacheOf(c).parse(r.URL.RawQuery)
+	if problems != nil {
+		return objectRequest{}, web.BadRequest(web.BadParameter, strings.Join(problems, "\n"))
+	}
+	c.ReceiptNotes = params.consistency.receiptNote()
+	return objectRequest{key: key, params: params}, nil
+}
+
+// bindContexts sets o.bind for this cluster and key. It fails with 503 if the node has no ring, so
+// call it after the validations that need none.
+func (g *Group) bindContexts(o *objectRequest) *web.Error {
+	current := g.cfg.Node.Ring()
+	if current == nil {
+		return web.NotReady()
+	}
+	o.bind = contextBinding{keyHash: ring.Hash(current.Realm(), o.key.Name()), plain: g.cfg.PlainContexts}
+	return nil
+}
+
+// quorumOptions returns the coordinator's options for a read or put, from the request's parameters
+// and the bucket's properties. It also sets o.resolve and o.ttl.
+func (g *Group) quorumOptions(o *objectRequest) quorum.Options {
+	p := g.cfg.Properties.Set().Bucket(o.key.Type, o.key.Bucket)
+	o.resolve, o.ttl = o.params.resolve.Or(p.Resolve), p.TTL
+	return resolveOptions(&o.params, p, g.cfg.Timeout, g.cfg.MaxTimeout)
+}
+
+// deleteOptions is like quorumOptions, but for a delete, which has no ttl and uses the quorum rw.
+func (g *Group) deleteOptions(o *objectRequest) quorum.Options {
+	p := g.cfg.Properties.Set().Bucket(o.key.Type, o.key.Bucket)
+	o.resolve = o.params.resolve.Or(p.Resolve)
+	return resolveDeleteOptions(&o.params, p, g.cfg.Timeout, g.cfg.MaxTimeout)
+}
