@@ -33,11 +33,10 @@ func kinds(v health.Verdict) string {
 	return strings.Join(all, ", ")
 }
 
-// Whichever node is asked, it knows of the trouble of another one, and says so within a second or two. The logs of
-// the healthy nodes have each trouble once.
+// Every node reports the problems of another member within two seconds, and logs each problem once.
 //
 //test:heavy
-func TestVerdictOfCluster(t *testing.T) {
+func TestHealthReportsProblemsOfOtherMembers(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		var free atomic.Int64
 		free.Store(1 << 40)
@@ -90,17 +89,18 @@ func TestVerdictOfCluster(t *testing.T) {
 		p.net.Resume("10.0.0.3")
 		free.Store(1 << 40)
 		p.await("all to be well again", func() bool { return together(nodes) && well() })
-		time.Sleep(2 * time.Second) // the log follows once a second
+		time.Sleep(2 * time.Second) // Member states are logged once a second.
 		said(`level=INFO msg="a member is healthy again" node=n1 member=n3`, 1)
 	})
 }
 
-// A machine comes back with an empty disk before the others have missed it. Its new node is not the member.
-func TestVerdictBesideAnotherNodeAtTheAddress(t *testing.T) {
+// A machine comes back with an empty disk before gossip has marked it as down. The responses of its new node must not
+// count as those of the old member.
+func TestHealthIsDegradedWhenAnotherNodeHasMemberAddress(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(3)
 		p.await("all to be well", func() bool { return nodes[0].verdict().State == health.Well })
-		p.net.Pause("10.0.0.3") // so that its farewell is not heard
+		p.net.Pause("10.0.0.3") // The other members must not receive its leave message.
 		nodes[2].transport.Close()
 		p.net.Resume("10.0.0.3")
 		nodes[2].stop()

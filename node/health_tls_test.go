@@ -9,10 +9,11 @@ import (
 	"cartwheel/internal/monitor/health"
 )
 
-// A member that runs and is refused needs neither a start nor a look at the network.
+// If a running member's certificate is rejected, the advice must be to fix the certificate, and not to start the member
+// or to check the network.
 //
 //test:heavy
-func TestVerdictSaysWhyAMemberIsRefused(t *testing.T) {
+func TestHealthExplainsRejectedCertificate(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		old, next := p.peerCA(certifiedCluster), p.peerCA(certifiedCluster)
 		nodes := p.cluster(3, old.certify)

@@ -10,8 +10,8 @@ import (
 
 // sleep-ok: every test runs in the bubble of inPlace.
 
-// A member that drops what the others keep is named in every log, once, and shown in /cluster.
-func TestDifferentDefaultsAreTold(t *testing.T) {
+// A member with a different --default-allow-mult is named in every node's log, and in /cluster.
+func TestDifferentDefaultAllowMultIsReported(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		logs := map[string]*lines{}
 		nodes := p.cluster(3, func(c *Config) {
@@ -40,8 +40,8 @@ func TestDifferentDefaultsAreTold(t *testing.T) {
 	})
 }
 
-// A node that was meant to be one of three, and is alone, says that nobody else has its data.
-func TestSmallRingIsTold(t *testing.T) {
+// A single node with N=3 warns that each key has only one replica.
+func TestRingSmallerThanNIsLogged(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		for _, c := range []struct {
 			n    int

@@ -8,21 +8,21 @@ import (
 // checkDataLoss adds one finding for each member with unacknowledged data loss. It must run after
 // all other checks, because it mentions an unrepaired incident only if no other finding explains
 // the wait.
-func (j *evaluator) checkDataLoss() {
-	if len(j.findings) == 0 && len(j.DataLoss) == 0 && len(j.Unrepaired) > 0 {
-		j.add(Finding{State: Mending, Kind: KindUnverified, Since: j.Unrepaired[0].Time, Do: "no action is needed; this takes a few seconds",
-			What: "the members are confirming that all replicas are in sync, because " + j.Unrepaired[0].Description})
+func (e *evaluator) checkDataLoss() {
+	if len(e.findings) == 0 && len(e.DataLoss) == 0 && len(e.Unrepaired) > 0 {
+		e.add(Finding{State: Mending, Kind: KindUnverified, Since: e.Unrepaired[0].Time, Do: "no action is needed; this takes a few seconds",
+			What: "the members are confirming that all replicas are in sync, because " + e.Unrepaired[0].Description})
 	}
-	for i, first := range j.DataLoss {
+	for i, first := range e.DataLoss {
 		sameMember := func(o Incident) bool { return o.Member == first.Member }
-		if slices.ContainsFunc(j.DataLoss[:i], sameMember) {
+		if slices.ContainsFunc(e.DataLoss[:i], sameMember) {
 			continue
 		}
 		what := "data loss: " + first.Description
-		if more := len(slices.DeleteFunc(slices.Clone(j.DataLoss), func(o Incident) bool { return !sameMember(o) })) - 1; more > 0 {
+		if more := len(slices.DeleteFunc(slices.Clone(e.DataLoss), func(o Incident) bool { return !sameMember(o) })) - 1; more > 0 {
 			what += fmt.Sprintf(" (and %s about this member)", pluralize(more, "more report"))
 		}
-		j.add(Finding{State: Trouble, Kind: DataLoss, Member: first.Member, Since: first.Time, What: what,
+		e.add(Finding{State: Trouble, Kind: DataLoss, Member: first.Member, Since: first.Time, What: what,
 			Do: `keep your backups, and run "cartwheel data-loss" for the next steps`})
 	}
 }

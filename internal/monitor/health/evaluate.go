@@ -12,42 +12,42 @@ import (
 // Evaluate checks c for problems and returns the findings, most severe first. It ignores
 // force-removed members, except to describe a membership change.
 func Evaluate(c Cluster) Verdict {
-	j := evaluator{Cluster: c, down: map[string]bool{}, forceRemoved: map[string]bool{}, blockedUntil: map[string]string{}, findings: []Finding{}}
+	e := evaluator{Cluster: c, down: map[string]bool{}, forceRemoved: map[string]bool{}, blockedUntil: map[string]string{}, findings: []Finding{}}
 	for _, m := range c.Members {
-		j.down[m.Name], j.forceRemoved[m.Name] = !m.Alive || m.ForceRemoved, m.ForceRemoved
+		e.down[m.Name], e.forceRemoved[m.Name] = !m.Alive || m.ForceRemoved, m.ForceRemoved
 	}
-	j.Members = slices.DeleteFunc(slices.Clone(c.Members), func(m Member) bool { return m.ForceRemoved })
+	e.Members = slices.DeleteFunc(slices.Clone(c.Members), func(m Member) bool { return m.ForceRemoved })
 	if c.NotReady != "" {
-		j.add(Finding{State: Trouble, Kind: KindNotReady, Member: c.Node, What: c.Node + " is not ready: " + c.NotReady,
+		e.add(Finding{State: Trouble, Kind: KindNotReady, Member: c.Node, What: c.Node + " is not ready: " + c.NotReady,
 			Do: "this is normal while the node starts or stops; if it lasts, check the node's log"})
 	}
-	for _, m := range j.Members {
-		j.checkMember(m)
+	for _, m := range e.Members {
+		e.checkMember(m)
 	}
-	j.noteLostQuorum()
-	j.checkClockSkew()
-	j.checkDefaultAllowMult()
-	j.checkTokens()
-	j.checkLinks()
-	j.checkMissedWrites()
-	j.checkUnverifiedPartitions()
+	e.noteLostQuorum()
+	e.checkClockSkew()
+	e.checkDefaultAllowMult()
+	e.checkTokens()
+	e.checkLinks()
+	e.checkMissedWrites()
+	e.checkUnverifiedPartitions()
 	if c.Paused {
-		j.add(Finding{State: Trouble, Kind: KindPaused, What: "rebalancing and repair are paused",
+		e.add(Finding{State: Trouble, Kind: KindPaused, What: "rebalancing and repair are paused",
 			Do: `run "cartwheel cluster resume" to continue them`})
 	}
 	if c.Changing {
-		j.reportMembershipChange(c.Members)
+		e.reportMembershipChange(c.Members)
 	}
-	j.checkDataLoss()
-	slices.SortStableFunc(j.findings, func(a, b Finding) int {
+	e.checkDataLoss()
+	slices.SortStableFunc(e.findings, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(severityRank(b.State), severityRank(a.State)), cmp.Compare(kindOrder(a.Kind), kindOrder(b.Kind)))
 	})
-	v := Verdict{State: Well, Text: "healthy: " + describeMembersUp(len(j.Members)) + " and nothing needs repair", Findings: j.findings}
-	if len(j.findings) > 0 {
-		v.State, v.Text = j.findings[0].State, j.findings[0].String()
+	v := Verdict{State: Well, Text: "healthy: " + describeMembersUp(len(e.Members)) + " and nothing needs repair", Findings: e.findings}
+	if len(e.findings) > 0 {
+		v.State, v.Text = e.findings[0].State, e.findings[0].String()
 	}
-	v.Auth, v.TLS = AuthByMember(j.Members), j.tlsByMember()
-	v.Peers = peersByMember(j.Members)
+	v.Auth, v.TLS = AuthByMember(e.Members), e.tlsByMember()
+	v.Peers = peersByMember(e.Members)
 	return v
 }
 
@@ -84,40 +84,40 @@ type evaluator struct {
 	findings     []Finding
 }
 
-func (j *evaluator) add(f Finding) { j.findings = append(j.findings, f) }
+func (e *evaluator) add(f Finding) { e.findings = append(e.findings, f) }
 
 // checkMember adds the findings about a single member. It ignores the report of a member that is
 // down or unresponsive, because that report is out of date.
-func (j *evaluator) checkMember(m Member) {
+func (e *evaluator) checkMember(m Member) {
 	f := Finding{State: Trouble, Member: m.Name, Since: m.Since}
 	switch {
 	case !m.Alive:
-		f.Kind, f.What = Away, j.describeState(m, "down")
+		f.Kind, f.What = Away, e.describeState(m, "down")
 		f.Do = `start the node, and it will catch up automatically; if it is lost, replace it with "cartwheel serve --replace"`
-		if node, nameTaken := j.findReplacement(m.Name); node != "" {
+		if node, nameTaken := e.findReplacement(m.Name); node != "" {
 			f.Do = node + ` is waiting to replace it; run "cartwheel cluster status" to follow the progress`
 		} else if nameTaken {
 			f.Do = "a new node with this name is waiting; restart that node with the member's data directory, " +
 				`or if the directory is lost, run "cartwheel cluster replace ` + m.Name + `"`
 		}
-		j.blockedUntil[m.Name] = "when it is up again"
-		j.add(j.withRefusal(f, "", m.Name))
+		e.blockedUntil[m.Name] = "when it is up again"
+		e.add(e.withRefusal(f, "", m.Name))
 		return
-	case m.Unresponsive && j.isUnreachableLocally(m.Name) && j.isReachableByAny(m.Name):
+	case m.Unresponsive && e.isUnreachableLocally(m.Name) && e.isReachableByAny(m.Name):
 		return // Other members can reach m, so checkLinks reports the link instead.
 	case m.Unresponsive:
-		f.Kind, f.What = Silent, j.describeState(m, "unresponsive")
+		f.Kind, f.What = Silent, e.describeState(m, "unresponsive")
 		// A process that has just died is unresponsive at first, and is marked as down a few
 		// seconds later.
 		f.Do = "check whether its process has exited, is hung or is paused, and whether the network is dropping its traffic"
-		j.blockedUntil[m.Name] = "when it responds again"
-		j.add(j.withRefusal(f, "", m.Name))
+		e.blockedUntil[m.Name] = "when it responds again"
+		e.add(e.withRefusal(f, "", m.Name))
 		return
 	}
 	r := cmp.Or(m.Report, &Report{FreeBytes: -1})
-	j.checkSettingsAndCertificates(m.Name, r)
+	e.checkSettingsAndCertificates(m.Name, r)
 	if m.ReadOnly || r.ReadOnlyReason != "" {
-		f.Kind, f.What = KindReadOnly, j.describeState(m, "read-only")
+		f.Kind, f.What = KindReadOnly, e.describeState(m, "read-only")
 		if r.ReadOnlyReason != "" {
 			f.What += ": " + r.ReadOnlyReason
 		}
@@ -128,44 +128,44 @@ func (j *evaluator) checkMember(m Member) {
 				f.Do = "enlarge its disk, or remove files that do not belong to Cartwheel; the node then accepts writes again without a restart"
 			}
 		}
-		j.blockedUntil[m.Name] = "when it accepts writes again"
-		j.add(f)
+		e.blockedUntil[m.Name] = "when it accepts writes again"
+		e.add(f)
 	} else if IsLowOnSpace(r.FreeBytes, r.ReserveBytes) {
-		j.add(Finding{State: Trouble, Kind: KindLowDiskSpace, Member: m.Name,
+		e.add(Finding{State: Trouble, Kind: KindLowDiskSpace, Member: m.Name,
 			What: fmt.Sprintf("%s has only %s of free disk space and becomes read-only below %s", m.Name, formatBytes(r.FreeBytes), formatBytes(r.ReserveBytes)),
 			Do:   "enlarge its disk or free up space until more than " + formatBytes(2*r.ReserveBytes+diskHeadroom) + " is available"})
 	}
 	if r.Recovering > 0 && !m.Joining { // A joining member has not lost any data.
-		advice := j.unlessPaused("no action is needed, because anti-entropy restores any missing writes from the other replicas")
-		if downNames := j.downMemberNames(); downNames != "" {
+		advice := e.unlessPaused("no action is needed, because anti-entropy restores any missing writes from the other replicas")
+		if downNames := e.downMemberNames(); downNames != "" {
 			advice = "start " + downNames + ", because recovery needs every replica of a partition"
 		}
-		j.add(Finding{State: Mending, Kind: KindRecovering, Member: m.Name, Do: advice,
+		e.add(Finding{State: Mending, Kind: KindRecovering, Member: m.Name, Do: advice,
 			What: fmt.Sprintf("%s is recovering %s and does not serve reads for that data yet", m.Name, formatPartitions(r.Recovering))})
 	}
 	if r.Misplaced > 0 {
-		do := j.unlessPaused("no action is needed, because the node transfers misplaced records to their owners")
+		advice := e.unlessPaused("no action is needed, because the node transfers misplaced records to their owners")
 		if r.MisplacedDelay != "" {
-			do = "the transfer to the owners is delayed: " + r.MisplacedDelay
+			advice = "the transfer to the owners is delayed: " + r.MisplacedDelay
 		}
-		j.add(Finding{State: Mending, Kind: KindMisplacedRecords, Member: m.Name, Do: do,
+		e.add(Finding{State: Mending, Kind: KindMisplacedRecords, Member: m.Name, Do: advice,
 			What: fmt.Sprintf("%s has %s to hand off, from partitions that it does not own", m.Name, pluralize(r.Misplaced, "misplaced record"))})
 	}
 }
 
 // noteLostQuorum extends the first finding about a member that is down if the other members cannot form a quorum, even
 // with fallback nodes.
-func (j *evaluator) noteLostQuorum() {
-	up := len(slices.DeleteFunc(slices.Clone(j.Members), func(m Member) bool { return !m.Alive }))
-	first := slices.IndexFunc(j.findings, func(f Finding) bool { return f.Kind == Away })
-	if first >= 0 && up <= min(j.N, len(j.Members))/2 {
-		j.findings[first].What += fmt.Sprintf(", and requests with the default quorums fail with only %d of %d members up", up, len(j.Members))
+func (e *evaluator) noteLostQuorum() {
+	up := len(slices.DeleteFunc(slices.Clone(e.Members), func(m Member) bool { return !m.Alive }))
+	first := slices.IndexFunc(e.findings, func(f Finding) bool { return f.Kind == Away })
+	if first >= 0 && up <= min(e.N, len(e.Members))/2 {
+		e.findings[first].What += fmt.Sprintf(", and requests with the default quorums fail with only %d of %d members up", up, len(e.Members))
 	}
 }
 
 // unlessPaused returns the advice for a repair that needs no action, unless an operator has paused all repair.
-func (j *evaluator) unlessPaused(advice string) string {
-	if j.Paused {
+func (e *evaluator) unlessPaused(advice string) string {
+	if e.Paused {
 		return "this continues when repair is resumed"
 	}
 	return advice
@@ -173,8 +173,8 @@ func (j *evaluator) unlessPaused(advice string) string {
 
 // findReplacement describes the node that is waiting to replace the named member, or returns "".
 // nameTaken reports whether a node with the member's name is waiting for an operator.
-func (j *evaluator) findReplacement(member string) (node string, nameTaken bool) {
-	for r := range j.currentReports() {
+func (e *evaluator) findReplacement(member string) (node string, nameTaken bool) {
+	for r := range e.currentReports() {
 		node, nameTaken = cmp.Or(node, r.Replacements[member]), nameTaken || slices.Contains(r.NameTaken, member)
 	}
 	if node == member {
@@ -185,7 +185,7 @@ func (j *evaluator) findReplacement(member string) (node string, nameTaken bool)
 
 // reportMembershipChange adds a finding that names the members that are joining, leaving or being
 // replaced, and any down members that block the change. all must include the force-removed members.
-func (j *evaluator) reportMembershipChange(all []Member) {
+func (e *evaluator) reportMembershipChange(all []Member) {
 	f := Finding{State: Mending, Kind: Changing, What: "a membership change is in progress",
 		Do: `run "cartwheel cluster status" to follow its progress`}
 	var moves []string
@@ -196,7 +196,7 @@ func (j *evaluator) reportMembershipChange(all []Member) {
 		case m.ReplacedBy != "":
 			moves = append(moves, m.ReplacedBy+" is replacing "+m.Name)
 		case m.ForceRemoved:
-			if node, _ := j.findReplacement(m.Name); node != "" {
+			if node, _ := e.findReplacement(m.Name); node != "" {
 				moves = append(moves, node+" is waiting to replace "+m.Name)
 			} else {
 				moves = append(moves, m.Name+" is being force-removed")
@@ -211,11 +211,11 @@ func (j *evaluator) reportMembershipChange(all []Member) {
 	if slices.Sort(moves); len(moves) > 0 {
 		f.What += ": " + strings.Join(moves, ", ")
 	}
-	if gone := j.downMemberNames(); gone != "" {
-		f.Do = "the change cannot finish without " + gone +
+	if downNames := e.downMemberNames(); downNames != "" {
+		f.Do = "the change cannot finish without " + downNames +
 			`; start each member that is down, or run "cartwheel cluster remove" if it is permanently lost`
 	}
-	j.add(f)
+	e.add(f)
 }
 
 // maxClockSkew is the difference between two clocks at which a finding is reported. Clocks that are
@@ -224,10 +224,10 @@ const maxClockSkew = 10 * time.Second
 
 // checkClockSkew adds a finding if the fastest and the slowest clock differ by maxClockSkew or
 // more. The finding names both members, because only the operator knows which clock is correct.
-func (j *evaluator) checkClockSkew() {
+func (e *evaluator) checkClockSkew() {
 	var fastest, slowest *Member
-	for i := range j.Members {
-		m := &j.Members[i]
+	for i := range e.Members {
+		m := &e.Members[i]
 		if !m.Alive || m.Unresponsive || m.Report == nil {
 			continue
 		}
@@ -239,7 +239,7 @@ func (j *evaluator) checkClockSkew() {
 		}
 	}
 	if fastest != nil && fastest.ClockOffset-slowest.ClockOffset >= maxClockSkew {
-		j.add(Finding{State: Trouble, Kind: KindClockSkew,
+		e.add(Finding{State: Trouble, Kind: KindClockSkew,
 			Do: "synchronise both clocks with NTP, because last-write-wins buckets resolve concurrent writes by timestamp",
 			What: fmt.Sprintf("the clock of %s is %s ahead of the clock of %s", fastest.Name,
 				formatDuration((fastest.ClockOffset - slowest.ClockOffset).Round(time.Second)), slowest.Name)})
@@ -249,9 +249,9 @@ func (j *evaluator) checkClockSkew() {
 // checkDefaultAllowMult adds a finding if members use different values of --default-allow-mult,
 // because some members then discard siblings that others keep. Only the operator knows which value
 // is intended.
-func (j *evaluator) checkDefaultAllowMult() {
+func (e *evaluator) checkDefaultAllowMult() {
 	var keep, drop []string
-	for _, m := range j.Members {
+	for _, m := range e.Members {
 		switch {
 		case !m.Alive || m.AllowMult == nil:
 		case *m.AllowMult:
@@ -263,7 +263,7 @@ func (j *evaluator) checkDefaultAllowMult() {
 	slices.Sort(keep) // The members are ordered by UUID.
 	slices.Sort(drop)
 	if len(keep) > 0 && len(drop) > 0 {
-		j.add(Finding{State: Trouble, Kind: KindDefaultsDiffer, Do: "restart the members with the same --default-allow-mult",
+		e.add(Finding{State: Trouble, Kind: KindDefaultsDiffer, Do: "restart the members with the same --default-allow-mult",
 			What: fmt.Sprintf("--default-allow-mult is true on %s but false on %s, so buckets that do not set allow_mult lose siblings",
 				strings.Join(keep, ", "), strings.Join(drop, ", "))})
 	}
@@ -271,8 +271,8 @@ func (j *evaluator) checkDefaultAllowMult() {
 
 // isReachableByAny reports whether any responsive member has recently had a response from the named
 // member.
-func (j *evaluator) isReachableByAny(name string) bool {
-	for r := range j.currentReports() {
+func (e *evaluator) isReachableByAny(name string) bool {
+	for r := range e.currentReports() {
 		if slices.Contains(r.Responsive, name) {
 			return true
 		}
@@ -282,27 +282,27 @@ func (j *evaluator) isReachableByAny(name string) bool {
 
 // isUnreachableLocally reports whether the evaluating node's own report lists the named member as
 // unresponsive.
-func (j *evaluator) isUnreachableLocally(name string) bool {
-	return slices.ContainsFunc(j.Members, func(m Member) bool {
-		return m.Name == j.Node && m.Report != nil && slices.Contains(m.Report.Unresponsive, name)
+func (e *evaluator) isUnreachableLocally(name string) bool {
+	return slices.ContainsFunc(e.Members, func(m Member) bool {
+		return m.Name == e.Node && m.Report != nil && slices.Contains(m.Report.Unresponsive, name)
 	})
 }
 
 // checkLinks adds one finding for each pair of members that cannot reach each other although other
 // members can reach both.
-func (j *evaluator) checkLinks() {
+func (e *evaluator) checkLinks() {
 	reported := map[[2]string]bool{}
-	for _, m := range j.Members {
-		if !m.Alive || m.Report == nil || m.Unresponsive && !j.isReachableByAny(m.Name) {
+	for _, m := range e.Members {
+		if !m.Alive || m.Report == nil || m.Unresponsive && !e.isReachableByAny(m.Name) {
 			continue
 		}
 		for _, other := range m.Report.Unresponsive {
 			pair := [2]string{min(m.Name, other), max(m.Name, other)}
-			if reported[pair] || j.down[other] || !j.isReachableByAny(other) {
+			if reported[pair] || e.down[other] || !e.isReachableByAny(other) {
 				continue
 			}
 			reported[pair] = true
-			j.add(j.withRefusal(Finding{State: Trouble, Kind: Link, Member: pair[0],
+			e.add(e.withRefusal(Finding{State: Trouble, Kind: Link, Member: pair[0],
 				What: pair[0] + " and " + pair[1] + " cannot reach each other, although other members can reach both",
 				Do:   "check the network between these two nodes"}, m.Name, other))
 		}
@@ -319,9 +319,9 @@ const diskHeadroom = 256 << 20
 func IsLowOnSpace(free, reserve int64) bool { return free >= 0 && free < 2*reserve+diskHeadroom }
 
 // downMemberNames returns the names of the members that are down, separated by commas.
-func (j *evaluator) downMemberNames() string {
+func (e *evaluator) downMemberNames() string {
 	var names []string
-	for _, m := range j.Members {
+	for _, m := range e.Members {
 		if !m.Alive {
 			names = append(names, m.Name)
 		}
@@ -331,9 +331,9 @@ func (j *evaluator) downMemberNames() string {
 
 // checkMissedWrites adds a finding for each owner that has missed writes, according to the hints
 // and the needs-repair marks in all members' reports.
-func (j *evaluator) checkMissedWrites() {
+func (e *evaluator) checkMissedWrites() {
 	hints, lacking, deliveryErrors := map[string]int64{}, map[string]int{}, map[string]string{}
-	for r := range j.currentReports() {
+	for r := range e.currentReports() {
 		for owner, n := range r.Hints {
 			hints[owner] += n
 		}
@@ -357,43 +357,43 @@ func (j *evaluator) checkMissedWrites() {
 		if n := lacking[owner]; n > 0 {
 			lacks = append(lacks, "some writes in "+formatPartitions(n))
 		}
-		if len(lacks) == 0 || j.forceRemoved[owner] {
+		if len(lacks) == 0 || e.forceRemoved[owner] {
 			continue
 		}
-		do := j.unlessPaused("no action is needed, because the other nodes send the missing writes automatically")
-		if until := j.blockedUntil[owner]; until != "" {
-			do = "it will catch up " + until
+		advice := e.unlessPaused("no action is needed, because the other nodes send the missing writes automatically")
+		if until := e.blockedUntil[owner]; until != "" {
+			advice = "it will catch up " + until
 		} else if deliveryErrors[owner] != "" {
-			do = "hinted handoff failed and will be retried: " + deliveryErrors[owner]
+			advice = "hinted handoff failed and will be retried: " + deliveryErrors[owner]
 		}
-		j.add(Finding{State: Mending, Kind: KindMissedWrites, Member: owner, What: owner + " is missing " + strings.Join(lacks, " and "), Do: do})
+		e.add(Finding{State: Mending, Kind: KindMissedWrites, Member: owner, What: owner + " is missing " + strings.Join(lacks, " and "), Do: advice})
 	}
 }
 
 // checkUnverifiedPartitions adds a finding if anti-entropy has yet to verify some partitions. It
 // skips peers that are down, unresponsive or read-only, because they cannot be verified and have
 // their own finding.
-func (j *evaluator) checkUnverifiedPartitions() {
+func (e *evaluator) checkUnverifiedPartitions() {
 	unverified := 0
-	for r := range j.currentReports() {
+	for r := range e.currentReports() {
 		unverified = max(unverified, r.Rebuilding)
 		for peer, n := range r.Unverified {
-			if j.blockedUntil[peer] == "" && !j.forceRemoved[peer] {
+			if e.blockedUntil[peer] == "" && !e.forceRemoved[peer] {
 				unverified = max(unverified, n)
 			}
 		}
 	}
 	if unverified > 0 {
-		j.add(Finding{State: Mending, Kind: KindUnverified,
-			Do:   j.unlessPaused("no action is needed; verification takes seconds, or minutes for a large data set"),
+		e.add(Finding{State: Mending, Kind: KindUnverified,
+			Do:   e.unlessPaused("no action is needed; verification takes seconds, or minutes for a large data set"),
 			What: "anti-entropy has not verified " + formatPartitions(unverified) + " since a node went down or came up, so some replicas may be out of date"})
 	}
 }
 
 // currentReports iterates over the reports of the members that are up and responsive.
-func (j *evaluator) currentReports() func(func(*Report) bool) {
+func (e *evaluator) currentReports() func(func(*Report) bool) {
 	return func(yield func(*Report) bool) {
-		for _, m := range j.Members {
+		for _, m := range e.Members {
 			if m.Alive && !m.Unresponsive && m.Report != nil && !yield(m.Report) {
 				return
 			}
@@ -403,15 +403,15 @@ func (j *evaluator) currentReports() func(func(*Report) bool) {
 
 // describeState returns a phrase that says that a member is in the given state and, if known, for
 // how long. It omits a duration below one second, which would be shown as "0 s".
-func (j *evaluator) describeState(m Member, state string) string {
-	if m.Since.IsZero() || j.Now.Sub(m.Since) < time.Second {
+func (e *evaluator) describeState(m Member, state string) string {
+	if m.Since.IsZero() || e.Now.Sub(m.Since) < time.Second {
 		return m.Name + " is " + state
 	}
 	least := ""
 	if m.NeverUp {
 		least = "at least "
 	}
-	return fmt.Sprintf("%s has been %s for %s%s (since %s)", m.Name, state, least, formatDuration(j.Now.Sub(m.Since)),
+	return fmt.Sprintf("%s has been %s for %s%s (since %s)", m.Name, state, least, formatDuration(e.Now.Sub(m.Since)),
 		m.Since.UTC().Format("2006-01-02 15:04:05 UTC"))
 }
 

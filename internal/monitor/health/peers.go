@@ -40,14 +40,14 @@ func peersByMember(members []Member) map[string]Peers {
 // member caller to the member called was recently rejected. An empty caller matches any member.
 // Rejected incoming connections are ignored, because they identify only a host, which other
 // programs may share.
-func (j *evaluator) withRefusal(f Finding, caller, called string) Finding {
-	i := slices.IndexFunc(j.Members, func(m Member) bool { return m.Name == called })
-	for _, m := range j.Members {
+func (e *evaluator) withRefusal(f Finding, caller, called string) Finding {
+	i := slices.IndexFunc(e.Members, func(m Member) bool { return m.Name == called })
+	for _, m := range e.Members {
 		if i < 0 || caller != "" && m.Name != caller || m.Report == nil || m.Report.Peers == nil {
 			continue
 		}
 		for _, r := range m.Report.Peers.Refusals {
-			if r.Peer != j.Members[i].Peer {
+			if r.Peer != e.Members[i].Peer {
 				continue
 			}
 			refuses, refused := m.Name, called

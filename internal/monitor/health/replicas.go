@@ -67,17 +67,17 @@ func (c Copy) coversClock(join map[string]uint64) bool {
 
 // mostCommonDigest returns the most frequent digest among the replicas that cover join. In a tie,
 // the first replica wins.
-func mostCommonDigest(copies []Copy, join map[string]uint64) (usual string) {
+func mostCommonDigest(replicas []Copy, join map[string]uint64) (common string) {
 	votes := map[string]int{}
-	for _, c := range copies {
+	for _, c := range replicas {
 		if c.hasObject() && c.coversClock(join) {
 			votes[c.Digest]++
 		}
 	}
-	for _, c := range copies {
-		if votes[c.Digest] > votes[usual] {
-			usual = c.Digest
+	for _, c := range replicas {
+		if votes[c.Digest] > votes[common] {
+			common = c.Digest
 		}
 	}
-	return usual
+	return common
 }

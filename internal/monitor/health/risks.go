@@ -84,52 +84,52 @@ type riskChecker struct {
 	risks []Finding
 }
 
-func (d *riskChecker) add(state State, kind, description, do string) {
-	d.risks = append(d.risks, Finding{State: state, Kind: kind, What: description, Do: do})
+func (rc *riskChecker) add(state State, kind, description, advice string) {
+	rc.risks = append(rc.risks, Finding{State: state, Kind: kind, What: description, Do: advice})
 }
 
 // addIfAny adds a single risk that names all members whose report matches, if there are any. The
 // description must contain a %s for the names.
-func (d *riskChecker) addIfAny(matches func(*Report) bool, state State, kind, what, do string) {
-	if names := d.namesMatching(matches); names != "" {
-		d.add(state, kind, fmt.Sprintf(what, names), do)
+func (rc *riskChecker) addIfAny(matches func(*Report) bool, state State, kind, description, advice string) {
+	if names := rc.namesMatching(matches); names != "" {
+		rc.add(state, kind, fmt.Sprintf(description, names), advice)
 	}
 }
 
 // checkDataSafety adds the risks to data on a member's disk: corruption, a binary without the
 // Badger patches, and writes that are not synced.
-func (d *riskChecker) checkDataSafety() {
-	d.addIfAny(func(r *Report) bool { return r.Setup.Damaged }, Trouble, "damage",
+func (rc *riskChecker) checkDataSafety() {
+	rc.addIfAny(func(r *Report) bool { return r.Setup.Damaged }, Trouble, "damage",
 		"corrupt data was found on the disk of %s",
 		"check the node's log and replace the disk; data that has no other replica can only be restored from a backup")
-	d.addIfAny(func(r *Report) bool { return r.Build != nil && !r.Build.Corrected }, Trouble, UnpatchedKind,
+	rc.addIfAny(func(r *Report) bool { return r.Build != nil && !r.Build.Corrected }, Trouble, UnpatchedKind,
 		"the binary on %s "+UnpatchedRisk, UnpatchedAdvice)
-	d.addIfAny(func(r *Report) bool { return r.Setup.Unsynced }, Warning, "durability",
+	rc.addIfAny(func(r *Report) bool { return r.Setup.Unsynced }, Warning, "durability",
 		"writes are not synced to disk on %s, so a power failure can lose recently acknowledged writes",
 		"restart with --durability fsync")
 }
 
 // checkReplicaPlacement adds a risk if the failure of one member, zone or machine would take out
 // several replicas of a key, or a quorum.
-func (d *riskChecker) checkReplicaPlacement() {
-	staying := slices.DeleteFunc(d.membersByName(), func(m Member) bool { return m.Leaving })
+func (rc *riskChecker) checkReplicaPlacement() {
+	staying := slices.DeleteFunc(rc.membersByName(), func(m Member) bool { return m.Leaving })
 	zones := map[string]bool{}
 	for _, m := range staying {
 		zones[m.effectiveZone()] = true
 	}
 	switch {
-	case len(staying) < d.N:
-		d.add(Warning, "members", fmt.Sprintf("the cluster has only %s, too few for %d replicas of each key", pluralize(len(staying), "member"), d.N),
+	case len(staying) < rc.N:
+		rc.add(Warning, "members", fmt.Sprintf("the cluster has only %s, too few for %d replicas of each key", pluralize(len(staying), "member"), rc.N),
 			"start more nodes with --join")
-	case d.N == 1 || d.N == 2:
-		d.add(Warning, "replicas", fmt.Sprintf("N is %d, so a key loses the majority of its replicas when a single owner is down", d.N),
+	case rc.N == 1 || rc.N == 2:
+		rc.add(Warning, "replicas", fmt.Sprintf("N is %d, so a key loses the majority of its replicas when a single owner is down", rc.N),
 			"run at least three members, and set n_val to 3 on each bucket while the bucket is still empty")
 	}
-	if replicas := min(d.N, len(staying)); len(zones) < replicas {
-		d.add(Warning, "zones", fmt.Sprintf("the %d replicas of each key are in only %s, so a zone failure affects several replicas",
+	if replicas := min(rc.N, len(staying)); len(zones) < replicas {
+		rc.add(Warning, "zones", fmt.Sprintf("the %d replicas of each key are in only %s, so a zone failure affects several replicas",
 			replicas, pluralize(len(zones), "zone")), fmt.Sprintf("spread the members over %d zones", replicas))
-	} else if a, b, found := findColocatedPair(staying); found && d.N > 1 {
-		d.add(Warning, "machine",
+	} else if a, b, found := findColocatedPair(staying); found && rc.N > 1 {
+		rc.add(Warning, "machine",
 			"several members, including "+a.Name+" and "+b.Name+", run on the same machine ("+a.Host+"); if it fails, a key can lose several replicas",
 			"run each member on its own machine")
 	}
@@ -153,24 +153,24 @@ func findColocatedPair(members []Member) (a, b Member, found bool) {
 
 // checkHostResources adds the risks that come from a member's host: the connection limit, failing
 // DNS lookups, a slow disk, and a low open file limit.
-func (d *riskChecker) checkHostResources() {
-	d.addIfAny(func(r *Report) bool { return 10*r.Setup.Connections > 9*r.Setup.MaxConnections }, Trouble, "connections",
+func (rc *riskChecker) checkHostResources() {
+	rc.addIfAny(func(r *Report) bool { return 10*r.Setup.Connections > 9*r.Setup.MaxConnections }, Trouble, "connections",
 		"more than 90%% of the client connection limit is in use on %s, and connections beyond the limit are rejected",
 		"close idle connections, or raise the open file limit and --memory")
 	var unresolved []string
-	names := d.namesMatching(func(r *Report) bool {
+	names := rc.namesMatching(func(r *Report) bool {
 		unresolved = append(unresolved, r.Setup.Unresolved...)
 		return len(r.Setup.Unresolved) > 0
 	})
 	if slices.Sort(unresolved); names != "" {
-		d.add(Warning, "names",
+		rc.add(Warning, "names",
 			names+" cannot resolve "+abbreviateList(slices.Compact(unresolved))+", so members may not find each other after a restart",
 			"fix the DNS records, or correct --join or --advertise")
 	}
-	d.addIfAny(func(r *Report) bool { return r.Setup.MeanCommitTime > slowCommit }, Warning, "slow_disk",
+	rc.addIfAny(func(r *Report) bool { return r.Setup.MeanCommitTime > slowCommit }, Warning, "slow_disk",
 		"commits take more than "+slowCommit.String()+" on %s, which slows down writes",
 		"move the data directory to a faster or dedicated disk")
-	d.addIfAny(func(r *Report) bool {
+	rc.addIfAny(func(r *Report) bool {
 		return r.Setup.MaxConnections > 0 && r.Setup.MaxConnections <= fewConnections && !r.Setup.ByMemory
 	}, Warning, "open_files",
 		"the open file limit is 4096 or less on %s, and only half of it is available for client connections",

@@ -41,7 +41,7 @@ type TLS struct {
 // Expiry returns a finding for each of the member's node, CA and HTTP certificates that has expired
 // or will expire soon.
 func (t *TLS) Expiry(member string, now time.Time) (found []Finding) {
-	check := func(what string, from, end time.Time, do string) {
+	check := func(what string, from, end time.Time, advice string) {
 		left := end.Sub(now)
 		if left > renewalWindow(from, end) {
 			return
@@ -50,7 +50,7 @@ func (t *TLS) Expiry(member string, now time.Time) (found []Finding) {
 		if left < 0 {
 			verb = "expired"
 		}
-		found = append(found, Finding{State: Trouble, Kind: KindCertificate, Member: member, Do: do,
+		found = append(found, Finding{State: Trouble, Kind: KindCertificate, Member: member, Do: advice,
 			What: fmt.Sprintf("the %s of %s %s on %s", what, member, verb, end.UTC().Format("2006-01-02 15:04 UTC"))})
 	}
 	check("certificate", t.ValidFrom, t.Expires, `renew it, for example with "cartwheel certs node `+member+` --renew", and copy it to the node`)
@@ -64,19 +64,19 @@ func (t *TLS) Expiry(member string, now time.Time) (found []Finding) {
 
 // checkSettingsAndCertificates adds findings if a member has rejected reloaded settings or
 // certificates, or if its certificates are about to expire.
-func (j *evaluator) checkSettingsAndCertificates(member string, r *Report) {
+func (e *evaluator) checkSettingsAndCertificates(member string, r *Report) {
 	if r.SettingsError != "" {
-		j.add(Finding{State: Trouble, Kind: KindSettings, Member: member, Do: "fix the settings and send SIGHUP again",
+		e.add(Finding{State: Trouble, Kind: KindSettings, Member: member, Do: "fix the settings and send SIGHUP again",
 			What: member + " rejected the new settings and still uses the previous ones: " + r.SettingsError})
 	}
 	if r.TLS == nil {
 		return
 	}
 	if r.TLS.ReloadError != "" {
-		j.add(Finding{State: Trouble, Kind: KindCertificate, Member: member, Do: "fix the certificate files, or the node's next start will fail",
+		e.add(Finding{State: Trouble, Kind: KindCertificate, Member: member, Do: "fix the certificate files, or the node's next start will fail",
 			What: member + " rejected the new certificates and still uses the previous ones: " + r.TLS.ReloadError})
 	}
-	j.findings = append(j.findings, r.TLS.Expiry(member, j.Now)...)
+	e.findings = append(e.findings, r.TLS.Expiry(member, e.Now)...)
 }
 
 // tlsByMember returns the members' certificate reports by name.

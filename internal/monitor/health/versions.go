@@ -98,10 +98,10 @@ func (m Member) currentReport() *Report {
 
 // namesMatching returns an abbreviated list of the members whose current report matches, or "" if
 // there are none.
-func (c Cluster) namesMatching(fits func(*Report) bool) string {
+func (c Cluster) namesMatching(matches func(*Report) bool) string {
 	var names []string
 	for _, m := range c.membersByName() {
-		if r := m.currentReport(); r != nil && fits(r) {
+		if r := m.currentReport(); r != nil && matches(r) {
 			names = append(names, m.Name)
 		}
 	}
