@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/syncio"
 	"cartwheel/internal/testkit/memnet"
 	"cartwheel/node"
 )
@@ -33,7 +34,7 @@ func withNodes(t *testing.T, cfg client.Config, f func(t *testing.T, c *client.C
 			running sync.WaitGroup
 			join    []string
 		)
-		logger := slog.New(slog.NewTextHandler(&lockedWriter{w: &logs}, nil))
+		logger := slog.New(slog.NewTextHandler(&syncio.Writer{W: &logs}, nil))
 		for i := range 3 {
 			join = append(join, fmt.Sprintf("10.0.0.%d:7000", i+1))
 		}
@@ -78,17 +79,6 @@ func withNodes(t *testing.T, cfg client.Config, f func(t *testing.T, c *client.C
 		}
 		f(t, c)
 	})
-}
-
-type lockedWriter struct {
-	mu sync.Mutex
-	w  *bytes.Buffer
-}
-
-func (l *lockedWriter) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.w.Write(b)
 }
 
 // This test runs the Go client against real nodes. It is not in package client, because "go mod tidy" in a module that

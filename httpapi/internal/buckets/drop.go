@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"cartwheel/httpapi/internal/objects"
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/data/listing"
 	"cartwheel/internal/server/web"
 	"cartwheel/quorum"
@@ -266,10 +267,8 @@ func (d *drop) deleteUntilUnlisted(ctx context.Context, key string) error {
 		if err != nil || !listed {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(dropRetryDelay):
+		if err := timeutil.Sleep(ctx, dropRetryDelay); err != nil {
+			return err
 		}
 	}
 	return errStillListed
@@ -326,10 +325,8 @@ func (d *drop) deleteWithRetries(ctx context.Context, name string) (kept bool, e
 		if err == nil || failures == dropAttempts {
 			return kept, err
 		}
-		select {
-		case <-ctx.Done():
+		if timeutil.Sleep(ctx, dropRetryDelay) != nil {
 			return false, err
-		case <-time.After(dropRetryDelay):
 		}
 	}
 }

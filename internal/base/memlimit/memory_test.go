@@ -7,6 +7,8 @@ import (
 	"testing/fstest"
 	"testing/synctest"
 	"time"
+
+	"cartwheel/internal/base/humanize"
 )
 
 func TestParse(t *testing.T) {
@@ -33,14 +35,14 @@ func TestDivide(t *testing.T) {
 		held := b.Cache + b.Digests + b.Queue + b.Headers + b.Bodies + b.Answers + 8*int64(b.List) + b.Repairs + b.Transfers +
 			b.PeerCalls + b.PeerAnswers + int64(b.Connections)*(64<<10)
 		if held > b.Heap || b.Heap >= total || min(b.Bodies, b.Answers) <= 17*mib {
-			t.Errorf("%s: %s are held by %+v", Format(total), Format(held), b)
+			t.Errorf("%s: %s are held by %+v", humanize.Bytes(total), humanize.Bytes(held), b)
 		}
 		released := b
 		released.MemTable, released.SocketBuffer, released.Queue, released.LargeReads = 0, 0, 32*mib, 8
 		released.Connections, released.Batches, released.Bodies, released.Answers = 10_000, 32, 512*mib, 256*mib
 		released.List, released.PeerCalls, released.Transfers = 8*mib, 64*mib, 64*mib
 		if total >= largeTotal && (b != released || b.Cache < total/10) {
-			t.Errorf("%s: %+v", Format(total), b)
+			t.Errorf("%s: %+v", humanize.Bytes(total), b)
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"cartwheel/internal/base/humanize"
 )
 
 var amountRegexp = regexp.MustCompile(`^(\d*\.?\d+)[\s\p{Zs}]*(?:([kmgt])(ib|i|b)?|(%)|b?)$`)
@@ -35,15 +37,7 @@ func Parse(text string, available int64) (int64, error) {
 		n *= math.Pow(1024, float64(strings.Index(" kmgt", prefix)))
 	}
 	if err != nil || n < Least || n > 1<<50 {
-		return 0, fmt.Errorf("use an amount between %s and 1024 TiB, including the unit", Format(Least))
+		return 0, fmt.Errorf("use an amount between %s and 1024 TiB, including the unit", humanize.Bytes(Least))
 	}
 	return int64(n), nil
-}
-
-// Format returns an amount for people.
-func Format(bytes int64) string {
-	if bytes < gib {
-		return fmt.Sprintf("%d MiB", bytes/mib)
-	}
-	return fmt.Sprintf("%.1f GiB", float64(bytes)/gib)
 }

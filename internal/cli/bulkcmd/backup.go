@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/humanize"
 	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/connect"
 	"cartwheel/internal/cli/exit"
@@ -193,8 +194,8 @@ func runBackupJob(cmd *cobra.Command, remote *connect.Remote, j *backupjob.Job, 
 }
 
 func formatBackupProgress(p backupjob.Progress) string {
-	s := fmt.Sprintf("saved %s, %.1f MiB, %d of %s",
-		output.Plural(p.Objects, "object"), float64(p.Bytes)/(1<<20), p.Done, output.Plural(p.Total, "partition"))
+	s := fmt.Sprintf("saved %s, %s, %d of %s",
+		output.Plural(p.Objects, "object"), humanize.MiB(p.Bytes, 1), p.Done, output.Plural(p.Total, "partition"))
 	if p.Reused > 0 {
 		s += fmt.Sprintf(" (%d reused)", p.Reused)
 	}

@@ -4,15 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/syncio"
 	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/connect"
 	"cartwheel/internal/cli/errmsg"
@@ -112,7 +111,7 @@ func (o *importOptions) run(cmd *cobra.Command) error {
 func (o *importOptions) importBuckets(cmd *cobra.Command) (flawed int, err error) {
 	stderr, clearLine := cmd.ErrOrStderr(), "\r\x1b[K" // erases the progress bar from the line
 	if !output.IsTerminal(stderr) {
-		stderr, clearLine = &lockedWriter{w: stderr}, ""
+		stderr, clearLine = &syncio.Writer{W: stderr}, ""
 	}
 	o.Problem = func(key client.Key, cause error) {
 		_, _ = fmt.Fprintf(stderr, "%s%s: %s\n", clearLine, output.Printable(key.String()), output.Printable(errmsg.Plain(cause)))
@@ -173,16 +172,4 @@ func formatImportResult(p bulk.Imported) string {
 		}
 	}
 	return text
-}
-
-// lockedWriter serializes the writes of several goroutines.
-type lockedWriter struct {
-	mu sync.Mutex
-	w  io.Writer
-}
-
-func (s *lockedWriter) Write(b []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.w.Write(b)
 }

@@ -54,7 +54,9 @@ func newMembersCmd(remote *connect.Remote) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				var raw struct{ Members json.RawMessage }
+				var raw struct {
+					Members json.RawMessage `json:"members"`
+				}
 				if err := json.Unmarshal(s.Raw, &raw); err != nil {
 					return fmt.Errorf("parse the response from /cluster: %w", err)
 				}

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 
+	"cartwheel/internal/base/humanize"
 	"cartwheel/internal/base/memlimit"
 )
 
@@ -15,7 +16,7 @@ func effectiveMemoryLimit(requested int64, m memlimit.Machine, log *slog.Logger)
 	total := cmp.Or(requested, m.Default())
 	if available := m.Whole(); available > 0 && total > available {
 		log.Warn("--memory exceeds the memory of this machine or container; using the available memory as the limit",
-			"given", memlimit.Format(total), "available", memlimit.Format(available))
+			"given", humanize.Bytes(total), "available", humanize.Bytes(available))
 		total = available
 	}
 	switch {
@@ -23,7 +24,7 @@ func effectiveMemoryLimit(requested int64, m memlimit.Machine, log *slog.Logger)
 		log.Warn("cannot detect how much memory this machine has; set --memory")
 	case total < memlimit.Safe:
 		log.Warn("the memory limit is low, so the node may exceed it under heavy load",
-			"memory", memlimit.Format(total), "safe", memlimit.Format(memlimit.Safe))
+			"memory", humanize.Bytes(total), "safe", humanize.Bytes(memlimit.Safe))
 	}
 	return total
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"cartwheel/internal/base/timeutil"
 )
 
 // startSystemdNotifier reports the node's status to the service manager at socket with the
@@ -45,10 +47,7 @@ func reportStates(ctx context.Context, ready func() error, send func(state strin
 			send("READY=1\nSTATUS=" + status)
 			lastStatus = status
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Second):
-		}
+		_ = timeutil.Sleep(ctx, time.Second)
 	}
 	send("STOPPING=1\nSTATUS=stopping")
 }

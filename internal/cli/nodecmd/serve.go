@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cartwheel/internal/base/humanize"
 	"cartwheel/internal/base/memlimit"
 	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/config"
@@ -80,7 +81,7 @@ See docs/operate/deploy.md and docs/reference/configuration.md.`,
 		self := n.Self()
 		data, _ := filepath.Abs(cfg.DataDir) // node.New has already resolved it
 		cfg.Logger.Info("node is starting", "name", self.Name, "uuid", self.UUID, "http", self.HTTP, "peer", self.Peer,
-			"durability", cfg.Durability.String(), "version", version, "memory", memlimit.Format(cfg.Memory), "data", data)
+			"durability", cfg.Durability.String(), "version", version, "memory", humanize.Bytes(cfg.Memory), "data", data)
 		if cfg.Insecure && !cfg.WithDefaults().Protected() {
 			cfg.Logger.Warn("running with --insecure: anyone who can reach this node's ports can read and write all data")
 		}

@@ -66,8 +66,8 @@ type diagnosis struct {
 // severe of them is. It returns an error if the node is too old to report risks.
 func diagnose(view *client.Cluster) (diagnosis, error) {
 	var response struct {
-		Verdict health.Verdict
-		Risks   []health.Finding
+		Verdict health.Verdict   `json:"verdict"`
+		Risks   []health.Finding `json:"risks"`
 	}
 	if err := json.Unmarshal(view.Raw, &response); err != nil {
 		return diagnosis{}, fmt.Errorf("parse the node's response: %w", err)

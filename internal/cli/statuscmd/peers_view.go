@@ -16,7 +16,9 @@ import (
 // rejected peer connections. It returns "" if the node does not report them.
 func (s clusterStatus) renderPeerTLS(p output.Palette) string {
 	var view struct {
-		Verdict struct{ Peers map[string]health.Peers }
+		Verdict struct {
+			Peers map[string]health.Peers `json:"peers"`
+		} `json:"verdict"`
 	}
 	if json.Unmarshal(s.Raw, &view) != nil || len(view.Verdict.Peers) == 0 {
 		return ""

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/connect"
 	"cartwheel/internal/cli/output"
@@ -112,10 +113,8 @@ func waitForScrub(cmd *cobra.Command, c *client.Client, s *client.Scrub) (_ *cli
 			output.Warn(cmd.ErrOrStderr(), "waiting: %s", output.Printable(line))
 			lastLine = line
 		}
-		select {
-		case <-cmd.Context().Done():
+		if timeutil.Sleep(cmd.Context(), scrubPollInterval) != nil {
 			return nil, errors.New("stopped waiting; the scrub continues on the members")
-		case <-time.After(scrubPollInterval):
 		}
 	}
 	return nil, err

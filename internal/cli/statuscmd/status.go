@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/connect"
 	"cartwheel/internal/cli/errmsg"
@@ -144,10 +145,8 @@ func (o statusOutput) watchStatus(cmd *cobra.Command, c *client.Client) error {
 			return nil
 		}
 		before = now
-		select {
-		case <-cmd.Context().Done():
+		if timeutil.Sleep(cmd.Context(), watchInterval) != nil {
 			return o.interruptError(cmd.Context())
-		case <-time.After(watchInterval):
 		}
 	}
 }

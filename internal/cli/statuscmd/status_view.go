@@ -9,7 +9,7 @@ import (
 	"github.com/fatih/color"
 
 	"cartwheel/client"
-	"cartwheel/internal/base/memlimit"
+	"cartwheel/internal/base/humanize"
 	"cartwheel/internal/cli/output"
 	"cartwheel/internal/monitor/health"
 )
@@ -66,7 +66,7 @@ func (s clusterStatus) render(p output.Palette) string {
 	b.WriteString(renderTLS(s.Members, p))
 	renderRepair(&b, s.repairsWithoutReplaced(), output.Printable(s.Node), p)
 	if s.MemoryLimit > 0 {
-		fmt.Fprintf(&b, "memory limit of %s: %s\n", output.Printable(s.Node), memlimit.Format(s.MemoryLimit))
+		fmt.Fprintf(&b, "memory limit of %s: %s\n", output.Printable(s.Node), humanize.Bytes(s.MemoryLimit))
 	}
 	if s.Fenced != "" && s.Verdict == nil {
 		fmt.Fprintf(&b, "\n%s\n", p.Bad.Sprintf("%s is read-only: %s", output.Printable(s.Node), output.Printable(s.Fenced)))

@@ -17,7 +17,9 @@ import (
 // would reject. It returns "" if the node does not report this.
 func (s clusterStatus) renderAuth(p output.Palette) string {
 	var view struct {
-		Verdict struct{ Auth map[string]health.Auth }
+		Verdict struct {
+			Auth map[string]health.Auth `json:"auth"`
+		} `json:"verdict"`
 	}
 	if json.Unmarshal(s.Raw, &view) != nil || len(view.Verdict.Auth) == 0 {
 		return ""

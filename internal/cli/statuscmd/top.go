@@ -3,17 +3,17 @@ package statuscmd
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"io"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"cartwheel/client"
+	"cartwheel/internal/base/humanize"
+	"cartwheel/internal/base/timeutil"
 	"cartwheel/internal/cli/cmdutil"
 	"cartwheel/internal/cli/connect"
 	"cartwheel/internal/cli/errmsg"
@@ -54,10 +54,8 @@ that the node holds for other nodes.`,
 					if err != nil || once {
 						return err
 					}
-					select {
-					case <-cmd.Context().Done():
+					if timeutil.Sleep(cmd.Context(), watchInterval) != nil {
 						return nil
-					case <-time.After(watchInterval):
 					}
 				}
 			})
@@ -190,5 +188,5 @@ func formatMiB(bytes *float64) string {
 	if bytes == nil {
 		return "-"
 	}
-	return fmt.Sprintf("%.0f MiB", *bytes/(1<<20))
+	return humanize.MiB(int64(*bytes), 0)
 }

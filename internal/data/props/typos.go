@@ -65,7 +65,3 @@ func Meant(name string) string {
 	}
 	return typo.Closest(name, propertyNames(flags.isSettable))
 }
-
-// Closest returns the name in known that name is most likely a misspelling of, or "" if none is similar. It ignores
-// letter case and separators, and allows one typing error in names of more than three letters.
-func Closest(name string, known []string) (meant string) { return typo.Closest(name, known) }

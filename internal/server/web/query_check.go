@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"cartwheel/internal/data/props"
+	"cartwheel/internal/base/typo"
 )
 
 // maxQueryWarnings bounds the work that a query with many unknown parameters causes.
@@ -152,5 +152,5 @@ func (r *QueryRules) guessParam(name string) string {
 	if meant := r.Counterparts[strings.ToLower(name)]; meant != "" {
 		return meant
 	}
-	return props.Closest(name, r.Names)
+	return typo.Closest(name, r.Names)
 }

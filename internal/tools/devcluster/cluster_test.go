@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"cartwheel/internal/base/syncio"
 	"cartwheel/internal/tools/chaos"
 	"cartwheel/internal/tools/chaos/control"
 )
@@ -61,9 +62,9 @@ type lab struct {
 }
 
 func (l *lab) printed() string {
-	w := l.out.(*lockedWriter)
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	w := l.out.(*syncio.Writer)
+	w.Lock()
+	defer w.Unlock()
 	return l.text.String()
 }
 
@@ -80,7 +81,7 @@ func sleepers(t *testing.T, n int) *lab {
 			name: fmt.Sprintf("n%d", i+1), http: "none", peer: fmt.Sprintf("peer%d", i+1), dir: filepath.Join(t.TempDir(), "data"),
 		})
 	}
-	l.cluster = newCluster(members, &lockedWriter{w: &l.text})
+	l.cluster = newCluster(members, &syncio.Writer{W: &l.text})
 	l.restart = func(m member, _ *life) string { return "wake " + m.name }
 	l.breaks, l.emulated = true, true
 	busy := &atomic.Bool{}
@@ -264,7 +265,7 @@ func TestEndedInOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := &lab{}
-	c := newCluster(nil, &lockedWriter{w: &l.text})
+	c := newCluster(nil, &syncio.Writer{W: &l.text})
 	c.restart = func(m member, _ *life) string { return "wake " + m.name }
 	c.watch(member{name: "n9"}, &life{Process: p})
 	c.deaths.Wait()

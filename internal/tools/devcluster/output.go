@@ -4,20 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"sync"
 )
-
-// lockedWriter lets lines from several goroutines come out whole.
-type lockedWriter struct {
-	mu sync.Mutex
-	w  io.Writer
-}
-
-func (l *lockedWriter) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.w.Write(b)
-}
 
 // maxLine bounds what is kept of a line until its end comes. A longer one is cut in pieces.
 const maxLine = 64 << 10

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"cartwheel/internal/base/certs"
+	"cartwheel/internal/base/syncio"
 	"cartwheel/internal/tools/chaos"
 	"cartwheel/internal/tools/chaos/control"
 )
@@ -97,7 +98,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if listener != nil {
 		defer listener.Close()
 	}
-	cfg.Out, cfg.Logs = &lockedWriter{w: cfg.Out}, &lockedWriter{w: cfg.Logs}
+	cfg.Out, cfg.Logs = &syncio.Writer{W: cfg.Out}, &syncio.Writer{W: cfg.Logs}
 	c := newCluster(members, cfg.Out)
 	c.launch, c.place, c.restart, c.gone, c.ports = cfg.launch, cfg.member, cfg.restartHint, gone, ports
 	c.breaks, c.emulated, c.latency.preset = cfg.Chaos, cfg.emulated(), cfg.Latency
