@@ -33,11 +33,13 @@ func (i *instant) Delete(context.Context, quorum.DeleteRequest) (quorum.DeleteRe
 	return quorum.DeleteResult{Receipt: i.receipt}, nil
 }
 
-func (i *instant) Outlook(ring.Key, quorum.Options, quorum.Options, []quorum.Copy) (r, w quorum.Outlook, err error) {
+func (i *instant) Outlook(ring.Key, quorum.Options, quorum.Options, []quorum.OwnerReplica) (r, w quorum.DryRun, err error) {
 	return r, w, nil
 }
 
-func (i *instant) Explain(context.Context, ring.Key, int) ([]quorum.Copy, error) { return nil, nil }
+func (i *instant) Explain(context.Context, ring.Key, int) ([]quorum.OwnerReplica, error) {
+	return nil, nil
+}
 
 // sink is a ResponseWriter that costs next to nothing.
 type sink struct {

@@ -31,9 +31,9 @@ type Coordinator interface {
 	Delete(context.Context, quorum.DeleteRequest) (quorum.DeleteResult, error)
 	// Explain asks every owner of a key for its copy, for a bucket with n_val n. The
 	// answers are in the order of the preference list.
-	Explain(ctx context.Context, key ring.Key, n int) ([]quorum.Copy, error)
+	Explain(ctx context.Context, key ring.Key, n int) ([]quorum.OwnerReplica, error)
 	// Outlook says what a read and a write of a key would come to now, from the copies that Explain has returned.
-	Outlook(key ring.Key, read, write quorum.Options, copies []quorum.Copy) (r, w quorum.Outlook, err error)
+	Outlook(key ring.Key, read, write quorum.Options, copies []quorum.OwnerReplica) (r, w quorum.DryRun, err error)
 	// Latencies returns what replicas took lately. It never blocks.
 	Latencies() quorum.Latencies
 }

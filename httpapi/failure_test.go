@@ -40,7 +40,7 @@ func TestCoordinatorErrors(t *testing.T) {
 		{quorum.ErrClosed, 503, "the node is shutting down\n", "", true, ""},
 		{refused(quorum.TooLarge), 413, "the object would be too large: because\n", "", false, ""},
 		{refused(quorum.TooManySiblings), 409, "the object has too many siblings; read it, merge the values, and write the result with the X-Riak-Vclock of that read\n", "", false, ""},
-		{refused(quorum.OtherWrite), 422, web.RequestIDReused, "", false, ""},
+		{refused(quorum.RequestIDReused), 422, web.RequestIDReused, "", false, ""},
 		{refused(quorum.Busy), 503, "busy: because\n", "", true, ""},
 		{refused(quorum.StorageDown), 503, "unavailable: because\n", "", true, ""},
 		{refused(quorum.Unreachable), 503, "unavailable: because\n", "", true, ""},

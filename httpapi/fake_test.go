@@ -39,7 +39,7 @@ type cluster struct {
 	delete   func(quorum.DeleteRequest) (quorum.DeleteResult, error)
 	apply    func(props.Change) error
 	empty    func() (bool, error)
-	explain  func() ([]quorum.Copy, error)
+	explain  func() ([]quorum.OwnerReplica, error)
 	list     func(context.Context, listing.Query, func([]string) error) error
 	table    *props.Table
 	ring     *ring.Ring
@@ -226,8 +226,8 @@ func (c *cluster) Verdict(context.Context) health.Verdict {
 	return health.Verdict{State: health.Well, Text: "all is well", Findings: []health.Finding{}}
 }
 
-func (c *cluster) Outlook(ring.Key, quorum.Options, quorum.Options, []quorum.Copy) (r, w quorum.Outlook, err error) {
-	return quorum.Outlook{OK: true, Asked: []int{0, 1}}, quorum.Outlook{Level: "W", Got: 1, Want: 2}, nil
+func (c *cluster) Outlook(ring.Key, quorum.Options, quorum.Options, []quorum.OwnerReplica) (r, w quorum.DryRun, err error) {
+	return quorum.DryRun{OK: true, Asked: []int{0, 1}}, quorum.DryRun{Level: "W", Got: 1, Want: 2}, nil
 }
 
 func (c *cluster) Ask(_ context.Context, questions map[string][]byte) map[string][]byte {
@@ -245,15 +245,15 @@ func (c *cluster) Samples() []Sample {
 	return []Sample{{Name: "malformed_frames_total", Help: "h", Value: 7}, {Name: "free_bytes", Help: "h", Value: 9, Gauge: true}}
 }
 
-func (c *cluster) Explain(_ context.Context, key ring.Key, n int) ([]quorum.Copy, error) {
+func (c *cluster) Explain(_ context.Context, key ring.Key, n int) ([]quorum.OwnerReplica, error) {
 	if c.explain != nil {
 		return c.explain()
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var copies []quorum.Copy
+	var copies []quorum.OwnerReplica
 	for _, m := range c.ring.Preference(c.ring.Partition(key.Name()))[:c.ring.EffectiveN(n)] {
-		copies = append(copies, quorum.Copy{Member: m, Object: c.records[key.Name()].Object})
+		copies = append(copies, quorum.OwnerReplica{Member: m, Object: c.records[key.Name()].Object})
 	}
 	return copies, nil
 }

@@ -215,7 +215,7 @@ func TestReadsAreCounted(t *testing.T) {
 	if len(c.deletes) != 2 || c.deletes[0].Room != &a.router.BodyBudget || c.deletes[1].Room != &a.router.BodyBudget {
 		t.Errorf("the deletes %+v", c.deletes)
 	}
-	c.get = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, quorum.ErrNoRoom }
+	c.get = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, quorum.ErrQuotaExceeded }
 	if r := want(t, do(a, "GET", path, ""), 503, web.OutOfMemory().Text); r.Header.Get("Retry-After") != "1" {
 		t.Errorf("%v", r.Header)
 	}

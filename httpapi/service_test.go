@@ -163,15 +163,15 @@ func TestExplain(t *testing.T) {
 	}
 	// Requests that a clock names beside its dots are not shown: no node has written under them.
 	again := vclock.Write{RequestID: vclock.NewRequestID(), Value: []byte("x")}.Repeated()
-	c.explain = func() ([]quorum.Copy, error) {
-		return []quorum.Copy{{Object: vclock.Record{}.Put(again, vclock.NewActors(42)).Object}}, nil
+	c.explain = func() ([]quorum.OwnerReplica, error) {
+		return []quorum.OwnerReplica{{Object: vclock.Record{}.Put(again, vclock.NewActors(42)).Object}}, nil
 	}
 	getJSON(t, a, "/cluster/explain?bucket=b&key=k", &v)
 	if clock := v.Owners[0].Clock; len(clock) != 1 || clock[0].Run != "000000000000002a" {
 		t.Errorf("clock %+v", clock)
 	}
-	c.explain = func() ([]quorum.Copy, error) {
-		return []quorum.Copy{{Member: 1, Err: errors.New("away")}, {Member: 2}, {Member: 99, Object: vclock.Object{}}}, nil
+	c.explain = func() ([]quorum.OwnerReplica, error) {
+		return []quorum.OwnerReplica{{Member: 1, Err: errors.New("away")}, {Member: 2}, {Member: 99, Object: vclock.Object{}}}, nil
 	}
 	v = admin.ExplainResponse{}
 	getJSON(t, a, "/cluster/explain?bucket=b&key=k", &v)
@@ -183,7 +183,7 @@ func TestExplain(t *testing.T) {
 	}
 	want(t, do(a, "GET", "/cluster/explain?bucket=b&key=k&type=nope", ""), 404, "-")
 	want(t, do(a, "GET", "/cluster/explain?bucket=b&key="+strings.Repeat("k", 4096), ""), 414, "-")
-	c.explain = func() ([]quorum.Copy, error) { return nil, quorum.ErrOverloaded }
+	c.explain = func() ([]quorum.OwnerReplica, error) { return nil, quorum.ErrOverloaded }
 	want(t, do(a, "GET", "/cluster/explain?bucket=b&key=k", ""), 503, "-")
 	c.ring = nil
 	want(t, do(a, "GET", "/cluster/explain?bucket=b&key=k", ""), 503, "-")

@@ -56,13 +56,13 @@ func TestPaperReadsDoNotWaitForTheSlow(t *testing.T) {
 		n.links[1].delay, n.links[2].delay = 2*time.Millisecond, 2*time.Millisecond
 		all := defaults(3)
 		all.R = LevelAll
-		for range enoughSamples {
+		for range minLatencySamples {
 			if _, err := n.get(all); err != nil {
 				t.Fatal(err)
 			}
 		}
 		n.links[1].silent = true
-		hedge := latencyCeiling(latencyClass(2 * time.Millisecond))
+		hedge := latencyCeiling(latencyBucket(2 * time.Millisecond))
 		start := time.Now()
 		if _, err := n.get(defaults(3)); err != nil || time.Since(start) != hedge+2*time.Millisecond {
 			t.Errorf("slow: %v after %v", err, time.Since(start))
@@ -214,15 +214,15 @@ func TestOwnerIsBehind(t *testing.T) {
 				t.Fatalf("%s: %v, %+v", tc.name, err, co.Stats())
 			}
 			synctest.Wait()
-			copies := 0
+			replicas := 0
 			for _, o := range owners[3-tc.behind : 3] {
 				if !o.object(testKey).Missing() {
-					copies++
+					replicas++
 				}
 			}
-			if hints := len(owners[3].hints(testKey)); copies != 0 || hints != tc.away || tc.refused && owners[0].store.mints != 0 ||
+			if hints := len(owners[3].hints(testKey)); replicas != 0 || hints != tc.away || tc.refused && owners[0].store.mints != 0 ||
 				!tc.refused && int(missed.Load()) != tc.behind {
-				t.Errorf("%s: %d copies, %d hints, %d missed, %d minted", tc.name, copies, hints, missed.Load(), owners[0].store.mints)
+				t.Errorf("%s: %d copies, %d hints, %d missed, %d minted", tc.name, replicas, hints, missed.Load(), owners[0].store.mints)
 			}
 			if _, err := co.Get(context.Background(), GetRequest{Key: testKey, Options: defaults(3)}); err != nil {
 				t.Errorf("%s: get: %v", tc.name, err)
@@ -279,7 +279,7 @@ func TestSlowIsNotSilent(t *testing.T) {
 		alive       bool
 		takes, hint time.Duration // 0: none
 	}{
-		{true, hangAfter - time.Second, 0}, {true, time.Hour, hangAfter}, {false, hangAfter - time.Second, 250 * time.Millisecond},
+		{true, hangTimeout - time.Second, 0}, {true, time.Hour, hangTimeout}, {false, hangTimeout - time.Second, 250 * time.Millisecond},
 	} {
 		bubble(t, 4, 3, func(t *testing.T, c *testCluster) {
 			owners := c.owners(testKey)
@@ -300,7 +300,7 @@ func TestSlowIsNotSilent(t *testing.T) {
 					t.Errorf("%+v: %d hints too early", tc, n)
 				}
 			}
-			time.Sleep(hangAfter)
+			time.Sleep(hangTimeout)
 			if n := co.Stats().HintsSent; (n == 1) != (tc.hint > 0) {
 				t.Errorf("%+v: %d hints", tc, n)
 			}

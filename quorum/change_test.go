@@ -79,7 +79,7 @@ func TestWritesAreFoundWhileOwnersChange(t *testing.T) {
 			switching, _ := doc.Advance()
 			after, _ := switching.Advance()
 			versions := []ring.Document{before, doc, switching, after}
-			dead := nobody
+			dead := noMember
 			if doc.N > 1 && rnd.IntN(2) == 0 {
 				dead = rnd.IntN(5)
 				for i := rnd.IntN(len(versions)); i < len(versions); i++ {
@@ -203,7 +203,7 @@ func TestConfirmedReadIsSeenByTheNextOwners(t *testing.T) {
 func TestDrained(t *testing.T) {
 	bubble(t, 4, 3, func(t *testing.T, c *testCluster) {
 		n := c.nodes[0]
-		at, err := n.coordinator.route(testKey, 3)
+		at, err := n.coordinator.routeFor(testKey, 3)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -212,19 +212,19 @@ func TestDrained(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := n.coordinator.begin(&at); err != nil {
+		if err := n.coordinator.startRequest(&at); err != nil {
 			t.Fatal(err)
 		}
 		c.ringFor(next)
 		if n.coordinator.Drained(old + 1) {
 			t.Error("drained, and a request of the ring before is open")
 		}
-		n.coordinator.answered()
-		n.coordinator.end(&at)
+		n.coordinator.markResponded()
+		n.coordinator.finishRequest(&at)
 		if !n.coordinator.Drained(old + 1) {
 			t.Error("not drained, and nothing is open")
 		}
-		if err := n.coordinator.begin(&at); err != errOtherRing {
+		if err := n.coordinator.startRequest(&at); err != errRingChanged {
 			t.Errorf("a request of the ring before begins after that: %v", err)
 		}
 	})
@@ -234,7 +234,7 @@ func TestDrained(t *testing.T) {
 func TestFallbacksWhileOwnersChange(t *testing.T) {
 	bubble(t, 5, 3, func(t *testing.T, c *testCluster) {
 		changing(t, c)
-		at, err := c.nodes[0].coordinator.route(testKey, 3)
+		at, err := c.nodes[0].coordinator.routeFor(testKey, 3)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -246,7 +246,7 @@ func TestFallbacksWhileOwnersChange(t *testing.T) {
 		doc := c.ring.Document()
 		doc.Stage, doc.Members[0].Status, doc.Members[3].Status = ring.StageNone, ring.StatusLeft, ring.StatusMember
 		c.ringFor(doc)
-		if at, _ = c.nodes[1].coordinator.route(testKey, 3); slices.Contains(at.fallbacks, 0) || len(at.fallbacks)+len(at.owners) != 4 {
+		if at, _ = c.nodes[1].coordinator.routeFor(testKey, 3); slices.Contains(at.fallbacks, 0) || len(at.fallbacks)+len(at.owners) != 4 {
 			t.Errorf("who has left may stand in: %v", at.fallbacks)
 		}
 	})
@@ -269,12 +269,12 @@ func TestNobodyStandsInWhoMaySoonBeGone(t *testing.T) {
 			doc.Stage, doc.Members[0].Status, doc.Members[4].Status = at.stage, at.n1, at.n5
 			c.ringFor(doc)
 			for i := range 50 {
-				route, err := c.nodes[1].coordinator.route(ring.Key{Type: "default", Bucket: "b", Key: fmt.Sprint(i)}, 2)
+				route, err := c.nodes[1].coordinator.routeFor(ring.Key{Type: "default", Bucket: "b", Key: fmt.Sprint(i)}, 2)
 				if err != nil {
 					t.Fatal(err)
 				}
 				for m := range 5 {
-					owners := route.writeTo()
+					owners := route.writeOwners()
 					if at.stage == ring.StageCopying {
 						owners = route.owners
 					}
@@ -328,10 +328,10 @@ func TestConfirmedReadNeedsTheNextOwners(t *testing.T) {
 				test.joins(c, joins)
 				o := defaults(3)
 				o.R, o.RepairBefore, o.Timeout = 3, true, time.Second
-				began := time.Now()
+				startedAt := time.Now()
 				_, err := stays[0].get(o)
-				if err == nil || err.Error() != test.want || time.Since(began) > o.Timeout {
-					t.Errorf("%v after %v, want %s", err, time.Since(began), test.want)
+				if err == nil || err.Error() != test.want || time.Since(startedAt) > o.Timeout {
+					t.Errorf("%v after %v, want %s", err, time.Since(startedAt), test.want)
 				}
 				if s := stays[0].coordinator.Stats(); s.Unsatisfied != test.stats.Unsatisfied || s.Timeouts != test.stats.Timeouts {
 					t.Errorf("%+v", s)
@@ -352,9 +352,9 @@ func TestConfirmedReadBeginsAnewInTheTimeLeft(t *testing.T) {
 		stays[0].ringAtLook(3, c.nextVersion()) // after those of the read itself
 		o := defaults(3)
 		o.R, o.RepairBefore, o.Timeout = 3, true, time.Second
-		began := time.Now()
-		if _, err := stays[0].get(o); err != ErrTimeout || time.Since(began) != o.Timeout {
-			t.Errorf("%v after %v", err, time.Since(began))
+		startedAt := time.Now()
+		if _, err := stays[0].get(o); err != ErrTimeout || time.Since(startedAt) != o.Timeout {
+			t.Errorf("%v after %v", err, time.Since(startedAt))
 		}
 	})
 }

@@ -10,40 +10,43 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// Config sets the bounds of a Coordinator. A zero field means its default.
+// Config holds the limits and callbacks of a Coordinator. Zero fields take their defaults.
 type Config struct {
-	// MaxInFlight is how many requests may wait for their answer at once; further ones get
-	// ErrOverloaded. It bounds the memory of requests. Default 4096.
+	// MaxInFlight limits the number of requests that are waiting for their response, and thereby
+	// their memory. Further requests fail with ErrOverloaded. The default is 4096.
 	MaxInFlight int
-	// MaxFollowUps is how many repairs may be under way at once after the answers of the
-	// reads that found them needed; further ones are dropped and counted, since the next
-	// read finds them again. It bounds what repair takes from requests. Default 512.
+	// MaxFollowUps limits the number of read repair calls that are in flight after their reads have
+	// responded, so that read repair cannot starve client requests. Further repairs are dropped and
+	// counted, and the next read detects the difference again. The default is 512.
 	MaxFollowUps int
-	// MaxFollowUpBytes bounds the large objects that reads keep after their answers, for repairs. Beyond it a read repairs
-	// nothing; one object may have any size. Default no bound.
+	// MaxFollowUpBytes limits the total size of the large objects that reads retain for read repair
+	// after they have responded. A read that would exceed the limit repairs nothing. An object that
+	// is alone may have any size. The default is no limit.
 	MaxFollowUpBytes int64
-	// FollowUpTimeout is for how long what was sent may go on after the answer, so that a
-	// replica slower than its request still gets the write. Default 10 s.
+	// FollowUpTimeout is how long writes to replicas may continue in the background, so that a
+	// replica that is slower than the request still receives the write. The default is 10 s.
 	FollowUpTimeout time.Duration
-	// DrainTimeout is for how long Close waits. Default 5 s.
+	// DrainTimeout is how long Close waits for open requests. The default is 5 s.
 	DrainTimeout time.Duration
-	// HintAfter is for how long nothing may come from an owner before a fallback is asked as well.
-	// Default 250 ms: several times what a healthy replica takes with its fsync, and little of what a
-	// client waits. An owner that has many writes to answer, or was slow in the last 10 s, has up to a
-	// second. One that shows that it is alive and acknowledges nothing has five.
+	// HintAfter is how long the coordinator waits for an owner from which nothing arrives, before
+	// it also contacts a fallback node. The default of 250 ms is several times what a healthy
+	// replica needs including its fsync, and a small part of a client's timeout.
+	//
+	// An owner gets up to a second if it has many writes in flight or was slow in the last 10 s. It
+	// gets five seconds if it shows signs of life but acknowledges no write.
 	HintAfter time.Duration
-	// Missed is told of an owner, by its uuid, that lacks a write of which no fallback took a
-	// hint either. It is called from any goroutine, also before the answer and long after it,
-	// and must not block. Nil: nobody is told.
+	// Missed is called with the UUID of an owner that has missed a write for which no fallback node
+	// stored a hint, so that anti-entropy can repair the owner. It may be called from any
+	// goroutine, before the response or long after it, and must not block. It may be nil.
 	Missed func(owner string, partition uint16)
-	// Grace has a hold for each request, until its last call has come back. It may be nil.
+	// Grace is held by each request until its last replica call has returned. It may be nil.
 	Grace *cluster.Grace
-	// Trace returns the view through which a request calls its replicas: v, or a copy whose replicas record the calls.
-	// Nil: always v.
+	// Trace returns the view through which a request calls its replicas. That is either v, or a
+	// copy of v whose replicas trace their calls. If Trace is nil, requests use v.
 	Trace func(ctx context.Context, v *View) *View
 }
 
-// WithDefaults returns c with defaults in place of zero fields.
+// WithDefaults returns c with each zero field set to its default.
 func (c Config) WithDefaults() Config {
 	setDefault(&c.MaxInFlight, 4096)
 	setDefault(&c.MaxFollowUps, 512)
@@ -67,22 +70,24 @@ func setDefault[T comparable](field *T, value T) {
 }
 
 const (
-	// budgetSlack is added to what replicas are given of a request's time, so that a request
-	// that runs out is a timeout and not a row of replicas that did not answer.
+	// budgetSlack is added to the timeout of each replica call, so that the request's own timer
+	// fires first. The client then sees a timeout instead of a list of unreachable replicas.
 	budgetSlack = 20 * time.Millisecond
-	// lostGrace is for how long a request that can no longer meet its levels waits for what
-	// is under way, so that its answer says what was reached rather than what came first.
-	lostGrace = 250 * time.Millisecond
+	// failureGracePeriod is how long a request that can no longer reach its quorum still waits for
+	// its calls in flight. The error then reports how many replicas were reachable, and not just
+	// how many had replied so far.
+	failureGracePeriod = 250 * time.Millisecond
 )
 
-// Coordinator runs requests. It is safe for concurrent use and starts no goroutine; Close
-// ends it.
+// Coordinator runs the reads, writes and deletes that a node receives. It is safe for concurrent
+// use and starts no goroutines. Call Close to shut it down.
 //
-// What Close waits for, and what MaxInFlight bounds, ends at different times:
+// A request is waiting until it has responded, and open until its last replica call has returned.
+// MaxInFlight limits the waiting requests, and Close waits for the open ones:
 //
-//	begin ── calls under way ── answered ── late answers, hints, repairs ── end
-//	├──────────── waiting ─────────────┤
-//	├───────────────────────────────── open ──────────────────────────────────┤
+//	start ── replica calls ── response ── late replies, hints, repairs ── finish
+//	├──────── waiting ────────────┤
+//	├──────────────────────────────── open ──────────────────────────────────┤
 type Coordinator struct {
 	cfg     Config
 	view    func() *View
@@ -90,21 +95,21 @@ type Coordinator struct {
 	stats   counters
 	samples samples
 
-	waiting   atomic.Int64     // requests without an answer
-	open      cluster.UnderWay // requests without an answer or with replica calls under way
-	kept      atomic.Int64     // bytes of MaxFollowUpBytes
-	followUps atomic.Int64     // repairs under way after their answer
+	waiting       atomic.Int64     // number of requests that have not responded yet
+	open          cluster.UnderWay // requests that have not responded or have calls in flight
+	followUpBytes atomic.Int64     // bytes that count towards MaxFollowUpBytes
+	followUps     atomic.Int64     // calls that count towards MaxFollowUps
 
 	closed   atomic.Bool
-	idle     chan struct{} // closed when open fell to 0 after closed was set
+	idle     chan struct{} // closed when no request is open after Close was called
 	idleOnce sync.Once
-	stop     chan struct{} // closed when draining took too long: waiting requests give up
+	stop     chan struct{} // closed after DrainTimeout, which aborts the waiting requests
 	stopOnce sync.Once
 }
 
-// New returns a coordinator. view returns the present snapshot of the cluster; nil, or one
-// without a ring, before there is a ring. A request calls view for its route, and again to see
-// whether the ring has changed.
+// New returns a Coordinator. view returns the current snapshot of the cluster. Until the node has a
+// ring, it returns nil or a view without a ring. Each request calls view once to compute its route,
+// and again to check that the ring has not changed.
 func New(cfg Config, view func() *View) *Coordinator {
 	return &Coordinator{
 		cfg: cfg.WithDefaults(), view: view, peers: newPeers(),
@@ -112,13 +117,13 @@ func New(cfg Config, view func() *View) *Coordinator {
 	}
 }
 
-// Close makes new requests fail with ErrClosed and waits until every request has its answer
-// and every replica call came back, follow-ups included. After DrainTimeout it makes the
-// waiting requests fail and returns; replica calls still under way then end on their own
-// budgets and only count themselves. It may be called twice, also at once.
+// Close makes new requests fail with ErrClosed, and waits until all requests have responded and all
+// replica calls have returned, including background calls. After DrainTimeout, it fails the waiting
+// requests and returns. Any remaining replica calls then finish within their own timeouts. Close
+// may be called more than once, even concurrently.
 func (c *Coordinator) Close() {
 	c.closed.Store(true)
-	// Nobody is there to call end any more.
+	// If no request is open, finishRequest will not be called again, so close idle here.
 	if c.open.None() {
 		c.idleOnce.Do(func() { close(c.idle) })
 	}
@@ -126,60 +131,67 @@ func (c *Coordinator) Close() {
 	defer limit.Stop()
 	select {
 	case <-c.idle:
-	// Another Close has waited long enough.
+	// A concurrent Close has already reached its DrainTimeout.
 	case <-c.stop:
 	case <-limit.C:
 		c.stopOnce.Do(func() { close(c.stop) })
 	}
 }
 
-// errOtherRing says that the ring has changed since the request took its route: it has to take a new one.
-var errOtherRing = errors.New("quorum: the ring has changed")
+// errRingChanged means that the ring has changed since a request computed its route. The request
+// must compute a new route.
+var errRingChanged = errors.New("quorum: the ring has changed")
 
-// begin admits a request. After nil, answered and then end must be called once each.
-func (c *Coordinator) begin(at *route) error {
-	// A request is counted in open, and then looks at closed. Close sets closed, and then looks at
-	// open. So at least one of the two sees the other, and no request slips past a Close that has
-	// found nobody. It is the same with the ring and Drained.
-	c.open.Begin(at.target.Ring)
-	at.hold = c.cfg.Grace.Hold()
+// startRequest admits a request with the given route. It fails with ErrClosed, ErrOverloaded or
+// errRingChanged. After a successful call, the request must call markResponded and then
+// finishRequest, exactly once each.
+func (c *Coordinator) startRequest(rt *route) error {
+	// A request increments open and then checks closed, while Close sets closed and then checks
+	// open. At least one of them therefore sees the other, so no request can start after Close has
+	// found none open. The check of the ring is ordered in the same way relative to Drained.
+	c.open.Begin(rt.target.Ring)
+	rt.hold = c.cfg.Grace.Hold()
 	if c.closed.Load() {
-		c.end(at)
+		c.finishRequest(rt)
 		return ErrClosed
 	}
-	if c.view().Ring != at.view.Ring {
-		c.end(at)
-		return errOtherRing
+	if c.view().Ring != rt.view.Ring {
+		c.finishRequest(rt)
+		return errRingChanged
 	}
 	if c.waiting.Add(1) > int64(c.cfg.MaxInFlight) {
 		c.waiting.Add(-1)
-		c.end(at)
+		c.finishRequest(rt)
 		c.stats.overloaded.Add(1)
 		return ErrOverloaded
 	}
 	return nil
 }
 
-// answered says that the request has its answer.
-func (c *Coordinator) answered() { c.waiting.Add(-1) }
+// markResponded records that a request has responded, so that it no longer counts towards
+// MaxInFlight.
+func (c *Coordinator) markResponded() { c.waiting.Add(-1) }
 
-// end says that the request has its answer and no replica call under way.
-func (c *Coordinator) end(at *route) {
-	at.hold.Release()
-	if c.open.End(at.target.Ring); c.closed.Load() && c.open.None() {
+// finishRequest records that a request has responded and has no replica calls in flight. It
+// releases the request's grace hold, and wakes Close if this was the last open request.
+func (c *Coordinator) finishRequest(rt *route) {
+	rt.hold.Release()
+	if c.open.End(rt.target.Ring); c.closed.Load() && c.open.None() {
 		c.idleOnce.Do(func() { close(c.idle) })
 	}
 }
 
-// Drained reports whether no request is open that began with an older ring than that of this version, which is the
-// present one. Requests are counted by neighbouring versions, so this holds as long as no version is decided before all
-// members have drained the one before.
+// Drained reports whether all requests that started with a ring older than version have finished.
+// version must be the current ring version. The coordinator distinguishes only two consecutive
+// versions, which suffices because no new ring is decided until all members have drained the
+// previous one.
 func (c *Coordinator) Drained(version uint64) bool { return c.open.Drained(version) }
 
-// startFollowUp reports whether one more repair may be under way after the answers.
+// startFollowUp admits one background read repair call. It returns false and counts a dropped
+// repair if MaxFollowUps is reached or the coordinator is closed.
 func (c *Coordinator) startFollowUp() bool {
 	if c.followUps.Add(1) > int64(c.cfg.MaxFollowUps) || c.closed.Load() {
-		// The stale copy stays. The next read that meets it, or an exchange, will repair it.
+		// The replica stays stale until a later read or anti-entropy repairs it.
 		c.followUps.Add(-1)
 		c.stats.repairsDropped.Add(1)
 		return false
@@ -187,20 +199,22 @@ func (c *Coordinator) startFollowUp() bool {
 	return true
 }
 
-// keep reports whether a read may keep so many bytes after its answer, in place of those before. It gives them back when it ends.
-func (c *Coordinator) keep(before, bytes int64) bool {
-	if all, most := c.kept.Add(bytes-before), c.cfg.MaxFollowUpBytes; most > 0 && all > max(most, bytes) {
-		c.kept.Add(before - bytes)
+// reserveFollowUpBytes changes a read's share of MaxFollowUpBytes from before to bytes. It returns
+// false and leaves the share unchanged if that would exceed the limit. The read releases its share
+// when it finishes.
+func (c *Coordinator) reserveFollowUpBytes(before, bytes int64) bool {
+	if total, limit := c.followUpBytes.Add(bytes-before), c.cfg.MaxFollowUpBytes; limit > 0 && total > max(limit, bytes) {
+		c.followUpBytes.Add(before - bytes)
 		return false
 	}
 	return true
 }
 
-// await waits until done is closed. An error says that the caller's context or the
-// coordinator ended first; what was sent goes on then.
-func (c *Coordinator) await(ctx context.Context, done <-chan struct{}) error {
-	// An answer that is here goes first. With several cases ready, the select below would take one
-	// at random, and a write that has succeeded might be told as a timeout.
+// waitForResponse blocks until done is closed. It returns an error if ctx is done or Close aborts
+// the request first. The request's replica calls continue in either case.
+func (c *Coordinator) waitForResponse(ctx context.Context, done <-chan struct{}) error {
+	// Prefer a response that is already available. The select below chooses randomly among ready
+	// cases, so it could report a successful write as a timeout.
 	select {
 	case <-done:
 		return nil
@@ -216,7 +230,7 @@ func (c *Coordinator) await(ctx context.Context, done <-chan struct{}) error {
 	}
 }
 
-// contextError is why ctx ended: a deadline is a timeout like the request's own.
+// contextError returns ctx.Err(), except that it maps an expired deadline to ErrTimeout.
 func contextError(ctx context.Context) error {
 	if ctx.Err() == context.DeadlineExceeded {
 		return ErrTimeout

@@ -86,9 +86,9 @@ func TestClose(t *testing.T) {
 			}()
 			n.coordinator.Close()
 			n.coordinator.Close()
-			took, want := time.Since(start), min(wait, 2*time.Second)
-			if took != want || <-second != want {
-				t.Errorf("took %v, want %v", took, want)
+			elapsed, want := time.Since(start), min(wait, 2*time.Second)
+			if elapsed != want || <-second != want {
+				t.Errorf("took %v, want %v", elapsed, want)
 			}
 			if err := <-result; (wait > 2*time.Second) != (err == nil) || err != nil && !errors.Is(err, ErrClosed) {
 				t.Errorf("drain %v: %v", wait, err)
@@ -111,17 +111,17 @@ func TestExplain(t *testing.T) {
 		owners[1].store.readErr = refuse(Corrupt)
 		n := owners[4]
 		n.links[owners[2].index].delay = time.Second
-		copies, err := n.coordinator.Explain(context.Background(), testKey, 3)
-		if err != nil || len(copies) != 3 {
-			t.Fatalf("%v, %v", copies, err)
+		replicas, err := n.coordinator.Explain(context.Background(), testKey, 3)
+		if err != nil || len(replicas) != 3 {
+			t.Fatalf("%v, %v", replicas, err)
 		}
 		for i, o := range owners[:3] {
-			if copies[i].Member != o.index {
-				t.Errorf("copy %d is of member %d", i, copies[i].Member)
+			if replicas[i].Member != o.index {
+				t.Errorf("copy %d is of member %d", i, replicas[i].Member)
 			}
 		}
-		if !copies[0].Object.Equal(a) || copies[1].Err == nil || !copies[2].Object.Equal(b) {
-			t.Errorf("%+v", copies)
+		if !replicas[0].Object.Equal(a) || replicas[1].Err == nil || !replicas[2].Object.Equal(b) {
+			t.Errorf("%+v", replicas)
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
 		defer cancel()

@@ -84,7 +84,7 @@ func replay(t *testing.T, block string) string {
 			if err != nil {
 				t.Fatalf("%q: %v", line, err)
 			}
-			member := nobody
+			member := noMember
 			if len(words) > 2 {
 				member = int(parseLevel(t, words[2]))
 			}
@@ -107,13 +107,13 @@ func (q quiet) Behind() bool       { return q.behind }
 
 // otherOwners is the other placement beside the owners that reads ask.
 func otherOwners(asked, other []int, o Options) *otherPlacement {
-	p := &otherPlacement{owners: other, both: slices.Clone(asked)}
+	p := &otherPlacement{owners: other, allOwners: slices.Clone(asked)}
 	for _, m := range other {
 		if !slices.Contains(asked, m) {
-			p.both = append(p.both, m)
+			p.allOwners = append(p.allOwners, m)
 		}
 	}
-	p.setLevels(&o)
+	p.setQuorums(&o)
 	return p
 }
 
@@ -162,35 +162,35 @@ func coreOf(t *testing.T, line string) timed {
 	}
 	for m := range members {
 		// Next owners that copy are fallbacks, unless they are joining.
-		if !slices.Contains(at.writeTo(), m) || slices.Contains(lists["fallbacks"], m) {
+		if !slices.Contains(at.writeOwners(), m) || slices.Contains(lists["fallbacks"], m) {
 			at.fallbacks = append(at.fallbacks, m)
 		}
 	}
-	write, err := o.writeLevels(len(at.owners))
-	read, rerr := o.readLevels(o.N)
+	write, err := o.resolveWriteQuorums(len(at.owners))
+	read, rerr := o.resolveReadQuorums(o.N)
 	if err := errors.Join(err, rerr); err != nil {
 		t.Fatal(err)
 	}
 	switch words[0] {
 	case "put":
 		p := &timedPut{core: putCore{
-			route: at, peers: peers, levels: write, sloppy: o.Sloppy, without: len(lists["behind"]),
-			timeout: o.Timeout, deadline: o.Timeout, hintAfter: 250 * time.Millisecond, followUp: 10 * time.Second,
+			route: at, peers: peers, quorums: write, sloppy: o.Sloppy, ownersToSkip: len(lists["behind"]),
+			timeout: o.Timeout, deadline: o.Timeout, hintAfter: 250 * time.Millisecond, followUpTimeout: 10 * time.Second,
 		}}
-		// As put.minterSlot finds it.
-		p.core.minter = max(0, slices.IndexFunc(at.owners, func(m int) bool { return m == self || self >= o.N && !view.Alive[m] }))
-		p.core.begin(0)
-		p.open = []delivery{{slot: p.core.minter, member: self, hint: p.core.mintsHint()}}
+		// As put.chooseLocalSlot finds it.
+		p.core.localSlot = max(0, slices.IndexFunc(at.owners, func(m int) bool { return m == self || self >= o.N && !view.Alive[m] }))
+		p.core.start(0)
+		p.open = []putCall{{slot: p.core.localSlot, member: self, hint: p.core.coordinatesAsFallback()}}
 		return p
 	case "forward":
-		view.Self = nobody // this node is none of the members
-		f := &timedForward{core: forwardCore{route: at, levels: write, timeout: o.Timeout, deadline: o.Timeout}}
-		f.core.setOrder(o.Sloppy && write.pw == 0)
+		view.Self = noMember // this node is none of the members
+		f := &timedForward{core: forwardCore{route: at, quorums: write, timeout: o.Timeout, deadline: o.Timeout}}
+		f.core.orderCandidates(o.Sloppy && write.pw == 0)
 		return f
 	case "get":
 		return &timedGet{core: getCore{
-			route: at, peers: peers, options: o, levels: read, deadline: o.Timeout, patience: 250 * time.Millisecond,
-			repairs: &Coordinator{cfg: Config{}.WithDefaults()},
+			route: at, peers: peers, options: o, quorums: read, deadline: o.Timeout, fallbackAfter: 250 * time.Millisecond,
+			followUps: &Coordinator{cfg: Config{}.WithDefaults()},
 		}}
 	}
 	t.Fatalf("unknown request %q", line)
@@ -199,7 +199,7 @@ func coreOf(t *testing.T, line string) timed {
 
 // told puts a step into words, its calls first.
 func (p progress) told(calls []string, err error) string {
-	if p.answered {
+	if p.responded {
 		answer := "answer"
 		if err != nil {
 			answer = "error: " + err.Error()
@@ -209,10 +209,10 @@ func (p progress) told(calls []string, err error) string {
 		}
 		calls = append([]string{answer}, calls...)
 	}
-	if p.wake > 0 {
-		calls = append(calls, fmt.Sprint("wake ", p.wake))
+	if p.wakeAt > 0 {
+		calls = append(calls, fmt.Sprint("wake ", p.wakeAt))
 	}
-	if p.ended {
+	if p.finished {
 		calls = append(calls, "end")
 	}
 	return strings.Join(calls, ", ")
@@ -220,32 +220,32 @@ func (p progress) told(calls []string, err error) string {
 
 type timedPut struct {
 	core putCore
-	open []delivery // calls without an answer
+	open []putCall // calls without an answer
 }
 
 func (p *timedPut) event(what string, member int, now time.Duration) string {
-	var calls []delivery
+	var calls []putCall
 	var s putStep
 	switch what {
 	case "mint":
-		calls, s.wake = p.core.mint(nil, now)
+		calls, s.wakeAt = p.core.onDotAssigned(nil, now)
 	case "tick":
-		calls, s = p.core.tick(nil, now)
+		calls, s = p.core.onTimer(nil, now)
 	default:
-		i := slices.IndexFunc(p.open, func(d delivery) bool { return d.member == member })
+		i := slices.IndexFunc(p.open, func(d putCall) bool { return d.member == member })
 		d := p.open[i]
 		p.open = slices.Delete(p.open, i, i+1)
 		w := WriteReply{Durable: what == "sync"}
 		if what == "fail" {
 			w.Err = &RefusedError{Reason: Failed}
 		}
-		calls, s = p.core.vote(nil, d, w, now)
+		calls, s = p.core.onWriteReply(nil, d, w, now)
 	}
 	var told []string
 	for _, d := range calls {
-		owner := p.core.route.writeTo()[d.slot]
+		owner := p.core.route.writeOwners()[d.slot]
 		switch {
-		case d.member == nobody:
+		case d.member == noMember:
 			told = append(told, fmt.Sprint("missed by ", owner))
 			continue
 		case d.hint:
@@ -264,47 +264,47 @@ func (f *timedForward) event(what string, _ int, now time.Duration) string {
 	var s forwardStep
 	switch what {
 	case "begin":
-		s = f.core.advance(now)
+		s = f.core.tryNextCandidate(now)
 	case "tick":
-		s = f.core.tick(now)
+		s = f.core.onTimer(now)
 	case "ok":
-		s = f.core.reply(nil, now)
+		s = f.core.onReply(nil, now)
 	case "cut":
-		s = f.core.reply(&RefusedError{Reason: Unreachable}, now)
+		s = f.core.onReply(&RefusedError{Reason: Unreachable}, now)
 	case "large":
-		s = f.core.reply(&RefusedError{Reason: TooLarge, Text: "too large"}, now)
+		s = f.core.onReply(&RefusedError{Reason: TooLarge, Text: "too large"}, now)
 	default:
-		s = f.core.reply(&RefusedError{Reason: Failed}, now)
+		s = f.core.onReply(&RefusedError{Reason: Failed}, now)
 	}
 	var told []string
-	if s.ask != nobody {
-		told = append(told, fmt.Sprint("ask ", s.ask))
+	if s.sendTo != noMember {
+		told = append(told, fmt.Sprint("ask ", s.sendTo))
 	}
 	return s.told(told, s.err)
 }
 
 type timedGet struct {
 	core getCore
-	open []call
+	open []getCall
 }
 
 func (g *timedGet) event(what string, member int, now time.Duration) string {
-	var calls []call
+	var calls []getCall
 	var s getStep
 	g.core.now = now
 	switch what {
 	case "begin":
-		calls, s = g.core.begin(nil)
+		calls, s = g.core.start(nil)
 	case "tick":
-		calls, s = g.core.tick(nil, now)
+		calls, s = g.core.onTimer(nil, now)
 	default:
-		i := slices.IndexFunc(g.open, func(c call) bool { return int(c.member) == member })
+		i := slices.IndexFunc(g.open, func(c getCall) bool { return int(c.member) == member })
 		c := g.open[i]
 		g.open = slices.Delete(g.open, i, i+1)
 		r := ReadReply{}
 		switch what {
 		case "mended":
-			calls, s = g.core.repaired(nil, c, WriteReply{}, now)
+			calls, s = g.core.onRepairReply(nil, c, WriteReply{}, now)
 		case "missing":
 			r.Missing = true
 		case "fail":
@@ -321,7 +321,7 @@ func (g *timedGet) event(what string, member int, now time.Duration) string {
 			if c.kind == readDigest {
 				r.Object = vclock.Object{}
 			}
-			calls, s = g.core.answer(nil, c, r, now)
+			calls, s = g.core.onReadReply(nil, c, r, now)
 		}
 	}
 	var told []string
@@ -330,7 +330,7 @@ func (g *timedGet) event(what string, member int, now time.Duration) string {
 		told = append(told, fmt.Sprintf("%s %d", [...]string{"digest of", "copy of", "mend"}[c.kind], c.member))
 	}
 	said := s.told(told, s.err)
-	if s.answered && s.err == nil {
+	if s.responded && s.err == nil {
 		found := cmp.Or(values(s.result.Object), "nothing")
 		said = strings.Replace(said, "answer", "answer "+found, 1)
 	}

@@ -5,10 +5,13 @@ import (
 	"time"
 )
 
-// Delete writes a tombstone. With a context it covers what the client had read, whatever
-// there is now. Without one the object is read first: if nothing live is found the answer is
-// NotFound and nothing is written; else the tombstone covers what was read, and a value
-// written meanwhile stays as its sibling. Errors are those of Get and Put.
+// Delete writes a tombstone. If the request has a context, the tombstone replaces the values that
+// the client has read.
+//
+// Without a context, Delete first reads the object. If the object has no live value, Delete writes
+// nothing and sets NotFound. Otherwise the tombstone replaces the values that Delete has read, and
+// a concurrently written value survives as a sibling. Delete returns the same errors as Get and
+// Put.
 func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (DeleteResult, error) {
 	if ctx.Err() != nil {
 		return DeleteResult{}, contextError(ctx)
@@ -17,24 +20,25 @@ func (c *Coordinator) Delete(ctx context.Context, r DeleteRequest) (DeleteResult
 	deadline := time.Now().Add(r.Timeout)
 	w := PutRequest{Key: r.Key, Context: r.Context, RequestID: r.RequestID, Attempt: r.Attempt, Deleted: true, Options: r.Options}
 	if !r.HasContext {
-		// Impossible write levels are refused whatever the read would find.
-		p := &put{request: w}
+		// Validate the write quorums first, so that the error does not depend on what the read
+		// finds.
+		p := &putOp{request: w}
 		p.c = c
-		if err := p.check(); err != nil {
-			c.stats.count(err)
+		if err := p.resolveRoute(); err != nil {
+			c.stats.countResult(err)
 			return DeleteResult{}, err
 		}
-		read, err := c.get(ctx, &GetRequest{Key: r.Key, Room: r.Room, Options: r.Options})
+		read, err := c.runGet(ctx, &GetRequest{Key: r.Key, Room: r.Room, Options: r.Options})
 		if err != nil {
 			return DeleteResult{Receipt: read.Receipt}, err
 		}
-		// Also if all values have expired: there is nothing to delete that a reader would see.
+		// Expired values count as absent, because no reader can see them.
 		if !read.Object.Lives(time.Now(), false) {
 			return DeleteResult{NotFound: true, Object: read.Object, Receipt: read.Receipt}, nil
 		}
 		w.Context = read.Object.Context()
 		w.Timeout = time.Until(deadline)
 	}
-	written, err := c.put(ctx, &put{request: w, mayForward: true})
+	written, err := c.runPut(ctx, &putOp{request: w, mayForward: true})
 	return DeleteResult{Receipt: written.Receipt}, err
 }

@@ -1,117 +1,132 @@
-// Package quorum coordinates the reads and writes of one node: it asks the replicas of a
-// key, counts their answers against the levels of the request, and mends what a read finds
-// to differ.
+// Package quorum is the request coordinator (DeCandia et al., "Dynamo", SOSP 2007, §4.5, §4.6 and
+// §5). For each read, write or delete that a node receives, it contacts the replicas of the key,
+// waits until the quorums are met, stores hints for unavailable owners, and performs read repair.
 //
-// # Model
-//
-// A request takes one [View] of the cluster and keeps it. The key's owners, the first N
-// members of its preference list, are the slots of the request; each votes once. Tallies
-// turn votes into one of three outcomes, pending, won or lost, and know neither time nor
-// network; a request is lost as soon as no further vote can save it, not when its time runs
-// out. Words among the levels follow the effective N, so that one node alone is a cluster;
-// a number above it is out of reach and refused before anything is sent.
-//
-// All other members of the list are the key's fallbacks. A fallback stands in for one named
-// owner and keeps for it what it is sent, the hint, apart from its own copies. In a sloppy
-// request it can fill that owner's slot, which then counts toward every level but PR and PW.
-// Within a request a fallback is asked for one slot only, so that a node counts once. A slot
-// has failed when its owner and every fallback that was left have failed.
-//
-// Put: an owner's store mints the dot, and the object goes to the other owners while that
-// store syncs. For an owner that fails, is away (gossip believes it down), or has been silent
-// for [Config].HintAfter the next fallback that is believed alive gets the object, and if
-// that fails the next one; this goes on after the answer. An owner that acknowledges after its
-// fallback makes the slot a primary's. If no fallback took the hint, [Config].Missed is told.
-// Gossip may be wrong, so an owner that is away is asked all
-// the same when no fallback is left, or when PW needs it, but nobody waits for it. Without
-// Sloppy, fallbacks still take hints, but a hint counts toward no level.
-//
-// A node that owns no replica, or whose store takes no writes, forwards the put to an owner
-// with the client's request id, and to the next one with the same id if the first is silent;
-// a forwarded put is never forwarded again. When no owner believed alive takes it, a fallback
-// may mint in place of an owner, first of all this node, if the put is sloppy and has no PW.
-// With PW no fallback mints: some owner must be reached for it in any case, and can mint.
-//
-// Get: the nearest owner sends its copy, as many others as the levels need a digest of
-// theirs. Copies that differ are fetched and merged; the merge is the answer. An owner that
-// failed is replaced at once, a slow one after the time it usually takes (the hedge): by
-// another owner, or, if those that are left cannot meet the levels, by a fallback; for owners
-// that are merely silent fallbacks are asked after HintAfter. Owners' copies seen to be
-// stale, missing or damaged get the merged object after the answer, or before it where a
-// read must not be able to see less than an earlier one ([Options].RepairBefore). Read
-// repair mints nothing, and leaves fallbacks alone.
-//
-// While owners change a key has two placements, the present one and the next. Reads ask the owners in one of them, and a
-// write needs its levels in both: so whoever has a neighbouring version of the ring finds the write. A read that repairs
-// before its answer brings what it shows to both as well. A request begins with the ring that it has looked at, or looks
-// again, and [Coordinator.Drained] says when none of the ring before is left. Members that were given up are never asked.
-//
-// # Words
-//
-// To mint is to give a write its dot. A member that does not answer at once is one of these:
-//
-//	away     gossip believes that the member is down, and may be wrong (route.alive)
-//	dead     an operator has given the member up, and no request asks it (route.dead)
-//	silent   the member was asked, and has not answered in time (peer.silentAt)
-//	behind   the member is alive, and has too many calls to answer (route.behind)
-//
-// # Where to read
-//
-// The cores decide. They send nothing, and get the time as an argument. They do read how the peers have answered
-// lately, which other requests change meanwhile (peers.go, [circuit]). Begin with the cores:
-//
-//	tally.go, level.go       what votes mean: pending, won or lost
-//	putcore.go, putslot.go   a put that this node mints
-//	forwardcore.go           a put that another node has to mint
-//	getcore.go               a read: getslot.go counts its copies, getask.go chooses whom to ask next,
-//	                         and getrepair.go which copies to merge and to mend
-//
-// The rest acts on it:
-//
-//	request.go               how put.go, forward.go and get.go carry out what was decided
-//	coordinator.go           the bounds of all requests; route.go: whom a request may ask about its key
-//	peers.go, latency.go     how fast the members answer; samples.go: what is told of it
-//	putprobe.go, confirm.go  reads before a write, and writes after a read
-//	delete.go, explain.go    made of reads and writes; outlook.go: what these would come to now
-//	types.go, errors.go      the interface, also towards replicas; stats.go: what is counted
-//
-// # Promises
-//
-// A write that was answered without an error is in the stores of as many nodes as its levels
-// say; Receipt.Durable of them had it fsynced. With r+w > N among primaries (PR and PW), and
-// every replica that acknowledged keeping what it stored, a later read finds it. What was
-// acknowledged with the help of fallbacks is found while the same nodes are reachable, and
-// else when the hints have been delivered. An error does not undo a write: one that missed
-// its levels, or ran out of time, may become visible later and is never taken back. "Not
-// found" is answered only by owners that looked, as many as R says: a fallback that has
-// nothing knows nothing. A replica that may have lost data ([Unsure]) is no vote. A
-// replica's refusal, timeouts, missed levels and impossible ones are different errors.
-//
-// # Concurrency
-//
-// Everything here runs on the goroutines of callers, of the replicas' answers, and of
-// timers; no request starts one. Each request has one lock, under which nothing is sent: a core
-// decides there, and its shell does the rest (request.go).
-// The answer and what follows it are apart: late answers still count, repair, and keep the
-// request open until [Coordinator.Close] has seen them or its time is up. Requests and
-// repairs after the answer are bounded; beyond the bounds requests fail at once and repairs
-// are dropped and counted. What goes on after a put's answer ends after FollowUpTimeout. What
-// one peer may have under way, and for how long a silent one is asked at all, is for the
-// replicas to bound; one that says that calls would fail is asked last.
-//
-// # Dynamo
-//
-// §4.5 (get and put operations), §4.6 (sloppy quorum; the hints are taken here and delivered
-// elsewhere) and §5 (coordination as a state machine, read repair) are followed, but for
-// this: the coordinator of a put is any owner, nearest first, instead of the first of the
-// list; a put is minted by exactly one replica and merged by the others;
-// reads send one copy and digests instead of N copies; the paper's coordinator waits for all
-// N on reads to find stale copies, here only those counted are looked at. The rest is left to
-// later reads and the background exchange. The paper's write goes to the first N healthy
-// nodes; here owners are always tried, unless gossip says that they are down, and each
-// fallback stands in for a named one, so that a client may ask for primaries.
+// Package httpapi calls the [Coordinator]. The coordinator does no I/O itself. It reaches the local
+// store and the other nodes through the [Replica] interface, which internal/data/replica implements.
 //
 //	c := quorum.New(quorum.Config{}, view.Load)
 //	defer c.Close()
 //	got, err := c.Get(ctx, quorum.GetRequest{Key: key, Options: options})
+//
+// # Where to start reading
+//
+// Read types.go for the API, and then follow [Coordinator.Put] through put.go and put_core.go. Each
+// request has a core, which is a state machine that makes the decisions, and a shell, which holds
+// the lock and the timer and calls the replicas (shell.go). A core sends nothing and takes the time
+// as an argument. Its only other inputs are the peers' latencies and their [PeerHealth].
+//
+//	request         shell        core
+//	put             put.go       put_core.go, put_slot.go, put_local_hint.go
+//	forwarded put   forward.go   forward_core.go
+//	get             get.go       get_core.go, get_slot.go, get_select.go, get_repair.go
+//
+// The other files support these three:
+//
+//	coordinator.go         admission, limits and shutdown
+//	route.go               the owners and fallback nodes of a key
+//	level.go, tally.go     the quorum arithmetic
+//	peers.go, latency.go   latency estimates for hedged reads and for hints
+//	put_precheck.go        the read that precedes a retried write
+//	get_writeback.go       the write that follows a monotonic read during a membership change
+//	delete.go              deletes, which consist of an optional read and a put
+//	explain.go, dryrun.go  diagnostics for one key
+//	stats.go, samples.go   counters and latency samples
+//
+// # Terms
+//
+// Replicas send replies to the coordinator, and the coordinator sends one response to the client.
+// The owners of a key are the first N members of its preference list; Riak calls them primaries.
+// The following members are its fallback nodes. A fallback node stores a write as a hint for one
+// specific owner, separately from its own objects.
+//
+// A request has one slot per owner, and each slot has one vote. In a sloppy request, a fallback
+// node can fill the slot of an unavailable owner, and then counts towards every quorum except PR
+// and PW. A fallback node fills at most one slot, so no node votes twice. A request fails as soon
+// as the open slots can no longer satisfy a quorum, without waiting for its timeout.
+//
+// The effective N is the bucket's n_val, or the number of members if that is smaller. The levels
+// "quorum" and "all" refer to the effective N, so they also work on a single node. A numeric level
+// above the effective N fails before any replica is contacted.
+//
+// A member can be unavailable in four ways:
+//
+//	down            gossip reports it as failed, which may be wrong (route.isUp)
+//	force-removed   an operator has removed it, so it is never contacted (route.isForceRemoved)
+//	unresponsive    it has not replied to a call in time (peer.unresponsiveAt)
+//	overloaded      it is running, but has too many calls in flight (route.isOverloaded)
+//
+// # Writes
+//
+// The coordinator's local store assigns the write its version, which is called a dot; see [Mint].
+// The object is sent to the other owners while the local store syncs. If an owner fails, is down,
+// or is unresponsive for [Config].HintAfter, the object goes to the next fallback node that is up,
+// and so on if that node fails too. This continues after the response. If the owner acknowledges
+// later, it takes the slot over from its fallback. If no node stores a hint, the owner is reported
+// to [Config].Missed. Without [Options].Sloppy, hints are still stored but do not vote.
+//
+// Gossip may be wrong, so an owner that is down is still contacted if no fallback node is left or
+// if hints cannot satisfy the quorums. The request does not wait for such an owner.
+//
+// A node forwards the put to an owner if it is not an owner itself, or if its store refuses writes.
+// If that owner is unresponsive, the node tries the next one with the same request id. A forwarded
+// put is never forwarded again. If no owner that is up takes a sloppy put without PW, a fallback
+// node coordinates it, preferably the node that received it.
+//
+// # Reads
+//
+// The coordinator requests the object from the fastest owner, and digests from as many other owners
+// as the quorums need. It fetches the objects whose digests differ, and responds with their merge.
+// An owner that fails is replaced immediately, and a slow owner is replaced after its usual latency
+// (a hedged read). The replacement is another owner, or a fallback node if the remaining owners
+// cannot satisfy the quorums. For an owner that is only unresponsive, a fallback node is contacted
+// after HintAfter.
+//
+// Read repair sends the merged object to the owners that turned out to be stale, to lack the key,
+// or to be corrupt. It runs after the response, or before it with [Options].RepairBefore, which
+// makes reads monotonic. Read repair assigns no dots and does not repair fallback nodes.
+//
+// # Membership changes
+//
+// During a membership change, a key has two placements: its current and its next owners. A read
+// uses one placement, and a write needs its quorums in both, so a node with an adjacent ring
+// version finds the write. A read with RepairBefore also stores its result in both placements. Each
+// request uses one [View] and starts only if that view's ring is still current.
+// [Coordinator.Drained] reports when all requests of the previous ring have finished.
+//
+// # Guarantees
+//
+//   - A successful write is stored on as many nodes as its quorums require, and [Receipt].Durable of
+//     those nodes have fsynced it.
+//   - If PR + PW > N and no replica loses its data, a later read finds the write.
+//   - A write that relied on fallback nodes is found while the same nodes are reachable, and
+//     otherwise after its hints have been delivered.
+//   - An error does not roll a write back. A write that has timed out or failed its quorum may
+//     still become visible.
+//   - A read returns "not found" only if at least R owners lack the key. A fallback node without a
+//     hint proves nothing, and a [Recovering] replica has no vote.
+//   - A replica's refusal, a timeout, a failed quorum and an invalid level are distinct errors.
+//
+// # Concurrency
+//
+// The package starts no goroutines. Its code runs on the goroutines of callers, of replica
+// callbacks and of timers. Each request has one lock, and no replica is called under that lock.
+//
+// A request stays open after its response, because late replies can still cause hints and read
+// repairs. [Config].FollowUpTimeout limits this background work, and [Coordinator.Close] waits for
+// it. The numbers of requests and of background repairs are limited. Beyond those limits, requests
+// fail immediately, and repairs are dropped and counted. Limits per peer and circuit breaking are
+// the job of the Replica implementations.
+//
+// # Differences from Dynamo
+//
+//   - Any owner can coordinate a put, and not just the first node of the preference list. Exactly
+//     one replica assigns the dot, and the other replicas merge the result.
+//   - A read transfers one object and some digests instead of N objects.
+//   - Read repair covers only the replicas that the read has contacted, and not all N. Later reads
+//     and anti-entropy repair the others.
+//   - Dynamo writes to the first N healthy nodes. Here the owners are always tried unless they are
+//     down, and each fallback node replaces a specific owner, so that a client can require PR or PW.
+//
+// This package only creates hints. Package hintedhandoff delivers them.
 package quorum

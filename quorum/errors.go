@@ -5,29 +5,34 @@ import (
 	"fmt"
 )
 
-// Errors of the coordinator. What a client can do about each is in the text.
+// These are the errors that the coordinator itself returns.
 var (
-	ErrTimeout    = errors.New("quorum: request timed out")
-	ErrNotReady   = errors.New("quorum: this node has not joined a cluster yet; wait until /readyz returns 200")
-	ErrOverloaded = errors.New("quorum: too many requests are in flight; try again later")
-	ErrNoRoom     = errors.New("quorum: the memory budget for objects is used up by other requests; try again later")
-	ErrClosed     = errors.New("quorum: the node is shutting down")
+	ErrTimeout       = errors.New("quorum: request timed out")
+	ErrNotReady      = errors.New("quorum: this node has not joined a cluster yet; wait until /readyz returns 200")
+	ErrOverloaded    = errors.New("quorum: too many requests are in flight; try again later")
+	ErrQuotaExceeded = errors.New("quorum: the memory budget for objects is used up by other requests; try again later")
+	ErrClosed        = errors.New("quorum: the node is shutting down")
 )
 
-// errDead is the answer of members that an operator has given up. They are not asked for it.
-var errDead = &RefusedError{Reason: Unreachable, Text: "an owner of the key was force-removed from the cluster"}
+// errForceRemoved is recorded as the reply of a force-removed member, which is never contacted.
+var errForceRemoved = &RefusedError{Reason: Unreachable, Text: "an owner of the key was force-removed from the cluster"}
 
-// UnsatisfiedError says that a level was out of reach. errors.As and errors.Is see Causes.
+// UnsatisfiedError means that a request could not reach one of its quorums. It wraps Causes, so
+// errors.Is and errors.As inspect them.
 //
-// For example, "W-value unsatisfied: 1/2" means: two replicas had to acknowledge the write, one
-// did, and nobody is left who could.
+// For example, "W-value unsatisfied: 1/2" means that the write needed two acknowledgements, that it
+// got one, and that no other replica could provide the second.
 type UnsatisfiedError struct {
-	Level   string // "R", "PR", "W", "PW", "DW" or "node_confirms"
-	Got     int    // replicas that met it; of a level above the effective N, which is refused unsent, the effective N
-	Want    int
-	Written bool // a write was minted, or forwarded to an owner that did not answer or was stopping: it may still become visible
+	Level string // "R", "PR", "W", "PW", "DW" or "node_confirms"
+	// Got is the number of replicas that counted towards the quorum. If the quorum exceeds the
+	// effective N, no replica is contacted and Got is the effective N.
+	Got  int
+	Want int
+	// Written means that the write may still become visible. Either it was assigned a dot, or it
+	// was forwarded to a node that did not respond or was shutting down.
+	Written bool
 	Receipt Receipt
-	Causes  []error // of the replicas that failed, in order of arrival
+	Causes  []error // the errors of the replicas that failed, in order of arrival
 	// R1Suffices says that the responses to a failed read would have satisfied the same read with R=1.
 	// It is not sent between nodes, because reads are never forwarded.
 	R1Suffices bool
@@ -39,8 +44,8 @@ func (e *UnsatisfiedError) Error() string {
 
 func (e *UnsatisfiedError) Unwrap() []error { return e.Causes }
 
-// LevelError says that a level cannot hold for any state of the cluster, as it lies above
-// the bucket's n_val.
+// LevelError means that a consistency level is invalid in every state of the cluster, because it is
+// negative or exceeds the bucket's n_val.
 type LevelError struct {
 	Level string
 	Value int
@@ -54,26 +59,27 @@ func (e *LevelError) Error() string {
 	return fmt.Sprintf("quorum: %s=%d is larger than the bucket's n_val of %d", e.Level, e.Value, e.N)
 }
 
-// Reason is why a replica refused an operation.
+// Reason classifies why a replica operation failed.
 type Reason uint8
 
-// The reasons. TooLarge, TooManySiblings and OtherWrite are the client's to mend; the others pass.
+// TooLarge, TooManySiblings and RequestIDReused require the client to change its request. The other
+// reasons are temporary.
 const (
-	Unreachable     Reason = iota + 1 // no connection, or no answer in time
-	Busy                              // queues are full
+	Unreachable     Reason = iota + 1 // no connection, or no response in time
+	Busy                              // a queue is full
 	StorageDown                       // the replica's store has failed, or its disk is full
-	WrongRing                         // the replica has another ring version, or does not own the key there
-	Corrupt                           // the copy cannot be read
-	TooLarge                          // the object would be larger than allowed
-	TooManySiblings                   // the object would have more siblings than allowed
-	Failed                            // anything else; Text says what
-	Unsure                            // the replica may have lost data and is being compared with the others
-	HintsFull                         // the space for hints is used up
-	OtherWrite                        // the request id belongs to a write of the key that says something else
+	WrongRing                         // the replica has a different ring version, or does not own the key
+	Corrupt                           // the stored object is unreadable
+	TooLarge                          // the object would exceed the size limit
+	TooManySiblings                   // the object would exceed the sibling limit
+	Failed                            // any other failure; see RefusedError.Text
+	Recovering                        // the replica may have lost data, and anti-entropy has not repaired it yet
+	HintsFull                         // the space for hints is exhausted
+	RequestIDReused                   // the request id was already used for a different write to the key
 )
 
-// RefusedError is a replica's refusal. All errors of Replica and Local are of this type, or
-// those of a forwarded request.
+// RefusedError is the failure of a replica operation. All errors of Replica and Local have this
+// type, except that a forwarded put may also return an error of the remote coordinator.
 type RefusedError struct {
 	Reason Reason
 	Text   string

@@ -40,8 +40,8 @@ func TestFault72OneDown(t *testing.T) {
 		wantShort(t, err, "PW", 2, 3)
 		_, err = n.get(o)
 		wantShort(t, err, "PR", 2, 3)
-		if took := time.Since(start); took != 0 {
-			t.Errorf("took %v", took)
+		if elapsed := time.Since(start); elapsed != 0 {
+			t.Errorf("took %v", elapsed)
 		}
 	})
 }
@@ -85,8 +85,8 @@ func TestFault74Paused(t *testing.T) {
 		if _, err := c.nodes[0].put("v", o); !errors.Is(err, ErrTimeout) {
 			t.Error(err)
 		}
-		if took := time.Since(start); took != time.Second {
-			t.Errorf("took %v", took)
+		if elapsed := time.Since(start); elapsed != time.Second {
+			t.Errorf("took %v", elapsed)
 		}
 	})
 }

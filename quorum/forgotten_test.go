@@ -28,12 +28,12 @@ func TestNoOwnerIsForgotten(t *testing.T) {
 				if rnd.IntN(12) == 0 {
 					n.store.writeErr = refuse(Busy)
 				}
-				away := rnd.IntN(8) == 0
+				down := rnd.IntN(8) == 0
 				for j, l := range n.links {
 					if j == i {
 						continue
 					}
-					if away {
+					if down {
 						c.nodes[j].alive[i] = rnd.IntN(3) == 0
 					}
 					switch rnd.IntN(10) {
@@ -54,28 +54,28 @@ func TestNoOwnerIsForgotten(t *testing.T) {
 			r := putOf("v", o, nil)
 			r.Attempt = 1
 			done, err := c.nodes[rnd.IntN(len(c.nodes))].coordinator.Put(context.Background(), r)
-			copies, primaries := 0, 0
+			replicas, primaries := 0, 0
 			count := func() {
-				copies, primaries = 0, 0
+				replicas, primaries = 0, 0
 				for i, n := range owners {
 					if i < 3 && n.object(testKey).HasRequest(r.RequestID) {
 						primaries++
 					}
 					if len(n.hints(testKey)) > 0 {
-						copies++
+						replicas++
 					}
 				}
-				copies += primaries
+				replicas += primaries
 			}
 			count()
 			if err == nil {
 				stored++
-				if copies < done.Receipt.Replicas || primaries < done.Receipt.Primaries || done.Receipt.Replicas < int(o.W) {
-					t.Errorf("seed %d: %d copies, %d of owners; the receipt is %+v", seed, copies, primaries, done.Receipt)
+				if replicas < done.Receipt.Replicas || primaries < done.Receipt.Primaries || done.Receipt.Replicas < int(o.W) {
+					t.Errorf("seed %d: %d copies, %d of owners; the receipt is %+v", seed, replicas, primaries, done.Receipt)
 				}
 			}
 			time.Sleep(time.Minute)
-			if count(); copies == 0 {
+			if count(); replicas == 0 {
 				return
 			}
 			missed := c.takeMissed()

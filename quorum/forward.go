@@ -9,119 +9,130 @@ import (
 	"cartwheel/vclock"
 )
 
-// forward is one put on its way to a node that can mint it: an owner or, where the put allows
-// it, a fallback in place of one. They are asked one after the other with one request id: when
-// one did not take the put, or was silent for its share of the time. One that was silent may
-// have minted; the id keeps a second owner that has heard of it from minting again, and if
-// none has, the two siblings are shown as one value and replaced as one.
+// forwardOp forwards a put to a node that can coordinate it. That node is an owner or, if the put
+// allows it, a fallback node. The candidates are tried in sequence, and the next one is tried when
+// the previous one refuses the put or does not respond within its share of the timeout.
 //
-// For example, n5 owns no copy of the key and asks its owners n1, n2 and n3:
+// An unresponsive candidate may have applied the write, so all attempts use the same request id. A
+// node that already has the write then assigns no second dot. If two nodes do assign dots, their
+// siblings are shown as one value and are replaced together.
 //
-//	  0 ms   n1 is asked, and is silent
-//	1000 ms  n2 is asked as well, with the same id, and refuses: its disk is full
-//	1001 ms  n3 is asked at once, and takes the put
-//	1005 ms  n3 answers: that is the answer to the client, whatever n1 says later
-type forward struct {
+// For example, n5 is not an owner of the key and forwards the put to the owners n1, n2 and n3:
+//
+//	   0 ms   the put is sent to n1, which does not respond
+//	1000 ms   the put is also sent to n2, which refuses it because its disk is full
+//	1001 ms   the put is sent to n3, which coordinates it
+//	1005 ms   n3 responds, and the client gets that result regardless of what n1 reports later
+type forwardOp struct {
 	shell
-	put  *put // that this node cannot mint
+	put  *putOp // the put that this node cannot coordinate
 	core forwardCore
 }
 
-// newForward takes over a put that this node cannot mint. cause is its own replica's, nil if
-// it has none.
-func newForward(p *put, cause error) *forward {
+// newForwardOp takes over a put that this node cannot coordinate, and gives it a request id if it
+// has none. cause is the error of the local replica, or nil if the local replica was not tried.
+func newForwardOp(p *putOp, cause error) *forwardOp {
 	if p.request.RequestID == (vclock.RequestID{}) {
-		p.request.RequestID, p.request.Attempt = vclock.NewRequestID(), 1 // more than one node may be asked
+		// The put may be sent to several nodes, which must recognize it as one write.
+		p.request.RequestID, p.request.Attempt = vclock.NewRequestID(), 1
 	}
-	f := &forward{put: p, core: forwardCore{
-		route: p.core.route, levels: p.core.levels, timeout: p.request.Timeout, deadline: p.core.deadline,
+	f := &forwardOp{put: p, core: forwardCore{
+		route: p.core.route, quorums: p.core.quorums, timeout: p.request.Timeout, deadline: p.core.deadline,
 	}}
 	f.c = p.c
 	if cause != nil {
 		f.core.causes = append(f.core.causes, cause)
 	}
-	f.core.setOrder(p.mayStandIn())
+	f.core.orderCandidates(p.allowsFallbackCoordinator())
 	return f
 }
 
-func (f *forward) start() {
+// start sends the put to the first candidate and sets the timer.
+func (f *forwardOp) start() {
 	now := f.c.peers.now()
 	f.mu.Lock()
-	s := f.core.advance(now)
-	if !s.answered {
-		f.timer = time.AfterFunc(s.wake-now, f.tick)
+	s := f.core.tryNextCandidate(now)
+	if !s.responded {
+		f.timer = time.AfterFunc(s.wakeAt-now, f.onTimer)
 	}
 	f.mu.Unlock()
-	f.do(s, PutResult{})
+	f.applyStep(s, PutResult{})
 }
 
-// answer takes a node's answer, this one's as a fallback included.
-func (f *forward) answer(result PutResult, err error) {
+// onResult handles the result from one candidate, which may be this node acting as a fallback.
+func (f *forwardOp) onResult(result PutResult, err error) {
 	now := f.c.peers.now()
 	f.mu.Lock()
-	s := f.core.reply(err, now)
-	f.setTimerLocked(s.wake, now)
+	s := f.core.onReply(err, now)
+	f.setTimerLocked(s.wakeAt, now)
 	f.mu.Unlock()
 	if s.late {
-		f.c.stats.late(err)
+		f.c.stats.countLateReply(err)
 	}
-	f.do(s, result)
+	f.applyStep(s, result)
 }
 
-// tick is called by the timer.
-func (f *forward) tick() {
+// onTimer passes the expiry of the timer to the core, and applies the resulting step.
+func (f *forwardOp) onTimer() {
 	now := f.c.peers.now()
 	f.mu.Lock()
-	s := f.core.tick(now)
-	f.setTimerLocked(s.wake, now)
+	s := f.core.onTimer(now)
+	f.setTimerLocked(s.wakeAt, now)
 	f.mu.Unlock()
-	f.do(s, PutResult{})
+	f.applyStep(s, PutResult{})
 }
 
-// do carries out a step. result is that of the node whose answer led to it.
-func (f *forward) do(s forwardStep, result PutResult) {
-	if s.answered {
-		// The shortfall may be that of the node that was asked, whose receipt says how far the
-		// write got.
+// applyStep performs the actions that the core has decided on: it responds to the client, forwards
+// the put to the next candidate, or finishes the request. result comes from the candidate whose
+// reply caused the step.
+func (f *forwardOp) applyStep(s forwardStep, result PutResult) {
+	if s.responded {
+		// The quorum failure may come from the remote coordinator, whose receipt reports how many
+		// replicas have the write.
 		if e, ok := errors.AsType[*UnsatisfiedError](s.err); ok {
 			result.Receipt = e.Receipt
 		} else if s.err != nil && result.Receipt == (Receipt{}) {
-			result.Receipt = f.core.route.receipt(f.core.failedTally().receipt())
+			result.Receipt = f.core.route.completeReceipt(f.core.failedTally().toReceipt())
 		}
-		f.put.to.answer(result, s.err)
+		f.put.handler.onResult(result, s.err)
 	}
-	if s.ask != nobody {
-		f.ask(s.ask, s.first)
+	if s.sendTo != noMember {
+		f.sendTo(s.sendTo, s.first)
 	}
-	if s.ended {
-		f.c.end(&f.core.route)
+	if s.finished {
+		f.c.finishRequest(&f.core.route)
 	}
 }
 
-// ask hands the put to a member, which may be this node as a fallback.
-func (f *forward) ask(member int, first bool) {
+// sendTo passes the put to a member for coordination. The member may be this node, which then acts
+// as a fallback. first is false if the put was already sent to another member.
+func (f *forwardOp) sendTo(member int, first bool) {
 	p, route := f.put, &f.core.route
-	left := f.core.deadline - f.c.peers.now()
+	remaining := f.core.deadline - f.c.peers.now()
 	r := p.request
-	r.Timeout = left
-	// What the receiver mints takes the place of what another one may have minted.
+	r.Timeout = remaining
+	// Mark the put as a retry, so that it replaces any sibling that an earlier candidate has
+	// created.
 	if !first {
 		r.Attempt = 2
 	}
-	// The marks of a repeated request go in the context: the one asked counts the attempts from
-	// one.
-	r.Context = r.write().Context
+	// Put the request marker of a retry into the context, because Attempt is not sent and the
+	// receiver treats the put as a first attempt.
+	r.Context = r.toWrite().Context
 	if !route.view.Supports(cluster.CapRequestMarkers) {
-		r.Context = r.Context.Unmarked() // the one asked may be who keeps them
+		// The receiver may be an older node, which would keep the markers forever.
+		r.Context = r.Context.Unmarked()
 	}
 	if member == route.view.Self {
-		f.c.open.Begin(route.target.Ring) // it has its own calls, and is not counted again among those waiting
+		// The local put has its own replica calls, so it counts as open. It does not count as
+		// waiting a second time.
+		f.c.open.Begin(route.target.Ring)
 		route.hold.Again()
-		// This node stands in for an owner. It is a put like any other, whose answer goes to this
-		// forward and not to the client.
-		here := &put{request: r, standIn: true, to: f}
-		here.c, here.core.route, here.core.levels, here.core.deadline = f.c, *route, f.core.levels, f.core.deadline
-		here.start()
+		// This node acts as a fallback. It runs an ordinary put, whose result goes to this
+		// forwardOp instead of the client.
+		localPut := &putOp{request: r, asFallback: true, handler: f}
+		localPut.c, localPut.core.route, localPut.core.quorums, localPut.core.deadline = f.c, *route, f.core.quorums, f.core.deadline
+		localPut.start()
 		return
 	}
 	f.c.stats.forwarded.Add(1)
@@ -130,18 +141,20 @@ func (f *forward) ask(member int, first bool) {
 	}
 	route.view.Replicas[member].Forward(Forward{
 		Request: r, Ring: route.target.Ring, StandIn: slices.Contains(route.fallbacks, member),
-		Budget: left + budgetSlack, Done: func(result PutResult, err error) { f.answer(result, f.unlessGivenUp(member, err)) },
+		Budget: remaining + budgetSlack, Done: func(result PutResult, err error) { f.onResult(result, f.maskIfForceRemoved(member, err)) },
 	})
 }
 
-// unlessGivenUp returns the error of a member. A member that was given up meanwhile misses every level, since nobody serves
-// it. That says nothing about the other owners, so it counts as if the member had not answered.
-func (f *forward) unlessGivenUp(member int, err error) error {
-	if _, missed := errors.AsType[*UnsatisfiedError](err); !missed {
+// maskIfForceRemoved returns err, unless err is a quorum failure from a member that has been
+// force-removed in the meantime. No node serves such a member, so it fails every quorum regardless
+// of the other owners. The member is reported as unreachable instead, so that the put moves on to
+// the next candidate.
+func (f *forwardOp) maskIfForceRemoved(member int, err error) error {
+	if _, unsatisfied := errors.AsType[*UnsatisfiedError](err); !unsatisfied {
 		return err
 	}
-	now := f.c.view().Ring
-	if i, known := now.Index(f.core.route.view.UUID(member)); known && !now.Members()[i].Dead {
+	current := f.c.view().Ring
+	if i, known := current.Index(f.core.route.view.UUID(member)); known && !current.Members()[i].Dead {
 		return err
 	}
 	return &RefusedError{Reason: Unreachable, Text: "the owner that the write was forwarded to was force-removed from the cluster"}

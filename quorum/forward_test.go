@@ -370,10 +370,10 @@ func TestForwardToAnOwnerThatIsGivenUp(t *testing.T) {
 			l.cut = i != gone.index
 		}
 		n.links[gone.index].delay = 10 * time.Millisecond
-		without, began := newRing(t, 5, 3, gone.index), time.Now()
+		without, startedAt := newRing(t, 5, 3, gone.index), time.Now()
 		n.coordinator.view = func() *View {
 			v := n.view()
-			if time.Since(began) > 0 {
+			if time.Since(startedAt) > 0 {
 				v.Ring = without
 			}
 			return v

@@ -7,226 +7,239 @@ import (
 	"cartwheel/vclock"
 )
 
-// Get reads an object: the full copy from one owner, digests from as many others as the
-// levels need, full copies of those that differ. With Sloppy a fallback is asked in place of
-// an owner that failed or is away, as far as the levels need it. Get answers the merge of
-// what the counted replicas have. Owners' copies seen to be stale are repaired after the
-// answer, or before it with RepairBefore. A key that is missing or deleted is an answer: see [vclock.Object.Missing].
-// Get returns when the levels are met, can no longer be met, or time or ctx ran out.
+// Get reads an object. It requests the full object from one owner, and digests from as many other
+// owners as the quorums need. It then fetches the objects whose digests differ, and returns the
+// merge of all objects. With Sloppy, fallback nodes replace the owners that fail or are down, as
+// far as the quorums require.
 //
-// The result's Object is shared with repairs under way: read-only. Its Receipt is set with
-// errors as well, as far as anything is known.
+// Get repairs the stale owners that it finds after it has returned, or before it returns if
+// RepairBefore is set. A missing or deleted key is not an error; see [vclock.Object.Missing]. Get
+// returns when the quorums are met or can no longer be met, when the timeout expires, or when ctx
+// is done.
+//
+// The returned Object is shared with read repairs in flight and must not be modified. After an
+// error, the Receipt holds as much as is known.
 func (c *Coordinator) Get(ctx context.Context, r GetRequest) (GetResult, error) {
 	if ctx.Err() != nil {
 		return GetResult{}, contextError(ctx)
 	}
 	c.stats.gets.Add(1)
-	return c.get(ctx, &r)
+	return c.runGet(ctx, &r)
 }
 
-func (c *Coordinator) get(ctx context.Context, r *GetRequest) (GetResult, error) {
-	g := &get{request: r.RequestID, done: make(chan struct{})}
+// runGet runs a read and waits for its result. Unlike Get, it does not count the read in the
+// statistics, so deletes and write prechecks use it too.
+func (c *Coordinator) runGet(ctx context.Context, r *GetRequest) (GetResult, error) {
+	g := &getOp{requestID: r.RequestID, done: make(chan struct{})}
 	g.c = c
-	err := errOtherRing
-	for err == errOtherRing {
+	err := errRingChanged
+	for err == errRingChanged {
 		err = g.prepare(r)
 	}
 	if err != nil {
-		c.stats.count(err)
-		return GetResult{Receipt: g.core.receipt()}, err
+		c.stats.countResult(err)
+		return GetResult{Receipt: g.core.buildReceipt()}, err
 	}
 	g.core.route.view = c.cfg.Trace(ctx, g.core.route.view)
 	g.start()
-	if err := c.await(ctx, g.done); err != nil {
+	if err := c.waitForResponse(ctx, g.done); err != nil {
 		g.mu.Lock()
-		g.core.gone = true
+		g.core.abandoned = true
 		g.mu.Unlock()
 		return GetResult{}, err
 	}
 	if g.err == nil && r.RepairBefore && g.core.route.other != nil && !g.result.Object.Missing() {
-		g.result, g.err = c.confirm(ctx, r, g)
+		g.result, g.err = c.writeBack(ctx, r, g)
 	}
 	result := g.result
-	g.result = GetResult{} // calls under way keep g in memory
+	g.result = GetResult{} // calls in flight keep g alive
 	return result, g.err
 }
 
-// get is one read under way.
+// getOp is one read in flight. It is the shell around a [getCore], and its methods run in this
+// order:
 //
-// Its way through this file:
-//
-//	prepare ─> start ─> send ─> answer ─> ... ─> do: the client has its answer
-//	                            tick, when somebody is slow: send to one more
-//	after the answer, where copies differ:       send a repair ─> repaired
-type get struct {
+//	prepare ─> start ─> sendCall ─> onReadReply ─> ... ─> applyStep responds to the client
+//	if a replica is slow:   onTimer ─> sendCall to one more replica
+//	if replicas differ:     sendCall with a repair ─> onRepairReply
+type getOp struct {
 	shell
-	request vclock.RequestID
-	core    getCore
+	requestID vclock.RequestID
+	core      getCore
 
-	done   chan struct{} // closed when result and err are set
+	done   chan struct{} // closed after result and err are set
 	result GetResult
 	err    error
 }
 
-// prepare checks the request and admits it.
-func (g *get) prepare(r *GetRequest) (err error) {
+// prepare computes the read's route, quorums and deadline, and admits the read. If it returns
+// errRingChanged, the caller must call it again.
+func (g *getOp) prepare(r *GetRequest) (err error) {
 	core := &g.core
-	core.options, core.memory, core.votesOnly, core.repairs = r.Options, r.Room, r.votesOnly, g.c
-	if core.route, err = g.c.route(r.Key, r.N); err != nil {
+	core.options, core.quota, core.votesOnly, core.followUps = r.Options, r.Room, r.votesOnly, g.c
+	if core.route, err = g.c.routeFor(r.Key, r.N); err != nil {
 		return err
 	}
 	core.route.lossy = r.Lossy
-	if core.levels, err = r.readLevels(len(core.route.owners)); err != nil {
+	if core.quorums, err = r.resolveReadQuorums(len(core.route.owners)); err != nil {
 		return err
 	}
-	// No vote yet, and lost all the same: the ring has too few members for a level.
-	if t := core.tally(); t.outcome() == lost {
-		return core.route.unreachable(t.shortfall(), core.receipt())
+	// If the quorum has failed before any vote, the ring has too few members for it.
+	if t := core.countVotes(); t.outcome() == quorumFailed {
+		return core.route.tooFewOwnersError(t.failedQuorum(), core.buildReceipt())
 	}
 	if r.Timeout <= 0 {
 		return ErrTimeout
 	}
 	core.now = g.c.peers.now()
 	core.deadline = core.now + r.Timeout
-	// At most half of a short request: a fallback that is asked then needs the other half.
-	core.patience = min(g.c.cfg.HintAfter, r.Timeout/2)
-	return g.c.begin(&g.core.route)
+	// Wait for at most half of the timeout, because a fallback node needs the other half.
+	core.fallbackAfter = min(g.c.cfg.HintAfter, r.Timeout/2)
+	return g.c.startRequest(&g.core.route)
 }
 
-func (g *get) start() {
-	g.core.peers = g.c.peers.of(g.core.route.view.Ring)
-	var room [4]call
+// start sends the first replica calls, and sets the timer unless the read has already responded.
+func (g *getOp) start() {
+	g.core.peers = g.c.peers.forRing(g.core.route.view.Ring)
+	var buf [4]getCall
 	g.mu.Lock()
-	calls, s := g.core.begin(room[:0])
+	calls, s := g.core.start(buf[:0])
 	g.mu.Unlock()
-	g.do(calls, s)
+	g.applyStep(calls, s)
 
-	// Most reads have their answer by now, and need no timer.
+	// Most reads have responded by now and need no timer.
 	g.mu.Lock()
-	if !g.core.answered {
-		g.timer = time.AfterFunc(g.core.wait(), g.tick)
+	if !g.core.responded {
+		g.timer = time.AfterFunc(g.core.timerDelay(), g.onTimer)
 	}
 	g.mu.Unlock()
 }
 
-// answer takes a replica's copy or digest, early or late.
-func (g *get) answer(c call, r ReadReply) {
+// onReadReply handles a replica's object, digest or error, which may arrive before or after the
+// response to the client.
+func (g *getOp) onReadReply(c getCall, r ReadReply) {
 	now := g.c.peers.now()
-	g.learn(c, r.Err, now)
-	// Before the step, which may begin another one.
+	g.recordLatency(c, r.Err, now)
+	// Release the follow-up before the core runs, because the core may start another one.
 	g.finishFollowUp(c)
-	var room [4]call
+	var buf [4]getCall
 	g.mu.Lock()
-	calls, s := g.core.answer(room[:0], c, r, now)
-	g.setTimerLocked(s.wake, now)
+	calls, s := g.core.onReadReply(buf[:0], c, r, now)
+	g.setTimerLocked(s.wakeAt, now)
 	g.mu.Unlock()
 	if s.late {
-		g.c.stats.late(r.Err)
+		g.c.stats.countLateReply(r.Err)
 	}
-	g.do(calls, s)
+	g.applyStep(calls, s)
 }
 
-// learn remembers how the member has answered.
-func (g *get) learn(c call, err error, now time.Duration) {
-	g.c.samples.read(err, int(c.member) == g.core.route.view.Self, c.at, now)
-	// How long a peer takes decides whom the next reads ask first, and how long they wait for it.
+// recordLatency records the latency or the failure of a replica call in the latency samples and in
+// the peer's statistics.
+func (g *getOp) recordLatency(c getCall, err error, now time.Duration) {
+	g.c.samples.recordRead(err, int(c.member) == g.core.route.view.Self, c.at, now)
+	// The peer's latency determines which owners later reads contact first, and when they send a
+	// hedged request.
 	switch peer := g.core.peers[c.member]; {
 	case err == nil:
-		peer.answered(now-c.at, now)
-	// A node whose copy is damaged or unsure is there, and no slower than before.
-	case !mendable(err):
-		peer.failed(now)
+		peer.recordRead(now-c.at, now)
+	// A corrupt or recovering replica is not penalized, because its node is reachable and as fast
+	// as before.
+	case !isRepairable(err):
+		peer.recordReadFailure(now)
 	}
 }
 
-// repaired takes the answer to a repair.
-func (g *get) repaired(c call, w WriteReply) {
+// onRepairReply handles a replica's reply to a read repair.
+func (g *getOp) onRepairReply(c getCall, w WriteReply) {
 	now := g.c.peers.now()
 	g.finishFollowUp(c)
 	if w.Err != nil {
 		g.c.stats.repairsFailed.Add(1)
 	}
-	var room [4]call
+	var buf [4]getCall
 	g.mu.Lock()
-	calls, s := g.core.repaired(room[:0], c, w, now)
-	g.setTimerLocked(s.wake, now)
+	calls, s := g.core.onRepairReply(buf[:0], c, w, now)
+	g.setTimerLocked(s.wakeAt, now)
 	g.mu.Unlock()
-	g.do(calls, s)
+	g.applyStep(calls, s)
 }
 
-// finishFollowUp counts a call as over, if it was a repair after the answer.
-func (g *get) finishFollowUp(c call) {
+// finishFollowUp releases the call's share of MaxFollowUps, if the call was a follow-up.
+func (g *getOp) finishFollowUp(c getCall) {
 	if c.followUp {
 		g.c.followUps.Add(-1)
 	}
 }
 
-// tick is called by the timer.
-func (g *get) tick() {
+// onTimer passes the expiry of the timer to the core, and applies the resulting step.
+func (g *getOp) onTimer() {
 	now := g.c.peers.now()
-	var room [4]call
+	var buf [4]getCall
 	g.mu.Lock()
-	slow := g.core.awaited()
-	calls, s := g.core.tick(room[:0], now)
-	g.setTimerLocked(s.wake, now)
+	slow := g.core.pendingReads()
+	calls, s := g.core.onTimer(buf[:0], now)
+	g.setTimerLocked(s.wakeAt, now)
 	g.mu.Unlock()
 	if s.hedged {
 		g.c.stats.hedges.Add(1)
-		// A peer that hangs gives no samples, and would keep its good average until its call fails.
+		// Record the time so far as a sample. A hung peer produces no samples, so it would
+		// otherwise keep its good average until the call fails.
 		for _, c := range slow {
-			g.core.peers[c.member].answered(now-c.at, now)
+			g.core.peers[c.member].recordRead(now-c.at, now)
 		}
 	}
-	g.do(calls, s)
+	g.applyStep(calls, s)
 }
 
-// do carries out a step.
-func (g *get) do(calls []call, s getStep) {
-	if s.answered {
-		if s.differ {
+// applyStep performs the actions that the core has decided on: it responds to the client, sends
+// replica calls, and finishes the request. It must be called without g.mu.
+func (g *getOp) applyStep(calls []getCall, s getStep) {
+	if s.responded {
+		if s.mismatch {
 			g.c.stats.mismatches.Add(1)
 		}
-		if g.core.held > 0 { // nobody changes it after the answer
-			g.core.memory.Give(g.core.held)
+		if g.core.quotaBytes > 0 { // needs no lock, because it is constant after the response
+			g.core.quota.Give(g.core.quotaBytes)
 		}
 		g.result, g.err = s.result, s.err
-		g.c.stats.count(s.err)
-		g.c.answered()
-		// Last, as Get reads the result without a lock.
+		g.c.stats.countResult(s.err)
+		g.c.markResponded()
+		// Close done last, because runGet reads the result without a lock.
 		close(g.done)
 	}
 	for _, c := range calls {
-		g.send(c, s.object, s.encoded)
+		g.sendCall(c, s.object, s.encoded)
 	}
-	if s.ended {
-		if g.core.kept > 0 {
-			g.c.kept.Add(-g.core.kept)
+	if s.finished {
+		if g.core.followUpBytes > 0 {
+			g.c.followUpBytes.Add(-g.core.followUpBytes)
 			g.flushTimer()
 		}
-		g.c.end(&g.core.route)
+		g.c.finishRequest(&g.core.route)
 	}
 }
 
-// send makes a call. object and encoded are what a repair sends.
-func (g *get) send(c call, object vclock.Object, encoded []byte) {
+// sendCall sends one read or read repair to a replica. object and encoded are the payload of a
+// repair.
+func (g *getOp) sendCall(c getCall, object vclock.Object, encoded []byte) {
 	route := &g.core.route
 	to := route.view.Replicas[c.member]
 	budget := g.core.deadline - c.at + budgetSlack
-	// The client has its answer. A repair may take longer than the read was allowed to.
+	// The client already has its response, so a follow-up may outlast the read's timeout.
 	if c.followUp {
 		budget = g.c.cfg.FollowUpTimeout
 	}
-	if c.kind == repairCopy {
+	if c.kind == readRepair {
 		g.c.stats.readRepairs.Add(1)
 		to.Merge(Merge{Target: route.target, Object: object, Encoded: encoded, Budget: budget, Done: func(w WriteReply) {
-			g.repaired(c, w)
+			g.onRepairReply(c, w)
 		}})
 		return
 	}
-	q := Read{Target: route.target, Digest: c.kind == readDigest, Did: g.request, Budget: budget, Done: func(r ReadReply) {
-		g.answer(c, r)
+	q := Read{Target: route.target, Digest: c.kind == readDigest, Did: g.requestID, Budget: budget, Done: func(r ReadReply) {
+		g.onReadReply(c, r)
 	}}
-	if c.owner != nobody {
+	if c.owner != noMember {
 		g.c.stats.fallbackReads.Add(1)
 		q.Target = route.hintTarget(int(c.owner))
 		q.Owners = route.view.Owners(q.Target)

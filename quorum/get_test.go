@@ -234,7 +234,7 @@ func TestGetIsBoundedInMemory(t *testing.T) {
 			t.Errorf("%d bytes are held", used)
 		}
 		begun := time.Now()
-		if err := get(testKey); err != ErrNoRoom || time.Since(begun) > 50*time.Millisecond {
+		if err := get(testKey); err != ErrQuotaExceeded || time.Since(begun) > 50*time.Millisecond {
 			t.Errorf("a further read: %v after %v", err, time.Since(begun))
 		}
 		if err := get(small); err != nil {

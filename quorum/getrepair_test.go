@@ -71,12 +71,12 @@ func TestGetRepairBefore(t *testing.T) {
 			o.RepairBefore = before
 			start := time.Now()
 			res, err := c.nodes[0].get(o)
-			took, want := time.Since(start), time.Duration(0)
+			elapsed, want := time.Since(start), time.Duration(0)
 			if before {
 				want = 10 * time.Millisecond
 			}
-			if err != nil || values(res.Object) != "new" || took != want {
-				t.Errorf("before=%v: %q, %v after %v", before, values(res.Object), err, took)
+			if err != nil || values(res.Object) != "new" || elapsed != want {
+				t.Errorf("before=%v: %q, %v after %v", before, values(res.Object), err, elapsed)
 			}
 			if before && !c.nodes[1].object(testKey).Equal(newer) {
 				t.Error("answered before R replicas had it")
@@ -136,16 +136,16 @@ func TestGetCorrupt(t *testing.T) {
 func TestGetLateAnswersRepair(t *testing.T) {
 	old := made(9, "old")
 	newer := after(old, 10, "new")
-	for name, copies := range map[string][3]vclock.Object{
+	for name, replicas := range map[string][3]vclock.Object{
 		"late is stale":   {newer, old, newer},
 		"late is newer":   {old, newer, old},
 		"late is missing": {newer, {}, newer},
 	} {
 		bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
-			c.plantAll(copies[:]...)
+			c.plantAll(replicas[:]...)
 			c.nodes[0].links[1].delay = 200 * time.Millisecond // hedged long before
 			res, err := c.nodes[0].get(defaults(3))
-			if err != nil || !res.Object.Equal(copies[0]) {
+			if err != nil || !res.Object.Equal(replicas[0]) {
 				t.Errorf("%s: %q, %v", name, values(res.Object), err)
 			}
 			time.Sleep(700 * time.Millisecond)

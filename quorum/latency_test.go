@@ -10,16 +10,16 @@ import (
 func TestLatencyClasses(t *testing.T) {
 	last := -1
 	for d := time.Duration(0); d < 2*maxHedgeDelay; d = d + d/50 + time.Microsecond {
-		c := latencyClass(d)
-		if c < last || c >= latencySlots {
+		c := latencyBucket(d)
+		if c < last || c >= latencyBuckets {
 			t.Fatalf("%v is in class %d after %d", d, c, last)
 		}
 		last = c
-		if ceiling := latencyCeiling(c); c < latencySlots-1 && (d >= ceiling || d > 4*latencyUnit && ceiling > d+d/4+1) {
+		if ceiling := latencyCeiling(c); c < latencyBuckets-1 && (d >= ceiling || d > 4*latencyUnit && ceiling > d+d/4+1) {
 			t.Fatalf("%v is in class %d, which ends at %v", d, c, ceiling)
 		}
 	}
-	if latencyCeiling(latencySlots-1) < maxHedgeDelay || latencyClass(-1) != 0 {
+	if latencyCeiling(latencyBuckets-1) < maxHedgeDelay || latencyBucket(-1) != 0 {
 		t.Error("the classes do not span the range")
 	}
 }
@@ -28,10 +28,10 @@ func TestLatencyClasses(t *testing.T) {
 func TestLatencyP95AgainstNaive(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 1))
 	for range 200 {
-		var l latency
+		var l latencyEstimator
 		var all []time.Duration
 		scale := time.Millisecond * time.Duration(1+rnd.IntN(200))
-		for range enoughSamples + rnd.IntN(latencyWindow-enoughSamples-1) {
+		for range minLatencySamples + rnd.IntN(latencyWindow-minLatencySamples-1) {
 			d := time.Duration(rnd.ExpFloat64() * float64(scale))
 			l.add(d, 0)
 			all = append(all, d)
@@ -47,8 +47,8 @@ func TestLatencyP95AgainstNaive(t *testing.T) {
 }
 
 func TestLatencyBounds(t *testing.T) {
-	var l latency
-	for range enoughSamples {
+	var l latencyEstimator
+	for range minLatencySamples {
 		if got := l.p95(); got != unknownHedgeDelay {
 			t.Fatalf("unknown: %v", got)
 		}
@@ -67,7 +67,7 @@ func TestLatencyBounds(t *testing.T) {
 
 // A change shows within a few hundred samples, in both directions.
 func TestLatencyFollows(t *testing.T) {
-	var l latency
+	var l latencyEstimator
 	for _, d := range []time.Duration{2 * time.Millisecond, 100 * time.Millisecond, 2 * time.Millisecond} {
 		for range 3 * latencyWindow {
 			l.add(d, 0)
@@ -80,7 +80,7 @@ func TestLatencyFollows(t *testing.T) {
 
 func TestLatencyRank(t *testing.T) {
 	at := func(d, now time.Duration) int {
-		var l latency
+		var l latencyEstimator
 		l.add(d, 0)
 		return l.rank(now)
 	}
@@ -90,17 +90,17 @@ func TestLatencyRank(t *testing.T) {
 	if at(time.Millisecond, 0) != at(1010*time.Microsecond, 0) {
 		t.Error("ranks are not coarse")
 	}
-	if at(30*time.Millisecond, latencyAge+1) != 0 {
+	if at(30*time.Millisecond, latencyMaxAge+1) != 0 {
 		t.Error("an old average is not forgotten")
 	}
-	var l latency
+	var l latencyEstimator
 	l.add(time.Millisecond, 0)
 	l.penalize(0)
 	if l.rank(0) <= at(500*time.Millisecond, 0) {
 		t.Error("one that failed is not the last choice")
 	}
-	l.add(time.Millisecond, latencyAge+1)
-	if l.rank(latencyAge+1) != at(time.Millisecond, 0) {
+	l.add(time.Millisecond, latencyMaxAge+1)
+	if l.rank(latencyMaxAge+1) != at(time.Millisecond, 0) {
 		t.Error("tried again, it keeps its old average")
 	}
 }
@@ -110,16 +110,16 @@ func TestLatencyRank(t *testing.T) {
 func TestPeersAcrossRings(t *testing.T) {
 	small, large := newCluster(t, 3, 3, Config{}).ring, newCluster(t, 5, 3, Config{}).ring
 	p := newPeers()
-	p.of(large)[1].answered(30*time.Millisecond, 0)
-	p.of(large)[4].answered(30*time.Millisecond, 0)
-	if p.of(small)[1].rank(0) == 0 || p.of(small)[0].rank(0) != 0 {
+	p.forRing(large)[1].recordRead(30*time.Millisecond, 0)
+	p.forRing(large)[4].recordRead(30*time.Millisecond, 0)
+	if p.forRing(small)[1].latencyRank(0) == 0 || p.forRing(small)[0].latencyRank(0) != 0 {
 		t.Error("the change lost a latency, or mixed them up")
 	}
-	if p.of(large)[4].rank(0) == 0 {
+	if p.forRing(large)[4].latencyRank(0) == 0 {
 		t.Error("requests under way by the ring before have lost a latency")
 	}
-	p.of(newCluster(t, 3, 3, Config{}).ring)
-	if back := p.of(large); len(back) != 5 || back[1].rank(0) == 0 || back[4].rank(0) != 0 {
+	p.forRing(newCluster(t, 3, 3, Config{}).ring)
+	if back := p.forRing(large); len(back) != 5 || back[1].latencyRank(0) == 0 || back[4].latencyRank(0) != 0 {
 		t.Error("a former member is remembered, or a present one is not")
 	}
 }

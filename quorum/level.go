@@ -2,26 +2,27 @@ package quorum
 
 import "fmt"
 
-// readLevels are the levels of one read as numbers. r is at least 1: a read answers what
-// some replica said.
-type readLevels struct{ r, pr, confirms int }
+// readQuorums holds the consistency levels of one read as numbers of replicas. r is at least 1,
+// because a read must return the reply of some replica.
+type readQuorums struct{ r, pr, nodeConfirms int }
 
-// most is how many replicas meet all levels, if they are owners.
-func (l readLevels) most() int { return max(l.r, l.pr, l.confirms) }
+// ownersNeeded returns the number of owners whose replies satisfy all quorums of the read.
+func (l readQuorums) ownersNeeded() int { return max(l.r, l.pr, l.nodeConfirms) }
 
-// writeLevels are the levels of one write as numbers. dw is at least 1, also for w=0: an
-// answer that no store stands behind would acknowledge nothing.
-type writeLevels struct{ w, pw, dw, confirms int }
+// writeQuorums holds the consistency levels of one write as numbers of replicas. dw is at least 1
+// even with w=0, so that no write is acknowledged before some replica has stored it.
+type writeQuorums struct{ w, pw, dw, nodeConfirms int }
 
-// resolve turns a level into a number. Words follow members, the replicas that the ring has
-// room for; a number is taken as it is, as long as the bucket's n allows it.
+// resolve converts a level into a number of replicas. LevelQuorum and LevelAll refer to members,
+// which is the effective N. A numeric level is returned unchanged, and is a *LevelError if it
+// exceeds the bucket's n_val n.
 //
-// An example: a bucket with n_val 3 on a ring of two nodes.
+// For example, with n_val 3 in a cluster of two nodes:
 //
-//	quorum   2    of the two that there are
+//	quorum   2
 //	all      2
-//	3        3    never met here, and refused before anything is sent
-//	4             an error: more than the bucket ever has
+//	3        3, so the request later fails before it contacts any replica
+//	4        a *LevelError
 func (l Level) resolve(name string, n, members int) (int, error) {
 	switch {
 	case l == LevelQuorum:
@@ -34,13 +35,14 @@ func (l Level) resolve(name string, n, members int) (int, error) {
 	return int(l), nil
 }
 
-// named is a level with the name it has in errors.
-type named struct {
+// namedLevel is a level together with the name that error messages use for it.
+type namedLevel struct {
 	name  string
 	level Level
 }
 
-func resolveAll(n, members int, levels ...named) ([4]int, error) {
+// resolveAll resolves up to four levels with Level.resolve, and stops at the first error.
+func resolveAll(n, members int, levels ...namedLevel) ([4]int, error) {
 	var out [4]int
 	for i, l := range levels {
 		v, err := l.level.resolve(l.name, n, members)
@@ -52,24 +54,24 @@ func resolveAll(n, members int, levels ...named) ([4]int, error) {
 	return out, nil
 }
 
-// readLevels resolves the levels of a read for a ring with room for members replicas, at
-// most o.N. The error is a *LevelError. A level may lie above members; it is out of reach
-// then, which the tally says.
-func (o *Options) readLevels(members int) (readLevels, error) {
-	v, err := resolveAll(o.N, members, named{"R", o.R}, named{"PR", o.PR}, named{"node_confirms", o.NodeConfirms})
-	return readLevels{r: max(v[0], 1), pr: v[1], confirms: v[2]}, err
+// resolveReadQuorums converts the read levels into numbers for a key with the given number of
+// owners, which is at most o.N. The error is a *LevelError. A result may exceed members, in which
+// case the tally reports the quorum as failed.
+func (o *Options) resolveReadQuorums(members int) (readQuorums, error) {
+	v, err := resolveAll(o.N, members, namedLevel{"R", o.R}, namedLevel{"PR", o.PR}, namedLevel{"node_confirms", o.NodeConfirms})
+	return readQuorums{r: max(v[0], 1), pr: v[1], nodeConfirms: v[2]}, err
 }
 
-// writeLevels is readLevels for a write.
-func (o *Options) writeLevels(members int) (writeLevels, error) {
+// resolveWriteQuorums is like resolveReadQuorums, but for the write levels.
+func (o *Options) resolveWriteQuorums(members int) (writeQuorums, error) {
 	v, err := resolveAll(o.N, members,
-		named{"W", o.W}, named{"PW", o.PW}, named{"DW", o.DW}, named{"node_confirms", o.NodeConfirms})
-	return writeLevels{w: v[0], pw: v[1], dw: max(v[2], 1), confirms: v[3]}, err
+		namedLevel{"W", o.W}, namedLevel{"PW", o.PW}, namedLevel{"DW", o.DW}, namedLevel{"node_confirms", o.NodeConfirms})
+	return writeQuorums{w: v[0], pw: v[1], dw: max(v[2], 1), nodeConfirms: v[3]}, err
 }
 
-// limit makes each level one that so many members can meet.
-func (l *writeLevels) limit(members int) {
-	for _, level := range []*int{&l.w, &l.pw, &l.dw, &l.confirms} {
+// clampTo lowers each quorum to at most the given number of members.
+func (l *writeQuorums) clampTo(members int) {
+	for _, level := range []*int{&l.w, &l.pw, &l.dw, &l.nodeConfirms} {
 		*level = min(*level, members)
 	}
 }

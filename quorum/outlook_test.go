@@ -11,24 +11,24 @@ import (
 // What is foretold is what happens: for each R and W, with and without fallbacks, and any owners away.
 func TestOutlook(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
-		for away := range 3 {
+		for down := range 3 {
 			for level := Level(1); level <= 3; level++ {
 				for _, strict := range []bool{false, true} {
-					name := fmt.Sprintf("%d nodes, %d owners away, level %d, strict %t", nodes, away, level, strict)
+					name := fmt.Sprintf("%d nodes, %d owners away, level %d, strict %t", nodes, down, level, strict)
 					bubble(t, nodes, 3, func(t *testing.T, c *testCluster) {
 						owners := c.owners(testKey)
 						co := owners[0].coordinator
 						if _, err := co.Put(context.Background(), putOf("v", sloppy(3), nil)); err != nil {
 							t.Fatal(err)
 						}
-						c.down(owners[3-away : 3]...)
+						c.down(owners[3-down : 3]...)
 						o := defaults(3)
 						o.Sloppy, o.R, o.W, o.DW = !strict, level, level, level
-						copies, err := co.Explain(context.Background(), testKey, 3)
+						replicas, err := co.Explain(context.Background(), testKey, 3)
 						if err != nil {
 							t.Fatal(err)
 						}
-						read, write, err := co.Outlook(testKey, o, o, copies)
+						read, write, err := co.Outlook(testKey, o, o, replicas)
 						if err != nil {
 							t.Fatal(err)
 						}
@@ -37,14 +37,14 @@ func TestOutlook(t *testing.T) {
 						if ok := err == nil; ok != read.OK && !read.Perhaps {
 							t.Errorf("%s: the read ends with %v, foretold was %+v", name, err, read)
 						}
-						if !read.OK && !read.Perhaps && (read.Level != "R" || read.Want != int(level) || read.Got != 3-away) {
+						if !read.OK && !read.Perhaps && (read.Level != "R" || read.Want != int(level) || read.Got != 3-down) {
 							t.Errorf("%s: read %+v", name, read)
 						}
 						_, err = co.Put(context.Background(), putOf("w", o, nil))
 						if ok := err == nil; ok != write.OK {
 							t.Errorf("%s: the write ends with %v, foretold was %+v", name, err, write)
 						}
-						if n := len(write.Asked) + len(write.StandIns); write.OK && n < int(level) || len(write.Asked) != 3-away {
+						if n := len(write.Asked) + len(write.StandIns); write.OK && n < int(level) || len(write.Asked) != 3-down {
 							t.Errorf("%s: write %+v", name, write)
 						}
 						if len(read.Misses) != 0 {
@@ -60,28 +60,28 @@ func TestOutlook(t *testing.T) {
 // While owners change a write needs both placements, and so does what is foretold of it: whoever is away.
 func TestOutlookWhileOwnersChange(t *testing.T) {
 	fails := 0
-	for away := range 8 {
+	for down := range 8 {
 		for _, nodes := range []int{4, 5} {
 			for _, strict := range []bool{false, true} {
 				bubble(t, nodes, 3, func(t *testing.T, c *testCluster) {
 					stays, leaves, joins := changing(t, c)
 					for i, n := range []*node{stays[1], leaves, joins} {
-						if away>>i&1 == 1 {
+						if down>>i&1 == 1 {
 							c.down(n)
 						}
 					}
 					o := defaults(3)
 					o.Sloppy = !strict
-					copies, err := stays[0].coordinator.Explain(context.Background(), testKey, 3)
+					replicas, err := stays[0].coordinator.Explain(context.Background(), testKey, 3)
 					if err != nil {
 						t.Fatal(err)
 					}
-					_, foretold, err := stays[0].coordinator.Outlook(testKey, o, o, copies)
+					_, foretold, err := stays[0].coordinator.Outlook(testKey, o, o, replicas)
 					if err != nil {
 						t.Fatal(err)
 					}
 					if _, err = stays[0].put("v", o); (err == nil) != foretold.OK {
-						t.Errorf("%d nodes, away %03b, strict %t: %v, foretold was %+v", nodes, away, strict, err, foretold)
+						t.Errorf("%d nodes, away %03b, strict %t: %v, foretold was %+v", nodes, down, strict, err, foretold)
 					}
 					if err != nil {
 						fails++
@@ -106,12 +106,12 @@ func TestOutlookMayMiss(t *testing.T) {
 		o := defaults(3)
 		for level, missed := range map[Level]int{1: 1, 2: 1, 3: 0} {
 			o.R = level
-			copies, err := owners[0].coordinator.Explain(context.Background(), testKey, 3)
+			replicas, err := owners[0].coordinator.Explain(context.Background(), testKey, 3)
 			if err != nil {
 				t.Fatal(err)
 			}
-			copies[1].Object, copies[2].Object = vclock.Object{}, vclock.Object{}
-			read, _, err := owners[0].coordinator.Outlook(testKey, o, o, copies)
+			replicas[1].Object, replicas[2].Object = vclock.Object{}, vclock.Object{}
+			read, _, err := owners[0].coordinator.Outlook(testKey, o, o, replicas)
 			if err != nil || len(read.Misses) != missed || missed == 1 && read.Misses[0] != newer.Siblings[0].Dot {
 				t.Errorf("R=%d: %+v, %v", level, read, err)
 			}

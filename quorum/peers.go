@@ -8,29 +8,29 @@ import (
 	"cartwheel/ring"
 )
 
-// peer is what the coordinator remembers of one member. It is safe for concurrent use.
+// peer holds the coordinator's latency statistics for one member. It is safe for concurrent use.
 type peer struct {
-	mu      sync.Mutex
-	latency latency       // of reads
-	late    time.Duration // how long its slowest acknowledgement of a write took lately
-	lateAt  time.Duration // when that came; 0 never
+	mu           sync.Mutex
+	latency      latencyEstimator // for reads
+	slowestAck   time.Duration    // the slowest recent acknowledgement of a write
+	slowestAckAt time.Duration    // when slowestAck was recorded, or 0
 
-	// Of writes. These are not below mu, as every write changes them.
-	asked   atomic.Int64 // without an answer
-	ackedAt atomic.Int64 // when it acknowledged one last, a time.Duration
+	// These fields are atomic instead of guarded by mu, because every write updates them.
+	pendingWrites atomic.Int64 // number of writes in flight
+	lastAckAt     atomic.Int64 // time of the latest acknowledgement, as a time.Duration
 }
 
-// peers holds the members' latencies across ring versions. For each ring in use it keeps a table
-// aligned with its members, so that a request finds a peer by index.
+// peers holds the statistics of all members across ring versions. It keeps a table for each ring in
+// use, so that a request can look up a peer by its member index.
 type peers struct {
-	start time.Time // zero of the peers' clock
+	start time.Time // the origin of all times that the coordinator stores as durations
 
-	mu     sync.RWMutex
-	latest peerTable // of the ring that was new last
-	before peerTable // requests under way may still have the ring before
+	mu       sync.RWMutex
+	latest   peerTable // for the ring that was added last
+	previous peerTable // for the previous ring, which requests in flight may still use
 }
 
-// peerTable has the peers of a ring's members, in their order.
+// peerTable holds the peers of one ring, indexed by member.
 type peerTable struct {
 	ring  *ring.Ring
 	peers []*peer
@@ -38,38 +38,40 @@ type peerTable struct {
 
 func newPeers() *peers { return &peers{start: time.Now()} }
 
-// of returns the peers of r's members, in their order.
-func (p *peers) of(r *ring.Ring) []*peer {
+// forRing returns the peers of r, indexed by member. When it sees a new ring, it builds a table
+// that carries over the statistics of existing members.
+func (p *peers) forRing(r *ring.Ring) []*peer {
 	p.mu.RLock()
-	latest, before := p.latest, p.before
+	latest, previous := p.latest, p.previous
 	p.mu.RUnlock()
 	switch r {
 	case latest.ring:
 		return latest.peers
-	case before.ring:
-		return before.peers
+	case previous.ring:
+		return previous.peers
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	// Another request has made the table while this one waited for the lock.
+	// Another request may have built the table while this one waited for the lock.
 	if p.latest.ring == r {
 		return p.latest.peers
 	}
-	// Members that are in neither ring go, so that nothing grows with the cluster's history.
+	// Members that are in neither of the two tables are forgotten, so memory does not grow with the
+	// cluster's history.
 	next := peerTable{ring: r}
 	for _, m := range r.Members() {
-		one := p.latest.find(m.UUID)
-		if one == nil {
-			one = new(peer)
+		found := p.latest.findByUUID(m.UUID)
+		if found == nil {
+			found = new(peer)
 		}
-		next.peers = append(next.peers, one)
+		next.peers = append(next.peers, found)
 	}
-	p.latest, p.before = next, p.latest
+	p.latest, p.previous = next, p.latest
 	return next.peers
 }
 
-// find returns the peer with that uuid, nil if there is none.
-func (t *peerTable) find(uuid string) *peer {
+// findByUUID returns the peer with the given UUID, or nil.
+func (t *peerTable) findByUUID(uuid string) *peer {
 	if t.ring != nil {
 		if i, ok := t.ring.Index(uuid); ok {
 			return t.peers[i]
@@ -78,79 +80,83 @@ func (t *peerTable) find(uuid string) *peer {
 	return nil
 }
 
-// now is the time on the peers' clock, which starts with the coordinator.
+// now returns the time since the coordinator was created. All times in the cores use this clock.
 func (p *peers) now() time.Duration { return time.Since(p.start) }
 
-func (p *peer) answered(took, now time.Duration) {
+// recordRead adds a sample of the peer's read latency.
+func (p *peer) recordRead(elapsed, now time.Duration) {
 	p.mu.Lock()
-	p.latency.add(took, now)
+	p.latency.add(elapsed, now)
 	p.mu.Unlock()
 }
 
-func (p *peer) failed(now time.Duration) {
+// recordReadFailure makes the peer rank last until new samples arrive.
+func (p *peer) recordReadFailure(now time.Duration) {
 	p.mu.Lock()
 	p.latency.penalize(now)
 	p.mu.Unlock()
 }
 
-// acked notes that the peer acknowledged a write. One that took longer than least tells silentAt to be more patient.
-func (p *peer) acked(took, least, now time.Duration) {
-	p.ackedAt.Store(int64(now))
-	if took > least {
+// recordAck records that the peer has acknowledged a write. An acknowledgement that took longer
+// than minWait extends the timeout that unresponsiveAt uses.
+func (p *peer) recordAck(elapsed, minWait, now time.Duration) {
+	p.lastAckAt.Store(int64(now))
+	if elapsed > minWait {
 		p.mu.Lock()
-		// The slowest one counts for ten seconds, also if faster ones follow.
-		if took > p.late || now-p.lateAt > latencyAge {
-			p.late, p.lateAt = took, now
+		// The slowest acknowledgement counts for latencyMaxAge, even if faster ones follow.
+		if elapsed > p.slowestAck || now-p.slowestAckAt > latencyMaxAge {
+			p.slowestAck, p.slowestAckAt = elapsed, now
 		}
 		p.mu.Unlock()
 	}
 }
 
-// timePerWrite is what a write adds to the time that a peer may be busy with one batch of them:
-// several times what it takes.
+// timePerWrite is the additional time that a peer gets for each other write in flight, because it
+// commits writes in batches. The value is several times the real cost of a write.
 const timePerWrite = time.Millisecond
 
-// hangAfter is for how long a peer that lives may acknowledge no write at all: a busy disk takes
-// seconds, and one that hangs for ever.
-const hangAfter = 5 * time.Second
+// hangTimeout is how long a peer that shows signs of life may go without acknowledging any write.
+// It separates a busy disk, which stalls for seconds, from a hung one.
+const hangTimeout = 5 * time.Second
 
-// silentAt returns when the peer counts as silent for a write that was sent at since. heard is when anything came from
-// it last.
+// unresponsiveAt returns the time at which the peer counts as unresponsive for a write that was
+// sent at sentAt. lastHeard is the time at which anything last arrived from the peer.
 //
-// From its last sign of life the peer has least. It has more, up to a second, if it has many writes to sync at once, or
-// was slow lately: then twice what it took. When all disks are slow, hints in the place of acknowledgements that come
-// anyway would double what they have to write, and keep them slow. A peer that shows life and acknowledges nothing has
-// hangAfter.
+// The peer gets minWait from its last sign of life. It gets up to a second if it has many writes in
+// flight or was recently slow, in which case it gets twice its slowest latency. Without this
+// extension, slow disks would cause hints for writes that the owners acknowledge anyway, which
+// would double the write load and keep the disks slow. A peer that shows signs of life but
+// acknowledges nothing gets hangTimeout.
 //
-// With the defaults, and a request that has time enough:
+// With the defaults and a long request timeout, the results are:
 //
-//	what comes from the peer                          silent after
-//	nothing; it has this write to answer              250 ms
-//	nothing; it has 500 writes to answer              749 ms
-//	nothing; one took 400 ms lately                   800 ms
-//	signs of life, but no acknowledgement             5 s
-func (p *peer) silentAt(since, least, heard, now time.Duration) time.Duration {
-	patience := least + time.Duration(p.asked.Load()-1)*timePerWrite // one of them is the one that is asked about
+//	traffic from the peer                         unresponsive after
+//	none, and only this write is in flight        250 ms
+//	none, and 500 writes are in flight            749 ms
+//	none, and a recent write took 400 ms          800 ms
+//	signs of life, but no acknowledgements        5 s
+func (p *peer) unresponsiveAt(sentAt, minWait, lastHeard, now time.Duration) time.Duration {
+	timeout := minWait + time.Duration(p.pendingWrites.Load()-1)*timePerWrite // excluding this write
 	p.mu.Lock()
-	if p.lateAt != 0 && now-p.lateAt <= latencyAge {
-		patience = max(patience, 2*p.late)
+	if p.slowestAckAt != 0 && now-p.slowestAckAt <= latencyMaxAge {
+		timeout = max(timeout, 2*p.slowestAck)
 	}
 	p.mu.Unlock()
-	// An acknowledgement of any write counts as one: the disk works, and this write has its turn
-	// soon.
-	acked := max(since, time.Duration(p.ackedAt.Load()))
-	// Patience begins anew with each sign of life. hangAfter does not: only acknowledgements move
-	// it.
-	return min(max(acked, heard)+max(least, min(patience, maxHedgeDelay)), acked+hangAfter)
+	// The acknowledgement of any write is progress. It shows that the disk works, so this write
+	// will be committed soon.
+	lastProgress := max(sentAt, time.Duration(p.lastAckAt.Load()))
+	// Every sign of life restarts the normal timeout, but only an acknowledgement restarts
+	// hangTimeout.
+	return min(max(lastProgress, lastHeard)+max(minWait, min(timeout, maxHedgeDelay)), lastProgress+hangTimeout)
 }
 
-func (p *peer) rank(now time.Duration) int {
+func (p *peer) latencyRank(now time.Duration) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.latency.rank(now)
 }
 
-func (p *peer) p95() time.Duration {
+func (p *peer) p95Latency() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.latency.p95()

@@ -10,14 +10,14 @@ import (
 func TestPatienceFollowsTheSlowest(t *testing.T) {
 	const least = 250 * time.Millisecond
 	var p peer
-	p.asked.Store(1)
-	p.acked(450*time.Millisecond, least, time.Second)
-	p.acked(260*time.Millisecond, least, 2*time.Second)
-	if got := p.silentAt(3*time.Second, least, 0, 3*time.Second); got != 3900*time.Millisecond {
+	p.pendingWrites.Store(1)
+	p.recordAck(450*time.Millisecond, least, time.Second)
+	p.recordAck(260*time.Millisecond, least, 2*time.Second)
+	if got := p.unresponsiveAt(3*time.Second, least, 0, 3*time.Second); got != 3900*time.Millisecond {
 		t.Errorf("silent at %v, want twice the slowest after it was asked", got)
 	}
-	p.acked(260*time.Millisecond, least, 12*time.Second)
-	if got := p.silentAt(13*time.Second, least, 0, 13*time.Second); got != 13520*time.Millisecond {
+	p.recordAck(260*time.Millisecond, least, 12*time.Second)
+	if got := p.unresponsiveAt(13*time.Second, least, 0, 13*time.Second); got != 13520*time.Millisecond {
 		t.Errorf("silent at %v, want that an old one is forgotten", got)
 	}
 }

@@ -11,395 +11,422 @@ import (
 	"cartwheel/vclock"
 )
 
-// Put writes a value or a tombstone. If this node owns the key, its replica mints the dot
-// and the object goes to the other owners while the local store syncs; else the put is
-// forwarded. For an owner that fails, is silent or away a fallback takes a hint.
-// Put returns when the levels are met, can no longer be met, or time or ctx ran out. What
-// was sent goes on in every case: after an error the write may still become visible, except
-// after *LevelError, *RefusedError, ErrNotReady, ErrOverloaded, ErrClosed before the request
-// began, and an *UnsatisfiedError that is not Written.
+// Put writes a value or a tombstone. If this node owns the key, the local replica assigns the dot,
+// and the object is sent to the other owners while the local store syncs. Otherwise the put is
+// forwarded. A fallback node stores a hint for each owner that fails, is unresponsive or is down.
 //
-// The result's Receipt is set with errors as well, as far as anything is known.
+// Put returns when the quorums are met or can no longer be met, when the timeout expires, or when
+// ctx is done. Replica calls continue after Put has returned, so the write may become visible even
+// after an error. It is certainly not applied after a *LevelError, a *RefusedError, ErrNotReady,
+// ErrOverloaded, an *UnsatisfiedError without Written, or an ErrClosed that rejected the request
+// before it started.
+//
+// After an error, the Receipt holds as much as is known.
 func (c *Coordinator) Put(ctx context.Context, r PutRequest) (PutResult, error) {
 	if ctx.Err() != nil {
 		return PutResult{}, contextError(ctx)
 	}
 	c.stats.puts.Add(1)
-	return c.put(ctx, &put{request: r, mayForward: true})
+	return c.runPut(ctx, &putOp{request: r, mayForward: true})
 }
 
-// Coordinate runs a put that another node forwarded to this one. It is Put, but never
-// forwards again: if this node cannot mint, the error is a *RefusedError, and the sender
-// asks another node. With standIn it mints also as a fallback, in place of one owner, if the
-// put is sloppy and asks for no primary: with PW an owner must be reached anyway, and then
-// it can mint.
-func (c *Coordinator) Coordinate(ctx context.Context, r PutRequest, standIn bool) (PutResult, error) {
+// Coordinate runs a put that another node has forwarded to this node. It is like Put, but never
+// forwards the put again. If this node cannot coordinate the put, the error is a *RefusedError, and
+// the sender tries another node.
+//
+// If asFallback is set, a node that is not an owner may coordinate the put and store it as a hint.
+// The put must then be sloppy and have no PW, because a put with PW needs a reachable owner, which
+// can coordinate it instead.
+func (c *Coordinator) Coordinate(ctx context.Context, r PutRequest, asFallback bool) (PutResult, error) {
 	c.stats.coordinated.Add(1)
-	r.Attempt = 1 // if it was sent before, its sender has said so in the context
-	// No mayForward: a request makes one hop at most, so that it cannot go in circles.
-	return c.put(ctx, &put{request: r, standIn: standIn})
+	r.Attempt = 1 // the sender has marked a retry in the context
+	// Leave mayForward unset. A put makes at most one hop, so it cannot loop.
+	return c.runPut(ctx, &putOp{request: r, asFallback: asFallback})
 }
 
-func (c *Coordinator) put(ctx context.Context, p *put) (PutResult, error) {
+// runPut validates, admits and starts p, and waits for its result. It computes a new route if the
+// ring changes before p is admitted.
+func (c *Coordinator) runPut(ctx context.Context, p *putOp) (PutResult, error) {
 	p.c = c
 	p.client = putClient{c: c, done: make(chan struct{})}
-	p.to = &p.client
-	err := p.check()
-	if err == nil && p.mustProbe() {
-		err = p.probe(ctx)
+	p.handler = &p.client
+	err := p.resolveRoute()
+	if err == nil && p.needsPrecheck() {
+		err = p.precheck(ctx)
 	}
 	if err == nil {
 		err = p.admit()
 	}
-	for err == errOtherRing {
-		if err = p.check(); err == nil {
+	for err == errRingChanged {
+		if err = p.resolveRoute(); err == nil {
 			err = p.admit()
 		}
 	}
-	// Nobody has heard of the put, so it can be repeated without harm.
+	// No replica has seen the write, so the client can safely retry it.
 	if err != nil {
-		c.stats.count(err)
-		return PutResult{Receipt: p.core.route.receipt(p.emptyTally().receipt())}, err
+		c.stats.countResult(err)
+		return PutResult{Receipt: p.core.route.completeReceipt(p.emptyTally().toReceipt())}, err
 	}
 	p.core.route.view = c.cfg.Trace(ctx, p.core.route.view)
 	p.start()
-	if err := c.await(ctx, p.client.done); err != nil {
+	if err := c.waitForResponse(ctx, p.client.done); err != nil {
 		return PutResult{}, err
 	}
 	return p.client.result, p.client.err
 }
 
-// put is one put under way that this node coordinates, or is about to forward.
+// putOp is one put in flight that this node coordinates or is about to forward. It is the shell
+// around a [putCore]. Its methods run in this order:
 //
-// Its way through this file:
+//	resolveRoute ─> precheck (if needed) ─> admit ─> start
 //
-//	check ─> probe, if need be ─> admit ─> start
+// The put then takes one of three paths:
 //
-//	this node may mint:    Local.Mint ─> minted ─> deliver ─> vote ... ─> answer
-//	its store refuses:     Local.Mint ─> stored ─> notMinted ─> passOn ─> forward
-//	it may not mint:       passOn ─> forward
-type put struct {
+//	this node coordinates:       Local.Mint ─> onDotAssigned ─> sendCalls ─> onWriteReply ...
+//	the local store refuses:     Local.Mint ─> onLocalResult ─> onLocalRefusal ─> forward
+//	this node is not an owner:   forward
+type putOp struct {
 	shell
 	request    PutRequest
 	mayForward bool
-	standIn    bool // may mint without owning the key
+	asFallback bool // this node may coordinate the put without owning the key
 	client     putClient
-	to         putAnswers // the client, or a forward that this put is part of
+	handler    putResultHandler // receives the result: client, or the forwardOp that started this put
 	core       putCore
 
-	object  vclock.Object // as minted
+	object  vclock.Object // the object after the local replica has assigned the dot
 	encoded []byte
 }
 
-// check finds the key's owners and whether they can meet the levels at all.
-func (p *put) check() (err error) {
+// resolveRoute computes the put's route and quorums. It fails if a level is invalid, or if the key
+// has too few owners to ever reach a quorum.
+func (p *putOp) resolveRoute() (err error) {
 	r := &p.request
-	if p.core.route, err = p.c.route(r.Key, r.N); err != nil {
+	if p.core.route, err = p.c.routeFor(r.Key, r.N); err != nil {
 		return err
 	}
 	p.core.route.lossy = r.Lossy
-	if p.core.levels, err = r.writeLevels(len(p.core.route.owners)); err != nil {
+	if p.core.quorums, err = r.resolveWriteQuorums(len(p.core.route.owners)); err != nil {
 		return err
 	}
 	if other := p.core.route.other; other != nil {
-		other.setLevels(&r.Options)
+		other.setQuorums(&r.Options)
 	}
-	// All slots are open, and even so a level is out of reach: there are too few owners for it.
-	if t := p.emptyTally(); t.outcome() == lost {
-		return p.core.route.unreachable(t.shortfall(), p.core.route.receipt(t.receipt()))
+	// If the quorum has failed while all slots are open, the key has too few owners for it.
+	if t := p.emptyTally(); t.outcome() == quorumFailed {
+		return p.core.route.tooFewOwnersError(t.failedQuorum(), p.core.route.completeReceipt(t.toReceipt()))
 	}
 	return nil
 }
 
-// emptyTally is the tally before anybody was asked.
-func (p *put) emptyTally() *writeTally {
-	return &writeTally{slots: len(p.core.route.owners), levels: p.core.levels}
+// emptyTally returns the tally before any replica has been contacted.
+func (p *putOp) emptyTally() *writeTally {
+	return &writeTally{slots: len(p.core.route.owners), quorums: p.core.quorums}
 }
 
-// admit takes up a request that was checked.
-func (p *put) admit() error {
+// admit sets the put's deadline and registers the put with the coordinator. It returns
+// ErrOverloaded if the quorums depend on an overloaded owner. resolveRoute must have succeeded.
+func (p *putOp) admit() error {
 	r, core := &p.request, &p.core
 	if r.Timeout <= 0 {
 		return ErrTimeout
 	}
-	core.without = 0 // on another ring the owners are counted anew
-	// While owners change all of them are asked: there is a second placement whose levels would have to spare them.
+	core.ownersToSkip = 0 // admit runs again if the ring changes
+	// No owner is skipped during a membership change, because the quorums of the other placement
+	// might need it.
 	for _, owner := range core.route.owners {
-		if core.route.other == nil && core.route.behind(owner) {
-			core.without++
+		if core.route.other == nil && core.route.isOverloaded(owner) {
+			core.ownersToSkip++
 		}
 	}
-	// The levels need an owner that is behind. The write would add to that owner's load, and the client would
-	// wait for a refusal. So the client is told at once to come again later.
-	if core.without > 0 && core.without > p.spare() {
+	// The quorums need an overloaded owner. The write would add to that owner's load, and the
+	// client would only wait for a refusal. Tell the client to retry later instead.
+	if core.ownersToSkip > 0 && core.ownersToSkip > p.spareOwners() {
 		p.c.stats.overloaded.Add(1)
 		return ErrOverloaded
 	}
 	core.deadline = p.c.peers.now() + r.Timeout
-	return p.c.begin(&core.route)
+	return p.c.startRequest(&core.route)
 }
 
-// spare returns how many owners the levels can do without, beside those that are away.
+// spareOwners returns how many of the owners that are up can be skipped without missing a quorum.
 //
-// With W=2 of three owners that is one. If one of the three is away and no fallback takes its
-// place, it is none.
-func (p *put) spare() int {
-	route, l := &p.core.route, &p.core.levels
-	away := 0
+// With W=2 and three owners, the result is 1. It is 0 if one owner is down and no fallback node can
+// replace it.
+func (p *putOp) spareOwners() int {
+	route, l := &p.core.route, &p.core.quorums
+	down := 0
 	for _, owner := range route.owners {
-		if !route.alive(owner) {
-			away++
+		if !route.isUp(owner) {
+			down++
 		}
 	}
-	if p.mayStandIn() {
-		away -= min(away, len(route.fallbacks))
+	if p.allowsFallbackCoordinator() {
+		down -= min(down, len(route.fallbacks))
 	}
-	return len(route.owners) - away - max(l.w, l.pw, l.dw, l.confirms)
+	return len(route.owners) - down - max(l.w, l.pw, l.dw, l.nodeConfirms)
 }
 
-// mayStandIn reports whether the request lets a node mint that does not own the key.
-func (p *put) mayStandIn() bool { return p.request.Sloppy && p.core.levels.pw == 0 }
+// allowsFallbackCoordinator reports whether a node that is not an owner may coordinate the put.
+func (p *putOp) allowsFallbackCoordinator() bool { return p.request.Sloppy && p.core.quorums.pw == 0 }
 
-// minterSlot returns the slot that this node may mint for: its own, or, standing in, that of
-// the first owner that is away, since the others may well get the object; -1 for none.
-func (p *put) minterSlot() int {
+// chooseLocalSlot returns the slot that the local replica fills when this node coordinates the put,
+// or -1 if this node may not coordinate it. An owner fills its own slot. A fallback node fills the
+// slot of the first owner that is down, because the other owners can probably still receive the
+// write.
+func (p *putOp) chooseLocalSlot() int {
 	route := &p.core.route
 	self := route.view.Self
 	if self < 0 {
 		return -1
 	}
-	minters := route.owners
+	coordinators := route.owners
 	if !p.mayForward && route.view.Ring.Stage() == ring.StageSwitching {
-		// A sender with the ring before asks only the former owners. These still get every write.
-		minters = route.writeTo()
+		// A sender with the previous ring forwards only to the former owners, which still receive
+		// every write.
+		coordinators = route.writeOwners()
 	}
-	if i := slices.Index(minters, self); i >= 0 || !p.standIn || !p.mayStandIn() {
+	if i := slices.Index(coordinators, self); i >= 0 || !p.asFallback || !p.allowsFallbackCoordinator() {
 		return i
 	}
-	// If all owners seem alive, none of them took the put when it was asked: any may be stood in
-	// for.
-	return max(0, slices.IndexFunc(route.owners, func(owner int) bool { return !route.alive(owner) }))
+	// If all owners appear to be up, each of them has already failed to take the put, so any slot
+	// will do.
+	return max(0, slices.IndexFunc(route.owners, func(owner int) bool { return !route.isUp(owner) }))
 }
 
-// write returns what is to be minted.
-func (p *put) write() vclock.Write {
-	w := p.request.write()
+// buildWrite returns the write for the local replica. It disables request markers while some member
+// does not support them.
+func (p *putOp) buildWrite() vclock.Write {
+	w := p.request.toWrite()
 	w.Unmarked = !p.core.route.view.Supports(cluster.CapRequestMarkers)
 	return w
 }
 
-func (r *PutRequest) write() vclock.Write {
+// toWrite converts the request into a write, and marks it as a retry unless it is known to be the
+// first attempt.
+func (r *PutRequest) toWrite() vclock.Write {
 	w := vclock.Write{
 		Context: r.Context, TakeLocal: r.Lossy, RequestID: r.RequestID, Expiry: r.Expiry, Deleted: r.Deleted,
 		ContentType: r.ContentType, Meta: r.Meta, Value: r.Value,
 	}
-	// An Attempt of 0 may be a second one: nobody has counted.
+	// An Attempt of 0 means that the number is unknown, so the request may be a retry.
 	if r.Attempt != 1 {
 		return w.Repeated()
 	}
 	return w
 }
 
-// start lets this node mint if it may, else forwards.
-func (p *put) start() {
+// start sets the timer and submits the write to the local replica. It forwards the put instead if
+// this node may not coordinate it.
+func (p *putOp) start() {
 	core := &p.core
-	if core.minter = p.minterSlot(); core.minter < 0 {
-		p.passOn(nil)
+	if core.localSlot = p.chooseLocalSlot(); core.localSlot < 0 {
+		p.forward(nil)
 		return
 	}
-	core.peers = p.c.peers.of(core.route.view.Ring)
+	core.peers = p.c.peers.forRing(core.route.view.Ring)
 	core.sloppy, core.timeout = p.request.Sloppy, p.request.Timeout
-	core.hintAfter, core.followUp = min(p.c.cfg.HintAfter, p.request.Timeout/2), p.c.cfg.FollowUpTimeout
-	now := core.deadline - p.request.Timeout // the time that admit has read
+	core.hintAfter, core.followUpTimeout = min(p.c.cfg.HintAfter, p.request.Timeout/2), p.c.cfg.FollowUpTimeout
+	now := core.deadline - p.request.Timeout // the time that admit read, which saves reading the clock again
 	p.mu.Lock()
-	wake := core.begin(now)
+	wakeAt := core.start(now)
 	target := core.route.target
-	if core.mintsHint() {
-		target = core.route.hintTarget(core.slots[core.minter].owner)
+	if core.coordinatesAsFallback() {
+		target = core.route.hintTarget(core.slots[core.localSlot].owner)
 		p.c.stats.fallbackMints.Add(1)
 	}
-	// Before Mint is called: its answer may come inline, and stops the timer.
-	p.timer = time.AfterFunc(wake-now, p.tick)
+	// Set the timer before calling Mint, whose callbacks may run synchronously and stop the timer.
+	p.timer = time.AfterFunc(wakeAt-now, p.onTimer)
 	p.mu.Unlock()
 	core.route.view.Local.Mint(Mint{
 		Target: target,
-		Write:  p.write(),
-		Minted: p.minted,
-		Done:   p.stored,
+		Write:  p.buildWrite(),
+		Minted: p.onDotAssigned,
+		Done:   p.onLocalResult,
 	})
 }
 
-// minted sends the object, which the local store has just minted, to the other owners, or to
-// fallbacks. It runs on the store's committer, before the local commit: encoding here costs that
-// less than waking another goroutine to do it.
-func (p *put) minted(o vclock.Object) {
+// onDotAssigned sends the object to the other owners or to fallback nodes, as soon as the local
+// store has assigned the dot. It runs on the store's committer before the local commit. Encoding
+// the object there costs the committer less than waking another goroutine would.
+func (p *putOp) onDotAssigned(o vclock.Object) {
 	now := p.c.peers.now()
 	p.mu.Lock()
-	if p.core.out == 0 {
-		// A disk that hung came back after the store had given this write up and it was passed
-		// on: what is minted now goes nowhere from here, as it belongs to nobody's count.
+	if p.core.pending == 0 {
+		// A hung disk has recovered after the store had already failed this write and the put had
+		// moved on. Do not replicate the object, because no open request would account for the
+		// calls.
 		p.mu.Unlock()
 		return
 	}
 	p.object = o
-	// A cluster of one node sends nothing.
-	if len(p.core.route.writeTo())+len(p.core.route.fallbacks) > 1 {
+	// A single-node cluster never needs the encoding.
+	if len(p.core.route.writeOwners())+len(p.core.route.fallbacks) > 1 {
 		p.encoded = o.Append(make([]byte, 0, o.Size()))
 	}
-	// Three owners are usual: no slice has to grow for them.
-	var room [3]delivery
-	calls, wake := p.core.mint(room[:0], now)
-	p.setTimerLocked(wake, now)
+	// The buffer avoids an allocation with the usual three owners.
+	var buf [3]putCall
+	calls, wakeAt := p.core.onDotAssigned(buf[:0], now)
+	p.setTimerLocked(wakeAt, now)
 	p.mu.Unlock()
-	p.deliver(calls)
+	p.sendCalls(calls)
 }
 
-// stored takes what the local replica says.
-func (p *put) stored(_ vclock.Object, w WriteReply) {
+// onLocalResult handles the local store's final result for the write, which is either its commit or
+// an error.
+func (p *putOp) onLocalResult(_ vclock.Object, w WriteReply) {
 	core := &p.core
 	p.mu.Lock()
-	// Nothing was minted, so nobody has the write, and another node may take it. Once it was minted
-	// the others have it as well: then a failed commit is one failed vote, further below.
-	if w.Err != nil && !core.minted {
-		late := core.mintRefused()
+	// If no dot was assigned, no replica has the write, so another node can coordinate it.
+	// Otherwise the object is already on its way to the other replicas, and a failed commit is just
+	// one failed vote.
+	if w.Err != nil && !core.dotAssigned {
+		late := core.onLocalRefusal()
 		p.timer.Stop()
 		p.mu.Unlock()
-		p.notMinted(w.Err, late)
+		p.onLocalRefusal(w.Err, late)
 		return
 	}
-	d := delivery{slot: core.minter, member: core.route.view.Self, hint: core.mintsHint(), at: core.slots[core.minter].since}
+	d := putCall{slot: core.localSlot, member: core.route.view.Self, hint: core.coordinatesAsFallback(), at: core.slots[core.localSlot].lastSentAt}
 	p.mu.Unlock()
-	p.vote(d, w)
+	p.onWriteReply(d, w)
 }
 
-// notMinted ends a put that the local replica did not take, or passes it on.
-func (p *put) notMinted(err error, late bool) {
+// onLocalRefusal handles a write that the local store refused before assigning a dot. It forwards
+// the put, unless the refusal is permanent or the put has already responded, which late indicates.
+func (p *putOp) onLocalRefusal(err error, late bool) {
 	switch {
 	case late:
-		// The client has its answer already: the time was up.
-		p.c.stats.late(err)
-		p.c.end(&p.core.route)
-	case refusedEverywhere(err):
-		// An object that is too large here is too large everywhere: the client has to know.
-		p.giveUp(err)
+		// The put has already timed out.
+		p.c.stats.countLateReply(err)
+		p.c.finishRequest(&p.core.route)
+	case isPermanentRefusal(err):
+		// Every other replica would refuse the write too, so return the error to the client.
+		p.failUnsent(err)
 	default:
-		p.passOn(err)
+		p.forward(err)
 	}
 }
 
-// refusedEverywhere reports whether a refusal would be the same at every replica.
-func refusedEverywhere(err error) bool {
+// isPermanentRefusal reports whether err is caused by the write itself, so that every replica would
+// refuse the write.
+func isPermanentRefusal(err error) bool {
 	e, ok := errors.AsType[*RefusedError](err)
-	return ok && (e.Reason == TooLarge || e.Reason == TooManySiblings || e.Reason == OtherWrite)
+	return ok && (e.Reason == TooLarge || e.Reason == TooManySiblings || e.Reason == RequestIDReused)
 }
 
-// passOn forwards the put to another node: this one may not mint (cause nil) or its replica does
-// not take the write now. A put that was forwarded already is refused instead.
-func (p *put) passOn(cause error) {
+// forward hands the put to another node, or fails it if it has already been forwarded once. cause
+// is the local replica's error, or nil if this node may not coordinate the put.
+func (p *putOp) forward(cause error) {
 	if p.mayForward {
-		newForward(p, cause).start()
+		newForwardOp(p, cause).start()
 		return
 	}
 	if cause == nil {
 		cause = &RefusedError{Reason: WrongRing, Text: "the write was forwarded to a node that is not allowed to coordinate writes for this key"}
 	}
-	p.giveUp(cause)
+	p.failUnsent(cause)
 }
 
-// giveUp ends a put that was sent to nobody.
-func (p *put) giveUp(err error) {
-	p.to.answer(PutResult{Receipt: p.core.route.receipt(p.emptyTally().receipt())}, err)
-	p.c.end(&p.core.route)
+// failUnsent responds with err and finishes a put that was not sent to any replica.
+func (p *putOp) failUnsent(err error) {
+	p.handler.onResult(PutResult{Receipt: p.core.route.completeReceipt(p.emptyTally().toReceipt())}, err)
+	p.c.finishRequest(&p.core.route)
 }
 
-// vote takes an answer for a slot, early or late, of its owner or of a fallback.
-func (p *put) vote(d delivery, w WriteReply) {
+// onWriteReply handles the reply of an owner or a fallback node, which may arrive before or after
+// the response to the client.
+func (p *putOp) onWriteReply(d putCall, w WriteReply) {
 	now := p.c.peers.now()
-	// First of all: what the core decides now depends on how the peer has answered.
-	p.learn(d, w, now)
-	var room [3]delivery
+	// Update the peer's statistics first, because the core's timeouts depend on them.
+	p.recordLatency(d, w, now)
+	var buf [3]putCall
 	p.mu.Lock()
-	calls, s := p.core.vote(room[:0], d, w, now)
-	p.setTimerLocked(s.wake, now)
+	calls, s := p.core.onWriteReply(buf[:0], d, w, now)
+	p.setTimerLocked(s.wakeAt, now)
 	p.mu.Unlock()
-	p.do(calls, s, w.Err)
+	p.applyStep(calls, s, w.Err)
 }
 
-// learn remembers how the member has answered.
-func (p *put) learn(d delivery, w WriteReply, now time.Duration) {
-	here := d.member == p.core.route.view.Self
-	p.c.samples.write(w, d.hint, here, d.at, now)
+// recordLatency records the latency or the failure of a replica call in the latency samples and in
+// the peer's statistics.
+func (p *putOp) recordLatency(d putCall, w WriteReply, now time.Duration) {
+	isLocal := d.member == p.core.route.view.Self
+	p.c.samples.recordWrite(w, d.hint, isLocal, d.at, now)
 	if w.Err != nil && d.hint {
 		p.c.stats.hintsRefused.Add(1)
 	}
-	// The rest is about peers: deliver counts the calls to them, and none to this node.
-	if here {
+	// sendCalls counts only the calls to other nodes in pendingWrites.
+	if isLocal {
 		return
 	}
 	peer := p.core.peers[d.member]
-	// Also after a failure: the peer has this write no longer to answer.
-	peer.asked.Add(-1)
+	// A failed write is no longer in flight either.
+	peer.pendingWrites.Add(-1)
 	if w.Err == nil {
-		peer.acked(now-d.at, p.core.hintAfter, now)
+		peer.recordAck(now-d.at, p.core.hintAfter, now)
 	}
 }
 
-// tick is called by the timer.
-func (p *put) tick() {
+// onTimer passes the expiry of the timer to the core, and applies the resulting step.
+func (p *putOp) onTimer() {
 	now := p.c.peers.now()
-	var room [3]delivery
+	var buf [3]putCall
 	p.mu.Lock()
-	calls, s := p.core.tick(room[:0], now)
-	p.setTimerLocked(s.wake, now)
+	calls, s := p.core.onTimer(buf[:0], now)
+	p.setTimerLocked(s.wakeAt, now)
 	p.mu.Unlock()
-	p.do(calls, s, nil)
+	p.applyStep(calls, s, nil)
 }
 
-// do carries out a step. err is that of the event.
-func (p *put) do(calls []delivery, s putStep, err error) {
+// applyStep performs the actions that the core has decided on: it responds to the client, sends
+// replica calls, and finishes the request. err is the error of the reply that caused the step.
+// applyStep must be called without p.mu.
+func (p *putOp) applyStep(calls []putCall, s putStep, err error) {
 	if s.late {
-		p.c.stats.late(err)
+		p.c.stats.countLateReply(err)
 	}
-	if s.answered {
+	if s.responded {
 		result := PutResult{Receipt: s.receipt}
 		if s.err == nil {
 			result.Object = p.object
 		}
-		p.to.answer(result, s.err)
+		p.handler.onResult(result, s.err)
 	}
-	p.deliver(calls)
-	if s.ended {
-		if p.object.ValueBytes() > uncounted {
+	p.sendCalls(calls)
+	if s.finished {
+		if p.object.ValueBytes() > smallObjectBytes {
 			p.flushTimer()
 		}
-		p.c.end(&p.core.route)
+		p.c.finishRequest(&p.core.route)
 	}
 }
 
-// deliver makes calls that the core has counted.
-func (p *put) deliver(calls []delivery) {
+// sendCalls sends the object to the owners and fallback nodes that the core has chosen, and reports
+// the owners that have missed the write to Config.Missed.
+func (p *putOp) sendCalls(calls []putCall) {
 	if len(calls) == 0 {
 		return
 	}
 	route := &p.core.route
 	m := Merge{Object: p.object, Encoded: p.encoded}
 	for _, d := range calls {
-		owner := route.writeTo()[d.slot]
-		// No call, but the news that the owner lacks the write: see [Config].Missed.
-		if d.member == nobody {
+		owner := route.writeOwners()[d.slot]
+		// This entry is not a call. It reports that the owner has missed the write.
+		if d.member == noMember {
 			p.c.stats.missed.Add(1)
 			p.c.cfg.Missed(route.view.UUID(owner), route.target.Partition)
 			continue
 		}
 		if d.member != route.view.Self {
-			p.core.peers[d.member].asked.Add(1)
+			p.core.peers[d.member].pendingWrites.Add(1)
 		}
-		m.Target, m.Budget = route.target, p.core.until-d.at
+		m.Target, m.Budget = route.target, p.core.followUpDeadline-d.at
 		if d.hint {
 			p.c.stats.hintsSent.Add(1)
 			m.Target = route.hintTarget(owner)
 		}
-		m.Done = func(w WriteReply) { p.vote(d, w) }
+		m.Done = func(w WriteReply) { p.onWriteReply(d, w) }
 		route.view.Replicas[d.member].Merge(m)
 	}
 }

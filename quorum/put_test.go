@@ -44,8 +44,8 @@ func TestPutParallel(t *testing.T) {
 		if _, err := c.nodes[0].put("v", o); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(start); took != 11*time.Millisecond {
-			t.Errorf("took %v", took)
+		if elapsed := time.Since(start); elapsed != 11*time.Millisecond {
+			t.Errorf("took %v", elapsed)
 		}
 	})
 }
@@ -129,8 +129,8 @@ func TestPutUnsatisfied(t *testing.T) {
 		start := time.Now()
 		_, err := n.put("v", o)
 		e := wantShort(t, err, "PW", 2, 3)
-		if took := time.Since(start); took != 7*time.Millisecond {
-			t.Errorf("took %v: the refusal came at once, but the others were to be heard", took)
+		if elapsed := time.Since(start); elapsed != 7*time.Millisecond {
+			t.Errorf("took %v: the refusal came at once, but the others were to be heard", elapsed)
 		}
 		if !e.Written || e.Receipt.Replicas != 2 || len(e.Causes) != 1 {
 			t.Errorf("%+v", e)
@@ -140,8 +140,8 @@ func TestPutUnsatisfied(t *testing.T) {
 		start = time.Now()
 		_, err = n.put("w", o)
 		wantShort(t, err, "PW", 1, 3)
-		if took := time.Since(start); took != lostGrace {
-			t.Errorf("took %v", took)
+		if elapsed := time.Since(start); elapsed != failureGracePeriod {
+			t.Errorf("took %v", elapsed)
 		}
 	})
 	bubble(t, 1, 3, func(t *testing.T, c *testCluster) {

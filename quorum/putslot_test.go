@@ -21,18 +21,18 @@ func TestDurableIsWhoCounts(t *testing.T) {
 		"two fallbacks, one syncs":          {[]answer{{hint: true}, {hint: true, synced: true}}, fallback},
 		"a fallback that fails":             {[]answer{{hint: true, fails: true}, {}}, Receipt{Replicas: 1, Primaries: 1}},
 	} {
-		p := &putCore{minted: true, sloppy: true, route: route{owners: []int{0}}}
-		p.slots = []slot{{owner: 0, primary: asked, hints: 2}}
+		p := &putCore{dotAssigned: true, sloppy: true, route: route{owners: []int{0}}}
+		p.slots = []writeSlot{{owner: 0, primary: ackPending, pendingHints: 2}}
 		for _, a := range test.answers {
 			w := WriteReply{Durable: a.synced}
 			if a.fails {
 				w = WriteReply{Err: &RefusedError{Reason: Failed}}
 			}
-			p.slots[0].answer(a.hint, w)
+			p.slots[0].recordReply(a.hint, w)
 		}
 		test.want.N = 1
-		tally := p.countOf(p.slots, p.levels)
-		if got := tally.receipt(); got != test.want {
+		tally := p.tallyPlacement(p.slots, p.quorums)
+		if got := tally.toReceipt(); got != test.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, test.want)
 		}
 	}
@@ -62,27 +62,27 @@ func TestTallyOfBothPlacements(t *testing.T) {
 		{"a number is limited to the owners that there are", []int{0}, 3, 0, "aaa", "won"},
 	} {
 		o := Options{N: 5, W: test.w, PW: test.pw, Sloppy: true}
-		p := putCore{minted: true, sloppy: true, route: route{owners: []int{0, 1, 2}, other: otherOwners([]int{0, 1, 2}, test.other, o)}}
+		p := putCore{dotAssigned: true, sloppy: true, route: route{owners: []int{0, 1, 2}, other: otherOwners([]int{0, 1, 2}, test.other, o)}}
 		var err error
-		if p.levels, err = o.writeLevels(3); err != nil {
+		if p.quorums, err = o.resolveWriteQuorums(3); err != nil {
 			t.Fatal(err)
 		}
-		for _, m := range p.route.writeTo() {
-			s := slot{owner: m, primary: asked}
+		for _, m := range p.route.writeOwners() {
+			s := writeSlot{owner: m, primary: ackPending}
 			switch test.votes[m] {
 			case 'a':
-				s.primary = acked
+				s.primary = ackReceived
 			case 'h':
-				s.primary, s.hinted = refused, true
+				s.primary, s.hinted = ackFailed, true
 			case 'x':
-				s.primary = refused
+				s.primary = ackFailed
 			}
 			p.slots = append(p.slots, s)
 		}
-		decides, result := p.tally(p.slots)
+		decides, result := p.countVotes(p.slots)
 		got := result.String()
-		if result == lost {
-			s := decides.shortfall()
+		if result == quorumFailed {
+			s := decides.failedQuorum()
 			got += fmt.Sprintf(" %s %d/%d", s.level, s.got, s.want)
 		}
 		if got != test.want {

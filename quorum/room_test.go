@@ -53,7 +53,7 @@ func TestRoomIsGivenBackOnce(t *testing.T) {
 			owners := c.owners(testKey)
 			for i, n := range owners {
 				if rnd.IntN(5) > 0 && i < 3 {
-					n.plant(testKey, made(uint64(50+rnd.IntN(3)), strings.Repeat("x", rnd.IntN(3*uncounted))))
+					n.plant(testKey, made(uint64(50+rnd.IntN(3)), strings.Repeat("x", rnd.IntN(3*smallObjectBytes))))
 				}
 				if rnd.IntN(8) == 0 {
 					n.store.readErr = refuse(Corrupt)
@@ -62,7 +62,7 @@ func TestRoomIsGivenBackOnce(t *testing.T) {
 					l.delay, l.silent = time.Duration(rnd.IntN(4)*rnd.IntN(500))*time.Millisecond, rnd.IntN(10) == 0
 				}
 			}
-			space := &strictRoom{size: int64(1+rnd.IntN(6)) * uncounted, t: t}
+			space := &strictRoom{size: int64(1+rnd.IntN(6)) * smallObjectBytes, t: t}
 			space.left = space.size
 			o := sloppy(3)
 			o.R, o.RepairBefore, o.Timeout = Level(1+rnd.IntN(3)), rnd.IntN(2) == 0, time.Duration(100+rnd.IntN(2000))*time.Millisecond
@@ -70,7 +70,7 @@ func TestRoomIsGivenBackOnce(t *testing.T) {
 			defer cancel()
 			_, err := owners[rnd.IntN(4)].coordinator.Get(ctx, GetRequest{Key: testKey, Room: space, Options: o})
 			switch err {
-			case ErrNoRoom:
+			case ErrQuotaExceeded:
 				full++
 			case nil:
 				whole++
@@ -91,14 +91,14 @@ func TestRepairsAreBoundedInMemory(t *testing.T) {
 	for others, repairs := range map[int64]uint64{0: 2, 1: 0} {
 		bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
 			n, o := c.nodes[0], defaults(3)
-			n.plant(testKey, made(9, strings.Repeat("v", 2*uncounted)))
-			n.coordinator.cfg.MaxFollowUpBytes, o.R = uncounted, LevelAll
-			n.coordinator.kept.Store(others)
+			n.plant(testKey, made(9, strings.Repeat("v", 2*smallObjectBytes)))
+			n.coordinator.cfg.MaxFollowUpBytes, o.R = smallObjectBytes, LevelAll
+			n.coordinator.followUpBytes.Store(others)
 			if got, err := n.coordinator.Get(t.Context(), GetRequest{Key: testKey, Options: o}); err != nil || got.Object.Missing() {
 				t.Fatalf("nothing was read: %v", err)
 			}
 			time.Sleep(time.Minute)
-			if sent, kept := n.coordinator.Stats().ReadRepairs, n.coordinator.kept.Load(); sent != repairs || kept != others {
+			if sent, kept := n.coordinator.Stats().ReadRepairs, n.coordinator.followUpBytes.Load(); sent != repairs || kept != others {
 				t.Errorf("beside %d bytes: %d repairs, %d bytes kept", others, sent, kept)
 			}
 		})
@@ -118,15 +118,15 @@ func TestObjectThatGrowsIsStillAlone(t *testing.T) {
 			owners := c.owners(testKey)
 			n, o := owners[0], defaults(3)
 			for i, delay := range []time.Duration{0, 100 * time.Millisecond, 400 * time.Millisecond} {
-				owners[i].plant(testKey, made(uint64(9+i), strings.Repeat("v", 2*uncounted)))
+				owners[i].plant(testKey, made(uint64(9+i), strings.Repeat("v", 2*smallObjectBytes)))
 				n.links[owners[i].index].delay = delay
 			}
-			n.coordinator.cfg.MaxFollowUpBytes, o.R = uncounted, r
+			n.coordinator.cfg.MaxFollowUpBytes, o.R = smallObjectBytes, r
 			if _, err := n.coordinator.Get(t.Context(), GetRequest{Key: testKey, Room: new(loneRoom), Options: o}); err != nil {
 				t.Errorf("r=%d: %v", r, err)
 			}
 			time.Sleep(time.Minute)
-			if got, kept := len(n.object(testKey).Siblings), n.coordinator.kept.Load(); got != 3 || kept != 0 {
+			if got, kept := len(n.object(testKey).Siblings), n.coordinator.followUpBytes.Load(); got != 3 || kept != 0 {
 				t.Errorf("r=%d: %d values after the repair, %d bytes kept", r, got, kept)
 			}
 		})
@@ -134,10 +134,10 @@ func TestObjectThatGrowsIsStillAlone(t *testing.T) {
 }
 
 func TestReadOfADeleteTakesRoom(t *testing.T) {
-	for size, want := range map[int64]error{uncounted: ErrNoRoom, 2 * uncounted: nil} {
+	for size, want := range map[int64]error{smallObjectBytes: ErrQuotaExceeded, 2 * smallObjectBytes: nil} {
 		bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
 			n, space := c.nodes[0], &strictRoom{left: size, size: size, t: t}
-			n.plant(testKey, made(9, strings.Repeat("v", 2*uncounted)))
+			n.plant(testKey, made(9, strings.Repeat("v", 2*smallObjectBytes)))
 			_, err := n.coordinator.Delete(t.Context(), DeleteRequest{Key: testKey, Room: space, Options: defaults(3)})
 			if err != want || space.left != size {
 				t.Errorf("with %d bytes: %v, and %d are left", size, err, space.left)
@@ -151,8 +151,8 @@ func TestProbeKeepsNoLargeObject(t *testing.T) {
 	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
 		n := c.nodes[0]
 		n.links[1].delay, n.links[2].delay = 100*time.Millisecond, 100*time.Millisecond
-		n.plant(testKey, made(9, strings.Repeat("v", 2*uncounted)))
-		c.nodes[1].plant(testKey, made(10, strings.Repeat("w", 2*uncounted)))
+		n.plant(testKey, made(9, strings.Repeat("v", 2*smallObjectBytes)))
+		c.nodes[1].plant(testKey, made(10, strings.Repeat("w", 2*smallObjectBytes)))
 		value := weak.Make(&n.object(testKey).Siblings[0].Value[0])
 		r, done := putOf("v", defaults(3), nil), make(chan error)
 		r.Attempt = 2

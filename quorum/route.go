@@ -8,38 +8,46 @@ import (
 	"cartwheel/ring"
 )
 
-// route says whom a request may ask about its key, by one view of the cluster.
+// route holds the members that a request may contact for its key, according to one view of the
+// cluster.
 //
-// For example, of the nodes n1 to n5 a key with n_val 3 has the preference list n2 n4 n1 n5 n3. The
-// owners are n2, n4 and n1. If one of them is away, n5 is the first to stand in, and n3 the next.
+// For example, a key with n_val 3 has the preference list n2 n4 n1 n5 n3. Its owners are n2, n4 and
+// n1. If an owner is down, n5 is the first fallback node and n3 the second.
 type route struct {
-	view      *View
-	owners    []int // whom reads ask, as indices of members, nearest first; shared, read-only
-	fallbacks []int // who may stand in for an owner, nearest first; shared, read-only
+	view *View
+	// owners holds the member indices of the owners that serve reads, and fallbacks those of the
+	// fallback nodes. Both slices are in preference order, are shared, and must not be modified.
+	owners    []int
+	fallbacks []int
 	other     *otherPlacement
 	target    Target
-	lossy     bool         // the bucket shows one value and drops concurrent ones
-	hold      cluster.Hold // from the begin of the request to its end
+	lossy     bool         // the bucket uses last write wins
+	hold      cluster.Hold // held from startRequest until finishRequest
 }
 
-// otherPlacement is what writes need beside the owners that reads ask. There is one only while owners change.
+// otherPlacement holds the second set of owners that a write must reach during a membership change,
+// in addition to the owners that serve reads. It is nil at all other times.
 //
-// For example, n4 is to take the place of n1. Now reads ask n1 n2 n3, and soon n2 n3 n4. Writes go to all four.
+// For example, n4 is replacing n1. Reads use n1 n2 n3 now, and will soon use n2 n3 n4. Writes go to
+// all four nodes.
 type otherPlacement struct {
-	owners []int       // in the other placement; shared, read-only
-	both   []int       // the owners that reads ask, and then those that are owners only in the other placement
-	levels writeLevels // of a write, among owners
-	isNext bool        // these are the next owners, and they are still copying
+	owners    []int        // the owners in this placement; shared and read-only
+	allOwners []int        // route.owners, followed by the owners that only this placement has
+	quorums   writeQuorums // the write's quorums in this placement
+	isNext    bool         // these are the next owners, which are still receiving their data
 }
 
-// setLevels resolves the levels of a write whose levels are known to be possible. A number that is out of reach in this
-// placement alone is met by all owners here.
-func (p *otherPlacement) setLevels(o *Options) {
-	p.levels, _ = o.writeLevels(len(p.owners))
-	p.levels.limit(len(p.owners))
+// setQuorums resolves the write levels for this placement. The levels must already have been
+// validated. A quorum that exceeds the number of owners in this placement is lowered to that
+// number.
+func (p *otherPlacement) setQuorums(o *Options) {
+	p.quorums, _ = o.resolveWriteQuorums(len(p.owners))
+	p.quorums.clampTo(len(p.owners))
 }
 
-func (c *Coordinator) route(key ring.Key, n int) (route, error) {
+// routeFor computes the route for a key in a bucket with n_val n from the current view. It returns
+// ErrNotReady if the node has no ring.
+func (c *Coordinator) routeFor(key ring.Key, n int) (route, error) {
 	view := c.view()
 	if view == nil || view.Ring == nil {
 		return route{}, ErrNotReady
@@ -47,18 +55,20 @@ func (c *Coordinator) route(key ring.Key, n int) (route, error) {
 	name := key.Name()
 	partition := view.Ring.Partition(name)
 	list := view.Ring.Preference(partition)
-	// A ring of two nodes has two owners for a key, whatever the n_val.
+	// A key cannot have more owners than the ring has members, regardless of its n_val.
 	owners := min(view.Ring.EffectiveN(n), len(list))
-	// The list ends with the members that may own nothing, and these are no fallbacks either. A leaving member has to hand
-	// over what it has. A joining member may be sent away again, and its hints would be lost.
+	// The preference list ends with the members that may not own partitions, and these are not used
+	// as fallback nodes either. A leaving member has to hand off its data. The join of a new member
+	// may be cancelled, which would lose its hints.
 	r := route{
 		view: view, owners: list[:owners], fallbacks: list[owners:max(owners, view.Ring.EffectiveN(len(list)))],
 		target: Target{Name: name, Partition: partition, N: n, Ring: view.Ring.Version()},
 	}
-	if also := view.Ring.Also(); also != nil {
-		r.other = &otherPlacement{owners: also.Owners(partition, n), both: view.Ring.Owners(partition, n)}
-		// While the next owners copy, the present owners keep all their fallbacks: see putlocalhint.go.
-		// Afterwards a hint counts in both placements, so its holder must be an owner in neither.
+	if placement := view.Ring.Also(); placement != nil {
+		r.other = &otherPlacement{owners: placement.Owners(partition, n), allOwners: view.Ring.Owners(partition, n)}
+		// While the next owners receive their data, the current owners keep all their fallback
+		// nodes; see put_local_hint.go. After that stage a hint counts in both placements, so a
+		// fallback node must not be an owner in either.
 		if r.other.isNext = view.Ring.Stage() == ring.StageCopying; !r.other.isNext {
 			r.fallbacks = slices.DeleteFunc(slices.Clone(r.fallbacks), func(m int) bool {
 				return slices.Contains(r.other.owners, m) || view.Ring.Members()[m].Status == ring.StatusJoining
@@ -68,71 +78,77 @@ func (c *Coordinator) route(key ring.Key, n int) (route, error) {
 	return r, nil
 }
 
-// writeTo returns the members that a write goes to: the owners in both placements. Shared, read-only.
-func (r *route) writeTo() []int {
+// writeOwners returns the owners that receive a write, which includes the owners in both
+// placements. The slice is shared and must not be modified.
+func (r *route) writeOwners() []int {
 	if r.other != nil {
-		return r.other.both
+		return r.other.allOwners
 	}
 	return r.owners
 }
 
-// mayUseFallback reports whether a fallback may take a hint for this index of writeTo.
+// mayUseFallback reports whether a fallback node may store a hint for the given index into
+// writeOwners. Next owners that are still receiving their data get local hints instead.
 func (r *route) mayUseFallback(slot int) bool { return slot < len(r.owners) || !r.other.isNext }
 
-// dead reports whether an operator has given the member up. It is asked for nothing, whatever gossip says.
-func (r *route) dead(member int) bool { return r.view.Ring.Members()[member].Dead }
+// isForceRemoved reports whether an operator has force-removed the member. Such a member is never
+// contacted, regardless of what gossip reports.
+func (r *route) isForceRemoved(member int) bool { return r.view.Ring.Members()[member].Dead }
 
-// alive reports whether a member is up, as gossip has it. Else the member is away. Gossip may be wrong.
-func (r *route) alive(member int) bool {
-	return member == r.view.Self || r.view.Alive[member] && !r.dead(member)
+// isUp reports whether the member is this node, or is up according to gossip and has not been
+// force-removed. Gossip may be wrong.
+func (r *route) isUp(member int) bool {
+	return member == r.view.Self || r.view.Alive[member] && !r.isForceRemoved(member)
 }
 
-// heard returns when something came from a member last, 0 if that is not known.
-func (r *route) heard(member int, now time.Duration) time.Duration {
-	if m, ok := r.view.Replicas[member].(Circuit); ok {
+// lastHeardFrom returns the time at which anything last arrived from the member, or 0 if that is
+// unknown.
+func (r *route) lastHeardFrom(member int, now time.Duration) time.Duration {
+	if m, ok := r.view.Replicas[member].(PeerHealth); ok {
 		return max(0, now-m.Quiet())
 	}
 	return 0
 }
 
-// behind reports whether a member is alive and has too much to do.
-func (r *route) behind(member int) bool {
-	m, ok := r.view.Replicas[member].(Circuit)
-	return ok && m.Behind() && !r.dead(member)
+// isOverloaded reports whether the member shows signs of life but has too many calls in flight.
+func (r *route) isOverloaded(member int) bool {
+	m, ok := r.view.Replicas[member].(PeerHealth)
+	return ok && m.Behind() && !r.isForceRemoved(member)
 }
 
-// hintTarget returns the target that asks a fallback for the copy that it keeps for an owner.
+// hintTarget returns the target that addresses a fallback node's hint for the given owner.
 func (r *route) hintTarget(owner int) Target {
 	t := r.target
 	t.For = r.view.UUID(owner)
 	return t
 }
 
-// nextFallback returns the index in fallbacks, not before from, of the next member that may
-// be asked to stand in, which except is not; len(fallbacks) if there is none. Members that are
-// away are not asked: what is kept for others is of use where it can be found.
+// nextFallback returns the index of the first fallback node at or after from that is up and is not
+// the member except. It returns len(r.fallbacks) if there is none. Members that are down are
+// skipped, because a hint is useful only on a node that readers can reach.
 func (r *route) nextFallback(from, except int) int {
 	for ; from < len(r.fallbacks); from++ {
-		if m := r.fallbacks[from]; m != except && r.alive(m) {
+		if m := r.fallbacks[from]; m != except && r.isUp(m) {
 			break
 		}
 	}
 	return from
 }
 
-// receipt completes a tally's receipt. Without a ring there is nothing to attest.
-func (r *route) receipt(of Receipt) Receipt {
+// completeReceipt adds the ring version and the last-write-wins flag to the receipt of a tally. It
+// returns an empty receipt if the node has no ring.
+func (r *route) completeReceipt(receipt Receipt) Receipt {
 	if r.view == nil {
 		return Receipt{}
 	}
-	of.Ring, of.Lossy = r.target.Ring, r.lossy
-	return of
+	receipt.Ring, receipt.Lossy = r.target.Ring, r.lossy
+	return receipt
 }
 
-// unreachable returns the error for levels that the ring has too few members for. Nothing is
-// sent for such a request; got is how many replicas there are.
+// tooFewOwnersError returns the error for a quorum that exceeds the number of owners. Such a
+// request contacts no replica, and Got is the number of owners.
 //
-// For example w=3 on a ring of two nodes: "W-value unsatisfied: 2/3".
-func (r *route) unreachable(s shortfall, receipt Receipt) *UnsatisfiedError {
+// For example, w=3 in a cluster of two nodes fails with "W-value unsatisfied: 2/3".
+func (r *route) tooFewOwnersError(s shortfall, receipt Receipt) *UnsatisfiedError {
 	return &UnsatisfiedError{Level: s.level, Got: len(r.owners), Want: s.want, Receipt: receipt}
 }

@@ -7,147 +7,152 @@ import (
 )
 
 const (
-	// keptSamples of each kind are remembered; later ones take the place of the oldest. It
-	// is enough for a 99th percentile, and 8 KiB.
-	keptSamples = 1024
-	// sampleWindow is how often the share of answers to be sampled is fitted, so that there are
-	// about samplesWanted in it: every one at a low rate, where the look at the clock costs
-	// nothing that counts, and a bounded cost at a high one.
-	sampleWindow  = 250 * time.Millisecond
-	samplesWanted = 256
-	maxShift      = 20 // one of a million
+	// maxSamples is the number of samples that are kept of each kind. A new sample replaces the
+	// oldest one. The samples take 8 KiB and suffice for a 99th percentile.
+	maxSamples = 1024
+	// sampleWindow is the interval at which the sampling rate is adjusted, so that each window has
+	// about samplesPerWindow samples. At a low request rate every reply is sampled, which costs
+	// little. At a high rate the cost of sampling is bounded.
+	sampleWindow     = 250 * time.Millisecond
+	samplesPerWindow = 256
+	maxShift         = 20 // samples about one operation in a million
 )
 
-// Latencies are answer times of replicas as their coordinator saw them lately: a sample of
-// at most 1024 of each kind, taken from all answers at a low rate and from some 1,000 reads
-// and 1,000 writes per second at a high one. A read's is from asking until the copy or digest was here, a
-// write's from sending, which is also when the local store began its commit, until the
-// acknowledgement. Failures, hints and repairs are not among them. The local ones are those
-// of this node's own replica.
+// Latencies holds recent latencies of replica calls, as measured by this coordinator. It has up to
+// 1024 samples of each kind. All replies are sampled at a low request rate, and about 1,000 reads
+// and 1,000 writes per second at a high rate.
+//
+// A read is timed from the request until the object or digest arrives. A write is timed from its
+// sending, which is also the start of the local commit, until its acknowledgement. Failures, hints
+// and repairs are not sampled. LocalReads and LocalWrites are the calls to this node's replica.
 type Latencies struct {
 	Reads, Writes, LocalReads, LocalWrites Sampled
 }
 
-// Sampled are the samples of one kind.
+// Sampled holds the latency samples of one kind.
 type Sampled struct {
-	Times []time.Duration // oldest first; the caller's; 4.29 s stand for anything longer
-	// Of says, for each of Times, which operation it belongs to: those with the same number,
-	// local or not, are of copies of one write, or of one read. The number means nothing
-	// else. It may come again after 4.29 s, by chance.
+	Times []time.Duration // oldest first, capped at 4.29 s, and owned by the caller
+	// Of identifies the operation for each entry of Times. Local and remote samples with the same
+	// number belong to the same read or write. The number has no other meaning, and may recur by
+	// chance after 4.29 s.
 	Of    []uint32
-	Taken uint64 // since the node's start, those no longer in Times included
+	Taken uint64 // total samples since the node started, including discarded ones
 }
 
-// Latencies returns the present samples. It takes microseconds and holds up no request. Of
-// answers that come in just then some may be missing.
+// Latencies returns the current samples. It takes microseconds and blocks no request. Samples that
+// are recorded concurrently may be missing.
 func (c *Coordinator) Latencies() Latencies {
 	s := &c.samples
 	return Latencies{
-		Reads: s.reads.sampled(), Writes: s.writes.sampled(),
-		LocalReads: s.localReads.sampled(), LocalWrites: s.localWrites.sampled(),
+		Reads: s.reads.snapshot(), Writes: s.writes.snapshot(),
+		LocalReads: s.localReads.snapshot(), LocalWrites: s.localWrites.snapshot(),
 	}
 }
 
-// samples remembers answer times. Its zero value is ready for use. It is safe for concurrent
-// use, without a lock: it stands in the way of every replica call.
+// samples records the latencies of replica calls. Its zero value is ready to use. It is safe for
+// concurrent use and has no lock, because every replica call passes through it.
 type samples struct {
-	readShare, writeShare                  sampleShare
+	readSampler, writeSampler              sampler
 	reads, writes, localReads, localWrites sampleRing
 }
 
-// read takes the answer to a read that was asked at since.
-func (s *samples) read(err error, local bool, since, now time.Duration) {
+// recordRead records the latency of a successful read, if the sampler selects it.
+func (s *samples) recordRead(err error, local bool, startedAt, now time.Duration) {
 	switch {
-	case err != nil || !s.readShare.has(since):
+	case err != nil || !s.readSampler.shouldSample(startedAt):
 		return
 	case local:
-		s.localReads.add(since, now-since)
+		s.localReads.add(startedAt, now-startedAt)
 	default:
-		s.reads.add(since, now-since)
+		s.reads.add(startedAt, now-startedAt)
 	}
-	s.readShare.took(now)
+	s.readSampler.countSample(now)
 }
 
-// write takes the answer to a write that was sent at since.
-func (s *samples) write(w WriteReply, hint, local bool, since, now time.Duration) {
-	if w.Err != nil || hint || !s.writeShare.has(since) {
+// recordWrite records the latency of a successful write to an owner, if the sampler selects it.
+func (s *samples) recordWrite(w WriteReply, hint, local bool, startedAt, now time.Duration) {
+	if w.Err != nil || hint || !s.writeSampler.shouldSample(startedAt) {
 		return
 	}
 	if local {
-		s.localWrites.add(since, now-since)
+		s.localWrites.add(startedAt, now-startedAt)
 	} else {
-		s.writes.add(since, now-since)
+		s.writes.add(startedAt, now-startedAt)
 	}
-	s.writeShare.took(now)
+	s.writeSampler.countSample(now)
 }
 
-// sampleShare is which share of the operations is sampled: one of 2^shift.
-type sampleShare struct {
-	shift atomic.Uint32
-	taken atomic.Uint32 // samples of the window
-	begin atomic.Int64  // of the window
+// sampler selects one of every 2^shift operations, and adapts shift to the request rate.
+type sampler struct {
+	shift       atomic.Uint32
+	taken       atomic.Uint32 // number of samples in the current window
+	windowStart atomic.Int64  // start of the current window
 }
 
-// has reports whether an operation is in the share: by the digits of the moment at which it
-// began, which are as good as random and, unlike a counter, written by nobody. So, except
-// while the share changes, either all copies of a write are sampled or none. After a lull the
-// first one is in it: a share found at a high rate would take long to be found too low.
-func (s *sampleShare) has(since time.Duration) bool {
-	const golden = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio: spreads any low digits over the high ones
-	// A shift of 0 takes all: Go shifts a number by 64 bits to 0.
-	return uint64(since)*golden>>(64-s.shift.Load()) == 0 || since-time.Duration(s.begin.Load()) > 2*sampleWindow
+// shouldSample reports whether to sample the operation that started at the given time. It hashes
+// the start time, which is as good as a random number and, unlike a counter, needs no shared write.
+// All replica calls of one write therefore get the same result, except while the rate is being
+// adjusted.
+//
+// The first operation after an idle period is always sampled. Otherwise a sampling rate that was
+// chosen under high load would take a long time to recover.
+func (s *sampler) shouldSample(startedAt time.Duration) bool {
+	const golden = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio, for Fibonacci hashing
+	// A shift of 0 selects every operation, because shifting by 64 bits yields 0 in Go.
+	return uint64(startedAt)*golden>>(64-s.shift.Load()) == 0 || startedAt-time.Duration(s.windowStart.Load()) > 2*sampleWindow
 }
 
-// took counts a sample and, at the end of a window, fits the share.
-func (s *sampleShare) took(now time.Duration) {
+// countSample counts a sample, and adjusts the sampling rate at the end of a window.
+func (s *sampler) countSample(now time.Duration) {
 	taken := s.taken.Add(1)
-	begin := s.begin.Load()
-	// Of several answers at the end of a window one fits the share.
-	if now-time.Duration(begin) < sampleWindow || !s.begin.CompareAndSwap(begin, int64(now)) {
+	windowStart := s.windowStart.Load()
+	// The CompareAndSwap lets only one of several concurrent callers adjust the rate.
+	if now-time.Duration(windowStart) < sampleWindow || !s.windowStart.CompareAndSwap(windowStart, int64(now)) {
 		return
 	}
 	s.taken.Store(0)
-	// The window may have been longer than it should: what counts is the rate.
-	perWindow := uint64(taken) * uint64(sampleWindow) / uint64(now-time.Duration(begin))
-	s.shift.Store(fitted(s.shift.Load(), perWindow))
+	// The window may have lasted longer than sampleWindow, so normalize the count.
+	perWindow := uint64(taken) * uint64(sampleWindow) / uint64(now-time.Duration(windowStart))
+	s.shift.Store(nextShift(s.shift.Load(), perWindow))
 }
 
-// fitted returns the shift for the next window after one with so many samples. Within twice
-// and half of what is wanted it stays.
+// nextShift returns the shift for the next window, given the number of samples in the last one. The
+// shift stays the same while that number is between half and twice samplesPerWindow.
 //
-// For example, four times as many samples as wanted make the shift greater by two: one of four of
-// those that were taken is taken from now on.
-func fitted(shift uint32, taken uint64) uint32 {
-	if taken >= 2*samplesWanted {
-		return min(shift+uint32(bits.Len64(taken/samplesWanted))-1, maxShift)
+// For example, four times too many samples increase the shift by two, which divides the sampling
+// rate by four.
+func nextShift(shift uint32, taken uint64) uint32 {
+	if taken >= 2*samplesPerWindow {
+		return min(shift+uint32(bits.Len64(taken/samplesPerWindow))-1, maxShift)
 	}
-	for ; shift > 0 && taken < samplesWanted/2; shift-- {
+	for ; shift > 0 && taken < samplesPerWindow/2; shift-- {
 		taken = max(2*taken, 1)
 	}
 	return shift
 }
 
-// sampleRing holds the last keptSamples times: nanoseconds, and above them the low half of the
-// moment at which the operation began.
+// sampleRing is a ring buffer of the latest maxSamples samples. The low 32 bits of an entry are the
+// latency in nanoseconds, and the high 32 bits are the low half of the operation's start time.
 type sampleRing struct {
 	next  atomic.Uint64
-	times [keptSamples]atomic.Uint64
+	times [maxSamples]atomic.Uint64
 }
 
-// add writes both halves of a sample at once, so that no reader sees half a sample.
-func (r *sampleRing) add(since, took time.Duration) {
+// add stores both halves of a sample in one atomic write, so that no reader sees a partial sample.
+func (r *sampleRing) add(startedAt, elapsed time.Duration) {
 	const longest = 1<<32 - 1
-	r.times[(r.next.Add(1)-1)%keptSamples].Store(uint64(since)<<32 | uint64(min(max(took, 1), longest)))
+	r.times[(r.next.Add(1)-1)%maxSamples].Store(uint64(startedAt)<<32 | uint64(min(max(elapsed, 1), longest)))
 }
 
-func (r *sampleRing) sampled() Sampled {
+// snapshot returns a copy of the samples in the buffer, oldest first.
+func (r *sampleRing) snapshot() Sampled {
 	taken := r.next.Load()
-	kept := min(taken, keptSamples)
+	kept := min(taken, maxSamples)
 	s := Sampled{Taken: taken, Times: make([]time.Duration, 0, kept), Of: make([]uint32, 0, kept)}
 	for i := taken - kept; i < taken; i++ {
-		// A place that was counted but not filled yet is 0, or still holds its previous
-		// sample, which is one as well.
-		if v := r.times[i%keptSamples].Load(); v != 0 {
+		// An entry that was reserved but not yet written is either 0 or an older sample, which is
+		// still valid.
+		if v := r.times[i%maxSamples].Load(); v != 0 {
 			s.Times = append(s.Times, time.Duration(uint32(v)))
 			s.Of = append(s.Of, uint32(v>>32))
 		}

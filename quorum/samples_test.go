@@ -68,11 +68,11 @@ func TestLatenciesOfSuccessOnly(t *testing.T) {
 	var s samples
 	for i := range manyRequests {
 		since := time.Duration(i)
-		s.read(errors.New("cut"), false, since, since+1)
-		s.read(errors.New("corrupt"), true, since, since+1)
-		s.write(WriteReply{Err: errors.New("full")}, false, false, since, since+1)
-		s.write(WriteReply{}, true, false, since, since+1)
-		s.write(WriteReply{}, true, true, since, since+1)
+		s.recordRead(errors.New("cut"), false, since, since+1)
+		s.recordRead(errors.New("corrupt"), true, since, since+1)
+		s.recordWrite(WriteReply{Err: errors.New("full")}, false, false, since, since+1)
+		s.recordWrite(WriteReply{}, true, false, since, since+1)
+		s.recordWrite(WriteReply{}, true, true, since, since+1)
 	}
 	if n := s.reads.next.Load() + s.writes.next.Load() + s.localReads.next.Load() + s.localWrites.next.Load(); n != 0 {
 		t.Errorf("%d samples of failures and hints", n)
@@ -84,12 +84,12 @@ func TestSampleShare(t *testing.T) {
 	for shift := range uint32(7) {
 		for _, step := range []time.Duration{1, 7, 16, 25, 100, 250, 1000, 4096, 999_983} {
 			const of = 100_000
-			var s sampleShare
+			var s sampler
 			s.shift.Store(shift)
-			s.begin.Store(1 << 60) // no lull
+			s.windowStart.Store(1 << 60) // no lull
 			n := 0
 			for i := range time.Duration(of) {
-				if s.has(i*step + 123_456_789) {
+				if s.shouldSample(i*step + 123_456_789) {
 					n++
 				}
 			}
@@ -102,7 +102,7 @@ func TestSampleShare(t *testing.T) {
 
 // At any rate there are some 1,000 samples per second, or all; also when the rate changes.
 func TestSampleRate(t *testing.T) {
-	var s sampleShare
+	var s sampler
 	now := time.Hour
 	for _, rate := range []int{100, 900, 5000, 300_000, 20_000, 100, 200_000, 10} {
 		// A second to find the share, and one to count.
@@ -110,14 +110,14 @@ func TestSampleRate(t *testing.T) {
 		for i := range counts {
 			n := max(rate, 20)
 			for range n {
-				if now += time.Second/time.Duration(rate) + 3; s.has(now) {
+				if now += time.Second/time.Duration(rate) + 3; s.shouldSample(now) {
 					counts[i]++
-					s.took(now)
+					s.countSample(now)
 				}
 			}
 		}
 		perSecond := counts[1] * rate / max(rate, 20)
-		if want := min(rate, 4*samplesWanted); perSecond < want*4/10 || perSecond > want*21/10 {
+		if want := min(rate, 4*samplesPerWindow); perSecond < want*4/10 || perSecond > want*21/10 {
 			t.Errorf("%d operations per second: %d samples, want about %d; before %d", rate, perSecond, want, counts[0])
 		}
 	}
@@ -132,7 +132,7 @@ func TestFitted(t *testing.T) {
 		{0, 0, 0}, {0, 256, 0}, {0, 511, 0}, {0, 512, 1}, {3, 512, 4}, {0, 25_600, 6}, {5, 200, 5}, {5, 128, 5}, {5, 127, 4},
 		{5, 1, 0}, {5, 0, 0}, {20, 0, 12}, {maxShift, 1 << 40, maxShift},
 	} {
-		if got := fitted(c.shift, c.taken); got != c.want {
+		if got := nextShift(c.shift, c.taken); got != c.want {
 			t.Errorf("after %d at %d: %d, want %d", c.taken, c.shift, got, c.want)
 		}
 	}
@@ -140,21 +140,21 @@ func TestFitted(t *testing.T) {
 
 func TestSampleRing(t *testing.T) {
 	var r sampleRing
-	if s := r.sampled(); len(s.Times) != 0 || s.Taken != 0 {
+	if s := r.snapshot(); len(s.Times) != 0 || s.Taken != 0 {
 		t.Errorf("new: %v", s)
 	}
 	for _, d := range []time.Duration{-1, 0, 5, time.Hour} {
 		r.add(9, d)
 	}
-	s := r.sampled()
+	s := r.snapshot()
 	if !slices.Equal(s.Times, []time.Duration{1, 1, 5, 1<<32 - 1}) || !slices.Equal(s.Of, []uint32{9, 9, 9, 9}) || s.Taken != 4 {
 		t.Errorf("bounds: %v", s)
 	}
-	for i := range time.Duration(3*keptSamples + 10) {
+	for i := range time.Duration(3*maxSamples + 10) {
 		r.add(1<<32+i, i+1)
 	}
-	s = r.sampled()
-	if s.Taken != 3*keptSamples+14 || len(s.Times) != keptSamples || s.Times[0] != 2*keptSamples+11 || !slices.IsSorted(s.Times) {
+	s = r.snapshot()
+	if s.Taken != 3*maxSamples+14 || len(s.Times) != maxSamples || s.Times[0] != 2*maxSamples+11 || !slices.IsSorted(s.Times) {
 		t.Errorf("full: %d taken, %d kept from %d on", s.Taken, len(s.Times), s.Times[0])
 	}
 	for i, d := range s.Times {
@@ -176,12 +176,12 @@ func TestSampleRingConcurrent(t *testing.T) {
 		})
 	}
 	for range 50 {
-		if s := r.sampled(); slices.ContainsFunc(s.Times, func(d time.Duration) bool { return d < 1 || d > 4 }) {
+		if s := r.snapshot(); slices.ContainsFunc(s.Times, func(d time.Duration) bool { return d < 1 || d > 4 }) {
 			t.Error("a sample that nobody took")
 		}
 	}
 	wg.Wait()
-	if s := r.sampled(); s.Taken != 20000 || len(s.Times) != keptSamples {
+	if s := r.snapshot(); s.Taken != 20000 || len(s.Times) != maxSamples {
 		t.Errorf("%d taken, %d kept", s.Taken, len(s.Times))
 	}
 }
@@ -190,36 +190,36 @@ func BenchmarkSamples(b *testing.B) {
 	// The share of a busy node: 50,000 operations and more per second.
 	b.Run("read", func(b *testing.B) {
 		var s samples
-		s.readShare.shift.Store(6)
-		s.writeShare.shift.Store(6)
-		s.readShare.begin.Store(1 << 60)
-		s.writeShare.begin.Store(1 << 60)
+		s.readSampler.shift.Store(6)
+		s.writeSampler.shift.Store(6)
+		s.readSampler.windowStart.Store(1 << 60)
+		s.writeSampler.windowStart.Store(1 << 60)
 		b.ReportAllocs()
 		for i := time.Duration(0); b.Loop(); i += 1013 {
-			s.read(nil, false, i, i+1)
+			s.recordRead(nil, false, i, i+1)
 		}
 	})
 	b.Run("write", func(b *testing.B) {
 		var s samples
-		s.readShare.shift.Store(6)
-		s.writeShare.shift.Store(6)
-		s.readShare.begin.Store(1 << 60)
-		s.writeShare.begin.Store(1 << 60)
+		s.readSampler.shift.Store(6)
+		s.writeSampler.shift.Store(6)
+		s.readSampler.windowStart.Store(1 << 60)
+		s.writeSampler.windowStart.Store(1 << 60)
 		b.ReportAllocs()
 		for i := time.Duration(0); b.Loop(); i += 1013 {
-			s.write(WriteReply{}, false, false, i, i+1)
+			s.recordWrite(WriteReply{}, false, false, i, i+1)
 		}
 	})
 	b.Run("write/parallel", func(b *testing.B) {
 		var s samples
-		s.readShare.shift.Store(6)
-		s.writeShare.shift.Store(6)
-		s.readShare.begin.Store(1 << 60)
-		s.writeShare.begin.Store(1 << 60)
+		s.readSampler.shift.Store(6)
+		s.writeSampler.shift.Store(6)
+		s.readSampler.windowStart.Store(1 << 60)
+		s.writeSampler.windowStart.Store(1 << 60)
 		b.ReportAllocs()
 		b.RunParallel(func(pb *testing.PB) {
 			for i := time.Duration(0); pb.Next(); i += 1013 {
-				s.write(WriteReply{}, false, false, i, i+1)
+				s.recordWrite(WriteReply{}, false, false, i, i+1)
 			}
 		})
 	})

@@ -122,17 +122,17 @@ func parseLevel(t *testing.T, s string) Level {
 func scenario(t *testing.T, line string) string {
 	s := parseScenario(t, line)
 	slots := min(s.options.N, s.members)
-	read, err := s.options.readLevels(slots)
-	write, werr := s.options.writeLevels(slots)
+	read, err := s.options.resolveReadQuorums(slots)
+	write, werr := s.options.resolveWriteQuorums(slots)
 	if err = cmp.Or(err, werr); err != nil {
 		return err.Error()
 	}
 	var words []string
 	say := func(o outcome, detail string, short shortfall) {
 		switch {
-		case o == won:
+		case o == quorumMet:
 			words = append(words, "won"+detail)
-		case o == lost:
+		case o == quorumFailed:
 			words = append(words, fmt.Sprintf("lost(%s %d/%d)", short.level, short.got, short.want))
 		default:
 			words = append(words, o.String())
@@ -141,9 +141,9 @@ func scenario(t *testing.T, line string) string {
 	switch s.kind {
 	case "levels":
 		return fmt.Sprintf("r=%d pr=%d nc=%d; w=%d pw=%d dw=%d nc=%d",
-			read.r, read.pr, read.confirms, write.w, write.pw, write.dw, write.confirms)
+			read.r, read.pr, read.nodeConfirms, write.w, write.pw, write.dw, write.nodeConfirms)
 	case "read":
-		tally := readTally{slots: slots, levels: read, notFoundOK: s.options.NotFoundOK, basicQuorum: s.options.BasicQuorum}
+		tally := readTally{slots: slots, quorums: read, notFoundOK: s.options.NotFoundOK, basicQuorum: s.options.BasicQuorum}
 		for i := range len(s.votes) + 1 {
 			if i > 0 {
 				voteRead(&tally, s.votes[i-1])
@@ -152,15 +152,15 @@ func scenario(t *testing.T, line string) string {
 			if tally.values == 0 {
 				detail = "(not found)"
 			}
-			say(tally.outcome(), detail, tally.shortfall())
+			say(tally.outcome(), detail, tally.failedQuorum())
 		}
 	case "write":
-		tally := writeTally{slots: slots, levels: write}
+		tally := writeTally{slots: slots, quorums: write}
 		for i := range len(s.votes) + 1 {
 			if i > 0 {
 				voteWrite(&tally, s.votes[i-1])
 			}
-			say(tally.outcome(), "", tally.shortfall())
+			say(tally.outcome(), "", tally.failedQuorum())
 		}
 	default:
 		t.Fatalf("unknown scenario %q", line)

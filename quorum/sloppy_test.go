@@ -77,8 +77,8 @@ func TestPaperSloppyPut(t *testing.T) {
 					if err != nil || res.Receipt != want {
 						t.Errorf("%+v, %v", res.Receipt, err)
 					}
-					if took := time.Since(start); took != f.took && k > 0 {
-						t.Errorf("took %v", took)
+					if elapsed := time.Since(start); elapsed != f.took && k > 0 {
+						t.Errorf("took %v", elapsed)
 					}
 					checkHints(t, c, gone, res.Object)
 					time.Sleep(20 * time.Second)
@@ -435,7 +435,7 @@ func TestOwnerAfterFallback(t *testing.T) {
 		if len(owners[3].hints(testKey)) != 1 {
 			t.Error("the fallback was not asked")
 		}
-		time.Sleep(latencyAge + time.Second) // it is no longer known to be slow
+		time.Sleep(latencyMaxAge + time.Second) // it is no longer known to be slow
 		o.PW = 0
 		start = time.Now()
 		if res, err = owners[0].put("w", o); err != nil || time.Since(start) != 250*time.Millisecond || res.Receipt.Fallbacks != 1 {
@@ -480,7 +480,7 @@ func TestSlowDisksGetNoHints(t *testing.T) {
 					if _, err := owners[0].put("v", sloppy(3)); err != nil || time.Since(start) > most {
 						t.Errorf("%v after %v, want it within %v", err, time.Since(start), most)
 					}
-					time.Sleep(latencyAge + time.Second)
+					time.Sleep(latencyMaxAge + time.Second)
 				}
 			})
 		})
@@ -533,8 +533,8 @@ func TestBelievedDead(t *testing.T) {
 		wantShort(t, err, "W", 2, 3)
 		_, err = c.nodes[0].get(o)
 		wantShort(t, err, "R", 2, 3)
-		if took := time.Since(start); took != 2*lostGrace {
-			t.Errorf("took %v", took)
+		if elapsed := time.Since(start); elapsed != 2*failureGracePeriod {
+			t.Errorf("took %v", elapsed)
 		}
 	})
 }

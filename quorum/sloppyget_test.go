@@ -225,7 +225,7 @@ func TestUnsure(t *testing.T) {
 			for _, o := range owners[1:3] {
 				o.plant(testKey, made(9, "v"))
 			}
-			owners[0].store.readErr = refuse(Unsure)
+			owners[0].store.readErr = refuse(Recovering)
 			for _, n := range owners[:2] {
 				res, err := n.get(sloppy(3))
 				if err != nil || values(res.Object) != "v" || res.Receipt.Replicas != 2 || res.Receipt.Primaries != 2 {

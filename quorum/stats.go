@@ -2,36 +2,36 @@ package quorum
 
 import "sync/atomic"
 
-// Stats counts what a Coordinator did since New.
+// Stats holds the counters of a Coordinator since New.
 type Stats struct {
-	Gets, Puts, Deletes uint64 // requests taken up, those within a delete not counted again
-	Coordinated         uint64 // puts taken up for another node
-	Forwarded           uint64 // puts sent to an owner to coordinate
-	Reforwarded         uint64 // of them sent to a further owner, with the same request id
+	Gets, Puts, Deletes uint64 // client requests; a delete's read and write are not counted again
+	Coordinated         uint64 // puts that other nodes forwarded to this node
+	Forwarded           uint64 // attempts to forward a put to another node
+	Reforwarded         uint64 // forwarding attempts after a put's first attempt
 
-	Unsatisfied uint64 // requests that missed a level
-	Timeouts    uint64 // requests that ran out of time
-	Overloaded  uint64 // requests refused for MaxInFlight
+	Unsatisfied uint64 // requests that failed to reach a quorum
+	Timeouts    uint64 // requests that timed out
+	Overloaded  uint64 // requests rejected because of MaxInFlight or an overloaded owner
 
-	Hedges      uint64 // further owners asked because an asked one was slow
+	Hedges      uint64 // additional reads sent because a replica was slow
 	Mismatches  uint64 // reads whose replicas differed
-	ReadRepairs uint64 // merged objects sent to stale replicas
-	// RepairsFailed of ReadRepairs were not acknowledged; RepairsDropped were not sent, for
-	// MaxFollowUps or since the coordinator was closed.
+	ReadRepairs uint64 // read repairs sent to stale replicas
+	// RepairsFailed counts the read repairs that were not acknowledged. RepairsDropped counts those
+	// that were not sent, because MaxFollowUps was reached or the coordinator was closed.
 	RepairsFailed, RepairsDropped uint64
 
-	HintsSent     uint64 // objects sent to fallbacks, for owners that failed or are away
-	HintsRefused  uint64 // of them not acknowledged
-	Missed        uint64 // owners that lack a write, and no fallback took a hint of it
-	FallbackReads uint64 // reads sent to fallbacks
-	FallbackMints uint64 // puts minted here in place of an owner
+	HintsSent     uint64 // hints sent for owners that failed, were down or were unresponsive
+	HintsRefused  uint64 // hints that were not acknowledged
+	Missed        uint64 // writes that an owner missed, and for which no hint was stored
+	FallbackReads uint64 // reads sent to fallback nodes
+	FallbackMints uint64 // puts that this node coordinated as a fallback node
 
-	LateVotes    uint64 // replica answers after their request's own, failures not counted
-	LateFailures uint64 // failures after the request's answer
+	LateVotes    uint64 // successful replica replies that arrived after the response
+	LateFailures uint64 // replica failures that arrived after the response
 
-	InFlight  int // requests without an answer now
-	FollowUps int // repairs after the answer under way now
-	Open      int // requests without an answer or with replica calls under way now
+	InFlight  int // requests that have not responded yet
+	FollowUps int // read repair calls in flight after their reads have responded
+	Open      int // requests that have not responded or have replica calls in flight
 }
 
 type counters struct {
@@ -44,8 +44,8 @@ type counters struct {
 	lateVotes, lateFailures                                  atomic.Uint64
 }
 
-// Stats returns the counters. They are read one by one: sums may be off by requests under
-// way.
+// Stats returns the coordinator's counters. They are not an atomic snapshot, so sums may be off by
+// the requests in flight.
 func (c *Coordinator) Stats() Stats {
 	s := &c.stats
 	return Stats{
@@ -61,8 +61,8 @@ func (c *Coordinator) Stats() Stats {
 	}
 }
 
-// late counts an answer that came after its request's.
-func (c *counters) late(err error) {
+// countLateReply counts a replica's reply that arrived after the response to the client.
+func (c *counters) countLateReply(err error) {
 	if err != nil {
 		c.lateFailures.Add(1)
 	} else {
@@ -70,8 +70,8 @@ func (c *counters) late(err error) {
 	}
 }
 
-// count counts how a request ended.
-func (c *counters) count(err error) {
+// countResult counts a request's error if it is a quorum failure or a timeout.
+func (c *counters) countResult(err error) {
 	switch err.(type) {
 	case nil:
 	case *UnsatisfiedError:

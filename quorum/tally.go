@@ -1,48 +1,49 @@
 package quorum
 
-// outcome is what the votes so far mean for the answer.
+// outcome is the result of comparing the votes so far with a request's quorums.
 type outcome uint8
 
 const (
-	pending outcome = iota // it depends on the votes still open
-	won                    // every level is met
-	lost                   // whatever the open votes will be, a level is missed
+	quorumPending outcome = iota // the result depends on the open slots
+	quorumMet                    // every quorum is met
+	quorumFailed                 // some quorum fails, however the open slots vote
 )
 
 func (o outcome) String() string { return [...]string{"pending", "won", "lost"}[o] }
 
-// shortfall is a level that was missed.
+// shortfall describes a quorum that was not reached.
 type shortfall struct {
 	level     string
 	got, want int
 }
 
-// readTally counts the votes of one read. A slot is one owner of the key, and later the
-// nodes that may stand in for it; it votes once. The tally knows no time and no order: only
-// how many slots voted what.
+// readTally counts the votes of one read. Each slot, which is an owner together with its fallback
+// nodes, has one vote. The tally holds only counts, and does not depend on time or on the order of
+// the votes.
 //
-// For example, a read with R=2 of three owners: n1 has a copy, n2 has failed, n3 is silent. That is
-// one value, one failed and one open slot, so the read is pending. With n3's copy it is won. If n3
-// fails as well it is lost, at that moment and not at the end of its time.
+// For example, a read has R=2 and three owners. n1 has the key, n2 has failed, and n3 has not
+// replied. That is one value, one failed slot and one open slot, so the outcome is pending. If n3
+// returns the key, the quorum is met. If n3 fails, the quorum fails at that moment and not at the
+// read's deadline.
 type readTally struct {
-	slots       int // owners of the key
-	levels      readLevels
+	slots       int // number of owners
+	quorums     readQuorums
 	notFoundOK  bool
 	basicQuorum bool
 
-	values, missing, failed         int // slots by vote: has a copy, has none, no answer
-	fallbackValues, fallbackMissing int // of them by a node that is not the owner
-	fallbackOnly                    int // of the open slots: only a fallback can still fill them
-	awaited                         int // of those filled by a fallback: the owner may still answer, and then counts instead
+	values, missing, failed         int // slots that found the key, did not find it, or failed
+	fallbackValues, fallbackMissing int // the values and missing slots that a fallback node filled
+	openFallbackOnly                int // the open slots that only a fallback node can still fill
+	awaitedOwners                   int // slots filled by a fallback node whose owner may still reply
 }
 
-// open is how many slots have not voted.
-func (t *readTally) open() int { return t.slots - t.values - t.missing - t.failed }
+// openSlots returns the number of slots that have not voted.
+func (t *readTally) openSlots() int { return t.slots - t.values - t.missing - t.failed }
 
-// counted returns how many votes count toward R, and of them those of owners toward PR.
-// A fallback has nothing before the first hint, so that its "not found" says nothing about
-// the key: it counts only once a value was found elsewhere.
-func (t *readTally) counted() (all, primaries int) {
+// countedVotes returns the number of votes that count towards R, and the number of those that come
+// from owners and count towards PR. A fallback node has no data until it receives a hint, so its
+// "not found" says nothing about the key. That vote counts only if another slot has found a value.
+func (t *readTally) countedVotes() (all, primaries int) {
 	all, primaries = t.values, t.values-t.fallbackValues
 	if t.notFoundOK {
 		ownersMissing := t.missing - t.fallbackMissing
@@ -55,22 +56,23 @@ func (t *readTally) counted() (all, primaries int) {
 	return all, primaries
 }
 
-// found reports whether the levels are met with a value.
-func (t *readTally) found() bool { return t.foundWith(0) }
+// isFound reports whether the quorums are met and at least one replica has the key.
+func (t *readTally) isFound() bool { return t.isFoundWith(0) }
 
-// foundWith is found with so many more primaries in place of fallbacks.
-func (t *readTally) foundWith(owners int) bool {
-	all, primaries := t.counted()
-	return t.values > 0 && all >= t.levels.r && all >= t.levels.confirms && primaries+owners >= t.levels.pr
+// isFoundWith is like isFound, but assumes that the given number of owners take over votes from
+// their fallback nodes.
+func (t *readTally) isFoundWith(owners int) bool {
+	all, primaries := t.countedVotes()
+	return t.values > 0 && all >= t.quorums.r && all >= t.quorums.nodeConfirms && primaries+owners >= t.quorums.pr
 }
 
-// absent reports whether the levels are met by owners that do not have the key. With
-// notfound_ok=false only all owners together can say so, or with basic_quorum a majority.
-func (t *readTally) absent() bool {
+// isNotFound reports whether enough owners lack the key for the read to return "not found". With
+// notfound_ok=false that requires all owners, or a majority of them with basic_quorum.
+func (t *readTally) isNotFound() bool {
 	owners := t.missing - t.fallbackMissing
-	need := t.levels.most()
+	need := t.quorums.ownersNeeded()
 	switch {
-	// Somebody has it, whatever the others say.
+	// One replica with the key overrides any number of replicas without it.
 	case t.values > 0:
 		return false
 	case t.notFoundOK:
@@ -79,110 +81,116 @@ func (t *readTally) absent() bool {
 		need = max(need, t.slots/2+1)
 		return owners >= need
 	}
-	// notfound_ok=false without basic_quorum: one owner that has not answered might have it.
+	// With notfound_ok=false and without basic_quorum, any owner that has not replied might have
+	// the key.
 	return owners == t.slots && owners >= need
 }
 
+// outcome reports whether the read has met its quorums, can no longer meet them, or depends on the
+// open slots.
 func (t *readTally) outcome() outcome {
-	if t.found() || t.absent() {
-		return won
+	if t.isFound() || t.isNotFound() {
+		return quorumMet
 	}
-	// Two futures are tried: all open slots will have a copy, or none will. If neither makes the
-	// read succeed, no mixture of the two does.
+	// Try the two extremes, in which all open slots find the key or none does. If the read fails in
+	// both cases, it also fails in every mixture of them.
 	asValues, asMissing := *t, *t
-	asValues.values += t.open()
-	asValues.fallbackValues += t.fallbackOnly
-	asMissing.missing += t.open()
-	asMissing.fallbackMissing += t.fallbackOnly
-	// Awaited owners count here as if they had answered: they may still take the places of their
-	// fallbacks, and so fulfil PR.
-	if asValues.foundWith(t.awaited) || asMissing.absent() {
-		return pending
+	asValues.values += t.openSlots()
+	asValues.fallbackValues += t.openFallbackOnly
+	asMissing.missing += t.openSlots()
+	asMissing.fallbackMissing += t.openFallbackOnly
+	// Assume that the awaited owners will reply, because they may still take over from their
+	// fallback nodes and satisfy PR.
+	if asValues.isFoundWith(t.awaitedOwners) || asMissing.isNotFound() {
+		return quorumPending
 	}
-	return lost
+	return quorumFailed
 }
 
-// shortfall names the level that a lost read missed: PR and node_confirms before R, unless
-// they ask for less than an R that was missed too.
-func (t *readTally) shortfall() shortfall {
-	all, primaries := t.counted()
-	rMissed := all+t.open() < t.levels.r
-	if primaries+t.open()-t.fallbackOnly+t.awaited < t.levels.pr && (t.levels.pr >= t.levels.r || !rMissed) {
-		return shortfall{"PR", primaries, t.levels.pr}
+// failedQuorum returns the quorum to report for a failed read. It prefers PR and node_confirms to
+// R, unless R has also failed and is larger.
+func (t *readTally) failedQuorum() shortfall {
+	all, primaries := t.countedVotes()
+	rMissed := all+t.openSlots() < t.quorums.r
+	if primaries+t.openSlots()-t.openFallbackOnly+t.awaitedOwners < t.quorums.pr && (t.quorums.pr >= t.quorums.r || !rMissed) {
+		return shortfall{"PR", primaries, t.quorums.pr}
 	}
-	if all+t.open() < t.levels.confirms && (t.levels.confirms >= t.levels.r || !rMissed) {
-		return shortfall{"node_confirms", all, t.levels.confirms}
+	if all+t.openSlots() < t.quorums.nodeConfirms && (t.quorums.nodeConfirms >= t.quorums.r || !rMissed) {
+		return shortfall{"node_confirms", all, t.quorums.nodeConfirms}
 	}
-	return shortfall{"R", all, t.levels.r}
+	return shortfall{"R", all, t.quorums.r}
 }
 
-func (t *readTally) receipt() Receipt {
+func (t *readTally) toReceipt() Receipt {
 	fallbacks := t.fallbackValues + t.fallbackMissing
 	all := t.values + t.missing
 	return Receipt{Replicas: all, Primaries: all - fallbacks, Fallbacks: fallbacks, N: t.slots}
 }
 
-// writeTally counts the votes of one write, as readTally does for a read. A replica that
-// acknowledges has the write in its store, so that W and DW count the same votes; how many
-// of them are fsynced is for the receipt.
+// writeTally counts the votes of one write, as readTally does for a read. A replica acknowledges
+// only after it has stored the write, so W and DW count the same votes. The number of fsynced
+// replicas is used only for the receipt.
 //
-// For example, a write with W=2 and PW=2 of three owners: n1 has it, n4 has a hint for n2, n3 is
-// silent. That is two acks, one of them by a fallback: W is met and PW is not. The write waits for
-// n3, and for n2, whose own acknowledgement would take the place of the hint.
+// For example, a write has W=2, PW=2 and three owners. n1 has acknowledged it, n4 has stored a hint
+// for n2, and n3 has not replied. That is two acks, one of them by a fallback node, so W is met and
+// PW is not. The write waits for n3, and also for n2, whose acknowledgement would replace the
+// hint's vote.
 type writeTally struct {
-	slots  int
-	levels writeLevels
+	slots   int
+	quorums writeQuorums
 
-	acks, failed int // slots by vote
-	fallbacks    int // of acks by a node that is not the owner
-	durable      int // of acks fsynced
-	fallbackOnly int // of the open slots: only a fallback can still fill them
-	awaited      int // of fallbacks: the owner may still acknowledge, and then counts instead
+	acks, failed     int // slots that acknowledged the write, or failed
+	fallbacks        int // the acks that came from fallback nodes
+	durable          int // the acks that were fsynced
+	openFallbackOnly int // the open slots that only a fallback node can still fill
+	awaitedOwners    int // acks by a fallback node whose owner may still acknowledge
 }
 
-func (t *writeTally) open() int { return t.slots - t.acks - t.failed }
+func (t *writeTally) openSlots() int { return t.slots - t.acks - t.failed }
 
-// primaries is how many owners acknowledged.
-func (t *writeTally) primaries() int { return t.acks - t.fallbacks }
+// primaryAcks returns the number of owners that have acknowledged the write.
+func (t *writeTally) primaryAcks() int { return t.acks - t.fallbacks }
 
-func (t *writeTally) met() bool {
-	l := &t.levels
-	return t.acks >= l.w && t.acks >= l.dw && t.acks >= l.confirms && t.primaries() >= l.pw
+// isMet reports whether the acks so far satisfy W, DW, PW and node_confirms.
+func (t *writeTally) isMet() bool {
+	l := &t.quorums
+	return t.acks >= l.w && t.acks >= l.dw && t.acks >= l.nodeConfirms && t.primaryAcks() >= l.pw
 }
 
+// outcome reports whether the write has met its quorums, can no longer meet them, or depends on the
+// open slots.
 func (t *writeTally) outcome() outcome {
-	if t.met() {
-		return won
+	if t.isMet() {
+		return quorumMet
 	}
-	// The best that can come: every open slot acknowledges, and every owner that is still awaited
-	// does so itself. If that is not enough nothing is.
+	// Try the best case, in which every open slot and every awaited owner acknowledges the write.
 	best := *t
-	best.acks += t.open()
-	best.fallbacks += t.fallbackOnly - t.awaited
-	if best.met() {
-		return pending
+	best.acks += t.openSlots()
+	best.fallbacks += t.openFallbackOnly - t.awaitedOwners
+	if best.isMet() {
+		return quorumPending
 	}
-	return lost
+	return quorumFailed
 }
 
-// shortfall names the level that a lost write missed: PW before node_confirms before DW
-// before W.
-func (t *writeTally) shortfall() shortfall {
-	l, primaries := &t.levels, t.primaries()
+// failedQuorum returns the quorum to report for a failed write. It checks PW, node_confirms, DW and
+// W, in that order.
+func (t *writeTally) failedQuorum() shortfall {
+	l, primaries := &t.quorums, t.primaryAcks()
 	switch {
-	case primaries+t.open()-t.fallbackOnly+t.awaited < l.pw:
+	case primaries+t.openSlots()-t.openFallbackOnly+t.awaitedOwners < l.pw:
 		return shortfall{"PW", primaries, l.pw}
-	case t.acks+t.open() < l.confirms:
-		return shortfall{"node_confirms", t.acks, l.confirms}
-	case t.acks+t.open() < l.dw:
+	case t.acks+t.openSlots() < l.nodeConfirms:
+		return shortfall{"node_confirms", t.acks, l.nodeConfirms}
+	case t.acks+t.openSlots() < l.dw:
 		return shortfall{"DW", t.acks, l.dw}
 	}
 	return shortfall{"W", t.acks, l.w}
 }
 
-func (t *writeTally) receipt() Receipt {
+func (t *writeTally) toReceipt() Receipt {
 	return Receipt{
-		Replicas: t.acks, Primaries: t.primaries(), Fallbacks: t.fallbacks,
+		Replicas: t.acks, Primaries: t.primaryAcks(), Fallbacks: t.fallbacks,
 		Durable: t.durable, N: t.slots,
 	}
 }

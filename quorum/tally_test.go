@@ -27,12 +27,12 @@ func count(votes []string, of ...string) int {
 // the votes of fallbacks, which come first.
 func naive(votes []string, slots, standIns, awaited int, kinds []string, met func([]string) bool) outcome {
 	if met(votes) {
-		return won
+		return quorumMet
 	}
 	if possible(votes, slots, standIns, awaited, kinds, met) {
-		return pending
+		return quorumPending
 	}
-	return lost
+	return quorumFailed
 }
 
 func possible(votes []string, slots, standIns, awaited int, kinds []string, met func([]string) bool) bool {
@@ -78,15 +78,15 @@ func mayWait(votes []string, read *readTally) int {
 // naiveRead says in the words of the documentation when a read has its answer.
 func naiveRead(t *readTally) func([]string) bool {
 	return func(votes []string) bool {
-		l, n := t.levels, t.slots
+		l, n := t.quorums, t.slots
 		if count(votes, "v", "fv") > 0 {
 			if t.notFoundOK {
-				return count(votes, "v", "fv", "m", "fm") >= max(l.r, l.confirms) && count(votes, "v", "m") >= l.pr
+				return count(votes, "v", "fv", "m", "fm") >= max(l.r, l.nodeConfirms) && count(votes, "v", "m") >= l.pr
 			}
-			return count(votes, "v", "fv") >= max(l.r, l.confirms) && count(votes, "v") >= l.pr
+			return count(votes, "v", "fv") >= max(l.r, l.nodeConfirms) && count(votes, "v") >= l.pr
 		}
 		denials := count(votes, "m")
-		if denials < l.r || denials < l.pr || denials < l.confirms {
+		if denials < l.r || denials < l.pr || denials < l.nodeConfirms {
 			return false
 		}
 		return t.notFoundOK || denials == n || t.basicQuorum && denials > n/2
@@ -95,8 +95,8 @@ func naiveRead(t *readTally) func([]string) bool {
 
 func naiveWrite(t *writeTally) func([]string) bool {
 	return func(votes []string) bool {
-		l, acks := t.levels, count(votes, "a", "d", "fa", "fd")
-		return acks >= max(l.w, l.dw, l.confirms) && count(votes, "a", "d") >= l.pw
+		l, acks := t.quorums, count(votes, "a", "d", "fa", "fd")
+		return acks >= max(l.w, l.dw, l.nodeConfirms) && count(votes, "a", "d") >= l.pw
 	}
 }
 
@@ -108,10 +108,10 @@ func TestTalliesAgainstNaive(t *testing.T) {
 		n := 1 + rnd.IntN(5)
 		level := func() int { return rnd.IntN(n + 1) }
 		read := readTally{
-			slots: n, levels: readLevels{r: max(1, level()), pr: level(), confirms: level()},
+			slots: n, quorums: readQuorums{r: max(1, level()), pr: level(), nodeConfirms: level()},
 			notFoundOK: rnd.IntN(2) == 0, basicQuorum: rnd.IntN(2) == 0,
 		}
-		write := writeTally{slots: n, levels: writeLevels{w: level(), pw: level(), dw: max(1, level()), confirms: level()}}
+		write := writeTally{slots: n, quorums: writeQuorums{w: level(), pw: level(), dw: max(1, level()), nodeConfirms: level()}}
 		var reads, writes []string
 		for i := rnd.IntN(n + 1); i > 0; i-- {
 			reads = append(reads, readVotes[rnd.IntN(len(readVotes))])
@@ -119,30 +119,30 @@ func TestTalliesAgainstNaive(t *testing.T) {
 			voteRead(&read, reads[len(reads)-1])
 			voteWrite(&write, writes[len(writes)-1])
 		}
-		read.fallbackOnly, write.fallbackOnly = rnd.IntN(read.open()+1), rnd.IntN(write.open()+1)
+		read.openFallbackOnly, write.openFallbackOnly = rnd.IntN(read.openSlots()+1), rnd.IntN(write.openSlots()+1)
 		fallbacksFirst(reads)
 		fallbacksFirst(writes)
-		read.awaited, write.awaited = rnd.IntN(mayWait(reads, &read)+1), rnd.IntN(mayWait(writes, nil)+1)
-		got, want := read.outcome(), naive(reads, n, read.fallbackOnly, read.awaited, readVotes, naiveRead(&read))
+		read.awaitedOwners, write.awaitedOwners = rnd.IntN(mayWait(reads, &read)+1), rnd.IntN(mayWait(writes, nil)+1)
+		got, want := read.outcome(), naive(reads, n, read.openFallbackOnly, read.awaitedOwners, readVotes, naiveRead(&read))
 		if got != want {
 			t.Fatalf("read %+v after %v: %v, want %v", read, reads, got, want)
 		}
 		seen[got]++
-		if got == lost {
-			checkShortfall(t, read.shortfall(), map[string]int{"R": read.levels.r, "PR": read.levels.pr, "node_confirms": read.levels.confirms})
+		if got == quorumFailed {
+			checkShortfall(t, read.failedQuorum(), map[string]int{"R": read.quorums.r, "PR": read.quorums.pr, "node_confirms": read.quorums.nodeConfirms})
 		}
-		got, want = write.outcome(), naive(writes, n, write.fallbackOnly, write.awaited, writeVotes, naiveWrite(&write))
+		got, want = write.outcome(), naive(writes, n, write.openFallbackOnly, write.awaitedOwners, writeVotes, naiveWrite(&write))
 		if got != want {
 			t.Fatalf("write %+v after %v: %v, want %v", write, writes, got, want)
 		}
 		seen[got]++
-		if got == lost {
-			checkShortfall(t, write.shortfall(), map[string]int{
-				"W": write.levels.w, "PW": write.levels.pw, "DW": write.levels.dw, "node_confirms": write.levels.confirms,
+		if got == quorumFailed {
+			checkShortfall(t, write.failedQuorum(), map[string]int{
+				"W": write.quorums.w, "PW": write.quorums.pw, "DW": write.quorums.dw, "node_confirms": write.quorums.nodeConfirms,
 			})
 		}
 	}
-	if seen[pending] < 1000 || seen[won] < 1000 || seen[lost] < 1000 {
+	if seen[quorumPending] < 1000 || seen[quorumMet] < 1000 || seen[quorumFailed] < 1000 {
 		t.Errorf("outcomes %v: the votes are not varied enough", seen)
 	}
 }
@@ -172,23 +172,23 @@ func TestOutcomesAreFinal(t *testing.T) {
 		n := 1 + rnd.IntN(6)
 		level := func() int { return rnd.IntN(n + 1) }
 		read := readTally{
-			slots: n, levels: readLevels{r: max(1, level()), pr: level(), confirms: level()},
+			slots: n, quorums: readQuorums{r: max(1, level()), pr: level(), nodeConfirms: level()},
 			notFoundOK: rnd.IntN(2) == 0, basicQuorum: rnd.IntN(2) == 0,
 		}
-		write := writeTally{slots: n, levels: writeLevels{w: level(), pw: level(), dw: max(1, level()), confirms: level()}}
+		write := writeTally{slots: n, quorums: writeQuorums{w: level(), pw: level(), dw: max(1, level()), nodeConfirms: level()}}
 		wasRead, wasWrite := read.outcome(), write.outcome()
 		for range n {
 			voteRead(&read, readVotes[rnd.IntN(len(readVotes))])
 			voteWrite(&write, writeVotes[rnd.IntN(len(writeVotes))])
-			if wasRead == lost && read.outcome() != lost {
+			if wasRead == quorumFailed && read.outcome() != quorumFailed {
 				t.Fatalf("read %+v is no longer lost", read)
 			}
-			if wasWrite != pending && write.outcome() != wasWrite {
+			if wasWrite != quorumPending && write.outcome() != wasWrite {
 				t.Fatalf("write %+v was %v", write, wasWrite)
 			}
 			wasRead, wasWrite = read.outcome(), write.outcome()
 		}
-		if wasRead == pending || wasWrite == pending {
+		if wasRead == quorumPending || wasWrite == quorumPending {
 			t.Fatalf("pending after all votes: %+v, %+v", read, write)
 		}
 	}

@@ -8,154 +8,169 @@ import (
 	"cartwheel/vclock"
 )
 
-// Level is how many replicas a request needs: a number, or a word that follows the
-// effective N of the request.
+// Level is a consistency level, which is the number of replicas that a request needs. It is either
+// a number or a symbolic level that depends on the effective N.
 type Level int
 
-// The levels that are words. "one" is 1; "default" is resolved before a request gets here.
+// These are the symbolic levels. The caller converts "one" to 1 and resolves "default" before it
+// calls the coordinator.
 const (
 	LevelQuorum Level = -1 // floor(N/2) + 1
 	LevelAll    Level = -2 // N
 )
 
-// Options steer one request. They come resolved: bucket properties and request parameters
-// are already folded together.
+// Options holds the settings of one request. The caller has already combined the bucket properties
+// with the request's parameters.
 //
-// With N 3 and R and W at 2, any two owners that answer a read and any two that acknowledged a
-// write before have one in common: so the read finds the write. Fallbacks may stand in on either
-// side, so this holds for certain only with PR and PW at 2.
+// With N=3, R=2 and W=2, the replicas of a read overlap with those of any earlier write, so the
+// read finds the write. Fallback nodes may fill slots on either side, so the overlap is guaranteed
+// only with PR=2 and PW=2.
 type Options struct {
-	N            int           // replicas of the bucket, its n_val; at least 1
-	R, PR        Level         // replicas, of them primaries, that must answer a read
-	W, PW, DW    Level         // the same for a write; DW: that have it in their store
-	NodeConfirms Level         // distinct nodes that must answer
-	NotFoundOK   bool          // a primary's "not found" counts toward R
-	BasicQuorum  bool          // give up as soon as floor(N/2)+1 replicas have not found the key
-	RepairBefore bool          // read repair of owners ends before the answer (monotonic reads at quorums of primaries) instead of after it
-	Sloppy       bool          // a fallback may fill the slot of an owner that is away; without it what fallbacks keep counts for nothing
-	Lossy        bool          // last-write-wins bucket: one value is shown, a put takes the local clock as read
-	Timeout      time.Duration // of the whole request; 0 or less has run out already
+	N            int   // the bucket's replication factor (n_val), at least 1
+	R, PR        Level // replicas (R) and owners (PR) that must reply to a read
+	W, PW, DW    Level // replicas (W), owners (PW) and stores (DW) that must acknowledge a write
+	NodeConfirms Level // distinct nodes that must reply
+	NotFoundOK   bool  // an owner's "not found" counts towards R
+	BasicQuorum  bool  // return "not found" once a majority of the owners lack the key
+	// RepairBefore makes a read wait for its read repairs before it responds. With strict majority
+	// quorums, this makes reads monotonic.
+	RepairBefore bool
+	// Sloppy lets a fallback node fill the slot of an unavailable owner. Without Sloppy, hints are
+	// still stored but count towards no quorum.
+	Sloppy bool
+	// Lossy selects last write wins. The bucket shows only one value, and a put replaces all values
+	// that the coordinator's replica has.
+	Lossy   bool
+	Timeout time.Duration // for the whole request; 0 or less times out immediately
 }
 
-// GetRequest asks for an object.
+// GetRequest is the argument of [Coordinator.Get].
 type GetRequest struct {
 	Key       ring.Key
-	RequestID vclock.RequestID // of a write that GetResult.Did is to tell of; zero: of none
-	Room      Room             // what the object takes from its first copy to the answer; nil: not counted
+	RequestID vclock.RequestID // the write to report on in GetResult.Did, or zero
+	Room      Quota            // limits the object's memory until the response; may be nil
 	Options
 
-	votesOnly bool // the object is not wanted: a large one is neither kept nor repaired
+	votesOnly bool // only the votes matter, so a large object is neither kept nor repaired
 }
 
-// Room is memory that requests share. Its methods do not block.
-type Room interface {
-	Take(bytes int64) bool // false: there is not so much
+// Quota is a memory budget that requests share. Its methods must not block.
+type Quota interface {
+	Take(bytes int64) bool // reserves memory, or returns false if too little is left
+	// Give releases memory that Take has reserved.
 	Give(bytes int64)
 }
 
-// GetResult answers a get. A missing object and a deleted one are answers, not errors.
+// GetResult is the result of [Coordinator.Get]. A missing or deleted object is a normal result and
+// not an error.
 type GetResult struct {
-	Object  vclock.Object // merged from the replicas that answered; shared, read-only
-	Did     bool          // a replica whose copy is in Object knows the request's write: it holds its value, or remembers that it was replaced
+	Object vclock.Object // the merge of the replicas' objects; shared and read-only
+	// Did reports whether the write in GetRequest.RequestID has been applied to Object. That is the
+	// case if a merged replica has the write's value or remembers that the value was replaced.
+	Did     bool
 	Receipt Receipt
 }
 
-// PutRequest writes a value or, with Deleted, a tombstone.
+// PutRequest is the argument of [Coordinator.Put]. It writes a value, or a tombstone if Deleted is
+// set.
 type PutRequest struct {
 	Key         ring.Key
-	Context     vclock.Clock     // what the client had read; nil for a blind write
-	RequestID   vclock.RequestID // a retry with the same id is the same write; zero: nobody will repeat it
-	Attempt     int              // how often the client sends it, this time included; 0: nobody knows
+	Context     vclock.Clock     // the clock that the client has read, or nil for a blind write
+	RequestID   vclock.RequestID // identifies retries of this write; zero if it will not be retried
+	Attempt     int              // 1 for the client's first attempt, and so on; 0 if unknown
 	Deleted     bool
 	ContentType string
 	Meta        []vclock.Pair
 	Value       []byte
-	Expiry      int64 // unix milliseconds; 0 never
-	ReturnBody  bool  // PutResult.Object is wanted, also when the write was forwarded
+	Expiry      int64 // in Unix milliseconds, or 0 for no expiry
+	ReturnBody  bool  // return PutResult.Object even if the put is forwarded
 	Options
 }
 
-// PutResult answers a put.
+// PutResult is the result of [Coordinator.Put].
 type PutResult struct {
-	Object  vclock.Object // the object after the write; always set when coordinated here, else with ReturnBody; shared, read-only
+	// Object is the object after the write. It is shared and must not be modified. For a forwarded
+	// put, it is set only with ReturnBody.
+	Object  vclock.Object
 	Receipt Receipt
 }
 
-// DeleteRequest deletes an object. Without HasContext the object is read first (with R and
-// PR) and the tombstone is written with the clock just read.
+// DeleteRequest is the argument of [Coordinator.Delete]. Unless HasContext is set, the coordinator
+// first reads the object with R and PR, and uses its clock as the context.
 type DeleteRequest struct {
 	Key        ring.Key
 	Context    vclock.Clock
 	HasContext bool
 	RequestID  vclock.RequestID
-	Attempt    int  // as in PutRequest
-	Room       Room // as in GetRequest, for the read
+	Attempt    int   // as in PutRequest
+	Room       Quota // as in GetRequest, for the read
 	Options
 }
 
-// DeleteResult answers a delete. NotFound: nothing live was there, nothing was written;
-// Object is what was read then.
+// DeleteResult is the result of [Coordinator.Delete]. NotFound means that the key had no live
+// value, so nothing was written. Object is then the object that was read.
 type DeleteResult struct {
 	NotFound bool
 	Object   vclock.Object
 	Receipt  Receipt
 }
 
-// Receipt says what was really met by the time of the answer.
+// Receipt reports how many replicas had taken part in a request when it responded.
 //
-// For example, a write of three owners was acknowledged by n1, and by n4 which keeps a hint for n2.
-// Both have synced it: Replicas 2, Primaries 1, Fallbacks 1, Durable 2, N 3.
+// For example, a write with three owners was acknowledged by n1, and by n4 as a fallback for n2.
+// Both have fsynced it. The receipt is Replicas 2, Primaries 1, Fallbacks 1, Durable 2 and N 3.
 type Receipt struct {
-	Replicas  int    // distinct nodes that answered in time with what was asked
-	Primaries int    // of them owners of the key
-	Fallbacks int    // of them nodes that stood in for an owner
-	Durable   int    // of them that had the write fsynced; 0 for reads
-	N         int    // effective N
-	Ring      uint64 // ring version of the request
-	Lossy     bool   // the bucket shows one value and drops concurrent ones
+	Replicas  int    // distinct nodes that replied successfully before the response
+	Primaries int    // the replicas that are owners of the key
+	Fallbacks int    // the replicas that are fallback nodes
+	Durable   int    // the replicas that fsynced the write; 0 for reads
+	N         int    // the effective N, which is the number of owners
+	Ring      uint64 // the ring version that the request used
+	Lossy     bool   // the bucket uses last write wins
 }
 
-// Target names the key of one replica operation.
+// Target identifies the object that a replica operation addresses.
 //
-// With For set to n2's uuid, a question to n4 is about what n4 keeps for n2, and not about n4's own
-// copy.
+// For example, if For is the UUID of n2, a call to n4 addresses the hint that n4 stores for n2.
 type Target struct {
 	Name      string // canonical name of the key (ring.Key.Name)
 	Partition uint16
-	N         int    // owners of the key's bucket
+	N         int    // the n_val of the key's bucket
 	Ring      uint64 // the coordinator's ring version
-	For       string // uuid of the owner that the asked node stands in for; "": it is asked as an owner
+	For       string // UUID of the owner if the replica acts as its fallback, otherwise empty
 }
 
-// Replica is one node of a preference list, this one or a peer; the coordinator cannot tell
-// them apart. Every method returns at once; its Done is called exactly once, from any
-// goroutine or inline, also when the budget ran out, and must not block. Read and Merge may
-// be repeated without harm; a Forward may be repeated with the same request id.
+// Replica is the coordinator's interface to one member of a preference list, which may be this node
+// or a peer. Read and Merge are idempotent, and Forward may be retried with the same request id.
 //
-// Inline means that Done may run before the method has returned: the caller must hold no lock that
-// its Done takes.
+// No method blocks. Each method calls the operation's Done exactly once, even if the operation
+// exceeds its timeout, which is called Budget. Done must not block. It may run on any goroutine, or
+// before the method returns, so the caller must not hold a lock that Done takes.
 type Replica interface {
 	Read(Read)
 	Merge(Merge)
 	Forward(Forward)
 }
 
-// Circuit is implemented by replicas that know how their peer has answered lately.
-type Circuit interface {
-	Usable() bool    // a call would be made now, rather than fail at once
-	Answering() bool // the peer has answered lately, as far as it was asked
-	// Quiet returns for how long nothing at all has come from the peer. One that is well and has
-	// something to answer says so ten times a second, also if its disk is busy.
+// PeerHealth is implemented by a remote Replica that tracks whether its peer is responding.
+type PeerHealth interface {
+	// Usable reports whether a call would be sent now, instead of being rejected by the circuit
+	// breaker.
+	Usable() bool
+	// Answering reports whether the peer is responsive, as far as recent calls show.
+	Answering() bool
+	// Quiet returns the time since anything arrived from the peer. A healthy peer with requests in
+	// progress sends a sign of life ten times per second, even if its disk is busy.
 	Quiet() time.Duration
-	// Behind reports whether the peer is alive and has so much to do that what is sent to it now
-	// may soon be refused.
+	// Behind reports whether the peer is overloaded: it shows signs of life, but has so many calls
+	// in flight that it may soon refuse new ones.
 	Behind() bool
 }
 
-// keepsWaiting is 0 for a replica that answers soon, as far as is known, 1 for one that has much to do, and 2
-// for one that has not answered lately.
-func keepsWaiting(r Replica) int {
-	switch r, ok := r.(Circuit); {
+// healthRank returns 0 for a replica that is healthy or whose health is unknown, 1 for an
+// overloaded replica, and 2 for an unresponsive replica.
+func healthRank(r Replica) int {
+	switch r, ok := r.(PeerHealth); {
 	case ok && !r.Answering():
 		return 2
 	case ok && r.Behind():
@@ -164,30 +179,32 @@ func keepsWaiting(r Replica) int {
 	return 0
 }
 
-// Read asks a replica for its copy, or for the digest of it only. A node that stands in for
-// an owner (Target.For) answers the merge of the hints that it holds for any of Owners.
+// Read requests a replica's object, or only its digest if Digest is set. A fallback node (see
+// Target.For) returns the merge of the hints that it stores for any of Owners.
 type Read struct {
 	Target
-	Owners []string // uuids of the key's owners, with For only; every node knows them by its ring: see [View.Owners]
+	// Owners holds the UUIDs of the key's owners, and is set only with For. It is not sent to
+	// peers, which derive it from their ring. See [View.Owners].
+	Owners []string
 	Digest bool
-	Did    vclock.RequestID // a write that ReadReply.Did is to tell of; zero: of none
+	Did    vclock.RequestID // the write to report on in ReadReply.Did, or zero
 	Budget time.Duration
 	Done   func(ReadReply)
 }
 
-// ReadReply is a replica's copy: with Read.Digest only Missing, Digest and Did are set. These
-// are set in both forms.
+// ReadReply is a replica's reply to a Read. Missing, Did and Digest are always set, and Object is
+// set unless the read requested only the digest.
 type ReadReply struct {
 	Object  vclock.Object
 	Missing bool
-	Did     bool // see [GetResult]
+	Did     bool // whether the write in Read.Did has been applied; see [GetResult]
 	Digest  uint64
 	Err     error
 }
 
-// Merge hands a whole object to a replica, which merges it into its copy, or, standing in for
-// an owner, into the hint that it holds for it. Object and Encoded are the same object; both
-// are shared and read-only.
+// Merge sends a full object to a replica, which merges it into its own object. A fallback node (see
+// Target.For) merges it into its hint for the owner instead. Encoded is the encoding of Object.
+// Both are shared and must not be modified.
 type Merge struct {
 	Target
 	Object  vclock.Object
@@ -196,37 +213,38 @@ type Merge struct {
 	Done    func(WriteReply)
 }
 
-// WriteReply says that a replica has the object in its store (Err nil) and whether it is
-// fsynced there.
+// WriteReply is a replica's reply to a Merge or a Mint. If Err is nil, the replica has stored the
+// object, and Durable reports whether it has also fsynced it.
 type WriteReply struct {
 	Durable bool
 	Err     error
 }
 
-// Forward asks another node to coordinate a client's put. It never forwards again.
+// Forward asks another node to coordinate a client's put. That node never forwards the put again.
 type Forward struct {
 	Request PutRequest
 	Ring    uint64 // the sender's ring version
-	StandIn bool   // a node that owns no replica of the key may mint in place of an owner
+	StandIn bool   // the receiver may coordinate the put as a fallback node
 	Budget  time.Duration
 	Done    func(PutResult, error)
 }
 
-// Local is this node's own replica, the only place where a dot can be minted.
+// Local is this node's replica. Only the local replica can assign the dot of a new write.
 type Local interface {
 	Replica
-	// Mint applies the client's write to the local copy. Minted is called with the object
-	// after the write before it is durable here (so that it can be sent to the other
-	// replicas meanwhile), Done when it is or failed. Without a call of Minted, Done
-	// carries an error. Neither may block. The object is shared and read-only.
+	// Mint assigns a dot to a client's write and applies the write to the local object. It calls
+	// Minted with the resulting object before the write is durable, so that replication can overlap
+	// with the local sync. It calls Done when the write is durable or has failed. If Minted was not
+	// called, Done has an error. Neither callback may block. The object is shared and must not be
+	// modified.
 	Mint(Mint)
 }
 
-// Mint is one client write at the local replica, to its own copy or, with Target.For, to the
-// hint that it holds for that owner. A write whose id is known already mints
-// nothing: Minted and Done get the object as it is.
+// Mint is a client's write that the local replica applies to its own object, or to its hint for the
+// owner in Target.For. If the replica already knows the write's request id, it assigns no new dot,
+// and Minted and Done receive the current object.
 //
-//	n1's store    ── Minted ──────── sync ──────── Done
+//	local store    ── Minted ──────── sync ──────── Done
 //	other owners        └─ Merge ─── sync ─── Done
 type Mint struct {
 	Target
@@ -235,18 +253,17 @@ type Mint struct {
 	Done   func(vclock.Object, WriteReply)
 }
 
-// View is what one request sees of the cluster, and through whom it reaches the members. It is immutable.
+// View is an immutable snapshot of the cluster, together with a Replica for each member.
 type View struct {
 	cluster.View
 	Local    Local     // this node's replica
-	Replicas []Replica // by member; Replicas[Self] is Local
+	Replicas []Replica // indexed by member; Replicas[Self] is Local
 }
 
-// Owners returns the uuids of the owners of a target, nearest first. The slice is the
-// caller's.
+// Owners returns the UUIDs of the target's owners in preference order. The caller owns the slice.
 func (v *View) Owners(t Target) []string { return OwnersOf(v.Ring, t) }
 
-// OwnersOf is [View.Owners] for another ring than that of a view.
+// OwnersOf is like [View.Owners], but uses the given ring.
 func OwnersOf(r *ring.Ring, t Target) []string {
 	list := r.Owners(t.Partition, t.N)
 	uuids := make([]string, len(list))

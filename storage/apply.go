@@ -151,7 +151,7 @@ func (s *Store) applyPut(b *batch, r *batchRecord, o *op) {
 // isRetry reports whether the put o has already been applied to object. That is the case if its
 // value is a current sibling or is known to have been replaced.
 func (s *Store) isRetry(object vclock.Object, o *op) bool {
-	return s.Did(o.key, o.write.RequestID, object) || s.recentWrites.wasReplaced(o.key, &o.write, object)
+	return s.Applied(o.key, o.write.RequestID, object) || s.recentWrites.wasReplaced(o.key, &o.write, object)
 }
 
 // rememberReplacedWrites records the request ids of those siblings that are absent from the current

@@ -93,12 +93,12 @@ func (r *idempotencyKeys) wasReplaced(k Key, id vclock.RequestID, o vclock.Objec
 	return ok && o.Clock.Covers(dot)
 }
 
-// Did reports whether the write with this request id has been applied to o, the object that was
+// Applied reports whether the write with this request id has been applied to o, the object that was
 // read under k. That is the case if its value is a current sibling or is known to have been
 // replaced. The object remembers its latest writes. In addition, the store remembers the last
-// 32,000 to 64,000 writes with an idempotency key that were replaced since Open. Did does not
+// 32,000 to 64,000 writes with an idempotency key that were replaced since Open. Applied does not
 // block.
-func (s *Store) Did(k Key, id vclock.RequestID, o vclock.Object) bool {
+func (s *Store) Applied(k Key, id vclock.RequestID, o vclock.Object) bool {
 	return o.HasRequest(id) || o.Replaced(id) || s.idempotencyKeys.wasReplaced(k, id, o)
 }
 

@@ -41,7 +41,7 @@ func TestReplacedWritesAreRemembered(t *testing.T) {
 		for _, o := range how.after {
 			mustMerge(t, s, k, o)
 		}
-		if got := s.Did(k, id, second); got != how.want {
+		if got := s.Applied(k, id, second); got != how.want {
 			t.Errorf("%s: known %v", name, got)
 		}
 		if how.want {
@@ -79,8 +79,8 @@ func TestDid(t *testing.T) {
 	s := mustOpen(t, smallConfig(t.TempDir()))
 	k, id := key("k"), vclock.RequestID{2: 7}.Lasting()
 	first := mustPut(t, s, k, vclock.Write{RequestID: id, Value: []byte("one")})
-	if !s.Did(k, id, first) || s.Did(k, vclock.RequestID{2: 8}.Lasting(), first) ||
-		s.Did(k, vclock.RequestID{}, first) {
+	if !s.Applied(k, id, first) || s.Applied(k, vclock.RequestID{2: 8}.Lasting(), first) ||
+		s.Applied(k, vclock.RequestID{}, first) {
 		t.Error("a sibling was not found, or found under another id")
 	}
 	mustPut(t, s, k, blindWrite("beside"))
@@ -90,24 +90,24 @@ func TestDid(t *testing.T) {
 	}
 	second := mustPut(t, s, k, vclock.Write{Context: first.Clock, RequestID: vclock.RequestID{9}, Value: []byte("two")})
 	third := mustPut(t, s, k, vclock.Write{Context: second.Clock, Value: []byte("three")})
-	if !s.Did(k, id, third) || !s.Did(k, vclock.RequestID{9}, third) {
+	if !s.Applied(k, id, third) || !s.Applied(k, vclock.RequestID{9}, third) {
 		t.Error("a replaced write was not recognized")
 	}
 	third.Clock = slices.DeleteFunc(slices.Clone(third.Clock), vclock.Dot.IsMark) // Simulate many later writes.
-	if !s.Did(k, id, third) || s.Did(k, vclock.RequestID{9}, third) {
+	if !s.Applied(k, id, third) || s.Applied(k, vclock.RequestID{9}, third) {
 		t.Error("other ids than the lasting ones are remembered")
 	}
-	if s.Did(key("other"), id, third) || s.Did(hint("owner", k.Name), id, third) {
+	if s.Applied(key("other"), id, third) || s.Applied(hint("owner", k.Name), id, third) {
 		t.Error("known under another key")
 	}
-	if s.Did(k, id, vclock.Object{}) {
+	if s.Applied(k, id, vclock.Object{}) {
 		t.Error("known to an object that lacks it")
 	}
 	// Once a hint is dropped, its writes no longer count as applied.
 	kept := hint("owner", k.Name)
 	mustMerge(t, s, kept, first)
 	mustMerge(t, s, kept, third)
-	if !s.Did(kept, id, third) {
+	if !s.Applied(kept, id, third) {
 		t.Error("unknown to the hint")
 	}
 	mustDrop(t, s, kept, third.Digest(), true)
@@ -134,7 +134,7 @@ func TestDidAfterFailedCommit(t *testing.T) {
 		Value: []byte("two")}); !errors.Is(err, ErrFenced) {
 		t.Fatal(err)
 	}
-	if o, err := s.Get(k); err != nil || s.Did(k, other, o) || !s.Did(k, id, o) {
+	if o, err := s.Get(k); err != nil || s.Applied(k, other, o) || !s.Applied(k, id, o) {
 		t.Errorf("%q, %v: not as before", values(o), err)
 	}
 }
@@ -152,7 +152,7 @@ func TestDidWhileWritten(t *testing.T) {
 				case <-stop:
 					return
 				default:
-					s.Did(k, vclock.RequestID{15: i}.Lasting(), vclock.Object{})
+					s.Applied(k, vclock.RequestID{15: i}.Lasting(), vclock.Object{})
 				}
 			}
 		})

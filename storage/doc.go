@@ -38,7 +38,7 @@
 //   - A record is removed only by a Drop with the digest of its current object, so a concurrent
 //     write is never dropped.
 //   - A put that is retried with the same request id gets no new dot and returns the stored object,
-//     as long as the store remembers the id. See [Store.Did].
+//     as long as the store remembers the id. See [Store.Applied].
 //   - Every record has a checksum. Get returns ErrCorrupt instead of a corrupt record.
 //   - When the disk fails or hangs, the store fails: writes return ErrFenced with the cause until
 //     the process restarts. Reads continue.

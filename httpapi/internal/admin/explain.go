@@ -42,7 +42,7 @@ type outlookView struct {
 	MayMiss  []string `json:"may_miss,omitempty"` // vtags of values that too few owners have for a read to be sure of them
 }
 
-func outlook(o quorum.Outlook, members []ring.Member) outlookView {
+func outlook(o quorum.DryRun, members []ring.Member) outlookView {
 	v := outlookView{OK: o.OK, Perhaps: o.Perhaps, Asked: []string{}, StandIns: []string{}, Level: o.Level, Got: o.Got, Want: o.Want}
 	for _, m := range o.Asked {
 		v.Asked = append(v.Asked, members[m].Name)
@@ -104,7 +104,7 @@ func (g *Group) getExplain(c *web.Context, r *http.Request) *web.Error {
 	}
 	n := options.N
 	copies, err := g.cfg.Coordinator.Explain(r.Context(), key, n)
-	var read, write quorum.Outlook
+	var read, write quorum.DryRun
 	if err == nil {
 		read, write, err = g.cfg.Coordinator.Outlook(key, options, options, copies)
 	}
@@ -130,7 +130,7 @@ func (g *Group) getExplain(c *web.Context, r *http.Request) *web.Error {
 	return nil
 }
 
-func owner(m ring.Member, alive bool, c quorum.Copy) ownerView {
+func owner(m ring.Member, alive bool, c quorum.OwnerReplica) ownerView {
 	v := ownerView{Name: m.Name, UUID: m.UUID, Alive: alive}
 	if c.Err != nil {
 		v.Error = c.Err.Error()

@@ -18,8 +18,8 @@ import (
 // Coordinator inspects replicas for /cluster/explain and /cluster/latencies. httpapi.Coordinator
 // documents the methods.
 type Coordinator interface {
-	Explain(ctx context.Context, key ring.Key, n int) ([]quorum.Copy, error)
-	Outlook(key ring.Key, read, write quorum.Options, replicas []quorum.Copy) (r, w quorum.Outlook, err error)
+	Explain(ctx context.Context, key ring.Key, n int) ([]quorum.OwnerReplica, error)
+	Outlook(key ring.Key, read, write quorum.Options, replicas []quorum.OwnerReplica) (r, w quorum.DryRun, err error)
 	Latencies() quorum.Latencies
 }
 

@@ -316,7 +316,7 @@ func (d *drop) deleteWithRetries(ctx context.Context, name string) (kept bool, e
 		kept, err := d.deleteIfOld(ctx, key, isRetry)
 		// An exhausted memory budget is no failure, because the other workers will release their
 		// memory.
-		if !errors.Is(err, quorum.ErrNoRoom) {
+		if !errors.Is(err, quorum.ErrQuotaExceeded) {
 			isRetry = true
 			if !ownerIsBusy(err) || time.Since(start) >= dropBusyTimeout {
 				failures++

@@ -18,7 +18,7 @@ type outOfMemoryCoordinator struct {
 
 func (c *outOfMemoryCoordinator) Get(context.Context, quorum.GetRequest) (quorum.GetResult, error) {
 	if c.reads++; c.reads <= 2*dropAttempts {
-		return quorum.GetResult{}, quorum.ErrNoRoom
+		return quorum.GetResult{}, quorum.ErrQuotaExceeded
 	}
 	return quorum.GetResult{}, nil
 }

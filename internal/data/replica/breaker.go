@@ -12,25 +12,29 @@ import (
 	"cartwheel/internal/cluster/transport"
 )
 
-// BreakerConfig says when a peer counts as silent. A zero field means its default.
+// BreakerConfig configures when a [Breaker] treats its peer as unresponsive. Zero fields take their
+// defaults.
 type BreakerConfig struct {
-	// Patience is how long a peer with calls under way may be silent. Bytes on their way to the
-	// peer add the time that they take at slowLink. Default 1 s: less than gossip and transport
-	// need to notice silence.
+	// Patience is the timeout after which a peer with calls in flight is unresponsive if nothing
+	// has arrived from it. The timeout is extended by the time that the pending request bytes need
+	// on a slow link. The default is 1 s, which is less than gossip and the transport need to
+	// detect a failure.
 	Patience time.Duration
-	// Failures is how many calls must be unanswered then. Default 5.
+	// Failures is the number of calls that must have had no response before the breaker opens. The
+	// default is 5.
 	Failures int
-	// Pause is how long the peer then gets no call, before one call tries it. Default 1 s.
+	// Pause is how long an open breaker rejects all calls before it lets one call probe the peer.
+	// The default is 1 s.
 	Pause time.Duration
-	// MaxBytes bounds the unanswered requests to the peer, so that a silent peer cannot hold the
-	// node's memory. Further ones are refused as Busy; a single one may have any size. Default 64
-	// MiB.
+	// MaxBytes limits the total size of the requests in flight to the peer, so that an unresponsive
+	// peer cannot exhaust this node's memory. Further calls fail with [quorum.Busy]. A request that
+	// is alone may have any size. The default is 64 MiB.
 	MaxBytes int64
-	// Logger gets the breaker's changes. Discards by default.
+	// Logger records when the breaker opens and closes. The default discards the messages.
 	Logger *slog.Logger
 }
 
-// WithDefaults returns c with the default in each field that is zero.
+// WithDefaults returns c with each zero field set to its default.
 func (c BreakerConfig) WithDefaults() BreakerConfig {
 	c.Patience = cmp.Or(c.Patience, time.Second)
 	c.Failures = cmp.Or(c.Failures, 5)
@@ -43,90 +47,97 @@ func (c BreakerConfig) WithDefaults() BreakerConfig {
 }
 
 const (
-	// slowLink is the least speed of a healthy connection to a peer, in bytes per second.
-	slowLink = 8 << 20
-	// looksPerPatience is how often in Patience the breaker checks the peer. So it notices silence
-	// at most a quarter of Patience late.
-	looksPerPatience = 4
-	// hangPatience is how many times longer a peer may answer no call while it shows that it is
-	// alive: its disk may be busy for seconds, or hang for ever.
-	hangPatience = 10
-	// maxBehind is how many unanswered calls make a peer count as behind. The coordinator then leaves the peer
-	// out of a put, or refuses the put if its levels need the peer. It is half of what the transport accepts.
-	maxBehind = 2048
+	// minLinkSpeed is the lowest throughput that a healthy connection is assumed to have, in bytes
+	// per second.
+	minLinkSpeed = 8 << 20
+	// checksPerTimeout is how often the breaker checks the peer within BreakerConfig.Patience. The
+	// breaker therefore detects a failure at most a quarter of that timeout late.
+	checksPerTimeout = 4
+	// hangTimeoutFactor multiplies the timeout for a peer that shows signs of life but responds to
+	// no call. Such a peer's disk may be hung, but it may also just be busy for a few seconds.
+	hangTimeoutFactor = 10
+	// overloadCalls is the number of calls in flight at which a peer counts as overloaded. The
+	// coordinator then skips the peer in puts, or rejects a put whose quorum needs the peer. The
+	// value is half of what the transport accepts.
+	overloadCalls = 2048
 )
 
-// A Breaker stops calls to a peer that has gone silent, as each of them would wait for its whole
-// budget. It also bounds the memory of unanswered calls. There is one per peer, which stays when
-// the peer's address changes. It is safe for concurrent use, has no goroutine and needs no closing.
+// A Breaker is the circuit breaker for one peer. It rejects calls to an unresponsive peer, because
+// each of them would wait for its full timeout. It also limits the memory of the calls in flight. A
+// peer keeps its Breaker when its address changes. A Breaker is safe for concurrent use, has no
+// goroutine, and does not need to be closed.
 //
-// It judges by silence, not by how long a call takes: a busy peer answers late, but is alive.
+// The breaker reacts to the absence of any traffic and not to latency, because a busy peer responds
+// late but is still working. It has the usual three states:
 //
-//   - closed: every call is made. The breaker opens when the peer was silent for Patience while
-//     calls wait.
-//   - open: calls fail at once, for Pause.
-//   - half-open: one call at a time is made. Any answer closes the breaker, also a refusal or a
-//     late answer.
+//   - Closed: all calls are sent. The breaker opens when calls are in flight and nothing has arrived
+//     from the peer for BreakerConfig.Patience.
+//   - Open: calls fail immediately for BreakerConfig.Pause.
+//   - Half-open: one call at a time probes the peer. Any response closes the breaker, even a refusal
+//     or a late response.
 //
-// A peer whose disk hangs still shows that it is alive, and may answer reads from memory. So there
-// is a lane for reads and one for writes, and a lane opens after hangPatience even if the peer is
-// alive.
+// A peer whose disk is hung still shows signs of life, and may serve reads from memory. Reads and
+// writes therefore have separate states, which are called lanes. A lane without responses opens
+// after hangTimeoutFactor times the timeout, even if the peer shows signs of life.
 //
-// Example, with the defaults: n2 is stopped while five writes to it wait.
+// For example, with the defaults, n2 is paused while five writes to it are in flight:
 //
-//	0 s      nothing comes from n2 any more
-//	1 s      the lane for writes opens: further writes fail at once and go to fallbacks
-//	2 s      one write is let through
-//	3 s      it was not answered: another pause, and the next try a second later
+//	0 s   nothing arrives from n2 any more
+//	1 s   the write lane opens, so further writes fail immediately and go to fallback nodes
+//	2 s   one write probes n2
+//	3 s   the probe has had no response, so the next probe follows a second later
 //
-// When n2 runs again and answers any of these calls, the lane closes.
+// The lane closes when n2 resumes and responds to any of these calls.
 type Breaker struct {
-	cfg    BreakerConfig
-	closed atomic.Bool
-	behind atomic.Bool // half of the allowed calls or bytes are unanswered
+	cfg        BreakerConfig
+	closed     atomic.Bool
+	overloaded atomic.Bool // half of the allowed calls or bytes are in flight
 
 	opened, failedFast, full atomic.Uint64
 
-	mu           sync.Mutex
-	quiet        func() time.Duration // returns how long the peer has been silent
-	silentChecks int                  // checks in a row that found the peer silent
-	lanes        [lanes]lane
-	armed        bool  // a timer will call check
-	calls        int   // unanswered calls
-	bytes        int64 // of their requests
+	mu         sync.Mutex
+	idleTime   func() time.Duration // returns the time since anything arrived from the peer
+	idleChecks int                  // consecutive checks at which nothing had arrived
+	lanes      [numLanes]lane
+	timerArmed bool  // a timer will call checkPeer
+	calls      int   // number of calls in flight
+	bytes      int64 // total request size of the calls in flight
 
-	loggedClosed atomic.Bool // whether the last log entry said that the breaker is closed
+	loggedClosed atomic.Bool // whether the last log message reported the breaker as closed
 }
 
-// The lanes of a Breaker.
+// These constants index Breaker.lanes.
 const (
-	reads = iota
-	writes
-	lanes
+	readLane = iota
+	writeLane
+	numLanes
 )
 
-// lane has the state of the reads, or of the writes. Time is counted in checks, not by the clock:
-// if this process does not run for a while, it makes no checks either, and the peer is not blamed.
+// lane is the breaker's state for either reads or writes. It measures time in checks instead of
+// reading the clock. If this process is paused, no checks run either, so the peer is not blamed for
+// the pause.
 type lane struct {
-	unanswered   int  // calls since the last answer
-	heard        bool // since the last check an answer came, or there was a time without calls
-	silentChecks int  // checks in a row that found heard unset
-	open         bool
-	trying       bool      // a call is trying the peer although the lane is open
-	next         time.Time // when the next such call may be made
+	callsSinceResponse int // number of calls since the last response
+	// responsive is set if, since the last check, a response has arrived or no call was waiting for
+	// a while.
+	responsive    bool
+	stalledChecks int // consecutive checks that found responsive unset
+	open          bool
+	probing       bool      // a call is probing the peer while the lane is open
+	nextProbeAt   time.Time // the earliest time for the next probe
 }
 
-// BreakerStats counts what a breaker has done since NewBreaker, and has its present state.
+// BreakerStats holds a breaker's current state and its counters since NewBreaker.
 type BreakerStats struct {
 	State      string // "closed", "half-open" or "open"
-	Opened     uint64 // changes from closed to open
-	FailedFast uint64 // calls that were not made, as the breaker was not closed
-	Full       uint64 // calls refused for MaxBytes
-	Calls      int    // unanswered now
-	Bytes      int64  // of their requests
+	Opened     uint64 // transitions from closed to open
+	FailedFast uint64 // calls rejected because the breaker was open or half-open
+	Full       uint64 // calls rejected because of MaxBytes
+	Calls      int    // number of calls in flight
+	Bytes      int64  // total request size of the calls in flight
 }
 
-// NewBreaker returns the breaker of one peer.
+// NewBreaker returns a closed breaker for one peer.
 func NewBreaker(cfg BreakerConfig) *Breaker {
 	b := &Breaker{cfg: cfg.WithDefaults()}
 	b.closed.Store(true)
@@ -134,10 +145,10 @@ func NewBreaker(cfg BreakerConfig) *Breaker {
 	return b
 }
 
-// setQuiet sets the function that returns how long the peer has been silent.
-func (b *Breaker) setQuiet(quiet func() time.Duration) {
+// setIdleTimeFunc sets the function that returns the time since anything arrived from the peer.
+func (b *Breaker) setIdleTimeFunc(idleTime func() time.Duration) {
 	b.mu.Lock()
-	b.quiet = quiet
+	b.idleTime = idleTime
 	b.mu.Unlock()
 }
 
@@ -147,10 +158,10 @@ func (b *Breaker) State() string {
 	defer b.mu.Unlock()
 	state := "closed"
 	for i := range b.lanes {
-		// The worse lane decides.
+		// Report the state of the worse lane.
 		switch l := &b.lanes[i]; {
 		case !l.open:
-		case !l.trying && time.Now().Before(l.next):
+		case !l.probing && time.Now().Before(l.nextProbeAt):
 			return "open"
 		default:
 			state = "half-open"
@@ -159,17 +170,17 @@ func (b *Breaker) State() string {
 	return state
 }
 
-// usable reports whether both a read and a write would be let through now.
-func (b *Breaker) usable() bool {
+// allowsCalls reports whether the breaker would currently allow both a read and a write.
+func (b *Breaker) allowsCalls() bool {
 	if b.closed.Load() {
 		return true
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.lanes[reads].admits() && b.lanes[writes].admits()
+	return b.lanes[readLane].allowsCall() && b.lanes[writeLane].allowsCall()
 }
 
-// Stats returns the counters. They are read one by one.
+// Stats returns the breaker's statistics. The fields are not an atomic snapshot.
 func (b *Breaker) Stats() BreakerStats {
 	s := BreakerStats{State: b.State(), Opened: b.opened.Load(), FailedFast: b.failedFast.Load(), Full: b.full.Load()}
 	b.mu.Lock()
@@ -178,13 +189,13 @@ func (b *Breaker) Stats() BreakerStats {
 	return s
 }
 
-// flight is one call under way.
-type flight struct {
-	breaker *Breaker
-	lane    int
-	size    int64
-	trial   bool // the call tries a silent peer
-	patient bool // the peer itself waits for other nodes before it answers
+// trackedCall is a call in flight that a Breaker has registered.
+type trackedCall struct {
+	breaker   *Breaker
+	lane      int
+	size      int64
+	isProbe   bool // the call probes a peer whose lane is open
+	forwarded bool // the peer waits for other nodes before it responds
 }
 
 var (
@@ -192,134 +203,140 @@ var (
 	errFull = errors.New("too many request bytes are waiting for a response")
 )
 
-// registerCall registers a call with a request of so many bytes, or returns why it must not be made. After
-// a nil error flight.finish must be called once. patient says that the peer itself waits for other nodes
-// before it answers, so its silence proves nothing.
-func (b *Breaker) registerCall(kind, size int, patient bool) (flight, error) {
+// registerCall admits a call whose request has size bytes. It returns errFull or errOpen if the
+// call must not be sent. Otherwise the caller must call trackedCall.finish exactly once. Set
+// forwarded if the peer waits for other nodes before it responds, because a delay then says nothing
+// about the peer's health.
+func (b *Breaker) registerCall(laneIndex, size int, forwarded bool) (trackedCall, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	// A single request may have any size.
+	// A request that is alone may exceed MaxBytes.
 	if b.bytes > 0 && b.bytes+int64(size) > b.cfg.MaxBytes {
 		b.full.Add(1)
-		return flight{}, fmt.Errorf("%w: %d", errFull, b.bytes)
+		return trackedCall{}, fmt.Errorf("%w: %d", errFull, b.bytes)
 	}
-	l := &b.lanes[kind]
-	f := flight{breaker: b, lane: kind, size: int64(size), trial: l.open, patient: patient}
+	l := &b.lanes[laneIndex]
+	f := trackedCall{breaker: b, lane: laneIndex, size: int64(size), isProbe: l.open, forwarded: forwarded}
 	if l.open {
-		if !l.admits() {
+		if !l.allowsCall() {
 			b.failedFast.Add(1)
-			return flight{}, errOpen
+			return trackedCall{}, errOpen
 		}
-		// The trial has its whole Patience, whatever the checks before it have found.
-		l.trying, l.heard = true, true
+		// Setting responsive gives the probe the full timeout, regardless of earlier checks.
+		l.probing, l.responsive = true, true
 	}
-	// A forwarded put waits for other nodes. If it counted, a peer would be blamed for their
-	// silence.
-	if !patient {
-		l.heard = l.heard || l.unanswered == 0 && b.armed // the time before this call is no silence
-		l.unanswered++
+	// Do not count a forwarded put. It waits for other nodes, so the peer would be blamed for their
+	// failures.
+	if !forwarded {
+		// The idle period before this call must not count against the peer.
+		l.responsive = l.responsive || l.callsSinceResponse == 0 && b.timerArmed
+		l.callsSinceResponse++
 	}
-	b.countLocked(1, f.size)
-	// There is a timer only while calls are under way: an idle breaker costs nothing.
-	if !b.armed {
-		b.armed = true
-		time.AfterFunc(b.cfg.Patience/looksPerPatience, b.check)
+	b.addInFlightLocked(1, f.size)
+	// The timer runs only while calls are in flight, so an idle breaker costs nothing.
+	if !b.timerArmed {
+		b.timerArmed = true
+		time.AfterFunc(b.cfg.Patience/checksPerTimeout, b.checkPeer)
 	}
 	return f, nil
 }
 
-// countLocked counts unanswered calls and their bytes.
-func (b *Breaker) countLocked(calls int, bytes int64) {
+// addInFlightLocked adjusts the number and size of the calls in flight, and updates the overloaded
+// flag.
+func (b *Breaker) addInFlightLocked(calls int, bytes int64) {
 	b.calls += calls
 	b.bytes += bytes
-	if behind := b.calls >= maxBehind || b.bytes > b.cfg.MaxBytes/2; behind != b.behind.Load() {
-		b.behind.Store(behind)
+	if overloaded := b.calls >= overloadCalls || b.bytes > b.cfg.MaxBytes/2; overloaded != b.overloaded.Load() {
+		b.overloaded.Store(overloaded)
 	}
 }
 
-// admits reports whether a call may be made.
-func (l *lane) admits() bool { return !l.open || !l.trying && !time.Now().Before(l.next) }
+// allowsCall reports whether the lane is closed, or is ready for the next probe.
+func (l *lane) allowsCall() bool { return !l.open || !l.probing && !time.Now().Before(l.nextProbeAt) }
 
-// check counts the checks in which the peer was silent, and opens lanes. A timer calls it as long as
-// calls are under way.
-func (b *Breaker) check() {
-	interval := b.cfg.Patience / looksPerPatience
+// checkPeer opens each lane whose calls have had no response for too long. A timer calls it
+// periodically while calls are in flight.
+func (b *Breaker) checkPeer() {
+	interval := b.cfg.Patience / checksPerTimeout
 	b.mu.Lock()
-	// quiet takes locks of the transport, so it is called without this one.
-	quiet := b.quiet
+	// idleTime takes the transport's locks, so call it without holding b.mu.
+	idleTime := b.idleTime
 	b.mu.Unlock()
-	alive := quiet() < interval
+	alive := idleTime() < interval
 	b.mu.Lock()
-	// Requests on their way need time, even on a healthy connection.
-	patience := looksPerPatience + int(time.Duration(b.bytes)*(time.Second/slowLink)/interval)
-	if b.silentChecks++; alive {
-		b.silentChecks = 0
+	// Extend the timeout by the time that the pending requests need on a slow but healthy link.
+	timeoutChecks := checksPerTimeout + int(time.Duration(b.bytes)*(time.Second/minLinkSpeed)/interval)
+	if b.idleChecks++; alive {
+		b.idleChecks = 0
 	}
 	for i := range b.lanes {
 		l := &b.lanes[i]
-		// Silence counts only while calls of this kind wait for an answer.
-		if l.silentChecks++; l.heard || b.calls == 0 || l.unanswered == 0 && !l.trying {
-			l.silentChecks, l.heard = 0, false
+		// A check counts against the peer only while calls of this lane are waiting for a response.
+		if l.stalledChecks++; l.responsive || b.calls == 0 || l.callsSinceResponse == 0 && !l.probing {
+			l.stalledChecks, l.responsive = 0, false
 		}
-		// Either nothing at all comes from the peer, or it shows that it is alive but has not
-		// answered this kind of call for much longer: then its disk hangs.
-		silent := l.silentChecks >= patience && b.silentChecks >= looksPerPatience ||
-			l.silentChecks >= hangPatience*patience
-		// An open lane stays open after a silent trial. A closed one opens only when several calls
-		// wait: a single one may just be slow.
-		if silent && (l.trying || !l.open && l.unanswered >= b.cfg.Failures) {
+		// The peer is unresponsive if nothing at all arrives from it. It is also unresponsive if it
+		// shows signs of life but has not responded in this lane for much longer, which indicates a
+		// hung disk.
+		unresponsive := l.stalledChecks >= timeoutChecks && b.idleChecks >= checksPerTimeout ||
+			l.stalledChecks >= hangTimeoutFactor*timeoutChecks
+		// A failed probe keeps the lane open. A closed lane opens only if several calls are
+		// waiting, because a single call may just be slow.
+		if unresponsive && (l.probing || !l.open && l.callsSinceResponse >= b.cfg.Failures) {
 			b.openLocked(l)
 		}
 	}
-	if b.armed = b.calls > 0; b.armed {
-		time.AfterFunc(interval, b.check)
+	if b.timerArmed = b.calls > 0; b.timerArmed {
+		time.AfterFunc(interval, b.checkPeer)
 	}
 	b.mu.Unlock()
 	b.logChange()
 }
 
-// openLocked opens a lane, or keeps it open for another Pause after a failed trial.
+// openLocked opens a lane, or keeps it open for another pause after a failed probe.
 func (b *Breaker) openLocked(l *lane) {
 	if !l.open {
 		b.opened.Add(1)
 	}
-	l.open, l.trying, l.next = true, false, time.Now().Add(b.cfg.Pause)
+	l.open, l.probing, l.nextProbeAt = true, false, time.Now().Add(b.cfg.Pause)
 	b.closed.Store(false)
 }
 
-// finish records the end of a call. err is the transport's error, nil for any answer.
-func (f flight) finish(err error) {
+// finish records the outcome of the call in its breaker. err is the transport's error, so it is nil
+// for any response, including a refusal.
+func (f trackedCall) finish(err error) {
 	b := f.breaker
 	b.mu.Lock()
-	b.countLocked(-1, -f.size)
+	b.addInFlightLocked(-1, -f.size)
 	l := &b.lanes[f.lane]
 	switch {
 	case err == nil:
-		l.unanswered, l.heard = 0, true
-		// Any answer will do, also a late one of a call that was made before the lane opened.
+		l.callsSinceResponse, l.responsive = 0, true
+		// Any response closes the lane, even a late response to a call from before the lane opened.
 		if l.open {
-			l.open, l.trying = false, false
-			b.closed.Store(!b.lanes[reads].open && !b.lanes[writes].open)
+			l.open, l.probing = false, false
+			b.closed.Store(!b.lanes[readLane].open && !b.lanes[writeLane].open)
 		}
 	case errors.Is(err, transport.ErrTimeout):
-		// The call may have had a very short budget, so a timeout proves nothing by itself. It stays
-		// counted as unanswered, and check decides.
+		// A timeout alone proves nothing, because the call's timeout may have been very short. The
+		// call stays in callsSinceResponse, and checkPeer decides.
 	default:
-		// The transport has failed the call at once, for example as the peer is starting. That costs its
-		// callers nothing. If it counted as silence, nodes that start together would begin with open
-		// breakers to each other.
-		if !f.patient {
-			l.unanswered = max(0, l.unanswered-1)
+		// The transport failed the call immediately, for example because the peer is still
+		// starting. Such a failure does not delay the caller, so it is not counted. Otherwise nodes
+		// that start together would begin with open breakers to each other.
+		if !f.forwarded {
+			l.callsSinceResponse = max(0, l.callsSinceResponse-1)
 		}
 	}
-	if f.trial && err != nil {
-		l.trying = false
+	if f.isProbe && err != nil {
+		l.probing = false
 	}
 	b.mu.Unlock()
 	b.logChange()
 }
 
-// logChange logs that the breaker has opened or closed. Half-open still counts as open.
+// logChange logs a message if the breaker has opened or closed since the last message. Half-open
+// counts as open.
 func (b *Breaker) logChange() {
 	closed := b.closed.Load()
 	switch {

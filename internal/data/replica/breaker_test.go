@@ -36,7 +36,7 @@ func (c *caller) Call(_ string, _ transport.Request, done func(transport.Respons
 	case c.err != nil:
 		done(transport.Response{}, c.err)
 	case c.answers:
-		done(transport.Response{Status: refused + transport.Status(quorum.StorageDown), Payload: []byte("no")}, nil)
+		done(transport.Response{Status: statusRefusedBase + transport.Status(quorum.StorageDown), Payload: []byte("no")}, nil)
 	default:
 		c.waiting = append(c.waiting, done)
 	}
@@ -73,8 +73,8 @@ func breakerTest(t *testing.T, cfg BreakerConfig, test func(t *testing.T, p *Rem
 
 func wantState(t *testing.T, b *Breaker, want string) {
 	t.Helper()
-	if got := b.State(); got != want || b.Stats().State != want || b.usable() != (want != "open") {
-		t.Errorf("state %s, usable %v, want %s", got, b.usable(), want)
+	if got := b.State(); got != want || b.Stats().State != want || b.allowsCalls() != (want != "open") {
+		t.Errorf("state %s, usable %v, want %s", got, b.allowsCalls(), want)
 	}
 }
 
@@ -105,7 +105,7 @@ func TestBreakerOpensOnSilence(t *testing.T) {
 			if n := tried(p, c, 5, 10); n != 1 {
 				t.Errorf("%d let through while half open", n)
 			}
-			if b.usable() {
+			if b.allowsCalls() {
 				t.Error("usable with the one call under way")
 			}
 			time.Sleep(1300 * time.Millisecond)
@@ -224,10 +224,10 @@ func TestBreakerOpensOnHangingWrites(t *testing.T) {
 // This process was held up for ten seconds: that nothing came then says nothing about the peer.
 func TestBreakerForgivesItsOwnPause(t *testing.T) {
 	breakerTest(t, BreakerConfig{}, func(t *testing.T, p *Remote, b *Breaker, c *caller) {
-		b.armed = true // as if the timer ran: it comes late, as in a process that was stopped
+		b.timerArmed = true // as if the timer ran: it comes late, as in a process that was stopped
 		tried(p, c, 20, 10)
 		time.Sleep(10 * time.Second)
-		b.check()
+		b.checkPeer()
 		wantState(t, b, "closed")
 		time.Sleep(1001 * time.Millisecond)
 		wantState(t, b, "open")
@@ -328,7 +328,7 @@ func TestBreakerBoundsBytes(t *testing.T) {
 // A peer that lives and has half of what may wait for it is behind; one that is silent is not, it is away.
 func TestBreakerSaysWhoIsBehind(t *testing.T) {
 	breakerTest(t, BreakerConfig{MaxBytes: 1000}, func(t *testing.T, p *Remote, b *Breaker, c *caller) {
-		for size, enough := range map[int]int{100: 6, 0: maxBehind} {
+		for size, enough := range map[int]int{100: 6, 0: overloadCalls} {
 			c.alive = true
 			if tried(p, c, enough-1, size); p.Behind() {
 				t.Errorf("behind with %+v", b.Stats())

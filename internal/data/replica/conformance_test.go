@@ -234,7 +234,7 @@ func TestMint(t *testing.T) {
 		}
 		// Another value under its id is no repetition, and not stored.
 		minted, _, w = mint(vclock.Write{RequestID: id, Value: []byte("b")})
-		if p.reason(w.Err) != quorum.OtherWrite || len(minted) != 0 {
+		if p.reason(w.Err) != quorum.RequestIDReused || len(minted) != 0 {
 			t.Errorf("another value: minted %v, %+v", minted, w)
 		}
 		if got := p.read(p.local, p.target, false); !got.Object.Equal(first) {
@@ -329,15 +329,15 @@ func TestLocalKeepsReaders(t *testing.T) {
 		if n := readers(); n != 1 {
 			t.Errorf("%d goroutines for reads one after the other", n)
 		}
-		for range 10 * maxIdle {
+		for range 10 * maxIdleReaders {
 			read()
 		}
 		close(hang)
 		synctest.Wait()
-		if n := readers(); n != maxIdle {
+		if n := readers(); n != maxIdleReaders {
 			t.Errorf("%d goroutines are left of a burst", n)
 		}
-		if n := answered.Load(); n != 10+10*maxIdle {
+		if n := answered.Load(); n != 10+10*maxIdleReaders {
 			t.Errorf("%d reads are answered", n)
 		}
 	}) // the bubble fails if Close leaves one of them
@@ -364,8 +364,8 @@ func TestTransportErrorsHaveReasons(t *testing.T) {
 		"handler failed": {nil, transport.Response{Status: transport.StatusError, Payload: []byte("x")},
 			quorum.Unreachable},
 		"unknown status": {nil, transport.Response{Status: 9}, quorum.Unreachable},
-		"reason 0":       {nil, transport.Response{Status: refused}, quorum.Unreachable},
-		"reason of the future": {nil, transport.Response{Status: refused + transport.Status(lastReason) + 1},
+		"reason 0":       {nil, transport.Response{Status: statusRefusedBase}, quorum.Unreachable},
+		"reason of the future": {nil, transport.Response{Status: statusRefusedBase + transport.Status(lastReason) + 1},
 			quorum.Unreachable},
 	} {
 		judge := &pair{t: t}

@@ -32,7 +32,8 @@ func (s *Server) Register(server *rpc.Server, tracer *tracing.Tracer, grace *clu
 	// A forwarded put is not timed, because it waits for other nodes and its sender records that time.
 	forward := rpc.Raw(cluster.KindForward, rpc.ServesPartitions).WithAccess(rpc.MembersAnyRing)
 	forward.HandleAsync(server, func(from transport.Peer, req transport.Request, reply func(transport.Response)) {
-		hold := grace.Hold() // the put takes its own hold only later, on another goroutine
+		// The put takes its own hold only later, on another goroutine.
+		hold := grace.Hold()
 		s.ServeTraced(tracer, from, req, func(resp transport.Response) {
 			hold.Release()
 			reply(resp)

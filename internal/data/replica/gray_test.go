@@ -30,8 +30,8 @@ type memStore struct {
 func (s *memStore) CachedDigest(storage.Key) (uint64, bool)     { return 0, false }
 func (s *memStore) GetCached(storage.Key) (vclock.Object, bool) { return vclock.Object{}, false }
 
-// Did knows no write.
-func (s *memStore) Did(storage.Key, vclock.RequestID, vclock.Object) bool { return false }
+// Applied always returns false.
+func (s *memStore) Applied(storage.Key, vclock.RequestID, vclock.Object) bool { return false }
 
 func (s *memStore) Get(k storage.Key) (vclock.Object, error) {
 	s.mu.Lock()

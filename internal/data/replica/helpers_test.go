@@ -34,7 +34,7 @@ func (s fakeStore) GetCached(k storage.Key) (o vclock.Object, ok bool) {
 	}
 	return o, false
 }
-func (s fakeStore) Did(k storage.Key, id vclock.RequestID, o vclock.Object) bool {
+func (s fakeStore) Applied(k storage.Key, id vclock.RequestID, o vclock.Object) bool {
 	return s.did(k, id, o)
 }
 func (s fakeStore) Put(p storage.Put)     { s.put(p) }
@@ -52,8 +52,8 @@ func refusing(err error) fakeStore {
 // fakeCoordinator runs forwarded puts.
 type fakeCoordinator func(context.Context, quorum.PutRequest, bool) (quorum.PutResult, error)
 
-func (c fakeCoordinator) Coordinate(ctx context.Context, r quorum.PutRequest, standIn bool) (quorum.PutResult, error) {
-	return c(ctx, r, standIn)
+func (c fakeCoordinator) Coordinate(ctx context.Context, r quorum.PutRequest, asFallback bool) (quorum.PutResult, error) {
+	return c(ctx, r, asFallback)
 }
 
 // testRing has three members, two owners per key, and version 1.

@@ -93,7 +93,7 @@ func TestUnsureRefusesReads(t *testing.T) {
 			}
 		}, func(t *testing.T, p *pair, r quorum.Replica) {
 			for range 2 {
-				if err := p.read(r, p.target, false).Err; p.reason(err) != quorum.Unsure {
+				if err := p.read(r, p.target, false).Err; p.reason(err) != quorum.Recovering {
 					t.Errorf("%s: %v", name, err)
 				}
 			}

@@ -11,92 +11,99 @@ import (
 	"cartwheel/vclock"
 )
 
-// Store is the node's store: see package storage.
+// Store is the part of [storage.Store] that a replica uses.
 type Store interface {
 	Get(storage.Key) (vclock.Object, error)
-	GetCached(storage.Key) (o vclock.Object, ok bool)  // Get for an object in memory; never blocks
-	CachedDigest(storage.Key) (digest uint64, ok bool) // likewise
+	GetCached(storage.Key) (o vclock.Object, ok bool)  // like Get, but only from memory; never blocks
+	CachedDigest(storage.Key) (digest uint64, ok bool) // only from memory; never blocks
 	Put(storage.Put)
 	Merge(storage.Merge)
-	// Did reports whether the write is part of the object that was read under the key.
-	Did(k storage.Key, id vclock.RequestID, o vclock.Object) bool
+	// Applied reports whether the write with this request id has been applied to o, the object that
+	// was read under k.
+	Applied(k storage.Key, id vclock.RequestID, o vclock.Object) bool
 }
 
-// maxReads bounds the reads under way. Coordinator and transport bound the requests, but when a
-// request has timed out, its read may still wait for a disk that hangs. Further reads are refused
-// as Busy.
+// maxReads limits the number of disk reads in flight. Further reads fail with [quorum.Busy]. The
+// limits of the coordinator and the transport are not enough, because a read may still be blocked
+// on a hung disk after its request has timed out.
 const maxReads = 16384
 
-// maxIdle bounds the goroutines that wait for the next read; their stacks take some 2 MiB. Others
-// end after their read.
-const maxIdle = 256
+// maxIdleReaders limits the number of goroutines that wait for the next read. Their stacks take
+// about 2 MiB in total. Additional goroutines exit after their read.
+const maxIdleReaders = 256
 
-// Local is this node's replica. It is safe for concurrent use; Close waits for its reads. It
-// ignores budgets: a late answer of the store is still of use, and the caller keeps the time.
+// Local is this node's replica. It is safe for concurrent use, and Close waits for its reads. Local
+// ignores the Budget of an operation, because the caller enforces the timeout and a late reply is
+// still useful.
 type Local struct {
-	store   Store
-	durable bool
-	unsure  func(partition uint16) bool
+	store        Store
+	durable      bool
+	isRecovering func(partition uint16) bool
 
-	jobs    chan quorum.Read // hands a read to an idle goroutine
-	readers sync.WaitGroup   // the goroutines that read
+	jobs    chan quorum.Read // passes a read to an idle reader goroutine
+	readers sync.WaitGroup   // the reader goroutines
 
 	mu struct {
 		sync.Mutex
-		count   int // reads under way
-		readers int // goroutines, idle ones included
-		closed  bool
+		inFlight int // number of reads in flight
+		readers  int // number of reader goroutines, including idle ones
+		closed   bool
 	}
-	closed atomic.Bool // set before mu.closed; read without the lock
-	reads  sync.WaitGroup
-	end    sync.Once
+	closed    atomic.Bool // set before mu.closed, and read without the lock
+	reads     sync.WaitGroup
+	closeJobs sync.Once
 }
 
 var _ quorum.Local = (*Local)(nil)
 
-// NewLocal returns the replica over store. durable says whether the store acknowledges writes only
-// after an fsync. unsure reports whether the node may have lost data of a partition; then its own
-// copies there are not read. unsure must be cheap, not block, and be safe for concurrent use.
-func NewLocal(store Store, durable bool, unsure func(partition uint16) bool) *Local {
-	return &Local{store: store, durable: durable, unsure: unsure, jobs: make(chan quorum.Read)}
+// NewLocal returns the replica that is backed by store. durable states whether the store
+// acknowledges writes only after an fsync.
+//
+// isRecovering reports whether the node may have lost data in a partition, in which case the
+// replica refuses to read its own objects there. The function must be cheap, must not block, and
+// must be safe for concurrent use.
+func NewLocal(store Store, durable bool, isRecovering func(partition uint16) bool) *Local {
+	return &Local{store: store, durable: durable, isRecovering: isRecovering, jobs: make(chan quorum.Read)}
 }
 
+// storeKey returns the storage key of a target, which is the key of a hint if t.For is set.
 func storeKey(t quorum.Target) storage.Key {
 	return storage.Key{Partition: t.Partition, Name: t.Name, Hint: t.For}
 }
 
-// errUnsure refuses reads of a partition. Writes go on, as this node keeps what it merges from now
-// on.
-var errUnsure = errors.New("replica: this node is recovering and does not serve reads for the partition until anti-entropy has verified it")
+// errRecovering is the error for reads of a recovering partition. Writes are still accepted,
+// because the node keeps everything that it merges from now on.
+var errRecovering = errors.New("replica: this node is recovering and does not serve reads for the partition until anti-entropy has verified it")
 
-// Read implements [quorum.Replica]. An object in memory is answered before Read returns. Any other
-// read gets a goroutine: a slow disk must hold up neither a coordinator that has other replicas to
-// ask, nor a connection. The goroutines are used again, since growing the stack of a new one costs
-// half as much as the read.
+// Read implements [quorum.Replica]. If the object is cached, Read calls q.Done before it returns.
+// Any other read runs on a reader goroutine, so that a slow disk blocks neither a connection nor a
+// coordinator that has other replicas to contact. The goroutines are reused, because growing the
+// stack of a new goroutine costs half as much as the read.
 func (l *Local) Read(q quorum.Read) {
-	// Hints are never in the cache, and a partition in doubt is not read at all.
-	if q.For == "" && !l.closed.Load() && !l.unsure(q.Partition) {
-		// Asked again, as another read may have found damage meanwhile, and left an older version in memory.
-		if r, ok := l.fromMemory(q); ok && !l.unsure(q.Partition) {
+	// Hints are never cached, and a recovering partition must not be read at all.
+	if q.For == "" && !l.closed.Load() && !l.isRecovering(q.Partition) {
+		// Check isRecovering again. A concurrent read may have found corruption in the meantime,
+		// and may have left an older version in the cache.
+		if r, ok := l.readCached(q); ok && !l.isRecovering(q.Partition) {
 			q.Done(r)
 			return
 		}
 	}
-	if err := l.beginRead(); err != nil {
-		q.Done(quorum.ReadReply{Err: refusal(err)})
+	if err := l.admitRead(); err != nil {
+		q.Done(quorum.ReadReply{Err: toRefusedError(err)})
 		return
 	}
 	select {
 	case l.jobs <- q:
-	default: // no goroutine is idle
+	default: // no reader goroutine is idle
 		l.startReader(q)
 	}
 }
 
-// fromMemory answers a read of an own copy if that needs no disk.
-func (l *Local) fromMemory(q quorum.Read) (quorum.ReadReply, bool) {
+// readCached serves a read from the store's cache. It returns false if the read needs the disk.
+func (l *Local) readCached(q quorum.Read) (quorum.ReadReply, bool) {
 	k := storeKey(q.Target)
-	if q.Digest && !asksDid(q) {
+	if q.Digest && !asksIfApplied(q) {
 		if digest, ok := l.store.CachedDigest(k); ok {
 			return quorum.ReadReply{Digest: digest}, true
 		}
@@ -105,65 +112,70 @@ func (l *Local) fromMemory(q quorum.Read) (quorum.ReadReply, bool) {
 	if !ok {
 		return quorum.ReadReply{}, false
 	}
-	return reply(q, o, l.did(q, k, o)), true
+	return newReadReply(q, o, l.isApplied(q, k, o)), true
 }
 
-// startReader starts a goroutine for q and for later reads.
+// startReader starts a reader goroutine, which serves q and then waits for further reads.
 func (l *Local) startReader(q quorum.Read) {
 	l.mu.Lock()
 	l.mu.readers++
 	l.mu.Unlock()
 	l.readers.Go(func() {
-		l.read(q)
-		for l.endRead() {
-			// Close closes jobs when no read is left.
+		l.readFromStore(q)
+		for l.finishRead() {
+			// Close closes jobs after the last read has finished.
 			q, open := <-l.jobs
 			if !open {
 				return
 			}
-			l.read(q)
+			l.readFromStore(q)
 		}
 	})
 }
 
-// read reads from the store, on one of the readers' goroutines.
-func (l *Local) read(q quorum.Read) {
-	o, did, err := l.get(q)
+// readFromStore serves q from the store and calls q.Done. It may block on the disk, so it runs on a
+// reader goroutine.
+func (l *Local) readFromStore(q quorum.Read) {
+	o, applied, err := l.loadObject(q)
 	if err != nil {
-		q.Done(quorum.ReadReply{Err: refusal(err)})
+		q.Done(quorum.ReadReply{Err: toRefusedError(err)})
 		return
 	}
-	q.Done(reply(q, o, did))
+	q.Done(newReadReply(q, o, applied))
 }
 
-// did returns the answer to Read.Did for an object that was read under k.
-func (l *Local) did(q quorum.Read, k storage.Key, o vclock.Object) bool {
-	return asksDid(q) && l.store.Did(k, q.Did, o)
+// isApplied reports whether the write that q asks about has been applied to o, the object that was
+// read under k. It returns false if q asks about no write.
+func (l *Local) isApplied(q quorum.Read, k storage.Key, o vclock.Object) bool {
+	return asksIfApplied(q) && l.store.Applied(k, q.Did, o)
 }
 
-func reply(q quorum.Read, o vclock.Object, did bool) quorum.ReadReply {
-	a := quorum.ReadReply{Object: o, Missing: o.Missing(), Did: did, Digest: o.Digest()}
-	// The coordinator compares digests first. It asks for the object only if they differ.
+// newReadReply builds the reply to q from the object that was read. It omits the object if q asks
+// only for the digest.
+func newReadReply(q quorum.Read, o vclock.Object, applied bool) quorum.ReadReply {
+	a := quorum.ReadReply{Object: o, Missing: o.Missing(), Did: applied, Digest: o.Digest()}
+	// The coordinator compares digests first, and fetches the object only if they differ.
 	if q.Digest {
 		a.Object = vclock.Object{}
 	}
 	return a
 }
 
-// get returns the node's own copy. When the node stands in for an owner, get merges the hints for
-// all owners of the key: if several are away, the newest write may be in the hint for any of them.
-func (l *Local) get(q quorum.Read) (o vclock.Object, did bool, err error) {
+// loadObject reads the node's own object for q, or returns errRecovering. If the node acts as a
+// fallback, loadObject instead merges the hints for all owners of the key. Several owners may be
+// down, so the latest write may be in the hint for any of them.
+func (l *Local) loadObject(q quorum.Read) (o vclock.Object, applied bool, err error) {
 	if q.For == "" {
-		if l.unsure(q.Partition) {
-			return vclock.Object{}, false, errUnsure
+		if l.isRecovering(q.Partition) {
+			return vclock.Object{}, false, errRecovering
 		}
 		k := storeKey(q.Target)
 		o, err = l.store.Get(k)
-		// Asked again, as this very read may have found the damage.
-		if l.unsure(q.Partition) {
-			return vclock.Object{}, false, errUnsure
+		// Check again, because this very read may have discovered corruption.
+		if l.isRecovering(q.Partition) {
+			return vclock.Object{}, false, errRecovering
 		}
-		return o, l.did(q, k, o), err
+		return o, l.isApplied(q, k, o), err
 	}
 	for _, owner := range q.Owners {
 		k := storage.Key{Partition: q.Partition, Name: q.Name, Hint: owner}
@@ -172,32 +184,34 @@ func (l *Local) get(q quorum.Read) (o vclock.Object, did bool, err error) {
 			return vclock.Object{}, false, err
 		}
 		o, _ = vclock.MergeOrLater(o, hint)
-		did = did || l.did(q, k, hint)
+		applied = applied || l.isApplied(q, k, hint)
 	}
-	return o, did, nil
+	return o, applied, nil
 }
 
-// beginRead counts a read, or refuses it.
-func (l *Local) beginRead() error {
+// admitRead registers a disk read. It fails if the replica is closed or if maxReads reads are in
+// flight.
+func (l *Local) admitRead() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
 	case l.mu.closed:
 		return storage.ErrClosed
-	case l.mu.count == maxReads:
+	case l.mu.inFlight == maxReads:
 		return fmt.Errorf("%w: %d reads are in flight", storage.ErrBusy, maxReads)
 	}
-	l.mu.count++
+	l.mu.inFlight++
 	l.reads.Add(1)
 	return nil
 }
 
-// endRead ends a read. It reports whether the goroutine is to wait for another one.
-func (l *Local) endRead() bool {
+// finishRead unregisters a disk read. It returns true if the calling goroutine should wait for
+// another read, and false if it should exit.
+func (l *Local) finishRead() bool {
 	l.mu.Lock()
-	l.mu.count--
-	// This goroutine is idle now, and counted among them.
-	stay := l.mu.readers-l.mu.count <= maxIdle
+	l.mu.inFlight--
+	// The number of idle goroutines now includes this one.
+	stay := l.mu.readers-l.mu.inFlight <= maxIdleReaders
 	if !stay {
 		l.mu.readers--
 	}
@@ -209,15 +223,16 @@ func (l *Local) endRead() bool {
 // Merge implements [quorum.Replica].
 func (l *Local) Merge(m quorum.Merge) {
 	l.store.Merge(storage.Merge{Key: storeKey(m.Target), Object: m.Object, Done: func(err error) {
-		m.Done(l.reply(err))
+		m.Done(l.newWriteReply(err))
 	}})
 }
 
-// Mint implements [quorum.Local]. If the store knows the request id, it mints nothing and returns
-// the object as it is. If the id belongs to another write, Mint refuses this one.
+// Mint implements [quorum.Local]. If the store already knows the request id, it assigns no new dot
+// and returns the current object.
 //
-// Example of another write: a client sends "a" with id 7 and later "b" with id 7. Without this
-// check the second one would be taken for a retry, and "b" would be acknowledged and lost.
+// Mint refuses the write if its request id was used for a different write. For example, a client
+// sends "a" with id 7 and later "b" with id 7. Without this check, the second write would be
+// treated as a retry, so "b" would be acknowledged but never stored.
 func (l *Local) Mint(m quorum.Mint) {
 	l.store.Put(storage.Put{Key: storeKey(m.Target), Write: m.Write,
 		Minted: func(o vclock.Object) {
@@ -227,47 +242,49 @@ func (l *Local) Mint(m quorum.Mint) {
 		},
 		Done: func(o vclock.Object, err error) {
 			if err == nil && o.Contradicts(&m.Write) {
-				m.Done(o, quorum.WriteReply{Err: errOtherWrite})
+				m.Done(o, quorum.WriteReply{Err: errRequestIDReused})
 				return
 			}
-			m.Done(o, l.reply(err))
+			m.Done(o, l.newWriteReply(err))
 		}})
 }
 
-var errOtherWrite = &quorum.RefusedError{
-	Reason: quorum.OtherWrite, Text: "replica: the request id was already used for a different write to this key",
+var errRequestIDReused = &quorum.RefusedError{
+	Reason: quorum.RequestIDReused, Text: "replica: the request id was already used for a different write to this key",
 }
 
-// Forward implements [quorum.Replica]. A coordinator forwards only because its own replica
-// cannot take the write, so this one refuses.
+// Forward implements [quorum.Replica], and always fails. A coordinator forwards a put only if the
+// local replica cannot take the write.
 func (l *Local) Forward(f quorum.Forward) {
 	f.Done(quorum.PutResult{}, &quorum.RefusedError{
 		Reason: quorum.WrongRing, Text: "replica: a node cannot forward a write to itself",
 	})
 }
 
-// Close refuses further reads and waits for those under way. It may be called again. Writes end
-// when the store is closed.
+// Close rejects further reads and waits for the reads in flight. It may be called more than once.
+// It does not wait for writes, which finish when the store is closed.
 func (l *Local) Close() {
 	l.closed.Store(true)
 	l.mu.Lock()
 	l.mu.closed = true
 	l.mu.Unlock()
-	// Until then a read may still be handed over through jobs.
+	// Wait before closing jobs, because an admitted read may still be sent on that channel.
 	l.reads.Wait()
-	l.end.Do(func() { close(l.jobs) })
+	l.closeJobs.Do(func() { close(l.jobs) })
 	l.readers.Wait()
 }
 
-func (l *Local) reply(err error) quorum.WriteReply {
+// newWriteReply converts the store's result of a write into a reply for the coordinator.
+func (l *Local) newWriteReply(err error) quorum.WriteReply {
 	if err != nil {
-		return quorum.WriteReply{Err: refusal(err)}
+		return quorum.WriteReply{Err: toRefusedError(err)}
 	}
 	return quorum.WriteReply{Durable: l.durable}
 }
 
-// refusal translates an error of the store for the coordinator.
-func refusal(err error) error {
+// toRefusedError converts an error of the store into a [quorum.RefusedError] with the matching
+// reason.
+func toRefusedError(err error) error {
 	reason := quorum.Failed
 	var large *storage.TooLargeError
 	var many *storage.TooManySiblingsError
@@ -284,8 +301,8 @@ func refusal(err error) error {
 		reason = quorum.Corrupt
 	case errors.Is(err, storage.ErrHintsFull):
 		reason = quorum.HintsFull
-	case errors.Is(err, errUnsure):
-		reason = quorum.Unsure
+	case errors.Is(err, errRecovering):
+		reason = quorum.Recovering
 	}
 	return &quorum.RefusedError{Reason: reason, Text: err.Error()}
 }

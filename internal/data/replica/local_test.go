@@ -50,7 +50,7 @@ func TestMemoryIsNoVoteAfterDamage(t *testing.T) {
 		var got quorum.ReadReply
 		l.Read(quorum.Read{Digest: digest, Done: func(r quorum.ReadReply) { got = r }})
 		l.Close()
-		if reasonOf(got.Err) != quorum.Unsure {
+		if reasonOf(got.Err) != quorum.Recovering {
 			t.Errorf("digest %v: %+v", digest, got)
 		}
 	}

@@ -10,15 +10,15 @@ import (
 	"cartwheel/quorum"
 )
 
-// Caller sends requests to peers: see [transport.Transport].
+// Caller sends requests to peers. [transport.Transport] implements it.
 type Caller interface {
 	Call(addr string, req transport.Request, done func(transport.Response, error))
 	Quiet(addr string) time.Duration
 }
 
-// Remote is the replica of one peer. It is safe for concurrent use and holds no goroutine.
+// Remote is the replica on one peer. It is safe for concurrent use and has no goroutine.
 type Remote struct {
-	calls   Caller
+	caller  Caller
 	node    string
 	addr    string
 	breaker *Breaker
@@ -26,43 +26,48 @@ type Remote struct {
 
 var _ quorum.Replica = (*Remote)(nil)
 
-// NewRemote returns the replica of the node with this uuid, reached at addr. If another node
-// answers at that address, calls fail. breaker is the peer's own.
-func NewRemote(calls Caller, node, addr string, breaker *Breaker) *Remote {
-	p := &Remote{calls: calls, node: node, addr: addr, breaker: breaker}
-	breaker.setQuiet(p.Quiet)
+// NewRemote returns the replica on the node with the given UUID and address. Calls fail if a
+// different node is listening at addr. breaker must be the breaker of that node.
+func NewRemote(caller Caller, node, addr string, breaker *Breaker) *Remote {
+	p := &Remote{caller: caller, node: node, addr: addr, breaker: breaker}
+	breaker.setIdleTimeFunc(p.Quiet)
 	return p
 }
 
-// Via returns the same replica, reached through another caller.
-func (p *Remote) Via(calls Caller) *Remote {
+// Via returns a Remote for the same peer that sends its requests through caller.
+func (p *Remote) Via(caller Caller) *Remote {
 	via := *p
-	via.calls = calls
+	via.caller = caller
 	return &via
 }
 
-// Usable reports whether a call would be made now. If not, it would fail at once.
-func (p *Remote) Usable() bool { return p.breaker.usable() }
+// Usable reports whether the circuit breaker would currently allow both reads and writes.
+func (p *Remote) Usable() bool { return p.breaker.allowsCalls() }
 
-// Answering reports whether the peer has answered lately, as far as it was asked: its breaker is closed.
+// Answering reports whether the circuit breaker is closed, which means that the peer is not known
+// to be unresponsive.
 func (p *Remote) Answering() bool { return p.breaker.closed.Load() }
 
-// Quiet returns how long the peer has been silent: see [transport.Transport.Quiet].
-func (p *Remote) Quiet() time.Duration { return p.calls.Quiet(p.addr) }
+// Quiet returns the time since anything arrived from the peer. See [transport.Transport.Quiet].
+func (p *Remote) Quiet() time.Duration { return p.caller.Quiet(p.addr) }
 
-// Behind reports whether the peer is alive but has so much to do that clients should wait.
-func (p *Remote) Behind() bool { return p.breaker.behind.Load() && p.Quiet() < p.breaker.cfg.Patience }
+// Behind reports whether the peer is overloaded: it shows signs of life, but has so many calls in
+// flight that clients should back off.
+func (p *Remote) Behind() bool {
+	return p.breaker.overloaded.Load() && p.Quiet() < p.breaker.cfg.Patience
+}
 
-// refused begins the statuses of refusals: the status is refused plus the reason, the payload is
-// the text.
-const refused = transport.StatusHandler
+// statusRefusedBase is the base of the response statuses that report a refusal. The status is
+// statusRefusedBase plus the [quorum.Reason], and the payload is the error text.
+const statusRefusedBase = transport.StatusHandler
 
 // lastReason is the highest [quorum.Reason].
-const lastReason = quorum.OtherWrite
+const lastReason = quorum.RequestIDReused
 
 // Read implements [quorum.Replica].
 func (p *Remote) Read(q quorum.Read) {
-	f, err := p.registerCall(reads, 0, false) // a read request is small; the transport bounds its answer
+	// Pass size 0, because a read request is small and the transport limits the response.
+	f, err := p.registerCall(readLane, 0, false)
 	if err != nil {
 		q.Done(quorum.ReadReply{Err: err})
 		return
@@ -70,16 +75,16 @@ func (p *Remote) Read(q quorum.Read) {
 	req := transport.Request{
 		Kind: transport.Kind(cluster.KindRead), Ring: q.Ring, Budget: q.Budget, Node: p.node, Payload: encodeRead(q),
 	}
-	done, digest, did := q.Done, q.Digest, asksDid(q)
-	p.calls.Call(p.addr, req, func(resp transport.Response, err error) {
+	done, digest, withApplied := q.Done, q.Digest, asksIfApplied(q)
+	p.caller.Call(p.addr, req, func(resp transport.Response, err error) {
 		f.finish(err)
-		if err := p.check(resp, err); err != nil {
+		if err := p.responseError(resp, err); err != nil {
 			done(quorum.ReadReply{Err: err})
 			return
 		}
-		a, err := decodeReadReply(resp.Payload, digest, did)
+		a, err := decodeReadReply(resp.Payload, digest, withApplied)
 		if err != nil {
-			a.Err = p.malformed(err)
+			a.Err = p.malformedError(err)
 		}
 		done(a)
 	})
@@ -87,7 +92,7 @@ func (p *Remote) Read(q quorum.Read) {
 
 // Merge implements [quorum.Replica].
 func (p *Remote) Merge(m quorum.Merge) {
-	f, err := p.registerCall(writes, len(m.Encoded), false)
+	f, err := p.registerCall(writeLane, len(m.Encoded), false)
 	if err != nil {
 		m.Done(quorum.WriteReply{Err: err})
 		return
@@ -96,17 +101,18 @@ func (p *Remote) Merge(m quorum.Merge) {
 		Kind: transport.Kind(cluster.KindMerge), Ring: m.Ring, Budget: m.Budget, Node: p.node,
 		Payload: encodeMerge(m),
 	}
-	// The callback keeps done alone: m has the object, which would stay in memory until the answer.
+	// The callback captures only done. Capturing m would keep the object in memory until the
+	// response arrives.
 	done := m.Done
-	p.calls.Call(p.addr, req, func(resp transport.Response, err error) {
+	p.caller.Call(p.addr, req, func(resp transport.Response, err error) {
 		f.finish(err)
-		if err := p.check(resp, err); err != nil {
+		if err := p.responseError(resp, err); err != nil {
 			done(quorum.WriteReply{Err: err})
 			return
 		}
 		a, err := decodeWriteReply(resp.Payload)
 		if err != nil {
-			a.Err = p.malformed(err)
+			a.Err = p.malformedError(err)
 		}
 		done(a)
 	})
@@ -114,8 +120,8 @@ func (p *Remote) Merge(m quorum.Merge) {
 
 // Forward implements [quorum.Replica].
 func (p *Remote) Forward(q quorum.Forward) {
-	// patient: the peer answers when the other owners have.
-	f, err := p.registerCall(writes, len(q.Request.Value), true)
+	// Register the call as forwarded, because the peer responds only after the other owners have.
+	f, err := p.registerCall(writeLane, len(q.Request.Value), true)
 	if err != nil {
 		q.Done(quorum.PutResult{}, err)
 		return
@@ -125,47 +131,49 @@ func (p *Remote) Forward(q quorum.Forward) {
 		Payload: encodeForward(&q.Request, q.StandIn),
 	}
 	done := q.Done
-	p.calls.Call(p.addr, req, func(resp transport.Response, err error) {
+	p.caller.Call(p.addr, req, func(resp transport.Response, err error) {
 		f.finish(err)
-		if err := p.check(resp, err); err != nil {
+		if err := p.responseError(resp, err); err != nil {
 			done(quorum.PutResult{}, err)
 			return
 		}
 		res, err, malformed := decodeResult(resp.Payload)
 		if malformed != nil {
-			res, err = quorum.PutResult{}, p.malformed(malformed)
+			res, err = quorum.PutResult{}, p.malformedError(malformed)
 		}
 		done(res, err)
 	})
 }
 
-// registerCall asks the breaker whether a call may be made, and translates its refusal. Busy means that
-// the peer is alive; either way the call was not made.
-func (p *Remote) registerCall(kind, size int, patient bool) (flight, error) {
-	f, err := p.breaker.registerCall(kind, size, patient)
+// registerCall registers a call with the breaker. If the breaker rejects the call, the error has
+// the reason [quorum.Busy] when too many bytes are in flight, and [quorum.Unreachable] when the
+// breaker is open. In both cases the request is not sent.
+func (p *Remote) registerCall(laneIndex, size int, forwarded bool) (trackedCall, error) {
+	f, err := p.breaker.registerCall(laneIndex, size, forwarded)
 	switch {
 	case err == nil:
 		return f, nil
 	case errors.Is(err, errFull):
-		return flight{}, &quorum.RefusedError{Reason: quorum.Busy, Text: fmt.Sprintf("replica %s: %v", p.addr, err)}
+		return trackedCall{}, &quorum.RefusedError{Reason: quorum.Busy, Text: fmt.Sprintf("replica %s: %v", p.addr, err)}
 	}
-	return flight{}, &quorum.RefusedError{Reason: quorum.Unreachable, Text: fmt.Sprintf("replica %s: %v", p.addr, err)}
+	return trackedCall{}, &quorum.RefusedError{Reason: quorum.Unreachable, Text: fmt.Sprintf("replica %s: %v", p.addr, err)}
 }
 
-// malformed returns the refusal for an answer that cannot be read. It counts as no answer: a write
-// may have been carried out.
-func (p *Remote) malformed(err error) error {
+// malformedError returns the error for a response that cannot be decoded. Its reason is
+// [quorum.Unreachable], because the peer may have applied the write.
+func (p *Remote) malformedError(err error) error {
 	return &quorum.RefusedError{Reason: quorum.Unreachable, Text: fmt.Sprintf("replica %s: %v", p.addr, err)}
 }
 
-// check returns why a call brought no usable answer, nil if it did. If it is not certain that the
-// peer refused, check returns Unreachable: the request may have been carried out.
+// responseError converts a transport error or an error status into a [quorum.RefusedError]. It
+// returns nil for a successful response. The reason is [quorum.Unreachable] unless the request was
+// certainly refused.
 //
-// Example: n2 merges a write, and the connection breaks before its answer. To the coordinator this is
-// no vote, but it must not tell the client that nothing was written.
-func (p *Remote) check(resp transport.Response, err error) error {
+// For example, n2 merges a write, and the connection breaks before n2 responds. The coordinator
+// cannot count n2 towards the quorum, but it must not tell the client that nothing was written.
+func (p *Remote) responseError(resp transport.Response, err error) error {
 	if err == nil && resp.Status == transport.StatusOK {
-		return nil // most calls end here, before any text is formatted
+		return nil // the common case, which must not format any text
 	}
 	reason, text := quorum.Unreachable, fmt.Sprintf("replica %s: status %d: %s", p.addr, resp.Status, resp.Payload)
 	switch {
@@ -182,8 +190,8 @@ func (p *Remote) check(resp transport.Response, err error) error {
 		text = fmt.Sprintf("replica %s: the peer does not recognise this node as a member of its cluster", p.addr)
 	case resp.Status == transport.StatusTooLarge:
 		text = fmt.Sprintf("replica %s: the response exceeds the message size limit", p.addr)
-	case resp.Status > refused && resp.Status <= refused+transport.Status(lastReason):
-		reason, text = quorum.Reason(resp.Status-refused), string(resp.Payload)
+	case resp.Status > statusRefusedBase && resp.Status <= statusRefusedBase+transport.Status(lastReason):
+		reason, text = quorum.Reason(resp.Status-statusRefusedBase), string(resp.Payload)
 	}
 	return &quorum.RefusedError{Reason: reason, Text: text}
 }

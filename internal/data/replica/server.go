@@ -12,14 +12,14 @@ import (
 	"cartwheel/ring"
 )
 
-// Coordinator runs a forwarded put and never forwards it again. With standIn it may mint in place
-// of an owner: see [quorum.Coordinator].
+// Coordinator runs a forwarded put without forwarding it again. If asFallback is set, it may
+// coordinate the put as a fallback node. [quorum.Coordinator] implements it.
 type Coordinator interface {
-	Coordinate(ctx context.Context, r quorum.PutRequest, standIn bool) (quorum.PutResult, error)
+	Coordinate(ctx context.Context, r quorum.PutRequest, asFallback bool) (quorum.PutResult, error)
 }
 
-// Server answers the peers' requests with this node's replica. It is safe for concurrent
-// use; Close waits for the forwarded puts.
+// Server serves the requests of peers from the local replica. It is safe for concurrent use, and
+// Close waits for the forwarded puts.
 type Server struct {
 	local       *Local
 	coordinator Coordinator
@@ -27,45 +27,50 @@ type Server struct {
 	forwards    sync.WaitGroup
 }
 
-// NewServer returns a server. view returns the present view, nil before there is a ring.
+// NewServer returns a Server. view returns the current view of the cluster, or nil if the node has
+// no ring yet.
 func NewServer(local *Local, coordinator Coordinator, view func() *quorum.View) *Server {
 	return &Server{local: local, coordinator: coordinator, view: view}
 }
 
-// Serve answers one request of the kinds of this package. It does not block. reply is called
-// exactly once. It refuses a malformed request, one for a key that this node neither owns nor may stand in for, and one of
-// a ring that this node does not have. A request of the ring before the present one is judged by that.
+// Serve handles one read, merge or forwarded put without blocking, and calls reply exactly once. A
+// forwarded put runs with ctx.
 //
-// Each request takes the present view once, and is judged by it alone. A forwarded put runs in ctx.
+// Serve refuses a request that is malformed, that names a ring version other than the current or
+// the previous one, or that is for a key for which this node is neither an owner nor a valid
+// fallback. It loads the view once, and validates the request against the ring version that the
+// request names.
 func (s *Server) Serve(ctx context.Context, req transport.Request, reply func(transport.Response)) {
 	view := s.view()
 	if view == nil {
-		refuse(reply, 0, &quorum.RefusedError{Reason: quorum.WrongRing, Text: "replica: this node has no ring yet"})
+		sendRefusal(reply, 0, &quorum.RefusedError{Reason: quorum.WrongRing, Text: "replica: this node has no ring yet"})
 		return
 	}
 	version := view.Ring.Version()
 	var err error
 	switch cluster.Kind(req.Kind) {
 	case cluster.KindRead:
-		err = s.read(view, req, reply)
+		err = s.serveRead(view, req, reply)
 	case cluster.KindMerge:
-		err = s.merge(view, req, reply)
+		err = s.serveMerge(view, req, reply)
 	case cluster.KindForward:
-		err = s.forward(ctx, view, req, reply)
+		err = s.serveForward(ctx, view, req, reply)
 	default:
 		err = fmt.Errorf("replica: %w %d", cluster.ErrUnknownKind, req.Kind)
 	}
 	if err != nil {
-		refuse(reply, version, err)
+		sendRefusal(reply, version, err)
 	}
 }
 
-// smallAnswer is up to which size a copy is sent however many others wait. The number of requests bounds those.
-const smallAnswer = 8 << 10
+// maxSmallResponse is the size up to which a read response is always sent. The transport may
+// replace a larger response with StatusBusy when its send queue is full. The limit on the number of
+// requests bounds the memory of small responses.
+const maxSmallResponse = 8 << 10
 
-// read, merge and forward begin a request and answer it later. If they return an error, they have
-// not begun it.
-func (s *Server) read(view *quorum.View, req transport.Request, reply func(transport.Response)) error {
+// serveRead starts a read from the local replica, and calls reply when the read completes. If it
+// returns an error, it has started nothing and does not call reply.
+func (s *Server) serveRead(view *quorum.View, req transport.Request, reply func(transport.Response)) error {
 	q, err := decodeRead(req.Payload, req.Ring)
 	if err == nil {
 		err = checkTarget(view, q.Target)
@@ -73,24 +78,26 @@ func (s *Server) read(view *quorum.View, req transport.Request, reply func(trans
 	if err != nil {
 		return err
 	}
-	// A stand-in answers with the hints for all owners of the key, see Local.get.
+	// A fallback node returns the hints for all owners of the key. See Local.loadObject.
 	if q.For != "" {
 		q.Owners = quorum.OwnersOf(view.At(q.Ring), q.Target)
 	}
-	digest, did, version := q.Digest, asksDid(q), req.Ring // so that Done does not keep the request in memory
+	digest, withApplied, version := q.Digest, asksIfApplied(q), req.Ring // copied, so that Done does not retain req
 	q.Done = func(a quorum.ReadReply) {
 		if a.Err != nil {
-			refuse(reply, version, a.Err)
+			sendRefusal(reply, version, a.Err)
 			return
 		}
-		payload := encodeReadReply(a, digest, did)
-		reply(transport.Response{Ring: version, Payload: payload, Optional: len(payload) > smallAnswer})
+		payload := encodeReadReply(a, digest, withApplied)
+		reply(transport.Response{Ring: version, Payload: payload, Optional: len(payload) > maxSmallResponse})
 	}
 	s.local.Read(q)
 	return nil
 }
 
-func (s *Server) merge(view *quorum.View, req transport.Request, reply func(transport.Response)) error {
+// serveMerge starts a merge into the local replica, and calls reply when the merge completes. If it
+// returns an error, it has started nothing and does not call reply.
+func (s *Server) serveMerge(view *quorum.View, req transport.Request, reply func(transport.Response)) error {
 	m, err := decodeMerge(req.Payload, req.Ring)
 	if err == nil {
 		err = checkTarget(view, m.Target)
@@ -101,7 +108,7 @@ func (s *Server) merge(view *quorum.View, req transport.Request, reply func(tran
 	version := req.Ring
 	m.Done = func(a quorum.WriteReply) {
 		if a.Err != nil {
-			refuse(reply, version, a.Err)
+			sendRefusal(reply, version, a.Err)
 			return
 		}
 		reply(transport.Response{Ring: version, Payload: encodeWriteReply(a)})
@@ -110,88 +117,93 @@ func (s *Server) merge(view *quorum.View, req transport.Request, reply func(tran
 	return nil
 }
 
-// PartitionOf returns the partition that a request of [cluster.KindMerge] is for.
+// PartitionOf decodes a request of kind [cluster.KindMerge] and returns its partition.
 func PartitionOf(merge transport.Request) (uint16, error) {
 	m, err := decodeMerge(merge.Payload, merge.Ring)
 	return m.Partition, err
 }
 
-// forward runs a put that another node could not coordinate. The coordinator checks that this node
-// may mint it.
-func (s *Server) forward(ctx context.Context, view *quorum.View, req transport.Request, reply func(transport.Response)) error {
-	p, standIn, err := decodeForward(req.Payload, req.Budget)
+// serveForward starts a put that another node could not coordinate, and calls reply with its
+// result. If it returns an error, it has started nothing and does not call reply. The coordinator
+// checks whether this node may coordinate the key.
+func (s *Server) serveForward(ctx context.Context, view *quorum.View, req transport.Request, reply func(transport.Response)) error {
+	p, asFallback, err := decodeForward(req.Payload, req.Budget)
 	if err == nil {
-		_, err = ringOf(view, req.Ring)
+		_, err = ringAtVersion(view, req.Ring)
 	}
 	if err != nil {
 		return err
 	}
-	// A put waits for other nodes, and this is the goroutine that reads the connection.
+	// A put waits for other nodes, so it must not run on the goroutine that reads the connection.
 	s.forwards.Go(func() {
-		// The put ends with the sender's budget, which is in p.Timeout.
-		res, err := s.coordinator.Coordinate(ctx, p, standIn)
+		// p.Timeout holds the sender's remaining time, which limits the put.
+		res, err := s.coordinator.Coordinate(ctx, p, asFallback)
 		reply(transport.Response{Ring: req.Ring, Payload: encodeResult(res, err, p.ReturnBody)})
 	})
 	return nil
 }
 
-// Close waits for the forwarded puts under way. Each ends with its budget, or when the coordinator
-// is closed. The caller makes sure that no further request comes.
+// Close waits for the forwarded puts in flight. Each of them finishes when its timeout expires or
+// the coordinator is closed. The caller must ensure that no further requests arrive.
 func (s *Server) Close() { s.forwards.Wait() }
 
-// checkTarget returns why this node must not serve the target, nil if it may: it owns the key, or
-// it does not and stands in for an owner.
+// checkTarget returns a [quorum.WrongRing] error unless this node is an owner of the target's key,
+// or a valid fallback for the owner that t.For names:
 //
-//	For       this node           that owner        answer
-//	""        owns the key        -                 served from its own copy
-//	""        does not            -                 refused
-//	n2        does not            n2 owns the key   served from the hint for n2
-//	n2        owns the key        -                 refused: its own copy is the place for the write
-//	n2        does not            does not either   refused: nobody would collect the hint
+//	t.For   this node is an owner   n2 is an owner   result
+//	""      yes                                      served from the node's own object
+//	""      no                                       refused
+//	n2      no                      yes              served from the hint for n2
+//	n2      yes                                      refused: the write belongs in the node's own object
+//	n2      no                      no               refused: n2 has no use for the hint
 func checkTarget(view *quorum.View, t quorum.Target) error {
-	r, err := ringOf(view, t.Ring)
+	r, err := ringAtVersion(view, t.Ring)
 	if err != nil {
 		return err
 	}
 	self := view.SelfIn(r)
 	switch {
 	case self < 0 || t.Partition != r.Partition(t.Name) || t.For == "" && !r.Owns(self, t.Partition, t.N):
-		return wrongRing("replica: this node does not own partition %d with n=%d in ring version %d",
+		return wrongRingError("replica: this node does not own partition %d with n=%d in ring version %d",
 			t.Partition, t.N, t.Ring)
 	case t.For == "":
 		return nil
 	}
-	// A next owner that is still copying remains a fallback for the present owners.
+	// A next owner that is still receiving the partition remains a fallback for the current owners.
 	owns := r.Owns(self, t.Partition, t.N) && !r.Gains(self, t.Partition, t.N)
 	if owner, known := r.Index(t.For); owns || owner == self || !known || !r.Owns(owner, t.Partition, t.N) {
-		return wrongRing("replica: this node is not a valid fallback for %q in partition %d with n=%d in ring version %d",
+		return wrongRingError("replica: this node is not a valid fallback for %q in partition %d with n=%d in ring version %d",
 			t.For, t.Partition, t.N, t.Ring)
 	}
 	return nil
 }
 
-// ringOf returns the ring by which a request of that version is judged.
-func ringOf(view *quorum.View, version uint64) (*ring.Ring, error) {
+// ringAtVersion returns the ring with the given version. It returns a [quorum.WrongRing] error
+// unless that is the current or the previous ring.
+func ringAtVersion(view *quorum.View, version uint64) (*ring.Ring, error) {
 	if r := view.At(version); r != nil {
 		return r, nil
 	}
-	return nil, wrongRing("replica: the request uses ring version %d, but this node has version %d", version, view.Ring.Version())
+	return nil, wrongRingError("replica: the request uses ring version %d, but this node has version %d", version, view.Ring.Version())
 }
 
-func wrongRing(format string, args ...any) error {
+func wrongRingError(format string, args ...any) error {
 	return &quorum.RefusedError{Reason: quorum.WrongRing, Text: fmt.Sprintf(format, args...)}
 }
 
-func refuse(reply func(transport.Response), version uint64, err error) {
+// sendRefusal responds with the reason and the text of err. version is the ring version to put in
+// the response.
+func sendRefusal(reply func(transport.Response), version uint64, err error) {
 	reply(transport.Response{
-		Status: refused + transport.Status(reasonOf(err)), Ring: version, Payload: []byte(err.Error()),
+		Status: statusRefusedBase + transport.Status(reasonOf(err)), Ring: version, Payload: []byte(err.Error()),
 	})
 }
 
-// ErrorOf returns the error in an answer that [Server.Serve] gave to a request of this kind, nil if there is none.
+// ErrorOf returns the error in a response that [Server.Serve] produced for a request of the given
+// kind. It returns nil if the request succeeded.
 func ErrorOf(kind cluster.Kind, resp transport.Response) error {
 	if resp.Status != transport.StatusOK {
-		return &quorum.RefusedError{Reason: quorum.Reason(resp.Status - refused), Text: string(resp.Payload)}
+		return &quorum.RefusedError{Reason: quorum.Reason(resp.Status - statusRefusedBase), Text: string(resp.Payload)}
 	}
 	if kind != cluster.KindForward {
 		return nil

@@ -98,7 +98,7 @@ func TestServerRefusesMalformedRequests(t *testing.T) {
 			"unknown kind":      {99, read},
 		} {
 			resp := p.raw(transport.Kind(c.kind), 1, c.payload)
-			if resp.Status != refused+transport.Status(quorum.Failed) || len(resp.Payload) == 0 || resp.Ring != 1 {
+			if resp.Status != statusRefusedBase+transport.Status(quorum.Failed) || len(resp.Payload) == 0 || resp.Ring != 1 {
 				t.Errorf("%s: status %d, ring %d, %q", name, resp.Status, resp.Ring, resp.Payload)
 			}
 		}
@@ -187,7 +187,7 @@ func FuzzServe(f *testing.F) {
 		if resp.Ring != 1 {
 			t.Errorf("an answer of ring %d", resp.Ring)
 		}
-		if resp.Status != transport.StatusOK && (resp.Status <= refused || len(resp.Payload) == 0) {
+		if resp.Status != transport.StatusOK && (resp.Status <= statusRefusedBase || len(resp.Payload) == 0) {
 			t.Errorf("status %d, %q", resp.Status, resp.Payload)
 		}
 	})

@@ -34,7 +34,7 @@ func TracedView(ctx context.Context, v *quorum.View, selfName string, caller Cal
 type tracedReplica struct {
 	view    *quorum.View // the view without tracing
 	request *tracing.Span
-	name    string  // of the member
+	name    string  // the member's name
 	remote  *Remote // nil for the local replica
 	caller  Caller  // nil for the local replica
 }
@@ -43,7 +43,7 @@ type tracedReplica struct {
 // replicas for a traced request as for any other request.
 type tracedRemote struct {
 	quorum.Replica
-	quorum.Circuit
+	quorum.PeerHealth
 }
 
 // startSpan starts the span of a call, and returns the replica to call. If the member acts as a
@@ -139,6 +139,7 @@ func (s *Server) ServeTraced(tracer *tracing.Tracer, from transport.Peer, req tr
 	})
 }
 
+// endSpan records the outcome of a call in its span, and ends the span.
 func endSpan(span *tracing.Span, name string, err error) {
 	span.Set("cartwheel.outcome", spanOutcome(err))
 	span.End(name, err != nil)
@@ -147,7 +148,7 @@ func endSpan(span *tracing.Span, name string, err error) {
 var refusalNames = map[quorum.Reason]string{
 	quorum.Unreachable: "unreachable", quorum.Busy: "busy", quorum.StorageDown: "fenced", quorum.WrongRing: "wrong_ring",
 	quorum.Corrupt: "corrupt", quorum.TooLarge: "too_large", quorum.TooManySiblings: "too_many_siblings",
-	quorum.Unsure: "unsure", quorum.HintsFull: "hints_full", quorum.OtherWrite: "other_write",
+	quorum.Recovering: "unsure", quorum.HintsFull: "hints_full", quorum.RequestIDReused: "other_write",
 }
 
 // spanOutcome classifies the result of a call with one word. Spans never include the text of an

@@ -16,23 +16,24 @@ import (
 // errMalformed is wrapped by every decoding error of this package.
 var errMalformed = errors.New("replica: malformed message")
 
-// One request and one answer belong to each operation. Integers are unsigned varints, strings and
-// objects have their length in front. Decoders refuse trailing bytes, so that no version of a
-// message is taken for another one.
+// Each operation has one request and one response. Integers are unsigned varints, and strings are
+// prefixed with their length. An object has a length prefix unless it is the last field. Decoders
+// reject trailing bytes, so that one version of a message cannot be mistaken for another.
 //
-//	read      flags [request-id] target                   -> [did] digest or object
-//	merge     target object                               -> durable
-//	forward   name options body stand-in context write    -> result, see result.go
+//	read      flags [request-id] target                             -> [applied] digest or object
+//	merge     target object                                         -> durable
+//	forward   name options return-body as-fallback context write    -> result (wire_result.go)
 //	target    partition n for name
 //
-// reader reads the parts that several messages of this package have.
-type reader struct{ wire.Reader }
+// decoder reads the fields that several of these messages share.
+type decoder struct{ wire.Reader }
 
-func read(b []byte) reader { return reader{wire.Read(b, errMalformed)} }
+func newDecoder(b []byte) decoder { return decoder{wire.Read(b, errMalformed)} }
 
-// name reads the canonical name of a key. It refuses any other: nobody could list, move or repair
-// such a record.
-func (r *reader) name() (string, ring.Key) {
+// readKeyName reads the canonical name of a key, and returns it with the parsed key. It rejects a
+// name that is not canonical, because a record with such a name could not be listed, transferred or
+// repaired.
+func (r *decoder) readKeyName() (string, ring.Key) {
 	name := r.Text()
 	if r.Err() != nil {
 		return "", ring.Key{}
@@ -44,7 +45,7 @@ func (r *reader) name() (string, ring.Key) {
 	return name, key
 }
 
-// maxInt bounds counts in messages: far above any real one, far below an overflow.
+// maxInt limits the counts in messages. It is far above any real count and far below an overflow.
 const maxInt = 1 << 31
 
 func appendTarget(b []byte, t quorum.Target) []byte {
@@ -54,27 +55,27 @@ func appendTarget(b []byte, t quorum.Target) []byte {
 	return wire.AppendBytes(b, t.Name)
 }
 
-// target reads a target. The ring version comes from the frame's header.
-func (r *reader) target(version uint64) quorum.Target {
+// readTarget reads a target. version is the ring version from the frame header.
+func (r *decoder) readTarget(version uint64) quorum.Target {
 	t := quorum.Target{Partition: uint16(r.Uint(1<<16 - 1)), N: int(r.Uint(maxInt)), Ring: version, For: r.Text()}
-	t.Name, _ = r.name()
+	t.Name, _ = r.readKeyName()
 	return t
 }
 
-// The flags of a read.
+// These are the flags of a read request.
 const (
-	digestOnly = 1
-	askDid     = 2 // a request id follows
+	flagDigestOnly = 1
+	flagAskApplied = 2 // a request id follows
 )
 
 func encodeRead(q quorum.Read) []byte {
 	var flags byte
 	if q.Digest {
-		flags = digestOnly
+		flags = flagDigestOnly
 	}
-	asks := asksDid(q)
+	asks := asksIfApplied(q)
 	if asks {
-		flags |= askDid
+		flags |= flagAskApplied
 	}
 	b := append(make([]byte, 0, len(q.For)+len(q.Name)+32), flags)
 	if asks {
@@ -83,23 +84,23 @@ func encodeRead(q quorum.Read) []byte {
 	return appendTarget(b, q.Target)
 }
 
-// asksDid reports whether a read asks for a write. The answer then says whether the replica knows
-// that write.
-func asksDid(q quorum.Read) bool { return q.Did != vclock.RequestID{} }
+// asksIfApplied reports whether a read asks if a specific write has been applied. The response then
+// has an additional byte with that information.
+func asksIfApplied(q quorum.Read) bool { return q.Did != vclock.RequestID{} }
 
 func decodeRead(b []byte, version uint64) (q quorum.Read, err error) {
-	r := read(b)
-	flags := r.Uint(digestOnly | askDid)
-	q.Digest = flags&digestOnly != 0
-	if flags&askDid != 0 {
+	r := newDecoder(b)
+	flags := r.Uint(flagDigestOnly | flagAskApplied)
+	q.Digest = flags&flagDigestOnly != 0
+	if flags&flagAskApplied != 0 {
 		copy(q.Did[:], r.Take(len(q.Did)))
-		// An id of zeros is none. Without the flag this would be the same request in another
-		// spelling.
-		if !asksDid(q) {
+		// The zero id means no id. Accepting it would give the request without the flag a second
+		// encoding.
+		if !asksIfApplied(q) {
 			r.Fail("bad request id")
 		}
 	}
-	q.Target = r.target(version)
+	q.Target = r.readTarget(version)
 	return q, r.End()
 }
 
@@ -109,8 +110,8 @@ func encodeMerge(m quorum.Merge) []byte {
 }
 
 func decodeMerge(b []byte, version uint64) (quorum.Merge, error) {
-	r := read(b)
-	m := quorum.Merge{Target: r.target(version), Encoded: r.Rest()}
+	r := newDecoder(b)
+	m := quorum.Merge{Target: r.readTarget(version), Encoded: r.Rest()}
 	m.Object = cluster.ReadObject(&r.Reader, m.Encoded)
 	return m, r.End()
 }
@@ -118,20 +119,20 @@ func decodeMerge(b []byte, version uint64) (quorum.Merge, error) {
 func encodeWriteReply(a quorum.WriteReply) []byte { return wire.AppendBool(nil, a.Durable) }
 
 func decodeWriteReply(b []byte) (quorum.WriteReply, error) {
-	r := read(b)
+	r := newDecoder(b)
 	a := quorum.WriteReply{Durable: r.Bool()}
 	return a, r.End()
 }
 
-// encodeReadReply encodes the copy, or only its digest. With did, a byte before it says whether the
-// replica knows the write that the read asked for.
-func encodeReadReply(a quorum.ReadReply, digest, did bool) []byte {
+// encodeReadReply encodes the object, or only its digest if digest is set. If asksApplied is set, a
+// leading byte states whether the write that the read asked about has been applied.
+func encodeReadReply(a quorum.ReadReply, digest, asksApplied bool) []byte {
 	size := 9
 	if !digest {
 		size = a.Object.Size()
 	}
 	b := make([]byte, 0, size+1)
-	if did {
+	if asksApplied {
 		b = wire.AppendBool(b, a.Did)
 	}
 	if digest {
@@ -140,26 +141,28 @@ func encodeReadReply(a quorum.ReadReply, digest, did bool) []byte {
 	return a.Object.Append(b)
 }
 
-func decodeReadReply(b []byte, digest, did bool) (a quorum.ReadReply, err error) {
-	if !did {
-		return decodeCopy(b, digest)
+// decodeReadReply is the inverse of encodeReadReply. digest and asksApplied must match the request,
+// because the response does not describe its own format.
+func decodeReadReply(b []byte, digest, asksApplied bool) (a quorum.ReadReply, err error) {
+	if !asksApplied {
+		return decodeObjectOrDigest(b, digest)
 	}
 	if len(b) == 0 || b[0] > 1 {
 		return a, fmt.Errorf("%w: a response of %d bytes", errMalformed, len(b))
 	}
-	a, err = decodeCopy(b[1:], digest)
+	a, err = decodeObjectOrDigest(b[1:], digest)
 	a.Did = b[0] == 1
 	return a, err
 }
 
-func decodeCopy(b []byte, digest bool) (quorum.ReadReply, error) {
+func decodeObjectOrDigest(b []byte, digest bool) (quorum.ReadReply, error) {
 	if digest {
 		if len(b) != 9 || b[0] > 1 {
 			return quorum.ReadReply{}, fmt.Errorf("%w: digest of %d bytes", errMalformed, len(b))
 		}
 		return quorum.ReadReply{Missing: b[0] == 1, Digest: binary.BigEndian.Uint64(b[1:])}, nil
 	}
-	r := read(b)
+	r := newDecoder(b)
 	o := cluster.ReadObject(&r.Reader, r.Rest())
 	if r.Err() != nil {
 		return quorum.ReadReply{}, r.Err()
@@ -167,14 +170,15 @@ func decodeCopy(b []byte, digest bool) (quorum.ReadReply, error) {
 	return quorum.ReadReply{Object: o, Missing: o.Missing(), Digest: o.Digest()}, nil
 }
 
-// placeholder is the dot of a forwarded write, which has no dot yet. With it the write can be sent
-// as an object with one sibling, and needs no codec of its own.
-var placeholder = vclock.Dot{Actor: vclock.Actor{Run: 1, Epoch: 1}, Counter: 1}
+// placeholderDot is the dot in a forwarded write, which has no real dot yet. It lets the write be
+// encoded as an object with one sibling, so that forwarded writes need no codec of their own.
+var placeholderDot = vclock.Dot{Actor: vclock.Actor{Run: 1, Epoch: 1}, Counter: 1}
 
-// encodeForward encodes a put with all that its coordinator needs to know.
-func encodeForward(p *quorum.PutRequest, standIn bool) []byte {
-	write := vclock.Object{Clock: vclock.Clock{placeholder}, Siblings: []vclock.Sibling{{
-		Dot: placeholder, RequestID: p.RequestID, Expiry: p.Expiry, Deleted: p.Deleted,
+// encodeForward encodes a put for the node that will coordinate it. The timeout is not included,
+// because it travels as the budget in the frame header.
+func encodeForward(p *quorum.PutRequest, asFallback bool) []byte {
+	write := vclock.Object{Clock: vclock.Clock{placeholderDot}, Siblings: []vclock.Sibling{{
+		Dot: placeholderDot, RequestID: p.RequestID, Expiry: p.Expiry, Deleted: p.Deleted,
 		ContentType: p.ContentType, Meta: p.Meta, Value: p.Value,
 	}}}
 	context := vclock.Object{Clock: p.Context}
@@ -182,17 +186,18 @@ func encodeForward(p *quorum.PutRequest, standIn bool) []byte {
 	b = wire.AppendBytes(b, p.Key.Name())
 	b = appendOptions(b, p.Options)
 	b = wire.AppendBool(b, p.ReturnBody)
-	b = wire.AppendBool(b, standIn)
+	b = wire.AppendBool(b, asFallback)
 	b = wire.AppendBytes(b, context.Append(nil))
 	return write.Append(b)
 }
 
-// decodeForward returns the put, and whether the receiver may stand in for an owner.
-func decodeForward(b []byte, budget time.Duration) (p quorum.PutRequest, standIn bool, err error) {
-	r := read(b)
-	_, key := r.name()
-	p = quorum.PutRequest{Key: key, Options: r.options(), ReturnBody: r.Bool()}
-	standIn = r.Bool()
+// decodeForward decodes a forwarded put, and sets its timeout to budget. asFallback reports whether
+// the receiver may coordinate the put as a fallback node.
+func decodeForward(b []byte, budget time.Duration) (p quorum.PutRequest, asFallback bool, err error) {
+	r := newDecoder(b)
+	_, key := r.readKeyName()
+	p = quorum.PutRequest{Key: key, Options: r.readOptions(), ReturnBody: r.Bool()}
+	asFallback = r.Bool()
 	p.Timeout = budget
 	context := cluster.ReadObject(&r.Reader, r.Bytes())
 	write := cluster.ReadObject(&r.Reader, r.Rest())
@@ -200,19 +205,19 @@ func decodeForward(b []byte, budget time.Duration) (p quorum.PutRequest, standIn
 		return p, false, r.Err()
 	}
 	if len(context.Siblings) != 0 || len(write.Siblings) != 1 ||
-		!write.Clock.Equal(vclock.Clock{placeholder}) || write.Siblings[0].Time != 0 {
+		!write.Clock.Equal(vclock.Clock{placeholderDot}) || write.Siblings[0].Time != 0 {
 		return p, false, fmt.Errorf("%w: not a forwarded write", errMalformed)
 	}
 	s := write.Siblings[0]
 	p.Context, p.RequestID, p.Deleted, p.Expiry = context.Clock, s.RequestID, s.Deleted, s.Expiry
 	p.ContentType, p.Meta, p.Value = s.ContentType, s.Meta, s.Value
-	return p, standIn, nil
+	return p, asFallback, nil
 }
 
 func appendOptions(b []byte, o quorum.Options) []byte {
 	b = binary.AppendUvarint(b, uint64(o.N))
 	for _, l := range [...]quorum.Level{o.R, o.PR, o.W, o.PW, o.DW, o.NodeConfirms} {
-		b = binary.AppendUvarint(b, uint64(l-quorum.LevelAll)) // the lowest level is 0
+		b = binary.AppendUvarint(b, uint64(l-quorum.LevelAll)) // shifted, so that the lowest level encodes as 0
 	}
 	b = wire.AppendBool(b, o.NotFoundOK)
 	b = wire.AppendBool(b, o.BasicQuorum)
@@ -221,7 +226,7 @@ func appendOptions(b []byte, o quorum.Options) []byte {
 	return wire.AppendBool(b, o.Lossy)
 }
 
-func (r *reader) options() quorum.Options {
+func (r *decoder) readOptions() quorum.Options {
 	level := func() quorum.Level { return quorum.Level(r.Uint(maxInt)) + quorum.LevelAll }
 	return quorum.Options{
 		N: int(r.Uint(maxInt)), R: level(), PR: level(), W: level(), PW: level(), DW: level(), NodeConfirms: level(),

@@ -75,9 +75,9 @@ func TestForwardSurvivesTheWire(t *testing.T) {
 	strict.Sloppy = false
 	for _, p := range []quorum.PutRequest{forwarded(), tombstone, strict} {
 		for _, want := range []bool{false, true} {
-			got, standIn, err := decodeForward(encodeForward(&p, want), time.Second)
-			if err != nil || !reflect.DeepEqual(got, p) || standIn != want {
-				t.Errorf("got  %+v, %v, %v\nwant %+v, %v", got, standIn, err, p, want)
+			got, asFallback, err := decodeForward(encodeForward(&p, want), time.Second)
+			if err != nil || !reflect.DeepEqual(got, p) || asFallback != want {
+				t.Errorf("got  %+v, %v, %v\nwant %+v, %v", got, asFallback, err, p, want)
 			}
 		}
 	}
@@ -101,9 +101,9 @@ func TestResultSurvivesTheWire(t *testing.T) {
 		}},
 		&quorum.LevelError{Level: "w", Value: 7, N: 3},
 		&quorum.RefusedError{Reason: quorum.TooManySiblings, Text: "too many"},
-		&quorum.RefusedError{Reason: quorum.Unsure, Text: "unsure"},
+		&quorum.RefusedError{Reason: quorum.Recovering, Text: "unsure"},
 		&quorum.RefusedError{Reason: quorum.HintsFull, Text: "full"},
-		&quorum.RefusedError{Reason: quorum.OtherWrite, Text: "other"},
+		&quorum.RefusedError{Reason: quorum.RequestIDReused, Text: "other"},
 	} {
 		_, got, malformed := decodeResult(encodeResult(quorum.PutResult{}, want, true))
 		if malformed != nil || !reflect.DeepEqual(got, want) {
@@ -143,8 +143,8 @@ func FuzzDecoders(f *testing.F) {
 		if m, err := decodeMerge(b, 1); err == nil {
 			again("merge", encodeMerge(m))
 		}
-		if p, standIn, err := decodeForward(b, time.Second); err == nil {
-			again("forward", encodeForward(&p, standIn))
+		if p, asFallback, err := decodeForward(b, time.Second); err == nil {
+			again("forward", encodeForward(&p, asFallback))
 		}
 		if res, err, malformed := decodeResult(b); malformed == nil && err == nil {
 			again("result", encodeResult(res, nil, true))

@@ -61,7 +61,7 @@ func ExplainError(err error) *Error {
 		return &Error{Status: StatusClientClosed, Text: "the client closed the connection\n"}
 	case errors.Is(err, quorum.ErrOverloaded):
 		return TryLater(Overloaded, "too many requests are in flight on this node; try again later\n")
-	case errors.Is(err, quorum.ErrNoRoom):
+	case errors.Is(err, quorum.ErrQuotaExceeded):
 		return OutOfMemory()
 	case errors.Is(err, quorum.ErrNotReady):
 		return NotReady()
@@ -129,7 +129,7 @@ func replicaRefusalError(e *quorum.RefusedError) *Error {
 	case quorum.TooManySiblings:
 		return NewError(http.StatusConflict, TooManySiblings,
 			"the object has too many siblings; read it, merge the values, and write the result with the X-Riak-Vclock of that read\n")
-	case quorum.OtherWrite:
+	case quorum.RequestIDReused:
 		return NewError(http.StatusUnprocessableEntity, BadHeader, RequestIDReused)
 	case quorum.Busy:
 		return TryLater(Overloaded, "busy: "+e.Text+"\n")

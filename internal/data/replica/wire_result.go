@@ -11,13 +11,14 @@ import (
 	"cartwheel/vclock"
 )
 
-// The first byte of the answer to a forwarded put says how the put ended. It decides what follows:
+// The first byte of the response to a forwarded put is one of these result codes. The code
+// determines the remaining fields:
 //
 //	resultOK            receipt, object
 //	resultUnsatisfied   level, got, want, written, receipt, causes
 //	resultLevel         level, value, n
 //	resultRefused       reason, text
-//	others              nothing
+//	all others          none
 const (
 	resultOK = iota
 	resultUnsatisfied
@@ -29,24 +30,27 @@ const (
 	resultRefused
 )
 
-// plainErrors are the errors that consist of their code alone.
-var plainErrors = map[byte]error{
+// sentinelErrors holds the errors that are encoded as a result code without further fields.
+var sentinelErrors = map[byte]error{
 	resultTimeout:    quorum.ErrTimeout,
 	resultNotReady:   quorum.ErrNotReady,
 	resultOverloaded: quorum.ErrOverloaded,
 	resultClosed:     quorum.ErrClosed,
 }
 
-func encodeResult(res quorum.PutResult, err error, body bool) []byte {
+// encodeResult encodes the result or the error of a forwarded put. It includes the object only if
+// returnBody is set.
+func encodeResult(res quorum.PutResult, err error, returnBody bool) []byte {
 	if err == nil {
 		b := appendReceipt([]byte{resultOK}, res.Receipt)
-		if !body {
-			// The client has not asked for the object, so it does not travel back.
+		if !returnBody {
+			// The client did not request the object, so do not send it back.
 			res.Object = vclock.Object{}
 		}
 		return res.Object.Append(b)
 	}
-	// This case comes first: its causes are errors of the other kinds, which errors.Is would find.
+	// Check this type first. It wraps errors of the other types as its causes, and errors.Is would
+	// match those.
 	if e, ok := errors.AsType[*quorum.UnsatisfiedError](err); ok {
 		b := wire.AppendBytes([]byte{resultUnsatisfied}, e.Level)
 		b = binary.AppendUvarint(b, uint64(e.Got))
@@ -64,28 +68,28 @@ func encodeResult(res quorum.PutResult, err error, body bool) []byte {
 		b = binary.AppendUvarint(b, uint64(e.Value))
 		return binary.AppendUvarint(b, uint64(e.N))
 	}
-	for code, plain := range plainErrors {
-		if errors.Is(err, plain) {
+	for code, sentinel := range sentinelErrors {
+		if errors.Is(err, sentinel) {
 			return []byte{code}
 		}
 	}
 	return appendRefusal([]byte{resultRefused}, err)
 }
 
-// maxCauses bounds the replicas' reasons that are sent with an UnsatisfiedError. It is enough for
-// the owners at any usual N.
+// maxCauses limits the number of replica errors that are sent with an UnsatisfiedError. It is
+// enough for all owners at any usual N.
 const maxCauses = 8
 
-// appendRefusal appends any error as a refusal.
+// appendRefusal encodes any error as a reason and a text.
 func appendRefusal(b []byte, err error) []byte {
 	return wire.AppendBytes(append(b, byte(reasonOf(err))), err.Error())
 }
 
-func (r *reader) refusal() *quorum.RefusedError {
+func (r *decoder) readRefusal() *quorum.RefusedError {
 	return &quorum.RefusedError{Reason: quorum.Reason(r.Uint(uint64(lastReason))), Text: r.Text()}
 }
 
-// reasonOf returns the reason of an error that is a refusal, Failed for any other.
+// reasonOf returns the reason of a [quorum.RefusedError], and [quorum.Failed] for any other error.
 func reasonOf(err error) quorum.Reason {
 	if e, ok := errors.AsType[*quorum.RefusedError](err); ok {
 		return e.Reason
@@ -93,32 +97,32 @@ func reasonOf(err error) quorum.Reason {
 	return quorum.Failed
 }
 
-// decodeResult returns the result or the error of the coordinator that ran a forwarded put.
-// malformed is set if b has neither.
+// decodeResult decodes the response to a forwarded put. res and err are what the remote coordinator
+// returned. malformed is the error if b cannot be decoded.
 func decodeResult(b []byte) (res quorum.PutResult, err, malformed error) {
 	if len(b) == 0 {
 		return res, nil, fmt.Errorf("%w: empty result", errMalformed)
 	}
-	r := read(b[1:])
+	r := newDecoder(b[1:])
 	switch code := b[0]; code {
 	case resultOK:
-		res.Receipt = r.receipt()
+		res.Receipt = r.readReceipt()
 		res.Object = cluster.ReadObject(&r.Reader, r.Rest())
 	case resultUnsatisfied:
 		e := &quorum.UnsatisfiedError{
 			Level: r.Text(), Got: int(r.Uint(maxInt)), Want: int(r.Uint(maxInt)),
-			Written: r.Bool(), Receipt: r.receipt(),
+			Written: r.Bool(), Receipt: r.readReceipt(),
 		}
 		for range r.Uint(maxCauses) {
-			e.Causes = append(e.Causes, r.refusal())
+			e.Causes = append(e.Causes, r.readRefusal())
 		}
 		err = e
 	case resultLevel:
 		err = &quorum.LevelError{Level: r.Text(), Value: int(r.Uint(maxInt)), N: int(r.Uint(maxInt))}
 	case resultRefused:
-		err = r.refusal()
+		err = r.readRefusal()
 	default:
-		if err = plainErrors[code]; err == nil {
+		if err = sentinelErrors[code]; err == nil {
 			r.Fail("unknown result")
 		}
 	}
@@ -132,7 +136,7 @@ func appendReceipt(b []byte, c quorum.Receipt) []byte {
 	return wire.AppendBool(binary.AppendUvarint(b, c.Ring), c.Lossy)
 }
 
-func (r *reader) receipt() quorum.Receipt {
+func (r *decoder) readReceipt() quorum.Receipt {
 	n := func() int { return int(r.Uint(maxInt)) }
 	return quorum.Receipt{
 		Replicas: n(), Primaries: n(), Fallbacks: n(), Durable: n(), N: n(),

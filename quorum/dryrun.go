@@ -1,0 +1,155 @@
+package quorum
+
+import (
+	"slices"
+
+	"cartwheel/ring"
+	"cartwheel/vclock"
+)
+
+// DryRun predicts the outcome of a read or a write from the current state of the members.
+type DryRun struct {
+	// OK reports whether the request would reach its quorums.
+	OK bool
+	// Asked holds the owners that would reply, as indices into the ring's members. For a read, it
+	// holds only as many owners as the quorums need.
+	Asked []int
+	// StandIns holds the fallback nodes that would replace unavailable owners.
+	StandIns []int
+	// Level, Got and Want describe the failed quorum if OK is false. See [UnsatisfiedError].
+	Level string
+	Got   int
+	Want  int
+	// Perhaps means that a read would succeed only if the fallback nodes have hints for the key,
+	// which is unknown.
+	Perhaps bool
+	// Misses holds the siblings that a read might not return, because too few owners have them.
+	Misses []vclock.Dot
+}
+
+// dryRunWrite predicts the outcome of a write. It tallies a put that all available members have
+// acknowledged and that all other members have refused. fallbacks holds the fallback nodes that are
+// up.
+func (r *route) dryRunWrite(o *Options, up func(member int) bool, fallbacks []int) (v DryRun, err error) {
+	p := putCore{route: *r, sloppy: o.Sloppy, dotAssigned: true}
+	if p.quorums, err = o.resolveWriteQuorums(len(r.owners)); err != nil {
+		return v, err
+	}
+	if r.other != nil {
+		r.other.setQuorums(o)
+	}
+	if p.quorums.pw > 0 {
+		// With PW, fallback nodes neither count towards that quorum nor coordinate the write.
+		fallbacks = nil
+	}
+	for _, owner := range r.writeOwners() {
+		s := writeSlot{owner: owner, primary: ackFailed}
+		switch {
+		case up(owner):
+			s.primary = ackReceived
+			v.Asked = append(v.Asked, owner)
+		case o.Sloppy && len(v.StandIns) < len(fallbacks) && p.route.mayUseFallback(len(p.slots)):
+			s.hinted = true
+			v.StandIns = append(v.StandIns, fallbacks[len(v.StandIns)])
+		}
+		if p.mayHintLocally() {
+			s.localHint = ackReceived // counts only if nothing else fills the slot
+		}
+		p.slots = append(p.slots, s)
+	}
+	t, result := p.countVotes(p.slots)
+	if v.OK = result == quorumMet; !v.OK {
+		s := t.failedQuorum()
+		v.Level, v.Got, v.Want = s.level, s.got, s.want
+	}
+	return v, nil
+}
+
+// dryRunRead predicts the outcome of a read. up and replicas describe the owners, in the order of
+// owners. fallbacks holds the fallback nodes that are up.
+func (o *Options) dryRunRead(owners []int, up []bool, fallbacks []int, replicas []OwnerReplica) (DryRun, error) {
+	quorums, err := o.resolveReadQuorums(len(owners))
+	if err != nil {
+		return DryRun{}, err
+	}
+	v := DryRun{}
+	for i, owner := range owners {
+		switch {
+		case up[i]:
+			v.Asked = append(v.Asked, owner)
+		case o.Sloppy && len(v.StandIns) < len(fallbacks):
+			v.StandIns = append(v.StandIns, fallbacks[len(v.StandIns)])
+		}
+	}
+	need := quorums.ownersNeeded()
+	t := readTally{slots: len(owners), quorums: quorums, notFoundOK: true, values: len(v.Asked)}
+	t.failed = t.slots - t.values
+	if v.OK = t.isFound(); !v.OK {
+		s := t.failedQuorum()
+		v.Level, v.Got, v.Want = s.level, s.got, s.want
+		// Too few owners are available, so check whether the read would succeed if every fallback
+		// node had a hint.
+		t.values, t.fallbackValues = t.values+len(v.StandIns), len(v.StandIns)
+		t.failed = t.slots - t.values
+		v.Perhaps = t.isFound()
+	}
+	if !v.Perhaps {
+		v.StandIns = nil // the read would not use them
+	}
+	v.Misses = missableSiblings(replicas, up, min(need, len(v.Asked)))
+	v.Asked = v.Asked[:min(need, len(v.Asked))]
+	return v, nil
+}
+
+// missableSiblings returns the dots of the siblings that a read could miss if it queries only the
+// given number of the available replicas. It omits siblings that some replica knows to be replaced.
+//
+// For example, only n1 has "eggs", and a read queries two of the owners n1, n2 and n3. The read
+// misses "eggs" if it queries n2 and n3. A read of all three owners cannot miss it.
+func missableSiblings(replicas []OwnerReplica, up []bool, queried int) (dots []vclock.Dot) {
+	for i := range replicas {
+		for _, s := range replicas[i].Object.Siblings {
+			without, replaced := 0, false
+			for j := range min(len(replicas), len(up)) {
+				has := slices.ContainsFunc(replicas[j].Object.Siblings, func(o vclock.Sibling) bool { return o.Dot == s.Dot })
+				// A newer replica has replaced the sibling, so a read is right not to return it.
+				replaced = replaced || !has && replicas[j].Err == nil && replicas[j].Object.Clock.Replaces(&s)
+				if up[j] && !has {
+					without++
+				}
+			}
+			if !replaced && without >= queried && !slices.Contains(dots, s.Dot) {
+				dots = append(dots, s.Dot)
+			}
+		}
+	}
+	return dots
+}
+
+// Outlook predicts the outcome of a read and of a write of a key, without contacting any replica.
+// replicas must be the result of Explain for the key. The error is a *LevelError or ErrNotReady.
+func (c *Coordinator) Outlook(key ring.Key, read, write Options, replicas []OwnerReplica) (r, w DryRun, err error) {
+	rt, err := c.routeFor(key, read.N)
+	if err != nil {
+		return r, w, err
+	}
+	up := make([]bool, len(rt.owners))
+	for i, owner := range rt.owners {
+		up[i] = rt.isUp(owner) && i < len(replicas) && replicas[i].Member == owner && replicas[i].Err == nil
+	}
+	var fallbacks []int
+	for _, m := range rt.fallbacks {
+		if rt.isUp(m) {
+			fallbacks = append(fallbacks, m)
+		}
+	}
+	if r, err = read.dryRunRead(rt.owners, up, fallbacks, replicas); err == nil {
+		w, err = rt.dryRunWrite(&write, func(member int) bool {
+			if i := slices.Index(rt.owners, member); i >= 0 {
+				return up[i]
+			}
+			return rt.isUp(member) // an owner of the other placement, which Explain does not read
+		}, fallbacks)
+	}
+	return r, w, err
+}

@@ -1,0 +1,214 @@
+package quorum
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+)
+
+// These constants determine how long a candidate has for a forwarded put before the next candidate
+// is also tried. It has at most a second, which is several times as long as the candidate itself
+// waits before it contacts fallback nodes. It also has at most a third of the request's timeout,
+// because a key usually has three owners. Its share is smaller if time must be left for a fallback
+// node.
+const (
+	maxForwardAttemptTimeout = time.Second
+	minForwardShares         = 3
+)
+
+// forwardCore is the state machine that decides to which node a put is forwarded, and when to try
+// the next one. Like [putCore], it has no lock, clock or goroutine.
+type forwardCore struct {
+	route          route
+	quorums        writeQuorums
+	candidates     []int         // the members to try, in order
+	attemptTimeout time.Duration // how long to wait before also trying the next candidate
+	timeout        time.Duration
+	deadline       time.Duration // like all times here, relative to peers.start
+
+	next         int           // candidates[:next] have been tried
+	lastSentAt   time.Duration // when the put was sent to the latest candidate
+	pending      int           // number of candidates that have not replied
+	responded    bool
+	mayBeWritten bool // some candidate may have applied the write
+	causes       []error
+}
+
+// forwardStep holds the actions that forwardCore requests after an event.
+type forwardStep struct {
+	progress
+	sendTo int  // the member to forward the put to, or noMember
+	first  bool // sendTo is the first candidate
+	err    error
+}
+
+// orderCandidates chooses the nodes to try, and sets the timeout of each attempt. Owners that are
+// up come first. If allowFallbacks is set, the fallback nodes follow, starting with this node.
+// Owners that are down come last, because gossip may be wrong about them.
+//
+// For example, n5 received the request, the owners are n1 to n3, and n3 is down. The order is n1 n2
+// n5 n4 n3 with fallbacks, and n1 n2 n3 without them.
+func (f *forwardCore) orderCandidates(allowFallbacks bool) {
+	self, view := f.route.view.Self, f.route.view
+	f.addOwners(true)
+	// Prefer healthy owners, because the client would have to wait for an unresponsive or
+	// overloaded one.
+	slices.SortStableFunc(f.candidates, func(a, b int) int {
+		return cmp.Compare(healthRank(view.Replicas[a]), healthRank(view.Replicas[b]))
+	})
+	shares := minForwardShares
+	if allowFallbacks && len(f.route.fallbacks) > 0 {
+		// Each owner that is up gets a share of the timeout, and one share is left for a fallback
+		// node.
+		shares = max(shares, len(f.candidates)+1)
+		if slices.Contains(f.route.fallbacks, self) {
+			f.candidates = append(f.candidates, self)
+		}
+		for i := f.route.nextFallback(0, self); i < len(f.route.fallbacks); i = f.route.nextFallback(i+1, self) {
+			f.candidates = append(f.candidates, f.route.fallbacks[i])
+		}
+	}
+	f.addOwners(false)
+	f.attemptTimeout = min(maxForwardAttemptTimeout, f.timeout/time.Duration(shares))
+}
+
+// addOwners appends the owners that are up to the candidates, or the owners that are down if up is
+// false. It skips this node and force-removed members.
+func (f *forwardCore) addOwners(up bool) {
+	for _, i := range f.route.owners {
+		if i != f.route.view.Self && !f.route.isForceRemoved(i) && f.route.isUp(i) == up {
+			f.candidates = append(f.candidates, i)
+		}
+	}
+}
+
+// tryNextCandidate returns the step that forwards the put to the next candidate. If all candidates
+// have failed, the step responds with an UnsatisfiedError.
+func (f *forwardCore) tryNextCandidate(now time.Duration) forwardStep {
+	if f.next == len(f.candidates) {
+		// All candidates have been tried, but some may still reply. The timer is already set to the
+		// deadline.
+		if f.pending > 0 {
+			return forwardStep{sendTo: noMember}
+		}
+		return f.respondWith(f.unsatisfiedError())
+	}
+	s := forwardStep{sendTo: f.candidates[f.next], first: f.next == 0}
+	s.wakeAt = f.deadline
+	// The last candidate gets all the remaining time.
+	if f.next < len(f.candidates)-1 {
+		s.wakeAt = min(now+f.attemptTimeout, f.deadline)
+	}
+	f.lastSentAt = now
+	f.next++
+	f.pending++
+	return s
+}
+
+// onReply handles the reply of a candidate. err is nil if the candidate has coordinated the put
+// successfully.
+func (f *forwardCore) onReply(err error, now time.Duration) forwardStep {
+	f.pending--
+	switch {
+	// Another candidate was faster, or the request has timed out.
+	case f.responded:
+		s := forwardStep{sendTo: noMember}
+		s.late, s.finished = true, f.pending == 0
+		return s
+	case err == nil || f.isFinal(err):
+		return f.respondWith(err)
+	}
+	f.causes = append(f.causes, err)
+	if e, ok := errors.AsType[*RefusedError](err); ok && e.Reason == Unreachable || errors.Is(err, ErrClosed) {
+		// The outcome is unknown. An unreachable node may have applied the write, and a node that
+		// is shutting down returns ErrClosed even for a write that it has started.
+		f.mayBeWritten = true
+	}
+	// Try the next candidate immediately, without waiting for the attempt's timeout.
+	return f.tryNextCandidate(now)
+}
+
+// onTimer handles the expiry of the latest attempt's timeout or of the request's deadline.
+func (f *forwardCore) onTimer(now time.Duration) forwardStep {
+	switch {
+	case f.responded:
+		return forwardStep{sendTo: noMember}
+	case f.deadline <= now:
+		return f.respondWith(ErrTimeout)
+	}
+	// Keep waiting if the latest candidate has shown signs of life since the timer was set.
+	if until := f.attemptDeadline(now); until > now {
+		s := forwardStep{sendTo: noMember}
+		s.wakeAt = until
+		return s
+	}
+	return f.tryNextCandidate(now)
+}
+
+// attemptDeadline returns the time at which the next candidate is also tried. Signs of life from
+// the latest candidate extend the wait, because that node is probably just busy and a second
+// attempt would double the work.
+func (f *forwardCore) attemptDeadline(now time.Duration) time.Duration {
+	last := f.candidates[f.next-1]
+	switch {
+	case f.next == len(f.candidates): // no other candidate is left
+		return f.deadline
+	case last == f.route.view.Self: // the local node reports no signs of life
+		return f.lastSentAt + f.attemptTimeout
+	}
+	unresponsiveAt := max(f.lastSentAt, f.route.lastHeardFrom(last, now)) + f.attemptTimeout
+	return min(unresponsiveAt, f.lastSentAt+max(f.attemptTimeout, min(hangTimeout, f.timeout/minForwardShares)), f.deadline)
+}
+
+// respondWith returns the step that responds to the client with err, which is nil for a success.
+func (f *forwardCore) respondWith(err error) forwardStep {
+	f.responded = true
+	s := forwardStep{sendTo: noMember, err: err}
+	s.responded, s.finished, s.wakeAt = true, f.pending == 0, stopTimer
+	return s
+}
+
+// isFinal reports whether a candidate's error should be returned to the client instead of trying
+// the next candidate. A permanent refusal such as TooLarge implies that nothing was written, so it
+// is final only if no other candidate may have applied the write.
+func (f *forwardCore) isFinal(err error) bool {
+	// For example, n1 has not responded and may have stored the write. If n2 now reports TooLarge,
+	// returning that error would wrongly tell the client that nothing was written.
+	//
+	// Do not use errors.AsType here, because it would also match a refusal among the causes of an
+	// UnsatisfiedError.
+	if _, refused := err.(*RefusedError); refused && isPermanentRefusal(err) {
+		return !f.mayBeWritten && f.pending == 0
+	}
+	return !mayTryNext(err)
+}
+
+// mayTryNext reports whether a put that failed with err on one candidate may be sent to another. It
+// returns false for a quorum failure, because the candidate has then already sent the write to the
+// replicas.
+func mayTryNext(err error) bool {
+	if _, ok := errors.AsType[*UnsatisfiedError](err); ok {
+		return false
+	}
+	if _, ok := errors.AsType[*RefusedError](err); ok {
+		return !isPermanentRefusal(err)
+	}
+	return errors.Is(err, ErrOverloaded) || errors.Is(err, ErrNotReady) || errors.Is(err, ErrClosed)
+}
+
+// failedTally returns the tally of a put that no candidate has accepted, in which all slots have
+// failed.
+func (f *forwardCore) failedTally() *writeTally {
+	return &writeTally{slots: len(f.route.owners), quorums: f.quorums, failed: len(f.route.owners)}
+}
+
+// unsatisfiedError returns the error for a put that no candidate has accepted.
+func (f *forwardCore) unsatisfiedError() *UnsatisfiedError {
+	t := f.failedTally()
+	s := t.failedQuorum()
+	return &UnsatisfiedError{
+		Level: s.level, Got: s.got, Want: s.want,
+		Written: f.mayBeWritten, Receipt: f.route.completeReceipt(t.toReceipt()), Causes: slices.Clone(f.causes),
+	}
+}

@@ -1,0 +1,316 @@
+package quorum
+
+import (
+	"slices"
+	"time"
+
+	"cartwheel/vclock"
+)
+
+// replicaState is what a read knows about one replica.
+type replicaState uint8
+
+const (
+	stateIdle      replicaState = iota // not queried
+	stateReading                       // a digest or the full object has been requested
+	stateRepairing                     // the response is waiting for the repair of this replica
+	stateFound                         // the replica has the key
+	stateNotFound                      // the replica does not have the key
+	stateFailed                        // the read or the repair has failed
+)
+
+// readReplica is a read's state for one owner or fallback node. It has these transitions:
+//
+//	idle ──> reading ──> found ──> reading        the digest differs, so the object is fetched
+//	            │          └─────> repairing      the replica is stale, and RepairBefore is set
+//	            ├──────> not found ──> repairing  likewise
+//	            └──────> failed
+//	repairing ──> found or failed
+//
+// Only stateFound and stateNotFound count as votes, so a replica has no vote while it is being read
+// again or repaired.
+type readReplica struct {
+	member       int32
+	slot         int32 // index in getCore.replicas of this owner, or of the owner that it replaces
+	state        replicaState
+	isFallback   bool
+	down         bool          // an owner that is down, for which the read does not wait
+	full         bool          // the pending or latest reply includes the object
+	repairable   bool          // the failure is of a kind that a read repair can fix
+	applied      bool          // the replica has applied the write in GetRequest.RequestID
+	digest       uint64        // the object's digest, or 0 if the replica has none
+	repairDigest uint64        // digest of the latest repair that was sent to the replica
+	sentAt       time.Duration // when the latest read was sent
+}
+
+// confirmsWrite reports whether the replica has applied the write that the read asks about, and
+// contributes to the read's result. A replica whose object is still being fetched, or has failed to
+// arrive, does not count, because it may be the only replica with the write.
+func (c readReplica) confirmsWrite() bool {
+	return c.applied && c.state != stateReading && c.state != stateFailed
+}
+
+// getCore is the state machine of a read. It decides which replicas to query for the object or a
+// digest, when to respond, and which replicas to repair. Like [putCore], it has no lock, clock or
+// goroutine. Each reply updates one entry of replicas, and advance derives the next actions from
+// all entries.
+//
+// In this example R is 2, the owners are n1, n2 and n3, and n1 is this node:
+//
+//	start           request the object from n1, and a digest from n2
+//	onReadReply     n1 has "milk"
+//	onReadReply     n2's digest differs, so fetch its object; n2 has no vote until then
+//	onReadReply     n2 has "eggs", so respond with both values, and repair n1 and n2
+//	onRepairReply   both replicas are repaired, and the read finishes without contacting n3
+type getCore struct {
+	route         route
+	peers         []*peer // indexed by member
+	options       Options
+	quorums       readQuorums
+	deadline      time.Duration // like all times here, relative to peers.start
+	fallbackAfter time.Duration // how long to wait for an owner before also using a fallback
+	quota         Quota
+	followUps     followUpLimiter
+
+	votesOnly bool // see GetRequest.votesOnly
+
+	now           time.Duration // the time of the current event
+	replicas      []readReplica // the owners in query order, followed by the queried fallback nodes
+	queried       int           // replicas[:queried] have been queried
+	upOwners      int           // replicas[:upOwners] are the owners that are up
+	fallbacksUsed int           // route.fallbacks[:fallbacksUsed] have been used or skipped
+	// object is the merge of all objects that have arrived, and digest is its digest. Both are zero
+	// until the first object arrives.
+	object        vclock.Object
+	digest        uint64
+	quotaBytes    int64  // bytes reserved from quota until the response
+	followUpBytes int64  // bytes reserved from MaxFollowUpBytes after the response
+	abandoned     bool   // the caller has stopped waiting for the response
+	objectDropped bool   // object was dropped to save memory, so nothing is repaired
+	encoded       []byte // cached encoding of object for repairs, or nil
+	pending       int    // number of replica calls in flight
+	mismatch      bool   // replicas were merged or repaired before the response
+	failing       bool   // a quorum is out of reach, so the read fails by respondBy
+	respondBy     time.Duration
+	responded     bool
+	applied       bool // a merged replica has applied the write in GetRequest.RequestID
+	causes        []error
+
+	replicasBuf [3]readReplica // avoids allocating replicas for the usual N
+}
+
+// followUpLimiter limits the read repairs that run after their reads have responded. Coordinator
+// implements it.
+type followUpLimiter interface {
+	startFollowUp() bool
+	reserveFollowUpBytes(before, bytes int64) bool
+}
+
+// getStep holds the actions, other than replica calls, that getCore requests after an event.
+type getStep struct {
+	progress
+	object   vclock.Object
+	encoded  []byte // the encoding of object, for repairs
+	result   GetResult
+	err      error
+	mismatch bool // the replicas differed; set only with responded
+	hedged   bool // the step queries another replica because one is slow
+}
+
+// start initializes the state of the owners and returns the first reads. Like the other event
+// handlers, it appends its calls to buf, which the shell allocates on the stack.
+func (g *getCore) start(buf []getCall) ([]getCall, getStep) {
+	g.replicas = g.replicasBuf[:0]
+	for _, i := range g.route.owners {
+		c := readReplica{member: int32(i), down: !g.route.isUp(i)}
+		if g.route.isForceRemoved(i) {
+			g.markFailed(&c, errForceRemoved)
+		}
+		g.replicas = append(g.replicas, c)
+	}
+	g.sortOwners()
+	return g.advance(buf)
+}
+
+// advance derives the next calls and the next step from the current state of the replicas.
+func (g *getCore) advance(buf []getCall) ([]getCall, getStep) {
+	calls, s := buf, getStep{}
+	if !g.responded {
+		wasFailing := g.failing
+		calls, s.responded, s.err = g.evaluateQuorum(calls)
+		// The read has just entered or left its failure grace period, so move the timer. In all
+		// other cases the timer stays set for the next slow replica.
+		if g.failing != wasFailing {
+			s.wakeAt = g.now + g.timerDelay()
+		}
+	}
+	return g.finishStep(calls, s)
+}
+
+// finishStep completes a step. It fills in the result if the step responds, appends the follow-ups
+// once the read has responded, and counts all calls as pending.
+func (g *getCore) finishStep(calls []getCall, s getStep) ([]getCall, getStep) {
+	if s.responded {
+		g.responded, s.wakeAt = true, stopTimer
+		s.result.Receipt = g.buildReceipt()
+		if s.err == nil && !g.abandoned {
+			s.result.Object, s.result.Did = g.object, g.applied || slices.ContainsFunc(g.replicas, readReplica.confirmsWrite)
+		}
+		s.mismatch = g.mismatch || slices.ContainsFunc(g.replicas, func(c readReplica) bool { return c.state != stateFailed && g.needsRepair(&c) })
+	}
+	if g.responded {
+		if len(calls) == 0 { // otherwise a repair among the calls may need the object
+			g.retainForRepair()
+		}
+		calls = g.startFollowUps(calls)
+	}
+	g.pending += len(calls)
+	// The calls of this step already count as pending, so that the read cannot finish before they
+	// return.
+	s.finished = g.responded && g.pending == 0
+	s.object, s.encoded = g.object, g.encoded
+	return calls, s
+}
+
+// evaluateQuorum reports whether the read can respond, and with which error. If it cannot respond
+// yet, evaluateQuorum appends the calls that the read needs to make progress.
+func (g *getCore) evaluateQuorum(calls []getCall) (_ []getCall, decided bool, err error) {
+	calls, result := g.fetchMismatched(calls)
+	if result == quorumMet && g.options.RepairBefore {
+		calls, result = g.startBlockingRepairs(calls)
+	}
+	switch result {
+	case quorumMet:
+		return calls, true, nil
+	case quorumFailed:
+		return g.tryRemainingOwners(calls)
+	}
+	g.failing = false // an owner that was considered down may have replied
+	return g.queryMoreReplicas(calls), false, nil
+}
+
+// currentOutcome counts the votes and returns their outcome. The votes are recounted every time,
+// because reading or repairing a replica withdraws its vote.
+func (g *getCore) currentOutcome() outcome {
+	t := g.countVotes()
+	return t.outcome()
+}
+
+// tryRemainingOwners handles a read whose quorum is currently out of reach. It queries the
+// remaining owners and starts failureGracePeriod, because owners that gossip reports as down may
+// still reply. Even if they do not save the read, the receipt then reports how many replicas were
+// reachable. The read fails immediately if no call is in flight.
+func (g *getCore) tryRemainingOwners(calls []getCall) (_ []getCall, decided bool, err error) {
+	if !g.failing && g.now >= g.deadline {
+		return calls, true, ErrTimeout // the replica calls timed out before the request's timer ran
+	}
+	calls = g.queryRemainingOwners(calls)
+	if g.pending+len(calls) == 0 {
+		return calls, true, g.unsatisfiedError()
+	}
+	if !g.failing {
+		g.failing, g.respondBy = true, min(g.deadline, g.now+failureGracePeriod)
+	}
+	return calls, false, nil
+}
+
+// onReadReply handles a replica's object, digest or error, which may arrive before or after the
+// response to the client.
+func (g *getCore) onReadReply(buf []getCall, c getCall, r ReadReply, now time.Duration) ([]getCall, getStep) {
+	g.now = now
+	g.pending--
+	replica := &g.replicas[c.replica]
+	switch {
+	case r.Err != nil:
+		g.markFailed(replica, r.Err)
+	case r.Missing:
+		replica.state, replica.digest, replica.down = stateNotFound, 0, false
+	default:
+		replica.state, replica.digest, replica.full, replica.down = stateFound, r.Digest, c.kind == readFull, false
+		if replica.full && !g.objectDropped {
+			g.mergeObject(r.Object, r.Digest)
+		}
+	}
+	if g.votesOnly && g.object.ValueBytes() > smallObjectBytes {
+		g.dropObject()
+	}
+	replica.applied, g.applied = r.Did, g.applied || r.Did && c.kind == readFull
+	late := g.responded
+	// The memory quota is too small for the object, so drop the object and fail the read.
+	if !late && !g.reserveQuota() {
+		g.dropObject()
+		return g.finishStep(buf, getStep{progress: progress{responded: true}, err: ErrQuotaExceeded})
+	}
+	calls, s := g.advance(buf)
+	s.late = late
+	return calls, s
+}
+
+// onRepairReply handles a replica's reply to a read repair.
+func (g *getCore) onRepairReply(buf []getCall, c getCall, w WriteReply, now time.Duration) ([]getCall, getStep) {
+	g.now = now
+	g.pending--
+	replica := &g.replicas[c.replica]
+	switch {
+	case g.responded: // keep the state; repairDigest prevents a second repair
+	case w.Err != nil:
+		g.markFailed(replica, w.Err)
+	default:
+		// The replica now has at least the object that was sent to it.
+		replica.state, replica.digest, replica.full = stateFound, c.digest, true
+	}
+	return g.advance(buf)
+}
+
+// onTimer handles the expiry of the timer. It fails the read if the deadline or the failure grace
+// period has passed, and otherwise queries another replica in place of a slow one.
+func (g *getCore) onTimer(buf []getCall, now time.Duration) ([]getCall, getStep) {
+	g.now = now
+	calls, s := buf, getStep{}
+	switch {
+	case g.responded:
+		return nil, getStep{}
+	case g.failing && g.now < g.respondBy: // the timer was set for an earlier action
+		s.wakeAt = g.respondBy
+		return g.finishStep(calls, s)
+	// The failure grace period has expired.
+	case g.failing:
+		s.responded, s.err = true, g.unsatisfiedError()
+		return g.finishStep(calls, s)
+	case g.deadline <= g.now:
+		s.responded, s.err = true, ErrTimeout
+		return g.finishStep(calls, s)
+	case g.queried < g.upOwners:
+		// Send a hedged read to the next owner, because the earlier ones are taking longer than
+		// usual.
+		g.queried++
+		kind := readDigest
+		if g.object.Missing() {
+			kind = readFull // the pending full read may be the slow one
+		}
+		calls = append(calls, g.startRead(g.queried-1, kind))
+	default:
+		// All owners that are up have been queried, so only fallback nodes remain.
+		calls = g.replaceUnresponsiveOwner(calls)
+	}
+	s.hedged = len(calls) > 0
+	s.wakeAt = g.now + g.timerDelay()
+	return g.finishStep(calls, s)
+}
+
+// unsatisfiedError returns the error that names the quorum that the read has failed to reach.
+func (g *getCore) unsatisfiedError() *UnsatisfiedError {
+	t := g.countVotes()
+	s := t.failedQuorum()
+	t.quorums.r = 1
+	return &UnsatisfiedError{
+		Level: s.level, Got: s.got, Want: s.want, R1Suffices: s.level == "R" && t.outcome() == quorumMet,
+		Receipt: g.buildReceipt(), Causes: slices.Clone(g.causes),
+	}
+}
+
+// buildReceipt returns the receipt for the votes so far.
+func (g *getCore) buildReceipt() Receipt {
+	t := g.countVotes()
+	return g.route.completeReceipt(t.toReceipt())
+}

@@ -1,0 +1,93 @@
+package quorum
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+// writeBack completes a read with RepairBefore during a membership change. The read has already
+// stored its result on a quorum of the owners that serve reads now. Later reads may use the other
+// placement, so writeBack stores the result on a quorum of those owners too.
+//
+// For example, only n3 has "milk", and n4 is replacing n3. The read has repaired n2. Without the
+// write-back, a read of n1 and n4 under the next ring version would miss "milk".
+func (c *Coordinator) writeBack(ctx context.Context, r *GetRequest, g *getOp) (GetResult, error) {
+	// Copy the route, because the read may still have calls in flight, and the last of them
+	// releases the hold in the read's route.
+	rt := g.core.route
+	// The write-back is admitted as a new request. If the ring has changed, the key may have
+	// different owners, so repeat the read in the remaining time.
+	if err := c.startRequest(&rt); err == errRingChanged {
+		retry := *r
+		retry.Timeout = g.core.deadline - c.peers.now()
+		return c.runGet(ctx, &retry)
+	} else if err != nil {
+		return GetResult{}, err
+	}
+	err := c.writeToOtherPlacement(ctx, g, &rt)
+	c.stats.countResult(err)
+	if err != nil {
+		return GetResult{Receipt: g.result.Receipt}, err
+	}
+	return g.result, nil
+}
+
+// writeToOtherPlacement sends the result of a read to the owners in the other placement, and waits
+// until enough of them have acknowledged it to satisfy the read's quorums. It finishes the request
+// that writeBack has started.
+func (c *Coordinator) writeToOtherPlacement(ctx context.Context, g *getOp, rt *route) error {
+	owners := len(g.core.route.other.owners)
+	// The request finishes when this function has returned and the last reply has arrived.
+	var remaining atomic.Int64
+	remaining.Store(int64(owners) + 1)
+	release := func() {
+		if remaining.Add(-1) == 0 {
+			c.finishRequest(rt)
+		}
+	}
+	defer release()
+	defer c.markResponded()
+	replies := make(chan WriteReply, owners) // buffered, so that late replies never block
+	c.sendToOtherPlacement(g, func(w WriteReply) {
+		replies <- w
+		release()
+	})
+	timedOut := time.After(g.core.deadline - c.peers.now())
+	quorums, _ := g.core.options.resolveReadQuorums(owners) // the read has already validated the levels
+	unsatisfied := &UnsatisfiedError{Level: "R", Want: min(quorums.ownersNeeded(), owners), Receipt: g.result.Receipt}
+	for range owners {
+		select {
+		case w := <-replies:
+			if w.Err != nil {
+				unsatisfied.Causes = append(unsatisfied.Causes, w.Err)
+			} else if unsatisfied.Got++; unsatisfied.Got == unsatisfied.Want {
+				return nil
+			}
+		case <-timedOut:
+			return ErrTimeout
+		case <-ctx.Done():
+			return contextError(ctx)
+		case <-c.stop:
+			return ErrClosed
+		}
+	}
+	return unsatisfied
+}
+
+// sendToOtherPlacement sends the result of a read to each owner in the other placement, and calls
+// done once per owner.
+func (c *Coordinator) sendToOtherPlacement(g *getOp, done func(WriteReply)) {
+	to, object := &g.core.route, g.result.Object
+	m := Merge{
+		Target: to.target, Object: object, Encoded: object.Append(make([]byte, 0, object.Size())),
+		Budget: max(0, g.core.deadline-c.peers.now()) + budgetSlack, Done: done,
+	}
+	for _, member := range to.other.owners {
+		if to.isForceRemoved(member) {
+			done(WriteReply{Err: errForceRemoved})
+			continue
+		}
+		to.view.Replicas[member].Merge(m)
+	}
+}
