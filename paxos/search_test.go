@@ -11,37 +11,40 @@ const (
 	ballots   = 3
 )
 
-// world is one state of the search. Messages stay in it for ever: so each can come late, twice or never. The proposer of
-// a ballot may be another one or the same after a restart. Ballots count from 1 here, and 0 is none.
-type world struct {
-	nodes    [acceptors]node // in order of their content: which node is which does not matter
+// modelState is one state of the exhaustive search. Messages are never removed from it, so each can
+// arrive late, twice or never. The proposer of a ballot may be another node, or the same node after
+// a restart. Ballots count from 1 here, and 0 means none.
+type modelState struct {
+	nodes    [acceptors]acceptorState // sorted, because the nodes are interchangeable
 	proposed [ballots + 1]uint8
 }
 
-// node is an acceptor and what it has answered. A value is the ballot whose proposer wanted it.
-type node struct {
+// acceptorState is an acceptor together with the responses that it has sent. A value is represented
+// by the ballot whose proposer wanted it.
+type acceptorState struct {
 	promised, accepted uint8
-	promises           [ballots + 1]uint8 // to each ballot: 1 + the ballot that was accepted then; 0: none
-	took               uint8              // ballots whose value it has accepted, as bits
+	// by ballot: 1 + the accepted ballot that the promise reported, or 0 without a promise
+	promises    [ballots + 1]uint8
+	acceptedSet uint8 // bit set of the ballots that it has accepted
 }
 
-// rules is what the search exercises. Each planted bug replaces one of them.
+// rules are the parts of the protocol that the search tests. Each planted bug replaces one of them.
 type rules struct {
-	ballot   func(uint8) Ballot
-	prepare  func(*Acceptor, Ballot) bool
-	accept   func(*Acceptor, Ballot, []byte) bool
-	choose   func([]byte, []Acceptor) []byte
-	majority int
-	forgets  bool // a restarted acceptor has lost what it has promised, not what it has accepted
+	ballot        func(uint8) Ballot
+	prepare       func(*Acceptor, Ballot) bool
+	accept        func(*Acceptor, Ballot, []byte) bool
+	choose        func([]byte, []Acceptor) []byte
+	majority      int
+	losesPromises bool // a restarted acceptor loses its promise, but not its accepted value
 }
 
-func right() rules {
+func correctRules() rules {
 	ballot := func(b uint8) Ballot { return Ballot{Round: uint64(b)} }
 	return rules{ballot, (*Acceptor).Prepare, (*Acceptor).Accept, Choose, Majority(acceptors), false}
 }
 
 // acceptor returns an Acceptor that has promised one ballot and accepted the value of another.
-func (w *world) acceptor(r rules, promised, accepted uint8) Acceptor {
+func (w *modelState) acceptor(r rules, promised, accepted uint8) Acceptor {
 	a := Acceptor{Promised: r.ballot(promised)}
 	if accepted > 0 {
 		a.Accepted, a.Value = r.ballot(accepted), values[w.proposed[accepted]]
@@ -51,32 +54,32 @@ func (w *world) acceptor(r rules, promised, accepted uint8) Acceptor {
 
 var values = [ballots + 1][]byte{nil, {1}, {2}, {3}}
 
-// next calls visit with each state that can follow.
-func (w world) next(r rules, visit func(world)) {
+// visitSuccessors calls visit with each state that can follow w.
+func (w modelState) visitSuccessors(r rules, visit func(modelState)) {
 	for i, n := range w.nodes {
 		for b := uint8(1); b <= ballots; b++ {
-			// The prepare message of a ballot comes, for the first time or again.
+			// The ballot's prepare message arrives, possibly as a duplicate.
 			after, a := n, w.acceptor(r, n.promised, n.accepted)
 			if r.prepare(&a, r.ballot(b)) {
 				after.promised = b
 				if n.promises[b] == 0 {
 					after.promises[b] = 1 + n.accepted
 				}
-				visit(w.with(i, after))
+				visit(w.withNode(i, after))
 			}
-			// So does its accept message.
+			// The ballot's accept message arrives, possibly as a duplicate.
 			after, a = n, w.acceptor(r, n.promised, n.accepted)
 			if w.proposed[b] != 0 && r.accept(&a, r.ballot(b), values[w.proposed[b]]) {
-				after.accepted, after.took = b, n.took|1<<b
+				after.accepted, after.acceptedSet = b, n.acceptedSet|1<<b
 				if a.Promised == r.ballot(b) {
 					after.promised = b
 				}
-				visit(w.with(i, after))
+				visit(w.withNode(i, after))
 			}
 		}
-		if r.forgets {
+		if r.losesPromises {
 			n.promised = 0
-			visit(w.with(i, n))
+			visit(w.withNode(i, n))
 		}
 	}
 	for b := uint8(1); b <= ballots; b++ {
@@ -86,8 +89,9 @@ func (w world) next(r rules, visit func(world)) {
 	}
 }
 
-// propose lets the proposer of a ballot go on with the promises of any majority.
-func (w world) propose(r rules, b uint8, visit func(world)) {
+// propose visits the states in which the proposer of ballot b starts phase 2, for each majority of
+// promises.
+func (w modelState) propose(r rules, b uint8, visit func(modelState)) {
 	for set := range 1 << acceptors {
 		var promised []Acceptor
 		for i, n := range w.nodes {
@@ -103,24 +107,25 @@ func (w world) propose(r rules, b uint8, visit func(world)) {
 	}
 }
 
-// with returns w with another state of a node.
-func (w world) with(i int, n node) world {
+// withNode returns w with the state of node i replaced by n.
+func (w modelState) withNode(i int, n acceptorState) modelState {
 	w.nodes[i] = n
-	slices.SortFunc(w.nodes[:], func(a, b node) int {
-		return cmp.Or(cmp.Compare(a.promised, b.promised), cmp.Compare(a.accepted, b.accepted), cmp.Compare(a.took, b.took), slices.Compare(a.promises[:], b.promises[:]))
+	slices.SortFunc(w.nodes[:], func(a, b acceptorState) int {
+		return cmp.Or(cmp.Compare(a.promised, b.promised), cmp.Compare(a.accepted, b.accepted), cmp.Compare(a.acceptedSet, b.acceptedSet), slices.Compare(a.promises[:], b.promises[:]))
 	})
 	return w
 }
 
-// split reports whether two values are decided: majorities have accepted them, each in one ballot.
-func (w *world) split(majority int) bool {
+// hasConflictingDecisions reports whether majorities have accepted two different values, each in
+// one ballot.
+func (w *modelState) hasConflictingDecisions(majority int) bool {
 	decided := uint8(0)
 	for b := uint8(1); b <= ballots; b++ {
-		took := 0
+		acceptedBy := 0
 		for _, n := range w.nodes {
-			took += int(n.took >> b & 1)
+			acceptedBy += int(n.acceptedSet >> b & 1)
 		}
-		if took < majority {
+		if acceptedBy < majority {
 			continue
 		}
 		if decided != 0 && decided != w.proposed[b] {
@@ -131,18 +136,18 @@ func (w *world) split(majority int) bool {
 	return false
 }
 
-// search visits all states, or as many as it takes to find two decisions.
+// search visits all reachable states, and stops early if it finds conflicting decisions.
 func search(r rules) (states int, broken bool) {
-	seen := map[world]bool{{}: true}
-	todo := []world{{}}
+	seen := map[modelState]bool{{}: true}
+	todo := []modelState{{}}
 	for len(todo) > 0 && !broken {
-		w := todo[0] // the shortest way to a fault comes first
+		w := todo[0] // breadth first, to find the shortest path to a violation
 		todo = todo[1:]
-		w.next(r, func(after world) {
+		w.visitSuccessors(r, func(after modelState) {
 			if !seen[after] {
 				seen[after] = true
 				todo = append(todo, after)
-				broken = broken || after.split(r.majority)
+				broken = broken || after.hasConflictingDecisions(r.majority)
 			}
 		})
 	}
@@ -150,14 +155,14 @@ func search(r rules) (states int, broken bool) {
 }
 
 func TestOneValueIsDecided(t *testing.T) {
-	states, broken := search(right())
+	states, broken := search(correctRules())
 	t.Logf("%d states", states)
 	if broken || states < 10_000 {
 		t.Errorf("two values were decided, or too little was tried: %d states", states)
 	}
 }
 
-// Each rule is needed: without it the search finds two decisions.
+// Each rule is necessary: without it, the search finds conflicting decisions.
 func TestSearchFindsMissingRules(t *testing.T) {
 	for name, plant := range map[string]func(*rules){
 		"two proposals have one ballot": func(r *rules) {
@@ -185,16 +190,16 @@ func TestSearchFindsMissingRules(t *testing.T) {
 				return want
 			}
 		},
-		"one of three decides":                       func(r *rules) { r.majority = 1 },
-		"a promise is not durable before the answer": func(r *rules) { r.forgets = true },
+		"one of three decides":                         func(r *rules) { r.majority = 1 },
+		"a promise is not durable before the response": func(r *rules) { r.losesPromises = true },
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := right()
+			r := correctRules()
 			plant(&r)
 			states, broken := search(r)
 			t.Logf("%d states", states)
 			if !broken {
-				t.Error("not found")
+				t.Error("the search did not find the planted bug")
 			}
 		})
 	}

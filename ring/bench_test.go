@@ -8,7 +8,7 @@ import (
 func BenchmarkNew(b *testing.B) {
 	for _, c := range []struct{ partitions, members int }{{256, 3}, {1024, 32}, {16384, 256}} {
 		b.Run(fmt.Sprintf("partitions=%d/members=%d", c.partitions, c.members), func(b *testing.B) {
-			d := cluster("bench", c.partitions, 3, c.members)
+			d := testDocument("bench", c.partitions, 3, c.members)
 			b.ReportAllocs()
 			for b.Loop() {
 				mustNew(b, d)
@@ -17,11 +17,12 @@ func BenchmarkNew(b *testing.B) {
 	}
 }
 
-// BenchmarkLookup is what each request does: name to partition to list.
+// BenchmarkLookup measures the work of each request: from a key's name to its partition and
+// preference list.
 func BenchmarkLookup(b *testing.B) {
 	for _, c := range []struct{ partitions, members, name int }{{256, 3, 32}, {1024, 32, 32}, {1024, 32, 256}} {
 		b.Run(fmt.Sprintf("partitions=%d/members=%d/name=%d", c.partitions, c.members, c.name), func(b *testing.B) {
-			r := mustNew(b, cluster("bench", c.partitions, 3, c.members))
+			r := mustNew(b, testDocument("bench", c.partitions, 3, c.members))
 			names := make([]string, 1024)
 			for i := range names {
 				names[i] = Key{Bucket: "bucket", Key: fmt.Sprintf("%0*d", c.name-15, i)}.Name()
@@ -38,7 +39,7 @@ func BenchmarkLookup(b *testing.B) {
 }
 
 func BenchmarkOwns(b *testing.B) {
-	r := mustNew(b, cluster("bench", 1024, 3, 32))
+	r := mustNew(b, testDocument("bench", 1024, 3, 32))
 	b.ReportAllocs()
 	for b.Loop() {
 		r.Owns(31, 500, 3)
@@ -74,7 +75,7 @@ func BenchmarkHash(b *testing.B) {
 func BenchmarkDecodeDocument(b *testing.B) {
 	for _, members := range []int{3, 32} {
 		b.Run(fmt.Sprintf("members=%d", members), func(b *testing.B) {
-			doc, err := cluster("bench", 1024, 3, members).Encode()
+			doc, err := testDocument("bench", 1024, 3, members).Encode()
 			if err != nil {
 				b.Fatal(err)
 			}

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// placed returns the uuids of the owners of each partition, in order.
-func placed(r *Ring, p *Placement) (all [][]string) {
+// ownerUUIDs returns the UUIDs of the owners of each partition, in order.
+func ownerUUIDs(r *Ring, p *Placement) (all [][]string) {
 	for partition := range uint16(r.Partitions()) {
 		var list []string
 		for _, m := range p.Owners(partition, 0) {
@@ -18,8 +18,9 @@ func placed(r *Ring, p *Placement) (all [][]string) {
 	return all
 }
 
-// A change goes through all its documents. Of any two neighbours, the owners that one of them asks get the writes of the
-// other, and the ring after the change has the owners that were promised.
+// A change goes through all of its documents. For any two consecutive versions, the owners that
+// serve reads in one version receive the writes of the other. The final ring has the owners that
+// the copying stage announced as the next owners.
 func TestChange(t *testing.T) {
 	for seed := range uint64(300) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
@@ -45,7 +46,7 @@ func TestChange(t *testing.T) {
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
-		var promised [][]string
+		var nextOwners [][]string
 		steps := 0
 		for before, open := mustNew(t, d), true; open; steps++ {
 			r := mustNew(t, next)
@@ -61,24 +62,24 @@ func TestChange(t *testing.T) {
 			}
 			for p := range uint16(r.Partitions()) {
 				for _, pair := range [][2]*Ring{{before, r}, {r, before}} {
-					asks, writes := pair[0], pair[1]
-					for _, m := range asks.Preference(p)[:asks.EffectiveN(0)] {
-						uuid := asks.Members()[m].UUID
-						at, known := writes.Index(uuid)
-						if !known || !writes.Owns(at, p, 0) {
-							t.Fatalf("seed %d: version %d asks %s for partition %d, and writes of version %d do not go there",
-								seed, asks.Version(), uuid, p, writes.Version())
+					reader, writer := pair[0], pair[1]
+					for _, m := range reader.Preference(p)[:reader.EffectiveN(0)] {
+						uuid := reader.Members()[m].UUID
+						at, known := writer.Index(uuid)
+						if !known || !writer.Owns(at, p, 0) {
+							t.Fatalf("seed %d: version %d reads from %s for partition %d, and writes of version %d do not go there",
+								seed, reader.Version(), uuid, p, writer.Version())
 						}
 					}
 				}
 			}
 			if next.Stage == StageCopying {
-				promised = placed(r, r.Also())
+				nextOwners = ownerUUIDs(r, r.Also())
 			}
 			before = r
 			next, open = next.Advance()
-			if !open && !slices.EqualFunc(placed(r, r.readPlacement), promised, slices.Equal) {
-				t.Fatalf("seed %d: other owners than the change had promised", seed)
+			if !open && !slices.EqualFunc(ownerUUIDs(r, r.readPlacement), nextOwners, slices.Equal) {
+				t.Fatalf("seed %d: the final owners differ from the announced next owners", seed)
 			}
 		}
 		if steps < 3 || steps > 4 {
@@ -87,16 +88,17 @@ func TestChange(t *testing.T) {
 	}
 }
 
-// One that takes over the tokens of another member takes over its partitions, and nothing else moves.
+// A member that takes over another member's tokens gets that member's partitions, and nothing else
+// moves.
 func TestReplace(t *testing.T) {
-	d := cluster("replace", 256, 3, 5)
+	d := testDocument("replace", 256, 3, 5)
 	gone := d.Members[2].UUID
 	next, err := d.Begin(Change{Dead: []string{gone}, Join: []Member{{UUID: "fresh", Name: "fresh", Weight: 1, Tokens: gone}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	r := mustNew(t, next)
-	now, then := placed(r, r.readPlacement), placed(r, r.Also())
+	now, then := ownerUUIDs(r, r.readPlacement), ownerUUIDs(r, r.Also())
 	for p := range now {
 		for i, uuid := range now[p] {
 			if uuid == gone {
@@ -109,8 +111,8 @@ func TestReplace(t *testing.T) {
 	}
 }
 
-func TestCancelAndGiveUp(t *testing.T) {
-	d := cluster("cancel", 16, 3, 4)
+func TestCancelAndForceRemove(t *testing.T) {
+	d := testDocument("cancel", 16, 3, 4)
 	next, err := d.Begin(Change{Join: []Member{{UUID: "fresh", Name: "fresh", Weight: 1}}, Leave: []string{d.Members[0].UUID}})
 	if err != nil {
 		t.Fatal(err)
@@ -120,9 +122,9 @@ func TestCancelAndGiveUp(t *testing.T) {
 	}
 	dead, err := next.GiveUp("fresh")
 	if err != nil || dead.Stage != StageCopying {
-		t.Errorf("given up: %+v, %v", dead, err)
+		t.Errorf("after the forced removal: %+v, %v", dead, err)
 	}
-	for _, list := range placed(mustNew(t, dead), mustNew(t, dead).otherPlacement) {
+	for _, list := range ownerUUIDs(mustNew(t, dead), mustNew(t, dead).otherPlacement) {
 		if slices.Contains(list, "fresh") {
 			t.Fatalf("it is a next owner: %v", list)
 		}
@@ -131,18 +133,18 @@ func TestCancelAndGiveUp(t *testing.T) {
 	if !ok || back.Version != 3 || len(back.Members) != 4 || !slices.Equal(back.Removed, []string{"fresh"}) {
 		t.Errorf("cancelled: %+v", back)
 	}
-	if a, b := mustNew(t, d), mustNew(t, back); !slices.EqualFunc(placed(a, a.readPlacement), placed(b, b.readPlacement), slices.Equal) {
-		t.Error("other owners after a change that was given up")
+	if a, b := mustNew(t, d), mustNew(t, back); !slices.EqualFunc(ownerUUIDs(a, a.readPlacement), ownerUUIDs(b, b.readPlacement), slices.Equal) {
+		t.Error("the owners differ after a cancelled change")
 	}
 	switching, _ := next.Advance()
 	if _, ok := switching.Cancel(); ok {
-		t.Error("a change was given up although reads rely on the next owners")
+		t.Error("a change was cancelled although reads rely on the next owners")
 	}
 }
 
-// Those who are invited own nothing, and the change begins as it would have without an invitation.
+// Invited members own nothing, and the change then has the same owners as without an invitation.
 func TestInvite(t *testing.T) {
-	d := cluster("invite", 64, 3, 4)
+	d := testDocument("invite", 64, 3, 4)
 	c := Change{
 		Join:  []Member{{UUID: "fresh", Name: "fresh", Weight: 1}, {UUID: "lost", Name: "lost", Weight: 1}},
 		Leave: []string{d.Members[0].UUID}, Place: map[string]Place{d.Members[1].UUID: {Weight: 2}},
@@ -151,14 +153,14 @@ func TestInvite(t *testing.T) {
 	if err != nil || !invited.Invites() || d.Invites() {
 		t.Fatalf("%+v, %v", invited, err)
 	}
-	if r := mustNew(t, invited); r.Also() != nil || !slices.EqualFunc(placed(r, r.readPlacement), placed(mustNew(t, d), mustNew(t, d).readPlacement), slices.Equal) {
+	if r := mustNew(t, invited); r.Also() != nil || !slices.EqualFunc(ownerUUIDs(r, r.readPlacement), ownerUUIDs(mustNew(t, d), mustNew(t, d).readPlacement), slices.Equal) {
 		t.Error("an invitation changes owners")
 	}
-	given, err := invited.GiveUp("lost")
+	forceRemoved, err := invited.GiveUp("lost")
 	if err != nil {
 		t.Fatal(err)
 	}
-	begun, err := given.Begin(Change{})
+	started, err := forceRemoved.Begin(Change{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,8 +169,8 @@ func TestInvite(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, want := mustNew(t, begun), mustNew(t, direct)
-	if !slices.EqualFunc(placed(r, r.Also()), placed(want, want.Also()), slices.Equal) {
+	r, want := mustNew(t, started), mustNew(t, direct)
+	if !slices.EqualFunc(ownerUUIDs(r, r.Also()), ownerUUIDs(want, want.Also()), slices.Equal) {
 		t.Error("the change has other owners than without an invitation")
 	}
 	if before, possible := invited.Cancel(); !possible || before.Invites() || len(before.Members) != 4 {
@@ -176,12 +178,12 @@ func TestInvite(t *testing.T) {
 	}
 }
 
-// A ring without a living owner could never change again.
-func TestSomebodyStaysAlive(t *testing.T) {
+// A ring without a live owner could never change again.
+func TestLastLiveOwnerCannotBeRemoved(t *testing.T) {
 	d := Document{Cluster: "c", Version: 1, Partitions: 8, N: 3, Tokens: 4,
 		Members: []Member{{UUID: "a", Name: "a", Weight: 1, Status: StatusMember}}}
 	if _, err := d.GiveUp("a"); err == nil {
-		t.Error("the last member is given up")
+		t.Error("the last member was force-removed")
 	}
 	d, err := d.Begin(Change{Join: []Member{{UUID: "b", Name: "b", Weight: 1}}})
 	if err == nil {

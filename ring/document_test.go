@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// The hash names a version for ever and the encoding is on disk: both are fixed.
+// The encoding is stored on disk and the hash identifies a version permanently, so neither may
+// change.
 func TestDocumentEncodingIsFixed(t *testing.T) {
 	d := Document{
 		Cluster: "c", Version: 2, Parent: strings.Repeat("0a", 32), Partitions: 8, N: 3, Tokens: 4,
@@ -65,7 +66,7 @@ func TestDocumentRoundTrip(t *testing.T) {
 }
 
 func TestDecodeDocumentRefuses(t *testing.T) {
-	good, err := cluster("decode", 8, 3, 2).Encode()
+	good, err := testDocument("decode", 8, 3, 2).Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +104,7 @@ func TestValidate(t *testing.T) {
 	for _, c := range []struct {
 		what  string
 		spoil func(*Document)
-		why   []string // all of them in one error; none: valid
+		why   []string // texts that the error must contain; nil for a valid document
 	}{
 		{"valid", func(*Document) {}, nil},
 		{"no cluster", func(d *Document) { d.Cluster = "" }, []string{`cluster is ""`}},
@@ -138,11 +139,11 @@ func TestValidate(t *testing.T) {
 		{"removed member", func(d *Document) { d.Removed = []string{d.Members[0].UUID} }, []string{"can never rejoin"}},
 		{"removed twice", func(d *Document) { d.Removed = []string{"x", "x"} }, []string{"listed twice"}},
 		{"removed bad", func(d *Document) { d.Removed = []string{""} }, []string{`removed 0 is ""`}},
-		{"too many tokens", func(d *Document) { d.Tokens = 4096; heavy(d, 11, 100) }, []string{"all weights times 4096 tokens is 4505600"}},
-		{"too many pairs", func(d *Document) { d.Partitions = 65536; heavy(d, 65, 1) }, []string{"65 members are too many for 65536 partitions; the limit is 64"}},
+		{"too many tokens", func(d *Document) { d.Tokens = 4096; setMembers(d, 11, 100) }, []string{"all weights times 4096 tokens is 4505600"}},
+		{"too many pairs", func(d *Document) { d.Partitions = 65536; setMembers(d, 65, 1) }, []string{"65 members are too many for 65536 partitions; the limit is 64"}},
 		{"all at once", func(d *Document) { *d = Document{} }, []string{"cluster", "version", "partitions", "n is", "tokens", "members"}},
 	} {
-		d := cluster("validate", 8, 3, 2)
+		d := testDocument("validate", 8, 3, 2)
 		c.spoil(&d)
 		err := d.Validate()
 		if (err == nil) != (c.why == nil) {
@@ -160,21 +161,21 @@ func TestValidate(t *testing.T) {
 			continue
 		}
 		if _, newErr := New(d); newErr == nil {
-			t.Errorf("%s: New takes what Validate refuses", c.what)
+			t.Errorf("%s: New accepts a document that Validate rejects", c.what)
 		}
 	}
 }
 
-// heavy replaces the members of d by count members of a weight.
-func heavy(d *Document, count, weight int) {
-	d.Members = cluster("heavy", 1, 1, count).Members
+// setMembers replaces the members of d with count members of the given weight.
+func setMembers(d *Document, count, weight int) {
+	d.Members = testDocument("heavy", 1, 1, count).Members
 	for i := range d.Members {
 		d.Members[i].Weight = weight
 	}
 }
 
 func FuzzDecodeDocument(f *testing.F) {
-	for _, d := range []Document{cluster("fuzz", 8, 3, 1), randomDocument(rand.New(rand.NewPCG(2, 3)))} {
+	for _, d := range []Document{testDocument("fuzz", 8, 3, 1), randomDocument(rand.New(rand.NewPCG(2, 3)))} {
 		b, err := d.Encode()
 		if err != nil {
 			f.Fatal(err)
@@ -193,7 +194,7 @@ func FuzzDecodeDocument(f *testing.F) {
 			t.Errorf("encode(decode(%s)) = %s, %v", b, again, err)
 		}
 		if d.Partitions*len(d.Members) > 1<<12 || d.Tokens > 64 {
-			return // valid, but placing it only costs time here
+			return // The document is valid, but computing its ring would be slow.
 		}
 		if _, err := New(d); err != nil {
 			t.Errorf("New(%s): %v", b, err)
@@ -201,7 +202,7 @@ func FuzzDecodeDocument(f *testing.F) {
 	})
 }
 
-// Each field of the second format has a fixed name, and alone makes a document one of that format.
+// Each field of format 2 has a fixed name, and setting any one of them selects that format.
 func TestSecondFormatIsFixed(t *testing.T) {
 	for want, set := range map[string]func(*Document){
 		`}],"stage":"copying"}`:              func(d *Document) { d.Stage = StageCopying },
@@ -227,7 +228,8 @@ func TestSecondFormatIsFixed(t *testing.T) {
 	}
 }
 
-// Contexts outlive a part that goes on alone. Only a realm binds them otherwise.
+// Contexts stay valid when a part of the cluster continues alone under a new label. Only Realm
+// changes their binding.
 func TestRealm(t *testing.T) {
 	d := randomDocument(rand.New(rand.NewPCG(1, 1)))
 	d.Label = "l"

@@ -6,7 +6,8 @@ import (
 	"cartwheel/ring"
 )
 
-// Who holds a key, and who stands in when they are away.
+// This example prints the owners of a key, and the fallback nodes that are used when an owner is
+// down.
 func Example() {
 	d := ring.Document{Cluster: "example", Version: 1, Partitions: 256, N: 3, Tokens: ring.DefaultTokens}
 	for _, name := range []string{"anna", "ben", "cleo", "dora", "emil"} {

@@ -8,15 +8,16 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// uuidOf returns a fixed uuid for number i of a family of members.
+// uuidOf returns a deterministic UUID for member i of a family. Different families have different
+// UUIDs.
 func uuidOf(family string, i int) string {
 	h := xxhash.Sum64String(fmt.Sprintf("%s/%d", family, i))
 	return fmt.Sprintf("%08x-%04x-4%03x-8%03x-%012x", uint32(h), uint16(h>>32), uint16(h>>48)&0xfff, i&0xfff, h>>16)
 }
 
-// cluster returns a document with q partitions and members full members of
-// weight 1 without zones. Different families have different uuids.
-func cluster(family string, q, n, members int) Document {
+// testDocument returns a document with q partitions and the given number of members, which have
+// weight 1 and no zone. Different families have different UUIDs.
+func testDocument(family string, q, n, members int) Document {
 	d := Document{Cluster: "c-" + family, Version: 1, Partitions: q, N: n, Tokens: DefaultTokens}
 	for i := range members {
 		d.Members = append(d.Members, Member{
@@ -35,7 +36,8 @@ func mustNew(tb testing.TB, d Document) *Ring {
 	return r
 }
 
-// randomDocument returns a small valid document with anything that may vary.
+// randomDocument returns a small valid document with random parameters, weights, zones and
+// statuses.
 func randomDocument(rnd *rand.Rand) Document {
 	d := Document{
 		Cluster:    "c",
@@ -57,7 +59,7 @@ func randomDocument(rnd *rand.Rand) Document {
 		if rnd.IntN(4) == 0 {
 			m.Weight = 1 + rnd.IntN(5)
 		}
-		// The first one stays a member: somebody must own the data.
+		// The first node keeps StatusMember, because a valid document needs an owner.
 		if i > 0 && rnd.IntN(4) == 0 {
 			m.Status = []Status{StatusJoining, StatusLeaving}[rnd.IntN(2)]
 		}
@@ -69,8 +71,8 @@ func randomDocument(rnd *rand.Rand) Document {
 	return d
 }
 
-// owners returns the uuids of the members that own p at the cluster's N.
-func owners(r *Ring, p int) map[string]bool {
+// ownerSet returns the UUIDs of the members that own p at the cluster's N.
+func ownerSet(r *Ring, p int) map[string]bool {
 	set := make(map[string]bool)
 	for _, m := range r.Preference(uint16(p))[:r.EffectiveN(0)] {
 		set[r.Members()[m].UUID] = true
@@ -78,12 +80,12 @@ func owners(r *Ring, p int) map[string]bool {
 	return set
 }
 
-// moved counts the replicas of b that are not where a has one: what must be copied.
-func moved(a, b *Ring) int {
+// countMoved returns how many replicas must be copied to get from ring a to ring b.
+func countMoved(a, b *Ring) int {
 	count := 0
 	for p := range b.Partitions() {
-		before := owners(a, p)
-		for uuid := range owners(b, p) {
+		before := ownerSet(a, p)
+		for uuid := range ownerSet(b, p) {
 			if !before[uuid] {
 				count++
 			}
@@ -92,9 +94,9 @@ func moved(a, b *Ring) int {
 	return count
 }
 
-// fullest returns the largest number of replicas relative to the weight, and the
-// mean, over the members that may own.
-func fullest(r *Ring) (most, mean float64) {
+// maxAndMeanLoad returns the maximum and the mean number of replicas per unit of weight, over the
+// members that may own partitions.
+func maxAndMeanLoad(r *Ring) (most, mean float64) {
 	weights := 0
 	for i, m := range r.Members() {
 		if m.isOwner() {
@@ -105,7 +107,8 @@ func fullest(r *Ring) (most, mean float64) {
 	return most, float64(r.Partitions()*r.EffectiveN(0)) / float64(weights)
 }
 
-// distinctZones counts the zones of members, each without one counting alone.
+// distinctZones counts the zones of the given members. A member without a zone counts as a zone of
+// its own.
 func distinctZones(r *Ring, members []int) int {
 	zones, alone := make(map[string]bool), 0
 	for _, m := range members {

@@ -49,7 +49,7 @@ func TestParseNameRefuses(t *testing.T) {
 	}
 }
 
-// Two ways to split the same bytes are different keys and different contexts.
+// Different ways to split the same bytes must give different names and different hashes.
 func TestNamesAndHashesAreUnambiguous(t *testing.T) {
 	keys := []Key{{"ab", "c", "d"}, {"a", "bc", "d"}, {"a", "b", "cd"}, {"abc", "", "d"}, {"a", "bcd", ""}}
 	seen := make(map[string]Key)
@@ -67,7 +67,7 @@ func TestNamesAndHashesAreUnambiguous(t *testing.T) {
 	}
 }
 
-// Contexts and stored partitions outlive the program that made them.
+// Clients keep contexts across upgrades, so the hash that binds a context must not change.
 func TestHashIsFixed(t *testing.T) {
 	if got, want := Hash("cluster", Key{"", "b", "k"}.Name()), uint64(0x8a840c9b44cdbed5); got != want {
 		t.Errorf("Hash = %#x, want %#x", got, want)
@@ -83,7 +83,7 @@ func FuzzParseName(f *testing.F) {
 		if err == nil && k.Name() != s {
 			t.Errorf("ParseName(%q) = %q, which has the name %q", s, k, k.Name())
 		}
-		// Any three strings are a key, and it comes back.
+		// Any three strings form a key that survives a round trip.
 		third := len(s) / 3
 		k = Key{"t" + s[:third], s[third : 2*third], s[2*third:]}
 		if got, err := ParseName(k.Name()); err != nil || got != k {

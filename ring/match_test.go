@@ -11,16 +11,15 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// naive is a second implementation of the placement rule, written from the
-// package document with no thought of speed: after each step it looks at every
-// pair again.
-type naive struct {
+// naivePlacement is a second implementation of the placement algorithm, written from the package
+// comment without regard to speed. It examines every pair again after each step.
+type naivePlacement struct {
 	d      Document
-	owners []map[string]bool // uuids by partition
+	owners []map[string]bool // UUIDs by partition
 	load   map[string]int
 }
 
-func (v *naive) distance(p int, m Member) uint64 {
+func (v *naivePlacement) distance(p int, m Member) uint64 {
 	end := uint64(0)
 	if v.d.Partitions > 1 {
 		end = uint64(p+1) * (1 << 63 / uint64(v.d.Partitions) * 2)
@@ -33,7 +32,7 @@ func (v *naive) distance(p int, m Member) uint64 {
 	return best
 }
 
-// zoneOf makes a zone for whoever has none.
+// zoneOf returns the member's zone, or a unique zone if the member has none.
 func zoneOf(m Member) string {
 	if m.Zone == "" {
 		return "only " + m.UUID
@@ -41,7 +40,7 @@ func zoneOf(m Member) string {
 	return "zone " + m.Zone
 }
 
-func (v *naive) owning() (members []Member, weights int) {
+func (v *naivePlacement) owning() (members []Member, weights int) {
 	for _, m := range v.d.Members {
 		if m.Status == StatusMember || m.Status == StatusLeaving {
 			members = append(members, m)
@@ -51,9 +50,9 @@ func (v *naive) owning() (members []Member, weights int) {
 	return members, weights
 }
 
-// allowed says whether m can be one more owner of p such that the remaining
-// slots still suffice for all zones that p could reach.
-func (v *naive) allowed(p int, m Member) bool {
+// allowed reports whether m can become another owner of p while leaving enough slots for all zones
+// that p could reach.
+func (v *naivePlacement) allowed(p int, m Member) bool {
 	members, _ := v.owning()
 	n := min(v.d.N, len(members))
 	if len(v.owners[p]) >= n || v.owners[p][m.UUID] {
@@ -70,15 +69,15 @@ func (v *naive) allowed(p int, m Member) bool {
 	return len(held)+n-len(v.owners[p])-1 >= min(n, len(zones))
 }
 
-func (v *naive) hasRoom(m Member) bool {
+func (v *naivePlacement) hasCapacity(m Member) bool {
 	members, weights := v.owning()
 	share := v.d.Partitions * min(v.d.N, len(members)) * m.Weight
-	// One more must not exceed 105 % of the share.
+	// One more partition must not exceed 105% of the share.
 	return (v.load[m.UUID]+1)*weights*100 <= share*105
 }
 
-// step takes the nearest pair that ok admits, and says whether there was one.
-func (v *naive) step(ok func(p int, m Member) bool) bool {
+// step assigns the nearest pair that ok accepts, and reports whether there was one.
+func (v *naivePlacement) step(ok func(p int, m Member) bool) bool {
 	members, _ := v.owning()
 	found, bestP, bestM, best := false, 0, Member{}, uint64(0)
 	for p := range v.d.Partitions {
@@ -95,8 +94,8 @@ func (v *naive) step(ok func(p int, m Member) bool) bool {
 	return found
 }
 
-// list orders all members for p: again and again the best of those left.
-func (v *naive) list(p int) []string {
+// list builds the preference list of p by repeatedly selecting the best remaining member.
+func (v *naivePlacement) list(p int) []string {
 	left := slices.Clone(v.d.Members)
 	entries := make(map[string]int) // by zone
 	group := func(m Member) int {
@@ -127,11 +126,11 @@ func (v *naive) list(p int) []string {
 }
 
 func naiveLists(d Document) [][]string {
-	v := &naive{d: d, load: make(map[string]int)}
+	v := &naivePlacement{d: d, load: make(map[string]int)}
 	for range d.Partitions {
 		v.owners = append(v.owners, make(map[string]bool))
 	}
-	for v.step(func(p int, m Member) bool { return v.allowed(p, m) && v.hasRoom(m) }) {
+	for v.step(func(p int, m Member) bool { return v.allowed(p, m) && v.hasCapacity(m) }) {
 	}
 	for v.step(v.allowed) {
 	}
@@ -165,8 +164,8 @@ func TestPlacementEqualsNaive(t *testing.T) {
 	}
 }
 
-// checkLaws fails the test if the ring of d breaks what the package promises of every document.
-func checkLaws(t *testing.T, d Document) {
+// checkGuarantees fails the test if the ring of d violates a guarantee of the package comment.
+func checkGuarantees(t *testing.T, d Document) {
 	t.Helper()
 	r := mustNew(t, d)
 	n, members := r.EffectiveN(0), r.Members()
@@ -194,7 +193,7 @@ func checkLaws(t *testing.T, d Document) {
 				load[m]++
 			}
 		}
-		// As many zones as there can be, and so for each n up to N.
+		// Each prefix of up to N entries spans as many zones as possible.
 		for k := 1; k <= n; k++ {
 			got, want := distinctZones(r, list[:k]), min(k, distinctZones(r, owning))
 			if got != want {
@@ -205,7 +204,8 @@ func checkLaws(t *testing.T, d Document) {
 	checkCaps(t, r, owning, load, weights)
 }
 
-// checkCaps fails the test if a member is above its cap without need.
+// checkCaps fails the test if a member exceeds its cap although another member could have taken the
+// partitions.
 func checkCaps(t *testing.T, r *Ring, owning, load []int, weights int) {
 	t.Helper()
 	n := r.EffectiveN(0)
@@ -214,15 +214,15 @@ func checkCaps(t *testing.T, r *Ring, owning, load []int, weights int) {
 		if load[m] != r.Replicas(m) {
 			t.Fatalf("Replicas(%d) = %d, the lists say %d: %+v", m, r.Replicas(m), load[m], r.Document())
 		}
-		if excess := load[m] - limit(m); excess > forced(r, m, n, load, limit) {
-			t.Fatalf("member %d owns %d, %d above its cap, though others had room: %+v", m, load[m], excess, r.Document())
+		if excess := load[m] - limit(m); excess > countUnavoidable(r, m, n, load, limit) {
+			t.Fatalf("member %d owns %d, %d above its cap, although other members had capacity: %+v", m, load[m], excess, r.Document())
 		}
 	}
 }
 
-// forced counts the partitions of m that no other member could have taken from
-// it in the end: each is full, an owner too, or in a zone that would not do.
-func forced(r *Ring, m, n int, load []int, limit func(int) int) int {
+// countUnavoidable counts the partitions of m that no other member could take over, because every
+// other member is full, is already an owner, or would reduce the number of zones.
+func countUnavoidable(r *Ring, m, n int, load []int, limit func(int) int) int {
 	count := 0
 	for p := range r.Partitions() {
 		list := r.Preference(uint16(p))
@@ -245,11 +245,11 @@ func forced(r *Ring, m, n int, load []int, limit func(int) int) int {
 	return count
 }
 
-// The comparison with the naive match is of small rings; that nearest comes
-// first also holds where the distances lie close together.
+// The comparison with the naive placement uses small rings. This test checks the order in a large
+// ring, where the distances are close together.
 func TestPairsAreNearestFirst(t *testing.T) {
-	d := cluster("pairs", 1024, 3, 32).canonicalCopy()
-	pairs, v := pairsByDistance(d), naive{d: d}
+	d := testDocument("pairs", 1024, 3, 32).canonicalCopy()
+	pairs, v := pairsByDistance(d), naivePlacement{d: d}
 	seen := make(map[[2]uint16]bool)
 	for i, pr := range pairs {
 		seen[[2]uint16{pr.partition, pr.member}] = true
@@ -267,9 +267,9 @@ func TestPairsAreNearestFirst(t *testing.T) {
 	}
 }
 
-func TestPlacementLaws(t *testing.T) {
+func TestPlacementGuarantees(t *testing.T) {
 	for seed := range uint64(500) {
-		checkLaws(t, randomDocument(rand.New(rand.NewPCG(seed, 1))))
+		checkGuarantees(t, randomDocument(rand.New(rand.NewPCG(seed, 1))))
 	}
 }
 
@@ -285,11 +285,11 @@ func TestPlacementIgnoresOrder(t *testing.T) {
 	}
 }
 
-// Names, addresses, version and removed uuids say nothing about placement.
-func TestPlacementDependsOnWhatItShould(t *testing.T) {
-	d := cluster("depends", 64, 3, 5)
+// Names, addresses, the version and removed UUIDs do not affect the placement.
+func TestPlacementIgnoresIrrelevantFields(t *testing.T) {
+	d := testDocument("depends", 64, 3, 5)
 	want := uuidLists(mustNew(t, d))
-	other := cluster("depends", 64, 3, 5)
+	other := testDocument("depends", 64, 3, 5)
 	other.Version, other.Parent, other.Cluster, other.Removed = 2, d.Hash(), "x", []string{"r"}
 	for i := range other.Members {
 		other.Members[i].Name, other.Members[i].Peer = fmt.Sprint("other", i), "p:1"
@@ -297,23 +297,23 @@ func TestPlacementDependsOnWhatItShould(t *testing.T) {
 	if !reflect.DeepEqual(uuidLists(mustNew(t, other)), want) {
 		t.Error("placement depends on more than uuids, zones, weights and statuses")
 	}
-	// One zone for all is as good as none.
+	// One zone for all members is equivalent to no zones.
 	for i := range other.Members {
 		other.Members[i].Zone = "a"
 	}
 	if !reflect.DeepEqual(uuidLists(mustNew(t, other)), want) {
 		t.Error("one zone for all changes the placement")
 	}
-	// A leaving member owns what it owned as a member.
+	// A leaving member keeps its partitions.
 	other.Members[2].Status = StatusLeaving
 	if !reflect.DeepEqual(uuidLists(mustNew(t, other)), want) {
 		t.Error("leaving changes the placement")
 	}
 }
 
-// A joining member owns nothing, stands last, and moves nothing.
+// A joining member owns nothing, comes last in every preference list, and moves no partition.
 func TestJoiningChangesNothing(t *testing.T) {
-	d := cluster("joining", 64, 3, 6)
+	d := testDocument("joining", 64, 3, 6)
 	d.Members[4].Status = StatusJoining
 	without := d
 	without.Members = slices.Delete(slices.Clone(d.Members), 4, 5)
@@ -332,7 +332,7 @@ func FuzzPlacement(f *testing.F) {
 	f.Fuzz(func(t *testing.T, a, b uint64, logQ, n uint8) {
 		d := randomDocument(rand.New(rand.NewPCG(a, b)))
 		d.Partitions, d.N = 1<<(logQ%5), 1+int(n)%maxN
-		checkLaws(t, d)
+		checkGuarantees(t, d)
 		if got, want := uuidLists(mustNew(t, d)), naiveLists(d); !reflect.DeepEqual(got, want) {
 			t.Fatalf("%+v\ngot  %v\nwant %v", d, got, want)
 		}

@@ -15,7 +15,7 @@ import (
 var update = flag.Bool("update", false, "rewrite the files in testdata")
 
 func TestRingAccessors(t *testing.T) {
-	d := cluster("access", 16, 3, 4)
+	d := testDocument("access", 16, 3, 4)
 	d.Members[1].Status = StatusJoining
 	r := mustNew(t, d)
 	if r.Cluster() != "c-access" || r.Version() != 1 || r.N() != 3 || r.Partitions() != 16 {
@@ -29,8 +29,8 @@ func TestRingAccessors(t *testing.T) {
 			t.Errorf("Index(%s) = %d, %v, want %d", m.UUID, got, ok, i)
 		}
 	}
-	if _, ok := r.Index("nobody"); ok {
-		t.Error("Index knows nobody")
+	if _, ok := r.Index("unknown"); ok {
+		t.Error("Index found an unknown UUID")
 	}
 	for _, c := range []struct{ n, want int }{{0, 3}, {-1, 3}, {1, 1}, {2, 2}, {3, 3}, {4, 3}, {1 << 40, 3}} {
 		if got := r.EffectiveN(c.n); got != c.want {
@@ -39,8 +39,8 @@ func TestRingAccessors(t *testing.T) {
 	}
 }
 
-func TestRingKeepsNothingOfTheCaller(t *testing.T) {
-	d := cluster("copy", 16, 3, 4)
+func TestRingSharesNoMemoryWithTheCaller(t *testing.T) {
+	d := testDocument("copy", 16, 3, 4)
 	r := mustNew(t, d)
 	hash := d.Hash()
 	d.Members[0].UUID = "other"
@@ -56,7 +56,7 @@ func TestRingKeepsNothingOfTheCaller(t *testing.T) {
 }
 
 func TestRingOwns(t *testing.T) {
-	r := mustNew(t, cluster("owns", 16, 3, 5))
+	r := mustNew(t, testDocument("owns", 16, 3, 5))
 	for p := range uint16(16) {
 		for i, m := range r.Preference(p) {
 			for n := range 7 {
@@ -75,7 +75,7 @@ func TestRingOwns(t *testing.T) {
 // The partition of a name is the top bits of its hash, for every Q.
 func TestPartitionIsTopBits(t *testing.T) {
 	for bits := range 17 {
-		r := mustNew(t, cluster("bits", 1<<bits, 1, 1))
+		r := mustNew(t, testDocument("bits", 1<<bits, 1, 1))
 		for i := range 100 {
 			name := Key{"", "bucket", fmt.Sprint(i)}.Name()
 			want := uint16(0)
@@ -90,7 +90,7 @@ func TestPartitionIsTopBits(t *testing.T) {
 }
 
 func TestSingleMemberOwnsAll(t *testing.T) {
-	r := mustNew(t, cluster("single", 256, 3, 1))
+	r := mustNew(t, testDocument("single", 256, 3, 1))
 	for p := range uint16(256) {
 		if !slices.Equal(r.Preference(p), []int{0}) || !r.Owns(0, p, 3) {
 			t.Fatalf("partition %d: list %v", p, r.Preference(p))
@@ -101,7 +101,7 @@ func TestSingleMemberOwnsAll(t *testing.T) {
 	}
 }
 
-// scenario is a small cluster in a notation to be read at a glance: members as
+// scenario is a small cluster in a compact notation. Each member is written as
 // name[@zone][*weight][!status].
 type scenario struct{ comment, members string }
 
@@ -126,8 +126,8 @@ func (s scenario) document(t *testing.T) Document {
 	return d
 }
 
-// The lists of some small clusters, for reading, and to keep them as they are:
-// a change here is a new placement rule, which needs a new format number.
+// This test pins the preference lists of some small clusters in a readable file. A difference means
+// that the placement algorithm has changed, which requires a new format number.
 func TestPreferenceListsAreFixed(t *testing.T) {
 	var b strings.Builder
 	for _, s := range []scenario{

@@ -2,12 +2,12 @@ package vclock
 
 import "testing"
 
-func single(run uint64) Object {
+func singleValueObject(run uint64) Object {
 	return Record{}.Put(Write{Value: make([]byte, 1024), ContentType: "text/plain"}, NewActors(run)).Object
 }
 
 func BenchmarkMerge(b *testing.B) {
-	one, two := single(1), single(2)
+	one, two := singleValueObject(1), singleValueObject(2)
 	newer := Record{Object: one}.Put(Write{Context: one.Clock, Value: make([]byte, 1024)}, NewActors(3)).Object
 	for _, c := range []struct {
 		name string
@@ -24,7 +24,7 @@ func BenchmarkMerge(b *testing.B) {
 
 func BenchmarkPut(b *testing.B) {
 	b.ReportAllocs()
-	ids, r := NewActors(1), Record{Object: single(2)}
+	ids, r := NewActors(1), Record{Object: singleValueObject(2)}
 	w := Write{Context: r.Object.Clock, Value: make([]byte, 1024)}
 	for b.Loop() {
 		r.Put(w, ids)
@@ -33,7 +33,7 @@ func BenchmarkPut(b *testing.B) {
 
 func BenchmarkDecodeRecord(b *testing.B) {
 	b.ReportAllocs()
-	enc := Record{Object: single(1)}.Append(nil)
+	enc := Record{Object: singleValueObject(1)}.Append(nil)
 	for b.Loop() {
 		DecodeRecord(enc)
 	}
@@ -41,7 +41,7 @@ func BenchmarkDecodeRecord(b *testing.B) {
 
 func BenchmarkDigest(b *testing.B) {
 	b.ReportAllocs()
-	o := single(1)
+	o := singleValueObject(1)
 	for b.Loop() {
 		o.Digest()
 	}

@@ -19,7 +19,7 @@ func fullRecord() Record {
 	return r
 }
 
-// The format is on disk and on the wire: a change of it must be seen.
+// The encoding is stored on disk and sent between nodes, so it must not change.
 func TestEncodingIsFixed(t *testing.T) {
 	const want = "0000000000000005" + "01" + // the actor
 		"01" + "02" + "0000000000000003" + "01" + "01" + "0000000000000005" + "01" + "02" + "03" +
@@ -42,7 +42,7 @@ func hexOf(b []byte) string {
 	return s.String()
 }
 
-func TestDecodeRefusesEveryCutAndExtension(t *testing.T) {
+func TestDecodeRejectsTruncatedAndExtendedInput(t *testing.T) {
 	good := fullRecord().Append(nil)
 	for n := range good {
 		if _, err := DecodeRecord(good[:n]); !errors.Is(err, ErrDecode) {
@@ -54,7 +54,7 @@ func TestDecodeRefusesEveryCutAndExtension(t *testing.T) {
 	}
 }
 
-// A damaged count must not make the decoder reserve memory for it.
+// A corrupt count must not cause a large allocation.
 func TestDecodeBoundsCounts(t *testing.T) {
 	huge := []byte{formatObject, 0xff, 0xff, 0xff, 0xff, 0x7f}
 	if n := testing.AllocsPerRun(10, func() { DecodeObject(huge) }); n > 20 {
@@ -87,7 +87,7 @@ func FuzzDecodeObject(f *testing.F) {
 		if o.Size() != len(b) {
 			t.Fatalf("Size %d, length %d", o.Size(), len(b))
 		}
-		// Whatever can be decoded can be merged and written to.
+		// Every object that can be decoded can also be merged and written to.
 		if m, changed := Merge(o, o); changed || !m.Equal(o) {
 			t.Fatal("not idempotent")
 		}
@@ -153,10 +153,9 @@ func TestContext(t *testing.T) {
 	}
 }
 
-// A client may decode a context and encode it again, and one that the first version wrote is as good
-// as a new one.
+// A client may decode and re-encode a context, and contexts from version 0.1.0 must stay valid.
 func TestContextForms(t *testing.T) {
-	for n := range uint64(200) { // every length of padding, and both letters in which the alphabets differ
+	for n := range uint64(200) { // covers every padding length, and both characters in which the alphabets differ
 		clock := Clock{{Actor{Run: (n + 1) * 0x9e3779b97f4a7c15, Epoch: 1 + n%3*1000}, 1 + n}}
 		text := EncodeContext(clock, n)
 		b, err := base64.StdEncoding.DecodeString(text)

@@ -3,12 +3,12 @@ package vclock
 import "testing"
 
 func TestSameWrite(t *testing.T) {
-	of := func(change func(*Write)) Write {
+	newWrite := func(change func(*Write)) Write {
 		w := Write{RequestID: RequestID{1}, ContentType: "a/b", Meta: []Pair{{"n", "v"}}, Value: []byte("x")}
 		change(&w)
 		return w
 	}
-	o := Record{}.Put(of(func(*Write) {}), NewActors(1)).Object
+	o := Record{}.Put(newWrite(func(*Write) {}), NewActors(1)).Object
 	replaced := Record{Object: o}.Put(Write{Context: o.Context(), Value: []byte("later")}, NewActors(2)).Object
 	for name, test := range map[string]struct {
 		change      func(*Write)
@@ -23,14 +23,15 @@ func TestSameWrite(t *testing.T) {
 		"metadata":              {func(w *Write) { w.Meta = nil }, true},
 		"a delete":              {func(w *Write) { w.Deleted = true }, true},
 	} {
-		w := of(test.change)
+		w := newWrite(test.change)
 		if got := o.Contradicts(&w); got != test.contradicts {
 			t.Errorf("%s: contradicts %v", name, got)
 		}
 		if got := replaced.Contradicts(&w); got != test.contradicts {
 			t.Errorf("%s: contradicts %v once the first one is replaced", name, got)
 		}
-		// Minted beside the first one, it is hidden only if it says the same.
+		// As a sibling of the first write, the second is hidden only if it has the same id and
+		// content.
 		twice := Record{Object: o}.Put(w, NewActors(2)).Object
 		if w.Context != nil || w.Deleted {
 			continue
@@ -45,14 +46,15 @@ func TestSameWrite(t *testing.T) {
 	}
 }
 
-// A write may be minted a second time after a later one was acknowledged: it counts as of the first time.
-func TestLateTwinDoesNotWin(t *testing.T) {
-	mint := func(run uint64, at Time, value string, id byte) Object {
+// A retry may be applied after a later write was acknowledged, so a duplicate must count with the
+// time of its first attempt.
+func TestLateDuplicateDoesNotWin(t *testing.T) {
+	write := func(run uint64, at Time, value string, id byte) Object {
 		return Record{}.Put(Write{RequestID: RequestID{id}, Time: at, Value: []byte(value)}, NewActors(run)).Object
 	}
-	newer := mint(5, 20, "newer", 2)
+	newer := write(5, 20, "newer", 2)
 	for _, runs := range [][2]uint64{{1, 9}, {9, 1}} {
-		o, _ := Merge(mint(runs[0], 10, "older", 1), mint(runs[1], 30, "older", 1))
+		o, _ := Merge(write(runs[0], 10, "older", 1), write(runs[1], 30, "older", 1))
 		first := o.Shown()
 		if len(first) != 1 || first[0].Time != 10 {
 			t.Errorf("%v is shown, want the first", first)

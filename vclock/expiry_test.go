@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// concurrent returns an object with these writes side by side. The last one is the newest.
-func concurrent(writes ...Write) Record {
+// concurrentWrites returns a record that has the writes as siblings. The last write is the newest.
+func concurrentWrites(writes ...Write) Record {
 	var r Record
 	for i, w := range writes {
 		w.Time = Time(i + 1)
@@ -25,16 +25,16 @@ func TestExpiredValuesAreNotShown(t *testing.T) {
 		writes        []Write
 		shown, winner string
 	}{
-		{"no end", []Write{until("a", 0)}, "a", "a"},
+		{"no expiry", []Write{until("a", 0)}, "a", "a"},
 		{"a millisecond left", []Write{until("a", 101)}, "a", "a"},
-		{"the very instant", []Write{until("a", 100)}, "", ""},
-		{"the older one has ended", []Write{until("a", 50), until("b", 0)}, "b", "b"},
-		{"the newer one has ended", []Write{until("a", 0), until("b", 50)}, "a", ""},
-		{"beside a tombstone", []Write{{Deleted: true}, until("a", 50)}, "", ""},
-		{"a second try ends with the first", []Write{until("a", 99), until("a", 101)}, "", ""},
-		{"and hides no write in between", []Write{until("a", 99), until("b", 0), until("a", 101)}, "b", "b"},
+		{"at the expiry time", []Write{until("a", 100)}, "", ""},
+		{"the older one has expired", []Write{until("a", 50), until("b", 0)}, "b", "b"},
+		{"the newer one has expired", []Write{until("a", 0), until("b", 50)}, "a", ""},
+		{"concurrent with a tombstone", []Write{{Deleted: true}, until("a", 50)}, "", ""},
+		{"a retry expires with the first attempt", []Write{until("a", 99), until("a", 101)}, "", ""},
+		{"an expired retry hides no write in between", []Write{until("a", 99), until("b", 0), until("a", 101)}, "b", "b"},
 	} {
-		r := concurrent(c.writes...)
+		r := concurrentWrites(c.writes...)
 		o, shown := r.Object.At(now), ""
 		for _, s := range o.Shown() {
 			shown += string(s.Value)
@@ -48,20 +48,20 @@ func TestExpiredValuesAreNotShown(t *testing.T) {
 				t.Errorf("%s, last write wins %t: listed %t, %v; a read finds %q", c.what, lastWins, listed, err, want)
 			}
 		}
-		if !r.Object.Equal(concurrent(c.writes...).Object) {
-			t.Errorf("%s: to show the object has changed it", c.what)
+		if !r.Object.Equal(concurrentWrites(c.writes...).Object) {
+			t.Errorf("%s: At has modified the object", c.what)
 		}
 	}
 }
 
-// FuzzRecordLives: the short way agrees with the whole decoder.
+// FuzzRecordLives compares the partial decoding of RecordLives with the full decoder.
 func FuzzRecordLives(f *testing.F) {
 	f.Add(fullRecord().Append(nil), int64(5), true)
-	f.Add(concurrent(Write{Expiry: 7}).Append(nil), int64(7), false)
+	f.Add(concurrentWrites(Write{Expiry: 7}).Append(nil), int64(7), false)
 	f.Fuzz(func(t *testing.T, b []byte, ms int64, lastWins bool) {
 		now := time.UnixMilli(ms)
 		live, err := RecordLives(b, now, func() bool { return lastWins })
-		if r, whole := DecodeRecord(b); whole == nil && (err != nil || live != r.Object.Lives(now, lastWins)) {
+		if r, decodeErr := DecodeRecord(b); decodeErr == nil && (err != nil || live != r.Object.Lives(now, lastWins)) {
 			t.Errorf("%x at %d: %t, %v; the object is %v", b, ms, live, err, r.Object)
 		}
 	})

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func lives(o Object) bool {
+func hasValue(o Object) bool {
 	return slices.ContainsFunc(o.Siblings, func(s Sibling) bool { return !s.Deleted })
 }
 
@@ -19,12 +19,12 @@ func TestRecordLive(t *testing.T) {
 		"missing": {}, "dead": dead, "two tombstones": two, "a value after a tombstone": both, "full": fullRecord(),
 	} {
 		b := r.Append(nil)
-		if live, alone, err := RecordLive(b); err != nil || live != lives(r.Object) || alone != (live && len(r.Object.Siblings) == 1) {
+		if live, alone, err := RecordLive(b); err != nil || live != hasValue(r.Object) || alone != (live && len(r.Object.Siblings) == 1) {
 			t.Errorf("%s: %t, %t, %v", what, live, alone, err)
 		}
-		// The beginning tells the same, or that it does not.
+		// Every prefix gives either the same result or a decoding error.
 		for n := range b {
-			if live, _, err := RecordLive(b[:n]); err == nil && live != lives(r.Object) || err != nil && !errors.Is(err, ErrDecode) {
+			if live, _, err := RecordLive(b[:n]); err == nil && live != hasValue(r.Object) || err != nil && !errors.Is(err, ErrDecode) {
 				t.Errorf("%s: first %d of %d bytes: %t, %v", what, n, len(b), live, err)
 			}
 		}
@@ -34,13 +34,14 @@ func TestRecordLive(t *testing.T) {
 	}
 }
 
-// FuzzRecordLive: it agrees with the whole decoder on all that this one accepts.
+// FuzzRecordLive compares RecordLive with the full decoder, on all input that the full decoder
+// accepts.
 func FuzzRecordLive(f *testing.F) {
 	f.Add(fullRecord().Append(nil))
 	f.Add(Record{}.Put(Write{Deleted: true, RequestID: RequestID{1}}, NewActors(1)).Append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		live, alone, err := RecordLive(b)
-		if r, whole := DecodeRecord(b); whole == nil && (err != nil || live != lives(r.Object) || alone != (live && len(r.Object.Siblings) == 1)) {
+		if r, decodeErr := DecodeRecord(b); decodeErr == nil && (err != nil || live != hasValue(r.Object) || alone != (live && len(r.Object.Siblings) == 1)) {
 			t.Errorf("%x: %t, %t, %v; the object is %v", b, live, alone, err, r.Object)
 		}
 	})

@@ -9,66 +9,67 @@ import (
 	"time"
 )
 
-// model is the obviously right replica of writes that may be minted more than once: what was replaced is
-// kept for ever, as a set of requests and not of dots.
-type model struct {
-	seen, kept map[Dot]int // to the number of the write
-	gone       map[int]bool
+// markerModel is a reference model of a replica whose writes may be applied more than once. It
+// remembers all replaced writes forever, by request and not by dot.
+type markerModel struct {
+	seen, kept map[Dot]int // maps each dot to the number of its write
+	replaced   map[int]bool
 }
 
-func newModel() model { return model{map[Dot]int{}, map[Dot]int{}, map[int]bool{}} }
+func newModel() markerModel { return markerModel{map[Dot]int{}, map[Dot]int{}, map[int]bool{}} }
 
-func (m model) clone() model {
-	return model{maps.Clone(m.seen), maps.Clone(m.kept), maps.Clone(m.gone)}
+func (m markerModel) clone() markerModel {
+	return markerModel{maps.Clone(m.seen), maps.Clone(m.kept), maps.Clone(m.replaced)}
 }
 
-func (m model) settle() model {
-	maps.DeleteFunc(m.kept, func(_ Dot, write int) bool { return m.gone[write] })
+func (m markerModel) dropReplaced() markerModel {
+	maps.DeleteFunc(m.kept, func(_ Dot, write int) bool { return m.replaced[write] })
 	return m
 }
 
-// put replaces, under every dot, what the client had read.
-func (m model) put(read model, d Dot, write int) model {
+// put adds a write, and replaces the writes that the client has read, under all of their dots.
+func (m markerModel) put(read markerModel, d Dot, write int) markerModel {
 	n := m.clone()
 	for d, w := range m.kept {
 		if _, covered := read.seen[d]; covered {
-			n.gone[w] = true
+			n.replaced[w] = true
 		}
 	}
 	for _, w := range read.kept {
-		n.gone[w] = true
+		n.replaced[w] = true
 	}
-	maps.Copy(n.gone, read.gone)
+	maps.Copy(n.replaced, read.replaced)
 	maps.Copy(n.seen, read.seen)
-	n.settle()
+	n.dropReplaced()
 	n.seen[d], n.kept[d] = write, write
 	return n
 }
 
-func (m model) merge(o model) model {
+func (m markerModel) merge(o markerModel) markerModel {
 	n := m.clone()
 	maps.Copy(n.seen, o.seen)
-	maps.Copy(n.gone, o.gone)
+	maps.Copy(n.replaced, o.replaced)
 	maps.DeleteFunc(n.kept, func(d Dot, _ int) bool { return o.seen[d] != 0 && o.kept[d] == 0 })
 	for d, w := range o.kept {
 		if m.seen[d] == 0 {
 			n.kept[d] = w
 		}
 	}
-	return n.settle()
+	return n.dropReplaced()
 }
 
-// What a client has read and replaced never comes back, however often its request was minted: the real
-// objects follow the model through histories in which every write may be minted at several replicas.
+// A value that a client has read and replaced never reappears, however often its request was
+// applied. The test compares real objects with the model, in random histories where each write may
+// be applied by several replicas.
 //
 //test:heavy
-func TestWhatIsReplacedIsReplacedUnderEveryDot(t *testing.T) {
-	twins := 0
+func TestReplacedWriteIsReplacedUnderEveryDot(t *testing.T) {
+	duplicates := 0
 	for seed := range uint64(3000) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		type replica struct {
 			rec   Record
-			model model
+			model markerModel
 			ids   *Actors
 		}
 		reps := make([]replica, 3)
@@ -77,34 +78,34 @@ func TestWhatIsReplacedIsReplacedUnderEveryDot(t *testing.T) {
 		}
 		type request struct {
 			write Write
-			read  model
+			read  markerModel
 		}
 		requests := []request{}
 		for step := range 40 {
 			r := &reps[rng.IntN(len(reps))]
 			switch op := rng.IntN(10); {
-			case op < 3 && len(requests) < maxMarkedWrites: // a client reads somewhere and writes here
+			case op < 3 && len(requests) < maxMarkedWrites: // A client reads from any replica and writes to this one.
 				from := reps[rng.IntN(len(reps))]
 				n := len(requests) + 1
 				requests = append(requests, request{read: from.model.clone(), write: Write{
 					Context: from.rec.Object.Context(), RequestID: RequestID{0: byte(n)}, Value: fmt.Append(nil, n),
 				}})
 				fallthrough
-			case op < 5 && len(requests) > 0: // a request is minted, perhaps once more
+			case op < 5 && len(requests) > 0: // A request is applied, possibly again.
 				n := 1 + rng.IntN(len(requests))
 				if op < 3 {
 					n = len(requests)
 				}
 				q := &requests[n-1]
 				if r.rec.Object.HasRequest(q.write.RequestID) || r.rec.Object.Replaced(q.write.RequestID) {
-					break // every store knows it
+					break // A real store would recognise this retry.
 				}
 				before := r.rec.Object.Clock
 				r.rec = r.rec.Put(q.write, r.ids)
-				q.write = q.write.Repeated() // from now on
+				q.write = q.write.Repeated() // All further attempts are retries.
 				dot := Dot{r.rec.Actor, r.rec.Object.Clock.Get(r.rec.Actor)}
 				if before.Covers(dot) {
-					t.Fatalf("seed %d step %d: %v minted twice", seed, step, dot)
+					t.Fatalf("seed %d step %d: %v was assigned twice", seed, step, dot)
 				}
 				r.model = r.model.put(q.read, dot, n)
 			default:
@@ -121,16 +122,16 @@ func TestWhatIsReplacedIsReplacedUnderEveryDot(t *testing.T) {
 				t.Fatalf("seed %d step %d: siblings %v, want %v", seed, step, got, want)
 			}
 			if len(got) > len(r.rec.Object.Shown()) {
-				twins++
+				duplicates++
 			}
 		}
 	}
-	if twins == 0 {
-		t.Error("no request was ever minted twice")
+	if duplicates == 0 {
+		t.Error("no request was ever applied twice")
 	}
 }
 
-func TestMarks(t *testing.T) {
+func TestRequestMarkers(t *testing.T) {
 	ids, clock := NewActors(1), HybridClock{}
 	start := time.Now()
 	clock.Wall = func() time.Time { start = start.Add(time.Millisecond); return start }
@@ -144,7 +145,7 @@ func TestMarks(t *testing.T) {
 			t.Errorf("request %d: replaced %v", id, got)
 		}
 	}
-	// Writes that nobody can repeat leave nothing behind.
+	// Writes without a request id leave no markers.
 	plain := Record{}
 	for range 3 {
 		plain = plain.Put(Write{Context: plain.Object.Context(), Value: []byte("x")}, ids)
@@ -163,15 +164,15 @@ func TestMarks(t *testing.T) {
 	}
 }
 
-// Two sides were apart, and one of them has written much more. Once they meet, what was replaced last is
-// known, on whichever side that was.
-func TestOldestMarksAreDropped(t *testing.T) {
+// Two sides of a network partition have written at different rates. After they merge, the markers
+// of the most recent writes survive, whichever side made them.
+func TestOldestMarkersAreDropped(t *testing.T) {
 	const writes = 60
 	ids := [2]*Actors{NewActors(1), NewActors(2)}
 	var sides [2]Record
-	var last [2]int                // write of each side
-	replacedBy := map[int]int{}    // the number of a later write
-	for i := 1; i <= writes; i++ { // one write a second
+	var last [2]int                // the latest write of each side
+	replacedBy := map[int]int{}    // maps each write to the write that replaced it
+	for i := 1; i <= writes; i++ { // one write per second
 		side := 0
 		if i%5 == 0 {
 			side = 1
@@ -180,17 +181,17 @@ func TestOldestMarksAreDropped(t *testing.T) {
 		*r = r.Put(Write{Context: r.Object.Context(), RequestID: RequestID{byte(i)}, Time: TimeOf(time.Unix(int64(i), 0)), Value: []byte{byte(i)}}, ids[side])
 		replacedBy[last[side]], last[side] = i, i
 	}
-	met := merged(sides[0].Object, sides[1].Object)
+	combined := merged(sides[0].Object, sides[1].Object)
 	for i := 1; i <= writes; i++ {
 		want := replacedBy[i] > writes-maxMarkedWrites
-		if met.Replaced(RequestID{byte(i)}) != want {
+		if combined.Replaced(RequestID{byte(i)}) != want {
 			t.Errorf("write %d, replaced by write %d: known is %v", i, replacedBy[i], !want)
 		}
 	}
 }
 
-// One write replaced forty values at once, and fifteen others came after it.
-func TestMarksOfManyValues(t *testing.T) {
+// The markers of a write that replaced forty values at once survive fifteen further writes.
+func TestMarkersOfManyValues(t *testing.T) {
 	ids := NewActors(1)
 	r := Record{}
 	for i := range byte(40) {
@@ -201,34 +202,36 @@ func TestMarksOfManyValues(t *testing.T) {
 	}
 	for i := range byte(40) {
 		if !r.Object.Replaced(RequestID{1 + i}) {
-			t.Errorf("nobody knows that value %d was replaced", i)
+			t.Errorf("value %d is not marked as replaced", i)
 		}
 	}
 }
 
-// A node was silent while a request was repeated elsewhere, and speaks again after a thousand writes.
-func TestRepeatedRequestsAreKnownForLong(t *testing.T) {
-	ids, silent := NewActors(1), NewActors(2)
+// A node was unresponsive while its request was retried elsewhere, and comes back after a thousand
+// further writes.
+func TestRetryMarkerSurvivesManyWrites(t *testing.T) {
+	ids, unresponsive := NewActors(1), NewActors(2)
 	w := Write{RequestID: RequestID{7}, Value: []byte("x")}
-	late := Record{}.Put(w, silent)
+	late := Record{}.Put(w, unresponsive)
 	r := Record{}.Put(w.Repeated(), ids)
 	for i := range 1000 {
 		r = r.Put(Write{Context: r.Object.Context(), RequestID: RequestID{1, byte(i), byte(i >> 8)}, Value: []byte("y")}, ids)
 	}
 	if m := merged(r.Object, late.Object); len(m.Siblings) != 1 || string(m.Siblings[0].Value) != "y" {
-		t.Errorf("what was replaced is there again: %q", values(m))
+		t.Errorf("a replaced value has reappeared: %q", values(m))
 	}
 	if n := len(r.Object.Clock); n != 1+maxMarkedWrites+1 {
 		t.Errorf("%d entries", n)
 	}
 }
 
-// The first version keeps every entry of a clock and gives it to others again. While a member runs it, the clock of a
-// key that is written again and again does not grow, whatever contexts clients send.
+// Version 0.1.0 keeps every clock entry and sends it back to other replicas. While a member runs
+// that version, the clock of a frequently written key must not grow, whatever contexts clients
+// send.
 func TestUnmarkedWrites(t *testing.T) {
 	ids := NewActors(1)
 	var r Record
-	var first Clock // as the first version has it
+	var first Clock // the clock on a replica of version 0.1.0
 	for i := range byte(100) {
 		w := Write{Context: r.Object.Context(), RequestID: RequestID{1 + i}, Time: Time(i) << counterBits, Value: []byte{i}, Unmarked: true}
 		if i%2 == 0 {

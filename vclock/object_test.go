@@ -21,8 +21,8 @@ func put(r Record, ids *Actors, context Clock, value string) Record {
 	return r.Put(Write{Context: context, Value: []byte(value)}, ids)
 }
 
-// A replica loses a key on which it had minted, a client writes blindly, and the copy that
-// survived elsewhere comes back: both values are acknowledged, both must be there.
+// A replica loses a key for which it had assigned dots, a client makes a blind write, and then the
+// old object comes back from another replica. Both values were acknowledged, so both must survive.
 func TestPutAfterLossKeepsSurvivor(t *testing.T) {
 	ids := NewActors(1)
 	var r Record
@@ -30,17 +30,17 @@ func TestPutAfterLossKeepsSurvivor(t *testing.T) {
 		r = put(r, ids, r.Object.Clock, fmt.Sprint("a", i))
 	}
 	survivor := r.Object
-	lost := put(Record{}, ids, nil, "new") // the same process: only the record is gone
+	lost := put(Record{}, ids, nil, "new") // The process is the same, and only the record was lost.
 	m, _ := Merge(lost.Object, survivor)
 	if got := values(m); got != "a499,new" {
 		t.Fatalf("after the merge: %q, want a499,new", got)
 	}
 }
 
-// The record itself went back in time (a restored disk under a running process cannot be,
-// but a corrupt record replaced by an older replica can): a context or a merge that knows a
-// later dot of the record's actor must end the use of that actor.
-func TestStaleRecordOpensNewActor(t *testing.T) {
+// A record can go back in time under a running process, when a corrupt record is replaced by an
+// older replica. A context or a merge with a later dot of the record's actor must then retire that
+// actor.
+func TestStaleRecordGetsANewActor(t *testing.T) {
 	ids := NewActors(1)
 	old := put(Record{}, ids, nil, "v1")
 	now := put(old, ids, old.Object.Clock, "v2")
@@ -60,7 +60,7 @@ func TestStaleRecordOpensNewActor(t *testing.T) {
 	}
 	other, _ := now.Merge(put(Record{}, NewActors(2), nil, "w").Object)
 	if other.Actor != now.Actor {
-		t.Errorf("a merge without news of the actor cleared it")
+		t.Errorf("a merge without a later dot of the actor cleared the actor")
 	}
 }
 
@@ -75,7 +75,7 @@ func TestPut(t *testing.T) {
 		{"blind writes are siblings", "a,b", ab},
 		{"a write with the context of both resolves", "c", put(ab, ids, ab.Object.Clock, "c")},
 		{"a write with the context of one leaves the other", "b,c", put(ab, ids, a.Object.Clock, "c")},
-		{"a lossy bucket takes the local clock as read", "c", ab.Put(Write{TakeLocal: true, Value: []byte("c")}, ids)},
+		{"last-write-wins uses the local clock as the context", "c", ab.Put(Write{TakeLocal: true, Value: []byte("c")}, ids)},
 	} {
 		if got := values(c.rec.Object); got != c.want {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
@@ -100,9 +100,9 @@ func TestShown(t *testing.T) {
 	}{
 		{"nothing", "", nil, 0},
 		{"siblings", "a,b", []Sibling{sib(1, "a", nil), sib(2, "b", nil)}, 2},
-		{"a tombstone beside a value is hidden", "a", []Sibling{sib(1, "a", nil), sib(2, "", dead)}, 2},
+		{"a tombstone concurrent with a value is hidden", "a", []Sibling{sib(1, "a", nil), sib(2, "", dead)}, 2},
 		{"only tombstones: the newest", "", []Sibling{sib(1, "", dead), sib(2, "", dead)}, 2},
-		{"one request minted twice is one value", "a,c", []Sibling{sib(1, "a", req), sib(2, "a", req), sib(3, "c", nil)}, 3},
+		{"one request applied twice is one value", "a,c", []Sibling{sib(1, "a", req), sib(2, "a", req), sib(3, "c", nil)}, 3},
 		{"two writes under one request id are two values", "a,b", []Sibling{sib(1, "a", req), sib(2, "b", req)}, 2},
 	} {
 		o := Object{Siblings: c.in}
@@ -119,7 +119,7 @@ func TestShown(t *testing.T) {
 	}
 }
 
-func TestDigestTellsHistoriesApart(t *testing.T) {
+func TestDigestDistinguishesHistories(t *testing.T) {
 	seen := map[uint64]Object{}
 	for seed := range uint64(500) {
 		for _, o := range randomObjects(seed) {
@@ -130,7 +130,7 @@ func TestDigestTellsHistoriesApart(t *testing.T) {
 			seen[d] = o
 		}
 	}
-	// The same clock with and without a sibling's dot.
+	// The digest must also differ for the same clock with and without siblings.
 	o := randomObjects(3)[0]
 	if o.Digest() == (Object{Clock: o.Clock}).Digest() && len(o.Siblings) > 0 {
 		t.Fatal("the digest does not depend on the siblings")
@@ -138,7 +138,7 @@ func TestDigestTellsHistoriesApart(t *testing.T) {
 }
 
 func TestClock(t *testing.T) {
-	// Long clocks are searched, short ones scanned: both must agree.
+	// Long clocks use a binary search and short clocks use a scan, so test both.
 	for _, n := range []uint64{0, 1, 3, 8, 9, 40} {
 		var c Clock
 		for i := range n {
@@ -174,12 +174,12 @@ func TestHybridClock(t *testing.T) {
 		t.Errorf("Now(%d) = %d", ahead, got)
 	}
 	if got := h.Now(0); got >= ahead {
-		t.Errorf("a floor far ahead dragged the clock along: %v", got.Wall())
+		t.Errorf("a future atLeast has advanced the clock: %v", got.Wall())
 	}
 }
 
-// A wall clock that is set back does not make hybrid times repeat or fall.
-func TestHybridClockSetBack(t *testing.T) {
+// Hybrid times keep increasing when the wall clock moves backwards.
+func TestHybridClockSurvivesBackwardJumps(t *testing.T) {
 	wall := time.UnixMilli(5_000_000)
 	h := HybridClock{Wall: func() time.Time { return wall }}
 	last := h.Now(0)
@@ -193,10 +193,10 @@ func TestHybridClockSetBack(t *testing.T) {
 	}
 }
 
-// A context can be made up: it is checksummed, not signed. Whatever it or, through it, the clock
-// claims to have seen of actors to come, the new dot is one that nobody has seen, and the record
-// can be decoded again.
-func TestPutWithMadeUpContext(t *testing.T) {
+// A client can fabricate a context, because contexts are checksummed but not signed. Even if the
+// context or the clock claims to have seen future actors, the new dot must be unused and the record
+// must stay decodable.
+func TestPutWithFabricatedContext(t *testing.T) {
 	const last = ^uint64(0)
 	future := Clock{{Actor{7, 1}, last}, {Actor{7, 2}, 5}}
 	for name, c := range map[string]struct{ context, clock Clock }{
@@ -205,7 +205,7 @@ func TestPutWithMadeUpContext(t *testing.T) {
 	} {
 		rec := Record{Object: Object{Clock: c.clock}}.Put(Write{Context: c.context, Value: []byte("v")}, NewActors(7))
 		if d := rec.Object.Siblings[0].Dot; d.Counter != 1 || future.Get(d.Actor) != 0 {
-			t.Errorf("%s: minted %v", name, d)
+			t.Errorf("%s: assigned the dot %v", name, d)
 		}
 		if _, err := DecodeRecord(rec.Append(nil)); err != nil {
 			t.Errorf("%s: %v", name, err)

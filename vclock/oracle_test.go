@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// oracle is the obviously right replica: the set of all dots it has seen and the set of
-// those whose values it keeps. No vectors, no sorting, no sharing.
+// oracle is a reference model of a replica. It has the set of all dots that it has seen and the
+// values that it keeps, without vectors, sorting or shared memory.
 type oracle struct {
 	seen map[Dot]bool
 	kept map[Dot]string
@@ -54,8 +54,8 @@ func (o oracle) merge(p oracle) oracle {
 	return n
 }
 
-// same reports how o and the real object differ, "" if they do not.
-func (o oracle) same(obj Object) string {
+// diff describes how the real object differs from the model, or returns "".
+func (o oracle) diff(obj Object) string {
 	var diff []string
 	for d := range o.seen {
 		if !obj.Clock.Covers(d) {
@@ -80,38 +80,38 @@ func (o oracle) same(obj Object) string {
 	return strings.Join(diff, "; ")
 }
 
-// replica is a real record beside its oracle, and the actors of its present life.
+// replica is a real record with its model and the actors of its current incarnation.
 type replica struct {
 	rec    Record
 	oracle oracle
 	ids    *Actors
 }
 
-type read struct {
+type clientRead struct {
 	clock Clock
 	seen  map[Dot]bool
 }
 
-// history runs a random history of a few replicas that serve blind and informed writes,
-// merge, restart, lose their disk and restore old copies, and checks each step against the
-// oracle: the same clocks and values, and no dot minted twice.
-func history(t testing.TB, seed uint64, steps int) {
+// checkRandomHistory runs a random history in which a few replicas apply writes with and without a
+// context, merge, restart, lose their disks and restore backups. After each step it checks that the
+// clock and the values match the oracle, and that no dot was used twice.
+func checkRandomHistory(t testing.TB, seed uint64, steps int) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	run := uint64(0)
-	life := func() *Actors { run++; return NewActors(run) }
+	newIncarnation := func() *Actors { run++; return NewActors(run) }
 	reps := make([]replica, 3)
 	backups := make([]replica, len(reps))
 	for i := range reps {
-		reps[i] = replica{oracle: newOracle(), ids: life()}
+		reps[i] = replica{oracle: newOracle(), ids: newIncarnation()}
 		backups[i] = reps[i]
 	}
-	reads := []read{{}}
-	minted := map[Dot]bool{}
+	reads := []clientRead{{}}
+	usedDots := map[Dot]bool{}
 	for step := range steps {
 		i := rng.IntN(len(reps))
 		r := &reps[i]
 		switch op := rng.IntN(100); {
-		case op < 45: // a write with something that a client read, or blind
+		case op < 45: // a blind write, or a write with the context of an earlier read
 			from := reads[rng.IntN(len(reads))]
 			value := fmt.Sprintf("v%d", step)
 			next := r.rec.Put(Write{Context: from.clock, Value: []byte(value)}, r.ids)
@@ -121,17 +121,17 @@ func history(t testing.TB, seed uint64, steps int) {
 					dot = s.Dot
 				}
 			}
-			if minted[dot] || dot.Counter == 0 {
-				t.Fatalf("seed %d step %d: dot %v minted twice", seed, step, dot)
+			if usedDots[dot] || dot.Counter == 0 {
+				t.Fatalf("seed %d step %d: dot %v was assigned twice", seed, step, dot)
 			}
-			minted[dot] = true
+			usedDots[dot] = true
 			r.rec, r.oracle = next, r.oracle.put(from.seen, dot, value)
 		case op < 60: // a client reads
 			seen := map[Dot]bool{}
 			for d := range r.oracle.seen {
 				seen[d] = true
 			}
-			reads = append(reads, read{r.rec.Object.Clock, seen})
+			reads = append(reads, clientRead{r.rec.Object.Clock, seen})
 		case op < 85: // a merge from another replica
 			from := reps[rng.IntN(len(reps))]
 			before := r.rec
@@ -141,15 +141,15 @@ func history(t testing.TB, seed uint64, steps int) {
 			}
 			r.rec, r.oracle = next, r.oracle.merge(from.oracle)
 		case op < 90: // restart
-			r.ids = life()
+			r.ids = newIncarnation()
 		case op < 93: // the disk is lost
-			*r = replica{oracle: newOracle(), ids: life()}
+			*r = replica{oracle: newOracle(), ids: newIncarnation()}
 		case op < 96: // backup
 			backups[i] = *r
-		default: // an old copy is restored, as it lay on disk
-			*r = replica{rec: backups[i].rec, oracle: backups[i].oracle, ids: life()}
+		default: // a backup is restored
+			*r = replica{rec: backups[i].rec, oracle: backups[i].oracle, ids: newIncarnation()}
 		}
-		if diff := r.oracle.same(r.rec.Object); diff != "" {
+		if diff := r.oracle.diff(r.rec.Object); diff != "" {
 			t.Fatalf("seed %d step %d: %s", seed, step, diff)
 		}
 		encoded := r.rec.Append(nil)
@@ -166,18 +166,18 @@ func history(t testing.TB, seed uint64, steps int) {
 //test:heavy
 func TestObjectFollowsOracle(t *testing.T) {
 	for seed := range uint64(2000) {
-		history(t, seed, 60)
+		checkRandomHistory(t, seed, 60)
 	}
 }
 
 func FuzzHistory(f *testing.F) {
 	f.Add(uint64(1), 50)
 	f.Add(uint64(77), 200)
-	f.Fuzz(func(t *testing.T, seed uint64, steps int) { history(t, seed, min(max(steps, 0), 300)) })
+	f.Fuzz(func(t *testing.T, seed uint64, steps int) { checkRandomHistory(t, seed, min(max(steps, 0), 300)) })
 }
 
-// randomObject returns one of the objects of a random history, so that clocks and siblings
-// fit together, sometimes with a corrupted sibling.
+// randomObjects returns the three replicas at the end of a random history, so that their clocks and
+// siblings are consistent. Some have a corrupted sibling.
 func randomObjects(seed uint64) []Object {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	ids := []*Actors{NewActors(7), NewActors(8), NewActors(9)}
@@ -190,7 +190,7 @@ func randomObjects(seed uint64) []Object {
 		}
 		recs[i] = recs[i].Put(Write{
 			Context:   recs[rng.IntN(3)].Object.Context(),
-			RequestID: RequestID{byte(rng.IntN(6))}, // some come twice, some have none
+			RequestID: RequestID{byte(rng.IntN(6))}, // some ids repeat, and some are zero
 			Deleted:   rng.IntN(5) == 0,
 			Time:      Time(rng.IntN(4)),
 		}, ids[i])

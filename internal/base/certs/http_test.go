@@ -24,7 +24,7 @@ type localConn struct {
 func (c localConn) LocalAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.ip), Port: 1} }
 
 func TestHTTPCertificate(t *testing.T) {
-	a, publicCA := must(NewAuthority(ours, Days(9))), must(NewAuthority(theirs, Days(9)))
+	a, publicCA := must(NewAuthority(ourCluster, Days(9))), must(NewAuthority(otherCluster, Days(9)))
 	dir, web := t.TempDir(), t.TempDir()
 	renewNode := func() {
 		check(must(a.Issue(RoleNode, "a", Days(9), "a.internal", "both.example")).Write(dir, RoleNode))
@@ -55,17 +55,17 @@ func TestHTTPCertificate(t *testing.T) {
 		}
 	}
 
-	for words, spoil := range map[string]func(){
+	for wantText, corrupt := range map[string]func(){
 		"expired on":                     func() { renewHTTP(Days(-1), x509.ExtKeyUsageServerAuth) },
 		"lacks the key usage serverAuth": func() { renewHTTP(Days(9), x509.ExtKeyUsageClientAuth) },
 		"does not match":                 func() { check(writeKey(filepath.Join(web, NodeKeyFile), must(newKey()))) },
 	} {
-		spoil()
+		corrupt()
 		renewNode()
 		changed, err := s.Reload()
-		wantError(t, err, words)
+		wantError(t, err, wantText)
 		if !changed || !s.HTTPCertificate().Equal(renewed) {
-			t.Errorf("%s: the node's certificate must be renewed, and the HTTP certificate kept", words)
+			t.Errorf("%s: the node's certificate must be renewed, and the HTTP certificate kept", wantText)
 		}
 	}
 }
@@ -73,7 +73,7 @@ func TestHTTPCertificate(t *testing.T) {
 func TestNodeNamesInHostCertificates(t *testing.T) {
 	dir := t.TempDir()
 	hosts := []string{"www.shop.example", "db-1.shop.example", "DB-2.shop.example", "*.shop.example"}
-	check(hostBundle(must(NewAuthority(ours, Days(9))), Days(9), nil, hosts...).Write(dir, RoleNode))
+	check(hostBundle(must(NewAuthority(ourCluster, Days(9))), Days(9), nil, hosts...).Write(dir, RoleNode))
 	for name, want := range map[string]bool{
 		"db-1": true, "DB-1": true, "db-1.shop": true, "Db-1.Shop.example": true, "db-2": true,
 		"db": false, "db-1.sh": false, "db-1.shop.example.org": false, "db-3": false, "www": false,
@@ -86,7 +86,7 @@ func TestNodeNamesInHostCertificates(t *testing.T) {
 
 // Kubernetes links each file of a secret through ..data, and replaces that link when the secret changes.
 func TestKubernetesSecret(t *testing.T) {
-	a, dir := must(NewAuthority(ours, Days(9))), t.TempDir()
+	a, dir := must(NewAuthority(ourCluster, Days(9))), t.TempDir()
 	publish := func(version string) *x509.Certificate {
 		b, in := hostBundle(a, Days(9), nil, "a.shop.example"), filepath.Join(dir, version)
 		check(b.Write(in, "tls"))

@@ -8,7 +8,7 @@ import (
 )
 
 func TestInitLeavesNothingAfterAnError(t *testing.T) {
-	for words, plan := range map[string]Plan{
+	for wantText, plan := range map[string]Plan{
 		`name "../x"`:          {Nodes: []Node{{Name: "../x"}}},
 		`name ".."`:            {Nodes: []Node{{Name: ".."}}},
 		`"CA" is reserved`:     {Nodes: []Node{{Name: "CA"}}},
@@ -19,33 +19,33 @@ func TestInitLeavesNothingAfterAnError(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		_, err := Init(dir, plan)
-		wantError(t, err, words)
+		wantError(t, err, wantText)
 		if left := must(os.ReadDir(dir)); len(left) > 0 {
-			t.Errorf("%s: %v is left", words, left)
+			t.Errorf("%s: %v is left", wantText, left)
 		}
 	}
 }
 
-func TestKeysGoOnlyOnRequest(t *testing.T) {
+func TestKeysAreReplacedOnlyOnRequest(t *testing.T) {
 	dir := t.TempDir()
-	plan := Plan{Cluster: ours + "\r\n", Nodes: []Node{{"a", []string{"https://A.example:8098/", "10.0.0.1:8099", "[::1]"}}}, Tokens: []byte("x")}
+	plan := Plan{Cluster: ourCluster + "\r\n", Nodes: []Node{{"a", []string{"https://A.example:8098/", "10.0.0.1:8099", "[::1]"}}}, Tokens: []byte("x")}
 	must(Init(dir, plan))
 	first, tree := must(ReadBundle(filepath.Join(dir, "a"), RoleNode)), must(OpenTree(dir))
 	_, err := Init(dir, plan)
 	wantError(t, err, "will not be overwritten")
-	for words, o := range map[string]Order{
+	for wantText, o := range map[string]Order{
 		"use --renew to replace it":          {Role: RoleNode, Name: "a"},
 		"not a client certificate directory": {Role: RoleClient, Name: "a"},
 		"cannot renew":                       {Role: RoleNode, Name: "b", Renew: true},
 	} {
 		_, err := tree.Issue(o)
-		wantError(t, err, words)
+		wantError(t, err, wantText)
 	}
 	for _, newKey := range []bool{false, true} {
 		c := must(tree.Issue(Order{Role: RoleNode, Name: "a", Days: 1, Renew: true, NewKey: newKey}))
 		id, _ := IdentityOf(c)
-		if keyMatchesCertificate(first.Key, c) == newKey || id.Cluster != ours || strings.Join(Hosts(c), " ") != "a.example localhost 10.0.0.1 ::1 127.0.0.1" {
-			t.Errorf("new key %t: the old one fits: %t; %v for %v", newKey, keyMatchesCertificate(first.Key, c), id, Hosts(c))
+		if keyMatchesCertificate(first.Key, c) == newKey || id.Cluster != ourCluster || strings.Join(Hosts(c), " ") != "a.example localhost 10.0.0.1 ::1 127.0.0.1" {
+			t.Errorf("new key %t: the old key matches: %t; %v for %v", newKey, keyMatchesCertificate(first.Key, c), id, Hosts(c))
 		}
 	}
 	must(tree.Issue(Order{Role: RoleNode, Name: "b", Days: 1}))
@@ -55,14 +55,15 @@ func TestKeysGoOnlyOnRequest(t *testing.T) {
 			t.Errorf("%s has the mode %v", file, mode)
 		}
 	}
-	edit(filepath.Join(dir, "b", TokensFile), func([]byte) []byte { return []byte("y") })
+	editFile(filepath.Join(dir, "b", TokensFile), func([]byte) []byte { return []byte("y") })
 	if must(tree.ShareTokens("c")) {
-		t.Error("one of two different tokens files was handed on")
+		t.Error("one of two different tokens files was copied")
 	}
 }
 
-// Two nodes accept each other at every moment of a change, also while only one of them has taken a step.
-func TestChangeOfAuthority(t *testing.T) {
+// Two nodes accept each other throughout a CA rotation, even while only one of them has reloaded
+// after a step.
+func TestCARotation(t *testing.T) {
 	dir := t.TempDir()
 	must(Init(dir, Plan{Nodes: []Node{{Name: "a"}, {Name: "b"}}}))
 	tree := func() *Tree { return must(OpenTree(dir)) }

@@ -10,8 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A node can open its directory and save metadata files on a disk that another program keeps at 0 bytes.
-func TestBallastMakesRoomOnAFullDisk(t *testing.T) {
+// A node can open its directory and save metadata files on a disk that another program keeps
+// completely full.
+func TestBallastFreesSpaceOnAFullDisk(t *testing.T) {
 	disk := t.TempDir()
 	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, "size=8m"); err != nil {
 		t.Skipf("needs to mount a small file system, which takes root and a kernel that allows it: %v", err)

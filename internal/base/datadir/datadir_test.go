@@ -24,8 +24,8 @@ func mustOpen(t *testing.T, path string) *Dir {
 	return d
 }
 
-// refused checks that Open fails with a sentence that names the directory and the reason.
-func refused(t *testing.T, path, reason string) {
+// wantOpenError checks that Open fails with an error that names the directory and contains reason.
+func wantOpenError(t *testing.T, path, reason string) {
 	t.Helper()
 	d, err := Open(path)
 	if err == nil {
@@ -37,7 +37,7 @@ func refused(t *testing.T, path, reason string) {
 	}
 }
 
-func write(t *testing.T, path, text string) {
+func writeTestFile(t *testing.T, path, text string) {
 	t.Helper()
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
@@ -77,7 +77,7 @@ func TestRelativePathIsMadeAbsolute(t *testing.T) {
 func TestOneProcessAtATime(t *testing.T) {
 	path := t.TempDir()
 	d := mustOpen(t, path)
-	refused(t, path, fmt.Sprint("in use by process ", os.Getpid()))
+	wantOpenError(t, path, fmt.Sprint("in use by process ", os.Getpid()))
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -85,39 +85,39 @@ func TestOneProcessAtATime(t *testing.T) {
 }
 
 func TestOpenRefuses(t *testing.T) {
-	const sound = `{"format":1,"node":"6ba7b810-9dad-11d1-80b4-00c04fd430c8"}`
+	const validIdentity = `{"format":1,"node":"6ba7b810-9dad-11d1-80b4-00c04fd430c8"}`
 	cases := []struct{ name, file, text, reason string }{
 		{"newer format", identityFile, `{"format":2,"node":"anything","more":true}`, "a newer Cartwheel wrote"},
 		{"no format", identityFile, `{"node":"6ba7b810-9dad-11d1-80b4-00c04fd430c8"}`, "is corrupt"},
 		{"no node", identityFile, `{"format":1}`, "is corrupt"},
-		{"cut identity", identityFile, sound[:20], "is corrupt"},
+		{"truncated identity", identityFile, validIdentity[:20], "is corrupt"},
 		{"empty identity", identityFile, "", "is corrupt"},
 		{"files without identity", "ring.json", "{}", "ring.json"},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			path := t.TempDir()
-			write(t, filepath.Join(path, c.file), c.text)
-			refused(t, path, c.reason)
-			// Refusing has changed nothing, and released the lock.
+			writeTestFile(t, filepath.Join(path, c.file), c.text)
+			wantOpenError(t, path, c.reason)
+			// The failed Open has changed nothing, and has released the lock.
 			if got, err := os.ReadFile(filepath.Join(path, c.file)); err != nil || string(got) != c.text {
 				t.Errorf("the file is now %q, %v", got, err)
 			}
 			if err := os.Remove(filepath.Join(path, c.file)); err != nil {
 				t.Fatal(err)
 			}
-			write(t, filepath.Join(path, identityFile), sound)
+			writeTestFile(t, filepath.Join(path, identityFile), validIdentity)
 			mustOpen(t, path)
 		})
 	}
 	file := filepath.Join(t.TempDir(), "file")
-	write(t, file, "")
-	refused(t, file, "not a directory")
-	refused(t, filepath.Join(file, "below"), "cannot be used")
+	writeTestFile(t, file, "")
+	wantOpenError(t, file, "not a directory")
+	wantOpenError(t, filepath.Join(file, "below"), "cannot be used")
 }
 
-// A new volume is seldom empty.
-func TestOpenTakesANewVolume(t *testing.T) {
+// A new volume usually contains some system files.
+func TestOpenAcceptsANewVolume(t *testing.T) {
 	path := t.TempDir()
 	for _, name := range []string{"lost+found", ".snapshots", ".zfs", "@eaDir"} {
 		if err := os.Mkdir(filepath.Join(path, name), 0o700); err != nil {
@@ -125,10 +125,10 @@ func TestOpenTakesANewVolume(t *testing.T) {
 		}
 	}
 	for _, name := range []string{".gitkeep", ".DS_Store"} {
-		write(t, filepath.Join(path, name), "x")
+		writeTestFile(t, filepath.Join(path, name), "x")
 	}
-	write(t, filepath.Join(path, "objects"), "")
-	refused(t, path, "such as objects")
+	writeTestFile(t, filepath.Join(path, "objects"), "")
+	wantOpenError(t, path, "such as objects")
 	if err := os.Remove(filepath.Join(path, "objects")); err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +141,7 @@ func TestOpenTakesANewVolume(t *testing.T) {
 func TestOpenRefusesReadOnlyDirectory(t *testing.T) {
 	path := t.TempDir()
 	mustOpen(t, path).Close()
-	if os.Getuid() == 0 { // permissions do not stop root, a read-only mount does
+	if os.Getuid() == 0 { // Permissions do not stop root, but a read-only mount does.
 		bind := t.TempDir()
 		if err := unixMountReadOnly(path, bind); err != nil {
 			t.Skipf("needs a read-only mount to test as root: %v", err)
@@ -154,10 +154,10 @@ func TestOpenRefusesReadOnlyDirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	refused(t, path, "not writable")
+	wantOpenError(t, path, "not writable")
 }
 
-func TestDocuments(t *testing.T) {
+func TestSaveAndLoad(t *testing.T) {
 	path := t.TempDir()
 	d := mustOpen(t, path)
 	if _, err := d.Load("ring.json"); !errors.Is(err, fs.ErrNotExist) {
@@ -183,8 +183,8 @@ func TestDocuments(t *testing.T) {
 	}
 }
 
-// No flipped bit and no cut end gives another document than the saved one.
-func TestDamagedDocument(t *testing.T) {
+// Load detects every flipped bit and every truncation.
+func TestLoadDetectsCorruption(t *testing.T) {
 	path := t.TempDir()
 	d := mustOpen(t, path)
 	const saved = `{"n":3}`
@@ -200,14 +200,14 @@ func TestDamagedDocument(t *testing.T) {
 			changed := []byte(saved)
 			changed[i] ^= 1 << bit
 			for _, changed := range []string{string(changed), saved[:i]} {
-				write(t, file, changed)
+				writeTestFile(t, file, changed)
 				if got, err := d.Load("ring.json"); !errors.Is(err, ErrDamaged) {
 					t.Errorf("loaded %q, %v", got, err)
 				}
 			}
 		}
 	}
-	write(t, file, saved)
+	writeTestFile(t, file, saved)
 	if got, err := d.Load("ring.json"); err != nil || string(got) != saved {
 		t.Errorf("loaded %q, %v", got, err)
 	}
@@ -216,11 +216,11 @@ func TestDamagedDocument(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.Close()
-	write(t, filepath.Join(path, identityFile), strings.Replace(string(identity), d.Node(), uuid.NewString(), 1))
-	refused(t, path, "is corrupt")
+	writeTestFile(t, filepath.Join(path, identityFile), strings.Replace(string(identity), d.Node(), uuid.NewString(), 1))
+	wantOpenError(t, path, "is corrupt")
 }
 
-func TestNames(t *testing.T) {
+func TestMetadataFileNames(t *testing.T) {
 	d := mustOpen(t, t.TempDir())
 	for _, name := range []string{"a", "0", "ring.json", "a-b_c.d", strings.Repeat("n", 64)} {
 		if err := d.Save(name, []byte(name)); err != nil {
@@ -246,8 +246,8 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// A crash during Save leaves the old document and a temporary file in whichever state; the next
-// Open removes it.
+// A crash during Save leaves the old file and a partly written temporary file, which the next Open
+// removes.
 func TestCrashDuringSave(t *testing.T) {
 	path := t.TempDir()
 	d := mustOpen(t, path)
@@ -256,8 +256,8 @@ func TestCrashDuringSave(t *testing.T) {
 	}
 	d.Close()
 	for _, left := range []string{"", "n", "new"} {
-		write(t, filepath.Join(path, tempPrefix+"ring.json-123"), left)
-		write(t, filepath.Join(path, tempPrefix+identityFile+"-123"), left)
+		writeTestFile(t, filepath.Join(path, tempPrefix+"ring.json-123"), left)
+		writeTestFile(t, filepath.Join(path, tempPrefix+identityFile+"-123"), left)
 		d := mustOpen(t, path)
 		if got, err := d.Load("ring.json"); err != nil || string(got) != "old" {
 			t.Errorf("loaded %q, %v", got, err)
@@ -267,14 +267,13 @@ func TestCrashDuringSave(t *testing.T) {
 			t.Errorf("left over: %v", left)
 		}
 	}
-	// A crash of the very first Open: a lock, perhaps a temporary file, no identity yet.
+	// A crash during the first Open leaves a lock file and a temporary file, but no identity.
 	fresh := t.TempDir()
-	write(t, filepath.Join(fresh, lockFile), "99\n")
-	write(t, filepath.Join(fresh, tempPrefix+identityFile+"-1"), "{")
+	writeTestFile(t, filepath.Join(fresh, lockFile), "99\n")
+	writeTestFile(t, filepath.Join(fresh, tempPrefix+identityFile+"-1"), "{")
 	mustOpen(t, fresh)
 }
 
-// A reader beside writers never sees a mixed or empty document, and no failed save leaves files.
 func TestAppend(t *testing.T) {
 	d := mustOpen(t, t.TempDir())
 	for _, step := range []struct {
@@ -290,7 +289,7 @@ func TestAppend(t *testing.T) {
 		}
 	}
 	if err := d.Append("Not/a name", nil); err == nil {
-		t.Error("appended to a document that no Load would find")
+		t.Error("Append accepted an invalid name")
 	}
 	d.Close()
 	if err := d.Append("props.log", []byte("d\n")); !errors.Is(err, ErrClosed) {
@@ -298,6 +297,8 @@ func TestAppend(t *testing.T) {
 	}
 }
 
+// A concurrent reader never sees mixed or empty content, and a failed save leaves no temporary
+// file.
 func TestSaveIsAtomic(t *testing.T) {
 	d := mustOpen(t, t.TempDir())
 	if err := d.Save("doc", []byte(strings.Repeat("0", 50_000))); err != nil {
@@ -357,12 +358,13 @@ func BenchmarkSave(b *testing.B) {
 	}
 }
 
-// Without a working directory a relative path leads nowhere; the refusal names it all the same.
+// A relative path cannot be resolved if the working directory was deleted. The error must still
+// name the path.
 func TestOpenNamesARelativePath(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	if err := os.Remove(dir); err != nil {
-		t.Skip(err) // not every system lets go of a working directory
+		t.Skip(err) // Some systems cannot remove the working directory.
 	}
 	if _, err := Open("nodes/data"); err == nil || !strings.Contains(err.Error(), "nodes/data") {
 		t.Errorf("got %v", err)

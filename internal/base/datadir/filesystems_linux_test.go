@@ -35,8 +35,8 @@ func mountImage(t *testing.T, fsType string) string {
 	return dir
 }
 
-// takeAllSpace plays another program that fills the disk.
-func takeAllSpace(t *testing.T, dir string) {
+// fillDisk simulates another program that fills the disk.
+func fillDisk(t *testing.T, dir string) {
 	t.Helper()
 	f, err := os.OpenFile(filepath.Join(dir, "foreign"), os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -66,15 +66,15 @@ func TestBallastOnRealFileSystems(t *testing.T) {
 				t.Fatal(err)
 			}
 			line := []byte(strings.Repeat("x", 5000))
-			takeAllSpace(t, disk)
+			fillDisk(t, disk)
 			if err := d.Save("ring.json", line); err != nil {
 				t.Errorf("save: %v", err)
 			}
-			takeAllSpace(t, disk)
+			fillDisk(t, disk)
 			if err := d.Append("props.log", line); err != nil {
 				t.Errorf("append to a new file: %v", err)
 			}
-			takeAllSpace(t, disk)
+			fillDisk(t, disk)
 			const need = 17 << 20 // as for a start after a crash
 			var st unix.Statfs_t
 			if err := errors.Join(d.ReleaseBallast(need), unix.Statfs(disk, &st)); err != nil {

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unixMountReadOnly shows path read-only at bind.
+// unixMountReadOnly creates a read-only bind mount of path at bind.
 func unixMountReadOnly(path, bind string) error {
 	if err := unix.Mount(path, bind, "", unix.MS_BIND, ""); err != nil {
 		return err

@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// fixed resolves every name to these addresses.
-func fixed(ips ...string) Lookup {
+// staticLookup resolves every name to the given addresses.
+func staticLookup(ips ...string) Lookup {
 	return func(context.Context, string) (addrs []netip.Addr, _ error) {
 		for _, ip := range ips {
 			addrs = append(addrs, netip.MustParseAddr(ip))
@@ -25,7 +25,7 @@ func fixed(ips ...string) Lookup {
 	}
 }
 
-func numbered(n int) (ips []string) {
+func numberedIPs(n int) (ips []string) {
 	for i := range n {
 		ips = append(ips, fmt.Sprintf("10.0.%d.%d", i/256, i%256))
 	}
@@ -44,7 +44,7 @@ func TestKindsOfAddresses(t *testing.T) {
 }
 
 func TestAdvertisableOrder(t *testing.T) {
-	got, err := fixed("127.0.1.1", "fe80::1", "0.0.0.0", "fd00::1", "::ffff:10.0.0.2", "10.0.0.1", "10.0.0.2").Advertisable(t.Context(), "db:1")
+	got, err := staticLookup("127.0.1.1", "fe80::1", "0.0.0.0", "fd00::1", "::ffff:10.0.0.2", "10.0.0.1", "10.0.0.2").Advertisable(t.Context(), "db:1")
 	if want := "[10.0.0.2:1 10.0.0.1:1 [fd00::1]:1 [fe80::1]:1 127.0.1.1:1]"; err != nil || fmt.Sprint(got) != want {
 		t.Errorf("got %v, %v; want %s", got, err, want)
 	}
@@ -52,11 +52,11 @@ func TestAdvertisableOrder(t *testing.T) {
 
 func TestManyAddressesAreSampled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ips, tried := numbered(100), map[string]bool{}
+		ips, tried := numberedIPs(100), map[string]bool{}
 		for range 60 {
-			first, _ := fixed(ips...).Expand(t.Context(), "db:1")
+			first, _ := staticLookup(ips...).Expand(t.Context(), "db:1")
 			rand.Shuffle(len(ips), func(i, j int) { ips[i], ips[j] = ips[j], ips[i] })
-			second, _ := fixed(ips...).Expand(t.Context(), "db:1")
+			second, _ := staticLookup(ips...).Expand(t.Context(), "db:1")
 			slices.Sort(first)
 			if slices.Sort(second); len(first) != MaxAddresses || !slices.Equal(first, second) {
 				t.Fatalf("two lookups in one minute returned %v and %v", first, second)
@@ -75,7 +75,7 @@ func TestManyAddressesAreSampled(t *testing.T) {
 func TestEachVisitsEveryAddressOnce(t *testing.T) {
 	var mu sync.Mutex
 	var got []string
-	fixed("10.0.0.1", "fd00::1").Each(t.Context(), []string{"a:1", "10.0.0.1:1", "b:1", "10.0.0.2:1"}, func(addr string, _ error) {
+	staticLookup("10.0.0.1", "fd00::1").Each(t.Context(), []string{"a:1", "10.0.0.1:1", "b:1", "10.0.0.2:1"}, func(addr string, _ error) {
 		mu.Lock()
 		defer mu.Unlock()
 		got = append(got, addr)
@@ -98,7 +98,7 @@ func TestDialGetsPastDeadAddresses(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 			defer cancel()
 			live := new(fakeConn)
-			conn, err := fixed(append(numbered(dead), "fd00::1")...).Dial(ctx, "tcp", "db:1", func(ctx context.Context, _, addr string) (net.Conn, error) {
+			conn, err := staticLookup(append(numberedIPs(dead), "fd00::1")...).Dial(ctx, "tcp", "db:1", func(ctx context.Context, _, addr string) (net.Conn, error) {
 				if addr == "[fd00::1]:1" {
 					return live, nil
 				}
@@ -115,7 +115,7 @@ func TestDialGetsPastDeadAddresses(t *testing.T) {
 func TestDialClosesLateConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		conns := map[string]*fakeConn{"10.0.0.0:1": {}, "10.0.0.1:1": {}}
-		_, err := fixed(numbered(2)...).Dial(t.Context(), "tcp", "db:1", func(_ context.Context, _, addr string) (net.Conn, error) {
+		_, err := staticLookup(numberedIPs(2)...).Dial(t.Context(), "tcp", "db:1", func(_ context.Context, _, addr string) (net.Conn, error) {
 			time.Sleep(time.Second)
 			return conns[addr], nil
 		})
@@ -130,7 +130,7 @@ func TestDialErrors(t *testing.T) {
 	refuse := func(context.Context, string, string) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
 	}
-	for _, lookup := range []Lookup{fixed(), fixed(numbered(3)...)} {
+	for _, lookup := range []Lookup{staticLookup(), staticLookup(numberedIPs(3)...)} {
 		_, err := lookup.Dial(t.Context(), "tcp", "db:1", refuse)
 		if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "dial" {
 			t.Errorf("got %v, want a dial error", err)
@@ -140,7 +140,7 @@ func TestDialErrors(t *testing.T) {
 
 func TestListenFindsTheLocalAddress(t *testing.T) {
 	for local, want := range map[string]error{"10.0.0.2:1": nil, "10.0.0.9:1": syscall.EADDRNOTAVAIL} {
-		_, err := fixed(numbered(3)...).Listen("db:1", func(_, addr string) (net.Listener, error) {
+		_, err := staticLookup(numberedIPs(3)...).Listen("db:1", func(_, addr string) (net.Listener, error) {
 			if addr != local {
 				return nil, syscall.EADDRNOTAVAIL
 			}

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-func TestEndlessFileIsCutAfterTheLimit(t *testing.T) {
+func TestEndlessFileIsTruncatedAfterTheLimit(t *testing.T) {
 	if data, err := Read("/dev/zero", 100_000); len(data) != 100_001 || err != nil {
 		t.Errorf("got %d bytes, %v", len(data), err)
 	}

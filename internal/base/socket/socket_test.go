@@ -17,7 +17,7 @@ import (
 	"golang.org/x/net/nettest"
 )
 
-func pair() (near, far *net.TCPConn, err error) {
+func tcpPair() (near, far *net.TCPConn, err error) {
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		return nil, nil, err
@@ -30,8 +30,8 @@ func pair() (near, far *net.TCPConn, err error) {
 	return near, far, err
 }
 
-func mustPair(t *testing.T) (near, far *net.TCPConn) {
-	near, far, err := pair()
+func mustTCPPair(t *testing.T) (near, far *net.TCPConn) {
+	near, far, err := tcpPair()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,20 +39,20 @@ func mustPair(t *testing.T) (near, far *net.TCPConn) {
 	return near, far
 }
 
-func TestKeepsTheContractOfConn(t *testing.T) {
+func TestConformsToNetConn(t *testing.T) {
 	nettest.TestConn(t, func() (_, _ net.Conn, stop func(), err error) {
-		near, far, err := pair()
+		near, far, err := tcpPair()
 		return wrapTCP(near), wrapTCP(far), func() { near.Close(); far.Close() }, err
 	})
 }
 
-func TestResultsAreThoseOfPackageNet(t *testing.T) {
+func TestResultsMatchPackageNet(t *testing.T) {
 	read := func(c net.Conn) (int, error) { return c.Read(make([]byte, 8)) }
 	write := func(c net.Conn) (int, error) { return c.Write([]byte("abc")) }
 	reset := func(_ net.Conn, far *net.TCPConn) error { return errors.Join(far.SetLinger(0), far.Close()) }
 	for name, prepare := range map[string]func(near net.Conn, far *net.TCPConn) error{
 		"some bytes":      func(_ net.Conn, far *net.TCPConn) error { _, err := write(far); return err },
-		"the end":         func(_ net.Conn, far *net.TCPConn) error { return far.CloseWrite() },
+		"EOF":             func(_ net.Conn, far *net.TCPConn) error { return far.CloseWrite() },
 		"reset":           reset,
 		"closed":          func(near net.Conn, _ *net.TCPConn) error { return near.Close() },
 		"deadline passed": func(near net.Conn, _ *net.TCPConn) error { return near.SetDeadline(time.Unix(1, 0)) },
@@ -64,7 +64,7 @@ func TestResultsAreThoseOfPackageNet(t *testing.T) {
 		},
 	} {
 		results := func(wrap func(net.Conn) net.Conn) (text string) {
-			near, far := mustPair(t)
+			near, far := mustTCPPair(t)
 			c := wrap(near)
 			if err := prepare(c, far); err != nil {
 				t.Fatal(err)
@@ -85,10 +85,10 @@ func TestResultsAreThoseOfPackageNet(t *testing.T) {
 	}
 }
 
-// Servers repeat a write from where its deadline has cut it off.
-func TestAWriteThatIsCutOffSaysHowFarItCame(t *testing.T) {
-	near, far := mustPair(t)
-	sent := make([]byte, 32<<20) // more than sockets hold
+// Servers resume a write at the offset at which its deadline interrupted it.
+func TestTimedOutWriteReportsBytesWritten(t *testing.T) {
+	near, far := mustTCPPair(t)
+	sent := make([]byte, 32<<20) // more than the socket buffers hold
 	_, _ = rand.NewChaCha8([32]byte{}).Read(sent)
 	c, n := wrapTCP(near), 0
 	for wait := time.Millisecond; n == 0; wait *= 2 { // on a busy machine the first deadline may pass before the write
@@ -115,7 +115,7 @@ func TestAWriteThatIsCutOffSaysHowFarItCame(t *testing.T) {
 }
 
 func TestRaceBuildsUsePackageNet(t *testing.T) {
-	near, _ := mustPair(t)
+	near, _ := mustTCPPair(t)
 	want := wrapTCP(near)
 	if raceEnabled {
 		want = near

@@ -123,7 +123,7 @@ func gzipBytes(data []byte) []byte {
 
 // countAccepted returns how many of the exported spans the collector accepted, according to the
 // status and body of its response. The error is nil only if it accepted all of them.
-func countAccepted(spans, status int, answer []byte) (int, error) {
+func countAccepted(spans, status int, response []byte) (int, error) {
 	if status/100 != 2 {
 		return 0, fmt.Errorf("the collector responded with %d %s", status, http.StatusText(status))
 	}
@@ -132,7 +132,7 @@ func countAccepted(spans, status int, answer []byte) (int, error) {
 			RejectedSpans json.Number `json:"rejectedSpans"`
 		} `json:"partialSuccess"`
 	}
-	if len(bytes.TrimSpace(answer)) > 0 && json.Unmarshal(answer, &a) != nil {
+	if len(bytes.TrimSpace(response)) > 0 && json.Unmarshal(response, &a) != nil {
 		return 0, errors.New("the response is not a valid OTLP/HTTP response")
 	}
 	if rejected, err := a.PartialSuccess.RejectedSpans.Int64(); err == nil && rejected > 0 {

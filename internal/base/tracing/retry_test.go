@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// exportOne sends one span to a collector that gives these responses in turn and then repeats the last one. It returns the
-// times of the attempts.
+// exportOne exports one span to a fake collector that sends the given responses in order, and then
+// repeats the last one. It returns the times of the attempts.
 func exportOne(t *testing.T, cfg Config, inspect func(*http.Request), responses ...string) (attempts []time.Time, stats Stats) {
 	cfg.URL, cfg.Share, cfg.Logger = "http://collector.test", 1, slog.New(slog.DiscardHandler)
 	cfg.Dial = func(context.Context, string, string) (net.Conn, error) {
@@ -53,7 +53,7 @@ func TestTransientFailuresAreRetried(t *testing.T) {
 		responses []string
 		attempts  int
 		sent      uint64
-		pause     time.Duration // at least, between the first and the last attempt
+		pause     time.Duration // minimum time between the first and the last attempt
 	}{
 		{[]string{"429", "502", "503", "504", "200"}, 5, 1, 7 * time.Second},
 		{[]string{"refused", "closed", "200"}, 3, 1, time.Second},

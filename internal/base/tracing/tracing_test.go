@@ -16,8 +16,9 @@ import (
 	"time"
 )
 
-// start returns a tracer and its log. Its collector sends these bytes for each request, or is "down" or "silent".
-func start(t *testing.T, share float64, answer string) (*Tracer, *strings.Builder) {
+// newTestTracer returns a tracer and its log. The fake collector sends response for each request.
+// For "down" it refuses connections, and for "unresponsive" it never responds.
+func newTestTracer(t *testing.T, share float64, response string) (*Tracer, *strings.Builder) {
 	serve := func(c net.Conn) {
 		defer c.Close()
 		r, err := http.ReadRequest(bufio.NewReader(c))
@@ -28,16 +29,16 @@ func start(t *testing.T, share float64, answer string) (*Tracer, *strings.Builde
 			t.Errorf("the collector got %s with the password %q", r.URL, password)
 		}
 		io.Copy(io.Discard, r.Body)
-		if answer == "silent" {
+		if response == "unresponsive" {
 			io.Copy(io.Discard, c)
 		}
-		io.WriteString(c, answer)
+		io.WriteString(c, response)
 	}
 	log := new(strings.Builder)
 	tracer, err := New(Config{
 		URL: "HTTP://me:secret@collector.test/?key=secret", Share: share, Logger: slog.New(slog.NewTextHandler(log, nil)),
 		Dial: func(context.Context, string, string) (net.Conn, error) {
-			if answer == "down" {
+			if response == "down" {
 				return nil, errors.New("connection refused")
 			}
 			here, there := net.Pipe()
@@ -55,8 +56,8 @@ func start(t *testing.T, share float64, answer string) (*Tracer, *strings.Builde
 func TestEachSpanIsSentOrCountedAsDropped(t *testing.T) {
 	const ok = "HTTP/1.0 200 OK\r\n\r\n"
 	for _, c := range []struct {
-		answer, logged string
-		sent           uint64
+		response, logged string
+		sent             uint64
 	}{
 		{ok, "", 9},
 		{ok + `{"partialSuccess":{}}`, "", 9},
@@ -67,10 +68,10 @@ func TestEachSpanIsSentOrCountedAsDropped(t *testing.T) {
 		{"HTTP/1.0 503 No\r\n\r\n", "503", 0},
 		{"\x00\x00\x06\x04\n", "malformed", 0},
 		{"down", "refused", 0},
-		{"silent", "deadline", 0},
+		{"unresponsive", "deadline", 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			tracer, log := start(t, 1, c.answer)
+			tracer, log := newTestTracer(t, 1, c.response)
 			for range 3 { // Close sends the last three
 				time.Sleep(time.Minute + time.Millisecond)
 				for range 3 {
@@ -79,40 +80,40 @@ func TestEachSpanIsSentOrCountedAsDropped(t *testing.T) {
 			}
 			tracer.Close()
 			if got := tracer.Stats(); got != (Stats{Sent: c.sent, Dropped: 9 - c.sent}) {
-				t.Errorf("%.70q: %+v, want %d of 9 sent", c.answer, got, c.sent)
+				t.Errorf("%.70q: %+v, want %d of 9 sent", c.response, got, c.sent)
 			}
 			got := log.String()
 			if strings.Count(got, "\n") != min(1, len(c.logged)) || !strings.Contains(got, c.logged) || strings.Contains(got, "secret") {
-				t.Errorf("%.70q: log %q, want %q", c.answer, got, c.logged)
+				t.Errorf("%.70q: log %q, want %q", c.response, got, c.logged)
 			}
 		})
 	}
 }
 
-func TestSilentCollectorHoldsNeitherRequestsNorTheStop(t *testing.T) {
+func TestUnresponsiveCollectorBlocksNeitherRequestsNorClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tracer, _ := start(t, 1, "silent")
-		began := time.Now()
+		tracer, _ := newTestTracer(t, 1, "unresponsive")
+		start := time.Now()
 		for range 2 * maxQueued {
 			tracer.Request(nil).End("GET", false)
 		}
-		if got := tracer.Stats(); got.Dropped < maxQueued-maxBatch || time.Since(began) != 0 {
-			t.Errorf("%+v after %v", got, time.Since(began))
+		if got := tracer.Stats(); got.Dropped < maxQueued-maxBatch || time.Since(start) != 0 {
+			t.Errorf("%+v after %v", got, time.Since(start))
 		}
 		tracer.Close()
-		if got := tracer.Stats(); got.Dropped != 2*maxQueued || time.Since(began) > flushTimeout {
-			t.Errorf("closed with %+v after %v", got, time.Since(began))
+		if got := tracer.Stats(); got.Dropped != 2*maxQueued || time.Since(start) > flushTimeout {
+			t.Errorf("closed with %+v after %v", got, time.Since(start))
 		}
 	})
 }
 
-func TestValidTraceparentDecidesElseTheShare(t *testing.T) {
+func TestValidTraceparentOverridesSampling(t *testing.T) {
 	const id = "0123456789abcdef0123456789abcdef"
-	never, _ := start(t, 0, "down")
-	always, _ := start(t, 1, "down")
+	never, _ := newTestTracer(t, 0, "down")
+	always, _ := newTestTracer(t, 1, "down")
 	header := func(text string) http.Header { return http.Header{"Traceparent": {text}} }
 	if s := never.Request(header("00-" + id + "-00000000000000aa-01")); s == nil || s.trace.String() != id || s.parent[7] != 0xaa {
-		t.Errorf("a sampled trace goes on as %+v", s)
+		t.Errorf("a sampled trace continues as %+v", s)
 	}
 	if always.Request(header("00-"+id+"-00000000000000aa-00")) != nil {
 		t.Error("a trace that is not sampled has a span")
@@ -126,7 +127,7 @@ func TestValidTraceparentDecidesElseTheShare(t *testing.T) {
 
 func TestAnnouncementIsForOneRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tracer, _ := start(t, 1, "down")
+		tracer, _ := newTestTracer(t, 1, "down")
 		span, request := tracer.Request(nil), []byte("read k")
 		announcement, _ := span.Announce("n2", request)
 		if tracer.Hear("n1", announcement[:announceBytes-1]) == nil || tracer.Hear("n1", announcement) != nil {
@@ -143,27 +144,27 @@ func TestAnnouncementIsForOneRequest(t *testing.T) {
 		}
 		time.Sleep(2 * pendingTTL)
 		if kept := len(tracer.pending.waiting); kept != maxPending || tracer.Serve("1", request) != nil {
-			t.Errorf("%d announcements were kept, or an old one counts", kept)
+			t.Errorf("%d announcements were kept, or an expired one was used", kept)
 		}
 	})
 }
 
-func TestSilentMemberGetsFewAnnouncements(t *testing.T) {
-	tracer, _ := start(t, 1, "down")
+func TestAnnouncementsInFlightAreLimitedPerMember(t *testing.T) {
+	tracer, _ := newTestTracer(t, 1, "down")
 	span := tracer.Request(nil)
-	var ended func()
+	var done func()
 	for range maxInFlight {
-		_, ended = span.Announce("n2", nil)
+		_, done = span.Announce("n2", nil)
 	}
 	over, _ := span.Announce("n2", nil)
 	other, _ := span.Announce("n3", nil)
-	ended()
+	done()
 	if again, _ := span.Announce("n2", nil); over != nil || other == nil || again == nil {
-		t.Errorf("over the bound %x, to another member %x, after an answer %x", over, other, again)
+		t.Errorf("over the bound %x, to another member %x, after a response %x", over, other, again)
 	}
 }
 
-func TestWrongSettings(t *testing.T) {
+func TestInvalidConfig(t *testing.T) {
 	for _, c := range []Config{
 		{URL: "collector:4318"}, {URL: "grpc://me:secret@collector"}, {URL: "http://:4318"}, {URL: "http://me:secret@c:port"},
 		{Share: -1}, {Share: 10}, {Share: math.NaN()},

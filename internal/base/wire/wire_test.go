@@ -10,8 +10,8 @@ import (
 
 var errBad = errors.New("bad message")
 
-// All fields come back as they were written, and nothing is left.
-func TestFields(t *testing.T) {
+// Every kind of field survives a round trip, and no input is left over.
+func TestFieldsRoundTrip(t *testing.T) {
 	b := AppendUint(nil, 300)
 	b = AppendBool(AppendBool(b, true), false)
 	b = AppendBytes(AppendBytes(b, "name"), []byte{})
@@ -52,9 +52,9 @@ func TestMalformed(t *testing.T) {
 		{"an integer of 65 bits", bytes.Repeat([]byte{0xff}, 10), func(r *Reader) { r.Uint(math.MaxUint64) }},
 		{"a boolean of 2", []byte{2}, func(r *Reader) { r.Bool() }},
 		{"a string that is cut off", []byte{3, 'a', 'b'}, func(r *Reader) { r.Text() }},
-		{"more items than there is room for", []byte{2, 'a', 'b'}, func(r *Reader) { r.Count(2) }},
+		{"more items than fit into the input", []byte{2, 'a', 'b'}, func(r *Reader) { r.Count(2) }},
 		{"a hash that is cut off", make([]byte, 7), func(r *Reader) { r.Uint64() }},
-		{"bytes that are left", []byte{1, 2}, func(r *Reader) { r.Uint(9) }},
+		{"trailing bytes", []byte{1, 2}, func(r *Reader) { r.Uint(9) }},
 	} {
 		r := Read(c.b, errBad)
 		c.read(&r)
@@ -64,7 +64,7 @@ func TestMalformed(t *testing.T) {
 	}
 }
 
-// After an error every field is zero, and the first error stays.
+// After an error, every read returns zero and the first error is kept.
 func TestFirstErrorStays(t *testing.T) {
 	r := Read([]byte("\x05abcdefghijklmnopq"), errBad)
 	r.Fail("first %d", 1)
@@ -77,7 +77,7 @@ func TestFirstErrorStays(t *testing.T) {
 	}
 }
 
-// There is one encoding for each value: what is read and written again is what it was.
+// Each value has one encoding, so decoding and encoding again must reproduce the input.
 func FuzzReader(f *testing.F) {
 	f.Add(AppendBytes(AppendBool(AppendUint(nil, 1<<40), true), "text"))
 	f.Fuzz(func(t *testing.T, b []byte) {

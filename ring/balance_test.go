@@ -6,29 +6,29 @@ import (
 	"time"
 )
 
-// TestFigures holds what operators may rely on when they plan a ring: how evenly it spreads the data, and how much a change
-// moves. go test -v prints the figures.
-func TestFigures(t *testing.T) {
+// TestBalanceAndMovement checks the figures that operators rely on when they plan a ring: how
+// evenly the data is spread, and how much data a change moves. "go test -v" prints the figures.
+func TestBalanceAndMovement(t *testing.T) {
 	t.Run("equal members", func(t *testing.T) {
 		worst := 0.0
 		for members := 3; members <= 64; members++ {
-			worst = max(worst, load(t, cluster("figures", 1024, 3, members)))
+			worst = max(worst, maxLoadRatio(t, testDocument("figures", 1024, 3, members)))
 		}
 		t.Logf("3 to 64 members: the fullest has at most %.3f times the mean", worst)
 		if worst > 1.05 {
 			t.Errorf("%.3f times the mean, not 1.05", worst)
 		}
 	})
-	// The walk over the pairs finds no room for a member that is to own nearly all partitions: with weights 1 to 3 these
-	// are rings of up to 7 members, in which the heaviest has up to 1.4 times its share.
+	// Start at 8 members. In smaller rings with weights 1 to 3, the heaviest member's share is
+	// nearly all partitions, so the matching overflows and a member gets up to 1.4 times its share.
 	t.Run("weights", func(t *testing.T) {
 		worst := 0.0
 		for members := 8; members <= 64; members += 4 {
-			d := cluster("figures", 1024, 3, members)
+			d := testDocument("figures", 1024, 3, members)
 			for i := range d.Members {
 				d.Members[i].Weight = 1 + i%3
 			}
-			worst = max(worst, load(t, d))
+			worst = max(worst, maxLoadRatio(t, d))
 		}
 		t.Logf("8 to 64 members of weight 1 to 3: the fullest has at most %.3f times its share", worst)
 		if worst > 1.05 {
@@ -38,10 +38,10 @@ func TestFigures(t *testing.T) {
 	t.Run("one member more or fewer", func(t *testing.T) {
 		var more, fewer float64
 		for members := 3; members < 32; members++ {
-			small, large := mustNew(t, cluster("figures", 1024, 3, members)), mustNew(t, cluster("figures", 1024, 3, members+1))
+			small, large := mustNew(t, testDocument("figures", 1024, 3, members)), mustNew(t, testDocument("figures", 1024, 3, members+1))
 			ideal := float64(1024*3) / float64(members+1)
-			more = max(more, float64(moved(small, large))/ideal)
-			fewer = max(fewer, float64(moved(large, small))/ideal)
+			more = max(more, float64(countMoved(small, large))/ideal)
+			fewer = max(fewer, float64(countMoved(large, small))/ideal)
 		}
 		t.Logf("3 to 32 members: one more moves at most %.3f times its share, one fewer %.3f times", more, fewer)
 		if max(more, fewer) > 1.25 {
@@ -50,18 +50,18 @@ func TestFigures(t *testing.T) {
 	})
 	t.Run("a replacement", func(t *testing.T) {
 		for _, members := range []int{3, 5, 12, 32} {
-			d := cluster("figures", 1024, 3, members)
+			d := testDocument("figures", 1024, 3, members)
 			before := mustNew(t, d)
 			d = d.canonicalCopy()
 			gone := d.Members[0].UUID
 			d.Members[0].UUID, d.Members[0].Tokens = uuidOf("newcomer", members), gone
-			if count, share := moved(before, mustNew(t, d)), before.Replicas(0); count != share {
-				t.Errorf("1 of %d members is replaced: %d copies move, and it had %d", members, count, share)
+			if count, share := countMoved(before, mustNew(t, d)), before.Replicas(0); count != share {
+				t.Errorf("1 of %d members is replaced: %d replicas move, and it had %d", members, count, share)
 			}
 		}
 	})
 	t.Run("1000 members", func(t *testing.T) {
-		d := cluster("figures", 4096, 3, 1000)
+		d := testDocument("figures", 4096, 3, 1000)
 		for i := range d.Members {
 			m, host := &d.Members[i], fmt.Sprintf("10.120.%d.%d", 100+i/100, 100+i%100)
 			m.HTTP, m.Peer, m.Zone = host+":8098", host+":8099", fmt.Sprint("zone-", i%3)
@@ -70,14 +70,14 @@ func TestFigures(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		changing, err := d.Begin(Change{Leave: []string{d.Members[0].UUID}}) // it has two placements
+		changing, err := d.Begin(Change{Leave: []string{d.Members[0].UUID}}) // so that the ring has two placements
 		if err != nil {
 			t.Fatal(err)
 		}
-		began := time.Now()
+		start := time.Now()
 		r := mustNew(t, changing)
-		took := time.Since(began)
-		most, mean := fullest(r)
+		took := time.Since(start)
+		most, mean := maxAndMeanLoad(r)
 		t.Logf("1000 members, %d partitions: document %d KiB, computed with the next owners in %v, the fullest has %.3f times the mean",
 			d.Partitions, len(data)>>10, took.Round(time.Millisecond), most/mean)
 		if len(data) >= 300<<10 {
@@ -86,8 +86,8 @@ func TestFigures(t *testing.T) {
 	})
 }
 
-// load returns how many times its share the fullest member has.
-func load(t *testing.T, d Document) float64 {
-	most, mean := fullest(mustNew(t, d))
+// maxLoadRatio returns the load of the fullest member, relative to its fair share.
+func maxLoadRatio(t *testing.T, d Document) float64 {
+	most, mean := maxAndMeanLoad(mustNew(t, d))
 	return most / mean
 }

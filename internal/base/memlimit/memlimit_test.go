@@ -22,7 +22,7 @@ func TestParse(t *testing.T) {
 		}
 	}
 	if _, err := Parse("25%", 0); err == nil {
-		t.Error("a share of an unknown whole is taken")
+		t.Error("a percentage was accepted although the available memory is unknown")
 	}
 }
 
@@ -61,7 +61,7 @@ func TestReadLinux(t *testing.T) {
 		{"v2 in a namespace", "0::/\n", v2, files{"cg/memory.max": "1000\n"}, 900},
 		{"v2, of a parent", "0::/a/b\n", v2, files{"cg/a/b/memory.max": "2000\n", "cg/a/memory.high": "1000\n"}, 900},
 		{"more than the machine", "0::/\n", v2, files{"cg/memory.max": "100000\n"}, 4096},
-		{"v1 beside v2", "4:memory:/docker/a\n0::/\n", v2 + v1, files{"m/a/memory.limit_in_bytes": "1000\n"}, 900},
+		{"both v1 and v2", "4:memory:/docker/a\n0::/\n", v2 + v1, files{"m/a/memory.limit_in_bytes": "1000\n"}, 900},
 		{"v1 without a limit", "4:memory:/docker\n", v1, files{"m/memory.limit_in_bytes": "9223372036854771712\n"}, 4096},
 		{"v1, of a hidden parent", "4:memory:/docker\n", v1, files{"m/memory.stat": "rss 1\nhierarchical_memory_limit 1000\n"}, 900},
 		{"the mount of another group", "4:memory:/dockerd\n", v1, files{"m/memory.limit_in_bytes": "1000\n"}, 4096},
@@ -77,7 +77,7 @@ func TestReadLinux(t *testing.T) {
 	}
 }
 
-func TestLimitStaysAboveWhatLives(t *testing.T) {
+func TestHeapLimitStaysAboveLiveMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limit := func() int64 {
 			runtime.GC()
