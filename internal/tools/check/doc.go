@@ -1,59 +1,71 @@
-// Package check finds out whether a running cluster keeps its promises: it writes and reads as
-// many clients at once, writes down what each of them did and saw, and judges that history. It
-// sees the cluster as its users do, over HTTP, and needs nothing else of it.
+// Package check implements "cartwheel check", a black-box consistency checker in the style of
+// Jepsen. Many concurrent clients read and write a running cluster over HTTP. The package records
+// their operations in a history, and then verifies the history against Cartwheel's guarantees.
+//
+// Start reading at [Run.Execute] in run.go. worker.go generates the load, faults.go injects faults,
+// finalreads.go reads the final state, and verify.go finds the violations.
 //
 // # Model
 //
-// A run ([New], [Run.Do]) loads the cluster through several endpoints, then waits until all is
-// healed, reads every key from every endpoint, and judges. Everything that happens becomes an
-// [Op], a line of the history file; [Judge] computes the [Report] from these lines and nothing
-// else, so a saved history can be judged again.
+// A run loads the cluster through several endpoints, waits for the cluster to converge, and reads
+// every key from every endpoint. Each event becomes an [Op], which is one line of the history file.
+// [Verify] computes the [Report] from those lines alone, so a saved history can be verified again.
 //
-// Every write has an identity, CLIENT.SEQ, that is stored with it as metadata. An operation
-// ends in one of three ways: ok (it was answered with 2xx, or a read with 300 or 404), fail (it
-// surely had no effect: refused, or never sent), unknown (anything else: it may have had an
-// effect, or have one later). Only ok acknowledges a write. Times are microseconds since the
-// run's start, all on the checker's own clock: that A ended before B began is certain.
+// Every write has the id CLIENT.SEQ, which is stored in the value's metadata. An operation has one
+// of three outcomes:
 //
-// What an answer *accounts for* depends on the workload. In sets the values are sets of the
-// identities of adds, and siblings are merged by union. A counter's values map writers to
-// counts, merged by maximum: the n-th increment of a writer is there if its count is at least n.
-// In registers a write is accounted for if its value is there, or one that replaced it: whose
-// client had read it, or had read one that accounts for it.
+//   - ok: the response was 2xx, or 300 or 404 for a read. Only this outcome acknowledges a write.
+//   - fail: the operation certainly had no effect, because it was rejected or never sent.
+//   - unknown: the operation may have had an effect, or may have one later.
 //
-// # What is a violation
+// Times are microseconds since the start of the run. They all come from the checker's clock, so it
+// is certain whether one operation finished before another started.
 //
-//   - lost: an acknowledged write that the final state does not account for;
-//   - stale: a strict read (a quorum of owners) that does not account for a write which a quorum
-//     of owners had acknowledged before the read began; a false "not found" is one of these;
-//   - session: a strict read that shows less than its client had seen or written before;
-//   - vanished: a write, acknowledged or not, that a strict read with read_repair=before showed
-//     and that the final state does not account for;
-//   - unwritten, altered, refused: a value that nobody wrote, or not yet, or otherwise, or whose
-//     write was refused;
-//   - tag: two values under one tag of one key, which is a dot used twice;
-//   - resurrected: a value that had been replaced, by a write whose client had read it or had read
-//     what replaced it: beside such a write in any answer, in whatever order they were acknowledged.
-//     Values are told apart by their writes: a request that was stored twice has two tags, and what
-//     replaced it has replaced both;
-//   - diverged: endpoints that keep showing different final states;
-//   - unverified: a key that could not be read in the end, or a workload in which no write was
-//     acknowledged: nothing is known of it, which is no reason to call it good.
+// Whether a read "includes" a write depends on the workload:
 //
-// On a last-write-wins bucket losses are what the bucket was asked for. They are counted and
-// shown, and are no violation. What was replaced by a client that had read it stays replaced there,
-// too: a strict read shows no value that a strict write had replaced before, the final state none that
-// any acknowledged write had.
+//   - In a set, a value lists the ids of writes, and siblings are merged by union. A read includes a
+//     write if the union contains its id.
+//   - In a counter, a value maps each writer to a count, and siblings are merged by maximum. A read
+//     includes a writer's n-th increment if that writer's count is at least n.
+//   - In a register, a read includes a write if it returns that write or a write that superseded it.
+//     A write supersedes the values that its client had read, and transitively all values that those
+//     superseded.
 //
-// # What is not found
+// # Violations
 //
-// A history shows what its clients met. A run without a violation is evidence, not proof; run
-// it longer, with faults. Writes with w=1 have one durable copy only and may be lost
-// with it, so they are part of a run only on request.
+// A strict operation is one that required a quorum of owners.
 //
-// # Concurrency and bounds
+//   - lost: the final state does not include an acknowledged write.
+//   - stale: a strict read does not include a strict write that was acknowledged before the read
+//     started. A false "not found" is an example.
+//   - session: a strict read does not include a write that the same client had made or read earlier.
+//   - vanished: the final state does not include an unacknowledged write that a strict read with
+//     read_repair=before included.
+//   - unwritten: a read returned a value that no client had started to write.
+//   - altered: a read returned different content than was written.
+//   - refused: a read returned a value whose write was rejected.
+//   - tag: two different writes of one key have the same vtag, so a dot was used twice.
+//   - resurrected: a read returned a value together with a write that superseded it, regardless of
+//     the order of their acknowledgements. Values are identified by their write ids. A request that
+//     was stored twice has two vtags, and a write that supersedes the request must replace both.
+//   - diverged: the endpoints keep returning different final states.
+//   - unverified: the final read of a key failed, or a workload had no acknowledged write. Nothing
+//     was checked, so the run must not pass.
 //
-// A [Run] is used once; its Progress may be called at any time. The history is streamed to its
-// file. Memory grows with the number of writes, about 400 bytes each, so the operations per
-// second of each client are limited.
+// A last-write-wins bucket loses concurrent writes by design, so the report counts those losses but
+// does not treat them as violations. A superseded value must not return there either. A strict read
+// must not return a value that an earlier strict write superseded, and the final state must not
+// contain a value that any acknowledged write superseded.
+//
+// # Limitations
+//
+// A history contains only what its clients observed, so a run without violations is evidence and
+// not proof. Longer runs with faults give stronger evidence. A write with w=1 has only one durable
+// replica and may be lost with it, so runs make such writes only if [Config.Weak] is set.
+//
+// # Concurrency and memory
+//
+// A [Run] can be executed once, and its Progress method may be called at any time. The history is
+// streamed to its file, but each write also takes about 400 bytes of memory. Each client's rate is
+// limited for that reason.
 package check

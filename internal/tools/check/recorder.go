@@ -9,20 +9,21 @@ import (
 	"sync"
 )
 
-// recorder writes the history to its file, and the writes to a ledger. It is safe for concurrent
-// use. The first failure to write is kept and ends the run: a history with gaps proves nothing.
+// recorder appends operations to the history file, and indexes the writes for the final reads. It
+// is safe for concurrent use. The first write error stops the run, because a history with gaps
+// cannot be verified.
 type recorder struct {
 	mu     sync.Mutex
 	path   string
-	file   *os.File // nil once it is closed
+	file   *os.File // nil after close
 	out    *bufio.Writer
-	ledger *ledger
+	index  *writeIndex
 	counts Counts
 	err    error
 	failed chan struct{} // closed when err is set
 }
 
-// newRecorder creates the file, or a temporary one without a path.
+// newRecorder creates the history file at path, or a temporary file if path is empty.
 func newRecorder(path string) (*recorder, error) {
 	var f *os.File
 	var err error
@@ -37,10 +38,10 @@ func newRecorder(path string) (*recorder, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create the history: %w", err)
 	}
-	return &recorder{path: f.Name(), file: f, out: bufio.NewWriterSize(f, 256<<10), ledger: newLedger(), failed: make(chan struct{})}, nil
+	return &recorder{path: f.Name(), file: f, out: bufio.NewWriterSize(f, 256<<10), index: newWriteIndex(), failed: make(chan struct{})}, nil
 }
 
-// add writes one line.
+// add appends op to the history. After an error it does nothing, and close returns the error.
 func (r *recorder) add(op *Op) {
 	line, err := json.Marshal(op)
 	r.mu.Lock()
@@ -52,25 +53,27 @@ func (r *recorder) add(op *Op) {
 		_, err = r.out.Write(append(line, '\n'))
 	}
 	if err != nil {
-		r.fail(err)
+		r.failLocked(err)
 		return
 	}
-	r.ledger.add(op)
+	r.index.add(op)
 	r.counts.add(op)
 }
 
-func (r *recorder) fail(err error) {
+// failLocked records the first write error and signals it to the run. The caller must hold r.mu.
+func (r *recorder) failLocked(err error) {
 	r.err = fmt.Errorf("write the history: %w", err)
 	close(r.failed)
 }
 
-func (r *recorder) total() Counts {
+func (r *recorder) currentCounts() Counts {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.counts
 }
 
-// close ends the file. It may be called again.
+// close flushes and closes the file, and returns the first write error. It may be called more than
+// once.
 func (r *recorder) close() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -79,7 +82,7 @@ func (r *recorder) close() error {
 	}
 	if r.err == nil {
 		if err := r.out.Flush(); err != nil {
-			r.fail(err)
+			r.failLocked(err)
 		}
 	}
 	err := r.file.Close()

@@ -2,42 +2,42 @@ package check
 
 import "slices"
 
-// Report is the verdict on a history.
+// Report is the result of verifying a history.
 type Report struct {
 	Info      Info        `json:"run"`
 	Clean     bool        `json:"clean"`
 	Workloads []*Workload `json:"workloads"`
-	// Violations lists the first 10,000; Count is the number of all.
+	// Violations lists the first 10,000 violations, and Count is their total number.
 	Violations []Violation    `json:"violations"`
 	Count      int            `json:"violation_count"`
 	Kinds      map[string]int `json:"violation_kinds"`
 	Faults     int            `json:"faults"`
 }
 
-// Workload is what a report says of one workload.
+// WorkloadReport is the part of a report that covers one workload.
 type Workload struct {
 	Name string `json:"name"`
 	Counts
 	Keys       int  `json:"keys"`
 	Violations int  `json:"violations"`
 	Lossy      bool `json:"last_write_wins,omitempty"`
-	// Lost is how many acknowledged writes are gone from a bucket where the last write wins;
-	// elsewhere each of them is a violation.
+	// Lost is the number of acknowledged writes that are missing from a last-write-wins bucket. In
+	// other workloads, each lost write is a violation instead.
 	Lost int `json:"lost,omitempty"`
-	Sum  int `json:"sum,omitempty"` // of all counters in the end
+	Sum  int `json:"sum,omitempty"` // sum of all counters in the final state
 }
 
-// Counts are operations by their outcome.
+// Counts holds the number of reads and writes, by outcome.
 type Counts struct {
 	Operations   int `json:"operations"`
 	OK           int `json:"ok"`
 	Unknown      int `json:"unknown"`
 	Failed       int `json:"failed"`
 	Writes       int `json:"writes"`
-	Acknowledged int `json:"acknowledged"` // writes that were answered with 2xx
+	Acknowledged int `json:"acknowledged"` // writes with a 2xx response
 }
 
-// add counts an operation. Faults and the like are none.
+// add counts op if it is a read or a write.
 func (c *Counts) add(op *Op) {
 	if op.Type != typeRead && op.Type != typeWrite {
 		return
@@ -59,18 +59,20 @@ func (c *Counts) add(op *Op) {
 	}
 }
 
-// Violation is a promise that was not kept.
+// Violation describes one case in which the cluster broke a guarantee.
 type Violation struct {
-	Kind     string `json:"kind"` // as in the package comment
+	Kind     string `json:"kind"` // one of the kinds in the package comment
 	Workload string `json:"workload"`
 	Key      string `json:"key,omitempty"`
-	Client   int    `json:"client"` // and Seq: the accused operation; -1: none, or a final read
-	Seq      int    `json:"seq"`
-	At       int64  `json:"at"` // its end, in microseconds since the run's start
-	Text     string `json:"text"`
+	// Client and Seq identify the offending operation. Client is -1 for a final read, or if no
+	// single operation is at fault.
+	Client int    `json:"client"`
+	Seq    int    `json:"seq"`
+	At     int64  `json:"at"` // the operation's end, in microseconds since the start of the run
+	Text   string `json:"text"`
 }
 
-// String is the violation in one line.
+// String formats the violation as one line.
 func (v Violation) String() string {
 	where := v.Workload
 	if v.Key != "" {
@@ -81,14 +83,14 @@ func (v Violation) String() string {
 
 func newReport() *Report { return &Report{Violations: []Violation{}, Kinds: map[string]int{}} }
 
-// workload returns the named workload's part, made when it is new.
-func (r *Report) workload(name string) *Workload {
+// workloadReport returns the report of the named workload, and creates it if necessary.
+func (r *Report) workloadReport(name string) *Workload {
 	for _, w := range r.Workloads {
 		if w.Name == name {
 			return w
 		}
 	}
-	w := &Workload{Name: name, Lossy: lookup(name).lossy}
+	w := &Workload{Name: name, Lossy: findWorkload(name).lastWriteWins}
 	r.Workloads = append(r.Workloads, w)
 	return w
 }
@@ -96,22 +98,23 @@ func (r *Report) workload(name string) *Workload {
 func (r *Report) add(v Violation) {
 	r.Count++
 	r.Kinds[v.Kind]++
-	r.workload(v.Workload).Violations++
+	r.workloadReport(v.Workload).Violations++
 	if len(r.Violations) < maxViolations {
 		r.Violations = append(r.Violations, v)
 	}
 }
 
-// conclude puts the workloads in order and says whether all is well.
-func (r *Report) conclude() {
+// finalize adds a violation for each workload without an acknowledged write, sorts the workloads,
+// and sets Clean.
+func (r *Report) finalize() {
 	for _, name := range r.Info.Workloads {
-		r.workload(name) // one without any operation is reported, too
+		r.workloadReport(name) // include workloads that had no operations
 	}
 	for _, w := range r.Workloads {
 		if w.Acknowledged == 0 {
 			r.add(Violation{Kind: "unverified", Workload: w.Name, Client: -1, Text: "no write was acknowledged, so nothing was checked"})
 		}
 	}
-	slices.SortFunc(r.Workloads, func(a, b *Workload) int { return position(a.Name) - position(b.Name) })
+	slices.SortFunc(r.Workloads, func(a, b *Workload) int { return workloadIndex(a.Name) - workloadIndex(b.Name) })
 	r.Clean = r.Count == 0
 }

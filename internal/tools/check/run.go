@@ -18,39 +18,40 @@ import (
 	"cartwheel/internal/base/timeutil"
 )
 
-// Config says what a run does. A zero field means the default that stands with it.
+// Config configures a run. A zero field selects the default that its comment gives.
 type Config struct {
-	Endpoints []string      // nodes' URLs; client.DefaultEndpoint
-	TLS       *tls.Config   // for https; the system's authorities
-	Token     string        // of an admin, as the run makes buckets; none
-	For       time.Duration // of the load; 60 s
-	Settle    time.Duration // how long to wait in the end for equal and complete answers; 60 s
-	Timeout   time.Duration // of one operation; 2 s
-	Clients   int           // 32
-	Rate      float64       // operations per second of each client; 50
-	Keys      int           // that each workload uses at a time; 16
-	HotKeys   int           // of them get half of the operations; 4
-	Seed      uint64        // of all choices; 0 is a seed like others
-	Workloads []string      // all
-	Prefix    string        // of the buckets' names; "check"
-	History   string        // file; a temporary one, which a clean run removes
-	// Weak lets some writes need one replica only. Such a write may be lost with the one disk
-	// that has it.
+	Endpoints []string      // URLs of the nodes (default client.DefaultEndpoint)
+	TLS       *tls.Config   // for HTTPS (default: the system's CAs)
+	Token     string        // optional admin token, because the run creates buckets
+	For       time.Duration // duration of the load phase (default 60 s)
+	Settle    time.Duration // maximum wait for convergence after the load (default 60 s)
+	Timeout   time.Duration // timeout of one operation (default 2 s)
+	Clients   int           // concurrent clients (default 32)
+	Rate      float64       // operations per second and client (default 50)
+	Keys      int           // active keys per workload (default 16)
+	HotKeys   int           // active keys that get half of the operations (default 4)
+	Seed      uint64        // seed for all random choices; 0 is an ordinary seed
+	Workloads []string      // names of the workloads (default: all)
+	Prefix    string        // prefix of the bucket names (default "check")
+	History   string        // history file (default: a temporary file, removed after a clean run)
+	// Weak makes some writes use w=1. Such a write may be lost together with the only disk that
+	// stores it.
 	Weak bool
-	// Chaos is the URL of a "cartwheel dev --chaos" whose nodes get faults while the load runs.
+	// Chaos is the URL of the controller of a "cartwheel dev --chaos" cluster. If it is set, the
+	// run injects faults during the load phase.
 	Chaos string
-	// Wipe lets these faults include the loss of a node's objects, one node at a time.
+	// Wipe adds faults that delete all objects of one node at a time.
 	Wipe bool
 }
 
-// Limits of a run's configuration.
+// These are the upper limits of the fields of Config.
 const (
 	MaxClients = 1024
 	MaxRate    = 10_000
 	MaxKeys    = 1_000_000
 )
 
-// WithDefaults returns the configuration with its zero fields filled in.
+// WithDefaults returns a copy of c in which the zero fields have their defaults.
 func (c Config) WithDefaults() Config {
 	if len(c.Endpoints) == 0 {
 		c.Endpoints = []string{client.DefaultEndpoint}
@@ -79,7 +80,7 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Validate reports everything that is wrong with a configuration whose defaults are filled in.
+// Validate returns all errors in the configuration, joined. Call WithDefaults first.
 func (c Config) Validate() error {
 	var errs []error
 	for name, d := range map[string]time.Duration{"--for": c.For, "--settle": c.Settle, "--timeout": c.Timeout} {
@@ -100,7 +101,7 @@ func (c Config) Validate() error {
 		errs = append(errs, errors.New("check: --bucket-prefix must not be empty"))
 	}
 	for i, name := range c.Workloads {
-		if lookup(name) == nil {
+		if findWorkload(name) == nil {
 			errs = append(errs, fmt.Errorf("check: unknown workload %q; the workloads are %s", name, strings.Join(Workloads(), ", ")))
 		}
 		if slices.Contains(c.Workloads[:i], name) {
@@ -110,31 +111,32 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Run is one run. Make it with New; Do may be called once.
+// Run is one run of the checker. Create it with New, and call Execute once.
 type Run struct {
 	cfg       Config
 	info      Info
-	began     time.Time
+	startedAt time.Time
 	endpoints []*endpoint
 	clients   []*client.Client // parallel to endpoints
-	loads     []*load
+	loads     []*loadState
 	history   *recorder
 
-	mu    sync.Mutex
-	phase Progress
+	mu       sync.Mutex
+	progress Progress
 }
 
-// Progress is how far a run has come.
+// Progress is a snapshot of a run's state, for display.
 type Progress struct {
-	Phase string // in words
+	Phase string // human-readable name of the current phase
 	Counts
 	Took, For time.Duration
-	// Final and Keys are, after the load, how many keys are done of how many.
+	// KeysDone is the number of keys whose final reads are complete, out of Keys. Both are 0 until
+	// the final reads start.
 	Final, Keys int
-	Fault       string // under way; empty: none
+	Fault       string // the active fault, if any
 }
 
-// New prepares a run; nothing is sent yet.
+// New validates cfg and returns a run. It sends no requests.
 func New(cfg Config) (*Run, error) {
 	cfg = cfg.WithDefaults()
 	if err := cfg.Validate(); err != nil {
@@ -142,19 +144,20 @@ func New(cfg Config) (*Run, error) {
 	}
 	var random [4]byte
 	_, _ = rand.Read(random[:]) // never fails
-	r := &Run{cfg: cfg, phase: Progress{Phase: "starting", For: cfg.For}}
+	r := &Run{cfg: cfg, progress: Progress{Phase: "starting", For: cfg.For}}
 	r.info = Info{
 		Seed: cfg.Seed, Suffix: hex.EncodeToString(random[:]), For: cfg.For.Seconds(), Clients: cfg.Clients, Rate: cfg.Rate,
 		Endpoints: cfg.Endpoints, Workloads: cfg.Workloads, Weak: cfg.Weak,
 	}
 	for _, name := range cfg.Workloads {
-		w := lookup(name)
+		w := findWorkload(name)
 		bucket := cfg.Prefix + "-" + r.info.Suffix + "-" + name
 		r.info.Buckets = append(r.info.Buckets, bucket)
-		r.loads = append(r.loads, &load{workload: w, bucket: bucket, keys: newKeys(cfg, w.keyWrites)})
+		r.loads = append(r.loads, &loadState{workload: w, bucket: bucket, keys: newKeyPool(cfg, w.writesPerKey)})
 	}
 	for _, url := range cfg.Endpoints {
-		// One endpoint and one attempt each: which node said what is what a history is about.
+		// Each client has one endpoint and does not retry, so that the history can attribute every
+		// response to a node.
 		c, err := client.New(client.Config{Endpoints: []string{url}, TLS: cfg.TLS, Token: cfg.Token, Retries: -1, Timeout: cfg.Timeout})
 		if err != nil {
 			r.closeClients()
@@ -166,7 +169,7 @@ func New(cfg Config) (*Run, error) {
 	return r, nil
 }
 
-// Buckets returns the names of the buckets that the run makes.
+// Buckets returns the names of the buckets that the run creates.
 func (r *Run) Buckets() []string { return slices.Clone(r.info.Buckets) }
 
 func (r *Run) closeClients() {
@@ -175,56 +178,59 @@ func (r *Run) closeClients() {
 	}
 }
 
-// now is the time since the run's start in microseconds.
-func (r *Run) now() int64 { return time.Since(r.began).Microseconds() }
+// elapsedMicros returns the microseconds since the start of the run.
+func (r *Run) elapsedMicros() int64 { return time.Since(r.startedAt).Microseconds() }
 
-func (r *Run) interval() time.Duration { return time.Duration(float64(time.Second) / r.cfg.Rate) }
+// opInterval returns the time between two operations of one client.
+func (r *Run) opInterval() time.Duration { return time.Duration(float64(time.Second) / r.cfg.Rate) }
 
-// Progress may be called at any time.
+// Progress returns the run's current progress. It is safe for concurrent use at any time.
 func (r *Run) Progress() Progress {
 	r.mu.Lock()
-	p, history := r.phase, r.history
+	p, history := r.progress, r.history
 	if history != nil {
-		p.Took = time.Since(r.began)
+		p.Took = time.Since(r.startedAt)
 	}
 	r.mu.Unlock()
 	if history != nil {
-		p.Counts = history.total()
+		p.Counts = history.currentCounts()
 	}
 	return p
 }
 
-func (r *Run) setProgress(change func(*Progress)) {
+func (r *Run) updateProgress(change func(*Progress)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	change(&r.phase)
+	change(&r.progress)
 }
 
-// Do runs to the end and returns the report. The path is that of the history file, empty if
-// it was removed. An error means that there is no verdict.
+// Execute creates the buckets, runs the load and the final reads, and verifies the history. It
+// returns the report and the path of the history file, which is empty if the file was removed.
+// Violations are part of the report, and an error means that the run could not be completed.
 func (r *Run) Do(ctx context.Context) (report *Report, path string, err error) {
 	defer r.closeClients()
-	if err := r.prepare(ctx); err != nil {
+	if err := r.createBuckets(ctx); err != nil {
 		return nil, "", err
 	}
-	return r.measure(ctx)
+	return r.recordAndVerify(ctx)
 }
 
-// measure makes the history and judges it; the buckets are there.
-func (r *Run) measure(ctx context.Context) (report *Report, path string, err error) {
+// recordAndVerify records a history and verifies it. The buckets must already exist. A temporary
+// history file is removed if there are no violations.
+func (r *Run) recordAndVerify(ctx context.Context) (report *Report, path string, err error) {
 	history, err := newRecorder(r.cfg.History)
 	if err != nil {
 		return nil, "", err
 	}
 	path = history.path
 	r.mu.Lock()
-	r.began, r.history = time.Now(), history
+	r.startedAt, r.history = time.Now(), history
 	r.mu.Unlock()
-	r.info.Began = r.began
-	err = errors.Join(r.record(ctx), history.close())
+	r.info.StartedAt = r.startedAt
+	err = errors.Join(r.recordHistory(ctx), history.close())
 	if err == nil {
-		history.ledger = nil // the judge makes its own
-		r.setProgress(func(p *Progress) { p.Phase = "checking the history" })
+		history.index = nil // free the memory, because Verify builds its own index
+		r.updateProgress(func(p *Progress) { p.Phase = "checking the history" })
 		report, err = Judge(ReadHistory(path))
 	}
 	if r.cfg.History == "" && err == nil && report.Clean {
@@ -233,44 +239,46 @@ func (r *Run) measure(ctx context.Context) (report *Report, path string, err err
 	return report, path, err
 }
 
-// record makes the whole history.
-func (r *Run) record(ctx context.Context) error {
+// recordHistory runs the load phase and the final reads, and writes the first and last lines of the
+// history.
+func (r *Run) recordHistory(ctx context.Context) error {
 	r.history.add(&Op{Type: typeRun, Run: &r.info})
-	if err := r.load(ctx); err != nil {
+	if err := r.runLoad(ctx); err != nil {
 		return err
 	}
-	if err := r.settle(ctx); err != nil {
+	if err := r.readFinalState(ctx); err != nil {
 		return err
 	}
-	r.history.add(&Op{Type: typeEnd, Start: r.now(), End: r.now()})
+	r.history.add(&Op{Type: typeEnd, Start: r.elapsedMicros(), End: r.elapsedMicros()})
 	return nil
 }
 
-// load runs the clients and the faults. Faults are undone when it returns, also after an error.
-func (r *Run) load(ctx context.Context) error {
-	r.setProgress(func(p *Progress) { p.Phase = "running" })
+// runLoad runs the clients and the fault injector for the configured duration. All faults are
+// undone when it returns, even after an error.
+func (r *Run) runLoad(ctx context.Context) error {
+	r.updateProgress(func(p *Progress) { p.Phase = "running" })
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	until := r.began.Add(r.cfg.For)
+	until := r.startedAt.Add(r.cfg.For)
 	var wg sync.WaitGroup
 	var chaosErr error
 	if r.cfg.Chaos != "" {
-		c, err := newChaos(ctx, r)
+		c, err := newFaultInjector(ctx, r)
 		if err != nil {
 			return err
 		}
 		wg.Go(func() {
-			if chaosErr = c.drive(ctx, until); chaosErr != nil {
-				cancel() // a run without its faults would prove less than it says
+			if chaosErr = c.injectUntil(ctx, until); chaosErr != nil {
+				cancel() // without its faults, the run would test less than it claims
 			}
 		})
 	}
 	for n := range r.cfg.Clients {
 		w := newWorker(r, n)
-		wg.Go(func() { w.work(ctx, until) })
+		wg.Go(func() { w.runUntil(ctx, until) })
 	}
 	done := make(chan struct{})
-	go func() { // ends with the workers
+	go func() { // exits when the workers have finished
 		wg.Wait()
 		close(done)
 	}()
@@ -279,7 +287,7 @@ func (r *Run) load(ctx context.Context) error {
 	case <-r.history.failed:
 		cancel()
 		<-done
-		return nil // close returns the error
+		return nil // history.close returns the error
 	}
 	if chaosErr != nil {
 		return chaosErr
@@ -287,34 +295,35 @@ func (r *Run) load(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Times of the preparation.
+// pollInterval is the pause between polls of an endpoint. propertiesTimeout limits the wait for the
+// bucket properties to reach all endpoints.
 const (
-	preparePause = 100 * time.Millisecond
-	knownWithin  = 15 * time.Second
+	pollInterval      = 100 * time.Millisecond
+	propertiesTimeout = 15 * time.Second
 )
 
-// prepare makes the buckets, and waits until every endpoint knows them.
-func (r *Run) prepare(ctx context.Context) error {
-	r.setProgress(func(p *Progress) { p.Phase = "creating buckets" })
+// createBuckets sets the properties of the run's buckets, and waits until every endpoint has them.
+func (r *Run) createBuckets(ctx context.Context) error {
+	r.updateProgress(func(p *Progress) { p.Phase = "creating buckets" })
 	all, err := client.New(client.Config{Endpoints: r.cfg.Endpoints, TLS: r.cfg.TLS, Token: r.cfg.Token})
 	if err != nil {
 		return err
 	}
 	defer all.Close()
 	for _, l := range r.loads {
-		if err := all.SetProperties(ctx, client.Bucket{Name: l.bucket}, l.properties()); err != nil {
+		if err := all.SetProperties(ctx, client.Bucket{Name: l.bucket}, l.bucketProperties()); err != nil {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, knownWithin)
+	ctx, cancel := context.WithTimeout(ctx, propertiesTimeout)
 	defer cancel()
 	for i, c := range r.clients {
 		for {
-			err := r.known(ctx, c)
+			err := r.checkProperties(ctx, c)
 			if err == nil {
 				break
 			}
-			if client.Denied(err) || timeutil.Sleep(ctx, preparePause) != nil {
+			if client.Denied(err) || timeutil.Sleep(ctx, pollInterval) != nil {
 				return fmt.Errorf("check: the properties of the test buckets have not reached %s: %w", r.endpoints[i].name, err)
 			}
 		}
@@ -322,14 +331,15 @@ func (r *Run) prepare(ctx context.Context) error {
 	return nil
 }
 
-// known returns nil if the endpoint has the properties of all buckets.
-func (r *Run) known(ctx context.Context, c *client.Client) error {
+// checkProperties returns an error unless the endpoint has the expected properties for all buckets
+// of the run.
+func (r *Run) checkProperties(ctx context.Context, c *client.Client) error {
 	for _, l := range r.loads {
 		have, err := c.Properties(ctx, client.Bucket{Name: l.bucket})
 		if err != nil {
 			return err
 		}
-		for name, want := range l.properties() {
+		for name, want := range l.bucketProperties() {
 			if have[name] != want {
 				return fmt.Errorf("bucket %s still has %s=%v instead of %v", l.bucket, name, have[name], want)
 			}
@@ -338,9 +348,9 @@ func (r *Run) known(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// ready reports whether the endpoint serves.
-func ready(ctx context.Context, c *client.Client) bool {
-	// Only the status counts: that the body is no JSON, as its error says then, does not.
+// isReady reports whether the endpoint's /readyz route succeeds.
+func isReady(ctx context.Context, c *client.Client) bool {
+	// Only the status matters. The body is not JSON, so a decoding error counts as success.
 	err := c.GetJSON(ctx, "/readyz", nil, new(any))
 	var status *client.StatusError
 	var busy *client.QuorumError

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// simulate makes a run against a simulated store, in a bubble.
-func simulate(t *testing.T, s *simStore, cfg Config) (*Report, string) {
+// runSimulated runs the checker against a simulated store. Call it inside a synctest bubble.
+func runSimulated(t *testing.T, s *simStore, cfg Config) (*Report, string) {
 	t.Helper()
 	r, err := New(cfg)
 	if err != nil {
@@ -22,7 +22,7 @@ func simulate(t *testing.T, s *simStore, cfg Config) (*Report, string) {
 	for i := range simReplicas {
 		r.endpoints = append(r.endpoints, &endpoint{store: simEndpoint{s, i}, name: "sim" + string(rune('1'+i))})
 	}
-	report, path, err := r.measure(t.Context())
+	report, path, err := r.recordAndVerify(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,13 +36,13 @@ func simConfig(t *testing.T, seed uint64) Config {
 	}
 }
 
-// A store that keeps its promises is never accused, whatever else goes wrong.
-func TestCorrectStoreIsNeverAccused(t *testing.T) {
+// A correct store causes no violations, even if many requests fail.
+func TestCorrectStoreHasNoViolations(t *testing.T) {
 	for seed := range uint64(10) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSimStore(seed)
-			s.trouble = float64(seed%4) * .05
-			report, _ := simulate(t, s, simConfig(t, seed))
+			s.failureRate = float64(seed%4) * .05
+			report, _ := runSimulated(t, s, simConfig(t, seed))
 			for _, v := range report.Violations {
 				t.Errorf("seed %d: %s", seed, v)
 			}
@@ -50,74 +50,74 @@ func TestCorrectStoreIsNeverAccused(t *testing.T) {
 				if w.Acknowledged == 0 || w.Keys == 0 || w.Lossy != (w.Lost > 0) || (w.Sum > 0) != (w.Name == "counter") {
 					t.Errorf("seed %d: %+v", seed, w)
 				}
-				if s.trouble > 0 != (w.Unknown > 0) {
-					t.Errorf("seed %d: trouble %v, unknown %d", seed, s.trouble, w.Unknown)
+				if s.failureRate > 0 != (w.Unknown > 0) {
+					t.Errorf("seed %d: failure rate %v, unknown %d", seed, s.failureRate, w.Unknown)
 				}
 			}
 		})
 	}
 }
 
-// Writes that are still on their way to their owners when the load ends are not lost: the final
-// reads wait for them, and for no longer than they were told.
-func TestFinalReadsWait(t *testing.T) {
+// Writes whose hints are still pending after the load phase are not lost. The final reads wait for
+// them, but no longer than Config.Settle.
+func TestFinalReadsWaitForHints(t *testing.T) {
 	for settle, clean := range map[time.Duration]bool{2 * time.Second: true, 500 * time.Millisecond: false} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSimStore(1)
-			s.plant = "delivers hints late"
+			s.bug = "delivers hints late"
 			cfg := simConfig(t, 1)
 			cfg.Settle = settle
-			began := time.Now()
-			report, _ := simulate(t, s, cfg)
-			if report.Clean != clean || s.planted == 0 {
-				t.Errorf("settling for %v: clean %t, %d planted, %v", settle, report.Clean, s.planted, report.Kinds)
+			start := time.Now()
+			report, _ := runSimulated(t, s, cfg)
+			if report.Clean != clean || s.bugTriggered == 0 {
+				t.Errorf("settling for %v: clean %t, %d planted, %v", settle, report.Clean, s.bugTriggered, report.Kinds)
 			}
-			if took := time.Since(began); took > cfg.For+settle+time.Second {
+			if took := time.Since(start); took > cfg.For+settle+time.Second {
 				t.Errorf("settling for %v: it took %v", settle, took)
 			}
 		})
 	}
 }
 
-// finding is a kind of violation, and what the text of one such says.
-type finding struct{ kind, tells string }
+// expectedViolation is a kind of violation and a substring of its text.
+type expectedViolation struct{ kind, text string }
 
-// Every fault is found, as what it is.
+// Each planted bug is reported with the expected kinds of violations.
 //
 //test:heavy
 func TestPlantedFaultsAreFound(t *testing.T) {
-	const seeds = 12 // at most: one that finds all is enough
-	for plant, want := range map[string][]finding{
+	const seeds = 12 // upper limit; the loop stops once all violations are found
+	for plant, want := range map[string][]expectedViolation{
 		"loses a write": {{"lost", "acknowledged with status 204 by sim"}, {"stale", "is missing"}},
 		"forgets a key": {
 			{"lost", "value(s)"}, {"stale", "not found"}, {"vanished", "was returned by the read"}, {"session", "which the same client"},
 		},
-		"says not found too early":           {{"stale", "not found"}},
-		"answers a quorum from one replica":  {{"stale", "strict read"}, {"stale", "owners read"}, {"session", "in its operation"}},
-		"skips the repair before the answer": {{"session", "never acknowledged"}},
-		"uses a dot twice":                   {{"tag", "two writes were given the same version"}, {"lost", "client"}},
-		"sends a clock without its siblings": {{"lost", "client"}},
-		"resurrects a value":                 {{"resurrected", "had been read and then replaced by"}},
-		"stores a repetition once more":      {{"resurrected", "sent 2 times"}},
-		"alters a value":                     {{"altered", "different content"}},
-		"shows what nobody wrote":            {{"unwritten", "no client wrote"}},
-		"stores what it refuses":             {{"refused", "rejected with status 400"}},
-		"endpoints disagree":                 {{"diverged", "different values"}},
-		"cannot be read in the end":          {{"unverified", "2/3"}},
+		"reports not found too early":           {{"stale", "not found"}},
+		"serves a quorum read from one replica": {{"stale", "strict read"}, {"stale", "owners read"}, {"session", "in its operation"}},
+		"skips the repair before responding":    {{"session", "never acknowledged"}},
+		"uses a dot twice":                      {{"tag", "two writes were given the same version"}, {"lost", "client"}},
+		"sends a clock without its siblings":    {{"lost", "client"}},
+		"resurrects a value":                    {{"resurrected", "had been read and then replaced by"}},
+		"stores a retry twice":                  {{"resurrected", "sent 2 times"}},
+		"alters a value":                        {{"altered", "different content"}},
+		"returns an unwritten value":            {{"unwritten", "no client wrote"}},
+		"stores a rejected write":               {{"refused", "rejected with status 400"}},
+		"endpoints disagree":                    {{"diverged", "different values"}},
+		"fails the final reads":                 {{"unverified", "2/3"}},
 	} {
 		t.Run(plant, func(t *testing.T) {
 			for seed := uint64(0); seed < seeds && len(want) > 0; seed++ {
 				synctest.Test(t, func(t *testing.T) {
 					s := newSimStore(seed)
-					s.plant, s.trouble = plant, .15
-					report, path := simulate(t, s, simConfig(t, seed))
-					t.Logf("seed %d: %d planted: %v", seed, s.planted, report.Kinds)
+					s.bug, s.failureRate = plant, .15
+					report, path := runSimulated(t, s, simConfig(t, seed))
+					t.Logf("seed %d: %d planted: %v", seed, s.bugTriggered, report.Kinds)
 					if report.Clean != (report.Count == 0) || path == "" {
 						t.Errorf("seed %d: clean %t with %d violations, history %q", seed, report.Clean, report.Count, path)
 					}
-					want = slices.DeleteFunc(want, func(f finding) bool {
+					want = slices.DeleteFunc(want, func(f expectedViolation) bool {
 						return slices.ContainsFunc(report.Violations, func(v Violation) bool {
-							return v.Kind == f.kind && strings.Contains(v.Text, f.tells)
+							return v.Kind == f.kind && strings.Contains(v.Text, f.text)
 						})
 					})
 				})
@@ -129,13 +129,13 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 	}
 }
 
-// Judging a saved history again gives the same report, and what is not complete has none.
-func TestJudgeAgain(t *testing.T) {
+// Verifying a saved history gives the same report, and an incomplete history is rejected.
+func TestVerifySavedHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSimStore(1)
-		s.plant, s.trouble = "loses a write", .05
+		s.bug, s.failureRate = "loses a write", .05
 		cfg := simConfig(t, 1)
-		report, path := simulate(t, s, cfg)
+		report, path := runSimulated(t, s, cfg)
 		if path != cfg.History {
 			t.Errorf("the history is in %q, want %q", path, cfg.History)
 		}
@@ -149,30 +149,30 @@ func TestJudgeAgain(t *testing.T) {
 		}
 		lines := strings.SplitAfter(string(text), "\n")
 		for what, text := range map[string]string{
-			"cut at a line":   strings.Join(lines[:len(lines)/2], ""),
-			"cut in a line":   string(text[:len(text)/2]),
-			"empty":           "",
-			"other":           "hello\n",
-			"out of order":    lines[0] + lines[3] + lines[3] + lines[len(lines)-2],
-			"without its end": strings.Join(lines[:len(lines)-2], ""),
+			"truncated after a line":  strings.Join(lines[:len(lines)/2], ""),
+			"truncated within a line": string(text[:len(text)/2]),
+			"empty":                   "",
+			"other":                   "hello\n",
+			"out of order":            lines[0] + lines[3] + lines[3] + lines[len(lines)-2],
+			"without its end":         strings.Join(lines[:len(lines)-2], ""),
 		} {
 			if r, err := Judge(decodeHistory(strings.NewReader(text))); err == nil {
-				t.Errorf("%s: judged, %+v", what, r)
+				t.Errorf("%s: got a report instead of an error: %+v", what, r)
 			}
 		}
 	})
 }
 
-// A run over which a clean verdict stands leaves no file unless it was asked for one.
+// A temporary history file is removed after a clean run, and kept after a violation.
 func TestTemporaryHistory(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	for _, plant := range []string{"", "loses a write"} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSimStore(5)
-			s.plant = plant
+			s.bug = plant
 			cfg := simConfig(t, 5)
 			cfg.History = ""
-			report, path := simulate(t, s, cfg)
+			report, path := runSimulated(t, s, cfg)
 			left, err := filepath.Glob(filepath.Join(os.TempDir(), "cartwheel-check-*"))
 			if err != nil {
 				t.Fatal(err)

@@ -19,183 +19,193 @@ import (
 	"cartwheel/internal/base/timeutil"
 )
 
-// store is one endpoint of the cluster; *client.Client is one. Its methods may be called
-// concurrently, and return the errors of package client.
+// store is the part of *client.Client that the workers use. Its methods must be safe for concurrent
+// use, and return the errors of package client.
 type store interface {
 	Get(context.Context, client.Key, client.GetOptions) (*client.Object, error)
 	Put(context.Context, client.Key, client.Value, client.PutOptions) (*client.Object, error)
 }
 
-// endpoint is a store, and until when it is mostly left alone because it gave no answer.
+// endpoint is the client for one node. After a request gets no response, the workers send the
+// endpoint fewer requests until backoffUntil.
 type endpoint struct {
 	store
-	name  string
-	rests atomic.Int64 // microseconds since the run's start
+	name         string
+	backoffUntil atomic.Int64 // microseconds since the start of the run
 }
 
 const (
-	// idName is the metadata that carries the identity of a write.
-	idName = "check-id"
-	// restTime is how long an endpoint that gave no answer is mostly left alone; mostly, because
-	// what a node answers just after its return is worth knowing.
-	restTime  = 2 * time.Second
-	restShare = 10 // one operation of so many goes there nevertheless
-	// repeatShare: of so many writes without an answer one is repeated under its request id.
-	repeatShare = 2
-	// maxPadding is how much is added to a register's value, so that sizes differ.
+	// idMetaKey is the metadata key that holds the id of a write.
+	idMetaKey = "check-id"
+	// backoffTime is how long an endpoint gets fewer requests after it has failed to respond. It
+	// still gets some, because a node's responses right after a restart are worth checking.
+	backoffTime        = 2 * time.Second
+	ignoreBackoffOneIn = 10 // one in this many operations ignores the backoff
+	// One in retryOneIn writes with an unknown outcome is retried with the same request id.
+	retryOneIn = 2
+	// maxPadding is the maximum number of bytes that are appended to a register's value to vary its
+	// size.
 	maxPadding = 2 << 10
-	// answerGrace is how much longer than the server's limit an operation may take.
-	answerGrace = 500 * time.Millisecond
+	// responseGrace is how much longer the client waits than the timeout that it sends to the
+	// server.
+	responseGrace = 500 * time.Millisecond
 )
 
-// load is a workload in a run, shared by all clients.
-type load struct {
+// loadState is the state of one workload in a run. All clients share it.
+type loadState struct {
 	*workload
 	bucket string
-	keys   *keys
+	keys   *keyPool
 }
 
-// view is what a client read of a key.
-type view struct {
-	key, read string // read: CLIENT.SEQ
-	context   string
-	saw       []Shown
-	elements  []string
-	counts    map[string]int
+// readResult is the result of a successful read, on which the client can base a later write.
+type readResult struct {
+	key, readID string // readID is the read's CLIENT.SEQ
+	context     string
+	saw         []ObservedValue
+	elements    []string
+	counts      map[string]int
 }
 
-// worker is one client of a run.
+// worker is one client of a run. It issues its operations sequentially.
 type worker struct {
-	run    *Run
-	client int
-	seq    int
-	rng    *rand.Rand
-	next   time.Time // when the next operation may begin
-	views  map[*load][remembered]*view
-	counts map[string]int // own count by key, as far as it was tried
+	run         *Run
+	client      int
+	seq         int
+	rng         *rand.Rand
+	nextOpAt    time.Time // earliest start of the next operation
+	recentReads map[*loadState][readCacheSize]*readResult
+	counts      map[string]int // this client's attempted increments, by key
 }
 
 func newWorker(r *Run, n int) *worker {
 	w := &worker{
 		run: r, client: n, rng: rand.New(rand.NewPCG(r.cfg.Seed, uint64(n))),
-		views: map[*load][remembered]*view{}, counts: map[string]int{},
+		recentReads: map[*loadState][readCacheSize]*readResult{}, counts: map[string]int{},
 	}
-	// Clients that begin together would go on together.
-	w.next = time.Now().Add(time.Duration(w.rng.Float64() * float64(r.interval())))
+	// Stagger the first operations, or the clients would stay in lockstep.
+	w.nextOpAt = time.Now().Add(time.Duration(w.rng.Float64() * float64(r.opInterval())))
 	return w
 }
 
-// work makes operations until the load ends. One that is under way then is finished.
-func (w *worker) work(ctx context.Context, until time.Time) {
-	for w.pace(ctx, until) {
-		w.step(ctx)
+// runUntil issues operations until the deadline. An operation that is in flight at the deadline is
+// completed.
+func (w *worker) runUntil(ctx context.Context, until time.Time) {
+	for w.waitForNextOp(ctx, until) {
+		w.runRandomOp(ctx)
 	}
 }
 
-// pace waits for the client's next turn, and reports whether there is one.
-func (w *worker) pace(ctx context.Context, until time.Time) bool {
-	if now := time.Now(); w.next.Before(now) {
-		w.next = now // what was missed is not made up for: that would be a burst
+// waitForNextOp enforces the client's rate. It returns false if ctx is done or the next operation
+// would start after the deadline.
+func (w *worker) waitForNextOp(ctx context.Context, until time.Time) bool {
+	if now := time.Now(); w.nextOpAt.Before(now) {
+		w.nextOpAt = now // do not catch up, which would cause a burst
 	}
-	if !w.next.Before(until) {
+	if !w.nextOpAt.Before(until) {
 		return false
 	}
-	if err := timeutil.Sleep(ctx, time.Until(w.next)); err != nil {
+	if err := timeutil.Sleep(ctx, time.Until(w.nextOpAt)); err != nil {
 		return false
 	}
-	w.next = w.next.Add(w.run.interval())
+	w.nextOpAt = w.nextOpAt.Add(w.run.opInterval())
 	return true
 }
 
-// step makes a read, a write, or a read and the write that follows from it. The pair counts as
-// two in the pace.
-func (w *worker) step(ctx context.Context) {
+// runRandomOp performs a read, a write, or a read-modify-write in a random workload. A
+// read-modify-write counts as two operations for the rate limit.
+func (w *worker) runRandomOp(ctx context.Context) {
 	l := w.run.loads[w.rng.IntN(len(w.run.loads))]
-	write := w.rng.Float64() >= l.alone
-	key, slot := l.keys.pick(w.rng, write)
+	write := w.rng.Float64() >= l.readShare
+	key, slot := l.keys.pickKey(w.rng, write)
 	if !write {
 		if v, ok := w.read(ctx, l, key); ok && slot >= 0 {
-			w.remember(l, slot, v)
+			w.cacheRead(l, slot, v)
 		}
 		return
 	}
-	var v *view // nil: a blind write
+	var v *readResult // nil for a blind write
 	switch choice := w.rng.Float64(); {
-	case choice < l.blind:
-	case choice < l.blind+l.older && w.recall(l, slot, key) != nil:
-		v = w.recall(l, slot, key)
+	case choice < l.blindShare:
+	case choice < l.blindShare+l.oldContextShare && w.cachedRead(l, slot, key) != nil:
+		v = w.cachedRead(l, slot, key)
 	default:
 		var ok bool
 		if v, ok = w.read(ctx, l, key); ok {
-			w.remember(l, slot, v)
+			w.cacheRead(l, slot, v)
 		} else if w.rng.IntN(2) == 0 {
-			return // who cannot read may still write: the others do
+			return // after a failed read, half of the operations continue as blind writes
 		}
-		w.next = w.next.Add(w.run.interval())
+		w.nextOpAt = w.nextOpAt.Add(w.run.opInterval())
 	}
 	w.write(ctx, l, key, v)
 }
 
-// remembered is how many reads of a workload a client keeps. With more keys than that, a read takes the place of another.
-const remembered = 16
+// readCacheSize is the number of recent reads that a client keeps per workload. If there are more
+// active keys, their reads evict each other.
+const readCacheSize = 16
 
-func (w *worker) remember(l *load, slot int, v *view) {
-	views := w.views[l]
-	views[slot%remembered] = v
-	w.views[l] = views
+func (w *worker) cacheRead(l *loadState, slot int, v *readResult) {
+	views := w.recentReads[l]
+	views[slot%readCacheSize] = v
+	w.recentReads[l] = views
 }
 
-// recall returns what the client read last of the key, nil if that was another key.
-func (w *worker) recall(l *load, slot int, key string) *view {
-	if v := w.views[l][slot%remembered]; v != nil && v.key == key {
+// cachedRead returns the client's last read of the key, or nil if it is not in the cache.
+func (w *worker) cachedRead(l *loadState, slot int, key string) *readResult {
+	if v := w.recentReads[l][slot%readCacheSize]; v != nil && v.key == key {
 		return v
 	}
 	return nil
 }
 
-// begin returns an operation that begins now.
-func (w *worker) begin(l *load, kind, key, level string) *Op {
+// startOp returns a new operation with the client's next sequence number and the current time.
+func (w *worker) startOp(l *loadState, kind, key, level string) *Op {
 	w.seq++
-	return &Op{Type: kind, Workload: l.name, Client: w.client, Seq: w.seq, Key: key, Level: level, Start: w.run.now()}
+	return &Op{Type: kind, Workload: l.name, Client: w.client, Seq: w.seq, Key: key, Level: level, Start: w.run.elapsedMicros()}
 }
 
-// read reads a key, and returns what it showed, if it was answered.
-func (w *worker) read(ctx context.Context, l *load, key string) (*view, bool) {
-	op := w.begin(l, typeRead, key, l.reads.pick(w.rng))
-	v := w.run.read(ctx, l, op, w.run.pick(w.rng))
+// read reads a key from a random endpoint and records the operation. It returns false if the read
+// failed.
+func (w *worker) read(ctx context.Context, l *loadState, key string) (*readResult, bool) {
+	op := w.startOp(l, typeRead, key, l.reads.pickLevel(w.rng))
+	v := w.run.sendGet(ctx, l, op, w.run.pickEndpoint(w.rng))
 	w.run.history.add(op)
 	return v, v != nil
 }
 
-// write writes what follows from the view, nil for a blind write.
-func (w *worker) write(ctx context.Context, l *load, key string, v *view) {
-	level := l.writes.pick(w.rng)
+// write writes a value that is based on the earlier read v, or a blind write if v is nil, and
+// records the operation. If the outcome is unknown, it may retry once.
+func (w *worker) write(ctx context.Context, l *loadState, key string, v *readResult) {
+	level := l.writes.pickLevel(w.rng)
 	if level == levelWeak && !w.run.cfg.Weak {
 		level = levelDefault
 	}
-	op := w.begin(l, typeWrite, key, level)
-	op.ID = op.name()
-	value := w.value(l, op, v)
+	op := w.startOp(l, typeWrite, key, level)
+	op.ID = op.id()
+	value := w.buildValue(l, op, v)
 	opts := client.PutOptions{Quorum: writeQuorum(level, w.run.cfg.Timeout), RequestID: client.NewRequestID()}
 	if v != nil {
-		op.Context, op.Saw, opts.Context = v.read, v.saw, v.context
+		op.Context, op.Saw, opts.Context = v.readID, v.saw, v.context
 	}
-	op.Digest = digest(value.Body)
+	op.Digest = bodyDigest(value.Body)
 	for op.Attempts = 1; ; op.Attempts++ {
-		doubt := op.Outcome == outcomeUnknown
-		w.run.put(ctx, l, op, w.run.pick(w.rng), value, opts)
-		if doubt && op.Outcome == outcomeFail {
-			op.Outcome = outcomeUnknown // the attempt before may have had an effect
+		wasUnknown := op.Outcome == outcomeUnknown
+		w.run.sendPut(ctx, l, op, w.run.pickEndpoint(w.rng), value, opts)
+		if wasUnknown && op.Outcome == outcomeFail {
+			op.Outcome = outcomeUnknown // the previous attempt may have had an effect
 		}
-		if op.Outcome != outcomeUnknown || op.Attempts > 1 || w.rng.IntN(repeatShare) != 0 || ctx.Err() != nil {
+		if op.Outcome != outcomeUnknown || op.Attempts > 1 || w.rng.IntN(retryOneIn) != 0 || ctx.Err() != nil {
 			break
 		}
 	}
 	w.run.history.add(op)
 }
 
-// value returns what the write stores: its own identity, added to what the client saw.
-func (w *worker) value(l *load, op *Op, v *view) client.Value {
+// buildValue returns the value for the write op: the result of the read v plus the write's own
+// element or increment, or just the write's padded id for a register. For a counter it also
+// advances the client's count and sets op.Count.
+func (w *worker) buildValue(l *loadState, op *Op, v *readResult) client.Value {
 	var body any
 	switch l.kind {
 	case kindSet:
@@ -218,29 +228,31 @@ func (w *worker) value(l *load, op *Op, v *view) client.Value {
 	}
 	text, err := json.Marshal(body)
 	if err != nil {
-		panic(err) // not reached: strings and numbers only
+		panic(err) // unreachable: the body has only strings and numbers
 	}
-	return client.Value{ContentType: "application/json", Meta: map[string]string{idName: op.ID}, Body: text}
+	return client.Value{ContentType: "application/json", Meta: map[string]string{idMetaKey: op.ID}, Body: text}
 }
 
-// pick returns an endpoint at random, seldom one that gave no answer lately.
-func (r *Run) pick(rng *rand.Rand) *endpoint {
+// pickEndpoint returns a random endpoint. If the first choice recently failed to respond, it
+// usually chooses a second time.
+func (r *Run) pickEndpoint(rng *rand.Rand) *endpoint {
 	e := r.endpoints[rng.IntN(len(r.endpoints))]
-	if e.rests.Load() < r.now() || rng.IntN(restShare) == 0 {
+	if e.backoffUntil.Load() < r.elapsedMicros() || rng.IntN(ignoreBackoffOneIn) == 0 {
 		return e
 	}
 	return r.endpoints[rng.IntN(len(r.endpoints))]
 }
 
-// read makes one read and completes the operation. The view is nil if there was no answer.
-func (r *Run) read(ctx context.Context, l *load, op *Op, e *endpoint) *view {
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout+answerGrace)
+// sendGet sends one read to e and stores the outcome in op. It returns nil if the read failed. A
+// "not found" response counts as success.
+func (r *Run) sendGet(ctx context.Context, l *loadState, op *Op, e *endpoint) *readResult {
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout+responseGrace)
 	defer cancel()
 	obj, err := e.Get(ctx, client.Key{Bucket: l.bucket, Key: op.Key}, client.GetOptions{Quorum: readQuorum(op.Level, r.cfg.Timeout)})
-	r.ended(op, e, err)
+	r.finishAttempt(op, e, err)
 	if missing, ok := errors.AsType[*client.NotFoundError](err); ok {
 		op.Outcome, op.Error, op.Receipt = outcomeOK, "", missing.Receipt.String()
-		return &view{key: op.Key, read: op.name(), context: missing.Context}
+		return &readResult{key: op.Key, readID: op.id(), context: missing.Context}
 	}
 	if err != nil {
 		return nil
@@ -249,16 +261,16 @@ func (r *Run) read(ctx context.Context, l *load, op *Op, e *endpoint) *view {
 	if obj.Siblings {
 		op.Status = http.StatusMultipleChoices
 	}
-	return l.show(op, obj)
+	return l.decodeResponse(op, obj)
 }
 
-// show fills in what the answer shows. A body that cannot be read has another digest than the
-// one that was written, which is enough for the judge.
-func (l *load) show(op *Op, obj *client.Object) *view {
-	v := &view{key: op.Key, read: op.name(), context: obj.Context}
+// decodeResponse merges the siblings of obj into a readResult, and stores the values in op. It
+// ignores decoding errors, because Verify detects a corrupt body by its digest.
+func (l *loadState) decodeResponse(op *Op, obj *client.Object) *readResult {
+	v := &readResult{key: op.Key, readID: op.id(), context: obj.Context}
 	elements := map[string]bool{}
 	for _, value := range obj.Values {
-		v.saw = append(v.saw, Shown{Tag: value.VTag, ID: value.Meta[idName], Digest: digest(value.Body)})
+		v.saw = append(v.saw, ObservedValue{Tag: value.VTag, ID: value.Meta[idMetaKey], Digest: bodyDigest(value.Body)})
 		switch l.kind {
 		case kindSet:
 			var have []string
@@ -285,22 +297,23 @@ func (l *load) show(op *Op, obj *client.Object) *view {
 	return v
 }
 
-// put makes one attempt at a write and completes the operation.
-func (r *Run) put(ctx context.Context, l *load, op *Op, e *endpoint, value client.Value, opts client.PutOptions) {
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout+answerGrace)
+// sendPut sends one attempt of a write to e and stores the outcome in op.
+func (r *Run) sendPut(ctx context.Context, l *loadState, op *Op, e *endpoint, value client.Value, opts client.PutOptions) {
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout+responseGrace)
 	defer cancel()
 	obj, err := e.Put(ctx, client.Key{Bucket: l.bucket, Key: op.Key}, value, opts)
 	op.Receipt = ""
-	r.ended(op, e, err)
+	r.finishAttempt(op, e, err)
 	if err == nil {
 		op.Status, op.Receipt = http.StatusNoContent, obj.Receipt.String()
 	}
 }
 
-// ended notes the end of an attempt.
-func (r *Run) ended(op *Op, e *endpoint, err error) {
-	op.End, op.Endpoint = r.now(), e.name
-	op.Outcome, op.Status = outcomeOf(err)
+// finishAttempt stores the end time and the outcome of an attempt in op. If there was no response,
+// it starts the endpoint's backoff.
+func (r *Run) finishAttempt(op *Op, e *endpoint, err error) {
+	op.End, op.Endpoint = r.elapsedMicros(), e.name
+	op.Outcome, op.Status = classifyError(err)
 	op.Error = ""
 	if err != nil {
 		op.Error = firstLine(err)
@@ -309,13 +322,13 @@ func (r *Run) ended(op *Op, e *endpoint, err error) {
 		op.Receipt = q.Receipt.String()
 	}
 	if err != nil && op.Status == 0 {
-		e.rests.Store(op.End + restTime.Microseconds())
+		e.backoffUntil.Store(op.End + backoffTime.Microseconds())
 	}
 }
 
-// outcomeOf says what is certain about an attempt that ended with err. Only what was never sent,
-// and what was refused for its form, surely had no effect.
-func outcomeOf(err error) (outcome string, status int) {
+// classifyError returns the outcome and the HTTP status for the error of an attempt. An attempt
+// certainly had no effect only if it was never sent or was rejected as malformed.
+func classifyError(err error) (outcome string, status int) {
 	if err == nil {
 		return outcomeOK, 0
 	}
@@ -338,18 +351,19 @@ func outcomeOf(err error) (outcome string, status int) {
 	return outcomeUnknown, 0
 }
 
-// firstLine is the beginning of an error's text, short enough for every line of a history.
+// firstLine returns the first line of an error's text, truncated to keep the history small.
 func firstLine(err error) string {
-	const enough = 200
+	const maxBytes = 200
 	text, _, _ := strings.Cut(err.Error(), "\n")
-	if len(text) > enough {
-		text = strings.ToValidUTF8(text[:enough], "")
+	if len(text) > maxBytes {
+		text = strings.ToValidUTF8(text[:maxBytes], "")
 	}
 	return text
 }
 
-// digest is a short hash of a body. Errors, not attackers, are to be found.
-func digest(body []byte) string {
+// bodyDigest returns a short hash of a body. The hash only has to detect accidental changes, so it
+// is not cryptographic.
+func bodyDigest(body []byte) string {
 	h := fnv.New64a()
 	_, _ = h.Write(body) // never fails
 	return fmt.Sprintf("%016x", h.Sum64())

@@ -12,8 +12,7 @@ import (
 	"cartwheel/client"
 )
 
-// What surely had no effect, what may have had one, and what is an answer.
-func TestOutcomes(t *testing.T) {
+func TestClassifyError(t *testing.T) {
 	quorum := &client.QuorumError{Message: "W-value unsatisfied: 1/2"}
 	for _, c := range []struct {
 		err     error
@@ -33,15 +32,15 @@ func TestOutcomes(t *testing.T) {
 		{context.DeadlineExceeded, outcomeUnknown, 0},
 		{errors.New("other"), outcomeUnknown, 0},
 	} {
-		if outcome, status := outcomeOf(c.err); outcome != c.outcome || status != c.status {
+		if outcome, status := classifyError(c.err); outcome != c.outcome || status != c.status {
 			t.Errorf("%v: got %s %d, want %s %d", c.err, outcome, status, c.outcome, c.status)
 		}
 	}
 }
 
-// A history keeps what the servers said of failures: their text, in one line of bounded length,
-// and their receipt.
-func TestFailuresAreWrittenDown(t *testing.T) {
+// The history records the receipt of a failed request, and the first line of the error up to a
+// maximum length.
+func TestFailuresAreRecorded(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("X-Cartwheel-Receipt", "replicas=1 primaries=1")
 		w.WriteHeader(http.StatusServiceUnavailable)
@@ -54,8 +53,8 @@ func TestFailuresAreWrittenDown(t *testing.T) {
 	}
 	defer r.closeClients()
 	op := &Op{Type: typeRead, Key: "k", Level: levelStrict}
-	if v := r.read(t.Context(), r.loads[0], op, r.endpoints[0]); v != nil {
-		t.Errorf("a view %+v of no answer", v)
+	if v := r.sendGet(t.Context(), r.loads[0], op, r.endpoints[0]); v != nil {
+		t.Errorf("a failed read has the result %+v", v)
 	}
 	if op.Outcome != outcomeUnknown || op.Status != 503 || op.Receipt != "replicas=1 primaries=1" || op.Endpoint != srv.URL ||
 		!strings.Contains(op.Error, "PW-value unsatisfied: 1/2") || strings.Contains(op.Error, "more") || len(op.Error) > 200 {
@@ -63,20 +62,20 @@ func TestFailuresAreWrittenDown(t *testing.T) {
 	}
 }
 
-// Keys are replaced when they are full, and stay readable.
-func TestKeys(t *testing.T) {
+// A key is retired after its last write, and reads still go to it.
+func TestKeyPoolRetiresKeys(t *testing.T) {
 	rng := newTestRand(1)
-	k := newKeys(Config{}.WithDefaults(), 10)
+	k := newKeyPool(Config{}.WithDefaults(), 10)
 	writes := map[string]int{}
 	for range 5000 {
-		key, slot := k.pick(rng, true)
+		key, slot := k.pickKey(rng, true)
 		if writes[key]++; slot < 0 || writes[key] > 10 {
 			t.Fatalf("key %s: slot %d, %d writes", key, slot, writes[key])
 		}
 	}
 	old := 0
 	for range 1000 {
-		if key, slot := k.pick(rng, false); slot < 0 {
+		if key, slot := k.pickKey(rng, false); slot < 0 {
 			old++
 			if writes[key] != 10 {
 				t.Errorf("%s is not full: %d", key, writes[key])
@@ -89,10 +88,10 @@ func TestKeys(t *testing.T) {
 }
 
 func TestHotKeysAmongMany(t *testing.T) {
-	rng, k := newTestRand(1), newKeys(Config{Keys: 10_010, HotKeys: 10}, 1000)
+	rng, k := newTestRand(1), newKeyPool(Config{Keys: 10_010, HotKeys: 10}, 1000)
 	hot, others := 0, map[string]bool{}
 	for range 2000 {
-		if key, slot := k.pick(rng, true); slot < 10 {
+		if key, slot := k.pickKey(rng, true); slot < 10 {
 			hot++
 		} else {
 			others[key] = true
@@ -103,8 +102,7 @@ func TestHotKeysAmongMany(t *testing.T) {
 	}
 }
 
-// Levels are what their names say.
-func TestLevels(t *testing.T) {
+func TestQuorumOptionsForLevels(t *testing.T) {
 	for _, c := range []struct {
 		got  client.Quorum
 		want client.Quorum

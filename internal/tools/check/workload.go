@@ -11,39 +11,39 @@ import (
 	"cartwheel/client"
 )
 
-// kind says what the values of a workload are, and so what an answer accounts for.
-type kind int
+// valueKind is the data type of a workload's values. It determines which writes a read includes.
+type valueKind int
 
 const (
-	kindSet      kind = iota // JSON arrays of identities, siblings merged by union
-	kindCounter              // JSON objects writer -> count, siblings merged by maximum
-	kindRegister             // one identity, siblings replaced by a write that had read them
+	kindSet      valueKind = iota // JSON array of write ids; siblings are merged by union
+	kindCounter                   // JSON object of counts by writer; siblings are merged by maximum
+	kindRegister                  // one write id; a write replaces the siblings that it has read
 )
 
-const sessionName = "session"
+const sessionWorkload = "session"
 
-// workload is one way of using a bucket.
+// workload defines a pattern of reads and writes on one bucket.
 type workload struct {
-	name  string
-	kind  kind
-	lossy bool // on a bucket where the last write wins
-	// keyWrites is how many writes a key takes before another one takes its place: values and
-	// their reasoning grow with it.
-	keyWrites int
-	reads     mix
-	writes    mix
-	alone     float64 // share of the operations that only read
-	blind     float64 // share of the writes without a context
-	older     float64 // share of the writes with a context that the client read some time ago
+	name          string
+	kind          valueKind
+	lastWriteWins bool // whether the bucket has last_write_wins set
+	// writesPerKey is the number of writes after which a key is retired and replaced by a new key.
+	// It bounds the size of the values and the cost of verifying each read.
+	writesPerKey    int
+	reads           levelMix
+	writes          levelMix
+	readShare       float64 // fraction of the operations that only read
+	blindShare      float64 // fraction of the writes that have no context
+	oldContextShare float64 // fraction of the writes that reuse the context of an earlier read
 }
 
-// workloads are all there are, in the order of reports.
+// workloads lists all workloads, in the order in which reports show them.
 var workloads = [...]workload{
-	{name: "sets", kind: kindSet, keyWrites: 100, reads: mixed, writes: mixedWrites, alone: .25, blind: .15},
-	{name: "register", kind: kindRegister, keyWrites: 500, reads: mixed, writes: mixedWrites, alone: .25, blind: .15, older: .15},
-	{name: "counter", kind: kindCounter, keyWrites: 1000, reads: mixed, writes: mixedWrites, alone: .2},
-	{name: sessionName, kind: kindRegister, keyWrites: 500, reads: onlyStrict, writes: onlyStrict, alone: .5, blind: .1},
-	{name: "lww", kind: kindSet, lossy: true, keyWrites: 100, reads: mixed, writes: mixedWrites, alone: .25, blind: .15},
+	{name: "sets", kind: kindSet, writesPerKey: 100, reads: mixedReads, writes: mixedWrites, readShare: .25, blindShare: .15},
+	{name: "register", kind: kindRegister, writesPerKey: 500, reads: mixedReads, writes: mixedWrites, readShare: .25, blindShare: .15, oldContextShare: .15},
+	{name: "counter", kind: kindCounter, writesPerKey: 1000, reads: mixedReads, writes: mixedWrites, readShare: .2},
+	{name: sessionWorkload, kind: kindRegister, writesPerKey: 500, reads: onlyStrict, writes: onlyStrict, readShare: .5, blindShare: .1},
+	{name: "lww", kind: kindSet, lastWriteWins: true, writesPerKey: 100, reads: mixedReads, writes: mixedWrites, readShare: .25, blindShare: .15},
 }
 
 // Workloads returns the names of all workloads.
@@ -55,16 +55,16 @@ func Workloads() []string {
 	return names
 }
 
-// lookup returns the named workload, nil if there is none.
-func lookup(name string) *workload {
-	if i := position(name); i < len(workloads) {
+// findWorkload returns the named workload, or nil if there is none.
+func findWorkload(name string) *workload {
+	if i := workloadIndex(name); i < len(workloads) {
 		return &workloads[i]
 	}
 	return nil
 }
 
-// position returns the index of the named workload, len(workloads) if there is none.
-func position(name string) int {
+// workloadIndex returns the index of the named workload, or len(workloads) if there is none.
+func workloadIndex(name string) int {
 	for i := range workloads {
 		if workloads[i].name == name {
 			return i
@@ -74,28 +74,29 @@ func position(name string) int {
 }
 
 func (a keyName) compare(b keyName) int {
-	return cmp.Or(position(a.workload)-position(b.workload), strings.Compare(a.key, b.key))
+	return cmp.Or(workloadIndex(a.workload)-workloadIndex(b.workload), strings.Compare(a.key, b.key))
 }
 
-// The levels at which operations are made.
+// These are the consistency levels of operations.
 const (
-	levelWeak    = "weak"    // one replica
-	levelDefault = "default" // the bucket's properties
-	levelStrict  = "strict"  // pr or pw of a quorum, and repair before the answer
+	levelWeak    = "weak"    // r=1 or w=1
+	levelDefault = "default" // the bucket's defaults
+	levelStrict  = "strict"  // pr=quorum with read_repair=before, or pw=quorum
 	levelOwners  = "owners"  // a quorum with sloppy_quorum=false
-	levelFinal   = "final"   // every owner
+	levelFinal   = "final"   // all owners
 )
 
-// mix is a choice of levels, in percent.
-type mix struct{ weak, strict, owners int }
+// levelMix gives the percentage of operations at each consistency level. The remaining operations
+// use levelDefault.
+type levelMix struct{ weak, strict, owners int }
 
 var (
-	mixed       = mix{weak: 20, strict: 25, owners: 15}
-	mixedWrites = mix{weak: 10, strict: 25, owners: 15} // weak ones on request only
-	onlyStrict  = mix{strict: 100}
+	mixedReads  = levelMix{weak: 20, strict: 25, owners: 15}
+	mixedWrites = levelMix{weak: 10, strict: 25, owners: 15} // weak writes need Config.Weak
+	onlyStrict  = levelMix{strict: 100}
 )
 
-func (m mix) pick(r *rand.Rand) string {
+func (m levelMix) pickLevel(r *rand.Rand) string {
 	switch n := r.IntN(100); {
 	case n < m.weak:
 		return levelWeak
@@ -109,7 +110,7 @@ func (m mix) pick(r *rand.Rand) string {
 
 const quorum = "quorum"
 
-// readQuorum returns the settings of a read at a level.
+// readQuorum returns the request options for a read at the given consistency level.
 func readQuorum(level string, timeout time.Duration) client.Quorum {
 	q := client.Quorum{Timeout: timeout}
 	switch level {
@@ -125,7 +126,7 @@ func readQuorum(level string, timeout time.Duration) client.Quorum {
 	return q
 }
 
-// writeQuorum returns the settings of a write at a level.
+// writeQuorum returns the request options for a write at the given consistency level.
 func writeQuorum(level string, timeout time.Duration) client.Quorum {
 	q := client.Quorum{Timeout: timeout}
 	switch level {
@@ -139,51 +140,53 @@ func writeQuorum(level string, timeout time.Duration) client.Quorum {
 	return q
 }
 
-// properties returns what the workload's bucket is made with.
-func (w *workload) properties() map[string]any {
-	if w.lossy {
+// bucketProperties returns the properties that the workload's bucket needs.
+func (w *workload) bucketProperties() map[string]any {
+	if w.lastWriteWins {
 		return map[string]any{"last_write_wins": true}
 	}
 	return map[string]any{"allow_mult": true, "last_write_wins": false}
 }
 
-const oldShare = 5 // one read of so many goes to a key that is not written any more
+const retiredReadOneIn = 5 // one in this many reads goes to a retired key
 
-// keys hands out the keys of one workload. It is safe for concurrent use.
-type keys struct {
+// keyPool chooses the keys for the operations of one workload. It retires a key after limit writes,
+// and replaces it with a new key. It is safe for concurrent use.
+type keyPool struct {
 	mu    sync.Mutex
 	limit int
 	slots []keySlot
-	hot   int // half of the operations go to so many slots, so that clients meet
-	full  []string
+	// hot is the number of slots that get half of the operations, so that clients conflict.
+	hot     int
+	retired []string
 }
 
-// A keySlot has one key at a time.
+// keySlot holds one active key. Its generation increases when the key is retired.
 type keySlot struct{ generation, writes int }
 
-func newKeys(cfg Config, limit int) *keys {
-	return &keys{limit: limit, slots: make([]keySlot, cfg.Keys), hot: min(cfg.HotKeys, cfg.Keys)}
+func newKeyPool(cfg Config, limit int) *keyPool {
+	return &keyPool{limit: limit, slots: make([]keySlot, cfg.Keys), hot: min(cfg.HotKeys, cfg.Keys)}
 }
 
-// pick returns a key, and its slot: -1 if it is one that is not written any more. A key that is
-// to be written is counted.
-func (k *keys) pick(r *rand.Rand, write bool) (key string, slot int) {
+// pickKey returns a random key and its slot. For a read it sometimes returns a retired key, with
+// slot -1. A write counts towards the key's limit.
+func (k *keyPool) pickKey(r *rand.Rand, write bool) (key string, slot int) {
 	slot = r.IntN(len(k.slots))
 	if r.IntN(2) == 0 {
 		slot = r.IntN(k.hot)
 	}
-	old := r.IntN(oldShare) == 0
+	old := r.IntN(retiredReadOneIn) == 0
 	choice := r.Float64()
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !write && old && len(k.full) > 0 {
-		return k.full[int(choice*float64(len(k.full)))], -1
+	if !write && old && len(k.retired) > 0 {
+		return k.retired[int(choice*float64(len(k.retired)))], -1
 	}
 	s := &k.slots[slot]
-	key = keyText(slot, s.generation)
+	key = formatKey(slot, s.generation)
 	if write {
 		if s.writes++; s.writes >= k.limit {
-			k.full = append(k.full, key)
+			k.retired = append(k.retired, key)
 			s.generation++
 			s.writes = 0
 		}
@@ -191,4 +194,4 @@ func (k *keys) pick(r *rand.Rand, write bool) (key string, slot int) {
 	return key, slot
 }
 
-func keyText(slot, generation int) string { return fmt.Sprintf("k%02d-%d", slot, generation) }
+func formatKey(slot, generation int) string { return fmt.Sprintf("k%02d-%d", slot, generation) }

@@ -18,17 +18,17 @@ import (
 	"cartwheel/internal/tools/chaos/control"
 )
 
-// fakeControl is a "cartwheel dev --chaos" that only keeps account.
+// fakeControl is a chaos controller that only records the requests and the resulting state.
 type fakeControl struct {
 	mu       sync.Mutex
 	requests []string
 	down     map[string]bool // killed or stopped
 	paused   map[string]bool
 	cuts     int
-	broken   bool   // answers 500 to a fault
-	killed   func() // is called, unless it is nil, when a node has gone down
+	broken   bool   // respond with 500 to requests that inject a fault
+	onKill   func() // optional; called when a node is killed or stopped
 
-	delaysRemoved bool // a heal has removed the delays that the user may have set
+	delaysRemoved bool // whether a heal request removed the user's delays
 }
 
 func (c *fakeControl) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -60,8 +60,8 @@ func (c *fakeControl) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch action {
 	case "kill", "stop":
 		c.down[body.Node] = true
-		if c.killed != nil {
-			c.killed()
+		if c.onKill != nil {
+			c.onKill()
 		}
 	case "start":
 		if !c.down[body.Node] {
@@ -102,10 +102,10 @@ func startControl(t *testing.T) (*fakeControl, *Run) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { history.close() })
-	return c, &Run{cfg: Config{Chaos: srv.URL + "/", Seed: 3}, began: time.Now(), history: history}
+	return c, &Run{cfg: Config{Chaos: srv.URL + "/", Seed: 3}, startedAt: time.Now(), history: history}
 }
 
-func (c *fakeControl) healthy(t *testing.T) {
+func (c *fakeControl) assertNoFaults(t *testing.T) {
 	t.Helper()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -117,28 +117,28 @@ func (c *fakeControl) healthy(t *testing.T) {
 	}
 }
 
-// Every kind of fault is undone by its own end.
+// The undo steps of every kind of fault restore the cluster.
 func TestFaultsAreUndone(t *testing.T) {
 	c, r := startControl(t)
-	driver, err := newChaos(t.Context(), r)
+	driver, err := newFaultInjector(t.Context(), r)
 	if err != nil || !slices.Equal(driver.nodes, []string{"n1", "n2", "n3"}) {
 		t.Fatalf("nodes %v, %v", driver.nodes, err)
 	}
 	rng := rand.New(rand.NewPCG(1, 1))
 	for i, kind := range faultKinds {
-		f := kind.make(rng, driver.nodes)
-		if len(f.nodes) == 0 || len(f.begin) == 0 {
+		f := kind.generate(rng, driver.nodes)
+		if len(f.nodes) == 0 || len(f.inject) == 0 {
 			t.Errorf("kind %d does nothing: %+v", i, f)
 		}
-		f.lasts = time.Millisecond
+		f.duration = time.Millisecond
 		before := len(c.requests)
-		if err := driver.inflict(t.Context(), f); err != nil {
+		if err := driver.injectFault(t.Context(), f); err != nil {
 			t.Errorf("%s: %v", f.name, err)
 		}
-		if len(c.requests) != before+len(f.begin)+len(f.end) {
+		if len(c.requests) != before+len(f.inject)+len(f.undo) {
 			t.Errorf("%s: requests %v", f.name, c.requests[before:])
 		}
-		c.healthy(t)
+		c.assertNoFaults(t)
 	}
 	if err := r.history.close(); err != nil {
 		t.Fatal(err)
@@ -155,88 +155,88 @@ func TestFaultsAreUndone(t *testing.T) {
 	}
 }
 
-// A schedule that is broken off, or cannot go on, leaves the cluster whole.
-func TestChaosLeavesNothingBehind(t *testing.T) {
-	t.Run("broken off", func(t *testing.T) {
+// The injector undoes all faults even if it is canceled or the controller fails.
+func TestFaultsAreUndoneAfterInterruption(t *testing.T) {
+	t.Run("canceled", func(t *testing.T) {
 		c, r := startControl(t)
-		driver, err := newChaos(t.Context(), r)
+		driver, err := newFaultInjector(t.Context(), r)
 		if err != nil {
 			t.Fatal(err)
 		}
 		c.down["n1"], c.paused["n2"], c.cuts = true, true, 3
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if err := driver.drive(ctx, time.Now().Add(time.Hour)); err != nil {
+		if err := driver.injectUntil(ctx, time.Now().Add(time.Hour)); err != nil {
 			t.Error(err)
 		}
-		c.healthy(t)
+		c.assertNoFaults(t)
 	})
-	t.Run("in a fault", func(t *testing.T) {
+	t.Run("canceled during a fault", func(t *testing.T) {
 		c, r := startControl(t)
-		driver, err := newChaos(t.Context(), r)
+		driver, err := newFaultInjector(t.Context(), r)
 		if err != nil {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		c.killed = cancel
-		if err := driver.inflict(ctx, fault{name: "kill", nodes: []string{"n1"}, begin: control.NodeSteps("kill", "n1"), lasts: time.Hour}); err != nil || !c.down["n1"] {
+		c.onKill = cancel
+		if err := driver.injectFault(ctx, fault{name: "kill", nodes: []string{"n1"}, inject: control.NodeSteps("kill", "n1"), duration: time.Hour}); err != nil || !c.down["n1"] {
 			t.Errorf("%v, down %v", err, c.down)
 		}
-		if err := driver.undo(t.Context()); err != nil {
+		if err := driver.undoAll(t.Context()); err != nil {
 			t.Error(err)
 		}
-		c.healthy(t)
+		c.assertNoFaults(t)
 	})
-	t.Run("control fails", func(t *testing.T) {
+	t.Run("controller fails", func(t *testing.T) {
 		c, r := startControl(t)
-		driver, err := newChaos(t.Context(), r)
+		driver, err := newFaultInjector(t.Context(), r)
 		if err != nil {
 			t.Fatal(err)
 		}
 		c.broken = true
-		if err := driver.drive(t.Context(), time.Now().Add(2*time.Minute)); err == nil || !strings.Contains(err.Error(), "responded with status 500") {
+		if err := driver.injectUntil(t.Context(), time.Now().Add(2*time.Minute)); err == nil || !strings.Contains(err.Error(), "responded with status 500") {
 			t.Errorf("got %v", err)
 		}
-		c.healthy(t)
+		c.assertNoFaults(t)
 	})
 }
 
-// The same seed gives the same faults; all kinds come, and none is endless.
+// The same seed gives the same faults, every kind occurs, and all durations are in range.
 func TestScheduleIsSeeded(t *testing.T) {
 	nodes := []string{"n1", "n2"}
 	draws := func(seed uint64, wipe bool) (out []string) {
 		rng := rand.New(rand.NewPCG(seed, chaosStream))
 		for range 200 {
-			f := draw(rng, nodes, kinds(wipe))
-			if f.lasts < minFault || f.lasts > maxFault {
-				t.Errorf("%s lasts %v", f.name, f.lasts)
+			f := randomFault(rng, nodes, enabledFaultKinds(wipe))
+			if f.duration < minFault || f.duration > maxFault {
+				t.Errorf("%s lasts %v", f.name, f.duration)
 			}
 			out = append(out, f.name)
 		}
 		return out
 	}
 	if !slices.Equal(draws(4, false), draws(4, false)) || slices.Equal(draws(4, true), draws(5, true)) {
-		t.Error("the seed does not decide")
+		t.Error("the seed does not determine the faults")
 	}
 	for _, wipe := range []bool{false, true} {
-		came := map[string]bool{}
+		seen := map[string]bool{}
 		for _, name := range draws(1, wipe) {
-			came[name] = true
+			seen[name] = true
 		}
-		if len(came) != len(kinds(wipe)) || came["wipe"] != wipe {
-			t.Errorf("wipe %v: only %v", wipe, came)
+		if len(seen) != len(enabledFaultKinds(wipe)) || seen["wipe"] != wipe {
+			t.Errorf("wipe %v: only %v", wipe, seen)
 		}
 	}
 }
 
-func TestChaosNeedsNodes(t *testing.T) {
-	for _, answer := range []string{`{"nodes":[{"name":"n1"}]}`, `{}`, `no`} {
+func TestFaultInjectionNeedsTwoNodes(t *testing.T) {
+	for _, response := range []string{`{"nodes":[{"name":"n1"}]}`, `{}`, `no`} {
 		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Server", control.Server)
-			_, _ = io.WriteString(w, answer)
+			_, _ = io.WriteString(w, response)
 		}))
-		if c, err := newChaos(t.Context(), &Run{cfg: Config{Chaos: srv.URL}}); err == nil {
-			t.Errorf("%s: %v", answer, c.nodes)
+		if c, err := newFaultInjector(t.Context(), &Run{cfg: Config{Chaos: srv.URL}}); err == nil {
+			t.Errorf("%s: %v", response, c.nodes)
 		}
 		srv.Close()
 	}

@@ -9,18 +9,19 @@ import (
 	"testing"
 )
 
-// parse builds a history from lines such as these; a field is NAME=VALUE.
+// parseHistory builds a history from lines such as these:
 //
-//	w 1.2 0-5 strict saw=1.1 bad   the write 1.2, from 0 to 5 at level strict, after a read
-//	                               that showed 1.1, refused ("?" instead: not answered)
-//	r 2.1 6-9 strict 1.2 1.1       a read that showed the values 1.2 and 1.1
-//	r -1.1 90-99 final=1 1.2       a final read, round 1; "?" was not answered
+//	w 1.2 0-5 strict saw=1.1 bad   the write 1.2, from time 0 to 5 at level strict, based on
+//	                               a read that returned 1.1, and rejected
+//	r 2.1 6-9 strict 1.2 1.1       a read that returned the values 1.2 and 1.1
+//	r -1.1 90-99 final=1 1.2       a final read in round 1
 //
-// The tag of a value is its id with a "t" before it; id/tag and id/tag/digest give others.
-func parse(t *testing.T, load, text string) iter.Seq2[Op, error] {
+// A "?" marks an unknown outcome. "e=" lists the elements of a set, and WRITER=N gives a count. A
+// value's vtag is "t" plus its id, unless it is written as id/tag or id/tag/digest.
+func parseHistory(t *testing.T, load, text string) iter.Seq2[Op, error] {
 	t.Helper()
 	ops := []Op{{Type: typeRun, Run: &Info{Workloads: []string{load}}}}
-	kind := lookup(load).kind
+	kind := findWorkload(load).kind
 	written := map[string]int{}
 	for line := range strings.Lines(text) {
 		if fields := strings.Fields(line); len(fields) > 0 {
@@ -37,7 +38,7 @@ func parse(t *testing.T, load, text string) iter.Seq2[Op, error] {
 	}
 }
 
-func parseOp(t *testing.T, load string, kind kind, fields []string, written map[string]int) Op {
+func parseOp(t *testing.T, load string, kind valueKind, fields []string, written map[string]int) Op {
 	t.Helper()
 	op := Op{Type: map[string]string{"w": typeWrite, "r": typeRead}[fields[0]], Workload: load, Key: "k", Outcome: outcomeOK, Status: 200, Endpoint: "e"}
 	client, seq, _ := strings.Cut(fields[1], ".")
@@ -60,7 +61,7 @@ func parseOp(t *testing.T, load string, kind kind, fields []string, written map[
 			op.Outcome, op.Status = outcomeFail, 400
 		case name == "saw":
 			for id := range strings.SplitSeq(value, ",") {
-				op.Saw = append(op.Saw, shown(id))
+				op.Saw = append(op.Saw, parseObservedValue(id))
 			}
 		case name == "final":
 			op.Final, op.Level = true, levelFinal
@@ -75,7 +76,7 @@ func parseOp(t *testing.T, load string, kind kind, fields []string, written map[
 			}
 			op.Counts[name], _ = strconv.Atoi(value)
 		case strings.Contains(f, "."):
-			op.Values = append(op.Values, shown(f))
+			op.Values = append(op.Values, parseObservedValue(f))
 		default:
 			op.Level = f
 		}
@@ -83,9 +84,9 @@ func parseOp(t *testing.T, load string, kind kind, fields []string, written map[
 	return op
 }
 
-func shown(text string) Shown {
+func parseObservedValue(text string) ObservedValue {
 	id, rest, _ := strings.Cut(text, "/")
-	s := Shown{ID: id, Tag: "t" + id, Digest: "d" + id}
+	s := ObservedValue{ID: id, Tag: "t" + id, Digest: "d" + id}
 	if tag, d, ok := strings.Cut(rest, "/"); rest != "" {
 		if s.Tag = tag; ok {
 			s.Digest = d
@@ -94,34 +95,34 @@ func shown(text string) Shown {
 	return s
 }
 
-// Each case is a small history and the kinds of violations that it has, in order.
-func TestJudge(t *testing.T) {
+// Each case is a small history and its expected violations, in order.
+func TestVerify(t *testing.T) {
 	for _, c := range []struct{ name, load, history, want string }{
-		{"all there", "register", `
+		{"nothing is lost", "register", `
 			w 1.1 0-5
 			r -1.1 9-10 final=1 1.1`, ""},
 		{"lost", "register", `
 			w 1.1 0-5
 			w 2.1 6-7
 			r -1.1 9-10 final=1 2.1`, "lost 1.1"},
-		{"replaced by who had read it", "register", `
+		{"superseded by a client that read it", "register", `
 			w 1.1 0-5
 			w 2.1 6-7 saw=1.1
 			r -1.1 9-10 final=1 2.1`, ""},
-		{"replaced over two", "register", `
+		{"superseded transitively", "register", `
 			w 1.1 0-5
 			w 2.1 6-7 saw=1.1
 			w 3.1 6-7 saw=2.1
 			r -1.1 9-10 final=1 3.1`, ""},
-		{"replaced by a write without an answer", "register", `
+		{"superseded by an unacknowledged write", "register", `
 			w 1.1 0-5
 			w 2.1 6-7 saw=1.1 ?
 			r -1.1 9-10 final=1 2.1`, ""},
-		{"replaced by a write that is gone itself", "register", `
+		{"superseded by a write that is missing too", "register", `
 			w 1.1 0-5
 			w 2.1 6-7 saw=1.1 ?
 			r -1.1 9-10 final=1`, "lost 1.1"},
-		{"a write without an answer may be there or not", "register", `
+		{"an unacknowledged write may be present or absent", "register", `
 			w 1.1 0-5 ?
 			w 2.1 0-5 ?
 			w 3.1 0-5
@@ -130,13 +131,13 @@ func TestJudge(t *testing.T) {
 			w 1.1 0-5
 			r -1.1 9-10 final=1
 			r -1.2 11-12 final=2 1.1`, ""},
-		{"the last round counts, also if it is worse", "register", `
+		{"the last round counts even if it is worse", "register", `
 			w 1.1 0-5
 			r -1.1 9-10 final=1 1.1
 			r -1.2 11-12 final=2`, "lost 1.1"},
 		{"no final read", "register", `
 			w 1.1 0-5`, "unverified"},
-		{"a final read without an answer", "register", `
+		{"a final read fails", "register", `
 			w 1.1 0-5
 			r -1.1 9-10 final=1 1.1
 			r -1.2 9-10 final=1 ?`, "unverified"},
@@ -146,7 +147,7 @@ func TestJudge(t *testing.T) {
 			r -1.1 9-10 final=1 1.1 2.1
 			r -1.2 9-10 final=1 2.1 1.1
 			r -1.3 9-10 final=1 2.1`, "diverged"},
-		{"final reads in another order", "register", `
+		{"final reads differ only in order", "register", `
 			w 1.1 0-5
 			w 2.1 0-5
 			r -1.1 9-10 final=1 1.1 2.1
@@ -158,13 +159,13 @@ func TestJudge(t *testing.T) {
 		{"nothing acknowledged", "register", `
 			w 1.1 0-5 ?
 			r -1.1 9-10 final=1`, "unverified"},
-		{"nothing done", "register", ``, "unverified"},
+		{"no operations", "register", ``, "unverified"},
 
 		{"false not found", "register", `
 			w 1.1 0-5 strict
 			r 2.1 6-7 owners
 			r -1.1 9-10 final=1 1.1`, "stale 2.1"},
-		{"a read that began before the answer", "register", `
+		{"a read that started before the acknowledgement", "register", `
 			w 1.1 0-5 strict
 			r 2.1 5-7 strict
 			r -1.1 9-10 final=1 1.1`, ""},
@@ -172,7 +173,7 @@ func TestJudge(t *testing.T) {
 			w 1.1 0-5 default
 			r 2.1 6-7 strict
 			r -1.1 9-10 final=1 1.1`, ""},
-		{"a write without an answer is not demanded", "register", `
+		{"a read may miss an unacknowledged write", "register", `
 			w 1.1 0-5 strict ?
 			w 1.2 0-5 strict
 			r 2.1 6-7 strict 1.2
@@ -182,11 +183,11 @@ func TestJudge(t *testing.T) {
 			r 2.1 6-7 weak
 			r 2.2 6-7 default
 			r -1.1 9-10 final=1 1.1`, ""},
-		{"a read without an answer", "register", `
+		{"a failed read", "register", `
 			w 1.1 0-5 strict
 			r 2.1 6-7 strict ?
 			r -1.1 9-10 final=1 1.1`, ""},
-		{"a newer one by who had read it", "register", `
+		{"a strict read returns a superseding write", "register", `
 			w 1.1 0-5 strict
 			w 2.1 6-20 saw=1.1 ?
 			r 3.1 7-8 strict 2.1
@@ -200,15 +201,15 @@ func TestJudge(t *testing.T) {
 			w 1.1 0-5
 			w 1.2 6-7 saw=1.1
 			r -1.1 19-20 final=1 1.2 e=1.2`, "lost 1.1"},
-		{"an element nobody added", "sets", `
+		{"an element that was never added", "sets", `
 			w 1.1 0-5
 			r -1.1 19-20 final=1 1.1 e=1.1,4.4`, "unwritten -1.1"},
-		{"an element too early", "sets", `
+		{"an element read before it was added", "sets", `
 			r 2.1 1-2 e=1.1
 			w 1.1 3-5
 			r -1.1 19-20 final=1 1.1 e=1.1`, "unwritten 2.1"},
 
-		{"counted", "counter", `
+		{"all increments are counted", "counter", `
 			w 1.1 0-5
 			w 1.2 6-7 saw=1.1
 			w 2.1 0-7 ?
@@ -220,7 +221,7 @@ func TestJudge(t *testing.T) {
 		{"one increment too many", "counter", `
 			w 1.1 0-5
 			r -1.1 9-10 final=1 1.1 1=2`, "unwritten -1.1"},
-		{"a count nobody made", "counter", `
+		{"a count for a client without writes", "counter", `
 			w 1.1 0-5
 			r -1.1 9-10 final=1 1.1 1=1 3=1`, "unwritten -1.1"},
 
@@ -228,51 +229,51 @@ func TestJudge(t *testing.T) {
 			w 1.1 0-5 strict
 			r 1.2 5-7 strict
 			r -1.1 9-10 final=1 1.1`, "session 1.2"},
-		{"somebody else's write not read", "session", `
+		{"another client's write not read", "session", `
 			w 1.1 0-5 strict
 			r 2.1 5-7 strict
 			r -1.1 9-10 final=1 1.1`, ""},
-		{"own write without an answer", "session", `
+		{"own unacknowledged write not read", "session", `
 			w 1.1 0-5 strict ?
 			r 1.2 5-7 strict
 			w 1.3 8-9 strict
 			r -1.1 9-10 final=1 1.3`, ""},
-		{"going back", "session", `
+		{"non-monotonic reads", "session", `
 			w 1.1 0-9 strict ?
 			r 2.1 1-2 strict 1.1
 			r 2.2 3-4 strict
 			w 1.2 10-11 strict
 			r -1.1 19-20 final=1 1.1 1.2`, "session 2.2"},
-		{"another client goes back", "session", `
+		{"another client reads an older state", "session", `
 			w 1.1 0-9 strict ?
 			r 2.1 1-2 strict 1.1
 			r 3.1 3-4 strict
 			w 1.2 10-11 strict
 			r -1.1 19-20 final=1 1.1 1.2`, ""},
-		{"going on", "session", `
+		{"monotonic reads", "session", `
 			w 1.1 0-2 strict
 			r 2.1 3-4 strict 1.1
 			w 1.2 5-6 strict saw=1.1
 			r 2.2 7-8 strict 1.2
 			r 2.3 7-8 strict 1.2
 			r -1.1 9-10 final=1 1.2`, ""},
-		{"shown and gone", "session", `
+		{"observed and then missing", "session", `
 			w 1.1 0-5 strict ?
 			r 2.1 6-7 strict 1.1
 			w 3.1 6-7 strict
 			r -1.1 9-10 final=1 3.1`, "vanished 1.1"},
-		{"shown by a read without repair and gone", "register", `
+		{"observed without read repair and then missing", "register", `
 			w 1.1 0-5 strict ?
 			r 2.1 6-7 owners 1.1
 			r 2.2 6-7 default 1.1
 			w 3.1 6-7
 			r -1.1 9-10 final=1 3.1`, ""},
 
-		{"a value nobody wrote", "register", `
+		{"a value that was never written", "register", `
 			w 1.1 0-5
 			r 2.1 6-7 4.4
 			r -1.1 9-10 final=1 1.1`, "unwritten 2.1"},
-		{"a value from later", "register", `
+		{"a value read before it was written", "register", `
 			r 2.1 1-2 1.1
 			w 1.1 3-5
 			r -1.1 9-10 final=1 1.1`, "unwritten 2.1"},
@@ -296,22 +297,22 @@ func TestJudge(t *testing.T) {
 			w 1.1 0-5
 			r 3.1 6-7 1.1/t
 			r -1.1 9-10 final=1 1.1/u`, ""},
-		{"beside its successor", "register", `
+		{"sibling of its successor", "register", `
 			w 1.1 0-5
 			w 2.1 6-7 saw=1.1/t
 			r 3.1 8-9 1.1/t 2.1
 			r -1.1 9-10 final=1 2.1`, "resurrected 3.1"},
-		{"a repeated write beside its successor", "register", `
+		{"a retried write as a sibling of its successor", "register", `
 			w 1.1 0-5
 			w 2.1 6-7 saw=1.1/t
 			r 3.1 8-9 1.1/u 2.1
 			r -1.1 9-10 final=1 2.1`, "resurrected 3.1"},
-		{"beside its successor, which was never acknowledged", "register", `
+		{"sibling of an unacknowledged successor", "register", `
 			w 1.1 0-5
 			w 2.1 6-7 saw=1.1 ?
 			r 3.1 8-9 weak 1.1/u 2.1
 			r -1.1 9-10 final=1 2.1`, "resurrected 3.1"},
-		{"beside a write that had not read it", "register", `
+		{"sibling of a concurrent write", "register", `
 			w 1.1 0-5
 			w 2.1 6-7
 			r -1.1 9-10 final=1 1.1 2.1`, ""},
@@ -320,7 +321,7 @@ func TestJudge(t *testing.T) {
 			w 2.1 6-7 strict saw=1.1
 			r 3.1 8-9 strict 1.1/u
 			r -1.1 9-10 final=1 2.1`, "stale 3.1"},
-		{"beside its successor's successor", "sets", `
+		{"sibling of its successor's successor", "sets", `
 			w 1.1 0-5
 			w 2.1 6-7 saw=1.1/t
 			w 2.2 6-7 saw=2.1
@@ -331,27 +332,27 @@ func TestJudge(t *testing.T) {
 			w 2.1 6-7 strict
 			r 3.1 8-9 strict 2.1 e=2.1
 			r -1.1 9-10 final=1 2.1 e=2.1`, ""},
-		{"even there what was replaced stays replaced", "lww", `
+		{"lww: a superseded value returns", "lww", `
 			w 1.1 0-5
 			w 2.1 6-7 saw=1.1
 			r -1.1 9-10 final=1 1.1/u e=1.1`, "resurrected -1.1"},
-		{"a strict read there sees a strict write's effect", "lww", `
+		{"lww: a strict read must reflect a strict write", "lww", `
 			w 1.1 0-5
 			w 2.1 6-7 strict saw=1.1
 			r 3.1 8-9 strict 1.1 e=1.1
 			r -1.1 9-10 final=1 2.1 e=2.1,1.1`, "resurrected 3.1"},
-		{"a strict read there need not see another write's effect", "lww", `
+		{"lww: a strict read need not reflect other writes", "lww", `
 			w 1.1 0-5
 			w 2.1 6-7 saw=1.1
 			w 2.2 6-8 strict saw=1.1
 			r 3.1 8-9 strict 1.1 e=1.1
 			r 3.2 8-9 1.1 e=1.1
 			r -1.1 9-10 final=1 2.2 e=2.2,1.1`, ""},
-		{"even there nobody may invent", "lww", `
+		{"lww: a value that was never written", "lww", `
 			w 1.1 0-5
 			r -1.1 9-10 final=1 9.9 e=9.9`, "unwritten -1.1, unwritten -1.1"},
 	} {
-		report, err := Judge(parse(t, c.load, c.history))
+		report, err := Judge(parseHistory(t, c.load, c.history))
 		if err != nil {
 			t.Errorf("%s: %v", c.name, err)
 			continue
@@ -371,7 +372,7 @@ func TestJudge(t *testing.T) {
 }
 
 func TestReportCounts(t *testing.T) {
-	report, err := Judge(parse(t, "lww", `
+	report, err := Judge(parseHistory(t, "lww", `
 		w 1.1 0-5
 		w 2.1 6-7
 		w 2.2 6-7 ?
@@ -390,57 +391,57 @@ func TestReportCounts(t *testing.T) {
 	}
 }
 
-// A list of violations is bounded, their number is not.
+// The report lists a limited number of violations, but counts all of them.
 func TestReportIsBounded(t *testing.T) {
 	r := newReport()
 	for range maxViolations + 5 {
 		r.add(Violation{Kind: "lost", Workload: "sets"})
 	}
-	r.conclude()
+	r.finalize()
 	if len(r.Violations) != maxViolations || r.Kinds["lost"] != maxViolations+5 || r.Workloads[0].Violations != r.Count || r.Clean {
 		t.Errorf("listed %d, counted %v, %+v", len(r.Violations), r.Kinds, r.Workloads[0])
 	}
 }
 
-// The account of a register against a naive one: a write is accounted for if it can be reached.
-func TestAccountedNaively(t *testing.T) {
+// This compares includedWrites for a register with a recursive search of the superseded writes.
+func TestIncludedWritesMatchesNaiveSearch(t *testing.T) {
 	for seed := range uint64(50) {
 		rng := newTestRand(seed)
-		l := newLedger()
+		l := newWriteIndex()
 		for i := 1; i <= 20; i++ {
 			op := Op{Type: typeWrite, Workload: "register", Key: "k", Client: 1, Seq: i, Outcome: outcomeOK}
-			op.ID = op.name()
+			op.ID = op.id()
 			for range rng.IntN(3) {
-				op.Saw = append(op.Saw, shown("1."+strconv.Itoa(1+rng.IntN(i))))
+				op.Saw = append(op.Saw, parseObservedValue("1."+strconv.Itoa(1+rng.IntN(i))))
 			}
 			l.add(&op)
 		}
-		l.resolve()
-		read := Op{Type: typeRead, Workload: "register", Key: "k", Values: []Shown{shown("1.20"), shown("1." + strconv.Itoa(1+rng.IntN(20))), shown("7.7")}}
-		k := l.key(&read)
+		l.linkWrites()
+		read := Op{Type: typeRead, Workload: "register", Key: "k", Values: []ObservedValue{parseObservedValue("1.20"), parseObservedValue("1." + strconv.Itoa(1+rng.IntN(20))), parseObservedValue("7.7")}}
+		k := l.historyFor(&read)
 		want := make([]bool, len(k.writes))
 		for _, v := range read.Values {
-			reach(k, v.ID, want)
+			markReachableNaively(k, v.ID, want)
 		}
-		if got := k.accounted(&read, nil); !slices.Equal(got, want) {
+		if got := k.includedWrites(&read, nil); !slices.Equal(got, want) {
 			t.Fatalf("seed %d: got %v, want %v", seed, got, want)
 		}
 	}
 }
 
-func reach(k *keyLedger, id string, in []bool) {
+func markReachableNaively(k *keyHistory, id string, included []bool) {
 	i, ok := k.byID[id]
-	if !ok || in[i] {
+	if !ok || included[i] {
 		return
 	}
-	in[i] = true
+	included[i] = true
 	for _, s := range k.writes[i].saw {
-		reach(k, s.ID, in)
+		markReachableNaively(k, s.ID, included)
 	}
 }
 
-// Whatever a file holds, reading and judging it ends with a report or an error.
-func FuzzJudge(f *testing.F) {
+// Any input must produce a report or an error, and never a panic.
+func FuzzVerify(f *testing.F) {
 	f.Add(`{"type":"run","run":{"seed":1}}` + "\n" + `{"type":"write","workload":"sets","client":1,"seq":1,"id":"1.1","key":"k","start":0,"end":1,"outcome":"ok"}` +
 		"\n" + `{"type":"read","workload":"sets","client":-1,"seq":1,"key":"k","start":2,"end":3,"outcome":"ok","final":true,"values":[{"tag":"t","id":"1.1","digest":""}],"elements":["1.1"]}` +
 		"\n" + `{"type":"end"}`)

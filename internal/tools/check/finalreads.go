@@ -1,0 +1,145 @@
+package check
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"cartwheel/internal/base/timeutil"
+)
+
+const (
+	finalRoundPause      = 300 * time.Millisecond // pause between rounds of final reads
+	finalReadConcurrency = 16                     // number of keys that are read concurrently
+	finalClient          = -1
+)
+
+// readFinalState waits until the endpoints are ready, and then reads each written key from every
+// endpoint. It repeats the reads until the key has converged or Config.Settle has elapsed. A key
+// that does not converge is not an error here, because Verify reports it.
+func (r *Run) readFinalState(ctx context.Context) error {
+	deadline := time.Now().Add(r.cfg.Settle)
+	r.updateProgress(func(p *Progress) { p.Phase = "waiting for the nodes" })
+	if err := r.awaitReady(ctx, deadline); err != nil {
+		return err
+	}
+	r.history.index.linkWrites()
+	pending := r.writtenKeys()
+	r.updateProgress(func(p *Progress) { p.Phase, p.Keys = "final reads", len(pending) })
+	s := &finalReader{run: r}
+	for round := 1; len(pending) > 0; round++ {
+		pending = s.readRound(ctx, round, pending)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if len(pending) > 0 && (time.Now().After(deadline) || timeutil.Sleep(ctx, finalRoundPause) != nil) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// awaitReady waits until all endpoints are ready or the deadline passes. An endpoint that is still
+// not ready is not an error, because its final reads will fail and be reported for each key.
+func (r *Run) awaitReady(ctx context.Context, deadline time.Time) error {
+	for i := range r.clients {
+		for !isReady(ctx, r.clients[i]) && time.Now().Before(deadline) {
+			if err := timeutil.Sleep(ctx, pollInterval); err != nil {
+				return err
+			}
+		}
+	}
+	return ctx.Err()
+}
+
+// writtenKeys returns the keys that have at least one write, sorted.
+func (r *Run) writtenKeys() []*keyHistory {
+	var all []*keyHistory
+	for _, k := range r.history.index.keys {
+		if len(k.writes) > 0 {
+			all = append(all, k)
+		}
+	}
+	slices.SortFunc(all, func(a, b *keyHistory) int { return a.compare(b.keyName) })
+	return all
+}
+
+// finalReader performs the final reads.
+type finalReader struct {
+	run *Run
+	mu  sync.Mutex
+	seq int
+}
+
+// readRound reads the keys from every endpoint, and returns the keys that have not converged, in
+// their original order.
+func (s *finalReader) readRound(ctx context.Context, round int, keys []*keyHistory) []*keyHistory {
+	pending := make([]bool, len(keys))
+	next := make(chan int)
+	var wg sync.WaitGroup
+	for range min(finalReadConcurrency, len(keys)) {
+		wg.Go(func() {
+			for i := range next {
+				if pending[i] = !s.readKey(ctx, round, keys[i]); !pending[i] {
+					s.run.updateProgress(func(p *Progress) { p.Final++ })
+				}
+			}
+		})
+	}
+	for i := range keys {
+		next <- i
+	}
+	close(next)
+	wg.Wait()
+	var rest []*keyHistory
+	for i, k := range keys {
+		if pending[i] {
+			rest = append(rest, k)
+		}
+	}
+	return rest
+}
+
+// readKey reads one key from every endpoint and records the reads. It reports whether the responses
+// agree and include all required writes.
+func (s *finalReader) readKey(ctx context.Context, round int, k *keyHistory) bool {
+	l := s.run.loadByName(k.workload)
+	var reads []Op
+	for _, e := range s.run.endpoints {
+		if ctx.Err() != nil {
+			return false
+		}
+		op := Op{
+			Type: typeRead, Workload: k.workload, Client: finalClient, Key: k.key,
+			Level: levelFinal, Final: true, Round: round, Start: s.run.elapsedMicros(),
+		}
+		s.run.sendGet(ctx, l, &op, e)
+		s.recordRead(&op)
+		reads = append(reads, op)
+	}
+	state, _ := agreedState(reads)
+	return state != nil && k.hasConverged(state)
+}
+
+// recordRead assigns the next sequence number to a final read and appends it to the history. The
+// lock keeps the lines in the order of their numbers, which Verify requires.
+func (s *finalReader) recordRead(op *Op) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.seq++
+	op.Seq = s.seq
+	s.run.history.add(op)
+}
+
+// loadByName returns the state of the named workload. It panics if the run does not use that
+// workload.
+func (r *Run) loadByName(name string) *loadState {
+	for _, l := range r.loads {
+		if l.name == name {
+			return l
+		}
+	}
+	panic(fmt.Sprintf("check: the run has no workload %q", name)) // unreachable: all indexed keys belong to this run
+}
