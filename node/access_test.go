@@ -28,7 +28,7 @@ func TestTokensComeAndGoWithoutAStop(t *testing.T) {
 		}
 		says := func(words string) {
 			t.Helper()
-			time.Sleep(2*pollFiles + time.Second) // sleep-ok: inPlace is a bubble
+			time.Sleep(2*filePollInterval + time.Second) // sleep-ok: inPlace is a bubble
 			got := a.want(200, "GET", "/cluster", "", shop...)
 			if doc.check("GET", "/cluster", got); !strings.Contains(got.body, words) {
 				t.Errorf("/cluster lacks %s: %s", words, got.body)

@@ -21,7 +21,7 @@ func TestGoOnAlone(t *testing.T) {
 			lost = append(lost, m.self.UUID)
 		}
 		time.Sleep(20 * time.Second) // sleep-ok: in a bubble
-		if err := nodes[1].changer.Load().GoOnWithout(context.Background(), lost); err != nil {
+		if err := nodes[1].reconfigurer.Load().GoOnWithout(context.Background(), lost); err != nil {
 			t.Fatal(err)
 		}
 		p.settled(nodes[:2]...)

@@ -11,37 +11,38 @@ import (
 	"cartwheel/storage"
 )
 
-// backups makes and restores backups.
-type backups struct {
+// backupService creates and restores backups.
+type backupService struct {
 	*backup.Service
-	unpaced *transfer.Receiver // of cluster.KindBackupItems
+	unthrottledReceiver *transfer.Receiver // receives the objects of restores that bypass the throttle
 }
 
-func (n *Node) newBackups() *backups {
-	return &backups{
+func (n *Node) newBackupService() *backupService {
+	return &backupService{
 		Service: backup.New(n.backupConfig()),
-		unpaced: transfer.NewReceiver(transfer.ReceiverConfig{
-			View: n.cluster, Store: n.copies, Pause: func(int) time.Duration { return 0 }, MaxBytes: n.cfg.budgets().Transfers,
+		unthrottledReceiver: transfer.NewReceiver(transfer.ReceiverConfig{
+			View: n.clusterView, Store: n.replicaStore, Pause: func(int) time.Duration { return 0 }, MaxBytes: n.cfg.memoryBudgets().Transfers,
 		}),
 	}
 }
 
 func (n *Node) backupConfig() backup.Config {
-	k := n.repair.keeper
+	antiEntropy := n.repair.antiEntropy
 	return backup.Config{
 		MaxBlockBytes: backup.BlockLimit(n.cfg.Memory),
 
-		View: n.cluster, Call: n.peers.Call, Store: n.copies, Properties: propsync.BackupProperties{Service: n.propSync},
-		Sum: k.Sum, Unsure: n.repair.recovery.IsUnavailable, Hinted: n.hintedIn, ScanHints: n.scanHints,
-		Missed: k.MarkDirty, Wait: n.repair.throttle.Move,
-		Paced: n.restoreSender(cluster.KindItems), Fast: n.restoreSender(cluster.KindBackupItems),
-		DataLoss: n.describeLoss, ErrCorrupt: storage.ErrCorrupt,
-		ReapNumber: n.repair.ledger.Number, HoldReaping: func() func() { return n.repair.grace.Hold().Release },
+		View: n.clusterView, Call: n.peers.Call, Store: n.replicaStore, Properties: propsync.BackupProperties{Service: n.propSync},
+		Sum: antiEntropy.Sum, Unsure: n.repair.recovery.IsUnavailable, Hinted: n.hintOwners, ScanHints: n.scanHints,
+		Missed: antiEntropy.MarkDirty, Wait: n.repair.throttle.Move,
+		Paced: n.newRestoreSender(cluster.KindItems), Fast: n.newRestoreSender(cluster.KindBackupItems),
+		DataLoss: n.describeOldestLoss, ErrCorrupt: storage.ErrCorrupt,
+		ReapNumber: n.repair.reapEpochs.Number, HoldReaping: func() func() { return n.repair.grace.Hold().Release },
 	}
 }
 
-// restoreSender returns a sender that does not wait for the throttle: a restore does that between its steps.
-func (n *Node) restoreSender(kind cluster.Kind) *transfer.Sender {
+// newRestoreSender returns a sender that sends restored objects in messages of the given kind. The
+// sender does not wait for the throttle, because a restore already does that between its steps.
+func (n *Node) newRestoreSender(kind cluster.Kind) *transfer.Sender {
 	return transfer.NewSender(transfer.SenderConfig{
 		Version: n.ringVersion,
 		Wait:    func(ctx context.Context, _ int) error { return ctx.Err() },
@@ -51,8 +52,8 @@ func (n *Node) restoreSender(kind cluster.Kind) *transfer.Sender {
 	})
 }
 
-// hintedIn returns the members for which this node keeps hints of a partition.
-func (n *Node) hintedIn(partition uint16) (owners []string, err error) {
+// hintOwners returns the UUIDs of the members for which this node stores hints in a partition.
+func (n *Node) hintOwners(partition uint16) (owners []string, err error) {
 	for _, h := range n.store.Hints() {
 		err := n.store.Scan(storage.Scan{Hint: h.Owner, Partition: partition, Visit: func(storage.Item) bool {
 			owners = append(owners, h.Owner)
@@ -65,7 +66,8 @@ func (n *Node) hintedIn(partition uint16) (owners []string, err error) {
 	return owners, nil
 }
 
-// scanHints visits the hints of a partition for one owner. Like hintNames, it fails if the store is stale.
+// scanHints visits the hints that this node stores for an owner in one partition, starting after
+// the given name. Like hintNames, it fails if the store is stale.
 func (n *Node) scanHints(owner string, partition uint16, after string, visit backup.Visitor) error {
 	scan := storage.Scan{Hint: owner, Partition: partition, Visit: func(i storage.Item) bool {
 		return visit(i.Key.Name, i.Object, i.Err)

@@ -54,7 +54,7 @@ func joinedObjects(nodes ...*machine) map[string]vclock.Object {
 	all := map[string]vclock.Object{}
 	for _, m := range nodes {
 		for p := range m.View().Ring.Partitions() {
-			if err := m.copies.Scan(uint16(p), "", nil, func(name string, o vclock.Object, _ error) bool {
+			if err := m.replicaStore.Scan(uint16(p), "", nil, func(name string, o vclock.Object, _ error) bool {
 				all[name], _ = vclock.Merge(all[name], o)
 				return true
 			}); err != nil {
@@ -145,7 +145,7 @@ func TestBackupMergesCopiesAndRestoresElsewhere(t *testing.T) {
 				}
 				stored.Add(1)
 				o := vclock.Record{}.Put(vclock.Write{Value: value}, vclock.NewActors(1)).Object
-				m.copies.Merge(m.View().Ring.Partition(name), name, o, func(error) { stored.Done() })
+				m.replicaStore.Merge(m.View().Ring.Partition(name), name, o, func(error) { stored.Done() })
 			}
 		}
 		stored.Wait()
@@ -224,7 +224,7 @@ func TestIncrementalBackupAndDamagedFiles(t *testing.T) {
 		m.putEachKind()
 		p.await("the trees", func() bool {
 			for i := range uint16(16) {
-				if _, ok := m.repair.keeper.Sum(i, 1); !ok {
+				if _, ok := m.repair.antiEntropy.Sum(i, 1); !ok {
 					return false
 				}
 			}

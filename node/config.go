@@ -24,76 +24,128 @@ import (
 	"cartwheel/storage"
 )
 
-// Config says what a node is and where it lives. A zero field means the default given with
-// it; fields without one are required.
+// Config configures a node. A zero field selects the default that its comment gives. Name, DataDir,
+// HTTP and Peer are required.
 type Config struct {
-	Name      string   // unique in the cluster; letters, digits, dot, dash, underscore
-	DataDir   string   // made if it does not exist
-	HTTP      string   // host:port of the client API
-	Peer      string   // host:port of all traffic between nodes, TCP and UDP
-	Advertise string   // host that the others reach this node at; default the host of Peer
-	AllowHost []string // further names that clients reach it by, and hosts of web pages that may write
-	Join      []string // peer addresses of other nodes
-	Expect    int      // members of the first ring; 1
-	Replace   string   // name of a dead member whose place this node takes when it joins a ring
-	Staged    bool     // wait for an operator's word before joining a ring
-	Zone      string   // replicas are spread over zones
-	Weight    int      // share of the data relative to the others, 1..100; 1
+	// Name identifies the node, and must be unique in the cluster. It may contain letters, digits,
+	// dots, dashes and underscores.
+	Name string
+	// DataDir is the data directory. It is created if it does not exist.
+	DataDir string
+	// HTTP is the host:port on which the node serves clients.
+	HTTP string
+	// Peer is the host:port for all TCP and UDP traffic between nodes.
+	Peer string
+	// Advertise is the host at which other nodes reach this node. It defaults to the host of Peer.
+	Advertise string
+	// AllowHost lists additional host names by which clients reach the node, and the hosts of web
+	// pages that may write.
+	AllowHost []string
+	// Join lists the peer addresses of other nodes (the seeds).
+	Join []string
+	// Expect is the number of nodes that bootstrap a new cluster. It defaults to 1.
+	Expect int
+	// Replace is the name of a dead member that this node replaces when it joins the cluster.
+	Replace string
+	// Staged makes the node wait for an operator to add it, instead of joining by itself.
+	Staged bool
+	// Zone is the node's failure domain. The replicas of a key are spread over zones.
+	Zone string
+	// Weight is the node's share of the data relative to other members, from 1 to 100. It defaults
+	// to 1.
+	Weight int
 
-	CORSOrigins []string // origins of web pages that may read and write, such as https://shop.example; none
+	// CORSOrigins lists the origins of web pages that may read and write, such as
+	// https://shop.example.
+	CORSOrigins []string
 
-	Partitions int // of a new ring; 256
-	N          int // replicas per key of a new ring; 3
+	// Partitions is the number of partitions of a new cluster. It defaults to 256.
+	Partitions int
+	// N is the replication factor of a new cluster. It defaults to 3.
+	N int
 
-	Durability        storage.Durability // Fsync
-	Memory            int64              // bytes from which the budgets of the parts follow; 0: each part has its own default
-	NoDefaultSiblings bool               // allow_mult is false unless a bucket says otherwise
-	NoLeanHTTP        bool               // net/http serves every request
-	AcceptEmptyStore  bool               // start although the objects are gone and no other member has copies
-	Drain             time.Duration      // how long a node that is told to stop serves on; 0: 5 s if something asks /readyz again and again, else not at all, like a negative one
-	ReapAfter         time.Duration      // how long the record of a deleted or expired key stays at least; 5 min; negative: for ever
-	Insecure          bool               // listen on other addresses than loopback without authentication
-	Version           string             // of the program
-	Logger            *slog.Logger       // discards
+	// Durability selects when a write counts as stored. It defaults to storage.Fsync.
+	Durability storage.Durability
+	// Memory is the memory limit in bytes, which is divided among the components. If it is 0, each
+	// component uses its own default.
+	Memory int64
+	// NoDefaultSiblings makes allow_mult false in buckets that do not set it.
+	NoDefaultSiblings bool
+	// NoLeanHTTP disables the HTTP fast path, so that net/http serves every request.
+	NoLeanHTTP bool
+	// AcceptEmptyStore lets the node start with an empty store, even though no other member has
+	// replicas of the data that it used to have.
+	AcceptEmptyStore bool
+	// Drain is how long the node keeps serving after a shutdown was requested, so that a load
+	// balancer can stop sending it requests. 0 means 5 s if /readyz is being polled, and no
+	// draining otherwise. A negative value disables draining.
+	Drain time.Duration
+	// ReapAfter is the minimum time for which the record of a deleted or expired key is kept. It
+	// defaults to 5 minutes. A negative value disables reaping.
+	ReapAfter time.Duration
+	// Insecure allows listening on addresses other than loopback without authentication.
+	Insecure bool
+	// Version is the version of the program. It defaults to "dev".
+	Version string
+	// Logger receives the node's log. By default the log is discarded.
+	Logger *slog.Logger
 
-	Certs     string     // directory with ca.crt, node.crt and node.key; none
-	TLS       certs.Mode // of both ports; "require" with Certs, else "plain"
-	PeerNames string     // pattern of the host names of nodes, for certificates without cartwheel:// names; none
-	HTTPCert  string     // file with a separate certificate for the HTTP port; none
-	HTTPKey   string     // file with the private key for HTTPCert
+	// Certs is the directory with ca.crt, node.crt and node.key. Without it, TLS is unavailable.
+	Certs string
+	// TLS is the TLS mode of both ports. It defaults to "require" if Certs is set, and to "plain"
+	// otherwise.
+	TLS certs.Mode
+	// PeerNames is an optional pattern for the host names of nodes whose certificates have no
+	// cartwheel:// names.
+	PeerNames string
+	// HTTPCert is an optional file with a separate certificate for the HTTP port.
+	HTTPCert string
+	// HTTPKey is the file with the private key for HTTPCert.
+	HTTPKey string
 
-	Tokens     string    // file; tokens.yaml in Certs if it is there
-	Auth       auth.Mode // "require" with Tokens, else as "off"
-	AuditLog   string    // file; the node's log
-	ClientRate int       // requests per second of one client; any number
+	// Tokens is the file with the clients' tokens. It defaults to tokens.yaml in Certs, if that
+	// file exists.
+	Tokens string
+	// Auth is the authentication mode. It defaults to "require" if there is a tokens file.
+	// Otherwise an empty mode behaves like "off".
+	Auth auth.Mode
+	// AuditLog is the file for the audit log. By default, audit entries go to Logger.
+	AuditLog string
+	// ClientRate limits the requests per second of each client. 0 means no limit.
+	ClientRate int
 
-	Traces tracing.Config // off without a URL; its Node, Version and Logger are the node's
+	// Traces configures request tracing, which is off unless its URL is set. The node sets its
+	// Node, Version and Logger.
+	Traces tracing.Config
 
-	// For simulated clusters and tests.
-	Network transport.Network // sockets
-	Lookup  hostaddr.Lookup   // of seeds and advertised names; the system's resolver
-	Storage storage.Config    // sizes; its Dir, Durability, Run and Logger are the node's
-	Gossip  gossip.Config     // intervals; everything else is the node's
+	// The remaining fields are for tests and simulated clusters. In the configurations of
+	// components, set only sizes, limits and durations. The node sets the fields that connect a
+	// component to the others, and the store's Dir, Durability and Run.
+	Network transport.Network // defaults to real sockets
+	Lookup  hostaddr.Lookup   // resolves seeds and advertised names; defaults to DNS
+	Storage storage.Config
+	Gossip  gossip.Config
 	Quorum  quorum.Config
 
-	// How the repair works: durations and bounds; everything else is the node's.
 	Pace        throttle.Config
 	AntiEntropy antientropy.Config
 	Handoff     hintedhandoff.Config
 	Breaker     replica.BreakerConfig
 }
 
-// WithDefaults returns c with the default in each field that is zero.
+// WithDefaults returns c with its zero fields set to their defaults.
 func (c Config) WithDefaults() Config {
 	setDefault(&c.Expect, 1)
 	if c.Replace != "" || c.Staged {
-		c.Expect = 1 // such a node joins a ring that is there, also if its other settings are those of the first start
+		// Such a node joins an existing cluster, even if its other settings are still those of the
+		// bootstrap.
+		c.Expect = 1
 	}
 	setDefault(&c.Weight, 1)
 	setDefault(&c.Partitions, ring.DefaultPartitions)
 	setDefault(&c.N, ring.DefaultN)
 	setDefault(&c.Version, "dev")
-	c = c.withTokens()
+	c = c.withAuthDefaults()
 	if c.Certs != "" {
 		setDefault(&c.TLS, certs.Require)
 	}
@@ -110,6 +162,7 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
+// setDefault sets *field to value if *field is zero.
 func setDefault[T comparable](field *T, value T) {
 	var zero T
 	if *field == zero {
@@ -117,8 +170,8 @@ func setDefault[T comparable](field *T, value T) {
 	}
 }
 
-// httpHost returns the host of the HTTP address as others reach it: its own, unless that is a
-// wildcard.
+// httpHost returns the host at which clients reach the HTTP port. That is the host of c.HTTP, or
+// c.Advertise if c.HTTP is a wildcard address.
 func (c Config) httpHost() string {
 	host, _, err := net.SplitHostPort(c.HTTP)
 	if ip := net.ParseIP(host); err != nil || host == "" || ip != nil && ip.IsUnspecified() {
@@ -127,14 +180,16 @@ func (c Config) httpHost() string {
 	return host
 }
 
-// names are what a node's name and zone may be: they travel in 512 bytes of gossip metadata
-// and stand in logs, tables and file names.
-var names = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
+// namePattern matches valid node and zone names. They must fit into the 512 bytes of gossip
+// metadata, and they appear in logs, tables and file names.
+var namePattern = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
 
-// hosts are names as browsers send them, and addresses; of IPv6 in brackets.
-var hosts = regexp.MustCompile(`^([A-Za-z0-9._-]{1,253}|\[[0-9A-Fa-f:.]+\])$`)
+// hostPattern matches a host as browsers send it: a name, an IPv4 address, or an IPv6 address in
+// brackets.
+var hostPattern = regexp.MustCompile(`^([A-Za-z0-9._-]{1,253}|\[[0-9A-Fa-f:.]+\])$`)
 
-// Validate reports all that is wrong with c, whose defaults are filled in.
+// Validate returns an error that lists every invalid setting. Call it on the result of
+// WithDefaults.
 func (c Config) Validate() error {
 	var errs []error
 	check := func(ok bool, format string, args ...any) {
@@ -142,9 +197,9 @@ func (c Config) Validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	check(names.MatchString(c.Name), "name %q: use 1 to 64 letters, digits, dots, dashes or underscores", c.Name)
-	check(c.Zone == "" || names.MatchString(c.Zone), "zone %q: use up to 64 letters, digits, dots, dashes or underscores", c.Zone)
-	check(c.Replace == "" || names.MatchString(c.Replace), "replace %q: use the name of the lost member that this node replaces", c.Replace)
+	check(namePattern.MatchString(c.Name), "name %q: use 1 to 64 letters, digits, dots, dashes or underscores", c.Name)
+	check(c.Zone == "" || namePattern.MatchString(c.Zone), "zone %q: use up to 64 letters, digits, dots, dashes or underscores", c.Zone)
+	check(c.Replace == "" || namePattern.MatchString(c.Replace), "replace %q: use the name of the lost member that this node replaces", c.Replace)
 	check(c.Replace == "" && !c.Staged || len(c.Join) > 0, "join: --replace and --staged need the address of an existing member in --join")
 	check(c.Memory >= 0, "memory %d: use a number of bytes", c.Memory)
 	check(c.DataDir != "", "data: a data directory is required")
@@ -152,7 +207,7 @@ func (c Config) Validate() error {
 	check(c.Weight >= 1 && c.Weight <= 100, "weight %d: use a number from 1 to 100", c.Weight)
 	check(c.Partitions >= 1 && c.Partitions <= 1<<16 && c.Partitions&(c.Partitions-1) == 0, "partitions %d: use a power of two up to 65536", c.Partitions)
 	check(c.N >= 1 && c.N <= 64, "n %d: use 1 to 64 replicas", c.N)
-	errs = append(errs, c.checkListen("http", c.HTTP), c.checkListen("peer", c.Peer))
+	errs = append(errs, c.validateListenAddr("http", c.HTTP), c.validateListenAddr("peer", c.Peer))
 	check(c.TLS == certs.Plain || c.TLS == certs.Prefer || c.TLS == certs.Require, "tls %q: use plain, prefer or require", c.TLS)
 	check(c.Certs != "" || c.TLS == certs.Plain, "tls %s: certificates are required; pass their directory with --certs DIR", c.TLS)
 	check(c.Certs != "" || c.PeerNames == "", "peer-names %q: certificates are required; pass their directory with --certs DIR", c.PeerNames)
@@ -161,7 +216,7 @@ func (c Config) Validate() error {
 	check(c.HTTPCert == "" || c.Certs != "", "http-cert: the node also needs its own certificate for the peer port; "+
 		`create it with "cartwheel certs init", and pass its directory with --certs DIR`)
 	errs = append(errs, certs.CheckPeerNames(c.PeerNames))
-	errs = append(errs, c.checkAccess())
+	errs = append(errs, c.validateAuth())
 	ip := net.ParseIP(c.Advertise)
 	check(c.Advertise != "" && (ip == nil || !ip.IsUnspecified()), "advertise: specify the host at which other nodes can reach this "+
 		"node, because the peer address %q does not identify a host", c.Peer)
@@ -169,7 +224,7 @@ func (c Config) Validate() error {
 	check(err != nil, "advertise %q: use a host without a port", c.Advertise)
 	errs = append(errs, c.Traces.Validate())
 	for _, host := range c.AllowHost {
-		check(hosts.MatchString(host), "allow-host %q: use only the host name, such as shop.example, without a scheme or port", host)
+		check(hostPattern.MatchString(host), "allow-host %q: use only the host name, such as shop.example, without a scheme or port", host)
 	}
 	for _, origin := range c.CORSOrigins {
 		_, err := httpserver.ParseOrigin(origin)
@@ -182,9 +237,10 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// checkListen refuses an address that is none, and one that strangers could reach while
-// nothing authenticates them.
-func (c Config) checkListen(flag, addr string) error {
+// validateListenAddr rejects a malformed listen address. It also rejects an address other than
+// loopback, unless both ports require authentication or Insecure is set. flag names the setting in
+// the error.
+func (c Config) validateListenAddr(flag, addr string) error {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
 		return fmt.Errorf("%s %q: use HOST:PORT", flag, addr)
@@ -193,31 +249,33 @@ func (c Config) checkListen(flag, addr string) error {
 	if c.Insecure || c.Protected() || host == "localhost" || ip != nil && ip.IsLoopback() {
 		return nil
 	}
-	lack, remedy := "clients and peers are not authenticated", `use --certs (see "cartwheel certs init --help")`
+	problem, remedy := "clients and peers are not authenticated", `use --certs (see "cartwheel certs init --help")`
 	switch {
 	case c.Certs != "" && c.TLS == certs.Require && c.Tokens == "":
-		// The directory is most often missing or nested. Advice to give --insecure would then open a node that is meant to be closed.
+		// The usual cause is a missing or nested directory. Suggesting --insecure here would expose
+		// a node that is meant to be protected.
 		return fmt.Errorf("%s %q is not a loopback address and no tokens file was found; "+
 			"put the node's certificates and tokens.yaml directly into %s", flag, addr, c.Certs)
 	case c.Certs != "" || c.Tokens != "":
-		lack, remedy = fmt.Sprintf("tls %s with auth %s allows unauthenticated access", c.TLS, c.access().Mode), "set both to require"
+		problem, remedy = fmt.Sprintf("tls %s with auth %s allows unauthenticated access", c.TLS, c.authSettings().Mode), "set both to require"
 	}
 	return fmt.Errorf("%s %q is not a loopback address and %s; listen on 127.0.0.1, %s, or pass --insecure if the network is trusted",
-		flag, addr, lack, remedy)
+		flag, addr, problem, remedy)
 }
 
-// Protected reports whether c, whose defaults are filled in, keeps strangers out of both ports.
+// Protected reports whether both ports require authentication. Call it on the result of
+// WithDefaults.
 func (c Config) Protected() bool { return c.TLS == certs.Require && c.Auth == auth.Require }
 
-// stopWithin bounds each step of an orderly stop that waits for others.
-const stopWithin = 5 * time.Second
+// shutdownTimeout is how long a graceful shutdown waits for client requests in flight.
+const shutdownTimeout = 5 * time.Second
 
-// ParseDurability returns the durability that the flag's word names.
-func ParseDurability(word string) (storage.Durability, error) {
+// ParseDurability parses the value of the --durability flag.
+func ParseDurability(value string) (storage.Durability, error) {
 	for _, d := range []storage.Durability{storage.Fsync, storage.OS} {
-		if word == d.String() {
+		if value == d.String() {
 			return d, nil
 		}
 	}
-	return 0, fmt.Errorf("durability %q: use fsync or os", word)
+	return 0, fmt.Errorf("durability %q: use fsync or os", value)
 }

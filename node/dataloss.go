@@ -17,26 +17,26 @@ import (
 
 const (
 	lossFile     = "data-loss.json"
-	lossDocument = "loss" // its name in gossip, where every byte counts
+	lossDocument = "loss" // short, because it is sent in size-limited gossip metadata
 
 	// lossPushTimeout limits the push of a new report to the live members. Gossip reaches the rest.
 	lossPushTimeout = 3 * time.Second
 )
 
-// openLosses loads the record of data loss. It comes before the store, which may find corruption
-// while it opens.
-func (n *Node) openLosses() error {
+// openDataLoss loads the data-loss reports. It must run before the store opens, because the store
+// may report corruption while it opens.
+func (n *Node) openDataLoss() error {
 	saved, err := n.dir.LoadIfIntact(lossFile)
 	if err != nil {
 		return fmt.Errorf("read the data-loss reports: %w", err)
 	}
 	n.losses, err = dataloss.New(dataloss.Config{
-		Self: n.dir.Node(), Name: n.cfg.Name, Run: n.run,
+		Self: n.dir.Node(), Name: n.cfg.Name, Run: n.incarnation,
 		Save:    func(data []byte) error { return n.inventory.Save(lossFile, data) },
 		Buckets: func() []props.Properties { return n.props.Set().InUse() },
-		Publish: n.publishLosses, InSync: n.allInSync, RolledBack: n.forgotStart, Logger: n.log,
+		Publish: n.publishLosses, InSync: n.isClusterInSync, RolledBack: n.onForgottenStart, Logger: n.log,
 	}, saved)
-	if _, damaged := n.dir.Load(lossFile); err != nil || errors.Is(damaged, datadir.ErrDamaged) {
+	if _, loadErr := n.dir.Load(lossFile); err != nil || errors.Is(loadErr, datadir.ErrDamaged) {
 		n.log.Warn("a metadata file is corrupt; fetching it from the other members", "file", lossFile)
 		n.inventory.MarkLost(lossFile)
 	}
@@ -54,19 +54,19 @@ func (n *Node) publishLosses(ctx context.Context, document []byte) {
 // DataLoss returns the data loss that no operator has acknowledged yet, oldest first.
 func (n *Node) DataLoss() []dataloss.Incident { return n.losses.Unacknowledged() }
 
-// describeLoss describes the oldest data loss that is not acknowledged, or returns "".
-func (n *Node) describeLoss() string {
+// describeOldestLoss describes the oldest unacknowledged data loss, or returns "" if there is none.
+func (n *Node) describeOldestLoss() string {
 	if losses := n.DataLoss(); len(losses) > 0 {
 		return losses[0].String()
 	}
 	return ""
 }
 
-// allInSync reports whether every member has nothing left to repair. It asks the other members only
-// if this node is in sync itself.
-func (n *Node) allInSync(ctx context.Context) bool {
+// isClusterInSync reports whether no member has anything left to repair. It queries the other
+// members only if this node is in sync itself.
+func (n *Node) isClusterInSync(ctx context.Context) bool {
 	v := n.view.Load()
-	if v == nil || !v.Ring.Settled() || !n.inSync() {
+	if v == nil || !v.Ring.Settled() || !n.isLocallyInSync() {
 		return false
 	}
 	var others []string
@@ -78,55 +78,60 @@ func (n *Node) allInSync(ctx context.Context) bool {
 	return n.monitor.Collector().AreInSync(ctx, others) && n.view.Load().Ring == v.Ring
 }
 
-// recoverAll marks all partitions as recovering, and records why.
-func (n *Node) recoverAll(cause dataloss.Cause, name string) {
+// recoverAllPartitions marks all partitions as recovering, and reports a data-loss incident with
+// the given cause and name.
+func (n *Node) recoverAllPartitions(cause dataloss.Cause, name string) {
 	n.repair.recovery.MarkAllRecovering()
 	n.losses.ReportStore(cause, name)
 }
 
-// storeIncident names the incident in which this process finds that its store is not the latest one.
-// There are several ways to find that out, and they all describe one event.
-func (n *Node) storeIncident() string { return fmt.Sprint("store of run ", n.run) }
+// storeIncidentName returns the name of the incident in which this process finds that its store has
+// lost data. Several checks can detect the same loss, and the shared name makes it one incident.
+func (n *Node) storeIncidentName() string { return fmt.Sprint("store of run ", n.incarnation) }
 
-// forgotStart handles the discovery that another member knows a start of this node that this node does
-// not remember. That proves no rollback if the file with the starts was lost by itself, so the node
-// then only compares its data with the other members.
-func (n *Node) forgotStart() {
-	if n.lostDocument(lossDocument) {
+// onForgottenStart is called when another member knows of a start of this node that is missing from
+// the local data-loss reports. That normally proves a rollback. If only the file with the reports
+// was lost, it proves nothing, so the node recovers its partitions without reporting a rollback.
+func (n *Node) onForgottenStart() {
+	if n.isDocumentLost(lossDocument) {
 		n.repair.recovery.MarkAllRecovering()
 		return
 	}
-	n.rolledBack()
+	n.onRollback()
 }
 
-// rolledBack handles the discovery that the store is an old copy.
-func (n *Node) rolledBack() {
+// onRollback is called when the store turns out to be an old copy. It marks all partitions as
+// recovering, and reports the data loss.
+func (n *Node) onRollback() {
 	n.log.Warn("this node's store is missing recent changes because it is an old copy or has lost data; " +
 		"the node serves no reads until anti-entropy has verified its partitions")
-	n.losses.AwaitRing(n.newestRing.Load()) // the proof may have arrived before the current ring
-	n.recoverAll(dataloss.RolledBack, n.storeIncident())
+	n.losses.AwaitRing(n.newestRingVersion.Load()) // The rollback may be detected before the current ring arrives.
+	n.recoverAllPartitions(dataloss.RolledBack, n.storeIncidentName())
 }
 
+// isJoining reports whether the node with the given UUID is a member of r that is still joining.
 func isJoining(r *ring.Ring, uuid string) bool {
 	i, member := r.Index(uuid)
 	return member && r.Members()[i].Status == ring.StatusJoining
 }
 
-// missedRings handles a ring document that proves the data directory to be from before a membership
-// change. It runs before that document is saved, so a crash cannot make the node forget the proof.
-func (n *Node) missedRings(current ring.Document) error {
+// onMissedRings is called with a ring document that is so far ahead that the data directory must be
+// an old copy from before a membership change. It runs before the document is saved, because
+// otherwise a crash could erase the evidence of the rollback.
+func (n *Node) onMissedRings(current ring.Document) error {
 	if membership.Removed(&current, n.dir.Node()) {
-		return nil // the node is about to exit
+		return nil // The node is about to exit.
 	}
-	if err := n.repair.ledger.Rewind(current.Version); err != nil {
+	if err := n.repair.reapEpochs.Rewind(current.Version); err != nil {
 		return fmt.Errorf("record that the data directory is an old copy: %w", err)
 	}
 	n.losses.AwaitRing(current.Version)
-	n.rolledBack()
+	n.onRollback()
 	return nil
 }
 
-// corruptionObserver connects the store's reports of corruption to repair and to the record of data loss.
+// corruptionObserver returns a store observer that starts the recovery of corrupt data and reports
+// it as data loss.
 func (n *Node) corruptionObserver() (o storage.Observer) {
 	var count atomic.Int64
 	o.StoreCorrupt = func(name string) {
@@ -134,10 +139,10 @@ func (n *Node) corruptionObserver() (o storage.Observer) {
 		case name != "":
 			n.repair.recovery.MarkAllRecovering()
 			n.losses.ReportCorruption(name, dataloss.Scope{All: true})
-		case n.rings.Load() == nil: // while the store opens, all corrupt files are one incident
-			n.recoverAll(dataloss.Corruption, n.storeIncident())
+		case n.ringState.Load() == nil: // All corruption that is found while the store opens is one incident.
+			n.recoverAllPartitions(dataloss.Corruption, n.storeIncidentName())
 		default:
-			n.recoverAll(dataloss.Corruption, fmt.Sprint("corruption ", n.run, count.Add(1)))
+			n.recoverAllPartitions(dataloss.Corruption, fmt.Sprint("corruption ", n.incarnation, count.Add(1)))
 		}
 	}
 	o.RecordCorrupt = func(k storage.Key) {
@@ -150,8 +155,8 @@ func (n *Node) corruptionObserver() (o storage.Observer) {
 	return o
 }
 
-// nValOf returns the n_val of a key's bucket. It returns 0 if the name is that of a block, or if the
-// cluster's default is not known yet.
+// nValOf returns the n_val of a key's bucket. It returns 0 if name identifies a corrupt block
+// instead of a key, or if the cluster's default is not known yet.
 func (n *Node) nValOf(name string) int {
 	if _, err := ring.ParseName(name); err != nil || n.view.Load() == nil {
 		return 0
@@ -159,9 +164,10 @@ func (n *Node) nValOf(name string) int {
 	return n.props.NVal(name)
 }
 
-// removalRisk implements membership.ChangerConfig.RemovalRisk.
+// removalRisk describes the data that could be lost if the given members were force-removed from
+// the ring doc.
 func (n *Node) removalRisk(doc ring.Document, uuids []string) (string, error) {
-	r := n.rings.Load().now
+	r := n.ringState.Load().current
 	if r.Version() != doc.Version {
 		var err error
 		if r, err = ring.New(doc); err != nil {

@@ -1,28 +1,35 @@
-// Package node assembles one Cartwheel node from its parts and runs it. The same wiring
-// serves production, over sockets, and simulated clusters, over an in-memory network.
+// Package node assembles a Cartwheel node from its components and runs it. It is mostly wiring: the
+// algorithms are in the packages that it connects. Production uses it with sockets, and the
+// simulation uses the same code with an in-memory network.
 //
-// node.go puts a node together, life.go runs and stops it, join.go makes it part of its ring. Each of the other files
-// has one part.
+// Start reading at node.go, where [Node] lists the components and [New] creates them in order.
+// lifecycle.go runs and stops the node, join.go makes it a member of the cluster, and features.go
+// is where a new component is installed. Each of the other files connects one component.
 //
-// # Data flow
+// # Request path
 //
-// A request goes one straight road: httpapi -> quorum -> (this node's store | transport ->
-// the peer's store). On the peer it comes in at rpc.Server. Everything else hangs off it:
-// membership finds the ring, gossip says who is up and spreads the bucket properties, and each
-// change of either becomes a new immutable view that the next request uses.
+// A client request passes through httpapi to the coordinator in package quorum. The coordinator
+// calls the local store directly, and reaches other replicas through the transport and the peer's
+// rpc.Server. requests.go builds this path.
 //
-// # Life
+// Each request uses one immutable view of the cluster. The view combines the ring, the bucket
+// properties, and gossip's knowledge of which members are up. view.go replaces the view whenever
+// one of them changes.
 //
-// [New] takes the data directory, the store and the ports, so that whatever is wrong with
-// them is said before anything starts. [Node.Run] starts the parts, finds or forms the ring,
-// and blocks until its context ends or the node cannot go on. Behind a balancer it serves on for
-// a while then, see [Config].Drain. It stops in the order of the
-// road: no new clients, their requests under way, a word of leaving to the peers, what the
-// peers' requests began, gossip, the peer port, the store, the directory. Every request gets
-// an answer; one that still waits for other nodes after some seconds is told that this node
-// is stopping. What was acknowledged is in the store by then; a node that is killed instead
-// loses nothing more than the time to replay its log.
+// # Lifecycle
 //
-// Ready means that the ring is known and the store takes writes; until then object requests
-// are answered 503.
+// [New] opens the data directory, the store and the ports, so that problems with them are reported
+// before the node serves anything. [Node.Run] bootstraps or joins the cluster, starts the
+// background workers, and blocks until its context is canceled or a fatal error occurs. Object
+// requests fail with status 503 until the node is ready (see [Node.Ready]).
+//
+// Behind a load balancer, the node keeps serving for a while after its context is canceled (see
+// [Config].Drain). It then shuts down along the request path: it stops accepting clients, waits for
+// their requests, tells its peers that it is leaving, closes gossip and the peer port, waits for
+// the requests of peers, and closes the store and the data directory. A request that is still
+// waiting for other nodes after a few seconds fails with an error that says that the node is
+// stopping.
+//
+// Acknowledged writes do not depend on a graceful shutdown. A node that is killed only needs
+// additional time to replay its log.
 package node

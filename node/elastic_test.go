@@ -35,7 +35,7 @@ func (p *place) settled(nodes ...*machine) {
 			for _, m := range nodes {
 				if v := m.View(); v != nil {
 					p.t.Logf("%s: version %d, stage %q, %d members, whole %v; it waits for %q", m.cfg.Name, v.Ring.Version(),
-						v.Ring.Stage(), len(v.Ring.Members()), m.Whole(), m.changer.Load().Status().Waits)
+						v.Ring.Stage(), len(v.Ring.Members()), m.Whole(), m.reconfigurer.Load().Status().Waits)
 				}
 			}
 		}
@@ -129,7 +129,7 @@ func TestLeave(t *testing.T) {
 		nodes := p.cluster(4)
 		w := p.write(func() []*machine { return nodes[:3] })
 		time.Sleep(5 * time.Second)
-		if err := nodes[0].changer.Load().Change(context.Background(), ring.Change{Leave: []string{nodes[3].self.UUID}}); err != nil {
+		if err := nodes[0].reconfigurer.Load().Change(context.Background(), ring.Change{Leave: []string{nodes[3].self.UUID}}); err != nil {
 			t.Fatal(err)
 		}
 		p.settled(nodes[:3]...)

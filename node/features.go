@@ -19,22 +19,22 @@ import (
 // The store, the ports and the coordinator are open at this point, but the ring is not known yet.
 // Workers start in this order once the node has joined the ring.
 func (n *Node) installFeatures() error {
-	n.install(n.repair.keeper)
+	n.install(n.repair.antiEntropy)
 	n.install(n.repair.handoff)
-	n.install(n.repair.strays)
+	n.install(n.repair.cleanup)
 	n.install(n.repair.cleanupPeers)
 	n.install(n.repair.reaper)
-	if n.keys != nil {
-		n.install(n.keys.Worker(func() { n.gossip.Load().Publish() }, n.log))
+	if n.peerKeys != nil {
+		n.install(n.peerKeys.Worker(func() { n.gossip.Load().Publish() }, n.log))
 	}
 	n.install(n.losses)
 	n.install(n.catchUpGate.Worker(n.fetchMetadata))
 	n.install(n.repair.scrubber)
 	n.install(worker.Worker{Name: "membership", Run: n.runMembershipChanges})
 	n.install(n.monitor)
-	n.install(worker.Worker{Name: "housekeeping", Run: worker.Every(time.Second, n.housekeep)})
+	n.install(worker.Worker{Name: "housekeeping", Run: worker.Every(time.Second, n.runHousekeeping)})
 	n.install(n.monitor.Collector())
-	n.install(n.former)
+	n.install(n.bootstrapper)
 	n.install(n.propSync)
 	n.install(n.lists)
 	n.install(n.replicaStates)
@@ -43,7 +43,7 @@ func (n *Node) installFeatures() error {
 	return nil
 }
 
-// A component takes part in a node by implementing any of these interfaces.
+// A component plugs into a node by implementing any of these interfaces.
 type (
 	// routeProvider serves HTTP requests, with the method RegisterRoutes.
 	routeProvider = web.Group

@@ -32,9 +32,9 @@ func TestFencedNodeLeavesItsPeersInPeace(t *testing.T) {
 		}
 		p.await("it to be fenced", func() bool { return nodes[2].Ready() != nil })
 		time.Sleep(time.Minute) // sleep-ok: inPlace runs it in a bubble
-		began, logged := nodes[2].repair.keeper.Stats(), strings.Count(p.logs.String(), "\n")
+		began, logged := nodes[2].repair.antiEntropy.Stats(), strings.Count(p.logs.String(), "\n")
 		time.Sleep(10 * time.Minute)
-		if now := nodes[2].repair.keeper.Stats(); now.Exchanges+now.Failed > began.Exchanges+began.Failed {
+		if now := nodes[2].repair.antiEntropy.Stats(); now.Exchanges+now.Failed > began.Exchanges+began.Failed {
 			t.Errorf("exchanges of the fenced node: %+v, ten minutes later %+v", began, now)
 		}
 		if n := strings.Count(p.logs.String(), "\n") - logged; n > 20 {

@@ -2,11 +2,14 @@ package node
 
 import "cartwheel/storage"
 
-// hasRealDisk reports whether the store measures a real disk. A simulated one gets no ballast file.
+// hasRealDisk reports whether the store measures the free space of a real disk. A simulated disk
+// gets no ballast file.
 func (n *Node) hasRealDisk() bool { return n.cfg.Storage.FreeBytes == nil }
 
-// keepBallast creates or refills the ballast file, if that leaves the store well above its free-space reserve.
-func (n *Node) keepBallast(s storage.Stats) {
+// refillBallast creates or refills the ballast file, if that leaves the store well above its
+// free-space reserve. The ballast file reserves space that the store can release in order to open
+// on a full disk.
+func (n *Node) refillBallast(s storage.Stats) {
 	size := n.cfg.Storage.BallastBytes()
 	if !n.hasRealDisk() || s.Fenced || s.FreeBytes < s.FloorBytes+2*size {
 		return

@@ -6,18 +6,19 @@ import (
 	"cartwheel/internal/server/httpserver"
 )
 
-// guard returns the names at which clients reach the node, for the check of requests from web pages.
-func (n *Node) guard() httpserver.Guard {
+// browserGuard returns the check that rejects requests from untrusted web pages. It knows the host
+// names by which clients may reach the node.
+func (n *Node) browserGuard() httpserver.Guard {
 	host, _, _ := net.SplitHostPort(n.listener.Addr().String())
-	own, _, _ := net.SplitHostPort(n.cfg.HTTP)
+	configuredHost, _, _ := net.SplitHostPort(n.cfg.HTTP)
 	ip := net.ParseIP(host)
 	var origins []string
 	for _, text := range n.cfg.CORSOrigins {
-		origin, _ := httpserver.ParseOrigin(text) // Validate has checked it
+		origin, _ := httpserver.ParseOrigin(text) // Validate has already checked the origin.
 		origins = append(origins, origin)
 	}
 	return httpserver.Guard{
-		Loopback: ip != nil && ip.IsLoopback(), Names: []string{own, n.cfg.Advertise}, Allowed: n.cfg.AllowHost,
+		Loopback: ip != nil && ip.IsLoopback(), Names: []string{configuredHost, n.cfg.Advertise}, Allowed: n.cfg.AllowHost,
 		CORSOrigins: origins, Certified: n.tls.HasCertificateFor,
 	}
 }

@@ -7,13 +7,13 @@ import (
 	"cartwheel/storage"
 )
 
-// hints gives hintedhandoff the hints in the node's store.
-type hints struct {
-	store  *storage.Store
-	passed *atomic.Uint64 // counts drops
+// hintStore adapts the store for hinted handoff.
+type hintStore struct {
+	store *storage.Store
+	drops *atomic.Uint64 // see repair.drops
 }
 
-func (h hints) Hints() []hintedhandoff.Count {
+func (h hintStore) Hints() []hintedhandoff.Count {
 	var counts []hintedhandoff.Count
 	for _, c := range h.store.Hints() {
 		counts = append(counts, hintedhandoff.Count{Owner: c.Owner, Hints: c.Count, Bytes: c.Bytes})
@@ -21,7 +21,7 @@ func (h hints) Hints() []hintedhandoff.Count {
 	return counts
 }
 
-func (h hints) Scan(owner string, partition uint16, name string, visit func(hintedhandoff.Hint) bool) error {
+func (h hintStore) Scan(owner string, partition uint16, name string, visit func(hintedhandoff.Hint) bool) error {
 	s := storage.Scan{Hint: owner, AllPartitions: true, Visit: func(i storage.Item) bool {
 		return visit(hintedhandoff.Hint{Partition: i.Key.Partition, Name: i.Key.Name, Object: i.Object, Err: i.Err})
 	}}
@@ -31,7 +31,7 @@ func (h hints) Scan(owner string, partition uint16, name string, visit func(hint
 	return h.store.Scan(s)
 }
 
-func (h hints) Drop(owner string, partition uint16, name string, digest uint64, done func(bool, error)) {
-	h.passed.Add(1)
+func (h hintStore) Drop(owner string, partition uint16, name string, digest uint64, done func(bool, error)) {
+	h.drops.Add(1)
 	h.store.Drop(storage.Drop{Key: storage.Key{Hint: owner, Partition: partition, Name: name}, Digest: digest, Done: done})
 }

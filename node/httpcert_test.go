@@ -57,7 +57,7 @@ func TestShortLivedHTTPCertificate(t *testing.T) {
 		const warning = "the HTTP certificate of n1 expires on"
 		says("/metrics", `certificate_lifetime_seconds{kind="http"} 300`)
 		for range 2 {
-			time.Sleep(2 * pollFiles) // sleep-ok: in the bubble of inPlace
+			time.Sleep(2 * filePollInterval) // sleep-ok: in the bubble of inPlace
 			says("/cluster", `"state":"well"`)
 			time.Sleep(265 * time.Second) // sleep-ok: in the bubble of inPlace
 			says("/cluster", warning)

@@ -58,7 +58,7 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 		says("http", "/ping", "400 ", "use https://")
 
 		must(t, os.Truncate(filepath.Join(cfg.Certs, certs.NodeFile), 200))
-		time.Sleep(3 * pollFiles) // sleep-ok: in the bubble of inPlace
+		time.Sleep(3 * filePollInterval) // sleep-ok: in the bubble of inPlace
 		says("https", "/cluster", "served by "+certs.Serial(first.Chain[0]), "n1 rejected the new certificates", "node.crt is truncated")
 		says("https", "/metrics", "certificate_reload_failing 1\n", "plain_connections_total 2\n", "http_handshakes_failed_total 1\n",
 			fmt.Sprintf(`{kind="node"} %g`, float64(first.Chain[0].NotAfter.Unix())))
@@ -68,9 +68,9 @@ func TestHTTPSFollowsReloads(t *testing.T) {
 		must(t, err)
 		next, err := tree.Issue(certs.Order{Role: certs.RoleNode, Name: "n1", Days: 99, Renew: true, Hosts: []string{"10.0.0.1", "db.example"}})
 		must(t, err)
-		time.Sleep(pollFiles) // sleep-ok: in the bubble of inPlace
+		time.Sleep(filePollInterval) // sleep-ok: in the bubble of inPlace
 		says("https", "/cluster", "served by "+certs.Serial(next), `"state":"well"`)
-		g := m.guard()
+		g := m.browserGuard()
 		g.Loopback = true
 		for host, want := range map[string]int{"db.example:80": 0, "other.example": 421} {
 			if got, _ := g.Check(&http.Request{Method: "GET", Host: host, ProtoMajor: 1, ProtoMinor: 1}); got != want {
@@ -134,12 +134,12 @@ func TestInsecureRule(t *testing.T) {
 			c.TLS, c.Auth = mode, authMode
 			atStart := c.Validate()
 			c.HTTP, c.Peer = "127.0.0.1:1", "127.0.0.1:2" // where the running node does not listen
-			_, atReload := running.reloaded(c)
+			_, atReload := running.withReloaded(c)
 			if want := mode == certs.Require && authMode == auth.Require; (atStart == nil) != want || (atReload == nil) != want {
 				t.Errorf("tls %s, auth %s: at the start %v, at a reload %v", mode, authMode, atStart, atReload)
 			}
 			c.Insecure = true
-			if _, err := running.reloaded(c); err != nil {
+			if _, err := running.withReloaded(c); err != nil {
 				t.Errorf("tls %s, auth %s, insecure: %v", mode, authMode, err)
 			}
 		}

@@ -194,7 +194,7 @@ func TestListsEndWithTheirClient(t *testing.T) {
 			return n
 		}
 		for _, m := range nodes {
-			m.lists.pages = listing.NewServer(listing.ServerConfig{View: m.cluster, Unsure: m.repair.keeper.Unsure, Store: recordNames{m.Node.store, m.props.Set}, PageRecords: 1})
+			m.lists.pages = listing.NewServer(listing.ServerConfig{View: m.clusterView, Unsure: m.repair.antiEntropy.Unsure, Store: nameStore{m.Node.store, m.props.Set}, PageRecords: 1})
 			for _, to := range nodes {
 				p.net.SetLink(host(m), host(to), memnet.Link{Delay: 5 * time.Millisecond})
 			}
@@ -267,7 +267,7 @@ func TestBucketsAreListedByAnNValThatWasMissed(t *testing.T) {
 		must(t, err)
 		delta, err := nodes[0].props.Table().Apply(change)
 		must(t, err)
-		nodes[0].propsChanged()
+		nodes[0].onPropsChanged()
 		must(t, nodes[1].props.Merge(delta))
 		nodes[0].want(http.StatusNoContent, "PUT", "/buckets/solo/keys/k", "v", "Content-Type", "text/plain")
 		p.net.Pause(host(nodes[0]))

@@ -205,7 +205,7 @@ func TestBackupFindsAHintThatIsDeliveredMeanwhile(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.owners(p.cluster(4, unrepaired, func(c *Config) { c.Partitions = 1 }), "b", "k")
 		p.await("the Merkle trees", func() bool {
-			return !slices.ContainsFunc(nodes[:3], func(m *machine) bool { _, ok := m.repair.keeper.Sum(0, 3); return !ok })
+			return !slices.ContainsFunc(nodes[:3], func(m *machine) bool { _, ok := m.repair.antiEntropy.Sum(0, 3); return !ok })
 		})
 		m := nodes[0]
 		var deliver sync.Once
@@ -235,11 +235,11 @@ func TestUnreadableHintsAreNotIgnored(t *testing.T) {
 		nodes[3].storeHint(nodes[1], k, o)
 		defer nodes[3].repair.grace.Hold().Release() // Revalidation cannot finish, so the store stays stale.
 		for _, m := range nodes {
-			m.repair.ledger.Promised(1)
+			m.repair.reapEpochs.Promised(1)
 		}
-		nodes[3].repair.ledger.Hear(1)
+		nodes[3].repair.reapEpochs.Hear(1)
 		nodes[3].repair.recovery.MarkReverted(nil, false)
-		if nodes[3].repair.ledger.Outdated() == nil {
+		if nodes[3].repair.reapEpochs.Outdated() == nil {
 			t.Fatal("the store is not stale, so the test proves nothing")
 		}
 		p.wantListedAndSaved([]string{"k"}, nodes[2])

@@ -10,25 +10,26 @@ import (
 	"cartwheel/storage"
 )
 
-// lists makes lists of keys and buckets: whole ones for this node's clients, and pages of its own records for all nodes.
-type lists struct {
+// listService lists keys and buckets. It coordinates the listings of this node's clients, and
+// serves pages of local names to all coordinators.
+type listService struct {
 	*listing.Coordinator
 	pages *listing.Server
 }
 
-func (n *Node) newLists() *lists {
-	return &lists{
+func (n *Node) newListService() *listService {
+	return &listService{
 		Coordinator: listing.New(n.listingConfig()),
 		pages: listing.NewServer(listing.ServerConfig{
-			View: n.cluster, Unsure: n.repair.recovery.IsUnavailable, Store: recordNames{n.store, n.props.Set}, Hints: n.hintNames,
+			View: n.clusterView, Unsure: n.repair.recovery.IsUnavailable, Store: nameStore{n.store, n.props.Set}, Hints: n.hintNames,
 		}),
 	}
 }
 
 func (n *Node) listingConfig() listing.Config {
 	return listing.Config{
-		BufferBytes: n.cfg.budgets().List,
-		View:        n.cluster, Ask: n.fetchPage, Standings: n.replicaStates.Collect,
+		BufferBytes: n.cfg.memoryBudgets().List,
+		View:        n.clusterView, Ask: n.fetchPage, Standings: n.replicaStates.Collect,
 		Live: func(typ, bucket string, versions []string) (bool, error) {
 			return listing.IsLive(versions, n.props.Set().Bucket(typ, bucket).Lossy())
 		},
@@ -36,13 +37,13 @@ func (n *Node) listingConfig() listing.Config {
 	}
 }
 
-// recordNames gives package listing the names of the node's own records.
-type recordNames struct {
+// nameStore gives package listing the names of the local records.
+type nameStore struct {
 	store *storage.Store
 	props func() *props.Set
 }
 
-func (s recordNames) Names(settled bool, read func(listing.Walker) error) error {
+func (s nameStore) Names(settled bool, read func(listing.Walker) error) error {
 	return s.store.Names(settled, withProps(s.props(), read))
 }
 
@@ -52,24 +53,26 @@ func (n *Node) hintNames(owner string, read func(listing.Walker) error) error {
 	return n.repair.recovery.IfCurrent(func() error { return n.store.HintNames(owner, withProps(n.props.Set(), read)) })
 }
 
-// withProps adapts read to a walk of the store. The bucket properties decide which objects are live.
+// withProps converts a callback for a listing.Walker into a callback for the store's name iterator.
+// The bucket properties in set decide which objects are live.
 func withProps(set *props.Set, read func(listing.Walker) error) func(*storage.Names) error {
 	lossy := func(name []byte) bool {
 		key, err := ring.ParseName(string(name))
 		return err == nil && set.Bucket(key.Type, key.Bucket).Lossy()
 	}
-	return func(w *storage.Names) error { return read(shownNames{w, lossy}) }
+	return func(w *storage.Names) error { return read(nameWalker{w, lossy}) }
 }
 
-// shownNames is a walk over records. An object lives for it if a read of the object would find a value.
-type shownNames struct {
+// nameWalker adapts the store's name iterator to listing.Walker. It considers an object live if a
+// read of the object would return a value.
+type nameWalker struct {
 	*storage.Names
 	lossy func(name []byte) bool
 }
 
-func (w shownNames) Live() (bool, error) { return w.Names.Live(w.lossy) }
+func (w nameWalker) Live() (bool, error) { return w.Names.Live(w.lossy) }
 
-func (w shownNames) Versions() ([]byte, error) {
+func (w nameWalker) Versions() ([]byte, error) {
 	o, err := w.Object()
 	if err != nil {
 		return nil, err
@@ -78,7 +81,7 @@ func (w shownNames) Versions() ([]byte, error) {
 }
 
 // Register registers the endpoint that serves pages of this node's names.
-func (l *lists) Register(s *rpc.Server) {
+func (l *listService) Register(s *rpc.Server) {
 	listing.PageEndpoint.Handle(s, func(ctx context.Context, _ string, request []byte) ([]byte, error) {
 		return l.pages.Serve(ctx, request)
 	})
@@ -92,7 +95,7 @@ func (n *Node) fetchPage(ctx context.Context, member string, request []byte) ([]
 // newReplicaStates returns the service through which listings learn the state of all replicas.
 func (n *Node) newReplicaStates() *listing.StateService {
 	return &listing.StateService{
-		View: n.cluster, Call: n.peers.Call, Sum: n.repair.keeper.Sum, IsRecovering: n.repair.recovery.IsUnavailable,
+		View: n.clusterView, Call: n.peers.Call, Sum: n.repair.antiEntropy.Sum, IsRecovering: n.repair.recovery.IsUnavailable,
 		NValsHash: n.nValsHash, FetchProps: n.propSync.FetchFrom, Logger: n.log,
 		HintOwners: func() (owners []string) {
 			for _, h := range n.store.Hints() {

@@ -20,22 +20,22 @@ import (
 // openMonitor connects the status monitor to the components that it observes.
 func (n *Node) openMonitor() error {
 	n.monitor = status.New(status.Config{
-		Self: n.self, Version: n.cfg.Version, Incarnation: n.run, Seeds: n.cfg.Join, DefaultAllowMult: !n.cfg.NoDefaultSiblings,
+		Self: n.self, Version: n.cfg.Version, Incarnation: n.incarnation, Seeds: n.cfg.Join, DefaultAllowMult: !n.cfg.NoDefaultSiblings,
 		Store: n.store, DataLoss: n.losses, Call: n.peers.Call, Logger: n.log,
 		View: n.view.Load, Peers: func() []gossip.Peer { return n.gossip.Load().Peers() }, Membership: n.membershipStatus,
-		Ready: n.readyForClients, QuorumStats: n.coord.Stats, Repair: n.Repair,
+		Ready: n.readyForClients, QuorumStats: n.coordinator.Stats, Repair: n.Repair,
 		Features: n.featuresInUse, DescribeSetup: n.describeSetup,
-		Resolve: n.cfg.Lookup.Advertisable, OnDiskMeasured: n.keepBallast,
+		Resolve: n.cfg.Lookup.Advertisable, OnDiskMeasured: n.refillBallast,
 		RequestTotals: func() timeseries.Totals { return n.api.RequestTotals() }, // The API is opened later.
-		Usage:         n.usage, Reaping: n.repair.reaper.Status, Progress: (*changes)(n).Progress,
+		Usage:         n.dataUsage, Reaping: n.repair.reaper.Status, Progress: (*membershipAPI)(n).Progress,
 	})
 	return nil
 }
 
 // membershipStatus returns the state of membership changes, which is zero before the node has a ring.
 func (n *Node) membershipStatus() membership.Status {
-	if changer := n.changer.Load(); changer != nil {
-		return changer.Status()
+	if reconfigurer := n.reconfigurer.Load(); reconfigurer != nil {
+		return reconfigurer.Status()
 	}
 	return membership.Status{}
 }
@@ -58,22 +58,22 @@ func (n *Node) describeSetup(r *health.Report, view *quorum.View) {
 	r.Build = &health.Build{Version: n.cfg.Version, Formats: Formats(), Corrected: Patched()}
 	r.Setup = health.Setup{
 		Exposed: isExposed(n.cfg.HTTP) || isExposed(n.cfg.Peer), Unsynced: n.cfg.Durability == storage.OS,
-		Connections: int(n.listener.Open()), MaxConnections: n.cfg.maxConns(), ByMemory: n.cfg.maxConns() < clientConns(),
+		Connections: int(n.listener.Open()), MaxConnections: n.cfg.maxConns(), ByMemory: n.cfg.maxConns() < connLimitFromRlimit(),
 		Damaged:  n.repair.scrubber.Status().Found > 0 || n.store.Stats().Corrupt > 0,
 		Expiring: reaping.Expiring > 0, Uncounted: !reaping.Counted,
 	}
-	r.Peers, r.Auth, r.TLS = n.peersReport(view), n.authReport(), n.tls.Report()
-	r.SettingsError = n.reloads.settings.String()
+	r.Peers, r.Auth, r.TLS = n.peerTLSReport(view), n.authReport(), n.tls.Report()
+	r.SettingsError = n.reload.settingsErr.String()
 }
 
 // featuresInUse returns the features that the cluster uses and that version 0.1.0 lacks.
 func (n *Node) featuresInUse(r *ring.Ring) health.Uses {
-	return health.Uses{RingFormat: r.Format(), TTL: n.props.Set().HasTTL(), Reaped: n.repair.ledger.Latest() > 0}
+	return health.Uses{RingFormat: r.Format(), TTL: n.props.Set().HasTTL(), Reaped: n.repair.reapEpochs.Latest() > 0}
 }
 
-// usage returns how much data this node stores.
-func (n *Node) usage() status.Usage {
-	keys, counted := n.repair.keeper.Keys()
+// dataUsage returns how much data this node stores. Keys is -1 until the keys have been counted.
+func (n *Node) dataUsage() status.Usage {
+	keys, counted := n.repair.antiEntropy.Keys()
 	if !counted {
 		keys = -1
 	}

@@ -146,7 +146,7 @@ func TestAdvertisedNameWithSeveralAddresses(t *testing.T) {
 		nodes[1].wantWaiting("db2:7000 also leads to another node, at 10.0.0.1:7000")
 		d.set("db2", "10.0.0.2")
 		p.await("the bootstrap", func() bool { return together(nodes) })
-		if got := nodes[0].former.Address().String(); got != "10.0.0.1:7000" {
+		if got := nodes[0].bootstrapper.Address().String(); got != "10.0.0.1:7000" {
 			t.Errorf("db1 announces %s, where it does not listen", got)
 		}
 	})

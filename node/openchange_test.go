@@ -103,7 +103,7 @@ func TestChangeWaitsForHintsForAJoiningMember(t *testing.T) {
 		nodes = append(nodes, p.join("n2", 2, disks.attach(t, 1<<30)))
 		p.await("the change", func() bool { v := nodes[1].View(); return v != nil && v.Ring.Stage() == ring.StageCopying })
 		for _, m := range nodes {
-			for !m.progress.Report(m.View().Ring.Version(), true).Copied {
+			for !m.rebalanceProgress.Report(m.View().Ring.Version(), true).Copied {
 				time.Sleep(time.Millisecond)
 			}
 		}

@@ -33,10 +33,10 @@ func TestRequestOfARingThatIsBeingTaken(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		n := p.cluster(1)[0]
 		next := following(n.View().Ring.Document())
-		if _, err := n.former.Chain().Take(next); err != nil {
+		if _, err := n.bootstrapper.Chain().Take(next); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.catchUp(transport.Peer{Node: "n2", Addr: "10.0.0.2:7000"}, next.Version); err != nil {
+		if err := n.fetchRing(transport.Peer{Node: "n2", Addr: "10.0.0.2:7000"}, next.Version); err != nil {
 			t.Fatal(err)
 		}
 		if v := n.View(); v.Ring.Version() != next.Version || v.Before == nil || len(n.gossip.Load().Peers()) != 2 {
@@ -51,14 +51,14 @@ func TestRingThatCannotBeFetched(t *testing.T) {
 		n := p.cluster(1)[0]
 		began, ended := time.Now(), make(chan error)
 		for range 100 {
-			go func() { ended <- n.catchUp(transport.Peer{Node: "n2", Addr: "10.0.0.2:7000"}, 9) }()
+			go func() { ended <- n.fetchRing(transport.Peer{Node: "n2", Addr: "10.0.0.2:7000"}, 9) }()
 		}
 		for range 100 {
 			if err := <-ended; err == nil {
 				t.Error("nobody has the ring")
 			}
 		}
-		if took := time.Since(began); took > catchUpWithin+time.Second {
+		if took := time.Since(began); took > ringFetchTimeout+time.Second {
 			t.Errorf("it took %v", took)
 		}
 	})
@@ -73,14 +73,14 @@ func TestRingChangesDuringAStart(t *testing.T) {
 		}
 		defer n.Close()
 		n.transport.Start()
-		first, err := n.former.Run(t.Context())
+		first, err := n.bootstrapper.Run(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := n.serveBy(following(first)); err != nil {
+		if err := n.installRing(following(first)); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.join(context.Background(), first); err != nil {
+		if err := n.joinCluster(context.Background(), first); err != nil {
 			t.Fatal(err)
 		}
 		if v, peers := n.View(), n.gossip.Load().Peers(); v.Ring.Version() != first.Version+1 || len(peers) != 2 {
@@ -153,7 +153,7 @@ func TestGivenUpWhileItLives(t *testing.T) {
 					nodes[3] = p.join("n4", 5, func(c *Config) { c.Replace, c.DataDir = "n4", c.DataDir+"-new" })
 				} else {
 					time.Sleep(time.Second)
-					if err := nodes[0].changer.Load().Change(t.Context(), ring.Change{Dead: []string{cut.self.UUID}}); err != nil {
+					if err := nodes[0].reconfigurer.Load().Change(t.Context(), ring.Change{Dead: []string{cut.self.UUID}}); err != nil {
 						t.Fatal(err)
 					}
 					nodes = others
@@ -201,7 +201,7 @@ func TestJoinerIsGivenUp(t *testing.T) {
 				joins.stop()
 				err := errors.New("not yet")
 				for range 20 {
-					if err = nodes[1].changer.Load().Change(t.Context(), ring.Change{Dead: []string{joins.self.UUID}}); err == nil {
+					if err = nodes[1].reconfigurer.Load().Change(t.Context(), ring.Change{Dead: []string{joins.self.UUID}}); err == nil {
 						break
 					}
 				}
@@ -244,7 +244,7 @@ func TestClientsOfAMemberThatLeaves(t *testing.T) {
 		for range 2 { // as a balancer does
 			leaves.want(http.StatusOK, "GET", "/readyz", "")
 		}
-		if err := nodes[0].changer.Load().Change(t.Context(), ring.Change{Leave: []string{leaves.self.UUID}}); err != nil {
+		if err := nodes[0].reconfigurer.Load().Change(t.Context(), ring.Change{Leave: []string{leaves.self.UUID}}); err != nil {
 			t.Fatal(err)
 		}
 		p.await("a word to the balancer", func() bool { return leaves.drainer.IsDraining() })
@@ -312,7 +312,7 @@ func TestListFetchesAnNValThatWasMissed(t *testing.T) {
 			must(t, err)
 			delta, err := nodes[0].props.Table().Apply(change)
 			must(t, err)
-			nodes[0].propsChanged()
+			nodes[0].onPropsChanged()
 			must(t, nodes[1].props.Merge(delta))
 			want := []string{bucket}
 			for k := range 20 {
@@ -343,7 +343,7 @@ func TestListFetchesAResetThatWasMissed(t *testing.T) {
 		nodes[1].setProps(http.StatusNoContent, "b", `{"n_val":1}`)
 		delta, err := nodes[1].props.Table().Apply(props.ResetChange("", "b"))
 		must(t, err)
-		nodes[1].propsChanged()
+		nodes[1].onPropsChanged()
 		must(t, nodes[2].props.Merge(delta))
 		p.store(ring.Key{Bucket: "b", Key: "k"}, written(1, 10, false), nodes[1:]...)
 		if nodes[0].View().Placement == 0 {

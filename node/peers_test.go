@@ -64,7 +64,7 @@ func (v visitor) TLS() *tls.Config {
 // visit asks m for its bucket properties in the name of a node. It returns why that fails, or "".
 func (m *machine) visit(host, uuid string, trust transport.Trust) string {
 	tr, err := transport.New(transport.Config{
-		Network: m.p.net.Host(host), Listen: host + ":7000", Node: uuid, Cluster: m.former.Chain().Document().Part(), Trust: trust,
+		Network: m.p.net.Host(host), Listen: host + ":7000", Node: uuid, Cluster: m.bootstrapper.Chain().Document().Part(), Trust: trust,
 	})
 	must(m.p.t, err)
 	defer tr.Close()
@@ -138,7 +138,7 @@ func TestPeerThatWasRemovedStaysOut(t *testing.T) {
 		time.Sleep(2 * time.Second) // sleep-ok: in a bubble
 		p.net.Partition([]string{"10.0.0.3"}, []string{"10.0.0.1", "10.0.0.2"})
 		time.Sleep(30 * time.Second) // sleep-ok: in a bubble
-		must(t, nodes[0].changer.Load().Change(t.Context(), ring.Change{Dead: []string{gone.self.UUID}}))
+		must(t, nodes[0].reconfigurer.Load().Change(t.Context(), ring.Change{Dead: []string{gone.self.UUID}}))
 		p.settled(nodes[:2]...)
 		p.net.HealAll()
 		learns := func(m *machine) {
@@ -176,7 +176,7 @@ func TestPeerThatWasRemovedStaysOut(t *testing.T) {
 		fresh.stop() // and has lost its disk, but not its key
 		heir := p.join("n3", 3, func(c *Config) { c.DataDir, c.Certs, c.Replace = c.DataDir+"-heir", gone.cfg.Certs, "n3" })
 		p.settled(nodes[0], nodes[1], heir)
-		must(t, nodes[0].changer.Load().Change(t.Context(), ring.Change{Leave: []string{heir.self.UUID}}))
+		must(t, nodes[0].reconfigurer.Load().Change(t.Context(), ring.Change{Leave: []string{heir.self.UUID}}))
 		p.settled(nodes[:2]...)
 		<-heir.ended
 	})
@@ -186,7 +186,7 @@ func TestPeersChangeOverWithoutAStop(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(3)
 		ca := p.peerCA(nodes[0].View().Ring.Cluster())
-		plain := func() string { return strings.Join(nodes[0].peersReport(nodes[0].View()).Plain, " ") }
+		plain := func() string { return strings.Join(nodes[0].peerTLSReport(nodes[0].View()).Plain, " ") }
 		for i, want := range []string{"n2 n3", "n3", ""} {
 			nodes[i].stop()
 			cfg := nodes[i].cfg

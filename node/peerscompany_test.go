@@ -75,7 +75,7 @@ func TestPeersOfACompanyJoinReplaceAndLeave(t *testing.T) {
 		third.stop()
 		heir := p.join("n4", 4, certify, func(c *Config) { c.Replace = "n3" })
 		p.settled(nodes[0], nodes[1], heir)
-		must(t, heir.changer.Load().Change(t.Context(), ring.Change{Leave: []string{nodes[0].self.UUID, nodes[1].self.UUID}}))
+		must(t, heir.reconfigurer.Load().Change(t.Context(), ring.Change{Leave: []string{nodes[0].self.UUID, nodes[1].self.UUID}}))
 		p.settled(heir)
 		for _, m := range nodes {
 			select {

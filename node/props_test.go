@@ -113,7 +113,7 @@ func TestPropertiesChangeBesideTheFirstView(t *testing.T) {
 		}
 		synctest.Wait()
 		// The node has read the properties, and has no view yet.
-		n.viewing.Lock()
+		n.viewMu.Lock()
 		first := n.view.Swap(nil)
 		applied := make(chan error)
 		go func() { applied <- n.propSync.Apply(t.Context(), change) }()
@@ -124,7 +124,7 @@ func TestPropertiesChangeBesideTheFirstView(t *testing.T) {
 			runtime.Gosched()
 		}
 		n.view.Store(first)
-		n.viewing.Unlock()
+		n.viewMu.Unlock()
 		if err := <-applied; err != nil {
 			t.Fatal(err)
 		}
@@ -147,11 +147,11 @@ func TestNoViewWaitsForTheDisk(t *testing.T) {
 		looks := 0
 		n.propSync.Objects = prefixes(func(string) (bool, error) {
 			looks++
-			if !n.viewing.TryLock() {
+			if !n.viewMu.TryLock() {
 				t.Error("the store is asked with the lock that the next view needs")
 				return false, nil
 			}
-			n.viewing.Unlock()
+			n.viewMu.Unlock()
 			return false, nil
 		})
 		n.setProps(http.StatusNoContent, "b", `{"n_val":1}`)

@@ -10,48 +10,50 @@ import (
 )
 
 const (
-	ledgerFile = "reaped.json"     // the reap numbers
-	censusFile = "tombstones.json" // their counts at the last orderly stop
+	reapEpochsFile = "reaped.json"     // the reap epochs
+	reapCountsFile = "tombstones.json" // the tombstone counts at the last clean shutdown
 )
 
-// openLedger makes the parts of reaping that the store tells of commits and damage, from its first moment on.
-func (n *Node) openLedger() error {
-	data, err := n.dir.LoadIfIntact(ledgerFile)
+// openReapState loads the reap epochs and creates the tombstone counts. It must run before the
+// store opens, because the store reports commits and corruption from the start.
+func (n *Node) openReapState() error {
+	data, err := n.dir.LoadIfIntact(reapEpochsFile)
 	if err != nil {
 		return fmt.Errorf("read the tombstone reaping history: %w", err)
 	}
-	n.repair.ledger = reap.NewLedger(data, func(data []byte) error { return n.dir.Save(ledgerFile, data) })
-	n.repair.census = reap.NewCensus(n.reapRules)
+	n.repair.reapEpochs = reap.NewLedger(data, func(data []byte) error { return n.dir.Save(reapEpochsFile, data) })
+	n.repair.reapCounts = reap.NewCensus(n.reapRules)
 	return nil
 }
 
 // reapRules returns the properties of a key's bucket that decide when its records are reaped.
 func (n *Node) reapRules(name string) (b reap.Bucket) {
 	if key, err := ring.ParseName(name); err == nil {
-		of := n.props.Set().Bucket(key.Type, key.Bucket)
-		if b.LastWins = of.Lossy(); of.TTLEver {
-			b.Bound = of.TTL
+		bucket := n.props.Set().Bucket(key.Type, key.Bucket)
+		if b.LastWins = bucket.Lossy(); bucket.TTLEver {
+			b.Bound = bucket.TTL
 		}
 	}
 	return b
 }
 
-// loadCensus reads the counts of the last orderly stop. Without them all partitions are read once.
-func (n *Node) loadCensus() error {
-	data, err := n.dir.LoadIfIntact(censusFile)
+// loadReapCounts loads the tombstone counts of the last clean shutdown. If they are missing or
+// stale, it schedules a rebuild of the Merkle trees, whose scan recounts the tombstones.
+func (n *Node) loadReapCounts() error {
+	data, err := n.dir.LoadIfIntact(reapCountsFile)
 	if err != nil {
 		return fmt.Errorf("read the tombstone counts: %w", err)
 	}
-	if !n.repair.census.Load(data, n.store.FormerRun()) {
-		n.repair.keeper.Rebuild()
+	if !n.repair.reapCounts.Load(data, n.store.FormerRun()) {
+		n.repair.antiEntropy.Rebuild()
 	}
 	return nil
 }
 
-func (n *Node) saveCensus() error {
-	data, err := n.repair.census.Save(n.run)
+func (n *Node) saveReapCounts() error {
+	data, err := n.repair.reapCounts.Save(n.incarnation)
 	if err == nil {
-		err = n.dir.Save(censusFile, data)
+		err = n.dir.Save(reapCountsFile, data)
 	}
 	if err != nil {
 		return fmt.Errorf("save the tombstone counts: %w", err)
@@ -62,42 +64,51 @@ func (n *Node) saveCensus() error {
 func (n *Node) newReaper() *reap.Reaper {
 	r := &n.repair
 	return reap.New(reap.Config{
-		View: n.cluster, Call: n.peers.Call, Store: n.store, Census: r.census, Ledger: r.ledger, Grace: &r.grace,
-		Copies: misplaced{n}, Wait: r.throttle.Wait, SetAside: recovery.NewQuarantine(n.dir.Path(), n.cluster, n.log).Add,
+		View: n.clusterView, Call: n.peers.Call, Store: n.store, Census: r.reapCounts, Ledger: r.reapEpochs, Grace: &r.grace,
+		Copies: reapRepairState{n}, Wait: r.throttle.Wait, SetAside: recovery.NewQuarantine(n.dir.Path(), n.clusterView, n.log).Add,
 		After: n.cfg.ReapAfter, Now: n.cfg.Storage.Now, Logger: n.log,
 	})
 }
 
-// misplaced implements [reap.Copies].
-type misplaced struct{ n *Node }
+// reapRepairState gives the reaper the node's state of repair, and lets the reaper start a
+// recovery.
+type reapRepairState struct{ n *Node }
 
-func (m misplaced) Elsewhere() (why string, passed uint64) {
-	switch strays, counted := m.n.repair.keeper.Strays(); {
-	case len(strays) > 0:
-		why = "has misplaced records to transfer to their owners"
+// Elsewhere returns why this node may have misplaced records, or "" if it has none, and the current
+// value of repair.drops.
+func (m reapRepairState) Elsewhere() (reason string, drops uint64) {
+	switch partitions, counted := m.n.repair.antiEntropy.Strays(); {
+	case len(partitions) > 0:
+		reason = "has misplaced records to transfer to their owners"
 	case !counted:
-		why = "is still counting its records"
+		reason = "is still counting its records"
 	}
-	return why, m.n.repair.passed.Load()
+	return reason, m.n.repair.drops.Load()
 }
 
-func (m misplaced) Unsure(partition uint16) bool { return m.n.repair.recovery.IsRecovering(partition) }
+func (m reapRepairState) Unsure(partition uint16) bool {
+	return m.n.repair.recovery.IsRecovering(partition)
+}
 
-func (m misplaced) Recover(partition uint16) { m.n.repair.recovery.MarkRecovering(partition) }
+func (m reapRepairState) Recover(partition uint16) { m.n.repair.recovery.MarkRecovering(partition) }
 
-// RolledBack is called only after other members have confirmed the ring. The other ways of finding an old
-// copy cannot exempt a joining member, because the copy may be from the time when the node was joining.
-func (m misplaced) RolledBack() {
-	if isJoining(m.n.rings.Load().now, m.n.dir.Node()) {
-		m.n.repair.recovery.MarkAllRecovering() // an empty store looks old, but a new member has lost nothing
+// RolledBack handles a store that has missed reap rounds. It exempts a joining member, which is
+// safe because the reaper calls it only after other members have confirmed the ring. The other
+// rollback checks cannot make that exception, because an old copy may date from the time when the
+// node was joining.
+func (m reapRepairState) RolledBack() {
+	if isJoining(m.n.ringState.Load().current, m.n.dir.Node()) {
+		m.n.repair.recovery.MarkAllRecovering() // An empty store looks old, but a new member has lost nothing.
 		return
 	}
-	m.n.rolledBack()
+	m.n.onRollback()
 }
 
-func (m misplaced) LoseHints(reapNumber uint64) {
-	m.n.losses.ReportCorruption(fmt.Sprint("hints before round ", reapNumber), dataloss.Scope{Hints: true})
+// LoseHints reports data loss for the hints from before the given reap epoch, which are about to be
+// quarantined.
+func (m reapRepairState) LoseHints(epoch uint64) {
+	m.n.losses.ReportCorruption(fmt.Sprint("hints before round ", epoch), dataloss.Scope{Hints: true})
 }
 
-// Reaping returns what this node knows of its records that end.
+// Reaping returns the status of this node's tombstones and expiring records.
 func (n *Node) Reaping() reap.Status { return n.repair.reaper.Status() }

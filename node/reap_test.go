@@ -93,7 +93,7 @@ func TestTombstonesAreCountedAndReaped(t *testing.T) {
 		p.equal(nodes, keys)
 		for i, lost := range []bool{false, true} {
 			if nodes[i].stop(); lost {
-				must(t, os.Remove(filepath.Join(nodes[i].cfg.DataDir, censusFile)))
+				must(t, os.Remove(filepath.Join(nodes[i].cfg.DataDir, reapCountsFile)))
 			}
 			p.restart(nodes, i)
 			p.await("the counts", func() bool { return together(nodes) && nodes[2].repair.reaper.Survey(t.Context()).Complete })
@@ -345,7 +345,7 @@ func TestNewMemberLearnsTheReapNumbers(t *testing.T) {
 		p.equal(nodes, keys[11:])
 		p.reaped(nodes, "k10")
 		at := nodes[0].keyOf("k0").Partition
-		if got, want := nodes[3].repair.ledger.Number(at), nodes[0].repair.ledger.Number(at); got != want || want == 0 {
+		if got, want := nodes[3].repair.reapEpochs.Number(at), nodes[0].repair.reapEpochs.Number(at); got != want || want == 0 {
 			t.Errorf("it has the number %d, another member %d", got, want)
 		}
 	})
@@ -373,7 +373,7 @@ func TestSiftingEndsWhileCopyingIsPaused(t *testing.T) {
 		nodes[3].receive("k", nodes[1].self.UUID, value)
 		time.Sleep(someRounds) // a delivery waits with the hint
 		nodes[3].repair.recovery.MarkReverted(nil, false)
-		p.await("the sifting", func() bool { return nodes[3].repair.ledger.Outdated() == nil })
+		p.await("the sifting", func() bool { return nodes[3].repair.reapEpochs.Outdated() == nil })
 		nodes[3].repair.throttle.Hold(false, 0)
 		time.Sleep(someRounds)
 		p.reaped(nodes, "k")

@@ -75,7 +75,7 @@ func TestWitnessKeepsTheTombstoneThatItHasShown(t *testing.T) {
 		}
 		synctest.Wait()
 		request.Release()
-		p.await("the proof", func() bool { return nodes[0].repair.ledger.Latest() > 0 })
+		p.await("the proof", func() bool { return nodes[0].repair.reapEpochs.Latest() > 0 })
 		time.Sleep(200 * time.Millisecond)
 		nodes[0].wantRecord("k", "its throttle is busy")
 		nodes[1].uncover(value)
@@ -96,7 +96,7 @@ func TestDamageElsewhereSilencesNoWitness(t *testing.T) {
 		request := nodes[1].repair.grace.Hold()
 		nodes[1].repair.recovery.MarkReverted([]uint16{nodes[1].keyOf("k").Partition ^ 1}, false)
 		nodes[0].uncover(value)
-		p.await("the sifting", func() bool { return nodes[0].repair.ledger.Outdated() == nil })
+		p.await("the sifting", func() bool { return nodes[0].repair.reapEpochs.Outdated() == nil })
 		request.Release()
 		p.awaitWhole(nodes)
 		time.Sleep(time.Second)

@@ -115,14 +115,14 @@ func TestOldCopyWithAnOldNVal(t *testing.T) {
 		p.restart(nodes, 2)
 		p.await("its start", func() bool { return nodes[2].View() != nil })
 		// The reap numbers arrive, and the properties do not yet.
-		all := nodes[0].repair.ledger
-		numbers, err := os.ReadFile(filepath.Join(nodes[0].cfg.DataDir, ledgerFile))
+		all := nodes[0].repair.reapEpochs
+		numbers, err := os.ReadFile(filepath.Join(nodes[0].cfg.DataDir, reapEpochsFile))
 		must(t, err)
 		nodes[2].stop()
-		must(t, os.WriteFile(filepath.Join(nodes[2].cfg.DataDir, ledgerFile), numbers, 0o600))
+		must(t, os.WriteFile(filepath.Join(nodes[2].cfg.DataDir, reapEpochsFile), numbers, 0o600))
 		p.restart(nodes, 2)
 		time.Sleep(someRounds)
-		if nodes[2].repair.ledger.Latest() != all.Latest() || nodes[2].repair.ledger.Outdated() == nil {
+		if nodes[2].repair.reapEpochs.Latest() != all.Latest() || nodes[2].repair.reapEpochs.Outdated() == nil {
 			t.Error("the old copy has finished revalidating without asking any member")
 		}
 		p.net.HealAll()
@@ -200,7 +200,7 @@ var metadataFaults = map[string]func(path, old string) error{
 //test:heavy
 func TestMetadataFileOfASingleNode(t *testing.T) {
 	for file, wantLoss := range map[string]string{
-		ledgerFile: "", membership.RingFile: "", treesFile: "", censusFile: "", antientropy.ScrubFile: "",
+		reapEpochsFile: "", membership.RingFile: "", treesFile: "", reapCountsFile: "", antientropy.ScrubFile: "",
 		props.SnapshotFile: "bucket properties", lossFile: "data-loss reports", datadir.StoreInfoFile: "an empty or replaced store",
 	} {
 		for name, fault := range metadataFaults {
@@ -246,7 +246,7 @@ func TestMetadataFileOfASingleNode(t *testing.T) {
 //
 //test:heavy
 func TestMetadataFileOfAMember(t *testing.T) {
-	for _, file := range []string{ledgerFile, membership.RingFile, props.SnapshotFile, lossFile, datadir.StoreInfoFile} {
+	for _, file := range []string{reapEpochsFile, membership.RingFile, props.SnapshotFile, lossFile, datadir.StoreInfoFile} {
 		for name, fault := range metadataFaults {
 			t.Run(file+" "+name, func(t *testing.T) {
 				inPlace(t, func(t *testing.T, p *place) {

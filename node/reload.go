@@ -9,72 +9,76 @@ import (
 	"cartwheel/internal/base/logdedup"
 )
 
-// pollFiles is how often a node reads its certificates and tokens again. It compares their content: a watch on a file
-// misses the links that Kubernetes swaps.
-const pollFiles = 10 * time.Second
+// filePollInterval is how often a node rereads its certificates and tokens. The node polls their
+// content, because a file watch would miss the symlink swaps with which Kubernetes updates them.
+const filePollInterval = 10 * time.Second
 
-// reloads is what a node keeps between two reloads.
-type reloads struct {
-	mu       sync.Mutex // held during a reload; guards cfg
-	cfg      Config     // the last settings that were taken
-	settings logdedup.LastError
+// reloadState is the state that a node keeps between reloads of its settings.
+type reloadState struct {
+	mu          sync.Mutex // held during a reload; guards cfg
+	cfg         Config     // the last valid settings
+	settingsErr logdedup.LastError
 }
 
-// Reload applies those settings of cfg that can change while the node runs, and reads the files of certificates and tokens
-// again. What is wrong stays as it was. The node logs the error and shows it in its status, so the caller need not.
+// Reload applies the settings of cfg that can change at run time, and rereads the certificates and
+// tokens. If a setting or file is invalid, the node keeps using the previous one. The node logs the
+// error and shows it in its status, so the caller does not have to.
 func (n *Node) Reload(cfg Config) error {
-	n.reloads.mu.Lock()
-	defer n.reloads.mu.Unlock()
-	next, err := n.reloads.cfg.reloaded(cfg.WithDefaults())
+	n.reload.mu.Lock()
+	defer n.reload.mu.Unlock()
+	next, err := n.reload.cfg.withReloaded(cfg.WithDefaults())
 	if err == nil {
-		n.reloads.cfg = next
+		n.reload.cfg = next
 	}
-	n.noteSettings(err)
-	return errors.Join(err, n.apply(n.reloads.cfg))
+	n.recordSettingsError(err)
+	return errors.Join(err, n.applySettings(n.reload.cfg))
 }
 
-// ReloadFailed stands for Reload when the settings could not be read. The node still reads its other files.
+// ReloadFailed is called instead of Reload if the settings could not be read. The node reports
+// cause, and still rereads its certificates and tokens.
 func (n *Node) ReloadFailed(cause error) {
-	n.noteSettings(cause)
+	n.recordSettingsError(cause)
 	n.reloadFiles()
 }
 
-func (n *Node) noteSettings(err error) {
-	if n.reloads.settings.Record(err) {
+func (n *Node) recordSettingsError(err error) {
+	if n.reload.settingsErr.Record(err) {
 		n.log.Error("rejected the new settings; the node keeps using the previous ones", "err", err)
 	}
 }
 
-// reloaded returns c with those settings of given that can change while a node runs.
-func (c Config) reloaded(given Config) (Config, error) {
-	if given.Certs != c.Certs || given.PeerNames != c.PeerNames || given.AuditLog != c.AuditLog {
+// withReloaded returns c with the settings of next that can change at run time. It returns an error
+// if the result is invalid, or if next changes a security setting that requires a restart.
+func (c Config) withReloaded(next Config) (Config, error) {
+	if next.Certs != c.Certs || next.PeerNames != c.PeerNames || next.AuditLog != c.AuditLog {
 		return c, errors.New("changing audit-log, certs or peer-names requires a restart")
 	}
-	if given.HTTPCert != c.HTTPCert || given.HTTPKey != c.HTTPKey {
+	if next.HTTPCert != c.HTTPCert || next.HTTPKey != c.HTTPKey {
 		return c, errors.New("changing http-cert or http-key requires a restart")
 	}
-	c.TLS, c.Insecure = given.TLS, given.Insecure
-	c = c.withAccessOf(given)
-	return c, c.Validate() // with the addresses that the node really listens on
+	c.TLS, c.Insecure = next.TLS, next.Insecure
+	c = c.withReloadedAuth(next)
+	return c, c.Validate() // This validates against the addresses that the node actually listens on.
 }
 
-// apply brings the parts in line with cfg and with their files. Each part logs its own error, once.
-func (n *Node) apply(cfg Config) error {
+// applySettings applies the TLS and authentication settings of cfg, and rereads their files. Each
+// component logs its own error once.
+func (n *Node) applySettings(cfg Config) error {
 	return errors.Join(
 		n.tls.Reload(cfg.TLS),
-		n.reloadAccess(cfg),
+		n.reloadAuth(cfg),
 	)
 }
 
 func (n *Node) reloadFiles() {
-	n.reloads.mu.Lock()
-	defer n.reloads.mu.Unlock()
-	_ = n.apply(n.reloads.cfg) // logged by the parts
+	n.reload.mu.Lock()
+	defer n.reload.mu.Unlock()
+	_ = n.applySettings(n.reload.cfg) // The components log their errors.
 }
 
-// poll reloads the files until ctx ends.
-func (n *Node) poll(ctx context.Context) {
-	tick := time.NewTicker(pollFiles)
+// pollFiles rereads the certificates and tokens every filePollInterval until ctx is canceled.
+func (n *Node) pollFiles(ctx context.Context) {
+	tick := time.NewTicker(filePollInterval)
 	defer tick.Stop()
 	for {
 		select {

@@ -16,38 +16,43 @@ import (
 	"cartwheel/internal/repair/transfer"
 )
 
-// repair has the parts that bring copies to where they belong. No request waits for them. They know each other only
-// through the interfaces that they declare.
+// repair holds the background components that keep the replicas in sync. No request waits for them.
+// They use each other only through the interfaces that they declare.
 type repair struct {
 	throttle     *throttle.Throttle
 	sender       *transfer.Sender
 	receiver     *transfer.Receiver
-	keeper       *antientropy.Keeper
+	antiEntropy  *antientropy.Keeper
 	scrubber     *antientropy.ScrubService
 	handoff      *hintedhandoff.Handoff
-	strays       *cleanup.Handover
+	cleanup      *cleanup.Handover
 	cleanupPeers *cleanup.PeerService
 	recovery     *recovery.Guard
 
-	reaper *reap.Reaper
-	census *reap.Census
-	ledger *reap.Ledger
-	grace  cluster.Grace // of all that keeps objects in memory
-	passed atomic.Uint64 // hints and strays whose deletion was begun
+	reaper     *reap.Reaper
+	reapCounts *reap.Census
+	reapEpochs *reap.Ledger
+	// grace tracks all operations that hold objects in memory, so that reaping and revalidation can
+	// wait for them.
+	grace cluster.Grace
+	// drops counts the deletions of hints and misplaced records that have started. The reaper
+	// compares it over time to detect records that moved between nodes.
+	drops atomic.Uint64
 }
 
-// Repair returns what this node knows of copies that are not where they belong.
+// Repair returns the status of this node's anti-entropy, hinted handoff, recovery and misplaced
+// records.
 func (n *Node) Repair() httpapi.Repair {
-	st := n.repair.keeper.Status()
+	st := n.repair.antiEntropy.Status()
 	r := httpapi.Repair{
 		Rebuilding: st.Rebuilding, Exchanges: len(st.Active),
 		Rate: n.repair.throttle.Rate(), Yielding: n.repair.throttle.Yielding(),
 	}
 	r.Unsure = n.unavailablePartitions()
-	mended := n.repair.keeper.Stats()
-	r.Mended = int64(mended.RepairedHere+mended.RepairedThere) + int64(n.repair.handoff.Stats().Delivered)
-	stray := n.repair.strays.Status()
-	r.Strays = httpapi.Strays{Records: stray.Records, Waiting: stray.Waiting}
+	stats := n.repair.antiEntropy.Stats()
+	r.Mended = int64(stats.RepairedHere+stats.RepairedThere) + int64(n.repair.handoff.Stats().Delivered)
+	misplaced := n.repair.cleanup.Status()
+	r.Strays = httpapi.Strays{Records: misplaced.Records, Waiting: misplaced.Waiting}
 	for _, h := range n.repair.handoff.Status() {
 		r.Hints = append(r.Hints, httpapi.Hints{Owner: h.Owner, Count: h.Hints, Bytes: h.Bytes, Error: h.LastError})
 	}
@@ -64,21 +69,21 @@ func (n *Node) unavailablePartitions() []uint16 {
 	return n.repair.recovery.UnavailablePartitions(v.Ring.Partitions())
 }
 
-// Whole reports whether this node knows of nothing that is left to repair:
+// Whole reports whether this node is in sync, which means that it knows of nothing left to repair:
 //
-//   - it keeps no hints, and no records that others own;
-//   - none of its partitions is unsure, dirty or being counted;
-//   - each partition was compared with each other owner since a member last came or went. Until then a write may be
-//     missing somewhere without a hint.
+//   - It stores no hints and no misplaced records.
+//   - None of its partitions is recovering, needs repair, or is rebuilding its Merkle tree.
+//   - Anti-entropy has verified each partition with each other owner since a member last went down
+//     or came back. Until then, a replica may lack a write for which there is no hint.
 //
-// In addition, all members must have been in sync since one of them last lost data.
-func (n *Node) Whole() bool { return n.inSync() && len(n.losses.Open()) == 0 }
+// In addition, all members must have been in sync at some time since one of them last lost data.
+func (n *Node) Whole() bool { return n.isLocallyInSync() && len(n.losses.Open()) == 0 }
 
-// inSync is Whole for this node alone.
-func (n *Node) inSync() bool {
+// isLocallyInSync is like Whole, but ignores open data-loss incidents.
+func (n *Node) isLocallyInSync() bool {
 	r := n.Repair()
-	if _, counted := n.repair.keeper.Strays(); !counted {
+	if _, counted := n.repair.antiEntropy.Strays(); !counted {
 		return false
 	}
-	return len(r.Hints)+len(r.Dirty)+len(r.Unsure)+r.Rebuilding+uncompared(r) == 0 && r.Strays.Records == 0
+	return len(r.Hints)+len(r.Dirty)+len(r.Unsure)+r.Rebuilding+countUnverified(r) == 0 && r.Strays.Records == 0
 }

@@ -17,7 +17,7 @@ import (
 func (m *machine) copy(key string) vclock.Object {
 	m.p.t.Helper()
 	name := ring.Key{Type: ring.DefaultType, Bucket: "b", Key: key}.Name()
-	o, err := m.copies.Get(m.View().Ring.Partition(name), name)
+	o, err := m.replicaStore.Get(m.View().Ring.Partition(name), name)
 	if err != nil {
 		m.p.t.Fatalf("%s: its copy of %s: %v", m.cfg.Name, key, err)
 	}
@@ -207,10 +207,10 @@ func TestTreesAreKept(t *testing.T) {
 		p.restart(nodes, 1)
 		p.await("it to be back", func() bool { return together(nodes) })
 		p.equal(nodes, keys)
-		if n := nodes[1].repair.keeper.Stats().Rebuilds; n != 0 {
+		if n := nodes[1].repair.antiEntropy.Stats().Rebuilds; n != 0 {
 			t.Errorf("%d partitions were scanned after an orderly stop", n)
 		}
-		if n := nodes[0].repair.keeper.Stats().Drift + nodes[1].repair.keeper.Stats().Drift; n != 0 {
+		if n := nodes[0].repair.antiEntropy.Stats().Drift + nodes[1].repair.antiEntropy.Stats().Drift; n != 0 {
 			t.Errorf("%d trees drifted", n)
 		}
 	})

@@ -14,81 +14,84 @@ import (
 	"cartwheel/ring"
 )
 
-// rings is the ring that this node serves by, and the one before.
-type rings struct {
-	now, before *ring.Ring // before is nil if the node never had the version before
-	encoded     []byte     // the document of now
-	digest      uint64     // of encoded
-	since       time.Time  // when the node got it
+// ringState is the installed ring and its predecessor. It is immutable.
+type ringState struct {
+	current, previous *ring.Ring // previous is nil if the node never had the preceding version
+	encoded           []byte     // the encoded document of current
+	digest            uint64     // identifies the document in gossip
+	installedAt       time.Time
 }
 
-// serveBy makes doc, which is on the disk, the ring that this node serves by. An older one changes nothing.
-func (n *Node) serveBy(doc ring.Document) error {
+// installRing makes doc the ring that this node uses for requests. doc must already be saved on
+// disk. A document that is not newer than the installed ring does not replace it.
+func (n *Node) installRing(doc ring.Document) error {
 	r, err := ring.New(doc)
 	if err != nil {
 		return fmt.Errorf("invalid ring document: %w", err)
 	}
-	next := &rings{now: r, since: time.Now(), digest: ring.Hash(doc.Cluster, doc.Hash())}
+	next := &ringState{current: r, installedAt: time.Now(), digest: ring.Hash(doc.Cluster, doc.Hash())}
 	if next.encoded, err = doc.Encode(); err != nil {
 		return err
 	}
-	n.viewing.Lock()
-	old := n.rings.Load()
-	if old != nil && r.Version() == old.now.Version()+1 {
-		next.before = old.now
+	n.viewMu.Lock()
+	old := n.ringState.Load()
+	if old != nil && r.Version() == old.current.Version()+1 {
+		next.previous = old.current
 	}
-	if old == nil || r.Version() > old.now.Version() {
-		n.rings.Store(next)
-		n.transport.SetCluster(doc.Part()) // another one if this node goes on with some members alone
+	if old == nil || r.Version() > old.current.Version() {
+		n.ringState.Store(next)
+		n.transport.SetCluster(doc.Part()) // The label changes if this node continues without some members.
 	}
-	n.viewing.Unlock()
-	// Without gossip the node is just joining, and makes its first view soon.
+	n.viewMu.Unlock()
+	// Without gossip the node is still joining, and joinCluster builds the first view.
 	if g := n.gossip.Load(); g != nil {
 		n.losses.SetRing(r)
-		n.renewView()
+		n.updateView()
 		g.Publish()
 	}
 	return nil
 }
 
-// living returns the members that were not given up.
-func living(members []ring.Member) []ring.Member {
+// withoutForceRemoved returns a copy of members without those that were force-removed.
+func withoutForceRemoved(members []ring.Member) []ring.Member {
 	return slices.DeleteFunc(slices.Clone(members), func(m ring.Member) bool { return m.Dead })
 }
 
-// ringDocument is the ring as gossip spreads it.
+// ringDocument adapts the installed ring to gossip.Document.
 type ringDocument struct{ n *Node }
 
-func (d ringDocument) Digest() uint64          { return d.n.rings.Load().digest }
-func (d ringDocument) Encode() ([]byte, error) { return d.n.rings.Load().encoded, nil }
+func (d ringDocument) Digest() uint64          { return d.n.ringState.Load().digest }
+func (d ringDocument) Encode() ([]byte, error) { return d.n.ringState.Load().encoded, nil }
 
-// Merge takes the ring of another member if it is newer.
+// Merge adopts the ring of another member if it is newer.
 func (d ringDocument) Merge(data []byte) error {
 	doc, err := ring.DecodeDocument(data)
 	if err != nil {
 		return err
 	}
-	if now := d.n.rings.Load().now; doc.Cluster == now.Cluster() && doc.Version < now.Version() {
+	if current := d.n.ringState.Load().current; doc.Cluster == current.Cluster() && doc.Version < current.Version() {
 		return nil
 	}
-	return d.n.changer.Load().Take(doc)
+	return d.n.reconfigurer.Load().Take(doc)
 }
 
-// catchUpWithin is how long a request of a newer ring waits for that ring.
-const catchUpWithin = 2 * time.Second
+// ringFetchTimeout is how long a peer's request that uses a newer ring waits for this node to fetch
+// that ring.
+const ringFetchTimeout = 2 * time.Second
 
-// catchUp returns when this node serves by the ring of that version, which it fetches from the member that has it.
-func (n *Node) catchUp(from transport.Peer, version uint64) error {
-	ctx, cancel := context.WithTimeout(context.Background(), catchUpWithin)
+// fetchRing blocks until this node has installed at least the given ring version. If necessary, it
+// fetches the ring from the peer whose request uses that version.
+func (n *Node) fetchRing(from transport.Peer, version uint64) error {
+	ctx, cancel := context.WithTimeout(context.Background(), ringFetchTimeout)
 	defer cancel()
-	// One at a time: the requests that come meanwhile find that the ring is here.
+	// Run one fetch at a time. Requests that arrive in the meantime then find the ring installed.
 	select {
-	case n.catching <- struct{}{}:
+	case n.ringFetchSem <- struct{}{}:
 	case <-ctx.Done():
 		return fmt.Errorf("could not fetch ring version %d, which the request uses: %w", version, ctx.Err())
 	}
-	defer func() { <-n.catching }()
-	chain := n.former.Chain()
+	defer func() { <-n.ringFetchSem }()
+	chain := n.bootstrapper.Chain()
 	if chain.Document().Version < version {
 		data, err := n.peers.CallNodeAt(ctx, from.Node, from.Addr, cluster.KindDocument, []byte("ring"))
 		if err != nil {
@@ -98,28 +101,29 @@ func (n *Node) catchUp(from transport.Peer, version uint64) error {
 			return err
 		}
 	}
-	// Another goroutine may have taken the ring, and not have come to serve by it yet.
+	// Another goroutine may have saved the ring but not installed it yet.
 	if n.view.Load().Ring.Version() < version {
-		return n.serveBy(*chain.Document())
+		return n.installRing(*chain.Document())
 	}
 	return nil
 }
 
-// newChanger returns what decides with the other members which ring comes next.
-func (n *Node) newChanger() (*membership.Changer, error) {
+// newReconfigurer creates the component that agrees with the other members on the next ring.
+func (n *Node) newReconfigurer() (*membership.Changer, error) {
 	return membership.NewChanger(membership.ChangerConfig{
-		Self: n.self.UUID, Chain: n.former.Chain(), Store: n.dir, Call: n.peers.Call, Alive: n.isAlive, State: n.progress.Report, Logger: n.log,
+		Self: n.self.UUID, Chain: n.bootstrapper.Chain(), Store: n.dir, Call: n.peers.Call, Alive: n.isAlive, State: n.rebalanceProgress.Report, Logger: n.log,
 		RemovalRisk: n.removalRisk, CallAddr: n.peers.CallAddr,
 		Paced: func(p membership.Pace) { n.repair.throttle.Hold(p.Paused, p.Rate) },
 		Taken: func(doc ring.Document) {
-			if err := n.serveBy(doc); err != nil {
+			if err := n.installRing(doc); err != nil {
 				n.log.Error("could not apply a new ring version", "err", err)
 			}
 		},
 	})
 }
 
-// isAlive reports whether gossip sees a member.
+// isAlive reports whether the member with the given UUID is this node, or is up according to
+// gossip.
 func (n *Node) isAlive(uuid string) bool {
 	v := n.view.Load()
 	if v == nil {
@@ -129,20 +133,21 @@ func (n *Node) isAlive(uuid string) bool {
 	return member && (i == v.Self || v.Alive[i])
 }
 
-// errLeft ends a node that has left the cluster in order.
-var errLeft = errors.New("the node has left the cluster")
+// errLeftCluster stops the workers of a node that has left the cluster gracefully. Run does not
+// return it.
+var errLeftCluster = errors.New("the node has left the cluster")
 
 // newProgressReporter returns the source of this node's progress reports during a membership change.
 func (n *Node) newProgressReporter() *rebalance.Reporter {
 	return rebalance.NewReporter(rebalance.Config{
-		View: n.cluster, Store: n.store, AntiEntropy: n.repair.keeper, OpenIncidents: n.losses.OpenDigest,
+		View: n.clusterView, Store: n.store, AntiEntropy: n.repair.antiEntropy, OpenIncidents: n.losses.OpenDigest,
 		Drained: func(version uint64) bool {
-			return n.coord.Drained(version) && n.repair.sender.Drained(version) && n.endpoints.Drained(version)
+			return n.coordinator.Drained(version) && n.repair.sender.Drained(version) && n.endpoints.Drained(version)
 		},
 		Retire: func() bool {
 			drained := n.drainer.Retire(time.Now())
 			if drained {
-				n.coord.Close() // This rejects new requests, and finishes those in flight.
+				n.coordinator.Close() // This rejects new requests, and finishes those in flight.
 			}
 			return drained
 		},

@@ -18,7 +18,7 @@ func TestAllNextOwnersAreLost(t *testing.T) {
 		inPlace(t, func(t *testing.T, p *place) {
 			nodes := p.cluster(3)
 			nodes[0].put("k", "v")
-			c := nodes[0].changer.Load()
+			c := nodes[0].reconfigurer.Load()
 			if err := c.Change(t.Context(), ring.Change{Leave: []string{nodes[0].self.UUID, nodes[1].self.UUID}}); err != nil {
 				t.Fatal(err)
 			}
@@ -48,7 +48,7 @@ func TestOlderRingComesLast(t *testing.T) {
 		old := nodes[0].View().Ring.Document()
 		alone := old
 		alone.Version, alone.Parent, alone.Label = 2, old.Hash(), "alone"
-		if err := errors.Join(nodes[0].changer.Load().Take(alone), nodes[1].changer.Load().Take(alone), nodes[0].serveBy(old)); err != nil {
+		if err := errors.Join(nodes[0].reconfigurer.Load().Take(alone), nodes[1].reconfigurer.Load().Take(alone), nodes[0].installRing(old)); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
@@ -64,7 +64,7 @@ func TestEndOfAMemberThatLeft(t *testing.T) {
 			nodes[0].stop() // the test makes the rings
 			m := nodes[1]
 			take := func(doc ring.Document, err error) ring.Document {
-				if err := errors.Join(err, m.changer.Load().Take(doc)); err != nil {
+				if err := errors.Join(err, m.reconfigurer.Load().Take(doc)); err != nil {
 					t.Fatal(err)
 				}
 				return doc
@@ -79,7 +79,7 @@ func TestEndOfAMemberThatLeft(t *testing.T) {
 				want = membership.ErrRemoved
 				take(doc.GiveUp(m.self.UUID))
 			} else {
-				p.await("it to be clean", func() bool { return m.progress.Report(doc.Version, true).Clean })
+				p.await("it to be clean", func() bool { return m.rebalanceProgress.Report(doc.Version, true).Clean })
 				missed, _ := doc.Advance()
 				take(missed.Begin(ring.Change{}))
 			}

@@ -79,7 +79,7 @@ func TestRollbackIsAssessedByTheCurrentRing(t *testing.T) {
 		putBack()
 		p.startCutOff(nodes, 0)
 		// After a handshake, gossip fetches the documents in any order.
-		nodes[0].heard(transport.Peer{Node: nodes[1].self.UUID, Addr: nodes[1].self.Peer}, nodes[1].position())
+		nodes[0].onHandshake(transport.Peer{Node: nodes[1].self.UUID, Addr: nodes[1].self.Peer}, nodes[1].handshakePosition())
 		document, err := nodes[1].losses.Encode()
 		must(t, err)
 		must(t, nodes[0].losses.Merge(document))
@@ -94,7 +94,7 @@ func TestOldCopyIgnoresIncidentsThatAreRepaired(t *testing.T) {
 	inPlace(t, func(t *testing.T, p *place) {
 		nodes := p.cluster(3)
 		nodes[1].stop() // keeps the incident open
-		nodes[0].recoverAll(dataloss.Corruption, "a table")
+		nodes[0].recoverAllPartitions(dataloss.Corruption, "a table")
 		p.await("the incident", func() bool { return len(nodes[2].losses.Open()) > 0 })
 		putBack := nodes[2].copyRunning()
 		nodes[2].stop()

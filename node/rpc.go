@@ -12,20 +12,20 @@ import (
 // openRPC creates the server and the client for requests between nodes. openPorts gives the client
 // its transport.
 func (n *Node) openRPC() error {
-	n.endpoints = rpc.NewServer(rpc.ServerConfig{View: n.cluster, FetchRing: n.catchUp, Guard: n.repair.recovery, Grace: &n.repair.grace})
+	n.endpoints = rpc.NewServer(rpc.ServerConfig{View: n.clusterView, FetchRing: n.fetchRing, Guard: n.repair.recovery, Grace: &n.repair.grace})
 	n.peers = rpc.Client{Self: n.dir.Node(), Local: n.endpoints, Resolve: n.peerAddress, RingVersion: n.ringVersion}
 	return nil
 }
 
-// registerEndpoints registers the core endpoints whose handlers need further parts of the node. All
-// other components register their endpoints through installFeatures.
+// registerEndpoints registers the core endpoints, whose handlers need several components. All other
+// components register their endpoints through installFeatures.
 func (n *Node) registerEndpoints() error {
 	s, r := n.endpoints, &n.repair
-	membership.RegisterChanger(s, n.changer.Load)
+	membership.RegisterChanger(s, n.reconfigurer.Load)
 	gossip.Register(s, n.gossip.Load, n.documentBeforeGossip)
-	n.server.Register(s, n.tracer, &r.grace, r.throttle.Foreground)
+	n.replicaServer.Register(s, n.tracer, &r.grace, r.throttle.Foreground)
 	r.receiver.Register(s, cluster.KindItems)
-	n.backups.unpaced.Register(s, cluster.KindBackupItems)
+	n.backups.unthrottledReceiver.Register(s, cluster.KindBackupItems)
 	return nil
 }
 
@@ -45,8 +45,8 @@ func (n *Node) peerAddress(member string) (string, error) {
 
 // ringVersion returns the version of this node's ring, or 0 if it has none yet.
 func (n *Node) ringVersion() uint64 {
-	if r := n.rings.Load(); r != nil {
-		return r.now.Version()
+	if r := n.ringState.Load(); r != nil {
+		return r.current.Version()
 	}
 	return 0
 }

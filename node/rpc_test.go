@@ -82,8 +82,8 @@ func TestStaleStorePassesOnNoObjects(t *testing.T) {
 		nodes := p.cluster(3, func(c *Config) { c.Partitions = 1 })
 		nodes[0].put("k", "v")
 		for _, m := range nodes {
-			m.repair.ledger.Promised(1)
-			m.repair.ledger.Hear(1)
+			m.repair.reapEpochs.Promised(1)
+			m.repair.reapEpochs.Hear(1)
 		}
 		makeStale := func(m *machine) (release func()) {
 			hold := m.repair.grace.Hold() // keeps revalidation from finishing

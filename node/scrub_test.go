@@ -167,7 +167,7 @@ func TestScrubReadsHints(t *testing.T) {
 		nodes[0].flipInTable("value of a hint")
 		nodes[0].scrubs("POST")
 		p.await("the scrub", func() bool { return !nodes[0].scrubs("GET")[0].Round.Forced })
-		if all := nodes[0].scrubs("GET"); all[0].Last.DamagedRecords != 1 || all[2].Error == "" || len(nodes[0].repair.keeper.Status().Dirty) == 0 {
+		if all := nodes[0].scrubs("GET"); all[0].Last.DamagedRecords != 1 || all[2].Error == "" || len(nodes[0].repair.antiEntropy.Status().Dirty) == 0 {
 			t.Errorf("%+v, %+v", all, nodes[0].Repair())
 		}
 	})

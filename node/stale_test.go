@@ -21,7 +21,7 @@ func TestUncoveredHintStaysOutOfOwnRecords(t *testing.T) {
 		nodes[0].receive("k", nodes[3].self.UUID, value)
 		time.Sleep(someRounds)
 		hold.Release()
-		p.await("the sifting", func() bool { return nodes[0].repair.ledger.Outdated() == nil })
+		p.await("the sifting", func() bool { return nodes[0].repair.reapEpochs.Outdated() == nil })
 		time.Sleep(time.Minute) // for the exchange that ends the doubt
 		nodes[1].want(http.StatusNotFound, "GET", "/buckets/b/keys/k?r=all", "")
 	})

@@ -18,21 +18,21 @@ const treesFile = "trees"
 // openRecovery creates the guard that decides whether local data may be served.
 func (n *Node) openRecovery() (err error) {
 	r := &n.repair
-	r.recovery, err = recovery.NewGuard(recovery.Config{Files: n.inventory, Epochs: r.ledger, Grace: &r.grace, Logger: n.log})
+	r.recovery, err = recovery.NewGuard(recovery.Config{Files: n.inventory, Epochs: r.reapEpochs, Grace: &r.grace, Logger: n.log})
 	return err
 }
 
-// openObjects opens the store, and starts the recovery of all partitions if the store may lack
-// acknowledged writes. It refuses the store of another node. It also refuses a store that has become
-// empty if no other member has replicas, because the disk may just not be mounted.
-func (n *Node) openObjects(cfg storage.Config) (err error) {
-	before := n.inventory.Previous()
-	cfg.Owner, cfg.MustExist = n.dir.Node(), before != nil
-	cfg.BeforeRun = func(former uint64) error { return n.inventory.RecordSuccessor(former, cfg.Run) }
+// openAndCheckStore opens the store, and starts the recovery of all partitions if the store may
+// lack acknowledged writes. It refuses the store of another node. It also refuses a store that has
+// become empty if no other member has replicas, because the disk may just not be mounted.
+func (n *Node) openAndCheckStore(cfg storage.Config) (err error) {
+	previous := n.inventory.Previous()
+	cfg.Owner, cfg.MustExist = n.dir.Node(), previous != nil
+	cfg.BeforeRun = func(lastRun uint64) error { return n.inventory.RecordSuccessor(lastRun, cfg.Run) }
 	n.store, err = storage.Open(cfg)
 	emptied := errors.Is(err, storage.ErrEmptied)
 	if emptied {
-		if !n.cfg.AcceptEmptyStore && !n.hasPeers() {
+		if !n.cfg.AcceptEmptyStore && !n.hasOtherReplicas() {
 			return fmt.Errorf("%w; mount or restore the store, or if it is lost, start with "+
 				"--accept-empty-store (no other member has a replica of this data)", err)
 		}
@@ -47,16 +47,16 @@ func (n *Node) openObjects(cfg storage.Config) (err error) {
 		return err
 	}
 	cause, err := n.repair.recovery.CheckStartup(recovery.Startup{
-		Expected: before, LastRun: n.store.FormerRun(), CleanShutdown: clean, Emptied: emptied,
+		Expected: previous, LastRun: n.store.FormerRun(), CleanShutdown: clean, Emptied: emptied,
 		StateFileLost: n.inventory.WasLost(recovery.StateFile),
 	})
 	if err != nil {
 		return err
 	}
 	if cause != "" {
-		n.losses.ReportStore(cause, n.storeIncident())
+		n.losses.ReportStore(cause, n.storeIncidentName())
 	}
-	if err := n.repair.ledger.Opened(n.store.ReapNumber()); err != nil {
+	if err := n.repair.reapEpochs.Opened(n.store.ReapNumber()); err != nil {
 		return fmt.Errorf("save the tombstone reaping history: %w", err)
 	}
 	n.losses.Started()
@@ -64,8 +64,9 @@ func (n *Node) openObjects(cfg storage.Config) (err error) {
 	return n.inventory.RecordStart(cfg.Run, cfg.Durability.String())
 }
 
-// hasPeers reports whether other members of the last known ring have copies of this node's objects.
-func (n *Node) hasPeers() bool {
+// hasOtherReplicas reports whether, according to the saved ring, other members have replicas of
+// this node's objects.
+func (n *Node) hasOtherReplicas() bool {
 	data, err := n.dir.Load(membership.RingFile)
 	if err != nil {
 		return false
@@ -74,30 +75,31 @@ func (n *Node) hasPeers() bool {
 	return err == nil && len(doc.Members) > 1 && doc.N > 1
 }
 
-// loadTrees reads the trees of the last orderly stop. clean says that there are some, and that no later run has used the
-// store.
+// loadTrees loads the Merkle trees of the last clean shutdown. clean reports whether the trees
+// exist and no later process has used the store.
 func (n *Node) loadTrees() (clean bool, err error) {
 	data, err := n.dir.Load(treesFile)
 	switch {
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, datadir.ErrDamaged): // they are made anew
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, datadir.ErrDamaged): // Anti-entropy rebuilds the trees.
 		return false, nil
 	case err != nil:
 		return false, fmt.Errorf("read the saved Merkle trees: %w", err)
 	}
-	return n.repair.keeper.Load(data, n.store.FormerRun()), nil
+	return n.repair.antiEntropy.Load(data, n.store.FormerRun()), nil
 }
 
-// closeStore closes the store, and saves the trees for the next start. It saves none if the store has failed: the last
-// commit may be lost, and the trees would have it.
+// closeStore closes the store, and saves the Merkle trees and tombstone counts for the next start.
+// It saves nothing if the store has failed, because the trees could include a last commit that the
+// store has lost.
 func (n *Node) closeStore() error {
-	if err := n.store.Close(); err != nil || n.store.Failed() != nil || n.repair.keeper == nil {
+	if err := n.store.Close(); err != nil || n.store.Failed() != nil || n.repair.antiEntropy == nil {
 		return err
 	}
-	if err := n.dir.Save(treesFile, n.repair.keeper.Save()); err != nil {
+	if err := n.dir.Save(treesFile, n.repair.antiEntropy.Save()); err != nil {
 		return fmt.Errorf("save the Merkle trees: %w", err)
 	}
 	if n.repair.reaper == nil {
-		return nil // the start has failed before the counts were read
+		return nil // New failed before the counts were loaded.
 	}
-	return n.saveCensus()
+	return n.saveReapCounts()
 }

@@ -9,86 +9,94 @@ import (
 	"cartwheel/ring"
 )
 
-// cluster returns the present view of the cluster, nil before the ring is known.
-func (n *Node) cluster() *cluster.View {
+// clusterView returns the current view of the cluster, or nil before the node has joined.
+func (n *Node) clusterView() *cluster.View {
 	if v := n.view.Load(); v != nil {
 		return &v.View
 	}
 	return nil
 }
 
-// membersChanged makes a new view. The gossip's one goroutine calls it.
-func (n *Node) membersChanged() {
+// onMembersChanged updates the view after gossip has reported a change of a member. Calls never
+// overlap, because gossip makes them from one goroutine.
+func (n *Node) onMembersChanged() {
 	peers := n.gossip.Load().Peers()
 	n.monitor.CheckSettings(peers)
 	for _, p := range peers {
 		if p.Alive {
-			// Gossip may hear of its return before the pause between two attempts is over.
+			// Reconnect now. Gossip may learn that the peer is back before the transport's backoff
+			// has elapsed.
 			n.transport.Wake(p.Peer)
 		}
 	}
-	n.renewView()
+	n.updateView()
 }
 
-// propsChanged makes a new view if there is one.
-func (n *Node) propsChanged() {
-	// The lock waits for a first view in the making, which may have the properties as they were before.
-	n.viewing.Lock()
+// onPropsChanged updates the view after a change of the bucket properties. It does nothing before
+// the first view exists.
+func (n *Node) onPropsChanged() {
+	// Take the lock to wait for a first view that is being built, because that view may have the
+	// old properties.
+	n.viewMu.Lock()
 	v := n.view.Load()
-	n.viewing.Unlock()
+	n.viewMu.Unlock()
 	if v != nil {
-		n.renewView()
+		n.updateView()
 	}
 }
 
-// renewView makes the present view of what the ring, gossip and the bucket properties say now, and tells the parts of the
-// repair.
-func (n *Node) renewView() {
-	// These may change at once. The later view must have all of it.
-	n.viewing.Lock()
-	before, set := n.viewed, n.props.Set()
-	rings, g := n.rings.Load(), n.gossip.Load()
-	if v := n.view.Load(); v == nil || v.Ring != rings.now {
-		g.SetRoster(living(rings.now.Members()))
+// updateView builds a new view from the current ring, gossip state and bucket properties. It then
+// wakes anti-entropy and hinted handoff, and rebuilds the Merkle trees if an n_val change has
+// invalidated them.
+func (n *Node) updateView() {
+	// The inputs can change concurrently. Reading them under the lock ensures that the last view
+	// includes all changes.
+	n.viewMu.Lock()
+	oldProps, set := n.viewProps, n.props.Set()
+	installed, g := n.ringState.Load(), n.gossip.Load()
+	if v := n.view.Load(); v == nil || v.Ring != installed.current {
+		g.SetRoster(withoutForceRemoved(installed.current.Members()))
 	}
-	// Requests under way keep the view that they began with.
-	n.view.Store(n.makeView(rings, g.Peers(), set))
-	n.viewed = set
-	n.viewing.Unlock()
-	// Without the lock: this looks into the store, and no slow disk may keep back the next view, which says who is away.
-	if before != nil && n.countedOtherwise(before, set) {
-		n.repair.keeper.Rebuild()
+	// Requests in flight keep the view that they started with.
+	n.view.Store(n.buildView(installed, g.Peers(), set))
+	n.viewProps = set
+	n.viewMu.Unlock()
+	// needsTreeRebuild reads the store, so it runs without the lock. Otherwise a slow disk could
+	// delay the next view, which may mark a member as down.
+	if oldProps != nil && n.needsTreeRebuild(oldProps, set) {
+		n.repair.antiEntropy.Rebuild()
 	}
-	n.repair.keeper.Wake()
+	n.repair.antiEntropy.Wake()
 	n.repair.handoff.Wake()
 }
 
-func (n *Node) makeView(rings *rings, known []gossip.Peer, set *props.Set) *quorum.View {
+func (n *Node) buildView(installed *ringState, gossipPeers []gossip.Peer, set *props.Set) *quorum.View {
 	peers := map[string]gossip.Peer{}
-	for _, p := range known {
+	for _, p := range gossipPeers {
 		peers[p.UUID] = p
 	}
-	v := &quorum.View{Local: n.local}
-	v.Ring, v.Before, v.Self = rings.now, rings.before, -1
-	v.Unsupported = unsupportedCapabilities(known, n.self.UUID)
+	v := &quorum.View{Local: n.localReplica}
+	v.Ring, v.Before, v.Self = installed.current, installed.previous, -1
+	v.Unsupported = unsupportedCapabilities(gossipPeers, n.self.UUID)
 	//lint:ignore SA1019 Programs outside this module may still read the field.
 	v.Unmarked = v.Unsupported.Has(cluster.CapRequestMarkers)
 	v.Levels, v.Placement = set.Levels(), set.Placement()
 	v.N = func(name string) int { return n.props.NValIn(set, name) }
-	// A function and no list like Alive: a breaker opens and closes without a new view.
+	// Unlike Alive, this is a function, because a circuit breaker opens and closes without a new
+	// view.
 	v.Answers = func(member int) bool {
 		peer, remote := v.Replicas[member].(*replica.Remote)
 		return !remote || peer.Usable()
 	}
 	for i, m := range v.Ring.Members() {
 		p := peers[m.UUID]
-		to := quorum.Replica(n.local)
+		client := quorum.Replica(n.localReplica)
 		if m.UUID == n.self.UUID {
 			v.Self = i
 		} else {
-			to = replica.NewRemote(n.transport, m.UUID, p.Peer, n.breaker(m))
+			client = replica.NewRemote(n.transport, m.UUID, p.Peer, n.breakerFor(m))
 		}
-		v.Replicas = append(v.Replicas, to)
+		v.Replicas = append(v.Replicas, client)
 		v.Alive = append(v.Alive, p.Alive && !m.Dead)
 		v.Lives = append(v.Lives, uint64(p.Life))
 	}
@@ -112,8 +120,9 @@ func (n *Node) needsPlainContexts() bool {
 	return v != nil && !v.Supports(cluster.CapBoundContexts)
 }
 
-// breaker returns the breaker of the calls to a member, the same in all views.
-func (n *Node) breaker(m ring.Member) *replica.Breaker {
+// breakerFor returns the circuit breaker for calls to a member, which all views share. The caller
+// must hold viewMu.
+func (n *Node) breakerFor(m ring.Member) *replica.Breaker {
 	b := n.breakers[m.UUID]
 	if b == nil {
 		cfg := n.cfg.Breaker
@@ -124,19 +133,21 @@ func (n *Node) breaker(m ring.Member) *replica.Breaker {
 	return b
 }
 
-// maxLooks is how many buckets are looked for in the store after a change. Beyond it, counting is cheaper.
-const maxLooks = 64
+// maxEmptyChecks limits the number of buckets that needsTreeRebuild looks up in the store. For more
+// buckets, rebuilding the trees is cheaper.
+const maxEmptyChecks = 64
 
-// countedOtherwise reports whether trees may have keys under an n_val that they had in before and not in now.
-// Mostly there are none: an n_val changes while the bucket is empty. A commit is visible before it is counted, so
-// none that was counted by the old one is overlooked.
-func (n *Node) countedOtherwise(before, now *props.Set) bool {
-	if before.Placement() == now.Placement() {
+// needsTreeRebuild reports whether the n_val of a non-empty bucket may have changed. The Merkle
+// trees group keys by n_val, so such a change invalidates them. This is rare, because an n_val
+// normally changes only while its bucket is empty. A commit is visible in the store before it is
+// added to the trees, so the check cannot miss a key that was added under the old n_val.
+func (n *Node) needsTreeRebuild(before, after *props.Set) bool {
+	if before.Placement() == after.Placement() {
 		return false
 	}
-	looks := 0
-	for typ, bucket := range now.Moved(before) {
-		if looks++; looks > maxLooks {
+	checks := 0
+	for typ, bucket := range after.Moved(before) {
+		if checks++; checks > maxEmptyChecks {
 			return true
 		}
 		if empty, err := n.propSync.IsEmptyLocally(typ, bucket); err != nil || !empty {

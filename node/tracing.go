@@ -8,8 +8,8 @@ import (
 	"cartwheel/quorum"
 )
 
-// openTraces makes the tracer, if there is a collector.
-func (n *Node) openTraces() (err error) {
+// openTracer creates the tracer if a collector is configured.
+func (n *Node) openTracer() (err error) {
 	if c := n.cfg.Traces; c.URL != "" {
 		c.Node, c.Version, c.Logger = n.cfg.Name, n.cfg.Version, n.log
 		n.tracer, err = tracing.New(c)
@@ -17,7 +17,8 @@ func (n *Node) openTraces() (err error) {
 	return err
 }
 
-// tracedView implements quorum.Config.Trace.
+// tracedView returns a view whose replicas record spans for the request in ctx, or v itself if
+// tracing is off. It implements quorum.Config.Trace.
 func (n *Node) tracedView(ctx context.Context, v *quorum.View) *quorum.View {
 	if n.tracer == nil {
 		return v

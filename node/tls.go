@@ -23,8 +23,9 @@ func (n *Node) openCerts() (err error) {
 	return err
 }
 
-// peerTrust returns the check of peers' certificates, or nil without certificates. openTrust completes it.
-func (n *Node) peerTrust() transport.Trust {
+// newPeerTrust creates the check of peers' certificates, or returns nil if the node has no
+// certificates. openTrust completes the check later, once the ring has been loaded.
+func (n *Node) newPeerTrust() transport.Trust {
 	if n.certs == nil {
 		return nil
 	}
@@ -32,21 +33,23 @@ func (n *Node) peerTrust() transport.Trust {
 	return n.trust
 }
 
-// openTrust reads what the data directory knows of the peers' keys.
+// openTrust loads the known keys of peers, and gives them and the ring to the check of peers'
+// certificates.
 func (n *Node) openTrust() (err error) {
 	if n.certs == nil {
 		return nil
 	}
-	if n.keys, err = membership.OpenKeys(n.dir); err != nil {
+	if n.peerKeys, err = membership.OpenKeys(n.dir); err != nil {
 		return err
 	}
-	n.trust.Chain, n.trust.Keys = n.former.Chain(), n.keys
-	return n.checkCluster()
+	n.trust.Chain, n.trust.Keys = n.bootstrapper.Chain(), n.peerKeys
+	return n.checkCertCluster()
 }
 
-// checkCluster compares the cluster of the certificate with that of the ring, if the node has both.
-func (n *Node) checkCluster() error {
-	if doc := n.former.Chain().Document(); doc != nil && n.certs != nil {
+// checkCertCluster returns an error if the node's certificate and its ring belong to different
+// clusters. It does nothing unless the node has both.
+func (n *Node) checkCertCluster() error {
+	if doc := n.bootstrapper.Chain().Document(); doc != nil && n.certs != nil {
 		if err := n.certs.SetCluster(doc.Cluster); err != nil {
 			return fmt.Errorf("data directory %s and the certificate belong to different clusters: %w", n.dir.Path(), err)
 		}
@@ -54,16 +57,19 @@ func (n *Node) checkCluster() error {
 	return nil
 }
 
-// lastRefusal continues the sentence that says why there is no ring.
-func (n *Node) lastRefusal() string {
+// lastRefusalSuffix describes the latest refused peer connection, as a suffix for the error of
+// Ready. It returns "" if there was none.
+func (n *Node) lastRefusalSuffix() string {
 	if _, latest := n.transport.Refusals(); len(latest) > 0 {
 		return fmt.Sprintf("; %s: %v", latest[0].Peer, &latest[0].Refusal)
 	}
 	return ""
 }
 
-// peersReport is nil on a node that has nothing to do with TLS.
-func (n *Node) peersReport(view *quorum.View) *health.Peers {
+// peerTLSReport returns the members that are connected without TLS and the latest refused
+// connections, for the health report. It returns nil if the node has neither certificates nor
+// refusals.
+func (n *Node) peerTLSReport(view *quorum.View) *health.Peers {
 	_, latest := n.transport.Refusals()
 	if n.certs == nil && len(latest) == 0 {
 		return nil

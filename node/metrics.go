@@ -7,15 +7,15 @@ import (
 	"cartwheel/internal/base/metric"
 )
 
-// Samples are the counters of the parts that /metrics has no other way to.
+// Samples returns the metrics for /metrics that package httpapi does not collect itself.
 func (s *apiNode) Samples() []metric.Sample {
-	return slices.Concat(s.storeSamples(), s.repairSamples(), (*Node)(s).componentSamples())
+	return slices.Concat(s.requestPathSamples(), s.backgroundSamples(), (*Node)(s).componentSamples())
 }
 
-// storeSamples are the metrics of the request path, from client connections to the store.
-func (s *apiNode) storeSamples() []metric.Sample {
-	q, st, tr := s.coord.Stats(), s.store.Stats(), s.transport.Stats()
-	gate := s.gate.Status()
+// requestPathSamples returns the metrics of the request path, from client connections to the store.
+func (s *apiNode) requestPathSamples() []metric.Sample {
+	q, st, tr := s.coordinator.Stats(), s.store.Stats(), s.transport.Stats()
+	gate := s.authGate.Status()
 	return []metric.Sample{
 		metric.Gauge("memory_limit_bytes", "Memory limit of this node, from --memory or its default.", float64(s.cfg.Memory)),
 		metric.Gauge("client_connections", "Open client connections.", float64(s.listener.Open())),
@@ -60,9 +60,10 @@ func (s *apiNode) storeSamples() []metric.Sample {
 	}
 }
 
-// repairSamples are the metrics of transfers, listings, tracing and disk space. Workers report their own metrics.
-func (s *apiNode) repairSamples() []metric.Sample {
-	ae, sent, got := s.repair.keeper.Stats(), s.repair.sender.Stats(), s.repair.receiver.Stats()
+// backgroundSamples returns the metrics of transfers, listings, tracing and disk space. Workers
+// report their own metrics.
+func (s *apiNode) backgroundSamples() []metric.Sample {
+	ae, sent, received := s.repair.antiEntropy.Stats(), s.repair.sender.Stats(), s.repair.receiver.Stats()
 	st, listed, pages := s.store.Stats(), s.lists.Stats(), s.lists.pages.Stats()
 	return []metric.Sample{
 		metric.Gauge("partitions_unsure",
@@ -73,7 +74,7 @@ func (s *apiNode) repairSamples() []metric.Sample {
 		metric.Counter("transfer_items_sent_total", "Objects that this node sent for rebalancing and repair and that peers acknowledged.",
 			float64(sent.Acked)),
 		metric.Counter("transfer_items_stored_total", "Objects that peers sent for rebalancing and repair and that this node stored.",
-			float64(got.Stored)),
+			float64(received.Stored)),
 		metric.Counter("lists_total", "Key listings, bucket listings and key counts coordinated by this node.", float64(listed.Started)),
 		metric.Counter("lists_failed_total", "Listings that failed because they timed out or too few owners responded.", float64(listed.Failed)),
 		metric.Counter("list_pages_total", "Listing pages that this node produced, for any coordinator.", float64(pages.Pages)),
@@ -91,18 +92,21 @@ func (s *apiNode) repairSamples() []metric.Sample {
 			float64(st.FloorBytes)),
 		metric.Gauge("storage_recovery_reserve_bytes", "Bytes of the free-space reserve that the node can still use for partitions that it recovers or takes over.",
 			float64(st.RecoveryBytes)),
-		metric.Gauge("storage_unpatched", "1 if the binary was built without the Badger patches and can lose or resurrect data, otherwise 0.", unpatched()),
+		metric.Gauge("storage_unpatched", "1 if the binary was built without the Badger patches and can lose or resurrect data, otherwise 0.", unpatchedGauge()),
 	}
 }
 
-func unpatched() float64 {
+// unpatchedGauge returns 1 if the binary was built without the Badger patches, and 0 otherwise.
+func unpatchedGauge() float64 {
 	if Patched() {
 		return 0
 	}
 	return 1
 }
 
-func uncompared(r httpapi.Repair) (n int) {
+// countUnverified returns the number of partitions that anti-entropy has yet to verify, summed over
+// all peers.
+func countUnverified(r httpapi.Repair) (n int) {
 	for _, v := range r.Verified {
 		n += v.Never
 	}

@@ -1,0 +1,219 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"cartwheel/internal/cluster/membership"
+)
+
+// Run joins the cluster and serves requests until ctx is canceled or a fatal error occurs. It
+// returns nil after a graceful shutdown. Run may be called only once, and closes the node before it
+// returns.
+func (n *Node) Run(ctx context.Context) error {
+	if n.used.Swap(true) {
+		return errors.New("node: Run or Close was already called")
+	}
+	// The caller's context only requests the shutdown. The node's own context outlives it, because
+	// a node behind a load balancer keeps serving while it drains.
+	callerCtx := ctx
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	n.transport.Start()
+	var serveErr error
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		defer cancel()
+		serveErr = n.serveHTTP()
+	})
+	wg.Go(func() {
+		defer cancel()
+		select {
+		case <-callerCtx.Done():
+			n.drainer.Drain(ctx)
+		case <-ctx.Done():
+		}
+	})
+	// This is not a worker, because workers start after joining, and a node may need new
+	// certificates in order to join.
+	wg.Go(func() { n.pollFiles(ctx) })
+	// Joining and stopping run on the same goroutine, so that they never overlap.
+	err := n.joinAndRunWorkers(ctx)
+	n.log.Info("node is shutting down")
+	stopErr := n.stopServing()
+	cancel()
+	wg.Wait()
+	err = errors.Join(serveErr, err, stopErr, n.Close())
+	n.logDedup.Flush(time.Now())
+	n.log.Info("node stopped", "clean", err == nil)
+	return err
+}
+
+func (n *Node) serveHTTP() error {
+	if err := n.http.Serve(n.listener); !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("serve HTTP: %w", err)
+	}
+	return nil
+}
+
+// joinAndRunWorkers bootstraps or joins the cluster, and then runs the background workers. It
+// returns nil when ctx is canceled or the node has left the cluster gracefully.
+func (n *Node) joinAndRunWorkers(ctx context.Context) error {
+	doc, err := n.bootstrapper.Run(ctx)
+	if err != nil {
+		if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+			return nil
+		}
+		return err
+	}
+	if err := n.joinCluster(ctx, doc); err != nil {
+		if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+			return nil
+		}
+		return err
+	}
+	n.monitor.RecordEvent(n.self.Name, "start", "started")
+	if n.Ready() == nil {
+		n.log.Info("ready: the node serves clients", "http", n.self.HTTP)
+	}
+	if err := n.features.workers.Run(ctx); !errors.Is(err, errLeftCluster) {
+		return err
+	}
+	return nil
+}
+
+// runHousekeeping logs the counts of suppressed log lines, and notifies the other members if the
+// store has entered or left read-only mode.
+func (n *Node) runHousekeeping(context.Context) {
+	n.logDedup.FlushExpired(time.Now())
+	n.gossip.Load().PublishStorage()
+}
+
+// runMembershipChanges takes part in membership changes until ctx is canceled. It returns
+// errLeftCluster if this node has left the cluster gracefully.
+func (n *Node) runMembershipChanges(ctx context.Context) error {
+	err := n.reconfigurer.Load().Run(ctx)
+	// A node retires only after it has handed off all its data. The ring cannot show that, because
+	// the node may have been force-removed earlier, or may have missed a ring version.
+	if errors.Is(err, membership.ErrRemoved) && n.drainer.IsRetiring() {
+		n.log.Info("this node has left the cluster and transferred all its data; you can delete its data directory")
+		return errLeftCluster
+	}
+	return err
+}
+
+// stopServing stops accepting clients, and notifies the other members of the shutdown. Client
+// requests get shutdownTimeout to finish. Those that are still waiting for replicas then fail with
+// an error that says that the node is stopping.
+func (n *Node) stopServing() error {
+	err := n.shutdownHTTP(shutdownTimeout)
+	if g := n.gossip.Load(); g != nil {
+		if err := g.Leave(time.Second); err != nil {
+			n.log.Debug("could not notify the other members of the shutdown", "err", err)
+		}
+	}
+	// Fail the requests that are still waiting for other nodes. The second shutdownHTTP waits until
+	// their error responses have been sent.
+	n.coordinator.Close()
+	// Stop does not wait for the listings. A listing may be blocked on a client that does not read,
+	// until the client's connection is closed.
+	n.lists.Stop()
+	return errors.Join(err, n.shutdownHTTP(time.Second))
+}
+
+// shutdownHTTP stops accepting connections, and waits up to timeout for the requests in flight.
+// Reaching the timeout is not an error.
+func (n *Node) shutdownHTTP(timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	if err := n.http.Shutdown(ctx); err != nil && !errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("stop HTTP: %w", err)
+	}
+	return nil
+}
+
+// Close releases the node's resources and waits for its goroutines. Run calls Close, so only a node
+// that is never run needs an explicit call. Close may be called more than once, but not while Run
+// is running.
+func (n *Node) Close() error {
+	n.used.Store(true)
+	n.closeOnce.Do(func() { n.closeErr = n.closeComponents() })
+	return n.closeErr
+}
+
+// closeComponents closes each component before the components that it uses. It skips those that are
+// nil because New failed before creating them.
+func (n *Node) closeComponents() error {
+	var errs []error
+	if n.http != nil {
+		errs = append(errs, n.http.Close())
+	}
+	if n.listener != nil {
+		if err := n.listener.Close(); !errors.Is(err, net.ErrClosed) {
+			errs = append(errs, err)
+		}
+	}
+	if n.coordinator != nil {
+		n.coordinator.Close()
+	}
+	if n.lists != nil {
+		n.lists.Close()
+	}
+	// Once the HTTP handlers have returned, no client request can use the components below.
+	if n.http != nil {
+		n.http.Wait()
+	}
+	if n.authGate != nil {
+		errs = append(errs, n.authGate.Close())
+	}
+	if g := n.gossip.Load(); g != nil {
+		errs = append(errs, g.Close())
+	}
+	if n.transport != nil {
+		errs = append(errs, n.transport.Close())
+	}
+	// Peers can no longer send requests, but their last requests may still be using the store.
+	if n.endpoints != nil {
+		n.endpoints.Wait()
+	}
+	if n.replicaServer != nil {
+		n.replicaServer.Close()
+	}
+	if n.localReplica != nil {
+		n.localReplica.Close()
+	}
+	if n.repair.antiEntropy != nil {
+		errs = append(errs, n.repair.antiEntropy.Close())
+	}
+	// If a member's disk was mounted over the data directory while this node was waiting to join,
+	// closing the files would write to that disk. The files hold no data, so they stay open until
+	// the process exits.
+	mountedOver := n.dir != nil && n.bootstrapper != nil && n.bootstrapper.Chain().Document() == nil && n.dir.CheckPath() != nil
+	if n.store != nil && !mountedOver {
+		errs = append(errs, n.closeStore())
+	}
+	if n.props != nil && !mountedOver {
+		if err := n.props.Table().Fold(); err != nil {
+			n.log.Warn("could not merge the bucket properties log into the properties file; no changes are lost", "err", err)
+		}
+	}
+	if n.inventory != nil && !mountedOver {
+		if err := n.inventory.RecordShutdown(); err != nil {
+			n.log.Warn("could not save the checksums of the metadata files; the next start cannot detect an outdated file", "err", err)
+		}
+	}
+	if n.dir != nil {
+		errs = append(errs, n.dir.Close())
+	}
+	if n.tracer != nil {
+		// Close the tracer last, so that all spans have ended, and a slow collector does not delay
+		// closing the store.
+		n.tracer.Close()
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,29 @@
+package node
+
+import "cartwheel/internal/base/memlimit"
+
+// memoryBudgets divides the memory limit among the components.
+func (c Config) memoryBudgets() memlimit.Budgets { return memlimit.Divide(c.Memory) }
+
+// withMemoryBudgets returns c with the unset size limits of its components set to their memory
+// budgets.
+func (c Config) withMemoryBudgets() Config {
+	b := c.memoryBudgets()
+	setDefault(&c.Storage.CacheBytes, b.Cache)
+	setDefault(&c.Storage.DigestBytes, b.Digests)
+	setDefault(&c.Storage.MemTableBytes, b.MemTable)
+	setDefault(&c.Storage.MaxQueueBytes, b.Queue)
+	setDefault(&c.Storage.LargeReads, b.LargeReads)
+	setDefault(&c.Breaker.MaxBytes, b.PeerCalls)
+	setDefault(&c.Quorum.MaxFollowUpBytes, b.Repairs)
+	return c
+}
+
+// maxConns returns the number of client connections that both the limit on open files and the
+// memory limit allow.
+func (c Config) maxConns() int {
+	if c.Memory == 0 {
+		return connLimitFromRlimit()
+	}
+	return min(connLimitFromRlimit(), c.memoryBudgets().Connections)
+}

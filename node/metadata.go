@@ -1,0 +1,203 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"cartwheel/gossip"
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/data/catchup"
+	"cartwheel/internal/data/props"
+	"cartwheel/internal/repair/dataloss"
+	"cartwheel/ring"
+)
+
+// gossipDocuments returns the cluster metadata that gossip spreads, by document name.
+func (n *Node) gossipDocuments() map[string]gossip.Document {
+	all := map[string]gossip.Document{"ring": ringDocument{n}, "props": n.props, lossDocument: n.losses}
+	if n.peerKeys != nil {
+		all["keys"] = n.peerKeys
+	}
+	return all
+}
+
+// handshakePosition returns the ring version, properties digest and reap epoch that this node
+// announces when it connects to a peer.
+func (n *Node) handshakePosition() transport.Position {
+	// Read the ring version first. A rolled-back node discards its reap epoch before it installs a
+	// newer ring, so this order never pairs the old epoch with the new ring.
+	pos := transport.Position{RingVersion: n.ringVersion(), Properties: n.props.Digest()}
+	pos.ReapNumber = n.repair.reapEpochs.Announced()
+	return pos
+}
+
+// onHandshake compares the position that a member has announced with this node's own. If the member
+// may have newer metadata, it holds back client requests until that metadata has been fetched. The
+// transport calls onHandshake before it exchanges any request with the member.
+func (n *Node) onHandshake(member transport.Peer, pos transport.Position) {
+	for newest := n.newestRingVersion.Load(); pos.RingVersion > newest && !n.newestRingVersion.CompareAndSwap(newest, pos.RingVersion); {
+		newest = n.newestRingVersion.Load()
+	}
+	switch version := n.ringVersion(); {
+	case cluster.FromOldCopy(pos.RingVersion, version):
+		return // Ignore the reap epoch of a rolled-back member, which may have reaped on its own.
+	case cluster.FromOldCopy(version, pos.RingVersion):
+		n.catchUpGate.Hold(member.Node, member.Addr) // This node is rolled back. It fetches the reap epochs after the ring.
+		return
+	}
+	n.repair.reapEpochs.Hear(pos.ReapNumber)
+	// Also wait if the data-loss reports have not been fetched yet. A node that was partitioned
+	// when it started may be rolled back, and only those reports would reveal it.
+	if pos.Properties != 0 && pos.Properties != n.props.Digest() || !n.fetchedLosses.Load() {
+		n.catchUpGate.Hold(member.Node, member.Addr)
+	}
+}
+
+// fetchMetadata fetches the ring, the bucket properties and the data-loss reports from members,
+// which maps UUIDs to addresses. A nil map means all other members. It implements catchup.Fetch.
+func (n *Node) fetchMetadata(ctx context.Context, members map[string]string) {
+	var addrs []string
+	for _, p := range n.gossip.Load().Peers() {
+		if _, named := members[p.UUID]; members == nil && p.UUID != n.self.UUID && !named {
+			addrs = append(addrs, p.Peer)
+		}
+	}
+	for _, addr := range members {
+		addrs = append(addrs, addr)
+	}
+	before := n.props.Digest()
+	n.fetchDocuments(ctx, nil, addrs, "ring", "props", lossDocument)
+	if n.props.Digest() != before {
+		n.gossip.Load().Publish()
+	}
+}
+
+// fetchDocuments requests the named gossip documents from the addresses in members and from every
+// address that seeds resolve to, and merges the responses into the local documents. It returns the
+// names of the documents that at least one node has supplied.
+func (n *Node) fetchDocuments(ctx context.Context, seeds, members []string, names ...string) (fetched []string) {
+	documents, supplied := n.gossipDocuments(), make([]atomic.Bool, len(names))
+	fetch := func(addr string) {
+		for i, name := range names {
+			data, err := gossip.DocumentEndpoint.Call(ctx, n.peers.CallAddr, addr, name)
+			if err == nil {
+				err = documents[name].Merge(data)
+			}
+			if err != nil {
+				n.log.Debug("could not fetch cluster metadata", "document", name, "address", addr, "err", err)
+				continue
+			}
+			supplied[i].Store(true)
+		}
+	}
+	var fetching sync.WaitGroup
+	for _, addr := range slices.Compact(slices.Sorted(slices.Values(members))) {
+		fetching.Go(func() { fetch(addr) })
+	}
+	n.cfg.Lookup.Each(ctx, seeds, func(addr string, err error) {
+		if err != nil {
+			n.log.Debug("could not resolve a --join address", "address", addr, "err", err)
+		} else if !slices.Contains(members, addr) {
+			fetch(addr)
+		}
+	})
+	fetching.Wait()
+	for i, name := range names {
+		if supplied[i].Load() {
+			fetched = append(fetched, name)
+		}
+	}
+	if slices.Contains(fetched, lossDocument) {
+		n.fetchedLosses.Store(true)
+	}
+	return fetched
+}
+
+// fetchBeforeServing fetches the bucket properties and data-loss reports, which may have changed
+// while this node was down. A restarted member tries only once, because it must serve even during a
+// network partition. A new member retries until it has the bucket properties, because they
+// determine the number of replicas of each key. The result reports whether another member
+// responded.
+func (n *Node) fetchBeforeServing(ctx context.Context, doc ring.Document) (reachedMember bool, err error) {
+	joining, timeout := isJoining(n.ringState.Load().current, n.self.UUID), catchup.FetchWithin
+	// A joining member already has the properties if an earlier start got past this point.
+	mustFetch := joining && (doc.Invites() || n.inventory.Previous() == nil || len(n.inventory.Previous().Ring) == 0)
+	for {
+		attemptCtx, cancel := context.WithTimeout(ctx, timeout)
+		fetched := n.fetchDocuments(attemptCtx, n.cfg.Join, n.lastKnownAddresses(doc), "props", lossDocument)
+		cancel()
+		if ctx.Err() != nil {
+			return false, ctx.Err()
+		}
+		if slices.Contains(fetched, "props") || !mustFetch {
+			n.reportLostMetadata(fetched)
+			return len(fetched) > 0, nil
+		}
+		n.log.Info("waiting to fetch the bucket properties from another member")
+		select {
+		case <-ctx.Done():
+			return false, ctx.Err()
+		case <-time.After(time.Second):
+			timeout = ringFetchTimeout
+		}
+	}
+}
+
+// awaitGossip waits briefly until gossip has reported which members are up and which version they
+// run. Without that information, the node would treat all members as down, and would return
+// contexts that a member on version 0.1.0 rejects.
+func awaitGossip(ctx context.Context, g *gossip.Gossip) {
+	select {
+	case <-g.Introduced():
+	case <-time.After(catchup.FetchWithin):
+	case <-ctx.Done():
+	}
+}
+
+// isDocumentLost reports whether a file of the named gossip document was missing or stale at
+// startup.
+func (n *Node) isDocumentLost(name string) bool {
+	return name == "props" && n.inventory.WasLost(props.SnapshotFile, props.LogFile) || name == lossDocument && n.inventory.WasLost(lossFile)
+}
+
+// reportLostMetadata reports data loss for each document that was lost at startup and is not among
+// those fetched from other members.
+func (n *Node) reportLostMetadata(fetched []string) {
+	if n.isDocumentLost("props") && !slices.Contains(fetched, "props") {
+		n.losses.ReportMetadata(dataloss.PropertiesLost)
+	}
+	if n.isDocumentLost(lossDocument) && !slices.Contains(fetched, lossDocument) {
+		n.losses.ReportMetadata(dataloss.ReportsLost)
+	}
+	n.inventory.ResolveLost()
+}
+
+// lastKnownAddresses returns the peer addresses of the other members of doc. It prefers the
+// addresses that gossip has saved, because the ring only has the address with which each member
+// joined.
+func (n *Node) lastKnownAddresses(doc ring.Document) []string {
+	var addrs []string
+	last := gossip.LastAddresses(n.dir)
+	for _, m := range withoutForceRemoved(doc.Members) {
+		if m.UUID != n.self.UUID {
+			addrs = append(addrs, cmp.Or(last[m.UUID], m.Peer))
+		}
+	}
+	return addrs
+}
+
+// documentBeforeGossip serves a document to another member before this node has started gossip. A
+// node that has lost a document does not serve it until it has fetched the document or reported the
+// loss.
+func (n *Node) documentBeforeGossip(name string) ([]byte, error) {
+	if d := n.gossipDocuments()[name]; d != nil && n.ringState.Load() != nil && !n.isDocumentLost(name) {
+		return d.Encode()
+	}
+	return nil, rpc.ErrNoRing
+}

@@ -1,0 +1,33 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"cartwheel/internal/repair/throttle"
+	"cartwheel/quorum"
+)
+
+// timedCoordinator wraps the coordinator for client requests. It reports their latency to the
+// throttle, which slows down repair when the latency is high.
+type timedCoordinator struct {
+	*quorum.Coordinator
+	throttle *throttle.Throttle
+}
+
+func (t timedCoordinator) Get(ctx context.Context, r quorum.GetRequest) (quorum.GetResult, error) {
+	defer t.recordLatency(time.Now())
+	return t.Coordinator.Get(ctx, r)
+}
+
+func (t timedCoordinator) Put(ctx context.Context, r quorum.PutRequest) (quorum.PutResult, error) {
+	defer t.recordLatency(time.Now())
+	return t.Coordinator.Put(ctx, r)
+}
+
+func (t timedCoordinator) Delete(ctx context.Context, r quorum.DeleteRequest) (quorum.DeleteResult, error) {
+	defer t.recordLatency(time.Now())
+	return t.Coordinator.Delete(ctx, r)
+}
+
+func (t timedCoordinator) recordLatency(start time.Time) { t.throttle.Foreground(time.Since(start)) }
