@@ -267,9 +267,6 @@ func (c Config) validateListenAddr(flag, addr string) error {
 // WithDefaults.
 func (c Config) Protected() bool { return c.TLS == certs.Require && c.Auth == auth.Require }
 
-// shutdownTimeout is how long a graceful shutdown waits for client requests in flight.
-const shutdownTimeout = 5 * time.Second
-
 // ParseDurability parses the value of the --durability flag.
 func ParseDurability(value string) (storage.Durability, error) {
 	for _, d := range []storage.Durability{storage.Fsync, storage.OS} {

@@ -43,6 +43,8 @@ func (n *Node) openDataLoss() error {
 	return nil
 }
 
+// publishLosses pushes the encoded data-loss reports to the members that are up. It does nothing
+// before the node has joined.
 func (n *Node) publishLosses(ctx context.Context, document []byte) {
 	if g := n.gossip.Load(); g != nil {
 		ctx, cancel := context.WithTimeout(ctx, lossPushTimeout)
@@ -109,12 +111,6 @@ func (n *Node) onRollback() {
 	n.recoverAllPartitions(dataloss.RolledBack, n.storeIncidentName())
 }
 
-// isJoining reports whether the node with the given UUID is a member of r that is still joining.
-func isJoining(r *ring.Ring, uuid string) bool {
-	i, member := r.Index(uuid)
-	return member && r.Members()[i].Status == ring.StatusJoining
-}
-
 // onMissedRings is called with a ring document that is so far ahead that the data directory must be
 // an old copy from before a membership change. It runs before the document is saved, because
 // otherwise a crash could erase the evidence of the rollback.
@@ -162,17 +158,4 @@ func (n *Node) nValOf(name string) int {
 		return 0
 	}
 	return n.props.NVal(name)
-}
-
-// removalRisk describes the data that could be lost if the given members were force-removed from
-// the ring doc.
-func (n *Node) removalRisk(doc ring.Document, uuids []string) (string, error) {
-	r := n.ringState.Load().current
-	if r.Version() != doc.Version {
-		var err error
-		if r, err = ring.New(doc); err != nil {
-			return "", err
-		}
-	}
-	return n.losses.RemovalRisk(r, uuids).Text, nil
 }

@@ -1,13 +1,35 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"time"
 
 	"cartwheel/gossip"
 	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/cluster/plan"
+	"cartwheel/internal/data/catchup"
+	"cartwheel/internal/repair/rebalance"
 	"cartwheel/ring"
 )
+
+// openBootstrapper creates the component that loads, bootstraps or joins the ring. The components
+// that need a ring are created later, by joinCluster.
+func (n *Node) openBootstrapper() (err error) {
+	n.bootstrapper, err = membership.NewFormer(membership.FormConfig{
+		Self: n.self, Life: n.incarnation, Seeds: n.cfg.Join, Moved: gossip.LastAddresses(n.dir), Expect: n.cfg.Expect,
+		Replace: n.cfg.Replace, Staged: n.cfg.Staged, Disk: func() plan.Disk { return rebalance.DiskUsage(n.store) }, Partitions: n.cfg.Partitions, N: n.cfg.N, Tokens: ring.DefaultTokens,
+		Cluster: n.certs.Identity().Cluster, Store: n.inventory, Call: n.peers.CallAddr, Lookup: n.cfg.Lookup, Logger: n.log,
+		Loopback: n.loopbackPeerAddr(), CheckDir: n.dir.CheckPath,
+	})
+	if err == nil {
+		n.bootstrapper.Chain().BeforeSkip = n.onMissedRings
+	}
+	return err
+}
 
 // joinCluster installs doc as the first ring of this process, fetches the current metadata from the
 // other members, and starts gossip. The node has a view when joinCluster returns nil.
@@ -86,17 +108,72 @@ func (n *Node) checkSettingsAgainstRing(doc ring.Document) error {
 				"start it with --name %s, or use a different data directory", n.dir.Path(), m.Name, n.self.Name, m.Name)
 		}
 		for _, setting := range []struct {
-			what               string
-			given, unsaid, now any
+			name                          string
+			configured, byDefault, inRing any
 		}{
 			{"zone", n.self.Zone, "", m.Zone}, {"weight", n.self.Weight, 1, m.Weight},
 			{"partitions", n.cfg.Partitions, ring.DefaultPartitions, doc.Partitions}, {"n", n.cfg.N, ring.DefaultN, doc.N},
 		} {
-			if setting.given != setting.now && setting.given != setting.unsaid {
+			if setting.configured != setting.inRing && setting.configured != setting.byDefault {
 				n.log.Warn("ignoring a setting because the ring already has a different value",
-					"setting", setting.what, "given", setting.given, "ring", setting.now)
+					"setting", setting.name, "given", setting.configured, "ring", setting.inRing)
 			}
 		}
 	}
 	return nil
+}
+
+// fetchBeforeServing fetches the bucket properties and data-loss reports, which may have changed
+// while this node was down. A restarted member tries only once, because it must serve even during a
+// network partition. A new member retries until it has the bucket properties, because they
+// determine the number of replicas of each key. The result reports whether another member
+// responded.
+func (n *Node) fetchBeforeServing(ctx context.Context, doc ring.Document) (reachedMember bool, err error) {
+	joining, timeout := isJoining(n.ringState.Load().current, n.self.UUID), catchup.FetchWithin
+	// A joining member already has the properties if an earlier start got past this point.
+	mustFetch := joining && (doc.Invites() || n.inventory.Previous() == nil || len(n.inventory.Previous().Ring) == 0)
+	for {
+		attemptCtx, cancel := context.WithTimeout(ctx, timeout)
+		fetched := n.fetchDocuments(attemptCtx, n.cfg.Join, n.lastKnownAddresses(doc), "props", lossDocument)
+		cancel()
+		if ctx.Err() != nil {
+			return false, ctx.Err()
+		}
+		if slices.Contains(fetched, "props") || !mustFetch {
+			n.reportLostMetadata(fetched)
+			return len(fetched) > 0, nil
+		}
+		n.log.Info("waiting to fetch the bucket properties from another member")
+		select {
+		case <-ctx.Done():
+			return false, ctx.Err()
+		case <-time.After(time.Second):
+			timeout = ringFetchTimeout
+		}
+	}
+}
+
+// lastKnownAddresses returns the peer addresses of the other members of doc. It prefers the
+// addresses that gossip has saved, because the ring only has the address with which each member
+// joined.
+func (n *Node) lastKnownAddresses(doc ring.Document) []string {
+	var addrs []string
+	last := gossip.LastAddresses(n.dir)
+	for _, m := range withoutForceRemoved(doc.Members) {
+		if m.UUID != n.self.UUID {
+			addrs = append(addrs, cmp.Or(last[m.UUID], m.Peer))
+		}
+	}
+	return addrs
+}
+
+// awaitGossip waits briefly until gossip has reported which members are up and which version they
+// run. Without that information, the node would treat all members as down, and would return
+// contexts that a member on version 0.1.0 rejects.
+func awaitGossip(ctx context.Context, g *gossip.Gossip) {
+	select {
+	case <-g.Introduced():
+	case <-time.After(catchup.FetchWithin):
+	case <-ctx.Done():
+	}
 }

@@ -8,9 +8,10 @@ import (
 	"net/http"
 	"sync"
 	"time"
-
-	"cartwheel/internal/cluster/membership"
 )
+
+// shutdownTimeout is how long a graceful shutdown waits for client requests in flight.
+const shutdownTimeout = 5 * time.Second
 
 // Run joins the cluster and serves requests until ctx is canceled or a fatal error occurs. It
 // returns nil after a graceful shutdown. Run may be called only once, and closes the node before it
@@ -54,6 +55,7 @@ func (n *Node) Run(ctx context.Context) error {
 	return err
 }
 
+// serveHTTP serves clients until the HTTP server is shut down, and then returns nil.
 func (n *Node) serveHTTP() error {
 	if err := n.http.Serve(n.listener); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("serve HTTP: %w", err)
@@ -92,19 +94,6 @@ func (n *Node) joinAndRunWorkers(ctx context.Context) error {
 func (n *Node) runHousekeeping(context.Context) {
 	n.logDedup.FlushExpired(time.Now())
 	n.gossip.Load().PublishStorage()
-}
-
-// runMembershipChanges takes part in membership changes until ctx is canceled. It returns
-// errLeftCluster if this node has left the cluster gracefully.
-func (n *Node) runMembershipChanges(ctx context.Context) error {
-	err := n.reconfigurer.Load().Run(ctx)
-	// A node retires only after it has handed off all its data. The ring cannot show that, because
-	// the node may have been force-removed earlier, or may have missed a ring version.
-	if errors.Is(err, membership.ErrRemoved) && n.drainer.IsRetiring() {
-		n.log.Info("this node has left the cluster and transferred all its data; you can delete its data directory")
-		return errLeftCluster
-	}
-	return err
 }
 
 // stopServing stops accepting clients, and notifies the other members of the shutdown. Client

@@ -3,12 +3,61 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"syscall"
 	"time"
 
 	"cartwheel/internal/base/hostaddr"
+	"cartwheel/internal/cluster"
+	"cartwheel/internal/cluster/transport"
+	"cartwheel/internal/server/httpserver"
 )
+
+// openPorts listens on the peer port and the HTTP port, and sets n.self from the bound addresses.
+func (n *Node) openPorts() (err error) {
+	c := transport.Config{
+		Network: n.cfg.Network, Listen: n.cfg.Peer, Advertise: advertisedAddr(n.cfg.Advertise, n.cfg.Peer), Node: n.dir.Node(),
+		Position: n.handshakePosition, Heard: n.onHandshake, Trust: n.newPeerTrust(), Logger: n.log,
+		MaxAnswerBytes: n.cfg.memoryBudgets().PeerAnswers,
+	}
+	n.endpoints.Configure(&c)
+	if n.transport, err = transport.New(c); err != nil {
+		return err
+	}
+	n.peers.Transport = n.transport
+	ln, err := n.cfg.Network.Listen(n.cfg.HTTP)
+	if err != nil {
+		return fmt.Errorf("cannot listen on the HTTP address: %w; check --http, and that no other process uses the port", err)
+	}
+	n.listener = httpserver.NewListener(ln, n.cfg.maxConns())
+	n.listener.SocketBuffer = n.cfg.memoryBudgets().SocketBuffer
+	n.tls.Attach(n.listener)
+	n.warnIfLoopback("--peer", n.cfg.Peer, n.transport.Addr())
+	n.warnIfLoopback("--http", n.cfg.HTTP, ln.Addr())
+	n.self = cluster.Node{
+		UUID: n.dir.Node(), Name: n.cfg.Name, Zone: n.cfg.Zone, Weight: n.cfg.Weight,
+		HTTP: advertisedAddr(n.cfg.httpHost(), n.listener.Addr().String()),
+		Peer: advertisedAddr(n.cfg.Advertise, n.transport.Addr().String()),
+	}
+	return nil
+}
+
+// advertisedAddr joins host with the port of the listen address addr. It returns "" if addr is
+// malformed or its port is still 0.
+func advertisedAddr(host, addr string) string {
+	_, port, err := net.SplitHostPort(addr)
+	if err != nil || port == "0" {
+		return ""
+	}
+	return net.JoinHostPort(host, port)
+}
+
+// hostOf returns the host of a "host:port" address, or "" if addr is malformed.
+func hostOf(addr string) string {
+	host, _, _ := net.SplitHostPort(addr)
+	return host
+}
 
 // AwaitAddresses blocks until this machine has the configured listen addresses, or until ctx is
 // canceled. A booting machine may start the node before its network, and a host name may appear in

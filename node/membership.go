@@ -3,12 +3,75 @@ package node
 import (
 	"context"
 	"errors"
+	"time"
 
 	"cartwheel/httpapi"
 	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/rpc"
+	"cartwheel/internal/repair/rebalance"
 	"cartwheel/ring"
 )
+
+// newReconfigurer creates the component that agrees with the other members on the next ring.
+func (n *Node) newReconfigurer() (*membership.Changer, error) {
+	return membership.NewChanger(membership.ChangerConfig{
+		Self: n.self.UUID, Chain: n.bootstrapper.Chain(), Store: n.dir, Call: n.peers.Call, Alive: n.isAlive, State: n.rebalanceProgress.Report, Logger: n.log,
+		RemovalRisk: n.removalRisk, CallAddr: n.peers.CallAddr,
+		Paced: func(p membership.Pace) { n.repair.throttle.Hold(p.Paused, p.Rate) },
+		Taken: func(doc ring.Document) {
+			if err := n.installRing(doc); err != nil {
+				n.log.Error("could not apply a new ring version", "err", err)
+			}
+		},
+	})
+}
+
+// newProgressReporter returns the source of this node's progress reports during a membership change.
+func (n *Node) newProgressReporter() *rebalance.Reporter {
+	return rebalance.NewReporter(rebalance.Config{
+		View: n.clusterView, Store: n.store, AntiEntropy: n.repair.antiEntropy, OpenIncidents: n.losses.OpenDigest,
+		Drained: func(version uint64) bool {
+			return n.coordinator.Drained(version) && n.repair.sender.Drained(version) && n.endpoints.Drained(version)
+		},
+		Retire: func() bool {
+			drained := n.drainer.Retire(time.Now())
+			if drained {
+				n.coordinator.Close() // This rejects new requests, and finishes those in flight.
+			}
+			return drained
+		},
+	})
+}
+
+// errLeftCluster stops the workers of a node that has left the cluster gracefully. Run does not
+// return it.
+var errLeftCluster = errors.New("the node has left the cluster")
+
+// runMembershipChanges takes part in membership changes until ctx is canceled. It returns
+// errLeftCluster if this node has left the cluster gracefully.
+func (n *Node) runMembershipChanges(ctx context.Context) error {
+	err := n.reconfigurer.Load().Run(ctx)
+	// A node retires only after it has handed off all its data. The ring cannot show that, because
+	// the node may have been force-removed earlier, or may have missed a ring version.
+	if errors.Is(err, membership.ErrRemoved) && n.drainer.IsRetiring() {
+		n.log.Info("this node has left the cluster and transferred all its data; you can delete its data directory")
+		return errLeftCluster
+	}
+	return err
+}
+
+// removalRisk describes the data that could be lost if the given members were force-removed from
+// the ring doc.
+func (n *Node) removalRisk(doc ring.Document, uuids []string) (string, error) {
+	r := n.ringState.Load().current
+	if r.Version() != doc.Version {
+		var err error
+		if r, err = ring.New(doc); err != nil {
+			return "", err
+		}
+	}
+	return n.losses.RemovalRisk(r, uuids).Text, nil
+}
 
 // membershipAPI adapts a Node to httpapi.Changes, through which operators start, cancel and monitor
 // membership changes.
@@ -53,7 +116,7 @@ func (c *membershipAPI) Cancel(ctx context.Context) error {
 	return toAPIError(reconfigurer.Cancel(ctx))
 }
 
-// Replace lets node take the place of the given member.
+// Replace tells a node that is waiting to join to replace the named member.
 func (c *membershipAPI) Replace(ctx context.Context, node ring.Member, member string) error {
 	reconfigurer := c.reconfigurer.Load()
 	if reconfigurer == nil {
@@ -76,20 +139,6 @@ func (c *membershipAPI) Steer(ctx context.Context, change func(*httpapi.Pace)) e
 	return nil
 }
 
-// toAPIError converts an error of package membership to the equivalent error of package httpapi. It
-// returns other errors unchanged.
-func toAPIError(err error) error {
-	switch {
-	case errors.Is(err, membership.ErrChangeOpen):
-		return httpapi.ErrChangeOpen
-	case errors.Is(err, membership.ErrTooLate):
-		return httpapi.ErrTooLate
-	case errors.Is(err, membership.ErrDataAtRisk):
-		return httpapi.DataAtRiskError(err.Error())
-	}
-	return err
-}
-
 // Progress returns the state of the current membership change, as this node sees it.
 func (c *membershipAPI) Progress() httpapi.Progress {
 	reconfigurer, rings := c.reconfigurer.Load(), c.ringState.Load()
@@ -106,4 +155,18 @@ func (c *membershipAPI) Progress() httpapi.Progress {
 // Sizes estimates the average size of an object and of a partition, in bytes.
 func (c *membershipAPI) Sizes() (object, partition float64) {
 	return c.rebalanceProgress.EstimateSizes()
+}
+
+// toAPIError converts an error of package membership to the equivalent error of package httpapi. It
+// returns other errors unchanged.
+func toAPIError(err error) error {
+	switch {
+	case errors.Is(err, membership.ErrChangeOpen):
+		return httpapi.ErrChangeOpen
+	case errors.Is(err, membership.ErrTooLate):
+		return httpapi.ErrTooLate
+	case errors.Is(err, membership.ErrDataAtRisk):
+		return httpapi.DataAtRiskError(err.Error())
+	}
+	return err
 }

@@ -1,21 +1,17 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"cartwheel/gossip"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
-	"cartwheel/internal/data/catchup"
 	"cartwheel/internal/data/props"
 	"cartwheel/internal/repair/dataloss"
-	"cartwheel/ring"
 )
 
 // gossipDocuments returns the cluster metadata that gossip spreads, by document name.
@@ -119,47 +115,6 @@ func (n *Node) fetchDocuments(ctx context.Context, seeds, members []string, name
 	return fetched
 }
 
-// fetchBeforeServing fetches the bucket properties and data-loss reports, which may have changed
-// while this node was down. A restarted member tries only once, because it must serve even during a
-// network partition. A new member retries until it has the bucket properties, because they
-// determine the number of replicas of each key. The result reports whether another member
-// responded.
-func (n *Node) fetchBeforeServing(ctx context.Context, doc ring.Document) (reachedMember bool, err error) {
-	joining, timeout := isJoining(n.ringState.Load().current, n.self.UUID), catchup.FetchWithin
-	// A joining member already has the properties if an earlier start got past this point.
-	mustFetch := joining && (doc.Invites() || n.inventory.Previous() == nil || len(n.inventory.Previous().Ring) == 0)
-	for {
-		attemptCtx, cancel := context.WithTimeout(ctx, timeout)
-		fetched := n.fetchDocuments(attemptCtx, n.cfg.Join, n.lastKnownAddresses(doc), "props", lossDocument)
-		cancel()
-		if ctx.Err() != nil {
-			return false, ctx.Err()
-		}
-		if slices.Contains(fetched, "props") || !mustFetch {
-			n.reportLostMetadata(fetched)
-			return len(fetched) > 0, nil
-		}
-		n.log.Info("waiting to fetch the bucket properties from another member")
-		select {
-		case <-ctx.Done():
-			return false, ctx.Err()
-		case <-time.After(time.Second):
-			timeout = ringFetchTimeout
-		}
-	}
-}
-
-// awaitGossip waits briefly until gossip has reported which members are up and which version they
-// run. Without that information, the node would treat all members as down, and would return
-// contexts that a member on version 0.1.0 rejects.
-func awaitGossip(ctx context.Context, g *gossip.Gossip) {
-	select {
-	case <-g.Introduced():
-	case <-time.After(catchup.FetchWithin):
-	case <-ctx.Done():
-	}
-}
-
 // isDocumentLost reports whether a file of the named gossip document was missing or stale at
 // startup.
 func (n *Node) isDocumentLost(name string) bool {
@@ -176,20 +131,6 @@ func (n *Node) reportLostMetadata(fetched []string) {
 		n.losses.ReportMetadata(dataloss.ReportsLost)
 	}
 	n.inventory.ResolveLost()
-}
-
-// lastKnownAddresses returns the peer addresses of the other members of doc. It prefers the
-// addresses that gossip has saved, because the ring only has the address with which each member
-// joined.
-func (n *Node) lastKnownAddresses(doc ring.Document) []string {
-	var addrs []string
-	last := gossip.LastAddresses(n.dir)
-	for _, m := range withoutForceRemoved(doc.Members) {
-		if m.UUID != n.self.UUID {
-			addrs = append(addrs, cmp.Or(last[m.UUID], m.Peer))
-		}
-	}
-	return addrs
 }
 
 // documentBeforeGossip serves a document to another member before this node has started gossip. A

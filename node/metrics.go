@@ -3,7 +3,6 @@ package node
 import (
 	"slices"
 
-	"cartwheel/httpapi"
 	"cartwheel/internal/base/metric"
 )
 
@@ -102,13 +101,4 @@ func unpatchedGauge() float64 {
 		return 0
 	}
 	return 1
-}
-
-// countUnverified returns the number of partitions that anti-entropy has yet to verify, summed over
-// all peers.
-func countUnverified(r httpapi.Repair) (n int) {
-	for _, v := range r.Verified {
-		n += v.Never
-	}
-	return n
 }

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"errors"
 	"net"
 
@@ -80,12 +79,6 @@ func (n *Node) dataUsage() status.Usage {
 	return status.Usage{Keys: keys, DataBytes: n.store.Stats().DataBytes}
 }
 
-// hostOf returns the host of a "host:port" address, or "" if addr is malformed.
-func hostOf(addr string) string {
-	host, _, _ := net.SplitHostPort(addr)
-	return host
-}
-
 // Formats returns the newest protocol, disk and ring formats that this program supports.
 func Formats() health.Formats {
 	return health.Formats{Protocol: transport.Protocol, Disk: datadir.Format, Ring: ring.NewestFormat}
@@ -93,14 +86,3 @@ func Formats() health.Formats {
 
 // Patched reports whether this program was built with the Badger patches.
 func Patched() bool { return storage.Patched() }
-
-// apiNode adapts a Node to httpapi.Node.
-type apiNode Node
-
-func (s *apiNode) Ring() *ring.Ring                           { return s.monitor.Ring() }
-func (s *apiNode) Status() status.Snapshot                    { return s.monitor.Status() }
-func (s *apiNode) Repair() status.Repair                      { return s.monitor.Repair() }
-func (s *apiNode) Verdict(ctx context.Context) health.Verdict { return s.monitor.Health(ctx) }
-
-// Ask is deprecated in httpapi.Node, and is never called because the API has the monitor's collector.
-func (s *apiNode) Ask(context.Context, map[string][]byte) map[string][]byte { return nil }

@@ -1,19 +1,13 @@
 package node
 
 import (
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 
-	"cartwheel/antientropy"
 	"cartwheel/gossip"
-	"cartwheel/hintedhandoff"
 	"cartwheel/httpapi"
 	"cartwheel/internal/base/certs"
 	"cartwheel/internal/base/datadir"
@@ -21,7 +15,6 @@ import (
 	"cartwheel/internal/base/tracing"
 	"cartwheel/internal/cluster"
 	"cartwheel/internal/cluster/membership"
-	"cartwheel/internal/cluster/plan"
 	"cartwheel/internal/cluster/rpc"
 	"cartwheel/internal/cluster/transport"
 	"cartwheel/internal/data/catchup"
@@ -32,81 +25,89 @@ import (
 	"cartwheel/internal/monitor/status"
 	"cartwheel/internal/repair/dataloss"
 	"cartwheel/internal/repair/rebalance"
-	"cartwheel/internal/repair/recovery"
-	"cartwheel/internal/repair/throttle"
-	"cartwheel/internal/repair/transfer"
 	"cartwheel/internal/server/auth"
 	"cartwheel/internal/server/httpserver"
 	"cartwheel/internal/server/tlsmanager"
 	"cartwheel/quorum"
-	"cartwheel/ring"
 	"cartwheel/storage"
 )
 
 // Node is one Cartwheel node. Create it with [New], and call [Node.Run] once.
+//
+// New creates all components, except for those in atomic pointers. These need a ring, and are nil
+// until joinCluster has set them.
 type Node struct {
 	cfg         Config
 	log         *slog.Logger
-	logDedup    *logdedup.Handler // the handler of log
+	logDedup    *logdedup.Handler // the handler of log, which suppresses repeated lines
 	self        cluster.Node      // the identity and addresses that other nodes see
-	incarnation uint64            // random ID of this process, which its dots contain
+	incarnation uint64            // random ID of this process, which is part of the dots that it assigns
 
-	// The disk.
+	// Local storage (store.go, dataloss.go).
 	dir          *datadir.Dir
-	inventory    *datadir.Inventory
-	losses       *dataloss.Tracker
-	props        *props.Store
-	replicaStore *replicaStore
+	inventory    *datadir.Inventory // detects missing and stale metadata files
 	store        *storage.Store
+	replicaStore *replicaStore // the store as repair and backups use it
+	props        *props.Store  // bucket properties
+	losses       *dataloss.Tracker
 
-	// Whom the node trusts.
-	certs  *certs.Store // nil without certificates
-	tls    *tlsmanager.Manager
-	reload reloadState
+	// Security (tls.go, auth.go, reload.go).
+	tls      *tlsmanager.Manager
+	certs    *certs.Store      // nil without certificates
+	peerKeys *membership.Keys  // nil without certificates
+	trust    *membership.Trust // checks the certificates of peers; nil without certificates
+	authGate *auth.Gate        // checks the tokens of clients
+	reload   reloadState
 
-	// The others.
-	transport         *transport.Transport
-	endpoints         *rpc.Server       // serves the requests of other nodes
-	peers             rpc.Client        // sends requests to other nodes
-	peerKeys          *membership.Keys  // nil without certificates
-	trust             *membership.Trust // nil without certificates
+	// Communication between nodes (listen.go, rpc.go).
+	transport *transport.Transport
+	endpoints *rpc.Server // serves the requests of other nodes
+	peers     rpc.Client  // sends requests to other nodes
+
+	// Membership and the ring (join.go, membership.go, ring.go).
 	bootstrapper      *membership.Former
-	reconfigurer      atomic.Pointer[membership.Changer] // nil before the ring is known
-	gossip            atomic.Pointer[gossip.Gossip]      // nil before the ring is known
-	view              atomic.Pointer[quorum.View]        // nil before the ring is known
-	breakers          map[string]*replica.Breaker        // by uuid of the peer
-	viewMu            sync.Mutex                         // held while the view is made anew; guards viewed and breakers
-	ringState         atomic.Pointer[ringState]          // that this node serves by; nil before the ring is known
-	ringFetchSem      chan struct{}                      // has a token while a newer ring is fetched
-	catchUpGate       *catchup.Gate
+	reconfigurer      atomic.Pointer[membership.Changer]
 	rebalanceProgress *rebalance.Reporter
-	viewProps         *props.Set // of the present view; nil before the ring is known
+	gossip            atomic.Pointer[gossip.Gossip]
+	ringState         atomic.Pointer[ringState] // written under viewMu
+	ringFetchSem      chan struct{}             // holds a token while a newer ring is being fetched
 
-	// The road of a request.
+	// Catching up with the cluster's metadata (metadata.go).
+	catchUpGate       *catchup.Gate // holds back client requests while the metadata may be stale
+	newestRingVersion atomic.Uint64 // the highest version that a member has announced in a handshake
+	fetchedLosses     atomic.Bool   // whether this process has fetched the data-loss reports from a member
+
+	// The view of the cluster that requests use (view.go).
+	view      atomic.Pointer[quorum.View]
+	viewMu    sync.Mutex                  // serializes updates of view, and guards viewProps and breakers
+	viewProps *props.Set                  // the bucket properties that view was built from
+	breakers  map[string]*replica.Breaker // circuit breakers, by UUID of the peer
+
+	// The request path, from the client to the replicas (api.go, requests.go).
 	listener      *httpserver.Listener
 	http          *httpserver.Server
 	drainer       *httpserver.Drainer
-	authGate      *auth.Gate
 	api           *httpapi.API
 	coordinator   *quorum.Coordinator
 	localReplica  *replica.Local
-	replicaServer *replica.Server
+	replicaServer *replica.Server // serves localReplica to other coordinators
 
-	// Beside the road.
+	// Background repair (repair.go, reap.go).
+	repair repair
+
+	// Other services (features.go, listing.go, backup.go).
 	features      features
-	repair        repair
+	propSync      *propsync.Service
 	lists         *listService
 	replicaStates *listing.StateService
-	propSync      *propsync.Service
 	backups       *backupService
-	tracer        *tracing.Tracer // nil without a collector
 
+	// Monitoring (monitor.go, metrics.go, tracing.go).
 	monitor *status.Monitor
+	tracer  *tracing.Tracer // nil without a collector
 
-	newestRingVersion atomic.Uint64 // the highest ring version that a member has announced in a handshake
-	fetchedLosses     atomic.Bool   // this process has fetched the record of data loss from a member
-
-	used      atomic.Bool // run or closed
+	// Lifecycle (lifecycle.go).
+	used      atomic.Bool // whether Run or Close has been called
 	closeOnce sync.Once
 	closeErr  error
 }
@@ -125,11 +126,14 @@ func New(cfg Config) (*Node, error) {
 	n.reload.cfg, n.catchUpGate = cfg, catchup.New()
 	// The order matters, because each step uses the components of earlier steps.
 	for _, open := range []func() error{
-		n.openAuth,                                                                                                // first: a typo should not wait for the store
-		n.openCerts,                                                                                               // first, so that wrong files leave no data directory
-		n.openDataDir, n.openDataLoss, n.openReapState, n.openRecovery, n.openRPC, n.openAntiEntropy, n.openStore, // the disk
-		n.openPorts, n.openBootstrapper, n.openTrust, // the others
-		n.openTracer, n.openRequestPath, n.openRepair, n.openServices, n.openMonitor, n.installFeatures, n.openAPI, // the requests, and what keeps copies where they belong
+		// Security comes first, so that a wrong file is reported at once and leaves no data directory.
+		n.openAuth, n.openCerts,
+		// The store comes after the components that observe its commits and its corruption.
+		n.openDataDir, n.openDataLoss, n.openReapState, n.openRecovery, n.openRPC, n.openAntiEntropy, n.openStore,
+		// The network and membership.
+		n.openPorts, n.openBootstrapper, n.openTrust,
+		// The request path, repair and the other services, and finally the APIs that expose them.
+		n.openTracer, n.openRequestPath, n.openRepair, n.openServices, n.openMonitor, n.installFeatures, n.openAPI,
 		n.registerEndpoints,
 	} {
 		if err := open(); err != nil {
@@ -137,146 +141,6 @@ func New(cfg Config) (*Node, error) {
 		}
 	}
 	return n, nil
-}
-
-// openDataDir opens the data directory, which holds the node's identity, and loads the bucket
-// properties. It also chooses the incarnation of this process.
-func (n *Node) openDataDir() (err error) {
-	if n.dir, err = datadir.Open(n.cfg.DataDir); err != nil {
-		return err
-	}
-	n.inventory, err = datadir.OpenInventory(n.dir, datadir.InventoryConfig{
-		// The other metadata files are checked against the store, or can be rebuilt.
-		Tracked:  []string{props.SnapshotFile, props.LogFile, recovery.StateFile, lossFile},
-		RingFile: membership.RingFile, Logger: n.log,
-		DecodeRing: func(data []byte) (string, uint64, error) {
-			doc, err := ring.DecodeDocument(data)
-			return doc.Cluster, doc.Version, err
-		},
-	})
-	if err != nil {
-		return err
-	}
-	var random [8]byte
-	rand.Read(random[:]) // never fails
-	// Set the lowest bit, because 0 is not a valid incarnation in a vector clock.
-	n.incarnation = binary.BigEndian.Uint64(random[:]) | 1
-	// Client requests read the properties before the ring is known. Only the ring has the cluster's
-	// default n_val, so joinCluster reopens them.
-	n.props, err = props.OpenStore(props.StoreConfig{
-		Files: n.inventory, Node: n.dir.Node(), OnChange: n.onPropsChanged,
-		Defaults: props.Defaults{AllowMult: !n.cfg.NoDefaultSiblings, N: n.cfg.N},
-	})
-	return err
-}
-
-// openAntiEntropy creates anti-entropy, with the throttle and the sender that all repair shares. It
-// must run before the store opens, because the Merkle trees have to observe every commit.
-func (n *Node) openAntiEntropy() (err error) {
-	r := &n.repair
-	r.throttle = throttle.New(n.cfg.Pace)
-	// Revalidation waits for all objects in flight, so a throttled transfer would block it.
-	r.throttle.AbandonIf(r.recovery.CheckStore)
-	r.sender = transfer.NewSender(transfer.SenderConfig{Call: n.peers.Call, Version: n.ringVersion, Wait: r.throttle.Move})
-	n.replicaStore = &replicaStore{repair: r}
-	c := n.cfg.AntiEntropy
-	c.Grace = &r.grace
-	c.View, c.N, c.Run, c.Store, c.Fenced = n.clusterView, n.props.NVal, n.incarnation, n.replicaStore, n.replicaStore.readOnlyErr
-	c.LowOnSpace = n.replicaStore.isLowOnSpace
-	c.Call, c.Sender, c.Throttle, c.UnsureChanged, c.Logger = n.peers.Call, r.sender, r.throttle, r.recovery.SaveRecovering, n.log
-	if r.antiEntropy, err = antientropy.New(c); err != nil {
-		return err
-	}
-	r.recovery.Attach(r.antiEntropy)
-	return nil
-}
-
-// openStore opens the object store with its observers, and creates the reaper.
-func (n *Node) openStore() error {
-	c := n.cfg.Storage
-	c.Dir, c.Durability, c.Run, c.Logger = filepath.Join(n.dir.Path(), "objects"), n.cfg.Durability, n.incarnation, n.log
-	c.Observers = append(n.repair.storeObservers(), n.corruptionObserver())
-	if n.hasRealDisk() {
-		c.ReleaseSpace = n.dir.ReleaseBallast
-	}
-	if err := n.openAndCheckStore(c); err != nil {
-		return err
-	}
-	n.replicaStore.store, n.repair.reaper = n.store, n.newReaper()
-	return n.loadReapCounts()
-}
-
-// openPorts listens on the peer port and the HTTP port, and sets n.self from the bound addresses.
-func (n *Node) openPorts() (err error) {
-	c := transport.Config{
-		Network: n.cfg.Network, Listen: n.cfg.Peer, Advertise: advertisedAddr(n.cfg.Advertise, n.cfg.Peer), Node: n.dir.Node(),
-		Position: n.handshakePosition, Heard: n.onHandshake, Trust: n.newPeerTrust(), Logger: n.log,
-		MaxAnswerBytes: n.cfg.memoryBudgets().PeerAnswers,
-	}
-	n.endpoints.Configure(&c)
-	if n.transport, err = transport.New(c); err != nil {
-		return err
-	}
-	n.peers.Transport = n.transport
-	ln, err := n.cfg.Network.Listen(n.cfg.HTTP)
-	if err != nil {
-		return fmt.Errorf("cannot listen on the HTTP address: %w; check --http, and that no other process uses the port", err)
-	}
-	n.listener = httpserver.NewListener(ln, n.cfg.maxConns())
-	n.listener.SocketBuffer = n.cfg.memoryBudgets().SocketBuffer
-	n.tls.Attach(n.listener)
-	n.warnIfLoopback("--peer", n.cfg.Peer, n.transport.Addr())
-	n.warnIfLoopback("--http", n.cfg.HTTP, ln.Addr())
-	n.self = cluster.Node{
-		UUID: n.dir.Node(), Name: n.cfg.Name, Zone: n.cfg.Zone, Weight: n.cfg.Weight,
-		HTTP: advertisedAddr(n.cfg.httpHost(), n.listener.Addr().String()),
-		Peer: advertisedAddr(n.cfg.Advertise, n.transport.Addr().String()),
-	}
-	return nil
-}
-
-// openBootstrapper creates the component that loads, bootstraps or joins the ring. The components
-// that need a ring are created later, by joinCluster.
-func (n *Node) openBootstrapper() (err error) {
-	n.bootstrapper, err = membership.NewFormer(membership.FormConfig{
-		Self: n.self, Life: n.incarnation, Seeds: n.cfg.Join, Moved: gossip.LastAddresses(n.dir), Expect: n.cfg.Expect,
-		Replace: n.cfg.Replace, Staged: n.cfg.Staged, Disk: func() plan.Disk { return rebalance.DiskUsage(n.store) }, Partitions: n.cfg.Partitions, N: n.cfg.N, Tokens: ring.DefaultTokens,
-		Cluster: n.certs.Identity().Cluster, Store: n.inventory, Call: n.peers.CallAddr, Lookup: n.cfg.Lookup, Logger: n.log,
-		Loopback: n.loopbackPeerAddr(), CheckDir: n.dir.CheckPath,
-	})
-	if err == nil {
-		n.bootstrapper.Chain().BeforeSkip = n.onMissedRings
-	}
-	return err
-}
-
-// openRequestPath creates the coordinator, the local replica, and the server for the replica
-// requests of peers.
-func (n *Node) openRequestPath() error {
-	n.localReplica = replica.NewLocal(n.repair.recovery.WrapStore(n.store), n.cfg.Durability == storage.Fsync, n.repair.recovery.IsUnavailable)
-	c := n.cfg.Quorum
-	c.Missed, c.Grace, c.Trace = n.repair.antiEntropy.MarkDirty, &n.repair.grace, n.tracedView
-	n.coordinator = quorum.New(c, n.view.Load)
-	n.replicaServer = replica.NewServer(n.localReplica, n.coordinator, n.view.Load)
-	return nil
-}
-
-// openRepair creates the repair components that need an open store: the receiver of transfers,
-// hinted handoff, the cleanup of misplaced records, the scrubber, and the progress reporter of
-// rebalancing.
-func (n *Node) openRepair() error {
-	r := &n.repair
-	r.receiver = transfer.NewReceiver(transfer.ReceiverConfig{
-		View: n.clusterView, Store: n.replicaStore, Pause: r.throttle.Pause, MaxBytes: n.cfg.memoryBudgets().Transfers,
-	})
-	c := n.cfg.Handoff
-	c.View, c.N, c.Store, c.Sender, c.Merge = n.clusterView, n.props.NVal, hintStore{n.store, &r.drops}, r.sender, r.recovery.WrapHintMerge(n.replicaStore.Merge)
-	c.Missed, c.Grace, c.Logger = r.antiEntropy.MarkDirty, &r.grace, n.log
-	r.handoff = hintedhandoff.New(c)
-	n.openCleanup()
-	r.scrubber = antientropy.NewScrubService(r.antiEntropy, n.store, n.dir, func() int { return len(n.losses.Unacknowledged()) })
-	n.rebalanceProgress = n.newProgressReporter()
-	return nil
 }
 
 // openServices creates the services for bucket properties, listings and backups.
@@ -288,34 +152,6 @@ func (n *Node) openServices() error {
 	n.lists = n.newListService()
 	n.backups = n.newBackupService()
 	return nil
-}
-
-// openAPI creates the HTTP API and its server.
-func (n *Node) openAPI() (err error) {
-	b := n.cfg.memoryBudgets()
-	n.api, err = httpapi.New(httpapi.Config{
-		Background:  &httpapi.Background{Coordinator: n.coordinator, Wait: n.repair.throttle.Wait},
-		Coordinator: timedCoordinator{n.coordinator, n.repair.throttle}, Changes: (*membershipAPI)(n), Properties: n.propSync, Node: (*apiNode)(n), Lister: n.lists, Guard: n.browserGuard(), Logger: n.log,
-		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.needsPlainContexts,
-		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.repair.scrubber.CollectReports, DataLoss: n.losses, Tracer: n.tracer,
-		Groups: n.features.routes, Access: n.authGate, ClientName: n.certs.ClientName, Collector: n.monitor.Collector(),
-		Memory: n.cfg.Memory, MaxBodies: b.Bodies, MaxAnswers: b.Answers, MaxBatches: int64(b.Batches),
-	})
-	if err != nil {
-		return err
-	}
-	n.http = httpserver.New(n.drainer.Wrap(n.api), httpserver.Config{NoLeanRoad: n.cfg.NoLeanHTTP, HeaderMemory: b.Headers, Logger: n.log})
-	return nil
-}
-
-// advertisedAddr joins host with the port of the listen address addr. It returns "" if addr is
-// malformed or its port is still 0.
-func advertisedAddr(host, addr string) string {
-	_, port, err := net.SplitHostPort(addr)
-	if err != nil || port == "0" {
-		return ""
-	}
-	return net.JoinHostPort(host, port)
 }
 
 // Self returns the identity and addresses that this node announces to other nodes. The addresses

@@ -41,6 +41,8 @@ func (n *Node) ReloadFailed(cause error) {
 	n.reloadFiles()
 }
 
+// recordSettingsError stores the result of a reload for the health report. It logs err unless the
+// previous reload had the same error.
 func (n *Node) recordSettingsError(err error) {
 	if n.reload.settingsErr.Record(err) {
 		n.log.Error("rejected the new settings; the node keeps using the previous ones", "err", err)
@@ -70,6 +72,7 @@ func (n *Node) applySettings(cfg Config) error {
 	)
 }
 
+// reloadFiles rereads the certificates and tokens with the current settings.
 func (n *Node) reloadFiles() {
 	n.reload.mu.Lock()
 	defer n.reload.mu.Unlock()

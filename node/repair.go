@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 	"cartwheel/internal/repair/recovery"
 	"cartwheel/internal/repair/throttle"
 	"cartwheel/internal/repair/transfer"
+	"cartwheel/storage"
+	"cartwheel/vclock"
 )
 
 // repair holds the background components that keep the replicas in sync. No request waits for them.
@@ -38,6 +41,86 @@ type repair struct {
 	// drops counts the deletions of hints and misplaced records that have started. The reaper
 	// compares it over time to detect records that moved between nodes.
 	drops atomic.Uint64
+}
+
+// openAntiEntropy creates anti-entropy, with the throttle and the sender that all repair shares. It
+// must run before the store opens, because the Merkle trees have to observe every commit.
+func (n *Node) openAntiEntropy() (err error) {
+	r := &n.repair
+	r.throttle = throttle.New(n.cfg.Pace)
+	// Revalidation waits for all objects in flight, so a throttled transfer would block it.
+	r.throttle.AbandonIf(r.recovery.CheckStore)
+	r.sender = transfer.NewSender(transfer.SenderConfig{Call: n.peers.Call, Version: n.ringVersion, Wait: r.throttle.Move})
+	n.replicaStore = &replicaStore{repair: r}
+	c := n.cfg.AntiEntropy
+	c.Grace = &r.grace
+	c.View, c.N, c.Run, c.Store, c.Fenced = n.clusterView, n.props.NVal, n.incarnation, n.replicaStore, n.replicaStore.readOnlyErr
+	c.LowOnSpace = n.replicaStore.isLowOnSpace
+	c.Call, c.Sender, c.Throttle, c.UnsureChanged, c.Logger = n.peers.Call, r.sender, r.throttle, r.recovery.SaveRecovering, n.log
+	if r.antiEntropy, err = antientropy.New(c); err != nil {
+		return err
+	}
+	r.recovery.Attach(r.antiEntropy)
+	return nil
+}
+
+// storeObservers returns the observers that keep the Merkle trees and the reaper's state in step with the store.
+func (r *repair) storeObservers() []storage.Observer {
+	trees := storage.Observer{Committed: func(c storage.Change, _, _ vclock.Object) {
+		r.antiEntropy.Update(c.Key.Partition, c.Key.Name, c.Old, c.New, c.Lost)
+	}}
+	reaping := storage.Observer{
+		Committed: func(c storage.Change, before, after vclock.Object) {
+			r.reapCounts.Change(c.Key.Partition, c.Key.Name, before, after)
+		},
+		Reverted: r.recovery.MarkReverted,
+	}
+	return []storage.Observer{trees, reaping}
+}
+
+// openRepair creates the repair components that need an open store: the receiver of transfers,
+// hinted handoff, the cleanup of misplaced records, the scrubber, and the progress reporter of
+// rebalancing.
+func (n *Node) openRepair() error {
+	r := &n.repair
+	r.receiver = transfer.NewReceiver(transfer.ReceiverConfig{
+		View: n.clusterView, Store: n.replicaStore, Pause: r.throttle.Pause, MaxBytes: n.cfg.memoryBudgets().Transfers,
+	})
+	c := n.cfg.Handoff
+	c.View, c.N, c.Store, c.Sender, c.Merge = n.clusterView, n.props.NVal, hintStore{n.store, &r.drops}, r.sender, r.recovery.WrapHintMerge(n.replicaStore.Merge)
+	c.Missed, c.Grace, c.Logger = r.antiEntropy.MarkDirty, &r.grace, n.log
+	r.handoff = hintedhandoff.New(c)
+	n.openCleanup()
+	r.scrubber = antientropy.NewScrubService(r.antiEntropy, n.store, n.dir, func() int { return len(n.losses.Unacknowledged()) })
+	n.rebalanceProgress = n.newProgressReporter()
+	return nil
+}
+
+// readsPerMove is the number of record reads that the throttle counts as one transferred object.
+const readsPerMove = 16
+
+// openCleanup creates the components that transfer misplaced records to their owners.
+func (n *Node) openCleanup() {
+	n.repair.cleanupPeers = &cleanup.PeerService{
+		View: n.clusterView, Call: n.peers.Call, Replicas: n.replicaStore, NValsHash: n.nValsHash, Recovering: n.unavailablePartitions,
+	}
+	n.repair.cleanup = cleanup.New(cleanup.Config{
+		View: n.clusterView, Found: n.misplacedPartitions, Store: cleanupStore{n.store, &n.repair.drops}, Grace: &n.repair.grace,
+		Agree: n.repair.cleanupPeers.ConfirmOwners, Has: cleanup.Ask(n.peers.Call), Sender: n.repair.sender, Logger: n.log,
+		Read: func(ctx context.Context, records int) error {
+			return n.repair.throttle.Wait(ctx, (records+readsPerMove-1)/readsPerMove)
+		},
+	})
+}
+
+// misplacedPartitions returns the partitions that have misplaced records according to the Merkle
+// trees.
+func (n *Node) misplacedPartitions() (found []cleanup.Found) {
+	list, _ := n.repair.antiEntropy.Strays()
+	for _, s := range list {
+		found = append(found, cleanup.Found{Partition: s.Partition, Records: s.Keys, Sum: s.Sum})
+	}
+	return found
 }
 
 // Repair returns the status of this node's anti-entropy, hinted handoff, recovery and misplaced
@@ -86,4 +169,13 @@ func (n *Node) isLocallyInSync() bool {
 		return false
 	}
 	return len(r.Hints)+len(r.Dirty)+len(r.Unsure)+r.Rebuilding+countUnverified(r) == 0 && r.Strays.Records == 0
+}
+
+// countUnverified returns the number of partitions that anti-entropy has yet to verify, summed over
+// all peers.
+func countUnverified(r httpapi.Repair) (n int) {
+	for _, v := range r.Verified {
+		n += v.Never
+	}
+	return n
 }

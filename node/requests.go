@@ -4,9 +4,22 @@ import (
 	"context"
 	"time"
 
+	"cartwheel/internal/data/replica"
 	"cartwheel/internal/repair/throttle"
 	"cartwheel/quorum"
+	"cartwheel/storage"
 )
+
+// openRequestPath creates the coordinator, the local replica, and the server for the replica
+// requests of peers.
+func (n *Node) openRequestPath() error {
+	n.localReplica = replica.NewLocal(n.repair.recovery.WrapStore(n.store), n.cfg.Durability == storage.Fsync, n.repair.recovery.IsUnavailable)
+	c := n.cfg.Quorum
+	c.Missed, c.Grace, c.Trace = n.repair.antiEntropy.MarkDirty, &n.repair.grace, n.tracedView
+	n.coordinator = quorum.New(c, n.view.Load)
+	n.replicaServer = replica.NewServer(n.localReplica, n.coordinator, n.view.Load)
+	return nil
+}
 
 // timedCoordinator wraps the coordinator for client requests. It reports their latency to the
 // throttle, which slows down repair when the latency is high.

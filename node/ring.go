@@ -2,15 +2,12 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"cartwheel/internal/cluster"
-	"cartwheel/internal/cluster/membership"
 	"cartwheel/internal/cluster/transport"
-	"cartwheel/internal/repair/rebalance"
 	"cartwheel/ring"
 )
 
@@ -76,7 +73,7 @@ func (d ringDocument) Merge(data []byte) error {
 }
 
 // ringFetchTimeout is how long a peer's request that uses a newer ring waits for this node to fetch
-// that ring.
+// that ring. fetchBeforeServing uses the same timeout for its retries.
 const ringFetchTimeout = 2 * time.Second
 
 // fetchRing blocks until this node has installed at least the given ring version. If necessary, it
@@ -108,48 +105,16 @@ func (n *Node) fetchRing(from transport.Peer, version uint64) error {
 	return nil
 }
 
-// newReconfigurer creates the component that agrees with the other members on the next ring.
-func (n *Node) newReconfigurer() (*membership.Changer, error) {
-	return membership.NewChanger(membership.ChangerConfig{
-		Self: n.self.UUID, Chain: n.bootstrapper.Chain(), Store: n.dir, Call: n.peers.Call, Alive: n.isAlive, State: n.rebalanceProgress.Report, Logger: n.log,
-		RemovalRisk: n.removalRisk, CallAddr: n.peers.CallAddr,
-		Paced: func(p membership.Pace) { n.repair.throttle.Hold(p.Paused, p.Rate) },
-		Taken: func(doc ring.Document) {
-			if err := n.installRing(doc); err != nil {
-				n.log.Error("could not apply a new ring version", "err", err)
-			}
-		},
-	})
-}
-
-// isAlive reports whether the member with the given UUID is this node, or is up according to
-// gossip.
-func (n *Node) isAlive(uuid string) bool {
-	v := n.view.Load()
-	if v == nil {
-		return false
+// ringVersion returns the version of this node's ring, or 0 if it has none yet.
+func (n *Node) ringVersion() uint64 {
+	if r := n.ringState.Load(); r != nil {
+		return r.current.Version()
 	}
-	i, member := v.Ring.Index(uuid)
-	return member && (i == v.Self || v.Alive[i])
+	return 0
 }
 
-// errLeftCluster stops the workers of a node that has left the cluster gracefully. Run does not
-// return it.
-var errLeftCluster = errors.New("the node has left the cluster")
-
-// newProgressReporter returns the source of this node's progress reports during a membership change.
-func (n *Node) newProgressReporter() *rebalance.Reporter {
-	return rebalance.NewReporter(rebalance.Config{
-		View: n.clusterView, Store: n.store, AntiEntropy: n.repair.antiEntropy, OpenIncidents: n.losses.OpenDigest,
-		Drained: func(version uint64) bool {
-			return n.coordinator.Drained(version) && n.repair.sender.Drained(version) && n.endpoints.Drained(version)
-		},
-		Retire: func() bool {
-			drained := n.drainer.Retire(time.Now())
-			if drained {
-				n.coordinator.Close() // This rejects new requests, and finishes those in flight.
-			}
-			return drained
-		},
-	})
+// isJoining reports whether the node with the given UUID is a member of r that is still joining.
+func isJoining(r *ring.Ring, uuid string) bool {
+	i, member := r.Index(uuid)
+	return member && r.Members()[i].Status == ring.StatusJoining
 }

@@ -42,11 +42,3 @@ func (n *Node) peerAddress(member string) (string, error) {
 	}
 	return "", fmt.Errorf("there is no member %s", member)
 }
-
-// ringVersion returns the version of this node's ring, or 0 if it has none yet.
-func (n *Node) ringVersion() uint64 {
-	if r := n.ringState.Load(); r != nil {
-		return r.current.Version()
-	}
-	return 0
-}

@@ -1,19 +1,51 @@
 package node
 
 import (
+	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 
 	"cartwheel/internal/base/datadir"
 	"cartwheel/internal/cluster/membership"
+	"cartwheel/internal/data/props"
 	"cartwheel/internal/repair/recovery"
 	"cartwheel/ring"
 	"cartwheel/storage"
 )
 
-// treesFile holds the Merkle trees that were saved at the last clean shutdown.
-const treesFile = "trees"
+// openDataDir opens the data directory, which holds the node's identity, and loads the bucket
+// properties. It also chooses the incarnation of this process.
+func (n *Node) openDataDir() (err error) {
+	if n.dir, err = datadir.Open(n.cfg.DataDir); err != nil {
+		return err
+	}
+	n.inventory, err = datadir.OpenInventory(n.dir, datadir.InventoryConfig{
+		// The other metadata files are checked against the store, or can be rebuilt.
+		Tracked:  []string{props.SnapshotFile, props.LogFile, recovery.StateFile, lossFile},
+		RingFile: membership.RingFile, Logger: n.log,
+		DecodeRing: func(data []byte) (string, uint64, error) {
+			doc, err := ring.DecodeDocument(data)
+			return doc.Cluster, doc.Version, err
+		},
+	})
+	if err != nil {
+		return err
+	}
+	var random [8]byte
+	rand.Read(random[:]) // never fails
+	// Set the lowest bit, because 0 is not a valid incarnation in a vector clock.
+	n.incarnation = binary.BigEndian.Uint64(random[:]) | 1
+	// Client requests read the properties before the ring is known. Only the ring has the cluster's
+	// default n_val, so joinCluster reopens them.
+	n.props, err = props.OpenStore(props.StoreConfig{
+		Files: n.inventory, Node: n.dir.Node(), OnChange: n.onPropsChanged,
+		Defaults: props.Defaults{AllowMult: !n.cfg.NoDefaultSiblings, N: n.cfg.N},
+	})
+	return err
+}
 
 // openRecovery creates the guard that decides whether local data may be served.
 func (n *Node) openRecovery() (err error) {
@@ -21,6 +53,24 @@ func (n *Node) openRecovery() (err error) {
 	r.recovery, err = recovery.NewGuard(recovery.Config{Files: n.inventory, Epochs: r.reapEpochs, Grace: &r.grace, Logger: n.log})
 	return err
 }
+
+// openStore opens the object store with its observers, and creates the reaper.
+func (n *Node) openStore() error {
+	c := n.cfg.Storage
+	c.Dir, c.Durability, c.Run, c.Logger = filepath.Join(n.dir.Path(), "objects"), n.cfg.Durability, n.incarnation, n.log
+	c.Observers = append(n.repair.storeObservers(), n.corruptionObserver())
+	if n.hasRealDisk() {
+		c.ReleaseSpace = n.dir.ReleaseBallast
+	}
+	if err := n.openAndCheckStore(c); err != nil {
+		return err
+	}
+	n.replicaStore.store, n.repair.reaper = n.store, n.newReaper()
+	return n.loadReapCounts()
+}
+
+// treesFile holds the Merkle trees that were saved at the last clean shutdown.
+const treesFile = "trees"
 
 // openAndCheckStore opens the store, and starts the recovery of all partitions if the store may
 // lack acknowledged writes. It refuses the store of another node. It also refuses a store that has
@@ -102,4 +152,21 @@ func (n *Node) closeStore() error {
 		return nil // New failed before the counts were loaded.
 	}
 	return n.saveReapCounts()
+}
+
+// hasRealDisk reports whether the store measures the free space of a real disk. A simulated disk
+// gets no ballast file.
+func (n *Node) hasRealDisk() bool { return n.cfg.Storage.FreeBytes == nil }
+
+// refillBallast creates or refills the ballast file, if that leaves the store well above its
+// free-space reserve. The ballast file reserves space that the store can release in order to open
+// on a full disk.
+func (n *Node) refillBallast(s storage.Stats) {
+	size := n.cfg.Storage.BallastBytes()
+	if !n.hasRealDisk() || s.Fenced || s.FreeBytes < s.FloorBytes+2*size {
+		return
+	}
+	if err := n.dir.FillBallast(size); err != nil {
+		n.log.Warn("could not reserve disk space in the ballast file; if another program fills the disk, the node may be unable to start", "err", err)
+	}
 }

@@ -1,6 +1,10 @@
 package node
 
 import (
+	"sync/atomic"
+
+	"cartwheel/hintedhandoff"
+	"cartwheel/internal/repair/cleanup"
 	"cartwheel/storage"
 	"cartwheel/vclock"
 )
@@ -64,16 +68,52 @@ func (c *replicaStore) scanRecords(partition uint16, after string, onStart func(
 	return c.store.Scan(s)
 }
 
-// storeObservers returns the observers that keep the Merkle trees and the reaper's state in step with the store.
-func (r *repair) storeObservers() []storage.Observer {
-	trees := storage.Observer{Committed: func(c storage.Change, _, _ vclock.Object) {
-		r.antiEntropy.Update(c.Key.Partition, c.Key.Name, c.Old, c.New, c.Lost)
-	}}
-	reaping := storage.Observer{
-		Committed: func(c storage.Change, before, after vclock.Object) {
-			r.reapCounts.Change(c.Key.Partition, c.Key.Name, before, after)
-		},
-		Reverted: r.recovery.MarkReverted,
+// hintStore adapts the store for hinted handoff.
+type hintStore struct {
+	store *storage.Store
+	drops *atomic.Uint64 // see repair.drops
+}
+
+func (h hintStore) Hints() []hintedhandoff.Count {
+	var counts []hintedhandoff.Count
+	for _, c := range h.store.Hints() {
+		counts = append(counts, hintedhandoff.Count{Owner: c.Owner, Hints: c.Count, Bytes: c.Bytes})
 	}
-	return []storage.Observer{trees, reaping}
+	return counts
+}
+
+func (h hintStore) Scan(owner string, partition uint16, name string, visit func(hintedhandoff.Hint) bool) error {
+	s := storage.Scan{Hint: owner, AllPartitions: true, Visit: func(i storage.Item) bool {
+		return visit(hintedhandoff.Hint{Partition: i.Key.Partition, Name: i.Key.Name, Object: i.Object, Err: i.Err})
+	}}
+	if name != "" {
+		s.After = storage.Key{Hint: owner, Partition: partition, Name: name}
+	}
+	return h.store.Scan(s)
+}
+
+func (h hintStore) Drop(owner string, partition uint16, name string, digest uint64, done func(bool, error)) {
+	h.drops.Add(1)
+	h.store.Drop(storage.Drop{Key: storage.Key{Hint: owner, Partition: partition, Name: name}, Digest: digest, Done: done})
+}
+
+// cleanupStore adapts the store for the cleanup of misplaced records.
+type cleanupStore struct {
+	store *storage.Store
+	drops *atomic.Uint64 // see repair.drops
+}
+
+func (s cleanupStore) Scan(partition uint16, after string, visit func(cleanup.Record) bool) error {
+	r := storage.Scan{Partition: partition, Visit: func(i storage.Item) bool {
+		return visit(cleanup.Record{Name: i.Key.Name, Object: i.Object, Err: i.Err})
+	}}
+	if after != "" {
+		r.After = storage.Key{Partition: partition, Name: after}
+	}
+	return s.store.Scan(r)
+}
+
+func (s cleanupStore) Drop(partition uint16, name string, digest uint64, done func(bool, error)) {
+	s.drops.Add(1)
+	s.store.Drop(storage.Drop{Key: storage.Key{Partition: partition, Name: name}, Digest: digest, Done: done})
 }

@@ -70,6 +70,8 @@ func (n *Node) updateView() {
 	n.repair.handoff.Wake()
 }
 
+// buildView creates a view with one replica client for each member of the ring. The caller must
+// hold viewMu.
 func (n *Node) buildView(installed *ringState, gossipPeers []gossip.Peer, set *props.Set) *quorum.View {
 	peers := map[string]gossip.Peer{}
 	for _, p := range gossipPeers {
@@ -155,4 +157,15 @@ func (n *Node) needsTreeRebuild(before, after *props.Set) bool {
 		}
 	}
 	return false
+}
+
+// isAlive reports whether the member with the given UUID is this node, or is up according to
+// gossip.
+func (n *Node) isAlive(uuid string) bool {
+	v := n.view.Load()
+	if v == nil {
+		return false
+	}
+	i, member := v.Ring.Index(uuid)
+	return member && (i == v.Self || v.Alive[i])
 }

@@ -1,0 +1,61 @@
+package node
+
+import (
+	"context"
+	"net"
+
+	"cartwheel/httpapi"
+	"cartwheel/internal/monitor/health"
+	"cartwheel/internal/monitor/status"
+	"cartwheel/internal/server/httpserver"
+	"cartwheel/ring"
+)
+
+// openAPI creates the HTTP API and its server.
+func (n *Node) openAPI() (err error) {
+	b := n.cfg.memoryBudgets()
+	n.api, err = httpapi.New(httpapi.Config{
+		Background:  &httpapi.Background{Coordinator: n.coordinator, Wait: n.repair.throttle.Wait},
+		Coordinator: timedCoordinator{n.coordinator, n.repair.throttle}, Changes: (*membershipAPI)(n), Properties: n.propSync, Node: (*apiNode)(n), Lister: n.lists, Guard: n.browserGuard(), Logger: n.log,
+		Version: n.cfg.Version, Durability: n.cfg.Durability.String(), PlainContexts: n.needsPlainContexts,
+		Reaper: n.repair.reaper, Backups: n.backups, Scrub: n.repair.scrubber.CollectReports, DataLoss: n.losses, Tracer: n.tracer,
+		Groups: n.features.routes, Access: n.authGate, ClientName: n.certs.ClientName, Collector: n.monitor.Collector(),
+		Memory: n.cfg.Memory, MaxBodies: b.Bodies, MaxAnswers: b.Answers, MaxBatches: int64(b.Batches),
+	})
+	if err != nil {
+		return err
+	}
+	n.http = httpserver.New(n.drainer.Wrap(n.api), httpserver.Config{NoLeanRoad: n.cfg.NoLeanHTTP, HeaderMemory: b.Headers, Logger: n.log})
+	return nil
+}
+
+// browserGuard returns the check that rejects requests from untrusted web pages. It knows the host
+// names by which clients may reach the node.
+func (n *Node) browserGuard() httpserver.Guard {
+	host, _, _ := net.SplitHostPort(n.listener.Addr().String())
+	configuredHost, _, _ := net.SplitHostPort(n.cfg.HTTP)
+	ip := net.ParseIP(host)
+	var origins []string
+	for _, text := range n.cfg.CORSOrigins {
+		origin, _ := httpserver.ParseOrigin(text) // Validate has already checked the origin.
+		origins = append(origins, origin)
+	}
+	return httpserver.Guard{
+		Loopback: ip != nil && ip.IsLoopback(), Names: []string{configuredHost, n.cfg.Advertise}, Allowed: n.cfg.AllowHost,
+		CORSOrigins: origins, Certified: n.tls.HasCertificateFor,
+	}
+}
+
+// apiNode adapts a Node to httpapi.Node.
+type apiNode Node
+
+func (s *apiNode) Ring() *ring.Ring { return s.monitor.Ring() }
+
+func (s *apiNode) Status() status.Snapshot { return s.monitor.Status() }
+
+func (s *apiNode) Repair() status.Repair { return s.monitor.Repair() }
+
+func (s *apiNode) Verdict(ctx context.Context) health.Verdict { return s.monitor.Health(ctx) }
+
+// Ask is deprecated in httpapi.Node, and is never called because the API has the monitor's collector.
+func (s *apiNode) Ask(context.Context, map[string][]byte) map[string][]byte { return nil }
