@@ -20,11 +20,11 @@ import (
 
 const batchPath = "/buckets/b/batch"
 
-// sendBatch sends lines and returns the lines of the answer, which must be 200.
+// sendBatch sends a batch, requires status 200, and returns the results.
 func sendBatch(t testing.TB, h http.Handler, path string, lines ...string) []objects.Result {
 	t.Helper()
 	r := do(h, "POST", path, strings.Join(lines, "\n"), "Content-Type", "application/x-ndjson")
-	body := text(t, r)
+	body := readText(t, r)
 	if r.StatusCode != 200 || r.Header.Get("Content-Type") != "application/x-ndjson" {
 		t.Fatalf("got %d %v %q", r.StatusCode, r.Header, body)
 	}
@@ -39,8 +39,8 @@ func sendBatch(t testing.TB, h http.Handler, path string, lines ...string) []obj
 	return answers
 }
 
-// brief is an answer in a form that tables can hold: status, key, value, error.
-func brief(b objects.Result) string {
+// summarizeResult formats a result as "status key values ! error", for comparison in tables.
+func summarizeResult(b objects.Result) string {
 	s := fmt.Sprint(b.Status, " ", b.Key)
 	if b.Status == 200 {
 		b.Siblings = []objects.ResultValue{b.ResultValue}
@@ -61,17 +61,17 @@ func brief(b objects.Result) string {
 func wantBatch(t testing.TB, got []objects.Result, want ...string) {
 	t.Helper()
 	if len(got) != len(want) {
-		t.Fatalf("%d answers to %d lines", len(got), len(want))
+		t.Fatalf("%d responses to %d lines", len(got), len(want))
 	}
 	for i := range want {
-		if b := brief(got[i]); b != want[i] {
+		if b := summarizeResult(got[i]); b != want[i] {
 			t.Errorf("line %d: got %q, want %q", i+1, b, want[i])
 		}
 	}
 }
 
 func TestBatch(t *testing.T) {
-	a := newCluster(t).server(t)
+	a := newFakeCluster(t).newAPI(t)
 	got := sendBatch(t, a, batchPath,
 		`{"op":"put","key":"a","value":"1"}`,
 		`{"op":"get","key":"a"}`,
@@ -96,21 +96,21 @@ func TestBatch(t *testing.T) {
 	if got[2].Deleted || !got[6].Deleted || got[6].Context == "" {
 		t.Error("missing and deleted look alike")
 	}
-	// What a batch wrote is there for everybody, and the other way round.
-	want(t, do(a, "GET", "/buckets/b/keys/%C3%BC%2F%3C&%3E", ""), 200, "")
-	put(t, a, at, "single")
+	// Single requests see the writes of a batch, and vice versa.
+	wantResponse(t, do(a, "GET", "/buckets/b/keys/%C3%BC%2F%3C&%3E", ""), 200, "")
+	put(t, a, keyPath, "single")
 	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"get","key":"k"}`), "200 k single")
 	if got := sendBatch(t, a, batchPath); got != nil {
-		t.Errorf("an empty batch is answered with %v", got)
+		t.Errorf("an empty batch returns %v", got)
 	}
 }
 
-func TestBatchValueIsWholeAndComesBack(t *testing.T) {
-	a := newCluster(t).server(t)
+func TestBatchPreservesValueAndMetadata(t *testing.T) {
+	a := newFakeCluster(t).newAPI(t)
 	line := `{"op":"put","key":"k","value":"<b>","content_type":"text/html; charset=utf-8; x=y","content_encoding":"x-none",` +
 		`"link":"</buckets/b/keys/j>; riaktag=\"t\"","meta":{"Color":"blue, green"},"indexes":{"age_int":9007199254740993,"tag_bin":["a","b"]}}`
 	wantBatch(t, sendBatch(t, a, batchPath, line), "204 k")
-	r := want(t, do(a, "GET", at, ""), 200, "<b>")
+	r := wantResponse(t, do(a, "GET", keyPath, ""), 200, "<b>")
 	for name, v := range map[string]string{"Content-Type": "text/html; charset=utf-8", "Content-Encoding": "x-none", "x-riak-meta-color": "blue, green",
 		"x-riak-index-age_int": "9007199254740993", "x-riak-index-tag_bin": "a, b", "Link": `</buckets/b>; rel="up", </buckets/b/keys/j>; riaktag="t"`} {
 		if got := strings.Join(headerOf(r, name), "|"); got != v {
@@ -133,9 +133,9 @@ func TestBatchValueIsWholeAndComesBack(t *testing.T) {
 	}
 }
 
-func TestBatchContextOfAPut(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+func TestBatchPutReturnsContext(t *testing.T) {
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	id := strings.Repeat("1", 32)
 	first := sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"1","request_id":"`+id+`"}`)[0]
 	if first.Context == "" {
@@ -148,11 +148,11 @@ func TestBatchContextOfAPut(t *testing.T) {
 		t.Fatalf("second: %+v", second)
 	}
 	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"get","key":"k"}`), "200 k 2")
-	// A retry of the first stores nothing, and must not get the context of the value that
-	// replaced it: a write with it would hide a value that nobody here has seen.
+	// A write with a stale context creates a sibling. Its result must have no context, because that
+	// context would overwrite a value that the client has not seen.
 	retry := sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"1","context":"`+first.Context+`","request_id":"`+strings.Repeat("2", 32)+`"}`)[0]
 	if retry.Context != "" {
-		t.Error("a value beside another has a context")
+		t.Error("a put that created a sibling returns a context")
 	}
 	wantBatch(t, sendBatch(t, a, batchPath+"?returnbody=true", `{"op":"put","key":"k","value":"3"}`), "300 k 2 1 3")
 	whole := sendBatch(t, a, batchPath, `{"op":"get","key":"k"}`)[0]
@@ -160,9 +160,9 @@ func TestBatchContextOfAPut(t *testing.T) {
 	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"delete","key":"k","context":"`+whole.Context+`"}`, `{"op":"get","key":"k"}`), "204 k", "200 k 4")
 }
 
-func TestBatchLinesThatAreRefused(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+func TestBatchRejectsInvalidLines(t *testing.T) {
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	foreign := sendBatch(t, a, batchPath, `{"op":"put","key":"other","value":"1"}`)[0].Context
 	big := strings.Repeat("x", 1<<20+1)
 	for _, l := range []struct{ line, want string }{
@@ -212,20 +212,20 @@ func TestBatchLinesThatAreRefused(t *testing.T) {
 	} {
 		c.puts, c.deletes = nil, nil
 		got := sendBatch(t, a, batchPath, `{"op":"put","key":"before","value":"1"}`, l.line, `{"op":"put","key":"after","value":"1"}`)
-		if b := brief(got[1]); b != l.want {
+		if b := summarizeResult(got[1]); b != l.want {
 			t.Errorf("%.100s: got %q, want %q", l.line, b, l.want)
 		}
-		// The others are done, and nothing of this one is.
+		// The other lines succeed, and the rejected line has no effect.
 		if len(got) != 3 || got[0].Status != 204 || got[2].Status != 204 || len(c.puts) != 2 || len(c.deletes) != 0 {
-			t.Errorf("%.100s: %d puts, %d deletes, answers %+v", l.line, len(c.puts), len(c.deletes), got)
+			t.Errorf("%.100s: %d puts, %d deletes, results %+v", l.line, len(c.puts), len(c.deletes), got)
 		}
 	}
 	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"\ud83d\ude00\\ud800\n"}`, `{"op":"get","key":"k"}`), "204 k", "200 k \U0001F600\\ud800\n")
 }
 
-func TestBatchAsAWholeIsRefused(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+func TestInvalidBatchIsRejected(t *testing.T) {
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	line := `{"op":"put","key":"k","value":"v"}` + "\n"
 	for _, v := range []struct {
 		path, kind, body string
@@ -240,14 +240,14 @@ func TestBatchAsAWholeIsRefused(t *testing.T) {
 		{batchPath, "application/x-ndjson", line + strings.Repeat(" ", 8<<20), 413, `{"error":"the batch is larger than the limit of 8388608 bytes"}`},
 		{"/buckets/" + strings.Repeat("b", 4096) + "/batch", "application/x-ndjson", line, 414, `{"error":"the bucket type, bucket and key together are longer than the limit of 4096 bytes"}`},
 	} {
-		want(t, do(a, "POST", v.path, v.body, "Content-Type", v.kind), v.status, v.want+"\n")
+		wantResponse(t, do(a, "POST", v.path, v.body, "Content-Type", v.kind), v.status, v.want+"\n")
 	}
 	for _, h := range [][2]string{{"If-None-Match", "*"}, {"X-Riak-Vclock", "AA"}, {"X-Cartwheel-Request-Id", strings.Repeat("1", 32)}} {
-		want(t, do(a, "POST", batchPath, line, "Content-Type", "application/x-ndjson", h[0], h[1]), 400,
+		wantResponse(t, do(a, "POST", batchPath, line, "Content-Type", "application/x-ndjson", h[0], h[1]), 400,
 			`{"error":"the header `+h[0]+` applies to a single object and is not allowed on a batch; use the fields \"context\" and \"request_id\" in each line instead"}`+"\n")
 	}
-	want(t, do(a, "POST", batchPath, line, "Content-Type", "application/x-ndjson", "Content-Encoding", "gzip"), 415, `{"error":"Content-Encoding is not supported for batches; send the batch uncompressed"}`+"\n")
-	r := want(t, do(a, "GET", batchPath, ""), 405, "-")
+	wantResponse(t, do(a, "POST", batchPath, line, "Content-Type", "application/x-ndjson", "Content-Encoding", "gzip"), 415, `{"error":"Content-Encoding is not supported for batches; send the batch uncompressed"}`+"\n")
+	r := wantResponse(t, do(a, "GET", batchPath, ""), 405, "-")
 	if allow := r.Header.Get("Allow"); allow != "POST" {
 		t.Errorf("Allow: %q", allow)
 	}
@@ -262,7 +262,7 @@ func TestBatchAsAWholeIsRefused(t *testing.T) {
 		blocked.Go(func() { do(a, "POST", batchPath, `{"op":"delete","key":"k"}`, "Content-Type", "application/x-ndjson") })
 		<-started
 	}
-	r = want(t, do(a, "POST", batchPath, line, "Content-Type", "application/x-ndjson"), 503, `{"error":"too many batches are in flight on this node; try again later"}`+"\n")
+	r = wantResponse(t, do(a, "POST", batchPath, line, "Content-Type", "application/x-ndjson"), 503, `{"error":"too many batches are in flight on this node; try again later"}`+"\n")
 	if r.Header.Get("Retry-After") != "1" {
 		t.Error("no Retry-After")
 	}
@@ -271,17 +271,17 @@ func TestBatchAsAWholeIsRefused(t *testing.T) {
 	if len(c.puts) != 0 {
 		t.Errorf("%d puts of refused batches", len(c.puts))
 	}
-	// As many as are allowed, and the count of batches under way is right again.
+	// A batch with the maximum number of lines succeeds, and releases its slot.
 	got := sendBatch(t, a, "/types/default/buckets/b/batch", strings.Repeat(line, 1000))
 	if len(got) != 1000 || a.objects.BatchesInFlight() != 0 {
-		t.Errorf("%d answers, %d batches left", len(got), a.objects.BatchesInFlight())
+		t.Errorf("%d responses, %d batches left", len(got), a.objects.BatchesInFlight())
 	}
 }
 
 func TestBatchPassesParametersAndErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
-		a := c.server(t)
+		c := newFakeCluster(t)
+		a := c.newAPI(t)
 		sendBatch(t, a, batchPath+"?r=1&w=3&rw=all&pw=2&timeout=5000&sloppy_quorum=false", `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k"}`, `{"op":"delete","key":"k"}`)
 		if o := c.puts[0].Options; o.W != 3 || o.PW != 2 || o.Sloppy || o.Timeout > 5*time.Second || o.Timeout < time.Second {
 			t.Errorf("put: %+v", o)
@@ -300,7 +300,7 @@ func TestBatchPassesParametersAndErrors(t *testing.T) {
 		wantBatch(t, got, "503 k ! DW-value unsatisfied: 1/2\nThe write may have been stored on fewer replicas than requested and may still become visible.\n"+
 			"With w=1 the request can succeed, but a write on fewer replicas is more easily lost or missed by a read.")
 		if got[0].Receipt == "" {
-			t.Error("no receipt beside the error")
+			t.Error("no receipt with the error")
 		}
 		c.put = func(quorum.PutRequest) (quorum.PutResult, error) { return quorum.PutResult{}, quorum.ErrTimeout }
 		wantBatch(t, sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"v"}`), "503 k ! request timed out\nThe write may still become visible.")
@@ -309,19 +309,19 @@ func TestBatchPassesParametersAndErrors(t *testing.T) {
 	})
 }
 
-func TestBatchHoldsToTheBucket(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
-	want(t, do(a, "PUT", "/buckets/b/props", `{"props":{"require_context":true,"resolve":"union"}}`, "Content-Type", "application/json"), 204, "")
+func TestBatchUsesBucketProperties(t *testing.T) {
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
+	wantResponse(t, do(a, "PUT", "/buckets/b/props", `{"props":{"require_context":true,"resolve":"union"}}`, "Content-Type", "application/json"), 204, "")
 	sibling := func(v string) {
-		c.stored(ring.Key{Bucket: "b", Key: "set"}, vclock.Write{ContentType: "application/json", Value: []byte(v)})
+		c.storeDirectly(ring.Key{Bucket: "b", Key: "set"}, vclock.Write{ContentType: "application/json", Value: []byte(v)})
 	}
 	first := `{"op":"put","key":"k","value":"1","request_id":"` + strings.Repeat("1", 32) + `"}`
-	wantBatch(t, sendBatch(t, a, batchPath, first, first), "204 k", "204 k") // the repetition is no blind write
+	wantBatch(t, sendBatch(t, a, batchPath, first, first), "204 k", "204 k") // A retry does not count as a blind overwrite.
 	got := sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"2"}`, `{"op":"get","key":"k"}`)
 	wantBatch(t, got, "428 k ! "+strings.TrimSuffix(contextRequiredText, "\n"), "200 k 1")
 	if got[0].Receipt == "" {
-		t.Error("no receipt beside 428")
+		t.Error("no receipt with 428")
 	}
 	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"2","context":"`+got[1].Context+`"}`, `{"op":"delete","key":"k"}`, `{"op":"put","key":"k","value":"3"}`, `{"op":"get","key":"k"}`),
 		"204 k", "204 k", "204 k", "200 k 3")
@@ -341,12 +341,12 @@ func TestBatchHoldsToTheBucket(t *testing.T) {
 }
 
 func TestBatchIdempotencyKey(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	put(t, a, "/buckets/b/keys/gone", "0")
 	named := func(a *API, name string, lines ...string) string {
 		t.Helper()
-		return text(t, do(a, "POST", batchPath, strings.Join(lines, "\n"), "Content-Type", "application/x-ndjson", "Idempotency-Key", name))
+		return readText(t, do(a, "POST", batchPath, strings.Join(lines, "\n"), "Content-Type", "application/x-ndjson", "Idempotency-Key", name))
 	}
 	send := func(a *API) {
 		t.Helper()
@@ -357,7 +357,7 @@ func TestBatchIdempotencyKey(t *testing.T) {
 	}
 	send(a)
 	clocks := []vclock.Clock{object("k").Clock, object("l").Clock, object("gone").Clock}
-	for name, again := range map[string]*API{"the same": a, "another": c.server(t)} {
+	for name, again := range map[string]*API{"the same": a, "another": c.newAPI(t)} {
 		send(again)
 		for i, key := range []string{"k", "l", "gone"} {
 			if !object(key).Clock.Equal(clocks[i]) {
@@ -377,9 +377,9 @@ func TestBatchIdempotencyKey(t *testing.T) {
 	}
 }
 
-func TestBatchPanicEndsOneLine(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+func TestBatchPanicFailsOnlyOneLine(t *testing.T) {
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	c.delete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) { panic("planted") }
 	wantBatch(t, sendBatch(t, a, batchPath, `{"op":"delete","key":"k"}`, `{"op":"put","key":"k","value":"v"}`), "500 k ! Error:\ninternal error", "204 k")
 	if !c.panicked {
@@ -388,10 +388,10 @@ func TestBatchPanicEndsOneLine(t *testing.T) {
 	c.panicked = false
 }
 
-func TestBatchCounts(t *testing.T) {
-	a := newCluster(t).server(t)
+func TestBatchMetrics(t *testing.T) {
+	a := newFakeCluster(t).newAPI(t)
 	sendBatch(t, a, batchPath, `{"op":"put","key":"k","value":"v"}`, `{"op":"get","key":"k"}`, `{"op":"get","key":"none"}`, `{"op":"delete","key":"k"}`, `x`)
-	page := text(t, do(a, "GET", "/metrics", ""))
+	page := readText(t, do(a, "GET", "/metrics", ""))
 	for _, line := range []string{`cartwheel_requests_total{code="200",op="batch"} 1`, `cartwheel_requests_total{code="200",op="get"} 1`, `cartwheel_requests_total{code="404",op="get"} 1`,
 		`cartwheel_requests_total{code="204",op="put"} 1`, `cartwheel_requests_total{code="204",op="delete"} 1`, `cartwheel_rejected_total{reason="body"} 1`, `cartwheel_siblings_count 1`} {
 		if !strings.Contains(page, line+"\n") {

@@ -15,52 +15,52 @@ import (
 	"cartwheel/vclock"
 )
 
-// instant is a coordinator that costs nothing: it always answers the same.
-type instant struct {
+// constantCoordinator always returns the same object, at no cost.
+type constantCoordinator struct {
 	object  vclock.Object
 	receipt quorum.Receipt
 }
 
-func (i *instant) Get(context.Context, quorum.GetRequest) (quorum.GetResult, error) {
+func (i *constantCoordinator) Get(context.Context, quorum.GetRequest) (quorum.GetResult, error) {
 	return quorum.GetResult{Object: i.object, Receipt: i.receipt}, nil
 }
 
-func (i *instant) Put(context.Context, quorum.PutRequest) (quorum.PutResult, error) {
+func (i *constantCoordinator) Put(context.Context, quorum.PutRequest) (quorum.PutResult, error) {
 	return quorum.PutResult{Object: i.object, Receipt: i.receipt}, nil
 }
 
-func (i *instant) Delete(context.Context, quorum.DeleteRequest) (quorum.DeleteResult, error) {
+func (i *constantCoordinator) Delete(context.Context, quorum.DeleteRequest) (quorum.DeleteResult, error) {
 	return quorum.DeleteResult{Receipt: i.receipt}, nil
 }
 
-func (i *instant) Outlook(ring.Key, quorum.Options, quorum.Options, []quorum.OwnerReplica) (r, w quorum.DryRun, err error) {
+func (i *constantCoordinator) Outlook(ring.Key, quorum.Options, quorum.Options, []quorum.OwnerReplica) (r, w quorum.DryRun, err error) {
 	return r, w, nil
 }
 
-func (i *instant) Explain(context.Context, ring.Key, int) ([]quorum.OwnerReplica, error) {
+func (i *constantCoordinator) Explain(context.Context, ring.Key, int) ([]quorum.OwnerReplica, error) {
 	return nil, nil
 }
 
-// sink is a ResponseWriter that costs next to nothing.
-type sink struct {
+// nopWriter is a ResponseWriter that discards the body and records the status.
+type nopWriter struct {
 	header http.Header
 	status int
 }
 
-func (s *sink) Header() http.Header { return s.header }
+func (s *nopWriter) Header() http.Header { return s.header }
 
-func (s *sink) WriteHeader(status int) { s.status = status }
+func (s *nopWriter) WriteHeader(status int) { s.status = status }
 
-func (s *sink) Write(b []byte) (int, error) { return len(b), nil }
+func (s *nopWriter) Write(b []byte) (int, error) { return len(b), nil }
 
-// BenchmarkRequest is what the API adds to net/http and the coordinator for a 1 KiB value:
-// routing, parsing, headers, counting.
+// BenchmarkRequest measures the API's own cost for a 1 KiB value: routing, parsing, headers and
+// metrics. It excludes net/http and the coordinator.
 func BenchmarkRequest(b *testing.B) {
 	value := bytes.Repeat([]byte("x"), 1024)
-	c := newCluster(b)
+	c := newFakeCluster(b)
 	key := ring.Key{Bucket: "carts", Key: "user-17"}
-	c.stored(key, vclock.Write{ContentType: "application/json", Value: value})
-	coordinator := &instant{c.records[key.Name()].Object, c.receipt(quorum.Options{N: 3}, 2)}
+	c.storeDirectly(key, vclock.Write{ContentType: "application/json", Value: value})
+	coordinator := &constantCoordinator{c.records[key.Name()].Object, c.receipt(quorum.Options{N: 3}, 2)}
 	a, err := New(Config{Coordinator: coordinator, Properties: c, Node: c})
 	if err != nil {
 		b.Fatal(err)
@@ -71,7 +71,7 @@ func BenchmarkRequest(b *testing.B) {
 		name, method, target string
 		header               http.Header
 		want                 int
-		most                 float64 // allocations; 0: not bound. More is an error
+		most                 float64 // the allowed number of allocations, or 0 for no limit
 	}{
 		{"get", "GET", "/buckets/carts/keys/user-17", http.Header{"Accept": {"*/*"}}, 200, 11},
 		{"get/304", "GET", "/buckets/carts/keys/user-17", http.Header{"Accept": {"*/*"}, "If-None-Match": {etag}}, 304, 7},
@@ -87,7 +87,7 @@ func BenchmarkRequest(b *testing.B) {
 			body := bytes.NewReader(value)
 			r := httptest.NewRequest(bench.method, bench.target, nil)
 			r.Header = bench.header
-			w := &sink{header: http.Header{}}
+			w := &nopWriter{header: http.Header{}}
 			once := func() {
 				if bench.method == "PUT" {
 					body.Reset(value)
@@ -110,7 +110,8 @@ func BenchmarkRequest(b *testing.B) {
 	}
 }
 
-// raceDetector reports whether this program has it. Then pools drop things at random.
+// raceDetector reports whether the race detector is enabled, which makes sync.Pool drop items at
+// random.
 func raceDetector() bool {
 	info, ok := debug.ReadBuildInfo()
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})

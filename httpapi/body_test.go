@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Clients that send large bodies and do not end them take a bounded amount of memory: what comes
-// beyond it is 503, small values are stored as ever, and who goes away gives back what it took.
+// Unfinished large bodies use a bounded amount of memory. Further large bodies get 503, small
+// values are still stored, and a disconnect releases the memory.
 func TestBodiesAreBounded(t *testing.T) {
 	for name, test := range map[string]struct{ length, part, rest string }{
 		"length": {"Content-Length: 1048576", strings.Repeat("x", 200<<10), strings.Repeat("x", 824<<10)},
@@ -20,12 +20,12 @@ func TestBodiesAreBounded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				cl := newCluster(t)
-				a := cl.server(t)
+				cl := newFakeCluster(t)
+				a := cl.newAPI(t)
 				cl.reconfigure(t, a, func(cfg *Config) { cfg.MaxBodies = 1 << 20 })
 				l := serve(t, a)
 				var slow []io.Closer
-				for range 5 { // 192 KiB each, or 200
+				for range 5 { // Each body reserves 192 KiB, or 200 KiB if it is chunked.
 					c := l.Dial()
 					slow = append(slow, c)
 					if _, err := io.WriteString(c, putRequest(test.length+"\r\n", test.part)); err != nil {
@@ -41,7 +41,7 @@ func TestBodiesAreBounded(t *testing.T) {
 					return r.StatusCode
 				}
 				if got := status(large); got != http.StatusServiceUnavailable {
-					t.Errorf("a further large body: %d", got)
+					t.Errorf("another large body: %d", got)
 				}
 				if got := status(small); got != http.StatusNoContent {
 					t.Errorf("a small body: %d", got)
@@ -59,7 +59,7 @@ func TestBodiesAreBounded(t *testing.T) {
 				if len(cl.puts) != 2 {
 					t.Errorf("%d values were stored", len(cl.puts))
 				}
-				time.Sleep(time.Second) // the server waits a little after a refusal before it closes
+				time.Sleep(time.Second) // After a rejection, the server waits briefly before it closes the connection.
 			})
 		})
 	}

@@ -21,34 +21,35 @@ import (
 	"cartwheel/ring"
 )
 
-// Coordinator runs object requests against the replicas; *quorum.Coordinator is one. Every method may be called by any
-// number of goroutines, blocks until the request is decided or its timeout has passed, and
-// answers with the errors of package quorum. Where the receipt of a result is not zero it is
-// valid also beside an error.
+// Coordinator runs object requests against the replicas. *quorum.Coordinator implements it.
+// Implementations must be safe for concurrent use. Get, Put and Delete block until the request
+// completes or times out, and return the errors of package quorum. A non-zero receipt in a result
+// is valid even if there is an error.
 type Coordinator interface {
 	Get(context.Context, quorum.GetRequest) (quorum.GetResult, error)
 	Put(context.Context, quorum.PutRequest) (quorum.PutResult, error)
 	Delete(context.Context, quorum.DeleteRequest) (quorum.DeleteResult, error)
-	// Explain asks every owner of a key for its copy, for a bucket with n_val n. The
-	// answers are in the order of the preference list.
+	// Explain reads a key from every owner, for a bucket with n_val n. The replicas are in the
+	// order of the preference list.
 	Explain(ctx context.Context, key ring.Key, n int) ([]quorum.OwnerReplica, error)
-	// Outlook says what a read and a write of a key would come to now, from the copies that Explain has returned.
+	// Outlook predicts the outcome of a read and of a write of a key, from the replicas that
+	// Explain has returned.
 	Outlook(key ring.Key, read, write quorum.Options, copies []quorum.OwnerReplica) (r, w quorum.DryRun, err error)
-	// Latencies returns what replicas took lately. It never blocks.
+	// Latencies returns recent samples of replica latencies. It never blocks.
 	Latencies() quorum.Latencies
 }
 
-// Properties holds the properties of all buckets and agrees on them with the other nodes.
-// Its methods may be called by any number of goroutines.
+// Properties stores the properties of all buckets, and replicates them to the other nodes.
+// Implementations must be safe for concurrent use.
 type Properties interface {
 	// Set returns the current properties. It blocks only briefly, while the node catches up with the cluster.
 	Set() *props.Set
-	// Apply carries out a checked change. When it returns nil the change is durable here
-	// and on its way to the other nodes.
+	// Apply applies a validated change. If it returns nil, the change is durable on this node and
+	// is being spread to the other nodes.
 	Apply(context.Context, props.Change) error
-	// BucketEmpty reports whether no node holds an object of the bucket, or with an
-	// empty bucket of any bucket of the type, tombstones included. An error means that this cannot be told now. The answer may be
-	// outdated by a concurrent write when it arrives.
+	// BucketEmpty reports whether no node stores an object or tombstone of the bucket, or of any
+	// bucket of the type if bucket is "". An error means that this cannot be determined at the
+	// moment. A concurrent write can make the result stale.
 	BucketEmpty(ctx context.Context, typ, bucket string) (bool, error)
 }
 
@@ -60,52 +61,53 @@ type Background struct {
 	Wait func(ctx context.Context, n int) error
 }
 
-// Config is what an API needs. A zero field means its default.
+// Config holds the dependencies and limits of an API. A zero field selects its default.
 type Config struct {
 	Coordinator Coordinator      // required
 	Properties  Properties       // required
 	Node        Node             // required
-	Lister      listing.Lister   // of keys and buckets; nil answers such requests 503
-	Background  *Background      // for drops of buckets; nil answers them 503
-	Changes     Changes          // of the members; nil answers such requests 501
-	DataLoss    DataLoss         // nil answers requests about data loss 501
-	Reaper      Reaper           // nil answers questions about tombstones 503
-	Backups     Backups          // nil answers such requests 501
-	Guard       httpserver.Guard // against web pages
-	Access      *auth.Gate       // tokens, limits, audit log; nil lets everybody in
+	Lister      listing.Lister   // if nil, lists fail with 503
+	Background  *Background      // if nil, bucket drops fail with 503
+	Changes     Changes          // if nil, membership changes fail with 501
+	DataLoss    DataLoss         // if nil, requests about data loss fail with 501
+	Reaper      Reaper           // if nil, requests about tombstones fail with 503
+	Backups     Backups          // if nil, backups and restores fail with 501
+	Guard       httpserver.Guard // rejects requests from untrusted web pages
+	Access      *auth.Gate       // tokens, rate limits and the audit log; nil allows every request
 	Logger      *slog.Logger
-	// Scrub asks all members about their scrubs, until ctx ends. With now each begins a round first. Nil answers such
-	// requests 501.
+	// Scrub collects the scrub status of all members, until ctx is done. If now is true, each
+	// member first starts a round. If Scrub is nil, such requests fail with 501.
 	Scrub func(ctx context.Context, now bool) []MemberScrub
 	// Collector gathers the status of all members. If it is nil, the API makes one that uses Node.Ask.
 	Collector *status.Collector
 	// Usage returns how much this node stores. If it is nil, /cluster/nodes reports these figures as unknown.
 	// It is used only if Collector is nil.
 	Usage func() Usage
-	// Tracer makes the spans of requests. Nil traces none.
+	// Tracer creates the spans of requests. Nil disables tracing.
 	Tracer *tracing.Tracer
-	// PlainContexts reports whether contexts must be as the first version wrote them, because a member still is
-	// of it and takes no others. It is called for each request and never blocks. Nil: no.
+	// PlainContexts reports whether a member runs version 0.1.0, which accepts only the original
+	// encoding of contexts. It is called for each request and must not block. Nil means false.
 	PlainContexts func() bool
-	// ClientName returns the name that a client has proved by its certificate, or "". Nil: none does.
+	// ClientName returns the name in a verified client certificate, or "". If it is nil,
+	// certificates do not authenticate clients.
 	ClientName func(*tls.ConnectionState) string
 	// Groups are additional route groups, which are registered after the built-in ones.
 	Groups []web.Group
 
-	Version          string        // of this program; default "dev"
-	Durability       string        // when a write counts, "fsync" or "os"; for /cluster
-	MaxValueBytes    int64         // of one value; default 1 MiB, more is 413
-	MaxMetadataBytes int64         // of one value's metadata, names included; default 64 KiB, more is 431
-	Timeout          time.Duration // of a request that names none; default 60 s
-	MaxTimeout       time.Duration // upper bound of the timeout parameter; default 5 min
+	Version          string        // the version of this program; default "dev"
+	Durability       string        // "fsync" or "os"; only shown in /cluster
+	MaxValueBytes    int64         // per value; default 1 MiB, above which a write gets 413
+	MaxMetadataBytes int64         // per value, including names; default 64 KiB, above which a write gets 431
+	Timeout          time.Duration // for a request without the parameter timeout; default 60 s
+	MaxTimeout       time.Duration // the limit of the parameter timeout; default 5 min
 
-	Memory     int64 // that the node may take, 0 if nobody has said; for /cluster
-	MaxBodies  int64 // bytes of large bodies under way; default 512 MiB, more is 503
-	MaxAnswers int64 // likewise of answers; default 256 MiB
-	MaxBatches int64 // under way; default 32, more is 503
+	Memory     int64 // the node's memory limit in bytes, or 0; only shown in /cluster
+	MaxBodies  int64 // the memory budget for large request bodies; default 512 MiB
+	MaxAnswers int64 // the memory budget for large responses; default 256 MiB
+	MaxBatches int64 // the limit on batches in flight; default 32
 }
 
-// WithDefaults returns c with the defaults in place of zero fields.
+// WithDefaults returns c with its zero fields set to their defaults.
 func (c Config) WithDefaults() Config {
 	if c.PlainContexts == nil {
 		c.PlainContexts = func() bool { return false }
@@ -122,7 +124,7 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Validate returns everything that is wrong with c, nil if nothing is.
+// Validate returns an error that lists every problem of c, or nil.
 func (c Config) Validate() error {
 	var errs []error
 	if c.Coordinator == nil || c.Properties == nil || c.Node == nil {

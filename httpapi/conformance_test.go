@@ -10,21 +10,21 @@ import (
 	"cartwheel/internal/server/httpserver"
 )
 
-// TestConformance runs the Python conformance runner against three servers over one cluster
-// in memory. It shows what the HTTP side does; what a real cluster does is tested elsewhere.
+// TestConformance runs the Python conformance suite against three servers that share one fake
+// cluster. It tests only the HTTP layer.
 func TestConformance(t *testing.T) {
 	runner := os.Getenv("CARTWHEEL_CONFORM")
 	if runner == "" {
 		t.Skip("CARTWHEEL_CONFORM does not name a conform.py; CARTWHEEL_CONFORM_ONLY chooses the cases")
 	}
-	c := newCluster(t)
+	c := newFakeCluster(t)
 	var bases []string
 	for range 3 {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := httpserver.New(c.server(t), httpserver.Config{})
+		s := httpserver.New(c.newAPI(t), httpserver.Config{})
 		done := make(chan error, 1)
 		go func() { done <- s.Serve(l) }()
 		t.Cleanup(func() { s.Close(); <-done })

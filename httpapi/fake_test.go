@@ -22,42 +22,43 @@ import (
 	"cartwheel/vclock"
 )
 
-// cluster is a whole cluster in a map: a coordinator that mints and merges for real, bucket
-// properties, and a ring of three members. Function fields, where set, answer instead.
-type cluster struct {
-	mu      sync.Mutex
-	records map[string]vclock.Record
-	did     map[string][]vclock.RequestID // of each key, as replicas remember it
-	ids     *vclock.Actors
-	clock   vclock.HybridClock
-	gets    []quorum.GetRequest // every request that got here
-	puts    []quorum.PutRequest
-	deletes []quorum.DeleteRequest
+// fakeCluster is an in-memory cluster with a ring of three members and bucket properties. Its
+// coordinator assigns dots and merges objects like the real one. A function field that is set
+// replaces the corresponding method.
+type fakeCluster struct {
+	mu         sync.Mutex
+	records    map[string]vclock.Record
+	requestIDs map[string][]vclock.RequestID // by key, as replicas remember them
+	ids        *vclock.Actors
+	clock      vclock.HybridClock
+	gets       []quorum.GetRequest // all requests received
+	puts       []quorum.PutRequest
+	deletes    []quorum.DeleteRequest
 
-	get      func(quorum.GetRequest) (quorum.GetResult, error)
-	put      func(quorum.PutRequest) (quorum.PutResult, error)
-	delete   func(quorum.DeleteRequest) (quorum.DeleteResult, error)
-	apply    func(props.Change) error
-	empty    func() (bool, error)
-	explain  func() ([]quorum.OwnerReplica, error)
-	list     func(context.Context, listing.Query, func([]string) error) error
-	table    *props.Table
-	ring     *ring.Ring
-	sampled  atomic.Int64 // calls of Samples
-	status   Status
-	repair   Repair
-	lately   quorum.Latencies
-	others   map[string]func(question []byte) []byte // of members, by uuid
-	changes  Changes                                 // nil: none
-	config   Config                                  // of the API that was last created
-	panicked bool                                    // the API's last net caught something
+	get       func(quorum.GetRequest) (quorum.GetResult, error)
+	put       func(quorum.PutRequest) (quorum.PutResult, error)
+	delete    func(quorum.DeleteRequest) (quorum.DeleteResult, error)
+	apply     func(props.Change) error
+	empty     func() (bool, error)
+	explain   func() ([]quorum.OwnerReplica, error)
+	list      func(context.Context, listing.Query, func([]string) error) error
+	table     *props.Table
+	ring      *ring.Ring
+	sampled   atomic.Int64 // the number of calls of Samples
+	status    Status
+	repair    Repair
+	latencies quorum.Latencies
+	peers     map[string]func(question []byte) []byte // the status handlers of the members, by UUID
+	changes   Changes                                 // may be nil
+	config    Config                                  // of the API that was last created
+	panicked  bool                                    // the API has recovered from a panic
 }
 
 const clusterUUID = "6ba7b810-9dad-41d1-80b4-00c04fd430c8"
 
-func newCluster(t testing.TB) *cluster {
+func newFakeCluster(t testing.TB) *fakeCluster {
 	t.Helper()
-	c := &cluster{records: map[string]vclock.Record{}, did: map[string][]vclock.RequestID{}, ids: vclock.NewActors(42)}
+	c := &fakeCluster{records: map[string]vclock.Record{}, requestIDs: map[string][]vclock.RequestID{}, ids: vclock.NewActors(42)}
 	doc := ring.Document{Cluster: clusterUUID, Version: 17, Parent: strings.Repeat("ab", 32), Partitions: 16, N: 3, Tokens: 16}
 	for _, n := range []string{"1", "2", "3"} {
 		doc.Members = append(doc.Members, ring.Member{UUID: "00000000-0000-4000-8000-00000000000" + n, Name: "n" + n,
@@ -77,8 +78,8 @@ func newCluster(t testing.TB) *cluster {
 	return c
 }
 
-// server returns an API over the cluster. A panic inside it fails the test.
-func (c *cluster) server(t testing.TB) *API {
+// newAPI returns an API over the cluster. A panic inside the API fails the test.
+func (c *fakeCluster) newAPI(t testing.TB) *API {
 	t.Helper()
 	c.config = Config{Coordinator: c, Properties: c, Node: c, Lister: c, Changes: c.changes, Logger: slog.New(panicWatch{slog.DiscardHandler, c}), Durability: "fsync"}
 	a, err := New(c.config)
@@ -95,7 +96,7 @@ func (c *cluster) server(t testing.TB) *API {
 
 // reconfigure replaces a, which must be the last API that c has created, by a new API with a changed
 // configuration. The stored data stays.
-func (c *cluster) reconfigure(t testing.TB, a *API, change func(*Config)) {
+func (c *fakeCluster) reconfigure(t testing.TB, a *API, change func(*Config)) {
 	t.Helper()
 	change(&c.config)
 	changed, err := New(c.config)
@@ -105,10 +106,10 @@ func (c *cluster) reconfigure(t testing.TB, a *API, change func(*Config)) {
 	*a = *changed
 }
 
-// panicWatch is a log handler that notices the message of the API's last net.
+// panicWatch is a log handler that records when the API logs a recovered panic.
 type panicWatch struct {
 	slog.Handler
-	c *cluster
+	c *fakeCluster
 }
 
 func (panicWatch) Enabled(context.Context, slog.Level) bool { return true }
@@ -122,12 +123,12 @@ func (w panicWatch) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-func (c *cluster) receipt(o quorum.Options, durable int) quorum.Receipt {
+func (c *fakeCluster) receipt(o quorum.Options, durable int) quorum.Receipt {
 	return quorum.Receipt{Replicas: 2, Primaries: 2, Durable: durable, N: min(o.N, 3), Ring: 17, Lossy: o.Lossy}
 }
 
-// check refuses what the real coordinator refuses before any work.
-func check(o quorum.Options, levels map[string]quorum.Level) error {
+// checkOptions rejects the options that the real coordinator rejects before it sends anything.
+func checkOptions(o quorum.Options, levels map[string]quorum.Level) error {
 	for name, l := range levels {
 		if int(l) > o.N {
 			return &quorum.LevelError{Level: name, Value: int(l), N: o.N}
@@ -139,33 +140,33 @@ func check(o quorum.Options, levels map[string]quorum.Level) error {
 	return nil
 }
 
-func (c *cluster) Get(_ context.Context, r quorum.GetRequest) (quorum.GetResult, error) {
+func (c *fakeCluster) Get(_ context.Context, r quorum.GetRequest) (quorum.GetResult, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.gets = append(c.gets, r)
 	if c.get != nil {
 		return c.get(r)
 	}
-	if err := check(r.Options, map[string]quorum.Level{"r": r.R, "pr": r.PR, "node_confirms": r.NodeConfirms}); err != nil {
+	if err := checkOptions(r.Options, map[string]quorum.Level{"r": r.R, "pr": r.PR, "node_confirms": r.NodeConfirms}); err != nil {
 		return quorum.GetResult{}, err
 	}
-	return quorum.GetResult{Object: c.records[r.Key.Name()].Object, Did: slices.Contains(c.did[r.Key.Name()], r.RequestID), Receipt: c.receipt(r.Options, 0)}, nil
+	return quorum.GetResult{Object: c.records[r.Key.Name()].Object, Did: slices.Contains(c.requestIDs[r.Key.Name()], r.RequestID), Receipt: c.receipt(r.Options, 0)}, nil
 }
 
-func (c *cluster) Put(_ context.Context, r quorum.PutRequest) (quorum.PutResult, error) {
+func (c *fakeCluster) Put(_ context.Context, r quorum.PutRequest) (quorum.PutResult, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.puts = append(c.puts, r)
 	if c.put != nil {
 		return c.put(r)
 	}
-	if err := check(r.Options, map[string]quorum.Level{"w": r.W, "pw": r.PW, "dw": r.DW, "node_confirms": r.NodeConfirms}); err != nil {
+	if err := checkOptions(r.Options, map[string]quorum.Level{"w": r.W, "pw": r.PW, "dw": r.DW, "node_confirms": r.NodeConfirms}); err != nil {
 		return quorum.PutResult{}, err
 	}
 	record := c.records[r.Key.Name()]
-	if r.RequestID == (vclock.RequestID{}) || !slices.Contains(c.did[r.Key.Name()], r.RequestID) {
+	if r.RequestID == (vclock.RequestID{}) || !slices.Contains(c.requestIDs[r.Key.Name()], r.RequestID) {
 		if r.RequestID != (vclock.RequestID{}) {
-			c.did[r.Key.Name()] = append(c.did[r.Key.Name()], r.RequestID)
+			c.requestIDs[r.Key.Name()] = append(c.requestIDs[r.Key.Name()], r.RequestID)
 		}
 		record = record.Put(vclock.Write{Context: r.Context, TakeLocal: r.Lossy, RequestID: r.RequestID, Expiry: r.Expiry,
 			Time: c.clock.Now(record.Object.LatestTime()), Deleted: r.Deleted, ContentType: r.ContentType, Meta: r.Meta, Value: r.Value}, c.ids)
@@ -174,7 +175,7 @@ func (c *cluster) Put(_ context.Context, r quorum.PutRequest) (quorum.PutResult,
 	return quorum.PutResult{Object: record.Object, Receipt: c.receipt(r.Options, 2)}, nil
 }
 
-func (c *cluster) Delete(ctx context.Context, r quorum.DeleteRequest) (quorum.DeleteResult, error) {
+func (c *fakeCluster) Delete(ctx context.Context, r quorum.DeleteRequest) (quorum.DeleteResult, error) {
 	if c.delete != nil {
 		return c.delete(r)
 	}
@@ -192,9 +193,9 @@ func (c *cluster) Delete(ctx context.Context, r quorum.DeleteRequest) (quorum.De
 	return quorum.DeleteResult{Receipt: done.Receipt}, err
 }
 
-func (c *cluster) Set() *props.Set { return c.table.Set() }
+func (c *fakeCluster) Set() *props.Set { return c.table.Set() }
 
-func (c *cluster) Apply(_ context.Context, change props.Change) error {
+func (c *fakeCluster) Apply(_ context.Context, change props.Change) error {
 	if c.apply != nil {
 		return c.apply(change)
 	}
@@ -202,7 +203,7 @@ func (c *cluster) Apply(_ context.Context, change props.Change) error {
 	return err
 }
 
-func (c *cluster) BucketEmpty(_ context.Context, typ, bucket string) (bool, error) {
+func (c *fakeCluster) BucketEmpty(_ context.Context, typ, bucket string) (bool, error) {
 	if c.empty != nil {
 		return c.empty()
 	}
@@ -216,36 +217,36 @@ func (c *cluster) BucketEmpty(_ context.Context, typ, bucket string) (bool, erro
 	return true, nil
 }
 
-func (c *cluster) Ring() *ring.Ring { return c.ring }
+func (c *fakeCluster) Ring() *ring.Ring { return c.ring }
 
-func (c *cluster) Status() Status { return c.status }
+func (c *fakeCluster) Status() Status { return c.status }
 
-func (c *cluster) Repair() Repair { return c.repair }
+func (c *fakeCluster) Repair() Repair { return c.repair }
 
-func (c *cluster) Verdict(context.Context) health.Verdict {
+func (c *fakeCluster) Verdict(context.Context) health.Verdict {
 	return health.Verdict{State: health.Well, Text: "all is well", Findings: []health.Finding{}}
 }
 
-func (c *cluster) Outlook(ring.Key, quorum.Options, quorum.Options, []quorum.OwnerReplica) (r, w quorum.DryRun, err error) {
+func (c *fakeCluster) Outlook(ring.Key, quorum.Options, quorum.Options, []quorum.OwnerReplica) (r, w quorum.DryRun, err error) {
 	return quorum.DryRun{OK: true, Asked: []int{0, 1}}, quorum.DryRun{Level: "W", Got: 1, Want: 2}, nil
 }
 
-func (c *cluster) Ask(_ context.Context, questions map[string][]byte) map[string][]byte {
+func (c *fakeCluster) Ask(_ context.Context, questions map[string][]byte) map[string][]byte {
 	answers := map[string][]byte{}
 	for uuid, q := range questions {
-		if answer, ok := c.others[uuid]; ok {
-			answers[uuid] = answer(q)
+		if response, ok := c.peers[uuid]; ok {
+			answers[uuid] = response(q)
 		}
 	}
 	return answers
 }
 
-func (c *cluster) Samples() []Sample {
+func (c *fakeCluster) Samples() []Sample {
 	c.sampled.Add(1)
 	return []Sample{{Name: "malformed_frames_total", Help: "h", Value: 7}, {Name: "free_bytes", Help: "h", Value: 9, Gauge: true}}
 }
 
-func (c *cluster) Explain(_ context.Context, key ring.Key, n int) ([]quorum.OwnerReplica, error) {
+func (c *fakeCluster) Explain(_ context.Context, key ring.Key, n int) ([]quorum.OwnerReplica, error) {
 	if c.explain != nil {
 		return c.explain()
 	}
@@ -258,8 +259,8 @@ func (c *cluster) Explain(_ context.Context, key ring.Key, n int) ([]quorum.Owne
 	return copies, nil
 }
 
-// put stores a value past the API.
-func (c *cluster) stored(key ring.Key, w vclock.Write) {
+// storeDirectly stores a value without using the API.
+func (c *fakeCluster) storeDirectly(key ring.Key, w vclock.Write) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if w.Time == 0 {
@@ -279,20 +280,20 @@ func do(h http.Handler, method, target, body string, headers ...string) *http.Re
 	}
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, r)
-	answer := w.Result()
-	// net/http counts short bodies by itself, a recorder does not.
+	response := w.Result()
+	// net/http sets the length of short bodies, but a recorder does not.
 	bodiless := method == http.MethodHead || w.Code == http.StatusNoContent || w.Code == http.StatusNotModified
-	if n := w.Body.Len(); !bodiless && !w.Flushed && n <= autoContentLengthBytes && answer.Header["Content-Length"] == nil {
-		answer.Header.Set("Content-Length", strconv.Itoa(n))
+	if n := w.Body.Len(); !bodiless && !w.Flushed && n <= autoContentLengthBytes && response.Header["Content-Length"] == nil {
+		response.Header.Set("Content-Length", strconv.Itoa(n))
 	}
-	return answer
+	return response
 }
 
-// The interfaces are those of the parts that they are meant for.
+// The real coordinator must implement the interface.
 var _ Coordinator = (*quorum.Coordinator)(nil)
 
-// text reads the body of an answer.
-func text(t testing.TB, r *http.Response) string {
+// readText returns the body of a response.
+func readText(t testing.TB, r *http.Response) string {
 	t.Helper()
 	b, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -301,10 +302,11 @@ func text(t testing.TB, r *http.Response) string {
 	return string(b)
 }
 
-// want fails unless the answer has the status and, if not "-", the body.
-func want(t testing.TB, r *http.Response, status int, body string) *http.Response {
+// wantResponse fails the test unless the response has the status and the body. The body "-" matches
+// any body.
+func wantResponse(t testing.TB, r *http.Response, status int, body string) *http.Response {
 	t.Helper()
-	got := text(t, r)
+	got := readText(t, r)
 	if r.StatusCode != status || body != "-" && got != body {
 		t.Fatalf("got %d %q, want %d %q", r.StatusCode, got, status, body)
 	}

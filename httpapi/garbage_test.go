@@ -19,7 +19,7 @@ import (
 	"cartwheel/ring"
 )
 
-// garbage makes requests that no client should send, some of them almost right.
+// garbage generates malformed requests, some of which are almost valid.
 type garbage struct{ rng *rand.Rand }
 
 func (g garbage) pick(list ...string) string { return list[g.rng.IntN(len(list))] }
@@ -47,9 +47,9 @@ func (g garbage) header() string {
 	return name + ": " + value + "\r\n"
 }
 
-// almost returns a request that is right but for a header or its body, so that it gets as far
-// as the parsers of these. Some lack the last byte, which never comes.
-func (g garbage) almost() string {
+// almostValid returns a request in which only a header or the body is invalid, so that it reaches
+// their parsers. Some requests lack their last byte.
+func (g garbage) almostValid() string {
 	body := g.pick("", "x", `{"props":{"r":-1,"n_val":"x"}}`, `{"op":"put","key":"k"}`+"\n{\n[]\n", strings.Repeat("x", 1<<20+g.rng.IntN(2)), g.bytes(50))
 	key := fmt.Sprint("/buckets/b/keys/k", g.rng.IntN(50))
 	return g.pick("GET", "PUT", "POST", "DELETE") + " " + g.pick(key, key, "/buckets/b/keys", "/buckets/b/batch", "/buckets/b/props", "/types/t/props") +
@@ -58,13 +58,13 @@ func (g garbage) almost() string {
 		fmt.Sprintf("Content-Length: %d\r\n\r\n%s", len(body)+g.rng.IntN(4)/3, body)
 }
 
-// request returns one, which may end anywhere or never get anywhere.
+// request returns a random request, which may be truncated or pure noise.
 func (g garbage) request() string {
 	switch g.rng.IntN(10) {
 	case 0:
 		return g.bytes(4000)
 	case 1, 2, 3, 4, 5:
-		return g.almost()
+		return g.almostValid()
 	}
 	query := g.pick("", "?r=x&w=-1&timeout=1e9&vtag=%zz", "?timeout=0", "?keys=true&limit=x&continuation="+g.bytes(9), "?consistency=x", "?returnbody=true&pw=99999999999999999999", "?"+strings.Repeat("&", 9000))
 	body := g.pick("", `{"props":{"n_val":-1,"r":[[[[`, `{"props":`+strings.Repeat("[", 3000), `{"op":"put","key":`+"\n\n{}\n", g.bytes(5000), "5\r\nab", "fffffffffffffffffff\r\n")
@@ -80,36 +80,36 @@ func (g garbage) request() string {
 	return raw
 }
 
-// send sends one of them and reads what comes, until the server closes or the client has had
-// enough. It returns the status of the first answer, 0 without one; what is no HTTP is -1.
+// send sends a random request, and reads until the server closes the connection or a random timeout
+// passes. It returns the status of the first response, 0 if there is none, or -1 if the response is
+// not HTTP.
 func (g garbage) send(l *rawhttp.Listener) int {
 	c := l.Dial()
-	raw, patience := g.request(), time.Duration(g.rng.IntN(20_000))*time.Millisecond
-	end := time.AfterFunc(patience, func() { c.Close() })
-	go func() { _, _ = io.WriteString(c, raw) }() // fails when either end has closed
-	answer, _ := io.ReadAll(c)
+	raw, timeout := g.request(), time.Duration(g.rng.IntN(20_000))*time.Millisecond
+	end := time.AfterFunc(timeout, func() { c.Close() })
+	go func() { _, _ = io.WriteString(c, raw) }() // The write fails if either side has closed the connection.
+	response, _ := io.ReadAll(c)
 	end.Stop()
 	c.Close()
-	if len(answer) == 0 {
+	if len(response) == 0 {
 		return 0
 	}
-	r, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(answer)), nil)
+	r, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(response)), nil)
 	if err != nil {
 		return -1
 	}
 	return r.StatusCode
 }
 
-// 300 requests of garbage per second for ten seconds: no panic and no 500, nothing left of them
-// (the bubble would not end with a goroutine), nothing stored under a key of others, and each good
-// request is answered as ever and without delay.
+// Ten seconds of 300 malformed requests per second cause no panic, no 500 and no leaked goroutine, and
+// change no other key. Valid requests are served normally and without delay in the meantime.
 //
 //test:heavy
 func TestGarbage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cl := newCluster(t)
-		a := cl.server(t)
-		// A panic that the API did not catch would be caught and logged by net/http.
+		cl := newFakeCluster(t)
+		a := cl.newAPI(t)
+		// net/http would log any panic that the API does not recover.
 		l := rawhttp.Listen()
 		rawhttp.Serve(t, httpserver.New(a, httpserver.Config{
 			Logger: slog.New(slog.NewTextHandler(panicsFail{t}, &slog.HandlerOptions{Level: slog.LevelDebug}))}), httpserver.NewListener(l, 0))
@@ -145,9 +145,9 @@ func TestGarbage(t *testing.T) {
 			}
 			context = "X-Riak-Vclock: " + r.Header.Get("X-Riak-Vclock") + "\r\n"
 		}
-		time.Sleep(5 * time.Minute) // every timeout passes; what is still there is a leak
+		time.Sleep(5 * time.Minute) // All timeouts pass, so anything that remains is a leak.
 		if batches, lists := a.objects.BatchesInFlight(), a.buckets.ListsInFlight(); batches != 0 || lists != 0 {
-			t.Errorf("%d batches and %d lists are still under way", batches, lists)
+			t.Errorf("%d batches and %d lists are still in flight", batches, lists)
 		}
 		if got := len(cl.records[(ring.Key{Type: "default", Bucket: "good", Key: "k"}).Name()].Object.Siblings); got != 1 {
 			t.Errorf("the good key has %d values", got)
@@ -155,7 +155,7 @@ func TestGarbage(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		if statuses[-1]+statuses[http.StatusInternalServerError] > 0 {
-			t.Errorf("answers by status: %v", statuses)
+			t.Errorf("responses by status: %v", statuses)
 		}
 		for _, status := range []int{200, 204, 300, 400, 404, 405, 412, 413, 414, 415, 431, 501} {
 			if statuses[status] == 0 {
@@ -165,7 +165,7 @@ func TestGarbage(t *testing.T) {
 	})
 }
 
-// panicsFail is a log that fails the test when it tells of a panic.
+// panicsFail is a log writer that fails the test if a line mentions a panic.
 type panicsFail struct{ t *testing.T }
 
 func (p panicsFail) Write(line []byte) (int, error) {
@@ -175,7 +175,8 @@ func (p panicsFail) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// FuzzRequest: the server answers any bytes in HTTP or closes, and goes on.
+// FuzzRequest checks that the server responds to any input with HTTP or closes the connection, and
+// keeps serving.
 func FuzzRequest(f *testing.F) {
 	for i := range uint64(20) {
 		f.Add(garbage{rand.New(rand.NewPCG(i, 1))}.request())
@@ -183,23 +184,23 @@ func FuzzRequest(f *testing.F) {
 	f.Add("GET /buckets/b/keys/k HTTP/1.1\r\nHost: x\r\n\r\n")
 	f.Fuzz(func(t *testing.T, raw string) {
 		synctest.Test(t, func(t *testing.T) {
-			l := serve(t, newCluster(t).server(t))
+			l := serve(t, newFakeCluster(t).newAPI(t))
 			c := l.Dial()
 			go func() {
 				_, _ = io.WriteString(c, raw)
-				time.Sleep(3 * time.Minute) // by then every timeout has passed
+				time.Sleep(3 * time.Minute) // All timeouts have passed by then.
 				c.Close()
 			}()
-			answer, _ := io.ReadAll(c)
-			if len(answer) > 0 && !strings.HasPrefix(string(answer), "HTTP/1.") {
-				t.Fatalf("%q: answer %.100q", raw, answer)
+			response, _ := io.ReadAll(c)
+			if len(response) > 0 && !strings.HasPrefix(string(response), "HTTP/1.") {
+				t.Fatalf("%q: response %.100q", raw, response)
 			}
 			next := l.Dial()
 			defer next.Close()
 			if r, _ := exchangeRaw(t, next, bufio.NewReader(next), "GET /ping HTTP/1.1\r\nHost: x\r\n\r\n"); r.StatusCode != http.StatusOK {
 				t.Fatalf("afterwards: %d", r.StatusCode)
 			}
-			time.Sleep(4 * time.Minute) // the sender is done, and the server, which waits a little after it has closed
+			time.Sleep(4 * time.Minute) // Wait for the sender to exit, and for the server, which lingers briefly after closing.
 		})
 	})
 }

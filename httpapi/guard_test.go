@@ -9,22 +9,23 @@ import (
 	"cartwheel/internal/server/httpserver"
 )
 
-// TestGuardStandsBeforeEverything refuses before anything is done, in the form of each resource.
-func TestGuardStandsBeforeEverything(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+// The guard rejects a request on every route before anything else happens, in the route's error
+// format.
+func TestGuardAppliesToEveryRoute(t *testing.T) {
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	c.reconfigure(t, a, func(cfg *Config) { cfg.Guard = httpserver.Guard{Loopback: true} })
 	for path := range a.router.Routes() {
 		path = strings.NewReplacer("{type}", "default", "{bucket}", "b", "{key}", "k").Replace(path)
 		for _, method := range []string{"GET", "POST", "PUT", "DELETE", "OPTIONS", "PATCH"} {
 			r := do(a, method, path, "x", "Content-Type", "text/plain") // the host is example.com
-			if r.StatusCode != 421 || !strings.Contains(text(t, r), "--allow-host example.com") {
+			if r.StatusCode != 421 || !strings.Contains(readText(t, r), "--allow-host example.com") {
 				t.Errorf("%s %s: %d", method, path, r.StatusCode)
 			}
 		}
 	}
 	c.reconfigure(t, a, func(cfg *Config) { cfg.Guard = httpserver.Guard{} })
-	if r := do(a, "POST", at, "x", "Content-Type", "text/plain", "Origin", "http://foreign.example"); r.StatusCode != 403 ||
+	if r := do(a, "POST", keyPath, "x", "Content-Type", "text/plain", "Origin", "http://foreign.example"); r.StatusCode != 403 ||
 		r.Header.Get("Content-Type") != "text/plain" {
 		t.Errorf("a value of a foreign page: %d %v", r.StatusCode, r.Header)
 	}
@@ -37,15 +38,16 @@ func TestGuardStandsBeforeEverything(t *testing.T) {
 	}
 }
 
-// TestAnswersAreNoPages holds for all that a browser could show: values, siblings, lists, errors.
-func TestAnswersAreNoPages(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+// Every response that a browser could display has the sandbox policy: values, siblings, lists and
+// errors.
+func TestResponsesHaveSandboxPolicy(t *testing.T) {
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	const page = "<script>alert(1)</script>"
 	html := []string{"Content-Type", "text/html"}
-	want(t, do(a, "PUT", "/buckets/b/keys/one", page, html...), 204, "")
+	wantResponse(t, do(a, "PUT", "/buckets/b/keys/one", page, html...), 204, "")
 	for range 2 {
-		want(t, do(a, "PUT", "/buckets/b/keys/two", page, html...), 204, "")
+		wantResponse(t, do(a, "PUT", "/buckets/b/keys/two", page, html...), 204, "")
 	}
 	for _, test := range []struct {
 		method, path, body string
@@ -55,7 +57,8 @@ func TestAnswersAreNoPages(t *testing.T) {
 		{"GET", "/buckets/b/keys/one", "", nil, 200},
 		{"HEAD", "/buckets/b/keys/one", "", nil, 200},
 		{"GET", "/riak/b/one", "", nil, 200},
-		{"GET", "/buckets/b/keys/one", "", []string{"If-None-Match", "*"}, 304}, // or a browser would show what it has from before
+		// Otherwise a browser could display its cached value without the policy.
+		{"GET", "/buckets/b/keys/one", "", []string{"If-None-Match", "*"}, 304},
 		{"GET", "/buckets/b/keys/two", "", nil, 300},
 		{"GET", "/buckets/b/keys/two", "", []string{"Accept", "multipart/mixed"}, 300},
 		{"PUT", "/buckets/b/keys/three?returnbody=true", page, html, 200},
@@ -89,15 +92,15 @@ func TestAnswersAreNoPages(t *testing.T) {
 	}
 }
 
-// Only values that no browser runs go without the policy.
+// Only values that browsers never execute omit the policy.
 func TestInertValuesHaveNoPolicy(t *testing.T) {
 	for contentType, inert := range map[string]bool{
 		"application/octet-stream": true, "application/json": true, "text/plain": true, "text/plain; charset=utf-8": true,
 		"text/html": false, "image/svg+xml": false, "application/xml": false, "application/pdf": false,
 		"text/plain; charset=utf-7": false, "TEXT/HTML": false,
 	} {
-		a := newCluster(t).server(t)
-		want(t, do(a, "PUT", "/buckets/b/keys/k", "<script>", "Content-Type", contentType), 204, "")
+		a := newFakeCluster(t).newAPI(t)
+		wantResponse(t, do(a, "PUT", "/buckets/b/keys/k", "<script>", "Content-Type", contentType), 204, "")
 		h := do(a, "GET", "/buckets/b/keys/k", "").Header
 		if got := h.Get(policyHeader) == ""; got != inert || h.Get("X-Content-Type-Options") != "nosniff" {
 			t.Errorf("%s: without a policy %v, want %v; %v", contentType, got, inert, h)

@@ -12,34 +12,34 @@ import (
 	"cartwheel/quorum"
 )
 
-// halved is a connection whose far end has sent all that it will send, and still reads.
-type halved struct {
+// halfClosedConn is a connection whose client has finished sending but is still reading.
+type halfClosedConn struct {
 	net.Conn
 	in io.Reader
 }
 
-func (h halved) Read(p []byte) (int, error) { return h.in.Read(p) }
+func (h halfClosedConn) Read(p []byte) (int, error) { return h.in.Read(p) }
 
-// A client that closes its half of the connection after a write is told how it went, if that takes no longer than
-// ten seconds. Of any other request it counts as gone.
+// A client that half-closes its connection after a write gets the response if the write takes at
+// most ten seconds. For any other request, a half-close counts as a disconnect.
 func TestHalfClosed(t *testing.T) {
-	const write = "PUT " + at + " HTTP/1.1\r\nHost: x\r\nContent-Type: a/b\r\nContent-Length: 1\r\n\r\nv"
+	const write = "PUT " + keyPath + " HTTP/1.1\r\nHost: x\r\nContent-Type: a/b\r\nContent-Length: 1\r\n\r\nv"
 	for name, test := range map[string]struct {
 		request string
 		takes   time.Duration
 		gone    bool
 	}{
 		"put":          {write, 9 * time.Second, false},
-		"delete":       {"DELETE " + at + " HTTP/1.0\r\n\r\n", time.Second, false},
+		"delete":       {"DELETE " + keyPath + " HTTP/1.0\r\n\r\n", time.Second, false},
 		"batch":        {"POST /buckets/b/batch HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-ndjson\r\nContent-Length: 34\r\n\r\n" + `{"op":"put","key":"k","value":"v"}`, time.Second, false},
-		"get":          {"GET " + at + " HTTP/1.0\r\n\r\n", time.Second, true},
+		"get":          {"GET " + keyPath + " HTTP/1.0\r\n\r\n", time.Second, true},
 		"put for ever": {write, 11 * time.Second, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := newCluster(t)
-				a := c.server(t)
-				put(t, a, at, "old")
+				c := newFakeCluster(t)
+				a := c.newAPI(t)
+				put(t, a, keyPath, "old")
 				c.get = func(quorum.GetRequest) (quorum.GetResult, error) {
 					time.Sleep(test.takes)
 					return quorum.GetResult{}, nil
@@ -59,13 +59,13 @@ func TestHalfClosed(t *testing.T) {
 				}))
 				near, far := net.Pipe()
 				defer near.Close()
-				l.Give(halved{far, strings.NewReader(test.request)})
-				answer, err := io.ReadAll(near)
+				l.Give(halfClosedConn{far, strings.NewReader(test.request)})
+				response, err := io.ReadAll(near)
 				if err != nil {
 					t.Fatal(err)
 				}
-				if got := <-gone; got != test.gone || !strings.HasPrefix(string(answer), "HTTP/1.") {
-					t.Errorf("called off: %v; %s", got, answer)
+				if got := <-gone; got != test.gone || !strings.HasPrefix(string(response), "HTTP/1.") {
+					t.Errorf("called off: %v; %s", got, response)
 				}
 			})
 		})

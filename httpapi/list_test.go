@@ -20,8 +20,9 @@ import (
 	"cartwheel/vclock"
 )
 
-// List is a lister over the cluster's map: in order, or in that of the map, in small batches.
-func (c *cluster) List(ctx context.Context, q listing.Query, visit func([]string) error) error {
+// List lists the cluster's names in small batches. Unless the query is sorted, their order is
+// random.
+func (c *fakeCluster) List(ctx context.Context, q listing.Query, visit func([]string) error) error {
 	if c.list != nil {
 		return c.list(ctx, q, visit)
 	}
@@ -39,14 +40,14 @@ func (c *cluster) List(ctx context.Context, q listing.Query, visit func([]string
 	return ctx.Err()
 }
 
-func (c *cluster) Count(ctx context.Context, q listing.Query) (int64, error) {
+func (c *fakeCluster) Count(ctx context.Context, q listing.Query) (int64, error) {
 	if c.list != nil {
 		return 0, c.list(ctx, q, nil)
 	}
 	return int64(len(c.names(q))), ctx.Err()
 }
 
-func (c *cluster) names(q listing.Query) []string {
+func (c *fakeCluster) names(q listing.Query) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	found := map[string]bool{}
@@ -71,26 +72,26 @@ func (c *cluster) names(q listing.Query) []string {
 	return names
 }
 
-// fill stores keys of bucket b.
-func (c *cluster) fill(keys ...string) {
+// storeKeys stores a value under each of the keys in bucket b.
+func (c *fakeCluster) storeKeys(keys ...string) {
 	for _, k := range keys {
-		c.stored(ring.Key{Type: "default", Bucket: "b", Key: k}, vclock.Write{Value: []byte("v"), ContentType: "text/plain"})
+		c.storeDirectly(ring.Key{Type: "default", Bucket: "b", Key: k}, vclock.Write{Value: []byte("v"), ContentType: "text/plain"})
 	}
 }
 
-func TestListAnswers(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+func TestListResponses(t *testing.T) {
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	for _, path := range []string{"/buckets/b/keys", "/types/default/buckets/b/keys"} {
-		want(t, do(a, "GET", path, ""), 200, "{}\n")
-		want(t, do(a, "GET", path+"?keys=true", ""), 200, `{"keys":[]}`+"\n")
-		want(t, do(a, "GET", path+"?keys=stream", ""), 200, `{"keys":[]}`)
-		want(t, do(a, "GET", path+"?keys=count", ""), 200, `{"count":0}`+"\n")
+		wantResponse(t, do(a, "GET", path, ""), 200, "{}\n")
+		wantResponse(t, do(a, "GET", path+"?keys=true", ""), 200, `{"keys":[]}`+"\n")
+		wantResponse(t, do(a, "GET", path+"?keys=stream", ""), 200, `{"keys":[]}`)
+		wantResponse(t, do(a, "GET", path+"?keys=count", ""), 200, `{"count":0}`+"\n")
 	}
-	want(t, do(a, "GET", "/buckets?buckets=true", ""), 200, `{"buckets":[]}`+"\n")
-	c.fill("a", "b", "c", "d", "e", "é\"\\\n<", "\x01\xff")
-	c.stored(ring.Key{Type: "default", Bucket: "b", Key: "gone"}, vclock.Write{Deleted: true})
-	c.stored(ring.Key{Type: "default", Bucket: "other", Key: "o"}, vclock.Write{})
+	wantResponse(t, do(a, "GET", "/buckets?buckets=true", ""), 200, `{"buckets":[]}`+"\n")
+	c.storeKeys("a", "b", "c", "d", "e", "é\"\\\n<", "\x01\xff")
+	c.storeDirectly(ring.Key{Type: "default", Bucket: "b", Key: "gone"}, vclock.Write{Deleted: true})
+	c.storeDirectly(ring.Key{Type: "default", Bucket: "other", Key: "o"}, vclock.Write{})
 	for _, test := range []struct{ path, body string }{
 		{"/buckets/b/keys?keys=true&sort=true", `{"keys":["\u0001` + "\uFFFD" + `","a","b","c","d","e","é\"\\\n<"]}` + "\n"},
 		{"/buckets/b/keys?keys=true&sort=true&encoding=url", `{"keys":["%01%FF","a","b","c","d","e","%C3%A9%22%5C%0A%3C"]}` + "\n"},
@@ -108,7 +109,7 @@ func TestListAnswers(t *testing.T) {
 		{"/types/default/buckets?buckets=stream&sort=true", `{"buckets":["b","other"]}{"buckets":[]}`},
 		{"/buckets?buckets=count&prefix=o", `{"count":1}` + "\n"},
 	} {
-		r := want(t, do(a, "GET", test.path, ""), 200, test.body)
+		r := wantResponse(t, do(a, "GET", test.path, ""), 200, test.body)
 		if r.Header.Get("Content-Type") != "application/json" {
 			t.Errorf("%s: %v", test.path, r.Header)
 		}
@@ -120,14 +121,14 @@ func TestListAnswers(t *testing.T) {
 	}
 }
 
-// What cannot be asked for is refused before anybody is asked.
-func TestListRefusals(t *testing.T) {
-	c := newCluster(t)
+// Invalid list requests are rejected without calling the lister.
+func TestInvalidListRequests(t *testing.T) {
+	c := newFakeCluster(t)
 	c.list = func(context.Context, listing.Query, func([]string) error) error {
 		t.Error("listed")
 		return nil
 	}
-	a := c.server(t)
+	a := c.newAPI(t)
 	for _, test := range []struct {
 		path, text string
 		status     int
@@ -150,27 +151,27 @@ func TestListRefusals(t *testing.T) {
 	} {
 		r := do(a, "GET", test.path, "")
 		var body struct{ Error string }
-		if err := json.Unmarshal([]byte(text(t, r)), &body); err != nil || r.StatusCode != test.status || body.Error != test.text {
+		if err := json.Unmarshal([]byte(readText(t, r)), &body); err != nil || r.StatusCode != test.status || body.Error != test.text {
 			t.Errorf("%s: got %d %q %v, want %d %q", test.path, r.StatusCode, body.Error, err, test.status, test.text)
 		}
 	}
 	for _, path := range []string{"/buckets/b/keys?keys=true", "/buckets?buckets=stream", "/riak/b?keys=true"} {
-		r := want(t, do(a, "HEAD", path, ""), 200, "")
+		r := wantResponse(t, do(a, "HEAD", path, ""), 200, "")
 		if r.Header.Get("Content-Type") != "application/json" {
 			t.Errorf("HEAD %s: %v", path, r.Header)
 		}
 	}
 	for path, allow := range map[string]string{"/buckets/b/keys": "HEAD, GET, POST", "/buckets": "HEAD, GET", "/riak": "HEAD, GET", "/riak/b": "HEAD, GET, POST, PUT"} {
-		if r := want(t, do(a, "DELETE", path, ""), 405, "-"); r.Header.Get("Allow") != allow {
+		if r := wantResponse(t, do(a, "DELETE", path, ""), 405, "-"); r.Header.Get("Allow") != allow {
 			t.Errorf("%s: Allow %q", path, r.Header.Get("Allow"))
 		}
 	}
 }
 
-// The query that reaches the lister.
+// The request's parameters are passed to the lister.
 func TestListQuery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newFakeCluster(t)
 		var got listing.Query
 		var left time.Duration
 		c.list = func(ctx context.Context, q listing.Query, _ func([]string) error) error {
@@ -178,8 +179,8 @@ func TestListQuery(t *testing.T) {
 			got, left = q, time.Until(deadline).Round(time.Second)
 			return nil
 		}
-		a := c.server(t)
-		want(t, do(a, "PUT", "/buckets/one/props", `{"props":{"n_val":1}}`, "Content-Type", "application/json"), 204, "")
+		a := c.newAPI(t)
+		wantResponse(t, do(a, "PUT", "/buckets/one/props", `{"props":{"n_val":1}}`, "Content-Type", "application/json"), 204, "")
 		for _, test := range []struct {
 			path    string
 			query   listing.Query
@@ -193,7 +194,7 @@ func TestListQuery(t *testing.T) {
 			{"/riak/b?keys=stream&sort=true&sort=false&timeout=0", listing.Query{Type: "default", Bucket: "b", Sorted: true, N: 3}, 0},
 			{"/riak?buckets=true&sort=default", listing.Query{Type: "default", N: 1}, 5 * time.Minute},
 		} {
-			want(t, do(a, "GET", test.path, ""), 200, "-")
+			wantResponse(t, do(a, "GET", test.path, ""), 200, "-")
 			if got != test.query || left != test.timeout {
 				t.Errorf("%s: got %+v %v, want %+v %v", test.path, got, left, test.query, test.timeout)
 			}
@@ -201,10 +202,10 @@ func TestListQuery(t *testing.T) {
 	})
 }
 
-// TestListFailures: before the first byte a failed list has a status.
+// A list that fails before its first byte gets an error status.
 func TestListFailures(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	for _, test := range []struct {
 		err    error
 		status int
@@ -223,28 +224,28 @@ func TestListFailures(t *testing.T) {
 		for _, path := range []string{"/buckets/b/keys?keys=true", "/buckets/b/keys?keys=stream", "/buckets/b/keys?keys=count", "/riak/b?keys=stream"} {
 			r := do(a, "GET", path, "")
 			var body struct{ Error string }
-			if err := json.Unmarshal([]byte(text(t, r)), &body); err != nil || r.StatusCode != test.status || body.Error != test.text ||
+			if err := json.Unmarshal([]byte(readText(t, r)), &body); err != nil || r.StatusCode != test.status || body.Error != test.text ||
 				(r.Header.Get("Retry-After") == "1") != test.retry {
 				t.Errorf("%v: %s: got %d %q %v %v", test.err, path, r.StatusCode, body.Error, r.Header, err)
 			}
 		}
 	}
 	c.reconfigure(t, a, func(cfg *Config) { cfg.Lister = nil })
-	want(t, do(a, "GET", "/buckets/b/keys?keys=true", ""), 503, "-")
+	wantResponse(t, do(a, "GET", "/buckets/b/keys?keys=true", ""), 503, "-")
 }
 
-// pages walks through a list with a limit, adding more to the query, and returns all names.
-// between is called after each page.
-func pages(t *testing.T, a *API, path, noun string, between func()) (names []string) {
+// listAllPages follows the continuations of a list, and returns all names. It calls between after
+// each page except the last.
+func listAllPages(t *testing.T, a *API, path, noun string, between func()) (names []string) {
 	t.Helper()
 	next := ""
 	for range 100 {
 		r := do(a, "GET", path+next, "")
 		if r.StatusCode != 200 {
-			t.Fatalf("%s: %d %s", path+next, r.StatusCode, text(t, r))
+			t.Fatalf("%s: %d %s", path+next, r.StatusCode, readText(t, r))
 		}
 		continuation := ""
-		for d := json.NewDecoder(strings.NewReader(text(t, r))); d.More(); {
+		for d := json.NewDecoder(strings.NewReader(readText(t, r))); d.More(); {
 			var o map[string]json.RawMessage
 			var part []string
 			if err := d.Decode(&o); err != nil {
@@ -273,14 +274,14 @@ func pages(t *testing.T, a *API, path, noun string, between func()) (names []str
 	return nil
 }
 
-// Pages together are the whole list, whatever their length, and a name that was there all the
-// time is on one of them whatever else comes and goes.
+// The pages of a list add up to the whole list for any page size. A name that exists throughout
+// appears exactly once, even if other names are added or deleted.
 func TestListPages(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	keys := []string{"\x00", "\x00\x00", "a", "a\x00", "ab", "b", "b\xff", "b\xff\xff", "c", "c" + strings.Repeat("x", 200), "d"}
 	slices.Sort(keys)
-	c.fill(keys...)
+	c.storeKeys(keys...)
 	shown := func(keys []string) (s []string) {
 		for _, k := range keys {
 			s = append(s, web.EncodeSegment(k))
@@ -291,25 +292,25 @@ func TestListPages(t *testing.T) {
 		for _, form := range []string{"true", "stream"} {
 			for start := range keys {
 				path := fmt.Sprintf("/buckets/b/keys?keys=%s&limit=%d&encoding=url&start=%s", form, limit, url.QueryEscape(keys[start]))
-				if got := pages(t, a, path, "keys", func() {}); !slices.Equal(got, shown(keys[start:])) {
+				if got := listAllPages(t, a, path, "keys", func() {}); !slices.Equal(got, shown(keys[start:])) {
 					t.Fatalf("%s: got %q", path, got)
 				}
 			}
 		}
 	}
-	if got := pages(t, a, "/buckets/b/keys?keys=true&limit=2&prefix=b&encoding=url", "keys", func() {}); !slices.Equal(got, shown(keys[5:8])) {
+	if got := listAllPages(t, a, "/buckets/b/keys?keys=true&limit=2&prefix=b&encoding=url", "keys", func() {}); !slices.Equal(got, shown(keys[5:8])) {
 		t.Errorf("got %q", got)
 	}
-	// A later start counts beside a continuation, an earlier one does not.
+	// With both start and a continuation, the later position applies.
 	after := continuationAfter(t, a, "ab")
 	for start, first := range map[string]string{"a": "b", "c": "c"} {
-		want(t, do(a, "GET", "/buckets/b/keys?keys=true&limit=1&start="+start+"&continuation="+after, ""), 200,
+		wantResponse(t, do(a, "GET", "/buckets/b/keys?keys=true&limit=1&start="+start+"&continuation="+after, ""), 200,
 			`{"keys":["`+first+`"],"continuation":"`+continuationAfter(t, a, first)+`"}`+"\n")
 	}
 	n := 0
-	got := pages(t, a, "/riak/b?keys=true&limit=3&encoding=url", "keys", func() {
+	got := listAllPages(t, a, "/riak/b?keys=true&limit=3&encoding=url", "keys", func() {
 		n++
-		c.fill(fmt.Sprint("a/", n), fmt.Sprint("z", n))
+		c.storeKeys(fmt.Sprint("a/", n), fmt.Sprint("z", n))
 		do(a, "DELETE", "/buckets/b/keys/c", "")
 	})
 	for _, k := range keys {
@@ -322,33 +323,33 @@ func TestListPages(t *testing.T) {
 	}
 }
 
-// One list more than a node does at once is told to wait; the end of one makes room.
-func TestManyLists(t *testing.T) {
-	c := newCluster(t)
-	began, release := make(chan struct{}), make(chan struct{})
+// A list beyond the node's limit gets 503, until another list finishes.
+func TestConcurrentListLimit(t *testing.T) {
+	c := newFakeCluster(t)
+	started, release := make(chan struct{}), make(chan struct{})
 	c.list = func(context.Context, listing.Query, func([]string) error) error {
-		began <- struct{}{}
+		started <- struct{}{}
 		<-release
 		return nil
 	}
-	a := c.server(t)
+	a := c.newAPI(t)
 	done := make(chan int)
 	forms := []string{"true", "stream", "count"}
 	for i := range maxLists {
 		go func() { done <- do(a, "GET", "/buckets/b/keys?keys="+forms[i%3], "").StatusCode }()
-		<-began
+		<-started
 	}
-	r := want(t, do(a, "GET", "/buckets?buckets=true", ""), 503, `{"error":"this node is already running its maximum of 8 lists; try again later"}`+"\n")
+	r := wantResponse(t, do(a, "GET", "/buckets?buckets=true", ""), 503, `{"error":"this node is already running its maximum of 8 lists; try again later"}`+"\n")
 	if r.Header.Get("Retry-After") != "1" {
 		t.Errorf("%v", r.Header)
 	}
-	want(t, do(a, "GET", "/buckets/b/keys", ""), 200, "{}\n") // no list
+	wantResponse(t, do(a, "GET", "/buckets/b/keys", ""), 200, "{}\n") // This request lists nothing.
 	release <- struct{}{}
 	if status := <-done; status != 200 {
 		t.Errorf("status %d", status)
 	}
 	go func() { done <- do(a, "GET", "/buckets?buckets=true", "").StatusCode }()
-	<-began
+	<-started
 	close(release)
 	for range maxLists {
 		if status := <-done; status != http.StatusOK {
@@ -370,13 +371,13 @@ func continuationAfter(t *testing.T, a *API, key string) string {
 }
 
 func TestContinuationOfAnotherListIsRejected(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
-	c.fill("x", "y")
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
+	c.storeKeys("x", "y")
 	continuation := continuationAfter(t, a, "x")
-	r := want(t, do(a, "GET", "/buckets/other/keys?keys=true&continuation="+continuation, ""), 400, "-")
+	r := wantResponse(t, do(a, "GET", "/buckets/other/keys?keys=true&continuation="+continuation, ""), 400, "-")
 	if r.Header.Get("Content-Type") != "application/json" {
 		t.Errorf("%v", r.Header)
 	}
-	want(t, do(a, "GET", "/buckets/b/keys?keys=true&continuation="+continuation, ""), 200, `{"keys":["y"]}`+"\n")
+	wantResponse(t, do(a, "GET", "/buckets/b/keys?keys=true&continuation="+continuation, ""), 200, `{"keys":["y"]}`+"\n")
 }

@@ -13,15 +13,15 @@ import (
 	"cartwheel/internal/testkit/rawhttp"
 )
 
-// Connections beyond the bound are told so and closed, those within it are served as ever, and
-// one that ends makes room. Without the bound idle clients would take the file descriptors that
-// the store needs for its next table, and it would take no writes any more.
+// Connections beyond the limit get an error and are closed, connections within it are served, and a
+// closed connection frees its slot. Without the limit, idle clients could use up the file
+// descriptors that the store needs, and writes would fail.
 func TestIdleConnectionsAreBounded(t *testing.T) {
-	const spareConns, spareTime = 64, time.Second // of httpserver
+	const spareConns, spareTime = 64, time.Second // the values of package httpserver
 	synctest.Test(t, func(t *testing.T) {
 		l := rawhttp.Listen()
 		front := httpserver.NewListener(l, 2)
-		s := httpserver.New(newCluster(t).server(t), httpserver.Config{})
+		s := httpserver.New(newFakeCluster(t).newAPI(t), httpserver.Config{})
 		done := make(chan error, 1)
 		go func() { done <- s.Serve(front) }()
 		defer func() { s.Close(); <-done }()
@@ -32,7 +32,7 @@ func TestIdleConnectionsAreBounded(t *testing.T) {
 		first, second := l.Dial(), l.Dial()
 		defer first.Close()
 		defer second.Close()
-		// A supervisor hears that the node lives; data is for the others.
+		// Health checks and metrics are served on a spare connection, but data requests are not.
 		for path, status := range map[string]int{"/livez": 200, "/readyz": 200, "/metrics": 200, "/buckets/b/keys/k": 503, "/buckets/b/keys?keys=true": 503} {
 			third := l.Dial()
 			in := bufio.NewReader(third)
@@ -45,18 +45,18 @@ func TestIdleConnectionsAreBounded(t *testing.T) {
 			}
 		}
 		synctest.Wait()
-		// Those who say nothing take no place for long.
+		// Spare connections that send nothing are closed soon.
 		for range spareConns {
 			defer l.Dial().Close()
 		}
 		for range 3 {
 			further := l.Dial()
-			answer, err := io.ReadAll(further)
-			if err != nil || !strings.HasPrefix(string(answer), "HTTP/1.1 503 ") || !strings.HasSuffix(string(answer), "\r\n\r\n"+httpserver.Crowded) {
-				t.Errorf("got %q, %v", answer, err)
+			response, err := io.ReadAll(further)
+			if err != nil || !strings.HasPrefix(string(response), "HTTP/1.1 503 ") || !strings.HasSuffix(string(response), "\r\n\r\n"+httpserver.Crowded) {
+				t.Errorf("got %q, %v", response, err)
 			}
 		}
-		mute := l.Dial() // reads nothing
+		mute := l.Dial() // This client never reads.
 		defer mute.Close()
 		synctest.Wait()
 		if open, refused := front.Open(), front.Refused(); open != 2+spareConns || refused != 4 {
@@ -70,7 +70,7 @@ func TestIdleConnectionsAreBounded(t *testing.T) {
 			t.Errorf("the first connections get %d and %d", a, b)
 		}
 		first.Close()
-		time.Sleep(2 * time.Second) // one for the mute client, and for the server to see the end
+		time.Sleep(2 * time.Second) // The server needs one second for the client that never reads, and must notice the close.
 		next := l.Dial()
 		defer next.Close()
 		if got := ping(next); got != 200 {

@@ -15,16 +15,16 @@ import (
 	"cartwheel/quorum"
 )
 
-// Clients that ask for large objects and do not read them hold a bounded amount of memory, for a
-// bounded time: further ones get 503, small objects come as ever, and so do large ones later.
-func TestAnswersAreBounded(t *testing.T) {
-	for _, leave := range []string{"they go", "they are cut off"} {
+// Clients that request large objects without reading them hold a bounded amount of memory for a
+// bounded time. Meanwhile, further large reads get 503 and small reads succeed.
+func TestResponseMemoryIsBounded(t *testing.T) {
+	for _, leave := range []string{"clients disconnect", "clients time out"} {
 		synctest.Test(t, func(t *testing.T) {
-			cl := newCluster(t)
-			a := cl.server(t)
+			cl := newFakeCluster(t)
+			a := cl.newAPI(t)
 			cl.reconfigure(t, a, func(cfg *Config) { cfg.MaxAnswers = 1 << 20 })
 			for key, size := range map[string]int{"large": 300 << 10, "small": 1000} {
-				want(t, do(a, "PUT", "/buckets/b/keys/"+key, strings.Repeat("v", size), "Content-Type", "a/b"), 204, "")
+				wantResponse(t, do(a, "PUT", "/buckets/b/keys/"+key, strings.Repeat("v", size), "Content-Type", "a/b"), 204, "")
 			}
 			l := serve(t, a)
 			get := func(key string) (*http.Response, string) {
@@ -43,12 +43,12 @@ func TestAnswersAreBounded(t *testing.T) {
 			}
 			synctest.Wait()
 			if r, body := get("large"); r.StatusCode != 503 || r.Header.Get("Retry-After") != "1" || r.Header.Get("ETag") != "" || body != web.OutOfMemory().Text {
-				t.Errorf("a further large object: %d %v %q", r.StatusCode, r.Header, body)
+				t.Errorf("another large object: %d %v %q", r.StatusCode, r.Header, body)
 			}
 			if r, _ := get("small"); r.StatusCode != 200 {
 				t.Errorf("a small object: %d", r.StatusCode)
 			}
-			if leave == "they go" {
+			if leave == "clients disconnect" {
 				for _, c := range slow {
 					c.Close()
 				}
@@ -56,7 +56,7 @@ func TestAnswersAreBounded(t *testing.T) {
 			time.Sleep(web.TimeToRead(300<<10) + time.Millisecond)
 			synctest.Wait()
 			if used := a.router.ResponseBudget.Used(); used != 0 {
-				t.Errorf("%s: %d bytes are held for nobody", leave, used)
+				t.Errorf("%s: %d bytes are still reserved", leave, used)
 			}
 			if r, body := get("large"); r.StatusCode != 200 || len(body) != 300<<10 {
 				t.Errorf("%s: a large object later: %d", leave, r.StatusCode)
@@ -66,23 +66,23 @@ func TestAnswersAreBounded(t *testing.T) {
 	}
 }
 
-// batchRequest is the header of a batch with a body of n bytes.
+// batchRequest returns the raw header of a batch request whose body has n bytes.
 func batchRequest(query string, n int) string {
 	return fmt.Sprintf("POST %s%s HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-ndjson\r\nContent-Length: %d\r\n\r\n", batchPath, query, n)
 }
 
-// A batch of large objects reads no more of them than its client takes, and one of small objects
-// reads many at once.
+// A batch reads only a few large objects ahead of its client, but many small ones.
 func TestBatchOfLargeObjects(t *testing.T) {
 	for _, tc := range []struct{ size, lines, least, most int }{
-		{1 << 20, 12, 1, maxLargeBatchLines + 1}, {1000, 100, batchWindow, batchWindow + 20}, // some fit the buffer
+		// Some results fit into the write buffer.
+		{1 << 20, 12, 1, maxLargeBatchLines + 1}, {1000, 100, batchWindow, batchWindow + 20},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			cl := newCluster(t)
-			a := cl.server(t)
+			cl := newFakeCluster(t)
+			a := cl.newAPI(t)
 			var lines strings.Builder
 			for i := range tc.lines {
-				want(t, do(a, "PUT", fmt.Sprintf("/buckets/b/keys/k%d", i), strings.Repeat("v", tc.size), "Content-Type", "text/plain"), 204, "")
+				wantResponse(t, do(a, "PUT", fmt.Sprintf("/buckets/b/keys/k%d", i), strings.Repeat("v", tc.size), "Content-Type", "text/plain"), 204, "")
 				fmt.Fprintf(&lines, `{"op":"get","key":"k%d"}`+"\n", i)
 			}
 			cl.gets = nil
@@ -102,7 +102,7 @@ func TestBatchOfLargeObjects(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if n := strings.Count(text(t, r), `"status":200`); n != tc.lines {
+			if n := strings.Count(readText(t, r), `"status":200`); n != tc.lines {
 				t.Errorf("%d of %d objects came", n, tc.lines)
 			}
 			synctest.Wait()
@@ -113,12 +113,12 @@ func TestBatchOfLargeObjects(t *testing.T) {
 	}
 }
 
-// What a batch holds for a client that goes away is given back.
-func TestBatchGivesMemoryBack(t *testing.T) {
+// A batch releases its memory when the client disconnects.
+func TestBatchReleasesMemoryOnDisconnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cl := newCluster(t)
-		a := cl.server(t)
-		want(t, do(a, "PUT", "/buckets/b/keys/k", strings.Repeat("v", 500<<10), "Content-Type", "a/b"), 204, "")
+		cl := newFakeCluster(t)
+		a := cl.newAPI(t)
+		wantResponse(t, do(a, "PUT", "/buckets/b/keys/k", strings.Repeat("v", 500<<10), "Content-Type", "a/b"), 204, "")
 		cl.reconfigure(t, a, func(cfg *Config) { cfg.MaxAnswers = 3 * 500 << 10 })
 		lines := strings.Repeat(`{"op":"get","key":"k"}`+"\n", 64)
 		c := serve(t, a).Dial()
@@ -133,16 +133,16 @@ func TestBatchGivesMemoryBack(t *testing.T) {
 		time.Sleep(time.Second)
 		synctest.Wait()
 		if used := a.router.ResponseBudget.Used(); used != 0 {
-			t.Errorf("%d bytes are held for nobody", used)
+			t.Errorf("%d bytes are still reserved", used)
 		}
 	})
 }
 
-// A client that stops reading small answers keeps its place among the batches no longer than a list would.
-func TestBatchThatIsNotReadEnds(t *testing.T) {
+// A batch whose client stops reading releases its slot after the chunk timeout.
+func TestUnreadBatchTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := newCluster(t).server(t)
-		want(t, do(a, "PUT", "/buckets/b/keys/k", strings.Repeat("v", 1000), "Content-Type", "a/b"), 204, "")
+		a := newFakeCluster(t).newAPI(t)
+		wantResponse(t, do(a, "PUT", "/buckets/b/keys/k", strings.Repeat("v", 1000), "Content-Type", "a/b"), 204, "")
 		lines := strings.Repeat(`{"op":"get","key":"k"}`+"\n", 200)
 		c := serve(t, a).Dial()
 		defer c.Close()
@@ -160,10 +160,10 @@ func TestBatchThatIsNotReadEnds(t *testing.T) {
 	})
 }
 
-// The time of a batch begins when it has come.
-func TestBatchMaySlowlyCome(t *testing.T) {
+// The timeout of a batch starts only after its body has arrived.
+func TestBatchTimeoutExcludesUpload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := serve(t, newCluster(t).server(t)).Dial()
+		c := serve(t, newFakeCluster(t).newAPI(t)).Dial()
 		defer c.Close()
 		const line = `{"op":"put","key":"k","value":"v"}` + "\n"
 		if _, err := io.WriteString(c, batchRequest("?timeout=2000", 30*len(line))); err != nil {
@@ -179,18 +179,19 @@ func TestBatchMaySlowlyCome(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if body := text(t, r); strings.Count(body, `"status":204`) != 30 {
+		if body := readText(t, r); strings.Count(body, `"status":204`) != 30 {
 			t.Errorf("got %.300s", body)
 		}
 	})
 }
 
-// Whatever reads objects for a client counts them from the first copy on: replicas may take long to answer.
-func TestReadsAreCounted(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+// Every read passes a memory budget to the coordinator, because objects use memory while other
+// replicas are still responding.
+func TestReadsUseMemoryBudgets(t *testing.T) {
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	const path = "/buckets/b/keys/k"
-	want(t, do(a, "PUT", path, "v", "Content-Type", "text/plain"), 204, "")
+	wantResponse(t, do(a, "PUT", path, "v", "Content-Type", "text/plain"), 204, "")
 	tag := etagOf(do(a, "GET", path, ""))
 	for _, test := range []struct {
 		room    *web.Budget
@@ -200,7 +201,7 @@ func TestReadsAreCounted(t *testing.T) {
 		{&a.router.ResponseBudget, func() *http.Response {
 			return do(a, "POST", batchPath, `{"op":"get","key":"k"}`, "Content-Type", "application/x-ndjson")
 		}},
-		// Those who read slowly keep nobody from writing.
+		// Writes use the body budget, so that slow readers cannot block them.
 		{&a.router.BodyBudget, func() *http.Response {
 			return do(a, "PUT", path, "w", "Content-Type", "text/plain", "If-Match", tag)
 		}},
@@ -216,22 +217,22 @@ func TestReadsAreCounted(t *testing.T) {
 		t.Errorf("the deletes %+v", c.deletes)
 	}
 	c.get = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, quorum.ErrQuotaExceeded }
-	if r := want(t, do(a, "GET", path, ""), 503, web.OutOfMemory().Text); r.Header.Get("Retry-After") != "1" {
+	if r := wantResponse(t, do(a, "GET", path, ""), 503, web.OutOfMemory().Text); r.Header.Get("Retry-After") != "1" {
 		t.Errorf("%v", r.Header)
 	}
 }
 
-// A client that took this 503 for a refusal would write again, and make a sibling.
-func TestAnswerWithoutRoomSaysThatTheWriteIsStored(t *testing.T) {
-	cl := newCluster(t)
-	a := cl.server(t)
+// A client that mistook this 503 for a failed write would write again and create a sibling.
+func TestOutOfMemoryResponseReportsStoredWrite(t *testing.T) {
+	cl := newFakeCluster(t)
+	a := cl.newAPI(t)
 	cl.reconfigure(t, a, func(cfg *Config) { cfg.MaxAnswers = 1 })
 	value := strings.Repeat("v", 2*web.UncountedBytes)
 	for _, r := range []*http.Response{
 		do(a, "PUT", "/buckets/b/keys/j?returnbody=true", value, "Content-Type", "text/plain"),
 		do(a, "POST", batchPath+"?returnbody=true", `{"op":"put","key":"k","value":"`+value+`"}`, "Content-Type", "application/x-ndjson"),
 	} {
-		if got := text(t, r); !strings.Contains(got, "The write was stored.") {
+		if got := readText(t, r); !strings.Contains(got, "The write was stored.") {
 			t.Errorf("%d %.200s", r.StatusCode, got)
 		}
 	}

@@ -19,23 +19,24 @@ import (
 	"cartwheel/vclock"
 )
 
-const at = "/buckets/b/keys/k"
+const keyPath = "/buckets/b/keys/k"
 
-// put stores a value as text, blind unless a context is given.
+// put stores a text value and requires status 204. The write is blind unless headers contain a
+// context.
 func put(t *testing.T, a *API, path, value string, headers ...string) *http.Response {
 	t.Helper()
-	return want(t, do(a, "PUT", path, value, append(headers, "Content-Type", "text/plain")...), 204, "")
+	return wantResponse(t, do(a, "PUT", path, value, append(headers, "Content-Type", "text/plain")...), 204, "")
 }
 
-// values reads all values of a key, sorted, through the multipart form.
-func values(t *testing.T, a *API, path string) []string {
+// readValues returns the sorted values of a key, using the multipart format for siblings.
+func readValues(t *testing.T, a *API, path string) []string {
 	t.Helper()
 	r := do(a, "GET", path, "", "Accept", "multipart/mixed, */*;q=0.5")
 	switch r.StatusCode {
 	case 404:
 		return nil
 	case 200:
-		return []string{text(t, r)}
+		return []string{readText(t, r)}
 	}
 	var all []string
 	for _, p := range readParts(t, r) {
@@ -73,9 +74,9 @@ func readParts(t *testing.T, r *http.Response) []part {
 	}
 }
 
-func tags(t *testing.T, a *API, path string) []string {
+func readVTags(t *testing.T, a *API, path string) []string {
 	t.Helper()
-	lines := strings.Split(text(t, want300(t, do(a, "GET", path, ""))), "\n")
+	lines := strings.Split(readText(t, want300(t, do(a, "GET", path, ""))), "\n")
 	if lines[0] != "Siblings:" || lines[len(lines)-1] != "" {
 		t.Fatalf("not a list of vtags: %q", lines)
 	}
@@ -85,22 +86,22 @@ func tags(t *testing.T, a *API, path string) []string {
 func want300(t *testing.T, r *http.Response) *http.Response {
 	t.Helper()
 	if r.StatusCode != 300 {
-		t.Fatalf("got %d %s", r.StatusCode, text(t, r))
+		t.Fatalf("got %d %s", r.StatusCode, readText(t, r))
 	}
 	return r
 }
 
 func TestStoreAndRead(t *testing.T) {
-	began := time.Now().Truncate(time.Second)
-	a := newCluster(t).server(t)
-	stored := put(t, a, at, "hello")
+	start := time.Now().Truncate(time.Second)
+	a := newFakeCluster(t).newAPI(t)
+	stored := put(t, a, keyPath, "hello")
 	for name, v := range map[string]string{"Content-Type": "text/plain", "Vary": "Accept-Encoding", "ETag": "", "X-Riak-Vclock": "",
 		"X-Cartwheel-Receipt": "replicas=2 primaries=2 fallbacks=0 durable=2 n=3 ring=17"} {
 		if got := strings.Join(headerOf(stored, name), "|"); got != v {
 			t.Errorf("PUT: %s: %q, want %q", name, got, v)
 		}
 	}
-	got := want(t, do(a, "GET", at, ""), 200, "hello")
+	got := wantResponse(t, do(a, "GET", keyPath, ""), 200, "hello")
 	for name, pattern := range map[string]string{"Content-Type": "^text/plain$", "Content-Length": "^5$", "X-Riak-Vclock": "^[A-Za-z0-9_-]+$",
 		"Etag": `^"[A-Za-z0-9_-]+"$`, "Link": `^</buckets/b>; rel="up"$`, "Vary": "^Accept-Encoding$",
 		"X-Cartwheel-Receipt": "^replicas=2 primaries=2 fallbacks=0 durable=0 n=3 ring=17$"} {
@@ -108,26 +109,26 @@ func TestStoreAndRead(t *testing.T) {
 			t.Errorf("GET: %s: %q does not match %s", name, v, pattern)
 		}
 	}
-	if d, err := http.ParseTime(got.Header.Get("Last-Modified")); err != nil || d.Before(began) {
+	if d, err := http.ParseTime(got.Header.Get("Last-Modified")); err != nil || d.Before(start) {
 		t.Errorf("Last-Modified: %v %v", d, err)
 	}
-	head := want(t, do(a, "HEAD", at, ""), 200, "")
+	head := wantResponse(t, do(a, "HEAD", keyPath, ""), 200, "")
 	for name := range got.Header {
 		if !slices.Equal(head.Header[name], got.Header[name]) {
 			t.Errorf("HEAD: %s: %q, GET: %q", name, head.Header[name], got.Header[name])
 		}
 	}
-	want(t, do(a, "PUT", at+"2", "", "Content-Type", "text/html; format=flowed; charset=utf-8"), 204, "")
-	if kind := do(a, "GET", at+"2", "").Header.Get("Content-Type"); kind != "text/html; charset=utf-8" {
+	wantResponse(t, do(a, "PUT", keyPath+"2", "", "Content-Type", "text/html; format=flowed; charset=utf-8"), 204, "")
+	if kind := do(a, "GET", keyPath+"2", "").Header.Get("Content-Type"); kind != "text/html; charset=utf-8" {
 		t.Errorf("type and charset are kept, got %q", kind)
 	}
-	typed := want(t, do(a, "GET", "/types/default"+at, ""), 200, "hello")
+	typed := wantResponse(t, do(a, "GET", "/types/default"+keyPath, ""), 200, "hello")
 	if typed.Header.Get("X-Riak-Vclock") != got.Header.Get("X-Riak-Vclock") {
 		t.Error("the type default is not the untyped space")
 	}
 }
 
-// headerOf finds a header without case, as clients do: Go's Get only finds canonical names.
+// headerOf looks up a header ignoring case, as clients do. Header.Get finds only canonical names.
 func headerOf(r *http.Response, name string) []string {
 	for n, v := range r.Header {
 		if strings.EqualFold(n, name) {
@@ -138,11 +139,11 @@ func headerOf(r *http.Response, name string) []string {
 }
 
 func TestUpdateChangesTagAndContext(t *testing.T) {
-	a := newCluster(t).server(t)
-	put(t, a, at, "one")
-	one := do(a, "GET", at, "")
-	put(t, a, at, "two", "X-Riak-Vclock", one.Header.Get("X-Riak-Vclock"))
-	two := want(t, do(a, "GET", at, ""), 200, "two")
+	a := newFakeCluster(t).newAPI(t)
+	put(t, a, keyPath, "one")
+	one := do(a, "GET", keyPath, "")
+	put(t, a, keyPath, "two", "X-Riak-Vclock", one.Header.Get("X-Riak-Vclock"))
+	two := wantResponse(t, do(a, "GET", keyPath, ""), 200, "two")
 	for _, name := range []string{"Etag", "X-Riak-Vclock"} {
 		if headerOf(one, name)[0] == headerOf(two, name)[0] {
 			t.Errorf("%s did not change", name)
@@ -151,30 +152,30 @@ func TestUpdateChangesTagAndContext(t *testing.T) {
 }
 
 func TestMissingAndEmpty(t *testing.T) {
-	a := newCluster(t).server(t)
-	r := want(t, do(a, "GET", at, ""), 404, "not found\n")
+	a := newFakeCluster(t).newAPI(t)
+	r := wantResponse(t, do(a, "GET", keyPath, ""), 404, "not found\n")
 	if r.Header.Get("X-Riak-Vclock") != "" || r.Header.Get("X-Riak-Deleted") != "" {
 		t.Error("a missing key has a context")
 	}
-	want(t, do(a, "HEAD", at, ""), 404, "")
-	want(t, do(a, "PUT", at, "x"), 400, "Missing Content-Type request header")
-	want(t, do(a, "GET", at, ""), 404, "-")
-	put(t, a, at, "")
-	r = want(t, do(a, "GET", at, ""), 200, "")
+	wantResponse(t, do(a, "HEAD", keyPath, ""), 404, "")
+	wantResponse(t, do(a, "PUT", keyPath, "x"), 400, "Missing Content-Type request header")
+	wantResponse(t, do(a, "GET", keyPath, ""), 404, "-")
+	put(t, a, keyPath, "")
+	r = wantResponse(t, do(a, "GET", keyPath, ""), 200, "")
 	if r.Header.Get("Content-Length") != "0" {
 		t.Error("an empty value has no length")
 	}
 }
 
 func TestSiblings(t *testing.T) {
-	a := newCluster(t).server(t)
+	a := newFakeCluster(t).newAPI(t)
 	one, two := "a\x00\r\n--a", "b\r\n"
-	put(t, a, at, one, "X-Riak-Meta-Who", "ann", "Link", `</buckets/x/keys/y>; riaktag="t"`, "X-Riak-Index-N_int", "1, 2", "Content-Encoding", "gzip")
-	single := do(a, "GET", at, "")
-	put(t, a, at, two)
-	list := do(a, "GET", at, "", "Accept", "*/*")
-	found := tags(t, a, at)
-	r := do(a, "GET", at, "", "Accept", "multipart/mixed")
+	put(t, a, keyPath, one, "X-Riak-Meta-Who", "ann", "Link", `</buckets/x/keys/y>; riaktag="t"`, "X-Riak-Index-N_int", "1, 2", "Content-Encoding", "gzip")
+	single := do(a, "GET", keyPath, "")
+	put(t, a, keyPath, two)
+	list := do(a, "GET", keyPath, "", "Accept", "*/*")
+	found := readVTags(t, a, keyPath)
+	r := do(a, "GET", keyPath, "", "Accept", "multipart/mixed")
 	if etagOf(list) != etagOf(r) || list.Header.Get("X-Riak-Vclock") != r.Header.Get("X-Riak-Vclock") {
 		t.Error("the forms have different tags or contexts")
 	}
@@ -199,194 +200,195 @@ func TestSiblings(t *testing.T) {
 		t.Errorf("metadata of the part: %q", h)
 	}
 	for i, tag := range found {
-		r := want(t, do(a, "GET", at+"?vtag="+tag, ""), 200, []string{one, two}[i])
+		r := wantResponse(t, do(a, "GET", keyPath+"?vtag="+tag, ""), 200, []string{one, two}[i])
 		if etagOf(r) != `"`+tag+`"` || r.Header.Get("X-Riak-Vclock") != list.Header.Get("X-Riak-Vclock") {
 			t.Errorf("vtag: headers %v", r.Header)
 		}
 	}
-	want(t, do(a, "GET", at+"?vtag=nope", ""), 404, "-")
-	want(t, do(a, "GET", at, "", "Accept", "application/json"), 406, "-")
-	head := want(t, do(a, "HEAD", at, "", "Accept", "multipart/mixed"), 300, "")
+	wantResponse(t, do(a, "GET", keyPath+"?vtag=nope", ""), 404, "-")
+	wantResponse(t, do(a, "GET", keyPath, "", "Accept", "application/json"), 406, "-")
+	head := wantResponse(t, do(a, "HEAD", keyPath, "", "Accept", "multipart/mixed"), 300, "")
 	if head.Header.Get("Content-Length") != r.Header.Get("Content-Length") {
 		t.Error("HEAD says another length")
 	}
-	put(t, a, at, "merged", "X-Riak-Vclock", r.Header.Get("X-Riak-Vclock"))
-	want(t, do(a, "GET", at, ""), 200, "merged")
-	want(t, do(a, "GET", at+"?vtag=nope", ""), 404, "-")
-	want(t, do(a, "GET", at+"?vtag=nope", "", "Accept", "image/png"), 406, "-")
+	put(t, a, keyPath, "merged", "X-Riak-Vclock", r.Header.Get("X-Riak-Vclock"))
+	wantResponse(t, do(a, "GET", keyPath, ""), 200, "merged")
+	wantResponse(t, do(a, "GET", keyPath+"?vtag=nope", ""), 404, "-")
+	wantResponse(t, do(a, "GET", keyPath+"?vtag=nope", "", "Accept", "image/png"), 406, "-")
 }
 
-func TestSameContextTwice(t *testing.T) {
-	a := newCluster(t).server(t)
-	put(t, a, at, "a")
-	context := do(a, "GET", at, "").Header.Get("X-Riak-Vclock")
-	put(t, a, at, "b", "X-Riak-Vclock", context)
-	put(t, a, at, "c", "X-Riak-Vclock", context)
-	if got := values(t, a, at); !slices.Equal(got, []string{"b", "c"}) {
+func TestSameContextTwiceCreatesSiblings(t *testing.T) {
+	a := newFakeCluster(t).newAPI(t)
+	put(t, a, keyPath, "a")
+	context := do(a, "GET", keyPath, "").Header.Get("X-Riak-Vclock")
+	put(t, a, keyPath, "b", "X-Riak-Vclock", context)
+	put(t, a, keyPath, "c", "X-Riak-Vclock", context)
+	if got := readValues(t, a, keyPath); !slices.Equal(got, []string{"b", "c"}) {
 		t.Errorf("got %q", got)
 	}
 }
 
-func TestLossyBucket(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
-	want(t, do(a, "PUT", "/buckets/b/props", `{"props":{"allow_mult":false}}`, "Content-Type", "application/json"), 204, "")
-	// Two replicas wrote concurrently: both values are in the object, the later one shows.
+func TestLastWriteWinsBucket(t *testing.T) {
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
+	wantResponse(t, do(a, "PUT", "/buckets/b/props", `{"props":{"allow_mult":false}}`, "Content-Type", "application/json"), 204, "")
+	// Two replicas accepted concurrent writes. The object contains both values, and the later one
+	// wins.
 	later := vclock.TimeOf(time.Now().Add(time.Hour))
-	c.stored(ring.Key{Bucket: "b", Key: "k"}, vclock.Write{Value: []byte("late"), Time: later})
-	c.stored(ring.Key{Bucket: "b", Key: "k"}, vclock.Write{Value: []byte("early")})
-	r := want(t, do(a, "GET", at, ""), 200, "late")
+	c.storeDirectly(ring.Key{Bucket: "b", Key: "k"}, vclock.Write{Value: []byte("late"), Time: later})
+	c.storeDirectly(ring.Key{Bucket: "b", Key: "k"}, vclock.Write{Value: []byte("early")})
+	r := wantResponse(t, do(a, "GET", keyPath, ""), 200, "late")
 	if got := r.Header.Get("X-Cartwheel-Receipt"); !strings.HasSuffix(got, " lossy=true") {
 		t.Errorf("receipt %q", got)
 	}
 	if r.Header.Get("Content-Type") != "application/octet-stream" {
 		t.Error("a value without a type has none")
 	}
-	put(t, a, at, "next", "X-Riak-Vclock", r.Header.Get("X-Riak-Vclock"))
+	put(t, a, keyPath, "next", "X-Riak-Vclock", r.Header.Get("X-Riak-Vclock"))
 	if !c.puts[0].Lossy {
-		t.Error("the coordinator was not told that the bucket is lossy")
+		t.Error("the coordinator did not get the last-write-wins option")
 	}
-	want(t, do(a, "GET", at, ""), 200, "next")
+	wantResponse(t, do(a, "GET", keyPath, ""), 200, "next")
 
-	// A tombstone that is later than the write: stored, but deleted.
+	// A later tombstone wins, so the write succeeds but the key is deleted.
 	c.put = func(quorum.PutRequest) (quorum.PutResult, error) {
 		o := vclock.Record{}.Put(vclock.Write{Value: []byte("x")}, c.ids)
 		return quorum.PutResult{Object: o.Put(vclock.Write{Deleted: true, Time: later}, c.ids).Object}, nil
 	}
-	r = want(t, do(a, "PUT", at+"?returnbody=true", "x", "Content-Type", "text/plain"), 204, "")
+	r = wantResponse(t, do(a, "PUT", keyPath+"?returnbody=true", "x", "Content-Type", "text/plain"), 204, "")
 	if r.Header.Get("X-Riak-Deleted") != "true" {
-		t.Error("the answer does not say that the key is deleted")
+		t.Error("the response does not say that the key is deleted")
 	}
 }
 
 func TestReturnBody(t *testing.T) {
-	a := newCluster(t).server(t)
-	const path = at + "?returnbody=true"
-	written := want(t, do(a, "PUT", path, "v", "Content-Type", "text/plain", "X-Riak-Meta-A", "b"), 200, "v")
+	a := newFakeCluster(t).newAPI(t)
+	const path = keyPath + "?returnbody=true"
+	written := wantResponse(t, do(a, "PUT", path, "v", "Content-Type", "text/plain", "X-Riak-Meta-A", "b"), 200, "v")
 	if written.Header.Get("X-Riak-Vclock") == "" {
 		t.Error("no context")
 	}
-	read := do(a, "GET", at, "")
+	read := do(a, "GET", keyPath, "")
 	for _, name := range []string{"X-Riak-Vclock", "ETag", "Last-Modified", "Link", "x-riak-meta-a"} {
 		if !slices.Equal(headerOf(written, name), headerOf(read, name)) || headerOf(read, name) == nil {
 			t.Errorf("%s: %q, GET: %q", name, headerOf(written, name), headerOf(read, name))
 		}
 	}
-	want(t, do(a, "PUT", path, "", "Content-Type", "text/plain", "X-Riak-Vclock", read.Header.Get("X-Riak-Vclock")), 204, "")
+	wantResponse(t, do(a, "PUT", path, "", "Content-Type", "text/plain", "X-Riak-Vclock", read.Header.Get("X-Riak-Vclock")), 204, "")
 	if n := len(readParts(t, do(a, "PUT", path, "w", "Content-Type", "text/plain", "Accept", "*/*"))); n != 2 {
 		t.Errorf("%d parts", n)
 	}
 	r := want300(t, do(a, "PUT", path, "x", "Content-Type", "text/plain"))
-	if r.Header.Get("Content-Type") != "text/plain" || strings.Count(text(t, r), "\n") != 4 {
+	if r.Header.Get("Content-Type") != "text/plain" || strings.Count(readText(t, r), "\n") != 4 {
 		t.Error("no list of three vtags")
 	}
-	want(t, do(a, "PUT", path, "y", "Content-Type", "text/plain", "X-Riak-Vclock", r.Header.Get("X-Riak-Vclock")), 200, "y")
+	wantResponse(t, do(a, "PUT", path, "y", "Content-Type", "text/plain", "X-Riak-Vclock", r.Header.Get("X-Riak-Vclock")), 200, "y")
 }
 
-func TestChosenKey(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+func TestGeneratedKey(t *testing.T) {
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	for _, prefix := range []string{"", "/types/default"} {
-		r := want(t, do(a, "POST", prefix+"/buckets/a%2Fb+%C3%BC/keys/", "v", "Content-Type", "text/plain"), 201, "")
+		r := wantResponse(t, do(a, "POST", prefix+"/buckets/a%2Fb+%C3%BC/keys/", "v", "Content-Type", "text/plain"), 201, "")
 		location := r.Header.Get("Location")
 		if !regexp.MustCompile("^" + prefix + "/buckets/a%2Fb%20%C3%BC/keys/[0-9A-Za-z]{26,}$").MatchString(location) {
 			t.Errorf("Location %q", location)
 		}
-		want(t, do(a, "GET", location, ""), 200, "v")
+		wantResponse(t, do(a, "GET", location, ""), 200, "v")
 	}
-	r := want(t, do(a, "POST", "/buckets/b/keys?returnbody=true", "w", "Content-Type", "text/plain"), 201, "w")
+	r := wantResponse(t, do(a, "POST", "/buckets/b/keys?returnbody=true", "w", "Content-Type", "text/plain"), 201, "w")
 	if r.Header.Get("X-Riak-Vclock") == "" || r.Header.Get("Location") == "" {
 		t.Error("no context or no place")
 	}
-	want(t, do(a, "POST", "/buckets/b/keys", "w"), 400, "Missing Content-Type request header")
-	want(t, do(a, "POST", at, "w", "Content-Type", "text/plain"), 204, "")
+	wantResponse(t, do(a, "POST", "/buckets/b/keys", "w"), 400, "Missing Content-Type request header")
+	wantResponse(t, do(a, "POST", keyPath, "w", "Content-Type", "text/plain"), 204, "")
 	if keys := len(c.records); keys != 4 {
 		t.Errorf("%d keys", keys)
 	}
 }
 
 func TestDelete(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
-	want(t, do(a, "DELETE", at, ""), 404, "not found\n")
-	put(t, a, at, "x")
-	first := do(a, "GET", at, "").Header.Get("X-Riak-Vclock")
-	want(t, do(a, "DELETE", at, ""), 204, "")
-	r := want(t, do(a, "GET", at, ""), 404, "not found\n")
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
+	wantResponse(t, do(a, "DELETE", keyPath, ""), 404, "not found\n")
+	put(t, a, keyPath, "x")
+	first := do(a, "GET", keyPath, "").Header.Get("X-Riak-Vclock")
+	wantResponse(t, do(a, "DELETE", keyPath, ""), 204, "")
+	r := wantResponse(t, do(a, "GET", keyPath, ""), 404, "not found\n")
 	context := r.Header.Get("X-Riak-Vclock")
 	if context == "" || context == first || r.Header.Get("X-Riak-Deleted") != "true" {
 		t.Errorf("headers of a tombstone: %v", r.Header)
 	}
-	r = want(t, do(a, "DELETE", at, ""), 404, "not found\n")
+	r = wantResponse(t, do(a, "DELETE", keyPath, ""), 404, "not found\n")
 	if r.Header.Get("X-Riak-Vclock") != context {
 		t.Error("the second DELETE does not carry the context")
 	}
-	put(t, a, at, "new", "X-Riak-Vclock", context)
-	want(t, do(a, "GET", at, ""), 200, "new")
-	want(t, do(a, "DELETE", at, "", "X-Riak-Vclock", first), 204, "") // stale: the value stays
-	want(t, do(a, "GET", at, ""), 200, "new")
+	put(t, a, keyPath, "new", "X-Riak-Vclock", context)
+	wantResponse(t, do(a, "GET", keyPath, ""), 200, "new")
+	wantResponse(t, do(a, "DELETE", keyPath, "", "X-Riak-Vclock", first), 204, "") // The context is stale, so the value survives.
+	wantResponse(t, do(a, "GET", keyPath, ""), 200, "new")
 	if d := c.deletes[len(c.deletes)-1]; !d.HasContext {
 		t.Error("the context was not passed on")
 	}
 }
 
-func TestContextsAreBound(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
-	put(t, a, at, "a")
+func TestContextsAreBoundToTheirKey(t *testing.T) {
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
+	put(t, a, keyPath, "a")
 	put(t, a, "/buckets/b/keys/other", "b")
-	context := do(a, "GET", at, "").Header.Get("X-Riak-Vclock")
+	context := do(a, "GET", keyPath, "").Header.Get("X-Riak-Vclock")
 	const foreign = "X-Riak-Vclock belongs to another key or another cluster; read this key and use the X-Riak-Vclock from that response\n"
 	const damaged = "X-Riak-Vclock is corrupt; send the header exactly as a read returned it\n"
 	for path, contexts := range map[string]map[string]string{
-		"/buckets/b/keys/other":     {context: foreign},
-		"/buckets/other/keys/k":     {context: foreign},
-		at:                          {"zzzz": damaged, "!not base64!": damaged, "AAAAAAAAAAAAAAAAAAAAAAAA": damaged, context + "A": damaged, context[1:]: damaged, " ": "-"},
-		"/types/default" + at + "2": {context: foreign},
+		"/buckets/b/keys/other":          {context: foreign},
+		"/buckets/other/keys/k":          {context: foreign},
+		keyPath:                          {"zzzz": damaged, "!not base64!": damaged, "AAAAAAAAAAAAAAAAAAAAAAAA": damaged, context + "A": damaged, context[1:]: damaged, " ": "-"},
+		"/types/default" + keyPath + "2": {context: foreign},
 	} {
 		for sent, message := range contexts {
 			if message == "-" {
 				continue
 			}
 			before := len(c.puts)
-			want(t, do(a, "PUT", path, "x", "Content-Type", "text/plain", "X-Riak-Vclock", sent), 400, message)
-			want(t, do(a, "DELETE", path, "", "X-Riak-Vclock", sent), 400, message)
+			wantResponse(t, do(a, "PUT", path, "x", "Content-Type", "text/plain", "X-Riak-Vclock", sent), 400, message)
+			wantResponse(t, do(a, "DELETE", path, "", "X-Riak-Vclock", sent), 400, message)
 			if len(c.puts) != before {
 				t.Fatal("something was written")
 			}
 		}
 	}
-	put(t, a, "/types/default"+at, "c", "X-Riak-Vclock", context)
-	if got := values(t, a, at); !slices.Equal(got, []string{"c"}) {
+	put(t, a, "/types/default"+keyPath, "c", "X-Riak-Vclock", context)
+	if got := readValues(t, a, keyPath); !slices.Equal(got, []string{"c"}) {
 		t.Errorf("got %q", got)
 	}
 }
 
-func TestContextsHoldInTheirRealm(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
-	put(t, a, at, "a")
-	context := do(a, "GET", at, "").Header.Get("X-Riak-Vclock")
+func TestContextsStayValidWithinRealm(t *testing.T) {
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
+	put(t, a, keyPath, "a")
+	context := do(a, "GET", keyPath, "").Header.Get("X-Riak-Vclock")
 	doc := c.ring.Document()
 	doc.Cluster, doc.Realm = "00000000-0000-4000-8000-0000000000ff", doc.Cluster
 	var err error
 	if c.ring, err = ring.New(doc); err != nil {
 		t.Fatal(err)
 	}
-	put(t, a, at, "b", "X-Riak-Vclock", context)
-	if got := values(t, a, at); !slices.Equal(got, []string{"b"}) {
+	put(t, a, keyPath, "b", "X-Riak-Vclock", context)
+	if got := readValues(t, a, keyPath); !slices.Equal(got, []string{"b"}) {
 		t.Errorf("got %q", got)
 	}
 }
 
-// FuzzContext: whatever a client sends as its context, it is taken whole or refused.
+// FuzzContext checks that any context is either passed on unchanged or rejected.
 func FuzzContext(f *testing.F) {
 	f.Add("zzzz")
 	f.Add(vclock.EncodeContext(nil, ring.Hash(clusterUUID, ring.Key{Bucket: "b", Key: "k"}.Name())))
 	f.Add(vclock.EncodeContext(vclock.Clock{{Actor: vclock.Actor{Run: 7, Epoch: 1}, Counter: 3}}, 1))
 	f.Fuzz(func(t *testing.T, context string) {
-		c := newCluster(t)
-		r := do(c.server(t), "PUT", at, "x", "Content-Type", "text/plain", "X-Riak-Vclock", context)
+		c := newFakeCluster(t)
+		r := do(c.newAPI(t), "PUT", keyPath, "x", "Content-Type", "text/plain", "X-Riak-Vclock", context)
 		switch {
 		case r.StatusCode == 204 && len(c.puts) == 1:
 			bind := ring.Hash(clusterUUID, c.puts[0].Key.Name())
@@ -401,49 +403,49 @@ func FuzzContext(f *testing.F) {
 }
 
 func TestRequestID(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	const id = "00112233445566778899aabbccddeeFF"
-	put(t, a, at, "x", "X-Cartwheel-Request-Id", id)
-	put(t, a, at, "x", "X-Cartwheel-Request-Id", id) // a retry
-	if got := values(t, a, at); !slices.Equal(got, []string{"x"}) {
+	put(t, a, keyPath, "x", "X-Cartwheel-Request-Id", id)
+	put(t, a, keyPath, "x", "X-Cartwheel-Request-Id", id) // a retry
+	if got := readValues(t, a, keyPath); !slices.Equal(got, []string{"x"}) {
 		t.Errorf("the retry made a sibling: %q", got)
 	}
-	put(t, a, at, "y")
-	put(t, a, at, "z")
+	put(t, a, keyPath, "y")
+	put(t, a, keyPath, "z")
 	if c.puts[2].RequestID != (vclock.RequestID{}) {
-		t.Errorf("a write that nobody can repeat has the id %v", c.puts[2].RequestID)
+		t.Errorf("a write without a request id has the id %v", c.puts[2].RequestID)
 	}
 	for _, bad := range []string{"1", id[1:], id + "0", "x" + id[1:], strings.Repeat("0", 32)} {
 		const message = "X-Cartwheel-Request-Id must be 32 hexadecimal digits, not all of them zero\n"
-		want(t, do(a, "PUT", at, "x", "Content-Type", "text/plain", "X-Cartwheel-Request-Id", bad), 400, message)
-		want(t, do(a, "DELETE", at, "", "X-Cartwheel-Request-Id", bad), 400, message)
+		wantResponse(t, do(a, "PUT", keyPath, "x", "Content-Type", "text/plain", "X-Cartwheel-Request-Id", bad), 400, message)
+		wantResponse(t, do(a, "DELETE", keyPath, "", "X-Cartwheel-Request-Id", bad), 400, message)
 	}
 	if len(c.puts) != 4 {
 		t.Error("a refused request was written")
 	}
-	// A program that names all its requests alike means two writes, not one.
-	want(t, do(a, "DELETE", at, "", "X-Cartwheel-Request-Id", id), 204, "-")
-	want(t, do(a, "GET", at, ""), 404, "-")
+	// A put and a delete with the same request id are different writes.
+	wantResponse(t, do(a, "DELETE", keyPath, "", "X-Cartwheel-Request-Id", id), 204, "-")
+	wantResponse(t, do(a, "GET", keyPath, ""), 404, "-")
 	if c.deletes[0].RequestID == c.puts[0].RequestID {
 		t.Error("the delete has the id of the put")
 	}
 }
 
 func TestMetadataIsKeptAndReplaced(t *testing.T) {
-	a := newCluster(t).server(t)
-	put(t, a, at, "x", "X-Riak-Meta-Color", "blue", "x-riak-meta-n", "1", "x-riak-meta-n", "2", "Content-Encoding", "gzip",
+	a := newFakeCluster(t).newAPI(t)
+	put(t, a, keyPath, "x", "X-Riak-Meta-Color", "blue", "x-riak-meta-n", "1", "x-riak-meta-n", "2", "Content-Encoding", "gzip",
 		"X-Riak-Index-F_bin", "a,b", "Link", `</buckets/x/keys/y>; riaktag="t"`)
-	r := want(t, do(a, "GET", at, ""), 200, "x")
+	r := wantResponse(t, do(a, "GET", keyPath, ""), 200, "x")
 	for name, v := range map[string][]string{"x-riak-meta-color": {"blue"}, "x-riak-meta-n": {"1", "2"}, "x-riak-index-f_bin": {"a, b"},
 		"Content-Encoding": {"gzip"}, "Link": {`</buckets/b>; rel="up", </buckets/x/keys/y>; riaktag="t"`}} {
-		if !slices.Equal(r.Header[name], v) { // in this very case
+		if !slices.Equal(r.Header[name], v) { // The names must have exactly this case.
 			t.Errorf("%s: %q, want %q", name, r.Header[name], v)
 		}
 	}
-	want(t, do(a, "GET", at, "", "Accept-Encoding", "br"), 406, "-")
-	put(t, a, at, "y", "X-Riak-Vclock", r.Header.Get("X-Riak-Vclock"))
-	r = want(t, do(a, "GET", at, ""), 200, "y")
+	wantResponse(t, do(a, "GET", keyPath, "", "Accept-Encoding", "br"), 406, "-")
+	put(t, a, keyPath, "y", "X-Riak-Vclock", r.Header.Get("X-Riak-Vclock"))
+	r = wantResponse(t, do(a, "GET", keyPath, ""), 200, "y")
 	for _, name := range []string{"x-riak-meta-color", "x-riak-index-f_bin", "Content-Encoding"} {
 		if headerOf(r, name) != nil {
 			t.Errorf("%s is still there", name)
@@ -452,47 +454,47 @@ func TestMetadataIsKeptAndReplaced(t *testing.T) {
 }
 
 func TestConditionalRequests(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
-	put(t, a, at, "x", "If-None-Match", "*")
-	want(t, do(a, "PUT", at, "y", "Content-Type", "text/plain", "If-None-Match", "*"), 412, "-")
-	read := do(a, "GET", at, "")
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
+	put(t, a, keyPath, "x", "If-None-Match", "*")
+	wantResponse(t, do(a, "PUT", keyPath, "y", "Content-Type", "text/plain", "If-None-Match", "*"), 412, "-")
+	read := do(a, "GET", keyPath, "")
 	etag, context := etagOf(read), read.Header.Get("X-Riak-Vclock")
-	r := want(t, do(a, "GET", at, "", "If-None-Match", etag), 304, "")
+	r := wantResponse(t, do(a, "GET", keyPath, "", "If-None-Match", etag), 304, "")
 	if etagOf(r) != etag || r.Header.Get("Content-Type") != "" || r.Header.Get("X-Riak-Vclock") != "" {
 		t.Errorf("304: %v", r.Header)
 	}
-	want(t, do(a, "GET", at, "", "If-Match", `"other"`), 412, "-")
-	put(t, a, at, "y", "If-Match", etag, "X-Riak-If-Not-Modified", context, "X-Riak-Vclock", context)
-	want(t, do(a, "PUT", at, "z", "Content-Type", "text/plain", "X-Riak-If-Not-Modified", context), 409, "-")
-	want(t, do(a, "DELETE", at, "", "If-Match", etag), 412, "-")
-	want(t, do(a, "DELETE", at, "", "If-Match", ""), 412, "-")
-	want(t, do(a, "PUT", at, "z", "Content-Type", "text/plain", "X-Riak-If-Not-Modified", ""), 409, "-")
-	want(t, do(a, "DELETE", at+"2", "", "If-Unmodified-Since", "Fri, 17 May 2024 12:00:00 GMT"), 404, "not found\n")
-	want(t, do(a, "GET", at, ""), 200, "y")
+	wantResponse(t, do(a, "GET", keyPath, "", "If-Match", `"other"`), 412, "-")
+	put(t, a, keyPath, "y", "If-Match", etag, "X-Riak-If-Not-Modified", context, "X-Riak-Vclock", context)
+	wantResponse(t, do(a, "PUT", keyPath, "z", "Content-Type", "text/plain", "X-Riak-If-Not-Modified", context), 409, "-")
+	wantResponse(t, do(a, "DELETE", keyPath, "", "If-Match", etag), 412, "-")
+	wantResponse(t, do(a, "DELETE", keyPath, "", "If-Match", ""), 412, "-")
+	wantResponse(t, do(a, "PUT", keyPath, "z", "Content-Type", "text/plain", "X-Riak-If-Not-Modified", ""), 409, "-")
+	wantResponse(t, do(a, "DELETE", keyPath+"2", "", "If-Unmodified-Since", "Fri, 17 May 2024 12:00:00 GMT"), 404, "not found\n")
+	wantResponse(t, do(a, "GET", keyPath, ""), 200, "y")
 	if len(c.puts) != 2 {
 		t.Errorf("%d writes", len(c.puts))
 	}
 }
 
-// The read of a condition and the write share one timeout.
-func TestConditionsTakeTime(t *testing.T) {
+// The precheck of a conditional write and the write itself share one timeout.
+func TestPrecheckSharesTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
-		a := c.server(t)
+		c := newFakeCluster(t)
+		a := c.newAPI(t)
 		c.get = func(quorum.GetRequest) (quorum.GetResult, error) {
 			time.Sleep(3 * time.Second)
 			return quorum.GetResult{}, nil
 		}
-		put(t, a, at+"?timeout=5000", "x", "If-None-Match", "*")
-		want(t, do(a, "PUT", at+"?timeout=3000", "x", "Content-Type", "a/b", "If-None-Match", "*"), 503, "-")
+		put(t, a, keyPath+"?timeout=5000", "x", "If-None-Match", "*")
+		wantResponse(t, do(a, "PUT", keyPath+"?timeout=3000", "x", "Content-Type", "a/b", "If-None-Match", "*"), 503, "-")
 		if got := c.puts[0].Timeout; got != 2*time.Second || len(c.records) != 1 {
 			t.Errorf("the write has %v", got)
 		}
 	})
 }
 
-// What wins when several things are wrong.
+// If a request has several problems, a fixed order decides which error is reported.
 func TestOrderOfChecks(t *testing.T) {
 	for _, test := range []struct {
 		method, path string
@@ -500,34 +502,34 @@ func TestOrderOfChecks(t *testing.T) {
 		status       int
 		begins       string
 	}{
-		{"PATCH", at + "?r=x", nil, 501, "the HTTP method PATCH is not supported"},
-		{"PATCH", "/types/nope" + at, nil, 501, "the HTTP method PATCH is not supported"},
-		{"OPTIONS", at + "?r=x", nil, 405, "the method OPTIONS is not allowed for this resource"},
-		{"OPTIONS", at, []string{"Access-Control-Request-Method", "PUT"}, 405,
+		{"PATCH", keyPath + "?r=x", nil, 501, "the HTTP method PATCH is not supported"},
+		{"PATCH", "/types/nope" + keyPath, nil, 501, "the HTTP method PATCH is not supported"},
+		{"OPTIONS", keyPath + "?r=x", nil, 405, "the method OPTIONS is not allowed for this resource"},
+		{"OPTIONS", keyPath, []string{"Access-Control-Request-Method", "PUT"}, 405,
 			"the method OPTIONS is not allowed for this resource\nTo allow requests from a web page"},
-		{"OPTIONS", "/types/nope" + at, nil, 404, "Unknown bucket type: nope"},
-		{"PUT", at + "?r=x", nil, 400, "Missing Content-Type"},
-		{"PUT", at + "?r=x&timeout=y", []string{"Content-Type", "foo"}, 400, `Bad timeout value "y"`},
-		{"PUT", "/types/nope" + at + "?w=x", []string{"Content-Type", "foo"}, 400, "w query parameter"},
-		{"PUT", "/types/nope" + at, []string{"Content-Type", "foo", "Link", "x"}, 400, "Invalid Link"},
-		{"PUT", "/types/nope" + at, []string{"Content-Type", "foo"}, 404, "Unknown bucket type: nope"},
-		{"PUT", at, []string{"Content-Type", "foo", "X-Riak-Vclock", "x"}, 400, "X-Riak-Vclock"},
-		{"PUT", at, []string{"Content-Type", "foo", "If-Match", "*"}, 415, `"foo" is not a valid media type`},
-		{"PUT", at, []string{"Content-Type", "a/b", "If-Match", "*", "Content-MD5", "x"}, 412, "precondition failed"},
-		{"PUT", at, []string{"Content-Type", "a/b", "Content-MD5", "x"}, 400, "Content-MD5"},
-		{"GET", "/types/nope" + at + "?vtag=x&pr=y", nil, 400, "pr query parameter"},
-		{"GET", "/types/nope" + at, []string{"Accept", "a/b"}, 404, "Unknown bucket type: nope"},
-		{"GET", at, []string{"Accept", "a/b", "If-Match", "*"}, 404, "not found"},
-		{"GET", at + "?r=4", nil, 400, "Specified w/dw/pw/node_confirms values invalid for bucket n value of 3"},
-		{"DELETE", "/types/nope" + at + "?rw=x", nil, 400, "rw query parameter"},
-		{"DELETE", "/types/nope" + at, []string{"X-Riak-Vclock", "x"}, 404, "Unknown bucket type: nope"},
+		{"OPTIONS", "/types/nope" + keyPath, nil, 404, "Unknown bucket type: nope"},
+		{"PUT", keyPath + "?r=x", nil, 400, "Missing Content-Type"},
+		{"PUT", keyPath + "?r=x&timeout=y", []string{"Content-Type", "foo"}, 400, `Bad timeout value "y"`},
+		{"PUT", "/types/nope" + keyPath + "?w=x", []string{"Content-Type", "foo"}, 400, "w query parameter"},
+		{"PUT", "/types/nope" + keyPath, []string{"Content-Type", "foo", "Link", "x"}, 400, "Invalid Link"},
+		{"PUT", "/types/nope" + keyPath, []string{"Content-Type", "foo"}, 404, "Unknown bucket type: nope"},
+		{"PUT", keyPath, []string{"Content-Type", "foo", "X-Riak-Vclock", "x"}, 400, "X-Riak-Vclock"},
+		{"PUT", keyPath, []string{"Content-Type", "foo", "If-Match", "*"}, 415, `"foo" is not a valid media type`},
+		{"PUT", keyPath, []string{"Content-Type", "a/b", "If-Match", "*", "Content-MD5", "x"}, 412, "precondition failed"},
+		{"PUT", keyPath, []string{"Content-Type", "a/b", "Content-MD5", "x"}, 400, "Content-MD5"},
+		{"GET", "/types/nope" + keyPath + "?vtag=x&pr=y", nil, 400, "pr query parameter"},
+		{"GET", "/types/nope" + keyPath, []string{"Accept", "a/b"}, 404, "Unknown bucket type: nope"},
+		{"GET", keyPath, []string{"Accept", "a/b", "If-Match", "*"}, 404, "not found"},
+		{"GET", keyPath + "?r=4", nil, 400, "Specified w/dw/pw/node_confirms values invalid for bucket n value of 3"},
+		{"DELETE", "/types/nope" + keyPath + "?rw=x", nil, 400, "rw query parameter"},
+		{"DELETE", "/types/nope" + keyPath, []string{"X-Riak-Vclock", "x"}, 404, "Unknown bucket type: nope"},
 		{"GET", "/types/nope/buckets/b/keys?keys=true", nil, 404, `{"error":"Unknown bucket type: nope"}`},
 		{"GET", "/buckets/" + strings.Repeat("b", 2000) + "/keys/" + strings.Repeat("k", 2090) + "?r=x", nil, 414, "the bucket type, bucket and key"},
 		{"GET", "/buckets/" + strings.Repeat("b", 2000) + "/keys/" + strings.Repeat("k", 2089), nil, 404, "not found"},
 	} {
-		c := newCluster(t)
-		r := do(c.server(t), test.method, test.path, "body", test.headers...)
-		if got := text(t, r); r.StatusCode != test.status || !strings.HasPrefix(got, test.begins) {
+		c := newFakeCluster(t)
+		r := do(c.newAPI(t), test.method, test.path, "body", test.headers...)
+		if got := readText(t, r); r.StatusCode != test.status || !strings.HasPrefix(got, test.begins) {
 			t.Errorf("%s %.60s %q: got %d %q, want %d %q", test.method, test.path, test.headers, r.StatusCode, got, test.status, test.begins)
 		}
 		if len(c.records) > 0 {
@@ -537,18 +539,18 @@ func TestOrderOfChecks(t *testing.T) {
 }
 
 func TestContentMD5(t *testing.T) {
-	a := newCluster(t).server(t)
+	a := newFakeCluster(t).newAPI(t)
 	sum := md5.Sum([]byte("x"))
-	put(t, a, at, "x", "Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
-	want(t, do(a, "PUT", at, "y", "Content-Type", "a/b", "Content-MD5", base64.StdEncoding.EncodeToString(sum[:])), 400, "Content-MD5 does not match the body\n")
+	put(t, a, keyPath, "x", "Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
+	wantResponse(t, do(a, "PUT", keyPath, "y", "Content-Type", "a/b", "Content-MD5", base64.StdEncoding.EncodeToString(sum[:])), 400, "Content-MD5 does not match the body\n")
 }
 
 func TestNoRing(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	c.ring = nil
 	for _, method := range []string{"GET", "PUT", "DELETE"} {
-		r := want(t, do(a, method, at, "", "Content-Type", "a/b"), 503, "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200\n")
+		r := wantResponse(t, do(a, method, keyPath, "", "Content-Type", "a/b"), 503, "this node is not ready: it has not joined a cluster yet; wait until /readyz returns 200\n")
 		if r.Header.Get("Retry-After") == "" {
 			t.Error("no Retry-After")
 		}

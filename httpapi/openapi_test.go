@@ -9,11 +9,11 @@ import (
 	"github.com/getkin/kin-openapi/openapi3"
 )
 
-// describedAPI returns the document that the API serves.
+// describedAPI returns the validated OpenAPI document that the API serves.
 func describedAPI(t *testing.T, a *API) *openapi3.T {
 	t.Helper()
 	r := do(a, "GET", "/openapi.yaml", "")
-	body := text(t, r)
+	body := readText(t, r)
 	doc, err := openapi3.NewLoader().LoadFromData([]byte(body))
 	if err != nil || r.StatusCode != 200 || r.Header.Get("Content-Type") != "application/yaml" {
 		t.Fatalf("%d %v: %v", r.StatusCode, r.Header, err)
@@ -25,7 +25,7 @@ func describedAPI(t *testing.T, a *API) *openapi3.T {
 }
 
 func TestOpenAPIHasEveryPathAndMethod(t *testing.T) {
-	a := newCluster(t).server(t)
+	a := newFakeCluster(t).newAPI(t)
 	methods := []string{"DELETE", "GET", "HEAD", "POST", "PUT"}
 	described := map[string]string{}
 	for path, item := range describedAPI(t, a).Paths.Map() {
@@ -39,7 +39,7 @@ func TestOpenAPIHasEveryPathAndMethod(t *testing.T) {
 		if n := len(item.Operations()); n != len(names) {
 			t.Errorf("%s: %d operations, of which the API knows %v", path, n, names)
 		}
-		// Every variable of a path is one of its parameters, and no other.
+		// The path parameters are exactly the variables of the path.
 		var variables []string
 		for _, segment := range strings.Split(path, "/") {
 			if strings.HasPrefix(segment, "{") {
@@ -82,7 +82,7 @@ func declaredParams(a *API, path string, methods ...string) (names []string) {
 }
 
 func TestOpenAPIHasEveryParameter(t *testing.T) {
-	a := newCluster(t).server(t)
+	a := newFakeCluster(t).newAPI(t)
 	doc := describedAPI(t, a)
 	named := func(path string, methods ...string) []string {
 		all := map[string]bool{}
@@ -98,7 +98,7 @@ func TestOpenAPIHasEveryParameter(t *testing.T) {
 		if got := named(root+"/keys/{key}", "GET", "PUT", "POST", "DELETE"); !slices.Equal(got, object) {
 			t.Errorf("objects below %s: %v, the API has %v", root, got, object)
 		}
-		// A batch reads no single sibling, and has only one format.
+		// A batch cannot select a sibling, and has only one format.
 		if got, want := named(root+"/batch", "POST"), slices.DeleteFunc(slices.Clone(object), func(s string) bool { return s == "vtag" || s == "format" }); !slices.Equal(got, want) {
 			t.Errorf("batches below %s: %v, the API has %v", root, got, want)
 		}
@@ -116,32 +116,33 @@ func TestOpenAPIHasEveryParameter(t *testing.T) {
 	}
 }
 
-// The words that the document allows are those that the API takes, and no others.
-func TestOpenAPIHasEveryWord(t *testing.T) {
-	a := newCluster(t).server(t)
+// The API accepts every enum value in the document, and rejects other values.
+func TestOpenAPIEnumsMatchAPI(t *testing.T) {
+	a := newFakeCluster(t).newAPI(t)
 	doc := describedAPI(t, a)
 	object := declaredParams(a, "/buckets/{bucket}/keys/{key}", "GET", "PUT", "DELETE")
-	put(t, a, at, "v")
+	put(t, a, keyPath, "v")
 	for _, p := range doc.Components.Parameters {
 		schema := p.Value.Schema.Value
 		if p.Value.In != "query" || schema.Enum == nil || p.Value.Name == "format" || !slices.Contains(object, p.Value.Name) {
 			continue
 		}
 		for _, word := range schema.Enum {
-			if r := do(a, "GET", at+"?"+p.Value.Name+"="+word.(string), ""); r.StatusCode != 200 {
+			if r := do(a, "GET", keyPath+"?"+p.Value.Name+"="+word.(string), ""); r.StatusCode != 200 {
 				t.Errorf("%s=%s is %d", p.Value.Name, word, r.StatusCode)
 			}
 		}
-		if r := do(a, "GET", at+"?"+p.Value.Name+"=other", ""); r.StatusCode != 400 && p.Value.Name != "returnbody" { // of which everything but true is false
+		// An unknown value of returnbody means false.
+		if r := do(a, "GET", keyPath+"?"+p.Value.Name+"=other", ""); r.StatusCode != 400 && p.Value.Name != "returnbody" {
 			t.Errorf("%s=other is %d", p.Value.Name, r.StatusCode)
 		}
 	}
 }
 
-// Each JSON body that is described is described whole, so that an answer with a field that the
-// document does not have fails the tests with real nodes.
+// Every JSON schema states whether it allows additional fields, so that the tests with real nodes
+// can detect undocumented fields.
 func TestOpenAPIHasNoOpenObject(t *testing.T) {
-	doc := describedAPI(t, newCluster(t).server(t))
+	doc := describedAPI(t, newFakeCluster(t).newAPI(t))
 	var walk func(at string, ref *openapi3.SchemaRef)
 	walk = func(at string, ref *openapi3.SchemaRef) {
 		if ref == nil {

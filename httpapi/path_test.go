@@ -34,7 +34,7 @@ func TestPaths(t *testing.T) {
 		{"/buckets/b/keys/\xc3\xbc%2F%22\"", "b", "ü/\"\""},
 		{"/buckets/b/keys/k;v=1", "b", "k;v=1"},
 		{"/buckets/b/keys/%3F%23", "b", "?#"},
-		{"/buckets/%62/%6beys/k", "", ""}, // the words of a path are literal
+		{"/buckets/%62/%6beys/k", "", ""}, // The fixed segments of a path are not decoded.
 		{"/buckets/b/keys/a/b", "", ""},
 		{"/buckets/b/k", "", ""},
 		{"/Buckets/b/keys/k", "", ""},
@@ -46,8 +46,8 @@ func TestPaths(t *testing.T) {
 		{"/riaK/b/k", "", ""},
 		{"/types/default/riak/b/k", "", ""},
 	} {
-		c := newCluster(t)
-		got := do(c.server(t), "GET", test.path, "")
+		c := newFakeCluster(t)
+		got := do(c.newAPI(t), "GET", test.path, "")
 		if got.StatusCode != http.StatusNotFound {
 			t.Errorf("%s: status %d, want 404", test.path, got.StatusCode)
 		}
@@ -60,14 +60,14 @@ func TestPaths(t *testing.T) {
 	}
 }
 
-// FuzzPath sends arbitrary paths and compares what they mean with a naive reading of them.
+// FuzzPath compares the key that the router reads from any path with the result of a naive parser.
 func FuzzPath(f *testing.F) {
 	for _, s := range []string{"/buckets/b/keys/k", "/riak/b/%2F", "//buckets/b//keys/a%2Fb+c/", "/types/default/buckets/x/keys/%zz",
 		"/buckets/b/keys/..", "/buckets/\"%2F/keys/\xff", "/", "/types/nope/buckets/b/keys/k", "/buckets/b/keys/%2"} {
 		f.Add(s)
 	}
-	c := newCluster(f)
-	a := c.server(f)
+	c := newFakeCluster(f)
+	a := c.newAPI(f)
 	f.Fuzz(func(t *testing.T, path string) {
 		if !strings.HasPrefix(path, "/") || strings.ContainsAny(path, "?#") {
 			return
@@ -96,7 +96,7 @@ func FuzzPath(f *testing.F) {
 	})
 }
 
-// naiveKey reads bucket and key of an object's path, byte by byte.
+// naiveKey parses the bucket and key of an object's path, independently of the router.
 func naiveKey(path string) (key [2]string, ok bool) {
 	var segments []string
 	for _, s := range strings.Split(path, "/") {
@@ -128,7 +128,7 @@ func naiveDecode(s string) string {
 		case '%':
 			n, err := strconv.ParseUint(s[i+1:i+3], 16, 8)
 			if err != nil {
-				panic(err) // net/url has let it pass
+				panic(err) // net/url has already validated the escapes.
 			}
 			out = append(out, byte(n))
 			i += 2
@@ -142,15 +142,15 @@ func naiveDecode(s string) string {
 }
 
 func TestMalformedPath(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	for _, path := range []string{"/buckets/b/keys/%zz", "/buckets//b/keys/%zz", "/buckets/b/keys/%2"} {
-		// net/url refuses these; a caller that sets the path by hand gets here.
+		// net/url rejects these paths, so only a caller that builds the URL itself can send them.
 		r := httptest.NewRequest("GET", "/", nil)
 		r.URL = &url.URL{Path: path, RawPath: path}
 		w := httptest.NewRecorder()
 		a.ServeHTTP(w, r)
-		want(t, w.Result(), 400, "malformed percent-encoding in the path\n")
+		wantResponse(t, w.Result(), 400, "malformed percent-encoding in the path\n")
 	}
 	if len(c.gets) > 0 {
 		t.Error("an object was read")

@@ -19,7 +19,7 @@ import (
 	"cartwheel/quorum"
 )
 
-// serve runs a server in the present bubble until the test ends.
+// serve runs a server in the current synctest bubble until the test finishes.
 func serve(t *testing.T, h http.Handler) *rawhttp.Listener {
 	t.Helper()
 	l := rawhttp.Listen()
@@ -30,15 +30,15 @@ func serve(t *testing.T, h http.Handler) *rawhttp.Listener {
 var exchangeRaw = rawhttp.Exchange
 
 func putRequest(extra, body string) string {
-	return "PUT " + at + " HTTP/1.1\r\nHost: x\r\nContent-Type: a/b\r\n" + extra + "\r\n" + body
+	return "PUT " + keyPath + " HTTP/1.1\r\nHost: x\r\nContent-Type: a/b\r\n" + extra + "\r\n" + body
 }
 
 func chunked(chunk string, times int) string {
 	return strings.Repeat(fmt.Sprintf("%x\r\n%s\r\n", len(chunk), chunk), times) + "0\r\n\r\n"
 }
 
-// A value that is too large is 413, whether the length is known or not. The connection serves the next
-// request, unless the value is so long that it is not read to its end.
+// An oversized value gets 413, with or without Content-Length. The connection stays usable, unless
+// the body is too long to discard.
 func TestValueLimit(t *testing.T) {
 	kib := strings.Repeat("x", 1<<10)
 	for name, test := range map[string]struct {
@@ -55,8 +55,8 @@ func TestValueLimit(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				cl := newCluster(t)
-				c := serve(t, cl.server(t)).Dial()
+				cl := newFakeCluster(t)
+				c := serve(t, cl.newAPI(t)).Dial()
 				defer c.Close()
 				in := bufio.NewReader(c)
 				r, _ := exchangeRaw(t, c, in, test.request)
@@ -81,17 +81,17 @@ func TestValueLimit(t *testing.T) {
 }
 
 // The body of an HTTP/1.0 request without a length is not read. It must not be stored as an empty value.
-func TestOldRequestNeedsALength(t *testing.T) {
+func TestHTTP10WriteNeedsContentLength(t *testing.T) {
 	for rest, status := range map[string]int{
 		"\r\nabc": 400,
 		"Transfer-Encoding: chunked\r\n\r\n" + chunked("abc", 1): 400,
 		"Content-Length: 0\r\n\r\n":                              204,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			cl := newCluster(t)
-			c := serve(t, cl.server(t)).Dial()
+			cl := newFakeCluster(t)
+			c := serve(t, cl.newAPI(t)).Dial()
 			defer c.Close()
-			r, _ := exchangeRaw(t, c, bufio.NewReader(c), "PUT "+at+" HTTP/1.0\r\nContent-Type: a/b\r\n"+rest)
+			r, _ := exchangeRaw(t, c, bufio.NewReader(c), "PUT "+keyPath+" HTTP/1.0\r\nContent-Type: a/b\r\n"+rest)
 			if r.StatusCode != status || len(cl.puts) > 0 != (status == 204) {
 				t.Errorf("%q: status %d, %d writes", rest, r.StatusCode, len(cl.puts))
 			}
@@ -99,11 +99,11 @@ func TestOldRequestNeedsALength(t *testing.T) {
 	}
 }
 
-// Slow and silent clients are cut off, each after its time.
+// The server closes the connection of a slow or idle client after the corresponding timeout.
 func TestTimeouts(t *testing.T) {
 	for name, test := range map[string]struct {
 		request string
-		status  string // "" for a closed connection without an answer
+		status  string // "" if the connection is closed without a response
 		after   time.Duration
 	}{
 		"header that stops":    {"GET / HTTP/1.1\r\nHost:", "408", 10 * time.Second},
@@ -117,23 +117,23 @@ func TestTimeouts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				cl := newCluster(t)
-				c := serve(t, cl.server(t)).Dial()
+				cl := newFakeCluster(t)
+				c := serve(t, cl.newAPI(t)).Dial()
 				defer c.Close()
 				start := time.Now()
 				go func() { _, _ = io.WriteString(c, test.request) }()
-				answer, err := io.ReadAll(c)
+				response, err := io.ReadAll(c)
 				if err != nil {
 					t.Fatal(err)
 				}
 				if took := time.Since(start); took < test.after || took > test.after+5*time.Second {
 					t.Errorf("cut off after %v, want %v", took, test.after)
 				}
-				if status, _, _ := strings.Cut(strings.TrimPrefix(string(answer), "HTTP/1.1 "), " "); status != test.status {
-					t.Errorf("answer %q, want %s", answer, test.status)
+				if status, _, _ := strings.Cut(strings.TrimPrefix(string(response), "HTTP/1.1 "), " "); status != test.status {
+					t.Errorf("response %q, want %s", response, test.status)
 				}
-				if n := strings.Count(string(answer), "HTTP/1.1 "); n > 1 {
-					t.Errorf("%d answers: %q", n, answer)
+				if n := strings.Count(string(response), "HTTP/1.1 "); n > 1 {
+					t.Errorf("%d responses: %q", n, response)
 				}
 				if len(cl.puts) > 0 {
 					t.Error("half a body was stored")
@@ -144,14 +144,14 @@ func TestTimeouts(t *testing.T) {
 }
 
 func TestTruncatedBody(t *testing.T) {
-	cl := newCluster(t)
-	a := cl.server(t)
-	r := httptest.NewRequest("PUT", at, strings.NewReader("short"))
+	cl := newFakeCluster(t)
+	a := cl.newAPI(t)
+	r := httptest.NewRequest("PUT", keyPath, strings.NewReader("short"))
 	r.ContentLength = 10
 	r.Header.Set("Content-Type", "a/b")
 	w := httptest.NewRecorder()
 	a.ServeHTTP(w, r)
-	want(t, w.Result(), 400, "the request body is truncated or malformed\n")
+	wantResponse(t, w.Result(), 400, "the request body is truncated or malformed\n")
 	if len(cl.puts) > 0 || w.Header().Get("Connection") != "close" {
 		t.Error("half a body was stored, or the connection is kept")
 	}
@@ -159,7 +159,7 @@ func TestTruncatedBody(t *testing.T) {
 
 func TestHeaderLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := serve(t, newCluster(t).server(t)).Dial()
+		c := serve(t, newFakeCluster(t).newAPI(t)).Dial()
 		defer c.Close()
 		r, _ := exchangeRaw(t, c, bufio.NewReader(c), "GET / HTTP/1.1\r\nHost: x\r\nX: "+strings.Repeat("x", 300<<10)+"\r\n\r\n")
 		if r.StatusCode != 431 {
@@ -168,65 +168,65 @@ func TestHeaderLimit(t *testing.T) {
 	})
 }
 
-// A client that goes away ends its request: the coordinator's context is cancelled, and
-// nothing of the request stays (the bubble would not end).
-func TestClientGone(t *testing.T) {
+// If a client disconnects, the coordinator's context is cancelled. The bubble would not exit if a
+// goroutine leaked.
+func TestClientDisconnectCancelsRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cl := newCluster(t)
+		cl := newFakeCluster(t)
 		cancelled := make(chan struct{})
-		a, err := New(Config{Coordinator: waiting{cl, cancelled}, Properties: cl, Node: cl})
+		a, err := New(Config{Coordinator: blockingCoordinator{cl, cancelled}, Properties: cl, Node: cl})
 		if err != nil {
 			t.Fatal(err)
 		}
 		c := serve(t, a).Dial()
-		if _, err := io.WriteString(c, "GET "+at+" HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
+		if _, err := io.WriteString(c, "GET "+keyPath+" HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
 		c.Close()
 		<-cancelled
 		synctest.Wait()
-		if page := text(t, do(a, "GET", "/metrics", "")); !strings.Contains(page, `cartwheel_requests_total{code="499",op="get"} 1`) {
-			t.Error("the request was not counted as given up by its client")
+		if page := readText(t, do(a, "GET", "/metrics", "")); !strings.Contains(page, `cartwheel_requests_total{code="499",op="get"} 1`) {
+			t.Error("the request was not counted as cancelled by its client")
 		}
 	})
 }
 
-// waiting is a coordinator that answers reads when their client is gone.
-type waiting struct {
-	*cluster
+// blockingCoordinator is a coordinator whose reads block until their context is cancelled.
+type blockingCoordinator struct {
+	*fakeCluster
 	cancelled chan struct{}
 }
 
-func (w waiting) Get(ctx context.Context, _ quorum.GetRequest) (quorum.GetResult, error) {
+func (w blockingCoordinator) Get(ctx context.Context, _ quorum.GetRequest) (quorum.GetResult, error) {
 	<-ctx.Done()
 	close(w.cancelled)
 	return quorum.GetResult{}, ctx.Err()
 }
 
-// A panic is answered with 500, logged, and costs no other request. After the header is out
-// the connection is cut.
+// A panic is logged, returns 500, and affects no other request. If the header has been sent, the
+// connection is closed instead.
 func TestPanic(t *testing.T) {
-	cl := newCluster(t)
+	cl := newFakeCluster(t)
 	var out bytes.Buffer
 	a, err := New(Config{Coordinator: cl, Properties: cl, Node: cl, Logger: slog.New(slog.NewTextHandler(&out, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}
 	cl.get = func(quorum.GetRequest) (quorum.GetResult, error) { panic("planted") }
-	want(t, do(a, "GET", at, ""), 500, "Error:\ninternal error\n")
+	wantResponse(t, do(a, "GET", keyPath, ""), 500, "Error:\ninternal error\n")
 	if !strings.Contains(out.String(), "planted") {
 		t.Errorf("log: %s", out.String())
 	}
 	cl.get = nil
-	want(t, do(a, "GET", at, ""), 404, "not found\n")
+	wantResponse(t, do(a, "GET", keyPath, ""), 404, "not found\n")
 	defer func() {
 		if v := recover(); v != http.ErrAbortHandler {
 			t.Errorf("after the header: %v", v)
 		}
 	}()
-	put(t, a, at, "x")
-	a.ServeHTTP(brokenWriter{httptest.NewRecorder()}, httptest.NewRequest("GET", at, nil))
+	put(t, a, keyPath, "x")
+	a.ServeHTTP(brokenWriter{httptest.NewRecorder()}, httptest.NewRequest("GET", keyPath, nil))
 }
 
 // brokenWriter panics when the body is written.

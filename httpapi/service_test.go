@@ -20,50 +20,49 @@ func getJSON(t *testing.T, a *API, path string, to any, headers ...string) {
 	t.Helper()
 	r := do(a, "GET", path, "", headers...)
 	if r.StatusCode != 200 || r.Header.Get("Content-Type") != "application/json" {
-		t.Fatalf("GET %s: %d %v %s", path, r.StatusCode, r.Header, text(t, r))
+		t.Fatalf("GET %s: %d %v %s", path, r.StatusCode, r.Header, readText(t, r))
 	}
-	if err := json.Unmarshal([]byte(text(t, r)), to); err != nil {
+	if err := json.Unmarshal([]byte(readText(t, r)), to); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func TestServicePages(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
-	want(t, do(a, "GET", "/ping", ""), 200, "OK")
-	want(t, do(a, "HEAD", "/ping/", ""), 200, "")
-	want(t, do(a, "GET", "/livez", ""), 200, "OK\n")
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
+	wantResponse(t, do(a, "GET", "/ping", ""), 200, "OK")
+	wantResponse(t, do(a, "HEAD", "/ping/", ""), 200, "")
+	wantResponse(t, do(a, "GET", "/livez", ""), 200, "OK\n")
 	for _, path := range []string{"/", "/ping", "/stats", "/livez", "/readyz", "/metrics", "/cluster", "/cluster/explain"} {
-		r := want(t, do(a, "DELETE", path, ""), 405, "-")
+		r := wantResponse(t, do(a, "DELETE", path, ""), 405, "-")
 		if r.Header.Get("Allow") != "HEAD, GET" {
 			t.Errorf("%s: Allow %q", path, r.Header.Get("Allow"))
 		}
 	}
-	r := want(t, do(a, "OPTIONS", at, ""), 405, "-")
+	r := wantResponse(t, do(a, "OPTIONS", keyPath, ""), 405, "-")
 	if r.Header.Get("Allow") != "HEAD, GET, POST, PUT, DELETE" {
 		t.Errorf("Allow: %q", r.Header.Get("Allow"))
 	}
-	want(t, do(a, "GET", "/nosuch", ""), 404, `{"error":"there is no such resource"}`+"\n")
+	wantResponse(t, do(a, "GET", "/nosuch", ""), 404, `{"error":"there is no such resource"}`+"\n")
 	c.ring = nil
-	want(t, do(a, "GET", "/livez", ""), 200, "OK\n")
+	wantResponse(t, do(a, "GET", "/livez", ""), 200, "OK\n")
 }
 
 func TestReady(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
-	want(t, do(a, "GET", "/readyz", ""), 200, "OK\n")
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
+	wantResponse(t, do(a, "GET", "/readyz", ""), 200, "OK\n")
 	c.status.Fenced = "no space left"
-	want(t, do(a, "GET", "/readyz", ""), 200, "OK\n")
+	wantResponse(t, do(a, "GET", "/readyz", ""), 200, "OK\n")
 	c.status.NotReady = "it catches up"
-	want(t, do(a, "GET", "/readyz", ""), 503, `{"error":"it catches up"}`+"\n")
+	wantResponse(t, do(a, "GET", "/readyz", ""), 503, `{"error":"it catches up"}`+"\n")
 	c.status, c.ring = Status{}, nil
-	want(t, do(a, "GET", "/readyz", ""), 503, `{"error":"the node has not joined a cluster yet"}`+"\n")
+	wantResponse(t, do(a, "GET", "/readyz", ""), 503, `{"error":"the node has not joined a cluster yet"}`+"\n")
 }
 
-// Whatever "/" advertises is there: the paths that clients make from it do not end in "no
-// such resource".
+// Every resource that "/" advertises exists.
 func TestRoot(t *testing.T) {
-	a := newCluster(t).server(t)
+	a := newFakeCluster(t).newAPI(t)
 	var list map[string]string
 	getJSON(t, a, "/", &list, "Accept", "application/json")
 	below := map[string]string{"/buckets": "/b/props", "/types": "/default/buckets/b/props"}
@@ -83,24 +82,24 @@ func TestRoot(t *testing.T) {
 }
 
 func TestStats(t *testing.T) {
-	c := newCluster(t)
+	c := newFakeCluster(t)
 	c.status.Quorum = quorum.Stats{Gets: 5, Puts: 2, Deletes: 1, ReadRepairs: 9}
-	a := c.server(t)
+	a := c.newAPI(t)
 	var s map[string]any
 	getJSON(t, a, "/stats", &s)
 	if s["nodename"] != "n1" || s["riak_kv_version"] != "2.2.0" || s["node_gets_total"] != 5.0 || s["node_puts_total"] != 3.0 ||
 		s["read_repairs_total"] != 9.0 || len(s["ring_members"].([]any)) != 3 {
 		t.Errorf("stats %v", s)
 	}
-	plain := text(t, do(a, "GET", "/stats", "", "Accept", "text/plain"))
+	plain := readText(t, do(a, "GET", "/stats", "", "Accept", "text/plain"))
 	if !strings.Contains(plain, "ring_members : [n1,n2,n3]\n") || !strings.Contains(plain, "nodename : n1\n") {
 		t.Errorf("stats as text: %q", plain)
 	}
 }
 
 func TestClusterPage(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	var v admin.ClusterResponse
 	getJSON(t, a, "/cluster", &v)
 	if v.RingVersion != 17 || !v.Settled || !v.Ready || len(v.Members) != 3 || v.Cluster != clusterUUID {
@@ -117,7 +116,7 @@ func TestClusterPage(t *testing.T) {
 	if partitions != 48 || share < 0.999 || share > 1.001 || !v.Members[0].Alive || v.Members[2].Alive || v.Members[1].Status != "member" {
 		t.Errorf("members %+v", v.Members)
 	}
-	// What gossip knows beats what the ring document has.
+	// The address from gossip takes precedence over the address in the ring.
 	if m := v.Members[1]; m.HTTP != "elsewhere:1" || m.Storage != "down" || v.Members[0].Storage != "ok" || v.Members[0].HTTP == "" {
 		t.Errorf("members %+v", v.Members)
 	}
@@ -129,11 +128,11 @@ func TestClusterPage(t *testing.T) {
 	}
 }
 
-// Samples may ask the disk. A probe must be answered even when the disk hangs.
+// Samples may query the disk, and probes must respond even if the disk hangs.
 func TestProbesDoNotSample(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
-	before := c.sampled.Load() // the collector was described
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
+	before := c.sampled.Load() // Registering the collector has called Samples already.
 	for _, path := range []string{"/readyz", "/livez", "/ping", "/cluster", "/stats"} {
 		do(a, "GET", path, "")
 	}
@@ -147,8 +146,8 @@ func TestProbesDoNotSample(t *testing.T) {
 }
 
 func TestExplain(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	put(t, a, "/buckets/b/keys/a%2Fb", "x")
 	put(t, a, "/buckets/b/keys/a%2Fb", "y")
 	var v admin.ExplainResponse
@@ -157,11 +156,11 @@ func TestExplain(t *testing.T) {
 	if v.Key != "a/b" || v.Partition != c.ring.Partition(key.Name()) || v.N != 3 || len(v.Preference) != 3 || len(v.Owners) != 3 {
 		t.Fatalf("explain %+v", v)
 	}
-	if o := v.Owners[0]; o.Name != v.Preference[0] || len(o.Siblings) != 2 || o.Siblings[0].VTag != tags(t, a, "/buckets/b/keys/a%2Fb")[0] ||
+	if o := v.Owners[0]; o.Name != v.Preference[0] || len(o.Siblings) != 2 || o.Siblings[0].VTag != readVTags(t, a, "/buckets/b/keys/a%2Fb")[0] ||
 		o.Clock[0].Run != "000000000000002a" || o.Clock[0].Counter != 2 || o.Siblings[1].Bytes != 1 {
 		t.Errorf("owner %+v", o)
 	}
-	// Requests that a clock names beside its dots are not shown: no node has written under them.
+	// Request markers in a clock are not shown, because they are not dots of any node.
 	again := vclock.Write{RequestID: vclock.NewRequestID(), Value: []byte("x")}.Repeated()
 	c.explain = func() ([]quorum.OwnerReplica, error) {
 		return []quorum.OwnerReplica{{Object: vclock.Record{}.Put(again, vclock.NewActors(42)).Object}}, nil
@@ -179,30 +178,30 @@ func TestExplain(t *testing.T) {
 		t.Errorf("owners %+v", v.Owners)
 	}
 	for _, query := range []string{"", "?bucket=b", "?key=k", "?bucket=%zz&key=k"} {
-		want(t, do(a, "GET", "/cluster/explain"+query, ""), 400, `{"error":"bucket and key are required: use ?bucket=BUCKET&key=KEY"}`+"\n")
+		wantResponse(t, do(a, "GET", "/cluster/explain"+query, ""), 400, `{"error":"bucket and key are required: use ?bucket=BUCKET&key=KEY"}`+"\n")
 	}
-	want(t, do(a, "GET", "/cluster/explain?bucket=b&key=k&type=nope", ""), 404, "-")
-	want(t, do(a, "GET", "/cluster/explain?bucket=b&key="+strings.Repeat("k", 4096), ""), 414, "-")
+	wantResponse(t, do(a, "GET", "/cluster/explain?bucket=b&key=k&type=nope", ""), 404, "-")
+	wantResponse(t, do(a, "GET", "/cluster/explain?bucket=b&key="+strings.Repeat("k", 4096), ""), 414, "-")
 	c.explain = func() ([]quorum.OwnerReplica, error) { return nil, quorum.ErrOverloaded }
-	want(t, do(a, "GET", "/cluster/explain?bucket=b&key=k", ""), 503, "-")
+	wantResponse(t, do(a, "GET", "/cluster/explain?bucket=b&key=k", ""), 503, "-")
 	c.ring = nil
-	want(t, do(a, "GET", "/cluster/explain?bucket=b&key=k", ""), 503, "-")
+	wantResponse(t, do(a, "GET", "/cluster/explain?bucket=b&key=k", ""), 503, "-")
 }
 
 func TestMetrics(t *testing.T) {
-	c := newCluster(t)
+	c := newFakeCluster(t)
 	c.status.Fenced = "full"
 	c.status.Quorum = quorum.Stats{ReadRepairs: 9, InFlight: 4}
-	a := c.server(t)
-	put(t, a, at, "x")
-	put(t, a, at, "y")
-	do(a, "GET", at, "")
-	do(a, "HEAD", at, "")
-	do(a, "GET", at+"?r=x", "")
-	do(a, "GET", at+"2", "")
-	do(a, "PUT", at, "x", "Content-Type", "a/b", "X-Riak-Vclock", "x")
+	a := c.newAPI(t)
+	put(t, a, keyPath, "x")
+	put(t, a, keyPath, "y")
+	do(a, "GET", keyPath, "")
+	do(a, "HEAD", keyPath, "")
+	do(a, "GET", keyPath+"?r=x", "")
+	do(a, "GET", keyPath+"2", "")
+	do(a, "PUT", keyPath, "x", "Content-Type", "a/b", "X-Riak-Vclock", "x")
 	do(a, "GET", "/nosuch", "")
-	page := text(t, do(a, "GET", "/metrics", ""))
+	page := readText(t, do(a, "GET", "/metrics", ""))
 	for _, line := range []string{
 		`cartwheel_requests_total{code="204",op="put"} 2`,
 		`cartwheel_requests_total{code="300",op="get"} 2`,
@@ -235,13 +234,13 @@ func TestMetrics(t *testing.T) {
 		t.Log(page)
 	}
 	c.ring = nil
-	if page := text(t, do(a, "GET", "/metrics", "")); !strings.Contains(page, "cartwheel_ring_version 0\n") {
+	if page := readText(t, do(a, "GET", "/metrics", "")); !strings.Contains(page, "cartwheel_ring_version 0\n") {
 		t.Error("no metrics without a ring")
 	}
 }
 
 func TestConfig(t *testing.T) {
-	c := newCluster(t)
+	c := newFakeCluster(t)
 	if _, err := New(Config{}); err == nil {
 		t.Error("an API without parts was made")
 	}
@@ -252,8 +251,8 @@ func TestConfig(t *testing.T) {
 }
 
 func TestAdditionalGroupIsServed(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	counters := web.GroupFunc(func(rt *web.Router) {
 		rt.Add(web.Route{Method: "GET", Path: "/buckets/{bucket}/counters/{key}", Op: &web.Op{Label: "counter"}, Permission: web.ReadBucket,
 			Handler: func(c *web.Context, _ *http.Request) *web.Error {
@@ -262,6 +261,6 @@ func TestAdditionalGroupIsServed(t *testing.T) {
 			}})
 	})
 	c.reconfigure(t, a, func(cfg *Config) { cfg.Groups = []web.Group{counters} })
-	want(t, do(a, "GET", "/buckets/b/counters/visits", ""), 200, "visits")
+	wantResponse(t, do(a, "GET", "/buckets/b/counters/visits", ""), 200, "visits")
 	wantMatch(t, do(a, "GET", "/metrics", ""), 200, `cartwheel_requests_total\{code="200",op="counter"\} 1\n`)
 }

@@ -15,22 +15,24 @@ import (
 	"cartwheel/ring"
 )
 
-// Backups makes and restores the pages of backups; *backup.Service does.
+// Backups creates and restores the pages of a backup. *backup.Service implements it.
 type Backups interface {
 	Begin(bucket string) ([]byte, error)
 	Page(context.Context, backup.Query) ([]byte, error)
 	Restore(ctx context.Context, page []byte, o backup.Options) (backup.Report, error)
 }
 
-func (g *Group) backupRoutes(rt *web.Router) {
+func (g *Group) addBackupRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/backup", Handler: g.getBackup,
 		Op: web.OpCluster, Permission: web.AdminCluster})
-	rt.Add(web.Route{Method: http.MethodPost, Path: "/restore", Handler: g.restore,
+	rt.Add(web.Route{Method: http.MethodPost, Path: "/restore", Handler: g.postRestore,
 		Op: web.OpCluster, Permission: web.AdminCluster})
 }
 
-// backupQuery reads the parameters. It refuses unknown ones, or a misspelled dry_run would restore.
-func (g *Group) backupQuery(r *http.Request, names ...string) (q url.Values, bucket string, e *web.Error) {
+// parseBackupQuery parses the query of a backup or restore, which may contain type, bucket and the
+// given names. It rejects other parameters, because a misspelled dry_run would otherwise run a real
+// restore. bucket is the encoded bucket name, or "" for all buckets.
+func (g *Group) parseBackupQuery(r *http.Request, names ...string) (q url.Values, bucket string, e *web.Error) {
 	if g.cfg.Backups == nil {
 		return nil, "", web.NewError(http.StatusNotImplemented, 0, "this node does not support backups")
 	}
@@ -51,15 +53,16 @@ func (g *Group) backupQuery(r *http.Request, names ...string) (q url.Values, buc
 	return q, bucket, nil
 }
 
-// backupFlag reads a Boolean parameter, which is false if it is absent.
-func backupFlag(q url.Values, name string) (bool, *web.Error) {
+// parseBackupFlag parses a Boolean parameter, which defaults to false.
+func parseBackupFlag(q url.Values, name string) (bool, *web.Error) {
 	if q.Has(name) && q.Get(name) != "true" && q.Get(name) != "false" {
 		return false, web.BadRequest(web.BadParameter, name+" must be true or false")
 	}
 	return q.Get(name) == "true", nil
 }
 
-func backupFailure(err error) *web.Error {
+// backupError converts an error of package backup into a response error.
+func backupError(err error) *web.Error {
 	if errors.Is(err, backup.ErrDataLoss) {
 		return web.NewError(http.StatusConflict, web.Unavailable, err.Error())
 	}
@@ -69,12 +72,14 @@ func backupFailure(err error) *web.Error {
 	return web.TryLater(web.Unavailable, err.Error())
 }
 
+// getBackup serves the first page of a backup, or one page of a partition if the query names a
+// partition.
 func (g *Group) getBackup(c *web.Context, r *http.Request) *web.Error {
-	q, bucket, e := g.backupQuery(r, "partition", "after", "unless", "partial")
+	q, bucket, e := g.parseBackupQuery(r, "partition", "after", "unless", "partial")
 	if e != nil {
 		return e
 	}
-	partial, e := backupFlag(q, "partial")
+	partial, e := parseBackupFlag(q, "partial")
 	if e != nil {
 		return e
 	}
@@ -93,7 +98,7 @@ func (g *Group) getBackup(c *web.Context, r *http.Request) *web.Error {
 		})
 	}
 	if err != nil {
-		return backupFailure(err)
+		return backupError(err)
 	}
 	if !c.ReserveResponse(int64(len(page))) {
 		return web.OutOfMemory()
@@ -104,18 +109,19 @@ func (g *Group) getBackup(c *web.Context, r *http.Request) *web.Error {
 	return nil
 }
 
-func (g *Group) restore(c *web.Context, r *http.Request) *web.Error {
-	q, bucket, e := g.backupQuery(r, "revive", "dry_run", "fast")
+// postRestore restores the backup page in the request body, and responds with a report.
+func (g *Group) postRestore(c *web.Context, r *http.Request) *web.Error {
+	q, bucket, e := g.parseBackupQuery(r, "revive", "dry_run", "fast")
 	if e != nil {
 		return e
 	}
 	o := backup.Options{Bucket: bucket}
 	for name, flag := range map[string]*bool{"revive": &o.Revive, "dry_run": &o.DryRun, "fast": &o.Fast} {
-		if *flag, e = backupFlag(q, name); e != nil {
+		if *flag, e = parseBackupFlag(q, name); e != nil {
 			return e
 		}
 	}
-	page, err := web.ReadBody(c, r, archive.MaxBytes+web.UncountedBytes) // the largest block, and a header
+	page, err := web.ReadBody(c, r, archive.MaxBytes+web.UncountedBytes) // enough for the largest block and a header
 	if err != nil {
 		return c.BodyError(err)
 	}
@@ -123,7 +129,7 @@ func (g *Group) restore(c *web.Context, r *http.Request) *web.Error {
 	defer cancel()
 	report, err := g.cfg.Backups.Restore(ctx, page, o)
 	if err != nil {
-		return backupFailure(err)
+		return backupError(err)
 	}
 	c.JSON(http.StatusOK, report)
 	return nil

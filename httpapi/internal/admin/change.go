@@ -15,8 +15,7 @@ import (
 	"cartwheel/ring"
 )
 
-// changeRoutes are how operators change the members, and see how far that is.
-func (g *Group) changeRoutes(rt *web.Router) {
+func (g *Group) addChangeRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/change", Handler: g.getChange,
 		Op: web.OpCluster, Permission: web.AnyToken})
 	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/change", Handler: g.postChange,
@@ -25,28 +24,29 @@ func (g *Group) changeRoutes(rt *web.Router) {
 		Op: web.OpCluster, Permission: web.AdminCluster})
 	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/change/replace", Handler: g.postReplace,
 		Op: web.OpCluster, Permission: web.AdminCluster})
-	g.paceRoutes(rt)
+	g.addThrottleRoutes(rt)
 }
 
-// changeable returns the present ring, or why this node cannot change its members.
-func (g *Group) changeable() (*ring.Ring, *web.Error) {
-	present := g.cfg.Node.Ring()
-	if present == nil {
+// ringForChange returns the current ring, or an error if this node has no ring or does not support
+// membership changes.
+func (g *Group) ringForChange() (*ring.Ring, *web.Error) {
+	current := g.cfg.Node.Ring()
+	if current == nil {
 		return nil, web.NotReady()
 	}
 	if g.cfg.Changes == nil {
 		return nil, &web.Error{Status: http.StatusNotImplemented, Text: "this node does not support membership changes"}
 	}
-	return present, nil
+	return current, nil
 }
 
-// open reports whether a change of the members is under way, so that no other one can begin. It goes on until those who
-// leave have handed over what they have.
-func open(r *ring.Ring) bool {
+// isChangeInProgress reports whether a membership change is running, so that no other change can
+// start. A change lasts until the leaving members have handed off their data.
+func isChangeInProgress(r *ring.Ring) bool {
 	return r.Stage() != ring.StageNone || slices.ContainsFunc(r.Members(), func(m ring.Member) bool { return m.Status != ring.StatusMember })
 }
 
-// stageOf returns what /cluster/change calls the stage.
+// stageOf returns the stage of the current membership change, as /cluster/change names it.
 func stageOf(r *ring.Ring) string {
 	left := func(m ring.Member) bool { return m.Status == ring.StatusLeft }
 	switch {
@@ -60,9 +60,10 @@ func stageOf(r *ring.Ring) string {
 	return "none"
 }
 
-// statusOf returns what /cluster calls a member's status. Who has left is leaving until it has handed over what it has:
-// whoever waits for its end must not stop it before.
-func statusOf(m ring.Member) string {
+// memberStatus returns the status of a member, as /cluster names it. A member that has left the
+// ring is reported as leaving until it has handed off its data, so that scripts do not stop it too
+// early.
+func memberStatus(m ring.Member) string {
 	switch {
 	case m.Dead:
 		return "removed"
@@ -72,51 +73,51 @@ func statusOf(m ring.Member) string {
 	return string(m.Status)
 }
 
-// ChangeResponse is the answer of /cluster/change.
+// ChangeResponse is the response of GET /cluster/change.
 type ChangeResponse struct {
 	RingVersion uint64 `json:"ring_version"`
 	Open        bool   `json:"open"`
 	Stage       string `json:"stage"` // see stageOf
-	Waits       string `json:"waits"` // for what it waits, "" for nothing; the members act on the same sentence
+	Waits       string `json:"waits"` // what the change is waiting for, or ""
 
-	Paused bool    `json:"paused"` // by an operator: members copy nothing
-	Limit  float64 `json:"limit"`  // objects per second that each member copies at most; 0: an operator has set none
+	Paused bool    `json:"paused"` // an operator has paused rebalancing
+	Limit  float64 `json:"limit"`  // the operator's limit in objects per second and member, or 0
 
-	Joining []string `json:"joining"` // names
+	Joining []string `json:"joining"` // member names
 	Leaving []string `json:"leaving"`
 
-	Copies  int      `json:"copies"`            // of partitions that the next owners need, while they copy
-	Left    *int     `json:"left"`              // of them; null: not known
-	Rate    *float64 `json:"copies_per_second"` // since the copying began; null: not known, as the next
-	Seconds *float64 `json:"seconds_left"`      // at that rate
-	Waiting []waiter `json:"waiting"`           // nodes that wait to join
+	Copies  int           `json:"copies"`            // the partition replicas to transfer in the stage "copying"
+	Left    *int          `json:"left"`              // how many of Copies remain; null if unknown
+	Rate    *float64      `json:"copies_per_second"` // the average since the stage started; null if unknown
+	Seconds *float64      `json:"seconds_left"`      // the estimate at that rate; null if unknown
+	Waiting []waitingNode `json:"waiting"`           // the nodes that are waiting to join
 
 	Replacing []replacement `json:"replacing,omitempty"`
 }
 
-// waiter is a node that wants to be a member.
-type waiter struct {
+// waitingNode is a node that has asked to join the cluster.
+type waitingNode struct {
 	Name     string `json:"name"`
 	UUID     string `json:"uuid"`
 	Zone     string `json:"zone"`
 	Weight   int    `json:"weight"`
 	HTTP     string `json:"http"`
-	Replaces string `json:"replaces,omitempty"` // name of the member whose place it takes
+	Replaces string `json:"replaces,omitempty"` // the name of the member that the node will replace
 	Needs    string `json:"needs,omitempty"`    // see status.Progress.RequiredAction
 }
 
 func (g *Group) getChange(c *web.Context, r *http.Request) *web.Error {
-	present, e := g.changeable()
+	current, e := g.ringForChange()
 	if e != nil {
 		return e
 	}
-	c.JSON(http.StatusOK, viewOfChange(present, g.cfg.Collector.ClusterProgress(r.Context(), present), time.Now()))
+	c.JSON(http.StatusOK, newChangeResponse(current, g.cfg.Collector.ClusterProgress(r.Context(), current), time.Now()))
 	return nil
 }
 
-func viewOfChange(r *ring.Ring, p status.Progress, now time.Time) ChangeResponse {
+func newChangeResponse(r *ring.Ring, p status.Progress, now time.Time) ChangeResponse {
 	v := ChangeResponse{RingVersion: r.Version(), Open: !r.Settled(), Stage: stageOf(r), Waits: p.Waits, Paused: p.Pace.Paused, Limit: p.Pace.Rate,
-		Joining: []string{}, Leaving: []string{}, Waiting: []waiter{}}
+		Joining: []string{}, Leaving: []string{}, Waiting: []waitingNode{}}
 	for _, m := range r.Members() {
 		if old := r.Predecessor(m); old != nil {
 			pair := replacement{Node: m.Name, Replaces: old.Name, ReplacesUUID: old.UUID}
@@ -133,36 +134,37 @@ func viewOfChange(r *ring.Ring, p status.Progress, now time.Time) ChangeResponse
 		}
 	}
 	for _, m := range p.Waiting {
-		w := waiter{Name: m.Name, UUID: m.UUID, Zone: m.Zone, Weight: m.Weight, HTTP: m.HTTP, Needs: p.RequiredAction(m.UUID)}
+		w := waitingNode{Name: m.Name, UUID: m.UUID, Zone: m.Zone, Weight: m.Weight, HTTP: m.HTTP, Needs: p.RequiredAction(m.UUID)}
 		if i, ok := r.Index(m.Tokens); ok {
 			w.Replaces = r.Members()[i].Name
 		}
 		v.Waiting = append(v.Waiting, w)
 	}
 	if r.Stage() == ring.StageCopying {
-		v.progress(copies(r), p, now)
+		v.setProgress(countTransfers(r), p, now)
 	}
 	return v
 }
 
-// progress says how far the copying is, and when it ends if it goes on so.
-func (v *ChangeResponse) progress(all int, p status.Progress, now time.Time) {
-	v.Copies = all
+// setProgress sets how many of the total transfers remain. If rebalancing is running, it also
+// estimates the rate and the remaining time.
+func (v *ChangeResponse) setProgress(total int, p status.Progress, now time.Time) {
+	v.Copies = total
 	if p.Left < 0 {
 		return
 	}
-	left := min(p.Left, all)
+	left := min(p.Left, total)
 	v.Left = &left
-	if took := now.Sub(p.Since).Seconds(); !p.Since.IsZero() && took > 0 && left < all && !p.Pace.Paused {
-		rate := float64(all-left) / took
+	if took := now.Sub(p.Since).Seconds(); !p.Since.IsZero() && took > 0 && left < total && !p.Pace.Paused {
+		rate := float64(total-left) / took
 		seconds := math.Ceil(float64(left) / rate)
 		v.Rate, v.Seconds = &rate, &seconds
 	}
 }
 
-// copies counts the copies that the next owners have to compare with those of the present ones: all of the partitions
-// whose owners change.
-func copies(r *ring.Ring) (n int) {
+// countTransfers returns how many partition replicas the change must synchronize: one for each new
+// or remaining owner of every partition whose owners change.
+func countTransfers(r *ring.Ring) (n int) {
 	for p := range r.Partitions() {
 		all, next := len(r.Owners(uint16(p), 0)), len(r.Also().Owners(uint16(p), 0))
 		if all > next || all > r.EffectiveN(0) {
@@ -172,22 +174,23 @@ func copies(r *ring.Ring) (n int) {
 	return n
 }
 
-// agreeWithin bounds how long the members may take to agree on what an operator wants.
-const agreeWithin = 20 * time.Second
+// consensusTimeout limits how long the members may take to agree on an operator's request.
+const consensusTimeout = 20 * time.Second
 
-// postChange begins a change, or only says what it would do.
+// postChange starts a membership change and responds with its plan. If the request sets "plan", it
+// only returns the plan.
 func (g *Group) postChange(c *web.Context, r *http.Request) *web.Error {
-	wish, e := readWish(c, r)
+	req, e := readChangeRequest(c, r)
 	if e != nil {
 		return e
 	}
-	present, e := g.changeable()
+	current, e := g.ringForChange()
 	if e != nil {
 		return e
 	}
-	doc := present.Document()
-	progress := g.cfg.Collector.ClusterProgress(r.Context(), present)
-	change, err := wish.change(doc, progress.Waiting)
+	doc := current.Document()
+	progress := g.cfg.Collector.ClusterProgress(r.Context(), current)
+	change, err := req.toChange(doc, progress.Waiting)
 	if err != nil {
 		return web.BadRequest(web.BadBody, err.Error())
 	}
@@ -197,83 +200,87 @@ func (g *Group) postChange(c *web.Context, r *http.Request) *web.Error {
 		}
 	}
 	var preview plan.Forecast
-	if !open(present) {
-		preview, err = plan.Of(doc, change, g.known(r.Context(), present, progress))
+	if !isChangeInProgress(current) {
+		preview, err = plan.Of(doc, change, g.planInputs(r.Context(), current, progress))
 	} else if len(change.Join)+len(change.Leave)+len(change.Place) == 0 {
-		preview, err = plan.OfGivingUp(doc, change.Dead) // the open change may wait for them
+		// A force-removal is allowed during another change, which may be waiting for the dead
+		// members.
+		preview, err = plan.OfGivingUp(doc, change.Dead)
 	} else {
 		return web.NewError(http.StatusConflict, web.Unavailable, ErrChangeOpen.Error())
 	}
 	if err != nil {
-		return web.BadRequest(web.BadBody, strings.TrimPrefix(err.Error(), "ring: ")) // an operator knows no packages
+		// The package name means nothing to an operator.
+		return web.BadRequest(web.BadBody, strings.TrimPrefix(err.Error(), "ring: "))
 	}
-	if risk := g.cfg.Changes.RemovalRisk(present, change.Dead); risk != "" {
+	if risk := g.cfg.Changes.RemovalRisk(current, change.Dead); risk != "" {
 		preview.Refused = append([]string{"data may be lost: " + risk}, preview.Refused...)
 	}
-	preview.Risks = append(preview.Risks, g.cautions(r.Context(), present, change, progress.Pace)...)
-	if wish.Plan {
+	preview.Risks = append(preview.Risks, g.changeWarnings(r.Context(), current, change, progress.Pace)...)
+	if req.Plan {
 		c.JSON(http.StatusOK, preview)
 		return nil
 	}
-	if len(preview.Refused) > 0 && !wish.Force {
+	if len(preview.Refused) > 0 && !req.Force {
 		return web.NewError(http.StatusConflict, web.Unavailable, strings.Join(preview.Refused, "; ")+`; set "force": true to start the change anyway`)
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), agreeWithin)
+	ctx, cancel := context.WithTimeout(r.Context(), consensusTimeout)
 	defer cancel()
-	if err := g.cfg.Changes.Begin(ctx, change, wish.Force); err != nil {
-		return notChanged(err)
+	if err := g.cfg.Changes.Begin(ctx, change, req.Force); err != nil {
+		return changeError(err)
 	}
 	c.JSON(http.StatusAccepted, preview)
 	return nil
 }
 
-// cancelChange gives the open change up.
+// cancelChange cancels the current membership change, unless reads already use the new owners.
 func (g *Group) cancelChange(c *web.Context, r *http.Request) *web.Error {
-	present, e := g.changeable()
+	current, e := g.ringForChange()
 	if e != nil {
 		return e
 	}
-	if !open(present) {
+	if !isChangeInProgress(current) {
 		return web.NewError(http.StatusConflict, web.Unavailable, "no membership change is in progress")
 	}
-	if _, possible := present.Document().Cancel(); !possible {
+	if _, possible := current.Document().Cancel(); !possible {
 		return web.NewError(http.StatusConflict, web.Unavailable, ErrTooLate.Error())
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), agreeWithin)
+	ctx, cancel := context.WithTimeout(r.Context(), consensusTimeout)
 	defer cancel()
 	if err := g.cfg.Changes.Cancel(ctx); err != nil {
-		return notChanged(err)
+		return changeError(err)
 	}
 	c.Send(http.StatusNoContent)
 	return nil
 }
 
-// notChanged answers an error of [Changes].
-func notChanged(err error) *web.Error {
+// changeError converts an error of [Changes] into a response error.
+func changeError(err error) *web.Error {
 	if _, atRisk := errors.AsType[DataAtRiskError](err); atRisk || errors.Is(err, ErrChangeOpen) || errors.Is(err, ErrTooLate) {
 		return web.NewError(http.StatusConflict, web.Unavailable, err.Error())
 	}
 	return web.TryLater(web.Unavailable, err.Error())
 }
 
-// known asks the members how full their disks are. Those who wait to join have said it.
-func (g *Group) known(ctx context.Context, present *ring.Ring, p status.Progress) plan.Known {
+// planInputs gathers the disk usage and the transfer rate from which a plan estimates its size and
+// duration. It requests the members' status. The waiting nodes have reported their free space in p.
+func (g *Group) planInputs(ctx context.Context, current *ring.Ring, p status.Progress) plan.Known {
 	known := plan.Known{Disks: map[string]plan.Disk{}}
-	for uuid, room := range p.Room {
-		known.Disks[uuid] = plan.Disk{Room: room}
+	for uuid, available := range p.Room {
+		known.Disks[uuid] = plan.Disk{Room: available}
 	}
-	for i, m := range g.cfg.Collector.Nodes(ctx, present).Nodes {
+	for i, m := range g.cfg.Collector.Nodes(ctx, current).Nodes {
 		if m.DiskUsed == nil {
 			continue
 		}
 		d := plan.Disk{Used: int64(*m.DiskUsed), Room: -1}
-		if free, floor := m.DiskFree, m.DiskReserve; free != nil && floor != nil {
-			d.Room = int64(max(0, *free-*floor))
+		if free, diskReserve := m.DiskFree, m.DiskReserve; free != nil && diskReserve != nil {
+			d.Room = int64(max(0, *free-*diskReserve))
 		}
 		if reserve := m.DiskRecoveryReserve; reserve != nil {
 			d.Reserve = int64(*reserve)
 		}
-		known.Disks[present.Members()[i].UUID] = d
+		known.Disks[current.Members()[i].UUID] = d
 	}
 	rate := applyThrottle(p.Pace, g.cfg.Node.Repair().Rate)
 	object, partition := g.cfg.Changes.Sizes()

@@ -14,25 +14,26 @@ import (
 	"cartwheel/ring"
 )
 
-// maxWishBytes bounds the body of a change: room for the names of a thousand members.
-const maxWishBytes = 128 << 10
+// maxAdminBodyBytes limits the JSON body of an admin request. It is enough for the names of a
+// thousand members.
+const maxAdminBodyBytes = 128 << 10
 
-// wish is a change in the words of an operator, who calls members by their names or uuids.
-type wish struct {
-	Join   []string          `json:"join"`   // of the nodes that wait for it
-	Leave  []string          `json:"leave"`  // they hand over what they have
-	Remove []string          `json:"remove"` // they are dead for ever, and nobody waits for them
+// changeRequest is the body of POST /cluster/change. It identifies nodes by name or UUID.
+type changeRequest struct {
+	Join   []string          `json:"join"`   // nodes that are waiting to join
+	Leave  []string          `json:"leave"`  // members that hand off their data and then leave
+	Remove []string          `json:"remove"` // dead members to force-remove
 	Weight map[string]int    `json:"weight"`
 	Zone   map[string]string `json:"zone"`
-	Plan   bool              `json:"plan"`  // only say what would happen
-	Force  bool              `json:"force"` // begin also what is refused otherwise, see [forecast.Forecast]
+	Plan   bool              `json:"plan"`  // only return the plan
+	Force  bool              `json:"force"` // start the change even if its plan has reasons to refuse it
 }
 
-// readWanted reads the body of what an operator wants.
-func readWanted(c *web.Context, r *http.Request) ([]byte, *web.Error) {
-	body, err := web.ReadBody(c, r, maxWishBytes)
+// readAdminBody reads a request body of at most maxAdminBodyBytes.
+func readAdminBody(c *web.Context, r *http.Request) ([]byte, *web.Error) {
+	body, err := web.ReadBody(c, r, maxAdminBodyBytes)
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return nil, web.BadRequest(web.BadBody, fmt.Sprintf("the request body is larger than the limit of %d bytes", maxWishBytes))
+		return nil, web.BadRequest(web.BadBody, fmt.Sprintf("the request body is larger than the limit of %d bytes", maxAdminBodyBytes))
 	}
 	if err != nil {
 		return nil, c.BodyError(err)
@@ -40,9 +41,9 @@ func readWanted(c *web.Context, r *http.Request) ([]byte, *web.Error) {
 	return body, nil
 }
 
-// readWish reads the body of a change.
-func readWish(c *web.Context, r *http.Request) (w wish, e *web.Error) {
-	body, e := readWanted(c, r)
+// readChangeRequest reads and decodes the body of a membership change, and rejects unknown fields.
+func readChangeRequest(c *web.Context, r *http.Request) (w changeRequest, e *web.Error) {
+	body, e := readAdminBody(c, r)
 	if e != nil {
 		return w, e
 	}
@@ -58,17 +59,18 @@ func readWish(c *web.Context, r *http.Request) (w wish, e *web.Error) {
 	return w, nil
 }
 
-// change turns the names into members. waiting are the nodes that want to join.
-func (w wish) change(doc ring.Document, waiting []ring.Member) (c ring.Change, err error) {
+// toChange resolves the names in the request against the members of doc and the waiting nodes. It
+// fails if a name is unknown or repeated, or if the change is empty.
+func (w changeRequest) toChange(doc ring.Document, waiting []ring.Member) (c ring.Change, err error) {
 	seen := map[string]bool{}
-	// find returns the one of members that is called so. Nobody can leave and be removed at once, or twice.
-	find := func(members []ring.Member, who, name string) (ring.Member, error) {
+	// find looks up a node by name or UUID. Each node may occur only once in a change.
+	find := func(members []ring.Member, kind, name string) (ring.Member, error) {
 		i := slices.IndexFunc(members, func(m ring.Member) bool { return m.Name == name || m.UUID == name })
 		switch {
 		case i < 0:
-			return ring.Member{}, fmt.Errorf("there is no %s named %.80q", who, name)
+			return ring.Member{}, fmt.Errorf("there is no %s named %.80q", kind, name)
 		case seen[members[i].UUID]:
-			return ring.Member{}, fmt.Errorf("%s %.80q is listed twice", who, name)
+			return ring.Member{}, fmt.Errorf("%s %.80q is listed twice", kind, name)
 		}
 		seen[members[i].UUID] = true
 		return members[i], nil
@@ -94,12 +96,12 @@ func (w wish) change(doc ring.Document, waiting []ring.Member) (c ring.Change, e
 			return c, err
 		}
 		c.Join = append(c.Join, m)
-		// Who is replaced goes with the same change.
+		// If the node replaces a member, the same change force-removes that member.
 		if old, err := find(doc.Members, "member", m.Tokens); m.Tokens != "" && err == nil {
 			c.Dead = append(c.Dead, old.UUID)
 		}
 	}
-	if c.Place, err = w.places(find, doc.Members); err != nil {
+	if c.Place, err = w.newPlacements(find, doc.Members); err != nil {
 		return c, err
 	}
 	if len(c.Join)+len(c.Leave)+len(c.Dead)+len(c.Place) == 0 {
@@ -108,8 +110,9 @@ func (w wish) change(doc ring.Document, waiting []ring.Member) (c ring.Change, e
 	return c, nil
 }
 
-// places returns the new weights and zones.
-func (w wish) places(find func([]ring.Member, string, string) (ring.Member, error), members []ring.Member) (map[string]ring.Place, error) {
+// newPlacements returns the new weight and zone of each member for which the request sets either,
+// by UUID.
+func (w changeRequest) newPlacements(find func([]ring.Member, string, string) (ring.Member, error), members []ring.Member) (map[string]ring.Place, error) {
 	places := map[string]ring.Place{}
 	names := slices.Concat(slices.Collect(maps.Keys(w.Weight)), slices.Collect(maps.Keys(w.Zone)))
 	slices.Sort(names)
@@ -120,7 +123,7 @@ func (w wish) places(find func([]ring.Member, string, string) (ring.Member, erro
 		}
 		place := ring.Place{Weight: m.Weight, Zone: m.Zone}
 		if weight, ok := w.Weight[name]; ok {
-			if weight == 0 { // in a document that would mean no change
+			if weight == 0 { // In a ring document, a weight of 0 would mean no change.
 				return nil, fmt.Errorf("the weight of %s must be 1 to 100, not 0; to move all data off a node, let it leave the cluster", m.Name)
 			}
 			place.Weight = weight

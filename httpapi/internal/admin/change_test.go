@@ -9,15 +9,16 @@ import (
 	"cartwheel/ring"
 )
 
-// A script that waits until all is settled must not go on before a change that follows of itself.
-func TestStages(t *testing.T) {
+// A script that waits for a settled ring must keep waiting if another change will follow
+// automatically.
+func TestChangeStages(t *testing.T) {
 	before := newRing(t).Document()
 	uuid := before.Members[0].UUID
 	begun, err := before.Begin(ring.Change{Leave: []string{uuid}, Join: []ring.Member{{UUID: "five", Name: "n5", Weight: 1}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	invited := begun // joiners are members before owners change
+	invited := begun // Joining nodes become members before the owners change.
 	invited.Stage = ring.StageNone
 	given, err := before.GiveUp(uuid)
 	if err != nil {
@@ -37,16 +38,16 @@ func TestStages(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if stageOf(r) != tc.stage || open(r) != tc.open || r.Settled() != tc.settled {
-			t.Errorf("%s: %s, open %t, settled %t", tc.stage, stageOf(r), open(r), r.Settled())
+		if stageOf(r) != tc.stage || isChangeInProgress(r) != tc.open || r.Settled() != tc.settled {
+			t.Errorf("%s: %s, open %t, settled %t", tc.stage, stageOf(r), isChangeInProgress(r), r.Settled())
 		}
 	}
 }
 
-func TestGivenUpMemberIsCalledRemoved(t *testing.T) {
+func TestForceRemovedMemberHasStatusRemoved(t *testing.T) {
 	for _, status := range []ring.Status{ring.StatusMember, ring.StatusLeaving, ring.StatusLeft} {
-		if got := statusOf(ring.Member{Status: status, Dead: true}); got != "removed" {
-			t.Errorf("%s, and given up: %q", status, got)
+		if got := memberStatus(ring.Member{Status: status, Dead: true}); got != "removed" {
+			t.Errorf("%s, and force-removed: %q", status, got)
 		}
 	}
 }
@@ -66,7 +67,7 @@ func newRing(t *testing.T) *ring.Ring {
 
 func TestPausedChangeHasNoEstimate(t *testing.T) {
 	var v ChangeResponse
-	v.progress(10, status.Progress{Left: 5, Since: time.Unix(1, 0), Pace: membership.Pace{Paused: true}}, time.Unix(9, 0))
+	v.setProgress(10, status.Progress{Left: 5, Since: time.Unix(1, 0), Pace: membership.Pace{Paused: true}}, time.Unix(9, 0))
 	if v.Left == nil || v.Seconds != nil {
 		t.Errorf("paused: %+v", v)
 	}

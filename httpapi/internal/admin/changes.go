@@ -9,39 +9,46 @@ import (
 	"cartwheel/ring"
 )
 
-// Changes is how operators change who is a member. Its methods may be called by any number of goroutines.
+// Changes starts, cancels and throttles membership changes. Implementations must be safe for
+// concurrent use.
 type Changes interface {
-	// Progress returns what this node knows of an open change, and who asked it to join. It never blocks.
+	// Progress returns this node's view of the current change, including the nodes that have asked
+	// it to join. It never blocks.
 	Progress() status.Progress
-	// Sizes returns the mean bytes of an object and of a partition, 0 if they are not known. It reads objects, for a second
-	// at most.
+	// Sizes returns the mean size of an object and of a partition in bytes, or 0 if a size is
+	// unknown. It samples the store for at most one second.
 	Sizes() (object, partition float64)
-	// RemovalRisk says what may be lost if these members are force-removed, or returns "". It never blocks.
+	// RemovalRisk describes the data that may be lost if these members are force-removed, or
+	// returns "". It never blocks.
 	RemovalRisk(r *ring.Ring, uuids []string) string
-	// Begin begins a change that [ring.Document.Begin] has accepted for the present document. While one is open it is
-	// asked to give members up, and nothing else. It returns nil when the members have agreed on it, and ErrChangeOpen if
-	// they agreed on another one first. Any other error says why the change cannot begin now, such as a member that does
-	// not answer: the operator reads its text. It gives up when the context ends. Without force it returns a
-	// [DataAtRiskError] if acknowledged writes could be lost. With force, lost members are removed even where no
-	// majority is left.
+	// Begin starts a change that [ring.Document.Begin] has accepted for the current ring. During
+	// another change, it is only called to force-remove members. It blocks until the members have
+	// agreed or ctx is done.
+	//
+	// It returns ErrChangeOpen if the members agreed on another change first. Without force, it
+	// returns a [DataAtRiskError] if acknowledged writes could be lost. With force, it removes dead
+	// members even if no majority remains. The text of any other error is shown to the operator.
 	Begin(ctx context.Context, change ring.Change, force bool) error
-	// Cancel gives the open change up. It returns nil when the members have agreed on that, ErrTooLate if reads rely on
-	// the next owners by then. Any other error says why it cannot be given up now.
+	// Cancel cancels the current change, and returns when the members have agreed. It returns
+	// ErrTooLate if reads already use the new owners. The text of any other error is shown to the
+	// operator.
 	Cancel(context.Context) error
 	// Replace tells a waiting node to replace the named member, and returns when the node has accepted that. It returns a
 	// [ReplaceRefusedError] if the member is up or the node cannot take its place.
 	Replace(ctx context.Context, node ring.Member, member string) error
-	// Steer changes what members may copy. All that answer go by it when it returns, and the others when they are back.
+	// Steer applies a function to the cluster's rebalancing throttle. When Steer returns, all
+	// reachable members use the new setting. The other members adopt it when they come back.
 	Steer(context.Context, func(*membership.Pace)) error
 }
 
-// Errors of [Changes], to be matched with errors.Is.
+// These errors are returned by [Changes]. Match them with errors.Is.
 var (
 	ErrChangeOpen = errors.New("another membership change is in progress")
 	ErrTooLate    = errors.New("the membership change can no longer be cancelled, because reads already use the new owners")
 )
 
-// DataAtRiskError is the refusal of a change that could lose acknowledged writes. The text says what is at risk.
+// DataAtRiskError rejects a change that could lose acknowledged writes. Its text describes the data
+// at risk.
 type DataAtRiskError string
 
 func (e DataAtRiskError) Error() string { return string(e) }

@@ -8,11 +8,12 @@ import (
 	"cartwheel/internal/server/web"
 )
 
-// pageRoutes are the page under /ui/, and what it reads every two seconds, beside /cluster.
-func (g *Group) pageRoutes(rt *web.Router) {
-	rt.Add(web.Route{Method: http.MethodGet, Path: "/ui", Handler: g.getPage,
+// addConsoleRoutes adds the web console under /ui/, and the routes that it polls in addition to
+// /cluster.
+func (g *Group) addConsoleRoutes(rt *web.Router) {
+	rt.Add(web.Route{Method: http.MethodGet, Path: "/ui", Handler: g.getConsole,
 		Op: web.OpService, Permission: web.Public})
-	rt.Add(web.Route{Method: http.MethodGet, Path: "/ui/{file}", Handler: g.getPage,
+	rt.Add(web.Route{Method: http.MethodGet, Path: "/ui/{file}", Handler: g.getConsole,
 		Op: web.OpService, Permission: web.Public})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/ring", Handler: g.getRing,
 		Op: web.OpCluster, Permission: web.AnyToken})
@@ -22,13 +23,13 @@ func (g *Group) pageRoutes(rt *web.Router) {
 		Op: web.OpCluster, Permission: web.AnyToken})
 }
 
-// getPage serves the page under /ui/ and its files.
-func (g *Group) getPage(c *web.Context, r *http.Request) *web.Error {
+// getConsole serves the files of the web console.
+func (g *Group) getConsole(c *web.Context, r *http.Request) *web.Error {
 	page := *r
 	url := *r.URL
 	page.URL = &url
 	if url.Path == "/ui" {
-		// Empty segments mean nothing to the router, but the page names its files relative to its own path.
+		// The router ignores a trailing slash, but the console's relative URLs need one.
 		if path, _, _ := strings.Cut(r.RequestURI, "?"); !strings.HasSuffix(path, "/") {
 			c.Header()["Location"] = []string{"ui/"}
 			c.Send(http.StatusPermanentRedirect)

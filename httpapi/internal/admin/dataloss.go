@@ -31,7 +31,7 @@ type lossView struct {
 	Acknowledged bool      `json:"acknowledged"`
 }
 
-func (g *Group) dataLossRoutes(rt *web.Router) {
+func (g *Group) addDataLossRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/cluster/data-loss", Handler: g.getDataLoss,
 		Op: web.OpCluster, Permission: web.AnyToken})
 	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/data-loss/acknowledge", Handler: g.acknowledgeDataLoss,
@@ -67,7 +67,7 @@ func (g *Group) getDataLoss(c *web.Context, _ *http.Request) *web.Error {
 // acknowledgeDataLoss takes explicit IDs, so that an operator never acknowledges a loss that was found
 // after the list was read.
 func (g *Group) acknowledgeDataLoss(c *web.Context, r *http.Request) *web.Error {
-	body, e := readWanted(c, r)
+	body, e := readAdminBody(c, r)
 	if e != nil {
 		return e
 	}

@@ -15,7 +15,7 @@ import (
 	"cartwheel/vclock"
 )
 
-// ExplainResponse is the answer of /cluster/explain.
+// ExplainResponse is the response of /cluster/explain.
 type ExplainResponse struct {
 	Type       string      `json:"type"`
 	Bucket     string      `json:"bucket"`
@@ -23,27 +23,27 @@ type ExplainResponse struct {
 	Partition  uint16      `json:"partition"`
 	Ring       uint64      `json:"ring_version"`
 	NVal       int         `json:"n_val"`
-	N          int         `json:"n"`          // effective
-	Preference []string    `json:"preference"` // names of all members, owners first
+	N          int         `json:"n"`          // the effective number of replicas, which the cluster's size may limit
+	Preference []string    `json:"preference"` // the names of all members, starting with the owners
 	Owners     []ownerView `json:"owners"`
-	Read       outlookView `json:"read"`  // what a read of the key would come to now, with the levels of the query or the bucket's
-	Write      outlookView `json:"write"` // the same for a write
+	Read       dryRunView  `json:"read"`  // the predicted outcome of a read, with the query's or the bucket's quorums
+	Write      dryRunView  `json:"write"` // the predicted outcome of a write
 }
 
-// outlookView is what a request would come to.
-type outlookView struct {
+// dryRunView is the predicted outcome of a request.
+type dryRunView struct {
 	OK       bool     `json:"ok"`
-	Perhaps  bool     `json:"perhaps,omitempty"` // it depends on what members keep that stand in for owners
-	Asked    []string `json:"asked"`             // owners that would answer; of a read as many as it needs
+	Perhaps  bool     `json:"perhaps,omitempty"` // the outcome depends on the hints that fallback nodes store
+	Asked    []string `json:"asked"`             // the owners that would respond; for a read, only as many as it needs
 	StandIns []string `json:"stand_ins"`
-	Level    string   `json:"level,omitempty"` // that would be missed
+	Level    string   `json:"level,omitempty"` // the quorum that would be missed
 	Got      int      `json:"got,omitempty"`
 	Want     int      `json:"want,omitempty"`
-	MayMiss  []string `json:"may_miss,omitempty"` // vtags of values that too few owners have for a read to be sure of them
+	MayMiss  []string `json:"may_miss,omitempty"` // the vtags of values that a read may miss, because too few owners have them
 }
 
-func outlook(o quorum.DryRun, members []ring.Member) outlookView {
-	v := outlookView{OK: o.OK, Perhaps: o.Perhaps, Asked: []string{}, StandIns: []string{}, Level: o.Level, Got: o.Got, Want: o.Want}
+func newDryRunView(o quorum.DryRun, members []ring.Member) dryRunView {
+	v := dryRunView{OK: o.OK, Perhaps: o.Perhaps, Asked: []string{}, StandIns: []string{}, Level: o.Level, Got: o.Got, Want: o.Want}
 	for _, m := range o.Asked {
 		v.Asked = append(v.Asked, members[m].Name)
 	}
@@ -56,18 +56,20 @@ func outlook(o quorum.DryRun, members []ring.Member) outlookView {
 	return v
 }
 
+// ownerView is one owner's replica of the key.
 type ownerView struct {
 	Name     string        `json:"name"`
 	UUID     string        `json:"uuid"`
 	Alive    bool          `json:"alive"`
-	Error    string        `json:"error,omitempty"` // the copy is not known; nothing below is set
+	Error    string        `json:"error,omitempty"` // why the replica could not be read; the fields below are then empty
 	Missing  bool          `json:"missing,omitempty"`
-	Digest   string        `json:"digest,omitempty"` // equal digests: equal copies
-	Clock    []entryView   `json:"clock,omitempty"`
+	Digest   string        `json:"digest,omitempty"` // equal for identical replicas
+	Clock    []dotView     `json:"clock,omitempty"`
 	Siblings []siblingView `json:"siblings,omitempty"`
 }
 
-type entryView struct {
+// dotView is a dot, or one entry of a vector clock.
+type dotView struct {
 	Run     string `json:"run"` // 16 hexadecimal digits
 	Epoch   uint64 `json:"epoch"`
 	Counter uint64 `json:"counter"`
@@ -75,7 +77,7 @@ type entryView struct {
 
 type siblingView struct {
 	VTag        string    `json:"vtag"`
-	Dot         entryView `json:"dot"`
+	Dot         dotView   `json:"dot"`
 	Time        time.Time `json:"time"`
 	Deleted     bool      `json:"deleted,omitempty"` // a tombstone, or a value that has expired
 	Expires     string    `json:"expires,omitempty"`
@@ -86,15 +88,15 @@ type siblingView struct {
 var explainRules = &web.QueryRules{Request: "this request", Private: true,
 	Names: slices.Concat(objects.QuorumParams, []string{"type", "bucket", "key"})}
 
-// getExplain shows where a key lives and what each of its owners holds. The key is in the
-// query: bucket, key and, optionally, type.
+// getExplain serves the preference list of a key, each owner's replica, and the predicted outcome
+// of a read and a write. The query parameters bucket, key and optionally type name the key.
 func (g *Group) getExplain(c *web.Context, r *http.Request) *web.Error {
 	key, e := web.QueryKey(r)
 	if e = cmp.Or(e, g.router.CheckType(key)); e != nil {
 		return e
 	}
-	present := g.cfg.Node.Ring()
-	if present == nil {
+	current := g.cfg.Node.Ring()
+	if current == nil {
 		return web.NotReady()
 	}
 	bucket := g.cfg.Properties.Set().Bucket(key.Type, key.Bucket)
@@ -103,34 +105,34 @@ func (g *Group) getExplain(c *web.Context, r *http.Request) *web.Error {
 		return e
 	}
 	n := options.N
-	copies, err := g.cfg.Coordinator.Explain(r.Context(), key, n)
+	replicas, err := g.cfg.Coordinator.Explain(r.Context(), key, n)
 	var read, write quorum.DryRun
 	if err == nil {
-		read, write, err = g.cfg.Coordinator.Outlook(key, options, options, copies)
+		read, write, err = g.cfg.Coordinator.Outlook(key, options, options, replicas)
 	}
 	if err != nil {
 		e, _ := web.ClassifyError(err)
 		return e
 	}
-	s, members := g.cfg.Node.Status(), present.Members()
-	p := present.Partition(key.Name())
-	v := ExplainResponse{Type: key.Type, Bucket: key.Bucket, Key: key.Key, Partition: p, Ring: present.Version(),
-		NVal: n, N: present.EffectiveN(n), Owners: []ownerView{}}
-	for _, m := range present.Preference(p) {
+	s, members := g.cfg.Node.Status(), current.Members()
+	p := current.Partition(key.Name())
+	v := ExplainResponse{Type: key.Type, Bucket: key.Bucket, Key: key.Key, Partition: p, Ring: current.Version(),
+		NVal: n, N: current.EffectiveN(n), Owners: []ownerView{}}
+	for _, m := range current.Preference(p) {
 		v.Preference = append(v.Preference, members[m].Name)
 	}
-	for _, replica := range copies {
+	for _, replica := range replicas {
 		// The ring may have changed since this function read it.
 		if i := replica.Member; i >= 0 && i < len(members) {
-			v.Owners = append(v.Owners, owner(members[i], s.Members[members[i].UUID].Alive, replica))
+			v.Owners = append(v.Owners, newOwnerView(members[i], s.Members[members[i].UUID].Alive, replica))
 		}
 	}
-	v.Read, v.Write = outlook(read, members), outlook(write, members)
+	v.Read, v.Write = newDryRunView(read, members), newDryRunView(write, members)
 	c.JSON(http.StatusOK, v)
 	return nil
 }
 
-func owner(m ring.Member, alive bool, c quorum.OwnerReplica) ownerView {
+func newOwnerView(m ring.Member, alive bool, c quorum.OwnerReplica) ownerView {
 	v := ownerView{Name: m.Name, UUID: m.UUID, Alive: alive}
 	if c.Err != nil {
 		v.Error = c.Err.Error()
@@ -142,18 +144,18 @@ func owner(m ring.Member, alive bool, c quorum.OwnerReplica) ownerView {
 	v.Digest = strconv.FormatUint(c.Object.Digest(), 16)
 	for _, d := range c.Object.Clock {
 		if !d.IsMark() {
-			v.Clock = append(v.Clock, entry(d))
+			v.Clock = append(v.Clock, newDotView(d))
 		}
 	}
 	for _, s := range c.Object.At(time.Now()).Siblings {
-		v.Siblings = append(v.Siblings, siblingView{VTag: s.Dot.Tag(), Dot: entry(s.Dot), Time: s.Time.Wall(),
+		v.Siblings = append(v.Siblings, siblingView{VTag: s.Dot.Tag(), Dot: newDotView(s.Dot), Time: s.Time.Wall(),
 			Deleted: s.Deleted, Expires: objects.FormatExpiry(s.Expiry), ContentType: s.ContentType, Bytes: len(s.Value)})
 	}
 	return v
 }
 
-// entry writes the run in hexadecimal: it is 64 random bits, more than a JSON number of most
-// readers can carry.
-func entry(d vclock.Dot) entryView {
-	return entryView{Run: fmt.Sprintf("%016x", d.Actor.Run), Epoch: d.Actor.Epoch, Counter: d.Counter}
+// newDotView formats the dot's run in hexadecimal, because most JSON parsers cannot represent a
+// 64-bit integer exactly.
+func newDotView(d vclock.Dot) dotView {
+	return dotView{Run: fmt.Sprintf("%016x", d.Actor.Run), Epoch: d.Actor.Epoch, Counter: d.Counter}
 }

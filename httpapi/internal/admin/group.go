@@ -59,12 +59,12 @@ func New(cfg Config) *Group { return &Group{cfg: cfg} }
 func (g *Group) RegisterRoutes(rt *web.Router) {
 	g.router = rt
 	g.registerCollectors(rt.Metrics.Registry)
-	g.clusterRoutes(rt)
-	g.changeRoutes(rt)
-	g.backupRoutes(rt)
-	g.pageRoutes(rt)
-	g.scrubRoutes(rt)
-	g.dataLossRoutes(rt)
-	g.serviceRoutes(rt)
-	g.profileRoutes(rt)
+	g.addClusterRoutes(rt)
+	g.addChangeRoutes(rt)
+	g.addBackupRoutes(rt)
+	g.addConsoleRoutes(rt)
+	g.addScrubRoutes(rt)
+	g.addDataLossRoutes(rt)
+	g.addServiceRoutes(rt)
+	g.addProfileRoutes(rt)
 }

@@ -10,13 +10,13 @@ import (
 	"cartwheel/internal/server/web"
 )
 
-// RingResponse is the answer of /cluster/ring. Members are named by their place in the list.
+// RingResponse is the response of /cluster/ring.
 type RingResponse struct {
 	Cluster string   `json:"cluster"`
 	Version uint64   `json:"ring_version"`
-	N       int      `json:"n"` // effective
+	N       int      `json:"n"` // the effective number of replicas, which the cluster's size may limit
 	Members []string `json:"members"`
-	Owners  [][]int  `json:"owners"` // of each partition, the first one first
+	Owners  [][]int  `json:"owners"` // by partition: indexes into Members, in preference order
 }
 
 func (g *Group) getRing(c *web.Context, _ *http.Request) *web.Error {

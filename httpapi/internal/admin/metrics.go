@@ -16,7 +16,8 @@ func (g *Group) registerCollectors(registry *prometheus.Registry) {
 	g.exposition = promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
 }
 
-// nodeCollector turns the node's snapshot into samples whenever it is asked.
+// nodeCollector is a prometheus.Collector that exports the node's status and samples on each
+// scrape.
 type nodeCollector struct{ node Node }
 
 var (
@@ -24,14 +25,14 @@ var (
 	descInFlight    = prometheus.NewDesc("cartwheel_requests_in_flight", "Object requests that are currently in flight.", nil, nil)
 	descRing        = prometheus.NewDesc("cartwheel_ring_version", "Version of the ring, "+
 		"or 0 if this node has not joined a cluster yet.", nil, nil)
-	descOwned   = prometheus.NewDesc("cartwheel_partitions_owned", "Partitions that this node owns.", nil, nil)
-	descFenced  = prometheus.NewDesc("cartwheel_storage_fenced", "1 if the store is in read-only mode, otherwise 0.", nil, nil)
-	descMembers = prometheus.NewDesc("cartwheel_members", "Cluster members, by state.", []string{"state"}, nil)
+	descOwned    = prometheus.NewDesc("cartwheel_partitions_owned", "Partitions that this node owns.", nil, nil)
+	descReadOnly = prometheus.NewDesc("cartwheel_storage_fenced", "1 if the store is in read-only mode, otherwise 0.", nil, nil)
+	descMembers  = prometheus.NewDesc("cartwheel_members", "Cluster members, by state.", []string{"state"}, nil)
 )
 
-// Describe names the samples.
+// Describe implements prometheus.Collector.
 func (c nodeCollector) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{descReadRepairs, descInFlight, descRing, descOwned, descFenced, descMembers} {
+	for _, d := range []*prometheus.Desc{descReadRepairs, descInFlight, descRing, descOwned, descReadOnly, descMembers} {
 		ch <- d
 	}
 	for _, s := range c.node.Samples() {
@@ -43,7 +44,7 @@ func describeSample(s Sample) *prometheus.Desc {
 	return prometheus.NewDesc("cartwheel_"+s.Name, s.Help, nil, s.Labels)
 }
 
-// Collect reads the node once.
+// Collect implements prometheus.Collector.
 func (c nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	status, ring := c.node.Status(), c.node.Ring()
 	var version uint64
@@ -61,9 +62,9 @@ func (c nodeCollector) Collect(ch chan<- prometheus.Metric) {
 			}
 		}
 	}
-	fenced := 0
+	readOnly := 0
 	if status.Fenced != "" {
-		fenced = 1
+		readOnly = 1
 	}
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
@@ -72,7 +73,7 @@ func (c nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	gauge(descInFlight, float64(status.Quorum.InFlight))
 	gauge(descRing, float64(version))
 	gauge(descOwned, float64(owned))
-	gauge(descFenced, float64(fenced))
+	gauge(descReadOnly, float64(readOnly))
 	gauge(descMembers, float64(alive), "alive")
 	gauge(descMembers, float64(dead), "unreachable")
 	for _, s := range c.node.Samples() {

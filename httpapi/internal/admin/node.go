@@ -9,21 +9,20 @@ import (
 	"cartwheel/ring"
 )
 
-// Node is the node that serves the API, as far as requests and the pages about the cluster
-// need to know it. Its methods may be called by any number of goroutines.
+// Node provides the state of the node that serves the API. Implementations must be safe for
+// concurrent use.
 type Node interface {
-	// Ring returns the present ring, nil before there is one. It never blocks.
+	// Ring returns the current ring, or nil if the node has none yet. It never blocks.
 	Ring() *ring.Ring
-	// Status returns a snapshot for the pages about the node. It never blocks.
+	// Status returns a snapshot of the node's state. It never blocks.
 	Status() status.Snapshot
-	// Samples returns what else the node counts, for /metrics; the same names at every call.
-	// It may ask the disk for its free space.
+	// Samples returns the node's metrics for /metrics, with the same names on every call. It may
+	// block while it queries the disk's free space.
 	Samples() []Sample
-	// Repair returns what the node knows of copies that are not where they belong. It asks
-	// no other node and no disk.
+	// Repair returns the node's pending repair work. It uses neither the network nor the disk.
 	Repair() status.Repair
-	// Verdict judges the whole cluster. It asks the other members how they are, and waits about a second for
-	// one that hangs.
+	// Verdict evaluates the health of the whole cluster. It requests the status of all members, and
+	// waits about one second for an unresponsive member.
 	Verdict(context.Context) health.Verdict
 	// Ask sends status requests to members, keyed by UUID, and returns the responses that arrive before
 	// ctx is done. A member of an older version has a nil response.

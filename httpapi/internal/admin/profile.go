@@ -10,14 +10,15 @@ import (
 	"cartwheel/internal/server/web"
 )
 
-// profiles are those of the Go runtime that a node collects. The command line is none: it may hold a URL with a password.
+// profiles lists the Go runtime profiles that a node serves. It omits cmdline, because the command
+// line may contain a URL with a password.
 var profiles = []string{"allocs", "goroutine", "heap", "profile", "threadcreate", "trace"}
 
-// maxProfileSeconds bounds how long a profile slows the node; more is 400.
+// maxProfileSeconds limits how long a profile may slow down the node.
 const maxProfileSeconds = 300
 
-// profileRoutes are what "go tool pprof" reads.
-func (g *Group) profileRoutes(rt *web.Router) {
+// addProfileRoutes adds the routes for "go tool pprof".
+func (g *Group) addProfileRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/debug/pprof", Handler: getProfiles,
 		Op: web.OpService, Permission: web.AdminProcess})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/debug/pprof/{profile}", Handler: getProfile,
@@ -34,7 +35,7 @@ func getProfile(c *web.Context, r *http.Request) *web.Error {
 	if !slices.Contains(profiles, name) {
 		return &web.Error{Status: http.StatusNotFound, Text: "unknown profile; the available profiles are " + strings.Join(profiles, ", ")}
 	}
-	r.Form = r.URL.Query() // pprof would look into the body as well
+	r.Form = r.URL.Query() // Otherwise pprof would also parse the body.
 	if n, err := strconv.Atoi(r.Form.Get("seconds")); r.Form.Has("seconds") && (err != nil || n < 1 || n > maxProfileSeconds) {
 		return web.BadRequest(web.BadParameter, "seconds must be between 1 and "+strconv.Itoa(maxProfileSeconds))
 	}

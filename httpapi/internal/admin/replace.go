@@ -17,7 +17,7 @@ import (
 type replacement struct {
 	Node     string `json:"node"`
 	Replaces string `json:"replaces"`
-	// ReplacesUUID is set only in changeView. The list of leaving members has this UUID if the node has taken over the name.
+	// ReplacesUUID is set only in ChangeResponse. The list of leaving members has this UUID if the node has taken over the name.
 	ReplacesUUID string `json:"replaces_uuid,omitempty"`
 	Risk         string `json:"risk,omitempty"` // the possible data loss for which the members will delay the replacement
 }
@@ -30,27 +30,27 @@ func (g *Group) postReplace(c *web.Context, r *http.Request) *web.Error {
 	if name == "" {
 		return web.BadRequest(web.BadParameter, "the parameter member must be the name of the dead member")
 	}
-	present, e := g.changeable()
+	current, e := g.ringForChange()
 	if e != nil {
 		return e
 	}
-	members := present.Members()
+	members := current.Members()
 	i := slices.IndexFunc(members, func(m ring.Member) bool { return m.Name == name || m.UUID == name })
 	if i < 0 {
 		return web.BadRequest(web.BadParameter, fmt.Sprintf("there is no member %.80q", name))
 	}
 	old := members[i]
-	if older := g.membersWithoutReplace(r.Context(), present); len(older) > 0 {
+	if older := g.membersWithoutReplace(r.Context(), current); len(older) > 0 {
 		return web.NewError(http.StatusConflict, web.Unavailable, fmt.Sprintf("these members run an older version that does not support this request: %s; "+
 			"upgrade them, or start the new node with --replace %s", strings.Join(older, ", "), old.Name))
 	}
-	progress, with := g.cfg.Collector.ClusterProgress(r.Context(), present), cmp.Or(query.Get("with"), old.Name)
+	progress, with := g.cfg.Collector.ClusterProgress(r.Context(), current), cmp.Or(query.Get("with"), old.Name)
 	named := func(m ring.Member) bool { return m.Name == with || m.UUID == with }
 	nodes := slices.DeleteFunc(slices.Clone(progress.Waiting), func(m ring.Member) bool { return !named(m) })
 	if len(nodes) == 0 {
 		// A repeated request succeeds while the replacement is in progress.
 		for _, m := range members {
-			if was := present.Predecessor(m); was != nil && named(m) && (m.UUID == old.UUID || was.UUID == old.UUID) {
+			if was := current.Predecessor(m); was != nil && named(m) && (m.UUID == old.UUID || was.UUID == old.UUID) {
 				c.JSON(http.StatusAccepted, replacement{Node: m.Name, Replaces: old.Name})
 				return nil
 			}
@@ -71,7 +71,7 @@ func (g *Group) postReplace(c *web.Context, r *http.Request) *web.Error {
 		}
 		return web.TryLater(web.Unavailable, err.Error())
 	}
-	risk := g.cfg.Changes.RemovalRisk(present, toBeReplaced(members, old, progress.Waiting))
+	risk := g.cfg.Changes.RemovalRisk(current, toBeReplaced(members, old, progress.Waiting))
 	c.JSON(http.StatusAccepted, replacement{Node: nodes[0].Name, Replaces: old.Name, Risk: risk})
 	return nil
 }
@@ -90,9 +90,9 @@ func toBeReplaced(members []ring.Member, old ring.Member, waiting []ring.Member)
 
 // membersWithoutReplace names the responding members that predate /cluster/change/replace. Any member may carry out a
 // replacement, and the released versions do so without checking for data loss.
-func (g *Group) membersWithoutReplace(ctx context.Context, present *ring.Ring) (names []string) {
-	nodes := g.cfg.Collector.Nodes(ctx, present).Nodes
-	for i, m := range present.Members() {
+func (g *Group) membersWithoutReplace(ctx context.Context, current *ring.Ring) (names []string) {
+	nodes := g.cfg.Collector.Nodes(ctx, current).Nodes
+	for i, m := range current.Members() {
 		if node := nodes[i]; !m.Dead && node.Responsive && (node.Change == nil || !node.Change.CanReplace) {
 			names = append(names, m.Name)
 		}

@@ -11,8 +11,8 @@ import (
 	"cartwheel/internal/server/web"
 )
 
-// serviceRoutes are what supervisors, monitors and clients ask of the node itself.
-func (g *Group) serviceRoutes(rt *web.Router) {
+// addServiceRoutes adds the routes for health checks, metrics and API discovery.
+func (g *Group) addServiceRoutes(rt *web.Router) {
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/", Handler: g.getRoot,
 		Op: web.OpService, Permission: web.AnyToken})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/ping", Handler: g.getPing,
@@ -25,29 +25,29 @@ func (g *Group) serviceRoutes(rt *web.Router) {
 		Op: web.OpService, Permission: web.Public})
 	rt.Add(web.Route{Method: http.MethodGet, Path: "/metrics", Handler: g.getMetrics,
 		Op: web.OpService, Permission: web.AnyToken})
-	rt.Add(web.Route{Method: http.MethodGet, Path: "/openapi.yaml", Handler: g.getDescription,
+	rt.Add(web.Route{Method: http.MethodGet, Path: "/openapi.yaml", Handler: g.getOpenAPI,
 		Op: web.OpService, Permission: web.AnyToken})
 }
 
-// riakVersion is the version of Riak KV whose HTTP conventions are followed. Clients decide
-// by it what they may ask for.
+// riakVersion is the version of Riak KV whose HTTP API Cartwheel follows. Riak's clients use it to
+// decide which features are available.
 const riakVersion = "2.2.0"
 
-// advertised are the resources that clients find through "/", by the names they look for.
-// "/buckets" and "/types" stand for the paths below them.
-var advertised = [...]struct{ name, path string }{
+// advertisedResources lists the resources that Riak's clients discover through "/", under the names
+// that they expect. "/buckets" and "/types" are prefixes.
+var advertisedResources = [...]struct{ name, path string }{
 	{"riak_kv_wm_buckets", "/buckets"},
 	{"riak_kv_wm_bucket_type", "/types"},
 	{"riak_kv_wm_keylist", "/buckets"},
 	{"riak_kv_wm_object", "/buckets"},
 	{"riak_kv_wm_ping", "/ping"},
 	{"riak_kv_wm_props", "/buckets"},
-	{"riak_kv_wm_raw", "/riak"}, // the old paths
+	{"riak_kv_wm_raw", "/riak"}, // the legacy paths
 	{"riak_kv_wm_stats", "/stats"},
 }
 
-// getRoot lists the resources, as JSON or HTML and always in a Link header, which is where
-// the Ruby client finds its paths. People's browsers are led to the page.
+// getRoot lists the resources as JSON or HTML. It always includes them in a Link header too, where
+// the Ruby client looks for them. Browsers are redirected to the web console.
 func (g *Group) getRoot(c *web.Context, r *http.Request) *web.Error {
 	if ui.Wanted(r) {
 		c.Header()["Location"] = []string{"ui/"}
@@ -56,8 +56,8 @@ func (g *Group) getRoot(c *web.Context, r *http.Request) *web.Error {
 		return nil
 	}
 	var links, page strings.Builder
-	list := make(map[string]string, len(advertised))
-	for i, v := range advertised {
+	list := make(map[string]string, len(advertisedResources))
+	for i, v := range advertisedResources {
 		if i > 0 {
 			links.WriteByte(',')
 		}
@@ -84,16 +84,16 @@ func (g *Group) getPing(c *web.Context, _ *http.Request) *web.Error {
 	return nil
 }
 
-// getLive says that the process answers; whether it can serve is getReady's.
+// getLive serves the liveness probe, which succeeds even if the node is not ready.
 func (g *Group) getLive(c *web.Context, _ *http.Request) *web.Error {
 	c.Text(http.StatusOK, "OK\n")
 	return nil
 }
 
-// notReady says why this node cannot serve object requests, "" if it can. Status.Fenced alone is no reason: if
-// load balancers removed all nodes of a full cluster, nobody could read or delete. The node reports a failed store in
-// Status.NotReady.
-func (g *Group) notReady(s status.Snapshot) string {
+// notReadyReason returns why this node cannot serve object requests, or "" if it can. Read-only
+// mode alone is not a reason: if load balancers removed all nodes of a full cluster, clients could
+// neither read nor delete. A failed store is reported through s.NotReady.
+func (g *Group) notReadyReason(s status.Snapshot) string {
 	switch {
 	case s.NotReady != "":
 		return s.NotReady
@@ -103,13 +103,14 @@ func (g *Group) notReady(s status.Snapshot) string {
 	return ""
 }
 
-// getReady tells load balancers whether to send requests here.
+// getReady serves the readiness probe, which tells load balancers whether to send requests to this
+// node.
 func (g *Group) getReady(c *web.Context, _ *http.Request) *web.Error {
-	if why := g.notReady(g.cfg.Node.Status()); why != "" {
-		if c.IsAnonymous() { // the reason may name members and files
-			why = "not ready; send a token to see the reason"
+	if reason := g.notReadyReason(g.cfg.Node.Status()); reason != "" {
+		if c.IsAnonymous() { // The reason may reveal the names of members and files.
+			reason = "not ready; send a token to see the reason"
 		}
-		return &web.Error{Status: http.StatusServiceUnavailable, Text: why}
+		return &web.Error{Status: http.StatusServiceUnavailable, Text: reason}
 	}
 	c.Text(http.StatusOK, "OK\n")
 	return nil
@@ -120,12 +121,12 @@ func (g *Group) getMetrics(c *web.Context, r *http.Request) *web.Error {
 	return nil
 }
 
-// stats are the figures of /stats, under the names that Riak's clients and tools know.
-func (g *Group) stats() map[string]any {
+// riakStats returns the values of /stats, under the names that Riak's clients and tools expect.
+func (g *Group) riakStats() map[string]any {
 	s := g.cfg.Node.Status()
 	members := []string{}
-	if present := g.cfg.Node.Ring(); present != nil {
-		for _, m := range present.Members() {
+	if current := g.cfg.Node.Ring(); current != nil {
+		for _, m := range current.Members() {
 			members = append(members, m.Name)
 		}
 	}
@@ -143,9 +144,9 @@ func (g *Group) stats() map[string]any {
 	}
 }
 
-// getStats answers with the figures as JSON, or as lines when Accept prefers plain text.
+// getStats serves /stats as JSON, or as lines of text if the Accept header prefers that.
 func (g *Group) getStats(c *web.Context, r *http.Request) *web.Error {
-	stats := g.stats()
+	stats := g.riakStats()
 	c.Header()["Vary"] = []string{"Accept"}
 	accept := web.HeaderValue(r.Header, "Accept")
 	json, _ := web.MediaQuality(accept, "application/json")
@@ -155,14 +156,14 @@ func (g *Group) getStats(c *web.Context, r *http.Request) *web.Error {
 	}
 	lines := make([]string, 0, len(stats))
 	for name, v := range stats {
-		lines = append(lines, name+" : "+plainStat(v)+"\n")
+		lines = append(lines, name+" : "+formatStat(v)+"\n")
 	}
 	sort.Strings(lines)
 	c.Text(http.StatusOK, strings.Join(lines, ""))
 	return nil
 }
 
-func plainStat(v any) string {
+func formatStat(v any) string {
 	switch v := v.(type) {
 	case string:
 		return v
@@ -178,8 +179,7 @@ func plainStat(v any) string {
 	panic("httpapi: a statistic has an unknown type")
 }
 
-// getDescription answers with the description of the interface.
-func (g *Group) getDescription(c *web.Context, _ *http.Request) *web.Error {
+func (g *Group) getOpenAPI(c *web.Context, _ *http.Request) *web.Error {
 	c.Header()["Content-Type"] = []string{"application/yaml"}
 	c.Send(http.StatusOK, g.cfg.OpenAPI)
 	return nil

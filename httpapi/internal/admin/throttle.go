@@ -17,43 +17,45 @@ func applyThrottle(p membership.Pace, rate float64) float64 {
 	return rate
 }
 
-// paceRoutes are how operators hold copying up.
-func (g *Group) paceRoutes(rt *web.Router) {
+// addThrottleRoutes adds the routes that pause, resume and throttle rebalancing and repair.
+func (g *Group) addThrottleRoutes(rt *web.Router) {
 	pause := func(paused bool) func(*web.Context, *http.Request) *web.Error {
 		return func(c *web.Context, r *http.Request) *web.Error {
-			return g.steer(r.Context(), c, func(p *membership.Pace) { p.Paused = paused })
+			return g.updateThrottle(r.Context(), c, func(p *membership.Pace) { p.Paused = paused })
 		}
 	}
 	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/change/pause", Handler: pause(true),
 		Op: web.OpCluster, Permission: web.AdminCluster})
 	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/change/resume", Handler: pause(false),
 		Op: web.OpCluster, Permission: web.AdminCluster})
-	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/change/throttle", Handler: g.throttle,
+	rt.Add(web.Route{Method: http.MethodPost, Path: "/cluster/change/throttle", Handler: g.postThrottle,
 		Op: web.OpCluster, Permission: web.AdminCluster})
 }
 
-// mostThrottle is far above what any disk takes.
-const mostThrottle = 1e9
+// maxThrottleRate is the highest accepted limit in objects per second. It is far above the speed of
+// any disk.
+const maxThrottleRate = 1e9
 
-func (g *Group) throttle(c *web.Context, r *http.Request) *web.Error {
-	body, e := readWanted(c, r)
+func (g *Group) postThrottle(c *web.Context, r *http.Request) *web.Error {
+	body, e := readAdminBody(c, r)
 	if e != nil {
 		return e
 	}
-	var asked struct {
+	var req struct {
 		Rate *float64 `json:"objects_per_second"`
 	}
-	if err := json.Unmarshal(body, &asked); err != nil || asked.Rate == nil || *asked.Rate != 0 && !(*asked.Rate >= 1 && *asked.Rate <= mostThrottle) {
+	if err := json.Unmarshal(body, &req); err != nil || req.Rate == nil || *req.Rate != 0 && !(*req.Rate >= 1 && *req.Rate <= maxThrottleRate) {
 		return web.BadRequest(web.BadBody, `the body must be a rate limit such as {"objects_per_second": 500}; use 1 to 1e9, or 0 for no limit`)
 	}
-	return g.steer(r.Context(), c, func(p *membership.Pace) { p.Rate = *asked.Rate })
+	return g.updateThrottle(r.Context(), c, func(p *membership.Pace) { p.Rate = *req.Rate })
 }
 
-func (g *Group) steer(ctx context.Context, c *web.Context, change func(*membership.Pace)) *web.Error {
-	if _, e := g.changeable(); e != nil {
+// updateThrottle applies change to the cluster's throttle setting, and responds with 204.
+func (g *Group) updateThrottle(ctx context.Context, c *web.Context, change func(*membership.Pace)) *web.Error {
+	if _, e := g.ringForChange(); e != nil {
 		return e
 	}
-	ctx, cancel := context.WithTimeout(ctx, agreeWithin)
+	ctx, cancel := context.WithTimeout(ctx, consensusTimeout)
 	defer cancel()
 	if err := g.cfg.Changes.Steer(ctx, change); err != nil {
 		return web.TryLater(web.Unavailable, err.Error())

@@ -8,15 +8,17 @@ import (
 	"cartwheel/internal/server/web"
 )
 
-// Reaper knows the records of keys that have ended; *reap.Reaper is one.
+// Reaper reports on tombstones and expired values. *reap.Reaper implements it.
 type Reaper interface {
-	// Status tells of this node. It never blocks.
+	// Status returns the reaping status of this node. It never blocks.
 	Status() reap.Status
-	// Survey asks all members, for some seconds at most. It needs a ring.
+	// Survey collects the reaping status of all members, and blocks for a few seconds at most. The
+	// node must have a ring.
 	Survey(context.Context) reap.Survey
 }
 
-// getTombstones says how many tombstones the cluster has, and why they are still there.
+// getTombstones serves the number of tombstones in the cluster, and the reasons why they have not
+// been reaped yet.
 func (g *Group) getTombstones(c *web.Context, r *http.Request) *web.Error {
 	if g.cfg.Reaper == nil || g.cfg.Node.Ring() == nil {
 		return web.TryLater(web.Unavailable, "this node has not joined a cluster yet")

@@ -13,7 +13,7 @@ import (
 	"cartwheel/internal/server/web"
 )
 
-// A continuation works for its own list and for no other, and not when it is damaged.
+// A continuation is valid only for its own list, and any corruption is detected.
 func TestContinuation(t *testing.T) {
 	q := listing.Query{Type: "t", Bucket: "b", Prefix: "k"}
 	text := encodeContinuation(q, "k\x00names")
@@ -57,7 +57,7 @@ func FuzzContinuation(f *testing.F) {
 	})
 }
 
-// FuzzListQuery: whatever is asked for is a list within its bounds or has a sentence about it.
+// FuzzListQuery checks that any query yields either a request within the limits or error messages.
 func FuzzListQuery(f *testing.F) {
 	f.Add("b", "keys=true&limit=3&timeout=5&sort=true&prefix=a%20&start=b&encoding=url")
 	f.Add("", "buckets=stream&continuation=x&limit=0&timeout=x&sort=maybe&&=&%")
@@ -76,7 +76,8 @@ func FuzzListQuery(f *testing.F) {
 	})
 }
 
-// FuzzListName: a name is shown as encoding/json would show it, but for what need not be escaped.
+// FuzzListName checks that appendName decodes to the same string as the output of encoding/json,
+// and that percent-encoded names round-trip.
 func FuzzListName(f *testing.F) {
 	for _, s := range []string{"plain", "\"\\\n\x7f<>&}", "é\u2028\U0001F600", "\xff\xc3", "\xed\xa0\x80", "\x00\x1f"} {
 		f.Add(s)

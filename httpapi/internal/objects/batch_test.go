@@ -24,7 +24,7 @@ func FuzzParseBatchLine(f *testing.F) {
 		if l.key == "" || l.op != batchPut && l.value != nil {
 			t.Errorf("%q passes as %+v", b, l)
 		}
-		// encoding/json, which is laxer, must find the same.
+		// The more lenient encoding/json must decode the same fields.
 		var lax struct {
 			Op, Key string
 			Value   *string
@@ -55,7 +55,7 @@ func FuzzParseBatchLine(f *testing.F) {
 func TestStreamedLineEqualsEncodedOne(t *testing.T) {
 	text := strings.Repeat("€\x00<\"\u2028😀", streamPieceBytes)
 	for _, values := range [][]string{{text}, {text + "\xff"}, {"", text, "\xff"}} {
-		answer := func(bytes int64) *Result {
+		result := func(bytes int64) *Result {
 			b := &Result{Key: "k", valueBytes: bytes}
 			for _, v := range values {
 				b.Siblings = append(b.Siblings, b.convertSibling(&vclock.Sibling{Value: []byte(v)}))
@@ -67,7 +67,7 @@ func TestStreamedLineEqualsEncodedOne(t *testing.T) {
 		}
 		var got strings.Builder
 		out := bufio.NewWriter(&got)
-		if answer(streamPieceBytes+1).writeStreamed(out) != nil || out.Flush() != nil || got.String() != string(answer(0).encode()) {
+		if result(streamPieceBytes+1).writeStreamed(out) != nil || out.Flush() != nil || got.String() != string(result(0).encode()) {
 			t.Errorf("%d values: %.200s", len(values), got.String())
 		}
 	}

@@ -21,11 +21,11 @@ import (
 	"cartwheel/vclock"
 )
 
-func TestChoosePacking(t *testing.T) {
+func TestChooseGzipMode(t *testing.T) {
 	for _, test := range []struct {
 		accept, kind string
 		length       int
-		want         string // the form, "none" if neither is acceptable
+		want         string // the chosen encoding, or "none" if neither is acceptable
 	}{
 		{"", "text/plain", 5000, "plain"},
 		{"gzip", "text/plain", 1024, "gzip"},
@@ -66,8 +66,8 @@ func TestChoosePacking(t *testing.T) {
 	}
 }
 
-// FuzzPack: what is compressed is whole again afterwards, whatever the writer had before.
-func FuzzPack(f *testing.F) {
+// FuzzCompress checks that compression round-trips when writers and buffers are reused.
+func FuzzCompress(f *testing.F) {
 	f.Add([]byte("x"), []byte(""))
 	f.Add([]byte("yyyyyyyyyyyyyyyyyyyyyyy"), bytes.Repeat([]byte("ab"), 5000))
 	c := newGzipPool()

@@ -11,8 +11,8 @@ import (
 	"cartwheel/vclock"
 )
 
-// FuzzAccept: weights are weights, a form of siblings is one that is acceptable, and what is
-// said to be acceptable is acceptable by its weight.
+// FuzzAccept checks that q-values are between 0 and 1, and that negotiation never chooses a format
+// or encoding with a q-value of 0.
 func FuzzAccept(f *testing.F) {
 	f.Add("text/*;q=0.3, multipart/mixed", "text/plain", "gzip;q=0.5, identity;q=0")
 	f.Add("*/*;q=NaN,;=", "a/b; charset=x", "*;q=0")
@@ -39,14 +39,14 @@ func FuzzAccept(f *testing.F) {
 	})
 }
 
-// FuzzMetadata: metadata is refused, or sorted, within the limit, and the same again when it is
-// sent back.
+// FuzzMetadata checks that accepted metadata is sorted, is within the limit, and is unchanged when
+// a client sends it back.
 func FuzzMetadata(f *testing.F) {
 	f.Add("X-Riak-Index-age_int", "1, 2", "Content-Encoding")
 	f.Add("X-Riak-Meta-x", "", "X-Riak-Index-n_bin")
 	f.Fuzz(func(t *testing.T, name, value, other string) {
 		if !web.IsToken(name) || !web.IsToken(other) {
-			return // net/http lets no such name through, nor does a batch
+			return // Neither net/http nor a batch accepts such a name.
 		}
 		h := http.Header{}
 		h.Add(name, value)
@@ -73,8 +73,8 @@ func FuzzMetadata(f *testing.F) {
 	})
 }
 
-// FuzzConditions: every condition has one of its statuses, and a header that is not there
-// forbids nothing.
+// FuzzConditions checks that conditions yield only the expected statuses, and that a request
+// without conditions always proceeds.
 func FuzzConditions(f *testing.F) {
 	f.Add(`"a", *`, "Fri, 17 May 2024 12:00:00 GMT", "ctx")
 	f.Add(`W/"e.gzip"`, "x", "")
@@ -108,8 +108,8 @@ func FuzzConditions(f *testing.F) {
 	})
 }
 
-// FuzzLinkForms: conversion there and back is the same as conversion alone, and what comes
-// out is a list of links as they are stored.
+// FuzzLinkForms checks that converting links between the path forms round-trips, and yields valid
+// stored links.
 func FuzzLinkForms(f *testing.F) {
 	f.Add(`</buckets/b/keys/k>; riaktag="t", </riak/b/k>; riaktag="</riak/"`)
 	f.Add(`</buckets/b/keys/keys>; riaktag="a"`)

@@ -14,7 +14,7 @@ import (
 
 func TestAccepts(t *testing.T) {
 	for _, test := range []struct {
-		accept, charset, encoding string // of the request, "" for none
+		accept, charset, encoding string // the request's headers, or "" if absent
 		stored, coding            string
 		want                      bool
 	}{
@@ -41,7 +41,7 @@ func TestAccepts(t *testing.T) {
 		{"", "", "identity", "text/plain", "gzip", false},
 		{"", "", "gzip;q=0", "text/plain", "gzip", false},
 		{"", "", "br", "text/plain", "", true},
-		{"", "", "gzip", "text/plain", "identity", true}, // what Go's client asks for; nobody names identity
+		{"", "", "gzip", "text/plain", "identity", true}, // Go's client sends this header, and clients rarely name identity.
 		{"", "", "gzip", "text/plain", "Identity", true},
 	} {
 		h := http.Header{}
@@ -56,10 +56,10 @@ func TestAccepts(t *testing.T) {
 	}
 }
 
-func TestSiblingForm(t *testing.T) {
+func TestNegotiateSiblings(t *testing.T) {
 	for _, test := range []struct {
 		accept string
-		onRead string // text, multi, or none: neither is acceptable
+		onRead string // "text", "multi", or "none" if neither is acceptable
 		onPut  string
 	}{
 		{"", "text", "text"},
@@ -95,8 +95,8 @@ func TestConditions(t *testing.T) {
 	deleted := validators{context: "ctx"}
 	for _, test := range []struct {
 		header, value            string
-		read                     int // of an object that exists
-		put, putNone             int // a put to one that exists, to one that was deleted
+		read                     int // for an existing object
+		put, putNone             int // for an existing and for a deleted object
 		post, delete, delMissing int
 	}{
 		{"If-Match", `"e"`, 0, 0, 412, 0, 0, 412},
@@ -105,13 +105,13 @@ func TestConditions(t *testing.T) {
 		{"If-Match", `"x"`, 412, 412, 412, 412, 412, 412},
 		{"If-Match", `W/"e"`, 412, 412, 412, 412, 412, 412},
 		{"If-None-Match", `"e"`, 304, 412, 0, 412, 412, 0},
-		{"If-None-Match", `"x",W/"e"`, 304, 412, 0, 412, 412, 0}, // as a proxy that compresses names it
+		{"If-None-Match", `"x",W/"e"`, 304, 412, 0, 412, 412, 0}, // A compressing proxy makes the ETag weak.
 		{"If-None-Match", `W/"x"`, 0, 0, 0, 0, 0, 0},
 		{"If-None-Match", `*`, 304, 412, 0, 412, 412, 0},
 		{"If-None-Match", `"x"`, 0, 0, 0, 0, 0, 0},
 		{"If-Modified-Since", before, 0, 0, 0, 0, 0, 0},
 		{"If-Modified-Since", same, 304, 0, 0, 0, 0, 0},
-		{"If-Modified-Since", after, 0, 0, 0, 0, 0, 0}, // in the future, see now below
+		{"If-Modified-Since", after, 0, 0, 0, 0, 0, 0}, // This date is later than the clock that the test passes below.
 		{"If-Modified-Since", "yesterday", 0, 0, 0, 0, 0, 0},
 		{"If-Unmodified-Since", before, 412, 412, 0, 412, 412, 404},
 		{"If-Unmodified-Since", same, 0, 0, 0, 0, 0, 404},
@@ -136,8 +136,8 @@ func TestConditions(t *testing.T) {
 	}
 }
 
-// A date says less than a tag, and is not looked at beside one.
-func TestDateBesideTag(t *testing.T) {
+// If-Unmodified-Since is ignored if If-Match is present.
+func TestIfMatchOverridesIfUnmodifiedSince(t *testing.T) {
 	at := time.Date(2024, 5, 17, 12, 0, 0, 0, time.UTC)
 	there := validators{exists: true, etag: `"e"`, modified: at}
 	for tags, want := range map[string]int{`"e"`: 0, `"x"`: 412} {
@@ -206,8 +206,8 @@ func TestIndexTakesIntegersOfAnySize(t *testing.T) {
 	}
 }
 
-// FuzzLinks: what is kept of a Link header is kept as it is when it comes back, beside the
-// link to the bucket that each answer adds.
+// FuzzLinks checks that stored links are unchanged when a client sends them back together with the
+// link to the bucket.
 func FuzzLinks(f *testing.F) {
 	f.Add(`</buckets/b>; rel="up", </buckets/b/keys/k>; riaktag="t"`)
 	f.Add(`</riak/b/k>;riaktag="a,b";x="y" , , </riak/b/>`)
@@ -224,7 +224,7 @@ func FuzzLinks(f *testing.F) {
 	})
 }
 
-// What is stored can be read again by clients and proxies that take 100 header lines.
+// Stored metadata must be readable by clients and proxies that accept only 100 header lines.
 func TestMetadataFieldsAreBounded(t *testing.T) {
 	for fields, status := range map[int]int{maxMetaLines: 204, maxMetaLines + 1: 431, 2000: 431} {
 		var lines strings.Builder
@@ -236,7 +236,7 @@ func TestMetadataFieldsAreBounded(t *testing.T) {
 			name, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
 			h.Set(name, value)
 		}
-		for range 200 { // they share one line
+		for range 200 { // The values of an index share one line.
 			h.Add("X-Riak-Index-A_int", "1")
 		}
 		if fields == maxMetaLines {

@@ -93,7 +93,7 @@ func FuzzParseParams(f *testing.F) {
 	})
 }
 
-func TestFold(t *testing.T) {
+func TestResolveOptions(t *testing.T) {
 	bucket := props.Properties{NVal: 3, AllowMult: true, NotFoundOK: true, R: props.Majority, W: props.Majority, DW: props.Majority, RW: props.All}
 	base := quorum.Options{N: 3, R: quorum.LevelQuorum, W: quorum.LevelQuorum, DW: quorum.LevelQuorum, NotFoundOK: true, Timeout: time.Minute}
 	for _, test := range []struct {
@@ -145,7 +145,7 @@ func TestFold(t *testing.T) {
 	}
 }
 
-func TestARememberedQueryMakesNoDifference(t *testing.T) {
+func TestQueryCacheMatchesParser(t *testing.T) {
 	queries := []string{"", "r=2", "r=3", "r=x", "vtag=a&w=1", "%", "r=1&pad=" + strings.Repeat("x", maxCachedQueryBytes)}
 	for _, first := range queries {
 		for _, second := range queries {

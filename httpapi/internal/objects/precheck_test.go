@@ -10,9 +10,9 @@ import (
 	"cartwheel/vclock"
 )
 
-// The same name gives the same id on every node and in every version; whatever else differs
-// gives another one.
-func TestNamedRequest(t *testing.T) {
+// An Idempotency-Key yields the same request id on every node and in every release. Any other
+// purpose, key or Idempotency-Key yields a different id.
+func TestDeriveRequestID(t *testing.T) {
 	key := ring.Key{Type: "default", Bucket: "b", Key: "k"}
 	id := deriveRequestID(purposePut, key, "n")
 	if got := hex.EncodeToString(id[:]); got != "696b68e53f337a039376834b202a6083" {
@@ -42,7 +42,7 @@ func TestNamedRequest(t *testing.T) {
 	}
 }
 
-func TestLookOptions(t *testing.T) {
+func TestPrecheckOptions(t *testing.T) {
 	o := quorum.Options{N: 5, R: 1, W: 2, Timeout: time.Minute}
 	for _, test := range []struct {
 		need    precheckReasons
@@ -68,6 +68,6 @@ func TestLookOptions(t *testing.T) {
 	}
 	o.Timeout = time.Second
 	if got := precheckOptions(o, precheckReasons{idempotent: true}).Timeout; got != time.Second/2 {
-		t.Errorf("half of the time is the write's, the look has %v", got)
+		t.Errorf("the precheck has %v, want half of the timeout", got)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"cartwheel/vclock"
 )
 
-// A boundary that is part of a value is not used.
+// A boundary that occurs in a value is not used.
 func TestBoundary(t *testing.T) {
 	next := 'a'
 	letters := func() string { next++; return string(next - 1) }
@@ -18,8 +18,8 @@ func TestBoundary(t *testing.T) {
 	}
 }
 
-// TestEveryWordHasItsRule checks that each word of package props means something.
-func TestEveryWordHasItsRule(t *testing.T) {
+// Each value of the property resolve maps to its own rule, and an unknown value merges nothing.
+func TestEveryResolveModeHasItsOwnRule(t *testing.T) {
 	v := view{object: vclock.Object{}, visible: []vclock.Sibling{
 		{ContentType: "application/json", Value: []byte("1")}, {ContentType: "application/json", Value: []byte("2")}}}
 	seen := map[any]string{}

@@ -6,17 +6,17 @@ import (
 	"testing"
 )
 
-// A body that is refused takes no memory while its client sends the rest.
-func TestRefusedBodiesTakeNoMemory(t *testing.T) {
+// A rejected body holds no memory while the client sends the rest of it.
+func TestRejectedBodyHoldsNoMemory(t *testing.T) {
 	const limit = 4 * UncountedBytes
 	for name, test := range map[string]struct {
 		announced, sent int64
 		room            int64
 	}{
-		"too long":         {-1, 2 * limit, 1 << 30},
-		"broken off":       {limit, limit - 1, 1 << 30},
-		"no room":          {limit, limit, limit / 2},
-		"no room, chunked": {-1, limit, limit / 2},
+		"too long":                  {-1, 2 * limit, 1 << 30},
+		"broken off":                {limit, limit - 1, 1 << 30},
+		"budget exhausted":          {limit, limit, limit / 2},
+		"budget exhausted, chunked": {-1, limit, limit / 2},
 	} {
 		a := NewRouter(Config{MaxBodyBytes: test.room})
 		r := httptest.NewRequest("PUT", "/", io.LimitReader(zeros{}, test.sent))
@@ -35,7 +35,7 @@ type zeros struct{}
 
 func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
-func TestOversizedObjectPassesAlone(t *testing.T) {
+func TestOversizedObjectFitsOnlyAnEmptyBudget(t *testing.T) {
 	b := Budget{limit: OversizedBytes}
 	if !b.Take(2*OversizedBytes) || b.Take(2*OversizedBytes) || b.Take(1) {
 		t.Errorf("%d bytes are taken", b.used.Load())

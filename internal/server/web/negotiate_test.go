@@ -25,7 +25,7 @@ func TestContentType(t *testing.T) {
 	}
 }
 
-// FuzzContentType: what is stored is taken again as it is.
+// FuzzContentType checks that normalizing a content type is idempotent.
 func FuzzContentType(f *testing.F) {
 	f.Add("text/plain; format=flowed; charset=\"utf-8\"")
 	f.Add("a/b;;charset=;x")

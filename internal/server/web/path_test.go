@@ -11,7 +11,7 @@ import (
 	"github.com/gorilla/mux"
 )
 
-// FuzzSegment: what encodeSegment writes is one segment, and decodes to what it was.
+// FuzzSegment checks that EncodeSegment yields one segment, which DecodeSegment restores.
 func FuzzSegment(f *testing.F) {
 	f.Add("a/b+c %")
 	f.Add("\x00\xffü")
@@ -26,7 +26,7 @@ func FuzzSegment(f *testing.F) {
 	})
 }
 
-// Templates match what the router's own patterns match, and find the same variables.
+// A template matches the same paths, and extracts the same variables, as the mux's own pattern.
 func TestTemplate(t *testing.T) {
 	patterns := []string{"/buckets/{bucket}/keys/{key}", "/buckets/{bucket}/keys", "/types/{type}/buckets/{bucket}/props"}
 	segments := []string{"buckets", "b%2Fc", "keys", "types", "t", "props", "", "k", "%00", "."}

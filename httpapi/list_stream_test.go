@@ -20,14 +20,14 @@ import (
 	"cartwheel/internal/server/web"
 )
 
-// piece is one chunk of an answer and when it came, since the request.
-type piece struct {
+// timedChunk is one chunk of a response, with its arrival time relative to the request.
+type timedChunk struct {
 	at   time.Duration
 	body string
 }
 
-// request sends a GET and reads the header of the answer.
-func request(t *testing.T, c net.Conn, in *bufio.Reader, path string) (header string) {
+// sendGet sends a GET and returns the raw header of the response.
+func sendGet(t *testing.T, c net.Conn, in *bufio.Reader, path string) (header string) {
 	t.Helper()
 	if _, err := io.WriteString(c, "GET "+path+" HTTP/1.1\r\nHost: h\r\n\r\n"); err != nil {
 		t.Fatal(err)
@@ -43,8 +43,8 @@ func request(t *testing.T, c net.Conn, in *bufio.Reader, path string) (header st
 	}
 }
 
-// readChunks reads the chunks of an answer, to its end or until it is cut off.
-func readChunks(in *bufio.Reader, start time.Time) (pieces []piece, err error) {
+// readChunks reads the chunks of a response. It returns an error if the response is truncated.
+func readChunks(in *bufio.Reader, start time.Time) (pieces []timedChunk, err error) {
 	for {
 		line, err := in.ReadString('\n')
 		if err != nil {
@@ -58,12 +58,13 @@ func readChunks(in *bufio.Reader, start time.Time) (pieces []piece, err error) {
 		if _, err := io.ReadFull(in, b); err != nil || size == 0 {
 			return pieces, err
 		}
-		pieces = append(pieces, piece{time.Since(start), string(b[:size])})
+		pieces = append(pieces, timedChunk{time.Since(start), string(b[:size])})
 	}
 }
 
-// slowly is a lister that finds a batch of names after each pause, and then ends with err.
-func slowly(err error, pauses ...time.Duration) func(context.Context, listing.Query, func([]string) error) error {
+// slowLister returns a lister that produces one name after each pause except the last, and then
+// returns err.
+func slowLister(err error, pauses ...time.Duration) func(context.Context, listing.Query, func([]string) error) error {
 	return func(ctx context.Context, _ listing.Query, visit func([]string) error) error {
 		for i, pause := range pauses {
 			select {
@@ -82,32 +83,32 @@ func slowly(err error, pauses ...time.Duration) func(context.Context, listing.Qu
 	}
 }
 
-// A stream begins 1.5 s after the request at the latest, no name waits longer than 100 ms, each
-// object is a chunk of its own, and silence is broken by the beginning of the next one.
-func TestStreamInTime(t *testing.T) {
+// A stream starts within 1.5 s, delays no name by more than 100 ms, sends each object as one chunk,
+// and sends keep-alives while it is idle.
+func TestStreamTiming(t *testing.T) {
 	const ms = time.Millisecond
 	incomplete := &listing.IncompleteError{Partitions: []uint16{7}, Of: 16}
 	for name, test := range map[string]struct {
 		path string
 		list func(context.Context, listing.Query, func([]string) error) error
-		want []piece
+		want []timedChunk
 	}{
-		"names at once": {"/buckets/b/keys?keys=stream", slowly(nil, 0, 10*ms, 0), []piece{
+		"names at once": {"/buckets/b/keys?keys=stream", slowLister(nil, 0, 10*ms, 0), []timedChunk{
 			{0, `{"keys":["k0"]}`}, {10 * ms, `{"keys":["k1"]}`}, {10 * ms, `{"keys":[]}`}}},
-		"slow names": {"/buckets/b/keys?keys=stream", slowly(nil, 20*ms, 30*ms, 40*ms, 40*ms, 9*time.Second, 21*time.Second), []piece{
+		"slow names": {"/buckets/b/keys?keys=stream", slowLister(nil, 20*ms, 30*ms, 40*ms, 40*ms, 9*time.Second, 21*time.Second), []timedChunk{
 			{20 * ms, `{"keys":["k0"]}`}, {150 * ms, `{"keys":["k1","k2","k3"]}`},
 			{9230 * ms, `{"keys":["k4"]}`}, {19230 * ms, "{"}, {29230 * ms, "\n"}, {30130 * ms, `"keys":[]}`}}},
-		"late": {"/buckets?buckets=stream", slowly(nil, 2000*ms, 50*ms), []piece{
+		"late": {"/buckets?buckets=stream", slowLister(nil, 2000*ms, 50*ms), []timedChunk{
 			{1500 * ms, "{"}, {2050 * ms, `"buckets":["k0"]}`}, {2050 * ms, `{"buckets":[]}`}}},
-		"an old path": {"/riak/b?keys=stream&props=false", slowly(nil, 0, 0), []piece{{0, `{"keys":["k0"]}`}, {0, `{"keys":[]}`}}},
-		"a failure": {"/buckets/b/keys?keys=stream", slowly(incomplete, 10*ms, 10*ms, 10*ms), []piece{
+		"an old path": {"/riak/b?keys=stream&props=false", slowLister(nil, 0, 0), []timedChunk{{0, `{"keys":["k0"]}`}, {0, `{"keys":[]}`}}},
+		"a failure": {"/buckets/b/keys?keys=stream", slowLister(incomplete, 10*ms, 10*ms, 10*ms), []timedChunk{
 			{10 * ms, `{"keys":["k0"]}`}, {30 * ms, `{"keys":["k1"]}`},
 			{30 * ms, `{"error":"partition 7 (of 16) cannot be listed completely at the moment"}`}}},
-		"a failure after silence": {"/buckets/b/keys?keys=stream", slowly(incomplete, 2*time.Second), []piece{
+		"a failure after silence": {"/buckets/b/keys?keys=stream", slowLister(incomplete, 2*time.Second), []timedChunk{
 			{1500 * ms, "{"}, {2 * time.Second, `"error":"partition 7 (of 16) cannot be listed completely at the moment"}`}}},
-		"out of time": {"/buckets/b/keys?keys=stream&timeout=500", slowly(nil, 10*ms, time.Second), []piece{
+		"out of time": {"/buckets/b/keys?keys=stream&timeout=500", slowLister(nil, 10*ms, time.Second), []timedChunk{
 			{10 * ms, `{"keys":["k0"]}`}, {500 * ms, `{"error":"timeout"}`}}},
-		"longer than other answers may take": {"/buckets/b/keys?keys=stream&timeout=3600000",
+		"longer than the timeout of other responses": {"/buckets/b/keys?keys=stream&timeout=3600000",
 			func(_ context.Context, _ listing.Query, visit func([]string) error) error {
 				time.Sleep(30 * time.Minute)
 				return visit([]string{"k"})
@@ -115,12 +116,12 @@ func TestStreamInTime(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := newCluster(t)
+				c := newFakeCluster(t)
 				c.list = test.list
-				conn := serve(t, c.server(t)).Dial()
+				conn := serve(t, c.newAPI(t)).Dial()
 				defer conn.Close()
 				start, in := time.Now(), bufio.NewReader(conn)
-				header := request(t, conn, in, test.path)
+				header := sendGet(t, conn, in, test.path)
 				if !strings.HasPrefix(header, "HTTP/1.1 200 ") || !strings.Contains(header, "Transfer-Encoding: chunked\r\n") {
 					t.Fatal(header)
 				}
@@ -137,7 +138,7 @@ func TestStreamInTime(t *testing.T) {
 				if fmt.Sprint(got) != fmt.Sprint(test.want) {
 					t.Errorf("got  %v\nwant %v", got, test.want)
 				}
-				// The connection is as good as new.
+				// The connection can be reused.
 				if r, body := exchangeRaw(t, conn, in, "GET /ping HTTP/1.1\r\nHost: h\r\n\r\n"); r.StatusCode != 200 || body != "OK" {
 					t.Errorf("got %d %q", r.StatusCode, body)
 				}
@@ -146,12 +147,12 @@ func TestStreamInTime(t *testing.T) {
 	}
 }
 
-// An error before the first name has a status, if it comes soon.
-func TestStreamFailsAtOnce(t *testing.T) {
+// An early error before the first name sets the HTTP status.
+func TestStreamEarlyErrorSetsStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
-		c.list = slowly(listing.ErrClosed, 1499*time.Millisecond)
-		conn := serve(t, c.server(t)).Dial()
+		c := newFakeCluster(t)
+		c.list = slowLister(listing.ErrClosed, 1499*time.Millisecond)
+		conn := serve(t, c.newAPI(t)).Dial()
 		defer conn.Close()
 		r, body := exchangeRaw(t, conn, bufio.NewReader(conn), "GET /riak/b?keys=stream HTTP/1.1\r\nHost: h\r\n\r\n")
 		if r.StatusCode != 503 || body != `{"error":"the node is shutting down"}`+"\n" {
@@ -160,12 +161,12 @@ func TestStreamFailsAtOnce(t *testing.T) {
 	})
 }
 
-// The timer has no part in an answer that is over, or whose lister panicked, and sends nothing
-// when it comes late.
-func TestStreamTimer(t *testing.T) {
+// A write error stops the lister. A panic in the lister stops the stream's timer and releases the
+// list's slot.
+func TestStreamCleansUpAfterErrorOrPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
-		out := &largest{header: http.Header{}, fail: errors.New("planted")}
+		c := newFakeCluster(t)
+		out := &maxWriteRecorder{header: http.Header{}, fail: errors.New("planted")}
 		r, err := http.NewRequest("GET", "/buckets/b/keys?keys=stream", nil)
 		if err != nil {
 			t.Fatal(err)
@@ -176,22 +177,22 @@ func TestStreamTimer(t *testing.T) {
 			}
 			return out.fail
 		}
-		c.server(t).ServeHTTP(out, r)
+		c.newAPI(t).ServeHTTP(out, r)
 		c.list = func(context.Context, listing.Query, func([]string) error) error { panic("planted") }
 		a, err := New(Config{Coordinator: c, Properties: c, Node: c, Lister: c})
 		if err != nil {
 			t.Fatal(err)
 		}
-		want(t, do(a, "GET", "/buckets/b/keys?keys=stream", ""), 500, "-")
-		time.Sleep(time.Minute) // a timer that still ran would panic now, with an exchange that is nobody's
+		wantResponse(t, do(a, "GET", "/buckets/b/keys?keys=stream", ""), 500, "-")
+		time.Sleep(time.Minute) // A timer that was still running would now panic on the recycled Context.
 		if a.buckets.ListsInFlight() != 0 {
 			t.Error("the list takes a place")
 		}
 	})
 }
 
-// endless finds names for ever, and says when it has ended.
-func endless(ended *atomic.Bool) func(context.Context, listing.Query, func([]string) error) error {
+// endlessLister returns a lister that produces names until it is stopped, and then sets ended.
+func endlessLister(ended *atomic.Bool) func(context.Context, listing.Query, func([]string) error) error {
 	return func(ctx context.Context, _ listing.Query, visit func([]string) error) error {
 		batch := make([]string, 100)
 		for i := range batch {
@@ -207,19 +208,18 @@ func endless(ended *atomic.Bool) func(context.Context, listing.Query, func([]str
 	}
 }
 
-// A client that goes away ends the listing, and so does one that takes nothing. Both leave
-// room for other lists.
-func TestListClientGone(t *testing.T) {
+// A list stops and releases its slot if the client disconnects or stops reading.
+func TestListStopsWhenClientDisconnects(t *testing.T) {
 	for _, form := range []string{"stream", "true"} {
 		synctest.Test(t, func(t *testing.T) {
-			c := newCluster(t)
+			c := newFakeCluster(t)
 			var ended atomic.Bool
-			c.list = endless(&ended)
-			a := c.server(t)
+			c.list = endlessLister(&ended)
+			a := c.newAPI(t)
 			l := serve(t, a)
 			conn := l.Dial()
 			in := bufio.NewReader(conn)
-			request(t, conn, in, "/buckets/b/keys?keys="+form)
+			sendGet(t, conn, in, "/buckets/b/keys?keys="+form)
 			if _, err := in.Discard(100_000); err != nil {
 				t.Fatal(err)
 			}
@@ -236,7 +236,7 @@ func TestListClientGone(t *testing.T) {
 			ended.Store(false)
 			conn = l.Dial()
 			defer conn.Close()
-			request(t, conn, bufio.NewReaderSize(conn, 16), "/buckets/b/keys?keys="+form)
+			sendGet(t, conn, bufio.NewReaderSize(conn, 16), "/buckets/b/keys?keys="+form)
 			time.Sleep(web.ChunkTimeout - time.Second)
 			if ended.Load() {
 				t.Errorf("%s: a slow client lost its list", form)
@@ -244,15 +244,15 @@ func TestListClientGone(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			synctest.Wait()
 			if !ended.Load() || a.buckets.ListsInFlight() != 0 {
-				t.Errorf("%s: a list for nobody goes on", form)
+				t.Errorf("%s: the list continues for a client that does not read", form)
 			}
 		})
 	}
-	// One that waits in silence for the first name.
+	// The same holds while the list is still waiting for its first name.
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
-		c.list = slowly(nil, time.Minute)
-		a := c.server(t)
+		c := newFakeCluster(t)
+		c.list = slowLister(nil, time.Minute)
+		a := c.newAPI(t)
 		conn := serve(t, a).Dial()
 		if _, err := io.WriteString(conn, "GET /buckets?buckets=true HTTP/1.1\r\nHost: h\r\n\r\n"); err != nil {
 			t.Fatal(err)
@@ -267,10 +267,11 @@ func TestListClientGone(t *testing.T) {
 	})
 }
 
-// A long list in one object that fails in the middle can be taken for a whole one by nobody.
-func TestWholeListCutOff(t *testing.T) {
+// A long non-streamed list that fails midway is truncated, so that it cannot be mistaken for a
+// complete list.
+func TestFailedLongListIsTruncated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t)
+		c := newFakeCluster(t)
 		c.list = func(_ context.Context, _ listing.Query, visit func([]string) error) error {
 			for range 300 {
 				if err := visit([]string{strings.Repeat("k", 1000)}); err != nil {
@@ -279,13 +280,13 @@ func TestWholeListCutOff(t *testing.T) {
 			}
 			return &listing.IncompleteError{Partitions: []uint16{7}, Of: 16}
 		}
-		conn := serve(t, c.server(t)).Dial()
+		conn := serve(t, c.newAPI(t)).Dial()
 		defer conn.Close()
 		in := bufio.NewReader(conn)
-		request(t, conn, in, "/buckets/b/keys?keys=true")
+		sendGet(t, conn, in, "/buckets/b/keys?keys=true")
 		got, err := readChunks(in, time.Now())
 		if err == nil {
-			t.Error("the answer has an end")
+			t.Error("the response is not truncated")
 		}
 		var body strings.Builder
 		for _, p := range got {
@@ -297,9 +298,9 @@ func TestWholeListCutOff(t *testing.T) {
 	})
 }
 
-// Large lists come whole, in both forms, in pieces that are not large.
+// Large lists arrive completely in both forms, and are written in bounded pieces.
 func TestLargeList(t *testing.T) {
-	c := newCluster(t)
+	c := newFakeCluster(t)
 	const names = 30_000
 	c.list = func(_ context.Context, _ listing.Query, visit func([]string) error) error {
 		batch := make([]string, 0, 1000)
@@ -313,9 +314,9 @@ func TestLargeList(t *testing.T) {
 		}
 		return nil
 	}
-	a := c.server(t)
+	a := c.newAPI(t)
 	for _, form := range []string{"true", "stream"} {
-		w := &largest{header: http.Header{}}
+		w := &maxWriteRecorder{header: http.Header{}}
 		r, err := http.NewRequest("GET", "/buckets/b/keys?keys="+form, nil)
 		if err != nil {
 			t.Fatal(err)
@@ -334,35 +335,35 @@ func TestLargeList(t *testing.T) {
 				n++
 			}
 		}
-		if n != names || w.most > listBufferBytes+1000 {
-			t.Errorf("%s: %d names, %d bytes in one piece", form, n, w.most)
+		if n != names || w.maxWrite > listBufferBytes+1000 {
+			t.Errorf("%s: %d names, %d bytes in one piece", form, n, w.maxWrite)
 		}
 	}
 }
 
-// largest is a ResponseWriter that knows its largest write.
-type largest struct {
-	header http.Header
-	body   strings.Builder
-	most   int
-	fail   error
+// maxWriteRecorder is a ResponseWriter that records the size of its largest write.
+type maxWriteRecorder struct {
+	header   http.Header
+	body     strings.Builder
+	maxWrite int
+	fail     error
 }
 
-func (w *largest) Header() http.Header { return w.header }
+func (w *maxWriteRecorder) Header() http.Header { return w.header }
 
-func (w *largest) WriteHeader(int) {}
+func (w *maxWriteRecorder) WriteHeader(int) {}
 
-func (w *largest) FlushError() error { return nil }
+func (w *maxWriteRecorder) FlushError() error { return nil }
 
-func (w *largest) Write(b []byte) (int, error) {
-	w.most = max(w.most, len(b))
+func (w *maxWriteRecorder) Write(b []byte) (int, error) {
+	w.maxWrite = max(w.maxWrite, len(b))
 	n, _ := w.body.Write(b)
 	return n, w.fail
 }
 
-// BenchmarkList is what a name costs on its way to the client, of a list of 100,000.
+// BenchmarkList measures the cost per name of sending a list of 100,000 names.
 func BenchmarkList(b *testing.B) {
-	c := newCluster(b)
+	c := newFakeCluster(b)
 	batch := make([]string, 1000)
 	for i := range batch {
 		batch[i] = fmt.Sprintf("a key of some forty bytes, number %08d", i)
@@ -375,7 +376,7 @@ func BenchmarkList(b *testing.B) {
 		}
 		return nil
 	}
-	a := c.server(b)
+	a := c.newAPI(b)
 	for _, form := range []string{"true", "stream"} {
 		b.Run("keys="+form, func(b *testing.B) {
 			b.ReportAllocs()

@@ -14,8 +14,8 @@ import (
 )
 
 func TestRing(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	var v admin.RingResponse
 	getJSON(t, a, "/cluster/ring", &v)
 	if !slices.Equal(v.Members, []string{"n1", "n2", "n3"}) || v.N != 3 || v.Version != 17 || len(v.Owners) != c.ring.Partitions() {
@@ -28,29 +28,30 @@ func TestRing(t *testing.T) {
 	}
 	c.ring = nil
 	for _, path := range []string{"/cluster/ring", "/cluster/nodes", "/cluster/history"} {
-		want(t, do(a, "GET", path, ""), 503, "-")
+		wantResponse(t, do(a, "GET", path, ""), 503, "-")
 	}
 }
 
-// told answers as another node of this version would.
-func tells(t *testing.T, a *API) func([]byte) []byte {
+// statusHandler returns a function that serves status requests from the API a, as another member
+// would.
+func statusHandler(t *testing.T, a *API) func([]byte) []byte {
 	return func(q []byte) []byte {
-		answer, err := a.Tell(q)
+		response, err := a.Tell(q)
 		if err != nil {
 			t.Error(err)
 		}
-		return answer
+		return response
 	}
 }
 
-// One node knows what the others say of themselves, and keeps it when they go away.
-func TestNodesTell(t *testing.T) {
+// A node reports the status of the other members, and keeps their last status when they go down.
+func TestNodesAndHistoryIncludePeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, other := newCluster(t), newCluster(t)
+		c, other := newFakeCluster(t), newFakeCluster(t)
 		other.status.Fenced = "full"
 		other.status.Runs = []string{"000000000000002a"}
-		b := other.server(t)
-		a := c.server(t)
+		b := other.newAPI(t)
+		a := c.newAPI(t)
 		start := time.Now().Add(-time.Minute).Truncate(timeseries.Every)
 		for i := range 10 {
 			for range 4 {
@@ -63,7 +64,7 @@ func TestNodesTell(t *testing.T) {
 		b.Note(timeseries.Event{Time: start.UnixMilli(), Node: "n3", Kind: "away", Text: "stopped answering"})
 		a.Note(timeseries.Event{Time: start.UnixMilli() + 50, Node: "n3", Kind: "away", Text: "stopped answering"})
 		uuid := c.ring.Members()[1].UUID
-		c.others = map[string]func([]byte) []byte{uuid: tells(t, b)}
+		c.peers = map[string]func([]byte) []byte{uuid: statusHandler(t, b)}
 		var nodes status.NodeList
 		getJSON(t, a, "/cluster/nodes", &nodes)
 		if n := nodes.Nodes; len(n) != 3 || !n[0].Responsive || !n[1].Responsive || n[2].Responsive || n[2].LastSeen != nil ||
@@ -80,23 +81,23 @@ func TestNodesTell(t *testing.T) {
 		if all := h.Series["all"]; len(all) != 9 || len(h.Series["n2"]) != 9 || len(h.Series["n3"]) != 0 {
 			t.Fatalf("%d rows of all, %d of n2, %d of n3", len(all), len(h.Series["n2"]), len(h.Series["n3"]))
 		} else if r := all[4]; len(r) != len(h.Columns) || r[1] != 2 || r[2] != 2 || r[3] != 0 || r[4] <= 0 || r[5] < r[4] {
-			t.Errorf("row %v", r) // 4 in 2 s
+			t.Errorf("row %v", r) // 4 requests in 2 s
 		}
 		if len(h.Events) != 1 || h.Events[0].Node != "n3" {
 			t.Errorf("events %+v", h.Events)
 		}
-		if body := text(t, do(newCluster(t).server(t), "GET", "/cluster/history", "")); !strings.Contains(body, `"events":[]`) {
+		if body := readText(t, do(newFakeCluster(t).newAPI(t), "GET", "/cluster/history", "")); !strings.Contains(body, `"events":[]`) {
 			t.Errorf("without events: %s", body)
 		}
 		last := h.Series["all"][8][0]
-		c.others = nil
+		c.peers = nil
 		expireStatusCache()
 		nodes = status.NodeList{}
 		getJSON(t, a, "/cluster/nodes", &nodes)
 		if n := nodes.Nodes[1]; n.Responsive || n.LastSeen == nil || n.ReadOnlyReason != "full" {
-			t.Errorf("a node that went away: %+v", n)
+			t.Errorf("a node that went down: %+v", n)
 		}
-		c.others = map[string]func([]byte) []byte{uuid: func([]byte) []byte { return nil }}
+		c.peers = map[string]func([]byte) []byte{uuid: func([]byte) []byte { return nil }}
 		expireStatusCache()
 		nodes = status.NodeList{}
 		getJSON(t, a, "/cluster/nodes", &nodes)
@@ -109,22 +110,22 @@ func TestNodesTell(t *testing.T) {
 			t.Errorf("after the last row: %+v", h)
 		}
 		for _, since := range []string{"x", "NaN", "%zz"} {
-			want(t, do(a, "GET", "/cluster/history?since="+since, ""), 400, "-")
+			wantResponse(t, do(a, "GET", "/cluster/history?since="+since, ""), 400, "-")
 		}
 		if _, err := a.Tell([]byte("{")); err == nil {
-			t.Error("half a question was answered")
+			t.Error("a truncated status request was accepted")
 		}
 	})
 }
 
 // Members report how much they store. A figure is null if the member has not counted it yet or runs a release that omits it.
 func TestNodesReportUsage(t *testing.T) {
-	c, other := newCluster(t), newCluster(t)
-	a, b := c.server(t), other.server(t)
+	c, other := newFakeCluster(t), newFakeCluster(t)
+	a, b := c.newAPI(t), other.newAPI(t)
 	c.reconfigure(t, a, func(cfg *Config) { cfg.Usage = func() Usage { return Usage{Keys: -1, DataBytes: 1} } })
 	other.reconfigure(t, b, func(cfg *Config) { cfg.Usage = func() Usage { return Usage{Keys: 42, DataBytes: 4096} } })
-	c.others = map[string]func([]byte) []byte{
-		c.ring.Members()[1].UUID: tells(t, b),
+	c.peers = map[string]func([]byte) []byte{
+		c.ring.Members()[1].UUID: statusHandler(t, b),
 		c.ring.Members()[2].UUID: func([]byte) []byte { return []byte(`{"about": {"version": "e5a7d18", "disk_used": 7}}`) },
 	}
 	var view struct{ Nodes []map[string]json.RawMessage }
@@ -143,8 +144,8 @@ func must(data []byte, err error) []byte {
 	return data
 }
 
-func TestPage(t *testing.T) {
-	a := newCluster(t).server(t)
+func TestConsoleFiles(t *testing.T) {
+	a := newFakeCluster(t).newAPI(t)
 	for path, status := range map[string]int{"/ui/": 200, "/ui": 308, "/ui/app.js": 200, "/ui/none.js": 404} {
 		if r := do(a, "GET", path, ""); r.StatusCode != status {
 			t.Errorf("%s: %d, want %d", path, r.StatusCode, status)

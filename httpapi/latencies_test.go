@@ -12,27 +12,27 @@ import (
 	"cartwheel/quorum"
 )
 
-func (c *cluster) Latencies() quorum.Latencies { return c.lately }
+func (c *fakeCluster) Latencies() quorum.Latencies { return c.latencies }
 
-func (i *instant) Latencies() quorum.Latencies { return quorum.Latencies{} }
+func (i *constantCoordinator) Latencies() quorum.Latencies { return quorum.Latencies{} }
 
 func TestLatencies(t *testing.T) {
-	c := newCluster(t)
+	c := newFakeCluster(t)
 	get := func() (string, map[string]any) {
 		t.Helper()
 		w := httptest.NewRecorder()
-		c.server(t).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/cluster/latencies", nil))
+		c.newAPI(t).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/cluster/latencies", nil))
 		var v map[string]any
 		if err := json.Unmarshal(w.Body.Bytes(), &v); err != nil || w.Code != http.StatusOK {
 			t.Fatalf("%d %s: %v", w.Code, w.Body, err)
 		}
 		return w.Body.String(), v
 	}
-	// Without a sample there are empty lists, which readers need not tell from null.
+	// Without samples, the lists are empty rather than null.
 	if body, _ := get(); strings.Contains(body, "null") {
 		t.Errorf("no samples: %s", body)
 	}
-	c.lately = quorum.Latencies{
+	c.latencies = quorum.Latencies{
 		Reads:       quorum.Sampled{Times: []time.Duration{1540 * time.Microsecond, 149}, Taken: 9000},
 		Writes:      quorum.Sampled{Times: []time.Duration{time.Second}, Of: []uint32{4294967295}, Taken: 1},
 		LocalWrites: quorum.Sampled{Times: []time.Duration{2500}, Taken: 2},

@@ -8,13 +8,13 @@ import (
 )
 
 func TestConsistencyOverHTTP(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	const unknown = "consistency query parameter must be one of the following words: 'fast', 'default', 'safe' or 'strict'\n"
 	hints := map[string]string{"FAST": "The value must be in lower case: consistency=fast.\n"}
 	for _, word := range []string{"", "FAST", "eventual", "fast,strict", "strict%00"} {
 		for _, method := range []string{"GET", "PUT", "DELETE"} {
-			want(t, do(a, method, at+"?consistency="+word, "x", "Content-Type", "a/b"), 400, unknown+hints[word])
+			wantResponse(t, do(a, method, keyPath+"?consistency="+word, "x", "Content-Type", "a/b"), 400, unknown+hints[word])
 		}
 	}
 	if len(c.gets)+len(c.puts)+len(c.deletes) > 0 {
@@ -32,7 +32,7 @@ func TestConsistencyOverHTTP(t *testing.T) {
 			if name, value, ok := strings.Cut(step.headers, ": "); ok {
 				headers = append(headers, name, value)
 			}
-			r := want(t, do(a, step.method, at+strings.TrimPrefix(note, " consistency=")+word, "x", headers...), step.status, "-")
+			r := wantResponse(t, do(a, step.method, keyPath+strings.TrimPrefix(note, " consistency=")+word, "x", headers...), step.status, "-")
 			got := r.Header.Get("X-Cartwheel-Receipt")
 			if _, after, _ := strings.Cut(got, " ring=17"); after != note {
 				t.Errorf("%s%s: receipt %q", step.method, word, got)
@@ -42,7 +42,7 @@ func TestConsistencyOverHTTP(t *testing.T) {
 	c.get = func(r quorum.GetRequest) (quorum.GetResult, error) {
 		return quorum.GetResult{}, &quorum.UnsatisfiedError{Level: "PR", Got: 1, Want: 2, Receipt: c.receipt(r.Options, 0)}
 	}
-	r := want(t, do(a, "GET", at+"?consistency=strict", ""), 503, "PR-value unsatisfied: 1/2\n")
+	r := wantResponse(t, do(a, "GET", keyPath+"?consistency=strict", ""), 503, "PR-value unsatisfied: 1/2\n")
 	if got := r.Header.Get("X-Cartwheel-Receipt"); !strings.HasSuffix(got, " consistency=strict") {
 		t.Errorf("receipt %q", got)
 	}

@@ -15,7 +15,7 @@ const timeoutHint = "The timeout must be a whole number of milliseconds, such as
 const sloppyHint = " These quorums are sloppy; the equivalent of Cassandra's QUORUM is consistency=strict."
 
 // reachOnly makes the writes of c fail as the coordinator's do if only so many of three owners are up.
-func reachOnly(c *cluster, owners int) {
+func reachOnly(c *fakeCluster, owners int) {
 	named := map[quorum.Level]int{quorum.LevelQuorum: 2, quorum.LevelAll: 3}
 	c.put = func(r quorum.PutRequest) (quorum.PutResult, error) {
 		receipt := quorum.Receipt{Replicas: owners, Primaries: owners, N: 3, Ring: 17}
@@ -53,11 +53,11 @@ func TestFailedWriteSuggestsQuorums(t *testing.T) {
 		{"PUT", "pw=2", "", 1, "PW-value unsatisfied: 1/2", "", ""},
 		{"PUT", "node_confirms=2", "", 1, "node_confirms-value unsatisfied: 1/2", "", ""},
 	} {
-		c := newCluster(t)
-		a := c.server(t)
+		c := newFakeCluster(t)
+		a := c.newAPI(t)
 		const key = "/buckets/b/keys/k?"
-		want(t, do(a, "PUT", "/buckets/b/props", `{"props":{`+test.props+`}}`, "Content-Type", "application/json"), 204, "")
-		want(t, do(a, "PUT", key, "v", "Content-Type", "text/plain"), 204, "")
+		wantResponse(t, do(a, "PUT", "/buckets/b/props", `{"props":{`+test.props+`}}`, "Content-Type", "application/json"), 204, "")
+		wantResponse(t, do(a, "PUT", key, "v", "Content-Type", "text/plain"), 204, "")
 		reachOnly(c, test.owners)
 
 		body := test.first + "\n" + test.cause
@@ -65,36 +65,36 @@ func TestFailedWriteSuggestsQuorums(t *testing.T) {
 			body += "With " + test.with + " the request can succeed, but a write on fewer replicas is more easily lost or missed by a read.\n"
 		}
 		body += "Because: n3 is down\n"
-		want(t, do(a, test.method, key+test.query, "v", "Content-Type", "text/plain"), 503, body)
+		wantResponse(t, do(a, test.method, key+test.query, "v", "Content-Type", "text/plain"), 503, body)
 
 		line := map[string]string{"PUT": `{"op":"put","key":"k","value":"v"}`, "DELETE": `{"op":"delete","key":"k"}`}[test.method]
 		var result struct{ Error string }
-		batch := text(t, do(a, "POST", "/buckets/b/batch?"+test.query, line, "Content-Type", "application/x-ndjson"))
+		batch := readText(t, do(a, "POST", "/buckets/b/batch?"+test.query, line, "Content-Type", "application/x-ndjson"))
 		if err := json.Unmarshal([]byte(batch), &result); err != nil || result.Error+"\n" != body {
 			t.Errorf("%s ?%s in a batch: got %s, want the error %q", test.method, test.query, batch, body)
 		}
 		if test.with != "" { // of a repeated parameter, the first value is used
 			query := strings.ReplaceAll(test.with, " and ", "&") + "&" + test.query
-			want(t, do(a, test.method, key+query, "v", "Content-Type", "text/plain"), 204, "")
+			wantResponse(t, do(a, test.method, key+query, "v", "Content-Type", "text/plain"), 204, "")
 		}
 	}
 }
 
 // A delete without a context reads first. If that read fails, r=1 alone would only move the failure to the write.
 func TestFailedReadOfDeleteSuggestsRW(t *testing.T) {
-	c := newCluster(t)
+	c := newFakeCluster(t)
 	c.delete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) {
 		return quorum.DeleteResult{}, &quorum.UnsatisfiedError{Level: "R", Got: 1, Want: 2, R1Suffices: true}
 	}
-	a := c.server(t)
+	a := c.newAPI(t)
 	wantMatch(t, do(a, "DELETE", "/buckets/b/keys/k", ""), 503, `^R-value unsatisfied: 1/2\nWith rw=1 [^\n]*\n$`)
 	wantMatch(t, do(a, "DELETE", "/buckets/b/keys/k?w=1", ""), 503, `^R-value unsatisfied: 1/2\nWith r=1 [^\n]*\n$`)
 }
 
 // Riak's text for an invalid parameter comes first. The lines after it say how to correct the request.
 func TestInvalidParametersAreExplained(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	for query, hint := range map[string]string{
 		"r=4":                      "The quorum r=4 is larger than the bucket's number of replicas (n_val=3).",
 		"timeout=5s":               timeoutHint + ".",
@@ -108,12 +108,12 @@ func TestInvalidParametersAreExplained(t *testing.T) {
 		"consistency=eventual":     "",
 	} {
 		r := do(a, "GET", "/buckets/b/keys/k?"+query, "")
-		_, rest, _ := strings.Cut(text(t, r), "\n")
+		_, rest, _ := strings.Cut(readText(t, r), "\n")
 		if r.StatusCode != 400 || strings.TrimSuffix(rest, "\n") != hint {
 			t.Errorf("?%s: got %d with the hint %q, want 400 and %q", query, r.StatusCode, rest, cmp.Or(hint, "no hint"))
 		}
 	}
-	want(t, do(a, "GET", "/buckets/b/keys?keys=true&timeout=5s", ""), 400, `{"error":"Bad timeout value \"5s\". `+timeoutHint+`"}`+"\n")
+	wantResponse(t, do(a, "GET", "/buckets/b/keys?keys=true&timeout=5s", ""), 400, `{"error":"Bad timeout value \"5s\". `+timeoutHint+`"}`+"\n")
 
 	c.delete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) {
 		return quorum.DeleteResult{}, &quorum.LevelError{Level: "W", Value: 4, N: 3}
@@ -126,11 +126,11 @@ func TestInvalidParametersAreExplained(t *testing.T) {
 }
 
 func TestUnacceptableSiblingsPointToJSON(t *testing.T) {
-	a := newCluster(t).server(t)
+	a := newFakeCluster(t).newAPI(t)
 	const key = "/buckets/b/keys/k"
-	want(t, do(a, "PUT", key, "a", "Content-Type", "text/plain"), 204, "")
+	wantResponse(t, do(a, "PUT", key, "a", "Content-Type", "text/plain"), 204, "")
 	wantMatch(t, do(a, "GET", key, "", "Accept", "application/json"), 406, `^the stored value's content type`)
-	want(t, do(a, "PUT", key, "b", "Content-Type", "text/plain"), 204, "")
+	wantResponse(t, do(a, "PUT", key, "b", "Content-Type", "text/plain"), 204, "")
 	wantMatch(t, do(a, "GET", key, "", "Accept", "application/json"), 406, `has siblings.*\?format=json`)
 	wantMatch(t, do(a, "GET", key+"?format=json", "", "Accept", "application/json"), 200, `"a".*"b"|"b".*"a"`)
 }

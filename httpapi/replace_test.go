@@ -11,7 +11,7 @@ import (
 func TestReplaceMember(t *testing.T) {
 	for name, tc := range map[string]struct {
 		query  string
-		setup  func(*changer)
+		setup  func(*fakeChanges)
 		status int
 		words  string
 	}{
@@ -19,21 +19,21 @@ func TestReplaceMember(t *testing.T) {
 		"a second member":   {"member=n3&with=five", nil, 202, `"risk":"two members are a write quorum"`},
 		"no member":         {"with=n4", nil, 400, "the parameter member"},
 		"an unknown member": {"member=n9", nil, 400, "there is no member"},
-		"older members":     {"member=n2&with=n4", func(c *changer) { c.knows.CanReplace = false }, 409, "run an older version"},
-		"refused":           {"member=n2&with=n4", func(c *changer) { c.err = ReplaceRefusedError("n2 is up") }, 409, "n2 is up"},
-		"no response":       {"member=n2&with=n4", func(c *changer) { c.err = errors.New("timeout") }, 503, "timeout"},
-		"an ambiguous name": {"member=n2&with=n4", func(c *changer) {
-			c.knows.Waiting = append(c.knows.Waiting, ring.Member{UUID: "six", Name: "n4"})
+		"older members":     {"member=n2&with=n4", func(c *fakeChanges) { c.progress.CanReplace = false }, 409, "run an older version"},
+		"refused":           {"member=n2&with=n4", func(c *fakeChanges) { c.err = ReplaceRefusedError("n2 is up") }, 409, "n2 is up"},
+		"no response":       {"member=n2&with=n4", func(c *fakeChanges) { c.err = errors.New("timeout") }, 503, "timeout"},
+		"an ambiguous name": {"member=n2&with=n4", func(c *fakeChanges) {
+			c.progress.Waiting = append(c.progress.Waiting, ring.Member{UUID: "six", Name: "n4"})
 		}, 409, "2 waiting nodes are named n4"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, a := newChanger(t)
-			c.knows.CanReplace = true
+			c, a := newFakeChanges(t)
+			c.progress.CanReplace = true
 			if tc.setup != nil {
 				tc.setup(c)
 			}
 			r := do(a, "POST", "/cluster/change/replace?"+tc.query, "")
-			if body := text(t, r); r.StatusCode != tc.status || !strings.Contains(body, tc.words) {
+			if body := readText(t, r); r.StatusCode != tc.status || !strings.Contains(body, tc.words) {
 				t.Errorf("got %d %s, want %d with %s", r.StatusCode, body, tc.status, tc.words)
 			}
 			if (len(c.replaced) == 1) != (tc.status == 202) {

@@ -11,24 +11,25 @@ import (
 	"cartwheel/internal/data/listing"
 )
 
-// While members are away that could have keys of buckets with a smaller n_val than their type's, those are listed,
-// and all others as ever: once each, in order, page by page. Lists of another type know nothing of it.
-func TestBucketsWhileMembersAreAway(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+// If the owners of buckets with a smaller n_val than their type are down, these buckets are listed
+// anyway. Every bucket still appears once and in order across pages. Lists of other types are not
+// affected.
+func TestListBucketsWhileMembersAreDown(t *testing.T) {
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	json200 := []string{"Content-Type", "application/json"}
 	for name, n := range map[string]int{"a one": 1, "b05": 1, "b055 two": 2, "b19": 1, "wide": 5, "z one": 1} {
-		want(t, do(a, "PUT", "/buckets/"+strings.ReplaceAll(name, " ", "%20")+"/props", fmt.Sprintf(`{"props":{"n_val":%d}}`, n), json200...), 204, "-")
+		wantResponse(t, do(a, "PUT", "/buckets/"+strings.ReplaceAll(name, " ", "%20")+"/props", fmt.Sprintf(`{"props":{"n_val":%d}}`, n), json200...), 204, "-")
 	}
 	var seen []string
 	for i := range 20 {
 		name := fmt.Sprintf("b%02d", i)
-		want(t, do(a, "PUT", "/buckets/"+name+"/keys/k", "1", "Content-Type", "text/plain"), 204, "")
+		wantResponse(t, do(a, "PUT", "/buckets/"+name+"/keys/k", "1", "Content-Type", "text/plain"), 204, "")
 		seen = append(seen, name)
 	}
-	want(t, do(a, "PUT", "/types/t/props", `{"props":{}}`, json200...), 204, "")
-	want(t, do(a, "PUT", "/types/t/buckets/typed/keys/k", "1", "Content-Type", "text/plain"), 204, "")
-	atLeast := 0 // the n_val at which enough members are there
+	wantResponse(t, do(a, "PUT", "/types/t/props", `{"props":{}}`, json200...), 204, "")
+	wantResponse(t, do(a, "PUT", "/types/t/buckets/typed/keys/k", "1", "Content-Type", "text/plain"), 204, "")
+	atLeast := 0 // the smallest n_val for which enough members are up
 	var asked []int
 	c.list = func(ctx context.Context, q listing.Query, visit func([]string) error) error {
 		asked = append(asked, q.N)
@@ -62,25 +63,25 @@ func TestBucketsWhileMembersAreAway(t *testing.T) {
 	} {
 		atLeast, asked = test.atLeast, nil
 		var got struct{ Buckets []string }
-		if err := json.Unmarshal([]byte(text(t, do(a, "GET", "/buckets?buckets=true", ""))), &got); err != nil {
+		if err := json.Unmarshal([]byte(readText(t, do(a, "GET", "/buckets?buckets=true", ""))), &got); err != nil {
 			t.Fatal(err)
 		}
 		if slices.Sort(got.Buckets); !slices.Equal(got.Buckets, test.want) || !slices.Equal(asked, test.asked) {
 			t.Errorf("from n_val %d on: got %q, want %q; asked at %v, want %v", atLeast, got.Buckets, test.want, asked, test.asked)
 		}
 		for limit := 1; limit < 30; limit++ {
-			if got := pages(t, a, fmt.Sprintf("/buckets?buckets=true&limit=%d", limit), "buckets", func() {}); !slices.Equal(got, test.want) {
+			if got := listAllPages(t, a, fmt.Sprintf("/buckets?buckets=true&limit=%d", limit), "buckets", func() {}); !slices.Equal(got, test.want) {
 				t.Errorf("from n_val %d on, %d a page: got %q, want %q", atLeast, limit, got, test.want)
 			}
 		}
-		want(t, do(a, "GET", "/buckets?buckets=count", ""), 200, fmt.Sprintf(`{"count":%d}`+"\n", len(test.want)))
-		want(t, do(a, "GET", "/buckets?buckets=true&prefix=a&sort=true", ""), 200, map[bool]string{true: `{"buckets":["a one"]}`, false: `{"buckets":[]}`}[atLeast > 1]+"\n")
+		wantResponse(t, do(a, "GET", "/buckets?buckets=count", ""), 200, fmt.Sprintf(`{"count":%d}`+"\n", len(test.want)))
+		wantResponse(t, do(a, "GET", "/buckets?buckets=true&prefix=a&sort=true", ""), 200, map[bool]string{true: `{"buckets":["a one"]}`, false: `{"buckets":[]}`}[atLeast > 1]+"\n")
 		asked = nil
-		want(t, do(a, "GET", "/types/t/buckets?buckets=true", ""), 200, `{"buckets":["typed"]}`+"\n")
+		wantResponse(t, do(a, "GET", "/types/t/buckets?buckets=true", ""), 200, `{"buckets":["typed"]}`+"\n")
 		if !slices.Equal(asked, []int{3}) {
 			t.Errorf("a list of another type asked at %v", asked)
 		}
 	}
 	atLeast = 4
-	want(t, do(a, "GET", "/buckets?buckets=true", ""), 503, "-")
+	wantResponse(t, do(a, "GET", "/buckets?buckets=true", ""), 503, "-")
 }

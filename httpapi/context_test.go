@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// What the router found for one request is not seen by the next one, which may get its exchange.
-func TestExchangeUsedAgain(t *testing.T) {
-	s := newCluster(t).server(t)
+// A pooled Context does not keep the path variables of its previous request.
+func TestPooledContextIsReset(t *testing.T) {
+	s := newFakeCluster(t).newAPI(t)
 	for range 20 {
 		r := do(s, "POST", "/types/default/buckets/b/keys", "v", "Content-Type", "text/plain")
 		if l := r.Header.Get("Location"); !strings.HasPrefix(l, "/types/default/buckets/b/keys/") {
@@ -17,6 +17,6 @@ func TestExchangeUsedAgain(t *testing.T) {
 		if l := r.Header.Get("Location"); !strings.HasPrefix(l, "/buckets/c/keys/") {
 			t.Fatalf("location %q", l)
 		}
-		want(t, do(s, "GET", "/nowhere", ""), 404, "-")
+		wantResponse(t, do(s, "GET", "/nowhere", ""), 404, "-")
 	}
 }

@@ -21,7 +21,7 @@ import (
 // wantMatch fails unless the response has the status, and its body matches the regular expression.
 func wantMatch(t *testing.T, r *http.Response, status int, pattern string) {
 	t.Helper()
-	if body := text(t, r); r.StatusCode != status || !regexp.MustCompile(pattern).MatchString(body) {
+	if body := readText(t, r); r.StatusCode != status || !regexp.MustCompile(pattern).MatchString(body) {
 		t.Errorf("got %d %q, want %d and a body that matches %q", r.StatusCode, body, status, pattern)
 	}
 }
@@ -31,7 +31,7 @@ func wholeBody(body string) string { return "^" + regexp.QuoteMeta(body) + "$" }
 func bodyStart(start string) string { return "^" + regexp.QuoteMeta(start) }
 
 func TestTextsOfRiak(t *testing.T) {
-	a := newCluster(t).server(t)
+	a := newFakeCluster(t).newAPI(t)
 	const key = "/buckets/b/keys/k"
 	plain := []string{"Content-Type", "text/plain"}
 	for _, test := range []struct {
@@ -63,8 +63,8 @@ func TestTextsOfRiak(t *testing.T) {
 	} {
 		wantMatch(t, do(a, test.method, test.target, "", test.headers...), test.status, test.pattern)
 	}
-	want(t, do(a, "PUT", key, "value", plain...), 204, "")
-	want(t, do(a, "PUT", key, "another value", plain...), 204, "")
+	wantResponse(t, do(a, "PUT", key, "value", plain...), 204, "")
+	wantResponse(t, do(a, "PUT", key, "another value", plain...), 204, "")
 	wantMatch(t, do(a, "GET", key, ""), 300, `^Siblings:\n(\w+\n)+$`)
 }
 
@@ -88,16 +88,16 @@ func TestTextsThatClientsMatch(t *testing.T) {
 		{missed("node_confirms"), 503, bodyStart("node_confirms-value unsatisfied: 1/2\n")},
 		{errors.New("a surprise"), 500, wholeBody("Error:\na surprise\n")},
 	} {
-		c := newCluster(t)
+		c := newFakeCluster(t)
 		c.get = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, test.err }
 		c.put = func(quorum.PutRequest) (quorum.PutResult, error) { return quorum.PutResult{}, test.err }
-		a := c.server(t)
+		a := c.newAPI(t)
 		wantMatch(t, do(a, "GET", key, ""), test.status, test.pattern)
 		wantMatch(t, do(a, "PUT", key, "value", "Content-Type", "text/plain"), test.status, test.pattern)
 	}
 
-	c := newCluster(t)
-	a := c.server(t)
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	for err, pattern := range map[error]string{
 		context.DeadlineExceeded: wholeBody(`{"error":"timeout"}` + "\n"),
 		listing.ErrNoRing:        bodyStart(`{"error":"this node is not ready`),
@@ -111,13 +111,13 @@ func TestTextsThatClientsMatch(t *testing.T) {
 }
 
 func TestTextsThatReleasedCommandsMatch(t *testing.T) {
-	changes, a := newChanger(t)
+	changes, a := newFakeChanges(t)
 
 	// "cartwheel drop" recognises a node that is too old to have a route.
 	wantMatch(t, do(a, "GET", "/no/such/route", ""), 404, `^(\{"error":")?there is no such resource`)
 
 	// "cartwheel import" writes a value again without its context if the context is rejected.
-	want(t, do(a, "PUT", "/buckets/b/keys/other", "value", "Content-Type", "text/plain"), 204, "")
+	wantResponse(t, do(a, "PUT", "/buckets/b/keys/other", "value", "Content-Type", "text/plain"), 204, "")
 	ofOtherKey := do(a, "GET", "/buckets/b/keys/other", "").Header.Get("X-Riak-Vclock")
 	for _, context := range []string{"corrupt", ofOtherKey} {
 		wantMatch(t, do(a, "PUT", "/buckets/b/keys/k", "value", "Content-Type", "text/plain", "X-Riak-Vclock", context), 400, "X-Riak-Vclock")
@@ -128,18 +128,18 @@ func TestTextsThatReleasedCommandsMatch(t *testing.T) {
 	wantMatch(t, do(a, "POST", "/cluster/change", `{"join":["n5"]}`, "Content-Type", "application/json"), 503, "does not answer")
 
 	// All commands cut the advice for programs off these two errors, and give their own.
-	g := newGuarded(t, auth.Require, 1)
-	wantMatch(t, g.as("", "GET", "/buckets/b/keys/k", ""), 401, `^[^:\n]+: send Authorization`)
-	limited := g.as("read", "GET", "/buckets/b/keys/k", "")
+	g := newAuthServer(t, auth.Require, 1)
+	wantMatch(t, g.doAs("", "GET", "/buckets/b/keys/k", ""), 401, `^[^:\n]+: send Authorization`)
+	limited := g.doAs("read", "GET", "/buckets/b/keys/k", "")
 	for i := 0; i < 1000 && limited.StatusCode != http.StatusTooManyRequests; i++ {
-		limited = g.as("read", "GET", "/buckets/b/keys/k", "")
+		limited = g.doAs("read", "GET", "/buckets/b/keys/k", "")
 	}
 	wantMatch(t, limited, 429, `^[^;\n]+; try again later\n$`)
 }
 
 // The Go client recognizes a node by this header when a response has no receipt.
 func TestPolicyThatClientsMatch(t *testing.T) {
-	r := want(t, do(newCluster(t).server(t), "DELETE", "/buckets/b/props", ""), 204, "")
+	r := wantResponse(t, do(newFakeCluster(t).newAPI(t), "DELETE", "/buckets/b/props", ""), 204, "")
 	if got := r.Header.Get("Content-Security-Policy"); got != "default-src 'none'; style-src 'unsafe-inline'; sandbox" {
 		t.Errorf("the policy is %q", got)
 	}

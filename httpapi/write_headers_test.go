@@ -8,25 +8,25 @@ import (
 )
 
 func TestPartialWriteIsRejected(t *testing.T) {
-	a := newCluster(t).server(t)
+	a := newFakeCluster(t).newAPI(t)
 	const key = "/buckets/b/keys/k"
-	want(t, do(a, "PUT", key, "0123456789", "Content-Type", "text/plain"), 204, "")
+	wantResponse(t, do(a, "PUT", key, "0123456789", "Content-Type", "text/plain"), 204, "")
 	for _, request := range []string{"PUT " + key, "POST " + key, "POST /buckets/b/keys", "PUT /riak/b/k", "PUT /buckets/b/props"} {
 		method, path, _ := strings.Cut(request, " ")
 		r := do(a, method, path, `{"props":{}}`, "Content-Type", "application/json", "Content-Range", "bytes 5-16/17")
-		if body := text(t, r); r.StatusCode != 400 || !strings.Contains(body, "Content-Range") {
+		if body := readText(t, r); r.StatusCode != 400 || !strings.Contains(body, "Content-Range") {
 			t.Errorf("%s: got %d %q", request, r.StatusCode, body)
 		}
 	}
-	want(t, do(a, "GET", key, ""), 200, "0123456789")
+	wantResponse(t, do(a, "GET", key, ""), 200, "0123456789")
 }
 
 func TestExpiryErrorNamesTheBounds(t *testing.T) {
-	a := newCluster(t).server(t)
-	want(t, do(a, "PUT", "/buckets/b/keys/k", "v", "Content-Type", "text/plain", web.ExpiresHeader, "+36500d"), 204, "")
+	a := newFakeCluster(t).newAPI(t)
+	wantResponse(t, do(a, "PUT", "/buckets/b/keys/k", "v", "Content-Type", "text/plain", web.ExpiresHeader, "+36500d"), 204, "")
 	for expires, bound := range map[string]string{"+36501d": "+36500d", "+1us": "+1ms", "1969-12-31T00:00:00Z": "1970"} {
 		r := do(a, "PUT", "/buckets/b/keys/k", "v", "Content-Type", "text/plain", web.ExpiresHeader, expires)
-		if body := text(t, r); r.StatusCode != 400 || !strings.Contains(body, bound) {
+		if body := readText(t, r); r.StatusCode != 400 || !strings.Contains(body, bound) {
 			t.Errorf("%s: got %d %q, want 400 with %s", expires, r.StatusCode, body, bound)
 		}
 	}

@@ -17,10 +17,11 @@ import (
 	"cartwheel/vclock"
 )
 
-// What Riak's clients do that curl does not. The official clients for Python, Ruby and Erlang, riak-js and nodiak
-// were read for it; each test speaks HTTP as they do.
+// These tests reproduce the behaviour of Riak's clients where it differs from curl's. They are
+// based on the source of the official Python, Ruby and Erlang clients, riak-js and nodiak.
 
-// reencoded is a context as the clients for Python and Erlang send it back: they keep the bytes, not the text.
+// reencoded decodes and encodes a context, as the Python and Erlang clients do before they send it
+// back.
 func reencoded(t *testing.T, context string) string {
 	t.Helper()
 	b, err := base64.StdEncoding.DecodeString(context)
@@ -30,23 +31,23 @@ func reencoded(t *testing.T, context string) string {
 	return base64.StdEncoding.EncodeToString(b)
 }
 
-// Contexts can be decoded and encoded again, from every answer that has one. Those that were kept from the first
-// version hold as well.
+// Every returned context survives base64 decoding and encoding. Contexts in the encoding of version
+// 0.1.0 remain valid too.
 func TestClientsEncodeContextsAgain(t *testing.T) {
-	a := newCluster(t).server(t)
+	a := newFakeCluster(t).newAPI(t)
 	for _, key := range []string{"a", "bb", "ccc", "dddd", "eeeee"} {
 		at := "/buckets/b/keys/" + key
 		put(t, a, at, "1")
-		r := want(t, do(a, "GET", at, ""), 200, "1")
+		r := wantResponse(t, do(a, "GET", at, ""), 200, "1")
 		context := r.Header.Get("X-Riak-Vclock")
-		r = want(t, do(a, "PUT", at+"?returnbody=true", "2", "Content-Type", "text/plain", "X-Riak-Vclock", reencoded(t, context)), 200, "2")
-		want(t, do(a, "PUT", at, "3", "Content-Type", "text/plain", "X-Riak-If-Not-Modified", reencoded(t, r.Header.Get("X-Riak-Vclock"))), 204, "")
-		r = want(t, do(a, "GET", at, ""), 200, "3")
+		r = wantResponse(t, do(a, "PUT", at+"?returnbody=true", "2", "Content-Type", "text/plain", "X-Riak-Vclock", reencoded(t, context)), 200, "2")
+		wantResponse(t, do(a, "PUT", at, "3", "Content-Type", "text/plain", "X-Riak-If-Not-Modified", reencoded(t, r.Header.Get("X-Riak-Vclock"))), 204, "")
+		r = wantResponse(t, do(a, "GET", at, ""), 200, "3")
 		old := vclock.PlainContext(r.Header.Get("X-Riak-Vclock"))
-		want(t, do(a, "PUT", at, "4", "Content-Type", "text/plain", "X-Riak-If-Not-Modified", old, "X-Riak-Vclock", old), 204, "")
-		r = want(t, do(a, "GET", at, ""), 200, "4")
-		want(t, do(a, "DELETE", at, "", "X-Riak-Vclock", reencoded(t, r.Header.Get("X-Riak-Vclock"))), 204, "")
-		r = want(t, do(a, "GET", at, ""), 404, "not found\n")
+		wantResponse(t, do(a, "PUT", at, "4", "Content-Type", "text/plain", "X-Riak-If-Not-Modified", old, "X-Riak-Vclock", old), 204, "")
+		r = wantResponse(t, do(a, "GET", at, ""), 200, "4")
+		wantResponse(t, do(a, "DELETE", at, "", "X-Riak-Vclock", reencoded(t, r.Header.Get("X-Riak-Vclock"))), 204, "")
+		r = wantResponse(t, do(a, "GET", at, ""), 404, "not found\n")
 
 		reply := sendBatch(t, a, batchPath, `{"op":"put","key":"`+key+`","value":"5","context":"`+reencoded(t, r.Header.Get("X-Riak-Vclock"))+`"}`,
 			`{"op":"get","key":"`+key+`"}`)
@@ -56,9 +57,9 @@ func TestClientsEncodeContextsAgain(t *testing.T) {
 	}
 }
 
-// Beside a member of the first version contexts are such that it takes them too.
+// While a member runs version 0.1.0, contexts use the encoding that it accepts.
 func TestPlainContexts(t *testing.T) {
-	c := newCluster(t)
+	c := newFakeCluster(t)
 	a, err := New(Config{Coordinator: c, Properties: c, Node: c, PlainContexts: func() bool { return true }})
 	if err != nil {
 		t.Fatal(err)
@@ -66,7 +67,7 @@ func TestPlainContexts(t *testing.T) {
 	for _, key := range []string{"a", "bb", "ccc", "dddd", "eeeee"} {
 		at := "/buckets/b/keys/" + key
 		put(t, a, at, "1", "X-Cartwheel-Request-Id", strings.Repeat("1f", 16))
-		contexts := []string{want(t, do(a, "GET", at, ""), 200, "1").Header.Get("X-Riak-Vclock")}
+		contexts := []string{wantResponse(t, do(a, "GET", at, ""), 200, "1").Header.Get("X-Riak-Vclock")}
 		for _, line := range sendBatch(t, a, batchPath, `{"op":"get","key":"`+key+`"}`, `{"op":"put","key":"`+key+`","value":"2","context":"`+contexts[0]+`"}`) {
 			contexts = append(contexts, line.Context)
 		}
@@ -82,21 +83,21 @@ func TestPlainContexts(t *testing.T) {
 	}
 }
 
-// Python's http.client and others send a request to its end before they read: whatever is refused, the client
-// gets to see why, and goes on with the same connection.
+// Clients such as Python's http.client send the whole request before they read. They must receive
+// the error for any rejected request, and be able to reuse the connection.
 func TestClientsSendBeforeTheyRead(t *testing.T) {
 	long := strings.Repeat("x", 3<<20)
 	for name, test := range map[string]struct {
 		request, headers string
 		status           int
 	}{
-		"a value that is too long":       {"PUT " + at, "Content-Type: a/b", 413},
+		"a value that is too long":       {"PUT " + keyPath, "Content-Type: a/b", 413},
 		"a batch that is too long":       {"POST " + batchPath, "Content-Type: application/x-ndjson", 413},
 		"properties that are too long":   {"PUT " + bucketProps, "Content-Type: application/json", 413},
-		"a condition that does not hold": {"PUT " + at, "Content-Type: a/b\r\nIf-Match: \"x\"", 412},
-		"a foreign context":              {"PUT " + at, "Content-Type: a/b\r\nX-Riak-Vclock: zzzz", 400},
+		"a condition that does not hold": {"PUT " + keyPath, "Content-Type: a/b\r\nIf-Match: \"x\"", 412},
+		"a foreign context":              {"PUT " + keyPath, "Content-Type: a/b\r\nX-Riak-Vclock: zzzz", 400},
 		"no type of content":             {"POST /buckets/b/keys", "X-Y: z", 400},
-		"an unknown bucket type":         {"PUT /types/nope" + at, "Content-Type: a/b", 404},
+		"an unknown bucket type":         {"PUT /types/nope" + keyPath, "Content-Type: a/b", 404},
 		"another path":                   {"POST /nowhere", "Content-Type: a/b", 404},
 		"another method":                 {"POST /buckets", "Content-Type: a/b", 405},
 	} {
@@ -106,8 +107,9 @@ func TestClientsSendBeforeTheyRead(t *testing.T) {
 		} {
 			t.Run(name+", "+framing[:8], func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					cl := newCluster(t)
-					c := serve(t, cl.server(t)).Dial() // it holds nothing: a write lasts until it was read
+					cl := newFakeCluster(t)
+					// The connection is unbuffered, so a write blocks until the server has read it.
+					c := serve(t, cl.newAPI(t)).Dial()
 					defer c.Close()
 					if _, err := io.WriteString(c, test.request+" HTTP/1.1\r\nHost: x\r\n"+test.headers+"\r\n"+framing+"\r\n\r\n"+body); err != nil {
 						t.Fatalf("the request cannot be sent to its end: %v", err)
@@ -117,7 +119,7 @@ func TestClientsSendBeforeTheyRead(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					if text(t, r); r.StatusCode != test.status || r.Close || len(cl.puts) > 0 {
+					if readText(t, r); r.StatusCode != test.status || r.Close || len(cl.puts) > 0 {
 						t.Errorf("got %d, close %v, %d writes", r.StatusCode, r.Close, len(cl.puts))
 					}
 					if r, body := exchangeRaw(t, c, in, "GET /ping HTTP/1.1\r\nHost: x\r\n\r\n"); r.StatusCode != 200 || body != "OK" {
@@ -129,10 +131,11 @@ func TestClientsSendBeforeTheyRead(t *testing.T) {
 	}
 }
 
-// curl asks for leave before it sends much, and is not made to send what nobody wants.
-func TestClientsThatAskFirst(t *testing.T) {
+// curl sends "Expect: 100-continue" before a large body, and gets the error without having to send
+// the body.
+func TestExpectContinueIsRejectedEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := serve(t, newCluster(t).server(t)).Dial()
+		c := serve(t, newFakeCluster(t).newAPI(t)).Dial()
 		defer c.Close()
 		r, _ := exchangeRaw(t, c, bufio.NewReader(c), putRequest("Content-Length: 3000000\r\nExpect: 100-continue\r\n", ""))
 		if r.StatusCode != 413 {
@@ -141,20 +144,20 @@ func TestClientsThatAskFirst(t *testing.T) {
 	})
 }
 
-// nodiak reads the type of every answer before it looks whether there is a body.
-func TestClientsReadTheTypeOfEveryAnswer(t *testing.T) {
-	a := newCluster(t).server(t)
-	put(t, a, at, "x")
+// nodiak reads the content type of every response before it checks for a body.
+func TestEveryResponseHasContentType(t *testing.T) {
+	a := newFakeCluster(t).newAPI(t)
+	put(t, a, keyPath, "x")
 	for _, request := range []struct {
 		method, path, body, kind string
 		status                   int
 	}{
-		{"PUT", at, "x", "a/b", 204},
-		{"PUT", at + "?returnbody=true", "", "a/b", 300},
+		{"PUT", keyPath, "x", "a/b", 204},
+		{"PUT", keyPath + "?returnbody=true", "", "a/b", 300},
 		{"POST", "/buckets/b/keys", "x", "a/b", 201},
-		{"DELETE", at, "", "", 204},
-		{"DELETE", at, "", "", 404},
-		{"HEAD", at, "", "", 404},
+		{"DELETE", keyPath, "", "", 204},
+		{"DELETE", keyPath, "", "", 404},
+		{"HEAD", keyPath, "", "", 404},
 		{"DELETE", "/riak/b/k2", "", "", 404},
 		{"PUT", "/buckets/b/keys/empty?returnbody=true", "", "a/b", 204},
 		{"PUT", bucketProps, `{"props":{"r":1}}`, "application/json", 204},
@@ -170,26 +173,27 @@ func TestClientsReadTheTypeOfEveryAnswer(t *testing.T) {
 		if request.kind != "" {
 			headers = []string{"Content-Type", request.kind}
 		}
-		r := want(t, do(a, request.method, request.path, request.body, headers...), request.status, "-")
+		r := wantResponse(t, do(a, request.method, request.path, request.body, headers...), request.status, "-")
 		if kind := r.Header.Get("Content-Type"); !strings.Contains(kind, "/") {
-			t.Errorf("%s %s: the type of the answer is %q", request.method, request.path, kind)
+			t.Errorf("%s %s: the content type is %q", request.method, request.path, kind)
 		}
 	}
 }
 
-// Programs put their own words for yes into the query; riak-js lists keys with keys=keys.
-func TestClientsSayYes(t *testing.T) {
-	a := newCluster(t).server(t)
+// Clients spell true in different ways, and riak-js lists keys with keys=keys.
+func TestClientSpellingsOfTrue(t *testing.T) {
+	a := newFakeCluster(t).newAPI(t)
 	for value, status := range map[string]int{"true": 200, "True": 200, "TRUE": 200, "1": 200, "yes": 200, "false": 204, "0": 204, "": 204, "maybe": 204} {
-		want(t, do(a, "PUT", "/buckets/b/keys/k"+value+"?returnbody="+value, "x", "Content-Type", "text/plain"), status, "-")
+		wantResponse(t, do(a, "PUT", "/buckets/b/keys/k"+value+"?returnbody="+value, "x", "Content-Type", "text/plain"), status, "-")
 	}
-	want(t, do(a, "GET", "/riak/c?keys=keys&props=false", ""), 200, `{"keys":[]}`+"\n")
+	wantResponse(t, do(a, "GET", "/riak/c?keys=keys&props=false", ""), 200, `{"keys":[]}`+"\n")
 }
 
-// riak-js takes a 404 for an empty result, and the Ruby client for a counter that stands at 0. So what is not here
-// is 501; tests of several clients look for indexes_not_supported, and then leave out what needs indexes.
-func TestClientsAskForWhatIsNotHere(t *testing.T) {
-	a := newCluster(t).server(t)
+// Unsupported Riak features return 501, because riak-js treats a 404 as an empty result and the
+// Ruby client as a counter of 0. The test suites of several clients skip their index tests if they
+// see indexes_not_supported.
+func TestUnsupportedRiakFeaturesReturn501(t *testing.T) {
+	a := newFakeCluster(t).newAPI(t)
 	for request, reason := range map[string]string{
 		"GET /buckets/b/index/age_int/30":                  "indexes_not_supported",
 		"GET /buckets/b/index/age_int/30/40?max_results=5": "indexes_not_supported",
@@ -204,29 +208,30 @@ func TestClientsAskForWhatIsNotHere(t *testing.T) {
 	} {
 		method, path, _ := strings.Cut(request, " ")
 		r := do(a, method, path, "")
-		if body := text(t, r); r.StatusCode != 501 || !strings.Contains(body, reason) {
+		if body := readText(t, r); r.StatusCode != 501 || !strings.Contains(body, reason) {
 			t.Errorf("%s: %d %s", request, r.StatusCode, body)
 		}
 	}
 }
 
-// A slash in a name makes another path of it, which is the most likely reason for a path that is too long.
+// A path with too many segments gets a hint about %2F, because its likely cause is an unescaped
+// slash in a name.
 func TestSlashInName(t *testing.T) {
-	a := newCluster(t).server(t)
+	a := newFakeCluster(t).newAPI(t)
 	for path, hinted := range map[string]bool{
 		"/buckets/b/keys/a/b": true, "/types/default/buckets/b/keys/a/b": true, "/riak/b/a/b": true, "/buckets/a/b/props": true,
 		"/buckets/b/keys/a%2Fb": false, "/nosuch": false, "/a/b/c/d": false, "/types": false,
 	} {
 		r := do(a, "GET", path, "")
-		if body := text(t, r); strings.Contains(body, "%2F") != hinted || hinted && r.StatusCode != 404 {
+		if body := readText(t, r); strings.Contains(body, "%2F") != hinted || hinted && r.StatusCode != 404 {
 			t.Errorf("%s: %d %s", path, r.StatusCode, body)
 		}
 	}
 }
 
-// Riak's clients take a stream of names apart each in its own way, none of them with a parser for JSON. Silence in
-// the middle costs none of them a name.
-func TestClientsCutStreams(t *testing.T) {
+// Riak's clients split a streamed list in different ways, none of them with a JSON parser.
+// Keep-alives must not make any of them lose a name.
+func TestClientsCanSplitStreams(t *testing.T) {
 	names := func(t *testing.T, object string) []string {
 		var o struct{ Keys []string }
 		if err := json.Unmarshal([]byte(object), &o); err != nil {
@@ -234,8 +239,8 @@ func TestClientsCutStreams(t *testing.T) {
 		}
 		return o.Keys
 	}
-	for client, read := range map[string]func(t *testing.T, chunks []piece) []string{
-		"python: an object ends with the next brace": func(t *testing.T, chunks []piece) (found []string) {
+	for client, read := range map[string]func(t *testing.T, chunks []timedChunk) []string{
+		"python: an object ends with the next brace": func(t *testing.T, chunks []timedChunk) (found []string) {
 			for object := range strings.SplitAfterSeq(joined(chunks), "}") {
 				if object != "" {
 					found = append(found, names(t, object)...)
@@ -243,7 +248,7 @@ func TestClientsCutStreams(t *testing.T) {
 			}
 			return found
 		},
-		"ruby: an object ends where the next one begins, and the last one is not looked at": func(t *testing.T, chunks []piece) (found []string) {
+		"ruby: an object ends where the next one begins, and the last one is not looked at": func(t *testing.T, chunks []timedChunk) (found []string) {
 			objects := strings.Split(joined(chunks), "}{")
 			for i, object := range objects[:len(objects)-1] {
 				if i > 0 {
@@ -253,7 +258,7 @@ func TestClientsCutStreams(t *testing.T) {
 			}
 			return found
 		},
-		"riak-js: a chunk completes one object at most": func(t *testing.T, chunks []piece) (found []string) {
+		"riak-js: a chunk completes one object at most": func(t *testing.T, chunks []timedChunk) (found []string) {
 			var kept string
 			for _, c := range chunks {
 				kept += c.body
@@ -271,12 +276,12 @@ func TestClientsCutStreams(t *testing.T) {
 	} {
 		t.Run(client, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				cl := newCluster(t)
-				cl.list = slowly(nil, 5*time.Second, 0, 35*time.Second, time.Millisecond, 12*time.Second, 15*time.Second)
-				c := serve(t, cl.server(t)).Dial()
+				cl := newFakeCluster(t)
+				cl.list = slowLister(nil, 5*time.Second, 0, 35*time.Second, time.Millisecond, 12*time.Second, 15*time.Second)
+				c := serve(t, cl.newAPI(t)).Dial()
 				defer c.Close()
 				in := bufio.NewReader(c)
-				request(t, c, in, "/buckets/b/keys?keys=stream")
+				sendGet(t, c, in, "/buckets/b/keys?keys=stream")
 				chunks, err := readChunks(in, time.Now())
 				if err != nil {
 					t.Fatal(err)
@@ -289,7 +294,7 @@ func TestClientsCutStreams(t *testing.T) {
 	}
 }
 
-func joined(chunks []piece) string {
+func joined(chunks []timedChunk) string {
 	var b strings.Builder
 	for _, c := range chunks {
 		b.WriteString(c.body)
@@ -297,11 +302,11 @@ func joined(chunks []piece) string {
 	return b.String()
 }
 
-// Encoders of PHP and Python write all but ASCII with escapes, up to six bytes for one. A value of the promised size
-// fits a batch all the same, and so does one that comes after a byte-order mark.
-func TestClientsEscapeAndMark(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+// The JSON encoders of PHP and Python escape all non-ASCII characters, using up to six bytes per
+// byte. A value of the maximum size still fits into a batch. A byte-order mark is accepted too.
+func TestBatchAcceptsEscapesAndByteOrderMark(t *testing.T) {
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	for value, escaped := range map[string]string{
 		strings.Repeat("я", 1<<19): strings.Repeat(`\u044f`, 1<<19),
 		strings.Repeat("~", 1<<20): strings.Repeat(`\u007e`, 1<<20),

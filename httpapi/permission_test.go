@@ -11,14 +11,15 @@ import (
 	"cartwheel/vclock"
 )
 
-// served stands for the status that the same request has at a node without tokens.
+// served stands for the status that the request gets from a node that requires no tokens.
 const served = 0
 
-// callers are the columns of whoMay. See newGuarded for their tokens.
+// callers names the columns of routePermissions. newAuthServer defines their tokens.
 var callers = [...]string{"", "read", "write", "admin", "other", "owner"}
 
-// whoMay has every route. HEAD is as GET, and "/buckets" stands for the paths below a type too.
-var whoMay = map[[len(callers)]int][]string{
+// routePermissions groups all routes by the status that each caller gets. GET also stands for HEAD,
+// and "/buckets" also for the paths below a type.
+var routePermissions = map[[len(callers)]int][]string{
 	{served, served, served, served, served, served}: {"GET /ping", "GET /livez", "GET /readyz", "GET /ui", "GET /ui/{file}"},
 	{401, served, served, served, served, served}: {
 		"GET /", "GET /stats", "GET /metrics", "GET /openapi.yaml", "GET /types", "GET /cluster", "GET /cluster/latencies",
@@ -45,10 +46,10 @@ var whoMay = map[[len(callers)]int][]string{
 	},
 }
 
-func TestEveryRouteLetsInWhomTheTableSays(t *testing.T) {
-	g, open := newGuarded(t, auth.Require, 0), newGuarded(t, auth.Off, 0)
+func TestEveryRouteEnforcesItsPermission(t *testing.T) {
+	g, open := newAuthServer(t, auth.Require, 0), newAuthServer(t, auth.Off, 0)
 	table := map[string][len(callers)]int{}
-	for row, routes := range whoMay {
+	for row, routes := range routePermissions {
 		for _, route := range routes {
 			table[route] = row
 		}
@@ -60,14 +61,14 @@ func TestEveryRouteLetsInWhomTheTableSays(t *testing.T) {
 		for method, op := range item.Operations() {
 			row, ok := table[general.Replace(method+" "+path)]
 			if !ok {
-				t.Errorf("%s %s is missing in whoMay", method, path)
+				t.Errorf("%s %s is missing in routePermissions", method, path)
 				continue
 			}
 			if public := op.Security != nil && len(*op.Security) == 0; public != (row[0] == served) {
 				t.Errorf("%s %s has another security in openapi.yaml", method, path)
 			}
-			status := func(at *guarded, who string) int {
-				return at.as(who, method, filled.Replace(path), `{"props":{}}`, "Content-Type", "application/json").StatusCode
+			status := func(at *authServer, tokenName string) int {
+				return at.doAs(tokenName, method, filled.Replace(path), `{"props":{}}`, "Content-Type", "application/json").StatusCode
 			}
 			for i, wanted := range row {
 				if wanted == served {
@@ -81,8 +82,8 @@ func TestEveryRouteLetsInWhomTheTableSays(t *testing.T) {
 	}
 }
 
-func TestRightsGoByTheDecodedKey(t *testing.T) {
-	g := newGuarded(t, auth.Require, 0)
+func TestPermissionsUseTheDecodedKey(t *testing.T) {
+	g := newAuthServer(t, auth.Require, 0)
 	for request, status := range map[string]int{
 		"GET /buckets/%62/props": 200, "GET //types/%64efault//buckets/b/props": 200, "GET /cluster/explain?bucket=%62&key=k": 200,
 		"GET /buckets/%2562/props": 403, "GET /buckets/b%2F..%2Fc/props": 403, "GET /riak/t%2Fb": 403, "GET /riak/c?bucket=b": 403,
@@ -92,18 +93,18 @@ func TestRightsGoByTheDecodedKey(t *testing.T) {
 		"GET /types/u/buckets": 403, "POST /types/t/props": 405,
 	} {
 		method, target, _ := strings.Cut(request, " ")
-		if got := g.as("owner", method, target, "").StatusCode; got != status {
+		if got := g.doAs("owner", method, target, "").StatusCode; got != status {
 			t.Errorf("%s: %d, want %d", request, got, status)
 		}
 	}
-	want(t, g.as("", "POST", "/types/v/props", ""), 401, "-")
-	want(t, g.as("owner", "GET", "/types", ""), 200, `{"types":["default","t"]}`+"\n")
+	wantResponse(t, g.doAs("", "POST", "/types/v/props", ""), 401, "-")
+	wantResponse(t, g.doAs("owner", "GET", "/types", ""), 200, `{"types":["default","t"]}`+"\n")
 }
 
 func TestListsHideOtherBuckets(t *testing.T) {
-	g := newGuarded(t, auth.Require, 0)
+	g := newAuthServer(t, auth.Require, 0)
 	for _, bucket := range []string{"a1", "a2", "a3", "c1", "c2", "z"} {
-		g.stored(ring.Key{Bucket: bucket, Key: "k"}, vclock.Write{Value: []byte("v")})
+		g.storeDirectly(ring.Key{Bucket: bucket, Key: "k"}, vclock.Write{Value: []byte("v")})
 	}
 	next := ""
 	for _, name := range []string{"c1", "c2"} {
@@ -111,15 +112,15 @@ func TestListsHideOtherBuckets(t *testing.T) {
 			Buckets      []string
 			Continuation string
 		}
-		err := json.NewDecoder(g.as("other", "GET", "/buckets?buckets=true&limit=1"+next, "").Body).Decode(&page)
+		err := json.NewDecoder(g.doAs("other", "GET", "/buckets?buckets=true&limit=1"+next, "").Body).Decode(&page)
 		if err != nil || !slices.Equal(page.Buckets, []string{name}) || (page.Continuation == "") != (name == "c2") {
 			t.Fatalf("the page of %s: %+v, %v", name, page, err)
 		}
 		next = "&continuation=" + page.Continuation
 	}
-	want(t, g.as("other", "GET", "/riak?buckets=count", ""), 200, `{"count":2}`+"\n")
-	want(t, g.as("read", "GET", "/riak?buckets=count", ""), 200, `{"count":6}`+"\n")
-	if got := text(t, g.as("other", "GET", "/buckets?buckets=stream", "")); strings.ContainsAny(got, "az") || !strings.Contains(got, "c2") {
+	wantResponse(t, g.doAs("other", "GET", "/riak?buckets=count", ""), 200, `{"count":2}`+"\n")
+	wantResponse(t, g.doAs("read", "GET", "/riak?buckets=count", ""), 200, `{"count":6}`+"\n")
+	if got := readText(t, g.doAs("other", "GET", "/buckets?buckets=stream", "")); strings.ContainsAny(got, "az") || !strings.Contains(got, "c2") {
 		t.Errorf("the stream is %s", got)
 	}
 }
@@ -128,12 +129,12 @@ const mixedBatch = `{"op":"get","key":"k"}
 {"op":"put","key":"k","value":"v","content_type":"text/plain"}
 {"op":"delete","key":"k"}`
 
-func TestEachLineOfABatchNeedsItsRight(t *testing.T) {
-	for who, refused := range map[string]int{"read": 2, "write": 0} {
-		g := newGuarded(t, auth.Require, 0)
-		got := text(t, g.as(who, "POST", "/buckets/b/batch", mixedBatch, "Content-Type", "application/x-ndjson"))
+func TestBatchChecksPermissionPerLine(t *testing.T) {
+	for tokenName, refused := range map[string]int{"read": 2, "write": 0} {
+		g := newAuthServer(t, auth.Require, 0)
+		got := readText(t, g.doAs(tokenName, "POST", "/buckets/b/batch", mixedBatch, "Content-Type", "application/x-ndjson"))
 		if strings.Count(got, `"status":403`) != refused || len(g.puts) != 2-refused || len(g.gets) == 0 {
-			t.Errorf("%s made %d writes: %s", who, len(g.puts), got)
+			t.Errorf("%s made %d writes: %s", tokenName, len(g.puts), got)
 		}
 	}
 }

@@ -10,7 +10,8 @@ import (
 	"cartwheel/quorum"
 )
 
-// Every error of the coordinator has its status, text and retry hint, on reads and writes.
+// Each error of the coordinator maps to a status, a text and a retry hint, for both reads and
+// writes.
 func TestCoordinatorErrors(t *testing.T) {
 	receipt := quorum.Receipt{Replicas: 1, Primaries: 1, N: 3, Ring: 17}
 	const shown = "replicas=1 primaries=1 fallbacks=0 durable=0 n=3 ring=17"
@@ -20,7 +21,7 @@ func TestCoordinatorErrors(t *testing.T) {
 		err     error
 		status  int
 		read    string
-		write   string // "" if the same
+		write   string // "" if equal to read
 		retry   bool
 		receipt string
 	}{
@@ -48,17 +49,17 @@ func TestCoordinatorErrors(t *testing.T) {
 		{refused(quorum.Corrupt), 503, "unavailable: because\n", "", true, ""},
 		{errors.New("surprise"), 500, "Error:\nsurprise\n", "", false, ""},
 	} {
-		c := newCluster(t)
+		c := newFakeCluster(t)
 		c.get = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, test.err }
 		c.put = func(quorum.PutRequest) (quorum.PutResult, error) { return quorum.PutResult{}, test.err }
 		c.delete = func(quorum.DeleteRequest) (quorum.DeleteResult, error) { return quorum.DeleteResult{}, test.err }
-		a := c.server(t)
+		a := c.newAPI(t)
 		if test.write == "" {
 			test.write = test.read
 		}
 		const path = "/buckets/b/keys/k"
 		for method, body := range map[string]string{"GET": test.read, "PUT": test.write, "POST": test.write, "DELETE": test.write} {
-			r := want(t, do(a, method, path, "", "Content-Type", "text/plain"), test.status, body)
+			r := wantResponse(t, do(a, method, path, "", "Content-Type", "text/plain"), test.status, body)
 			if got := r.Header.Get("Retry-After") != ""; got != test.retry {
 				t.Errorf("%v: Retry-After %v, want %v", test.err, got, test.retry)
 			}
@@ -69,23 +70,24 @@ func TestCoordinatorErrors(t *testing.T) {
 				t.Errorf("%v: Content-Type %q", test.err, got)
 			}
 		}
-		want(t, do(a, "PUT", path, "", "Content-Type", "text/plain", "If-Match", "*"), test.status, test.read) // the read fails first
+		// The precheck fails before the write.
+		wantResponse(t, do(a, "PUT", path, "", "Content-Type", "text/plain", "If-Match", "*"), test.status, test.read)
 	}
 }
 
-// A write that had no time was not sent: nothing can become visible.
-func TestNoTimeNoWrite(t *testing.T) {
-	c := newCluster(t)
-	want(t, do(c.server(t), "PUT", "/buckets/b/keys/k?timeout=0", "x", "Content-Type", "text/plain"), 503, "request timed out\n")
+// A write with a timeout of 0 is never sent, so its error does not say that it may become visible.
+func TestZeroTimeoutWriteIsNotSent(t *testing.T) {
+	c := newFakeCluster(t)
+	wantResponse(t, do(c.newAPI(t), "PUT", "/buckets/b/keys/k?timeout=0", "x", "Content-Type", "text/plain"), 503, "request timed out\n")
 }
 
-// A receipt that comes beside an error is shown.
-func TestReceiptBesideError(t *testing.T) {
-	c := newCluster(t)
+// An error response includes the receipt that the coordinator returned with the error.
+func TestErrorIncludesReceipt(t *testing.T) {
+	c := newFakeCluster(t)
 	c.get = func(r quorum.GetRequest) (quorum.GetResult, error) {
 		return quorum.GetResult{Receipt: c.receipt(r.Options, 0)}, quorum.ErrTimeout
 	}
-	r := want(t, do(c.server(t), "GET", "/buckets/b/keys/k", ""), 503, "request timed out\n")
+	r := wantResponse(t, do(c.newAPI(t), "GET", "/buckets/b/keys/k", ""), 503, "request timed out\n")
 	if got := r.Header.Get("X-Cartwheel-Receipt"); got != "replicas=2 primaries=2 fallbacks=0 durable=0 n=3 ring=17" {
 		t.Errorf("receipt %q", got)
 	}

@@ -19,22 +19,22 @@ import (
 	"cartwheel/vclock"
 )
 
-// slow is a coordinator whose puts take a second of the bubble's time.
-type slow struct {
-	*cluster
-	now, most atomic.Int64
-	mu        sync.Mutex
-	order     map[string][]string // values by key
+// slowCoordinator is a coordinator whose puts take one second of synctest time.
+type slowCoordinator struct {
+	*fakeCluster
+	inFlight, maxInFlight atomic.Int64
+	mu                    sync.Mutex
+	order                 map[string][]string // values by key
 }
 
-func (s *slow) Put(ctx context.Context, r quorum.PutRequest) (quorum.PutResult, error) {
-	for n := s.now.Add(1); ; {
-		most := s.most.Load()
-		if n <= most || s.most.CompareAndSwap(most, n) {
+func (s *slowCoordinator) Put(ctx context.Context, r quorum.PutRequest) (quorum.PutResult, error) {
+	for n := s.inFlight.Add(1); ; {
+		most := s.maxInFlight.Load()
+		if n <= most || s.maxInFlight.CompareAndSwap(most, n) {
 			break
 		}
 	}
-	defer s.now.Add(-1)
+	defer s.inFlight.Add(-1)
 	select {
 	case <-time.After(time.Second):
 	case <-ctx.Done():
@@ -43,11 +43,11 @@ func (s *slow) Put(ctx context.Context, r quorum.PutRequest) (quorum.PutResult, 
 	s.mu.Lock()
 	s.order[r.Key.Key] = append(s.order[r.Key.Key], string(r.Value))
 	s.mu.Unlock()
-	return s.cluster.Put(ctx, r)
+	return s.fakeCluster.Put(ctx, r)
 }
 
-func newSlow(t *testing.T) (*slow, *API) {
-	s := &slow{cluster: newCluster(t), order: map[string][]string{}}
+func newSlowCoordinator(t *testing.T) (*slowCoordinator, *API) {
+	s := &slowCoordinator{fakeCluster: newFakeCluster(t), order: map[string][]string{}}
 	a, err := New(Config{Coordinator: s, Properties: s, Node: s})
 	if err != nil {
 		t.Fatal(err)
@@ -55,9 +55,9 @@ func newSlow(t *testing.T) (*slow, *API) {
 	return s, a
 }
 
-func TestBatchRunsLinesTogetherButNotThoseOfOneKey(t *testing.T) {
+func TestBatchRunsKeysConcurrentlyAndEachKeyInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, a := newSlow(t)
+		s, a := newSlowCoordinator(t)
 		var lines, wanted []string
 		for i := range 128 {
 			lines = append(lines, fmt.Sprintf(`{"op":"put","key":"k%d","value":"v"}`, i))
@@ -65,8 +65,8 @@ func TestBatchRunsLinesTogetherButNotThoseOfOneKey(t *testing.T) {
 		}
 		start := time.Now()
 		wantBatch(t, sendBatch(t, a, batchPath, lines...), wanted...)
-		if took := time.Since(start); took != 2*time.Second || s.most.Load() != batchWindow {
-			t.Errorf("%d lines took %v, with up to %d at once", len(lines), took, s.most.Load())
+		if took := time.Since(start); took != 2*time.Second || s.maxInFlight.Load() != batchWindow {
+			t.Errorf("%d lines took %v, with up to %d at once", len(lines), took, s.maxInFlight.Load())
 		}
 
 		start = time.Now()
@@ -78,9 +78,9 @@ func TestBatchRunsLinesTogetherButNotThoseOfOneKey(t *testing.T) {
 	})
 }
 
-func TestBatchTimeoutIsOfTheWhole(t *testing.T) {
+func TestBatchLinesShareOneTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, a := newSlow(t)
+		s, a := newSlowCoordinator(t)
 		line := `{"op":"put","key":"k","value":"v"}`
 		got := sendBatch(t, a, batchPath+"?timeout=1500", line, line, line)
 		for i, want := range []time.Duration{1500 * time.Millisecond, 500 * time.Millisecond} {
@@ -92,11 +92,11 @@ func TestBatchTimeoutIsOfTheWhole(t *testing.T) {
 	})
 }
 
-func TestBatchEndsWithItsClient(t *testing.T) {
+func TestBatchStopsWhenClientDisconnects(t *testing.T) {
 	for _, noticed := range []string{"by the server", "by a write"} {
 		t.Run(noticed, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, a := newSlow(t)
+				s, a := newSlowCoordinator(t)
 				seen, leave := context.WithCancel(t.Context())
 				defer leave()
 				ctx := seen
@@ -108,37 +108,38 @@ func TestBatchEndsWithItsClient(t *testing.T) {
 				r := httptest.NewRequestWithContext(ctx, "POST", batchPath+"?returnbody=true", strings.NewReader(body))
 				r.Header.Set("Content-Type", "application/x-ndjson")
 				start := time.Now()
-				a.ServeHTTP(gone{httptest.NewRecorder(), seen}, r)
-				// Answers are sent as soon as there are 16 KiB of them.
+				a.ServeHTTP(disconnectingWriter{httptest.NewRecorder(), seen}, r)
+				// Results are flushed whenever 16 KiB are buffered.
 				if took := time.Since(start); took > 2*time.Second || len(s.order["k"]) > 2 {
 					t.Errorf("took %v, %d puts were done", took, len(s.order["k"]))
 				}
-				synctest.Wait() // ends only with every goroutine of the batch
+				synctest.Wait() // The bubble can only exit if all goroutines of the batch have exited.
 			})
 		})
 	}
 }
 
-// gone is a connection that fails when its client is gone.
-type gone struct {
+// disconnectingWriter is a ResponseWriter whose writes fail once its context is done.
+type disconnectingWriter struct {
 	*httptest.ResponseRecorder
 	left context.Context
 }
 
-func (g gone) Write(b []byte) (int, error) {
+func (g disconnectingWriter) Write(b []byte) (int, error) {
 	if g.left.Err() != nil {
 		return 0, io.ErrClosedPipe
 	}
 	return g.ResponseRecorder.Write(b)
 }
 
-// asked returns what came to the coordinator since the last call, without what differs from request to request.
-func (c *cluster) asked(named bool) string {
+// drainRequests formats and clears the requests that the coordinator has received. It omits the
+// fields that vary between equivalent requests.
+func (c *fakeCluster) drainRequests(named bool) string {
 	var all []string
 	note := func(what string, o quorum.Options, id vclock.RequestID, rest ...any) {
 		o.Timeout = 0
 		if !named {
-			id = vclock.RequestID{} // a random one
+			id = vclock.RequestID{} // The id is random.
 		}
 		all = append(all, fmt.Sprint(what, o, id, rest))
 	}
@@ -155,9 +156,9 @@ func (c *cluster) asked(named bool) string {
 	return strings.Join(all, "\n")
 }
 
-// A line asks the coordinator for the same as the request for the object alone, the first time and when it
-// is repeated at another node.
-func TestBatchLineIsTheRequestAlone(t *testing.T) {
+// A batch line sends the coordinator the same requests as the equivalent single request, both on
+// the first attempt and on a retry through another node.
+func TestBatchLineEqualsSingleRequest(t *testing.T) {
 	methods := map[string]string{"get": "GET", "put": "PUT", "delete": "DELETE"}
 	for op, method := range methods {
 		for _, how := range []struct {
@@ -169,14 +170,14 @@ func TestBatchLineIsTheRequestAlone(t *testing.T) {
 			{name: "n", props: `{"require_context":true}`}, {query: "?consistency=strict&w=1"}, {name: "n", query: "?r=1&rw=2&returnbody=true&sloppy_quorum=false"}} {
 			var logs [2]string
 			for i := range logs {
-				c := newCluster(t)
-				put(t, c.server(t), at, "before")
+				c := newFakeCluster(t)
+				put(t, c.newAPI(t), keyPath, "before")
 				if how.props != "" {
-					want(t, do(c.server(t), "PUT", "/buckets/b/props", `{"props":`+how.props+`}`, "Content-Type", "application/json"), 204, "")
+					wantResponse(t, do(c.newAPI(t), "PUT", "/buckets/b/props", `{"props":`+how.props+`}`, "Content-Type", "application/json"), 204, "")
 				}
-				// The same cluster twice: dots and contexts come out alike.
+				// Both clusters are identical, so they produce the same dots and contexts.
 				context := vclock.EncodeContext(c.records[ring.Key{Bucket: "b", Key: "k"}.Name()].Object.Clock, ring.Hash(clusterUUID, ring.Key{Bucket: "b", Key: "k"}.Name()))
-				c.asked(true)
+				c.drainRequests(true)
 				var headers, fields []string
 				if how.name != "" && op != "get" {
 					headers = append(headers, "Idempotency-Key", how.name)
@@ -191,17 +192,17 @@ func TestBatchLineIsTheRequestAlone(t *testing.T) {
 				for _, name := range slices.Sorted(maps.Keys(line)) {
 					fields = append(fields, fmt.Sprintf("%q:%q", name, line[name]))
 				}
-				for range 2 { // nodes
+				for range 2 { // Each iteration uses a new node.
 					if i == 0 {
-						text(t, do(c.server(t), "POST", batchPath+how.query, "{"+strings.Join(fields, ",")+"}", append(headers, "Content-Type", "application/x-ndjson")...))
+						readText(t, do(c.newAPI(t), "POST", batchPath+how.query, "{"+strings.Join(fields, ",")+"}", append(headers, "Content-Type", "application/x-ndjson")...))
 					} else {
 						alone := append(headers, "Content-Type", line["content_type"])
 						if line["context"] != "" {
 							alone = append(alone, "X-Riak-Vclock", context)
 						}
-						text(t, do(c.server(t), method, at+how.query, line["value"], alone...))
+						readText(t, do(c.newAPI(t), method, keyPath+how.query, line["value"], alone...))
 					}
-					logs[i] += c.asked(how.name != "") + "\n"
+					logs[i] += c.drainRequests(how.name != "") + "\n"
 				}
 			}
 			if logs[0] != logs[1] || logs[0] == "" {

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// What a node has to repair stands in /cluster under the members' names.
+// /cluster shows a node's pending repairs with the names of the members.
 func TestClusterShowsRepair(t *testing.T) {
-	c := newCluster(t)
-	a := c.server(t)
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
 	get := func() (v struct {
 		Members []struct{ Name, Calls string }
 		Repair  Repair
@@ -46,6 +46,6 @@ func TestClusterShowsRepair(t *testing.T) {
 		t.Errorf("got  %+v\nwant %+v", got.Repair, want)
 	}
 	if got.Members[0].Calls != "open" {
-		t.Errorf("a silent member: %+v", got.Members[0])
+		t.Errorf("an unresponsive member: %+v", got.Members[0])
 	}
 }

@@ -9,21 +9,22 @@ import (
 	"testing/synctest"
 )
 
-// Riak's clients find siblings without a parser for multipart bodies, each in its own way.
+// Riak's clients split multipart responses in different ways, without a MIME parser.
 func TestClientsReadSiblings(t *testing.T) {
-	a := newCluster(t).server(t)
+	a := newFakeCluster(t).newAPI(t)
 	want := []string{"", "a\nb", "one value", "{\"x\":[1]}"}
 	for _, v := range want {
-		do(a, "PUT", at, v, "Content-Type", "text/plain", "X-Riak-Meta-Of", "a client")
+		do(a, "PUT", keyPath, v, "Content-Type", "text/plain", "X-Riak-Meta-Of", "a client")
 	}
-	r := want300(t, do(a, "GET", at, "", "Accept", "multipart/mixed, application/json;q=0.7, */*;q=0.5"))
-	kind, body := r.Header.Get("Content-Type"), text(t, r)
-	// Some take all that follows the equals sign, others letters and digits only.
+	r := want300(t, do(a, "GET", keyPath, "", "Accept", "multipart/mixed, application/json;q=0.7, */*;q=0.5"))
+	kind, body := r.Header.Get("Content-Type"), readText(t, r)
+	// Some clients take everything after the equals sign as the boundary, and others only letters
+	// and digits.
 	boundary, ok := strings.CutPrefix(kind, "multipart/mixed; boundary=")
 	if !ok || !regexp.MustCompile(`^[A-Za-z0-9]{20,70}$`).MatchString(boundary) {
 		t.Fatalf("the type is %s", kind)
 	}
-	// value is what follows the first empty line of a part, in which there are headers.
+	// value checks the headers of a part, and returns the text after them.
 	value := func(part string) string {
 		header, v, ok := strings.Cut(part, "\r\n\r\n")
 		if !ok || !strings.Contains(header, "\r\nEtag: ") || !strings.HasPrefix(strings.TrimPrefix(header, "\r\n"), "Content-Type: text/plain\r\n") {
@@ -59,14 +60,14 @@ func TestClientsReadSiblings(t *testing.T) {
 	}
 }
 
-// Links are cut at commas, and then have to look like this.
+// Clients split the Link header at commas, and match each link against these patterns.
 func TestClientsReadLinks(t *testing.T) {
-	a := newCluster(t).server(t)
+	a := newFakeCluster(t).newAPI(t)
 	present := `</buckets/a%20b/keys/k%2F1>; riaktag="t"`
 	old := `</riak/people/x,y>; riaktag="a friend"`
-	put(t, a, at, "v", "Link", present+", "+old)
+	put(t, a, keyPath, "v", "Link", present+", "+old)
 	for path, form := range map[string]string{
-		at:          `^</buckets/([^/]+)/keys/([^/]+)>; riaktag="([^"]+)"$`,
+		keyPath:     `^</buckets/([^/]+)/keys/([^/]+)>; riaktag="([^"]+)"$`,
 		"/riak/b/k": `^</riak/([^/]+)/([^/]+)>; riaktag="([^"]+)"$`,
 	} {
 		var found []string
@@ -81,14 +82,14 @@ func TestClientsReadLinks(t *testing.T) {
 	}
 }
 
-// The Erlang client finds headers by these letters only.
-func TestClientsReadHeadersByTheirLetters(t *testing.T) {
+// The Erlang client compares header names case-sensitively.
+func TestHeaderNamesKeepTheirCase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := newCluster(t).server(t)
+		a := newFakeCluster(t).newAPI(t)
 		put(t, a, "/buckets/b/keys/ab", "v")
 		c := serve(t, a).Dial()
 		defer c.Close()
-		raw := request(t, c, bufio.NewReader(c), "/buckets/b/keys/ab/?r=quorum") // with a slash that means nothing
+		raw := sendGet(t, c, bufio.NewReader(c), "/buckets/b/keys/ab/?r=quorum") // The trailing slash is ignored.
 		for _, name := range []string{"Content-Type", "X-Riak-Vclock", "ETag", "Last-Modified", "Link", "Content-Length"} {
 			if !strings.Contains(raw, "\r\n"+name+": ") {
 				t.Errorf("no %s in %s", name, raw)

@@ -1,0 +1,186 @@
+package httpapi
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"cartwheel/quorum"
+	"cartwheel/ring"
+	"cartwheel/vclock"
+)
+
+// writeAfterNextRead makes another client overwrite the key immediately after the API's next read.
+func (c *fakeCluster) writeAfterNextRead(value string) {
+	c.get = func(r quorum.GetRequest) (quorum.GetResult, error) {
+		c.get = nil
+		found := c.records[r.Key.Name()]
+		c.records[r.Key.Name()] = found.Put(vclock.Write{Context: found.Object.Clock, Time: vclock.TimeOf(time.Now()),
+			ContentType: "text/plain", Value: []byte(value)}, c.ids)
+		return quorum.GetResult{Object: found.Object, Receipt: c.receipt(r.Options, 0)}, nil
+	}
+}
+
+// A conditional write replaces the values that its condition was checked against. A value that is
+// written after the check survives as a sibling.
+func TestConditionalWriteReplacesCheckedVersion(t *testing.T) {
+	type headers = []string
+	for name, test := range map[string]struct {
+		method string
+		guard  func(etag, context, date string) headers
+		alone  []string // the resulting values
+		beside []string // the resulting values if another client writes "newer" after the check
+	}{
+		"put with an ETag": {"PUT", func(etag, _, _ string) headers { return headers{"If-Match", etag} },
+			headers{"mine"}, headers{"mine", "newer"}},
+		"put with an ETag with an Idempotency-Key": {"PUT", func(etag, _, _ string) headers { return headers{"If-Match", etag, "Idempotency-Key", "1"} },
+			headers{"mine"}, headers{"mine", "newer"}},
+		"put with If-Match *": {"PUT", func(string, string, string) headers { return headers{"If-Match", "*"} },
+			headers{"mine"}, headers{"mine", "newer"}},
+		"put with If-Not-Modified": {"PUT", func(_, context, _ string) headers { return headers{"X-Riak-If-Not-Modified", context} },
+			headers{"mine"}, headers{"mine", "newer"}},
+		"put with a date": {"PUT", func(_, _, date string) headers { return headers{"If-Unmodified-Since", date} },
+			headers{"mine", "old"}, headers{"mine", "newer"}},
+		"put with If-None-Match": {"PUT", func(string, string, string) headers { return headers{"If-None-Match", `"other"`} },
+			headers{"mine", "old"}, headers{"mine", "newer"}},
+		"delete with an ETag":    {"DELETE", func(etag, _, _ string) headers { return headers{"If-Match", etag} }, nil, headers{"newer"}},
+		"delete with If-Match *": {"DELETE", func(string, string, string) headers { return headers{"If-Match", "*"} }, nil, headers{"newer"}},
+		"delete with a date":     {"DELETE", func(_, _, date string) headers { return headers{"If-Unmodified-Since", date} }, nil, headers{"newer"}},
+		"delete with If-None-Match": {"DELETE", func(string, string, string) headers { return headers{"If-None-Match", `"other"`} },
+			nil, headers{"newer"}},
+		"delete with an Idempotency-Key": {"DELETE", func(string, string, string) headers { return headers{"Idempotency-Key", "1"} }, nil, headers{"newer"}},
+		"delete with a request id": {"DELETE", func(string, string, string) headers {
+			return headers{"X-Cartwheel-Request-Id", strings.Repeat("1", 32)}
+		}, nil, headers{"newer"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, raced := range []bool{false, true} {
+				c := newFakeCluster(t)
+				a := c.newAPI(t)
+				put(t, a, keyPath, "old")
+				r := do(a, "GET", keyPath, "")
+				wanted := test.alone
+				if raced {
+					wanted = test.beside
+					c.writeAfterNextRead("newer")
+				}
+				guard := test.guard(etagOf(r), r.Header.Get("X-Riak-Vclock"), r.Header.Get("Last-Modified"))
+				wantResponse(t, do(a, test.method, keyPath, "mine", append(guard, "Content-Type", "text/plain")...), 204, "")
+				if got := c.liveValues("k"); !slices.Equal(got, wanted) {
+					t.Errorf("raced %v: %q, want %q", raced, got, wanted)
+				}
+			}
+		})
+	}
+}
+
+// liveValues returns the sorted values of a key, without tombstones.
+func (c *fakeCluster) liveValues(key string) (values []string) {
+	for _, s := range c.records[ring.Key{Bucket: "b", Key: key}.Name()].Object.Siblings {
+		if !s.Deleted {
+			values = append(values, string(s.Value))
+		}
+	}
+	slices.Sort(values)
+	return values
+}
+
+// If-Match with an ETag replaces that version even if the context is older. If-Match: * does not.
+func TestIfMatchWithOlderContext(t *testing.T) {
+	for guard, wanted := range map[string][]string{"tag": {"mine"}, "*": {"mine", "two"}} {
+		c := newFakeCluster(t)
+		a := c.newAPI(t)
+		put(t, a, keyPath, "one")
+		older := do(a, "GET", keyPath, "").Header.Get("X-Riak-Vclock")
+		put(t, a, keyPath, "two", "X-Riak-Vclock", older)
+		if guard == "tag" {
+			guard = etagOf(do(a, "GET", keyPath, ""))
+		}
+		put(t, a, keyPath, "mine", "X-Riak-Vclock", older, "If-Match", guard)
+		if got := c.liveValues("k"); !slices.Equal(got, wanted) {
+			t.Errorf("If-Match: %s: %q, want %q", guard, got, wanted)
+		}
+	}
+}
+
+// A write with If-None-Match: * replaces an existing tombstone.
+func TestCreateReplacesTombstone(t *testing.T) {
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
+	put(t, a, keyPath, "old")
+	wantResponse(t, do(a, "DELETE", keyPath, ""), 204, "")
+	put(t, a, keyPath, "new", "If-None-Match", "*")
+	if o := c.records[ring.Key{Bucket: "b", Key: "k"}.Name()].Object; len(o.Siblings) != 1 {
+		t.Errorf("%+v", o.Siblings)
+	}
+}
+
+// A retried delete never removes a newer value. This holds for every kind of request id, for single
+// requests and batches, through the same or another node, and with last-write-wins.
+func TestRepeatedDelete(t *testing.T) {
+	const id = "00112233445566778899aabbccddeeff"
+	alone := func(headers ...string) func(t *testing.T, a *API, context string) int {
+		return func(_ *testing.T, a *API, context string) int {
+			return do(a, "DELETE", keyPath, "", append(slices.Clip(headers), "X-Riak-Vclock", context)...).StatusCode
+		}
+	}
+	batch := func(fields string, headers ...string) func(t *testing.T, a *API, context string) int {
+		return func(t *testing.T, a *API, context string) int {
+			line := `{"op":"delete","key":"k","context":"` + context + `"` + fields + "}\n"
+			r := do(a, "POST", "/buckets/b/batch", line, append(slices.Clip(headers), "Content-Type", "application/x-ndjson")...)
+			if response := readText(t, r); !strings.Contains(response, `"status":204`) {
+				t.Error(response)
+			}
+			return http.StatusNoContent
+		}
+	}
+	for name, del := range map[string]func(*testing.T, *API, string) int{
+		"id": alone("X-Cartwheel-Request-Id", id), "name": alone("Idempotency-Key", "1"),
+		"guarded": alone("X-Cartwheel-Request-Id", id, "If-Match", "*"),
+		"line":    batch(`,"request_id":"` + id + `"`), "line of a named batch": batch("", "Idempotency-Key", "1"),
+	} {
+		for _, lossy := range []string{"", "one value", "one value, with context"} {
+			t.Run(name+" "+lossy, func(t *testing.T) {
+				forEachRetryTarget(t, func(t *testing.T, c *fakeCluster, first, second *API) {
+					if lossy != "" {
+						wantResponse(t, do(first, "PUT", "/buckets/b/props", `{"props":{"allow_mult":false}}`, "Content-Type", "application/json"), 204, "")
+					}
+					put(t, first, keyPath, "old")
+					context := ""
+					if lossy == "one value, with context" {
+						context = do(first, "GET", keyPath, "").Header.Get("X-Riak-Vclock")
+					}
+					if status := del(t, first, context); status != 204 {
+						t.Fatalf("the first try: %d", status)
+					}
+					put(t, first, keyPath, "new", "X-Riak-Vclock", do(first, "GET", keyPath, "").Header.Get("X-Riak-Vclock"))
+					deletes := len(c.deletes)
+					if status := del(t, second, context); status != 204 || len(c.deletes) > deletes {
+						t.Errorf("the second try: %d, %d writes", status, len(c.deletes)-deletes)
+					}
+					if got := c.liveValues("k"); !slices.Equal(got, []string{"new"}) {
+						t.Errorf("after the second try: %q", got)
+					}
+				})
+			})
+		}
+	}
+}
+
+// An idempotent delete fails without writing if its precheck fails.
+func TestIdempotentDeleteFailsWithItsPrecheck(t *testing.T) {
+	c := newFakeCluster(t)
+	a := c.newAPI(t)
+	put(t, a, keyPath, "x")
+	c.get = func(quorum.GetRequest) (quorum.GetResult, error) { return quorum.GetResult{}, quorum.ErrTimeout }
+	wantResponse(t, do(a, "DELETE", keyPath, "", "Idempotency-Key", "1"), 503, "request timed out\n")
+	r := do(a, "POST", "/buckets/b/batch", `{"op":"delete","key":"k","request_id":"`+strings.Repeat("1", 32)+`"}`+"\n", "Content-Type", "application/x-ndjson")
+	if response := readText(t, r); !strings.Contains(response, `"status":503`) {
+		t.Error(response)
+	}
+	if len(c.deletes) > 0 {
+		t.Error("it went on")
+	}
+}
