@@ -16,7 +16,7 @@ type (
 	Hints = status.HintBacklog
 	// Dirty lists the partitions in which an owner needs repair.
 	Dirty = status.DirtyReplicas
-	// Strays counts the misplaced records of a node.
+	// `Strays` counts the misplaced records of a node.
 	Strays = status.MisplacedRecords
 	// Verified reports how recently anti-entropy has verified the partitions shared with one peer.
 	Verified = status.VerifiedReplicas

@@ -21,7 +21,7 @@ type Node interface {
 	Samples() []Sample
 	// Repair returns the node's pending repair work. It uses neither the network nor the disk.
 	Repair() status.Repair
-	// Verdict evaluates the health of the whole cluster. It requests the status of all members, and
+	// `Verdict` evaluates the health of the whole cluster. It requests the status of all members, and
 	// waits about one second for an unresponsive member.
 	Verdict(context.Context) health.Verdict
 	// Ask sends status requests to members, keyed by UUID, and returns the responses that arrive before
