@@ -8,28 +8,28 @@ import (
 	"cartwheel/vclock"
 )
 
-// instant is a replica that answers inline and stores nothing.
-type instant struct {
+// instantReplica is a replica that replies synchronously and stores nothing.
+type instantReplica struct {
 	object vclock.Object
 	digest uint64
 }
 
-func (r *instant) Read(q Read) {
+func (r *instantReplica) Read(q Read) {
 	a := ReadReply{Digest: r.digest}
 	if !q.Digest {
 		a.Object = r.object
 	}
 	q.Done(a)
 }
-func (r *instant) Merge(m Merge)     { m.Done(WriteReply{Durable: true}) }
-func (r *instant) Forward(f Forward) { f.Done(PutResult{}, nil) }
-func (r *instant) Mint(m Mint) {
+func (r *instantReplica) Merge(m Merge)     { m.Done(WriteReply{Durable: true}) }
+func (r *instantReplica) Forward(f Forward) { f.Done(PutResult{}, nil) }
+func (r *instantReplica) Mint(m Mint) {
 	m.Minted(r.object)
 	m.Done(r.object, WriteReply{Durable: true})
 }
 
 func instantCoordinator(b *testing.B, n int) *Coordinator {
-	r := &instant{object: vclock.Record{}.Put(vclock.Write{
+	r := &instantReplica{object: vclock.Record{}.Put(vclock.Write{
 		RequestID: vclock.RequestID{1}, ContentType: "text/plain", Value: make([]byte, 1024),
 	}, vclock.NewActors(1)).Object}
 	r.digest = r.object.Digest()
@@ -45,7 +45,7 @@ func BenchmarkPut(b *testing.B) {
 	b.Run("n=3/w=2", func(b *testing.B) {
 		c := instantCoordinator(b, 3)
 		defer c.Close()
-		r := putOf("", defaults(3), nil)
+		r := newPutRequest("", strictOptions(3), nil)
 		b.ReportAllocs()
 		for b.Loop() {
 			if _, err := c.Put(context.Background(), r); err != nil {
@@ -60,7 +60,7 @@ func BenchmarkGet(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			c := instantCoordinator(b, 3)
 			defer c.Close()
-			q := GetRequest{Key: testKey, Options: defaults(3)}
+			q := GetRequest{Key: testKey, Options: strictOptions(3)}
 			q.R = r
 			b.ReportAllocs()
 			for b.Loop() {

@@ -17,68 +17,70 @@ import (
 	"cartwheel/vclock"
 )
 
-// A testCluster is nodes that share one ring, each with a coordinator and a replica in memory,
-// and links between them that can be slow, cut or silent. Everything runs in a bubble.
+// testCluster is a set of nodes that share one ring. Each node has a coordinator and an in-memory
+// replica. The links between the nodes can be slow, cut or unresponsive. The tests run it under
+// synctest.
 type testCluster struct {
 	t     testing.TB
 	ring  *ring.Ring
-	nodes []*node
-	wg    sync.WaitGroup // forwarded puts
+	nodes []*testNode
+	wg    sync.WaitGroup // tracks forwarded puts
 
-	unsupported cluster.Capabilities // of all views
-	behind      map[int]bool         // members that have too much to do, as all others see them
+	unsupported cluster.Capabilities // applies to all views
+	overloaded  map[int]bool         // members that all other nodes see as overloaded
 
 	mu     sync.Mutex
-	missed []string // owners that coordinators reported, by uuid
+	missed []string // UUIDs of the owners that were reported to Config.Missed
 }
 
-type node struct {
-	cluster     *testCluster
-	index       int
-	links       []*link // by member; links[index] is local
-	alive       []bool
-	believed    atomic.Pointer[[]bool] // instead of alive, for tests that change it under way
-	coordinator *Coordinator
-	store       *memory
+type testNode struct {
+	cluster       *testCluster
+	index         int
+	links         []*link // indexed by member; links[index] leads to the node itself
+	alive         []bool
+	aliveOverride atomic.Pointer[[]bool] // overrides alive in tests that change it concurrently
+	coordinator   *Coordinator
+	store         *memStore
 }
 
-// memory is a replica's store of objects by name, with faults.
-type memory struct {
+// memStore is an in-memory store with injectable faults.
+type memStore struct {
 	mu      sync.Mutex
 	actors  *vclock.Actors
 	clock   vclock.HybridClock
 	records map[string]vclock.Record
-	mints   int              // dots minted
-	did     vclock.RequestID // a write that it knows
+	mints   int              // number of dots assigned
+	applied vclock.RequestID // a write that the store reports as applied
 
 	fsync      time.Duration
-	volatile   bool  // acknowledges what is not durable
-	readErr    error // of every read
-	writeErr   error // of every merge and mint
-	hintErr    error // of those that are hints
-	failCommit error // of a mint after Minted was called
+	volatile   bool  // acknowledges writes without fsync
+	readErr    error // returned by every read
+	writeErr   error // returned by every write
+	hintErr    error // returned by every write of a hint
+	failCommit error // returned by Mint after Minted was called
 }
 
-// link leads to a node's replica. It carries calls after delay; silent: never; cut: refused at once;
-// breaks: refused after delay.
+// link leads to a node's replica, and delivers each call after delay. If cut is set, calls fail
+// immediately. If breaks is set, they fail after delay. If unresponsive is set, they time out.
 type link struct {
-	node *node
+	node *testNode
 
-	mu          sync.Mutex // for tests that change a link while it is used
-	delay       time.Duration
-	cut, silent bool
-	breaks      bool
+	mu                sync.Mutex // for tests that change a link while it is in use
+	delay             time.Duration
+	cut, unresponsive bool
+	breaks            bool
 
-	reads, calls, digests, hints atomic.Int32 // calls made; digests are reads; hints are merges that arrived
+	reads, calls, digests, hints atomic.Int32 // call counters; reads includes digests, and hints counts delivered hints
 }
 
-// newRing returns a ring of members with the names n0, n1 and so on, those in dead given up.
-func newRing(t testing.TB, members, n int, dead ...int) *ring.Ring {
+// newRing returns a ring whose members are named n0, n1 and so on. The members in forceRemoved are
+// force-removed.
+func newRing(t testing.TB, members, n int, forceRemoved ...int) *ring.Ring {
 	doc := ring.Document{Cluster: "c", Version: 7, Parent: strings.Repeat("ab", 32), Partitions: 8, N: n, Tokens: 16}
 	for i := range members {
 		doc.Members = append(doc.Members, ring.Member{
 			UUID: fmt.Sprintf("%08x-0000-4000-8000-000000000000", i), Name: fmt.Sprint("n", i), Weight: 1,
-			Status: ring.StatusMember, Dead: slices.Contains(dead, i),
+			Status: ring.StatusMember, Dead: slices.Contains(forceRemoved, i),
 		})
 	}
 	r, err := ring.New(doc)
@@ -92,7 +94,7 @@ func newCluster(t testing.TB, nodes, n int, cfg Config) *testCluster {
 	r := newRing(t, nodes, n)
 	c := &testCluster{t: t, ring: r}
 	for i := range nodes {
-		nd := &node{cluster: c, index: i, alive: make([]bool, nodes), store: &memory{
+		nd := &testNode{cluster: c, index: i, alive: make([]bool, nodes), store: &memStore{
 			actors: vclock.NewActors(uint64(i + 1)), records: make(map[string]vclock.Record),
 		}}
 		c.nodes = append(c.nodes, nd)
@@ -116,7 +118,7 @@ func newCluster(t testing.TB, nodes, n int, cfg Config) *testCluster {
 	return c
 }
 
-// close ends the coordinators, then waits for forwarded puts.
+// close closes the coordinators, and then waits for forwarded puts.
 func (c *testCluster) close() {
 	for _, n := range c.nodes {
 		n.coordinator.Close()
@@ -124,19 +126,19 @@ func (c *testCluster) close() {
 	c.wg.Wait()
 }
 
-func (n *node) view() *View {
+func (n *testNode) view() *View {
 	v := &View{
 		View:  cluster.View{Unsupported: n.cluster.unsupported, Ring: n.cluster.ring, Self: n.index, Alive: n.alive},
-		Local: local{n.links[n.index], n.store},
+		Local: localReplica{n.links[n.index], n.store},
 	}
-	if b := n.believed.Load(); b != nil {
+	if b := n.aliveOverride.Load(); b != nil {
 		v.Alive = *b
 	}
 	for i, l := range n.links {
 		if i == n.index {
 			v.Replicas = append(v.Replicas, v.Local)
-		} else if n.cluster.behind[i] {
-			v.Replicas = append(v.Replicas, judged{Replica: l, usable: true, answering: true, behind: true, alive: true})
+		} else if n.cluster.overloaded[i] {
+			v.Replicas = append(v.Replicas, replicaWithHealth{Replica: l, usable: true, answering: true, overloaded: true, alive: true})
 		} else {
 			v.Replicas = append(v.Replicas, l)
 		}
@@ -144,24 +146,24 @@ func (n *node) view() *View {
 	return v
 }
 
-// object returns a node's copy of key.
-func (n *node) object(key ring.Key) vclock.Object {
+// object returns the node's own object for key.
+func (n *testNode) object(key ring.Key) vclock.Object {
 	n.store.mu.Lock()
 	defer n.store.mu.Unlock()
 	return n.store.records[key.Name()].Object
 }
 
-// hint returns what a node keeps of key for an owner.
-func (n *node) hint(owner *node, key ring.Key) vclock.Object {
+// hint returns the node's hint of key for an owner.
+func (n *testNode) hint(owner *testNode, key ring.Key) vclock.Object {
 	n.store.mu.Lock()
 	defer n.store.mu.Unlock()
-	return n.store.records[recordOf(owner.uuid(), key.Name())].Object
+	return n.store.records[recordKey(owner.uuid(), key.Name())].Object
 }
 
-// hints returns the indices of the owners for which a node keeps something of key.
-func (n *node) hints(key ring.Key) []int {
+// hintedOwners returns the indices of the owners for which the node stores a hint of key.
+func (n *testNode) hintedOwners(key ring.Key) []int {
 	var out []int
-	for _, o := range n.cluster.owners(key) {
+	for _, o := range n.cluster.preferenceList(key) {
 		if !n.hint(o, key).Missing() {
 			out = append(out, o.index)
 		}
@@ -169,10 +171,10 @@ func (n *node) hints(key ring.Key) []int {
 	return out
 }
 
-func (n *node) uuid() string { return n.cluster.ring.Members()[n.index].UUID }
+func (n *testNode) uuid() string { return n.cluster.ring.Members()[n.index].UUID }
 
-// down makes nodes unreachable for everybody, and known to be.
-func (c *testCluster) down(nodes ...*node) {
+// takeDown makes the nodes unreachable, and makes gossip report them as down.
+func (c *testCluster) takeDown(nodes ...*testNode) {
 	for _, gone := range nodes {
 		for _, n := range c.nodes {
 			if n != gone {
@@ -183,12 +185,12 @@ func (c *testCluster) down(nodes ...*node) {
 	}
 }
 
-// mute makes nodes silent for everybody, and nobody has noticed.
-func (c *testCluster) mute(nodes ...*node) {
+// makeUnresponsive makes calls to the nodes time out, while gossip still reports them as up.
+func (c *testCluster) makeUnresponsive(nodes ...*testNode) {
 	for _, gone := range nodes {
 		for _, n := range c.nodes {
 			if n != gone {
-				n.links[gone.index].set(func(l *link) { l.silent = true })
+				n.links[gone.index].set(func(l *link) { l.unresponsive = true })
 			}
 		}
 	}
@@ -200,7 +202,8 @@ func (l *link) set(change func(*link)) {
 	l.mu.Unlock()
 }
 
-// takeMissed returns the indices of the owners reported since it was last called.
+// takeMissed returns the indices of the owners that were reported to Config.Missed since the last
+// call.
 func (c *testCluster) takeMissed() []int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -214,17 +217,18 @@ func (c *testCluster) takeMissed() []int {
 	return out
 }
 
-// plant puts a copy into the store, as if it had come by a merge.
-func (n *node) plant(key ring.Key, o vclock.Object) {
+// seed merges an object directly into the node's store.
+func (n *testNode) seed(key ring.Key, o vclock.Object) {
 	n.store.mu.Lock()
 	defer n.store.mu.Unlock()
 	rec, _ := n.store.records[key.Name()].Merge(o)
 	n.store.records[key.Name()] = rec
 }
 
-// owners returns the nodes of key's preference list: the n owners, then the others.
-func (c *testCluster) owners(key ring.Key) []*node {
-	var out []*node
+// preferenceList returns the nodes in the preference list of key: first the owners, and then the
+// fallback nodes.
+func (c *testCluster) preferenceList(key ring.Key) []*testNode {
+	var out []*testNode
 	for _, i := range c.ring.Preference(c.ring.Partition(key.Name())) {
 		out = append(out, c.nodes[i])
 	}
@@ -233,13 +237,13 @@ func (c *testCluster) owners(key ring.Key) []*node {
 
 var testKey = ring.Key{Bucket: "b", Key: "k"}
 
-func defaults(n int) Options {
+func strictOptions(n int) Options {
 	return Options{N: n, R: LevelQuorum, W: LevelQuorum, DW: LevelQuorum, NotFoundOK: true, Timeout: 10 * time.Second}
 }
 
 var nextID atomic.Uint32
 
-func putOf(value string, o Options, context vclock.Clock) PutRequest {
+func newPutRequest(value string, o Options, context vclock.Clock) PutRequest {
 	id := nextID.Add(1)
 	return PutRequest{
 		Key: testKey, Context: context, RequestID: vclock.RequestID{1, byte(id), byte(id >> 8), byte(id >> 16)}, ContentType: "text/plain",
@@ -247,16 +251,16 @@ func putOf(value string, o Options, context vclock.Clock) PutRequest {
 	}
 }
 
-func (n *node) put(value string, o Options) (PutResult, error) {
-	return n.coordinator.Put(context.Background(), putOf(value, o, nil))
+func (n *testNode) put(value string, o Options) (PutResult, error) {
+	return n.coordinator.Put(context.Background(), newPutRequest(value, o, nil))
 }
 
-func (n *node) get(o Options) (GetResult, error) {
+func (n *testNode) get(o Options) (GetResult, error) {
 	return n.coordinator.Get(context.Background(), GetRequest{Key: testKey, Options: o})
 }
 
-// values returns the shown values, joined by a comma.
-func values(o vclock.Object) string {
+// joinValues returns the visible values of o, separated by commas.
+func joinValues(o vclock.Object) string {
 	s := ""
 	for _, v := range o.Shown() {
 		if s != "" {
@@ -270,17 +274,17 @@ func values(o vclock.Object) string {
 	return s
 }
 
-// made returns an object with one blind write of value by some other run.
-func made(run uint64, value string) vclock.Object {
+// newObject returns an object with one blind write of value by the given actor run.
+func newObject(run uint64, value string) vclock.Object {
 	return vclock.Record{}.Put(vclock.Write{Value: []byte(value)}, vclock.NewActors(run)).Object
 }
 
-// after returns o with value written over it.
-func after(o vclock.Object, run uint64, value string) vclock.Object {
+// overwrite returns the result of writing value over o.
+func overwrite(o vclock.Object, run uint64, value string) vclock.Object {
 	return vclock.Record{Object: o}.Put(vclock.Write{Context: o.Clock, Value: []byte(value)}, vclock.NewActors(run)).Object
 }
 
-func wantShort(t *testing.T, err error, level string, got, want int) *UnsatisfiedError {
+func wantUnsatisfied(t *testing.T, err error, level string, got, want int) *UnsatisfiedError {
 	t.Helper()
 	e, ok := errors.AsType[*UnsatisfiedError](err)
 	if !ok || e.Level != level || e.Got != got || e.Want != want {
@@ -289,8 +293,9 @@ func wantShort(t *testing.T, err error, level string, got, want int) *Unsatisfie
 	return e
 }
 
-// bubble runs f on a cluster in a bubble and closes it; everything must have come back then.
-func bubble(t *testing.T, nodes, n int, f func(t *testing.T, c *testCluster)) {
+// runCluster runs f on a new cluster under synctest. It then closes the cluster and checks that no
+// request is still open.
+func runCluster(t *testing.T, nodes, n int, f func(t *testing.T, c *testCluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, nodes, n, Config{FollowUpTimeout: time.Second, DrainTimeout: time.Minute})

@@ -10,20 +10,20 @@ import (
 	"cartwheel/internal/cluster"
 )
 
-// Without a ring nothing is answered.
+// Every request fails with ErrNotReady while the node has no ring.
 func TestNotReady(t *testing.T) {
 	for _, v := range []*View{nil, {View: cluster.View{Self: -1}}} {
 		c := New(Config{}, func() *View { return v })
 		ctx := context.Background()
-		if _, err := c.Get(ctx, GetRequest{Key: testKey, Options: defaults(3)}); !errors.Is(err, ErrNotReady) {
+		if _, err := c.Get(ctx, GetRequest{Key: testKey, Options: strictOptions(3)}); !errors.Is(err, ErrNotReady) {
 			t.Error(err)
 		}
-		o := defaults(3)
+		o := strictOptions(3)
 		o.Lossy = true
-		if res, err := c.Put(ctx, putOf("v", o, nil)); !errors.Is(err, ErrNotReady) || res.Receipt != (Receipt{}) {
+		if res, err := c.Put(ctx, newPutRequest("v", o, nil)); !errors.Is(err, ErrNotReady) || res.Receipt != (Receipt{}) {
 			t.Error(res, err)
 		}
-		if _, err := c.Delete(ctx, DeleteRequest{Key: testKey, Options: defaults(3)}); !errors.Is(err, ErrNotReady) {
+		if _, err := c.Delete(ctx, DeleteRequest{Key: testKey, Options: strictOptions(3)}); !errors.Is(err, ErrNotReady) {
 			t.Error(err)
 		}
 		if _, err := c.Explain(ctx, testKey, 3); !errors.Is(err, ErrNotReady) {
@@ -33,7 +33,7 @@ func TestNotReady(t *testing.T) {
 	}
 }
 
-// Requests beyond the bound are refused at once, and only those.
+// Exactly the requests beyond MaxInFlight are rejected, and without delay.
 func TestOverload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, 3, Config{MaxInFlight: 2})
@@ -42,12 +42,12 @@ func TestOverload(t *testing.T) {
 		results := make(chan error, 2)
 		for range 2 {
 			go func() {
-				_, err := n.put("v", defaults(3))
+				_, err := n.put("v", strictOptions(3))
 				results <- err
 			}()
 		}
 		synctest.Wait()
-		if _, err := n.get(defaults(3)); !errors.Is(err, ErrOverloaded) {
+		if _, err := n.get(strictOptions(3)); !errors.Is(err, ErrOverloaded) {
 			t.Error(err)
 		}
 		for range 2 {
@@ -55,7 +55,7 @@ func TestOverload(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if _, err := n.get(defaults(3)); err != nil {
+		if _, err := n.get(strictOptions(3)); err != nil {
 			t.Error(err)
 		}
 		if s := n.coordinator.Stats(); s.Overloaded != 1 || s.InFlight != 0 {
@@ -65,7 +65,7 @@ func TestOverload(t *testing.T) {
 	})
 }
 
-// Close waits for requests, refuses new ones, and gives up after DrainTimeout.
+// Close waits for open requests, rejects new ones, and aborts after DrainTimeout.
 func TestClose(t *testing.T) {
 	for _, wait := range []time.Duration{10 * time.Second, time.Second} {
 		synctest.Test(t, func(t *testing.T) {
@@ -74,7 +74,7 @@ func TestClose(t *testing.T) {
 			n.links[1].delay, n.links[2].delay = 2*time.Second, 2*time.Second
 			result := make(chan error, 1)
 			go func() {
-				_, err := n.put("v", defaults(3))
+				_, err := n.put("v", strictOptions(3))
 				result <- err
 			}()
 			synctest.Wait()
@@ -93,7 +93,7 @@ func TestClose(t *testing.T) {
 			if err := <-result; (wait > 2*time.Second) != (err == nil) || err != nil && !errors.Is(err, ErrClosed) {
 				t.Errorf("drain %v: %v", wait, err)
 			}
-			if _, err := n.put("w", defaults(3)); !errors.Is(err, ErrClosed) {
+			if _, err := n.put("w", strictOptions(3)); !errors.Is(err, ErrClosed) {
 				t.Error(err)
 			}
 			time.Sleep(2 * time.Second)
@@ -101,14 +101,14 @@ func TestClose(t *testing.T) {
 	}
 }
 
-// Explain shows every owner's copy in preference order, and why one has none to show.
+// Explain returns each owner's object or error, in preference order.
 func TestExplain(t *testing.T) {
-	bubble(t, 5, 3, func(t *testing.T, c *testCluster) {
-		owners := c.owners(testKey)
-		a, b := made(9, "a"), made(10, "b")
-		owners[0].plant(testKey, a)
-		owners[2].plant(testKey, b)
-		owners[1].store.readErr = refuse(Corrupt)
+	runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
+		owners := c.preferenceList(testKey)
+		a, b := newObject(9, "a"), newObject(10, "b")
+		owners[0].seed(testKey, a)
+		owners[2].seed(testKey, b)
+		owners[1].store.readErr = refusedError(Corrupt)
 		n := owners[4]
 		n.links[owners[2].index].delay = time.Second
 		replicas, err := n.coordinator.Explain(context.Background(), testKey, 3)
@@ -117,7 +117,7 @@ func TestExplain(t *testing.T) {
 		}
 		for i, o := range owners[:3] {
 			if replicas[i].Member != o.index {
-				t.Errorf("copy %d is of member %d", i, replicas[i].Member)
+				t.Errorf("replica %d belongs to member %d", i, replicas[i].Member)
 			}
 		}
 		if !replicas[0].Object.Equal(a) || replicas[1].Err == nil || !replicas[2].Object.Equal(b) {

@@ -20,8 +20,6 @@ type Outlook = DryRun
 // Deprecated: Use OwnerReplica.
 type Copy = OwnerReplica
 
-// Unsure is the former name of [Recovering].
-//
 // Deprecated: Use Recovering.
 const Unsure = Recovering
 

@@ -75,8 +75,10 @@
 //
 // # Reads
 //
-// The coordinator requests the object from the fastest owner, and digests from as many other owners
-// as the quorums need. It fetches the objects whose digests differ, and responds with their merge.
+// The coordinator reads the object from itself or from the fastest owner, and digests from as many
+// other owners as the quorums need. It fetches the objects whose digests differ, and responds with
+// their merge.
+//
 // An owner that fails is replaced immediately, and a slow owner is replaced after its usual latency
 // (a hedged read). The replacement is another owner, or a fallback node if the remaining owners
 // cannot satisfy the quorums. For an owner that is only unresponsive, a fallback node is contacted

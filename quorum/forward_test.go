@@ -14,24 +14,24 @@ import (
 
 // sleep-ok: every test here runs in a bubble, by this package's own helper.
 
-// outside returns a node that does not own the test key, and the owners.
-func (c *testCluster) outside() (*node, []*node) {
-	owners := c.owners(testKey)
+// nonOwnerAndOwners returns a node that does not own the test key, and the owners of the key.
+func (c *testCluster) nonOwnerAndOwners() (*testNode, []*testNode) {
+	owners := c.preferenceList(testKey)
 	return owners[3], owners[:3]
 }
 
-// A put through a node that does not own the key is minted by the first owner.
+// A put on a node that is not an owner is coordinated by the first owner.
 func TestForward(t *testing.T) {
-	bubble(t, 5, 3, func(t *testing.T, c *testCluster) {
-		n, owners := c.outside()
-		r := putOf("v", defaults(3), nil)
+	runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
+		n, owners := c.nonOwnerAndOwners()
+		r := newPutRequest("v", strictOptions(3), nil)
 		r.ReturnBody = true
 		res, err := n.coordinator.Put(context.Background(), r)
-		if err != nil || values(res.Object) != "v" || res.Receipt != (Receipt{Replicas: 2, Primaries: 2, Durable: 2, N: 3, Ring: 7}) {
+		if err != nil || joinValues(res.Object) != "v" || res.Receipt != (Receipt{Replicas: 2, Primaries: 2, Durable: 2, N: 3, Ring: 7}) {
 			t.Fatalf("%+v, %v", res, err)
 		}
 		if owners[0].store.mints != 1 || !n.object(testKey).Missing() {
-			t.Error("minted elsewhere")
+			t.Error("another node coordinated the put")
 		}
 		s, o := n.coordinator.Stats(), owners[0].coordinator.Stats()
 		if s.Forwarded != 1 || s.Puts != 1 || s.Coordinated != 0 || o.Coordinated != 1 || o.Puts != 0 {
@@ -40,26 +40,26 @@ func TestForward(t *testing.T) {
 	})
 }
 
-// An owner that is away is asked last.
+// An owner that is down is tried last.
 func TestForwardPrefersAlive(t *testing.T) {
-	bubble(t, 5, 3, func(t *testing.T, c *testCluster) {
-		n, owners := c.outside()
+	runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
+		n, owners := c.nonOwnerAndOwners()
 		n.alive[owners[0].index] = false
-		if _, err := n.put("v", defaults(3)); err != nil || owners[1].store.mints != 1 {
+		if _, err := n.put("v", strictOptions(3)); err != nil || owners[1].store.mints != 1 {
 			t.Error(err)
 		}
 	})
 }
 
-// Dynamo §4.5: a node outside of the preference list hands the put to one inside; if that
-// one is unreachable, to the next.
+// Dynamo §4.5: a node that is not an owner forwards the put to an owner, and to the next owner if
+// the first is unreachable.
 func TestPaperForwardToNextReachable(t *testing.T) {
-	bubble(t, 5, 3, func(t *testing.T, c *testCluster) {
-		n, owners := c.outside()
+	runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
+		n, owners := c.nonOwnerAndOwners()
 		n.links[owners[0].index].cut = true
-		owners[1].store.writeErr = refuse(StorageDown)
+		owners[1].store.writeErr = refusedError(StorageDown)
 		start := time.Now()
-		if _, err := n.put("v", defaults(3)); err != nil || owners[2].store.mints != 1 || time.Since(start) != 0 {
+		if _, err := n.put("v", strictOptions(3)); err != nil || owners[2].store.mints != 1 || time.Since(start) != 0 {
 			t.Errorf("%v after %v", err, time.Since(start))
 		}
 		if s := n.coordinator.Stats(); s.Forwarded != 3 || s.Reforwarded != 2 {
@@ -68,15 +68,16 @@ func TestPaperForwardToNextReachable(t *testing.T) {
 	})
 }
 
-// When the first owner is silent the next one gets the put with the same id: an owner that
-// has heard of the write mints none, and else the two dots are shown as one value.
+// If the first owner is unresponsive, the next owner gets the put with the same request id. An
+// owner that already has the write assigns no second dot. If both assign dots, the siblings are
+// shown as one value.
 func TestForwardSameID(t *testing.T) {
-	bubble(t, 5, 3, func(t *testing.T, c *testCluster) {
-		n, owners := c.outside()
-		// The answer gets lost, not the request.
+	runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
+		n, owners := c.nonOwnerAndOwners()
+		// The first owner gets the request, but too late to respond in time.
 		l := n.links[owners[0].index]
 		l.delay = 1500 * time.Millisecond
-		o := defaults(3)
+		o := strictOptions(3)
 		o.Timeout = 3 * time.Second
 		start := time.Now()
 		res, err := n.put("v", o)
@@ -85,58 +86,58 @@ func TestForwardSameID(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		got, err := n.get(o)
-		if err != nil || values(got.Object) != "v" {
-			t.Errorf("%q, %v", values(got.Object), err)
+		if err != nil || joinValues(got.Object) != "v" {
+			t.Errorf("%q, %v", joinValues(got.Object), err)
 		}
 		if owners[0].store.mints+owners[1].store.mints != 1 {
-			t.Errorf("the owner asked first had the write by then, and minted again: %+v", res)
+			t.Errorf("the first owner already had the write, but assigned a second dot: %+v", res)
 		}
 		if s := n.coordinator.Stats(); s.LateVotes == 0 {
 			t.Errorf("%+v", s)
 		}
 	})
-	bubble(t, 5, 3, func(t *testing.T, c *testCluster) {
-		n, owners := c.outside()
-		// Both mint: neither has heard of the other's in time.
+	runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
+		n, owners := c.nonOwnerAndOwners()
+		// Both owners assign a dot, because neither receives the other's write in time.
 		n.links[owners[0].index].delay = 1100 * time.Millisecond
 		for _, l := range owners[1].links {
 			l.delay = 500 * time.Millisecond
 		}
-		o := defaults(3)
+		o := strictOptions(3)
 		o.Timeout = 3 * time.Second
 		if _, err := n.put("v", o); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(3 * time.Second)
 		got, err := n.get(o)
-		if err != nil || values(got.Object) != "v" || len(got.Object.Siblings) != 2 {
-			t.Errorf("%q of %d, %v", values(got.Object), len(got.Object.Siblings), err)
+		if err != nil || joinValues(got.Object) != "v" || len(got.Object.Siblings) != 2 {
+			t.Errorf("%q of %d, %v", joinValues(got.Object), len(got.Object.Siblings), err)
 		}
 	})
 }
 
-// An owner whose store takes no writes hands the put to another owner.
+// An owner whose store refuses writes forwards the put to another owner.
 func TestForwardFromOwner(t *testing.T) {
 	for _, reason := range []Reason{StorageDown, Busy, Corrupt} {
-		bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
-			owners := c.owners(testKey)
+		runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
+			owners := c.preferenceList(testKey)
 			n := owners[0]
-			n.store.writeErr = refuse(reason)
-			res, err := n.put("v", defaults(3))
+			n.store.writeErr = refusedError(reason)
+			res, err := n.put("v", strictOptions(3))
 			if err != nil || res.Receipt.Replicas != 2 || owners[1].store.mints != 1 {
 				t.Errorf("%+v, %v", res, err)
 			}
-			o := defaults(3)
+			o := strictOptions(3)
 			o.W = LevelAll
 			_, err = n.put("w", o)
-			wantShort(t, err, "W", 2, 3)
+			wantUnsatisfied(t, err, "W", 2, 3)
 		})
 	}
-	bubble(t, 1, 3, func(t *testing.T, c *testCluster) {
+	runCluster(t, 1, 3, func(t *testing.T, c *testCluster) {
 		n := c.nodes[0]
-		n.store.writeErr = refuse(StorageDown)
-		_, err := n.put("v", defaults(3))
-		e := wantShort(t, err, "DW", 0, 1)
+		n.store.writeErr = refusedError(StorageDown)
+		_, err := n.put("v", strictOptions(3))
+		e := wantUnsatisfied(t, err, "DW", 0, 1)
 		if r, ok := errors.AsType[*RefusedError](err); !ok || r.Reason != StorageDown || e.Written {
 			t.Errorf("%+v", e)
 		}
@@ -145,14 +146,14 @@ func TestForwardFromOwner(t *testing.T) {
 
 // A forwarded put is never forwarded again.
 func TestCoordinateNeverForwards(t *testing.T) {
-	bubble(t, 5, 3, func(t *testing.T, c *testCluster) {
-		n, owners := c.outside()
-		_, err := n.coordinator.Coordinate(context.Background(), putOf("v", defaults(3), nil), false)
+	runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
+		n, owners := c.nonOwnerAndOwners()
+		_, err := n.coordinator.Coordinate(context.Background(), newPutRequest("v", strictOptions(3), nil), false)
 		if e, ok := errors.AsType[*RefusedError](err); !ok || e.Reason != WrongRing {
 			t.Error(err)
 		}
-		owners[0].store.writeErr = refuse(Busy)
-		_, err = owners[0].coordinator.Coordinate(context.Background(), putOf("v", defaults(3), nil), false)
+		owners[0].store.writeErr = refusedError(Busy)
+		_, err = owners[0].coordinator.Coordinate(context.Background(), newPutRequest("v", strictOptions(3), nil), false)
 		if e, ok := errors.AsType[*RefusedError](err); !ok || e.Reason != Busy {
 			t.Error(err)
 		}
@@ -164,29 +165,29 @@ func TestCoordinateNeverForwards(t *testing.T) {
 	})
 }
 
-// With no owner left the error says whether one may have minted.
+// If all owners fail, the error reports whether any of them may have applied the write.
 func TestForwardUnsatisfied(t *testing.T) {
-	bubble(t, 5, 3, func(t *testing.T, c *testCluster) {
-		n, owners := c.outside()
+	runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
+		n, owners := c.nonOwnerAndOwners()
 		for _, o := range owners {
-			o.store.writeErr = refuse(StorageDown)
+			o.store.writeErr = refusedError(StorageDown)
 		}
-		_, err := n.put("v", defaults(3))
-		if e := wantShort(t, err, "DW", 0, 2); e.Written || len(e.Causes) != 3 {
+		_, err := n.put("v", strictOptions(3))
+		if e := wantUnsatisfied(t, err, "DW", 0, 2); e.Written || len(e.Causes) != 3 {
 			t.Errorf("%+v", e)
 		}
 		n.links[owners[1].index].cut = true
-		_, err = n.put("v", defaults(3))
-		if e := wantShort(t, err, "DW", 0, 2); !e.Written {
+		_, err = n.put("v", strictOptions(3))
+		if e := wantUnsatisfied(t, err, "DW", 0, 2); !e.Written {
 			t.Errorf("%+v", e)
 		}
 	})
-	bubble(t, 5, 3, func(t *testing.T, c *testCluster) {
-		n, owners := c.outside()
+	runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
+		n, owners := c.nonOwnerAndOwners()
 		for _, o := range owners {
-			n.links[o.index].silent = true
+			n.links[o.index].unresponsive = true
 		}
-		o := defaults(3)
+		o := strictOptions(3)
 		o.Timeout = 500 * time.Millisecond
 		start := time.Now()
 		if _, err := n.put("v", o); !errors.Is(err, ErrTimeout) || time.Since(start) != o.Timeout {
@@ -194,18 +195,18 @@ func TestForwardUnsatisfied(t *testing.T) {
 		}
 		for _, o := range owners {
 			if n.links[o.index].calls.Load() != 1 {
-				t.Error("an owner was not asked, or twice")
+				t.Error("an owner was not contacted exactly once")
 			}
 		}
 	})
-	// The owner's own shortfall comes back as it is, and nobody else is asked.
-	bubble(t, 5, 3, func(t *testing.T, c *testCluster) {
-		n, owners := c.outside()
+	// A quorum failure on the remote coordinator is returned unchanged, and no other node is tried.
+	runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
+		n, owners := c.nonOwnerAndOwners()
 		owners[0].links[owners[1].index].cut = true
-		o := defaults(3)
+		o := strictOptions(3)
 		o.W = LevelAll
 		res, err := n.put("v", o)
-		e := wantShort(t, err, "W", 2, 3)
+		e := wantUnsatisfied(t, err, "W", 2, 3)
 		if !e.Written || res.Receipt != e.Receipt || res.Receipt.Replicas != 2 {
 			t.Errorf("%+v, %+v", res, e)
 		}
@@ -216,63 +217,63 @@ func TestForwardUnsatisfied(t *testing.T) {
 	})
 }
 
-// An owner that stopped, or was silent, may have minted. Another owner's refusal does not
-// undo that, so the error must not say that nothing was written.
-func TestForwardRefusalAfterSilence(t *testing.T) {
-	bubble(t, 5, 3, func(t *testing.T, c *testCluster) {
-		n, owners := c.outside()
+// An owner that was unresponsive may have applied the write. Another owner's refusal does not undo
+// that, so the error must not claim that nothing was written.
+func TestForwardRefusalAfterUnresponsiveOwner(t *testing.T) {
+	runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
+		n, owners := c.nonOwnerAndOwners()
 		n.links[owners[0].index].delay = 1500 * time.Millisecond
-		owners[1].store.writeErr = refuse(TooManySiblings)
-		owners[2].store.writeErr = refuse(TooManySiblings)
+		owners[1].store.writeErr = refusedError(TooManySiblings)
+		owners[2].store.writeErr = refusedError(TooManySiblings)
 		owners[0].links[owners[1].index].cut = true
 		owners[0].links[owners[2].index].cut = true
-		o := defaults(3)
+		o := strictOptions(3)
 		o.Timeout = 3 * time.Second
 		_, err := n.put("v", o)
 		time.Sleep(3 * time.Second)
 		if e, ok := errors.AsType[*UnsatisfiedError](err); owners[0].store.mints != 1 || !ok || !e.Written {
-			t.Errorf("%d minted, %v", owners[0].store.mints, err)
+			t.Errorf("%d dots, %v", owners[0].store.mints, err)
 		}
 	})
-	// The first owner is only slow: its answer is the answer.
-	bubble(t, 5, 3, func(t *testing.T, c *testCluster) {
-		n, owners := c.outside()
+	// The first owner is only slow, so the client gets its result.
+	runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
+		n, owners := c.nonOwnerAndOwners()
 		n.links[owners[0].index].delay = 1500 * time.Millisecond
-		owners[1].store.writeErr = refuse(TooManySiblings)
-		o := defaults(3)
+		owners[1].store.writeErr = refusedError(TooManySiblings)
+		o := strictOptions(3)
 		o.Timeout = 3 * time.Second
 		o.W, o.DW = 1, 1
 		if _, err := n.put("v", o); err != nil {
 			t.Error(err)
 		}
 	})
-	// Nobody can have minted: the refusal is the client's to mend.
-	bubble(t, 5, 3, func(t *testing.T, c *testCluster) {
-		n, owners := c.outside()
-		owners[0].store.writeErr = refuse(StorageDown)
-		owners[1].store.writeErr = refuse(TooManySiblings)
-		_, err := n.put("v", defaults(3))
+	// No owner can have applied the write, so the client gets the permanent refusal.
+	runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
+		n, owners := c.nonOwnerAndOwners()
+		owners[0].store.writeErr = refusedError(StorageDown)
+		owners[1].store.writeErr = refusedError(TooManySiblings)
+		_, err := n.put("v", strictOptions(3))
 		if e, ok := errors.AsType[*RefusedError](err); !ok || e.Reason != TooManySiblings {
 			t.Error(err)
 		}
 	})
 }
 
-// lateMint is a store that gives a write up and mints it all the same, later.
+// lateMint is a local replica that fails a write, and later assigns it a dot anyway.
 type lateMint struct {
 	Local
 	mint func()
 }
 
 func (l *lateMint) Mint(m Mint) {
-	m.Done(vclock.Object{}, WriteReply{Err: refuse(StorageDown)})
-	l.mint = func() { m.Minted(made(99, "late")) }
+	m.Done(vclock.Object{}, WriteReply{Err: refusedError(StorageDown)})
+	l.mint = func() { m.Minted(newObject(99, "late")) }
 }
 
-// What is minted after the write was given up and passed on is nobody's: it must not be counted.
+// A dot that is assigned after the put has been forwarded must not cause any replica calls.
 func TestPutMintedAfterRefusal(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
-		n := c.owners(testKey)[0]
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
+		n := c.preferenceList(testKey)[0]
 		late := &lateMint{}
 		co := New(Config{DrainTimeout: time.Second}, func() *View {
 			v := n.view()
@@ -280,7 +281,7 @@ func TestPutMintedAfterRefusal(t *testing.T) {
 			v.Local, v.Replicas[v.Self] = late, late
 			return v
 		})
-		if _, err := co.Put(context.Background(), putOf("v", defaults(3), nil)); err != nil {
+		if _, err := co.Put(context.Background(), newPutRequest("v", strictOptions(3), nil)); err != nil {
 			t.Fatal(err)
 		}
 		late.mint()
@@ -288,47 +289,47 @@ func TestPutMintedAfterRefusal(t *testing.T) {
 		if s := co.Stats(); s.Open != 0 || s.InFlight != 0 {
 			t.Errorf("%+v", s)
 		}
-		if o := c.owners(testKey)[1].object(testKey); values(o) != "v" {
-			t.Errorf("an owner has %q", values(o))
+		if o := c.preferenceList(testKey)[1].object(testKey); joinValues(o) != "v" {
+			t.Errorf("an owner has %q", joinValues(o))
 		}
 		co.Close()
 	})
 }
 
-// A coordinator that is closed answers its waiting requests, also those that minted, and
-// those that come later, alike.
+// A closed coordinator returns ErrClosed both for new requests and for writes that it has already
+// applied, so the outcome of the put is unknown.
 func TestForwardToStoppingOwner(t *testing.T) {
-	bubble(t, 5, 3, func(t *testing.T, c *testCluster) {
-		n, owners := c.outside()
+	runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
+		n, owners := c.nonOwnerAndOwners()
 		owners[0].coordinator.cfg.DrainTimeout = 100 * time.Millisecond
 		for _, l := range owners[0].links {
-			l.silent = true
+			l.unresponsive = true
 		}
-		owners[1].store.writeErr = refuse(StorageDown)
-		owners[2].store.writeErr = refuse(StorageDown)
+		owners[1].store.writeErr = refusedError(StorageDown)
+		owners[2].store.writeErr = refusedError(StorageDown)
 		c.wg.Go(func() {
 			time.Sleep(100 * time.Millisecond)
 			owners[0].coordinator.Close()
 		})
-		_, err := n.put("v", defaults(3))
+		_, err := n.put("v", strictOptions(3))
 		if e, ok := errors.AsType[*UnsatisfiedError](err); owners[0].store.mints != 1 || !ok || !e.Written {
-			t.Errorf("%d minted, %+v", owners[0].store.mints, err)
+			t.Errorf("%d dots, %+v", owners[0].store.mints, err)
 		}
 		time.Sleep(20 * time.Second)
 	})
 }
 
-// A member of the first version would keep every mark that it gets: it gets none with a write that it mints, nor with
-// one that was minted elsewhere.
-func TestFirstVersionGetsNoMarks(t *testing.T) {
-	bubble(t, 4, 3, func(t *testing.T, c *testCluster) {
-		owners := c.owners(testKey)
+// A member that runs version 0.1.0 would keep request markers forever. While such a member exists,
+// no write has markers, regardless of which node coordinates it.
+func TestOldVersionGetsNoRequestMarkers(t *testing.T) {
+	runCluster(t, 4, 3, func(t *testing.T, c *testCluster) {
+		owners := c.preferenceList(testKey)
 		c.unsupported = cluster.AllCapabilities
 		var read vclock.Object
 		for i := range 6 {
-			r := putOf("v", sloppy(3), read.Context())
+			r := newPutRequest("v", sloppyOptions(3), read.Context())
 			r.Attempt = 1 + i%2
-			if _, err := owners[i%4].coordinator.Put(context.Background(), r); err != nil { // the last one forwards
+			if _, err := owners[i%4].coordinator.Put(context.Background(), r); err != nil { // the last node forwards
 				t.Fatal(err)
 			}
 			synctest.Wait()
@@ -340,16 +341,16 @@ func TestFirstVersionGetsNoMarks(t *testing.T) {
 	})
 }
 
-// Nor does it get one with a write that is forwarded to it.
-func TestFirstVersionIsForwardedNoMarks(t *testing.T) {
-	bubble(t, 4, 3, func(t *testing.T, c *testCluster) {
-		n, owners := c.outside()
+// A put that is forwarded to a member that runs version 0.1.0 has no request markers either.
+func TestOldVersionIsForwardedNoRequestMarkers(t *testing.T) {
+	runCluster(t, 4, 3, func(t *testing.T, c *testCluster) {
+		n, owners := c.nonOwnerAndOwners()
 		c.unsupported = cluster.AllCapabilities
 		v := n.view()
-		c.unsupported = 0 // an owner of the first version does not know of it
+		c.unsupported = 0 // an old owner does not remove the markers itself
 		co := New(Config{}, func() *View { return v })
 		defer co.Close()
-		r := putOf("v", sloppy(3), nil)
+		r := newPutRequest("v", sloppyOptions(3), nil)
 		r.Attempt = 2
 		if _, err := co.Put(context.Background(), r); err != nil {
 			t.Fatal(err)
@@ -360,11 +361,11 @@ func TestFirstVersionIsForwardedNoMarks(t *testing.T) {
 	})
 }
 
-// The first owner is given up while a put is on its way to it. Nobody serves that owner any more, and the others can
-// take the put.
-func TestForwardToAnOwnerThatIsGivenUp(t *testing.T) {
-	bubble(t, 5, 3, func(t *testing.T, c *testCluster) {
-		n, owners := c.outside()
+// The first owner is force-removed while a put is being forwarded to it. No node serves that owner
+// any more, so the put must move on to the next owner.
+func TestForwardToForceRemovedOwner(t *testing.T) {
+	runCluster(t, 5, 3, func(t *testing.T, c *testCluster) {
+		n, owners := c.nonOwnerAndOwners()
 		gone := owners[0]
 		for i, l := range gone.links {
 			l.cut = i != gone.index
@@ -378,8 +379,8 @@ func TestForwardToAnOwnerThatIsGivenUp(t *testing.T) {
 			}
 			return v
 		}
-		if _, err := n.put("v", defaults(3)); err != nil || values(owners[1].object(testKey)) != "v" {
-			t.Errorf("the next owner has %q: %v", values(owners[1].object(testKey)), err)
+		if _, err := n.put("v", strictOptions(3)); err != nil || joinValues(owners[1].object(testKey)) != "v" {
+			t.Errorf("the next owner has %q: %v", joinValues(owners[1].object(testKey)), err)
 		}
 	})
 }

@@ -15,25 +15,25 @@ import (
 
 // sleep-ok: every test here runs in a bubble, by this package's own helper.
 
-// plantAll gives the i-th node the i-th object; a zero object plants nothing.
-func (c *testCluster) plantAll(objects ...vclock.Object) {
+// seedAll stores objects[i] on node i, and skips zero objects.
+func (c *testCluster) seedAll(objects ...vclock.Object) {
 	for i, o := range objects {
 		if !o.Missing() {
-			c.nodes[i].plant(testKey, o)
+			c.nodes[i].seed(testKey, o)
 		}
 	}
 }
 
-// A read asks R owners: one for the copy, the others for digests; and no one else.
+// A read contacts exactly R owners: one for the object, and the others for digests.
 func TestGetAsksOnlyR(t *testing.T) {
-	o := made(9, "v")
+	o := newObject(9, "v")
 	for r, want := range map[Level][2]int32{1: {1, 0}, 2: {2, 1}, 3: {3, 2}, 0: {1, 0}} {
-		bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
-			c.plantAll(o, o, o)
-			opt := defaults(3)
+		runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
+			c.seedAll(o, o, o)
+			opt := strictOptions(3)
 			opt.R = r
 			res, err := c.nodes[0].get(opt)
-			if err != nil || values(res.Object) != "v" {
+			if err != nil || joinValues(res.Object) != "v" {
 				t.Fatalf("r=%d: %+v, %v", r, res, err)
 			}
 			synctest.Wait()
@@ -45,7 +45,7 @@ func TestGetAsksOnlyR(t *testing.T) {
 				t.Errorf("r=%d: %d reads, %d digests, want %v", r, reads, digests, want)
 			}
 			if c.nodes[0].links[0].reads.Load() != 1 || c.nodes[0].links[0].digests.Load() != 0 {
-				t.Errorf("r=%d: the full copy was not read here", r)
+				t.Errorf("r=%d: the full object was not read locally", r)
 			}
 			if s := c.nodes[0].coordinator.Stats(); s.Mismatches+s.ReadRepairs != 0 {
 				t.Errorf("r=%d: %+v", r, s)
@@ -58,11 +58,11 @@ func TestGetAsksOnlyR(t *testing.T) {
 	}
 }
 
-// Silence is a timeout, in time, when every owner is needed.
+// A read that needs an unresponsive owner times out at its deadline.
 func TestGetTimeout(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
-		c.nodes[0].links[2].silent = true
-		o := defaults(3)
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
+		c.nodes[0].links[2].unresponsive = true
+		o := strictOptions(3)
 		o.R, o.Timeout = LevelAll, 500*time.Millisecond
 		start := time.Now()
 		res, err := c.nodes[0].get(o)
@@ -72,28 +72,28 @@ func TestGetTimeout(t *testing.T) {
 	})
 }
 
-// Levels out of reach name what was reached.
+// The error for a failed quorum reports how many replicas were reached.
 func TestGetUnsatisfied(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
 		n := c.nodes[0]
 		n.links[2].cut = true
 		n.links[1].delay = 5 * time.Millisecond
-		o := defaults(3)
+		o := strictOptions(3)
 		o.PR = LevelAll
 		_, err := n.get(o)
-		if e := wantShort(t, err, "PR", 2, 3); e.Receipt.Replicas != 2 || len(e.Causes) != 1 {
+		if e := wantUnsatisfied(t, err, "PR", 2, 3); e.Receipt.Replicas != 2 || len(e.Causes) != 1 {
 			t.Errorf("%+v", e)
 		}
 		n.links[1].cut = true
 		o.PR = LevelQuorum
 		_, err = n.get(o)
-		wantShort(t, err, "PR", 1, 2)
+		wantUnsatisfied(t, err, "PR", 1, 2)
 		o.PR = 1
 		_, err = n.get(o)
-		wantShort(t, err, "R", 1, 2)
+		wantUnsatisfied(t, err, "R", 1, 2)
 		o.PR, o.R, o.NodeConfirms = 0, 1, 2
 		_, err = n.get(o)
-		wantShort(t, err, "node_confirms", 1, 2)
+		wantUnsatisfied(t, err, "node_confirms", 1, 2)
 		o.PR, o.NodeConfirms = 1, 0
 		if _, err = n.get(o); err != nil {
 			t.Error(err)
@@ -101,34 +101,34 @@ func TestGetUnsatisfied(t *testing.T) {
 	})
 }
 
-// With notfound_ok=false replicas that lack the key do not hide one that has it.
+// With notfound_ok=false, replicas that lack the key do not hide a replica that has it.
 func TestGetNotFoundNotOK(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
-		c.plantAll(vclock.Object{}, vclock.Object{}, made(9, "v"))
-		o := defaults(3)
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
+		c.seedAll(vclock.Object{}, vclock.Object{}, newObject(9, "v"))
+		o := strictOptions(3)
 		o.R, o.NotFoundOK = 1, false
 		res, err := c.nodes[0].get(o)
-		if err != nil || values(res.Object) != "v" {
-			t.Errorf("%q, %v", values(res.Object), err)
+		if err != nil || joinValues(res.Object) != "v" {
+			t.Errorf("%q, %v", joinValues(res.Object), err)
 		}
 		synctest.Wait()
 		if c.nodes[0].object(testKey).Missing() || c.nodes[1].object(testKey).Missing() {
 			t.Error("not repaired")
 		}
 	})
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
-		c.plantAll(vclock.Object{}, vclock.Object{}, made(9, "v"))
-		o := defaults(3)
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
+		c.seedAll(vclock.Object{}, vclock.Object{}, newObject(9, "v"))
+		o := strictOptions(3)
 		o.NotFoundOK = false
 		_, err := c.nodes[0].get(o)
-		wantShort(t, err, "R", 1, 2)
+		wantUnsatisfied(t, err, "R", 1, 2)
 		synctest.Wait()
-		if res, err := c.nodes[0].get(o); err != nil || values(res.Object) != "v" {
-			t.Errorf("after the repair: %q, %v", values(res.Object), err)
+		if res, err := c.nodes[0].get(o); err != nil || joinValues(res.Object) != "v" {
+			t.Errorf("after the repair: %q, %v", joinValues(res.Object), err)
 		}
 	})
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
-		o := defaults(3)
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
+		o := strictOptions(3)
 		o.R, o.NotFoundOK, o.BasicQuorum = 1, false, true
 		res, err := c.nodes[0].get(o)
 		if err != nil || !res.Object.Missing() || res.Receipt.Replicas != 2 {
@@ -138,24 +138,24 @@ func TestGetNotFoundNotOK(t *testing.T) {
 		if res, err = c.nodes[0].get(o); err != nil || !res.Object.Missing() || res.Receipt.Replicas != 3 {
 			t.Errorf("all: %+v, %v", res, err)
 		}
-		c.nodes[2].store.readErr = refuse(Corrupt)
+		c.nodes[2].store.readErr = refusedError(Corrupt)
 		_, err = c.nodes[0].get(o)
-		wantShort(t, err, "R", 0, 1)
+		wantUnsatisfied(t, err, "R", 0, 1)
 	})
 }
 
-// The client may go; its read ends by itself and still repairs.
+// A read whose client has cancelled still completes and performs read repair.
 func TestGetCancelled(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
-		c.plantAll(made(9, "v"))
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
+		c.seedAll(newObject(9, "v"))
 		c.nodes[0].links[1].delay = 10 * time.Millisecond
 		ctx, cancel := context.WithCancel(context.Background())
 		time.AfterFunc(time.Millisecond, cancel)
-		_, err := c.nodes[0].coordinator.Get(ctx, GetRequest{Key: testKey, Options: defaults(3)})
+		_, err := c.nodes[0].coordinator.Get(ctx, GetRequest{Key: testKey, Options: strictOptions(3)})
 		if !errors.Is(err, context.Canceled) {
 			t.Fatal(err)
 		}
-		if _, err = c.nodes[0].coordinator.Get(ctx, GetRequest{Key: testKey, Options: defaults(3)}); !errors.Is(err, context.Canceled) {
+		if _, err = c.nodes[0].coordinator.Get(ctx, GetRequest{Key: testKey, Options: strictOptions(3)}); !errors.Is(err, context.Canceled) {
 			t.Fatal(err)
 		}
 		time.Sleep(20 * time.Millisecond)
@@ -165,16 +165,17 @@ func TestGetCancelled(t *testing.T) {
 	})
 }
 
-// A write is known if one of the replicas that were asked knows it, and nobody else is asked.
-func TestGetTellsOfAWrite(t *testing.T) {
+// A write is reported as applied if one of the queried replicas has applied it. No additional
+// replica is queried.
+func TestGetReportsAppliedWrite(t *testing.T) {
 	id := vclock.RequestID{1}
-	for _, o := range []vclock.Object{{}, made(9, "v")} {
+	for _, o := range []vclock.Object{{}, newObject(9, "v")} {
 		for who := range 3 {
-			bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
-				c.plantAll(o, o, o)
-				c.nodes[who].store.did = id
+			runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
+				c.seedAll(o, o, o)
+				c.nodes[who].store.applied = id
 				for r := Level(1); r <= 3; r++ {
-					req := GetRequest{Key: testKey, RequestID: id, Options: defaults(3)}
+					req := GetRequest{Key: testKey, RequestID: id, Options: strictOptions(3)}
 					req.R = r
 					res, err := c.nodes[0].coordinator.Get(t.Context(), req)
 					if want := who < int(r); err != nil || res.Did != want {
@@ -190,36 +191,36 @@ func TestGetTellsOfAWrite(t *testing.T) {
 	}
 }
 
-// room is memory for tests.
-type room struct{ used, most atomic.Int64 }
+// testQuota is a Quota with an adjustable limit.
+type testQuota struct{ used, limit atomic.Int64 }
 
-func (r *room) Take(n int64) bool {
-	if r.used.Add(n) > r.most.Load() {
+func (r *testQuota) Take(n int64) bool {
+	if r.used.Add(n) > r.limit.Load() {
 		r.used.Add(-n)
 		return false
 	}
 	return true
 }
 
-func (r *room) Give(n int64) { r.used.Add(-n) }
+func (r *testQuota) Give(n int64) { r.used.Add(-n) }
 
-// Large objects whose reads wait for slow replicas take no more than the memory that there is: further reads fail
-// at once and keep nothing, small objects are read as ever, and all is given back.
+// Reads of large objects that wait for slow replicas stay within the quota. Further reads of large
+// objects fail immediately, reads of small objects are unaffected, and all memory is released.
 func TestGetIsBoundedInMemory(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
 		const size = 300 << 10
 		n, small := c.nodes[0], ring.Key{Type: testKey.Type, Bucket: testKey.Bucket, Key: "small"}
 		for _, m := range c.nodes {
-			m.plant(testKey, made(9, strings.Repeat("v", size)))
-			m.plant(small, made(9, "v"))
+			m.seed(testKey, newObject(9, strings.Repeat("v", size)))
+			m.seed(small, newObject(9, "v"))
 		}
 		for _, l := range n.links[1:] {
 			l.delay = 100 * time.Millisecond
 		}
-		r := new(room)
-		r.most.Store(3*size + 1)
+		r := new(testQuota)
+		r.limit.Store(3*size + 1)
 		get := func(key ring.Key) error {
-			res, err := n.coordinator.Get(t.Context(), GetRequest{Key: key, Room: r, Options: defaults(3)})
+			res, err := n.coordinator.Get(t.Context(), GetRequest{Key: key, Room: r, Options: strictOptions(3)})
 			if err == nil && res.Object.Missing() {
 				t.Error("nothing was found")
 			}
@@ -250,22 +251,23 @@ func TestGetIsBoundedInMemory(t *testing.T) {
 		}
 		synctest.Wait()
 		if used := r.used.Load(); used != 0 {
-			t.Errorf("%d bytes are held for nobody", used)
+			t.Errorf("%d bytes were never released", used)
 		}
 	})
 }
 
-// A replica tells of a write with its digest, and falls silent before it has sent its copy. The others answer the read,
-// and have not got the write: to call it done would acknowledge what is on one disk.
-func TestGetTellsOfNoWriteThatItLacks(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
-		id, old := vclock.RequestID{1}, made(9, "old")
-		c.plantAll(old, after(old, 8, "new"), old)
-		c.nodes[1].store.did = id
+// A replica reports a write as applied along with its digest, but becomes unresponsive before it
+// sends its object. The other replicas complete the read without the write. Reporting the write as
+// applied would acknowledge data that is on only one disk.
+func TestGetIgnoresAppliedWriteOfUnmergedReplica(t *testing.T) {
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
+		id, old := vclock.RequestID{1}, newObject(9, "old")
+		c.seedAll(old, overwrite(old, 8, "new"), old)
+		c.nodes[1].store.applied = id
 		links := c.nodes[0].links
 		links[1].delay, links[2].delay = 10*time.Millisecond, 30*time.Millisecond
-		time.AfterFunc(5*time.Millisecond, func() { c.mute(c.nodes[1]) })
-		res, err := c.nodes[0].coordinator.Get(t.Context(), GetRequest{Key: testKey, RequestID: id, Options: defaults(3)})
+		time.AfterFunc(5*time.Millisecond, func() { c.makeUnresponsive(c.nodes[1]) })
+		res, err := c.nodes[0].coordinator.Get(t.Context(), GetRequest{Key: testKey, RequestID: id, Options: strictOptions(3)})
 		if err != nil || !res.Object.Equal(old) || res.Did {
 			t.Errorf("%+v, %v", res, err)
 		}

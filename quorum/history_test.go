@@ -19,8 +19,8 @@ var (
 	histories = flag.Uint64("histories", 20, "how many histories to run, with the seeds from 1 on")
 )
 
-// TestHistories runs clients against a cluster whose links are slow, silent or cut at
-// random, and checks after every read that quorums did what they promise.
+// TestHistories runs clients against a cluster whose links are randomly slow, unresponsive or cut,
+// and checks the quorum guarantees after every read.
 //
 //test:heavy
 func TestHistories(t *testing.T) {
@@ -42,17 +42,18 @@ func TestHistories(t *testing.T) {
 	}
 }
 
-// history is what is known to have happened.
+// history records the operations of one run.
 type history struct {
 	t      *testing.T
 	sloppy bool
 
-	mu       sync.Mutex
-	acked    map[ring.Key][]vclock.Sibling                // writes that were acknowledged
-	hinted   map[ring.Key][]vclock.Sibling                // acknowledged with the help of fallbacks: in force when their hints are delivered
-	contexts map[ring.Key][]vclock.Clock                  // that writes were given
-	writer   map[ring.Key]map[vclock.Dot]vclock.RequestID // of every dot seen
-	seen     map[ring.Key]vclock.Clock                    // join of what repairing reads answered
+	mu    sync.Mutex
+	acked map[ring.Key][]vclock.Sibling // writes that were acknowledged
+	// writes that relied on fallback nodes, which count once their hints are delivered
+	hinted   map[ring.Key][]vclock.Sibling
+	contexts map[ring.Key][]vclock.Clock                  // the contexts of all writes
+	writer   map[ring.Key]map[vclock.Dot]vclock.RequestID // the request id of every dot that a read has returned
+	seen     map[ring.Key]vclock.Clock                    // the join of the clocks that reads with RepairBefore have returned
 	reads    int
 	failures int
 }
@@ -66,11 +67,11 @@ func runHistory(t *testing.T, seed uint64, faults, sloppy bool) {
 	}
 	for i, n := range c.nodes {
 		n.store.fsync = time.Duration(i) * time.Millisecond
-		n.setLinks(rand.New(rand.NewPCG(seed, uint64(i))), false)
+		n.randomizeLinks(rand.New(rand.NewPCG(seed, uint64(i))), false)
 	}
 	var clients sync.WaitGroup
 	for i := range 4 {
-		clients.Go(func() { h.client(c, rand.New(rand.NewPCG(seed, 100+uint64(i)))) })
+		clients.Go(func() { h.runClient(c, rand.New(rand.NewPCG(seed, 100+uint64(i)))) })
 	}
 	stop := make(chan struct{})
 	var nemesis sync.WaitGroup
@@ -82,8 +83,8 @@ func runHistory(t *testing.T, seed uint64, faults, sloppy bool) {
 				return
 			case <-time.After(time.Duration(rnd.IntN(200)) * time.Millisecond):
 				n := c.nodes[rnd.IntN(len(c.nodes))]
-				n.setLinks(rnd, rnd.IntN(3) > 0)
-				n.setAlive(rnd)
+				n.randomizeLinks(rnd, rnd.IntN(3) > 0)
+				n.randomizeGossip(rnd)
 			}
 		}
 	})
@@ -93,20 +94,21 @@ func runHistory(t *testing.T, seed uint64, faults, sloppy bool) {
 	if !faults && h.failures > 0 {
 		t.Errorf("%d requests failed without faults", h.failures)
 	}
-	// Healed, a read of all replicas has everything, and leaves them equal.
+	// After the faults are healed, a read of all replicas returns every write and leaves the
+	// replicas equal.
 	for _, n := range c.nodes {
-		n.believeAll()
-		n.setLinks(rand.New(rand.NewPCG(seed, 98)), false)
+		n.markAllUp()
+		n.randomizeLinks(rand.New(rand.NewPCG(seed, 98)), false)
 	}
 	time.Sleep(10 * time.Second)
-	h.deliver(c)
+	h.deliverHints(c)
 	for key := range h.acked {
-		o := defaults(3)
+		o := strictOptions(3)
 		o.R, o.RepairBefore = LevelAll, true
-		if !h.read(c.nodes[0], key, o) {
+		if !h.checkedRead(c.nodes[0], key, o) {
 			t.Error("the last read failed")
 		}
-		owners := c.owners(key)
+		owners := c.preferenceList(key)
 		for _, n := range owners[1:3] {
 			if !n.object(key).Equal(owners[0].object(key)) {
 				t.Errorf("replicas differ after healing")
@@ -119,8 +121,8 @@ func runHistory(t *testing.T, seed uint64, faults, sloppy bool) {
 	c.close()
 }
 
-// deliver hands all hints over to their owners, once and for all.
-func (h *history) deliver(c *testCluster) {
+// deliverHints delivers all hints to their owners.
+func (h *history) deliverHints(c *testCluster) {
 	hints := 0
 	for _, n := range c.nodes {
 		for _, owner := range c.nodes {
@@ -128,7 +130,7 @@ func (h *history) deliver(c *testCluster) {
 				key := ring.Key{Bucket: "b", Key: fmt.Sprint(i)}
 				if o := n.hint(owner, key); !o.Missing() {
 					hints++
-					owner.plant(key, o)
+					owner.seed(key, o)
 				}
 			}
 		}
@@ -139,21 +141,21 @@ func (h *history) deliver(c *testCluster) {
 	h.t.Logf("%d hints, %d writes relied on fallbacks", hints, len(h.hinted[ring.Key{Bucket: "b", Key: "0"}]))
 }
 
-// setLinks draws the faults of a node's links: all of them work, though slowly, if not faulty.
-func (n *node) setLinks(rnd *rand.Rand, faulty bool) {
+// randomizeLinks gives the node's links random delays, and also random faults if faulty is set.
+func (n *testNode) randomizeLinks(rnd *rand.Rand, faulty bool) {
 	for i, l := range n.links {
 		if i == n.index {
-			continue // a replica in one process is not lost
+			continue // the local replica is always reachable
 		}
 		l.mu.Lock()
 		l.delay = time.Duration(rnd.IntN(5000)) * time.Microsecond
-		l.cut, l.silent = false, false
+		l.cut, l.unresponsive = false, false
 		if faulty {
 			switch rnd.IntN(6) {
 			case 0:
 				l.cut = true
 			case 1:
-				l.silent = true
+				l.unresponsive = true
 			case 2:
 				l.delay = time.Duration(rnd.IntN(1500)) * time.Millisecond
 			}
@@ -162,25 +164,25 @@ func (n *node) setLinks(rnd *rand.Rand, faulty bool) {
 	}
 }
 
-// setAlive draws what gossip tells a node, rightly or wrongly. A view is a snapshot.
-func (n *node) setAlive(rnd *rand.Rand) {
+// randomizeGossip gives the node a random, and possibly wrong, view of which members are up.
+func (n *testNode) randomizeGossip(rnd *rand.Rand) {
 	alive := make([]bool, len(n.cluster.nodes))
 	for i := range alive {
 		alive[i] = i == n.index || rnd.IntN(4) > 0
 	}
-	n.believed.Store(&alive)
+	n.aliveOverride.Store(&alive)
 }
 
-func (n *node) believeAll() {
+func (n *testNode) markAllUp() {
 	alive := make([]bool, len(n.cluster.nodes))
 	for i := range alive {
 		alive[i] = true
 	}
-	n.believed.Store(&alive)
+	n.aliveOverride.Store(&alive)
 }
 
-// client reads and writes two keys: blindly, or over what it read.
-func (h *history) client(c *testCluster, rnd *rand.Rand) {
+// runClient reads and writes two keys. Its writes are either blind or use the context of a read.
+func (h *history) runClient(c *testCluster, rnd *rand.Rand) {
 	for range 60 {
 		time.Sleep(time.Duration(rnd.IntN(30)) * time.Millisecond)
 		n := c.nodes[rnd.IntN(len(c.nodes))]
@@ -190,7 +192,7 @@ func (h *history) client(c *testCluster, rnd *rand.Rand) {
 			o.PR, o.PW = 0, 0
 		}
 		if rnd.IntN(2) == 0 {
-			h.read(n, key, o)
+			h.checkedRead(n, key, o)
 			continue
 		}
 		var base vclock.Clock
@@ -205,8 +207,8 @@ func (h *history) client(c *testCluster, rnd *rand.Rand) {
 	}
 }
 
-func (h *history) write(n *node, key ring.Key, o Options, base vclock.Clock, deleted bool) {
-	r := putOf("", o, base)
+func (h *history) write(n *testNode, key ring.Key, o Options, base vclock.Clock, deleted bool) {
+	r := newPutRequest("", o, base)
 	r.Key, r.ReturnBody, r.Deleted = key, true, deleted
 	if !deleted {
 		r.Value = r.RequestID[:]
@@ -234,14 +236,15 @@ func (h *history) write(n *node, key ring.Key, o Options, base vclock.Clock, del
 			return
 		}
 	}
-	// Two owners may mint one request; a second write may then have covered this dot.
-	if !h.covered(key, res.Object.Clock) {
+	// Two owners may assign dots to one request, and a later write may already have replaced this
+	// dot.
+	if !h.isCovered(key, res.Object.Clock) {
 		h.t.Errorf("an acknowledged write is not in the object that came with it")
 	}
 }
 
-// covered reports whether some context covers a part of clock at all.
-func (h *history) covered(key ring.Key, clock vclock.Clock) bool {
+// isCovered reports whether the context of any write includes an actor of clock.
+func (h *history) isCovered(key ring.Key, clock vclock.Clock) bool {
 	for _, c := range h.contexts[key] {
 		for _, d := range clock {
 			if c.Get(d.Actor) > 0 {
@@ -252,13 +255,14 @@ func (h *history) covered(key ring.Key, clock vclock.Clock) bool {
 	return false
 }
 
-// read reads and checks: every write acknowledged before is there, or was covered by a
-// writer's context; no dot has two writers; and repairing reads never go back.
-func (h *history) read(n *node, key ring.Key, o Options) bool {
+// checkedRead reads a key and checks three properties. Every write that was acknowledged earlier is
+// present or was replaced by a later write, no dot belongs to two writes, and reads with
+// RepairBefore are monotonic.
+func (h *history) checkedRead(n *testNode, key ring.Key, o Options) bool {
 	h.mu.Lock()
-	acked, floor := h.acked[key], h.seen[key]
+	acked, minClock := h.acked[key], h.seen[key]
 	if o.PR == 0 && o.R != LevelAll {
-		acked, floor = nil, nil // it may have met fallbacks only, which lack what owners have
+		acked, minClock = nil, nil // the read may have reached only fallback nodes
 	}
 	h.mu.Unlock()
 	res, err := n.coordinator.Get(context.Background(), GetRequest{Key: key, Options: o})
@@ -273,7 +277,7 @@ func (h *history) read(n *node, key ring.Key, o Options) bool {
 		if !res.Object.Clock.Covers(s.Dot) {
 			h.t.Errorf("the acknowledged %v is not known to a later read", s.Dot)
 		}
-		if !h.present(key, res.Object, s) {
+		if !h.isPresent(key, res.Object, s) {
 			h.t.Errorf("the acknowledged %v is lost", s.Dot)
 		}
 	}
@@ -286,8 +290,8 @@ func (h *history) read(n *node, key ring.Key, o Options) bool {
 		}
 		h.writer[key][s.Dot] = s.RequestID
 	}
-	if !res.Object.Clock.Descends(floor) {
-		h.t.Errorf("a read went back behind one that had repaired before its answer")
+	if !res.Object.Clock.Descends(minClock) {
+		h.t.Errorf("a read returned older data than an earlier read with RepairBefore")
 	}
 	if o.RepairBefore && o.PR > 0 {
 		h.seen[key] = h.seen[key].Join(res.Object.Clock)
@@ -295,9 +299,9 @@ func (h *history) read(n *node, key ring.Key, o Options) bool {
 	return true
 }
 
-// present reports whether a write is in the object, or some writer had read it; by its request, as two
-// owners may have minted it.
-func (h *history) present(key ring.Key, o vclock.Object, s vclock.Sibling) bool {
+// isPresent reports whether a write is in the object or was read by a later writer. It compares
+// request ids, because two owners may have assigned dots to the write.
+func (h *history) isPresent(key ring.Key, o vclock.Object, s vclock.Sibling) bool {
 	if o.HasRequest(s.RequestID) {
 		return true
 	}

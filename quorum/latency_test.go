@@ -7,24 +7,24 @@ import (
 	"time"
 )
 
-func TestLatencyClasses(t *testing.T) {
+func TestLatencyBuckets(t *testing.T) {
 	last := -1
 	for d := time.Duration(0); d < 2*maxHedgeDelay; d = d + d/50 + time.Microsecond {
 		c := latencyBucket(d)
 		if c < last || c >= latencyBuckets {
-			t.Fatalf("%v is in class %d after %d", d, c, last)
+			t.Fatalf("%v is in bucket %d after %d", d, c, last)
 		}
 		last = c
 		if ceiling := latencyCeiling(c); c < latencyBuckets-1 && (d >= ceiling || d > 4*latencyUnit && ceiling > d+d/4+1) {
-			t.Fatalf("%v is in class %d, which ends at %v", d, c, ceiling)
+			t.Fatalf("%v is in bucket %d, which ends at %v", d, c, ceiling)
 		}
 	}
 	if latencyCeiling(latencyBuckets-1) < maxHedgeDelay || latencyBucket(-1) != 0 {
-		t.Error("the classes do not span the range")
+		t.Error("the buckets do not span the range")
 	}
 }
 
-// The estimate lies between the true p95 of a window and a quarter above it.
+// The estimate is between the exact p95 of a window and 25% above it.
 func TestLatencyP95AgainstNaive(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 1))
 	for range 200 {
@@ -65,7 +65,7 @@ func TestLatencyBounds(t *testing.T) {
 	}
 }
 
-// A change shows within a few hundred samples, in both directions.
+// The estimate follows a change in either direction within a few hundred samples.
 func TestLatencyFollows(t *testing.T) {
 	var l latencyEstimator
 	for _, d := range []time.Duration{2 * time.Millisecond, 100 * time.Millisecond, 2 * time.Millisecond} {
@@ -105,8 +105,7 @@ func TestLatencyRank(t *testing.T) {
 	}
 }
 
-// What is known of a member outlives a change of the ring; what is known of a former member
-// does not.
+// A member's statistics survive a ring change, but those of a former member do not.
 func TestPeersAcrossRings(t *testing.T) {
 	small, large := newCluster(t, 3, 3, Config{}).ring, newCluster(t, 5, 3, Config{}).ring
 	p := newPeers()
@@ -116,7 +115,7 @@ func TestPeersAcrossRings(t *testing.T) {
 		t.Error("the change lost a latency, or mixed them up")
 	}
 	if p.forRing(large)[4].latencyRank(0) == 0 {
-		t.Error("requests under way by the ring before have lost a latency")
+		t.Error("the table of the previous ring has lost a latency")
 	}
 	p.forRing(newCluster(t, 3, 3, Config{}).ring)
 	if back := p.forRing(large); len(back) != 5 || back[1].latencyRank(0) == 0 || back[4].latencyRank(0) != 0 {

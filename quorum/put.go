@@ -287,9 +287,9 @@ func (p *putOp) onLocalResult(_ vclock.Object, w WriteReply) {
 		p.onLocalRefusal(w.Err, late)
 		return
 	}
-	d := putCall{slot: core.localSlot, member: core.route.view.Self, hint: core.coordinatesAsFallback(), at: core.slots[core.localSlot].lastSentAt}
+	call := putCall{slot: core.localSlot, member: core.route.view.Self, hint: core.coordinatesAsFallback(), at: core.slots[core.localSlot].lastSentAt}
 	p.mu.Unlock()
-	p.onWriteReply(d, w)
+	p.onWriteReply(call, w)
 }
 
 // onLocalRefusal handles a write that the local store refused before assigning a dot. It forwards
@@ -336,35 +336,35 @@ func (p *putOp) failUnsent(err error) {
 
 // onWriteReply handles the reply of an owner or a fallback node, which may arrive before or after
 // the response to the client.
-func (p *putOp) onWriteReply(d putCall, w WriteReply) {
+func (p *putOp) onWriteReply(call putCall, w WriteReply) {
 	now := p.c.peers.now()
 	// Update the peer's statistics first, because the core's timeouts depend on them.
-	p.recordLatency(d, w, now)
+	p.recordLatency(call, w, now)
 	var buf [3]putCall
 	p.mu.Lock()
-	calls, s := p.core.onWriteReply(buf[:0], d, w, now)
+	calls, s := p.core.onWriteReply(buf[:0], call, w, now)
 	p.setTimerLocked(s.wakeAt, now)
 	p.mu.Unlock()
 	p.applyStep(calls, s, w.Err)
 }
 
-// recordLatency records the latency or the failure of a replica call in the latency samples and in
-// the peer's statistics.
-func (p *putOp) recordLatency(d putCall, w WriteReply, now time.Duration) {
-	isLocal := d.member == p.core.route.view.Self
-	p.c.samples.recordWrite(w, d.hint, isLocal, d.at, now)
-	if w.Err != nil && d.hint {
+// recordLatency updates the latency samples, the hint counters and the peer's write statistics for
+// one reply.
+func (p *putOp) recordLatency(call putCall, w WriteReply, now time.Duration) {
+	isLocal := call.member == p.core.route.view.Self
+	p.c.samples.recordWrite(w, call.hint, isLocal, call.at, now)
+	if w.Err != nil && call.hint {
 		p.c.stats.hintsRefused.Add(1)
 	}
 	// sendCalls counts only the calls to other nodes in pendingWrites.
 	if isLocal {
 		return
 	}
-	peer := p.core.peers[d.member]
+	peer := p.core.peers[call.member]
 	// A failed write is no longer in flight either.
 	peer.pendingWrites.Add(-1)
 	if w.Err == nil {
-		peer.recordAck(now-d.at, p.core.hintAfter, now)
+		peer.recordAck(now-call.at, p.core.hintAfter, now)
 	}
 }
 
@@ -410,23 +410,23 @@ func (p *putOp) sendCalls(calls []putCall) {
 	}
 	route := &p.core.route
 	m := Merge{Object: p.object, Encoded: p.encoded}
-	for _, d := range calls {
-		owner := route.writeOwners()[d.slot]
+	for _, call := range calls {
+		owner := route.writeOwners()[call.slot]
 		// This entry is not a call. It reports that the owner has missed the write.
-		if d.member == noMember {
+		if call.member == noMember {
 			p.c.stats.missed.Add(1)
 			p.c.cfg.Missed(route.view.UUID(owner), route.target.Partition)
 			continue
 		}
-		if d.member != route.view.Self {
-			p.core.peers[d.member].pendingWrites.Add(1)
+		if call.member != route.view.Self {
+			p.core.peers[call.member].pendingWrites.Add(1)
 		}
-		m.Target, m.Budget = route.target, p.core.followUpDeadline-d.at
-		if d.hint {
+		m.Target, m.Budget = route.target, p.core.followUpDeadline-call.at
+		if call.hint {
 			p.c.stats.hintsSent.Add(1)
 			m.Target = route.hintTarget(owner)
 		}
-		m.Done = func(w WriteReply) { p.onWriteReply(d, w) }
-		route.view.Replicas[d.member].Merge(m)
+		m.Done = func(w WriteReply) { p.onWriteReply(call, w) }
+		route.view.Replicas[call.member].Merge(m)
 	}
 }

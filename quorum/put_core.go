@@ -114,15 +114,15 @@ func (p *putCore) onLocalRefusal() (late bool) {
 
 // onWriteReply handles the reply of an owner or a fallback node, which may arrive before or after
 // the response to the client.
-func (p *putCore) onWriteReply(buf []putCall, d putCall, w WriteReply, now time.Duration) ([]putCall, putStep) {
+func (p *putCore) onWriteReply(buf []putCall, call putCall, w WriteReply, now time.Duration) ([]putCall, putStep) {
 	// A late reply still updates its slot, because it determines whether the owner needs a hint.
 	s := putStep{}
 	s.late = p.responded
 	p.pending--
-	if d.local {
-		p.slots[d.slot].recordLocalHintReply(w)
+	if call.local {
+		p.slots[call.slot].recordLocalHintReply(w)
 	} else {
-		p.slots[d.slot].recordReply(d.hint, w)
+		p.slots[call.slot].recordReply(call.hint, w)
 	}
 	needsFallback := w.Err != nil // a fallback node may have to take the write
 	if needsFallback {
@@ -130,7 +130,7 @@ func (p *putCore) onWriteReply(buf []putCall, d putCall, w WriteReply, now time.
 	}
 	// The local store has finished, so sendToFallbacks may now report the owners that have missed
 	// the write.
-	if d.member == p.route.view.Self && d.slot == p.localSlot && !p.localDone {
+	if call.member == p.route.view.Self && call.slot == p.localSlot && !p.localDone {
 		p.localDone = true
 		needsFallback = needsFallback || p.missedDeferred
 	}

@@ -280,8 +280,8 @@ func (p *putCore) hasSkippedOwners() bool {
 // countReplicaCalls returns the number of entries that are real calls and not reports to
 // Config.Missed.
 func countReplicaCalls(calls []putCall) (n int) {
-	for _, d := range calls {
-		if d.member != noMember {
+	for _, call := range calls {
+		if call.member != noMember {
 			n++
 		}
 	}

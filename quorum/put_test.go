@@ -8,11 +8,12 @@ import (
 	"time"
 )
 
-// A put through an owner is minted there once, reaches all owners, and says so.
+// A put on an owner is assigned exactly one dot by that owner, reaches all owners, and returns a
+// correct receipt.
 func TestPutOwner(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
-		res, err := c.nodes[0].put("v", defaults(3))
-		if err != nil || values(res.Object) != "v" {
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
+		res, err := c.nodes[0].put("v", strictOptions(3))
+		if err != nil || joinValues(res.Object) != "v" {
 			t.Fatalf("put: %v, %v", res, err)
 		}
 		synctest.Wait()
@@ -22,7 +23,7 @@ func TestPutOwner(t *testing.T) {
 			}
 		}
 		if c.nodes[0].store.mints != 1 || c.nodes[1].store.mints+c.nodes[2].store.mints != 0 {
-			t.Error("minted elsewhere or twice")
+			t.Error("the dot was assigned by another node, or twice")
 		}
 		want := Receipt{Replicas: 2, Primaries: 2, Durable: 2, N: 3, Ring: 7}
 		if res.Receipt != want {
@@ -31,15 +32,15 @@ func TestPutOwner(t *testing.T) {
 	})
 }
 
-// The local store's fsync and the sends run at the same time.
+// The local fsync runs in parallel with the writes to the other owners.
 func TestPutParallel(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
 		for _, n := range c.nodes {
 			n.store.fsync = 10 * time.Millisecond
 		}
 		c.nodes[0].links[1].delay, c.nodes[0].links[2].delay = time.Millisecond, time.Millisecond
 		start := time.Now()
-		o := defaults(3)
+		o := strictOptions(3)
 		o.W = LevelAll
 		if _, err := c.nodes[0].put("v", o); err != nil {
 			t.Fatal(err)
@@ -50,13 +51,13 @@ func TestPutParallel(t *testing.T) {
 	})
 }
 
-// Dynamo §4.5: the latency of a put is that of the slowest of W replicas, and a slower one
-// gets the write after the answer.
+// Dynamo §4.5: a put takes as long as the slowest of the W fastest replicas. A slower replica gets
+// the write after the response.
 func TestPaperWritesWaitForWReplicasOnly(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
 		c.nodes[0].links[1].delay, c.nodes[0].links[2].delay = 3*time.Millisecond, 800*time.Millisecond
 		start := time.Now()
-		res, err := c.nodes[0].put("v", defaults(3))
+		res, err := c.nodes[0].put("v", strictOptions(3))
 		if err != nil || time.Since(start) != 3*time.Millisecond {
 			t.Fatalf("%v after %v", err, time.Since(start))
 		}
@@ -76,11 +77,11 @@ func TestPaperWritesWaitForWReplicasOnly(t *testing.T) {
 	})
 }
 
-// A request that ran out of time is a timeout, in time, and its write goes on.
+// A put times out at its deadline, and its replication continues.
 func TestPutTimeout(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
-		c.nodes[0].links[1].delay, c.nodes[0].links[2].silent = 700*time.Millisecond, true
-		o := defaults(3)
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
+		c.nodes[0].links[1].delay, c.nodes[0].links[2].unresponsive = 700*time.Millisecond, true
+		o := strictOptions(3)
 		o.W, o.Timeout = LevelAll, 500*time.Millisecond
 		start := time.Now()
 		res, err := c.nodes[0].put("v", o)
@@ -100,14 +101,14 @@ func TestPutTimeout(t *testing.T) {
 	})
 }
 
-func TestNoTime(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
-		o := defaults(3)
+func TestZeroTimeout(t *testing.T) {
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
+		o := strictOptions(3)
 		o.Timeout = 0
 		n := c.nodes[0]
 		res, err := n.put("v", o)
 		if !errors.Is(err, ErrTimeout) || n.store.mints != 0 || res.Receipt != (Receipt{N: 3, Ring: 7}) {
-			t.Errorf("put: %+v, %v, %d mints", res, err, n.store.mints)
+			t.Errorf("put: %+v, %v, %d dots", res, err, n.store.mints)
 		}
 		if _, err = n.get(o); !errors.Is(err, ErrTimeout) || n.links[0].calls.Load() != 0 {
 			t.Errorf("get: %v", err)
@@ -118,62 +119,63 @@ func TestNoTime(t *testing.T) {
 	})
 }
 
-// Levels out of reach: at once if the ring is too small, else with what was reached.
+// A quorum fails immediately if the cluster is too small for it. Otherwise the error reports how
+// many replicas were reached.
 func TestPutUnsatisfied(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
 		n := c.nodes[0]
 		n.links[2].cut = true
 		n.store.fsync, n.links[1].delay = 5*time.Millisecond, 7*time.Millisecond
-		o := defaults(3)
+		o := strictOptions(3)
 		o.PW = LevelAll
 		start := time.Now()
 		_, err := n.put("v", o)
-		e := wantShort(t, err, "PW", 2, 3)
+		e := wantUnsatisfied(t, err, "PW", 2, 3)
 		if elapsed := time.Since(start); elapsed != 7*time.Millisecond {
-			t.Errorf("took %v: the refusal came at once, but the others were to be heard", elapsed)
+			t.Errorf("took %v, want the put to wait for the other replicas after the refusal", elapsed)
 		}
 		if !e.Written || e.Receipt.Replicas != 2 || len(e.Causes) != 1 {
 			t.Errorf("%+v", e)
 		}
-		// The others are not waited for beyond the grace.
-		n.links[1].silent = true
+		// The put waits for the other replicas only for failureGracePeriod.
+		n.links[1].unresponsive = true
 		start = time.Now()
 		_, err = n.put("w", o)
-		wantShort(t, err, "PW", 1, 3)
+		wantUnsatisfied(t, err, "PW", 1, 3)
 		if elapsed := time.Since(start); elapsed != failureGracePeriod {
 			t.Errorf("took %v", elapsed)
 		}
 	})
-	bubble(t, 1, 3, func(t *testing.T, c *testCluster) {
+	runCluster(t, 1, 3, func(t *testing.T, c *testCluster) {
 		n := c.nodes[0]
-		if _, err := n.put("v", defaults(3)); err != nil {
-			t.Fatalf("words follow the members: %v", err)
+		if _, err := n.put("v", strictOptions(3)); err != nil {
+			t.Fatalf("symbolic levels must use the effective N: %v", err)
 		}
-		o := defaults(3)
+		o := strictOptions(3)
 		o.W = 3
 		_, err := n.put("w", o)
-		if e := wantShort(t, err, "W", 1, 3); e.Written || n.store.mints != 1 {
-			t.Errorf("%+v, %d mints", e, n.store.mints)
+		if e := wantUnsatisfied(t, err, "W", 1, 3); e.Written || n.store.mints != 1 {
+			t.Errorf("%+v, %d dots", e, n.store.mints)
 		}
 		o.W = 4
 		_, err = n.put("w", o)
 		if e, ok := errors.AsType[*LevelError](err); !ok || e.Level != "W" || e.Value != 4 || e.N != 3 {
 			t.Errorf("w=4: %v", err)
 		}
-		o = defaults(3)
+		o = strictOptions(3)
 		o.R = 2
 		_, err = n.get(o)
-		wantShort(t, err, "R", 1, 2)
+		wantUnsatisfied(t, err, "R", 1, 2)
 	})
 }
 
-// w=0 does not acknowledge what no store has.
+// A put with w=0 still waits for one replica to store the write.
 func TestPutZero(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
 		n := c.nodes[0]
 		n.store.fsync = 5 * time.Millisecond
 		n.links[1].delay, n.links[2].delay = time.Second, time.Second
-		o := defaults(3)
+		o := strictOptions(3)
 		o.W, o.DW = 0, 0
 		start := time.Now()
 		res, err := n.put("v", o)
@@ -183,11 +185,11 @@ func TestPutZero(t *testing.T) {
 	})
 }
 
-// A store that acknowledges from the page cache counts as a replica, and not as durable.
+// A store that acknowledges from the page cache counts as a replica, but not as durable.
 func TestPutVolatile(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
 		c.nodes[0].store.volatile = true
-		o := defaults(3)
+		o := strictOptions(3)
 		o.W = LevelAll
 		res, err := c.nodes[0].put("v", o)
 		if err != nil || res.Receipt.Replicas != 3 || res.Receipt.Durable != 2 {
@@ -196,36 +198,36 @@ func TestPutVolatile(t *testing.T) {
 	})
 }
 
-// A commit that fails after the object went out costs the local vote only.
+// A local commit that fails after the object was sent costs only the local vote.
 func TestPutCommitFails(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
 		n := c.nodes[0]
-		n.store.failCommit = refuse(StorageDown)
-		res, err := n.put("v", defaults(3))
-		if err != nil || res.Receipt.Replicas != 2 || values(res.Object) != "v" {
+		n.store.failCommit = refusedError(StorageDown)
+		res, err := n.put("v", strictOptions(3))
+		if err != nil || res.Receipt.Replicas != 2 || joinValues(res.Object) != "v" {
 			t.Errorf("%+v, %v", res, err)
 		}
-		o := defaults(3)
+		o := strictOptions(3)
 		o.W = LevelAll
 		_, err = n.put("w", o)
-		if e := wantShort(t, err, "W", 2, 3); !e.Written {
+		if e := wantUnsatisfied(t, err, "W", 2, 3); !e.Written {
 			t.Error("written, but not said")
 		}
 		if s := n.coordinator.Stats(); s.Forwarded != 0 {
-			t.Error("a minted write was forwarded")
+			t.Error("a write was forwarded after its dot was assigned")
 		}
 	})
 }
 
-// The client may go; the write stays.
+// A write is still replicated after its client has cancelled.
 func TestPutCancelled(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
 		n := c.nodes[0]
 		n.store.fsync = 20 * time.Millisecond
 		n.links[1].delay, n.links[2].delay = 20*time.Millisecond, 20*time.Millisecond
 		ctx, cancel := context.WithCancel(context.Background())
 		time.AfterFunc(time.Millisecond, cancel)
-		_, err := n.coordinator.Put(ctx, putOf("v", defaults(3), nil))
+		_, err := n.coordinator.Put(ctx, newPutRequest("v", strictOptions(3), nil))
 		if !errors.Is(err, context.Canceled) {
 			t.Fatal(err)
 		}
@@ -237,40 +239,40 @@ func TestPutCancelled(t *testing.T) {
 		}
 		ctx, cancel = context.WithTimeout(context.Background(), time.Millisecond)
 		defer cancel()
-		if _, err = c.nodes[1].coordinator.Put(ctx, putOf("v", defaults(3), nil)); err != nil {
+		if _, err = c.nodes[1].coordinator.Put(ctx, newPutRequest("v", strictOptions(3), nil)); err != nil {
 			t.Error(err)
 		}
 		c.nodes[1].store.fsync = time.Second
-		o := defaults(3)
+		o := strictOptions(3)
 		o.W = LevelAll
-		if _, err = c.nodes[1].coordinator.Put(ctx, putOf("v", o, nil)); !errors.Is(err, ErrTimeout) {
+		if _, err = c.nodes[1].coordinator.Put(ctx, newPutRequest("v", o, nil)); !errors.Is(err, ErrTimeout) {
 			t.Errorf("a context's deadline: %v", err)
 		}
 	})
 }
 
-// A lossy bucket's put replaces what the minting replica has.
+// With last write wins, a put replaces the values on the coordinator's replica.
 func TestPutLossy(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
-		o := defaults(3)
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
+		o := strictOptions(3)
 		o.Lossy = true
 		for _, v := range []string{"a", "b"} {
 			res, err := c.nodes[0].put(v, o)
-			if err != nil || values(res.Object) != v || !res.Receipt.Lossy {
+			if err != nil || joinValues(res.Object) != v || !res.Receipt.Lossy {
 				t.Errorf("%s: %+v, %v", v, res, err)
 			}
 		}
 	})
 }
 
-// What the client must mend goes back to it; nobody else is asked.
+// A permanent refusal is returned to the client, and no other node is tried.
 func TestPutTooLarge(t *testing.T) {
 	for _, reason := range []Reason{TooLarge, TooManySiblings} {
-		bubble(t, 4, 3, func(t *testing.T, c *testCluster) {
-			owners := c.owners(testKey)
-			owners[0].store.writeErr = refuse(reason)
-			for _, n := range []*node{owners[0], owners[3]} {
-				_, err := n.put("v", defaults(3))
+		runCluster(t, 4, 3, func(t *testing.T, c *testCluster) {
+			owners := c.preferenceList(testKey)
+			owners[0].store.writeErr = refusedError(reason)
+			for _, n := range []*testNode{owners[0], owners[3]} {
+				_, err := n.put("v", strictOptions(3))
 				if e, ok := errors.AsType[*RefusedError](err); !ok || e.Reason != reason {
 					t.Errorf("%v", err)
 				}
@@ -282,10 +284,10 @@ func TestPutTooLarge(t *testing.T) {
 	}
 }
 
-// A put retried with its id at the same node mints once.
+// A retry with the same request id on the same node is not assigned a second dot.
 func TestPutRetriedID(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
-		r := putOf("v", defaults(3), nil)
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
+		r := newPutRequest("v", strictOptions(3), nil)
 		for range 2 {
 			if _, err := c.nodes[0].coordinator.Put(context.Background(), r); err != nil {
 				t.Fatal(err)

@@ -11,16 +11,15 @@ import (
 
 const manyRequests = 50
 
-// Each kind holds what the calls of that kind took: the local ones the time of the disk, the
-// remote ones the way there besides.
+// Local samples include the disk time, and remote samples also include the network delay.
 func TestLatenciesKinds(t *testing.T) {
-	bubble(t, 3, 3, func(t *testing.T, c *testCluster) {
+	runCluster(t, 3, 3, func(t *testing.T, c *testCluster) {
 		n := c.nodes[0]
 		for _, other := range c.nodes {
 			other.store.fsync = 10 * time.Millisecond
 		}
 		n.links[1].delay, n.links[2].delay = 2*time.Millisecond, 2*time.Millisecond
-		o := defaults(3)
+		o := strictOptions(3)
 		o.R, o.W = LevelAll, LevelAll
 		for range manyRequests {
 			if _, err := n.put("v", o); err != nil {
@@ -36,7 +35,7 @@ func TestLatenciesKinds(t *testing.T) {
 			name string
 			got  Sampled
 			want time.Duration
-			per  int // of one request
+			per  int // samples per request
 		}{
 			{"local writes", l.LocalWrites, 10 * time.Millisecond, 1}, {"writes", l.Writes, 12 * time.Millisecond, 2},
 			{"local reads", l.LocalReads, 1, 1}, {"reads", l.Reads, 2 * time.Millisecond, 2},
@@ -58,12 +57,12 @@ func TestLatenciesKinds(t *testing.T) {
 			}
 		}
 		if !slices.Equal(slices.Sorted(slices.Values(l.LocalWrites.Of)), slices.Compact(slices.Sorted(slices.Values(l.Writes.Of)))) {
-			t.Error("local and remote copies are not of the same writes")
+			t.Error("local and remote samples belong to different writes")
 		}
 	})
 }
 
-// What failed and what a fallback keeps says nothing of how fast owners are.
+// Failures and hints are not sampled, because they say nothing about the latency of owners.
 func TestLatenciesOfSuccessOnly(t *testing.T) {
 	var s samples
 	for i := range manyRequests {
@@ -79,14 +78,14 @@ func TestLatenciesOfSuccessOnly(t *testing.T) {
 	}
 }
 
-// One of 2^shift is chosen, whatever the steps of the clock are.
-func TestSampleShare(t *testing.T) {
+// One of every 2^shift operations is sampled, regardless of the clock's resolution.
+func TestSamplerSelectsShare(t *testing.T) {
 	for shift := range uint32(7) {
 		for _, step := range []time.Duration{1, 7, 16, 25, 100, 250, 1000, 4096, 999_983} {
 			const of = 100_000
 			var s sampler
 			s.shift.Store(shift)
-			s.windowStart.Store(1 << 60) // no lull
+			s.windowStart.Store(1 << 60) // never treat the sampler as idle
 			n := 0
 			for i := range time.Duration(of) {
 				if s.shouldSample(i*step + 123_456_789) {
@@ -100,12 +99,13 @@ func TestSampleShare(t *testing.T) {
 	}
 }
 
-// At any rate there are some 1,000 samples per second, or all; also when the rate changes.
+// The sampler takes about 1,000 samples per second, or all operations at a lower rate, even when
+// the rate changes.
 func TestSampleRate(t *testing.T) {
 	var s sampler
 	now := time.Hour
 	for _, rate := range []int{100, 900, 5000, 300_000, 20_000, 100, 200_000, 10} {
-		// A second to find the share, and one to count.
+		// The first second lets the sampler adapt, and the second one is measured.
 		counts := [2]int{}
 		for i := range counts {
 			n := max(rate, 20)
@@ -123,7 +123,7 @@ func TestSampleRate(t *testing.T) {
 	}
 }
 
-func TestFitted(t *testing.T) {
+func TestNextShift(t *testing.T) {
 	for _, c := range []struct {
 		shift uint32
 		taken uint64
@@ -164,7 +164,8 @@ func TestSampleRing(t *testing.T) {
 	}
 }
 
-// Under the race detector: writers and readers at once. Every sample read is one that was taken.
+// With concurrent writers and readers, every sample that is read was really recorded. The test is
+// most useful with the race detector.
 func TestSampleRingConcurrent(t *testing.T) {
 	var r sampleRing
 	var wg sync.WaitGroup
@@ -177,7 +178,7 @@ func TestSampleRingConcurrent(t *testing.T) {
 	}
 	for range 50 {
 		if s := r.snapshot(); slices.ContainsFunc(s.Times, func(d time.Duration) bool { return d < 1 || d > 4 }) {
-			t.Error("a sample that nobody took")
+			t.Error("read a sample that was never recorded")
 		}
 	}
 	wg.Wait()
@@ -187,7 +188,7 @@ func TestSampleRingConcurrent(t *testing.T) {
 }
 
 func BenchmarkSamples(b *testing.B) {
-	// The share of a busy node: 50,000 operations and more per second.
+	// Use the sampling rate of a busy node with at least 50,000 operations per second.
 	b.Run("read", func(b *testing.B) {
 		var s samples
 		s.readSampler.shift.Store(6)

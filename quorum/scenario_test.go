@@ -13,16 +13,16 @@ import (
 
 var update = flag.Bool("update", false, "write the results into testdata")
 
-// Scenarios are text: a comment on what the case proves, a line of settings and votes, and
-// below it what comes out, on a line that begins with "=". The first word of the line says
-// what is tested:
+// TestScenarios runs the cases in testdata. A case consists of a comment that states what it
+// proves, a line of settings and votes, and a line with the result that starts with "=". The first
+// word selects what is tested:
 //
-//	levels n=3 members=1 r=quorum          the levels as numbers, of a read and of a write
-//	read n=3 r=2 notfound_ok=true : v m x  the outcome after each vote
-//	write n=3 w=2 : a d x
+//	levels n=3 members=1 r=quorum            the resolved quorums of a read and a write
+//	read n=3 r=2 notfound_ok=true : v m x    the outcome after each vote
+//	write n=3 w=2 : a d x                    likewise
 //
-// Votes: v has a value, m has none, a acknowledges, d acknowledges and has it fsynced,
-// x failed; with an f before it the vote of a fallback.
+// The votes are v (found a value), m (missing), a (acknowledged), d (acknowledged after an fsync)
+// and x (failed). The prefix f marks the vote of a fallback node.
 func TestScenarios(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -43,7 +43,7 @@ func runScenarios(t *testing.T, file string) {
 	for i, line := range strings.Split(strings.TrimSuffix(string(text), "\n"), "\n") {
 		switch {
 		case strings.HasPrefix(line, "="):
-			if got := "= " + scenario(t, input); !*update && line != got {
+			if got := "= " + runScenario(t, input); !*update && line != got {
 				t.Errorf("%s:%d: %s\ngot  %s\nwant %s", file, i+1, input, got, line)
 			}
 			continue
@@ -54,7 +54,7 @@ func runScenarios(t *testing.T, file string) {
 				t.Errorf("%s:%d: no comment says what this proves", file, i+1)
 			}
 			input, comment = line, false
-			line += "\n= " + scenario(t, input)
+			line += "\n= " + runScenario(t, input)
 		}
 		out.WriteString(line + "\n")
 	}
@@ -67,18 +67,18 @@ func runScenarios(t *testing.T, file string) {
 	}
 }
 
-// settings are the key=value words of a scenario.
-type settings struct {
+// scenarioInput is the parsed input line of a scenario.
+type scenarioInput struct {
 	kind    string
 	options Options
 	members int
 	votes   []string
 }
 
-func parseScenario(t *testing.T, line string) settings {
+func parseScenario(t *testing.T, line string) scenarioInput {
 	head, votes, _ := strings.Cut(line, ":")
 	words := strings.Fields(head)
-	s := settings{kind: words[0], options: Options{N: 3, NotFoundOK: true}, votes: strings.Fields(votes)}
+	s := scenarioInput{kind: words[0], options: Options{N: 3, NotFoundOK: true}, votes: strings.Fields(votes)}
 	for _, w := range words[1:] {
 		name, v, _ := strings.Cut(w, "=")
 		o := &s.options
@@ -119,7 +119,7 @@ func parseLevel(t *testing.T, s string) Level {
 	return Level(v)
 }
 
-func scenario(t *testing.T, line string) string {
+func runScenario(t *testing.T, line string) string {
 	s := parseScenario(t, line)
 	slots := min(s.options.N, s.members)
 	read, err := s.options.resolveReadQuorums(slots)
@@ -131,9 +131,9 @@ func scenario(t *testing.T, line string) string {
 	say := func(o outcome, detail string, short shortfall) {
 		switch {
 		case o == quorumMet:
-			words = append(words, "won"+detail)
+			words = append(words, "met"+detail)
 		case o == quorumFailed:
-			words = append(words, fmt.Sprintf("lost(%s %d/%d)", short.level, short.got, short.want))
+			words = append(words, fmt.Sprintf("failed(%s %d/%d)", short.level, short.got, short.want))
 		default:
 			words = append(words, o.String())
 		}

@@ -9,7 +9,7 @@ const (
 	quorumFailed                 // some quorum fails, however the open slots vote
 )
 
-func (o outcome) String() string { return [...]string{"pending", "won", "lost"}[o] }
+func (o outcome) String() string { return [...]string{"pending", "met", "failed"}[o] }
 
 // shortfall describes a quorum that was not reached.
 type shortfall struct {

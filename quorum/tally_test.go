@@ -22,29 +22,29 @@ func count(votes []string, of ...string) int {
 	return n
 }
 
-// naive finds the outcome by trying every way in which the open slots may vote, of which the
-// last standIns only as fallbacks, and in which owners may yet replace the awaited ones among
-// the votes of fallbacks, which come first.
-func naive(votes []string, slots, standIns, awaited int, kinds []string, met func([]string) bool) outcome {
+// naiveOutcome computes the outcome by trying every possible vote of the open slots. The last
+// fallbackOnly slots can be filled only by fallback nodes. The owners of the first awaited fallback
+// votes may still replace those votes.
+func naiveOutcome(votes []string, slots, fallbackOnly, awaited int, kinds []string, met func([]string) bool) outcome {
 	if met(votes) {
 		return quorumMet
 	}
-	if possible(votes, slots, standIns, awaited, kinds, met) {
+	if canBeMet(votes, slots, fallbackOnly, awaited, kinds, met) {
 		return quorumPending
 	}
 	return quorumFailed
 }
 
-func possible(votes []string, slots, standIns, awaited int, kinds []string, met func([]string) bool) bool {
+func canBeMet(votes []string, slots, fallbackOnly, awaited int, kinds []string, met func([]string) bool) bool {
 	if met(votes) {
 		return true
 	}
 	if len(votes) < slots {
 		for _, k := range kinds {
-			if len(votes) >= slots-standIns && k[0] != 'f' && k != "x" {
+			if len(votes) >= slots-fallbackOnly && k[0] != 'f' && k != "x" {
 				continue
 			}
-			if possible(append(slices.Clone(votes), k), slots, standIns, awaited, kinds, met) {
+			if canBeMet(append(slices.Clone(votes), k), slots, fallbackOnly, awaited, kinds, met) {
 				return true
 			}
 		}
@@ -55,27 +55,27 @@ func possible(votes []string, slots, standIns, awaited int, kinds []string, met 
 	i := slices.IndexFunc(votes, func(v string) bool { return v[0] == 'f' })
 	for _, k := range kinds {
 		if k[0] == 'f' || k == "x" || votes[i] == "fv" && k == "m" {
-			continue // a value stays one: what the owner lacks the fallback still has
+			continue // an owner's "not found" does not hide its fallback's value
 		}
 		owned := slices.Clone(votes)
 		owned[i] = k
-		if possible(owned, slots, standIns, awaited-1, kinds, met) {
+		if canBeMet(owned, slots, fallbackOnly, awaited-1, kinds, met) {
 			return true
 		}
 	}
 	return false
 }
 
-// mayWait returns how many of the votes are of fallbacks whose owners may be awaited: a slot
-// with nothing on a fallback is filled only where that counts.
-func mayWait(votes []string, read *readTally) int {
+// maxAwaited returns the number of fallback votes whose owners may still be awaited. A fallback's
+// "not found" fills such a slot only if it counts towards R.
+func maxAwaited(votes []string, read *readTally) int {
 	if read != nil && (count(votes, "v", "fv") == 0 || !read.notFoundOK) {
 		return count(votes, "fv")
 	}
 	return count(votes, "fv", "fm", "fa", "fd")
 }
 
-// naiveRead says in the words of the documentation when a read has its answer.
+// naiveRead returns the condition under which a read succeeds, as the documentation states it.
 func naiveRead(t *readTally) func([]string) bool {
 	return func(votes []string) bool {
 		l, n := t.quorums, t.slots
@@ -120,10 +120,10 @@ func TestTalliesAgainstNaive(t *testing.T) {
 			voteWrite(&write, writes[len(writes)-1])
 		}
 		read.openFallbackOnly, write.openFallbackOnly = rnd.IntN(read.openSlots()+1), rnd.IntN(write.openSlots()+1)
-		fallbacksFirst(reads)
-		fallbacksFirst(writes)
-		read.awaitedOwners, write.awaitedOwners = rnd.IntN(mayWait(reads, &read)+1), rnd.IntN(mayWait(writes, nil)+1)
-		got, want := read.outcome(), naive(reads, n, read.openFallbackOnly, read.awaitedOwners, readVotes, naiveRead(&read))
+		sortFallbacksFirst(reads)
+		sortFallbacksFirst(writes)
+		read.awaitedOwners, write.awaitedOwners = rnd.IntN(maxAwaited(reads, &read)+1), rnd.IntN(maxAwaited(writes, nil)+1)
+		got, want := read.outcome(), naiveOutcome(reads, n, read.openFallbackOnly, read.awaitedOwners, readVotes, naiveRead(&read))
 		if got != want {
 			t.Fatalf("read %+v after %v: %v, want %v", read, reads, got, want)
 		}
@@ -131,7 +131,7 @@ func TestTalliesAgainstNaive(t *testing.T) {
 		if got == quorumFailed {
 			checkShortfall(t, read.failedQuorum(), map[string]int{"R": read.quorums.r, "PR": read.quorums.pr, "node_confirms": read.quorums.nodeConfirms})
 		}
-		got, want = write.outcome(), naive(writes, n, write.openFallbackOnly, write.awaitedOwners, writeVotes, naiveWrite(&write))
+		got, want = write.outcome(), naiveOutcome(writes, n, write.openFallbackOnly, write.awaitedOwners, writeVotes, naiveWrite(&write))
 		if got != want {
 			t.Fatalf("write %+v after %v: %v, want %v", write, writes, got, want)
 		}
@@ -147,9 +147,9 @@ func TestTalliesAgainstNaive(t *testing.T) {
 	}
 }
 
-// fallbacksFirst sorts votes of fallbacks before the others, values first: those that may be
-// awaited lead.
-func fallbacksFirst(votes []string) {
+// sortFallbacksFirst moves the votes of fallback nodes to the front, starting with values, because
+// those are the votes that may be awaited.
+func sortFallbacksFirst(votes []string) {
 	slices.SortStableFunc(votes, func(a, b string) int { return cmp.Compare(rankVote(a), rankVote(b)) })
 }
 
@@ -157,7 +157,7 @@ func rankVote(v string) int {
 	return slices.Index([]string{"fv", "fm", "fa", "fd", "v", "m", "a", "d", "x"}, v)
 }
 
-// checkShortfall checks that the level named was asked for and not reached.
+// checkShortfall checks that the reported quorum was requested and was not reached.
 func checkShortfall(t *testing.T, s shortfall, levels map[string]int) {
 	t.Helper()
 	if want, ok := levels[s.level]; !ok || s.want != want || s.got >= s.want || s.got < 0 {
@@ -165,7 +165,7 @@ func checkShortfall(t *testing.T, s shortfall, levels map[string]int) {
 	}
 }
 
-// Whatever votes follow, lost is never anything else again, and a write that is won stays so.
+// No further vote changes a failed outcome, or the outcome of a write that has met its quorums.
 func TestOutcomesAreFinal(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
 	for range 20000 {
@@ -181,7 +181,7 @@ func TestOutcomesAreFinal(t *testing.T) {
 			voteRead(&read, readVotes[rnd.IntN(len(readVotes))])
 			voteWrite(&write, writeVotes[rnd.IntN(len(writeVotes))])
 			if wasRead == quorumFailed && read.outcome() != quorumFailed {
-				t.Fatalf("read %+v is no longer lost", read)
+				t.Fatalf("read %+v is no longer failed", read)
 			}
 			if wasWrite != quorumPending && write.outcome() != wasWrite {
 				t.Fatalf("write %+v was %v", write, wasWrite)

@@ -14,35 +14,36 @@ import (
 	"cartwheel/quorum"
 )
 
-// caller is a transport that keeps calls until they are answered, or answers with err.
-type caller struct {
-	err     error
-	answers bool
-	made    int
-	alive   bool
-	waiting []func(transport.Response, error)
+// fakeCaller is a transport that fails each call with err, refuses it if respondsImmediately is
+// set, and otherwise holds it until completeAll.
+type fakeCaller struct {
+	err                 error
+	respondsImmediately bool
+	callCount           int
+	alive               bool
+	waiting             []func(transport.Response, error)
 }
 
-func (c *caller) Quiet(string) time.Duration {
+func (c *fakeCaller) Quiet(string) time.Duration {
 	if c.alive {
 		return 0
 	}
 	return time.Hour
 }
 
-func (c *caller) Call(_ string, _ transport.Request, done func(transport.Response, error)) {
-	c.made++
+func (c *fakeCaller) Call(_ string, _ transport.Request, done func(transport.Response, error)) {
+	c.callCount++
 	switch {
 	case c.err != nil:
 		done(transport.Response{}, c.err)
-	case c.answers:
+	case c.respondsImmediately:
 		done(transport.Response{Status: statusRefusedBase + transport.Status(quorum.StorageDown), Payload: []byte("no")}, nil)
 	default:
 		c.waiting = append(c.waiting, done)
 	}
 }
 
-func (c *caller) answerAll(err error) {
+func (c *fakeCaller) completeAll(err error) {
 	waiting := c.waiting
 	c.waiting = nil
 	for _, done := range waiting {
@@ -50,21 +51,21 @@ func (c *caller) answerAll(err error) {
 	}
 }
 
-// tried makes n merges and returns how many were let through.
-func tried(p *Remote, c *caller, n, size int) int {
-	before := c.made
+// sendMerges sends n merges of the given size, and returns how many the breaker allowed.
+func sendMerges(p *Remote, c *fakeCaller, n, size int) int {
+	before := c.callCount
 	for range n {
 		p.Merge(quorum.Merge{Encoded: make([]byte, size), Done: func(quorum.WriteReply) {}})
 	}
-	return c.made - before
+	return c.callCount - before
 }
 
-func breakerTest(t *testing.T, cfg BreakerConfig, test func(t *testing.T, p *Remote, b *Breaker, c *caller)) {
+func runBreakerTest(t *testing.T, cfg BreakerConfig, test func(t *testing.T, p *Remote, b *Breaker, c *fakeCaller)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		b, c := NewBreaker(cfg), &caller{}
+		b, c := NewBreaker(cfg), &fakeCaller{}
 		test(t, NewRemote(c, "x", "addr", b), b, c)
-		c.answerAll(transport.ErrClosed)
+		c.completeAll(transport.ErrClosed)
 		if s := b.Stats(); s.Calls != 0 || s.Bytes != 0 {
 			t.Errorf("at the end: %+v", s)
 		}
@@ -78,13 +79,13 @@ func wantState(t *testing.T, b *Breaker, want string) {
 	}
 }
 
-// Silence is noticed while the calls are still awaited; then one call at a time tries, until
-// anything is answered.
-func TestBreakerOpensOnSilence(t *testing.T) {
+// The breaker opens while the calls are still in flight. It then allows one probe at a time, until
+// any response arrives.
+func TestBreakerOpensForUnresponsivePeer(t *testing.T) {
 	var log bytes.Buffer
 	cfg := BreakerConfig{Logger: slog.New(slog.NewTextHandler(&log, nil))}
-	breakerTest(t, cfg, func(t *testing.T, p *Remote, b *Breaker, c *caller) {
-		tried(p, c, 20, 10)
+	runBreakerTest(t, cfg, func(t *testing.T, p *Remote, b *Breaker, c *fakeCaller) {
+		sendMerges(p, c, 20, 10)
 		time.Sleep(990 * time.Millisecond)
 		wantState(t, b, "closed")
 		time.Sleep(20 * time.Millisecond)
@@ -102,20 +103,20 @@ func TestBreakerOpensOnSilence(t *testing.T) {
 		for range 3 {
 			time.Sleep(time.Second)
 			wantState(t, b, "half-open")
-			if n := tried(p, c, 5, 10); n != 1 {
+			if n := sendMerges(p, c, 5, 10); n != 1 {
 				t.Errorf("%d let through while half open", n)
 			}
 			if b.allowsCalls() {
-				t.Error("usable with the one call under way")
+				t.Error("usable with the one call in flight")
 			}
 			time.Sleep(1300 * time.Millisecond)
 			wantState(t, b, "open")
 		}
-		// It goes on, and answers first what was asked first.
-		c.answerAll(nil)
+		// The peer resumes, and responds to the oldest calls first.
+		c.completeAll(nil)
 		wantState(t, b, "closed")
-		if n := tried(p, c, 10, 10); n != 10 {
-			t.Errorf("%d calls once it answers", n)
+		if n := sendMerges(p, c, 10, 10); n != 10 {
+			t.Errorf("%d calls after the peer has responded", n)
 		}
 		if s := b.Stats(); s.Opened != 1 || s.FailedFast != 2+3*4 || s.Calls != 10 {
 			t.Errorf("%+v", s)
@@ -126,17 +127,18 @@ func TestBreakerOpensOnSilence(t *testing.T) {
 	})
 }
 
-// A busy peer has ever more to do and answers ever later, in the end after half a minute, but it answers.
-func TestBreakerStaysClosedToTheSlow(t *testing.T) {
-	breakerTest(t, BreakerConfig{}, func(t *testing.T, p *Remote, b *Breaker, c *caller) {
+// A busy peer's backlog keeps growing, until its latency reaches half a minute. The breaker stays
+// closed, because responses keep arriving.
+func TestBreakerStaysClosedForSlowPeer(t *testing.T) {
+	runBreakerTest(t, BreakerConfig{}, func(t *testing.T, p *Remote, b *Breaker, c *fakeCaller) {
 		for range 100 {
-			if n := tried(p, c, 50, 10); n != 50 {
+			if n := sendMerges(p, c, 50, 10); n != 50 {
 				t.Fatalf("%d of 50 calls let through", n)
 			}
 			time.Sleep(700 * time.Millisecond)
-			late := &caller{waiting: c.waiting[:20]}
+			late := &fakeCaller{waiting: c.waiting[:20]}
 			c.waiting = c.waiting[20:]
-			late.answerAll(nil)
+			late.completeAll(nil)
 		}
 		if s := b.Stats(); s.Opened != 0 || s.FailedFast != 0 {
 			t.Errorf("%+v", s)
@@ -144,47 +146,48 @@ func TestBreakerStaysClosedToTheSlow(t *testing.T) {
 	})
 }
 
-// All nodes start at once: for a while nobody can be reached, and then everybody must be.
-func TestBreakerStaysClosedToTheUnreachable(t *testing.T) {
-	breakerTest(t, BreakerConfig{}, func(t *testing.T, p *Remote, b *Breaker, c *caller) {
+// When all nodes start at once, connections fail for a while. Calls must be allowed as soon as the
+// peers are up.
+func TestBreakerIgnoresConnectionErrors(t *testing.T) {
+	runBreakerTest(t, BreakerConfig{}, func(t *testing.T, p *Remote, b *Breaker, c *fakeCaller) {
 		c.err = transport.ErrUnreachable
-		if n := tried(p, c, 100, 10); n != 100 {
+		if n := sendMerges(p, c, 100, 10); n != 100 {
 			t.Errorf("%d calls before it opened", n)
 		}
 		wantState(t, b, "closed")
-		// Nor does it close one that silence has opened.
+		// A connection error does not close an open breaker either.
 		c.err = nil
-		tried(p, c, 20, 10)
+		sendMerges(p, c, 20, 10)
 		time.Sleep(1300 * time.Millisecond)
 		wantState(t, b, "open")
-		c.answerAll(transport.ErrUnreachable)
+		c.completeAll(transport.ErrUnreachable)
 		time.Sleep(1001 * time.Millisecond)
 		c.err = transport.ErrUnreachable
-		if n := tried(p, c, 10, 10); n != 10 {
+		if n := sendMerges(p, c, 10, 10); n != 10 {
 			t.Errorf("%d calls while half open", n)
 		}
 		wantState(t, b, "half-open")
-		c.err, c.answers = nil, true
-		tried(p, c, 1, 10)
+		c.err, c.respondsImmediately = nil, true
+		sendMerges(p, c, 1, 10)
 		wantState(t, b, "closed")
 	})
 }
 
-// A steady trickle of calls is enough to notice, and so are callers with less time than Patience
-// if there are always some.
+// A steady trickle of calls is enough to open the breaker. So are calls with a timeout below
+// Patience, if some are always in flight.
 func TestBreakerOpensOnTrickle(t *testing.T) {
-	for name, end := range map[string]func(c *caller){
-		"patient callers": func(*caller) {},
-		"impatient callers": func(c *caller) {
+	for name, end := range map[string]func(c *fakeCaller){
+		"patient callers": func(*fakeCaller) {},
+		"impatient callers": func(c *fakeCaller) {
 			c.waiting[0](transport.Response{},
 				transport.ErrTimeout)
 			c.waiting = c.waiting[1:]
 		},
 	} {
-		breakerTest(t, BreakerConfig{}, func(t *testing.T, p *Remote, b *Breaker, c *caller) {
-			tried(p, c, 1, 10)
+		runBreakerTest(t, BreakerConfig{}, func(t *testing.T, p *Remote, b *Breaker, c *fakeCaller) {
+			sendMerges(p, c, 1, 10)
 			for range 10 {
-				tried(p, c, 1, 10)
+				sendMerges(p, c, 1, 10)
 				time.Sleep(300 * time.Millisecond)
 				if len(c.waiting) > 0 {
 					end(c)
@@ -197,22 +200,22 @@ func TestBreakerOpensOnTrickle(t *testing.T) {
 	}
 }
 
-// A peer whose store hangs, while it answers reads and shows that it lives, is left alone with
-// writes after ten seconds; not sooner, as its disk may be busy.
+// If a peer's store hangs while the peer still serves reads and shows signs of life, the write lane
+// opens after ten seconds. It must not open sooner, because the disk may just be busy.
 func TestBreakerOpensOnHangingWrites(t *testing.T) {
-	breakerTest(t, BreakerConfig{}, func(t *testing.T, p *Remote, b *Breaker, c *caller) {
+	runBreakerTest(t, BreakerConfig{}, func(t *testing.T, p *Remote, b *Breaker, c *fakeCaller) {
 		c.alive = true
 		for i := range 1200 {
-			n := tried(p, c, 1, 10)
+			n := sendMerges(p, c, 1, 10)
 			if i < 1000 && n != 1 || i > 1025 && i < 1100 && n != 0 {
 				t.Fatalf("%d writes let through after %d ms", n, 10*i)
 			}
-			c.answers = true
-			made := c.made
-			if p.Read(quorum.Read{Done: func(quorum.ReadReply) {}}); c.made != made+1 {
+			c.respondsImmediately = true
+			made := c.callCount
+			if p.Read(quorum.Read{Done: func(quorum.ReadReply) {}}); c.callCount != made+1 {
 				t.Fatalf("read %d was not let through", i)
 			}
-			c.answers = false
+			c.respondsImmediately = false
 			time.Sleep(10 * time.Millisecond)
 		}
 		if s := b.Stats(); s.Opened != 1 || b.closed.Load() {
@@ -221,11 +224,12 @@ func TestBreakerOpensOnHangingWrites(t *testing.T) {
 	})
 }
 
-// This process was held up for ten seconds: that nothing came then says nothing about the peer.
-func TestBreakerForgivesItsOwnPause(t *testing.T) {
-	breakerTest(t, BreakerConfig{}, func(t *testing.T, p *Remote, b *Breaker, c *caller) {
-		b.timerArmed = true // as if the timer ran: it comes late, as in a process that was stopped
-		tried(p, c, 20, 10)
+// If this process is paused for ten seconds, the lack of responses during the pause must not count
+// against the peer.
+func TestBreakerIgnoresLocalPause(t *testing.T) {
+	runBreakerTest(t, BreakerConfig{}, func(t *testing.T, p *Remote, b *Breaker, c *fakeCaller) {
+		b.timerArmed = true // simulate a timer that fires late, as in a paused process
+		sendMerges(p, c, 20, 10)
 		time.Sleep(10 * time.Second)
 		b.checkPeer()
 		wantState(t, b, "closed")
@@ -234,79 +238,79 @@ func TestBreakerForgivesItsOwnPause(t *testing.T) {
 	})
 }
 
-// What says nothing about the peer does not open the breaker: callers with little time, this
-// node's own bounds, answers of any kind, and forwarded puts that wait for others.
+// Events that say nothing about the peer's health do not open the breaker. These are short
+// timeouts, local limits, responses of any kind, and forwarded puts that wait for other nodes.
 //
 //test:heavy
 func TestBreakerStaysClosed(t *testing.T) {
-	for name, run := range map[string]func(p *Remote, c *caller){
-		"short budgets": func(p *Remote, c *caller) {
-			tried(p, c, 1, 10)
+	for name, run := range map[string]func(p *Remote, c *fakeCaller){
+		"short budgets": func(p *Remote, c *fakeCaller) {
+			sendMerges(p, c, 1, 10)
 			time.Sleep(5 * time.Millisecond)
-			c.answerAll(transport.ErrTimeout)
+			c.completeAll(transport.ErrTimeout)
 		},
-		"busy here": func(p *Remote, c *caller) {
-			tried(p, c, 1,
+		"local queue full": func(p *Remote, c *fakeCaller) {
+			sendMerges(p, c, 1,
 				10)
-			c.answerAll(fmt.Errorf("%w: x", transport.ErrBusy))
+			c.completeAll(fmt.Errorf("%w: x", transport.ErrBusy))
 		},
-		"busy there":   func(p *Remote, c *caller) { tried(p, c, 1, 10); c.answerAll(nil) },
-		"too large":    func(p *Remote, c *caller) { tried(p, c, 1, 10); c.answerAll(transport.ErrTooLarge) },
-		"closing here": func(p *Remote, c *caller) { tried(p, c, 1, 10); c.answerAll(transport.ErrClosed) },
-		"starting": func(p *Remote, c *caller) { // and does not know its cluster yet
-			tried(p, c, 1, 10)
-			c.answerAll(fmt.Errorf("%w: x", transport.ErrWrongCluster))
+		"peer busy":              func(p *Remote, c *fakeCaller) { sendMerges(p, c, 1, 10); c.completeAll(nil) },
+		"too large":              func(p *Remote, c *fakeCaller) { sendMerges(p, c, 1, 10); c.completeAll(transport.ErrTooLarge) },
+		"local transport closed": func(p *Remote, c *fakeCaller) { sendMerges(p, c, 1, 10); c.completeAll(transport.ErrClosed) },
+		"starting": func(p *Remote, c *fakeCaller) { // the peer does not know its cluster yet
+			sendMerges(p, c, 1, 10)
+			c.completeAll(fmt.Errorf("%w: x", transport.ErrWrongCluster))
 		},
-		"forwards": func(p *Remote, c *caller) {
+		"forwards": func(p *Remote, c *fakeCaller) {
 			p.Forward(quorum.Forward{Done: func(quorum.PutResult, error) {}})
 			time.Sleep(1500 * time.Millisecond)
-			c.answerAll(transport.ErrTimeout)
+			c.completeAll(transport.ErrTimeout)
 		},
-		"large": func(p *Remote, c *caller) {
-			tried(p, c, 1, 16<<20)
+		"large": func(p *Remote, c *fakeCaller) {
+			sendMerges(p, c, 1, 16<<20)
 			time.Sleep(2500 * time.Millisecond)
-			c.answerAll(nil)
+			c.completeAll(nil)
 		},
 	} {
-		breakerTest(t, BreakerConfig{}, func(t *testing.T, p *Remote, b *Breaker, c *caller) {
+		runBreakerTest(t, BreakerConfig{}, func(t *testing.T, p *Remote, b *Breaker, c *fakeCaller) {
 			for range 30 {
 				run(p, c)
 			}
 			wantState(t, b, "closed")
-			if s := b.Stats(); s.Opened != 0 || c.made != 30 {
-				t.Errorf("%s: %d calls, %+v", name, c.made, s)
+			if s := b.Stats(); s.Opened != 0 || c.callCount != 30 {
+				t.Errorf("%s: %d calls, %+v", name, c.callCount, s)
 			}
 		})
 	}
 }
 
-// A half-open breaker is not stuck by a call that ends without telling anything.
-func TestBreakerHalfOpenGoesOn(t *testing.T) {
-	breakerTest(t, BreakerConfig{}, func(t *testing.T, p *Remote, b *Breaker, c *caller) {
-		tried(p, c, 10, 10)
-		time.Sleep(1300 * time.Millisecond) // nobody answers
+// An inconclusive probe does not leave a half-open breaker stuck.
+func TestBreakerProbesAgainAfterInconclusiveProbe(t *testing.T) {
+	runBreakerTest(t, BreakerConfig{}, func(t *testing.T, p *Remote, b *Breaker, c *fakeCaller) {
+		sendMerges(p, c, 10, 10)
+		time.Sleep(1300 * time.Millisecond) // the peer does not respond
 		wantState(t, b, "open")
-		c.answerAll(transport.ErrTimeout)
+		c.completeAll(transport.ErrTimeout)
 		time.Sleep(1100 * time.Millisecond)
 		for range 3 {
-			if n := tried(p, c, 3, 10); n != 1 {
+			if n := sendMerges(p, c, 3, 10); n != 1 {
 				t.Errorf("%d let through", n)
 			}
-			c.answerAll(transport.ErrTimeout) // its caller had no time
+			c.completeAll(transport.ErrTimeout) // the call had a short timeout
 			wantState(t, b, "half-open")
 		}
 		p.Forward(quorum.Forward{Done: func(quorum.PutResult, error) {}})
 		time.Sleep(2300 * time.Millisecond)
-		if n := tried(p, c, 3, 10); n != 1 {
-			t.Errorf("%d let through beside a forwarded put that waits", n)
+		if n := sendMerges(p, c, 3, 10); n != 1 {
+			t.Errorf("%d allowed while a forwarded put is in flight", n)
 		}
 	})
 }
 
-// A silent peer holds no more of this node's memory than MaxBytes.
+// Calls to an unresponsive peer use at most MaxBytes of memory.
 func TestBreakerBoundsBytes(t *testing.T) {
-	breakerTest(t, BreakerConfig{MaxBytes: 1000}, func(t *testing.T, p *Remote, b *Breaker, c *caller) {
-		if n := tried(p, c, 20, 100); n != 10 {
+	runBreakerTest(t, BreakerConfig{MaxBytes: 1000}, func(t *testing.T, p *Remote, b *Breaker, c *fakeCaller) {
+		if n := sendMerges(p, c, 20, 100); n != 10 {
 			t.Errorf("%d calls of 100 bytes", n)
 		}
 		var got error
@@ -318,49 +322,50 @@ func TestBreakerBoundsBytes(t *testing.T) {
 		if s := b.Stats(); s.Full != 11 || s.Bytes != 1000 || s.Calls != 11 || s.State != "closed" {
 			t.Errorf("%+v", s)
 		}
-		c.answerAll(nil)
-		if n := tried(p, c, 2, 5000); n != 1 {
+		c.completeAll(nil)
+		if n := sendMerges(p, c, 2, 5000); n != 1 {
 			t.Errorf("%d objects larger than the bound", n)
 		}
 	})
 }
 
-// A peer that lives and has half of what may wait for it is behind; one that is silent is not, it is away.
-func TestBreakerSaysWhoIsBehind(t *testing.T) {
-	breakerTest(t, BreakerConfig{MaxBytes: 1000}, func(t *testing.T, p *Remote, b *Breaker, c *caller) {
+// A peer is overloaded if it shows signs of life and half of the allowed calls or bytes are in
+// flight. An unresponsive peer is not overloaded.
+func TestBreakerReportsOverloadedPeer(t *testing.T) {
+	runBreakerTest(t, BreakerConfig{MaxBytes: 1000}, func(t *testing.T, p *Remote, b *Breaker, c *fakeCaller) {
 		for size, enough := range map[int]int{100: 6, 0: overloadCalls} {
 			c.alive = true
-			if tried(p, c, enough-1, size); p.Behind() {
-				t.Errorf("behind with %+v", b.Stats())
+			if sendMerges(p, c, enough-1, size); p.Behind() {
+				t.Errorf("overloaded with %+v", b.Stats())
 			}
-			if tried(p, c, 1, size); !p.Behind() {
-				t.Errorf("not behind with %+v", b.Stats())
+			if sendMerges(p, c, 1, size); !p.Behind() {
+				t.Errorf("not overloaded with %+v", b.Stats())
 			}
 			if c.alive = false; p.Behind() {
-				t.Error("a silent peer is behind")
+				t.Error("an unresponsive peer is reported as overloaded")
 			}
 			c.alive = true
-			if c.answerAll(nil); p.Behind() {
-				t.Error("behind with nothing to do")
+			if c.completeAll(nil); p.Behind() {
+				t.Error("overloaded without calls in flight")
 			}
 		}
 	})
 }
 
-// yes is a transport whose every call is answered at once with the same payload.
-type yes []byte
+// instantCaller is a transport that immediately responds to every call with the same payload.
+type instantCaller []byte
 
-func (y yes) Call(_ string, _ transport.Request, done func(transport.Response, error)) {
+func (y instantCaller) Call(_ string, _ transport.Request, done func(transport.Response, error)) {
 	done(transport.Response{Payload: y}, nil)
 }
 
-func (y yes) Quiet(string) time.Duration { return 0 }
+func (y instantCaller) Quiet(string) time.Duration { return 0 }
 
-// BenchmarkRemote is what a call costs beside the transport and the peer.
+// BenchmarkRemote measures the cost of a call without the transport and the peer.
 func BenchmarkRemote(b *testing.B) {
-	o := object("a")
+	o := newObject("a")
 	b.Run("merge", func(b *testing.B) {
-		p := NewRemote(yes(encodeWriteReply(quorum.WriteReply{Durable: true})), "x", "addr",
+		p := NewRemote(instantCaller(encodeWriteReply(quorum.WriteReply{Durable: true})), "x", "addr",
 			NewBreaker(BreakerConfig{}))
 		m := quorum.Merge{Target: target, Object: o, Encoded: o.Append(nil), Done: func(quorum.WriteReply) {}}
 		b.ReportAllocs()
@@ -369,7 +374,7 @@ func BenchmarkRemote(b *testing.B) {
 		}
 	})
 	b.Run("digest", func(b *testing.B) {
-		p := NewRemote(yes(encodeReadReply(quorum.ReadReply{Digest: o.Digest()}, true, false)), "x", "addr",
+		p := NewRemote(instantCaller(encodeReadReply(quorum.ReadReply{Digest: o.Digest()}, true, false)), "x", "addr",
 			NewBreaker(BreakerConfig{}))
 		q := quorum.Read{Target: target, Digest: true, Done: func(quorum.ReadReply) {}}
 		b.ReportAllocs()

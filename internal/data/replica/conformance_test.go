@@ -16,25 +16,25 @@ import (
 	"cartwheel/vclock"
 )
 
-// onBoth runs a test against Local, and against Remote with a Server on the other side.
-func onBoth(t *testing.T, cfg func(t *testing.T) pairConfig, test func(t *testing.T, p *pair, r quorum.Replica)) {
+// runLocalAndRemote runs a test against Local, and against a Remote that is connected to a Server.
+func runLocalAndRemote(t *testing.T, cfg func(t *testing.T) nodePairConfig, test func(t *testing.T, p *nodePair, r quorum.Replica)) {
 	t.Helper()
 	t.Run("local", func(t *testing.T) {
-		inBubble(t, cfg, func(t *testing.T, p *pair) { test(t, p, p.local) })
+		runWithPair(t, cfg, func(t *testing.T, p *nodePair) { test(t, p, p.local) })
 	})
 	t.Run("remote", func(t *testing.T) {
-		inBubble(t, cfg, func(t *testing.T, p *pair) { test(t, p, p.remote) })
+		runWithPair(t, cfg, func(t *testing.T, p *nodePair) { test(t, p, p.remote) })
 	})
 }
 
-// withStore runs a test against both over a real store.
-func withStore(t *testing.T, d storage.Durability, test func(t *testing.T, p *pair, r quorum.Replica)) {
+// runWithRealStore is like runLocalAndRemote, but uses a real store.
+func runWithRealStore(t *testing.T, d storage.Durability, test func(t *testing.T, p *nodePair, r quorum.Replica)) {
 	t.Helper()
 	var s *storage.Store
-	onBoth(t, func(t *testing.T) pairConfig {
+	runLocalAndRemote(t, func(t *testing.T) nodePairConfig {
 		s = openStore(t, d)
-		return pairConfig{store: s, os: d == storage.OS}
-	}, func(t *testing.T, p *pair, r quorum.Replica) {
+		return nodePairConfig{store: s, noFsync: d == storage.OS}
+	}, func(t *testing.T, p *nodePair, r quorum.Replica) {
 		defer func() {
 			if err := s.Close(); err != nil {
 				t.Error(err)
@@ -44,8 +44,8 @@ func withStore(t *testing.T, d storage.Durability, test func(t *testing.T, p *pa
 	})
 }
 
-func TestReplicaKeepsWhatItMerges(t *testing.T) {
-	withStore(t, storage.Fsync, func(t *testing.T, p *pair, r quorum.Replica) {
+func TestReplicaStoresMergedObjects(t *testing.T) {
+	runWithRealStore(t, storage.Fsync, func(t *testing.T, p *nodePair, r quorum.Replica) {
 		nothing := vclock.Object{}.Digest()
 		if a := p.read(r, p.target, false); a.Err != nil || !a.Missing || a.Digest != nothing || !a.Object.Missing() {
 			t.Errorf("a missing object: %+v", a)
@@ -53,7 +53,7 @@ func TestReplicaKeepsWhatItMerges(t *testing.T) {
 		if a := p.read(r, p.target, true); a.Err != nil || !a.Missing || a.Digest != nothing {
 			t.Errorf("the digest of a missing object: %+v", a)
 		}
-		a, b := objectBy(1, "a", "aa"), objectBy(2, "b")
+		a, b := newObjectBy(1, "a", "aa"), newObjectBy(2, "b")
 		both, _ := vclock.Merge(a, b)
 		for _, step := range []struct{ merge, want vclock.Object }{{a, a}, {a, a}, {b, both}, {a, both}, {both, both}} {
 			if w := p.merge(r, p.target, step.merge); w.Err != nil || !w.Durable {
@@ -78,9 +78,9 @@ func TestReplicaKeepsWhatItMerges(t *testing.T) {
 	})
 }
 
-func TestReplicaKeepsLargeObjects(t *testing.T) {
-	withStore(t, storage.Fsync, func(t *testing.T, p *pair, r quorum.Replica) {
-		o := objectBy(1, strings.Repeat("x", 3<<20), strings.Repeat("y", 2<<20))
+func TestReplicaStoresLargeObjects(t *testing.T) {
+	runWithRealStore(t, storage.Fsync, func(t *testing.T, p *nodePair, r quorum.Replica) {
+		o := newObjectBy(1, strings.Repeat("x", 3<<20), strings.Repeat("y", 2<<20))
 		if w := p.merge(r, p.target, o); w.Err != nil || !w.Durable {
 			t.Fatalf("merge: %+v", w)
 		}
@@ -90,9 +90,9 @@ func TestReplicaKeepsLargeObjects(t *testing.T) {
 	})
 }
 
-func TestReplicaSaysWhenAWriteIsNotDurable(t *testing.T) {
-	withStore(t, storage.OS, func(t *testing.T, p *pair, r quorum.Replica) {
-		if w := p.merge(r, p.target, objectBy(1, "a")); w.Err != nil || w.Durable {
+func TestReplicaReportsNonDurableWrite(t *testing.T) {
+	runWithRealStore(t, storage.OS, func(t *testing.T, p *nodePair, r quorum.Replica) {
+		if w := p.merge(r, p.target, newObjectBy(1, "a")); w.Err != nil || w.Durable {
 			t.Errorf("merge under os: %+v", w)
 		}
 	})
@@ -100,28 +100,28 @@ func TestReplicaSaysWhenAWriteIsNotDurable(t *testing.T) {
 
 func TestClosedStoreIsDown(t *testing.T) {
 	var s *storage.Store
-	onBoth(t, func(t *testing.T) pairConfig {
+	runLocalAndRemote(t, func(t *testing.T) nodePairConfig {
 		s = openStore(t, storage.Fsync)
-		return pairConfig{store: s}
-	}, func(t *testing.T, p *pair, r quorum.Replica) {
+		return nodePairConfig{store: s}
+	}, func(t *testing.T, p *nodePair, r quorum.Replica) {
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if got := p.reason(p.merge(r, p.target, objectBy(1, "a")).Err); got != quorum.StorageDown {
+		if got := p.refusalReason(p.merge(r, p.target, newObjectBy(1, "a")).Err); got != quorum.StorageDown {
 			t.Errorf("merge: reason %d", got)
 		}
-		if got := p.reason(p.read(r, p.target, false).Err); got != quorum.StorageDown {
+		if got := p.refusalReason(p.read(r, p.target, false).Err); got != quorum.StorageDown {
 			t.Errorf("read: reason %d", got)
 		}
 	})
 }
 
-// refusals are the store's errors and what they mean to a coordinator.
-var refusals = map[string]struct {
+// storeErrors maps the store's errors to the reasons that the coordinator must see.
+var storeErrors = map[string]struct {
 	err  error
 	want quorum.Reason
 }{
-	"fenced":            {fmt.Errorf("%w: disk full", storage.ErrFenced), quorum.StorageDown},
+	"read-only":         {fmt.Errorf("%w: disk full", storage.ErrFenced), quorum.StorageDown},
 	"closed":            {storage.ErrClosed, quorum.StorageDown},
 	"busy":              {fmt.Errorf("%w: 7", storage.ErrBusy), quorum.Busy},
 	"corrupt":           {fmt.Errorf("%w: 8", storage.ErrCorrupt), quorum.Corrupt},
@@ -132,16 +132,16 @@ var refusals = map[string]struct {
 }
 
 func TestStoreErrorsHaveReasons(t *testing.T) {
-	for name, c := range refusals {
+	for name, c := range storeErrors {
 		t.Run(name, func(t *testing.T) {
-			onBoth(t, func(*testing.T) pairConfig { return pairConfig{store: refusing(c.err)} },
-				func(t *testing.T, p *pair, r quorum.Replica) {
+			runLocalAndRemote(t, func(*testing.T) nodePairConfig { return nodePairConfig{store: failingStore(c.err)} },
+				func(t *testing.T, p *nodePair, r quorum.Replica) {
 					for what, err := range map[string]error{
 						"read":   p.read(r, p.target, false).Err,
 						"digest": p.read(r, p.target, true).Err,
-						"merge":  p.merge(r, p.target, objectBy(1, "a")).Err,
+						"merge":  p.merge(r, p.target, newObjectBy(1, "a")).Err,
 					} {
-						if got := p.reason(err); got != c.want || !strings.Contains(err.Error(), c.err.Error()) {
+						if got := p.refusalReason(err); got != c.want || !strings.Contains(err.Error(), c.err.Error()) {
 							t.Errorf("%s: reason %d %q, want %d %q", what, got, err, c.want, c.err)
 						}
 					}
@@ -150,21 +150,21 @@ func TestStoreErrorsHaveReasons(t *testing.T) {
 	}
 }
 
-// A store that answers later, on another goroutine, in any order.
-func TestLateStore(t *testing.T) {
+// The store may complete writes later, on another goroutine and in any order.
+func TestStoreCompletesWritesOutOfOrder(t *testing.T) {
 	var waiting []storage.Merge
-	onBoth(t, func(*testing.T) pairConfig {
+	runLocalAndRemote(t, func(*testing.T) nodePairConfig {
 		waiting = nil
-		return pairConfig{store: fakeStore{merge: func(m storage.Merge) { waiting = append(waiting, m) }}}
-	}, func(t *testing.T, p *pair, r quorum.Replica) {
+		return nodePairConfig{store: fakeStore{merge: func(m storage.Merge) { waiting = append(waiting, m) }}}
+	}, func(t *testing.T, p *nodePair, r quorum.Replica) {
 		var waits []func() quorum.WriteReply
 		for range 3 {
-			done, wait := once[quorum.WriteReply](t)
-			o := objectBy(1, "a")
+			done, wait := expectOneCall[quorum.WriteReply](t)
+			o := newObjectBy(1, "a")
 			r.Merge(quorum.Merge{Target: p.target, Object: o, Encoded: o.Append(nil), Budget: 10 * budget, Done: done})
 			waits = append(waits, wait)
 		}
-		p.settle()
+		p.waitUntilIdle()
 		for i := len(waiting) - 1; i >= 0; i-- {
 			var err error
 			if i == 1 {
@@ -181,9 +181,9 @@ func TestLateStore(t *testing.T) {
 }
 
 func TestForwardToItselfIsRefused(t *testing.T) {
-	inBubble(t, func(*testing.T) pairConfig { return pairConfig{} }, func(t *testing.T, p *pair) {
-		out := p.forward(p.local, 1, forwarded())
-		if got := p.reason(out.err); got != quorum.WrongRing {
+	runWithPair(t, func(*testing.T) nodePairConfig { return nodePairConfig{} }, func(t *testing.T, p *nodePair) {
+		out := p.forward(p.local, 1, newForwardedPut())
+		if got := p.refusalReason(out.err); got != quorum.WrongRing {
 			t.Errorf("reason %d", got)
 		}
 	})
@@ -191,10 +191,10 @@ func TestForwardToItselfIsRefused(t *testing.T) {
 
 func TestMint(t *testing.T) {
 	var s *storage.Store
-	inBubble(t, func(t *testing.T) pairConfig {
+	runWithPair(t, func(t *testing.T) nodePairConfig {
 		s = openStore(t, storage.Fsync)
-		return pairConfig{store: s}
-	}, func(t *testing.T, p *pair) {
+		return nodePairConfig{store: s}
+	}, func(t *testing.T, p *nodePair) {
 		defer func() {
 			if err := s.Close(); err != nil {
 				t.Error(err)
@@ -205,12 +205,12 @@ func TestMint(t *testing.T) {
 				o vclock.Object
 				w quorum.WriteReply
 			}
-			done, wait := once[outcome](t)
+			done, wait := expectOneCall[outcome](t)
 			early := make(chan vclock.Object, 2)
 			p.local.Mint(quorum.Mint{Target: p.target, Write: w,
 				Minted: func(o vclock.Object) { early <- o },
 				Done: func(o vclock.Object, w quorum.WriteReply) {
-					close(early) // no call of Minted may come after this
+					close(early) // Minted must not be called after Done
 					done(outcome{o, w})
 				}})
 			got := wait()
@@ -227,34 +227,34 @@ func TestMint(t *testing.T) {
 		if got := p.read(p.local, p.target, false); !got.Object.Equal(first) {
 			t.Errorf("read %v, want %v", got.Object, first)
 		}
-		// The same request again makes no second dot.
+		// A retry of the request is not assigned a second dot.
 		minted, again, w := mint(vclock.Write{RequestID: id, Value: []byte("a")})
 		if w.Err != nil || len(minted) != 1 || !again.Equal(first) {
 			t.Errorf("repeated: minted %v, then %v, %+v", minted, again, w)
 		}
-		// Another value under its id is no repetition, and not stored.
+		// A different value with the same request id is not a retry, and is refused.
 		minted, _, w = mint(vclock.Write{RequestID: id, Value: []byte("b")})
-		if p.reason(w.Err) != quorum.RequestIDReused || len(minted) != 0 {
+		if p.refusalReason(w.Err) != quorum.RequestIDReused || len(minted) != 0 {
 			t.Errorf("another value: minted %v, %+v", minted, w)
 		}
 		if got := p.read(p.local, p.target, false); !got.Object.Equal(first) {
 			t.Errorf("after another value: %v, want %v", got.Object, first)
 		}
-		// What is too large is refused before it has a dot.
+		// An oversized write is refused before it is assigned a dot.
 		minted, _, w = mint(vclock.Write{RequestID: vclock.RequestID{2}, Value: bytes.Repeat([]byte("x"), 2<<20)})
-		if p.reason(w.Err) != quorum.TooLarge || len(minted) != 0 {
+		if p.refusalReason(w.Err) != quorum.TooLarge || len(minted) != 0 {
 			t.Errorf("too large: minted %d objects, %+v", len(minted), w)
 		}
 	})
-	for name, c := range refusals {
+	for name, c := range storeErrors {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, func(*testing.T) pairConfig { return pairConfig{store: refusing(c.err)} },
-				func(t *testing.T, p *pair) {
-					done, wait := once[quorum.WriteReply](t)
+			runWithPair(t, func(*testing.T) nodePairConfig { return nodePairConfig{store: failingStore(c.err)} },
+				func(t *testing.T, p *nodePair) {
+					done, wait := expectOneCall[quorum.WriteReply](t)
 					p.local.Mint(quorum.Mint{Target: p.target,
-						Minted: func(vclock.Object) { t.Error("minted by a store that refuses") },
+						Minted: func(vclock.Object) { t.Error("Minted was called although the store refused the write") },
 						Done:   func(_ vclock.Object, w quorum.WriteReply) { done(w) }})
-					if got := p.reason(wait().Err); got != c.want {
+					if got := p.refusalReason(wait().Err); got != c.want {
 						t.Errorf("reason %d, want %d", got, c.want)
 					}
 				})
@@ -264,55 +264,55 @@ func TestMint(t *testing.T) {
 
 func TestLocalBoundsAndAwaitsItsReads(t *testing.T) {
 	hang := make(chan struct{})
-	inBubble(t, func(*testing.T) pairConfig {
+	runWithPair(t, func(*testing.T) nodePairConfig {
 		hang = make(chan struct{})
-		return pairConfig{store: fakeStore{get: func(storage.Key) (vclock.Object, error) {
+		return nodePairConfig{store: fakeStore{get: func(storage.Key) (vclock.Object, error) {
 			<-hang
 			return vclock.Object{}, nil
 		}}}
-	}, func(t *testing.T, p *pair) {
+	}, func(t *testing.T, p *nodePair) {
 		answers := make(chan quorum.ReadReply, maxReads+2)
 		read := func() { p.local.Read(quorum.Read{Target: p.target, Done: func(a quorum.ReadReply) { answers <- a }}) }
 		for range maxReads {
 			read()
 		}
 		if len(answers) != 0 {
-			t.Errorf("%d reads of a hanging disk are answered", len(answers))
+			t.Errorf("%d reads of a hanging disk have completed", len(answers))
 		}
 		read()
-		if len(answers) != 1 || p.reason((<-answers).Err) != quorum.Busy {
+		if len(answers) != 1 || p.refusalReason((<-answers).Err) != quorum.Busy {
 			t.Error("one read too many was not refused")
 		}
 		closed := make(chan struct{})
 		go func() { p.local.Close(); close(closed) }()
-		p.settle()
+		p.waitUntilIdle()
 		select {
 		case <-closed:
 			t.Error("Close did not wait for the reads")
 		default:
 		}
 		read()
-		if p.reason((<-answers).Err) != quorum.StorageDown {
+		if p.refusalReason((<-answers).Err) != quorum.StorageDown {
 			t.Error("a closed replica reads")
 		}
 		close(hang)
 		<-closed
 		if len(answers) != maxReads {
-			t.Errorf("%d of %d reads are answered", len(answers), maxReads)
+			t.Errorf("%d of %d reads have completed", len(answers), maxReads)
 		}
 	})
 }
 
-// Reads one after the other share a goroutine; of those that a burst needed, few stay.
-func TestLocalKeepsReaders(t *testing.T) {
+// Sequential reads share one goroutine, and at most maxIdleReaders goroutines remain after a burst.
+func TestLocalReusesReaderGoroutines(t *testing.T) {
 	var hang chan struct{}
-	inBubble(t, func(*testing.T) pairConfig {
+	runWithPair(t, func(*testing.T) nodePairConfig {
 		hang = make(chan struct{})
-		return pairConfig{store: fakeStore{get: func(storage.Key) (vclock.Object, error) {
+		return nodePairConfig{store: fakeStore{get: func(storage.Key) (vclock.Object, error) {
 			<-hang
-			return object("a"), nil
+			return newObject("a"), nil
 		}}}
-	}, func(t *testing.T, p *pair) {
+	}, func(t *testing.T, p *nodePair) {
 		var answered atomic.Int64
 		read := func() { p.local.Read(quorum.Read{Target: p.target, Done: func(quorum.ReadReply) { answered.Add(1) }}) }
 		readers := func() int {
@@ -338,9 +338,9 @@ func TestLocalKeepsReaders(t *testing.T) {
 			t.Errorf("%d goroutines are left of a burst", n)
 		}
 		if n := answered.Load(); n != 10+10*maxIdleReaders {
-			t.Errorf("%d reads are answered", n)
+			t.Errorf("%d reads have completed", n)
 		}
-	}) // the bubble fails if Close leaves one of them
+	}) // synctest fails the test if Close leaks a goroutine
 }
 
 func TestTransportErrorsHaveReasons(t *testing.T) {
@@ -349,18 +349,18 @@ func TestTransportErrorsHaveReasons(t *testing.T) {
 		resp transport.Response
 		want quorum.Reason
 	}{
-		"timeout":         {transport.ErrTimeout, transport.Response{}, quorum.Unreachable},
-		"unreachable":     {fmt.Errorf("%w: x", transport.ErrUnreachable), transport.Response{}, quorum.Unreachable},
-		"closed":          {transport.ErrClosed, transport.Response{}, quorum.Unreachable},
-		"another node":    {transport.ErrWrongNode, transport.Response{}, quorum.Unreachable},
-		"another cluster": {transport.ErrWrongCluster, transport.Response{}, quorum.Unreachable},
-		"version":         {transport.ErrVersion, transport.Response{}, quorum.Unreachable},
-		"busy here":       {fmt.Errorf("%w: x", transport.ErrBusy), transport.Response{}, quorum.Busy},
-		"too large":       {transport.ErrTooLarge, transport.Response{}, quorum.TooLarge},
-		"busy there":      {nil, transport.Response{Status: transport.StatusBusy}, quorum.Busy},
-		"stranger there":  {nil, transport.Response{Status: transport.StatusRefused}, quorum.Failed},
-		// The request may have been carried out, in all that follow.
-		"answer too large": {nil, transport.Response{Status: transport.StatusTooLarge}, quorum.Unreachable},
+		"timeout":                {transport.ErrTimeout, transport.Response{}, quorum.Unreachable},
+		"unreachable":            {fmt.Errorf("%w: x", transport.ErrUnreachable), transport.Response{}, quorum.Unreachable},
+		"closed":                 {transport.ErrClosed, transport.Response{}, quorum.Unreachable},
+		"another node":           {transport.ErrWrongNode, transport.Response{}, quorum.Unreachable},
+		"another cluster":        {transport.ErrWrongCluster, transport.Response{}, quorum.Unreachable},
+		"version":                {transport.ErrVersion, transport.Response{}, quorum.Unreachable},
+		"local queue full":       {fmt.Errorf("%w: x", transport.ErrBusy), transport.Response{}, quorum.Busy},
+		"too large":              {transport.ErrTooLarge, transport.Response{}, quorum.TooLarge},
+		"peer busy":              {nil, transport.Response{Status: transport.StatusBusy}, quorum.Busy},
+		"peer rejects this node": {nil, transport.Response{Status: transport.StatusRefused}, quorum.Failed},
+		// In all of the following cases, the peer may have executed the request.
+		"response too large": {nil, transport.Response{Status: transport.StatusTooLarge}, quorum.Unreachable},
 		"handler failed": {nil, transport.Response{Status: transport.StatusError, Payload: []byte("x")},
 			quorum.Unreachable},
 		"unknown status": {nil, transport.Response{Status: 9}, quorum.Unreachable},
@@ -368,7 +368,7 @@ func TestTransportErrorsHaveReasons(t *testing.T) {
 		"reason of the future": {nil, transport.Response{Status: statusRefusedBase + transport.Status(lastReason) + 1},
 			quorum.Unreachable},
 	} {
-		judge := &pair{t: t}
+		judge := &nodePair{t: t}
 		p := NewRemote(callerFunc(func(done func(transport.Response, error)) { done(c.resp, c.err) }), "x", "addr",
 			NewBreaker(BreakerConfig{}))
 		var got []error
@@ -376,10 +376,10 @@ func TestTransportErrorsHaveReasons(t *testing.T) {
 		p.Merge(quorum.Merge{Done: func(a quorum.WriteReply) { got = append(got, a.Err) }})
 		p.Forward(quorum.Forward{Done: func(_ quorum.PutResult, err error) { got = append(got, err) }})
 		if len(got) != 3 {
-			t.Fatalf("%s: %d answers", name, len(got))
+			t.Fatalf("%s: %d replies", name, len(got))
 		}
 		for _, err := range got {
-			if reason := judge.reason(err); reason != c.want {
+			if reason := judge.refusalReason(err); reason != c.want {
 				t.Errorf("%s: reason %d (%v), want %d", name, reason, err, c.want)
 			}
 		}
@@ -394,15 +394,15 @@ func (f callerFunc) Call(_ string, _ transport.Request, done func(transport.Resp
 	f(done)
 }
 
-// TestCachedReadsAnswerAtOnce: what the store has in memory needs no goroutine and no disk; but a node
-// that may have lost writes of the partition does not tell its copy, and hints are looked for.
-func TestCachedReadsAnswerAtOnce(t *testing.T) {
-	object, disk := objectBy(1, "v"), errors.New("asked the disk")
-	var unsure bool
+// A cached object is returned synchronously without a disk read. The cache is not used for hints or
+// for a recovering partition.
+func TestCachedReadsCompleteSynchronously(t *testing.T) {
+	object, disk := newObjectBy(1, "v"), errors.New("asked the disk")
+	var recovering bool
 	l := NewLocal(fakeStore{
 		get:    func(storage.Key) (vclock.Object, error) { return vclock.Object{}, disk },
 		cached: func(storage.Key) (vclock.Object, bool) { return object, true },
-	}, true, func(uint16) bool { return unsure })
+	}, true, func(uint16) bool { return recovering })
 	defer l.Close()
 	ask := func(q quorum.Read) (a quorum.ReadReply, atOnce bool) {
 		answer := make(chan quorum.ReadReply, 1)
@@ -424,8 +424,8 @@ func TestCachedReadsAnswerAtOnce(t *testing.T) {
 	if a, _ := ask(quorum.Read{Target: target, Owners: []string{"owner"}}); a.Err == nil {
 		t.Errorf("a hint: %+v", a)
 	}
-	target.For, unsure = "", true
+	target.For, recovering = "", true
 	if a, _ := ask(quorum.Read{Target: target}); a.Err == nil {
-		t.Errorf("a copy in doubt: %+v", a)
+		t.Errorf("a recovering partition: %+v", a)
 	}
 }

@@ -16,14 +16,14 @@ import (
 	"cartwheel/vclock"
 )
 
-// fakeStore answers with what its functions say.
+// fakeStore implements Store with the functions in its fields.
 type fakeStore struct {
-	get    func(storage.Key) (vclock.Object, error)
-	cached func(storage.Key) (vclock.Object, bool) // nil: nothing
-	digest uint64                                  // in memory, of every key
-	put    func(storage.Put)
-	merge  func(storage.Merge)
-	did    func(storage.Key, vclock.RequestID, vclock.Object) bool
+	get     func(storage.Key) (vclock.Object, error)
+	cached  func(storage.Key) (vclock.Object, bool) // nil means that nothing is cached
+	digest  uint64                                  // the cached digest of every key
+	put     func(storage.Put)
+	merge   func(storage.Merge)
+	applied func(storage.Key, vclock.RequestID, vclock.Object) bool
 }
 
 func (s fakeStore) Get(k storage.Key) (vclock.Object, error) { return s.get(k) }
@@ -35,13 +35,13 @@ func (s fakeStore) GetCached(k storage.Key) (o vclock.Object, ok bool) {
 	return o, false
 }
 func (s fakeStore) Applied(k storage.Key, id vclock.RequestID, o vclock.Object) bool {
-	return s.did(k, id, o)
+	return s.applied(k, id, o)
 }
 func (s fakeStore) Put(p storage.Put)     { s.put(p) }
 func (s fakeStore) Merge(m storage.Merge) { s.merge(m) }
 
-// refusing returns a store that refuses everything with err.
-func refusing(err error) fakeStore {
+// failingStore returns a store whose operations all fail with err.
+func failingStore(err error) fakeStore {
 	return fakeStore{
 		get:   func(storage.Key) (vclock.Object, error) { return vclock.Object{}, err },
 		put:   func(p storage.Put) { p.Done(vclock.Object{}, err) },
@@ -69,8 +69,8 @@ func testRing(t testing.TB) *ring.Ring {
 	return r
 }
 
-// keyOf returns a target that the member does or does not own.
-func keyOf(r *ring.Ring, member int, owned bool) quorum.Target {
+// findTarget returns a target that the member owns, or one that it does not own.
+func findTarget(r *ring.Ring, member int, owned bool) quorum.Target {
 	for i := byte(0); ; i++ {
 		name := ring.Key{Bucket: "b", Key: string([]byte{'k', '0' + i})}.Name()
 		if p := r.Partition(name); r.Owns(member, p, 2) == owned {
@@ -79,12 +79,12 @@ func keyOf(r *ring.Ring, member int, owned bool) quorum.Target {
 	}
 }
 
-// pair is a node that asks and the member of the ring, number 0, that it asks.
-type pair struct {
+// nodePair connects a client node to a server, which is member 0 of the ring.
+type nodePair struct {
 	t      *testing.T
 	ring   *ring.Ring
-	target quorum.Target // owned by the member
-	view   *quorum.View  // of the member; may be replaced before the first request
+	target quorum.Target // a key that the server owns
+	view   *quorum.View  // the server's view, which a test may replace before the first request
 
 	local  *Local
 	server *Server
@@ -99,27 +99,27 @@ const (
 	toAddr   = "10.0.0.2:7000"
 )
 
-type pairConfig struct {
-	store       Store
-	os          bool // durability
-	unsure      func(uint16) bool
-	coordinator Coordinator
-	from, to    func(*transport.Config)
-	handler     transport.Handler // instead of the server
+type nodePairConfig struct {
+	store        Store
+	noFsync      bool // the store does not fsync
+	isRecovering func(uint16) bool
+	coordinator  Coordinator
+	from, to     func(*transport.Config)
+	handler      transport.Handler // replaces the server if set
 }
 
-func (c *pairConfig) unsureFunc() func(uint16) bool {
-	if c.unsure != nil {
-		return c.unsure
+func (c *nodePairConfig) recoveringFunc() func(uint16) bool {
+	if c.isRecovering != nil {
+		return c.isRecovering
 	}
 	return func(uint16) bool { return false }
 }
 
-func newPair(t *testing.T, cfg pairConfig) *pair {
+func newNodePair(t *testing.T, cfg nodePairConfig) *nodePair {
 	r := testRing(t)
-	p := &pair{t: t, ring: r, target: keyOf(r, 0, true),
+	p := &nodePair{t: t, ring: r, target: findTarget(r, 0, true),
 		net: memnet.New(memnet.Config{Link: memnet.Link{Delay: time.Millisecond}})}
-	p.local = NewLocal(cfg.store, !cfg.os, cfg.unsureFunc())
+	p.local = NewLocal(cfg.store, !cfg.noFsync, cfg.recoveringFunc())
 	p.view = &quorum.View{View: cluster.View{Ring: r}, Local: p.local}
 	p.server = NewServer(p.local, cfg.coordinator, func() *quorum.View { return p.view })
 	if cfg.handler == nil {
@@ -146,7 +146,7 @@ func newPair(t *testing.T, cfg pairConfig) *pair {
 	return p
 }
 
-func (p *pair) close() {
+func (p *nodePair) close() {
 	for _, tr := range []*transport.Transport{p.from, p.to} {
 		if err := tr.Close(); err != nil {
 			p.t.Error(err)
@@ -156,9 +156,9 @@ func (p *pair) close() {
 	p.local.Close()
 }
 
-// once returns a function to be called once, and one that waits for the call and makes sure
-// that no second one comes, at once or later.
-func once[T any](t *testing.T) (done func(T), wait func() T) {
+// expectOneCall returns a callback, and a function that waits for the callback and fails the test
+// if it is called more than once.
+func expectOneCall[T any](t *testing.T) (done func(T), wait func() T) {
 	t.Helper()
 	var mu sync.Mutex
 	var got []T
@@ -171,7 +171,7 @@ func once[T any](t *testing.T) (done func(T), wait func() T) {
 	}
 	return done, func() T {
 		t.Helper()
-		<-called // a call that never comes deadlocks the bubble, which says so
+		<-called // synctest reports a deadlock if the call never comes
 		synctest.Wait()
 		time.Sleep(time.Minute)
 		mu.Lock()
@@ -185,16 +185,16 @@ func once[T any](t *testing.T) (done func(T), wait func() T) {
 
 const budget = 2 * time.Second
 
-func (p *pair) read(r quorum.Replica, target quorum.Target, digest bool) quorum.ReadReply {
+func (p *nodePair) read(r quorum.Replica, target quorum.Target, digest bool) quorum.ReadReply {
 	p.t.Helper()
-	done, wait := once[quorum.ReadReply](p.t)
+	done, wait := expectOneCall[quorum.ReadReply](p.t)
 	r.Read(quorum.Read{Target: target, Digest: digest, Budget: budget, Done: done})
 	return wait()
 }
 
-func (p *pair) merge(r quorum.Replica, target quorum.Target, o vclock.Object) quorum.WriteReply {
+func (p *nodePair) merge(r quorum.Replica, target quorum.Target, o vclock.Object) quorum.WriteReply {
 	p.t.Helper()
-	done, wait := once[quorum.WriteReply](p.t)
+	done, wait := expectOneCall[quorum.WriteReply](p.t)
 	r.Merge(quorum.Merge{Target: target, Object: o, Encoded: o.Append(nil), Budget: budget, Done: done})
 	return wait()
 }
@@ -204,18 +204,18 @@ type putOutcome struct {
 	err    error
 }
 
-func (p *pair) forward(r quorum.Replica, version uint64, req quorum.PutRequest) putOutcome {
+func (p *nodePair) forward(r quorum.Replica, version uint64, req quorum.PutRequest) putOutcome {
 	p.t.Helper()
-	done, wait := once[putOutcome](p.t)
+	done, wait := expectOneCall[putOutcome](p.t)
 	r.Forward(quorum.Forward{Request: req, Ring: version, Budget: budget,
 		Done: func(res quorum.PutResult, err error) { done(putOutcome{res, err}) }})
 	return wait()
 }
 
-// raw sends a payload as it is.
-func (p *pair) raw(kind transport.Kind, version uint64, payload []byte) transport.Response {
+// sendRaw sends an arbitrary payload to the server and returns the response.
+func (p *nodePair) sendRaw(kind transport.Kind, version uint64, payload []byte) transport.Response {
 	p.t.Helper()
-	done, wait := once[transport.Response](p.t)
+	done, wait := expectOneCall[transport.Response](p.t)
 	p.from.Call(toAddr, transport.Request{Kind: kind, Ring: version, Budget: budget, Payload: payload},
 		func(resp transport.Response, err error) {
 			if err != nil {
@@ -226,8 +226,8 @@ func (p *pair) raw(kind transport.Kind, version uint64, payload []byte) transpor
 	return wait()
 }
 
-// reason returns the reason of a refusal, and reports an error that is none.
-func (p *pair) reason(err error) quorum.Reason {
+// refusalReason returns the reason of a RefusedError, and fails the test for any other error.
+func (p *nodePair) refusalReason(err error) quorum.Reason {
 	p.t.Helper()
 	e, ok := err.(*quorum.RefusedError)
 	if !ok {
@@ -240,26 +240,26 @@ func (p *pair) reason(err error) quorum.Reason {
 	return e.Reason
 }
 
-// inBubble runs a test with a pair in a bubble.
-func inBubble(t *testing.T, cfg func(t *testing.T) pairConfig, test func(t *testing.T, p *pair)) {
+// runWithPair runs a test with a nodePair under synctest.
+func runWithPair(t *testing.T, cfg func(t *testing.T) nodePairConfig, test func(t *testing.T, p *nodePair)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		p := newPair(t, cfg(t))
+		p := newNodePair(t, cfg(t))
 		defer p.close()
 		test(t, p)
 	})
 }
 
-func (p *pair) settle() {
+func (p *nodePair) waitUntilIdle() {
 	time.Sleep(time.Second)
 	synctest.Wait()
 }
 
-// object returns an object with the values as siblings.
-func object(values ...string) vclock.Object { return objectBy(7, values...) }
+// newObject returns an object with the values as siblings.
+func newObject(values ...string) vclock.Object { return newObjectBy(7, values...) }
 
-// objectBy returns an object with the values as siblings, minted by one actor.
-func objectBy(run uint64, values ...string) vclock.Object {
+// newObjectBy is like newObject, but the dots come from the given actor run.
+func newObjectBy(run uint64, values ...string) vclock.Object {
 	ids := vclock.NewActors(run)
 	var r vclock.Record
 	for _, v := range values {
@@ -273,8 +273,8 @@ func tombstone(over vclock.Object) vclock.Object {
 	return r.Put(vclock.Write{Context: over.Clock, Deleted: true}, vclock.NewActors(9)).Object
 }
 
-// untouched is a store that must not be asked.
-func untouched(t *testing.T) fakeStore {
+// forbiddenStore returns a store that fails the test if it is used.
+func forbiddenStore(t *testing.T) fakeStore {
 	return fakeStore{
 		get:   func(storage.Key) (vclock.Object, error) { t.Error("the store was read"); return vclock.Object{}, nil },
 		put:   func(storage.Put) { t.Error("the store was written") },
@@ -282,15 +282,15 @@ func untouched(t *testing.T) fakeStore {
 	}
 }
 
-func noCoordinator(t *testing.T) Coordinator {
+func forbiddenCoordinator(t *testing.T) Coordinator {
 	return fakeCoordinator(func(context.Context, quorum.PutRequest, bool) (quorum.PutResult, error) {
 		t.Error("a put was coordinated")
 		return quorum.PutResult{}, nil
 	})
 }
 
-func untouchedPair(t *testing.T) pairConfig {
-	return pairConfig{store: untouched(t), coordinator: noCoordinator(t)}
+func forbiddenConfig(t *testing.T) nodePairConfig {
+	return nodePairConfig{store: forbiddenStore(t), coordinator: forbiddenCoordinator(t)}
 }
 
 func openStore(t *testing.T, d storage.Durability) *storage.Store {

@@ -8,35 +8,36 @@ import (
 	"cartwheel/vclock"
 )
 
-func TestDigestInMemorySparesTheDisk(t *testing.T) {
+func TestCachedDigestAvoidsDiskRead(t *testing.T) {
 	for name, c := range map[string]struct {
-		read           quorum.Read
-		unsure, spared bool
+		read               quorum.Read
+		recovering, cached bool
 	}{
-		"a digest":             {read: quorum.Read{Digest: true}, spared: true},
-		"the object":           {},
-		"a hint":               {read: quorum.Read{Digest: true, Target: quorum.Target{For: "owner"}}},
-		"was a write done?":    {read: quorum.Read{Digest: true, Did: vclock.RequestID{1}}},
-		"a partition in doubt": {read: quorum.Read{Digest: true}, unsure: true},
+		"a digest":                         {read: quorum.Read{Digest: true}, cached: true},
+		"the object":                       {},
+		"a hint":                           {read: quorum.Read{Digest: true, Target: quorum.Target{For: "owner"}}},
+		"asks whether a write was applied": {read: quorum.Read{Digest: true, Did: vclock.RequestID{1}}},
+		"a recovering partition":           {read: quorum.Read{Digest: true}, recovering: true},
 	} {
 		l := NewLocal(fakeStore{
-			digest: 7,
-			get:    func(storage.Key) (vclock.Object, error) { return vclock.Object{}, nil },
-			did:    func(storage.Key, vclock.RequestID, vclock.Object) bool { return false },
-		}, true, func(uint16) bool { return c.unsure })
+			digest:  7,
+			get:     func(storage.Key) (vclock.Object, error) { return vclock.Object{}, nil },
+			applied: func(storage.Key, vclock.RequestID, vclock.Object) bool { return false },
+		}, true, func(uint16) bool { return c.recovering })
 		var got quorum.ReadReply
 		c.read.Done = func(r quorum.ReadReply) { got = r }
 		l.Read(c.read)
 		l.Close()
-		if (got.Digest == 7) != c.spared {
+		if (got.Digest == 7) != c.cached {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
 }
 
-// Between the question whether the partition is in doubt and the look into the memory, another reader finds a damaged block.
-// That reader leaves an older version in the memory, perhaps one that was reaped.
-func TestMemoryIsNoVoteAfterDamage(t *testing.T) {
+// Another reader finds a corrupt block between this read's first call of isRecovering and its cache
+// lookup. That reader leaves an older version in the cache, perhaps one that was already reaped, so
+// the read must be refused.
+func TestCachedReadIsRefusedAfterCorruption(t *testing.T) {
 	older := vclock.Record{}.Put(vclock.Write{Value: []byte("older")}, vclock.NewActors(1)).Object
 	for _, digest := range []bool{false, true} {
 		damaged := false

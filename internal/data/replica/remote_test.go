@@ -14,36 +14,37 @@ import (
 	"cartwheel/vclock"
 )
 
-// refusedWith checks that the three operations on the target are refused for that reason.
-func (p *pair) refusedWith(want quorum.Reason, target quorum.Target) {
+// checkAllRefused checks that reads, merges and forwarded puts of the target all fail with the
+// given reason.
+func (p *nodePair) checkAllRefused(want quorum.Reason, target quorum.Target) {
 	p.t.Helper()
 	for what, err := range map[string]error{
 		"read":    p.read(p.remote, target, false).Err,
 		"digest":  p.read(p.remote, target, true).Err,
-		"merge":   p.merge(p.remote, target, objectBy(1, "a")).Err,
-		"forward": p.forward(p.remote, target.Ring, forwarded()).err,
+		"merge":   p.merge(p.remote, target, newObjectBy(1, "a")).Err,
+		"forward": p.forward(p.remote, target.Ring, newForwardedPut()).err,
 	} {
-		if got := p.reason(err); got != want {
+		if got := p.refusalReason(err); got != want {
 			p.t.Errorf("%s: reason %d (%v), want %d", what, got, err, want)
 		}
 	}
 }
 
-func TestRemoteRefusesMalformedAnswers(t *testing.T) {
+func TestRemoteRejectsMalformedResponses(t *testing.T) {
 	var answer []byte
-	inBubble(t, func(*testing.T) pairConfig {
-		return pairConfig{handler: func(_ transport.Peer, _ transport.Request, reply func(transport.Response)) {
+	runWithPair(t, func(*testing.T) nodePairConfig {
+		return nodePairConfig{handler: func(_ transport.Peer, _ transport.Request, reply func(transport.Response)) {
 			reply(transport.Response{Payload: answer})
 		}}
-	}, func(t *testing.T, p *pair) {
+	}, func(t *testing.T, p *nodePair) {
 		for _, answer = range [][]byte{{}, {9}, {7, 7, 7}, []byte(strings.Repeat("\xff", 40)), {1, 0}} {
 			for what, err := range map[string]error{
 				"read":    p.read(p.remote, p.target, false).Err,
 				"digest":  p.read(p.remote, p.target, true).Err,
-				"merge":   p.merge(p.remote, p.target, objectBy(1, "a")).Err,
-				"forward": p.forward(p.remote, 1, forwarded()).err,
+				"merge":   p.merge(p.remote, p.target, newObjectBy(1, "a")).Err,
+				"forward": p.forward(p.remote, 1, newForwardedPut()).err,
 			} {
-				if err == nil || p.reason(err) != quorum.Unreachable {
+				if err == nil || p.refusalReason(err) != quorum.Unreachable {
 					t.Errorf("%s of %x: %v", what, answer, err)
 				}
 			}
@@ -51,11 +52,11 @@ func TestRemoteRefusesMalformedAnswers(t *testing.T) {
 	})
 }
 
-func TestSilentReplicaIsUnreachable(t *testing.T) {
+func TestUnresponsiveReplicaIsUnreachable(t *testing.T) {
 	hang := make(chan struct{})
-	inBubble(t, func(*testing.T) pairConfig {
+	runWithPair(t, func(*testing.T) nodePairConfig {
 		hang = make(chan struct{})
-		return pairConfig{
+		return nodePairConfig{
 			store: fakeStore{
 				get:   func(storage.Key) (vclock.Object, error) { <-hang; return vclock.Object{}, nil },
 				merge: func(storage.Merge) {},
@@ -65,10 +66,10 @@ func TestSilentReplicaIsUnreachable(t *testing.T) {
 				return quorum.PutResult{}, nil
 			}),
 		}
-	}, func(t *testing.T, p *pair) {
+	}, func(t *testing.T, p *nodePair) {
 		start := time.Now()
-		done, _ := once[quorum.WriteReply](t)
-		o := objectBy(1, "a")
+		done, _ := expectOneCall[quorum.WriteReply](t)
+		o := newObjectBy(1, "a")
 		p.remote.Merge(quorum.Merge{Target: p.target, Object: o, Encoded: o.Append(nil), Budget: budget,
 			Done: func(w quorum.WriteReply) {
 				if took := time.Since(start); took < budget || took > budget+100*time.Millisecond {
@@ -76,34 +77,34 @@ func TestSilentReplicaIsUnreachable(t *testing.T) {
 				}
 				done(w)
 			}})
-		p.refusedWith(quorum.Unreachable, p.target)
+		p.checkAllRefused(quorum.Unreachable, p.target)
 		close(hang)
 	})
 }
 
-func TestLostReplicaIsUnreachable(t *testing.T) {
-	for name, lose := range map[string]func(p *pair){
-		"it is closed":         func(p *pair) { p.to.Close() },
-		"this node is closed":  func(p *pair) { p.from.Close() },
-		"the way there is cut": func(p *pair) { p.net.Cut("10.0.0.1", "10.0.0.2") },
-		"the way back is cut":  func(p *pair) { p.net.Cut("10.0.0.2", "10.0.0.1") },
-		"another node has its place": func(p *pair) {
+func TestDisconnectedReplicaIsUnreachable(t *testing.T) {
+	for name, lose := range map[string]func(p *nodePair){
+		"it is closed":          func(p *nodePair) { p.to.Close() },
+		"this node is closed":   func(p *nodePair) { p.from.Close() },
+		"requests are dropped":  func(p *nodePair) { p.net.Cut("10.0.0.1", "10.0.0.2") },
+		"responses are dropped": func(p *nodePair) { p.net.Cut("10.0.0.2", "10.0.0.1") },
+		"another node has its place": func(p *nodePair) {
 			p.remote = NewRemote(p.from, "b", toAddr,
 				NewBreaker(BreakerConfig{}))
 		},
-		"it has gone to no cluster": func(p *pair) { p.to.SetCluster("") },
-		"it is of another cluster":  func(p *pair) { p.to.SetCluster("d") },
-		"this node has left":        func(p *pair) { p.from.SetCluster("") },
-		"there was never such a node": func(p *pair) {
+		"it has gone to no cluster": func(p *nodePair) { p.to.SetCluster("") },
+		"it is of another cluster":  func(p *nodePair) { p.to.SetCluster("d") },
+		"this node has left":        func(p *nodePair) { p.from.SetCluster("") },
+		"there was never such a node": func(p *nodePair) {
 			p.remote = NewRemote(p.from, "a", "10.0.0.9:7000",
 				NewBreaker(BreakerConfig{}))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, untouchedPair, func(t *testing.T, p *pair) {
+			runWithPair(t, forbiddenConfig, func(t *testing.T, p *nodePair) {
 				lose(p)
-				p.settle()
-				p.refusedWith(quorum.Unreachable, p.target)
+				p.waitUntilIdle()
+				p.checkAllRefused(quorum.Unreachable, p.target)
 			})
 		})
 	}
@@ -111,24 +112,24 @@ func TestLostReplicaIsUnreachable(t *testing.T) {
 
 func TestTooLargeForTheTransport(t *testing.T) {
 	small := func(c *transport.Config) { c.MaxMessageBytes, c.MaxFrameBytes = 8<<10, 4<<10 }
-	large := objectBy(1, strings.Repeat("x", 64<<10))
-	inBubble(t, func(t *testing.T) pairConfig {
-		cfg := untouchedPair(t)
+	large := newObjectBy(1, strings.Repeat("x", 64<<10))
+	runWithPair(t, func(t *testing.T) nodePairConfig {
+		cfg := forbiddenConfig(t)
 		cfg.from, cfg.to = small, small
 		return cfg
-	}, func(t *testing.T, p *pair) {
-		if err := p.merge(p.remote, p.target, large).Err; p.reason(err) != quorum.TooLarge {
+	}, func(t *testing.T, p *nodePair) {
+		if err := p.merge(p.remote, p.target, large).Err; p.refusalReason(err) != quorum.TooLarge {
 			t.Errorf("a large request: %v", err)
 		}
 	})
-	// The peer cannot send it: there may be an object, but it is out of reach.
-	inBubble(t, func(*testing.T) pairConfig {
-		return pairConfig{to: small, store: fakeStore{get: func(storage.Key) (vclock.Object, error) {
+	// The peer cannot send the object, so the read fails instead of reporting the key as missing.
+	runWithPair(t, func(*testing.T) nodePairConfig {
+		return nodePairConfig{to: small, store: fakeStore{get: func(storage.Key) (vclock.Object, error) {
 			return large, nil
 		}}}
-	}, func(t *testing.T, p *pair) {
-		if err := p.read(p.remote, p.target, false).Err; p.reason(err) != quorum.Unreachable {
-			t.Errorf("a large answer: %v", err)
+	}, func(t *testing.T, p *nodePair) {
+		if err := p.read(p.remote, p.target, false).Err; p.refusalReason(err) != quorum.Unreachable {
+			t.Errorf("a large response: %v", err)
 		}
 		if a := p.read(p.remote, p.target, true); a.Err != nil || a.Digest != large.Digest() {
 			t.Errorf("its digest: %+v", a)
@@ -139,32 +140,32 @@ func TestTooLargeForTheTransport(t *testing.T) {
 func TestTooManyRequestsAreBusy(t *testing.T) {
 	one := func(name string) func(c *transport.Config) {
 		return func(c *transport.Config) {
-			if name == "here" {
+			if name == "local" {
 				c.MaxInFlight = 1
 			} else {
 				c.MaxInbound = 1
 			}
 		}
 	}
-	for _, where := range []string{"here", "there"} {
+	for _, where := range []string{"local", "remote"} {
 		t.Run(where, func(t *testing.T) {
-			inBubble(t, func(*testing.T) pairConfig {
-				cfg := pairConfig{store: fakeStore{merge: func(storage.Merge) {},
+			runWithPair(t, func(*testing.T) nodePairConfig {
+				cfg := nodePairConfig{store: fakeStore{merge: func(storage.Merge) {},
 					get: func(storage.Key) (vclock.Object, error) { return vclock.Object{}, nil }}}
-				if where == "here" {
+				if where == "local" {
 					cfg.from = one(where)
 				} else {
 					cfg.to = one(where)
 				}
 				return cfg
-			}, func(t *testing.T, p *pair) {
-				if a := p.read(p.remote, p.target, false); a.Err != nil { // connects
+			}, func(t *testing.T, p *nodePair) {
+				if a := p.read(p.remote, p.target, false); a.Err != nil { // establishes the connection
 					t.Fatal(a.Err)
 				}
-				o := objectBy(1, "a")
+				o := newObjectBy(1, "a")
 				p.remote.Merge(quorum.Merge{Target: p.target, Object: o, Encoded: o.Append(nil), Budget: time.Hour,
 					Done: func(quorum.WriteReply) {}})
-				if err := p.read(p.remote, p.target, false).Err; p.reason(err) != quorum.Busy {
+				if err := p.read(p.remote, p.target, false).Err; p.refusalReason(err) != quorum.Busy {
 					t.Errorf("a second request: %v", err)
 				}
 			})
@@ -174,7 +175,7 @@ func TestTooManyRequestsAreBusy(t *testing.T) {
 
 func TestForward(t *testing.T) {
 	receipt := quorum.Receipt{Replicas: 2, Primaries: 2, Durable: 1, N: 2, Ring: 1}
-	o := objectBy(1, "a")
+	o := newObjectBy(1, "a")
 	outcomes := map[string]putOutcome{
 		"stored":      {quorum.PutResult{Object: o, Receipt: receipt}, nil},
 		"unsatisfied": {err: &quorum.UnsatisfiedError{Level: "W", Got: 1, Want: 2, Written: true, Receipt: receipt}},
@@ -185,18 +186,18 @@ func TestForward(t *testing.T) {
 		"level":       {err: &quorum.LevelError{Level: "w", Value: 5, N: 3}},
 		"wrong ring":  {err: &quorum.RefusedError{Reason: quorum.WrongRing, Text: "not mine"}},
 		"too large":   {err: &quorum.RefusedError{Reason: quorum.TooLarge, Text: "9 bytes"}},
-		"fenced":      {err: &quorum.RefusedError{Reason: quorum.StorageDown, Text: "disk"}},
+		"read-only":   {err: &quorum.RefusedError{Reason: quorum.StorageDown, Text: "disk"}},
 	}
 	var name string
 	var got quorum.PutRequest
-	inBubble(t, func(t *testing.T) pairConfig {
-		return pairConfig{store: untouched(t),
+	runWithPair(t, func(t *testing.T) nodePairConfig {
+		return nodePairConfig{store: forbiddenStore(t),
 			coordinator: fakeCoordinator(func(_ context.Context, r quorum.PutRequest, _ bool) (quorum.PutResult, error) {
 				got = r
 				return outcomes[name].result, outcomes[name].err
 			})}
-	}, func(t *testing.T, p *pair) {
-		req := forwarded()
+	}, func(t *testing.T, p *nodePair) {
+		req := newForwardedPut()
 		for n, want := range outcomes {
 			name = n
 			out := p.forward(p.remote, 1, req)
@@ -204,7 +205,7 @@ func TestForward(t *testing.T) {
 				!out.result.Object.Equal(want.result.Object) {
 				t.Errorf("%s: %+v, want %+v", name, out, want)
 			}
-			if got.Timeout > budget || got.Timeout < budget-10*time.Millisecond { // it took some to get there
+			if got.Timeout > budget || got.Timeout < budget-10*time.Millisecond { // minus the network delay
 				t.Errorf("%s: timeout %v, the budget was %v", name, got.Timeout, budget)
 			}
 			if got.Timeout = req.Timeout; !reflect.DeepEqual(got, req) {
@@ -220,8 +221,8 @@ func TestForward(t *testing.T) {
 	})
 }
 
-// A missed level stays one, with its receipt, whatever its causes are.
-func TestCausesDoNotHideAMissedLevel(t *testing.T) {
+// An UnsatisfiedError keeps its type when it is encoded, regardless of the types of its causes.
+func TestUnsatisfiedErrorKeepsItsTypeOnTheWire(t *testing.T) {
 	for _, cause := range []error{quorum.ErrTimeout, quorum.ErrClosed, &quorum.RefusedError{Reason: quorum.Busy},
 		&quorum.LevelError{}} {
 		missed := &quorum.UnsatisfiedError{Level: "W", Got: 1, Want: 2, Written: true, Causes: []error{cause}}

@@ -14,65 +14,65 @@ import (
 )
 
 func TestServerRefusesAnotherRing(t *testing.T) {
-	for name, change := range map[string]func(p *pair){
-		"no ring yet":   func(p *pair) { p.view = nil },
-		"older request": func(p *pair) { p.target.Ring-- },
-		"newer request": func(p *pair) { p.target.Ring++ },
+	for name, change := range map[string]func(p *nodePair){
+		"no ring yet":   func(p *nodePair) { p.view = nil },
+		"older request": func(p *nodePair) { p.target.Ring-- },
+		"newer request": func(p *nodePair) { p.target.Ring++ },
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, untouchedPair, func(t *testing.T, p *pair) {
+			runWithPair(t, forbiddenConfig, func(t *testing.T, p *nodePair) {
 				change(p)
-				p.refusedWith(quorum.WrongRing, p.target)
+				p.checkAllRefused(quorum.WrongRing, p.target)
 			})
 		})
 	}
 }
 
-func TestServerRefusesKeysOfOthers(t *testing.T) {
-	inBubble(t, untouchedPair, func(t *testing.T, p *pair) {
-		second := p.target // this node is the second owner of it
+func TestServerRefusesKeysItDoesNotOwn(t *testing.T) {
+	runWithPair(t, forbiddenConfig, func(t *testing.T, p *nodePair) {
+		second := p.target // a key whose second owner is this node
 		for i := byte(0); p.ring.Owns(0, second.Partition, 1); i++ {
 			second.Name = ring.Key{Bucket: "b", Key: "s" + string('0'+rune(i))}.Name()
 			if second.Partition = p.ring.Partition(second.Name); !p.ring.Owns(0, second.Partition, 2) {
-				second.Partition = p.target.Partition // not owned: go on
+				second.Partition = p.target.Partition // not owned, so keep searching
 			}
 		}
 		second.N = 1
 		elsewhere := p.target
 		elsewhere.Partition ^= 1
-		stranger := keyOf(p.ring, 0, false)
+		stranger := findTarget(p.ring, 0, false)
 		for name, target := range map[string]quorum.Target{
-			"in place of another, and it owns": standIn(p.target, p.view.Owners(p.target)[1]),
-			"in place of itself":               standIn(p.target, p.ring.Members()[0].UUID),
-			"in place of no owner":             standIn(stranger, p.ring.Members()[0].UUID),
-			"in place of nobody known":         standIn(stranger, "d"),
-			"not an owner":                     keyOf(p.ring, 0, false), "not with n=1": second,
+			"in place of another, and it owns": fallbackTarget(p.target, p.view.Owners(p.target)[1]),
+			"in place of itself":               fallbackTarget(p.target, p.ring.Members()[0].UUID),
+			"in place of no owner":             fallbackTarget(stranger, p.ring.Members()[0].UUID),
+			"in place of an unknown member":    fallbackTarget(stranger, "d"),
+			"not an owner":                     findTarget(p.ring, 0, false), "not with n=1": second,
 			"another partition than the key's": elsewhere,
 		} {
-			if err := p.read(p.remote, target, false).Err; p.reason(err) != quorum.WrongRing {
+			if err := p.read(p.remote, target, false).Err; p.refusalReason(err) != quorum.WrongRing {
 				t.Errorf("%s: read: %v", name, err)
 			}
-			if err := p.merge(p.remote, target, objectBy(1, "a")).Err; p.reason(err) != quorum.WrongRing {
+			if err := p.merge(p.remote, target, newObjectBy(1, "a")).Err; p.refusalReason(err) != quorum.WrongRing {
 				t.Errorf("%s: merge: %v", name, err)
 			}
 		}
 	})
-	inBubble(t, untouchedPair, func(t *testing.T, p *pair) {
+	runWithPair(t, forbiddenConfig, func(t *testing.T, p *nodePair) {
 		p.view.Self = -1 // not a member of this ring
-		foreign := keyOf(p.ring, 0, false)
-		if err := p.merge(p.remote, standIn(foreign, p.view.Owners(foreign)[0]),
-			objectBy(1, "a")).Err; p.reason(err) != quorum.WrongRing {
+		foreign := findTarget(p.ring, 0, false)
+		if err := p.merge(p.remote, fallbackTarget(foreign, p.view.Owners(foreign)[0]),
+			newObjectBy(1, "a")).Err; p.refusalReason(err) != quorum.WrongRing {
 			t.Errorf("no member, as a fallback: %v", err)
 		}
-		if err := p.read(p.remote, p.target, false).Err; p.reason(err) != quorum.WrongRing {
+		if err := p.read(p.remote, p.target, false).Err; p.refusalReason(err) != quorum.WrongRing {
 			t.Errorf("no member: %v", err)
 		}
 	})
 }
 
 func TestServerRefusesMalformedRequests(t *testing.T) {
-	inBubble(t, untouchedPair, func(t *testing.T, p *pair) {
-		o, put := objectBy(1, "a"), forwarded()
+	runWithPair(t, forbiddenConfig, func(t *testing.T, p *nodePair) {
+		o, put := newObjectBy(1, "a"), newForwardedPut()
 		read := encodeRead(quorum.Read{Target: p.target})
 		merge := encodeMerge(quorum.Merge{Target: p.target, Object: o, Encoded: o.Append(nil)})
 		forward := encodeForward(&put, false)
@@ -97,7 +97,7 @@ func TestServerRefusesMalformedRequests(t *testing.T) {
 			"forward as a read": {cluster.KindRead, forward},
 			"unknown kind":      {99, read},
 		} {
-			resp := p.raw(transport.Kind(c.kind), 1, c.payload)
+			resp := p.sendRaw(transport.Kind(c.kind), 1, c.payload)
 			if resp.Status != statusRefusedBase+transport.Status(quorum.Failed) || len(resp.Payload) == 0 || resp.Ring != 1 {
 				t.Errorf("%s: status %d, ring %d, %q", name, resp.Status, resp.Ring, resp.Payload)
 			}
@@ -107,24 +107,24 @@ func TestServerRefusesMalformedRequests(t *testing.T) {
 
 func TestServerCloseWaitsForForwardedPuts(t *testing.T) {
 	release := make(chan struct{})
-	inBubble(t, func(t *testing.T) pairConfig {
+	runWithPair(t, func(t *testing.T) nodePairConfig {
 		release = make(chan struct{})
-		return pairConfig{store: untouched(t),
+		return nodePairConfig{store: forbiddenStore(t),
 			coordinator: fakeCoordinator(func(context.Context, quorum.PutRequest, bool) (quorum.PutResult, error) {
 				<-release
 				return quorum.PutResult{}, nil
 			})}
-	}, func(t *testing.T, p *pair) {
-		done, wait := once[error](t)
-		p.remote.Forward(quorum.Forward{Request: forwarded(), Ring: 1, Budget: budget,
+	}, func(t *testing.T, p *nodePair) {
+		done, wait := expectOneCall[error](t)
+		p.remote.Forward(quorum.Forward{Request: newForwardedPut(), Ring: 1, Budget: budget,
 			Done: func(_ quorum.PutResult, err error) { done(err) }})
-		p.settle()
+		p.waitUntilIdle()
 		if err := p.to.Close(); err != nil {
 			t.Error(err)
 		}
 		closed := make(chan struct{})
 		go func() { p.server.Close(); close(closed) }()
-		p.settle()
+		p.waitUntilIdle()
 		select {
 		case <-closed:
 			t.Error("Close did not wait")
@@ -132,22 +132,22 @@ func TestServerCloseWaitsForForwardedPuts(t *testing.T) {
 		}
 		close(release)
 		<-closed
-		if got := p.reason(wait()); got != quorum.Unreachable {
+		if got := p.refusalReason(wait()); got != quorum.Unreachable {
 			t.Errorf("reason %d", got)
 		}
 	})
 }
 
-// Whatever a peer sends is answered exactly once, and only a key that this node owns, at its
-// ring version, reaches the store.
+// Every request gets exactly one response. A request reaches the store only if it has the right
+// ring version and this node is an owner or a fallback for its key.
 func FuzzServe(f *testing.F) {
 	r := testRing(f)
-	t0, o, put := keyOf(r, 0, true), object("a"), forwarded()
+	t0, o, put := findTarget(r, 0, true), newObject("a"), newForwardedPut()
 	f.Add(uint8(cluster.KindRead), uint64(1), encodeRead(quorum.Read{Target: t0}))
 	f.Add(uint8(cluster.KindRead), uint64(1), encodeRead(quorum.Read{Target: t0, Digest: true}))
 	f.Add(uint8(cluster.KindRead), uint64(2), encodeRead(quorum.Read{Target: t0}))
-	f.Add(uint8(cluster.KindRead), uint64(1), encodeRead(quorum.Read{Target: keyOf(r, 0, false)}))
-	other := keyOf(r, 0, false)
+	f.Add(uint8(cluster.KindRead), uint64(1), encodeRead(quorum.Read{Target: findTarget(r, 0, false)}))
+	other := findTarget(r, 0, false)
 	other.For = r.Members()[1].UUID
 	f.Add(uint8(cluster.KindRead), uint64(1), encodeRead(quorum.Read{Target: other}))
 	f.Add(uint8(cluster.KindMerge), uint64(1), encodeMerge(quorum.Merge{Target: other, Encoded: o.Append(nil)}))
@@ -167,12 +167,12 @@ func FuzzServe(f *testing.F) {
 			}
 		}
 		local := NewLocal(fakeStore{
-			get:   func(k storage.Key) (vclock.Object, error) { check(k); return object("a"), nil },
+			get:   func(k storage.Key) (vclock.Object, error) { check(k); return newObject("a"), nil },
 			merge: func(m storage.Merge) { check(m.Key); m.Done(nil) },
 		}, true, func(uint16) bool { return false })
 		view := &quorum.View{View: cluster.View{Ring: r}, Local: local}
 		server := NewServer(local, fakeCoordinator(func(context.Context, quorum.PutRequest, bool) (quorum.PutResult, error) {
-			return quorum.PutResult{Object: object("a")}, nil
+			return quorum.PutResult{Object: newObject("a")}, nil
 		}), func() *quorum.View { return view })
 		replies := make(chan transport.Response, 4)
 		server.Serve(context.Background(), transport.Request{Kind: transport.Kind(kind), Ring: version, Budget: time.Second,
@@ -185,7 +185,7 @@ func FuzzServe(f *testing.F) {
 		}
 		resp := <-replies
 		if resp.Ring != 1 {
-			t.Errorf("an answer of ring %d", resp.Ring)
+			t.Errorf("the response has ring version %d", resp.Ring)
 		}
 		if resp.Status != transport.StatusOK && (resp.Status <= statusRefusedBase || len(resp.Payload) == 0) {
 			t.Errorf("status %d, %q", resp.Status, resp.Payload)
@@ -193,10 +193,10 @@ func FuzzServe(f *testing.F) {
 	})
 }
 
-// BenchmarkServe is what a peer's request costs beside the transport and the store.
+// BenchmarkServe measures the cost of serving a request without the transport and the store.
 func BenchmarkServe(b *testing.B) {
 	r := testRing(b)
-	o := object("a")
+	o := newObject("a")
 	local := NewLocal(fakeStore{
 		get:   func(storage.Key) (vclock.Object, error) { return o, nil },
 		merge: func(m storage.Merge) { m.Done(nil) },
@@ -204,7 +204,7 @@ func BenchmarkServe(b *testing.B) {
 	b.Cleanup(local.Close)
 	view := &quorum.View{View: cluster.View{Ring: r}, Local: local}
 	server := NewServer(local, nil, func() *quorum.View { return view })
-	target := keyOf(r, 0, true)
+	target := findTarget(r, 0, true)
 	for name, req := range map[string]transport.Request{
 		"digest": {Kind: transport.Kind(cluster.KindRead),
 			Payload: encodeRead(quorum.Read{Target: target, Digest: true})},

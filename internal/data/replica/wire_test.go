@@ -14,15 +14,15 @@ import (
 
 var target = quorum.Target{Name: ring.Key{Bucket: "b", Key: "k"}.Name(), Partition: 65535, N: 3, Ring: 4}
 
-// standIn is a target that asks a fallback.
-func standIn(t quorum.Target, owner string) quorum.Target {
+// fallbackTarget returns t as a target that addresses the hint for owner.
+func fallbackTarget(t quorum.Target, owner string) quorum.Target {
 	t.For = owner
 	return t
 }
 
-func TestReadSurvivesTheWire(t *testing.T) {
-	q, err := decodeRead(encodeRead(quorum.Read{Target: standIn(target, "o"), Owners: []string{"o"}}), 4)
-	if err != nil || q.Target != standIn(target, "o") || q.Owners != nil {
+func TestReadRoundTrip(t *testing.T) {
+	q, err := decodeRead(encodeRead(quorum.Read{Target: fallbackTarget(target, "o"), Owners: []string{"o"}}), 4)
+	if err != nil || q.Target != fallbackTarget(target, "o") || q.Owners != nil {
 		t.Errorf("for an owner: %+v, %v", q, err)
 	}
 	for i := range 8 {
@@ -35,7 +35,7 @@ func TestReadSurvivesTheWire(t *testing.T) {
 		if err != nil || q.Target != target || q.Digest != digest || q.Did != id {
 			t.Errorf("request: %+v, %v", q, err)
 		}
-		for _, o := range []vclock.Object{{}, object("a"), object("a", "b")} {
+		for _, o := range []vclock.Object{{}, newObject("a"), newObject("a", "b")} {
 			want := quorum.ReadReply{Object: o, Missing: o.Missing(), Did: did, Digest: o.Digest()}
 			got, err := decodeReadReply(encodeReadReply(want, digest, asked), digest, asked)
 			if err != nil || got.Digest != want.Digest || got.Missing != want.Missing || got.Did != did {
@@ -48,9 +48,9 @@ func TestReadSurvivesTheWire(t *testing.T) {
 	}
 }
 
-func TestMergeSurvivesTheWire(t *testing.T) {
-	o := object("a", "b")
-	for _, want := range []quorum.Target{target, standIn(target, "o")} {
+func TestMergeRoundTrip(t *testing.T) {
+	o := newObject("a", "b")
+	for _, want := range []quorum.Target{target, fallbackTarget(target, "o")} {
 		m, err := decodeMerge(encodeMerge(quorum.Merge{Target: want, Object: o, Encoded: o.Append(nil)}), 4)
 		if err != nil || m.Target != want || !m.Object.Equal(o) {
 			t.Errorf("%+v, %v", m, err)
@@ -58,9 +58,9 @@ func TestMergeSurvivesTheWire(t *testing.T) {
 	}
 }
 
-func forwarded() quorum.PutRequest {
+func newForwardedPut() quorum.PutRequest {
 	return quorum.PutRequest{
-		Key: ring.Key{Type: "default", Bucket: "b", Key: "k"}, Context: object("x", "y").Clock,
+		Key: ring.Key{Type: "default", Bucket: "b", Key: "k"}, Context: newObject("x", "y").Clock,
 		RequestID: vclock.RequestID{1, 2}, ContentType: "a/b", Meta: []vclock.Pair{{Name: "n", Value: "v"}},
 		Value: []byte("hello"), Expiry: 9, ReturnBody: true,
 		Options: quorum.Options{N: 3, R: quorum.LevelAll, PR: 1, W: quorum.LevelQuorum, PW: 2, DW: 3, NodeConfirms: 0,
@@ -68,12 +68,12 @@ func forwarded() quorum.PutRequest {
 	}
 }
 
-func TestForwardSurvivesTheWire(t *testing.T) {
-	tombstone := forwarded()
+func TestForwardRoundTrip(t *testing.T) {
+	tombstone := newForwardedPut()
 	tombstone.Deleted, tombstone.Value, tombstone.Meta, tombstone.Context = true, []byte{}, nil, nil
-	strict := forwarded()
+	strict := newForwardedPut()
 	strict.Sloppy = false
-	for _, p := range []quorum.PutRequest{forwarded(), tombstone, strict} {
+	for _, p := range []quorum.PutRequest{newForwardedPut(), tombstone, strict} {
 		for _, want := range []bool{false, true} {
 			got, asFallback, err := decodeForward(encodeForward(&p, want), time.Second)
 			if err != nil || !reflect.DeepEqual(got, p) || asFallback != want {
@@ -83,9 +83,9 @@ func TestForwardSurvivesTheWire(t *testing.T) {
 	}
 }
 
-func TestResultSurvivesTheWire(t *testing.T) {
+func TestResultRoundTrip(t *testing.T) {
 	receipt := quorum.Receipt{Replicas: 3, Primaries: 2, Fallbacks: 1, Durable: 2, N: 3, Ring: 17, Lossy: true}
-	o := object("a")
+	o := newObject("a")
 	for _, body := range []bool{true, false} {
 		got, err, malformed := decodeResult(encodeResult(quorum.PutResult{Object: o, Receipt: receipt}, nil, body))
 		if err != nil || malformed != nil || got.Receipt != receipt || got.Object.Missing() == body {
@@ -101,7 +101,7 @@ func TestResultSurvivesTheWire(t *testing.T) {
 		}},
 		&quorum.LevelError{Level: "w", Value: 7, N: 3},
 		&quorum.RefusedError{Reason: quorum.TooManySiblings, Text: "too many"},
-		&quorum.RefusedError{Reason: quorum.Recovering, Text: "unsure"},
+		&quorum.RefusedError{Reason: quorum.Recovering, Text: "recovering"},
 		&quorum.RefusedError{Reason: quorum.HintsFull, Text: "full"},
 		&quorum.RefusedError{Reason: quorum.RequestIDReused, Text: "other"},
 	} {
@@ -117,14 +117,14 @@ func TestResultSurvivesTheWire(t *testing.T) {
 	}
 }
 
-// Every decoder refuses whatever no encoder writes, and never panics.
+// The decoders never panic, and accept only what the encoders produce.
 func FuzzDecoders(f *testing.F) {
-	p, o := forwarded(), object("a")
+	p, o := newForwardedPut(), newObject("a")
 	f.Add(encodeRead(quorum.Read{Target: target}))
 	f.Add(encodeMerge(quorum.Merge{Target: target, Object: o, Encoded: o.Append(nil)}))
 	f.Add(encodeForward(&p, false))
 	f.Add(encodeForward(&p, true))
-	f.Add(encodeRead(quorum.Read{Target: standIn(target, "o")}))
+	f.Add(encodeRead(quorum.Read{Target: fallbackTarget(target, "o")}))
 	f.Add(encodeResult(quorum.PutResult{Object: o}, nil, true))
 	f.Add(encodeResult(quorum.PutResult{}, &quorum.UnsatisfiedError{Level: "W"}, true))
 	f.Add(encodeResult(quorum.PutResult{}, quorum.ErrTimeout, true))

@@ -8,23 +8,23 @@ import (
 	"cartwheel/vclock"
 )
 
-// A read that asks for a write learns whether the replica knows it, be it of its own copy or of
-// the hints for other owners, with the object and with its digest alone.
+// A read can ask whether a write has been applied. This works for an owner's object and for hints,
+// and with full reads as well as digest reads.
 //
 //test:heavy
-func TestReplicaKnowsWrites(t *testing.T) {
-	withStore(t, storage.Fsync, func(t *testing.T, p *pair, r quorum.Replica) {
+func TestReplicaReportsAppliedWrites(t *testing.T) {
+	runWithRealStore(t, storage.Fsync, func(t *testing.T, p *nodePair, r quorum.Replica) {
 		id := vclock.RequestID{2: 1}.Lasting()
 		ids := vclock.NewActors(3)
 		one := vclock.Record{}.Put(vclock.Write{RequestID: id, Value: []byte("one")}, ids)
 		two := one.Put(vclock.Write{Context: one.Object.Clock, Value: []byte("two")}, ids)
-		own, foreign := p.target, keyOf(p.ring, 0, false)
+		own, foreign := p.target, findTarget(p.ring, 0, false)
 		owners := p.view.Owners(foreign)
 		known := func(target quorum.Target, of vclock.RequestID, digest bool) bool {
-			done, wait := once[quorum.ReadReply](t)
+			done, wait := expectOneCall[quorum.ReadReply](t)
 			q := quorum.Read{Target: target, Digest: digest, Did: of, Budget: budget, Done: done}
 			if r == quorum.Replica(p.local) && target.For != "" {
-				q.Owners = owners // a peer finds them itself
+				q.Owners = owners // a remote replica derives the owners from its ring
 			}
 			r.Read(q)
 			a := wait()
@@ -34,14 +34,14 @@ func TestReplicaKnowsWrites(t *testing.T) {
 			return a.Did
 		}
 		for step, o := range []vclock.Object{{}, one.Object, two.Object} {
-			for _, target := range []quorum.Target{own, standIn(foreign, owners[0])} {
+			for _, target := range []quorum.Target{own, fallbackTarget(foreign, owners[0])} {
 				if !o.Missing() {
 					if w := p.merge(r, target, o); w.Err != nil {
 						t.Fatal(w.Err)
 					}
 				}
 				if target.For != "" {
-					target.For = owners[1] // whoever is asked for, all hints count
+					target.For = owners[1] // a read includes the hints for all owners
 				}
 				for _, digest := range []bool{false, true} {
 					if got := known(target, id, digest); got != (step > 0) {

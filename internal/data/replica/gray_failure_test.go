@@ -19,14 +19,14 @@ import (
 	"cartwheel/vclock"
 )
 
-// memStore keeps objects in memory and takes a millisecond for each write.
+// memStore is an in-memory store that takes a millisecond per write.
 type memStore struct {
 	mu      sync.Mutex
 	actors  *vclock.Actors
 	records map[storage.Key]vclock.Record
 }
 
-// GetCached has nothing.
+// memStore has no cache.
 func (s *memStore) CachedDigest(storage.Key) (uint64, bool)     { return 0, false }
 func (s *memStore) GetCached(storage.Key) (vclock.Object, bool) { return vclock.Object{}, false }
 
@@ -56,14 +56,14 @@ func (s *memStore) Merge(m storage.Merge) {
 	time.AfterFunc(time.Millisecond, func() { m.Done(nil) })
 }
 
-// swarm is a cluster of coordinators over the real transport.
-type swarm struct {
+// testCluster is a cluster of coordinators that use the real transport.
+type testCluster struct {
 	t       *testing.T
 	net     *memnet.Net
-	members []*swarmNode
+	members []*testNode
 }
 
-type swarmNode struct {
+type testNode struct {
 	host        string
 	transport   *transport.Transport
 	coordinator *quorum.Coordinator
@@ -74,7 +74,7 @@ type swarmNode struct {
 	view        *quorum.View
 }
 
-func newSwarm(t *testing.T, size int) *swarm {
+func newTestCluster(t *testing.T, size int) *testCluster {
 	d := ring.Document{Cluster: "c", Version: 1, Partitions: 16, N: 3, Tokens: 16}
 	for i := range size {
 		d.Members = append(d.Members, ring.Member{UUID: fmt.Sprint("n", i), Name: fmt.Sprint("n", i), Weight: 1,
@@ -84,10 +84,10 @@ func newSwarm(t *testing.T, size int) *swarm {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &swarm{t: t, net: memnet.New(memnet.Config{Link: memnet.Link{Delay: time.Millisecond}})}
+	s := &testCluster{t: t, net: memnet.New(memnet.Config{Link: memnet.Link{Delay: time.Millisecond}})}
 	addr := func(i int) string { return fmt.Sprintf("10.0.0.%d:7000", i+1) }
 	for i := range size {
-		n := &swarmNode{host: fmt.Sprintf("10.0.0.%d", i+1), store: &memStore{
+		n := &testNode{host: fmt.Sprintf("10.0.0.%d", i+1), store: &memStore{
 			actors: vclock.NewActors(uint64(i + 1)), records: map[storage.Key]vclock.Record{},
 		}}
 		n.local = NewLocal(n.store, true, func(uint16) bool { return false })
@@ -96,7 +96,8 @@ func newSwarm(t *testing.T, size int) *swarm {
 		n.server = NewServer(n.local, n.coordinator, func() *quorum.View { return n.view })
 		n.transport, err = transport.New(transport.Config{
 			Network: s.net.Host(n.host), Listen: addr(i), Node: fmt.Sprint("n", i), Cluster: "c",
-			// The transport, too, notices a peer that says nothing at all. Here it must not.
+			// Disable the transport's own failure detection, so that the breaker has to detect the
+			// failure.
 			Heartbeat: time.Hour,
 			Handler: func(_ transport.Peer, req transport.Request, reply func(transport.Response)) {
 				n.server.Serve(context.Background(), req, reply)
@@ -121,7 +122,7 @@ func newSwarm(t *testing.T, size int) *swarm {
 	return s
 }
 
-func (s *swarm) close() {
+func (s *testCluster) close() {
 	for _, n := range s.members {
 		n.coordinator.Close()
 	}
@@ -136,9 +137,9 @@ func (s *swarm) close() {
 	}
 }
 
-// run lets clients work for that long through the first nodes and returns how long gets and
-// puts took, and how many failed.
-func (s *swarm) run(seed uint64, nodes int, d time.Duration) (took []time.Duration, failed int) {
+// runClients sends gets and puts through the first nodes of the cluster for the duration d. It
+// returns the sorted latencies and the number of failed requests.
+func (s *testCluster) runClients(seed uint64, nodes int, d time.Duration) (took []time.Duration, failed int) {
 	var mu sync.Mutex
 	var clients sync.WaitGroup
 	until := time.Now().Add(d)
@@ -177,17 +178,17 @@ func (s *swarm) run(seed uint64, nodes int, d time.Duration) (took []time.Durati
 
 func p99(took []time.Duration) time.Duration { return took[len(took)*99/100] }
 
-// Gray failure: one of five nodes is stopped, its connections stay open and gossip says it is
-// up. Two seconds later requests take no more than thrice what they took, and soon after it
-// goes on again it is asked again.
-func TestSilentNodeCostsLittle(t *testing.T) {
+// This is a gray failure: one of five nodes is paused, but its connections stay open and gossip
+// reports it as up. Two seconds later, the p99 latency is at most three times the normal one. The
+// node is used again soon after it resumes.
+func TestPausedNodeBarelyAffectsLatency(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSwarm(t, 5)
-		s.run(1, 4, time.Second/2) // connects, and learns latencies
-		healthy, failed := s.run(2, 4, time.Second)
+		s := newTestCluster(t, 5)
+		s.runClients(1, 4, time.Second/2) // warm up the connections and the latency estimates
+		healthy, failed := s.runClients(2, 4, time.Second)
 		s.net.Pause(s.members[4].host)
-		first, failedFirst := s.run(3, 4, 2*time.Second)
-		stopped, failedThen := s.run(4, 4, 2*time.Second)
+		first, failedFirst := s.runClients(3, 4, 2*time.Second)
+		stopped, failedThen := s.runClients(4, 4, 2*time.Second)
 		t.Logf("p99 of %d healthy %v, of %d in the first two seconds %v, of %d later %v, longest %v",
 			len(healthy), p99(healthy), len(first), p99(first), len(stopped), p99(stopped), stopped[len(stopped)-1])
 		if failed+failedFirst+failedThen != 0 {
@@ -205,15 +206,15 @@ func TestSilentNodeCostsLittle(t *testing.T) {
 			}
 		}
 		s.net.Resume(s.members[4].host)
-		s.run(5, 4, 3*time.Second)
-		again, _ := s.run(6, 4, time.Second)
+		s.runClients(5, 4, 3*time.Second)
+		again, _ := s.runClients(6, 4, time.Second)
 		for _, n := range s.members[:4] {
 			if b := n.breakers[4].Stats(); b.State != "closed" {
-				t.Errorf("after it went on, node %s: %+v", n.host, b)
+				t.Errorf("after it resumed, node %s: %+v", n.host, b)
 			}
 		}
 		if p99(again) > 3*p99(healthy) {
-			t.Errorf("after it went on: p99 %v, healthy %v", p99(again), p99(healthy))
+			t.Errorf("after it resumed: p99 %v, healthy %v", p99(again), p99(healthy))
 		}
 		s.close()
 	})

@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// The receipt calls a copy durable only if the node that it counts has synced it: the owner
-// once that has answered, its fallback until then.
-func TestDurableIsWhoCounts(t *testing.T) {
+// The receipt counts a slot as durable only if the node that fills it has fsynced the write. That
+// node is the owner once it has acknowledged, and its fallback until then.
+func TestDurableFollowsNodeThatFillsSlot(t *testing.T) {
 	type answer struct{ hint, synced, fails bool }
 	fallback := Receipt{Replicas: 1, Fallbacks: 1, Durable: 1}
 	for name, test := range map[string]struct {
@@ -38,31 +38,32 @@ func TestDurableIsWhoCounts(t *testing.T) {
 	}
 }
 
-// A write needs its levels in both placements. Reads ask the members 0, 1 and 2; votes are those of the members by number.
+// A write needs its quorums in both placements. Members 0, 1 and 2 serve reads, and votes has one
+// character per member.
 func TestTallyOfBothPlacements(t *testing.T) {
 	for _, test := range []struct {
 		proves string
 		other  []int
 		w, pw  Level
-		votes  string // a acknowledged, h a fallback has the hint, x refused, . asked
+		votes  string // a: acknowledged, h: hinted, x: refused, '.': pending
 		want   string
 	}{
-		{"nobody has answered", []int{1, 2, 3}, 2, 0, "....", "pending"},
-		{"members of both placements have it", []int{1, 2, 3}, 2, 0, ".aa.", "won"},
+		{"no replies", []int{1, 2, 3}, 2, 0, "....", "pending"},
+		{"members of both placements have it", []int{1, 2, 3}, 2, 0, ".aa.", "met"},
 		{"one half in each is enough for neither", []int{3, 4, 5}, 2, 0, "a..a..", "pending"},
-		{"a quorum in each", []int{3, 4, 5}, 2, 0, "aa.aa.", "won"},
+		{"a quorum in each", []int{3, 4, 5}, 2, 0, "aa.aa.", "met"},
 		{"the owners that reads ask alone are not enough", []int{1, 2, 3}, 2, 0, "aa..", "pending"},
 		{"nor are the others", []int{1, 2, 3}, 2, 0, ".a.a", "pending"},
-		{"lost among the others", []int{1, 2, 3}, 2, 0, "aaxx", "lost W 1/2"},
-		{"lost where reads ask", []int{1, 2, 3}, 2, 0, "xaxa", "lost W 1/2"},
-		{"a hint fills its slot in both", []int{1, 2, 3}, 2, 0, ".ah.", "won"},
-		{"and is no primary in either", []int{1, 2, 3}, 2, 2, "aahx", "lost PW 1/2"},
-		{"a word follows each placement", []int{0}, LevelAll, 0, "aaa", "won"},
+		{"fails in the other placement", []int{1, 2, 3}, 2, 0, "aaxx", "failed W 1/2"},
+		{"fails among the owners that serve reads", []int{1, 2, 3}, 2, 0, "xaxa", "failed W 1/2"},
+		{"a hint fills its slot in both", []int{1, 2, 3}, 2, 0, ".ah.", "met"},
+		{"and is no primary in either", []int{1, 2, 3}, 2, 2, "aahx", "failed PW 1/2"},
+		{"a symbolic level is resolved per placement", []int{0}, LevelAll, 0, "aaa", "met"},
 		{"so does a quorum of more owners", []int{0, 1, 2, 3, 4}, LevelQuorum, 0, "aa...", "pending"},
-		{"a number is limited to the owners that there are", []int{0}, 3, 0, "aaa", "won"},
+		{"a number is limited to the owners that there are", []int{0}, 3, 0, "aaa", "met"},
 	} {
 		o := Options{N: 5, W: test.w, PW: test.pw, Sloppy: true}
-		p := putCore{dotAssigned: true, sloppy: true, route: route{owners: []int{0, 1, 2}, other: otherOwners([]int{0, 1, 2}, test.other, o)}}
+		p := putCore{dotAssigned: true, sloppy: true, route: route{owners: []int{0, 1, 2}, other: newOtherPlacement([]int{0, 1, 2}, test.other, o)}}
 		var err error
 		if p.quorums, err = o.resolveWriteQuorums(3); err != nil {
 			t.Fatal(err)

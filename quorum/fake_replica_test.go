@@ -10,14 +10,17 @@ import (
 	"cartwheel/vclock"
 )
 
-func refuse(r Reason) error { return &RefusedError{Reason: r, Text: fmt.Sprint("refused for ", r)} }
+func refusedError(r Reason) error {
+	return &RefusedError{Reason: r, Text: fmt.Sprint("refused for ", r)}
+}
 
-// carry runs do at the far end after the link's delay and reply with what it brings back at
-// once. expire is called instead when the budget runs out first.
-func (l *link) carry(budget time.Duration, do func(reply func(func())), expire func()) {
+// deliver simulates a call over the link. It runs do on the remote node after the link's delay, and
+// the reply returns without delay. It calls expire instead if the link fails or the budget runs out
+// first.
+func (l *link) deliver(budget time.Duration, do func(reply func(func())), expire func()) {
 	l.calls.Add(1)
 	l.mu.Lock()
-	delay, cut, silent, breaks := l.delay, l.cut, l.silent, l.breaks
+	delay, cut, silent, breaks := l.delay, l.cut, l.unresponsive, l.breaks
 	l.mu.Unlock()
 	if cut {
 		expire()
@@ -52,15 +55,15 @@ func (l *link) Read(r Read) {
 	if r.Digest {
 		l.digests.Add(1)
 	}
-	l.carry(r.Budget, func(reply func(func())) {
+	l.deliver(r.Budget, func(reply func(func())) {
 		l.node.checkTarget(r.Target)
 		a := l.node.store.read(r)
 		reply(func() { r.Done(a) })
-	}, func() { r.Done(ReadReply{Err: refuse(Unreachable)}) })
+	}, func() { r.Done(ReadReply{Err: refusedError(Unreachable)}) })
 }
 
 func (l *link) Merge(m Merge) {
-	l.carry(m.Budget, func(reply func(func())) {
+	l.deliver(m.Budget, func(reply func(func())) {
 		o, err := vclock.DecodeObject(m.Encoded)
 		if err != nil || !o.Equal(m.Object) {
 			panic("object and encoding differ")
@@ -70,11 +73,11 @@ func (l *link) Merge(m Merge) {
 			l.hints.Add(1)
 		}
 		l.node.store.merge(m.Target, o, func(w WriteReply) { reply(func() { m.Done(w) }) })
-	}, func() { m.Done(WriteReply{Err: refuse(Unreachable)}) })
+	}, func() { m.Done(WriteReply{Err: refusedError(Unreachable)}) })
 }
 
 func (l *link) Forward(f Forward) {
-	l.carry(f.Budget, func(reply func(func())) {
+	l.deliver(f.Budget, func(reply func(func())) {
 		l.node.cluster.wg.Go(func() {
 			res, err := l.node.coordinator.Coordinate(context.Background(), f.Request, f.StandIn)
 			if !f.Request.ReturnBody {
@@ -82,40 +85,41 @@ func (l *link) Forward(f Forward) {
 			}
 			reply(func() { f.Done(res, err) })
 		})
-	}, func() { f.Done(PutResult{}, refuse(Unreachable)) })
+	}, func() { f.Done(PutResult{}, refusedError(Unreachable)) })
 }
 
-// local is a node's own replica: a link without faults, and minting.
-type local struct {
+// localReplica is a node's own replica, which is a link that can also assign dots.
+type localReplica struct {
 	*link
-	store *memory
+	store *memStore
 }
 
-func (l local) Mint(m Mint) {
+func (l localReplica) Mint(m Mint) {
 	l.node.checkTarget(m.Target)
 	l.store.mint(m)
 }
 
-// recordOf is the name under which a copy, or the hint for an owner, is kept.
-func recordOf(owner, name string) string {
+// recordKey returns the key under which memStore stores an object, or the hint for an owner.
+func recordKey(owner, name string) string {
 	if owner == "" {
 		return name
 	}
 	return owner + "|" + name
 }
 
-// checkTarget checks what a server checks: a node is asked for its own copy of what it owns, or
-// for a hint of what it does not own.
-func (n *node) checkTarget(t Target) {
+// checkTarget makes the same check as the real server: a node is called as an owner only for keys
+// that it owns, and as a fallback only for other keys.
+func (n *testNode) checkTarget(t Target) {
 	r := n.cluster.ring
 	owns := r.Owns(n.index, t.Partition, t.N)
-	// While the next owners copy, they are still fallbacks, and a coordinator keeps hints for them.
+	// Next owners in the copying stage are still fallback nodes, and a coordinator stores local
+	// hints for them.
 	if owner, ok := r.Index(t.For); t.For == "" && !owns || t.For != "" && (owner == n.index || owns && r.Stage() != ring.StageCopying || !ok || !r.Owns(owner, t.Partition, t.N)) {
 		n.cluster.t.Errorf("node %d was asked for %q, of owners %v", n.index, t.For, r.Preference(t.Partition)[:t.N])
 	}
 }
 
-func (s *memory) read(r Read) ReadReply {
+func (s *memStore) read(r Read) ReadReply {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.readErr != nil {
@@ -125,18 +129,18 @@ func (s *memory) read(r Read) ReadReply {
 	if r.For != "" {
 		o = vclock.Object{}
 		for _, owner := range r.Owners {
-			o, _ = vclock.Merge(o, s.records[recordOf(owner, r.Name)].Object)
+			o, _ = vclock.Merge(o, s.records[recordKey(owner, r.Name)].Object)
 		}
 	}
-	a := ReadReply{Missing: o.Missing(), Did: r.Did == s.did && s.did != vclock.RequestID{}, Digest: o.Digest()}
+	a := ReadReply{Missing: o.Missing(), Did: r.Did == s.applied && s.applied != vclock.RequestID{}, Digest: o.Digest()}
 	if !r.Digest {
 		a.Object = o
 	}
 	return a
 }
 
-func (s *memory) merge(t Target, o vclock.Object, done func(WriteReply)) {
-	name := recordOf(t.For, t.Name)
+func (s *memStore) merge(t Target, o vclock.Object, done func(WriteReply)) {
+	name := recordKey(t.For, t.Name)
 	s.mu.Lock()
 	err := s.writeErr
 	if t.For != "" && err == nil {
@@ -147,11 +151,11 @@ func (s *memory) merge(t Target, o vclock.Object, done func(WriteReply)) {
 		s.records[name] = rec
 	}
 	s.mu.Unlock()
-	s.after(func() { done(WriteReply{Durable: err == nil && !s.volatile, Err: err}) })
+	s.afterFsync(func() { done(WriteReply{Durable: err == nil && !s.volatile, Err: err}) })
 }
 
-// after runs f after an fsync.
-func (s *memory) after(f func()) {
+// afterFsync runs f after the simulated fsync.
+func (s *memStore) afterFsync(f func()) {
 	if s.fsync == 0 {
 		f()
 		return
@@ -159,7 +163,7 @@ func (s *memory) after(f func()) {
 	time.AfterFunc(s.fsync, f)
 }
 
-func (s *memory) mint(m Mint) {
+func (s *memStore) mint(m Mint) {
 	s.mu.Lock()
 	err := s.writeErr
 	if m.For != "" && err == nil {
@@ -170,7 +174,7 @@ func (s *memory) mint(m Mint) {
 		m.Done(vclock.Object{}, WriteReply{Err: err})
 		return
 	}
-	name := recordOf(m.For, m.Name)
+	name := recordKey(m.For, m.Name)
 	rec := s.records[name]
 	if !rec.Object.HasRequest(m.Write.RequestID) {
 		m.Write.Time = s.clock.Now(rec.Object.LatestTime())
@@ -181,7 +185,7 @@ func (s *memory) mint(m Mint) {
 	failed := s.failCommit
 	s.mu.Unlock()
 	m.Minted(rec.Object)
-	s.after(func() {
+	s.afterFsync(func() {
 		if failed != nil {
 			m.Done(vclock.Object{}, WriteReply{Err: failed})
 			return

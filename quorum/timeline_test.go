@@ -15,21 +15,25 @@ import (
 	"cartwheel/vclock"
 )
 
-// Timelines are text: a comment on what the case proves, a line with the request, and a line for each event with the
-// moment at which it comes. Behind "=" stands what the core wants done. Members are numbers; the first n are the key's
-// owners, 0 is this node unless "self" says another one.
+// TestTimelines replays the cases in testdata/timelines against the cores. A case consists of a
+// comment that states what it proves, a line that describes the request, and a line for each event.
+// An event's line has its time, and after "=" the actions that the core requests. Members are
+// numbered. The first n are the owners, and 0 is this node unless "self" is given.
 //
-//	put n=3 w=2 members=5 away=4
-//	0ms mint       = to 1, to 2
-//	2ms ack 0      =
-//	3ms ack 1      = answer
+//	put n=3 w=2 members=5 down=4
+//	0ms mint    = to 1, to 2
+//	2ms ack 0   =
+//	3ms ack 1   = respond
 //
-// While owners change, "copying=1,2,3" names the next owners, which reads do not ask yet, and "switching=1,2,3" the next
-// owners that reads ask already.
+// During a membership change, "copying=1,2,3" names next owners that do not serve reads yet, and
+// "switching=1,2,3" names next owners that already do. These are the events:
 //
-// Events of a put: mint, and what a member answers (ack, sync: it has the write fsynced, fail). Of a forward: what the
-// node asked answers (ok, full, large: the client's fault, cut: nobody knows). Of a read: begin, and which copy a member
-// has (new, old, missing) or that it is mended. Of all: tick, when time has passed; "wake" says when one is wanted.
+//   - Put: "mint" when the dot is assigned, and a member's reply, which is "ack", "sync" (an ack
+//     after an fsync) or "fail".
+//   - Forwarded put: "begin", and a candidate's reply, which is "ok", "full", "large" (a permanent
+//     refusal) or "cut" (the outcome is unknown).
+//   - Get: "begin", and a member's reply, which is "new", "old", "missing", "fail" or "repaired".
+//   - All requests: "tick" when the timer fires. The action "wake" sets the timer.
 func TestTimelines(t *testing.T) {
 	files, err := filepath.Glob("testdata/timelines/*.txt")
 	if err != nil || len(files) == 0 {
@@ -61,14 +65,15 @@ func TestTimelines(t *testing.T) {
 	}
 }
 
-// timed is a core as a timeline drives it: it takes an event of a member, and says what it wants.
-type timed interface {
+// timelineCore adapts a core to a timeline. Its method passes an event to the core, and describes
+// the resulting actions.
+type timelineCore interface {
 	event(what string, member int, now time.Duration) string
 }
 
 func replay(t *testing.T, block string) string {
 	var out []string
-	var core timed
+	var core timelineCore
 	for line := range strings.Lines(block) {
 		line = strings.TrimSuffix(line, "\n")
 		event, _, _ := strings.Cut(line, " =")
@@ -77,7 +82,7 @@ func replay(t *testing.T, block string) string {
 		case strings.HasPrefix(line, "#"):
 			out = append(out, line)
 		case core == nil:
-			core = coreOf(t, line)
+			core = newTimelineCore(t, line)
 			out = append(out, line)
 		default:
 			now, err := time.ParseDuration(words[0])
@@ -94,22 +99,23 @@ func replay(t *testing.T, block string) string {
 	return strings.Join(out, "\n")
 }
 
-// quiet is a member as this node knows it without asking.
-type quiet struct {
+// healthStub is a replica that only reports its PeerHealth.
+type healthStub struct {
 	Replica
-	behind, broken bool
+	overloaded, unresponsive bool
 }
 
-func (quiet) Usable() bool         { return true }
-func (q quiet) Answering() bool    { return !q.broken }
-func (quiet) Quiet() time.Duration { return time.Hour }
-func (q quiet) Behind() bool       { return q.behind }
+func (healthStub) Usable() bool         { return true }
+func (q healthStub) Answering() bool    { return !q.unresponsive }
+func (healthStub) Quiet() time.Duration { return time.Hour }
+func (q healthStub) Behind() bool       { return q.overloaded }
 
-// otherOwners is the other placement beside the owners that reads ask.
-func otherOwners(asked, other []int, o Options) *otherPlacement {
-	p := &otherPlacement{owners: other, allOwners: slices.Clone(asked)}
+// newOtherPlacement returns the placement with the owners other, for a route whose reads use
+// readOwners.
+func newOtherPlacement(readOwners, other []int, o Options) *otherPlacement {
+	p := &otherPlacement{owners: other, allOwners: slices.Clone(readOwners)}
 	for _, m := range other {
-		if !slices.Contains(asked, m) {
+		if !slices.Contains(readOwners, m) {
 			p.allOwners = append(p.allOwners, m)
 		}
 	}
@@ -117,7 +123,7 @@ func otherOwners(asked, other []int, o Options) *otherPlacement {
 	return p
 }
 
-func coreOf(t *testing.T, line string) timed {
+func newTimelineCore(t *testing.T, line string) timelineCore {
 	words := strings.Fields(line)
 	members, self, owners, lists := 0, 0, 0, map[string][]int{}
 	var rest []string
@@ -126,11 +132,11 @@ func coreOf(t *testing.T, line string) timed {
 		switch name {
 		case "members":
 			members = int(parseLevel(t, v))
-		case "away", "behind", "broken", "dead", "copying", "switching", "fallbacks":
+		case "down", "overloaded", "unresponsive", "removed", "copying", "switching", "fallbacks":
 			for _, m := range strings.Split(v, ",") {
 				lists[name] = append(lists[name], int(parseLevel(t, m)))
 			}
-		case "owners": // fewer than n, in a ring that grows
+		case "owners": // fewer than n, in a growing cluster
 			owners = int(parseLevel(t, v))
 		case "self":
 			self = int(parseLevel(t, v))
@@ -143,25 +149,25 @@ func coreOf(t *testing.T, line string) timed {
 	o := parseScenario(t, strings.Join(append([]string{words[0]}, rest...), " ")).options
 	o.Sloppy, o.Timeout = lists["strict"] == nil, 3*time.Second
 	members = max(members, o.N)
-	view := &View{View: cluster.View{Self: self, Ring: newRing(t, members, o.N, lists["dead"]...)}}
+	view := &View{View: cluster.View{Self: self, Ring: newRing(t, members, o.N, lists["removed"]...)}}
 	at := route{view: view}
 	var peers []*peer
 	for m := range members {
-		view.Alive = append(view.Alive, !slices.Contains(lists["away"], m))
-		view.Replicas = append(view.Replicas, quiet{behind: slices.Contains(lists["behind"], m), broken: slices.Contains(lists["broken"], m)})
+		view.Alive = append(view.Alive, !slices.Contains(lists["down"], m))
+		view.Replicas = append(view.Replicas, healthStub{overloaded: slices.Contains(lists["overloaded"], m), unresponsive: slices.Contains(lists["unresponsive"], m)})
 		peers = append(peers, new(peer))
 		if m < cmp.Or(owners, o.N) {
 			at.owners = append(at.owners, m)
 		}
 	}
 	if next := lists["copying"]; next != nil {
-		at.other = otherOwners(at.owners, next, o)
+		at.other = newOtherPlacement(at.owners, next, o)
 		at.other.isNext = true
 	} else if next := lists["switching"]; next != nil {
-		at.owners, at.other = next, otherOwners(next, at.owners, o)
+		at.owners, at.other = next, newOtherPlacement(next, at.owners, o)
 	}
 	for m := range members {
-		// Next owners that copy are fallbacks, unless they are joining.
+		// Next owners in the copying stage are fallback nodes, unless they are joining.
 		if !slices.Contains(at.writeOwners(), m) || slices.Contains(lists["fallbacks"], m) {
 			at.fallbacks = append(at.fallbacks, m)
 		}
@@ -173,22 +179,22 @@ func coreOf(t *testing.T, line string) timed {
 	}
 	switch words[0] {
 	case "put":
-		p := &timedPut{core: putCore{
-			route: at, peers: peers, quorums: write, sloppy: o.Sloppy, ownersToSkip: len(lists["behind"]),
+		p := &timelinePut{core: putCore{
+			route: at, peers: peers, quorums: write, sloppy: o.Sloppy, ownersToSkip: len(lists["overloaded"]),
 			timeout: o.Timeout, deadline: o.Timeout, hintAfter: 250 * time.Millisecond, followUpTimeout: 10 * time.Second,
 		}}
-		// As put.chooseLocalSlot finds it.
+		// Choose the slot as putOp.chooseLocalSlot does.
 		p.core.localSlot = max(0, slices.IndexFunc(at.owners, func(m int) bool { return m == self || self >= o.N && !view.Alive[m] }))
 		p.core.start(0)
 		p.open = []putCall{{slot: p.core.localSlot, member: self, hint: p.core.coordinatesAsFallback()}}
 		return p
 	case "forward":
-		view.Self = noMember // this node is none of the members
-		f := &timedForward{core: forwardCore{route: at, quorums: write, timeout: o.Timeout, deadline: o.Timeout}}
+		view.Self = noMember // this node is not a member
+		f := &timelineForward{core: forwardCore{route: at, quorums: write, timeout: o.Timeout, deadline: o.Timeout}}
 		f.core.orderCandidates(o.Sloppy && write.pw == 0)
 		return f
 	case "get":
-		return &timedGet{core: getCore{
+		return &timelineGet{core: getCore{
 			route: at, peers: peers, options: o, quorums: read, deadline: o.Timeout, fallbackAfter: 250 * time.Millisecond,
 			followUps: &Coordinator{cfg: Config{}.WithDefaults()},
 		}}
@@ -197,10 +203,10 @@ func coreOf(t *testing.T, line string) timed {
 	return nil
 }
 
-// told puts a step into words, its calls first.
-func (p progress) told(calls []string, err error) string {
+// describe formats a step and its calls for a timeline.
+func (p progress) describe(calls []string, err error) string {
 	if p.responded {
-		answer := "answer"
+		answer := "respond"
 		if err != nil {
 			answer = "error: " + err.Error()
 			if e, ok := err.(*UnsatisfiedError); ok {
@@ -218,12 +224,12 @@ func (p progress) told(calls []string, err error) string {
 	return strings.Join(calls, ", ")
 }
 
-type timedPut struct {
+type timelinePut struct {
 	core putCore
-	open []putCall // calls without an answer
+	open []putCall // calls in flight
 }
 
-func (p *timedPut) event(what string, member int, now time.Duration) string {
+func (p *timelinePut) event(what string, member int, now time.Duration) string {
 	var calls []putCall
 	var s putStep
 	switch what {
@@ -241,26 +247,26 @@ func (p *timedPut) event(what string, member int, now time.Duration) string {
 		}
 		calls, s = p.core.onWriteReply(nil, d, w, now)
 	}
-	var told []string
+	var actions []string
 	for _, d := range calls {
 		owner := p.core.route.writeOwners()[d.slot]
 		switch {
 		case d.member == noMember:
-			told = append(told, fmt.Sprint("missed by ", owner))
+			actions = append(actions, fmt.Sprint("missed by ", owner))
 			continue
 		case d.hint:
-			told = append(told, fmt.Sprintf("hint for %d to %d", owner, d.member))
+			actions = append(actions, fmt.Sprintf("hint for %d to %d", owner, d.member))
 		default:
-			told = append(told, fmt.Sprint("to ", d.member))
+			actions = append(actions, fmt.Sprint("to ", d.member))
 		}
 		p.open = append(p.open, d)
 	}
-	return s.told(told, s.err)
+	return s.describe(actions, s.err)
 }
 
-type timedForward struct{ core forwardCore }
+type timelineForward struct{ core forwardCore }
 
-func (f *timedForward) event(what string, _ int, now time.Duration) string {
+func (f *timelineForward) event(what string, _ int, now time.Duration) string {
 	var s forwardStep
 	switch what {
 	case "begin":
@@ -276,19 +282,19 @@ func (f *timedForward) event(what string, _ int, now time.Duration) string {
 	default:
 		s = f.core.onReply(&RefusedError{Reason: Failed}, now)
 	}
-	var told []string
+	var actions []string
 	if s.sendTo != noMember {
-		told = append(told, fmt.Sprint("ask ", s.sendTo))
+		actions = append(actions, fmt.Sprint("ask ", s.sendTo))
 	}
-	return s.told(told, s.err)
+	return s.describe(actions, s.err)
 }
 
-type timedGet struct {
+type timelineGet struct {
 	core getCore
 	open []getCall
 }
 
-func (g *timedGet) event(what string, member int, now time.Duration) string {
+func (g *timelineGet) event(what string, member int, now time.Duration) string {
 	var calls []getCall
 	var s getStep
 	g.core.now = now
@@ -303,18 +309,18 @@ func (g *timedGet) event(what string, member int, now time.Duration) string {
 		g.open = slices.Delete(g.open, i, i+1)
 		r := ReadReply{}
 		switch what {
-		case "mended":
+		case "repaired":
 			calls, s = g.core.onRepairReply(nil, c, WriteReply{}, now)
 		case "missing":
 			r.Missing = true
 		case "fail":
 			r.Err = &RefusedError{Reason: Unreachable}
 		case "old":
-			r.Object = made(1, "old")
+			r.Object = newObject(1, "old")
 		default:
-			r.Object = after(made(1, "old"), 2, "new")
+			r.Object = overwrite(newObject(1, "old"), 2, "new")
 		}
-		if what != "mended" {
+		if what != "repaired" {
 			if r.Digest = 0; !r.Missing && r.Err == nil {
 				r.Digest = r.Object.Digest()
 			}
@@ -324,15 +330,15 @@ func (g *timedGet) event(what string, member int, now time.Duration) string {
 			calls, s = g.core.onReadReply(nil, c, r, now)
 		}
 	}
-	var told []string
+	var actions []string
 	for _, c := range calls {
 		g.open = append(g.open, c)
-		told = append(told, fmt.Sprintf("%s %d", [...]string{"digest of", "copy of", "mend"}[c.kind], c.member))
+		actions = append(actions, fmt.Sprintf("%s %d", [...]string{"digest of", "object of", "repair"}[c.kind], c.member))
 	}
-	said := s.told(told, s.err)
+	description := s.describe(actions, s.err)
 	if s.responded && s.err == nil {
-		found := cmp.Or(values(s.result.Object), "nothing")
-		said = strings.Replace(said, "answer", "answer "+found, 1)
+		found := cmp.Or(joinValues(s.result.Object), "nothing")
+		description = strings.Replace(description, "respond", "respond "+found, 1)
 	}
-	return said
+	return description
 }

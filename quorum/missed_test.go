@@ -10,23 +10,24 @@ import (
 
 // sleep-ok: every test here runs in a bubble, by this package's own helper.
 
-// Whatever fails, is slow or has too much to do: an acknowledged write is in as many stores as its receipt says, and of
-// a write that any node keeps each owner has a copy, or a fallback has its hint, or Config.Missed was told.
-func TestNoOwnerIsForgotten(t *testing.T) {
+// Under random failures, delays and overload, an acknowledged write is in as many stores as its
+// receipt says. In addition, if any node has stored a write, then each owner has the write, has a
+// hint on a fallback node, or was reported to Config.Missed.
+func TestEveryOwnerGetsWriteOrHintOrRepair(t *testing.T) {
 	stored, short := 0, 0
 	for seed := range uint64(1000) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
-		bubble(t, 3+rnd.IntN(3), 3, func(t *testing.T, c *testCluster) {
-			owners := c.owners(testKey)
-			c.behind = map[int]bool{}
+		runCluster(t, 3+rnd.IntN(3), 3, func(t *testing.T, c *testCluster) {
+			owners := c.preferenceList(testKey)
+			c.overloaded = map[int]bool{}
 			for i, n := range c.nodes {
-				c.behind[i] = rnd.IntN(4) == 0
+				c.overloaded[i] = rnd.IntN(4) == 0
 				n.store.fsync = time.Duration(rnd.IntN(3)) * 10 * time.Millisecond
 				if rnd.IntN(10) == 0 {
-					n.store.hintErr = refuse(HintsFull)
+					n.store.hintErr = refusedError(HintsFull)
 				}
 				if rnd.IntN(12) == 0 {
-					n.store.writeErr = refuse(Busy)
+					n.store.writeErr = refusedError(Busy)
 				}
 				down := rnd.IntN(8) == 0
 				for j, l := range n.links {
@@ -40,7 +41,7 @@ func TestNoOwnerIsForgotten(t *testing.T) {
 					case 0:
 						l.cut = true
 					case 1:
-						l.silent = true
+						l.unresponsive = true
 					case 2:
 						l.delay, l.breaks = time.Duration(rnd.IntN(1000))*time.Millisecond, true
 					case 3, 4:
@@ -48,10 +49,10 @@ func TestNoOwnerIsForgotten(t *testing.T) {
 					}
 				}
 			}
-			o := defaults(3)
+			o := strictOptions(3)
 			o.Sloppy, o.W, o.DW, o.PW = rnd.IntN(3) > 0, Level(1+rnd.IntN(3)), 1, Level(max(0, rnd.IntN(5)-2))
 			o.Timeout = time.Duration(300+rnd.IntN(4000)) * time.Millisecond
-			r := putOf("v", o, nil)
+			r := newPutRequest("v", o, nil)
 			r.Attempt = 1
 			done, err := c.nodes[rnd.IntN(len(c.nodes))].coordinator.Put(context.Background(), r)
 			replicas, primaries := 0, 0
@@ -61,7 +62,7 @@ func TestNoOwnerIsForgotten(t *testing.T) {
 					if i < 3 && n.object(testKey).HasRequest(r.RequestID) {
 						primaries++
 					}
-					if len(n.hints(testKey)) > 0 {
+					if len(n.hintedOwners(testKey)) > 0 {
 						replicas++
 					}
 				}
@@ -71,7 +72,7 @@ func TestNoOwnerIsForgotten(t *testing.T) {
 			if err == nil {
 				stored++
 				if replicas < done.Receipt.Replicas || primaries < done.Receipt.Primaries || done.Receipt.Replicas < int(o.W) {
-					t.Errorf("seed %d: %d copies, %d of owners; the receipt is %+v", seed, replicas, primaries, done.Receipt)
+					t.Errorf("seed %d: %d replicas, %d of them owners; the receipt is %+v", seed, replicas, primaries, done.Receipt)
 				}
 			}
 			time.Sleep(time.Minute)
@@ -82,10 +83,10 @@ func TestNoOwnerIsForgotten(t *testing.T) {
 			for _, owner := range owners[:3] {
 				has := owner.object(testKey).HasRequest(r.RequestID) || slices.Contains(missed, owner.index)
 				for _, n := range owners[3:] {
-					has = has || slices.Contains(n.hints(testKey), owner.index)
+					has = has || slices.Contains(n.hintedOwners(testKey), owner.index)
 				}
 				if !has {
-					t.Errorf("seed %d: owner %d lacks the write, and nobody knows (%v)", seed, owner.index, err)
+					t.Errorf("seed %d: owner %d lacks the write, and has no hint and was not reported (%v)", seed, owner.index, err)
 				}
 			}
 			if len(missed) > 0 {
